@@ -30,6 +30,7 @@
 #include "app/net/stack.h"
 #include "proto/base/assert.h"
 #include "proto/base/prng.h"
+#include "tests/sim/eal.h"
 #include "tests/unit/app/net/segmenter.h"
 
 #define FRAME_MBUFS      16
@@ -546,22 +547,8 @@ main(int argc, char **argv)
 	struct options o = {.seeds = 20, .first = 1, .quiet = true};
 	if (!take_options(argc, argv, &o))
 		return usage();
-	char *eal[] = {"sim",
-		       "--no-huge",
-		       "-m",
-		       "256",
-		       "--no-pci",
-		       "--no-shconf",
-		       "--no-telemetry",
-		       "--log-level",
-		       "error",
-		       "-l",
-		       "0",
-		       NULL};
-	if (rte_eal_init(11, eal) < 0) {
-		fprintf(stderr, "EAL does not start: %s\n", rte_strerror(rte_errno));
+	if (!sim_eal_start("256"))
 		return 1;
-	}
 	struct rte_mempool *pool =
 		rte_pktmbuf_pool_create("wire", POOL_MBUFS, 0, CHUNK_PRIVATE_SIZE,
 					RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);

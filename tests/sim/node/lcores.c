@@ -13,13 +13,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <rte_eal.h>
 #include <rte_mbuf.h>
 #include <rte_ring.h>
 
 #include "app/net/stack.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
+#include "tests/sim/eal.h"
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/host.h"
@@ -877,20 +877,8 @@ on_crash(int number)
 int
 main(int argc, char **argv)
 {
-	char *eal[] = {"sim",
-		       "--no-huge",
-		       "-m",
-		       "1024",
-		       "--no-pci",
-		       "--no-shconf",
-		       "--no-telemetry",
-		       "--log-level",
-		       "error",
-		       "-l",
-		       "0",
-		       NULL};
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	if (rte_eal_init(11, eal) < 0)
+	if (!sim_eal_start("1024"))
 		return 2;
 	signal(SIGABRT, on_crash);
 	signal(SIGSEGV, on_crash);

@@ -11,9 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include <rte_eal.h>
-#include <rte_errno.h>
-
+#include "tests/sim/eal.h"
 #include "tests/sim/node/world.h"
 
 struct options {
@@ -75,27 +73,6 @@ take_options(int argc, char **argv, struct options *o)
 	return o->world.lcores <= HOST_LCORES_MAX;
 }
 
-static bool
-start_eal(void)
-{
-	char *eal[] = {"sim",
-		       "--no-huge",
-		       "-m",
-		       "1024",
-		       "--no-pci",
-		       "--no-shconf",
-		       "--no-telemetry",
-		       "--log-level",
-		       "error",
-		       "-l",
-		       "0",
-		       NULL};
-	if (rte_eal_init(11, eal) >= 0)
-		return true;
-	fprintf(stderr, "EAL does not start: %s\n", rte_strerror(rte_errno));
-	return false;
-}
-
 static char crash_text[128]; /* printed if an assertion fails */
 
 static void
@@ -152,7 +129,7 @@ main(int argc, char **argv)
 	struct totals t = {.seeds = 0};
 	/* So that output is not lost if an assertion ends the run. */
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	if (!take_options(argc, argv, &o) || !start_eal())
+	if (!take_options(argc, argv, &o) || !sim_eal_start("1024"))
 		return 2;
 	signal(SIGXFSZ, SIG_IGN); /* disk.c */
 	signal(SIGABRT, on_abort);
