@@ -9,6 +9,8 @@ def a_shard_without_keys_changes_hands(a, x, b, c):
     x.take_over(a)
     a.take_over(x)
     wait_until(lambda: agree(a, x, b, c), "all agree")
+    # For two node timeouts redis-server 7.0 still counts the votes of X's last election, and would win by them with an old epoch.
+    stays(a.leads, "A leads", 4)
     a.kill()
     wait_until(x.leads, "X leads")
     wait_until(x.serves, "X serves clients")
