@@ -52,7 +52,7 @@ leave_ask(struct repl_lcore *first, unsigned words)
 	leave->asked++;
 	set_state(leave, LEAVE_REPLICAS);
 	leave->offset = stream_end(&repl->stream);
-	leave->until_us = words & SHUTDOWN_NOW ? 0 : first->now_us + timeout_us;
+	leave->until_us = words & SHUTDOWN_NOW ? 0 : first->server->now_us + timeout_us;
 	if (!repl_all_acked(repl, leave->offset))
 		repl_ask_acks(first);
 	atomic_store(&repl->group->leaving, true);

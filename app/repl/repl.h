@@ -119,7 +119,7 @@ struct repl_lcore {
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;
-	uint64_t now_us;
+	uint64_t now_us; /* of the last repl_turn(): the lcore may have slept since */
 };
 struct repl_lcore *repl_of(const struct repl *repl, unsigned member);
 

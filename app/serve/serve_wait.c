@@ -22,6 +22,7 @@ serve_begin_wait(struct serve *serve, struct remote_call *p)
 {
 	struct repl_lcore *repl = serve->of.repl;
 	const struct span *argv = p->calls[0].argv;
+	uint64_t now_us = serve->of.server->now_us;
 	int64_t timeout_ms;
 	repl_flush(repl);
 	p->wait_offset = p->client->session.commands > 0 ? stream_end(&repl->node->stream) : 0;
@@ -31,7 +32,7 @@ serve_begin_wait(struct serve *serve, struct remote_call *p)
 	    number_parse(argv[2].at, argv[2].len, &timeout_ms) && timeout_ms >= 0)
 		p->wait_until_us = timeout_ms == 0 || timeout_ms > WAIT_MS_MAX
 					   ? UINT64_MAX
-					   : repl->now_us + (uint64_t)timeout_ms * 1000;
+					   : now_us + (uint64_t)timeout_ms * 1000;
 	session_set_wait(&p->client->session, WAIT_REPLICAS);
 	serve->of.server->blocked++;
 	STAILQ_INSERT_TAIL(&serve->waiting, p, link);
