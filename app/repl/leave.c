@@ -77,6 +77,15 @@ go(struct repl_lcore *l)
 	l->server->wants |= SERVER_WANT_SHUTDOWN;
 }
 
+/* There is one snapshot at a time, and one for replicas goes at their speed. They have had their
+ * shutdown-timeout, so it makes way for the last save (Redis: finishShutdown() kills its child). */
+static void
+end_full_sync(struct repl *repl)
+{
+	if (repl->snapshot_sender != 0 && !repl->file.taking)
+		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
+}
+
 void
 leave_turn(struct repl_lcore *first)
 {
@@ -99,6 +108,7 @@ leave_turn(struct repl_lcore *first)
 		tell(repl, LEAVE_SAVES);
 		break;
 	case LEAVE_SAVING:
+		end_full_sync(repl);
 		if (atomic_load(&repl->file.ended) < leave->save)
 			break;
 		if (atomic_load(&repl->group->save_failed) && !(leave->words & SHUTDOWN_FORCE))

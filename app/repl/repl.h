@@ -157,7 +157,7 @@ void repl_client_gone(struct repl_lcore *l, const struct client *client);
 void repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w);
 /* Returns how many replicas have acknowledged offset, for WAIT. */
 unsigned repl_acked(const struct repl *repl, uint64_t offset);
-/* True: all replicas that are online have. */
+/* True: all replicas have, also those in a full sync (Redis: isReadyToShutdown()). */
 bool repl_all_acked(const struct repl *repl, uint64_t offset);
 void repl_ask_acks(struct repl_lcore *l);
 void repl_info(const struct repl_lcore *l, struct text *out);

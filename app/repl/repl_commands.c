@@ -28,11 +28,12 @@ repl_acked(const struct repl *repl, uint64_t offset)
 bool
 repl_all_acked(const struct repl *repl, uint64_t offset)
 {
-	unsigned online = 0;
-	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
-		online += atomic_load_explicit(&repl->replicas[i].state, memory_order_acquire) ==
-			  REPLICA_ONLINE;
-	return repl_acked(repl, offset) >= online;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
+		const struct replica_entry *e = &repl->replicas[i];
+		if (atomic_load(&e->state) != REPLICA_FREE && atomic_load(&e->acked) < offset)
+			return false;
+	}
+	return true;
 }
 
 void
