@@ -177,3 +177,18 @@ def a_replica_is_given_to_another_primary(a, x, s):
     x.replicate(a)
     same_data(a, x)
     check(x.ask("DBSIZE") == 1000, "nothing of S's is left")
+
+
+@story("A X", spare="S", cluster=False)
+def a_new_role_holds_for_the_next_write(a, x, s):
+    """A script sends REPLICAOF and a write at once. The write meets the new role, and S, which follows X, has what X has."""
+    s.replicate(x)
+    x.pipeline([("REPLICAOF", "NO", "ONE"), ("SET", "leader", "x"), ("WAIT", 0, 1)])
+    same_data(x, s)
+    with x.connect() as link:
+        link.send(("SLAVEOF", *a.address), ("SET", "leader", "a"))
+        answers = [link.receive(), link.receive()]
+    check(isinstance(answers[1], Refusal), f"the write is refused: {answers}")
+    same_data(a, x, s)
+    x.pipeline([("SLAVEOF", "NO", "ONE"), ("SET", "leader", "x")])
+    same_data(x, s)
