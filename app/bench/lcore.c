@@ -2,12 +2,17 @@
  * listen queue does not overflow. */
 #include "app/bench/lcore.h"
 
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <rte_cycles.h>
+#include <rte_errno.h>
 #include <rte_mbuf.h>
 #include <rte_prefetch.h>
 
+#include "app/env/secret.h"
 #include "proto/base/bytes.h"
 
 #define BURST 32
@@ -16,12 +21,70 @@
 #define CONNECTS_PER_TURN 8
 #define CONNECTS_AHEAD    256 /* connections that are not established yet, at most */
 #define CLOSE_US          500000
+#define CONN_SPARE        64
+#define TIME_WAIT_MAX     1024
 
 /* Offsets in a frame, from its first byte. */
 #define ETHER_TYPE       12
 #define ETHER_TYPE_ARP   0x0806
 #define IPV4_DESTINATION 30
 #define ARP_TARGET       38
+
+bool
+bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
+{
+	const struct bench_options *o = b->load->options;
+	const struct port *port = b->port;
+	struct stack_config config = {
+		.host = {.address = o->ip,             .netmask = o->netmask},
+		.gateway = o->gateway,
+		.mtu = port->plan.mtu,
+		.pool = port->data_pool,
+		.control = port->control_pool,
+		.tx_tcp_checksum = port->plan.tx_tcp_checksum,
+		.segmentation = { .mbufs_max = port->plan.tx_mbufs_max,
+                         .prepare = port_prepare_long,
+                         .device = b->port},
+		.conn_max = o->connections / o->addresses + CONN_SPARE,
+		.time_wait_max = TIME_WAIT_MAX,
+		.socket_id = port->socket_id,
+	};
+	flood_init(&b->flood, port, o);
+	clock_init(&b->clock);
+	memcpy(config.host.mac.bytes, port->mac, sizeof(config.host.mac.bytes));
+	tcp_config_defaults(&config.tcp, config.mtu);
+	if (secret_fill(config.secret, sizeof(config.secret)) < 0 ||
+	    secret_fill(&config.seed, sizeof(config.seed)) < 0) {
+		snprintf(error, BENCH_ERROR_MAX, "no randomness: getrandom: %s",
+			 rte_strerror(errno));
+		return false;
+	}
+	bool created = true;
+	for (uint32_t i = 0; i < o->addresses && created; i++) {
+		char name[sizeof("bench_65535_4294967295")];
+		snprintf(name, sizeof(name), "bench_%u_%u", port->id, i);
+		config.host.address = o->ip + i;
+		b->stacks[i] = stack_create(name, &config);
+		created = b->stacks[i] != NULL;
+	}
+	b->conns = calloc(o->connections, sizeof(*b->conns));
+	b->scratch = malloc(b->load->workload.request_max);
+	if (created && b->conns != NULL && b->scratch != NULL)
+		return true;
+	snprintf(error, BENCH_ERROR_MAX, "no memory for %u connections: give EAL more (-m)",
+		 o->connections);
+	return false;
+}
+
+void
+bench_lcore_close(struct bench_lcore *b)
+{
+	for (uint32_t i = 0; i < BENCH_ADDRESSES_MAX; i++)
+		if (b->stacks[i] != NULL)
+			stack_destroy(b->stacks[i]);
+	free(b->conns);
+	free(b->scratch);
+}
 
 /* Returns the number of the stack whose address the frame is for, or 0, whose stack drops frames
  * for other hosts. */
@@ -64,6 +127,8 @@ receive(struct bench_lcore *b, uint64_t now_us)
 	struct rte_mbuf *frames[RING_FRAMES];
 	uint32_t stacks = b->load->options->addresses;
 	uint16_t n = BURST, count = 0;
+	if (b->run_server != NULL)
+		b->run_server(b->server);
 	for (; count < RING_FRAMES && n == BURST; count = (uint16_t)(count + n))
 		n = port_rx(b->port, 0, frames + count, BURST);
 	if (count > 0 && !b->flood.has_mac)

@@ -22,7 +22,13 @@ struct bench_lcore {
 	uint32_t opened;  /* connections opened so far */
 	uint8_t *scratch; /* one request */
 	struct flood flood;
+	/* A turn of a server that shares this thread; NULL: it runs elsewhere. */
+	void (*run_server)(void *server);
+	void *server;
 };
 
+/* Creates the stacks for b->load on b->port. False: error is one line. Close it in either case. */
+bool bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX]);
+void bench_lcore_close(struct bench_lcore *b);
 /* For rte_eal_remote_launch(). Returns when the load is over and the connections are closed. */
 int bench_lcore_main(void *bench_lcore);

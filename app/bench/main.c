@@ -1,7 +1,6 @@
 /* app/bench/main.c - pollis-bench EAL-ARGS -- OPTIONS: starts the port and the stack, runs the load
  * on a worker lcore, shows progress on the main lcore, and prints the report.
  */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,11 +19,8 @@
 #include "app/env/eal.h"
 #include "app/env/port.h"
 #include "app/env/profile.h"
-#include "app/env/secret.h"
 #include "app/net/chunk.h"
 
-#define CONN_SPARE    64
-#define TIME_WAIT_MAX 1024
 #define MBUFS_BASE    8192
 #define MBUFS_MAX     ((1u << 18) - 1)
 #define FRAME_PAYLOAD 1400 /* a little less than the real payload of a full frame */
@@ -93,50 +89,6 @@ start_port(const struct load *load, struct port *port, char error[BENCH_ERROR_MA
 	return port_start(port, id, &plan, CHUNK_PRIVATE_SIZE, error) == 0;
 }
 
-static bool
-create_stack(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
-{
-	const struct bench_options *o = b->load->options;
-	const struct port *port = b->port;
-	struct stack_config config = {
-		.host = {.address = o->ip,             .netmask = o->netmask},
-		.gateway = o->gateway,
-		.mtu = port->plan.mtu,
-		.pool = port->data_pool,
-		.control = port->control_pool,
-		.tx_tcp_checksum = port->plan.tx_tcp_checksum,
-		.segmentation = { .mbufs_max = port->plan.tx_mbufs_max,
-                         .prepare = port_prepare_long,
-                         .device = b->port},
-		.conn_max = o->connections / o->addresses + CONN_SPARE,
-		.time_wait_max = TIME_WAIT_MAX,
-		.socket_id = port->socket_id,
-	};
-	memcpy(config.host.mac.bytes, port->mac, sizeof(config.host.mac.bytes));
-	tcp_config_defaults(&config.tcp, config.mtu);
-	if (secret_fill(config.secret, sizeof(config.secret)) < 0 ||
-	    secret_fill(&config.seed, sizeof(config.seed)) < 0) {
-		snprintf(error, BENCH_ERROR_MAX, "no randomness: getrandom: %s",
-			 rte_strerror(errno));
-		return false;
-	}
-	bool created = true;
-	for (uint32_t i = 0; i < o->addresses && created; i++) {
-		char name[sizeof("bench_4294967295")];
-		snprintf(name, sizeof(name), "bench_%u", i);
-		config.host.address = o->ip + i;
-		b->stacks[i] = stack_create(name, &config);
-		created = b->stacks[i] != NULL;
-	}
-	b->conns = calloc(o->connections, sizeof(*b->conns));
-	b->scratch = malloc(b->load->workload.request_max);
-	if (created && b->conns != NULL && b->scratch != NULL)
-		return true;
-	snprintf(error, BENCH_ERROR_MAX, "no memory for %u connections: give EAL more (-m)",
-		 o->connections);
-	return false;
-}
-
 static int
 finish(const struct load *load)
 {
@@ -170,9 +122,7 @@ run_load(struct process *process, const struct bench_options *options,
 		return fail(error);
 	}
 	b->port = port;
-	flood_init(&b->flood, port, options);
-	clock_init(&b->clock);
-	if (create_stack(b, error)) {
+	if (bench_lcore_open(b, error)) {
 		rte_eal_remote_launch(bench_lcore_main, b, lcores->data[0]);
 		progress_wait(b->load);
 		rte_eal_wait_lcore(lcores->data[0]);
@@ -180,13 +130,9 @@ run_load(struct process *process, const struct bench_options *options,
 	} else {
 		fail(error);
 	}
-	for (uint32_t i = 0; i < BENCH_ADDRESSES_MAX; i++)
-		if (b->stacks[i] != NULL)
-			stack_destroy(b->stacks[i]);
+	bench_lcore_close(b);
 	port_stop(port);
 	load_destroy(b->load);
-	free(b->conns);
-	free(b->scratch);
 	return status;
 }
 

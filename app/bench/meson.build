@@ -6,7 +6,8 @@ bench_lib = static_library('bench',
   c_args: march)
 bench_dep = declare_dependency(link_with: bench_lib, dependencies: [proto_dep, cc.find_library('m')])
 
-executable('pollis-bench', files('flood.c', 'lcore.c', 'main.c'),
+bench_lcore_sources = files('flood.c', 'lcore.c')
+executable('pollis-bench', 'main.c', bench_lcore_sources,
   include_directories: root,
   dependencies: [bench_dep, env_dep, net_dep],
   c_args: dpdk_args,

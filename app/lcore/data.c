@@ -583,7 +583,6 @@ data_main(void *data_lcore)
 	struct data_lcore *d = data_lcore;
 	*running() = d;
 	claim_memory(d, may_use);
-	d->long_cycles = rte_get_tsc_hz() / 1000000 * DATA_LONG_US;
 	stack_announce(d->stack);
 	while (d->phase != DATA_STOPPED)
 		data_turn(d);

@@ -289,6 +289,7 @@ create_data_lcore(struct node *node, unsigned i, char error[NODE_ERROR_MAX])
 	d->index = i + 1;
 	d->wire = &node->wire;
 	d->clock = &node->clock;
+	d->long_cycles = rte_get_tsc_hz() / 1000000 * DATA_LONG_US;
 	d->idle = &node->data_idles[i];
 	d->idles = node->data_idles;
 	d->lcores = node->data_count;
