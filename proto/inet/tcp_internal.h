@@ -183,6 +183,13 @@ tcp_advance(struct tcp *t, tcp_seq ack, struct tcp_accept *out)
 	t->retries = 0;
 }
 
+/* Bytes of an IP packet in front of the payload, without SACK blocks. */
+static inline uint32_t
+tcp_headers_size(const struct tcp *t)
+{
+	return IP_TCP_HEADERS + (t->marks & TCP_MARK_TIMESTAMPS ? TCP_TS_SIZE : 0);
+}
+
 static inline void
 tcp_sample(struct tcp *t, uint64_t took_us)
 {

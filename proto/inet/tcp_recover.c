@@ -348,7 +348,7 @@ plateau_below(uint32_t size)
 bool
 tcp_path_mtu(struct tcp *t, uint16_t mtu, tcp_seq seq, uint64_t now_us)
 {
-	uint32_t headers = IP_TCP_HEADERS + (t->marks & TCP_MARK_TIMESTAMPS ? TCP_TS_SIZE : 0);
+	uint32_t headers = tcp_headers_size(t);
 	if (t->state < TCP_ESTABLISHED || seq_lt(seq, t->snd_una) || !seq_lt(seq, t->snd_nxt))
 		return false;
 	uint32_t size = mtu != 0 ? mtu : plateau_below(t->snd_mss + headers);

@@ -113,12 +113,13 @@ is_hopeless(const struct tcp *t)
 }
 
 /* RFC 2923 2.1: a path may swallow long segments without a word, where a tunnel's "too big" is
- * filtered. If full ones stay unanswered for so long, shorter ones are tried. A peer that was only
+ * filtered. If long ones stay unanswered for so long, shorter ones are tried. A peer that was only
  * gone for a while gets them to the end of the connection, too: so they are not much shorter. */
 static void
 doubt_path(struct tcp *t, uint64_t silent_us, uint64_t now_us)
 {
-	if (silent_us < PATH_DOUBTED_US || t->snd_nxt - t->snd_una < t->snd_mss)
+	uint32_t fits = PATH_DOUBTED_MTU - tcp_headers_size(t);
+	if (silent_us < PATH_DOUBTED_US || t->snd_nxt - t->snd_una <= fits)
 		return;
 	tcp_path_mtu(t, PATH_DOUBTED_MTU, t->snd_una, now_us);
 }
