@@ -10,8 +10,10 @@
  *     STALE      --requests_max of them unanswered and wanted--> PENDING
  *
  * A1  Learns only from frames that answer a pending request or speak to our own address: what
- *     others tell each other, or shout, changes no MAC (at most an entry becomes STALE).
- * A2  At most one request per destination and second (RFC 1122 2.3.2.1).
+ *     others tell each other, or shout, changes no MAC in use (at most an entry becomes STALE). An
+ *     announcement counts as the answer for a PENDING or FAILED entry.
+ * A2  At most one request per destination and second (RFC 1122 2.3.2.1), and one for each claim of
+ *     another MAC.
  * The cache knows addresses, not packets: the caller keeps the packets that wait for an entry (a
  * list of mbufs per entry index, the newest ARP_QUEUE_MAX of them).
  */

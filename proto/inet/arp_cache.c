@@ -79,7 +79,8 @@ arp_set_state(struct arp_cache *cache, struct arp_entry *entry, enum arp_state s
 		[ARP_FREE] = MAY(ARP_PENDING) | MAY(ARP_REACHABLE),
 		[ARP_PENDING] = MAY(ARP_REACHABLE) | MAY(ARP_FAILED) | MAY(ARP_FREE),
 		[ARP_REACHABLE] = MAY(ARP_REACHABLE) | MAY(ARP_STALE) | MAY(ARP_FREE),
-		[ARP_STALE] = MAY(ARP_REACHABLE) | MAY(ARP_PENDING) | MAY(ARP_FREE),
+		[ARP_STALE] =
+			MAY(ARP_REACHABLE) | MAY(ARP_STALE) | MAY(ARP_PENDING) | MAY(ARP_FREE),
 		[ARP_FAILED] = MAY(ARP_REACHABLE) | MAY(ARP_PENDING) | MAY(ARP_FREE),
 	};
 #undef MAY
@@ -312,12 +313,15 @@ hear_of(struct arp_cache *cache, const struct arp_packet *in, uint64_t now_us,
 	}
 	if (entry == NULL || entry->is_static)
 		return;
-	bool asked = entry->state == ARP_PENDING && in->operation == ARP_REPLY;
+	/* A standby announces an address after its owner fell silent: we may be asking. */
+	bool announces = in->sender == in->target;
+	bool asked = announces ? !is_known(entry)
+			       : entry->state == ARP_PENDING && in->operation == ARP_REPLY;
 	if (to_us || asked) {
 		out->resolved = entry->state == ARP_PENDING;
 		out->index = (uint32_t)(entry - cache->entries);
 		learn(cache, entry, in->sender_mac, now_us);
-	} else if (entry->state == ARP_REACHABLE &&
+	} else if ((entry->state == ARP_REACHABLE || announces) &&
 		   memcmp(entry->mac, in->sender_mac, MAC_SIZE) != 0) {
 		/* It may have moved. Connections ask for it at once, and everybody is asked. */
 		become_stale(cache, entry, now_us);

@@ -297,6 +297,45 @@ START_TEST(a_shout_changes_no_mac_but_makes_us_ask)
 }
 END_TEST
 
+/* A gateway fails first, and its standby announces the address some time later (RFC 5798 6.4.2). */
+START_TEST(a_doubted_gateway_is_asked_for_at_once_when_its_standby_announces)
+{
+	start();
+	make_reachable(START);
+	arp_doubt(&cache, PEER, START + 1);
+	ck_assert(resolve(PEER, START + 2).refresh);
+	hear(ARP_REQUEST, PEER, other_mac, 0x0a000009, START + 3);
+	ck_assert(!resolve(PEER, START + 4).refresh);
+	hear(ARP_REQUEST, PEER, other_mac, PEER, START + 5);
+	ck_assert_uint_eq(cache.generation, 1);
+	struct resolved r = resolve(PEER, START + 6);
+	ck_assert(r.refresh);
+	ck_assert_mem_eq(r.request.target_mac, no_mac, 6);
+	ck_assert_mem_eq(r.mac, peer_mac, 6);
+}
+END_TEST
+
+/* RFC 826: the sender of any packet updates the entry that there is for it. */
+START_TEST(an_announcement_answers_requests_that_nobody_answered)
+{
+	for (uint64_t end = START; end <= START + 4 * SECOND; end += SECOND) {
+		struct arp_packet request;
+		uint32_t index;
+		bool failed;
+		start();
+		resolve(PEER, START);
+		for (uint64_t now = START; now <= end; now += SECOND)
+			arp_tick(&cache, now, &request, &index, &failed);
+		hear(ARP_REQUEST, PEER, peer_mac, 0x0a000009, end);
+		ck_assert_int_ne(resolve(PEER, end).answer, ARP_KNOWN);
+		hear(ARP_REQUEST, PEER, other_mac, PEER, end);
+		struct resolved r = resolve(PEER, end);
+		ck_assert_int_eq(r.answer, ARP_KNOWN);
+		ck_assert_mem_eq(r.mac, other_mac, 6);
+	}
+}
+END_TEST
+
 START_TEST(a_new_mac_that_speaks_to_us_raises_the_generation)
 {
 	start();
@@ -494,6 +533,8 @@ main(void)
 			 a_request_for_us_answers_our_own_question_too,
 			 what_others_say_to_others_teaches_nothing,
 			 a_shout_changes_no_mac_but_makes_us_ask,
+			 a_doubted_gateway_is_asked_for_at_once_when_its_standby_announces,
+			 an_announcement_answers_requests_that_nobody_answered,
 			 a_new_mac_that_speaks_to_us_raises_the_generation,
 			 who_claims_our_address_is_a_conflict_and_gets_no_reply,
 			 a_probe_for_our_address_is_answered_and_teaches_nothing,
