@@ -52,8 +52,8 @@ queue_drop(struct stack *stack, uint32_t index)
 	q->count = 0;
 }
 
-static void
-wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
+static struct arp_queue *
+queue_of(struct stack *stack, uint32_t index)
 {
 	struct arp_queue *q = &stack->arp_queues[index];
 	uint32_t address = stack->arp.entries[index].address;
@@ -61,6 +61,13 @@ wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
 		queue_drop(stack, index);
 		q->address = address;
 	}
+	return q;
+}
+
+static void
+wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
+{
+	struct arp_queue *q = queue_of(stack, index);
 	if (q->count == ARP_QUEUE_MAX) { /* the newest are kept (RFC 1122 2.3.2.2) */
 		rte_pktmbuf_free(q->packets[0]);
 		counter_add(&stack->counters.arp_failed, 1);
@@ -148,7 +155,7 @@ neighbour_input(struct stack *stack, const struct arp_packet *arp)
 		send_arp(stack, &outcome.packet, outcome.packet.target_mac);
 	if (!outcome.resolved)
 		return;
-	struct arp_queue *q = &stack->arp_queues[outcome.index];
+	struct arp_queue *q = queue_of(stack, outcome.index);
 	const uint8_t *mac = stack->arp.entries[outcome.index].mac;
 	for (unsigned i = 0; i < q->count; i++) {
 		struct rte_ether_hdr *ether =

@@ -5,6 +5,29 @@
 
 #define BYTES 100u
 
+/* A full cache gives the entry that they wait at to a neighbour whose own frames do not wait. */
+START_TEST(frames_that_wait_for_one_neighbour_never_go_to_another)
+{
+	struct stack_config config = ordinary_config();
+	struct stack *stack = stack_with(&config);
+	struct conn *conn = connect_from(stack, 1, NOW - 2 * STACK_MAC_TRUST_US);
+	struct arp_packet answer = {
+		.operation = ARP_REPLY, .sender = address_of(1), .target = OURS};
+	struct tcp_segment sent;
+	memcpy(answer.sender_mac, conn->flow.destination_mac.bytes, 6);
+	arp_cache_init(&stack->arp, config.host.mac.bytes, config.host.address);
+	for (uint32_t i = 1; i < ARP_CACHE_MAX; i++)
+		ck_assert(arp_add_static(&stack->arp, PEERS + 256 + i, answer.sender_mac));
+	send_segment(stack, 2, syn(2), "", NOW);
+	ck_assert_uint_eq(collect(stack, 2, &sent, NOW), 0);
+	queue(conn, BYTES);
+	ck_assert_uint_eq(collect(stack, 1, &sent, NOW), 1);
+	neighbour_input(stack, &answer);
+	ck_assert_uint_eq(collect(stack, 2, &sent, NOW), 0);
+	stack_destroy(stack);
+}
+END_TEST
+
 START_TEST(a_frame_in_the_drivers_ring_is_not_written_to)
 {
 	static uint8_t first[2048];
@@ -145,7 +168,8 @@ main(void)
 	pool = eal_pool(MBUFS);
 	if (pool == NULL)
 		return 1;
-	return RUN_CASES("resend", a_frame_in_the_drivers_ring_is_not_written_to,
+	return RUN_CASES("resend", frames_that_wait_for_one_neighbour_never_go_to_another,
+			 a_frame_in_the_drivers_ring_is_not_written_to,
 			 a_segment_that_covers_what_has_arrived_is_taken_whole,
 			 when_nothing_is_heard_the_neighbour_is_asked_for,
 			 a_reply_does_not_wait_for_a_neighbour_that_the_cache_has_forgotten,
