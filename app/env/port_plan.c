@@ -152,7 +152,9 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	uint64_t rx = info->rx_offload_capa & profile->rx_offloads & options->rx_offload_mask;
 	uint64_t tx = info->tx_offload_capa & profile->tx_offloads & options->tx_offload_mask;
 	out->rx_offloads = rx & rx_sums;
-	out->rx_checksum_trusted = out->rx_offloads == rx_sums;
+	/* Drivers of cards set flags whatever was asked for. Those of virtual devices must always
+	 * count, since they tell of checksums that the sender has left out. */
+	out->rx_checksums_ignored = options->pci && (rx & RTE_ETH_RX_OFFLOAD_TCP_CKSUM) == 0;
 	/* MBUF_FAST_FREE cannot be used: mbufs are kept for retransmission, and there are two
 	 * pools. The IP header's checksum is five additions, which needs no offload. */
 	out->tx_offloads = tx & RTE_ETH_TX_OFFLOAD_TCP_CKSUM;

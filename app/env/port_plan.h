@@ -45,9 +45,9 @@ struct port_plan {
 	uint64_t rss_hf; /* 0: no RSS; software passes packets to the right lcore */
 	bool pci;
 	bool rx_interrupts, mac_apart;
-	bool isolated;            /* only frames for our MAC address are taken (isolate.h) */
-	bool removal_events;      /* the driver tells when its device goes away */
-	bool rx_checksum_trusted; /* GOOD and BAD flags count; software checks UNKNOWN */
+	bool isolated;             /* only frames for our MAC address are taken (isolate.h) */
+	bool removal_events;       /* the driver tells when its device goes away */
+	bool rx_checksums_ignored; /* software verifies them, whatever the flags say */
 	bool tx_tcp_checksum;
 	/* Of a frame that the device cuts into TCP segments; 0: it does not. */
 	uint16_t tx_mbufs_max;

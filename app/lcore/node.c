@@ -51,6 +51,7 @@ stack_settings(const struct node *node, unsigned lcore, struct stack_config *out
 		.control = port->control_pool,
  /* The device would compute a correct checksum for a frame that was corrupted on purpose. */
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum && !impaired,
+		.rx_checksums_ignored = port->plan.rx_checksums_ignored,
 		.segmentation = { .mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
                          .prepare = port_prepare_long,
                          .device = node->port},

@@ -43,6 +43,7 @@ struct stack_config {
 	struct rte_mempool *pool;
 	struct rte_mempool *control; /* ARP, RST, ICMP, pure ACKs: never starved by data */
 	bool tx_tcp_checksum;        /* the device completes it */
+	bool rx_checksums_ignored;   /* we verify them, whatever the device says */
 	struct stack_segmentation segmentation;
 	uint32_t conn_max, time_wait_max;
 	/* Passive connections that wait for the third segment; beyond, SYN cookies. 0: conn_max /
@@ -71,8 +72,7 @@ struct stack_counters { /* written by the stack's lcore, read by anybody (counte
 	_Atomic uint64_t tx_segmented; /* frames; tx_packets counts what the device made of them */
 	/* segments became shorter; RSTs not sent, by rate limit */
 	_Atomic uint64_t path_mtu, resets_limited;
-	_Atomic uint64_t cookies_sent, cookies_good,
-		cookies_bad;        /* SYNs answered without keeping them */
+	_Atomic uint64_t cookies_sent, cookies_good, cookies_bad; /* SYN cookies */
 	_Atomic uint64_t syns_shed; /* dropped in a flood, which must not delay connections */
 	_Atomic uint64_t evicted_strangers, evicted_orphans,
 		evicted_stalled; /* made room: pressure.c */

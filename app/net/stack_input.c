@@ -597,6 +597,10 @@ stack_input(struct stack *stack, struct rte_mbuf **packets, uint16_t count, uint
 {
 	stack->now_us = now_us;
 	counter_add(&stack->counters.rx_packets, count);
+	if (unlikely(stack->config.rx_checksums_ignored))
+		for (uint16_t i = 0; i < count; i++)
+			packets[i]->ol_flags &=
+				~(RTE_MBUF_F_RX_IP_CKSUM_MASK | RTE_MBUF_F_RX_L4_CKSUM_MASK);
 	for (uint16_t done = 0; done < count;) {
 		uint16_t part = (uint16_t)(count - done);
 		if (part > STACK_BURST_MAX)

@@ -3,10 +3,18 @@ reset, and all packet buffers come back.
 
     PARKED   BLPOP, then one octet a segment          SILENT   SUBSCRIBE, and never read
     ORDINARY connected from the beginning, PING in turn, before and during all this
+
+The full form (greedy_run.py) has 200 such clients, octets out of order, a cluster bus, and compares
+the p99 of 50 ordinary clients. It needs a quiet machine, and half a minute for each shape:
+
+    sudo POLLIS_SHAPE=one /usr/bin/python3 tests/interop/test_greedy.py --full
 """
+import argparse
 import socket
+import sys
 import time
 
+from greedy_run import full
 from lab import NODE_IP, PORT, Lab, check
 
 MBUFS = 4096
@@ -59,6 +67,16 @@ def be_silent(count):
 def in_use(lab):
     return int(lab.dpdk()["data_mbufs_in_use"])
 
+
+parser = argparse.ArgumentParser()
+parser.add_argument("--full", action="store_true", help="the full form, which the other options are for")
+parser.add_argument("--rounds", type=int, default=3)
+parser.add_argument("--seconds", type=float, default=2, help="of each phase that is compared")
+parser.add_argument("--mbufs", type=int, default=MBUFS)
+args = parser.parse_args()
+if args.full:
+    full(args.rounds, args.seconds, args.mbufs)
+    sys.exit(0)
 
 with Lab("--rx-mbufs", str(MBUFS), "--maxclients", "256", "--client-output-buffer-limit", "pubsub 0 0 0", memory=768) as node:
     ordinary = [connect() for _ in range(ORDINARY)]

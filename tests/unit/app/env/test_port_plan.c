@@ -67,14 +67,27 @@ check_plan(const struct rte_eth_dev_info *info, const struct profile *profile,
 	ck_assert_uint_eq(plan->tx_offloads & RTE_ETH_TX_OFFLOAD_MBUF_FAST_FREE, 0);
 	ck_assert_uint_eq(plan->rss_hf & ~info->flow_type_rss_offloads, 0);
 	ck_assert(plan->rss_hf == 0 || (plan->queues > 1 && options->rss_allowed && profile->rss));
-	if (plan->rx_checksum_trusted)
-		ck_assert_uint_eq(plan->rx_offloads & RX_SUMS, RX_SUMS);
+	ck_assert(options->pci || !plan->rx_checksums_ignored);
 	ck_assert_int_eq(plan->tx_tcp_checksum,
 			 (plan->tx_offloads & RTE_ETH_TX_OFFLOAD_TCP_CKSUM) != 0);
 	ck_assert(!plan->rx_interrupts || (options->interrupts && profile->rx_interrupts));
 	ck_assert_int_eq(plan->mac_apart, profile->mac_apart);
 	ck_assert_int_eq(plan->isolated, profile->isolated);
 }
+
+START_TEST(a_profile_can_take_the_checksums_away_from_a_card)
+{
+	struct profile profile = profile_of("net_ice");
+	struct port_options options = usual;
+	struct port_plan plan;
+	options.pci = true;
+	ck_assert(port_plan(device_info("net_ice"), &profile, &options, &plan) == PORT_PLANNED);
+	ck_assert(!plan.rx_checksums_ignored);
+	profile.rx_offloads = 0;
+	ck_assert(port_plan(device_info("net_ice"), &profile, &options, &plan) == PORT_PLANNED);
+	ck_assert(plan.rx_checksums_ignored);
+}
+END_TEST
 
 START_TEST(every_profile_gives_the_plan_that_its_devices_can_take)
 {
@@ -116,7 +129,8 @@ START_TEST(every_profile_gives_the_plan_that_its_devices_can_take)
 			      "%s: %u queues, rings %u/%u, mtu %u", cases[i].driver, plan.queues,
 			      plan.rx_descriptors, plan.tx_descriptors, plan.mtu);
 		ck_assert_msg((plan.rss_hf != 0) == cases[i].rss, "%s", cases[i].driver);
-		ck_assert_msg(plan.rx_checksum_trusted == cases[i].rx_sums, "%s", cases[i].driver);
+		ck_assert_msg((plan.rx_offloads == RX_SUMS) == cases[i].rx_sums, "%s",
+			      cases[i].driver);
 		ck_assert_msg(plan.tx_tcp_checksum == cases[i].tx_sums, "%s", cases[i].driver);
 		ck_assert_msg(plan.rx_interrupts == cases[i].interrupts, "%s", cases[i].driver);
 		ck_assert_msg(plan.mac_apart == cases[i].mac_apart, "%s", cases[i].driver);
@@ -405,7 +419,8 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("port_plan", every_profile_gives_the_plan_that_its_devices_can_take,
+	return RUN_CASES("port_plan", a_profile_can_take_the_checksums_away_from_a_card,
+			 every_profile_gives_the_plan_that_its_devices_can_take,
 			 tcp_segmentation_is_asked_for_where_device_and_profile_have_it,
 			 masks_take_away_and_a_driver_without_a_file_gets_little,
 			 a_wanted_mtu_is_taken_up_to_the_limit_and_refused_past_it,

@@ -110,6 +110,21 @@ START_TEST(only_a_long_segment_leaves_its_checksum_to_the_device)
 }
 END_TEST
 
+START_TEST(a_card_that_was_not_asked_to_verify_is_not_believed)
+{
+	static const uint64_t told[] = {RTE_MBUF_F_RX_L4_CKSUM_GOOD, RTE_MBUF_F_RX_L4_CKSUM_NONE};
+	for (unsigned i = 0; i < RTE_DIM(told); i++) {
+		struct pair p;
+		pair_open(&p);
+		p.ends[1]->config.rx_checksums_ignored = true;
+		p.told = told[i];
+		ck_assert_uint_eq(send_bytes(&p, 100), 100);
+		ck_assert_uint_eq(send_bytes(&p, 400), 100);
+		pair_close(&p);
+	}
+}
+END_TEST
+
 START_TEST(a_device_that_says_nothing_is_not_believed)
 {
 	struct pair p;
@@ -128,5 +143,6 @@ main(void)
 	if (pool == NULL)
 		return 1;
 	return RUN_CASES("offload", only_a_long_segment_leaves_its_checksum_to_the_device,
+			 a_card_that_was_not_asked_to_verify_is_not_believed,
 			 a_device_that_says_nothing_is_not_believed);
 }
