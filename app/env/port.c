@@ -19,6 +19,7 @@
 #include "proto/base/counter.h"
 
 #define POOL_CACHE   256
+#define CACHES_SHARE 8 /* of a pool: the most that all caches hold */
 #define POOL_BURST   (POOL_CACHE + RTE_MEMPOOL_CACHE_MAX_SIZE) /* most that are taken at once */
 #define CONTROL_SIZE (RTE_PKTMBUF_HEADROOM + 256)              /* for ARP, RST and pure ACK */
 #define LINK_WAIT_MS 3000
@@ -69,16 +70,24 @@ limit_taking(struct rte_mempool *pool)
 		rte_ring_set_cons_htd_max(ring, most);
 }
 
+/* An lcore's cache holds up to one and a half times its size, which no other lcore can take. */
+static unsigned
+cache_size(unsigned mbufs)
+{
+	unsigned size = mbufs / CACHES_SHARE / rte_lcore_count() * 2 / 3;
+	return size < POOL_CACHE ? size : POOL_CACHE;
+}
+
 /* The usual ring of a pool has an lcore spin while another one is preempted in the middle of taking
  * mbufs, which lasts for a time slice where nodes share cores. This kind lets it go on. */
 static struct rte_mempool *
-create_pool(const char *name, unsigned count, uint16_t private_size, uint16_t data_size,
-	    int socket_id)
+create_pool(const char *name, unsigned count, unsigned cache, uint16_t private_size,
+	    uint16_t data_size, int socket_id)
 {
 	const char *ops = rte_mbuf_best_mempool_ops();
 	bool usual = rte_mbuf_user_mempool_ops() == NULL && strcmp(ops, "ring_mp_mc") == 0;
 	struct rte_mempool *pool =
-		rte_pktmbuf_pool_create_by_ops(name, count, POOL_CACHE, private_size, data_size,
+		rte_pktmbuf_pool_create_by_ops(name, count, cache, private_size, data_size,
 					       socket_id, usual ? "ring_mt_rts" : ops);
 	if (pool != NULL && usual)
 		limit_taking(pool);
@@ -91,11 +100,11 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 	const struct port_plan *plan = &port->plan;
 	char name[32];
 	snprintf(name, sizeof(name), "data_%u", port->id);
-	port->data_pool = create_pool(name, plan->data_mbufs, private_size, plan->mbuf_data_size,
-				      port->socket_id);
+	port->data_pool = create_pool(name, plan->data_mbufs, cache_size(plan->data_mbufs),
+				      private_size, plan->mbuf_data_size, port->socket_id);
 	snprintf(name, sizeof(name), "control_%u", port->id);
-	port->control_pool =
-		create_pool(name, plan->control_mbufs, 0, CONTROL_SIZE, port->socket_id);
+	port->control_pool = create_pool(name, plan->control_mbufs, POOL_CACHE, 0, CONTROL_SIZE,
+					 port->socket_id);
 	if (port->data_pool != NULL && port->control_pool != NULL) {
 		tsan_show_pool(port->data_pool);
 		tsan_show_pool(port->control_pool);

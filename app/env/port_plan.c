@@ -16,6 +16,7 @@
 /* A connection may have a request and a reply in mbufs at the same time. */
 #define MBUFS_PER_CONN 2
 #define MBUFS_SPARE    4096
+#define MBUFS_CACHED   384 /* by each further data lcore */
 #define MBUFS_MAX      (1u << 18)
 /* Many drivers free a sent mbuf only when its place in the ring is used again, so a ring holds as
  * many as it is long, and each lcore's cache and queues hold some more. */
@@ -115,6 +116,7 @@ plan_pools(const struct port_options *options, struct port_plan *out)
 	uint32_t mbufs = options->mbufs;
 	if (mbufs == 0) {
 		mbufs = rings + MBUFS_SPARE + options->conn_max * MBUFS_PER_CONN;
+		mbufs += (options->data_lcores - 1u) * MBUFS_CACHED;
 		mbufs = (mbufs < MBUFS_MAX ? mbufs : MBUFS_MAX) - 1;
 	}
 	if (mbufs < rings + MBUFS_SPARE / 4)

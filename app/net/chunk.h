@@ -8,6 +8,7 @@
  *                      without a copy
  *     CHUNK_REFERENCE  payload lies elsewhere, unchanged until release(); sent by copy, MSS by MSS
  *     CHUNK_LABEL      the same, and struct chunk lies there, too: in front of it is no mbuf
+ *     CHUNK_HEAP       received payload in an mbuf that is of EAL's heap, not of a pool
  */
 #pragma once
 #include <stdbool.h>
@@ -15,7 +16,7 @@
 
 #include <rte_mbuf.h>
 
-enum chunk_kind { CHUNK_BYTES, CHUNK_REFERENCE, CHUNK_LABEL };
+enum chunk_kind { CHUNK_BYTES, CHUNK_REFERENCE, CHUNK_LABEL, CHUNK_HEAP };
 
 struct chunk {
 	struct rte_mbuf *next; /* in its queue; NULL: last */
@@ -26,7 +27,7 @@ struct chunk {
 	/* Sent by reference: the driver may still read it, so it is never appended to. */
 	bool sealed;
 	bool open; /* conn_room() gave out the space behind its bytes: not freed, sent by copy */
-	void (*release)(void *owner, void *object); /* unless CHUNK_BYTES */
+	void (*release)(void *owner, void *object); /* of a reference or label */
 	void *owner, *object;
 };
 

@@ -11,6 +11,7 @@
  */
 #include "app/net/conn.h"
 
+#include <rte_malloc.h>
 #include <rte_memcpy.h>
 
 #include "app/net/chunk.h"
@@ -19,6 +20,8 @@
 #include "proto/resp/writer.h"
 
 #define SEGMENT_PREFETCH_MAX 2048 /* bytes; longer ones are jumbo frames */
+#define HEAP_ROOM            3072 /* bytes: two full segments */
+#define LOOK_MBUFS           32
 
 uint32_t
 conn_chunk_capacity(const struct conn *conn)
@@ -27,14 +30,32 @@ conn_chunk_capacity(const struct conn *conn)
 	return mss < RESP_ROOM_MAX ? RESP_ROOM_MAX : mss;
 }
 
+/* A queue has got one more mbuf behind its first. A single turn can fill queues with the whole
+ * pool, so shares cannot wait for the next stack_tick(). */
+static inline void
+count_queued(struct stack *stack)
+{
+	if (unlikely(++stack->mbufs_queued % LOOK_MBUFS == 0))
+		stack_set_shares(stack);
+}
+
+static inline void
+mbuf_free(struct rte_mbuf *m)
+{
+	if (unlikely(chunk_of(m)->kind == CHUNK_HEAP))
+		rte_free(m);
+	else
+		rte_pktmbuf_free(m);
+}
+
 static void
 chunk_free(struct rte_mbuf *m)
 {
 	struct chunk c = *chunk_of(m); /* a label is gone after its release */
-	if (c.kind != CHUNK_BYTES)
+	if (c.kind == CHUNK_REFERENCE || c.kind == CHUNK_LABEL)
 		c.release(c.owner, c.object);
 	if (c.kind != CHUNK_LABEL)
-		rte_pktmbuf_free(m);
+		mbuf_free(m);
 }
 
 /* ---- receive ---- */
@@ -51,18 +72,39 @@ mbuf_join(struct rte_mbuf *m, struct rte_mbuf *next)
 	return true;
 }
 
+/* Acknowledged bytes cannot be dropped, and their client may be parked for ever. If they held the
+ * last mbufs, the node would not even hear the command that ends the wait. Returns a copy of m,
+ * which is freed; or m, if there is no memory. */
+static __rte_noinline struct rte_mbuf *
+move_to_heap(struct rte_mbuf *m)
+{
+	const size_t head = sizeof(*m) + CHUNK_PRIVATE_SIZE;
+	uint16_t room = m->data_len > HEAP_ROOM ? m->data_len : HEAP_ROOM;
+	struct rte_mbuf *copy = rte_malloc("unread", head + room, 0);
+	if (copy == NULL)
+		return m;
+	*copy = (struct rte_mbuf){
+		.buf_addr = (uint8_t *)copy + head, .buf_len = room, .nb_segs = 1};
+	chunk_of(copy)->kind = CHUNK_HEAP;
+	mbuf_join(copy, m);
+	return copy;
+}
+
 static void
 rx_append(struct conn *conn, struct rte_mbuf *m)
 {
 	conn->rx_bytes += m->data_len;
+	/* Bytes that the reader has seen do not move. */
+	if (conn->rx_first != NULL && mbuf_join(conn->rx_last, m))
+		return;
+	if (unlikely(conn->stack->short_of_mbufs))
+		m = move_to_heap(m);
 	chunk_of(m)->next = NULL;
 	if (conn->rx_first == NULL) {
 		conn->rx_first = m;
 	} else {
-		/* Bytes that the reader has seen do not move. */
-		if (mbuf_join(conn->rx_last, m))
-			return;
 		chunk_of(conn->rx_last)->next = m;
+		count_queued(conn->stack);
 	}
 	conn->rx_last = m;
 }
@@ -154,7 +196,7 @@ conn_consume(struct conn *conn, uint32_t count)
 		}
 		count -= m->data_len;
 		conn->rx_first = chunk_of(m)->next;
-		rte_pktmbuf_free(m);
+		mbuf_free(m);
 	}
 	if (conn->rx_first == NULL)
 		conn->rx_last = NULL;
@@ -198,6 +240,8 @@ tx_append(struct conn *conn, enum chunk_kind kind)
 		counter_add(&conn->stack->counters.no_mbuf, 1);
 		return NULL;
 	}
+	if (conn->tx_last != NULL)
+		count_queued(conn->stack);
 	tx_link(conn, m, kind);
 	chunk_of(m)->at = (uint8_t *)m->buf_addr + CHUNK_PAYLOAD_OFFSET;
 	return m;

@@ -9,9 +9,9 @@
  *                             keep them all
  *                 1/8 left    a client has none that others could use. SYNs are answered with
  *                             cookies, and data received out of order is dropped (RFC 2018 8: the
- *                             peer still has it)
- *                 1/16 left   of connections whose peer has taken nothing for seconds,
- *                             the one with the longest send queue is reset
+ *                             peer still has it). Data in order is copied to EAL's heap (conn.c)
+ *                 1/16 left   for half a second: of connections whose peer has taken nothing for
+ *                             seconds, the one with the longest send queue is reset
  *     one remote address      has config.source_max connections at most
  *
  * A connection whose peer takes its replies is never ended for another. Eviction frees nothing
@@ -30,6 +30,8 @@
 /* A timeout that has grown so long, without an ACK or with a shut window, is one of several: about
  * twice that time has passed. */
 #define STALLED_US 1000000
+/* Frames that wait for a busy lcore hold mbufs, too. They come back by themselves. */
+#define VERY_LOW_US 500000
 
 /* ---- places ---- */
 
@@ -110,14 +112,20 @@ is_stalled(const struct conn *conn)
 	       (uint64_t)t->rtt.rto_us << t->backoff >= STALLED_US;
 }
 
-static void
-set_shares(struct stack *stack, uint32_t left)
+uint32_t
+stack_set_shares(struct stack *stack)
 {
+	/* Mbufs in the caches of lcores do not count: the one that receives cannot take them. */
+	const struct rte_mempool *pool = stack->config.pool;
+	uint32_t left = rte_mempool_get_ops(pool->ops_index)->get_count(pool);
+	if (left > stack->mbufs_most)
+		stack->mbufs_most = left;
 	stack->scarce_mbufs = left < stack->mbufs_most / SCARCE_SHARE;
 	stack->short_of_mbufs = left < stack->mbufs_most / LOW_SHARE;
 	stack->share = stack->short_of_mbufs ? 0
 		       : stack->scarce_mbufs ? SCARCE_BYTES
 					     : CONN_DIRECT_MAX;
+	return left;
 }
 
 void
@@ -126,10 +134,11 @@ stack_relieve(struct stack *stack)
 	if (stack->now_us < stack->looked_at_us + LOOK_US)
 		return;
 	stack->looked_at_us = stack->now_us;
-	uint32_t left = rte_mempool_avail_count(stack->config.pool);
-	if (left > stack->mbufs_most)
-		stack->mbufs_most = left;
-	set_shares(stack, left);
+	uint32_t left = stack_set_shares(stack);
+	if (left >= stack->mbufs_most / VERY_LOW_SHARE)
+		stack->evict_at_us = 0;
+	else if (stack->evict_at_us == 0)
+		stack->evict_at_us = stack->now_us + VERY_LOW_US;
 	if (!stack->short_of_mbufs)
 		return;
 	struct conn *worst = NULL;
@@ -146,7 +155,7 @@ stack_relieve(struct stack *stack)
 		if (is_stalled(conn) && (worst == NULL || worst->tx_bytes < conn->tx_bytes))
 			worst = conn;
 	}
-	if (worst == NULL || left >= stack->mbufs_most / VERY_LOW_SHARE)
+	if (worst == NULL || stack->evict_at_us == 0 || stack->now_us < stack->evict_at_us)
 		return;
 	counter_add(&stack->counters.evicted_stalled, 1);
 	conn_abort(worst);

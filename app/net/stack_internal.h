@@ -104,9 +104,11 @@ struct stack {
 	/* pressure.c */
 	struct sources sources;
 	uint64_t looked_at_us;
-	uint32_t mbufs_most; /* that were ever free */
-	uint32_t hand;       /* the connection looked at next */
-	uint32_t share;      /* bytes in mbufs, each way, that a client may have */
+	uint64_t evict_at_us;  /* of stalled connections; 0: there are enough mbufs */
+	uint32_t mbufs_most;   /* that were ever free */
+	uint32_t mbufs_queued; /* behind others, ever; it wraps */
+	uint32_t hand;         /* the connection looked at next */
+	uint32_t share;        /* bytes in mbufs, each way, that a client may have */
 	bool scarce_mbufs, short_of_mbufs;
 };
 
@@ -130,6 +132,8 @@ void stack_keep_room(struct stack *stack);   /* a connection was added */
 bool stack_source_allows(struct conn *conn); /* false: too many from there; it was reset */
 void stack_source_gone(struct conn *conn);
 void stack_relieve(struct stack *stack); /* frees mbufs, if they run short */
+/* Sets share, scarce_mbufs and short_of_mbufs. Returns how many data mbufs are free. */
+uint32_t stack_set_shares(struct stack *stack);
 
 /* Connections: stack.c. */
 struct conn *stack_conn_new(struct stack *stack, const struct flow_key *key,

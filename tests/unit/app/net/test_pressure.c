@@ -1,6 +1,8 @@
 /* tests/unit/app/net/test_pressure.c - who makes room when places, mbufs or an address's share run
  * out, and who never does (tests/pkt/ATTACKS.md 21, 23 to 25).
  */
+#include <rte_malloc.h>
+
 #include "tests/unit/app/net/strangers.h"
 
 #include <stdlib.h>
@@ -134,6 +136,9 @@ START_TEST(mbufs_that_run_short_come_from_those_who_misuse_them)
 
 	count += hoard(held + count, 16);
 	stack_tick(stack, now_us += 2000);
+	stack_tick(stack, now_us += 499000);
+	ck_assert_uint_eq(stack_counters(stack)->evicted_stalled, 0); /* it may pass by itself */
+	stack_tick(stack, now_us += 1000);
 	ck_assert_uint_eq(stack_counters(stack)->evicted_stalled, 1);
 	collect(stack, 1, &reply, now_us);
 	ck_assert_uint_eq(reply.flags & TCP_RST, TCP_RST);
@@ -197,6 +202,70 @@ START_TEST(a_client_that_is_not_read_waits_while_mbufs_are_scarce_and_others_are
 	ck_assert_uint_eq(conn_unread(conns[0]), 1400);
 	rte_pktmbuf_free_bulk(held, count);
 	stack_check(stack);
+	stack_destroy(stack);
+}
+END_TEST
+
+START_TEST(mbufs_in_the_cache_of_another_lcore_are_not_free)
+{
+	void *held[MBUFS];
+	struct stack_config config = ordinary_config();
+	config.pool = rte_pktmbuf_pool_create("cached", MBUFS, 256, CHUNK_PRIVATE_SIZE,
+					      RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
+	struct stack *stack = stack_with(&config);
+	stack_tick(stack, NOW);
+	ck_assert_int_eq(rte_mempool_generic_get(config.pool, held, MBUFS, NULL), 0);
+	rte_mempool_generic_put(config.pool, held, 300, rte_mempool_default_cache(config.pool, 1));
+	stack_tick(stack, NOW + 2000);
+	ck_assert(stack->short_of_mbufs);
+	stack_destroy(stack);
+	rte_mempool_free(config.pool);
+}
+END_TEST
+
+START_TEST(long_replies_of_one_turn_leave_mbufs_for_others)
+{
+	struct stack_config config = ordinary_config();
+	struct stack *stack = stack_with(&config);
+	struct conn *conns[12];
+	connect_all(stack, conns, RTE_DIM(conns));
+	stack_tick(stack, NOW);
+	for (unsigned i = 0; i < RTE_DIM(conns); i++)
+		while (!conn_has_its_share(conns[i]))
+			queue(conns[i], 100);
+	ck_assert_uint_gt(rte_mempool_avail_count(pool), MBUFS / 16);
+	stack_destroy(stack);
+}
+END_TEST
+
+/* When its first burst arrives, nobody knows yet that a client will not be read. */
+START_TEST(first_bursts_of_parked_clients_leave_mbufs_for_others)
+{
+	static char text[1401];
+	struct rte_malloc_socket_stats before, after;
+	struct stack_config config = ordinary_config();
+	struct conn *conns[250];
+	config.conn_max = 300;
+	struct stack *stack = stack_with(&config);
+	connect_all(stack, conns, RTE_DIM(conns));
+	stack_tick(stack, NOW);
+	rte_malloc_get_socket_stats(0, &before);
+	for (unsigned i = 0; i < RTE_DIM(conns) * 10; i++) {
+		memset(text, 'a' + (int)(i % 10), 1400);
+		send_segment(stack, i / 10, next_of(conns[i / 10]), text, NOW);
+	}
+	ck_assert_uint_gt(rte_mempool_avail_count(pool), MBUFS / 16);
+	stack_check(stack);
+	for (unsigned i = 0; i < RTE_DIM(conns); i++) {
+		ck_assert_uint_eq(conn_unread(conns[i]), 14000);
+		for (unsigned at = 0; at < 12000; at += 700) {
+			ck_assert_uint_eq(conn_peek(conns[i]).at[699], 'a' + at / 1400);
+			conn_consume(conns[i], 700);
+		}
+		conn_drop_queues(conns[i]);
+	}
+	rte_malloc_get_socket_stats(0, &after);
+	ck_assert_uint_eq(after.alloc_count, before.alloc_count);
 	stack_destroy(stack);
 }
 END_TEST
@@ -357,6 +426,9 @@ main(void)
 		an_address_has_its_share_and_no_more,
 		mbufs_that_run_short_come_from_those_who_misuse_them,
 		a_client_that_is_not_read_waits_while_mbufs_are_scarce_and_others_are_heard,
+		mbufs_in_the_cache_of_another_lcore_are_not_free,
+		long_replies_of_one_turn_leave_mbufs_for_others,
+		first_bursts_of_parked_clients_leave_mbufs_for_others,
 		the_scarcer_mbufs_are_the_less_of_them_a_reply_may_hold,
 		time_wait_holds_the_newest_and_no_connection,
 		hosts_behind_a_nat_reuse_its_ports_at_once,
