@@ -16,7 +16,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Longer than a polling peer is preempted, shorter than the minimum retransmission timeout. */
+/* Longer than a polling peer is preempted. Frames for a near peer may time out before that (5 ms);
+ * TCP then takes the timeout back. */
 #define CONGESTION_STUCK_US 20000
 
 struct congestion {
