@@ -391,19 +391,22 @@ call_tonumber(const struct item *args, uint32_t count, struct item *to)
 	return true;
 }
 
-/* OP_CALL and OP_TAILCALL: both functions leave one value. */
+/* OP_CALL and OP_TAILCALL: both functions leave one value. Further results that the script asks for
+ * are nil, and take the registers of the arguments. */
 static bool
 do_call(struct run *r, uint32_t i)
 {
 	struct item *function = target(r, i);
 	uint32_t first = ARG_A(i) + 1, end = ARG_B(i) != 0 ? ARG_A(i) + ARG_B(i) : r->results_end;
+	bool done = false;
+	if (function->kind == ITEM_CALL)
+		done = call_command(r, function + 1, end - first, function);
+	else if (function->kind == ITEM_TO_NUMBER)
+		done = call_tonumber(function + 1, end - first, function);
 	r->results_end = first;
 	for (uint32_t at = first; at + 1 < ARG_A(i) + ARG_C(i); at++)
 		r->registers[at].kind = ITEM_NIL;
-	if (function->kind == ITEM_CALL)
-		return call_command(r, function + 1, end - first, function);
-	return function->kind == ITEM_TO_NUMBER &&
-	       call_tonumber(function + 1, end - first, function);
+	return done;
 }
 
 static bool (*const instructions[OPCODES])(struct run *r, uint32_t i) = {
@@ -538,12 +541,15 @@ write_item(const struct item *item, struct resp_writer *w)
 		while (count < item->count && item->list[count].kind != ITEM_NIL)
 			count++;
 		resp_array(w, count);
-		for (uint32_t i = 0; i < count; i++)
+		for (uint32_t i = 0; i < count && !w->failed; i++)
 			write_item(&item->list[i], w);
 		break;
 	case ITEM_WORDS:
 		resp_array(w, item->count);
 		resp_bulks(w, item->words, item->count);
+		break;
+	case ITEM_REDIS: /* a table without numbered items */
+		resp_array(w, 0);
 		break;
 	default:
 		resp_null(w);

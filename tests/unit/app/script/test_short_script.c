@@ -140,6 +140,23 @@ START_TEST(what_only_lua_knows_does_not_run_a_command_twice)
 }
 END_TEST
 
+START_TEST(further_results_are_nil_and_every_value_can_be_returned)
+{
+	static const char *const texts[] = {
+		"local n, rest = tonumber(ARGV[1]) return {n, rest == nil}",
+		"local a, b, c = 1, tonumber('7') return {a, b, c}",
+		"local n, err = redis.pcall('reply', ':1\\r\\n') return {n, err == nil}",
+		"return redis",
+		"return {redis, redis.call, tonumber, KEYS, 1}",
+	};
+	struct fixture *f = fixture_create(64 << 20), *lua = fixture_create(64 << 20);
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		ck_assert_msg(same_as_lua(f, lua, texts[i]), "%s needs Lua", texts[i]);
+	fixture_free(f);
+	fixture_free(lua);
+}
+END_TEST
+
 START_TEST(limits_of_calls_bytes_and_lists_are_no_limits_to_scripts)
 {
 	static char text[SCRIPT_MAX];
@@ -326,6 +343,7 @@ main(void)
 	return RUN_CASES("short_script", locks_counters_and_limiters_are_short,
 			 loops_functions_and_other_globals_are_not,
 			 what_only_lua_knows_does_not_run_a_command_twice,
+			 further_results_are_nil_and_every_value_can_be_returned,
 			 limits_of_calls_bytes_and_lists_are_no_limits_to_scripts,
 			 random_scripts_answer_as_in_lua);
 }
