@@ -112,6 +112,7 @@ decrby KEY NUMBER
 del (KEY)+
 discard
 dump KEY
+dump STREAM
 echo VALUE
 eval SCRIPT 1 KEY [VALUE]*
 eval SCRIPT 1 KEY VALUE

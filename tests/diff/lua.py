@@ -4,6 +4,8 @@
     statements      commands of all kinds through redis.call and redis.pcall, with their replies in locals a to d
     return          one of those, or what a library makes of them
 
+Half of the scripts have no prelude, loop or library: a node runs those without Lua (app/script/short_script.h).
+
 A command's words come from the generator of plain calls, so scripts use what clients use. What redis-server 7.0.15 dies of is left out: an
 error that is a table without "err".
 """
@@ -46,6 +48,8 @@ TABLES = ["{}", "{1, 2, 3}", "{1, nil, 3}", "{a=1}", "{{}, {1}, 'x'}", "{ok='fin
           "{[1]=1, [2]=2, [4]=4}", "{[100]=1}", "{[0]=1}", "{[1.5]=2}", "{true, false}", "{1, {ok='in'}, {err='ERR in'}}", "{[true]=1}", "{'a', double=2}"]
 BITS = ["tobit", "tohex", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap"]
 PATTERNS = ["'%a+'", "'.'", "'(%w)(%w)'", "'^a'", "'b$'", "'%'", "'['", "'()'", "'%d-'", "'x*'", "'%f[%w]%w+'", "'(%w)%1'", "'%b()'", "'[^%s]'"]
+NUMERALS = ["' 12 '", "'0x1F'", "'1e2'", "'-0'", "'007'", "'+5'", "'5x'", "'0x'", "'.5'", "'inf'", "'7\\0x'", "'9223372036854775807'"]
+OPERATORS = ["+", "-", "*", "/", "%", "..", "==", "~=", "<", "<=", ">", ">=", "and", "or", "and", "or"]
 
 
 def quoted(word: bytes) -> str:
@@ -66,7 +70,7 @@ class Scripts:
         if r.random() < 0.7:
             return r.choice(self.kept)
         flags = r.choice([None, None, None, b"", b" flags=allow-cross-slot-keys", b" flags=no-writes", b" flags=allow-oom,allow-stale"])
-        new = (b"" if flags is None else b"#!lua%s\n" % flags) + PRELUDE + self.body("KEYS", "ARGV")
+        new = (b"" if flags is None else b"#!lua%s\n" % flags) + (PRELUDE + self.body("KEYS", "ARGV") if r.random() < 0.5 else self.short_body())
         self.kept.append(new)
         return new
 
@@ -125,6 +129,35 @@ class Scripts:
             else:
                 out.append(quoted(word))
         return f"redis.{r.choice(['call', 'pcall', 'pcall'])}({', '.join(out)})"
+
+    # ---- short scripts ----
+
+    def short_body(self) -> bytes:
+        """Assignments may have more or fewer values than names."""
+        r = self.random
+        lines = ["local a, b, c, d = 1, '2', 3.5"]
+        for _ in range(r.randrange(0, 4)):
+            line = f"{', '.join(r.sample(LOCALS, r.choice([1, 1, 2, 3])))} = {self.short_values(0)}"
+            lines.append(line if r.random() < 0.8 else f"if {self.short_value(1)} then {line} end")
+        lines.append(f"return {self.short_values(0)}" if r.random() < 0.5 else "return {a or 'no', b or 'no', c, d}")
+        return "\n".join(lines).encode("latin-1")
+
+    def short_values(self, depth: int) -> str:
+        return ", ".join(self.short_value(depth) for _ in range(self.random.choice([1, 1, 1, 2])))
+
+    def short_value(self, depth: int) -> str:
+        r = self.random
+        shape = r.random() if depth < 3 else 0
+        if shape < 0.4:
+            others = ["KEYS[1]", "ARGV[1]", "ARGV[a]", "#ARGV", "KEYS", "ARGV", "redis", "redis.call", "nil", "true", "false", "{}", "''", "'abc'"]
+            return r.choice(r.choice([LOCALS, NUMBERS, NUMERALS, others]))
+        if shape < 0.55:
+            return self.call("KEYS", "ARGV")
+        if shape < 0.75:
+            return f"{r.choice(['tonumber', 'tonumber', 'tonumber', 'not ', '-', '#'])}({self.short_value(depth + 1)})"
+        if shape < 0.8:
+            return f"{{{self.short_values(depth + 1)}}}"
+        return f"({self.short_value(depth + 1)} {r.choice(OPERATORS)} {self.short_value(depth + 1)})"
 
     # ---- values ----
 
