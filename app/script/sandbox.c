@@ -186,6 +186,15 @@ table_unlocked(lua_State *L)
 	return lua_tocfunction(L, lua_upvalueindex(1))(L);
 }
 
+/* Upvalue: a function of the library table that only reads its first argument. */
+static int
+table_shown(lua_State *L)
+{
+	if (push_shown(L, 1))
+		lua_replace(L, 1);
+	return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
 /* ---- base functions without faults of Lua 5.1.5 ---- */
 
 /* Lua's own one counts with int (CVE-2025-46817). */
@@ -377,8 +386,8 @@ replace_base(lua_State *L)
 static void
 open_libraries(lua_State *L, const char *version)
 {
-	static const char *const writes[] = {"insert",  "remove",   "sort", "setn",
-					     "foreach", "foreachi", NULL};
+	static const char *const writes[] = {"insert", "remove", "sort", "setn", NULL};
+	static const char *const reads[] = {"foreach", "foreachi", NULL};
 	static const char *const matches[] = {"find", "match", "gmatch", "gfind", "gsub", NULL};
 	open_library(L, luaopen_base, "");
 	open_library(L, luaopen_table, LUA_TABLIBNAME);
@@ -387,6 +396,7 @@ open_libraries(lua_State *L, const char *version)
 	replace_base(L);
 	lua_getglobal(L, LUA_TABLIBNAME);
 	guard(L, table_unlocked, writes);
+	guard(L, table_shown, reads);
 	lua_getglobal(L, LUA_STRLIBNAME);
 	guard(L, string_matched, matches);
 	lua_getglobal(L, LUA_MATHLIBNAME);
