@@ -396,14 +396,32 @@ leaf_ref_blobs(const struct tree_node *leaf)
 	}
 }
 
-void
+unsigned
 leaf_release_blobs(struct allocator *a, const struct tree_node *leaf)
 {
+	unsigned count = 0;
 	struct leaf_walk w = {0};
 	while (leaf->had_blobs && leaf_walk(leaf, &w)) {
 		if (w.item.name_blob != NULL)
 			blob_release(a, w.item.name_blob);
 		if (w.item.value_blob != NULL)
 			blob_release(a, w.item.value_blob);
+		count += (unsigned)(w.item.name_blob != NULL) + (w.item.value_blob != NULL);
+	}
+	return count;
+}
+
+void
+leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+		 const struct blob **out)
+{
+	const uint8_t *lengths = leaf_lengths_at(leaf, from);
+	for (unsigned i = 0; i < count; i++, lengths += leaf->place_size) {
+		size_t size = leaf_lengths_size(leaf->shape, lengths);
+		DASSERT(leaf->shape.has_value && lengths[1] == LEAF_BLOB);
+		memcpy(&out[i], texts_at(leaf, lengths, skip) + size - sizeof(void *),
+		       sizeof(void *));
+		__builtin_prefetch(out[i]);
+		skip += size;
 	}
 }

@@ -170,7 +170,11 @@ struct leaf_walk {
 bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
 /* Add or release a reference to each blob of a leaf's items. */
 void leaf_ref_blobs(const struct tree_node *leaf);
-void leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
+/* Returns how many there were. */
+unsigned leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
+/* The values of count items, which must be blobs. They are prefetched, not read. */
+void leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+		      const struct blob **out);
 
 /* Compares as memcmp(); if one name begins with the other, the shorter one comes first. */
 int name_compare(struct span a, struct span b);

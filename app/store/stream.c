@@ -8,7 +8,9 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 
-#define NODES_AT_ONCE 32u /* more are cut off as a whole and freed in steps */
+#define NODES_AT_ONCE 32u    /* more are cut off as a whole and freed in steps */
+#define NODES_COUNTED 256u   /* together, so that their cache misses overlap */
+#define MANY_ENTRIES  16384u /* fewer are counted node by node */
 #define SEQ_SIZE      8u
 
 static const struct shape nodes = {.key_size = 8, .has_value = 1};
@@ -452,6 +454,42 @@ live_at(struct tree_cursor *at)
 	return stream_node_live(tree_item(at).value);
 }
 
+/* The live entries of the nodes from rank first up to end. */
+static uint64_t
+live_in(const struct tree *t, uint64_t first, uint64_t end)
+{
+	const struct blob *blobs[NODES_COUNTED];
+	struct tree_cursor at;
+	uint64_t live = 0;
+	while (first < end) {
+		tree_seek(t, first, &at);
+		unsigned max =
+			end - first < NODES_COUNTED ? (unsigned)(end - first) : NODES_COUNTED;
+		unsigned count = tree_value_blobs(&at, max, blobs);
+		for (unsigned i = 0; i < count; i++)
+			live += stream_node_live((struct span){blobs[i]->bytes, blobs[i]->len});
+		first += count;
+	}
+	return live;
+}
+
+/* Some of the oldest or newest nodes, with fewer than so many entries together. The caller goes on
+ * from there node by node. */
+static struct whole_nodes
+pass_many(const struct tree *t, uint64_t entries, bool newest)
+{
+	struct whole_nodes w = {0, 0};
+	while (entries - w.entries > MANY_ENTRIES && t->count - w.nodes > NODES_COUNTED) {
+		uint64_t first = newest ? t->count - w.nodes - NODES_COUNTED : w.nodes;
+		uint64_t live = live_in(t, first, first + NODES_COUNTED);
+		if (live >= entries - w.entries)
+			break;
+		w.nodes += NODES_COUNTED;
+		w.entries += live;
+	}
+	return w;
+}
+
 static bool
 ends_below(struct tree_cursor *at, struct stream_id id)
 {
@@ -467,7 +505,9 @@ whole_from_front(const struct stream_value *s, const struct stream_trim *trim)
 {
 	struct whole_nodes w = {0, 0};
 	struct tree_cursor at;
-	for (tree_seek(&s->base.items, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+	if (!trim->by_id && trim->limit == 0)
+		w = pass_many(&s->base.items, s->length - trim->length, false);
+	for (tree_seek(&s->base.items, w.nodes, &at); !tree_at_end(&at); tree_next(&at)) {
 		uint64_t live = live_at(&at), left = s->length - w.entries;
 		bool goes = trim->by_id ? ends_below(&at, trim->id)
 					: left > trim->length && left - live >= trim->length;
@@ -484,23 +524,14 @@ static struct whole_nodes
 whole_from_back(const struct stream_value *s, uint64_t length)
 {
 	struct tree_cursor at;
-	uint64_t stays = 0, first = s->base.items.count;
+	struct whole_nodes newest = pass_many(&s->base.items, length, true);
+	uint64_t stays = newest.entries, first = s->base.items.count - newest.nodes;
 	tree_seek(&s->base.items, first, &at);
 	while (stays < length && tree_prev(&at)) {
 		stays += live_at(&at);
 		first--;
 	}
 	return (struct whole_nodes){first, s->length - stays};
-}
-
-static uint64_t
-live_in(const struct tree *t, uint64_t first, uint64_t end)
-{
-	struct tree_cursor at;
-	uint64_t live = 0;
-	for (tree_seek(t, first, &at); first < end; first++, tree_next(&at))
-		live += live_at(&at);
-	return live;
 }
 
 /* The same for MINID: nodes before the one where the ID belongs, which may itself end below it. */

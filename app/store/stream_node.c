@@ -47,7 +47,9 @@ stream_node_open(struct span pack, struct stream_id id)
 uint64_t
 stream_node_live(struct span pack)
 {
-	size_t at = 0;
+	size_t at = LISTPACK_HEAD_SIZE;
+	if (pack.at[at] <= INT8_MAX) /* such a byte is the number itself */
+		return pack.at[at];
 	return (uint64_t)take_number(pack, &at);
 }
 

@@ -20,6 +20,7 @@
 #include "app/store/order.h"
 #include "proto/base/assert.h"
 
+#define BLOBS_PER_STEP  8u /* freeing so many takes about as long as freeing a node */
 #define CHILDREN_FIRST  4u
 #define SPARE_PER_CHUNK (LEAF_MAX / 16)
 /* A node smaller than SMALL_* is joined with a neighbour if the result is at most JOINED_*, which
@@ -287,6 +288,14 @@ tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct 
 		stand_at(c, c->at[0].node, c->at[0].index + n - 1u);
 		tree_next(c);
 	}
+	return n;
+}
+
+unsigned
+tree_value_blobs(struct tree_cursor *c, unsigned max, const struct blob **out)
+{
+	unsigned left = c->at[0].node->count - c->at[0].index, n = max < left ? max : left;
+	leaf_value_blobs(c->at[0].node, c->at[0].index, c->skip, n, out);
 	return n;
 }
 
@@ -873,8 +882,9 @@ tree_release_some(struct allocator *a, struct tree *t, unsigned *steps)
 			n = children(n)[n->count - 1].node;
 		}
 		if (--n->references == 0) {
-			if (n->level == 0)
-				leaf_release_blobs(a, n);
+			unsigned more =
+				n->level == 0 ? leaf_release_blobs(a, n) / BLOBS_PER_STEP : 0;
+			*steps -= more < *steps ? more : *steps;
 			a->release(a, n, n->size);
 		}
 		if (parent == NULL)

@@ -63,6 +63,8 @@ struct item tree_item(struct tree_cursor *c);
 /* As leaf_texts(), for at most max items; the cursor moves behind them. Returns 0 if the next item
  * has a blob or is a number: use tree_item(). */
 unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out);
+/* As leaf_value_blobs(), for at most max items from the cursor on. Returns how many. */
+unsigned tree_value_blobs(struct tree_cursor *c, unsigned max, const struct blob **out);
 /* Goes to the next item, or behind the last one. False: it was there already. */
 bool tree_next(struct tree_cursor *c);
 /* Goes to the previous item. False: there is none, and the cursor stays. */
@@ -96,7 +98,8 @@ void tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob);
 bool tree_copy(struct allocator *a, const struct tree *from, struct tree *to);
 /* Returns another reference to the sequence as it is now (T2), to be released like any tree. */
 struct tree tree_ref(const struct tree *t);
-/* Frees up to *steps nodes and subtracts their number from *steps. True: the tree is empty. */
+/* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts
+ * as several nodes. True: the tree is empty. */
 bool tree_release_some(struct allocator *a, struct tree *t, unsigned *steps);
 void tree_release(struct allocator *a, struct tree *t);
 /* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. Visits

@@ -182,9 +182,51 @@ START_TEST(damaged_payloads_are_refused_or_harmless)
 }
 END_TEST
 
+/* ---- long streams ---- */
+
+/* Entries 1-0 to 100000-0, in nodes of ten. */
+static struct server_fixture *
+open_long_stream(void)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	const struct span argv[] = {
+		SPAN("EVAL"), SPAN("for i = 1, 100000 do redis.call('xadd', 's', i, 'f', 1) end"),
+		SPAN("0")};
+	say(d, "CONFIG SET stream-node-max-entries 10");
+	ck_assert_str_eq(say_words(d, argv, 3), "$-1\r\n");
+	return d;
+}
+
+START_TEST(trimming_of_many_nodes_counts_their_live_entries)
+{
+	struct server_fixture *d = open_long_stream();
+	ck_assert_str_eq(say(d, "XDEL s 5 3000 45000 99000"), ":4\r\n");
+	ck_assert_str_eq(say(d, "XTRIM s MAXLEN ~ 69995 LIMIT 0"), ":29998\r\n");
+	ck_assert_str_eq(say(d, "XTRIM s MINID 46005"), ":16003\r\n");
+	ck_assert_str_eq(say(d, "XTRIM s MAXLEN ~ 25000 LIMIT 0"), ":28986\r\n");
+	ck_assert_str_eq(say(d, "XTRIM s MINID 95001"), ":20010\r\n");
+	keyspace_check(d->group.members[0]->keys);
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(a_step_frees_a_small_part_of_a_deleted_stream)
+{
+	struct server_fixture *d = open_long_stream();
+	unsigned steps = 1;
+	say(d, "DEL s");
+	while (!keyspace_release_some(d->group.members[0]->keys, 128))
+		steps++;
+	ck_assert_uint_ge(steps, 5);
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("stream", streams_are_byte_for_byte_what_redis_makes,
-			 damaged_payloads_are_refused_or_harmless);
+			 damaged_payloads_are_refused_or_harmless,
+			 trimming_of_many_nodes_counts_their_live_entries,
+			 a_step_frees_a_small_part_of_a_deleted_stream);
 }
