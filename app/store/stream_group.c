@@ -9,6 +9,8 @@
 #include "proto/base/assert.h"
 
 #define MS_PER_STEP_BITS 10u /* about a second */
+#define NO_CONSUMER      0u  /* numbers begin at 1 */
+#define ID_NAME_MAX      (STREAM_ID_SIZE + 2)
 
 static const struct shape by_name = {.key_size = 4, .has_value = 1},
 			  by_number = {.key_size = 4, .has_value = 1},
@@ -127,24 +129,46 @@ id_key(uint32_t number, struct stream_id id)
 	return (uint64_t)number << 32 | (step < UINT32_MAX ? step : UINT32_MAX);
 }
 
-static struct span
-id_name(struct stream_id id, uint8_t at[STREAM_ID_SIZE])
+/* Writes how many bytes a number has, then these, the most significant first. Such texts are in the
+ * order of their numbers. Returns the end. */
+static uint8_t *
+put_id_part(uint8_t *at, uint64_t number)
 {
-	stream_id_store(at, id);
-	return (struct span){at, STREAM_ID_SIZE};
+	unsigned len = number == 0 ? 0 : 8 - (unsigned)__builtin_clzll(number) / 8;
+	*at++ = (uint8_t)len;
+	while (len-- > 0)
+		*at++ = (uint8_t)(number >> 8 * len);
+	return at;
+}
+
+static const uint8_t *
+take_id_part(const uint8_t *at, uint64_t *number)
+{
+	*number = 0;
+	for (unsigned len = *at++; len > 0; len--)
+		*number = *number << 8 | *at++;
+	return at;
+}
+
+static struct span
+id_name(struct stream_id id, uint8_t at[ID_NAME_MAX])
+{
+	return (struct span){at, (size_t)(put_id_part(put_id_part(at, id.ms), id.seq) - at)};
 }
 
 static bool
 find_id(const struct tree *t, uint32_t number, struct stream_id id, struct tree_cursor *at)
 {
-	uint8_t name[STREAM_ID_SIZE];
+	uint8_t name[ID_NAME_MAX];
 	return tree_find(t, id_key(number, id), id_name(id, name), at);
 }
 
 struct stream_id
 owned_of(const struct item *item)
 {
-	return stream_id_load(item->name.at);
+	struct stream_id id;
+	take_id_part(take_id_part(item->name.at, &id.ms), &id.seq);
+	return id;
 }
 
 struct stream_pending
@@ -467,7 +491,7 @@ static bool
 insert_owned(struct allocator *a, struct stream_value *s, uint32_t consumer, struct stream_id id)
 {
 	struct tree_cursor at;
-	uint8_t name[STREAM_ID_SIZE];
+	uint8_t name[ID_NAME_MAX];
 	struct item item = {.key = id_key(consumer, id), .name = id_name(id, name)};
 	bool there = tree_find(&s->owned, item.key, item.name, &at);
 	ASSERT(!there);
@@ -489,7 +513,7 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 	    const struct stream_pending *p)
 {
 	struct pending_record record = {p->consumer, p->delivered_ms, p->deliveries};
-	uint8_t name[STREAM_ID_SIZE];
+	uint8_t name[ID_NAME_MAX];
 	struct tree_cursor at, old;
 	struct item item = {.key = id_key(g->number, p->id),
 			    .name = id_name(p->id, name),
@@ -513,6 +537,38 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 		drop_owned(a, s, owner, p->id);
 	}
 	return tree_set_value(a, &s->pending, &at, item.value);
+}
+
+enum put_result
+pending_load(struct allocator *a, struct stream_value *s, const struct stream_group *g,
+	     const struct stream_pending *p)
+{
+	struct pending_record record = {NO_CONSUMER, p->delivered_ms, p->deliveries};
+	uint8_t name[ID_NAME_MAX];
+	struct tree_cursor at;
+	struct item item = {.key = id_key(g->number, p->id),
+			    .name = id_name(p->id, name),
+			    .value = RECORD(&record)};
+	if (tree_find(&s->pending, item.key, item.name, &at))
+		return PUT_OLD;
+	return tree_insert(a, &s->pending, &at, &item) ? PUT_NEW : PUT_FULL;
+}
+
+enum put_result
+pending_assign(struct allocator *a, struct stream_value *s, const struct stream_group *g,
+	       struct stream_id id, uint32_t consumer)
+{
+	struct pending_record record;
+	struct tree_cursor at;
+	if (!find_id(&s->pending, g->number, id, &at))
+		return PUT_OLD;
+	memcpy(&record, tree_item(&at).value.at, sizeof(record));
+	if (record.consumer != NO_CONSUMER)
+		return PUT_OLD;
+	record.consumer = consumer;
+	bool done = insert_owned(a, s, consumer, id) &&
+		    tree_set_value(a, &s->pending, &at, RECORD(&record));
+	return done ? PUT_NEW : PUT_FULL;
 }
 
 enum put_result

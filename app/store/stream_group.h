@@ -83,6 +83,14 @@ bool pending_find(const struct stream_value *s, const struct stream_group *g, st
 /* Makes an entry pending, or changes its consumer, time and deliveries. False: no memory. */
 bool pending_put(struct allocator *a, struct stream_value *s, const struct stream_group *g,
 		 const struct stream_pending *p);
+/* A file has a group's pending entries before its consumers, so Q1 holds only when each entry that
+ * was loaded has been assigned. PUT_OLD: the file is damaged; it has the entry twice, or assigns
+ * one that is not pending. */
+enum put_result pending_load(struct allocator *a, struct stream_value *s,
+			     const struct stream_group *g, const struct stream_pending *p);
+enum put_result pending_assign(struct allocator *a, struct stream_value *s,
+			       const struct stream_group *g, struct stream_id id,
+			       uint32_t consumer);
 /* PUT_OLD: it was pending and is not any more. PUT_NEW: it was not pending. */
 enum put_result pending_remove(struct allocator *a, struct stream_value *s,
 			       const struct stream_group *g, struct stream_id id);

@@ -323,13 +323,10 @@ take_group_number(struct allocator *a, struct stream_value *s, struct rdb_stream
 	return part_of(group_create(a, s, name, &in->group));
 }
 
-/* Consumers are read after the group's pending entries. Until then the group's own number is in the
- * place of the consumer's. */
 static enum rdb_stream_part
 take_pending(struct allocator *a, struct stream_value *s, struct rdb_stream_in *in,
 	     const struct rdb_item *item)
 {
-	struct stream_pending there;
 	switch (in->expects++) {
 	case EXPECTS_PENDING_ID:
 		in->entry.id = stream_id_load(item->bytes.at);
@@ -339,12 +336,8 @@ take_pending(struct allocator *a, struct stream_value *s, struct rdb_stream_in *
 		return RDB_STREAM_TAKEN;
 	default:
 		in->entry.deliveries = item->number;
-		in->entry.consumer = in->group.number;
 		in->expects = --in->pending > 0 ? EXPECTS_PENDING_ID : EXPECTS_CONSUMERS;
-		if (pending_find(s, &in->group, in->entry.id, &there))
-			return RDB_STREAM_BAD;
-		return pending_put(a, s, &in->group, &in->entry) ? RDB_STREAM_TAKEN
-								 : RDB_STREAM_NO_MEMORY;
+		return part_of(pending_load(a, s, &in->group, &in->entry));
 	}
 }
 
@@ -357,20 +350,17 @@ next_expected_consumer(const struct stream_value *s, struct rdb_stream_in *in)
 		return RDB_STREAM_TAKEN;
 	}
 	in->expects = --in->groups > 0 ? EXPECTS_GROUP_NAME : EXPECTS_END;
-	return consumer_pending(s, in->group.number).left == 0 ? RDB_STREAM_TAKEN : RDB_STREAM_BAD;
+	return s->owned.count == s->pending.count ? RDB_STREAM_TAKEN : RDB_STREAM_BAD;
 }
 
 static enum rdb_stream_part
 take_owned(struct allocator *a, struct stream_value *s, struct rdb_stream_in *in,
 	   const struct rdb_item *item)
 {
-	struct stream_pending p;
-	if (!pending_find(s, &in->group, stream_id_load(item->bytes.at), &p) ||
-	    p.consumer != in->group.number)
-		return RDB_STREAM_BAD;
-	p.consumer = in->consumer.number;
-	if (!pending_put(a, s, &in->group, &p))
-		return RDB_STREAM_NO_MEMORY;
+	enum put_result result = pending_assign(a, s, &in->group, stream_id_load(item->bytes.at),
+						in->consumer.number);
+	if (result != PUT_NEW)
+		return part_of(result);
 	return --in->owned > 0 ? RDB_STREAM_TAKEN : next_expected_consumer(s, in);
 }
 
