@@ -214,11 +214,14 @@ wanted_after(const struct call *call, const struct reading *r, uint32_t i,
 	return id;
 }
 
+/* The last entry decides, and is found without going through a node. */
 static bool
 has_above(const struct stream_value *s, struct stream_id after)
 {
-	struct stream_id id;
-	return s != NULL && stream_id_next(&after) && stream_first_from(s, after, &id);
+	if (s == NULL || !stream_id_next(&after))
+		return false;
+	struct stream_walk last = stream_walk(s, after, STREAM_ID_MAX, true);
+	return stream_walk_next(&last);
 }
 
 static bool
