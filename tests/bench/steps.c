@@ -1,13 +1,16 @@
 /* tests/bench/steps.c - measures how long commands on a key with millions of members occupy its
  * lcore, in microseconds.
  *
- *     bench_steps [EAL options: -m 6144 for 10 million members] -- [MEMBERS [LONGEST_US]]
+ *     bench_steps [EAL options: -m 6144 for 10 million members] -- [MEMBERS [LONGEST_US [stream]]]
  *
- * A step is what cannot be interrupted: a group of calls, or one tick of the server, which frees a
- * part of what DEL left. Members are added in an order that is bad for every type. Interruptions by
- * the host take longer than any step, but hit other steps each time. So the whole sequence runs
- * ROUNDS times and the shortest time of each step counts; "once" is the longest time in any round.
- * Status 1: a step took longer than LONGEST_US, if that is given.
+ * A step is what cannot be interrupted: a group of calls, a part of a snapshot, what is loaded of a
+ * file in one turn, or one tick of the server, which frees a part of what DEL or XTRIM left.
+ * Members are added in an order that is bad for every type. Interruptions by the host take longer
+ * than any step, but hit other steps each time. So the whole sequence runs ROUNDS times and the
+ * shortest time of each step counts; "once" is the longest time in any round.
+ * With "stream" the other types are left out.
+ * Status 1: a step took longer than LONGEST_US, if that is given. Loading is shown but not judged:
+ * it takes a whole piece of the file at a time, while clients get -LOADING.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,32 +21,64 @@
 
 #include "app/cmd/command.h"
 #include "app/env/arena.h"
+#include "app/repl/file_pieces.h"
+#include "app/repl/rdb_keys.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"
 
-#define MEMBERS    10000000u
-#define ROUNDS     3u
-#define REQUEST    160u
-#define REPLY_ROOM ((size_t)CALL_BATCH_MAX * RESP_ROOM_MAX)
-#define TICKS_MAX  2000000u /* a million elements need fewer */
-#define SCRAMBLE   0x9e3779b97f4a7c15u
+#define MEMBERS        10000000u
+#define ROUNDS         3u
+#define REQUEST        160u
+#define WORDS          9u
+#define REPLY_ROOM     ((size_t)CALL_BATCH_MAX * RESP_ROOM_MAX)
+#define TICKS_MAX      2000000u /* a million elements need fewer */
+#define SCRAMBLE       0x9e3779b97f4a7c15u
+#define FIRST_MS       1700000000000u
+#define PER_MS         10u /* entries of the stream */
+#define CONSUMERS      10u
+#define SAVE_PART      ((size_t)64 * 1024) /* as in snapshot.c */
+#define FILE_PER_ENTRY 48u                 /* bytes that are enough */
+
+enum work {
+	SADD,
+	ZADD,
+	ZINCRBY,
+	HSET,
+	XADD,
+	XREADGROUP,
+	XGROUP,
+	XTRIM_MAXLEN,
+	XTRIM_MINID,
+	DEL,
+	SAVE,
+	LOAD
+};
 
 struct phase {
-	const char *name, *command;
-	uint32_t share; /* one in so many of MEMBERS */
-	bool numbered;  /* a score precedes the member */
-	bool valued;    /* a value follows it */
+	const char *name;
+	enum work work;
+	uint32_t share; /* a call for one in so many of MEMBERS; 0: a single one */
 	bool anew;      /* begins with an empty keyspace */
 };
 
+/* XTRIM counts the entries of the shorter side, so it takes longest in the middle. */
 static const struct phase phases[] = {
-	{"a set grows",         "SADD",    1, false, false, true },
-	{"DEL of it",           "DEL",     0, false, false, false},
-	{"a sorted set grows",  "ZADD",    1, true,  false, true },
-	{"DEL of it",           "DEL",     0, false, false, false},
-	{"a smaller one grows", "ZADD",    5, true,  false, true },
-	{"its scores change",   "ZINCRBY", 5, true,  false, false},
-	{"a hash grows",        "HSET",    2, false, true,  true },
+	{"a set grows",         SADD,         1,  true },
+        {"DEL of it",           DEL,          0,  false},
+	{"a sorted set grows",  ZADD,         1,  true },
+        {"DEL of it",           DEL,          0,  false},
+	{"a smaller one grows", ZADD,         5,  true },
+        {"its scores change",   ZINCRBY,      5,  false},
+	{"a hash grows",        HSET,         2,  true },
+        {"a stream grows",      XADD,         1,  true },
+	{"it gets a group",     XGROUP,       0,  false},
+        {"a tenth is pending",  XREADGROUP,   10, false},
+	{"it is saved",         SAVE,         0,  false},
+        {"MAXLEN trims half",   XTRIM_MAXLEN, 0,  false},
+	{"it is loaded",        LOAD,         0,  true },
+        {"MINID trims half",    XTRIM_MINID,  0,  false},
+	{"it is loaded",        LOAD,         0,  true },
+        {"DEL of it",           DEL,          0,  false},
 };
 #define PHASES (sizeof(phases) / sizeof(phases[0]))
 
@@ -55,6 +90,9 @@ struct bench {
 	struct resp_writer writer;
 	struct resp_parser parser;
 	uint32_t members;
+	unsigned first; /* phase */
+	uint8_t *file;
+	size_t file_len, file_size;
 	float *least[PHASES]; /* us per step */
 	uint32_t steps[PHASES], room;
 	float once[PHASES];
@@ -68,21 +106,42 @@ no_room(struct resp_writer *w, size_t need)
 	return false; /* the buffer has room for the replies of a whole group */
 }
 
-static size_t
-render(const struct phase *phase, uint32_t number, uint8_t *out)
+static void
+command_line(const struct bench *b, enum work work, uint32_t number, char line[REQUEST])
 {
-	uint64_t scrambled = (number + 1) * SCRAMBLE;
-	const char *argv[5] = {phase->command, "key"};
-	char score[16], member[20];
-	size_t argc = 2, len;
-	snprintf(score, sizeof(score), "%u", (uint32_t)(scrambled >> 40));
-	snprintf(member, sizeof(member), "%016llx", (unsigned long long)scrambled);
-	if (phase->numbered)
-		argv[argc++] = score;
-	if (phase->share > 0)
-		argv[argc++] = member;
-	if (phase->valued)
-		argv[argc++] = "0123456789abcdef";
+	uint64_t member = (number + 1) * SCRAMBLE;
+	if (work == SADD)
+		snprintf(line, REQUEST, "SADD key %016lx", member);
+	else if (work == ZADD || work == ZINCRBY)
+		snprintf(line, REQUEST, "%s key %lu %016lx", work == ZADD ? "ZADD" : "ZINCRBY",
+			 member >> 40, member);
+	else if (work == HSET)
+		snprintf(line, REQUEST, "HSET key %016lx 0123456789abcdef", member);
+	else if (work == XADD)
+		snprintf(line, REQUEST, "XADD key %lu-* field %016lx", FIRST_MS + number / PER_MS,
+			 member);
+	else if (work == XGROUP)
+		snprintf(line, REQUEST, "XGROUP CREATE key group 0");
+	else if (work == XREADGROUP)
+		snprintf(line, REQUEST, "XREADGROUP GROUP group c%u COUNT 1 STREAMS key >",
+			 number % CONSUMERS);
+	else if (work == XTRIM_MAXLEN)
+		snprintf(line, REQUEST, "XTRIM key MAXLEN %u", b->members / 2);
+	else if (work == XTRIM_MINID)
+		snprintf(line, REQUEST, "XTRIM key MINID %lu", FIRST_MS + b->members / 2 / PER_MS);
+	else
+		snprintf(line, REQUEST, "DEL key");
+}
+
+static size_t
+render(const struct bench *b, enum work work, uint32_t number, uint8_t *out)
+{
+	const char *argv[WORDS];
+	char line[REQUEST], *rest = line;
+	size_t argc = 0, len;
+	command_line(b, work, number, line);
+	while (rest != NULL)
+		argv[argc++] = strsep(&rest, " ");
 	len = (size_t)snprintf((char *)out, REQUEST, "*%zu\r\n", argc);
 	for (size_t i = 0; i < argc; i++)
 		len += (size_t)snprintf((char *)out + len, REQUEST - len, "$%zu\r\n%s\r\n",
@@ -111,17 +170,17 @@ static bool
 run_group(struct bench *b, unsigned phase, uint32_t from, uint32_t count)
 {
 	static const struct resp_limits limits = {.bulk_max = 1u << 20};
-	struct span argv[CALL_BATCH_MAX][5];
+	struct span argv[CALL_BATCH_MAX][WORDS];
 	struct call calls[CALL_BATCH_MAX];
 	size_t lens[CALL_BATCH_MAX];
 	for (uint32_t i = 0; i < count; i++)
-		lens[i] = render(&phases[phase], from + i, b->requests[i]);
+		lens[i] = render(b, phases[phase].work, from + i, b->requests[i]);
 	b->writer.at = b->replies;
 	b->writer.end = b->replies + sizeof(b->replies);
 	uint64_t begun = rte_rdtsc();
 	for (uint32_t i = 0; i < count; i++) {
 		struct resp_command command;
-		if (resp_parse(&b->parser, &limits, b->requests[i], lens[i], argv[i], 5,
+		if (resp_parse(&b->parser, &limits, b->requests[i], lens[i], argv[i], WORDS,
 			       &command) != RESP_OK)
 			return false;
 		calls[i] = (struct call){
@@ -135,9 +194,9 @@ run_group(struct bench *b, unsigned phase, uint32_t from, uint32_t count)
 	return b->writer.at > b->replies && b->replies[0] != '-';
 }
 
-/* The first step is DEL, each tick that frees something is another one. */
+/* The first step is the call, each tick that frees something is another one. */
 static bool
-run_delete(struct bench *b, unsigned phase)
+run_single(struct bench *b, unsigned phase)
 {
 	uint32_t step = 1;
 	if (!run_group(b, phase, 0, 1))
@@ -150,12 +209,68 @@ run_delete(struct bench *b, unsigned phase)
 	return !b->server->digging;
 }
 
+/* Does what snapshot.c does with a large key. */
+static bool
+run_save(struct bench *b, unsigned phase)
+{
+	static uint8_t part[SAVE_PART];
+	struct keyspace *keys = b->server->keys;
+	struct rdb_writer w;
+	struct key key;
+	uint64_t begun = rte_rdtsc();
+	keyspace_key(keys, SPAN("key"), &key);
+	struct entry *held = keyspace_ref(keys, keyspace_find(keys, &key, FIRST_MS));
+	if (held == NULL)
+		return false;
+	struct rdb_value_out out = rdb_value_out(held, &b->server->rules, RDB_TIMES_KEPT);
+	const struct rdb_write_key head = {SPAN("key"), out.type, RDB_NO_EXPIRE, RDB_NO_IDLE,
+					   RDB_NO_FREQ};
+	bool whole = false;
+	rdb_writer_init(&w, &(struct rdb_writer_options){0});
+	b->file_len = 0;
+	for (uint32_t step = 0; !whole && b->file_len + SAVE_PART <= b->file_size; step++) {
+		bool fits = rdb_writer_window(&w, part, SAVE_PART);
+		if (step == 0)
+			fits = rdb_write_header(&w, RDB_DIALECT_REDIS) && rdb_write_key(&w, &head);
+		whole = fits && rdb_value_write(&w, &out);
+		size_t len = rdb_writer_take(&w);
+		note(b, phase, step, begun);
+		memcpy(b->file + b->file_len, part, len);
+		b->file_len += len;
+		begun = rte_rdtsc();
+	}
+	whole = whole && rdb_writer_window(&w, b->file + b->file_len, b->file_size - b->file_len) &&
+		rdb_write_end(&w);
+	b->file_len = w.total;
+	keyspace_let_go(keys, held);
+	return whole;
+}
+
+/* Does what rdb_load.c does with the pieces of a file. */
+static bool
+run_load(struct bench *b, unsigned phase)
+{
+	static struct rdb_keys keys;
+	bool good = true;
+	size_t at = 0;
+	rdb_keys_init(&keys, b->server, &b->arena, b->file_len);
+	for (uint32_t step = 0; good && !keys.done && at < b->file_len; step++) {
+		struct span in = {b->file + at, RTE_MIN(FILE_PIECE_SIZE, b->file_len - at)};
+		uint64_t begun = rte_rdtsc();
+		good = rdb_keys_read(&keys, &in) == RDB_KEYS_TAKEN;
+		note(b, phase, step, begun);
+		at = (size_t)(in.at - b->file);
+	}
+	rdb_keys_free(&keys);
+	return good && keys.done && keys.count == 1;
+}
+
 static bool
 open_server(struct bench *b)
 {
 	struct server_options options = {.config = &b->config,
 					 .allocator = &b->arena,
-					 .unix_ms = 1700000000000,
+					 .unix_ms = FIRST_MS,
 					 .now_us = 1000000,
 					 .version = "bench"};
 	b->server = server_create(&options);
@@ -180,8 +295,12 @@ run_phase(struct bench *b, unsigned phase)
 		close_server(b);
 	if (b->server == NULL && !open_server(b))
 		return false;
+	if (p->work == SAVE)
+		return run_save(b, phase);
+	if (p->work == LOAD)
+		return run_load(b, phase);
 	if (p->share == 0)
-		return run_delete(b, phase);
+		return run_single(b, phase);
 	bool good = true;
 	for (uint32_t i = 0; i < b->members / p->share && good; i += CALL_BATCH_MAX)
 		good = run_group(b, phase, i, CALL_BATCH_MAX);
@@ -194,7 +313,7 @@ report(const struct bench *b, unsigned long longest_us)
 {
 	bool good = true;
 	printf("%-20s %9s %9s %11s %9s\n", "", "steps", "mean us", "longest us", "once us");
-	for (unsigned phase = 0; phase < PHASES; phase++) {
+	for (unsigned phase = b->first; phase < PHASES; phase++) {
 		double sum = 0;
 		float longest = 0;
 		for (uint32_t i = 0; i < b->steps[phase]; i++) {
@@ -203,10 +322,12 @@ report(const struct bench *b, unsigned long longest_us)
 		}
 		printf("%-20s %9u %9.1f %11.1f %9.1f\n", phases[phase].name, b->steps[phase],
 		       sum / b->steps[phase], longest, b->once[phase]);
-		good &= longest_us == 0 || longest <= (float)longest_us;
+		good &= longest_us == 0 || phases[phase].work == LOAD ||
+			longest <= (float)longest_us;
 	}
 	if (longest_us > 0)
-		printf("%s: no step longer than %lu us\n", good ? "ok" : "NOT MET", longest_us);
+		printf("%s: no step longer than %lu us; loading is not judged\n",
+		       good ? "ok" : "NOT MET", longest_us);
 	return good;
 }
 
@@ -221,11 +342,17 @@ main(int argc, char **argv)
 	b.members = argc > used + 1 ? (uint32_t)strtoul(argv[used + 1], NULL, 10) : MEMBERS;
 	b.room = b.members + 1;
 	b.writer.sink = &sink;
-	bool good = config_init(&b.config) && arena_allocator_init(&b.arena, 0, 0, false) == 0;
+	b.file_size = (size_t)b.members * FILE_PER_ENTRY + 2 * SAVE_PART;
+	b.file = malloc(b.file_size);
+	if (argc > used + 3 && strcmp(argv[used + 3], "stream") == 0)
+		while (phases[b.first].work != XADD)
+			b.first++;
+	bool good = b.file != NULL && config_init(&b.config) &&
+		    arena_allocator_init(&b.arena, 0, 0, false) == 0;
 	for (unsigned i = 0; i < PHASES && good; i++)
 		good = (b.least[i] = calloc(b.room, sizeof(*b.least[i]))) != NULL;
 	for (unsigned i = 0; i < ROUNDS * PHASES && good; i++)
-		good = run_phase(&b, i % PHASES);
+		good = i % PHASES < b.first || run_phase(&b, i % PHASES);
 	bool met = good && report(&b, argc > used + 2 ? strtoul(argv[used + 2], NULL, 10) : 0);
 	if (!good)
 		fputs("bench_steps: not enough memory for so many members, or a reply is an "
@@ -235,6 +362,7 @@ main(int argc, char **argv)
 		close_server(&b);
 	for (unsigned i = 0; i < PHASES; i++)
 		free(b.least[i]);
+	free(b.file);
 	config_free(&b.config);
 	rte_eal_cleanup();
 	return met ? EXIT_SUCCESS : EXIT_FAILURE;
