@@ -21,9 +21,9 @@ has_stale_slot(const struct cluster *c, const struct bus_head *request, uint16_t
 	return false;
 }
 
-/* Not needed for safety; it keeps two replicas of one primary from winning one after the other.
- * Gone in Valkey 8.1. Redis refuses manual failovers for it, too: the second one away from the same
- * primary within 2T gets no votes.
+/* This rule is not needed for safety; it keeps two replicas of one primary from winning one after
+ * the other. Valkey 8.1 dropped it. Redis refuses manual failovers for it, too: the second one away
+ * from the same primary within 2T gets no votes.
  */
 static bool
 voted_just_now(const struct cluster *c, const struct node *primary, const struct bus_head *request)

@@ -31,8 +31,12 @@ enum ballot {
 
 const char *ballot_name(enum ballot ballot);
 
-/* Pure. request: an AUTH_REQUEST of the known node; *stale_slot is set with BALLOT_STALE_SLOTS. */
+/*
+ * Decides on an AUTH_REQUEST of a known node, and changes nothing. *stale_slot is set with
+ * BALLOT_STALE_SLOTS.
+ */
 enum ballot ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *request,
 			  uint16_t *stale_slot);
+/* Acts on ballot_decide(): records and sends the vote (B1), or traces the refusal (B2). */
 void ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *request,
 		       struct effects *out);

@@ -126,7 +126,7 @@ check_persist(const struct cluster *c)
 	ASSERT(c->live.last_vote_epoch <= c->live.current_epoch);
 	ASSERT(c->flying_number == 0 || c->flying_number == c->live_number);
 	ASSERT(c->durable_number <= c->live_number);
-	/* Whatever is decided and not on its way is wanted. */
+	/* A decided epoch is saved, is being saved, or has a save requested. */
 	uint64_t on_its_way =
 		c->flying_number != 0 ? c->flying.current_epoch : c->durable.current_epoch;
 	ASSERT(c->save_wanted || on_its_way == c->live.current_epoch);

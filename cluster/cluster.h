@@ -115,24 +115,31 @@ struct cluster_event {
 	const char *ip, *own_ip; /* text, NUL-terminated; NULL: unknown */
 };
 
-/* Bytes for a view of nodes_max nodes (at most CLUSTER_NODES_MAX), aligned as for malloc. */
+/*
+ * Returns the bytes needed for nodes_max nodes (at most CLUSTER_NODES_MAX). The memory must be
+ * aligned as by malloc.
+ */
 size_t cluster_size(uint32_t nodes_max);
-/* A new node that knows only itself, primary without slots, id and shard id drawn from prng. Then
- * nodes_file_read() may replace that. */
+/*
+ * Creates in mem a primary without slots that knows only itself, with an id and shard id drawn from
+ * seed. nodes_file_read() may then replace that state.
+ */
 struct cluster *cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *config,
 			       uint64_t seed, uint64_t now_ms);
 struct cluster_config *cluster_config(struct cluster *c);
 
-/* Replaces what is in out. */
+/* Handles one event. Its effects replace the contents of out. */
 void cluster_step(struct cluster *c, const struct cluster_event *event,
 		  const struct cluster_facts *facts, struct effects *out);
-/* A client's message for the other nodes, or those of our shard: effects as by a step. */
+/* Sends a client's message to the other nodes, or to our shard's. Fills out as a step does. */
 void cluster_publish(struct cluster *c, bool shard, const struct bus_publish *publish,
 		     const struct cluster_facts *facts, struct effects *out);
-/* Before a step: this process did not run from then until then, though it would have. Silence of
- * that time is our own and suspects nobody (failure.h F4). */
+/*
+ * Reports, before a step, that this process was stalled from from_ms to until_ms. Peers are not
+ * suspected for silence during that time (failure.h F4).
+ */
 void cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms);
-/* When a CLUSTER_TICK is due, monotonic ms; at most CLUSTER_TICK_MS after the last. */
+/* Returns when CLUSTER_TICK is due, in monotonic ms: at most CLUSTER_TICK_MS after the last. */
 uint64_t cluster_next_at(const struct cluster *c);
 
 /* CLUSTER and its subcommands, except those about keys (KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT),
@@ -141,12 +148,17 @@ uint64_t cluster_next_at(const struct cluster *c);
 void cluster_command(struct cluster *c, const struct span *argv, uint32_t argc,
 		     const struct cluster_facts *facts, struct resp_writer *w, struct effects *out);
 
-/* CLUSTER SETSLOT slot NODE node, where it depends on how many keys the slot holds: facts.slot_keys
- * has to tell that. False: it does not. */
+/*
+ * Returns true for a CLUSTER SETSLOT slot NODE node whose outcome depends on the number of keys in
+ * *slot. The caller must then supply that number in facts.slot_keys.
+ */
 bool cluster_setslot_counts(const struct cluster *c, const struct span *argv, uint32_t argc,
 			    uint16_t *slot);
-/* Such a command found no key, and keys may still come into the slot: from now on, and until it has
- * run, none does. The caller publishes the slots and counts again. False: it may run. */
+/*
+ * If such a command found the slot empty but keys could still be added, closes the slot to new keys
+ * until the command has run. The caller then publishes the slots and counts again. Returns false if
+ * the command may run now.
+ */
 bool cluster_setslot_closes(struct cluster *c, const struct span *argv, uint32_t argc,
 			    uint32_t keys);
 

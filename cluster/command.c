@@ -139,8 +139,10 @@ static const struct {
 	const char *name;
 	int arity; /* with "CLUSTER" and the subcommand; negative: at least */
 	command_function run;
-	/* It need not be synced (persist.h P3): Redis does not fsync either, and redis-cli
-	 * --cluster fix and reshard send some a slot. */
+	/*
+	 * The command's save needs no fsync (persist.h P3). Redis does none either, and redis-cli
+	 * --cluster fix and reshard send several such commands per slot.
+	 */
 	bool unsynced;
 } commands[] = {
 	{"addslots",              -3, command_addslots,              true },

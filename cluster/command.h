@@ -28,14 +28,15 @@ struct request { /* one CLUSTER command under way */
 
 bool request_is(const struct request *r, uint32_t at,
 		const char *word); /* without case; word in lower case */
-/* The node of that id; NODE_NONE: none. */
+/* Returns the node whose id is argv[at], or NODE_NONE. */
 uint32_t request_node(const struct request *r, uint32_t at);
+/* Parses argv[at] as a slot. False: the error has been written. */
 bool request_slot(const struct request *r, uint32_t at, uint16_t *slot);
-/* Without a reply. */
+/* As request_slot(), but writes no error. */
 bool request_slot_read(const struct request *r, uint32_t at, uint16_t *slot);
 void reply_ok(const struct request *r);
 void reply_unknown_node(const struct request *r, uint32_t at);
-/* Redis's answer where the number of arguments passes the table and fits no form. */
+/* Writes Redis's error for arguments that pass the arity check but fit no form. */
 void reply_no_such_form(const struct request *r);
 
 /* ---- subcommands, by file ---- */

@@ -29,7 +29,7 @@ reply_refusal(const struct request *r, const char *error)
 
 /* ---- MEET ---- */
 
-/* The one way to write an address, as it stands in everybody's table. False: it is none. */
+/* Converts an address to the canonical text that all nodes use. False: it is invalid. */
 static bool
 take_ip(struct span word, char ip[BUS_IP_LEN])
 {

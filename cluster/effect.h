@@ -11,7 +11,7 @@
 
 #include "proto/bus/msg.h"
 
-/* Every slot dropped, every link closed, two broadcasts to everybody. */
+/* This is enough to drop every slot, close every link and broadcast twice. */
 #define EFFECTS_MAX         32768
 #define EFFECT_TRACES_MAX   8192 /* beyond so many effects a TRACE is only counted */
 #define EFFECT_MESSAGES_MAX 64
@@ -28,8 +28,10 @@ enum effect_kind {
 	EFFECT_CONNECT, /* node: open link to its ip and cport */
 	EFFECT_CLOSE,   /* link */
 	EFFECT_SEND,    /* link, msg */
-	/* Who serves which slot, or whether the cluster is ok, has changed:
-	 * publish (slots_served_here(), view). */
+	/*
+	 * Slot owners or the cluster state have changed, and must be published
+	 * (slots_served_here()).
+	 */
 	EFFECT_SLOTS,
 	/* We are now a primary (node NONE) or replicate node: address or identity changed. number:
 	 * ROLE_OTHER_SHARD, if it has not the history of the keys that we hold. */
@@ -38,7 +40,7 @@ enum effect_kind {
 	EFFECT_PAUSE_WRITES, /* number: until (monotonic ms); 0: end the pause */
 	EFFECT_DROP_SLOT,    /* slot: lost while it held keys: delete them */
 	EFFECT_DROP_ALL,     /* RESET of a replica: empty the keyspace */
-	EFFECT_PUBLISHED,    /* msg: the frame that came in; tell who listens here */
+	EFFECT_PUBLISHED,    /* msg: a received message for our subscribers */
 	/* Trace, node, number: something worth a log line, a counter, or a checker's look. */
 	EFFECT_TRACE,
 };

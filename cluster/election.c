@@ -89,7 +89,7 @@ election_rank(const struct cluster *c)
 	uint32_t rank = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		/* One that is itself FAIL will not bid; Redis counts it. */
+		/* A replica marked FAIL will not stand, so we skip it; Redis counts it. */
 		if (!n->in_use || !node_is_replica(n) || n->primary != me->primary ||
 		    node_has(n, NODE_NOFAILOVER | NODE_FAIL))
 			continue;
@@ -162,7 +162,7 @@ static void
 note_refusal(struct cluster *c, enum election_refusal refusal, struct effects *out)
 {
 	struct election *e = &c->election;
-	/* Nothing has been asked yet: nothing is owed to the lock between attempts. */
+	/* No votes were requested yet, so the next attempt need not wait. */
 	if (e->state == ELECTION_WAITING)
 		e->start_at_ms = 0;
 	move_to(c, ELECTION_IDLE);
@@ -215,14 +215,14 @@ follow_rank(struct cluster *c)
 	e->start_at_ms += rank_delay_ms(c);
 }
 
-/* L5 */
+/* Returns whether our vote requests carry FORCE_ACK (election.h L5). */
 static bool
 forces(const struct cluster *c)
 {
 	return c->config.fast_election || c->manual.state == MANUAL_CAN_START;
 }
 
-/* Only as long as nothing newer is decided: the request is for the epoch it was made for. */
+/* A request is valid only for its own epoch, so none is sent once the current epoch moves on. */
 static bool
 may_request(const struct cluster *c)
 {
@@ -244,7 +244,7 @@ ask(struct cluster *c, struct effects *out)
 	move_to(c, ELECTION_ASKING);
 	ASSERT(c->live.current_epoch < EPOCH_MAX);
 	e->epoch = ++c->live.current_epoch;
-	/* We have had our say in this epoch: once we have won we are a voter, and a rival's
+	/* Our own vote in this epoch is spent: once we have won we are a voter, and a rival's
 	 * request for the same epoch that comes late must not find our vote unspent. Redis leaves
 	 * that open (found by the simulator).
 	 */

@@ -56,7 +56,10 @@ enum election_refusal { /* why a replica does not bid (RULES.md A26, A27) */
 			ELECTION_NEVER_SYNCED,  /* we hold no whole data set of its shard */
 			ELECTION_DATA_TOO_OLD,
 			ELECTION_DATA_STALLED, /* our data lcores stand still */
-			/* The old keys are gone, the new ones not all here; on command, too. */
+			/*
+			 * A full sync has replaced only part of the keys. This stops manual
+			 * failovers too.
+			 */
 			ELECTION_LOADING,
 			ELECTION_REFUSAL_COUNT,
 };
@@ -84,9 +87,12 @@ const char *election_refusal_name(enum election_refusal refusal);
 const char *vote_ignored_name(enum vote_ignored ignored);
 
 bool voter_set_has(const struct voter_set *votes, uint32_t voter);
-/* The node loses its place: so does its vote. */
+/* Removes the vote of a node that leaves the view. */
 void voter_set_drop(struct voter_set *votes, uint32_t voter);
-/* Pure: may we bid? manual: a manual failover asks (RULES.md A26: it overrides age and switch). */
+/*
+ * Decides whether we may start an election, and changes nothing. manual overrides the age of our
+ * data and cluster-replica-no-failover (RULES.md A26).
+ */
 enum election_refusal election_decide(const struct cluster *c, bool manual);
 /* How many replicas of our primary have more of its data, ties by smaller id (RULES.md A29). */
 uint32_t election_rank(const struct cluster *c);
@@ -94,15 +100,18 @@ uint32_t election_rank(const struct cluster *c);
 uint32_t election_shard_rank(const struct cluster *c);
 uint64_t election_timeout_ms(const struct cluster *c);
 uint64_t election_retry_ms(const struct cluster *c);
-/* A link came up while we ask: that voter has not heard us. */
+/* Repeats our vote request to a node whose link came up during the election. */
 void election_ask_again(struct cluster *c, uint32_t node, struct effects *out);
-/* Whatever is due: schedule, follow the rank, ask, expire, win. */
+/* Does what is due: schedules an election, updates our rank, asks for votes, expires or wins. */
 void election_run(struct cluster *c, struct effects *out);
 void election_reset(struct cluster *c);
+/* Counts a FAILOVER_AUTH_ACK, or returns why it is ignored. */
 enum vote_ignored election_on_vote(struct cluster *c, uint32_t voter, const struct bus_head *head,
 				   struct effects *out);
-/* A peer shows a config epoch that reaches the one we ask for: it has won, ask anew at
- * once (Valkey 8.1, RULES.md A34). */
+/*
+ * Restarts our election at once if a peer's config epoch has reached the one that we ask for,
+ * because that peer has won it (Valkey 8.1, RULES.md A34).
+ */
 void election_on_epoch(struct cluster *c, uint64_t config_epoch);
-/* Won with epoch, or told to take over: primary in place of ours, with its slots (RULES.md A34). */
+/* Makes us primary with our primary's slots, after a win or a TAKEOVER (RULES.md A34). */
 void election_take_over(struct cluster *c, uint64_t epoch, struct effects *out);

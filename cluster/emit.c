@@ -108,7 +108,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	if (c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused)
 		head->message_flags |= BUS_PAUSED;
 	if (type == BUS_PING || type == BUS_PONG || type == BUS_MEET)
-		/* As V8.0: the bit says that we understand extensions (RULES.md B4). */
+		/* As in Valkey 8.0, the bit says that we understand extensions (RULES.md B4). */
 		head->message_flags |= BUS_EXT_DATA;
 }
 
@@ -139,7 +139,10 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping)
 	ping->forgotten_count = (uint8_t)forget_list(c, ping->forgotten, BUS_FORGOTTEN_MAX);
 	if (ping->forgotten_count > 0)
 		ping->extensions |= BUS_EXT_FORGOTTEN;
-	/* Always: a 7.2 peer without our shard id may crash in a mixed cluster (RULES.md G). */
+	/*
+	 * This is always sent: a 7.2 peer without our shard id may crash in a mixed cluster
+	 * (RULES.md G).
+	 */
 	ping->extensions |= BUS_EXT_SHARD_ID;
 	ping->shard_id = me->shard_id;
 }
@@ -283,7 +286,7 @@ send_all(struct cluster *c, struct effects *out, const struct bus_msg *msg, uint
 bool
 emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed)
 {
-	/* What is left is for the end of the step: votes, a PONG to all, slots. */
+	/* The remaining room is reserved for the end of the step: votes, a PONG, slots. */
 	if (out->message_count + EFFECT_ROOM > EFFECT_MESSAGES_MAX ||
 	    out->count + c->high > EFFECTS_MAX / 4)
 		return false;
@@ -332,7 +335,7 @@ emit_update(struct cluster *c, struct effects *out, uint32_t to, uint32_t about)
 {
 	if (!c->nodes[to].out_up)
 		return;
-	/* Of ourselves only what is on disk (cluster.h C3). */
+	/* About ourselves we reveal only what is on disk (cluster.h C3). */
 	if (about == 0 && !node_id_is_nobody(&c->durable.replica_of))
 		return;
 	struct bus_msg *msg = new_message(c, out, BUS_UPDATE, EMIT_DURABLE);
@@ -367,8 +370,10 @@ emit_module(struct cluster *c, struct effects *out, uint32_t node, const struct 
 	return true;
 }
 
-/* Two forms of a message (RULES.md B5): a header that names us, or sixteen bytes for a peer whose
- * link does, which it showed by an answer. */
+/*
+ * A light header does not name its sender (RULES.md B5). So it is used only after a PONG has shown
+ * that the peer associates this link with us.
+ */
 static bool
 takes_light(const struct node *n)
 {

@@ -28,14 +28,21 @@ enum set_epoch_refusal {
 	SET_EPOCH_REFUSAL_COUNT
 };
 
-/* Of what a peer claims; others are refused (EPOCH_JUMP_MAX). */
+/* Returns whether we accept this epoch from a peer (see EPOCH_JUMP_MAX). */
 bool epoch_is_credible(const struct cluster *c, uint64_t epoch);
+/* Raises the current epoch, and a primary's config epoch, to those in its header (Q1). */
 void epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
+/* Takes a new config epoch if we share ours with a primary of greater id (Q2). */
 void epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *head,
 			struct effects *out);
-/* What a header, an UPDATE or a handover says a primary has now: never less than
- * before, and it may end our bid (RULES.md A34). */
+/*
+ * Raises a primary's config epoch after a header, an UPDATE or a handover. It never lowers it, and
+ * may end our election (RULES.md A34).
+ */
 void epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch);
-/* Without anybody's consent: false if ours is the current one already and not 0 ("STILL"). */
+/*
+ * Takes a new config epoch without a vote. Returns false ("STILL") if ours is already the current
+ * epoch and not 0.
+ */
 bool epoch_bump(struct cluster *c, struct effects *out);
 enum set_epoch_refusal epoch_set(struct cluster *c, uint64_t epoch); /* CLUSTER SET-CONFIG-EPOCH */

@@ -54,8 +54,9 @@ cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms)
 	c->napped_ms = until_ms;
 }
 
-/* The bound keeps a machine that stands still over and over from believing in everybody for ever.
- * Self-fencing knows no stalls (health.c): our peers did not sleep.
+/*
+ * The bound keeps a machine that stalls repeatedly from never suspecting any node. Self-fencing
+ * ignores stalls (health.c), because our peers kept running.
  */
 uint64_t
 failure_stalled_ms(const struct cluster *c, uint64_t since_ms)
@@ -68,8 +69,9 @@ failure_stalled_ms(const struct cluster *c, uint64_t since_ms)
 	return stalled_ms < c->config.node_timeout_ms ? stalled_ms : c->config.node_timeout_ms;
 }
 
-/* Redis counts the time that it did not run, too; with timeouts of a few hundred ms a machine that
- * stands still for half of one makes it suspect whoever had answered meanwhile.
+/*
+ * Our own stalls do not count as a peer's silence. Redis counts them: with a timeout of a few
+ * hundred ms, a stall of half that makes it suspect nodes that had answered meanwhile.
  */
 uint64_t
 failure_suspect_at(const struct cluster *c, uint32_t node)
@@ -113,9 +115,10 @@ remove_report(struct cluster *c, uint32_t report)
 	c->report_free = report;
 }
 
-/* The pool is full: a great part of a large cluster is gone, and if all got their share nobody
- * would reach the quorum. The last one in the view is left out, so that the others fail one
- * after the other; a node that has failed needs no reports.
+/*
+ * Frees a report when the pool is full, as it is when much of a large cluster is gone. With equal
+ * shares no node would reach the quorum, so nodes late in the view give way and the nodes fail one
+ * after another. A node that has failed needs no reports.
  */
 static void
 make_room(struct cluster *c, uint32_t node)
@@ -234,8 +237,10 @@ failure_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 		set_pfail(c, n, false);
 		emit_trace(c, out, TRACE_PFAIL_CLEARED, node, 0);
 	}
-	/* A primary with slots may be replaced any moment: only when 2T have passed and
-	 * nobody took them (RULES.md A15). */
+	/*
+	 * A primary with slots may be about to be replaced. Its FAIL is cleared only if it still
+	 * has them after 2T (RULES.md A15).
+	 */
 	if (!node_has(n, NODE_FAIL) ||
 	    (node_votes(n) &&
 	     c->now_ms - n->fail_ms <= FAILURE_UNDO_FACTOR * c->config.node_timeout_ms))

@@ -27,22 +27,26 @@ enum fail_refusal { FAIL_TAKEN, FAIL_UNKNOWN_NODE, FAIL_MYSELF, FAIL_ALREADY, FA
 
 const char *fail_refusal_name(enum fail_refusal refusal);
 
-/* Is the node silent for too long? Then PFAIL; with a cluster of one voter,
- * us, FAIL at once (RULES.md A10). */
+/*
+ * Marks the node PFAIL if it has been silent too long, and FAIL at once if we are the only voter
+ * (RULES.md A10).
+ */
 void failure_suspect(struct cluster *c, uint32_t node, struct effects *out);
 uint64_t failure_suspect_at(const struct cluster *c, uint32_t node); /* UINT64_MAX: no ping waits */
-/* How long we were stalled since then; at most the timeout. */
+/* Returns how long we were stalled since since_ms, at most the node timeout. */
 uint64_t failure_stalled_ms(const struct cluster *c, uint64_t since_ms);
+/* Adds or refreshes a failure report about another node, then runs failure_decide(). */
 void failure_report(struct cluster *c, uint32_t node, uint32_t reporter, struct effects *out);
 void failure_unreport(struct cluster *c, uint32_t node, uint32_t reporter);
-/* Drops expired ones first. */
+/* Drops the expired reports about the node, and counts the rest. */
 uint32_t failure_report_count(struct cluster *c, uint32_t node);
-/* Enough reports? Then FAIL, to be told to everybody by failure_tell(). */
+/* Marks the node FAIL if a quorum reports it. failure_tell() broadcasts that later. */
 void failure_decide(struct cluster *c, uint32_t node, struct effects *out);
 enum fail_refusal failure_on_message(struct cluster *c, const struct node_id *failed,
 				     uint32_t sender, struct effects *out);
-/* A PONG came on the outbound link: PFAIL ends, FAIL perhaps. */
+/* Handles a PONG on the outbound link: clears PFAIL, and FAIL where the rules allow it. */
 void failure_on_pong(struct cluster *c, uint32_t node, struct effects *out);
+/* Broadcasts the pending FAIL messages. It sets out->more if they do not all fit. */
 void failure_tell(struct cluster *c, struct effects *out);
 void failure_forget(struct cluster *c, uint32_t node); /* reports by it and about it, its flags */
 void failure_set_flags(struct cluster *c, uint32_t node,

@@ -14,7 +14,7 @@ is_current(const struct cluster *c, const struct banned *b)
 	return b->until_ms > c->now_ms;
 }
 
-/* Asked for every frame, and nearly always no. */
+/* This is checked for every frame, and is nearly always false. */
 static bool
 anybody_is_banned(const struct cluster *c)
 {
@@ -83,7 +83,7 @@ take_new_identity(struct cluster *c)
 	me->shard_id = view_random_id(c);
 	me->config_epoch = 0;
 	c->live = (struct public_state){0};
-	/* Nobody knows this identity: what it shows until the save lands binds it to nothing. */
+	/* No peer knows the new identity, so it may be shown before it is saved. */
 	c->durable = c->live;
 	c->flying = c->live;
 }

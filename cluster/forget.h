@@ -27,9 +27,10 @@ enum reset_refusal { RESET_DONE, RESET_HOLDS_KEYS, RESET_REFUSAL_COUNT };
 
 const char *forget_refusal_name(enum forget_refusal refusal);
 
+/* Removes the node from the view and blacklists it for ttl_ms, or returns why not. */
 enum forget_refusal forget_node(struct cluster *c, const struct node_id *id, uint64_t ttl_ms,
 				struct effects *out);
 bool forget_is_banned(const struct cluster *c, const struct node_id *id);
-/* What is banned, for the extension FORGOTTEN_NODE; at most room. */
+/* Lists up to room blacklisted nodes for the FORGOTTEN_NODE extension; returns their number. */
 uint32_t forget_list(const struct cluster *c, struct bus_forgotten *at, uint32_t room);
 enum reset_refusal reset_node(struct cluster *c, bool hard, struct effects *out);

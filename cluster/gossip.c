@@ -15,7 +15,7 @@
 
 #define FETCH_AHEAD 16u /* entries, or draws: about what one core has under way with its memory */
 
-/* What we copy of a third node's flags when we first hear of it. */
+/* These flags are copied from gossip when we first hear of a node. */
 #define FLAGS_LEARNED                                                                              \
 	(NODE_MIGRATE_TO | NODE_NOFAILOVER | NODE_EXTENSIONS | NODE_LIGHT_PUBLISH |                \
 	 NODE_LIGHT_MODULE)
@@ -101,9 +101,10 @@ gossip_build(struct cluster *c, uint32_t receiver, bool brief, struct bus_gossip
 		if (!n->in_use || !node_has(n, NODE_PFAIL))
 			continue;
 		left--;
-		/* Also without address: another answers where it was, so nobody will ever reach
-		 * it, and a quorum must hear of that. Redis says nothing of it, Valkey 8.1
-		 * declares it FAIL alone (RULES.md A1).
+		/*
+		 * Nodes without an address are included: another node answers at the old one, so a
+		 * quorum must learn that they are unreachable. Redis omits them; Valkey 8.1
+		 * declares FAIL without a quorum (RULES.md A1).
 		 */
 		if (!node_has(n, NODE_HANDSHAKE))
 			fill_entry(c, i, &at[count++]);
@@ -159,8 +160,9 @@ learn(struct cluster *c, const struct bus_gossip *entry, struct effects *out)
 	persist_want(c);
 }
 
-/* Somebody has heard of it later than we: one ping less (RULES.md A17). Not with heartbeats of our
- * own cadence, whose promise is that each of us looks for itself.
+/*
+ * Adopts a newer PONG time from gossip, which saves a ping (RULES.md A17). This is off with a
+ * configured ping interval, which promises that each node checks its peers itself.
  */
 static void
 adopt_pong(struct cluster *c, struct node *n, const struct bus_gossip *entry)
@@ -194,7 +196,7 @@ adopt_address(struct cluster *c, uint32_t node, const struct bus_gossip *entry, 
 		emit_role(c, out, node); /* Valkey 8, v#965 */
 }
 
-/* reporter: NODE_NONE if what its sender says of others' failures does not count. */
+/* reporter is NODE_NONE if the sender's failure reports do not count. */
 static void
 take_entry(struct cluster *c, uint32_t reporter, const struct bus_gossip *entry, uint64_t hash,
 	   struct effects *out)
@@ -224,8 +226,7 @@ gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *msg, st
 		emit_trace(c, out, TRACE_MESSAGE_REFUSED, sender, MESSAGE_BAD_GOSSIP);
 		return;
 	}
-	/* The view of a thousand nodes is no longer in a cache: what an entry needs is fetched
-	 * while those before it are taken. */
+	/* A view of a thousand nodes exceeds the cache, so entries are prefetched ahead. */
 	bool reports =
 		node_votes(&c->nodes[sender]) && node_id_is_nobody(&msg->head.replica_of); /* G3 */
 	uint32_t reporter = reports ? sender : NODE_NONE;

@@ -4,8 +4,8 @@
  * G1  A section holds max(3, N/10) random nodes, at most N-2, then every node in PFAIL.
  * G2  A section with an invalid id is refused whole (Valkey 8.1; r#12921).
  * G3  Reports count from voting primaries only (Valkey 8.0), and not from a frame that
- *     calls its sender a replica: such a frame is older than the sender's claim. Who is
- *     unknown is believed nothing.
+ *     calls its sender a replica: such a frame is older than the sender's claim. Gossip from an
+ *     unknown sender is ignored.
  */
 #pragma once
 #include <stdbool.h>
@@ -26,9 +26,9 @@ uint32_t gossip_build(struct cluster *c, uint32_t receiver, bool brief, struct b
 		      uint32_t room);
 uint32_t gossip_room(const struct cluster *c); /* entries that a section may take */
 bool gossip_is_valid(const struct bus_ping *ping);
-/* From a known node; msg: a PING, PONG or MEET. */
+/* Processes the gossip in a PING, PONG or MEET from a known node. */
 void gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 		    struct effects *out);
-/* Hostname, node name, shard id, forgotten nodes (RULES.md B4). */
+/* Applies the hostname, node name, shard id and forgotten nodes (RULES.md B4). */
 void gossip_process_extensions(struct cluster *c, uint32_t sender, const struct bus_ping *ping,
 			       struct effects *out);

@@ -62,8 +62,7 @@ handshake_start(struct cluster *c, const char *ip, uint16_t port, uint16_t cport
 	return begin(c, ip, &address, NODE_MEET);
 }
 
-/* What a header says of its sender's address: its own word, else where it came from. NULL:
- * nothing. */
+/* Returns the address that the sender announces, else the frame's source; NULL if unknown. */
 static const char *
 claimed_ip(const struct cluster_event *event)
 {
@@ -123,8 +122,10 @@ handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 		view_remove(c, temporary, out);
 		return NODE_NONE;
 	}
-	/* The name of a handshake, this one or another: CLUSTER NODES shows them,
-	 * and no node has one for its own. */
+	/*
+	 * The sender claims the temporary id of a handshake. CLUSTER NODES shows such ids, but no
+	 * real node has one.
+	 */
 	if (view_find(c, &head->sender) != NODE_NONE) {
 		view_remove(c, temporary, out);
 		return NODE_NONE;
@@ -146,7 +147,7 @@ handshake_on_wrong_id(struct cluster *c, uint32_t node, struct effects *out)
 	struct node *n = &c->nodes[node];
 	link_close_out(c, node, out);
 	if (n->ping_sent_ms == 0)
-		/* Whom we cannot call any more is silent: see gossip_build(). */
+		/* A node that we can no longer reach counts as silent: see gossip_build(). */
 		n->ping_sent_ms = c->now_ms;
 	n->flags |= NODE_NOADDR;
 	n->port = n->pport = n->cport = 0;

@@ -1,10 +1,10 @@
-/* cluster/handshake.h - how strangers become nodes: MEET in both directions, identity,
+/* cluster/handshake.h - how unknown peers join: MEET in both directions, identity,
  * addresses (RULES.md A1 to A4, A16, H1).
  *
  *     MEET ip port --> HANDSHAKE, random id --first PONG--> renamed to its sender
- *     frame MEET of a stranger --> HANDSHAKE, random id --our own PING, its PONG--> renamed
+ *     frame MEET of a new peer --> HANDSHAKE, random id --our own PING, its PONG--> renamed
  *
- * S1  Only MEET makes a stranger known: its PING is answered and changes nothing,
+ * S1  Only MEET makes a new peer known: its PING is answered and changes nothing,
  *     its other frames are refused.
  * S2  A handshake ends within max(T, 1 s): as a node, or removed.
  * S3  An address in our table is what its node last said of itself on a link it opened, or what a
@@ -23,20 +23,20 @@ enum meet_result { MEET_STARTED, MEET_IN_PROGRESS, MEET_BAD_ADDRESS, MEET_FULL, 
 
 const char *meet_result_name(enum meet_result result);
 
-/* CLUSTER MEET; IN_PROGRESS is answered OK as well. ip: canonical text. */
+/* Starts a CLUSTER MEET; ip is canonical text. MEET_IN_PROGRESS is also answered with OK. */
 enum meet_result handshake_start(struct cluster *c, const char *ip, uint16_t port, uint16_t cport);
-/* MEET from a stranger. */
+/* Starts a handshake with an unknown node that has sent MEET. */
 enum meet_result handshake_on_meet(struct cluster *c, const struct cluster_event *event);
-/* A frame on the outbound link of a node in handshake; sender: known already, or NODE_NONE.
+/* Handles a frame on the outbound link of a node in handshake; sender: known already, or NODE_NONE.
  * Returns the node's index afterwards. */
 uint32_t handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 			     const struct cluster_event *event, struct effects *out);
-/* A peer answers under another id than the one we called (RULES.md A1). */
+/* Handles a peer that answers with another id than we expected (RULES.md A1). */
 void handshake_on_wrong_id(struct cluster *c, uint32_t node, struct effects *out);
-/* Is it too old? Then it is removed. */
+/* Removes a node whose handshake has timed out, and returns whether it did. */
 bool handshake_expire(struct cluster *c, uint32_t node, struct effects *out);
-/* Address of a known node, from its PING (RULES.md A16). */
+/* Updates a known node's address from its PING (RULES.md A16). */
 void handshake_update_address(struct cluster *c, uint32_t node, const struct cluster_event *event,
 			      struct effects *out);
-/* Our own address, where nobody has told us (RULES.md A4). */
+/* Learns our own address from a link, unless one is configured (RULES.md A4). */
 void handshake_learn_own_ip(struct cluster *c, const char *own_ip, bool meet);

@@ -41,7 +41,10 @@ lease_ms(const struct cluster *c)
 	return c->config.node_timeout_ms - c->config.node_timeout_ms / 8;
 }
 
-/* Voters, ourselves among them, that had a sign of life from us within the lease before at_ms. */
+/*
+ * Counts the voters, ourselves among them, that had a sign of life from us within the lease before
+ * at_ms.
+ */
 static uint32_t
 leased_count(const struct cluster *c, uint64_t at_ms)
 {
@@ -61,8 +64,7 @@ is_fenced(const struct cluster *c)
 	       leased_count(c, c->now_ms) < view_quorum(c);
 }
 
-/* The first time at which too few leases are left: their number only falls, so
- * halve the span in which it happens. */
+/* The number of leases only falls, so a binary search finds when too few are left. */
 uint64_t
 health_fence_at(const struct cluster *c)
 {

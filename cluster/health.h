@@ -40,7 +40,7 @@ struct health {
 
 const char *health_reason_name(enum health_reason reason);
 
-/* Pure: what the view says, delays of H2 included. */
+/* Derives the state from the view, with the delays of H2, and changes nothing. */
 enum health_reason health_decide(const struct cluster *c);
 uint64_t health_rejoin_ms(const struct cluster *c);
 /* Applies the decision; a change is traced and published by EFFECT_SLOTS. */

@@ -18,11 +18,11 @@ struct bus_module;
 struct cluster;
 struct effects;
 
-/* Told again so often, since a node that does not know us yet takes no such message. */
+/* The ports are announced repeatedly, since a node that does not know us yet ignores them. */
 #define LCORE_PORTS_TELL_MS 10000
 
-/* Once a tick. */
+/* Announces our ports to the node if that is due. Call it once per tick. */
 void lcore_ports_tell(struct cluster *c, uint32_t node, struct effects *out);
 void lcore_ports_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
-/* P1 */
+/* Forgets the node's ports when the connection that announced them ends (P1). */
 void lcore_ports_forget(struct cluster *c, uint32_t node);

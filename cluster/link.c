@@ -34,8 +34,10 @@ link_ping_interval_ms(const struct cluster *c)
 					       : c->config.node_timeout_ms / 2;
 }
 
-/* The tick that is planned knows nothing of what was still under way then: own
- * intervals do not wait for it. */
+/*
+ * Brings the next tick forward to at_ms. With a configured ping interval, new work must not wait
+ * for a tick that was planned before it came up.
+ */
 static void
 tick_by(struct cluster *c, uint64_t at_ms)
 {
@@ -86,8 +88,11 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 		return;
 	emit_close(out, n->in);
 	view_set_in(c, node, link);
-	/* Who calls is there again, and may ask for a vote, whose answer needs our link. A call of
-	 * ours that began while nobody was there would wait for its next SYN, seconds away. */
+	/*
+	 * The peer has just connected, so it is reachable. It may ask for a vote, and our answer
+	 * needs an outbound link. Reconnect now: an attempt that began while the peer was down
+	 * would wait seconds for its next SYN.
+	 */
 	bool hangs = !n->out_up && c->now_ms - n->out_created_ms >= LINK_RETRY_MS_MIN;
 	if (n->out == 0 || hangs) {
 		link_close_out(c, node, out);
@@ -140,8 +145,10 @@ ping_is_due(const struct cluster *c, const struct node *n)
 	       c->now_ms - n->pong_received_ms > link_ping_interval_ms(c);
 }
 
-/* Valkey 8.1: it answers us but has never called: it may not know us. Only to those who
- * tell a second MEET from a first. */
+/*
+ * A peer that answers but has not connected to us may not know us, and gets another MEET, as in
+ * Valkey 8.1. This is limited to peers that can handle a repeated MEET.
+ */
 static bool
 needs_meet(const struct cluster *c, const struct node *n)
 {

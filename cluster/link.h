@@ -29,14 +29,17 @@ uint64_t link_handshake_timeout_ms(const struct cluster *c);
 uint64_t link_ping_interval_ms(const struct cluster *c); /* T/2, or what the directive says */
 void link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects *out);
 void link_on_down(struct cluster *c, bus_link link);
-/* First frame of a known node on an inbound link: it is that node's; an older
- * one is closed (RULES.md A5). */
+/*
+ * Binds an inbound link to the known node whose first frame came on it, and closes that node's
+ * older one (RULES.md A5).
+ */
 void link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *out);
 void link_close_out(struct cluster *c, uint32_t node, struct effects *out);
-/* One node's share of a tick: connect, recycle, ping. false: no room, come again. */
+/* Connects, reconnects or pings a node as due. False: out is full; call again next step. */
 bool link_tick_node(struct cluster *c, uint32_t node, struct effects *out);
+/* Pings the node with the oldest PONG among LINK_RANDOM_PICKS random ones. */
 void link_tick_random(struct cluster *c, struct effects *out);
-/* A PONG on our outbound link. */
+/* Handles a PONG on our outbound link. */
 void link_on_pong(struct cluster *c, uint32_t node, struct effects *out);
 /* When this node's next ping or suspicion is due. */
 uint64_t link_next_at(const struct cluster *c, uint32_t node);

@@ -34,7 +34,7 @@ enum manual_refusal {
 	MANUAL_NOT_A_REPLICA,   /* "You should send CLUSTER FAILOVER to a replica" */
 	MANUAL_PRIMARY_UNKNOWN, /* "I'm a replica but my master is unknown to me" */
 	MANUAL_PRIMARY_DOWN,    /* "Master is down or failed, please use CLUSTER FAILOVER FORCE" */
-	/* Half of the keys, in any form: Redis refuses CLUSTER FAILOVER while it loads. */
+	/* Only part of the keys is here. Redis also refuses every form while it loads. */
 	MANUAL_LOADING,
 	MANUAL_REFUSAL_COUNT,
 };
@@ -73,7 +73,8 @@ enum manual_refusal manual_decide(const struct cluster *c, enum manual_form form
 enum manual_refusal manual_start(struct cluster *c, enum manual_form form, struct effects *out);
 enum mfstart_refusal manual_on_mfstart(struct cluster *c, uint32_t node, bus_link link,
 				       struct effects *out);
-/* A frame of our primary with PAUSED. */
+/* Handles a frame with the PAUSED flag from our primary. */
 void manual_on_paused(struct cluster *c, uint32_t node, const struct bus_head *head);
+/* Advances a manual failover that is under way, or ends it at its deadline (M2). */
 void manual_run(struct cluster *c, struct effects *out);
 void manual_end(struct cluster *c, enum manual_end end, struct effects *out);

@@ -21,7 +21,7 @@ note_replicas(struct cluster *c, struct node *n)
 	if (n->replica_count > 0)
 		n->flags |= NODE_MIGRATE_TO;
 	else if (n->replica_before > 0)
-		/* Its last one left: no longer a shard of several. */
+		/* The primary's last replica has left its shard. */
 		n->flags &= (uint16_t)~NODE_MIGRATE_TO;
 	if (!is_orphan(n))
 		n->orphaned_ms = 0;
@@ -65,7 +65,10 @@ most_replicas(const struct cluster *c)
 	return most;
 }
 
-/* Smallest id among the healthy replicas of the primaries that have most of them. */
+/*
+ * The replica that migrates is the healthy one with the smallest id, among those of the primaries
+ * that have the most.
+ */
 static bool
 another_goes(const struct cluster *c, uint32_t most)
 {

@@ -29,6 +29,6 @@ const char *migrate_refusal_name(enum migrate_refusal refusal);
 
 /* Counts replicas and notes since when a primary is an orphan; part of a tick. */
 void migrate_count(struct cluster *c);
-/* *orphan: whom we would follow. */
+/* Decides whether we migrate, and sets *orphan to the primary that we would follow. */
 enum migrate_refusal migrate_decide(const struct cluster *c, uint32_t *orphan);
 void migrate_run(struct cluster *c, struct effects *out);

@@ -5,7 +5,7 @@
 
 #include "proto/base/bytes.h"
 
-/* Eight bytes of a bitmap at a time: most of 4096 nodes own nothing, and this is asked of each. */
+/* Bitmaps are searched by words, since every node's is searched and most are empty. */
 #define WORD_SLOTS 64u
 
 /* The first slot at or behind from whose bit is wanted; SLOT_COUNT: none. */
@@ -69,7 +69,7 @@ put_flags(struct text *t, unsigned flags)
 		text_word(t, "noflags");
 }
 
-/* A monotonic instant as unix ms. */
+/* Appends a monotonic time as Unix ms. */
 static void
 put_instant(struct text *t, uint64_t at_ms, const struct cluster_facts *facts)
 {

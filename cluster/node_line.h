@@ -19,9 +19,9 @@ struct slot_range {
 /* The first run of set bits at or behind from. False: there is none. */
 bool slot_range_next(const struct slot_bitmap *map, unsigned from, struct slot_range *out);
 
-/* What others call this node's epoch: a replica's is its primary's. */
+/* Returns the config epoch that is shown for a node: a replica shows its primary's. */
 uint64_t node_epoch(const struct cluster *c, const struct node *n);
 
-/* Without the line's end. */
+/* Appends the node's line, without a newline. */
 void node_line(struct text *t, const struct cluster *c, const struct node *n,
 	       const struct cluster_facts *facts);

@@ -17,7 +17,7 @@
  * F2  We load what any of them wrote; fields behind the host name that we do
  *     not know are passed over.
  * F3  A text that was cut short at any byte is refused: the epochs stand at its end, and they must
- *     be there. Of the lines behind it those that are whole count. Line ends at the end are what
+ *     be there. Appended lines count if they are complete. Line ends at the end are what
  *     Redis 7.0 leaves when it is stopped between write and truncate; zeros, and what follows them,
  *     are what a power failure leaves of bytes that were not synced. Both are passed over.
  * F4  What is written is the decided state (view.h, live), so it is durable once this text is.
@@ -34,7 +34,7 @@ enum nodes_file_status {
 	NODES_FILE_NODE_TWICE,
 	NODES_FILE_TOO_MANY_NODES,
 	NODES_FILE_BAD_ADDRESS,
-	/* Behind the address: a host name too long, a shard id that is none. */
+	/* After the address, a host name is too long or a shard id is invalid. */
 	NODES_FILE_BAD_FIELD,
 	NODES_FILE_BAD_FLAG,
 	NODES_FILE_BAD_ROLE, /* primary and replica, or of ourselves neither */
@@ -53,7 +53,7 @@ enum nodes_file_status {
 	NODES_FILE_STATUS_COUNT,
 };
 
-/* The log's words for it. */
+/* Returns the text for the log. */
 const char *nodes_file_status_text(enum nodes_file_status status);
 
 /* Returns the bytes needed; the text is whole exactly if that is at most size.
@@ -61,7 +61,7 @@ const char *nodes_file_status_text(enum nodes_file_status status);
 size_t nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, void *at,
 			size_t size);
 
-/* The same of the lines for the slots of the last EFFECT_PERSIST (SAVE_SLOTS). */
+/* As nodes_file_write(), but only the slot lines of the last EFFECT_PERSIST (SAVE_SLOTS). */
 size_t nodes_file_write_slots(const struct cluster *c, void *at, size_t size);
 
 /* c: as cluster_format() left it. Our ports, names and no-failover are what the configuration says,

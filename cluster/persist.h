@@ -40,25 +40,23 @@ struct changed_slots { /* owner or marks; a slot may be there twice */
 	uint16_t slots[CHANGED_SLOTS_MAX];
 };
 
-/* Something that nodes.conf holds has changed; only the slot's owner or marks. */
+/* These request a save: for any change of nodes.conf, or for one slot's owner or marks. */
 void persist_want(struct cluster *c);
 void persist_slot(struct cluster *c, uint16_t slot);
-/* The number of the save that will hold everything decided so far; asks for it, and for the
- * disk. */
+/* Requests a synced save of everything decided so far, and returns its number. */
 uint64_t persist_number(struct cluster *c);
-/* The number of the save that holds live as it is; asks for nothing. */
+/* Returns the number of the save that covers the live state, without requesting one. */
 uint64_t persist_covers(const struct cluster *c);
 /* Copies config_epoch, replica_of and slots from the view into live. */
 void persist_live(struct cluster *c);
 /* The view was read from a file (nodes_file_read()) or made new: what it says is durable. */
 void persist_loaded(struct cluster *c);
-/* Is there a slot that we own, or a role, whose save does not count, and so is not served or played
- * yet? */
+/* Returns whether a slot or role of ours is still waiting for its save to take effect. */
 bool persist_owes(const struct cluster *c);
 /* Is the role that we decided on disk, and so carried out? Until then the facts about our
  * data are those of the old role. */
 bool persist_role_is_durable(const struct cluster *c);
-/* End of a step: at most one EFFECT_PERSIST. */
+/* Emits at most one EFFECT_PERSIST, at the end of a step. */
 void persist_end(struct cluster *c, struct effects *out);
-/* CLUSTER_PERSISTED; a number that does not fly is ignored. */
+/* Handles CLUSTER_PERSISTED. Any number but that of the save under way is ignored. */
 void persist_done(struct cluster *c, uint64_t number);

@@ -160,7 +160,7 @@ static void
 reply_link(const struct node *n, bool outbound, const struct cluster_facts *facts,
 	   struct resp_writer *w)
 {
-	/* When a peer connected to us is not in the view: not before we knew it. */
+	/* The view lacks an inbound link's creation time; the node's is the fallback. */
 	struct link_facts l = {.created_ms = outbound ? n->out_created_ms : n->created_ms};
 	const char *events = outbound && !n->out_up ? "" : "r";
 	if (facts->link != NULL && facts->link(facts->link_owner, outbound ? n->out : n->in, &l) &&

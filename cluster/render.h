@@ -11,7 +11,7 @@
 #include "cluster/text.h"
 #include "cluster/view.h"
 
-/* The texts themselves, for NODES and INFO and for whoever wants them elsewhere. */
+/* These write the texts of CLUSTER NODES and CLUSTER INFO without RESP framing. */
 void render_nodes_text(struct text *t, const struct cluster *c, const struct cluster_facts *facts);
 void render_info_text(struct text *t, const struct cluster *c, const struct cluster_facts *facts);
 
@@ -21,7 +21,7 @@ void render_info(const struct cluster *c, const struct cluster_facts *facts, str
 /* The replicas of a primary, a line each. */
 void render_replicas(const struct cluster *c, uint32_t node, const struct cluster_facts *facts,
 		     struct resp_writer *w);
-/* What the connections themselves have to tell comes by facts->link; without it buffers are 0. */
+/* Writes CLUSTER LINKS. Buffer sizes come from facts->link, and are 0 without it. */
 void render_links(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
 /* A range per run of slots with one owner; replicas that are not FAIL and have data (RULES.md

@@ -71,7 +71,7 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	bool same_shard = before != NODE_NONE && view_same_shard(c, before, node);
 	view_set_role(c, 0, true, node);
 	if (node_id_is_nobody(&c->nodes[node].shard_id))
-		/* Redis 7.0 has none: 7.2 invents one as well. */
+		/* Redis 7.0 sends no shard id, so we invent one, as 7.2 does. */
 		c->nodes[node].shard_id = view_random_id(c);
 	role_set_shard(c, 0, &c->nodes[node].shard_id);
 	reset_role_state(c);
@@ -94,7 +94,7 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 {
 	ASSERT(node != 0);
 	if (node_is_replica(&c->nodes[node])) {
-		/* It was one of several in its shard (RULES.md A36). */
+		/* The node's shard has had replicas (RULES.md A36). */
 		c->nodes[node].flags |= NODE_MIGRATE_TO;
 		/* Redis 7.0 names no shard: a replica that takes over stays in its primary's. */
 		if (c->nodes[node].primary != NODE_NONE)
@@ -106,8 +106,10 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 	emit_trace(c, out, TRACE_ROLE_CHANGED, node, 0);
 }
 
-/* R2: the sender replicates primary from now on; what it owned goes there, as far as its header
- *     says that primary owns it. */
+/*
+ * The sender has become a replica of primary. Its slots go to that primary, as far as its header
+ * lists them (R2).
+ */
 static void
 hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const struct bus_head *head,
 		struct effects *out)
@@ -149,9 +151,10 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 			return; /* R3 */
 		if (sent_before_it_won(c, n, head))
 			return;
-		/* R3: it names us as before it took our place. Believed, its slots would be
-		 *     nobody's here, and the claim by which
-		 * it won would be saved as ours (found by the simulator).
+		/*
+		 * R3: the frame names us as its primary, so it is from before the sender replaced
+		 * us. Accepting it would leave the sender's slots unowned here, and save its
+		 * winning claim as ours.
 		 */
 		if (primary == 0 && node_is_replica(&c->nodes[0]) &&
 		    n->config_epoch > head->config_epoch)

@@ -31,13 +31,16 @@ const char *replicate_refusal_name(enum replicate_refusal refusal);
 
 /* CLUSTER REPLICATE; node NODE_NONE: unknown. */
 enum replicate_refusal role_replicate(struct cluster *c, uint32_t node, struct effects *out);
-/* We follow node, a primary: role, shard, marks, pauses, elections; tells
- * everybody. Our slots must be gone. */
+/*
+ * Makes us a replica of node, a primary, and tells all nodes. We join its shard; slot marks, pauses
+ * and elections end. We must own no slots.
+ */
 void role_follow(struct cluster *c, uint32_t node, struct effects *out);
-/* We are a primary from now on. */
+/* Makes us a primary. */
 void role_lead(struct cluster *c, struct effects *out);
 void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		  struct effects *out);
 void role_set_primary(struct cluster *c, uint32_t node, struct effects *out); /* of another node */
 void role_follow_chain(struct cluster *c, struct effects *out);               /* R4 */
+/* Sets a node's shard id, and ours too if it is our primary. An empty id is ignored. */
 void role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id);

@@ -87,7 +87,10 @@ note_unclaimed(struct cluster *c, uint32_t node, const struct slot_bitmap *claim
 	c->claims_doubted = c->claims_doubted || any != 0;
 }
 
-/* Is one of its slots under doubt, so that even a claim of what we know is news? */
+/*
+ * Returns whether the node left one of its slots out of an earlier header. Then even an unchanged
+ * claim has to be processed.
+ */
 static bool
 is_doubted(struct cluster *c, const struct node *n)
 {
@@ -137,8 +140,10 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 	settle_claim(c, node, &taking, out);
 }
 
-/* The sender claims what another owns with a greater epoch: tell it (RULES.md
- * A21; replicas too, as Redis 7.0). */
+/*
+ * Sends UPDATE if the sender claims a slot whose owner has a greater epoch (RULES.md A21). As in
+ * Redis 7.0, replicas get it too.
+ */
 static void
 correct(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
@@ -170,7 +175,7 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
 	    !is_doubted(c, claimant))
 		return;
-	/* A claim of an epoch that the node itself has left behind came late. */
+	/* A claim with an older epoch than the node's own is a delayed one. */
 	if (primary == sender && head->config_epoch >= n->config_epoch)
 		slots_claimed(c, sender, head->config_epoch, &head->slots, out);
 	correct(c, sender, head, out);
@@ -201,7 +206,7 @@ slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	bool imports = c->importing_from[slot] != NODE_NONE;
 	(void)out;
 	if (c->owner[slot] == node && !(node == 0 && imports))
-		/* redis-cli tells every primary what most have heard from the slot's new one. */
+		/* redis-cli tells every primary, but most know it from the new owner. */
 		return;
 	view_set_owner(c, slot, node);
 	if (node == 0)

@@ -6,7 +6,7 @@
  * O2  A slot we lose is lost at once (slots_served_here()); one we win counts when it is on disk.
  * O3  Keys of lost slots are dropped, unless we lost everything and become a replica: then the sync
  *     replaces them.
- * O4  Owner of all our (or our primary's) slots is now another: we follow it.
+ * O4  If another node takes all our (or our primary's) slots, we follow it.
  */
 #pragma once
 #include <stdbool.h>
@@ -28,9 +28,10 @@ enum update_refusal {
 
 const char *update_refusal_name(enum update_refusal refusal);
 
-/* PING, PONG or MEET of a known node: its claims, and ours that it does not know. */
+/* Applies the slot claims in a known node's PING, PONG or MEET, and corrects stale ones. */
 void slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		   struct effects *out);
+/* Applies another primary's claim to these slots at that config epoch (O1 to O4). */
 void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
 		   const struct slot_bitmap *claimed, struct effects *out);
 enum update_refusal slots_on_update(struct cluster *c, const struct bus_update *update,
@@ -47,9 +48,9 @@ void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,
  * clients are asked to look there for keys that are not here, so that none comes into it. */
 void slots_close(struct cluster *c, uint16_t slot, uint32_t node);
 void slots_reopen(struct cluster *c);
-/* The keys that a start found on disk (RULES.md A39, as Redis up to 7.2): a primary
+/* Checks the keys that were loaded at start (RULES.md A39, as Redis up to 7.2): a primary
  * takes their slots if nobody has them, and opens them as imports from their owner
- * otherwise. How many slots changed.
+ * otherwise. Returns how many slots changed.
  */
 uint32_t slots_on_load(struct cluster *c, struct effects *out);
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);

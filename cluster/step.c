@@ -113,7 +113,7 @@ ticks_exactly(const struct cluster *c)
 	       config->ping_interval_ms != 0;
 }
 
-/* The next tick: Redis's 100 ms, or what is due before, if exact times were asked for. */
+/* Schedules a tick in 100 ms, as Redis does, or with exact timing at the first deadline. */
 static void
 schedule_tick(struct cluster *c)
 {
@@ -191,7 +191,7 @@ judge_head(const struct cluster *c, const struct bus_head *head, const struct bu
 	return MESSAGE_TAKEN;
 }
 
-/* What every frame of a known node tells, whatever its type (RULES.md B6). */
+/* Applies the header fields that every frame of a known node has (RULES.md B6). */
 static void
 take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	  struct effects *out)
@@ -229,8 +229,10 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	gossip_process_extensions(c, sender, &msg->ping, out);
 }
 
-/* Sender: known and no longer in handshake, or NODE_NONE. bound: whose
- * outbound link this is, or NODE_NONE. */
+/*
+ * sender is a known node that is past its handshake; bound is the node whose outbound link this is.
+ * Either may be NODE_NONE.
+ */
 static void
 on_heartbeat(struct cluster *c, uint32_t sender, uint32_t bound, const struct cluster_event *event,
 	     struct effects *out)
@@ -256,8 +258,10 @@ on_heartbeat(struct cluster *c, uint32_t sender, uint32_t bound, const struct cl
 	take_heartbeat(c, sender, event, out);
 }
 
-/* Our own frame: we called an address that is ours. Answered like a stranger's, and
- * the handshake ends (RULES.md A2). */
+/*
+ * Handles a frame from ourselves, after we connected to our own address. It is answered like an
+ * unknown node's, and the handshake ends (RULES.md A2).
+ */
 static void
 on_own_frame(struct cluster *c, uint32_t bound, const struct cluster_event *event,
 	     struct effects *out)
@@ -305,8 +309,10 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 	}
 }
 
-/* A light header names nobody: the link does (RULES.md B5). Types that have no
- * light form end at the codec. */
+/*
+ * A light header has no sender, so the link identifies it (RULES.md B5). The codec has already
+ * dropped types that have no light form.
+ */
 static void
 on_light(struct cluster *c, const struct cluster_event *event, struct effects *out)
 {

@@ -33,8 +33,10 @@ enum message_refusal {
 
 const char *message_refusal_name(enum message_refusal refusal);
 
-/* For cluster_step() and cluster_command(): clears out, sets now and facts; then at
- * most one decision; then the end. */
+/*
+ * These enclose at most one decision of cluster_step() or cluster_command(). step_begin() clears
+ * out and sets the time and the facts.
+ */
 void step_begin(struct cluster *c, const struct cluster_facts *facts, struct effects *out);
 void step_end(struct cluster *c, struct effects *out);
 /* Instead of step_end(): the next step does what is due. */

@@ -31,8 +31,7 @@
 #define VIEW_BLACKLIST_MAX 256
 #define FAILURE_STALLS_MAX 8
 
-/* What every tick and every line of gossip looks at comes first: with a thousand nodes most of it
- * is not in a cache. */
+/* Fields that ticks and gossip read come first, since a thousand nodes exceed the cache. */
 struct node {
 	struct node_id id;
 	uint16_t flags; /* enum bus_node_flag */
@@ -70,7 +69,7 @@ struct report {
 	uint64_t at_ms;
 };
 
-struct stall { /* we did not run for so long before; failure.h F4 */
+struct stall { /* a time in which we did not run: failure.h F4 */
 	uint64_t until_ms, stalled_ms;
 };
 
@@ -121,7 +120,7 @@ struct cluster {
 	struct report reports[VIEW_REPORTS_MAX];
 	uint32_t report_free;
 	struct banned blacklist[VIEW_BLACKLIST_MAX];
-	uint64_t banned_until_ms; /* the last of them; from then on nobody need look */
+	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
 	uint64_t stall_count, napped_ms;         /* so far; end of the last */
 	struct election election;
@@ -166,7 +165,7 @@ node_has(const struct node *n, unsigned flags)
 }
 
 static inline bool
-node_votes(const struct node *n) /* spec, head: "voting master" */
+node_votes(const struct node *n) /* a "voting master" in Redis's terms */
 {
 	return node_is_primary(n) && n->slot_count > 0;
 }
@@ -177,40 +176,39 @@ view_quorum(const struct cluster *c)
 	return c->voter_count / 2 + 1;
 }
 
-/* An index in use? For what came from outside. */
+/* Returns whether the index is in use. It checks indexes that come from outside. */
 bool view_has(const struct cluster *c, uint32_t node);
 uint32_t view_find(const struct cluster *c, const struct node_id *id); /* NODE_NONE: unknown */
-/* Many ids one after the other: names are looked up while the table, and then the nodes, of those
- * to come are on their way from memory. */
+/*
+ * These split view_find() into steps, so that a caller with many ids can prefetch the table
+ * entries, and then the nodes, of the ids to come.
+ */
 uint64_t view_hash(const struct cluster *c, const struct node_id *id);
 void view_fetch_place(const struct cluster *c, uint64_t hash);
 void view_fetch_node(const struct cluster *c, uint64_t hash);
 uint32_t view_find_hashed(const struct cluster *c, const struct node_id *id, uint64_t hash);
 uint32_t view_by_link(const struct cluster *c, bus_link link);
-/* What reporter says about node, NODE_NONE: nothing; and what makes it be found, or no longer. */
+/* These find reporter's report about node (or NODE_NONE), and add or drop its index entry. */
 uint32_t view_find_report(const struct cluster *c, uint32_t node, uint32_t reporter);
 void view_index_report(struct cluster *c, uint32_t report, bool on);
-/* flags: a role, and whatever else but PFAIL. NODE_NONE: full. */
+/* Adds a node; flags hold its role, and never PFAIL. Returns NODE_NONE if the view is full. */
 uint32_t view_add(struct cluster *c, const struct node_id *id, uint16_t flags);
-/* Its slots, links, reports by and about it, replicas' references: all gone. Emits what
- * closes its links. Never node 0. */
+/* Removes a node other than 0 with its slots, reports and references, and closes its links. */
 void view_remove(struct cluster *c, uint32_t node, struct effects *out);
 void view_rename(struct cluster *c, uint32_t node, const struct node_id *id);
 void view_set_owner(struct cluster *c, uint16_t slot, uint32_t node); /* NODE_NONE: nobody */
 /* Role bits, primary, counts; the slots of a node that becomes a replica must be gone. primary
  * NODE_NONE with replica: unknown. */
 void view_set_role(struct cluster *c, uint32_t node, bool replica, uint32_t primary);
-/* The two links; 0: none. What the node had there before is no longer its own: close it first. */
+/* These set a node's links; 0 means none. The caller closes the previous link first. */
 void view_set_out(struct cluster *c, uint32_t node, bus_link link);
 void view_set_in(struct cluster *c, uint32_t node, bus_link link);
-/* A name for a new outbound link to node. */
+/* Returns the id for a new outbound link to node. */
 bus_link view_new_link(struct cluster *c, uint32_t node);
 struct node_id view_random_id(struct cluster *c);
-/* Our primary, or ourselves: whose slots our frames carry. NODE_NONE: a
- * replica whose primary is unknown. */
+/* Returns whose slots our frames carry: our primary's index, ours, or NODE_NONE if unknown. */
 uint32_t view_my_primary(const struct cluster *c);
 /* Do both belong to one shard: one primary at their root, or the same shard id (RULES.md A42)? */
 bool view_same_shard(const struct cluster *c, uint32_t a, uint32_t b);
-/* Is the slot ours, decided and on disk? What EFFECT_SLOTS publishes as local. Owned but not
- * yet on disk: publish as unowned. */
+/* Returns whether the slot is ours and that is saved. Only then is it published as local. */
 bool slots_served_here(const struct cluster *c, uint16_t slot);
