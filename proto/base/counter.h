@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-/* For the only writer: a load and a store, no locked instruction. */
+/* Only the one writer may call this: it is a load and a store, not a locked instruction. */
 static inline void
 counter_add(_Atomic uint64_t *counter, uint64_t more)
 {
@@ -14,7 +14,7 @@ counter_add(_Atomic uint64_t *counter, uint64_t more)
 			      memory_order_relaxed);
 }
 
-/* Likewise, for a maximum. */
+/* Raises the counter to value if that is greater. Only the one writer may call this. */
 static inline void
 counter_raise(_Atomic uint64_t *counter, uint64_t value)
 {

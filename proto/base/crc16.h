@@ -9,6 +9,8 @@
 #include <stdint.h>
 
 uint16_t crc16(const void *bytes, size_t len);
-/* Below SLOT_COUNT. Only what stands between the first '{' and the next '}' counts, if
- * there is something ("Hash tags"). */
+/*
+ * Returns the key's slot. If there is text between the first '{' and the next '}', only that is
+ * hashed (cluster spec, "Hash tags").
+ */
 uint16_t key_slot(const uint8_t *key, size_t len);

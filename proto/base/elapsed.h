@@ -2,7 +2,7 @@
 #pragma once
 #include <stdint.h>
 
-/* In the unit of the arguments. 0 if since is later than now: each lcore reads the clock when its
+/* Returns now - since, or 0 if since is later than now: each lcore reads the clock when its
  * turn begins, so a time that another lcore has stored may lie ahead. */
 static inline uint64_t
 elapsed(uint64_t since, uint64_t now)

@@ -19,7 +19,7 @@ struct lcore_ports {
 	uint8_t count;
 };
 
-/* The port at which a slot's lcore listens; otherwise: the node's, if lcores have none. */
+/* Returns the port of the slot's lcore, or otherwise if lcores have no ports. */
 static inline uint16_t
 lcore_port_of(struct lcore_ports ports, unsigned slot, uint16_t otherwise)
 {

@@ -56,7 +56,7 @@ number_format(int64_t value, char at[NUMBER_SIZE_MAX])
 	return 1 + put_digits(0 - (uint64_t)value, at + 1);
 }
 
-/* Up to 20 digits, the first not 0. */
+/* Parses up to 20 digits. The caller has ruled out a leading zero. */
 static bool
 parse_magnitude(const uint8_t *at, size_t len, uint64_t *out)
 {

@@ -6,7 +6,7 @@
 
 #define NUMBER_SIZE_MAX 20 /* "-9223372036854775808" */
 
-/* No terminating zero; answers how many bytes were written, 1 to NUMBER_SIZE_MAX. */
+/* These write no terminating zero, and return the length: 1 to NUMBER_SIZE_MAX. */
 size_t number_format(int64_t value, char at[NUMBER_SIZE_MAX]);
 size_t number_format_unsigned(uint64_t value, char at[NUMBER_SIZE_MAX]);
 

@@ -5,5 +5,5 @@
 /* Negative: a before b. context is the caller's. */
 typedef int sort_compare(const void *a, const void *b, const void *context);
 
-/* count items of size bytes each, followed by room for as many more. */
+/* Sorts count items of size bytes each. They must be followed by room for as many more. */
 void sort(void *items, size_t count, size_t size, sort_compare *compare, const void *context);

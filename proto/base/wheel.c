@@ -48,7 +48,7 @@ tick_of(uint64_t at_us)
 	return at_us / WHEEL_TICK_US + (at_us % WHEEL_TICK_US != 0);
 }
 
-/* The lowest level on which the deadline is less than one turn away. */
+/* Links the node into the lowest level on which its deadline is less than one turn away. */
 static void
 place(struct wheel *wheel, struct wheel_node *node)
 {

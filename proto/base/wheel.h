@@ -36,8 +36,7 @@ void wheel_init(struct wheel *wheel, uint64_t now_us);
 void wheel_add(struct wheel *wheel, struct wheel_node *node, uint64_t at_us);
 /* Does nothing for a node that is in no wheel. */
 void wheel_cancel(struct wheel *wheel, struct wheel_node *node);
-/* The next node that is due, out of the wheel; NULL: none left. Order within a tick is
- * unspecified. */
+/* Removes and returns the next due node, or NULL. The order within a tick is unspecified. */
 struct wheel_node *wheel_advance(struct wheel *wheel, uint64_t now_us);
 /* A time not later than the moment the first node becomes due, exact to the
  * slot it is in; UINT64_MAX: empty. */

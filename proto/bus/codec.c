@@ -211,7 +211,7 @@ has_light_form(unsigned type)
 	return type == BUS_PUBLISH || type == BUS_PUBLISH_SHARD || type == BUS_MODULE;
 }
 
-/* The text up to its zero, or all but the last byte; zeros after it. */
+/* Copies a text of at most size - 1 bytes, and pads it with zeros. */
 static void
 copy_text(void *to, const void *from, size_t size)
 {
@@ -316,7 +316,7 @@ decode_forgotten(struct span extension, struct bus_ping *ping)
 	return BUS_OK;
 }
 
-/* extension: with its header, a length that has been checked. Of two names the last one counts. */
+/* extension includes its header, and its length is checked. A repeated name replaces the first. */
 static enum bus_status
 decode_extension(struct span extension, struct bus_ping *ping)
 {
@@ -439,7 +439,7 @@ decode_failed(struct span data, struct node_id *failed)
 	return BUS_OK;
 }
 
-/* What follows the header of every type but the ping family. */
+/* Decodes the body of every type but PING, PONG and MEET. */
 static enum bus_status
 decode_data(struct span data, struct bus_msg *out)
 {

@@ -24,7 +24,7 @@
 #define BUS_GOSSIP_SIZE     104u
 /* Our own limit: Redis has none. */
 #define BUS_FRAME_MAX (BUS_HEAD_SIZE + BUS_GOSSIP_SIZE * 65535u + (1u << 20))
-/* Of those that carry a client's message: proto-max-bulk-len, and room for a channel. */
+/* The limit for frames with a client's message: proto-max-bulk-len plus room for a channel. */
 #define BUS_MESSAGE_MAX ((512u << 20) + (1u << 20))
 
 enum bus_status { /* each a counter, a log word and a test's expectation */
@@ -54,8 +54,8 @@ enum bus_status bus_frame_len(struct span at, uint32_t *len);
  * entries; out->ping.gossip and spans point there and into frame. An unknown type is BUS_OK with
  * only head set. out is valid on BUS_OK only. */
 enum bus_status bus_decode(struct span frame, struct bus_gossip *gossip, struct bus_msg *out);
-/* Bytes that bus_encode() will write. bus_encode() accepts at most BUS_MESSAGE_MAX: callers that
- * publish a client's text check this first. */
+/* Returns how many bytes bus_encode() will write. bus_encode() accepts at most BUS_MESSAGE_MAX:
+ * callers that publish a client's text check this first. */
 size_t bus_encoded_len(const struct bus_msg *msg);
 /* at: room for bus_encoded_len() bytes. A known type; head.light: PUBLISH, PUBLISH_SHARD and MODULE
  * only; with extensions message_flags must have BUS_EXT_DATA. */

@@ -22,8 +22,10 @@ narrow(wide sum)
 	return (low & 0xffffffff) + (low >> 32) + high;
 }
 
-/* The last 0 to 7 bytes; an odd one has a zero on its right (RFC 1071 4.1). Not byte by byte into a
- * word: a load that gathers several stores waits for all of them to retire. */
+/*
+ * The last 0 to 7 bytes; an odd one has a zero on its right (RFC 1071 4.1). They are not copied
+ * into a word one by one: a load that gathers several stores waits for all of them to retire.
+ */
 static uint64_t
 sum_tail(const uint8_t *at, size_t len)
 {

@@ -18,7 +18,7 @@ enum tcp_option_kind {
 	TCP_OPTION_TIMESTAMP = 8,
 };
 
-/* What each takes when written, padding included. */
+/* The size of each option when written, padding included. */
 enum {
 	MSS_SIZE = 4,
 	WSCALE_SIZE = 4,
@@ -125,7 +125,7 @@ tcp_options_decode(const uint8_t *at, uint16_t len, struct tcp_options *out)
 	}
 }
 
-/* What nearly every segment has that is no SYN: a timestamp, or nothing. */
+/* Nearly every segment other than a SYN has only a timestamp, or no option. */
 static inline bool
 is_plain(const struct tcp_options *options)
 {

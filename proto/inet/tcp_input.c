@@ -333,7 +333,7 @@ check_ack(struct tcp *t, const struct tcp_segment *s, uint64_t now_us)
 	return TCP_KEPT;
 }
 
-/* What any segment of the peer tells, now that it has been accepted. */
+/* Updates the state that every accepted segment affects. */
 static void
 hear(struct tcp *t, const struct tcp_segment *s, uint64_t now_us)
 {

@@ -410,7 +410,7 @@ tcp_output(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *out
 	return true;
 }
 
-/* Afterwards the state is the same as if tcp_output() had given each segment by itself. So there
+/* Afterwards the state is the same as if tcp_output() had given each segment separately. So there
  * are no long segments where they might differ in more than their bytes: before a FIN, after CWR
  * (RFC 3168 6.1.2), and while anything is missing or owed. */
 uint32_t

@@ -12,6 +12,6 @@
 
 extern const uint8_t toeplitz_key[TOEPLITZ_KEY_MAX];
 
-/* Of a segment as it arrives, in host order. */
+/* Hashes the addresses and ports of an incoming segment, given in host order. */
 uint32_t toeplitz_tcp4(uint32_t source, uint32_t destination, uint16_t source_port,
 		       uint16_t destination_port);

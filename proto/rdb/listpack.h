@@ -16,14 +16,16 @@
 enum packed_status listpack_check(struct span blob, uint32_t *count)
 	__attribute__((warn_unused_result));
 bool listpack_next(struct span blob, size_t *at, struct packed_entry *out);
-/* The element in front of the place at, which is then that element's; false: there is none. */
+/* Reads the element before *at, and moves *at to it. Returns false if there is none. */
 bool listpack_prev(struct span blob, size_t *at, struct packed_entry *out);
 
-/* Write an element as stock nodes do, texts that are integers as such; answer its size. at NULL:
- * only that. */
+/*
+ * These write an element as Redis does, numeric texts as integers, and return its size. If at is
+ * NULL they only compute the size.
+ */
 size_t listpack_put(uint8_t *at, struct span text);
 size_t listpack_put_integer(uint8_t *at, int64_t value);
-/* Head and end of a blob of size bytes whose count elements lie between them. */
+/* Writes the header and end mark of a blob of size bytes around its count elements. */
 void listpack_seal(uint8_t *blob, size_t size, uint64_t count);
 /* How many elements its head tells; UINT16_MAX: unknown. */
 uint16_t listpack_announced(struct span blob);

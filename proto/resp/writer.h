@@ -42,9 +42,9 @@ struct resp_writer {
 /* +text and -text, e.g. "ERR syntax error". CR and LF become spaces; at both
  * ends of text they are dropped. */
 void resp_simple(struct resp_writer *w, const char *text);
-void resp_ok(struct resp_writer *w); /* "OK", of which there are more than of all others */
+void resp_ok(struct resp_writer *w); /* a fast path for the most frequent reply */
 void resp_error(struct resp_writer *w, const char *text);
-/* Of any length. Knows the conversions of format.h: %s %.Ns %.*s %c %d %u (also l, ll, z) %%. */
+/* Formats an error of any length. format.h lists the conversions that it supports. */
 void resp_errorf(struct resp_writer *w, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 void resp_integer(struct resp_writer *w, int64_t value);
