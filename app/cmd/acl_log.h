@@ -1,8 +1,8 @@
-/* app/cmd/acl_log.h - who gave a wrong password, newest first (ACL LOG).
+/* app/cmd/acl_log.h - failed authentications, newest first (ACL LOG).
  *
  * Each lcore notes its own clients, at most acllog-max-len; ACL LOG merges them in a barrier, and
  * keeps as many of all.
- * What comes again within a minute is counted, as in Redis, also when two lcores noted it. No
+ * A failure that repeats within a minute is counted, as in Redis, also when two lcores noted it. No
  * memory: nothing is noted.
  */
 #pragma once
@@ -31,7 +31,7 @@ struct acl_log {
 };
 
 void acl_log_init(struct acl_log *log);
-/* client: as CLIENT INFO says it. */
+/* Logs a failed authentication. client is its line of CLIENT INFO. Both texts are copied. */
 void acl_log_note(struct server *server, const struct call *call, struct span user,
 		  struct span client);
 void acl_log_clear(struct server *server);

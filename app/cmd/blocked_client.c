@@ -95,7 +95,7 @@ leave_places(struct blocked_client *t)
 	t->place_count = 0;
 }
 
-/* Not before it has been run: the alarm and the lists are empty. */
+/* Blocks a client after its call has run. It has no alarm yet and is on no list. */
 static void
 begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
 {
@@ -165,7 +165,7 @@ blocked_client_give(struct blocked_client *blocked_client, struct call *call,
 	call->blocked_client = blocked_client;
 }
 
-/* The reply has been written. */
+/* Moves a client whose reply has been written to the list of answered ones. */
 static void
 finish(struct blocked_client *t)
 {
@@ -209,7 +209,7 @@ blocked_client_end(struct blocked_client *t, enum unblock_reason reason)
 
 /* ---- keys that are ready ---- */
 
-/* The command runs again, for this key alone. server: whose turn or barrier it is. */
+/* Runs the command again for this key alone. server is the member that is executing. */
 static void
 serve_place(struct server *server, const struct blocked_client_place *place)
 {
@@ -291,7 +291,7 @@ blocked_clients_serve(struct server *server)
 		serve_ready(server, server);
 		return;
 	}
-	for (bool more = true; more;) { /* who is served may push elsewhere */
+	for (bool more = true; more;) { /* a served client may push to another key */
 		more = false;
 		for (unsigned i = 0; i < server->group->count; i++) {
 			struct server *holder = server->group->members[i];

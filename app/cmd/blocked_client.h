@@ -73,11 +73,11 @@ struct blocked_client {
 LIST_HEAD(blocked_client_list, blocked_client);
 TAILQ_HEAD(ready_list, watched_key);
 
-/* A server's. */
+/* The blocked clients of one server. */
 struct blocked_clients {
 	uint64_t count; /* that wait */
 	struct blocked_client_list waiting;
-	/* Wait for a barrier, to be told that their time is over. */
+	/* These have timed out, and need a barrier to get their reply. */
 	struct blocked_client_list late;
 	struct blocked_client_list answered;
 	struct ready_list ready;
@@ -109,39 +109,51 @@ struct blocked_client_keys {
 	bool needs_keys;          /* it ends with UNBLOCK_NO_KEY when one of them is deleted */
 };
 
-/* Handlers. Seconds, with a fraction. False: the error has been written. */
+/* Parses a timeout in seconds, with a fraction. False: the error has been written. */
 bool take_timeout(struct span word, uint64_t *timeout_ms, struct resp_writer *w);
-/* Which keys to try now. */
+/* Narrows keys to those that the handler should try in this run of the call. */
 void blocked_client_narrow(const struct call *call, struct blocked_client_keys *keys);
-/* Of a call that runs again: the place of the key that is ready. NULL: it runs the first time. */
+/* Returns the place of the ready key if the call runs again, NULL in its first run. */
 const struct blocked_client_place *blocked_client_ready(const struct call *call);
-/* There is nothing: the call waits, and the handler writes nothing. False: it may not (a
- * transaction), the handler replies null. */
+/*
+ * Blocks the client of a call that found nothing; the handler then writes no reply. Returns false
+ * if the call may not block, as in a transaction: the handler replies null.
+ */
 bool blocked_client_wait(struct server *server, struct call *call,
 			 const struct blocked_client_keys *keys, struct resp_writer *w);
 
 void blocked_clients_init(struct server *server);
 /* At the end of the server: no replies are sent. The blocked clients' memory is their owner's. */
 void blocked_clients_free(struct server *server);
-/* Before call_execute(), for a call that may wait. After it: blocked_client->waits. */
+/*
+ * Lets a call block. Call it before call_execute(); afterwards blocked_client->waits tells whether
+ * the call has blocked.
+ */
 void blocked_client_give(struct blocked_client *blocked_client, struct call *call,
 			 struct resp_writer *writer);
-/* After a command that may have made keys ready: ours, or inside a barrier anybody's. */
+/* Serves the clients whose keys a command made ready; inside a barrier, those of all members. */
 void blocked_clients_serve(struct server *server);
 void blocked_client_end(struct blocked_client *blocked_client, enum unblock_reason reason);
-/* Inside a barrier, or with one member: of all members. False: no such client waits. */
+/*
+ * Unblocks a client of any member. With several members, call it inside a barrier. Returns false if
+ * no such client is blocked.
+ */
 bool blocked_clients_unblock(struct server *server, uint64_t session_id,
 			     enum unblock_reason reason);
-/* Likewise, for all sessions for which belongs() returns true: their connections are closed. */
+/*
+ * Ends the waits of all sessions for which belongs() returns true, because their connections are
+ * closed. With several members, call it inside a barrier.
+ */
 void blocked_clients_drop(struct server *server,
 			  bool (*belongs)(const struct session *, const void *), const void *owner);
 void blocked_clients_end_all(struct server *server, enum unblock_reason reason);
 /* Ends blocked clients whose timeout has passed; with slots also those whose slot is not served
  * here any more. */
 void blocked_clients_tick(struct server *server, bool slots);
+/* Returns when a timeout may be due next, in monotonic us; UINT64_MAX if none is set. */
 uint64_t blocked_clients_next_at(const struct server *server);
 bool blocked_clients_want_barrier(const struct server *server);
-/* Inside the barrier that was wanted. */
+/* Does the work for which blocked_clients_want_barrier() asked. Call it inside the barrier. */
 void blocked_clients_act(struct server *server);
 /* Returns one that has its reply, taken off all lists; NULL: none. */
 struct blocked_client *blocked_clients_answered(struct server *server);

@@ -24,14 +24,14 @@
 #include "app/store/key_lock.h"
 #include "app/store/keyspace.h"
 
-/* name in any case. NULL: unknown. */
+/* Looks a command up by name, ignoring case. Returns NULL if it is unknown. */
 const struct command *command_lookup(const struct server *server, struct span name);
 
 /* An entry of a server's index of the table. */
 struct command_name {
 	uint64_t head; /* its first eight bytes, as a number */
 	uint16_t row;
-	uint8_t len; /* 0: nobody is here */
+	uint8_t len; /* 0: the entry is free */
 };
 
 /* Parts of a server that handlers use. */
@@ -65,7 +65,7 @@ struct server {
 	bool channels_left; /* slots whose channels our sessions listen to are not ours any more */
 	struct collection *own_times;   /* own_times.h; NULL: none */
 	struct key_lock_list key_locks; /* keys that a MIGRATE is moving: writers wait */
-	bool released;                  /* some hold has ended since this was looked at */
+	bool released;                  /* a key lock was released since the last check */
 	struct server_hooks hooks;
 	struct timing timing;
 	struct prng prng;
@@ -78,7 +78,7 @@ struct server {
 	bool active_expire;
 	bool acting; /* inside a barrier it runs a call for all members: server_set_acting() */
 	bool holds_others; /* server_hold_others(), until the call has run */
-	bool in_script;    /* what it has done of a script is not to be seen yet */
+	bool in_script;    /* a script runs, and its changes must not be seen yet */
 	const char *version;
 	char run_id[41];
 	struct command_stats *stats; /* call_rows() of them */
@@ -87,7 +87,7 @@ struct server {
 	struct buffer_sizes largest;   /* since the newer one */
 	uint64_t startup_bytes;        /* that it used before any client came */
 	uint64_t over_since_us;        /* more than maxmemory is used; 0: it is not */
-	double stale_share; /* of the keys with a time that were looked at: over already */
+	double stale_share;            /* share of the sampled keys that had expired */
 	struct slowlog slowlog;
 	struct acl_log acl_log;
 	struct latency latency;
@@ -106,7 +106,7 @@ struct server {
  * first one. */
 void call_identify_inside(struct server *server, struct call *call, const struct call *script);
 
-/* The keyspace that holds a key: ours, or inside a barrier anybody's (server.h S3). */
+/* Returns the keyspace of a key: ours, or inside a barrier any member's (server.h S3). */
 static inline struct keyspace *
 keys_of(struct server *server, const struct key *key)
 {
@@ -115,7 +115,7 @@ keys_of(struct server *server, const struct key *key)
 				 : group->members[group_member_of(group, key->slot)]->keys;
 }
 
-/* Whose keyspace that is. */
+/* Returns the member that owns the key. */
 static inline struct server *
 holder_of(struct server *server, const struct key *key)
 {
@@ -123,8 +123,10 @@ holder_of(struct server *server, const struct key *key)
 	return group->count == 1 ? server : group->members[group_member_of(group, key->slot)];
 }
 
-/* It speaks of subscriptions by pushes, which are no replies: CLIENT REPLY does not silence
- * them. */
+/*
+ * Returns whether the command confirms subscriptions by pushes. Those are not replies, so CLIENT
+ * REPLY does not silence them.
+ */
 static inline bool
 command_replies_by_push(const struct command *c)
 {
@@ -132,9 +134,9 @@ command_replies_by_push(const struct command *c)
 	return (c->flags & told) == told;
 }
 /* Calls are counted by rows: the table's, then one for each subcommand ("config|get"), and a last
- * one for subcommands that there are not, which is never shown. */
+ * one for unknown subcommands, which is never shown. */
 unsigned call_rows(void);
-const char *call_row_name(unsigned row); /* NULL: the last one's */
+const char *call_row_name(unsigned row); /* NULL for the last row */
 unsigned call_row_by_words(const struct call *call);
 
 static inline unsigned
@@ -148,35 +150,41 @@ call_row(const struct call *call)
 /* After the last call of a transaction: serves clients that wait for its keys. acts: the keys may
  * be any member's, inside a barrier. */
 void call_end_transaction(struct server *server, bool acts);
-/* Inside a barrier: the server runs calls about any member's keys, or it has done so. */
+/* Marks the start or end of calls that may use any member's keys, inside a barrier. */
 void server_set_acting(struct server *server, bool acts);
-/* From within a command that needs all members' keys only now: from here to the end of the call it
- * runs as if inside a barrier. */
+/*
+ * Stops the other members in the middle of a command that turns out to need their keys. The rest of
+ * the call runs as if inside a barrier.
+ */
 void server_hold_others(struct server *server);
-/* While it holds others: that member finishes the command in the middle of which it was held. */
+/* After server_hold_others(), lets a member finish the command in which it was stopped. */
 void server_let_finish(struct server *server, unsigned member);
-/* What was made of directives is made anew. */
+/* Recomputes the settings that are derived from directives. */
 void server_config_changed(struct server *server);
 bool server_is_replica(const struct server *server);
-/* counters.traffic as of now. Its own lcore, or inside a barrier. */
+/* Brings counters.traffic up to date. Call it on the server's lcore or inside a barrier. */
 void server_count_traffic(struct server *server);
 uint64_t server_ticks(const struct server *server); /* 0: there is no such clock */
-/* Now, not when the turn began: a script may ask for the time again and again. */
+/* Returns the current time, not that of the turn's start, because a script may poll it. */
 uint64_t server_wall_us(const struct server *server);
-/* enum slot_mode, in cluster mode or not. */
+/* Returns the bits of enum slot_mode, in cluster mode and outside it. */
 uint32_t group_mode(const struct server_group *group);
-/* text begins with its code. */
+/* Counts an error reply under its code, the first word of text. */
 void server_count_error(struct server *server, const char *text);
-/* A call that ran where there is no server, and whose reply has come back after so many ticks.
- * error: NULL, or begins with its code. */
+/*
+ * Counts a call that ran outside any server and whose reply came after so many ticks. error begins
+ * with its code, or is NULL.
+ */
 void server_note_call(struct server *server, const struct call *call, const char *error,
 		      uint64_t ticks);
 /* A command that was admitted earlier has failed now: counted as if it had failed at
  * once. text begins with its code. */
 void server_note_failure(struct server *server, const char *command, const char *text);
 uint64_t group_key_count(const struct server_group *group); /* inside a barrier */
-/* The same for any lcore: its own keys as they are, others' as they were when their last replies
- * left. */
+/*
+ * Counts the node's keys without a barrier: our own as they are now, and other members' as they
+ * were when their last replies left.
+ */
 uint64_t server_key_count(const struct server *server);
-/* Of one member, likewise. */
+/* Returns one member's part of server_key_count(). */
 uint64_t member_key_count(const struct server *server, unsigned member);

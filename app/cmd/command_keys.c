@@ -5,8 +5,10 @@
 
 #include "app/cmd/command.h"
 
-/* redis-server reads it with atoi() when it looks for keys: "2x" is 2,
- * whatever the command says of it then. */
+/*
+ * Parses numkeys as redis-server does when it looks for keys, with atoi(): "2x" is 2, even if the
+ * command refuses it later.
+ */
 static int64_t
 count_of(struct span word)
 {
@@ -17,7 +19,7 @@ count_of(struct span word)
 	return (int32_t)strtol(text, NULL, 10);
 }
 
-/* at: where their number stands. */
+/* argv[at] is the number of keys. */
 static bool
 find_counted(const struct span *argv, uint32_t argc, uint32_t at, struct call_keys *out)
 {
@@ -94,7 +96,7 @@ set_key_flags(const struct span *argv, uint32_t argc)
 	return KEY_OW | KEY_UPDATE;
 }
 
-/* BITFIELD that only gets writes nothing. What is no form of it counts as writing, as in Redis. */
+/* BITFIELD with only GET is a read. A malformed one counts as a write, as in Redis. */
 unsigned
 bitfield_key_flags(const struct span *argv, uint32_t argc)
 {

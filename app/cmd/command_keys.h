@@ -22,14 +22,14 @@ call_keys_count(const struct call_keys *k)
 	return k->next == 0 ? 1 : (k->last - k->next) / k->step + 2;
 }
 
-/* The argument that is key number i. */
+/* Returns the index in argv of key number i. */
 static inline uint32_t
 call_keys_at(const struct call_keys *k, uint32_t i)
 {
 	return i == 0 ? k->first : k->next + (i - 1) * k->step;
 }
 
-/* False: these arguments name no key. */
+/* Locates the keys among the arguments. Returns false if they name no key. */
 bool command_keys(const struct command *c, const struct span *argv, uint32_t argc,
 		  struct call_keys *out);
 
@@ -44,7 +44,7 @@ bool stream_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool migrate_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool georadius_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool sort_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
-/* Patterns may lead to others, which no argument names. */
+/* Finds the sorted key only: patterns may lead to other keys, which no argument names. */
 bool sort_ro_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 /* SORT with patterns: it reads keys that its arguments do not name. */
 bool sort_looks_around(const struct call *call);

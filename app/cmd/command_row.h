@@ -52,7 +52,7 @@ enum command_trait {
 	TRAIT_RUNS_QUEUE = 8,     /* EXEC */
 	TRAIT_AT_ONCE = 16,       /* inside MULTI it runs instead of being queued */
 	TRAIT_ENDS_WATCH = 32,    /* it runs where the session's watched keys are */
-	TRAIT_RESETS = 64,        /* RESET: the session has no subscriptions after it */
+	TRAIT_RESETS = 64,        /* RESET: it ends the session's subscriptions */
 	TRAIT_READS = 128,        /* a write that reads: a missing key is "keymiss" */
 	TRAIT_READS_BY_GET = 256, /* the same, if GET is among its words */
 	/* Its last key holds something new, whatever was there: event "new". */
@@ -68,18 +68,17 @@ enum command_trait {
 	TRAIT_ENDS_SCRIPTS = 262144, /* SHUTDOWN: with NOSAVE; without, it is refused */
 	TRAIT_RUNS_SCRIPT = 131072,  /* its flags are also the script's: call->script_flags */
 	TRAIT_BRIEF = 524288,        /* it takes a moment, whatever its key holds: timing.h */
-	/* Neither COMMAND_FAST nor brief, but it does no more than its arguments ask:
-	 * command_is_short(). */
+	/* Its arguments bound its work, though it is not fast or brief: command_is_short(). */
 	TRAIT_SHORT = 1048576,
 	TRAIT_SIZED = 2097152, /* it is as short, if its key holds only a few items */
 };
 
-/* Who takes part (ARCHITECTURE.md). */
+/* Which lcores take part in a command (ARCHITECTURE.md). */
 enum command_scope {
 	SCOPE_CONN,
 	SCOPE_SLOT,
 	SCOPE_GATHER,   /* every lcore is asked, one after another: gather.h */
-	SCOPE_FANOUT,   /* likewise about its keys, but for SESSION_ONE_LCORE */
+	SCOPE_FANOUT,   /* as GATHER, for keys; SESSION_ONE_LCORE asks one lcore */
 	SCOPE_BARRIER,  /* if there are several data lcores; the next ones always: */
 	SCOPE_STILL,    /* a barrier, where its client can be made to wait */
 	SCOPE_REPLICAS, /* answered when replicas have acknowledged enough */
@@ -169,14 +168,14 @@ struct command {
 	const char *event;
 	/* Where its keys are, by its arguments. NULL: as first_key says. */
 	bool (*find_keys)(const struct span *argv, uint32_t argc, struct call_keys *out);
-	/* Of TRAIT_RUNS_SCRIPT. False: it is not known yet, or not at all; the flags may be. */
+	/* Finds the script, for TRAIT_RUNS_SCRIPT. False: unknown, but its flags may be set. */
 	bool (*find_script)(const struct server *server, const struct call *call,
 			    struct script_start *out);
-	/* Of SCOPE_WORDS. */
+	/* Chooses the scope of a SCOPE_WORDS command from its arguments. */
 	enum command_scope (*scope_of)(const struct server *server, const struct call *call);
 	const struct gather *gather; /* of SCOPE_GATHER and SCOPE_FANOUT */
 
-	/* What only COMMAND, MONITOR and SLOWLOG ask. */
+	/* The remaining fields are read only by COMMAND, MONITOR and SLOWLOG. */
 	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: no word is */
 	unsigned (*key_flags)(const struct span *argv, uint32_t argc); /* of KEY_VARIABLE */
 	struct key_spec specs[KEY_SPECS_MAX];
@@ -189,7 +188,7 @@ struct command {
 extern const struct command command_table[];
 extern const unsigned command_count;
 
-/* Others may wait for its end: however large the value is, it takes microseconds. */
+/* Returns whether it takes only microseconds for any value, so that others can wait for it. */
 static inline bool
 command_is_short(const struct command *c)
 {

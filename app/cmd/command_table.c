@@ -30,7 +30,7 @@
 #define PS COMMAND_PUBSUB
 #define SK COMMAND_SKIP_SLOWLOG
 #define MR COMMAND_MAY_REPLICATE
-/* Of what runs scripts. */
+/* The flags of commands that run scripts. */
 #define SCR (COMMAND_NOSCRIPT | COMMAND_STALE | COMMAND_SKIP_MONITOR | COMMAND_NO_MANDATORY_KEYS)
 
 #define RO         KEY_RO

@@ -122,7 +122,7 @@ feed_words_add(struct server *server, struct feed_words *words, struct span word
 	}
 }
 
-/* Only now it is known how many there are: the header is put in front. */
+/* The number of words is known only now, so the header is inserted in front of them. */
 void
 feed_words_end(struct server *server, const struct feed_words *words)
 {
@@ -267,7 +267,7 @@ feed_take(struct server *server)
 {
 	struct feed *f = &server->feed;
 	size_t from = f->taken, end = f->nested > 0 ? f->begun : f->len;
-	/* A transaction stays where it is: it knows by its place where it began. */
+	/* An open transaction must not move, because its start is kept as an offset. */
 	f->taken = f->nested > 0 ? end : 0;
 	f->len = f->nested > 0 ? f->len : 0;
 	return end > from ? (struct span){f->at + from, end - from} : (struct span){NULL, 0};

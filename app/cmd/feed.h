@@ -25,8 +25,10 @@ struct feed {
 	bool on;
 	bool failed; /* no memory: the history has a hole, replicas must begin anew */
 	bool told;   /* the command that runs has fed its effect itself */
-	/* Of the command that runs, how many took effect; 0: all. MSET may run
-	 * out of memory halfway. */
+	/*
+	 * How many arguments of the running command took effect; 0: all. MSET may run out of memory
+	 * halfway.
+	 */
 	uint32_t args;
 	uint8_t *at;
 	size_t len, size;
@@ -42,19 +44,25 @@ struct feed_mark {
 	uint64_t commands;
 };
 
-/* The call has run, and has changed some key. */
+/* Feeds the effect of a call that has run and changed a key. */
 void feed_call(struct server *server, const struct call *call);
 /* A key of this member's has expired, or was evicted. Inside a barrier the member that acts feeds
  * the deletion, in front of what the call does to that key. */
 void feed_delete(struct server *server, struct span key);
+/*
+ * Appends a copy of a command to the feed, unless the feed is off. If there is no memory,
+ * feed.failed is set.
+ */
 void feed_command(struct server *server, const struct span *argv, uint32_t argc);
-/* What the running command did, in other words than its own: a draw, a sum. Several calls add
- * up. */
+/*
+ * Feeds argv in place of the running command, for example the outcome of a random choice. Each
+ * further call adds a command.
+ */
 void feed_instead(struct server *server, const struct span *argv, uint32_t argc);
-/* The same in two parts: new words, then some of the call's. */
+/* As feed_instead(), for a command made of the words of head followed by those of tail. */
 void feed_joined(struct server *server, const struct span *head, uint32_t head_count,
 		 const struct span *tail, uint32_t tail_count);
-/* The same as one command whose words come one by one: nothing is fed if none is added. */
+/* As feed_instead(), for a command built word by word. Nothing is fed if no word is added. */
 struct feed_words {
 	size_t at;      /* where the command begins, its header still to come */
 	uint32_t count; /* words so far */
@@ -63,19 +71,23 @@ struct feed_words {
 struct feed_words feed_words_begin(struct server *server, const struct span *argv, uint32_t argc);
 void feed_words_add(struct server *server, struct feed_words *words, struct span word);
 void feed_words_end(struct server *server, const struct feed_words *words);
-/* Once in a while: gives back what a large write took. */
+/* Frees the memory that a large write left in the feed. It is called periodically. */
 void feed_shrink(struct server *server);
 /* What is fed between them becomes one MULTI ... EXEC, if it is more than one command; pairs inside
  * others add nothing. */
 struct feed_mark feed_begin(struct server *server);
 void feed_end(struct server *server, struct feed_mark mark);
-/* Between the two: what was fed since is not told. */
+/* Discards what was fed since mark. Call it between feed_begin() and feed_end(). */
 void feed_drop(struct server *server, struct feed_mark mark);
-/* In front of a command that Redis 7.0 does not know, and behind it: it stands outside of any
- * transaction, which a replica of that version would discard whole. */
+/*
+ * Call these before and after feeding a command that Redis 7.0 does not know. They keep it out of
+ * any transaction, which a replica of that version would discard whole.
+ */
 void feed_leave_transaction(struct server *server);
 void feed_enter_transaction(struct server *server);
-/* What was collected, valid until the next command runs; empties the feed. In the middle of a
- * transaction: what came before it. */
+/*
+ * Empties the feed and returns its bytes, valid until the next command runs. During a transaction
+ * it returns only what came before the transaction.
+ */
 struct span feed_take(struct server *server);
 void feed_free(struct server *server);

@@ -21,8 +21,10 @@ struct server;
 #define ERROR_OOM         "OOM command not allowed when used memory > 'maxmemory'."
 #define ERROR_TOO_LONG    "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
-/* As Redis reads one, with strtoul(): a sign is taken, an empty word is 0, what
- * follows a zero byte is not seen. */
+/*
+ * Parses a cursor with strtoul(), as Redis does: a sign is accepted, an empty word is 0, and a zero
+ * byte ends it.
+ */
 bool take_cursor(struct span word, uint64_t *cursor);
 bool span_is(struct span word, const char *text); /* without case; text in lower case */
 /* False: the error has been written. */
@@ -31,15 +33,15 @@ struct entry *find_key(struct server *server, struct span name); /* notes no acc
 /* The same after a command, to derive its events and what replicas get: a key whose expiry lies in
  * the past, as SET may set it, still counts. */
 struct entry *find_key_as_left(struct server *server, struct span name);
-/* A hit, or a miss. */
+/* Counts a keyspace hit, or a miss if e is NULL. */
 void count_look(struct server *server, const struct entry *e, struct span key);
-/* Counts a hit or a miss, and notes the access; peek does not. */
+/* Both count a hit or a miss (NULL). Only find_first_key() notes the access for eviction. */
 struct entry *find_first_key(struct server *server, struct call *call);
 struct entry *peek_first_key(struct server *server, struct call *call);
-/* NULL is of any type. False: the error has been written. */
+/* Returns true if e is NULL or has that type. Otherwise it writes the error. */
 bool check_type(const struct entry *e, enum value_type type, struct resp_writer *w);
 void reply_value(struct server *server, const struct entry *e, struct resp_writer *w);
-/* Of this server, or inside a barrier anybody's. */
+/* Replies with a blob of this server or, inside a barrier, of any member. */
 void reply_blob(struct server *server, struct blob *blob, struct resp_writer *w);
 const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */
 void reply_out_of_memory(struct resp_writer *w);
@@ -51,7 +53,7 @@ enum expiry_form {
 	EXPIRY_SECONDS = 1,
 	EXPIRY_ABSOLUTE = 2
 }; /* flags; else milliseconds from now */
-/* Absolute unix time in ms from an argument of that form. False: the error has been written. */
+/* Converts an argument of that form to Unix ms. False: the error has been written. */
 bool take_expiry(struct server *server, const struct call *call, struct span word, unsigned form,
 		 uint64_t *expire_ms, struct resp_writer *w);
 

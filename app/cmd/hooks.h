@@ -19,7 +19,7 @@ struct transfer; /* app/cmd/values/transfer.h */
 enum save_how {
 	SAVE_NOW,      /* BGSAVE */
 	SAVE_SCHEDULE, /* BGSAVE SCHEDULE: or when whatever is under way has ended */
-	SAVE_AWAIT,    /* SAVE: likewise, and its client waits for the end (WAIT_SAVE) */
+	SAVE_AWAIT,    /* SAVE: as SAVE_SCHEDULE, and the client waits (WAIT_SAVE) */
 	/* FLUSHALL: what is being saved is given up; then as SAVE_AWAIT, if there are save
 	 * points. */
 	SAVE_FLUSHED,
@@ -35,7 +35,7 @@ struct node_memory {                /* bytes */
 
 #define SERVER_GROUP_MAX 15 /* members of a group: data lcores */
 
-/* What the node knows of data lcores, and only they may look at; their sums, but for clients. */
+/* Figures that only each data lcore itself may read. All but clients are sums. */
 struct node_figures {
 	uint64_t clients[SERVER_GROUP_MAX]; /* by member */
 	uint64_t half_open, migrate_links;
@@ -43,25 +43,28 @@ struct node_figures {
 	uint64_t impaired[2][5];
 };
 
-/* All optional. */
+/* Every hook may be NULL. */
 struct server_hooks {
-	/* Adds the owner's. Its own lcore, or inside a barrier. */
+	/* Adds the owner's figures to sum. It is called on that lcore or inside a barrier. */
 	void (*figures)(void *owner, struct node_figures *sum);
 	/* Adds "name:value\r\n" lines to section "dpdk", "server" ... Member 0's lcore, or inside
 	 * a barrier. */
 	void (*info)(void *owner, const char *section, const struct node_figures *figures,
 		     struct text *text);
 	void (*memory)(void *owner, struct node_memory *out);
-	/* Adds to the server's counters what came and went since it was asked last. Its
-	 * own lcore, or inside a barrier. */
+	/*
+	 * Adds the traffic since the last call to the server's counters. It is called on the
+	 * owner's lcore or inside a barrier.
+	 */
 	void (*count_traffic)(void *owner);
-	/* A command needs that all members stand still from now on; meanwhile another one, which
-	 * stands still in the middle of a command, is to finish that; and it has ended. */
+	/*
+	 * hold_others stops all other members in the middle of a command. lend_others lets one of
+	 * them finish the command in which it was stopped. release_others resumes them all.
+	 */
 	void (*hold_others)(void *owner);
 	void (*lend_others)(void *owner, unsigned member);
 	void (*release_others)(void *owner);
-	/* A script has run for a while, and does so still: connections go on meanwhile. busy: its
-	 * clients are answered that it does. */
+	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
 	void (*breathe)(void *owner, bool busy);
 	/* A line of a script for the log: enum script_log_level. */
 	void (*log)(void *owner, unsigned level, struct span text);
@@ -78,15 +81,20 @@ struct server_hooks {
 	void *migration;
 	/* Where a session's output is written; NULL: messages reach nobody. */
 	struct resp_writer *(*writer)(struct session *session);
-	/* Asked of a session that has sent no command for long: whether one is under way elsewhere,
-	 * or bytes have come or gone since this was asked last. NULL: never. */
+	/*
+	 * Returns whether a session that looks idle has a command under way elsewhere, or has sent
+	 * or received bytes since the last call. A NULL hook means no.
+	 */
 	bool (*moves)(struct session *session);
 	/* A message for other members (a bit each) and nodes (PUBSUB_NODES); both texts are
 	 * copied. */
 	void (*publish)(void *publisher, uint32_t targets, unsigned kind, struct span channel,
 			struct span text);
 	void *publisher;
-	/* Inside a barrier. NULL: it has begun, or, *later, waits for its turn; else the error. */
+	/*
+	 * Starts a save, inside a barrier, or schedules it and sets *later. Returns NULL or the
+	 * error.
+	 */
 	const char *(*save)(void *replication, enum save_how how, bool *later);
 	/* Inside a barrier: enum shutdown_word. NULL: the client waits for it (WAIT_SHUTDOWN), or
 	 * ABORT has ended it; else the error. */

@@ -31,7 +31,7 @@ call_arity_holds(const struct call *call)
 	return arity >= 0 ? argc == arity : argc >= -arity;
 }
 
-/* A replica whose address bind does not serve, and that gave the password. */
+/* Allows replication commands from an authenticated client that bind would refuse. */
 static bool
 is_of_replica(const struct call *call)
 {
@@ -59,8 +59,10 @@ call_keys_are_together(const struct server_group *group, const struct call *call
 	return true;
 }
 
-/* S3. Whose the keys are; those of several members, which only happens outside
- *     cluster mode, take the barrier. */
+/*
+ * Routes a call to the owner of its keys (S3). Keys of several members, which are allowed only
+ * outside cluster mode, need a barrier.
+ */
 static void
 choose_member(const struct server_group *group, struct call *call, const struct call_keys *k)
 {
@@ -69,7 +71,7 @@ choose_member(const struct server_group *group, struct call *call, const struct 
 	call->route = ROUTE_MEMBER;
 	call->member = (uint8_t)group_member_of(group, call->key.slot);
 	if (group->slots != NULL || group->count == 1)
-		return; /* keys of several slots are refused by whoever owns the first */
+		return; /* the first key's owner refuses keys of several slots */
 	if (!call_keys_are_together(group, call, k))
 		call->route = ROUTE_BARRIER;
 }
@@ -134,7 +136,7 @@ choose_special(const struct server *server, struct call *call, const struct call
 	}
 }
 
-/* keys NULL: it has none. What is refused wherever it runs is refused here. */
+/* keys is NULL if the call has none. A call that every lcore would refuse stays on this one. */
 static void
 choose_route(const struct server *server, struct call *call, const struct call_keys *keys)
 {
@@ -187,7 +189,7 @@ key_is_held(struct server *server, bool barrier, struct span name)
 	return key_locks_have(&holder->key_locks, key.hash);
 }
 
-/* call: one that runs by itself, or one of a transaction. */
+/* call is a single command, inside or outside a transaction. */
 static bool
 writes_held_key(struct server *server, bool barrier, const struct call *call)
 {
@@ -201,7 +203,7 @@ writes_held_key(struct server *server, bool barrier, const struct call *call)
 	return false;
 }
 
-/* Ours, inside a barrier anybody's. */
+/* Returns whether we, or inside a barrier any member, have locked keys. */
 static bool
 some_keys_are_held(const struct server *server, bool barrier)
 {
@@ -237,7 +239,7 @@ call_is_short(struct server *server, const struct call *call)
 		return false;
 	const struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, 0);
 	const struct collection *c = e != NULL ? entry_collection(e) : NULL;
-	/* Of a stream nodes are counted, each with up to a hundred entries. */
+	/* For a stream the count is that of its nodes, each with up to a hundred entries. */
 	return c == NULL || collection_count(c) <= (e->type == VALUE_STREAM ? 1 : FEW_ITEMS);
 }
 
@@ -253,7 +255,10 @@ is_named(const struct key *key, struct span name)
 	return key->at != NULL && key->len == name.len && memcmp(key->at, name.at, name.len) == 0;
 }
 
-/* Whatever its session has begun. known: a key whose slot and hash are there already, or NULL. */
+/*
+ * Identifies a call regardless of an open transaction. known is a key whose slot and hash are
+ * already computed, or NULL.
+ */
 static inline void
 identify(struct server *server, struct call *call, const struct key *known)
 {
@@ -283,7 +288,7 @@ call_identify(struct server *server, struct call *call)
 		transaction_choose_route(server, call);
 }
 
-/* A part of something that cannot wait for other lcores' shares. */
+/* Identifies a call of a transaction or script, which cannot wait for a gather. */
 static void
 identify_part(struct server *server, struct call *call, const struct key *known)
 {

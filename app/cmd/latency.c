@@ -128,7 +128,7 @@ merge_sample(struct merged *m, struct latency_sample sample)
 	m->count++;
 }
 
-/* The newest seconds of all members, as many as one of them keeps. */
+/* Merges the newest samples of all members, up to as many as one member keeps. */
 static void
 merge(const struct server *server, unsigned event, struct merged *m)
 {
@@ -147,7 +147,7 @@ merge(const struct server *server, unsigned event, struct merged *m)
 	}
 }
 
-/* LATENCY_EVENT_COUNT: no such event. Names know upper and lower case. */
+/* Returns LATENCY_EVENT_COUNT for an unknown event. Names are case-sensitive. */
 static unsigned
 event_of(struct span name)
 {
@@ -247,7 +247,7 @@ latency_reset(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, forgotten);
 }
 
-/* One column a sample, newest to the right, as high as its share of the highest. */
+/* Draws a column per sample, the newest on the right, scaled to the highest. */
 static void
 draw(const struct merged *m, uint32_t now_s, struct text *t)
 {
@@ -337,7 +337,7 @@ latency_graph(struct server *server, struct call *call, struct resp_writer *w)
 	merged_close(server, m);
 }
 
-/* What was seen, and where to look next: our own words, as nobody parses Redis's. */
+/* Reports the events and gives advice. The wording is ours, since no tool parses Redis's. */
 static void
 latency_doctor(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -393,8 +393,10 @@ histogram_of(const struct server *server, unsigned row)
 	return sum;
 }
 
-/* How many ran within how many microseconds, by powers of two of ticks; bounds in which
- * nothing happened are left out. */
+/*
+ * Replies with cumulative counts by microseconds, at powers of two of ticks. Empty buckets are left
+ * out.
+ */
 static void
 reply_histogram(const struct server *server, const struct latency_histogram *h,
 		struct resp_writer *w)
@@ -426,7 +428,7 @@ reply_histogram(const struct server *server, const struct latency_histogram *h,
 	}
 }
 
-/* By its name, or its container's. */
+/* Returns whether the call names this command or its container, or names none at all. */
 static bool
 is_asked(struct call *call, const char *name)
 {

@@ -6,8 +6,7 @@
  *                           --> latency_note()  : a sample of an event, from
  *                                               latency-monitor-threshold on
  *
- * E1  Of one event and one second the longest is kept; of an event the
- *     LATENCY_SAMPLES newest seconds.
+ * E1  An event keeps its longest sample per second, for the newest LATENCY_SAMPLES seconds.
  * E2  A histogram has four buckets to each power of two of ticks: a percentile is told
  *     at most a quarter too high. Calls that are timed together (timing.h T2) count with
  *     their mean.
@@ -47,10 +46,10 @@ struct latency_histogram { /* of one command, by ticks */
 struct server;
 
 void latency_note(struct server *server, enum latency_event event, uint64_t duration_us);
-/* If it took at least latency-monitor-threshold. */
+/* Records a sample if the event took at least latency-monitor-threshold. */
 void latency_note_ticks(struct server *server, enum latency_event event, uint64_t ticks);
-/* count: commands that took so long, each. */
+/* Adds count calls, each of which took so many ticks. */
 void latency_count(struct latency_histogram *histogram, uint32_t count, uint64_t ticks);
 void latency_add(struct latency_histogram *sum, const struct latency_histogram *more);
-/* The smallest bound, in ticks, below which percent of all are. 0: there are none. */
+/* Returns the smallest bound in ticks that covers percent of the calls; 0 if there are none. */
 uint64_t latency_percentile(const struct latency_histogram *histogram, double percent);

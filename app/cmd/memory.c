@@ -69,7 +69,7 @@ is_exempt(const struct server *server) /* V4 */
 static bool
 evict_one(struct server *server)
 {
-	/* What was deleted before is in the way first. */
+	/* Free the memory of deleted keys before evicting live ones. */
 	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
 		return true;
 	const struct config *config = &server->config;
@@ -94,7 +94,7 @@ all_are_poor(const struct server_group *group)
 	return (atomic_load_explicit(&group->budget.poor, memory_order_relaxed) & all) == all;
 }
 
-/* Since when there is more than maxmemory allows, as far as writes and ticks have seen. */
+/* Tracks the time spent above maxmemory, as far as writes and ticks observe it. */
 static void
 note_excess(struct server *server, bool over)
 {
@@ -106,7 +106,7 @@ note_excess(struct server *server, bool over)
 	}
 }
 
-/* Whatever is left over, memory_tick() goes on with. */
+/* Evicts a bounded number of keys; memory_tick() does the rest. */
 static bool
 evict_for_call(struct server *server, const struct call *call)
 {
@@ -127,8 +127,10 @@ evict_for_call(struct server *server, const struct call *call)
 	return true;
 }
 
-/* What was deleted is as good as free, whoever still has it: more of it is released here than most
- * calls bring. */
+/*
+ * Deleted data counts as free, whichever member still holds it: this releases more of it than most
+ * calls allocate.
+ */
 static bool
 release_for_call(struct server *server)
 {
@@ -162,7 +164,7 @@ memory_make_room(struct server *server, const struct call *call)
 	return !limited || make_room_below_limit(server, call);
 }
 
-/* Who evicts nothing is poor when nothing that was deleted is left to release. */
+/* Under noeviction a member has nothing to give once all its deleted data is freed. */
 static bool
 is_poor_by_policy(const struct server *server)
 {

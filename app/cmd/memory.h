@@ -16,8 +16,8 @@
  *     primary sends is never refused.
  * V5  While writes are paused, as a manual failover does that waits for our offset to stand still,
  *     nothing is evicted, and nothing is refused for want of memory.
- * V6  What is kept for a snapshot is not counted, as little as a stock node counts its child: to
- *     evict for it would keep even more.
+ * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
+ *     Evicting to make room for it would only keep more.
  */
 #pragma once
 #include <stdbool.h>
@@ -34,12 +34,14 @@ uint64_t memory_used(const struct server *server);
 uint64_t memory_used_by_all(const struct server_group *group);
 /* V6: of this lcore's bytes, those that are kept for a snapshot. */
 uint64_t memory_aside(const struct server *server);
-/* False: the call is to be refused. */
+/* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
-/* All keys of this server go at once, and are released in steps. Its own
- * lcore, or inside a barrier. */
+/*
+ * Deletes all keys of this server at once; their memory is freed in steps. Call it on the server's
+ * lcore or inside a barrier.
+ */
 void memory_flush(struct server *server);
-/* maxmemory, its policy or their figures may have changed. */
+/* Call this when maxmemory, its policy or the policy's settings may have changed. */
 void memory_config_changed(struct server *server);
-/* Once per turn. */
+/* Continues the eviction that calls have left over. Call it once per turn. */
 void memory_tick(struct server *server);

@@ -7,5 +7,5 @@
 struct call;
 struct server;
 
-/* Only if server->monitored. */
+/* Sends the call to the MONITOR clients. Call it only if server->monitored. */
 void monitor_tell(struct server *server, const struct call *call);

@@ -77,7 +77,7 @@ sets_time(const struct call *call)
 					has_word(call, "exat") || has_word(call, "pxat")));
 }
 
-/* One key of two lists: where something came to, or where it was taken from. */
+/* Publishes the push or pop event for one of the two lists of a move. */
 static void
 tell_move(struct server *server, const struct call *call, struct span key)
 {
@@ -91,7 +91,7 @@ tell_move(struct server *server, const struct call *call, struct span key)
 		notify_key(server, NOTIFY_LIST, out_left ? "lpop" : "rpop", key);
 }
 
-/* Both events in this order, whichever key changed first. */
+/* Publishes both events in this order, whichever key changed first. */
 static void
 tell_rename(struct server *server, const struct call *call, struct span key)
 {
@@ -101,7 +101,7 @@ tell_rename(struct server *server, const struct call *call, struct span key)
 	notify_key(server, NOTIFY_GENERIC, "rename_to", key);
 }
 
-/* LMPOP and its like: behind the keys stands from which end. */
+/* Returns the event of LMPOP and its like. The word after the keys names the end. */
 static const char *
 popped(const struct call *call)
 {
@@ -194,7 +194,7 @@ forget(struct server *holder)
 		free_table(holder);
 }
 
-/* Ours, or inside a barrier everybody's. */
+/* Selects this member, or inside a barrier all: sets *first and returns the range's end. */
 static unsigned
 members_of(const struct server *server, unsigned *first)
 {
@@ -243,7 +243,7 @@ put_in_table(struct notices *n, struct notice *notice)
 	*place = notice;
 }
 
-/* Without memory for a larger one the old one goes on, or all are looked at. */
+/* Without memory the old table stays in use; without any table the search is linear. */
 static void
 grow_table(struct server *holder)
 {
@@ -303,7 +303,7 @@ notify_note(struct server *holder, struct span name)
 		add_notice(holder, name);
 }
 
-/* Which keys of the call are not there yet. */
+/* Notes which of the call's keys do not exist yet, for the event "new". */
 static void
 note_absent(struct server *server, const struct call *call)
 {
@@ -315,7 +315,7 @@ note_absent(struct server *server, const struct call *call)
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
 		struct server *holder = holder_of(server, &key);
-		/* What these write replaces what was there. */
+		/* A key that the command replaces counts as new. */
 		bool anew = n + 1 == call_keys_count(&k) &&
 			    (call->command->traits & TRAIT_REPLACES) != 0;
 		if ((!anew && keyspace_find(holder->keys, &key, server->unix_ms) != NULL) ||
@@ -413,8 +413,10 @@ tell_done(struct server *holder, unsigned what, struct span key, const struct en
 		notify_key(holder, NOTIFY_GENERIC, "del", key);
 }
 
-/* By the key's own member, so that events of a key keep their order. first_only: what is the call's
- * first key, else what is not; NULL: all. */
+/*
+ * The key's own member publishes, so that a key's events keep their order. *first_only selects the
+ * call's first key if true and the others if false; NULL selects all.
+ */
 static void
 tell_notices(struct server *server, const struct call *call, struct server *holder,
 	     const bool *first_only)
@@ -439,7 +441,7 @@ notify_end(struct server *server, const struct call *call)
 {
 	static const bool first = true, second = false;
 	unsigned begin, end = members_of(server, &begin);
-	/* Its first key comes first, though it changes last. */
+	/* SMOVE reports its source first, though that key changes last. */
 	bool in_order = call->command->event_form == EVENT_MOVED_MEMBER;
 	for (unsigned i = begin; i < end; i++)
 		server->group->members[i]->notices.open = false;

@@ -29,19 +29,21 @@ struct notices {          /* of one member's keys, in a command */
 	bool reads;       /* it reads its key: a miss is an event */
 	struct notice *first, *last;
 	uint32_t count;
-	/* Of a command with many keys: where each is found by its hash. */
+	/* A hash table of the notices, for a command with many keys. */
 	struct notice **table;
 	uint32_t table_size; /* a power of two; 0: there is none */
 };
 
 void notify_begin(struct server *server, const struct call *call);
 void notify_end(struct server *server, const struct call *call);
-/* notify-keyspace-events. */
+/* Applies the current value of notify-keyspace-events. */
 void notify_config_changed(struct server *server);
-/* A key is about to go because its time is over. */
+/* Reports an expired key that is about to be deleted. */
 void notify_expired(struct server *holder, struct span key);
-/* Fields of a hash have gone because their time was over; gone: and the key with them. class:
- * NOTIFY_HASH by a command, NOTIFY_EXPIRED by time. */
+/*
+ * Reports expired hash fields. gone: the key was deleted with them. class is NOTIFY_HASH if a
+ * command deleted them, else NOTIFY_EXPIRED.
+ */
 void notify_fields_expired(struct server *holder, enum notify_class class, struct span key,
 			   bool gone);
 /* What the running command did to a key, where neither its row nor the key tells it. Events are
@@ -61,8 +63,8 @@ enum notify_done {
 	DONE_XGROUP_DELCONSUMER = 2048,
 };
 void notify_done(struct server *holder, struct span key, unsigned what);
-/* A key of this member's changes: it says so right before or after. */
+/* Notes a change of one of this member's keys, right before or after it happens. */
 void notify_note(struct server *holder, struct span name);
 void notify_miss(struct server *server, struct span key);
-/* Outside of what a command does to its keys: "expired", "evicted". */
+/* Publishes an event that is not a command's own, such as "expired" or "evicted". */
 void notify_key(struct server *server, enum notify_class class, const char *event, struct span key);

@@ -11,7 +11,7 @@ remember(struct server *holder, struct span name, uint64_t expire_ms)
 	struct allocator *a = holder->allocator;
 	if (holder->own_times == NULL)
 		holder->own_times = collection_create(a, VALUE_ZSET);
-	/* Without memory the key stays until this node leads. */
+	/* Without memory the key stays until this node becomes a primary. */
 	if (holder->own_times != NULL)
 		(void)!zset_put(a, &holder->rules, holder->own_times, name, (double)expire_ms);
 }

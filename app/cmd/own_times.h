@@ -1,16 +1,16 @@
 /* app/cmd/own_times.h - keys to which clients of a replica have given a time, where they may write
  * (replica-read-only no).
  *
- * All other keys of a replica stay until its primary says that they are over. Of these the primary
- * knows nothing, so each member remembers their names by time. Redis: expireSlaveKeys().
+ * All other keys of a replica stay until its primary says that they have expired. The primary does
+ * not know these expiries, so each member remembers their names by time. Redis: expireSlaveKeys().
  */
 #pragma once
 
 struct call;
 struct server;
 
-/* After a client's write at a replica. */
+/* Remembers the expiries that a client's write has set on a replica. */
 void own_times_note(struct server *server, const struct call *call);
-/* Deletes what is over. At a primary nothing needs to be remembered. */
+/* Deletes the remembered keys that have expired. A primary needs to remember none. */
 void own_times_tick(struct server *server);
 void own_times_free(struct server *server);

@@ -3,7 +3,7 @@
 
 #include "app/cmd/command.h"
 
-/* What stands so many words before i. */
+/* Returns whether argv[i - distance] is word. */
 static bool
 follows(const struct call *call, uint32_t i, uint32_t distance, const char *word)
 {

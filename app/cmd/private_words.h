@@ -8,7 +8,7 @@ struct call;
 
 #define PRIVATE_WORD "(redacted)"
 
-/* Of an identified call. */
+/* Returns whether argv[i] of an identified call must be redacted. */
 bool call_word_is_private(const struct call *call, uint32_t i);
 
 /* is_private() of rows in the command table. */

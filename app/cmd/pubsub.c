@@ -55,7 +55,7 @@ struct pubsub {
 
 /* ---- the registry ---- */
 
-/* All of it is the first member's memory (N1). */
+/* The whole registry is in the first member's memory (N1). */
 static struct allocator *
 allocator_of(const struct server *server)
 {
@@ -168,7 +168,7 @@ pubsub_total(const struct server_group *group, enum channel_kind kind)
 	return group->pubsub != NULL ? group->pubsub->counts[kind] : 0;
 }
 
-/* In the shorter of the two lists that it would be in. */
+/* Searches the shorter of the channel's and the subscriber's lists. */
 static struct subscription *
 find_subscription(const struct server *server, const struct listener *l, const struct channel *c)
 {
@@ -434,7 +434,7 @@ pubsub_listeners(const struct server *server, enum channel_kind kind, struct spa
 
 /* ---- slots that leave, sessions that end ---- */
 
-/* A channel of a slot that is not served here any more, and that our sessions listen to. */
+/* Finds a shard channel that our sessions subscribe to, but whose slot has left this node. */
 static struct channel *
 find_left(const struct server *server)
 {
@@ -465,7 +465,7 @@ pubsub_wants_barrier(const struct server *server)
 	return server->channels_left || !STAILQ_EMPTY(&server->left_listeners);
 }
 
-/* Its listeners are told that they are listeners no longer. */
+/* Unsubscribes this member's subscribers from the channel, and tells them so. */
 static void
 close_channel(struct server *server, struct channel *c)
 {

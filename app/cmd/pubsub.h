@@ -43,37 +43,42 @@ STAILQ_HEAD(listener_list, listener);
 /* A target of hooks.publish: the other nodes of the cluster, or of our shard. */
 #define PUBSUB_NODES UINT32_C(0x80000000)
 
-/* Returns how many listeners of this node hear it. nodes: the cluster's, too. */
+/*
+ * Publishes a message, with nodes also on the cluster bus. Returns how many subscribers of this
+ * node get it.
+ */
 int64_t pubsub_send(struct server *server, enum channel_kind kind, struct span channel,
 		    struct span text, bool nodes);
-/* Only our own listeners. */
+/* Delivers a message to this member's subscribers only. */
 void pubsub_hear(struct server *server, enum channel_kind kind, struct span channel,
 		 struct span text);
-/* One that something was written to since it was last asked for; NULL: none.
- * Its output has to be sent. */
+/* Returns the next session with new messages, or NULL. The caller must send its output. */
 struct session *pubsub_heard(struct server *server);
 
-/* Inside a barrier, or with one member; session: the server's. False: no memory. */
+/*
+ * Subscribes one of the server's sessions. With several members, call it inside a barrier. False:
+ * no memory.
+ */
 bool pubsub_subscribe(struct server *server, struct session *session, enum channel_kind kind,
 		      struct span name);
-/* False: it did not listen there. */
+/* Returns false if the session had no such subscription. */
 bool pubsub_unsubscribe(struct server *server, struct session *session, enum channel_kind kind,
 			struct span name);
-/* Some channel that it listens to; false: none. */
+/* Sets *name to one of the session's subscriptions. Returns false if it has none. */
 bool pubsub_any(const struct session *session, enum channel_kind kind, struct span *name);
-/* What a session listens to, by kind. */
+/* Returns the number of the session's subscriptions of that kind. */
 uint32_t pubsub_count(const struct session *session, enum channel_kind kind);
-/* RESET: inside a barrier, or with one member. */
+/* Ends all subscriptions, for RESET. With several members, call it inside a barrier. */
 void pubsub_leave(struct server *server, struct session *session);
-/* The session ends: N3. */
+/* Stops delivery to a session that ends (N3). */
 void pubsub_close(struct server *server, struct session *session);
-/* Channels of the node, and patterns. */
+/* Returns how many channels or patterns of that kind the node has. */
 uint64_t pubsub_total(const struct server_group *group, enum channel_kind kind);
 
-/* own: clients of this lcore only. */
+/* Counts the subscribers of a channel; with own, only those of this lcore. */
 uint32_t pubsub_listeners(const struct server *server, enum channel_kind kind, struct span name,
 			  bool own);
-/* Channels that have listeners. */
+/* Visits the channels that have subscribers. */
 void pubsub_visit(const struct server_group *group, enum channel_kind kind,
 		  void (*visit)(void *owner, struct span name, uint32_t listeners), void *owner);
 
@@ -81,6 +86,7 @@ void pubsub_visit(const struct server_group *group, enum channel_kind kind,
  * unsubscribed in the next barrier. */
 void pubsub_tick(struct server *server);
 bool pubsub_wants_barrier(const struct server *server);
+/* Unsubscribes ended sessions and closes channels of lost slots. Call it inside a barrier. */
 void pubsub_act(struct server *server);
-/* Of the group's first member: the registry. */
+/* Frees the registry and all subscriptions. Call it for the group's first member. */
 void pubsub_free(struct server *server);

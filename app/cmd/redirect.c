@@ -79,7 +79,7 @@ count_keys(struct server *server, const struct call *call)
 	return n;
 }
 
-/* The cluster is down: what may run all the same. */
+/* Decides what may still run while the cluster is down. */
 static enum redirect
 check_state(const struct server *server, const struct call *call, uint32_t mode)
 {
@@ -125,8 +125,10 @@ redirect_slot_is_here(const struct server *server, uint16_t slot)
 	return state == SLOT_REMOTE ? is_our_primarys(t, word) : state != SLOT_UNOWNED;
 }
 
-/* A call that is only queued here, and whose slot began to move after it had been routed: EXEC
- * asks again, where the keys are. */
+/*
+ * Returns true for a call that is queued on another lcore than its keys', because its slot began to
+ * move after routing. EXEC checks again where the keys are.
+ */
 static bool
 cannot_look(const struct server *server, const struct call *call)
 {
@@ -139,7 +141,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 {
 	struct key_count n;
 	enum slot_state state = slot_word_state(word);
-	/* Whatever is missing: who moves a slot's keys tries again and again. */
+	/* MIGRATE runs here even if keys are missing, because resharding tools retry it. */
 	if (call->command->scope == SCOPE_MIGRATE &&
 	    (state == SLOT_MIGRATING || state == SLOT_IMPORTING))
 		return REDIRECT_NONE;
@@ -203,7 +205,7 @@ redirect_check(struct server *server, const struct call *call, struct resp_write
 	const struct slot_table *t = server->group->slots;
 	uint32_t word = slot_table_get(t, call->key.slot);
 	uint32_t mode = slot_table_mode(t);
-	/* The common case, decided by two loads: ours, whole, and one key. */
+	/* Two loads decide the common case: one key, in a stable slot of ours. */
 	if (slot_word_state(word) == SLOT_LOCAL && (mode & SLOT_MODE_OK) &&
 	    call->command->first_key == call->command->last_key && call->command->first_key != 0 &&
 	    call->command->find_keys == NULL)

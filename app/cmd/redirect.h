@@ -24,15 +24,17 @@ enum redirect {
 /* Writes the error unless REDIRECT_NONE. The call has a command and key; the
  * server's group has a slot table. */
 enum redirect redirect_check(struct server *server, const struct call *call, struct resp_writer *w);
-/* The same for a call that waits for its key since it was admitted: down, or the slot is another
- * node's by now. True: the error was written. */
+/*
+ * Checks a blocked call again: the cluster may be down by now, or the slot another node's. Returns
+ * true if an error was written.
+ */
 bool redirect_waiting(const struct server *server, const struct call *call, struct resp_writer *w);
 
-/* Ours, or our primary's: its shard channels are served here. */
+/* Returns whether the slot is ours or our primary's, so that we serve its shard channels. */
 bool redirect_slot_is_here(const struct server *server, uint16_t slot);
 
 /* cmd_cluster.c */
-/* Which of CLUSTER's subcommands runs where: call->route and call->member. */
+/* Sets call->route and call->member for a subcommand of CLUSTER. */
 void cluster_choose_route(const struct server *server, struct call *call);
-/* KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT: it needs no view. */
+/* Returns true for KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT, which need no cluster view. */
 bool cluster_is_about_keys(const struct call *call);

@@ -41,8 +41,10 @@ reply_unknown(struct call *call, struct resp_writer *w)
 		    (const char *)call->argv[0].at, args);
 }
 
-/* What a replica does not do, by its state, in Redis' order: a write is READONLY, whatever else
- * holds. One that takes over: the write came before that was known, else it would wait. */
+/*
+ * Returns the error that a replica's state causes, in Redis's order: READONLY comes first. A node
+ * that is taking over also refuses a write that came before that was known; later writes wait.
+ */
 static const char *
 refusal_of_state(uint32_t mode, unsigned flags, bool read_only)
 {
@@ -58,8 +60,10 @@ refusal_of_state(uint32_t mode, unsigned flags, bool read_only)
 	return NULL;
 }
 
-/* What a node of a cluster, or a replica, does not do. Other nodes' slots come first: a client that
- * has to go elsewhere need not wait for us. */
+/*
+ * Applies the refusals of cluster nodes and replicas. Redirections come first, since a client that
+ * has to go elsewhere need not wait for us.
+ */
 static enum refusal
 refuse_by_role(struct server *server, struct call *call, unsigned flags, struct resp_writer *w)
 {
@@ -77,7 +81,7 @@ refuse_by_role(struct server *server, struct call *call, unsigned flags, struct 
 	return REFUSED;
 }
 
-/* min-replicas-to-write: how many follow us closely. */
+/* Returns whether there are fewer good replicas than min-replicas-to-write. */
 static bool
 lacks_replicas(const struct server *server)
 {
@@ -87,7 +91,7 @@ lacks_replicas(const struct server *server)
 		       config->min_replicas_to_write;
 }
 
-/* stop-writes-on-bgsave-error: who relies on files must not go on without noticing. */
+/* stop-writes-on-bgsave-error makes sure that a failed save does not go unnoticed. */
 static bool
 lacks_disk(const struct server *server)
 {
@@ -96,8 +100,10 @@ lacks_disk(const struct server *server)
 	       config->stop_writes_on_bgsave_error && config->save_points.count > 0;
 }
 
-/* What a write needs; PING is how monitors notice that the disk fails. What our primary sends only
- * needs memory, and so does whatever a transaction keeps. NULL: it is all there. */
+/*
+ * Returns why a write cannot run, or NULL. PING is checked too, since monitoring notices a failed
+ * disk by it. Our primary's commands need only memory, which queued commands need too.
+ */
 static const char *
 refusal_of_write(struct server *server, const struct call *call, unsigned flags)
 {
@@ -140,8 +146,10 @@ refusal_of_script_write(const struct server *server, const struct call *call)
 	return lacks_replicas(server) ? NO_REPLICAS : NULL;
 }
 
-/* Of a command that is known: what anybody can tell. A replica begins with PING, and goes on after
- * NOAUTH only. */
+/*
+ * Writes the error for a known command that was not admitted. PING is special because a replica
+ * begins with it, and goes on after no other error than NOAUTH.
+ */
 static void
 refuse_words(const struct server *server, const struct call *call, struct resp_writer *w)
 {
@@ -159,19 +167,18 @@ refuse_words(const struct server *server, const struct call *call, struct resp_w
 	}
 }
 
-/* Unknown. */
+/* Refuses an unknown command. */
 static void
 refuse_name(struct call *call, struct resp_writer *w)
 {
-	/* A browser that was made to post to us hears nothing, as from Redis, and is not served
-	 * further. */
+	/* As in Redis, an HTTP request gets no reply, and its connection is closed. */
 	if (span_is(call->argv[0], "post") || span_is(call->argv[0], "host:"))
 		call->session->flags |= SESSION_CLOSE_AFTER_REPLY | SESSION_ATTACK;
 	else
 		reply_unknown(call, w);
 }
 
-/* In RESP2 a reply could not be told from a message: who is subscribed says little else. */
+/* In RESP2 a reply looks like a message, so a subscriber may run only a few commands. */
 static bool
 only_listens(const struct call *call)
 {
@@ -180,7 +187,7 @@ only_listens(const struct call *call)
 	       !command_replies_by_push(c) && (c->traits & TRAIT_WHILE_SUBSCRIBED) == 0;
 }
 
-/* Who watches all commands, or listens to channels, says little. */
+/* Refuses the commands that MONITOR clients and subscribers may not run. */
 static bool
 refuse_listener(const struct call *call, unsigned flags, struct resp_writer *w)
 {

@@ -11,5 +11,5 @@ enum command_scope memory_scope(const struct server *server, const struct call *
 enum command_scope function_scope(const struct server *server, const struct call *call);
 enum command_scope script_scope(const struct server *server, const struct call *call);
 enum command_scope sort_scope(const struct server *server, const struct call *call);
-/* SCAN: call->route and call->member. */
+/* Sets call->route and call->member for SCAN. */
 void scan_choose_route(const struct server *server, struct call *call);

@@ -7,21 +7,20 @@
 struct scripting;
 struct server_group;
 
-/* With the server. NULL: no memory. */
+/* These are called when the server is created and destroyed. NULL: no memory. */
 struct scripting *scripting_create(struct server *server);
 void scripting_free(struct server *server);
 
-/* find_script() of rows: what the call's first word names. */
+/* These are find_script() of command rows: they find the script that argv[1] names. */
 bool script_by_text(const struct server *server, const struct call *call, struct script_start *out);
 bool script_by_digest(const struct server *server, const struct call *call,
 		      struct script_start *out);
 bool script_by_function(const struct server *server, const struct call *call,
 			struct script_start *out);
-/* An admitted call that runs a script: finds out what its text says of it (call->script_flags), and
- * which lcores take part. */
+/* Sets call->script_flags of an admitted call that runs a script, and returns its scope. */
 enum command_scope script_choose_scope(const struct server *server, struct call *call);
 
-/* Some script runs for longer than busy-reply-threshold: the error of what is refused meanwhile. */
+/* Returns the error for commands refused while a script exceeds busy-reply-threshold. */
 const char *scripts_busy_error(const struct server_group *group);
-/* Ends all such scripts, whatever they have done: the node ends, too. */
+/* Ends all such scripts, even those that have written, because the node shuts down. */
 void scripts_end_all(const struct server_group *group);

@@ -30,7 +30,7 @@
 
 /* ---- the table's index ---- */
 
-/* Eight bytes at once, each of A to Z made lower case. */
+/* Converts A to Z to lower case in eight bytes at once. */
 static inline uint64_t
 lower_case(uint64_t bytes)
 {
@@ -40,8 +40,7 @@ lower_case(uint64_t bytes)
 	return bytes | (((from_a ^ behind_z) & ~bytes & 0x80 * each) >> 2);
 }
 
-/* The first eight bytes of a word in any case as a number; a shorter one is filled up with
- * zeros. */
+/* Returns a word's first eight bytes in lower case as a number, padded with zeros. */
 static inline uint64_t
 name_head(const uint8_t *at, size_t len)
 {
@@ -128,8 +127,10 @@ make_run_id(struct server *server)
 	server->run_id[40] = '\0';
 }
 
-/* As Redis: without a password everybody is served, also who connected before; a new password
- * counts for them again. */
+/*
+ * As in Redis, removing the password admits clients that are already connected, and a new password
+ * applies to those again.
+ */
 static void
 password_changed(struct server *server)
 {
@@ -392,7 +393,7 @@ nowhere_room(struct resp_writer *w, size_t need)
 
 const struct resp_sink call_nowhere = {nowhere_room, NULL};
 
-/* By its first word, "ERR" or "MOVED". NULL: it was counted when it happened. */
+/* text is NULL for an error that was already counted when it happened. */
 void
 server_count_error(struct server *server, const char *text)
 {
@@ -477,8 +478,10 @@ own_changes(const struct server *server)
 	return c->changes - c->expired - server->ended_hashes;
 }
 
-/* What commands changed: of our keys, and inside a barrier of everybody's. A key whose time was
- * over has been fed already. */
+/*
+ * Counts the changes that commands made to our keys, or inside a barrier to all members'. Expired
+ * keys are left out, since their deletion has been fed already.
+ */
 static uint64_t
 changes_so_far(const struct server *server)
 {
@@ -545,7 +548,7 @@ server_note_call(struct server *server, const struct call *call, const char *err
 		server_count_error(server, error);
 }
 
-/* EXEC's own refusals end its transaction, and are told in other words. */
+/* A refusal of EXEC itself ends the transaction, and has an error text of its own. */
 static bool
 refuse_exec(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -574,7 +577,7 @@ is_refused(struct server *server, struct call *call, struct resp_writer *w)
 	return true;
 }
 
-/* This is a client that talks while the script goes on. */
+/* Returns whether a script is running, in the middle of which this client is served. */
 static bool
 is_inside_script(const struct server *server)
 {
@@ -582,14 +585,14 @@ is_inside_script(const struct server *server)
 	return server->in_script || (actor != NULL && actor->in_script);
 }
 
-/* CLIENT REPLY; other subcommands are as silent as any command. */
+/* Only CLIENT REPLY does; other subcommands stay silent like any command. */
 static bool
 ends_silence(const struct call *call)
 {
 	return (call->command->traits & TRAIT_ENDS_SILENCE) != 0 && span_is(call->argv[1], "reply");
 }
 
-/* EXEC and scripts may, whatever they run. */
+/* EXEC and scripts count as possible writes, whatever they run. */
 static bool
 may_write(const struct call *call)
 {
@@ -657,7 +660,7 @@ call_end_transaction(struct server *server, bool acts)
 
 /* ---- time ---- */
 
-/* Who waits or only listens says nothing for long, and is not idle: as in Redis. */
+/* As in Redis, clients that wait or only listen never count as idle. */
 #define NEVER_IDLE (SESSION_SUBSCRIBED | SESSION_MONITOR | SESSION_REPLICA | SESSION_PRIMARY)
 
 static void
@@ -703,9 +706,11 @@ take_sample(struct server *server)
 	server->largest = (struct buffer_sizes){0};
 }
 
-/* What does not fit into the budget is gone on with soon if it was worth it. Where millions of keys
- * end one by one, each visit of a slot would find one of hundreds: it waits until more of them are
- * over, as Redis's cycle does. */
+/*
+ * Work that exceeds the budget is resumed soon if this round found enough. When millions of keys
+ * expire one by one, a visit of a slot would find one in hundreds, so the cycle waits until more
+ * have expired, as Redis's does.
+ */
 static void
 expire_some(struct server *server, uint64_t budget_us)
 {

@@ -95,7 +95,7 @@ struct server_group {
 	struct budget budget;                   /* of their memory */
 	_Atomic uint64_t slow_entries;          /* that SLOWLOG ever had */
 	_Atomic(struct script_cache *) scripts; /* NULL: there was none yet */
-	struct registry *functions;             /* likewise; changed inside a barrier */
+	struct registry *functions;             /* NULL: none yet; changed inside a barrier */
 	/* DEBUG: scripts may call every command. Changed inside a barrier. */
 	bool scripts_may_all;
 	uint64_t joint_writes; /* to several members at one moment; counted inside a barrier */
@@ -103,7 +103,7 @@ struct server_group {
 
 enum { GROUP_LOADING = 1, GROUP_BUSY = 2 };
 
-/* S3 */
+/* Returns the member that owns the slot (S3). */
 static inline unsigned
 group_member_of(const struct server_group *group, unsigned slot)
 {
@@ -157,17 +157,17 @@ struct server_options {
 struct server *server_create(const struct server_options *options);
 void server_destroy(struct server *server);
 
-/* Once per loop turn: wall clock (expiry) and monotonic clock (durations). */
+/* Sets the wall clock (for expiry) and the monotonic clock. Call it once per loop turn. */
 void server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us);
 struct config *server_config(struct server *server);
 struct server_counters *server_counters(struct server *server);
-/* The connection layer raises them when a client's buffers grow beyond. */
+/* Returns the peak sizes of clients' buffers, which the connection layer keeps up to date. */
 struct buffer_sizes *server_largest(struct server *server);
 uint32_t server_slot_count(const struct server *server, uint16_t slot); /* keys */
 struct session_list *server_sessions(struct server *server);
 uint32_t server_take_wants(struct server *server); /* enum server_want, cleared by the call */
 
-/* A call with session, argv, argc set, argc > 0: fills in the rest, prefetches. */
+/* Fills in a call whose session, argv and argc (> 0) are set, and starts its prefetch. */
 void call_identify(struct server *server, struct call *call);
 /* The same for a call of a transaction or a script: where it would run if it had come alone, and
  * everything that it needs had to be there at once. */
@@ -176,45 +176,45 @@ void call_identify_alone(struct server *server, struct call *call);
  * what those before it did: all before it must have run when it is identified, and it must
  * have run before the next one is. */
 bool call_stands_alone(const struct call *call);
-/* Whether an identified call may find nothing and wait: it needs a blocked
- * client (app/cmd/blocked_client.h). */
+/* Returns whether an identified call may block, and so needs a blocked_client. */
 bool call_may_wait(const struct call *call);
-/* What CLIENT PAUSE asks for now. */
+/* Returns the level of the CLIENT PAUSE that is in force. */
 enum pause_level server_pause_level(const struct server *server);
 /* Whether an identified call waits for the end of such a pause. What is refused anyway does not,
  * nor do replicas and our primary. */
 bool call_is_paused(const struct call *call, enum pause_level level);
 /* Whether an identified call writes a key that a MIGRATE is moving: it waits, and is identified
- * anew when a hold has ended. To be asked on the call's member, or inside a barrier. */
+ * anew when a key lock is released. To be asked on the call's member, or inside a barrier. */
 bool call_is_held(struct server *server, const struct call *call);
-/* Whether others may wait for the end of an identified call. To be asked on the call's member, or
- * inside a barrier. */
+/* Returns whether others can wait for the call. Ask on its member, or inside a barrier. */
 bool call_is_short(struct server *server, const struct call *call);
 /* True: the call's member has all of its keys, not only the first. */
 bool call_keys_are_together(const struct server_group *group, const struct call *call,
 			    const struct call_keys *k);
-/* count <= CALL_BATCH_MAX identified calls that this server will execute. */
+/* Prefetches the entries of up to CALL_BATCH_MAX identified calls that will run here. */
 void call_prefetch(struct server *server, const struct call *calls, size_t count);
 /* A sink for replies that are not sent: with CLIENT REPLY OFF, and to our primary. */
 extern const struct resp_sink call_nowhere;
-/* Whether a script runs for too long for an identified call that does not run here: it would wait.
- * SHUTDOWN NOSAVE ends such scripts. */
+/*
+ * These tell whether a script has run too long, and whether a call that would wait for it elsewhere
+ * is refused. SHUTDOWN NOSAVE ends such scripts.
+ */
 bool server_is_busy(const struct server *server);
 bool server_refuses_as_busy(const struct server *server, const struct call *call);
 /* Refuses such a call, as call_execute() does. */
 void server_reply_busy(struct server *server, const struct call *call, struct resp_writer *w);
-/* Runs one. Its whole reply goes to w (whose protocol follows the session's). */
+/* Checks and runs a call. Its whole reply goes to w, in the session's protocol. */
 void call_execute(struct server *server, struct call *call, struct resp_writer *w);
-/* After the last of those that are grouped, whose session, arguments and struct call must still be
- * there. */
+/* Ends a group of calls. The last one's session, arguments and struct must still be valid. */
 void call_end_group(struct server *server);
-/* Then, before a reply leaves, and at the end of a turn: other lcores' DBSIZE sees how many keys
- * there are now. */
+/* Publishes our key count for DBSIZE. Call it before a reply leaves and when a turn ends. */
 void server_show_key_count(struct server *server);
-/* One that nothing refuses: runs, is counted and fed. */
+/* Runs a call without checking for refusals, counts it and feeds it to replicas. */
 void call_run(struct server *server, struct call *call, struct resp_writer *w);
 
-/* Active expiry, table growth, session timeouts (sets SESSION_CLOSE_NOW): at
- * most budget_us of work. */
+/*
+ * Does the periodic work: eviction, active expiry (for about budget_us at most) and timeouts. Idle
+ * sessions get SESSION_CLOSE_NOW.
+ */
 void server_tick(struct server *server, uint64_t budget_us);
 uint64_t server_next_at(const struct server *server); /* us, when server_tick() next has work */

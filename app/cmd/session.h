@@ -16,7 +16,7 @@ struct watch;
 struct listener;
 
 #define SESSION_NAME_MAX 64
-/* "255.255.255.255:65535" and its zero: a hundred thousand idle ones are paid for. */
+/* Fits "255.255.255.255:65535". It is kept small because every idle client has two. */
 #define SESSION_ADDRESS_MAX 24
 
 enum session_flag {
@@ -39,7 +39,7 @@ enum session_flag {
 	SESSION_NO_PASSWORD = 1 << 22, /* authenticated only because requirepass was taken back */
 	/* bind or protected-mode refuses it, unless it proves to be a replica (admission.h). */
 	SESSION_NOT_BOUND = 1 << 23,
-	/* Likewise, and it gave the password: PING, REPLCONF and PSYNC are served. */
+	/* As NOT_BOUND, but it gave the password: PING, REPLCONF and PSYNC are served. */
 	SESSION_LINK = 1 << 24,
 	SESSION_ATTACK = 1 << 25, /* it sent words of HTTP */
 	SESSION_SCRIPT = 1 << 26, /* no client, but a script's commands */
@@ -60,7 +60,7 @@ enum session_wait {
 	WAIT_PAUSE,           /* the end of a pause, or of a MIGRATE of its keys */
 	WAIT_REPLICAS,        /* WAIT */
 	WAIT_UNBLOCKED,       /* CLIENT UNBLOCK has ended its WAIT, which gets a count */
-	WAIT_UNBLOCKED_ERROR, /* likewise, and gets an error */
+	WAIT_UNBLOCKED_ERROR, /* as WAIT_UNBLOCKED, but the reply is an error */
 	WAIT_SAVE,            /* SAVE, or a flush that saves: the file */
 	WAIT_SHUTDOWN,        /* SHUTDOWN: the end, or the reason why it did not come */
 };
@@ -105,16 +105,21 @@ struct session {
 
 TAILQ_HEAD(session_list, session);
 
+/*
+ * Initializes and links a session, which must stay in place until session_close(). The addresses
+ * are copied.
+ */
 void session_open(struct server *server, struct session *session, const char *address,
 		  const char *local_address, uint64_t now_ms);
 /* Sets one of a session's three names. An empty one: none. False: no memory, the old one stays. */
 bool session_rename(struct server *server, char **name, struct span to);
-/* It sent PSYNC. */
+/* Marks a session that has sent PSYNC as a replica. */
 void session_replicates(struct server *server, struct session *session);
 void session_close(struct server *server, struct session *session);
+/* Returns whether this transition between wait states is allowed. */
 bool session_may_wait(enum session_wait from, enum session_wait to);
 void session_set_wait(struct session *session, enum session_wait wait);
-/* CLIENT LIST shows it with b. */
+/* Returns whether CLIENT LIST shows the session with the flag b. */
 bool session_is_blocked(const struct session *session);
 /* "id=7 addr=..." as CLIENT LIST and the log have it. Returns its length. */
 size_t session_text(const struct server *server, const struct session *session, char *at,

@@ -129,8 +129,10 @@ reply_entry(const struct slow_entry *e, struct resp_writer *w)
 	resp_bulk(w, e->name);
 }
 
-/* Each member keeps slowlog-max-len of its own, since the newest may all be one's; so many of them
- * all are shown. */
+/*
+ * Each member keeps slowlog-max-len entries, since the newest may all be its own. The same limit
+ * applies to the merged log.
+ */
 static uint64_t
 entries_of_all(const struct server_group *group)
 {

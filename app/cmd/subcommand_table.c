@@ -192,7 +192,7 @@ const struct subcommand_facts subcommand_table[] = {
 
 const unsigned subcommand_count = sizeof(subcommand_table) / sizeof(subcommand_table[0]);
 
-/* In any case. */
+/* The comparison ignores the case of word. */
 static bool
 is_named(const char *name, const char *container, struct span word)
 {

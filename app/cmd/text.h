@@ -18,7 +18,7 @@ struct text {
 	bool failed;                 /* there was no memory: a piece is missing */
 };
 
-/* One that grows. False: no memory. */
+/* Opens a text that grows. False: no memory. */
 bool text_open(struct text *t, struct allocator *allocator, size_t size);
 void text_close(struct text *t);
 
@@ -27,14 +27,16 @@ void __attribute__((format(printf, 2, 3))) text_add(struct text *t, const char *
 /* The longest long double without exponent, and its zero. */
 #define FLOAT_TEXT_MAX ((size_t)5 * 1024)
 
-/* A long double as Redis reads one: the whole word, no leading space, not NaN. */
+/* Parses a long double as Redis does: the whole word, no leading space, not NaN. */
 bool float_parse(struct span word, long double *value);
-/* A double by the same rules. */
+/* Parses a double by the same rules. */
 bool double_parse(struct span word, double *value);
-/* The end of a range of scores: as above, but spaces may lead, nothing at all is 0, what is too
- * large infinite; ends at a zero byte. */
+/*
+ * Parses a bound of a score range. Unlike double_parse(), it accepts leading spaces, reads an empty
+ * word as 0 and an overflow as infinity, and stops at a zero byte.
+ */
 bool double_parse_edge(struct span word, double *value);
-/* What SORT takes a text for: as above, but what is too large, or too small, is refused. */
+/* Parses a weight of SORT: as double_parse_edge(), but overflow and underflow are refused. */
 bool double_parse_weight(struct span word, double *value);
-/* Without exponent, and without zeros at the end; 0: it does not fit. */
+/* Formats without exponent or trailing zeros. Returns the length; 0 if it does not fit. */
 size_t float_format(long double value, char *at, size_t size);

@@ -31,8 +31,10 @@ timing_note(struct server *server, const struct call *call, uint32_t count, uint
 		slowlog_note(server, call, ticks / server->hooks.ticks_per_us);
 }
 
-/* If all of them have taken so long that SLOWLOG wants to know, the core was taken away from us
- * meanwhile: the last one stands for whichever it was. */
+/*
+ * Brief calls reach SLOWLOG's threshold only if the thread was preempted. The last call is then
+ * logged in place of the one that was hit.
+ */
 static void
 end_together(struct server *server)
 {

@@ -201,7 +201,7 @@ copy_call(struct allocator *a, const struct call *call)
 	return q;
 }
 
-/* Also replies that data lcores have copies of now: those may be gone when EXEC comes. */
+/* This includes subcommands whose replies are cached now, since the cache may be stale at EXEC. */
 static bool
 is_for_control(const struct server *server, const struct call *call)
 {
@@ -209,7 +209,7 @@ is_for_control(const struct server *server, const struct call *call)
 	       !cluster_is_about_keys(call);
 }
 
-/* Where it would run alone decides where the transaction runs. */
+/* The route that each call would have alone decides where the transaction runs. */
 static void
 add_call(struct server *server, struct transaction *t, struct queued_call *q)
 {
@@ -234,7 +234,7 @@ add_call(struct server *server, struct transaction *t, struct queued_call *q)
 		t->key = call->key;
 }
 
-/* T5 */
+/* Returns whether the call cannot be part of this transaction (T5). */
 static bool
 is_refused_in_queue(const struct server *server, const struct transaction *t,
 		    const struct call *call)
@@ -244,7 +244,7 @@ is_refused_in_queue(const struct server *server, const struct transaction *t,
 	       (for_control && call->session->watches != NULL);
 }
 
-/* As much as a client may send without an end of it: the queue counts as what it has sent. */
+/* The queue counts towards client-query-buffer-limit. */
 static void
 check_size(struct server *server, struct session *session)
 {
@@ -379,7 +379,7 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	struct feed_mark mark = feed_begin(server);
 	resp_array(w, t->count);
 	call_end_group(server); /* EXEC's own: they are another one */
-	/* T2: all of it, also when the reply finds no room and its client will be closed. */
+	/* Every call runs (T2), even if the reply finds no room and the client will be closed. */
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
 		q->call.session = call->session;
 		q->call.route = call->route;

@@ -28,7 +28,7 @@ struct transaction {
 	struct server *home;
 	struct queued_call *first, *last;
 	uint64_t count, bytes;
-	/* Whose keys they touch, a bit each; home's, if a command is about the session. */
+	/* A bit for each member whose keys are used; for home, if the session is used. */
 	uint32_t members;
 	bool meets_all;     /* some command needs the barrier */
 	bool for_control;   /* all of them are the control lcore's (T5) */
@@ -52,17 +52,19 @@ call_flags(const struct call *call)
 }
 /* NULL unless the call is EXEC and has something to run. */
 const struct transaction *call_transaction(const struct call *call);
-/* It is admitted: replies QUEUED, or why it is not. */
+/* Queues an admitted call and replies QUEUED, or with an error. */
 void transaction_queue(struct server *server, struct call *call, struct resp_writer *w);
-/* EXEC was refused, with this error as it would be sent: its transaction has ended. Redirections
- * are sent as they are, code says which. */
+/*
+ * Both end the transaction of a refused EXEC; error is the refusal in RESP. A redirection is sent
+ * as it is, and code names it. Other errors become EXECABORT.
+ */
 void transaction_redirected(struct server *server, struct call *call, struct span error,
 			    const char *code, struct resp_writer *w);
 void transaction_aborted(struct server *server, struct call *call, struct span error,
 			 struct resp_writer *w);
-/* The session is out of its transaction, if it was in one, and watches nothing. */
+/* Ends the session's transaction, if any, and all its watches. */
 void transaction_end(struct server *server, struct session *session);
-/* At home: gives back the queue of a transaction that has ended elsewhere. */
+/* Frees the queue of a transaction that ended elsewhere. Call it on the session's own lcore. */
 void transaction_settle(struct session *session);
-/* At home: ends it, and leaves its watches. */
+/* Ends the transaction and watches of a closing session. Call it on the session's own lcore. */
 void transaction_close(struct server *server, struct session *session);

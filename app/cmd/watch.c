@@ -17,7 +17,7 @@ struct watch {
 	struct watched_key *key;
 	uint64_t seen;  /* changes, when it began */
 	uint8_t member; /* whose key it is */
-	/* It was there, but its time was over: a replica waits for its primary's DEL. */
+	/* The key existed but had expired: a replica waits for its primary's DEL. */
 	bool expired;
 };
 
@@ -147,7 +147,7 @@ watches_hold(struct server *server, const struct watch *chain)
 		const struct server *holder = server->group->members[w->member];
 		const struct watched_key *k = w->key;
 		struct key key = {.at = k->name, .len = k->len, .slot = k->slot, .hash = k->hash};
-		/* Time is ours: a member that stands still has not read the clock. */
+		/* Use our own time: a member that is stopped has not read the clock. */
 		bool there = keyspace_find(holder->keys, &key, server->unix_ms) != NULL;
 		uint64_t changes = counter_read(&k->changes) - w->seen;
 		bool hidden = !there && keyspace_find(holder->keys, &key, 0) != NULL;

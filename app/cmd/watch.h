@@ -23,7 +23,7 @@
 #include "proto/base/counter.h"
 #include "proto/base/span.h"
 
-/* Lists, and no table that grows: only a client that watches 100,000 keys is slowed down. */
+/* The table does not grow: only a client that watches some 100,000 keys is slowed down. */
 #define WATCH_BUCKETS 1024u
 
 struct key;

@@ -47,14 +47,14 @@ slot_in_range(int64_t value)
 	return value >= 0 && value < SLOT_COUNT;
 }
 
-/* Of a call with the right number of words. */
+/* Parses argv[2] as a slot. The call's arity must have been checked. */
 static bool
 names_slot(const struct call *call, int64_t *slot)
 {
 	return number_parse(call->argv[2].at, call->argv[2].len, slot) && slot_in_range(*slot);
 }
 
-/* What is wrong with such a command is told here, too: anybody can. */
+/* A malformed command stays on this lcore, since any lcore can write its error. */
 void
 cluster_choose_route(const struct server *server, struct call *call)
 {
@@ -74,7 +74,7 @@ cluster_choose_route(const struct server *server, struct call *call)
 	}
 }
 
-/* Of this member; inside a barrier, as part of a transaction, of anybody. */
+/* Returns the slot's keyspace. It is another member's only in a transaction inside a barrier. */
 static const struct keyspace *
 keys_of_slot(const struct server *server, int64_t slot)
 {

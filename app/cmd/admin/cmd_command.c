@@ -129,7 +129,7 @@ reply_specs(const struct key_spec *specs, size_t count, struct resp_writer *w)
 	}
 }
 
-/* Shown, but no flag of the table's: the row names a function that finds them. */
+/* COMMAND shows this flag for rows that have find_keys; the table does not store it. */
 #define MOVABLE_KEYS 0x80000000u
 
 static void
@@ -208,8 +208,7 @@ reply_subcommands(const struct command *c, struct resp_writer *w)
 static void
 reply_command_row(const struct command *c, struct resp_writer *w)
 {
-	/* A container has neither keys nor flags: its subcommands have. COMMAND says something
-	 * alone, too. */
+	/* Only a container's subcommands have keys and flags, unless it runs alone too. */
 	bool shows_keys = (c->traits & TRAIT_CONTAINER) == 0 || c->arity == -1;
 	resp_array(w, 10);
 	resp_bulk_text(w, c->name);
@@ -293,8 +292,7 @@ last_of(const struct key_spec *s, uint32_t argc)
 	return s->last < 0 ? argc - (uint32_t)-s->last : (uint32_t)(s->first + s->last);
 }
 
-/* What is done to the first key; and to all others, which is the last thing
- * that the specifications tell. */
+/* The first key has flags of its own; all others have those of the last key specification. */
 static void
 reply_movable_keys(const struct command *c, const struct call *call, struct resp_writer *w)
 {
@@ -431,7 +429,7 @@ subcommand_lookup(struct span name)
 	return NULL;
 }
 
-/* By name, "get" or "config|get". */
+/* Replies with the row of a command ("get") or subcommand ("config|get"). */
 static void
 reply_info(struct server *server, struct span name, struct resp_writer *w)
 {
@@ -470,7 +468,7 @@ reply_docs(const struct command *c, struct resp_writer *w)
 	resp_bulk_text(w, c->group);
 }
 
-/* Those that are not there are left out, as in Redis. */
+/* Unknown commands are left out, as in Redis. */
 static void
 command_docs(struct server *server, struct call *call, struct resp_writer *w)
 {

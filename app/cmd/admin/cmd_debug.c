@@ -155,7 +155,7 @@ debug_digest_value(struct server *server, struct call *call, struct resp_writer 
 
 /* ---- the others ---- */
 
-/* "1.5" in microseconds, as far as it is a number. */
+/* Converts seconds such as "1.5" to microseconds, as far as the word is a number. */
 static uint64_t
 sleep_time_us(struct span word)
 {
@@ -197,7 +197,7 @@ debug_set_active_expire(struct server *server, struct call *call, struct resp_wr
 	resp_simple(w, "OK");
 }
 
-/* Inside a barrier. */
+/* This runs inside a barrier. */
 static void
 debug_set_scripts(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -207,7 +207,7 @@ debug_set_scripts(struct server *server, struct call *call, struct resp_writer *
 	resp_simple(w, "OK");
 }
 
-/* What the suite of Redis reads of it. */
+/* DEBUG OBJECT has the fields that Redis's test suite reads. */
 static void
 debug_object(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -233,7 +233,7 @@ debug_object(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, text);
 }
 
-/* Each kind of reply there is. */
+/* DEBUG PROTOCOL replies with a sample of the named reply type. */
 static void
 debug_protocol(struct call *call, struct resp_writer *w)
 {
@@ -305,7 +305,7 @@ add_name(void *owner, const struct entry *e)
 	list->len += sizeof(e->key_len) + e->key_len;
 }
 
-/* By RESTORE, which judges it. False: it was refused, or there was no memory. */
+/* Reloads a key through RESTORE, which validates it. False: refused, or no memory. */
 static bool
 reload_key(struct server *server, struct call *call, struct span name)
 {

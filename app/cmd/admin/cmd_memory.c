@@ -10,7 +10,7 @@
 #define HIGH_FRAGMENTATION 1.4
 #define PEAK_FACTOR        1.5
 
-/* Judged, and without effect: all parts of a value are counted, none is estimated. */
+/* SAMPLES is validated but has no effect: every part of a value is counted. */
 static bool
 take_samples(struct call *call, struct resp_writer *w)
 {
@@ -30,7 +30,7 @@ take_samples(struct call *call, struct resp_writer *w)
 	return true;
 }
 
-/* What the entry and its blob take from the allocator, and its place in a bucket. */
+/* Counts what the entry and its value take from the allocator, and its place in a bucket. */
 static void
 memory_usage(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -64,8 +64,7 @@ reply_config_set_failed(struct resp_writer *w, struct span name, const char *why
 		    (int)name.len, (const char *)name.at, why);
 }
 
-/* All names before any value. An unknown one counts more than what is wrong with those before
- * it. */
+/* Checks all names before any value is set. False: the error has been written. */
 static bool
 config_set_names_hold(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -99,7 +98,7 @@ config_set_names_hold(struct server *server, struct call *call, struct resp_writ
 	return why == NULL;
 }
 
-/* Each member gets a copy of its own, the caller changed itself; all or nothing. */
+/* Gives every member its own copy of the changed configuration, or none if memory runs out. */
 static bool
 config_take_everywhere(struct server *server, struct config *changed)
 {
@@ -134,7 +133,7 @@ folder_is_there(struct server *server, struct config *changed, struct resp_write
 	return why == NULL;
 }
 
-/* All or nothing: a copy is changed, then takes the place. */
+/* The changes are made on a copy, so that either all of them take effect or none. */
 static void
 config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -175,18 +174,18 @@ config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 		reply_out_of_memory(w);
 }
 
-/* What resetServerStats() of Redis 7.0 resets. Peaks of memory and of buffers stay. */
+/* Resets what Redis 7.0's resetServerStats() does. Peaks of memory and of buffers stay. */
 static void
 forget_statistics(struct server *member)
 {
-	server_count_traffic(member); /* what came before is not told later */
+	server_count_traffic(member); /* so that earlier traffic is not counted later */
 	memset(&member->counters, 0, sizeof(member->counters));
 	memset(member->stats, 0, call_rows() * sizeof(member->stats[0]));
 	memset(member->histograms, 0, call_rows() * sizeof(member->histograms[0]));
 	memset(member->errors, 0, sizeof(member->errors));
 	member->over_since_us = 0;
 	member->stale_share = 0;
-	/* As if nothing had happened for a second: the first calls are no rate yet. */
+	/* Pretend an idle second, so that the first calls do not show as a huge rate. */
 	uint64_t since_us = member->now_us > SECOND_US ? member->now_us - SECOND_US : 0;
 	for (unsigned i = 0; i < 2; i++) {
 		struct rate_sample *sample = &member->samples[i];
@@ -275,7 +274,7 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, error);
 	else if (words & SHUTDOWN_ABORT)
 		resp_simple(w, "OK");
-	else /* no reply: the connection closes, or whoever holds it says why not */
+	else /* no reply now: the connection closes, or gets the error later */
 		session_set_wait(call->session, WAIT_SHUTDOWN);
 }
 

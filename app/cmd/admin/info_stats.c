@@ -60,7 +60,7 @@ void
 info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	const struct server_counters *c = &sums->counters;
-	/* Redis does not count subcommands that there are not. */
+	/* Redis does not count unknown subcommands. */
 	text_add(t, "total_connections_received:%lu\r\ntotal_commands_processed:%lu\r\n",
 		 c->connections, c->commands - sums->no_subcommand);
 	add_traffic(sums, t);
@@ -95,7 +95,7 @@ info_commandstats(struct server *s, const struct info_sums *sums, struct text *t
 	}
 }
 
-/* Each number of latency-tracking-info-percentiles, and where it lies. */
+/* Appends the latency at each of latency-tracking-info-percentiles. */
 static void
 add_percentiles(struct server *s, const struct latency_histogram *h, struct text *t)
 {

@@ -104,7 +104,7 @@ add_excess(struct info_sums *sums, const struct server *m)
 	sums->all_excess_us = all_us > sums->all_excess_us ? all_us : sums->all_excess_us;
 }
 
-/* The error's place in the order of codes; a new one is made if need be. */
+/* Finds or inserts the error's entry, keeping the entries sorted by code. */
 static struct error_stats *
 place_of(struct info_sums *sums, const struct error_stats *e)
 {

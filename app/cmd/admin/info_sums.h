@@ -25,10 +25,12 @@ struct info_sums {
 	struct expiry_sum expiry;
 	uint64_t timed_hashes;
 	struct server_counters counters;
-	uint64_t no_subcommand; /* calls of subcommands that there are not */
+	uint64_t no_subcommand; /* calls of unknown subcommands */
 	struct info_rates rates;
-	/* How long there has been more than maxmemory allows; the longest, since all members look
-	 * at the same sum: this time, and in all. */
+	/*
+	 * Time spent above maxmemory, currently and in total. Each is the maximum over the members,
+	 * since they all look at the same sum.
+	 */
 	uint64_t excess_us, all_excess_us;
 	double stale; /* of the members' stale_share */
 	struct node_figures node;
@@ -42,6 +44,6 @@ struct info_sums {
 
 /* Does the call ask for that section? on_request: plain INFO does not show it. */
 bool info_wants(const struct call *call, const char *name, bool on_request);
-/* struct gather: size, share. */
+/* These implement size and share of struct gather for INFO. */
 size_t info_sums_size(const struct server *server, const struct call *call);
 void info_sums_add(struct server *member, const struct call *call, struct info_sums *sums);

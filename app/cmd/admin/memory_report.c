@@ -51,7 +51,7 @@ void
 memory_report_end(struct memory_report *r, struct server_group *group)
 {
 	const struct server_hooks *hooks = &group->members[0]->hooks;
-	/* As in Redis: what was told is not forgotten. */
+	/* As in Redis, the peak is never below a usage that was reported. */
 	budget_raise_peak(&group->budget, r->used);
 	r->peak = atomic_load_explicit(&group->budget.peak, memory_order_relaxed);
 	r->active = r->active > r->used ? r->active : r->used;

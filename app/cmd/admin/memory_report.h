@@ -29,19 +29,19 @@ struct memory_report { /* bytes of all lcores, and counts */
 	struct node_memory node;
 };
 
-/* Adds a member's: on its own lcore, or inside a barrier. r is zero at first. */
+/* Adds a member's figures to r, which starts zeroed. Call on its lcore or inside a barrier. */
 void memory_report_add(struct memory_report *r, const struct server *member);
 /* When all have been added: computes the fields that follow from the sums. */
 void memory_report_end(struct memory_report *r, struct server_group *group);
-/* All this at once, inside a barrier. */
+/* Makes the complete report of all members. Call it inside a barrier. */
 void memory_report(struct server_group *group, struct memory_report *out);
 static inline double
 memory_ratio(uint64_t a, uint64_t b)
 {
 	return b > 0 ? (double)a / (double)b : 0;
 }
-/* "1.05M", as Redis writes it. */
+/* memory_human() formats a size as Redis does: "1.05M". */
 #define MEMORY_HUMAN_MAX 32
 const char *memory_human(uint64_t bytes, char text[MEMORY_HUMAN_MAX]);
-/* INFO memory. */
+/* Appends the lines of INFO memory. */
 void memory_report_info(const struct server *server, const struct memory_report *r, struct text *t);

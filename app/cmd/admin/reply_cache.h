@@ -42,13 +42,13 @@ struct reply_cache {
 /* Which kind is "CLUSTER <subcommand>"? REPLY_CACHE_KIND_COUNT: none. */
 enum reply_cache_kind reply_cache_kind_of(const struct span *argv, uint32_t argc);
 
-/* Any lcore. cached: NULL has nothing. */
+/* Returns whether a fresh reply is cached. Any lcore may call it; reply_cache may be NULL. */
 bool reply_cache_has(const struct reply_cache *reply_cache, enum reply_cache_kind kind);
-/* Empty: none was cached yet. */
+/* Returns the reply that was cached last (B1), or an empty span if there is none yet. */
 struct span reply_cache_get(const struct reply_cache *reply_cache, enum reply_cache_kind kind,
 			    uint8_t protocol);
 
-/* Control lcore only. The reply that was there before. */
+/* Only the control lcore calls these. reply_cache_put() returns the reply that it replaced. */
 const struct cached_reply *reply_cache_put(struct reply_cache *reply_cache,
 					   enum reply_cache_kind kind,
 					   const struct cached_reply *text);

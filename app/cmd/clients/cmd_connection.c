@@ -213,7 +213,7 @@ cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 #define FLAGS_MAX    16
 #define PAUSE_MS_MAX (UINT64_MAX / 2000) /* a longer pause has no end */
 
-/* Redis's letters; N: none of them. */
+/* Writes Redis's flag letters, or N if none applies. */
 static void
 flag_letters(const struct session *s, char text[FLAGS_MAX])
 {
@@ -474,7 +474,7 @@ is_meant(const struct session *s, const void *filter)
 	       (!f->by_local_address || is_address(f->local_address, s->local_address));
 }
 
-/* Those of one member: marked, and counted. */
+/* Marks one member's matching sessions for closing, and returns their number. */
 static int64_t
 kill_sessions_of(struct server *server, struct call *call, const struct kill_filter *f)
 {
@@ -503,7 +503,7 @@ kill_sessions(struct server *server, struct call *call, const struct kill_filter
 		primary->flags |= SESSION_CLOSE_NOW;
 		killed++;
 	}
-	/* What is pushed from now on is not for them, though their lcores take their time. */
+	/* Killed clients must not pop elements before their lcores get to close them. */
 	if (killed > 0)
 		blocked_clients_drop(server, is_meant, f);
 	return killed;
@@ -612,7 +612,7 @@ client_no_touch(struct server *server, struct call *call, struct resp_writer *w)
 	change_flag(call, SESSION_NO_TOUCH, w);
 }
 
-/* There is no tracking: nobody is redirected to. */
+/* Client tracking is not supported, so there is no redirection. */
 static void
 client_getredir(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -694,7 +694,7 @@ find_session(const struct server *server, int64_t id)
 	return NULL;
 }
 
-/* Who is in WAIT is answered by its own lcore, on its next turn. */
+/* A client in WAIT gets its reply from its own lcore, in that lcore's next turn. */
 static void
 unblock(struct server *server, int64_t id, bool error, struct resp_writer *w)
 {
@@ -723,7 +723,7 @@ client_unblock(struct server *server, struct call *call, struct resp_writer *w)
 		unblock(server, id, call->argc == 4 && span_is(call->argv[3], "error"), w);
 }
 
-/* CLIENT TRACKING ON is refused: nobody is in a mode that these words would change. */
+/* This always fails, because no client can turn tracking on. */
 static void
 client_caching(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -745,7 +745,7 @@ client_tracking(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_SYNTAX);
 }
 
-/* Redis 7.2's, which client libraries of today send first: what they are called. */
+/* CLIENT SETINFO is from Redis 7.2. Current client libraries send it when they connect. */
 static void
 client_setinfo(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -10,7 +10,7 @@ told_count(const struct session *s, enum channel_kind kind)
 		       : pubsub_count(s, CHANNEL_PLAIN) + pubsub_count(s, CHANNEL_PATTERN);
 }
 
-/* The command's name, a channel, and to how many the client listens now: a push, not a reply. */
+/* Pushes the command's name, the channel and the client's number of subscriptions. */
 static void
 tell(const struct call *call, enum channel_kind kind, const struct span *channel,
      struct resp_writer *w)
@@ -49,7 +49,7 @@ unsubscribe(struct server *server, struct call *call, enum channel_kind kind, st
 	if (!pubsub_any(call->session, kind, &name))
 		tell(call, kind, NULL, w);
 	while (pubsub_any(call->session, kind, &name)) {
-		/* The name goes with its last listener: it is told first. */
+		/* Write the name first: it is freed with its last subscriber. */
 		resp_push(w, 3);
 		resp_bulk_text(w, call->command->name);
 		resp_bulk(w, name);
@@ -94,8 +94,10 @@ cmd_sunsubscribe(struct server *server, struct call *call, struct resp_writer *w
 	unsubscribe(server, call, CHANNEL_SHARD, w);
 }
 
-/* What our primary sends was told to the other nodes by whoever published it. Outside cluster mode
- * there is no bus: replicas get it with the stream. */
+/*
+ * A message from our primary is not broadcast: the node where it was published has done that.
+ * Outside cluster mode there is no bus, so replicas get messages through the stream.
+ */
 static void
 publish(struct server *server, struct call *call, enum channel_kind kind, struct resp_writer *w)
 {

@@ -88,7 +88,7 @@ show_call(struct scripting *s)
 	resp_bulk_text(&w, "name");
 	resp_bulk(&w, name);
 	resp_bulk_text(&w, "command");
-	/* A very long command is told by its first word. */
+	/* Only the first word of a very long command is shown. */
 	uint32_t shown = size < SCRIPT_NOTE_MAX ? call->argc : 1;
 	resp_array(&w, shown);
 	for (uint32_t i = 0; i < shown; i++)
@@ -97,7 +97,7 @@ show_call(struct scripting *s)
 	shared_words_write(&s->note.version, s->note.words, &note, sizeof(note) / sizeof(uint64_t));
 }
 
-/* In redis-server's words, since monitoring looks for them. */
+/* The log line has redis-server's wording, since monitoring looks for it. */
 static void
 tell_long(const struct scripting *s, uint64_t ms)
 {

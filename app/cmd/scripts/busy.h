@@ -23,12 +23,12 @@ enum script_state {
 
 #define SCRIPT_KILLED_ERROR "ERR Script killed by user with SCRIPT KILL..."
 
-/* The member's own lcore. */
+/* The following functions run on the script's own lcore. */
 void script_begins(struct scripting *s, enum script_kind kind);
 void script_ends(struct scripting *s);
-/* Before its first command that writes. False: it has to end instead (Y1). */
+/* Call this before a script's first write. False: the script has to end instead (Y1). */
 bool script_may_write(struct server *server);
-/* It was ended though it had written. */
+/* Returns whether the script was ended although it had written. */
 bool script_is_undone(const struct server *server);
 /* struct script_host.look */
 enum script_fate script_look(void *scripting);
@@ -36,10 +36,10 @@ enum script_fate script_look(void *scripting);
  * from now, as in Redis: to be called from run.renew_at on. */
 void script_renew_time(struct scripting *s, uint64_t ticks);
 
-/* Any lcore. */
+/* Any lcore may call the following functions. */
 /* SCRIPT KILL, FUNCTION KILL: replies OK if one ends, else why none does. */
 void scripts_kill(struct server_group *group, enum script_kind kind, struct resp_writer *w);
-/* Whether the first script that runs for long is none of a library. */
+/* Returns whether the first long-running script is an EVAL script rather than a function. */
 bool scripts_long_eval(const struct server_group *group);
-/* FUNCTION STATS: the function that runs for long, or null. */
+/* Replies for FUNCTION STATS with the long-running function, or with null. */
 void scripts_reply_running(const struct server_group *group, struct resp_writer *w);

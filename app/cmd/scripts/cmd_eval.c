@@ -99,7 +99,7 @@ refuse_debugging(const struct call *call, struct resp_writer *w)
 
 /* ---- running it ---- */
 
-/* A new text's script, once it compiles. NULL: the error has been written. */
+/* Compiles a new script and caches it. NULL: the error has been written. */
 static struct script *
 learn(struct scripting *s, struct span text, struct resp_writer *w)
 {
@@ -213,7 +213,7 @@ script_kill(struct server *server, struct call *call, struct resp_writer *w)
 	scripts_kill(server->group, SCRIPT_TEXT, w);
 }
 
-/* Nobody can step through a script here: who asks for it is told, and runs none by mistake. */
+/* There is no debugger. A client that asks for it is told so, and runs no script by mistake. */
 static void
 script_debug(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -17,7 +17,7 @@ tell_replicas(struct server *server, const struct call *call)
 	feed_instead(server, call->argv, call->argc);
 }
 
-/* Of any length. Line ends become spaces and stay, where other errors drop them. */
+/* The word may have any length. Line ends become spaces, even where other errors drop them. */
 static void
 reply_unknown_argument(struct span word, struct resp_writer *w)
 {
@@ -38,7 +38,7 @@ reply_unknown_argument(struct span word, struct resp_writer *w)
 
 /* ---- changes ---- */
 
-/* Our primary has had it for longer. */
+/* A library from our primary has already loaded there, so it gets no time limit. */
 static bool
 is_limited(const struct call *call)
 {

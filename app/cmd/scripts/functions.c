@@ -67,7 +67,6 @@ functions_read(struct server *server, struct span text, struct resp_writer *w)
 	return library != NULL && functions_load(server, library, false, w) ? library : NULL;
 }
 
-/* Linked by next. */
 static void
 drop_all(struct server_group *group, struct library *library)
 {
@@ -157,7 +156,7 @@ functions_write(const struct server_group *group, uint8_t *at, size_t size)
 	return rdb_writer_take(&w);
 }
 
-/* Of a file that holds nothing else. */
+/* The state of reading RDB data that holds only function libraries. */
 struct records {
 	struct server *server;
 	struct rdb_reader reader;

@@ -9,14 +9,18 @@
 struct server;
 struct server_group;
 
-/* The text's library without its functions, not in the registry yet. NULL: the error has been
- * written. */
+/*
+ * Creates a library from its text, without functions and outside the registry. NULL: the error has
+ * been written.
+ */
 struct library *functions_open(struct server *server, struct span text, struct resp_writer *w);
-/* Its functions. limited: it may not run for long. False: the error has been written, and the
- * library is gone. */
+/*
+ * Runs the library's text to register its functions; with limited, under a time limit. False: the
+ * error has been written, and the library is freed.
+ */
 bool functions_load(struct server *server, struct library *library, bool limited,
 		    struct resp_writer *w);
-/* Both, of a text that somebody else has loaded before. */
+/* Opens and loads a library that a server has loaded before, so without a time limit. */
 struct library *functions_read(struct server *server, struct span text, struct resp_writer *w);
 void functions_drop(struct server_group *group, struct library *library);
 /* As registry_add(); what is not added is dropped. */
@@ -24,13 +28,13 @@ bool functions_add(struct server *server, struct library *added, enum registry_p
 		   struct resp_writer *w);
 void functions_remove(struct server_group *group, struct library *library);
 void functions_clear(struct server_group *group);
-/* The node ends; interpreters may have done so. */
+/* Frees the registry at shutdown. The interpreters may be gone already. */
 void functions_free(struct server_group *group);
 
-/* All libraries as records of an RDB file: most bytes they take, and what they take. */
+/* These bound the size of all libraries as RDB records, and write them. Both return bytes. */
 size_t functions_records_max(const struct server_group *group);
 size_t functions_write(const struct server_group *group, uint8_t *at, size_t size);
-/* The libraries of such records, linked by next. NULL: there are none, or the error has been
- * written. */
+/* Returns the libraries in such records, linked by next. NULL: there are none, or the error has
+ * been written. */
 struct library *functions_read_records(struct server *server, struct span records,
 				       struct resp_writer *w);

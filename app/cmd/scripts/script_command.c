@@ -78,7 +78,7 @@ refusal_of_words(const struct scripting *s, const struct call *call, unsigned fl
 	return NULL;
 }
 
-/* X2: before the first write. */
+/* Returns the error, or NULL. Most checks apply only before the script's first write (X2). */
 static const char *
 refusal_of_state(struct scripting *s, const struct call *call, unsigned flags)
 {
@@ -97,7 +97,7 @@ refusal_of_state(struct scripting *s, const struct call *call, unsigned flags)
 	return why;
 }
 
-/* In cluster mode: whether its keys are ours, each call by itself. */
+/* In cluster mode, checks for each call separately that its keys are served here. */
 static const char *
 refusal_of_slot(struct scripting *s, const struct call *call)
 {
@@ -125,7 +125,7 @@ refusal_of_slot(struct scripting *s, const struct call *call)
 
 /* ---- the command ---- */
 
-/* X3 */
+/* Returns whether the call needs another member than that of the declared keys (X3). */
 static bool
 reaches_out(const struct scripting *s, const struct call *call)
 {
@@ -133,8 +133,7 @@ reaches_out(const struct scripting *s, const struct call *call)
 	       (call->route != ROUTE_HERE && call->member != s->run.home);
 }
 
-/* X4. Others stand still: the first of them that is inside a script which has used what the call
- * needs. NULL: there is none. */
+/* Finds a stopped member whose running script has used a key of this call (X4), or NULL. */
 static struct scripting *
 find_half_done(const struct server *server, const struct call *call)
 {
@@ -164,7 +163,7 @@ let_others_finish(struct scripting *s, const struct call *call)
 	return true;
 }
 
-/* X3, X4. False: it cannot have all that it needs. */
+/* Gets access to the call's keys (X3, X4). Returns false if that is impossible. */
 static bool
 reach(struct scripting *s, const struct call *call)
 {

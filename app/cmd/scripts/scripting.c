@@ -10,7 +10,7 @@
 #include "proto/base/bytes.h"
 
 #define REPLY_KEPT ((size_t)64 * 1024) /* a larger buffer is given back behind the script */
-/* Of one interpreter. A node whose scripts need more keeps data in them. */
+/* The limit for one interpreter. Scripts need more only if they store data in it. */
 #define MEMORY_MAX ((size_t)256 << 20)
 
 /* ---- what the interpreter asks for ---- */
@@ -204,7 +204,7 @@ script_choose_scope(const struct server *server, struct call *call)
 
 /* ---- running ---- */
 
-/* What the flags of its first line forbid, apart from what they add to the call's own. */
+/* Returns the error if the script's shebang flags forbid this call, else NULL. */
 static const char *
 refusal_of_start(const struct server *server, const struct call *call, unsigned flags)
 {
@@ -243,14 +243,14 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 				: -1,
 		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
 	};
-	/* What a transaction has done before it counts as the script's. */
+	/* Keys that a transaction used before the script count as the script's. */
 	s->touched.count = call->session->flags & SESSION_MULTI ? TOUCHED_MAX + 1 : 0;
 	open_session(s, call->session);
 	s->server->in_script = true;
 	script_begins(s, start->kind);
 }
 
-/* X3 */
+/* Records whether this run needed other members (X3). */
 static void
 note_reach(const struct script_run *run)
 {
@@ -277,8 +277,7 @@ end(struct scripting *s)
 	s->reply_size = 0;
 }
 
-/* Its bucket was asked for when the call came (call_prefetch()); the entry comes while Lua prepares
- * the script. */
+/* call_prefetch() has fetched the key's bucket. The entry arrives while Lua prepares the script. */
 static void
 prefetch_first_key(struct server *server, const struct call *call)
 {

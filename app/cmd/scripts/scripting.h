@@ -13,7 +13,7 @@
  *     all the same holds all still from then to the end of the script. What the script did until
  *     then touched keys of this member only, which did nothing else meanwhile: it is as if all had
  *     stood still from the start.
- * X4  Of two that come to X3 at once the first goes on. If it needs a key that the second has
+ * X4  If two scripts reach X3 at once, the first goes on. If it needs a key that the second has
  *     used, the second one finishes before. Only if each needs what the other has used is a command
  *     of one of them refused.
  * X5  Texts and libraries are known to all members at once. What a library keeps between two calls
@@ -66,24 +66,24 @@ struct scripting {
 	struct interpreter *interpreters[SCRIPT_KINDS]; /* made when they are needed first */
 	struct script *recent[SCRIPTS_RECENT];          /* found by their texts, without a digest */
 	struct script *recent_names[SCRIPTS_RECENT];    /* found by their digests' texts */
-	struct session session; /* whom commands of scripts take for their client */
-	uint8_t *reply;         /* of the last command */
+	struct session session;                         /* the client of the script's commands */
+	uint8_t *reply;                                 /* of the last command */
 	size_t reply_size;
 	struct touched touched; /* by the script that runs */
 	struct script_note note;
-	uint64_t load_until; /* ticks: so long may the library run that loads; 0: for ever */
+	uint64_t load_until; /* ticks: deadline of the library that loads; 0: none */
 	struct script_run run;
 };
 
-/* Its interpreter of that kind. NULL: no memory, which has been told. */
+/* Returns the interpreter of that kind. NULL: no memory, and the error has been written. */
 struct interpreter *scripting_interpreter(struct scripting *s, enum script_kind kind,
 					  struct resp_writer *w);
-/* Inside a barrier: all members' interpreters of that kind end. */
+/* Destroys all members' interpreters of that kind. Call it inside a barrier. */
 void scripting_end_interpreters(struct server_group *group, enum script_kind kind);
 
 /* The texts that EVAL and SCRIPT LOAD have brought; NULL: none yet. */
 struct script_cache *scripting_cache(const struct server_group *group);
-/* Made for all members by the one that needs it first. NULL: no memory. */
+/* Returns the cache that all members share, created on first use. NULL: no memory. */
 struct script_cache *scripting_open_cache(struct server *server);
 /* The script of that text. NULL: it is not in the cache. */
 struct script *scripting_find_text(struct scripting *s, struct span text);
@@ -92,7 +92,7 @@ struct script *scripting_find_name(struct scripting *s, struct span name);
 /* SCRIPT FLUSH, inside a barrier. */
 void scripting_flush(struct server_group *group);
 
-/* Keys and arguments are the call's from argv[3] on. */
+/* Runs a script and writes its reply. Its keys and arguments begin at argv[3]. */
 void script_run(struct scripting *s, struct call *call, const struct script_start *start,
 		uint32_t key_count, struct resp_writer *w);
 /* script_command.c: struct script_host.call. */

@@ -3,7 +3,10 @@
 
 #include "app/cmd/command.h"
 
-/* Of several members, or of none in particular: KEYS, FLUSHALL, SORT with patterns. */
+/*
+ * Returns true if the call uses keys of several members, or keys that it does not name: KEYS,
+ * FLUSHALL, SORT with patterns.
+ */
 static bool
 names_no_keys(const struct call *call, struct call_keys *keys)
 {

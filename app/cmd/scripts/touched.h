@@ -17,8 +17,8 @@ struct touched {
 	uint64_t hashes[TOUCHED_MAX];
 };
 
-/* The keys of a call, which server identified. */
+/* Adds the keys of a call that this server has identified. */
 void touched_add(struct touched *touched, const struct server *server, const struct call *call);
-/* Whether the call needs one of them, or none in particular. */
+/* Returns whether the call uses one of these keys, or may use any key. */
 bool touched_has(const struct touched *touched, const struct server *server,
 		 const struct call *call);

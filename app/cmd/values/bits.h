@@ -29,7 +29,7 @@ enum bit_overflow { BIT_WRAP, BIT_SATURATE, BIT_FAIL };
 
 int64_t bits_read(struct span bytes, const struct bit_field *field);
 void bits_write(uint8_t *bytes, const struct bit_field *field, int64_t value);
-/* What the field holds after start + by. start of an unsigned field is taken modulo 2^64. False: it
- * does not fit and BIT_FAIL says to leave it. */
+/* Sets *out to what the field holds after start + by. start of an unsigned field is taken modulo
+ * 2^64. False: it does not fit and BIT_FAIL says to leave it. */
 bool bits_add(const struct bit_field *field, enum bit_overflow overflow, int64_t start, int64_t by,
 	      int64_t *out) __attribute__((warn_unused_result));

@@ -27,7 +27,7 @@ take_bit_offset(struct server *server, struct span word, unsigned width, uint64_
 	return true;
 }
 
-/* The string with room for a bit; NULL: the error has been written. */
+/* Grows the string to hold the bit, and returns its bytes. NULL: the error has been written. */
 static uint8_t *
 room_for_bit(struct server *server, struct call *call, uint64_t bit, struct resp_writer *w)
 {
@@ -98,7 +98,6 @@ struct bit_range {
 	bool in_bits, empty;
 };
 
-/* BYTE or BIT. */
 static bool
 take_unit(struct span word, bool *in_bits, struct resp_writer *w)
 {
@@ -318,7 +317,7 @@ take_overflow(struct span word, enum bit_overflow *overflow, struct resp_writer 
 	return span_is(word, "wrap") || span_is(word, "sat") || span_is(word, "fail");
 }
 
-/* "i16", "u8". */
+/* Parses a type such as "i16" or "u8". */
 static bool
 take_field_type(struct span word, struct bit_field *field, struct resp_writer *w)
 {
@@ -335,7 +334,7 @@ take_field_type(struct span word, struct bit_field *field, struct resp_writer *w
 	return true;
 }
 
-/* The operation at argv[*i], and *i behind it. False: the error has been written. */
+/* Parses the operation at argv[*i] and moves *i past it. False: the error has been written. */
 static bool
 take_field_operation(struct server *server, struct call *call, uint32_t *i,
 		     struct field_operation *o, struct resp_writer *w)
@@ -382,7 +381,7 @@ survey_fields(struct server *server, struct call *call, size_t *count, int64_t *
 	return true;
 }
 
-/* What a SET or INCRBY makes of old. False: it overflows, and must not. */
+/* Computes the field's value after SET or INCRBY. False: it overflows under OVERFLOW FAIL. */
 static bool
 next_of(const struct field_operation *o, int64_t old, int64_t *now)
 {

@@ -12,7 +12,7 @@
 #define SCAN_COUNT             10
 #define SCAN_BUCKETS_PER_COUNT 10 /* empty buckets do not make a scan endless */
 #define RANDOM_TRIES           100
-/* Expired keys that a scan deletes; more wait for the search for them. */
+/* A scan deletes at most so many expired keys, and leaves the rest to active expiry. */
 #define GONE_MAX 64u
 
 void
@@ -207,7 +207,10 @@ struct members {
 	unsigned first, end;
 };
 
-/* Whose keys a call may walk: inside a barrier everybody's, unless its client asks each lcore. */
+/*
+ * Returns the members whose keys a call walks: all of them inside a barrier, unless the client asks
+ * each lcore separately.
+ */
 static struct members
 members_of(const struct server *server, const struct call *call)
 {
@@ -217,7 +220,7 @@ members_of(const struct server *server, const struct call *call)
 		       : (struct members){0, server->group->count};
 }
 
-/* One bucket of one member: a cursor is the member's own, times their count, plus which one. */
+/* Scans one bucket. The cursor is the member's own cursor * group->count + its index. */
 static uint64_t
 group_scan(struct server *server, struct members members, uint64_t cursor,
 	   void (*visit_entry)(void *owner, const struct entry *entry), void *owner)
@@ -273,7 +276,7 @@ cmd_keys(struct server *server, struct call *call, struct resp_writer *w)
 		g->append(g, w);
 		return;
 	}
-	/* Twice: the count comes before the names. */
+	/* The keys are walked twice, because the count precedes the names. */
 	walk_all(&walk, members);
 	resp_array(w, walk.found);
 	walk.w = w;
@@ -327,7 +330,7 @@ take_cursor(struct span word, uint64_t *cursor)
 	return true;
 }
 
-/* The first member from there on that has keys; their count: none. */
+/* Returns the first member from this one on that has keys, or group->count. */
 static unsigned
 next_with_keys(const struct server *server, unsigned member)
 {
@@ -368,7 +371,7 @@ scan_choose_route(const struct server *server, struct call *call)
 	call->member = (uint8_t)(member < group->count ? member : 0);
 }
 
-/* Where a call's walk ends, the next one goes on. */
+/* Returns the cursor at which the next member with keys begins, or 0. */
 static uint64_t
 cursor_of_next(const struct server *server, const struct call *call, struct members members)
 {
@@ -396,7 +399,7 @@ cmd_scan(struct server *server, struct call *call, struct resp_writer *w)
 	if (from % server->group->count < members.first ||
 	    from % server->group->count >= members.end)
 		from = members.first;
-	/* Twice: cursor and count come before the names. */
+	/* The keys are walked twice, because cursor and count precede the names. */
 	at = from;
 	do
 		at = group_scan(server, members, at, visit, &walk);
@@ -415,8 +418,10 @@ cmd_scan(struct server *server, struct call *call, struct resp_writer *w)
 		find_key(server, walk.gone[i]); /* which deletes it */
 }
 
-/* One of this member's. NULL: it has none. Those whose time is over are deleted on the way; a
- * replica, which may not do that, tries as often as Redis. */
+/*
+ * Returns a random key of this member, or NULL. Expired keys are deleted on the way; a replica,
+ * which may not delete them, retries as often as Redis.
+ */
 static const struct entry *
 own_random_key(struct server *server)
 {

@@ -41,7 +41,7 @@ take_point(const struct span *words, struct geo_point *p, struct resp_writer *w)
 	return false;
 }
 
-/* How many metres it has. */
+/* Sets *unit to the unit's length in metres. */
 static bool
 take_unit(struct span word, double *unit, struct resp_writer *w)
 {
@@ -80,7 +80,7 @@ reply_point(struct geo_point p, struct resp_writer *w)
 	reply_coordinate(p.latitude, w);
 }
 
-/* "166.2742" */
+/* Replies with four decimals: "166.2742". */
 static void
 reply_distance(double distance, struct resp_writer *w)
 {
@@ -93,7 +93,7 @@ reply_distance(double distance, struct resp_writer *w)
 
 /* ---- members ---- */
 
-/* A ZADD of scores. */
+/* GEOADD converts the positions to scores and runs as ZADD. */
 void
 cmd_geoadd(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -235,7 +235,7 @@ take_member(struct search *s, struct span member, struct resp_writer *w)
 	return true;
 }
 
-/* "200 km" */
+/* Parses a radius and its unit: "200 km". */
 static bool
 take_radius(struct search *s, const struct span *words, struct resp_writer *w)
 {
@@ -253,7 +253,7 @@ take_radius(struct search *s, const struct span *words, struct resp_writer *w)
 	return true;
 }
 
-/* "200 100 km" */
+/* Parses width, height and unit: "200 100 km". */
 static bool
 take_box(struct search *s, const struct span *words, struct resp_writer *w)
 {
@@ -362,7 +362,7 @@ take_options(struct search *s, uint32_t i, struct resp_writer *w)
 	return true;
 }
 
-/* What does not go together, or is missing. */
+/* Refuses conflicting or missing options. */
 static bool
 check_options(const struct search *s, struct resp_writer *w)
 {
@@ -485,7 +485,7 @@ search(struct search *s, struct resp_writer *w)
 	if (s->c != NULL && !look_through(s)) {
 		reply_out_of_memory(w);
 	} else {
-		/* The nearest are meant, unless any will do. */
+		/* COUNT without ANY asks for the nearest members. */
 		if (s->sorted || (s->count > 0 && !s->any))
 			sort(s->found, s->used, sizeof(*s->found), compare_distances,
 			     &s->descending);
@@ -548,7 +548,7 @@ cmd_georadius_ro(struct server *server, struct call *call, struct resp_writer *w
 	search_radius(server, call, FORM_RADIUS_RO, w);
 }
 
-/* Without the key nobody asks whether the radius is one. */
+/* The radius is not validated if the key does not exist. */
 static void
 search_around(struct server *server, struct call *call, enum search_form form,
 	      struct resp_writer *w)

@@ -7,8 +7,10 @@
 
 /* ---- reading ---- */
 
-/* Where a field is; false: nowhere, or *failed: the key holds another type,
- * the error has been written. */
+/*
+ * Returns whether the field exists. *failed: the key holds another type, and the error has been
+ * written.
+ */
 static bool
 find_field(struct server *server, struct call *call, struct tree_cursor *at, bool *failed,
 	   struct resp_writer *w)
@@ -274,7 +276,7 @@ cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
                 });
 }
 
-/* Fed as HSET: a replica must not add by itself. */
+/* Replicas get the result as HSET, because their own addition might round differently. */
 void
 cmd_hincrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -11,15 +11,17 @@ enum field_answer {
 	ANSWER_DELETED
 };
 
-/* A time that is over at once deletes. At unix_ms 0 none is: a replica waits for its primary's
- * HDEL. */
+/*
+ * An expiry in the past deletes the field. While unix_ms is 0 none is in the past, because a
+ * replica waits for its primary's HDEL.
+ */
 static bool
 is_past(const struct server *server, uint64_t at_ms)
 {
 	return server->unix_ms != 0 && at_ms <= server->wall_ms;
 }
 
-/* take_expiry() of a time that is not negative. */
+/* As take_expiry(), but a negative time is refused. */
 static bool
 take_field_expiry(struct server *server, const struct call *call, struct span word, unsigned form,
 		  uint64_t *at_ms, struct resp_writer *w)
@@ -33,7 +35,7 @@ take_field_expiry(struct server *server, const struct call *call, struct span wo
 	return false;
 }
 
-/* A field that is there. False: no memory. */
+/* Removes the field if it exists. False: no memory. */
 static bool
 remove_field(struct members *m, struct span name)
 {
@@ -64,8 +66,10 @@ feed_removed(struct members *m, struct field_names names)
 	feed_words_end(m->server, &words);
 }
 
-/* What became of fields that got a time, or were deleted because it was over. To be told before
- * members_end(), which may end the hash. */
+/*
+ * Reports fields that got an expiry, or were deleted because it lay in the past. Call it before
+ * members_end(), which may delete the hash.
+ */
 static void
 tell_expiry(struct members *m, struct field_names names, uint64_t at_ms, unsigned before)
 {
@@ -276,7 +280,7 @@ cmd_hgetdel(struct server *server, struct call *call, struct resp_writer *w)
 	members_end(&m, w);
 }
 
-/* EX, PX, EXAT, PXAT. */
+/* Converts the option EX, PX, EXAT or PXAT; without one, *at_ms is FIELD_FOREVER. */
 static bool
 take_option_expiry(struct server *server, const struct call *call, const struct set_options *o,
 		   uint64_t *at_ms, struct resp_writer *w)
@@ -316,7 +320,7 @@ cmd_hgetex(struct server *server, struct call *call, struct resp_writer *w)
 	members_end(&m, w);
 }
 
-/* FNX, FXX. */
+/* Checks the conditions FNX and FXX. */
 static bool
 may_set_fields(const struct members *m, const struct set_options *o, struct field_names names)
 {
@@ -346,7 +350,7 @@ set_fields(struct members *m, const struct set_options *o, struct field_names na
 	return names.count;
 }
 
-/* A time that is over already: the fields go. */
+/* Deletes the fields, because their expiry is already in the past. */
 static void
 set_in_the_past(struct members *m, struct field_names names, uint64_t at_ms, struct resp_writer *w)
 {

@@ -89,7 +89,7 @@ cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- PFCOUNT, PFMERGE ---- */
 
-/* Into registers that begin as 0. False: the error has been written. */
+/* Merges the call's keys into zeroed registers. False: the error has been written. */
 static bool
 merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL_REGISTERS],
 	   bool *dense, struct resp_writer *w)
@@ -109,8 +109,10 @@ merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL
 	return true;
 }
 
-/* The count is kept in the value, as Redis does, and replicas hear of it: a read that writes. A
- * replica's keys are its primary's. */
+/*
+ * Caches the count in the value, as Redis does, so this read is replicated. A replica does so only
+ * when its primary says.
+ */
 static void
 keep_count(struct server *server, const struct call *call, const struct entry *e, uint64_t count)
 {
@@ -148,7 +150,7 @@ cmd_pfcount(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)count);
 }
 
-/* What the destination was takes part; it becomes dense if any of them is. */
+/* The destination's old value is merged too. The result is dense if any input is. */
 void
 cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -248,8 +250,7 @@ cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-/* A sparse and a dense one of the same elements: the same registers, and an estimate that is
- * near. */
+/* Checks that both encodings give the same registers, and that the estimate is close. */
 void
 cmd_pfselftest(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -30,7 +30,7 @@ put_collection_copy(struct server *server, const struct key *to, const struct en
 	       keyspace_put_collection(keys_of(server, to), to, copy, entry_expire_ms(e)) == KEY_OK;
 }
 
-/* e's value and time under another name. Another entry than e's. */
+/* Copies e's value and expiry to another key, which must not be e's own. */
 static bool
 put_copy(struct server *server, struct span name, const struct entry *e, struct resp_writer *w)
 {
@@ -91,7 +91,7 @@ cmd_copy(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 1);
 }
 
-/* What RENAME and RENAMENX share. False: the error has been written. */
+/* Moves the key, for RENAME and RENAMENX. False: the error has been written. */
 static bool
 rename_key(struct server *server, struct call *call, const struct entry *from,
 	   struct resp_writer *w)
@@ -144,7 +144,7 @@ entry_encoding_name(const struct entry *e)
 	return entry_value(e).len <= EMBEDDED_MAX ? "embstr" : "raw";
 }
 
-/* A hit or a miss, of which nobody is notified. */
+/* Counts a hit or a miss, but sends no keymiss event. */
 static const struct entry *
 find_object(struct server *server, const struct call *call)
 {
@@ -183,7 +183,7 @@ object_refcount(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, shared ? INT_MAX : 1);
 }
 
-/* The access that each policy keeps, read without making one. */
+/* OBJECT reads a key's access data without counting as an access. */
 static void
 object_idletime(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -284,7 +284,7 @@ take_restore_number(struct span word, int64_t max, const char *error, int64_t *v
 	return false;
 }
 
-/* IDLETIME and FREQ are judged always, and kept by the policies that use them. */
+/* IDLETIME and FREQ are always validated, and kept by the policies that use them. */
 static bool
 take_restore_options(struct call *call, struct restore *r, struct resp_writer *w)
 {
@@ -330,7 +330,10 @@ take_restore_ttl(struct server *server, struct call *call, struct restore *r, st
 	return true;
 }
 
-/* The string of a payload: in it, in the reader, or at *room. False: it is none. */
+/*
+ * Decodes a payload's string, which ends up in the payload, the reader or *room. False: it cannot
+ * be decoded.
+ */
 static bool
 decode(struct server *server, const struct rdb_dump *dump, struct rdb_reader *reader,
        struct span *out, struct span *room)
@@ -403,7 +406,7 @@ restore_string(struct server *server, struct call *call, const struct restore *r
 	server->allocator->release(server->allocator, (void *)(uintptr_t)room.at, room.len);
 }
 
-/* The collection of a payload, in the memory of whoever holds the key. NULL: *status tells why. */
+/* Decodes a payload's collection into holder's memory. NULL: *status tells why. */
 static struct collection *
 decode_collection(struct server *server, struct server *holder, const struct rdb_dump *dump,
 		  enum rdb_value_status *status)

@@ -146,8 +146,10 @@ take_options(struct call *call, struct lcs *l, struct resp_writer *w)
 	return !l->ranges || !l->length;
 }
 
-/* What redis-server would need, four bytes a cell, is what is refused. False:
- * the error has been written. */
+/*
+ * Allocates the table. The limit applies to what redis-server would need, four bytes a cell. False:
+ * the error has been written.
+ */
 static bool
 take_table(struct server *server, struct lcs *l, struct resp_writer *w)
 {

@@ -14,7 +14,7 @@ length(const struct collection *c)
 	return c != NULL ? collection_count(c) : 0;
 }
 
-/* Negative: from the end. False: outside. */
+/* Converts an index to a rank; a negative one counts from the end. False: out of range. */
 static bool
 settle_index(int64_t index, uint64_t count, uint64_t *rank)
 {
@@ -24,7 +24,7 @@ settle_index(int64_t index, uint64_t count, uint64_t *rank)
 	return index >= 0 && (uint64_t)index < count;
 }
 
-/* start and end, both included, as Redis reads them: [*first, *first + the answer). */
+/* Clamps an inclusive range as Redis does. Sets *first and returns the length. */
 static uint64_t
 settle_range(int64_t start, int64_t end, uint64_t count, uint64_t *first)
 {
@@ -249,8 +249,7 @@ cmd_rpushx(struct server *server, struct call *call, struct resp_writer *w)
 	push(server, call, LIST_TAIL_END, false, w);
 }
 
-/* want: no more than there are. Returns how many came out: fewer only where the reply has
- * failed. */
+/* Pops want elements, which must exist. Returns their number, less only if the reply failed. */
 static uint64_t
 pop_elements(struct members *m, enum list_end end, uint64_t want, struct resp_writer *w)
 {
@@ -467,7 +466,7 @@ take_end(struct span word, enum list_end *end, struct resp_writer *w)
 	return false;
 }
 
-/* Within one list: out and in again, by a copy of the element. */
+/* The element is copied, inserted and only then removed, so both keys may be the same list. */
 static void
 move(struct server *server, struct call *call, enum list_end from_end, enum list_end to_end,
      struct resp_writer *w)
@@ -553,7 +552,7 @@ cmd_brpop(struct server *server, struct call *call, struct resp_writer *w)
 	pop_or_wait(server, call, &(struct pop_form){VALUE_LIST, 1, SPAN("RPOP"), pop_last}, w);
 }
 
-/* name: what replicas are told, with the same arguments but for the timeout. */
+/* Replicas get the command name, with the same arguments except the timeout. */
 static void
 move_or_wait(struct server *server, struct call *call, enum list_end from, enum list_end to,
 	     struct span name, struct resp_writer *w)

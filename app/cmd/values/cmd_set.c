@@ -85,7 +85,7 @@ cmd_srem(struct server *server, struct call *call, struct resp_writer *w)
 	remove_members(server, call, VALUE_SET, w);
 }
 
-/* The new place first: what finds no memory has not moved. */
+/* The member is added to the destination first, so that it stays put if memory runs out. */
 void
 cmd_smove(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -144,7 +144,7 @@ pop_one(struct server *server, struct members *m, struct feed_words *fed, struct
 	return removed;
 }
 
-/* Fed as what was drawn. False: no memory, some may be gone. */
+/* Replicas get an SREM of the drawn members. False: no memory; some may be removed already. */
 static bool
 pop_some_drawn(struct server *server, struct members *m, uint64_t count, struct resp_writer *w)
 {
@@ -163,7 +163,7 @@ pop_some_drawn(struct server *server, struct members *m, uint64_t count, struct 
 	return popped;
 }
 
-/* The key goes, and so it is fed. */
+/* Pops the whole set. Replicas get a DEL. */
 static void
 pop_all(struct server *server, const struct members *m, struct resp_writer *w)
 {
@@ -248,7 +248,7 @@ take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 	return true;
 }
 
-/* The rules are every member's. */
+/* All lcores have the same rules, so ours apply to any operand. */
 static bool
 operand_has(const struct combine *o, uint32_t i, struct span name)
 {
@@ -344,7 +344,7 @@ reply_combined(struct server *server, struct call *call, enum set_operation oper
 	a->release(a, o.operands, o.count * sizeof(*o.operands));
 }
 
-/* Into a set of its own, which is then told. */
+/* Builds the union in a temporary set, and replies with that. */
 static void
 reply_union(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -368,7 +368,7 @@ reply_union(struct server *server, struct call *call, struct resp_writer *w)
 	a->release(a, o.operands, o.count * sizeof(*o.operands));
 }
 
-/* Fed as it came: the same sets give the same on a replica. */
+/* Replicas get the command unchanged, since the same sets give the same result there. */
 static void
 store_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)

@@ -1,5 +1,5 @@
 /* app/cmd/values/cmd_sort.c - SORT and SORT_RO: elements of a list, set or sorted set, ordered by
- * themselves or by what other keys hold.
+ * value or by what other keys hold.
  *
  *     BY pattern   "weight_*" names a string per element, "object_*->field" a field of a hash;
  *                  without "*": no order is wanted
@@ -17,7 +17,7 @@
 #include "proto/base/sort.h"
 
 struct sort_order {
-	struct span by; /* a pattern with "*"; at NULL: elements count by themselves */
+	struct span by; /* a pattern with "*"; at NULL: sort by the elements */
 	bool unsorted, descending, alpha;
 	bool of_set;           /* whose order is its lcore's own */
 	int64_t offset, count; /* LIMIT; count negative: all */
@@ -117,8 +117,10 @@ take_order(const struct server *server, const struct call *call, bool stores, st
 
 /* ---- what patterns name ---- */
 
-/* "prefix*suffix" or "prefix*suffix->field"; key: room for the name. at NULL: there is
- * no such thing, or it is no text. */
+/*
+ * Looks up "prefix*suffix" or "prefix*suffix->field" for an element; key is room for the name. The
+ * result's at is NULL if there is no such string.
+ */
 static struct span
 look_up(struct server *server, struct span pattern, struct span element, uint8_t *key)
 {
@@ -207,7 +209,7 @@ settle_window(struct sorting *s, uint64_t size)
 		s->length = (uint64_t)o->count;
 }
 
-/* What is not to be sorted needs just the window, in the order of the collection or against it. */
+/* Without sorting only the LIMIT window is loaded, in the collection's order or in reverse. */
 static void
 load(struct sorting *s, struct collection *c)
 {
@@ -246,7 +248,7 @@ weigh(struct sorting *s)
 	return numbers;
 }
 
-/* Memory for all of it. False: there is none. */
+/* Allocates all the memory that the sort needs. False: no memory. */
 static bool
 prepare(struct sorting *s, struct collection *c)
 {
@@ -281,8 +283,10 @@ append(struct allocator *a, struct collection *list, struct span text)
 	return tree_insert(a, &list->items, &at, &item);
 }
 
-/* Each element of the window, or what GET's patterns make of it. list NULL: told. False: no
- * memory. */
+/*
+ * Appends the window's elements, or their GET results, to list, or to the reply if list is NULL.
+ * False: no memory.
+ */
 static bool
 put_results(struct sorting *s, struct allocator *a, struct collection *list, struct resp_writer *w)
 {

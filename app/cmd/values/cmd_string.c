@@ -307,7 +307,7 @@ cmd_msetnx(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 1);
 }
 
-/* Each key as a SET of its own, which every version of a replica knows, all of them at once. */
+/* Feeds one SET per key in a transaction, which replicas of every version understand. */
 static void
 feed_pairs(struct server *server, const struct call *call, uint32_t end)
 {

@@ -392,7 +392,7 @@ settle_ranks(const struct range *r, uint64_t n, uint64_t *from, uint64_t *to)
 	*to = r->reverse ? n - (uint64_t)start : (uint64_t)stop + 1;
 }
 
-/* r->from and r->length. */
+/* Computes r->from and r->length. */
 static void
 settle(struct range *r, struct collection *c)
 {
@@ -614,8 +614,7 @@ remove_at(struct members *m, struct tree_cursor *at)
 	return removed;
 }
 
-/* What was removed before memory was refused: the same ranks, since they went one after the
- * other. */
+/* Feeds the removals made before memory ran out. They form one range of ranks. */
 static void
 feed_ranks(struct server *server, struct span key, uint64_t from, uint64_t count)
 {
@@ -669,8 +668,10 @@ cmd_zremrangebylex(struct server *server, struct call *call, struct resp_writer 
 	remove_range(server, call, BY_NAME, w);
 }
 
-/* want: no more than there are. nested: each with its score in an array of its own. Returns how
- * many came out: fewer only where the reply has failed. */
+/*
+ * Pops want members, which must exist; with nested, each in an array with its score. Returns their
+ * number, which is less only if the reply failed.
+ */
 static uint64_t
 pop_members(struct members *m, bool highest, uint64_t want, bool nested, struct resp_writer *w)
 {

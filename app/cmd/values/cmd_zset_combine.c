@@ -48,7 +48,7 @@ compare_sizes(const void *a, const void *b, const void *context)
 
 /* ---- words ---- */
 
-/* Twice as many as there are, to be sorted. */
+/* sort() needs room for twice the number of sources. */
 static size_t
 sources_size(const struct merge *m)
 {
@@ -201,8 +201,7 @@ put_result(struct merge *m, struct span name, double score)
 			zset_put(m->allocator, &m->server->rules, m->out, name, score) == PUT_FULL;
 }
 
-/* Of the member that the first source has: whether it belongs to the result, and with which
- * score. */
+/* Returns whether a member of the first source belongs to the result, and updates its score. */
 static bool
 is_in_result(const struct merge *m, struct span name, double *score)
 {
@@ -272,7 +271,7 @@ reply_result(const struct merge *m, struct resp_writer *w)
 	}
 }
 
-/* The result is told, stored or counted. */
+/* Replies with the result, stores it, or counts it. */
 static void
 finish(struct merge *m, struct call *call, bool stored, struct resp_writer *w)
 {

@@ -258,7 +258,7 @@ geo_cover(const struct geo_shape *s, struct geo_range ranges[GEO_CELLS_MAX])
 		uint64_t bits = cell_bits(neighbour(centre, around[i].east, around[i].north));
 		unsigned below = 2 * (LEVEL_MAX - level);
 		struct geo_range range = {bits << below, (bits + 1) << below};
-		/* Of a coarse grid both neighbours may be the same cell. */
+		/* In a coarse grid both neighbours may be the same cell. */
 		if (count < 2 || range.first != ranges[count - 1].first)
 			ranges[count++] = range;
 	}

@@ -21,13 +21,13 @@ struct geo_point {
 };
 
 bool geo_is_valid(struct geo_point p);
-/* Of a valid point: an integer that a double holds. */
+/* Returns the score of a valid point, an integer that a double holds exactly. */
 uint64_t geo_score(struct geo_point p);
-/* The middle of a score's cell. Any score will do. */
+/* Returns the centre of a score's cell. Any score is accepted. */
 struct geo_point geo_point_of(double score);
-/* As geohash.org writes it; no terminating zero. */
+/* Writes the point's hash as geohash.org does, without a terminating zero. */
 void geo_hash(struct geo_point p, char text[GEO_HASH_SIZE]);
-/* Metres, on a sphere: up to 0.5 % wrong. */
+/* Returns the distance in metres on a sphere, which is off by up to 0.5 %. */
 double geo_distance(struct geo_point a, struct geo_point b);
 
 /* Metres. box: width and height, else radius. */
@@ -45,5 +45,5 @@ struct geo_range {
 	uint64_t first, end;
 };
 
-/* Together they hold every place inside. Returns how many; the centre's is the first. */
+/* Finds score ranges that cover the shape, the centre's first. Returns their number. */
 unsigned geo_cover(const struct geo_shape *s, struct geo_range ranges[GEO_CELLS_MAX]);

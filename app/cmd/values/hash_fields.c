@@ -40,7 +40,7 @@ count_expired(struct server *holder, uint64_t fields)
 	holder->counters.expired_fields += fields;
 }
 
-/* A field whose time is over. False: no memory. */
+/* Deletes the field if it has expired. False: no memory. */
 static bool
 expire_field(struct members *m, struct span name)
 {
@@ -176,7 +176,7 @@ end_times(struct server *server, const struct feed_words *words)
 	feed_enter_transaction(server);
 }
 
-/* Of names[from ... end - 1] those that have this time. */
+/* Feeds the expiry of those fields in names[from ... end - 1] that expire at at_ms. */
 static void
 feed_time(struct members *m, struct field_names names, uint32_t from, uint32_t end, uint64_t at_ms)
 {

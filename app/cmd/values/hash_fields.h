@@ -19,8 +19,10 @@ struct hash_view {
 	struct allocator *owner; /* of c; NULL: c is the key's own */
 };
 
-/* The first key's collection, also of another type. False: it holds another type than that, or
- * there is no memory: the error has been written. */
+/*
+ * Opens a view of the first key's collection, which need not be a hash. Returns false, with the
+ * error written, if its type is not type or there is no memory.
+ */
 bool hash_see(struct server *server, struct call *call, enum value_type type, struct hash_view *v,
 	      struct resp_writer *w);
 void hash_see_end(struct hash_view *v);
@@ -49,17 +51,19 @@ void hash_feed_time(struct members *m, struct field_names names, uint64_t at_ms)
 /* pairs: names, each followed by its value. Replicas get the values by HSET, which all versions
  * know, and the expiries as hash_feed_time() sends them. */
 void hash_feed_set(struct members *m, struct field_names pairs);
-/* The same of fields that have no time any more; those that never had one, or are not there, are so
- * on replicas. */
+/*
+ * Tells replicas that these fields no longer expire. It does no harm to name fields that never had
+ * an expiry or do not exist.
+ */
 void hash_feed_persist(struct members *m, struct field_names names);
-/* The times of all fields of an entry that have one; NULL or another type: nothing. */
+/* Feeds the expiries of all fields of a hash. Does nothing for NULL or another type. */
 void hash_feed_all_times(struct server *server, const struct entry *e);
 
 /* "FIELDS count field ...", of which argv[at] is the count, in steps of so many words for each
  * field. False: the error has been written; mismatch: the text for a wrong count. */
 bool take_fields(const struct call *call, uint32_t at, uint32_t step, const char *mismatch,
 		 struct field_names *names, struct resp_writer *w);
-/* Where the word FIELDS stands, from a place on; argc: nowhere, or at the end. */
+/* Returns the index of FIELDS at or after from; argc if it is missing or the last word. */
 uint32_t find_fields(const struct call *call, uint32_t from);
 #define ERROR_FIELDS                                                                               \
 	"ERR numfields should be greater than 0 and match the provided number of fields"

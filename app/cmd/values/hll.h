@@ -9,9 +9,9 @@
  *             01nnnnnn nnnnnnnn  n + 1 registers are 0
  *             1vvvvvnn           n + 1 registers are v + 1
  *
- * An element's hash names a register, and how many zero bits follow is what the register
- * keeps the greatest of. Pure functions over bytes; what clients have written into such a
- * string is found out, not trusted.
+ * An element's hash names a register, which keeps the longest run of zero bits seen in the rest of
+ * such hashes. Pure functions over bytes; what clients have written into such a string is found
+ * out, not trusted.
  */
 #pragma once
 #include <stdbool.h>
@@ -39,12 +39,12 @@ struct hll_mark {
 
 enum hll_result { HLL_SAME, HLL_CHANGED, HLL_CORRUPT };
 
-/* Its header is one, and a dense one has the right length. */
+/* Returns whether the value has a HyperLogLog's header and, if dense, the right length. */
 bool hll_is_one(struct span value);
-bool hll_is_sparse(struct span value); /* one that is one */
-/* Of a value that is one. False: too long to be sound. */
+bool hll_is_sparse(struct span value); /* value must have passed hll_is_one() */
+/* Copies a value that has passed hll_is_one() into h. False: it is too long to be valid. */
 bool hll_load(struct hll *h, struct span value);
-/* Sparse, of no elements. */
+/* Makes h an empty, sparse HyperLogLog. */
 void hll_init(struct hll *h);
 struct hll_mark hll_mark(struct span element);
 uint8_t hll_dense_get(const uint8_t *registers, uint16_t index);
@@ -63,7 +63,7 @@ bool hll_kept_count(const uint8_t *bytes, uint64_t *count);
 void hll_keep_count(uint8_t *bytes, uint64_t count);
 void hll_spoil_count(uint8_t *bytes);
 
-/* A run of a sparse one: that many registers, from at on, are value. Returns the bytes it takes. */
+/* A run of the sparse encoding: count registers that hold the same value. */
 struct hll_run {
 	uint32_t count;
 	uint8_t value;

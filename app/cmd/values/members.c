@@ -9,8 +9,7 @@
 
 #define DRAW_FEW_MAX  256u
 #define ITEMS_AT_ONCE 32u
-/* With repeats: of empty texts, 6 bytes each, no more fit into a client's
- * queue (CLIENT_QUEUED_MAX). */
+/* More repeated members cannot fit in CLIENT_QUEUED_MAX: even an empty one takes 6 bytes. */
 #define REPEATS_MAX ((UINT64_C(1) << 30) / 6)
 
 bool
@@ -245,7 +244,7 @@ reply_members_scan(struct server *server, struct call *call, enum value_type typ
 		return;
 	if (hash_has_times(c) && field_times_over(c, server->unix_ms) > 0)
 		s.timed = c;
-	/* Twice: the count comes before the names. */
+	/* The items are scanned twice, because the count precedes the names. */
 	if (c != NULL)
 		next = collection_scan(c, cursor, (uint64_t)want, visit, &s);
 	resp_array(w, 2);
@@ -361,7 +360,7 @@ take_random_options(struct call *call, const char *with, struct random_options *
 	return true;
 }
 
-/* Few of many: drawn again when it was drawn already. */
+/* Draws a few ranks out of many, and repeats a draw that gives a duplicate. */
 static void
 draw_few(struct prng *prng, uint64_t n, uint64_t count, void (*visit)(void *owner, uint64_t rank),
 	 void *owner)
@@ -378,8 +377,10 @@ draw_few(struct prng *prng, uint64_t n, uint64_t count, void (*visit)(void *owne
 	}
 }
 
-/* count <= n different ranks below n: few as above, else each of n is taken with the chance that is
- * left for it: one pass, no memory. */
+/*
+ * Draws count <= n distinct ranks below n. Unless they are few, it uses selection sampling, which
+ * takes one pass and no memory.
+ */
 static void
 draw_ranks(struct prng *prng, uint64_t n, uint64_t count, void (*visit)(void *owner, uint64_t rank),
 	   void *owner)

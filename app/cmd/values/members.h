@@ -35,23 +35,25 @@ members_rules(const struct members *m)
 	return &m->holder->rules;
 }
 
-/* The first key's. NULL in *c: there is no such key. False: it holds another
- * type, the error has been written. */
+/* Sets *c to the first key's collection, or to NULL if there is no such key. False: it holds
+ * another type, the error has been written. */
 bool members_find(struct server *server, struct call *call, enum value_type type,
 		  struct collection **c, struct resp_writer *w);
-/* Of any key, without counting hits. */
+/*
+ * Opens any key for writing, without counting a hit; m->c is NULL if it does not exist. False: it
+ * holds another type, and the error has been written.
+ */
 bool members_begin(struct server *server, struct span name, enum value_type type, struct members *m,
 		   struct resp_writer *w);
-/* A collection where there was none; false: no memory, the error has been written. */
+/* Creates the collection of a new key. False: no memory, and the error has been written. */
 bool members_make(struct members *m, enum value_type type, struct resp_writer *w);
 /* False: a new key found no room, nothing has changed, the error has been written. */
 bool members_end(struct members *m, struct resp_writer *w);
 
-/* A name or value of an item: by reference if it is long. */
+/* Replies with an item's name or value, by reference if it is long. */
 void reply_item_text(struct server *server, struct span text, struct blob *blob,
 		     struct resp_writer *w);
-/* Names, values, or both in turn, of count items from a place on, behind which the cursor is
- * then. */
+/* Replies with the names, the values or both of count items, and moves the cursor past them. */
 void reply_items(struct server *server, struct tree_cursor *at, uint64_t count, bool names,
 		 bool values, struct resp_writer *w);
 /* HSCAN, SSCAN, ZSCAN: argv[2] is the cursor. */
@@ -105,7 +107,9 @@ struct pop_some_form {
  * there. */
 void pop_some(struct server *server, struct call *call, bool waits,
 	      const struct pop_some_form *form, struct resp_writer *w);
-/* A key gets this collection, whatever it was; none if it is empty. False: no memory, the error has
- * been written. Taken over in every case. */
+/*
+ * Replaces the key's value with c, or deletes the key if c is empty. It always takes ownership of
+ * c. False: no memory, and the error has been written.
+ */
 bool members_store(struct server *server, const struct key *key, struct collection *c,
 		   struct resp_writer *w);

@@ -54,7 +54,7 @@ rdb_value_size_max(const struct entry *e, size_t limit)
 	return size;
 }
 
-/* Highest score first: whoever builds a skip list of them always appends at its front. */
+/* The highest score comes first, so that a loader always inserts at its skip list's head. */
 static void
 seek_first(struct collection *c, struct tree_cursor *at)
 {
@@ -70,7 +70,7 @@ time_of(const struct rdb_value_out *out, struct collection *c, struct span field
 	return at_ms == FIELD_FOREVER ? RDB_NO_EXPIRE : (int64_t)at_ms;
 }
 
-/* An item's name, or what belongs to it. */
+/* Writes the next part of an item: its name, value, score or expiry. */
 static bool
 write_part(struct rdb_writer *w, struct rdb_value_out *out, struct collection *c)
 {
@@ -96,8 +96,7 @@ write_part(struct rdb_writer *w, struct rdb_value_out *out, struct collection *c
 				     : rdb_write_string(w, item.value);
 }
 
-/* What a writer has taken but has no room for stays with it: all here is one
- * step further before it writes. */
+/* The writer keeps what it has no room for, so the state here advances before each write. */
 bool
 rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out)
 {
@@ -124,7 +123,7 @@ write_dump(struct rdb_writer *w, struct rdb_value_out out)
 	return rdb_dump_begin(w, out.type) && rdb_value_write(w, &out) && rdb_dump_end(w, out.type);
 }
 
-/* Twice: the first time only counts (writer.h W2). */
+/* The value is written twice; the first pass only measures it (writer.h W2). */
 struct blob *
 rdb_value_dump(struct allocator *a, const struct entry *e, const struct collection_rules *rules,
 	       enum rdb_value_times times)
@@ -212,7 +211,7 @@ append(struct rdb_value *v, struct span element)
 								   : RDB_VALUE_NO_MEMORY;
 }
 
-/* A first of two waits for the second. */
+/* Keeps a name until its value or score arrives. */
 static enum rdb_value_status
 keep_name(struct rdb_value *v, struct span name)
 {
@@ -275,7 +274,7 @@ put_text(struct rdb_value *v, struct span text)
 	return RDB_VALUE_BAD;
 }
 
-/* Of the field whose value has just been put. */
+/* Sets the expiry of the field whose value has just been stored. */
 static enum rdb_value_status
 put_time(struct rdb_value *v, int64_t at_ms)
 {

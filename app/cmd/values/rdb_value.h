@@ -7,7 +7,7 @@
  * B1  Collections are written in the plain forms that every version reads (count, then items), and
  *     read in all forms there have been.
  * B3  Times of hash fields are in the value, which then has a type that only Valkey since 9.0
- *     reads, or are left out: whoever writes says which.
+ *     reads, or are left out: the caller chooses.
  * B2  What a payload may hold but a collection may not (a name twice, no item at all, a packed blob
  *     that is broken) is refused.
  */
@@ -26,7 +26,7 @@ enum rdb_value_times { RDB_TIMES_KEPT, RDB_TIMES_LEFT_OUT };
 
 /* enum rdb_type that an entry is written as. */
 uint8_t rdb_value_type(const struct entry *e, enum rdb_value_times times);
-/* The most bytes that it is written as; more than limit: more than that. */
+/* Returns an upper bound of the written size. Counting may stop once it exceeds limit. */
 size_t rdb_value_size_max(const struct entry *e, size_t limit);
 
 struct rdb_value_out {
@@ -46,11 +46,13 @@ rdb_value_out(const struct entry *e, const struct collection_rules *rules,
 {
 	return (struct rdb_value_out){.entry = e, .rules = rules, .type = rdb_value_type(e, times)};
 }
-/* What follows the key, as far as there is room; true: all of it. Else again, after
- * rdb_writer_window() has answered true. */
+/*
+ * Writes as much of the value as fits, and returns true when it is complete. Otherwise call it
+ * again after rdb_writer_window() has returned true.
+ */
 bool rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out);
 
-/* Its DUMP payload, one reference. NULL: no memory. */
+/* Returns the entry's DUMP payload with one reference, the caller's. NULL: no memory. */
 struct blob *rdb_value_dump(struct allocator *a, const struct entry *e,
 			    const struct collection_rules *rules, enum rdb_value_times times);
 
@@ -79,5 +81,5 @@ enum rdb_value_status rdb_value_part(struct rdb_value *v, enum rdb_event event,
 				     const struct rdb_item *item);
 /* At RDB_VALUE_END. The collection is the caller's; NULL: it is empty, and may not be (B2). */
 struct collection *rdb_value_take(struct rdb_value *v);
-/* At any time, also twice. */
+/* May be called at any time, even twice. */
 void rdb_value_free(struct rdb_value *v);

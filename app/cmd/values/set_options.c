@@ -41,7 +41,7 @@ is_expiry_unit(struct span word)
 	       span_is(word, "pxat");
 }
 
-/* A word that says all by itself. */
+/* Parses an option that takes no argument. */
 static bool
 take_flag(struct span word, unsigned allowed, struct set_options *o)
 {
@@ -66,7 +66,7 @@ take_flag(struct span word, unsigned allowed, struct set_options *o)
 	return false;
 }
 
-/* A word and the one behind it. */
+/* Parses an option that takes one argument. */
 static bool
 take_pair(struct span word, struct span value, unsigned allowed, struct set_options *o)
 {

@@ -30,8 +30,8 @@ struct set_options {
 	uint64_t expire_ms;
 };
 
-/* Of argv[from ... end - 1]; allowed: which of the flags this command knows. False: an error has
- * been written. */
+/* Parses the options in argv[from ... end - 1]; allowed: which of the flags this command knows.
+ * False: an error has been written. */
 bool set_take_options(struct call *call, uint32_t from, uint32_t end, unsigned allowed,
 		      struct set_options *o, struct resp_writer *w);
 /* enum expiry_form of the unit. */
@@ -43,8 +43,8 @@ bool set_take_expiry(struct server *server, const struct call *call, struct set_
 
 enum expire_condition { EXPIRE_NX = 1, EXPIRE_XX = 2, EXPIRE_GT = 4, EXPIRE_LT = 8 };
 
-/* What stands in argv[3 ... end - 1] of EXPIRE, HEXPIRE and their like. False: an error has been
- * written. */
+/* Parses the conditions in argv[3 ... end - 1] of EXPIRE, HEXPIRE and their like. False: an error
+ * has been written. */
 bool take_conditions(struct call *call, uint32_t end, unsigned *conditions, struct resp_writer *w);
 /* Whether a time may take the place of the old one; 0: there is none, which GT and LT take for
  * infinity. */

@@ -86,7 +86,7 @@ set_key(struct transfer *t, uint32_t key, enum key_state state)
 {
 	static const uint8_t next[] = {
 		[KEY_WAITS] = 1u << KEY_SENT | 1u << KEY_OVER,
-		/* It waits again if the connection broke before any answer. */
+		/* A key waits again if the connection broke before any answer. */
 		[KEY_SENT] = 1u << KEY_WAITS | 1u << KEY_ACKNOWLEDGED | 1u << KEY_OVER,
 		[KEY_ACKNOWLEDGED] = 1u << KEY_OVER,
 		[KEY_OVER] = 0,
@@ -95,7 +95,7 @@ set_key(struct transfer *t, uint32_t key, enum key_state state)
 	t->states[key] = (uint8_t)state;
 }
 
-/* Which keys are here. */
+/* Finds and locks the keys that exist here. */
 static void
 find_keys(struct transfer *t)
 {
@@ -209,7 +209,7 @@ add_text(struct transfer *t, struct span bytes)
 	t->text_len += bytes.len;
 }
 
-/* "$5\r\n", "*3\r\n" */
+/* Appends a RESP header such as "$5\r\n" or "*3\r\n". */
 static void
 add_header(struct transfer *t, char mark, uint64_t value)
 {
@@ -235,7 +235,7 @@ add_number(struct transfer *t, int64_t value)
 	add_word(t, (struct span){(const uint8_t *)digits, number_format(value, digits)});
 }
 
-/* What was written to text since from is the next piece. */
+/* Adds the text written since from as the next piece. */
 static size_t
 close_text(struct transfer *t, size_t from)
 {
@@ -375,7 +375,7 @@ lay_out_restore(struct transfer *t, struct span name, const struct entry *e)
 	close_text(t, from);
 }
 
-/* The next key that is still here; false: none. */
+/* Prepares the command for the next key that still exists. False: there is none. */
 static bool
 lay_out_key(struct transfer *t)
 {
@@ -479,7 +479,7 @@ transfer_is_sent(const struct transfer *t)
 
 /* ---- answers ---- */
 
-/* Past keys that wait for no answer. */
+/* Moves answered_key past the keys that expect no answer. */
 static void
 find_unanswered(struct transfer *t)
 {
@@ -497,7 +497,7 @@ keep_error(struct transfer *t, struct span text)
 	t->error_len += n;
 }
 
-/* A whole answer. False: nothing was asked. */
+/* Handles a complete answer. Returns false if none was expected. */
 static bool
 on_answer(struct transfer *t, bool error)
 {
@@ -624,7 +624,7 @@ write_reply(const struct transfer *t, enum transfer_end end, struct resp_writer 
 void
 transfer_finish(struct transfer *t, enum transfer_end end, struct resp_writer *w)
 {
-	/* What the target refused is told first, as by Redis, whatever happened then. */
+	/* As in Redis, an error from the target takes precedence over later failures. */
 	if (t->refused && end != TRANSFER_ROLE_CHANGED)
 		end = TRANSFER_TARGET_REFUSED;
 	struct resp_writer bin = {.sink = &call_nowhere, .protocol = 2};

@@ -64,13 +64,13 @@ const char *transfer_end_name(enum transfer_end end);
 struct transfer *transfer_create(struct server *server, const struct transfer_order *order);
 void transfer_free(struct transfer *t);
 const struct transfer_order *transfer_order(const struct transfer *t);
-/* Keys that were found here. */
+/* Returns how many of the keys were found here. */
 uint32_t transfer_found(const struct transfer *t);
 
 /* A connection begins, or is used again: db is what it has selected. What was sent before
  * and not answered is sent again. */
 void transfer_begin(struct transfer *t, int64_t db);
-/* The next bytes to send, at most room; 0: all are sent. */
+/* Writes the next bytes to send, at most room, and returns their number; 0: all are sent. */
 size_t transfer_write(struct transfer *t, uint8_t *at, size_t room);
 /* False: the target does not speak RESP, or says more than it was asked. */
 bool transfer_read(struct transfer *t, struct span in);
