@@ -128,7 +128,7 @@ is_time_up(const struct load *load, uint64_t now)
 
 /* ---- phases ---- */
 
-/* They follow in their order, but some are left out. The last one, LOAD_FAILED, may follow any that
+/* Phases follow in order, but some are left out. The last one, LOAD_FAILED, may follow any that
  * is not the end of the run. */
 static void
 set_phase(struct load *load, enum load_phase phase)

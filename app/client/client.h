@@ -31,7 +31,7 @@ enum client_end {
 	CLIENT_OPEN,
 	CLIENT_END_PEER,      /* FIN, reset or timeout */
 	CLIENT_END_QUIT,      /* after a reply: QUIT, shutdown */
-	CLIENT_END_PROTOCOL,  /* after the reply to what is no command */
+	CLIENT_END_PROTOCOL,  /* after the reply to a protocol error */
 	CLIENT_END_KILLED,    /* CLIENT KILL, timeout of idle clients */
 	CLIENT_END_OUTPUT,    /* client-output-buffer-limit */
 	CLIENT_END_INPUT,     /* client-query-buffer-limit */

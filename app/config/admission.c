@@ -6,7 +6,7 @@
 
 #include "proto/base/address.h"
 
-/* Redis goes on without an address that has a '-' in front. */
+/* A leading '-' marks an address as optional in Redis. */
 bool
 admission_is_bound(const struct config *config)
 {

@@ -1,7 +1,7 @@
 /* app/config/admission.h - whether clients are served at all: protected-mode and bind.
  *
- * In Redis both tell clients of the loopback interface from strangers. This node has an address of
- * its own and no loopback interface: every client is a stranger. The cluster bus has no clients,
+ * In Redis both tell clients of the loopback interface from remote ones. This node has an address
+ * of its own and no loopback interface: every client is remote. The cluster bus has no clients,
  * and goes on, as Redis's does in protected mode.
  *
  * Where bind has no address of ours and there is a password, a connection may still prove to be a

@@ -164,7 +164,7 @@ config_set(struct config *config, const char *name, const char *value, bool star
 
 /* ---- what cannot start, and what starts otherwise than written ---- */
 
-/* There may be LCORES_MAX of them. Those above 57343 are source ports of the bus. */
+/* There may be LCORES_MAX lcore ports. Ports above 57343 are source ports of the bus. */
 static enum config_result
 refuse_lcore_ports(const struct config *config, char *error)
 {
@@ -227,7 +227,7 @@ config_check_start(const struct config *config, struct config_place *place,
 	return refuse_combination(config, error);
 }
 
-/* What the whole configuration means for clients. */
+/* These warnings say which clients the configuration as a whole admits. */
 enum { WARN_PROTECTED, WARN_NOT_BOUND, WARN_OPEN, WARNINGS };
 
 static bool
@@ -292,8 +292,7 @@ config_next(const struct config *config, struct span pattern, size_t index, cons
 			continue;
 		*name = candidate;
 		config_show(config, row, value);
-		/* What is not done is not shown as if it were; the first harmless value stands for
-		 * all. */
+		/* A directive without effect shows its first harmless value, whatever was set. */
 		if (row->size == 0 && row->harmless != NULL)
 			snprintf(value, CONFIG_VALUE_MAX, "%.*s", (int)strcspn(row->harmless, "|"),
 				 row->harmless);

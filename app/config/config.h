@@ -6,7 +6,7 @@
  *         CONFIG GET, CONFIG REWRITE
  *     CONFIG SET     --------------------/
  *
- * Each data lcore has a struct config of its own; CONFIG SET reaches the others as mail. No I/O
+ * Each data lcore has a struct config of its own; CONFIG SET changes them all in a barrier. No I/O
  * here: the caller reads and writes files (app/env/config_load.h). Names, defaults, ranges and
  * error texts as Redis 7.0's where Redis has the directive.
  *
@@ -33,7 +33,7 @@
 #define CONFIG_WARNING_MAX   320
 #define CONFIG_HASH_MAX      65 /* SHA-256 of a password in hexadecimal digits */
 
-/* SHUTDOWN's, and of shutdown-on-sigterm. */
+/* The options of SHUTDOWN and of shutdown-on-sigterm. */
 enum shutdown_word {
 	SHUTDOWN_SAVE = 1,
 	SHUTDOWN_NOSAVE = 2,
@@ -123,7 +123,7 @@ struct config { /* what code reads; the values of other directives are texts in 
 	uint32_t replica_priority;
 	bool replica_announced;
 	/* the process */
-	/* EAL's arguments, separated by blanks, for who starts the node with a file alone. */
+	/* EAL's arguments, separated by blanks, so that a file is enough to start a node. */
 	char eal_args[CONFIG_VALUE_MAX];
 	bool daemonize, set_proc_title;
 	char supervised[CONFIG_WORD_MAX]; /* no, systemd, auto */
@@ -158,15 +158,17 @@ enum config_result {
 	CONFIG_INCLUDE,   /* config_read() only: another file's turn */
 };
 
-/* Defaults. False: no memory. */
+/* Sets the defaults. False: no memory. */
 bool config_init(struct config *config);
 void config_free(struct config *config);
 bool config_copy(struct config *to, const struct config *from);
 /* Whether CONFIG SET may change it: CONFIG_OK, CONFIG_IMMUTABLE, CONFIG_PROTECTED or
  * CONFIG_UNKNOWN; *own: the name as we write it. */
 enum config_result config_find(const struct config *config, struct span name, const char **own);
-/* error: one clear line on anything but CONFIG_OK. starting: immutable ones may be set, and
- * config_check_start() refuses. */
+/*
+ * Sets a directive, or explains in error why not. While starting, immutable ones may be set, and
+ * refusals are left to config_check_start().
+ */
 enum config_result config_set(struct config *config, const char *name, const char *value,
 			      bool starting, char error[CONFIG_ERROR_MAX]);
 
@@ -184,22 +186,19 @@ void config_text_open(struct config_text *text, const char *bytes, size_t len, u
  * error, at text->place. */
 enum config_result config_read(struct config *config, struct config_text *text,
 			       char error[CONFIG_ERROR_MAX]);
-/* argv after EAL's "--": --port 6379 --save "" --idle-mode busy ... ; --config FILE is the
- * caller's. */
+/* Applies the options after EAL's "--", such as --port 6379. The caller handles --config. */
 enum config_result config_parse_args(struct config *config, int argc, char *const *argv,
 				     char error[CONFIG_ERROR_MAX]);
-/* What cannot start: one clear line, and where it was written. */
+/* Checks that the node can start. If not, error says why and place where it was written. */
 enum config_result config_check_start(const struct config *config, struct config_place *place,
 				      char error[CONFIG_ERROR_MAX]);
-/* What starts, but not as the operator may believe: index from 0, answers the next index or 0 at
- * the end. */
+/* Gets the next warning. Begin with index 0; it returns the next index, or 0 at the end. */
 size_t config_warning(const struct config *config, size_t index, struct config_place *place,
 		      char text[CONFIG_WARNING_MAX]);
 
 /* ---- shown and rewritten ---- */
 
-/* Walk directives whose name, or older name, matches the glob pattern: index from 0, answers the
- * next index or 0 at the end. */
+/* Gets the next directive whose name or alias matches. index is as for config_warning(). */
 size_t config_next(const struct config *config, struct span pattern, size_t index,
 		   const char **name, char value[CONFIG_VALUE_MAX]);
 /* redis.conf text for CONFIG REWRITE: old text with changed lines replaced in place. Returns its

@@ -39,7 +39,7 @@ take_gateway(struct config *config, const char *value, char *error)
 	return config_bad(error, "expected an address, e.g. 10.77.0.1");
 }
 
-/* "10.0.0.3 6379"; "no one", and nothing at all: a primary. */
+/* Parses "10.0.0.3 6379". "no one" and an empty value mean that this node is a primary. */
 static enum config_result
 take_primary(struct config *config, const char *value, char *error)
 {
@@ -68,8 +68,7 @@ take_primary(struct config *config, const char *value, char *error)
 
 /* ---- limits, policies, events ---- */
 
-/* "normal 0 0 0 replica 256mb 64mb 60": the hard limit of class normal has an effect, and all of
- * the others. */
+/* Parses "normal 0 0 0 replica 256mb 64mb 60". Class normal's soft limit has no effect. */
 static enum config_result
 take_output_limits(struct config *config, const char *value, char *error)
 {

@@ -20,8 +20,10 @@
 #define WORD(words_, initial_)   .kind = KIND_WORD, .words = (words_), .initial = (initial_)
 #define SPECIAL(kind_, initial_) .kind = (kind_), .initial = (initial_)
 
-/* Who reads it: code, by this field; or nobody, and every value is as good, or only the harmless
- * ones. */
+/*
+ * READ names the field by which code reads a directive. Directives that no code reads accept ANY
+ * value, or ONLY the harmless ones.
+ */
 #define READ(field_)                                                                               \
 	.field = #field_, .offset = offsetof(struct config, field_),                               \
 	.size = sizeof(((struct config *)0)->field_)

@@ -81,7 +81,7 @@ extern const size_t config_absent_count;
 /* *alias: which of its names that is, 0: its own. NULL: unknown. */
 const struct directive *config_row_of(struct span name, unsigned *alias);
 enum config_result config_bad(char error[CONFIG_ERROR_MAX], const char *reason);
-/* The value of a row from a text, and as a text. */
+/* These parse a directive's value from text, and format it as text. */
 enum config_result config_take(struct config *config, const struct directive *row,
 			       const char *value, char error[CONFIG_ERROR_MAX]);
 void config_show(const struct config *config, const struct directive *row,
@@ -93,10 +93,12 @@ void config_show_special(const struct config *config, const struct directive *ro
 			 char value[CONFIG_VALUE_MAX]);
 /* "64mb" and the like. */
 bool config_parse_memory(const char *text, int64_t *value);
-/* The next word of a value, in place of its size bytes; answers what follows. NULL: there is none,
- * or it is longer. */
+/*
+ * Copies the next word into word and returns the rest of the value. NULL: there is no word, or it
+ * does not fit.
+ */
 const char *config_next_word(const char *at, char *word, size_t size);
-/* The directive user; and whether what it said agrees with requirepass. */
+/* These parse the directive user, and check that it agrees with requirepass. */
 enum config_result config_take_user(struct config *config, const char *value,
 				    char error[CONFIG_ERROR_MAX]);
 bool config_user_holds(const struct config *config, char error[CONFIG_ERROR_MAX]);

@@ -28,7 +28,7 @@ hex_digit(char c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* What follows a backslash inside double quotes. */
+/* Decodes the escape that follows a backslash inside double quotes. */
 static bool
 take_escape(const char **at, const char *end, char *c)
 {
@@ -55,7 +55,7 @@ is_blank(char c)
 	return c != '\0' && strchr(BLANKS, c) != NULL;
 }
 
-/* One word, quotes and escapes undone, appended to the line. NULL: done; else what is wrong. */
+/* Appends one word to the line, without its quotes and escapes. Returns NULL or the error. */
 static const char *
 take_word(const char **at, const char *end, struct line *line)
 {
@@ -106,8 +106,10 @@ split_line(const char *at, const char *end, struct line *line)
 	return flaw;
 }
 
-/* A directive that takes one word gets one: a forgotten value is no empty password, and a comment
- * behind one no part of it. */
+/*
+ * The number of words is checked, so that a forgotten value does not become an empty password, nor
+ * a trailing comment part of one.
+ */
 static enum config_result
 set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR_MAX])
 {

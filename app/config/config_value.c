@@ -61,7 +61,7 @@ config_next_word(const char *at, char *word, size_t size)
 	return at + len;
 }
 
-/* The word of the row's list that value is, in the list's spelling. */
+/* Finds value among the row's words, ignoring case, and copies the row's spelling. */
 static enum config_result
 take_word(const struct directive *row, const char *value, char word[CONFIG_WORD_MAX], char *error)
 {
@@ -124,7 +124,7 @@ store_text(char *at, size_t size, const char *text, char *error)
 	return CONFIG_OK;
 }
 
-/* The words of a value with one blank between them, so that it is written to a file as it is
+/* Stores the words of a value with one blank between them, so that it is written to a file as it is
  * shown. */
 static enum config_result
 store_words(char *at, size_t size, const char *text, char *error)
@@ -161,7 +161,7 @@ host_name_holds(const char *value, char *error)
 	return false;
 }
 
-/* nodes.conf, INFO and the bus carry it, between blanks and commas. */
+/* The address must have no blank or comma, since nodes.conf, INFO and the bus carry it. */
 static bool
 endpoint_holds(const char *value, char *error)
 {

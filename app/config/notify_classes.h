@@ -25,6 +25,6 @@ enum notify_class { /* letters of notify-keyspace-events, in the order in which 
 
 #define NOTIFY_TEXT_MAX 16
 
-/* False: a letter that is none. */
+/* Returns false for an unknown letter. */
 bool notify_parse(const char *text, uint32_t *classes);
 void notify_text(uint32_t classes, char text[NOTIFY_TEXT_MAX]); /* as Redis shows them */

@@ -32,7 +32,6 @@ variable(const struct config *config, const char *program, const char *name, cha
 	return true;
 }
 
-/* Without blanks at either end. */
 static void
 trim(char *text)
 {

@@ -10,5 +10,5 @@ struct config;
  * {unixsocket} are as in Redis. False: a variable that nobody knows, a brace that is not closed, no
  * room, or nothing is left. */
 bool proc_title(const struct config *config, const char *program, char *out, size_t size);
-/* Such a template can be used. */
+/* Returns whether the template is valid. */
 bool proc_title_holds(const char *template);

@@ -17,9 +17,9 @@ struct save_points {
 	bool given;     /* true: the next line adds to these; false: it replaces them */
 };
 
-/* "3600 1 300 100"; empty: none. False: it is something else, and nothing has changed. */
+/* Parses "3600 1 300 100", or "" for none. False: bad syntax, and nothing has changed. */
 bool save_points_set(struct save_points *points, const char *text);
 void save_points_text(const struct save_points *points, char *at, size_t size);
-/* The first whose time and changes have passed since the last save; NULL: none. */
+/* Returns the first point that the seconds and changes since the last save reach, or NULL. */
 const struct save_point *save_points_due(const struct save_points *points, uint64_t seconds,
 					 uint64_t changes);

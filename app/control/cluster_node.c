@@ -73,7 +73,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 	};
 }
 
-/* CONFIG SET has effect at the next step, also on what data lcores answer by themselves. */
+/* CONFIG SET takes effect at the next step, also for replies that data lcores give directly. */
 static void
 follow_config(struct cluster_node *node)
 {
@@ -165,7 +165,7 @@ turn_replies(struct cluster_node *node)
 		replies_fenced(r, effects_ask_fence(node));
 }
 
-/* A turn that comes too late: the machine stood still, or somebody else had our core. */
+/* Reports a late turn as a stall: the machine was paused, or another thread had our core. */
 static void
 watch_ourselves(struct cluster_node *node, uint64_t now_us)
 {
@@ -284,9 +284,9 @@ only_reads(const struct span *argv, uint32_t argc)
 	return argc < 2 || word_in(argv[1], words, sizeof(words) / sizeof(words[0]));
 }
 
-/* What SETSLOT marks or gives away is in the file by now, as a rule (persist.h P3), and its reply
- * need not wait until the data lcores have answered for it. A slot that becomes ours is served when
- * its save is over, and only then is it said to be. */
+/* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and its
+ * reply need not wait until the data lcores have answered for it. A slot that becomes ours is
+ * served when its save is over, and only then is it said to be. */
 static bool
 waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_t argc)
 {

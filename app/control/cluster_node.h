@@ -16,8 +16,8 @@
  * O3  A save that fails is tried again every DISK_RETRY_MS; until then nothing that depends on it
  *     is revealed.
  * O4  Nothing here waits: not for the disk, not for a data lcore.
- * O5  A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; what it is late was sleep
- *     (cluster_stalled()).
+ * O5  A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; any further delay counts
+ *     as a stall (cluster_stalled()).
  * It knows no mail and no client: the hooks are the control lcore's
  * (app/lcore/control_calls.h). Control lcore only.
  */
@@ -43,7 +43,7 @@ struct text;
 #define DISK_RETRY_MS          1000
 #define CLUSTER_NODE_REST_US   10000
 
-struct cluster_role { /* of ours */
+struct cluster_role { /* this node's role */
 	bool replica;
 	bool primary_known;
 	char ip[BUS_IP_LEN]; /* of our primary */
@@ -60,9 +60,9 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0: go on */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	void (*drop_all)(void *owner);
-	/* The watchdog's word: every data lcore has turned within the timeout. */
+	/* Returns whether every data lcore has made a turn within the timeout. */
 	bool (*data_alive)(void *owner, uint64_t now_ms, uint64_t timeout_ms);
-	/* A message for those who listen here; texts end with the call. */
+	/* Delivers a message to our subscribers. The texts are valid only during the call. */
 	void (*published)(void *owner, bool shard, struct span channel, struct span text);
 	uint64_t (*stream_end)(void *owner); /* offset behind what was written, or applied */
 };
@@ -90,16 +90,17 @@ struct slot_table *cluster_node_slots_writable(struct cluster_node *node);
 /* Whole replies, for data lcores to answer with. */
 const struct reply_cache *cluster_node_reply_cache(const struct cluster_node *node);
 
-/* Once per turn of the control loop, between the stack's input and its output. */
+/* Call this once per control turn, between the stack's input and its output. */
 void cluster_node_turn(struct cluster_node *node, uint64_t now_us);
-/* How long a turn of the control loop took, sleep left out: INFO shows the longest. */
+/* Records how long a control turn took, without sleep. INFO shows the longest. */
 void cluster_node_turned(struct cluster_node *node, uint64_t took_us);
-/* When a turn is due if nothing arrives, us; and, right before sleeping: is anything there
- * already? */
+/* These tell when the next turn is due (us), and, before a sleep, whether work is waiting. */
 uint64_t cluster_node_next_at(const struct cluster_node *node);
 bool cluster_node_waiting(const struct cluster_node *node);
-/* To every node, or to those of our shard. Where too much waits already it is dropped, counted and
- * told in the log. */
+/*
+ * Sends a message to every node, or to our shard. On a link with too long a queue it is dropped,
+ * counted and logged.
+ */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 			  struct span text);
 void cluster_node_fenced(struct cluster_node *node, uint64_t number);
@@ -109,19 +110,22 @@ void cluster_node_fenced(struct cluster_node *node, uint64_t number);
 #define CLUSTER_NODE_NO_KEYS UINT32_MAX
 uint32_t cluster_node_wants_keys(const struct cluster_node *node, const struct span *argv,
 				 uint32_t argc);
-/* They were counted. True: some may have come since; that is over, count once more. */
+/*
+ * Call this after counting the keys. True: keys may have been added since; the slot is now closed
+ * to new ones, and the caller must count again.
+ */
 bool cluster_node_closes_slot(struct cluster_node *node, const struct span *argv, uint32_t argc,
 			      const uint32_t *slot_keys);
-/* more: another one of the same client follows (struct cluster_facts). slot_keys: [SLOT_COUNT],
- * if it wants them. The reply may be sent once cluster_node_durable() has reached what this
- * answers. */
+/* Runs a CLUSTER command. more: another command of the same client follows (struct cluster_facts).
+ * slot_keys: [SLOT_COUNT], if it wants them. The reply may be sent once cluster_node_durable() has
+ * reached the returned number. */
 uint64_t cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_t argc,
 			      bool more, const uint32_t *slot_keys, struct resp_writer *w);
-/* The file at start is in memory, and so many keys of each slot with it. */
+/* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
 uint64_t cluster_node_durable(const struct cluster_node *node);
 
-/* Any lcore: connections of the bus, and what is set aside for them. */
+/* These return the number of bus links and their memory. Any lcore may call them. */
 uint64_t cluster_node_links(const struct cluster_node *node);
 uint64_t cluster_node_links_memory(const struct cluster_node *node);
 /* Any lcore: "name:value\r\n" lines for INFO. */

@@ -56,7 +56,7 @@ struct cluster_node {
 	bool paused_seen;                     /* a step knows that writes are paused */
 	bool data_alive, begun;
 	bool put_off; /* the last command left something to the next step */
-	/* What a change of role that is on its way makes of our data. */
+	/* The state that our data will have after the pending change of role. */
 	struct dataset dataset_asked;
 	const uint32_t *loaded_keys; /* while a step looks at what the start found; NULL: else */
 	uint64_t dropped_told_ms;    /* that messages were dropped */
@@ -71,25 +71,31 @@ void cluster_settings(const struct cluster_node_options *of, struct cluster_conf
 bool save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
 /* Writes what is owed; waits for the disk. */
 void save_close(struct cluster_node *node);
-/* EFFECT_PERSIST: the text is fixed now, or later and then holds more. */
+/* Starts the save for an EFFECT_PERSIST. If its text is made later, it holds newer state too. */
 void save_begin(struct cluster_node *node, const struct effect *persist);
 /* Is everything that was decided so far in the file, but for what may be written later? */
 bool save_holds_all(const struct cluster_node *node);
-/* Does a save count whose number save_turn() has not told yet? */
+/* Returns whether a save is complete that save_turn() has not reported yet. */
 bool save_is_over(const struct cluster_node *node);
 /* Takes finished saves from the helper thread, and repeats failed ones. Returns the number of the
  * state that is on disk and fenced, or 0. */
 uint64_t save_turn(struct cluster_node *node);
-/* effects.c: those of the step that was just made; and those that waited for number. */
+/* effects.c. Carries out the effects of the last step. */
 void effects_run(struct cluster_node *node);
 /* Publishes the slot table, with a fence if a data lcore has lost slots by it. */
 void effects_publish(struct cluster_node *node);
 /* First turn: what the file says of slots and role reaches the data lcores. */
 void effects_begin(struct cluster_node *node);
+/* Carries out the deferred effects that waited for the save with this number. */
 void effects_release(struct cluster_node *node, uint64_t number);
-/* All data lcores are to pass a loop boundary; cluster_node_fenced() says when. Its number. */
+/*
+ * Asks all data lcores to pass a loop boundary, and returns the fence's number, which
+ * cluster_node_fenced() reports when they have.
+ */
 uint64_t effects_ask_fence(struct cluster_node *node);
-/* What we hold, in the role that was asked of the data lcores last; and how far
- * that is: what an election counts. */
+/*
+ * These return the state and the offset of our data, as an election counts them: for the role that
+ * the data lcores were last asked to take.
+ */
 struct dataset cluster_node_dataset(const struct cluster_node *node);
 uint64_t cluster_node_offset(const struct cluster_node *node);

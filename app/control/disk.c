@@ -52,11 +52,13 @@ help(void *owner)
 	while (read(disk->event_fd, &ignored, sizeof(ignored)) > 0 || errno == EINTR) {
 		while (rte_ring_sc_dequeue(disk->todo, &job) == 0) {
 			((struct disk_job *)job)->run(job);
-			/* Never full: as many places as jobs may be under way. */
+			/* The ring has room for all jobs that may be under way. */
 			rte_ring_sp_enqueue(disk->done, job);
 			idle_wake(disk->waker);
 			if (disk->patient)
-				/* Else a slice is 4 ms, whoever waits for this core. */
+				/*
+				 * Otherwise a thread that needs this core waits for a 4 ms slice.
+				 */
 				sched_yield();
 		}
 		if (atomic_load_explicit(&disk->stopping, memory_order_acquire))

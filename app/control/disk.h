@@ -52,11 +52,11 @@ bool disk_waiting(const struct disk *disk);
 /* run() of struct disk_replace. */
 void disk_run_replace(struct disk_job *job);
 
-/* At the end of the file that disk_lock_file() or disk_run_replace() opened, without waiting for
+/* Appends to the file that disk_lock_file() or disk_run_replace() opened, without waiting for
  * the disk. 0 or negative errno: then part of the text may be there. */
 int disk_append(int fd, const void *text, size_t len);
 
-/* For jobs of others: 0 or negative errno. sync_directory: of the file at path. */
+/* These helpers for jobs return 0 or negative errno. path names a file in the directory. */
 int disk_write_all(int fd, const uint8_t *at, size_t len);
 int disk_sync(int fd);
 int disk_sync_directory(const char *path);
@@ -65,5 +65,8 @@ enum disk_lock { DISK_LOCKED, DISK_LOCK_HELD, DISK_LOCK_FAILED };
 /* At start, may wait: opens (creates) path and locks it for as long as *fd is open. FAILED:
  * errno. */
 enum disk_lock disk_lock_file(const char *path, int *fd);
-/* At start, may wait: the whole file in memory to be free()d. NULL: errno. */
+/*
+ * Reads the whole file into memory that the caller frees. It blocks, so it is for start-up only.
+ * NULL: see errno.
+ */
 void *disk_read_file(int fd, size_t *len);

@@ -16,7 +16,7 @@
 
 #include "app/control/disk.h"
 
-/* For tests of what must not wait: how long every fsync takes longer. */
+/* Tests set this variable to make every fsync take so many ms longer. */
 #define DELAY_VARIABLE "POLLIS_TEST_FSYNC_DELAY_MS"
 #define LOCK_ATTEMPTS  10
 #define NODES_FILE_MAX (64ul << 20)

@@ -154,7 +154,7 @@ submit(struct cluster_node *node)
 		s->retry_at_ms = node->now_ms + 1;
 }
 
-/* The helper gets a text if somebody waits for it, or has waited long enough for others to join. */
+/* Hands the helper a new text if a save is awaited, or changes have collected long enough. */
 static void
 write_owed(struct cluster_node *node)
 {
@@ -168,7 +168,10 @@ write_owed(struct cluster_node *node)
 	submit(node);
 }
 
-/* Not if the helper is replacing the file, or owes a change that the lines may rest on. */
+/*
+ * Appends the changed slots to nodes.conf, unless the helper thread is replacing the file or has
+ * yet to write a change that the lines may depend on.
+ */
 static bool
 append_slots(struct cluster_node *node)
 {

@@ -47,7 +47,7 @@ void cards_find(struct cards *cards, int argc, char *const *argv, const char *sy
 /* Locks every bound card, a file each in folder, until the process ends. False: a card that was
  * named is used by another node; error has a line. Others are marked as taken. */
 bool cards_lock(struct cards *cards, const char *folder, char error[CARD_TEXT_MAX]);
-/* Why has EAL no port? False: the cards do not tell. */
+/* Explains in text why EAL has no port. Returns false if the cards show no cause. */
 bool cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX]);
 /* True: the card is still there. */
 bool card_present(const char *address, const char *sysfs);

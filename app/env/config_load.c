@@ -232,8 +232,10 @@ may_write(const char *path)
 	return access(folder, W_OK | X_OK) == 0;
 }
 
-/* What stands in a folder of another user, as after a move from redis-server. Says what whoever
- * calls --check may do: the service's user may do less than root. */
+/*
+ * Checks access to files that another user may own, as after a move from redis-server. The result
+ * holds for the user who runs --check: the service's user may have fewer rights than root.
+ */
 static void
 check_access(const struct config *config, struct config_files *files)
 {

@@ -10,6 +10,6 @@
 
 enum inspect { INSPECT_OPEN, INSPECT_PRIVATE, INSPECT_FAILED };
 
-/* Once, after EAL's start, on the main lcore. */
+/* Call this once on the main lcore, after EAL has started. */
 enum inspect inspect_open(void);
 void inspect_close(void);

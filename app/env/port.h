@@ -22,7 +22,7 @@
 
 struct port_queue {
 	_Alignas(64) _Atomic uint32_t backlog_count; /* written by the lcore that uses the queue */
-	_Atomic uint64_t tx_lost;                    /* likewise */
+	_Atomic uint64_t tx_lost;                    /* written by the same lcore */
 	struct rte_mbuf *backlog[PORT_BACKLOG_MAX];
 };
 

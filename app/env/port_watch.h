@@ -47,7 +47,7 @@ struct port_watch {
 
 /* True: the port is a PCI card. */
 bool port_is_card(const struct rte_eth_dev_info *info);
-/* After the port has started. */
+/* Call this after the port has started. */
 void port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *info);
 void port_watch_stop(struct port_watch *watch);
 /* Control lcore, each turn: logs what is new. */
@@ -55,7 +55,7 @@ enum port_loss port_watch_turn(struct port_watch *watch, uint64_t now_us);
 /* A pure function: takes in what a driver says, and returns a set of enum port_news. */
 unsigned port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 			 const struct rte_eth_stats *stats, uint64_t now_us);
-/* Any lcore. It changes when neighbours have to be told of our address again. */
+/* Counts how often the link came back, after which we announce our address. For any lcore. */
 static inline uint32_t
 port_watch_came_up(const struct port_watch *watch)
 {

@@ -18,9 +18,9 @@ enum rss_result {
 	RSS_OFF, /* one queue, or neither the device nor its profile has RSS */
 	RSS_PROGRAMMED,
 	RSS_UNREAD,      /* the device took key and table, but does not show them */
-	RSS_NO_TABLE,    /* it spreads by itself: net_tap */
-	RSS_OTHER_KEY,   /* it refuses ours */
-	RSS_OTHER_TABLE, /* likewise */
+	RSS_NO_TABLE,    /* the device spreads in its own way: net_tap */
+	RSS_OTHER_KEY,   /* the device refuses our key */
+	RSS_OTHER_TABLE, /* the device refuses our table */
 	RSS_RESULT_COUNT,
 };
 
@@ -29,9 +29,9 @@ struct rss {
 	uint16_t table; /* entries, a power of two; 0: none that is ours */
 };
 
-/* In the place of rte_eth_dev_configure(): asks for RSS with our key if the plan has RSS. */
+/* Replaces rte_eth_dev_configure(), and asks for RSS with our key if the plan has RSS. */
 int rss_configure(uint16_t port_id, const struct port_plan *plan, struct rte_eth_conf *conf);
-/* Once the port has started. */
+/* Programs the key and table of a started port, and returns what the device has accepted. */
 struct rss rss_program(uint16_t port_id, const struct port_plan *plan);
 /* For the log: what the device does with connections. */
 const char *rss_result_text(enum rss_result result);

@@ -11,5 +11,5 @@ struct rte_mbuf;
 /* Takes the tags off. Frames that have no tag, or one of another VLAN, are freed. Returns how many
  * are left. */
 uint16_t vlan_untag(uint16_t vlan, struct rte_mbuf **frames, uint16_t count);
-/* Each frame has VLAN_TAG_SIZE bytes of headroom. */
+/* Adds the tag. Each frame must have VLAN_TAG_SIZE bytes of headroom. */
 void vlan_tag(uint16_t vlan, struct rte_mbuf **frames, uint16_t count);

@@ -35,8 +35,10 @@ wait_for(struct barrier *barrier, unsigned self, _Atomic unsigned *word, unsigne
 	return changed ? looks + 1 : BARRIER_SPINS + 1;
 }
 
-/* To be called after the word has changed that this lcore waits for. It adds nothing, since a load
- * could come before that change: then neither side would see the other. */
+/*
+ * Wakes an lcore after the word that it waits on has changed. naps is read by adding 0, because a
+ * plain load could be ordered before that change, and then neither side would see the other.
+ */
 static void
 wake(struct barrier *barrier, unsigned lcore, _Atomic unsigned *word)
 {
@@ -150,8 +152,10 @@ barrier_enter(struct barrier *barrier, unsigned self)
 	return false;
 }
 
-/* No lcore acts. On shared cores the first one who has asked may have no core to take the place
- * with. It gets it here, so that the others wait for it instead of asking again and again. */
+/*
+ * Makes the first requester the actor while no lcore acts. On shared cores that lcore may not be
+ * running; this way the others wait for it instead of asking again and again.
+ */
 static void
 give_place(struct barrier *barrier)
 {
@@ -175,7 +179,10 @@ barrier_take_back(struct barrier *barrier, unsigned self)
 			wake(barrier, i, &barrier->at[i].state);
 }
 
-/* Who has only asked cannot hold anybody while self does not come: its place can be taken. */
+/*
+ * An lcore that has only requested the barrier cannot act before self arrives, so self may take its
+ * place.
+ */
 bool
 barrier_take(struct barrier *barrier, unsigned self)
 {
@@ -234,7 +241,7 @@ barrier_leave(struct barrier *barrier, unsigned self)
 	}
 	if (atomic_load_explicit(&barrier->taker, memory_order_relaxed) == self)
 		atomic_store_explicit(&barrier->taker, 0, memory_order_release);
-	else /* who took it keeps the place that it had asked for */
+	else /* after barrier_take() an lcore keeps its place in the queue */
 		atomic_store_explicit(&barrier->at[self].since, 0, memory_order_release);
 	atomic_store_explicit(&barrier->actor, 0, memory_order_release);
 	give_place(barrier);

@@ -12,7 +12,8 @@
  *     writes is visible to them.
  * A2  An lcore waits for a slow one at most BARRIER_SPINS, then goes on with its turn and comes
  *     again: a long command on one lcore delays the barrier, not the node. Where lcores share
- *     cores, the slow one may have none: who waits for it sleeps, at most BARRIER_SLEEP_US.
+ *     cores, the slow one may have none: an lcore that waits for it sleeps, at most
+ *     BARRIER_SLEEP_US.
  * A3  One actor at a time, in the order in which they asked: an lcore with short turns does not
  *     keep one with long turns from acting. So an lcore that has asked in vain has to withdraw if
  *     it does not need the barrier any more, or no later one can act.
@@ -65,12 +66,15 @@ void barrier_leave(struct barrier *barrier, unsigned self);
  * lcore, and returns when all have done it. */
 void barrier_share(struct barrier *barrier, unsigned self,
 		   void (*work)(void *owner, unsigned lcore), void *owner);
-/* A4. Anywhere. May stand still first, for another lcore that does the same. False: from now on the
- * others are asked to come, and barrier_enter() is to be repeated until it returns true. True: they
- * stand still already, since another lcore has lent us the barrier. */
+/* Takes the barrier in the middle of a command (A4). The caller may stand still first, for another
+ * lcore that does the same. False: from now on the others are asked to come, and barrier_enter() is
+ * to be repeated until it returns true. True: they stand still already, since another lcore has
+ * lent us the barrier. */
 bool barrier_take(struct barrier *barrier, unsigned self);
-/* By an actor that has taken the barrier, to an lcore that stands still in barrier_take(): comes
- * back when that one has left the barrier. All others stand still all the time. */
+/*
+ * Lends a taken barrier to an lcore that waits in barrier_take(), and returns when that one has
+ * left it. All other lcores stay stopped.
+ */
 void barrier_lend(struct barrier *barrier, unsigned self, unsigned to);
 /* True: that lcore stands still, and its memory is the actor's meanwhile. */
 bool barrier_holds(const struct barrier *barrier, unsigned lcore);

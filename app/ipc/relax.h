@@ -13,11 +13,11 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-/* looks: how often the caller has looked in vain. */
+/* Pauses between two polls. looks is the number of polls that have failed so far. */
 void relax(unsigned looks);
 /* Sleeps while the word is as it was seen, for at most us. False: the time is over. */
 bool relax_sleep(_Atomic unsigned *word, unsigned seen, unsigned us);
-/* Wakes who sleeps because of this word, which has changed. */
+/* Wakes the lcores that sleep on this word, after it has changed. */
 void relax_wake(_Atomic unsigned *word);
-/* Sleeps a moment, where the one that is waited for wakes nobody. */
+/* Sleeps briefly. It is for waits that no other lcore ends with a wake-up. */
 void relax_nap(void);

@@ -20,5 +20,5 @@ struct pool_watch {
 	} data, control;
 };
 
-/* Control lcore, each turn. */
+/* The control lcore calls this each turn. */
 void pool_watch_turn(struct pool_watch *watch, const struct port *port, uint64_t now_us);

@@ -26,5 +26,5 @@ struct repl_log {
 	struct replica_glance replicas[REPL_REPLICAS_MAX]; /* as logged last */
 };
 
-/* Control lcore, each turn. */
+/* The control lcore calls this each turn. */
 void repl_log_turn(struct repl_log *log, struct repl *repl, uint64_t now_us);

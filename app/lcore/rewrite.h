@@ -10,7 +10,7 @@
  * R2  The file gets what CONFIG GET said on the asking lcore at that moment: the copy is
  *     its own (remote_call.config).
  * R3  Inside EXEC the file is written at once, and everybody waits for the disk, as in Redis: the
- *     answer is one of several. Of two that overlap the last to finish counts.
+ *     answer is one of several. If two overlap, the last to finish counts.
  * Control lcore only, but for rewrite_now().
  */
 #pragma once
@@ -38,5 +38,5 @@ void rewrite_close(struct rewrite *rewrite);
 bool rewrite_mail(struct rewrite *rewrite, const struct mail *mail);
 void rewrite_turn(struct rewrite *rewrite);
 bool rewrite_waiting(const struct rewrite *rewrite);
-/* R3, inside a barrier. NULL: it is on disk; else why not. */
+/* Rewrites the file at once, inside a barrier (R3). Returns NULL, or why it failed. */
 const char *rewrite_now(const struct config *config);

@@ -14,7 +14,7 @@ struct stack;
 #define STACK_FRAME_MBUFS_MAX 17
 
 struct stack_segmentation {
-	/* Of one frame, at most STACK_FRAME_MBUFS_MAX; 0: the device does not do it. */
+	/* Most mbufs in one frame, up to STACK_FRAME_MBUFS_MAX; 0: no offload. */
 	uint16_t mbufs_max;
 	/* Called once for each such frame, when its headers are there. False: the device refuses
 	 * it, and gets no other one. */
@@ -22,5 +22,5 @@ struct stack_segmentation {
 	void *device;
 };
 
-/* True: long frames leave. */
+/* Returns whether the stack uses segmentation offload. */
 bool stack_segments(const struct stack *stack);

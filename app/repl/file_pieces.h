@@ -41,7 +41,7 @@ struct file_pieces {
 	struct file_piece pieces[FILE_PIECES]; /* number n at n % FILE_PIECES */
 	uint64_t asked, done, used;            /* pieces so far; used: of those that were read */
 	int error;                             /* 0, or the negative errno of a job that failed */
-	/* The helper's while jobs are under way. */
+	/* The helper thread owns these fields while jobs are under way. */
 	int fd;     /* -1: none is open */
 	int failed; /* errno of the first job that did */
 	bool temporary;

@@ -213,8 +213,10 @@ save_flushed(struct repl_lcore *first)
 		file->stale = file->failed = true;
 	if (server_config(first->server)->save_points.count == 0)
 		return "there are no save points";
-	/* Not in this barrier: our primary's stream may be half applied, and the file names an
-	 * offset. */
+	/*
+	 * Save later: our primary's stream may be half applied in this barrier, and the file names
+	 * an offset.
+	 */
 	rdb_file_schedule(file, "All keys have been flushed. Saving...", true);
 	return NULL;
 }

@@ -53,7 +53,7 @@ struct rdb_file {
 	uint64_t saved_at_s, cut_at_us, last_took_s, saves;
 	char why[RDB_FILE_WHY_MAX]; /* why the next save begins, for the log */
 	struct rdb_file_job jobs[RDB_FILE_JOBS];
-	/* The helper's. */
+	/* The helper thread owns these fields. */
 	int fd; /* -1: none is open */
 	int error;
 	uint64_t crc, total, written_out, step;

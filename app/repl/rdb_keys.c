@@ -154,7 +154,7 @@ rdb_keys_have_history(const struct rdb_keys *keys)
 	return keys->history.id[0] != '\0' && keys->history.offset >= 0 && keys->history.db == 0;
 }
 
-/* What the file's owner had it ran: it may take its time to load. */
+/* The server that wrote the file has run this library, so it may take its time to load. */
 static bool
 take_library(struct rdb_keys *keys)
 {

@@ -152,8 +152,8 @@ ping_at_us(const struct repl_lcore *l)
 	       (uint64_t)server_config(l->server)->repl_ping_replica_period_s * 1000000;
 }
 
-/* Appends a PING to a quiet stream, so that replicas do not time out. Not while the offset must not
- * move. */
+/* Appends a PING to a quiet stream, so that replicas do not time out. It sends none while the
+ * offset must not move. */
 static void
 keep_alive(struct repl_lcore *l)
 {

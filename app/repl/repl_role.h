@@ -3,7 +3,7 @@
 #pragma once
 #include "app/repl/repl.h"
 
-/* Before our role is known: the keys are those of history id at offset. */
+/* Records, before our role is known, that the loaded keys are those of history id at offset. */
 void repl_restore(struct repl *repl, const char id[REPL_ID_LEN], uint64_t offset);
 /* After a promotion: begins a new history, with which the old one's replicas can go on. */
 void repl_shift_history(struct repl_lcore *l);
@@ -16,7 +16,7 @@ void repl_drop_all(struct repl_lcore *l);
 void repl_follow(struct repl *repl, uint32_t address, uint16_t port);
 /* Changes bits of enum slot_mode, which all lcores read. */
 void repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear);
-/* Inside a barrier: the keys of all lcores, and the libraries of functions. */
+/* Deletes the keys of all lcores and all function libraries. Call it inside a barrier. */
 void repl_delete_data(struct repl *repl);
 /* Copies repl->dataset to the facts, after each change of it. */
 void repl_show_dataset(struct repl *repl);

@@ -176,7 +176,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	conn_set_replicates(client->conn);
 	entry_publish(r);
 	atomic_fetch_or(&l->node->senders, 1u << l->self);
-	struct replica **last = &l->replicas; /* who asks first gets a snapshot first */
+	struct replica **last = &l->replicas; /* snapshots go out in the order of requests */
 	while (*last != NULL)
 		last = &(*last)->next;
 	*last = r;
@@ -260,8 +260,10 @@ can_begin_full(const struct repl_lcore *l, const struct replica *r)
 	       (!replica_can_share(r) || l->server->now_us >= r->asked_at_us + GATHER_US);
 }
 
-/* True: a replica waits for a barrier. Not while the role changes: the new history would cut off a
- * sync that began now. */
+/*
+ * Returns whether a replica waits for a barrier. None does while the role changes, because the new
+ * history would cut off a sync that began now.
+ */
 bool
 replica_waits(const struct repl_lcore *l)
 {

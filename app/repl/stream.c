@@ -1,4 +1,4 @@
-/* app/repl/stream.c - segments, and whose memory they have. Who reads copies bytes that may be
+/* app/repl/stream.c - segments, and whose memory they have. A reader copies bytes that may be
  * overwritten meanwhile, and proves afterwards that they were not.
  *
  * That proof needs every copy to be of atomic words: before a segment's memory is used again,
@@ -251,8 +251,10 @@ uint64_t
 stream_append(struct stream *s, unsigned self, struct span bytes)
 {
 	_Atomic uint64_t *from = &s->writing[self].from;
-	/* Sequentially consistent, as the add: who sees our bytes counted also
-	 * sees that we may be writing them. */
+	/*
+	 * This store is sequentially consistent, like the add: a reader that sees our bytes counted
+	 * also sees that we may still be writing them.
+	 */
 	atomic_store_explicit(from, atomic_load_explicit(&s->end, memory_order_seq_cst),
 			      memory_order_seq_cst);
 	uint64_t at = atomic_fetch_add_explicit(&s->end, bytes.len, memory_order_seq_cst);
@@ -276,7 +278,7 @@ stream_append(struct stream *s, unsigned self, struct span bytes)
 
 /* ---- reading ---- */
 
-/* A restart leaves the end where it is: who reads the end first gets an offset
+/* A restart leaves the end where it is: a reader that loads the end first gets an offset
  * that was, or is, true. */
 static uint64_t
 offset_of(const struct stream *s, uint64_t position)

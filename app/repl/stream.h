@@ -66,13 +66,15 @@ struct stream {
 
 /* backlog: see struct stream. */
 void stream_init(struct stream *stream, const struct stream_memory *memory, uint64_t backlog);
-/* A new history, or none: the next byte has this offset. All data lcores stand still. */
+/* Starts a new history whose next byte has this offset. Call it inside a barrier. */
 void stream_restart(struct stream *stream, uint64_t offset);
-/* Called by lcore self. Any length. Returns the offset behind the bytes. */
+/* Appends any number of bytes on lcore self, and returns the offset after them. */
 uint64_t stream_append(struct stream *stream, unsigned self, struct span bytes);
 uint64_t stream_end(const struct stream *stream);
-/* May answer less than before, for a moment: a writer says where it may be writing before it
- * knows. */
+/*
+ * Returns the offset below which all bytes are written. It may fall for a moment, because a writer
+ * announces a lower bound before it knows its place.
+ */
 uint64_t stream_committed(const struct stream *stream);
 /* Lowest offset that may still be read. */
 uint64_t stream_oldest(const struct stream *stream);

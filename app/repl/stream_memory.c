@@ -10,7 +10,7 @@
  * several times as far. */
 #define BACKLOG_SHARE 8u
 #define IDLE_SEGMENTS (2u * STREAM_LCORES_MAX)
-/* To the kernel in one turn: a few hundred microseconds of the control lcore's. */
+/* Returning so many segments to the kernel costs a control turn a few hundred microseconds. */
 #define SEGMENTS_A_TURN 4u
 
 /* Some machines promise no more address space than they have memory. */

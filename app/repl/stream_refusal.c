@@ -33,8 +33,10 @@ stream_refusal_of(const struct command *command, const char *error)
 		return STREAM_MEMORY;
 	if (command->traits & TRAIT_PICKS_DATABASE)
 		return STREAM_DATABASE;
-	/* What has no key and fails is FLUSHALL with a wrong word: no primary has obeyed
-	 * it either. Libraries are data. */
+	/*
+	 * A keyless write that fails is a FLUSHALL with a bad option, which no primary has obeyed
+	 * either. Function libraries count as data.
+	 */
 	bool writes = command->effect != EFFECT_NONE && command_has_keys(command);
 	if ((command->traits & TRAIT_HAS_LIBRARIES) == 0 && (!writes || lies_in_the_keys(error)))
 		return STREAM_PASSED;

@@ -22,7 +22,7 @@ enum stream_refusal {
 	/* It writes nothing, or its keys explain why it failed: it fails like
 	 * that on the primary, too. */
 	STREAM_PASSED,
-	STREAM_UNKNOWN,  /* a command that this node has not */
+	STREAM_UNKNOWN,  /* a command that this node lacks */
 	STREAM_OPTIONS,  /* a write whose words this node does not understand */
 	STREAM_DATABASE, /* SELECT of another database than 0 */
 	STREAM_MEMORY,
@@ -43,8 +43,8 @@ struct stream_failure {
 	_Atomic uint64_t text[STREAM_FAILURE_TEXT / sizeof(uint64_t)];
 };
 
-/* "name: error" */
+/* Records a failure as "name: error". */
 void stream_failure_note(struct stream_failure *f, struct span command, struct span error);
-/* How many there were, and the last one. False: it is being written: ask again later. */
+/* Gets the number of failures and the last one's text. False: it is being written; retry. */
 bool stream_failure_read(const struct stream_failure *f, uint32_t *count,
 			 char text[STREAM_FAILURE_TEXT]);

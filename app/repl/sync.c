@@ -291,8 +291,8 @@ ask_sync(struct repl_lcore *l)
 
 /* ---- receiving ---- */
 
-/* Copies received bytes into the buffer. It stays where it is while calls point into it. Returns
- * NULL, or why the link ends. */
+/* Copies received bytes into the buffer. The buffer does not move while calls point into it.
+ * Returns NULL, or why the link ends. */
 static const char *
 collect(struct repl_lcore *l)
 {

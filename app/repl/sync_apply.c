@@ -165,7 +165,7 @@ shared_end(const struct repl_lcore *l)
 {
 	const struct burst *b = &l->sync->burst;
 	uint32_t end = b->next, most = b->next + b->shared_max;
-	/* Who listens to all commands, or to events of keys, hears them in their order. */
+	/* MONITOR and keyspace events must show the commands in the stream's order. */
 	if (l->node->group->count == 1 || b->alone > 0 || l->server->monitored ||
 	    l->server->notices.classes != 0)
 		return b->next;

@@ -53,8 +53,10 @@ is_half(struct sync *s, size_t at, const char **reason)
 	return false;
 }
 
-/* A transaction needs no MULTI here, since nobody sees a part of it. Of slots the cluster bus tells
- * us. Redis up to 6.2 also sends SCRIPT LOAD; what a script writes comes as commands. */
+/*
+ * A transaction needs no MULTI here, since nobody sees a part of it. Slot changes reach us over the
+ * cluster bus. Redis up to 6.2 also sends SCRIPT LOAD; what a script writes comes as commands.
+ */
 static enum burst_kind
 kind_of(const struct call *call)
 {
@@ -72,7 +74,7 @@ kind_of(const struct call *call)
 	return BURST_RUNS;
 }
 
-/* Returns the member of the group that can run a call by itself, as it would run a client's. */
+/* Returns the member that can run the call without the others, as it would run a client's. */
 static uint8_t
 member_of(const struct server_group *group, const struct call *call)
 {
@@ -97,7 +99,7 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 	if (command->argc > 0) {
 		call_identify(l->server, call);
 		kind = kind_of(call);
-		/* What comes next may have to be identified when this one has run. */
+		/* The next call may have to be identified after this one has run. */
 		b->full |= kind == BURST_RUNS && call_stands_alone(call);
 	}
 	b->members[b->count] = kind == BURST_RUNS     ? member_of(l->node->group, call)

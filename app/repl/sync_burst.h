@@ -21,7 +21,7 @@
 #define BURST_CALLS_MAX 512u
 #define BURST_ARGS_MAX  4096u
 
-/* Of the buffer for received bytes. */
+/* The least size of the buffer for received bytes. */
 #define SYNC_BUFFER_MIN  ((size_t)256 * 1024)
 #define SYNC_PENDING_MAX ((size_t)1 << 30) /* of a command or transaction that is not complete */
 
@@ -71,7 +71,7 @@ struct burst {
 	uint32_t wide_argc; /* 0: there is none */
 	struct call calls[BURST_CALLS_MAX];
 	struct burst_place places[BURST_CALLS_MAX];
-	uint8_t members[BURST_CALLS_MAX]; /* whose the keys of a call are */
+	uint8_t members[BURST_CALLS_MAX]; /* the owner of each call's keys */
 	struct span args[BURST_ARGS_MAX];
 	struct burst_share shares[SERVER_GROUP_MAX];
 };
@@ -88,7 +88,7 @@ burst_waits(const struct burst *burst)
 /* Returns how large the buffer must be for need bytes. size: what it has; pending: bytes in it that
  * are not applied. 0: these exceed SYNC_PENDING_MAX. */
 size_t sync_buffer_size(size_t size, size_t pending, size_t need);
-/* address, port: our primary's, whose the commands are. */
+/* address and port are those of our primary. */
 void sync_burst_init(struct burst *burst, uint32_t address, uint16_t port);
 /* Parses what has been received and adds it to the calls that wait. Returns why the link must end
  * when these have run; NULL: it need not. */

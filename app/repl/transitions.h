@@ -20,7 +20,7 @@
 #include "app/repl/leave.h"
 #include "app/repl/replica.h"
 
-/* Of the link to our primary. */
+/* The states of the link to our primary. */
 enum sync_state {
 	SYNC_IDLE,
 	SYNC_CONNECTING,

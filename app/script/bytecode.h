@@ -64,7 +64,7 @@ enum opcode {
 #define JUMP(i)      ((int)ARG_BX(i) - 0x1ffff)
 #define CONSTANT_BIT 0x100u /* of B and C: a constant is meant, not a register */
 
-/* Of the function on top. Leaves a value that holds the bytes. */
+/* Returns the bytecode of the function on top of the stack, and pushes a value that holds it. */
 struct span bytecode_push(lua_State *L);
 
 static inline int
@@ -76,7 +76,7 @@ bytecode_int(const uint8_t **at)
 	return value;
 }
 
-/* Without its zero. Empty: there may be none. */
+/* Reads a string, without its zero. An absent string reads as empty. */
 static inline struct span
 bytecode_text(const uint8_t **at)
 {

@@ -78,7 +78,7 @@ take_constants(const uint8_t **at)
 	return facts;
 }
 
-/* Lines, local variables, names of upvalues. */
+/* Skips the debug data: lines, local variables and names of upvalues. */
 static void
 skip_debug(const uint8_t **at)
 {

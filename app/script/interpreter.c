@@ -19,9 +19,11 @@
 #define SCRIPT_CHUNK  "@user_script"
 #define LIBRARY_CHUNK "@user_function"
 
-/* Percent of what is in use that is taken before garbage is collected. Short scripts leave next to
- * nothing behind: looking through what stays would cost them more than they do. But what they take
- * meanwhile is to fit into the spare pieces, and into the processor's cache. */
+/*
+ * The collector's pause, in percent of the memory in use. Short scripts leave little garbage, so
+ * marking the live data would cost more than running them. But what they allocate between
+ * collections should fit in the spare pieces and in the CPU cache.
+ */
 #define PAUSE_SHORT 400
 #define PAUSE_LONG  200
 
@@ -90,7 +92,7 @@ move(struct interpreter *in, void *at, size_t old_size, size_t size)
 	return moved;
 }
 
-/* I2 */
+/* This is Lua's allocator, which enforces memory_max (I2). */
 static void *
 allocate(void *owner, void *at, size_t old_size, size_t size)
 {
@@ -118,7 +120,7 @@ collect(struct interpreter *in, lua_State *L)
 		in->collect_at = in->memory_max / 2;
 }
 
-/* Between two runs. */
+/* Collects garbage between two runs, and drops compiled scripts if memory stays short. */
 static void
 make_room(struct interpreter *in)
 {
@@ -144,7 +146,7 @@ panic(lua_State *L)
 
 static int run_protected(lua_State *L);
 
-/* For set_words(): with a metatable it is not what the first script may find. */
+/* The metatable makes set_words() replace this table before the first script sees it. */
 static int
 open_words(lua_State *L)
 {
@@ -227,7 +229,7 @@ push_any_as_text(lua_State *L, int index)
 		lua_pushfstring(L, "%s: %p", luaL_typename(L, index), lua_topointer(L, index));
 }
 
-/* A function of C has no lines: its caller is told. */
+/* A C function has no line numbers, so its caller's are reported. */
 int
 interpreter_locate_error(lua_State *L)
 {
@@ -253,8 +255,8 @@ interpreter_locate_error(lua_State *L)
 	return 1;
 }
 
-/* Every INTERPRETER_STEP instructions; once the script has to end also on each line, so that it
- * does not survive by catching the error. */
+/* This hook runs every INTERPRETER_STEP instructions; once the script has to end also on each line,
+ * so that it does not survive by catching the error. */
 static void
 on_count(lua_State *L, lua_Debug *event)
 {
@@ -312,7 +314,7 @@ short_place(const struct run *r)
 	return &r->in->shorts[r->source->number % SCRIPTS_TAME];
 }
 
-/* The next one that takes the place of another takes its memory, too. */
+/* A script that takes another's place reuses its memory. */
 static void
 keep_short(const struct run *r, struct span bytecode)
 {
@@ -389,7 +391,7 @@ push_library(lua_State *L, struct run *r)
 	return loaded;
 }
 
-/* The table on top. */
+/* Fills the table on top of the stack with the words. */
 static void
 fill_words(lua_State *L, const struct span *words, uint32_t count)
 {
@@ -406,9 +408,11 @@ push_words(lua_State *L, const struct span *words, uint32_t count)
 	fill_words(L, words, count);
 }
 
-/* KEYS or ARGV. A script mostly leaves it as it was, and nothing that a script has outlives it:
- * then the next one finds the same table with its own words. Only room for names may be left, if
- * there were some meanwhile: pairs() over others could show them in another order. */
+/*
+ * Sets KEYS or ARGV. The last script's table is reused if it has kept its shape, since nothing that
+ * a script holds outlives it. Only an emptied hash part may remain, which could change the order of
+ * pairs() over string keys.
+ */
 static void
 set_words(lua_State *L, int kept, const char *name, const struct span *words, uint32_t count,
 	  bool as_it_was)
@@ -426,8 +430,10 @@ set_words(lua_State *L, int kept, const char *name, const struct span *words, ui
 	}
 }
 
-/* On top: the function and its arguments, of which it answers the number; below 0: the error has
- * been written. A script finds its words in globals. */
+/*
+ * Pushes the function and its arguments, and returns their number; if negative, the error has been
+ * written. An EVAL script gets its arguments in globals instead.
+ */
 static int
 push_call(lua_State *L, struct run *r)
 {
@@ -452,7 +458,7 @@ push_call(lua_State *L, struct run *r)
 	return push_script(L, r) ? 0 : -1;
 }
 
-/* Nothing is to be called. */
+/* Only compiles or loads the source, and returns -1 since there is nothing to call. */
 static int
 push_source(lua_State *L, struct run *r)
 {
@@ -463,7 +469,7 @@ push_source(lua_State *L, struct run *r)
 	return -1;
 }
 
-/* Its arguments: the handler of errors, and struct run. */
+/* The Lua arguments are the error handler and the struct run. */
 static int
 run_protected(lua_State *L)
 {

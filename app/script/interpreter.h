@@ -2,7 +2,7 @@
  * lcore.
  *
  *     text    --interpreter_compile()--> kept by its number
- *     library --interpreter_load()-----> runs once, and registers its functions; kept likewise
+ *     library --interpreter_load()-----> runs once, and registers its functions; also kept
  *             --interpreter_run()------> keys and arguments --> its commands, by host->call()
  *                                                           --> its result, as a reply
  *
@@ -44,7 +44,7 @@ struct script_host {
 	bool (*knows)(void *owner, const struct span *argv, uint32_t argc);
 	void (*log)(void *owner, enum script_log_level level, struct span text);
 	void (*set_targets)(void *owner, unsigned targets);
-	/* Now and then while a script runs. */
+	/* This is called periodically while a script runs. */
 	enum script_fate (*look)(void *owner);
 	void *owner;
 };
@@ -84,9 +84,11 @@ bool interpreter_compile(struct interpreter *in, const struct script_source *sou
 /* Runs the library's text, which registers its functions with it. False: the error has been
  * written. */
 bool interpreter_load(struct interpreter *in, struct library *library, struct resp_writer *w);
-/* What it keeps of that library goes. */
+/* Drops what the interpreter keeps of the library with this number. */
 void interpreter_forget(struct interpreter *in, uint32_t number);
-/* Compiles or loads it first if it has to. Its result, or why it ended, goes to w. *counted: the
- * reply is an error that host->call() has answered before. */
+/*
+ * Runs a script or function, compiling or loading it first if needed. The result or error goes to
+ * w. *counted: the reply is an error that host->call() has already returned.
+ */
 void interpreter_run(struct interpreter *in, const struct script_call *call, struct resp_writer *w,
 		     bool *counted);

@@ -38,7 +38,7 @@ struct interpreter {
 	uint32_t key_count, arg_count;
 	bool words_kept;             /* it has left both as they were */
 	uint32_t tame[SCRIPTS_TAME]; /* by number: scripts that leave all tables as they are */
-	struct short_script *shorts[SCRIPTS_TAME]; /* likewise */
+	struct short_script *shorts[SCRIPTS_TAME]; /* also by number */
 	struct answers *answers; /* of the commands that a script has run before; NULL: none */
 	struct library *library; /* that loads and is new; NULL: the registry has it */
 	bool loading;
@@ -47,7 +47,7 @@ struct interpreter {
 	uint8_t fate;     /* enum script_fate */
 };
 
-/* Of any of its coroutines. */
+/* Returns the interpreter that L, or the coroutine L, belongs to. */
 static inline struct interpreter *
 interpreter_of(lua_State *L)
 {
@@ -65,8 +65,10 @@ void sandbox_open(lua_State *L, const char *version);
 /* Whether functions see what a library may use while it loads: the table redis alone, with other
  * things in it. */
 void sandbox_set_loading(lua_State *L, bool loads);
-/* Text, not compiled code; name: what errors call it, "@user_script". Leaves a function, or the
- * error. */
+/*
+ * Compiles source text, never bytecode, and pushes the function or the error. name appears in
+ * errors: "@user_script".
+ */
 int sandbox_load(lua_State *L, struct span code, const char *name);
 
 /* code_facts.c. What a function, or one within it, might do. */
@@ -76,13 +78,13 @@ enum code_fact {
 };
 unsigned code_facts(struct span bytecode);
 
-/* redis_api.c. Leaves the table redis, as those see it. */
+/* redis_api.c. redis_api_open() pushes the table redis as that user sees it. */
 enum api_user { API_SCRIPTS = 1, API_FUNCTIONS = 2, API_LOADER = 4 };
 void redis_api_open(lua_State *L, const char *version, enum api_user user);
 int redis_register_function(lua_State *L); /* register_function.c */
 /* {err = "CODE text"}: text may begin with "-CODE ", else it is ERR. */
 void push_error(lua_State *L, const char *text);
-/* Raises it, and does not return. */
+/* Raises the error, and does not return. */
 static inline int
 fail(lua_State *L, const char *text)
 {
@@ -90,16 +92,19 @@ fail(lua_State *L, const char *text)
 	return lua_error(L);
 }
 
-/* A number as its command gets it: Lua's own form has 14 digits. Answers its length. */
+/* Formats a number as a command's argument, since Lua keeps only 14 digits. Returns the length. */
 size_t number_for_command(lua_Number number, char text[DOUBLE_TEXT_MAX]);
 
 /* replies.c. Leaves one value for a whole reply. */
 void push_reply(lua_State *L, struct span reply);
-/* The value on top, which is taken off. protocol: the script's. *counted: as interpreter_run(). */
+/*
+ * Pops a value and writes it as a reply. protocol is the script's; see interpreter_run() for
+ * *counted.
+ */
 void write_value(lua_State *L, struct resp_writer *w, unsigned protocol, bool *counted);
-/* Cut towards zero. What does not fit, and what is no number, is the least there is. */
+/* Truncates towards zero. NaN and numbers out of range become INT64_MIN. */
 int64_t number_for_reply(lua_Number number);
-/* Of the table on top if its keys are 1 to n and it is short; else -1. */
+/* Returns n if the table on top of the stack is short and has the keys 1 to n; else -1. */
 int short_list_length(lua_State *L);
-/* The error of a script that failed, on top. */
+/* Writes the error of a failed script, which is on top of the stack. */
 void write_failure(lua_State *L, struct resp_writer *w, const char *name, bool *counted);

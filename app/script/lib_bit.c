@@ -6,8 +6,8 @@
 
 #include "app/script/libraries.h"
 
-/* Upvalue: the library's own. It negates the count of digits, and -2^31 has no counterpart
- * (CVE-2024-31449): that asks for eight in upper case, as every count below -7. */
+/* The upvalue is the library's own tohex. That negates the count of digits, and -2^31 has no
+ * counterpart (CVE-2024-31449): that asks for eight in upper case, as every count below -7. */
 static int
 bit_tohex(lua_State *L)
 {

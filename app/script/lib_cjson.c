@@ -111,7 +111,7 @@ encode_number_precision(lua_State *L)
 	return set_integer(L, 1, &take_arguments(L, 1)->precision, 1, 14);
 }
 
-/* Accepted and told, without effect: no buffer is kept. */
+/* The setting is stored and reported, but has no effect: no buffer is kept. */
 static int
 encode_keep_buffer(lua_State *L)
 {
@@ -186,8 +186,10 @@ encode_number(struct lua_bytes *b, const struct settings *s, int index)
 	}
 }
 
-/* Of the table on top: its greatest index if all its keys are whole numbers from 1 on and not too
- * many are missing; else -1. */
+/*
+ * Returns the greatest index of the table on top of the stack, if all its keys are integers from 1
+ * on and not too many are missing; otherwise -1.
+ */
 static int64_t
 array_length(lua_State *L, const struct settings *s)
 {
@@ -301,7 +303,7 @@ cjson_encode(lua_State *L)
 
 /* ---- decode ---- */
 
-/* In the order of their names, which errors tell. */
+/* The order matches that of the token names in error messages. */
 enum token {
 	T_OBJ_BEGIN,
 	T_OBJ_END,
@@ -419,7 +421,7 @@ take_string(struct reader *r)
 	return T_STRING;
 }
 
-/* What strtod() takes and JSON has not: +1, 0x10, 01, inf, nan. */
+/* Detects numbers that strtod() accepts and JSON does not: +1, 0x10, 01, inf, nan. */
 static bool
 is_invalid_number(const char *at)
 {
@@ -589,7 +591,7 @@ cjson_decode(lua_State *L)
 
 /* ---- the table ---- */
 
-/* cjson.new(), too: another one, with settings of its own. */
+/* This also implements cjson.new(): each instance has its own settings. */
 int
 script_open_cjson(lua_State *L)
 {

@@ -84,8 +84,7 @@ pack_text(struct lua_bytes *b, const char *text, size_t len)
 	lua_bytes_add(b, text, len);
 }
 
-/* few: the type of a collection that tells its size in four bits; the longer forms are many and
- * many + 1. */
+/* few is the type that holds the size in four bits; many and many + 1 are the longer forms. */
 static void
 put_count(struct lua_bytes *b, int few, int many, size_t count)
 {
@@ -97,7 +96,7 @@ put_count(struct lua_bytes *b, int few, int many, size_t count)
 		put(b, many + 1, count, 4);
 }
 
-/* Of the table on top. *is_array: its keys are 1 to the count that is answered. */
+/* Counts the pairs of the table on top of the stack. *is_array: its keys are 1 to that count. */
 static size_t
 count_pairs(lua_State *L, bool *is_array)
 {
@@ -198,7 +197,7 @@ struct source {
 	enum fault fault;
 };
 
-/* A number of size bytes behind the type, most significant first; moves behind it. */
+/* Consumes a type byte and the big-endian number of size bytes after it. */
 static uint64_t
 take(struct source *s, unsigned size)
 {
@@ -287,7 +286,7 @@ unpack_float(struct source *s, unsigned size)
 	lua_pushnumber(s->L, size == sizeof(narrow) ? (lua_Number)narrow : wide);
 }
 
-/* What one byte says whole: a small number, or the size of something small. */
+/* Unpacks the types whose first byte holds a small number or a small size. */
 static void
 unpack_short(struct source *s, unsigned type)
 {
@@ -337,7 +336,7 @@ unpack_value(struct source *s)
 	}
 }
 
-/* limit 0: all there is, without the place where the next one begins. */
+/* With limit and from both 0, it unpacks everything and returns no next offset. */
 static int
 unpack(lua_State *L, lua_Integer limit, lua_Integer from)
 {

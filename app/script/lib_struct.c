@@ -39,7 +39,7 @@ take_number(lua_State *L, struct layout *l, int missing)
 	return (size_t)value;
 }
 
-/* Of the value that an option stands for; 0: it stands for none, or for a text. */
+/* Returns the size of an option's value; 0 if it has none, or is a string. */
 static size_t
 take_size(lua_State *L, struct layout *l, int option)
 {
@@ -85,7 +85,7 @@ padding(const struct layout *l, size_t at, int option, size_t size)
 	return (size - (at & (size - 1))) & (size - 1);
 }
 
-/* What is no value: order, alignment, blanks. */
+/* Applies an option that stands for no value: byte order, alignment or a blank. */
 static void
 set_option(lua_State *L, struct layout *l, int option)
 {
@@ -237,7 +237,7 @@ unpack_text(lua_State *L, const struct source *s, int option, size_t size, int *
 		if (*count == 0 || !lua_isnumber(L, -1))
 			luaL_error(L, "format 'c0' needs a previous size");
 		lua_Number previous = lua_tonumber(L, -1);
-		/* Also what is no number at all. */
+		/* NaN fails these comparisons too. */
 		size = previous >= 0 && previous <= (lua_Number)s->len ? (size_t)previous
 								       : SIZE_MAX;
 		lua_pop(L, 1);

@@ -210,7 +210,7 @@ functions_collide(const struct registry *registry, const struct library *added,
 	return false;
 }
 
-/* L2 */
+/* Checks for name collisions before anything is added (L2). */
 static bool
 collides(const struct registry *registry, const struct library *added, enum registry_policy policy,
 	 struct resp_writer *w)

@@ -3,8 +3,8 @@
  *     FUNCTION LOAD --library_create()--> interpreter_load() registers its functions
  *                   --registry_add()----> found by FCALL on every lcore
  *
- * L1  The registry changes only while all lcores stand still, and the texts in it not at all: who
- *     has found a function may use it to the end of its command.
+ * L1  The registry changes only while all lcores stand still, and the texts in it not at all: a
+ *     caller that has found a function may use it to the end of its command.
  * L2  Adding is all or nothing: a collision of names leaves the registry as it was.
  * Names of functions are found in any case, those of libraries as they are written.
  */
@@ -75,6 +75,6 @@ struct function *registry_find_function(const struct registry *registry, struct 
  * are still the caller's. */
 bool registry_add(struct registry *registry, struct library *added, enum registry_policy policy,
 		  struct resp_writer *w);
-/* They are in registry->removed then. */
+/* These move libraries to registry->removed. */
 void registry_remove(struct registry *registry, struct library *library);
 void registry_clear(struct registry *registry);

@@ -18,7 +18,7 @@ struct lua_bytes {
 
 /* Takes one slot of the stack until its user returns. */
 void lua_bytes_begin(struct lua_bytes *b, lua_State *L);
-/* Out of line: at least that much more. */
+/* Makes room for at least so many more bytes. */
 void lua_bytes_grow(struct lua_bytes *b, size_t more);
 
 /* Where more bytes may be written; count them by adding to len. */
@@ -44,7 +44,7 @@ lua_bytes_add_char(struct lua_bytes *b, int c)
 	b->len++;
 }
 
-/* The whole as a Lua string. */
+/* Pushes the text as a Lua string. */
 static inline void
 lua_bytes_push(const struct lua_bytes *b)
 {

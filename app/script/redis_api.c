@@ -75,7 +75,7 @@ take_words(lua_State *L, struct span *words, int count, struct numbers *numbers)
 	return true;
 }
 
-/* Room for the words of a call: many of them are a value on the stack, behind the words. */
+/* Returns room for a call's words: few, or if that is too small, a userdata on the stack. */
 static struct span *
 room_for_words(lua_State *L, struct span few[WORDS_ON_STACK], int count)
 {
@@ -83,7 +83,7 @@ room_for_words(lua_State *L, struct span few[WORDS_ON_STACK], int count)
 				       : lua_newuserdata(L, (size_t)count * sizeof(struct span));
 }
 
-/* A script that is run again has been answered before. */
+/* A script that Lua runs again first gets the recorded replies (short_script.h H1). */
 static struct span
 run_command(struct interpreter *in, const struct span *words, uint32_t count)
 {
@@ -191,7 +191,7 @@ redis_sha1hex(lua_State *L)
 
 /* ---- how the script runs ---- */
 
-/* Cut towards zero, as Redis does it; what does not fit is the least there is. */
+/* Truncates towards zero, as Redis does. Numbers out of range become INT_MIN. */
 static int
 take_int(lua_State *L, int index)
 {
@@ -261,7 +261,7 @@ redis_replicate_commands(lua_State *L)
 	return 1;
 }
 
-/* Nobody debugs. */
+/* There is no debugger, so this returns false. */
 static int
 redis_breakpoint(lua_State *L)
 {

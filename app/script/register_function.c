@@ -24,7 +24,7 @@ span_at(lua_State *L, int index)
 	return text;
 }
 
-/* A table of flags' names, on top. */
+/* Reads the table of flag names on top of the stack. */
 static unsigned
 take_flags(lua_State *L)
 {
@@ -113,7 +113,7 @@ take_positional(lua_State *L, struct registered *r)
 	r->callback = 2;
 }
 
-/* Its functions are kept by their names in a table of the library's own. */
+/* Each library keeps its functions by name in a table of its own. */
 int
 redis_register_function(lua_State *L)
 {

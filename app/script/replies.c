@@ -1,6 +1,6 @@
 /* app/script/replies.c - replies as Lua values, and Lua values as replies.
  *
- * Replies come whole and from our own writer, so they are taken apart without checks. Of a table
+ * Replies come whole and from our own writer, so they are taken apart without checks. In a table
  * only the first of these fields counts: err, ok, double, big_number, verbatim_string, map, set;
  * else it is an array up to its first nil.
  */
@@ -22,7 +22,7 @@ struct source {
 	const uint8_t *at, *end;
 };
 
-/* What is left of the line, without its end. */
+/* Returns the rest of the line, without CRLF. */
 static struct span
 take_line(struct source *s)
 {
@@ -108,7 +108,7 @@ push_pairs(struct source *s, const char *name, int64_t count, bool with_values)
 	lua_setfield(s->L, -2, name);
 }
 
-/* What RESP2 has: in it null is false. */
+/* Pushes a value of a RESP2 type. RESP2's null becomes false. */
 static void
 push_plain(struct source *s, uint8_t type)
 {
@@ -213,7 +213,7 @@ has_field(lua_State *L, const char *name, int type)
 	return false;
 }
 
-/* Such a table has none of the fields that count: seeing that costs less than to ask for each. */
+/* A plain list has no err, ok or similar field; this test is cheaper than looking each up. */
 int
 short_list_length(lua_State *L)
 {
@@ -240,7 +240,10 @@ one_line(lua_State *L)
 	return luaL_gsub(L, luaL_gsub(L, text, "\r", " "), "\n", " ");
 }
 
-/* The text on top as an error: until the next one it stays where w->error looks for it. */
+/*
+ * Writes the string on top of the stack as an error, and keeps it alive for w->error until the next
+ * one.
+ */
 static void
 write_error(lua_State *L, struct resp_writer *w)
 {
@@ -267,7 +270,10 @@ was_counted(lua_State *L)
 	return counted;
 }
 
-/* Of the table on top: its text, if it has a format, too; else the table is taken off. */
+/*
+ * Writes the table on top of the stack as a verbatim string, if it has both a string and a format.
+ * Otherwise the table is popped.
+ */
 static bool
 write_verbatim(struct target *t)
 {
@@ -290,7 +296,7 @@ write_verbatim(struct target *t)
 	return true;
 }
 
-/* The table on top: its pairs, or its keys alone. */
+/* Writes the table on top of the stack as a map, or its keys as a set. */
 static void
 write_pairs(struct target *t, bool with_values)
 {
@@ -427,7 +433,7 @@ write_value(lua_State *L, struct resp_writer *w, unsigned protocol, bool *counte
 
 /* ---- errors ---- */
 
-/* Line ends go at both ends of what follows the code. */
+/* Line ends are trimmed from both ends of the text after the code. */
 void
 push_error(lua_State *L, const char *text)
 {

@@ -60,12 +60,12 @@ script_text(const struct script *script)
 {
 	return (struct span){script->text, script->size - sizeof(*script)};
 }
-/* 40 digits in any case. False: they are something else. */
+/* Parses 40 hexadecimal digits in either case. Returns false for anything else. */
 bool script_digest_parse(struct span name, uint8_t digest[SHA1_SIZE]);
 /* NULL: not here. */
 struct script *script_cache_find(struct script_cache *cache, const uint8_t digest[SHA1_SIZE]);
-/* A script that is not in the cache yet. NULL: its first line is wrong or there is no memory; the
- * error has been written. */
+/* Creates a script without adding it to the cache. NULL: its first line is wrong or there is no
+ * memory; the error has been written. */
 struct script *script_create(struct script_cache *cache, struct allocator *allocator,
 			     struct span text, const uint8_t digest[SHA1_SIZE],
 			     struct resp_writer *w);
@@ -74,8 +74,8 @@ void script_free(struct script *script);
 struct script *script_cache_add(struct script_cache *cache, struct script *script);
 void script_cache_clear(struct script_cache *cache);
 
-/* The flags of a text, without a word about what is wrong with it: SCRIPT_UNFLAGGED then. */
+/* Returns the flags of a text, or SCRIPT_UNFLAGGED if its first line is malformed. */
 unsigned script_flags_of(struct span text);
-/* One flag by its name, 0: there is no such; and back. */
+/* These convert between a flag and its name. An unknown name gives 0. */
 unsigned script_flag_by_name(const char *name, size_t len);
 const char *script_flag_name(unsigned flag);

@@ -7,9 +7,9 @@
  * Locks, counters and limiters are a few commands and a comparison. Lua's tables, interned texts
  * and garbage cost more than these commands do.
  *
- * H1  It does what Lua does, or stops. Then Lua's commands get the replies that those have had
- *     which ran before: no command runs twice, and the errors are Lua's own.
- * H2  No instruction runs twice, so nobody has to look after it.
+ * H1  It does what Lua does, or stops. When Lua then runs the script, commands that have already
+ *     run get their recorded replies: no command runs twice, and the errors are Lua's own.
+ * H2  No instruction runs twice, so it needs no time limit.
  */
 #pragma once
 #include <stdbool.h>
@@ -64,7 +64,7 @@ struct short_script {
 	uint8_t patience;  /* 0: it has stopped too often, and is Lua's from now on */
 };
 
-/* What a script has been answered so far, for whoever runs it from its start. */
+/* The replies that a script has had so far, which are replayed when Lua runs it again. */
 struct answers {
 	struct span replies[SHORT_CALLS];
 	uint32_t count, taken;

@@ -49,8 +49,10 @@ serve_pause_level(const struct serve *serve)
 	    (repl_facts_paused(repl->node->facts, repl->now_us) ||
 	     slot_mode_takes_over(group_mode(repl->node->group))))
 		level = PAUSE_WRITES;
-	/* It has just ended. A key that was over before has to be deleted in front of the write
-	 * that finds it gone, or replicas would apply that to the old value. */
+	/*
+	 * A pause has just ended. A key that expired during it must be deleted ahead of the write
+	 * that finds it gone, or replicas would apply that write to the old value.
+	 */
 	if (__builtin_expect(serve->of.server->stands_still, false) && level == PAUSE_NONE &&
 	    repl != NULL) {
 		if (serve->acts)
@@ -70,7 +72,7 @@ serve_client_stopped(const struct client *client)
 
 /* ---- running a group ---- */
 
-/* What the caller has noticed is not always why: the client's marks say more. */
+/* Refines the caller's reason for closing a client by the client's own flags. */
 static enum client_end
 true_reason(const struct client *client, enum client_end end)
 {

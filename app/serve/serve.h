@@ -6,7 +6,7 @@
  *         keys of another lcore   a remote call by mail; the client is parked meanwhile
  *         all data lcores         a remote call that waits for the barrier, or asks one after
  *                                 another (serve_gather.c)
- *         a pipeline over lcores  likewise, with what follows it: serve_pipeline.c
+ *         a pipeline over lcores  the same, with what follows it: serve_pipeline.c
  *
  * R1  A connection's commands run in the order they came, and its replies leave in that order.
  * R2  Arguments point into received bytes; those are released only after the group has run, or
@@ -87,7 +87,7 @@ struct serve {
 	/* Calls of our clients that wait for the end of a pause (CLIENT PAUSE, manual failover), or
 	 * for the end of a MIGRATE of their keys. */
 	struct remote_call_list paused;
-	struct remote_call_list held; /* likewise, of other lcores' clients */
+	struct remote_call_list held; /* as paused, for other lcores' clients */
 	/* When to look for those in held whose clients have left; UINT64_MAX: it is empty. */
 	uint64_t held_look_us;
 	/* When to look again at calls whose keys are in a MIGRATE of another lcore; UINT64_MAX:
@@ -157,6 +157,8 @@ void serve_drain(struct serve *serve, uint64_t now_us);
 /* From within a script that runs for long: refuses what this lcore's clients ask, and lets them end
  * it. */
 void serve_while_busy(struct serve *serve, uint64_t now_us);
-/* Likewise: refuses commands that other lcores have sent, and delivers their replies. False: the
- * mail is to be handled later. */
+/*
+ * Called during a long script: refuses commands that other lcores have sent, and delivers their
+ * replies. False: the mail must be handled later.
+ */
 bool serve_refuse_mail(struct serve *serve, const struct mail *mail);

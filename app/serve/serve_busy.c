@@ -10,7 +10,7 @@
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
 
-/* Its news can be looked at now. */
+/* Returns whether the client's input can be handled now. */
 static bool
 can_talk(const struct serve *serve, const struct client *client)
 {

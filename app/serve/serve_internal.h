@@ -53,7 +53,7 @@ void serve_send_off(struct serve *serve, struct remote_call *p);
 void serve_deliver(struct serve *serve, struct remote_call *p);
 /* Runs a remote call of another lcore. */
 void serve_others(struct serve *serve, struct remote_call *p);
-/* CLIENT KILL meant its client, which is ours: none of its commands runs any more. */
+/* Returns whether CLIENT KILL has hit the call's client, which must be ours. */
 bool serve_is_killed(const struct remote_call *p);
 /* Returns a remote call without replies, because its client has left. */
 void serve_return_unanswered(struct serve *serve, struct remote_call *p);
@@ -66,7 +66,7 @@ void serve_part_done(void *serve, void *part);
 bool serve_begin_gather(struct serve *serve, struct remote_call *p);
 /* On each lcore that it reaches: adds this one's share, and sends it on. */
 void serve_gather(struct serve *serve, struct remote_call *p);
-/* What the lcores have written is not needed. */
+/* Discards what the lcores have written for the call. */
 void serve_drop_gathered(struct serve *serve, struct remote_call *p);
 void serve_end_gather(struct serve *serve, struct remote_call *p); /* at home */
 
@@ -80,20 +80,22 @@ void serve_answer_waits(struct serve *serve, uint64_t now_us);
 bool serve_await_save(struct serve *serve, struct remote_call *p);
 void serve_answer_saves(struct serve *serve);
 
-/* serve.c. A new connection: its client, or a refusal. */
+/* serve.c. Creates the client of a new connection, or refuses it. */
 void serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 
 /* serve_pipeline.c. True: p, which is full or ends where another lcore's keys begin, is taken over,
  * and runs inside the barrier with what follows it. */
 bool serve_begin_pipeline(struct serve *serve, struct remote_call *p, size_t size);
-/* Inside the barrier. */
+/* Runs the waiting pipelines. Call it inside the barrier. */
 void serve_run_pipelines(struct serve *serve);
-/* While it runs them: may this call, which needs other lcores, run here? */
+/* Returns whether a pipeline's call that needs other lcores may run in this barrier. */
 bool serve_runs_in_pipeline(struct serve *serve, const struct call *call);
-/* Likewise: if so, that is its route. */
+/* Routes a call for another lcore into this barrier, if serve_runs_in_pipeline() allows it. */
 void serve_route_in_pipeline(struct serve *serve, struct call *call);
-/* Likewise. False: the call may take long, or so many have run that the client goes on with it in
- * the next turn. */
+/*
+ * Returns false if a running pipeline must leave this call to the next turn, because it may take
+ * long or enough calls have run.
+ */
 bool serve_pipeline_goes_on(struct serve *serve, struct client *client, const struct call *call);
 
 /* serve_busy.c. Once a turn: refuses calls that wait for the barrier while a script keeps it. */

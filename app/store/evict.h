@@ -32,7 +32,9 @@ const char *evict_policy_name(enum evict_policy policy);
 /* EVICT_POLICIES: no such name. Any case. */
 enum evict_policy evict_policy_of(const char *name);
 bool evict_by_frequency(enum evict_policy policy);
-/* Of at least so many samples. NULL: E2, or the policy is EVICT_NOTHING. Valid
- * until the next call that can write. */
+/*
+ * Returns the best victim among at least so many samples, valid until the next call that can write.
+ * NULL: E2, or the policy is EVICT_NOTHING.
+ */
 const struct entry *evict_choose(struct keyspace *ks, enum evict_policy policy, unsigned samples,
 				 const struct access *rule);

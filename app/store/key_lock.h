@@ -27,7 +27,7 @@ struct key_lock {
 
 SLIST_HEAD(key_lock_list, key_lock);
 
-/* Room for so many keys. NULL: no memory. */
+/* Creates an empty lock with room for so many keys. NULL: no memory. */
 struct key_lock *key_lock_create(struct allocator *allocator, size_t keys);
 void key_lock_free(struct allocator *allocator, struct key_lock *key_lock);
 /* hash: struct key's. At most as many as there is room for. */

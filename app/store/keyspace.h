@@ -94,7 +94,7 @@ void keyspace_unguard(struct keyspace *ks);
 /* A copy of the entry, which later changes do not affect, to be released by keyspace_let_go().
  * NULL: no memory. */
 struct entry *keyspace_ref(struct keyspace *ks, const struct entry *entry);
-/* About as many bytes stay in memory as long as it is there. */
+/* Estimates the bytes that a result of keyspace_ref() keeps in memory. */
 size_t keyspace_held_bytes(const struct keyspace *ks, const struct entry *held);
 void keyspace_let_go(struct keyspace *ks, struct entry *held);
 
@@ -103,7 +103,9 @@ void keyspace_key(const struct keyspace *ks, struct span name, struct key *out);
 /* Prefetch keys' cache lines: first the table of each, then all the rest of a group of up to
  * KEY_GROUP_MAX. They change nothing and promise nothing. */
 void keyspace_prefetch_table(const struct keyspace *ks, const struct key *key);
-/* Of one key the step between them: it waits for nothing, if the table has come. */
+/*
+ * Prefetches one key's bucket, between those two steps. It does not stall once the table is cached.
+ */
 void keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key);
 void keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count);
 
@@ -131,6 +133,7 @@ uint8_t *keyspace_resize(struct keyspace *ks, const struct key *key, size_t len,
 /* KEY_OK, KEY_ABSENT (also when it had expired) or KEY_FULL. expire_ms 0: persist. */
 enum key_result keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms,
 				uint64_t now_ms);
+/* Returns false if the key was absent or had expired. */
 bool keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms);
 void keyspace_clear(struct keyspace *ks);
 /* The same in a short time, however many there are: keyspace_release_some() frees them later. held:
@@ -143,7 +146,7 @@ uint64_t keyspace_count(const struct keyspace *ks);
 uint64_t keyspace_expires_count(const struct keyspace *ks);
 /* Hashes some of whose fields have a time of their own. */
 uint64_t keyspace_timed_hashes(const struct keyspace *ks);
-/* Of all keys that have an expiry in some keyspaces: when they end, added up, and how many. */
+/* The sum of the expiry times of keys, and the number of those keys. */
 struct expiry_sum {
 	unsigned __int128 ms;
 	uint64_t keys;

@@ -29,8 +29,10 @@ keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key)
 		__builtin_prefetch(bucket_at(t, bucket_index(t, key->hash)));
 }
 
-/* Asks for the entries that their buckets name. Those whose bucket does not, but is followed by
- * another one, move to the front with that one: the result is their number. */
+/*
+ * Prefetches the entries whose tags match. Keys with no match but a chained bucket move to the
+ * front of wanted, with that bucket. Returns their number.
+ */
 static size_t
 read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, size_t *found)
 {

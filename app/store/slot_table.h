@@ -67,8 +67,8 @@ size_t slot_table_size(void);
 struct slot_table *slot_table_format(void *mem, size_t size); /* NULL: misaligned or too small */
 struct slot_table *slot_table_attach(void *mem, size_t size); /* NULL: not one, or other layout */
 
-/* True: the cluster has made this node a primary, and its data lcores have not met since. A write
- * now would be in no replica's stream. */
+/* True: the cluster has made this node a primary, and its data lcores have had no barrier since. A
+ * write now would be in no replica's stream. */
 static inline bool
 slot_mode_takes_over(uint32_t mode)
 {
