@@ -5,9 +5,24 @@
 
 #define STATE_BITS 3
 
+/* Only a sync or a promotion ends PARTIAL, and a primary never receives a stream. */
 static void
 enter(struct dataset *d, enum dataset_state state, uint64_t fresh_us)
 {
+	static const uint8_t allowed[] = {
+		[DATASET_NONE] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL | 1u << DATASET_WHOLE |
+				 1u << DATASET_STREAMING | 1u << DATASET_OWN,
+		[DATASET_PARTIAL] =
+			1u << DATASET_PARTIAL | 1u << DATASET_STREAMING | 1u << DATASET_OWN,
+		[DATASET_WHOLE] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL |
+				  1u << DATASET_STREAMING | 1u << DATASET_OWN,
+		[DATASET_STREAMING] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL |
+				      1u << DATASET_WHOLE | 1u << DATASET_STREAMING |
+				      1u << DATASET_OWN,
+		[DATASET_OWN] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL | 1u << DATASET_WHOLE |
+				1u << DATASET_OWN,
+	};
+	ASSERT((allowed[d->state] >> state & 1) != 0);
 	*d = (struct dataset){.state = state, .fresh_us = fresh_us};
 	dataset_check(d);
 }
@@ -47,7 +62,6 @@ dataset_clear(struct dataset *d)
 void
 dataset_stream(struct dataset *d, uint64_t now_us)
 {
-	ASSERT(d->state != DATASET_OWN);
 	enter(d, DATASET_STREAMING, now_us);
 }
 

@@ -10,6 +10,20 @@
 #define LENGTH_FOLLOWS   7u
 #define REFERENCE_MIN    2u
 
+static inline void
+set_phase(struct lzf *z, enum lzf_phase phase)
+{
+	static const uint8_t allowed[] = {
+		[LZF_CONTROL] = 1u << LZF_LITERALS | 1u << LZF_LENGTH | 1u << LZF_OFFSET,
+		[LZF_LITERALS] = 1u << LZF_CONTROL,
+		[LZF_LENGTH] = 1u << LZF_OFFSET,
+		[LZF_OFFSET] = 1u << LZF_CONTROL,
+	};
+	DASSERT((allowed[z->phase] >> phase & 1) != 0);
+	(void)allowed;
+	z->phase = phase;
+}
+
 void
 lzf_begin(struct lzf *z, uint8_t *at, size_t size)
 {
@@ -33,7 +47,7 @@ repeat(struct lzf *z)
 		for (uint32_t i = 0; i < z->run; i++)
 			to[i] = from[i];
 	z->filled += z->run;
-	z->phase = LZF_CONTROL;
+	set_phase(z, LZF_CONTROL);
 	return true;
 }
 
@@ -42,12 +56,12 @@ control(struct lzf *z, uint8_t byte)
 {
 	if (byte < CONTROL_LITERALS) {
 		z->run = byte + 1u;
-		z->phase = LZF_LITERALS;
+		set_phase(z, LZF_LITERALS);
 		return;
 	}
 	z->run = byte >> 5;
 	z->distance = (byte & 0x1fu) << 8;
-	z->phase = z->run == LENGTH_FOLLOWS ? LZF_LENGTH : LZF_OFFSET;
+	set_phase(z, z->run == LENGTH_FOLLOWS ? LZF_LENGTH : LZF_OFFSET);
 	z->run += REFERENCE_MIN;
 }
 
@@ -64,7 +78,7 @@ literals(struct lzf *z, const uint8_t **at, const uint8_t *end)
 	z->filled += take;
 	z->run -= (uint32_t)take;
 	if (z->run == 0)
-		z->phase = LZF_CONTROL;
+		set_phase(z, LZF_CONTROL);
 	return true;
 }
 
@@ -83,7 +97,7 @@ lzf_feed(struct lzf *z, const uint8_t *bytes, size_t len)
 			break;
 		case LZF_LENGTH:
 			z->run += *at++;
-			z->phase = LZF_OFFSET;
+			set_phase(z, LZF_OFFSET);
 			break;
 		case LZF_OFFSET:
 			z->distance += *at++ + 1u;

@@ -7,6 +7,22 @@
 #include "proto/rdb/format.h"
 #include "proto/rdb/packed.h"
 
+static inline void
+set_phase(struct rdb_token *t, enum rdb_string_phase phase)
+{
+	static const uint8_t allowed[] = {
+		[STRING_HEADER] = 1u << STRING_PACKED_LEN | 1u << STRING_ROOM,
+		[STRING_PACKED_LEN] = 1u << STRING_PLAIN_LEN,
+		[STRING_PLAIN_LEN] = 1u << STRING_ROOM,
+		[STRING_ROOM] = 1u << STRING_FILL | 1u << STRING_UNPACK,
+		[STRING_FILL] = 1u << STRING_HEADER,
+		[STRING_UNPACK] = 1u << STRING_HEADER,
+	};
+	DASSERT((allowed[t->phase] >> phase & 1) != 0);
+	(void)allowed;
+	t->phase = phase;
+}
+
 static void
 advance(struct rdb_token *t, struct span *in, size_t len)
 {
@@ -129,7 +145,7 @@ take_header(struct rdb_token *t, struct span *in, const struct rdb_take_memory *
 		return take_integer(t, in, memory, out);
 	if (t->bytes[0] == RDB_STRING_LZF) {
 		t->gathered = 0;
-		t->phase = STRING_PACKED_LEN;
+		set_phase(t, STRING_PACKED_LEN);
 		return TAKE_OK;
 	}
 	take = rdb_take_length(t, in, &t->string_len);
@@ -145,7 +161,7 @@ take_header(struct rdb_token *t, struct span *in, const struct rdb_take_memory *
 		advance(t, in, t->string_len);
 		return TAKE_OK;
 	}
-	t->phase = STRING_ROOM;
+	set_phase(t, STRING_ROOM);
 	return TAKE_OK;
 }
 
@@ -157,7 +173,7 @@ take_packed_len(struct rdb_token *t, struct span *in)
 		return take;
 	if (t->packed_len > t->left)
 		return TAKE_BAD_SHORT;
-	t->phase = STRING_PLAIN_LEN;
+	set_phase(t, STRING_PLAIN_LEN);
 	return TAKE_OK;
 }
 
@@ -174,7 +190,7 @@ take_plain_len(struct rdb_token *t, struct span *in, uint64_t string_max)
 	if (t->string_len == 0 || t->packed_len == 0 ||
 	    t->string_len / LZF_RATIO_MAX > t->packed_len)
 		return TAKE_BAD_COMPRESSED;
-	t->phase = STRING_ROOM;
+	set_phase(t, STRING_ROOM);
 	return TAKE_OK;
 }
 
@@ -184,7 +200,7 @@ rdb_token_room(struct rdb_token *t, uint8_t *at)
 	DASSERT(t->phase == STRING_ROOM);
 	t->at = at;
 	t->taken = 0;
-	t->phase = t->packed_len > 0 ? STRING_UNPACK : STRING_FILL;
+	set_phase(t, t->packed_len > 0 ? STRING_UNPACK : STRING_FILL);
 	if (t->phase == STRING_UNPACK)
 		lzf_begin(&t->lzf, at, t->string_len);
 }
@@ -233,7 +249,7 @@ take_step(struct rdb_token *t, struct span *in, const struct rdb_take_memory *me
 		*out = (struct span){t->at, t->string_len};
 		enum rdb_take take = fill(t, in);
 		if (take == TAKE_OK)
-			t->phase = STRING_HEADER;
+			set_phase(t, STRING_HEADER);
 		return take;
 	}
 	return TAKE_BAD_ENCODING;

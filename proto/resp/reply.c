@@ -23,6 +23,23 @@ enum reader_state {
 	READ_PAYLOAD_LF,
 };
 
+static inline void
+set_state(struct reply_reader *r, enum reader_state state)
+{
+	static const uint8_t allowed[] = {
+		[READ_MARKER] = 1u << READ_MARKER | 1u << READ_HEADER | 1u << READ_LINE,
+		[READ_HEADER] = 1u << READ_MARKER | 1u << READ_PAYLOAD,
+		[READ_LINE] = 1u << READ_LINE_FEED,
+		[READ_LINE_FEED] = 1u << READ_MARKER,
+		[READ_PAYLOAD] = 1u << READ_PAYLOAD_CR,
+		[READ_PAYLOAD_CR] = 1u << READ_PAYLOAD_LF | 1u << READ_MARKER,
+		[READ_PAYLOAD_LF] = 1u << READ_MARKER,
+	};
+	DASSERT((allowed[r->state] >> state & 1) != 0);
+	(void)allowed;
+	r->state = (uint8_t)state;
+}
+
 static void
 skip(struct span *in, size_t count)
 {
@@ -34,7 +51,7 @@ skip(struct span *in, size_t count)
 static bool
 value_ended(struct reply_reader *r)
 {
-	r->state = READ_MARKER;
+	set_state(r, READ_MARKER);
 	while (r->depth > 0) {
 		struct reply_level *level = &r->levels[r->depth - 1];
 		DASSERT(level->left > 0);
@@ -128,7 +145,7 @@ enter(struct reply_reader *r, enum reply_kind kind, int64_t count, struct reply_
 		return give_value(r, kind, 0, out);
 	*out = (struct reply_token){
 		.kind = kind, .depth = r->depth, .first = true, .last = true, .value = count};
-	r->state = READ_MARKER;
+	set_state(r, READ_MARKER);
 	if (count > 0)
 		r->levels[r->depth++] = (struct reply_level){
 			.left = (uint32_t)count * (pairs ? 2 : 1), .attribute = attribute};
@@ -175,7 +192,7 @@ on_size(struct reply_reader *r, const struct reply_limits *limits, struct span l
 	r->size = size;
 	r->left = (uint64_t)size;
 	r->begun = false;
-	r->state = READ_PAYLOAD;
+	set_state(r, READ_PAYLOAD);
 	return REPLY_MORE;
 }
 
@@ -288,7 +305,7 @@ on_line(struct reply_reader *r, const struct reply_limits *limits, struct span *
 	skip(in, piece.len + (cr != NULL));
 	if (cr == NULL)
 		return give_text(r, piece, false, out);
-	r->state = READ_LINE_FEED;
+	set_state(r, READ_LINE_FEED);
 	if (in->len == 0)
 		return piece.len > 0 ? give_text(r, piece, false, out) : REPLY_MORE;
 	if (in->at[0] != '\n')
@@ -306,7 +323,7 @@ on_payload(struct reply_reader *r, struct span *in, struct reply_token *out)
 	skip(in, n);
 	if (r->left > 0)
 		return n > 0 ? give_text(r, piece, false, out) : REPLY_MORE;
-	r->state = READ_PAYLOAD_CR;
+	set_state(r, READ_PAYLOAD_CR);
 	if (in->len < 2)
 		return n > 0 ? give_text(r, piece, false, out) : REPLY_MORE;
 	if (in->at[0] != '\r' || in->at[1] != '\n')
@@ -323,7 +340,7 @@ on_end(struct reply_reader *r, struct span *in, struct reply_token *out)
 		if (in->at[0] != '\r')
 			return REPLY_BAD_TEXT_END;
 		skip(in, 1);
-		r->state = READ_PAYLOAD_LF;
+		set_state(r, READ_PAYLOAD_LF);
 		return REPLY_MORE;
 	}
 	if (in->at[0] != '\n')
@@ -345,15 +362,15 @@ on_marker(struct reply_reader *r, struct span *in)
 	switch (r->marker) {
 	case '+':
 		r->kind = REPLY_SIMPLE;
-		r->state = READ_LINE;
+		set_state(r, READ_LINE);
 		break;
 	case '-':
 		r->kind = REPLY_ERROR;
-		r->state = READ_LINE;
+		set_state(r, READ_LINE);
 		break;
 	case '(':
 		r->kind = REPLY_BIG_NUMBER;
-		r->state = READ_LINE;
+		set_state(r, READ_LINE);
 		break;
 	case '$':
 	case '!':
@@ -367,7 +384,7 @@ on_marker(struct reply_reader *r, struct span *in)
 	case '>':
 	case '%':
 	case '|':
-		r->state = READ_HEADER;
+		set_state(r, READ_HEADER);
 		break;
 	default:
 		return REPLY_BAD_TYPE;
