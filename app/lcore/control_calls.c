@@ -9,33 +9,13 @@
 #include "app/cmd/transaction.h"
 #include "app/control/cluster_node.h"
 #include "app/env/log.h"
+#include "app/ipc/relax.h"
 #include "app/lcore/data.h"
 #include "proto/base/address.h"
-#include "proto/base/assert.h"
 
 #define DROPPED_TOLD_US 1000000
 
 /* ---- mail ---- */
-
-static void
-post(struct control_calls *o, unsigned to, enum mail_kind kind, uint64_t a, uint64_t b)
-{
-	if (STAILQ_EMPTY(&o->unsent) && mail_send(o->mailboxes, 0, to, kind, a, b))
-		return;
-	struct unsent_mail *unsent_mail = o->allocator.alloc(&o->allocator, sizeof(*unsent_mail));
-	ASSERT(unsent_mail != NULL);
-	*unsent_mail = (struct unsent_mail){
-		.to = to, .mail = {.kind = kind, .a = a, .b = b}
-        };
-	STAILQ_INSERT_TAIL(&o->unsent, unsent_mail, next);
-}
-
-static void
-post_all(struct control_calls *o, enum mail_kind kind, uint64_t a, uint64_t b)
-{
-	for (unsigned i = 0; i < o->data_count; i++)
-		post(o, i + 1, kind, a, b);
-}
 
 static void
 post_waiting(struct control_calls *o)
@@ -47,8 +27,42 @@ post_waiting(struct control_calls *o)
 			       m->b))
 			return;
 		STAILQ_REMOVE_HEAD(&o->unsent, next);
+		o->unsent_count--;
 		o->allocator.release(&o->allocator, unsent_mail, sizeof(*unsent_mail));
 	}
+}
+
+/* Returns false if the queue is full or there is no memory. */
+static bool
+queue_mail(struct control_calls *o, unsigned to, struct mail mail)
+{
+	if (o->unsent_count == CONTROL_UNSENT_MAX)
+		return false;
+	struct unsent_mail *unsent_mail = o->allocator.alloc(&o->allocator, sizeof(*unsent_mail));
+	if (unsent_mail == NULL)
+		return false;
+	*unsent_mail = (struct unsent_mail){.to = to, .mail = mail};
+	STAILQ_INSERT_TAIL(&o->unsent, unsent_mail, next);
+	o->unsent_count++;
+	return true;
+}
+
+static void
+post(struct control_calls *o, unsigned to, enum mail_kind kind, uint64_t a, uint64_t b)
+{
+	while (!STAILQ_EMPTY(&o->unsent) || !mail_send(o->mailboxes, 0, to, kind, a, b)) {
+		if (queue_mail(o, to, (struct mail){.kind = kind, .a = a, .b = b}))
+			return;
+		relax_nap(); /* J4 */
+		post_waiting(o);
+	}
+}
+
+static void
+post_all(struct control_calls *o, enum mail_kind kind, uint64_t a, uint64_t b)
+{
+	for (unsigned i = 0; i < o->data_count; i++)
+		post(o, i + 1, kind, a, b);
 }
 
 /* ---- hooks of the cluster node ---- */
@@ -280,6 +294,13 @@ run_waiting(struct control_calls *o)
 	}
 }
 
+static void
+send_home(struct control_calls *o, struct remote_call *p)
+{
+	p->to = p->home;
+	post(o, p->home, MAIL_REPLIES, (uintptr_t)p, 0);
+}
+
 /* Sends the replies whose state is on disk (J2). The others keep their order. */
 static void
 reply_settled(struct control_calls *o)
@@ -294,9 +315,7 @@ reply_settled(struct control_calls *o)
 			STAILQ_INSERT_TAIL(&o->settling, control_call, next);
 			continue;
 		}
-		struct remote_call *p = control_call->remote_call;
-		p->to = p->home;
-		post(o, p->home, MAIL_REPLIES, (uintptr_t)p, 0);
+		send_home(o, control_call->remote_call);
 		o->allocator.release(&o->allocator, control_call, sizeof(*control_call));
 	}
 }
@@ -306,9 +325,15 @@ take_remote_call(struct control_calls *o, struct remote_call *p)
 {
 	struct control_call *control_call =
 		o->allocator.alloc(&o->allocator, sizeof(*control_call));
-	ASSERT(control_call != NULL);
-	*control_call = (struct control_call){.remote_call = p};
 	remote_call_open(p, 0, &o->allocator);
+	if (control_call == NULL) {
+		/* The client is disconnected, as when there is no memory for its reply. */
+		p->writer.failed = true;
+		remote_call_close(p);
+		send_home(o, p);
+		return;
+	}
+	*control_call = (struct control_call){.remote_call = p};
 	STAILQ_INSERT_TAIL(&o->waiting, control_call, next);
 }
 

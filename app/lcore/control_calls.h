@@ -12,6 +12,9 @@
  * J3  Mail that finds its ring full is kept in order and sent on a later turn. Its causes bound
  *     it: a reply for each client that waits, one for each slot that is given up, and changes of
  *     role, of which none comes any more when a data lcore stands still: heartbeats stop then.
+ * J4  Mail is never dropped, because it may carry a fence or a role. If CONTROL_UNSENT_MAX mails
+ *     are kept, or there is no memory for another, control waits until a data lcore reads its ring.
+ *     This is the one exception to M2 of mail.h. Control sends no heartbeats while it waits.
  * Control lcore only.
  */
 #pragma once
@@ -24,6 +27,8 @@
 #include "app/control/cluster_node.h"
 #include "app/ipc/mail.h"
 #include "app/store/allocator.h"
+
+#define CONTROL_UNSENT_MAX (16u * SLOT_COUNT) /* J4; they take 12 MB */
 
 struct data_lcore;
 
@@ -57,6 +62,7 @@ struct control_calls {
 	struct control_call_list waiting;  /* to run */
 	struct control_call_list settling; /* have run, and wait for the disk (J2) */
 	struct unsent_list unsent;
+	uint32_t unsent_count;
 	struct messages messages; /* from the bus, for data lcore 1, which passes them on */
 	/* dropped pub/sub messages that the log was told of, and when */
 	uint64_t dropped_told, dropped_told_us;

@@ -23,3 +23,8 @@ test('unit/lcore_wire_limits',
   executable('test_lcore_wire_limits', 'test_wire_limits.c', include_directories: root, override_options: quick,
     dependencies: [lcore_dep, dpdk, jemalloc, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/lcore_control_calls',
+  executable('test_lcore_control_calls', 'test_control_calls.c', include_directories: root, override_options: quick,
+    dependencies: [lcore_dep, dpdk, jemalloc, check], c_args: dpdk_args, link_args: '-Wl,--wrap=mail_send,--wrap=relax_nap'),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
