@@ -162,7 +162,7 @@ put_run(uint8_t *at, uint32_t count, uint8_t value)
 static bool
 run_fits(const uint8_t *at, const uint8_t *end)
 {
-	return at < end && (!hll_run_at(at).wide || end - at > 1);
+	return at < end && ((at[0] & 0xc0) != 0x40 || end - at > 1);
 }
 
 bool
