@@ -13,6 +13,12 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['options', 'proto_dep', '500'],
   ['config', 'cmd_dep', '100'],
   ['restore', 'cmd_dep', '500'],
+  ['nodes_file', 'cluster_dep', '200'],
+  ['hll', 'cmd_dep', '200'],
+  ['first_line', 'script_dep', '500'],
+  ['cjson', 'script_dep', '500'],
+  ['cmsgpack', 'script_dep', '500'],
+  ['struct', 'script_dep', '500'],
   ['stack', 'net_dep', '50'],
 ]
 
