@@ -14,12 +14,8 @@
 #include "app/serve/serve_internal.h"
 
 #include "app/cmd/command.h"
+#include "app/serve/pipeline_budget.h"
 
-/* Commands in one barrier, while all other lcores stand still. Where lcores share cores, they may
- * need a millisecond to meet: as long as that took, about, pipelines go on. */
-#define PIPELINE_CALLS     256u
-#define PIPELINE_CALLS_MAX 4096u
-#define PIPELINE_RATE      4u /* commands in a microsecond */
 /* Bytes of replies, which are copied there, that take as long as a command. */
 #define PIPELINE_COPY     2048u
 #define PIPELINE_CROWD_US 1000u
@@ -138,9 +134,7 @@ calls_allowed(const struct serve *serve)
 	uint64_t waited = server_ticks(server) - serve->pipelines_since;
 	if (server->hooks.ticks == NULL)
 		return PIPELINE_CALLS;
-	uint64_t calls = waited / server->hooks.ticks_per_us * PIPELINE_RATE;
-	calls = calls < PIPELINE_CALLS ? PIPELINE_CALLS : calls;
-	return calls < PIPELINE_CALLS_MAX ? (uint32_t)calls : PIPELINE_CALLS_MAX;
+	return pipeline_budget(waited / server->hooks.ticks_per_us);
 }
 
 void

@@ -44,7 +44,7 @@ def check_includes():
 
 
 def check_limits():
-    """64 files, 16 within each other, 1 MB each; one more is refused."""
+    """64 files (CONFIG_FILES_MAX), 16 within each other, 1 MB each; one more is refused."""
     write("one", "port 7000\n")
     for files, status in ((64, 0), (65, 1)):
         main = write("many", f"include {FOLDER.name}/one\n" * (files - 1))

@@ -12,7 +12,7 @@ from lab import check
 
 TAG = "{m}"
 LATE_S = 1.0  # how long a silent target is waited for
-LINKS = 64  # connections to targets, as redis-server's MIGRATE_SOCKET_CACHE_ITEMS
+LINKS = 64  # MIGRATE_LINKS_MAX connections to targets, as redis-server's MIGRATE_SOCKET_CACHE_ITEMS
 
 
 class Silent:

@@ -100,7 +100,7 @@ def moved_meanwhile(address, target_address):
 
 
 def check_wide(redis_server):
-    """Around 1024 arguments, which is what a group of commands has room for, alone and behind others."""
+    """Around 1024 arguments (SERVE_ARGS_MAX), which is what a group of commands has room for, alone and behind others."""
     data = b"".join(encoded(["set", "key:1", "v"]) * before + encoded(["exists", *(f"key:{i}" for i in range(size - 1))]) + encoded(["ping"])
                     for size in range(1020, 1028) for before in range(3))
     ours, stock = answers((NODE_IP, PORT), data), answers(("127.0.0.1", redis_server.port), data)

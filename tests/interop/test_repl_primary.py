@@ -189,7 +189,7 @@ def follow_by_tool(lab, folder):
 
 
 def fill_places(client):
-    """A node has 64 replicas at most."""
+    """A node has 64 replicas at most (STREAM_READERS_MAX)."""
     def ask():
         s = socket.create_connection((NODE_IP, PORT), timeout=10)
         s.sendall(b"REPLCONF capa eof capa psync2\r\nPSYNC ? -1\r\n")
@@ -204,6 +204,7 @@ def fill_places(client):
         while said.count(b"\n") < 2:
             said += refused.recv(4096)
         check(said == b"+OK\r\n-ERR max number of replicas reached\r\n", f"one more: {said}")
+    check(info(client)["replicas_refused"] == "1", "the refusal is counted")
     for s in replicas:
         s.close()
 

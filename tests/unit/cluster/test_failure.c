@@ -1,6 +1,7 @@
 /* tests/unit/cluster/test_failure.c - PFAIL, reports, FAIL and back (RULES.md A10 to A15). */
 #include "tests/unit/runner.h"
 
+#include "cluster/emit.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 struct ward { /* we, c and d vote; b is watched */
@@ -425,6 +426,52 @@ START_TEST(every_word_has_a_name)
 }
 END_TEST
 
+START_TEST(the_pool_holds_its_number_of_reports_and_no_more)
+{
+	const uint32_t reporters = 128, nodes = 2 + reporters + VIEW_REPORTS_MAX / reporters;
+	struct cluster_config config = settings_of_tests(HAND_T);
+	struct cluster *c = cluster_format(malloc(cluster_size(nodes)), nodes, &config, 1, 1000);
+	static struct effects out;
+	for (uint32_t i = 1; i < nodes; i++) {
+		struct node_id id = node_fixture_id('b');
+		memcpy(id.bytes, &i, sizeof(i));
+		ck_assert_uint_eq(view_add(c, &id, NODE_PRIMARY), i);
+	}
+	for (uint32_t i = 0; i < VIEW_REPORTS_MAX; i++)
+		failure_report(c, 1 + reporters + i / reporters, 1 + i % reporters, &out);
+	ck_assert_uint_eq(c->counters.reports_full, 0);
+	failure_report(c, nodes - 1, 1, &out);
+	ck_assert_uint_eq(c->counters.reports_full, 1);
+	ck_assert_uint_eq(out.count, EFFECT_TRACES_MAX);
+	ck_assert_uint_eq(c->counters.traces_cut, VIEW_REPORTS_MAX - EFFECT_TRACES_MAX);
+	free(c);
+}
+END_TEST
+
+START_TEST(a_fail_waits_when_a_quarter_of_the_effects_is_used)
+{
+	struct ward w = ward_new();
+	step_begin(w.h->c, &w.h->facts, w.h->out);
+	for (unsigned beyond = 0; beyond <= 1; beyond++) {
+		w.h->out->count = EFFECTS_MAX / 4 - w.h->c->high + beyond;
+		ck_assert(emit_fail_all(w.h->c, w.h->out, w.b) == (beyond == 0));
+	}
+	node_fixture_free(w.h);
+}
+END_TEST
+
+START_TEST(a_message_beyond_the_limit_of_a_step_is_not_sent)
+{
+	struct ward w = ward_new();
+	step_begin(w.h->c, &w.h->facts, w.h->out);
+	for (unsigned i = 0; i < EFFECT_MESSAGES_MAX + 1; i++)
+		emit_update(w.h->c, w.h->out, w.b, w.c);
+	ck_assert_uint_eq(node_fixture_sent_count(w.h, BUS_UPDATE), EFFECT_MESSAGES_MAX);
+	ck_assert(!emit_fail_all(w.h->c, w.h->out, w.b));
+	node_fixture_free(w.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -444,5 +491,7 @@ main(void)
 		a_pong_ends_suspicion_on_our_own_link_only,
 		a_failed_primary_with_slots_returns_only_after_twice_the_timeout,
 		many_fails_are_told_over_several_steps, fast_suspicion_tells_voters_at_once,
-		every_word_has_a_name);
+		every_word_has_a_name, the_pool_holds_its_number_of_reports_and_no_more,
+		a_fail_waits_when_a_quarter_of_the_effects_is_used,
+		a_message_beyond_the_limit_of_a_step_is_not_sent);
 }

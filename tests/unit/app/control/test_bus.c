@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "app/cmd/text.h"
+#include "app/control/cluster_node_state.h"
 #include "app/control/outbox.h"
 #include "app/store/allocator.h"
 #include "tests/unit/app/net/eal.h"
@@ -440,6 +442,26 @@ START_TEST(incomplete_frames_have_a_limit_for_peers_and_one_for_strangers)
 }
 END_TEST
 
+START_TEST(info_counts_a_frame_that_cannot_wait_for_the_disk)
+{
+	static const struct bus_msg vote = {.head.type = BUS_AUTH_ACK};
+	static struct cluster cluster;
+	static struct effects effects;
+	static char info[16384];
+	connected();
+	struct cluster_node node = {.cluster = &cluster, .effects = &effects, .bus = t.bus};
+	deferred_effects_init(&node.deferred, &allocator);
+	effects.count = 1;
+	effects.list[0] = (struct effect){.kind = EFFECT_SEND, .after = 1, .msg = &vote};
+	for (size_t i = 0; i < DEFERRED_BYTES_MAX / bus_encoded_len(&vote) + 1; i++)
+		effects_run(&node);
+	cluster_node_info(&node, &(struct text){.at = info, .size = sizeof(info)});
+	ck_assert_ptr_nonnull(strstr(info, "cluster_frames_not_held:1\r\n"));
+	deferred_effects_close(&node.deferred);
+	ended();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -456,5 +478,6 @@ main(void)
 			 bytes_that_are_no_frame_end_their_link,
 			 a_heartbeat_that_finds_no_mbuf_ends_its_link,
 			 a_link_that_finds_nobody_is_reported_down,
-			 incomplete_frames_have_a_limit_for_peers_and_one_for_strangers);
+			 incomplete_frames_have_a_limit_for_peers_and_one_for_strangers,
+			 info_counts_a_frame_that_cannot_wait_for_the_disk);
 }

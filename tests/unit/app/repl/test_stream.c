@@ -182,6 +182,24 @@ START_TEST(a_backlog_may_grow_and_shrink_while_it_is_written)
 }
 END_TEST
 
+START_TEST(the_last_reader_may_lag_by_the_most_segments_and_no_more)
+{
+	const uint32_t segment = 64;
+	const size_t most = (size_t)(STREAM_SEGMENTS_MAX - STREAM_LCORES_MAX) * segment;
+	struct stream_memory memory = {.on_demand_count = STREAM_SEGMENTS_MAX, .segment = segment};
+	memory.on_demand = aligned_alloc(64, (size_t)STREAM_SEGMENTS_MAX * segment);
+	stream_init(&stream, &memory, segment);
+	stream_need(&stream, STREAM_READERS_MAX - 1, 0);
+	append(most);
+	ck_assert(reads(0, most));
+	append(1);
+	ck_assert(!reads(0, 1));
+	append(most - 1); /* the table of segments wraps around */
+	ck_assert(reads(most, most));
+	free(memory.on_demand);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -191,5 +209,6 @@ main(void)
 			 memory_that_no_replica_needs_any_more_is_given_back,
 			 steady_writes_use_the_same_memory_again,
 			 a_new_history_counts_from_its_offset_and_holds_nothing_older,
-			 a_backlog_may_grow_and_shrink_while_it_is_written);
+			 a_backlog_may_grow_and_shrink_while_it_is_written,
+			 the_last_reader_may_lag_by_the_most_segments_and_no_more);
 }

@@ -342,7 +342,8 @@ END_TEST
 
 START_TEST(buffer_doubles_until_1_gb_is_not_applied)
 {
-	const size_t most = (size_t)1 << 30;
+	const size_t most = SYNC_PENDING_MAX;
+	ck_assert_uint_eq(most, 1u << 30);
 	ck_assert_uint_eq(sync_buffer_size(0, 0, 1), SYNC_BUFFER_MIN);
 	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 1 << 20), 1 << 20);
 	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, (1 << 20) + 1), 2 << 20);

@@ -148,7 +148,7 @@ fixture_eval(struct fixture *f, struct span text, unsigned protocol, const struc
 		struct script_call call = {.source = script->source,
 					   .name = script->name,
 					   .keys = words,
-					   .args = words + key_count,
+					   .args = words != NULL ? words + key_count : NULL,
 					   .key_count = key_count,
 					   .arg_count = arg_count};
 		interpreter_run(f->in, &call, &w, &f->counted);

@@ -6,6 +6,7 @@
 
 #include "app/cmd/values/rdb_value.h"
 #include "tests/unit/app/cmd/server_fixture.h"
+#include "tests/unit/app/store/limited.h"
 #include "tests/unit/proto/rdb/golden.h"
 #include "tests/unit/runner.h"
 
@@ -197,9 +198,33 @@ START_TEST(values_of_stock_files_have_their_digests)
 }
 END_TEST
 
+/* Redis: rdbLoadObject() refuses a set that has a member twice. */
+START_TEST(a_bad_value_is_told_from_a_lack_of_memory)
+{
+	const struct collection_rules plain = {0};
+	const struct rdb_item member = {.bytes = SPAN("member")};
+	struct limited memory;
+	struct rdb_value v;
+	limited_init(&memory);
+	ck_assert(rdb_value_begin(&v, &memory.table, &plain, RDB_TYPE_SET));
+	ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &member), RDB_VALUE_OK);
+	ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &member), RDB_VALUE_BAD);
+	rdb_value_free(&v);
+	static const uint8_t types[] = {RDB_TYPE_LIST, RDB_TYPE_SET, RDB_TYPE_HASH};
+	for (size_t i = 0; i < sizeof(types); i++) {
+		ck_assert(rdb_value_begin(&v, &memory.table, &plain, types[i]));
+		memory.refuse_in = 1;
+		ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &member), RDB_VALUE_NO_MEMORY);
+		rdb_value_free(&v);
+	}
+	ck_assert_uint_eq(memory.table.used, 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("rdb_value", pieces_of_any_size_are_the_whole,
-			 values_of_stock_files_have_their_digests);
+			 values_of_stock_files_have_their_digests,
+			 a_bad_value_is_told_from_a_lack_of_memory);
 }
