@@ -65,7 +65,7 @@ INCLUDES = {
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
-WITHOUT_DPDK = ("proto/", "cluster/", "app/store/", "app/config/", "app/cmd/")
+WITHOUT_DPDK = PROTO + PURE + ("app/cmd/",)
 
 CLOCK = "the clock is an argument: take now_us or now_ms"
 CHANCE = "chance is an argument: take struct prng *"
@@ -75,12 +75,12 @@ FORMAT = "write digits with proto/base/number.h; nothing of the printf family he
 UNSAFE = "bounds are not checked or errors not seen: use memcpy with a length, number_parse"
 # (folders, words called as functions, remedy)
 BANNED_CALLS = [
-    (("proto/", "cluster/", "app/store/", "app/config/", "app/cmd/"), "clock_gettime gettimeofday time localtime gmtime", CLOCK),
-    (("proto/", "cluster/", "app/store/", "app/config/", "app/cmd/"), "rand random srand drand48 getrandom", CHANCE),
-    (("proto/", "cluster/", "app/store/", "app/config/", "app/cmd/"), "malloc calloc realloc free strdup asprintf alloca", HEAP),
+    (WITHOUT_DPDK, "clock_gettime gettimeofday time localtime gmtime", CLOCK),
+    (WITHOUT_DPDK, "rand random srand drand48 getrandom", CHANCE),
+    (WITHOUT_DPDK, "malloc calloc realloc free strdup asprintf alloca", HEAP),
     (("app/net/", "app/lcore/", "app/ipc/", "app/client/", "app/repl/", "app/serve/"), "malloc calloc realloc free strdup asprintf alloca",
      "the packet path does not touch the libc heap: rte_malloc at start, pools later"),
-    (("proto/", "cluster/", "app/store/", "app/config/", "app/cmd/"),
+    (WITHOUT_DPDK,
      "printf fprintf puts fputs putchar perror fopen fread fwrite open read write close socket send recv", OUTPUT),
     (("proto/", "cluster/"), "snprintf sprintf vsnprintf vsprintf sscanf", FORMAT),
     (("app/net/", "app/lcore/data.c", "app/serve/serve.c", "app/client/client.c"),
@@ -107,6 +107,7 @@ HOMES = {
 STATICS = {
     "app/env/eal.c": "at",  # a signal's handler has no owner
     "app/lcore/telemetry.c": "told",  # DPDK's telemetry passes no owner to what it calls
+    "app/lcore/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls
     "app/env/log.c": "state",  # a process has one log
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
     "app/cmd/server.c": "bin",  # written by each thread, read by nobody
@@ -146,6 +147,8 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "transfer_end": ("app/cmd/values/transfer.h", "TRANSFER_", None),
     "config_result": ("app/config/config.h", "CONFIG_", None),
     "nodes_file_status": ("cluster/nodes_file.h", "NODES_FILE_", None),
+    "rdb_value_status": ("app/cmd/values/rdb_value.h", "RDB_VALUE_", None),
+    "first_line_result": ("app/script/first_line.h", "FIRST_LINE_", None),
     "profile_result": ("app/env/profile.h", "PROFILE_", None),
 }
 WITHOUT_README = re.compile(r"^(\.ci|\.github|\.|tests/fuzz/corpus.*|tests/unit/.+|tests/golden/.+|scripts/.+|debian/source)$")
@@ -361,13 +364,18 @@ def check_calls(tree: Tree) -> Iterator[Finding]:
                     yield Finding("calls", s.path, line_of(s.bare, match.start()), remedy)
 
 
+def can_change(declaration: str) -> bool:
+    """A pointer is constant only if const follows its last star."""
+    return "const" not in declaration.split("[")[0].split("*")[-1].split()
+
+
 def check_globals(tree: Tree) -> Iterator[Finding]:
     """Static data that can change. clang-tidy says so too, of what it sees compiled at file scope."""
     for s in tree.sources:
         if s.path.startswith("tests/"):
             continue
         for inner in re.finditer(r"^[ \t]+static\s+(?!inline\b)([^()=;{]*?)(\w+)(?:\[[^\]]*\])*\s*[=;]", s.bare, re.M):
-            if "const" not in inner.group(1).split() and inner.group(2) not in STATICS.get(s.path, "").split():
+            if can_change(inner.group(1)) and inner.group(2) not in STATICS.get(s.path, "").split():
                 yield Finding("globals", s.path, line_of(s.bare, inner.start()), "static data of a function that can change: give it an owner")
         text = re.sub(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", lambda m: re.sub(r"[^\n]", " ", m.group()), s.bare, flags=re.M)
         depth, start = 0, 0
@@ -376,7 +384,7 @@ def check_globals(tree: Tree) -> Iterator[Finding]:
                 head = text[start:at]
                 if c == ";" or head.rstrip().endswith("="):
                     match = re.match(r"\s*static\s+(?!inline)([^()]*)$", head.split("=")[0])
-                    if match is not None and "const" not in match.group(1).split() and "_Thread_local" not in head:
+                    if match is not None and can_change(match.group(1)) and "_Thread_local" not in head:
                         yield Finding("globals", s.path, line_of(text, start + len(head) - len(head.lstrip())),
                                       "data at file scope that can change: put it into the struct of its owner")
             depth += {"{": 1, "}": -1}.get(c, 0)

@@ -67,6 +67,7 @@ PLANTED = [
     ("calls", "volatile", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "extern volatile int stop;\n"}),
     ("globals", "can change", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "static const int a;\nstatic int b;\n"}),
     ("globals", "can change", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "static struct s b = {1};\n"}),
+    ("globals", "of a function", "proto/base/x.c:4", {"proto/base/x.c": PARAGRAPH + "int f(void) {\n\tstatic int *const a;\n\tstatic const int *b;\n}\n"}),
     ("globals", "of a function", "proto/base/x.c:4", {"proto/base/x.c": PARAGRAPH + "int f(void) {\n\tstatic const int a[2] = {1};\n\tstatic int b;\n}\n"}),
     ("readmes", "is missing", "app/net/README.md:1", {"app/net/n.c": "/* app/net/n.c - n */\n"}),
     ("reasons", "TCP_DROP_LATE", "proto/inet/tcp.h:5",
