@@ -117,10 +117,20 @@ copy_ordered(char *to, const char *from, size_t size, bool big_endian)
 
 /* ---- pack ---- */
 
+/* C leaves the cast of a number that does not fit undefined. These are the results of Redis on
+ * x86-64. */
+static uint64_t
+integer_bits(lua_Number number)
+{
+	if (number >= 0)
+		return number < 0x1p64 ? (uint64_t)number : 0;
+	return (uint64_t)(number > -0x1p63 ? (int64_t)number : INT64_MIN); /* also for NaN */
+}
+
 static void
 pack_integer(struct lua_bytes *b, const struct layout *l, lua_Number number, size_t size)
 {
-	uint64_t value = number < 0 ? (uint64_t)(int64_t)number : (uint64_t)number;
+	uint64_t value = integer_bits(number);
 	char *at = lua_bytes_room(b, size);
 	for (size_t i = 0; i < size; i++) {
 		at[l->big_endian ? size - 1 - i : i] = (char)(i < 8 ? value >> 8 * i : 0);
