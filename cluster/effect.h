@@ -11,7 +11,10 @@
 
 #include "proto/bus/msg.h"
 
-/* This is enough to drop every slot, close every link and broadcast twice. */
+/* No step reaches EFFECTS_MAX, so emit_add() asserts it. The work on links, FAILs and traces stop
+ * when a quarter of the list is used. A step may also close two links of each node (a quarter) and
+ * send three broadcasts (an eighth each). A frame that takes a primary's slots drops them first (a
+ * half); at most one closed link of each node and two broadcasts follow. */
 #define EFFECTS_MAX         32768
 #define EFFECT_TRACES_MAX   8192 /* beyond so many effects a TRACE is only counted */
 #define EFFECT_MESSAGES_MAX 64
