@@ -191,7 +191,7 @@ reply_runs(struct server *server, struct span value, struct resp_writer *w)
 		reply_out_of_memory(w);
 		return;
 	}
-	while (at < end && (!hll_run_at(at).wide || end - at > 1)) {
+	while (hll_run_fits(at, end)) {
 		struct hll_run run = hll_run_at(at);
 		if (run.value > 0)
 			text_add(&text, "v:%u,%u ", run.value, run.count);

@@ -158,9 +158,8 @@ put_run(uint8_t *at, uint32_t count, uint8_t value)
 	return at;
 }
 
-/* Whether a whole run is there: a wide one may have been cut. */
-static bool
-run_fits(const uint8_t *at, const uint8_t *end)
+bool
+hll_run_fits(const uint8_t *at, const uint8_t *end)
 {
 	return at < end && ((at[0] & 0xc0) != 0x40 || end - at > 1);
 }
@@ -176,7 +175,7 @@ hll_merge(uint8_t registers[HLL_REGISTERS], struct span value)
 	}
 	if (!hll_is_sparse(value))
 		return true;
-	while (run_fits(at, end)) {
+	while (hll_run_fits(at, end)) {
 		struct hll_run run = hll_run_at(at);
 		if (run.count > HLL_REGISTERS - index)
 			return false;
@@ -219,7 +218,7 @@ hll_init(struct hll *h)
 static void
 join_runs(struct hll *h, uint8_t *at)
 {
-	for (int looks = MERGE_RUNS; looks > 0 && run_fits(at, h->bytes + h->len); looks--) {
+	for (int looks = MERGE_RUNS; looks > 0 && hll_run_fits(at, h->bytes + h->len); looks--) {
 		const uint8_t *end = h->bytes + h->len;
 		struct hll_run run = hll_run_at(at);
 		struct hll_run next =
@@ -253,7 +252,7 @@ sparse_raise(struct hll *h, struct hll_mark mark, size_t sparse_max)
 	struct hll_run run = {0};
 	if (mark.value > SPARSE_VALUE_MAX)
 		return become_dense(h, mark);
-	while (run_fits(at, end)) {
+	while (hll_run_fits(at, end)) {
 		run = hll_run_at(at);
 		if (mark.index < first + run.count)
 			break;
@@ -261,7 +260,7 @@ sparse_raise(struct hll *h, struct hll_mark mark, size_t sparse_max)
 		before = at;
 		at += 1 + run.wide;
 	}
-	if (!run_fits(at, end))
+	if (!hll_run_fits(at, end))
 		return HLL_CORRUPT;
 	if (run.value >= mark.value)
 		return HLL_SAME;

@@ -69,4 +69,6 @@ struct hll_run {
 	uint8_t value;
 	bool wide; /* it takes two bytes */
 };
+/* Returns true if a whole run lies before end. Ask it first: a wide run may have been cut. */
+bool hll_run_fits(const uint8_t *at, const uint8_t *end);
 struct hll_run hll_run_at(const uint8_t *at);
