@@ -6,6 +6,8 @@
 
 #include "proto/base/assert.h"
 
+#define LINE ((uintptr_t)64)
+
 static struct remote_call *
 remote_call_of(struct resp_writer *w)
 {
@@ -57,6 +59,34 @@ remote_call_add(struct remote_call *p, const struct call *call)
 	p->calls[p->count].session = &p->session;
 	p->count++;
 	return true;
+}
+
+/* Lines are fetched for writing, which one of the two lcores does to each: a shared copy would cost
+ * a second exchange between the cores. */
+static void
+prefetch(const void *from, const void *end)
+{
+	for (uintptr_t at = (uintptr_t)from & ~(LINE - 1); at < (uintptr_t)end; at += LINE)
+		__builtin_prefetch((const void *)at, 1);
+}
+
+void
+remote_call_prefetch(const struct remote_call *p)
+{
+	prefetch(p, (const char *)&p->session + SESSION_HOT_SIZE);
+	prefetch(&p->blocked_client.waits, &p->calls[1]);
+	prefetch(p->bytes, p->bytes + LINE);
+	prefetch(p->args, p->args + 2);
+}
+
+void
+remote_call_prefetch_rest(const struct remote_call *p)
+{
+	if (p->count > 1) {
+		prefetch(&p->calls[1], &p->calls[p->count]);
+		prefetch(p->args, &p->args[p->args_used]);
+	}
+	prefetch(p->bytes + LINE, p->bytes + p->inline_len);
 }
 
 /* ---- the sink ---- */

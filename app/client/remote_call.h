@@ -57,38 +57,38 @@ struct remote_parts { /* in order */
 	struct remote_part *first, *last;
 };
 
+/* What every journey needs lies together, since each cache line changes cores twice. */
 struct remote_call {
 	STAILQ_ENTRY(remote_call) link; /* in the list where it waits */
 	struct client *client;          /* home only */
 	unsigned home, to;
-	struct session session;
-	struct resp_writer writer;
-	uint32_t inline_len;
-	struct remote_parts parts;
 	unsigned lcore; /* the lcore that runs the calls */
+	uint32_t count, args_used, args_size, inline_len;
+	/* Statistics of calls that control runs are kept at home. failed: a bit for each that got
+	 * an error; sent_ticks: when they left. */
+	uint32_t failed;
+	uint64_t sent_ticks;
+	bool leaves;           /* it is in serve->leaving */
+	_Atomic bool left;     /* Q3; read by the lcore that has the call */
+	bool paused;           /* it waits for the end of a pause, not for a MIGRATE */
+	bool unanswered;       /* it came back because of Q3 */
+	bool gathers;          /* ROUTE_GATHER: it is on its way from member to member */
+	struct config *config; /* CONFIG REWRITE: a copy of home's configuration; else NULL */
 	struct allocator *allocator;
+	struct remote_parts parts;
+	struct resp_writer writer;
+	struct session session;
+
 	/* WAIT: answered when so many replicas have acknowledged wait_offset, or at
 	 * wait_until_us. */
 	uint64_t wait_offset, wait_until_us;
 	int64_t wait_count;
-	struct blocked_client blocked_client; /* of a call that may block */
-	TAILQ_ENTRY(remote_call)
-	leaving;               /* its client has left; it may wait for a key: serve->leaving */
-	bool leaves;           /* linked there */
-	_Atomic bool left;     /* Q3; read by the lcore that has the call */
-	bool paused;           /* it waits for the end of a pause, not for a MIGRATE */
-	bool unanswered;       /* it came back because of Q3 */
-	struct config *config; /* CONFIG REWRITE: a copy of home's configuration; else NULL */
-	/* Statistics of calls that control runs are kept at home. sent_ticks: when they left;
-	 * failed: a bit for each that got an error. */
-	uint64_t sent_ticks;
-	uint32_t failed;
-	/* ROUTE_GATHER: it is on its way from member to member, and what they have told so far;
-	 * body: what they have written. */
-	bool gathers;
+	/* Its client has left, and it may wait for a key. */
+	TAILQ_ENTRY(remote_call) leaving;
+	/* ROUTE_GATHER: what members have told so far; body: what they have written. */
 	struct gathered gathered;
 	struct remote_parts body;
-	uint32_t count, args_used, args_size;
+	struct blocked_client blocked_client; /* of a call that may block */
 	struct call calls[CALL_BATCH_MAX];
 	uint8_t bytes[REMOTE_CALL_INLINE];
 	struct span args[]; /* args_size */
@@ -101,6 +101,10 @@ struct remote_call *remote_call_create(struct allocator *allocator, uint32_t arg
 void remote_call_free(struct allocator *allocator, struct remote_call *remote_call);
 /* False: full. The call's arguments are copied as spans. */
 bool remote_call_add(struct remote_call *remote_call, const struct call *call);
+/* Asks for the cache lines that one call with a short reply uses. Reads nothing. */
+void remote_call_prefetch(const struct remote_call *remote_call);
+/* Asks for those of its further calls, and of the replies that it has. */
+void remote_call_prefetch_rest(const struct remote_call *remote_call);
 /* Called by the serving lcore before it runs the calls: replies go into the remote call, and into
  * parts from allocator. */
 void remote_call_open(struct remote_call *remote_call, unsigned lcore, struct allocator *allocator);

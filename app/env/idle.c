@@ -91,6 +91,8 @@ void
 idle_wake(struct idle *idle)
 {
 	uint64_t one = 1;
+	if (idle->never_sleeps)
+		return;
 	atomic_thread_fence(memory_order_seq_cst);
 	if (atomic_load_explicit(&idle->asleep, memory_order_seq_cst) &&
 	    write(idle->event_fd, &one, sizeof(one)) < 0)

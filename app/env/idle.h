@@ -5,7 +5,8 @@
  *
  * L1  No wake-up is lost: the lcore sets the flag before it looks for work a last time, and the
  *     waker reads the flag after its mail is visible (both sequentially consistent).
- * L2  Waking an lcore that polls costs one load.
+ * L2  Waking an lcore that is awake costs a fence and a load; one that never sleeps, only a load.
+ *     The fence waits for the cache lines of the mail, which another core has.
  * L3  The number of empty turns before a sleep depends on how long the last sleeps were: if work
  *     arrives milliseconds apart, polling would only take the core from other processes.
  */
@@ -25,7 +26,9 @@ struct idle {
 	bool naps; /* a port has no descriptor: at most IDLE_NAP_US */
 	unsigned spins, spins_max;
 	unsigned spins_now; /* L3 */
-	_Atomic bool asleep;
+	/* Wakers read these, apart from what the lcore writes in every turn. */
+	_Alignas(64) _Atomic bool asleep;
+	bool never_sleeps; /* set before lcores start */
 };
 
 /* Returns 0 or negative errno. */

@@ -9,8 +9,7 @@
  *     behind later mail of a busy lcore, and an effect is never read before its cause.
  * M2  If a ring is full, the sender keeps the mail and tries again on a later turn. No lcore waits
  *     for room.
- * M3  A sleeping receiver is woken (idle.h); a receiver that polls costs the
- *     sender one relaxed load.
+ * M3  A sleeping receiver is woken (idle.h).
  * M4  MAIL_MESSAGES has rings of its own. The receiver reads them to their end before it runs the
  *     commands that came in the same turn, so that subscribers hear an earlier message before one
  *     that those commands publish.

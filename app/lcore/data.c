@@ -173,8 +173,10 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 		count += read_late_mail(d, *now_us);
 		n = mail_receive(d->mailboxes, d->index, mails, MAIL_BURST);
 		correct_time(d, now_us);
-		if (n > 0)
-			serve_hear(&d->serve); /* before those commands run (mail.h M4) */
+		if (n == 0)
+			break;
+		serve_hear(&d->serve); /* before those commands run (mail.h M4) */
+		serve_prefetch_mail(&d->serve, mails, n);
 		for (unsigned i = 0; i < n; i++)
 			on_mail(d, &mails[i], *now_us);
 		count += n;

@@ -298,6 +298,7 @@ create_data_lcore(struct node *node, unsigned i, char error[NODE_ERROR_MAX])
 	d->machine = &node->machine;
 	/* An idle lcore that polls would take the core from one that has work. */
 	d->idle_mode = node->shares_cores ? IDLE_ADAPTIVE : node->config->idle_mode;
+	d->idle->never_sleeps = d->idle_mode != IDLE_ADAPTIVE;
 	d->mailboxes = node->mailboxes;
 	d->allocator = &node->allocators[i];
 	d->data_allocator = &node->data_allocators[i];

@@ -147,12 +147,16 @@ poll_queue(struct wire *wire, unsigned self, uint16_t queue, struct rte_mbuf **f
 	return sort_out(wire, self, frames, n);
 }
 
-/* W1. The device wakes a poller that sleeps, but on a busy machine that may take a while. */
+/* W1. The device wakes a poller that sleeps, but on a busy machine that may take a while. Each look
+ * at the queue takes a cache line from its poller, so there is none while the answer is known. */
 static bool
-queue_is_stale(const struct wire *wire, uint16_t queue, uint64_t now_us)
+queue_is_stale(const struct wire *wire, struct wire_lcore *at, uint16_t queue, uint64_t now_us)
 {
 	const struct wire_queue *q = &wire->queues[queue];
+	if (now_us <= at->seen_polled_us[queue] + WIRE_STALE_US)
+		return false;
 	uint64_t polled = atomic_load_explicit(&q->polled_us, memory_order_relaxed);
+	at->seen_polled_us[queue] = polled;
 	return now_us >
 	       polled + (idle_asleep(wire->idles[q->poller]) ? WIRE_ASLEEP_US : WIRE_STALE_US);
 }
@@ -189,7 +193,7 @@ wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_
 		count = (uint16_t)(count +
 				   poll_queue(wire, self, at->queue, frames + count, now_us));
 	for (uint16_t q = 0; q < wire->port->plan.queues && count <= max - BURST; q++) {
-		if ((at->has_queue && q == at->queue) || !queue_is_stale(wire, q, now_us))
+		if ((at->has_queue && q == at->queue) || !queue_is_stale(wire, at, q, now_us))
 			continue;
 		counter_add(&at->counters.stale_polls, 1);
 		count = (uint16_t)(count + poll_queue(wire, self, q, frames + count, now_us));

@@ -52,6 +52,7 @@ struct wire_lcore {
 	uint32_t outbox_count;
 	struct congestion congestion;
 	struct wire_counters counters;
+	uint64_t seen_polled_us[PORT_QUEUES_MAX]; /* polled_us of each queue, as last read */
 	struct rte_mbuf *outbox[WIRE_OUTBOX_MAX];
 };
 

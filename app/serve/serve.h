@@ -121,6 +121,8 @@ void serve_resume(struct serve *serve, uint64_t now_us);
 /* Sends what was published here to the lcores that have subscribers: before the reply to the client
  * that published it, and before another lcore acts. */
 void serve_post_messages(struct serve *serve);
+/* Prefetches what serve_mail() will need for these mails, at most KEY_GROUP_MAX of any kind. */
+void serve_prefetch_mail(struct serve *serve, const struct mail *mails, unsigned count);
 /* Handles MAIL_CALLS, MAIL_REPLIES and MAIL_PART_DONE. serve_settle() follows the last one of a
  * turn. */
 void serve_mail(struct serve *serve, const struct mail *mail, uint64_t now_us);
