@@ -115,6 +115,10 @@ keys_of(struct server *server, const struct key *key)
 				 : group->members[group_member_of(group, key->slot)]->keys;
 }
 
+/* Prefetch up to KEY_GROUP_MAX keys, or the first key of so many calls, each from keys_of(). */
+void server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count);
+void call_prefetch_anywhere(struct server *server, const struct call *calls, size_t count);
+
 /* Returns the member that owns the key. */
 static inline struct server *
 holder_of(struct server *server, const struct key *key)

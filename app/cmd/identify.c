@@ -310,16 +310,41 @@ call_identify_inside(struct server *server, struct call *call, const struct call
 }
 
 void
-call_prefetch(struct server *server, const struct call *calls, size_t count)
+server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count)
 {
-	const struct key *keys[KEY_GROUP_MAX];
-	size_t n = 0;
-	if (count == 1 && calls->key.at != NULL && (calls->command->traits & TRAIT_RUNS_SCRIPT)) {
-		keyspace_prefetch_bucket(server->keys, &calls->key); /* script_run() goes on */
+	const struct keyspace *spaces[KEY_GROUP_MAX];
+	if (count == 0)
 		return;
+	for (size_t i = 0; i < count; i++) {
+		spaces[i] = keys_of(server, keys[i]);
+		keyspace_prefetch_table(spaces[i], keys[i]);
 	}
+	keyspace_prefetch_across(spaces, keys, count);
+}
+
+static size_t
+first_keys(const struct call *calls, size_t count, const struct key **keys)
+{
+	size_t n = 0;
 	for (size_t i = 0; i < count; i++)
 		if (calls[i].key.at != NULL)
 			keys[n++] = &calls[i].key;
-	keyspace_prefetch(server->keys, keys, n);
+	return n;
+}
+
+void
+call_prefetch_anywhere(struct server *server, const struct call *calls, size_t count)
+{
+	const struct key *keys[KEY_GROUP_MAX];
+	server_prefetch_keys(server, keys, first_keys(calls, count, keys));
+}
+
+void
+call_prefetch(struct server *server, const struct call *calls, size_t count)
+{
+	const struct key *keys[KEY_GROUP_MAX];
+	if (count == 1 && calls->key.at != NULL && (calls->command->traits & TRAIT_RUNS_SCRIPT))
+		keyspace_prefetch_bucket(server->keys, &calls->key); /* script_run() goes on */
+	else
+		keyspace_prefetch(server->keys, keys, first_keys(calls, count, keys));
 }

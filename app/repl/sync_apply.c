@@ -113,22 +113,6 @@ whole_end(const struct burst *b, uint32_t most)
 
 /* ---- on data lcore 1 ---- */
 
-/* The keys of each member are looked for at once. */
-static void
-prefetch(const struct server_group *group, const struct call *calls, uint32_t count)
-{
-	const struct key *keys[CALL_BATCH_MAX];
-	for (unsigned member = 0; member < group->count; member++) {
-		size_t n = 0;
-		for (uint32_t i = 0; i < count; i++)
-			if (calls[i].key.at != NULL &&
-			    group_member_of(group, calls[i].key.slot) == member)
-				keys[n++] = &calls[i].key;
-		if (n > 0)
-			keyspace_prefetch(group->members[member]->keys, keys, n);
-	}
-}
-
 /* Runs the next calls. Returns NULL, or why the link ends. */
 static const char *
 run_group(struct repl_lcore *l)
@@ -138,7 +122,7 @@ run_group(struct repl_lcore *l)
 	struct burst_share *share = &b->shares[0];
 	uint32_t left = b->count - b->next;
 	uint32_t end = whole_end(b, b->next + (left < CALL_BATCH_MAX ? left : CALL_BATCH_MAX));
-	prefetch(l->node->group, b->calls + b->next, end - b->next);
+	call_prefetch_anywhere(l->server, b->calls + b->next, end - b->next);
 	while (b->next < end) {
 		uint32_t i = b->next;
 		if (b->places[i].kind == BURST_GETACK)

@@ -102,7 +102,10 @@ fetch(struct serve *serve)
 {
 	if (serve->count == 0 || serve->fetched)
 		return;
-	call_prefetch(serve->of.server, serve->calls, serve->count);
+	if (__builtin_expect(serve->in_pipelines, false))
+		call_prefetch_anywhere(serve->of.server, serve->calls, serve->count);
+	else
+		call_prefetch(serve->of.server, serve->calls, serve->count);
 	serve->fetched = true;
 	counter_add(&serve->counters.batches, 1);
 	counter_add(&serve->counters.calls, serve->count);

@@ -108,6 +108,9 @@ void keyspace_prefetch_table(const struct keyspace *ks, const struct key *key);
  */
 void keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key);
 void keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count);
+/* The same for one or more keys of several keyspaces: keys[i] is in spaces[i]. */
+void keyspace_prefetch_across(const struct keyspace *const *spaces, const struct key *const *keys,
+			      size_t count);
 
 /* NULL: absent, or expired at now_ms, and then deleted. Valid until the next call that can
  * write. */

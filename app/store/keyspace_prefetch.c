@@ -63,14 +63,17 @@ prefetch_value(const struct entry *e)
 		__builtin_prefetch(at + line);
 }
 
-void
-keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count)
+/* Key i is in spaces[i * step]. */
+static inline __attribute__((always_inline)) void
+prefetch_group(const struct keyspace *const *spaces, size_t step, const struct key *const *keys,
+	       size_t count)
 {
+	const struct keyspace *ks = spaces[0];
 	struct wanted wanted[KEY_GROUP_MAX];
 	const struct entry *entries[KEY_GROUP_MAX];
 	size_t left = 0, found = 0;
 	for (size_t i = 0; i < count; i++) {
-		const struct table *t = &ks->tables[keys[i]->slot];
+		const struct table *t = &spaces[i * step]->tables[keys[i]->slot];
 		if (t->count == 0)
 			continue;
 		const struct bucket *b = bucket_at(t, bucket_index(t, keys[i]->hash));
@@ -84,4 +87,17 @@ keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size
 		return;
 	for (size_t i = 0; i < found; i++)
 		prefetch_value(entries[i]);
+}
+
+void
+keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count)
+{
+	prefetch_group(&ks, 0, keys, count);
+}
+
+void
+keyspace_prefetch_across(const struct keyspace *const *spaces, const struct key *const *keys,
+			 size_t count)
+{
+	prefetch_group(spaces, 1, keys, count);
 }

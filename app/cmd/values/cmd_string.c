@@ -233,20 +233,12 @@ cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 static void
 fetch_keys(struct server *server, const struct span *names, struct key *keys, uint32_t count)
 {
-	const struct server_group *group = server->group;
+	const struct key *wanted[KEY_GROUP_MAX];
 	for (uint32_t i = 0; i < count; i++) {
 		keyspace_key(server->keys, names[i], &keys[i]);
-		keyspace_prefetch_table(keys_of(server, &keys[i]), &keys[i]);
+		wanted[i] = &keys[i];
 	}
-	for (unsigned member = 0; member < group->count; member++) {
-		const struct key *own[KEY_GROUP_MAX];
-		size_t n = 0;
-		for (uint32_t i = 0; i < count; i++)
-			if (group_member_of(group, keys[i].slot) == member)
-				own[n++] = &keys[i];
-		if (n > 0)
-			keyspace_prefetch(group->members[member]->keys, own, n);
-	}
+	server_prefetch_keys(server, wanted, count);
 }
 
 void
