@@ -33,7 +33,7 @@ keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key)
  * Prefetches the entries whose tags match. Keys with no match but a chained bucket move to the
  * front of wanted, with that bucket. Returns their number.
  */
-static size_t
+static inline __attribute__((always_inline)) size_t
 read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, size_t *found)
 {
 	size_t left = 0;
