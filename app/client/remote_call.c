@@ -21,10 +21,12 @@ size_of(uint32_t args)
 }
 
 struct remote_call *
-remote_call_create(struct allocator *allocator, uint32_t args)
+remote_call_create(struct remote_call_pool *pool, uint32_t args)
 {
 	uint32_t room = args > REMOTE_CALL_ARGS_MAX ? args : REMOTE_CALL_ARGS_MAX;
-	struct remote_call *p = allocator->alloc(allocator, size_of(room));
+	struct remote_call *p = room == REMOTE_CALL_ARGS_MAX && pool->spare_count > 0
+					? pool->spares[--pool->spare_count]
+					: pool->allocator->alloc(pool->allocator, size_of(room));
 	if (p == NULL)
 		return NULL;
 	p->args_size = room;
@@ -41,9 +43,20 @@ remote_call_create(struct allocator *allocator, uint32_t args)
 }
 
 void
-remote_call_free(struct allocator *allocator, struct remote_call *p)
+remote_call_free(struct remote_call_pool *pool, struct remote_call *p)
 {
-	allocator->release(allocator, p, size_of(p->args_size));
+	if (p->args_size == REMOTE_CALL_ARGS_MAX && pool->spare_count < REMOTE_CALL_SPARES_MAX)
+		pool->spares[pool->spare_count++] = p;
+	else
+		pool->allocator->release(pool->allocator, p, size_of(p->args_size));
+}
+
+void
+remote_call_pool_trim(struct remote_call_pool *pool)
+{
+	while (pool->spare_count > 0)
+		pool->allocator->release(pool->allocator, pool->spares[--pool->spare_count],
+					 size_of(REMOTE_CALL_ARGS_MAX));
 }
 
 bool

@@ -13,7 +13,7 @@
  *     it.
  * Q3  A client that has disconnected, or sent a FIN, does not wait: home sets left, and the lcore
  *     that has the remote call returns it without a reply if it would have to wait for a key or for
- *     the end of a pause. Who kills a client sets it in the same barrier: when CLIENT KILL has
+ *     the end of a pause. CLIENT KILL sets it in its barrier: when that command has
  *     answered, nothing is done for that client any more.
  * Q4  Memory is freed by the lcore whose allocator it came from: the remote call by home, parts of
  *     replies by the lcore that served it.
@@ -31,9 +31,10 @@
 #include "app/store/allocator.h"
 #include "proto/resp/writer.h"
 
-#define REMOTE_CALL_ARGS_MAX 64   /* of all its calls; a command with more travels alone */
-#define REMOTE_CALL_INLINE   1024 /* bytes of replies */
-#define REMOTE_PART          ((size_t)16 * 1024)
+#define REMOTE_CALL_ARGS_MAX   64   /* of all its calls; a command with more travels alone */
+#define REMOTE_CALL_INLINE     1024 /* bytes of replies */
+#define REMOTE_CALL_SPARES_MAX 256
+#define REMOTE_PART            ((size_t)16 * 1024)
 
 struct client;
 
@@ -96,9 +97,19 @@ struct remote_call {
 
 STAILQ_HEAD(remote_call_list, remote_call);
 
+/* Where an lcore's remote calls come from. It keeps used ones for the next burst, because the
+ * allocator caches only twenty blocks of this size, and takes a lock for the others. */
+struct remote_call_pool {
+	struct allocator *allocator;
+	uint32_t spare_count;
+	struct remote_call *spares[REMOTE_CALL_SPARES_MAX];
+};
+
 /* Called at home. args: room for at least so many arguments. NULL: no memory. */
-struct remote_call *remote_call_create(struct allocator *allocator, uint32_t args);
-void remote_call_free(struct allocator *allocator, struct remote_call *remote_call);
+struct remote_call *remote_call_create(struct remote_call_pool *pool, uint32_t args);
+void remote_call_free(struct remote_call_pool *pool, struct remote_call *remote_call);
+/* Gives the spare ones back to the allocator. */
+void remote_call_pool_trim(struct remote_call_pool *pool);
 /* False: full. The call's arguments are copied as spans. */
 bool remote_call_add(struct remote_call *remote_call, const struct call *call);
 /* Asks for the cache lines that one call with a short reply uses. Reads nothing. */

@@ -393,6 +393,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 		return;
 	server_tick(d->server, DATA_TICK_BUDGET_US);
 	tell_full(d);
+	remote_call_pool_trim(&d->serve.remote_calls);
 	stack_set_keepalive(d->stack, server_config(d->server)->tcp_keepalive_s);
 	d->tick_at_us = now_us + DATA_TICK_US;
 	if (d->link_came_up != port_watch_came_up(&d->wire->port->watch)) {

@@ -165,7 +165,7 @@ serve_park(struct serve *serve, struct client *client, const struct call *call,
 	if (serve_client_stopped(client))
 		return PUMP_EXHAUSTED;
 	client->taken += command->size;
-	struct remote_call *p = remote_call_create(serve->of.allocator, call->argc);
+	struct remote_call *p = remote_call_create(&serve->remote_calls, call->argc);
 	if (p == NULL) {
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return PUMP_PARKED;
@@ -272,7 +272,7 @@ serve_deliver(struct serve *serve, struct remote_call *p)
 	write_replies(serve, client, p);
 	free_config(serve, p->config);
 	serve_end_gather(serve, p);
-	remote_call_free(serve->of.allocator, p);
+	remote_call_free(&serve->remote_calls, p);
 	client_take(client);
 	bool flushed = client_flush(client);
 	if (client->end != CLIENT_OPEN)

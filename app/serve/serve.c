@@ -23,6 +23,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 {
 	memset(serve, 0, sizeof(*serve));
 	serve->of = *options;
+	serve->remote_calls.allocator = options->allocator;
 	STAILQ_INIT(&serve->closing);
 	STAILQ_INIT(&serve->outgoing);
 	STAILQ_INIT(&serve->acting);

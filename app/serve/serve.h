@@ -105,6 +105,7 @@ struct serve {
 	struct migration migration;
 	uint64_t attack_told_us; /* when SESSION_ATTACK was logged last; 0: never */
 	struct serve_counters counters;
+	struct remote_call_pool remote_calls;
 };
 
 void serve_init(struct serve *serve, const struct serve_options *options);
