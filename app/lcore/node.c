@@ -300,8 +300,8 @@ create_data_lcore(struct node *node, unsigned i, char error[NODE_ERROR_MAX])
 	d->idle_mode = node->shares_cores ? IDLE_ADAPTIVE : node->config->idle_mode;
 	d->idle->never_sleeps = d->idle_mode != IDLE_ADAPTIVE;
 	d->mailboxes = node->mailboxes;
-	d->allocator = &node->allocators[i];
-	d->data_allocator = &node->data_allocators[i];
+	d->allocator = &node->allocators[i].buffers;
+	d->data_allocator = &node->allocators[i].data;
 	int socket_id = (int)rte_lcore_to_socket_id(node->data_lcore_ids[i]);
 	int rc = arena_allocator_init(d->allocator, socket_id, NODE_RESERVE, false);
 	if (rc == 0)

@@ -34,7 +34,10 @@ struct node {
 	struct clock clock;
 	struct idle control_idle;
 	struct idle data_idles[MAIL_LCORES_MAX];
-	struct allocator allocators[MAIL_LCORES_MAX], data_allocators[MAIL_LCORES_MAX];
+	struct { /* each lcore counts in cache lines of its own */
+		_Alignas(64) struct allocator buffers;
+		struct allocator data;
+	} allocators[MAIL_LCORES_MAX];
 	struct mailboxes *mailboxes;
 	struct wire wire;
 	struct barrier barrier;

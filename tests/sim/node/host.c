@@ -270,6 +270,6 @@ host_memory(const struct host *host)
 {
 	uint64_t sum = 0;
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)
-		sum += host->node.allocators[i].used + host->node.data_allocators[i].used;
+		sum += host->node.allocators[i].buffers.used + host->node.allocators[i].data.used;
 	return sum;
 }
