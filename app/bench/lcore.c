@@ -186,8 +186,10 @@ static void
 open_some(struct bench_lcore *b, uint64_t now_us)
 {
 	const struct bench_options *o = b->load->options;
+	/* Few SYNs can wait for the ARP reply; others would be sent again only after a second. */
+	uint32_t ahead = b->load->connected == 0 ? o->addresses : CONNECTS_AHEAD;
 	for (unsigned i = 0; i < CONNECTS_PER_TURN && b->opened < o->connections; i++) {
-		if (b->opened >= b->load->connected + CONNECTS_AHEAD)
+		if (b->opened >= b->load->connected + ahead)
 			return;
 		void *number = (void *)(uintptr_t)b->opened;
 		struct stack *stack = b->stacks[b->opened % o->addresses];
