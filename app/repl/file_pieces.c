@@ -88,7 +88,7 @@ file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd, co
 	f->allocator = allocator;
 	f->open = true;
 	f->ending = false;
-	f->asked = f->done = f->used = 0;
+	f->asked = f->done = f->used = f->taken = 0;
 	f->error = f->failed = 0;
 	f->fd = fd;
 	f->temporary = fd < 0;
@@ -173,7 +173,7 @@ void
 file_pieces_rewind(struct file_pieces *f)
 {
 	ASSERT(file_pieces_settled(f));
-	f->asked = f->done = f->used = 0;
+	f->asked = f->done = f->used = f->taken = 0;
 }
 
 void
@@ -189,11 +189,21 @@ file_pieces_next(const struct file_pieces *f)
 	return f->open && f->used < f->done ? &f->pieces[f->used % FILE_PIECES] : NULL;
 }
 
-void
-file_pieces_used(struct file_pieces *f)
+struct span
+file_pieces_rest(const struct file_pieces *f)
 {
-	ASSERT(f->used < f->done);
-	f->used++;
+	const struct file_piece *piece = file_pieces_next(f);
+	ASSERT(piece != NULL);
+	return (struct span){piece->bytes + f->taken, piece->len - f->taken};
+}
+
+void
+file_pieces_used(struct file_pieces *f, size_t left)
+{
+	const struct file_piece *piece = file_pieces_next(f);
+	ASSERT(piece != NULL);
+	f->taken = left > 0 ? piece->len - left : 0;
+	f->used += left == 0;
 }
 
 void

@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "app/control/disk.h"
+#include "proto/base/span.h"
 
 #define FILE_PIECE_SIZE ((size_t)256 * 1024)
 #define FILE_PIECES     4u
@@ -40,6 +41,7 @@ struct file_pieces {
 	uint8_t *memory;                       /* of all pieces */
 	struct file_piece pieces[FILE_PIECES]; /* number n at n % FILE_PIECES */
 	uint64_t asked, done, used;            /* pieces so far; used: of those that were read */
+	size_t taken;                          /* bytes of the next piece that have been used */
 	int error;                             /* 0, or the negative errno of a job that failed */
 	/* The helper thread owns these fields while jobs are under way. */
 	int fd;     /* -1: none is open */
@@ -69,7 +71,10 @@ void file_pieces_rewind(struct file_pieces *f);
 void file_pieces_read_ahead(struct file_pieces *f);
 /* NULL: the next piece is not here yet. */
 const struct file_piece *file_pieces_next(const struct file_pieces *f);
-void file_pieces_used(struct file_pieces *f);
+/* Returns the bytes of that piece which have not been used yet. */
+struct span file_pieces_rest(const struct file_pieces *f);
+/* All but the last left bytes of that piece have been used. 0: the one behind it is next. */
+void file_pieces_used(struct file_pieces *f, size_t left);
 
 /* The file is needed no more. May be called at any time, also if there is none. */
 void file_pieces_end(struct file_pieces *f);

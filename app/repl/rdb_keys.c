@@ -10,6 +10,10 @@
 #include "app/store/field_times.h"
 #include "proto/base/number.h"
 
+/* A step ends at either limit; scripts/bench --only steps shows how long that takes. */
+#define STEP_EVENTS 512
+#define STEP_BYTES  32768
+
 void
 rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
 	      uint64_t size)
@@ -199,7 +203,11 @@ enum rdb_keys_refusal
 rdb_keys_read(struct rdb_keys *keys, struct span *in)
 {
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
-	while (refusal == RDB_KEYS_TAKEN && !keys->done) {
+	size_t offered = in->len;
+	for (unsigned events = 0; refusal == RDB_KEYS_TAKEN && !keys->done; events++) {
+		if (keys->in_steps && in->len > 0 &&
+		    (events >= STEP_EVENTS || offered - in->len >= STEP_BYTES))
+			break;
 		enum rdb_event event = rdb_read(&keys->reader, in);
 		if (event == RDB_MORE)
 			break;

@@ -42,6 +42,9 @@ struct rdb_keys {
 	/* Only checks whether the file would be refused. Touches no keyspace, so it needs no
 	 * barrier. */
 	bool only_reads;
+	/* rdb_keys_read() returns after a step of less than a millisecond. That does not pay where
+	 * lcores share cores: they take as long to meet in the next barrier. */
+	bool in_steps;
 	size_t room_len;
 	uint8_t *room;          /* a string that the reader fills */
 	struct rdb_value value; /* a collection that is being read */
@@ -62,7 +65,8 @@ struct rdb_keys {
 /* size: of the file; UINT64_MAX: not known. */
 void rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
 		   uint64_t size);
-/* Reads until in is used up, or the file has ended (done), or something is refused. */
+/* Reads until in is used up, the file has ended (done), something is refused, or a step is over.
+ * What is left of in after a step must stay in its place until the next call. */
 enum rdb_keys_refusal rdb_keys_read(struct rdb_keys *keys, struct span *in);
 /* True: the file names the replication id and offset of its keys. */
 bool rdb_keys_have_history(const struct rdb_keys *keys);

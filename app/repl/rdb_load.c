@@ -11,6 +11,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
+#include "app/ipc/barrier.h"
 #include "app/repl/rdb_keys.h"
 #include "app/repl/repl.h"
 #include "app/repl/repl_role.h"
@@ -59,6 +60,7 @@ rdb_load_open(struct repl_lcore *first)
 	load->started_us = first->now_us;
 	load->started_s = first->server->unix_ms / 1000;
 	rdb_keys_init(load->keys, first->server, a, load->size);
+	load->keys->in_steps = !first->node->barrier->shares_cores;
 	/* A primary tells its replicas which keys have expired. So expired keys are loaded in
 	 * cluster mode, on a replica, and from a file with a history that a replica may go on
 	 * with. */
@@ -109,14 +111,14 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 }
 
 static const char *
-take_in(struct rdb_load *load, const struct file_piece *piece, char text[REASON_MAX])
+take_in(struct rdb_load *load, const struct file_piece *piece, struct span *in,
+	char text[REASON_MAX])
 {
-	struct span in = {piece->bytes, piece->len};
 	if (piece->job.result < 0)
 		return strerrordesc_np(-piece->job.result);
 	if (piece->len == 0)
 		return "it ends too early: truncated";
-	return reason_of(load->keys, rdb_keys_read(load->keys, &in), text);
+	return reason_of(load->keys, rdb_keys_read(load->keys, in), text);
 }
 
 static void
@@ -172,10 +174,11 @@ rdb_load_act(struct repl_lcore *first)
 		return;
 	const struct file_piece *piece = file_pieces_next(&first->node->pieces);
 	char text[REASON_MAX];
-	const char *reason = take_in(load, piece, text);
+	struct span rest = file_pieces_rest(&first->node->pieces), in = rest;
+	const char *reason = take_in(load, piece, &in, text);
 	tell_maker(first);
-	atomic_fetch_add_explicit(&load->taken_in, piece->len, memory_order_relaxed);
-	file_pieces_used(&first->node->pieces);
+	atomic_fetch_add_explicit(&load->taken_in, rest.len - in.len, memory_order_relaxed);
+	file_pieces_used(&first->node->pieces, in.len);
 	if (reason != NULL)
 		refuse(load, reason);
 	if (reason != NULL || load->keys->done) {

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/ipc/barrier.h"
 #include "app/store/slot_table.h"
 
 /* Nearly every key takes more bytes of a snapshot, together with its value. */
@@ -222,11 +223,11 @@ load_from_file(struct repl_lcore *l)
 	const struct file_piece *piece = file_pieces_next(file);
 	if (piece == NULL)
 		return NULL;
-	struct span in = {piece->bytes, piece->len};
+	struct span in = file_pieces_rest(file);
 	const char *reason = piece->job.result < 0 ? "the primary's snapshot cannot be read back"
 			     : piece->len == 0     ? "the primary's snapshot ends too early"
 						   : take_keys(l, &in);
-	file_pieces_used(file);
+	file_pieces_used(file, in.len);
 	if (reason != NULL || !l->sync->keys.done)
 		return reason;
 	file_pieces_end(file);
@@ -246,6 +247,7 @@ sync_load(struct repl_lcore *l)
 	if (s->payload == PAYLOAD_IN_FILE) {
 		file_pieces_rewind(&l->node->pieces);
 		replace_keys(l, PAYLOAD_FROM_FILE);
+		s->keys.in_steps = !l->node->barrier->shares_cores;
 	}
 	return s->payload == PAYLOAD_FROM_FILE ? load_from_file(l) : NULL;
 }

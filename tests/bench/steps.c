@@ -9,8 +9,7 @@
  * than any step, but hit other steps each time. So the whole sequence runs ROUNDS times and the
  * shortest time of each step counts; "once" is the longest time in any round.
  * With "stream" the other types are left out.
- * Status 1: a step took longer than LONGEST_US, if that is given. Loading is shown but not judged:
- * it takes a whole piece of the file at a time, while clients get -LOADING.
+ * Status 1: a step took longer than LONGEST_US, if that is given.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -254,6 +253,7 @@ run_load(struct bench *b, unsigned phase)
 	bool good = true;
 	size_t at = 0;
 	rdb_keys_init(&keys, b->server, &b->arena, b->file_len);
+	keys.in_steps = true;
 	for (uint32_t step = 0; good && !keys.done && at < b->file_len; step++) {
 		struct span in = {b->file + at, RTE_MIN(FILE_PIECE_SIZE, b->file_len - at)};
 		uint64_t begun = rte_rdtsc();
@@ -322,12 +322,10 @@ report(const struct bench *b, unsigned long longest_us)
 		}
 		printf("%-20s %9u %9.1f %11.1f %9.1f\n", phases[phase].name, b->steps[phase],
 		       sum / b->steps[phase], longest, b->once[phase]);
-		good &= longest_us == 0 || phases[phase].work == LOAD ||
-			longest <= (float)longest_us;
+		good &= longest_us == 0 || longest <= (float)longest_us;
 	}
 	if (longest_us > 0)
-		printf("%s: no step longer than %lu us; loading is not judged\n",
-		       good ? "ok" : "NOT MET", longest_us);
+		printf("%s: no step longer than %lu us\n", good ? "ok" : "NOT MET", longest_us);
 	return good;
 }
 

@@ -94,9 +94,11 @@ START_TEST(what_was_written_is_read_and_the_file_is_removed)
 			turn(f);
 			continue;
 		}
-		for (size_t i = 0; i < piece->len; i++)
-			wrong += piece->bytes[i] != byte_at(at++);
-		file_pieces_used(f);
+		struct span rest = file_pieces_rest(f);
+		size_t left = rest.len / 3; /* a piece is used in several steps */
+		for (size_t i = 0; i < rest.len - left; i++)
+			wrong += rest.at[i] != byte_at(at++);
+		file_pieces_used(f, left);
 	}
 	ck_assert_uint_eq(at, SIZE);
 	ck_assert_uint_eq(wrong, 0);
