@@ -1,7 +1,7 @@
 /* cluster/nodes_file.c - reading nodes.conf takes two passes: the first gives every node its place,
  * so that a line may name a node whose own line comes later; the second fills them. Nothing is
  * repaired: Redis lets the second of two owners of a slot win by order of lines and reads numbers
- * up to the first odd character; whoever edited such a file wants to know.
+ * up to the first odd character; an operator who edited such a file wants to know.
  */
 #include "cluster/nodes_file.h"
 
@@ -361,8 +361,8 @@ read_slots(struct reader *r, struct span word, uint32_t node)
 	return NODES_FILE_OK;
 }
 
-/* Fields five to seven: ping sent, pong received, config epoch. Of the times only whether there
- * is one matters (RULES.md B10). */
+/* Fields five to seven: ping sent, pong received, config epoch. It only matters whether a time
+ * is set (RULES.md B10). */
 static enum nodes_file_status
 read_numbers(const struct reader *r, const struct span *words, struct node *n)
 {
@@ -403,7 +403,7 @@ read_role(struct reader *r, struct span word, uint32_t node, uint16_t flags)
 	if (status != NODES_FILE_OK || (flags & NODE_REPLICA) == 0)
 		return status;
 	view_set_role(c, node, true, primary);
-	/* Who has replicas may get more (RULES.md A36). */
+	/* A primary that has replicas may get more (RULES.md A36). */
 	if (primary != NODE_NONE && node_is_primary(&c->nodes[primary]))
 		c->nodes[primary].flags |= NODE_MIGRATE_TO;
 	return NODES_FILE_OK;

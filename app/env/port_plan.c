@@ -21,8 +21,8 @@
 /* Many drivers free a sent mbuf only when its place in the ring is used again, so a ring holds as
  * many as it is long, and each lcore's cache and queues hold some more. */
 #define CONTROL_MBUFS_SPARE 4096
-/* Of a frame that the device cuts into TCP segments. Linux does not give a device more pieces, so
- * some take no more, whatever they report. */
+/* The most mbufs in a frame that the device cuts into TCP segments. Linux does not give a device
+ * more pieces, so some take no more, whatever they report. */
 #define LONG_FRAME_MBUFS    17
 #define CONTROL_MBUFS_LCORE 1408 /* 384 in the cache, 512 in a stack, 512 that wait for a queue */
 

@@ -49,7 +49,7 @@ struct port_plan {
 	bool removal_events;       /* the driver tells when its device goes away */
 	bool rx_checksums_ignored; /* software verifies them, whatever the flags say */
 	bool tx_tcp_checksum;
-	/* Of a frame that the device cuts into TCP segments; 0: it does not. */
+	/* The most mbufs in a frame that the device cuts into TCP segments; 0: it does not. */
 	uint16_t tx_mbufs_max;
 	uint32_t data_mbufs, control_mbufs;
 	uint16_t mbuf_data_size; /* with headroom */

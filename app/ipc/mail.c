@@ -21,7 +21,7 @@
 
 _Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four bytes");
 _Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
-_Static_assert((MAIL_NEWS_SIZE & (MAIL_NEWS_SIZE - 1)) == 0, "likewise");
+_Static_assert((MAIL_NEWS_SIZE & (MAIL_NEWS_SIZE - 1)) == 0, "rte_ring wants a power of two");
 
 struct pile { /* taken out of one ring, not handed out yet */
 	unsigned next, count;

@@ -22,7 +22,7 @@
 
 #define MAIL_LCORES_MAX       16         /* control and fifteen data lcores */
 #define MAIL_RING_SIZE        1024       /* a power of two; one less fits */
-#define MAIL_NEWS_SIZE        1024       /* likewise, for MAIL_MESSAGES; if full, M4 is void */
+#define MAIL_NEWS_SIZE        1024       /* for MAIL_MESSAGES; M4 holds until it is full */
 #define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
 
 enum mail_kind {
@@ -81,7 +81,7 @@ bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mai
 	       uint64_t a, uint64_t b);
 /* Called by lcore to: at most max mails, the oldest first. Not MAIL_MESSAGES. */
 unsigned mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max);
-/* Likewise, MAIL_MESSAGES only; and how many there are. Each costs one load when there are none. */
+/* These count and receive MAIL_MESSAGES only. Each costs one load when there are none. */
 unsigned mail_news_count(const struct mailboxes *mailboxes, unsigned to);
 unsigned mail_receive_news(struct mailboxes *mailboxes, unsigned to, struct mail *out,
 			   unsigned max);

@@ -240,8 +240,8 @@ data_hold_others(void *data_lcore)
 {
 	struct data_lcore *d = data_lcore;
 	struct barrier *barrier = d->serve.of.barrier;
-	/* Who acts before us may change the same keys: what this turn's commands did to them so far
-	 * comes first in the stream. */
+	/* An lcore that acts before us may change the same keys, so the writes of this turn must
+	 * come first in the stream. */
 	if (d->repl.node != NULL)
 		repl_flush(&d->repl);
 	if (!barrier_take(barrier, d->index)) {
@@ -265,7 +265,7 @@ data_lend_others(void *data_lcore, unsigned member)
 		repl_settle_others(&d->repl);
 }
 
-/* Of other lcores' clients. All other mail is read when the script has ended. */
+/* Answers other lcores' clients with -BUSY. All other mail is read when the script has ended. */
 static void
 refuse_calls(struct data_lcore *d)
 {

@@ -47,7 +47,7 @@ struct node {
 	uint8_t hash_secret[16];
 	_Atomic uint32_t clients;
 	struct stack *control_stack;  /* the cluster bus; NULL: no cluster */
-	struct cluster_node *cluster; /* likewise */
+	struct cluster_node *cluster; /* NULL: no cluster */
 	struct control_calls control_calls;
 	struct rewrite rewrite;
 	struct repl_facts repl_facts;

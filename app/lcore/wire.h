@@ -36,7 +36,7 @@
 #define WIRE_ASLEEP_US  5000
 
 struct wire_counters { /* written by its lcore */
-	/* received: from the port, whoever owns the frames; ARP is not handed on, but copied. */
+	/* received: from the port, for any lcore; ARP is not handed on, but copied. */
 	_Atomic uint64_t received, handed_on, ring_full, outbox_full;
 	_Atomic uint64_t stale_polls; /* of others' queues, whose lcores are busy */
 	_Atomic uint64_t locked;      /* another lcore had the queue */

@@ -46,7 +46,7 @@ chunk_of(struct rte_mbuf *m)
 	return (struct chunk *)rte_mbuf_to_priv(m);
 }
 
-/* Makes a label the element of a queue of mbufs. Of what it returns only chunk_of() may be used. */
+/* Makes a label the element of a queue of mbufs. The result is valid only for chunk_of(). */
 static inline struct rte_mbuf *
 chunk_label(void *label)
 {

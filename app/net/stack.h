@@ -187,9 +187,9 @@ void conn_reference_labelled(struct conn *conn, struct conn_label *label, struct
 bool conn_has_its_share(const struct conn *conn);
 /* Unacknowledged and unsent bytes. */
 uint32_t conn_queued(const struct conn *conn);
-/* Of those: not sent once yet. */
+/* Returns how many of the queued bytes have never been sent. */
 uint32_t conn_unsent(const struct conn *conn);
-/* Memory that holds them. */
+/* Returns the size of the memory that holds the queued bytes. */
 uint64_t conn_queue_memory(const struct conn *conn);
 
 /* The state of a connection, for operators. Times in microseconds, the rest in bytes or

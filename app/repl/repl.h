@@ -66,7 +66,7 @@ struct repl {
 	unsigned snapshot_shares;         /* not complete yet; used by the sender */
 	_Atomic bool snapshot_unwanted;   /* its replicas have gone */
 	unsigned half_of; /* used by the sender: lcore whose last record is incomplete; 0: none */
-	struct remote_parts joining; /* likewise: parts of others, until it is complete */
+	struct remote_parts joining; /* other lcores' parts, kept until it is complete */
 	struct rdb_file file;        /* while file.taking, the snapshot is for it */
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
@@ -112,8 +112,8 @@ struct repl_lcore {
 	bool other_shard;               /* with role_changed: our keys are not from its history */
 	bool emptied;                   /* CLUSTER RESET of a replica */
 	uint32_t roles;                 /* changes of role that were asked so far */
-	uint64_t resume_us;             /* likewise: the pause until then is over; 0: none is */
-	bool leave_asked;               /* likewise: after SIGTERM or SIGINT */
+	uint64_t resume_us;             /* the pause until then is over; 0: none is */
+	bool leave_asked;               /* SIGTERM or SIGINT has come */
 	unsigned leave_words;           /* its flags, as for SHUTDOWN */
 	_Atomic uint64_t changes;       /* of its keys, as of its last repl_flush() */
 	/* One more than the stream offset up to which the most advanced of its replicas has been

@@ -139,7 +139,7 @@ base_pairs(lua_State *L)
 	return 3;
 }
 
-/* Of a locked table, that of the table it shows, locked. Texts have one, too. */
+/* For a locked table, returns the locked metatable of the table it shows. Strings have one, too. */
 static int
 base_getmetatable(lua_State *L)
 {
@@ -176,8 +176,8 @@ base_setmetatable(lua_State *L)
 	return 1;
 }
 
-/* Upvalue: a function of the library table. Of its first argument it would see, and write, the
- * empty table. */
+/* Wraps a function of the library table, its upvalue. Given a locked table, that would read and
+ * write the empty proxy. */
 static int
 table_unlocked(lua_State *L)
 {
