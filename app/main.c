@@ -165,7 +165,7 @@ wants_help(int argc, char **argv)
 
 /* Opens telemetry and packet capture, and logs whether they work. */
 static void
-open_to_inspection(struct node *node)
+open_to_inspection(struct local_node *node)
 {
 	int rc = telemetry_open(node);
 	if (rc < 0)
@@ -207,14 +207,14 @@ tell_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 
 struct process { /* too large for the stack */
 	struct port port;
-	struct node node;
+	struct local_node node;
 };
 
 static int
 run_node(struct process *process, struct config *config, struct service *service,
 	 const struct eal_lcores *lcores)
 {
-	struct node *node = &process->node;
+	struct local_node *node = &process->node;
 	char error[ERROR_MAX];
 	int status = EXIT_FAILURE;
 	if (!start_port(config, lcores, &process->port, error))

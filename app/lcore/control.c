@@ -56,7 +56,7 @@ control_signals_install(void)
 
 /* If a ring is full, the next turn tries again. */
 static void
-post_stops(struct node *node)
+post_stops(struct local_node *node)
 {
 	for (unsigned i = 0; node->stop_owed >> i != 0; i++)
 		if ((node->stop_owed >> i & 1) != 0 &&
@@ -65,7 +65,7 @@ post_stops(struct node *node)
 }
 
 static void
-stop(struct node *node)
+stop(struct local_node *node)
 {
 	if (node->stopping)
 		return;
@@ -80,7 +80,7 @@ stop(struct node *node)
 /* A signal asks data lcore 1 to save the keys and end the node. SIGINT while that is under way ends
  * the node at once, without the save. */
 static void
-read_signals(struct node *node, int fd)
+read_signals(struct local_node *node, int fd)
 {
 	struct signalfd_siginfo info;
 	while (read(fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
@@ -102,7 +102,7 @@ read_signals(struct node *node, int fd)
 
 /* Reports how a shutdown gets on, in redis-server's words. */
 static void
-tell_departure(struct node *node)
+tell_departure(struct local_node *node)
 {
 	uint64_t news = atomic_load_explicit(&node->repl->leave.news, memory_order_relaxed);
 	if (news == node->leave_told)
@@ -129,7 +129,7 @@ tell_departure(struct node *node)
 /* Replaces control's copy of the configuration by the one that a data lcore sent after CONFIG
  * SET. */
 static void
-take_config(struct node *node, struct config *changed)
+take_config(struct local_node *node, struct config *changed)
 {
 	char title[SERVICE_TITLE_MAX];
 	config_free(node->config);
@@ -142,7 +142,7 @@ take_config(struct node *node, struct config *changed)
 }
 
 void
-control_ready(const struct node *node)
+control_ready(const struct local_node *node)
 {
 	log_notice("Ready to accept connections");
 	service_notify(node->service, "STATUS=Ready to accept connections\nREADY=1\n");
@@ -151,7 +151,7 @@ control_ready(const struct node *node)
 /* The RDB file has been read: the node begins to serve. After an error it stops, since keys would
  * be missing. */
 static void
-end_loading(struct node *node)
+end_loading(struct local_node *node)
 {
 	const struct rdb_load *load = &node->repl->load;
 	if (load->error[0] != '\0') {
@@ -172,7 +172,7 @@ end_loading(struct node *node)
 }
 
 static void
-on_mail(struct node *node, const struct mail *mail)
+on_mail(struct local_node *node, const struct mail *mail)
 {
 	if (mail->kind == MAIL_STOPPED) {
 		node->stopped_count++;
@@ -192,7 +192,7 @@ on_mail(struct node *node, const struct mail *mail)
 }
 
 static void
-read_mail(struct node *node)
+read_mail(struct local_node *node)
 {
 	struct mail mails[CONTROL_MAILS];
 	unsigned n = mail_receive_news(node->mailboxes, 0, mails, CONTROL_MAILS / 2);
@@ -205,7 +205,7 @@ read_mail(struct node *node)
 
 /* Writes the log lines of data lcores, and looks whether packet buffers run short. */
 static void
-tell_news(struct node *node, uint64_t now_us)
+tell_news(struct local_node *node, uint64_t now_us)
 {
 	for (unsigned i = 0; i < node->data_count; i++)
 		notes_tell(&node->data[i]->notes);
@@ -215,7 +215,7 @@ tell_news(struct node *node, uint64_t now_us)
 /* Without its port nobody hears this node, and it could not say so: it saves its keys if it has
  * save points, and ends. */
 static void
-look_at_port(struct node *node, uint64_t now_us)
+look_at_port(struct local_node *node, uint64_t now_us)
 {
 	enum port_loss loss = port_watch_turn(&node->port->watch, now_us);
 	if (loss == PORT_HERE || node->failed)
@@ -230,7 +230,7 @@ look_at_port(struct node *node, uint64_t now_us)
 
 /* One turn of the bus's stack. True: there was something to do. */
 static bool
-turn_stack(struct node *node, uint64_t now_us)
+turn_stack(struct local_node *node, uint64_t now_us)
 {
 	struct stack *stack = node->control_stack;
 	struct rte_mbuf *frames[CONTROL_BURST];
@@ -251,7 +251,7 @@ turn_stack(struct node *node, uint64_t now_us)
 
 /* Resets every bus link, so that peers notice at once that this node has ended. */
 void
-control_end(struct node *node)
+control_end(struct local_node *node)
 {
 	struct rte_mbuf *frames[CONTROL_BURST];
 	if (node->control_stack == NULL)
@@ -269,7 +269,7 @@ control_end(struct node *node)
 static bool
 work_is_waiting(void *control_node)
 {
-	const struct node *node = control_node;
+	const struct local_node *node = control_node;
 	return mail_waiting(node->mailboxes, 0) || rewrite_waiting(&node->rewrite) ||
 	       (node->control_stack != NULL &&
 		(wire_waiting(&node->wire, 0) || cluster_node_waiting(node->cluster) ||
@@ -278,7 +278,7 @@ work_is_waiting(void *control_node)
 
 /* Sleeps until the next deadline or tick. */
 static void
-rest(struct node *node, uint64_t now_us)
+rest(struct local_node *node, uint64_t now_us)
 {
 	uint64_t sleep_us = CONTROL_NEWS_US;
 	if (node->control_stack != NULL) {
@@ -303,21 +303,21 @@ preemptions(void)
 /* Reports how long a turn took, unless the thread was preempted meanwhile. Time that the turn
  * itself waited, for a disk say, counts. */
 static void
-account(struct node *node, uint64_t started_us, long preempted_before)
+account(struct local_node *node, uint64_t started_us, long preempted_before)
 {
 	if (node->cluster != NULL && preemptions() == preempted_before)
 		cluster_node_turned(node->cluster, clock_now_us(&node->clock) - started_us);
 }
 
 void
-control_begin(struct node *node)
+control_begin(struct local_node *node)
 {
 	if (node->control_stack != NULL)
 		stack_announce(node->control_stack);
 }
 
 void
-control_turn(struct node *node)
+control_turn(struct local_node *node)
 {
 	uint64_t now_us = clock_now_us(&node->clock);
 	long preempted = node->cluster != NULL ? preemptions() : 0;
@@ -345,7 +345,7 @@ control_turn(struct node *node)
 }
 
 bool
-control_open(struct node *node)
+control_open(struct local_node *node)
 {
 	sigset_t set;
 	signals_of_interest(&set);
@@ -358,7 +358,7 @@ control_open(struct node *node)
 }
 
 int
-control_run(struct node *node)
+control_run(struct local_node *node)
 {
 	control_begin(node);
 	while (node->stopped_count < node->data_count) {

@@ -3,7 +3,7 @@
 #pragma once
 #include <stdbool.h>
 
-struct node;
+struct local_node;
 
 /* SIGTERM and SIGINT ask for an orderly end, SIGPIPE is ignored. Once per process, before any lcore
  * is launched. 0 or negative errno. */
@@ -11,13 +11,13 @@ int control_signals_install(void);
 /* The parts of control_run(), for a caller with a loop of its own (tests/sim/node): control_begin()
  * before the first turn, control_end() after the last. control_turn() sleeps if it had nothing to
  * do. */
-void control_begin(struct node *node);
-void control_turn(struct node *node);
-void control_end(struct node *node);
+void control_begin(struct local_node *node);
+void control_turn(struct local_node *node);
+void control_end(struct local_node *node);
 /* Makes signals readable. False: that failed, and the log says why. Then no data lcore may be
  * launched, since no signal could end it. */
-bool control_open(struct node *node);
+bool control_open(struct local_node *node);
 /* Tells the log and the service manager that the node accepts connections. */
-void control_ready(const struct node *node);
+void control_ready(const struct local_node *node);
 /* Runs until all data lcores have stopped. Returns the exit status. */
-int control_run(struct node *node);
+int control_run(struct local_node *node);

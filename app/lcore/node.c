@@ -38,7 +38,7 @@
 #define NODE_PORT_WSCALE   7
 
 static void
-stack_settings(const struct node *node, unsigned lcore, struct stack_config *out)
+stack_settings(const struct local_node *node, unsigned lcore, struct stack_config *out)
 {
 	const struct config *config = node->config;
 	const struct port *port = node->port;
@@ -77,7 +77,8 @@ stack_settings(const struct node *node, unsigned lcore, struct stack_config *out
 
 /* lcore 0 is control, whose stack carries the cluster bus. */
 static int
-create_stack(struct node *node, unsigned lcore, struct stack **out, char error[NODE_ERROR_MAX])
+create_stack(struct local_node *node, unsigned lcore, struct stack **out,
+	     char error[NODE_ERROR_MAX])
 {
 	struct stack_config config;
 	char name[32];
@@ -148,7 +149,7 @@ forget_syncs(void *repl_lcore)
 
 /* Snapshots and the replication stream. */
 static int
-create_replication(struct node *node, char error[NODE_ERROR_MAX])
+create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	struct prng prng;
 	uint64_t seed, backlog = repl_backlog(node->config);
@@ -212,7 +213,7 @@ sleep_us(uint64_t us)
 }
 
 static int
-create_server(struct node *node, struct data_lcore *d, char error[NODE_ERROR_MAX])
+create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERROR_MAX])
 {
 	struct server_options options = {
 		.config = node->config,
@@ -266,7 +267,7 @@ create_server(struct node *node, struct data_lcore *d, char error[NODE_ERROR_MAX
 }
 
 static int
-create_impair(struct node *node, struct data_lcore *d, char error[NODE_ERROR_MAX])
+create_impair(struct local_node *node, struct data_lcore *d, char error[NODE_ERROR_MAX])
 {
 	struct impair_config config;
 	if (node->config->net_impair[0] == '\0')
@@ -280,7 +281,7 @@ create_impair(struct node *node, struct data_lcore *d, char error[NODE_ERROR_MAX
 }
 
 static int
-create_data_lcore(struct node *node, unsigned i, char error[NODE_ERROR_MAX])
+create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX])
 {
 	struct data_lcore *d = rte_zmalloc_socket("data lcore", sizeof(*d), RTE_CACHE_LINE_SIZE,
 						  node->port->socket_id);
@@ -340,7 +341,7 @@ create_data_lcore(struct node *node, unsigned i, char error[NODE_ERROR_MAX])
 }
 
 static int
-create_cluster(struct node *node, char error[NODE_ERROR_MAX])
+create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	struct cluster_node_options options = {
 		.number = node->port->id,
@@ -371,7 +372,7 @@ create_cluster(struct node *node, char error[NODE_ERROR_MAX])
 }
 
 static int
-create_idles(struct node *node, char error[NODE_ERROR_MAX])
+create_idles(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	int rc = idle_init(&node->control_idle);
 	idle_sleep_at_once(&node->control_idle);
@@ -401,7 +402,7 @@ bus_port(const struct config *config)
 
 /* Opens the RDB file with the saved keys. Data lcore 1 reads it, once it runs. */
 static int
-open_file(struct node *node, char error[NODE_ERROR_MAX])
+open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	struct repl *repl = node->repl;
 	struct repl_lcore *first = &node->data[0]->repl;
@@ -414,7 +415,7 @@ open_file(struct node *node, char error[NODE_ERROR_MAX])
 }
 
 int
-node_create(struct node *node, struct config *config, struct port *port,
+node_create(struct local_node *node, struct config *config, struct port *port,
 	    const struct eal_lcores *lcores, char error[NODE_ERROR_MAX])
 {
 	memset(node, 0, sizeof(*node));
@@ -467,7 +468,7 @@ node_create(struct node *node, struct config *config, struct port *port,
 }
 
 int
-node_run(struct node *node)
+node_run(struct local_node *node)
 {
 	/* read before data lcore 1 runs, which changes it */
 	bool loads = node->repl->load.under_way;
@@ -494,7 +495,7 @@ node_run(struct node *node)
 }
 
 void
-node_destroy(struct node *node)
+node_destroy(struct local_node *node)
 {
 	if (node->repl != NULL) {
 		rdb_file_close(&node->repl->file);

@@ -27,7 +27,7 @@
 
 struct service; /* app/env/service.h */
 
-struct node {
+struct local_node {
 	struct config *config;
 	const struct service *service; /* told when the node is ready; NULL: there is none */
 	struct port *port;
@@ -71,11 +71,11 @@ struct node {
 
 /* The port must be started, and the configuration final. Returns 0, or negative errno with one line
  * in error. */
-int node_create(struct node *node, struct config *config, struct port *port,
+int node_create(struct local_node *node, struct config *config, struct port *port,
 		const struct eal_lcores *lcores, char error[NODE_ERROR_MAX]);
 /* Runs until SIGTERM, SIGINT or SHUTDOWN. Returns the process's exit status. */
-int node_run(struct node *node);
-void node_destroy(struct node *node);
+int node_run(struct local_node *node);
+void node_destroy(struct local_node *node);
 
 /* Implementations of struct server_hooks: lines of INFO, memory and traffic of this lcore, and the
  * TCP fields of a session's line in CLIENT LIST. */
@@ -93,5 +93,5 @@ void stack_drops_each(const struct stack_counters *counters, stack_drop_teller *
 
 /* telemetry.c: /pollis/... for dpdk-telemetry.py, for one node of the process. Call
  * telemetry_close() before node_destroy(). */
-int telemetry_open(struct node *node);
+int telemetry_open(struct local_node *node);
 void telemetry_close(void);

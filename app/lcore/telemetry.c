@@ -30,8 +30,8 @@
 /* The library passes no owner to what it calls, so the node is kept here: the one
  * exception to "a node is a struct". */
 struct told {
-	_Atomic(struct node *) node; /* NULL: no node, or it is about to go */
-	_Atomic unsigned readers;    /* callbacks that are using node */
+	_Atomic(struct local_node *) node; /* NULL: no node, or it is about to go */
+	_Atomic unsigned readers;          /* callbacks that are using node */
 };
 
 static struct told *
@@ -43,7 +43,7 @@ told(void)
 
 /* The node stays until end_reading(). Both accesses are sequentially consistent, so either
  * telemetry_close() sees the reader, or the reader sees no node. */
-static const struct node *
+static const struct local_node *
 begin_reading(void)
 {
 	atomic_fetch_add(&told()->readers, 1);
@@ -60,7 +60,7 @@ end_reading(int rc)
 static int
 tell_info(const char *command, const char *params, struct rte_tel_data *out)
 {
-	const struct node *node = begin_reading();
+	const struct local_node *node = begin_reading();
 	(void)command, (void)params;
 	rte_tel_data_start_dict(out);
 	if (node == NULL)
@@ -86,9 +86,9 @@ tell_info(const char *command, const char *params, struct rte_tel_data *out)
 /* Gives a dict with an entry for each data lcore, which tell() fills. */
 static int
 tell_each(struct rte_tel_data *out,
-	  void (*tell)(const struct node *, unsigned, struct rte_tel_data *))
+	  void (*tell)(const struct local_node *, unsigned, struct rte_tel_data *))
 {
-	const struct node *node = begin_reading();
+	const struct local_node *node = begin_reading();
 	char name[16];
 	rte_tel_data_start_dict(out);
 	for (unsigned i = 0; node != NULL && i < node->data_count; i++) {
@@ -104,7 +104,7 @@ tell_each(struct rte_tel_data *out,
 }
 
 static void
-lcore_dict(const struct node *node, unsigned i, struct rte_tel_data *out)
+lcore_dict(const struct local_node *node, unsigned i, struct rte_tel_data *out)
 {
 	const struct data_lcore *d = node->data[i];
 	const struct data_counters *c = &d->counters;
@@ -134,7 +134,7 @@ tell_lcores(const char *command, const char *params, struct rte_tel_data *out)
 }
 
 static void
-connections_dict(const struct node *node, unsigned i, struct rte_tel_data *out)
+connections_dict(const struct local_node *node, unsigned i, struct rte_tel_data *out)
 {
 	const struct stack *stack = node->data[i]->stack;
 	const struct stack_counters *s = stack_counters(stack);
@@ -167,7 +167,7 @@ drop_entry(void *out, const char *name, uint64_t count)
 static int
 tell_drops(const char *command, const char *params, struct rte_tel_data *out)
 {
-	const struct node *node = begin_reading();
+	const struct local_node *node = begin_reading();
 	struct stack_counters s = {0};
 	struct wire_counters wire = {0};
 	uint64_t tx_lost = 0;
@@ -225,7 +225,7 @@ add_range(const struct slot_table *table, unsigned first, unsigned last, uint32_
 static int
 tell_slots(const char *command, const char *params, struct rte_tel_data *out)
 {
-	const struct node *node = begin_reading();
+	const struct local_node *node = begin_reading();
 	char name[RTE_MEMZONE_NAMESIZE];
 	snprintf(name, sizeof(name), SLOT_TABLE_ZONE, node != NULL ? node->port->id : 0u);
 	const struct rte_memzone *zone = rte_memzone_lookup(name);
@@ -262,7 +262,7 @@ static const struct {
 };
 
 int
-telemetry_open(struct node *node)
+telemetry_open(struct local_node *node)
 {
 	int rc = 0;
 	atomic_store(&told()->node, node);

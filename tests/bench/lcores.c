@@ -66,7 +66,7 @@ struct bench {
 	struct config config;
 	struct bench_options options;
 	struct port port;
-	struct node node;
+	struct local_node node;
 	struct pair pairs[MAIL_LCORES_MAX];
 	uint64_t loads;           /* so far */
 	_Atomic unsigned running; /* generators */

@@ -41,7 +41,7 @@ take_time(void)
 static void
 run_control(void *of)
 {
-	struct node *node = of;
+	struct local_node *node = of;
 	control_begin(node);
 	while (node->stopped_count < node->data_count) {
 		control_turn(node);

@@ -32,7 +32,7 @@ struct host {
 	bool alive, frozen;
 	unsigned boots;
 	char name[8], dir[128];
-	struct node node;
+	struct local_node node;
 	struct config config;
 	struct port port;
 	int tasks[HOST_LCORES_MAX + 1];

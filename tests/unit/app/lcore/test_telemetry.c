@@ -128,7 +128,7 @@ ask(void *answer)
 
 START_TEST(the_node_stays_until_an_answer_is_made)
 {
-	struct node *node = calloc(1, sizeof(*node));
+	struct local_node *node = calloc(1, sizeof(*node));
 	struct data_lcore *lcore = aligned_alloc(64, (sizeof(*lcore) + 63) / 64 * 64);
 	struct rte_tel_data answer;
 	pthread_t asks;
