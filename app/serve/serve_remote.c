@@ -1,4 +1,4 @@
-/* app/serve/away.c - commands that run on another lcore, or in the barrier:
+/* app/serve/serve_remote.c - commands that run on another lcore, or in the barrier:
  * remote calls out, replies back.
  *
  * The mail that carries a remote call is the only thing that moves: arguments are read where they
