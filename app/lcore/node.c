@@ -34,7 +34,7 @@
 #define NODE_CONN_SPARE    128
 #define SLEEP_PIECE_US     1000000u
 #define NODE_TIME_WAIT_MAX 65536
-#define NODE_BUS_CONN_MAX  4096 /* two links to each of about 2,000 nodes */
+#define NODE_BUS_CONN_MIN  4096u
 #define NODE_PORT_WSCALE   7
 
 static void
@@ -43,6 +43,8 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 	const struct config *config = node->config;
 	const struct port *port = node->port;
 	bool impaired = config->net_impair[0] != '\0';
+	/* As many as the bus has places for links (bus.h). */
+	uint32_t bus_conns = RTE_MAX(NODE_BUS_CONN_MIN, 4 * config->cluster_nodes_max);
 	*out = (struct stack_config){
 		.host = {.address = config->ip,        .netmask = config->netmask},
 		.gateway = config->gateway,
@@ -55,7 +57,7 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 		.segmentation = { .mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
                          .prepare = port_prepare_long,
                          .device = node->port},
-		.conn_max = lcore == 0 ? NODE_BUS_CONN_MAX : config->maxclients + NODE_CONN_SPARE,
+		.conn_max = lcore == 0 ? bus_conns : config->maxclients + NODE_CONN_SPARE,
 		.time_wait_max = NODE_TIME_WAIT_MAX / (lcore == 0 ? 16 : node->data_count),
 		.source_max = lcore == 0 ? 0 : config->net_source_max,
 		.socket_id = port->socket_id,
