@@ -34,7 +34,7 @@ void serve_pump(struct serve *serve, struct client *client);
 /* The client goes on with what it has sent in the next turn. */
 void serve_put_off(struct client *client);
 
-/* serve_remote.c. Runs a remote call's calls here. False: it waits for a key, and is answered later. */
+/* serve_remote.c. Runs the calls here. False: it waits for a key, and is answered later. */
 bool serve_remote_call(struct serve *serve, struct remote_call *p);
 /* The remote call's client has left (remote_call.h Q3). */
 void serve_leave(struct serve *serve, struct remote_call *p);
