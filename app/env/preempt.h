@@ -6,7 +6,8 @@
  *
  * It uses restartable sequences (rseq(2)), for which glibc registers an area per thread. When the
  * kernel resumes a thread, it clears the sequence's address there unless the thread is inside the
- * sequence, and no thread ever is inside ours. Interruptions by a hypervisor are not seen.
+ * sequence, and no thread ever is inside ours. Interruptions by a hypervisor are not seen, nor
+ * on newer kernels those inside a system call. So it serves statistics, never correctness.
  */
 #pragma once
 #include <stdatomic.h>

@@ -14,13 +14,11 @@
 
 #define MAIL_BURST 8
 
-/* What was received while the kernel ran something else must not be judged by the time before that:
- * a key could be read that has expired. */
+/* The kernel may have run something else since the turn began. What was received meanwhile must not
+ * be judged by the time before that: a key could be read that has expired. */
 static void
 correct_time(struct data_lcore *d, uint64_t *now_us)
 {
-	if (likely(preempt_none()))
-		return;
 	*now_us = clock_now_us(d->clock);
 	server_set_time(d->server, clock_unix_ms(d->clock, *now_us), *now_us);
 }
@@ -49,7 +47,8 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	struct rte_mbuf *frames[DATA_BURST];
 	uint16_t left, done = 0;
 	unsigned work = receive(d, frames, &left, *turn_us);
-	correct_time(d, turn_us);
+	if (left > 0)
+		correct_time(d, turn_us);
 	uint64_t now_us = *turn_us;
 	/* Published messages, requests for the barrier, and commands that a pause held back are
 	 * older than these frames, so they go first. */
@@ -172,9 +171,9 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 	while (n == MAIL_BURST && count < DATA_MAILS) {
 		count += read_late_mail(d, *now_us);
 		n = mail_receive(d->mailboxes, d->index, mails, MAIL_BURST);
-		correct_time(d, now_us);
 		if (n == 0)
 			break;
+		correct_time(d, now_us);
 		serve_hear(&d->serve); /* before those commands run (mail.h M4) */
 		serve_prefetch_mail(&d->serve, mails, n);
 		for (unsigned i = 0; i < n; i++)

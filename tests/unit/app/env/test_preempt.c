@@ -1,21 +1,35 @@
 /* tests/unit/app/env/test_preempt.c - on its core all the time, or not. */
-#include <time.h>
+#include <signal.h>
+#include <sys/time.h>
 
 #include "app/env/preempt.h"
 #include "tests/unit/runner.h"
 
-START_TEST(who_sleeps_was_away)
+static volatile sig_atomic_t signals;
+
+static void
+count_signal(int number)
 {
-	const struct timespec moment = {.tv_nsec = 100000};
+	(void)number;
+	signals++;
+}
+
+START_TEST(a_signal_interrupts_the_thread)
+{
+	const struct timeval moment = {.tv_usec = 1000};
+	signal(SIGVTALRM, count_signal);
+	setitimer(ITIMER_VIRTUAL, &(struct itimerval){moment, moment}, NULL);
 	for (unsigned i = 0; i < 10; i++) {
 		preempt_watch();
-		nanosleep(&moment, NULL);
+		for (sig_atomic_t seen = signals; signals == seen;)
+			;
 		ck_assert(!preempt_none() || __rseq_size == 0);
 	}
+	setitimer(ITIMER_VIRTUAL, &(struct itimerval){0}, NULL);
 }
 END_TEST
 
-START_TEST(who_works_for_a_moment_was_there)
+START_TEST(a_moment_of_work_is_not_interrupted)
 {
 	unsigned kept = 0;
 	for (unsigned i = 0; i < 1000; i++) {
@@ -29,5 +43,6 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("preempt", who_sleeps_was_away, who_works_for_a_moment_was_there);
+	return RUN_CASES("preempt", a_signal_interrupts_the_thread,
+			 a_moment_of_work_is_not_interrupted);
 }
