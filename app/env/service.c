@@ -133,6 +133,9 @@ service_close(struct service *service)
 void
 service_title_prepare(int argc, char **argv)
 {
+	char *name = strdup(program_invocation_name); /* titles overwrite the original */
+	if (name != NULL)
+		program_invocation_name = name;
 	setproctitle_init(argc, argv, environ);
 }
 

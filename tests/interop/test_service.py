@@ -89,6 +89,8 @@ def supervised(folder, manager):
         client = lab.redis(password=PASSWORD)
         client.config_set("proc-title-template", "node {port}")
         wait("CONFIG SET changes the title", lambda: command_line(lab.node.pid) == f"node {PORT}")
+        client.config_set("proc-title-template", "{title} again")
+        wait("{title} is still the name of the program", lambda: command_line(lab.node.pid) == f"{BUILD}/app/pollis again")
         for n in range(1000):
             client.set(f"key{n}", "value")
         lab.node.send_signal(signal.SIGTERM)
