@@ -21,12 +21,13 @@ def move(lab, seed, until, told):
     while time.monotonic() < until:
         turn = time.monotonic() / TEXT_SECONDS
         text, when = f"{draw.choice((MOVE, MOVE_LATER))} -- {int(turn)}", "early" if turn % 1 < 0.6 else "late"
-        source, target = draw.sample(range(ACCOUNTS), 2)
+        # In one direction: scripts that wait for each other in a circle are a limit that the README names.
+        source, target = sorted(draw.sample(range(ACCOUNTS), 2))
         try:
             client.eval(text, 1, f"account:{source}", source, target, draw.randrange(1, 30), when)
             told["moves"] += 1
         except Exception as error:  # pylint: disable=broad-exception-caught
-            told["refused" if "Another script" in str(error) else str(error)] = told.get("refused", 0) + 1
+            told[str(error)] = 1
 
 
 def look(lab, until, told):
@@ -48,9 +49,8 @@ def main():
             thread.start()
         for thread in threads:
             thread.join()
-        refused = told.pop("refused", 0)
         check(set(told) == {"moves", "looks"} and told["moves"] > 100 and told["looks"] > 100, f"{told}")
-    print(f"{told['moves']} moves by scripts, {refused} refused, {told['looks']} looks that found all the money")
+    print(f"{told['moves']} moves by scripts, {told['looks']} looks that found all the money")
 
 
 if __name__ == "__main__":
