@@ -23,6 +23,7 @@ def info(lab, who):
 def write(lab, primary, command):
     """N in command: the number of the key."""
     ip, port = lab.address(primary)
+    lab.wait(lambda: "CLUSTERDOWN" not in lab.cli(primary, "EXISTS", "any"), f"{primary} serves", 10)  # not for 2 s after its start
     out = lab.tool("sh", "-c", f"seq 1 {KEYS} | sed 's/.*/{command.replace('N', '&')}/' | redis-cli -h {ip} -p {port} --pipe")
     check("errors: 0" in out, out)
 

@@ -21,7 +21,7 @@ ETH_P_ALL = 3
 REPEAT = 3
 SETTLE_SECONDS = 3
 BUSY = ["drop_tcp_seq", "drop_tcp_paws", "drop_tcp_duplicate"]  # on a busy machine the kernel sends again what was only late, and changes a flow's queue
-if SHAPE == "queues":
+if SHAPE != "one":  # frames also overtake each other when lcores poll a queue in turn
     BUSY.append("resets_sent")  # so a handshake's ACK may be read when its short connection has come and gone: it is a stranger's then
 NOISE_FRAMES = 3000
 ECHO_FRAMES = 3000

@@ -199,7 +199,7 @@ def hugepages_are_the_limit():
             good = sum(reply is True for reply in replies)
             refused += sum(isinstance(reply, redis.ResponseError) for reply in replies)
             stored += good
-            if refused > 500:
+            if refused > 500 and good == 0:  # every lcore has used up what it had
                 break
         check(refused > 500, f"{stored} values were stored and none refused")
         check(lab.alive(), f"the node ended: {lab.log()[-500:]}")

@@ -5,7 +5,7 @@
 #include "app/env/preempt.h"
 #include "tests/unit/runner.h"
 
-static volatile sig_atomic_t signals;
+static atomic_uint signals;
 
 static void
 count_signal(int number)
@@ -21,7 +21,7 @@ START_TEST(a_signal_interrupts_the_thread)
 	setitimer(ITIMER_VIRTUAL, &(struct itimerval){moment, moment}, NULL);
 	for (unsigned i = 0; i < 10; i++) {
 		preempt_watch();
-		for (sig_atomic_t seen = signals; signals == seen;)
+		for (unsigned seen = signals; signals == seen;)
 			;
 		ck_assert(!preempt_none() || __rseq_size == 0);
 	}

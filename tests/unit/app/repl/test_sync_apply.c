@@ -7,11 +7,11 @@
  */
 #include <check.h>
 #include <pthread.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "app/ipc/barrier.h"
+#include "app/ipc/relax.h"
 #include "app/repl/sync_state.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/cmd/server_fixture.h"
@@ -187,7 +187,7 @@ other_lcore(void *index)
 {
 	while (!atomic_load(&stops))
 		if (!barrier_visit(&barrier, (unsigned)(uintptr_t)index))
-			sched_yield();
+			relax_nap();
 	return NULL;
 }
 
@@ -214,7 +214,7 @@ begin(unsigned members)
 	ck_assert_ptr_nonnull(lcore.sync);
 	sync_burst_init(&lcore.sync->burst, 0, 0);
 	lcore.sync->buffer = story.text;
-	barrier_init(&barrier, members, false);
+	barrier_init(&barrier, members, true); /* the threads have no cores of their own */
 	atomic_store(&stops, false);
 	for (uintptr_t i = 2; i <= members; i++)
 		ck_assert_int_eq(pthread_create(&threads[i], NULL, other_lcore, (void *)i), 0);
