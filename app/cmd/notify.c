@@ -15,6 +15,7 @@ struct notice {
 	bool silent;           /* nothing that is told has happened to it, so far */
 	bool is_new;           /* it was not there before */
 	uint16_t done;         /* enum notify_done; 0: the command's name tells it */
+	uint32_t writes;       /* notify_count_write() */
 	uint32_t len;
 	uint8_t name[];
 };
@@ -380,6 +381,14 @@ notify_done(struct server *holder, struct span key, unsigned what)
 }
 
 void
+notify_count_write(struct server *holder, struct span key)
+{
+	struct notice *notice = find_notice(holder, key);
+	if (notice != NULL)
+		notice->writes++;
+}
+
+void
 notify_config_changed(struct server *server)
 {
 	const uint32_t ways = NOTIFY_KEYSPACE | NOTIFY_KEYEVENT;
@@ -432,6 +441,8 @@ tell_notices(struct server *server, const struct call *call, struct server *hold
 		if (n->done != 0)
 			tell_done(holder, n->done, name, e);
 		else
+			tell(holder, call, name, e);
+		for (uint32_t write = 1; write < n->writes; write++)
 			tell(holder, call, name, e);
 	}
 }

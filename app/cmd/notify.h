@@ -63,6 +63,8 @@ enum notify_done {
 	DONE_XGROUP_DELCONSUMER = 2048,
 };
 void notify_done(struct server *holder, struct span key, unsigned what);
+/* Called after each write by a command that may name a key twice: there is an event for each. */
+void notify_count_write(struct server *holder, struct span key);
 /* Notes a change of one of this member's keys, right before or after it happens. */
 void notify_note(struct server *holder, struct span name);
 void notify_miss(struct server *server, struct span key);

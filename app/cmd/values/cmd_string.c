@@ -270,6 +270,8 @@ set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 			server->feed.args = i; /* the pairs before it stay */
 			return false;
 		}
+		if (server->notices.classes != 0)
+			notify_count_write(holder_of(server, &key), call->argv[i]);
 	}
 	return true;
 }

@@ -90,6 +90,19 @@ START_TEST(a_key_whose_time_is_over_is_expired_and_what_follows_is_told_too)
 }
 END_TEST
 
+/* As redis-server 7.0.15 has it. */
+START_TEST(a_key_that_is_set_twice_has_two_events)
+{
+	struct session listener;
+	setup("E$", &listener);
+	say(d, "MSETNX foo 1 foo 2");
+	say(d, "MSET bar 1 bar 2");
+	ck_assert_str_eq(events, "__keyevent@0__:set foo;__keyevent@0__:set foo;"
+				 "__keyevent@0__:set bar;__keyevent@0__:set bar;");
+	teardown(&listener);
+}
+END_TEST
+
 /* bar is the first member's, foo the last's: inside the barrier one of them
  * acts, each tells of its own. */
 START_TEST(keys_of_all_members_are_told)
@@ -186,7 +199,7 @@ main(void)
 {
 	return RUN_CASES("notify", letters_are_read_and_shown_as_redis_does,
 			 a_key_whose_time_is_over_is_expired_and_what_follows_is_told_too,
-			 keys_of_all_members_are_told,
+			 a_key_that_is_set_twice_has_two_events, keys_of_all_members_are_told,
 			 a_command_with_very_many_keys_is_told_of_each,
 			 what_happens_to_fields_with_times_is_told);
 }
