@@ -27,6 +27,7 @@ NODE_TIMEOUT_MS = 30000  # under ThreadSanitizer a turn may take seconds
 PATIENCE_S = 90
 END_S = 90  # until the node has drained, saved and looked for leaks
 MEMORY_SPARE = 256 << 10  # histories of latencies, tables that have grown with the first load's keys
+FEED_KEPT = 256 << 10  # app/cmd/feed.c: each lcore keeps a buffer for replicas of up to this size, or has just given a larger one back
 MBUFS_SPARE = 64  # frames that the kernel sends on its own
 WAITING = 8  # clients that wait for keys when the node ends
 REPORT = re.compile(r"^SUMMARY: .*|^.*runtime error: .*|^\S+\.[ch]:\d+: \w+: .*", re.M)
@@ -135,7 +136,8 @@ class Run:
     def back(self, before):
         """What is in use has not grown. Some of it is given back in steps."""
         deadline = time.monotonic() + QUIET_S
-        while (now := self.in_use())[0] > before[0] + MEMORY_SPARE or now[1] > before[1] + MBUFS_SPARE:
+        spare = MEMORY_SPARE + (self.node.info("dpdk")["data_lcores"] * FEED_KEPT if self.cluster else 0)
+        while (now := self.in_use())[0] > before[0] + spare or now[1] > before[1] + MBUFS_SPARE:
             check(time.monotonic() < deadline,
                   f"in use without keys and clients: {before[0]} bytes and {before[1]} mbufs, after more load {now[0]} and {now[1]}")
             time.sleep(0.5)
