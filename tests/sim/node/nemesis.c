@@ -16,7 +16,7 @@
 #include "tests/sim/node/world.h"
 
 #define TAKEOVER_US 20000000
-#define SHUTDOWN_US 5000000
+#define SHUTDOWN_US 12000000 /* shutdown-timeout for a replica that lags, then clients end */
 #define LOOK_US     5000
 #define SAVE_ONE    4 /* before one in so many faults the nodes save RDB files */
 
