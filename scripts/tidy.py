@@ -86,6 +86,8 @@ BANNED_CALLS = [
     (("app/net/", "app/lcore/data.c", "app/serve/serve.c", "app/client/client.c"),
      "printf fprintf puts perror pthread_mutex_lock pthread_mutex_unlock usleep nanosleep rte_panic rte_exit",
      "the packet path neither logs, locks, sleeps nor exits: count it"),
+    (("app/net/conn.c", "app/net/stack_", "app/net/neighbour.c", "app/net/pressure.c", "app/client/", "app/serve/"),
+     "rte_malloc rte_zmalloc rte_malloc_socket rte_zmalloc_socket rte_realloc rte_free", "all lcores share the lock of EAL's heap: use the lcore's allocator"),
     (("",), "strcpy strcat sprintf vsprintf gets atoi atol atof strtok alloca", UNSAFE),
 ]
 BANNED_PATTERNS = [

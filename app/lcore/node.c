@@ -35,7 +35,6 @@
 #define SLEEP_PIECE_US     1000000u
 #define NODE_TIME_WAIT_MAX 65536
 #define NODE_BUS_CONN_MIN  4096u
-#define NODE_PORT_WSCALE   7
 
 static void
 stack_settings(const struct local_node *node, unsigned lcore, struct stack_config *out)
@@ -57,6 +56,7 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 		.segmentation = { .mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
                          .prepare = port_prepare_long,
                          .device = node->port},
+		.allocator = lcore == 0 ? NULL : node->data[lcore - 1]->allocator,
 		.conn_max = lcore == 0 ? bus_conns : config->maxclients + NODE_CONN_SPARE,
 		.time_wait_max = NODE_TIME_WAIT_MAX / (lcore == 0 ? 16 : node->data_count),
 		.source_max = lcore == 0 ? 0 : config->net_source_max,

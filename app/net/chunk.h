@@ -8,7 +8,8 @@
  *                      without a copy
  *     CHUNK_REFERENCE  payload lies elsewhere, unchanged until release(); sent by copy, MSS by MSS
  *     CHUNK_LABEL      the same, and struct chunk lies there, too: in front of it is no mbuf
- *     CHUNK_HEAP       received payload in an mbuf that is of EAL's heap, not of a pool
+ *     CHUNK_HEAP       received payload in an mbuf that is of no pool: it lies in the len bytes at
+ *                      object, which the allocator at owner gave
  */
 #pragma once
 #include <stdbool.h>

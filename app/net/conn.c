@@ -11,11 +11,11 @@
  */
 #include "app/net/conn.h"
 
-#include <rte_malloc.h>
 #include <rte_memcpy.h>
 
 #include "app/net/chunk.h"
 #include "app/net/stack_internal.h"
+#include "app/store/allocator.h"
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 
@@ -39,11 +39,18 @@ count_queued(struct stack *stack)
 		stack_set_shares(stack);
 }
 
+static __rte_noinline void
+heap_free(const struct chunk *c)
+{
+	struct allocator *a = c->owner;
+	a->release(a, c->object, c->len);
+}
+
 static inline void
 mbuf_free(struct rte_mbuf *m)
 {
 	if (unlikely(chunk_of(m)->kind == CHUNK_HEAP))
-		rte_free(m);
+		heap_free(chunk_of(m));
 	else
 		rte_pktmbuf_free(m);
 }
@@ -76,16 +83,20 @@ mbuf_join(struct rte_mbuf *m, struct rte_mbuf *next)
  * last mbufs, the node would not even hear the command that ends the wait. Returns a copy of m,
  * which is freed; or m, if there is no memory. */
 static __rte_noinline struct rte_mbuf *
-move_to_heap(struct rte_mbuf *m)
+move_to_heap(struct allocator *a, struct rte_mbuf *m)
 {
 	const size_t head = sizeof(*m) + CHUNK_PRIVATE_SIZE;
 	uint16_t room = m->data_len > HEAP_ROOM ? m->data_len : HEAP_ROOM;
-	struct rte_mbuf *copy = rte_malloc("unread", head + room, 0);
-	if (copy == NULL)
+	/* The allocator does not align to cache lines, as an mbuf needs it. */
+	uint32_t size = (uint32_t)(RTE_CACHE_LINE_SIZE + head + room);
+	void *memory = a != NULL ? a->alloc(a, size) : NULL;
+	if (memory == NULL)
 		return m;
+	struct rte_mbuf *copy = RTE_PTR_ALIGN_CEIL(memory, RTE_CACHE_LINE_SIZE);
 	*copy = (struct rte_mbuf){
 		.buf_addr = (uint8_t *)copy + head, .buf_len = room, .nb_segs = 1};
-	chunk_of(copy)->kind = CHUNK_HEAP;
+	*chunk_of(copy) =
+		(struct chunk){.kind = CHUNK_HEAP, .owner = a, .object = memory, .len = size};
 	mbuf_join(copy, m);
 	return copy;
 }
@@ -98,7 +109,7 @@ rx_append(struct conn *conn, struct rte_mbuf *m)
 	if (conn->rx_first != NULL && mbuf_join(conn->rx_last, m))
 		return;
 	if (unlikely(conn->stack->short_of_mbufs))
-		m = move_to_heap(m);
+		m = move_to_heap(conn->stack->config.allocator, m);
 	chunk_of(m)->next = NULL;
 	if (conn->rx_first == NULL) {
 		conn->rx_first = m;

@@ -9,7 +9,8 @@
  *                             keep them all
  *                 1/8 left    a client has none that others could use. SYNs are answered with
  *                             cookies, and data received out of order is dropped (RFC 2018 8: the
- *                             peer still has it). Data in order is copied to EAL's heap (conn.c)
+ *                             peer still has it). Data in order is copied to memory of
+ *                             config.allocator (conn.c)
  *                 1/16 left   for half a second: of connections whose peer has taken nothing for
  *                             seconds, the one with the longest send queue is reset
  *     one remote address      has config.source_max connections at most

@@ -17,10 +17,10 @@
  *     (conn->events has an END bit) only conn_release() may be called.
  */
 #pragma once
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/net/counters.h"
 #include "app/net/owner.h"
 #include "app/net/payload.h"
 #include "app/net/segmentation.h"
@@ -30,6 +30,7 @@
 
 #define CONN_DIRECT_MAX (256u * 1024)
 
+struct allocator;
 struct rte_mbuf;
 struct rte_mempool;
 struct stack;
@@ -45,6 +46,9 @@ struct stack_config {
 	bool tx_tcp_checksum;        /* the device completes it */
 	bool rx_checksums_ignored;   /* we verify them, whatever the device says */
 	struct stack_segmentation segmentation;
+	/* Holds received bytes while mbufs run short; the stack uses it only inside calls of its
+	 * user. NULL, for a user that reads all in the turn of its arrival: they stay in mbufs. */
+	struct allocator *allocator;
 	uint32_t conn_max, time_wait_max;
 	/* Passive connections that wait for the third segment; beyond, SYN cookies. 0: conn_max /
 	 * 4. */
@@ -60,25 +64,6 @@ struct stack_config {
 	/* Bytes at conn_head.user that are prefetched. 0: it is no pointer. */
 	uint32_t user_size;
 	bool quiet; /* another lcore answers ARP requests for our address */
-};
-
-struct stack_counters { /* written by the stack's lcore, read by anybody (counter.h) */
-	_Atomic uint64_t rx_packets, rx_bytes, tx_packets, tx_bytes;
-	_Atomic uint64_t packet[PACKET_KIND_COUNT]; /* by packet_kind_name() */
-	_Atomic uint64_t tcp[TCP_DROP_COUNT];       /* by tcp_drop_name() */
-	_Atomic uint64_t icmp[16];                  /* by icmp_kind_name() */
-	_Atomic uint64_t resets_sent, no_listener, conn_full, no_mbuf, arp_failed, arp_conflicts;
-	_Atomic uint64_t retransmits, accepted, connected, timeouts;
-	_Atomic uint64_t tx_segmented; /* frames; tx_packets counts what the device made of them */
-	/* segments became shorter; RSTs not sent, by rate limit */
-	_Atomic uint64_t path_mtu, resets_limited;
-	_Atomic uint64_t cookies_sent, cookies_good, cookies_bad; /* SYN cookies */
-	_Atomic uint64_t syns_shed; /* dropped in a flood, which must not delay connections */
-	_Atomic uint64_t evicted_strangers, evicted_orphans,
-		evicted_stalled; /* made room: pressure.c */
-	/* Mbufs with data out of order that were dropped, for the same reason. */
-	_Atomic uint64_t dropped_ahead;
-	_Atomic uint64_t source_full; /* connections above source_max, reset */
 };
 
 /* NULL: no memory (rte_errno). name makes the flow table's name unique in the process. */

@@ -1,9 +1,8 @@
 /* tests/unit/app/net/test_pressure.c - who makes room when places, mbufs or an address's share run
  * out, and who never does (tests/pkt/ATTACKS.md 21, 23 to 25).
  */
-#include <rte_malloc.h>
-
 #include "tests/unit/app/net/strangers.h"
+#include "tests/unit/app/store/limited.h"
 
 #include <stdlib.h>
 
@@ -242,19 +241,21 @@ END_TEST
 START_TEST(first_bursts_of_parked_clients_leave_mbufs_for_others)
 {
 	static char text[1401];
-	struct rte_malloc_socket_stats before, after;
+	struct limited heap;
 	struct stack_config config = ordinary_config();
 	struct conn *conns[250];
+	limited_init(&heap);
+	config.allocator = &heap.table;
 	config.conn_max = 300;
 	struct stack *stack = stack_with(&config);
 	connect_all(stack, conns, RTE_DIM(conns));
 	stack_tick(stack, NOW);
-	rte_malloc_get_socket_stats(0, &before);
 	for (unsigned i = 0; i < RTE_DIM(conns) * 10; i++) {
 		memset(text, 'a' + (int)(i % 10), 1400);
 		send_segment(stack, i / 10, next_of(conns[i / 10]), text, NOW);
 	}
 	ck_assert_uint_gt(rte_mempool_avail_count(pool), MBUFS / 16);
+	ck_assert_uint_gt(heap.table.used, 0);
 	stack_check(stack);
 	for (unsigned i = 0; i < RTE_DIM(conns); i++) {
 		ck_assert_uint_eq(conn_unread(conns[i]), 14000);
@@ -264,9 +265,34 @@ START_TEST(first_bursts_of_parked_clients_leave_mbufs_for_others)
 		}
 		conn_drop_queues(conns[i]);
 	}
-	rte_malloc_get_socket_stats(0, &after);
-	ck_assert_uint_eq(after.alloc_count, before.alloc_count);
+	ck_assert_uint_eq(heap.table.used, 0);
 	stack_destroy(stack);
+}
+END_TEST
+
+START_TEST(received_bytes_stay_in_their_mbuf_where_there_is_no_other_memory)
+{
+	static struct rte_mbuf *held[MBUFS];
+	struct limited heap;
+	struct allocator *allocators[] = {NULL, &heap.table};
+	limited_init(&heap);
+	heap.refuse_all = true;
+	for (unsigned i = 0; i < RTE_DIM(allocators); i++) {
+		struct stack_config config = ordinary_config();
+		config.allocator = allocators[i];
+		struct stack *stack = stack_with(&config);
+		struct conn *conn = connect_from(stack, 0, NOW);
+		stack_tick(stack, NOW);
+		unsigned count = hoard(held, 8);
+		stack_tick(stack, NOW + 2000);
+		send_segment(stack, 0, next_of(conn), "PING", NOW + 2000);
+		ck_assert_uint_eq(conn_unread(conn), 4);
+		ck_assert_mem_eq(conn_peek(conn).at, "PING", 4);
+		rte_pktmbuf_free_bulk(held, count);
+		stack_destroy(stack);
+		ck_assert_uint_eq(rte_mempool_avail_count(pool), MBUFS);
+	}
+	ck_assert_uint_eq(heap.calls, 1);
 }
 END_TEST
 
@@ -429,6 +455,7 @@ main(void)
 		mbufs_in_the_cache_of_another_lcore_are_not_free,
 		long_replies_of_one_turn_leave_mbufs_for_others,
 		first_bursts_of_parked_clients_leave_mbufs_for_others,
+		received_bytes_stay_in_their_mbuf_where_there_is_no_other_memory,
 		the_scarcer_mbufs_are_the_less_of_them_a_reply_may_hold,
 		time_wait_holds_the_newest_and_no_connection,
 		hosts_behind_a_nat_reuse_its_ports_at_once,
