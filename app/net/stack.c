@@ -594,16 +594,42 @@ list_bytes(struct rte_mbuf *m, bool send)
 	return bytes;
 }
 
+/* The simulators ask after every step, so two entries are looked at as one vector. */
+static uint32_t
+recent_count(const struct stack *stack)
+{
+	_Static_assert(sizeof(struct recent_flow) == 16 && offsetof(struct recent_flow, conn) == 12,
+		       "conn is the last of four words");
+	int32_t __attribute__((vector_size(32))) two, counts = {0};
+#pragma GCC unroll 8
+	for (unsigned i = 0; i < STACK_RECENT_MAX; i += 2) {
+		memcpy(&two, &stack->recent[i], sizeof(two));
+		counts -= two == 0; /* true is -1 */
+	}
+	return STACK_RECENT_MAX - (uint32_t)(counts[3] + counts[7]);
+}
+
+/* True: conn has the place of its flow in stack->recent. */
+static bool
+is_recent(const struct stack *stack, const struct conn *conn)
+{
+	struct flow_key key;
+	stack_flow_key(conn, &key);
+	const struct recent_flow *r = &stack->recent[flow_hash(stack, &key) % STACK_RECENT_MAX];
+	return r->conn == conn - stack->conns + 1 && memcmp(&key, &r->key, sizeof(key)) == 0;
+}
+
 void
 stack_check(const struct stack *stack)
 {
-	uint32_t used = 0, half_open = 0;
+	uint32_t used = 0, half_open = 0, recent = 0;
 	for (uint32_t i = 0; i < stack->config.conn_max; i++) {
 		const struct conn *conn = &stack->conns[i];
 		if ((conn->flags & CONN_IN_USE) == 0)
 			continue;
 		used++;
 		half_open += (conn->flags & CONN_HALF_OPEN) != 0;
+		recent += (conn->flags & CONN_ENDED) == 0 && is_recent(stack, conn);
 		tcp_check(&conn->tcp);
 		ASSERT(list_bytes(conn->rx_first, false) == conn->rx_bytes);
 		uint32_t queued = list_bytes(conn->tx_first, true);
@@ -617,14 +643,5 @@ stack_check(const struct stack *stack)
 	}
 	ASSERT(used == stack->conn_count);
 	ASSERT(half_open == stack->half_open);
-	for (uint32_t i = 0; i < STACK_RECENT_MAX; i++) {
-		const struct recent_flow *r = &stack->recent[i];
-		if (r->conn == 0)
-			continue;
-		const struct conn *conn = &stack->conns[r->conn - 1];
-		struct flow_key key;
-		ASSERT((conn->flags & (CONN_IN_USE | CONN_ENDED)) == CONN_IN_USE);
-		stack_flow_key(conn, &key);
-		ASSERT(memcmp(&key, &r->key, sizeof(key)) == 0);
-	}
+	ASSERT(recent == recent_count(stack)); /* there are no other entries */
 }

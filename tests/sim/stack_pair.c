@@ -39,6 +39,7 @@
 /* Ten timeouts of sixty seconds in a row do not happen with these rates of loss. */
 #define STALL_US   600000000ull
 #define POOL_MBUFS 8191
+#define POOL_CACHE 64 /* an mbuf is used again while the processor still has it in its cache */
 #define BURST      32
 #define FAILED_MAX 5 /* stops after so many failed seeds */
 /* The shortest delay in one direction. Each seed uses one of DELAYS delays, each twice the one
@@ -90,24 +91,30 @@ static bool segmentation;
 static struct impair_config faults = {
 	.loss = 1000, .reorder = 1000, .duplicate = 500, .corrupt = 100};
 
+/* Eight bytes of a stream, from offset 8 * index on. */
+static uint64_t
+stream_word(uint64_t stream, uint32_t index)
+{
+	uint64_t x = stream ^ index * 0xbf58476d1ce4e5b9ull;
+	return (x ^ x >> 29) * 0x94d049bb133111ebull;
+}
+
 /* Writes the bytes of a stream from offset on. */
 static void
 stream_bytes(const struct sim *sim, uint32_t id, bool from_server, uint32_t offset, uint8_t *at,
 	     size_t len)
 {
 	uint64_t stream = sim->seed * 0x9e3779b97f4a7c15ull + id * 2 + from_server;
-	while (len > 0) {
-		uint64_t x = stream ^ (uint64_t)(offset / 8) * 0xbf58476d1ce4e5b9ull;
-		x ^= x >> 29;
-		x *= 0x94d049bb133111ebull;
-		unsigned skip = offset & 7;
-		size_t n = len < 8 - skip ? len : 8 - skip;
-		x >>= 8 * skip;
-		memcpy(at, &x, n);
-		at += n;
-		len -= n;
-		offset += (uint32_t)n;
+	uint32_t index = offset / 8, skip = offset % 8;
+	uint64_t x = stream_word(stream, index++) >> 8 * skip;
+	size_t done = RTE_MIN(len, (size_t)8 - skip);
+	memcpy(at, &x, done);
+	for (; done + 8 <= len; done += 8) {
+		x = stream_word(stream, index++);
+		memcpy(at + done, &x, 8);
 	}
+	x = stream_word(stream, index);
+	memcpy(at + done, &x, len - done);
 }
 
 static void
@@ -550,7 +557,7 @@ main(int argc, char **argv)
 	if (!sim_eal_start("256"))
 		return 1;
 	struct rte_mempool *pool =
-		rte_pktmbuf_pool_create("wire", POOL_MBUFS, 0, CHUNK_PRIVATE_SIZE,
+		rte_pktmbuf_pool_create("wire", POOL_MBUFS, POOL_CACHE, CHUNK_PRIVATE_SIZE,
 					RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
 	if (pool == NULL)
 		return 1;
