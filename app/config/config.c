@@ -189,7 +189,13 @@ refuse_combination(const struct config *config, char *error)
 	if (config->ip == 0)
 		return config_bad(error, "ip is missing: give the node an address of its own, e.g. "
 					 "--ip 10.77.0.2/24");
-	if (config->gateway != 0 && ((config->gateway ^ config->ip) & config->netmask) != 0)
+	/* A /32 has no neighbours: everything goes to a router that is on the link all the same. */
+	bool alone = config->netmask == UINT32_MAX;
+	if (alone && (config->gateway == 0 || config->gateway == config->ip))
+		return config_bad(error, "an ip with /32 reaches others only through a router: "
+					 "set gateway to the router's address");
+	if (!alone && config->gateway != 0 &&
+	    ((config->gateway ^ config->ip) & config->netmask) != 0)
 		return config_bad(error,
 				  "gateway is not in the network of ip: see --ip and --gateway");
 	if (config->cluster_enabled && config->cluster_port == 0 && config->port > PORT_OF_BUS_MAX)

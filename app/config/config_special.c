@@ -23,7 +23,7 @@ take_network(struct config *config, const char *value, char *error)
 	if (*value == '\0')
 		return CONFIG_OK;
 	if (slash == NULL || !number_parse((const uint8_t *)slash + 1, strlen(slash + 1), &bits) ||
-	    bits < 1 || bits > 30 ||
+	    bits < 1 || bits > 32 ||
 	    !address_parse((struct span){(const uint8_t *)value, (size_t)(slash - value)},
 			   &config->ip))
 		return config_bad(error, "expected an address with its prefix, e.g. 10.77.0.2/24");

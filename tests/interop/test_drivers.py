@@ -5,7 +5,8 @@
     net_vhost        pollis-bench on net_virtio_user            } over shared hugepages: skipped, and said so,
     net_virtio_user  pollis-bench on net_vhost                  } where there are none
 
-and once more net_virtio_user, for values of 100 KB, with a net_vhost that takes long frames (TCP segmentation offload).
+and once more net_virtio_user, for values of 100 KB, with a net_vhost that takes long frames (TCP segmentation offload),
+and net_tap with the addresses of a cloud.
 """
 import array
 import fcntl
@@ -68,6 +69,20 @@ def kernel_side(lab_class, driver, queues=1):
         check(lab.node.returncode == 0, f"clean exit on {driver}: {lab.log()}")
 
 
+def behind_a_router():
+    """A guest of Google Compute Engine has a /32, and reaches even the next address through its router, the only one that answers ARP."""
+    client = "10.77.0.3"
+    with Lab("--ip", f"{NODE_IP}/32", "--gateway", KERNEL_IP, memory=512) as lab:
+        run("ip", "addr", "add", f"{client}/32", "dev", "lo")
+        for name, value in (("arp_ignore", "1"), ("arp_announce", "2")):  # ARP on dtap0 knows only dtap0's own address
+            with open(f"/proc/sys/net/ipv4/conf/dtap0/{name}", "w", encoding="ascii") as f:
+                f.write(value)
+        with socket.create_connection((NODE_IP, PORT), timeout=20, source_address=(client, 0)) as s:
+            s.sendall(b"PING\r\n")
+            check(s.recv(100) == b"+PONG\r\n", "a node with a /32 answers through its gateway")
+        check(lab.redis().config_get("ip") == {"ip": f"{NODE_IP}/32"}, "the node has the /32")
+
+
 def eal(name, core, vdev):
     return ["--lcores", f"0@0,1@{core}", "-m", str(PAIR_MB), "--in-memory", "--single-file-segments", "--no-pci",
             "--no-telemetry", "--file-prefix", name, "--vdev", vdev]
@@ -116,7 +131,8 @@ def wait_for_socket(path, process):
 
 kernel_side(Lab, "net_tap", SHAPES[SHAPE][0] if SHAPE == "queues" else 1)
 kernel_side(VethLab, "net_af_packet")
-done = ["net_tap", "net_af_packet"]
+behind_a_router()
+done = ["net_tap", "net_af_packet", "net_tap with a /32"]
 with Hugepages(HUGE_MB) as there:
     if there:
         for name, node_end, bench_end, first in (("net_vhost", "net_vhost0,iface={}", "net_virtio_user0,path={}", True),
