@@ -9,5 +9,5 @@
 
 /* Returns text, so that a call can stand among the arguments of a printf. */
 const char *address_text(uint32_t address, char text[ADDRESS_TEXT_MAX]);
-/* True only for what address_text() writes. *address is untouched otherwise. */
+/* Accepts only what address_text() writes. Otherwise returns false and leaves *address alone. */
 bool address_parse(struct span text, uint32_t *address);

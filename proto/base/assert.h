@@ -1,11 +1,11 @@
-/* proto/base/assert.h - two assertions, by what the check may cost.
+/* proto/base/assert.h - two kinds of assertion: for cold paths and for hot paths.
  *
- * ASSERT  always compiled: control paths, cluster decisions, start-up, structure checks.
- * DASSERT only with -DPOLLIS_DEBUG (debug, sanitizer, simulator and fuzz
- * builds): per packet, per key.
+ * ASSERT   is always compiled: control paths, cluster decisions, start-up, structure checks.
+ * DASSERT  is compiled only with -DPOLLIS_DEBUG (debug, sanitizer, simulator and fuzz builds). It
+ *          is for code that runs per packet or per key.
  *
  * An assertion states what only a bug in this program can break. Input from a peer never reaches
- * one: it meets a parser that answers with an enum. The expression has no side effect.
+ * one: a parser refuses it with an enum value. The expression must have no side effect.
  */
 #pragma once
 

@@ -1,5 +1,5 @@
-/* proto/base/bytes.h - integers at any alignment: be is the wire's order (most significant
- * byte first), le that of RDB files.
+/* proto/base/bytes.h - unaligned loads and stores of integers: big-endian (be) for the network,
+ * little-endian (le) for RDB files.
  *
  * No bounds are checked here: the caller has done that.
  */
@@ -91,7 +91,7 @@ store_le64(uint8_t *at, uint64_t value)
 	store_le32(at + 4, (uint32_t)(value >> 32));
 }
 
-/* memcmp() == 0, without a call for up to 32 bytes: most keys are that short. */
+/* Compares like memcmp() == 0, but inline for up to 32 bytes: most keys are that short. */
 static inline bool
 bytes_equal(const uint8_t *a, const uint8_t *b, size_t len)
 {

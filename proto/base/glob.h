@@ -12,5 +12,5 @@
 
 #include "proto/base/span.h"
 
-/* At most pattern.len * text.len steps, whatever the pattern. nocase: ASCII letters only. */
+/* Takes at most pattern.len * text.len steps for any pattern. nocase folds only ASCII letters. */
 bool glob_match(struct span pattern, struct span text, bool nocase);

@@ -5,8 +5,8 @@
  *     lcore    data lcore 1    data lcore 2          data lcore count
  *     slots    0-63            64-127                and round again, 64 at a time
  *
- * Where they are off, neighbouring slots belong to different lcores. CLUSTER SLOTS would then have
- * a line for each slot, so with ports it is LCORE_STRIPE slots that lie together.
+ * Without such ports, neighbouring slots belong to different lcores. With them, that would give
+ * CLUSTER SLOTS a line for each slot, so slots are assigned in stripes of LCORE_STRIPE.
  */
 #pragma once
 #include <stdint.h>
@@ -19,7 +19,7 @@ struct lcore_ports {
 	uint8_t count;
 };
 
-/* Returns the port of the slot's lcore, or otherwise if lcores have no ports. */
+/* Returns the port of the slot's lcore. If lcores have no ports, returns the last argument. */
 static inline uint16_t
 lcore_port_of(struct lcore_ports ports, unsigned slot, uint16_t otherwise)
 {

@@ -13,5 +13,5 @@ struct prng {
 /* Any seed is good, 0 too (splitmix64 spreads it). */
 void prng_seed(struct prng *prng, uint64_t seed);
 uint64_t prng_next(struct prng *prng);
-/* Uniform in [0, bound); bound > 0. No modulo bias. */
+/* Returns a uniform number in [0, bound), without modulo bias. bound must not be 0. */
 uint64_t prng_below(struct prng *prng, uint64_t bound);

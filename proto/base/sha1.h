@@ -12,5 +12,5 @@
 #define SHA1_TEXT_SIZE ((size_t)2 * SHA1_SIZE)
 
 void sha1(struct span bytes, uint8_t out[SHA1_SIZE]);
-/* Hexadecimal digits in lower case, without a zero at the end. */
+/* Writes the digest as lower-case hexadecimal digits, without a terminating zero. */
 void sha1_text(const uint8_t digest[SHA1_SIZE], char text[SHA1_TEXT_SIZE]);

@@ -1,7 +1,7 @@
-/* proto/base/shared_words.h - bytes that one thread writes and any thread may read: all of one
- * moment, or not at all.
+/* proto/base/shared_words.h - a sequence lock: one thread writes some bytes, and any thread may
+ * read a consistent copy of them.
  *
- * They lie in atomic words, with a version beside them that is odd while they are written.
+ * The bytes are stored in atomic 64-bit words. Their version is odd during a write.
  */
 #pragma once
 #include <stdatomic.h>
@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <string.h>
 
-/* For the only writer. from: count words, at any alignment. */
+/* Stores count words from a source of any alignment. Only the one writer may call this. */
 static inline void
 shared_words_write(_Atomic uint32_t *version, _Atomic uint64_t *words, const void *from,
 		   size_t count)
@@ -24,8 +24,8 @@ shared_words_write(_Atomic uint32_t *version, _Atomic uint64_t *words, const voi
 	atomic_fetch_add(version, 1);
 }
 
-/* *seen: the version, twice the number of times that they were written. False: they are being
- * written, and what was read is worth nothing. */
+/* Copies count words, and sets *seen to their version, which is twice the number of writes. Returns
+ * false if a write was under way: the copy must then be discarded. */
 static inline bool
 shared_words_read(const _Atomic uint32_t *version, const _Atomic uint64_t *words, void *to,
 		  size_t count, uint32_t *seen)

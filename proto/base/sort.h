@@ -2,8 +2,9 @@
 #pragma once
 #include <stddef.h>
 
-/* Negative: a before b. context is the caller's. */
+/* Returns a negative number if a sorts before b. context is the one that sort() was given. */
 typedef int sort_compare(const void *a, const void *b, const void *context);
 
-/* Sorts count items of size bytes each. They must be followed by room for as many more. */
+/* Sorts count items of size bytes each. The array must have room for 2 * count items: the second
+ * half is scratch space. */
 void sort(void *items, size_t count, size_t size, sort_compare *compare, const void *context);

@@ -16,7 +16,7 @@ struct span {
 /* A string literal as a span, without its terminating zero. */
 #define SPAN(literal) ((struct span){(const uint8_t *)(literal), sizeof(literal) - 1})
 
-/* A text without its terminating zero; NULL: empty. */
+/* Returns a C string as a span, without its terminating zero. NULL gives an empty span. */
 static inline struct span
 span_of(const char *text)
 {

@@ -101,8 +101,8 @@ wheel_cancel(struct wheel *wheel, struct wheel_node *node)
 	forget_empty(wheel, list);
 }
 
-/* Steps from the current slot to the first occupied one of this level, 1 to WHEEL_SLOTS; 0:
- * none. */
+/* Returns the steps from the current slot to the first occupied one of this level: 1 to
+ * WHEEL_SLOTS, or 0 if the level is empty. */
 static unsigned
 distance(const struct wheel *wheel, unsigned level)
 {

@@ -1,5 +1,5 @@
-/* proto/base/wheel.h - deadlines of very many things, in constant time: a
- * hierarchical timing wheel.
+/* proto/base/wheel.h - a hierarchical timing wheel: timers are added and cancelled in constant
+ * time. A wheel belongs to one thread.
  *
  *     level 0   256 slots of 128 us        33 ms
  *     level 1   256 slots of 33 ms         8.4 s
@@ -7,7 +7,7 @@
  *     level 3   256 slots of 36 min        6.4 days; later deadlines wait in its last slot and are
  *                                          put in again
  *
- * W1  A node is handed out at the first wheel_advance() whose now is at or past its deadline
+ * W1  A node is returned from the first wheel_advance() whose now is at or past its deadline
  *     rounded up to a tick, never before its deadline.
  * W2  Nodes are the caller's memory; one that is linked must not move or be freed.
  */
@@ -38,6 +38,6 @@ void wheel_add(struct wheel *wheel, struct wheel_node *node, uint64_t at_us);
 void wheel_cancel(struct wheel *wheel, struct wheel_node *node);
 /* Removes and returns the next due node, or NULL. The order within a tick is unspecified. */
 struct wheel_node *wheel_advance(struct wheel *wheel, uint64_t now_us);
-/* A time not later than the moment the first node becomes due, exact to the
- * slot it is in; UINT64_MAX: empty. */
+/* Returns when to call wheel_advance() next, in microseconds: the start of the first occupied slot,
+ * which is never after its nodes are due. Returns UINT64_MAX if the wheel is empty. */
 uint64_t wheel_next_at(const struct wheel *wheel);

@@ -23,7 +23,8 @@
 #define NEXT(field, before, size)                                                                  \
 	_Static_assert((field) == (before) + (size), #field " follows " #before)
 
-/* Header; data follows at BUS_HEAD_SIZE, in a light one at BUS_LIGHT_HEAD_SIZE. */
+/* These are offsets in the header. The body follows at BUS_HEAD_SIZE, or at BUS_LIGHT_HEAD_SIZE
+ * after a light header. */
 enum {
 	HEAD_SIGNATURE = 0,
 	HEAD_LENGTH = 4,
@@ -93,7 +94,7 @@ NEXT(BUS_GOSSIP_SIZE, GOSSIP_ZEROS, 2u);
 
 /* Extension: header, then data padded with zeros to EXT_UNIT. */
 enum {
-	EXT_LENGTH = 0, /* of all of it */
+	EXT_LENGTH = 0, /* including header and padding */
 	EXT_TYPE = 4,
 	EXT_ZEROS = 6,
 	EXT_DATA = 8,

@@ -84,22 +84,23 @@ enum bus_type {
 	BUS_TYPE_COUNT,
 };
 
-enum bus_node_flag { /* RULES.md B2 */
-		     NODE_PRIMARY = 1,
-		     NODE_REPLICA = 2,
-		     NODE_PFAIL = 4,
-		     NODE_FAIL = 8,
-		     NODE_MYSELF = 16,
-		     NODE_HANDSHAKE = 32,
-		     NODE_NOADDR = 64,
-		     NODE_MEET = 128,
-		     NODE_MIGRATE_TO = 256,
-		     NODE_NOFAILOVER = 512,
-		     /* Understands extensions: its own frames or gossip about it said so. */
-		     NODE_EXTENSIONS = 1024,
-		     NODE_LIGHT_PUBLISH = 2048,
-		     NODE_LIGHT_MODULE = 4096,
-		     NODE_PRIMARY_FAIL = 8192, /* a replica says: my primary is FAIL (Valkey 9.1) */
+/* These are a node's flags in headers and gossip (cluster/RULES.md B2). */
+enum bus_node_flag {
+	NODE_PRIMARY = 1,
+	NODE_REPLICA = 2,
+	NODE_PFAIL = 4,
+	NODE_FAIL = 8,
+	NODE_MYSELF = 16,
+	NODE_HANDSHAKE = 32,
+	NODE_NOADDR = 64,
+	NODE_MEET = 128,
+	NODE_MIGRATE_TO = 256,
+	NODE_NOFAILOVER = 512,
+	/* Understands extensions: its own frames or gossip about it said so. */
+	NODE_EXTENSIONS = 1024,
+	NODE_LIGHT_PUBLISH = 2048,
+	NODE_LIGHT_MODULE = 4096,
+	NODE_PRIMARY_FAIL = 8192, /* a replica says: my primary is FAIL (Valkey 9.1) */
 };
 
 enum bus_message_flag {
@@ -109,7 +110,7 @@ enum bus_message_flag {
 }; /* first mflags byte */
 
 struct bus_head {
-	/* Enum bus_type, or a value we do not know: generic processing, then ignored. */
+	/* This is an enum bus_type. Of a message of unknown type only the header is used. */
 	uint16_t type;
 	bool light;     /* light header: only the type was sent, all below is 0 */
 	uint16_t port;  /* client port; the TLS one where the cluster talks TLS */
@@ -117,12 +118,12 @@ struct bus_head {
 	uint16_t cport; /* bus port */
 	uint16_t flags; /* enum bus_node_flag */
 	uint64_t current_epoch;
-	uint64_t config_epoch; /* a replica's: its primary's */
+	uint64_t config_epoch; /* a replica sends its primary's */
 	uint64_t offset;       /* bytes of the replication stream */
 	struct node_id sender;
-	struct node_id replica_of; /* nobody: the sender is a primary */
+	struct node_id replica_of; /* all zero: the sender is a primary */
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */
-	struct slot_bitmap slots;  /* a replica's: its primary's */
+	struct slot_bitmap slots;  /* a replica sends its primary's */
 	bool state_ok;
 	uint8_t message_flags; /* enum bus_message_flag */
 };
@@ -144,7 +145,7 @@ struct bus_forgotten {
 enum bus_extension {
 	BUS_EXT_HOSTNAME = 1,
 	BUS_EXT_NODENAME = 2,
-	BUS_EXT_FORGOTTEN = 4, /* to write them forgotten_count is enough */
+	BUS_EXT_FORGOTTEN = 4, /* ignored by bus_encode(), which uses forgotten_count */
 	BUS_EXT_SHARD_ID = 8,
 };
 
@@ -152,7 +153,7 @@ struct bus_ping { /* PING, PONG and MEET */
 	uint16_t gossip_count;
 	uint8_t extensions; /* set of enum bus_extension; an absent name means: clear it */
 	uint8_t forgotten_count;
-	/* Read, not written: unknown types; FORGOTTEN beyond the limit. */
+	/* bus_decode() counts extensions of unknown type here, and FORGOTTEN beyond the limit. */
 	uint16_t skipped_extensions;
 	struct bus_gossip *gossip;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];

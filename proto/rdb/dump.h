@@ -1,4 +1,4 @@
-/* proto/rdb/dump.h - one value on its own, as DUMP gives it and RESTORE takes it.
+/* proto/rdb/dump.h - the payload of DUMP and RESTORE: one value with a footer.
  *
  *     | type | value as in an RDB file | version, 2 | crc64, 8 |      least significant byte first
  *
@@ -16,14 +16,14 @@
 
 #define RDB_DUMP_FOOTER_SIZE 10u
 
-/* RESTORE replies the same to all but DUMP_OK: "DUMP payload version or checksum are wrong". */
+/* RESTORE has one reply for all failures: "DUMP payload version or checksum are wrong". */
 enum rdb_dump_status { DUMP_OK, DUMP_BAD_SIZE, DUMP_BAD_VERSION, DUMP_BAD_CHECKSUM };
 
 struct rdb_dump {
 	uint8_t type;
 	enum rdb_dialect dialect;
 	uint16_t version;
-	struct span body; /* of the payload's bytes */
+	struct span body; /* the value; it points into the payload */
 };
 
 /* The version tells who wrote a payload: Valkey's begin at 80, which Redis has not reached. */
@@ -39,17 +39,18 @@ rdb_dump_version_known(uint16_t version)
 	return rdb_version_known(rdb_dump_dialect(version), version);
 }
 
-/* Checks the footer only, whatever is in front of it. A checksum of 0 is compared like any other;
- * in files it means that there is none. */
+/* Checks only the footer: version and checksum. A checksum of 0 is compared like any other, unlike
+ * in files, where it means that there is none. */
 enum rdb_dump_status rdb_dump_check(struct span payload) __attribute__((warn_unused_result));
-/* The same for one value, which the reader checks. */
+/* Checks the footer, and fills out on DUMP_OK. The body is validated only when it is read. */
 enum rdb_dump_status rdb_dump_open(struct span payload, struct rdb_dump *out)
 	__attribute__((warn_unused_result));
 
+/* These write the type and the footer. They return false if the window is full (writer.h W1). */
 bool rdb_dump_begin(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 bool rdb_dump_end(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
-/* The greatest size of a payload with a string of len bytes. */
+/* Returns the greatest possible size of the payload for a string of len bytes. */
 size_t rdb_dump_string_size_max(size_t len);
-/* Writes the payload of a string and returns its size. at: rdb_dump_string_size_max() bytes.
- * scratch as in struct rdb_writer_options. */
+/* Writes the payload of a string and returns its size. at must have room for
+ * rdb_dump_string_size_max() bytes. scratch is for compression, as in struct rdb_writer_options. */
 size_t rdb_dump_string(struct span value, uint8_t *at, uint8_t *scratch, size_t scratch_size);

@@ -20,7 +20,7 @@ enum rdb_dialect { RDB_DIALECT_REDIS, RDB_DIALECT_VALKEY };
 #define RDB_MAGIC_SIZE         9u
 #define RDB_STRING_MAX_DEFAULT (512ull << 20)
 
-/* Opcodes: they stand where a type number would. */
+/* An opcode takes the place of the type byte that begins a key. */
 enum rdb_opcode {
 	RDB_OP_SLOT_IMPORT = 243, /* Valkey 9 */
 	RDB_OP_SLOT_INFO = 244,   /* Redis 7.4 */
@@ -37,7 +37,7 @@ enum rdb_opcode {
 };
 #define RDB_OP_MIN 243u
 
-/* The comment is what follows the key. (...) repeats as often as the number before it says. */
+/* Each comment shows what follows the key. (...) is a count, then that many groups. */
 enum rdb_type {
 	RDB_TYPE_STRING = 0,            /* string */
 	RDB_TYPE_LIST = 1,              /* (string) */
@@ -45,7 +45,7 @@ enum rdb_type {
 	RDB_TYPE_ZSET_TEXT = 3,         /* (string, score as text), before Redis 4 */
 	RDB_TYPE_HASH = 4,              /* (string, string) */
 	RDB_TYPE_ZSET = 5,              /* (string, score), high to low */
-	RDB_TYPE_MODULE_1 = 6,          /* has no end that can be found: refused */
+	RDB_TYPE_MODULE_1 = 6,          /* refused: only its module could find its end */
 	RDB_TYPE_MODULE = 7,            /* module id, what modules write */
 	RDB_TYPE_HASH_ZIPMAP = 9,       /* zipmap, before Redis 2.6 */
 	RDB_TYPE_LIST_ZIPLIST = 10,     /* ziplist, before Redis 3.2 */
@@ -81,7 +81,7 @@ enum rdb_node { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 #define RDB_STRING_LZF   0xc3u /* compressed length, length, bytes */
 #define RDB_LEN_SIZE_MAX 9u
 
-/* Whether files and payloads of this version can be read here. */
+/* Returns whether we can read files and payloads of this version. */
 static inline bool
 rdb_version_known(enum rdb_dialect dialect, uint32_t version)
 {

@@ -7,6 +7,7 @@
 #pragma once
 #include "proto/rdb/packed.h"
 
+/* packed.h has the contract of these two functions. */
 enum packed_status intset_check(struct span blob, uint32_t *count)
 	__attribute__((warn_unused_result));
 bool intset_next(struct span blob, size_t *at, struct packed_entry *out);

@@ -20,7 +20,7 @@
 #define FORM_I32       0xf3u
 #define FORM_I64       0xf4u
 
-/* Bytes before the string or integer. 0: no such form. */
+/* Returns the size of what precedes the string or integer, or 0 for an invalid form. */
 static size_t
 head_size(uint8_t form)
 {
@@ -98,7 +98,7 @@ static size_t
 format_back(size_t size, uint8_t at[BACK_SIZE_MAX])
 {
 	size_t len = 1;
-	/* From two bytes on the greatest number of each length takes one more: stock nodes do. */
+	/* From two bytes on, stock nodes give the greatest number of each length one byte more. */
 	while (len < BACK_SIZE_MAX && (size + (len > 1)) >> (BACK_BITS * len) > 0)
 		len++;
 	for (size_t i = 0; i < len; i++) {
@@ -171,7 +171,7 @@ listpack_prev(struct span blob, size_t *at, struct packed_entry *out)
 
 /* ---- writing ---- */
 
-/* Behind an element of size bytes: the way back to its begin. */
+/* Writes the back length that follows an element of size bytes. */
 static size_t
 put_back(uint8_t *at, size_t size)
 {

@@ -13,6 +13,7 @@
 
 #define LISTPACK_HEAD_SIZE 6u
 
+/* packed.h has the contract of these two functions. */
 enum packed_status listpack_check(struct span blob, uint32_t *count)
 	__attribute__((warn_unused_result));
 bool listpack_next(struct span blob, size_t *at, struct packed_entry *out);
@@ -27,5 +28,5 @@ size_t listpack_put(uint8_t *at, struct span text);
 size_t listpack_put_integer(uint8_t *at, int64_t value);
 /* Writes the header and end mark of a blob of size bytes around its count elements. */
 void listpack_seal(uint8_t *blob, size_t size, uint64_t count);
-/* How many elements its head tells; UINT16_MAX: unknown. */
+/* Returns the element count in the header; UINT16_MAX means that it is unknown. */
 uint16_t listpack_announced(struct span blob);

@@ -6,7 +6,7 @@
 
 #include "proto/base/assert.h"
 
-#define CONTROL_LITERALS 32u /* control bytes below announce that many, and one */
+#define CONTROL_LITERALS 32u /* a smaller control byte n announces n + 1 literals */
 #define LENGTH_FOLLOWS   7u
 #define REFERENCE_MIN    2u
 

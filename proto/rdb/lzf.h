@@ -4,15 +4,15 @@
  *     lllooooo          oooooooo     l + 2 bytes once more, from o + 1 bytes back; l 1 to 6
  *     111ooooo llllllll oooooooo     l + 9 bytes once more
  *
- * liblzf (which the writer packs with) needs all its input in one piece, so a
- * compressed value would be kept twice.
+ * liblzf (which the writer packs with) needs all its input in one piece, so a compressed value
+ * would be in memory twice.
  */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* No more than this comes out per byte put in: three bytes make 264. */
+/* One byte of input yields at most this many of output: three bytes can make 264. */
 #define LZF_RATIO_MAX 88u
 
 enum lzf_phase { LZF_CONTROL, LZF_LITERALS, LZF_LENGTH, LZF_OFFSET };
@@ -25,8 +25,8 @@ struct lzf {
 };
 
 void lzf_begin(struct lzf *z, uint8_t *at, size_t size);
-/* False: the data refers to bytes before the result, or the result does not fit. Then z must not be
- * used again. */
+/* Unpacks the next len bytes. Returns false if they refer to bytes before the result, or if the
+ * result does not fit; z must not be used again then. */
 bool lzf_feed(struct lzf *z, const uint8_t *bytes, size_t len) __attribute__((warn_unused_result));
-/* Whether the result is full and the data ends where a control byte could follow. */
+/* Returns whether the result is full and the input ended between two instructions. */
 bool lzf_ended(const struct lzf *z);

@@ -18,10 +18,10 @@
 
 enum packed_status {
 	PACKED_OK,
-	PACKED_BAD_SIZE,  /* it names another size than its own, or is too short to name one */
+	PACKED_BAD_SIZE,  /* the size in the header is wrong, or the header is cut short */
 	PACKED_BAD_ENTRY, /* an entry in a form that does not exist, or longer than the blob */
-	PACKED_BAD_BACK,  /* the size that leads from an entry back to the one before is wrong */
-	/* The count is not that of the entries, or is 0: Redis keeps no empty ones. */
+	PACKED_BAD_BACK,  /* an entry's back length is wrong */
+	/* The count in the header is wrong, or is 0: Redis stores no empty collections. */
 	PACKED_BAD_COUNT,
 	PACKED_BAD_END,   /* the end mark is missing or in the wrong place */
 	PACKED_BAD_ORDER, /* an intset's numbers do not ascend */
@@ -34,7 +34,7 @@ struct packed_entry {
 	bool is_integer;
 };
 
-/* The entry as a string: in the blob, or as digits in text. */
+/* Returns the entry as a string, which points into the blob, or into text for an integer. */
 static inline struct span
 packed_text(const struct packed_entry *entry, char text[NUMBER_SIZE_MAX])
 {
@@ -43,8 +43,7 @@ packed_text(const struct packed_entry *entry, char text[NUMBER_SIZE_MAX])
 	return (struct span){(const uint8_t *)text, number_format(entry->integer, text)};
 }
 
-/* For listpack.c, ziplist.c and token.c: size bytes, 1 to 8, least significant
- * first, as a signed number. */
+/* Reads a signed little-endian integer of size bytes, 1 to 8. Only this folder uses it. */
 static inline int64_t
 packed_integer(const uint8_t *at, size_t size)
 {

@@ -24,7 +24,7 @@
 #include "proto/base/crc64.h"
 
 #define SCRATCH_MIN    32u
-#define NO_EVENT       RDB_EVENT_COUNT /* of a step that only changes the reader */
+#define NO_EVENT       RDB_EVENT_COUNT /* the step only changed the reader's state */
 #define MS_PER_S       1000
 #define STREAM_ID_SIZE 16u
 #define MODULE_END     0u
@@ -36,9 +36,10 @@
 #define MODULE_NEXT    UINT8_MAX /* the number of the next element is still to be read */
 #define TEXT_NAN       253u      /* where a text's length would stand; 254 +inf, 255 -inf */
 
-/* Entries, length, last id; then ids of the first and of the greatest deleted, and the number
- * ever added; groups: name, last id, [read], pending (id, delivered at, times), consumers:
- * name, seen at, [active at], (id). */
+/* A stream has its listpacks, its length and its last id. From version 2 on, the first id, the
+ * greatest deleted id and the number of entries ever added follow. Each group has a name, a last
+ * id, [entries read], pending entries (id, delivery time, delivery count) and consumers (name, seen
+ * time, [active time], ids). */
 #define STREAM_1 "(SS)LLL(SLL(IML)(SM(I)))."
 #define STREAM_2 "(SS)LLLLLLLL(SLLL(IML)(SM(I)))."
 #define STREAM_3 "(SS)LLLLLLLL(SLLL(IML)(SMM(I)))."
@@ -75,7 +76,7 @@ value_program(uint8_t type, enum rdb_dialect dialect)
 	return value_programs[type];
 }
 
-/* NULL: there is no such opcode. */
+/* Returns the program of an opcode, or NULL if the opcode is unknown. */
 static const char *
 opcode_program(const struct rdb_reader *r, uint8_t opcode)
 {
@@ -462,7 +463,7 @@ step_value_end(struct rdb_reader *r)
 	return RDB_VALUE_END;
 }
 
-/* Elements after which the program goes on with the next letter. */
+/* Reads an element after which the program continues with the next letter. */
 static enum rdb_event
 step_element(struct rdb_reader *r, struct span *in)
 {

@@ -1,6 +1,6 @@
 /* proto/rdb/reader.h - an RDB file, or one value of it, read as it arrives.
  *
- *     bytes --> rdb_read() --> one event a call; what it says is in r->item until the next call
+ *     bytes --> rdb_read() --> one event a call; its data is in r->item until the next call
  *
  *     RDB_VERSION, RDB_AUX ..., RDB_SELECT, RDB_RESIZE, RDB_KEY, parts of its value ...,
  *     RDB_VALUE_END, RDB_KEY ..., RDB_FILE_END
@@ -11,7 +11,7 @@
  * R2  A string is copied at most once here. It stays in the input if all of it is there as it is;
  *     else it is put together in the scratch memory if it fits behind the key; else RDB_ROOM asks
  *     the caller for item.number bytes, and fills them as they arrive.
- * R3  No length is believed beyond the limits: what is longer is refused before room is asked for.
+ * R3  A length beyond the limits is refused before room is asked for.
  * R4  Nothing is skipped silently: every byte belongs to an event, and what is unknown is refused.
  * R5  After RDB_FILE_END and RDB_BAD_* no input is used any more, and the same event is returned
  *     again.
@@ -39,12 +39,12 @@ enum rdb_event {
 	RDB_FUNCTION,    /* bytes: source text of a library */
 	RDB_MODULE_AUX,  /* number: module id. Parts follow, then RDB_VALUE_END */
 	RDB_SLOT_IMPORT, /* a slot migration under way. Parts follow, then RDB_VALUE_END */
-	/* Key, type, expire_ms, idle_s, freq. Its value follows in parts, then RDB_VALUE_END. */
+	/* Sets key, type, expire_ms, idle_s and freq. Parts follow, then RDB_VALUE_END. */
 	RDB_KEY,
-	/* Parts, in the order that enum rdb_type tells. */
+	/* These are the parts of a value. They come in the order that enum rdb_type shows. */
 	RDB_COUNT,      /* number: how often the group that follows repeats; 0: not at all */
 	RDB_STRING,     /* bytes */
-	RDB_SCORE,      /* score, not a number included */
+	RDB_SCORE,      /* score, which may be NaN */
 	RDB_SCORE_TEXT, /* bytes: a score as Redis printed it, "nan", "inf", "-inf" */
 	RDB_NUMBER,     /* number */
 	RDB_TIME,       /* time_ms */
@@ -72,14 +72,14 @@ struct rdb_limits {
 };
 
 struct rdb_item {
-	/* The key, from RDB_KEY to RDB_VALUE_END; it does not move meanwhile. */
+	/* These fields describe the key, and are valid from RDB_KEY to RDB_VALUE_END. */
 	struct span key;
 	uint8_t type; /* enum rdb_type */
 	int64_t expire_ms;
 	uint64_t idle_s;
 	int16_t freq;
-	/* Valid for one event. */
-	struct span bytes; /* at NULL, with its length: the caller gave no room */
+	/* These fields are valid only until the next call. */
+	struct span bytes; /* at is NULL for a string that the caller skipped */
 	uint64_t number, numbers[3];
 	int64_t time_ms;
 	double score;
@@ -111,22 +111,23 @@ struct rdb_reader {
 	size_t scratch_size;
 };
 
-/* scratch: memory in which names and small strings are put together; it must stay until the end.
- * With a few KB of it RDB_ROOM is rare. */
+/* Begins a file. Keys and small strings are assembled in scratch, which must stay valid as long as
+ * the reader is used. With a few KB of it RDB_ROOM is rare. */
 void rdb_reader_init(struct rdb_reader *r, const struct rdb_limits *limits, uint8_t *scratch,
 		     size_t scratch_size);
-/* For what follows a key, as in a DUMP payload (dump.h): parts, then RDB_VALUE_END, after which no
- * input is used. An unknown type is RDB_BAD_TYPE at once. key is only repeated in r->item. */
+/* Begins a single value, as in a DUMP payload (dump.h). Its parts and RDB_VALUE_END follow, and no
+ * input is used after that. An unknown type is RDB_BAD_TYPE at once. key is only passed on to
+ * r->item. */
 void rdb_reader_init_value(struct rdb_reader *r, const struct rdb_limits *limits, uint8_t type,
 			   enum rdb_dialect dialect, struct span key);
-/* Returns the next event and moves in behind what it used. in may be empty. */
+/* Returns the next event, and advances *in past the bytes that it used. *in may be empty. */
 enum rdb_event rdb_read(struct rdb_reader *r, struct span *in) __attribute__((warn_unused_result));
-/* Follows RDB_ROOM: at has room for item.number bytes, which nobody else may touch until the
- * string's event. NULL: skip the string. */
+/* Answers RDB_ROOM. at has room for item.number bytes, and belongs to the reader until the string's
+ * event. If at is NULL, the string is skipped. */
 void rdb_reader_room(struct rdb_reader *r, uint8_t *at);
 
-/* Bytes used so far. */
+/* Returns how many bytes of input have been consumed. */
 uint64_t rdb_reader_used(const struct rdb_reader *r);
 
-/* One word per event, for logs and counters: "bad_length". */
+/* Returns the event's name for logs and counters, such as "bad_length". */
 const char *rdb_event_name(enum rdb_event event);

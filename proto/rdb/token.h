@@ -56,8 +56,8 @@ struct rdb_take_memory {
 
 /* Takes size <= TOKEN_SIZE_MAX bytes in one piece, to token.bytes. */
 enum rdb_take rdb_take_fixed(struct rdb_token *t, struct span *in, size_t size);
-/* Takes a string of at most 255 bytes: a byte that gives their number, then they. A first byte from
- * literal on stands for itself: out->len is its value, and no bytes follow. */
+/* Takes a length byte and that many bytes. A length byte of literal or more is a code instead:
+ * out->len is its value, and no bytes follow. */
 enum rdb_take rdb_take_short(struct rdb_token *t, struct span *in, uint8_t literal,
 			     struct span *out);
 enum rdb_take rdb_take_length(struct rdb_token *t, struct span *in, uint64_t *out);

@@ -5,10 +5,10 @@
  *           ^                                                   |
  *           +--- true: all is written --- rdb_writer_window() <-+  false: full again
  *
- * W1  A rdb_write_ function returns true when all of it is in the window. After false nothing else
+ * W1  An rdb_write_ function returns true when all of it is in the window. After false nothing else
  *     may be written until rdb_writer_window() has returned true; until then the strings that were
  *     given must stay as they are.
- * W2  A counting writer has no window, never is full, and its total is exactly what a writer with
+ * W2  A counting writer has no window, is never full, and its total is exactly what a writer with
  *     the same options would give: a replica must be told the length of what it gets.
  * W3  What is written is version 10, or Valkey's 80 on request, with the encodings that Redis
  *     chooses: integers where the text is one, LZF if it saves 4 bytes.
@@ -31,9 +31,9 @@
 
 struct rdb_writer_options {
 	bool counting;
-	bool unsummed; /* the caller takes the checksum, over all pieces that it puts together */
-	/* Where strings up to this size are compressed (rdbcompression yes); size 0: never. 64 KB
-	 * serve most. */
+	bool unsummed; /* no checksum: the caller computes it over the pieces that it joins */
+	/* Strings up to scratch_size are compressed here (rdbcompression yes); size 0 turns
+	 * compression off. 64 KB is enough for most. */
 	uint8_t *scratch;
 	size_t scratch_size;
 };
@@ -53,19 +53,20 @@ struct rdb_writer {
 struct rdb_write_key {
 	struct span key;
 	uint8_t type;      /* enum rdb_type */
-	int64_t expire_ms; /* RDB_NO_EXPIRE */
-	uint64_t idle_s;   /* RDB_NO_IDLE; written under maxmemory-policy *lru */
-	int16_t freq;      /* RDB_NO_FREQ; *lfu */
+	int64_t expire_ms; /* Unix time, or RDB_NO_EXPIRE */
+	uint64_t idle_s;   /* or RDB_NO_IDLE; for the LRU values of maxmemory-policy */
+	int16_t freq;      /* or RDB_NO_FREQ; for the LFU values */
 };
 
 void rdb_writer_init(struct rdb_writer *w, const struct rdb_writer_options *options);
-/* Gives the writer room, which pending bytes fill first. True: nothing is pending any more. */
+/* Gives the writer a new window, and copies pending bytes into it. Returns true if none is left
+ * pending. */
 bool rdb_writer_window(struct rdb_writer *w, uint8_t *at, size_t size);
 /* Ends the use of the window and returns how many bytes were written to it. */
 size_t rdb_writer_take(struct rdb_writer *w);
 
 #define RDB_UNUSED_RESULT __attribute__((warn_unused_result))
-/* RDB_DIALECT_VALKEY: only if a value has a type that needs it, since fewer nodes read it. */
+/* Use RDB_DIALECT_VALKEY only if a value has a type that needs it: fewer nodes can read it. */
 bool rdb_write_header(struct rdb_writer *w, enum rdb_dialect dialect) RDB_UNUSED_RESULT;
 bool rdb_write_aux(struct rdb_writer *w, struct span name, struct span value) RDB_UNUSED_RESULT;
 bool rdb_write_aux_number(struct rdb_writer *w, struct span name, int64_t value) RDB_UNUSED_RESULT;
@@ -73,14 +74,14 @@ bool rdb_write_function(struct rdb_writer *w, struct span code) RDB_UNUSED_RESUL
 bool rdb_write_select(struct rdb_writer *w, uint64_t db) RDB_UNUSED_RESULT;
 bool rdb_write_resize(struct rdb_writer *w, uint64_t keys, uint64_t expires) RDB_UNUSED_RESULT;
 bool rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key) RDB_UNUSED_RESULT;
-/* Parts of a value. */
+/* These write the parts of a value. */
 bool rdb_write_string(struct rdb_writer *w, struct span bytes) RDB_UNUSED_RESULT;
 bool rdb_write_number(struct rdb_writer *w, uint64_t number) RDB_UNUSED_RESULT; /* also a count */
 bool rdb_write_score(struct rdb_writer *w, double score) RDB_UNUSED_RESULT;
 bool rdb_write_time(struct rdb_writer *w, int64_t ms) RDB_UNUSED_RESULT;
 bool rdb_write_id(struct rdb_writer *w, const uint8_t id[RDB_STREAM_ID_SIZE]) RDB_UNUSED_RESULT;
-/* The end of a file, with its checksum. */
+/* Writes the end of a file, with its checksum. */
 bool rdb_write_end(struct rdb_writer *w) RDB_UNUSED_RESULT;
-/* For dump.c: a type alone; a few last bytes with the checksum of everything up to them. */
+/* These are for dump.c. They write a type byte, and a short tail followed by the checksum. */
 bool rdb_write_type(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 bool rdb_write_checksum(struct rdb_writer *w, const uint8_t *tail, size_t len) RDB_UNUSED_RESULT;

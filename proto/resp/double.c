@@ -87,7 +87,7 @@ large_from(struct large *n, uint64_t mantissa, int exponent)
 		large_multiply(n, 5);
 }
 
-/* All digits, highest first, without leading zeros. Returns how many. */
+/* Writes all digits, highest first, without leading zeros, and returns their number. */
 static size_t
 large_digits(struct large *n, char digits[DECIMAL_DIGITS_MAX])
 {
@@ -186,7 +186,7 @@ decimal_write(const struct decimal *d, char *to)
 	return to + d->count;
 }
 
-/* Returns the end; there is no zero. */
+/* Copies the word without its terminating zero, and returns the end. */
 static char *
 write_word(char *to, const char *word)
 {

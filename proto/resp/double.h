@@ -9,5 +9,5 @@
 
 #define DOUBLE_TEXT_MAX 24 /* -1.7976931348623157e+308; no zero at the end */
 
-/* Returns the length. */
+/* Writes the text without a terminating zero, and returns its length. */
 size_t double_format(double value, char at[DOUBLE_TEXT_MAX]);

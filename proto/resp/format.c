@@ -1,4 +1,4 @@
-/* proto/resp/format.c - see format.h. */
+/* proto/resp/format.c - each call returns a run of literal text or one converted argument. */
 #include "proto/resp/format.h"
 
 #include <stdint.h>

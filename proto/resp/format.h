@@ -18,7 +18,8 @@ struct format {
 	va_list *args;
 };
 
-/* args: started by the caller, who ends it when done. */
+/* The caller calls va_start() on args before this, and va_end() after the last piece. */
 void format_begin(struct format *f, const char *text, va_list *args);
-/* False: that was all. The piece is valid until the next call; it may be empty. */
+/* Gets the next piece, or returns false at the end. A piece may be empty, and is valid until the
+ * next call. */
 bool format_next(struct format *f, struct span *piece);

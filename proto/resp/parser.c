@@ -43,7 +43,8 @@ move_to(struct resp_parser *p, size_t position)
 	p->position = position;
 }
 
-/* Offset of the CR of the line at p->position. RESP_WIDE: there is none within the limit. */
+/* Sets *end to the offset of the CR of the line at p->position. Returns RESP_WIDE if there is none
+ * within the limit. */
 static enum resp_status
 find_line_end(struct resp_parser *p, struct span in, size_t *end)
 {
@@ -63,7 +64,7 @@ find_line_end(struct resp_parser *p, struct span in, size_t *end)
 	return RESP_OK;
 }
 
-/* "*<count>": the count, which may be zero or less. Moves position behind the line. */
+/* Reads "*<count>", where the count may be zero or less, and moves position past the line. */
 static enum resp_status
 read_array_header(struct resp_parser *p, const struct resp_limits *limits, struct span in,
 		  int64_t *count)
@@ -80,7 +81,7 @@ read_array_header(struct resp_parser *p, const struct resp_limits *limits, struc
 	return RESP_OK;
 }
 
-/* "$<size>", any way it can be written. Moves position behind the line. */
+/* Reads "$<size>" in any form that Redis accepts, and moves position past the line. */
 static enum resp_status
 read_bulk_header(struct resp_parser *p, const struct resp_limits *limits, struct span in,
 		 uint64_t *size)
@@ -105,8 +106,8 @@ read_bulk_header(struct resp_parser *p, const struct resp_limits *limits, struct
 	return RESP_OK;
 }
 
-/* A marker and a plain number, as all clients write them. Returns the bytes
- * used; 0: not so, or not all here. */
+/* This is the fast path for a marker and a plain number, as all clients write them. Returns the
+ * bytes used, or 0 if the header is incomplete or of another form. */
 static inline size_t
 quick_header(const uint8_t *at, size_t left, uint8_t marker, uint64_t *value)
 {
@@ -171,7 +172,7 @@ walk_arguments(struct resp_parser *p, const struct resp_limits *limits, struct s
 	return RESP_OK;
 }
 
-/* RESP_OK with *argc 0: "*0" and below. */
+/* Reads the array header. A count of zero or less is RESP_OK and leaves p->argc 0. */
 static inline enum resp_status
 begin_array(struct resp_parser *p, const struct resp_limits *limits, struct span in)
 {
@@ -211,7 +212,7 @@ parse_array(struct resp_parser *p, const struct resp_limits *limits, struct span
 struct words { /* the words of a line, one after the other */
 	uint8_t *line;
 	size_t len;
-	size_t at;    /* what is behind it has been read */
+	size_t at;    /* offset of the first unread byte */
 	bool rewrite; /* take quotes and escapes away, in place; else the line stays as it is */
 	struct span word;
 };
@@ -234,7 +235,7 @@ hex_value(uint8_t c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* A backslash and at least one byte, within double quotes. Returns the bytes used. */
+/* Decodes a backslash escape within double quotes, and returns the bytes used. */
 static size_t
 unescape(const uint8_t *at, size_t left, uint8_t *c)
 {
@@ -248,8 +249,8 @@ unescape(const uint8_t *at, size_t left, uint8_t *c)
 	return 2;
 }
 
-/* One byte of a word, which may be written as several. quote: the open one, or
- * 0. Returns the bytes used. */
+/* Decodes one byte of a word, which may be an escape sequence, and returns the bytes used. quote is
+ * the open quote, or 0. */
 static size_t
 word_byte(const struct words *w, uint8_t quote, uint8_t *c)
 {
@@ -301,8 +302,8 @@ next_word(struct words *w)
 	return quote == 0 ? WORD_FOUND : WORD_UNBALANCED;
 }
 
-/* The first walk counts and checks, the second one rewrites: a line that has
- * too many words stays whole. */
+/* The first pass counts and checks, the second unescapes in place. So a line with too many words
+ * for argv stays unchanged, and can be parsed again. */
 static enum resp_status
 split_line(struct words count, struct args to, uint32_t *argc)
 {
@@ -341,8 +342,8 @@ parse_inline(struct resp_parser *p, uint8_t *bytes, size_t len, struct args to,
 
 /* ---- entry point ---- */
 
-/* The headers once more, for the arguments that an earlier call has found: their bytes may have
- * moved. Out of line, because commands that arrive whole need it never. */
+/* Walks the headers once more, because the arguments that an earlier call found may have moved. It
+ * is out of line, since commands that arrive whole never need it. */
 static __attribute__((noinline)) enum resp_status
 parse_again(struct resp_parser *p, const struct resp_limits *limits, struct span in, struct args to)
 {
@@ -353,7 +354,7 @@ parse_again(struct resp_parser *p, const struct resp_limits *limits, struct span
 	return status;
 }
 
-/* Seven parameters: each is a scalar, or lives elsewhere. */
+/* The seven parameters have different owners, so no struct would group them well. */
 enum resp_status /* NOLINTNEXTLINE(readability-function-size) */
 resp_parse(struct resp_parser *p, const struct resp_limits *limits, uint8_t *bytes, size_t len,
 	   struct span *argv, uint32_t argv_max, struct resp_command *out)

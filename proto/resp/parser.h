@@ -54,9 +54,10 @@ struct resp_parser {      /* all zero: at the start of a command */
 };
 
 struct resp_command {
-	/* RESP_OK: 0 for an empty line or "*0", which get no reply. RESP_WIDE: what is needed. */
+	/* With RESP_OK this is 0 for an empty line or "*0", which get no reply. With RESP_WIDE it
+	 * is the number of spans that argv needs. */
 	uint32_t argc;
-	size_t size; /* RESP_OK, RESP_WIDE: of the command; dropped before the next one is parsed */
+	size_t size; /* RESP_OK, RESP_WIDE: bytes of the command; the next one begins after them */
 	size_t want; /* RESP_MORE: at least this many bytes from the command's start; 0: unknown */
 };
 
@@ -67,6 +68,6 @@ enum resp_status resp_parse(struct resp_parser *p, const struct resp_limits *lim
 			    size_t len, struct span *argv, uint32_t argv_max,
 			    struct resp_command *out);
 
-/* "Protocol error: ..." without "-ERR " and CRLF; text is ended by a zero. */
+/* Writes "Protocol error: ..." as a C string, without "-ERR " and CRLF. */
 void resp_status_text(const struct resp_parser *p, enum resp_status status,
 		      char text[RESP_TEXT_MAX]);

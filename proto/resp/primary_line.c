@@ -1,5 +1,5 @@
-/* proto/resp/primary_line.c - see primary_line.h. Where Redis reads a line more loosely than it
- * writes one, the comment says what it does. */
+/* proto/resp/primary_line.c - where Redis reads a line more loosely than it writes one, a comment
+ * says what it accepts. */
 #include "proto/resp/primary_line.h"
 
 #include "proto/base/number.h"
@@ -28,7 +28,7 @@ take_id(struct span *text, struct span *id)
 	return true;
 }
 
-/* The whole text is a number that is not negative. */
+/* Accepts only a text that is entirely a non-negative number. */
 static bool
 take_number(struct span text, int64_t *number)
 {

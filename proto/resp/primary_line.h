@@ -6,8 +6,8 @@
  *     before the snapshot        $<length>, $EOF:<mark>
  *     while it prepares one      empty lines, which show that it is alive
  *
- * They are no replies of RESP, which reply.h reads: no value follows "$EOF:", and no CR LF a
- * snapshot. As in Redis, a line may end with LF alone.
+ * reply.h cannot read them, since they are not valid RESP: "$EOF:" has no length, and no CR LF
+ * follows a snapshot. As in Redis, a line may end with LF alone.
  */
 #pragma once
 #include <stdint.h>
@@ -15,7 +15,8 @@
 #include "proto/base/span.h"
 
 #define PRIMARY_ID_LEN 40 /* of a replication id, and of the mark behind a snapshot */
-/* With its end. The longest is the refusal of protected-mode, which has 1101 bytes in Redis 6. */
+/* This includes the line end. The longest known line is Redis 6's protected-mode error, with 1101
+ * bytes. */
 #define PRIMARY_LINE_MAX 2048
 
 enum primary_line {
@@ -27,7 +28,7 @@ enum primary_line {
 	PRIMARY_CONTINUE,   /* id; empty: it has not changed */
 	PRIMARY_LENGTH,     /* number: bytes of the snapshot */
 	PRIMARY_MARK,       /* id: the mark that follows the snapshot */
-	/* Refused: the sender is no primary, or a faulty one. */
+	/* The rest are errors: the sender is not a primary, or a faulty one. */
 	PRIMARY_BAD_LINE,    /* begins with another byte than + - $ */
 	PRIMARY_BAD_HISTORY, /* FULLRESYNC without an id and an offset */
 	PRIMARY_BAD_LENGTH,  /* "$", and neither a length nor a mark */
@@ -41,6 +42,6 @@ struct primary_values {
 	int64_t number;   /* never negative */
 };
 
-/* Reads the first line of what has arrived. Nothing behind it is looked at; spans point into it. */
+/* Parses the first line of in, and looks at nothing after it. The spans of out point into in. */
 enum primary_line primary_line_read(struct span in, struct primary_values *out)
 	__attribute__((warn_unused_result));

@@ -287,7 +287,7 @@ check_line(const struct reply_reader *r, struct span piece)
 	return REPLY_TOKEN;
 }
 
-/* A simple string, simple error or big number. in is not empty. */
+/* Reads a piece of a simple string, simple error or big number. in must not be empty. */
 static enum reply_status
 on_line(struct reply_reader *r, const struct reply_limits *limits, struct span *in,
 	struct reply_token *out)
@@ -332,7 +332,7 @@ on_payload(struct reply_reader *r, struct span *in, struct reply_token *out)
 	return give_text(r, piece, true, out);
 }
 
-/* The CR LF of a text whose payload has been given out already. */
+/* Reads the CR LF of a text whose payload has been returned already. */
 static enum reply_status
 on_end(struct reply_reader *r, struct span *in, struct reply_token *out)
 {
@@ -412,8 +412,8 @@ short_bulk(const struct reply_limits *limits, struct span in, struct span *text)
 	return to + 2;
 }
 
-/* The quick way for short bulk strings. False: nothing was read; step() leads to the same
- * result. */
+/* This is the fast path for short bulk strings. If it returns false it has read nothing, and step()
+ * reads the same bytes. */
 static bool
 take_short_bulk(struct reply_reader *r, const struct reply_limits *limits, struct span *in,
 		struct reply_token *out)

@@ -15,8 +15,8 @@
  * P3  What comes out does not depend on how the bytes were cut, but for the
  *     number of spans of a text.
  *
- * RESP3's streamed strings and aggregates ("$?", "*?") are refused by name: no Redis and no Valkey
- * sends them.
+ * RESP3's streamed strings and aggregates ("$?", "*?") are REPLY_BAD_STREAMED: no Redis and no
+ * Valkey sends them.
  */
 #pragma once
 #include <stdbool.h>
@@ -53,24 +53,24 @@ struct reply_limits {
 };
 
 enum reply_kind {
-	/* Texts: as many tokens as it takes, the last has last set. */
+	/* A text comes as one or more tokens; the final one has last set. */
 	REPLY_SIMPLE,
 	REPLY_ERROR,
 	REPLY_BIG_NUMBER,
 	REPLY_BULK,
 	REPLY_BULK_ERROR,
 	REPLY_VERBATIM, /* begins with three letters for the format and a colon: "txt:" */
-	/* Values: one token. */
+	/* A scalar is one token. */
 	REPLY_INTEGER,
 	REPLY_NULL, /* "$-1", "*-1" or "_" */
 	REPLY_BOOLEAN,
 	REPLY_DOUBLE,
-	/* Aggregates: one token, then their elements. */
+	/* An aggregate is one token, and the tokens of its elements follow. */
 	REPLY_ARRAY,
 	REPLY_SET,
 	REPLY_PUSH,
 	REPLY_MAP,
-	REPLY_ATTRIBUTE, /* pairs about the reply that follows, no element themselves */
+	REPLY_ATTRIBUTE, /* pairs about the next reply; not counted as an element */
 	REPLY_KIND_COUNT,
 };
 
@@ -80,9 +80,11 @@ struct reply_token {
 	bool first;    /* a text begins; true for everything else */
 	bool last;     /* a text is complete; true for everything else */
 	bool done;     /* a whole reply is complete */
-	/* INTEGER; BOOLEAN 0 or 1; size of a bulk text; elements (or pairs) of an aggregate. */
+	/* This is an INTEGER, 0 or 1 for a BOOLEAN, the size of a bulk text, or the number of
+	 * elements (or pairs) of an aggregate. */
 	int64_t value;
-	/* texts: this piece, perhaps empty. DOUBLE: its digits, valid until the next call. */
+	/* This is a piece of a text, perhaps empty, or a DOUBLE's digits. The digits are valid only
+	 * until the next call. */
 	struct span text;
 };
 
@@ -104,8 +106,8 @@ struct reply_reader {  /* all zero: at the start of a reply */
 	struct reply_level levels[REPLY_DEPTH_MAX];
 };
 
-/* in: the bytes received and not read yet; it is moved behind those that were read. After
- * REPLY_BAD_* the reader must not be used again. */
+/* Reads the next token from *in, and advances *in past the bytes that it used. After REPLY_BAD_*
+ * the reader must not be used again. */
 enum reply_status reply_next(struct reply_reader *r, const struct reply_limits *limits,
 			     struct span *in, struct reply_token *out)
 	__attribute__((warn_unused_result));
@@ -114,10 +116,10 @@ enum reply_status reply_next(struct reply_reader *r, const struct reply_limits *
  * returned them, but never the last element. For callers that do not need their contents. */
 void reply_pass_texts(struct reply_reader *r, const struct reply_limits *limits, struct span *in);
 
-/* The name for counters and the log. */
+/* Returns the status's name for counters and the log. */
 const char *reply_status_name(enum reply_status status);
 
-/* True between replies, and behind an attribute. */
+/* Returns true between two replies, and after a top-level attribute. */
 static inline bool
 reply_at_start(const struct reply_reader *r)
 {

@@ -17,8 +17,8 @@
 #define NUMBER_MAX       20
 #define HEADER_MAX       (1 + NUMBER_MAX + 2) /* a type, a number, CRLF */
 #define SHORT_BULK_MAX   256                  /* beyond it the rest of a window is worth filling */
-#define TINY_BULK_END    100                  /* two digits say how long they are */
-#define SHORT_BULK_FRAME 8                    /* "$256" CRLF ... CRLF */
+#define TINY_BULK_END    100 /* shorter strings have a length of at most two digits */
+#define SHORT_BULK_FRAME 8   /* "$256" CRLF ... CRLF */
 
 /* ---- room ---- */
 
@@ -135,7 +135,7 @@ write_bulk(struct resp_writer *w, const uint8_t *at, size_t len)
 /* ---- one line of text, whatever it is made of ---- */
 
 struct line {
-	/* line ends since the last other byte: they become spaces if more text follows */
+	/* This counts line ends since the last other byte. They become spaces if text follows. */
 	size_t blanks;
 	bool begun;
 };

@@ -20,12 +20,12 @@
 struct resp_writer;
 
 struct resp_sink {
-	/* Takes what was written (up to w->at) and gives a window of at least need bytes, need <=
-	 * RESP_ROOM_MAX. False: no memory. */
+	/* Commits what was written (up to w->at) and sets a new window of at least need bytes; need
+	 * <= RESP_ROOM_MAX. Returns false if there is no memory. */
 	bool (*room)(struct resp_writer *w, size_t need);
-	/* Takes what was written, then bytes that stay unchanged until release(owner,
-	 * object) is called, once, on the same lcore. False: not taken, release is not
-	 * called. NULL: the sink only copies. */
+	/* Commits what was written, then queues bytes without copying them. They must stay
+	 * unchanged until release(owner, object) is called, once, on the same lcore. If it returns
+	 * false, release is not called. It is NULL for a sink that only copies. */
 	bool (*by_reference)(struct resp_writer *w, struct span bytes,
 			     void (*release)(void *owner, void *object), void *owner, void *object);
 };
@@ -35,12 +35,12 @@ struct resp_writer {
 	const struct resp_sink *sink;
 	uint8_t protocol; /* 2 or 3 */
 	bool failed;
-	uint32_t errors;   /* how many were written */
-	const char *error; /* the text or format of the last, which begins with its code */
+	uint32_t errors;   /* number of error replies written */
+	const char *error; /* the last error's text or format; it begins with the error code */
 };
 
-/* +text and -text, e.g. "ERR syntax error". CR and LF become spaces; at both
- * ends of text they are dropped. */
+/* These write a simple string or an error, such as "ERR syntax error". CR and LF become spaces, or
+ * are dropped at the ends of text. */
 void resp_simple(struct resp_writer *w, const char *text);
 void resp_ok(struct resp_writer *w); /* a fast path for the most frequent reply */
 void resp_error(struct resp_writer *w, const char *text);
@@ -54,13 +54,13 @@ void resp_bulks(struct resp_writer *w, const struct span *texts, size_t count);
 void resp_bulk_text(struct resp_writer *w, const char *text);
 void resp_bulk_integer(struct resp_writer *w,
 		       int64_t value); /* the decimal text as a bulk string */
-/* release(owner, object) is called exactly once in every case: at once if the bytes were
- * copied or the writer has failed. */
+/* Writes a bulk string, by reference if it is long and the sink can. release(owner, object) is
+ * called exactly once in every case: at once if the bytes were copied or the writer has failed. */
 void resp_bulk_reference(struct resp_writer *w, struct span bytes,
 			 void (*release)(void *owner, void *object), void *owner, void *object);
 void resp_verbatim(struct resp_writer *w, const char format[3],
 		   struct span bytes); /* RESP2: bulk */
-/* The same in pieces: so many bytes follow by resp_raw(). */
+/* These write a verbatim string in pieces: pass exactly len bytes to resp_raw() in between. */
 void resp_verbatim_begin(struct resp_writer *w, const char format[3], size_t len);
 void resp_verbatim_end(struct resp_writer *w);
 void resp_null(struct resp_writer *w);       /* RESP2: $-1  RESP3: _ */
