@@ -2,8 +2,8 @@
  *
  * B1  At most one vote per epoch, also across a crash: last_vote_epoch is on disk before the
  *     vote leaves (persist.h P2).
- * B2  A refusal is silent on the wire, but for the UPDATE to a requester whose
- *     claim is stale (Valkey 8.1).
+ * B2  A refusal gets no reply, except that a requester whose claim is stale gets an UPDATE (Valkey
+ *     8.1).
  */
 #pragma once
 #include <stdint.h>
@@ -16,16 +16,16 @@ struct bus_head;
 
 enum ballot {
 	BALLOT_GRANTED,
-	BALLOT_NOT_A_VOTER,     /* we are no primary with slots */
+	BALLOT_NOT_A_VOTER,     /* we are not a primary with slots */
 	BALLOT_RESTARTING,      /* within BALLOT_RESTART_MS of our start */
 	BALLOT_OLD_EPOCH,       /* the request's current epoch is below ours */
-	BALLOT_ALREADY_VOTED,   /* in this epoch */
-	BALLOT_NOT_A_REPLICA,   /* the requester */
-	BALLOT_PRIMARY_UNKNOWN, /* of the requester */
-	BALLOT_PRIMARY_ALIVE,   /* not FAIL here, and no FORCE_ACK */
+	BALLOT_ALREADY_VOTED,   /* we have voted in this epoch */
+	BALLOT_NOT_A_REPLICA,   /* the requester is not a replica */
+	BALLOT_PRIMARY_UNKNOWN, /* we do not know the requester's primary */
+	BALLOT_PRIMARY_ALIVE,   /* its primary is not FAIL here, and FORCE_ACK is not set */
 	BALLOT_TOO_SOON,        /* we voted for a replica of that primary less than 2T ago */
 	BALLOT_STALE_SLOTS,     /* a claimed slot has an owner of greater epoch */
-	BALLOT_NO_LINK,         /* the vote could not be sent: do not spend it */
+	BALLOT_NO_LINK,         /* we have no link to send the vote on, so we keep it */
 	BALLOT_COUNT,
 };
 

@@ -1,5 +1,5 @@
-/* cluster/check.c - every promise of view.h recounted from scratch. For tests
- * and simulators, after every step. */
+/* cluster/check.c - checks every invariant of view.h by recounting from scratch. Tests and
+ * simulators call it after every step. */
 #include "cluster/election.h"
 #include "cluster/failure.h"
 #include "cluster/view.h"

@@ -1,22 +1,24 @@
 /* cluster/cluster.h - one node's part in a Redis Cluster: events in, ordered effects out.
  *
- *     frame, link, tick, command, persisted --> cluster_step() / cluster_command() -->
- *         struct effects
+ *     frame, link, tick, persisted --> cluster_step()    --> struct effects
+ *     CLUSTER command              --> cluster_command() --> struct effects, and a reply
  *
- *                      view (who exists, who owns what)
- *        handshake  gossip  failure  epoch  slots  election  ballot  manual  migrate  health
+ * C1  This folder only decides: it has no clock, random source, heap, file or socket. Time and
+ *     facts are arguments, outputs are values.
+ * C2  Effects are carried out in their order. An effect with after > 0 waits until the save with
+ *     that number is complete (CLUSTER_PERSISTED); later effects that need not wait may overtake
+ *     it.
+ * C3  Persist before you reveal: a PING or PONG shows only the saved state of our epochs, role and
+ *     slots (struct public_state). Frames that reveal more (votes, vote requests, wins, epoch
+ *     bumps) wait for their save. A save is synced, except for slots that an operator assigns
+ *     (persist.h P3).
+ * C4  At most one save is under way. What changes meanwhile goes into the next.
+ * C5  A frame from a peer never reaches an ASSERT: every refusal is an enum value, which is also a
+ *     counter, a log word and a test's expectation.
  *
- * C1  Decisions only: no clock, chance, heap, file or socket. Time and facts are arguments, outputs
- *     are values.
- * C2  Effects are carried out in their order. An effect with after > 0 waits until state number
- *     after is saved (CLUSTER_PERSISTED); later effects that need not wait may overtake it.
- * C3  Persist before you reveal: what a PING or PONG says of our epochs, role and slots is saved
- *     (struct public_state, durable); frames that reveal more (votes, bids, wins, bumps) wait for
- *     it. Saved is on disk, but for slots that an operator gives (persist.h P3).
- * C4  At most one persist is under way. What changes meanwhile is persisted next.
- * C5  A frame from a peer never reaches an ASSERT: every refusal is a value that is counter, log
- *     word and test expectation.
- * The control lcore owns the only instance of a node; a test or the simulator owns many.
+ * Nothing here is thread-safe: in the node, only the control lcore uses the struct cluster.
+ * Throughout this folder, T is cluster-node-timeout, and a uint32_t node is an index into the view
+ * (view.h). Times are monotonic milliseconds unless they are called Unix times.
  */
 #pragma once
 #include <stdbool.h>
@@ -37,7 +39,7 @@ struct resp_writer;
 
 enum endpoint_type { ENDPOINT_IP, ENDPOINT_HOSTNAME, ENDPOINT_UNKNOWN };
 
-/* Directives, RULES.md I; read at each step, so that CONFIG SET takes effect. */
+/* These directives (RULES.md I) are read at each step, so that CONFIG SET takes effect. */
 struct cluster_config {
 	uint64_t node_timeout_ms;
 	uint32_t replica_validity_factor, repl_ping_period_s;
@@ -52,10 +54,10 @@ struct cluster_config {
 	/* cluster-announce-ip, or the node's address; empty: learn it (RULES.md A4). */
 	char ip[BUS_IP_LEN];
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
-	/* Faster than stock without breaking the wire (RULES.md E2); all off: behave as Redis
-	 * 7.0. */
+	/* The rest make failover faster and stay compatible on the wire (RULES.md E2). With all of
+	 * them off we behave as Redis 7.0. */
 	bool fast_suspicion; /* tell all voting primaries of a PFAIL at once */
-	/* No fixed delay, no jitter: rank with tie-break by id, quick retry of a lost election. */
+	/* Elections have no fixed delay and no jitter, and a lost one is retried sooner. */
 	bool fast_election;
 	/* Wait longer behind failed shards of smaller shard id (RULES.md A30, Valkey 8.1). */
 	bool failed_primary_rank;
@@ -64,32 +66,34 @@ struct cluster_config {
 	uint32_t ping_interval_ms; /* 0: node timeout / 2 */
 };
 
-struct link_facts {                             /* of a connection of the bus */
-	uint64_t created_ms;                    /* monotonic */
-	bool waits_to_send;                     /* not all of it has left yet */
+struct link_facts {          /* statistics of one bus connection, for CLUSTER LINKS */
+	uint64_t created_ms; /* monotonic */
+	bool waits_to_send;  /* some queued bytes have not been sent yet */
 	uint64_t buffer_used, buffer_allocated; /* not acknowledged yet; the memory that holds it */
 };
 
 struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	uint64_t now_ms;  /* monotonic, never 0 */
 	uint64_t unix_ms; /* wall clock: only shown to others (gossip seconds), never decides */
-	/* primary: end of its stream; replica: applied, 0 if it has no data of its shard. */
+	/* A primary's is the end of its replication stream. A replica's is what it has applied, or
+	 * 0 if it has no data of its shard. */
 	uint64_t offset;
-	bool has_data;        /* all keys of our shard, as of offset, which may be 0 */
-	bool loading;         /* replica: a payload is taking the place of the old keys */
-	bool primary_link_up; /* replica: in sync, and the stream comes */
-	/* replica: when the stream was heard last; may pass now_ms; 0: not since the
-	 * process began, or since we led. */
+	bool has_data;        /* we hold all keys of our shard as of offset, even if that is 0 */
+	bool loading;         /* replica: a full sync is replacing the old keys */
+	bool primary_link_up; /* replica: in sync, and receiving the stream */
+	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
+	 * has not happened since the start, or since we were a primary. */
 	uint64_t data_fresh_ms;
-	/* EFFECT_PAUSE_WRITES is carried out everywhere: offset stands still (RULES.md A35). */
+	/* All data lcores have obeyed EFFECT_PAUSE_WRITES, so offset is final (RULES.md A35). */
 	bool writes_paused;
-	/* false: the watchdog says a data lcore stands still; we stop answering and pinging. */
+	/* This is false while the watchdog finds a data lcore stalled. We then send neither PING
+	 * nor PONG. */
 	bool data_alive;
-	/* Another command of the same client follows at once, as in EXEC: state, slots and epochs
-	 * are judged, told and saved after the last one. */
+	/* Another command of the same client follows at once, as in EXEC. The cluster state is
+	 * evaluated, and changes are announced and saved, only after the last one. */
 	bool more;
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
-	/* Only CLUSTER LINKS asks. NULL, or false: nothing is known of that link. */
+	/* Fills *out for CLUSTER LINKS, or returns false for an unknown link. It may be NULL. */
 	bool (*link)(void *link_owner, bus_link link, struct link_facts *out);
 	void *link_owner;
 };
@@ -98,12 +102,12 @@ enum cluster_event_kind {
 	CLUSTER_TICK,
 	/* An outbound link is established; ip: our own address on it (RULES.md A4). */
 	CLUSTER_LINK_UP,
-	/* Closed, reset, refused or timed out; also answers a failed EFFECT_CONNECT. */
+	/* A link was closed, reset, refused or timed out, or an EFFECT_CONNECT failed. */
 	CLUSTER_LINK_DOWN,
 	CLUSTER_LINK_ACCEPTED, /* ip: the peer's address */
 	CLUSTER_MESSAGE,       /* ip: the peer's address; own_ip: ours on this link */
-	CLUSTER_PERSISTED,     /* number is on disk */
-	/* The start's file is in memory; facts.slot_keys: what it held (slots_on_load()). */
+	CLUSTER_PERSISTED,     /* number: the save that is complete */
+	/* The RDB file is loaded, and facts.slot_keys counts its keys (slots_on_load()). */
 	CLUSTER_LOADED,
 };
 
@@ -126,6 +130,7 @@ size_t cluster_size(uint32_t nodes_max);
  */
 struct cluster *cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *config,
 			       uint64_t seed, uint64_t now_ms);
+/* Returns the cluster's own copy of the configuration, which may be changed between steps. */
 struct cluster_config *cluster_config(struct cluster *c);
 
 /* Handles one event. Its effects replace the contents of out. */
@@ -142,9 +147,9 @@ void cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms);
 /* Returns when CLUSTER_TICK is due, in monotonic ms: at most CLUSTER_TICK_MS after the last. */
 uint64_t cluster_next_at(const struct cluster *c);
 
-/* CLUSTER and its subcommands, except those about keys (KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT),
- * which data lcores answer. argv[0] is "CLUSTER". Reply in RESP to w, effects as by a step; the
- * caller sends the reply after effects that wait (C2) have run. */
+/* Runs a CLUSTER command; argv[0] is "CLUSTER". Data lcores answer those about keys (KEYSLOT,
+ * COUNTKEYSINSLOT, GETKEYSINSLOT). It writes the reply to w and fills out as a step does. The
+ * caller must hold the reply back until the effects that wait (C2) have run. */
 void cluster_command(struct cluster *c, const struct span *argv, uint32_t argc,
 		     const struct cluster_facts *facts, struct resp_writer *w, struct effects *out);
 

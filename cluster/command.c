@@ -137,7 +137,7 @@ command_saveconfig(struct request *r)
 
 static const struct {
 	const char *name;
-	int arity; /* with "CLUSTER" and the subcommand; negative: at least */
+	int arity; /* counts "CLUSTER" and the subcommand; -n means at least n */
 	command_function run;
 	/*
 	 * The command's save needs no fsync (persist.h P3). Redis does none either, and redis-cli

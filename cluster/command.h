@@ -4,7 +4,7 @@
  *         one reply, effects
  *
  * N1  Replies and errors are those of Redis 7.0.15, word for word (RULES.md D1,
- *     tests/diff/cluster_commands.py); those that it does not have say so where they are written.
+ *     tests/diff/cluster_commands.py); a comment marks each one that it does not have.
  * N2  A command that is refused changes nothing: all its arguments are looked at before the first
  *     change.
  * Decisions are made where their mechanism lives (handshake.h, slots.h, role.h, manual.h,
@@ -24,13 +24,13 @@ struct request { /* one CLUSTER command under way */
 	struct effects *out;
 };
 
-/* ---- helpers; false: the error has been replied ---- */
+/* ---- helpers ---- */
 
 bool request_is(const struct request *r, uint32_t at,
 		const char *word); /* without case; word in lower case */
 /* Returns the node whose id is argv[at], or NODE_NONE. */
 uint32_t request_node(const struct request *r, uint32_t at);
-/* Parses argv[at] as a slot. False: the error has been written. */
+/* Parses argv[at] as a slot. If it is none, writes the error reply and returns false. */
 bool request_slot(const struct request *r, uint32_t at, uint16_t *slot);
 /* As request_slot(), but writes no error. */
 bool request_slot_read(const struct request *r, uint32_t at, uint16_t *slot);

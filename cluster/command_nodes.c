@@ -1,5 +1,4 @@
-/* cluster/command_nodes.c - MEET to SET-CONFIG-EPOCH: an operator says who
- * belongs, who leads and who goes. */
+/* cluster/command_nodes.c - the CLUSTER subcommands that change membership, roles and epochs. */
 #include <arpa/inet.h>
 
 #include "cluster/command.h"
@@ -29,7 +28,7 @@ reply_refusal(const struct request *r, const char *error)
 
 /* ---- MEET ---- */
 
-/* Converts an address to the canonical text that all nodes use. False: it is invalid. */
+/* Converts an address to the canonical text that all nodes use, or returns false. */
 static bool
 take_ip(struct span word, char ip[BUS_IP_LEN])
 {

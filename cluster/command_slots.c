@@ -1,4 +1,4 @@
-/* cluster/command_slots.c - ADDSLOTS to SETSLOT: an operator says who owns what.
+/* cluster/command_slots.c - the CLUSTER subcommands that assign slots.
  *
  * The list of slots becomes a bitmap while it is checked, so that a command of 16384 arguments is
  * one pass and the change is made only when all of them are good.
@@ -7,8 +7,8 @@
 #include "cluster/slots.h"
 #include "proto/resp/writer.h"
 
-/* Adds first to last to the map. False: one is not free to be given (or taken)
- * and the error has been replied. */
+/* Adds the slots first to last to the map. If one of them cannot be added (or deleted), writes the
+ * error reply and returns false. */
 static bool
 collect(const struct request *r, unsigned first, unsigned last, bool adding,
 	struct slot_bitmap *map)
@@ -130,7 +130,7 @@ take_primary(const struct request *r, const char *unknown, uint32_t *node)
 		resp_errorf(r->w, "ERR %s %.*s", unknown, (int)word.len, (const char *)word.at);
 		return false;
 	}
-	if (!node_is_primary(&r->c->nodes[*node])) { /* nor is one in handshake */
+	if (!node_is_primary(&r->c->nodes[*node])) { /* a node in handshake is no primary either */
 		resp_error(r->w, "ERR Target node is not a master");
 		return false;
 	}

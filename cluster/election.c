@@ -1,9 +1,8 @@
-/* cluster/election.c - bids. Everything that may be due is looked at by election_run(), at each
- * tick and whenever a vote, a FAIL or a manual failover makes it worth while; there is no other
- * path from one state to the next.
+/* cluster/election.c - a replica's election. election_run() does everything that is due. It is
+ * called at each tick, and after a vote, a FAIL or a manual failover.
  *
- * The lock between two attempts counts from start_at_ms of the last (RULES.md A28): a voter of
- * Redis or Valkey 8.0 would refuse an earlier one in silence (RULES.md A32).
+ * The pause between two attempts counts from start_at_ms of the last (RULES.md A28): a voter of
+ * Redis or Valkey 8.0 would silently refuse an earlier one (RULES.md A32).
  */
 #include "cluster/election.h"
 
@@ -194,12 +193,11 @@ schedule(struct cluster *c, bool manual, struct effects *out)
 	e->start_at_ms = c->now_ms + (manual ? 0 : rank_delay_ms(c));
 	if (!manual && !c->config.fast_election)
 		e->start_at_ms += ELECTION_DELAY_MS + prng_below(&c->prng, ELECTION_JITTER_MS);
-	else if (!manual &&
-		 again) /* two shards that invalidated each other's attempt must not meet again */
+	else if (!manual && again) /* two shards whose attempts collided must not collide again */
 		e->start_at_ms += prng_below(&c->prng, c->config.node_timeout_ms / 4 + 1);
 	emit_trace(c, out, TRACE_ELECTION_WAITING, c->nodes[0].primary, e->start_at_ms - c->now_ms);
 	if (c->tell == TELL_NOBODY)
-		c->tell = TELL_SIBLINGS; /* our offset, for their rank */
+		c->tell = TELL_SIBLINGS; /* they need our offset to compute their ranks */
 }
 
 /* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md A29). */

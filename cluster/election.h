@@ -10,13 +10,12 @@
  *     when the win is (persist.h).
  * L3  A candidate has voted for itself in the epoch that it asks for, so the winner of E is never
  *     part of another majority for E.
- * L4  A new primary, a new manual failover or a win forgets the attempt (RULES.md A28, Valkey 8.1).
+ * L4  A new primary, a new manual failover or a win resets the attempt (RULES.md A28, Valkey 8.1).
  * L5  With fast_election a request carries FORCEACK, as Valkey 9.1's does: a quorum has declared
  *     FAIL, so a voter that does not know of it yet need not refuse (E2 3). Voters that have not
- *     replied are asked again within the attempt: a refusal for a reason that passes, or a lost
- *     frame, costs a moment and not a whole attempt. A node that has voted refuses the repeated
- *     request, so L1 and L3 stand.
- * RULES.md A26 to A31, A33, A34.
+ *     replied are asked again within the attempt: a temporary refusal, or a lost frame, costs a
+ *     moment and not a whole attempt. A node that has voted refuses the repeated request, so L1 and
+ *     L3 stand. RULES.md A26 to A31, A33, A34.
  */
 #pragma once
 #include <stdbool.h>
@@ -29,7 +28,7 @@ struct effects;
 struct bus_head;
 
 #define ELECTION_TIMEOUT_MS      2000 /* RULES.md J: max(2T, 2 s) */
-#define ELECTION_FAST_TIMEOUT_MS 1000 /* fast_election: max(2T, 1 s), and no longer wait */
+#define ELECTION_FAST_TIMEOUT_MS 1000 /* fast_election: max(2T, 1 s), retry at once */
 #define ELECTION_DELAY_MS        500  /* so that FAIL spreads first (RULES.md A28) */
 #define ELECTION_JITTER_MS       500
 #define ELECTION_RANK_MS         1000
@@ -37,8 +36,7 @@ struct bus_head;
 #define ELECTION_FAST_RANK_MS    20  /* fast_election: per rank, of either kind */
 #define ELECTION_FAST_AGAIN_MS   50  /* fast_election: silent voters are asked again */
 
-/* A bit for each place in the view, so that there is room for every voter. Its owner keeps the
- * epoch that it belongs to. */
+/* This has a bit for each index in the view. The epoch of the votes is in struct election. */
 struct voter_set {
 	uint32_t count;
 	uint64_t bits[CLUSTER_NODES_MAX / 64];
@@ -46,31 +44,33 @@ struct voter_set {
 
 enum election_state { ELECTION_IDLE, ELECTION_WAITING, ELECTION_ASKING };
 
-enum election_refusal { /* why a replica does not bid (RULES.md A26, A27) */
-			ELECTION_ALLOWED,
-			ELECTION_NOT_A_REPLICA,
-			ELECTION_PRIMARY_UNKNOWN,
-			ELECTION_PRIMARY_ALIVE,
-			ELECTION_PRIMARY_EMPTY, /* it serves no slot */
-			ELECTION_SWITCHED_OFF,  /* cluster-replica-no-failover */
-			ELECTION_NEVER_SYNCED,  /* we hold no whole data set of its shard */
-			ELECTION_DATA_TOO_OLD,
-			ELECTION_DATA_STALLED, /* our data lcores stand still */
-			/*
+/* Why a replica does not start an election (RULES.md A26, A27). */
+enum election_refusal {
+	ELECTION_ALLOWED,
+	ELECTION_NOT_A_REPLICA,
+	ELECTION_PRIMARY_UNKNOWN,
+	ELECTION_PRIMARY_ALIVE,
+	ELECTION_PRIMARY_EMPTY, /* it serves no slot */
+	ELECTION_SWITCHED_OFF,  /* cluster-replica-no-failover */
+	ELECTION_NEVER_SYNCED,  /* we hold no whole data set of its shard */
+	ELECTION_DATA_TOO_OLD,
+	ELECTION_DATA_STALLED, /* a data lcore is stalled */
+	/*
 			 * A full sync has replaced only part of the keys. This stops manual
 			 * failovers too.
 			 */
-			ELECTION_LOADING,
-			ELECTION_REFUSAL_COUNT,
+	ELECTION_LOADING,
+	ELECTION_REFUSAL_COUNT,
 };
 
-enum vote_ignored { /* what became of a FAILOVER_AUTH_ACK */
-		    VOTE_COUNTED,
-		    VOTE_NOT_ASKING,
-		    VOTE_NOT_A_VOTER,
-		    VOTE_OTHER_EPOCH,
-		    VOTE_REPEATED,
-		    VOTE_IGNORED_COUNT,
+/* What became of a FAILOVER_AUTH_ACK. */
+enum vote_ignored {
+	VOTE_COUNTED,
+	VOTE_NOT_ASKING,
+	VOTE_NOT_A_VOTER,
+	VOTE_OTHER_EPOCH,
+	VOTE_REPEATED,
+	VOTE_IGNORED_COUNT,
 };
 
 struct election {
@@ -78,9 +78,9 @@ struct election {
 	uint64_t epoch; /* asked for; 0 unless ASKING */
 	struct voter_set votes;
 	uint64_t start_at_ms; /* of the last attempt, the base of timeout and retry; 0: none yet */
-	uint64_t again_at_ms; /* fast_election, ASKING: when to ask the silent again */
+	uint64_t again_at_ms; /* fast_election, ASKING: when to repeat the request */
 	uint32_t rank, shard_rank;
-	uint8_t refused; /* enum election_refusal, told last */
+	uint8_t refused; /* the enum election_refusal that was traced last */
 };
 
 const char *election_refusal_name(enum election_refusal refusal);
@@ -94,16 +94,18 @@ void voter_set_drop(struct voter_set *votes, uint32_t voter);
  * data and cluster-replica-no-failover (RULES.md A26).
  */
 enum election_refusal election_decide(const struct cluster *c, bool manual);
-/* How many replicas of our primary have more of its data, ties by smaller id (RULES.md A29). */
+/* Returns how many siblings have a greater offset, or ours and a smaller id (RULES.md A29). */
 uint32_t election_rank(const struct cluster *c);
-/* How many failed shards go before ours (RULES.md A30). */
+/* Returns how many failed shards hold their elections before ours (RULES.md A30). */
 uint32_t election_shard_rank(const struct cluster *c);
+/* These return how long an attempt lasts, and how long after its start the next may begin. */
 uint64_t election_timeout_ms(const struct cluster *c);
 uint64_t election_retry_ms(const struct cluster *c);
 /* Repeats our vote request to a node whose link came up during the election. */
 void election_ask_again(struct cluster *c, uint32_t node, struct effects *out);
 /* Does what is due: schedules an election, updates our rank, asks for votes, expires or wins. */
 void election_run(struct cluster *c, struct effects *out);
+/* Abandons the attempt, so that the next one need not wait (L4). */
 void election_reset(struct cluster *c);
 /* Counts a FAILOVER_AUTH_ACK, or returns why it is ignored. */
 enum vote_ignored election_on_vote(struct cluster *c, uint32_t voter, const struct bus_head *head,

@@ -99,7 +99,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	/* Light messages are for peers that say they read them (RULES.md B5); bit 12
 	 * promises more than that (RULES.md B2). */
 	flags |= NODE_LIGHT_PUBLISH;
-	/* Replicas of Valkey 9.1 elect without delay if all of their shard say so (RULES.md
+	/* Valkey 9.1 elects without delay if all replicas of a shard set this flag (RULES.md
 	 * A28). */
 	if (replica && me->primary != NODE_NONE && node_has(&c->nodes[me->primary], NODE_FAIL))
 		flags |= NODE_PRIMARY_FAIL;

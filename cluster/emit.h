@@ -1,15 +1,14 @@
-/* cluster/emit.h - how the files of this folder fill struct effects: one function per
- * kind of effect, and the frames.
+/* cluster/emit.h - functions that append effects and build frames, for the files of this folder.
  *
- *     emit_pong(), emit_vote() ... --> head from durable or live state (cluster.h C3) -->
- *         EFFECT_SEND
+ *     emit_ping(), emit_vote() ... --> header from durable or live state --> EFFECT_SEND
  *
- * E1  PING, PONG, MEET, FAIL, UPDATE and MFSTART show durable state and go at once; AUTH_REQUEST,
- *     AUTH_ACK and the PONG of a new primary show live state and carry the number of its save.
- * E2  No room for a message: it is not sent, the function says so. No room for a
- *     TRACE: it is only counted.
- * E3  While data lcores stand still (data_alive) neither PING nor PONG is sent: a node that
- *     cannot serve must fail over.
+ * E1  PING, PONG, MEET, FAIL, UPDATE and MFSTART show the durable state and are sent at once.
+ *     AUTH_REQUEST, AUTH_ACK and the PONG of a new primary show the live state and wait for its
+ *     save (cluster.h C3).
+ * E2  A message for which there is no room is not sent; functions that return a bool report that. A
+ *     trace for which there is no room is only counted.
+ * E3  While a data lcore is stalled (facts.data_alive) neither PING nor PONG is sent: a node that
+ *     cannot serve must be failed over.
  */
 #pragma once
 #include <stdbool.h>
@@ -26,7 +25,7 @@ void emit_begin(struct effects *out);
 struct effect *emit_add(struct effects *out, enum effect_kind kind);
 void emit_trace(struct cluster *c, struct effects *out, enum cluster_trace trace, uint32_t node,
 		uint64_t number);
-void emit_close(struct effects *out, bus_link link); /* 0: nothing */
+void emit_close(struct effects *out, bus_link link); /* does nothing for link 0 */
 /*
  * Emits our new role: primary (NODE_NONE) or replica of node. The effect waits for the save, so
  * that roles change in the order of the decisions.
@@ -35,24 +34,25 @@ struct effect *emit_role(struct cluster *c, struct effects *out, uint32_t node);
 
 /* Returns whether count more messages with full gossip sections fit. */
 bool emit_has_room(const struct cluster *c, const struct effects *out, unsigned count);
-/*
- * emit_ping() sends on the node's outbound link. The _on forms send on the given link, whose node
- * may be unknown (NODE_NONE). They return false if nothing was sent.
- */
-bool emit_ping(struct cluster *c, struct effects *out, uint32_t node,
-	       bool brief); /* MEET if the node still needs it */
+/* emit_ping() sends on the node's outbound link: a MEET if the node still needs one, and with less
+ * gossip if brief. The _on forms send on the given link, whose node may be NODE_NONE. All return
+ * false if nothing was sent. */
+bool emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief);
 bool emit_ping_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link);
 bool emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link);
-/* Sends a PONG to every node, or every sibling, whose outbound link is up. */
+/* Sends a PONG to every node, or every sibling, whose outbound link is up. If after is not 0, the
+ * PONG shows the live state and waits for that save. */
 void emit_pong_all(struct cluster *c, struct effects *out, bool siblings_only, uint64_t after);
 /* Sends a client's message to all connected nodes, or to those of our shard. */
 void emit_publish(struct cluster *c, struct effects *out, bool shard,
 		  const struct bus_publish *publish);
-/* False: not sent. module stays as it is until the effects have been carried out. */
+/* Sends a MODULE message, or returns false. The payload is not copied: it must stay unchanged until
+ * the effects have been carried out. */
 bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
 		 const struct bus_module *module);
-void emit_ping_voters(struct cluster *c,
-		      struct effects *out); /* fast_suspicion: voting primaries and siblings */
+/* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
+void emit_ping_voters(struct cluster *c, struct effects *out);
+/* Broadcasts a FAIL message. Returns false if there is no room for it in this step. */
 bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
 /* Asks all nodes that have not voted for us. The caller has requested the epoch's save. */
 void emit_auth_request_all(struct cluster *c, struct effects *out, bool force_ack);

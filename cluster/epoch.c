@@ -1,6 +1,6 @@
-/* cluster/epoch.c - epochs. A node's config epoch is taken from what it says as a primary only
- * (Valkey 8; Redis 7.0 also from a replica, whose header carries its primary's): a replica that is
- * reset would otherwise be held to its old primary's epoch.
+/* cluster/epoch.c - a node's config epoch is taken only from frames that it sends as a primary, as
+ * in Valkey 8. Redis 7.0 also takes it from a replica, whose header carries its primary's; a
+ * replica that is then reset keeps its old primary's epoch in Redis's table.
  */
 #include "cluster/epoch.h"
 
@@ -30,7 +30,7 @@ epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch)
 {
 	struct node *n = &c->nodes[node];
 	ASSERT(node != 0);
-	raise_current(c, config_epoch); /* V4, whatever the peer says */
+	raise_current(c, config_epoch); /* view.h V4 must hold for any frame */
 	if (config_epoch <= n->config_epoch)
 		return;
 	n->config_epoch = config_epoch;
@@ -45,7 +45,7 @@ epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
 	if (node_id_is_nobody(&head->replica_of))
 		epoch_raise_node(c, sender, head->config_epoch);
 	else
-		raise_current(c, head->config_epoch); /* its primary's */
+		raise_current(c, head->config_epoch); /* a replica sends its primary's */
 }
 
 static uint64_t
@@ -73,7 +73,7 @@ epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *he
 	    head->config_epoch != me->config_epoch)
 		return;
 	if (node_id_compare(&me->id, &c->nodes[sender].id) > 0)
-		return; /* the greater id never moves */
+		return; /* Q2: the node with the greater id keeps its epoch */
 	take_new_epoch(c);
 	emit_trace(c, out, TRACE_EPOCH_COLLISION, sender, me->config_epoch);
 }
@@ -82,9 +82,9 @@ bool
 epoch_bump(struct cluster *c, struct effects *out)
 {
 	const struct node *me = &c->nodes[0];
-	/* No config epoch is greater than the current one (view.h, V4), and an election under way
-	 * shows in that alone: its winner must not take back a slot that we have just been
-	 * given. */
+	/* An election under way shows only in the current epoch, so we compare with that and not
+	 * with the greatest config epoch. Otherwise its winner could take back a slot that we have
+	 * just been given. */
 	if (me->config_epoch != 0 && me->config_epoch == c->live.current_epoch)
 		return false;
 	take_new_epoch(c);

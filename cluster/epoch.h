@@ -1,9 +1,8 @@
-/* cluster/epoch.h - the cluster's logical clock: heard, kept apart, raised
- * (RULES.md A18, A24, A25).
+/* cluster/epoch.h - the current epoch and config epochs (RULES.md A18, A24, A25).
  *
  * Q1  current_epoch is the greatest epoch heard anywhere, and saved when it grows (Redis saves it
  *     with the next other change).
- * Q2  Two primaries never keep one config epoch: the one with the smaller id moves on.
+ * Q2  Two primaries never keep one config epoch: the one with the smaller id takes a new one.
  */
 #pragma once
 #include <stdbool.h>
@@ -13,9 +12,9 @@ struct cluster;
 struct effects;
 struct bus_head;
 
-/* Redis counts in 63 bits. A peer may claim any epoch up to EPOCH_JUMP_MAX, and beyond it only a
- * step more than we know: from whatever was believed the cluster can count on, and EPOCH_MAX is
- * 2^42 frames away (epoch_is_credible()). */
+/* Redis's epochs have 63 bits. We accept any epoch up to EPOCH_JUMP_MAX from a peer, and a greater
+ * one only within EPOCH_STEP_MAX of ours. So a faulty peer cannot use up the epochs: it would need
+ * 2^42 frames to reach EPOCH_MAX. */
 #define EPOCH_MAX      (UINT64_MAX / 2)
 #define EPOCH_JUMP_MAX (UINT64_C(1) << 62)
 #define EPOCH_STEP_MAX (UINT64_C(1) << 20)

@@ -1,7 +1,7 @@
-/* cluster/failure.c - suspicion is ours alone, FAIL is what a quorum of voting primaries says. Any
- * node may reach that count and tells everybody; a replica does not count itself. Reports live in
- * one pool, a list per node, and are found by a hash table: with a hundred nodes gone and a hundred
- * reporters a heartbeat would walk ten thousand of them.
+/* cluster/failure.c - PFAIL is our own opinion; FAIL needs a quorum of voters. Any node that counts
+ * the quorum broadcasts FAIL, but a replica does not count itself. Reports come from one pool and
+ * are listed per node. A hash table finds them: with a hundred failed nodes and a hundred
+ * reporters, a heartbeat would otherwise walk ten thousand.
  */
 #include "cluster/failure.h"
 
@@ -92,9 +92,8 @@ failure_suspect(struct cluster *c, uint32_t node, struct effects *out)
 	set_pfail(c, n, true);
 	c->suspicion_wanted = true;
 	emit_trace(c, out, TRACE_PFAIL, node, c->now_ms - n->ping_sent_ms);
-	/* We may be the last to suspect it: the reports of the others are here already. Redis waits
-	 * for the next report; alone it would wait for ever (r#12824, for a cluster of one voter).
-	 */
+	/* The reports of the others may be here already. Redis waits for the next report, which
+	 * never comes in a cluster with one voter (Redis issue 12824). */
 	failure_decide(c, node, out);
 }
 
@@ -132,7 +131,7 @@ make_room(struct cluster *c, uint32_t node)
 	}
 }
 
-/* NODE_NONE: there is no room. */
+/* Returns the new report's index, or NODE_NONE if the pool is full. */
 static uint32_t
 add_report(struct cluster *c, uint32_t node, uint32_t reporter)
 {
@@ -175,7 +174,7 @@ failure_report(struct cluster *c, uint32_t node, uint32_t reporter, struct effec
 void
 failure_unreport(struct cluster *c, uint32_t node, uint32_t reporter)
 {
-	if (c->nodes[node].report_count == 0) /* of nearly everybody nobody says anything */
+	if (c->nodes[node].report_count == 0) /* the usual case, which needs no lookup */
 		return;
 	uint32_t report = view_find_report(c, node, reporter);
 	if (report != NODE_NONE)
@@ -202,7 +201,7 @@ failure_decide(struct cluster *c, uint32_t node, struct effects *out)
 	if (!node_has(n, NODE_PFAIL) || node_has(n, NODE_FAIL))
 		return;
 	uint32_t own = node_votes(&c->nodes[0]), quorum = view_quorum(c);
-	if (n->report_count + own < quorum) /* mostly, and then nobody need look how old they are */
+	if (n->report_count + own < quorum) /* the usual case: no need to check their age */
 		return;
 	uint32_t count = failure_report_count(c, node) + own;
 	if (count < quorum)

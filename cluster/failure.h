@@ -1,16 +1,17 @@
-/* cluster/failure.h - from silence to FAIL: suspicion, reports, quorum, and the
- * way back (RULES.md A10 to A15).
+/* cluster/failure.h - failure detection: PFAIL, failure reports, FAIL, and how they are cleared
+ * (RULES.md A10 to A15).
  *
- *     ok --silent > T--> PFAIL --reports of a quorum of voting primaries--> FAIL -->
- *         FAIL message to all
- *      ^--PONG----------'  ^ FAIL message from anybody known ----------------^  |
- *      '--PONG; with slots only after 2T -------------------------------------'
+ *     ok    --no answer for more than T----------> PFAIL
+ *     PFAIL --reports from a quorum of voters----> FAIL, and a FAIL message to all nodes
+ *     any   --FAIL message from a known node-----> FAIL
+ *     PFAIL --PONG-------------------------------> ok
+ *     FAIL  --PONG; for a voter only after 2T----> ok
  *
- * F1  A node is never PFAIL and FAIL at once. F2 A report older than 2T does not count. F3 One
- *     report per reporter and node.
- * F4  Time in which we did not run ourselves counts against nobody, up to one timeout: suspicion
- *     comes that much later, never earlier.
- * The last FAILURE_STALLS_MAX stalls are known.
+ * F1  A node is never PFAIL and FAIL at once.
+ * F2  A report older than 2T does not count.
+ * F3  There is at most one report per reporter and node.
+ * F4  Time in which we were stalled ourselves, up to T, does not count as a peer's silence: PFAIL
+ *     comes that much later. The last FAILURE_STALLS_MAX stalls are remembered.
  */
 #pragma once
 #include <stdbool.h>
@@ -32,7 +33,8 @@ const char *fail_refusal_name(enum fail_refusal refusal);
  * (RULES.md A10).
  */
 void failure_suspect(struct cluster *c, uint32_t node, struct effects *out);
-uint64_t failure_suspect_at(const struct cluster *c, uint32_t node); /* UINT64_MAX: no ping waits */
+/* Returns when the node becomes PFAIL if it stays silent; UINT64_MAX if no ping is outstanding. */
+uint64_t failure_suspect_at(const struct cluster *c, uint32_t node);
 /* Returns how long we were stalled since since_ms, at most the node timeout. */
 uint64_t failure_stalled_ms(const struct cluster *c, uint64_t since_ms);
 /* Adds or refreshes a failure report about another node, then runs failure_decide(). */
@@ -48,6 +50,7 @@ enum fail_refusal failure_on_message(struct cluster *c, const struct node_id *fa
 void failure_on_pong(struct cluster *c, uint32_t node, struct effects *out);
 /* Broadcasts the pending FAIL messages. It sets out->more if they do not all fit. */
 void failure_tell(struct cluster *c, struct effects *out);
-void failure_forget(struct cluster *c, uint32_t node); /* reports by it and about it, its flags */
-void failure_set_flags(struct cluster *c, uint32_t node,
-		       uint16_t flags); /* of a file or of gossip: PFAIL, FAIL */
+/* Drops the reports by and about a node that leaves the view, and its PFAIL flag. */
+void failure_forget(struct cluster *c, uint32_t node);
+/* Sets FAIL or PFAIL as in flags, which come from nodes.conf or from gossip. */
+void failure_set_flags(struct cluster *c, uint32_t node, uint16_t flags);

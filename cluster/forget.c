@@ -14,7 +14,7 @@ is_current(const struct cluster *c, const struct banned *b)
 	return b->until_ms > c->now_ms;
 }
 
-/* This is checked for every frame, and is nearly always false. */
+/* This saves searching the blacklist for every frame: it is nearly always empty. */
 static bool
 anybody_is_banned(const struct cluster *c)
 {
@@ -106,7 +106,7 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 		view_set_owner(c, (uint16_t)slot, NODE_NONE);
 		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
 	}
-	while (c->high > 1) /* the last one is in use */
+	while (c->high > 1) /* index high - 1 is always in use */
 		view_remove(c, c->high - 1, out);
 	c->tell = TELL_NOBODY;
 	if (hard)

@@ -33,4 +33,5 @@ enum forget_refusal forget_node(struct cluster *c, const struct node_id *id, uin
 bool forget_is_banned(const struct cluster *c, const struct node_id *id);
 /* Lists up to room blacklisted nodes for the FORGOTTEN_NODE extension; returns their number. */
 uint32_t forget_list(const struct cluster *c, struct bus_forgotten *at, uint32_t room);
+/* Carries out CLUSTER RESET. A primary that holds keys refuses, and nothing changes. */
 enum reset_refusal reset_node(struct cluster *c, bool hard, struct effects *out);

@@ -1,6 +1,6 @@
-/* cluster/gossip.c - the part of a heartbeat that is about others. Seconds on the wire are unix
- * time, ours are monotonic: what is shown is computed from the age, what is read is believed as an
- * age, and a clock that was set changes no decision but this one saving of pings (RULES.md A17).
+/* cluster/gossip.c - gossip carries Unix seconds, and our own times are monotonic, so both
+ * directions convert by way of the age. A wrong wall clock therefore affects only whether a PONG
+ * time from gossip saves us a ping (RULES.md A17).
  */
 #include "cluster/gossip.h"
 
@@ -13,7 +13,7 @@
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
-#define FETCH_AHEAD 16u /* entries, or draws: about what one core has under way with its memory */
+#define FETCH_AHEAD 16u /* prefetch distance: about the cache misses a core can overlap */
 
 /* These flags are copied from gossip when we first hear of a node. */
 #define FLAGS_LEARNED                                                                              \
@@ -84,7 +84,7 @@ uint32_t
 gossip_build(struct cluster *c, uint32_t receiver, bool brief, struct bus_gossip *at, uint32_t room)
 {
 	uint32_t wanted = wanted_count(c, brief), count = 0;
-	struct prng ahead = c->prng; /* draws the same as we shall, sooner: fetches what they hit */
+	struct prng ahead = c->prng; /* a copy draws the same nodes earlier, to prefetch them */
 	c->sampled++;
 	for (uint32_t i = 0; i < FETCH_AHEAD && i < wanted; i++)
 		fetch_drawn(c, &ahead);
@@ -193,7 +193,7 @@ adopt_address(struct cluster *c, uint32_t node, const struct bus_gossip *entry, 
 	persist_want(c);
 	emit_trace(c, out, TRACE_ADDRESS_CHANGED, node, 0);
 	if (node_is_replica(&c->nodes[0]) && c->nodes[0].primary == node)
-		emit_role(c, out, node); /* Valkey 8, v#965 */
+		emit_role(c, out, node); /* as Valkey 8 (its pull request 965) */
 }
 
 /* reporter is NODE_NONE if the sender's failure reports do not count. */

@@ -1,8 +1,8 @@
-/* cluster/gossip.h - what heartbeats say of third nodes: building and
- * believing (RULES.md A11, A16, A17, B7).
+/* cluster/gossip.h - building and processing the gossip section of heartbeats (RULES.md A11, A16,
+ * A17, B7).
  *
  * G1  A section holds max(3, N/10) random nodes, at most N-2, then every node in PFAIL.
- * G2  A section with an invalid id is refused whole (Valkey 8.1; r#12921).
+ * G2  A section with an invalid id is refused whole (Valkey 8.1; Redis issue 12921).
  * G3  Reports count from voting primaries only (Valkey 8.0), and not from a frame that
  *     calls its sender a replica: such a frame is older than the sender's claim. Gossip from an
  *     unknown sender is ignored.
@@ -20,11 +20,11 @@ struct cluster;
 #define GOSSIP_TRIES_FACTOR      3
 #define GOSSIP_PONG_TOLERANCE_MS 500 /* how far a peer's clock may run ahead (RULES.md A17) */
 
-/* Fills at with at most room entries for receiver (NODE_NONE: several). brief: only
- * GOSSIP_WANTED_MIN random ones. */
+/* Writes at most room gossip entries to at, and returns their number. receiver is NODE_NONE for a
+ * broadcast. brief limits the random entries to GOSSIP_WANTED_MIN. */
 uint32_t gossip_build(struct cluster *c, uint32_t receiver, bool brief, struct bus_gossip *at,
 		      uint32_t room);
-uint32_t gossip_room(const struct cluster *c); /* entries that a section may take */
+uint32_t gossip_room(const struct cluster *c); /* the most entries that a section needs now */
 bool gossip_is_valid(const struct bus_ping *ping);
 /* Processes the gossip in a PING, PONG or MEET from a known node. */
 void gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *msg,

@@ -1,6 +1,5 @@
-/* cluster/handshake.c - MEET and addresses. Both sides of a MEET hold the other under a
- * random id until the other's own PONG says who it is; nothing is believed of a stranger in
- * between but the address to call.
+/* cluster/handshake.c - MEET and addresses. Each side of a MEET keeps the other under a random id
+ * until the other's PONG gives the real one. Until then, only its address is used.
  */
 #include "cluster/handshake.h"
 
@@ -116,7 +115,7 @@ handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 		    const struct cluster_event *event, struct effects *out)
 {
 	const struct bus_head *head = &event->msg->head;
-	if (sender != NODE_NONE) { /* known already: all that is new is perhaps the address */
+	if (sender != NODE_NONE) { /* the node is known already; only its address may be new */
 		if (sender != 0)
 			set_address(c, sender, event, out);
 		view_remove(c, temporary, out);

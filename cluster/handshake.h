@@ -4,11 +4,11 @@
  *     MEET ip port --> HANDSHAKE, random id --first PONG--> renamed to its sender
  *     frame MEET of a new peer --> HANDSHAKE, random id --our own PING, its PONG--> renamed
  *
- * S1  Only MEET makes a new peer known: its PING is answered and changes nothing,
- *     its other frames are refused.
- * S2  A handshake ends within max(T, 1 s): as a node, or removed.
- * S3  An address in our table is what its node last said of itself on a link it opened, or what a
- *     third found healthy (RULES.md A16).
+ * S1  An unknown peer joins only by MEET. Its PING is answered and changes nothing; its other
+ *     frames are refused.
+ * S2  A handshake completes within max(T, 1 s), or its node is removed.
+ * S3  An address in our table is what its node last said of itself on a link it opened, or one at
+ *     which gossip reports it healthy (RULES.md A16).
  */
 #pragma once
 #include <stdbool.h>
@@ -27,8 +27,9 @@ const char *meet_result_name(enum meet_result result);
 enum meet_result handshake_start(struct cluster *c, const char *ip, uint16_t port, uint16_t cport);
 /* Starts a handshake with an unknown node that has sent MEET. */
 enum meet_result handshake_on_meet(struct cluster *c, const struct cluster_event *event);
-/* Handles a frame on the outbound link of a node in handshake; sender: known already, or NODE_NONE.
- * Returns the node's index afterwards. */
+/* Handles a frame on the outbound link of the node temporary, which is in handshake. sender is the
+ * known node with the frame's id, or NODE_NONE. Returns temporary if it now has its real id, or
+ * NODE_NONE if it was removed as a duplicate. */
 uint32_t handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 			     const struct cluster_event *event, struct effects *out);
 /* Handles a peer that answers with another id than we expected (RULES.md A1). */

@@ -1,4 +1,4 @@
-/* cluster/lcore_ports.c - three bytes, out and in. */
+/* cluster/lcore_ports.c - encodes and decodes the three bytes of the announcement. */
 #include "cluster/lcore_ports.h"
 
 #include <string.h>
@@ -53,7 +53,7 @@ lcore_ports_on_message(struct cluster *c, uint32_t sender, const struct bus_modu
 {
 	if (module->module_id != module_id() || module->type != TYPE_PORTS ||
 	    module->payload.len != PAYLOAD_LEN)
-		return; /* another module's */
+		return; /* the message is for another module */
 	struct lcore_ports ports = {load_be16(module->payload.at), module->payload.at[2]};
 	if (ports.first != 0 && ports.count > 0 && ports.first <= UINT16_MAX - ports.count)
 		learn(c, sender, ports);

@@ -7,8 +7,8 @@
  * they have none: the bus has this type for what only some nodes understand. Nothing is sent unless
  * the directive is set.
  *
- * P1  What a node has told holds until the connection ends on which it came: a node that starts
- *     again without such ports is not believed to have them.
+ * P1  An announcement is valid until the connection that carried it ends, since the node may
+ *     restart without such ports.
  */
 #pragma once
 #include <stdbool.h>

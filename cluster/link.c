@@ -74,7 +74,7 @@ link_on_down(struct cluster *c, bus_link link)
 	}
 	bool refused = !n->out_up;
 	view_set_out(c, node, 0);
-	/* RULES.md A6: a peer that cannot be called counts as silent from now on. */
+	/* RULES.md A6: a peer that we cannot connect to counts as silent from now on. */
 	if (refused && n->ping_sent_ms == 0 && !node_has(n, NODE_HANDSHAKE) && c->facts->data_alive)
 		n->ping_sent_ms = c->now_ms;
 	tick_by(c, n->connect_at_ms);
@@ -120,11 +120,9 @@ connect_node(struct cluster *c, uint32_t node, struct effects *out)
 	effect->node = node;
 }
 
-/* RULES.md A9: half the timeout without an answer on a connection that is old enough to have
- * carried one. Stock nodes wait for ever while the peer's own frames arrive: an answer
- * that a half-open connection lost would never come, and a FAIL never be cleared. We give
- * such a connection two timeouts.
- */
+/* A link older than T is stuck after T/2 without an answer (RULES.md A9). Stock nodes keep it as
+ * long as the peer's own frames arrive, so a PONG lost on a half-open connection never comes, and a
+ * FAIL is never cleared. We close such a link after 2T. */
 static bool
 is_stuck(const struct cluster *c, const struct node *n)
 {
@@ -168,7 +166,7 @@ tick_ping(struct cluster *c, uint32_t node, struct effects *out)
 		n->ping_owed = !emit_ping(c, out, node, false);
 	if (needs_meet(c, n)) {
 		n->flags |= NODE_MEET;
-		n->in_lost_ms = c->now_ms; /* again after as long */
+		n->in_lost_ms = c->now_ms; /* the next MEET waits as long again */
 		return emit_ping(c, out, node, false);
 	}
 	if (c->manual.state == MANUAL_PAUSED_FOR && c->manual.replica == node && n->out_up)

@@ -3,12 +3,10 @@
  *
  *     ours (outbound):  we PING, they PONG     theirs (inbound):  they PING, we PONG on it
  *
- * K1  Whatever we say of our own accord goes on the outbound link; an answer goes
- *     where the question came from.
- * K2  ping_sent_ms outlives a reconnect: a new connection does not forgive the
- *     silence on the old one.
- * K3  A link that was closed by us is forgotten: CLUSTER_LINK_DOWN for it, or for a link
- *     nobody knows, changes nothing.
+ * K1  Messages that we initiate go on the outbound link; a PONG goes on the link of its PING.
+ * K2  ping_sent_ms outlives a reconnect: silence on the old connection still counts.
+ * K3  A link that was closed by us is forgotten: CLUSTER_LINK_DOWN for it, or for an unknown link,
+ *     changes nothing.
  */
 #pragma once
 #include <stdbool.h>
@@ -20,13 +18,14 @@ struct cluster;
 
 #define LINK_RANDOM_PING_MS 1000 /* RULES.md A7 */
 #define LINK_RANDOM_PICKS   5
-/* Between attempts to connect: T/10, as Valkey 9.0 (RULES.md A6). */
+/* Attempts to connect are T/10 apart, within these bounds, as in Valkey 9.0 (RULES.md A6). */
 #define LINK_RETRY_MS_MIN     100
 #define LINK_RETRY_MS_MAX     1500
 #define LINK_HANDSHAKE_MS_MIN 1000 /* RULES.md J: max(T, 1 s) */
 
 uint64_t link_handshake_timeout_ms(const struct cluster *c);
 uint64_t link_ping_interval_ms(const struct cluster *c); /* T/2, or what the directive says */
+/* These handle CLUSTER_LINK_UP and CLUSTER_LINK_DOWN. */
 void link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects *out);
 void link_on_down(struct cluster *c, bus_link link);
 /*
@@ -35,11 +34,12 @@ void link_on_down(struct cluster *c, bus_link link);
  */
 void link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *out);
 void link_close_out(struct cluster *c, uint32_t node, struct effects *out);
-/* Connects, reconnects or pings a node as due. False: out is full; call again next step. */
+/* Connects, reconnects or pings a node as due. Returns false if out is full; call it again in the
+ * next step. */
 bool link_tick_node(struct cluster *c, uint32_t node, struct effects *out);
 /* Pings the node with the oldest PONG among LINK_RANDOM_PICKS random ones. */
 void link_tick_random(struct cluster *c, struct effects *out);
 /* Handles a PONG on our outbound link. */
 void link_on_pong(struct cluster *c, uint32_t node, struct effects *out);
-/* When this node's next ping or suspicion is due. */
+/* Returns when this node's next ping is due, or when it becomes PFAIL. */
 uint64_t link_next_at(const struct cluster *c, uint32_t node);

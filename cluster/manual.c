@@ -1,5 +1,6 @@
 /* cluster/manual.c - a failover without loss: the primary stops writing, the replica reaches its
- * offset, then asks for votes that its living primary does not prevent (FORCE_ACK).
+ * offset, then asks for votes with FORCE_ACK, so that they are granted although its primary is
+ * alive.
  *
  * Redis names the offset in the frame that answers MFSTART, because its writes stop in the same
  * turn. Ours run on other lcores: the offset is named when they have all stopped (M1), which costs
@@ -40,7 +41,7 @@ enter(struct cluster *c, enum manual_state state)
 	c->manual.state = state;
 	if (state != MANUAL_CAN_START)
 		return;
-	election_reset(c); /* L4 */
+	election_reset(c); /* election.h L4 */
 	c->failover_wanted = true;
 }
 
@@ -118,8 +119,8 @@ manual_end(struct cluster *c, enum manual_end end, struct effects *out)
 	ASSERT(c->manual.state != MANUAL_IDLE);
 	if (c->manual.state == MANUAL_PAUSED_FOR) {
 		struct effect *resume = emit_add(out, EFFECT_PAUSE_WRITES);
-		/* The stream must not grow before the role has changed, or the
-		 * winner cannot let us go on from it. */
+		/* The stream must not grow before the role has changed, or we could not make a
+		 * partial resync with the winner. */
 		if (end == MANUAL_ROLE_CHANGED)
 			resume->after = persist_number(c);
 	}

@@ -1,14 +1,11 @@
-/* cluster/manual.h - a replica takes over on command: CLUSTER FAILOVER in its
- * three forms (RULES.md A35, H4).
+/* cluster/manual.h - manual failover: CLUSTER FAILOVER in its three forms (RULES.md A35, H4).
  *
- *     replica: IDLE --FAILOVER--> WAIT_OFFSET --PAUSED frame, offset reached--> CAN_START -->
- *         election with FORCE_ACK
- *              IDLE --FORCE-----------------------------------------------------^
- *              IDLE --TAKEOVER--> primary at once, by its own epoch (RULES.md A25)
- *     primary: IDLE --MFSTART-->
- *         PAUSED_FOR: no writes, every frame says PAUSED and the offset we stopped at
+ *     replica: IDLE --FAILOVER--> WAIT_OFFSET --PAUSED frame, offset reached--> CAN_START
+ *              IDLE --FORCE--> CAN_START, which begins an election with FORCE_ACK
+ *              IDLE --TAKEOVER--> primary at once, with an epoch bump (RULES.md A25)
+ *     primary: IDLE --MFSTART--> PAUSED_FOR: writes pause, frames carry PAUSED and the offset
  *
- * M1  The offset we name is final: PAUSED is not set before writes_paused says that
+ * M1  The offset that we announce is final: PAUSED is not set before facts.writes_paused says that
  *     every data lcore has stopped.
  * M2  Each state but IDLE ends at deadline_ms, and the pause of writes with it.
  */
@@ -54,14 +51,14 @@ enum manual_end {
 	MANUAL_END_COUNT
 };
 
-struct manual { /* MANUAL_PAUSED_FOR: we are the primary; the others: the replica */
+struct manual { /* in MANUAL_PAUSED_FOR we are the primary, otherwise the replica */
 	enum manual_state state;
 	uint64_t deadline_ms;
 	uint64_t offset; /* what our primary stopped at */
 	bool offset_known;
-	uint32_t replica; /* that we pause for */
+	uint32_t replica; /* the replica for which we pause */
 	bus_link link;    /* MFSTART came on it: the first PAUSED frame leaves there */
-	bool told;        /* it has left */
+	bool told;        /* that frame has been sent */
 };
 
 const char *manual_refusal_name(enum manual_refusal refusal);
@@ -69,12 +66,14 @@ const char *mfstart_refusal_name(enum mfstart_refusal refusal);
 const char *manual_end_name(enum manual_end end);
 
 enum manual_refusal manual_decide(const struct cluster *c, enum manual_form form);
-/* CLUSTER FAILOVER: decides, and starts if MANUAL_STARTED. */
+/* Starts a manual failover if manual_decide() allows it, and returns that decision. */
 enum manual_refusal manual_start(struct cluster *c, enum manual_form form, struct effects *out);
+/* Pauses writes for the replica that sent MFSTART on link, or returns why not. */
 enum mfstart_refusal manual_on_mfstart(struct cluster *c, uint32_t node, bus_link link,
 				       struct effects *out);
 /* Handles a frame with the PAUSED flag from our primary. */
 void manual_on_paused(struct cluster *c, uint32_t node, const struct bus_head *head);
 /* Advances a manual failover that is under way, or ends it at its deadline (M2). */
 void manual_run(struct cluster *c, struct effects *out);
+/* Ends the manual failover, which must be under way. A primary resumes writes. */
 void manual_end(struct cluster *c, enum manual_end end, struct effects *out);

@@ -1,8 +1,8 @@
 /* cluster/migrate.h - a spare replica moves to a primary that has none (RULES.md A36).
  *
- * Decided by each replica alone, from one rule: of the replicas of the primaries with most
- * healthy ones, the smallest id goes, if its primary keeps more than the barrier and the orphan
- * has been one for MIGRATE_DELAY_MS.
+ * Each replica decides alone, by the same rule. Among the replicas of the primaries with the most
+ * healthy replicas, the one with the smallest id moves. Its primary must have more healthy replicas
+ * than cluster-migration-barrier, and the orphan must have had none for MIGRATE_DELAY_MS.
  */
 #pragma once
 #include <stdint.h>
@@ -31,4 +31,5 @@ const char *migrate_refusal_name(enum migrate_refusal refusal);
 void migrate_count(struct cluster *c);
 /* Decides whether we migrate, and sets *orphan to the primary that we would follow. */
 enum migrate_refusal migrate_decide(const struct cluster *c, uint32_t *orphan);
+/* Makes us a replica of the orphan if migrate_decide() allows it. */
 void migrate_run(struct cluster *c, struct effects *out);

@@ -8,7 +8,7 @@
 /* Bitmaps are searched by words, since every node's is searched and most are empty. */
 #define WORD_SLOTS 64u
 
-/* The first slot at or behind from whose bit is wanted; SLOT_COUNT: none. */
+/* Returns the first slot at or after from whose bit equals wanted, or SLOT_COUNT. */
 static unsigned
 slot_seek(const struct slot_bitmap *map, unsigned from, bool wanted)
 {

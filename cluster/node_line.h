@@ -16,7 +16,7 @@ struct slot_range {
 	unsigned first, last;
 };
 
-/* The first run of set bits at or behind from. False: there is none. */
+/* Finds the first run of set bits at or after from. Returns false if there is none. */
 bool slot_range_next(const struct slot_bitmap *map, unsigned from, struct slot_range *out);
 
 /* Returns the config epoch that is shown for a node: a replica shows its primary's. */

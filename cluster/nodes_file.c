@@ -1,7 +1,7 @@
-/* cluster/nodes_file.c - reading nodes.conf takes two passes: the first gives every node its place,
- * so that a line may name a node whose own line comes later; the second fills them. Nothing is
- * repaired: Redis lets the second of two owners of a slot win by order of lines and reads numbers
- * up to the first odd character; an operator who edited such a file wants to know.
+/* cluster/nodes_file.c - reading nodes.conf takes two passes. The first adds every node to the
+ * view, so that a line may name a node whose own line comes later; the second fills them in.
+ * Nothing is repaired. Redis lets the later of two owners of a slot win, and reads a number up to
+ * the first bad character, but an operator who edited the file should learn of the mistake.
  */
 #include "cluster/nodes_file.h"
 
@@ -138,8 +138,8 @@ word_is(struct span word, const char *text)
 	return span_equal(word, (struct span){(const uint8_t *)text, strlen(text)});
 }
 
-/* Cuts off what stands before the first byte that is one of stops, and that
- * byte. False: nothing is left. */
+/* Moves the bytes before the first of stops from *rest to *piece, and drops that separator. Returns
+ * false if *rest was empty. */
 static bool
 cut(struct span *rest, const char *stops, struct span *piece)
 {
@@ -173,7 +173,7 @@ number_at_most(struct span word, uint64_t max, uint64_t *out)
 	return true;
 }
 
-/* Where the byte stands last; word.len: nowhere. */
+/* Returns the index of the byte's last occurrence, or word.len if there is none. */
 static size_t
 find_last(struct span word, uint8_t byte)
 {
@@ -192,7 +192,7 @@ take_id(struct span word, struct node_id *id)
 	return node_id_is_valid(id);
 }
 
-/* A text into a field of size bytes with its zero. */
+/* Copies word into a zero-padded field of size bytes. Returns false if it does not fit. */
 static bool
 take_text(struct span word, char *field, size_t size)
 {
@@ -245,7 +245,7 @@ read_address(struct span word, struct node *n)
 	return NODES_FILE_OK;
 }
 
-/* What follows the address behind commas: the host name first, then pairs. */
+/* Reads the comma-separated fields after the address: the host name, then name=value pairs. */
 static enum nodes_file_status
 read_extras(struct span extras, struct node *n)
 {
@@ -298,8 +298,8 @@ read_flags(struct span word, uint16_t *flags)
 	uint16_t role = *flags & (NODE_PRIMARY | NODE_REPLICA);
 	if (role == (NODE_PRIMARY | NODE_REPLICA) || (role == 0 && (*flags & NODE_MYSELF) != 0))
 		return NODES_FILE_BAD_ROLE;
-	if (role ==
-	    0) /* Redis writes that of a node it has only been told of; its first header will say */
+	/* Redis writes no role for a node that it has only heard of. Its first header will tell. */
+	if (role == 0)
 		*flags |= NODE_PRIMARY;
 	return NODES_FILE_OK;
 }
@@ -380,7 +380,7 @@ read_numbers(const struct reader *r, const struct span *words, struct node *n)
 	return NODES_FILE_OK;
 }
 
-/* What of our own line does not count: the configuration says it anew. */
+/* Overwrites those fields of our own line that the configuration decides. */
 static void
 configure_myself(struct cluster *c)
 {
@@ -433,7 +433,7 @@ read_fields(struct reader *r, const struct span *words, uint32_t node)
 	return read_numbers(r, words + 4, n);
 }
 
-/* False: this is not a node's line but empty, padding, or vars. */
+/* Returns false for empty lines, padding and vars lines. */
 static bool
 is_node_line(struct span line)
 {
@@ -468,7 +468,7 @@ add_node(struct cluster *c, const struct node_id *id, uint16_t flags)
 	return view_add(c, id, flags) != NODE_NONE ? NODES_FILE_OK : NODES_FILE_TOO_MANY_NODES;
 }
 
-/* First pass: a place for the node. */
+/* The first pass: adds the line's node to the view. */
 static enum nodes_file_status
 place_node(struct reader *r, struct span line)
 {
@@ -505,7 +505,7 @@ starts_with(struct span word, const char *prefix, struct span *rest)
 	return true;
 }
 
-/* NODE_NONE: no such node. */
+/* Returns the node whose id is word, or NODE_NONE. */
 static uint32_t
 named_node(const struct cluster *c, struct span word)
 {
@@ -513,7 +513,7 @@ named_node(const struct cluster *c, struct span word)
 	return take_id(word, &id) ? view_find(c, &id) : NODE_NONE;
 }
 
-/* "-": NODE_NONE. */
+/* Reads a known node's id, or "-" as NODE_NONE. */
 static bool
 read_node(const struct cluster *c, struct span word, uint32_t *node)
 {
@@ -557,7 +557,7 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_changed_slot(r, of, value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);
 	if (!shard && !starts_with(name, VAR_NODENAME, &of))
-		return NODES_FILE_OK; /* somebody else's */
+		return NODES_FILE_OK; /* another implementation's variable */
 	uint32_t node = named_node(r->c, of);
 	if (node == NODE_NONE)
 		return NODES_FILE_BAD_VARS;
@@ -565,7 +565,7 @@ fill_var(struct reader *r, struct span name, struct span value)
 	if (shard)
 		return take_id(value, &n->shard_id) ? NODES_FILE_OK : NODES_FILE_BAD_FIELD;
 	if ((n->flags & NODE_MYSELF) != 0)
-		return NODES_FILE_OK; /* the configuration's */
+		return NODES_FILE_OK; /* our own name comes from the configuration */
 	return take_text(value, n->nodename, sizeof(n->nodename)) ? NODES_FILE_OK
 								  : NODES_FILE_BAD_FIELD;
 }
@@ -585,7 +585,7 @@ fill_vars(struct reader *r, struct span line)
 
 /* ---- the whole ---- */
 
-/* F3: up to the end of the last whole line. */
+/* Returns the text up to the end of its last complete line (F3). */
 static struct span
 whole_lines(struct span text)
 {

@@ -11,9 +11,8 @@
  *
  * F1  Every stock server from Redis 7.0 to Valkey 9.1 loads what we write: the lines are those of
  *     7.0, which later versions accept because their users upgraded from it, and all skip vars that
- *     they do not know. The other way round would not do:
- *     7.0 takes the fields that 7.2 writes behind the host name (shard-id=...)
- *         for a part of the name.
+ *     they do not know. The lines of 7.2 would not do: 7.0 takes the fields that 7.2 writes behind
+ *     the host name (shard-id=...) for a part of the name.
  * F2  We load what any of them wrote; fields behind the host name that we do
  *     not know are passed over.
  * F3  A text that was cut short at any byte is refused: the epochs stand at its end, and they must
@@ -37,11 +36,11 @@ enum nodes_file_status {
 	/* After the address, a host name is too long or a shard id is invalid. */
 	NODES_FILE_BAD_FIELD,
 	NODES_FILE_BAD_FLAG,
-	NODES_FILE_BAD_ROLE, /* primary and replica, or of ourselves neither */
+	NODES_FILE_BAD_ROLE, /* a node has both roles, or we have neither */
 	NODES_FILE_NO_MYSELF,
 	NODES_FILE_MYSELF_TWICE,
 	NODES_FILE_BAD_PRIMARY,     /* not an id, itself, or of a node that is no replica */
-	NODES_FILE_UNKNOWN_PRIMARY, /* has no line */
+	NODES_FILE_UNKNOWN_PRIMARY, /* a replica's primary has no line */
 	NODES_FILE_BAD_NUMBER,      /* times, epochs */
 	NODES_FILE_BAD_SLOT,
 	NODES_FILE_SLOT_TWICE,
@@ -49,22 +48,23 @@ enum nodes_file_status {
 	NODES_FILE_BAD_OPEN_SLOT,     /* not "[slot->-id]" or "[slot-<-id]", or not of ourselves */
 	NODES_FILE_UNKNOWN_OPEN_NODE, /* an open slot's other end has no line */
 	NODES_FILE_BAD_VARS,
-	NODES_FILE_BAD_CHANGED_SLOT, /* not three nodes that can be what it says, or "-" */
+	/* A "vars slot:" line does not name three valid nodes or "-". */
+	NODES_FILE_BAD_CHANGED_SLOT,
 	NODES_FILE_STATUS_COUNT,
 };
 
 /* Returns the text for the log. */
 const char *nodes_file_status_text(enum nodes_file_status status);
 
-/* Returns the bytes needed; the text is whole exactly if that is at most size.
- * With size 0 it only counts. */
+/* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is
+ * at most size. With size 0 it only counts. */
 size_t nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, void *at,
 			size_t size);
 
 /* As nodes_file_write(), but only the slot lines of the last EFFECT_PERSIST (SAVE_SLOTS). */
 size_t nodes_file_write_slots(const struct cluster *c, void *at, size_t size);
 
-/* c: as cluster_format() left it. Our ports, names and no-failover are what the configuration says,
- * our address too if it says one; all else is taken from the file. Not OK: *line is where (1 is the
- * first), and c is only good for cluster_format(). */
+/* Loads the text into c, which must be fresh from cluster_format(). Our ports, names, no-failover
+ * flag and configured address come from the configuration, all else from the file. On failure *line
+ * is the bad line, counted from 1, and c must be formatted again. */
 enum nodes_file_status nodes_file_read(struct cluster *c, struct span text, uint32_t *line);

@@ -1,6 +1,5 @@
-/* cluster/persist.c - numbering of saves. What is decided while a save flies goes into
- * the next one, however much that is: a slow disk delays votes and wins by two saves at
- * most and heartbeats not at all.
+/* cluster/persist.c - numbering of saves. Everything that is decided during a save goes into the
+ * next one, so a slow disk delays votes and wins by at most two saves, and heartbeats not at all.
  */
 #include "cluster/persist.h"
 
@@ -78,7 +77,7 @@ persist_owes(const struct cluster *c)
 	return gains_slots(c) || !persist_role_is_durable(c);
 }
 
-/* Does live show what must survive a power failure? */
+/* Returns whether the live state has a change that must survive a power failure. */
 static bool
 has_news(const struct cluster *c)
 {

@@ -10,12 +10,13 @@
  * P2  A frame that reveals a decision carries the number of a save that contains it;
  *     saves are numbered 1, 2, 3 ...
  * P3  A new epoch, vote or role of ours, and whatever an operator asks for, counts when it is on
- *     disk. Owners and marks of slots need only outlive the process: an operator moves thousands
- *     of slots, one after the other, and Redis does not fsync for those either. A power failure
- *     may take back the last second of them. What else changes, as a peer's address, may be
- *     written later.
- * Redis writes and fsyncs at the end of an event loop turn, before any socket: same
- * order, but its heartbeats wait too.
+ *     disk. Owners of slots and their marks (importing, migrating) need only outlive the process:
+ *     an operator moves thousands of slots, one after the other, and Redis does not fsync for those
+ *     either. A power failure may take back the last second of them. What else changes, as a peer's
+ *     address, may be written later.
+ *
+ * Redis writes and fsyncs at the end of an event loop turn, before it writes to any socket. That
+ * gives the same order, but its heartbeats wait too.
  */
 #pragma once
 #include <stdbool.h>
@@ -28,14 +29,14 @@ struct effects;
 
 struct public_state { /* what our frames say of ourselves */
 	uint64_t current_epoch, config_epoch;
-	struct node_id replica_of; /* nobody: primary */
+	struct node_id replica_of; /* all zero: we are a primary */
 	struct slot_bitmap slots;  /* own, or our primary's */
 	uint64_t last_vote_epoch;  /* persisted with the rest, not sent */
 };
 
 #define CHANGED_SLOTS_MAX 32 /* in one save; beyond that the whole text is written */
 
-struct changed_slots { /* owner or marks; a slot may be there twice */
+struct changed_slots { /* slots whose owner or marks changed; one may be listed twice */
 	uint32_t count;
 	uint16_t slots[CHANGED_SLOTS_MAX];
 };
@@ -49,12 +50,12 @@ uint64_t persist_number(struct cluster *c);
 uint64_t persist_covers(const struct cluster *c);
 /* Copies config_epoch, replica_of and slots from the view into live. */
 void persist_live(struct cluster *c);
-/* The view was read from a file (nodes_file_read()) or made new: what it says is durable. */
+/* Declares the live state durable, after the view was read from a file or newly made. */
 void persist_loaded(struct cluster *c);
 /* Returns whether a slot or role of ours is still waiting for its save to take effect. */
 bool persist_owes(const struct cluster *c);
-/* Is the role that we decided on disk, and so carried out? Until then the facts about our
- * data are those of the old role. */
+/* Returns whether our latest role is saved, and so in effect. Until then the facts about our data
+ * are those of the old role. */
 bool persist_role_is_durable(const struct cluster *c);
 /* Emits at most one EFFECT_PERSIST, at the end of a step. */
 void persist_end(struct cluster *c, struct effects *out);

@@ -1,7 +1,7 @@
 /* cluster/render.c - CLUSTER NODES, INFO, REPLICAS and LINKS.
  *
  * A text is written twice, first only to count it: a RESP string says its length before its bytes,
- * and 4096 lines are more than anybody wants to keep a buffer for.
+ * and a buffer for 4096 lines would be large.
  */
 #include "cluster/render.h"
 
@@ -102,7 +102,7 @@ put_slot_counts(struct text *t, const struct cluster *c)
 	put_count(t, "cluster_slots_fail", fail);
 }
 
-/* Types that were never met are left out. */
+/* Message types with a count of 0 are left out. */
 static void
 put_message_counts(struct text *t, const uint64_t counts[BUS_TYPE_COUNT], const char *direction)
 {

@@ -4,8 +4,8 @@
  *     NODES INFO       text, RESP3: verbatim    SLOTS SHARDS LINKS    arrays, RESP3: with maps
  *     REPLICAS         lines
  *
- * Nodes come in the order of the view; Redis's order is that of a hash table.
- * facts: as for a step; now_ms and unix_ms turn our instants into wall-clock time.
+ * Nodes come in the order of the view; Redis's order is that of a hash table. facts is as for a
+ * step; its now_ms and unix_ms convert our monotonic times to Unix times.
  */
 #pragma once
 #include "cluster/text.h"
@@ -18,16 +18,16 @@ void render_info_text(struct text *t, const struct cluster *c, const struct clus
 void render_nodes(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
 void render_info(const struct cluster *c, const struct cluster_facts *facts, struct resp_writer *w);
-/* The replicas of a primary, a line each. */
+/* Writes CLUSTER REPLICAS: a line for each replica of the node. */
 void render_replicas(const struct cluster *c, uint32_t node, const struct cluster_facts *facts,
 		     struct resp_writer *w);
 /* Writes CLUSTER LINKS. Buffer sizes come from facts->link, and are 0 without it. */
 void render_links(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
-/* A range per run of slots with one owner; replicas that are not FAIL and have data (RULES.md
- * D1). */
+/* Writes CLUSTER SLOTS: an entry for each run of slots with one owner. It lists only replicas that
+ * have data and are not FAIL (RULES.md D1). */
 void render_slots(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
-/* A shard per primary, as Redis 7.0 (later ones go by shard id). */
+/* Writes CLUSTER SHARDS: a shard per primary, as Redis 7.0 does (later ones go by shard id). */
 void render_shards(const struct cluster *c, const struct cluster_facts *facts,
 		   struct resp_writer *w);

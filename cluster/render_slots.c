@@ -36,7 +36,7 @@ offset_of(const struct node *n, const struct cluster_facts *facts)
 	return (n->flags & NODE_MYSELF) != 0 ? facts->offset : n->offset;
 }
 
-/* A replica without data cannot answer anybody. */
+/* A replica that has failed or has no data cannot serve reads, so it is not listed. */
 static bool
 is_available(const struct node *n, const struct cluster_facts *facts)
 {
@@ -81,7 +81,7 @@ reply_server(const struct cluster *c, const struct node *n, unsigned slot, struc
 	}
 }
 
-/* Does any node that serves the slots of owner have several ports for them? */
+/* Returns whether owner or one of its replicas has more than one lcore port. */
 static bool
 has_stripes(const struct cluster *c, const struct replica_lists *lists, uint32_t owner)
 {
@@ -91,7 +91,8 @@ has_stripes(const struct cluster *c, const struct replica_lists *lists, uint32_t
 	return has;
 }
 
-/* The next run of slots with one owner, and one port, at or behind from. False: there is none. */
+/* Finds the next run of slots with one owner and one port, at or after from. Returns false if there
+ * is none. */
 static bool
 run_next(const struct cluster *c, const struct replica_lists *lists, unsigned from,
 	 struct slot_range *out)
@@ -191,7 +192,7 @@ reply_member(const struct cluster *c, const struct node *n, const struct part *p
 	resp_bulk_text(w, health_of(n, facts));
 }
 
-/* The next range of slots that are the part's. */
+/* Finds the next range of the node's slots that belongs to the part's lcore. */
 static bool
 part_range_next(const struct node *n, const struct part *part, unsigned from,
 		struct slot_range *out)

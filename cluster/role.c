@@ -1,6 +1,6 @@
-/* cluster/role.c - roles. What we decide of ourselves goes through role_lead() and role_follow(),
- * which reset all that belonged to the old role; Redis forgets some of it, and an election begun
- * for one primary could end in place of another.
+/* cluster/role.c - our own role changes only in role_lead() and role_follow(), which reset all
+ * state of the old role. Redis keeps some of it, so that an election begun for one primary can end
+ * up replacing another.
  */
 #include "cluster/role.h"
 
@@ -34,7 +34,7 @@ role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 	c->nodes[node].shard_id = *shard_id;
 	c->slots_changed = true;
 	persist_want(c);
-	/* A replica must say exactly what its primary says (RULES.md A42, G). */
+	/* A replica must announce the same shard id as its primary (RULES.md A42, G). */
 	if (node_is_replica(&c->nodes[0]) && c->nodes[0].primary == node)
 		role_set_shard(c, 0, shard_id);
 }
@@ -49,7 +49,7 @@ reset_role_state(struct cluster *c)
 	persist_want(c);
 }
 
-/* Writes that a manual failover stopped go on after the change, not before. */
+/* Writes that a manual failover paused must resume after the role has changed, not before. */
 static void
 announce_role(struct cluster *c, struct effects *out, uint32_t node, bool same_shard)
 {

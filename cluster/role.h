@@ -1,12 +1,12 @@
-/* cluster/role.h - primary or replica of whom: ourselves by decision, others by their
- * headers (RULES.md A19, A23, A42, H2).
+/* cluster/role.h - role changes: our own by decision, those of other nodes from their headers
+ * (RULES.md A19, A23, A42, H2).
  *
  * R1  A node's role is what replica_of in its header says, whatever the flags.
  * R2  A primary that becomes a replica of its shard hands its slots to the new primary in our
  *     table, so that no slot is without owner in between (Valkey 8.0); one that leaves its
  *     shard leaves them unowned.
  * R3  A header older than what we know of the claim changes no role (Valkey 8.1).
- * R4  We follow primaries: if ours becomes a replica, we follow its primary.
+ * R4  We replicate only primaries: if ours becomes a replica, we follow its primary.
  */
 #pragma once
 #include <stdbool.h>
@@ -29,7 +29,7 @@ enum replicate_refusal {
 
 const char *replicate_refusal_name(enum replicate_refusal refusal);
 
-/* CLUSTER REPLICATE; node NODE_NONE: unknown. */
+/* Carries out CLUSTER REPLICATE, or returns why not. node is NODE_NONE for an unknown id. */
 enum replicate_refusal role_replicate(struct cluster *c, uint32_t node, struct effects *out);
 /*
  * Makes us a replica of node, a primary, and tells all nodes. We join its shard; slot marks, pauses
@@ -38,9 +38,11 @@ enum replicate_refusal role_replicate(struct cluster *c, uint32_t node, struct e
 void role_follow(struct cluster *c, uint32_t node, struct effects *out);
 /* Makes us a primary. */
 void role_lead(struct cluster *c, struct effects *out);
+/* Updates the sender's role from its header (R1 to R3). */
 void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		  struct effects *out);
-void role_set_primary(struct cluster *c, uint32_t node, struct effects *out); /* of another node */
-void role_follow_chain(struct cluster *c, struct effects *out);               /* R4 */
+/* Records that another node has become a primary. */
+void role_set_primary(struct cluster *c, uint32_t node, struct effects *out);
+void role_follow_chain(struct cluster *c, struct effects *out); /* R4 */
 /* Sets a node's shard id, and ours too if it is our primary. An empty id is ignored. */
 void role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id);

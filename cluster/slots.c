@@ -1,6 +1,5 @@
-/* cluster/slots.c - claims. The table of owners is what everybody last claimed with the
- * greatest epoch; a claim is compared as a whole first (most headers change nothing), then
- * byte by byte where it differs.
+/* cluster/slots.c - each slot belongs to the node that claimed it with the greatest epoch. A claim
+ * is compared as a whole first (most headers change nothing), then byte by byte where it differs.
  *
  * Redis up to 7.2 passes over slots that we import; we follow Valkey 8: a failover on the
  * source's side must reach the importer.
@@ -13,7 +12,7 @@
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
-#define UPDATES_MAX 3 /* owners told of per frame; Redis stops after the first (RULES.md E2 12) */
+#define UPDATES_MAX 3 /* UPDATEs per stale frame; Redis sends one (RULES.md E2 12) */
 
 uint32_t
 slots_key_count(const struct cluster *c, uint16_t slot)

@@ -1,5 +1,5 @@
-/* cluster/slots.h - who owns which slot: claims in headers, UPDATE both ways, what is lost with
- * keys (RULES.md A20 to A23).
+/* cluster/slots.h - who owns which slot: claims in headers, UPDATE messages, and the keys of lost
+ * slots (RULES.md A20 to A23).
  *
  * O1  A claim wins if nobody owns the slot, if the owner stopped claiming it, or if the owner's
  *     config epoch is smaller.
@@ -36,16 +36,18 @@ void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
 		   const struct slot_bitmap *claimed, struct effects *out);
 enum update_refusal slots_on_update(struct cluster *c, const struct bus_update *update,
 				    struct effects *out);
-/* Commands (ADDSLOTS, DELSLOTS, SETSLOT ... NODE): owner, open marks and what follows from them. */
+/* Sets a slot's owner for ADDSLOTS, DELSLOTS or SETSLOT NODE. If that is us, the import ends. */
 void slots_assign(struct cluster *c, uint16_t slot, uint32_t node,
-		  struct effects *out); /* NODE_NONE: nobody */
-/* SETSLOT n NODE id: as slots_assign(); closes our marks, bumps our epoch if we import it, follows
- * if it was our last. */
+		  struct effects *out); /* NODE_NONE: no owner */
+/* Carries out SETSLOT slot NODE. Besides slots_assign(), it ends the migration of an empty slot and
+ * bumps our epoch if we imported the slot. If that was our last slot, we become a replica of node,
+ * unless cluster-allow-replica-migration is off. */
 void slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out);
+/* Sets both marks of a slot, for SETSLOT IMPORTING, MIGRATING and STABLE. */
 void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,
-		uint32_t migrating_to); /* NODE_NONE: not */
-/* Our slot is about to be given to node, which needs it to hold no key: until slots_reopen()
- * clients are asked to look there for keys that are not here, so that none comes into it. */
+		uint32_t migrating_to); /* NODE_NONE: no such mark */
+/* Keeps new keys out of our slot, which must be empty to be given to node. Until slots_reopen(),
+ * clients get -ASK to node for keys that are not here. */
 void slots_close(struct cluster *c, uint16_t slot, uint32_t node);
 void slots_reopen(struct cluster *c);
 /* Checks the keys that were loaded at start (RULES.md A39, as Redis up to 7.2): a primary

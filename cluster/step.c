@@ -1,9 +1,9 @@
-/* cluster/step.c - the dispatcher: every event enters here, every frame is judged
- * here before a mechanism sees it.
+/* cluster/step.c - the dispatcher: every event enters here, and every frame is validated here
+ * before another file sees it.
  *
- * Order within a frame as in Redis: who is it, what epochs and offset does it show, answer a PING,
- * identity and address, role, slots, collision, gossip. The answer goes before the rest is
- * believed, so that no decision delays a heartbeat.
+ * A frame is processed in Redis's order: sender, epochs and offset, PONG for a PING, identity and
+ * address, role, slots, epoch collision, gossip. The PONG is emitted before the rest is processed,
+ * so that no decision delays a heartbeat.
  */
 #include "cluster/step.h"
 
@@ -399,7 +399,7 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 	case CLUSTER_LINK_DOWN:
 		link_on_down(c, event->link);
 		break;
-	case CLUSTER_LINK_ACCEPTED: /* nobody's, until a frame says whose (RULES.md A5) */
+	case CLUSTER_LINK_ACCEPTED: /* the first frame will tell its node (RULES.md A5) */
 		break;
 	case CLUSTER_MESSAGE:
 		on_message(c, event, out);

@@ -1,5 +1,5 @@
-/* cluster/step.h - what surrounds every decision: the beginning and the end of a
- * step, and the refusals of frames.
+/* cluster/step.h - what happens at the beginning and the end of every step, and why frames are
+ * refused.
  *
  *     step_begin() | one event or command
  *         | step_end(): elections, health, FAIL and PONG broadcasts, SLOTS, PERSIST
@@ -16,14 +16,14 @@ enum message_refusal {
 	MESSAGE_TAKEN,
 	MESSAGE_LINK_FORGOTTEN, /* came on a link that we have closed */
 	MESSAGE_UNKNOWN_SENDER,
-	MESSAGE_BAD_ID, /* a sender or primary that no node can be called */
+	MESSAGE_BAD_ID, /* the id of the sender or its primary is malformed */
 	MESSAGE_FROM_MYSELF,
 	MESSAGE_OWN_REPLICA, /* claims to replicate itself */
 	MESSAGE_EPOCH_TOO_GREAT,
 	MESSAGE_WRONG_ID,        /* another node answers on the link to this one */
-	MESSAGE_LIGHT_UNBOUND,   /* light header on a link that is nobody's: closed */
-	MESSAGE_BAD_GOSSIP,      /* a section with an invalid id; the header is taken */
-	MESSAGE_UNKNOWN_TYPE,    /* the header is taken */
+	MESSAGE_LIGHT_UNBOUND,   /* a light header on a link of no known node, which is closed */
+	MESSAGE_BAD_GOSSIP,      /* the gossip has an invalid id; the header is still used */
+	MESSAGE_UNKNOWN_TYPE,    /* the header is still used */
 	MESSAGE_NODES_FULL,      /* no place for one more node */
 	MESSAGE_FAIL_REFUSED,    /* see enum fail_refusal */
 	MESSAGE_UPDATE_REFUSED,  /* see enum update_refusal */
@@ -39,5 +39,5 @@ const char *message_refusal_name(enum message_refusal refusal);
  */
 void step_begin(struct cluster *c, const struct cluster_facts *facts, struct effects *out);
 void step_end(struct cluster *c, struct effects *out);
-/* Instead of step_end(): the next step does what is due. */
+/* Ends a step in place of step_end(), and leaves that function's work to the next step. */
 void step_put_off(struct cluster *c);

@@ -1,4 +1,4 @@
-/* cluster/text.c - where a piece of text goes. */
+/* cluster/text.c - appends text to a reply or a buffer, or only counts it. */
 #include "cluster/text.h"
 
 #include <string.h>

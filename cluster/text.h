@@ -1,9 +1,9 @@
-/* cluster/text.h - text of unknown length to where it is wanted, written by one
- * function and never twice in code.
+/* cluster/text.h - a text builder with three destinations, so that one function can both measure a
+ * text and write it.
  *
- *     text_count()   nowhere: only len, for replies that must say their length first
- *     text_buffer()  memory of the caller: what fits; len says what was needed
- *     text_reply()   the reply that is being written
+ *     text_count()    only counts len, for replies that must give their length first
+ *     text_buffer()   writes what fits into the caller's memory; len says what was needed
+ *     text_reply()    appends to the reply that is being written
  */
 #pragma once
 #include <stddef.h>

@@ -100,8 +100,8 @@ table_hash(const struct cluster *c, const struct view_table *table, uint32_t ind
 	return table == &c->by_id ? view_hash(c, &n->id) : mix(n->in);
 }
 
-/* Linear probing without tombstones: what follows moves up if its own place
- * lies at or before the hole. */
+/* Removes an entry without a tombstone: a later entry moves into the hole if its home position is
+ * at or before it. */
 static void
 table_take(struct cluster *c, struct view_table *table, uint64_t hash, uint32_t index)
 {
@@ -139,7 +139,7 @@ view_fetch_node(const struct cluster *c, uint64_t hash)
 {
 	uint64_t place = c->by_id.places[(uint32_t)hash & c->by_id.mask];
 	if (place >> 32 != hash >> 32)
-		return; /* unknown, or not at home: then it may wait */
+		return; /* unknown, or displaced by a collision: not prefetched */
 	const struct node *n = &c->nodes[place_index(place)];
 	__builtin_prefetch(n);
 	__builtin_prefetch(&n->pong_received_ms);
@@ -300,7 +300,8 @@ view_remove(struct cluster *c, uint32_t node, struct effects *out)
 		c->high--;
 }
 
-/* RULES.md A36: a node that gets its first slot where others have replicas may be given one. */
+/* RULES.md A36: if any primary has replicas, a node that gets its first slot becomes a target of
+ * replica migration. */
 static bool
 anybody_has_replicas(const struct cluster *c)
 {

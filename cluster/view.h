@@ -26,7 +26,7 @@
 #include "cluster/persist.h"
 
 #define NODE_NONE UINT32_MAX
-/* Failure reports at once, of all nodes; full: failure.c, make_room(). */
+/* This limits the failure reports of all nodes together; see make_room() in failure.c. */
 #define VIEW_REPORTS_MAX   16384
 #define VIEW_BLACKLIST_MAX 256
 #define FAILURE_STALLS_MAX 8
@@ -36,30 +36,29 @@ struct node {
 	struct node_id id;
 	uint16_t flags; /* enum bus_node_flag */
 	bool in_use;
-	bool out_up, pong_on_out; /* established; a PONG came on this very connection */
-	bool ping_owed,
-		pong_owed; /* could not be sent on out, on in (emit.h E2, E3): the tick does */
-	bool fail_untold;  /* we reached the quorum, and the FAIL still has to be sent */
+	bool out_up, pong_on_out;  /* established; a PONG came on this very connection */
+	bool ping_owed, pong_owed; /* unsent on out, on in (emit.h E2, E3); the tick retries */
+	bool fail_untold;          /* we reached the quorum, and the FAIL still has to be sent */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
 	uint64_t sampled;      /* number of the gossip section it was last put into */
 	uint64_t ping_sent_ms; /* 0: none waits for its PONG */
 	uint64_t pong_received_ms, data_received_ms;
-	uint64_t acked_ms; /* when the last ping that was answered had been sent */
+	uint64_t acked_ms; /* send time of the last ping that was answered */
 	bus_link out, in;  /* 0: none */
 	uint64_t out_created_ms, connect_at_ms, in_lost_ms;
 	uint32_t report_first, report_count; /* index into reports; expired ones count, too */
 	char ip[BUS_IP_LEN];
 	uint16_t port, pport, cport;
 	struct lcore_ports lcore_ports;
-	uint64_t ports_told_ms; /* ours, on out; 0: not yet */
+	uint64_t ports_told_ms; /* when we last announced our ports on out; 0: not yet */
 	uint64_t created_ms;
 	uint64_t config_epoch;
-	uint32_t replica_count, replica_before, ok_replica_count; /* of the last ticks */
+	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
 	uint64_t offset, offset_ms;                               /* last told, and when */
 	uint64_t fail_ms, voted_ms, orphaned_ms;                  /* 0: never, or not */
 	uint64_t led_ms;         /* when a replica was heard to be a primary; 0: never */
-	struct node_id shard_id; /* nobody: not told yet (Redis 7.0) */
+	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
 	struct slot_bitmap slots;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
 };
@@ -84,37 +83,33 @@ struct cluster_counters {
 	uint64_t reports_full, nodes_full, traces_cut;
 };
 
-/* Hash -> index of a node, or report: open addressing, linear, (tag << 32 | index + 1), 0: free. */
+/* This maps a hash to the index of a node or report, by linear probing. A place holds
+ * (tag << 32 | index + 1), or 0 if it is free. */
 struct view_table {
 	uint32_t mask;
 	uint64_t *places;
 };
 
-enum tell {
-	TELL_NOBODY,
-	TELL_SIBLINGS,
-	TELL_ALL
-}; /* a PONG at the end of the step: what is durable; what is decided */
+/* Who gets a PONG at the end of the step. Siblings see the durable state, all see the live one. */
+enum tell { TELL_NOBODY, TELL_SIBLINGS, TELL_ALL };
 
 struct cluster {
 	struct cluster_config config;
 	struct prng prng;
-	uint64_t now_ms;                   /* of the current step */
-	const struct cluster_facts *facts; /* of the current step; NULL between steps */
-	struct public_state live, flying,
-		durable; /* live: but for the epochs a copy, made by persist_live() */
-	uint64_t live_number, flying_number,
-		durable_number; /* last given out; under way or 0; on disk */
+	uint64_t now_ms;                           /* of the current step */
+	const struct cluster_facts *facts;         /* of the current step; NULL between steps */
+	struct public_state live, flying, durable; /* see persist.h and persist_live() */
+	uint64_t live_number, flying_number, durable_number; /* of saves; flying_number 0: none */
 	uint64_t next_link;
-	uint32_t nodes_max, node_count, high;        /* in use; every index in use is below high */
+	uint32_t nodes_max, node_count, high;        /* every index in use is below high */
 	uint32_t pfail_count, owned_count;           /* nodes in PFAIL; slots with an owner */
 	uint32_t voter_count;                        /* voting primaries: the cluster's size */
 	struct view_table by_id, by_link, by_report; /* by_link: inbound only */
 	uint64_t id_secret;
 	uint32_t owner[SLOT_COUNT];
-	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: not */
-	uint32_t closing_slot, closing_to; /* slots_close(); to NODE_NONE: none */
-	/* Owned by a peer whose last header did not claim it (RULES.md A20). */
+	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
+	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
+	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;
 	bool claims_doubted; /* a bit of not_claiming may be set */
 	struct report reports[VIEW_REPORTS_MAX];
@@ -122,18 +117,18 @@ struct cluster {
 	struct banned blacklist[VIEW_BLACKLIST_MAX];
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
-	uint64_t stall_count, napped_ms;         /* so far; end of the last */
+	uint64_t stall_count, napped_ms;         /* stalls so far, and when the last one ended */
 	struct election election;
 	struct manual manual;
 	struct health health;
 	uint64_t tick_at_ms, random_ping_at_ms;
 	uint32_t tick_cursor; /* a tick that ran out of room goes on here; 0: a new one */
 	uint64_t sampled;     /* gossip sections built so far */
-	uint64_t version; /* grows with every change of what CLUSTER SLOTS shows, but for facts */
-	/* Set during a step, answered at its end. */
+	uint64_t version; /* grows when what CLUSTER SLOTS shows may have changed, facts aside */
+	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
 		fails_untold, disk_wanted, text_wanted; /* persist.h P3 */
-	struct changed_slots changed, saved;            /* since the last save; with that */
+	struct changed_slots changed, saved;            /* for the next save; in the last one */
 	enum tell tell;
 	uint8_t ports_payload[4]; /* of the message that tells our lcores' ports */
 	struct cluster_counters counters;
@@ -197,8 +192,8 @@ uint32_t view_add(struct cluster *c, const struct node_id *id, uint16_t flags);
 void view_remove(struct cluster *c, uint32_t node, struct effects *out);
 void view_rename(struct cluster *c, uint32_t node, const struct node_id *id);
 void view_set_owner(struct cluster *c, uint16_t slot, uint32_t node); /* NODE_NONE: nobody */
-/* Role bits, primary, counts; the slots of a node that becomes a replica must be gone. primary
- * NODE_NONE with replica: unknown. */
+/* Sets a node's role and primary, which may be NODE_NONE if unknown. A node that becomes a replica
+ * must own no slots. */
 void view_set_role(struct cluster *c, uint32_t node, bool replica, uint32_t primary);
 /* These set a node's links; 0 means none. The caller closes the previous link first. */
 void view_set_out(struct cluster *c, uint32_t node, bus_link link);
@@ -208,7 +203,7 @@ bus_link view_new_link(struct cluster *c, uint32_t node);
 struct node_id view_random_id(struct cluster *c);
 /* Returns whose slots our frames carry: our primary's index, ours, or NODE_NONE if unknown. */
 uint32_t view_my_primary(const struct cluster *c);
-/* Do both belong to one shard: one primary at their root, or the same shard id (RULES.md A42)? */
+/* Returns whether both have the same primary at their root, or the same shard id (RULES.md A42). */
 bool view_same_shard(const struct cluster *c, uint32_t a, uint32_t b);
 /* Returns whether the slot is ours and that is saved. Only then is it published as local. */
 bool slots_served_here(const struct cluster *c, uint16_t slot);
