@@ -4,7 +4,7 @@
 #define TICK_MS     64u
 #define MINUTE_MS   60000u
 #define MINUTE_MASK 0xffffffu
-/* The longest time between two words. A greater difference means that another lcore's clock was
+/* This is the greatest age of a word. A greater difference means that another lcore's clock was
  * ahead. */
 #define TICKS_MAX INT32_MAX
 

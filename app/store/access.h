@@ -17,7 +17,7 @@
 #define ACCESS_COUNT_FIRST 5u /* of a new entry, so that it is not evicted first */
 #define ACCESS_COUNT_MAX   255u
 
-struct access { /* the settings; the owner keeps them up to date */
+struct access { /* the settings and the time; the owner keeps them up to date */
 	bool frequency;
 	uint32_t log_factor;
 	uint32_t decay_min; /* minutes until the counter loses one; 0: never */
@@ -25,12 +25,14 @@ struct access { /* the settings; the owner keeps them up to date */
 	struct prng *prng;
 };
 
+/* Returns the word of a new entry. */
 uint32_t access_first(const struct access *rule);
-/* The counter rises with a chance of 1 in (counter - ACCESS_COUNT_FIRST) * log_factor + 1. */
+/* Returns the word after one more access. An LFU counter rises with a probability of 1 in (counter
+ * - ACCESS_COUNT_FIRST) * log_factor + 1. */
 uint32_t access_again(const struct access *rule, uint32_t word);
 uint64_t access_idle_ms(const struct access *rule, uint32_t word);
 /* Returns the counter, reduced by what it has lost since the last access. */
 unsigned access_frequency(const struct access *rule, uint32_t word);
-/* For RESTORE: the word of an entry that was idle for so long, or has this counter. */
+/* These return the word of an entry with this idle time or this counter, for RESTORE. */
 uint32_t access_with_idle(const struct access *rule, uint64_t idle_ms);
 uint32_t access_with_frequency(const struct access *rule, unsigned count);

@@ -13,21 +13,20 @@ struct allocator {
 	void *(*resize)(struct allocator *a, void *at, size_t old_size,
 			size_t size);                                /* at may be NULL */
 	void (*release)(struct allocator *a, void *at, size_t size); /* at may be NULL */
-	size_t (*usable)(const struct allocator *a, size_t size);    /* what size really takes */
-	/* Bytes of pages that hold something. refresh: as of now, which costs
-	 * some ten microseconds;
-	 * else as of the last refresh of any allocator. */
+	/* The bytes that an allocation of size really takes. */
+	size_t (*usable)(const struct allocator *a, size_t size);
+	/* Returns the bytes of pages that are in use. refresh measures now, which costs some ten
+	 * microseconds; otherwise the figure is from the last refresh of any allocator. */
 	size_t (*active)(const struct allocator *a, bool refresh);
 	size_t used;    /* bytes handed out, as usable() counts them */
-	size_t mapped;  /* bytes got for them, in large pieces */
-	size_t full_at; /* used, when memory for small values could not be had last; 0: never */
+	size_t mapped;  /* bytes of the large regions from which they come */
+	size_t full_at; /* the value of used when memory last ran out; 0: it never has */
 	void *state;
-	/* True: the calling lcore may use it now, because it is its own, or any inside a barrier.
-	 * Asserted by sanitizer builds and tests/sim/node whenever memory is taken or given back.
-	 * NULL: not checked. */
+	/* Returns whether the calling lcore may use the allocator: it is the owner, or inside a
+	 * barrier. Sanitizer builds and tests/sim/node assert it at each use. It may be NULL. */
 	bool (*may_use)(const struct allocator *a);
 	const void *lcore; /* the owner, for may_use */
 };
 
-/* malloc and free, counted. */
+/* Initializes an allocator that uses malloc() and free(), and counts the bytes. */
 void allocator_init_libc(struct allocator *a);

@@ -3,11 +3,12 @@
 #include "app/store/allocator.h"
 #include "app/store/entry.h"
 
-/* Returns a blob with one reference, whose bytes the caller fills. NULL: no memory. */
+/* Returns a blob with one reference, whose bytes the caller fills, or NULL if there is no
+ * memory. */
 struct blob *blob_create(struct allocator *a, size_t len);
-/* Lengthens a blob that has one reference; the new bytes are the caller's to fill. It may move, and
- * gets spare room then, so that appending does not copy it each time. NULL: no memory, nothing has
- * changed. */
+/* Lengthens a blob that has one reference to len, and returns it; the caller fills the new bytes.
+ * If it has to move it gets spare room, so that appending does not copy it each time. Without
+ * memory it returns NULL, and the blob is unchanged. */
 struct blob *blob_grow(struct allocator *a, struct blob *blob, size_t len);
 /*
  * Tries to free the spare room of a blob with one reference. Returns its address, which may have
@@ -20,5 +21,6 @@ blob_ref(struct blob *blob)
 	blob->references++;
 	return blob;
 }
-/* owner: the struct allocator. The signature is that of struct resp_sink's release. */
+/* Drops a reference, and frees the blob with the last one. owner is its struct allocator; the
+ * signature is that of struct resp_sink's release. */
 void blob_release(void *owner, void *blob);

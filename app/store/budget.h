@@ -5,8 +5,8 @@
  *     lcore 2   used 0.20 MB   credit 0.25 MB ---+-->  taken 4.00 MB        compared with maxmemory
  *
  * An lcore counts its own use and takes credit in steps of BUDGET_CREDIT, so that an atomic add
- * happens once in many commands. taken is never less than what is used when all have settled. poor
- * tells which lcores have nothing left to evict.
+ * happens once in many commands. Once every lcore has called budget_settle(), taken is at least
+ * what is used. Any lcore may call these functions.
  */
 #pragma once
 #include <stdatomic.h>
@@ -15,10 +15,10 @@
 #define BUDGET_CREDIT 65536u
 
 struct budget {
-	uint8_t before[64]; /* a cache line of its own, wherever it lies */
+	uint8_t before[64]; /* padding, so that the counters share no cache line */
 	_Atomic uint64_t taken;
 	_Atomic uint64_t peak; /* of taken */
-	/* Bit per lcore: its last search for something to evict found nothing. */
+	/* An lcore's bit is set if its last search for something to evict found nothing. */
 	_Atomic uint32_t poor;
 	uint8_t behind[64];
 };
@@ -39,14 +39,15 @@ budget_raise_peak(struct budget *b, uint64_t bytes)
 		;
 }
 
-/* credit: the caller's own, 0 at first. Returns what all have taken. */
+/* Adjusts the calling lcore's *credit, 0 at first, to the bytes that it uses. Returns the credit of
+ * all lcores together. */
 static inline uint64_t
 budget_settle(struct budget *b, uint64_t *credit, uint64_t used)
 {
 	if (used <= *credit && *credit - used < (uint64_t)2 * BUDGET_CREDIT)
 		return budget_taken(b);
 	uint64_t want = (used + BUDGET_CREDIT - 1) / BUDGET_CREDIT * BUDGET_CREDIT;
-	uint64_t more = want - *credit; /* wraps when it is less */
+	uint64_t more = want - *credit; /* wraps around to give credit back */
 	uint64_t taken = atomic_fetch_add_explicit(&b->taken, more, memory_order_relaxed) + more;
 	*credit = want;
 	budget_raise_peak(b, taken);

@@ -14,7 +14,7 @@
 
 #define SHARED_MIN   64u /* a zset's names from this length on are one blob for both trees */
 #define BURY_AT_ONCE 8u  /* nodes that are freed at once */
-#define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest address that a program may have */
+#define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
 
 /* The forms in which items are stored. */
 static const struct shape by_position = {0}, pairs = {.has_value = 1},
@@ -378,7 +378,7 @@ find_in_items(const struct collection_rules *rules, const struct collection *c, 
 	return tree_find(&c->items, name_key(rules, name), name, at);
 }
 
-/* at: the item with the score; it is in scores for a small zset, else in items. */
+/* Finds a member's score. *at is its item: in scores for a small zset, else in items. */
 static bool
 find_score(const struct collection_rules *rules, const struct collection *c, struct span name,
 	   struct tree_cursor *at, double *score)
@@ -456,7 +456,7 @@ find_by_name(struct allocator *a, const struct collection_rules *rules, struct c
 	return true;
 }
 
-/* A score that is not a small integer ends the short form for all scores. */
+/* A score that is no 32-bit integer converts all scores to the eight-byte form. */
 static struct shape
 shape_with(struct shape shape, double score)
 {
@@ -546,8 +546,7 @@ zset_put(struct allocator *a, const struct collection_rules *rules, struct colle
 	double old;
 	ASSERT(!isnan(score));
 	if (score == 0)
-		/* -0 is ordered as 0, and kept as 0: so does Redis in a listpack, but not in a
-		 * skip list. */
+		/* -0 is stored as 0, as Redis does in a listpack (but not in a skip list). */
 		score = 0;
 	if (zset_score(rules, c, name, &old))
 		return move_score(a, rules, c, name, old, score);

@@ -32,7 +32,7 @@ enum value_type {
 	VALUE_STREAM,
 };
 
-/* "string", "zset": the names that TYPE returns. */
+/* Returns the name that TYPE shows, such as "string" or "zset". */
 const char *value_type_name(enum value_type type);
 
 enum encoding {
@@ -44,7 +44,7 @@ enum encoding {
 	ENCODING_STREAM,
 };
 
-/* "listpack", "hashtable" */
+/* Returns the name that OBJECT ENCODING shows, such as "listpack". */
 const char *encoding_name(enum encoding encoding);
 
 #define SMALL_MAX 512u /* items for linear search: Redis's largest default */
@@ -55,15 +55,15 @@ struct collection_rules {
 	uint32_t hash_entries_max, hash_value_max;
 	uint32_t zset_entries_max, zset_value_max;
 	uint32_t intset_entries_max;
-	uint64_t stream_node_bytes, stream_node_entries; /* 0: any */
+	uint64_t stream_node_bytes, stream_node_entries; /* 0: no limit */
 };
 
 struct collection {
 	struct tree items;
 	uint8_t type : 3;     /* enum value_type */
-	uint8_t timed : 1;    /* a hash that has memory for times */
+	uint8_t timed : 1;    /* a hash that has the field times */
 	uint8_t encoding : 4; /* enum encoding */
-	/* Not allocated for collections that have neither. */
+	/* The struct is allocated without this union where neither is needed. */
 	union {
 		struct tree scores;       /* of a zset */
 		struct collection *times; /* of a timed hash: a zset, maybe empty (field_times.h) */
@@ -78,16 +78,16 @@ struct collection *collection_create(struct allocator *a, enum value_type type);
 /* Frees all of it at once, whatever its size. */
 void collection_destroy(struct allocator *a, struct collection *c);
 uint64_t collection_count(const struct collection *c); /* of a stream: its nodes */
-/* Whether it is empty and no key may have it (L1). */
+/* Returns whether it is empty and not a stream, so that its key must be deleted (L1). */
 bool collection_is_void(const struct collection *c);
 /* Returns its memory, as the allocator counts it. Visits all items. */
 size_t collection_memory(const struct allocator *a, const struct collection *c);
-/* The same, estimated from the first items. */
+/* Estimates the same from the first items. */
 size_t collection_memory_about(const struct allocator *a, const struct collection *c);
-/* Returns another reference to the same items: memory is shared until one of the two changes. Both
- * use the same allocator. NULL: no memory. */
+/* Returns another reference to the same items, or NULL if there is no memory. They are shared until
+ * one of the two changes, so a must be c's allocator. Release it with collection_destroy(). */
 struct collection *collection_ref(struct allocator *a, const struct collection *c);
-/* Copies all items to memory of another allocator. NULL: no memory. */
+/* Copies all items to memory of another allocator. Returns NULL if there is no memory. */
 struct collection *collection_copy(struct allocator *a, const struct collection *c);
 void collection_check(const struct collection *c);
 
@@ -100,38 +100,41 @@ collection_order(struct collection *c)
 
 /* ---- hash and set: name is a field or a member ---- */
 
+/* Returns whether name exists, and sets *at to it, or to where it would be inserted. */
 bool collection_find(const struct collection_rules *rules, struct collection *c, struct span name,
 		     struct tree_cursor *at);
-/* value: for hashes only. PUT_OLD: the value of a hash was replaced, or a set has the member
- * already. */
+/* Adds a copy of name, in a hash with value. Returns PUT_NEW, PUT_OLD if name existed (a hash's
+ * value is replaced), or PUT_FULL if there is no memory. */
 enum put_result collection_put(struct allocator *a, const struct collection_rules *rules,
 			       struct collection *c, struct span name, struct span value);
-/* Removes the item that collection_find() found, and a field's expire time. False: no memory. */
+/* Removes the item that collection_find() found, and a field's expire time. Returns false if there
+ * is no memory. */
 bool collection_remove(struct allocator *a, const struct collection_rules *rules,
 		       struct collection *c, struct tree_cursor *at);
-/* For field_times.c: returns a hash with the same fields and with memory for their expire times,
- * encoded as a hash table. NULL: no memory. */
+/* Returns a hash with the same fields and with memory for their expire times, encoded as a hash
+ * table, or NULL if there is no memory. Only field_times.c needs this. */
 struct collection *collection_timed(struct allocator *a, const struct collection_rules *rules,
 				    const struct collection *c);
 
 /* ---- zset ---- */
 
+/* Returns whether the member exists, and sets *score if so. */
 bool zset_score(const struct collection_rules *rules, struct collection *c, struct span name,
 		double *score);
-/* score must not be NaN. PUT_OLD: the member existed, and has this score now. */
+/* Adds the member (PUT_NEW) or changes its score (PUT_OLD). score must not be NaN. */
 enum put_result zset_put(struct allocator *a, const struct collection_rules *rules,
 			 struct collection *c, struct span name, double score);
-/* After this zset_remove() of the name cannot fail, whatever happens to other collections. False:
+/* Unshares the member's nodes, so that zset_remove() of it cannot fail. Returns false if there is
  * no memory. */
 bool zset_own(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 	      struct span name);
-/* PUT_OLD: removed; PUT_NEW: there was no such member; PUT_FULL: no memory. */
+/* Returns PUT_OLD if it removed the member, PUT_NEW if there was none, PUT_FULL without memory. */
 enum put_result zset_remove(struct allocator *a, const struct collection_rules *rules,
 			    struct collection *c, struct span name);
-/* Removes the item at this place in scores. False: no memory, and nothing has changed. */
+/* Removes the item at this cursor of scores. Returns false if there is no memory. */
 bool zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		    struct tree_cursor *at);
-/* Finds the member in scores. False: there is none. */
+/* Sets *at to the member in scores. Returns false if there is none. */
 bool zset_seek(const struct collection_rules *rules, struct collection *c, struct span name,
 	       struct tree_cursor *at);
 /* Finds the first item in scores with at least this score, or, with above, a greater one. */
@@ -140,12 +143,12 @@ double item_score(const struct item *item); /* of an item in scores */
 
 /* ---- any ---- */
 
-/* Visits at least want items, if there are so many. cursor: 0 to begin. Returns the next cursor; 0:
- * all were visited. */
+/* Visits at least want items, if there are so many. Begin with cursor 0. Returns the next cursor,
+ * or 0 at the end. */
 uint64_t collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
 			 void (*visit)(void *owner, const struct item *item), void *owner);
 
-/* Deleted collections that are too large to be freed at once. */
+/* This lists deleted collections that are too large to be freed at once (lazy free). */
 struct graveyard {
 	struct collection *first;
 	uint64_t count;
@@ -153,5 +156,5 @@ struct graveyard {
 
 /* Frees the collection now if it is small, else in later calls of graveyard_work(). */
 void graveyard_bury(struct graveyard *g, struct allocator *a, struct collection *c);
-/* Frees up to so many nodes. True: nothing is left. */
+/* Frees up to steps nodes. Returns true if nothing is left. */
 bool graveyard_work(struct graveyard *g, struct allocator *a, unsigned steps);

@@ -23,14 +23,14 @@ enum entry_flag {
 	ENTRY_HAS_EXPIRE = 1,
 	ENTRY_HAS_BLOB = 2,
 	ENTRY_HAS_COLLECTION = 4,
-	ENTRY_HAS_TIMED_FIELDS = 8, /* some field of the hash may have a time of its own */
+	ENTRY_HAS_TIMED_FIELDS = 8, /* some field of the hash may have an expire time */
 };
 
 struct collection;
 
 struct entry {
 	uint32_t key_len;
-	uint16_t value_len; /* inline */
+	uint16_t value_len; /* of an inline value; see entry_value() */
 	uint8_t flags;      /* enum entry_flag */
 	uint8_t type;       /* enum value_type */
 	uint32_t access;    /* access.h */
@@ -46,13 +46,13 @@ struct blob {
 };
 
 static inline size_t
-blob_size(const struct blob *blob) /* of its memory */
+blob_size(const struct blob *blob) /* the size of its allocation */
 {
 	return sizeof(*blob) + blob->len + blob->room;
 }
 
 static inline uint64_t
-entry_expire_ms(const struct entry *e) /* 0: never */
+entry_expire_ms(const struct entry *e) /* Unix time; 0: never */
 {
 	uint64_t at = 0;
 	if (e->flags & ENTRY_HAS_EXPIRE)
@@ -90,7 +90,7 @@ entry_collection(const struct entry *e) /* NULL: a string */
 	return c;
 }
 
-/* The collection has moved to another address. */
+/* Updates the pointer after the collection has moved to another address. */
 static inline void
 entry_set_collection(struct entry *e, struct collection *c)
 {

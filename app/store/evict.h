@@ -1,13 +1,12 @@
-/* app/store/evict.h - which entry is evicted: the best one of some samples, as in Redis
+/* app/store/evict.h - chooses the entry to evict: the best of some samples, as in Redis
  * (maxmemory-policy, maxmemory-samples).
  *
- *     ..[bucket][bucket][bucket]..    samples are taken from the buckets in turn, a little further
- *                                     each time: every entry
- *            ^--- sampled ---^        is looked at equally often, however unevenly slots are
- *                                     filled, and neighbours share cache lines
+ * Samples come from consecutive buckets, and each call continues where the last one stopped. So
+ * every entry is sampled equally often, however unevenly slots are filled, and the samples share
+ * cache lines.
  *
  * E1  A volatile policy never chooses an entry that does not expire.
- * E2  Nothing is chosen only if there is nothing to choose from.
+ * E2  An entry is chosen whenever the policy allows any.
  */
 #pragma once
 #include <stdbool.h>
@@ -27,14 +26,12 @@ enum evict_policy {
 	EVICT_POLICIES
 };
 
-/* "allkeys-lru". */
+/* Returns the name in maxmemory-policy, such as "allkeys-lru". */
 const char *evict_policy_name(enum evict_policy policy);
-/* EVICT_POLICIES: no such name. Any case. */
+/* Looks a policy up by name, ignoring case. Returns EVICT_POLICIES if there is none. */
 enum evict_policy evict_policy_of(const char *name);
 bool evict_by_frequency(enum evict_policy policy);
-/*
- * Returns the best victim among at least so many samples, valid until the next call that can write.
- * NULL: E2, or the policy is EVICT_NOTHING.
- */
+/* Returns the best victim among at least so many samples, without deleting it. It is valid until
+ * the keyspace changes. Returns NULL if the policy allows no entry to be evicted. */
 const struct entry *evict_choose(struct keyspace *ks, enum evict_policy policy, unsigned samples,
 				 const struct access *rule);

@@ -16,7 +16,7 @@
 #define FIELD_FOREVER  UINT64_MAX            /* the field does not expire */
 #define FIELD_TIME_MAX ((uint64_t)INT64_MAX) /* later times are set to this one */
 
-/* True: some field has a time. c may be NULL. */
+/* Returns whether some field has an expire time. c may be NULL. */
 static inline bool
 hash_has_times(const struct collection *c)
 {
@@ -29,7 +29,7 @@ uint64_t field_time(const struct collection_rules *rules, struct collection *c, 
 uint64_t field_times_first(const struct collection *c);
 /* Returns how many fields have expired. */
 uint64_t field_times_over(const struct collection *c, uint64_t now_ms);
-/* Finds the field that has expired first. False: none has expired. The name is valid until the hash
+/* Finds the field that expired first, or returns false if none has. *name is valid until the hash
  * changes. */
 bool field_times_next_over(const struct collection *c, uint64_t now_ms, struct tree_cursor *at,
 			   struct span *name);
@@ -40,19 +40,20 @@ uint64_t field_times_at(struct tree_cursor *at);
 /* As collection_find(), but expired fields are not found. */
 bool field_find(const struct collection_rules *rules, struct collection *c, struct span name,
 		uint64_t now_ms, struct tree_cursor *at);
-/* False: no memory, and some expired fields are still there. */
+/* Removes all expired fields. Returns false if memory ran out and some are left. */
 bool field_times_remove_over(struct allocator *a, const struct collection_rules *rules,
 			     struct collection *c, uint64_t now_ms);
-/* Returns the hash without its expired fields. Both share memory; the caller destroys the result.
- * NULL: no memory. */
+/* Returns the hash without its expired fields, or NULL if there is no memory. Both share memory;
+ * the caller destroys the result. */
 struct collection *field_times_live(struct allocator *a, const struct collection_rules *rules,
 				    const struct collection *c, uint64_t now_ms);
 
-/* Sets the time of an existing field, or removes it with FIELD_FOREVER. The hash may get another
- * address. False: no memory. */
+/* Sets the time of an existing field, or removes it with FIELD_FOREVER. *c may change. Returns
+ * false if there is no memory. */
 bool field_set_time(struct allocator *a, const struct collection_rules *rules,
 		    struct collection **c, struct span name, uint64_t at_ms);
-/* Sets a field's value and time; FIELD_FOREVER: no time. The hash may get another address. */
+/* Sets a field's value and time, which may be FIELD_FOREVER. *c may change. The result is as of
+ * collection_put(). */
 enum put_result field_put(struct allocator *a, const struct collection_rules *rules,
 			  struct collection **c, struct span name, struct span value,
 			  uint64_t at_ms);

@@ -41,7 +41,7 @@ key_lock_free(struct allocator *allocator, struct key_lock *key_lock)
 		allocator->release(allocator, key_lock, bytes_of(key_lock));
 }
 
-/* Where the mark is, or would be. */
+/* Returns the index at which the mark is, or would be inserted. */
 static size_t
 place_of(const struct key_lock *key_lock, uint64_t mark)
 {

@@ -1,5 +1,5 @@
 /* app/store/key_lock.h - keys that MIGRATE is moving, and that nobody may change meanwhile: a set
- * of their hashes, looked into before a write runs.
+ * of their hashes, checked before a write runs.
  *
  *     list --> key_lock --> key_lock      one for each MIGRATE under way; mostly none, and then a
  *                 |                       write pays one load
@@ -27,11 +27,12 @@ struct key_lock {
 
 SLIST_HEAD(key_lock_list, key_lock);
 
-/* Creates an empty lock with room for so many keys. NULL: no memory. */
+/* Creates an empty lock with room for so many keys, or returns NULL. The caller links it into a
+ * list, and unlinks it before key_lock_free(). */
 struct key_lock *key_lock_create(struct allocator *allocator, size_t keys);
 void key_lock_free(struct allocator *allocator, struct key_lock *key_lock);
-/* hash: struct key's. At most as many as there is room for. */
+/* Locks the key with this hash (of struct key). Add no more keys than the lock has room for. */
 void key_lock_add(struct key_lock *key_lock, uint64_t hash);
 bool key_lock_has(const struct key_lock *key_lock, uint64_t hash);
-/* True: one of them has the hash. */
+/* Returns whether any lock of the list has the hash. */
 bool key_locks_have(const struct key_lock_list *key_locks, uint64_t hash);

@@ -44,7 +44,7 @@ keyspace_key(const struct keyspace *ks, struct span name, struct key *out)
 
 /* ---- buckets ---- */
 
-/* Room for one more bucket. K3: on failure nothing has changed. */
+/* Makes room for one more bucket. On failure nothing has changed (K3). */
 static bool
 table_reserve(struct keyspace *ks, struct table *t)
 {
@@ -78,7 +78,8 @@ table_reserve(struct keyspace *ks, struct table *t)
 	return true;
 }
 
-/* spare: an unused bucket to chain with, before memory is asked for; may be NULL. */
+/* Adds an entry to the bucket's chain. An overflow bucket comes from *spare if there is one, else
+ * from the allocator. */
 static bool
 bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
 	   struct bucket **spare)
@@ -105,9 +106,8 @@ bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
 	return true;
 }
 
-/* Divides the entries of the bucket whose turn it is between it and a new one. Its chained
- * buckets are spares as soon as they have been read, and two halves never need more of them than
- * the whole had: nothing can fail half-way. */
+/* Splits the next bucket in turn. Its overflow buckets become spares once they have been read, and
+ * the two halves never need more of them than the whole had. So nothing can fail halfway. */
 static void
 split_bucket(struct keyspace *ks, struct table *t)
 {
@@ -420,7 +420,7 @@ keyspace_touch(const struct keyspace *ks, struct entry *entry)
 	if (ks->access == NULL)
 		return;
 	uint32_t word = access_again(ks->access, entry->access);
-	if (word != entry->access) /* a line that is only read stays clean */
+	if (word != entry->access) /* an unchanged word must not dirty the cache line */
 		entry->access = word;
 }
 
@@ -513,7 +513,7 @@ install_or_free(struct keyspace *ks, const struct key *key, struct entry *e)
 	return installed;
 }
 
-/* True: the value can be written over, because the entry has the same form, and no reply refers to
+/* Returns whether the value can be overwritten: the entry has the same form, and no reply refers to
  * its bytes. */
 static bool
 fits_in_place(const struct entry *e, size_t len, uint64_t expire_ms)
@@ -551,7 +551,7 @@ keyspace_put_collection(struct keyspace *ks, const struct key *key, struct colle
 {
 	struct place place;
 	const struct entry *old = find(ks, key, &place);
-	ASSERT(!collection_is_void(c)); /* L1 */
+	ASSERT(!collection_is_void(c)); /* collection.h L1 */
 	about_to_change(ks, key);
 	struct entry *e = entry_create(ks, (struct span){key->at, key->len}, 0, expire_ms,
 				       ENTRY_HAS_COLLECTION);

@@ -5,13 +5,12 @@
  * K2  No call does more than a bounded piece of growth: a table grows by one bucket at a time.
  * K3  When memory is refused nothing has changed (KEY_FULL).
  * K4  An entry that was there during a whole scan is visited by it at least once.
- * K5  A snapshot guards everything, then takes piece after piece: ten or twenty keys of one slot.
+ * K5  A snapshot is copy-on-write. It guards all keys, then takes them in pieces of 10 to 20.
  *     Before the first change in a guarded piece all its entries go to watch->take, and its guard
  *     ends. keyspace_ref() keeps an entry for longer, and shares large values instead of copying
  *     them.
  * K6  Callers change a collection between keyspace_edit() and keyspace_edited(). Large ones are
  *     released in steps.
- * Bucket layout and growth are drawn at the top of keyspace.c.
  */
 #pragma once
 #include <stdbool.h>
@@ -36,21 +35,21 @@ struct key {
 	uint64_t hash;
 };
 
-#define KEY_GROUP_MAX 16 /* keyspace_prefetch() */
+#define KEY_GROUP_MAX 16 /* the most keys that keyspace_prefetch() takes */
 
 enum key_result { KEY_OK, KEY_ABSENT, KEY_FULL };
 
 struct keyspace_counters {
 	uint64_t expired;
-	uint64_t not_yet; /* entries with an expiry that a visit left alone */
-	/* Entries set or deleted, and elements of collections: as redis-server counts them for its
-	 * save points. If a command has not raised it, it has changed nothing. */
+	uint64_t not_yet; /* keys that active expiry visited before they were due */
+	/* This counts entries set or deleted, and elements of collections, as redis-server does for
+	 * its save points. A command that has not raised it has changed nothing. */
 	uint64_t changes;
 };
 
 #define FIELDS_GONE 0u /* what fields_due returns for a hash without fields */
 
-/* Callbacks; each may be NULL. They may read the keyspace, not write it. */
+/* Each callback may be NULL. Unless noted, they may read the keyspace but not write it. */
 struct keyspace_watch {
 	void *owner;
 	void (*expired)(void *owner,
@@ -58,96 +57,97 @@ struct keyspace_watch {
 	void (*take)(void *owner,
 		     const struct entry *entry); /* of a guarded piece, see keyspace_guard() */
 	void (*changed)(void *owner, struct span name, uint64_t hash); /* see keyspace_listen() */
-	/* For a hash that keyspace_note_fields() has noted: deletes expired fields, at most as many
-	 * as take some 50 us. Returns when the next one is due (now_ms or earlier: some are left);
-	 * EXPIRY_NEVER: none has a time; FIELDS_GONE: the hash is empty, and the keyspace deletes
-	 * its key. This one may alter the entry's collection, between keyspace_edit() and
-	 * keyspace_edited(). */
+	/* Deletes expired fields of a hash (see keyspace_note_fields()) for some 50 us at most.
+	 * Returns when the next one is due, which may be at once; EXPIRY_NEVER if none has a time;
+	 * or FIELDS_GONE if the hash is empty, and the keyspace then deletes its key. It may change
+	 * the collection, between keyspace_edit() and keyspace_edited(). */
 	uint64_t (*fields_due)(void *owner, const struct key *key, struct entry *entry,
 			       uint64_t now_ms);
 };
 
-/* secret: key of the hash function. NULL: no memory. */
+/* Returns an empty keyspace, or NULL if there is no memory. secret keys the hash function. */
 struct keyspace *keyspace_create(struct allocator *allocator, const uint8_t secret[16]);
 void keyspace_destroy(struct keyspace *ks);
 
 /* watch must outlive the keyspace; NULL: no callbacks. */
 void keyspace_set_watch(struct keyspace *ks, const struct keyspace_watch *watch);
-/* access: how accesses are noted in entries. It must outlive the keyspace; NULL: they are not
- * noted. */
+/* Sets how accesses are recorded for eviction; NULL records none. access must outlive ks. */
 void keyspace_set_access(struct keyspace *ks, const struct access *access);
-/* For reads; writes note their accesses themselves. */
+/* Records a read access to the entry. Functions that write record their own. */
 void keyspace_touch(const struct keyspace *ks, struct entry *entry);
-/* listen: watch->changed is called for every key that is set, altered or deleted; for a collection
- * afterwards, for all others before. It may neither read nor write the keyspace. */
+/* While listen is true, watch->changed is called for every key that is set, changed or deleted:
+ * after a change within a collection, before any other. It must not use the keyspace. */
 void keyspace_listen(struct keyspace *ks, bool listen);
-/* keep: expired keys are absent for readers, but stay until they are deleted, because a replica
- * waits for its primary's DEL. */
+/* While keep is true, expired keys are hidden but not deleted, because a replica waits for its
+ * primary's DEL. */
 void keyspace_keep_expired(struct keyspace *ks, bool keep);
-/* Guards all entries there are; each goes to watch->take once. False: no memory, nothing is
- * guarded. */
+/* Begins a snapshot (K5): each present entry will go to watch->take once. Returns false, with
+ * nothing guarded, if there is no memory. */
 bool keyspace_guard(struct keyspace *ks);
-/* Takes the next guarded piece; false: there is none. */
+/* Passes the next guarded piece to watch->take. Returns false if none is left. */
 bool keyspace_take_next(struct keyspace *ks);
-/* Ends the guards that are left. */
+/* Ends the snapshot, without taking the pieces that are left. */
 void keyspace_unguard(struct keyspace *ks);
-/* A copy of the entry, which later changes do not affect, to be released by keyspace_let_go().
- * NULL: no memory. */
+/* Returns a copy of the entry that later changes do not affect, or NULL if there is no memory.
+ * Release it with keyspace_let_go(). */
 struct entry *keyspace_ref(struct keyspace *ks, const struct entry *entry);
 /* Estimates the bytes that a result of keyspace_ref() keeps in memory. */
 size_t keyspace_held_bytes(const struct keyspace *ks, const struct entry *held);
 void keyspace_let_go(struct keyspace *ks, struct entry *held);
 
-/* Fills in slot and hash. */
+/* Fills in a key for name, with its slot and hash. It points to name's bytes. */
 void keyspace_key(const struct keyspace *ks, struct span name, struct key *out);
-/* Prefetch keys' cache lines: first the table of each, then all the rest of a group of up to
- * KEY_GROUP_MAX. They change nothing and promise nothing. */
+/* These prefetch keys: first the table of each, then the rest for a group of up to KEY_GROUP_MAX.
+ * They are only hints. */
 void keyspace_prefetch_table(const struct keyspace *ks, const struct key *key);
 /*
  * Prefetches one key's bucket, between those two steps. It does not stall once the table is cached.
  */
 void keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key);
 void keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count);
-/* The same for one or more keys of several keyspaces: keys[i] is in spaces[i]. */
+/* Prefetches one or more keys of several keyspaces: keys[i] is in spaces[i]. */
 void keyspace_prefetch_across(const struct keyspace *const *spaces, const struct key *const *keys,
 			      size_t count);
 
-/* NULL: absent, or expired at now_ms, and then deleted. Valid until the next call that can
- * write. */
+/* Returns the key's entry, valid until the next call that can write, or NULL. A key that has
+ * expired at now_ms is deleted (but see keyspace_keep_expired()); at now_ms 0 none has. */
 struct entry *keyspace_find(struct keyspace *ks, const struct key *key, uint64_t now_ms);
-/* Sets the key to a string, whatever it was. expire_ms 0: never. KEY_OK or KEY_FULL. */
+/* Sets the key to a copy of the string, whatever it held. expire_ms is a Unix time, or 0 for never.
+ * Returns KEY_OK or KEY_FULL. */
 enum key_result keyspace_put(struct keyspace *ks, const struct key *key, struct span value,
 			     uint64_t expire_ms);
-/* The same with a collection, which is not empty. Takes ownership: if there is no room for the key,
- * the collection is destroyed. */
+/* Sets the key to a collection, which must not be empty. It takes ownership of c, and destroys it
+ * on KEY_FULL. */
 enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *key,
 					struct collection *c, uint64_t expire_ms);
-/* Where collections of this keyspace are freed in steps. */
+/* Returns the list of this keyspace's collections that are being freed in steps. */
 struct graveyard *keyspace_graves(struct keyspace *ks);
-/* Called before and after each change of an entry's collection. elements: how many have changed. */
+/* Call these before and after each change of a collection; elements counts what has changed. */
 void keyspace_edit(struct keyspace *ks, const struct key *key);
 void keyspace_edited(struct keyspace *ks, struct entry *entry, uint64_t elements);
 /* A collection that is set or deleted as a whole counts as one change; this adds its other
  * elements. */
 void keyspace_count_changes(struct keyspace *ks, uint64_t more);
-/* A string of len bytes that the caller fills: old bytes kept as far as they go, the rest zero;
- * expiry kept. NULL: no memory. */
+/* Makes the key a string of len bytes, and returns them for the caller to write. Old bytes and the
+ * expiry are kept, new bytes are zero. Returns NULL if there is no memory. */
 uint8_t *keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t now_ms);
-/* KEY_OK, KEY_ABSENT (also when it had expired) or KEY_FULL. expire_ms 0: persist. */
+/* Sets the key's expire time, or removes it with 0. Returns KEY_OK, KEY_ABSENT (also if the key had
+ * expired) or KEY_FULL. */
 enum key_result keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms,
 				uint64_t now_ms);
 /* Returns false if the key was absent or had expired. */
 bool keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms);
+/* Deletes all keys, in a time that grows with their number. */
 void keyspace_clear(struct keyspace *ks);
-/* The same in a short time, however many there are: keyspace_release_some() frees them later. held:
- * bytes of the allocator that are no keys. */
+/* Deletes all keys quickly; keyspace_release_some() frees them later. held is how many of the
+ * allocator's bytes are not these keys', for keyspace_flushed_bytes_guarded(). */
 void keyspace_flush(struct keyspace *ks, size_t held);
-/* Returns about how many bytes that were flushed stay until a snapshot has taken them. */
+/* Estimates the flushed bytes that cannot be freed until a snapshot has taken them. */
 size_t keyspace_flushed_bytes_guarded(const struct keyspace *ks);
 
 uint64_t keyspace_count(const struct keyspace *ks);
 uint64_t keyspace_expires_count(const struct keyspace *ks);
-/* Hashes some of whose fields have a time of their own. */
+/* Returns the number of hashes that have fields with an expire time. */
 uint64_t keyspace_timed_hashes(const struct keyspace *ks);
 /* The sum of the expiry times of keys, and the number of those keys. */
 struct expiry_sum {
@@ -155,7 +155,7 @@ struct expiry_sum {
 	uint64_t keys;
 };
 void keyspace_add_expiry(const struct keyspace *ks, struct expiry_sum *sum);
-/* Their average time to live, ms. */
+/* Returns their average time to live, in ms. */
 uint64_t expiry_average_ttl(const struct expiry_sum *sum, uint64_t now_ms);
 const struct keyspace_counters *keyspace_counters(const struct keyspace *ks);
 
@@ -163,29 +163,29 @@ const struct keyspace_counters *keyspace_counters(const struct keyspace *ks);
  * begins. Here and below visit may not write. */
 uint64_t keyspace_scan(const struct keyspace *ks, uint64_t cursor,
 		       void (*visit)(void *owner, const struct entry *entry), void *owner);
-/* The keys of one slot. */
+/* These count and visit the keys of one slot. */
 uint32_t keyspace_slot_count(const struct keyspace *ks, uint16_t slot);
 void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 			 void (*visit)(void *owner, const struct entry *entry), void *owner);
-/* Deletes them all; returns how many there were. */
+/* Deletes the keys of one slot, and returns how many there were. */
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
-/* A random entry, NULL if there is none. */
+/* Returns a random entry, or NULL. It may have expired, and the choice is not uniform. */
 const struct entry *keyspace_random(const struct keyspace *ks, struct prng *prng);
 /* Visits entries, or only those that expire, bucket after bucket from where the last call ended: at
  * least want of them, or all there are. Returns how many. */
 unsigned keyspace_sample(struct keyspace *ks, unsigned want, bool expiring,
 			 void (*visit)(void *owner, const struct entry *entry), void *owner);
-/* Deletes expired keys and fields, in the slots that are due; looks at so many buckets at most.
- * True: something is due still. */
+/* Does a step of active expiry: deletes expired keys and fields in at most so many buckets. Returns
+ * true if more is due. */
 bool keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms);
-/* When keyspace_expire_some() has work next, ms; it may find nothing then. EXPIRY_NEVER: nothing
- * has a time, or what has expired is kept. */
+/* Returns the Unix time at which keyspace_expire_some() may have work next; EXPIRY_NEVER if nothing
+ * has a time, or if expired keys are kept. */
 uint64_t keyspace_next_due(const struct keyspace *ks);
-/* Called after each change to the times of a hash's fields; due_ms: the earliest of them. From now
- * on each visit of its slot calls watch->fields_due. EXPIRY_NEVER: no field has a time any more. */
+/* Call this after each change to the times of a hash's fields. due_ms is the earliest, or
+ * EXPIRY_NEVER if none is left. Active expiry then calls watch->fields_due for the hash. */
 void keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *entry,
 			  uint64_t due_ms);
-/* Releases some of what was flushed, and of large collections that were deleted; true: nothing is
- * left but what is guarded. Their memory counts as used until then. */
+/* Frees a part of the flushed keys and deleted collections, whose memory counts as used until then.
+ * Returns true if nothing is left but what a snapshot still needs. */
 bool keyspace_release_some(struct keyspace *ks, unsigned nodes);
 void keyspace_check(const struct keyspace *ks);

@@ -36,7 +36,7 @@ keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *e
 	slot_expiry_note(&ks->expiry, key->slot, due_ms);
 }
 
-/* True: the hash has lost its last field, and is deleted. */
+/* Expires fields of a hash. Returns true if it lost its last field and was deleted. */
 static bool
 expire_fields(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place,
 	      uint64_t now_ms)

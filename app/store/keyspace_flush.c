@@ -7,8 +7,9 @@
  */
 #include "app/store/keyspace_internal.h"
 
-#define SMALL_MAX         512u /* keys that are released at once: less work than new tables are */
-#define SLOTS_PER_RELEASE 64u  /* empty slots that cost as much to pass as one entry to release */
+/* So few keys are freed at once: that is cheaper than moving tables. */
+#define SMALL_MAX         512u
+#define SLOTS_PER_RELEASE 64u /* empty slots that cost as much to pass as one entry to release */
 
 struct ruins {
 	struct ruins *next;
@@ -75,7 +76,7 @@ keyspace_clear(struct keyspace *ks)
 		keyspace_slot_clear(ks, (uint16_t)slot);
 }
 
-/* Bytes in use, without those that earlier flushes have left to be freed. */
+/* Returns the bytes in use, less those that earlier flushes have yet to free. */
 static size_t
 bytes_in_use(const struct keyspace *ks)
 {
@@ -111,7 +112,7 @@ keyspace_flush(struct keyspace *ks, size_t held)
 	ks->expire_sum = 0;
 }
 
-/* Frees some buckets. True: none is left. */
+/* Frees some buckets. Returns true if none is left. */
 static bool
 clear_some(struct keyspace *ks, struct ruins *r, unsigned entries)
 {

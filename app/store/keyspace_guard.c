@@ -6,23 +6,22 @@
  *     pieces   0   1 2     3 4 5 6 ...
  *     guarded  1   1 0     0 1 1 0               a bit each
  *
- * Buckets whose numbers are equal in those bits are a piece. What a bucket is split into stays
- * in it, so tables may grow meanwhile; one that has become empty begins anew, and then nothing
- * of it is guarded any more. Rejected: a bit for each slot, since all keys of one hash tag, a
- * million perhaps, would be one piece.
+ * A piece is the buckets whose numbers agree in those bits. Both halves of a split bucket stay in
+ * their piece, so tables may grow meanwhile. A table that becomes empty loses its guards. Rejected:
+ * a bit for each slot, since all keys of one hash tag, a million perhaps, would be one piece.
  */
 #include "app/store/keyspace_internal.h"
 #include "proto/base/assert.h"
 
-/* A piece has at least 2^1 buckets when it is guarded, if its slot has, and fewer than twice as
- * many: 10 to 20 keys. The first write to each takes it before anything else happens, and a turn
- * may have dozens of such writes. */
+/* A piece has 2 to 4 buckets when it is guarded, unless its slot has fewer: 10 to 20 keys. It is
+ * that small because the first write to a piece must take all of it, and a turn may have dozens of
+ * such writes. */
 #define PIECE_LEVEL 1u
 
 struct guard {
 	const struct table *tables;     /* the keyspace's, or what it was when it was flushed */
-	uint32_t first[SLOT_COUNT + 1]; /* piece of each slot */
-	uint32_t left;                  /* guarded ones */
+	uint32_t first[SLOT_COUNT + 1]; /* the first piece of each slot */
+	uint32_t left;                  /* pieces that are still guarded */
 	uint32_t next, next_slot;       /* keyspace_take_next() */
 	uint64_t guarded[];
 };
@@ -71,7 +70,7 @@ keyspace_unguard(struct keyspace *ks)
 	ks->guard = NULL;
 }
 
-/* False: it was not guarded. */
+/* Clears the piece's guard. Returns false if it had none. */
 static bool
 end_piece(struct guard *g, uint32_t piece)
 {

@@ -1,5 +1,5 @@
-/* app/store/keyspace_internal.h - buckets and tables as keyspace.c (which alters them) and
- * keyspace_walk.c (which reads them) know them. Drawn at the top of keyspace.c. */
+/* app/store/keyspace_internal.h - buckets and tables, shared by the keyspace*.c files. The top of
+ * keyspace.c has a drawing. */
 #pragma once
 #include <string.h>
 #define XXH_INLINE_ALL /* keys are so short that a call would cost as much as the hash */
@@ -102,9 +102,9 @@ entries_in(const struct bucket *b)
 	return b->count == BUCKET_CHAINED ? BUCKET_ENTRIES - 1 : b->count;
 }
 
-/* The places whose tag is the wanted one, 0x80 in the byte of each: all eight bytes of the line's
- * first word are compared at once, so that how many entries there are decides no branch. A byte
- * behind one that matches may be marked wrongly (a borrow); keys are compared anyway. */
+/* Returns 0x80 in the byte of each place with this tag. All tags are compared at once, so no branch
+ * depends on the number of entries. A borrow may wrongly mark the byte after a match, which is
+ * harmless because keys are compared anyway. */
 static inline uint64_t
 places_of_tag(const struct bucket *b, uint8_t tag)
 {
@@ -130,7 +130,7 @@ next_in_chain(const struct bucket *b)
 	return b->count == BUCKET_CHAINED ? b->at[BUCKET_ENTRIES - 1] : NULL;
 }
 
-/* The key of that name is about to change, or has: keyspace_listen(). */
+/* Reports a change of the key to watch->changed, if keyspace_listen() is on. */
 static inline void
 tell_change(struct keyspace *ks, struct span name, uint64_t hash)
 {
@@ -143,14 +143,13 @@ void entry_free(struct keyspace *ks, struct entry *e);
 /* Frees a table's buckets, which hold nothing any more. */
 void table_release(struct keyspace *ks, struct table *t);
 
-/* K5: called before an entry with that hash changes or is added. Only while something is
- * guarded. */
+/* Takes the piece of this hash for the snapshot (K5). While something is guarded, call it before an
+ * entry changes or is added. */
 void guard_end_piece(struct keyspace *ks, uint16_t slot, uint64_t hash);
-/* The same for all of a slot. After that, or when it has become empty, it may begin anew with a
- * smaller table. */
+/* Takes all pieces of a slot. Only after that may its table be replaced by a smaller one. */
 void guard_end_slot(struct keyspace *ks, uint16_t slot);
-/* guard_move(): a flush has moved the guarded tables here, where nothing changes them.
- * guard_needs(): are these the guarded tables? */
+/* guard_move() records that a flush has moved the guarded tables. guard_needs() returns whether the
+ * snapshot still reads these tables. */
 void guard_move(struct keyspace *ks, const struct table *tables);
 bool guard_needs(const struct keyspace *ks, const struct table *tables);
 
@@ -167,7 +166,7 @@ is_expired(const struct entry *e, uint64_t now_ms)
 	return at != 0 && at <= now_ms;
 }
 
-/* An entry with an expiry is added, or one gets an expiry. */
+/* Call this when an entry with an expiry is added, or an entry gets one. */
 static inline void
 count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 {
@@ -177,7 +176,7 @@ count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 	ks->sample_found |= ks->sample_slot == slot;
 }
 
-/* An entry is removed, or loses its expiry if it has one. */
+/* Call this when an entry loses its expiry; it may have none. */
 static inline void
 uncount_expiry(struct keyspace *ks, const struct entry *e)
 {
@@ -185,7 +184,7 @@ uncount_expiry(struct keyspace *ks, const struct entry *e)
 	ks->expire_sum -= entry_expire_ms(e);
 }
 
-/* An entry is removed. */
+/* Call this when an entry is removed. */
 static inline void
 uncount_entry(struct keyspace *ks, const struct entry *e)
 {

@@ -1,8 +1,8 @@
-/* app/store/keyspace_prefetch.c - a group's keys are looked for all at once, a step at a time, so
- * that the group waits for memory once a step, and not once a key.
+/* app/store/keyspace_prefetch.c - a group's keys are prefetched together, level by level, so that
+ * the group waits for memory once per level and not once per key.
  *
- * One key in ten lies behind a bucket that is full (linear hashing leaves buckets with twice the
- * load until their turn to be split comes): these take another step.
+ * One key in ten is in an overflow bucket and takes another step: linear hashing leaves buckets
+ * with twice the load until it is their turn to be split.
  */
 #include "app/store/keyspace_internal.h"
 
@@ -11,7 +11,7 @@
 #define VALUE_PREFETCH_MAX 1152u /* of an entry; the hardware prefetcher does the rest */
 
 struct wanted {
-	const struct bucket *bucket; /* asked for, not read yet */
+	const struct bucket *bucket; /* prefetched, not read yet */
 	uint8_t tag;
 };
 
@@ -53,7 +53,7 @@ read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, 
 	return left;
 }
 
-/* The rest of an entry that is longer than two lines. */
+/* Prefetches the rest of an entry that is longer than two cache lines. */
 static void
 prefetch_value(const struct entry *e)
 {
@@ -82,7 +82,7 @@ prefetch_group(const struct keyspace *const *spaces, size_t step, const struct k
 	}
 	while (left > 0)
 		left = read_buckets(wanted, left, entries, &found);
-	/* Where entries are short on average, lines would be waited for that are not there. */
+	/* If entries are short on average, reading their lengths would only stall. */
 	if (ks->allocator->used <= ks->count * (2 * LINE + TABLE_SHARE))
 		return;
 	for (size_t i = 0; i < found; i++)

@@ -1,5 +1,5 @@
-/* app/store/keyspace_walk.c - going through entries by cursor, slot, sample or chance, and checking
- * all of them. */
+/* app/store/keyspace_walk.c - visits entries by cursor, by slot or at random, and checks the
+ * invariants. */
 #include "app/store/keyspace_internal.h"
 
 #include "proto/base/assert.h"

@@ -52,8 +52,8 @@ struct shape {
 struct item {
 	uint64_t key;
 	struct span name, value;
-	/* The blobs with these texts; NULL: they are in the leaf. An item to be inserted may have a
-	 * blob for a text of any length. */
+	/* These blobs hold the texts, or are NULL for texts in the leaf. An item to be inserted may
+	 * have a blob for a text of any length. */
 	struct blob *name_blob, *value_blob;
 };
 
@@ -126,15 +126,16 @@ leaf_own_size(const struct tree_node *leaf, unsigned index)
 size_t leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to);
 size_t leaf_skip(const struct tree_node *leaf, unsigned index);
 uint64_t leaf_key(const struct tree_node *leaf, unsigned index);
-/* An item of form KEY_NUMBER has no name here. */
+/* Returns the item, whose texts point into the leaf or its blobs. With KEY_NUMBER it has no
+ * name. */
 struct item leaf_item(const struct tree_node *leaf, unsigned index, size_t skip);
 /* Inserts before the item at index. There must be room: leaf_free() >= leaf_item_size(). Takes
  * ownership of the blobs. */
 void leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item);
-/* Does not release blobs. */
+/* Removes the item. The caller releases its blobs. */
 void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip);
-/* Replaces a value by one of the same length. False: the lengths differ, or one of them is a
- * blob. */
+/* Replaces a value by one of the same length. Returns false if the lengths differ, or if one of
+ * them is a blob. */
 bool leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value);
 
 /* Writes another blob's address over the old one. The caller releases the old blob. */
@@ -150,9 +151,9 @@ enum leaf_wanted { LEAF_NAMES = 1, LEAF_VALUES = 2 };
  * before one with a blob or without texts. */
 unsigned leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		    unsigned wanted, struct span *out);
-/* Returns the first index whose item is not below key and name. *found: it is equal. */
+/* Returns the first index whose item is not below key and name. *found says whether it is equal. */
 unsigned leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found);
-/* Finds an item by name with a linear search. False: there is none. */
+/* Finds an item by name with a linear search. Returns false if there is none. */
 bool leaf_look_for(const struct tree_node *leaf, struct span name, unsigned *index, size_t *skip);
 /* Appends items [first, first + count) of another leaf, for which there must be room. Their blobs
  * get no new references. */
@@ -161,18 +162,18 @@ void leaf_append(struct tree_node *to, const struct tree_node *from, unsigned fi
 /* Removes all but the first count items, without releasing blobs. */
 void leaf_cut(struct tree_node *leaf, unsigned count);
 
-/* Visits all items. Set it to zero first. False: there are no more. */
+/* leaf_walk() sets item to each item in turn, and returns false at the end. Zero this first. */
 struct leaf_walk {
 	struct item item;
 	unsigned next;
 	size_t skip;
 };
 bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
-/* Add or release a reference to each blob of a leaf's items. */
+/* Adds a reference to each blob of the leaf's items. */
 void leaf_ref_blobs(const struct tree_node *leaf);
-/* Returns how many there were. */
+/* Drops a reference to each of them, and returns how many there were. */
 unsigned leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
-/* The values of count items, which must be blobs. They are prefetched, not read. */
+/* Writes the value blobs of count items to out, and prefetches them. All must be blobs. */
 void leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		      const struct blob **out);
 

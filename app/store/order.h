@@ -1,4 +1,5 @@
-/* app/store/order.h - numbers as keys: unsigned order of the keys is order of the numbers. */
+/* app/store/order.h - maps integers and scores to 64-bit keys whose unsigned order is that of the
+ * numbers. */
 #pragma once
 #include <stdint.h>
 #include <string.h>

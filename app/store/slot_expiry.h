@@ -7,9 +7,9 @@
  *
  * X1  Noting a time takes a few instructions. The key may be deleted or live longer afterwards:
  *     then a visit of its slot finds nothing due.
- * X2  A visit looks at all that is in a slot, in as many steps as it needs, and tells every time
- *     that it sees. The earliest of them, and of those noted while it was under way, is the slot's
- *     next one.
+ * X2  A visit looks at all that is in a slot, in as many steps as it needs, and notes every expire
+ *     time that it sees. The earliest of them, and of those noted while it was under way, is the
+ *     slot's next one.
  */
 #pragma once
 #include <stdbool.h>
@@ -32,7 +32,7 @@ struct slot_expiry {
 
 /* Forgets all times. */
 void slot_expiry_clear(struct slot_expiry *x);
-/* Nothing in this slot has a time any more. Ends a visit of the slot. */
+/* Notes that nothing in this slot has a time any more, and ends a visit of the slot. */
 void slot_expiry_clear_slot(struct slot_expiry *x, uint32_t slot);
 
 /* Notes that something in the slot is due at at_ms. */
@@ -56,7 +56,7 @@ slot_expiry_has_times(const struct slot_expiry *x, uint32_t slot)
 	return x->due_ms[slot] != EXPIRY_NEVER;
 }
 
-/* Begins the visit of the next slot that is due; slots take turns. False: none is due. */
+/* Begins the visit of the next due slot, round robin. Returns false if none is due. */
 bool slot_expiry_begin(struct slot_expiry *x, uint64_t now_ms);
 /* Ends the visit, which has seen everything in the slot. */
 void slot_expiry_end(struct slot_expiry *x);

@@ -1,15 +1,14 @@
-/* app/store/slot_table.h - who serves each hash slot, and where clients are sent. Writer:
- * the control lcore. Readers: all.
+/* app/store/slot_table.h - who serves each hash slot, and where clients are sent. The control lcore
+ * writes it, except for some bits of mode; any lcore may read it.
  *
  *     words[slot]       state:4  node:16                 one relaxed load per request
  *     mode              cluster ok, we are a replica ... one more where it matters
  *     endpoints[node]   "10.0.0.7:6379", guarded by a version: only a redirection reads it
  *     lcore_ports[node] first:16 count:8   of a node whose data lcores have ports
  *
- * A formatted region, not a process object: indexes, no pointers, so another process may
- * map it elsewhere (scripts/slots). The caller brings the memory: a memzone in the node,
- * aligned_alloc() in a test. Giving a slot away is complete when its lcore has answered
- * the fence that control mails it.
+ * It holds no pointers, so another process may map it at any address (scripts/slots). The caller
+ * provides the memory: a memzone in the node, aligned_alloc() in a test. Giving a slot away is
+ * complete when its lcore has answered the fence that control mails it.
  */
 #pragma once
 #include <stdatomic.h>
@@ -32,7 +31,7 @@ enum slot_state {
 	SLOT_LOCAL,
 	SLOT_REMOTE,    /* node serves it */
 	SLOT_MIGRATING, /* ours; node is asked for keys that are not here */
-	SLOT_IMPORTING, /* node's; ASKING clients are served here */
+	SLOT_IMPORTING, /* node owns it; clients that sent ASKING are served here */
 };
 
 /* Bits of mode. */
@@ -65,10 +64,10 @@ struct slot_table {
 
 size_t slot_table_size(void);
 struct slot_table *slot_table_format(void *mem, size_t size); /* NULL: misaligned or too small */
-struct slot_table *slot_table_attach(void *mem, size_t size); /* NULL: not one, or other layout */
+struct slot_table *slot_table_attach(void *mem, size_t size); /* NULL: wrong magic or version */
 
-/* True: the cluster has made this node a primary, and its data lcores have had no barrier since. A
- * write now would be in no replica's stream. */
+/* Returns true if the cluster has made this node a primary, but its data lcores have not changed
+ * their role yet. A write now would be in no replica's stream. */
 static inline bool
 slot_mode_takes_over(uint32_t mode)
 {
@@ -91,7 +90,7 @@ slot_word_node(uint32_t word)
 	return word & 0xffff;
 }
 
-/* Any lcore. */
+/* Returns the slot's word, see slot_word(). Any lcore may call this and the next three. */
 static inline uint32_t
 slot_table_get(const struct slot_table *t, uint16_t slot)
 {
@@ -102,18 +101,20 @@ slot_table_mode(const struct slot_table *t)
 {
 	return atomic_load_explicit(&t->mode, memory_order_relaxed);
 }
-/* False: the node has no endpoint. */
+/* Copies the node's "host:port" to text. Returns false if it has none. */
 bool slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SLOT_ENDPOINT_MAX]);
-/* The same, with the port that CLUSTER SLOTS has for that slot. */
+/* Does the same, with the port that CLUSTER SLOTS shows for that slot. */
 bool slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot,
 			    char text[SLOT_ENDPOINT_MAX]);
 
-/* Control lcore only. False: nothing changed. */
+/* Only the control lcore may call the slot_table_set functions. Those that return a bool return
+ * whether they changed the table. */
 bool slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word);
+/* Sets primary, and all bits of mode except LINK_UP, LOADING and FOLLOWS. */
 void slot_table_set_mode(struct slot_table *t, uint32_t mode, uint32_t primary);
-/* Changes single bits: data lcore 1 writes link, loading and follows, control the others. */
+/* These change single bits atomically. Data lcore 1 writes LINK_UP, LOADING and FOLLOWS. */
 void slot_mode_change(_Atomic uint32_t *mode, uint32_t set, uint32_t clear);
 void slot_table_change_mode(struct slot_table *t, uint32_t set, uint32_t clear);
 bool slot_table_set_endpoint(struct slot_table *t, uint32_t node, const char *text);
 void slot_table_set_lcore_ports(struct slot_table *t, uint32_t node, struct lcore_ports ports);
-void slot_table_publish(struct slot_table *t); /* after a batch */
+void slot_table_publish(struct slot_table *t); /* bumps generation; call it after a batch */

@@ -478,8 +478,8 @@ make_room_above(struct allocator *a, struct tree *t, uint64_t rank, struct tree_
 	return true;
 }
 
-/* Begins a new leaf for an item of size bytes before or after all others. The more full leaves
- * there are, the larger it is at once, so that it need not grow. */
+/* Begins a new leaf for an item of size bytes before or after all others. Its size grows with the
+ * number of its siblings, so that it is seldom reallocated. */
 static bool
 begin_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
 {
@@ -612,8 +612,8 @@ is_small(const struct tree_node *n)
 	return n->level == 0 ? leaf_packed_size(n) < SMALL_CHUNK : n->count < SMALL_CHILDREN;
 }
 
-/* Returns a new node with the content of two neighbours. NULL: that would be too much, or there is
- * no memory. */
+/* Returns a new node with the content of two neighbours, or NULL if that would be too large or
+ * there is no memory. */
 static struct tree_node *
 joined(struct allocator *a, const struct tree_node *left, const struct tree_node *right)
 {
@@ -685,7 +685,7 @@ lower_root(struct allocator *a, struct tree *t)
 	}
 }
 
-/* True: a node below the root has become empty or small. */
+/* Returns whether a node below the root has become empty or small. */
 static bool
 has_small(const struct tree_cursor *c)
 {

@@ -48,14 +48,14 @@ tree_empty(struct shape shape)
 	return (struct tree){.shape = shape};
 }
 
-/* Goes to the item with this rank; the number of items: behind the last one. */
+/* Sets the cursor to the item with this rank, counted from 0. Rank t->count is the end. */
 void tree_seek(const struct tree *t, uint64_t rank, struct tree_cursor *c);
-/* Goes to the first item that is not below key and name. True: it is equal. */
+/* Sets the cursor to the first item that is not below key and name. Returns whether it is equal. */
 bool tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
 uint64_t tree_rank(const struct tree_cursor *c);
-/* True: the cursor is behind the last item, or the tree is empty. */
+/* Returns whether the cursor is past the last item, or the tree is empty. */
 bool tree_at_end(const struct tree_cursor *c);
-/* Goes to the first item of this name, by linear search, in whatever order the items are. */
+/* Finds the first item of this name by linear search. Returns false if there is none. */
 bool tree_look_for(const struct tree *t, struct span name, struct tree_cursor *c);
 /* Returns the item, which must exist. Its texts are valid until the next edit, the name of a
  * KEY_NUMBER until the next call with this cursor. */
@@ -65,47 +65,47 @@ struct item tree_item(struct tree_cursor *c);
 unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out);
 /* As leaf_value_blobs(), for at most max items from the cursor on. Returns how many. */
 unsigned tree_value_blobs(struct tree_cursor *c, unsigned max, const struct blob **out);
-/* Goes to the next item, or behind the last one. False: it was there already. */
+/* Moves to the next item, or to the end. Returns false if the cursor was at the end already. */
 bool tree_next(struct tree_cursor *c);
-/* Goes to the previous item. False: there is none, and the cursor stays. */
+/* Moves to the previous item. If there is none, returns false and the cursor stays. */
 bool tree_prev(struct tree_cursor *c);
 
 /* Inserts before the cursor, which is then at the new item. Texts longer than ITEM_INLINE_MAX
- * become blobs. If the item has a blob already, that gets a reference. False: no memory. */
+ * become blobs. If the item has a blob already, that gets a reference. Returns false if there is no
+ * memory. */
 bool tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c,
 		 const struct item *item);
 /* T2: copies the nodes with other references that an edit at the cursor would change. After that
- * tree_remove() there cannot fail. False: no memory. */
+ * tree_remove() there cannot fail. Returns false if there is no memory. */
 bool tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c);
-/* Removes the item; the cursor is then at the next one. False: no memory, which can only happen if
- * the tree has other references. */
+/* Removes the item; the cursor is then at the next one. Returns false if there is no memory, which
+ * can only happen if the tree has other references. */
 bool tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Removes count items from this rank on, in a time that does not depend on their number. The caller
- * must hold the tree (tree_ref()); the removed items are freed with that reference. False: no
- * memory. */
+ * must first take a tree_ref(); releasing that frees the removed items. Returns false if there is
+ * no memory. */
 bool tree_cut(struct allocator *a, struct tree *t, uint64_t rank, uint64_t count);
-/* Gives the item another value, or another name in lists, which have no values. False: no
- * memory. */
+/* These replace the item's value, or its name in a list. They return false without memory. */
 bool tree_set_value(struct allocator *a, struct tree *t, struct tree_cursor *c, struct span value);
 bool tree_set_name(struct allocator *a, struct tree *t, struct tree_cursor *c, struct span name);
 
-/* The item's value is a blob on a path that is owned (T2). It gets another address, or is replaced
- * by another blob, whose reference the tree takes over. */
+/* Replaces the item's value blob, and takes over the caller's reference to the new one. The path
+ * must be unshared (tree_own()). The old blob is not released. */
 void tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob);
 
-/* Appends the items of another tree, copied into memory of this allocator. False: no memory, and
- * some have been appended. */
+/* Appends copies of another tree's items, in memory of this allocator. Returns false if memory ran
+ * out; some may have been appended. */
 bool tree_copy(struct allocator *a, const struct tree *from, struct tree *to);
 /* Returns another reference to the sequence as it is now (T2), to be released like any tree. */
 struct tree tree_ref(const struct tree *t);
-/* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts
- * as several nodes. True: the tree is empty. */
+/* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts as
+ * several nodes. Returns true if the tree is empty. */
 bool tree_release_some(struct allocator *a, struct tree *t, unsigned *steps);
 void tree_release(struct allocator *a, struct tree *t);
 /* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. Visits
  * the whole tree. */
 size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs);
-/* The same without blobs, guessed from the first leaf. */
+/* Estimates the same, without blobs, from the first leaf. */
 size_t tree_memory_about(const struct tree *t);
 /* Asserts every invariant. */
 void tree_check(const struct tree *t);
