@@ -1,4 +1,4 @@
-/* app/config/admission.c - asked once for each connection. */
+/* app/config/admission.c - the decision is made once for each new connection. */
 #include "app/config/admission.h"
 
 #include <stdio.h>
@@ -40,7 +40,7 @@ admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX])
 	switch (admission_of(config)) {
 	case ADMISSION_ALL:
 		break;
-	case ADMISSION_PROTECTED: /* clients know Redis's first words */
+	case ADMISSION_PROTECTED: /* clients recognize Redis's first words */
 		snprintf(text, ADMISSION_TEXT_MAX,
 			 "DENIED Redis is running in protected mode because protected mode is "
 			 "enabled and no password is set for the default user. This node has no "

@@ -1,12 +1,12 @@
 /* app/config/admission.h - whether clients are served at all: protected-mode and bind.
  *
- * In Redis both tell clients of the loopback interface from remote ones. This node has an address
- * of its own and no loopback interface: every client is remote. The cluster bus has no clients,
- * and goes on, as Redis's does in protected mode.
+ * In Redis both distinguish clients of the loopback interface from remote ones. This node has no
+ * loopback interface, so every client is remote. The cluster bus is not affected, as in Redis's
+ * protected mode.
  *
- * Where bind has no address of ours and there is a password, a connection may still prove to be a
- * replica: after AUTH it is served PING, REPLCONF and PSYNC, so that data is kept twice while
- * clients are shut out. All others end with DENIED.
+ * If bind does not list our address and there is a password, a connection may still prove to be a
+ * replica: after AUTH it may send PING, REPLCONF and PSYNC. So replication continues while clients
+ * are shut out. All other connections are closed with -DENIED.
  */
 #pragma once
 #include <stdbool.h>
@@ -21,10 +21,10 @@ enum admission {
 
 #define ADMISSION_TEXT_MAX 512
 
-/* Whether bind has all addresses, or ours. */
+/* Returns whether bind lists our address or a wildcard. */
 bool admission_is_bound(const struct config *config);
 enum admission admission_of(const struct config *config);
-/* The error that a refused client gets for its first command, before its connection closes; empty:
- * it is served. If it were sent before the command has come, the reset caused by that command could
+/* Writes the error for a refused client, or an empty text if clients are served. Send it in reply
+ * to the first command, then close. If it were sent earlier, the RST caused by that command could
  * overtake it. */
 void admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX]);

@@ -1,5 +1,4 @@
-/* app/config/config.c - the table of directives as CONFIG and the start use it: find, set, judge,
- * show. */
+/* app/config/config.c - finds, sets, checks and shows directives, for CONFIG and at start. */
 #include "app/config/config.h"
 
 #include <stdio.h>
@@ -12,7 +11,7 @@
 #include "proto/base/address.h"
 #include "proto/base/glob.h"
 
-#define PORT_OF_BUS     10000 /* above port */
+#define PORT_OF_BUS     10000 /* the default distance of the bus port from the client port */
 #define PORT_OF_BUS_MAX (65535 - PORT_OF_BUS)
 #define LCORES_MAX      15
 #define LCORE_PORT_MAX  (57343 - LCORES_MAX + 1)
@@ -25,7 +24,7 @@ is_name(struct span word, const char *name)
 	return word.len == strlen(name) && strncasecmp((const char *)word.at, name, word.len) == 0;
 }
 
-/* The name of a row: 0 is its own, then its aliases. NULL: it has no more. */
+/* Returns the row's own name for alias 0, then its aliases, then NULL. */
 static const char *
 name_of(const struct directive *row, size_t alias)
 {
@@ -113,8 +112,8 @@ config_find(const struct config *config, struct span name, const char **own)
 	return CONFIG_OK;
 }
 
-/* Words of files that are no directives. A refusal that repeats one stays one line: quotes may
- * carry any byte into it. */
+/* Handles names that occur in files but have no row. An error that repeats the name must stay one
+ * line, although quotes allow any byte in it. */
 static enum config_result
 take_other(struct config *config, const char *name, const char *value, char error[CONFIG_ERROR_MAX])
 {
@@ -162,7 +161,7 @@ config_set(struct config *config, const char *name, const char *value, bool star
 	return CONFIG_OK;
 }
 
-/* ---- what cannot start, and what starts otherwise than written ---- */
+/* ---- errors and warnings at start ---- */
 
 /* There may be LCORES_MAX lcore ports. Ports above 57343 are source ports of the bus. */
 static enum config_result

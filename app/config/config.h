@@ -1,19 +1,18 @@
 /* app/config/config.h - every directive of redis.conf that we know: one table (config_table.c), one
  * struct of values.
  *
- *     a file's text  --> config_read() --\
- *     argv after "--" --> config_parse_args() --> config_set() --> struct config -->
- *         CONFIG GET, CONFIG REWRITE
- *     CONFIG SET     --------------------/
+ *     a file's text    --> config_read()       --+
+ *     argv after "--"  --> config_parse_args() --+--> config_set() --> struct config
+ *     CONFIG SET --------------------------------+
  *
- * Each data lcore has a struct config of its own; CONFIG SET changes them all in a barrier. No I/O
- * here: the caller reads and writes files (app/env/config_load.h). Names, defaults, ranges and
- * error texts as Redis 7.0's where Redis has the directive.
+ * Each data lcore has a struct config of its own; CONFIG SET changes them all in a barrier. The
+ * caller reads and writes files (app/env/config_load.h). Names, defaults, ranges and error texts
+ * are those of Redis 7.0 where it has the directive.
  *
- * F1  A directive that no code reads says why any value is harmless, or which one is; others are
- *     refused, with the remedy.
- * F2  At start a refusal is judged on the final values, so that a later line can override an
- *     earlier one; CONFIG SET judges at once.
+ * F1  A directive without effect here accepts only values that promise nothing. Others are refused,
+ *     with the remedy.
+ * F2  At start only the final value is checked for that, so that a later line can override an
+ *     earlier one. CONFIG SET checks at once.
  */
 #pragma once
 #include <stdbool.h>
@@ -24,7 +23,7 @@
 #include "app/store/evict.h"
 #include "proto/base/span.h"
 
-/* Sizes of texts, each with its zero. */
+/* These are buffer sizes, including the terminating zero. */
 #define CONFIG_FILE_PATH_MAX 512  /* of the file itself */
 #define CONFIG_TEXT_MAX      256  /* value of a text directive */
 #define CONFIG_WORD_MAX      24   /* value that is one of a few words */
@@ -37,8 +36,8 @@
 enum shutdown_word {
 	SHUTDOWN_SAVE = 1,
 	SHUTDOWN_NOSAVE = 2,
-	SHUTDOWN_NOW = 4,   /* replicas that lag are not waited for */
-	SHUTDOWN_FORCE = 8, /* also if the file cannot be written */
+	SHUTDOWN_NOW = 4,   /* do not wait for replicas that lag */
+	SHUTDOWN_FORCE = 8, /* exit even if the RDB file cannot be written */
 	SHUTDOWN_ABORT = 16,
 };
 enum idle_mode { IDLE_BUSY, IDLE_ADAPTIVE };
@@ -49,7 +48,7 @@ struct config_place {
 	uint32_t line;
 };
 
-struct config { /* what code reads; the values of other directives are texts in entries */
+struct config { /* directives that no code reads are only kept as texts, in entries */
 	/* network */
 	/* The addresses, separated by blanks: see app/config/admission.h. */
 	char bind[CONFIG_TEXT_MAX];
@@ -66,13 +65,13 @@ struct config { /* what code reads; the values of other directives are texts in 
 	enum idle_mode idle_mode;
 	bool idle_mode_set;               /* false: the profile decides */
 	char net_impair[CONFIG_TEXT_MAX]; /* app/net/impair.h; empty: off */
-	uint32_t net_source_max; /* connections of one address at each data lcore; 0: any number */
+	uint32_t net_source_max; /* connections per source address and data lcore; 0: no limit */
 	uint32_t rx_mbufs;       /* 0: computed by port_plan */
 	uint16_t queues;         /* 0: as many as data lcores, or what the device has */
 	/* protocol */
 	uint64_t proto_max_bulk_len;
 	uint64_t client_query_buffer_limit;
-	uint64_t busy_reply_threshold_ms; /* 0: no script is too long */
+	uint64_t busy_reply_threshold_ms; /* 0: clients never get -BUSY */
 	uint64_t client_output_limit;     /* hard limit of class normal; 0: none */
 	uint32_t notify_classes;          /* notify-keyspace-events: enum notify_class */
 	uint64_t pubsub_output_limit, pubsub_output_soft; /* of class pubsub; 0: none */
@@ -87,20 +86,20 @@ struct config { /* what code reads; the values of other directives are texts in 
 	uint32_t hash_max_listpack_entries, hash_max_listpack_value;
 	uint32_t zset_max_listpack_entries, zset_max_listpack_value, set_max_intset_entries;
 	uint64_t hll_sparse_max_bytes;
-	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: any */
+	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */
 	uint32_t hz;
 	/* security */
 	char requirepass[CONFIG_TEXT_MAX];
-	/* What the line "user default" says of the password; empty: there is none. */
+	/* The password in the line "user default": its hash, or nopass. Empty without that line. */
 	char default_user[CONFIG_HASH_MAX];
 	struct config_place default_user_place;
-	bool protected_mode; /* ours: no, unless it is written */
+	bool protected_mode; /* off by default, unlike in Redis */
 	char enable_debug_command[CONFIG_WORD_MAX], enable_protected_configs[CONFIG_WORD_MAX];
-	/* cluster (RULES.md I); ours: fast_*, self_fencing (cluster/cluster.h) */
+	/* cluster; see cluster/RULES.md I, and struct cluster_config for our own directives */
 	bool cluster_enabled;
 	uint16_t cluster_port; /* 0: port + 10000 */
 	char cluster_config_file[CONFIG_TEXT_MAX];
-	uint32_t cluster_nodes_max; /* ours: places in the view */
+	uint32_t cluster_nodes_max; /* not in Redis: the most nodes that we can know */
 	uint32_t cluster_node_timeout_ms, cluster_ping_interval_ms;
 	char cluster_announce_ip[CONFIG_TEXT_MAX], cluster_announce_hostname[CONFIG_TEXT_MAX];
 	uint16_t cluster_announce_port, cluster_announce_bus_port; /* 0: the real one */
@@ -155,15 +154,16 @@ enum config_result {
 	CONFIG_IMMUTABLE, /* CONFIG SET of one that is fixed at start */
 	CONFIG_PROTECTED, /* CONFIG SET of one that enable-protected-configs forbids */
 	CONFIG_REFUSED,   /* it would promise something that does not happen: remedy in error */
-	CONFIG_INCLUDE,   /* config_read() only: another file's turn */
+	CONFIG_INCLUDE,   /* config_read() has met an include directive */
 };
 
-/* Sets the defaults. False: no memory. */
+/* Sets the defaults. Returns false if there is no memory. Call config_free() in the end. */
 bool config_init(struct config *config);
 void config_free(struct config *config);
+/* Overwrites *to, without freeing it, with a copy. Returns false if there is no memory. */
 bool config_copy(struct config *to, const struct config *from);
-/* Whether CONFIG SET may change it: CONFIG_OK, CONFIG_IMMUTABLE, CONFIG_PROTECTED or
- * CONFIG_UNKNOWN; *own: the name as we write it. */
+/* Returns whether CONFIG SET may change the directive: CONFIG_OK, CONFIG_IMMUTABLE,
+ * CONFIG_PROTECTED or CONFIG_UNKNOWN. If it is known, *own is our spelling of name. */
 enum config_result config_find(const struct config *config, struct span name, const char **own);
 /*
  * Sets a directive, or explains in error why not. While starting, immutable ones may be set, and
@@ -177,13 +177,13 @@ enum config_result config_set(struct config *config, const char *name, const cha
 struct config_text { /* a file's text, being read */
 	const char *at, *end;
 	struct config_place place;
-	/* A file, or a pattern of files, to be read before going on. */
+	/* With CONFIG_INCLUDE: the file, or pattern of files, to be read first. */
 	char include[CONFIG_FILE_PATH_MAX];
 };
 
 void config_text_open(struct config_text *text, const char *bytes, size_t len, uint16_t file);
-/* CONFIG_OK: all is read; CONFIG_INCLUDE: read text->include, then call again; anything else:
- * error, at text->place. */
+/* Applies the text's directives, and returns CONFIG_OK at its end. After CONFIG_INCLUDE, read
+ * text->include and call again. Any other result is an error at text->place. */
 enum config_result config_read(struct config *config, struct config_text *text,
 			       char error[CONFIG_ERROR_MAX]);
 /* Applies the options after EAL's "--", such as --port 6379. The caller handles --config. */
@@ -201,7 +201,7 @@ size_t config_warning(const struct config *config, size_t index, struct config_p
 /* Gets the next directive whose name or alias matches. index is as for config_warning(). */
 size_t config_next(const struct config *config, struct span pattern, size_t index,
 		   const char **name, char value[CONFIG_VALUE_MAX]);
-/* redis.conf text for CONFIG REWRITE: old text with changed lines replaced in place. Returns its
- * length, or what is needed if it exceeds size. */
+/* Writes the new file for CONFIG REWRITE to at: the old text with current values. Returns its
+ * length; if that exceeds size, call again with more room. */
 size_t config_rewrite(const struct config *config, const char *old, size_t old_len, char *at,
 		      size_t size);

@@ -48,7 +48,8 @@ put_quoted(struct output *o, const char *value)
 	put(o, "\"", 1);
 }
 
-/* How many words of a value Redis writes, and before 7.0 reads, on a line; 0: all. */
+/* Returns how many words of a value go on one line, or 0 for all. Redis writes them so, and before
+ * 7.0 reads no more. */
 static unsigned
 words_a_line(const struct directive *row)
 {
@@ -89,7 +90,7 @@ put_directive(struct output *o, const struct directive *row, const char *value, 
 	put(o, (const char *)newline.at, newline.len);
 }
 
-/* The user's password is requirepass's, which may have changed. */
+/* This line is rewritten because it repeats requirepass, which may have changed. */
 static bool
 is_default_user(const char *line, size_t len)
 {
@@ -97,7 +98,7 @@ is_default_user(const char *line, size_t len)
 	return len >= sizeof(name) && strncasecmp(line, name, sizeof(name) - 1) == 0;
 }
 
-/* The directive a line sets; NULL: none. */
+/* Returns the directive that a line sets, or NULL. */
 static const struct directive *
 directive_of(const char *line, size_t len)
 {
@@ -170,8 +171,7 @@ put_changed(const struct config *config, const bool *seen, bool *signed_before, 
 	config_free(&defaults);
 }
 
-/* The end of a line as it is in the file: LF, CR LF, or CR alone; LF where the file ends without
- * one. */
+/* Returns the line's own ending (LF, CR LF or CR), or LF if the file ends without one. */
 static struct span
 newline_at(const char *stop, const char *end)
 {

@@ -1,5 +1,5 @@
-/* app/config/config_table.c - all directives: their names, kinds and ranges as Redis 7.0's, and
- * what becomes of them here. */
+/* app/config/config_table.c - a row for each directive. Names, kinds and ranges are those of Redis
+ * 7.0. */
 #include "app/config/config_table.h"
 
 #include <limits.h>

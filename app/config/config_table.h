@@ -2,9 +2,9 @@
  * rewrite them.
  *
  * A row names the directive and its other names, the kind and range of its value, whether CONFIG
- * SET may change it, and the field of struct config that code reads (size > 0). Without a field,
- * note says why no value has a meaning here; or harmless has the values that ask for nothing, and
- * note says what to do instead of setting another one.
+ * SET may change it, and the field of struct config that code reads (size > 0). A row without a
+ * field has no effect here. If harmless is NULL, any value is accepted and note says why. Otherwise
+ * only the harmless values are, and note gives the remedy.
  */
 #pragma once
 #include "app/config/config.h"
@@ -38,8 +38,8 @@ enum config_flag {
 	FIXED = 1,     /* CONFIG SET cannot change it */
 	PROTECTED = 2, /* CONFIG SET needs enable-protected-configs */
 	WORDS = 4,     /* the value may be several words of a line */
-	/* Files repeat Redis's default, which asks for more than there is: a warning
-	 * at start instead of a refusal. */
+	/* Stock files repeat Redis's default, which we cannot honour, so it is a warning at start
+	 * and not an error. */
 	FORGIVING = 8,
 };
 
@@ -51,11 +51,11 @@ struct directive {
 	enum config_kind kind;
 	unsigned flags;
 	const char *field;   /* its field in struct config; NULL: no code reads it */
-	size_t offset, size; /* where that is; size 0: nowhere */
+	size_t offset, size; /* of that field; size is 0 without one */
 	int64_t min, max;
 	const char *initial;
 	const char *words; /* of KIND_WORD: separated by ", " */
-	/* Values that may be written, separated by '|', the first stands for all; NULL: any. */
+	/* The accepted values, separated by '|'; CONFIG GET shows the first. NULL accepts any. */
 	const char *harmless;
 	const char *note;
 };
@@ -69,7 +69,7 @@ struct config_entry {
 extern const struct directive config_table[];
 extern const size_t config_table_count;
 
-/* Names that are no directives here, but stand in files. */
+/* These names occur in files, but are not directives here. */
 struct config_absent {
 	const char *name;
 	const char *remedy; /* NULL: skipped, as Redis 7.0 does */
@@ -78,29 +78,29 @@ struct config_absent {
 extern const struct config_absent config_absent[];
 extern const size_t config_absent_count;
 
-/* *alias: which of its names that is, 0: its own. NULL: unknown. */
+/* Returns the row of a directive, or NULL. *alias is 0 if name is the row's own, else the alias's
+ * number from 1. */
 const struct directive *config_row_of(struct span name, unsigned *alias);
+/* Copies reason to error and returns CONFIG_BAD_VALUE. */
 enum config_result config_bad(char error[CONFIG_ERROR_MAX], const char *reason);
 /* These parse a directive's value from text, and format it as text. */
 enum config_result config_take(struct config *config, const struct directive *row,
 			       const char *value, char error[CONFIG_ERROR_MAX]);
 void config_show(const struct config *config, const struct directive *row,
 		 char value[CONFIG_VALUE_MAX]);
-/* The kinds from KIND_NETWORK on. */
+/* These do the same for the kinds from KIND_NETWORK on. */
 enum config_result config_take_special(struct config *config, const struct directive *row,
 				       const char *value, char error[CONFIG_ERROR_MAX]);
 void config_show_special(const struct config *config, const struct directive *row,
 			 char value[CONFIG_VALUE_MAX]);
-/* "64mb" and the like. */
+/* Parses a size such as "64mb". Returns false if it is malformed. */
 bool config_parse_memory(const char *text, int64_t *value);
-/*
- * Copies the next word into word and returns the rest of the value. NULL: there is no word, or it
- * does not fit.
- */
+/* Copies the next word into word and returns the rest of the value. Returns NULL if there is no
+ * word, or if it does not fit. */
 const char *config_next_word(const char *at, char *word, size_t size);
 /* These parse the directive user, and check that it agrees with requirepass. */
 enum config_result config_take_user(struct config *config, const char *value,
 				    char error[CONFIG_ERROR_MAX]);
 bool config_user_holds(const struct config *config, char error[CONFIG_ERROR_MAX]);
-/* Whether a value is among the harmless ones of its row. */
+/* Returns whether the value is one of the row's harmless ones. */
 bool config_is_harmless(const struct directive *row, const char *value);

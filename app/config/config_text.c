@@ -77,7 +77,7 @@ take_word(const char **at, const char *end, struct line *line)
 		line->words[line->len++] = c;
 	}
 	if (quote != '\0' && (p++ >= end || (p < end && !is_blank(*p))))
-		return unbalanced; /* Redis, too, wants a blank behind the closing quote */
+		return unbalanced; /* Redis also requires a blank after the closing quote */
 	*at = p;
 	return NULL;
 }
@@ -208,8 +208,8 @@ add_argument(struct line *line, const char *argument)
 	return true;
 }
 
-/* As redis-server reads them: the word behind a name is its value, whatever it looks like, except
- * that --save may stand alone. */
+/* As in redis-server, the word after a name is its value whatever it looks like, except that --save
+ * may stand alone. */
 enum config_result
 config_parse_args(struct config *config, int argc, char *const *argv, char error[CONFIG_ERROR_MAX])
 {

@@ -1,8 +1,8 @@
 /* app/config/config_user.c - "user default on nopass ~* &* +@all": CONFIG REWRITE of Redis 6 and
  * later writes such a line into every file.
  *
- * There is one user here, who may do everything, and requirepass is the password. So the line is
- * taken if it says the same, which is judged on the final values.
+ * We have one user, who may do everything and whose password is requirepass. The line is accepted
+ * if it says the same; that is checked after all files have been read.
  */
 #include <stdio.h>
 #include <string.h>

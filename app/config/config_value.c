@@ -1,4 +1,4 @@
-/* app/config/config_value.c - values of directives, from a text and as one, by their kind. */
+/* app/config/config_value.c - parses and formats the values of directives, by kind. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 
 enum { HZ_MIN = 1, HZ_MAX = 500 };
 
-#define ENDPOINT_MAX 46 /* as long as the bus has room for, with its zero */
+#define ENDPOINT_MAX 46 /* the size of the bus's address field, with its zero */
 
 enum config_result
 config_bad(char error[CONFIG_ERROR_MAX], const char *reason)
@@ -91,7 +91,7 @@ take_number(const struct directive *row, const char *value, int64_t *n, char *er
 			 row->max);
 		return CONFIG_BAD_VALUE;
 	}
-	if (row->offset == offsetof(struct config, hz)) /* Redis takes any and clips it */
+	if (row->offset == offsetof(struct config, hz)) /* Redis accepts any hz, and clamps it */
 		*n = *n < HZ_MIN ? HZ_MIN : *n > HZ_MAX ? HZ_MAX : *n;
 	return CONFIG_OK;
 }

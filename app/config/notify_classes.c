@@ -1,4 +1,4 @@
-/* app/config/notify_classes.c - letters to classes and back. */
+/* app/config/notify_classes.c - converts between letters and classes. */
 #include "app/config/notify_classes.h"
 
 #include <string.h>

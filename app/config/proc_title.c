@@ -49,7 +49,7 @@ expand(const char *at, const struct config *config, const char *program, char *o
 	while (*at != '\0' && len < size) {
 		char name[32], value[VARIABLE_MAX];
 		size_t text = strcspn(at, "{");
-		bool brace = at[text] == '{' && at[text + 1] == '{'; /* "{{" is one */
+		bool brace = at[text] == '{' && at[text + 1] == '{'; /* "{{" is a literal brace */
 		len += (size_t)snprintf(out + len, size - len, "%.*s", (int)text + brace, at);
 		at += text + (brace ? 2 : 0);
 		if (brace || *at == '\0' || len >= size)

@@ -6,9 +6,9 @@
 
 struct config;
 
-/* {title} is program; {listen-addr}, {server-mode}, {config-file}, {port}, {tls-port} and
- * {unixsocket} are as in Redis. False: a variable that nobody knows, a brace that is not closed, no
- * room, or nothing is left. */
+/* Writes the title to out. {title} is program; {listen-addr}, {server-mode}, {config-file}, {port},
+ * {tls-port} and {unixsocket} are as in Redis. Returns false for an unknown variable, an unclosed
+ * brace, or a result that is empty or does not fit. */
 bool proc_title(const struct config *config, const char *program, char *out, size_t size);
 /* Returns whether the template is valid. */
 bool proc_title_holds(const char *template);

@@ -1,4 +1,4 @@
-/* app/config/save_points.c - pairs of numbers. */
+/* app/config/save_points.c - parses, formats and evaluates pairs of seconds and changes. */
 #include "app/config/save_points.h"
 
 #include <stdio.h>

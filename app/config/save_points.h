@@ -17,7 +17,7 @@ struct save_points {
 	bool given;     /* true: the next line adds to these; false: it replaces them */
 };
 
-/* Parses "3600 1 300 100", or "" for none. False: bad syntax, and nothing has changed. */
+/* Parses "3600 1 300 100", or "" for none. On bad syntax it returns false and changes nothing. */
 bool save_points_set(struct save_points *points, const char *text);
 void save_points_text(const struct save_points *points, char *at, size_t size);
 /* Returns the first point that the seconds and changes since the last save reach, or NULL. */
