@@ -1,4 +1,5 @@
-/* app/cmd/values/bits.c - whole words in the middle, single bits at both ends. */
+/* app/cmd/values/bits.c - works on whole words in the middle of a range, and on single bits at its
+ * ends. */
 #include "app/cmd/values/bits.h"
 
 #include <string.h>

@@ -3,11 +3,10 @@
  *     byte 0          byte 1
  *     7 6 5 4 3 2 1 0 7 6 5 ...    bit 0 is the most significant of the first byte, as in SETBIT
  *
- * B1  Bits behind the end of a string are zero for readers; writers bring room first.
- * B2  A signed value so far below the field's range that (largest - value) leaves 64 bits
- *     saturates at the top: so it does in redis-server, whose replicas are sent the
- *     command and not its result.
- * Pure: no server, no memory of its own. Ranges are first and last bit, both included.
+ * B1  Bits behind the end of a string are zero for readers; a writer must first grow the string.
+ * B2  A signed value so far below the field's range that (largest - value) leaves 64 bits saturates
+ *     at the top: redis-server does that, and replicas get the command, not its result.
+ * B3  A range is its first and last bit, both included.
  */
 #pragma once
 #include <stdbool.h>
@@ -16,7 +15,7 @@
 #include "proto/base/span.h"
 
 uint64_t bits_count(struct span bytes, uint64_t first, uint64_t last); /* last < 8 * bytes.len */
-/* The first bit that is value (0 or 1); -1: none. last < 8 * bytes.len */
+/* Returns the first bit equal to value (0 or 1), or -1. last must be below 8 * bytes.len. */
 int64_t bits_find(struct span bytes, unsigned value, uint64_t first, uint64_t last);
 
 struct bit_field {
@@ -30,6 +29,6 @@ enum bit_overflow { BIT_WRAP, BIT_SATURATE, BIT_FAIL };
 int64_t bits_read(struct span bytes, const struct bit_field *field);
 void bits_write(uint8_t *bytes, const struct bit_field *field, int64_t value);
 /* Sets *out to what the field holds after start + by. start of an unsigned field is taken modulo
- * 2^64. False: it does not fit and BIT_FAIL says to leave it. */
+ * 2^64. Returns false if the sum overflows under BIT_FAIL. */
 bool bits_add(const struct bit_field *field, enum bit_overflow overflow, int64_t start, int64_t by,
 	      int64_t *out) __attribute__((warn_unused_result));

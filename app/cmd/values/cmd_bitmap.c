@@ -1,5 +1,5 @@
-/* app/cmd/values/cmd_bitmap.c - strings as bitmaps: GETBIT to BITFIELD. The order in which
- * arguments are judged is Redis 7.0's. */
+/* app/cmd/values/cmd_bitmap.c - strings as bitmaps: GETBIT to BITFIELD. Arguments are checked in
+ * the order of Redis 7.0. */
 #include <string.h>
 
 #include "app/cmd/command.h"
@@ -9,7 +9,7 @@
 #define ERROR_BIT_OFFSET "ERR bit offset is not an integer or out of range"
 #define ERROR_BIT        "ERR bit is not an integer or out of range"
 
-/* "#n" means n times width, where width is not 0. */
+/* Parses a bit offset. If width is not 0, "#n" means n times width. */
 static bool
 take_bit_offset(struct server *server, struct span word, unsigned width, uint64_t *offset,
 		struct resp_writer *w)
@@ -27,7 +27,7 @@ take_bit_offset(struct server *server, struct span word, unsigned width, uint64_
 	return true;
 }
 
-/* Grows the string to hold the bit, and returns its bytes. NULL: the error has been written. */
+/* Grows the string to hold the bit, and returns its bytes. On error it replies and returns NULL. */
 static uint8_t *
 room_for_bit(struct server *server, struct call *call, uint64_t bit, struct resp_writer *w)
 {
@@ -81,7 +81,7 @@ cmd_setbit(struct server *server, struct call *call, struct resp_writer *w)
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	if (has_bit(value_of(e), bit.offset) && bits_read(value_of(e), &bit) == value) {
-		resp_integer(w, value); /* no change: nobody who watches the key hears of it */
+		resp_integer(w, value); /* no change, so WATCH is not triggered */
 		return;
 	}
 	uint8_t *at = room_for_bit(server, call, bit.offset, w);
@@ -108,7 +108,7 @@ take_unit(struct span word, bool *in_bits, struct resp_writer *w)
 	return false;
 }
 
-/* Indices from the end, and what lies outside: afterwards first and last bit, or empty. */
+/* Resolves negative indexes and clamps the range, which is then in bits, or empty. */
 static void
 settle_range(struct bit_range *r, size_t len)
 {
@@ -131,7 +131,7 @@ cmd_bitcount(struct server *server, struct call *call, struct resp_writer *w)
 	struct bit_range r = {.start = 0, .end = -1};
 	struct entry *e = find_first_key(server, call);
 	if (e == NULL) {
-		resp_integer(w, 0); /* whatever else was asked */
+		resp_integer(w, 0); /* without checking the other arguments */
 		return;
 	}
 	if (!check_type(e, VALUE_STRING, w))
@@ -180,7 +180,7 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	struct entry *e = find_first_key(server, call);
-	if (e == NULL) { /* endless zeros */
+	if (e == NULL) { /* a missing key is an endless run of zeros */
 		resp_integer(w, bit ? -1 : 0);
 		return;
 	}
@@ -210,7 +210,7 @@ bit_operation_of(struct span word)
 	return BITOP_UNKNOWN;
 }
 
-/* One more operand: what lies behind its end counts as zeros. */
+/* Combines one more operand into at. Bytes past its end count as zeros. */
 static void
 combine(uint8_t *at, size_t len, enum bit_operation operation, struct span operand)
 {
@@ -334,7 +334,7 @@ take_field_type(struct span word, struct bit_field *field, struct resp_writer *w
 	return true;
 }
 
-/* Parses the operation at argv[*i] and moves *i past it. False: the error has been written. */
+/* Parses the operation at argv[*i] and moves *i past it. On error it replies and returns false. */
 static bool
 take_field_operation(struct server *server, struct call *call, uint32_t *i,
 		     struct field_operation *o, struct resp_writer *w)
@@ -361,8 +361,8 @@ take_field_operation(struct server *server, struct call *call, uint32_t *i,
 	return true;
 }
 
-/* Reads all arguments: how many operations, and the last bit that one of them
- * writes; -1: none does. */
+/* Validates all operations, counts them, and finds the last bit that any writes (-1 if none
+ * does). */
 static bool
 survey_fields(struct server *server, struct call *call, size_t *count, int64_t *last_written,
 	      struct resp_writer *w)
@@ -381,7 +381,7 @@ survey_fields(struct server *server, struct call *call, size_t *count, int64_t *
 	return true;
 }
 
-/* Computes the field's value after SET or INCRBY. False: it overflows under OVERFLOW FAIL. */
+/* Computes the field's value after SET or INCRBY. Returns false if OVERFLOW FAIL applies. */
 static bool
 next_of(const struct field_operation *o, int64_t old, int64_t *now)
 {
@@ -389,7 +389,7 @@ next_of(const struct field_operation *o, int64_t old, int64_t *now)
 	return bits_add(&o->field, o->overflow, sets ? o->value : old, sets ? 0 : o->value, now);
 }
 
-/* at NULL: no operation changes anything. */
+/* Runs one operation and replies. at is NULL if no operation changes anything. */
 static void
 run_field(const struct field_operation *o, struct span value, uint8_t *at, struct resp_writer *w)
 {
@@ -407,8 +407,8 @@ run_field(const struct field_operation *o, struct span value, uint8_t *at, struc
 	resp_integer(w, o->kind == FIELD_SET ? old : now);
 }
 
-/* Whether some operation changes value. Asked of what is there now: up to the first
- * that does, nothing else is there. */
+/* Returns whether any operation changes the value. Each is tried on the present value, which is
+ * right up to the first one that changes it. */
 static bool
 fields_change(struct server *server, struct call *call, struct span value, struct resp_writer *w)
 {

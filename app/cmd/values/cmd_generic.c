@@ -1,4 +1,5 @@
-/* app/cmd/values/cmd_generic.c - keys whatever they hold: existence, expiry, walking. */
+/* app/cmd/values/cmd_generic.c - commands for keys of any type: DEL, EXISTS, expiry, KEYS, SCAN,
+ * FLUSHALL. */
 #include <string.h>
 
 #include "app/cmd/command.h"
@@ -10,7 +11,7 @@
 #include "proto/base/number.h"
 
 #define SCAN_COUNT             10
-#define SCAN_BUCKETS_PER_COUNT 10 /* empty buckets do not make a scan endless */
+#define SCAN_BUCKETS_PER_COUNT 10 /* bounds a SCAN over empty buckets */
 #define RANDOM_TRIES           100
 /* A scan deletes at most so many expired keys, and leaves the rest to active expiry. */
 #define GONE_MAX 64u
@@ -55,8 +56,8 @@ cmd_touch(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- expiry ---- */
 
-/* Times count from wall_ms, which goes on while a script runs. At unix_ms 0 none is over: a replica
- * waits for its primary's DEL. */
+/* Returns whether an expiry has passed. It uses wall_ms, which advances during a script. While
+ * unix_ms is 0 none has passed, because a replica waits for its primary's DEL. */
 static bool
 is_past(const struct server *server, uint64_t at)
 {
@@ -110,7 +111,7 @@ cmd_pexpireat(struct server *server, struct call *call, struct resp_writer *w)
 	expire(server, call, EXPIRY_ABSOLUTE, w);
 }
 
-/* -2: no key, -1: no expiry. */
+/* Replies with the key's expiry, -1 if it has none, or -2 if there is no such key. */
 static void
 reply_ttl(struct server *server, struct call *call, bool seconds, bool absolute,
 	  struct resp_writer *w)
@@ -176,9 +177,9 @@ struct walk {
 	struct server *server;
 	struct span pattern;
 	bool all, typed;
-	struct span type;           /* typed: only entries of that one */
-	uint64_t seen, found;       /* found: that the pattern and type leave */
-	struct span gone[GONE_MAX]; /* met, but their time is over */
+	struct span type;           /* the option TYPE, if typed */
+	uint64_t seen, found;       /* found: those that match pattern and type */
+	struct span gone[GONE_MAX]; /* expired keys that the walk has met */
 	size_t gone_count;
 	struct resp_writer *w; /* not NULL: write, else only count */
 };
@@ -494,7 +495,7 @@ cmd_dbsize(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)(one ? keyspace_count(server->keys) : server_key_count(server)));
 }
 
-/* False: the error has been written. */
+/* Deletes all keys. On a syntax error it replies and returns false. */
 static bool
 flush(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -505,7 +506,7 @@ flush(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	for (unsigned i = 0; i < server->group->count; i++)
 		memory_flush(server->group->members[i]);
-	feed_instead(server, call->argv, call->argc); /* as Redis: also if there was no key */
+	feed_instead(server, call->argv, call->argc); /* as in Redis, even if there was no key */
 	return true;
 }
 
@@ -520,13 +521,13 @@ flush_and_save(struct server *server, struct call *call, enum save_how how, stru
 	bool saves = server->hooks.save != NULL &&
 		     server->hooks.save(server->hooks.replication, how, &later) == NULL;
 	if (saves && (call->session->flags & nobody_waits) == 0)
-		/* The lcore that has its connection answers. */
+		/* The lcore of the connection replies when the file is saved. */
 		session_set_wait(call->session, WAIT_SAVE);
 	else
 		resp_simple(w, "OK");
 }
 
-/* A file of before the flush would bring the keys back at a restart. */
+/* An RDB file from before the flush would bring the keys back at a restart. */
 void
 cmd_flushdb(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -25,7 +25,7 @@ take_float(struct span word, const char *error, double *value, struct resp_write
 	return false;
 }
 
-/* Longitude, then latitude. */
+/* Parses a longitude and a latitude. */
 static bool
 take_point(const struct span *words, struct geo_point *p, struct resp_writer *w)
 {
@@ -133,7 +133,7 @@ cmd_geoadd(struct server *server, struct call *call, struct resp_writer *w)
 		inner.argv = argv;
 		inner.argc = first + 2 * places;
 		cmd_zadd(server, &inner, w);
-		if (server->feed.args > 0) /* counted in ZADD's words */
+		if (server->feed.args > 0) /* convert ZADD's count of arguments */
 			server->feed.args = first + (server->feed.args - first) / 2 * 3;
 	}
 	a->release(a, argv, words + (size_t)places * NUMBER_SIZE_MAX);
@@ -194,7 +194,7 @@ cmd_geodist(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- searching ---- */
 
-/* Which command: their options differ. */
+/* These commands differ in their options. */
 enum search_form { FORM_SEARCH, FORM_SEARCH_STORE, FORM_RADIUS, FORM_RADIUS_RO };
 
 struct found {
@@ -209,7 +209,7 @@ struct search {
 	enum search_form form;
 	struct collection *c; /* NULL: there is no such key */
 	struct geo_shape shape;
-	double unit; /* distances are told in */
+	double unit; /* of the distances in the reply, in metres */
 	bool has_centre, centre_is_member, has_shape;
 	bool with_distance, with_hash, with_point;
 	bool any, sorted, descending;
@@ -217,7 +217,7 @@ struct search {
 	uint32_t stored_at; /* argument that names the destination; 0: none */
 	bool stores_distance;
 	struct found *found;
-	uint64_t used, room; /* sorting wants room for twice as many */
+	uint64_t used, room; /* sort() needs room for twice as many */
 };
 
 static bool
@@ -226,7 +226,7 @@ take_member(struct search *s, struct span member, struct resp_writer *w)
 	double score;
 	s->has_centre = s->centre_is_member = true;
 	if (s->c == NULL)
-		return true; /* what is wrong with the rest is told all the same */
+		return true; /* errors in the remaining arguments are still reported */
 	if (!zset_score(&s->server->rules, s->c, member, &score)) {
 		resp_error(w, ERROR_MEMBER);
 		return false;
@@ -283,8 +283,8 @@ take_count(struct search *s, struct span word, struct resp_writer *w)
 	return s->count > 0;
 }
 
-/* GEOSEARCH's own options at *i, which moves to the last word. False: it is none of them, or
- * wrong, the error has been written. */
+/* Parses one of GEOSEARCH's own options at *i, and moves *i to its last word. If the option is
+ * unknown or invalid, it replies and returns false. */
 static bool
 take_place(struct search *s, uint32_t *i, struct resp_writer *w)
 {
@@ -313,7 +313,7 @@ take_place(struct search *s, uint32_t *i, struct resp_writer *w)
 	return false;
 }
 
-/* STORE and STOREDIST. False: it is neither. */
+/* Parses STORE or STOREDIST. Returns false for any other word. */
 static bool
 take_store(struct search *s, uint32_t *i)
 {
@@ -406,7 +406,7 @@ add_found(struct search *s, const struct found *found)
 	return true;
 }
 
-/* False: no memory. */
+/* Collects the members inside the shape. Returns false without memory. */
 static bool
 look_through(struct search *s)
 {
@@ -500,7 +500,7 @@ search(struct search *s, struct resp_writer *w)
 		a->release(a, s->found, s->room * sizeof(*s->found));
 }
 
-/* from: the source's argument. */
+/* Finds the source key, which is argv[from]. */
 static bool
 begin(struct search *s, uint32_t from, struct resp_writer *w)
 {
@@ -572,7 +572,7 @@ cmd_georadiusbymember_ro(struct server *server, struct call *call, struct resp_w
 	search_around(server, call, FORM_RADIUS_RO, w);
 }
 
-/* STORE and STOREDIST name one more key; if both are there, both do. */
+/* STORE and STOREDIST each name one more key. */
 bool
 georadius_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 {

@@ -7,10 +7,7 @@
 
 /* ---- reading ---- */
 
-/*
- * Returns whether the field exists. *failed: the key holds another type, and the error has been
- * written.
- */
+/* Returns whether the field exists. For a key of another type it replies and sets *failed. */
 static bool
 find_field(struct server *server, struct call *call, struct tree_cursor *at, bool *failed,
 	   struct resp_writer *w)
@@ -130,8 +127,8 @@ cmd_hrandfield(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- writing ---- */
 
-/* Pairs from argv[2] on, into what members_begin() found. Returns how many fields are new;
- * -1: the error has been written. */
+/* Stores the pairs from argv[2] on, and returns how many fields are new. On error it replies and
+ * returns -1. */
 static int64_t
 put_fields(struct server *server, struct call *call, struct members *m, struct resp_writer *w)
 {
@@ -146,7 +143,7 @@ put_fields(struct server *server, struct call *call, struct members *m, struct r
 		added += result == PUT_NEW;
 		m->changed += !full;
 		if (full && m->changed > 0)
-			server->feed.args = i; /* the pairs before it stay */
+			server->feed.args = i; /* replicate only the pairs before it */
 	}
 	if (!members_end(m, w))
 		return -1;
@@ -155,14 +152,14 @@ put_fields(struct server *server, struct call *call, struct members *m, struct r
 	return full ? -1 : added;
 }
 
-/* Fields and their values from argv[2] on. */
+/* Returns the fields of the pairs from argv[2] on. */
 static struct field_names
 pairs_of(const struct call *call)
 {
 	return (struct field_names){call->argv + 2, (call->argc - 2) / 2, 2};
 }
 
-/* HSET, HMSET. */
+/* This is common to HSET and HMSET. */
 static int64_t
 set_fields(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -217,7 +214,7 @@ cmd_hdel(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- numbers ---- */
 
-/* The field's value, SPAN("0") if it has none; false: the error has been written. */
+/* Sets *old to the field's value, or "0". On error it replies and returns false. */
 static bool
 begin_number(struct server *server, struct call *call, struct members *m, struct span *old,
 	     struct resp_writer *w)
@@ -231,7 +228,7 @@ begin_number(struct server *server, struct call *call, struct members *m, struct
 	return true;
 }
 
-/* The field keeps its time. */
+/* Stores the new value; the field keeps its expiry. */
 static bool
 put_number(struct call *call, struct members *m, struct span now, struct resp_writer *w)
 {
@@ -268,7 +265,7 @@ cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
 	if (!put_number(call, &m, now, w))
 		return;
 	resp_integer(w, value);
-	/* Replicas of version 9.0.0 forget the time of a field that they add to. */
+	/* Valkey 9.0.0 drops a field's expiry on HINCRBY, so replicas get HSET and the expiry. */
 	if (hash_has_times(m.c))
 		hash_feed_set(&m, (struct field_names){
 					  (struct span[]){call->argv[2], now},

@@ -1,5 +1,5 @@
-/* app/cmd/values/cmd_hash_times.c - fields of hashes that end by themselves, as Valkey 9 has them:
- * HEXPIRE and its like, HSETEX, HGETEX, HGETDEL. */
+/* app/cmd/values/cmd_hash_times.c - hash fields that expire, as in Valkey 9: HEXPIRE and its like,
+ * HSETEX, HGETEX, HGETDEL. */
 #include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/set_options.h"
 
@@ -35,7 +35,7 @@ take_field_expiry(struct server *server, const struct call *call, struct span wo
 	return false;
 }
 
-/* Removes the field if it exists. False: no memory. */
+/* Removes the field if it exists. Returns false if there is no memory. */
 static bool
 remove_field(struct members *m, struct span name)
 {
@@ -48,7 +48,7 @@ remove_field(struct members *m, struct span name)
 	return true;
 }
 
-/* Replicas are told which of the named fields are not there now. */
+/* Feeds an HDEL of those named fields that no longer exist. */
 static void
 feed_removed(struct members *m, struct field_names names)
 {
@@ -88,7 +88,7 @@ tell_expiry(struct members *m, struct field_names names, uint64_t at_ms, unsigne
 
 /* ---- HEXPIRE, HPERSIST, HTTL ---- */
 
-/* full: the field's time found no memory. */
+/* full means that there was no memory for the field's expiry. */
 static void
 reply_answer(enum field_answer answer, bool full, struct resp_writer *w)
 {
@@ -260,7 +260,7 @@ reply_field(struct members *m, struct span name, struct resp_writer *w)
 	reply_item_text(m->server, item.value, item.value_blob, w);
 }
 
-/* "HGETDEL key FIELDS count field ...". Replicas are told HDEL, which all versions know. */
+/* Replicas get HDEL, which all versions know. */
 void
 cmd_hgetdel(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -290,7 +290,7 @@ take_option_expiry(struct server *server, const struct call *call, const struct 
 	       take_field_expiry(server, call, o->time, set_expiry_form(o), at_ms, w);
 }
 
-/* "HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS count field ...". */
+/* HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS count field ... */
 void
 cmd_hgetex(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -13,7 +13,7 @@
 #define SELF_TEST_ELEMENTS 100000u
 #define SELF_TEST_ERROR    0.05 /* more than six times what is usual */
 
-/* NULL in *e: there is no such key. False: it holds something else, the error has been written. */
+/* Sets *e to the key's entry, or NULL. If it is no HyperLogLog, replies and returns false. */
 static bool
 find_hll(struct server *server, struct span name, struct entry **e, struct resp_writer *w)
 {
@@ -26,7 +26,7 @@ find_hll(struct server *server, struct span name, struct entry **e, struct resp_
 	return false;
 }
 
-/* False: no memory, nothing has changed, the error has been written. */
+/* Stores h under the key. Without memory it replies, changes nothing and returns false. */
 static bool
 store_hll(struct server *server, struct span name, const struct hll *h, struct resp_writer *w)
 {
@@ -42,7 +42,7 @@ store_hll(struct server *server, struct span name, const struct hll *h, struct r
 
 /* ---- PFADD ---- */
 
-/* Most elements change nothing: a dense one is then not even copied. */
+/* Most elements change nothing, and checking that first saves copying a dense value. */
 static bool
 dense_has_all(struct span value, const struct call *call)
 {
@@ -89,7 +89,7 @@ cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- PFCOUNT, PFMERGE ---- */
 
-/* Merges the call's keys into zeroed registers. False: the error has been written. */
+/* Merges the call's keys into zeroed registers. On error it replies and returns false. */
 static bool
 merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL_REGISTERS],
 	   bool *dense, struct resp_writer *w)
@@ -179,7 +179,7 @@ cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 
 #define RUN_TEXT_MAX 10u /* "Z:16383 " */
 
-/* "Z:16383 v:1,1": the runs of a sparse one. */
+/* Replies with the runs of a sparse value, such as "Z:16383 v:1,1". */
 static void
 reply_runs(struct server *server, struct span value, struct resp_writer *w)
 {
@@ -203,7 +203,7 @@ reply_runs(struct server *server, struct span value, struct resp_writer *w)
 	a->release(a, text.at, size);
 }
 
-/* Makes it dense. False: the error has been written. */
+/* Converts the key to the dense encoding. On error it replies and returns false. */
 static bool
 densify(struct server *server, const struct call *call, const struct entry *e, struct hll *h,
 	struct resp_writer *w)

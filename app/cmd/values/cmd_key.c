@@ -11,12 +11,12 @@
 #include "proto/rdb/reader.h"
 
 #define EMBEDDED_MAX       44u   /* longest string that Redis keeps within its object */
-#define SHARED_INTEGER_MAX 10000 /* below it Redis has one object for all */
+#define SHARED_INTEGER_MAX 10000 /* Redis shares the objects of smaller integers */
 #define DUMP_SCRATCH_SIZE  ((size_t)64 * 1024)
 
 /* ---- COPY, RENAME ---- */
 
-/* Within one lcore's memory both share their chunks until one of them changes. */
+/* Within one lcore the copy shares its nodes with the original until one of them changes. */
 static bool
 put_collection_copy(struct server *server, const struct key *to, const struct entry *e)
 {
@@ -91,7 +91,7 @@ cmd_copy(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 1);
 }
 
-/* Moves the key, for RENAME and RENAMENX. False: the error has been written. */
+/* Moves the key, for RENAME and RENAMENX. On error it replies and returns false. */
 static bool
 rename_key(struct server *server, struct call *call, const struct entry *from,
 	   struct resp_writer *w)
@@ -118,7 +118,7 @@ cmd_renamenx(struct server *server, struct call *call, struct resp_writer *w)
 	const struct entry *from = find_key(server, call->argv[1]);
 	if (from == NULL)
 		resp_error(w, "ERR no such key");
-	else if (find_key(server, call->argv[2]) != NULL) /* itself, too */
+	else if (find_key(server, call->argv[2]) != NULL) /* even if it is the source */
 		resp_integer(w, 0);
 	else if (rename_key(server, call, from, w))
 		resp_integer(w, 1);
@@ -133,7 +133,7 @@ is_integer(struct span value)
 	return number_parse(value.at, value.len, &number);
 }
 
-/* Redis tells how it stores a value; here that follows from the value alone. */
+/* A string's encoding is derived from its value; Redis reports how it happens to be stored. */
 const char *
 entry_encoding_name(const struct entry *e)
 {
@@ -330,10 +330,8 @@ take_restore_ttl(struct server *server, struct call *call, struct restore *r, st
 	return true;
 }
 
-/*
- * Decodes a payload's string, which ends up in the payload, the reader or *room. False: it cannot
- * be decoded.
- */
+/* Decodes a payload's string, which ends up in the payload, the reader or *room. Returns false if
+ * it cannot be decoded. */
 static bool
 decode(struct server *server, const struct rdb_dump *dump, struct rdb_reader *reader,
        struct span *out, struct span *room)
@@ -368,14 +366,14 @@ restore_access(struct server *server, const struct call *call, const struct rest
 		e->access = access_with_frequency(&server->access, (unsigned)r->frequency);
 }
 
-/* A time that overflowed is past, as in Redis. */
+/* An expiry that overflowed lies in the past, as in Redis. */
 static bool
 restores_to_nothing(const struct server *server, const struct restore *r)
 {
 	return r->ttl > 0 && (int64_t)r->expire_ms <= (int64_t)server->unix_ms;
 }
 
-/* put: what the keyspace answered. */
+/* Finishes a RESTORE; put is the result of storing the key. */
 static void
 restore_done(struct server *server, struct call *call, const struct restore *r, enum key_result put,
 	     struct resp_writer *w)
@@ -406,7 +404,7 @@ restore_string(struct server *server, struct call *call, const struct restore *r
 	server->allocator->release(server->allocator, (void *)(uintptr_t)room.at, room.len);
 }
 
-/* Decodes a payload's collection into holder's memory. NULL: *status tells why. */
+/* Decodes a payload's collection into holder's memory, or returns NULL and sets *status. */
 static struct collection *
 decode_collection(struct server *server, struct server *holder, const struct rdb_dump *dump,
 		  enum rdb_value_status *status)

@@ -2,9 +2,9 @@
  *
  *     longest(i, j) = how long it is for the first i bytes of a and the first j bytes of b
  *
- * The way back from the far corner gives its bytes, last first, and the ranges that match. It is
- * walked as often as needed (count, then write) instead of remembering it. For that one bit a cell
- * is enough, whether it goes up; of the lengths one row is kept.
+ * Backtracking from the far corner gives its bytes, last first, and the ranges that match. The path
+ * is not stored, but walked twice: to count, then to write. That needs only one bit per cell, which
+ * says whether the path goes up, and one row of lengths.
  */
 #include <string.h>
 
@@ -53,7 +53,8 @@ struct lcs_walk {
 	size_t i, j; /* what is left of a and b */
 };
 
-/* The next run of equal bytes on the way back: a[i .. i + run) and b[j .. j + run). 0: none. */
+/* Backtracks to the next run of equal bytes, a[i .. i + run) and b[j .. j + run). Returns its
+ * length, or 0 at the end. */
 static size_t
 next_run(const struct lcs *l, struct lcs_walk *at)
 {
@@ -82,7 +83,7 @@ reply_range(size_t start, size_t run, struct resp_writer *w)
 	resp_integer(w, (int64_t)(start + run - 1));
 }
 
-/* Counts; writes too if w is not NULL. */
+/* Counts the matching ranges, and writes them unless w is NULL. */
 static size_t
 walk_ranges(const struct lcs *l, struct resp_writer *w)
 {
@@ -146,10 +147,8 @@ take_options(struct call *call, struct lcs *l, struct resp_writer *w)
 	return !l->ranges || !l->length;
 }
 
-/*
- * Allocates the table. The limit applies to what redis-server would need, four bytes a cell. False:
- * the error has been written.
- */
+/* Allocates the table. The limit applies to what redis-server would need, four bytes a cell. On
+ * error it replies and returns false. */
 static bool
 take_table(struct server *server, struct lcs *l, struct resp_writer *w)
 {

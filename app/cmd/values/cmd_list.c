@@ -1,4 +1,4 @@
-/* app/cmd/values/cmd_list.c - lists, and what waits for them. */
+/* app/cmd/values/cmd_list.c - list commands, including the blocking ones. */
 #include <string.h>
 
 #include "app/cmd/values/members.h"
@@ -14,7 +14,8 @@ length(const struct collection *c)
 	return c != NULL ? collection_count(c) : 0;
 }
 
-/* Converts an index to a rank; a negative one counts from the end. False: out of range. */
+/* Converts an index to a rank; a negative one counts from the end. Returns false if it is out of
+ * range. */
 static bool
 settle_index(int64_t index, uint64_t count, uint64_t *rank)
 {
@@ -64,7 +65,7 @@ cmd_lindex(struct server *server, struct call *call, struct resp_writer *w)
 	if (!members_find(server, call, VALUE_LIST, &c, w))
 		return;
 	if (c == NULL) {
-		resp_null(w); /* whatever the index is */
+		resp_null(w); /* without checking the index */
 		return;
 	}
 	if (!take_integer(call->argv[2], &index, w))
@@ -114,8 +115,8 @@ take_position_options(struct call *call, struct position_options *o, struct resp
 					      "to start from the end of the list");
 				return false;
 			}
-			if (o->rank ==
-			    INT64_MIN) /* its negation is no number: any match is far enough */
+			/* -INT64_MIN overflows, so this rank is taken as the last match. */
+			if (o->rank == INT64_MIN)
 				o->rank = -1;
 		} else if (!last && span_is(call->argv[i], "count")) {
 			o->counted = true;
@@ -134,7 +135,7 @@ take_position_options(struct call *call, struct position_options *o, struct resp
 	return true;
 }
 
-/* Places of what is equal, written to w; w NULL: only counted. */
+/* Counts the positions of equal elements, and writes them unless w is NULL. */
 static uint64_t
 find_positions(struct collection *c, struct span element, const struct position_options *o,
 	       struct resp_writer *w)
@@ -214,7 +215,7 @@ push(struct server *server, struct call *call, enum list_end end, bool make, str
 	for (uint32_t i = 2; i < call->argc && !full; i++) {
 		full = !insert_at(&m, end == LIST_HEAD_END ? 0 : length(m.c), call->argv[i]);
 		if (full)
-			server->feed.args = i; /* the elements before it stay */
+			server->feed.args = i; /* replicate only the elements before it */
 	}
 	int64_t now = (int64_t)length(m.c);
 	if (!members_end(&m, w))
@@ -411,7 +412,7 @@ cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 		if (equal)
 			full = !tree_remove(members_allocator(&m), &m.c->items, &at);
 		removed += equal && !full;
-		if (backwards) /* what is taken out leaves the cursor at the item behind */
+		if (backwards) /* a removal leaves the cursor at the next item */
 			tree_prev(&at);
 		else if (!equal)
 			tree_next(&at);
@@ -445,7 +446,7 @@ cmd_ltrim(struct server *server, struct call *call, struct resp_writer *w)
 		full = !remove_at(&m, 0);
 	while (m.c != NULL && !full && length(m.c) > stay)
 		full = !remove_at(&m, length(m.c) - 1);
-	m.touched = !full; /* as Redis: also when nothing had to go */
+	m.touched = !full; /* as in Redis, even if nothing was removed */
 	members_end(&m, w);
 	if (full)
 		reply_out_of_memory(w);
@@ -526,7 +527,7 @@ cmd_lmove(struct server *server, struct call *call, struct resp_writer *w)
 		move(server, call, from, to, w);
 }
 
-/* ---- what waits ---- */
+/* ---- blocking commands ---- */
 
 static void
 pop_first(struct members *m, struct resp_writer *w)

@@ -1,5 +1,5 @@
-/* app/cmd/values/cmd_migrate.c - MIGRATE: its arguments, and which of them are keys. The rest is
- * transfer.h, and the node around the server. */
+/* app/cmd/values/cmd_migrate.c - MIGRATE: its arguments, and which of them are keys. transfer.h
+ * moves the keys, and app/serve has the connection. */
 #include "app/cmd/command.h"
 #include "app/cmd/values/transfer.h"
 #include "proto/base/crc16.h"
@@ -8,7 +8,7 @@
 #define TIMEOUT_DEFAULT_MS 1000
 #define TIMEOUT_MAX_MS     (INT64_MAX / 2000)
 
-/* How many arguments follow a word that is no key. */
+/* Returns how many arguments an option takes. */
 static uint32_t
 words_behind(struct span word)
 {
@@ -17,8 +17,8 @@ words_behind(struct span word)
 	return span_is(word, "auth") ? 1 : 0;
 }
 
-/* MIGRATE host port key|"" db timeout ... [KEYS key ...]. What is wrong in other ways has
- * keys all the same, as in Redis. */
+/* The form is MIGRATE host port key|"" db timeout ... [KEYS key ...]. As in Redis, keys are found
+ * even if other arguments are invalid. */
 bool
 migrate_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 {
@@ -39,7 +39,7 @@ migrate_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 	return true;
 }
 
-/* One option at *i, which moves to its last word. False: the error has been written. */
+/* Parses the option at *i, and moves *i to its last word. On error it replies and returns false. */
 static bool
 take_option(const struct call *call, uint32_t *i, struct transfer_order *o, struct resp_writer *w)
 {

@@ -3,7 +3,7 @@
 #include "proto/base/number.h"
 
 #define NO_VALUE ((struct span){NULL, 0})
-/* Members of one command: replicas before 7.0 take no more than 1024 * 1024 words. */
+/* This limits the members of one SREM: replicas before 7.0 take at most 1024 * 1024 words. */
 #define SREM_MAX 1000000u
 
 /* ---- reading ---- */
@@ -68,7 +68,7 @@ cmd_sadd(struct server *server, struct call *call, struct resp_writer *w)
 		full = result == PUT_FULL;
 		added += result == PUT_NEW;
 		if (full && added > 0)
-			server->feed.args = i; /* the members before it stay */
+			server->feed.args = i; /* replicate only the members before it */
 	}
 	m.changed = (uint64_t)added;
 	if (!members_end(&m, w))
@@ -120,8 +120,7 @@ cmd_smove(struct server *server, struct call *call, struct resp_writer *w)
 		reply_out_of_memory(w);
 		return;
 	}
-	/* The destination's entry may have moved others' places, but not the source's
-	 * collection. */
+	/* Adding the destination key may have moved entries, but not the source's collection. */
 	from.changed =
 		collection_remove(members_allocator(&from), members_rules(&from), from.c, &at);
 	from.entry = keyspace_find(from.holder->keys, &from.key, server->unix_ms);
@@ -144,7 +143,8 @@ pop_one(struct server *server, struct members *m, struct feed_words *fed, struct
 	return removed;
 }
 
-/* Replicas get an SREM of the drawn members. False: no memory; some may be removed already. */
+/* Pops random members, and feeds an SREM of them. Returns false if memory ran out; some may be
+ * removed already. */
 static bool
 pop_some_drawn(struct server *server, struct members *m, uint64_t count, struct resp_writer *w)
 {
@@ -176,8 +176,7 @@ pop_all(struct server *server, const struct members *m, struct resp_writer *w)
         },
 		     2);
 	keyspace_count_changes(m->holder->keys, collection_count(m->c) - 1);
-	keyspace_delete(m->holder->keys, &m->key,
-			0); /* at time 0 nothing has expired: it is there */
+	keyspace_delete(m->holder->keys, &m->key, 0); /* at time 0 it cannot count as expired */
 }
 
 void
@@ -217,7 +216,8 @@ struct combine {
 	struct collection **operands; /* NULL: empty */
 	uint32_t count;
 	enum set_operation operation;
-	/* What has been seen (union), or is stored; NULL: counted or replied at once. */
+	/* This collects a union or a result to be stored. If NULL, members are only counted or
+	 * replied. */
 	struct collection *out;
 	struct allocator *allocator; /* of out */
 	struct resp_writer *w;       /* replied to */
@@ -225,7 +225,8 @@ struct combine {
 	bool full;
 };
 
-/* Sets at argv[from ... end - 1]. False: the error has been written, nothing is to be freed. */
+/* Finds the sets at argv[from ... end - 1]. On error it replies and returns false, and nothing
+ * needs to be freed. */
 static bool
 take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 	      struct resp_writer *w)
@@ -272,7 +273,7 @@ take_member(struct combine *o, const struct item *item)
 		resp_bulk(o->w, item->name);
 }
 
-/* Members of one operand that all, or none, of the others have. */
+/* Yields those members of one operand that all of the others have, or that none has. */
 static void
 combine_one(struct combine *o, uint32_t first, bool others_have)
 {
@@ -328,7 +329,7 @@ combine_all(struct combine *o)
 	}
 }
 
-/* SINTER and SDIFF: counted first, and replied in a second pass. */
+/* The result of SINTER or SDIFF is counted in one pass, and written in a second. */
 static void
 reply_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)

@@ -5,10 +5,9 @@
  *                  without "*": no order is wanted
  *     GET pattern  what is replied in place of the element; "#" is the element itself
  *
- * Equal weights are ordered by element, but for texts that BY found: there elements stay as they
- * were, unless they are a set's, whose order a replica would not share.
- * Patterns reach keys of any slot: outside cluster mode such a call takes the
- * barrier, inside it they are refused.
+ * Elements of equal weight are ordered by value. With BY and ALPHA they keep their order instead,
+ * unless they come from a set, whose order a replica would not share. Patterns can reach keys of
+ * any slot, so such a call runs at the barrier, and is refused in cluster mode.
  */
 #include <string.h>
 
@@ -19,7 +18,7 @@
 struct sort_order {
 	struct span by; /* a pattern with "*"; at NULL: sort by the elements */
 	bool unsorted, descending, alpha;
-	bool of_set;           /* whose order is its lcore's own */
+	bool of_set;           /* a set's order differs from node to node */
 	int64_t offset, count; /* LIMIT; count negative: all */
 	uint32_t gets;         /* how many GET there are */
 	uint32_t stored_at;    /* argument that names the destination; 0: none */
@@ -34,7 +33,7 @@ struct element {
 
 /* ---- words ---- */
 
-/* Arguments behind an option's word. */
+/* Returns how many arguments an option takes. */
 static uint32_t
 operands(struct span word)
 {
@@ -64,7 +63,7 @@ sort_looks_around(const struct call *call)
 	return false;
 }
 
-/* BY or GET with its pattern. False: cluster mode refuses it, the error has been written. */
+/* Parses the pattern of BY or GET. If cluster mode refuses it, replies and returns false. */
 static bool
 take_pattern(const struct server *server, struct span word, struct span pattern,
 	     struct sort_order *o, struct resp_writer *w)
@@ -160,7 +159,7 @@ struct sorting {
 	struct server *server;
 	struct call *call;
 	struct sort_order order;
-	struct element *elements; /* twice as many as there are, to be sorted */
+	struct element *elements; /* with room for as many again, for sort() */
 	uint64_t count;
 	uint64_t first, length; /* the window that LIMIT leaves */
 	uint8_t *key;           /* room for the longest name that a pattern can give */
@@ -197,7 +196,7 @@ compare_elements(const void *a, const void *b, const void *context)
 	return o->descending ? -order : order;
 }
 
-/* LIMIT as Redis reads it: a negative offset is 0, a negative count everything. */
+/* Applies LIMIT as Redis does: a negative offset is 0, and a negative count means all. */
 static void
 settle_window(struct sorting *s, uint64_t size)
 {
@@ -233,7 +232,7 @@ load(struct sorting *s, struct collection *c)
 		s->first = 0;
 }
 
-/* False: some weight is no number. */
+/* Finds each element's weight. Returns false if one is not a number. */
 static bool
 weigh(struct sorting *s)
 {
@@ -248,7 +247,7 @@ weigh(struct sorting *s)
 	return numbers;
 }
 
-/* Allocates all the memory that the sort needs. False: no memory. */
+/* Allocates all the memory that the sort needs, or returns false. */
 static bool
 prepare(struct sorting *s, struct collection *c)
 {
@@ -283,10 +282,8 @@ append(struct allocator *a, struct collection *list, struct span text)
 	return tree_insert(a, &list->items, &at, &item);
 }
 
-/*
- * Appends the window's elements, or their GET results, to list, or to the reply if list is NULL.
- * False: no memory.
- */
+/* Appends the window's elements, or their GET results, to list, or to the reply if list is NULL.
+ * Returns false if there is no memory. */
 static bool
 put_results(struct sorting *s, struct allocator *a, struct collection *list, struct resp_writer *w)
 {

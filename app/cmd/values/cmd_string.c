@@ -12,7 +12,7 @@
 #include "app/store/blob.h"
 #include "proto/base/number.h"
 
-/* Sets and answers +OK, or the OOM error. */
+/* Sets the key. Without memory it replies -OOM and returns false. */
 static bool
 put(struct server *server, const struct key *key, struct span value, uint64_t expire_ms,
     struct resp_writer *w)
@@ -33,7 +33,7 @@ cmd_get(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- an old value that outlives its key ---- */
 
-/* The reply tells the old value, but only once the new one has found room. */
+/* This keeps the old value for the reply, which is written only once the new value is stored. */
 struct kept {
 	bool there;
 	struct server *holder;
@@ -77,8 +77,8 @@ reply_kept(struct server *server, struct kept *kept, struct resp_writer *w)
 
 /* ---- SET and its relatives ---- */
 
-/* Whether the key is as NX, XX or IFEQ want it. What our primary sent it has done: it held
- * there. */
+/* Returns whether NX, XX or IFEQ holds. A command from our primary always passes: the condition
+ * held there. */
 static bool
 set_condition_holds(const struct call *call, const struct set_options *o, const struct entry *old)
 {
@@ -99,7 +99,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 			       !set_take_expiry(server, call, &o, w)))
 		return;
 	uint64_t expire_ms = o.expire_ms;
-	struct kept kept; /* too large to clear for nothing */
+	struct kept kept; /* not initialized: it is 4 KB */
 	kept.there = false;
 	kept.blob = NULL;
 	if (o.flags & looks) {
@@ -187,7 +187,7 @@ cmd_getdel(struct server *server, struct call *call, struct resp_writer *w)
 		keyspace_delete(keys_of(server, &call->key), &call->key, server->unix_ms);
 }
 
-/* Replicas are told what it did. */
+/* Replicas get the outcome, not the condition. */
 void
 cmd_delifeq(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -210,7 +210,7 @@ cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	struct entry *e = find_first_key(server, call);
 	if (e == NULL) {
-		resp_null(w); /* whatever the time is */
+		resp_null(w); /* without checking the expiry argument */
 		return;
 	}
 	if (!check_type(e, VALUE_STRING, w) || !set_take_expiry(server, call, &o, w))
@@ -229,7 +229,7 @@ cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- many keys ---- */
 
-/* Brings the keys of a group closer, each from its member. */
+/* Fills in a group of keys and prefetches them, each from its member. */
 static void
 fetch_keys(struct server *server, const struct span *names, struct key *keys, uint32_t count)
 {
@@ -267,7 +267,7 @@ set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
 		if (!put(server, &key, call->argv[i + 1], 0, w)) {
-			server->feed.args = i; /* the pairs before it stay */
+			server->feed.args = i; /* replicate only the pairs before it */
 			return false;
 		}
 		if (server->notices.classes != 0)

@@ -1,4 +1,4 @@
-/* app/cmd/values/cmd_zset.c - sorted sets, but for what combines several of them.
+/* app/cmd/values/cmd_zset.c - sorted sets; commands that combine several are in cmd_zset_combine.c.
  *
  * Every range is turned into ranks first, [from, from + count): by rank, by score and by name
  * differ only there, and listing, counting, removing and popping are one function each.
@@ -137,7 +137,8 @@ add_flag_of(struct span word)
 	return 0;
 }
 
-/* Options in front of the first score. Returns where that is; 0: the error has been written. */
+/* Parses ZADD's options, and returns the index of the first score. On error it replies and returns
+ * 0. */
 static uint32_t
 take_add_options(struct call *call, struct add *o, struct resp_writer *w)
 {
@@ -160,7 +161,8 @@ take_add_options(struct call *call, struct add *o, struct resp_writer *w)
 	return error == NULL ? i : 0;
 }
 
-/* False: no memory, or, with INCR, a sum that is no number: the error has been written. */
+/* Adds or updates one member. Without memory, or if INCR gives NaN, it replies and returns
+ * false. */
 static bool
 add_one(struct members *m, struct add *o, struct span name, double score, struct resp_writer *w)
 {
@@ -203,7 +205,7 @@ reply_added(const struct add *o, struct resp_writer *w)
 		resp_integer(w, o->flags & ADD_CH ? o->added + o->changed : o->added);
 }
 
-/* first: the first score's place. */
+/* Adds all pairs; argv[first] is the first score. */
 static void
 add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 	struct resp_writer *w)
@@ -211,7 +213,7 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 	struct members m;
 	double score;
 	bool fine = true;
-	for (uint32_t i = first; i < call->argc; i += 2) /* all are judged before one is added */
+	for (uint32_t i = first; i < call->argc; i += 2) /* validate all scores first */
 		if (!take_score(call->argv[i], &score, w))
 			return;
 	if (!members_begin(server, call->argv[1], VALUE_ZSET, &m, w))
@@ -227,7 +229,7 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 		bool parsed = double_parse(call->argv[i], &score);
 		fine = parsed && add_one(&m, o, call->argv[i + 1], score, w);
 		if (!fine && m.changed > 0)
-			server->feed.args = i; /* the members before it stay */
+			server->feed.args = i; /* replicate only the members before it */
 	}
 	if (members_end(&m, w) && fine)
 		reply_added(o, w);
@@ -280,7 +282,7 @@ cmd_zrem(struct server *server, struct call *call, struct resp_writer *w)
 
 enum range_by { BY_RANK, BY_SCORE, BY_NAME };
 
-/* One end of a range of names: "-", "+", "[name", "(name"; of scores: "1.5", "(1.5". */
+/* This is one end of a range: "-", "+", "[name" or "(name" by name, "1.5" or "(1.5" by score. */
 struct bound {
 	double score;
 	struct span name;
@@ -294,7 +296,7 @@ struct range {
 	int64_t start, stop; /* BY_RANK */
 	struct bound low, high;
 	int64_t offset, count; /* LIMIT */
-	uint64_t from, length; /* ranks: what came of it */
+	uint64_t from, length; /* the resulting ranks */
 };
 
 static bool
@@ -320,8 +322,8 @@ take_name_bound(struct span word, struct bound *b)
 	return true;
 }
 
-/* The two words of a range; reversed ranges by score and name give the high one first.
- * False: the error has been written. */
+/* Parses the two bounds; a reversed range by score or name gives the high one first. On error it
+ * replies and returns false. */
 static bool
 take_bounds(struct span one, struct span two, struct range *r, struct resp_writer *w)
 {
@@ -352,7 +354,8 @@ is_beyond(const struct bound *b, struct span name, int side)
 	return order > 0 || (order == 0 && b->excluded);
 }
 
-/* The rank of the first member that is not below the low bound, or that is above the high one. */
+/* Returns the rank of the first member that is not below the low bound, or that is above the high
+ * one. */
 static uint64_t
 name_rank(struct collection *c, const struct bound *b, int side)
 {
@@ -468,12 +471,12 @@ check_range_words(const struct range *r, struct resp_writer *w)
 	return error == NULL;
 }
 
-/* Words behind the bounds, from argument i: of ZRANGE (any), or of one of its older
- * relatives, whose order is in their name. */
+/* Parses the options from argv[i] on. any is true for ZRANGE; its older relatives have their order
+ * in their name. */
 static bool
 take_range_words(struct call *call, uint32_t i, bool any, struct range *r, struct resp_writer *w)
 {
-	bool ordered = !any, sorted = !any; /* REV; BYSCORE or BYLEX: told once */
+	bool ordered = !any, sorted = !any; /* REV, and BYSCORE or BYLEX, may come once */
 	for (; i < call->argc; i++) {
 		struct span word = call->argv[i];
 		if (!r->stored && span_is(word, "withscores")) {
@@ -605,7 +608,7 @@ cmd_zlexcount(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- removing ranges ---- */
 
-/* false: no memory. */
+/* Returns false if there is no memory. */
 static bool
 remove_at(struct members *m, struct tree_cursor *at)
 {

@@ -1,8 +1,8 @@
 /* app/cmd/values/cmd_zset_combine.c - ZUNION, ZINTER, ZDIFF and what stores or counts their result:
  * several sorted sets made into one.
  *
- * Plain sets take part: their members count 1. The smallest comes first, as in Redis: sums of the
- * same scores in another order would differ in their last digit.
+ * The members of a plain set have the score 1. The smallest source comes first, as in Redis: sums
+ * of the same scores in another order would differ in their last digit.
  */
 #include <math.h>
 
@@ -22,13 +22,13 @@ struct merge {
 	struct server *server;
 	enum operation operation;
 	enum aggregate aggregate;
-	bool counts, with_scores; /* the result is only counted; or told with scores */
+	bool counts, with_scores; /* ZINTERCARD; WITHSCORES */
 	struct source *sources;
 	uint32_t count;
 	int64_t limit; /* of what is counted; 0: none */
 	uint64_t found;
 	struct allocator *allocator; /* of out */
-	struct collection *out;      /* NULL: counts */
+	struct collection *out;      /* NULL: the result is only counted */
 	bool full;
 };
 
@@ -55,7 +55,7 @@ sources_size(const struct merge *m)
 	return 2 * sizeof(*m->sources) * m->count;
 }
 
-/* False: the error has been written, nothing is to be freed. */
+/* Finds the sources. On error it replies and returns false, and nothing needs to be freed. */
 static bool
 take_sources(struct merge *m, struct call *call, uint32_t at, struct resp_writer *w)
 {
@@ -118,7 +118,7 @@ take_aggregate(struct merge *m, struct span word, struct resp_writer *w)
 	return true;
 }
 
-/* Words behind the keys, from argument i. */
+/* Parses the options after the keys, from argv[i] on. */
 static bool
 take_words(struct merge *m, struct call *call, uint32_t i, bool stored, struct resp_writer *w)
 {

@@ -49,7 +49,7 @@ gather(uint64_t x)
 	return (uint32_t)(x | x >> 16);
 }
 
-/* Where a value lies in [-max, max], in so many steps. */
+/* Returns the column or row of a value in [-max, max], in a grid of 2^level. */
 static uint32_t
 grid_index(double value, double max, unsigned level)
 {
@@ -69,7 +69,7 @@ cell_bits(struct cell c)
 	return spread(c.row) | spread(c.column) << 1;
 }
 
-/* The value at which a column or row begins. */
+/* Returns the value at which a column or row begins. */
 static double
 grid_edge(uint32_t index, double max, unsigned level)
 {
@@ -97,7 +97,7 @@ geo_score(struct geo_point p)
 struct geo_point
 geo_point_of(double score)
 {
-	/* Scores that are no places lead anywhere, but nowhere undefined. */
+	/* ZADD may have set any score, and converting it must not be undefined behaviour. */
 	uint64_t bits = fabs(score) < 0x1p63 ? (uint64_t)(int64_t)score : 0;
 	uint32_t column = gather(bits >> 1), row = gather(bits);
 	double west = grid_edge(column, GEO_LONGITUDE_MAX, LEVEL_MAX);
@@ -151,7 +151,7 @@ geo_is_inside(const struct geo_shape *s, struct geo_point p, double *distance)
 	return s->box || *distance <= s->radius;
 }
 
-/* ---- what to look through ---- */
+/* ---- cells that cover a shape ---- */
 
 struct bounds {
 	double west, south, east, north;
@@ -170,8 +170,8 @@ bounds_of(const struct geo_shape *s)
 	return (struct bounds){longitude - aside, latitude - up, longitude + aside, latitude + up};
 }
 
-/* The finest level whose cells are about as large as the shape; near the poles they are
- * narrower. */
+/* Returns the finest level whose cells are about as large as the shape. Cells are narrower near the
+ * poles. */
 static unsigned
 level_for(double radius, double latitude)
 {
@@ -186,7 +186,7 @@ level_for(double radius, double latitude)
 	return level < 1 ? 1 : level > (int)LEVEL_MAX ? LEVEL_MAX : (unsigned)level;
 }
 
-/* The cell so many columns east and rows north; the grid's edges meet. */
+/* Returns the cell so many columns east and rows north. The grid wraps around. */
 static struct cell
 neighbour(struct cell c, int east, int north)
 {
@@ -207,7 +207,7 @@ cell_bounds(struct cell c)
 			       grid_edge(c.row + 1, GEO_LATITUDE_MAX, c.level)};
 }
 
-/* Whether the centre's cell and those beside it reach as far as the shape does. */
+/* Returns whether the centre's cell and its neighbours reach as far as the shape does. */
 static bool
 reaches(struct cell c, const struct bounds *b)
 {
@@ -217,7 +217,7 @@ reaches(struct cell c, const struct bounds *b)
 	       cell_bounds(neighbour(c, -1, 0)).west <= b->west;
 }
 
-/* Whether the shape leaves the centre's cell on that side. */
+/* Returns whether the shape extends beyond the centre's cell on that side. */
 static bool
 is_needed(struct cell c, const struct bounds *b, int east, int north)
 {

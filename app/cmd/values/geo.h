@@ -1,11 +1,10 @@
-/* app/cmd/values/geo.h - places on a sphere as scores of a sorted set, and which
- * scores lie near a place. Pure.
+/* app/cmd/values/geo.h - positions on the earth as scores of a sorted set (geohash), and the ranges
+ * of scores near a position. The functions keep no state.
  *
- *     longitude, latitude --> column, row of a grid of 2^26 x 2^26 cells -->
- *         their bits in turn: 52 bits, a score
+ *     longitude, latitude --> column, row in a grid of 2^26 x 2^26 --> 52 interleaved bits
  *
- * A coarser cell is a range of scores; nine of them cover any circle or box. Numbers and order are
- * those of Redis 7.0, so that replies are.
+ * A coarser cell is a range of scores; nine of them cover any circle or box. The constants and the
+ * order of cells are those of Redis 7.0, so that the replies are the same.
  */
 #pragma once
 #include <stdbool.h>
@@ -30,17 +29,17 @@ void geo_hash(struct geo_point p, char text[GEO_HASH_SIZE]);
 /* Returns the distance in metres on a sphere, which is off by up to 0.5 %. */
 double geo_distance(struct geo_point a, struct geo_point b);
 
-/* Metres. box: width and height, else radius. */
+/* A box has a width and a height, a circle a radius, all in metres. */
 struct geo_shape {
 	struct geo_point centre;
 	bool box;
 	double radius, width, height;
 };
 
-/* distance: from the centre, set if it lies inside. */
+/* Returns whether p is inside the shape, and if so sets its distance from the centre. */
 bool geo_is_inside(const struct geo_shape *s, struct geo_point p, double *distance);
 
-/* Scores from first on, below end. */
+/* These are the scores in [first, end). */
 struct geo_range {
 	uint64_t first, end;
 };

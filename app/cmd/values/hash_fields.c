@@ -1,11 +1,11 @@
-/* app/cmd/values/hash_fields.c - fields whose time is over: passed over, or removed and told to
- * replicas as HDEL. */
+/* app/cmd/values/hash_fields.c - hides expired fields from readers, deletes them, and feeds HDEL to
+ * replicas. */
 #include "app/cmd/values/hash_fields.h"
 
 #include "proto/base/number.h"
 
 #define EXPIRED_PER_STEP 64u  /* fields: some 50 us */
-#define RETRY_MS         100u /* after a refusal of memory */
+#define RETRY_MS         100u /* after memory ran out */
 
 /* ---- reading ---- */
 
@@ -40,7 +40,7 @@ count_expired(struct server *holder, uint64_t fields)
 	holder->counters.expired_fields += fields;
 }
 
-/* Deletes the field if it has expired. False: no memory. */
+/* Deletes the field if it has expired. Returns false if there is no memory. */
 static bool
 expire_field(struct members *m, struct span name)
 {
@@ -60,7 +60,7 @@ expire_field(struct members *m, struct span name)
 	return true;
 }
 
-/* The key goes with its last field: the command then finds none. */
+/* The key is deleted with its last field, and the command then finds no key. */
 static void
 end_expiring(struct members *m)
 {
@@ -128,7 +128,7 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 
 /* ---- writing ---- */
 
-/* The hash may have got another address. */
+/* Updates the entry, since the hash may have moved. */
 static void
 settle(struct members *m)
 {
@@ -153,7 +153,7 @@ hash_set_time(struct members *m, struct span name, uint64_t at_ms)
 	return set;
 }
 
-/* "HPEXPIREAT key time FIELDS count", the fields still to come. */
+/* Begins "HPEXPIREAT key time FIELDS count"; the caller adds the fields. */
 static struct feed_words
 begin_times(struct server *server, struct span key, uint64_t at_ms, uint64_t fields)
 {
@@ -199,7 +199,7 @@ hash_feed_time(struct members *m, struct field_names names, uint64_t at_ms)
 		feed_time(m, names, 0, names.count, at_ms);
 }
 
-/* Neighbours of one time share a command. */
+/* Consecutive fields with the same expiry share a command. */
 static void
 feed_times(struct members *m, struct field_names names)
 {
@@ -220,7 +220,7 @@ hash_feed_all_times(struct server *server, const struct entry *e)
 	const struct collection *c = e != NULL ? entry_collection(e) : NULL;
 	struct tree_cursor at, first;
 	uint64_t at_ms;
-	bool told = server->feed.told; /* of the command that runs, which this is not about */
+	bool told = server->feed.told; /* this is not the running command's effect */
 	if (!server->feed.on || !hash_has_times(c))
 		return;
 	field_times_begin(c, &at);

@@ -14,7 +14,7 @@
 #define SPARSE_VALUE_MAX 32
 #define VALUE_RUN_MAX    4
 #define ZERO_RUN_MAX     64
-#define MERGE_RUNS       5 /* looked at behind a change */
+#define MERGE_RUNS       5 /* runs that are checked for merging after a change */
 
 enum { DENSE, SPARSE };
 
@@ -93,7 +93,7 @@ struct hll_mark
 hll_mark(struct span element)
 {
 	uint64_t hash = hash_of(element);
-	uint64_t rest = hash >> INDEX_BITS | 1ull << VALUE_BITS; /* ends the count */
+	uint64_t rest = hash >> INDEX_BITS | 1ull << VALUE_BITS; /* bounds the run of zeros */
 	return (struct hll_mark){hash & (HLL_REGISTERS - 1), (uint8_t)(__builtin_ctzll(rest) + 1)};
 }
 
@@ -140,7 +140,7 @@ hll_run_at(const uint8_t *at)
 	return (struct hll_run){(at[0] & 63u) + 1, 0, false};
 }
 
-/* Returns where the next goes; count 0: there is none. */
+/* Writes a run, unless count is 0, and returns its end. */
 static uint8_t *
 put_run(uint8_t *at, uint32_t count, uint8_t value)
 {
@@ -213,8 +213,7 @@ hll_init(struct hll *h)
 	h->len = (size_t)(put_run(h->bytes + HLL_HEADER_SIZE, HLL_REGISTERS, 0) - h->bytes);
 }
 
-/* Neighbours of the same value become one run, as far as they fit into one; a few runs from at
- * on. */
+/* Joins neighbouring runs of the same value where they fit into one, for a few runs from at on. */
 static void
 join_runs(struct hll *h, uint8_t *at)
 {

@@ -10,8 +10,8 @@
  *             1vvvvvnn           n + 1 registers are v + 1
  *
  * An element's hash names a register, which keeps the longest run of zero bits seen in the rest of
- * such hashes. Pure functions over bytes; what clients have written into such a string is found
- * out, not trusted.
+ * such hashes. These are pure functions over bytes. A client can write anything into such a string,
+ * so they detect corrupt values.
  */
 #pragma once
 #include <stdbool.h>
@@ -28,10 +28,10 @@
 
 struct hll {
 	size_t len;
-	uint8_t bytes[HLL_SIZE_MAX + 1]; /* a cut run is seen, not read beyond */
+	uint8_t bytes[HLL_SIZE_MAX + 1]; /* one spare byte, for a wide run that is cut */
 };
 
-/* What an element does: register index becomes at least value. */
+/* An element raises the register index to at least value. */
 struct hll_mark {
 	uint16_t index;
 	uint8_t value;
@@ -42,23 +42,24 @@ enum hll_result { HLL_SAME, HLL_CHANGED, HLL_CORRUPT };
 /* Returns whether the value has a HyperLogLog's header and, if dense, the right length. */
 bool hll_is_one(struct span value);
 bool hll_is_sparse(struct span value); /* value must have passed hll_is_one() */
-/* Copies a value that has passed hll_is_one() into h. False: it is too long to be valid. */
+/* Copies a value that has passed hll_is_one() into h. Returns false if it is too long. */
 bool hll_load(struct hll *h, struct span value);
 /* Makes h an empty, sparse HyperLogLog. */
 void hll_init(struct hll *h);
 struct hll_mark hll_mark(struct span element);
 uint8_t hll_dense_get(const uint8_t *registers, uint16_t index);
 void hll_dense_set(uint8_t *registers, uint16_t index, uint8_t value);
-/* A sparse one that would grow beyond sparse_max bytes becomes dense. HLL_CHANGED:
- * the kept count is out of date. */
+/* Adds an element's mark. HLL_CHANGED also invalidates the cached count. A sparse value that would
+ * grow beyond sparse_max bytes becomes dense. */
 enum hll_result hll_add(struct hll *h, struct hll_mark mark, size_t sparse_max);
-/* False: it is corrupt, nothing has changed. */
+/* Converts h to the dense encoding. Returns false, with h unchanged, if it is corrupt. */
 bool hll_make_dense(struct hll *h);
-/* Each register becomes the greater of the two. False: the value is corrupt. */
+/* Raises each register to that of value. Returns false if value is corrupt. */
 bool hll_merge(uint8_t registers[HLL_REGISTERS], struct span value);
 uint64_t hll_estimate(const uint8_t registers[HLL_REGISTERS]);
 
-/* The count that is kept in the header. False: out of date. */
+/* These read, set and invalidate the count that is cached in the header. hll_kept_count() returns
+ * false if it is invalid. */
 bool hll_kept_count(const uint8_t *bytes, uint64_t *count);
 void hll_keep_count(uint8_t *bytes, uint64_t count);
 void hll_spoil_count(uint8_t *bytes);

@@ -1,4 +1,5 @@
-/* app/cmd/values/members.c - collections at keys. */
+/* app/cmd/values/members.c - opens and closes a key's collection, and handles the commands that all
+ * types share. */
 #include "app/cmd/values/hash_fields.h"
 
 #include <string.h>
@@ -68,7 +69,7 @@ members_end(struct members *m, struct resp_writer *w)
 		return true;
 	}
 	if (m->entry != NULL) {
-		keyspace_delete(ks, &m->key, 0); /* at time 0 nothing has expired: it is there */
+		keyspace_delete(ks, &m->key, 0); /* at time 0 it cannot count as expired */
 	} else if (empty) {
 		collection_destroy(members_allocator(m), m->c);
 		return true;
@@ -144,7 +145,7 @@ remove_members(struct server *server, struct call *call, enum value_type type,
 			continue;
 		full = !collection_remove(members_allocator(&m), members_rules(&m), m.c, &at);
 		if (full)
-			server->feed.args = i; /* the names before it are gone */
+			server->feed.args = i; /* replicate only the names before it */
 		removed += !full;
 	}
 	m.changed = (uint64_t)removed;
@@ -162,7 +163,7 @@ struct member_scan {
 	struct span pattern;
 	bool all;
 	enum value_type type;
-	struct collection *timed; /* a hash with fields whose time is over; NULL: there are none */
+	struct collection *timed; /* the hash, if it has expired fields to skip */
 	uint64_t count;           /* that match */
 	struct resp_writer *w;    /* NULL: only count */
 };
@@ -316,7 +317,7 @@ members_feed_pop(const struct members *m, struct span command, struct span key, 
 
 /* ---- drawing ---- */
 
-/* "[count [WITH...]]" */
+/* These are the arguments "[count [WITH...]]". */
 struct random_options {
 	bool counted; /* else one item, not in an array */
 	bool with;
@@ -324,7 +325,7 @@ struct random_options {
 	uint64_t count;
 };
 
-/* False: the error has been written. */
+/* On error it replies and returns false. */
 static bool
 take_random_options(struct call *call, const char *with, struct random_options *o,
 		    struct resp_writer *w)

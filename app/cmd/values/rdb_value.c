@@ -1,4 +1,5 @@
-/* app/cmd/values/rdb_value.c - collections to parts, parts to collections. */
+/* app/cmd/values/rdb_value.c - writes a collection as RDB parts, and builds one from the reader's
+ * events. */
 #include "app/cmd/values/rdb_value.h"
 
 #include <math.h>
@@ -249,7 +250,7 @@ put_score_text(struct rdb_value *v, struct span text)
 	return put_score(v, (double)score);
 }
 
-/* One string of any type: an element, a member, a field or its value, a score as text. */
+/* Stores one string: an element, a member, a field or its value, or a score as text. */
 static enum rdb_value_status
 put_text(struct rdb_value *v, struct span text)
 {
@@ -292,7 +293,7 @@ struct packed_form {
 	bool (*next)(struct span blob, size_t *at, struct packed_entry *out);
 };
 
-/* How the strings of a type are packed; check NULL: they are not. */
+/* Returns how the type's strings are packed; check is NULL if they are not. */
 static struct packed_form
 form_of(const struct rdb_value *v)
 {
@@ -335,7 +336,7 @@ put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob
 		if (status != RDB_VALUE_OK)
 			return status;
 	}
-	return v->has_name ? RDB_VALUE_BAD : RDB_VALUE_OK; /* an odd one */
+	return v->has_name ? RDB_VALUE_BAD : RDB_VALUE_OK; /* a name lacks its value */
 }
 
 static enum rdb_value_status
@@ -388,7 +389,7 @@ rdb_value_take(struct rdb_value *v)
 {
 	struct collection *c = collection_is_void(v->c) ? NULL : v->c;
 	if (c != NULL)
-		v->c = NULL; /* stays */
+		v->c = NULL; /* so that rdb_value_free() leaves it */
 	rdb_value_free(v);
 	return c;
 }

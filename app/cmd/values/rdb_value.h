@@ -6,9 +6,9 @@
  *
  * B1  Collections are written in the plain forms that every version reads (count, then items), and
  *     read in all forms there have been.
- * B3  Times of hash fields are in the value, which then has a type that only Valkey since 9.0
+ * B2  Times of hash fields are in the value, which then has a type that only Valkey since 9.0
  *     reads, or are left out: the caller chooses.
- * B2  What a payload may hold but a collection may not (a name twice, no item at all, a packed blob
+ * B3  What a payload may hold but a collection may not (a name twice, no item at all, a packed blob
  *     that is broken) is refused.
  */
 #pragma once
@@ -24,13 +24,13 @@
 
 enum rdb_value_times { RDB_TIMES_KEPT, RDB_TIMES_LEFT_OUT };
 
-/* enum rdb_type that an entry is written as. */
+/* Returns the enum rdb_type that the entry is written as. */
 uint8_t rdb_value_type(const struct entry *e, enum rdb_value_times times);
 /* Returns an upper bound of the written size. Counting may stop once it exceeds limit. */
 size_t rdb_value_size_max(const struct entry *e, size_t limit);
 
 struct rdb_value_out {
-	const struct entry *entry; /* stays as it is until all is written (keyspace_ref()) */
+	const struct entry *entry; /* must not change until all is written: see keyspace_ref() */
 	const struct collection_rules *rules;
 	uint8_t type; /* enum rdb_type */
 	bool begun;
@@ -52,7 +52,7 @@ rdb_value_out(const struct entry *e, const struct collection_rules *rules,
  */
 bool rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out);
 
-/* Returns the entry's DUMP payload with one reference, the caller's. NULL: no memory. */
+/* Returns the entry's DUMP payload, which the caller releases, or NULL if there is no memory. */
 struct blob *rdb_value_dump(struct allocator *a, const struct entry *e,
 			    const struct collection_rules *rules, enum rdb_value_times times);
 
@@ -70,16 +70,16 @@ struct rdb_value {
 	struct rdb_stream_in stream;
 };
 
-/* Whether values of that type can be read here; strings are not among them: they come as one
- * event. */
+/* Returns whether this enum rdb_type can be read here. Strings cannot: they are one event. */
 bool rdb_value_known(uint8_t type);
-/* False: no memory. */
+/* Begins to read a value of a known type. Returns false if there is no memory. */
 bool rdb_value_begin(struct rdb_value *v, struct allocator *allocator,
 		     const struct collection_rules *rules, uint8_t type);
-/* Every event between RDB_KEY and RDB_VALUE_END, RDB_ROOM and RDB_MORE excepted. */
+/* Pass this every event between RDB_KEY and RDB_VALUE_END, except RDB_ROOM and RDB_MORE. */
 enum rdb_value_status rdb_value_part(struct rdb_value *v, enum rdb_event event,
 				     const struct rdb_item *item);
-/* At RDB_VALUE_END. The collection is the caller's; NULL: it is empty, and may not be (B2). */
+/* Call this at RDB_VALUE_END. It frees v, and returns the collection, which the caller then owns,
+ * or NULL if that is empty and not a stream (B3). */
 struct collection *rdb_value_take(struct rdb_value *v);
-/* May be called at any time, even twice. */
+/* Abandons the value. It may be called at any time, even twice. */
 void rdb_value_free(struct rdb_value *v);

@@ -1,4 +1,4 @@
-/* app/cmd/values/set_options.c - which words go together. */
+/* app/cmd/values/set_options.c - parses the options, and refuses those that exclude each other. */
 #include "app/cmd/values/set_options.h"
 
 #include <strings.h>

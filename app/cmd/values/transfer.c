@@ -26,7 +26,7 @@ enum key_state {
 	KEY_WAITS,
 	KEY_SENT,
 	KEY_ACKNOWLEDGED,
-	KEY_OVER, /* not here, refused by the target, or done with */
+	KEY_OVER, /* absent, refused by the target, or settled */
 };
 
 enum stage { STAGE_AUTH, STAGE_SELECT, STAGE_KEYS, STAGE_END };
@@ -58,7 +58,7 @@ struct transfer {
 	bool refused, no_memory;
 	size_t error_len;
 	char error[ERROR_MAX];
-	size_t size; /* of this */
+	size_t size; /* of this allocation */
 	uint8_t *payload, *scratch;
 	uint8_t states[]; /* enum key_state, order.count; then payload and scratch */
 };
@@ -78,7 +78,7 @@ transfer_end_name(enum transfer_end end)
 	return names[end];
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing ---- */
 
 /* A key is deleted here only after its target has acknowledged it (U1). */
 static void
@@ -166,7 +166,7 @@ transfer_found(const struct transfer *t)
 	return t->found;
 }
 
-/* The stages follow in their order, from the first for each connection. */
+/* The stages follow in order, and start again with each connection. */
 static void
 set_stage(struct transfer *t, enum stage stage)
 {
@@ -287,8 +287,7 @@ lay_out_select(struct transfer *t)
 	close_text(t, 0);
 }
 
-/* A long string's frame: type and length in front of its bytes, version and checksum
- * behind them (proto/rdb/dump.h). */
+/* Writes the type and length that precede a long string in its payload (proto/rdb/dump.h). */
 static size_t
 frame_head(struct transfer *t, uint64_t len, uint8_t at[1 + LENGTH_64_SIZE])
 {
@@ -340,7 +339,7 @@ lay_out_whole(struct transfer *t, const struct entry *e, size_t from)
 	return lay_out_payload(t, (struct span){t->payload, len}, from);
 }
 
-/* Time left, at least 1; 0: it does not expire. */
+/* Returns the key's TTL in ms, at least 1, or 0 if it does not expire. */
 static int64_t
 time_left(const struct transfer *t, const struct entry *e)
 {
@@ -375,7 +374,7 @@ lay_out_restore(struct transfer *t, struct span name, const struct entry *e)
 	close_text(t, from);
 }
 
-/* Prepares the command for the next key that still exists. False: there is none. */
+/* Prepares the command for the next key that still exists. Returns false if there is none. */
 static bool
 lay_out_key(struct transfer *t)
 {
@@ -487,7 +486,7 @@ find_unanswered(struct transfer *t)
 		t->answered_key++;
 }
 
-/* The first error is the reply. */
+/* Keeps the text of the target's first error, for our reply. */
 static void
 keep_error(struct transfer *t, struct span text)
 {

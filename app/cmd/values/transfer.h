@@ -1,7 +1,7 @@
 /* app/cmd/values/transfer.h - the keys of one MIGRATE on their way: what is sent, what the
  * replies mean, what is deleted.
  *
- *     transfer_create()              which of the keys are here; they are held
+ *     transfer_create()              finds which of the keys are here, and locks them
  *                                    (app/store/key_lock.h)
  *     transfer_write()  --> bytes    [AUTH] [SELECT] RESTORE key ttl payload ..., as far as there
  *                                    is room
@@ -17,11 +17,13 @@
  *     later -ASK brings back to life.
  * U3  A key that is deleted meanwhile (expired, evicted, FLUSHALL, slot lost) is passed over if it
  *     has not been sent yet. Otherwise the target has it, as if it had moved first.
- * U4  Memory: names stay where they arrived; a byte, and 16 to 32 of key_lock, for each key; one
+ * U4  Key names are not copied. A transfer needs 17 to 33 bytes for each key, and a buffer for one
  *     payload of TRANSFER_WHOLE_MAX. Longer strings are sent from where they are, piece by piece; a
  *     collection is written out whole before it is sent.
- * When the connection breaks, keys without a reply are kept here: they may be at the target, too,
- * as with Redis. Used by the lcore that has the keys; it knows no connection and no clock.
+ * U5  When the connection breaks, keys without a reply are kept here. As with Redis, they may be at
+ *     the target too.
+ *
+ * Only the lcore that owns the keys uses a transfer. The caller has the connection and the timer.
  */
 #pragma once
 #include <stdbool.h>
@@ -37,7 +39,7 @@ struct transfer;
 #define TRANSFER_WHOLE_MAX  ((size_t)16 * 1024) /* longer values are not compressed */
 #define TRANSFER_DB_UNKNOWN (-1)
 
-struct transfer_order { /* MIGRATE's arguments: spans stay where they are until transfer_free() */
+struct transfer_order { /* MIGRATE's arguments; their bytes must stay until transfer_free() */
 	struct span host, port;
 	int64_t db;
 	uint64_t timeout_ms; /* without progress */
@@ -51,35 +53,35 @@ enum transfer_end {
 	TRANSFER_MOVED,
 	TRANSFER_TARGET_REFUSED, /* it answered with an error */
 	TRANSFER_NOT_CONNECTED,
-	TRANSFER_NOT_WRITTEN, /* closed, or nothing moved for the timeout */
+	TRANSFER_NOT_WRITTEN, /* the connection closed, or sending timed out */
 	TRANSFER_NOT_ANSWERED,
-	TRANSFER_NO_MEMORY,    /* to write a collection out: it stays here */
+	TRANSFER_NO_MEMORY,    /* a collection could not be serialized, and stays here */
 	TRANSFER_ROLE_CHANGED, /* we are a replica now: nothing more may be deleted here */
 	TRANSFER_END_COUNT,
 };
 
 const char *transfer_end_name(enum transfer_end end);
 
-/* NULL: no memory. */
+/* Locks those of the keys that exist, until transfer_free(). Returns NULL without memory. */
 struct transfer *transfer_create(struct server *server, const struct transfer_order *order);
 void transfer_free(struct transfer *t);
 const struct transfer_order *transfer_order(const struct transfer *t);
 /* Returns how many of the keys were found here. */
 uint32_t transfer_found(const struct transfer *t);
 
-/* A connection begins, or is used again: db is what it has selected. What was sent before
- * and not answered is sent again. */
+/* Starts sending on a new or reused connection, which has database db selected, or
+ * TRANSFER_DB_UNKNOWN. Commands that were sent before and not answered are sent again. */
 void transfer_begin(struct transfer *t, int64_t db);
 /* Writes the next bytes to send, at most room, and returns their number; 0: all are sent. */
 size_t transfer_write(struct transfer *t, uint8_t *at, size_t room);
-/* False: the target does not speak RESP, or says more than it was asked. */
+/* Consumes the target's replies. Returns false if they are not RESP, or are too many. */
 bool transfer_read(struct transfer *t, struct span in);
 bool transfer_is_sent(const struct transfer *t);
 bool transfer_is_answered(const struct transfer *t); /* sent, and all answers are here */
 bool transfer_has_answers(const struct transfer *t); /* at least a part of one */
-/* Deletes at most max of what was acknowledged. True: nothing of it is left. */
+/* Deletes at most max acknowledged keys (U1). Returns true if none is left to delete. */
 bool transfer_settle(struct transfer *t, unsigned max);
-/* After all answers: MOVED, TARGET_REFUSED or NO_MEMORY. */
+/* Returns MOVED, TARGET_REFUSED or NO_MEMORY. Call it once all answers are here. */
 enum transfer_end transfer_result(const struct transfer *t);
-/* Writes the reply; w NULL: nobody listens. */
+/* Writes MIGRATE's reply and counts a failure. w is NULL if the client is not to get a reply. */
 void transfer_finish(struct transfer *t, enum transfer_end end, struct resp_writer *w);
