@@ -1,4 +1,4 @@
-/* app/cmd/acl_log.c - see acl_log.h. */
+/* app/cmd/acl_log.c - keeps each member's entries, and merges them for ACL LOG. */
 #include "app/cmd/acl_log.h"
 
 #include <string.h>
@@ -32,7 +32,7 @@ acl_log_clear(struct server *server)
 		drop(server, TAILQ_FIRST(&server->acl_log.entries));
 }
 
-/* Does the newer entry say the same as the older one, within a minute? */
+/* Returns whether the newer entry repeats the older one within a minute. */
 static bool
 is_again(const struct acl_entry *newer, const struct acl_entry *older)
 {
@@ -111,7 +111,7 @@ reply_entry(const struct server *server, const struct acl_entry *e, struct resp_
 	resp_bulk(w, e->client);
 }
 
-/* Takes the newest of all entries that are left. Returns whose it is, NULL after the last one. */
+/* Takes the newest remaining entry of any member. Returns that member, or NULL at the end. */
 static struct server *
 take_newest(const struct server_group *group, struct acl_entry **next, struct acl_entry **entry)
 {
@@ -134,9 +134,8 @@ start_newest(const struct server_group *group, struct acl_entry **next)
 		next[i] = TAILQ_FIRST(&group->members[i]->acl_log.entries);
 }
 
-/* Two lcores may have noted the same: the newer entry takes the older one's count, as if one lcore
- * had seen both. What one lcore would have forgotten by now is dropped. Returns how many entries
- * are left. */
+/* Merges failures that two lcores have logged: the newer entry takes the older one's count. Entries
+ * beyond acllog-max-len are dropped. Returns how many are left. */
 static size_t
 unite(const struct server_group *group)
 {

@@ -1,9 +1,8 @@
 /* app/cmd/acl_log.h - failed authentications, newest first (ACL LOG).
  *
- * Each lcore notes its own clients, at most acllog-max-len; ACL LOG merges them in a barrier, and
- * keeps as many of all.
- * A failure that repeats within a minute is counted, as in Redis, also when two lcores noted it. No
- * memory: nothing is noted.
+ * Each lcore logs its own clients, up to acllog-max-len entries. ACL LOG merges the logs inside a
+ * barrier, and applies that limit to the result. As in Redis, a failure that repeats within a
+ * minute only raises a count, even if two lcores logged it. Without memory nothing is logged.
  */
 #pragma once
 #include <stdbool.h>
@@ -19,9 +18,9 @@ struct resp_writer;
 struct acl_entry {
 	TAILQ_ENTRY(acl_entry) link;
 	uint64_t wall_us, count;
-	size_t size;                       /* in memory */
+	size_t size;                       /* of this allocation */
 	bool multi;                        /* it came in a transaction */
-	struct span command, user, client; /* in bytes */
+	struct span command, user, client; /* these point into bytes */
 	uint8_t bytes[];
 };
 
@@ -35,4 +34,5 @@ void acl_log_init(struct acl_log *log);
 void acl_log_note(struct server *server, const struct call *call, struct span user,
 		  struct span client);
 void acl_log_clear(struct server *server);
+/* Handles ACL LOG [count | RESET]. With several members, call it inside a barrier. */
 void acl_log(struct server *server, struct call *call, struct resp_writer *w);

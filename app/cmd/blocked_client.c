@@ -1,7 +1,7 @@
 /* app/cmd/blocked_client.c - queues at keys, and running a command again when its turn has come.
  *
- * Keys are those of watch.c: what tells WATCH of a change tells us, so no handler has to
- * remember that it makes a key ready.
+ * The queues hang on the watched keys of watch.c, which hears of every change. So no handler has to
+ * signal that a key is ready.
  */
 #include "app/cmd/blocked_client.h"
 
@@ -22,7 +22,7 @@ take_timeout(struct span word, uint64_t *timeout_ms, struct resp_writer *w)
 		return false;
 	}
 	long double ms = ceill(seconds * 1000);
-	if (ms < 0 || ms >= 0x1p63L) { /* as Redis, whose number wraps */
+	if (ms < 0 || ms >= 0x1p63L) { /* as in Redis, where it overflows */
 		resp_error(w, "ERR timeout is negative");
 		return false;
 	}
@@ -51,7 +51,7 @@ blocked_client_ready(const struct call *call)
 	return &t->places[i];
 }
 
-/* False: no memory. A key that is named twice has one place. */
+/* Queues the client at each key, once even if it is named twice. Returns false without memory. */
 static bool
 take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 {
@@ -85,7 +85,7 @@ leave_places(struct blocked_client *t)
 	struct allocator *a = t->server->allocator;
 	for (uint32_t i = 0; i < t->place_count; i++) {
 		struct blocked_client_place *place = &t->places[i];
-		if (place->key == NULL) /* its member has ended */
+		if (place->key == NULL) /* the key's member was destroyed */
 			continue;
 		TAILQ_REMOVE(&place->key->places, place, link);
 		watched_key_close(t->server->group->members[place->member], place->key);
@@ -107,7 +107,7 @@ begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
 	server->stats[t->call->command - command_table].calls--; /* counted when answered */
 	server->blocked++;
 	LIST_INSERT_HEAD(&all->waiting, t, link);
-	if (all->count++ == 0) /* it has stood still while nobody waited */
+	if (all->count++ == 0) /* the wheel was not advanced while it was empty */
 		wheel_advance(&all->alarms, server->now_us);
 	if (timeout_ms > 0)
 		wheel_add(&all->alarms, &t->alarm, server->now_us + timeout_ms * 1000);
@@ -202,7 +202,7 @@ blocked_client_end(struct blocked_client *t, enum unblock_reason reason)
 	} else if (reason == UNBLOCK_NO_KEY && !t->silent) {
 		resp_error(w, "UNBLOCKED the stream key no longer exists");
 	} else if (reason == UNBLOCK_TIMEOUT && !t->silent) {
-		resp_null_array(w); /* whatever the command replies otherwise */
+		resp_null_array(w); /* for every blocking command */
 	}
 	finish(t);
 }
@@ -267,8 +267,8 @@ serve_key(struct server *server, struct server *holder, struct watched_key *k)
 	}
 }
 
-/* k->ready stays set meanwhile: the key stays in memory, and what its own waiters do to it
- * does not make it ready once more. */
+/* Serves the clients at the holder's ready keys. k->ready stays set meanwhile, so that the key is
+ * not freed, and is not made ready again by its own clients' commands. */
 static void
 serve_ready(struct server *server, struct server *holder)
 {
@@ -295,7 +295,7 @@ blocked_clients_serve(struct server *server)
 		more = false;
 		for (unsigned i = 0; i < server->group->count; i++) {
 			struct server *holder = server->group->members[i];
-			if (holder->in_script) /* it serves them itself, later */
+			if (holder->in_script) /* it serves them after its script */
 				continue;
 			more |= !TAILQ_EMPTY(&holder->blocked_clients.ready);
 			serve_ready(server, holder);
@@ -303,7 +303,7 @@ blocked_clients_serve(struct server *server)
 	}
 }
 
-/* ---- time, and what others decide ---- */
+/* ---- timeouts, and waits that others end ---- */
 
 static void
 end_moved(struct server *server)
@@ -324,7 +324,7 @@ blocked_clients_tick(struct server *server, bool slots)
 	struct wheel_node *node;
 	if (all->count == 0)
 		return;
-	serve_ready(server, server); /* keys whose time was over */
+	serve_ready(server, server); /* keys that expiry has made ready */
 	while ((node = wheel_advance(&all->alarms, server->now_us)) != NULL) {
 		struct blocked_client *t =
 			(struct blocked_client *)((char *)node -

@@ -1,24 +1,23 @@
 /* app/cmd/blocked_client.h - clients that wait for a key: BLPOP, XREAD and their like.
  *
- *     handler finds nothing --blocked_client_wait()-->
- *         waits at each of its keys, behind those who came before
- *     a write to such a key (watch.h) --> the key is ready
- *         --blocked_clients_serve(), after that command or transaction--> the command runs again
- *     timeout, CLIENT UNBLOCK, a change of role, a slot that left, the end of the client
- *         --blocked_client_end()--> the reply says why
- *     either way --blocked_clients_answered()-->
- *         the caller of blocked_client_give() sends the reply
+ *     the handler finds nothing  --> blocked_client_wait()    queues the client at each key
+ *     a write to such a key      --> blocked_clients_serve()  runs the command again, after the
+ *                                                             writing command or transaction
+ *     timeout, CLIENT UNBLOCK,   --> blocked_client_end()     writes the reply that says why
+ *     role change, disconnect
+ *     in either case             --> blocked_clients_answered(), and the owner sends the reply
  *
  * B1  Clients are served in the order in which they began to wait for a key; of several keys, the
  *     one that was written first counts. Nothing polls.
- * B2  A blocked client belongs to the member that ran its call, and only that one serves and ends
- *     it: from outside this is done inside a barrier.
- * B3  One whose keys are several members' (outside cluster mode) is served inside a barrier, which
- *     a write to such a key asks for. Until then others may take what was written: as if the client
- *     had come after them.
+ * B2  A blocked client belongs to the member that ran its call. Another member may serve or end it
+ *     only inside a barrier.
+ * B3  A client whose keys belong to several members (outside cluster mode) is served inside a
+ *     barrier, which a write to such a key asks for. Until then others may take what was written,
+ *     as if the client had come after them.
  * B4  A client that has disconnected gets nothing: the element goes to the next client, or stays in
  *     the key. Its lcore sets left at once, and ends the blocked client in the next barrier.
- * While no client waits, a command pays one branch, and a write nothing.
+ *
+ * While no client waits, the cost is one branch per command.
  */
 #pragma once
 #include <stdatomic.h>
@@ -41,14 +40,14 @@ struct watched_key;
 struct blocked_client_place { /* in the queue of one key */
 	TAILQ_ENTRY(blocked_client_place) link;
 	struct blocked_client *blocked_client;
-	struct watched_key *key; /* NULL: its member has ended */
-	uint32_t argument;       /* that names the key */
-	uint8_t member;          /* whose key it is */
+	struct watched_key *key; /* NULL: the key's member was destroyed */
+	uint32_t argument;       /* the key's index in argv */
+	uint8_t member;          /* the key's owner */
 	struct stream_id after;  /* XREAD: it waits for an entry above this ID */
 };
 
-/* Whether a changed key has something for the client that waits at that place. The entry has the
- * type that the client waits for. */
+/* Returns whether a changed key has something for the client at that place. The entry has the type
+ * that the client waits for. */
 typedef bool (*blocked_client_look)(const struct server *server,
 				    const struct blocked_client_place *place,
 				    const struct entry *entry);
@@ -61,7 +60,7 @@ struct blocked_client {
 	struct server *server;               /* B2 */
 	struct blocked_client_place *places; /* server's memory */
 	uint32_t place_count, place_max;
-	uint32_t ready; /* the argument that names the key to be served; 0: all are tried */
+	uint32_t ready; /* index in argv of the key to be served; 0: all are tried */
 	enum value_type type;
 	blocked_client_look look;
 	bool needs_keys;
@@ -75,7 +74,7 @@ TAILQ_HEAD(ready_list, watched_key);
 
 /* The blocked clients of one server. */
 struct blocked_clients {
-	uint64_t count; /* that wait */
+	uint64_t count; /* clients that wait */
 	struct blocked_client_list waiting;
 	/* These have timed out, and need a barrier to get their reply. */
 	struct blocked_client_list late;
@@ -97,33 +96,32 @@ enum unblock_reason {
 	UNBLOCK_COMMAND, /* CLIENT UNBLOCK ERROR */
 	UNBLOCK_ROLE,    /* we are a replica now; the connection is closed */
 	UNBLOCK_GONE,    /* the client has disconnected */
-	UNBLOCK_NO_KEY,  /* a key was deleted or has another type now, and needs_keys is set */
+	UNBLOCK_NO_KEY,  /* a key was deleted or changed its type, and needs_keys is set */
 };
 
-/* What a handler would wait for. */
+/* This describes what a handler waits for. */
 struct blocked_client_keys {
-	uint32_t first, count; /* arguments */
+	uint32_t first, count; /* the keys are argv[first] and those that follow */
 	enum value_type type;
 	uint64_t timeout_ms;      /* 0: none */
 	blocked_client_look look; /* NULL: any value of that type will do */
 	bool needs_keys;          /* it ends with UNBLOCK_NO_KEY when one of them is deleted */
 };
 
-/* Parses a timeout in seconds, with a fraction. False: the error has been written. */
+/* Parses a timeout in seconds, with a fraction. On error it replies and returns false. */
 bool take_timeout(struct span word, uint64_t *timeout_ms, struct resp_writer *w);
 /* Narrows keys to those that the handler should try in this run of the call. */
 void blocked_client_narrow(const struct call *call, struct blocked_client_keys *keys);
 /* Returns the place of the ready key if the call runs again, NULL in its first run. */
 const struct blocked_client_place *blocked_client_ready(const struct call *call);
-/*
- * Blocks the client of a call that found nothing; the handler then writes no reply. Returns false
- * if the call may not block, as in a transaction: the handler replies null.
- */
+/* Blocks the client of a call that found nothing, or replies -OOM, and returns true. Returns false
+ * if the call may not block, as in a transaction: the handler then replies null. */
 bool blocked_client_wait(struct server *server, struct call *call,
 			 const struct blocked_client_keys *keys, struct resp_writer *w);
 
 void blocked_clients_init(struct server *server);
-/* At the end of the server: no replies are sent. The blocked clients' memory is their owner's. */
+/* Drops all blocked clients without a reply when the server is destroyed. The structs themselves
+ * belong to the callers of blocked_client_give(). */
 void blocked_clients_free(struct server *server);
 /*
  * Lets a call block. Call it before call_execute(); afterwards blocked_client->waits tells whether
@@ -133,6 +131,7 @@ void blocked_client_give(struct blocked_client *blocked_client, struct call *cal
 			 struct resp_writer *writer);
 /* Serves the clients whose keys a command made ready; inside a barrier, those of all members. */
 void blocked_clients_serve(struct server *server);
+/* Ends a wait, writes the reply for that reason, and lists the client as answered. */
 void blocked_client_end(struct blocked_client *blocked_client, enum unblock_reason reason);
 /*
  * Unblocks a client of any member. With several members, call it inside a barrier. Returns false if
@@ -146,14 +145,15 @@ bool blocked_clients_unblock(struct server *server, uint64_t session_id,
  */
 void blocked_clients_drop(struct server *server,
 			  bool (*belongs)(const struct session *, const void *), const void *owner);
+/* Ends the waits of all members' clients. With several members, call it inside a barrier. */
 void blocked_clients_end_all(struct server *server, enum unblock_reason reason);
-/* Ends blocked clients whose timeout has passed; with slots also those whose slot is not served
- * here any more. */
+/* Ends the waits that have timed out. If slots is true, it also redirects clients whose slot is no
+ * longer served here. */
 void blocked_clients_tick(struct server *server, bool slots);
 /* Returns when a timeout may be due next, in monotonic us; UINT64_MAX if none is set. */
 uint64_t blocked_clients_next_at(const struct server *server);
 bool blocked_clients_want_barrier(const struct server *server);
 /* Does the work for which blocked_clients_want_barrier() asked. Call it inside the barrier. */
 void blocked_clients_act(struct server *server);
-/* Returns one that has its reply, taken off all lists; NULL: none. */
+/* Removes and returns a client whose reply has been written, or NULL. */
 struct blocked_client *blocked_clients_answered(struct server *server);

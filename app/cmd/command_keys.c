@@ -1,5 +1,5 @@
-/* app/cmd/command_keys.c - where a call's keys are: by its row, or, of commands that have no fixed
- * place for them, by its arguments. */
+/* app/cmd/command_keys.c - finds a call's keys: from its row if their places are fixed, else from
+ * its arguments. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -86,7 +86,7 @@ command_keys(const struct command *c, const struct span *argv, uint32_t argc, st
 	return true;
 }
 
-/* SET with GET reads, too. */
+/* SET with the option GET also reads the key. */
 unsigned
 set_key_flags(const struct span *argv, uint32_t argc)
 {

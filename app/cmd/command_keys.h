@@ -10,8 +10,8 @@
 struct call;
 struct command;
 
-/* Where a call's keys lie among its arguments: at first, then, unless next is 0,
- * at next, next + step ... last. */
+/* A call's first key is argv[first]. Unless next is 0, the others are at next, next + step and so
+ * on up to last. */
 struct call_keys {
 	uint32_t first, next, last, step;
 };
@@ -33,22 +33,22 @@ call_keys_at(const struct call_keys *k, uint32_t i)
 bool command_keys(const struct command *c, const struct span *argv, uint32_t argc,
 		  struct call_keys *out);
 
-/* find_keys() of rows: NUMKEYS KEY ...; the same behind a timeout; the same behind a destination;
- * NUMKEYS KEY VALUE ... */
+/* These are values of a row's find_keys. In order, they handle NUMKEYS KEY ...; the same after a
+ * timeout or script; the same after a destination; and NUMKEYS KEY VALUE ... */
 bool counted_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool counted_keys_late(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool counted_keys_to(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool counted_pairs(const struct span *argv, uint32_t argc, struct call_keys *out);
-/* [GROUP GROUP CONSUMER | COUNT n | BLOCK ms | NOACK] ... STREAMS KEY ... ID ... */
+/* These find the keys of XREAD and XREADGROUP, MIGRATE, GEORADIUS, and SORT. */
 bool stream_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool migrate_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool georadius_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 bool sort_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 /* Finds the sorted key only: patterns may lead to other keys, which no argument names. */
 bool sort_ro_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
-/* SORT with patterns: it reads keys that its arguments do not name. */
+/* Returns whether a SORT has patterns, and so reads keys that its arguments do not name. */
 bool sort_looks_around(const struct call *call);
 
-/* key_flags() of rows: enum key_flag. */
+/* These are values of a row's key_flags. They return bits of enum key_flag. */
 unsigned set_key_flags(const struct span *argv, uint32_t argc);
 unsigned bitfield_key_flags(const struct span *argv, uint32_t argc);

@@ -18,7 +18,7 @@ struct resp_writer;
 struct script_start; /* app/cmd/scripts/scripting.h */
 struct server;
 
-/* Redis's, shown by COMMAND. */
+/* These are Redis's command flags, which COMMAND shows. */
 enum command_flag {
 	COMMAND_WRITE = 1,
 	COMMAND_READONLY = 2,
@@ -38,16 +38,15 @@ enum command_flag {
 	COMMAND_SKIP_SLOWLOG = 32768,
 	COMMAND_SKIP_MONITOR = 65536,
 	COMMAND_NO_MANDATORY_KEYS = 131072,
-	COMMAND_MAY_REPLICATE =
-		262144, /* not shown: replicas may hear of it, though it is no write */
+	COMMAND_MAY_REPLICATE = 262144, /* no write, but it may be replicated; not shown */
 };
 
-/* How this server treats it. */
+/* These flags are our own. */
 enum command_trait {
 	/* It has subcommands, whose rows add flags to those here: subcommand.h. */
 	TRAIT_CONTAINER = 1,
 	TRAIT_STANDS_ALONE = 2, /* call_stands_alone() */
-	/* Inside MULTI its handler refuses wrong words when they are queued (call->queues). */
+	/* Inside MULTI its handler checks the arguments as they are queued (call->queues). */
 	TRAIT_CHECKS_WORDS = 4,
 	TRAIT_RUNS_QUEUE = 8,     /* EXEC */
 	TRAIT_AT_ONCE = 16,       /* inside MULTI it runs instead of being queued */
@@ -55,7 +54,7 @@ enum command_trait {
 	TRAIT_RESETS = 64,        /* RESET: it ends the session's subscriptions */
 	TRAIT_READS = 128,        /* a write that reads: a missing key is "keymiss" */
 	TRAIT_READS_BY_GET = 256, /* the same, if GET is among its words */
-	/* Its last key holds something new, whatever was there: event "new". */
+	/* It replaces the value of its last key, which always gives the event "new". */
 	TRAIT_REPLACES = 512,
 	/* A replica may send it from an address that bind does not serve. */
 	TRAIT_FROM_REPLICA = 1024,
@@ -65,64 +64,65 @@ enum command_trait {
 	TRAIT_ENDS_SILENCE = 16384, /* it is answered after CLIENT REPLY OFF */
 	TRAIT_PICKS_DATABASE = 32768,
 	TRAIT_HAS_LIBRARIES = 65536, /* it changes data that is not under a key */
-	TRAIT_ENDS_SCRIPTS = 262144, /* SHUTDOWN: with NOSAVE; without, it is refused */
+	TRAIT_ENDS_SCRIPTS = 262144, /* SHUTDOWN: only NOSAVE ends a busy script */
 	TRAIT_RUNS_SCRIPT = 131072,  /* its flags are also the script's: call->script_flags */
-	TRAIT_BRIEF = 524288,        /* it takes a moment, whatever its key holds: timing.h */
+	TRAIT_BRIEF = 524288,        /* fast whatever its key holds: timing.h T2 */
 	/* Its arguments bound its work, though it is not fast or brief: command_is_short(). */
 	TRAIT_SHORT = 1048576,
-	TRAIT_SIZED = 2097152, /* it is as short, if its key holds only a few items */
+	TRAIT_SIZED = 2097152, /* as TRAIT_SHORT, if its key holds only a few items */
 };
 
 /* Which lcores take part in a command (ARCHITECTURE.md). */
 enum command_scope {
+	/* These two run on the lcore of their keys, or without keys on that of the connection. */
 	SCOPE_CONN,
 	SCOPE_SLOT,
 	SCOPE_GATHER,   /* every lcore is asked, one after another: gather.h */
 	SCOPE_FANOUT,   /* as GATHER, for keys; SESSION_ONE_LCORE asks one lcore */
-	SCOPE_BARRIER,  /* if there are several data lcores; the next ones always: */
-	SCOPE_STILL,    /* a barrier, where its client can be made to wait */
+	SCOPE_BARRIER,  /* a barrier, if there are several data lcores */
+	SCOPE_STILL,    /* a barrier even with one, so that its client can be made to wait */
 	SCOPE_REPLICAS, /* answered when replicas have acknowledged enough */
 	SCOPE_MIGRATE,  /* the lcore of its keys, and answered when the target answers */
-	SCOPE_SCAN,     /* the lcore that its cursor has reached */
+	SCOPE_SCAN,     /* SCAN: the lcore that its cursor has reached */
 	SCOPE_CLUSTER,  /* by subcommand: any lcore, a slot's, or control */
 	SCOPE_FILE,     /* control, which has a helper thread for the disk */
-	SCOPE_SCRIPT,   /* its keys', or a barrier if the script has needed that before */
-	SCOPE_WORDS,    /* one of these, by its words: scope_of() */
+	SCOPE_SCRIPT,   /* the lcore of its keys, or a barrier if the script needed one before */
+	SCOPE_WORDS,    /* one of the above, chosen from the arguments by scope_of() */
 };
 
-/* What replicas get, if it has changed a key (feed.c). */
+/* This says what replicas get if the command has changed a key (feed.c). */
 enum command_effect {
 	EFFECT_NONE,  /* it writes nothing */
-	EFFECT_INNER, /* that of the commands which it runs: EXEC, EVAL */
+	EFFECT_INNER, /* the effects of the commands that it runs: EXEC, EVAL */
 	EFFECT_SAME,  /* the command as it came */
-	/* What became of its first key's expiry: PEXPIREAT, PERSIST or DEL. */
+	/* Replicas get PEXPIREAT, PERSIST or DEL, by what became of the first key. */
 	EFFECT_TIME,
-	/* What became of its first key, a string: SET with its time, or DEL. */
+	/* Replicas get SET with the first key's value and expiry, or DEL if it is gone. */
 	EFFECT_STRING,
 	EFFECT_SET, /* EFFECT_STRING if it has options, else as it came */
-	/* Its handler says it by feed_instead() and its like; else as it came. */
+	/* The handler may call feed_instead() and its like; otherwise as EFFECT_SAME. */
 	EFFECT_HANDLER,
 	EFFECT_LATER, /* fed when it happens: MIGRATE (transfer.h) */
 };
 
-/* Which keyspace events it makes of a key that it has changed (notify.c). */
+/* This says which keyspace events a changed key gets (notify.c). */
 enum event_form {
 	EVENT_NONE,    /* it writes nothing */
-	EVENT_SILENT,  /* Redis tells nothing of it */
+	EVENT_SILENT,  /* it writes, but Redis has no event for it */
 	EVENT_HANDLER, /* those that its handler names by notify_done(), and "del" */
 	EVENT_NAMED,   /* the row's event, and "del" if the key has gone */
 	EVENT_STORED,  /* the same, but an empty result is "del" alone */
 	EVENT_TIMED,   /* the row's event, then "expire" */
 	EVENT_OPTIONS, /* the same, if an option gives a time */
 	EVENT_SCORED,  /* ZADD: "zincr" with INCR */
-	EVENT_POPPED,  /* LMPOP and its like: by the end that is named */
+	EVENT_POPPED,  /* LMPOP and its like: the event of the end that is named */
 	EVENT_LEFT,    /* "del", "persist" or "expire", by what became of the key */
 	EVENT_RENAMED,
 	EVENT_MOVED,        /* from one list to another */
 	EVENT_MOVED_MEMBER, /* from one set to another */
 };
 
-/* What a command does to a key; and whether arguments change that. */
+/* These are the flags of Redis's key specifications: what a command does to a key. */
 enum key_flag {
 	KEY_RO = 1,
 	KEY_RW = 2,
@@ -132,43 +132,45 @@ enum key_flag {
 	KEY_UPDATE = 32,
 	KEY_INSERT = 64,
 	KEY_DELETE = 128,
-	KEY_VARIABLE = 256,   /* key_flags() tells it */
-	KEY_INCOMPLETE = 512, /* not all of the keys that may be there */
-	KEY_NOT = 1024,       /* a channel: it only says whose slot is meant */
+	KEY_VARIABLE = 256,   /* it depends on the arguments: see key_flags() */
+	KEY_INCOMPLETE = 512, /* the specification may miss some keys */
+	KEY_NOT = 1024,       /* a shard channel, which only selects the slot */
 };
 
 #define KEY_SPECS_MAX 3
 
 enum key_find {
 	KEY_FIND_RANGE,
-	KEY_FIND_COUNTED, /* first is their number, they follow it; step: of them, 0 is 1 */
+	KEY_FIND_COUNTED, /* argv[first] is their number, and they follow; step 0 means 1 */
 	KEY_FIND_UNKNOWN, /* anywhere */
 };
 
 struct key_spec {
-	uint16_t flags;           /* 0: no more */
-	int8_t first, last, step; /* last: from first on; negative: from the end */
+	uint16_t flags;           /* enum key_flag; 0 ends the list */
+	int8_t first, last, step; /* last counts from first, or from the end if negative */
 	uint8_t find;             /* enum key_find */
-	/* The keys follow it; first: where its search begins. NULL: first is theirs. */
+	/* The keys follow this word, whose search begins at first. If NULL, they begin at first. */
 	const char *keyword;
-	/* Only the first part of the range, one of so many, holds keys. 0: all of it does. */
+	/* Only the first 1/limit of the range holds keys; with 0, all of it does. */
 	uint8_t limit;
 };
 
 struct command {
 	_Alignas(64) const char *name; /* lower case */
 	void (*run)(struct server *server, struct call *call, struct resp_writer *w);
-	int16_t arity; /* with the name; negative: at least */
+	int16_t arity; /* counts the name; -n means at least n */
 	uint32_t flags;
 	uint8_t scope, effect, event_form;
-	/* Where its keys are, if that does not depend on its arguments. 0: it has none. */
+	/* These locate the keys if their places are fixed. first_key 0 means that they are not, or
+	 * that there are none. */
 	int8_t first_key, last_key, key_step;
 	uint32_t traits;
 	uint32_t event_class; /* enum notify_class */
 	const char *event;
-	/* Where its keys are, by its arguments. NULL: as first_key says. */
+	/* Locates the keys by the arguments. If it is NULL, first_key applies. */
 	bool (*find_keys)(const struct span *argv, uint32_t argc, struct call_keys *out);
-	/* Finds the script, for TRAIT_RUNS_SCRIPT. False: unknown, but its flags may be set. */
+	/* Finds the script, for TRAIT_RUNS_SCRIPT. Returns false for an unknown one, but may set
+	 * its flags even then. */
 	bool (*find_script)(const struct server *server, const struct call *call,
 			    struct script_start *out);
 	/* Chooses the scope of a SCOPE_WORDS command from its arguments. */
@@ -176,7 +178,7 @@ struct command {
 	const struct gather *gather; /* of SCOPE_GATHER and SCOPE_FANOUT */
 
 	/* The remaining fields are read only by COMMAND, MONITOR and SLOWLOG. */
-	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: no word is */
+	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: nothing is secret */
 	unsigned (*key_flags)(const struct span *argv, uint32_t argc); /* of KEY_VARIABLE */
 	struct key_spec specs[KEY_SPECS_MAX];
 	const char *since, *group;

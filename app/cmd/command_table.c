@@ -48,7 +48,8 @@
 /* clang-format off */
 #define SPECS(...)            .specs = {__VA_ARGS__}
 #define KEYS_AT(first, last, step) .first_key = (first), .last_key = (last), .key_step = (step)
-/* One key; all words are keys; KEY VALUE ...; FROM TO; KEY ... TIMEOUT; DESTINATION SOURCE ... */
+/* The arguments of these are, in order: KEY; KEY ...; KEY VALUE ...; FROM TO; KEY ... TIMEOUT;
+ * DESTINATION SOURCE ... does holds bits of enum key_flag. */
 #define KEY(does)             KEYS_AT(1, 1, 1), SPECS({does, 1, 0, 1})
 #define KEYS(does)            KEYS_AT(1, -1, 1), SPECS({does, 1, -1, 1})
 #define PAIRS(does)           KEYS_AT(1, -1, 2), SPECS({does, 1, -1, 2})
@@ -60,7 +61,7 @@
 #define COUNTED(at, does) \
 	.find_keys = (at) == 1 ? counted_keys : counted_keys_late, \
 	SPECS({does, at, .find = KEY_FIND_COUNTED})
-/* STREAMS KEY ... ID ...; from: where that word may stand first */
+/* The arguments are STREAMS KEY ... ID ..., and STREAMS is at index from or later. */
 #define STREAM_KEYS(from) \
 	.find_keys = stream_keys, \
 	SPECS({RO | ACCESS, from, -1, 1, .keyword = "STREAMS", .limit = 2})

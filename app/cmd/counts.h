@@ -1,5 +1,4 @@
-/* app/cmd/counts.h - what a server counts by command and by error, and what it
- * had counted a second ago. */
+/* app/cmd/counts.h - a server's statistics by command and by error code, and samples for rates. */
 #pragma once
 #include <stdint.h>
 
@@ -8,7 +7,7 @@
 struct command_stats {
 	uint64_t calls, ticks, failed, rejected;
 };
-#define ERROR_CODES_MAX 24u /* different ones; further ones are counted in all only */
+#define ERROR_CODES_MAX 24u /* further codes count only in the total */
 #define ERROR_CODE_MAX  24u
 
 struct error_stats {

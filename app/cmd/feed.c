@@ -1,8 +1,8 @@
 /* app/cmd/feed.c - commands and their effects as RESP arrays.
  *
- * Effects are read off the key after the command ran, not told by each handler: a key that is
- * gone is DEL, a key whose time changed PEXPIREAT or PERSIST, a string SET with its time. So a
- * handler cannot forget an option.
+ * Effects are derived from the key after the command has run: DEL if it is gone, PEXPIREAT or
+ * PERSIST if its expiry changed, SET with the expiry for a string. So a handler cannot forget an
+ * option.
  */
 #include "app/cmd/feed.h"
 
@@ -177,7 +177,7 @@ feed_end(struct server *server, struct feed_mark mark)
 	size_t begin = mark.len + sizeof(FED_MULTI) - 1;
 	if (--f->nested > 0)
 		return;
-	if (f->commands == mark.commands) /* nobody listens, or there was no memory */
+	if (f->commands == mark.commands) /* the feed is off, or had no memory */
 		return;
 	uint64_t inside = f->commands - mark.commands - 1;
 	if (inside > 1) {

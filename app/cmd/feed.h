@@ -1,15 +1,16 @@
-/* app/cmd/feed.h - what a lcore's commands changed, as commands that a replica can apply: collected
- * in a turn, then put into the stream.
+/* app/cmd/feed.h - collects the commands that replicas must apply for one lcore's writes. At the
+ * end of each turn they go into the replication stream.
  *
- *     call_execute() --changed something?--> feed_call()    the command itself, or, where time or
- *                                                           chance had a part, its effect
- *     keyspace       --expired?-----------> feed_delete()   before the command it makes room for
- *     owner          --end of turn--------> feed_take()     all of it, in order
+ *     a call changed a key --> feed_call()    the command, or its outcome if that depends on
+ *                                             time or chance
+ *     a key expired        --> feed_delete()  DEL, before the command that found it expired
+ *     the turn ends        --> feed_take()    all of it, in order
  *
- * F1  What is fed, applied in order to what was there before, gives what is there now: at any other
- *     time, on any other node.
- * Off where it is not needed: on a primary that has had no replica, and so has no backlog, and on
- * any replica, whose stream is its primary's, byte for byte.
+ * F1  Applying the feed in order to the previous data gives the present data, at any later time and
+ *     on any node.
+ *
+ * The feed is off on a primary that has never had a replica, and on any replica, which passes on
+ * its primary's stream byte for byte.
  */
 #pragma once
 #include <stdbool.h>
@@ -23,8 +24,8 @@ struct call;
 
 struct feed {
 	bool on;
-	bool failed; /* no memory: the history has a hole, replicas must begin anew */
-	bool told;   /* the command that runs has fed its effect itself */
+	bool failed; /* memory ran out and a write was lost: replicas need a full sync */
+	bool told;   /* the running command's handler has fed its own effect */
 	/*
 	 * How many arguments of the running command took effect; 0: all. MSET may run out of memory
 	 * halfway.
@@ -38,7 +39,7 @@ struct feed {
 	size_t taken;      /* bytes that feed_take() has given out in the middle of one */
 };
 
-/* Where a transaction began. */
+/* This records where a transaction began in the feed. */
 struct feed_mark {
 	size_t len;
 	uint64_t commands;
@@ -46,8 +47,8 @@ struct feed_mark {
 
 /* Feeds the effect of a call that has run and changed a key. */
 void feed_call(struct server *server, const struct call *call);
-/* A key of this member's has expired, or was evicted. Inside a barrier the member that acts feeds
- * the deletion, in front of what the call does to that key. */
+/* Feeds the deletion of this member's key, which expired or was evicted. Inside a barrier it goes
+ * into the acting member's feed, before the effect of the running call. */
 void feed_delete(struct server *server, struct span key);
 /*
  * Appends a copy of a command to the feed, unless the feed is off. If there is no memory,
@@ -64,17 +65,17 @@ void feed_joined(struct server *server, const struct span *head, uint32_t head_c
 		 const struct span *tail, uint32_t tail_count);
 /* As feed_instead(), for a command built word by word. Nothing is fed if no word is added. */
 struct feed_words {
-	size_t at;      /* where the command begins, its header still to come */
+	size_t at;      /* where the command begins; its header is inserted at the end */
 	uint32_t count; /* words so far */
-	uint32_t first; /* of them came with the command */
+	uint32_t first; /* how many of them feed_words_begin() was given */
 };
 struct feed_words feed_words_begin(struct server *server, const struct span *argv, uint32_t argc);
 void feed_words_add(struct server *server, struct feed_words *words, struct span word);
 void feed_words_end(struct server *server, const struct feed_words *words);
 /* Frees the memory that a large write left in the feed. It is called periodically. */
 void feed_shrink(struct server *server);
-/* What is fed between them becomes one MULTI ... EXEC, if it is more than one command; pairs inside
- * others add nothing. */
+/* Several commands fed between these two are wrapped in MULTI and EXEC. The pairs may nest; only
+ * the outermost counts. */
 struct feed_mark feed_begin(struct server *server);
 void feed_end(struct server *server, struct feed_mark mark);
 /* Discards what was fed since mark. Call it between feed_begin() and feed_end(). */

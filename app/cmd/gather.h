@@ -21,9 +21,9 @@ struct resp_writer;
 struct server;
 
 struct gathered {
-	/* What a share writes. It comes before what members with higher numbers have written. */
+	/* A share writes here. Its output precedes that of members with higher numbers. */
 	struct resp_writer *w;
-	bool replaces;         /* set by a share: what others have written before it is dropped */
+	bool replaces;         /* set by a share to drop what earlier shares have written */
 	bool in_doubt;         /* Z3; set by each share, the last one decides */
 	bool failed;           /* some share had no memory for what it writes */
 	uint64_t bytes, count; /* written so far; keys, as the shares count them */
@@ -35,9 +35,9 @@ struct gathered {
 	void (*append)(struct gathered *g, struct resp_writer *w);
 };
 
-/* A command's part in this; the column gather of its row. */
+/* This is the field gather of a command's row. share() runs once on each member. */
 struct gather {
-	/* Returns sums_size. NULL: the command has no sums. */
+	/* Returns the size of gathered.sums. It is NULL for a command without sums. */
 	size_t (*size)(const struct server *server, const struct call *call);
 	void (*share)(struct server *member, const struct call *call, struct gathered *g);
 };

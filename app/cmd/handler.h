@@ -1,5 +1,5 @@
-/* app/cmd/handler.h - what handlers share: words taken, keys found, common replies. Part of
- * command.h, which they include. */
+/* app/cmd/handler.h - helpers for command handlers: parsing arguments, finding keys, common
+ * replies. Handlers get it through command.h. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,44 +26,46 @@ struct server;
  * byte ends it.
  */
 bool take_cursor(struct span word, uint64_t *cursor);
-bool span_is(struct span word, const char *text); /* without case; text in lower case */
-/* False: the error has been written. */
+bool span_is(struct span word, const char *text); /* ignores case; text must be lower case */
+/* Parses a 64-bit integer. On error it replies and returns false. */
 bool take_integer(struct span word, int64_t *value, struct resp_writer *w);
-struct entry *find_key(struct server *server, struct span name); /* notes no access */
-/* The same after a command, to derive its events and what replicas get: a key whose expiry lies in
- * the past, as SET may set it, still counts. */
+/* Returns the key's entry, valid until the next write, or NULL. It counts no hit or miss, and
+ * records no access. */
+struct entry *find_key(struct server *server, struct span name);
+/* Does the same after a command, to derive its events and what replicas get. It also finds a key
+ * whose expiry lies in the past, as SET may leave it. */
 struct entry *find_key_as_left(struct server *server, struct span name);
 /* Counts a keyspace hit, or a miss if e is NULL. */
 void count_look(struct server *server, const struct entry *e, struct span key);
-/* Both count a hit or a miss (NULL). Only find_first_key() notes the access for eviction. */
+/* These return the entry of the call's first key, or NULL, and count a hit or a miss. Only
+ * find_first_key() records the access for eviction. */
 struct entry *find_first_key(struct server *server, struct call *call);
 struct entry *peek_first_key(struct server *server, struct call *call);
 /* Returns true if e is NULL or has that type. Otherwise it writes the error. */
 bool check_type(const struct entry *e, enum value_type type, struct resp_writer *w);
+/* Replies with a string entry's value, or with null if e is NULL. */
 void reply_value(struct server *server, const struct entry *e, struct resp_writer *w);
 /* Replies with a blob of this server or, inside a barrier, of any member. */
 void reply_blob(struct server *server, struct blob *blob, struct resp_writer *w);
 const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */
 void reply_out_of_memory(struct resp_writer *w);
-/* "wrong number of arguments for 'x' command", "unknown subcommand" as Redis 7.0. */
+/* These write Redis 7.0's errors for a wrong arity and for bad subcommands. */
 void reply_wrong_arity(struct resp_writer *w, const char *name);
 void reply_unknown_subcommand(struct resp_writer *w, struct call *call);
 void reply_subcommand_syntax(struct resp_writer *w, struct call *call);
-enum expiry_form {
-	EXPIRY_SECONDS = 1,
-	EXPIRY_ABSOLUTE = 2
-}; /* flags; else milliseconds from now */
-/* Converts an argument of that form to Unix ms. False: the error has been written. */
+/* These are flags; 0 means milliseconds from now. */
+enum expiry_form { EXPIRY_SECONDS = 1, EXPIRY_ABSOLUTE = 2 };
+/* Converts an argument of that form to Unix ms. On error it replies and returns false. */
 bool take_expiry(struct server *server, const struct call *call, struct span word, unsigned form,
 		 uint64_t *expire_ms, struct resp_writer *w);
 
-/* One subcommand of a container (CLIENT, CONFIG ...): arity counts both names, negative: at
- * least. */
+/* A subcommand of CLIENT, CONFIG and so on. arity counts both names; -n means at least n. */
 struct subcommand {
 	const char *name; /* lower case */
 	void (*run)(struct server *server, struct call *call, struct resp_writer *w);
 	int16_t arity;
 };
-/* Runs the one that argv[1] names, checks its arity, and answers HELP from the table. */
+/* Checks the arity of the subcommand in argv[1] and runs it, unless the call is only being queued
+ * by MULTI. It answers HELP from the table. */
 void run_subcommand(const struct subcommand *table, size_t count, struct server *server,
 		    struct call *call, struct resp_writer *w);

@@ -1,5 +1,4 @@
-/* app/cmd/handlers.h - what runs a command, by file: a line here for each handler that
- * a row of command_table.c names. */
+/* app/cmd/handlers.h - declares the handlers that rows of command_table.c name, grouped by file. */
 #pragma once
 #include "app/cmd/handlers_values.h"
 
@@ -71,7 +70,7 @@ HANDLER(flushall);
 HANDLER(flushdb);
 /* cmd_memory.c */
 HANDLER(memory);
-/* cmd_server.c */
+/* cmd_server.c; FAILOVER is in cmd_replication.c */
 HANDLER(config);
 HANDLER(time);
 HANDLER(shutdown);
@@ -94,6 +93,6 @@ HANDLER(eval);
 HANDLER(evalsha);
 HANDLER(fcall);
 HANDLER(script);
-/* slowlog.c */
+/* slowlog.c, latency.c */
 HANDLER(slowlog);
 HANDLER(latency);

@@ -1,5 +1,5 @@
-/* app/cmd/handlers_values.h - what runs the commands of strings and
- * collections, by file: see handlers.h. */
+/* app/cmd/handlers_values.h - declares the handlers of strings and collections, grouped by file;
+ * see handlers.h. */
 #pragma once
 #include <stdint.h>
 
@@ -188,5 +188,5 @@ HANDLER(zunionstore);
 HANDLER(zinterstore);
 HANDLER(zdiffstore);
 
-/* values/hash_fields.c: fields_due of struct keyspace_watch. */
+/* This is keyspace_watch.fields_due; it is in values/hash_fields.c. */
 uint64_t hash_fields_due(void *server, const struct key *key, struct entry *entry, uint64_t now_ms);

@@ -20,7 +20,7 @@
 static const char *const event_names[LATENCY_EVENT_COUNT] = {"command", "fast-command",
 							     "expire-cycle", "eviction-cycle"};
 
-/* ---- taking notes ---- */
+/* ---- recording ---- */
 
 static struct latency_sample *
 newest_of(struct latency_series *s)
@@ -73,7 +73,7 @@ latency_add(struct latency_histogram *sum, const struct latency_histogram *more)
 		sum->buckets[i] += more->buckets[i];
 }
 
-/* The first number of ticks that is above the bucket. */
+/* Returns the smallest number of ticks that is above the bucket. */
 static uint64_t
 bucket_end(unsigned at)
 {

@@ -1,16 +1,14 @@
-/* app/cmd/latency.h - what took long (LATENCY), and how long each command takes (LATENCY
+/* app/cmd/latency.h - latency events (LATENCY), and a histogram for each command (LATENCY
  * HISTOGRAM, INFO latencystats).
  *
- *     timing_note() --ticks-->
- *         latency_count() : the command's histogram, always while latency-tracking is on
- *                           --> latency_note()  : a sample of an event, from
- *                                               latency-monitor-threshold on
+ *     timing_note() --> latency_count()  the command's histogram, if latency-tracking is on
+ *                   --> latency_note()   an event's sample, from latency-monitor-threshold on
  *
  * E1  An event keeps its longest sample per second, for the newest LATENCY_SAMPLES seconds.
- * E2  A histogram has four buckets to each power of two of ticks: a percentile is told
- *     at most a quarter too high. Calls that are timed together (timing.h T2) count with
- *     their mean.
- * One per member of a group; LATENCY and INFO merge them inside a barrier.
+ * E2  A histogram has four buckets to each power of two of ticks, so a percentile is at most a
+ *     quarter too high. Calls that are timed together (timing.h T2) count with their mean.
+ *
+ * Each member has its own. LATENCY merges them inside a barrier, INFO one by one (gather.h).
  */
 #pragma once
 #include <stdint.h>
@@ -45,6 +43,7 @@ struct latency_histogram { /* of one command, by ticks */
 
 struct server;
 
+/* Records a sample without checking the threshold. */
 void latency_note(struct server *server, enum latency_event event, uint64_t duration_us);
 /* Records a sample if the event took at least latency-monitor-threshold. */
 void latency_note_ticks(struct server *server, enum latency_event event, uint64_t ticks);

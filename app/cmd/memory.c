@@ -1,13 +1,13 @@
-/* app/cmd/memory.c - counting, and evicting until it fits. */
+/* app/cmd/memory.c - counts memory, and evicts until it is below the limit. */
 #include "app/cmd/memory.h"
 
 #include "app/cmd/command.h"
 #include "proto/base/elapsed.h"
 
-#define BYTES_PER_VICTIM    128u /* V3: so many bytes of a command pay for one more */
+#define BYTES_PER_VICTIM    128u /* V3: a command may evict one more key per so many bytes */
 #define CALL_VICTIMS_MIN    2u
-#define FULL_SHARE          32u /* so much of the memory stays free once it was used up */
-#define RELEASED_PER_VICTIM 16u /* nodes of large collections that are gone already */
+#define FULL_SHARE          32u /* 1/32 of the memory stays free once it has run out */
+#define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
 
 uint64_t
 memory_used(const struct server *server)
@@ -31,7 +31,7 @@ memory_aside(const struct server *server)
 	return server->aside + keyspace_flushed_bytes_guarded(server->keys);
 }
 
-/* A lcore that is alone needs no estimate. */
+/* Estimates the node's memory from the budget. With one member the figure is exact. */
 static uint64_t
 used_by_all_about(struct server *server)
 {
@@ -41,10 +41,10 @@ used_by_all_about(struct server *server)
 	return server->group->count == 1 ? used : taken;
 }
 
-/* Memory has run out before maxmemory was reached. From then on the limit is a little below that.
- * With a policy keys are evicted, else every write would be refused. With noeviction the rest is
- * kept for commands that maxmemory does not refuse, for instance XREADGROUP: its readers empty the
- * queue that has filled the memory. */
+/* If memory once ran out below maxmemory, the limit is from then on a little below that point. An
+ * eviction policy then evicts keys, where otherwise every write would fail. With noeviction the
+ * rest is kept for commands that maxmemory does not refuse, such as XREADGROUP, whose readers empty
+ * the queue that has filled the memory. */
 static bool
 is_full(const struct server *server)
 {
@@ -65,7 +65,7 @@ is_exempt(const struct server *server) /* V4 */
 	return server->config.replica_ignore_maxmemory && server_is_replica(server);
 }
 
-/* False: there is none. */
+/* Frees some deleted data or evicts one key. Returns false if there is nothing to evict. */
 static bool
 evict_one(struct server *server)
 {
@@ -82,7 +82,7 @@ evict_one(struct server *server)
 	feed_delete(server, entry_key(e));
 	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
 	keyspace_key(server->keys, entry_key(e), &key);
-	keyspace_delete(server->keys, &key, 0); /* at time 0 nothing has expired: this one goes */
+	keyspace_delete(server->keys, &key, 0); /* at time 0 it cannot count as expired */
 	server->counters.evicted_keys++;
 	return true;
 }
@@ -155,8 +155,8 @@ make_room_below_limit(struct server *server, const struct call *call)
 	return made || from_primary;
 }
 
-/* Every write asks. Usually there is no limit, and memory has not run out: that is tested here, so
- * that only the rest costs a call. */
+/* Every write calls this. Usually there is no limit and memory has not run out, so that case is
+ * tested first and costs no further call. */
 bool
 memory_make_room(struct server *server, const struct call *call)
 {
@@ -187,7 +187,7 @@ memory_config_changed(struct server *server)
 	server->access.log_factor = config->lfu_log_factor;
 	server->access.decay_min = config->lfu_decay_time;
 	server->over = true;       /* looked at in the next turn */
-	used_by_all_about(server); /* the others must know of us */
+	used_by_all_about(server); /* publishes our use in the budget */
 	budget_set_poor(&server->group->budget, server->member, is_poor_by_policy(server));
 }
 

@@ -1,21 +1,20 @@
-/* app/cmd/memory.h - what a server holds, and how it makes room: maxmemory and its policies.
+/* app/cmd/memory.h - memory accounting and eviction: maxmemory and its policies.
  *
- *     call_execute(DENYOOM) --> memory_make_room() --> evict_choose(own keys) --> DEL into the feed
- *         --> delete
- *     once per turn         --> memory_tick()      --> the same, for what calls left over:
- *                                                  maxmemory was lowered, others wrote
+ *     call_execute(DENYOOM) --> memory_make_room()  evicts own keys, and feeds a DEL for each
+ *     once per turn         --> memory_tick()       evicts what is still too much, as after
+ *                                                   CONFIG SET or writes of other lcores
  *
- * V1  Keys are evicted before the command that needs the room runs, and replicas get it in that
+ * V1  Keys are evicted before the command that needs the room runs, and replicas get both in that
  *     order.
- * V2  A lcore evicts its own keys only. One that has none left goes on as long as another has some,
- *     whose next turn evicts them. With noeviction the same holds for what was deleted or flushed
- *     and is still to be released.
- * V3  A turn evicts at most EVICT_TURN_MAX entries, and beyond that as many as its commands
- *     bring bytes: it stays short.
- * V4  A replica evicts nothing on its own, unless replica-ignore-maxmemory says no; what its
- *     primary sends is never refused.
- * V5  While writes are paused, as a manual failover does that waits for our offset to stand still,
- *     nothing is evicted, and nothing is refused for want of memory.
+ * V2  An lcore evicts only its own keys. If it has none left it still accepts writes while another
+ *     lcore has some; that one evicts them in its next turn. With noeviction the same holds for
+ *     deleted data that is still to be freed.
+ * V3  A turn evicts at most EVICT_TURN_MAX entries, plus a number in proportion to the bytes that
+ *     its commands bring. So it stays short.
+ * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
+ *     never refused.
+ * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
+ *     manual failover needs our offset to stand still.
  * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
  *     Evicting to make room for it would only keep more.
  */
@@ -29,10 +28,11 @@ struct server_group;
 
 #define EVICT_TURN_MAX 256u
 
-/* Bytes of keys, values and buffers: this lcore's; or, inside a barrier, all lcores'. */
+/* These return the bytes of keys, values and buffers: of this lcore, and of all lcores. Call the
+ * second inside a barrier. */
 uint64_t memory_used(const struct server *server);
 uint64_t memory_used_by_all(const struct server_group *group);
-/* V6: of this lcore's bytes, those that are kept for a snapshot. */
+/* Returns how many of this lcore's bytes are kept for a snapshot (V6). */
 uint64_t memory_aside(const struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);

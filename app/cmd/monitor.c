@@ -1,5 +1,5 @@
-/* app/cmd/monitor.c - words in quotes, escaped as Redis does; what is secret is left out,
- * and so is what administrators do. */
+/* app/cmd/monitor.c - formats a call as Redis does. Secrets are redacted, and admin commands are
+ * not shown. */
 #include "app/cmd/monitor.h"
 
 #include <stdio.h>
@@ -43,7 +43,7 @@ is_shown(const struct call *call)
 	const struct subcommand_facts *sub =
 		call->argc > 1 ? subcommand_facts_of(call->command->name, call->argv[1]) : NULL;
 	bool again = call->blocked_client != NULL &&
-		     call->blocked_client->ready != 0; /* it waited, and was shown then */
+		     call->blocked_client->ready != 0; /* it was shown before it blocked */
 	return !again &&
 	       ((call->command->flags | (sub != NULL ? sub->flags : 0)) & COMMAND_ADMIN) == 0;
 }
@@ -78,7 +78,7 @@ cmd_monitor(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
 	if (pubsub_count(s, CHANNEL_MONITOR) > 0)
-		return; /* it is told nothing, as by Redis */
+		return; /* Redis sends no reply either */
 	if (!pubsub_subscribe(server, s, CHANNEL_MONITOR, SPAN(""))) {
 		reply_out_of_memory(w);
 		return;

@@ -1,7 +1,8 @@
-/* app/cmd/monitor.h - MONITOR: every command that runs, as a line to those who watch.
+/* app/cmd/monitor.h - MONITOR: a line for every command that runs, sent to the monitoring clients.
  *
  * A monitoring client is subscribed to a channel without a name (pubsub.h), so that it gets lines
- * from every lcore; those of one lcore in order. While there is none, a command pays one branch.
+ * from every lcore; those of one lcore in order. Without such a client, the cost is one branch per
+ * command.
  */
 #pragma once
 struct call;

@@ -6,21 +6,21 @@
 #include "app/cmd/command.h"
 #include "proto/base/assert.h"
 
-#define FEW 16u /* keys that are found by looking at all */
+#define FEW 16u /* up to so many notices are searched linearly */
 
 struct notice {
 	struct notice *next;
-	struct notice *beside; /* of the same place in the table */
-	uint64_t hash;         /* set once there is one */
-	bool silent;           /* nothing that is told has happened to it, so far */
+	struct notice *beside; /* the next in its hash chain */
+	uint64_t hash;         /* set only once there is a table */
+	bool silent;           /* no change that gets an event so far */
 	bool is_new;           /* it was not there before */
-	uint16_t done;         /* enum notify_done; 0: the command's name tells it */
+	uint16_t done;         /* enum notify_done; 0: the row names the event */
 	uint32_t writes;       /* notify_count_write() */
 	uint32_t len;
 	uint8_t name[];
 };
 
-/* ---- telling ---- */
+/* ---- publishing ---- */
 
 static void
 publish(struct server *server, struct span head, struct span tail, struct span text)
@@ -68,7 +68,7 @@ has_word(const struct call *call, const char *word)
 	return false;
 }
 
-/* Whether the key has a time now because the command gave it one. */
+/* Returns whether the command has set an expiry on its key. */
 static bool
 sets_time(const struct call *call)
 {
@@ -115,7 +115,7 @@ popped(const struct call *call)
 	return zset ? "zpopmax" : "rpop";
 }
 
-/* The event that the row names, or that the words choose. */
+/* Publishes the event that the row names, or that the arguments select. */
 static void
 tell_named(struct server *server, const struct call *call, struct span key, bool there)
 {
@@ -218,7 +218,7 @@ hash_name(const struct server *holder, struct span name)
 	return key.hash;
 }
 
-/* NULL: none of that key. */
+/* Returns the notice of that key, or NULL. */
 static struct notice *
 find_notice(const struct server *holder, struct span name)
 {
@@ -266,7 +266,7 @@ grow_table(struct server *holder)
 	}
 }
 
-/* NULL: no memory. */
+/* Appends a notice for the key. Returns NULL if there is no memory. */
 static struct notice *
 add_notice(struct server *holder, struct span name)
 {
@@ -342,7 +342,7 @@ notify_begin(struct server *server, const struct call *call)
 		note_absent(server, call);
 }
 
-/* The keyspace has told of the change already. */
+/* Publishes the event of an expiry. The keyspace has reported the change already. */
 static void
 notify_over(struct server *holder, enum notify_class class, const char *event, struct span key)
 {

@@ -10,7 +10,8 @@
  * Y2  They stay on this node, as in Redis.
  * Y3  "keymiss" is sent for commands that read their own keys, not for the sources of SUNIONSTORE
  *     and its like.
- * Off (notify-keyspace-events ""), a command pays one branch.
+ *
+ * With notify-keyspace-events "", the cost is one branch per command.
  */
 #pragma once
 #include <stdbool.h>
@@ -23,7 +24,7 @@ struct call;
 struct notice;
 struct server;
 
-struct notices {          /* of one member's keys, in a command */
+struct notices {          /* the keys of one member that the running command has changed */
 	uint32_t classes; /* enum notify_class; 0: off */
 	bool open;        /* a command runs that may have events */
 	bool reads;       /* it reads its key: a miss is an event */
@@ -34,6 +35,7 @@ struct notices {          /* of one member's keys, in a command */
 	uint32_t table_size; /* a power of two; 0: there is none */
 };
 
+/* Call these before and after a handler. notify_end() publishes the call's events. */
 void notify_begin(struct server *server, const struct call *call);
 void notify_end(struct server *server, const struct call *call);
 /* Applies the current value of notify-keyspace-events. */
@@ -46,8 +48,8 @@ void notify_expired(struct server *holder, struct span key);
  */
 void notify_fields_expired(struct server *holder, enum notify_class class, struct span key,
 			   bool gone);
-/* What the running command did to a key, where neither its row nor the key tells it. Events are
- * published in this order. */
+/* A handler reports these with notify_done(), where neither its row nor the key shows what it did.
+ * Events are published in this order. */
 enum notify_done {
 	DONE_HSET = 1,
 	DONE_HEXPIRE = 2,
@@ -63,10 +65,11 @@ enum notify_done {
 	DONE_XGROUP_DELCONSUMER = 2048,
 };
 void notify_done(struct server *holder, struct span key, unsigned what);
-/* Called after each write by a command that may name a key twice: there is an event for each. */
+/* Counts a write by a command that may name a key twice, so that each write gets an event. */
 void notify_count_write(struct server *holder, struct span key);
 /* Notes a change of one of this member's keys, right before or after it happens. */
 void notify_note(struct server *holder, struct span name);
+/* Publishes "keymiss" if the running command is one that reads its key (Y3). */
 void notify_miss(struct server *server, struct span key);
 /* Publishes an event that is not a command's own, such as "expired" or "evicted". */
 void notify_key(struct server *server, enum notify_class class, const char *event, struct span key);

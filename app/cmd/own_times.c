@@ -33,7 +33,7 @@ own_times_note(struct server *server, const struct call *call)
 	}
 }
 
-/* Returns when the next key is over; UINT64_MAX: there is none. */
+/* Returns when the next key expires, or UINT64_MAX if there is none. */
 static uint64_t
 seek_first(const struct server *server, struct tree_cursor *at)
 {
@@ -44,7 +44,7 @@ seek_first(const struct server *server, struct tree_cursor *at)
 	return (uint64_t)item_score(&item);
 }
 
-/* Meanwhile the key may have got another time, or none. */
+/* The key's expiry may have been changed or removed since it was remembered. */
 static void
 end_key(struct server *server, struct tree_cursor *at)
 {

@@ -1,8 +1,8 @@
-/* app/cmd/own_times.h - keys to which clients of a replica have given a time, where they may write
+/* app/cmd/own_times.h - keys whose expiry was set by a client of a writable replica
  * (replica-read-only no).
  *
- * All other keys of a replica stay until its primary says that they have expired. The primary does
- * not know these expiries, so each member remembers their names by time. Redis: expireSlaveKeys().
+ * All other keys of a replica stay until its primary deletes them. The primary does not know these
+ * expiries, so each member remembers the names, ordered by time. Redis: expireSlaveKeys().
  */
 #pragma once
 

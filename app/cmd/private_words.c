@@ -1,4 +1,4 @@
-/* app/cmd/private_words.c - by the words before them. */
+/* app/cmd/private_words.c - a secret is recognized by the words before it. */
 #include "app/cmd/private_words.h"
 
 #include "app/cmd/command.h"
@@ -23,7 +23,7 @@ auth_word_is_private(const struct call *call, uint32_t i)
 	return i > 0;
 }
 
-/* CONFIG SET name value name value ... */
+/* In CONFIG SET name value ..., the values of these directives are secret. */
 bool
 config_word_is_private(const struct call *call, uint32_t i)
 {

@@ -11,7 +11,7 @@ struct call;
 /* Returns whether argv[i] of an identified call must be redacted. */
 bool call_word_is_private(const struct call *call, uint32_t i);
 
-/* is_private() of rows in the command table. */
+/* These are values of a row's is_private (command_row.h). */
 bool acl_word_is_private(const struct call *call, uint32_t i);
 bool auth_word_is_private(const struct call *call, uint32_t i);
 bool config_word_is_private(const struct call *call, uint32_t i);

@@ -34,15 +34,15 @@ struct channel {
 
 TAILQ_HEAD(channel_list, channel);
 
-struct listener {                    /* what a session needs once it listens */
-	STAILQ_ENTRY(listener) link; /* heard, or left */
+struct listener {                    /* the state of a session that has subscribed */
+	STAILQ_ENTRY(listener) link; /* in server->heard or server->left_listeners */
 	struct session *session;     /* NULL: it has ended */
 	struct subscription_list subscriptions[CHANNEL_KIND_COUNT];
 	uint32_t counts[CHANNEL_KIND_COUNT];
 	bool heard;
 };
 
-struct reached { /* by a message */
+struct reached { /* the receivers of one message */
 	int64_t count;
 	uint32_t members; /* a bit each */
 };
@@ -110,7 +110,7 @@ find_or_create(struct server *server, enum channel_kind kind, const struct key *
 	c = a->alloc(a, sizeof(*c) + name->len);
 	if (c == NULL)
 		return NULL;
-	memset(c, 0, sizeof(*c)); /* that is: empty lists */
+	memset(c, 0, sizeof(*c)); /* a zeroed LIST_HEAD is empty */
 	c->hash = name->hash;
 	c->len = name->len;
 	c->slot = name->slot;
@@ -295,7 +295,7 @@ pubsub_close(struct server *server, struct session *session)
 
 /* ---- messages ---- */
 
-/* NULL: it has ended, or cannot be written to. */
+/* Returns the subscriber's writer, or NULL if its session has ended or cannot be written to. */
 static struct resp_writer *
 writer_of(struct server *server, struct listener *l)
 {
@@ -320,8 +320,8 @@ pubsub_heard(struct server *server)
 	return l->session;
 }
 
-/* At a lcore's port keyspace events are those of its keys, since clients of a cluster listen at
- * every port. far: the message came from another lcore. */
+/* A client of an lcore's port gets keyspace events only for that lcore's keys, because cluster
+ * clients subscribe at every port. far means that the message came from another lcore. */
 static bool
 is_meant(const struct listener *l, struct span channel, bool far)
 {
@@ -355,7 +355,8 @@ tell_all(struct server *server, const struct channel *c, struct span channel, st
 	}
 }
 
-/* Counts who hears of c, and which other members have some; tells our own. */
+/* Delivers to our own subscribers of c, and adds to out their total and the other members that have
+ * some. */
 static void
 reach(struct server *server, const struct channel *c, struct span channel, struct span text,
       struct reached *out)
@@ -513,8 +514,7 @@ any_subscription(const struct server_group *group)
 	return s;
 }
 
-/* Sessions that are still there listen no more, and are told nothing: their connections have
- * gone. */
+/* Remaining sessions are unsubscribed without a message, since their connections are closed. */
 void
 pubsub_free(struct server *server)
 {

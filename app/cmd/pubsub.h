@@ -55,10 +55,8 @@ void pubsub_hear(struct server *server, enum channel_kind kind, struct span chan
 /* Returns the next session with new messages, or NULL. The caller must send its output. */
 struct session *pubsub_heard(struct server *server);
 
-/*
- * Subscribes one of the server's sessions. With several members, call it inside a barrier. False:
- * no memory.
- */
+/* Subscribes one of the server's sessions. With several members, call it inside a barrier. Returns
+ * false if there is no memory. */
 bool pubsub_subscribe(struct server *server, struct session *session, enum channel_kind kind,
 		      struct span name);
 /* Returns false if the session had no such subscription. */
@@ -72,7 +70,7 @@ uint32_t pubsub_count(const struct session *session, enum channel_kind kind);
 void pubsub_leave(struct server *server, struct session *session);
 /* Stops delivery to a session that ends (N3). */
 void pubsub_close(struct server *server, struct session *session);
-/* Returns how many channels or patterns of that kind the node has. */
+/* Returns how many channels or patterns of that kind have subscribers on this node. */
 uint64_t pubsub_total(const struct server_group *group, enum channel_kind kind);
 
 /* Counts the subscribers of a channel; with own, only those of this lcore. */
@@ -82,8 +80,8 @@ uint32_t pubsub_listeners(const struct server *server, enum channel_kind kind, s
 void pubsub_visit(const struct server_group *group, enum channel_kind kind,
 		  void (*visit)(void *owner, struct span name, uint32_t listeners), void *owner);
 
-/* Now and then: looks for shard channels whose slot has left this node. Their subscribers are
- * unsubscribed in the next barrier. */
+/* Looks for shard channels whose slot has left this node; call it periodically. Their subscribers
+ * are unsubscribed in the next barrier. */
 void pubsub_tick(struct server *server);
 bool pubsub_wants_barrier(const struct server *server);
 /* Unsubscribes ended sessions and closes channels of lost slots. Call it inside a barrier. */

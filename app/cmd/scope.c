@@ -6,7 +6,7 @@
 
 #include "app/cmd/command.h"
 
-/* Whether the word, in any case, is one of those in words. */
+/* Returns whether word, ignoring case, is one of the blank-separated words. */
 static bool
 is_one_of(struct span word, const char *words)
 {
@@ -44,7 +44,7 @@ debug_scope(const struct server *server, const struct call *call)
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }
 
-/* USAGE has a key. */
+/* MEMORY USAGE runs on the lcore of its key; the reports need all lcores. */
 enum command_scope
 memory_scope(const struct server *server, const struct call *call)
 {

@@ -1,5 +1,5 @@
-/* app/cmd/scope.h - which lcores take part in commands whose words tell it: scope_of() of their
- * rows in the command table.
+/* app/cmd/scope.h - the scope_of() functions of the command table: they choose from a command's
+ * arguments which lcores take part.
  */
 #pragma once
 #include "app/cmd/command_row.h"

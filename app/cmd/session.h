@@ -1,6 +1,6 @@
 /* app/cmd/session.h - what the server remembers about one client. The connection layer embeds it.
  *
- * Sessions of a lcore are linked in id order of arrival, so that CLIENT LIST can walk them.
+ * The sessions of an lcore are linked in order of arrival, so that CLIENT LIST can walk them.
  */
 #pragma once
 #include <stdbool.h>
@@ -21,7 +21,7 @@ struct listener;
 
 enum session_flag {
 	SESSION_AUTHENTICATED = 1,
-	/* QUIT, protocol error: FIN once what is queued has been sent. */
+	/* After QUIT or a protocol error, FIN follows the replies that are queued. */
 	SESSION_CLOSE_AFTER_REPLY = 2,
 	SESSION_CLOSE_NOW = 4, /* CLIENT KILL: drop it without waiting */
 	SESSION_NO_EVICT = 8,
@@ -36,18 +36,18 @@ enum session_flag {
 	SESSION_DIRTY_EXEC = 65536,    /* a command was refused there */
 	SESSION_SUBSCRIBED = 262144,   /* to a channel or pattern (pubsub.h) */
 	SESSION_MONITOR = 1 << 21,     /* MONITOR */
-	SESSION_NO_PASSWORD = 1 << 22, /* authenticated only because requirepass was taken back */
+	SESSION_NO_PASSWORD = 1 << 22, /* authenticated only because requirepass was removed */
 	/* bind or protected-mode refuses it, unless it proves to be a replica (admission.h). */
 	SESSION_NOT_BOUND = 1 << 23,
 	/* As NOT_BOUND, but it gave the password: PING, REPLCONF and PSYNC are served. */
 	SESSION_LINK = 1 << 24,
-	SESSION_ATTACK = 1 << 25, /* it sent words of HTTP */
+	SESSION_ATTACK = 1 << 25, /* it sent HTTP (POST or Host:) */
 	SESSION_SCRIPT = 1 << 26, /* no client, but a script's commands */
-	SESSION_DEBUGS = 1 << 27, /* SCRIPT DEBUG YES: scripts are not to run for real */
-	/* It came by its lcore's port (lcore-ports): what it counts and walks are that lcore's
-	 * keys. Clients of a cluster ask every port, and add up. */
+	SESSION_DEBUGS = 1 << 27, /* SCRIPT DEBUG YES: its scripts must have no effect */
+	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only that
+	 * lcore's keys. Cluster clients ask every port, and add up. */
 	SESSION_ONE_LCORE = 1 << 28,
-	SESSION_PRIMARY = 1024, /* our primary's stream: obeyed whatever slots and roles say */
+	SESSION_PRIMARY = 1024, /* our primary's stream: no slot or role check applies */
 };
 
 /* What a client waits for; its next commands wait with it. */
@@ -55,17 +55,17 @@ enum session_wait {
 	WAIT_NONE,
 	WAIT_CALL,    /* its commands run on another lcore, or MIGRATE sends keys */
 	WAIT_BARRIER, /* they run when all data lcores stand still */
-	/* Blocked, as Redis calls it: this may take long. */
+	/* The rest are what Redis calls blocked: they may take long. */
 	WAIT_KEY,             /* a command that may wait for a key (blocked_client.h) */
 	WAIT_PAUSE,           /* the end of a pause, or of a MIGRATE of its keys */
 	WAIT_REPLICAS,        /* WAIT */
 	WAIT_UNBLOCKED,       /* CLIENT UNBLOCK has ended its WAIT, which gets a count */
 	WAIT_UNBLOCKED_ERROR, /* as WAIT_UNBLOCKED, but the reply is an error */
-	WAIT_SAVE,            /* SAVE, or a flush that saves: the file */
-	WAIT_SHUTDOWN,        /* SHUTDOWN: the end, or the reason why it did not come */
+	WAIT_SAVE,            /* SAVE, or a flush that saves, waits for the RDB file */
+	WAIT_SHUTDOWN,        /* SHUTDOWN waits for the exit, or for its failure */
 };
 
-/* What REPLCONF has told of a replica. */
+/* These are what a replica has announced with REPLCONF. */
 enum replica_capa {
 	CAPA_EOF = 1,
 	CAPA_PSYNC2 = 2,
@@ -75,7 +75,7 @@ enum replica_capa {
 };
 
 struct session {
-	/* What every command looks at. */
+	/* Every command uses these fields, so they come first (SESSION_HOT_SIZE). */
 	uint32_t flags;           /* enum session_flag */
 	uint8_t protocol;         /* 2 or 3 */
 	uint8_t wait;             /* enum session_wait; written by session_set_wait() only */
@@ -86,7 +86,7 @@ struct session {
 		output_held;       /* bytes buffered for it, kept current by the connection layer */
 	struct watch *watches;     /* WATCH: a chain */
 	struct listener *listener; /* SUBSCRIBE; NULL: never */
-	/* What is looked at now and then. */
+	/* These fields are seldom used. */
 	struct transaction *transaction; /* NULL: there was no MULTI yet */
 	TAILQ_ENTRY(session) link;
 	uint64_t id;
@@ -95,8 +95,8 @@ struct session {
 	uint32_t replica_address; /* REPLCONF ip-address; 0: that of its connection */
 	uint16_t replica_port;    /* REPLCONF listening-port */
 	uint8_t replica_capa;     /* enum replica_capa */
-	/* From the server's allocator; NULL: none. The name has any length, the
-	 * others are below SESSION_NAME_MAX. */
+	/* These come from the server's allocator, or are NULL. name may have any length; the others
+	 * are shorter than SESSION_NAME_MAX. */
 	char *name, *lib_name, *lib_version;
 	char address[SESSION_ADDRESS_MAX], local_address[SESSION_ADDRESS_MAX];
 };
@@ -111,16 +111,18 @@ TAILQ_HEAD(session_list, session);
  */
 void session_open(struct server *server, struct session *session, const char *address,
 		  const char *local_address, uint64_t now_ms);
-/* Sets one of a session's three names. An empty one: none. False: no memory, the old one stays. */
+/* Sets one of a session's three names to a copy of to, or to NULL if that is empty. Without memory
+ * it returns false and keeps the old name. */
 bool session_rename(struct server *server, char **name, struct span to);
 /* Marks a session that has sent PSYNC as a replica. */
 void session_replicates(struct server *server, struct session *session);
+/* Unlinks a session, and ends its transaction and subscriptions. The caller frees the struct. */
 void session_close(struct server *server, struct session *session);
 /* Returns whether this transition between wait states is allowed. */
 bool session_may_wait(enum session_wait from, enum session_wait to);
 void session_set_wait(struct session *session, enum session_wait wait);
 /* Returns whether CLIENT LIST shows the session with the flag b. */
 bool session_is_blocked(const struct session *session);
-/* "id=7 addr=..." as CLIENT LIST and the log have it. Returns its length. */
+/* Writes the session's line of CLIENT LIST, cut to fit size, and returns its length. */
 size_t session_text(const struct server *server, const struct session *session, char *at,
 		    size_t size);

@@ -11,7 +11,7 @@
 #include "proto/base/assert.h"
 
 #define TO(wait) (1u << (wait))
-/* How a command begins to wait. */
+/* These are the waits that a command can begin with. */
 #define BEGINS                                                                                     \
 	(TO(WAIT_CALL) | TO(WAIT_BARRIER) | TO(WAIT_KEY) | TO(WAIT_PAUSE) | TO(WAIT_REPLICAS))
 

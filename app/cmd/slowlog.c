@@ -1,4 +1,4 @@
-/* app/cmd/slowlog.c - notes of slow commands, and SLOWLOG, which merges those of all lcores by
+/* app/cmd/slowlog.c - logs slow commands, and answers SLOWLOG by merging the logs of all lcores by
  * time. */
 #include "app/cmd/slowlog.h"
 
@@ -30,11 +30,12 @@ drop_oldest(struct server *server)
 	server->allocator->release(server->allocator, oldest, oldest->size);
 }
 
-/* ---- taking notes ---- */
+/* ---- recording ---- */
 
 struct words { /* what is kept of a call */
 	struct span kept[SLOWLOG_ARGS_MAX];
-	char more[SLOWLOG_ARGS_MAX][MORE_TEXT_MAX]; /* what is said of the rest of it */
+	/* says what was cut off. */
+	char more[SLOWLOG_ARGS_MAX][MORE_TEXT_MAX];
 	uint32_t count;
 	size_t size;
 };
@@ -142,7 +143,7 @@ entries_of_all(const struct server_group *group)
 	return count < most ? count : most;
 }
 
-/* The newest that has not been taken yet; every member's list is in order. */
+/* Takes the newest remaining entry of any member. Each member's list is newest first. */
 static const struct slow_entry *
 take_newest(const struct slow_entry **heads, unsigned count)
 {

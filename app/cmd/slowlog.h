@@ -5,8 +5,8 @@
  *
  * L1  An entry holds copies: at most SLOWLOG_ARGS_MAX words of SLOWLOG_WORD_MAX
  *     bytes, in one piece of memory.
- * L2  No memory: the entry is not made, and nothing else happens.
- * Ids count the entries of the whole node.
+ * L2  Without memory the command is not logged.
+ * L3  Ids count the entries of the whole node.
  */
 #pragma once
 #include <stdint.h>
@@ -23,9 +23,9 @@ struct call;
 struct slow_entry {
 	TAILQ_ENTRY(slow_entry) link;
 	uint64_t id, at_us, unix_s, duration_us;
-	size_t size; /* in memory */
+	size_t size; /* of this allocation */
 	uint32_t argc;
-	struct span argv[SLOWLOG_ARGS_MAX], address, name; /* in bytes */
+	struct span argv[SLOWLOG_ARGS_MAX], address, name; /* these point into bytes */
 	uint8_t bytes[];
 };
 
@@ -35,5 +35,6 @@ struct slowlog {
 };
 
 void slowlog_init(struct slowlog *log);
+/* Logs the call. The caller has compared duration_us with slowlog-log-slower-than. */
 void slowlog_note(struct server *server, const struct call *call, uint64_t duration_us);
 void slowlog_clear(struct server *server);

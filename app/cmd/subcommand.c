@@ -1,5 +1,5 @@
-/* app/cmd/subcommand.c - containers: which of a table's subcommands a call names, and
- * what is said if it names none. */
+/* app/cmd/subcommand.c - runs the subcommand that a call names, and writes HELP and the errors for
+ * bad ones. */
 #include <stdio.h>
 #include <string.h>
 
@@ -32,7 +32,7 @@ call_row_by_words(const struct call *call)
 	       (sub != NULL ? (unsigned)(sub - subcommand_table) : subcommand_count);
 }
 
-/* "unknown subcommand 'x'. Try COMMAND HELP." with other words in front. */
+/* Writes an error such as "unknown subcommand 'x'. Try COMMAND HELP.", beginning with what. */
 static void
 reply_try_help(struct resp_writer *w, struct call *call, const char *what)
 {

@@ -8,10 +8,10 @@
 
 struct subcommand_facts {
 	const char *name; /* "config|get" */
-	int16_t arity;    /* with both words; negative: at least */
+	int16_t arity;    /* counts both words; -n means at least n */
 	uint32_t flags;   /* enum command_flag */
 	const char *categories;
-	int8_t key;       /* its one key's place, which its container's row has, too; 0: none */
+	int8_t key;       /* index of its key in argv, as in its container's row; 0: none */
 	uint16_t does;    /* enum key_flag: what it does to that key */
 	const char *tips; /* NULL: none */
 };
@@ -19,5 +19,5 @@ struct subcommand_facts {
 extern const struct subcommand_facts subcommand_table[];
 extern const unsigned subcommand_count;
 
-/* word: the second one of a call, in any case. NULL: the container has no such subcommand. */
+/* Looks up a call's second word, ignoring case. Returns NULL if there is no such subcommand. */
 const struct subcommand_facts *subcommand_facts_of(const char *container, struct span word);

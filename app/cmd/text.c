@@ -1,4 +1,5 @@
-/* app/cmd/text.c - one vsnprintf for all who write INFO; numbers with fractions. */
+/* app/cmd/text.c - appends with vsnprintf(), and parses and formats floating-point numbers as Redis
+ * does. */
 #include "app/cmd/text.h"
 
 #include <ctype.h>
@@ -26,7 +27,7 @@ text_close(struct text *t)
 	t->at = NULL;
 }
 
-/* False: it does not, and the piece is left out. */
+/* Returns false if the text cannot grow; the piece is then left out. */
 static bool
 grow(struct text *t, size_t more)
 {

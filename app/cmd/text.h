@@ -1,7 +1,7 @@
-/* app/cmd/text.h - a text that grows line by line: INFO's sections, here and in the layers above.
+/* app/cmd/text.h - a text builder for INFO and other reports, and floating-point numbers as text.
  *
- * Its memory is of fixed size, and a piece that does not fit is left out whole, so that what was
- * written stays well-formed; or it grows with the text, which then is complete, or has failed.
+ * A text of fixed size leaves out whole any piece that does not fit, so that it stays well-formed.
+ * A text from text_open() grows instead, and sets failed if there is no memory.
  */
 #pragma once
 #include <stdbool.h>
@@ -14,17 +14,17 @@ struct allocator;
 struct text {
 	char *at;
 	size_t size, len;
-	struct allocator *allocator; /* its memory grows; NULL: it does not */
+	struct allocator *allocator; /* NULL: the text has a fixed size */
 	bool failed;                 /* there was no memory: a piece is missing */
 };
 
-/* Opens a text that grows. False: no memory. */
+/* Opens a text that grows, or returns false without memory. Only such a text needs text_close(). */
 bool text_open(struct text *t, struct allocator *allocator, size_t size);
 void text_close(struct text *t);
 
 void __attribute__((format(printf, 2, 3))) text_add(struct text *t, const char *format, ...);
 
-/* The longest long double without exponent, and its zero. */
+/* This is the size of the longest long double without an exponent, including its zero. */
 #define FLOAT_TEXT_MAX ((size_t)5 * 1024)
 
 /* Parses a long double as Redis does: the whole word, no leading space, not NaN. */

@@ -1,9 +1,9 @@
-/* app/cmd/timing.c - reads the clock for calls, as rarely as will do. */
+/* app/cmd/timing.c - times calls with as few readings of the clock as possible. */
 #include "app/cmd/timing.h"
 
 #include "app/cmd/command.h"
 
-#define TOGETHER UINT64_MAX /* timing_begin(): with those before it */
+#define TOGETHER UINT64_MAX /* from timing_begin(): timed with its neighbours */
 
 void
 timing_config_changed(struct server *server)
@@ -80,7 +80,7 @@ timing_end(struct server *server, const struct call *call, uint64_t begun)
 	if (t->ticks != 0)
 		t->ticks = now;
 	t->read = now;
-	if (server->gathered != NULL) /* what the other members have done is a part of it */
+	if (server->gathered != NULL) /* the other members' shares count too */
 		took += server->gathered->ticks;
 	timing_note(server, call, 1, took);
 }

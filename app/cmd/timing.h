@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #define TIMING_TOGETHER_US 1000
-#define TIMING_BRIEF_BYTES 4096u /* of a last argument: a value that is copied in a moment */
+#define TIMING_BRIEF_BYTES 4096u /* the longest last argument of a brief call */
 #define TIMING_BRIEF_WORDS 3u    /* SET with options is timed alone */
 
 struct call;
@@ -23,15 +23,15 @@ struct server;
 struct timing {
 	uint64_t ticks;          /* when the clock was last read in this group; 0: no group runs */
 	uint64_t read;           /* the clock at the end of the last call that was timed alone */
-	const struct call *last; /* of those that are timed together since then */
-	uint32_t count;          /* of them */
+	const struct call *last; /* the last of the calls that are being timed together */
+	uint32_t count;          /* how many those are */
 	bool singly;             /* T3: slowlog-log-slower-than is small */
 };
 
 void timing_config_changed(struct server *server);
-/* Returns what timing_end() is to be given. */
+/* Call this before a call runs, and pass its result to timing_end() afterwards. */
 uint64_t timing_begin(struct server *server, const struct call *call);
 void timing_end(struct server *server, const struct call *call, uint64_t begun);
-/* count calls like this one have taken so many ticks in all: counts them, and tells SLOWLOG and
+/* Records that count calls like this one took so many ticks in all, in the statistics, SLOWLOG and
  * LATENCY. */
 void timing_note(struct server *server, const struct call *call, uint32_t count, uint64_t ticks);

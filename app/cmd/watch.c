@@ -15,7 +15,7 @@ struct watch {
 	LIST_ENTRY(watch) link; /* of its key */
 	struct watch *next;     /* of its session */
 	struct watched_key *key;
-	uint64_t seen;  /* changes, when it began */
+	uint64_t seen;  /* the key's changes at WATCH */
 	uint8_t member; /* whose key it is */
 	/* The key existed but had expired: a replica waits for its primary's DEL. */
 	bool expired;
@@ -56,7 +56,7 @@ table_open(struct server *server)
 		return true;
 	t->buckets = a->alloc(a, size);
 	if (t->buckets != NULL)
-		memset(t->buckets, 0, size); /* that is: empty lists */
+		memset(t->buckets, 0, size); /* a zeroed LIST_HEAD is empty */
 	return t->buckets != NULL;
 }
 
@@ -126,7 +126,7 @@ watch_add(struct server *holder, struct watch **chain, const struct key *key)
 		watched_key_close(holder, k);
 		return false;
 	}
-	/* On a primary this deletes a key whose time is over, so that it is simply not there. */
+	/* On a primary this deletes an expired key, which then is simply absent. */
 	bool there = keyspace_find(holder->keys, key, holder->unix_ms) != NULL;
 	*w = (struct watch){
 		.key = k,
@@ -217,7 +217,7 @@ watch_note_change(void *owner, struct span name, uint64_t hash)
 	make_ready(server, k);
 }
 
-/* Other members' clients may still wait for it. */
+/* Frees a watched key, on which clients of other members may still be blocked. */
 static void
 free_key(struct allocator *a, struct watched_key *k)
 {

@@ -8,12 +8,12 @@
  *
  * O1  A watch belongs to the member that owns its key: it is made, asked and released there, or
  *     inside a barrier. Sessions only hold the chain.
- * O2  A key has changed when the keyspace said so (keyspace_listen()): by a command, by its time,
- *     by eviction, by FLUSHALL, by a MIGRATE, by a slot that went away, by our primary's stream.
- *     While nobody watches a member's keys, that costs a write one branch.
- * O3  A key whose time was over at WATCH, and which has only been deleted since, has not changed.
- * Clients that wait for a key (blocked_client.h) queue at the same watched_key, and
- * hear of it by the same change.
+ * O2  A key has changed when the keyspace reports it (keyspace_listen()): after a command, expiry,
+ *     eviction, FLUSHALL, MIGRATE, the loss of its slot, or our primary's stream. While nobody
+ *     watches a member's keys, that costs a write one branch.
+ * O3  A key that had expired at WATCH, and which has only been deleted since, has not changed.
+ *     Clients that wait for a key (blocked_client.h) queue at the same watched_key, and hear of it
+ *     by the same change.
  */
 #pragma once
 #include <stdbool.h>
@@ -53,8 +53,8 @@ struct watch_table {
 	uint64_t count;               /* of watched keys */
 };
 
-/* Returns the watched_key of a key, created if need be, which counts its changes from then on.
- * NULL: no memory. */
+/* Returns the watched_key of a key, which is created if need be and counts changes from then on.
+ * Returns NULL if there is no memory. */
 struct watched_key *watched_key_open(struct server *holder, const struct key *key);
 /* Turns the keyspace's reports of changes on or off: they are needed for WATCH, blocked clients and
  * notifications (notify.h). */
@@ -62,26 +62,28 @@ void watch_listen(struct server *server);
 /* Frees it if no session watches it and no client is blocked on it. */
 void watched_key_close(struct server *holder, struct watched_key *k);
 
-/* Adds a watch to the chain, unless the key is in it already. holder: the member
- * whose key it is. False: no memory. */
+/* Adds a watch to the chain, unless the key is in it already. holder is the key's member. Returns
+ * false if there is no memory. */
 bool watch_add(struct server *holder, struct watch **chain, const struct key *key);
-/* True: none of the keys has changed. Deletes those that have expired, which counts as a change. */
+/* Returns true if none of the keys has changed. It deletes those that have expired, which counts as
+ * a change. */
 bool watches_hold(struct server *server, const struct watch *chain);
-/* Whether some key is known to have changed: as watches_hold(), but only looks. The lcore whose
- * session it is, while no command of that session is under way elsewhere; or inside a barrier. */
+/* Returns whether some key is known to have changed, without checking expiry. Call it on the
+ * session's lcore while none of its commands runs elsewhere, or inside a barrier. */
 bool watches_are_spoilt(const struct watch *chain);
+/* Frees the chain. Its keys must be this member's, unless inside a barrier (O1). */
 void watches_release(struct server *server, struct watch *chain);
 /* Returns the members that own the keys, a bit each. */
 uint32_t watches_members(const struct watch *chain);
-/* keyspace_watch.changed; owner: the server. */
+/* This is keyspace_watch.changed; owner is the server. */
 void watch_note_change(void *owner, struct span name, uint64_t hash);
 /* Serves clients that are blocked on the key, though for WATCH it has not changed. */
 void watch_wake(struct server *holder, struct span name);
-/* Also frees all watches of this member's keys, of sessions of any member. */
+/* Frees the table, with all watches of this member's keys, whichever session they belong to. */
 void watch_table_free(struct server *server);
 
-/* A session that has ended leaves its watches to its server. Those of other
- * members wait for the next barrier. */
+/* Takes over the watches of a session that has ended. It frees those of this member's keys;
+ * server_release_left_watches() frees the others inside the next barrier. */
 void watches_leave(struct server *server, struct watch *chain);
 bool server_has_left_watches(const struct server *server);
 void server_release_left_watches(struct server *server);

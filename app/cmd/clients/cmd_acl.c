@@ -1,8 +1,7 @@
-/* app/cmd/clients/cmd_acl.c - ACL as far as it goes with one user: default, who may do
- * everything, with or without a password.
+/* app/cmd/clients/cmd_acl.c - ACL for our only user, default, who may do everything and may have a
+ * password.
  *
- * What would make, change or try other users is refused in one line each: nothing is
- * accepted that does not happen.
+ * Subcommands that would create, change or test other users are refused, not silently ignored.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +10,7 @@
 #include "proto/base/sha256.h"
 
 #define HASH_TEXT      (2 * SHA256_SIZE)
-#define NAME_SHOWN_MAX 128 /* of what is unknown, as Redis */
+#define NAME_SHOWN_MAX 128 /* bytes of an unknown name in an error, as in Redis */
 
 static const char *const categories[] = {
 	"keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
@@ -98,7 +97,7 @@ acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 	resp_array(w, 0);
 }
 
-/* Whether one of "@write @string @fast" is the category. */
+/* Returns whether the category is among the command's, such as "@write @string @fast". */
 static bool
 is_of_category(const struct command *c, struct span category)
 {
@@ -153,7 +152,7 @@ acl_deluser(struct server *server, struct call *call, struct resp_writer *w)
 			resp_error(w, "ERR The 'default' user cannot be removed");
 			return;
 		}
-	resp_integer(w, 0); /* there is no other */
+	resp_integer(w, 0); /* there is no other user */
 }
 
 static void

@@ -1,4 +1,5 @@
-/* app/cmd/clients/cmd_connection.c - the session itself: PING to HELLO, and CLIENT. */
+/* app/cmd/clients/cmd_connection.c - commands about the connection itself: PING, ECHO, SELECT,
+ * AUTH, HELLO, RESET, QUIT, CLIENT. */
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -58,7 +59,7 @@ cmd_quit(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static bool
-is_default_user(struct span user) /* names of users know upper and lower case */
+is_default_user(struct span user) /* user names are case-sensitive */
 {
 	return user.len == 7 && memcmp(user.at, "default", 7) == 0;
 }
@@ -69,7 +70,7 @@ password_fits(const struct server *server, struct span user, struct span passwor
 	const char *wanted = server->config.requirepass;
 	size_t len = strlen(wanted);
 	unsigned different = password.len != len || !is_default_user(user);
-	/* Every byte is compared, so that time tells nothing. */
+	/* Every byte is compared, so that timing reveals nothing about the password. */
 	for (size_t i = 0; i < password.len; i++)
 		different |= (unsigned)(password.at[i] ^ wanted[len > 0 ? i % len : 0]);
 	return different == 0 || (len == 0 && is_default_user(user));
@@ -279,7 +280,7 @@ client_line(const struct server *server, const struct session *s, char *at, size
 	return len + 1;
 }
 
-/* Types as CLIENT LIST and KILL know them. */
+/* These are the types of CLIENT LIST and CLIENT KILL. */
 enum client_type { TYPE_NORMAL, TYPE_REPLICA, TYPE_MASTER, TYPE_PUBSUB, TYPE_ANY };
 
 static enum client_type
@@ -324,7 +325,7 @@ client_is_listed(const struct call *call, const struct session *s)
 	return call->argc == 2;
 }
 
-/* False: the error has been written. */
+/* Parses the options of CLIENT LIST. On error it replies and returns false. */
 static bool
 check_client_list(const struct call *call, enum client_type *type, struct resp_writer *w)
 {
@@ -352,7 +353,7 @@ is_wanted(const struct call *call, enum client_type type, const struct session *
 	return type != TYPE_ANY ? type_of(s) == type : client_is_listed(call, s);
 }
 
-/* Words that are wrong list nobody: the handler says what is wrong. */
+/* With invalid arguments this lists no client; the handler writes the error. */
 static void
 share_clients(struct server *member, const struct call *call, struct gathered *g)
 {
@@ -424,7 +425,7 @@ struct kill_filter {
 	bool by_address, by_local_address, skip_me;
 };
 
-/* One option and its value. False: the error has been written. */
+/* Parses one option of CLIENT KILL. On error it replies and returns false. */
 static bool
 take_kill_option(struct kill_filter *f, struct span option, struct span value,
 		 struct resp_writer *w)
@@ -482,7 +483,7 @@ kill_sessions_of(struct server *server, struct call *call, const struct kill_fil
 	struct session *s;
 	TAILQ_FOREACH (s, &server->sessions, link) {
 		if (!is_meant(s, f) || (s == call->session && f->skip_me) ||
-		    (s->flags & SESSION_CLOSE_NOW) != 0) /* killed, its lcore will see */
+		    (s->flags & SESSION_CLOSE_NOW) != 0) /* already killed */
 			continue;
 		s->flags |= s == call->session ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
 		killed++;
@@ -513,7 +514,7 @@ static void
 client_kill(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct kill_filter f = {.skip_me = true, .type = TYPE_ANY};
-	if (call->argc == 3) { /* the old form: an address alone, our own too */
+	if (call->argc == 3) { /* the old form, which may kill the caller too */
 		f = (struct kill_filter){
 			.by_address = true, .address = call->argv[2], .type = TYPE_ANY};
 		if (kill_sessions(server, call, &f) > 0)
@@ -584,7 +585,7 @@ client_info(struct server *server, struct call *call, struct resp_writer *w)
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)line, len});
 }
 
-/* ON or OFF sets or clears a flag. */
+/* Sets the session's flag for ON, and clears it for OFF. */
 static void
 change_flag(struct call *call, uint32_t flag, struct resp_writer *w)
 {
@@ -634,7 +635,7 @@ client_trackinginfo(struct server *server, struct call *call, struct resp_writer
 	resp_array(w, 0);
 }
 
-/* A second pause makes a first one that still holds longer and stricter, never shorter. */
+/* A second pause can only make the one in force longer or stricter. */
 static void
 pause_all_members(struct server *server, enum pause_level level, uint64_t ms, struct resp_writer *w)
 {
