@@ -22,13 +22,14 @@ struct bench_lcore {
 	uint32_t opened;  /* connections opened so far */
 	uint8_t *scratch; /* one request */
 	struct flood flood;
-	/* A turn of a server that shares this thread; NULL: it runs elsewhere. */
+	/* This runs one turn of a server that shares this thread. It is NULL if there is none. */
 	void (*run_server)(void *server);
 	void *server;
 };
 
-/* Creates the stacks for b->load on b->port. False: error is one line. Close it in either case. */
+/* Creates the stacks for b->load on b->port. On failure it returns false, with one line in error.
+ * Call bench_lcore_close() in either case. */
 bool bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX]);
 void bench_lcore_close(struct bench_lcore *b);
-/* For rte_eal_remote_launch(). Returns when the load is over and the connections are closed. */
+/* Runs the load, for rte_eal_remote_launch(). It returns when the connections are closed. */
 int bench_lcore_main(void *bench_lcore);

@@ -88,7 +88,8 @@ list_sender(struct load *load, uint32_t conn)
 	load->senders[at < n ? at : at - n] = conn;
 }
 
-/* B5. Connections that still wait for replies are listed when they have them. */
+/* Chooses the active connections (B5). One that still waits for replies is listed when it has
+ * them. */
 static void
 draw_active(struct load *load, uint64_t now)
 {

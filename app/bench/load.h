@@ -115,21 +115,23 @@ struct load {
 	_Atomic uint32_t shown_phase;
 };
 
-/* hz: ticks per second. Returns NULL if there is no memory. */
+/* Creates a run; hz is ticks per second. options must outlive it. Returns NULL without memory. */
 struct load *load_create(const struct bench_options *options, uint64_t hz);
 void load_destroy(struct load *load);
 
-/* A connection was established. */
+/* Reports that a connection was established. */
 void load_connected(struct load *load, uint64_t now);
-/* A connection has ended, which fails the run unless it is over. */
+/* Reports that a connection has ended, which fails the run unless that is over. */
 void load_lost(struct load *load, const char *why);
-/* Returns how many requests a connection must send now, and its number in conn. 0: none may send.
- * The caller must send all of them, as they are not returned again. */
+/* Returns how many requests connection *conn must send now, or 0 if none may send. The caller must
+ * send all of them, as they are not returned again. */
 uint32_t load_next(struct load *load, uint64_t now, uint32_t *conn);
 /* Writes the connection's next request, at most load->workload.request_max bytes, and returns its
  * length. */
 size_t load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at);
+/* Checks the bytes that a connection has received, which may be cut anywhere. */
 void load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now);
+/* Ends phases and detects timeouts. Call it once per turn. */
 void load_tick(struct load *load, uint64_t now);
 
 static inline bool

@@ -54,7 +54,8 @@ struct bench_options {
 	bool help;
 };
 
-/* stack: for our own stack, which needs an address. False: error is one line. */
+/* Parses argv, without the program's name. stack is true for our own stack, which needs an address.
+ * On failure it returns false, with one line in error. */
 bool bench_options_read(struct bench_options *o, int argc, char **argv, bool stack,
 			char error[BENCH_ERROR_MAX]);
 /* The text of --help for these options. */

@@ -52,8 +52,8 @@ add_header(struct template *t, char type, uint32_t number)
 	return add_text(t, header, (size_t)len);
 }
 
-/* Finds the first piece of a word: a placeholder, or the bytes before the next one. False: a name
- * in braces that is none. Before anything but a letter a brace is text. */
+/* Finds the first piece of a word: a placeholder, or the bytes before the next one. Returns false
+ * for an unknown name in braces. A brace before anything but a letter is text. */
 static bool
 next_piece(const char *word, size_t len, enum template_part *kind, size_t *piece)
 {

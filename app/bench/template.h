@@ -30,8 +30,8 @@ struct template
 	} parts[TEMPLATE_PARTS_MAX];
 };
 
-/* inlined: the line is sent as it is, as if typed into a terminal; else as an array of bulk
- * strings. False: it is too long or empty, or has an unknown placeholder. */
+/* Prepares a line for sending: as an inline command if inlined, else as an array of bulk strings.
+ * Returns false if it is too long or empty, or has an unknown placeholder. */
 bool template_read(struct template *t, const char *line, uint32_t key_size, bool inlined);
 /* Returns the length of the longest request. */
 size_t template_size_max(const struct template *t, uint32_t key_size, uint32_t value_max);
