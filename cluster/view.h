@@ -55,8 +55,8 @@ struct node {
 	uint64_t created_ms;
 	uint64_t config_epoch;
 	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
-	uint64_t offset, offset_ms;                               /* last told, and when */
-	uint64_t fail_ms, voted_ms, orphaned_ms;                  /* 0: never, or not */
+	uint64_t offset, offset_ms;              /* the offset that it last announced, and when */
+	uint64_t fail_ms, voted_ms, orphaned_ms; /* 0: never, or not */
 	uint64_t led_ms;         /* when a replica was heard to be a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
 	struct slot_bitmap slots;

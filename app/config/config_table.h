@@ -18,7 +18,7 @@ enum config_kind {
 	/* texts with a form of their own */
 	KIND_FILE_NAME,   /* no path */
 	KIND_HOST_NAME,   /* letters, digits, hyphens, dots */
-	KIND_ENDPOINT,    /* an address that others are told */
+	KIND_ENDPOINT,    /* an address that we announce */
 	KIND_PERCENTILES, /* numbers from 0 to 100 */
 	KIND_OOM_SCORES,  /* three numbers */
 	KIND_PROC_TITLE,  /* text and {variables} */

@@ -480,7 +480,7 @@ zset_set_encoding(struct allocator *a, const struct collection_rules *rules, str
 	return true;
 }
 
-/* Adds an item to scores. False: no memory. */
+/* Adds an item to scores. Returns false if there is no memory. */
 static bool
 add_score(struct allocator *a, struct collection *c, struct span name, struct blob *blob,
 	  double score)
@@ -493,7 +493,7 @@ add_score(struct allocator *a, struct collection *c, struct span name, struct bl
 }
 
 /* Finds an item in scores by name and score, and prepares its removal, which cannot fail then.
- * False: no memory. */
+ * Returns false if there is no memory. */
 static bool
 own_score(struct allocator *a, struct collection *c, struct span name, double score,
 	  struct tree_cursor *at)

@@ -94,8 +94,8 @@ leaf_free(const struct tree_node *leaf)
 size_t leaf_item_size(struct shape shape, const struct item *item);
 /* Returns how large a new leaf with the same items would be. */
 size_t leaf_packed_size(const struct tree_node *leaf);
-/* Returns an empty leaf with at least size bytes, header included; size <= LEAF_MAX. NULL: no
- * memory. */
+/* Returns an empty leaf with at least size bytes, header included; size <= LEAF_MAX. Returns NULL
+ * if there is no memory. */
 struct tree_node *leaf_create(struct allocator *a, struct shape shape, size_t size);
 
 /* ---- one item. skip: the bytes of texts before its own, from leaf_skip(); not used if texts are
