@@ -79,7 +79,7 @@ persist_owes(const struct cluster *c)
 
 /* Returns whether the live state has a change that must survive a power failure. */
 static bool
-has_news(const struct cluster *c)
+needs_fsync(const struct cluster *c)
 {
 	const struct public_state *live = &c->live, *durable = &c->durable;
 	return live->current_epoch != durable->current_epoch ||
@@ -91,7 +91,7 @@ has_news(const struct cluster *c)
 static enum save_kind
 save_kind(const struct cluster *c)
 {
-	if (c->disk_wanted || has_news(c))
+	if (c->disk_wanted || needs_fsync(c))
 		return SAVE_SYNCED;
 	if (!c->text_wanted)
 		return SAVE_SLOTS;

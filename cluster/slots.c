@@ -91,7 +91,7 @@ note_unclaimed(struct cluster *c, uint32_t node, const struct slot_bitmap *claim
  * claim has to be processed.
  */
 static bool
-is_doubted(struct cluster *c, const struct node *n)
+has_unclaimed_slots(struct cluster *c, const struct node *n)
 {
 	uint8_t any = 0, its = 0;
 	for (unsigned byte = 0; c->claims_doubted && byte < SLOT_BITMAP_SIZE; byte++) {
@@ -144,7 +144,7 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
  * Redis 7.0, replicas get it too.
  */
 static void
-correct(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+send_updates(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
 	uint32_t told[UPDATES_MAX], count = 0;
 	for (unsigned slot = 0; slot < SLOT_COUNT && count < UPDATES_MAX; slot++) {
@@ -172,12 +172,12 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 		return;
 	const struct node *claimant = &c->nodes[primary];
 	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
-	    !is_doubted(c, claimant))
+	    !has_unclaimed_slots(c, claimant))
 		return;
 	/* A claim with an older epoch than the node's own is a delayed one. */
 	if (primary == sender && head->config_epoch >= n->config_epoch)
 		slots_claimed(c, sender, head->config_epoch, &head->slots, out);
-	correct(c, sender, head, out);
+	send_updates(c, sender, head, out);
 }
 
 enum update_refusal

@@ -89,7 +89,7 @@ bench_lcore_close(struct bench_lcore *b)
 /* Returns the number of the stack whose address the frame is for, or 0, whose stack drops frames
  * for other hosts. */
 static uint32_t
-addressee(const struct bench_lcore *b, const struct rte_mbuf *m)
+stack_of_frame(const struct bench_lcore *b, const struct rte_mbuf *m)
 {
 	const struct bench_options *o = b->load->options;
 	const uint8_t *frame = rte_pktmbuf_mtod(m, const uint8_t *);
@@ -111,7 +111,7 @@ distribute(struct bench_lcore *b, struct rte_mbuf **frames, uint16_t count, uint
 	for (uint16_t i = 0; i < count; i++)
 		rte_prefetch0(rte_pktmbuf_mtod(frames[i], const uint8_t *));
 	for (uint16_t i = 0; i < count; i++) {
-		uint32_t to = addressee(b, frames[i]);
+		uint32_t to = stack_of_frame(b, frames[i]);
 		sorted[to][counts[to]++] = frames[i];
 	}
 	for (uint32_t to = 0; to < b->load->options->addresses; to++)
@@ -258,7 +258,7 @@ send_due(struct bench_lcore *b, uint64_t now)
 /* ---- replies ---- */
 
 static void
-on_news(struct bench_lcore *b, struct conn *conn, uint64_t now)
+on_conn_events(struct bench_lcore *b, struct conn *conn, uint64_t now)
 {
 	struct conn_head *head = conn_head(conn);
 	uint8_t events = head->events;
@@ -293,7 +293,7 @@ turn(struct bench_lcore *b)
 	receive(b, now_us);
 	uint64_t now = rte_rdtsc();
 	while ((conn = next_ready(b)) != NULL)
-		on_news(b, conn, now);
+		on_conn_events(b, conn, now);
 	load_tick(b->load, now);
 	if (b->load->phase == LOAD_CONNECT)
 		open_some(b, now_us);

@@ -440,8 +440,8 @@ on_command_token(struct load *load, struct load_conn *c, const struct reply_toke
 
 /* Checks one token of the reply to p. */
 static void
-judge(struct load *load, struct load_conn *c, const struct load_pending *p,
-      const struct reply_token *t)
+check_token(struct load *load, struct load_conn *c, const struct load_pending *p,
+	    const struct reply_token *t)
 {
 	if (p->op < WORKLOAD_FILL && (t->depth > 0 || t->kind >= REPLY_ARRAY)) {
 		c->wrong = true;
@@ -512,7 +512,7 @@ load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now)
 			return;
 		}
 		const struct load_pending *p = &c->pending[c->first & (load->pending_max - 1)];
-		judge(load, c, p, &token);
+		check_token(load, c, p, &token);
 		if (p->op == WORKLOAD_COMMAND)
 			reply_pass_texts(&c->reader, &reply_limits, &bytes);
 		if (token.done)

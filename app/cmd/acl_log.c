@@ -34,7 +34,7 @@ acl_log_clear(struct server *server)
 
 /* Returns whether the newer entry repeats the older one within a minute. */
 static bool
-is_again(const struct acl_entry *newer, const struct acl_entry *older)
+is_repeat(const struct acl_entry *newer, const struct acl_entry *older)
 {
 	return older->wall_us + SAME_US >= newer->wall_us && older->multi == newer->multi &&
 	       span_equal(older->command, newer->command) && span_equal(older->user, newer->user);
@@ -46,7 +46,7 @@ take_count(struct server *server, struct acl_entry *newer)
 {
 	struct acl_entry *e = TAILQ_FIRST(&server->acl_log.entries);
 	for (unsigned i = 0; e != NULL && i < SEARCHED_MAX; i++, e = TAILQ_NEXT(e, link)) {
-		if (is_again(newer, e)) {
+		if (is_repeat(newer, e)) {
 			newer->count += e->count;
 			drop(server, e);
 			return;
@@ -137,7 +137,7 @@ start_newest(const struct server_group *group, struct acl_entry **next)
 /* Merges failures that two lcores have logged: the newer entry takes the older one's count. Entries
  * beyond acllog-max-len are dropped. Returns how many are left. */
 static size_t
-unite(const struct server_group *group)
+merge_repeats(const struct server_group *group)
 {
 	const size_t most = (size_t)group->members[0]->config.acllog_max_len;
 	struct acl_entry *next[SERVER_GROUP_MAX], *seen[SEARCHED_MAX], *e;
@@ -147,7 +147,7 @@ unite(const struct server_group *group)
 	while ((member = take_newest(group, next, &e)) != NULL) {
 		struct acl_entry *same = NULL;
 		for (size_t i = 0; i < count && i < SEARCHED_MAX && same == NULL; i++)
-			same = is_again(seen[i], e) ? seen[i] : NULL;
+			same = is_repeat(seen[i], e) ? seen[i] : NULL;
 		if (same != NULL) {
 			same->count += e->count;
 			drop(member, e);
@@ -178,7 +178,7 @@ acl_log(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (call->argc == 3 && !take_integer(call->argv[2], &wanted, w))
 		return;
-	int64_t have = (int64_t)unite(group);
+	int64_t have = (int64_t)merge_repeats(group);
 	start_newest(group, next);
 	wanted = wanted < 0 ? 0 : wanted < have ? wanted : have;
 	resp_array(w, (size_t)wanted);

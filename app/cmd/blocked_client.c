@@ -306,7 +306,7 @@ blocked_clients_serve(struct server *server)
 /* ---- timeouts, and waits that others end ---- */
 
 static void
-end_moved(struct server *server)
+redirect_moved(struct server *server)
 {
 	struct blocked_client *t, *next;
 	for (t = LIST_FIRST(&server->blocked_clients.waiting); t != NULL; t = next) {
@@ -337,7 +337,7 @@ blocked_clients_tick(struct server *server, bool slots)
 		LIST_INSERT_HEAD(&all->late, t, link);
 	}
 	if (slots && server->group->slots != NULL)
-		end_moved(server);
+		redirect_moved(server);
 }
 
 uint64_t

@@ -344,7 +344,7 @@ notify_begin(struct server *server, const struct call *call)
 
 /* Publishes the event of an expiry. The keyspace has reported the change already. */
 static void
-notify_over(struct server *holder, enum notify_class class, const char *event, struct span key)
+notify_expiry(struct server *holder, enum notify_class class, const char *event, struct span key)
 {
 	if (holder->notices.classes == 0)
 		return;
@@ -357,13 +357,13 @@ notify_over(struct server *holder, enum notify_class class, const char *event, s
 void
 notify_expired(struct server *holder, struct span key)
 {
-	notify_over(holder, NOTIFY_EXPIRED, "expired", key);
+	notify_expiry(holder, NOTIFY_EXPIRED, "expired", key);
 }
 
 void
 notify_fields_expired(struct server *holder, enum notify_class class, struct span key, bool gone)
 {
-	notify_over(holder, class, "hexpired", key);
+	notify_expiry(holder, class, "hexpired", key);
 	if (gone)
 		notify_key(holder, NOTIFY_GENERIC, "del", key);
 }

@@ -46,7 +46,7 @@ seek_first(const struct server *server, struct tree_cursor *at)
 
 /* The key's expiry may have been changed or removed since it was remembered. */
 static void
-end_key(struct server *server, struct tree_cursor *at)
+expire_key(struct server *server, struct tree_cursor *at)
 {
 	struct key key;
 	keyspace_key(server->keys, tree_item(at).name, &key);
@@ -73,7 +73,7 @@ own_times_tick(struct server *server)
 		next_ms = seek_first(server, &at);
 		if (next_ms > server->unix_ms)
 			break;
-		end_key(server, &at);
+		expire_key(server, &at);
 	}
 	if (next_ms == UINT64_MAX || !server_is_replica(server))
 		own_times_free(server);

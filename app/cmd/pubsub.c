@@ -323,7 +323,7 @@ pubsub_heard(struct server *server)
 /* A client of an lcore's port gets keyspace events only for that lcore's keys, because cluster
  * clients subscribe at every port. far means that the message came from another lcore. */
 static bool
-is_meant(const struct listener *l, struct span channel, bool far)
+should_deliver(const struct listener *l, struct span channel, bool far)
 {
 	const struct span events = SPAN("__key");
 	return !far || l->session == NULL || (l->session->flags & SESSION_ONE_LCORE) == 0 ||
@@ -338,7 +338,7 @@ tell_all(struct server *server, const struct channel *c, struct span channel, st
 	struct subscription *s;
 	LIST_FOREACH (s, &c->by_member[server->member], of_channel) {
 		struct resp_writer *w = NULL;
-		if (is_meant(s->listener, channel, far))
+		if (should_deliver(s->listener, channel, far))
 			w = writer_of(server, s->listener);
 		if (w == NULL)
 			continue;
@@ -358,8 +358,8 @@ tell_all(struct server *server, const struct channel *c, struct span channel, st
 /* Delivers to our own subscribers of c, and adds to out their total and the other members that have
  * some. */
 static void
-reach(struct server *server, const struct channel *c, struct span channel, struct span text,
-      struct reached *out)
+deliver(struct server *server, const struct channel *c, struct span channel, struct span text,
+	struct reached *out)
 {
 	out->count += c->count;
 	for (unsigned i = 0; i < server->group->count; i++)
@@ -378,11 +378,11 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 	keyspace_key(server->keys, channel, &key);
 	struct channel *c = find(server, kind, &key);
 	if (c != NULL)
-		reach(server, c, channel, text, &reached);
+		deliver(server, c, channel, text, &reached);
 	if (kind == CHANNEL_PLAIN && p != NULL)
 		TAILQ_FOREACH (c, &p->patterns, link)
 			if (glob_match((struct span){c->name, c->len}, channel, false))
-				reach(server, c, channel, text, &reached);
+				deliver(server, c, channel, text, &reached);
 	uint32_t others = reached.members & ~(UINT32_C(1) << server->member);
 	if (nodes && server->group->slots != NULL)
 		others |= PUBSUB_NODES;
@@ -437,7 +437,7 @@ pubsub_listeners(const struct server *server, enum channel_kind kind, struct spa
 
 /* Finds a shard channel that our sessions subscribe to, but whose slot has left this node. */
 static struct channel *
-find_left(const struct server *server)
+find_lost_channel(const struct server *server)
 {
 	const struct pubsub *p = server->group->pubsub;
 	struct channel *c;
@@ -455,7 +455,7 @@ pubsub_tick(struct server *server)
 {
 	if (server->group->slots == NULL || pubsub_total(server->group, CHANNEL_SHARD) == 0)
 		return;
-	server->channels_left = find_left(server) != NULL;
+	server->channels_left = find_lost_channel(server) != NULL;
 	if (server->channels_left && server->group->count == 1)
 		pubsub_act(server);
 }
@@ -496,7 +496,7 @@ pubsub_act(struct server *server)
 		unsubscribe_all(server, l);
 		a->release(a, l, sizeof(*l));
 	}
-	while (server->channels_left && (c = find_left(server)) != NULL)
+	while (server->channels_left && (c = find_lost_channel(server)) != NULL)
 		close_channel(server, c);
 	server->channels_left = false;
 }

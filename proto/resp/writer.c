@@ -47,7 +47,7 @@ room(struct resp_writer *w, size_t need)
 
 /* Copies any number of bytes, window by window. */
 static void
-pour(struct resp_writer *w, const uint8_t *at, size_t len)
+write_long(struct resp_writer *w, const uint8_t *at, size_t len)
 {
 	while (len > 0) {
 		if (w->failed || w->at == w->end)
@@ -128,7 +128,7 @@ write_bulk(struct resp_writer *w, const uint8_t *at, size_t len)
 		return;
 	}
 	write_header(w, '$', (int64_t)len);
-	pour(w, at, len);
+	write_long(w, at, len);
 	write_crlf(w);
 }
 
@@ -162,7 +162,7 @@ line_add(struct resp_writer *w, struct line *line, const uint8_t *at, size_t len
 			write_short(w, " ", 1);
 		while (used + run < len && !ends_line(at[used + run]))
 			run++;
-		pour(w, at + used, run);
+		write_long(w, at + used, run);
 		line->begun = true;
 		used += run;
 	}
@@ -304,7 +304,7 @@ void
 resp_verbatim(struct resp_writer *w, const char format[3], struct span bytes)
 {
 	resp_verbatim_begin(w, format, bytes.len);
-	pour(w, bytes.at, bytes.len);
+	write_long(w, bytes.at, bytes.len);
 	resp_verbatim_end(w);
 }
 
@@ -362,7 +362,7 @@ resp_big_number(struct resp_writer *w, struct span digits)
 		return;
 	}
 	write_short(w, "(", 1);
-	pour(w, digits.at, digits.len);
+	write_long(w, digits.at, digits.len);
 	write_crlf(w);
 }
 
@@ -416,5 +416,5 @@ resp_push(struct resp_writer *w, size_t count)
 void
 resp_raw(struct resp_writer *w, struct span bytes)
 {
-	pour(w, bytes.at, bytes.len);
+	write_long(w, bytes.at, bytes.len);
 }

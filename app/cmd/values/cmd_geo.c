@@ -408,7 +408,7 @@ add_found(struct search *s, const struct found *found)
 
 /* Collects the members inside the shape. Returns false without memory. */
 static bool
-look_through(struct search *s)
+collect_members(struct search *s)
 {
 	struct geo_range ranges[GEO_CELLS_MAX];
 	struct tree_cursor at;
@@ -482,7 +482,7 @@ static void
 search(struct search *s, struct resp_writer *w)
 {
 	struct allocator *a = s->server->allocator;
-	if (s->c != NULL && !look_through(s)) {
+	if (s->c != NULL && !collect_members(s)) {
 		reply_out_of_memory(w);
 	} else {
 		/* COUNT without ANY asks for the nearest members. */
