@@ -13,7 +13,10 @@
 
 #define PATH_SIZE     512
 #define LOCK_SIZE     128
+#define BINDING_SIZE  128
 #define CLASS_NETWORK 0x02
+#define VENDOR_AMAZON 0x1d0f
+#define VENDOR_GOOGLE 0x1ae0
 
 static bool
 one_of(const char *word, const char *const *words)
@@ -37,6 +40,31 @@ read_link(const char *sysfs, const char *address, const char *name, char *out, s
 	out[last_len] = '\0';
 }
 
+/* The hexadecimal number in a file of the card's folder; 0: there is no such file. */
+static unsigned long
+read_number(const char *sysfs, const char *address, const char *name)
+{
+	char path[PATH_SIZE], text[16] = "";
+	snprintf(path, sizeof(path), "%s/%.32s/%s", sysfs, address, name);
+	FILE *file = fopen(path, "r");
+	if (file == NULL)
+		return 0;
+	bool read = fgets(text, sizeof(text), file) != NULL;
+	fclose(file);
+	return read ? strtoul(text, NULL, 16) : 0;
+}
+
+/* DPDK's drivers of gve and of Intel's virtual functions do not name uio_pci_generic among their
+ * kernel modules (RTE_PMD_REGISTER_KMOD_DEP). ena needs the write combining that igb_uio has. */
+static bool
+needs_igb_uio(const struct card *card, const char *sysfs)
+{
+	static const char *const functions[] = {"iavf", "ixgbevf", "igbvf", NULL};
+	unsigned long vendor = read_number(sysfs, card->address, "vendor");
+	return vendor == VENDOR_AMAZON || vendor == VENDOR_GOOGLE ||
+	       one_of(card->driver, functions);
+}
+
 bool
 card_present(const char *address, const char *sysfs)
 {
@@ -54,6 +82,7 @@ look_at(struct card *card, const char *sysfs)
 	read_link(sysfs, card->address, "driver", card->driver, sizeof(card->driver));
 	read_link(sysfs, card->address, "iommu_group", group, sizeof(group));
 	card->iommu = group[0] != '\0';
+	card->needs_igb_uio = needs_igb_uio(card, sysfs);
 	if (!card_present(card->address, sysfs))
 		card->state = CARD_ABSENT;
 	else if (card->driver[0] == '\0')
@@ -106,17 +135,10 @@ read_address(const char *word, char out[CARD_ADDRESS_MAX])
 static bool
 is_network(const char *sysfs, const char *address)
 {
-	char path[PATH_SIZE], text[16] = "";
-	snprintf(path, sizeof(path), "%s/%.32s/class", sysfs, address);
-	FILE *file = fopen(path, "r");
-	if (file == NULL)
-		return false;
-	bool read = fgets(text, sizeof(text), file) != NULL;
-	fclose(file);
-	return read && strtoul(text, NULL, 16) >> 16 == CLASS_NETWORK;
+	return read_number(sysfs, address, "class") >> 16 == CLASS_NETWORK;
 }
 
-/* Without -a, EAL probes every card that is bound for it, but for those of -b. */
+/* Without -a, EAL probes every card that is bound for it, except those that -b names. */
 static void
 find_bound(struct cards *cards, int argc, char *const *argv, const char *sysfs)
 {
@@ -180,7 +202,9 @@ cards_lock(struct cards *cards, const char *folder, char error[CARD_TEXT_MAX])
 	for (unsigned i = 0; i < cards->count; i++) {
 		struct card *card = &cards->at[i];
 		char path[LOCK_SIZE];
-		if (card->state != CARD_BOUND)
+		/* Two nodes on one function of mlx5 would have the same MAC address. A function of
+		 * mlx4 may have two ports, and a node on each. */
+		if (card->state != CARD_BOUND && strcmp(card->driver, "mlx5_core") != 0)
 			continue;
 		snprintf(path, sizeof(path), "%s/pollis-%s", folder, card->address);
 		int fd = open_lock(path); /* stays open: the kernel unlocks it when we end */
@@ -216,13 +240,32 @@ tell_bound(const struct cards *cards, const struct card *card, char text[CARD_TE
 	return true;
 }
 
+/* Writes the commands that bind the card for EAL. */
+static void
+tell_binding(const struct card *card, char out[BINDING_SIZE])
+{
+	if (card->iommu)
+		snprintf(out, BINDING_SIZE, "modprobe vfio-pci; dpdk-devbind.py -b vfio-pci %s",
+			 card->address);
+	else if (card->needs_igb_uio)
+		snprintf(out, BINDING_SIZE,
+			 "apt install dpdk-kmods-dkms; modprobe igb_uio wc_activate=1; "
+			 "dpdk-devbind.py -b igb_uio %s",
+			 card->address);
+	else
+		snprintf(out, BINDING_SIZE,
+			 "modprobe uio_pci_generic; dpdk-devbind.py -b uio_pci_generic %s (there "
+			 "is no IOMMU for vfio-pci)",
+			 card->address);
+}
+
 bool
 cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX])
 {
 	for (unsigned i = 0; i < cards->count; i++) {
 		const struct card *card = &cards->at[i];
-		const char *driver = card->iommu ? "vfio-pci" : "uio_pci_generic";
-		const char *why = card->iommu ? "" : " (there is no IOMMU for vfio-pci)";
+		char binding[BINDING_SIZE];
+		tell_binding(card, binding);
 		switch (card->state) {
 		case CARD_ABSENT:
 			snprintf(text, CARD_TEXT_MAX,
@@ -230,15 +273,13 @@ cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX])
 				 card->address);
 			return true;
 		case CARD_UNBOUND:
-			snprintf(text, CARD_TEXT_MAX,
-				 "%s has no driver: modprobe %s; dpdk-devbind.py -b %s %s%s",
-				 card->address, driver, driver, card->address, why);
+			snprintf(text, CARD_TEXT_MAX, "%s has no driver: %s", card->address,
+				 binding);
 			return true;
 		case CARD_KERNEL:
 			snprintf(text, CARD_TEXT_MAX,
-				 "the kernel has %s (%s). Unless your ssh session needs it: "
-				 "modprobe %s; dpdk-devbind.py -b %s %s%s",
-				 card->address, card->driver, driver, driver, card->address, why);
+				 "the kernel has %s (%s). Unless your ssh session needs it: %s",
+				 card->address, card->driver, binding);
 			return true;
 		case CARD_SHARED:
 			snprintf(text, CARD_TEXT_MAX,

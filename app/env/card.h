@@ -32,6 +32,7 @@ struct card {
 	enum card_state state;
 	char driver[CARD_DRIVER_MAX]; /* "": none */
 	bool iommu;                   /* vfio-pci can have it */
+	bool needs_igb_uio;           /* without an IOMMU: uio_pci_generic does not do */
 	bool taken;                   /* another node uses it */
 };
 
@@ -42,10 +43,12 @@ struct cards {
 	bool huge;  /* EAL will have hugepages */
 };
 
-/* Reads sysfs, which is a folder like CARD_SYSFS. argv: EAL's arguments. */
+/* Lists the cards that EAL will probe, given its arguments argv. sysfs: a folder like
+ * CARD_SYSFS. */
 void cards_find(struct cards *cards, int argc, char *const *argv, const char *sysfs);
-/* Locks every bound card, a file each in folder, until the process ends. False: a card that was
- * named is used by another node; error has a line. Others are marked as taken. */
+/* Locks each card that EAL can use, by a file in folder, until the process ends. A card that
+ * another node has locked is marked as taken. False: such a card was named by -a; error has a
+ * line. */
 bool cards_lock(struct cards *cards, const char *folder, char error[CARD_TEXT_MAX]);
 /* Explains in text why EAL has no port. Returns false if the cards show no cause. */
 bool cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX]);

@@ -28,19 +28,26 @@ put_link(const char *folder, const char *name, const char *target)
 	ck_assert_int_eq(symlink(to, path), 0);
 }
 
+static void
+put_file(const struct machine *machine, const char *address, const char *name, const char *line)
+{
+	char path[256];
+	snprintf(path, sizeof(path), "%s/%s/%s", machine->path, address, name);
+	FILE *file = fopen(path, "w");
+	ck_assert_ptr_nonnull(file);
+	fprintf(file, "%s\n", line);
+	fclose(file);
+}
+
 /* driver, group "": there is none. */
 static void
 put_card(const struct machine *machine, const char *address, const char *class, const char *driver,
 	 const char *group)
 {
-	char folder[128], path[256];
+	char folder[128];
 	snprintf(folder, sizeof(folder), "%s/%s", machine->path, address);
 	ck_assert_int_eq(mkdir(folder, 0700), 0);
-	snprintf(path, sizeof(path), "%s/class", folder);
-	FILE *file = fopen(path, "w");
-	ck_assert_ptr_nonnull(file);
-	fprintf(file, "%s\n", class);
-	fclose(file);
+	put_file(machine, address, "class", class);
 	if (driver[0] != '\0')
 		put_link(folder, "driver", driver);
 	if (group[0] != '\0')
@@ -60,6 +67,12 @@ make_machine(void)
 	put_card(&machine, "0000:00:06.0", "0x020000", "uio_pci_generic", "");
 	put_card(&machine, "0000:00:07.0", "0x020700", "mlx5_core", "10");
 	put_card(&machine, "0000:00:08.0", "0x010802", "vfio-pci", "11"); /* a disk */
+	put_card(&machine, "0000:00:09.0", "0x020000", "ena", "");
+	put_file(&machine, "0000:00:09.0", "vendor", "0x1d0f");
+	put_card(&machine, "0000:00:0a.0", "0x020000", "", "");
+	put_file(&machine, "0000:00:0a.0", "vendor", "0x1ae0"); /* gve */
+	put_card(&machine, "0000:00:0b.0", "0x020000", "iavf", "");
+	put_card(&machine, "0000:00:0c.0", "0x020000", "iavf", "12");
 	return machine;
 }
 
@@ -105,6 +118,11 @@ START_TEST(a_card_that_gives_no_port_is_told_with_its_remedy)
 		 "the kernel has 0000:00:03.0 (e1000e). Unless your ssh"                              },
 		{"--allow=pci:0000:00:04.0",  CARD_KERNEL,
 		 "-b uio_pci_generic 0000:00:04.0 (there is no IOMMU"                                 },
+		{"-a 0000:00:09.0",           CARD_KERNEL,
+		 "modprobe igb_uio wc_activate=1; dpdk-devbind.py -b igb_uio 0000:00:09.0"            },
+		{"-a 0000:00:0a.0",           CARD_UNBOUND, "no driver: apt install dpdk-kmods-dkms"  },
+		{"-a 0000:00:0b.0",           CARD_KERNEL,  "-b igb_uio 0000:00:0b.0"                 },
+		{"-a 0000:00:0c.0",           CARD_KERNEL,  "-b vfio-pci 0000:00:0c.0"                },
 		{"--allow 0000:00:05.0",      CARD_BOUND,   NULL                                      },
 		{"-a 0000:00:06.0",           CARD_BOUND,   NULL                                      },
 		{"-a 0000:00:06.0 --no-huge", CARD_BOUND,   "uio_pci_generic, which needs hugepages"  },
@@ -172,7 +190,7 @@ lock_elsewhere(const struct machine *machine, const char *arguments, unsigned *t
 			count += cards.at[i].taken;
 		if (write(ends[1], &count, sizeof(count)) != (ssize_t)sizeof(count))
 			_exit(2);
-		_exit(ours ? 0 : strstr(error, "another node uses 0000:00:06.0") != NULL ? 1 : 2);
+		_exit(ours ? 0 : strstr(error, "another node uses 0000:00:0") != NULL ? 1 : 2);
 	}
 	ck_assert_int_eq(waitpid(child, &status, 0), child);
 	ck_assert_int_eq(read(ends[0], taken, sizeof(*taken)), sizeof(*taken));
@@ -192,6 +210,9 @@ START_TEST(a_card_has_one_node_until_that_ends)
 	ck_assert(cards_lock(&cards, machine.path, error));
 	ck_assert_int_eq(lock_elsewhere(&machine, "-a 0000:00:06.0", &taken), 1);
 	ck_assert_int_eq(lock_elsewhere(&machine, "-a 0000:00:05.0", &taken), 0);
+	find(&cards, &machine, "-a 0000:00:07.0"); /* mlx5, which stays with the kernel */
+	ck_assert(cards_lock(&cards, machine.path, error));
+	ck_assert_int_eq(lock_elsewhere(&machine, "-a 0000:00:07.0", &taken), 1);
 	/* Who names none gets those that are free. */
 	ck_assert_int_eq(lock_elsewhere(&machine, "-l 0,1", &taken), 0);
 	ck_assert_uint_eq(taken, 1);
