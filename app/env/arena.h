@@ -12,9 +12,9 @@
 
 /* socket_id: NUMA node that memory is taken from first. reserve: bytes that are taken from the
  * hugepages now, so that this arena can still grow when others have used up the rest; 0: none.
- * reserve_last: it is used when the rest has been, and full_at is set then; else it is used first.
- * Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call before the lcore
- * starts; only one lcore may use the allocator. */
+ * reserve_last: the reserve is used only when EAL's heap is used up, which sets a->full_at; else it
+ * is used first. Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call
+ * before the lcore starts; only one lcore may use the allocator. */
 int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool reserve_last);
 /* Discards everything that was allocated. EAL's heap gets the memory back only when the process
  * ends. */

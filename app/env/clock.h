@@ -21,7 +21,8 @@ struct clock {
 #define CLOCK_SHIFT    40
 #define CLOCK_START_US 1000000 /* first value of clock_now_us(); not 0, which means "never" */
 
-void clock_init(struct clock *clock); /* takes 20 ms */
+/* For start-up: sleeps for 20 ms to measure the TSC's frequency. */
+void clock_init(struct clock *clock);
 void clock_sync(struct clock *clock);
 
 static inline uint64_t
@@ -37,6 +38,7 @@ clock_now_us(const struct clock *clock)
 	return clock_at_us(clock, rte_rdtsc());
 }
 
+/* Converts a value of clock_now_us() to Unix time, which may step back, as the wall clock does. */
 static inline uint64_t
 clock_unix_us(const struct clock *clock, uint64_t now_us)
 {

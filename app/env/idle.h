@@ -23,9 +23,9 @@
 
 struct idle {
 	int epoll_fd, event_fd;
-	bool naps; /* a port has no descriptor: at most IDLE_NAP_US */
-	unsigned spins, spins_max;
-	unsigned spins_now; /* L3 */
+	bool naps;                 /* a port has no descriptor: at most IDLE_NAP_US */
+	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
+	unsigned spins_now;        /* empty turns before the next sleep, up to spins_max (L3) */
 	/* Wakers read these, apart from what the lcore writes in every turn. */
 	_Alignas(64) _Atomic bool asleep;
 	bool never_sleeps; /* set before lcores start */
@@ -57,5 +57,5 @@ idle_asleep(const struct idle *idle)
 {
 	return atomic_load_explicit(&idle->asleep, memory_order_relaxed);
 }
-/* Any thread. */
+/* Any thread, after it has left work for the lcore (L1). A system call only if that sleeps. */
 void idle_wake(struct idle *idle);

@@ -4,7 +4,7 @@
  *     INSPECT_OPEN     packets can be captured
  *     INSPECT_PRIVATE  --in-memory, --no-shconf or --no-huge: EAL shares no files or no memory,
  *                      nobody can attach
- *     INSPECT_FAILED   EAL said no: rte_errno
+ *     INSPECT_FAILED   rte_pdump_init() has failed; rte_errno says why
  */
 #pragma once
 

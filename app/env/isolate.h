@@ -16,6 +16,7 @@ struct port_plan;
 
 /* Call this before configuring the port. Returns 0, or negative errno with a line in error. */
 int isolate_port(uint16_t port_id, char error[ISOLATE_ERROR_MAX]);
-/* Installs the rule, which drivers accept only on a started port. Returns as isolate_port(). */
+/* Installs the rules for mac, which drivers accept only on a started port. Returns as
+ * isolate_port(). */
 int isolate_take(uint16_t port_id, const struct port_plan *plan, const uint8_t mac[6],
 		 char error[ISOLATE_ERROR_MAX]);

@@ -15,7 +15,7 @@ struct launch {
 	char **words; /* the copies that both arrays point to */
 };
 
-/* False: no memory. */
+/* False: no memory. launch_free() frees the copies. */
 bool launch_read(struct launch *launch, int argc, char *const *argv);
 /* Uses the words of directive eal-args for EAL, unless the command line has arguments for EAL.
  * False: no memory. */

@@ -12,6 +12,7 @@ struct machine {
 	uint64_t ticks_per_us; /* of the processor's time stamp counter */
 };
 
+/* For start-up: makes system calls. */
 void machine_look(struct machine *machine);
 /* Returns the size of EAL's heaps, used or free: the memory that the node can use. Any lcore may
  * call it: it takes a lock, but makes no system call. */

@@ -29,7 +29,8 @@ struct rss {
 	uint16_t table; /* entries, a power of two; 0: none that is ours */
 };
 
-/* Replaces rte_eth_dev_configure(), and asks for RSS with our key if the plan has RSS. */
+/* Calls rte_eth_dev_configure() and returns its result. If the plan has RSS, adds that to *conf,
+ * with our key unless the driver refuses it. */
 int rss_configure(uint16_t port_id, const struct port_plan *plan, struct rte_eth_conf *conf);
 /* Programs the key and table of a started port, and returns what the device has accepted. */
 struct rss rss_program(uint16_t port_id, const struct port_plan *plan);
