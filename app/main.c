@@ -49,6 +49,7 @@ static const char help[] =
 	"  --ip 10.77.0.2/24        the node's address (required)\n"
 	"  --gateway 10.77.0.1      for peers outside that network\n"
 	"  --device 0000:18:00.0    the port, if EAL has several\n"
+	"  --vlan N                 the 802.1Q tag of its frames; default: none\n"
 	"  --mtu 1500               bytes of an IP packet; default: the port's\n"
 	"  --queues N               of the port; default: one for each data lcore\n"
 	"  --idle-mode adaptive     sleep when idle; busy: poll always; default: the profile's\n"
@@ -76,7 +77,7 @@ fail(const char *error)
 /* Chooses the driver's profile. A driver without one gets defaults, unless the configuration names
  * a profile or its folder. */
 static bool
-choose_profile(struct config *config, const char *driver, struct profile *profile,
+choose_profile(struct config *config, const char *driver, bool card, struct profile *profile,
 	       char error[ERROR_MAX])
 {
 	enum profile_result result =
@@ -86,6 +87,8 @@ choose_profile(struct config *config, const char *driver, struct profile *profil
 		return false;
 	if (result == PROFILE_ABSENT)
 		log_warning("%s: defaults", error);
+	if (result == PROFILE_ABSENT && card)
+		profile_default_for_card(profile, driver);
 	if (!config->idle_mode_set)
 		config->idle_mode = profile->adaptive ? IDLE_ADAPTIVE : IDLE_BUSY;
 	if (result == PROFILE_OK)
@@ -95,7 +98,7 @@ choose_profile(struct config *config, const char *driver, struct profile *profil
 	return true;
 }
 
-/* Then idle ones sleep, whatever idle-mode says. */
+/* Data lcores that share a core sleep when they are idle, whatever idle-mode says. */
 static bool
 share_cores(const struct eal_lcores *lcores)
 {
@@ -131,7 +134,7 @@ start_port(struct config *config, const struct eal_lcores *lcores, struct port *
 	}
 	options.pci = port_is_card(&info);
 	rte_eth_dev_get_mtu(id, &options.port_mtu);
-	if (!choose_profile(config, info.driver_name, &profile, error))
+	if (!choose_profile(config, info.driver_name, options.pci, &profile, error))
 		return false;
 	options.interrupts = config->idle_mode == IDLE_ADAPTIVE || share_cores(lcores);
 	enum port_refusal refusal = port_plan(&info, &profile, &options, &plan);
@@ -193,7 +196,7 @@ fail_in_log(const struct config *config, const char *error)
 	return fail(error);
 }
 
-/* Each frame would cross from one processor to the other. */
+/* Each frame of such an lcore has to cross from one processor to the other. */
 static void
 tell_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 {

@@ -15,6 +15,7 @@
 #include <rte_ring.h>
 
 #include "app/env/isolate.h"
+#include "app/env/log.h"
 #include "app/env/tsan.h"
 #include "proto/base/counter.h"
 
@@ -25,41 +26,49 @@
 #define LINK_WAIT_MS 3000
 #define FLUSH_TRIES  100
 
+/* Writes the names of all ports, each behind a blank. */
 static void
-add_name(char names[PORT_ERROR_MAX], uint16_t port_id)
+list_ports(char names[PORT_ERROR_MAX])
 {
 	char name[RTE_ETH_NAME_MAX_LEN];
-	size_t len = strlen(names);
-	if (rte_eth_dev_get_name_by_port(port_id, name) == 0)
-		snprintf(names + len, PORT_ERROR_MAX - len, " %s", name);
+	names[0] = '\0';
+	for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
+		size_t len = strlen(names);
+		if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_get_name_by_port(id, name) == 0)
+			snprintf(names + len, PORT_ERROR_MAX - len, " %s", name);
+	}
 }
 
 int
 port_find(const char *name, uint16_t *port_id, char error[PORT_ERROR_MAX])
 {
-	char names[PORT_ERROR_MAX] = "";
+	char names[PORT_ERROR_MAX];
 	if (name[0] != '\0' && rte_eth_dev_get_port_by_name(name, port_id) == 0)
 		return 0;
+	list_ports(names);
 	if (name[0] != '\0') {
-		for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++)
-			add_name(names, id);
 		snprintf(error, PORT_ERROR_MAX, "no port is named %.60s: EAL has%.160s", name,
 			 names);
 		return -ENODEV;
 	}
 	*port_id = (uint16_t)rte_eth_find_next_owned_by(0, RTE_ETH_DEV_NO_OWNER);
+	if (rte_eth_dev_count_avail() > 1)
+		log_warning(
+			"EAL has several ports:%s. The node takes port %u: choose with --device",
+			names, *port_id);
 	if (*port_id < RTE_MAX_ETHPORTS)
 		return 0;
-	/* there was a port before, so it was taken away */
+	/* eal_start() has seen a port, so it was taken away since. */
 	snprintf(error, PORT_ERROR_MAX,
 		 "the port went away: another process uses this --file-prefix: stop it, or choose "
 		 "another");
 	return -ENODEV;
 }
 
-/* While one lcore is preempted as it takes mbufs, the places of those that others take are not free
- * yet. A pool forgets mbufs that find no place: so no more are taken meanwhile than it has spare
- * places. */
+/* While one lcore is preempted in a dequeue, the ring's slots that others dequeue from do not
+ * become free, and a pool loses mbufs that are put back into a full ring. So others may get ahead
+ * of that lcore only by as many slots as the ring has to spare (head-tail distance,
+ * rte_ring_rts.h). */
 static void
 limit_taking(struct rte_mempool *pool)
 {
@@ -117,51 +126,74 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 	return -ENOMEM;
 }
 
+/* By default a full queue of ixgbe, igb or igc keeps its frames in the card's common buffer, where
+ * they hold up those of all other queues. With one queue that buffer only adds room. */
 static int
-configure(struct port *port)
+set_up_queues(struct port *port)
 {
 	const struct port_plan *plan = &port->plan;
-	uint16_t mtu = plan->mtu;
-	struct rte_eth_conf conf = {
-		.rxmode = {.offloads = plan->rx_offloads, .mtu = plan->mtu},
-		.txmode = {.offloads = plan->tx_offloads},
-		.intr_conf = {.rxq = plan->rx_interrupts,  .rmv = plan->removal_events                },
-	};
-	rte_eth_dev_get_mtu(port->id, &mtu);
-	int rc = rss_configure(port->id, plan, &conf);
-	if (rc == 0 && mtu != plan->mtu && plan->pci) {
-		/* Some drivers tell their card only here, others do not have this function. Drivers
-		 * of interfaces that stay with the kernel would change those. */
-		rc = rte_eth_dev_set_mtu(port->id, plan->mtu);
-		rc = rc == -ENOTSUP ? 0 : rc;
-	}
+	struct rte_eth_dev_info info;
+	int rc = rte_eth_dev_info_get(port->id, &info);
+	if (rc == 0 && plan->queues > 1)
+		info.default_rxconf.rx_drop_en = 1;
 	for (uint16_t q = 0; q < plan->queues && rc == 0; q++) {
 		rc = rte_eth_rx_queue_setup(port->id, q, plan->rx_descriptors,
-					    (unsigned)port->socket_id, NULL, port->data_pool);
+					    (unsigned)port->socket_id, &info.default_rxconf,
+					    port->data_pool);
 		if (rc == 0)
 			rc = rte_eth_tx_queue_setup(port->id, q, plan->tx_descriptors,
 						    (unsigned)port->socket_id, NULL);
 	}
+	return rc;
+}
+
+/* card_mtu: what the port had before it was first configured. */
+static int
+configure(struct port *port, uint16_t card_mtu)
+{
+	const struct port_plan *plan = &port->plan;
+	struct rte_eth_conf conf = {
+		.rxmode = {.offloads = plan->rx_offloads, .mtu = plan->mtu},
+		.txmode = {.offloads = plan->tx_offloads                            },
+	};
+	conf.intr_conf = (struct rte_eth_intr_conf){
+		.lsc = plan->link_events, .rxq = plan->rx_interrupts, .rmv = plan->removal_events};
+	int rc = rss_configure(port->id, plan, &conf);
+	if (rc == 0 && card_mtu != plan->mtu && plan->pci) {
+		/* net_ena and net_gve tell their card only here; some drivers lack the function.
+		 * Virtual devices are left out: they would change the kernel's interface. */
+		rc = rte_eth_dev_set_mtu(port->id, plan->mtu);
+		rc = rc == -ENOTSUP ? 0 : rc;
+	}
+	if (rc == 0)
+		rc = set_up_queues(port);
 	if (rc == 0)
 		rc = rte_eth_dev_start(port->id);
-	if (rc == 0 && plan->isolated) /* a rule has key and queues, and cannot be read */
+	if (rc == 0 && plan->isolated) /* key and queues are in a rule, which cannot be read */
 		port->rss.result = plan->rss_hf != 0 ? RSS_UNREAD : RSS_OFF;
 	else if (rc == 0)
 		port->rss = rss_program(port->id, plan);
 	return rc;
 }
 
-/* Fewer queues serve as well: lcores hand frames to one another. */
+/* Tries fewer queues while the device refuses: lcores can hand frames to one another. Returns the
+ * first error if no number works. */
 static int
 configure_what_it_takes(struct port *port)
 {
-	int rc = configure(port), first = rc;
+	uint16_t card_mtu = port->plan.mtu, wanted = port->plan.queues;
+	rte_eth_dev_get_mtu(port->id, &card_mtu);
+	int rc = configure(port, card_mtu), first = rc;
 	while (rc < 0 && port->plan.queues > 1) {
 		port->plan.queues = port_fewer_queues(port->plan.queues);
 		if (port->plan.queues == 1)
 			port->plan.rss_hf = 0;
-		rc = configure(port);
+		rc = configure(port, card_mtu);
 	}
+	if (rc == 0 && first < 0)
+		log_notice("port %u: the device refuses %u queues (%s) and takes %u: lcores hand "
+			   "frames on",
+			   port->id, wanted, rte_strerror(-first), port->plan.queues);
 	return rc < 0 ? first : rc;
 }
 
@@ -208,7 +240,7 @@ take_address(struct port *port, const struct rte_ether_addr *mac, char error[POR
 		port->mac[5] ^= port->plan.mac_apart;
 		return 0;
 	}
-	/* The next address may be that of the card's next port, so not the last octet. */
+	/* The last octet stays: the next address may be that of the card's next port. */
 	port->mac[0] ^= RTE_ETHER_LOCAL_ADMIN_ADDR;
 	int rc = isolate_take(port->id, &port->plan, port->mac, error);
 	if (rc < 0) {
@@ -237,7 +269,7 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 		return rc;
 	rc = configure_what_it_takes(port);
 	if (rc == 0 && rte_eth_fp_ops[port_id].rx_pkt_burst == NULL)
-		rc = -ENOTSUP; /* net_gve, of devices that it knows only in part */
+		rc = -ENOTSUP; /* net_gve starts a device with DQO queues, and cannot poll it */
 	if (rc == 0)
 		rc = rte_eth_macaddr_get(port_id, &mac);
 	if (rc < 0) {

@@ -42,12 +42,15 @@ struct port {
 };
 
 /* name: as EAL has it, 0000:18:00.0 or net_tap0; "": the first port that no other one has taken
- * over. Returns 0, or negative errno with one line in error. */
+ * over, with a warning in the log if there are several. Returns 0, or negative errno with one line
+ * in error. */
 int port_find(const char *name, uint16_t *port_id, char error[PORT_ERROR_MAX]);
-/* private_size: size of the private area of every data mbuf. Returns 0, or negative errno with one
- * line in error. */
+/* Creates the pools, starts the device, and waits up to 3 s for its link. A device that refuses the
+ * plan's queues gets fewer: see port->plan. private_size: bytes of the private area of every data
+ * mbuf. Returns 0, or negative errno with one line in error. */
 int port_start(struct port *port, uint16_t port_id, const struct port_plan *plan,
 	       uint16_t private_size, char error[PORT_ERROR_MAX]);
+/* Closes the device, after all lcores have ended. The pools stay until EAL ends. */
 void port_stop(struct port *port);
 /* port: struct port *. For a frame that the device is to cut into TCP segments: asks for that, and
  * gives the headers the form that the driver wants. False: it does not take such a frame. */
@@ -58,6 +61,8 @@ void port_backlog(struct port *port, uint16_t queue, struct rte_mbuf **frames, u
 /* For shutdown: tries to send the kept frames, for about a millisecond at most. */
 void port_flush(struct port *port, uint16_t queue);
 
+/* Returns the number of frames, which the caller owns, without their VLAN tag. Only one lcore at a
+ * time may use a queue. */
 static inline uint16_t
 port_rx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t max)
 {

@@ -21,10 +21,10 @@
 /* Many drivers free a sent mbuf only when its place in the ring is used again, so a ring holds as
  * many as it is long, and each lcore's cache and queues hold some more. */
 #define CONTROL_MBUFS_SPARE 4096
+#define CONTROL_MBUFS_LCORE 1408 /* 384 in the cache, 512 in a stack, 512 that wait for a queue */
 /* The most mbufs in a frame that the device cuts into TCP segments. Linux does not give a device
  * more pieces, so some take no more, whatever they report. */
-#define LONG_FRAME_MBUFS    17
-#define CONTROL_MBUFS_LCORE 1408 /* 384 in the cache, 512 in a stack, 512 that wait for a queue */
+#define LONG_FRAME_MBUFS 17
 
 static uint16_t
 ring_size(const struct rte_eth_desc_lim *limit, uint16_t wanted)
@@ -168,8 +168,18 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	out->mac_apart = profile->mac_apart;
 	out->isolated = profile->isolated;
 	out->pci = options->pci;
-	out->removal_events =
-		info->dev_flags != NULL && (*info->dev_flags & RTE_ETH_DEV_INTR_RMV) != 0;
+}
+
+/* Without link events, net_netvsc asks its host at each look at the link, and spins for 10 ms to a
+ * minute until that answers. Other drivers read a register, and their events would need interrupts,
+ * which not every kernel driver passes on. */
+static void
+plan_events(const struct rte_eth_dev_info *info, struct port_plan *out)
+{
+	uint32_t flags = info->dev_flags != NULL ? *info->dev_flags : 0;
+	out->removal_events = (flags & RTE_ETH_DEV_INTR_RMV) != 0;
+	out->link_events =
+		(flags & RTE_ETH_DEV_INTR_LSC) != 0 && strcmp(info->driver_name, "net_netvsc") == 0;
 }
 
 enum port_refusal
@@ -182,11 +192,11 @@ port_plan(const struct rte_eth_dev_info *info, const struct profile *profile,
 		refusal = plan_mtu(info, profile, options, out);
 	if (refusal == PORT_PLANNED)
 		refusal = plan_pools(options, out);
-	if (refusal == PORT_PLANNED)
-		plan_offloads(info, profile, options, out);
-	if (refusal == PORT_PLANNED && out->rx_interrupts && options->pci)
-		refusal = PORT_REFUSED_INTERRUPTS;
-	return refusal;
+	if (refusal != PORT_PLANNED)
+		return refusal;
+	plan_offloads(info, profile, options, out);
+	plan_events(info, out);
+	return out->rx_interrupts && options->pci ? PORT_REFUSED_INTERRUPTS : PORT_PLANNED;
 }
 
 uint16_t

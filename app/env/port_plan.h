@@ -19,7 +19,7 @@ enum port_refusal {
 	PORT_REFUSED_DESCRIPTORS, /* the device allows no ring size that we can use */
 	PORT_REFUSED_MBUF_SIZE,   /* the device wants buffers longer than an mbuf can be */
 	PORT_REFUSED_MBUF_COUNT,  /* the pool asked for is smaller than the rings need */
-	PORT_REFUSED_INTERRUPTS,  /* the profile has a card wake lcores */
+	PORT_REFUSED_INTERRUPTS,  /* the profile has rx-interrupts for a PCI card */
 	PORT_REFUSAL_COUNT,
 };
 
@@ -44,17 +44,21 @@ struct port_plan {
 	uint64_t rx_offloads, tx_offloads;
 	uint64_t rss_hf; /* 0: no RSS; software passes packets to the right lcore */
 	bool pci;
-	bool rx_interrupts, mac_apart;
+	bool rx_interrupts;        /* lcores may sleep on the queues' descriptors */
+	bool mac_apart;            /* the node takes another MAC address than the port's */
 	bool isolated;             /* only frames for our MAC address are taken (isolate.h) */
 	bool removal_events;       /* the driver tells when its device goes away */
+	bool link_events;          /* the driver keeps the link's state up to date by itself */
 	bool rx_checksums_ignored; /* software verifies them, whatever the flags say */
 	bool tx_tcp_checksum;
 	/* The most mbufs in a frame that the device cuts into TCP segments; 0: it does not. */
 	uint16_t tx_mbufs_max;
-	uint32_t data_mbufs, control_mbufs;
+	uint32_t data_mbufs,
+		control_mbufs;   /* sizes of the pools; control: frames without payload */
 	uint16_t mbuf_data_size; /* with headroom */
 };
 
+/* *out is valid only if the result is PORT_PLANNED. */
 enum port_refusal port_plan(const struct rte_eth_dev_info *info, const struct profile *profile,
 			    const struct port_options *options, struct port_plan *out);
 /* Some devices take only certain numbers of queues, and do not report which: how many to try after

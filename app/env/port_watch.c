@@ -49,6 +49,7 @@ void
 port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *info)
 {
 	*watch = (struct port_watch){.id = id, .started = true};
+	watch->drops_by_queue = strcmp(info->driver_name, "net_ixgbe") == 0; /* with rx_drop_en */
 	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RMV, on_port_event, watch);
 	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RESET, on_port_event, watch);
 	if (!port_is_card(info))
@@ -66,13 +67,22 @@ port_watch_stop(struct port_watch *watch)
 		rte_dev_event_callback_unregister(watch->card, on_card_event, watch);
 }
 
+static uint64_t
+found_ring_full(const struct port_watch *watch, const struct rte_eth_stats *stats)
+{
+	uint64_t frames = stats->imissed;
+	for (unsigned q = 0; watch->drops_by_queue && q < RTE_ETHDEV_QUEUE_STAT_CNTRS; q++)
+		frames += stats->q_errors[q];
+	return frames;
+}
+
 unsigned
 port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 		const struct rte_eth_stats *stats, uint64_t now_us)
 {
 	unsigned news = 0;
 	bool up = link->link_status == RTE_ETH_LINK_UP, was_up = !watch->looked || watch->up;
-	uint64_t drops = stats->imissed + stats->rx_nombuf;
+	uint64_t ring_full = found_ring_full(watch, stats), drops = ring_full + stats->rx_nombuf;
 	if (up != was_up)
 		news = up ? PORT_LINK_UP : PORT_LINK_DOWN;
 	if (up && !was_up)
@@ -84,7 +94,7 @@ port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 	watch->looked = true;
 	watch->up = up;
 	watch->mbps = up && link->link_speed != RTE_ETH_SPEED_NUM_UNKNOWN ? link->link_speed : 0;
-	watch->ring_full = stats->imissed;
+	watch->ring_full = ring_full;
 	watch->no_mbuf = stats->rx_nombuf;
 	watch->damaged = stats->ierrors;
 	return news;

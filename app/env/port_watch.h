@@ -1,9 +1,9 @@
 /* app/env/port_watch.h - what happens to a started port: its link goes and comes, the device drops
  * frames, or is taken away.
  *
- * Drivers tell of a removal or a reset from EAL's interrupt thread. All else the control lcore asks
- * for, once a second. A device that was reset by its host would have to be configured anew; until
- * then nobody hears the node, so it ends: a replica takes over, and a supervisor starts it again.
+ * Drivers tell of a removal or a reset from EAL's interrupt thread. The control lcore polls link
+ * and counters once a second. A device that was reset by its host receives nothing until it is
+ * configured anew, so the node ends: a replica takes over, and a supervisor starts the node again.
  */
 #pragma once
 #include <stdatomic.h>
@@ -33,6 +33,7 @@ struct port_watch {
 	uint16_t id;
 	bool started;                /* simulated ports are not */
 	char card[CARD_ADDRESS_MAX]; /* "": the port is no PCI card */
+	bool drops_by_queue;         /* the driver counts a full ring in q_errors, not in imissed */
 	_Atomic enum port_loss loss; /* written by EAL's interrupt thread, or by control */
 	uint64_t at_us, tell_at_us;  /* when to look next, and to tell of drops at the earliest */
 	uint64_t told;               /* dropped frames that the log knows of */
@@ -47,10 +48,12 @@ struct port_watch {
 
 /* True: the port is a PCI card. */
 bool port_is_card(const struct rte_eth_dev_info *info);
-/* Call this after the port has started. */
+/* Main lcore, after the port has started. The driver's callbacks keep the pointer to watch until
+ * port_watch_stop(). */
 void port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *info);
 void port_watch_stop(struct port_watch *watch);
-/* Control lcore, each turn: logs what is new. */
+/* Control lcore, each turn: looks at the device once a second, and logs what is new. Any result but
+ * PORT_HERE is final. */
 enum port_loss port_watch_turn(struct port_watch *watch, uint64_t now_us);
 /* A pure function: takes in what a driver says, and returns a set of enum port_news. */
 unsigned port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,

@@ -16,7 +16,8 @@
 
 #define TEXT_MAX     16384
 #define PATH_SIZE    512
-#define RING_DEFAULT 256 /* small rings stay in the last-level cache */
+#define RING_DEFAULT 256  /* small rings stay in the last-level cache */
+#define RING_OF_CARD 2048 /* 2 ms at a million frames a second, for a long command or a barrier */
 
 /* Profiles belong to the program, <prefix>/bin/pollis, and are found relative to it, so the prefix
  * may be moved. Build folders have the same layout (app/meson.build). PROFILE_DIR, from
@@ -208,6 +209,13 @@ profile_default(struct profile *profile, const char *driver)
 				    .rx_ring = RING_DEFAULT,
 				    .tx_ring = RING_DEFAULT};
 	snprintf(profile->driver, sizeof(profile->driver), "%s", driver);
+}
+
+void
+profile_default_for_card(struct profile *profile, const char *driver)
+{
+	profile_default(profile, driver);
+	profile->rx_ring = RING_OF_CARD;
 }
 
 static enum profile_result

@@ -1,8 +1,7 @@
 /* app/env/profile.h - what is known of a driver beyond what its device reports: one file of
  * drivers-config/ as a struct.
  *
- *     drivers-config/<name>.conf --profile_find()--> text --profile_parse()--> struct profile -->
- *         port_plan()
+ *     <name>.conf --profile_find()--> text --profile_parse()--> struct profile --> port_plan()
  *
  * P1  A file must contain every directive exactly once: a missing one is an error, not a hidden
  *     default.
@@ -50,6 +49,9 @@ enum profile_result {
 
 /* Sets small rings and no offloads, for drivers without a file. */
 void profile_default(struct profile *profile, const char *driver);
+/* The same with a long receive ring: a card drops what finds it full, a virtual device's peer waits
+ * or has a queue of its own. */
+void profile_default_for_card(struct profile *profile, const char *driver);
 /* A pure function. *line: where the error is; 0: in no particular line. error: one line, unless the
  * result is PROFILE_OK. */
 enum profile_result profile_parse(struct profile *profile, const char *text, size_t len, int *line,

@@ -21,6 +21,7 @@ fcntl.flock(held, fcntl.LOCK_EX)
 CASES = [
     (EAL + ["-l", "0,1", "--", "--port", "6379"], "ip is missing"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1"], "prefix"),
+    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/32"], "set gateway"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--nosuch", "1"], "unknown directive 'nosuch'"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--port", "x"], "integer"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--appendonly", "yes"], "appendonly is not there yet"),
@@ -72,9 +73,9 @@ def check_name_taken():
         check(lab.cli("PING") == b"PONG\n", "the first node goes on")
 
 
-def start_and_end(files, seconds=20, lcores="0@0,1@1,2@0"):
+def start_and_end(files, seconds=20, lcores="0@0,1@1,2@0", more=()):
     """A node that may open so many files: it ends by itself, or serves until SIGTERM. (what it said, exit status, files that it had open)"""
-    argv = ["prlimit", f"--nofile={files}", POLLIS, *EAL, "--lcores", lcores, "--vdev", "net_null0", "--",
+    argv = ["prlimit", f"--nofile={files}", POLLIS, *EAL, "--lcores", lcores, "--vdev", "net_null0", *more, "--",
             "--ip", "10.0.0.1/24", "--save", "3600 1", "--dir", FOLDER]
     with tempfile.TemporaryFile("w+") as said:
         node = subprocess.Popen(argv, stdout=said, stderr=said, preexec_fn=die_with_parent)
@@ -130,6 +131,13 @@ def check_shared_cores():
         check(status == 0 and ("2 data lcores share 1 core:" in said) == told, f"{lcores}: status {status}: {said}")
 
 
+def check_several_ports():
+    """The first port may be the wrong one: the log names them all, if there is a choice."""
+    for more in ((), ("--vdev", "net_null1")):
+        said, status, _ = start_and_end(1024, more=more)
+        check(status == 0 and ("several ports: net_null0 net_null1. The node takes port 0" in said) == bool(more), f"{more}: status {status}: {said}")
+
+
 def check_hugetlbfs(nobody):
     """There are hugepages, and a mounted hugetlbfs of root's."""
     point = tempfile.mkdtemp()
@@ -155,6 +163,7 @@ check_name_taken()
 check_few_files()
 check_hardly_any_files()
 check_shared_cores()
+check_several_ports()
 shutil.rmtree(FOLDER)
 shutil.rmtree(f"/var/run/dpdk/{EAL[-1]}", ignore_errors=True)
 print(f"start-up errors: {len(CASES) + len(NOBODY_CASES) + 2} cases, one line each")

@@ -1,5 +1,5 @@
-/* tests/unit/app/env/test_port.c - a port's pools, a card that the kernel keeps, and one that
- * cannot be shared.
+/* tests/unit/app/env/test_port.c - a port's pools and queues, a card that the kernel keeps, and one
+ * that cannot be shared.
  *
  * The functions below stand between port.c and DPDK, and refuse what mlx5 refuses (its guide, and
  * "Flow isolated mode" of DPDK's programmer's guide): isolation once the port has started, rules
@@ -33,6 +33,8 @@ static struct {
 	unsigned refuse_at; /* which rule is refused, from 1; 0: none */
 	unsigned count;
 	struct rule rules[4];
+	bool powers_of_two; /* it starts with no other number of queues, as vmxnet3 and ixgbe_vf */
+	uint16_t queues, dropping; /* receive queues, and those of them with rx_drop_en */
 } card;
 
 /* The names are the linker's: --wrap.
@@ -45,6 +47,24 @@ struct rte_flow *__wrap_rte_flow_create(uint16_t port, const struct rte_flow_att
 					struct rte_flow_error *error);
 int __real_rte_eth_dev_start(uint16_t port);
 int __wrap_rte_eth_dev_start(uint16_t port);
+int __real_rte_eth_rx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors,
+				  unsigned socket, const struct rte_eth_rxconf *conf,
+				  struct rte_mempool *pool);
+int __wrap_rte_eth_rx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors,
+				  unsigned socket, const struct rte_eth_rxconf *conf,
+				  struct rte_mempool *pool);
+
+int
+__wrap_rte_eth_rx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors, unsigned socket,
+			      const struct rte_eth_rxconf *conf, struct rte_mempool *pool)
+{
+	if (queue == 0)
+		card.queues = card.dropping = 0;
+	card.queues++;
+	if (conf != NULL && conf->rx_drop_en)
+		card.dropping++;
+	return __real_rte_eth_rx_queue_setup(port, queue, descriptors, socket, conf, pool);
+}
 
 int
 __wrap_rte_flow_isolate(uint16_t port, int set, struct rte_flow_error *error)
@@ -95,6 +115,8 @@ __wrap_rte_flow_create(uint16_t port, const struct rte_flow_attr *attr,
 int
 __wrap_rte_eth_dev_start(uint16_t port)
 {
+	if (card.powers_of_two && !rte_is_power_of_2(card.queues))
+		return -EINVAL;
 	int rc = __real_rte_eth_dev_start(port);
 	card.started = rc == 0;
 	return rc;
@@ -149,6 +171,31 @@ START_TEST(no_lcore_spins_for_one_that_was_preempted_with_a_pools_ring)
 		ck_assert_uint_le(rte_ring_get_cons_htd_max(ring),
 				  rte_ring_get_capacity(ring) - pools[i]->size);
 	}
+	free_pools();
+}
+END_TEST
+
+/* ixgbe_dev_rx_init() sets SRRCTL.Drop_En from rx_drop_en, which is 0 by default. */
+START_TEST(a_full_queue_drops_its_frames_if_there_are_other_queues)
+{
+	char error[PORT_ERROR_MAX];
+	for (uint16_t queues = 1; queues <= 3; queues++) {
+		ck_assert_msg(start(queues, false, error) == 0, "%s", error);
+		ck_assert_uint_eq(card.queues, queues);
+		ck_assert_uint_eq(card.dropping, queues > 1 ? queues : 0);
+		free_pools();
+	}
+}
+END_TEST
+
+START_TEST(a_card_that_refuses_three_queues_gets_two)
+{
+	char error[PORT_ERROR_MAX];
+	card.powers_of_two = true;
+	ck_assert_msg(start(3, false, error) == 0, "%s", error);
+	card.powers_of_two = false;
+	ck_assert(card.started && card.queues == 2);
+	ck_assert(port.plan.queues == 2 && port.plan.data_lcores == 3);
 	free_pools();
 }
 END_TEST
@@ -212,6 +259,8 @@ main(void)
 	if (!eal_begin(device))
 		return 1;
 	return RUN_CASES("port", no_lcore_spins_for_one_that_was_preempted_with_a_pools_ring,
+			 a_full_queue_drops_its_frames_if_there_are_other_queues,
+			 a_card_that_refuses_three_queues_gets_two,
 			 a_card_that_cannot_be_shared_is_refused_in_one_line,
 			 frames_for_our_own_address_are_taken_and_no_others,
 			 a_refused_rule_is_told_in_the_drivers_words);

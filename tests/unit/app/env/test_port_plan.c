@@ -103,16 +103,17 @@ START_TEST(every_profile_gives_the_plan_that_its_devices_can_take)
 		{"net_memif",       4, 256,  256,  1500, false, false, false, false, false},
 		{"net_af_xdp",      1, 256,  256,  1500, false, false, false, false, false},
 		{"mlx5_pci",        4, 2048, 1024, 1500, true,  true,  true,  false, false},
-		{"net_ice",         4, 1024, 512,  1500, true,  true,  true,  false, false},
+		{"net_ice",         4, 2048, 1024, 1500, true,  true,  true,  false, false},
 		{"net_i40e",        4, 2048, 512,  1500, true,  true,  false, false, false},
-		{"net_ixgbe",       4, 1024, 256,  1500, true,  true,  false, false, false},
-		{"net_ena",         4, 1024, 1024, 1500, true,  true,  true,  false, false},
+		{"net_ixgbe",       4, 2048, 512,  1500, true,  true,  false, false, false},
+		{"net_ena",         4, 2048, 1024, 1500, true,  true,  true,  false, false},
 		{"net_gve",         4, 1024, 1024, 1460, false, false, true,  false, false},
 		{"net_virtio",      4, 1024, 1024, 1500, true,  false, true,  false, false},
-		{"net_iavf",        4, 1024, 512,  1500, true,  true,  false, false, false},
-		{"net_ixgbe_vf",    4, 1024, 256,  1500, true,  true,  false, false, false},
-		{"net_e1000_em",    1, 256,  256,  1500, false, true,  true,  false, false},
+		{"net_iavf",        4, 2048, 512,  1500, true,  true,  false, false, false},
+		{"net_ixgbe_vf",    4, 2048, 512,  1500, true,  true,  false, false, false},
+		{"net_e1000_em",    1, 1024, 256,  1500, false, true,  true,  false, false},
 		{"net_vmxnet3",     4, 1024, 1024, 1500, true,  false, true,  false, false},
+		{"net_netvsc",      4, 2048, 1024, 1500, true,  true,  true,  false, false},
 	};
 	ck_assert_uint_eq(COUNT(cases), DEVICE_COUNT);
 	for (size_t i = 0; i < COUNT(cases); i++) {
@@ -216,6 +217,8 @@ START_TEST(a_wanted_mtu_is_taken_up_to_the_limit_and_refused_past_it)
 		{"net_gve",       1460 },
                 {"net_ixgbe",     15854},
                 {"net_virtio",    9698 },
+		{"mlx5_pci",      9978 },
+                {"net_netvsc",    1500 },
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		const struct rte_eth_dev_info *info = device_info(cases[i].driver);
@@ -260,6 +263,37 @@ START_TEST(without_an_mtu_the_port_keeps_its_own)
 			      plan.mtu);
 		check_plan(device_info(cases[i].driver), &profile, &options, &plan);
 	}
+}
+END_TEST
+
+/* hn_dev_link_update() of net_netvsc waits for two answers of the host. */
+START_TEST(link_events_are_asked_of_netvsc_alone)
+{
+	static const uint32_t flags = RTE_ETH_DEV_INTR_LSC | RTE_ETH_DEV_INTR_RMV;
+	for (size_t i = 0; i < DEVICE_COUNT; i++) {
+		struct rte_eth_dev_info info = devices[i].info;
+		struct profile profile = profile_of(devices[i].driver);
+		struct port_plan plan;
+		info.driver_name = devices[i].driver;
+		ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
+		ck_assert(!plan.link_events && !plan.removal_events);
+		info.dev_flags = &flags;
+		ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
+		ck_assert(plan.removal_events);
+		ck_assert_int_eq(plan.link_events, strcmp(info.driver_name, "net_netvsc") == 0);
+	}
+}
+END_TEST
+
+START_TEST(a_card_without_a_file_gets_a_long_receive_ring)
+{
+	struct profile profile;
+	struct port_plan plan;
+	profile_default_for_card(&profile, "net_ixgbe");
+	ck_assert_int_eq(port_plan(device_info("net_ixgbe"), &profile, &usual, &plan),
+			 PORT_PLANNED);
+	ck_assert_uint_eq(plan.rx_descriptors, 2048);
+	ck_assert(plan.rss_hf != 0 && plan.rx_offloads == 0 && plan.tx_offloads == 0);
 }
 END_TEST
 
@@ -371,14 +405,14 @@ static void
 few_mbufs(struct rte_eth_dev_info *info, struct port_options *options)
 {
 	(void)info;
-	options->mbufs = 4 * 1536 + 1023;
+	options->mbufs = 4 * (2048 + 1024) + 1023;
 }
 
 static void
 just_enough_mbufs(struct rte_eth_dev_info *info, struct port_options *options)
 {
 	(void)info;
-	options->mbufs = 4 * 1536 + 1024;
+	options->mbufs = 4 * (2048 + 1024) + 1024;
 }
 
 START_TEST(what_cannot_be_planned_is_refused_by_name)
@@ -425,6 +459,8 @@ main(void)
 			 masks_take_away_and_a_driver_without_a_file_gets_little,
 			 a_wanted_mtu_is_taken_up_to_the_limit_and_refused_past_it,
 			 without_an_mtu_the_port_keeps_its_own,
+			 link_events_are_asked_of_netvsc_alone,
+			 a_card_without_a_file_gets_a_long_receive_ring,
 			 refused_queues_become_fewer_until_none_is_left,
 			 full_rings_leave_control_mbufs, what_cannot_be_planned_is_refused_by_name);
 }

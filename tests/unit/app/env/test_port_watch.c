@@ -70,6 +70,24 @@ START_TEST(drops_are_told_once_a_minute)
 }
 END_TEST
 
+/* With rx_drop_en ixgbe counts in QPRDC, which is its q_errors. mlx5 repeats rx_nombuf there. */
+START_TEST(drops_of_single_queues_count_where_the_driver_has_them_nowhere_else)
+{
+	const struct rte_eth_link link = {.link_status = RTE_ETH_LINK_UP};
+	struct rte_eth_stats stats = {.imissed = 1};
+	stats.q_errors[0] = 20;
+	stats.q_errors[RTE_ETHDEV_QUEUE_STAT_CNTRS - 1] = 300;
+	for (int ixgbe = 0; ixgbe < 2; ixgbe++) {
+		const struct rte_eth_dev_info info = {.driver_name =
+							      ixgbe ? "net_ixgbe" : "mlx5_pci"};
+		struct port_watch watch;
+		port_watch_start(&watch, 0, &info);
+		ck_assert_uint_eq(port_watch_take(&watch, &link, &stats, 0), PORT_DROPS);
+		ck_assert_uint_eq(watch.ring_full, ixgbe ? 321 : 1);
+	}
+}
+END_TEST
+
 START_TEST(a_port_that_was_not_started_is_not_asked)
 {
 	struct port_watch watch = {0};
@@ -86,5 +104,6 @@ main(void)
 {
 	return RUN_CASES("port_watch", each_change_of_the_link_is_told_once,
 			 a_start_without_link_is_told, drops_are_told_once_a_minute,
+			 drops_of_single_queues_count_where_the_driver_has_them_nowhere_else,
 			 a_port_that_was_not_started_is_not_asked);
 }
