@@ -330,6 +330,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		tell_start(config, supervision);
 		config_tell_warnings(config, files);
 		tell_shared_cores(&lcores);
+		eal_tell_warnings();
 		write_pid(config, &service);
 		status = serve(config, &service, &lcores);
 	} else {

@@ -1,8 +1,9 @@
-/* app/env/eal.c - rte_eal_init() prints many lines when it fails. They are captured here, and a
- * known cause among them is translated to what to do about it.
+/* app/env/eal.c - rte_eal_init() prints many lines when it fails. They are captured here, and
+ * eal_output.h makes one line of them.
  */
 #include "app/env/eal.h"
 
+#include <err.h>
 #include <errno.h>
 #include <sched.h>
 #include <signal.h>
@@ -20,119 +21,38 @@
 #include <rte_log.h>
 
 #include "app/env/card.h"
+#include "app/env/eal_output.h"
+#include "app/env/log.h"
 
 #define EAL_NOISE_MAX 8192
-#define EAL_WORDS_MAX 200
 
-static const struct {
-	const char *said; /* in EAL's own output */
-	const char *means;
-} causes[] = {
-	{.said = "Cannot get hugepage information",
-	 .means = "no hugepages: pollis-hugepages reserve 1024 (scripts/hugepages), or start with "
-		  "--no-huge -m 512"										},
-	{.said = "No free hugepages",
-	 .means = "no free hugepages: pollis-hugepages reserve 1024 (scripts/hugepages), or start "
-		  "with --no-huge -m "
-		  "512"											     },
-	{.said = "fd on hugepage file",
-	 .means = "this user may not write to the mounted hugetlbfs: add --in-memory, which needs "
-		  "none, or chown its folder"								       },
-	{.said = "Cannot init memory",
-	 .means = "EAL cannot get its memory: pollis-hugepages reserve 1024 (scripts/hugepages), "
-		  "or start with "
-		  "--no-huge -m 512"										},
-	{.said = "Cannot create lock on",
-	 .means = "another process uses this --file-prefix: stop it, or choose another "
-		  "--file-prefix"										   },
-	{.said = "Cannot open /dev/net/tun",
-	 .means = "/dev/net/tun is missing or not allowed: modprobe tun, and run as root or with "
-		  "CAP_NET_ADMIN"										   },
-	{.said = "Unable to create TAP interface",
-	 .means = "the tap cannot be created: is its iface= taken? run as root or with "
-		  "CAP_NET_ADMIN"										   },
-	{.said = "Could not open AF_PACKET",
-	 .means = "packet sockets are not allowed: run as root or with CAP_NET_RAW"                                 },
-	{.said = "SIOCGIFINDEX",                    .means = "the interface in --vdev is not there: see ip link"    },
-	{.said = "backend set up fails",
-	 .means = "nobody serves the vhost-user socket in --vdev: start the other end first"                        },
-	{.said = "Unable to parse device",
-	 .means = "EAL does not know the driver in --vdev: drivers-config/ has the names"                           },
-	{.said = "failed to initialize",
-	 .means = "a --vdev cannot be used: see its arguments in drivers-config/"                                   },
-	{.said = "failed to create",
-	 .means = "a --vdev cannot be created: see its arguments in drivers-config/"                                },
-	{.said = "is not viable",
-	 .means = "vfio-pci must have all cards of its IOMMU group: ls "
-		  "/sys/bus/pci/devices/ADDRESS/iommu_group/devices"                                                },
-	{.said = "Device or resource busy",
-	 .means = "another process uses the card: stop it, or name another one with -a"                             },
-	{.said = "Failed to load the DDP package",
-	 .means = "net_ice needs its DDP package in /lib/firmware/intel/ice/ddp: see "
-		  "drivers-config/"										 },
-	{.said = "invalid core",                    .means = "-l or --lcores names a core that this machine has not"},
-	{.said = "unrecognized option",
-	 .means = "EAL does not know an option of eal-args or before \"--\""                                        },
-	{.said = "Permission denied",
-	 .means = "permission denied: run as root, or see drivers-config/README.md"                                 },
-};
-
-/* Returns the remedy for a known cause in EAL's output; NULL if there is none. */
-static const char *
-known_cause(const char *noise)
+#if defined(__x86_64__)
+/* A build for one processor (-march=native) would end with SIGILL on an older one. This runs before
+ * main() and other constructors, and is itself compiled for any x86-64. */
+__attribute__((constructor(101), target("arch=x86-64"))) static void
+refuse_older_processor(void)
 {
-	for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
-		if (strstr(noise, causes[i].said) != NULL)
-			return causes[i].means;
-	return NULL;
+	const char *lacks = NULL;
+	__builtin_cpu_init();
+#ifdef __AVX512VBMI2__
+	lacks = __builtin_cpu_supports("avx512vbmi2") ? lacks : "AVX-512 VBMI2";
+#endif
+#ifdef __AVX512F__
+	lacks = __builtin_cpu_supports("avx512f") ? lacks : "AVX-512";
+#endif
+#ifdef __AVX2__
+	lacks = __builtin_cpu_supports("avx2") ? lacks : "AVX2";
+#endif
+#ifdef __AVX__
+	lacks = __builtin_cpu_supports("avx") ? lacks : "AVX";
+#endif
+	if (lacks != NULL)
+		errx(EXIT_FAILURE,
+		     "this build needs %s, which the processor lacks: build it on this machine, or "
+		     "take the package (scripts/package)",
+		     lacks);
 }
-
-/* Copies the last two lines of EAL's output as one: what failed, and often its cause before it. EAL
- * says some things twice, once as FATAL. */
-static void
-last_words(const char *noise, char out[EAL_WORDS_MAX])
-{
-	static const char twice[] = "FATAL: ";
-	const char *end = noise + strlen(noise), *lines[2] = {"", ""};
-	int lengths[2] = {0, 0};
-	for (unsigned found = 0; found < 2 && end > noise;) {
-		const char *start = memrchr(noise, '\n', (size_t)(end - noise));
-		start = start != NULL ? start + 1 : noise;
-		size_t len = (size_t)(end - start);
-		if (len > 0 && memmem(start, len, twice, sizeof(twice) - 1) == NULL) {
-			lines[found] = start;
-			lengths[found++] = (int)len;
-		}
-		end = start > noise ? start - 1 : noise;
-	}
-	snprintf(out, EAL_WORDS_MAX, "%.*s; %.*s", lengths[1], lines[1], lengths[0], lines[0]);
-}
-
-static void
-explain(const char *noise, int code, char error[EAL_ERROR_MAX])
-{
-	char words[EAL_WORDS_MAX];
-	const char *cause = known_cause(noise);
-	last_words(noise, words);
-	if (cause != NULL)
-		snprintf(error, EAL_ERROR_MAX, "EAL does not start: %s", cause);
-	else
-		snprintf(error, EAL_ERROR_MAX, "EAL does not start: %.24s (%s)", rte_strerror(code),
-			 words);
-}
-
-static void
-explain_no_port(const struct cards *cards, const char *noise, char error[EAL_ERROR_MAX])
-{
-	char text[CARD_TEXT_MAX];
-	const char *cause = known_cause(noise);
-	if (cards_trouble(cards, text))
-		cause = text;
-	if (cause == NULL)
-		cause = "give EAL one that is there: -a for a card that dpdk-devbind.py -s "
-			"shows as bound, or e.g. --vdev net_tap0,iface=dtap0 (drivers-config/)";
-	snprintf(error, EAL_ERROR_MAX, "no port: %.240s", cause);
-}
+#endif
 
 static int
 find_lcores(struct eal_lcores *lcores, char error[EAL_ERROR_MAX])
@@ -178,9 +98,11 @@ eal_far_lcores(const struct eal_lcores *lcores, int socket_id)
 }
 
 struct capture {
-	int noise, screen; /* descriptors: what EAL says, and our own stderr */
+	struct eal_output output;
+	int screen; /* a descriptor of our own stderr */
 };
 
+/* Static, because a signal handler reads it, and EAL's threads may write after a failure. */
 static struct capture *
 capture(void)
 {
@@ -208,9 +130,9 @@ on_abort(int signal)
 {
 	static const char begins[] = "pollis: EAL does not start: ", panic[] = "PANIC in ";
 	char noise[EAL_NOISE_MAX];
-	ssize_t n = lseek(capture()->noise, 0, SEEK_SET) < 0
+	ssize_t n = lseek(capture()->output.fd, 0, SEEK_SET) < 0
 			    ? 0
-			    : read(capture()->noise, noise, sizeof(noise) - 1);
+			    : read(capture()->output.fd, noise, sizeof(noise) - 1);
 	(void)signal;
 	noise[n > 0 ? n : 0] = '\0';
 	say(begins, sizeof(begins) - 1);
@@ -253,13 +175,13 @@ init_quietly(int argc, char **argv, char noise[EAL_NOISE_MAX])
 			close(saved);
 		return rte_eal_init(argc, argv);
 	}
-	*capture() = (struct capture){.noise = fileno(file), .screen = saved};
+	capture()->screen = saved;
+	FILE *stream = eal_output_open(&capture()->output, fileno(file));
 	dup2(fileno(file), STDERR_FILENO);
-	rte_openlog_stream(file);
+	rte_openlog_stream(stream); /* NULL: stderr, which is the file too */
 	void (*before)(int) = signal(SIGABRT, on_abort);
 	int taken = rte_eal_init(argc, argv);
 	signal(SIGABRT, taken < 0 ? on_late_abort : before);
-	fflush(file);
 	dup2(saved, STDERR_FILENO);
 	close(saved);
 	closelog(); /* EAL opens syslog even if it is not wanted */
@@ -269,6 +191,8 @@ init_quietly(int argc, char **argv, char noise[EAL_NOISE_MAX])
 	if (taken < 0)
 		return taken; /* what EAL's threads still say goes to the file */
 	rte_openlog_stream(stderr);
+	if (stream != NULL)
+		fclose(stream);
 	fclose(file);
 	return taken;
 }
@@ -307,17 +231,31 @@ eal_start(int argc, char **argv, struct eal_lcores *lcores, char error[EAL_ERROR
 	int rc = noise == NULL || arguments == NULL ? -ENOMEM : 0;
 	if (rc == 0 && init_quietly(argc, arguments, noise) < 0) {
 		rc = rte_errno > 0 ? -rte_errno : -EIO; /* EAL does not always say */
-		explain(noise, -rc, error);
+		eal_explain_failure(noise, -rc, error);
 	} else if (rc == 0) {
 		rc = find_lcores(lcores, error);
 		if (rc == 0 && rte_eth_find_next(0) >= RTE_MAX_ETHPORTS) {
-			explain_no_port(&cards, noise, error);
+			eal_explain_no_port(&cards, noise, error);
 			rc = -ENODEV;
 		}
 		if (rc < 0)
 			rte_eal_cleanup();
 	}
+	/* Virtual devices complain of features that nobody asked for: net_tap of rte_flow. */
+	if (rc == 0 && cards.count == 0)
+		capture()->output.warnings[0] = '\0';
 	free(arguments);
 	free(noise);
 	return rc;
+}
+
+void
+eal_tell_warnings(void)
+{
+	for (const char *at = capture()->output.warnings; *at != '\0';) {
+		size_t len = strcspn(at, "\n");
+		if (len > 0)
+			log_warning("A driver said at start: %.*s", (int)len, at);
+		at += len + (at[len] != '\0');
+	}
 }
