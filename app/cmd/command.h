@@ -161,8 +161,6 @@ void server_set_acting(struct server *server, bool acts);
  * the call runs as if inside a barrier.
  */
 void server_hold_others(struct server *server);
-/* After server_hold_others(), lets a member finish the command in which it was stopped. */
-void server_let_finish(struct server *server, unsigned member);
 /* Recomputes the settings that are derived from directives. */
 void server_config_changed(struct server *server);
 bool server_is_replica(const struct server *server);

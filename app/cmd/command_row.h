@@ -86,7 +86,7 @@ enum command_scope {
 	SCOPE_SCAN,     /* SCAN: the lcore that its cursor has reached */
 	SCOPE_CLUSTER,  /* by subcommand: any lcore, a slot's, or control */
 	SCOPE_FILE,     /* control, which has a helper thread for the disk */
-	SCOPE_SCRIPT,   /* the lcore of its keys, or a barrier if the script needed one before */
+	SCOPE_SCRIPT,   /* its keys' lcore, or all of them: scripts/script_route.c */
 	SCOPE_WORDS,    /* one of the above, chosen from the arguments by scope_of() */
 };
 

@@ -57,12 +57,9 @@ struct server_hooks {
 	 * owner's lcore or inside a barrier.
 	 */
 	void (*count_traffic)(void *owner);
-	/*
-	 * hold_others stops all other members in the middle of a command. lend_others lets one of
-	 * them finish the command in which it was stopped. release_others resumes them all.
-	 */
+	/* hold_others stops all other members in the middle of a command, and release_others
+	 * resumes them. Only the member that has the group's upgrade lock may do so. */
 	void (*hold_others)(void *owner);
-	void (*lend_others)(void *owner, unsigned member);
 	void (*release_others)(void *owner);
 	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
 	void (*breathe)(void *owner, bool busy);

@@ -92,6 +92,17 @@ choose_lcores(const struct server_group *group, struct call *call, const struct 
 		choose_member(group, call, keys);
 }
 
+static void
+choose_for_script(const struct server *server, struct call *call, const struct call_keys *keys)
+{
+	enum command_scope scope = script_choose_scope(server, call);
+	call->member = (uint8_t)server->member;
+	if (scope != SCOPE_CONN)
+		choose_lcores(server->group, call, keys, scope);
+	if (scope == SCOPE_SCRIPT && call->route != ROUTE_BARRIER)
+		call->route = ROUTE_SCRIPT;
+}
+
 /* Scopes that mean something with one data lcore, too. */
 static void
 choose_special(const struct server *server, struct call *call, const struct call_keys *keys)
@@ -124,7 +135,7 @@ choose_special(const struct server *server, struct call *call, const struct call
 		call->route = ROUTE_REWRITE;
 		return;
 	case SCOPE_SCRIPT:
-		choose_lcores(group, call, keys, script_choose_scope(server, call));
+		choose_for_script(server, call, keys);
 		return;
 	case SCOPE_CONN:
 	case SCOPE_SLOT:
@@ -288,12 +299,12 @@ call_identify(struct server *server, struct call *call)
 		transaction_choose_route(server, call);
 }
 
-/* Identifies a call of a transaction or script, which cannot wait for a gather. */
+/* Identifies a call of a transaction or script, which cannot wait for a gather or a lock. */
 static void
 identify_part(struct server *server, struct call *call, const struct key *known)
 {
 	identify(server, call, known);
-	if (call->route == ROUTE_GATHER)
+	if (call->route == ROUTE_GATHER || call->route == ROUTE_SCRIPT)
 		call->route = ROUTE_BARRIER;
 }
 

@@ -16,7 +16,7 @@ cmd_lib = static_library('cmd',
   files('admin/cmd_cluster.c', 'admin/cmd_command.c', 'admin/cmd_debug.c', 'admin/cmd_info.c', 'admin/cmd_memory.c', 'admin/cmd_replication.c', 'admin/cmd_server.c',
     'admin/info_stats.c', 'admin/info_sums.c', 'admin/memory_report.c', 'admin/reply_cache.c'),
   files('scripts/busy.c', 'scripts/cmd_eval.c', 'scripts/cmd_function.c', 'scripts/functions.c', 'scripts/script_command.c', 'scripts/scripting.c',
-        'scripts/touched.c'),
+        'scripts/script_route.c'),
   include_directories: root,
   dependencies: [proto_dep, store_dep, config_dep, script_dep],
   # Scores and places have the last digit that redis-server's have.

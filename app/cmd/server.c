@@ -451,14 +451,6 @@ server_hold_others(struct server *server)
 	server_set_acting(server, true);
 }
 
-void
-server_let_finish(struct server *server, unsigned member)
-{
-	server_set_acting(server, false);
-	server->hooks.lend_others(server->hooks.owner, member);
-	server_set_acting(server, true);
-}
-
 static void
 stop_acting(struct server *server)
 {

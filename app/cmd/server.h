@@ -1,8 +1,7 @@
 /* app/cmd/server.h - a single-threaded Redis without a network: one per data lcore.
  *
  *     argv --> call_identify() : which command, which key, whose it is; prefetches the bucket
- *          --> call_prefetch() : entries                               (up to CALL_BATCH_MAX at a
- *                                                                      time)
+ *          --> call_prefetch() : entries, of up to CALL_BATCH_MAX calls at a time
  *          --> call_execute()  : check arity, auth, limits; run; reply (in order)
  *
  * S1  It knows no socket, no mbuf, no clock and no thread: time is struct server_time, set by the
@@ -32,19 +31,17 @@ struct call_keys;
 struct command; /* one row of the command table: app/cmd/command.h */
 
 enum call_route {
-	ROUTE_HERE,    /* on any member */
-	ROUTE_MEMBER,  /* on the member call->member alone */
-	ROUTE_BARRIER, /* while all members stand still */
-	ROUTE_GATHER,  /* on each member in turn: gather.h */
-	ROUTE_WAIT,    /* when replicas have acknowledged enough */
-	ROUTE_PAUSED,  /* waits for the end of a pause: identified anew when that is over */
-	ROUTE_REWRITE, /* CONFIG REWRITE: on the control lcore, which has a helper for the disk */
-	ROUTE_CONTROL, /* CLUSTER: on the control lcore, which has the view */
-	/* BLPOP and its like: on the member call->member, and answered now or when a key is
-	 * ready. */
-	ROUTE_BLOCKING,
-	/* MIGRATE: on the member call->member, and answered when the target has answered. */
-	ROUTE_MIGRATE,
+	ROUTE_HERE,     /* on any member */
+	ROUTE_MEMBER,   /* on the member call->member alone */
+	ROUTE_BARRIER,  /* while all members stand still */
+	ROUTE_GATHER,   /* on each member in turn: gather.h */
+	ROUTE_WAIT,     /* when replicas have acknowledged enough */
+	ROUTE_PAUSED,   /* waits for the end of a pause: identified anew when that is over */
+	ROUTE_REWRITE,  /* CONFIG REWRITE: on the control lcore, which has a helper for the disk */
+	ROUTE_CONTROL,  /* CLUSTER: on the control lcore, which has the view */
+	ROUTE_BLOCKING, /* BLPOP: on call->member, and answered now or when a key is ready */
+	ROUTE_MIGRATE,  /* MIGRATE: on call->member, and answered when the target has answered */
+	ROUTE_SCRIPT,   /* on call->member, after script_try_lock(): it may need other members */
 };
 
 struct call {
@@ -98,7 +95,9 @@ struct server_group {
 	struct registry *functions;             /* NULL: none yet; changed inside a barrier */
 	/* DEBUG: scripts may call every command. Changed inside a barrier. */
 	bool scripts_may_all;
-	uint64_t joint_writes; /* to several members at one moment; counted inside a barrier */
+	uint64_t joint_writes;     /* to several members at one moment; counted inside a barrier */
+	uint8_t padding[64];       /* keeps the lock off the cache lines that commands read */
+	_Atomic bool upgrade_lock; /* scripts/scripting.h X4 */
 };
 
 enum { GROUP_LOADING = 1, GROUP_BUSY = 2 };

@@ -54,23 +54,13 @@ barrier_init(struct barrier *barrier, unsigned count, bool shares_cores)
 	barrier->shares_cores = shares_cores;
 	atomic_init(&barrier->news, 0);
 	atomic_init(&barrier->actor, 0);
-	atomic_init(&barrier->taker, 0);
 	atomic_init(&barrier->asked, 0);
 	for (unsigned i = 0; i < BARRIER_LCORES_MAX; i++) {
 		atomic_init(&barrier->at[i].state, FREE);
 		atomic_init(&barrier->at[i].since, 0);
 		atomic_init(&barrier->at[i].naps, 0);
-		atomic_init(&barrier->at[i].inside, false);
-		barrier->at[i].lender = 0;
+		barrier->at[i].takes = false;
 	}
-}
-
-/* A4. True: it waits in the middle of a command, for another lcore that is so, too. */
-static bool
-is_spared(const struct barrier *barrier, unsigned lcore, unsigned self)
-{
-	return atomic_load_explicit(&barrier->at[lcore].inside, memory_order_relaxed) &&
-	       atomic_load_explicit(&barrier->taker, memory_order_relaxed) != self;
 }
 
 /* Returns the first lcore besides self that does not wait; 0: all wait. */
@@ -79,8 +69,7 @@ absent(struct barrier *barrier, unsigned self)
 {
 	for (unsigned i = 1; i <= barrier->count; i++)
 		if (i != self &&
-		    (atomic_load_explicit(&barrier->at[i].state, memory_order_acquire) != WAITING ||
-		     is_spared(barrier, i, self)))
+		    atomic_load_explicit(&barrier->at[i].state, memory_order_acquire) != WAITING)
 			return i;
 	return 0;
 }
@@ -89,9 +78,9 @@ static bool
 hold_all(struct barrier *barrier, unsigned self)
 {
 	for (unsigned i = 1; i <= barrier->count; i++) {
-		if (i == self || (move(barrier, i, WAITING, HELD) && !is_spared(barrier, i, self)))
+		if (i == self || move(barrier, i, WAITING, HELD))
 			continue;
-		for (unsigned j = 1; j <= i; j++)
+		for (unsigned j = 1; j < i; j++)
 			if (j != self)
 				move(barrier, j, HELD, WAITING);
 		return false;
@@ -183,66 +172,27 @@ barrier_take_back(struct barrier *barrier, unsigned self)
  * An lcore that has only requested the barrier cannot act before self arrives, so self may take its
  * place.
  */
-bool
+void
 barrier_take(struct barrier *barrier, unsigned self)
 {
-	unsigned nobody = 0;
-	bool lent = false;
 	if (barrier->count == 1)
-		return true;
-	atomic_store_explicit(&barrier->at[self].inside, true, memory_order_relaxed);
-	while (!lent && !atomic_compare_exchange_strong_explicit(&barrier->taker, &nobody, self,
-								 memory_order_acq_rel,
-								 memory_order_acquire)) {
-		nobody = 0;
-		barrier_wait_for_actor(barrier, self);
-		lent = atomic_load_explicit(&barrier->taker, memory_order_relaxed) == self;
-	}
-	atomic_store_explicit(&barrier->at[self].inside, false, memory_order_relaxed);
-	if (lent)
-		return true;
+		return;
+	barrier->at[self].takes = true;
 	unsigned before = atomic_exchange_explicit(&barrier->actor, self, memory_order_seq_cst);
+	if (before == self)
+		return;
 	atomic_fetch_add(&barrier->news, 1);
 	wake(barrier, before, &barrier->news);
-	return false;
-}
-
-/* The other one acts from now on; self is held until somebody frees it. */
-static void
-pass_on(struct barrier *barrier, unsigned self, unsigned to)
-{
-	_Atomic unsigned *state = &barrier->at[self].state;
-	atomic_store_explicit(state, HELD, memory_order_relaxed);
-	atomic_store_explicit(&barrier->taker, to, memory_order_relaxed);
-	atomic_store_explicit(&barrier->actor, to, memory_order_relaxed);
-	atomic_store_explicit(&barrier->at[to].state, FREE, memory_order_release);
-	wake(barrier, to, &barrier->at[to].state);
-	for (unsigned looks = 0; atomic_load_explicit(state, memory_order_acquire) == HELD;)
-		looks = wait_for(barrier, self, state, HELD, looks);
-}
-
-void
-barrier_lend(struct barrier *barrier, unsigned self, unsigned to)
-{
-	barrier->at[to].lender = self;
-	pass_on(barrier, self, to);
 }
 
 void
 barrier_leave(struct barrier *barrier, unsigned self)
 {
-	unsigned lender = barrier->at[self].lender;
 	if (barrier->count == 1)
 		return;
-	if (lender != 0) {
-		barrier->at[self].lender = 0;
-		pass_on(barrier, self, lender);
-		return;
-	}
-	if (atomic_load_explicit(&barrier->taker, memory_order_relaxed) == self)
-		atomic_store_explicit(&barrier->taker, 0, memory_order_release);
-	else /* after barrier_take() an lcore keeps its place in the queue */
+	if (!barrier->at[self].takes) /* else it keeps its place in the queue */
 		atomic_store_explicit(&barrier->at[self].since, 0, memory_order_release);
+	barrier->at[self].takes = false;
 	atomic_store_explicit(&barrier->actor, 0, memory_order_release);
 	give_place(barrier);
 	for (unsigned i = 1; i <= barrier->count; i++) {

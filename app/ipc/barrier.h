@@ -19,10 +19,8 @@
  *     it does not need the barrier any more, or no later one can act.
  * A4  An lcore that finds out in the middle of a command that it needs everybody's data (a script
  *     that reaches for keys it has not declared) goes before all that have only asked:
- *     barrier_take(). If two are in the middle of a command, one is held there while the other
- *     acts, so such an actor has to ask whose data is half changed. If it needs that, it lets the
- *     other one finish first: barrier_lend(). An actor that has only asked never finds an lcore in
- *     the middle of a command.
+ *     barrier_take(). Its callers see to it that only one lcore at a time does so, so no actor ever
+ *     finds another lcore in the middle of a command.
  * A5  barrier_share(): every lcore does its own share of the actor's work at the same time, on its
  *     own data. To everybody else all shares happen at one moment.
  * Atomics on variables only, no fence, no lock; stressed under ThreadSanitizer by tests/stress.
@@ -41,7 +39,6 @@ struct barrier {
 	unsigned count;
 	bool shares_cores;                   /* there are more lcores than cores for them */
 	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
-	_Atomic unsigned taker;              /* A4: who acts, or is about to; 0: none */
 	_Atomic unsigned news;               /* changes when an actor that sleeps has to look */
 	_Atomic uint64_t asked;              /* requests so far */
 	void (*work)(void *owner, unsigned lcore); /* A5; written by the actor */
@@ -49,9 +46,8 @@ struct barrier {
 	struct {
 		_Alignas(64) _Atomic unsigned state;
 		_Atomic unsigned naps;  /* 1: it sleeps while it waits, and must be woken */
-		_Atomic bool inside;    /* A4: it waits in the middle of a command */
 		_Atomic uint64_t since; /* the number of its request; 0: it has none */
-		unsigned lender;        /* the lcore that goes on acting when it leaves; 0: none */
+		bool takes;             /* A4: from barrier_take() to barrier_leave() */
 	} at[BARRIER_LCORES_MAX];
 };
 
@@ -66,16 +62,9 @@ void barrier_leave(struct barrier *barrier, unsigned self);
  * lcore, and returns when all have done it. */
 void barrier_share(struct barrier *barrier, unsigned self,
 		   void (*work)(void *owner, unsigned lcore), void *owner);
-/* Takes the barrier in the middle of a command (A4). The caller may stand still first, for another
- * lcore that does the same. False: from now on the others are asked to come, and barrier_enter() is
- * to be repeated until it returns true. True: they stand still already, since another lcore has
- * lent us the barrier. */
-bool barrier_take(struct barrier *barrier, unsigned self);
-/*
- * Lends a taken barrier to an lcore that waits in barrier_take(), and returns when that one has
- * left it. All other lcores stay stopped.
- */
-void barrier_lend(struct barrier *barrier, unsigned self, unsigned to);
+/* Makes self the actor at once, in the middle of a command (A4). Wake the lcores that sleep, call
+ * barrier_enter(), and repeat all three steps until that returns true. */
+void barrier_take(struct barrier *barrier, unsigned self);
 /* True: that lcore stands still, and its memory is the actor's meanwhile. */
 bool barrier_holds(const struct barrier *barrier, unsigned lcore);
 /* Takes self's request back, if it has one; else it costs one load. Not between barrier_enter() and

@@ -234,36 +234,6 @@ meet(struct data_lcore *d, uint64_t now_us)
 	return true;
 }
 
-void
-data_hold_others(void *data_lcore)
-{
-	struct data_lcore *d = data_lcore;
-	struct barrier *barrier = d->serve.of.barrier;
-	/* An lcore that acts before us may change the same keys, so the writes of this turn must
-	 * come first in the stream. */
-	if (d->repl.node != NULL)
-		repl_flush(&d->repl);
-	if (!barrier_take(barrier, d->index)) {
-		do
-			wake_others(d);
-		while (!barrier_enter(barrier, d->index));
-		d->held_others_at = rte_rdtsc();
-	}
-	if (d->repl.node == NULL)
-		return;
-	repl_flush_all(d->repl.node);
-	repl_settle_others(&d->repl);
-}
-
-void
-data_lend_others(void *data_lcore, unsigned member)
-{
-	struct data_lcore *d = data_lcore;
-	barrier_lend(d->serve.of.barrier, d->index, member + 1);
-	if (d->repl.node != NULL)
-		repl_settle_others(&d->repl);
-}
-
 /* Answers other lcores' clients with -BUSY. All other mail is read when the script has ended. */
 static void
 refuse_calls(struct data_lcore *d)
@@ -306,6 +276,26 @@ data_breathe(void *data_lcore, bool busy)
 	for (unsigned i = 0; i < group->count; i++)
 		if (i == d->server->member || d->server->acting)
 			breathe(group->members[i]->hooks.owner, busy);
+}
+
+/* Another lcore may be in a long script. Packets flow meanwhile, so that it can be killed. */
+void
+data_hold_others(void *data_lcore)
+{
+	struct data_lcore *d = data_lcore;
+	struct barrier *barrier = d->serve.of.barrier;
+	for (;;) {
+		barrier_take(barrier, d->index);
+		wake_others(d);
+		if (barrier_enter(barrier, d->index))
+			break;
+		breathe(d, server_is_busy(d->server));
+	}
+	d->held_others_at = rte_rdtsc();
+	if (d->repl.node == NULL)
+		return;
+	repl_flush_all(d->repl.node);
+	repl_settle_others(&d->repl);
 }
 
 void

@@ -104,7 +104,6 @@ struct data_lcore {
 
 /* struct server_hooks: others stand still in the middle of a turn of this lcore. */
 void data_hold_others(void *data_lcore);
-void data_lend_others(void *data_lcore, unsigned member);
 void data_release_others(void *data_lcore);
 /* The same: a script of this lcore runs for long. */
 void data_breathe(void *data_lcore, bool busy);

@@ -226,7 +226,6 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .memory = node_memory,
 			  .count_traffic = node_count_traffic,
 			  .hold_others = data_hold_others,
-			  .lend_others = data_lend_others,
 			  .release_others = data_release_others,
 			  .breathe = data_breathe,
 			  .log = log_line_of_script,

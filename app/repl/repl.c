@@ -87,11 +87,8 @@ repl_settle_everywhere(const struct repl_lcore *l)
 void
 repl_settle_others(const struct repl_lcore *l)
 {
-	for (unsigned i = 0; i < l->node->lcores; i++) {
-		struct server *other = l->node->group->members[i];
-		if (!other->in_script)
-			settle_keys(l, other, l->server->stands_still);
-	}
+	for (unsigned i = 0; i < l->node->lcores; i++)
+		settle_keys(l, l->node->group->members[i], l->server->stands_still);
 }
 
 /* Inside a barrier. */

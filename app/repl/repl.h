@@ -183,8 +183,7 @@ bool repl_stands_still(const struct repl_lcore *l);
 void repl_settle(const struct repl_lcore *l);
 void repl_settle_everywhere(const struct repl_lcore *l);
 /* For a command that holds the others from its middle on: keys of all lcores expire as they did for
- * it so far, even if a pause has begun or ended since. Those in the middle of a script keep their
- * own answer. */
+ * it so far, even if a pause has begun or ended since. */
 void repl_settle_others(const struct repl_lcore *l);
 uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *replica);
 

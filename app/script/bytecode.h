@@ -86,3 +86,14 @@ bytecode_text(const uint8_t **at)
 	*at = text + size;
 	return (struct span){text, size > 0 ? size - 1 : 0};
 }
+
+/* Reads a constant. One that is no string reads as empty. */
+static inline struct span
+bytecode_constant(const uint8_t **at)
+{
+	uint8_t type = *(*at)++;
+	if (type == LUA_TSTRING)
+		return bytecode_text(at);
+	*at += type == LUA_TNUMBER ? sizeof(lua_Number) : type == LUA_TBOOLEAN;
+	return SPAN("");
+}

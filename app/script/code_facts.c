@@ -68,13 +68,8 @@ static unsigned
 take_constants(const uint8_t **at)
 {
 	unsigned facts = 0;
-	for (int left = bytecode_int(at); left > 0; left--) {
-		uint8_t type = *(*at)++;
-		if (type == LUA_TSTRING)
-			facts |= facts_of_name(bytecode_text(at));
-		else
-			*at += type == LUA_TNUMBER ? sizeof(lua_Number) : type == LUA_TBOOLEAN;
-	}
+	for (int left = bytecode_int(at); left > 0; left--)
+		facts |= facts_of_name(bytecode_constant(at));
 	return facts;
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "app/script/bytecode.h"
+#include "app/script/declared_keys.h"
 #include "app/script/interpreter_internal.h"
 #include "app/script/library.h"
 #include "app/script/short_script.h"
@@ -282,6 +283,7 @@ struct run {
 	const struct script_source *source;
 	struct resp_writer *w;
 	bool *counted;
+	bool proven;   /* a script that is only compiled uses declared keys alone */
 	bool done;     /* something was written, or there is nothing to write */
 	bool replying; /* an error now would cut the reply */
 };
@@ -464,8 +466,8 @@ push_source(lua_State *L, struct run *r)
 {
 	if (r->in->for_functions)
 		push_library(L, r);
-	else
-		push_script(L, r);
+	else if (push_script(L, r))
+		r->proven = declared_keys_prove(L, &r->in->host);
 	return -1;
 }
 
@@ -514,27 +516,30 @@ run(struct run *r)
 	make_room(in);
 }
 
+/* Compiles or loads the source. False: the error has been written. */
 static bool
-prepare(struct interpreter *in, const struct script_source *source, struct resp_writer *w)
+prepare(struct run *r)
 {
-	uint32_t errors = w->errors;
-	struct run r = {.in = in, .source = source, .w = w};
-	run(&r);
-	return w->errors == errors;
+	uint32_t errors = r->w->errors;
+	run(r);
+	return r->w->errors == errors;
 }
 
 bool
 interpreter_compile(struct interpreter *in, const struct script_source *source,
-		    struct resp_writer *w)
+		    enum script_reach *reach, struct resp_writer *w)
 {
-	return prepare(in, source, w);
+	struct run r = {.in = in, .source = source, .w = w};
+	bool compiled = prepare(&r);
+	*reach = r.proven ? SCRIPT_REACH_DECLARED : SCRIPT_REACH_UNKNOWN;
+	return compiled;
 }
 
 bool
 interpreter_load(struct interpreter *in, struct library *library, struct resp_writer *w)
 {
 	in->library = library;
-	bool loaded = prepare(in, &library->source, w);
+	bool loaded = prepare(&(struct run){.in = in, .source = &library->source, .w = w});
 	in->library = NULL;
 	if (loaded && library->first == NULL) {
 		resp_error(w, "ERR No functions registered");

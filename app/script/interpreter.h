@@ -12,7 +12,7 @@
  * I2  All its memory is the allocator's, and at most memory_max: what does not fit ends the script
  *     with an error.
  * I3  No error of Lua leaves these functions: each one is a reply.
- * Single-threaded. The host's functions are called from within interpreter_run() only.
+ * Single-threaded.
  */
 #pragma once
 #include <stdbool.h>
@@ -36,6 +36,22 @@ enum script_log_level { SCRIPT_DEBUG, SCRIPT_VERBOSE, SCRIPT_NOTICE, SCRIPT_WARN
 /* redis.set_repl(). */
 enum script_target { SCRIPT_TO_FILE = 1, SCRIPT_TO_REPLICAS = 2 };
 
+/* Which keys a script uses, as far as that is known. */
+enum script_reach {
+	SCRIPT_REACH_UNKNOWN,  /* so far only those of the lcore that has its declared keys */
+	SCRIPT_REACH_DECLARED, /* only its declared ones, by proof: declared_keys.h */
+	SCRIPT_REACH_ALL,      /* a run has used keys of other lcores */
+};
+
+/* What the code of a script tells about the words of one redis.call(). */
+struct command_shape {
+	struct span name;
+	uint32_t count;     /* of words, the name included; at most 32 */
+	uint32_t keys;      /* bit i: word i is an element of KEYS */
+	bool more;          /* any number of further words may follow */
+	bool more_are_keys; /* and they are elements of KEYS */
+};
+
 struct script_host {
 	/* Runs a command. Returns its whole reply in that protocol, valid until the next call; at
 	 * NULL: there was no memory for it. */
@@ -47,6 +63,9 @@ struct script_host {
 	/* This is called periodically while a script runs. */
 	enum script_fate (*look)(void *owner);
 	void *owner;
+	/* Returns whether every key that such a command can use is an element of KEYS. It is asked
+	 * when a script is compiled or a library loads. NULL: no script is proven. */
+	bool (*uses_declared_keys)(void *owner, const struct command_shape *shape);
 };
 
 struct interpreter_options {
@@ -78,9 +97,9 @@ struct script_call {
 	uint32_t key_count, arg_count;
 };
 
-/* False: the error has been written. */
+/* Compiles a new script, and sets *reach. False: the error has been written. */
 bool interpreter_compile(struct interpreter *in, const struct script_source *source,
-			 struct resp_writer *w);
+			 enum script_reach *reach, struct resp_writer *w);
 /* Runs the library's text, which registers its functions with it. False: the error has been
  * written. */
 bool interpreter_load(struct interpreter *in, struct library *library, struct resp_writer *w);

@@ -26,7 +26,7 @@ struct function {
 	const char *description; /* NULL: none */
 	size_t size;
 	uint8_t flags;         /* enum script_flag */
-	_Atomic uint8_t reach; /* enum script_reach (script_cache.h) */
+	_Atomic uint8_t reach; /* enum script_reach */
 	char name[];
 };
 

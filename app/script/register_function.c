@@ -3,6 +3,7 @@
 #include <lua5.1/lauxlib.h>
 #include <string.h>
 
+#include "app/script/declared_keys.h"
 #include "app/script/interpreter_internal.h"
 #include "app/script/library.h"
 #include "app/script/script_cache.h"
@@ -113,6 +114,19 @@ take_positional(lua_State *L, struct registered *r)
 	r->callback = 2;
 }
 
+/* Adds the function to the library that loads for the first time. */
+static void
+add_function(lua_State *L, struct interpreter *in, const struct registered *r)
+{
+	const char *why = library_add_function(in->library, r->name, r->description, r->flags);
+	if (why != NULL)
+		fail(L, why);
+	lua_pushvalue(L, r->callback);
+	if (declared_keys_prove(L, &in->host))
+		atomic_init(&in->library->last->reach, SCRIPT_REACH_DECLARED);
+	lua_pop(L, 1);
+}
+
 /* Each library keeps its functions by name in a table of its own. */
 int
 redis_register_function(lua_State *L)
@@ -120,7 +134,6 @@ redis_register_function(lua_State *L)
 	struct interpreter *in = interpreter_of(L);
 	struct registered r = {0};
 	int count = lua_gettop(L);
-	const char *why = NULL;
 	if (!in->loading)
 		return fail(L, ONLY_WHILE_LOADING);
 	if (count < 1 || count > 2)
@@ -133,9 +146,7 @@ redis_register_function(lua_State *L)
 	else
 		take_positional(L, &r);
 	if (in->library != NULL) /* else it is known, and loaded on another lcore */
-		why = library_add_function(in->library, r.name, r.description, r.flags);
-	if (why != NULL)
-		return fail(L, why);
+		add_function(L, in, &r);
 	lua_rawgeti(L, LUA_REGISTRYINDEX, in->functions);
 	lua_pushlstring(L, (const char *)r.name.at, r.name.len);
 	lua_pushvalue(L, r.callback);

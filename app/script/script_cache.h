@@ -27,13 +27,6 @@ enum script_flag {
 	SCRIPT_UNFLAGGED = 32, /* no "#!lua" line: what was there before flags */
 };
 
-/* Which keys its runs have used so far. Below SCRIPT_REACH_OWN: the number of its runs that used no
- * others. */
-enum script_reach {
-	SCRIPT_REACH_OWN = 16, /* those of the lcore that its declared keys belong to */
-	SCRIPT_REACH_ALL,      /* others', too */
-};
-
 struct script {
 	struct script *next;
 	uint8_t digest[SHA1_SIZE];

@@ -169,13 +169,19 @@ limits_of(const struct serve *serve, const struct client *client)
 	};
 }
 
+/* Returns whether the call runs on call->member alone. */
+static bool
+has_member(const struct call *call)
+{
+	return call->route == ROUTE_MEMBER || call->route == ROUTE_BLOCKING ||
+	       call->route == ROUTE_MIGRATE || call->route == ROUTE_SCRIPT;
+}
+
 bool
 serve_is_ours(const struct serve *serve, const struct call *call)
 {
 	return call->route == ROUTE_HERE ||
-	       ((call->route == ROUTE_MEMBER || call->route == ROUTE_MIGRATE ||
-		 call->route == ROUTE_BLOCKING) &&
-		call->member == serve->of.self - 1);
+	       (has_member(call) && call->member == serve->of.self - 1);
 }
 
 bool
@@ -183,8 +189,8 @@ serve_runs_here(struct serve *serve, const struct call *call)
 {
 	if (call->route == ROUTE_BARRIER)
 		return serve->in_pipelines && serve_runs_in_pipeline(serve, call);
-	return call->route != ROUTE_MIGRATE && call->route != ROUTE_BLOCKING &&
-	       serve_is_ours(serve, call);
+	return call->route == ROUTE_HERE ||
+	       (call->route == ROUTE_MEMBER && call->member == serve->of.self - 1);
 }
 
 /* True: a pause stops this call on the lcore of its keys, so that it runs before what reaches those
@@ -192,9 +198,7 @@ serve_runs_here(struct serve *serve, const struct call *call)
 static bool
 is_held_elsewhere(const struct serve *serve, const struct call *call)
 {
-	return (call->route == ROUTE_MEMBER || call->route == ROUTE_BLOCKING ||
-		call->route == ROUTE_MIGRATE) &&
-	       !serve_is_ours(serve, call);
+	return has_member(call) && !serve_is_ours(serve, call);
 }
 
 /* Finds the command and its route. ROUTE_PAUSED: it waits for the end of a pause, or of a MIGRATE

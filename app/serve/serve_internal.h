@@ -53,7 +53,7 @@ void serve_send_off(struct serve *serve, struct remote_call *p);
 void serve_deliver(struct serve *serve, struct remote_call *p);
 /* Runs a remote call of another lcore. */
 void serve_others(struct serve *serve, struct remote_call *p);
-/* Returns whether CLIENT KILL has hit the call's client, which must be ours. */
+/* Returns whether CLIENT KILL has hit the call's client: ours, or any inside a barrier. */
 bool serve_is_killed(const struct remote_call *p);
 /* Returns a remote call without replies, because its client has left. */
 void serve_return_unanswered(struct serve *serve, struct remote_call *p);

@@ -10,6 +10,7 @@
 #include <stddef.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/scripts.h"
 #include "app/cmd/transaction.h"
 #include "proto/base/assert.h"
 
@@ -115,6 +116,19 @@ wait_for(const struct serve *serve, const struct call *call)
 	return call_is_paused(call, serve_pause_level(serve)) ? WAIT_PAUSE : WAIT_CALL;
 }
 
+/* Runs a call of ROUTE_SCRIPT on the lcore of its keys, or leaves it for this lcore's barrier. */
+static void
+run_script(struct serve *serve, struct remote_call *p)
+{
+	if (!script_try_lock(serve->of.server, &p->calls[0])) {
+		STAILQ_INSERT_TAIL(&serve->acting, p, link);
+		return;
+	}
+	serve_remote_call(serve, p);
+	script_unlock(serve->of.server);
+	serve_answer(serve, p);
+}
+
 void
 serve_send_off(struct serve *serve, struct remote_call *p)
 {
@@ -135,6 +149,11 @@ serve_send_off(struct serve *serve, struct remote_call *p)
 		p->calls[0].session = &p->client->session;
 		if (serve_remote_call(serve, p))
 			serve_answer(serve, p);
+		return;
+	}
+	if (call->route == ROUTE_SCRIPT && serve_is_ours(serve, call)) {
+		p->calls[0].session = &p->client->session;
+		run_script(serve, p);
 		return;
 	}
 	if (call->route == ROUTE_REWRITE)
@@ -426,6 +445,30 @@ leave_all_killed(const struct server_group *group)
 			leave_killed(group->members[i]);
 }
 
+/* Runs a call that has waited for the barrier. Only one of ROUTE_SCRIPT can be another lcore's. */
+static void
+act_for(struct serve *serve, struct remote_call *p)
+{
+	struct call *call = &p->calls[0];
+	if (serve_is_killed(p)) {
+		serve_return_unanswered(serve, p);
+		return;
+	}
+	bool held = call_is_held(serve->of.server, call);
+	if (!held && !call_is_paused(call, serve_pause_level(serve))) {
+		call->route = ROUTE_BARRIER;
+		if (serve_remote_call(serve, p) && !serve_await_save(serve, p))
+			STAILQ_INSERT_TAIL(&serve->acted, p, link);
+	} else if (call->route == ROUTE_SCRIPT) {
+		serve_pause(serve, p, &serve->held);
+	} else {
+		call->session = &p->session; /* it may be sent away later */
+		serve_pause(serve, p, &serve->paused);
+		if (held) /* the lcore that moves its keys sends no mail */
+			serve->look_again_us = serve->of.server->now_us + SERVE_LOOK_AGAIN_US;
+	}
+}
+
 void
 serve_act(struct serve *serve)
 {
@@ -441,21 +484,7 @@ serve_act(struct serve *serve)
 		pubsub_act(serve->of.server);
 	while ((p = STAILQ_FIRST(&serve->acting)) != NULL) {
 		STAILQ_REMOVE_HEAD(&serve->acting, link);
-		if (serve_is_killed(p)) {
-			serve_return_unanswered(serve, p);
-			continue;
-		}
-		bool held = call_is_held(serve->of.server, &p->calls[0]);
-		if (held || call_is_paused(&p->calls[0], serve_pause_level(serve))) {
-			p->calls[0].session = &p->session; /* it may be sent away later */
-			serve_pause(serve, p, &serve->paused);
-			if (held) /* the lcore that moves its keys sends no mail */
-				serve->look_again_us =
-					serve->of.server->now_us + SERVE_LOOK_AGAIN_US;
-			continue;
-		}
-		if (serve_remote_call(serve, p) && !serve_await_save(serve, p))
-			STAILQ_INSERT_TAIL(&serve->acted, p, link);
+		act_for(serve, p);
 	}
 	serve_run_pipelines(serve);
 	leave_all_killed(serve->of.server->group);
@@ -502,7 +531,10 @@ serve_acted(struct serve *serve, uint64_t now_us)
 	struct remote_call *p;
 	while ((p = STAILQ_FIRST(&serve->acted)) != NULL) {
 		STAILQ_REMOVE_HEAD(&serve->acted, link);
-		serve_deliver(serve, p);
+		if (p->home == serve->of.self)
+			serve_deliver(serve, p);
+		else
+			serve_pass_on(serve, p, p->home);
 	}
 	serve_run_group(serve);
 	serve_end_marked(serve, now_us);
@@ -512,11 +544,11 @@ void
 serve_others(struct serve *serve, struct remote_call *p)
 {
 	counter_add(&serve->counters.remote_calls_served, 1);
-	if (p->calls[0].route == ROUTE_MIGRATE) {
+	if (p->calls[0].route == ROUTE_MIGRATE)
 		migrate_take(serve, p);
-		return;
-	}
-	if (serve_remote_call(serve, p))
+	else if (p->calls[0].route == ROUTE_SCRIPT)
+		run_script(serve, p);
+	else if (serve_remote_call(serve, p))
 		serve_answer(serve, p);
 }
 

@@ -34,8 +34,7 @@ def early_pipeline(open_client):
     first = open_client()
     first.execute_command("CONFIG", "SET", "busy-reply-threshold", 1000)
     script = ["EVAL", "while ARGV[1] == 'long' do end", "1", KEYS[0]]
-    for _ in range(20):  # it is known to need no other keys
-        say(first, [*script, "short"])
+    say(first, [*script, "short"])  # now it is known to need no other keys
     runs = threading.Thread(target=lambda: say(open_client(socket_timeout=30), [*script, "long"]))
     runs.start()
     time.sleep(0.3)

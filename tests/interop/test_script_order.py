@@ -1,18 +1,19 @@
-"""Scripts move money between accounts of several lcores, whose keys they have not declared. Whoever looks finds all of it, at any time."""
+"""Scripts move money between accounts of several lcores, whose keys they have not declared. No script fails, and MGET always finds all of it."""
 import random
 import threading
 import time
 
 from lab import Lab, check, drawn_from
 
-ACCOUNTS, EACH, SECONDS, CLIENTS = 12, 1000, 6, 6
-TEXT_SECONDS = 0.25  # then there is a new one
+ACCOUNTS, EACH, SECONDS, CLIENTS = 4, 1000, 6, 6
+TEXT_SECONDS = 0.1  # then there is a new one
 MOVE = """local from, to, n = 'account:' .. ARGV[1], 'account:' .. ARGV[2], tonumber(ARGV[3])
 redis.call('decrby', from, n)
 return redis.call('incrby', to, n)"""
 # Its own key alone, until all clients at once need another lcore in the middle of its run.
 MOVE_LATER = """if ARGV[4] == 'early' then return redis.call('get', KEYS[1]) end
 redis.call('decrby', KEYS[1], ARGV[3])
+for _ = 1, 100000 do end -- others begin meanwhile
 return redis.call('incrby', 'account:' .. ARGV[2], ARGV[3])"""
 
 
@@ -21,8 +22,7 @@ def move(lab, seed, until, told):
     while time.monotonic() < until:
         turn = time.monotonic() / TEXT_SECONDS
         text, when = f"{draw.choice((MOVE, MOVE_LATER))} -- {int(turn)}", "early" if turn % 1 < 0.6 else "late"
-        # In one direction: scripts that wait for each other in a circle are a limit that the README names.
-        source, target = sorted(draw.sample(range(ACCOUNTS), 2))
+        source, target = draw.sample(range(ACCOUNTS), 2)
         try:
             client.eval(text, 1, f"account:{source}", source, target, draw.randrange(1, 30), when)
             told["moves"] += 1

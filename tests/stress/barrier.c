@@ -4,10 +4,9 @@
  * What an actor changes are plain integers, others' too: ThreadSanitizer sees any that are touched
  * without the barrier's order, and the sums at the end show it in any build. Now and then a lcore
  * has asked and wants the barrier no longer. One lcore is always slow: the others must not act
- * again and again while it waits. Some turns turn out to need everybody in the middle: whose does
- * so, and is held there for another one, must find its own as it was, and may be let finish first.
- * Who has only asked finds nobody in the middle, and now and then gives every lcore a share of its
- * work.
+ * again and again while it waits. Some turns turn out to need everybody in the middle, on one lcore
+ * at a time: no actor may find another lcore there. Now and then an actor gives every lcore a share
+ * of its work.
  */
 #include "app/ipc/barrier.h"
 
@@ -31,12 +30,10 @@
 #define TAKE_ONE  40 /* one turn in so many needs everybody in the middle */
 #define TURNS_MAX 100000000ul
 
-enum { HALF = 1, LENDS };
-
 struct own {
 	_Alignas(64) uint64_t turns; /* written by its lcore between meetings, and by actors */
 	uint64_t given;              /* by actors, as the lcore has found it */
-	uint64_t half;               /* HALF, LENDS: its lcore is in the middle of a turn */
+	bool half;                   /* its lcore is in the middle of a turn */
 	uint64_t shares;             /* that it has done, by its lcore; read by actors */
 	_Atomic unsigned acts;       /* of this lcore */
 	unsigned seen[LCORES + 1];   /* others' acts, since it waits for its own */
@@ -47,9 +44,10 @@ struct run {
 	unsigned most; /* acts of each lcore */
 	struct own own[LCORES + 1];
 	uint64_t inside; /* more than none: two actors at a time */
-	uint64_t acts, seen_turns, spared;
-	_Atomic unsigned done; /* lcores that have acted often enough */
-	_Atomic unsigned left; /* and have ended their last turn */
+	uint64_t acts, seen_turns;
+	_Atomic bool upgrade_lock; /* its holder may take the barrier */
+	_Atomic unsigned done;     /* lcores that have acted often enough */
+	_Atomic unsigned left;     /* and have ended their last turn */
 };
 
 static void
@@ -60,10 +58,8 @@ act(struct run *run, unsigned self)
 	run->inside = self;
 	for (unsigned i = 1; i <= LCORES; i++) {
 		sum += run->own[i].turns;
-		if (run->own[i].half == 0 || i == self)
-			run->own[i].given++;
-		else
-			run->spared++;
+		THREADS_CHECK(!run->own[i].half || i == self);
+		run->own[i].given++;
 	}
 	THREADS_CHECK(sum >= run->seen_turns); /* no turn is lost from sight */
 	run->seen_turns = sum;
@@ -86,8 +82,6 @@ do_share(void *owner, unsigned self)
 static void
 share(struct run *run, unsigned self)
 {
-	for (unsigned i = 1; i <= LCORES; i++)
-		THREADS_CHECK(run->own[i].half == 0);
 	barrier_share(&run->barrier, self, do_share, run);
 	for (unsigned i = 1; i <= LCORES; i++)
 		THREADS_CHECK(run->own[i].shares == run->acts);
@@ -101,37 +95,23 @@ dawdle(struct prng *prng, unsigned spins)
 		prng_next(prng);
 }
 
-/* A4: who is in the middle finishes first. */
-static void
-let_others_finish(struct run *run, unsigned self)
-{
-	for (unsigned i = 1; i <= LCORES; i++) {
-		if (i == self || run->own[i].half != HALF)
-			continue;
-		uint64_t acts = run->acts;
-		run->own[self].half = LENDS;
-		barrier_lend(&run->barrier, self, i);
-		run->own[self].half = HALF;
-		THREADS_CHECK(run->own[i].half == 0 && run->acts > acts);
-	}
-}
-
 /* A4 */
 static void
-take(struct run *run, unsigned self, bool lends)
+take(struct run *run, unsigned self)
 {
 	struct own *own = &run->own[self];
 	uint64_t given = own->given;
-	own->half = HALF;
-	if (!barrier_take(&run->barrier, self))
-		while (!barrier_enter(&run->barrier, self))
-			;
-	if (lends)
-		let_others_finish(run, self);
+	if (atomic_exchange(&run->upgrade_lock, true))
+		return;
+	own->half = true;
+	do
+		barrier_take(&run->barrier, self);
+	while (!barrier_enter(&run->barrier, self));
 	THREADS_CHECK(own->given == given);
 	act(run, self);
-	own->half = 0;
+	own->half = false;
 	barrier_leave(&run->barrier, self);
+	atomic_store(&run->upgrade_lock, false);
 }
 
 /* A3: the lcore has asked in vain, and from now on others act once at most: those that had asked
@@ -182,7 +162,7 @@ lcore(void *owner, unsigned self)
 		if (self == SLOW_LCORE)
 			dawdle(&prng, SLOW_TURN);
 		if (prng_below(&prng, TAKE_ONE) == 0)
-			take(run, self, prng_below(&prng, 2) == 0);
+			take(run, self);
 		barrier_visit(&run->barrier, self);
 		wants = acts < run->most && (wants || prng_below(&prng, 3) == 0);
 		if (wants && !barrier_enter(&run->barrier, self)) {
@@ -219,7 +199,7 @@ compete(struct run *run, bool shares_cores, unsigned acts)
 	run->most = acts;
 	barrier_init(&run->barrier, LCORES, shares_cores);
 	threads_run(run, LCORES, lcore);
-	uint64_t given = run->spared;
+	uint64_t given = 0;
 	for (unsigned i = 1; i <= LCORES; i++)
 		given += run->own[i].given;
 	THREADS_CHECK(run->acts > (uint64_t)LCORES * acts && given == run->acts * LCORES);

@@ -45,8 +45,7 @@ script_by_text(const struct server *server, const struct call *call, struct scri
 	if (script != NULL)
 		start_of_script(script, out);
 	else
-		*out = (struct script_start){.flags = script_flags_of(call->argv[1]),
-					     .is_new = true};
+		*out = (struct script_start){.flags = script_flags_of(call->argv[1])};
 	return script != NULL;
 }
 
@@ -107,6 +106,7 @@ learn(struct scripting *s, struct span text, struct resp_writer *w)
 	struct script_cache *cache = scripting_open_cache(server);
 	struct interpreter *in = scripting_interpreter(s, SCRIPT_TEXT, w);
 	uint8_t digest[SHA1_SIZE];
+	enum script_reach reach;
 	if (in == NULL)
 		return NULL;
 	if (cache == NULL) {
@@ -117,10 +117,12 @@ learn(struct scripting *s, struct span text, struct resp_writer *w)
 	struct script *script = script_create(cache, server->allocator, text, digest, w);
 	if (script == NULL)
 		return NULL;
-	if (interpreter_compile(in, &script->source, w))
-		return script_cache_add(cache, script);
-	script_free(script);
-	return NULL;
+	if (!interpreter_compile(in, &script->source, &reach, w)) {
+		script_free(script);
+		return NULL;
+	}
+	atomic_init(&script->reach, (uint8_t)reach);
+	return script_cache_add(cache, script);
 }
 
 /* The text's script, new or not. NULL: the error has been written. */

@@ -133,37 +133,8 @@ reaches_out(const struct scripting *s, const struct call *call)
 	       (call->route != ROUTE_HERE && call->member != s->run.home);
 }
 
-/* Finds a stopped member whose running script has used a key of this call (X4), or NULL. */
-static struct scripting *
-find_half_done(const struct server *server, const struct call *call)
-{
-	const struct server_group *group = server->group;
-	for (unsigned i = 0; i < group->count; i++) {
-		const struct server *other = group->members[i];
-		if (other != server && other->in_script &&
-		    touched_has(&other->scripting->touched, server, call))
-			return other->scripting;
-	}
-	return NULL;
-}
-
-/* X4. False: the other script waits for this one, so it cannot go on. */
-static bool
-let_others_finish(struct scripting *s, const struct call *call)
-{
-	struct server *server = s->server;
-	struct scripting *other;
-	while ((other = find_half_done(server, call)) != NULL) {
-		if (other->run.lends || server->hooks.lend_others == NULL)
-			return false;
-		s->run.lends = true;
-		server_let_finish(server, other->server->member);
-		s->run.lends = false;
-	}
-	return true;
-}
-
-/* Gets access to the call's keys (X3, X4). Returns false if that is impossible. */
+/* Gets access to the call's keys (X3). Returns false if they are another member's, and the script
+ * has begun without the upgrade lock (X4): the proof that it needs none was wrong. */
 static bool
 reach(struct scripting *s, const struct call *call)
 {
@@ -171,13 +142,11 @@ reach(struct scripting *s, const struct call *call)
 	if (server->group->count == 1 || call->route == ROUTE_HERE)
 		return true;
 	s->run.reaches_out |= reaches_out(s, call);
-	if (call->route == ROUTE_BARRIER || call->member != server->member)
+	if (server->acting || (call->route != ROUTE_BARRIER && call->member == server->member))
+		return true;
+	if (s->has_upgrade_lock)
 		server_hold_others(server);
-	if (server->acting && !let_others_finish(s, call))
-		return false;
-	if (!server->acting || server->holds_others) /* else nobody meets it half done */
-		touched_add(&s->touched, server, call);
-	return true;
+	return s->has_upgrade_lock;
 }
 
 static const char *
@@ -196,7 +165,7 @@ refusal_of(struct scripting *s, struct call *call)
 		return SCRIPT_KILLED_ERROR;
 	s->run.wrote |= (flags & COMMAND_WRITE) != 0;
 	if (!reach(s, call))
-		return "TRYAGAIN Another script waits for this one, and has used the same key";
+		return "ERR Script attempted to access a key of another lcore without the lock";
 	why = refusal_of_slot(s, call);
 	if (why == NULL && call_is_held(server, call))
 		why = "TRYAGAIN The key is being moved to another node";

@@ -46,8 +46,15 @@ static struct interpreter *
 open_interpreter(struct scripting *s, bool functions)
 {
 	struct server *server = s->server;
-	const struct script_host host = {script_command, script_knows, log_line,
-					 set_targets,    script_look,  s};
+	const struct script_host host = {
+		.call = script_command,
+		.knows = script_knows,
+		.log = log_line,
+		.set_targets = set_targets,
+		.look = script_look,
+		.owner = s,
+		.uses_declared_keys = server->group->count > 1 ? script_uses_declared_keys : NULL,
+	};
 	return interpreter_create(&(struct interpreter_options){
 		.allocator = server->allocator,
 		.memory_max = MEMORY_MAX,
@@ -183,25 +190,6 @@ scripting_flush(struct server_group *group)
 		script_cache_clear(cache);
 }
 
-/* ---- before it runs ---- */
-
-enum command_scope
-script_choose_scope(const struct server *server, struct call *call)
-{
-	struct script_start start = {.flags = SCRIPT_UNFLAGGED};
-	if ((call->session->flags & SESSION_DEBUGS) &&
-	    call->command->find_script != script_by_function) { /* no node is to run it */
-		call->key.at = NULL;
-		call->script_flags = SCRIPT_UNFLAGGED;
-		return SCOPE_CONN;
-	}
-	bool known = call->command->find_script(server, call, &start);
-	call->script_flags = (uint8_t)start.flags;
-	if (known && atomic_load_explicit(start.reach, memory_order_relaxed) == SCRIPT_REACH_OWN)
-		return SCOPE_SLOT;
-	return known || start.is_new ? SCOPE_BARRIER : SCOPE_SLOT;
-}
-
 /* ---- running ---- */
 
 /* Returns the error if the script's shebang flags forbid this call, else NULL. */
@@ -243,8 +231,6 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 				: -1,
 		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
 	};
-	/* Keys that a transaction used before the script count as the script's. */
-	s->touched.count = call->session->flags & SESSION_MULTI ? TOUCHED_MAX + 1 : 0;
 	open_session(s, call->session);
 	s->server->in_script = true;
 	script_begins(s, start->kind);
@@ -255,11 +241,9 @@ static void
 note_reach(const struct script_run *run)
 {
 	_Atomic uint8_t *reach = run->start->reach;
-	uint8_t before = atomic_load_explicit(reach, memory_order_relaxed);
-	if (run->reaches_out)
+	if (run->reaches_out &&
+	    atomic_load_explicit(reach, memory_order_relaxed) == SCRIPT_REACH_UNKNOWN)
 		atomic_store_explicit(reach, SCRIPT_REACH_ALL, memory_order_relaxed);
-	else if (before < SCRIPT_REACH_OWN)
-		atomic_compare_exchange_strong(reach, &before, (uint8_t)(before + 1));
 }
 
 static void

@@ -8,21 +8,19 @@
  *
  * X1  Replicas get what a script's commands did, as one MULTI ... EXEC if it is more than one.
  * X2  Once a command that writes has been called, none is refused for the state of the node.
- * X3  The first runs of a text hold all members still, and show whether it needs them. If not,
- *     later ones begin on the member of its declared keys alone. A command that needs others' keys
- *     all the same holds all still from then to the end of the script. What the script did until
- *     then touched keys of this member only, which did nothing else meanwhile: it is as if all had
- *     stood still from the start.
- * X4  If two scripts reach X3 at once, the first goes on. If it needs a key that the second has
- *     used, the second one finishes before. Only if each needs what the other has used is a command
- *     of one of them refused.
+ * X3  A script begins on the member of its declared keys alone, unless an earlier run has needed
+ *     other members. If a command needs their keys, they are held still from then to the end of the
+ *     script. What it did until then touched keys of this member only, which did nothing else
+ *     meanwhile: it is as if all had stood still from the start.
+ * X4  Two such scripts could each wait for a key that the other has changed, so only one runs at a
+ *     time: that of the member which has the group's upgrade lock. Others run inside a barrier.
+ *     A script that provably uses only its declared keys needs no lock: script/declared_keys.h.
  * X5  Texts and libraries are known to all members at once. What a library keeps between two calls
  *     of its functions is each member's own.
  */
 #pragma once
 #include "app/cmd/command.h"
 #include "app/cmd/scripts.h"
-#include "app/cmd/scripts/touched.h"
 #include "app/script/library.h"
 #include "app/script/script_cache.h"
 
@@ -35,7 +33,6 @@ struct script_start {
 	const char *name;       /* its SHA-1, or the function's */
 	unsigned flags;         /* enum script_flag */
 	_Atomic uint8_t *reach; /* enum script_reach, kept with the text: X3 */
-	bool is_new;            /* a text that no lcore has seen */
 };
 
 struct script_run {              /* the one that runs */
@@ -48,7 +45,6 @@ struct script_run {              /* the one that runs */
 	uint64_t began, breathe_at_us; /* ticks; since then: when others are looked after */
 	uint64_t renew_at;             /* ticks: script_renew_time() */
 	bool reaches_out;              /* it has used keys of others */
-	bool lends;                    /* X4: it waits until another one has finished */
 	int32_t home;                  /* the member of its declared keys; -1: it has none */
 	int32_t slot; /* all its keys are to be of it; -1: of any, or none was used yet */
 };
@@ -69,7 +65,7 @@ struct scripting {
 	struct session session;                         /* the client of the script's commands */
 	uint8_t *reply;                                 /* of the last command */
 	size_t reply_size;
-	struct touched touched; /* by the script that runs */
+	bool has_upgrade_lock; /* X4 */
 	struct script_note note;
 	uint64_t load_until; /* ticks: deadline of the library that loads; 0: none */
 	struct script_run run;
@@ -100,3 +96,5 @@ struct span script_command(void *scripting, const struct span *argv, uint32_t ar
 			   unsigned protocol);
 /* Whether there is such a command. */
 bool script_knows(void *scripting, const struct span *argv, uint32_t argc);
+/* script_route.c: struct script_host.uses_declared_keys. */
+bool script_uses_declared_keys(void *scripting, const struct command_shape *shape);

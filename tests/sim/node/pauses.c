@@ -17,14 +17,11 @@
 
 #define COUNTERS    12
 #define KEY_MAX     32
-#define SCRIPT_MAX  128
 #define LOOK_US     5000
 #define PAUSE_US    300000  /* of CLIENT PAUSE */
 #define LIFE_US     150000  /* of the counters: less than any pause */
 #define GIVEN_UP_US 5000000 /* a manual failover ends then, in Redis, too */
 #define EQUAL_US    15000000
-/* The first runs of a script hold all lcores from their start: app/script/script_cache.h. */
-#define FIRST_RUNS 20
 
 struct counter {
 	struct caller caller;
@@ -70,29 +67,18 @@ begin_pause(const struct pair *pair)
 	return answer.kind == ANSWER_TEXT ? scheduler_now_us() + PAUSE_US : 0;
 }
 
-/* Words cannot contain spaces. Each fault has a script of its own, whose runs so far have used
- * declared keys only. */
+/* Each call has a new script, which begins on its lcore alone: one that has needed other lcores
+ * before would run inside a barrier. Words cannot contain spaces. */
 static void
-get_used_to(const struct counter *counter, const struct host *host, char script[SCRIPT_MAX])
-{
-	struct caller c = {.conn = NULL};
-	struct answer answer;
-	snprintf(script, SCRIPT_MAX, "return(redis.call('INCR',ARGV[1]))--%lu", scheduler_now_us());
-	if (!caller_call(&c, host->id))
-		return;
-	for (unsigned i = 0; i < FIRST_RUNS; i++)
-		caller_ask(&c, &answer, "EVAL %s 1 %s %s", script, counter->key, counter->key);
-	caller_hang_up(&c);
-}
-
-static void
-count(struct counter *all, struct counter *counter, const char *script)
+count(struct counter *all, struct counter *counter)
 {
 	if (scheduler_random(2) == 0)
 		caller_say(&counter->caller, "INCR %s", counter->key);
 	else
-		caller_say(&counter->caller, "EVAL %s 1 %s %s", script,
-			   all[scheduler_random(COUNTERS)].key, counter->key);
+		caller_say(&counter->caller,
+			   "EVAL return(redis.call('INCR',ARGV[1]))--%lu%s 1 %s %s",
+			   scheduler_now_us(), counter->key, all[scheduler_random(COUNTERS)].key,
+			   counter->key);
 }
 
 /* Counters that were not counted on, or whose client has no answer, may have any value. */
@@ -122,11 +108,9 @@ pauses_end_keys(struct world *w, const struct pair *pair)
 	const struct host *primary = &w->hosts[pair->primary];
 	struct counter counters[COUNTERS] = {0};
 	struct answer answer;
-	char script[SCRIPT_MAX];
 	uint64_t reign = host_reign(primary);
 	for (unsigned i = 0; i < COUNTERS; i++)
 		name_key(primary, i, counters[i].key);
-	get_used_to(&counters[0], primary, script);
 	for (unsigned i = 0; i < COUNTERS; i++)
 		if (caller_call(&counters[i].caller, primary->id))
 			caller_ask(&counters[i].caller, &answer, "SET %s 100 PX %u",
@@ -137,7 +121,7 @@ pauses_end_keys(struct world *w, const struct pair *pair)
 		uint64_t left_us = until_us - scheduler_now_us();
 		if (i == 0 && left_us > PAUSE_US - LIFE_US)
 			scheduler_sleep(left_us - (PAUSE_US - LIFE_US));
-		count(counters, &counters[i], script);
+		count(counters, &counters[i]);
 	}
 	for (unsigned i = 0; i < COUNTERS; i++) {
 		caller_hear(&counters[i].caller, &answer);

@@ -14,6 +14,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/feed.h"
+#include "app/cmd/scripts.h"
 
 #define SERVER_FIXTURE_REPLY_MAX ((size_t)256 * 1024)
 #define SERVER_FIXTURE_WORDS_MAX 64
@@ -113,7 +114,12 @@ say_words(struct server_fixture *d, const struct span *argv, uint32_t argc)
 	for (unsigned i = 0; i < d->group.count; i++)
 		server_set_time(d->group.members[i], d->unix_ms, d->now_us);
 	call_identify(d->group.members[0], &call);
-	call_execute(d->group.members[call.route == ROUTE_MEMBER ? call.member : 0], &call, &out.w);
+	bool has_member = call.route == ROUTE_MEMBER || call.route == ROUTE_SCRIPT;
+	struct server *server = d->group.members[has_member ? call.member : 0];
+	if (call.route == ROUTE_SCRIPT && !script_try_lock(server, &call))
+		call.route = ROUTE_BARRIER;
+	call_execute(server, &call, &out.w);
+	script_unlock(server);
 	server_fixture_room(&out.w, 0);
 	d->reply[d->reply_len] = '\0';
 	return d->reply;

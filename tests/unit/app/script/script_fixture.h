@@ -136,8 +136,9 @@ fixture_eval(struct fixture *f, struct span text, unsigned protocol, const struc
 	sha1(text, digest);
 	struct script *script = script_cache_find(&f->cache, digest);
 	if (script == NULL) {
+		enum script_reach reach;
 		script = script_create(&f->cache, &f->allocator, text, digest, &w);
-		if (script != NULL && !interpreter_compile(f->in, &script->source, &w)) {
+		if (script != NULL && !interpreter_compile(f->in, &script->source, &reach, &w)) {
 			script_free(script);
 			script = NULL;
 		}

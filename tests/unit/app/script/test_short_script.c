@@ -86,9 +86,10 @@ eval(struct fixture *f, uint32_t number, const char *text, unsigned protocol)
 		.key_count = KEY_COUNT,
 		.arg_count = ARG_COUNT
         };
+	enum script_reach reach;
 	f->calls = 0;
 	f->words = 0;
-	if (interpreter_compile(f->in, &call.source, &w))
+	if (interpreter_compile(f->in, &call.source, &reach, &w))
 		interpreter_run(f->in, &call, &w, &f->counted);
 	fixture_close(f, &w);
 }

@@ -71,21 +71,31 @@ START_TEST(several_effects_are_one_transaction)
 }
 END_TEST
 
-/* X3: the 18th run is the first one that needs a key of another member. */
+/* words: separated by single spaces. The call is valid until the next one. */
+static struct call
+identified(struct server_fixture *d, const char *words)
+{
+	static struct span argv[8];
+	struct call call = {.session = &d->session, .argv = argv};
+	for (const char *at = words; *at != '\0'; at += *at == ' ') {
+		argv[call.argc] = (struct span){(const uint8_t *)at, strcspn(at, " ")};
+		at += argv[call.argc++].len;
+	}
+	call_identify(d->group.members[0], &call);
+	return call;
+}
+
+/* X3: the third run is the first one that needs a key of another member. */
 START_TEST(undeclared_keys_of_other_members_are_reached)
 {
 	struct server_fixture *d = server_fixture_open(3);
-	static const char *const keys[] = {KEY_0, NULL};
-	const char *script =
-		"if redis.call('incr', KEYS[1]) < 18 then return 0 end "
-		"redis.call('set', '" KEY_1 "', 'y') return redis.call('exists', '" KEY_1 "')";
-	struct span argv[] = {SPAN("EVAL"), span_of(script), SPAN("1"), SPAN(KEY_0)};
-	struct call call = {.session = &d->session, .argv = argv, .argc = 4};
-	for (unsigned run = 1; run < 20; run++) {
-		bool alone = run == 17 || run == 18;
-		call_identify(d->group.members[0], &call);
-		ck_assert_uint_eq(call.route, alone ? ROUTE_MEMBER : ROUTE_BARRIER);
-		ck_assert_str_eq(eval(d, script, keys), run < 18 ? ":0\r\n" : ":1\r\n");
+	const char *words = "EVAL if(redis.call('incr',KEYS[1])<3)then\treturn(0)end;"
+			    "redis.call('set','" KEY_1 "','y');"
+			    "return(redis.call('exists','" KEY_1 "')) 1 " KEY_0;
+	for (unsigned run = 1; run < 6; run++) {
+		ck_assert_uint_eq(identified(d, words).route,
+				  run <= 3 ? ROUTE_SCRIPT : ROUTE_BARRIER);
+		ck_assert_str_eq(say(d, words), run < 3 ? ":0\r\n" : ":1\r\n");
 		ck_assert(!d->group.members[0]->acting);
 	}
 	server_fixture_close(d);
@@ -94,23 +104,20 @@ END_TEST
 
 static char fed_before[4096];
 
-/* Here the lcore may have to stand still for another one that acts. */
+/* Here the lcore appends all lcores' feeds to the stream. */
 static void
 note_fed(void *owner)
 {
 	snprintf(fed_before, sizeof(fed_before), "%s", fed(owner));
 }
 
-/* Who acts first may change the same keys. */
 START_TEST(what_came_before_a_script_is_fed_before_it_reaches_out)
 {
 	struct server_fixture *d = server_fixture_open(3);
 	static const char *const keys[] = {KEY_0, NULL};
-	const char *script = "if redis.call('incr', KEYS[1]) == 18 then "
+	const char *script = "if redis.call('incr', KEYS[1]) == 1 then "
 			     "redis.call('set', '" KEY_1 "', 'y') end";
 	struct server *server = d->group.members[0];
-	for (unsigned run = 1; run < 18; run++)
-		eval(d, script, keys);
 	server->feed.on = true;
 	server->hooks.hold_others = note_fed;
 	server->hooks.owner = d;
@@ -125,70 +132,93 @@ START_TEST(what_came_before_a_script_is_fed_before_it_reaches_out)
 }
 END_TEST
 
-static struct server_fixture *lent;
-static unsigned lent_to; /* bits */
-
-/* The other member's script ends. */
-static void
-finish_other(void *owner, unsigned member)
-{
-	(void)owner;
-	lent_to |= 1u << member;
-	ck_assert(!lent->group.members[0]->acting);
-	lent->group.members[member]->in_script = false;
-}
-
-/* From now on that member stands still in the middle of a script that has used a key. */
-static struct scripting *
-begin_half_done(struct server_fixture *d, unsigned member, const char *key)
-{
-	struct span argv[] = {SPAN("GET"), span_of(key)};
-	struct call call = {.session = &d->session, .argv = argv, .argc = 2};
-	struct server *other = d->group.members[member];
-	call_identify(other, &call);
-	touched_add(&other->scripting->touched, other, &call);
-	other->in_script = true;
-	return other->scripting;
-}
-
-/* X4 */
-START_TEST(script_that_has_used_a_key_finishes_before_another_one_gets_it)
+/* X4. Where the keys of these commands are is what redis-server's COMMAND INFO says. */
+START_TEST(scripts_of_declared_keys_need_no_lock)
 {
 	static const struct {
-		const char *script;
-		unsigned lent_to;
+		const char *words;
+		bool proven;
 	} rows[] = {
-		{"return redis.call('get', '" KEY_2 "')",                   0     },
-		{"return redis.call('get', '" KEY_1 "other')",              0     },
-		{"return redis.call('get', '" KEY_1 "')",                   1 << 1},
-		{"return redis.call('mget', '" KEY_1 "b', '" KEY_1 "')[3]", 1 << 1},
-		{"return redis.call('keys', 'x')[1]",                       1 << 1},
+		{"'set',KEYS[1],ARGV[1]",         true },
+		{"'set',ARGV[1],KEYS[1]",         false},
+		{"'hset',KEYS[1],unpack(ARGV)",   true },
+		{"'hset',unpack(ARGV)",           false},
+		{"'rename',KEYS[1],KEYS[2]",      true },
+		{"'rename',KEYS[1],unpack(ARGV)", false},
+		{"'del',KEYS[1],KEYS[2]",         true },
+		{"'del',KEYS[1],'b'",             false},
+		{"'del',unpack(KEYS)",            true },
+		{"'del',KEYS[1],unpack(ARGV)",    false},
+		{"'mset',KEYS[1],1,KEYS[2],2",    true },
+		{"'mset',KEYS[1],1,'b',2",        false},
+		{"'mset',KEYS[1],unpack(ARGV)",   false},
+		{"'blpop',KEYS[1],0",             true },
+		{"'object','encoding',KEYS[1]",   true },
+		{"'object',KEYS[1],'b'",          false},
+		{"'time'",                        true },
+		{"'publish',ARGV[1],ARGV[2]",     true },
+		{"'keys','*'",                    false},
+		{"'flushall'",                    false},
+		{"'sort',KEYS[1],'by','*'",       false},
+		{"'zunion',1,'b'",                false},
+		{"ARGV[1],KEYS[1]",               false},
 	};
-	struct server_fixture *d = lent = server_fixture_open(3);
-	d->group.members[0]->hooks.lend_others = finish_other;
+	struct server_fixture *d = server_fixture_open(3);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		struct scripting *other = begin_half_done(d, 1, KEY_1);
-		lent_to = 0;
-		ck_assert_msg(strcmp(eval(d, rows[i].script, NULL), "$-1\r\n") == 0, "%s: %s",
-			      rows[i].script, d->reply);
-		ck_assert_msg(lent_to == rows[i].lent_to, "%s", rows[i].script);
-		other->server->in_script = false;
-		other->touched.count = 0;
+		char words[128];
+		snprintf(words, sizeof(words), "SCRIPT LOAD redis.call(%s)", rows[i].words);
+		snprintf(words, sizeof(words), "EVALSHA %.40s 1 " KEY_1, say(d, words) + 5);
+		struct call call = identified(d, words);
+		ck_assert_msg(call.route == (rows[i].proven ? ROUTE_MEMBER : ROUTE_SCRIPT), "%s",
+			      rows[i].words);
+		ck_assert_uint_eq(call.member, 1);
 	}
 	server_fixture_close(d);
 }
 END_TEST
 
-/* X4: it waits for us. */
-START_TEST(key_of_a_script_that_waits_is_left_alone)
+#define BY_ARGUMENT "EVAL return(redis.call('incr',ARGV[1])) 1 "
+
+/* X4 */
+START_TEST(one_script_at_a_time_may_need_other_members)
 {
-	struct server_fixture *d = lent = server_fixture_open(3);
-	d->group.members[0]->hooks.lend_others = finish_other;
-	begin_half_done(d, 1, KEY_1)->run.lends = true;
-	const char *reply = eval(d, "return redis.call('get', '" KEY_1 "')", NULL);
-	ck_assert_ptr_nonnull(strstr(reply, "-TRYAGAIN "));
-	ck_assert_str_eq(eval(d, "return redis.call('get', '" KEY_2 "')", NULL), "$-1\r\n");
-	d->group.members[1]->in_script = false;
+	struct server_fixture *d = server_fixture_open(3);
+	struct server **members = d->group.members;
+	struct call call = identified(d, BY_ARGUMENT KEY_1 " " KEY_2);
+	ck_assert(script_try_lock(members[1], &call));
+	call = identified(d, BY_ARGUMENT KEY_2 " " KEY_1);
+	ck_assert(!script_try_lock(members[2], &call));
+	script_unlock(members[2]); /* it has nothing to release */
+	ck_assert(!script_try_lock(members[2], &call));
+	script_unlock(members[1]);
+	ck_assert(script_try_lock(members[2], &call));
+	script_unlock(members[2]);
+
+	say(d, "MULTI");
+	say(d, BY_ARGUMENT KEY_1 " " KEY_2);
+	ck_assert_uint_eq(identified(d, "EXEC").route, ROUTE_BARRIER);
+	ck_assert_str_eq(say(d, "EXEC"), "*1\r\n:1\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+#define LIBRARY(key)                                                                               \
+	"#!lua\tname=l\nredis.register_function('f',function(keys,args)"                           \
+	"return(redis.call('incr'," key "))end)"
+
+/* X4 */
+START_TEST(function_that_is_replaced_on_its_way_needs_the_lock)
+{
+	struct server_fixture *d = server_fixture_open(3);
+	struct server *owner = d->group.members[1];
+	ck_assert_str_eq(say(d, "FUNCTION LOAD " LIBRARY("keys[1]")), "$1\r\nl\r\n");
+	ck_assert_uint_eq(identified(d, "FCALL f 1 " KEY_0).route, ROUTE_MEMBER);
+	struct call call = identified(d, "FCALL f 1 " KEY_1);
+	ck_assert_uint_eq(call.route, ROUTE_SCRIPT);
+	atomic_store(&d->group.upgrade_lock, true); /* another member has it */
+	ck_assert(script_try_lock(owner, &call));
+	say(d, "FUNCTION LOAD REPLACE " LIBRARY("args[1]"));
+	ck_assert(!script_try_lock(owner, &call));
 	server_fixture_close(d);
 }
 END_TEST
@@ -444,41 +474,6 @@ START_TEST(script_that_has_written_is_not_killed)
 }
 END_TEST
 
-static struct call
-get_of(struct server_fixture *d, struct span *argv, unsigned number)
-{
-	static char name[16];
-	snprintf(name, sizeof(name), "key%u", number);
-	argv[0] = SPAN("GET");
-	argv[1] = span_of(name);
-	struct call call = {.session = &d->session, .argv = argv, .argc = 2};
-	call_identify(d->group.members[0], &call);
-	return call;
-}
-
-/* X4: a script that meets one which has used very many keys waits for it. */
-START_TEST(beyond_the_keys_that_are_kept_any_may_have_been_used)
-{
-	struct server_fixture *d = server_fixture_open(1);
-	const struct server *server = d->group.members[0];
-	struct touched touched = {0};
-	struct span argv[2];
-	struct call call;
-	for (unsigned i = 0; i < TOUCHED_MAX; i++) {
-		call = get_of(d, argv, i);
-		touched_add(&touched, server, &call);
-	}
-	call = get_of(d, argv, 0);
-	ck_assert(touched_has(&touched, server, &call));
-	call = get_of(d, argv, TOUCHED_MAX);
-	ck_assert(!touched_has(&touched, server, &call));
-	touched_add(&touched, server, &call);
-	call = get_of(d, argv, TOUCHED_MAX + 1);
-	ck_assert(touched_has(&touched, server, &call));
-	server_fixture_close(d);
-}
-END_TEST
-
 static const char *
 save_begins(void *replication, enum save_how how, bool *later)
 {
@@ -504,14 +499,13 @@ main(void)
 		"scripting", key_names_belong_to_the_members_that_they_say,
 		several_effects_are_one_transaction, undeclared_keys_of_other_members_are_reached,
 		what_came_before_a_script_is_fed_before_it_reaches_out,
-		script_that_has_used_a_key_finishes_before_another_one_gets_it,
-		key_of_a_script_that_waits_is_left_alone,
+		scripts_of_declared_keys_need_no_lock, one_script_at_a_time_may_need_other_members,
+		function_that_is_replaced_on_its_way_needs_the_lock,
 		numbers_reach_commands_as_printf_writes_them, commands_are_refused_as_in_redis,
 		who_wants_to_debug_changes_no_data, long_script_is_told_to_others_and_can_be_killed,
 		times_that_a_long_script_sets_count_from_their_command,
 		long_function_is_shown_whatever_its_name,
 		call_that_would_wait_for_a_script_is_refused_as_any_other,
 		script_that_has_written_is_not_killed,
-		beyond_the_keys_that_are_kept_any_may_have_been_used,
 		flush_in_a_script_does_not_wait_for_the_file);
 }
