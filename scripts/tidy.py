@@ -142,6 +142,8 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "rdb_dump_status": ("proto/rdb/dump.h", "DUMP_", None),
     "port_refusal": ("app/env/port_plan.h", "PORT_", None),
     "bus_end": ("app/control/bus.h", "BUS_END_", "bus_end_{}"),
+    "refusal": ("app/cmd/refusal.h", "REFUSAL_", None),
+    "redirect": ("app/cmd/refusal.h", "REDIRECT_", None),
     "client_end": ("app/client/client.h", "CLIENT_END_", "client_end_{}"),
     "replica_cut": ("app/repl/replica.h", "CUT_", "replica_cut_{}"),
     "rdb_keys_refusal": ("app/repl/rdb_keys.h", "RDB_KEYS_", None),

@@ -17,6 +17,7 @@
 #include "app/cmd/latency.h"
 #include "app/cmd/notify.h"
 #include "app/cmd/pubsub.h"
+#include "app/cmd/refusal.h"
 #include "app/cmd/server.h"
 #include "app/cmd/slowlog.h"
 #include "app/cmd/timing.h"
@@ -100,6 +101,7 @@ struct server {
 	_Atomic uint64_t key_count;  /* that others see: server_show_key_count() */
 	bool acted;                  /* inside this barrier it has run a call for all members */
 	_Atomic uint32_t script; /* that runs here: enum script_state (scripts/busy.h); 0: none */
+	struct refusal_counters refusals;
 };
 
 /* As call_identify_alone(), for a command of a running script: its key is mostly the script's

@@ -1,14 +1,15 @@
-/* app/cmd/redirect.c - the order of questions is that of Redis 7.0: unowned, cross
- * slot, down, open slots, owner. */
+/* app/cmd/redirect.c - the checks are in the order of Redis 7.0 (getNodeByQuery()): slot without
+ * owner, keys of several slots, cluster down, migrating or importing slot, another owner. */
 #include "app/cmd/redirect.h"
 
 #include <string.h>
 
 #include "app/cmd/transaction.h"
 #include "app/store/slot_table.h"
+#include "proto/base/counter.h"
 #include "proto/base/crc16.h"
 
-/* The keys of a call; of EXEC, those of all it runs. */
+/* Iterates over the keys of a call, and for EXEC over those of all queued commands. */
 struct key_walk {
 	const struct call *call;         /* NULL: the end */
 	const struct queued_call *after; /* it comes next */
@@ -172,9 +173,25 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 	return REDIRECT_UNOWNED;
 }
 
+const char *
+redirect_name(enum redirect redirect)
+{
+	static const char *const names[REDIRECT_COUNT] = {
+		[REDIRECT_NONE] = "none",
+		[REDIRECT_UNOWNED] = "unowned",
+		[REDIRECT_CROSS_SLOT] = "cross_slot",
+		[REDIRECT_DOWN] = "down",
+		[REDIRECT_DOWN_READS_ONLY] = "down_reads_only",
+		[REDIRECT_ASK] = "ask",
+		[REDIRECT_TRY_AGAIN] = "try_again",
+		[REDIRECT_MOVED] = "moved",
+	};
+	return names[redirect];
+}
+
 static void
-write_error(const struct server *server, const struct call *call, enum redirect redirect,
-	    uint32_t word, struct resp_writer *w)
+write_error(struct server *server, const struct call *call, enum redirect redirect, uint32_t word,
+	    struct resp_writer *w)
 {
 	static const char *const texts[REDIRECT_COUNT] = {
 		[REDIRECT_UNOWNED] = "CLUSTERDOWN Hash slot not served",
@@ -185,11 +202,12 @@ write_error(const struct server *server, const struct call *call, enum redirect 
 		[REDIRECT_TRY_AGAIN] = "TRYAGAIN Multiple keys request during rehashing of slot",
 	};
 	char endpoint[SLOT_ENDPOINT_MAX];
+	counter_add(&server->refusals.redirected[redirect], 1);
 	if (texts[redirect] != NULL) {
 		resp_error(w, texts[redirect]);
 		return;
 	}
-	/* A node whose address is not known yet: the client keeps the one it has. */
+	/* If the node's address is not known yet, the client keeps the one that it has. */
 	if (!slot_table_endpoint_of(server->group->slots, slot_word_node(word), call->key.slot,
 				    endpoint))
 		endpoint[0] = '\0';
@@ -225,14 +243,14 @@ redirect_check(struct server *server, const struct call *call, struct resp_write
 }
 
 bool
-redirect_waiting(const struct server *server, const struct call *call, struct resp_writer *w)
+redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w)
 {
 	const struct slot_table *t = server->group->slots;
 	uint32_t word = slot_table_get(t, call->key.slot);
 	enum slot_state state = slot_word_state(word);
 	uint32_t mode = slot_table_mode(t);
 	enum redirect redirect = REDIRECT_NONE;
-	if (mode & SLOT_MODE_REPLICA) /* the change of role will tell it */
+	if (mode & SLOT_MODE_REPLICA) /* the change of role unblocks the client */
 		return false;
 	if (!(mode & SLOT_MODE_OK))
 		redirect = REDIRECT_DOWN;

@@ -1,5 +1,5 @@
-/* app/cmd/refuse.c - what is not run: unknown words, wrong states of the node, too little memory,
- * too few replicas. */
+/* app/cmd/refuse.c - the checks before a command runs. They only return a reason; the error is
+ * written and counted in one place, which a command that runs never reaches. */
 #include "app/cmd/refuse.h"
 
 #include <stdio.h>
@@ -12,73 +12,118 @@
 #include "app/cmd/transaction.h"
 #include "app/config/admission.h"
 #include "app/store/slot_table.h"
+#include "proto/base/counter.h"
 
 #define ARGS_SHOWN_MAX 128u /* of an unknown command's arguments, as Redis */
-#define LOADING        "LOADING Redis is loading the dataset in memory"
-#define MISCONF                                                                                    \
-	"MISCONF Redis is configured to save RDB snapshots, but it's currently unable to "         \
-	"persist to disk. Commands that may modify the data set are disabled, because this "       \
-	"instance is configured to report errors during writes if RDB snapshotting fails "         \
-	"(stop-writes-on-bgsave-error option). Please check the Redis logs for details about the " \
-	"RDB error."
-#define READ_ONLY   "READONLY You can't write against a read only replica."
-#define NO_REPLICAS "NOREPLICAS Not enough good replicas to write."
+#define NO_AUTH        "NOAUTH Authentication required."
 
-static void
-reply_unknown(struct call *call, struct resp_writer *w)
+static const struct {
+	const char *name;
+	const char *error; /* NULL: it depends on the call, see reply_refusal() */
+} refusals[REFUSAL_COUNT] = {
+  /* clang-format off */
+	[REFUSAL_NONE] = {"none", NULL},
+	[REFUSAL_HTTP] = {"http", NULL},
+	[REFUSAL_UNKNOWN_COMMAND] = {"unknown_command", NULL},
+	[REFUSAL_ARITY] = {"arity", NULL},
+	[REFUSAL_DENIED] = {"denied", NULL},
+	[REFUSAL_NO_AUTH] = {"no_auth", NO_AUTH},
+	[REFUSAL_IN_TRANSACTION] = {"in_transaction",
+		"ERR Command not allowed inside a transaction"},
+	[REFUSAL_REDIRECTED] = {"redirected", NULL},
+	[REFUSAL_READ_ONLY] = {"read_only",
+		"READONLY You can't write against a read only replica."},
+	[REFUSAL_STALE] = {"stale",
+		"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."},
+	[REFUSAL_LOADING] = {"loading", "LOADING Redis is loading the dataset in memory"},
+	[REFUSAL_BUSY] = {"busy", NULL},
+	[REFUSAL_NO_MEMORY] = {"no_memory", ERROR_OOM},
+	[REFUSAL_SAVE_FAILED] = {"save_failed",
+		"MISCONF Redis is configured to save RDB snapshots, but it's currently unable to "
+		"persist to disk. Commands that may modify the data set are disabled, because this "
+		"instance is configured to report errors during writes if RDB snapshotting fails "
+		"(stop-writes-on-bgsave-error option). Please check the Redis logs for details "
+		"about the RDB error."},
+	[REFUSAL_NO_REPLICAS] = {"no_replicas", "NOREPLICAS Not enough good replicas to write."},
+	[REFUSAL_MONITOR] = {"monitor", "ERR Replica can't interact with the keyspace"},
+	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
+  /* clang-format on */
+};
+
+const char *
+refusal_name(enum refusal refusal)
 {
-	char args[ARGS_SHOWN_MAX + 160];
-	size_t len = 0;
-	for (uint32_t i = 1; i < call->argc && len < ARGS_SHOWN_MAX; i++) {
-		size_t room = ARGS_SHOWN_MAX - len;
-		int shown = (int)(call->argv[i].len < room ? call->argv[i].len : room);
-		len += (size_t)snprintf(args + len, sizeof(args) - len, "'%.*s' ", shown,
-					(const char *)call->argv[i].at);
-	}
-	args[len < sizeof(args) ? len : sizeof(args) - 1] = '\0';
-	int shown = call->argv[0].len < 128 ? (int)call->argv[0].len : 128;
-	resp_errorf(w, "ERR unknown command '%.*s', with args beginning with: %s", shown,
-		    (const char *)call->argv[0].at, args);
+	return refusals[refusal].name;
 }
 
-/*
- * Returns the error that a replica's state causes, in Redis's order: READONLY comes first. A node
- * that is taking over also refuses a write that came before that was known; later writes wait.
- */
-static const char *
-refusal_of_state(uint32_t mode, unsigned flags, bool read_only)
-{
-	bool replica = (mode & SLOT_MODE_REPLICA) != 0;
-	if ((flags & COMMAND_WRITE) && ((replica && read_only) || slot_mode_takes_over(mode)))
-		return READ_ONLY;
-	if (replica && (mode & SLOT_MODE_STALE_REFUSED) && !(mode & SLOT_MODE_LINK_UP) &&
-	    !(flags & COMMAND_STALE))
-		return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set "
-		       "to 'no'.";
-	if ((mode & SLOT_MODE_LOADING) && !(flags & COMMAND_LOADING))
-		return LOADING;
-	return NULL;
-}
+/* ---- reasons ---- */
 
 /*
- * Applies the refusals of cluster nodes and replicas. Redirections come first, since a client that
- * has to go elsewhere need not wait for us.
+ * Returns why call_identify() did not admit a call. PING is special because a replica begins with
+ * it, and goes on after no other error than NOAUTH.
  */
 static enum refusal
-refuse_by_role(struct server *server, struct call *call, unsigned flags, struct resp_writer *w)
+refusal_of_words(const struct server *server, const struct call *call)
+{
+	if (call->command == NULL)
+		return span_is(call->argv[0], "post") || span_is(call->argv[0], "host:")
+			       ? REFUSAL_HTTP
+			       : REFUSAL_UNKNOWN_COMMAND;
+	if (!call_arity_holds(call))
+		return REFUSAL_ARITY;
+	if ((call->session->flags & SESSION_NOT_BOUND) &&
+	    ((call->command->traits & TRAIT_PROBES) == 0 || server->config.requirepass[0] == '\0'))
+		return REFUSAL_DENIED;
+	return REFUSAL_NO_AUTH;
+}
+
+/*
+ * Applies the refusals of cluster nodes and replicas, in Redis's order. Redirections come first,
+ * since a client that has to go elsewhere need not wait for us; they alone are written to w here. A
+ * node that is taking over also refuses a write that came before that was known; later writes wait.
+ */
+static enum refusal
+refusal_of_role(struct server *server, struct call *call, unsigned flags, struct resp_writer *w)
 {
 	const struct server_group *group = server->group;
 	if (group->slots != NULL && call->key.at != NULL &&
 	    redirect_check(server, call, w) != REDIRECT_NONE)
-		return REDIRECTED;
+		return REFUSAL_REDIRECTED;
 	uint32_t mode = group_mode(group);
 	if (group->slots == NULL && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
-	const char *why = refusal_of_state(mode, flags, server->config.replica_read_only);
-	if (why == NULL)
-		return ADMITTED;
-	resp_error(w, why);
-	return REFUSED;
+	bool replica = (mode & SLOT_MODE_REPLICA) != 0;
+	if ((flags & COMMAND_WRITE) &&
+	    ((replica && server->config.replica_read_only) || slot_mode_takes_over(mode)))
+		return REFUSAL_READ_ONLY;
+	if (replica && (mode & SLOT_MODE_STALE_REFUSED) && !(mode & SLOT_MODE_LINK_UP) &&
+	    !(flags & COMMAND_STALE))
+		return REFUSAL_STALE;
+	if ((mode & SLOT_MODE_LOADING) && !(flags & COMMAND_LOADING))
+		return REFUSAL_LOADING;
+	return REFUSAL_NONE;
+}
+
+/* SHUTDOWN without NOSAVE would have to wait for the script: that may take for ever. */
+static bool
+may_run_while_busy(const struct call *call, unsigned flags)
+{
+	bool ends_scripts = (call->command->traits & TRAIT_ENDS_SCRIPTS) != 0;
+	for (uint32_t i = 1; ends_scripts && i < call->argc; i++)
+		if (span_is(call->argv[i], "nosave"))
+			return true;
+	return !ends_scripts && (flags & COMMAND_ALLOW_BUSY) != 0;
+}
+
+static enum refusal
+refusal_when_closed(const struct call *call, uint32_t closed, unsigned flags)
+{
+	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
+		return REFUSAL_LOADING;
+	if (closed < GROUP_BUSY || may_run_while_busy(call, flags) ||
+	    (call->session->flags & SESSION_PRIMARY))
+		return REFUSAL_NONE;
+	return REFUSAL_BUSY;
 }
 
 /* Returns whether there are fewer good replicas than min-replicas-to-write. */
@@ -101,81 +146,23 @@ lacks_disk(const struct server *server)
 }
 
 /*
- * Returns why a write cannot run, or NULL. PING is checked too, since monitoring notices a failed
- * disk by it. Our primary's commands need only memory, which queued commands need too.
+ * PING is checked like a write, since monitoring notices a failed disk by it. Our primary's
+ * commands need only memory, which queued commands need too.
  */
-static const char *
+static enum refusal
 refusal_of_write(struct server *server, const struct call *call, unsigned flags)
 {
 	bool writes = (flags & (COMMAND_WRITE | COMMAND_DENYOOM)) != 0 ||
 		      (call->command->traits & TRAIT_PROBES) != 0;
 	if (((flags & COMMAND_DENYOOM) || call->queues) && !memory_make_room(server, call))
-		return ERROR_OOM;
+		return REFUSAL_NO_MEMORY;
 	if (!writes || (call->session->flags & SESSION_PRIMARY))
-		return NULL;
+		return REFUSAL_NONE;
 	if (lacks_disk(server))
-		return MISCONF;
+		return REFUSAL_SAVE_FAILED;
 	if ((flags & COMMAND_WRITE) && lacks_replicas(server))
-		return NO_REPLICAS;
-	return NULL;
-}
-
-const char *
-refusal_when_stale(const struct server *server, unsigned flags)
-{
-	uint32_t mode = group_mode(server->group);
-	bool refused = server->group->slots != NULL ? (mode & SLOT_MODE_STALE_REFUSED) != 0
-						    : !server->config.replica_serve_stale_data;
-	bool stale = (mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_LINK_UP);
-	return stale && refused && !(flags & COMMAND_STALE)
-		       ? "ERR Can not execute the command on a stale replica"
-		       : NULL;
-}
-
-const char *
-refusal_of_script_write(const struct server *server, const struct call *call)
-{
-	uint32_t mode = group_mode(server->group);
-	if (!(call->command->flags & COMMAND_WRITE) || (call->session->flags & SESSION_PRIMARY))
-		return NULL;
-	if (((mode & SLOT_MODE_REPLICA) && server->config.replica_read_only) ||
-	    slot_mode_takes_over(mode))
-		return READ_ONLY;
-	if (lacks_disk(server))
-		return MISCONF;
-	return lacks_replicas(server) ? NO_REPLICAS : NULL;
-}
-
-/*
- * Writes the error for a known command that was not admitted. PING is special because a replica
- * begins with it, and goes on after no other error than NOAUTH.
- */
-static void
-refuse_words(const struct server *server, const struct call *call, struct resp_writer *w)
-{
-	char denied[ADMISSION_TEXT_MAX];
-	if (!call_arity_holds(call)) {
-		reply_wrong_arity(w, call_row_name(call_row(call)));
-	} else if ((call->session->flags & SESSION_NOT_BOUND) &&
-		   ((call->command->traits & TRAIT_PROBES) == 0 ||
-		    server->config.requirepass[0] == '\0')) {
-		admission_refusal(&server->config, denied);
-		resp_error(w, denied[0] != '\0' ? denied : "NOAUTH Authentication required.");
-		call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
-	} else {
-		resp_error(w, "NOAUTH Authentication required.");
-	}
-}
-
-/* Refuses an unknown command. */
-static void
-refuse_name(struct call *call, struct resp_writer *w)
-{
-	/* As in Redis, an HTTP request gets no reply, and its connection is closed. */
-	if (span_is(call->argv[0], "post") || span_is(call->argv[0], "host:"))
-		call->session->flags |= SESSION_CLOSE_AFTER_REPLY | SESSION_ATTACK;
-	else
-		reply_unknown(call, w);
+		return REFUSAL_NO_REPLICAS;
+	return REFUSAL_NONE;
 }
 
 /* In RESP2 a reply looks like a message, so a subscriber may run only a few commands. */
@@ -187,50 +174,147 @@ only_listens(const struct call *call)
 	       !command_replies_by_push(c) && (c->traits & TRAIT_WHILE_SUBSCRIBED) == 0;
 }
 
-/* Refuses the commands that MONITOR clients and subscribers may not run. */
-static bool
-refuse_listener(const struct call *call, unsigned flags, struct resp_writer *w)
+static enum refusal
+refusal_of_listener(const struct call *call, unsigned flags)
 {
 	if ((call->session->flags & SESSION_MONITOR) &&
-	    (flags & (COMMAND_WRITE | COMMAND_READONLY))) {
-		resp_error(w, "ERR Replica can't interact with the keyspace");
-		return true;
+	    (flags & (COMMAND_WRITE | COMMAND_READONLY)))
+		return REFUSAL_MONITOR;
+	return only_listens(call) ? REFUSAL_SUBSCRIBED : REFUSAL_NONE;
+}
+
+/* Every request comes through here, so a feature that is not in use may cost a test of flags. */
+static enum refusal
+refusal_of(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct server_group *group = server->group;
+	uint32_t session = call->session->flags;
+	enum refusal refusal = REFUSAL_NONE;
+	if (call->command == NULL || !call->admitted)
+		return refusal_of_words(server, call);
+	if (__builtin_expect(call->meets_script, false))
+		return REFUSAL_BUSY;
+	unsigned flags = call_flags(call);
+	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI))
+		return REFUSAL_IN_TRANSACTION;
+	if ((group->slots != NULL || group->mode != 0) && (session & SESSION_PRIMARY) == 0)
+		refusal = refusal_of_role(server, call, flags, w);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	uint32_t closed = atomic_load_explicit(&group->closed, memory_order_relaxed);
+	if (__builtin_expect(closed != 0, false))
+		refusal = refusal_when_closed(call, closed, flags);
+	if (refusal == REFUSAL_NONE)
+		refusal = refusal_of_write(server, call, flags);
+	if (refusal == REFUSAL_NONE && (session & (SESSION_MONITOR | SESSION_SUBSCRIBED)))
+		refusal = refusal_of_listener(call, flags);
+	return refusal;
+}
+
+/* ---- errors ---- */
+
+static void
+reply_unknown(struct call *call, struct resp_writer *w)
+{
+	char args[ARGS_SHOWN_MAX + 160];
+	size_t len = 0;
+	for (uint32_t i = 1; i < call->argc && len < ARGS_SHOWN_MAX; i++) {
+		size_t room = ARGS_SHOWN_MAX - len;
+		int shown = (int)(call->argv[i].len < room ? call->argv[i].len : room);
+		len += (size_t)snprintf(args + len, sizeof(args) - len, "'%.*s' ", shown,
+					(const char *)call->argv[i].at);
 	}
-	if (!only_listens(call))
-		return false;
+	args[len < sizeof(args) ? len : sizeof(args) - 1] = '\0';
+	int shown = call->argv[0].len < 128 ? (int)call->argv[0].len : 128;
+	resp_errorf(w, "ERR unknown command '%.*s', with args beginning with: %s", shown,
+		    (const char *)call->argv[0].at, args);
+}
+
+static void
+reply_denied(const struct server *server, const struct call *call, struct resp_writer *w)
+{
+	char denied[ADMISSION_TEXT_MAX];
+	admission_refusal(&server->config, denied);
+	resp_error(w, denied[0] != '\0' ? denied : NO_AUTH);
+	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
+}
+
+static void
+reply_subscribed(const struct call *call, struct resp_writer *w)
+{
 	const struct subcommand_facts *sub =
 		call->argc > 1 ? subcommand_facts_of(call->command->name, call->argv[1]) : NULL;
 	resp_errorf(w,
 		    "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
 		    "PING / QUIT / RESET are allowed in this context",
 		    sub != NULL ? sub->name : call->command->name);
-	return true;
 }
 
-/* SHUTDOWN without NOSAVE would have to wait for the script: that may take for ever. */
-static bool
-may_run_while_busy(const struct call *call, unsigned flags)
+/* Counts a refusal, and returns its error if that is the same for every call. */
+static const char *
+count(struct server *server, enum refusal refusal)
 {
-	bool ends_scripts = (call->command->traits & TRAIT_ENDS_SCRIPTS) != 0;
-	for (uint32_t i = 1; ends_scripts && i < call->argc; i++)
-		if (span_is(call->argv[i], "nosave"))
-			return true;
-	return !ends_scripts && (flags & COMMAND_ALLOW_BUSY) != 0;
+	counter_add(&server->refusals.refused[refusal], 1);
+	return refusals[refusal].error;
 }
 
-static bool
-refuse_closed(struct server *server, const struct call *call, uint32_t closed, unsigned flags,
-	      struct resp_writer *w)
+/* It is kept out of line, so that its buffers are not on the stack of commands that run. */
+static __attribute__((noinline)) void
+reply_refusal(struct server *server, struct call *call, enum refusal refusal, struct resp_writer *w)
 {
-	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING)) {
-		resp_error(w, LOADING);
-		return true;
-	}
-	if (closed < GROUP_BUSY || may_run_while_busy(call, flags) ||
-	    (call->session->flags & SESSION_PRIMARY))
-		return false;
-	resp_error(w, scripts_busy_error(server->group));
-	return true;
+	const char *error = count(server, refusal);
+	if (error != NULL)
+		resp_error(w, error);
+	else if (refusal == REFUSAL_HTTP)
+		call->session->flags |= SESSION_CLOSE_AFTER_REPLY | SESSION_ATTACK;
+	else if (refusal == REFUSAL_UNKNOWN_COMMAND)
+		reply_unknown(call, w);
+	else if (refusal == REFUSAL_ARITY)
+		reply_wrong_arity(w, call_row_name(call_row(call)));
+	else if (refusal == REFUSAL_DENIED)
+		reply_denied(server, call, w);
+	else if (refusal == REFUSAL_BUSY)
+		resp_error(w, scripts_busy_error(server->group));
+	else if (refusal == REFUSAL_SUBSCRIBED)
+		reply_subscribed(call, w);
+}
+
+enum refusal
+call_refuse(struct server *server, struct call *call, struct resp_writer *w)
+{
+	enum refusal refusal = refusal_of(server, call, w);
+	if (__builtin_expect(refusal != REFUSAL_NONE, false))
+		reply_refusal(server, call, refusal, w);
+	return refusal;
+}
+
+/* ---- scripts ---- */
+
+const char *
+refusal_when_stale(struct server *server, unsigned flags)
+{
+	uint32_t mode = group_mode(server->group);
+	bool refused = server->group->slots != NULL ? (mode & SLOT_MODE_STALE_REFUSED) != 0
+						    : !server->config.replica_serve_stale_data;
+	bool stale = (mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_LINK_UP);
+	if (!stale || !refused || (flags & COMMAND_STALE))
+		return NULL;
+	count(server, REFUSAL_STALE);
+	return "ERR Can not execute the command on a stale replica";
+}
+
+const char *
+refusal_of_script_write(struct server *server, const struct call *call)
+{
+	uint32_t mode = group_mode(server->group);
+	if (!(call->command->flags & COMMAND_WRITE) || (call->session->flags & SESSION_PRIMARY))
+		return NULL;
+	if (((mode & SLOT_MODE_REPLICA) && server->config.replica_read_only) ||
+	    slot_mode_takes_over(mode))
+		return count(server, REFUSAL_READ_ONLY);
+	if (lacks_disk(server))
+		return count(server, REFUSAL_SAVE_FAILED);
+	return lacks_replicas(server) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
 }
 
 bool
@@ -258,46 +342,4 @@ server_reply_busy(struct server *server, const struct call *call, struct resp_wr
 	refused.meets_script = true;
 	refused.route = ROUTE_HERE; /* no other lcore takes part */
 	call_execute(server, &refused, w);
-}
-
-/* Whether a call does not run; if so, it has been told why. Asked of every request: what nobody
- * uses must cost a test of flags at most. */
-enum refusal
-call_refuse(struct server *server, struct call *call, struct resp_writer *w)
-{
-	const struct server_group *group = server->group;
-	uint32_t session = call->session->flags;
-	enum refusal refusal = ADMITTED;
-	if (call->command == NULL) {
-		refuse_name(call, w);
-		return REFUSED;
-	}
-	if (!call->admitted) {
-		refuse_words(server, call, w);
-		return REFUSED;
-	}
-	if (__builtin_expect(call->meets_script, false)) {
-		resp_error(w, scripts_busy_error(group));
-		return REFUSED;
-	}
-	unsigned flags = call_flags(call);
-	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI)) {
-		resp_error(w, "ERR Command not allowed inside a transaction");
-		return REFUSED;
-	}
-	if ((group->slots != NULL || group->mode != 0) && (session & SESSION_PRIMARY) == 0)
-		refusal = refuse_by_role(server, call, flags, w);
-	if (refusal != ADMITTED)
-		return refusal;
-	uint32_t closed = atomic_load_explicit(&group->closed, memory_order_relaxed);
-	if (__builtin_expect(closed != 0, false) && refuse_closed(server, call, closed, flags, w))
-		return REFUSED;
-	const char *why = refusal_of_write(server, call, flags);
-	if (why != NULL) {
-		resp_error(w, why);
-		return REFUSED;
-	}
-	return (session & (SESSION_MONITOR | SESSION_SUBSCRIBED)) && refuse_listener(call, flags, w)
-		       ? REFUSED
-		       : ADMITTED;
 }

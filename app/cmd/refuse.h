@@ -1,17 +1,19 @@
-/* app/cmd/refuse.h - whether an identified call runs here and now. Errors have the words of Redis,
- * and are checked in its order. */
+/* app/cmd/refuse.h - decides whether an identified call runs here and now. Errors have the words of
+ * Redis, and are checked in its order. Call these on the lcore of the server. */
 #pragma once
 #include <stdbool.h>
 
+#include "app/cmd/refusal.h"
 #include "app/cmd/server.h"
 
-enum refusal { ADMITTED, REFUSED, REDIRECTED };
-
-/* ADMITTED: nothing was written. Otherwise w has the error, or the redirection. */
+/*
+ * Returns REFUSAL_NONE, and writes nothing, if the call may run. Otherwise the reason is counted
+ * and w has the error or the redirection. It may evict keys to make room for the call.
+ */
 enum refusal call_refuse(struct server *server, struct call *call, struct resp_writer *w);
-/* Both return the error for a command of a script, NULL if it may run: on a replica whose link to
- * the primary is down; and for the script's first write. */
-const char *refusal_when_stale(const struct server *server, unsigned flags);
-const char *refusal_of_script_write(const struct server *server, const struct call *call);
-/* Whether a known command, or subcommand, has a number of arguments that it takes. */
+/* Both count and return the error for a command of a script, or NULL if it may run: on a replica
+ * whose link to the primary is down; and for the script's first write. */
+const char *refusal_when_stale(struct server *server, unsigned flags);
+const char *refusal_of_script_write(struct server *server, const struct call *call);
+/* Returns whether a known command, or subcommand, has a number of arguments that it takes. */
 bool call_arity_holds(const struct call *call);

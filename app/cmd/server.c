@@ -547,10 +547,10 @@ refuse_exec(struct server *server, struct call *call, struct resp_writer *w)
 	uint8_t text[RESP_ROOM_MAX];
 	struct resp_writer own = {.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
 	enum refusal refusal = call_refuse(server, call, &own);
-	if (refusal == ADMITTED)
+	if (refusal == REFUSAL_NONE)
 		return false;
 	struct span bytes = {text, (size_t)(own.at - text)};
-	if (refusal == REDIRECTED)
+	if (refusal == REFUSAL_REDIRECTED)
 		transaction_redirected(server, call, bytes, own.error, w);
 	else
 		transaction_aborted(server, call, bytes, w);
@@ -562,7 +562,7 @@ is_refused(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->command != NULL && runs_queue(call))
 		return refuse_exec(server, call, w);
-	if (call_refuse(server, call, w) == ADMITTED)
+	if (call_refuse(server, call, w) == REFUSAL_NONE)
 		return false;
 	if (call->session->flags & SESSION_MULTI)
 		call->session->flags |= SESSION_DIRTY_EXEC;

@@ -208,6 +208,23 @@ client_lines(struct text *l, const struct data_lcore *asked)
 }
 
 static void
+refusal_lines(struct text *l, const struct server_group *group)
+{
+	for (unsigned k = REFUSAL_NONE + 1; k < REFUSAL_COUNT; k++) {
+		uint64_t sum = 0;
+		for (unsigned i = 0; i < group->count; i++)
+			sum += counter_read(&group->members[i]->refusals.refused[k]);
+		text_add(l, "command_refused_%s:%lu\r\n", refusal_name((enum refusal)k), sum);
+	}
+	for (unsigned k = REDIRECT_NONE + 1; k < REDIRECT_COUNT; k++) {
+		uint64_t sum = 0;
+		for (unsigned i = 0; i < group->count; i++)
+			sum += counter_read(&group->members[i]->refusals.redirected[k]);
+		text_add(l, "command_redirected_%s:%lu\r\n", redirect_name((enum redirect)k), sum);
+	}
+}
+
+static void
 impair_lines(struct text *l, const char *direction, const uint64_t counts[5])
 {
 	static const char *const names[] = {"frames", "lost", "duplicated", "reordered",
@@ -319,6 +336,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		lcore_lines(t, d, figures);
 		stack_lines(t, d, figures);
 		client_lines(t, d);
+		refusal_lines(t, d->server->group);
 		ring_lines(t, d);
 		pool_lines(t, d->wire->port);
 		if (d->rx_impair != NULL) {

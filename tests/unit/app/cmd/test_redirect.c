@@ -99,7 +99,11 @@ check_rows(const struct row *rows, size_t count)
 	for (size_t i = 0; i < count; i++) {
 		const struct row *r = &rows[i];
 		arrange(r->state, r->mode, r->flags);
+		const _Atomic uint64_t *counter =
+			&session_fixture.server->refusals.redirected[r->expected];
+		uint64_t before = *counter;
 		enum redirect found = check(r->words);
+		ck_assert_uint_eq(*counter - before, r->expected != REDIRECT_NONE);
 		ck_assert_msg(found == r->expected, "row %zu '%s': %d", i, r->words, (int)found);
 		ck_assert_str_eq(session_fixture_reply(&session_fixture), text_of(found));
 	}
