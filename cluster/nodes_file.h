@@ -56,6 +56,17 @@ enum nodes_file_status {
 /* Returns the text for the log. */
 const char *nodes_file_status_text(enum nodes_file_status status);
 
+/*
+ * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's three lines
+ * have less than 1024 bytes without its slots. A slot takes at most 6 bytes at its owner
+ * (" 16383") and 51 as an open slot (" [16383->-<id>]").
+ */
+static inline size_t
+nodes_file_size_max(uint32_t nodes_max)
+{
+	return ((size_t)nodes_max + 1) * 1024 + (size_t)SLOT_COUNT * (6 + 51);
+}
+
 /* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is
  * at most size. With size 0 it only counts. */
 size_t nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, void *at,

@@ -7,7 +7,6 @@
 #include "app/control/cluster_node_state.h"
 #include "app/control/publish.h"
 #include "app/env/log.h"
-#include "proto/base/assert.h"
 
 #define MESSAGES_TOLD_MS 1000
 
@@ -160,18 +159,15 @@ run(struct cluster_node *node, const struct effect *e)
 }
 
 static void
-hold(struct cluster_node *node, const struct effect *e)
+defer(struct cluster_node *node, const struct effect *e)
 {
-	struct span frame = {NULL, 0};
-	if (e->kind == EFFECT_SEND) {
-		frame = bus_frame_of(node->bus, e->msg);
-		if (frame.len == 0)
-			return;
+	if (e->kind != EFFECT_SEND) {
+		deferred_effects_add_change(&node->deferred, e);
+		return;
 	}
-	if (!deferred_effects_add(&node->deferred, e, frame)) {
-		ASSERT(e->kind == EFFECT_SEND);
+	struct span frame = bus_frame_of(node->bus, e->msg);
+	if (frame.len > 0 && !deferred_effects_add_frame(&node->deferred, e, frame))
 		counter_add(&node->counters.deferred_effects_refused, 1);
-	}
 }
 
 static void
@@ -192,7 +188,7 @@ effects_run(struct cluster_node *node)
 	for (unsigned i = 0; i < effects->count; i++) {
 		const struct effect *e = &effects->list[i];
 		if (e->after > node->cluster->durable_number)
-			hold(node, e);
+			defer(node, e);
 		else
 			run(node, e);
 	}

@@ -24,7 +24,6 @@
 #include "cluster/nodes_file.h"
 #include "proto/base/assert.h"
 
-#define SAVE_FIRST   65536 /* bytes of text: some hundred nodes */
 #define SAVE_JOIN_MS 100
 #define SAVE_FOLD_MS 1000
 
@@ -96,9 +95,15 @@ save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	job->job.run = disk_run_replace;
 	job->lock_fd = -1;
 	path_of(node->of.config, job->path);
-	node->save.size = SAVE_FIRST;
-	node->save.text = calloc(1, SAVE_FIRST);
-	if (node->save.text == NULL || !lock(node, error) || !load(node, error))
+	/* A save must not fail for lack of memory, so the longest text has room from the start. */
+	node->save.size = nodes_file_size_max(node->of.config->cluster_nodes_max);
+	node->save.text = malloc(node->save.size);
+	if (node->save.text == NULL) {
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "no memory for the text of nodes.conf: lower cluster-nodes-max");
+		return false;
+	}
+	if (!lock(node, error) || !load(node, error))
 		return false;
 	node->disk = disk_create(node->of.idle, false);
 	if (node->disk == NULL)
@@ -116,13 +121,7 @@ make_text(struct cluster_node *node)
 		.unix_ms = clock_unix_ms(node->of.clock, node->now_us),
 	};
 	size_t len = nodes_file_write(node->cluster, &times, s->text, s->size);
-	if (len > s->size) {
-		free(s->text);
-		s->size = 2 * len;
-		s->text = malloc(s->size);
-		ASSERT(s->text != NULL);
-		len = nodes_file_write(node->cluster, &times, s->text, s->size);
-	}
+	ASSERT(len <= s->size);
 	s->job.text = s->text;
 	s->job.len = len;
 	s->owed = false;

@@ -313,6 +313,47 @@ START_TEST(every_slot_owned_alone_survives)
 }
 END_TEST
 
+/* The longest text of a view that is full: every field has its greatest length. */
+static size_t
+longest_text(uint32_t nodes_max)
+{
+	struct cluster *c = view_new(nodes_max, &config);
+	c->high = nodes_max;
+	c->live.current_epoch = c->live.last_vote_epoch = UINT64_MAX;
+	for (uint32_t i = 0; i < nodes_max; i++) {
+		struct node *n = &c->nodes[i];
+		*n = (struct node){.in_use = true, .flags = (uint16_t)~NODE_HANDSHAKE};
+		n->flags &= i == 0 ? UINT16_MAX : (uint16_t)~NODE_MYSELF;
+		n->port = n->cport = UINT16_MAX;
+		n->ping_sent_ms = n->pong_received_ms = NOW;
+		n->config_epoch = UINT64_MAX;
+		memset(&n->id, 'a', sizeof(n->id));
+		n->shard_id = n->id;
+		memset(n->ip, 'f', BUS_IP_LEN - 1);
+		memset(n->hostname, 'h', BUS_NAME_MAX - 1);
+		memset(n->nodename, 'n', BUS_NAME_MAX - 1);
+	}
+	for (unsigned s = 0; s < SLOT_COUNT; s++) {
+		slot_bitmap_set(&c->nodes[s % 2].slots, s, true);
+		c->nodes[s % 2].slot_count++;
+		c->migrating_to[s] = 1;
+	}
+	size_t len = nodes_file_write(c, &facts, NULL, 0);
+	free(c);
+	return len;
+}
+
+START_TEST(the_longest_text_has_room_in_what_is_set_aside)
+{
+	static const uint32_t sizes[] = {2, 16, 4096};
+	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+		size_t len = longest_text(sizes[i]), max = nodes_file_size_max(sizes[i]);
+		ck_assert_uint_le(len, max);
+		ck_assert_uint_gt(len, max / 10 * 8);
+	}
+}
+END_TEST
+
 START_TEST(the_greatest_epoch_lifts_the_current_one)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -563,16 +604,17 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-		a_golden_file_says_who_owns_what, a_replica_speaks_for_its_primary,
-		what_is_written_reads_as_the_same,
-		our_ports_and_names_are_those_of_the_configuration,
-		open_slots_names_and_failures_are_read, the_text_is_written_as_redis_7_0_would,
-		nodes_in_handshake_are_not_written, a_buffer_that_is_too_small_says_what_is_needed,
-		every_slot_owned_alone_survives, the_greatest_epoch_lifts_the_current_one,
-		a_replica_without_a_shard_id_takes_its_primarys, old_forms_and_padding_are_read,
-		whole_lines_behind_the_text_count, a_file_cut_short_anywhere_is_refused,
-		a_changed_byte_never_asserts, each_damage_has_its_word_and_line,
-		more_nodes_than_places_are_refused, every_status_has_words);
+	return RUN_CASES("nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
+			 a_golden_file_says_who_owns_what, a_replica_speaks_for_its_primary,
+			 what_is_written_reads_as_the_same,
+			 our_ports_and_names_are_those_of_the_configuration,
+			 open_slots_names_and_failures_are_read,
+			 the_text_is_written_as_redis_7_0_would, nodes_in_handshake_are_not_written,
+			 a_buffer_that_is_too_small_says_what_is_needed,
+			 every_slot_owned_alone_survives, the_greatest_epoch_lifts_the_current_one,
+			 a_replica_without_a_shard_id_takes_its_primarys,
+			 old_forms_and_padding_are_read, whole_lines_behind_the_text_count,
+			 a_file_cut_short_anywhere_is_refused, a_changed_byte_never_asserts,
+			 each_damage_has_its_word_and_line, more_nodes_than_places_are_refused,
+			 the_longest_text_has_room_in_what_is_set_aside, every_status_has_words);
 }
