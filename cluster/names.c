@@ -249,9 +249,14 @@ message_refusal_name(enum message_refusal refusal)
 		[MESSAGE_BAD_GOSSIP] = "bad_gossip",
 		[MESSAGE_UNKNOWN_TYPE] = "unknown_type",
 		[MESSAGE_NODES_FULL] = "nodes_full",
-		[MESSAGE_FAIL_REFUSED] = "fail_refused",
-		[MESSAGE_UPDATE_REFUSED] = "update_refused",
-		[MESSAGE_MFSTART_REFUSED] = "mfstart_refused",
+		[MESSAGE_FAIL_UNKNOWN_NODE] = "fail_unknown_node",
+		[MESSAGE_FAIL_MYSELF] = "fail_myself",
+		[MESSAGE_FAIL_ALREADY] = "fail_already",
+		[MESSAGE_UPDATE_UNKNOWN_NODE] = "update_unknown_node",
+		[MESSAGE_UPDATE_MYSELF] = "update_myself",
+		[MESSAGE_UPDATE_NOTHING_NEW] = "update_nothing_new",
+		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "mfstart_not_a_primary",
+		[MESSAGE_MFSTART_NOT_OUR_REPLICA] = "mfstart_not_our_replica",
 	};
 	return NAME_OF(names, refusal);
 }

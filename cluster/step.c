@@ -277,11 +277,25 @@ on_own_frame(struct cluster *c, uint32_t bound, const struct cluster_event *even
 static void
 on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, struct effects *out)
 {
+	static const enum message_refusal of_fail[FAIL_REFUSAL_COUNT] = {
+		[FAIL_UNKNOWN_NODE] = MESSAGE_FAIL_UNKNOWN_NODE,
+		[FAIL_MYSELF] = MESSAGE_FAIL_MYSELF,
+		[FAIL_ALREADY] = MESSAGE_FAIL_ALREADY,
+	};
+	static const enum message_refusal of_update[UPDATE_REFUSAL_COUNT] = {
+		[UPDATE_UNKNOWN_NODE] = MESSAGE_UPDATE_UNKNOWN_NODE,
+		[UPDATE_MYSELF] = MESSAGE_UPDATE_MYSELF,
+		[UPDATE_NOTHING_NEW] = MESSAGE_UPDATE_NOTHING_NEW,
+	};
+	static const enum message_refusal of_mfstart[MFSTART_REFUSAL_COUNT] = {
+		[MFSTART_NOT_A_PRIMARY] = MESSAGE_MFSTART_NOT_A_PRIMARY,
+		[MFSTART_NOT_OUR_REPLICA] = MESSAGE_MFSTART_NOT_OUR_REPLICA,
+	};
 	const struct bus_msg *msg = event->msg;
+	enum message_refusal refusal = MESSAGE_TAKEN;
 	switch (msg->head.type) {
 	case BUS_FAIL:
-		if (failure_on_message(c, &msg->failed, sender, out) != FAIL_TAKEN)
-			refuse(c, out, sender, MESSAGE_FAIL_REFUSED);
+		refusal = of_fail[failure_on_message(c, &msg->failed, sender, out)];
 		break;
 	case BUS_AUTH_REQUEST:
 		ballot_on_request(c, sender, &msg->head, out);
@@ -290,12 +304,10 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		election_on_vote(c, sender, &msg->head, out);
 		break;
 	case BUS_UPDATE:
-		if (slots_on_update(c, &msg->update, out) != UPDATE_TAKEN)
-			refuse(c, out, sender, MESSAGE_UPDATE_REFUSED);
+		refusal = of_update[slots_on_update(c, &msg->update, out)];
 		break;
 	case BUS_MFSTART:
-		if (manual_on_mfstart(c, sender, event->link, out) != MFSTART_PAUSED)
-			refuse(c, out, sender, MESSAGE_MFSTART_REFUSED);
+		refusal = of_mfstart[manual_on_mfstart(c, sender, event->link, out)];
 		break;
 	case BUS_PUBLISH:
 	case BUS_PUBLISH_SHARD:
@@ -305,8 +317,10 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		lcore_ports_on_message(c, sender, &msg->module);
 		break;
 	default:
-		refuse(c, out, sender, MESSAGE_UNKNOWN_TYPE);
+		refusal = MESSAGE_UNKNOWN_TYPE;
 	}
+	if (refusal != MESSAGE_TAKEN)
+		refuse(c, out, sender, refusal);
 }
 
 /*

@@ -20,14 +20,20 @@ enum message_refusal {
 	MESSAGE_FROM_MYSELF,
 	MESSAGE_OWN_REPLICA, /* claims to replicate itself */
 	MESSAGE_EPOCH_TOO_GREAT,
-	MESSAGE_WRONG_ID,        /* another node answers on the link to this one */
-	MESSAGE_LIGHT_UNBOUND,   /* a light header on a link of no known node, which is closed */
-	MESSAGE_BAD_GOSSIP,      /* the gossip has an invalid id; the header is still used */
-	MESSAGE_UNKNOWN_TYPE,    /* the header is still used */
-	MESSAGE_NODES_FULL,      /* no place for one more node */
-	MESSAGE_FAIL_REFUSED,    /* see enum fail_refusal */
-	MESSAGE_UPDATE_REFUSED,  /* see enum update_refusal */
-	MESSAGE_MFSTART_REFUSED, /* see enum mfstart_refusal */
+	MESSAGE_WRONG_ID,      /* another node answers on the link to this one */
+	MESSAGE_LIGHT_UNBOUND, /* a light header on a link of no known node, which is closed */
+	MESSAGE_BAD_GOSSIP,    /* the gossip has an invalid id; the header is still used */
+	MESSAGE_UNKNOWN_TYPE,  /* the header is still used */
+	MESSAGE_NODES_FULL,    /* no place for one more node */
+	/* The rest are the values of enum fail_refusal, update_refusal and mfstart_refusal. */
+	MESSAGE_FAIL_UNKNOWN_NODE,
+	MESSAGE_FAIL_MYSELF,
+	MESSAGE_FAIL_ALREADY,
+	MESSAGE_UPDATE_UNKNOWN_NODE,
+	MESSAGE_UPDATE_MYSELF,
+	MESSAGE_UPDATE_NOTHING_NEW,
+	MESSAGE_MFSTART_NOT_A_PRIMARY,
+	MESSAGE_MFSTART_NOT_OUR_REPLICA,
 	MESSAGE_REFUSAL_COUNT,
 };
 

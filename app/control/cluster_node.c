@@ -441,6 +441,37 @@ line(struct text *t, const char *prefix, const char *name, const _Atomic uint64_
 		 atomic_load_explicit(counter, memory_order_relaxed));
 }
 
+/* Appends the sum of the reasons from first to last, which are those of one type of message. */
+static void
+sum_line(struct text *t, const char *name, const struct cluster_node_counters *c,
+	 enum message_refusal first, enum message_refusal last)
+{
+	uint64_t sum = 0;
+	for (unsigned i = first; i <= last; i++)
+		sum += counter_read(&c->refused[i]);
+	text_add(t, "cluster_refused_%s:%lu\r\n", name, sum);
+}
+
+static void
+refusal_lines(struct text *t, const struct cluster_node_counters *c)
+{
+	for (unsigned i = 1; i < MESSAGE_REFUSAL_COUNT; i++)
+		line(t, "cluster_refused_", message_refusal_name((enum message_refusal)i),
+		     &c->refused[i]);
+	sum_line(t, "fail_refused", c, MESSAGE_FAIL_UNKNOWN_NODE, MESSAGE_FAIL_ALREADY);
+	sum_line(t, "update_refused", c, MESSAGE_UPDATE_UNKNOWN_NODE, MESSAGE_UPDATE_NOTHING_NEW);
+	sum_line(t, "mfstart_refused", c, MESSAGE_MFSTART_NOT_A_PRIMARY,
+		 MESSAGE_MFSTART_NOT_OUR_REPLICA);
+	for (unsigned i = 1; i < BALLOT_COUNT; i++)
+		line(t, "cluster_ballot_", ballot_name((enum ballot)i), &c->ballots[i]);
+	for (unsigned i = 1; i < ELECTION_REFUSAL_COUNT; i++)
+		line(t, "cluster_election_refused_",
+		     election_refusal_name((enum election_refusal)i), &c->elections[i]);
+	for (unsigned i = 1; i < VOTE_IGNORED_COUNT; i++)
+		line(t, "cluster_vote_ignored_", vote_ignored_name((enum vote_ignored)i),
+		     &c->votes[i]);
+}
+
 uint64_t
 cluster_node_links(const struct cluster_node *node)
 {
@@ -471,11 +502,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 	line(t, "", "cluster_replies_made", &c->replies_made);
 	for (unsigned i = 0; i < TRACE_COUNT; i++)
 		line(t, "cluster_", cluster_trace_name((enum cluster_trace)i), &c->traced[i]);
-	for (unsigned i = 1; i < MESSAGE_REFUSAL_COUNT; i++)
-		line(t, "cluster_refused_", message_refusal_name((enum message_refusal)i),
-		     &c->refused[i]);
-	for (unsigned i = 1; i < BALLOT_COUNT; i++)
-		line(t, "cluster_ballot_", ballot_name((enum ballot)i), &c->ballots[i]);
+	refusal_lines(t, c);
 	line(t, "", "bus_links", &b->links);
 	line(t, "", "bus_accepted", &b->accepted);
 	line(t, "", "bus_connected", &b->connected);

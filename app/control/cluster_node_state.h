@@ -8,6 +8,7 @@
 #include "app/control/replies.h"
 #include "app/store/allocator.h"
 #include "cluster/ballot.h"
+#include "cluster/election.h"
 #include "cluster/step.h"
 #include "cluster/view.h"
 #include "proto/base/counter.h"
@@ -33,6 +34,7 @@ struct save {                 /* one at a time (cluster.h C4) */
 struct cluster_node_counters {
 	_Atomic uint64_t steps, saves, saves_failed, fences, deferred_effects_refused, stopped_data;
 	_Atomic uint64_t traced[TRACE_COUNT], refused[MESSAGE_REFUSAL_COUNT], ballots[BALLOT_COUNT];
+	_Atomic uint64_t elections[ELECTION_REFUSAL_COUNT], votes[VOTE_IGNORED_COUNT];
 	_Atomic uint64_t longest_step_us, longest_turn_us;
 	_Atomic uint64_t stalls, longest_stall_us;
 	_Atomic uint64_t replies_made;
@@ -82,6 +84,8 @@ bool save_is_over(const struct cluster_node *node);
 uint64_t save_turn(struct cluster_node *node);
 /* effects.c. Carries out the effects of the last step. */
 void effects_run(struct cluster_node *node);
+/* Counts an EFFECT_TRACE, and its reason if it is a refusal. */
+void effects_count_trace(struct cluster_node_counters *c, const struct effect *e);
 /* Publishes the slot table, with a fence if a data lcore has lost slots by it. */
 void effects_publish(struct cluster_node *node);
 /* First turn: what the file says of slots and role reaches the data lcores. */

@@ -99,15 +99,18 @@ send_frame(struct cluster_node *node, const struct effect *e)
 		bus_send(node->bus, e->link, frame);
 }
 
-static void
-count_trace(struct cluster_node *node, const struct effect *e)
+void
+effects_count_trace(struct cluster_node_counters *c, const struct effect *e)
 {
-	struct cluster_node_counters *c = &node->counters;
 	counter_add(&c->traced[e->trace], 1);
 	if (e->trace == TRACE_MESSAGE_REFUSED)
 		counter_add(&c->refused[e->number], 1);
 	else if (e->trace == TRACE_BALLOT_REFUSED)
 		counter_add(&c->ballots[e->number], 1);
+	else if (e->trace == TRACE_ELECTION_REFUSED)
+		counter_add(&c->elections[e->number], 1);
+	else if (e->trace == TRACE_VOTE_IGNORED)
+		counter_add(&c->votes[e->number], 1);
 }
 
 /* Carries out one effect. The state number that it waited for, if any, is on disk. */
@@ -152,7 +155,7 @@ run(struct cluster_node *node, const struct effect *e)
 				 e->msg->publish.channel, e->msg->publish.text);
 		break;
 	case EFFECT_TRACE:
-		count_trace(node, e);
+		effects_count_trace(&node->counters, e);
 		cluster_log(node->cluster, e, cluster_node_offset(node));
 		break;
 	}

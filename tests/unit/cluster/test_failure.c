@@ -312,6 +312,12 @@ START_TEST(a_fail_message_is_believed_of_anybody_known)
 		{'b', FAIL_TAKEN       },
 		{'b', FAIL_ALREADY     },
 	};
+	static const enum message_refusal traced[] = {
+		[FAIL_TAKEN] = MESSAGE_TAKEN,
+		[FAIL_UNKNOWN_NODE] = MESSAGE_FAIL_UNKNOWN_NODE,
+		[FAIL_MYSELF] = MESSAGE_FAIL_MYSELF,
+		[FAIL_ALREADY] = MESSAGE_FAIL_ALREADY,
+	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_id id = node_fixture_id(cases[i].id);
 		node_fixture_frame(w.h, BUS_FAIL, r);
@@ -320,9 +326,7 @@ START_TEST(a_fail_message_is_believed_of_anybody_known)
 			ck_assert_int_eq(failure_on_message(w.h->c, &id, r, w.h->out),
 					 cases[i].refusal);
 		node_fixture_deliver(w.h, r);
-		ck_assert_int_eq(node_fixture_refused(w.h), cases[i].refusal == FAIL_TAKEN
-								    ? MESSAGE_TAKEN
-								    : MESSAGE_FAIL_REFUSED);
+		ck_assert_int_eq(node_fixture_refused(w.h), traced[cases[i].refusal]);
 		ck_assert((node_fixture_traced(w.h, TRACE_FAIL_TOLD) != NULL) ==
 			  (cases[i].refusal == FAIL_TAKEN));
 		ck_assert_ptr_null(

@@ -252,7 +252,7 @@ START_TEST(mfstart_is_for_the_primary_of_its_sender)
 			 MFSTART_NOT_OUR_REPLICA);
 	node_fixture_frame(h, BUS_MFSTART, 1);
 	node_fixture_deliver(h, 1);
-	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_MFSTART_REFUSED);
+	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_MFSTART_NOT_OUR_REPLICA);
 	step_begin(h->c, &h->facts, h->out);
 	ck_assert_int_eq(manual_on_mfstart(h->c, 2, h->c->nodes[2].in, h->out), MFSTART_PAUSED);
 	step_end(h->c, h->out);

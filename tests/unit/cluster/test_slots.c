@@ -236,6 +236,12 @@ START_TEST(update_is_taken_if_it_is_news)
 		{'c', 'c', UPDATE_NOTHING_NEW },
 		{'r', 'z', UPDATE_TAKEN       },
 	};
+	static const enum message_refusal traced[] = {
+		[UPDATE_TAKEN] = MESSAGE_TAKEN,
+		[UPDATE_UNKNOWN_NODE] = MESSAGE_UPDATE_UNKNOWN_NODE,
+		[UPDATE_MYSELF] = MESSAGE_UPDATE_MYSELF,
+		[UPDATE_NOTHING_NEW] = MESSAGE_UPDATE_NOTHING_NEW,
+	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		node_fixture_frame(l.h, BUS_UPDATE, l.c);
 		l.h->msg.update = (struct bus_update){.id = node_fixture_id(cases[i].id),
@@ -247,8 +253,7 @@ START_TEST(update_is_taken_if_it_is_news)
 					 cases[i].refusal);
 		node_fixture_deliver(l.h, l.c);
 		bool taken = cases[i].refusal == UPDATE_TAKEN;
-		ck_assert_int_eq(node_fixture_refused(l.h),
-				 taken ? MESSAGE_TAKEN : MESSAGE_UPDATE_REFUSED);
+		ck_assert_int_eq(node_fixture_refused(l.h), traced[cases[i].refusal]);
 		ck_assert((node_fixture_traced(l.h, TRACE_UPDATE_TAKEN) != NULL) == taken);
 	}
 	/* r was a replica and is b's heir. */

@@ -462,6 +462,37 @@ START_TEST(info_counts_a_frame_that_cannot_wait_for_the_disk)
 }
 END_TEST
 
+START_TEST(info_counts_each_reason_of_a_refusal_and_keeps_their_sums)
+{
+	static const struct effect traces[] = {
+		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_FAIL_MYSELF          },
+		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_FAIL_ALREADY         },
+		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_MFSTART_NOT_A_PRIMARY},
+		{.trace = TRACE_ELECTION_REFUSED, .number = ELECTION_DATA_TOO_OLD        },
+		{.trace = TRACE_VOTE_IGNORED,     .number = VOTE_REPEATED                },
+	};
+	static const char *const lines[] = {
+		"cluster_refused_fail_myself:1\r",
+		"cluster_refused_fail_refused:2\r",
+		"cluster_refused_update_refused:0\r",
+		"cluster_refused_mfstart_not_a_primary:1\r",
+		"cluster_refused_mfstart_refused:1\r",
+		"cluster_message_refused:3\r",
+		"cluster_election_refused_data_too_old:1\r",
+		"cluster_vote_ignored_repeated:1\r",
+	};
+	static char info[16384];
+	connected();
+	struct cluster_node node = {.bus = t.bus};
+	for (size_t i = 0; i < sizeof(traces) / sizeof(traces[0]); i++)
+		effects_count_trace(&node.counters, &traces[i]);
+	cluster_node_info(&node, &(struct text){.at = info, .size = sizeof(info)});
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
+		ck_assert_msg(strstr(info, lines[i]) != NULL, "%s", lines[i]);
+	ended();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -479,5 +510,6 @@ main(void)
 			 a_heartbeat_that_finds_no_mbuf_ends_its_link,
 			 a_link_that_finds_nobody_is_reported_down,
 			 incomplete_frames_have_a_limit_for_peers_and_one_for_strangers,
-			 info_counts_a_frame_that_cannot_wait_for_the_disk);
+			 info_counts_a_frame_that_cannot_wait_for_the_disk,
+			 info_counts_each_reason_of_a_refusal_and_keeps_their_sums);
 }
