@@ -107,12 +107,19 @@ health_decide(const struct cluster *c)
 	return HEALTH_OK;
 }
 
+/* A new node knows no voter, so it reaches none; but nobody can have replaced it (H2). */
+static bool
+is_new(const struct cluster *c)
+{
+	return c->voter_count == 0 && c->now_ms - c->health.started_ms < HEALTH_WRITABLE_MS;
+}
+
 void
 health_run(struct cluster *c, struct effects *out)
 {
 	struct health *h = &c->health;
 	enum health_reason reason = health_decide(c);
-	if (reachable_count(c) < view_quorum(c) || reason == HEALTH_FENCED)
+	if ((reachable_count(c) < view_quorum(c) && !is_new(c)) || reason == HEALTH_FENCED)
 		h->minority_ms = c->now_ms;
 	if (h->reason == reason && h->ok == (reason == HEALTH_OK))
 		return;

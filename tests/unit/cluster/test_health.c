@@ -91,6 +91,23 @@ START_TEST(a_primary_that_was_in_a_minority_waits_before_it_serves_again)
 }
 END_TEST
 
+/* clusterUpdateState() of Redis 7.0 notes no minority during its first two seconds. */
+START_TEST(a_new_node_that_gets_all_slots_serves_two_seconds_after_its_start)
+{
+	struct node_fixture *h = node_fixture_new();
+	h->c->config.node_timeout_ms = 15000;
+	h->c->health = (struct health){.started_ms = h->facts.now_ms};
+	node_fixture_tick(h, 100);
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		view_set_owner(h->c, (uint16_t)slot, 0);
+	node_fixture_tick(h, 1899);
+	ck_assert_uint_eq(h->c->health.reason, HEALTH_STARTING);
+	node_fixture_tick(h, 1);
+	ck_assert(h->c->health.ok);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(a_change_is_told_and_published)
 {
 	struct node_fixture *h = whole_new();
@@ -143,6 +160,7 @@ int
 main(void)
 {
 	return RUN_CASES("health", every_reason_not_to_serve,
+			 a_new_node_that_gets_all_slots_serves_two_seconds_after_its_start,
 			 a_primary_waits_two_seconds_after_its_start,
 			 a_primary_that_was_in_a_minority_waits_before_it_serves_again,
 			 a_change_is_told_and_published,
