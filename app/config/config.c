@@ -124,7 +124,7 @@ take_other(struct config *config, const char *name, const char *value, char erro
 			if (config_absent[i].remedy == NULL)
 				return CONFIG_OK;
 			config_bad(error, config_absent[i].remedy);
-			return CONFIG_REFUSED;
+			return CONFIG_NO_FEATURE;
 		}
 	snprintf(error, CONFIG_ERROR_MAX, "unknown directive '%.64s'", name);
 	for (char *p = error; *p != '\0'; p++)
@@ -227,7 +227,7 @@ config_check_start(const struct config *config, struct config_place *place,
 	}
 	if (!config_user_holds(config, error)) {
 		*place = config->default_user_place;
-		return CONFIG_REFUSED;
+		return CONFIG_TWO_PASSWORDS;
 	}
 	return refuse_combination(config, error);
 }

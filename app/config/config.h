@@ -149,12 +149,15 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 
 enum config_result {
 	CONFIG_OK,
-	CONFIG_UNKNOWN,   /* no such directive */
-	CONFIG_BAD_VALUE, /* reason in error */
-	CONFIG_IMMUTABLE, /* CONFIG SET of one that is fixed at start */
-	CONFIG_PROTECTED, /* CONFIG SET of one that enable-protected-configs forbids */
-	CONFIG_REFUSED,   /* it would promise something that does not happen: remedy in error */
-	CONFIG_INCLUDE,   /* config_read() has met an include directive */
+	CONFIG_UNKNOWN,       /* no such directive */
+	CONFIG_BAD_VALUE,     /* reason in error */
+	CONFIG_IMMUTABLE,     /* CONFIG SET of one that is fixed at start */
+	CONFIG_PROTECTED,     /* CONFIG SET of one that enable-protected-configs forbids */
+	CONFIG_REFUSED,       /* the value would promise something that does not happen */
+	CONFIG_NO_FEATURE,    /* the directive is of a feature that is absent, such as loadmodule */
+	CONFIG_OTHER_USER,    /* a user line is not that of default with all rights */
+	CONFIG_TWO_PASSWORDS, /* user default and requirepass differ */
+	CONFIG_INCLUDE,       /* config_read() has met an include directive */
 };
 
 /* Sets the defaults. Returns false if there is no memory. Call config_free() in the end. */

@@ -63,7 +63,7 @@ config_take_user(struct config *config, const char *value, char error[CONFIG_ERR
 	if (!known || password[0] == '\0') {
 		config_bad(error, "there is one user, default, with all rights and one password: "
 				  "remove user, and use requirepass");
-		return CONFIG_REFUSED;
+		return CONFIG_OTHER_USER;
 	}
 	memcpy(config->default_user, password, sizeof(password));
 	config->default_user_place = config->place;
