@@ -24,18 +24,20 @@ endif
 if get_option('b_pgo') == 'generate'
   add_project_arguments('-fprofile-update=atomic', language: 'c') # lcores run the same code
 elif get_option('b_pgo') == 'use'
-  # What the training did not touch is compiled as without a profile, not for size. Functions are put into others that never were,
-  # which makes two warnings guess wrong.
+  # What the training did not run is compiled as without a profile, not for size. The profile
+  # inlines more functions, which makes two warnings guess wrong.
   add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', '-Wno-maybe-uninitialized', '-Wno-format-truncation',
     language: 'c')
 endif
 if get_option('b_sanitize') == 'thread'
-  # On x86 rte_ring relies on the processor's order, which ThreadSanitizer cannot see; this variant says it with atomics.
+  # On x86 rte_ring relies on the processor's memory order, which ThreadSanitizer cannot see. This
+  # variant uses atomics.
   add_project_arguments('-DRTE_USE_C11_MEM_MODEL', language: 'c')
 endif
 
-# The node is optimised as a whole when it is linked (13 % fewer instructions a GET: scripts/bench --instructions). Its objects hold
-# ordinary code, too, for tests, which are not: that would take minutes.
+# The node is optimised as a whole when it is linked; scripts/bench --instructions with and without
+# -Dwhole=false shows the gain. Its objects also hold ordinary code for the tests, which are linked
+# without that optimisation because it would take minutes.
 if get_option('whole') and get_option('b_sanitize') == 'none' and cc.get_id() == 'gcc'
   whole = ['-flto=auto', '-ffat-lto-objects']
   whole_link = ['-flto', '-flto=auto']

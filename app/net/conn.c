@@ -420,10 +420,9 @@ conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len)
 	return m;
 }
 
-/* A large value's next segment, while this one is copied: 300 instead of 380 cycles a frame
- * (scripts/bench --only get-c16-p1-100000B). The processor's own prefetcher starts only after some
- * lines, and then a segment is over. A jumbo frame is long enough for it, and more requests beside
- * it make the copy 15 % slower. */
+/* Prefetches a large value's next segment while this one is copied (scripts/bench --only
+ * get-c16-p1-100000B). The processor's own prefetcher starts only after some lines, and then a
+ * segment is over. A jumbo frame is long enough for it, and prefetching slows that copy down. */
 static void
 prefetch_next_segment(const struct chunk *c, uint32_t at, uint32_t len)
 {

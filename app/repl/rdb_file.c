@@ -20,10 +20,9 @@
 #include "proto/base/elapsed.h"
 #include "proto/rdb/writer.h"
 
-/* In bytes. After each step the helper waits until the disk has it: small ones leave time for
- * others who use the disk, or share the helper's core. On two cores clients' p99.9 while saving a
- * million keys was 2.1 ms with 64 KB, 9 to 14 ms with 4 MB, and the save took three times as long
- * (scripts/bench-sync --only snapshot). */
+/* Bytes after which the helper thread waits until the disk has them. Small steps make a save take
+ * longer, and leave time for others who use the disk or share the helper's core. The clients'
+ * latency during a save is what scripts/bench-sync --only snapshot measures. */
 #define GENTLE_STEP ((uint64_t)64 << 10)
 #define URGENT_STEP ((uint64_t)4 << 20) /* as rdb-save-incremental-fsync of Redis */
 
