@@ -3,11 +3,13 @@
 
 usage: scripts/tidy.py [--list] [--only CHECK] [--self-test]
 
-Prints one line per finding, "file:line: what, remedy", and exits 1 if there is any. --self-test plants at least one violation of every
-check in a temporary tree and fails unless each is found: a checker counts once it has found what was put there on purpose.
+Prints one line per finding, "file:line: what, remedy", and exits 1 if there is any. --self-test
+plants at least one violation of every check in a temporary tree and fails unless each is found: a
+checker counts once it has found what was put there on purpose.
 
-scripts/tidy-exceptions holds what is let pass, one "CHECK FILE[:NAME] reason" a line. It may only shrink: an entry that excuses nothing,
-or that an earlier version of the list did not have, is itself a finding.
+scripts/tidy-exceptions holds what is let pass, one "CHECK FILE[:NAME] reason" a line. It may only
+shrink: an entry that excuses nothing, or that an earlier version of the list did not have, is
+itself a finding.
 """
 from __future__ import annotations
 
@@ -26,6 +28,7 @@ Exceptions = dict[tuple[str, str], int]
 FILE_LINES_MAX = 1000
 HEADER_LINES_MAX = 220
 COMMENT_COLUMNS_MAX = 100
+PROSE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
 PARAMETERS_MAX = 6
 LEVELS_MAX = 4
@@ -313,6 +316,21 @@ def check_comments(tree: Tree) -> Iterator[Finding]:
                 yield Finding("comments", s.path, number, f"a comment beyond column {COMMENT_COLUMNS_MAX}: break it, or put it above its line")
 
 
+def check_prose(tree: Tree) -> Iterator[Finding]:
+    """Wide lines of .md files. Tables, code, and a line that is one word cannot be broken."""
+    for p in tree.paths:
+        if not p.endswith(".md"):
+            continue
+        fenced, indented, before = False, False, ""
+        for number, line in enumerate(tree.read(p).split("\n"), 1):
+            fenced ^= line.lstrip().startswith("```")
+            # Indented code follows an empty line; other indented lines continue a list item.
+            indented = line.startswith(("    ", "\t")) and (indented or not before)
+            before = line
+            if len(line) > PROSE_COLUMNS_MAX and not (fenced or indented or line.lstrip().startswith("|") or len(line.split()) == 1):
+                yield Finding("prose", p, number, f"prose beyond column {PROSE_COLUMNS_MAX}: break the line")
+
+
 def check_heads(tree: Tree) -> Iterator[Finding]:
     for s in tree.sources:
         if not s.lines[0].startswith(f"/* {s.path} - "):
@@ -521,7 +539,7 @@ def excuse(findings: list[Finding], excused: Exceptions, earlier: Exceptions | N
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--list", action="store_true", help="name the checks")
-    parser.add_argument("--only", choices=CHECKS, help="run one check")
+    parser.add_argument("--only", choices=CHECKS, metavar="CHECK", help="run one check")
     parser.add_argument("--self-test", action="store_true", help="plant violations and see them found")
     arguments = parser.parse_args()
     if arguments.list:

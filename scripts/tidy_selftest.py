@@ -8,9 +8,11 @@ from typing import Any
 
 LONG_BODY = "".join(f"\tx += {i};\n" for i in range(71))
 PARAGRAPH = "/* proto/base/x.c - a file. */\n"
+FULL = "word " * 19 + "words"  # 100 columns
 
 CLEAN = {
-    "README.md": "x\n", "proto/README.md": "x\n", "proto/base/README.md": "x\n",
+    "README.md": f"{FULL}\n\n| {FULL} |\n\n    {FULL}\n    {FULL}\n\n```\n{FULL} x\n```\n{'x' * 101}\n",
+    "proto/README.md": "x\n", "proto/base/README.md": "x\n",
     "proto/base/x.h": "/* proto/base/x.h - a header. */\n#pragma once\n#include <stdint.h>\n",
     "proto/base/x.c": PARAGRAPH + '#include "proto/base/x.h"\n'
                       'static const int table[] = {1, 2};\n'
@@ -34,6 +36,9 @@ PLANTED = [
      {"proto/base/x.c": PARAGRAPH + "void f(int a) {" + "\n\tif (a) {" * 4 + "\n\telse {" + "}" * 5 + "\n}\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* " + "wide " * 20 + "*/\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "/* a\n * " + "b" * 98 + " */\n"}),
+    ("prose", "beyond column 100", "README.md:2", {"README.md": f"x\n{FULL}.\n"}),
+    ("prose", "beyond column 100", "README.md:4", {"README.md": f"```\nx\n```\n{FULL}.\n"}),
+    ("prose", "beyond column 100", "README.md:3", {"README.md": f"- x\n  - y\n    {FULL}\n"}),
     ("heads", "does not say", "proto/base/x.c:1", {"proto/base/x.c": "#include <stdint.h>\n"}),
     ("heads", "#pragma once", "proto/base/x.h:1", {"proto/base/x.h": "/* proto/base/x.h - x */\n"}),
     ("includes", "knows no DPDK", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "#include <rte_mbuf.h>\n"}),
