@@ -98,7 +98,7 @@ call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	/* In a transaction it does not wait, but counts who has all that was written before it. */
 	uint64_t offset = call->session->flags & SESSION_MULTI ? stream_end(&l->node->stream)
 							       : l->server->wait_offset;
-	if (l->node->role == REPL_REPLICA)
+	if (repl_role_shown(l->node) == REPL_REPLICA)
 		resp_error(w, "ERR WAIT cannot be used with replica instances. Please also note "
 			      "that since Redis 4.0 if a replica is configured to be writable "
 			      "(which is not the default) writes to replicas are just local and "
@@ -119,14 +119,17 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 {
 	const struct repl *repl = l->node;
 	uint64_t end = stream_end(&repl->stream);
-	if (repl->role == REPL_REPLICA) {
+	if (repl_role_shown(repl) == REPL_REPLICA) {
+		/* While the role is pending, a link is one to the former primary. */
+		const struct sync *sync =
+			repl_role_is_pending(repl) ? NULL : repl_of(repl, 0)->sync;
+		bool up = sync != NULL && repl->dataset.state == DATASET_STREAMING;
 		resp_array(w, 5);
 		resp_bulk_text(w, "slave");
 		write_address(w, repl->primary_address);
 		resp_integer(w, repl->primary_port);
-		struct repl_lcore *first = repl->group->members[0]->hooks.replication;
-		resp_bulk_text(w, first->sync != NULL ? sync_state_name(first->sync) : "connect");
-		resp_integer(w, repl->dataset.state == DATASET_STREAMING ? (int64_t)end : -1);
+		resp_bulk_text(w, sync != NULL ? sync_state_name(sync) : "connect");
+		resp_integer(w, up ? (int64_t)end : -1);
 		return;
 	}
 	unsigned online[REPL_REPLICAS_MAX], count = 0;

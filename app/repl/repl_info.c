@@ -1,5 +1,6 @@
 /* app/repl/repl_info.c - INFO replication. */
 #include "app/repl/repl.h"
+#include "app/repl/repl_role.h"
 #include "app/repl/sync.h"
 
 #include <string.h>
@@ -28,9 +29,10 @@ info_replica(const struct repl_lcore *l, struct text *out)
 {
 	const struct repl *repl = l->node;
 	const struct dataset *d = &repl->dataset;
-	const struct sync *sync = repl_of(repl, 0)->sync;
+	bool pending = repl_role_is_pending(repl); /* a link is then one to the former primary */
+	const struct sync *sync = pending ? NULL : repl_of(repl, 0)->sync;
 	char host[ADDRESS_TEXT_MAX];
-	bool up = d->state == DATASET_STREAMING;
+	bool up = !pending && d->state == DATASET_STREAMING;
 	long seconds = d->fresh_us != 0 ? (long)(elapsed(d->fresh_us, l->now_us) / 1000000) : -1;
 	uint64_t offset = dataset_is_whole(d) ? stream_end(&repl->stream) : 1;
 	text_add(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n",
@@ -105,7 +107,7 @@ repl_info(const struct repl_lcore *l, struct text *out)
 	unsigned count = 0;
 	const struct config *config = server_config(l->server);
 	uint64_t end = stream_end(&repl->stream), oldest = stream_oldest(&repl->stream);
-	if (repl->role == REPL_REPLICA)
+	if (repl_role_shown(repl) == REPL_REPLICA)
 		info_replica(l, out);
 	else
 		text_add(out, "role:master\r\n");

@@ -92,6 +92,20 @@ repl_follow(struct repl *repl, uint32_t address, uint16_t port)
 			 port != 0 ? 0 : SLOT_MODE_REPLICA);
 }
 
+bool
+repl_role_is_pending(const struct repl *repl)
+{
+	return repl->slots == NULL && !repl_facts_role_is_settled(repl->facts);
+}
+
+enum repl_role
+repl_role_shown(const struct repl *repl)
+{
+	if (!repl_role_is_pending(repl))
+		return repl->role;
+	return repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
+}
+
 void
 repl_change_role(struct repl_lcore *l)
 {

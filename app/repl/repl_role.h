@@ -14,6 +14,11 @@ void repl_drop_all(struct repl_lcore *l);
 /* REPLICAOF, outside of cluster mode: follows this primary from the next barrier on. port 0:
  * becomes a primary. */
 void repl_follow(struct repl *repl, uint32_t address, uint16_t port);
+/* Returns whether REPLICAOF has been answered, and the barrier that carries it out is still to
+ * come. Any data lcore may call this and the next function. */
+bool repl_role_is_pending(const struct repl *repl);
+/* Returns the role that ROLE and INFO show: as in Redis, that of the last REPLICAOF. */
+enum repl_role repl_role_shown(const struct repl *repl);
 /* Changes bits of enum slot_mode, which all lcores read. */
 void repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear);
 /* Deletes the keys of all lcores and all function libraries. Call it inside a barrier. */

@@ -132,6 +132,7 @@ def day(x, folder):
     check(client.execute_command("WAIT", 0, 100) == 0 and client.execute_command("WAIT", 1, 100) == 0, "WAIT")
     check(client.execute_command("REPLICAOF", "NO", "ONE") in (True, b"OK"), "REPLICAOF NO ONE")
     check("Invalid master port" in refused(client, "REPLICAOF", "10.0.0.1", "x"), "a port that is none")
+    roles_in_a_pipeline(client)
     client.config_set("repl-backlog-size", "64mb")
     check(client.info("replication")["repl_backlog_size"] == 64 << 20, "the backlog's size as it was set")
     fill((x.address, x.port), 3000)
@@ -145,6 +146,18 @@ def day(x, folder):
         check(client.execute_command("ROLE")[2][0][:2] == [KERNEL_IP.encode(), str(replica_port).encode()], "ROLE names the replica")
         restart(x, client, replica)
         change_places(x, client, replica, replica_port)
+
+
+def roles_in_a_pipeline(client):
+    """ROLE and INFO show the new role as soon as REPLICAOF is answered. Nothing listens at port 1."""
+    for transaction in (False, True):
+        pipe = client.pipeline(transaction=transaction)
+        pipe.execute_command("REPLICAOF", KERNEL_IP, 1).execute_command("ROLE").info("replication")
+        pipe.execute_command("REPLICAOF", "NO", "ONE").execute_command("ROLE").info("replication")
+        _, role, info, _, role_after, info_after = pipe.execute()
+        check(role[:3] == [b"slave", KERNEL_IP.encode(), 1] and role[4] == -1, f"ROLE behind REPLICAOF: {role}")
+        check((info["role"], info["master_link_status"]) == ("slave", "down"), f"INFO behind REPLICAOF: {info}")
+        check((role_after[0], info_after["role"]) == (b"master", "master"), f"behind REPLICAOF NO ONE: {role_after}")
 
 
 def restart(x, client, replica):
