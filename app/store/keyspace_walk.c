@@ -66,6 +66,22 @@ keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 				visit(owner, b->at[k]);
 }
 
+/* Returns a random entry of a bucket or its overflow buckets, or NULL if there is none. */
+static const struct entry *
+random_in_chain(const struct bucket *first, struct prng *prng)
+{
+	uint64_t count = 0;
+	for (const struct bucket *b = first; b != NULL; b = next_in_chain(b))
+		count += entries_in(b);
+	if (count == 0)
+		return NULL;
+	uint64_t nth = prng_below(prng, count);
+	const struct bucket *b = first;
+	for (; nth >= entries_in(b); b = next_in_chain(b))
+		nth -= entries_in(b);
+	return b->at[nth];
+}
+
 const struct entry *
 keyspace_random(const struct keyspace *ks, struct prng *prng)
 {
@@ -77,9 +93,9 @@ keyspace_random(const struct keyspace *ks, struct prng *prng)
 	const struct table *t = &ks->tables[slot];
 	for (;;) {
 		const struct bucket *b = bucket_at(t, (uint32_t)prng_below(prng, used_buckets(t)));
-		unsigned n = entries_in(b);
-		if (n > 0)
-			return b->at[prng_below(prng, n)];
+		const struct entry *e = random_in_chain(b, prng);
+		if (e != NULL)
+			return e;
 	}
 }
 

@@ -526,6 +526,22 @@ START_TEST(a_random_entry_is_any_of_them)
 }
 END_TEST
 
+/* RANDOMKEY may return any key. With so many in one slot, some lie in overflow buckets. */
+START_TEST(a_random_entry_may_lie_in_an_overflow_bucket)
+{
+	struct fixture *f = setup();
+	unsigned missed = 0;
+	for (uint32_t n = 0; n < 2000; n += 2) /* of one slot */
+		do_put(f, n);
+	for (unsigned i = 0; i < 60000; i++)
+		count_seen(f, keyspace_random(f->keys, &f->prng));
+	for (uint32_t n = 0; n < 2000; n += 2)
+		missed += f->seen[n] == 0;
+	ck_assert_uint_eq(missed, 0);
+	teardown(f);
+}
+END_TEST
+
 /* ---- values ---- */
 
 START_TEST(a_value_that_a_reply_holds_is_not_written_over)
@@ -647,6 +663,7 @@ main(void)
 			 a_scan_visits_what_stays_at_least_once,
 			 a_scan_of_what_does_not_change_visits_everything_once, any_cursor_is_taken,
 			 a_random_entry_is_any_of_them,
+			 a_random_entry_may_lie_in_an_overflow_bucket,
 			 a_value_that_a_reply_holds_is_not_written_over,
 			 empty_keys_and_empty_values_are_keys_and_values,
 			 a_group_is_prefetched_whatever_it_names, a_long_value_grows_where_it_lies);
