@@ -153,8 +153,6 @@ blocked_clients_free(struct server *server)
 	struct blocked_client *t;
 	LIST_FOREACH (t, &server->blocked_clients.waiting, link)
 		leave_places(t);
-	LIST_FOREACH (t, &server->blocked_clients.late, link)
-		leave_places(t);
 }
 
 void
@@ -173,6 +171,8 @@ finish(struct blocked_client *t)
 	t->waits = false;
 	leave_places(t);
 	wheel_cancel(&all->alarms, &t->alarm);
+	if (t->timed_out)
+		LIST_REMOVE(t, timed_out_link);
 	LIST_REMOVE(t, link);
 	LIST_INSERT_HEAD(&all->answered, t, link);
 	all->count--;
@@ -333,8 +333,8 @@ blocked_clients_tick(struct server *server, bool slots)
 			blocked_client_end(t, UNBLOCK_TIMEOUT);
 			continue;
 		}
-		LIST_REMOVE(t, link);
-		LIST_INSERT_HEAD(&all->late, t, link);
+		t->timed_out = true;
+		LIST_INSERT_HEAD(&all->timed_out, t, timed_out_link);
 	}
 	if (slots && server->group->slots != NULL)
 		redirect_moved(server);
@@ -350,7 +350,7 @@ blocked_clients_next_at(const struct server *server)
 bool
 blocked_clients_want_barrier(const struct server *server)
 {
-	return !LIST_EMPTY(&server->blocked_clients.late) ||
+	return !LIST_EMPTY(&server->blocked_clients.timed_out) ||
 	       !TAILQ_EMPTY(&server->blocked_clients.deferred);
 }
 
@@ -362,7 +362,7 @@ blocked_clients_act(struct server *server)
 	server_set_acting(server, true);
 	TAILQ_CONCAT(&all->ready, &all->deferred, ready_link);
 	blocked_clients_serve(server);
-	while ((t = LIST_FIRST(&all->late)) != NULL)
+	while ((t = LIST_FIRST(&all->timed_out)) != NULL)
 		blocked_client_end(t, UNBLOCK_TIMEOUT);
 	server->group->joint_writes++; /* one of them may have been a BLMOVE */
 	server_set_acting(server, false);

@@ -53,7 +53,7 @@ typedef bool (*blocked_client_look)(const struct server *server,
 				    const struct entry *entry);
 
 struct blocked_client {
-	LIST_ENTRY(blocked_client) link;
+	LIST_ENTRY(blocked_client) link, timed_out_link;
 	struct wheel_node alarm;
 	struct call *call; /* stays where it is, with its arguments, until it is answered */
 	struct resp_writer *writer;
@@ -65,6 +65,7 @@ struct blocked_client {
 	blocked_client_look look;
 	bool needs_keys;
 	bool waits, spans, silent; /* spans: B3; silent: CLIENT REPLY OFF or SKIP */
+	bool timed_out;            /* it is on the list of that name */
 	bool gone;                 /* it was ended with UNBLOCK_GONE */
 	const _Atomic bool *left;  /* B4; NULL: the client cannot leave */
 };
@@ -76,8 +77,9 @@ TAILQ_HEAD(ready_list, watched_key);
 struct blocked_clients {
 	uint64_t count; /* clients that wait */
 	struct blocked_client_list waiting;
-	/* These have timed out, and need a barrier to get their reply. */
-	struct blocked_client_list late;
+	/* These have timed out and need a barrier to get their reply (B3). Until then they are
+	 * still blocked, and on the waiting list too. */
+	struct blocked_client_list timed_out;
 	struct blocked_client_list answered;
 	struct ready_list ready;
 	struct ready_list deferred; /* ready, but the first client there needs a barrier */

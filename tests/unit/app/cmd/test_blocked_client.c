@@ -421,6 +421,68 @@ START_TEST(keys_of_several_members_are_served_inside_a_barrier)
 }
 END_TEST
 
+/* Blocks a client on keys of two members and lets its timeout pass. Its reply needs a barrier. */
+static void
+time_out_before_the_barrier(void)
+{
+	setup(2);
+	ck_assert(wait_for(0, "BLPOP foo bar 0.01"));
+	pass_ms(11);
+	ck_assert(blocked_clients_want_barrier(d->group.members[0]));
+}
+
+/* Runs the barriers that are due, and expects that the one element of bar is still there. */
+static void
+expect_element_kept(void)
+{
+	blocked_clients_act(d->group.members[1]);
+	blocked_clients_act(d->group.members[0]);
+	SAY("LLEN bar", ":1\r\n");
+	ck_assert_uint_eq(answered(0), 1);
+	ck_assert_uint_eq(d->group.members[0]->blocked, 0);
+	ck_assert(!blocked_clients_want_barrier(d->group.members[0]));
+}
+
+START_TEST(a_timed_out_client_pops_nothing_after_client_kill)
+{
+	char words[64];
+	time_out_before_the_barrier();
+	snprintf(words, sizeof(words), "CLIENT KILL ID %lu", waiters[0].session.id);
+	SAY(words, ":1\r\n");
+	SAY("RPUSH bar a", ":1\r\n");
+	expect_element_kept();
+	HEARS(&waiters[0], "");
+	teardown();
+}
+END_TEST
+
+START_TEST(a_timed_out_client_pops_nothing_on_a_new_replica)
+{
+	time_out_before_the_barrier();
+	blocked_clients_end_all(d->group.members[0], UNBLOCK_ROLE);
+	SAY("RPUSH bar a", ":1\r\n"); /* as the new primary would */
+	expect_element_kept();
+	HEARS(&waiters[0],
+	      "-UNBLOCKED force unblock from blocking operation, instance state changed "
+	      "(master -> replica?)\r\n");
+	teardown();
+}
+END_TEST
+
+/* In Redis a client is blocked until it has its reply, and pops nothing after CLIENT UNBLOCK. */
+START_TEST(a_timed_out_client_pops_nothing_after_client_unblock)
+{
+	char words[64];
+	time_out_before_the_barrier();
+	snprintf(words, sizeof(words), "CLIENT UNBLOCK %lu", waiters[0].session.id);
+	SAY(words, ":1\r\n");
+	SAY("RPUSH bar a", ":1\r\n");
+	expect_element_kept();
+	HEARS(&waiters[0], "*-1\r\n");
+	teardown();
+}
+END_TEST
+
 static void
 fed(const char *expected)
 {
@@ -526,6 +588,9 @@ main(void)
 			 who_has_left_is_served_nothing, a_new_replica_sends_who_waits_away,
 			 in_a_transaction_nobody_waits, who_hears_no_replies_is_served_all_the_same,
 			 keys_of_several_members_are_served_inside_a_barrier,
+			 a_timed_out_client_pops_nothing_after_client_kill,
+			 a_timed_out_client_pops_nothing_on_a_new_replica,
+			 a_timed_out_client_pops_nothing_after_client_unblock,
 			 replicas_are_told_what_was_popped_after_what_was_pushed,
 			 who_waits_for_a_slot_that_left_is_sent_after_it,
 			 a_server_can_end_while_clients_wait);
