@@ -49,7 +49,7 @@ struct server {
 	struct collection_rules rules; /* of its keys' collections */
 	uint64_t credit;               /* of the group's budget */
 	uint64_t aside;                /* bytes that a snapshot holds (memory.h V6) */
-	uint32_t turn_victims;         /* evicted in this turn */
+	uint32_t evicted_in_turn;      /* evicted in this turn */
 	uint64_t ended_hashes; /* keys that went with their last field: no command's change */
 	bool over;             /* memory_tick() has work */
 	bool digging;          /* large collections that were deleted are being released */

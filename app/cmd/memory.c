@@ -76,7 +76,7 @@ evict_one(struct server *server)
 	const struct entry *e = evict_choose(server->keys, config->maxmemory_policy,
 					     config->maxmemory_samples, &server->access);
 	struct key key;
-	budget_set_poor(&server->group->budget, server->member, e == NULL);
+	budget_set_cannot_evict(&server->group->budget, server->member, e == NULL);
 	if (e == NULL)
 		return false;
 	feed_delete(server, entry_key(e));
@@ -88,10 +88,11 @@ evict_one(struct server *server)
 }
 
 static bool
-all_are_poor(const struct server_group *group)
+no_member_can_evict(const struct server_group *group)
 {
 	uint32_t all = (UINT32_C(1) << group->count) - 1;
-	return (atomic_load_explicit(&group->budget.poor, memory_order_relaxed) & all) == all;
+	return (atomic_load_explicit(&group->budget.cannot_evict, memory_order_relaxed) & all) ==
+	       all;
 }
 
 /* Tracks the time spent above maxmemory, as far as writes and ticks observe it. */
@@ -114,13 +115,13 @@ evict_for_call(struct server *server, const struct call *call)
 	for (uint32_t i = 1; i < call->argc; i++)
 		most += call->argv[i].len / BYTES_PER_VICTIM;
 	while (is_over(server)) {
-		if (server->turn_victims < EVICT_TURN_MAX)
-			server->turn_victims++;
+		if (server->evicted_in_turn < EVICT_TURN_MAX)
+			server->evicted_in_turn++;
 		else if (most-- == 0)
 			break;
 		if (!evict_one(server)) {
 			server->wants |= SERVER_WANT_EVICTION; /* V2 */
-			return !all_are_poor(server->group);
+			return !no_member_can_evict(server->group);
 		}
 	}
 	server->over = is_over(server);
@@ -134,9 +135,9 @@ evict_for_call(struct server *server, const struct call *call)
 static bool
 release_for_call(struct server *server)
 {
-	bool poor = keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
-	budget_set_poor(&server->group->budget, server->member, poor);
-	return !all_are_poor(server->group);
+	bool cannot_evict = keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
+	budget_set_cannot_evict(&server->group->budget, server->member, cannot_evict);
+	return !no_member_can_evict(server->group);
 }
 
 static __attribute__((noinline)) bool
@@ -166,7 +167,7 @@ memory_make_room(struct server *server, const struct call *call)
 
 /* Under noeviction a member has nothing to give once all its deleted data is freed. */
 static bool
-is_poor_by_policy(const struct server *server)
+cannot_evict_by_policy(const struct server *server)
 {
 	return server->config.maxmemory_policy == EVICT_NOTHING && !server->digging;
 }
@@ -176,7 +177,7 @@ memory_flush(struct server *server)
 {
 	keyspace_flush(server->keys, server->aside);
 	server->digging = true;
-	budget_set_poor(&server->group->budget, server->member, false);
+	budget_set_cannot_evict(&server->group->budget, server->member, false);
 }
 
 void
@@ -188,7 +189,8 @@ memory_config_changed(struct server *server)
 	server->access.decay_min = config->lfu_decay_time;
 	server->over = true;       /* looked at in the next turn */
 	used_by_all_about(server); /* publishes our use in the budget */
-	budget_set_poor(&server->group->budget, server->member, is_poor_by_policy(server));
+	budget_set_cannot_evict(&server->group->budget, server->member,
+				cannot_evict_by_policy(server));
 }
 
 void
@@ -200,11 +202,12 @@ memory_tick(struct server *server)
 	note_excess(server, over);
 	server->over = over && evicts;
 	if (!evicts)
-		budget_set_poor(&server->group->budget, server->member, is_poor_by_policy(server));
+		budget_set_cannot_evict(&server->group->budget, server->member,
+					cannot_evict_by_policy(server));
 	if (!server->over)
 		return;
 	uint64_t started = server_ticks(server);
-	while (server->over && server->turn_victims++ < EVICT_TURN_MAX)
+	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX)
 		server->over = evict_one(server) && is_over(server);
 	latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
 }

@@ -277,7 +277,7 @@ server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us)
 	server->unix_ms = server->wall_ms = unix_ms;
 	server->now_us = now_us;
 	server->access.now_ms = unix_ms;
-	server->turn_victims = 0;
+	server->evicted_in_turn = 0;
 }
 
 struct config *

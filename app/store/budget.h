@@ -19,7 +19,7 @@ struct budget {
 	_Atomic uint64_t taken;
 	_Atomic uint64_t peak; /* of taken */
 	/* An lcore's bit is set if its last search for something to evict found nothing. */
-	_Atomic uint32_t poor;
+	_Atomic uint32_t cannot_evict;
 	uint8_t behind[64];
 };
 
@@ -55,14 +55,14 @@ budget_settle(struct budget *b, uint64_t *credit, uint64_t used)
 }
 
 static inline void
-budget_set_poor(struct budget *b, unsigned lcore, uint32_t poor)
+budget_set_cannot_evict(struct budget *b, unsigned lcore, uint32_t cannot_evict)
 {
 	uint32_t bit = UINT32_C(1) << lcore;
-	uint32_t now = atomic_load_explicit(&b->poor, memory_order_relaxed);
-	if (((now & bit) != 0) == (poor != 0))
+	uint32_t now = atomic_load_explicit(&b->cannot_evict, memory_order_relaxed);
+	if (((now & bit) != 0) == (cannot_evict != 0))
 		return;
-	if (poor)
-		atomic_fetch_or_explicit(&b->poor, bit, memory_order_relaxed);
+	if (cannot_evict)
+		atomic_fetch_or_explicit(&b->cannot_evict, bit, memory_order_relaxed);
 	else
-		atomic_fetch_and_explicit(&b->poor, ~bit, memory_order_relaxed);
+		atomic_fetch_and_explicit(&b->cannot_evict, ~bit, memory_order_relaxed);
 }

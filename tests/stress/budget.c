@@ -28,9 +28,10 @@ peak_of(const struct run *run)
 }
 
 static bool
-is_poor(const struct run *run, unsigned self)
+flag_is_set(const struct run *run, unsigned self)
 {
-	return (atomic_load_explicit(&run->budget.poor, memory_order_relaxed) >> self & 1) != 0;
+	return (atomic_load_explicit(&run->budget.cannot_evict, memory_order_relaxed) >> self &
+		1) != 0;
 }
 
 static void /* NOLINTNEXTLINE(readability-function-size): each check is a level of its macro */
@@ -48,9 +49,9 @@ lcore(void *arg, unsigned self)
 		if (credit != before && taken > most)
 			most = taken;
 		THREADS_CHECK(peak_of(run) >= most);
-		bool poor = prng_below(&prng, 2) != 0;
-		budget_set_poor(&run->budget, self, poor);
-		THREADS_CHECK(is_poor(run, self) == poor);
+		bool cannot_evict = prng_below(&prng, 2) != 0;
+		budget_set_cannot_evict(&run->budget, self, cannot_evict);
+		THREADS_CHECK(flag_is_set(run, self) == cannot_evict);
 	}
 	run->credits[self - 1] = credit;
 }

@@ -91,7 +91,7 @@ refusal_of_state(struct scripting *s, const struct call *call, unsigned flags)
 	if (run->wrote || !(flags & (COMMAND_WRITE | COMMAND_DENYOOM)))
 		return NULL;
 	why = refusal_of_script_write(s->server, call);
-	if (why == NULL && run->poor && (flags & COMMAND_DENYOOM) &&
+	if (why == NULL && run->oom_at_start && (flags & COMMAND_DENYOOM) &&
 	    !(s->session.flags & SESSION_PRIMARY))
 		why = ERROR_OOM;
 	return why;

@@ -224,7 +224,7 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 		.start = start,
 		.read_only =
 			(call->command->flags & COMMAND_READONLY) || (flags & SCRIPT_NO_WRITES),
-		.poor = !(flags & SCRIPT_ALLOW_OOM) && !memory_make_room(s->server, call),
+		.oom_at_start = !(flags & SCRIPT_ALLOW_OOM) && !memory_make_room(s->server, call),
 		.targets = SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS,
 		.home = call->key.at != NULL
 				? (int32_t)group_member_of(s->server->group, call->key.slot)

@@ -331,30 +331,31 @@ START_TEST(a_lcore_without_keys_goes_on_while_another_has_some)
 {
 	char line[128];
 	session_fixture_open_group(talks, &group, MEMBERS);
-	struct session_fixture *rich = NULL, *poor = NULL;
+	struct session_fixture *with_keys = NULL, *without_keys = NULL;
 	for (unsigned i = 0; i < KEYS; i++) {
 		snprintf(line, sizeof(line),
 			 "SET {a}%u 01234567890123456789012345678901234567890123", i);
 		session_fixture_identify(&talks[0], line);
-		rich = &talks[talks[0].call.member];
-		ck_assert_str_eq(session_fixture_line(rich, line), "+OK\r\n");
+		with_keys = &talks[talks[0].call.member];
+		ck_assert_str_eq(session_fixture_line(with_keys, line), "+OK\r\n");
 	}
-	poor = rich == &talks[0] ? &talks[1] : &talks[0];
-	ck_assert_str_eq(session_fixture_line(
-				 poor, "CONFIG SET maxmemory-policy allkeys-lru maxmemory 1000000"),
-			 "+OK\r\n");
+	without_keys = with_keys == &talks[0] ? &talks[1] : &talks[0];
+	ck_assert_str_eq(
+		session_fixture_line(without_keys,
+				     "CONFIG SET maxmemory-policy allkeys-lru maxmemory 1000000"),
+		"+OK\r\n");
 	ck_assert_uint_gt(memory_used_by_all(&group), 1000000);
 	for (unsigned m = 0; m < MEMBERS; m++)
 		ck_assert_uint_eq(group.members[m]->config.maxmemory, 1000000);
-	for (unsigned i = 0; i < TURNS_MAX && keyspace_count(rich->server->keys) > 0; i++) {
-		next_turn(rich);
-		server_tick(rich->server, 1000);
+	for (unsigned i = 0; i < TURNS_MAX && keyspace_count(with_keys->server->keys) > 0; i++) {
+		next_turn(with_keys);
+		server_tick(with_keys->server, 1000);
 	}
-	next_turn(rich);
-	server_tick(rich->server, 1000);
-	/* The servers themselves take more than that: now both are poor. */
-	server_tick(poor->server, 1000);
-	ck_assert_str_eq(session_fixture_line(poor, "SET b c"), OOM);
+	next_turn(with_keys);
+	server_tick(with_keys->server, 1000);
+	/* The servers themselves take more than that: now neither can evict. */
+	server_tick(without_keys->server, 1000);
+	ck_assert_str_eq(session_fixture_line(without_keys, "SET b c"), OOM);
 	session_fixture_close_group(talks, &group);
 }
 END_TEST
@@ -365,22 +366,22 @@ START_TEST(what_another_lcore_still_releases_is_as_good_as_free)
 {
 	char line[128];
 	session_fixture_open_group(talks, &group, MEMBERS);
-	struct session_fixture *rich = NULL, *other = NULL;
+	struct session_fixture *with_keys = NULL, *other = NULL;
 	for (unsigned i = 0; i < KEYS; i++) {
 		snprintf(line, sizeof(line), "SET {a}%u 0123456789", i);
 		session_fixture_identify(&talks[0], line);
-		rich = &talks[talks[0].call.member];
-		ck_assert_str_eq(session_fixture_line(rich, line), "+OK\r\n");
+		with_keys = &talks[talks[0].call.member];
+		ck_assert_str_eq(session_fixture_line(with_keys, line), "+OK\r\n");
 	}
-	other = rich == &talks[0] ? &talks[1] : &talks[0];
+	other = with_keys == &talks[0] ? &talks[1] : &talks[0];
 	limit(other, memory_used_by_all(&group) - BUDGET_CREDIT);
 	ck_assert_str_eq(session_fixture_line(other, "SET b c"), OOM);
 	ck_assert_str_eq(session_fixture_line(other, "FLUSHALL"), "+OK\r\n");
 	ck_assert_str_eq(session_fixture_line(other, "SET b c"), "+OK\r\n");
 	limit(other, 1000); /* the servers themselves take more */
 	for (unsigned i = 0; i < TURNS_MAX; i++) {
-		next_turn(rich);
-		server_tick(rich->server, 1000);
+		next_turn(with_keys);
+		server_tick(with_keys->server, 1000);
 	}
 	ck_assert_str_eq(session_fixture_line(other, "SET b c"), OOM);
 	session_fixture_close_group(talks, &group);
