@@ -1,6 +1,6 @@
 /* app/store/keyspace_flush.c - all keys of a slot, or of the keyspace, at once.
  *
- *     FLUSHALL:  tables --moved--> struct ruins --some buckets a turn--> allocator
+ *     FLUSHALL:  tables --moved--> struct flushed_tables --some buckets a turn--> allocator
  *                                     '-- a snapshot that guards them takes what it needs first
  *
  * So the command's time does not grow with the number of keys (K2).
@@ -11,8 +11,8 @@
 #define SMALL_MAX         512u
 #define SLOTS_PER_RELEASE 64u /* empty slots that cost as much to pass as one entry to release */
 
-struct ruins {
-	struct ruins *next;
+struct flushed_tables {
+	struct flushed_tables *next;
 	size_t bytes;          /* of its keys and values, about */
 	uint32_t slot, bucket; /* those before have been released */
 	struct table tables[SLOT_COUNT];
@@ -81,7 +81,7 @@ static size_t
 bytes_in_use(const struct keyspace *ks)
 {
 	size_t bytes = ks->allocator->used;
-	for (const struct ruins *r = ks->ruins; r != NULL; r = r->next)
+	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
 		bytes -= r->bytes < bytes ? r->bytes : bytes;
 	return bytes;
 }
@@ -89,7 +89,7 @@ bytes_in_use(const struct keyspace *ks)
 void
 keyspace_flush(struct keyspace *ks, size_t held)
 {
-	struct ruins *r = NULL;
+	struct flushed_tables *r = NULL;
 	size_t bytes = bytes_in_use(ks);
 	if (ks->count > SMALL_MAX)
 		r = ks->allocator->alloc(ks->allocator, sizeof(*r));
@@ -103,8 +103,8 @@ keyspace_flush(struct keyspace *ks, size_t held)
 	guard_move(ks, r->tables);
 	r->slot = r->bucket = 0;
 	r->bytes = bytes > held ? bytes - held : 0;
-	r->next = ks->ruins;
-	ks->ruins = r;
+	r->next = ks->flushed;
+	ks->flushed = r;
 	memset(ks->tables, 0, sizeof(ks->tables));
 	slot_expiry_clear(&ks->expiry);
 	ks->counters.changes += ks->count;
@@ -114,7 +114,7 @@ keyspace_flush(struct keyspace *ks, size_t held)
 
 /* Frees some buckets. Returns true if none is left. */
 static bool
-clear_some(struct keyspace *ks, struct ruins *r, unsigned entries)
+clear_some(struct keyspace *ks, struct flushed_tables *r, unsigned entries)
 {
 	for (uint64_t left = (uint64_t)entries * SLOTS_PER_RELEASE; r->slot < SLOT_COUNT;) {
 		struct table *t = &r->tables[r->slot];
@@ -136,7 +136,7 @@ clear_some(struct keyspace *ks, struct ruins *r, unsigned entries)
 bool
 keyspace_release_some(struct keyspace *ks, unsigned nodes)
 {
-	struct ruins **at = &ks->ruins, *r;
+	struct flushed_tables **at = &ks->flushed, *r;
 	if (!graveyard_work(&ks->graves, ks->allocator, nodes))
 		return false;
 	while (*at != NULL && guard_needs(ks, (*at)->tables))
@@ -158,7 +158,7 @@ keyspace_release_some(struct keyspace *ks, unsigned nodes)
 size_t
 keyspace_flushed_bytes_guarded(const struct keyspace *ks)
 {
-	for (const struct ruins *r = ks->ruins; r != NULL; r = r->next)
+	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
 		if (guard_needs(ks, r->tables))
 			return r->bytes;
 	return 0;

@@ -30,8 +30,8 @@ struct table {
 };
 _Static_assert(sizeof(struct table) == 32, "two to a cache line, none across");
 
-struct guard; /* keyspace_guard.c */
-struct ruins; /* keyspace_flush.c */
+struct guard;          /* keyspace_guard.c */
+struct flushed_tables; /* keyspace_flush.c */
 
 struct keyspace {
 	struct table tables[SLOT_COUNT]; /* first: as aligned as the allocation is */
@@ -49,10 +49,10 @@ struct keyspace {
 	struct graveyard graves;
 	const struct keyspace_watch *watch;
 	bool keep_expired;
-	bool listening;               /* watch->changed hears of every change */
-	struct guard *guard;          /* NULL: nothing is guarded */
-	struct ruins *ruins;          /* tables that were flushed, and are still to be released */
-	unsigned __int128 expire_sum; /* of the times of all keys that have one, ms */
+	bool listening;                 /* watch->changed hears of every change */
+	struct guard *guard;            /* NULL: nothing is guarded */
+	struct flushed_tables *flushed; /* tables that were flushed, and are still to be released */
+	unsigned __int128 expire_sum;   /* of the times of all keys that have one, ms */
 	struct slot_expiry expiry;
 };
 
