@@ -401,7 +401,7 @@ cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (s->flags & SESSION_DIRTY_EXEC) {
 		resp_error(w, "EXECABORT Transaction discarded because of previous errors.");
-	} else if (!watches_hold(server, s->watches)) {
+	} else if (!watches_are_clean(server, s->watches)) {
 		resp_null_array(w);
 	} else {
 		drop_watches(server, s);

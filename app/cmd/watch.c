@@ -141,7 +141,7 @@ watch_add(struct server *holder, struct watch **chain, const struct key *key)
 }
 
 bool
-watches_hold(struct server *server, const struct watch *chain)
+watches_are_clean(struct server *server, const struct watch *chain)
 {
 	for (const struct watch *w = chain; w != NULL; w = w->next) {
 		const struct server *holder = server->group->members[w->member];
@@ -158,7 +158,7 @@ watches_hold(struct server *server, const struct watch *chain)
 }
 
 bool
-watches_are_spoilt(const struct watch *chain)
+watches_are_dirty(const struct watch *chain)
 {
 	for (const struct watch *w = chain; w != NULL; w = w->next)
 		if (counter_read(&w->key->changes) - w->seen > (w->expired ? 1 : 0))

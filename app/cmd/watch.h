@@ -67,10 +67,10 @@ void watched_key_close(struct server *holder, struct watched_key *k);
 bool watch_add(struct server *holder, struct watch **chain, const struct key *key);
 /* Returns true if none of the keys has changed. It deletes those that have expired, which counts as
  * a change. */
-bool watches_hold(struct server *server, const struct watch *chain);
+bool watches_are_clean(struct server *server, const struct watch *chain);
 /* Returns whether some key is known to have changed, without checking expiry. Call it on the
  * session's lcore while none of its commands runs elsewhere, or inside a barrier. */
-bool watches_are_spoilt(const struct watch *chain);
+bool watches_are_dirty(const struct watch *chain);
 /* Frees the chain. Its keys must be this member's, unless inside a barrier (O1). */
 void watches_release(struct server *server, struct watch *chain);
 /* Returns the members that own the keys, a bit each. */

@@ -238,7 +238,7 @@ flag_letters(const struct session *s, char text[FLAGS_MAX])
 		if (letters[i].flag != 0 ? (s->flags & letters[i].flag) != 0
 					 : session_is_blocked(s))
 			text[n++] = letters[i].letter;
-	if (watches_are_spoilt(s->watches))
+	if (watches_are_dirty(s->watches))
 		text[n++] = 'd';
 	if (n == 0)
 		text[n++] = 'N';
