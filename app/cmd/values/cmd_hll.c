@@ -66,7 +66,7 @@ cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 	bool changed = e == NULL;
 	if (e == NULL) {
 		hll_init(&h);
-		hll_spoil_count(h.bytes);
+		hll_invalidate_count(h.bytes);
 	} else if (dense_has_all(entry_value(e), call)) {
 		resp_integer(w, 0);
 		return;
@@ -122,7 +122,7 @@ keep_count(struct server *server, const struct call *call, const struct entry *e
 	uint8_t *bytes = keyspace_resize(ks, &call->key, entry_value(e).len, server->unix_ms);
 	if (bytes == NULL)
 		return;
-	hll_keep_count(bytes, count);
+	hll_cache_count(bytes, count);
 	if (server->feed.on)
 		feed_instead(server, call->argv, call->argc);
 }
@@ -137,7 +137,7 @@ cmd_pfcount(struct server *server, struct call *call, struct resp_writer *w)
 	if (call->argc == 2) {
 		if (!find_hll(server, call->argv[1], &e, w))
 			return;
-		if (e == NULL || hll_kept_count(entry_value(e).at, &count)) {
+		if (e == NULL || hll_cached_count(entry_value(e).at, &count)) {
 			resp_integer(w, e == NULL ? 0 : (int64_t)count);
 			return;
 		}
@@ -170,7 +170,7 @@ cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 		if (registers[i] > 0)
 			hll_add(&h, (struct hll_mark){i, registers[i]},
 				server->config.hll_sparse_max_bytes);
-	hll_spoil_count(h.bytes);
+	hll_invalidate_count(h.bytes);
 	if (store_hll(server, call->argv[1], &h, w))
 		resp_simple(w, "OK");
 }

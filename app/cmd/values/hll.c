@@ -44,7 +44,7 @@ hll_load(struct hll *h, struct span value)
 }
 
 bool
-hll_kept_count(const uint8_t *bytes, uint64_t *count)
+hll_cached_count(const uint8_t *bytes, uint64_t *count)
 {
 	*count = 0;
 	for (int i = 7; i >= 0; i--)
@@ -53,14 +53,14 @@ hll_kept_count(const uint8_t *bytes, uint64_t *count)
 }
 
 void
-hll_keep_count(uint8_t *bytes, uint64_t count)
+hll_cache_count(uint8_t *bytes, uint64_t count)
 {
 	for (int i = 0; i < 8; i++)
 		bytes[8 + i] = (uint8_t)(count >> 8 * i);
 }
 
 void
-hll_spoil_count(uint8_t *bytes)
+hll_invalidate_count(uint8_t *bytes)
 {
 	bytes[15] |= 0x80;
 }
@@ -239,7 +239,7 @@ become_dense(struct hll *h, struct hll_mark mark)
 	if (!hll_make_dense(h))
 		return HLL_CORRUPT;
 	dense_raise(h->bytes + HLL_HEADER_SIZE, mark);
-	hll_spoil_count(h->bytes);
+	hll_invalidate_count(h->bytes);
 	return HLL_CHANGED;
 }
 
@@ -275,7 +275,7 @@ sparse_raise(struct hll *h, struct hll_mark mark, size_t sparse_max)
 	memcpy(at, parts, now);
 	h->len += now - was;
 	join_runs(h, before);
-	hll_spoil_count(h->bytes);
+	hll_invalidate_count(h->bytes);
 	return HLL_CHANGED;
 }
 
@@ -287,7 +287,7 @@ hll_add(struct hll *h, struct hll_mark mark, size_t sparse_max)
 							     : sparse_raise(h, mark, sparse_max);
 	if (!dense_raise(h->bytes + HLL_HEADER_SIZE, mark))
 		return HLL_SAME;
-	hll_spoil_count(h->bytes);
+	hll_invalidate_count(h->bytes);
 	return HLL_CHANGED;
 }
 

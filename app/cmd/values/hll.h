@@ -58,11 +58,11 @@ bool hll_make_dense(struct hll *h);
 bool hll_merge(uint8_t registers[HLL_REGISTERS], struct span value);
 uint64_t hll_estimate(const uint8_t registers[HLL_REGISTERS]);
 
-/* These read, set and invalidate the count that is cached in the header. hll_kept_count() returns
+/* These read, set and invalidate the count that is cached in the header. hll_cached_count() returns
  * false if it is invalid. */
-bool hll_kept_count(const uint8_t *bytes, uint64_t *count);
-void hll_keep_count(uint8_t *bytes, uint64_t count);
-void hll_spoil_count(uint8_t *bytes);
+bool hll_cached_count(const uint8_t *bytes, uint64_t *count);
+void hll_cache_count(uint8_t *bytes, uint64_t count);
+void hll_invalidate_count(uint8_t *bytes);
 
 /* A run of the sparse encoding: count registers that hold the same value. */
 struct hll_run {

@@ -82,7 +82,7 @@ START_TEST(what_is_cached_is_copied_here_in_the_clients_protocol)
 }
 END_TEST
 
-START_TEST(a_call_that_was_routed_here_runs_though_the_reply_was_spoiled_since)
+START_TEST(a_call_routed_here_runs_though_the_cached_reply_was_invalidated)
 {
 	setup();
 	struct cached_reply *first = text_of(":1\r\n", ":1\r\n"),
@@ -148,7 +148,7 @@ main(void)
 {
 	return RUN_CASES("reply_cache", what_is_not_cached_is_asked_for_on_control,
 			 what_is_cached_is_copied_here_in_the_clients_protocol,
-			 a_call_that_was_routed_here_runs_though_the_reply_was_spoiled_since,
+			 a_call_routed_here_runs_though_the_cached_reply_was_invalidated,
 			 without_cluster_mode_nothing_is_on_the_board,
 			 what_is_wrong_with_a_question_about_keys_is_told_here_as_redis_words_it);
 }

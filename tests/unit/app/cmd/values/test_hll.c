@@ -86,18 +86,18 @@ START_TEST(a_sparse_one_may_hold_every_register)
 }
 END_TEST
 
-START_TEST(a_count_is_kept_until_it_is_spoilt)
+START_TEST(a_count_is_cached_until_it_is_invalidated)
 {
 	struct hll h;
 	uint64_t count;
 	hll_init(&h);
-	ck_assert(hll_kept_count(h.bytes, &count));
+	ck_assert(hll_cached_count(h.bytes, &count));
 	ck_assert_uint_eq(count, 0);
-	hll_keep_count(h.bytes, 123456789012);
-	ck_assert(hll_kept_count(h.bytes, &count));
+	hll_cache_count(h.bytes, 123456789012);
+	ck_assert(hll_cached_count(h.bytes, &count));
 	ck_assert_uint_eq(count, 123456789012);
-	hll_spoil_count(h.bytes);
-	ck_assert(!hll_kept_count(h.bytes, &count));
+	hll_invalidate_count(h.bytes);
+	ck_assert(!hll_cached_count(h.bytes, &count));
 }
 END_TEST
 
@@ -142,9 +142,9 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("hll", three_elements_make_the_bytes_of_redis,
-			 both_encodings_keep_what_plain_registers_do,
-			 a_sparse_one_may_hold_every_register, a_count_is_kept_until_it_is_spoilt,
-			 a_value_that_is_cut_is_corrupt_or_none,
-			 any_bytes_behind_a_sparse_header_are_survived);
+	return RUN_CASES(
+		"hll", three_elements_make_the_bytes_of_redis,
+		both_encodings_keep_what_plain_registers_do, a_sparse_one_may_hold_every_register,
+		a_count_is_cached_until_it_is_invalidated, a_value_that_is_cut_is_corrupt_or_none,
+		any_bytes_behind_a_sparse_header_are_survived);
 }
