@@ -54,7 +54,7 @@ sort_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 }
 
 bool
-sort_looks_around(const struct call *call)
+sort_has_key_patterns(const struct call *call)
 {
 	for (uint32_t i = 2; i + 1 < call->argc; i += 1 + operands(call->argv[i]))
 		if ((span_is(call->argv[i], "by") || span_is(call->argv[i], "get")) &&
