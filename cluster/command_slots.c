@@ -109,7 +109,7 @@ command_delslotsrange(struct request *r)
 void
 command_flushslots(struct request *r)
 {
-	if (slots_hold_keys(r->c)) {
+	if (slots_have_keys(r->c)) {
 		resp_error(r->w, "ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
 		return;
 	}

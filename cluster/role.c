@@ -20,7 +20,7 @@ role_replicate(struct cluster *c, uint32_t node, struct effects *out)
 		return REPLICATE_MYSELF;
 	if (!node_is_primary(&c->nodes[node]))
 		return REPLICATE_A_REPLICA;
-	if (node_is_primary(me) && (me->slot_count > 0 || slots_hold_keys(c)))
+	if (node_is_primary(me) && (me->slot_count > 0 || slots_have_keys(c)))
 		return REPLICATE_NOT_EMPTY;
 	role_follow(c, node, out);
 	return REPLICATE_ALLOWED;

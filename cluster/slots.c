@@ -21,7 +21,7 @@ slots_key_count(const struct cluster *c, uint16_t slot)
 }
 
 bool
-slots_hold_keys(const struct cluster *c)
+slots_have_keys(const struct cluster *c)
 {
 	for (unsigned slot = 0; c->facts->slot_keys != NULL && slot < SLOT_COUNT; slot++) {
 		if (c->facts->slot_keys[slot] != 0)

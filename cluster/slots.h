@@ -56,4 +56,4 @@ void slots_reopen(struct cluster *c);
  */
 uint32_t slots_on_load(struct cluster *c, struct effects *out);
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
-bool slots_hold_keys(const struct cluster *c); /* in any slot */
+bool slots_have_keys(const struct cluster *c); /* in any slot */

@@ -23,7 +23,7 @@ arity_by_words(const struct call *call)
 }
 
 bool
-call_arity_holds(const struct call *call)
+call_arity_is_valid(const struct call *call)
 {
 	int64_t arity = call->command->arity, argc = call->argc;
 	if (__builtin_expect((call->command->traits & TRAIT_CONTAINER) != 0, false))
@@ -42,7 +42,7 @@ is_of_replica(const struct call *call)
 static bool
 may_be_admitted(const struct call *call)
 {
-	return call_arity_holds(call) &&
+	return call_arity_is_valid(call) &&
 	       ((call->session->flags & SESSION_AUTHENTICATED) ||
 		(call->command->flags & COMMAND_NO_AUTH) || is_of_replica(call));
 }

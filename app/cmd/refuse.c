@@ -69,7 +69,7 @@ refusal_of_words(const struct server *server, const struct call *call)
 		return span_is(call->argv[0], "post") || span_is(call->argv[0], "host:")
 			       ? REFUSAL_HTTP
 			       : REFUSAL_UNKNOWN_COMMAND;
-	if (!call_arity_holds(call))
+	if (!call_arity_is_valid(call))
 		return REFUSAL_ARITY;
 	if ((call->session->flags & SESSION_NOT_BOUND) &&
 	    ((call->command->traits & TRAIT_PROBES) == 0 || server->config.requirepass[0] == '\0'))

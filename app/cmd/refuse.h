@@ -16,4 +16,4 @@ enum refusal call_refuse(struct server *server, struct call *call, struct resp_w
 const char *refusal_when_stale(struct server *server, unsigned flags);
 const char *refusal_of_script_write(struct server *server, const struct call *call);
 /* Returns whether a known command, or subcommand, has a number of arguments that it takes. */
-bool call_arity_holds(const struct call *call);
+bool call_arity_is_valid(const struct call *call);

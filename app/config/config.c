@@ -225,7 +225,7 @@ config_check_start(const struct config *config, struct config_place *place,
 		config_bad(error, row->note);
 		return CONFIG_REFUSED;
 	}
-	if (!config_user_holds(config, error)) {
+	if (!config_user_is_valid(config, error)) {
 		*place = config->default_user_place;
 		return CONFIG_TWO_PASSWORDS;
 	}

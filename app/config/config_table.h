@@ -101,6 +101,6 @@ const char *config_next_word(const char *at, char *word, size_t size);
 /* These parse the directive user, and check that it agrees with requirepass. */
 enum config_result config_take_user(struct config *config, const char *value,
 				    char error[CONFIG_ERROR_MAX]);
-bool config_user_holds(const struct config *config, char error[CONFIG_ERROR_MAX]);
+bool config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX]);
 /* Returns whether the value is one of the row's harmless ones. */
 bool config_is_harmless(const struct directive *row, const char *value);

@@ -71,7 +71,7 @@ config_take_user(struct config *config, const char *value, char error[CONFIG_ERR
 }
 
 bool
-config_user_holds(const struct config *config, char error[CONFIG_ERROR_MAX])
+config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX])
 {
 	char password[CONFIG_HASH_MAX] = NO_PASSWORD;
 	if (config->requirepass[0] != '\0')

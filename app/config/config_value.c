@@ -140,7 +140,7 @@ store_words(char *at, size_t size, const char *text, char *error)
 }
 
 static bool
-file_name_holds(const struct directive *row, const char *value, char *error)
+file_name_is_valid(const struct directive *row, const char *value, char *error)
 {
 	bool named = row->size > 0 || *value != '\0'; /* dbfilename may be empty, as in Redis */
 	if (named && strchr(value, '/') == NULL)
@@ -151,7 +151,7 @@ file_name_holds(const struct directive *row, const char *value, char *error)
 }
 
 static bool
-host_name_holds(const char *value, char *error)
+host_name_is_valid(const char *value, char *error)
 {
 	size_t len =
 		strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.");
@@ -163,7 +163,7 @@ host_name_holds(const char *value, char *error)
 
 /* The address must have no blank or comma, since nodes.conf, INFO and the bus carry it. */
 static bool
-endpoint_holds(const char *value, char *error)
+endpoint_is_valid(const char *value, char *error)
 {
 	size_t len =
 		strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.:");
@@ -175,7 +175,7 @@ endpoint_holds(const char *value, char *error)
 }
 
 static bool
-percentiles_hold(const char *value, char *error)
+percentiles_are_valid(const char *value, char *error)
 {
 	char word[CONFIG_WORD_MAX], *end;
 	while (value[strspn(value, " ")] != '\0') {
@@ -195,7 +195,7 @@ percentiles_hold(const char *value, char *error)
 }
 
 static bool
-oom_scores_hold(const char *value, char *error)
+oom_scores_are_valid(const char *value, char *error)
 {
 	char word[CONFIG_WORD_MAX];
 	int64_t n;
@@ -219,21 +219,21 @@ oom_scores_hold(const char *value, char *error)
 }
 
 static bool
-text_holds(const struct directive *row, const char *value, char *error)
+text_is_valid(const struct directive *row, const char *value, char *error)
 {
 	if (row->kind == KIND_FILE_NAME)
-		return file_name_holds(row, value, error);
+		return file_name_is_valid(row, value, error);
 	if (row->kind == KIND_HOST_NAME)
-		return host_name_holds(value, error);
+		return host_name_is_valid(value, error);
 	if (row->kind == KIND_ENDPOINT)
-		return endpoint_holds(value, error);
+		return endpoint_is_valid(value, error);
 	if (row->kind == KIND_PERCENTILES)
-		return percentiles_hold(value, error);
-	if (row->kind == KIND_PROC_TITLE && !proc_title_holds(value)) {
+		return percentiles_are_valid(value, error);
+	if (row->kind == KIND_PROC_TITLE && !proc_title_is_valid(value)) {
 		config_bad(error, "template format is invalid or contains unknown variables");
 		return false;
 	}
-	return row->kind != KIND_OOM_SCORES || oom_scores_hold(value, error);
+	return row->kind != KIND_OOM_SCORES || oom_scores_are_valid(value, error);
 }
 
 enum config_result
@@ -268,7 +268,7 @@ config_take(struct config *config, const struct directive *row, const char *valu
 		enum config_result result = take_word(row, value, word, error);
 		return result == CONFIG_OK ? store_text(at, size, word, error) : result;
 	}
-	if (!text_holds(row, value, error))
+	if (!text_is_valid(row, value, error))
 		return CONFIG_BAD_VALUE;
 	return row->flags & WORDS ? store_words(at, size, value, error)
 				  : store_text(at, size, value, error);

@@ -77,7 +77,7 @@ proc_title(const struct config *config, const char *program, char *out, size_t s
 }
 
 bool
-proc_title_holds(const char *template)
+proc_title_is_valid(const char *template)
 {
 	static const struct config config;
 	char out[CONFIG_TEXT_MAX + VARIABLE_MAX];

@@ -11,4 +11,4 @@ struct config;
  * brace, or a result that is empty or does not fit. */
 bool proc_title(const struct config *config, const char *program, char *out, size_t size);
 /* Returns whether the template is valid. */
-bool proc_title_holds(const char *template);
+bool proc_title_is_valid(const char *template);

@@ -66,7 +66,7 @@ reply_config_set_failed(struct resp_writer *w, struct span name, const char *why
 
 /* Checks all names before any value is set. False: the error has been written. */
 static bool
-config_set_names_hold(struct server *server, struct call *call, struct resp_writer *w)
+config_set_names_are_valid(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const char *own, *before, *why = NULL;
 	struct span culprit = {NULL, 0};
@@ -144,7 +144,7 @@ config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_SYNTAX);
 		return;
 	}
-	if (!config_set_names_hold(server, call, w))
+	if (!config_set_names_are_valid(server, call, w))
 		return;
 	if (!config_copy(&changed, &server->config)) {
 		reply_out_of_memory(w);

@@ -73,7 +73,7 @@ expire(struct server *server, struct call *call, unsigned form, struct resp_writ
 	    !take_expiry(server, call, call->argv[2], form, &at, w))
 		return;
 	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
-	if (e == NULL || !conditions_hold(conditions, entry_expire_ms(e), (int64_t)at)) {
+	if (e == NULL || !expire_conditions_are_met(conditions, entry_expire_ms(e), (int64_t)at)) {
 		resp_integer(w, 0);
 		return;
 	}

@@ -105,7 +105,8 @@ expire_one(struct members *m, struct span name, unsigned conditions, uint64_t at
 	if (m->c == NULL || !collection_find(members_rules(m), m->c, name, &at))
 		return ANSWER_NO_FIELD;
 	uint64_t old_ms = field_time(members_rules(m), m->c, name);
-	if (!conditions_hold(conditions, old_ms == FIELD_FOREVER ? 0 : old_ms, (int64_t)at_ms))
+	if (!expire_conditions_are_met(conditions, old_ms == FIELD_FOREVER ? 0 : old_ms,
+				       (int64_t)at_ms))
 		return ANSWER_REFUSED;
 	bool past = is_past(m->server, at_ms);
 	*full = past ? !remove_field(m, name) : !hash_set_time(m, name, at_ms);

@@ -80,7 +80,7 @@ reply_kept(struct server *server, struct kept *kept, struct resp_writer *w)
 /* Returns whether NX, XX or IFEQ holds. A command from our primary always passes: the condition
  * held there. */
 static bool
-set_condition_holds(const struct call *call, const struct set_options *o, const struct entry *old)
+set_condition_is_met(const struct call *call, const struct set_options *o, const struct entry *old)
 {
 	if (call->session->flags & SESSION_PRIMARY)
 		return true;
@@ -109,7 +109,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 			count_look(server, old, call->argv[1]);
 		if ((o.flags & (SET_GET | SET_IFEQ)) && !check_type(old, VALUE_STRING, w))
 			return;
-		if (!set_condition_holds(call, &o, old)) {
+		if (!set_condition_is_met(call, &o, old)) {
 			reply_value(server, (o.flags & SET_GET) ? old : NULL, w);
 			return;
 		}
@@ -335,7 +335,7 @@ cmd_msetex(struct server *server, struct call *call, struct resp_writer *w)
 	    !set_take_expiry(server, call, &o, w))
 		return;
 	for (i = 2; i < end; i += 2)
-		if (!set_condition_holds(call, &o, find_key(server, call->argv[i]))) {
+		if (!set_condition_is_met(call, &o, find_key(server, call->argv[i]))) {
 			resp_integer(w, 0);
 			return;
 		}

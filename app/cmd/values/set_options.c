@@ -143,7 +143,7 @@ take_conditions(struct call *call, uint32_t end, unsigned *conditions, struct re
 }
 
 bool
-conditions_hold(unsigned conditions, uint64_t old, int64_t wanted)
+expire_conditions_are_met(unsigned conditions, uint64_t old, int64_t wanted)
 {
 	if (((conditions & EXPIRE_NX) && old != 0) || ((conditions & EXPIRE_XX) && old == 0))
 		return false;

@@ -47,4 +47,4 @@ enum expire_condition { EXPIRE_NX = 1, EXPIRE_XX = 2, EXPIRE_GT = 4, EXPIRE_LT =
 bool take_conditions(struct call *call, uint32_t end, unsigned *conditions, struct resp_writer *w);
 /* Returns whether the expiry wanted may replace old. old is 0 if there is none, which GT and LT
  * take for infinity. */
-bool conditions_hold(unsigned conditions, uint64_t old, int64_t wanted);
+bool expire_conditions_are_met(unsigned conditions, uint64_t old, int64_t wanted);
