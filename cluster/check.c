@@ -124,11 +124,11 @@ check_persist(const struct cluster *c)
 	ASSERT(c->durable.current_epoch <= c->live.current_epoch);
 	ASSERT(c->durable.last_vote_epoch <= c->live.last_vote_epoch);
 	ASSERT(c->live.last_vote_epoch <= c->live.current_epoch);
-	ASSERT(c->flying_number == 0 || c->flying_number == c->live_number);
+	ASSERT(c->in_flight_number == 0 || c->in_flight_number == c->live_number);
 	ASSERT(c->durable_number <= c->live_number);
 	/* A decided epoch is saved, is being saved, or has a save requested. */
 	uint64_t on_its_way =
-		c->flying_number != 0 ? c->flying.current_epoch : c->durable.current_epoch;
+		c->in_flight_number != 0 ? c->in_flight.current_epoch : c->durable.current_epoch;
 	ASSERT(c->save_wanted || on_its_way == c->live.current_epoch);
 }
 

@@ -85,7 +85,7 @@ take_new_identity(struct cluster *c)
 	c->live = (struct public_state){0};
 	/* No peer knows the new identity, so it may be shown before it is saved. */
 	c->durable = c->live;
-	c->flying = c->live;
+	c->in_flight = c->live;
 }
 
 enum reset_refusal

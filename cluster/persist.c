@@ -101,7 +101,7 @@ save_kind(const struct cluster *c)
 void
 persist_loaded(struct cluster *c)
 {
-	ASSERT(c->flying_number == 0);
+	ASSERT(c->in_flight_number == 0);
 	persist_live(c);
 	c->durable = c->live;
 }
@@ -110,12 +110,12 @@ void
 persist_end(struct cluster *c, struct effects *out)
 {
 	persist_live(c);
-	if (!c->save_wanted || c->flying_number != 0)
+	if (!c->save_wanted || c->in_flight_number != 0)
 		return;
 	c->save_wanted = false;
 	c->live_number++;
-	c->flying = c->live;
-	c->flying_number = c->live_number;
+	c->in_flight = c->live;
+	c->in_flight_number = c->live_number;
 	struct effect *effect = emit_add(out, EFFECT_PERSIST);
 	effect->number = c->live_number;
 	effect->save = save_kind(c);
@@ -127,13 +127,13 @@ persist_end(struct cluster *c, struct effects *out)
 void
 persist_done(struct cluster *c, uint64_t number)
 {
-	if (number == 0 || number != c->flying_number)
+	if (number == 0 || number != c->in_flight_number)
 		return;
 	/* Slots that have become ours on disk are served from now on (slots.h O2). */
-	if (!node_id_equal(&c->durable.replica_of, &c->flying.replica_of) ||
-	    memcmp(&c->durable.slots, &c->flying.slots, sizeof(c->durable.slots)) != 0)
+	if (!node_id_equal(&c->durable.replica_of, &c->in_flight.replica_of) ||
+	    memcmp(&c->durable.slots, &c->in_flight.slots, sizeof(c->durable.slots)) != 0)
 		c->slots_changed = true;
-	c->durable = c->flying;
+	c->durable = c->in_flight;
 	c->durable_number = number;
-	c->flying_number = 0;
+	c->in_flight_number = 0;
 }

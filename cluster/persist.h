@@ -1,7 +1,7 @@
 /* cluster/persist.h - which of our states is on disk, and what has to wait for it (cluster.h C2 to
  * C4).
  *
- *     decide --> live --EFFECT_PERSIST n--> flying --CLUSTER_PERSISTED n--> durable -->
+ *     decide --> live --EFFECT_PERSIST n--> in_flight --CLUSTER_PERSISTED n--> durable -->
  *         shown by PING and PONG
  *                  '-- persist_number(): n of the save that will hold what this step decided
  *

@@ -4,7 +4,7 @@
  *     nodes[]    fixed places; an index stays a node's while the node is known, so that slots and
  *                reports may refer to it
  *     owner[]    slot -> index of the node that serves it, NODE_NONE: nobody
- *     live / flying / durable    what we say of ourselves: decided, on its way to disk, on disk
+ *     live / in_flight / durable    what we say of ourselves: decided, on its way to disk, on disk
  *                                (cluster.h C3, C4; persist.h)
  *
  * V1  nodes[0] is this node, always.
@@ -96,10 +96,11 @@ enum tell { TELL_NOBODY, TELL_SIBLINGS, TELL_ALL };
 struct cluster {
 	struct cluster_config config;
 	struct prng prng;
-	uint64_t now_ms;                           /* of the current step */
-	const struct cluster_facts *facts;         /* of the current step; NULL between steps */
-	struct public_state live, flying, durable; /* see persist.h and persist_live() */
-	uint64_t live_number, flying_number, durable_number; /* of saves; flying_number 0: none */
+	uint64_t now_ms;                              /* of the current step */
+	const struct cluster_facts *facts;            /* of the current step; NULL between steps */
+	struct public_state live, in_flight, durable; /* see persist.h and persist_live() */
+	uint64_t live_number, in_flight_number,
+		durable_number; /* of saves; in_flight_number 0: none */
 	uint64_t next_link;
 	uint32_t nodes_max, node_count, high;        /* every index in use is below high */
 	uint32_t pfail_count, owned_count;           /* nodes in PFAIL; slots with an owner */

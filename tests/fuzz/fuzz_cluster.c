@@ -275,7 +275,7 @@ step_any(struct run *run)
 		break;
 	case SAVED:
 		event.kind = CLUSTER_PERSISTED;
-		event.number = run->c->flying_number;
+		event.number = run->c->in_flight_number;
 		break;
 	case FRAME:
 		step_frame(run);

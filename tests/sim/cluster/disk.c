@@ -260,7 +260,7 @@ disk_write_owed(struct world *w, uint64_t number)
 	struct disk *disk = &h->disk;
 	if (!h->alive || h->life != number >> 32 || !disk->owed)
 		return;
-	if (disk->flying_number != 0 || w->now_us < disk->broken_until_us) {
+	if (disk->in_flight_number != 0 || w->now_us < disk->broken_until_us) {
 		world_later(w, DISK_LATER_US, disk_write_owed, number);
 		return;
 	}
@@ -293,17 +293,18 @@ disk_persist(struct world *w, struct host *h, const struct effect *persist)
 {
 	struct disk *disk = &h->disk;
 	uint64_t number = persist->number;
-	if (disk->flying_number != 0) {
+	if (disk->in_flight_number != 0) {
 		world_violate(w, VIOLATION_SAFETY,
 			      "C4: n%u began persist %llu while %llu was under way", h->index + 1,
-			      (unsigned long long)number, (unsigned long long)disk->flying_number);
+			      (unsigned long long)number,
+			      (unsigned long long)disk->in_flight_number);
 		return;
 	}
 	w->counts.persists++;
-	disk->flying_number = number;
+	disk->in_flight_number = number;
 	uint64_t due_us = w->now_us + DISK_APPEND_US;
 	if (!disk_is_quick(w, h, persist->save)) {
-		disk->flying_text = disk_render(w, h, &disk->flying_len);
+		disk->in_flight_text = disk_render(w, h, &disk->in_flight_len);
 		disk->owed = false;
 		due_us = w->now_us + disk_time_us(w, disk);
 	}
@@ -318,17 +319,17 @@ disk_persist(struct world *w, struct host *h, const struct effect *persist)
 static void
 disk_rename(struct disk *disk)
 {
-	disk_replace(disk, disk->flying_text, disk->flying_len);
-	disk->flying_text = NULL;
-	disk->flying_number = 0;
+	disk_replace(disk, disk->in_flight_text, disk->in_flight_len);
+	disk->in_flight_text = NULL;
+	disk->in_flight_number = 0;
 }
 
 void
 disk_done(struct world *w, struct host *h, uint64_t number)
 {
 	struct disk *disk = &h->disk;
-	ASSERT(disk->flying_number == number);
-	if (disk->flying_text != NULL && w->now_us < disk->broken_until_us) {
+	ASSERT(disk->in_flight_number == number);
+	if (disk->in_flight_text != NULL && w->now_us < disk->broken_until_us) {
 		world_push(w, (struct event){.due_us = w->now_us + DISK_AGAIN_US,
 					     .kind = EVENT_PERSISTED,
 					     .host = h->index,
@@ -336,9 +337,9 @@ disk_done(struct world *w, struct host *h, uint64_t number)
 					     .number = number});
 		return;
 	}
-	if (disk->flying_text != NULL)
+	if (disk->in_flight_text != NULL)
 		disk_rename(disk);
-	disk->flying_number = 0;
+	disk->in_flight_number = 0;
 	disk->done_number = number;
 	check_persisted(w, h);
 	host_persisted(w, h, number);
@@ -362,17 +363,17 @@ disk_crash(struct world *w, struct host *h, bool power)
 	disk->owed = false;
 	if (power)
 		disk_lose_power(w, disk);
-	if (disk->flying_text == NULL) {
-		disk->flying_number = 0;
+	if (disk->in_flight_text == NULL) {
+		disk->in_flight_number = 0;
 		return;
 	}
 	if (w->now_us >= disk->broken_until_us && prng_below(&w->disk_prng, 2) == 0) {
 		disk_rename(disk);
 		return;
 	}
-	free(disk->flying_text);
-	disk->flying_text = NULL;
-	disk->flying_number = 0;
+	free(disk->in_flight_text);
+	disk->in_flight_text = NULL;
+	disk->in_flight_number = 0;
 }
 
 bool
@@ -395,5 +396,5 @@ void
 disk_free(struct disk *disk)
 {
 	free(disk->text);
-	free(disk->flying_text);
+	free(disk->in_flight_text);
 }

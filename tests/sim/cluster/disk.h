@@ -28,9 +28,9 @@ struct disk {
 	size_t unsynced; /* bytes of len that were appended, and may be lost */
 	bool owed;       /* something counts that is not in the text yet */
 	struct disk_facts facts;
-	char *flying_text;
-	size_t flying_len;
-	uint64_t flying_number;          /* 0: nothing is under way */
+	char *in_flight_text;
+	size_t in_flight_len;
+	uint64_t in_flight_number;       /* 0: nothing is under way */
 	uint64_t done_number;            /* the last that this process completed */
 	uint64_t slow_until_us, slow_us; /* every write that begins before takes slow_us more */
 	uint64_t broken_until_us;        /* writes fail, and are tried again, until then */

@@ -54,9 +54,9 @@ node_fixture_step(struct node_fixture *h, const struct cluster_event *event)
 static inline void
 node_fixture_saved(struct node_fixture *h)
 {
-	while (h->c->flying_number != 0) {
+	while (h->c->in_flight_number != 0) {
 		struct cluster_event event = {.kind = CLUSTER_PERSISTED,
-					      .number = h->c->flying_number};
+					      .number = h->c->in_flight_number};
 		node_fixture_step(h, &event);
 	}
 }

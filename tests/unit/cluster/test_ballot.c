@@ -52,7 +52,7 @@ START_TEST(a_vote_waits_for_the_save_that_holds_it)
 	ck_assert_uint_eq(vote->after, save->number);
 	ck_assert_uint_eq(vote->link, p.h->c->nodes[p.r].out);
 	ck_assert_uint_eq(vote->msg->head.current_epoch, epoch);
-	ck_assert_uint_eq(p.h->c->flying.last_vote_epoch, epoch);
+	ck_assert_uint_eq(p.h->c->in_flight.last_vote_epoch, epoch);
 	ck_assert_uint_lt(p.h->c->durable.last_vote_epoch, epoch);
 	node_fixture_saved(p.h);
 	ck_assert_uint_eq(p.h->c->durable.last_vote_epoch, epoch);
@@ -65,15 +65,15 @@ START_TEST(a_vote_cast_while_a_save_flies_waits_for_the_next)
 	struct polling p = polling_new();
 	persist_want(p.h->c);
 	node_fixture_tick(p.h, 1);
-	uint64_t flying = p.h->c->flying_number;
-	ck_assert_uint_ne(flying, 0);
+	uint64_t in_flight = p.h->c->in_flight_number;
+	ck_assert_uint_ne(in_flight, 0);
 	polling_request(&p);
 	ck_assert_int_eq(polling_answer(&p), BALLOT_GRANTED);
-	ck_assert_uint_eq(node_fixture_sent(p.h, BUS_AUTH_ACK)->after, flying + 1);
+	ck_assert_uint_eq(node_fixture_sent(p.h, BUS_AUTH_ACK)->after, in_flight + 1);
 	ck_assert_ptr_null(node_fixture_find(p.h, EFFECT_PERSIST, 0)); /* cluster.h C4 */
 	node_fixture_step(p.h,
-			  &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = flying});
-	ck_assert_uint_eq(node_fixture_find(p.h, EFFECT_PERSIST, 0)->number, flying + 1);
+			  &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = in_flight});
+	ck_assert_uint_eq(node_fixture_find(p.h, EFFECT_PERSIST, 0)->number, in_flight + 1);
 	node_fixture_free(p.h);
 }
 END_TEST

@@ -88,9 +88,9 @@ static void
 persist_all(struct cluster *c)
 {
 	struct cluster_facts now = facts();
-	while (c->flying_number != 0) {
+	while (c->in_flight_number != 0) {
 		struct cluster_event event = {.kind = CLUSTER_PERSISTED,
-					      .number = c->flying_number};
+					      .number = c->in_flight_number};
 		cluster_step(c, &event, &now, &effects);
 	}
 }

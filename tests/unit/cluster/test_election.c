@@ -86,7 +86,7 @@ START_TEST(the_request_shows_the_primarys_claim_and_waits_for_its_epoch)
 	ck_assert_mem_eq(head->replica_of.bytes, b.h->c->nodes[b.b].id.bytes, NODE_ID_LEN);
 	ck_assert_uint_eq(head->message_flags & BUS_FORCE_ACK, 0);
 	ck_assert_uint_eq(request->after, node_fixture_find(b.h, EFFECT_PERSIST, 0)->number);
-	ck_assert_uint_eq(b.h->c->flying.current_epoch, epoch + 1);
+	ck_assert_uint_eq(b.h->c->in_flight.current_epoch, epoch + 1);
 	node_fixture_free(b.h);
 }
 END_TEST
@@ -407,7 +407,7 @@ START_TEST(a_voter_that_could_not_be_reached_is_asked_when_it_can)
 	const struct effect *request = node_fixture_sent(b.h, BUS_AUTH_REQUEST);
 	ck_assert_uint_eq(request->link, up.link);
 	ck_assert_uint_eq(request->after,
-			  b.h->c->flying_number); /* still before the epoch is on disk */
+			  b.h->c->in_flight_number); /* still before the epoch is on disk */
 	ck_assert_uint_eq(request->msg->head.current_epoch, b.h->c->election.epoch);
 	node_fixture_free(b.h);
 }

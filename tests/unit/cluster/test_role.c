@@ -372,7 +372,7 @@ START_TEST(of_two_with_one_epoch_the_smaller_id_moves)
 			  cases[i].moves);
 		if (cases[i].moves)
 			ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_PERSIST, 0)->number,
-					  k.h->c->flying_number);
+					  k.h->c->in_flight_number);
 		node_fixture_free(k.h);
 	}
 }

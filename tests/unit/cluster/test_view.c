@@ -115,7 +115,7 @@ START_TEST(one_save_flies_and_the_next_holds_the_rest)
 		struct cluster_event event = {.kind = CLUSTER_PERSISTED,
 					      .number = first + (uint64_t)wrong[i]};
 		node_fixture_step(h, &event);
-		ck_assert_uint_eq(h->c->flying_number, first);
+		ck_assert_uint_eq(h->c->in_flight_number, first);
 	}
 	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = first});
 	ck_assert_uint_eq(h->c->durable.current_epoch, 0);
