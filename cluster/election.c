@@ -196,8 +196,8 @@ schedule(struct cluster *c, bool manual, struct effects *out)
 	else if (!manual && again) /* two shards whose attempts collided must not collide again */
 		e->start_at_ms += prng_below(&c->prng, c->config.node_timeout_ms / 4 + 1);
 	emit_trace(c, out, TRACE_ELECTION_WAITING, c->nodes[0].primary, e->start_at_ms - c->now_ms);
-	if (c->tell == TELL_NOBODY)
-		c->tell = TELL_SIBLINGS; /* they need our offset to compute their ranks */
+	if (c->broadcast == PONG_TO_NOBODY)
+		c->broadcast = PONG_TO_SIBLINGS; /* they need our offset to compute their ranks */
 }
 
 /* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md A29). */

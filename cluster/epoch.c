@@ -60,7 +60,7 @@ static void
 take_new_epoch(struct cluster *c)
 {
 	view_myself(c)->config_epoch = next_epoch(c);
-	c->tell = TELL_ALL; /* Valkey 8.1 */
+	c->broadcast = PONG_TO_ALL; /* Valkey 8.1 */
 	persist_want(c);
 }
 

@@ -51,7 +51,7 @@ cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms)
 	ASSERT(c->facts == NULL && from_ms <= until_ms);
 	c->stalls[c->stall_count++ % FAILURE_STALLS_MAX] =
 		(struct stall){.until_ms = until_ms, .stalled_ms = until_ms - from_ms};
-	c->napped_ms = until_ms;
+	c->last_stall_ms = until_ms;
 }
 
 /*
@@ -62,7 +62,7 @@ uint64_t
 failure_stalled_ms(const struct cluster *c, uint64_t since_ms)
 {
 	uint64_t stalled_ms = 0;
-	if (c->napped_ms <= since_ms)
+	if (c->last_stall_ms <= since_ms)
 		return 0;
 	for (unsigned i = 0; i < FAILURE_STALLS_MAX; i++)
 		stalled_ms += c->stalls[i].until_ms > since_ms ? c->stalls[i].stalled_ms : 0;
@@ -207,8 +207,8 @@ failure_decide(struct cluster *c, uint32_t node, struct effects *out)
 	if (count < quorum)
 		return;
 	set_fail(c, n);
-	n->fail_untold = true;
-	c->fails_untold = true;
+	n->fail_unsent = true;
+	c->fails_unsent = true;
 	emit_trace(c, out, TRACE_FAIL, node, count);
 }
 
@@ -245,7 +245,7 @@ failure_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 	     c->now_ms - n->fail_ms <= FAILURE_UNDO_FACTOR * c->config.node_timeout_ms))
 		return;
 	n->flags &= (uint16_t)~NODE_FAIL;
-	n->fail_untold = false;
+	n->fail_unsent = false;
 	c->health_wanted = c->slots_changed = true;
 	persist_want(c);
 	emit_trace(c, out, TRACE_FAIL_CLEARED, node, 0);
@@ -254,19 +254,19 @@ failure_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 void
 failure_tell(struct cluster *c, struct effects *out)
 {
-	if (!c->fails_untold)
+	if (!c->fails_unsent)
 		return;
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
-		if (!n->in_use || !n->fail_untold)
+		if (!n->in_use || !n->fail_unsent)
 			continue;
 		if (!emit_fail_all(c, out, i)) {
 			out->more = true;
 			return;
 		}
-		n->fail_untold = false;
+		n->fail_unsent = false;
 	}
-	c->fails_untold = false;
+	c->fails_unsent = false;
 }
 
 void

@@ -108,7 +108,7 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 	}
 	while (c->high > 1) /* index high - 1 is always in use */
 		view_remove(c, c->high - 1, out);
-	c->tell = TELL_NOBODY;
+	c->broadcast = PONG_TO_NOBODY;
 	if (hard)
 		take_new_identity(c);
 	c->slots_changed = true;

@@ -25,7 +25,7 @@ lcore_ports_tell(struct cluster *c, uint32_t node, struct effects *out)
 	struct node *n = &c->nodes[node];
 	bool knows_us = n->pong_on_out && n->in != 0;
 	if (ports.first == 0 || !knows_us ||
-	    (n->ports_told_ms != 0 && c->now_ms - n->ports_told_ms < LCORE_PORTS_TELL_MS))
+	    (n->ports_sent_ms != 0 && c->now_ms - n->ports_sent_ms < LCORE_PORTS_SEND_MS))
 		return;
 	store_be16(c->ports_payload, ports.first);
 	c->ports_payload[2] = ports.count;
@@ -35,7 +35,7 @@ lcore_ports_tell(struct cluster *c, uint32_t node, struct effects *out)
 		.payload = {c->ports_payload, PAYLOAD_LEN},
 	};
 	if (emit_module(c, out, node, &module))
-		n->ports_told_ms = c->now_ms;
+		n->ports_sent_ms = c->now_ms;
 }
 
 static void

@@ -19,7 +19,7 @@ struct cluster;
 struct effects;
 
 /* The ports are announced repeatedly, since a node that does not know us yet ignores them. */
-#define LCORE_PORTS_TELL_MS 10000
+#define LCORE_PORTS_SEND_MS 10000
 
 /* Announces our ports to the node if that is due. Call it once per tick. */
 void lcore_ports_tell(struct cluster *c, uint32_t node, struct effects *out);

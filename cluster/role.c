@@ -45,7 +45,7 @@ reset_role_state(struct cluster *c)
 	election_reset(c);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
-	c->tell = TELL_ALL;
+	c->broadcast = PONG_TO_ALL;
 	persist_want(c);
 }
 
@@ -101,7 +101,7 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 			role_set_shard(c, node, &c->nodes[c->nodes[node].primary].shard_id);
 	}
 	view_set_role(c, node, false, NODE_NONE);
-	c->nodes[node].led_ms = c->now_ms;
+	c->nodes[node].promoted_ms = c->now_ms;
 	persist_want(c);
 	emit_trace(c, out, TRACE_ROLE_CHANGED, node, 0);
 }
@@ -137,7 +137,7 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 static bool
 sent_before_it_won(const struct cluster *c, const struct node *n, const struct bus_head *head)
 {
-	return n->led_ms != 0 && c->now_ms < n->led_ms + c->config.node_timeout_ms &&
+	return n->promoted_ms != 0 && c->now_ms < n->promoted_ms + c->config.node_timeout_ms &&
 	       n->config_epoch > head->config_epoch;
 }
 

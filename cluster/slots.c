@@ -83,7 +83,7 @@ note_unclaimed(struct cluster *c, uint32_t node, const struct slot_bitmap *claim
 		c->not_claiming.bytes[byte] |= bits;
 		any |= bits;
 	}
-	c->claims_doubted = c->claims_doubted || any != 0;
+	c->any_not_claiming = c->any_not_claiming || any != 0;
 }
 
 /*
@@ -94,11 +94,11 @@ static bool
 has_unclaimed_slots(struct cluster *c, const struct node *n)
 {
 	uint8_t any = 0, its = 0;
-	for (unsigned byte = 0; c->claims_doubted && byte < SLOT_BITMAP_SIZE; byte++) {
+	for (unsigned byte = 0; c->any_not_claiming && byte < SLOT_BITMAP_SIZE; byte++) {
 		any |= c->not_claiming.bytes[byte];
 		its |= c->not_claiming.bytes[byte] & n->slots.bytes[byte];
 	}
-	c->claims_doubted = any != 0;
+	c->any_not_claiming = any != 0;
 	return its != 0;
 }
 
@@ -227,7 +227,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	if (imported)
 		epoch_bump(c, out);
 	if (node == 0) {
-		c->tell = TELL_ALL;
+		c->broadcast = PONG_TO_ALL;
 		persist_slot(c, slot);
 	}
 	const struct node *me = &c->nodes[0];

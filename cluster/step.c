@@ -86,10 +86,10 @@ step_end(struct cluster *c, struct effects *out)
 	if (c->health_wanted)
 		health_run(c, out);
 	c->health_wanted = false;
-	if (c->tell != TELL_NOBODY)
-		emit_pong_all(c, out, c->tell == TELL_SIBLINGS,
-			      c->tell == TELL_ALL ? persist_covers(c) : 0);
-	c->tell = TELL_NOBODY;
+	if (c->broadcast != PONG_TO_NOBODY)
+		emit_pong_all(c, out, c->broadcast == PONG_TO_SIBLINGS,
+			      c->broadcast == PONG_TO_ALL ? persist_covers(c) : 0);
+	c->broadcast = PONG_TO_NOBODY;
 	if (c->slots_changed)
 		emit_add(out, EFFECT_SLOTS);
 	c->version += c->slots_changed || c->save_wanted;

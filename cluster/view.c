@@ -366,7 +366,7 @@ view_set_out(struct cluster *c, uint32_t node, bus_link link)
 	n->out = link;
 	n->out_up = false;
 	n->pong_on_out = n->ping_owed = false;
-	n->ports_told_ms = 0;
+	n->ports_sent_ms = 0;
 	n->out_created_ms = c->now_ms;
 }
 

@@ -38,7 +38,7 @@ struct node {
 	bool in_use;
 	bool out_up, pong_on_out;  /* established; a PONG came on this very connection */
 	bool ping_owed, pong_owed; /* unsent on out, on in (emit.h E2, E3); the tick retries */
-	bool fail_untold;          /* we reached the quorum, and the FAIL still has to be sent */
+	bool fail_unsent;          /* we reached the quorum, and the FAIL still has to be sent */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
 	uint64_t sampled;      /* number of the gossip section it was last put into */
@@ -51,13 +51,13 @@ struct node {
 	char ip[BUS_IP_LEN];
 	uint16_t port, pport, cport;
 	struct lcore_ports lcore_ports;
-	uint64_t ports_told_ms; /* when we last announced our ports on out; 0: not yet */
+	uint64_t ports_sent_ms; /* when we last announced our ports on out; 0: not yet */
 	uint64_t created_ms;
 	uint64_t config_epoch;
 	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
 	uint64_t offset, offset_ms;              /* the offset that it last announced, and when */
 	uint64_t fail_ms, voted_ms, orphaned_ms; /* 0: never, or not */
-	uint64_t led_ms;         /* when a replica was heard to be a primary; 0: never */
+	uint64_t promoted_ms;    /* when a replica was heard to be a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
 	struct slot_bitmap slots;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
@@ -91,7 +91,7 @@ struct view_table {
 };
 
 /* Who gets a PONG at the end of the step. Siblings see the durable state, all see the live one. */
-enum tell { TELL_NOBODY, TELL_SIBLINGS, TELL_ALL };
+enum pong_broadcast { PONG_TO_NOBODY, PONG_TO_SIBLINGS, PONG_TO_ALL };
 
 struct cluster {
 	struct cluster_config config;
@@ -112,13 +112,13 @@ struct cluster {
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
 	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;
-	bool claims_doubted; /* a bit of not_claiming may be set */
+	bool any_not_claiming; /* a bit of not_claiming may be set */
 	struct report reports[VIEW_REPORTS_MAX];
 	uint32_t report_free;
 	struct banned blacklist[VIEW_BLACKLIST_MAX];
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
-	uint64_t stall_count, napped_ms;         /* stalls so far, and when the last one ended */
+	uint64_t stall_count, last_stall_ms;     /* stalls so far, and when the last one ended */
 	struct election election;
 	struct manual manual;
 	struct health health;
@@ -128,9 +128,9 @@ struct cluster {
 	uint64_t version; /* grows when what CLUSTER SLOTS shows may have changed, facts aside */
 	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
-		fails_untold, disk_wanted, text_wanted; /* persist.h P3 */
+		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
 	struct changed_slots changed, saved;            /* for the next save; in the last one */
-	enum tell tell;
+	enum pong_broadcast broadcast;
 	uint8_t ports_payload[4]; /* of the message that tells our lcores' ports */
 	struct cluster_counters counters;
 	struct node nodes[];

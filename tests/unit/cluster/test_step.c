@@ -109,7 +109,7 @@ START_TEST(the_ports_of_lcores_are_told_while_their_node_is_connected)
 	struct cluster_fixture *t = cluster_fixture_new(3);
 	cluster_config(t->nodes[1].c)->lcore_ports = (struct lcore_ports){7001, 3};
 	cluster_fixture_found(t, 3);
-	cluster_fixture_run(t, LCORE_PORTS_TELL_MS);
+	cluster_fixture_run(t, LCORE_PORTS_SEND_MS);
 	for (unsigned i = 0; i < 3; i++) {
 		ck_assert_uint_eq(ports_seen(t, i, 1).first, 7001);
 		ck_assert_uint_eq(ports_seen(t, i, 1).count, 3);
@@ -117,7 +117,7 @@ START_TEST(the_ports_of_lcores_are_told_while_their_node_is_connected)
 		ck_assert_uint_eq(t->nodes[i].sent[BUS_MODULE] > 0, i == 1);
 	}
 	uint64_t version = cluster_fixture_view(t, 0)->version;
-	cluster_fixture_run(t, 2 * LCORE_PORTS_TELL_MS);
+	cluster_fixture_run(t, 2 * LCORE_PORTS_SEND_MS);
 	ck_assert_uint_eq(cluster_fixture_view(t, 0)->version, version);
 	cluster_fixture_kill(t, 1);
 	cluster_fixture_run(t, 5 * CLUSTER_FIXTURE_TIMEOUT);
