@@ -238,7 +238,7 @@ command_set_config_epoch(struct request *r)
 void
 command_bumpepoch(struct request *r)
 {
-	struct text reply = text_reply(r->w);
+	struct text_writer reply = text_reply(r->w);
 	bool bumped = epoch_bump(r->c, r->out);
 	text_word(&reply, bumped ? "+BUMPED " : "+STILL ");
 	text_number(&reply, view_myself(r->c)->config_epoch);

@@ -41,7 +41,7 @@ node_epoch(const struct cluster *c, const struct node *n)
 }
 
 static void
-put_flags(struct text *t, unsigned flags)
+put_flags(struct text_writer *t, unsigned flags)
 {
 	static const struct {
 		uint16_t flag;
@@ -71,7 +71,7 @@ put_flags(struct text *t, unsigned flags)
 
 /* Appends a monotonic time as Unix ms. */
 static void
-put_instant(struct text *t, uint64_t at_ms, const struct cluster_facts *facts)
+put_instant(struct text_writer *t, uint64_t at_ms, const struct cluster_facts *facts)
 {
 	uint64_t age = facts->now_ms > at_ms ? facts->now_ms - at_ms : 0;
 	text_word(t, " ");
@@ -79,7 +79,7 @@ put_instant(struct text *t, uint64_t at_ms, const struct cluster_facts *facts)
 }
 
 static void
-put_slots(struct text *t, const struct slot_bitmap *slots, uint32_t left)
+put_slots(struct text_writer *t, const struct slot_bitmap *slots, uint32_t left)
 {
 	struct slot_range range;
 	/* Most nodes own one range: what is behind the last one need not be searched. */
@@ -96,7 +96,7 @@ put_slots(struct text *t, const struct slot_bitmap *slots, uint32_t left)
 }
 
 static void
-put_open_slot(struct text *t, unsigned slot, const char *arrow, const struct node *peer)
+put_open_slot(struct text_writer *t, unsigned slot, const char *arrow, const struct node *peer)
 {
 	text_word(t, " [");
 	text_number(t, slot);
@@ -106,7 +106,7 @@ put_open_slot(struct text *t, unsigned slot, const char *arrow, const struct nod
 }
 
 static void
-put_open_slots(struct text *t, const struct cluster *c)
+put_open_slots(struct text_writer *t, const struct cluster *c)
 {
 	for (unsigned s = 0; s < SLOT_COUNT; s++) {
 		if (c->migrating_to[s] != NODE_NONE)
@@ -117,7 +117,7 @@ put_open_slots(struct text *t, const struct cluster *c)
 }
 
 void
-node_line(struct text *t, const struct cluster *c, const struct node *n,
+node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	  const struct cluster_facts *facts)
 {
 	bool myself = (n->flags & NODE_MYSELF) != 0;

@@ -23,5 +23,5 @@ bool slot_range_next(const struct slot_bitmap *map, unsigned from, struct slot_r
 uint64_t node_epoch(const struct cluster *c, const struct node *n);
 
 /* Appends the node's line, without a newline. */
-void node_line(struct text *t, const struct cluster *c, const struct node *n,
+void node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	       const struct cluster_facts *facts);

@@ -59,7 +59,7 @@ nodes_file_status_text(enum nodes_file_status status)
 /* ---- writing ---- */
 
 static void
-put_vars_of(struct text *t, const char *name, const struct node *n)
+put_vars_of(struct text_writer *t, const char *name, const struct node *n)
 {
 	text_word(t, "vars ");
 	text_word(t, name);
@@ -68,7 +68,7 @@ put_vars_of(struct text *t, const char *name, const struct node *n)
 }
 
 static void
-put_epochs(struct text *t, const struct cluster *c)
+put_epochs(struct text_writer *t, const struct cluster *c)
 {
 	text_word(t, VAR_CURRENT_EPOCH " ");
 	text_number(t, c->live.current_epoch);
@@ -78,7 +78,7 @@ put_epochs(struct text *t, const struct cluster *c)
 }
 
 static void
-put_node(struct text *t, const struct cluster *c, uint32_t node, const char *end)
+put_node(struct text_writer *t, const struct cluster *c, uint32_t node, const char *end)
 {
 	if (node == NODE_NONE)
 		text_word(t, "-");
@@ -90,7 +90,7 @@ put_node(struct text *t, const struct cluster *c, uint32_t node, const char *end
 size_t
 nodes_file_write_slots(const struct cluster *c, void *at, size_t size)
 {
-	struct text t = size == 0 ? text_count() : text_buffer(at, size);
+	struct text_writer t = size == 0 ? text_count() : text_buffer(at, size);
 	for (uint32_t i = 0; i < c->saved.count; i++) {
 		uint16_t slot = c->saved.slots[i];
 		text_word(&t, "vars " VAR_SLOT);
@@ -107,7 +107,7 @@ nodes_file_write_slots(const struct cluster *c, void *at, size_t size)
 size_t
 nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, void *at, size_t size)
 {
-	struct text t = size == 0 ? text_count() : text_buffer(at, size);
+	struct text_writer t = size == 0 ? text_count() : text_buffer(at, size);
 	for (uint32_t i = 0; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!n->in_use || (n->flags & NODE_HANDSHAKE) != 0)

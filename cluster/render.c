@@ -8,14 +8,14 @@
 #include "cluster/node_line.h"
 #include "proto/resp/writer.h"
 
-typedef void (*put_function)(struct text *t, const struct cluster *c,
+typedef void (*put_function)(struct text_writer *t, const struct cluster *c,
 			     const struct cluster_facts *facts);
 
 static void
 reply_text(put_function put, const struct cluster *c, const struct cluster_facts *facts,
 	   struct resp_writer *w)
 {
-	struct text count = text_count(), reply = text_reply(w);
+	struct text_writer count = text_count(), reply = text_reply(w);
 	put(&count, c, facts);
 	bool verbatim = w->protocol == 3;
 	text_word(&reply, verbatim ? "=" : "$");
@@ -28,7 +28,7 @@ reply_text(put_function put, const struct cluster *c, const struct cluster_facts
 /* ---- NODES, REPLICAS ---- */
 
 void
-render_nodes_text(struct text *t, const struct cluster *c, const struct cluster_facts *facts)
+render_nodes_text(struct text_writer *t, const struct cluster *c, const struct cluster_facts *facts)
 {
 	for (uint32_t i = 0; i < c->high; i++) {
 		if (!c->nodes[i].in_use)
@@ -61,7 +61,7 @@ render_replicas(const struct cluster *c, uint32_t node, const struct cluster_fac
 	for (uint32_t i = 0; i < c->high; i++) {
 		if (!is_replica_of(c, i, node))
 			continue;
-		struct text length = text_count(), reply = text_reply(w);
+		struct text_writer length = text_count(), reply = text_reply(w);
 		node_line(&length, c, &c->nodes[i], facts);
 		text_word(&reply, "$");
 		text_number(&reply, length.len);
@@ -74,7 +74,7 @@ render_replicas(const struct cluster *c, uint32_t node, const struct cluster_fac
 /* ---- INFO ---- */
 
 static void
-put_count(struct text *t, const char *name, uint64_t value)
+put_count(struct text_writer *t, const char *name, uint64_t value)
 {
 	text_word(t, name);
 	text_word(t, ":");
@@ -83,7 +83,7 @@ put_count(struct text *t, const char *name, uint64_t value)
 }
 
 static void
-put_slot_counts(struct text *t, const struct cluster *c)
+put_slot_counts(struct text_writer *t, const struct cluster *c)
 {
 	unsigned assigned = 0, pfail = 0, fail = 0;
 	for (unsigned s = 0; s < SLOT_COUNT; s++) {
@@ -104,7 +104,8 @@ put_slot_counts(struct text *t, const struct cluster *c)
 
 /* Message types with a count of 0 are left out. */
 static void
-put_message_counts(struct text *t, const uint64_t counts[BUS_TYPE_COUNT], const char *direction)
+put_message_counts(struct text_writer *t, const uint64_t counts[BUS_TYPE_COUNT],
+		   const char *direction)
 {
 	static const char *const names[BUS_TYPE_COUNT] = {
 		[BUS_PING] = "ping",
@@ -133,7 +134,7 @@ put_message_counts(struct text *t, const uint64_t counts[BUS_TYPE_COUNT], const 
 }
 
 void
-render_info_text(struct text *t, const struct cluster *c, const struct cluster_facts *facts)
+render_info_text(struct text_writer *t, const struct cluster *c, const struct cluster_facts *facts)
 {
 	(void)facts;
 	text_word(t, c->health.ok ? "cluster_state:ok\r\n" : "cluster_state:fail\r\n");

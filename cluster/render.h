@@ -12,8 +12,10 @@
 #include "cluster/view.h"
 
 /* These write the texts of CLUSTER NODES and CLUSTER INFO without RESP framing. */
-void render_nodes_text(struct text *t, const struct cluster *c, const struct cluster_facts *facts);
-void render_info_text(struct text *t, const struct cluster *c, const struct cluster_facts *facts);
+void render_nodes_text(struct text_writer *t, const struct cluster *c,
+		       const struct cluster_facts *facts);
+void render_info_text(struct text_writer *t, const struct cluster *c,
+		      const struct cluster_facts *facts);
 
 void render_nodes(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);

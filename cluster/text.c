@@ -6,26 +6,26 @@
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
-struct text
+struct text_writer
 text_count(void)
 {
-	return (struct text){0};
+	return (struct text_writer){0};
 }
 
-struct text
+struct text_writer
 text_buffer(void *at, size_t size)
 {
-	return (struct text){.at = at, .end = (uint8_t *)at + size};
+	return (struct text_writer){.at = at, .end = (uint8_t *)at + size};
 }
 
-struct text
+struct text_writer
 text_reply(struct resp_writer *w)
 {
-	return (struct text){.w = w};
+	return (struct text_writer){.w = w};
 }
 
 void
-text_put(struct text *t, const void *bytes, size_t len)
+text_put(struct text_writer *t, const void *bytes, size_t len)
 {
 	t->len += len;
 	if (t->w != NULL) {
@@ -41,20 +41,20 @@ text_put(struct text *t, const void *bytes, size_t len)
 }
 
 void
-text_word(struct text *t, const char *word)
+text_word(struct text_writer *t, const char *word)
 {
 	text_put(t, word, strlen(word));
 }
 
 void
-text_number(struct text *t, uint64_t value)
+text_number(struct text_writer *t, uint64_t value)
 {
 	char digits[NUMBER_SIZE_MAX];
 	text_put(t, digits, number_format_unsigned(value, digits));
 }
 
 void
-text_id(struct text *t, const struct node_id *id)
+text_id(struct text_writer *t, const struct node_id *id)
 {
 	text_put(t, id->bytes, sizeof(id->bytes));
 }

@@ -13,17 +13,17 @@
 
 struct resp_writer;
 
-struct text {
+struct text_writer {
 	struct resp_writer *w; /* NULL: to memory, if there is any */
 	uint8_t *at, *end;     /* NULL: count only */
 	size_t len;            /* bytes put, also those that did not fit */
 };
 
-struct text text_count(void);
-struct text text_buffer(void *at, size_t size);
-struct text text_reply(struct resp_writer *w);
+struct text_writer text_count(void);
+struct text_writer text_buffer(void *at, size_t size);
+struct text_writer text_reply(struct resp_writer *w);
 
-void text_put(struct text *t, const void *bytes, size_t len);
-void text_word(struct text *t, const char *word); /* without its zero */
-void text_number(struct text *t, uint64_t value);
-void text_id(struct text *t, const struct node_id *id);
+void text_put(struct text_writer *t, const void *bytes, size_t len);
+void text_word(struct text_writer *t, const char *word); /* without its zero */
+void text_number(struct text_writer *t, uint64_t value);
+void text_id(struct text_writer *t, const struct node_id *id);

@@ -142,8 +142,8 @@ all_refused(struct cluster *c, const struct refused *cases, size_t count)
 	static char before[16384], after[16384], expected[1024];
 	struct cluster_facts now = facts();
 	for (size_t i = 0; i < count; i++) {
-		struct text a = text_buffer(before, sizeof(before)),
-			    b = text_buffer(after, sizeof(after));
+		struct text_writer a = text_buffer(before, sizeof(before)),
+				   b = text_buffer(after, sizeof(after));
 		render_nodes_text(&a, c, &now);
 		snprintf(expected, sizeof(expected), "-ERR %s\r\n", cases[i].error);
 		const char *got = run(c, cases[i].line);

@@ -125,7 +125,7 @@ START_TEST(flags_have_names_and_none_has_one_too)
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node n = c->nodes[1];
 		char text[1024] = {0};
-		struct text t = text_buffer(text, sizeof(text) - 1);
+		struct text_writer t = text_buffer(text, sizeof(text) - 1);
 		n.flags = cases[i].flags;
 		node_line(&t, c, &n, &facts);
 		const char *at = strstr(text, ",b.example ") + strlen(",b.example ");
@@ -141,7 +141,7 @@ START_TEST(an_instant_before_1970_is_none)
 	struct cluster *c = five_nodes(ENDPOINT_IP);
 	struct cluster_facts young = {.now_ms = 2000, .unix_ms = 50};
 	char text[4096] = {0};
-	struct text t = text_buffer(text, sizeof(text) - 1);
+	struct text_writer t = text_buffer(text, sizeof(text) - 1);
 	c->nodes[1].pong_received_ms = 1900;
 	node_line(&t, c, &c->nodes[1], &young);
 	ck_assert_ptr_nonnull(strstr(text, " master - 0 0 5 "));
