@@ -192,7 +192,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	enum refusal refusal = REFUSAL_NONE;
 	if (call->command == NULL || !call->admitted)
 		return refusal_of_words(server, call);
-	if (__builtin_expect(call->meets_script, false))
+	if (__builtin_expect(call->refused_as_busy, false))
 		return REFUSAL_BUSY;
 	unsigned flags = call_flags(call);
 	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI))
@@ -339,7 +339,7 @@ void
 server_reply_busy(struct server *server, const struct call *call, struct resp_writer *w)
 {
 	struct call refused = *call;
-	refused.meets_script = true;
+	refused.refused_as_busy = true;
 	refused.route = ROUTE_HERE; /* no other lcore takes part */
 	call_execute(server, &refused, w);
 }

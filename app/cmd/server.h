@@ -53,7 +53,7 @@ struct call {
 	bool admitted;  /* its command is known, its arity right, and its session may use it */
 	bool queues;    /* it is put into the session's transaction, not run */
 	uint8_t script_flags; /* of EVAL and its kin: enum script_flag */
-	bool meets_script;    /* server_reply_busy() */
+	bool refused_as_busy; /* server_reply_busy() */
 	bool grouped;         /* one of several that run one after the other: call_end_group() */
 	bool half;            /* its transaction goes on behind it: call_end_transaction() */
 	const struct command *command;         /* NULL: unknown */

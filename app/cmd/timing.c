@@ -9,7 +9,7 @@ void
 timing_config_changed(struct server *server)
 {
 	int64_t limit_us = server->config.slowlog_log_slower_than;
-	server->timing.singly = limit_us >= 0 && limit_us < TIMING_TOGETHER_US;
+	server->timing.times_each_call = limit_us >= 0 && limit_us < TIMING_TOGETHER_US;
 }
 
 void
@@ -48,7 +48,7 @@ end_together(struct server *server)
 static bool
 is_brief(const struct timing *t, const struct call *call)
 {
-	return call->grouped && (call->command->traits & TRAIT_BRIEF) != 0 && !t->singly &&
+	return call->grouped && (call->command->traits & TRAIT_BRIEF) != 0 && !t->times_each_call &&
 	       call->argc <= TIMING_BRIEF_WORDS &&
 	       call->argv[call->argc - 1].len <= TIMING_BRIEF_BYTES;
 }

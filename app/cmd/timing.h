@@ -25,7 +25,7 @@ struct timing {
 	uint64_t read;           /* the clock at the end of the last call that was timed alone */
 	const struct call *last; /* the last of the calls that are being timed together */
 	uint32_t count;          /* how many those are */
-	bool singly;             /* T3: slowlog-log-slower-than is small */
+	bool times_each_call;    /* T3: slowlog-log-slower-than is small */
 };
 
 void timing_config_changed(struct server *server);

@@ -69,7 +69,7 @@ transaction_choose_route(const struct server *server, struct call *call)
 		members |= UINT32_C(1) << server->member;
 	route_to(server, call, members);
 	bool leaves = resets && s->listener != NULL; /* pubsub.h N1 */
-	if (((runs && t->meets_all) || leaves) && server->group->count > 1)
+	if (((runs && t->needs_barrier) || leaves) && server->group->count > 1)
 		call->route = ROUTE_BARRIER;
 }
 
@@ -226,7 +226,7 @@ add_call(struct server *server, struct transaction *t, struct queued_call *q)
 	if (call->route == ROUTE_MEMBER || call->route == ROUTE_BLOCKING)
 		t->members |= UINT32_C(1) << call->member;
 	else if (call->route == ROUTE_BARRIER || call->route == ROUTE_REWRITE)
-		t->meets_all = true;
+		t->needs_barrier = true;
 	else
 		t->members |= UINT32_C(1) << server->member;
 	t->for_control = is_for_control(server, call);

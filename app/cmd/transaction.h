@@ -30,7 +30,7 @@ struct transaction {
 	uint64_t count, bytes;
 	/* A bit for each member whose keys are used; for home, if the session is used. */
 	uint32_t members;
-	bool meets_all;     /* some command needs the barrier */
+	bool needs_barrier; /* some command needs the barrier */
 	bool for_control;   /* all of them are the control lcore's (T5) */
 	uint32_t flags;     /* enum command_flag: of any of them */
 	uint32_t in_common; /* of all of them */

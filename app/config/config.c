@@ -216,7 +216,7 @@ config_check_start(const struct config *config, struct config_place *place,
 	*place = (struct config_place){0, 0};
 	for (size_t i = 0; i < config_table_count; i++) {
 		const struct directive *row = &config_table[i];
-		if (row->harmless == NULL || (row->flags & FORGIVING))
+		if (row->harmless == NULL || (row->flags & WARN_ONLY))
 			continue;
 		config_show(config, row, value);
 		if (config_is_harmless(row, value))
@@ -270,7 +270,7 @@ config_warning(const struct config *config, size_t index, struct config_place *p
 		const struct directive *row = &config_table[index];
 		const struct config_entry *entry = &config->entries[index];
 		*place = entry->place;
-		if (!(row->flags & FORGIVING) || config_is_harmless(row, entry->text))
+		if (!(row->flags & WARN_ONLY) || config_is_harmless(row, entry->text))
 			continue;
 		snprintf(text, CONFIG_WARNING_MAX, "%s %s has no effect: %s", row->name,
 			 entry->text, row->note);

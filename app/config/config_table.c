@@ -163,7 +163,7 @@ const struct directive config_table[] = {
 		  WORD("user, local0, local1, local2, local3, local4, local5, local6, local7",
 		       "local0"),
 		  READ(syslog_facility)),
-	DIRECTIVE("crash-log-enabled", FLAGS(FORGIVING), YES_NO("no"),
+	DIRECTIVE("crash-log-enabled", FLAGS(WARN_ONLY), YES_NO("no"),
 		  ONLY("no", "no report is written at a crash: collect core dumps")),
 	DIRECTIVE("crash-memcheck-enabled", YES_NO("yes"), ANY("no report is written at a crash")),
 	DIRECTIVE("always-show-logo", FLAGS(FIXED), YES_NO("no"), ANY("there is no logo")),
@@ -226,7 +226,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("aof-rewrite-incremental-fsync", YES_NO("yes"), ANY(NO_AOF)),
 	DIRECTIVE("aof-disable-auto-gc", YES_NO("no"), ANY(NO_AOF)),
 	/* keys and memory */
-	DIRECTIVE("databases", FLAGS(FIXED | FORGIVING), NUMBER(1, INT_MAX, "1"),
+	DIRECTIVE("databases", FLAGS(FIXED | WARN_ONLY), NUMBER(1, INT_MAX, "1"),
 		  ONLY("1", "there is one database, 0: SELECT of another is refused")),
 	DIRECTIVE("maxmemory", MEMORY(0, "0"), READ(maxmemory)),
 	DIRECTIVE("maxmemory-policy", SPECIAL(KIND_EVICTION, "noeviction"), READ(maxmemory_policy)),

@@ -40,7 +40,7 @@ enum config_flag {
 	WORDS = 4,     /* the value may be several words of a line */
 	/* Stock files repeat Redis's default, which we cannot honour, so it is a warning at start
 	 * and not an error. */
-	FORGIVING = 8,
+	WARN_ONLY = 8,
 };
 
 #define ALIASES_MAX 2

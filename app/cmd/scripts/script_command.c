@@ -127,7 +127,7 @@ refusal_of_slot(struct scripting *s, const struct call *call)
 
 /* Returns whether the call needs another member than that of the declared keys (X3). */
 static bool
-reaches_out(const struct scripting *s, const struct call *call)
+uses_other_members(const struct scripting *s, const struct call *call)
 {
 	return call->route == ROUTE_BARRIER ||
 	       (call->route != ROUTE_HERE && call->member != s->run.home);
@@ -141,7 +141,7 @@ reach(struct scripting *s, const struct call *call)
 	struct server *server = s->server;
 	if (server->group->count == 1 || call->route == ROUTE_HERE)
 		return true;
-	s->run.reaches_out |= reaches_out(s, call);
+	s->run.uses_other_members |= uses_other_members(s, call);
 	if (server->acting || (call->route != ROUTE_BARRIER && call->member == server->member))
 		return true;
 	if (s->has_upgrade_lock)

@@ -241,7 +241,7 @@ static void
 note_reach(const struct script_run *run)
 {
 	_Atomic uint8_t *reach = run->start->reach;
-	if (run->reaches_out &&
+	if (run->uses_other_members &&
 	    atomic_load_explicit(reach, memory_order_relaxed) == SCRIPT_REACH_UNKNOWN)
 		atomic_store_explicit(reach, SCRIPT_REACH_ALL, memory_order_relaxed);
 }

@@ -44,7 +44,7 @@ struct script_run {              /* the one that runs */
 	unsigned targets;  /* enum script_target */
 	uint64_t began, breathe_at_us; /* ticks; since then: when others are looked after */
 	uint64_t renew_at;             /* ticks: script_renew_time() */
-	bool reaches_out;              /* it has used keys of others */
+	bool uses_other_members;       /* it has used keys of others */
 	int32_t home;                  /* the member of its declared keys; -1: it has none */
 	int32_t slot; /* all its keys are to be of it; -1: of any, or none was used yet */
 };

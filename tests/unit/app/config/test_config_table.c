@@ -85,7 +85,7 @@ static const char *
 verdict_of(const struct directive *row)
 {
 	if (row->harmless != NULL)
-		return row->flags & FORGIVING ? "refused later" : "refused";
+		return row->flags & WARN_ONLY ? "refused later" : "refused";
 	return row->field != NULL ? "works" : "harmless";
 }
 
