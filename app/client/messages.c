@@ -50,14 +50,14 @@ messages_add(struct messages *m, unsigned to, const struct message *message)
 				  (uint32_t)message->text.len};
 	size_t size = sizeof(head) + message->channel.len + message->text.len;
 	struct remote_part *part = NULL;
-	if (m->to[to].held == 0 || m->to[to].held + size <= MESSAGES_HELD_MAX)
+	if (m->to[to].queued == 0 || m->to[to].queued + size <= MESSAGES_QUEUED_MAX)
 		part = part_for(m, &m->to[to].parts, size);
 	if (part == NULL) {
 		atomic_fetch_add_explicit(&m->dropped, 1, memory_order_relaxed);
 		return;
 	}
 	m->waiting |= UINT32_C(1) << to;
-	m->to[to].held += size;
+	m->to[to].queued += size;
 	put(part, &head, sizeof(head));
 	put(part, message->channel.at, message->channel.len);
 	put(part, message->text.at, message->text.len);
@@ -72,7 +72,7 @@ messages_post(struct messages *m, struct mailboxes *mailboxes)
 		    !mail_send(mailboxes, m->self, to, MAIL_MESSAGES, (uintptr_t)first, 0))
 			continue;
 		m->to[to].parts = (struct remote_parts){NULL, NULL};
-		m->to[to].held = 0;
+		m->to[to].queued = 0;
 		m->waiting &= ~(UINT32_C(1) << to);
 	}
 	return m->waiting != 0;

@@ -7,7 +7,7 @@
  *     (MAIL_PART_DONE)
  *
  * L1  Messages to one lcore arrive in the order they were added.
- * L2  If more than MESSAGES_HELD_MAX bytes wait for an lcore that does not read its mail, further
+ * L2  If more than MESSAGES_QUEUED_MAX bytes wait for an lcore that does not read its mail, further
  *     messages are dropped and counted; a single message may be longer.
  * One per lcore, control included.
  */
@@ -19,7 +19,7 @@
 #include "app/client/remote_call.h"
 #include "app/ipc/mail.h"
 
-#define MESSAGES_HELD_MAX ((size_t)64 << 20)
+#define MESSAGES_QUEUED_MAX ((size_t)64 << 20)
 
 struct messages {
 	struct allocator *allocator;
@@ -28,7 +28,7 @@ struct messages {
 	_Atomic uint64_t dropped; /* read by control */
 	struct {
 		struct remote_parts parts;
-		size_t held;
+		size_t queued;
 	} to[MAIL_LCORES_MAX];
 };
 

@@ -23,16 +23,16 @@ _Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four byt
 _Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
 _Static_assert((MAIL_NEWS_SIZE & (MAIL_NEWS_SIZE - 1)) == 0, "rte_ring wants a power of two");
 
-struct pile { /* taken out of one ring, not handed out yet */
+struct lookahead { /* taken out of one ring, not handed out yet */
 	unsigned next, count;
 	struct mail mails[MAIL_AHEAD];
 };
 
 /* of one receiver; no other lcore touches it */
 struct inbox {
-	_Alignas(RTE_CACHE_LINE_SIZE) unsigned held; /* mails in all piles */
-	struct rte_ring *rings[MAIL_LCORES_MAX];     /* [from] */
-	struct pile piles[MAIL_LCORES_MAX];
+	_Alignas(RTE_CACHE_LINE_SIZE) unsigned queued; /* mails in all lookaheads */
+	struct rte_ring *rings[MAIL_LCORES_MAX];       /* [from] */
+	struct lookahead lookaheads[MAIL_LCORES_MAX];
 };
 
 struct mailboxes {
@@ -114,24 +114,24 @@ mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 static void
 refill(struct inbox *in, unsigned from)
 {
-	struct pile *pile = &in->piles[from];
-	pile->next = 0;
-	pile->count = rte_ring_sc_dequeue_burst_elem(in->rings[from], pile->mails,
-						     sizeof(struct mail), MAIL_AHEAD, NULL);
-	in->held += pile->count;
+	struct lookahead *ahead = &in->lookaheads[from];
+	ahead->next = 0;
+	ahead->count = rte_ring_sc_dequeue_burst_elem(in->rings[from], ahead->mails,
+						      sizeof(struct mail), MAIL_AHEAD, NULL);
+	in->queued += ahead->count;
 }
 
-/* Returns the pile whose next mail is the oldest, if that was not sent after now; else NULL. */
-static struct pile *
+/* Returns the lookahead whose next mail is the oldest, or NULL if none was sent by now. */
+static struct lookahead *
 oldest(struct inbox *in, unsigned lcores, uint64_t now)
 {
-	struct pile *found = NULL;
+	struct lookahead *found = NULL;
 	for (unsigned from = 0; from < lcores; from++) {
-		struct pile *pile = &in->piles[from];
-		if (pile->next == pile->count || pile->mails[pile->next].sent > now)
+		struct lookahead *ahead = &in->lookaheads[from];
+		if (ahead->next == ahead->count || ahead->mails[ahead->next].sent > now)
 			continue;
-		now = pile->mails[pile->next].sent;
-		found = pile;
+		now = ahead->mails[ahead->next].sent;
+		found = ahead;
 	}
 	return found;
 }
@@ -140,16 +140,17 @@ static unsigned
 take(struct inbox *in, unsigned lcores, struct mail *out, unsigned max)
 {
 	uint64_t now = rte_rdtsc(); /* before the rings are looked at */
-	struct pile *pile;
+	struct lookahead *ahead;
 	unsigned count = 0;
 	for (unsigned from = 0; from < lcores; from++)
-		if (in->rings[from] != NULL && in->piles[from].next == in->piles[from].count)
+		if (in->rings[from] != NULL &&
+		    in->lookaheads[from].next == in->lookaheads[from].count)
 			refill(in, from);
-	while (count < max && (pile = oldest(in, lcores, now)) != NULL) {
-		out[count++] = pile->mails[pile->next++];
-		in->held--;
-		if (pile->next == pile->count)
-			refill(in, (unsigned)(pile - in->piles));
+	while (count < max && (ahead = oldest(in, lcores, now)) != NULL) {
+		out[count++] = ahead->mails[ahead->next++];
+		in->queued--;
+		if (ahead->next == ahead->count)
+			refill(in, (unsigned)(ahead - in->lookaheads));
 	}
 	return count;
 }
@@ -157,7 +158,7 @@ take(struct inbox *in, unsigned lcores, struct mail *out, unsigned max)
 static bool
 has_mail(const struct inbox *in, unsigned lcores)
 {
-	if (in->held > 0)
+	if (in->queued > 0)
 		return true;
 	for (unsigned from = 0; from < lcores; from++)
 		if (in->rings[from] != NULL && !rte_ring_empty(in->rings[from]))

@@ -114,7 +114,7 @@ END_TEST
 START_TEST(one_message_alone_may_be_longer_than_what_may_wait)
 {
 	static struct messages m;
-	size_t len = MESSAGES_HELD_MAX + 100;
+	size_t len = MESSAGES_QUEUED_MAX + 100;
 	uint8_t *text = calloc(1, len);
 	const struct message message = {
 		0, {text, 1  },
