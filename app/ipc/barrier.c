@@ -29,20 +29,20 @@ wait_for(struct barrier *barrier, unsigned self, _Atomic unsigned *word, unsigne
 		relax(looks);
 		return looks + 1;
 	}
-	atomic_exchange(&barrier->at[self].naps, 1);
+	atomic_exchange(&barrier->at[self].asleep, 1);
 	bool changed = relax_sleep(word, seen, BARRIER_SLEEP_US);
-	atomic_store_explicit(&barrier->at[self].naps, 0, memory_order_relaxed);
+	atomic_store_explicit(&barrier->at[self].asleep, 0, memory_order_relaxed);
 	return changed ? looks + 1 : BARRIER_SPINS + 1;
 }
 
 /*
- * Wakes an lcore after the word that it waits on has changed. naps is read by adding 0, because a
+ * Wakes an lcore after the word that it waits on has changed. asleep is read by adding 0, because a
  * plain load could be ordered before that change, and then neither side would see the other.
  */
 static void
 wake(struct barrier *barrier, unsigned lcore, _Atomic unsigned *word)
 {
-	if (barrier->shares_cores && atomic_fetch_add(&barrier->at[lcore].naps, 0) != 0)
+	if (barrier->shares_cores && atomic_fetch_add(&barrier->at[lcore].asleep, 0) != 0)
 		relax_wake(word);
 }
 
@@ -52,13 +52,13 @@ barrier_init(struct barrier *barrier, unsigned count, bool shares_cores)
 	ASSERT(count < BARRIER_LCORES_MAX);
 	barrier->count = count;
 	barrier->shares_cores = shares_cores;
-	atomic_init(&barrier->news, 0);
+	atomic_init(&barrier->wakeups, 0);
 	atomic_init(&barrier->actor, 0);
 	atomic_init(&barrier->asked, 0);
 	for (unsigned i = 0; i < BARRIER_LCORES_MAX; i++) {
 		atomic_init(&barrier->at[i].state, FREE);
 		atomic_init(&barrier->at[i].since, 0);
-		atomic_init(&barrier->at[i].naps, 0);
+		atomic_init(&barrier->at[i].asleep, 0);
 		barrier->at[i].takes = false;
 	}
 }
@@ -131,10 +131,10 @@ barrier_enter(struct barrier *barrier, unsigned self)
 	if (!barrier_ask(barrier, self))
 		return false;
 	for (unsigned spins = 0; spins < BARRIER_SPINS;) {
-		unsigned news = atomic_load_explicit(&barrier->news, memory_order_acquire);
+		unsigned wakeups = atomic_load_explicit(&barrier->wakeups, memory_order_acquire);
 		if (absent(barrier, self) == 0 && hold_all(barrier, self))
 			return true;
-		spins = wait_for(barrier, self, &barrier->news, news, spins);
+		spins = wait_for(barrier, self, &barrier->wakeups, wakeups, spins);
 		if (atomic_load_explicit(&barrier->actor, memory_order_relaxed) != self)
 			return false; /* A4: its place was taken by one that waits for it now */
 	}
@@ -181,8 +181,8 @@ barrier_take(struct barrier *barrier, unsigned self)
 	unsigned before = atomic_exchange_explicit(&barrier->actor, self, memory_order_seq_cst);
 	if (before == self)
 		return;
-	atomic_fetch_add(&barrier->news, 1);
-	wake(barrier, before, &barrier->news);
+	atomic_fetch_add(&barrier->wakeups, 1);
+	wake(barrier, before, &barrier->wakeups);
 }
 
 void
@@ -234,10 +234,10 @@ show_up(struct barrier *barrier, unsigned self)
 	atomic_store_explicit(&barrier->at[self].state, WAITING, memory_order_release);
 	if (!barrier->shares_cores)
 		return;
-	atomic_fetch_add(&barrier->news, 1);
+	atomic_fetch_add(&barrier->wakeups, 1);
 	unsigned actor = atomic_load_explicit(&barrier->actor, memory_order_acquire);
 	if (absent(barrier, actor) == 0)
-		wake(barrier, actor, &barrier->news);
+		wake(barrier, actor, &barrier->wakeups);
 }
 
 void

@@ -39,15 +39,15 @@ struct barrier {
 	unsigned count;
 	bool shares_cores;                   /* there are more lcores than cores for them */
 	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
-	_Atomic unsigned news;               /* changes when an actor that sleeps has to look */
+	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
 	_Atomic uint64_t asked;              /* requests so far */
 	void (*work)(void *owner, unsigned lcore); /* A5; written by the actor */
 	void *owner;
 	struct {
 		_Alignas(64) _Atomic unsigned state;
-		_Atomic unsigned naps;  /* 1: it sleeps while it waits, and must be woken */
-		_Atomic uint64_t since; /* the number of its request; 0: it has none */
-		bool takes;             /* A4: from barrier_take() to barrier_leave() */
+		_Atomic unsigned asleep; /* 1: it sleeps while it waits, and must be woken */
+		_Atomic uint64_t since;  /* the number of its request; 0: it has none */
+		bool takes;              /* A4: from barrier_take() to barrier_leave() */
 	} at[BARRIER_LCORES_MAX];
 };
 
