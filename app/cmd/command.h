@@ -1,5 +1,6 @@
-/* app/cmd/command.h - what handlers include: the command table, the parts of the server, and what
- * handlers share.
+/* app/cmd/command.h - the header that command handlers include. It has struct server, and brings
+ * in the command table and the helpers that handlers share. Unless a comment says otherwise, only
+ * a server's own lcore uses it, or the actor of a barrier.
  */
 #pragma once
 #include <stdbool.h>
@@ -28,42 +29,42 @@
 /* Looks a command up by name, ignoring case. Returns NULL if it is unknown. */
 const struct command *command_lookup(const struct server *server, struct span name);
 
-/* An entry of a server's index of the table. */
+/* This is an entry of the hash table in which command_lookup() finds names. */
 struct command_name {
-	uint64_t head; /* its first eight bytes, as a number */
+	uint64_t head; /* the name's first eight bytes, as a number */
 	uint16_t row;
 	uint8_t len; /* 0: the entry is free */
 };
 
-/* Parts of a server that handlers use. */
+/* This is the state of one member (server.h). */
 struct server {
 	struct config config;
-	struct allocator *allocator, *data; /* of buffers, of keys and values */
+	struct allocator *allocator, *data; /* for buffers; for keys and values */
 	struct keyspace *keys;
 	struct server_group *group, alone; /* alone: the group of a server that was given none */
 	struct session_list sessions;
 	uint64_t session_count, next_session_id;
-	uint64_t replica_sessions; /* of them: SESSION_REPLICA */
-	unsigned member;           /* of the group */
+	uint64_t replica_sessions; /* how many sessions have SESSION_REPLICA */
+	unsigned member;           /* our index in group->members */
 	struct access access;
-	struct collection_rules rules; /* of its keys' collections */
-	uint64_t credit;               /* of the group's budget */
-	uint64_t aside;                /* bytes that a snapshot holds (memory.h V6) */
-	uint32_t evicted_in_turn;      /* evicted in this turn */
-	uint64_t ended_hashes; /* keys that went with their last field: no command's change */
-	bool over;             /* memory_tick() has work */
-	bool digging;          /* large collections that were deleted are being released */
-	bool stands_still;     /* writes are paused: nothing expires, and nothing is evicted */
+	struct collection_rules rules; /* when collections change their encoding */
+	uint64_t credit;               /* the bytes taken from the group's budget */
+	uint64_t aside;                /* bytes kept for a snapshot (memory.h V6) */
+	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
+	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
+	bool over;         /* memory is above maxmemory, and memory_tick() has to evict */
+	bool digging;      /* deleted data is still being freed in steps */
+	bool stands_still; /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
 	struct feed feed;
 	struct keyspace_watch watch;
-	struct watch_table watched; /* of our keys */
-	struct watch *left_watches; /* of sessions that have ended, of other members' keys */
+	struct watch_table watched; /* our keys that are watched or waited for */
+	struct watch *left_watches; /* closed sessions' watches on other members' keys */
 	struct blocked_clients blocked_clients;     /* clients that wait for our keys */
 	struct listener_list heard, left_listeners; /* pubsub.h */
 	struct notices notices;
 	bool monitored;     /* there are MONITOR clients: monitor.h */
-	bool channels_left; /* slots whose channels our sessions listen to are not ours any more */
+	bool channels_left; /* we have lost a slot whose shard channels have subscribers here */
 	struct collection *own_times;   /* own_times.h; NULL: none */
 	struct key_lock_list key_locks; /* keys that a MIGRATE is moving: writers wait */
 	bool released;                  /* a key lock was released since the last check */
@@ -71,41 +72,42 @@ struct server {
 	struct timing timing;
 	struct prng prng;
 	uint64_t unix_ms, now_us, started_us, active_expire_at_us;
-	/* unix_ms; also while that is 0, so that no key expires: commands of our primary. */
+	/* This equals unix_ms, but stays valid while our primary's commands run. For those unix_ms
+	 * is 0, so that no key expires. */
 	uint64_t wall_ms;
-	uint32_t wants;
-	uint64_t wait_offset;      /* of the WAIT that is answered now */
-	struct gathered *gathered; /* for the handler that runs now: gather.h; else NULL */
+	uint32_t wants;            /* enum server_want */
+	uint64_t wait_offset;      /* the stream offset of the WAIT that is being answered */
+	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
 	bool active_expire;
 	bool acting; /* inside a barrier it runs a call for all members: server_set_acting() */
-	bool holds_others; /* server_hold_others(), until the call has run */
+	bool holds_others; /* the running call has used server_hold_others() */
 	bool in_script;    /* a script runs, and its changes must not be seen yet */
 	const char *version;
 	char run_id[41];
 	struct command_stats *stats; /* call_rows() of them */
 	struct error_stats errors[ERROR_CODES_MAX];
 	struct rate_sample samples[2]; /* older, newer */
-	struct buffer_sizes largest;   /* since the newer one */
-	uint64_t startup_bytes;        /* that it used before any client came */
-	uint64_t over_since_us;        /* more than maxmemory is used; 0: it is not */
+	struct buffer_sizes largest;   /* the peaks since the newer sample */
+	uint64_t startup_bytes;        /* the memory in use before any client came */
+	uint64_t over_since_us;        /* when maxmemory was exceeded; 0: it is not */
 	double stale_share;            /* share of the sampled keys that had expired */
 	struct slowlog slowlog;
 	struct acl_log acl_log;
 	struct latency latency;
 	struct latency_histogram *histograms; /* call_rows() of them */
 	uint64_t pause_until_us;
-	enum pause_level pause; /* CLIENT PAUSE, until then */
+	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
 	uint64_t blocked;       /* clients that wait: WAIT, MIGRATE, blocked clients */
 	struct command_name *index;
 	struct scripting *scripting; /* app/cmd/scripts */
-	_Atomic uint64_t key_count;  /* that others see: server_show_key_count() */
+	_Atomic uint64_t key_count;  /* any lcore reads it: server_show_key_count() */
 	bool acted;                  /* inside this barrier it has run a call for all members */
-	_Atomic uint32_t script; /* that runs here: enum script_state (scripts/busy.h); 0: none */
+	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
 	struct refusal_counters refusals;
 };
 
-/* As call_identify_alone(), for a command of a running script: its key is mostly the script's
- * first one. */
+/* Works as call_identify_alone(), for a command of a running script. If its key is the script's
+ * first key, the slot and hash are not computed again. */
 void call_identify_inside(struct server *server, struct call *call, const struct call *script);
 
 /* Returns the keyspace of a key: ours, or inside a barrier any member's (server.h S3). */
@@ -117,7 +119,7 @@ keys_of(struct server *server, const struct key *key)
 				 : group->members[group_member_of(group, key->slot)]->keys;
 }
 
-/* Prefetch up to KEY_GROUP_MAX keys, or the first key of so many calls, each from keys_of(). */
+/* These prefetch up to KEY_GROUP_MAX keys, or the first keys of so many calls, of any member. */
 void server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count);
 void call_prefetch_anywhere(struct server *server, const struct call *calls, size_t count);
 
@@ -153,8 +155,8 @@ call_row(const struct call *call)
 	return (unsigned)(call->command - command_table);
 }
 
-/* After the last call of a transaction: serves clients that wait for its keys. acts: the keys may
- * be any member's, inside a barrier. */
+/* Serves the clients that wait for a transaction's keys. Call it after the last call. If acts is
+ * true, the caller is inside a barrier, and the keys may be any member's. */
 void call_end_transaction(struct server *server, bool acts);
 /* Marks the start or end of calls that may use any member's keys, inside a barrier. */
 void server_set_acting(struct server *server, bool acts);
@@ -181,10 +183,11 @@ void server_count_error(struct server *server, const char *text);
  */
 void server_note_call(struct server *server, const struct call *call, const char *error,
 		      uint64_t ticks);
-/* A command that was admitted earlier has failed now: counted as if it had failed at
- * once. text begins with its code. */
+/* Counts the failure of a command that ran earlier, as if it had failed at once. text begins with
+ * the error's code. */
 void server_note_failure(struct server *server, const char *command, const char *text);
-uint64_t group_key_count(const struct server_group *group); /* inside a barrier */
+/* Counts the keys of all members exactly. Call it inside a barrier. */
+uint64_t group_key_count(const struct server_group *group);
 /*
  * Counts the node's keys without a barrier: our own as they are now, and other members' as they
  * were when their last replies left.

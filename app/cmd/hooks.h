@@ -18,28 +18,28 @@ struct transfer; /* app/cmd/values/transfer.h */
 
 enum save_how {
 	SAVE_NOW,      /* BGSAVE */
-	SAVE_SCHEDULE, /* BGSAVE SCHEDULE: or when whatever is under way has ended */
+	SAVE_SCHEDULE, /* BGSAVE SCHEDULE: now, or after the snapshot in progress */
 	SAVE_AWAIT,    /* SAVE: as SAVE_SCHEDULE, and the client waits (WAIT_SAVE) */
-	/* FLUSHALL: what is being saved is given up; then as SAVE_AWAIT, if there are save
-	 * points. */
+	/* FLUSHALL: a save in progress is aborted; then as SAVE_AWAIT, if there are save points. */
 	SAVE_FLUSHED,
-	SAVE_ANEW, /* FLUSHDB: a file being saved is begun anew, as SAVE_AWAIT; syncs go on */
+	SAVE_ANEW, /* FLUSHDB: a save in progress restarts, as SAVE_AWAIT; full syncs go on */
 };
 
-struct node_memory {                /* bytes */
-	uint64_t system;            /* all that the node can use */
-	uint64_t backlog, replicas; /* of the replication stream: what is kept in any case, and for
-				     * replicas beyond that */
-	uint64_t links;             /* of the cluster bus */
+struct node_memory {       /* bytes */
+	uint64_t system;   /* all that the node can use */
+	uint64_t backlog;  /* the part of the replication stream that is always kept */
+	uint64_t replicas; /* the part that is kept for replicas beyond that */
+	uint64_t links;    /* the buffers of the cluster bus */
 };
 
 #define SERVER_GROUP_MAX 15 /* members of a group: data lcores */
 
-/* Figures that only each data lcore itself may read. All but clients are sums. */
+/* Each data lcore adds its own figures here, because no other lcore may read them. */
 struct node_figures {
 	uint64_t clients[SERVER_GROUP_MAX]; /* by member */
 	uint64_t half_open, migrate_links;
-	/* Frames that came and went under --impair: all, lost, duplicated, reordered, corrupted. */
+	/* These count frames in and out under --impair: all, lost, duplicated, reordered and
+	 * corrupted. */
 	uint64_t impaired[2][5];
 };
 
@@ -47,10 +47,11 @@ struct node_figures {
 struct server_hooks {
 	/* Adds the owner's figures to sum. It is called on that lcore or inside a barrier. */
 	void (*figures)(void *owner, struct node_figures *sum);
-	/* Adds "name:value\r\n" lines to section "dpdk", "server" ... Member 0's lcore, or inside
-	 * a barrier. */
+	/* Adds "name:value\r\n" lines to a section of INFO, such as "dpdk". It is called on member
+	 * 0's lcore or inside a barrier. */
 	void (*info)(void *owner, const char *section, const struct node_figures *figures,
 		     struct text *text);
+	/* Reports the node's memory outside its servers. */
 	void (*memory)(void *owner, struct node_memory *out);
 	/*
 	 * Adds the traffic since the last call to the server's counters. It is called on the
@@ -63,28 +64,28 @@ struct server_hooks {
 	void (*release_others)(void *owner);
 	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
 	void (*breathe)(void *owner, bool busy);
-	/* A line of a script for the log: enum script_log_level. */
+	/* Logs a line for redis.log(). level is an enum script_log_level. */
 	void (*log)(void *owner, unsigned level, struct span text);
 	void *owner;
-	/* Append " name=value" for each figure of a session's transport to its line of
-	 * CLIENT LIST. NULL: there are none. */
+	/* Writes " name=value" for each figure of a session's connection, for CLIENT LIST. Returns
+	 * the length. */
 	size_t (*transport)(const struct session *session, char *at, size_t size);
-	/* PSYNC, REPLCONF, WAIT, ROLE. */
+	/* Runs a command of replication, such as PSYNC, REPLCONF, WAIT or ROLE. */
 	void (*replicate)(void *replication, struct call *call, struct resp_writer *w);
 	void *replication; /* struct repl_lcore */
-	/* MIGRATE of ROUTE_MIGRATE: takes the transfer over and answers later. False: it
-	 * cannot be done here; NULL: never. */
+	/* Takes over the transfer of a MIGRATE, and replies later. Returns false if it cannot do so
+	 * here; then the caller keeps the transfer. */
 	bool (*migrate)(void *migration, const struct call *call, struct transfer *transfer);
 	void *migration;
-	/* Where a session's output is written; NULL: messages reach nobody. */
+	/* Returns the writer of a session's output. Without this hook no message is delivered. */
 	struct resp_writer *(*writer)(struct session *session);
 	/*
 	 * Returns whether a session that looks idle has a command under way elsewhere, or has sent
 	 * or received bytes since the last call. A NULL hook means no.
 	 */
 	bool (*moves)(struct session *session);
-	/* A message for other members (a bit each) and nodes (PUBSUB_NODES); both texts are
-	 * copied. */
+	/* Sends a copy of a published message. targets has a bit for each member that gets it, and
+	 * PUBSUB_NODES for the other nodes. */
 	void (*publish)(void *publisher, uint32_t targets, unsigned kind, struct span channel,
 			struct span text);
 	void *publisher;
@@ -93,19 +94,20 @@ struct server_hooks {
 	 * error.
 	 */
 	const char *(*save)(void *replication, enum save_how how, bool *later);
-	/* Inside a barrier: enum shutdown_word. NULL: the client waits for it (WAIT_SHUTDOWN), or
-	 * ABORT has ended it; else the error. */
+	/* Starts or aborts a shutdown, inside a barrier; words has bits of enum shutdown_word.
+	 * Returns NULL or the error. If it has started, the client waits (WAIT_SHUTDOWN). */
 	const char *(*leave)(void *replication, unsigned words);
-	/* CONFIG REWRITE inside EXEC, as Sentinel sends it. NULL: done; else why not. */
+	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);
 	uint64_t (*saved_at_s)(const void *replication); /* LASTSAVE */
 	void (*forget_syncs)(void *replication);         /* CONFIG RESETSTAT, inside a barrier */
-	const char *(*find_folder)(char path[CONFIG_TEXT_MAX]); /* absolute now; else why not */
-	/* What durations are measured with; NULL: they are not (INFO commandstats, SLOWLOG). */
+	/* Makes the path of a directory absolute, in place. Returns NULL or the error. */
+	const char *(*find_folder)(char path[CONFIG_TEXT_MAX]);
+	/* Reads the clock for INFO commandstats and SLOWLOG. Without it no call is timed. */
 	uint64_t (*ticks)(void);
 	uint64_t ticks_per_us;
 	uint64_t (*wall_us)(void *owner); /* TIME; NULL: the time of the turn */
-	void (*sleep_us)(uint64_t us);    /* DEBUG SLEEP: holds the calling lcore */
+	void (*sleep_us)(uint64_t us);    /* DEBUG SLEEP: blocks the calling lcore */
 	uint32_t process_id;
 	bool supervised; /* by systemd */
 };

@@ -1,5 +1,5 @@
-/* app/cmd/scripts.h - what finding, refusing and running commands needs of those that run scripts
- * (app/cmd/scripts).
+/* app/cmd/scripts.h - the functions of app/cmd/scripts that command dispatch calls, to route, run
+ * and refuse commands while scripts are involved.
  */
 #pragma once
 #include "app/cmd/command_row.h"
@@ -7,18 +7,19 @@
 struct scripting;
 struct server_group;
 
-/* These are called when the server is created and destroyed. NULL: no memory. */
+/* These create and free a server's scripting state. The first returns NULL without memory. */
 struct scripting *scripting_create(struct server *server);
 void scripting_free(struct server *server);
 
-/* These are find_script() of command rows: they find the script that argv[1] names. */
+/* These are the find_script() of command rows. They find the script that argv[1] names, and return
+ * false if it is not known. */
 bool script_by_text(const struct server *server, const struct call *call, struct script_start *out);
 bool script_by_digest(const struct server *server, const struct call *call,
 		      struct script_start *out);
 bool script_by_function(const struct server *server, const struct call *call,
 			struct script_start *out);
-/* Sets call->script_flags of an admitted call that runs a script, and returns its scope.
- * SCOPE_SCRIPT: it may need other members in the middle of its run. */
+/* Sets call->script_flags of an admitted call that runs a script, and returns its scope. That is
+ * SCOPE_SCRIPT if the script may need other members in the middle of its run. */
 enum command_scope script_choose_scope(const struct server *server, struct call *call);
 /* These enclose call_execute() of ROUTE_SCRIPT, on the call's member. If script_try_lock() returns
  * false, the call has to run inside a barrier instead (scripts/scripting.h X4). */
