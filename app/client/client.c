@@ -15,10 +15,10 @@ client_of(struct resp_writer *w)
 
 /* ---- output ---- */
 
-/* In front of the bytes of a block, so that the connection needs no mbuf for them. */
+/* This header precedes a block's bytes. It has the label, so the connection needs no mbuf. */
 struct block {
 	struct conn_label label;
-	size_t size; /* of all */
+	size_t size; /* header included */
 };
 
 static void
@@ -103,7 +103,7 @@ output_allowed(struct client *client)
 	return !client->beyond_limit;
 }
 
-/* The longest output that went beyond the first mbufs, for INFO clients. */
+/* Records the longest output queue for INFO clients. Short ones are not looked at. */
 static void
 note_output(struct client *client)
 {
@@ -134,7 +134,7 @@ sink_room(struct resp_writer *w, size_t need)
 	return conn_room(client->conn, (uint32_t)need, &w->at, &w->end) || block_open(client);
 }
 
-/* A value that waits for a peer which does not read. */
+/* This labels a value that is sent by reference when the connection gets no mbuf for that. */
 struct value {
 	struct conn_label label;
 	void (*release)(void *owner, void *object);
@@ -264,7 +264,7 @@ client_collect(struct client *client, size_t want, size_t limit)
 	}
 }
 
-/* ---- life ---- */
+/* ---- opening and closing ---- */
 
 const char *
 client_end_name(enum client_end end)

@@ -1,15 +1,14 @@
-/* app/client/client.h - one RESP client on one connection: what has arrived,
- * and where its replies go.
+/* app/client/client.h - one RESP client on one connection: its input and its output.
  *
- *     in place    commands that lie whole in one received mbuf are parsed where they are
- *     input       others are collected here; the buffer exists only until the command is complete
- *     output      replies are written straight into the connection's chunks; beyond
- *                 its share (conn_has_its_share()) they go to heap
- *                 blocks, so that a client that does not read costs memory, not mbufs
+ *     in place    A command that lies whole in one received mbuf is parsed there.
+ *     input       Any other is copied to a buffer, which exists until the command is complete.
+ *     output      Replies are written straight into the connection's chunks. Beyond its share of
+ *                 mbufs (conn_has_its_share()) they go to heap blocks, so that a client that does
+ *                 not read costs memory, not mbufs.
  *
- * C1  Between two turns a client holds no received mbuf, and no buffer unless a part of a command
+ * C1  Between two turns a client keeps no received mbuf, and no buffer unless a part of a command
  *     has arrived.
- * Used by one lcore.
+ * Only the lcore that has the connection calls these functions.
  */
 #pragma once
 #include <stdbool.h>
@@ -23,10 +22,10 @@
 #include "proto/resp/writer.h"
 
 #define CLIENT_BLOCK_SIZE ((size_t)16 * 1024) /* heap blocks for replies */
-#define CLIENT_QUEUED_MAX (1u << 30) /* most that is ever queued: stream offsets have 32 bits */
+#define CLIENT_QUEUED_MAX (1u << 30)          /* limits queued output, whose offsets have 32 bits */
 #define CLIENT_INPUT_MIN  1024u
 
-/* Why it ended. All but CLIENT_OPEN are counted in INFO as client_end_NAME. */
+/* These say why a client ended. INFO counts all but CLIENT_OPEN, as client_end_NAME. */
 enum client_end {
 	CLIENT_OPEN,
 	CLIENT_END_PEER,      /* FIN, reset or timeout */
@@ -39,7 +38,7 @@ enum client_end {
 	CLIENT_END_COUNT,
 };
 
-/* Do its replies wait for the replication stream? (serve_cork.c) */
+/* These say whether a client's replies wait for the replication stream (serve_cork.c). */
 enum client_cork {
 	CORK_NONE,
 	CORK_TURN,  /* until the end of this turn, which shows whether they have to wait */
@@ -53,17 +52,17 @@ struct client {
 	struct resp_parser parser;
 	struct resp_writer writer;
 	uint8_t *input;                           /* NULL: nothing collected */
-	size_t input_from, input_len, input_size; /* start, end of the bytes left; size */
+	size_t input_from, input_len, input_size; /* input[from, len) is not consumed yet */
 	size_t taken;   /* bytes of the current source that parsed commands used */
 	uint8_t *block; /* heap block being written; NULL: writing into the connection */
-	const struct config *config; /* of its lcore's server */
-	uint32_t soft_at_s;          /* since when (s) beyond the soft limit; 0: it is not */
+	const struct config *config; /* that of its lcore's server */
+	uint32_t soft_at_s;          /* when output passed the soft limit; 0: it is below */
 	bool beyond_limit;           /* it ends because its buffers are too large */
 	bool in_group;               /* some of its commands wait for execution */
 	/* The peer has sent a FIN: the client ends when its commands are answered, or when one of
 	 * them would have to wait. */
 	bool half_closed;
-	/* Its commands that run elsewhere; nothing is parsed meanwhile. NULL: none. */
+	/* This has its commands that run elsewhere, or is NULL. Nothing is parsed meanwhile. */
 	struct remote_call *remote_call;
 	uint64_t moved;         /* what client_moves() saw last */
 	uint8_t protocol_error; /* enum resp_status; RESP_OK: none */
@@ -71,13 +70,13 @@ struct client {
 	uint8_t cork;           /* enum client_cork; not CORK_NONE: linked in that list of serve */
 	STAILQ_ENTRY(client) closing_link;
 	struct session session;
-	/* Used only while its replies may have to wait for the replication stream. */
+	/* cork_link and the next two fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
-	struct buffer_sizes *largest;       /* of its lcore's server */
+	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
 };
 
-/* The first bytes, which every command reads. */
+/* Every command reads so many bytes at the start of the struct. */
 #define CLIENT_HOT_SIZE (offsetof(struct client, session) + SESSION_HOT_SIZE)
 _Static_assert(CLIENT_HOT_SIZE <= 256, "four lines are fetched for every segment");
 
@@ -87,27 +86,30 @@ client_of_session(const struct session *session)
 	return (struct client *)((char *)(uintptr_t)session - offsetof(struct client, session));
 }
 
-/* The name for counters. */
+/* Returns the NAME of the counter client_end_NAME. */
 const char *client_end_name(enum client_end end);
-/* NULL: no memory. */
+/* Creates the client of a connection, with its session. Returns NULL without memory. */
 struct client *client_open(struct server *server, struct allocator *allocator, struct conn *conn,
 			   uint32_t local_address, uint64_t now_ms);
 /* Frees the client, but not its connection. */
 void client_free(struct server *server, struct client *client);
 
-/* The bytes to parse next: what is collected, else the first unread mbuf; len 0: nothing. */
+/* Returns the bytes to parse next: those in the input buffer, else those of the first unread mbuf.
+ * The span is empty if there are none. */
 struct span client_source(struct client *client);
 /* Drops the first taken bytes of the source, and sets taken to 0. What follows them stays where it
  * is until client_collect(), or until client_take() has dropped it too. */
 void client_take(struct client *client);
-/* Collects all that has arrived; want: bytes the command needs at least, 0: unknown.
- * False: no memory, or beyond limit. */
+/* Copies all that has arrived to the input buffer. want is the least that the command needs, or 0
+ * if that is unknown. Returns false without memory, or if the input exceeds limit; in that case it
+ * sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
-/* struct server_hooks.moves */
+/* Returns whether the client has a remote call, or its buffers have changed since the last call.
+ * This is server_hooks.moves. */
 bool client_moves(struct session *session);
-/* struct server_hooks.writer */
+/* Returns the writer of the client's replies. This is server_hooks.writer. */
 struct resp_writer *client_writer(struct session *session);
-/* Called when its peer has acknowledged output. */
+/* Updates the accounting of output. Call it when the peer has acknowledged some. */
 void client_drained(struct client *client);
-/* Hands the replies written so far to the connection. False: the writer has failed. */
+/* Hands the replies written so far to the connection. Returns false if the writer has failed. */
 bool client_flush(struct client *client);

@@ -1,5 +1,5 @@
-/* app/client/messages.c - a message in a part is its head, the channel and the
- * text; parts hold as many as fit. */
+/* app/client/messages.c - packs messages into parts, as many as fit. Each is a struct head followed
+ * by the channel and the text. */
 #include "app/client/messages.h"
 
 #include <string.h>
@@ -22,7 +22,7 @@ room_of(const struct remote_part *part)
 	return part->size - sizeof(*part) - part->bytes.len;
 }
 
-/* Returns the last part if size bytes fit into it, else a new one. NULL: no memory. */
+/* Returns the last part if size bytes fit into it, else a new one, or NULL without memory. */
 static struct remote_part *
 part_for(struct messages *m, struct remote_parts *parts, size_t size)
 {

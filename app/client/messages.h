@@ -1,15 +1,14 @@
-/* app/client/messages.h - what clients publish, on its way to other lcores: collected in a turn,
- * then one mail to each lcore that has subscribers.
+/* app/client/messages.h - published messages on their way to other lcores. They are collected
+ * during a turn, and then each lcore that has subscribers gets one mail.
  *
  *     messages_add(to 2) messages_add(to 3) messages_add(to 2) --messages_post()-->
  *         MAIL_MESSAGES: a list of parts (remote_call.h)
- *     receiver: messages_read() each, then each part goes back to the lcore that made it
- *     (MAIL_PART_DONE)
+ *     The receiver calls messages_read() on each part, and returns it with MAIL_PART_DONE.
  *
  * L1  Messages to one lcore arrive in the order they were added.
  * L2  If more than MESSAGES_QUEUED_MAX bytes wait for an lcore that does not read its mail, further
  *     messages are dropped and counted; a single message may be longer.
- * One per lcore, control included.
+ * Each lcore has one struct messages, the control lcore too.
  */
 #pragma once
 #include <stdatomic.h>
@@ -32,15 +31,17 @@ struct messages {
 	} to[MAIL_LCORES_MAX];
 };
 
-/* Valid as long as its part. */
+/* After messages_read() the spans point into the part, and are valid until that is returned. */
 struct message {
 	unsigned kind; /* enum channel_kind */
 	struct span channel, text;
 };
 
 void messages_init(struct messages *m, struct allocator *allocator, unsigned self);
+/* Queues a copy of the message for lcore to. It is dropped and counted without memory, or by L2. */
 void messages_add(struct messages *m, unsigned to, const struct message *message);
-/* Sends the messages, at the end of a turn. True: some wait for room in a ring. */
+/* Mails the queued messages. Call it at the end of a turn. Returns true if some are left because a
+ * ring is full. */
 bool messages_post(struct messages *m, struct mailboxes *mailboxes);
-/* The next message of a part; *at begins as 0. False: that was all. */
+/* Reads the next message of a part; set *at to 0 first. Returns false at the end. */
 bool messages_read(const struct remote_part *part, size_t *at, struct message *out);

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* False: there are maxclients already. */
+/* Counts a new client. Returns false if the limit, most, is reached. Any lcore may call it. */
 static inline bool
 places_take(_Atomic uint32_t *taken, uint32_t most)
 {
@@ -17,6 +17,7 @@ places_take(_Atomic uint32_t *taken, uint32_t most)
 	return false;
 }
 
+/* Takes a client that has ended off the count. */
 static inline void
 places_give(_Atomic uint32_t *taken)
 {

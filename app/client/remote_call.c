@@ -74,8 +74,8 @@ remote_call_add(struct remote_call *p, const struct call *call)
 	return true;
 }
 
-/* Lines are fetched for writing, which one of the two lcores does to each: a shared copy would cost
- * a second exchange between the cores. */
+/* The lines are prefetched for writing, because one of the two lcores writes to each. A shared copy
+ * would cost a second exchange between the cores. */
 static void
 prefetch(const void *from, const void *end)
 {

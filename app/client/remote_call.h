@@ -7,15 +7,14 @@
  *
  *     With ROUTE_BARRIER the home lcore runs the calls itself, while all stand still.
  *
- * Q1  Arguments stay where they arrived, at home: the client is parked until the remote call is
+ * Q1  The arguments stay at home, where they arrived. The client is parked until the remote call is
  *     back, so nothing moves them.
- * Q2  The session travels as a copy; serve_deliver() takes over what commands may have changed in
- *     it.
- * Q3  A client that has disconnected, or sent a FIN, does not wait: home sets left, and the lcore
+ * Q2  The session travels as a copy, and serve_deliver() copies back what commands have changed.
+ * Q3  A client that has disconnected or sent a FIN does not wait. Home sets left, and the lcore
  *     that has the remote call returns it without a reply if it would have to wait for a key or for
- *     the end of a pause. CLIENT KILL sets it in its barrier: when that command has
- *     answered, nothing is done for that client any more.
- * Q4  Memory is freed by the lcore whose allocator it came from: the remote call by home, parts of
+ *     the end of a pause. CLIENT KILL sets left inside its barrier, so after its reply nothing is
+ *     done for the killed client.
+ * Q4  Memory is freed by the lcore that allocated it: the remote call by home, and the parts of
  *     replies by the lcore that served it.
  * Replies up to REMOTE_CALL_INLINE bytes lie in the remote call itself and cost no second mail.
  */
@@ -46,11 +45,11 @@ struct remote_part { /* a piece of the replies */
 	void (*release)(void *owner, void *object); /* NULL: bytes follow the part */
 	void *owner, *object;
 	size_t size; /* of the part's memory */
-	/* Only in a snapshot (snapshot.c): its number on that lcore, and whether the last record
-	 * goes on in the lcore's next part. */
+	/* Only snapshots use the rest (snapshot.c). These have the snapshot's number on that lcore,
+	 * and say whether the last record continues in the lcore's next part. */
 	uint32_t snapshot;
 	bool goes_on;
-	bool functions;   /* it holds libraries, and no keys */
+	bool functions;   /* it contains function libraries, and no keys */
 	uint32_t sharers; /* how many replicas besides one still need its bytes */
 };
 
@@ -58,15 +57,15 @@ struct remote_parts { /* in order */
 	struct remote_part *first, *last;
 };
 
-/* What every journey needs lies together, since each cache line changes cores twice. */
+/* The fields that every round trip uses come first, since each cache line changes cores twice. */
 struct remote_call {
 	STAILQ_ENTRY(remote_call) link; /* in the list where it waits */
 	struct client *client;          /* home only */
-	unsigned home, to;
-	unsigned lcore; /* the lcore that runs the calls */
+	unsigned home, to;              /* the client's lcore, and the one that it is mailed to */
+	unsigned lcore;                 /* the lcore that runs the calls */
 	uint32_t count, args_used, args_size, inline_len;
-	/* Statistics of calls that control runs are kept at home. failed: a bit for each that got
-	 * an error; sent_ticks: when they left. */
+	/* Home keeps the statistics of calls that the control lcore runs. failed has a bit for each
+	 * call that got an error, and sent_ticks says when they were mailed. */
 	uint32_t failed;
 	uint64_t sent_ticks;
 	bool leaves;           /* it is in serve->leaving */
@@ -80,13 +79,13 @@ struct remote_call {
 	struct resp_writer writer;
 	struct session session;
 
-	/* WAIT: answered when so many replicas have acknowledged wait_offset, or at
+	/* A WAIT is answered when wait_count replicas have acknowledged wait_offset, or at
 	 * wait_until_us. */
 	uint64_t wait_offset, wait_until_us;
 	int64_t wait_count;
-	/* Its client has left, and it may wait for a key. */
+	/* This links it in serve->leaving if its client has left while it may be blocked. */
 	TAILQ_ENTRY(remote_call) leaving;
-	/* ROUTE_GATHER: what members have told so far; body: what they have written. */
+	/* With ROUTE_GATHER these have the members' sums so far, and the output of their shares. */
 	struct gathered gathered;
 	struct remote_parts body;
 	struct blocked_client blocked_client; /* of a call that may block */
@@ -97,34 +96,36 @@ struct remote_call {
 
 STAILQ_HEAD(remote_call_list, remote_call);
 
-/* Where an lcore's remote calls come from. It keeps used ones for the next burst, because the
- * allocator caches only twenty blocks of this size, and takes a lock for the others. */
+/* An lcore keeps used remote calls here for the next burst, because the allocator caches only
+ * twenty blocks of this size and takes a lock for the others. */
 struct remote_call_pool {
 	struct allocator *allocator;
 	uint32_t spare_count;
 	struct remote_call *spares[REMOTE_CALL_SPARES_MAX];
 };
 
-/* Called at home. args: room for at least so many arguments. NULL: no memory. */
+/* Returns an empty remote call with room for at least args arguments, or NULL without memory. Only
+ * the home lcore creates and frees it. */
 struct remote_call *remote_call_create(struct remote_call_pool *pool, uint32_t args);
 void remote_call_free(struct remote_call_pool *pool, struct remote_call *remote_call);
-/* Gives the spare ones back to the allocator. */
+/* Frees the pool's spare remote calls. */
 void remote_call_pool_trim(struct remote_call_pool *pool);
-/* False: full. The call's arguments are copied as spans. */
+/* Adds a copy of the call, whose arguments still point to the same bytes (Q1). Returns false if
+ * there is no room. */
 bool remote_call_add(struct remote_call *remote_call, const struct call *call);
-/* Asks for the cache lines that one call with a short reply uses. Reads nothing. */
+/* Prefetches the cache lines that one call with a short reply uses, without reading any. */
 void remote_call_prefetch(const struct remote_call *remote_call);
-/* Asks for those of its further calls, and of the replies that it has. */
+/* Prefetches the other calls and the inline replies. It reads their counts. */
 void remote_call_prefetch_rest(const struct remote_call *remote_call);
-/* Called by the serving lcore before it runs the calls: replies go into the remote call, and into
- * parts from allocator. */
+/* The serving lcore calls these before and after it writes replies to remote_call->writer. They go
+ * into the remote call, and then into parts from allocator. */
 void remote_call_open(struct remote_call *remote_call, unsigned lcore, struct allocator *allocator);
 void remote_call_close(struct remote_call *remote_call);
-/* Makes a part that belongs to lcore, with room for so many bytes; bytes.len is 0. NULL: no
+/* Returns an empty part that belongs to lcore and has room for so many bytes, or NULL without
  * memory. */
 struct remote_part *remote_part_create(struct allocator *allocator, unsigned lcore, size_t room);
 void remote_parts_add(struct remote_parts *parts, struct remote_part *part);
-/* Moves all of more behind parts. */
+/* Moves all parts of more to the end of parts. */
 void remote_parts_join(struct remote_parts *parts, struct remote_parts *more);
-/* Called by the lcore that the part belongs to. */
+/* Frees a part and releases the value that it refers to. Only part->lcore may call it (Q4). */
 void remote_part_free(struct remote_part *part);
