@@ -2,9 +2,9 @@
  *
  *     rings of a receiver --up to MAIL_AHEAD each--> its inbox --the oldest--> mail_receive()
  *
- * The inbox holds the next mails of every ring, so that their ages can be compared. A mail
- * that is younger than the look itself stays, because an older one may have been put into a ring
- * that had been looked at already.
+ * The inbox has the next mails of every ring, so that their ages can be compared. A mail that was
+ * sent after the receiver began to poll stays there, because an older one may have been put into a
+ * ring that it had polled already.
  */
 #include "app/ipc/mail.h"
 
@@ -23,12 +23,12 @@ _Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four byt
 _Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
 _Static_assert((MAIL_NEWS_SIZE & (MAIL_NEWS_SIZE - 1)) == 0, "rte_ring wants a power of two");
 
-struct lookahead { /* taken out of one ring, not handed out yet */
+struct lookahead { /* mails that were taken from one ring and not returned yet */
 	unsigned next, count;
 	struct mail mails[MAIL_AHEAD];
 };
 
-/* of one receiver; no other lcore touches it */
+/* An inbox belongs to one receiver. Senders only read its pointers to the rings. */
 struct inbox {
 	_Alignas(RTE_CACHE_LINE_SIZE) unsigned queued; /* mails in all lookaheads */
 	struct rte_ring *rings[MAIL_LCORES_MAX];       /* [from] */
@@ -40,8 +40,8 @@ struct mailboxes {
 	struct idle *idles[MAIL_LCORES_MAX];
 	struct inbox mail[MAIL_LCORES_MAX], news[MAIL_LCORES_MAX]; /* [to] */
 	struct {
-		/* Mails in the receiver's rings for MAIL_MESSAGES. Changed after a mail is put in
-		 * or taken out. */
+		/* This counts the receiver's unread MAIL_MESSAGES. It changes after a mail is put
+		 * in or taken out. */
 		_Alignas(RTE_CACHE_LINE_SIZE) _Atomic uint32_t count;
 	} announced[MAIL_LCORES_MAX]; /* [to] */
 };
@@ -139,7 +139,7 @@ oldest(struct inbox *in, unsigned lcores, uint64_t now)
 static unsigned
 take(struct inbox *in, unsigned lcores, struct mail *out, unsigned max)
 {
-	uint64_t now = rte_rdtsc(); /* before the rings are looked at */
+	uint64_t now = rte_rdtsc(); /* read before the rings are polled */
 	struct lookahead *ahead;
 	unsigned count = 0;
 	for (unsigned from = 0; from < lcores; from++)

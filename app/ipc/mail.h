@@ -21,31 +21,33 @@
 #include "app/env/idle.h"
 
 #define MAIL_LCORES_MAX       16         /* control and fifteen data lcores */
-#define MAIL_RING_SIZE        1024       /* a power of two; one less fits */
+#define MAIL_RING_SIZE        1024       /* a power of two; a ring has room for one less */
 #define MAIL_NEWS_SIZE        1024       /* for MAIL_MESSAGES; M4 holds until it is full */
 #define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
 
+/* Each comment names sender and receiver, and says what the arguments a and b are. */
 enum mail_kind {
 	MAIL_STOP,     /* control -> data: drain and leave the loop */
-	MAIL_STOPPED,  /* data -> control: it has left; a: connections that had to be reset */
+	MAIL_STOPPED,  /* data -> control: the loop has ended; a: connections that were reset */
 	MAIL_SHUTDOWN, /* data -> control: SHUTDOWN has done its work, the node may end */
 	/* Data 1 -> control: the RDB file has been loaded at start, or refused: struct rdb_load. */
 	MAIL_LOADED,
 	MAIL_LEAVE, /* control -> data 1: SIGTERM or SIGINT; a: flags as for SHUTDOWN */
-	/* Data -> control: CONFIG SET; a: struct config *, a copy from
-	 * rte_malloc(), the receiver frees it. */
+	/* Data -> control: CONFIG SET has run. a is a copy of struct config from rte_malloc(),
+	 * which the receiver frees. */
 	MAIL_CONFIG_CHANGED,
 	MAIL_CALLS,   /* data -> data: a: struct remote_call *, to be served and sent back */
 	MAIL_REPLIES, /* data -> data: a: struct remote_call *, served */
-	/* Any -> data: a: struct remote_part *, to be freed by the lcore that made it; b: 1 if it
-	 * is of a snapshot. */
+	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
+	 * it belongs to a snapshot. */
 	MAIL_PART_DONE,
 	MAIL_MESSAGES, /* any -> any: a: first of a list of struct remote_part (messages.h) */
-	/* Data -> data: a: struct remote_part * of a snapshot. NULL: the sender's share is
-	 * complete; b: 1 if it failed. */
+	/* Data -> data: a is a struct remote_part of a snapshot, or NULL when the sender's share
+	 * has ended; then b is 1 if it failed. */
 	MAIL_SNAPSHOT,
-	/* Control -> data 1: a: address, b: client port of our primary, and MAIL_ROLE_OTHER_SHARD;
-	 * both 0: we are a primary; a 0: it has no address yet. */
+	/* Control -> data 1: a is our primary's address, or 0 if that is not known yet. b is its
+	 * client port, with MAIL_ROLE_OTHER_SHARD if that applies. If both are 0, we are a
+	 * primary. */
 	MAIL_ROLE,
 	MAIL_NEW_HISTORY, /* control -> data 1: we were promoted: shift the replication id */
 	/* Control -> data 1: a manual failover is over. The pause that would end at a (us) ends in
@@ -55,35 +57,37 @@ enum mail_kind {
 	MAIL_DROP_ALL,  /* control -> data 1: empty every keyspace */
 	MAIL_FENCE,     /* control -> data: answer from a loop boundary; a: number */
 	MAIL_FENCED,    /* data -> control: a: number */
-	/* control -> data: a: uint32_t [SLOT_COUNT], fill in slot b; SLOT_COUNT: all of the
-	 * receiver's */
+	/* Control -> data: write the key count of slot b into a, which is uint32_t[SLOT_COUNT]. If
+	 * b is SLOT_COUNT, write those of all the receiver's slots. */
 	MAIL_COUNT_KEYS,
-	MAIL_COUNTED, /* data -> control: that is done */
+	MAIL_COUNTED, /* data -> control: the counts are written */
 	MAIL_KIND_COUNT,
 };
 
-/* 32 bytes, which the ring copies. */
+/* The ring copies these 32 bytes. */
 struct mail {
 	uint32_t kind; /* enum mail_kind */
 	uint32_t from;
 	uint64_t a, b;
-	uint64_t sent; /* when: TSC, which is the same on all cores */
+	uint64_t sent; /* the TSC at sending, which is the same on all cores */
 };
 
 struct mailboxes;
 
-/* node: its number in this process. lcores: control and data together. NULL: no memory
- * (rte_errno). idles[i] wakes lcore i. */
+/* Creates the rings between lcores, a number that includes control. node is the node's number in
+ * this process, and idles[i] wakes lcore i. Returns NULL and sets rte_errno on failure. */
 struct mailboxes *mailboxes_create(unsigned node, unsigned lcores, struct idle *const *idles);
 void mailboxes_destroy(struct mailboxes *mailboxes);
-/* Called by lcore from. False: full (M2). */
+/* Sends a mail and wakes its receiver. Only lcore from may call it. Returns false if the ring is
+ * full (M2). */
 bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
 	       uint64_t a, uint64_t b);
-/* Called by lcore to: at most max mails, the oldest first. Not MAIL_MESSAGES. */
+/* Takes up to max mails other than MAIL_MESSAGES, the oldest first, and returns their number. Only
+ * lcore to may call this function and those below. */
 unsigned mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max);
 /* These count and receive MAIL_MESSAGES only. Each costs one load when there are none. */
 unsigned mail_news_count(const struct mailboxes *mailboxes, unsigned to);
 unsigned mail_receive_news(struct mailboxes *mailboxes, unsigned to, struct mail *out,
 			   unsigned max);
-/* Called by lcore to, last before it sleeps: is there any mail? */
+/* Returns whether any mail waits. An lcore asks this last before it sleeps. */
 bool mail_waiting(const struct mailboxes *mailboxes, unsigned to);

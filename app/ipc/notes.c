@@ -1,5 +1,5 @@
-/* app/ipc/notes.c - a ring with one writer and one reader, and no wake-up: control looks at it
- * several times a second. */
+/* app/ipc/notes.c - a ring with one writer and one reader. The writer wakes nobody, because the
+ * control lcore polls the ring several times a second. */
 #include "app/ipc/notes.h"
 
 #include <stdarg.h>

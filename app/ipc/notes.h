@@ -2,8 +2,8 @@
  *
  *     data lcore: notes_add() --> ring --> control lcore: notes_tell() --> log
  *
- * For rare events whose details matter: a client that was cut off, a replica that needs a full
- * sync. When the ring is full, lines are lost, and the log says how many.
+ * Notes are for rare events whose details matter, such as a client that was cut off or a replica
+ * that needs a full sync. When the ring is full, lines are lost, and the log says how many.
  */
 #pragma once
 #include <stdatomic.h>
@@ -19,14 +19,14 @@ struct note {
 	char text[NOTE_TEXT_MAX];
 };
 
-struct notes { /* all zero: empty */
-	_Atomic uint32_t written, told, lost;
-	uint32_t lost_told;
+struct notes {                                /* a zeroed struct is an empty ring */
+	_Atomic uint32_t written, told, lost; /* lines so far: added, logged, and dropped */
+	uint32_t lost_told; /* how many of the dropped ones the log has reported */
 	struct note at[NOTES_MAX];
 };
 
-/* Called by the data lcore that owns the ring. */
+/* Adds a line, cut to fit NOTE_TEXT_MAX. Only the data lcore that owns the ring may call it. */
 void notes_add(struct notes *notes, enum note_level level, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* Called by the control lcore. */
+/* Writes the waiting lines to the log. Only the control lcore may call it. */
 void notes_tell(struct notes *notes);

@@ -1,4 +1,4 @@
-/* app/ipc/relax.c - a pause, and now and then a system call; futex(2) for those who sleep. */
+/* app/ipc/relax.c - polls with the CPU's pause instruction, and sleeps with futex(2). */
 #include "app/ipc/relax.h"
 
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define POLITE 200   /* looks, after which the core is offered to other threads */
-#define NAP_NS 50000 /* about what a timer of the kernel takes in any case */
+#define POLITE 200   /* after so many polls the core is offered to other threads */
+#define NAP_NS 50000 /* the kernel's default timer slack; less would gain little */
 
 _Static_assert(sizeof(_Atomic unsigned) == 4, "futex(2) compares four bytes");
 

@@ -1,12 +1,10 @@
 /* app/ipc/relax.h - waiting for another lcore.
  *
- *     each lcore has a core     it looks again and again, with pauses: relax()
- *     lcores share cores        the one that is waited for may need this core: after some looks
- *                               the waiting one sleeps until it is woken: relax_sleep()
+ * If each lcore has a core, the waiter polls, and calls relax() between polls. If lcores share
+ * cores, the other lcore may need this core, so after some polls the waiter calls relax_sleep().
  *
- * sched_yield() is no way to wait on a shared core. Two lcores that wait for a third one give the
- * core to each other, thousands of times, and the kernel takes each time for a share of the core
- * that was used.
+ * sched_yield() alone does not work on a shared core: two lcores that wait for a third yield to
+ * each other thousands of times, and the kernel charges them for that time.
  * In tests/sim/node, where all lcores share one thread, these functions switch between them.
  */
 #pragma once
@@ -15,7 +13,8 @@
 
 /* Pauses between two polls. looks is the number of polls that have failed so far. */
 void relax(unsigned looks);
-/* Sleeps while the word is as it was seen, for at most us. False: the time is over. */
+/* Sleeps while *word equals seen, for at most us. Returns false if it timed out. It may return true
+ * without a change, so check the word again. */
 bool relax_sleep(_Atomic unsigned *word, unsigned seen, unsigned us);
 /* Wakes the lcores that sleep on this word, after it has changed. */
 void relax_wake(_Atomic unsigned *word);
