@@ -1,11 +1,9 @@
-/* cluster/view.h - who exists and what they own, as last heard: the one struct that the files of
- * this folder share.
+/* cluster/view.h - the known nodes and their slots: the state that this folder's files share.
  *
- *     nodes[]    fixed places; an index stays a node's while the node is known, so that slots and
- *                reports may refer to it
- *     owner[]    slot -> index of the node that serves it, NODE_NONE: nobody
- *     live / in_flight / durable    what we say of ourselves: decided, on its way to disk, on disk
- *                                (cluster.h C3, C4; persist.h)
+ *     nodes[]    a node keeps its index while it is known, so slots and reports refer to that
+ *     owner[]    slot -> index of the node that serves it, or NODE_NONE
+ *     live / in_flight / durable    our own state: decided, being saved, and on disk
+ *                                   (cluster.h C3, C4; persist.h)
  *
  * V1  nodes[0] is this node, always.
  * V2  owner[s] == i exactly if bit s of nodes[i].slots is set; slot_count counts them.
@@ -36,35 +34,38 @@ struct node {
 	struct node_id id;
 	uint16_t flags; /* enum bus_node_flag */
 	bool in_use;
-	bool out_up, pong_on_out;  /* established; a PONG came on this very connection */
+	bool out_up, pong_on_out;  /* out is established; a PONG has come on it */
 	bool ping_owed, pong_owed; /* unsent on out, on in (emit.h E2, E3); the tick retries */
 	bool fail_unsent;          /* we reached the quorum, and the FAIL still has to be sent */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
-	uint64_t sampled;      /* number of the gossip section it was last put into */
-	uint64_t ping_sent_ms; /* 0: none waits for its PONG */
+	uint64_t sampled;      /* the number of the last gossip section that included it */
+	uint64_t ping_sent_ms; /* when the unanswered PING was sent; 0: there is none */
 	uint64_t pong_received_ms, data_received_ms;
-	uint64_t acked_ms; /* send time of the last ping that was answered */
-	bus_link out, in;  /* 0: none */
-	uint64_t out_created_ms, connect_at_ms, in_lost_ms;
+	uint64_t acked_ms;                      /* send time of the last ping that was answered */
+	bus_link out, in;                       /* the outbound and the inbound link; 0: none */
+	uint64_t out_created_ms, connect_at_ms; /* when out was created; when to connect again */
+	uint64_t in_lost_ms; /* since when it has no inbound link, or our last MEET */
 	uint32_t report_first, report_count; /* index into reports; expired ones count, too */
 	char ip[BUS_IP_LEN];
-	uint16_t port, pport, cport;
+	uint16_t port, pport, cport; /* for clients, for plaintext beside TLS, and for the bus */
 	struct lcore_ports lcore_ports;
 	uint64_t ports_sent_ms; /* when we last announced our ports on out; 0: not yet */
 	uint64_t created_ms;
 	uint64_t config_epoch;
 	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
-	uint64_t offset, offset_ms;              /* the offset that it last announced, and when */
-	uint64_t fail_ms, voted_ms, orphaned_ms; /* 0: never, or not */
-	uint64_t promoted_ms;    /* when a replica was heard to be a primary; 0: never */
+	uint64_t offset, offset_ms; /* the offset that it last announced, and when */
+	/* These say when it was marked FAIL, when we last voted for one of its replicas, and since
+	 * when it has no healthy replica. 0 means that this does not apply. */
+	uint64_t fail_ms, voted_ms, orphaned_ms;
+	uint64_t promoted_ms;    /* when we learned that it became a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
 	struct slot_bitmap slots;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
 };
 
-struct report {
-	uint32_t node, reporter, before, next; /* in the node's list */
+struct report {                                /* reporter has told us that node is failing */
+	uint32_t node, reporter, before, next; /* before and next link the node's reports */
 	uint64_t at_ms;
 };
 
@@ -72,7 +73,7 @@ struct stall { /* a time in which we did not run: failure.h F4 */
 	uint64_t until_ms, stalled_ms;
 };
 
-struct banned {
+struct banned { /* a node that CLUSTER FORGET has put on the blacklist */
 	struct node_id id;
 	uint64_t until_ms;
 };
@@ -90,7 +91,7 @@ struct view_table {
 	uint64_t *places;
 };
 
-/* Who gets a PONG at the end of the step. Siblings see the durable state, all see the live one. */
+/* A step ends with a PONG to these nodes. Siblings see the durable state, all the live one. */
 enum pong_broadcast { PONG_TO_NOBODY, PONG_TO_SIBLINGS, PONG_TO_ALL };
 
 struct cluster {
@@ -100,13 +101,13 @@ struct cluster {
 	const struct cluster_facts *facts;            /* of the current step; NULL between steps */
 	struct public_state live, in_flight, durable; /* see persist.h and persist_live() */
 	uint64_t live_number, in_flight_number,
-		durable_number; /* of saves; in_flight_number 0: none */
-	uint64_t next_link;
+		durable_number;                      /* of saves; in_flight_number 0: none */
+	uint64_t next_link;                          /* view_new_link() makes ids from it */
 	uint32_t nodes_max, node_count, high;        /* every index in use is below high */
 	uint32_t pfail_count, owned_count;           /* nodes in PFAIL; slots with an owner */
 	uint32_t voter_count;                        /* voting primaries: the cluster's size */
 	struct view_table by_id, by_link, by_report; /* by_link: inbound only */
-	uint64_t id_secret;
+	uint64_t id_secret;                          /* the seed of view_hash() */
 	uint32_t owner[SLOT_COUNT];
 	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
@@ -114,7 +115,7 @@ struct cluster {
 	struct slot_bitmap not_claiming;
 	bool any_not_claiming; /* a bit of not_claiming may be set */
 	struct report reports[VIEW_REPORTS_MAX];
-	uint32_t report_free;
+	uint32_t report_free; /* the head of the list of unused reports */
 	struct banned blacklist[VIEW_BLACKLIST_MAX];
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
@@ -123,15 +124,15 @@ struct cluster {
 	struct manual manual;
 	struct health health;
 	uint64_t tick_at_ms, random_ping_at_ms;
-	uint32_t tick_cursor; /* a tick that ran out of room goes on here; 0: a new one */
+	uint32_t tick_cursor; /* where a tick that ran out of room resumes; 0: at the start */
 	uint64_t sampled;     /* gossip sections built so far */
-	uint64_t version; /* grows when what CLUSTER SLOTS shows may have changed, facts aside */
+	uint64_t version;     /* grows when the view's part of CLUSTER SLOTS may have changed */
 	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
 		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
 	struct changed_slots changed, saved;            /* for the next save; in the last one */
 	enum pong_broadcast broadcast;
-	uint8_t ports_payload[4]; /* of the message that tells our lcores' ports */
+	uint8_t ports_payload[4]; /* the payload that announces our lcores' ports */
 	struct cluster_counters counters;
 	struct node nodes[];
 };
