@@ -72,18 +72,21 @@ struct tree_node {
 _Static_assert(sizeof(struct tree_node) == 16, "small collections are counted in bytes");
 _Static_assert(offsetof(struct tree_node, bytes) == 16, "children are aligned");
 
+/* Returns how many length bytes a place has: one for each text of an item. */
 static inline unsigned
 leaf_lengths(struct shape shape)
 {
 	return shape.key_form == KEY_NUMBER ? 0 : 1u + shape.has_value;
 }
 
+/* Returns the bytes of one place: its key, its offset if texts are scattered, and its lengths. */
 static inline size_t
 leaf_place_size(struct shape shape)
 {
 	return shape.key_size + (shape.scattered ? sizeof(uint16_t) : 0) + leaf_lengths(shape);
 }
 
+/* Returns the unused bytes between the places and the texts. Holes (C2) do not count. */
 static inline size_t
 leaf_free(const struct tree_node *leaf)
 {
@@ -98,16 +101,16 @@ size_t leaf_packed_size(const struct tree_node *leaf);
  * if there is no memory. */
 struct tree_node *leaf_create(struct allocator *a, struct shape shape, size_t size);
 
-/* ---- one item. skip: the bytes of texts before its own, from leaf_skip(); not used if texts are
- * scattered ---- */
+/* ---- one item ---- */
 
+/* Returns the address of an item's length bytes, which are the end of its place. */
 static inline const uint8_t *
 leaf_lengths_at(const struct tree_node *leaf, unsigned index)
 {
 	return leaf->bytes + (index + (size_t)1) * leaf->place_size - leaf_lengths(leaf->shape);
 }
 
-/* These return the size of texts: by their lengths, of one item, and of the items [from, to). */
+/* Returns the bytes that texts with these lengths take in a leaf. A blob takes a pointer's. */
 static inline size_t
 leaf_lengths_size(struct shape shape, const uint8_t *lengths)
 {
@@ -117,13 +120,17 @@ leaf_lengths_size(struct shape shape, const uint8_t *lengths)
 	return size;
 }
 
+/* Returns the bytes that one item's texts take in the leaf. */
 static inline size_t
 leaf_own_size(const struct tree_node *leaf, unsigned index)
 {
 	return leaf_lengths_size(leaf->shape, leaf_lengths_at(leaf, index));
 }
 
+/* Returns the bytes that the texts of the items [from, to) take in the leaf. */
 size_t leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to);
+/* Returns the bytes of the texts before an item's own. The functions below take this as skip, and
+ * ignore it if texts are scattered. */
 size_t leaf_skip(const struct tree_node *leaf, unsigned index);
 uint64_t leaf_key(const struct tree_node *leaf, unsigned index);
 /* Returns the item, whose texts point into the leaf or its blobs. With KEY_NUMBER it has no
