@@ -74,8 +74,12 @@ static inline struct fixture *
 fixture_create_kind(size_t memory_max, bool functions)
 {
 	struct fixture *f = calloc(1, sizeof(*f));
-	struct script_host host = {fixture_call,    fixture_knows, fixture_log,
-				   fixture_targets, fixture_look,  f};
+	struct script_host host = {.call = fixture_call,
+				   .knows = fixture_knows,
+				   .log = fixture_log,
+				   .set_targets = fixture_targets,
+				   .look = fixture_look,
+				   .owner = f};
 	allocator_init_libc(&f->allocator);
 	f->in = interpreter_create(&(struct interpreter_options){.allocator = &f->allocator,
 								 .memory_max = memory_max,
