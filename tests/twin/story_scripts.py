@@ -56,6 +56,17 @@ def libraries_come_with_the_stream_and_with_a_whole_sync(a, x, _b, _c):
     wait_until(lambda: not libraries(a), "it is gone at A, too")
 
 
+@story("X", config="save 1 1", quick=True)
+def a_save_point_writes_libraries_though_no_key_has_changed(x):
+    """An operator loads a library, later deletes it, and each time the machine loses power after the next save point."""
+    for change, expected in ((("LOAD", LIBRARY), ["counters"]), (("DELETE", "counters"), [])):
+        saves = x.info("rdb_saves")
+        x.ask("FUNCTION", *change)
+        wait_until(lambda: x.info("rdb_saves") != saves and x.info("rdb_bgsave_in_progress") == "0", "X saves")
+        x.restart()
+        check(libraries(x) == expected, f"after FUNCTION {change[0]} and a restart X has {libraries(x)}")
+
+
 @story("X, A, B", spare="X2 D")
 def new_nodes_get_the_libraries_of_the_cluster(x, a, b, x2, d):
     """redis-cli --cluster add-node: functions of X come to X2 and to a redis-server."""

@@ -10,10 +10,12 @@
 
 #define PIECE 256u
 
-/* Replicas get it as it came. */
+/* Libraries are part of the data: a change counts for save points, and replicas get the command as
+ * it came. */
 static void
-tell_replicas(struct server *server, const struct call *call)
+record_change(struct server *server, const struct call *call)
 {
+	keyspace_count_changes(server->keys, 1);
 	feed_instead(server, call->argv, call->argc);
 }
 
@@ -72,7 +74,7 @@ function_load(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	if (!functions_add(server, library, replaces ? REGISTRY_REPLACE : REGISTRY_APPEND, w))
 		return;
-	tell_replicas(server, call);
+	record_change(server, call);
 	resp_bulk_text(w, library->name);
 }
 
@@ -86,7 +88,7 @@ function_delete(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	functions_remove(server->group, library);
-	tell_replicas(server, call);
+	record_change(server, call);
 	resp_simple(w, "OK");
 }
 
@@ -103,7 +105,7 @@ function_flush(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	functions_clear(server->group);
-	tell_replicas(server, call);
+	record_change(server, call);
 	resp_simple(w, "OK");
 }
 
@@ -168,7 +170,7 @@ function_restore(struct server *server, struct call *call, struct resp_writer *w
 		functions_clear(server->group);
 	if (added != NULL && !functions_add(server, added, policy, w))
 		return;
-	tell_replicas(server, call);
+	record_change(server, call);
 	resp_simple(w, "OK");
 }
 

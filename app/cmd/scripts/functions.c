@@ -184,7 +184,8 @@ take_event(struct records *r, enum rdb_event event, struct resp_writer *w)
 		return true;
 	}
 	if (event != RDB_FUNCTION) {
-		resp_error(w, "ERR given type is not a function");
+		resp_error(w, event == RDB_MORE ? "ERR Failed loading library payload"
+						: "ERR given type is not a function");
 		return false;
 	}
 	*r->end = functions_read(r->server, item->bytes, w);
@@ -204,8 +205,11 @@ functions_read_records(struct server *server, struct span records, struct resp_w
 	struct span head = SPAN("REDIS0010");
 	rdb_reader_init(&r.reader, &limits, r.scratch, sizeof(r.scratch));
 	bool good = rdb_read(&r.reader, &head) == RDB_VERSION;
-	for (enum rdb_event event; good && (event = rdb_read(&r.reader, &records)) != RDB_MORE;)
+	for (bool ended = records.len == 0; good && !ended;) {
+		enum rdb_event event = rdb_read(&r.reader, &records);
 		good = take_event(&r, event, w);
+		ended = event == RDB_FUNCTION && records.len == 0;
+	}
 	a->release(a, r.room, r.room_len);
 	if (good)
 		return r.first;
