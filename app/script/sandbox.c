@@ -325,10 +325,21 @@ string_matched(lua_State *L)
 
 /* ---- the globals ---- */
 
+/* __index of the globals. Valkey's scripts and libraries know the table redis as server, too, and a
+ * replica must load its primary's libraries. The alias is no field, so that pairs(_G) lists what it
+ * lists in Redis 7.0. */
 static int
-refuse_unknown(lua_State *L)
+find_missing(lua_State *L)
 {
-	const char *name = lua_tostring(L, 2);
+	size_t len;
+	const char *name = lua_tolstring(L, 2, &len);
+	if (lua_istable(L, 1) &&
+	    span_equal((struct span){(const uint8_t *)name, len}, SPAN("server"))) {
+		lua_pushliteral(L, "redis");
+		lua_rawget(L, 1);
+		if (!lua_isnil(L, -1))
+			return 1;
+	}
 	return luaL_error(L, "Script attempted to access nonexistent global variable '%s'",
 			  name != NULL ? name : luaL_typename(L, 2));
 }
@@ -449,7 +460,7 @@ static void
 make_complete(lua_State *L)
 {
 	lua_createtable(L, 0, 1);
-	lua_pushcfunction(L, refuse_unknown);
+	lua_pushcfunction(L, find_missing);
 	lua_setfield(L, -2, "__index");
 	lua_setmetatable(L, -2);
 }

@@ -114,6 +114,23 @@ START_TEST(functions_share_what_their_library_keeps)
 }
 END_TEST
 
+/* The replies are those of Valkey 9.1.0. */
+START_TEST(libraries_of_valkey_find_the_table_redis_as_server)
+{
+	struct fixture *f = fixture_create_kind(MEMORY, true);
+	struct library *l = load(
+		f, LIB "server.register_function('same', function() return server == redis end)\n"
+		       "server.register_function('write', function() server.call = 1 end)");
+	ck_assert_ptr_nonnull(l);
+	ck_assert_str_eq(call(f, l, "same", ""), ":1\r\n");
+	ck_assert_ptr_nonnull(strstr(call(f, l, "write", ""), "modify a readonly table"));
+	library_free(l);
+	ck_assert_ptr_null(load(f, LIB "server.call('ping')"));
+	ck_assert_ptr_nonnull(strstr((const char *)f->reply, "nonexistent global variable 'call'"));
+	fixture_free(f);
+}
+END_TEST
+
 START_TEST(functions_cannot_register_others)
 {
 	struct fixture *f = fixture_create_kind(MEMORY, true);
@@ -220,8 +237,9 @@ int
 main(void)
 {
 	return RUN_CASES("library", wrong_libraries_are_refused_as_in_redis,
-			 functions_share_what_their_library_keeps, functions_cannot_register_others,
-			 library_that_loads_for_too_long_is_ended,
+			 functions_share_what_their_library_keeps,
+			 libraries_of_valkey_find_the_table_redis_as_server,
+			 functions_cannot_register_others, library_that_loads_for_too_long_is_ended,
 			 collision_leaves_the_registry_as_it_was,
 			 replaced_library_gives_its_names_free);
 }
