@@ -17,6 +17,7 @@
 #include "app/script/lua_bytes.h"
 
 #define NUMBER_TEXT_MAX 32
+#define SHORT_TEXT_MAX  4096u
 
 enum { INVALID_REFUSED, INVALID_ALLOWED, INVALID_AS_NULL };
 
@@ -139,6 +140,22 @@ cannot_encode(lua_State *L, int index, const char *why)
 	luaL_error(L, "Cannot serialise %s: %s", luaL_typename(L, index), why);
 }
 
+/* The room to ask for a string, with two quotes and \u00xx for each escape. Escapes of a long one
+ * are counted, because six times its length may not fit into the interpreter; and it gets a margin,
+ * so that what follows it does not double the buffer. */
+static size_t
+room_for_text(const char *text, size_t len)
+{
+	size_t escaped = 0;
+	if (len <= SHORT_TEXT_MAX)
+		return 6 * len + 2;
+	for (size_t i = 0; i < len; i++) {
+		unsigned char c = (unsigned char)text[i];
+		escaped += c < 32 || c == 127 || c == '"' || c == '\\' || c == '/';
+	}
+	return len + 5 * escaped + 2 + len / 16;
+}
+
 static void
 encode_text(struct lua_bytes *b, int index)
 {
@@ -146,7 +163,7 @@ encode_text(struct lua_bytes *b, int index)
 	static const char unicode[4] = {'\\', 'u', '0', '0'};
 	size_t len;
 	const char *text = lua_tolstring(b->L, index, &len);
-	char *at = lua_bytes_room(b, len * 6 + 2), *start = at; /* all as \u00xx */
+	char *at = lua_bytes_room(b, room_for_text(text, len)), *start = at;
 	*at++ = '"';
 	for (size_t i = 0; i < len; i++) {
 		unsigned char c = (unsigned char)text[i];

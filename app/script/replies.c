@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/script/interpreter_internal.h"
+#include "app/script/lua_bytes.h"
 
 /* Values within one reply. Tables that hold others several times grow without end otherwise. */
 #define VALUES_MAX (1u << 26)
@@ -259,6 +260,20 @@ write_error(lua_State *L, struct resp_writer *w)
 	lua_settop(L, top);
 }
 
+/* Writes the string on top of the stack. Unlike a status it does not end at a zero byte. */
+static void
+write_big_number(lua_State *L, struct resp_writer *w)
+{
+	struct lua_bytes line;
+	size_t len;
+	const char *text = lua_tolstring(L, -1, &len);
+	lua_bytes_begin(&line, L);
+	for (size_t i = 0; i < len; i++)
+		lua_bytes_add_char(&line, text[i] == '\r' || text[i] == '\n' ? ' ' : text[i]);
+	resp_big_number(w, (struct span){(const uint8_t *)line.at, line.len});
+}
+
+/* Whether the error in the table on top came from a command, whose statistics have it already. */
 static bool
 was_counted(lua_State *L)
 {
@@ -360,7 +375,7 @@ write_table(struct target *t)
 	} else if (has_field(L, "double", LUA_TNUMBER)) {
 		resp_double(t->w, lua_tonumber(L, -1));
 	} else if (has_field(L, "big_number", LUA_TSTRING)) {
-		resp_big_number(t->w, span_of(one_line(L)));
+		write_big_number(L, t->w);
 	} else if (has_field(L, "verbatim_string", LUA_TTABLE) && write_verbatim(t)) {
 		return;
 	} else if (has_field(L, "map", LUA_TTABLE)) {

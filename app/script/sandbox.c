@@ -248,7 +248,8 @@ base_loadstring(lua_State *L)
 	return loaded(L, sandbox_load(L, code, name));
 }
 
-/* All pieces are here before the parser begins. */
+/* Collects all pieces before the parser begins, so that sandbox_load() sees the whole text. As in
+ * Lua, an error of the reader function is returned, not raised. */
 static int
 base_load(lua_State *L)
 {
@@ -260,10 +261,16 @@ base_load(lua_State *L)
 	for (;; lua_pop(L, 1)) {
 		size_t len;
 		lua_pushvalue(L, 1);
-		lua_call(L, 0, 1);
+		int status = lua_pcall(L, 0, 1, 0);
+		if (status != 0)
+			return loaded(L, status);
 		const char *piece = lua_tolstring(L, -1, &len);
-		if (piece == NULL && !lua_isnil(L, -1))
-			return luaL_error(L, "reader function must return a string");
+		if (piece == NULL && !lua_isnil(L, -1)) {
+			luaL_where(L, 1);
+			lua_pushliteral(L, "reader function must return a string");
+			lua_concat(L, 2);
+			return loaded(L, LUA_ERRRUN);
+		}
 		if (piece == NULL || len == 0)
 			break;
 		lua_bytes_add(&text, piece, len);

@@ -118,6 +118,24 @@ START_TEST(memory_is_bounded)
 }
 END_TEST
 
+/* redis-server encodes a text of any length. Here it must not need a multiple of its size. */
+START_TEST(json_of_a_long_text_takes_little_more_memory_than_the_text)
+{
+	static uint8_t text[MEMORY / 5];
+	struct fixture *f = fixture_create(MEMORY);
+	char expected[32];
+	memset(text, 'x', sizeof(text));
+	text[1] = '"';
+	text[sizeof(text) - 1] = 1;
+	fixture_eval(f, SPAN("return #cjson.encode({ARGV[1], 1})"), 2,
+		     &(struct span){text, sizeof(text)}, 0, 1);
+	snprintf(expected, sizeof(expected), ":%zu\r\n",
+		 sizeof(text) - 2 + strlen("[\"\\\"\\u0001\",1]"));
+	ck_assert_str_eq((const char *)f->reply, expected);
+	fixture_free(f);
+}
+END_TEST
+
 /* Functions are kept as long as there is room, and made again afterwards. */
 START_TEST(many_scripts_do_not_fill_the_interpreter)
 {
@@ -221,6 +239,7 @@ main(void)
 	return RUN_CASES(
 		"interpreter", replies_become_values, errors_of_commands_are_counted_once,
 		keys_and_arguments_are_new_for_each_run, memory_is_bounded,
+		json_of_a_long_text_takes_little_more_memory_than_the_text,
 		many_scripts_do_not_fill_the_interpreter, garbage_is_collected_before_the_bound,
 		killed_script_does_not_survive, words_of_commands_are_limited_by_the_stack_alone,
 		log_and_targets_reach_the_host, endless_replies_end, known_faults_are_mended);
