@@ -335,15 +335,19 @@ add_in_new_node(struct allocator *a, struct stream_value *s, struct stream_id id
 	return blob != NULL && insert_node(a, s, id, blob);
 }
 
-/* n: the node at the cursor. */
+/* n is the node at the cursor. It may even become shorter: one that was read from a file can have
+ * its counts in a longer form than they need. */
 static bool
 add_to_node(struct allocator *a, struct tree *t, struct tree_cursor *at,
 	    const struct stream_node *n, struct stream_id id, const struct stream_fields *fields)
 {
-	uint8_t *pack = own_node(a, t, at, stream_node_size_with(n, id, fields));
-	if (pack != NULL)
-		stream_node_append(pack, n, id, fields);
-	return pack != NULL;
+	size_t size = stream_node_size_with(n, id, fields);
+	uint8_t *pack = own_node(a, t, at, size > n->pack.len ? size : n->pack.len);
+	if (pack == NULL)
+		return false;
+	stream_node_append(pack, n, id, fields);
+	set_node_size(at, size);
+	return true;
 }
 
 bool

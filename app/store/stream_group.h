@@ -54,7 +54,8 @@ bool group_find(const struct stream_value *s, struct span name, struct stream_gr
 /* Sets g->number. PUT_OLD: a group of that name exists. */
 enum put_result group_create(struct allocator *a, struct stream_value *s, struct span name,
 			     struct stream_group *g);
-/* Stores the fields of an existing group. False: no memory. */
+/* Stores the fields of an existing group. False: no memory. After one success it cannot fail again
+ * until the next stream_ref(). */
 bool group_store(struct allocator *a, struct stream_value *s, struct span name,
 		 const struct stream_group *g);
 /* Also removes its consumers and pending entries. False: no memory. */

@@ -121,7 +121,7 @@ struct blob *stream_node_create(struct allocator *a, const struct stream_fields 
 /* The node's size in bytes after one more entry. */
 size_t stream_node_size_with(const struct stream_node *n, struct stream_id id,
 			     const struct stream_fields *fields);
-/* Appends an entry. pack holds the node's bytes and has room for the size above. */
+/* Appends an entry. pack holds the node's bytes and has room for the larger of both sizes. */
 void stream_node_append(uint8_t *pack, const struct stream_node *n, struct stream_id id,
 			const struct stream_fields *fields);
 /* The node's size in bytes with other counts of live and deleted entries. */

@@ -1,6 +1,7 @@
 /* app/cmd/values/cmd_stream_claim.c - XCLAIM and XAUTOCLAIM, which give pending entries to another
  * consumer. All entries are claimed before the reply begins, because it starts with their number.
- * */
+ * If memory runs out, the reply lists what has been claimed so far, or is an error if that is
+ * nothing. */
 #include "app/cmd/values/stream_effects.h"
 #include "app/cmd/values/stream_words.h"
 
@@ -22,7 +23,8 @@ struct claim {
 	struct group_place at;
 	struct span consumer;
 	struct stream_consumer owner;
-	bool has_owner;
+	bool has_owner, is_new_owner;
+	bool full;            /* memory was refused */
 	int64_t idle_ms;      /* only entries that have been pending for at least so long */
 	int64_t now_ms;       /* when the call runs */
 	int64_t delivered_ms; /* the new time of delivery */
@@ -88,22 +90,27 @@ take_idle(struct span word, const char *error, struct claim *c, struct resp_writ
 static bool
 see_owner(struct claim *c)
 {
-	if (!c->has_owner)
-		c->has_owner = see_consumer(&c->m, &c->at, c->consumer, &c->owner) != PUT_FULL;
+	if (c->has_owner)
+		return true;
+	enum put_result seen = see_consumer(&c->m, &c->at, c->consumer, &c->owner);
+	c->has_owner = seen != PUT_FULL;
+	c->is_new_owner = seen == PUT_NEW;
 	return c->has_owner;
 }
 
 /* Drops a pending entry that was deleted from the stream. Replicas get an XCLAIM for its old
- * consumer and drop it, too. */
+ * consumer and drop it, too. False: no memory. */
 static bool
 forget_pending(struct claim *c, const struct stream_pending *p)
 {
+	if (pending_remove(members_allocator(&c->m), c->s, &c->at.group, p->id) == PUT_FULL)
+		return false;
 	feed_claim(c->m.server, &c->at, c->s, p);
 	c->m.changed++;
-	return pending_remove(members_allocator(&c->m), c->s, &c->at.group, p->id) != PUT_FULL;
+	return true;
 }
 
-/* false: no memory. */
+/* False: no memory. */
 static bool
 claim_pending(struct claim *c, struct stream_pending *p)
 {
@@ -122,6 +129,21 @@ claim_pending(struct claim *c, struct stream_pending *p)
 	feed_claim(c->m.server, &c->at, c->s, p);
 	c->m.changed++;
 	return true;
+}
+
+/* Replicas create a new consumer with its first XCLAIM, so they must be told if there is none. */
+static void
+end_feed(struct claim *c, struct feed_mark mark)
+{
+	if (c->is_new_owner && c->claimed.count == 0)
+		feed_new_consumer(c->m.server, &c->at, c->consumer);
+	feed_end(c->m.server, mark);
+}
+
+static bool
+has_failed(const struct claim *c)
+{
+	return c->full && c->claimed.count == 0 && c->gone.count == 0;
 }
 
 static void
@@ -190,7 +212,7 @@ take_claim_option(struct call *call, uint32_t *i, struct claim *c, struct stream
 	return true;
 }
 
-/* false: no memory. */
+/* False: no memory. */
 static bool
 claim_one(struct claim *c, struct stream_id id)
 {
@@ -219,16 +241,18 @@ tells_reading(const struct call *call, uint32_t end, struct stream_id last)
 static void
 claim_ids(struct call *call, uint32_t end, struct claim *c, struct stream_id last)
 {
-	bool moves = stream_id_compare(last, c->at.group.last) > 0, fits = true;
+	bool moves = stream_id_compare(last, c->at.group.last) > 0;
 	if (moves && tells_reading(call, end, last))
 		group_advance(c->s, &c->at.group, last);
 	else if (moves)
 		c->at.group.last = last;
-	moves = moves && group_store(members_allocator(&c->m), c->s, c->at.name, &c->at.group);
-	for (uint32_t i = 5; i < end && fits; i++) {
+	c->full = moves && !group_store(members_allocator(&c->m), c->s, c->at.name, &c->at.group);
+	if (c->full)
+		return;
+	for (uint32_t i = 5; i < end && !c->full; i++) {
 		struct stream_id id = {0, 0};
 		stream_id_parse(call->argv[i], 0, &id);
-		fits = claim_one(c, id);
+		c->full = !claim_one(c, id);
 	}
 	if (moves && c->m.changed == 0) {
 		feed_group_position(c->m.server, &c->at);
@@ -258,8 +282,11 @@ cmd_xclaim(struct server *server, struct call *call, struct resp_writer *w)
 	struct feed_mark mark = feed_begin(server);
 	server->feed.told = true;
 	claim_ids(call, end, &c, last);
-	feed_end(server, mark);
-	reply_claimed(&c, w);
+	end_feed(&c, mark);
+	if (has_failed(&c))
+		reply_out_of_memory(w);
+	else
+		reply_claimed(&c, w);
 	members_end(&c.m, w);
 	end_claim(&c);
 }
@@ -299,28 +326,50 @@ pending_from(const struct claim *c, struct stream_id from, struct stream_pending
 	return true;
 }
 
+/* Drops a pending entry that was deleted, and lists it for the reply. False: no memory. */
+static bool
+list_gone(struct claim *c, const struct stream_pending *p)
+{
+	if (!add_id(&c->gone, p->id))
+		return false;
+	if (forget_pending(c, p))
+		return true;
+	c->gone.count--;
+	return false;
+}
+
 /* Returns the ID where the next call should begin; 0-0: it has reached the end. */
 static struct stream_id
 claim_from(struct claim *c, struct stream_id from, int64_t count)
 {
 	const struct stream_id none = {0, 0};
 	struct stream_pending p;
-	bool fits = true;
-	for (int64_t looks = count * LOOKS; looks > 0 && count > 0 && fits; looks--) {
+	for (int64_t looks = count * LOOKS; looks > 0 && count > 0 && !c->full; looks--) {
 		if (!pending_from(c, from, &p))
 			return none;
 		from = p.id;
 		if (!stream_has(c->s, p.id)) {
-			fits = add_id(&c->gone, p.id) && forget_pending(c, &p);
+			c->full = !list_gone(c, &p);
 			count--;
 		} else if (c->idle_ms == 0 || c->now_ms - p.delivered_ms >= c->idle_ms) {
-			fits = claim_pending(c, &p);
+			c->full = !claim_pending(c, &p);
 			count--;
 		}
-		if (fits && !stream_id_next(&from))
+		if (!c->full && !stream_id_next(&from))
 			return none;
 	}
 	return pending_from(c, from, &p) ? p.id : none;
+}
+
+static void
+reply_autoclaimed(const struct claim *c, struct stream_id next, struct resp_writer *w)
+{
+	resp_array(w, 3);
+	reply_stream_id(next, w);
+	reply_claimed(c, w);
+	resp_array(w, c->gone.count);
+	for (size_t i = 0; i < c->gone.count; i++)
+		reply_stream_id(c->gone.at[i], w);
 }
 
 void
@@ -337,13 +386,11 @@ cmd_xautoclaim(struct server *server, struct call *call, struct resp_writer *w)
 	struct feed_mark mark = feed_begin(server);
 	server->feed.told = true;
 	struct stream_id next = claim_from(&c, from, count);
-	feed_end(server, mark);
-	resp_array(w, 3);
-	reply_stream_id(next, w);
-	reply_claimed(&c, w);
-	resp_array(w, c.gone.count);
-	for (size_t i = 0; i < c.gone.count; i++)
-		reply_stream_id(c.gone.at[i], w);
+	end_feed(&c, mark);
+	if (has_failed(&c))
+		reply_out_of_memory(w);
+	else
+		reply_autoclaimed(&c, next, w);
 	members_end(&c.m, w);
 	end_claim(&c);
 }

@@ -5,6 +5,8 @@
 #include "app/cmd/values/stream_effects.h"
 #include "app/cmd/values/stream_words.h"
 
+#include "proto/base/assert.h"
+
 #define WAITED_COUNT 1000u /* for a client that has waited and gave no COUNT, as in Redis 7.0 */
 
 struct reading {
@@ -298,7 +300,8 @@ reply_new(struct group_reader *g, const struct reading *r, struct resp_writer *w
 	if (stream_id_next(&from))
 		given = give_out(g, r, from, max);
 	bool stored = group_store(members_allocator(&g->m), g->s, g->at.name, &g->at.group);
-	if (given > 0 && stored)
+	ASSERT(stored); /* see_consumers() */
+	if (given > 0)
 		feed_group_position(g->m.server, &g->at);
 	reply_stream_range(g->s, from, STREAM_ID_MAX, given, false, w);
 }
@@ -429,8 +432,8 @@ wait_for_entries(struct server *server, struct call *call, const struct reading 
 
 /* ---- the commands ---- */
 
-/* The consumer must be there in each group before the reply begins, because no error can follow
- * then. */
+/* No error can follow once the reply has begun. So the consumer is created in each group before,
+ * and the group is stored as it is, which copies it if a snapshot refers to it. */
 static bool
 see_consumers(struct server *server, const struct call *call, const struct reading *r,
 	      uint32_t first, uint32_t end, struct resp_writer *w)
@@ -439,7 +442,8 @@ see_consumers(struct server *server, const struct call *call, const struct readi
 		struct group_reader g;
 		if (!has_answer(server, call, r, i) || !open_group(server, call, r, i, &g, w))
 			continue;
-		if (!see_reader(&g, r->consumer)) {
+		if (!see_reader(&g, r->consumer) ||
+		    !group_store(members_allocator(&g.m), g.s, g.at.name, &g.at.group)) {
 			reply_out_of_memory(w);
 			return false;
 		}

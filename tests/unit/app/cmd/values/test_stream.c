@@ -182,6 +182,141 @@ START_TEST(damaged_payloads_are_refused_or_harmless)
 }
 END_TEST
 
+/* A listpack may hold a number in a longer form than it needs. redis-server 7.0.15 gave these
+ * replies. */
+START_TEST(node_with_counts_in_a_long_form_takes_more_entries)
+{
+	static const struct row rows[] = {
+		{"XADD s 2-0 f 2", "$3 2-0"                                          },
+		{"XRANGE s - +",   "*2 *2 $3 1-0 *2 $1 f $1 1 *2 $3 2-0 *2 $1 f $1 2"},
+	};
+	static struct payload p;
+	struct server_fixture *d = server_fixture_open(1);
+	take_hex("13011000000000000000010000000000000000"   /* one node, its ID */
+		 "2c2c0000000a00"                           /* the listpack's head */
+		 "f4010000000000000009f4000000000000000009" /* live and deleted, in 64 bits */
+		 "0101816602000102010001000101010401ff"     /* names, the entry */
+		 "010100010000000100"
+		 "0a000000000000000000", /* numbers, footer */
+		 &p);
+	ck_assert(try_damaged(d, &p));
+	ck_assert_str_eq(restore(d, &p), "+OK\r\n");
+	say_rows(d, rows, sizeof(rows) / sizeof(rows[0]));
+	server_fixture_close(d);
+}
+END_TEST
+
+/* ---- consumer groups ---- */
+
+static uint64_t
+changes_by(struct server_fixture *d, const char *line)
+{
+	const struct keyspace *keys = d->group.members[0]->keys;
+	uint64_t before = keyspace_counters(keys)->changes;
+	ck_assert_msg(say(d, line)[0] != '-', "%s: %s", line, d->reply);
+	return keyspace_counters(keys)->changes - before;
+}
+
+/* By so much rdb_changes_since_last_save grows in redis-server 7.0.15. */
+START_TEST(new_consumer_counts_as_a_change)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	say(d, "XADD s 1 f 1");
+	say(d, "XGROUP CREATE s g 0");
+	ck_assert_uint_eq(changes_by(d, "XREADGROUP GROUP g amy STREAMS s >"), 2);
+	ck_assert_uint_eq(changes_by(d, "XCLAIM s g bob 0 1"), 2);
+	ck_assert_uint_eq(changes_by(d, "XAUTOCLAIM s g eve 0 0"), 2);
+	ck_assert_uint_eq(changes_by(d, "XAUTOCLAIM s g eve 0 0"), 1);
+	server_fixture_close(d);
+}
+END_TEST
+
+static struct allocator plain;
+static int granted = -1; /* allocations until one is refused; negative: none is */
+
+static void *
+alloc_or_refuse(struct allocator *a, size_t size)
+{
+	return granted >= 0 && granted-- == 0 ? NULL : plain.alloc(a, size);
+}
+
+/* Applies the primary's feed, whose words hold no line ends. */
+static void
+replicate(struct server_fixture *primary, struct server_fixture *replica)
+{
+	struct span fed = feed_take(primary->group.members[0]), argv[SERVER_FIXTURE_WORDS_MAX];
+	char *at = (char *)(uintptr_t)fed.at;
+	for (const char *end = at + fed.len; at < end;) {
+		uint32_t argc = (uint32_t)strtoul(at + 1, &at, 10);
+		for (uint32_t i = 0; i < argc; i++) {
+			size_t len = strtoul(at + 3, &at, 10);
+			argv[i] = (struct span){(const uint8_t *)at + 2, len};
+			at += 2 + len;
+		}
+		at += 2;
+		if (argc > 1) /* not MULTI or EXEC */
+			ck_assert_int_ne(say_words(replica, argv, argc)[0], '-');
+	}
+}
+
+/* Runs the line with its nth allocation refused, while a snapshot refers to the stream. False: it
+ * needs fewer. */
+static bool
+run_with_refusal(const char *line, int nth)
+{
+	static const char *const before[] = {"XADD s 1 f 1",
+					     "XADD s 2 f 2",
+					     "XADD s 3 f 3",
+					     "XGROUP CREATE s g 0 ENTRIESREAD 0",
+					     "XGROUP CREATECONSUMER s g bob",
+					     "XREADGROUP GROUP g amy COUNT 2 STREAMS s >",
+					     "XDEL s 1"};
+	struct server_fixture *d = server_fixture_open(1), *replica = server_fixture_open(1);
+	struct server *server = d->group.members[0];
+	struct key key;
+	server->feed.on = true;
+	for (size_t i = 0; i < sizeof(before) / sizeof(before[0]); i++)
+		say(d, before[i]);
+	replicate(d, replica);
+	keyspace_key(server->keys, SPAN("s"), &key);
+	struct collection *held = collection_ref(
+		&d->allocator, entry_collection(keyspace_find(server->keys, &key, d->unix_ms)));
+	plain = d->allocator;
+	d->allocator.alloc = alloc_or_refuse;
+	granted = nth;
+	say(d, line);
+	bool refused = granted < 0;
+	granted = -1;
+	ck_assert_msg(strcmp(d->reply, "*0\r\n") != 0, "%s, allocation %d: no error", line, nth);
+	replicate(d, replica);
+	say(replica, "XINFO STREAM s FULL");
+	ck_assert_msg(strcmp(say(d, "XINFO STREAM s FULL"), replica->reply) == 0,
+		      "%s, allocation %d: the replica differs", line, nth);
+	collection_destroy(&d->allocator, held);
+	server_fixture_close(d);
+	server_fixture_close(replica);
+	return refused;
+}
+
+/* F1 of feed.h. */
+START_TEST(replica_stays_equal_when_a_consumer_is_refused_memory)
+{
+	static const char *const lines[] = {
+		"XREADGROUP GROUP g bob STREAMS s >",
+		"XREADGROUP GROUP g eve NOACK STREAMS s >",
+		"XCLAIM s g bob 0 1 2",
+		"XCLAIM s g eve 0 3 FORCE",
+		"XAUTOCLAIM s g eve 0 0",
+	};
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+		int nth = 0;
+		while (run_with_refusal(lines[i], nth))
+			nth++;
+		ck_assert_int_gt(nth, 0);
+	}
+}
+END_TEST
+
 /* ---- long streams ---- */
 
 /* Entries 1-0 to 100000-0, in nodes of ten. */
@@ -227,6 +362,9 @@ main(void)
 {
 	return RUN_CASES("stream", streams_are_byte_for_byte_what_redis_makes,
 			 damaged_payloads_are_refused_or_harmless,
+			 node_with_counts_in_a_long_form_takes_more_entries,
+			 new_consumer_counts_as_a_change,
+			 replica_stays_equal_when_a_consumer_is_refused_memory,
 			 trimming_of_many_nodes_counts_their_live_entries,
 			 a_step_frees_a_small_part_of_a_deleted_stream);
 }
