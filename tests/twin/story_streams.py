@@ -99,6 +99,17 @@ def trade(node, orders, total, done, count):
     return given
 
 
+def finish_pending(node, orders, done):
+    """Each consumer asks for what it has not acknowledged, as after a crash, and does it. Returns these IDs."""
+    found = []
+    for name in CONSUMERS:
+        ids = [entry[0] for entry in node.ask("XREADGROUP", "GROUP", "team", name, "STREAMS", orders, 0)[0][1]]
+        found += ids
+        for entry in ids:
+            check(node.ask("FCALL", "done", 2, orders, done, "team", name, entry) == 1, f"{name} has done {entry}")
+    return found
+
+
 def changes_hands(first, second):
     """first leads, then second, then first again: nothing is lost or done twice, and both have the same."""
     orders, total, done = first.key("orders"), first.key("total"), first.key("done")
@@ -113,6 +124,8 @@ def changes_hands(first, second):
     same_streams(first, second, keys=[orders])
     check(len(given) == len(set(given)) == 90, f"each order was given out once: {len(given)}")
     check(first.ask("GET", total) == "120" and first.ask("XPENDING", orders, "team")[0] == 45, "half of them are done")
+    check(sorted(finish_pending(first, orders, done)) == sorted(given[1::2]), "consumers find the other half, whichever node gave it out")
+    same_streams(first, second, keys=[orders])
 
 
 @story("A X, B, C", quick=True)
