@@ -1,5 +1,5 @@
 """What applications run scripts and use streams for: redlock, rate-limiter-flexible, connect-redis, BullMQ and Socket.IO by scripts.js,
-Sidekiq and Celery with workers of their own."""
+Sidekiq and Celery with workers of their own. These two cannot use a cluster; test_script_cluster.py runs the others on one."""
 import os
 import pathlib
 import shutil
@@ -23,20 +23,29 @@ class Note
   include Sidekiq::Worker
   sidekiq_options retry: 3
   sidekiq_retry_in { 1 }
-  def perform(name, fails = false)
+  def perform(name, fails = false, due = 0)
+    name += " too early" if Time.now.to_f < due
     raise "the first time" if fails && Sidekiq.redis { |r| r.incr("tries") } == 1
     Sidekiq.redis { |r| r.rpush("done", name) }
   end
 end
 """
-SIDEKIQ_CLIENT = 'require "./jobs"; Note.perform_async("now"); Note.perform_in(1, "later"); Note.perform_async("again", true)'
+SIDEKIQ_CLIENT = """
+require "./jobs"
+Note.perform_async("now")
+Note.perform_in(1, "later", false, Time.now.to_f + 1)
+Note.perform_at(Time.now + 3600, "in an hour")
+Note.perform_async("again", true)
+"""
 
 CELERY_JOBS = f"""
+import time
 from celery import Celery, chord
 app = Celery("jobs", broker="{URL}", backend="{URL}")
 
 @app.task(bind=True, max_retries=3)
-def double(self, n, fails=False):
+def double(self, n, fails=False, due=0):
+    assert time.time() >= due, "too early"
     if fails and self.request.retries == 0:
         raise self.retry(countdown=1)
     return 2 * n
@@ -46,8 +55,9 @@ def total(numbers):
     return sum(numbers)
 """
 CELERY_CLIENT = """
+import time
 from jobs import chord, double, total
-later = double.apply_async((2,), countdown=1)
+later = double.apply_async((2,), {"due": time.time() + 5}, countdown=5)
 again = double.delay(3, fails=True)
 print(double.delay(1).get(timeout=20), later.get(timeout=20), again.get(timeout=20), chord(double.s(n) for n in range(4))(total.s()).get(timeout=20))
 """
@@ -102,6 +112,7 @@ def by_sidekiq(lab, folder):
             time.sleep(0.1)
         done = sorted(name.decode() for name in client.lrange("done", 0, -1))
         check(done == ["again", "later", "now"], f"sidekiq: {done}: {worker.log()}")
+        check(client.zcard("schedule") == 1, "sidekiq: the job that is due in an hour is still scheduled")
     return "sidekiq: at once, later, and tried again"
 
 
@@ -127,8 +138,10 @@ def main():
                     done += use()
                 else:
                     skipped.append(what)
-    print("; ".join(done) + (f"; not installed: {', '.join(skipped)}" if skipped else ""))
-    sys.exit(0 if done else 77)
+    print("; ".join(done))
+    if skipped:
+        print(f"SKIP: not installed: {', '.join(skipped)}")
+        sys.exit(77)
 
 
 if __name__ == "__main__":
