@@ -6,8 +6,8 @@
 
 #include "app/script/libraries.h"
 
-/* The upvalue is the library's own tohex. That negates the count of digits, and -2^31 has no
- * counterpart (CVE-2024-31449): that asks for eight in upper case, as every count below -7. */
+/* Wraps the library's tohex, its upvalue, which overflows when it negates a count of -2^31 digits
+ * (CVE-2024-31449). That count becomes -8, which means the same as any count below it. */
 static int
 bit_tohex(lua_State *L)
 {

@@ -44,7 +44,7 @@ settings_of(lua_State *L)
 	return lua_touserdata(L, lua_upvalueindex(1));
 }
 
-/* ---- settings: what is given is set, what holds is answered ---- */
+/* ---- settings: each function sets what it is given, and returns the current values ---- */
 
 static struct settings *
 take_arguments(lua_State *L, int count)
@@ -360,7 +360,7 @@ wrong(struct reader *r, const char *why)
 	return T_ERROR;
 }
 
-/* -1: these are not four digits. */
+/* Reads four hexadecimal digits. -1: there are none. */
 static int32_t
 take_hex(const char *at)
 {
@@ -375,7 +375,7 @@ take_hex(const char *at)
 	return value;
 }
 
-/* UTF-8 of a code point. */
+/* Appends a code point in UTF-8. */
 static void
 add_code(struct lua_bytes *b, int32_t code)
 {

@@ -17,7 +17,7 @@
 
 /* ---- pack ---- */
 
-/* A type and a number behind it, most significant byte first. */
+/* Writes a type byte, and a big-endian number of size bytes after it. */
 static void
 put(struct lua_bytes *b, int type, uint64_t value, unsigned size)
 {
@@ -141,7 +141,7 @@ pack_table(struct lua_bytes *b, unsigned depth)
 	}
 }
 
-/* Takes it off the stack. */
+/* Packs the value on top and pops it. */
 static void
 pack_top(struct lua_bytes *b, unsigned depth)
 {
@@ -269,7 +269,7 @@ unpack_number(struct source *s, unsigned size, bool is_signed)
 		return;
 	if (is_signed)
 		value = (uint64_t)((int64_t)(value << unused) >> unused);
-	lua_pushnumber(s->L, (lua_Number)(int64_t)value); /* beyond 63 bits as the library has it */
+	lua_pushnumber(s->L, (lua_Number)(int64_t)value); /* from 2^63 on negative, as in Redis */
 }
 
 static void

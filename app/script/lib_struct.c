@@ -230,7 +230,7 @@ check_length(lua_State *L, const struct source *s, size_t size)
 	luaL_argcheck(L, size <= s->len && s->from <= s->len - size, 2, "data string too short");
 }
 
-/* Returns how long it is in the source. */
+/* Pushes the string of option s or c, and returns how many bytes of the source it takes. */
 static size_t
 unpack_text(lua_State *L, const struct source *s, int option, size_t size, int *count)
 {

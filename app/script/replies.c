@@ -10,7 +10,8 @@
 #include "app/script/interpreter_internal.h"
 #include "app/script/lua_bytes.h"
 
-/* Values within one reply. Tables that hold others several times grow without end otherwise. */
+/* The most values in one reply. A small table that holds another one twice, and so on, would
+ * expand without a practical end. */
 #define VALUES_MAX (1u << 26)
 /* Places on the stack that a table takes while it is filled, with a value that is no array. */
 #define LEVEL_ROOM 10
@@ -173,7 +174,7 @@ push_next(struct source *s)
 	case '>':
 		push_array(s, take_number(s));
 		break;
-	case '|': /* about the reply that follows */
+	case '|': /* attributes, which scripts do not see */
 		push_pairs(s, "map", take_number(s), true);
 		lua_pop(L, 1);
 		push_next(s);
@@ -202,7 +203,7 @@ struct target {
 
 static void write_top(struct target *t);
 
-/* The field of the table on top, left on the stack if it has that type. */
+/* Pushes a field of the table on top, if it has that type. */
 static bool
 has_field(lua_State *L, const char *name, int type)
 {
@@ -231,7 +232,7 @@ short_list_length(lua_State *L)
 	return length;
 }
 
-/* The text on top, up to a zero, with spaces for line ends. */
+/* Returns the string on top up to its first zero byte, with spaces for line ends. */
 static const char *
 one_line(lua_State *L)
 {
@@ -253,7 +254,7 @@ write_error(lua_State *L, struct resp_writer *w)
 	size_t len = strlen(text);
 	while (len > 0 && (text[len - 1] == '\r' || text[len - 1] == '\n'))
 		len--;
-	lua_pushlstring(L, text, len); /* line ends count but at the end */
+	lua_pushlstring(L, text, len); /* as in Redis, without its final line ends */
 	resp_error(w, one_line(L));
 	lua_pushvalue(L, -1);
 	lua_setfield(L, LUA_REGISTRYINDEX, "last error");
@@ -335,7 +336,7 @@ write_pairs(struct target *t, bool with_values)
 	}
 }
 
-/* Values of the table on top up to its first nil. */
+/* Counts the values of the table on top up to its first nil. */
 static int
 list_length(lua_State *L)
 {
@@ -358,7 +359,7 @@ write_array(struct target *t, int length)
 	}
 }
 
-/* Leaves the table, and what it looked at. */
+/* Writes the table on top. It may leave more values on the stack; write_top() removes them. */
 static void
 write_table(struct target *t)
 {
@@ -393,9 +394,8 @@ number_for_reply(lua_Number number)
 	return number > -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MIN;
 }
 
-/* Leaves it, and what it looked at. */
 static void
-write_it(struct target *t)
+write_by_type(struct target *t)
 {
 	lua_State *L = t->L;
 	size_t len;
@@ -427,14 +427,14 @@ write_it(struct target *t)
 	}
 }
 
-/* Takes it off the stack. */
+/* Writes the value on top and pops it. */
 static void
 write_top(struct target *t)
 {
 	int top = lua_gettop(t->L);
 	t->w->failed |= ++t->values > VALUES_MAX;
 	if (!t->w->failed)
-		write_it(t);
+		write_by_type(t);
 	lua_settop(t->L, top - 1);
 }
 

@@ -1,5 +1,5 @@
-/* app/script/sandbox.c - what scripts find: Lua's libraries without the machine around them, all of
- * it read-only.
+/* app/script/sandbox.c - the globals of scripts: Lua's libraries without access to files or the
+ * process, all of them read-only.
  *
  * Redis comes with a Lua whose tables can be locked; Debian's cannot. Here a locked table is an
  * empty one: reading goes on to the table it shows, writing ends in an error. What looks at a
@@ -32,14 +32,14 @@ push_key(lua_State *L, const char *key)
 
 /* ---- locked tables ---- */
 
-/* A line of Lua assigns to it: the error says which. */
+/* __newindex of a locked table. As in Redis, the error names the line of the assignment. */
 static int
 refuse_assignment(lua_State *L)
 {
 	return luaL_error(L, READ_ONLY);
 }
 
-/* A function would write it. */
+/* For rawset() and its like, whose error names no line in Redis. */
 static int
 refuse_write(lua_State *L)
 {
@@ -47,7 +47,7 @@ refuse_write(lua_State *L)
 	return lua_error(L);
 }
 
-/* If that value is a locked table, the one it shows is pushed. */
+/* Pushes the table that a locked one shows. False: the value is no locked table. */
 static bool
 push_shown(lua_State *L, int index)
 {
@@ -217,12 +217,12 @@ base_unpack(lua_State *L)
 int
 sandbox_load(lua_State *L, struct span code, const char *name)
 {
-	if (code.len > 0 && code.at[0] == LUA_SIGNATURE[0]) { /* its loader checks nothing */
+	if (code.len > 0 && code.at[0] == LUA_SIGNATURE[0]) { /* Lua does not verify bytecode */
 		lua_pushfstring(L, "%s: compiled code is not allowed", name);
 		return LUA_ERRSYNTAX;
 	}
-	/* The parser does not hold on to its copy of the name, which the collector may take while
-	 * it is in use (CVE-2025-49844): equal texts are one, and this one is held. */
+	/* The collector may free the parser's copy of the name while it is in use
+	 * (CVE-2025-49844). Lua interns strings, so this reference keeps that copy alive. */
 	lua_pushstring(L, name);
 	int status = luaL_loadbuffer(L, (const char *)code.at, code.len, name);
 	lua_remove(L, -2);
@@ -279,11 +279,11 @@ base_load(lua_State *L)
 	return loaded(L, sandbox_load(L, code, name));
 }
 
-/* As Redis has it: who catches a failed command gets its text, not a table. */
+/* As in Redis, pcall() returns the text of a failed command's error, not its table. */
 static int
 base_pcall(lua_State *L)
 {
-	lua_pushboolean(L, 1); /* its place: thousands of results leave none */
+	lua_pushboolean(L, 1); /* pushed first, because the results may fill the stack */
 	lua_insert(L, 1);
 	if (lua_gettop(L) == 1)
 		lua_pushvalue(L, 1); /* nothing to call: an error that is caught, too */
@@ -301,7 +301,7 @@ base_pcall(lua_State *L)
 	return 2;
 }
 
-/* What would hold for later scripts, too, is not done. */
+/* Ignores stop, restart, setpause and setstepmul, because they would affect later scripts. */
 static int
 base_collectgarbage(lua_State *L)
 {
@@ -319,7 +319,7 @@ base_collectgarbage(lua_State *L)
 	return 1;
 }
 
-/* Upvalue: a function of the library string that takes a pattern. */
+/* Wraps a function of the library string, its upvalue, and enforces PATTERN_MAX. */
 static int
 string_matched(lua_State *L)
 {
@@ -359,7 +359,7 @@ open_library(lua_State *L, lua_CFunction open, const char *name)
 	lua_call(L, 1, 0);
 }
 
-/* The table on top: guard takes the place of each function, which it calls. */
+/* Replaces the named functions of the table on top by wrappers that have them as upvalues. */
 static void
 guard(lua_State *L, lua_CFunction with, const char *const *names)
 {
@@ -437,7 +437,7 @@ open_libraries(lua_State *L, const char *version)
 	lua_setglobal(L, "__redis__err__handler");
 }
 
-/* The metatable of all texts, as scripts may see it: with the locked table string. */
+/* Makes the locked stand-in that getmetatable() returns for strings. */
 static void
 lock_text_metatable(lua_State *L)
 {
@@ -449,7 +449,7 @@ lock_text_metatable(lua_State *L)
 	lua_rawset(L, LUA_REGISTRYINDEX);
 }
 
-/* Each library of the globals is locked; theirs hold no other tables. */
+/* One level is enough, because no library holds a table. */
 static void
 lock_libraries(lua_State *L)
 {
@@ -462,7 +462,7 @@ lock_libraries(lua_State *L)
 	}
 }
 
-/* The table on top: what it has not is an error, not nil. */
+/* Makes reading a missing field of the table on top an error. */
 static void
 make_complete(lua_State *L)
 {
@@ -472,6 +472,7 @@ make_complete(lua_State *L)
 	lua_setmetatable(L, -2);
 }
 
+/* Makes the globals that a library sees while it loads. */
 static void
 open_loader(lua_State *L, const char *version)
 {
@@ -484,7 +485,7 @@ open_loader(lua_State *L, const char *version)
 	interpreter_of(L)->loader = luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
-/* The globals are a locked table: it shows another one meanwhile. */
+/* Functions keep the locked table as their environment, so only the table that it shows changes. */
 void
 sandbox_set_loading(lua_State *L, bool loads)
 {

@@ -11,6 +11,7 @@
  *     for it.
  * R3  When memory is refused nothing has changed. Only stream_trim() may have done a part, and
  *     returns how much.
+ * A stream belongs to one lcore, whose allocator all these functions are given.
  * The last node has room for more entries, so XADD copies it only if a snapshot or a copy holds it.
  */
 #pragma once
@@ -34,7 +35,7 @@ stream_of(struct collection *c) /* NULL gives NULL */
 	return (struct stream_value *)c;
 }
 
-/* collection.c calls these for its functions of the same names. */
+/* collection.c calls these for its functions of the same names. NULL: no memory. */
 struct stream_value *stream_create(struct allocator *a);
 bool stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *steps);
 struct stream_value *stream_ref(struct allocator *a, const struct stream_value *s);
@@ -51,7 +52,7 @@ bool stream_add(struct allocator *a, const struct collection_rules *rules, struc
  * other numbers. PUT_OLD: the bytes are no node, or its ID is not above those before it. */
 enum put_result stream_add_node(struct allocator *a, struct stream_value *s, struct stream_id id,
 				struct span pack);
-/* PUT_OLD: the entry existed and is deleted. PUT_NEW: there was none. */
+/* PUT_OLD: the entry existed and is deleted. PUT_NEW: there was none. PUT_FULL: no memory. */
 enum put_result stream_delete(struct allocator *a, struct stream_value *s, struct stream_id id);
 
 struct stream_trim {
@@ -78,6 +79,7 @@ struct stream_walk {
 	struct stream_entry entry;
 };
 
+/* Begins before the first entry of the range, or behind its last one. Nothing has to be freed. */
 struct stream_walk stream_walk(const struct stream_value *s, struct stream_id from,
 			       struct stream_id to, bool backwards);
 /* Sets w->entry to the next entry. False: there are no more. */
@@ -87,5 +89,6 @@ bool stream_first_from(const struct stream_value *s, struct stream_id from, stru
 /* The number of entries in a range, or max if there are more. */
 uint64_t stream_count(const struct stream_value *s, struct stream_id from, struct stream_id to,
 		      uint64_t max);
+/* Whether the entry exists and is not deleted. */
 bool stream_has(const struct stream_value *s, struct stream_id id);
-struct stream_id stream_node_id(const struct item *item);
+struct stream_id stream_node_id(const struct item *item); /* item: of s->base.items */

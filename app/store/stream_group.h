@@ -15,6 +15,9 @@
  * Q1  Each pending entry has exactly one consumer, of the same group.
  * Q2  When memory is refused nothing has changed.
  * An entry may be deleted from the stream while it is pending.
+ *
+ * The structs below are copies: a change of one takes effect when it is stored. Times are in ms
+ * since 1970. PUT_FULL always means that memory was refused.
  */
 #pragma once
 #include "app/store/stream.h"
@@ -50,6 +53,7 @@ void stream_groups_check(const struct stream_value *s);
 
 /* ---- groups; s->groups has them in byte order of their names ---- */
 
+/* False: there is no such group. */
 bool group_find(const struct stream_value *s, struct span name, struct stream_group *g);
 /* Sets g->number. PUT_OLD: a group of that name exists. */
 enum put_result group_create(struct allocator *a, struct stream_value *s, struct span name,
@@ -58,7 +62,7 @@ enum put_result group_create(struct allocator *a, struct stream_value *s, struct
  * until the next stream_ref(). */
 bool group_store(struct allocator *a, struct stream_value *s, struct span name,
 		 const struct stream_group *g);
-/* Also removes its consumers and pending entries. False: no memory. */
+/* Removes an existing group with its consumers and pending entries. False: no memory. */
 bool group_destroy(struct allocator *a, struct graveyard *graves, struct stream_value *s,
 		   struct span name);
 struct stream_group group_of(const struct item *item); /* item: of s->groups */
@@ -72,13 +76,16 @@ enum put_result consumer_create(struct allocator *a, struct stream_value *s,
 				struct stream_consumer *c);
 bool consumer_store(struct allocator *a, struct stream_value *s, const struct stream_group *g,
 		    struct span name, const struct stream_consumer *c);
+/* Also removes its pending entries, in time that grows with their number. */
 bool consumer_delete(struct allocator *a, struct graveyard *graves, struct stream_value *s,
 		     const struct stream_group *g, struct span name);
+/* The name points into the stream, and is valid until a consumer is created or removed. */
 struct span consumer_name(const struct stream_value *s, uint32_t number);
 struct stream_consumer consumer_of(const struct item *item); /* item: of s->consumers */
 
 /* ---- pending entries ---- */
 
+/* False: the entry is not pending in this group, and *p has not changed. */
 bool pending_find(const struct stream_value *s, const struct stream_group *g, struct stream_id id,
 		  struct stream_pending *p);
 /* Makes an entry pending, or changes its consumer, time and deliveries. False: no memory. */
@@ -98,16 +105,16 @@ enum put_result pending_remove(struct allocator *a, struct stream_value *s,
 
 /* ---- ranges: the items of one group or consumer ---- */
 
-/* An iterator over neighbours in one of the trees. */
+/* An iterator over neighbours in one of the trees, valid until that tree changes. */
 struct stream_range {
 	struct tree_cursor at;
-	uint64_t left;
+	uint64_t left; /* items still to come: at first the size of the range */
 };
 struct stream_range group_consumers(const struct stream_value *s, const struct stream_group *g);
 struct stream_range group_pending(const struct stream_value *s, const struct stream_group *g);
-struct stream_id group_pending_last(const struct stream_value *s,
-				    const struct stream_group *g); /* > 0 */
-/* The same, beginning at an ID. */
+/* The greatest pending ID of a group that has pending entries. */
+struct stream_id group_pending_last(const struct stream_value *s, const struct stream_group *g);
+/* The functions that end in _from begin at the first item whose ID is not below from. */
 struct stream_range group_pending_from(const struct stream_value *s, const struct stream_group *g,
 				       struct stream_id from);
 struct stream_range consumer_pending(const struct stream_value *s, uint32_t consumer);

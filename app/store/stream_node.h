@@ -25,7 +25,7 @@ struct stream_id {
 #define STREAM_ID_MAX  ((struct stream_id){UINT64_MAX, UINT64_MAX})
 #define STREAM_ID_SIZE 16u
 
-/* <0, 0, >0 */
+/* Negative if a is below b, 0 if they are equal, else positive. */
 static inline int
 stream_id_compare(struct stream_id a, struct stream_id b)
 {
@@ -75,7 +75,7 @@ stream_id_prev(struct stream_id *id)
 	return true;
 }
 
-/* A node whose head has been read. */
+/* A node whose head has been read. It points into the node's bytes and does not own them. */
 struct stream_node {
 	struct stream_id id;
 	struct span pack;
@@ -88,8 +88,8 @@ struct stream_entry {
 	struct stream_id id;
 	uint64_t fields; /* how many stream_entry_field() has not returned yet */
 	bool deleted, own_names;
-	size_t at, name_at,
-		value_at; /* offsets in the listpack: its flags, the next name and value */
+	/* Offsets in the listpack: its flags, the next name, the next value. */
+	size_t at, name_at, value_at;
 };
 
 /* pack must have passed stream_node_check(), or must have been made here. */
@@ -116,7 +116,7 @@ struct stream_fields {            /* the fields of an entry that is to be added 
 	uint64_t count;           /* of fields, half the number of words */
 };
 
-/* A node with one entry. NULL: no memory. */
+/* A node with one entry; the caller has its only reference. NULL: no memory. */
 struct blob *stream_node_create(struct allocator *a, const struct stream_fields *fields);
 /* The node's size in bytes after one more entry. */
 size_t stream_node_size_with(const struct stream_node *n, struct stream_id id,

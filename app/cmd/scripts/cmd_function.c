@@ -1,4 +1,5 @@
-/* app/cmd/scripts/cmd_function.c - FUNCTION. */
+/* app/cmd/scripts/cmd_function.c - FUNCTION and its subcommands. Those that change libraries run
+ * inside a barrier (F1 of functions.h) and change either all that they name or nothing. */
 #include <string.h>
 
 #include "app/cmd/scripts/busy.h"
@@ -174,7 +175,7 @@ function_restore(struct server *server, struct call *call, struct resp_writer *w
 	resp_simple(w, "OK");
 }
 
-/* ---- questions ---- */
+/* ---- LIST, STATS, KILL ---- */
 
 static void
 reply_functions(const struct library *library, struct resp_writer *w)
@@ -213,7 +214,7 @@ reply_library(const struct library *library, bool with_code, struct resp_writer 
 	resp_bulk(w, library->text);
 }
 
-/* pattern at NULL: all. Returns the first library from there on that is shown. */
+/* Returns the first library from this one on whose name matches. If pattern.at is NULL, all do. */
 static const struct library *
 next_shown(const struct library *library, struct span pattern)
 {

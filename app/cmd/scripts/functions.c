@@ -1,4 +1,6 @@
-/* app/cmd/scripts/functions.c - the registry's texts, and what interpreters keep of them. */
+/* app/cmd/scripts/functions.c - a library is loaded by the lcore that adds it, which finds its
+ * errors and its functions' names. Other lcores load it from the registry's text when they first
+ * call it, so removing a library must visit the interpreters of all. */
 #include "app/cmd/scripts/functions.h"
 
 #include "app/cmd/scripts/scripting.h"
@@ -162,7 +164,7 @@ struct records {
 	struct rdb_reader reader;
 	struct library *first, **end;
 	uint8_t scratch[SCRATCH];
-	uint8_t *room; /* for a text that is packed */
+	uint8_t *room; /* for a text that is compressed */
 	size_t room_len;
 };
 

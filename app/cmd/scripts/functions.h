@@ -1,7 +1,12 @@
-/* app/cmd/scripts/functions.h - libraries of functions into the registry and out of it: for
- * FUNCTION, files, and whole syncs.
+/* app/cmd/scripts/functions.h - adds function libraries to the registry (app/script/library.h) and
+ * removes them, for FUNCTION, RDB files and full syncs.
  *
- * F1  What changes the registry is called inside a barrier, or before the lcores run.
+ *     functions_open() --> functions_load() --> functions_add() --> functions_remove()
+ *
+ * A library is the caller's from functions_open() to functions_add(), then the registry's.
+ *
+ * F1  Functions that change the registry or free a library are called inside a barrier, or before
+ *     the lcores run.
  */
 #pragma once
 #include "app/script/library.h"
@@ -20,13 +25,18 @@ struct library *functions_open(struct server *server, struct span text, struct r
  */
 bool functions_load(struct server *server, struct library *library, bool limited,
 		    struct resp_writer *w);
-/* Opens and loads a library that a server has loaded before, so without a time limit. */
+/* Opens and loads a library that a server has loaded before, so without a time limit. NULL: the
+ * error has been written. */
 struct library *functions_read(struct server *server, struct span text, struct resp_writer *w);
+/* Frees a library that is not in the registry, and what the interpreters keep of it. */
 void functions_drop(struct server_group *group, struct library *library);
-/* As registry_add(); what is not added is dropped. */
+/* Adds libraries that are linked by next, all or none. False: a name is taken; the error has been
+ * written, and they are freed. */
 bool functions_add(struct server *server, struct library *added, enum registry_policy policy,
 		   struct resp_writer *w);
+/* Takes a library out of the registry and frees it. */
 void functions_remove(struct server_group *group, struct library *library);
+/* Frees all libraries, and ends the interpreters of functions. */
 void functions_clear(struct server_group *group);
 /* Frees the registry at shutdown. The interpreters may be gone already. */
 void functions_free(struct server_group *group);

@@ -66,7 +66,6 @@ can_add(const struct server *server, struct stream_options *o, const struct stre
 	return choose_id(server, o, last, w) && check_size(fields, w);
 }
 
-/* As stream_trim(). */
 static uint64_t
 trim(struct members *m, const struct stream_trim *trim, bool *full)
 {

@@ -1,4 +1,5 @@
-/* app/cmd/values/cmd_stream_info.c - XINFO. */
+/* app/cmd/values/cmd_stream_info.c - XINFO. Its replies have the fields of Redis 7.0, so not the
+ * active-time and inactive that 7.2 has added to consumers. */
 #include "app/cmd/values/stream_words.h"
 
 #define ENTRIES_SHOWN 10 /* entries of each list that FULL shows without COUNT */

@@ -50,7 +50,7 @@ enum rdb_stream_part {
 };
 
 /* Takes one event of the reader. *in must be zeroed at first; name is the last one that was kept.
- * */
+ * After RDB_STREAM_BAD or RDB_STREAM_NO_MEMORY the caller must destroy the stream. */
 enum rdb_stream_part rdb_stream_part(struct allocator *a, struct stream_value *s,
 				     struct rdb_stream_in *in, enum rdb_event event,
 				     const struct rdb_item *item, struct span name);

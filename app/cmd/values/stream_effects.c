@@ -1,5 +1,6 @@
 /* app/cmd/values/stream_effects.c - replicas get the commands that redis-server 7.0 and later send
- * to theirs. */
+ * to theirs. One thing differs: Redis 7.0 feeds a group's position only after NOACK, so that its
+ * replicas report another lag. We feed it after each read, as Valkey does. */
 #include "app/cmd/values/stream_effects.h"
 
 #include "app/cmd/values/stream_words.h"

@@ -29,4 +29,5 @@ void feed_claim(struct server *server, const struct group_place *g, const struct
 		const struct stream_pending *p);
 /* Feeds the group's last delivered ID and entries read. */
 void feed_group_position(struct server *server, const struct group_place *g);
+/* Feeds XGROUP CREATECONSUMER, for a new consumer that no XCLAIM may tell replicas of. */
 void feed_new_consumer(struct server *server, const struct group_place *g, struct span consumer);

@@ -14,7 +14,7 @@
 
 /* Writes the ID to at and returns what it wrote. */
 struct span stream_id_text(struct stream_id id, char at[STREAM_ID_TEXT_MAX]);
-/* A word without a sequence number gets missing_seq. */
+/* A word without a sequence number gets missing_seq. False: the word is no ID. */
 bool stream_id_parse(struct span word, uint64_t missing_seq, struct stream_id *id);
 /* If one of the following functions returns false, it has written the error. */
 bool take_stream_id(struct span word, struct stream_id *id, struct resp_writer *w);
@@ -26,24 +26,27 @@ bool take_range_to(struct span word, struct stream_id *to, struct resp_writer *w
 
 struct stream_options { /* options of XADD and XTRIM */
 	struct stream_trim trim;
-	bool trims, no_make, limited;
-	bool has_id, has_seq;  /* false: this node chooses them */
-	uint32_t threshold_at; /* index of the argument; 0: none */
-	uint32_t id_at;        /* index of the ID of XADD */
+	bool trims, no_make, limited; /* MAXLEN or MINID, NOMKSTREAM, LIMIT were given */
+	bool has_id, has_seq;         /* false: this node chooses them */
+	uint32_t threshold_at;        /* index of the argument; 0: none */
+	uint32_t id_at;               /* index of the ID of XADD */
 	struct stream_id id;
 };
+/* adds: the call is XADD, else XTRIM. */
 bool take_stream_options(struct server *server, struct call *call, bool adds,
 			 struct stream_options *o, struct resp_writer *w);
-/* Feeds replicas the call with the ID that was chosen and the exact result of trimming. */
+/* Feeds replicas the call with the ID that was chosen and the exact result of trimming. full:
+ * stream_trim() ran out of memory. */
 void feed_stream_options(struct server *server, struct call *call, const struct stream_options *o,
 			 const struct stream_value *s, bool full);
 
 void reply_stream_id(struct stream_id id, struct resp_writer *w);
-/* [id, [field, value, ...]] */
+/* Writes the walk's entry as [id, [field, value, ...]], which uses up its fields. */
 void reply_stream_entry(struct stream_walk *at, struct resp_writer *w);
 /* An array of the first max entries of a range, or, backwards, of the last ones. */
 void reply_stream_range(const struct stream_value *s, struct stream_id from, struct stream_id to,
 			uint64_t max, bool backwards, struct resp_writer *w);
-/* Finds the stream of the call's first key. *s is NULL if there is no such key. */
+/* Finds the stream of the call's first key. *s is NULL if there is no such key. False: it
+ * holds another type, and the error has been written. */
 bool stream_find(struct server *server, struct call *call, struct stream_value **s,
 		 struct resp_writer *w);
