@@ -30,9 +30,10 @@ remote_call_create(struct remote_call_pool *pool, uint32_t args)
 	if (p == NULL)
 		return NULL;
 	p->args_size = room;
-	p->count = p->args_used = p->inline_len = 0;
+	p->count = p->args_used = p->inline_len = p->inline_written = 0;
 	p->parts = p->body = (struct remote_parts){NULL, NULL};
-	p->gathers = false;
+	p->gathers = p->prefetched = false;
+	p->scatter = NULL;
 	p->gathered.sums = NULL;
 	p->config = NULL;
 	p->sent_ticks = 0;
@@ -74,6 +75,16 @@ remote_call_add(struct remote_call *p, const struct call *call)
 	return true;
 }
 
+void
+remote_call_leave(struct remote_call *p)
+{
+	atomic_store_explicit(&p->left, true, memory_order_relaxed);
+	for (unsigned i = 0; p->scatter != NULL && i < SERVER_GROUP_MAX; i++)
+		if (p->scatter->calls[i] != NULL)
+			atomic_store_explicit(&p->scatter->calls[i]->left, true,
+					      memory_order_relaxed);
+}
+
 /* The lines are prefetched for writing, because one of the two lcores writes to each. A shared copy
  * would cost a second exchange between the cores. */
 static void
@@ -99,6 +110,8 @@ remote_call_prefetch_rest(const struct remote_call *p)
 		prefetch(&p->calls[1], &p->calls[p->count]);
 		prefetch(p->args, &p->args[p->args_used]);
 	}
+	if (p->scatter != NULL)
+		prefetch(p->reply_ends, &p->reply_ends[p->count]);
 	prefetch(p->bytes + LINE, p->bytes + p->inline_len);
 }
 
@@ -106,16 +119,23 @@ remote_call_prefetch_rest(const struct remote_call *p)
 
 /* Counts what was written so far as inline bytes, or as bytes of the last part. */
 static void
-settle(struct remote_call *p)
+count_written(struct remote_call *p)
 {
-	struct resp_writer *w = &p->writer;
+	const struct resp_writer *w = &p->writer;
 	if (w->at == NULL)
 		return;
 	if (p->parts.last == NULL)
 		p->inline_len = (uint32_t)(w->at - p->bytes);
 	else
 		p->parts.last->bytes.len = (size_t)(w->at - p->parts.last->bytes.at);
-	w->at = w->end = NULL;
+}
+
+/* Counts them, and makes the writer ask for new room. */
+static void
+settle(struct remote_call *p)
+{
+	count_written(p);
+	p->writer.at = p->writer.end = NULL;
 }
 
 static struct remote_part *
@@ -172,6 +192,17 @@ remote_call_open(struct remote_call *p, unsigned lcore, struct allocator *alloca
 	p->allocator = allocator;
 	p->writer =
 		(struct resp_writer){.sink = &remote_call_sink, .protocol = p->session.protocol};
+}
+
+void
+remote_call_end_reply(struct remote_call *p, uint32_t i)
+{
+	count_written(p);
+	uint64_t size = p->inline_len;
+	for (const struct remote_part *part = p->parts.first; part != NULL; part = part->next)
+		size += part->bytes.len;
+	p->writer.failed |= size > UINT32_MAX; /* more than a connection can queue */
+	p->reply_ends[i] = (uint32_t)size;
 }
 
 void

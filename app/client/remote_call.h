@@ -31,7 +31,7 @@
 #include "proto/resp/writer.h"
 
 #define REMOTE_CALL_ARGS_MAX   64   /* of all its calls; a command with more travels alone */
-#define REMOTE_CALL_INLINE     1024 /* bytes of replies */
+#define REMOTE_CALL_INLINE     1536 /* bytes of replies: sixteen values of 64 bytes, and more */
 #define REMOTE_CALL_SPARES_MAX 256
 #define REMOTE_PART            ((size_t)16 * 1024)
 
@@ -57,6 +57,15 @@ struct remote_parts { /* in order */
 	struct remote_part *first, *last;
 };
 
+/* Remote calls of one client that are under way at the same time, at most one for each member
+ * (app/serve/serve_scatter.c). Only the home lcore uses it. */
+struct scatter {
+	uint32_t count;                                     /* commands */
+	uint32_t pending;                                   /* remote calls that are not back yet */
+	struct remote_call *calls[SERVER_GROUP_MAX];        /* by member; NULL: it has none */
+	uint8_t members[SERVER_GROUP_MAX * CALL_BATCH_MAX]; /* of the commands, in their order */
+};
+
 /* The fields that every round trip uses come first, since each cache line changes cores twice. */
 struct remote_call {
 	STAILQ_ENTRY(remote_call) link; /* in the list where it waits */
@@ -64,16 +73,19 @@ struct remote_call {
 	unsigned home, to;              /* the client's lcore, and the one that it is mailed to */
 	unsigned lcore;                 /* the lcore that runs the calls */
 	uint32_t count, args_used, args_size, inline_len;
+	uint32_t inline_written; /* of inline_len: what home has given to the client */
 	/* Home keeps the statistics of calls that the control lcore runs. failed has a bit for each
 	 * call that got an error, and sent_ticks says when they were mailed. */
 	uint32_t failed;
 	uint64_t sent_ticks;
-	bool leaves;           /* it is in serve->leaving */
-	_Atomic bool left;     /* Q3; read by the lcore that has the call */
-	bool paused;           /* it waits for the end of a pause, not for a MIGRATE */
-	bool unanswered;       /* it came back because of Q3 */
-	bool gathers;          /* ROUTE_GATHER: it is on its way from member to member */
-	struct config *config; /* CONFIG REWRITE: a copy of home's configuration; else NULL */
+	bool leaves;             /* it is in serve->leaving */
+	_Atomic bool left;       /* Q3; read by the lcore that has the call */
+	bool paused;             /* it waits for the end of a pause, not for a MIGRATE */
+	bool unanswered;         /* it came back because of Q3 */
+	bool gathers;            /* ROUTE_GATHER: it is on its way from member to member */
+	bool prefetched;         /* serve_prefetch_mail() has prefetched its keys */
+	struct scatter *scatter; /* NULL: it is its client's only one */
+	struct config *config;   /* CONFIG REWRITE: a copy of home's configuration; else NULL */
 	struct allocator *allocator;
 	struct remote_parts parts;
 	struct resp_writer writer;
@@ -90,6 +102,7 @@ struct remote_call {
 	struct remote_parts body;
 	struct blocked_client blocked_client; /* of a call that may block */
 	struct call calls[CALL_BATCH_MAX];
+	uint32_t reply_ends[CALL_BATCH_MAX]; /* in a scatter: bytes up to each reply's end */
 	uint8_t bytes[REMOTE_CALL_INLINE];
 	struct span args[]; /* args_size */
 };
@@ -113,6 +126,8 @@ void remote_call_pool_trim(struct remote_call_pool *pool);
 /* Adds a copy of the call, whose arguments still point to the same bytes (Q1). Returns false if
  * there is no room. */
 bool remote_call_add(struct remote_call *remote_call, const struct call *call);
+/* Sets left (Q3), also in the other remote calls of its scatter. */
+void remote_call_leave(struct remote_call *remote_call);
 /* Prefetches the cache lines that one call with a short reply uses, without reading any. */
 void remote_call_prefetch(const struct remote_call *remote_call);
 /* Prefetches the other calls and the inline replies. It reads their counts. */
@@ -121,6 +136,8 @@ void remote_call_prefetch_rest(const struct remote_call *remote_call);
  * into the remote call, and then into parts from allocator. */
 void remote_call_open(struct remote_call *remote_call, unsigned lcore, struct allocator *allocator);
 void remote_call_close(struct remote_call *remote_call);
+/* Records where the reply to call number i ends, which a scatter needs to merge replies. */
+void remote_call_end_reply(struct remote_call *remote_call, uint32_t i);
 /* Returns an empty part that belongs to lcore and has room for so many bytes, or NULL without
  * memory. */
 struct remote_part *remote_part_create(struct allocator *allocator, unsigned lcore, size_t room);

@@ -79,6 +79,7 @@ struct server {
 	uint64_t wait_offset;      /* the stream offset of the WAIT that is being answered */
 	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
 	bool active_expire;
+	bool orders_by_slot; /* pipeline-order: a client's commands keep their order by slot only */
 	bool acting; /* inside a barrier it runs a call for all members: server_set_acting() */
 	bool holds_others; /* the running call has used server_hold_others() */
 	bool in_script;    /* a script runs, and its changes must not be seen yet */

@@ -170,7 +170,7 @@ static void
 ring_lines(struct text *l, const struct data_lcore *asked)
 {
 	struct wire_counters sum = {0};
-	uint64_t remote_calls = 0, mail_full = 0, barriers = 0, tx_lost = 0;
+	uint64_t remote_calls = 0, mail_full = 0, barriers = 0, scatters = 0, tx_lost = 0;
 	for (unsigned i = 0; i < asked->lcores; i++) {
 		const struct data_lcore *d = member_of(asked, i);
 		const struct wire_counters *c = &d->wire->at[d->index].counters;
@@ -182,6 +182,7 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 		remote_calls += d->serve.counters.remote_calls_sent;
 		mail_full += d->serve.counters.mail_full;
 		barriers += d->serve.counters.barriers;
+		scatters += d->serve.counters.scatters;
 	}
 	text_add(l, "rss_programmed:%d\r\nhanded_on:%lu\r\nhanded_on_share:%.4f\r\n",
 		 asked->wire->port->rss.table != 0, sum.handed_on,
@@ -192,8 +193,8 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 		tx_lost += asked->wire->port->queues[q].tx_lost;
 	text_add(l, "drop_tx_full:%lu\r\ntx_held_turns:%lu\r\ndrop_vlan:%lu\r\n", tx_lost, sum.held,
 		 atomic_load_explicit(&asked->wire->port->alien, memory_order_relaxed));
-	text_add(l, "parcels_sent:%lu\r\nmail_full:%lu\r\nbarriers:%lu\r\n", remote_calls,
-		 mail_full, barriers);
+	text_add(l, "parcels_sent:%lu\r\nmail_full:%lu\r\nbarriers:%lu\r\nscatters:%lu\r\n",
+		 remote_calls, mail_full, barriers, scatters);
 }
 
 static void

@@ -6,9 +6,11 @@
  *         keys of another lcore   a remote call by mail; the client is parked meanwhile
  *         all data lcores         a remote call that waits for the barrier, or asks one after
  *                                 another (serve_gather.c)
- *         a pipeline over lcores  the same, with what follows it: serve_pipeline.c
+ *         a pipeline over lcores  a remote call for each lcore (serve_scatter.c), or all of it
+ *                                 inside the barrier (serve_pipeline.c)
  *
  * R1  A connection's commands run in the order they came, and its replies leave in that order.
+ *     With pipeline-order slot, commands about keys of different slots may run in any order.
  * R2  Arguments point into received bytes; those are released only after the group has run, or
  *     the remote call is back.
  * R3  Mail that finds its ring full waits in outgoing, in order; its clients stay parked.
@@ -34,10 +36,15 @@
 /* Arguments of a group; a command with more runs alone, from the heap. */
 #define SERVE_ARGS_MAX 1024
 
+/* Scatters that an lcore has under way. Each holds a remote call for every lcore, so this bounds
+ * their memory while one lcore is slow. Further clients get one remote call at a time. */
+#define SERVE_SCATTERS_MAX 128
+
 struct serve_counters {
 	_Atomic uint64_t batches, calls;
 	_Atomic uint64_t calls_away; /* those in remote calls that were sent */
 	_Atomic uint64_t remote_calls_sent, remote_calls_served, barriers, mail_full;
+	_Atomic uint64_t scatters;
 	_Atomic uint64_t ended[CLIENT_END_COUNT]; /* clients, by reason */
 };
 
@@ -79,6 +86,7 @@ struct serve {
 	uint64_t crowded_until_us;       /* several clients have pipelines at a time */
 	uint32_t pipeline_calls;         /* so many more of their commands may run in it */
 	uint32_t pipeline_queued;        /* what the client whose commands run had to be sent */
+	uint32_t scatters;               /* under way */
 	struct remote_call_list waiting; /* WAIT */
 	struct remote_call_list saving;  /* SAVE, SHUTDOWN */
 	/* Calls that may wait for a key, and whose clients have left. */

@@ -98,11 +98,13 @@ refuse_remote_call(struct serve *serve, struct remote_call *p)
 		serve_drop_gathered(serve, p);
 	p->gathers = false;
 	remote_call_open(p, serve->of.self, serve->of.allocator);
-	for (uint32_t i = 0; i < p->count; i++)
+	for (uint32_t i = 0; i < p->count; i++) {
 		if (server_refuses_as_busy(server, &p->calls[i]))
 			server_reply_busy(server, &p->calls[i], &p->writer);
 		else
 			call_execute(server, &p->calls[i], &p->writer);
+		remote_call_end_reply(p, i);
+	}
 	remote_call_close(p);
 	serve_answer(serve, p);
 	return true;

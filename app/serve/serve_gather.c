@@ -55,14 +55,8 @@ serve_begin_gather(struct serve *serve, struct remote_call *p)
 void
 serve_drop_gathered(struct serve *serve, struct remote_call *p)
 {
-	struct remote_part *part = p->body.first;
-	p->body = (struct remote_parts){NULL, NULL};
+	serve_drop_parts(serve, &p->body);
 	p->gathered.bytes = 0;
-	while (part != NULL) {
-		struct remote_part *next = part->next;
-		serve_part_done(serve, part);
-		part = next;
-	}
 }
 
 void

@@ -49,6 +49,21 @@ enum pump serve_park(struct serve *serve, struct client *client, const struct ca
 		     const struct resp_command *command);
 /* Sends a remote call to the lcore that serves it, or lets it wait for the barrier. */
 void serve_send_off(struct serve *serve, struct remote_call *p);
+/* Parses the command that follows those of a parked client, without taking it. Returns false if
+ * its source has no further whole command. */
+bool serve_parse_next(struct serve *serve, struct client *client, struct call *call,
+		      struct resp_command *command);
+/* Makes an empty remote call for the client, with room for args arguments. NULL: no memory. */
+struct remote_call *serve_new_remote_call(struct serve *serve, struct client *client,
+					  uint32_t args);
+/* Mails a remote call to the other data lcore that owns its keys. */
+void serve_send_calls(struct serve *serve, struct remote_call *p);
+/* These are the steps of serve_deliver(). The first makes the replies wait for the replication
+ * stream, the second writes their next size bytes, and the third lets the client go on, or ends it
+ * if a command was not answered. */
+void serve_cork_calls(struct serve *serve, const struct remote_call *p);
+void serve_write_replies(struct serve *serve, struct remote_call *p, size_t size);
+void serve_unpark(struct serve *serve, struct client *client, bool answered);
 /* Called at home: the replies go to the client, which goes on. */
 void serve_deliver(struct serve *serve, struct remote_call *p);
 /* Runs a remote call of another lcore. */
@@ -61,6 +76,15 @@ void serve_return_unanswered(struct serve *serve, struct remote_call *p);
 void serve_pass_on(struct serve *serve, struct remote_call *p, unsigned to);
 /* A reply has been sent: its memory goes back to the lcore that made it (remote_call.h Q4). */
 void serve_part_done(void *serve, void *part);
+/* Does the same for all parts of a list that will not be sent. */
+void serve_drop_parts(struct serve *serve, struct remote_parts *parts);
+
+/* serve_scatter.c. Returns whether the commands behind p's first one may run at the same time. */
+bool serve_may_scatter(struct serve *serve, const struct remote_call *p);
+/* Adds them to p and to remote calls for other lcores, and sends all off. */
+void serve_scatter(struct serve *serve, struct remote_call *first);
+/* serve_deliver() for a remote call of a scatter: when it is the last, the client goes on. */
+void serve_collect(struct serve *serve, struct remote_call *back);
 
 /* serve_gather.c. At home, before a call of ROUTE_GATHER leaves. False: no memory. */
 bool serve_begin_gather(struct serve *serve, struct remote_call *p);
@@ -86,6 +110,9 @@ void serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 /* serve_pipeline.c. True: p, which is full or ends where another lcore's keys begin, is taken over,
  * and runs inside the barrier with what follows it. */
 bool serve_begin_pipeline(struct serve *serve, struct remote_call *p, size_t size);
+/* Returns whether p's client has a long pipeline of commands of about this size while lcores share
+ * cores, where each remote call waits for the kernel's scheduler. */
+bool serve_prefers_barrier(const struct serve *serve, const struct remote_call *p, size_t size);
 /* Runs the waiting pipelines. Call it inside the barrier. */
 void serve_run_pipelines(struct serve *serve);
 /* Returns whether a pipeline's call that needs other lcores may run in this barrier. */

@@ -52,6 +52,12 @@ may_be_short(const struct command *command)
 }
 
 bool
+serve_prefers_barrier(const struct serve *serve, const struct remote_call *p, size_t size)
+{
+	return serve->of.shares_cores && more_follow(p->client, size);
+}
+
+bool
 serve_begin_pipeline(struct serve *serve, struct remote_call *p, size_t size)
 {
 	if (p->calls[0].route != ROUTE_MEMBER || p->count > PIPELINE_RUN ||

@@ -10,11 +10,11 @@
 #include "proto/base/assert.h"
 
 /* Returns NULL for mail that carries none. */
-static const struct remote_call *
+static struct remote_call *
 remote_call_in(const struct mail *mail)
 {
 	bool carries = mail->kind == MAIL_CALLS || mail->kind == MAIL_REPLIES;
-	return carries ? (const struct remote_call *)(uintptr_t)mail->a : NULL;
+	return carries ? (struct remote_call *)(uintptr_t)mail->a : NULL;
 }
 
 void
@@ -22,7 +22,7 @@ serve_prefetch_mail(struct serve *serve, const struct mail *mails, unsigned coun
 {
 	const struct keyspace *keyspace = serve->of.server->keys;
 	const struct key *keys[KEY_GROUP_MAX];
-	const struct remote_call *p;
+	struct remote_call *p;
 	size_t n = 0;
 	DASSERT(count <= KEY_GROUP_MAX);
 	for (unsigned i = 0; i < count; i++)
@@ -32,13 +32,16 @@ serve_prefetch_mail(struct serve *serve, const struct mail *mails, unsigned coun
 		if ((p = remote_call_in(&mails[i])) == NULL)
 			continue;
 		remote_call_prefetch_rest(p);
-		for (uint32_t k = 0; mails[i].kind == MAIL_CALLS && k < p->count; k++) {
+		if (mails[i].kind != MAIL_CALLS)
+			continue;
+		p->prefetched = n + p->count <= KEY_GROUP_MAX; /* else right before it runs */
+		for (uint32_t k = 0; k < p->count; k++) {
 			const struct key *key = &p->calls[k].key;
 			if (key->at == NULL)
 				continue;
 			__builtin_prefetch(key->at);
 			keyspace_prefetch_table(keyspace, key);
-			if (n < KEY_GROUP_MAX)
+			if (p->prefetched)
 				keys[n++] = key;
 		}
 	}

@@ -40,6 +40,17 @@ serve_part_done(void *serve_owner, void *object)
 	serve->used_parts = part;
 }
 
+void
+serve_drop_parts(struct serve *serve, struct remote_parts *parts)
+{
+	struct remote_part *part;
+	while ((part = parts->first) != NULL) {
+		parts->first = part->next;
+		serve_part_done(serve, part);
+	}
+	parts->last = NULL;
+}
+
 static void
 post_waiting(struct serve *serve)
 {
@@ -61,25 +72,32 @@ post_waiting(struct serve *serve)
 
 /* ---- commands that run elsewhere ---- */
 
+bool
+serve_parse_next(struct serve *serve, struct client *client, struct call *call,
+		 struct resp_command *command)
+{
+	struct span source = client_source(client);
+	if (client->taken == source.len || source.at[client->taken] != '*')
+		return false;
+	enum resp_status status = serve_parse(serve, client, source, call, command);
+	if (status != RESP_OK && status != RESP_MORE && status != RESP_WIDE)
+		client->protocol_error = (uint8_t)status; /* sent when the client goes on */
+	return status == RESP_OK && command->argc > 0;
+}
+
 /* Adds the client's next commands if they take the same route. Those that do not are parsed again
  * later. A command that a pause stops is not added to others, which would have to wait with it. */
 static void
-gather(struct serve *serve, struct client *client, struct remote_call *p, const struct call *first)
+add_followers(struct serve *serve, struct client *client, struct remote_call *p)
 {
-	struct span source = client_source(client);
+	const struct call *first = &p->calls[0];
 	enum pause_level level = serve_pause_level(serve);
 	bool stops = call_is_paused(first, level);
-	while (client->taken < source.len && source.at[client->taken] == '*') {
-		struct resp_command command;
-		struct call call;
-		enum resp_status status = serve_parse(serve, client, source, &call, &command);
-		if (status != RESP_OK && status != RESP_MORE && status != RESP_WIDE)
-			/* The error is sent when the remote call is back. */
-			client->protocol_error = (uint8_t)status;
-		if (status != RESP_OK || command.argc == 0 || call.route != first->route ||
-		    call.member != first->member || (!stops && call_is_paused(&call, level)) ||
-		    !remote_call_add(p, &call))
-			return;
+	struct resp_command command;
+	struct call call;
+	while (serve_parse_next(serve, client, &call, &command) && call.route == first->route &&
+	       call.member == first->member && (stops || !call_is_paused(&call, level)) &&
+	       remote_call_add(p, &call)) {
 		client->taken += command.size;
 		client->session.bytes_in += command.size;
 	}
@@ -114,6 +132,15 @@ wait_for(const struct serve *serve, const struct call *call)
 	if (call->route == ROUTE_BARRIER)
 		return WAIT_BARRIER;
 	return call_is_paused(call, serve_pause_level(serve)) ? WAIT_PAUSE : WAIT_CALL;
+}
+
+void
+serve_send_calls(struct serve *serve, struct remote_call *p)
+{
+	p->to = p->calls[0].member + 1u;
+	counter_add(&serve->counters.remote_calls_sent, 1);
+	counter_add(&serve->counters.calls_away, p->count);
+	post(serve, p);
 }
 
 /* Runs a call of ROUTE_SCRIPT on the lcore of its keys, or leaves it for this lcore's barrier. */
@@ -158,21 +185,35 @@ serve_send_off(struct serve *serve, struct remote_call *p)
 	}
 	if (call->route == ROUTE_REWRITE)
 		p->config = copy_config(serve);
+	/* Watched keys travel with the copy of the session: the serving lcore may release them,
+	 * while CLIENT LIST reads the session here. */
+	if (!p->gathers)
+		p->client->session.watches = NULL;
 	bool control = call->route == ROUTE_CONTROL || call->route == ROUTE_REWRITE;
+	if (!control && !p->gathers) {
+		serve_send_calls(serve, p);
+		return;
+	}
 	p->to = control ? 0 : call->member + 1u;
 	p->sent_ticks = control ? serve->of.server->hooks.ticks() : 0;
 	counter_add(&serve->counters.remote_calls_sent, 1);
-	if (p->gathers && p->to == serve->of.self) {
+	if (p->to == serve->of.self)
 		serve_gather(serve, p);
-		return;
-	}
-	if (!p->gathers) {
-		counter_add(&serve->counters.calls_away, control ? 0 : p->count);
-		/* Watched keys travel with the copy of the session: the serving lcore may release
-		 * them, while CLIENT LIST reads the session here. */
-		p->client->session.watches = NULL;
-	}
-	post(serve, p);
+	else
+		post(serve, p);
+}
+
+struct remote_call *
+serve_new_remote_call(struct serve *serve, struct client *client, uint32_t args)
+{
+	struct remote_call *p = remote_call_create(&serve->remote_calls, args);
+	if (p == NULL)
+		return NULL;
+	p->client = client;
+	atomic_init(&p->left, client->half_closed);
+	p->home = serve->of.self;
+	p->session = client->session;
+	return p;
 }
 
 enum pump
@@ -184,15 +225,11 @@ serve_park(struct serve *serve, struct client *client, const struct call *call,
 	if (serve_client_stopped(client))
 		return PUMP_EXHAUSTED;
 	client->taken += command->size;
-	struct remote_call *p = remote_call_create(&serve->remote_calls, call->argc);
+	struct remote_call *p = serve_new_remote_call(serve, client, call->argc);
 	if (p == NULL) {
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return PUMP_PARKED;
 	}
-	p->client = client;
-	atomic_init(&p->left, client->half_closed);
-	p->home = serve->of.self;
-	p->session = client->session;
 	client->remote_call = p;
 	bool added = remote_call_add(p, call);
 	ASSERT(added);
@@ -200,9 +237,11 @@ serve_park(struct serve *serve, struct client *client, const struct call *call,
 		serve_begin_wait(serve, p);
 	} else if (call->route == ROUTE_PAUSED) {
 		serve_pause(serve, p, &serve->paused);
+	} else if (serve_may_scatter(serve, p) && !serve_prefers_barrier(serve, p, command->size)) {
+		serve_scatter(serve, p);
 	} else {
 		if (call->route == ROUTE_MEMBER || call->route == ROUTE_CONTROL)
-			gather(serve, client, p, call);
+			add_followers(serve, client, p);
 		if (!serve_begin_pipeline(serve, p, command->size))
 			serve_send_off(serve, p);
 	}
@@ -225,24 +264,37 @@ session_merge(struct session *session, const struct session *travelled)
 }
 
 static void
-write_replies(struct serve *serve, struct client *client, struct remote_call *p)
+write_part(struct serve *serve, struct resp_writer *w, struct remote_part *part)
 {
-	struct resp_writer *w = &client->writer;
-	resp_raw(w, (struct span){p->bytes, p->inline_len});
-	struct remote_part *part = p->parts.first;
-	while (part != NULL) {
-		struct remote_part *next = part->next;
-		bool small = part->bytes.len < RESP_REF_MIN / 8;
-		if (small)
-			resp_raw(w, part->bytes);
-		if (small || w->failed ||
-		    !w->sink->by_reference(w, part->bytes, serve_part_done, serve, part)) {
-			w->failed |= !small;
-			serve_part_done(serve, part);
-		}
-		part = next;
+	bool small = part->bytes.len < RESP_REF_MIN / 8;
+	if (small)
+		resp_raw(w, part->bytes);
+	if (small || w->failed ||
+	    !w->sink->by_reference(w, part->bytes, serve_part_done, serve, part)) {
+		w->failed |= !small;
+		serve_part_done(serve, part);
 	}
-	w->failed |= p->writer.failed;
+}
+
+void
+serve_write_replies(struct serve *serve, struct remote_call *p, size_t size)
+{
+	struct resp_writer *w = &p->client->writer;
+	struct remote_part *part;
+	size_t len = p->inline_len - p->inline_written;
+	len = len < size ? len : size;
+	resp_raw(w, (struct span){p->bytes + p->inline_written, len});
+	p->inline_written += (uint32_t)len;
+	size -= len;
+	while ((part = p->parts.first) != NULL && part->bytes.len <= size) {
+		p->parts.first = part->next;
+		size -= part->bytes.len;
+		write_part(serve, w, part);
+	}
+	if (part == NULL || size == 0)
+		return;
+	resp_raw(w, (struct span){part->bytes.at, size}); /* its rest is of later replies */
+	part->bytes = (struct span){part->bytes.at + size, part->bytes.len - size};
 }
 
 static void
@@ -263,9 +315,10 @@ is_inside_command(const struct server *server)
 
 /* If replies of the client wait for the stream already, these wait for what their commands have
  * appended. That may still be in this lcore's feed: a pipeline in the barrier, a blocked client. */
-static void
-cork(struct serve *serve, struct client *client, const struct remote_call *p)
+void
+serve_cork_calls(struct serve *serve, const struct remote_call *p)
 {
+	struct client *client = p->client;
 	if (!serve->corks)
 		return;
 	if (client->cork >= CORK_WAITS && !is_inside_command(serve->of.server))
@@ -278,20 +331,31 @@ void
 serve_deliver(struct serve *serve, struct remote_call *p)
 {
 	struct client *client = p->client;
-	bool unanswered = p->unanswered;
-	client->remote_call = NULL;
-	session_set_wait(&client->session, WAIT_NONE);
+	bool answered = !p->unanswered;
+	if (p->scatter != NULL) {
+		serve_collect(serve, p);
+		return;
+	}
 	if (p->leaves)
 		TAILQ_REMOVE(&serve->leaving, p, leaving);
 	if (p->calls[0].session == &p->session)
 		session_merge(&client->session, &p->session);
 	if (p->sent_ticks != 0)
 		note_calls_of_control(serve, p);
-	cork(serve, client, p);
-	write_replies(serve, client, p);
+	serve_cork_calls(serve, p);
+	serve_write_replies(serve, p, SIZE_MAX);
+	client->writer.failed |= p->writer.failed;
 	free_config(serve, p->config);
 	serve_end_gather(serve, p);
 	remote_call_free(&serve->remote_calls, p);
+	serve_unpark(serve, client, answered);
+}
+
+void
+serve_unpark(struct serve *serve, struct client *client, bool answered)
+{
+	client->remote_call = NULL;
+	session_set_wait(&client->session, WAIT_NONE);
 	client_take(client);
 	bool flushed = client_flush(client);
 	if (client->end != CLIENT_OPEN)
@@ -302,7 +366,7 @@ serve_deliver(struct serve *serve, struct remote_call *p)
 		serve_end_broken(serve, client);
 	else if (serve_client_stopped(client))
 		serve_mark_end(serve, client, CLIENT_END_QUIT);
-	else if (unanswered)
+	else if (!answered)
 		serve_mark_end(serve, client, CLIENT_END_PEER);
 	else if (is_inside_command(serve->of.server)) /* serve_while_busy() goes on with it */
 		serve_put_off(client);
@@ -346,7 +410,8 @@ serve_remote_call(struct serve *serve, struct remote_call *p)
 {
 	struct server *server = serve->of.server;
 	remote_call_open(p, serve->of.self, serve->of.allocator);
-	call_prefetch(server, p->calls, p->count);
+	if (!p->prefetched)
+		call_prefetch(server, p->calls, p->count);
 	if (call_may_wait(&p->calls[0])) { /* it is the only one */
 		blocked_client_give(&p->blocked_client, &p->calls[0], &p->writer);
 		p->blocked_client.left = &p->left;
@@ -354,6 +419,8 @@ serve_remote_call(struct serve *serve, struct remote_call *p)
 	for (uint32_t i = 0; i < p->count && !p->writer.failed; i++) {
 		p->calls[i].grouped = p->count > 1;
 		call_execute(server, &p->calls[i], &p->writer);
+		if (p->scatter != NULL)
+			remote_call_end_reply(p, i);
 	}
 	call_end_group(server);
 	server_show_key_count(server);
@@ -396,7 +463,7 @@ serve_leave(struct serve *serve, struct remote_call *p)
 	serve->some_left = true;
 	if (atomic_load_explicit(&p->left, memory_order_relaxed))
 		return;
-	atomic_store_explicit(&p->left, true, memory_order_relaxed);
+	remote_call_leave(p);
 	if (!call_may_wait(&p->calls[0]))
 		return;
 	p->leaves = true;
@@ -433,7 +500,7 @@ leave_killed(const struct server *server)
 	TAILQ_FOREACH (session, &server->sessions, link) {
 		struct remote_call *p = client_of_session(session)->remote_call;
 		if ((session->flags & SESSION_CLOSE_NOW) != 0 && p != NULL)
-			atomic_store_explicit(&p->left, true, memory_order_relaxed);
+			remote_call_leave(p);
 	}
 }
 

@@ -34,21 +34,23 @@
 #define TEXT_MAX    48
 #define LOOK_US     20000
 
-enum whose { HOME, AWAY, ANY };
+enum whose { HOME, AWAY, ANY, STRICT }; /* STRICT: as ANY, but with pipeline-order strict */
 
-static const char *const whose_names[] = {"home", "away", "any"};
+static const char *const whose_names[] = {"home", "away", "any", "strict"};
 
 static const struct pattern {
 	enum whose keys;
 	uint32_t connections, pipeline;
 } patterns[] = {
-	{HOME, 64, 1  },
-        {AWAY, 64, 1  },
-        {ANY,  64, 1  },
-        {HOME, 64, 16 },
-	{AWAY, 64, 16 },
-        {ANY,  64, 16 },
-        {ANY,  0,  256},
+	{HOME,   64, 1  },
+        {AWAY,   64, 1  },
+        {ANY,    64, 1  },
+        {HOME,   64, 16 },
+        {AWAY,   64, 16 },
+	{ANY,    64, 16 },
+        {STRICT, 64, 16 },
+        {ANY,    0,  256},
+        {STRICT, 0,  256},
 };
 
 struct pair { /* a data lcore and its generator */
@@ -221,7 +223,7 @@ open_generator(struct bench *b, unsigned i, const struct pattern *pattern)
 	o->port = (uint16_t)(FIRST_PORT + i);
 	o->connections = RTE_MAX(pattern->connections, 1u);
 	o->pipeline = pattern->pipeline;
-	if (pattern->keys != ANY)
+	if (pattern->keys == HOME || pattern->keys == AWAY)
 		ask_member(pair, (i + (pattern->keys == AWAY)) % b->lcores.data_count);
 	pair->generator = (struct bench_lcore){.load = load_create(o, rte_get_tsc_hz()),
 					       .port = &pair->port,
@@ -250,6 +252,8 @@ run(struct bench *b, const struct pattern *pattern)
 	b->running = generators;
 	for (unsigned i = 0; i < generators; i++)
 		open_generator(b, i, pattern);
+	for (unsigned i = 0; i < b->lcores.data_count; i++)
+		b->pairs[i].data->server->orders_by_slot = pattern->keys != STRICT;
 	for (unsigned i = 0; i < b->lcores.data_count; i++)
 		rte_eal_remote_launch(run_pair, &b->pairs[i], b->lcores.data[i]);
 	while (atomic_load(&b->running) > 0) /* EAL would spin on a data lcore's core */

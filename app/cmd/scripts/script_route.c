@@ -31,7 +31,7 @@ script_uses_declared_keys(void *scripting, const struct command_shape *shape)
 		return false;
 	if (c->first_key == 0)
 		return true;
-	int last = c->last_key;
+	int last = (int)c->last_key;
 	if (last < 0) /* counted from the end; of further words, one stands for all */
 		last = shape->more ? (int)shape->count + c->first_key + c->key_step
 				   : (int)shape->count + last;

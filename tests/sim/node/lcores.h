@@ -1,5 +1,6 @@
 /* tests/sim/node/lcores.h - cases of one node and its lcores: most are in lcores.c, those with a
- * replica in lcores_replica.c, those of commands that ask all lcores in lcores_gather.c. */
+ * replica in lcores_replica.c, those of commands that ask all lcores in lcores_gather.c, and those
+ * of pipelines that run on all at once in lcores_scatter.c. */
 #pragma once
 #include <stdbool.h>
 
@@ -22,9 +23,19 @@ void freeze(const struct host *host, unsigned lcore, bool frozen);
 /* Connects a replica that this lcore serves, and lets it receive the snapshot. */
 void follow(struct caller *c, struct host *host, unsigned lcore);
 
+enum leaving { HANGS_UP, CLOSES, IS_KILLED, LEAVINGS };
+/* Ends a client by RST, by FIN, or by admin's CLIENT KILL of its id, whose reply is not read. */
+void leave(struct caller *c, struct caller *admin, enum leaving how, int64_t id);
+
 void ok_follows_the_stream(struct host *host);
 void ok_of_a_pipeline_follows_the_stream(struct host *host);
 void replicas_share_a_snapshot(struct host *host);
 
 void who_asks_all_lcores_may_leave(struct host *host);
 void keys_begins_anew_after_a_pause(struct host *host);
+
+void scatter_runs_on_all_lcores_at_once(struct host *host);
+void node_alone_keeps_the_order_across_slots(struct host *host);
+void scatters_end_at_their_limit(struct host *host);
+void scatter_waits_for_a_paused_part(struct host *host);
+void client_of_a_scatter_may_leave(struct host *host);

@@ -14,9 +14,7 @@ memory_of(const struct host *host)
 	return used;
 }
 
-enum leaving { HANGS_UP, CLOSES, IS_KILLED, LEAVINGS };
-
-static void
+void
 leave(struct caller *c, struct caller *admin, enum leaving how, int64_t id)
 {
 	if (how == HANGS_UP)

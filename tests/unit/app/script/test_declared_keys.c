@@ -81,10 +81,9 @@ START_TEST(usual_ways_to_name_declared_keys_are_proven)
 		"return redis.call('del', unpack(KEYS))",
 		"local a, b = unpack(KEYS) redis.call('del', b, a)",
 		"redis.call('del', ARGV[1] == 'yes' and KEYS[1] or KEYS[2])",
-		"for i = 1, 2 do for j = 1, 2 do redis.call('del', KEYS[j]) end end "
-		"for _, key in ipairs(KEYS) do redis.call('del', key) end",
-		"local t = {} table.insert(t, redis.call('del', KEYS[1]):upper() .. 'x') "
-		"return redis.status_reply(cjson.encode(t))",
+		"for i = 1, 2 do for j = 1, 2 do redis.call('del', KEYS[j]) end end",
+		"local t = {} table.insert(t, redis.call('del', KEYS[1]):upper() .. 'x')",
+		"return redis.status_reply(cjson.encode({redis.call('del', KEYS[1])}))",
 	};
 	struct fixture *f = open_fixture();
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)

@@ -1,0 +1,70 @@
+"""With pipeline-order slot a pipeline runs on several lcores at once. Each client has keys of its own here, and is answered as by redis-server,
+byte by byte, while others pause the node's writes, and a replica gets all of it."""
+import os
+import random
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+os.environ.setdefault("POLLIS_LCORES", "0@0,1@0,2@1")  # lcores that share cores would run long pipelines at the barrier
+
+from lab import NODE_IP, PORT, Lab, RedisServer, check, drawn_from
+from pipelines import FORMS, answers, check_same, encoded
+
+CLIENTS, COMMANDS, KEYS = 4, 6000, 60
+SIZES = [1] * 20 + [30] * 20 + [300] * 5 + [3000, 20000, 70000]  # replies in the remote call, in its parts, and by reference
+# Mostly what runs on one lcore, so that many commands are under way at once.
+OWN_FORMS = [form for form in FORMS if form != "dbsize"] + ["set K V", "get K", "get K", "incr K", "getset K V", "lrange K 0 -1"] * 30 + [
+    "watch K & get K & set K V & multi & incr K & exec", "client reply skip & set K V & get K", "client reply off & incr K & incr K & client reply on"]
+
+
+def pipeline(client):
+    draw = random.Random(drawn_from() * 100 + client)
+
+    def word(w):
+        if w == "K":
+            return f"{client}:{draw.randrange(KEYS)}"
+        return str(draw.choice([draw.randrange(100), chr(97 + draw.randrange(26)) * draw.choice(SIZES)])) if w == "V" else w
+
+    return b"".join(encoded([word(w) for w in command.split()]) for _ in range(COMMANDS) for command in draw.choice(OWN_FORMS).split(" & "))
+
+
+def pause_often(client, stop):
+    while not stop.wait(0.01):
+        client.execute_command("CLIENT", "PAUSE", 3, "WRITE")
+
+
+def wait_for_link(replica):
+    until = time.monotonic() + 20
+    while replica.info("replication")["master_link_status"] != "up":
+        check(time.monotonic() < until, "the replica has no link")
+        time.sleep(0.05)
+
+
+def main():
+    pipelines = [pipeline(client) for client in range(CLIENTS)]
+    options = ("--pipeline-order", "slot", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
+    with tempfile.TemporaryDirectory() as folder, Lab(*options) as lab, RedisServer(folder) as stock:
+        wanted = [answers(("127.0.0.1", stock.connection_pool.connection_kwargs["port"]), data) for data in pipelines]
+        stock.replicaof(NODE_IP, PORT)
+        wait_for_link(stock)
+        node, stop = lab.redis(), threading.Event()
+        with ThreadPoolExecutor(CLIENTS + 1) as pool:
+            pool.submit(pause_often, lab.redis(), stop)
+            try:
+                got = list(pool.map(lambda data: answers((NODE_IP, PORT), data), pipelines))
+            finally:
+                stop.set()
+        for ours, theirs in zip(got, wanted):
+            check_same(ours, theirs)
+        node.set("last", 1)
+        check(node.wait(1, 20000) == 1, "the replica does not catch up")
+        check(node.execute_command("DEBUG", "DIGEST") == stock.execute_command("DEBUG", "DIGEST"), "the replica has other keys")
+        scatters = node.info("dpdk")["scatters"]
+        check(scatters > COMMANDS // 10, f"only {scatters} scatters")
+    print(f"{sum(map(len, got)) >> 20} MB of replies from {scatters} scatters are redis-server's")
+
+
+if __name__ == "__main__":
+    main()
