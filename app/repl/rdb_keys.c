@@ -13,6 +13,8 @@
 /* A step ends at either limit; scripts/bench --only steps shows how long that takes. */
 #define STEP_EVENTS 512
 #define STEP_BYTES  32768
+/* Nearly every key takes more bytes of a file, together with its value. */
+#define RECORD_LEN_MIN 8u
 
 void
 rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
@@ -197,6 +199,13 @@ take(struct rdb_keys *keys, enum rdb_event event)
 	keys->done = event == RDB_FILE_END;
 	keys->bad = event;
 	return event >= RDB_BAD_MAGIC ? RDB_KEYS_BAD : RDB_KEYS_TAKEN;
+}
+
+unsigned
+rdb_keys_expected(const struct rdb_keys *keys, size_t len)
+{
+	size_t records = len / RECORD_LEN_MIN;
+	return (unsigned)(keys->in_steps && records > STEP_EVENTS ? STEP_EVENTS : records);
 }
 
 enum rdb_keys_refusal

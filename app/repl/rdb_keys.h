@@ -68,6 +68,8 @@ void rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocato
 /* Reads until in is used up, the file has ended (done), something is refused, or a step is over.
  * What is left of in after a step must stay in its place until the next call. */
 enum rdb_keys_refusal rdb_keys_read(struct rdb_keys *keys, struct span *in);
+/* Returns about how many keys one rdb_keys_read() of len bytes adds at most. */
+unsigned rdb_keys_expected(const struct rdb_keys *keys, size_t len);
 /* True: the file names the replication id and offset of its keys. */
 bool rdb_keys_have_history(const struct rdb_keys *keys);
 /* May be called at any time, also twice. */

@@ -13,9 +13,6 @@
 #include "app/ipc/barrier.h"
 #include "app/store/slot_table.h"
 
-/* Nearly every key takes more bytes of a snapshot, together with its value. */
-#define RECORD_LEN_MIN 8u
-
 void
 sync_begin_loading(struct repl_lcore *l, const struct primary_values *history)
 {
@@ -185,9 +182,9 @@ static const char *
 take_keys(struct repl_lcore *l, struct span *in)
 {
 	struct sync *s = l->sync;
-	/* Old keys are freed first, at least as many as the piece has new ones: a node need not
-	 * have room for both. */
-	unsigned release = (unsigned)(in->len / RECORD_LEN_MIN / l->node->lcores) + 1;
+	/* Old keys are freed first, as many as this step can add: a node need not have room for
+	 * both. */
+	unsigned release = rdb_keys_expected(&s->keys, in->len) / l->node->lcores + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
 		keyspace_release_some(l->node->group->members[i]->keys, release);
 	return sync_load_reason(&s->keys, rdb_keys_read(&s->keys, in));
