@@ -14,27 +14,31 @@
 
 #define MAIL_BURST 8
 
-/* The kernel may have run something else since the turn began. What was received meanwhile must not
- * be judged by the time before that: a key could be read that has expired. */
 static void
-correct_time(struct data_lcore *d, uint64_t *now_us)
+set_time(struct data_lcore *d, uint64_t now_us)
 {
-	*now_us = clock_now_us(d->clock);
-	server_set_time(d->server, clock_unix_ms(d->clock, *now_us), *now_us);
+	server_set_time(d->server, clock_unix_ms(d->clock, now_us), now_us);
 }
 
-/* Receives a turn's frames. *left: how many the stack gets. Returns how much there was to do. */
+/*
+ * Receives a turn's frames, and returns how much there was to do. *left is how many the stack gets.
+ * *now_us becomes the time after their arrival: the kernel may have run something else since the
+ * turn began, and by the earlier time a key could be read that has expired.
+ */
 static unsigned
-receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t now_us)
+receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t *now_us)
 {
 	uint64_t before = rte_rdtsc();
-	uint16_t received = wire_receive(d->wire, d->index, frames, DATA_BURST, now_us);
+	uint16_t received = wire_receive(d->wire, d->index, frames, DATA_BURST, *now_us);
 	uint16_t n = received;
-	if (n > 0)
-		counter_add(&d->counters.rx_cycles, rte_rdtsc() - before);
+	if (n > 0) {
+		uint64_t after = rte_rdtsc();
+		counter_add(&d->counters.rx_cycles, after - before);
+		*now_us = clock_at_us(d->clock, after);
+	}
 	if (unlikely(d->rx_impair != NULL)) {
-		impair_push(d->rx_impair, frames, n, now_us);
-		n = impair_pop(d->rx_impair, frames, DATA_BURST, now_us);
+		impair_push(d->rx_impair, frames, n, *now_us);
+		n = impair_pop(d->rx_impair, frames, DATA_BURST, *now_us);
 	}
 	*left = stack_shed(d->stack, frames, n);
 	return received + n;
@@ -46,10 +50,9 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	uint16_t left, done = 0;
-	unsigned work = receive(d, frames, &left, *turn_us);
-	if (left > 0)
-		correct_time(d, turn_us);
+	unsigned work = receive(d, frames, &left, turn_us);
 	uint64_t now_us = *turn_us;
+	set_time(d, now_us);
 	/* Published messages, requests for the barrier, and commands that a pause held back are
 	 * older than these frames, so they go first. */
 	work += serve_hear(&d->serve);
@@ -173,7 +176,8 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 		n = mail_receive(d->mailboxes, d->index, mails, MAIL_BURST);
 		if (n == 0)
 			break;
-		correct_time(d, now_us);
+		*now_us = clock_now_us(d->clock); /* as in receive() */
+		set_time(d, *now_us);
 		serve_hear(&d->serve); /* before those commands run (mail.h M4) */
 		serve_prefetch_mail(&d->serve, mails, n);
 		for (unsigned i = 0; i < n; i++)
@@ -253,7 +257,7 @@ breathe(struct data_lcore *d, bool busy)
 	struct rte_mbuf *frames[DATA_BURST];
 	uint64_t now_us = clock_now_us(d->clock);
 	uint16_t left, n = DATA_BURST;
-	receive(d, frames, &left, now_us);
+	receive(d, frames, &left, &now_us);
 	stack_input(d->stack, frames, left, now_us);
 	stack_tick(d->stack, now_us);
 	if (busy) {
@@ -518,8 +522,7 @@ data_turn(struct data_lcore *d)
 {
 	preempt_watch();
 	uint64_t started = rte_rdtsc(), in_driver = cycles_in_driver(d);
-	uint64_t now_us = clock_now_us(d->clock);
-	server_set_time(d->server, clock_unix_ms(d->clock, now_us), now_us);
+	uint64_t now_us = clock_at_us(d->clock, started);
 
 	unsigned work = serve_frames(d, &now_us);
 	work += read_mail(d, &now_us);
