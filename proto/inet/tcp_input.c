@@ -218,20 +218,24 @@ input_unacceptable(struct tcp *t, const struct tcp_segment *s, uint64_t now_us)
 	return TCP_DROP_SEQ;
 }
 
+/* RFC 7323 5.5: after 24 days of silence the timestamp that we have kept proves nothing. */
+static bool
+is_timestamp_outdated(const struct tcp *t, uint64_t now_us)
+{
+	return now_us - t->heard_at_us > TCP_TS_AGE_US;
+}
+
 /* RFC 7323 5.3 R1: an old duplicate from before the numbers wrapped, or a forgery. An ACK, as for
- * any other unacceptable segment. After 24 days of silence the timestamp proves nothing (5.5).
+ * any other unacceptable segment.
  *
  * RFC 7323 3.2 would also drop a segment without a timestamp. Linux takes it and so do we: some
  * stacks send keepalives without one, and end the connection if nobody answers. */
 static enum tcp_drop
 check_timestamp(struct tcp *t, const struct tcp_segment *s, uint64_t now_us)
 {
-	if (is_in_time(t, s) || !s->options.has_timestamp || (s->flags & TCP_RST))
+	if (is_in_time(t, s) || !s->options.has_timestamp || (s->flags & TCP_RST) ||
+	    is_timestamp_outdated(t, now_us))
 		return TCP_KEPT;
-	if (now_us - t->heard_at_us > TCP_TS_AGE_US) {
-		t->ts_recent = s->options.ts_value;
-		return TCP_KEPT;
-	}
 	if (s->payload_len > 0)
 		t->owed |= TCP_OWE_ACK;
 	else
@@ -337,9 +341,11 @@ check_ack(struct tcp *t, const struct tcp_segment *s, uint64_t now_us)
 static void
 hear(struct tcp *t, const struct tcp_segment *s, uint64_t now_us)
 {
-	t->heard_at_us = now_us;
-	if (s->options.has_timestamp)
+	if (s->options.has_timestamp && is_timestamp_outdated(t, now_us))
+		t->ts_recent = s->options.ts_value;
+	else if (s->options.has_timestamp)
 		keep_timestamp(t, s);
+	t->heard_at_us = now_us;
 	if (t->ecn & TCP_ECN_AGREED)
 		tcp_ecn_input(t, s);
 }
