@@ -13,7 +13,8 @@ struct rtt {
 	uint32_t srtt_8;   /* smoothed round trip, times 8; 0: nothing measured yet */
 	uint32_t rttvar_4; /* its mean deviation, times 4 */
 	uint32_t min_us;   /* the recent minimum; rises slowly if the path gets longer */
-	/* When a silence is worth a probe, unless the peer delays ACKs (RFC 8985 7.2). */
+	/* When a silence is worth a probe, unless the peer delays ACKs (RFC 8985 7.2). 0: no
+	 * probe before the next measurement. */
 	uint32_t pto_us;
 	uint32_t rto_us; /* what follows from them, between the limits given; not backed off */
 };

@@ -40,7 +40,7 @@ tcp_frto_on_ack(struct tcp *t, bool advanced, bool duplicate)
 	if (t->frto_new) { /* step 3 */
 		if (advanced) {
 			end_doubt(t);
-			t->backoff = 0;
+			tcp_backoff_lower(t, 0);
 			cc_undo(&t->cc);
 		} else if (duplicate) {
 			was_needed(t, LOST_SEGMENTS);

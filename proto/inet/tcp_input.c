@@ -54,7 +54,7 @@ on_acked(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, struct tcp
 	if ((t->marks & TCP_MARK_TIMING) && seq_le(t->timed_seq, ack)) {
 		tcp_sample(t, now_us - t->timed_at_us);
 		t->marks &= (uint16_t)~TCP_MARK_TIMING;
-		t->backoff = 0; /* RFC 6298 5: a measurement ends the backoff */
+		tcp_backoff_measured(t);
 	} else if (__builtin_expect(t->backoff > 0, 0)) {
 		tcp_end_backoff(t, s, now_us, t->retransmit_at_us - tcp_rto(t));
 	}

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "proto/inet/bounds.h"
+#include "proto/inet/tcp_rto.h"
 #include "proto/inet/tcp_state.h"
 
 /* The only writer of state; asserts the table of moves in tcp.c. */
@@ -106,66 +107,6 @@ tcp_is_due(const struct tcp *t, uint64_t now_us)
 {
 	return now_us >= t->retransmit_at_us || now_us >= t->ack_at_us || now_us >= t->life_at_us ||
 	       now_us >= t->user_timeout_at_us;
-}
-
-/* The retransmit timeout with its backoff. */
-static inline uint64_t
-tcp_rto(const struct tcp *t)
-{
-	return sooner((uint64_t)t->rtt.rto_us << t->backoff, t->config->rto_max_us);
-}
-
-/* True: the peer is known to delay its ACKs. A tail probe that was not needed means an ACK that was
- * late, or one that was lost; only late ones happen again and again. */
-static inline bool
-tcp_is_slow(const struct tcp *t)
-{
-	return t->delayed_ack_score >= TCP_DELAYED_ACK_SCORE_SLOW;
-}
-
-/* The minimum RTO. The short one is for peers with SACK that are not known to delay their ACKs:
- * there a tail probe finds a delayed ACK before a timeout does harm. It ends with the first
- * needless timeout, because on a host under load queues grow and shrink by milliseconds. */
-static inline uint32_t
-tcp_rto_min(const struct tcp *t)
-{
-	uint32_t least_us = (uint32_t)t->config->rto_min_us;
-	bool quick = (t->marks & (TCP_MARK_SACK | TCP_MARK_HASTY)) == TCP_MARK_SACK;
-	return quick && !tcp_is_slow(t) ? least_us
-					: most(least_us, (uint32_t)t->config->rto_min_slow_us);
-}
-
-static inline void
-tcp_update_delayed_ack_score(struct tcp *t, bool late)
-{
-	if (late)
-		t->delayed_ack_score = (uint8_t)least(t->delayed_ack_score + TCP_LATE_ACK,
-						      TCP_DELAYED_ACK_SCORE_MAX);
-	else if (t->delayed_ack_score > 0)
-		t->delayed_ack_score--;
-	t->rtt.rto_us = most(t->rtt.rto_us, tcp_rto_min(t));
-}
-
-/* True: a tail probe is the next thing to do if no ACK arrives (RFC 8985 7.2). A lone FIN needs
- * none. */
-static inline bool
-tcp_may_probe(const struct tcp *t)
-{
-	return (t->marks & (TCP_MARK_SACK | TCP_MARK_PROBED)) == TCP_MARK_SACK &&
-	       t->cc.phase == CC_OPEN && t->backoff == 0 && t->rtt.pto_us != 0 &&
-	       ((t->marks & TCP_MARK_FIN_SENT) == 0 || t->snd_nxt - t->snd_una > 1);
-}
-
-/* How long to wait for an ACK of flight bytes. */
-static inline uint64_t
-tcp_loss_timeout_us(const struct tcp *t, uint32_t flight)
-{
-	if (!tcp_may_probe(t))
-		return tcp_rto(t);
-	uint64_t rto = t->rtt.rto_us, wait = t->rtt.pto_us; /* there is no backoff */
-	if (flight <= t->snd_mss) /* a lone segment's ACK may be delayed */
-		wait += tcp_is_slow(t) ? rto : t->config->peer_delay_us;
-	return sooner(wait, rto);
 }
 
 /* Moves SND.UNA to ack, and counts what the caller may release. */

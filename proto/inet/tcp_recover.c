@@ -63,7 +63,10 @@ take_back(struct tcp *t)
 		return false;
 	if (reordered && t->reorder_mult < REORDER_MULT_MAX)
 		t->reorder_mult++;
-	t->backoff = timed_out ? (uint8_t)least(t->backoff, BACKOFF_KEPT) : 0;
+	if (timed_out)
+		t->backoff = (uint8_t)least(t->backoff, BACKOFF_KEPT);
+	else
+		tcp_backoff_lower(t, 0);
 	t->owed &= (uint8_t)~TCP_OWE_RETRANSMIT;
 	if (tcp_has_scoreboard(t))
 		scoreboard_lose_none(&t->recovery->scoreboard);
@@ -109,6 +112,8 @@ tcp_recover_on_probe_ack(struct tcp *t, const struct tcp_segment *s)
 	bool old = (t->marks & TCP_MARK_PROBE_OLD) != 0;
 	if (old && (has_again(s) || tcp_is_early(t, s))) {
 		tcp_update_delayed_ack_score(t, true); /* the original had arrived */
+		if (tcp_is_slow(t))
+			tcp_pause_probes(t);
 	} else if (old && s->ack == t->probe_end && seq_lt(t->snd_una, s->ack)) {
 		return; /* RFC 8985 7.4.2: a report of a duplicate may follow */
 	} else if (old && seq_lt(t->probe_end, s->ack)) {
@@ -168,7 +173,7 @@ learn(struct tcp *t, const struct scoreboard_news *news)
 		return;
 	if (news->measured) {
 		tcp_sample(t, news->now_us - news->sent_us);
-		t->backoff = 0;
+		tcp_backoff_measured(t);
 	}
 	int32_t later = (int32_t)(news->sent_us - rack->sent_us);
 	if (later < 0 || (later == 0 && seq_lt(news->end, rack->end)))

@@ -102,6 +102,7 @@ struct tcp {
 	uint8_t snd_wscale; /* shift of the windows we receive */
 	uint8_t rcv_wscale; /* shift of the windows we send */
 	uint16_t snd_mss;   /* payload bytes of our largest segment */
+	uint8_t unmeasured; /* flights that timed out since a round trip was measured; it wraps */
 	tcp_seq rcv_nxt;
 	tcp_seq rcv_edge; /* right edge of the window promised (tcp.h T3) */
 	tcp_seq snd_una;

@@ -14,51 +14,67 @@
 
 /* An ACK after a timeout that allows no measurement. RFC 6298 5 keeps the backoff until there is
  * one; with many losses that takes long, and one more loss would mean a minute of silence. So the
- * backoff is reduced while the timeout stays at least twice as long as this ACK took.
+ * backoff is reduced to what makes the timeout twice as long as this ACK took.
  *
  * An ACK sooner than half a round trip answers the first transmission: the timer was too short
  * (Karn), and the backoff stays. After more than TCP_BACKOFF_DOUBTED doublings it rather answers a
  * packet that was delayed on its way, and does not count. */
 static void
-relax_backoff(struct tcp *t, uint64_t now_us, uint64_t armed_at_us)
+relax_backoff(struct tcp *t, uint64_t took_us)
 {
-	uint64_t took_us = now_us - armed_at_us;
+	uint32_t needed = 0;
 	if (took_us < t->rtt.srtt_8 / 16 && t->backoff <= TCP_BACKOFF_DOUBTED)
 		return;
-	while (t->backoff > 0 && (uint64_t)t->rtt.rto_us << (t->backoff - 1) >= 2 * took_us)
-		t->backoff--;
+	while (needed < t->backoff && (uint64_t)t->rtt.rto_us << needed < 2 * took_us)
+		needed++;
+	tcp_backoff_lower(t, needed);
 }
 
-/* RFC 7323 4.1: an ACK tells by its timestamp when the segment left that it answers, be it the
- * first one or a repetition. Without that a path whose round trip has grown beyond the timeout
- * would not be measured, and everything would be sent twice.
- *
- * If only the ACK of that segment was lost, the time also covers our timeouts. So no more is
- * believed than twice the time since the last repetition, unless that is too short for an answer to
- * it. False: it says nothing for certain. */
+/* RFC 7323 4.1: an ACK tells by its timestamp when the segment left that it answers. But if only
+ * the ACK of that segment was lost, the time also covers our timeouts, and measuring it would
+ * make them longer and longer. So it counts only if the ACK came too soon to answer the repetition,
+ * within the doublings that a slow path may explain. False: it does not count. */
 static bool
-sample_echo(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, uint64_t armed_at_us)
+sample_echo(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, uint64_t took_us)
 {
 	uint64_t echo_us = (uint64_t)(tcp_ts_now(t, now_us) - s->options.ts_echo) * 1000;
-	uint64_t took_us = now_us - armed_at_us;
-	bool certain = took_us < t->rtt.min_us / 2;
-	if (echo_us > t->config->rto_max_us)
+	if (took_us >= t->rtt.min_us / 2 || t->backoff > TCP_BACKOFF_DOUBTED ||
+	    echo_us > t->config->rto_max_us)
 		return false;
-	tcp_sample(t, certain ? echo_us : sooner(echo_us, 2 * took_us));
-	return certain;
+	tcp_sample(t, echo_us);
+	tcp_backoff_measured(t);
+	return true;
 }
 
+/* The path may be so slow that the ACK answers the first transmission, which left less than two
+ * of the present timeouts ago. The next flight waits for so long, without a tail probe, and is
+ * measured. The measurement replaces both times. */
+static void
+wait_for_measurement(struct tcp *t)
+{
+	t->rtt.rto_us = (uint32_t)sooner(2 * tcp_rto(t), t->config->rto_max_us);
+	t->backoff = 0;
+	tcp_pause_probes(t);
+}
+
+/* On a path that has become slower than the timeout everything is sent twice, and so nothing is
+ * measured (Karn). Such a path shows by an ACK that is too late to answer the repetition. Its round
+ * trip may also end just after a repetition, flight after flight, as if each had lost a segment:
+ * but not with two timeouts that differ, between which tcp_backoff_lower() changes. */
 void
 tcp_end_backoff(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, uint64_t armed_at_us)
 {
 	bool timed = (t->marks & TCP_MARK_TIMESTAMPS) && s->options.has_timestamp &&
 		     s->options.ts_echo != 0;
-	if (t->backoff == 0)
+	uint64_t took_us = now_us - armed_at_us;
+	if (t->backoff == 0 || (timed && sample_echo(t, s, now_us, took_us)))
 		return;
-	if (!timed)
-		relax_backoff(t, now_us, armed_at_us);
-	else if (sample_echo(t, s, now_us, armed_at_us) || !tcp_is_early(t, s))
-		t->backoff = 0;
+	if (timed && !tcp_is_early(t, s))
+		tcp_backoff_lower(t, 0);
+	else if ((t->marks & TCP_MARK_DOUBT) && took_us > t->rtt.rto_us)
+		wait_for_measurement(t);
+	else if (!timed || t->unmeasured >= 2)
+		relax_backoff(t, took_us);
 }
 
 static void
@@ -161,6 +177,8 @@ on_retransmit(struct tcp *t, uint64_t now_us, uint8_t *events)
 		t->owed |= TCP_OWE_PROBE; /* MUST-36, SHLD-29, SHLD-30 */
 	} else {
 		bool lost = t->cc.phase == CC_LOSS, again = lost && t->retries > 1;
+		if (t->retries == 1 && ++t->unmeasured >= 2)
+			tcp_pause_probes(t);
 		doubt_path(t, silent_us, now_us);
 		cc_on_timeout(&t->cc, t->snd_una, t->snd_nxt, again);
 		t->owed &= (uint8_t)~TCP_OWE_RETRANSMIT;
