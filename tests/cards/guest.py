@@ -58,6 +58,12 @@ class Missing(Exception):
     """Something that this machine has not, so that there is no virtual machine."""
 
 
+def check_tools() -> None:
+    for tool, package in (("qemu-system-x86_64", "qemu-system-x86"), ("busybox", "busybox-static")):
+        if shutil.which(tool) is None:
+            raise Missing(f"{tool} is missing: apt-get install --no-install-recommends {package}")
+
+
 def die_with_parent() -> None:
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
 
@@ -125,9 +131,6 @@ class Image:
 
     def __init__(self, node: pathlib.Path, profiles: pathlib.Path, folder: pathlib.Path, kept: pathlib.Path) -> None:
         """folder: for files that go with the guest; kept: for a kernel that is to be there the next time."""
-        for tool, package in (("qemu-system-x86_64", "qemu-system-x86"), ("busybox", "busybox-static")):
-            if shutil.which(tool) is None:
-                raise Missing(f"{tool} is missing: apt-get install --no-install-recommends {package}")
         self.kernel, modules = kernel(kept / "kernel")
         files: dict[str, tuple[int, bytes]] = {
             "init": (0o755, INIT.encode()),
