@@ -1,11 +1,13 @@
 /* app/script/register_function.c - redis.register_function(), which there is only while a library
  * loads. */
+#include <ctype.h>
 #include <lua5.1/lauxlib.h>
 #include <string.h>
 
 #include "app/script/declared_keys.h"
 #include "app/script/interpreter_internal.h"
 #include "app/script/library.h"
+#include "app/script/lua_bytes.h"
 #include "app/script/script_cache.h"
 
 #define ONLY_WHILE_LOADING "redis.register_function can only be called on FUNCTION LOAD command"
@@ -25,6 +27,36 @@ span_at(lua_State *L, int index)
 	return text;
 }
 
+/* Replaces a string on top of the stack by its lower case. Redis takes the names of fields and
+ * flags in any case here. */
+static void
+lower_top(lua_State *L)
+{
+	struct lua_bytes lower;
+	if (lua_type(L, -1) != LUA_TSTRING)
+		return;
+	struct span text = span_at(L, -1);
+	lua_bytes_begin(&lower, L);
+	for (size_t i = 0; i < text.len; i++)
+		lua_bytes_add_char(&lower, tolower(text.at[i]));
+	lua_bytes_push(&lower);
+	lua_replace(L, -3);
+	lua_pop(L, 1);
+}
+
+/* Replaces the table of named arguments by a copy whose keys are in lower case. */
+static void
+lower_keys(lua_State *L)
+{
+	lua_newtable(L);
+	for (lua_pushnil(L); lua_next(L, 1); lua_rawset(L, 2)) {
+		lua_pushvalue(L, -2);
+		lower_top(L);
+		lua_insert(L, -2);
+	}
+	lua_replace(L, 1);
+}
+
 /* Reads the table of flag names on top of the stack. */
 static unsigned
 take_flags(lua_State *L)
@@ -38,6 +70,7 @@ take_flags(lua_State *L)
 		if (lua_isnil(L, -1))
 			break;
 		struct span name = {0};
+		lower_top(L);
 		if (lua_type(L, -1) == LUA_TSTRING)
 			name = span_at(L, -1);
 		unsigned flag = script_flag_by_name((const char *)name.at, name.len);
@@ -79,6 +112,7 @@ static void
 take_named(lua_State *L, struct registered *r)
 {
 	static const char *const fields[] = {"function_name", "description", "callback", "flags"};
+	lower_keys(L);
 	lua_pushnil(L);
 	while (lua_next(L, 1)) { /* unknown ones first: they are told whatever else is wrong */
 		bool known = false;

@@ -114,6 +114,19 @@ START_TEST(functions_share_what_their_library_keeps)
 }
 END_TEST
 
+START_TEST(fields_and_flags_are_taken_in_any_case)
+{
+	struct fixture *f = fixture_create_kind(MEMORY, true);
+	struct library *l = load(f, LIB "redis.register_function{FUNCTION_NAME = 'f', flags = "
+					"{'NO-WRITES'}, Callback = function() return 1 end}");
+	ck_assert_ptr_nonnull(l);
+	ck_assert_uint_eq(l->first->flags, SCRIPT_NO_WRITES);
+	ck_assert_str_eq(call(f, l, "f", ""), ":1\r\n");
+	library_free(l);
+	fixture_free(f);
+}
+END_TEST
+
 /* The replies are those of Valkey 9.1.0. */
 START_TEST(libraries_of_valkey_find_the_table_redis_as_server)
 {
@@ -236,10 +249,10 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("library", wrong_libraries_are_refused_as_in_redis,
-			 functions_share_what_their_library_keeps,
-			 libraries_of_valkey_find_the_table_redis_as_server,
-			 functions_cannot_register_others, library_that_loads_for_too_long_is_ended,
-			 collision_leaves_the_registry_as_it_was,
-			 replaced_library_gives_its_names_free);
+	return RUN_CASES(
+		"library", wrong_libraries_are_refused_as_in_redis,
+		functions_share_what_their_library_keeps, fields_and_flags_are_taken_in_any_case,
+		libraries_of_valkey_find_the_table_redis_as_server,
+		functions_cannot_register_others, library_that_loads_for_too_long_is_ended,
+		collision_leaves_the_registry_as_it_was, replaced_library_gives_its_names_free);
 }
