@@ -264,6 +264,7 @@ breathe(struct data_lcore *d, bool busy)
 		serve_while_busy(&d->serve, now_us);
 		refuse_calls(d);
 	}
+	wire_send(d->wire, d->index, NULL, 0); /* frames that found the queue locked or full */
 	while (n == DATA_BURST && !wire_owes(d->wire, d->index)) {
 		n = stack_output(d->stack, frames, DATA_BURST, now_us);
 		send_frames(d, frames, n, now_us);
