@@ -183,6 +183,17 @@ refusal_of_listener(const struct call *call, unsigned flags)
 	return only_listens(call) ? REFUSAL_SUBSCRIBED : REFUSAL_NONE;
 }
 
+/* As in Redis, redirections come before BUSY. Only the member of a key can judge them. */
+static __attribute__((noinline)) enum refusal
+refusal_by_script(struct server *server, struct call *call, struct resp_writer *w)
+{
+	if (call->key.at != NULL &&
+	    group_member_of(server->group, call->key.slot) != server->member)
+		return REFUSAL_BUSY;
+	enum refusal refusal = refusal_of_role(server, call, call_flags(call), w);
+	return refusal != REFUSAL_NONE ? refusal : REFUSAL_BUSY;
+}
+
 /* Every request comes through here, so a feature that is not in use may cost a test of flags. */
 static enum refusal
 refusal_of(struct server *server, struct call *call, struct resp_writer *w)
@@ -193,7 +204,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	if (call->command == NULL || !call->admitted)
 		return refusal_of_words(server, call);
 	if (__builtin_expect(call->refused_as_busy, false))
-		return REFUSAL_BUSY;
+		return refusal_by_script(server, call, w);
 	unsigned flags = call_flags(call);
 	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI))
 		return REFUSAL_IN_TRANSACTION;

@@ -4,10 +4,14 @@
  * script, so only what cannot disturb a command that is half done happens there: a client whose
  * earlier commands still wait for their turn is left alone, and so is every command that would need
  * other lcores. Commands that run are those which Redis allows then (COMMAND_ALLOW_BUSY); all
- * others are refused by call_refuse(). Other lcores refuse what would have to wait for the
- * script's.
+ * others are refused. Other lcores refuse what would have to wait for the script's.
+ *
+ * A script that waits for the barrier calls them too, while another lcore's script is the long one.
+ * That one can end at any moment, so each command's fate is decided once, and call_execute() gets
+ * no command that it would have to refuse as BUSY.
  */
 #include "app/cmd/command.h"
+#include "app/cmd/transaction.h"
 #include "app/serve/serve_internal.h"
 
 /* Returns whether the client's input can be handled now. */
@@ -16,6 +20,14 @@ can_talk(const struct serve *serve, const struct client *client)
 {
 	return client->end == CLIENT_OPEN && !client->in_group && client->remote_call == NULL &&
 	       client->cork == CORK_NONE && !serve_client_stopped(client) && !serve->draining;
+}
+
+/* Returns whether the call touches no key, so that it can run in the middle of a script. */
+static bool
+runs_inside_script(struct serve *serve, const struct call *call)
+{
+	return serve_runs_here(serve, call) &&
+	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0);
 }
 
 /* WATCH, and what ends it, of other lcores' keys: no key is touched. */
@@ -48,13 +60,16 @@ talk_step(struct serve *serve, struct client *client, bool *again)
 	if (status == RESP_OK && command.argc > 0 && server->group->actor != NULL &&
 	    is_about_watches(&call))
 		call.route = ROUTE_HERE; /* all lcores stand still for the script */
-	*again = status != RESP_OK || (command.argc > 0 && !serve_runs_here(serve, &call) &&
-				       !server_refuses_as_busy(server, &call));
+	bool is_call = status == RESP_OK && command.argc > 0;
+	bool refused = is_call && server_refuses_as_busy(server, &call);
+	*again = status != RESP_OK || (is_call && !refused && !runs_inside_script(serve, &call));
 	if (*again)
 		return false;
 	client->session.bytes_in += command.size;
 	client->taken = command.size;
-	if (command.argc > 0)
+	if (refused)
+		server_reply_busy(server, &call, &client->writer);
+	else if (is_call)
 		call_execute(server, &call, &client->writer);
 	client_take(client);
 	return client_flush(client) && !serve_client_stopped(client);
@@ -90,16 +105,20 @@ static bool
 refuse_remote_call(struct serve *serve, struct remote_call *p)
 {
 	struct server *server = serve->of.server;
-	for (uint32_t i = 0; i < p->count; i++)
-		if (!server_refuses_as_busy(server, &p->calls[i]) &&
-		    !(serve_is_ours(serve, &p->calls[i]) && is_about_watches(&p->calls[i])))
+	bool refused[CALL_BATCH_MAX];
+	uint32_t count = p->count;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct call *call = &p->calls[i];
+		refused[i] = server_refuses_as_busy(server, call);
+		if (!refused[i] && !(serve_is_ours(serve, call) && is_about_watches(call)))
 			return false;
+	}
 	if (p->gathers)
 		serve_drop_gathered(serve, p);
 	p->gathers = false;
 	remote_call_open(p, serve->of.self, serve->of.allocator);
-	for (uint32_t i = 0; i < p->count; i++) {
-		if (server_refuses_as_busy(server, &p->calls[i]))
+	for (uint32_t i = 0; i < count; i++) {
+		if (refused[i])
 			server_reply_busy(server, &p->calls[i], &p->writer);
 		else
 			call_execute(server, &p->calls[i], &p->writer);
@@ -145,6 +164,8 @@ void
 serve_while_busy(struct serve *serve, uint64_t now_us)
 {
 	struct conn *conn, *first_kept = NULL;
+	serve_refuse_acting(serve);
+	serve_return_acted(serve); /* also what has run just before the script */
 	while ((conn = stack_next_ready(serve->of.stack)) != NULL) {
 		bool seen = conn == first_kept;
 		if (!seen && talk(serve, conn, now_us))

@@ -66,6 +66,8 @@ void serve_write_replies(struct serve *serve, struct remote_call *p, size_t size
 void serve_unpark(struct serve *serve, struct client *client, bool answered);
 /* Called at home: the replies go to the client, which goes on. */
 void serve_deliver(struct serve *serve, struct remote_call *p);
+/* Delivers the replies in serve->acted, or sends them to their clients' lcores. */
+void serve_return_acted(struct serve *serve);
 /* Runs a remote call of another lcore. */
 void serve_others(struct serve *serve, struct remote_call *p);
 /* Returns whether CLIENT KILL has hit the call's client: ours, or any inside a barrier. */

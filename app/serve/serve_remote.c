@@ -593,7 +593,7 @@ serve_flush_listeners(struct serve *serve, uint64_t now_us)
 }
 
 void
-serve_acted(struct serve *serve, uint64_t now_us)
+serve_return_acted(struct serve *serve)
 {
 	struct remote_call *p;
 	while ((p = STAILQ_FIRST(&serve->acted)) != NULL) {
@@ -603,6 +603,12 @@ serve_acted(struct serve *serve, uint64_t now_us)
 		else
 			serve_pass_on(serve, p, p->home);
 	}
+}
+
+void
+serve_acted(struct serve *serve, uint64_t now_us)
+{
+	serve_return_acted(serve);
 	serve_run_group(serve);
 	serve_end_marked(serve, now_us);
 }

@@ -1,4 +1,4 @@
-"""While a script runs for too long, redis-server answers WATCH and what ends it; so does a node, whichever lcore has the client."""
+"""While a script runs for too long, redis-server answers WATCH and what ends it, and refuses the rest; so does a node, whichever lcore has the client."""
 import tempfile
 import threading
 import time
@@ -9,6 +9,8 @@ import redis
 from lab import Lab, RedisServer, check, say
 
 KEYS = [f"{{a}}:{n}" for n in range(8)]  # of the lcore that is busy
+SPREAD = [f"item:{n}" for n in range(8)]  # of all lcores; the first is not of the lcore of the next three
+ROUNDS, READS = 15, 2000
 SECONDS = 10  # far less than the script would take
 
 
@@ -52,14 +54,91 @@ def early_pipeline(open_client):
     return answers
 
 
+def begin(link, *commands):
+    """Sends commands, and returns the connection from which their replies can be read."""
+    connection = link.connection_pool.get_connection("_")
+    connection.send_packed_command(connection.pack_commands(commands))
+    link.connection_pool.release(connection)
+    return connection
+
+
+def reply_of(connection):
+    try:
+        return connection.read_response()
+    except redis.ResponseError as error:
+        return str(error).split(" script: ")[0]
+
+
+def replies_of_all(links, commands, meanwhile=lambda: None):
+    connections = [begin(link, *commands) for link in links]
+    meanwhile()
+    return [reply_of(connection) for connection in connections for _ in commands]
+
+
+def open_links(open_client, count):
+    links = [open_client(socket_timeout=SECONDS) for _ in range(count)]
+    check(all(link.ping() for link in links), "PING")
+    return links
+
+
+def wait_until_busy(link):
+    until = time.monotonic() + SECONDS
+    while "BUSY" not in str(say(link, "PING")):
+        check(time.monotonic() < until, "nobody is told that a script runs")
+
+
+def all_lcores_wanted(open_client):
+    """What clients are told whose commands need all lcores, while a script of one lcore runs."""
+    first, runner, *links = open_links(open_client, 14)
+    first.config_set("busy-reply-threshold", 20)
+    runs = begin(runner, ("EVAL", "while true do end", 1, KEYS[0]))
+    wait_until_busy(first)
+    told = set()
+    for _ in range(ROUNDS):
+        told.update(replies_of_all(links, [("MGET", *SPREAD), ("FLUSHALL",), ("SUBSCRIBE", "news")] * 100))
+    return told, say(first, "SCRIPT KILL"), reply_of(runs), first.mget(SPREAD)
+
+
+def behind_a_long_one(open_client):
+    """Whether scripts that come at the same time as an endless one are answered before it is killed."""
+    first, runner, *links = open_links(open_client, 14)
+    first.config_set("busy-reply-threshold", 1000)  # far more than the pause below takes
+    body = "for _, key in ipairs(ARGV) do redis.call('get', key) end while KEYS[1] == 'long' do end return 1"
+    say(first, ["EVAL", body, 1, "short", *SPREAD])  # from now on it runs inside a barrier
+    pause = begin(first, ("EVAL", "for _ = 1, 2000000 do end", 2, *SPREAD[:2]))  # so that they arrive in one turn
+    asked = [begin(link, ("EVAL", body, 1, "short", *SPREAD)) for link in links[:6]]
+    runs = begin(runner, ("EVAL", body, 1, "long", *SPREAD))
+    asked += [begin(link, ("EVAL", body, 1, "short", *SPREAD)) for link in links[6:]]
+    reply_of(pause)
+    wait_until_busy(first)
+    answered = [reply == 1 or reply.startswith("BUSY") for reply in map(reply_of, asked)]
+    return answered, say(first, "SCRIPT KILL"), reply_of(runs)
+
+
+def half_done(open_client):
+    """What readers find of a script that has written, and then has to wait for one that is killed."""
+    first, runner, writer, *links = open_links(open_client, 9)
+    first.config_set("busy-reply-threshold", 30)
+    body = "redis.call('set', KEYS[1], 'half') for _, key in ipairs(ARGV) do redis.call('get', key) end redis.call('set', KEYS[1], 'whole')"
+    found, key = set(), SPREAD[0]
+    first.set(key, "whole")
+    for turn in range(ROUNDS):
+        runs = begin(runner, ("EVAL", "while true do end", 1, SPREAD[1 + turn % 3]))
+        writes = begin(writer, ("EVAL", f"{body} -- {turn}", 1, key, *SPREAD))
+        wait_until_busy(first)
+        found.update(replies_of_all(links, [("GET", key)] * READS, lambda: say(first, "SCRIPT KILL")))
+        reply_of(runs)
+        reply_of(writes)
+    return b"half" in found
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder, Lab() as lab, RedisServer(folder) as stock:
         port = stock.connection_pool.connection_kwargs["port"]
-        wanted, got = talk(lambda **options: redis.Redis(port=port, **options)), talk(lab.redis)
-        check(got == wanted, f"redis-server: {wanted}\nPollis: {got}")
-        wanted, got = early_pipeline(lambda **options: redis.Redis(port=port, **options)), early_pipeline(lab.redis)
-        check(got == wanted, f"a pipeline, redis-server: {wanted}\nPollis: {got}")
-    print(f"{len(KEYS)} connections watched keys while a script ran")
+        for story in (talk, early_pipeline, all_lcores_wanted, behind_a_long_one, half_done):
+            wanted, got = story(lambda **options: redis.Redis(port=port, **options)), story(lab.redis)
+            check(got == wanted, f"{story.__name__}, redis-server: {wanted}\nPollis: {got}")
+    print(f"{len(KEYS)} connections watched keys while a script ran; others were refused, and saw no script half done")
 
 
 if __name__ == "__main__":
