@@ -65,6 +65,18 @@ script_renew_time(struct scripting *s, uint64_t ticks)
 	s->run.renew_at = ticks + BREATHE_US * s->server->hooks.ticks_per_us;
 }
 
+void
+script_hold_others(struct scripting *s)
+{
+	uint64_t before = server_ticks(s->server);
+	server_hold_others(s->server);
+	uint64_t now = server_ticks(s->server);
+	if ((state_of(s->server) & SCRIPT_IS_LONG) == 0) /* else other lcores read when it began */
+		s->run.began += now - before;
+	if (now > s->run.renew_at)
+		script_renew_time(s, now);
+}
+
 /* What is in a struct script_note: the running call's words, as they are replied. */
 struct note {
 	uint64_t len;

@@ -145,8 +145,19 @@ reach(struct scripting *s, const struct call *call)
 	if (server->acting || (call->route != ROUTE_BARRIER && call->member == server->member))
 		return true;
 	if (s->has_upgrade_lock)
-		server_hold_others(server);
+		script_hold_others(s);
 	return s->has_upgrade_lock;
+}
+
+/* Returns whether the call would change a key that MIGRATE is moving, on whichever member. */
+static bool
+meets_key_lock(struct server *server, const struct call *call)
+{
+	if (!server->acting)
+		return call_is_held(server, call);
+	struct call anywhere = *call;
+	anywhere.route = ROUTE_BARRIER;
+	return call_is_held(server, &anywhere);
 }
 
 static const char *
@@ -167,7 +178,7 @@ refusal_of(struct scripting *s, struct call *call)
 	if (!reach(s, call))
 		return "ERR Script attempted to access a key of another lcore without the lock";
 	why = refusal_of_slot(s, call);
-	if (why == NULL && call_is_held(server, call))
+	if (why == NULL && meets_key_lock(server, call))
 		why = "TRYAGAIN The key is being moved to another node";
 	return why;
 }

@@ -202,6 +202,26 @@ START_TEST(one_script_at_a_time_may_need_other_members)
 }
 END_TEST
 
+/* MIGRATE has sent the old value, and will delete the key: the write would be lost. */
+START_TEST(key_that_is_being_moved_is_not_changed_from_another_member)
+{
+	struct server_fixture *d = server_fixture_open(3);
+	struct server *owner = d->group.members[2];
+	struct key_lock *lock = key_lock_create(&d->allocator, 1);
+	struct key key;
+	say(d, "SET " KEY_2 " 5");
+	keyspace_key(owner->keys, SPAN(KEY_2), &key);
+	key_lock_add(lock, key.hash);
+	SLIST_INSERT_HEAD(&owner->key_locks, lock, link);
+	for (unsigned run = 0; run < 2; run++) /* with the upgrade lock, then inside a barrier */
+		ck_assert_ptr_nonnull(strstr(say(d, BY_ARGUMENT KEY_1 " " KEY_2), "-TRYAGAIN "));
+	SLIST_REMOVE_HEAD(&owner->key_locks, link);
+	key_lock_free(&d->allocator, lock);
+	ck_assert_str_eq(say(d, BY_ARGUMENT KEY_1 " " KEY_2), ":6\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
 #define LIBRARY(key)                                                                               \
 	"#!lua\tname=l\nredis.register_function('f',function(keys,args)"                           \
 	"return(redis.call('incr'," key "))end)"
@@ -409,6 +429,47 @@ START_TEST(times_that_a_long_script_sets_count_from_their_command)
 }
 END_TEST
 
+static uint64_t still_ticks;
+
+static uint64_t
+read_still_ticks(void)
+{
+	return still_ticks;
+}
+
+static void
+wait_seven_ms(void *owner)
+{
+	(void)owner;
+	still_ticks += 7000;
+}
+
+/* In redis-server the script would not have begun before the other one had ended. */
+START_TEST(wait_for_other_members_is_not_the_scripts_own_time)
+{
+	static const char *const keys[] = {KEY_0, NULL};
+	struct server_fixture *d = server_fixture_open(3);
+	struct server_hooks *hooks = &d->group.members[0]->hooks;
+	session_open(d->group.members[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
+	make_scripts_long(d, "PING");
+	hooks->ticks = read_still_ticks;
+	hooks->wall_us = fake_wall_us;
+	hooks->hold_others = wait_seven_ms;
+	heard[0] = '\0';
+	char wanted[32];
+	snprintf(wanted, sizeof(wanted), ":%lu\r\n", d->unix_ms + 7 + 5000);
+	ck_assert_str_eq(eval(d,
+			      "redis.call('set', '" KEY_1 "', 1, 'px', 5000)"
+			      "for _ = 1, 1000000 do end "
+			      "return redis.call('pexpiretime', '" KEY_1 "')",
+			      keys),
+			 wanted);
+	ck_assert_str_eq(heard, "");
+	session_close(d->group.members[0], &other);
+	server_fixture_close(d);
+}
+END_TEST
+
 START_TEST(long_function_is_shown_whatever_its_name)
 {
 	static char name[3 * SCRIPT_NOTE_MAX], text[sizeof(name) + 128];
@@ -504,6 +565,8 @@ main(void)
 		numbers_reach_commands_as_printf_writes_them, commands_are_refused_as_in_redis,
 		who_wants_to_debug_changes_no_data, long_script_is_told_to_others_and_can_be_killed,
 		times_that_a_long_script_sets_count_from_their_command,
+		wait_for_other_members_is_not_the_scripts_own_time,
+		key_that_is_being_moved_is_not_changed_from_another_member,
 		long_function_is_shown_whatever_its_name,
 		call_that_would_wait_for_a_script_is_refused_as_any_other,
 		script_that_has_written_is_not_killed,
