@@ -12,6 +12,7 @@ enum psync_answer {
 	PSYNC_OTHER_HISTORY, /* neither ours nor the one that we went on with */
 	PSYNC_BEYOND_SECOND, /* it followed that one further than we did */
 	PSYNC_NO_BACKLOG,    /* the stream does not hold its next byte, and will not */
+	PSYNC_ANSWER_COUNT,
 };
 
 /* offset: of the next byte that the replica needs; the first one's is 1. */

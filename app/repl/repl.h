@@ -31,6 +31,7 @@
 #include "app/net/stack.h"
 #include "app/repl/file_pieces.h"
 #include "app/repl/leave.h"
+#include "app/repl/psync.h"
 #include "app/repl/rdb_file.h"
 #include "app/repl/rdb_load.h"
 #include "app/repl/replica.h"
@@ -82,7 +83,7 @@ struct repl {
 	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;
 	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
 	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */
-	_Atomic uint32_t cuts[CUT_COUNT];
+	_Atomic uint32_t cuts[CUT_COUNT], link_ends[SYNC_END_COUNT], psyncs[PSYNC_ANSWER_COUNT];
 	const char *_Atomic link_error; /* why the link to our primary ended; NULL: it did not */
 	struct server_group *group;
 	struct barrier *barrier; /* of its data lcores */

@@ -67,8 +67,19 @@ replica_cut_name(enum replica_cut why)
 }
 
 static void
-info_cuts(const struct repl *repl, struct text *out)
+info_reasons(const struct repl *repl, struct text *out)
 {
+	static const char *const psyncs[PSYNC_ANSWER_COUNT] = {
+		[PSYNC_ANEW] = "anew",
+		[PSYNC_OTHER_HISTORY] = "other_history",
+		[PSYNC_BEYOND_SECOND] = "beyond_second",
+		[PSYNC_NO_BACKLOG] = "no_backlog",
+	};
+	for (unsigned i = PSYNC_ANEW; i < PSYNC_ANSWER_COUNT; i++)
+		text_add(out, "sync_full_%s:%u\r\n", psyncs[i], atomic_load(&repl->psyncs[i]));
+	for (unsigned i = SYNC_END_NONE + 1; i < SYNC_END_COUNT; i++)
+		text_add(out, "master_link_end_%s:%u\r\n", sync_end_name((enum sync_end)i),
+			 atomic_load(&repl->link_ends[i]));
 	for (unsigned i = 0; i < CUT_COUNT; i++)
 		text_add(out, "replica_cut_%s:%u\r\n", replica_cut_name((enum replica_cut)i),
 			 atomic_load(&repl->cuts[i]));
@@ -141,5 +152,5 @@ repl_info(const struct repl_lcore *l, struct text *out)
 	repl_syncs_info(repl, out);
 	text_add(out, "replicas_refused:%u\r\nhistories_broken:%u\r\n",
 		 atomic_load(&repl->replicas_refused), atomic_load(&repl->broken_histories));
-	info_cuts(repl, out);
+	info_reasons(repl, out);
 }

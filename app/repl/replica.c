@@ -189,15 +189,17 @@ can_continue(const struct repl *repl, const struct replica *r)
 	return psync_answer(repl, r->id, r->wanted) == PSYNC_CONTINUES;
 }
 
-/* Logs it in redis-server's words. */
 void
 replica_tell_why_all(const struct repl_lcore *l, const struct replica *r)
 {
 	const struct repl *repl = l->node;
 	char name[REPLICA_NAME_MAX];
 	replica_name(r, name);
-	switch (psync_answer(repl, r->id, r->wanted)) {
+	enum psync_answer answer = psync_answer(repl, r->id, r->wanted);
+	atomic_fetch_add_explicit(&l->node->psyncs[answer], 1, memory_order_relaxed);
+	switch (answer) {
 	case PSYNC_CONTINUES:
+	case PSYNC_ANSWER_COUNT:
 		return;
 	case PSYNC_ANEW:
 		notes_add(l->notes, NOTE_NOTICE, "Full resync requested by replica %s", name);

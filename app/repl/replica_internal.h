@@ -85,7 +85,7 @@ void replica_end(struct repl_lcore *l, struct replica *r);
 /* Ends its connection, so that it comes back with PSYNC and begins anew. */
 void replica_cut_off(struct repl_lcore *l, struct replica *r, enum replica_cut why);
 
-/* Logs why the replica needs a full sync. */
+/* Counts why the replica needs a full sync, and logs it in redis-server's words. */
 void replica_tell_why_all(const struct repl_lcore *l, const struct replica *r);
 
 /* replica_snapshot.c. Inside a barrier: begins a snapshot for a replica that cannot go on where it

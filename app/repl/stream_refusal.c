@@ -43,14 +43,14 @@ stream_refusal_of(const struct command *command, const char *error)
 	return STREAM_OPTIONS;
 }
 
-const char *
+enum sync_end
 stream_refusal_reason(enum stream_refusal refusal)
 {
-	static const char *const reasons[STREAM_REFUSAL_COUNT] = {
-		[STREAM_UNKNOWN] = "the primary sent a command that is not there yet",
-		[STREAM_OPTIONS] = "the primary sent a write that is refused here",
-		[STREAM_DATABASE] = "the primary writes to another database than 0",
-		[STREAM_MEMORY] = "out of memory while applying",
+	static const enum sync_end reasons[STREAM_REFUSAL_COUNT] = {
+		[STREAM_UNKNOWN] = SYNC_END_UNKNOWN_COMMAND,
+		[STREAM_OPTIONS] = SYNC_END_WRITE_REFUSED,
+		[STREAM_DATABASE] = SYNC_END_SELECT,
+		[STREAM_MEMORY] = SYNC_END_NO_MEMORY,
 	};
 	return reasons[refusal];
 }

@@ -4,7 +4,7 @@
  *     failed --> stream_refusal_of() --> STREAM_PASSED     counted and logged, and the stream goes
  *                                                          on, as at stock replicas
  *                                    --> any other         our keys could differ from the
- *                                                          primary's: a whole sync
+ *                                                          primary's: a full sync
  *
  * A stock replica goes on in every case, also when it has lost a write by that.
  */
@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/repl/sync_end.h"
 #include "proto/base/span.h"
 
 struct command;
@@ -31,8 +32,8 @@ enum stream_refusal {
 
 /* command: NULL: unknown. error: begins with its code. */
 enum stream_refusal stream_refusal_of(const struct command *command, const char *error);
-/* Why the link to the primary ends; NULL: it does not. */
-const char *stream_refusal_reason(enum stream_refusal refusal);
+/* Returns why the link to the primary ends, or SYNC_END_NONE if it goes on. */
+enum sync_end stream_refusal_reason(enum stream_refusal refusal);
 
 #define STREAM_FAILURE_TEXT 256u
 

@@ -66,9 +66,17 @@ retry_after_us(struct repl_lcore *l)
 	return wait_us;
 }
 
-/* reason: for INFO and the log; a literal. */
+/* The log and INFO say of a damaged snapshot what is wrong with it. */
 static void
-hang_up(struct repl_lcore *l, const char *reason)
+note_end(struct repl_lcore *l, enum sync_end reason)
+{
+	atomic_fetch_add_explicit(&l->node->link_ends[reason], 1, memory_order_relaxed);
+	l->node->link_error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
+							      : sync_end_text(reason);
+}
+
+static void
+hang_up(struct repl_lcore *l, enum sync_end reason)
 {
 	struct sync *s = l->sync;
 	if (s->conn != NULL) {
@@ -88,14 +96,14 @@ hang_up(struct repl_lcore *l, const char *reason)
 	l->allocator->release(l->allocator, s->buffer, s->size);
 	s->buffer = NULL;
 	s->from = s->len = s->size = s->looked = s->whole = 0;
-	s->broken = NULL;
+	s->broken = SYNC_END_NONE;
 	s->owed_until = 0;
 	memset(&s->parser, 0, sizeof(s->parser));
 	s->retry_at_us = l->now_us + retry_after_us(l);
 	sync_set_state(s, SYNC_IDLE);
-	s->ends = NULL;
+	s->ends = SYNC_END_NONE;
 	s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
-	l->node->link_error = reason;
+	note_end(l, reason);
 	/* Data begins to age when the link ends, though the primary may have been silent before
 	 * (Redis: repl_down_since). */
 	dataset_hear(&l->node->dataset, l->now_us);
@@ -109,7 +117,7 @@ sync_destroy(struct repl_lcore *l)
 {
 	if (l->sync == NULL)
 		return;
-	hang_up(l, NULL);
+	hang_up(l, SYNC_END_NONE);
 	sync_drop_half(l);
 	l->sync = NULL;
 }
@@ -119,7 +127,7 @@ sync_stop(struct repl_lcore *l)
 {
 	if (l->sync == NULL)
 		return;
-	hang_up(l, NULL);
+	hang_up(l, SYNC_END_NONE);
 	l->sync->retry_at_us = UINT64_MAX;
 }
 
@@ -291,9 +299,8 @@ ask_sync(struct repl_lcore *l)
 
 /* ---- receiving ---- */
 
-/* Copies received bytes into the buffer. The buffer does not move while calls point into it.
- * Returns NULL, or why the link ends. */
-static const char *
+/* Copies received bytes into the buffer. The buffer does not move while calls point into it. */
+static enum sync_end
 collect(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
@@ -308,16 +315,16 @@ collect(struct repl_lcore *l)
 	for (;;) {
 		struct span next = conn_peek(s->conn);
 		if (next.len == 0)
-			return NULL;
+			return SYNC_END_NONE;
 		size_t size = sync_buffer_size(s->size, s->len - s->from, s->len + next.len);
 		if (size == 0)
-			return "the primary sent a command or transaction of more than 1 GB";
+			return SYNC_END_LONG_COMMAND;
 		if (size > s->size) {
 			if (stays)
-				return NULL;
+				return SYNC_END_NONE;
 			uint8_t *larger = a->resize(a, s->buffer, s->size, size);
 			if (larger == NULL)
-				return "out of memory while receiving";
+				return SYNC_END_NO_MEMORY;
 			s->buffer = larger;
 			s->size = size;
 		}
@@ -326,7 +333,7 @@ collect(struct repl_lcore *l)
 		conn_consume(s->conn, (uint32_t)next.len);
 		taken += next.len;
 		if (taken > SYNC_READ_MAX)
-			return NULL;
+			return SYNC_END_NONE;
 	}
 }
 
@@ -335,11 +342,11 @@ static void
 read_ahead(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	if ((burst_waits(&s->burst) && s->burst.full) || s->broken != NULL)
+	if ((burst_waits(&s->burst) && s->burst.full) || s->broken != SYNC_END_NONE)
 		return;
 	if (!s->burst.full)
 		s->broken = collect(l);
-	if (s->broken == NULL)
+	if (s->broken == SYNC_END_NONE)
 		s->broken = sync_burst_parse(l);
 }
 
@@ -382,7 +389,7 @@ sync_introduce(struct repl_lcore *l)
 /* ---- answers ---- */
 
 /* id: the history's new one; empty: it has not changed. */
-static const char *
+static enum sync_end
 continue_history(struct repl_lcore *l, struct span id)
 {
 	struct repl *repl = l->node;
@@ -403,7 +410,7 @@ continue_history(struct repl_lcore *l, struct span id)
 	dataset_stream(&repl->dataset, l->now_us);
 	repl_show_dataset(repl);
 	repl->link_error = NULL;
-	return NULL;
+	return SYNC_END_NONE;
 }
 
 /* As in Redis: a primary that wants a password or rights first may refuse PING. */
@@ -414,36 +421,36 @@ refuses_ping(struct span answer)
 				   !span_begins(answer, SPAN("-NOPERM")));
 }
 
-static const char *
+static enum sync_end
 on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span answer)
 {
 	struct sync *s = l->sync;
 	if (s->greeting == GREET_PING && refuses_ping(answer))
-		return "the primary refused PING";
+		return SYNC_END_PING_REFUSED;
 	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
-		return "the primary refused masterauth";
+		return SYNC_END_AUTH_REFUSED;
 	set_greeting(s, s->greeting + 1);
 	if (s->greeting == GREET_DONE)
-		return ask_sync(l) ? NULL : "no room to send";
-	return greet(l) ? NULL : "no room to send";
+		return ask_sync(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
+	return greet(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
 }
 
-static const char *
+static enum sync_end
 on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primary_values *values)
 {
 	switch (line) {
 	case PRIMARY_MORE:
 	case PRIMARY_ALIVE:
-		return NULL;
+		return SYNC_END_NONE;
 	case PRIMARY_FULLRESYNC:
 		sync_begin_loading(l, values);
-		return NULL;
+		return SYNC_END_NONE;
 	case PRIMARY_CONTINUE:
 		if (!may_continue(l->node))
-			return "the primary goes on with a history that was not asked for";
+			return SYNC_END_OTHER_HISTORY;
 		return continue_history(l, values->id);
 	case PRIMARY_BAD_HISTORY:
-		return "FULLRESYNC without a history";
+		return SYNC_END_NO_HISTORY;
 	case PRIMARY_OK:
 	case PRIMARY_ERROR:
 	case PRIMARY_LENGTH:
@@ -453,22 +460,22 @@ on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primar
 	case PRIMARY_BAD_SIZE:
 		break;
 	}
-	return "the primary cannot sync now";
+	return SYNC_END_PSYNC_REFUSED;
 }
 
-/* Handles the answers that have arrived. Returns NULL, or why the link ends. */
-static const char *
+/* Handles the answers that have arrived. */
+static enum sync_end
 read_answers(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct primary_values values;
-	const char *reason = NULL;
-	while (reason == NULL && (s->state == SYNC_GREETING || s->state == SYNC_ASKING)) {
+	enum sync_end reason = SYNC_END_NONE;
+	while (reason == SYNC_END_NONE && (s->state == SYNC_GREETING || s->state == SYNC_ASKING)) {
 		enum primary_line line = sync_take_line(s, &values);
 		if (line == PRIMARY_MORE)
-			return NULL;
+			return SYNC_END_NONE;
 		if (line == PRIMARY_BAD_SIZE)
-			return "the primary sent a line that does not end";
+			return SYNC_END_LONG_LINE;
 		reason = s->state == SYNC_GREETING ? on_greeting_answer(l, line, values.text)
 						   : on_sync_answer(l, line, &values);
 	}
@@ -486,7 +493,7 @@ uses_file(const struct sync *s)
 static bool
 has_commands(const struct sync *s)
 {
-	return burst_waits(&s->burst) || s->burst.full || s->broken != NULL ||
+	return burst_waits(&s->burst) || s->burst.full || s->broken != SYNC_END_NONE ||
 	       conn_unread(s->conn) > 0;
 }
 
@@ -496,7 +503,7 @@ is_due(const struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
 	if (!burst_waits(&s->burst))
-		return s->broken != NULL;
+		return s->broken != SYNC_END_NONE;
 	return sync_burst_is_due(&s->burst, l->node->lcores, l->server->now_us);
 }
 
@@ -515,7 +522,7 @@ static void
 end_if_used_up(struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
-	if (s->conn != NULL && s->ends != NULL && is_used_up(s))
+	if (s->conn != NULL && s->ends != SYNC_END_NONE && is_used_up(s))
 		hang_up(l, s->ends);
 }
 
@@ -524,7 +531,7 @@ void
 sync_act(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	const char *reason = NULL;
+	enum sync_end reason = SYNC_END_NONE;
 	if (s == NULL)
 		return;
 	sync_drop_half(l);
@@ -532,21 +539,21 @@ sync_act(struct repl_lcore *l)
 		return;
 	if (!uses_file(s) && s->state != SYNC_STREAMING)
 		reason = collect(l);
-	if (reason == NULL)
+	if (reason == SYNC_END_NONE)
 		reason = read_answers(l);
-	if (reason == NULL && s->state == SYNC_LOADING)
+	if (reason == SYNC_END_NONE && s->state == SYNC_LOADING)
 		reason = sync_load(l);
-	if (reason == NULL && s->state == SYNC_STREAMING) {
+	if (reason == SYNC_END_NONE && s->state == SYNC_STREAMING) {
 		read_ahead(l);
 		reason = sync_apply(l);
 		/* If each new stream is refused at its first command, the data gets old all the
 		 * same. */
-		if (reason != NULL && repl_facts_link_up(l->node->facts) &&
+		if (reason != SYNC_END_NONE && repl_facts_link_up(l->node->facts) &&
 		    stream_end(&l->node->stream) == s->began_at)
 			dataset_refuse_stream(&l->node->dataset, s->fresh_before_us);
 	}
-	s->refused = reason != NULL;
-	if (reason != NULL)
+	s->refused = reason != SYNC_END_NONE;
+	if (reason != SYNC_END_NONE)
 		hang_up(l, reason);
 	else
 		end_if_used_up(l);
@@ -602,7 +609,7 @@ sync_event(struct repl_lcore *l, uint8_t events)
 	struct sync *s = l->sync;
 	s->conn_ended |= (events & CONN_END) != 0;
 	if (events & (CONN_PEER_DONE | CONN_END))
-		s->ends = "the primary closed the connection";
+		s->ends = SYNC_END_CLOSED;
 	bool closed = (events & CONN_PEER_DONE) ||
 		      ((events & CONN_END) && (conn_head(s->conn)->end & TCP_EVENT_RESET));
 	if ((events & CONN_READABLE) || closed) {
@@ -614,7 +621,7 @@ sync_event(struct repl_lcore *l, uint8_t events)
 		sync_set_state(s, SYNC_GREETING);
 		set_greeting(s, GREET_PING);
 		if (!greet(l))
-			hang_up(l, "no room to send");
+			hang_up(l, SYNC_END_NO_MBUF);
 	}
 	if (s->conn != NULL && s->state == SYNC_STREAMING)
 		read_ahead(l);
@@ -649,17 +656,17 @@ sync_turn(struct repl_lcore *l)
 	struct sync *s = l->sync;
 	if (s == NULL)
 		return false;
-	const char *reason = NULL;
+	enum sync_end reason = SYNC_END_NONE;
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
 		reason = sync_file_turn(l);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
 		file_pieces_read_ahead(&l->node->pieces);
 	if (s->state == SYNC_STREAMING)
 		read_ahead(l);
-	s->refused = reason != NULL;
-	if (reason == NULL && (s->burst.shares[0].session.flags & SESSION_CLOSE_NOW))
-		reason = "CLIENT KILL";
-	if (reason != NULL)
+	s->refused = reason != SYNC_END_NONE;
+	if (reason == SYNC_END_NONE && (s->burst.shares[0].session.flags & SESSION_CLOSE_NOW))
+		reason = SYNC_END_KILLED;
+	if (reason != SYNC_END_NONE)
 		hang_up(l, reason);
 	else
 		end_if_used_up(l);
@@ -671,10 +678,10 @@ sync_turn(struct repl_lcore *l)
 		return true;
 	}
 	if (s->state == SYNC_CONNECTING && silence_us > CONNECT_US)
-		hang_up(l, "the primary does not answer");
+		hang_up(l, SYNC_END_NO_ANSWER);
 	if (s->state != SYNC_IDLE &&
 	    silence_us > (uint64_t)server_config(l->server)->repl_timeout_s * 1000000)
-		hang_up(l, "repl-timeout: the primary is silent");
+		hang_up(l, SYNC_END_SILENT);
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
 		show_life(l);
 	if (s->state == SYNC_STREAMING && l->now_us >= s->ack_at_us) {

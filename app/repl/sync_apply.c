@@ -82,9 +82,9 @@ has_ended(struct repl_lcore *l, struct burst_share *share)
 	for (; share->failures > 0; share->failures--)
 		stream_failure_note(&l->node->stream_failure, share->command,
 				    span_of(share->error));
-	if (share->reason != NULL)
+	if (share->reason != SYNC_END_NONE)
 		l->node->backlog = false;
-	return share->reason != NULL;
+	return share->reason != SYNC_END_NONE;
 }
 
 /* Calls up to that one have run. */
@@ -113,8 +113,8 @@ whole_end(const struct burst *b, uint32_t most)
 
 /* ---- on data lcore 1 ---- */
 
-/* Runs the next calls. Returns NULL, or why the link ends. */
-static const char *
+/* Runs the next calls. */
+static enum sync_end
 run_group(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
@@ -191,7 +191,7 @@ run_share(void *first, unsigned lcore)
 	struct burst_share *share = &b->shares[lcore - 1];
 	struct server *server = l->node->group->members[lcore - 1];
 	uint64_t start = server_ticks(server);
-	for (uint32_t at = b->next; at < b->shared_end && share->reason == NULL;) {
+	for (uint32_t at = b->next; at < b->shared_end && share->reason == SYNC_END_NONE;) {
 		uint32_t own[CALL_BATCH_MAX], count = 0;
 		for (; at < b->shared_end && count < CALL_BATCH_MAX; at++) {
 			if (!concerns(b, at, server))
@@ -201,7 +201,7 @@ run_share(void *first, unsigned lcore)
 			own[count++] = at;
 		}
 		fetch_keys(server, b, own, count);
-		for (uint32_t i = 0; i < count && share->reason == NULL; i++)
+		for (uint32_t i = 0; i < count && share->reason == SYNC_END_NONE; i++)
 			if (b->places[own[i]].kind == BURST_EXEC)
 				end_transaction(server, false);
 			else
@@ -236,14 +236,14 @@ limit_sharing(struct burst *b, bool late)
 	b->alone = b->alone_next;
 }
 
-static const char *
+static enum sync_end
 run_shares(struct repl_lcore *l, uint32_t end)
 {
 	struct burst *b = &l->sync->burst;
 	uint32_t begin = b->next;
 	uint64_t longest = 0, start = server_ticks(l->server);
 	uint64_t most_ticks = APPLY_US * l->server->hooks.ticks_per_us;
-	const char *reason = NULL;
+	enum sync_end reason = SYNC_END_NONE;
 	b->shared_end = end;
 	barrier_share(l->node->barrier, l->self, run_share, l);
 	limit_sharing(b, server_ticks(l->server) - start > SHARED_LATE * most_ticks);
@@ -276,14 +276,14 @@ apply_ticks(const struct repl_lcore *l)
 	return (us > APPLY_US ? us : APPLY_US) * l->server->hooks.ticks_per_us;
 }
 
-const char *
+enum sync_end
 sync_apply(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct burst *b = &s->burst;
 	size_t begin = s->from;
 	uint64_t start = server_ticks(l->server), most = apply_ticks(l);
-	const char *reason = NULL;
+	enum sync_end reason = SYNC_END_NONE;
 	bool more;
 	s->applied = stream_end(&l->node->stream);
 	b->alone -= b->alone > 0;
@@ -296,11 +296,11 @@ sync_apply(struct repl_lcore *l)
 					  : s->broken;
 		more = is_inside_transaction(b) ||
 		       (burst_waits(b) && server_ticks(l->server) - start <= most);
-	} while (reason == NULL && more);
+	} while (reason == SYNC_END_NONE && more);
 	/* P1: our own stream gets the primary's bytes. This holds also if the link ends now: what
 	 * was applied must not come again. */
 	if (begin < s->from)
 		stream_append(&l->node->stream, l->self,
 			      (struct span){s->buffer + begin, s->from - begin});
-	return reason == NULL && !burst_waits(b) ? s->broken : reason;
+	return reason == SYNC_END_NONE && !burst_waits(b) ? s->broken : reason;
 }

@@ -19,8 +19,8 @@ lies_at(const struct sync *s, size_t at, struct span words)
 	       strncasecmp((const char *)s->buffer + at, (const char *)words.at, words.len) == 0;
 }
 
-/* Gives the size of a command; 0: it is not complete yet. Returns NULL, or why the link ends. */
-static const char *
+/* Gives the size of a command; 0: it is not complete yet. */
+static enum sync_end
 measure(const struct sync *s, size_t at, size_t *size)
 {
 	struct resp_parser parser = {0};
@@ -28,14 +28,14 @@ measure(const struct sync *s, size_t at, size_t *size)
 	enum resp_status status =
 		resp_parse(&parser, &limits, s->buffer + at, s->len - at, NULL, 0, &command);
 	if (status != RESP_OK && status != RESP_WIDE && status != RESP_MORE)
-		return "the stream is not made of commands";
+		return SYNC_END_BAD_STREAM;
 	*size = status != RESP_MORE ? command.size : 0;
-	return NULL;
+	return SYNC_END_NONE;
 }
 
 /* True: a transaction begins at that place, and its EXEC has not come yet. */
 static bool
-is_half(struct sync *s, size_t at, const char **reason)
+is_half(struct sync *s, size_t at, enum sync_end *reason)
 {
 	const struct span multi = SPAN("*1\r\n$5\r\nMULTI\r\n"),
 			  exec = SPAN("*1\r\n$4\r\nEXEC\r\n");
@@ -44,7 +44,7 @@ is_half(struct sync *s, size_t at, const char **reason)
 		return false;
 	while (!lies_at(s, at + s->looked, exec)) {
 		*reason = measure(s, at + s->looked, &size);
-		if (*reason != NULL || size == 0)
+		if (*reason != SYNC_END_NONE || size == 0)
 			return true;
 		s->looked += size;
 	}
@@ -117,7 +117,7 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 /* Adds the command that begins behind those which are parsed. False: it is not complete, there is
  * no room left for it, or the link ends for that reason. */
 static bool
-add_next(struct repl_lcore *l, const char **reason)
+add_next(struct repl_lcore *l, enum sync_end *reason)
 {
 	struct sync *s = l->sync;
 	struct burst *b = &s->burst;
@@ -135,7 +135,7 @@ add_next(struct repl_lcore *l, const char **reason)
 	if (status == RESP_WIDE) {
 		argv = a->alloc(a, command.argc * sizeof(*argv));
 		if (argv == NULL) {
-			*reason = "out of memory while applying";
+			*reason = SYNC_END_NO_MEMORY;
 			return false;
 		}
 		b->wide = argv;
@@ -145,7 +145,7 @@ add_next(struct repl_lcore *l, const char **reason)
 	if (status == RESP_OK)
 		add(l, argv, &command);
 	else if (status != RESP_MORE)
-		*reason = "the stream is not made of commands";
+		*reason = SYNC_END_BAD_STREAM;
 	return status == RESP_OK && !b->full;
 }
 
@@ -171,7 +171,7 @@ sync_burst_init(struct burst *burst, uint32_t address, uint16_t port)
 		session->protocol = 2;
 		snprintf(session->address, sizeof(session->address), "%s:%u",
 			 address_text(address, ip), port);
-		burst->shares[i].reason = NULL;
+		burst->shares[i].reason = SYNC_END_NONE;
 	}
 }
 
@@ -194,12 +194,12 @@ sync_burst_is_due(const struct burst *burst, unsigned lcores, uint64_t now_us)
 				      elapsed(burst->since_us, now_us) >= BURST_US);
 }
 
-const char *
+enum sync_end
 sync_burst_parse(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct burst *b = &s->burst;
-	const char *reason = NULL;
+	enum sync_end reason = SYNC_END_NONE;
 	if (!burst_waits(b)) {
 		sync_burst_clear(l);
 		b->since_us = l->server->now_us;

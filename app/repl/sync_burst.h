@@ -51,7 +51,7 @@ struct burst_share {
 	uint32_t failures;      /* calls that failed; the last one: */
 	struct span command;
 	char error[STREAM_FAILURE_TEXT];
-	const char *reason; /* why the link ends at call ended_at; NULL: it does not */
+	enum sync_end reason; /* why the link ends at call ended_at */
 	uint32_t ended_at;
 	uint64_t ticks; /* that it took; 0: not known */
 };
@@ -91,8 +91,8 @@ size_t sync_buffer_size(size_t size, size_t pending, size_t need);
 /* address and port are those of our primary. */
 void sync_burst_init(struct burst *burst, uint32_t address, uint16_t port);
 /* Parses what has been received and adds it to the calls that wait. Returns why the link must end
- * when these have run; NULL: it need not. */
-const char *sync_burst_parse(struct repl_lcore *l);
+ * when these have run. */
+enum sync_end sync_burst_parse(struct repl_lcore *l);
 /* True: they are to be run now. lcores: how many have to meet for that. */
 bool sync_burst_is_due(const struct burst *burst, unsigned lcores, uint64_t now_us);
 /* Forgets all calls. */

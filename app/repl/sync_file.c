@@ -117,14 +117,13 @@ fill(struct sync *s, struct file_piece *piece)
 	}
 }
 
-/* NULL: go on; else why the link ends. */
-static const char *
+static enum sync_end
 begin_file(struct repl_lcore *l)
 {
 	char path[DISK_PATH_MAX], name[FILE_NAME_SIZE];
 	struct sync *s = l->sync;
 	if (l->node->pieces.open) /* the last attempt's file is still being closed */
-		return NULL;
+		return SYNC_END_NONE;
 	snprintf(name, sizeof(name), FILE_NAME, (int)getpid());
 	rdb_file_path(path, server_config(l->server)->dir, name);
 	memset(s->tail, 0, sizeof(s->tail));
@@ -132,37 +131,37 @@ begin_file(struct repl_lcore *l)
 		      s->by_mark ? UINT64_MAX : (uint64_t)s->payload_size);
 	s->keys.only_reads = true;
 	s->file_begun = file_pieces_begin(&l->node->pieces, l->allocator, -1, path);
-	return s->file_begun ? NULL : "out of memory while receiving";
+	return s->file_begun ? SYNC_END_NONE : SYNC_END_NO_MEMORY;
 }
 
-static const char *
+static enum sync_end
 reason_of(int error)
 {
 	if (error == -ENOSPC || error == -EDQUOT)
-		return "the disk is full: the primary's snapshot does not fit into dir";
-	return "the primary's snapshot cannot be written to dir";
+		return SYNC_END_DISK_FULL;
+	return SYNC_END_WRITE_FAILED;
 }
 
 /* Checks whether the piece can be loaded, as far as that is known without the values. */
-static const char *
+static enum sync_end
 look_through(struct sync *s, const struct file_piece *piece)
 {
 	struct span in = {piece->bytes, piece->len};
-	const char *reason = sync_load_reason(&s->keys, rdb_keys_read(&s->keys, &in));
-	if (reason == NULL && s->file_complete && !s->keys.done)
-		return "the primary's snapshot ends too early";
+	enum sync_end reason = sync_load_reason(rdb_keys_read(&s->keys, &in));
+	if (reason == SYNC_END_NONE && s->file_complete && !s->keys.done)
+		return SYNC_END_SHORT_SNAPSHOT;
 	return reason;
 }
 
-const char *
+enum sync_end
 sync_file_turn(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct file_pieces *file = &l->node->pieces;
 	struct file_piece *piece;
 	if (!s->file_begun) {
-		const char *reason = begin_file(l);
-		if (reason != NULL || !s->file_begun)
+		enum sync_end reason = begin_file(l);
+		if (reason != SYNC_END_NONE || !s->file_begun)
 			return reason;
 	}
 	if (file->error != 0) {
@@ -173,13 +172,13 @@ sync_file_turn(struct repl_lcore *l)
 		fill(s, piece);
 		s->file_complete = is_complete(s);
 		if (piece->len < FILE_PIECE_SIZE && !s->file_complete)
-			return NULL; /* more will come */
-		const char *reason = look_through(s, piece);
-		if (reason != NULL)
+			return SYNC_END_NONE; /* more will come */
+		enum sync_end reason = look_through(s, piece);
+		if (reason != SYNC_END_NONE)
 			return reason;
 		file_pieces_write(file);
 	}
 	if (s->file_complete && file_pieces_settled(file))
 		sync_set_payload(s, PAYLOAD_IN_FILE);
-	return NULL;
+	return SYNC_END_NONE;
 }

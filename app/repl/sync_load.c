@@ -98,23 +98,23 @@ begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 		replace_keys(l, PAYLOAD_DIRECT);
 }
 
-/* Reads lines until one announces the payload. Returns NULL, or why the link ends. */
-static const char *
+/* Reads lines until one announces the payload. */
+static enum sync_end
 await_payload(struct repl_lcore *l)
 {
 	struct primary_values values;
 	for (;;) {
 		switch (sync_take_line(l->sync, &values)) {
 		case PRIMARY_MORE:
-			return NULL;
+			return SYNC_END_NONE;
 		case PRIMARY_ALIVE:
 			continue;
 		case PRIMARY_LENGTH:
 		case PRIMARY_MARK:
 			begin_payload(l, &values);
-			return NULL;
+			return SYNC_END_NONE;
 		case PRIMARY_ERROR:
-			return "the primary failed to make a snapshot";
+			return SYNC_END_SNAPSHOT_FAILED;
 		case PRIMARY_OK:
 		case PRIMARY_FULLRESYNC:
 		case PRIMARY_CONTINUE:
@@ -122,33 +122,32 @@ await_payload(struct repl_lcore *l)
 		case PRIMARY_BAD_HISTORY:
 		case PRIMARY_BAD_LENGTH:
 		case PRIMARY_BAD_SIZE:
-			return "no payload where one was announced";
+			return SYNC_END_NO_SNAPSHOT;
 		}
 	}
 }
 
-/* NULL: go on; else why the link ends. */
-const char *
-sync_load_reason(const struct rdb_keys *keys, enum rdb_keys_refusal refusal)
+enum sync_end
+sync_load_reason(enum rdb_keys_refusal refusal)
 {
 	switch (refusal) {
 	case RDB_KEYS_TAKEN:
-		return NULL;
+		return SYNC_END_NONE;
 	case RDB_KEYS_NO_ROOM:
 	case RDB_KEYS_NO_MEMORY:
-		return "out of memory while loading";
+		return SYNC_END_NO_MEMORY;
 	case RDB_KEYS_OTHER_TYPE:
-		return "the primary holds a type that is not there yet";
+		return SYNC_END_OTHER_TYPE;
 	case RDB_KEYS_BAD_VALUE:
-		return "the primary sent a value that is none";
+		return SYNC_END_BAD_VALUE;
 	case RDB_KEYS_OTHER_DATABASE:
-		return "the primary holds keys outside of database 0";
+		return SYNC_END_OTHER_DATABASE;
 	case RDB_KEYS_FUNCTIONS:
-		return "the primary holds a library of functions that does not load here";
+		return SYNC_END_BAD_LIBRARY;
 	case RDB_KEYS_BAD:
 		break;
 	}
-	return rdb_event_name(keys->bad);
+	return SYNC_END_BAD_SNAPSHOT;
 }
 
 static void
@@ -178,7 +177,7 @@ finish_loading(struct repl_lcore *l)
 	sync_acknowledge(l, s->offset); /* a diskless primary waits for it (RULES.md C1) */
 }
 
-static const char *
+static enum sync_end
 take_keys(struct repl_lcore *l, struct span *in)
 {
 	struct sync *s = l->sync;
@@ -187,57 +186,57 @@ take_keys(struct repl_lcore *l, struct span *in)
 	unsigned release = rdb_keys_expected(&s->keys, in->len) / l->node->lcores + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
 		keyspace_release_some(l->node->group->members[i]->keys, release);
-	return sync_load_reason(&s->keys, rdb_keys_read(&s->keys, in));
+	return sync_load_reason(rdb_keys_read(&s->keys, in));
 }
 
-static const char *
+static enum sync_end
 load_direct(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct span in = {s->buffer + s->from, s->len - s->from};
-	const char *reason = take_keys(l, &in);
-	if (reason != NULL)
+	enum sync_end reason = take_keys(l, &in);
+	if (reason != SYNC_END_NONE)
 		return reason;
 	s->payload_read += (int64_t)(s->len - s->from - in.len);
 	s->from = s->len - in.len;
 	if (!s->keys.done)
-		return NULL;
+		return SYNC_END_NONE;
 	if (s->by_mark) {
 		if (in.len < REPL_ID_LEN)
-			return NULL;
+			return SYNC_END_NONE;
 		if (memcmp(in.at, s->mark, REPL_ID_LEN) != 0)
-			return "the mark behind the payload is not the one announced";
+			return SYNC_END_WRONG_MARK;
 		s->from += REPL_ID_LEN;
 	}
 	finish_loading(l);
-	return NULL;
+	return SYNC_END_NONE;
 }
 
-static const char *
+static enum sync_end
 load_from_file(struct repl_lcore *l)
 {
 	struct file_pieces *file = &l->node->pieces;
 	const struct file_piece *piece = file_pieces_next(file);
 	if (piece == NULL)
-		return NULL;
+		return SYNC_END_NONE;
 	struct span in = file_pieces_rest(file);
-	const char *reason = piece->job.result < 0 ? "the primary's snapshot cannot be read back"
-			     : piece->len == 0     ? "the primary's snapshot ends too early"
-						   : take_keys(l, &in);
+	enum sync_end reason = piece->job.result < 0 ? SYNC_END_READ_FAILED
+			       : piece->len == 0     ? SYNC_END_SHORT_SNAPSHOT
+						     : take_keys(l, &in);
 	file_pieces_used(file, in.len);
-	if (reason != NULL || !l->sync->keys.done)
+	if (reason != SYNC_END_NONE || !l->sync->keys.done)
 		return reason;
 	file_pieces_end(file);
 	finish_loading(l);
-	return NULL;
+	return SYNC_END_NONE;
 }
 
-const char *
+enum sync_end
 sync_load(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	const char *reason = s->payload == PAYLOAD_AWAITED ? await_payload(l) : NULL;
-	if (reason != NULL)
+	enum sync_end reason = s->payload == PAYLOAD_AWAITED ? await_payload(l) : SYNC_END_NONE;
+	if (reason != SYNC_END_NONE)
 		return reason;
 	if (s->payload == PAYLOAD_DIRECT)
 		return load_direct(l);
@@ -246,5 +245,5 @@ sync_load(struct repl_lcore *l)
 		replace_keys(l, PAYLOAD_FROM_FILE);
 		s->keys.in_steps = !l->node->barrier->shares_cores;
 	}
-	return s->payload == PAYLOAD_FROM_FILE ? load_from_file(l) : NULL;
+	return s->payload == PAYLOAD_FROM_FILE ? load_from_file(l) : SYNC_END_NONE;
 }

@@ -29,7 +29,7 @@ struct sync {
 	enum sync_state state; /* written by sync_set_state() only */
 	struct conn *conn;
 	bool conn_ended;
-	const char *ends; /* why the link ends when all that has come is used; NULL: it does not */
+	enum sync_end ends; /* why the link ends when all that has come is used */
 	/* For sync_catch_up(): what had arrived when it began ends there in the stream. 0: it has
 	 * not begun. */
 	uint64_t owed_until;
@@ -60,10 +60,10 @@ struct sync {
 	bool half_loaded;
 	/* stream */
 	struct resp_parser parser;
-	uint64_t applied;   /* offset of the command that is being applied */
-	struct burst burst; /* commands that are to be applied */
-	size_t parsed;      /* their bytes, from "from" on */
-	const char *broken; /* why the link ends behind them; NULL: it does not */
+	uint64_t applied;     /* offset of the command that is being applied */
+	struct burst burst;   /* commands that are to be applied */
+	size_t parsed;        /* their bytes, from "from" on */
+	enum sync_end broken; /* why the link ends behind them */
 	/* Where the stream went on, and how fresh our data was then. */
 	uint64_t began_at, fresh_before_us;
 	/* For a transaction that begins behind the parsed bytes. looked: bytes searched in vain for
@@ -91,13 +91,13 @@ void sync_introduce(struct repl_lcore *l);
 /* Sends REPLCONF ACK at once, besides the one each second. */
 void sync_acknowledge(struct repl_lcore *l, uint64_t offset);
 
-/* sync_load.c. Functions that return a text return why the link must end, or NULL. */
+/* sync_load.c. The functions that return enum sync_end say whether the link must end. */
 void sync_begin_loading(struct repl_lcore *l, const struct primary_values *history);
-const char *sync_load(struct repl_lcore *l);
-const char *sync_load_reason(const struct rdb_keys *keys, enum rdb_keys_refusal refusal);
+enum sync_end sync_load(struct repl_lcore *l);
+enum sync_end sync_load_reason(enum rdb_keys_refusal refusal);
 /* Inside a barrier: deletes a half-loaded payload, which is in the memory of all lcores. */
 void sync_drop_half(struct repl_lcore *l);
 /* sync_file.c: each turn while the payload is PAYLOAD_TO_FILE. */
-const char *sync_file_turn(struct repl_lcore *l);
+enum sync_end sync_file_turn(struct repl_lcore *l);
 /* sync_apply.c: applies commands of the burst, and whole transactions, for a limited time. */
-const char *sync_apply(struct repl_lcore *l);
+enum sync_end sync_apply(struct repl_lcore *l);

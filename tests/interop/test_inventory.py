@@ -37,6 +37,13 @@ OUR_FIELDS = {
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",
     "why replicas were cut off: a stock node tells it in its log only":
         "replica_cut_backlog replica_cut_history replica_cut_no_room replica_cut_output_limit replica_cut_silent replica_cut_snapshot",
+    "why a replica needed a full sync: a stock node tells it in its log only":
+        "sync_full_anew sync_full_other_history sync_full_beyond_second sync_full_no_backlog",
+    "why links to the primary ended: likewise": " ".join(f"master_link_end_{name}" for name in (
+        "auth_refused bad_library bad_snapshot bad_stream bad_value closed disk_full killed "
+        "long_command long_line no_answer no_history no_mbuf no_memory no_snapshot other_database "
+        "other_history other_type ping_refused psync_refused read_failed select short_snapshot "
+        "silent snapshot_failed unknown_command write_failed write_refused wrong_mark ").split()),
     "about replicas: how many found no place, and how often all had to begin anew for lack of memory":
         "replicas_refused histories_broken",
 }

@@ -38,11 +38,12 @@ START_TEST(errors_that_lie_in_the_keys_are_passed_and_others_are_not)
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		enum stream_refusal found = refusal_of(&t, cases[i].line);
 		ck_assert_msg(found == cases[i].expected, "%s: %d", cases[i].line, found);
-		ck_assert((stream_refusal_reason(found) == NULL) ==
+		ck_assert((stream_refusal_reason(found) == SYNC_END_NONE) ==
 			  (found == STREAM_APPLIED || found == STREAM_PASSED));
 	}
 	const struct command *set = command_lookup(t.server, SPAN("set"));
 	ck_assert_int_eq(stream_refusal_of(set, "OOM command not allowed"), STREAM_MEMORY);
+	ck_assert_int_eq(stream_refusal_reason(STREAM_MEMORY), SYNC_END_NO_MEMORY);
 	session_fixture_close(&t);
 }
 END_TEST

@@ -238,7 +238,7 @@ apply(void)
 {
 	while (!barrier_enter(&barrier, 1))
 		;
-	ck_assert_ptr_null(sync_apply(&lcore));
+	ck_assert_int_eq(sync_apply(&lcore), SYNC_END_NONE);
 	barrier_leave(&barrier, 1);
 }
 
@@ -251,7 +251,7 @@ receive_story(struct prng *prng, size_t piece_max)
 		size_t piece = 1 + prng_below(prng, piece_max);
 		s->len = s->len + piece < story.len ? s->len + piece : story.len;
 		if (!s->burst.full || !burst_waits(&s->burst))
-			ck_assert_ptr_null(sync_burst_parse(&lcore));
+			ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
 		if (prng_below(prng, 3) == 0)
 			continue;
 		apply();
@@ -304,12 +304,12 @@ START_TEST(transaction_is_applied_whole)
 	for (unsigned i = 0; i < 3 * BURST_CALLS_MAX; i++)
 		write_step((struct step){.action = PUSH, .from = (uint8_t)(i % KEYS), .number = i});
 	s->len = story.len;
-	ck_assert_ptr_null(sync_burst_parse(&lcore));
+	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
 	apply();
 	ck_assert_uint_eq(s->from, first);
 	write_step((struct step){.action = END});
 	s->len = story.len;
-	ck_assert_ptr_null(sync_burst_parse(&lcore));
+	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
 	apply();
 	ck_assert_uint_eq(s->from, story.len);
 	end();
@@ -331,7 +331,7 @@ START_TEST(command_with_many_arguments_is_applied)
 	write_step((struct step){.action = PUSH, .from = 2, .number = 6});
 	s->len = story.len;
 	while (s->from < story.len) {
-		ck_assert_ptr_null(sync_burst_parse(&lcore));
+		ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
 		apply();
 	}
 	ck_assert_str_eq(say(fixture, "LLEN wide"), ":8192\r\n");

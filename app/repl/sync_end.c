@@ -1,0 +1,62 @@
+/* app/repl/sync_end.c - the name and the text of each reason. */
+#include "app/repl/sync_end.h"
+
+#include <stddef.h>
+
+static const struct {
+	const char *name, *text;
+} ends[SYNC_END_COUNT] = {
+  /* clang-format off */
+	[SYNC_END_NONE] = {"none", NULL},
+	[SYNC_END_CLOSED] = {"closed", "the primary closed the connection"},
+	[SYNC_END_NO_ANSWER] = {"no_answer", "the primary does not answer"},
+	[SYNC_END_SILENT] = {"silent", "repl-timeout: the primary is silent"},
+	[SYNC_END_KILLED] = {"killed", "CLIENT KILL"},
+	[SYNC_END_NO_MBUF] = {"no_mbuf", "no room to send"},
+	[SYNC_END_PING_REFUSED] = {"ping_refused", "the primary refused PING"},
+	[SYNC_END_AUTH_REFUSED] = {"auth_refused", "the primary refused masterauth"},
+	[SYNC_END_PSYNC_REFUSED] = {"psync_refused", "the primary cannot sync now"},
+	[SYNC_END_LONG_LINE] = {"long_line", "the primary sent a line that does not end"},
+	[SYNC_END_NO_HISTORY] = {"no_history", "FULLRESYNC without a history"},
+	[SYNC_END_OTHER_HISTORY] = {"other_history",
+		"the primary goes on with a history that was not asked for"},
+	[SYNC_END_SNAPSHOT_FAILED] = {"snapshot_failed", "the primary failed to make a snapshot"},
+	[SYNC_END_NO_SNAPSHOT] = {"no_snapshot", "no payload where one was announced"},
+	[SYNC_END_WRONG_MARK] = {"wrong_mark",
+		"the mark behind the payload is not the one announced"},
+	[SYNC_END_SHORT_SNAPSHOT] = {"short_snapshot", "the primary's snapshot ends too early"},
+	[SYNC_END_BAD_SNAPSHOT] = {"bad_snapshot", "the primary's snapshot is damaged"},
+	[SYNC_END_BAD_VALUE] = {"bad_value", "the primary sent a malformed value"},
+	[SYNC_END_OTHER_TYPE] = {"other_type", "the primary holds a type that is not there yet"},
+	[SYNC_END_OTHER_DATABASE] = {"other_database",
+		"the primary holds keys outside of database 0"},
+	[SYNC_END_BAD_LIBRARY] = {"bad_library",
+		"the primary holds a library of functions that does not load here"},
+	[SYNC_END_DISK_FULL] = {"disk_full",
+		"the disk is full: the primary's snapshot does not fit into dir"},
+	[SYNC_END_WRITE_FAILED] = {"write_failed",
+		"the primary's snapshot cannot be written to dir"},
+	[SYNC_END_READ_FAILED] = {"read_failed", "the primary's snapshot cannot be read back"},
+	[SYNC_END_BAD_STREAM] = {"bad_stream", "the stream is not made of commands"},
+	[SYNC_END_LONG_COMMAND] = {"long_command",
+		"the primary sent a command or transaction of more than 1 GB"},
+	[SYNC_END_UNKNOWN_COMMAND] = {"unknown_command",
+		"the primary sent a command that is not there yet"},
+	[SYNC_END_WRITE_REFUSED] = {"write_refused",
+		"the primary sent a write that is refused here"},
+	[SYNC_END_SELECT] = {"select", "the primary writes to another database than 0"},
+	[SYNC_END_NO_MEMORY] = {"no_memory", "out of memory while receiving, loading or applying"},
+  /* clang-format on */
+};
+
+const char *
+sync_end_name(enum sync_end end)
+{
+	return ends[end].name;
+}
+
+const char *
+sync_end_text(enum sync_end end)
+{
+	return ends[end].text;
+}
