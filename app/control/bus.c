@@ -32,7 +32,7 @@ struct link {
 	uint32_t pass; /* how many bytes of a skipped frame are still to come */
 	struct outbox messages;
 	uint32_t longest; /* longest message published to this link, in bytes */
-	bool publishes;   /* true: it is in bus->publishing */
+	bool publishes;   /* it is in bus->publishing */
 	STAILQ_ENTRY(link) next;
 	STAILQ_ENTRY(link) next_publishing;
 };

@@ -51,8 +51,9 @@ enum bus_end {
 	BUS_END_COUNT,
 };
 
-/* May a link's buffer be so large, if that makes so many bytes for all links together? */
+/* Returns whether a link's buffer may have size bytes, if all links together then have all. */
 bool bus_may_collect(uint32_t size, uint64_t all, bool known);
+/* Returns NAME of the INFO field bus_end_NAME. */
 const char *bus_end_name(enum bus_end end);
 
 struct bus_counters {
@@ -68,13 +69,13 @@ struct bus_counters {
 };
 
 struct bus_options {
-	unsigned number; /* the node's, in this process */
+	unsigned number; /* number of the node in this process */
 	struct stack *stack;
 	struct allocator *allocator;
 	uint32_t address;   /* our own, host order */
 	uint32_t nodes_max; /* there is room for twice as many links in each direction */
 	void (*on_event)(void *owner, const struct cluster_event *event);
-	bool (*is_known)(void *owner, bus_link link); /* has a frame told which node it is? */
+	bool (*is_known)(void *owner, bus_link link); /* is it bound to a node? */
 	void *owner;
 };
 
@@ -83,7 +84,9 @@ struct bus *bus_create(const struct bus_options *options);
 void bus_destroy(struct bus *bus);
 /* Handles all events of the stack and reports them with on_event. */
 void bus_ready(struct bus *bus, uint64_t now_us);
+/* Opens a link under an even number (U1). LINK_UP or LINK_DOWN follows in bus_ready(). */
 void bus_connect(struct bus *bus, bus_link link, const char *ip, uint16_t port, uint64_t now_us);
+/* Closes a link without an event (U4). A link that has ended already is ignored. */
 void bus_close(struct bus *bus, bus_link link);
 /* Fills out what CLUSTER LINKS shows of a link; called through struct cluster_facts, so bus_owner
  * is a struct bus. False: there is no such connection. */

@@ -26,8 +26,8 @@
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 
-#define NAP_US_MIN 10000 /* less is what any scheduler does */
-#define MORE_MAX   64    /* steps that one event may take when effects run out of room */
+#define NAP_US_MIN 10000 /* shorter delays are normal scheduling */
+#define MORE_MAX   64    /* steps for one event, if its effects need more room */
 
 static const uint32_t *
 maybe_keys(void)
@@ -152,9 +152,7 @@ watch_data(struct cluster_node *node)
 		    "heartbeats, so that a replica can take over");
 }
 
-/* Texts that were replaced are given up when no data lcore can be copying them
- * any more (reply_cache.h
- * B1). */
+/* Replaced replies are freed when no data lcore can be copying them any more (reply_cache.h B1). */
 static void
 turn_replies(struct cluster_node *node)
 {
@@ -198,7 +196,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	if (paused || node->now_ms >= cluster_next_at(node->cluster))
 		step(node, &tick);
 	turn_replies(node);
-	bus_ready(node->bus, now_us); /* what the steps made fail */
+	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
 }
 
 void
@@ -284,9 +282,9 @@ only_reads(const struct span *argv, uint32_t argc)
 	return argc < 2 || word_in(argv[1], words, sizeof(words) / sizeof(words[0]));
 }
 
-/* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and its
- * reply need not wait until the data lcores have answered for it. A slot that becomes ours is
- * served when its save is over, and only then is it said to be. */
+/* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and the
+ * reply need not wait for the data lcores' fence. A slot that becomes ours is served only when its
+ * save is over, so that reply waits. */
 static bool
 waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_t argc)
 {

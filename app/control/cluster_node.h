@@ -48,23 +48,23 @@ struct cluster_role { /* this node's role */
 	bool primary_known;
 	char ip[BUS_IP_LEN]; /* of our primary */
 	uint16_t port;
-	bool same_shard; /* what we hold is of its history */
+	bool same_shard; /* our keys are of that primary's history */
 };
 
 struct cluster_hooks { /* towards the data lcores; they may queue, but neither wait nor refuse */
 	void *owner;
-	/* Answer with cluster_node_fenced(number) when all have passed a loop boundary since. */
+	/* Asks for a fence. Call cluster_node_fenced(number) once all have ended a turn since. */
 	void (*fence)(void *owner, uint64_t number);
 	void (*role)(void *owner, const struct cluster_role *role);
 	void (*new_history)(void *owner);
-	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0: go on */
+	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	void (*drop_all)(void *owner);
 	/* Returns whether every data lcore has made a turn within the timeout. */
 	bool (*data_alive)(void *owner, uint64_t now_ms, uint64_t timeout_ms);
 	/* Delivers a message to our subscribers. The texts are valid only during the call. */
 	void (*published)(void *owner, bool shard, struct span channel, struct span text);
-	uint64_t (*stream_end)(void *owner); /* offset behind what was written, or applied */
+	uint64_t (*stream_end)(void *owner); /* offset after the last write */
 };
 
 struct cluster_node_options {
@@ -80,14 +80,17 @@ struct cluster_node_options {
 	uint64_t now_us;
 };
 
-/* Reads and locks nodes.conf. NULL: one clear line in error. Main lcore, before any lcore runs. */
+/* Reads and locks nodes.conf. Returns NULL with a line for the operator in error if that fails.
+ * Call it on the main lcore, before any other runs. What options points to must outlive the
+ * node. */
 struct cluster_node *cluster_node_create(const struct cluster_node_options *options,
 					 char error[CLUSTER_NODE_ERROR_MAX]);
-/* Waits for the disk. */
+/* Writes what nodes.conf still lacks, waits for the disk, and frees the node. It may be NULL. */
 void cluster_node_destroy(struct cluster_node *node);
+/* These return the slot table, which any lcore may read until the node is destroyed. */
 const struct slot_table *cluster_node_slots(const struct cluster_node *node);
 struct slot_table *cluster_node_slots_writable(struct cluster_node *node);
-/* Whole replies, for data lcores to answer with. */
+/* Returns the cached CLUSTER replies, which data lcores answer with. */
 const struct reply_cache *cluster_node_reply_cache(const struct cluster_node *node);
 
 /* Call this once per control turn, between the stack's input and its output. */
@@ -103,10 +106,11 @@ bool cluster_node_waiting(const struct cluster_node *node);
  */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 			  struct span text);
+/* Reports that all data lcores have answered the fence with this number. */
 void cluster_node_fenced(struct cluster_node *node, uint64_t number);
 
-/* Which slot's keys have to be counted before the subcommand may run; SLOT_COUNT: those of all
- * slots. */
+/* Returns the slot whose keys must be counted before the subcommand may run: SLOT_COUNT for all
+ * slots, CLUSTER_NODE_NO_KEYS for none. */
 #define CLUSTER_NODE_NO_KEYS UINT32_MAX
 uint32_t cluster_node_wants_keys(const struct cluster_node *node, const struct span *argv,
 				 uint32_t argc);
@@ -123,10 +127,11 @@ uint64_t cluster_node_command(struct cluster_node *node, const struct span *argv
 			      bool more, const uint32_t *slot_keys, struct resp_writer *w);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
+/* Returns the number of the last state that is on disk. */
 uint64_t cluster_node_durable(const struct cluster_node *node);
 
 /* These return the number of bus links and their memory. Any lcore may call them. */
 uint64_t cluster_node_links(const struct cluster_node *node);
 uint64_t cluster_node_links_memory(const struct cluster_node *node);
-/* Any lcore: "name:value\r\n" lines for INFO. */
+/* Appends the lines of INFO cluster. Any lcore may call it. */
 void cluster_node_info(const struct cluster_node *node, struct text *t);

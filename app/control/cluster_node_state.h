@@ -17,15 +17,15 @@ struct rte_memzone;
 
 struct save {                 /* one at a time (cluster.h C4) */
 	uint64_t number;      /* 0: none under way */
-	uint64_t fence;       /* O2: answered before it counts */
-	uint64_t retry_at_ms; /* failed: submit again then; 0: not */
-	uint64_t begun_ms;    /* the last one that the helper got */
-	uint64_t fold_at_ms;  /* lines are behind the text: a new one is due then; 0: none */
+	uint64_t fence;       /* must be answered before the save counts (O2) */
+	uint64_t retry_at_ms; /* when to repeat a failed save; 0: none failed */
+	uint64_t begun_ms;    /* when the helper got the last text */
+	uint64_t fold_at_ms;  /* when a new text replaces appended lines; 0: none */
 	bool owed;            /* something that has changed is not in the file yet */
-	bool waits;           /* number's text is to be made when the helper is back */
+	bool waits;           /* the text is to be made when the helper is free */
 	bool extensible;      /* the file ends with a whole line of ours */
 	bool with_helper;
-	bool in_file; /* the last save, or it may be written later */
+	bool in_file; /* the last save is in the file, or may be written later */
 	uint8_t *text;
 	size_t size; /* of text */
 	struct disk_replace job;
@@ -60,8 +60,8 @@ struct cluster_node {
 	bool put_off; /* the last command left something to the next step */
 	/* The state that our data will have after the pending change of role. */
 	struct dataset dataset_asked;
-	const uint32_t *loaded_keys; /* while a step looks at what the start found; NULL: else */
-	uint64_t dropped_told_ms;    /* that messages were dropped */
+	const uint32_t *loaded_keys; /* key counts during CLUSTER_LOADED; else NULL */
+	uint64_t dropped_told_ms;    /* when dropped messages were last logged */
 	bool slots_dropped;
 	struct slot_bitmap dropped;
 	struct cluster_node_counters counters;
@@ -69,13 +69,13 @@ struct cluster_node {
 
 /* cluster_settings.c */
 void cluster_settings(const struct cluster_node_options *of, struct cluster_config *out);
-/* save.c: nodes.conf. False: error is written. */
+/* save.c. Locks and reads nodes.conf. Returns false with the reason in error. */
 bool save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
 /* Writes what is owed; waits for the disk. */
 void save_close(struct cluster_node *node);
 /* Starts the save for an EFFECT_PERSIST. If its text is made later, it holds newer state too. */
 void save_begin(struct cluster_node *node, const struct effect *persist);
-/* Is everything that was decided so far in the file, but for what may be written later? */
+/* Returns whether all decisions so far are in the file, except those that may be written later. */
 bool save_holds_all(const struct cluster_node *node);
 /* Returns whether a save is complete that save_turn() has not reported yet. */
 bool save_is_over(const struct cluster_node *node);
@@ -88,7 +88,7 @@ void effects_run(struct cluster_node *node);
 void effects_count_trace(struct cluster_node_counters *c, const struct effect *e);
 /* Publishes the slot table, with a fence if a data lcore has lost slots by it. */
 void effects_publish(struct cluster_node *node);
-/* First turn: what the file says of slots and role reaches the data lcores. */
+/* Passes the slots and the role of nodes.conf to the data lcores, in the first turn. */
 void effects_begin(struct cluster_node *node);
 /* Carries out the deferred effects that waited for the save with this number. */
 void effects_release(struct cluster_node *node, uint64_t number);

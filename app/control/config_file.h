@@ -10,5 +10,5 @@ struct config_file_job { /* must begin with job */
 	const struct config *config; /* names the file; must not change until the job is done */
 };
 
-/* The job's run(). If the file does not exist, it is created. */
+/* This is the job's run(). It creates the file if there is none. */
 void config_file_run(struct disk_job *job);

@@ -42,6 +42,7 @@ struct dataset {
 
 /* The RDB file was loaded at start, before the node has a role. */
 void dataset_restore(struct dataset *d);
+/* We become a primary. */
 void dataset_lead(struct dataset *d);
 /* We become a replica, or our primary or its address changes. same_shard: the new primary has the
  * same history as the one before, or ours if we were the primary. */

@@ -48,7 +48,7 @@ help(void *owner)
 	uint64_t ignored;
 	void *job;
 	if (disk->patient)
-		setpriority(PRIO_PROCESS, 0, PATIENT_NICE); /* of this thread; if not, then not */
+		setpriority(PRIO_PROCESS, 0, PATIENT_NICE); /* a failure is harmless */
 	while (read(disk->event_fd, &ignored, sizeof(ignored)) > 0 || errno == EINTR) {
 		while (rte_ring_sc_dequeue(disk->todo, &job) == 0) {
 			((struct disk_job *)job)->run(job);
@@ -121,7 +121,7 @@ disk_destroy(struct disk *disk)
 bool
 disk_submit(struct disk *disk, struct disk_job *job)
 {
-	/* Both rings and the job at work together hold no more than the second has room for. */
+	/* The done ring must have room for all jobs: those in both rings, and the one that runs. */
 	if (rte_ring_count(disk->todo) + rte_ring_count(disk->done) + 1 >= DISK_JOBS_MAX - 1 ||
 	    rte_ring_sp_enqueue(disk->todo, job) != 0)
 		return false;

@@ -1,7 +1,6 @@
-/* app/control/disk.h - the one thread that waits for disks, so that the control lcore never does.
+/* app/control/disk.h - a helper thread that waits for the disk, so that no lcore has to.
  *
- *     control lcore  disk_submit(job) --ring--> helper: job->run(job) --ring, wake--> disk_done() :
- *                    job, with its result
+ *     disk_submit(job) --ring--> helper: job->run(job) --ring, wake-up--> disk_done()
  *
  * K1  Jobs run one at a time, in the order they came. A job belongs to the helper from
  *     disk_submit() until disk_done() gives it back.
@@ -9,8 +8,10 @@
  *     sleeping thread, and never wait.
  * K3  disk_replace: readers of the path see the old text or the new one, whole, whenever the
  *     machine stops; result 0 means that text and name are on disk.
- * K4  disk_append(): the bytes outlive the process; the machine only with the next replacement.
- * What a job does is its run(): replacing a file is here, others (RDB files) bring their own.
+ * K4  disk_append(): the bytes survive the end of the process, but a power failure only after the
+ *     next replacement.
+ * One lcore submits and takes back the jobs of a struct disk. A job's run() does its work: that for
+ * replacing a file is here, and RDB files have their own.
  */
 #pragma once
 #include <stdbool.h>
@@ -20,7 +21,7 @@
 struct disk;
 struct idle;
 
-#define DISK_JOBS_MAX 64 /* under way at once; a power of two, one less fits */
+#define DISK_JOBS_MAX 64 /* a power of two; one job less than this may be under way */
 #define DISK_PATH_MAX 600
 
 struct disk_job {
@@ -28,7 +29,7 @@ struct disk_job {
 	int result;                        /* 0 or negative errno */
 };
 
-struct disk_replace { /* job first */
+struct disk_replace { /* must begin with job */
 	struct disk_job job;
 	char path[DISK_PATH_MAX];
 	const void *text;
@@ -37,19 +38,20 @@ struct disk_replace { /* job first */
 	int lock_fd;
 };
 
-/* waker: woken when a job is done. patient: its jobs are long, so other threads on
- * its core, as the control lcore, come first. NULL: no memory or no thread (errno). */
+/* Starts the helper thread. waker is woken when a job is done. A patient helper has long jobs, and
+ * lets other threads on its core go first. Returns NULL, with errno, if there is no memory or
+ * thread. */
 struct disk *disk_create(struct idle *waker, bool patient);
-/* Waits for what is under way. */
+/* Waits for the jobs under way, and ends the thread. disk may be NULL. */
 void disk_destroy(struct disk *disk);
-/* False: full, try again later. */
+/* Hands a job to the helper. Returns false if too many are under way: try again later. */
 bool disk_submit(struct disk *disk, struct disk_job *job);
-/* The next finished job; NULL: none. */
+/* Returns the next finished job, or NULL. */
 struct disk_job *disk_done(struct disk *disk);
-/* Is there a finished job? */
+/* Returns whether disk_done() has a job. The lcore asks before it sleeps. */
 bool disk_waiting(const struct disk *disk);
 
-/* run() of struct disk_replace. */
+/* This is the run() of struct disk_replace (K3). */
 void disk_run_replace(struct disk_job *job);
 
 /* Appends to the file that disk_lock_file() or disk_run_replace() opened, without waiting for
@@ -62,8 +64,8 @@ int disk_sync(int fd);
 int disk_sync_directory(const char *path);
 
 enum disk_lock { DISK_LOCKED, DISK_LOCK_HELD, DISK_LOCK_FAILED };
-/* At start, may wait: opens (creates) path and locks it for as long as *fd is open. FAILED:
- * errno. */
+/* Opens or creates path, and locks it for as long as *fd is open. It blocks, so it is for start-up
+ * only. With DISK_LOCK_FAILED, errno has the reason. */
 enum disk_lock disk_lock_file(const char *path, int *fd);
 /*
  * Reads the whole file into memory that the caller frees. It blocks, so it is for start-up only.

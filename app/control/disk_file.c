@@ -51,7 +51,7 @@ disk_write_all(int fd, const uint8_t *at, size_t len)
 	return 0;
 }
 
-/* One write: readers see whole lines. */
+/* It is a single write(), so that readers see whole lines. */
 int
 disk_append(int fd, const void *text, size_t len)
 {
@@ -67,7 +67,7 @@ disk_sync_directory(const char *path)
 	size_t len = slash == NULL ? 0 : slash == path ? 1 : (size_t)(slash - path);
 	if (len >= sizeof(folder))
 		return -ENAMETOOLONG;
-	memcpy(folder, path, len); /* nothing: the "." stays */
+	memcpy(folder, path, len); /* without a folder the "." stays */
 	if (len > 0)
 		folder[len] = '\0';
 	int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -113,8 +113,8 @@ disk_run_replace(struct disk_job *job)
 
 /* ---- at start ---- */
 
-/* Somebody may replace the file between our open() and flock(): then we hold
- * the lock of one that nobody sees. */
+/* Another process may replace the file between our open() and flock(). We would then hold the lock
+ * of a file that no longer has a name. */
 static bool
 is_still_at(int fd, const char *path)
 {

@@ -54,8 +54,9 @@ struct frame *frame_create(struct frames *frames, uint32_t size);
 void frame_release(struct frame *frame); /* may be NULL */
 
 void outbox_init(struct outbox *box);
+/* Drops all frames that wait. */
 void outbox_clear(struct outbox *box);
-/* False: refused (X3), or no memory. */
+/* Queues a frame; the caller keeps its own reference. False: refused (X3), or no memory. */
 bool outbox_add(struct outbox *box, struct frame *frame);
 /* Passes frames to the connection. False: some still wait. */
 bool outbox_move(struct outbox *box, struct conn *conn);

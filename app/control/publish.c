@@ -1,5 +1,5 @@
-/* app/control/publish.c - every change computes all 16384 words again, which takes some tens of
- * microseconds. */
+/* app/control/publish.c - every change computes all 16384 words again, so that no change can be
+ * missed. */
 #include "app/control/publish.h"
 
 #include <stdio.h>

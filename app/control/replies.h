@@ -58,6 +58,7 @@ void replies_close(struct replies *r);
  * because there is no memory or too many replaced replies wait. */
 bool replies_answer(struct replies *r, enum reply_cache_kind kind, const struct cluster *c,
 		    const struct cluster_facts *facts, struct resp_writer *w);
+/* Invalidates the replies if the view has changed (R1). Call it after each step and command. */
 void replies_follow(struct replies *r, const struct cluster *c, const struct cluster_facts *facts);
 /* Invalidates replies that have become too old (R2). Once per turn. */
 void replies_age(struct replies *r, uint64_t now_ms);

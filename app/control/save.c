@@ -77,7 +77,7 @@ load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		log_notice("Node configuration loaded, I'm %.*s", NODE_ID_LEN, me->id.bytes);
 	else if (status == NODES_FILE_EMPTY)
 		log_notice("No cluster configuration found, I'm %.*s", NODE_ID_LEN, me->id.bytes);
-	else if (line == 0) /* of the file as a whole */
+	else if (line == 0) /* the fault is in no single line */
 		snprintf(error, CLUSTER_NODE_ERROR_MAX,
 			 "%.110s: %s: restore it, or move it away to start as a new node",
 			 job->path, nodes_file_status_text(status));

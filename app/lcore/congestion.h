@@ -1,5 +1,5 @@
-/* app/lcore/congestion.h - is a driver slower than what is sent to it, or does
- * it take nothing any more?
+/* app/lcore/congestion.h - tells a driver that is slower than what is sent to it from one that
+ * takes nothing any more.
  *
  *     frames that it has not taken    state
  *     none                            flowing
@@ -25,6 +25,7 @@ struct congestion {
 	uint64_t moved_us; /* when owed last fell, or began to be more than 0 */
 };
 
+/* Returns true if the driver is congested (G1). owed is how many frames it has not taken. */
 static inline bool
 congestion_look(struct congestion *c, uint32_t owed, uint64_t now_us)
 {

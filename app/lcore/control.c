@@ -32,7 +32,7 @@
 #define CONTROL_NEWS_US  100000  /* log lines of data lcores wait at most this long */
 #define CONTROL_REST_US  CLUSTER_NODE_REST_US
 #define CONTROL_BURST    64
-#define CONTROL_MAILS    32 /* read in a turn */
+#define CONTROL_MAILS    32 /* mails that are read in a turn */
 
 static void
 signals_of_interest(sigset_t *set)
@@ -47,10 +47,11 @@ control_signals_install(void)
 {
 	sigset_t set;
 	signals_of_interest(&set);
-	/* As redis-server. SIGHUP comes from old logrotate files, and when a terminal is closed. */
+	/* As in redis-server, SIGHUP is ignored: old logrotate files and closed terminals send
+	 * it. */
 	if (signal(SIGHUP, SIG_IGN) == SIG_ERR || signal(SIGPIPE, SIG_IGN) == SIG_ERR)
 		return -errno;
-	/* Before EAL starts its threads, so that they inherit the mask. */
+	/* This runs before EAL starts its threads, so that they inherit the mask. */
 	return -pthread_sigmask(SIG_BLOCK, &set, NULL);
 }
 
@@ -212,8 +213,8 @@ tell_news(struct local_node *node, uint64_t now_us)
 	pool_watch_turn(&node->pools, node->port, now_us);
 }
 
-/* Without its port nobody hears this node, and it could not say so: it saves its keys if it has
- * save points, and ends. */
+/* A node whose port was removed cannot be reached. It saves its keys if it has save points, and
+ * ends. */
 static void
 look_at_port(struct local_node *node, uint64_t now_us)
 {
@@ -292,7 +293,7 @@ rest(struct local_node *node, uint64_t now_us)
 	idle_wait(&node->control_idle, sleep_us, work_is_waiting, node);
 }
 
-/* Involuntary context switches of this thread so far. */
+/* Returns the number of involuntary context switches of this thread. */
 static long
 preemptions(void)
 {
@@ -327,7 +328,7 @@ control_turn(struct local_node *node)
 		node->clock_at_us = now_us + CONTROL_CLOCK_US;
 	}
 	tell_departure(node);
-	if (node->cluster == NULL) /* else the cluster's core says it */
+	if (node->cluster == NULL) /* in cluster mode the cluster's core sets it */
 		log_set_role((group_mode(&node->group) & SLOT_MODE_REPLICA) != 0);
 	tell_news(node, now_us);
 	look_at_port(node, now_us);

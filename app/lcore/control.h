@@ -14,7 +14,7 @@ int control_signals_install(void);
 void control_begin(struct local_node *node);
 void control_turn(struct local_node *node);
 void control_end(struct local_node *node);
-/* Makes signals readable. False: that failed, and the log says why. Then no data lcore may be
+/* Opens the signalfd. Returns false, and logs why, if that fails. Then no data lcore may be
  * launched, since no signal could end it. */
 bool control_open(struct local_node *node);
 /* Tells the log and the service manager that the node accepts connections. */

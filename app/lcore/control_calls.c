@@ -246,7 +246,7 @@ needs_counts(struct control_calls *o, const struct call *call)
 	return true;
 }
 
-/* Does another command follow the one that is next? */
+/* Returns whether another command follows the one that is about to run. */
 static bool
 has_more(const struct control_call *control_call)
 {

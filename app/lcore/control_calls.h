@@ -79,15 +79,16 @@ struct control_calls {
 /* data: the data lcores in the order of their index, which begins at 1. */
 void control_calls_init(struct control_calls *control_calls, struct mailboxes *mailboxes,
 			struct data_lcore *const *data, unsigned data_count);
+/* Frees the queues. Call it when the data lcores have ended. */
 void control_calls_close(struct control_calls *control_calls);
-/* The hooks' owner is control_calls. */
+/* Returns the hooks for cluster_node_create(). Their owner is control_calls. */
 struct cluster_hooks control_calls_hooks(struct control_calls *control_calls);
-/* False: the mail is not ours. */
+/* Handles a mail to control. Returns false if it is of another kind. */
 bool control_calls_mail(struct control_calls *control_calls, const struct mail *mail);
-/* Once per turn, after cluster_node_turn(). */
+/* Runs waiting commands and sends replies. Call it once a turn, after cluster_node_turn(). */
 void control_calls_turn(struct control_calls *control_calls, uint64_t now_us);
 /* The RDB file at start has been loaded: its keys are counted, to see whether they are in slots of
  * this node. */
 void control_calls_loaded(struct control_calls *control_calls);
-/* True: mail waits for room in a ring. */
+/* Returns whether mail waits for room in a ring, so that control must not sleep. */
 bool control_calls_waiting(const struct control_calls *control_calls);

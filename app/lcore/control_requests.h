@@ -26,7 +26,7 @@ struct control_requests {
 	unsigned counts_owed; /* answers to MAIL_COUNT_KEYS that have not left */
 };
 
-/* False: the mail is not a request of control. */
+/* Handles a mail. Returns false if it is not a request of control. */
 bool control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us);
 /* At the end of a turn: answers what can be answered. mail_left: more mail has come than was read.
  * True: an answer is still owed. */

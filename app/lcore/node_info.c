@@ -110,7 +110,7 @@ stack_drops_each(const struct stack_counters *s, stack_drop_teller *tell, void *
 		snprintf(name, sizeof(name), "tcp_%s", tcp_drop_name((enum tcp_drop)k));
 		tell(to, name, s->tcp[k]);
 	}
-	tell(to, "tcp_no_timestamp", 0); /* released; such segments are taken now */
+	tell(to, "tcp_no_timestamp", 0); /* an older release had this field */
 }
 
 static void

@@ -30,13 +30,16 @@ struct rewrite {
 	struct config_file_job job;
 };
 
-/* False: no thread (errno). Nothing is done without config->file. */
+/* Starts the helper thread, if the node has a file. Returns false, with errno, if that fails. */
 bool rewrite_open(struct rewrite *rewrite, const struct config *config, struct mailboxes *mailboxes,
 		  struct idle *waker);
+/* Waits for a rewrite that is under way, and ends the thread. */
 void rewrite_close(struct rewrite *rewrite);
-/* False: the mail is not ours. */
+/* Queues a CONFIG REWRITE. Returns false if the mail is something else. */
 bool rewrite_mail(struct rewrite *rewrite, const struct mail *mail);
+/* Call this once a turn: it sends the replies of finished rewrites, and begins the next. */
 void rewrite_turn(struct rewrite *rewrite);
+/* Returns whether rewrite_turn() has work, so that control must not sleep. */
 bool rewrite_waiting(const struct rewrite *rewrite);
 /* Rewrites the file at once, inside a barrier (R3). Returns NULL, or why it failed. */
 const char *rewrite_now(const struct config *config);

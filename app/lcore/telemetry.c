@@ -21,11 +21,11 @@
 #include "app/lcore/node.h"
 #include "app/store/slot_table.h"
 
-#define RANGES_MAX 128 /* of slots in one answer, which the telemetry socket cuts at 16 KB */
+#define RANGES_MAX 128 /* ranges of slots in one answer, which DPDK cuts at 16 KB */
 
 #define CLOSE_LOOK_US 100
 
-#define RANGE_TEXT 128 /* what a string in an array may have: RTE_TEL_MAX_STRING_LEN */
+#define RANGE_TEXT 128 /* RTE_TEL_MAX_STRING_LEN */
 
 /* The library passes no owner to what it calls, so the node is kept here: the one
  * exception to "a node is a struct". */

@@ -12,8 +12,8 @@
 
 /* ---- on the helper ---- */
 
-/* Sends the piece to the disk, and waits until the one before is there. Else an fsync() that a vote
- * waits for would have to take all of them along. */
+/* Starts the writeback of a piece, and waits for that of the one before. Otherwise an fsync() that
+ * a vote waits for would have to flush all of them. */
 static void
 write_out(const struct file_piece *piece)
 {

@@ -37,7 +37,7 @@ struct file_piece { /* job must be first */
 struct file_pieces {
 	struct disk *disk;
 	struct allocator *allocator;
-	bool open, ending;                     /* begun; its end is asked for */
+	bool open, ending;                     /* it has begun; its end was asked for */
 	uint8_t *memory;                       /* of all pieces */
 	struct file_piece pieces[FILE_PIECES]; /* number n at n % FILE_PIECES */
 	uint64_t asked, done, used;            /* pieces so far; used: of those that were read */
@@ -45,14 +45,15 @@ struct file_pieces {
 	int error;                             /* 0, or the negative errno of a job that failed */
 	/* The helper thread owns these fields while jobs are under way. */
 	int fd;     /* -1: none is open */
-	int failed; /* errno of the first job that did */
+	int failed; /* errno of the first job that failed */
 	bool temporary;
 	char path[DISK_PATH_MAX];
 	struct disk_job end;
 };
 
-/* fd: a file to read, which is open already; -1: path is a temporary file, which the first job
- * makes. False: no memory, or another file is still open. */
+/* Begins to read fd, which is open already and is closed at the end. If fd is -1, the first job
+ * creates the temporary file at path. Returns false if there is no memory, or another file is still
+ * open. */
 bool file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd,
 		       const char *path);
 /* Each turn: takes back what the helper has done, and closes the file after file_pieces_end().
@@ -63,20 +64,21 @@ bool file_pieces_turn(struct file_pieces *f);
 struct file_piece *file_pieces_room(struct file_pieces *f);
 /* Writes that piece, which is full, or the last one. */
 void file_pieces_write(struct file_pieces *f);
-/* True: no job is under way. */
+/* Returns true if no job is under way. */
 bool file_pieces_settled(const struct file_pieces *f);
 
 /* Goes back to the beginning, to read what was written. No job may be under way. */
 void file_pieces_rewind(struct file_pieces *f);
+/* Asks the helper for as many of the next pieces as there is room for. */
 void file_pieces_read_ahead(struct file_pieces *f);
-/* NULL: the next piece is not here yet. */
+/* Returns the next piece of the file, or NULL if it has not been read yet. */
 const struct file_piece *file_pieces_next(const struct file_pieces *f);
 /* Returns the bytes of that piece which have not been used yet. */
 struct span file_pieces_rest(const struct file_pieces *f);
-/* All but the last left bytes of that piece have been used. 0: the one behind it is next. */
+/* Marks all but the last left bytes of that piece as used. With 0 the piece is done. */
 void file_pieces_used(struct file_pieces *f, size_t left);
 
-/* The file is needed no more. May be called at any time, also if there is none. */
+/* Closes the file in a later turn, and removes a temporary one. Call it at any time. */
 void file_pieces_end(struct file_pieces *f);
 /* At shutdown: waits for the helper. */
 void file_pieces_close(struct file_pieces *f);

@@ -26,7 +26,7 @@ enum leave_news { LEAVE_SILENT, LEAVE_SAVES, LEAVE_SAVE_FAILED, LEAVE_ABORTED, L
 struct leave {
 	enum leave_state state;    /* written by set_state() of leave.c only */
 	_Atomic uint64_t news;     /* asked * LEAVE_NEWS_KINDS + enum leave_news */
-	unsigned words;            /* enum shutdown_word, of all who asked */
+	unsigned words;            /* enum shutdown_word, of all requests together */
 	uint64_t asked;            /* shutdowns so far */
 	_Atomic uint64_t given_up; /* number of the last one that failed or was aborted */
 	/* How long to wait for replicas, the offset that they must have, and the save to wait
@@ -39,5 +39,5 @@ struct leave {
 const char *leave_ask(struct repl_lcore *first, unsigned words);
 /* Each turn of data lcore 1: takes the next step when it is due. */
 void leave_turn(struct repl_lcore *first);
-/* When leave_turn() has to run again; UINT64_MAX: at no time. */
+/* Returns when leave_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
 uint64_t leave_next_at(const struct repl_lcore *first);

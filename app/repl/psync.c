@@ -1,4 +1,4 @@
-/* app/repl/psync.c - see psync.h. */
+/* app/repl/psync.c - the checks of Redis's masterTryPartialResynchronization(). */
 #include "app/repl/psync.h"
 
 #include <string.h>

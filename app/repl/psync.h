@@ -8,12 +8,12 @@ struct repl;
 
 enum psync_answer {
 	PSYNC_CONTINUES,
-	PSYNC_ANEW,          /* it has no history */
-	PSYNC_OTHER_HISTORY, /* neither ours nor the one that we went on with */
-	PSYNC_BEYOND_SECOND, /* it followed that one further than we did */
+	PSYNC_ANEW,          /* the replica has no history */
+	PSYNC_OTHER_HISTORY, /* its id is neither our replid nor our replid2 */
+	PSYNC_BEYOND_SECOND, /* it followed replid2 further than we did */
 	PSYNC_NO_BACKLOG,    /* the stream does not hold its next byte, and will not */
 	PSYNC_ANSWER_COUNT,
 };
 
-/* offset: of the next byte that the replica needs; the first one's is 1. */
+/* Decides a PSYNC. offset is that of the next byte that the replica needs, counted from 1. */
 enum psync_answer psync_answer(const struct repl *repl, struct span id, int64_t offset);

@@ -133,7 +133,8 @@ static bool
 put_header(struct repl_lcore *first)
 {
 	struct repl *repl = first->node;
-	/* Lcore 0, because it is in no lcore's share, whose parts under way are counted. */
+	/* The part is given lcore 0, so that it does not count among any share's parts under
+	 * way. */
 	struct remote_part *part = remote_part_create(first->allocator, 0, SNAPSHOT_HEADER_MAX);
 	if (part == NULL)
 		return false;
@@ -199,8 +200,8 @@ rdb_file_awaited(const struct rdb_file *file)
 	return file->number + file->scheduled;
 }
 
-/* FLUSHALL. As redis-server, which kills its child: a replica that is being sent the keys has to
- * sync anew, too. */
+/* Handles FLUSHALL like redis-server, which kills its child: a replica that is being sent the keys
+ * has to sync anew, too. */
 static const char *
 save_flushed(struct repl_lcore *first)
 {
@@ -220,9 +221,9 @@ save_flushed(struct repl_lcore *first)
 	return NULL;
 }
 
-/* FLUSHDB. A save begins anew, because it would keep the memory of the old keys; redis-server's
- * child goes on, and leaves a file with them. A replica that is being sent the keys gets all of
- * them, and then the flush, as there. */
+/* Handles FLUSHDB. A save begins anew, because it would keep the memory of the old keys;
+ * redis-server's child goes on, and leaves a file with them. As with redis-server, a replica that
+ * is being sent the keys gets all of them, and then the flush. */
 static const char *
 save_anew(struct repl_lcore *first)
 {
@@ -341,7 +342,7 @@ job_take(struct rdb_file *file)
 	return NULL;
 }
 
-/* False: no room now. part NULL: the end. */
+/* Gives the helper a part, or the end of the file if part is NULL. False: no job is free. */
 static bool
 submit(struct rdb_file *file, struct remote_part *part)
 {

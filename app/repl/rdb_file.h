@@ -23,7 +23,7 @@
 
 #define RDB_FILE_JOBS     32u
 #define RDB_FILE_WHY_MAX  64
-#define RDB_FILE_RETRY_US 5000000 /* after one that failed, until a save point begins the next */
+#define RDB_FILE_RETRY_US 5000000 /* from a failed save to the next by a save point */
 
 struct repl;
 struct repl_lcore;
@@ -46,9 +46,9 @@ struct rdb_file {
 	bool scheduled;         /* a save begins as soon as no snapshot is under way */
 	bool urgent;            /* a client or a shutdown waits for it */
 	uint64_t number;        /* of the save that began last */
-	_Atomic uint64_t ended; /* of the one that ended last; group->save_failed: how */
+	_Atomic uint64_t ended; /* number of the last that ended; see group->save_failed */
 	unsigned jobs_under_way;
-	struct remote_parts parts; /* wait for a job */
+	struct remote_parts parts; /* parts that wait for a free job */
 	uint64_t changes_saved, changes_at_cut;
 	uint64_t saved_at_s, cut_at_us, last_took_s, saves;
 	char why[RDB_FILE_WHY_MAX]; /* why the next save begins, for the log */
@@ -60,12 +60,12 @@ struct rdb_file {
 	char path[DISK_PATH_MAX], temporary[DISK_PATH_MAX], began[RDB_FILE_WHY_MAX];
 };
 
-/* Inside a barrier: begins a save. Returns the error, or NULL; *later: it begins when another
- * snapshot has ended. first: data lcore 1. */
+/* Begins a save; call it inside a barrier. Returns the error for the client, or NULL. *later is set
+ * if it begins only when another snapshot has ended. first is data lcore 1. */
 const char *rdb_file_save(struct repl_lcore *first, enum save_how how, bool *later);
-/* Schedules a save that begins as soon as it can. On data lcore 1, or inside a barrier. why: for
- * the log. urgent: its end is awaited, so the disk is not shared gently. Returns its
- * number: it has ended when file->ended is no less. */
+/* Schedules a save that begins as soon as it can; call it on data lcore 1, or inside a barrier. why
+ * is for the log. An urgent save does not yield the disk to others. Returns its number: it has
+ * ended when file->ended is no less. */
 uint64_t rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent);
 /* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */
 uint64_t rdb_file_awaited(const struct rdb_file *file);
@@ -74,7 +74,7 @@ void rdb_file_watch(struct repl_lcore *first);
 /* On data lcore 1: takes parts of the snapshot, and the end of a share. */
 void rdb_file_part(struct repl_lcore *first, struct remote_part *part);
 void rdb_file_share_end(struct repl_lcore *first, bool failed);
-/* Each turn of data lcore 1. True: there was something to do. */
+/* Call this each turn of data lcore 1. Returns true if there was work. */
 bool rdb_file_turn(struct repl_lcore *first);
 /* True: a scheduled save can begin; rdb_file_act() begins it, inside the barrier. */
 bool rdb_file_wants_barrier(const struct repl_lcore *l);
@@ -83,7 +83,8 @@ void rdb_file_act(struct repl_lcore *l);
 bool rdb_file_is_loading(const struct repl_lcore *l);
 /* True: the helper has finished a job. */
 bool rdb_file_waiting(const struct rdb_file *file);
-/* LASTSAVE and INFO persistence, inside a barrier. */
+/* These give the Unix time for LASTSAVE, and the rdb_ fields of INFO. Call them inside a
+ * barrier. */
 uint64_t rdb_file_saved_at_s(const struct repl_lcore *l);
 void rdb_file_info(const struct repl_lcore *l, struct text *out);
 

@@ -21,7 +21,7 @@ struct server;
 #define RDB_KEYS_VERSION_MAX 24u
 
 enum rdb_keys_refusal {
-	RDB_KEYS_TAKEN,     /* none */
+	RDB_KEYS_TAKEN,     /* nothing was refused */
 	RDB_KEYS_NO_ROOM,   /* for a string while it is read */
 	RDB_KEYS_NO_MEMORY, /* for a key or its value */
 	RDB_KEYS_OTHER_TYPE,
@@ -34,11 +34,11 @@ enum rdb_keys_refusal {
 
 struct rdb_keys {
 	struct rdb_reader reader;
-	struct server *server; /* any of the group */
+	struct server *server; /* any member of the group */
 	struct allocator *allocator;
 	uint64_t dead_ms;        /* keys and fields that expired until then are left out; 0: none */
-	uint64_t count, expired; /* keys put; left out */
-	uint64_t empty;          /* left out, too: collections without items */
+	uint64_t count, expired; /* keys that were loaded, and left out as expired */
+	uint64_t empty;          /* collections without items, which are left out too */
 	/* Only checks whether the file would be refused. Touches no keyspace, so it needs no
 	 * barrier. */
 	bool only_reads;
@@ -62,7 +62,7 @@ struct rdb_keys {
 	uint8_t scratch[RDB_KEYS_SCRATCH];
 };
 
-/* size: of the file; UINT64_MAX: not known. */
+/* Prepares to read a file of size bytes; UINT64_MAX if that is not known. */
 void rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
 		   uint64_t size);
 /* Reads until in is used up, the file has ended (done), something is refused, or a step is over.
@@ -72,5 +72,5 @@ enum rdb_keys_refusal rdb_keys_read(struct rdb_keys *keys, struct span *in);
 unsigned rdb_keys_expected(const struct rdb_keys *keys, size_t len);
 /* True: the file names the replication id and offset of its keys. */
 bool rdb_keys_have_history(const struct rdb_keys *keys);
-/* May be called at any time, also twice. */
+/* Frees a value that is half read. It may be called at any time, also twice. */
 void rdb_keys_free(struct rdb_keys *keys);

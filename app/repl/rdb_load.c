@@ -72,7 +72,7 @@ rdb_load_open(struct repl_lcore *first)
 	return true;
 }
 
-/* Returns NULL, or why the file is refused, perhaps in text. */
+/* Returns NULL, or why the file is refused. A reason with details is written to text. */
 static const char *
 reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[REASON_MAX])
 {

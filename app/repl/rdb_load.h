@@ -37,13 +37,13 @@ struct rdb_load {
 	char error[RDB_LOAD_ERROR_MAX]; /* empty: none */
 };
 
-/* Before the lcores run. False: there is a file, but it cannot be opened;
- * error says so. first: data lcore 1. */
+/* Opens the file, if there is one, before the lcores run. Returns false if it cannot be opened;
+ * load.error says why. first is data lcore 1. */
 bool rdb_load_open(struct repl_lcore *first);
-/* Each turn of data lcore 1. True: there was something to do. */
+/* Call this each turn of data lcore 1. Returns true if there was work. */
 bool rdb_load_turn(struct repl_lcore *first);
 /* True: the next piece has been read; rdb_load_act() loads it, inside a barrier. */
 bool rdb_load_wants_barrier(const struct repl_lcore *l);
 void rdb_load_act(struct repl_lcore *first);
-/* For INFO persistence. */
+/* Appends the fields of INFO persistence that are about loading. */
 void rdb_load_info(const struct rdb_load *load, uint64_t now_us, struct text *out);

@@ -58,12 +58,12 @@ struct repl {
 	enum repl_role role;
 	char id[REPL_ID_LEN + 1], id2[REPL_ID_LEN + 1];
 	uint64_t second_offset; /* PSYNC offsets of id2 are valid up to here; 0: none */
-	bool backlog;           /* the stream has something to go on from */
-	bool restored;          /* this is from the file at start, and our role is not known yet */
+	bool backlog;           /* the stream has a backlog for partial syncs */
+	bool restored;          /* the history is the file's; no role is known yet */
 	uint32_t primary_address;
 	uint16_t primary_port;
-	struct sync *link; /* reserved memory for the one to our primary: sync_size() */
-	_Atomic unsigned snapshot_sender; /* lcore; 0: no snapshot is under way */
+	struct sync *link;                /* memory for the link to our primary: sync_size() */
+	_Atomic unsigned snapshot_sender; /* the lcore that sends it; 0: there is none */
 	unsigned snapshot_shares;         /* not complete yet; used by the sender */
 	_Atomic bool snapshot_unwanted;   /* its replicas have gone */
 	unsigned half_of; /* used by the sender: lcore whose last record is incomplete; 0: none */
@@ -84,13 +84,13 @@ struct repl {
 	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
 	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */
 	_Atomic uint32_t cuts[CUT_COUNT], link_ends[SYNC_END_COUNT], psyncs[PSYNC_ANSWER_COUNT];
-	const char *_Atomic link_error; /* why the link to our primary ended; NULL: it did not */
+	const char *_Atomic link_error; /* text of the last enum sync_end; NULL: none */
 	struct server_group *group;
 	struct barrier *barrier; /* of its data lcores */
 	struct slot_table *slots;
 	struct idle *idles;
 	unsigned lcores;
-	uint16_t port; /* of our clients */
+	uint16_t port; /* on which we serve clients */
 };
 
 struct repl_lcore {
@@ -104,7 +104,7 @@ struct repl_lcore {
 	struct replica *replicas;     /* those that this lcore sends to */
 	struct snapshot_share *share; /* its part of the snapshot under way; NULL: none */
 	struct sync *sync;            /* link to our primary; data lcore 1 only */
-	uint32_t snapshots;           /* that it had a share in */
+	uint32_t snapshots;           /* snapshots that this lcore had a share in */
 	struct remote_parts outgoing; /* parts of its share, to be mailed to the sender */
 	struct remote_part *used;     /* sent parts of other lcores, to be mailed back */
 	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
@@ -113,29 +113,30 @@ struct repl_lcore {
 	bool other_shard;               /* with role_changed: our keys are not from its history */
 	bool emptied;                   /* CLUSTER RESET of a replica */
 	uint32_t roles;                 /* changes of role that were asked so far */
-	uint64_t resume_us;             /* the pause until then is over; 0: none is */
+	uint64_t resume_us;             /* end time of a pause to lift; 0: none */
 	bool leave_asked;               /* SIGTERM or SIGINT has come */
 	unsigned leave_words;           /* its flags, as for SHUTDOWN */
-	_Atomic uint64_t changes;       /* of its keys, as of its last repl_flush() */
+	_Atomic uint64_t changes;       /* changes of its keys, as of its last repl_flush() */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;
 	uint64_t now_us; /* of the last repl_turn(): the lcore may have slept since */
 };
+/* Returns the state of a member: data lcore member + 1. */
 struct repl_lcore *repl_of(const struct repl *repl, unsigned member);
 
+/* Call this before the lcores run. backlog is in bytes; the caller keeps the memory. */
 void repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlog,
 	       struct prng *prng);
-/* Bytes of the stream that are kept for replicas that were away. */
+/* Returns how many bytes of the stream are kept for partial syncs. */
 uint64_t repl_backlog(const struct config *config);
-/* Is there anything that needs all lcores to stand still? */
+/* Returns whether this lcore has work for repl_act(), which runs inside a barrier. */
 bool repl_wants_barrier(const struct repl_lcore *l);
-/* Inside a barrier. */
 void repl_act(struct repl_lcore *l);
 /* Appends the effects that this lcore collected to the stream: at the end of a turn, before replies
  * leave, before a barrier. */
 void repl_flush(struct repl_lcore *l);
-/* Inside a barrier. */
+/* The same for all lcores, inside a barrier. */
 void repl_flush_all(const struct repl *repl);
 /* Returns the stream offset up to which the most advanced replica of the node has been sent.
  * REPL_NOBODY_FOLLOWS: there is none. */
@@ -143,28 +144,33 @@ void repl_flush_all(const struct repl *repl);
 uint64_t repl_sent(const struct repl *repl);
 /* Called when the stream has been sent: wakes lcores whose replies wait for that. */
 void repl_tell_sent(struct repl_lcore *l);
-/* Each turn: snapshot share, sending, the link, ACKs. True: there was something to do. */
+/* Call this once a turn. It writes the snapshot, sends to replicas, and runs the link to our
+ * primary. Returns true if there was work. */
 bool repl_turn(struct repl_lcore *l, uint64_t now_us);
+/* Returns when repl_turn() is due at the latest, in monotonic microseconds. */
 uint64_t repl_next_at(const struct repl_lcore *l);
+/* Takes a part of a snapshot, or a request of control: role, history, shutdown, end of a pause. */
 void repl_mail(struct repl_lcore *l, const struct mail *mail);
-/* True: conn is the link to our primary, and its events go to repl_conn_event(). */
+/* Returns true if conn is the link to our primary: its events go to repl_conn_event(). */
 bool repl_owns(const struct repl_lcore *l, const struct conn *conn);
 void repl_conn_event(struct repl_lcore *l, struct conn *conn, uint8_t events);
 /* At shutdown: closes the link to our primary. */
 void repl_stop(struct repl_lcore *l);
+/* Call this when a client's connection has ended: if it was a replica, that is freed. */
 void repl_client_gone(struct repl_lcore *l, const struct client *client);
 
-/* PSYNC, SYNC, REPLCONF, WAIT, ROLE: struct server_hooks. */
+/* Runs PSYNC, SYNC, REPLCONF, REPLICAOF, WAIT or ROLE, for struct server_hooks. */
 void repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w);
 /* Returns how many replicas have acknowledged offset, for WAIT. */
 unsigned repl_acked(const struct repl *repl, uint64_t offset);
-/* True: all replicas have, also those in a full sync (Redis: isReadyToShutdown()). */
+/* Returns whether all have, also those in a full sync (Redis: isReadyToShutdown()). */
 bool repl_all_acked(const struct repl *repl, uint64_t offset);
+/* Appends REPLCONF GETACK to the stream, unless the offset must not move. */
 void repl_ask_acks(struct repl_lcore *l);
 void repl_info(const struct repl_lcore *l, struct text *out);
-/* The fields sync_full, sync_partial_ok and sync_partial_err. */
+/* Like repl_info() for INFO replication, this appends sync_full and sync_partial_* for Stats. */
 void repl_syncs_info(const struct repl *repl, struct text *out);
-/* CONFIG RESETSTAT, inside a barrier: these, and the count of saved files. */
+/* Resets these and the count of saves, for CONFIG RESETSTAT. Call it inside a barrier. */
 void repl_forget_syncs(struct repl *repl);
 /* As in Redis, backlog and replicas share one buffer: bytes beyond the backlog's size count as the
  * replicas'. */
@@ -179,15 +185,19 @@ void repl_wake_senders(const struct repl_lcore *l);
 /* True: the offset must not move, because of a manual failover, a shutdown, or a file that is being
  * loaded. */
 bool repl_stands_still(const struct repl_lcore *l);
-/* Tells this lcore, or all of them, whether keys may expire: after a change, and before the next
- * command. All: inside a barrier, or before they run. */
+/* These tell this lcore, or all of them, whether keys may expire. Call one after a change and
+ * before the next command; the second inside a barrier, or before the lcores run. */
 void repl_settle(const struct repl_lcore *l);
 void repl_settle_everywhere(const struct repl_lcore *l);
-/* For a command that holds the others from its middle on: keys of all lcores expire as they did for
- * it so far, even if a pause has begun or ended since. */
+/* For a command that takes the barrier in the middle of its run: lets keys of all lcores expire as
+ * they did for it so far, even if a pause has begun or ended since. Lcores in the middle of a
+ * script keep their own setting. */
 void repl_settle_others(const struct repl_lcore *l);
+/* Returns the seconds since a replica's last ACK. */
 uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *replica);
 
 void repl_new_id(struct repl *repl, struct prng *prng);
+/* Switches the collecting of effects on or off for all lcores. Call it inside a barrier. */
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
+/* Disconnects the replicas that this lcore sends to. */
 void repl_drop_replicas(struct repl_lcore *l, enum replica_cut why);

@@ -161,7 +161,7 @@ note_primary(const struct repl *repl, uint32_t address, uint16_t port)
 	}
 }
 
-/* Logs who asked for the role, in redis-server's words. port 0: to lead. */
+/* Logs the client that sent REPLICAOF, in redis-server's words. port is 0 for NO ONE. */
 static void
 tell_request(const struct repl_lcore *l, const struct session *by, uint32_t address, uint16_t port)
 {

@@ -63,7 +63,7 @@ repl_flush(struct repl_lcore *l)
 		return;
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
-		return; /* half a transaction */
+		return; /* a transaction is half done, and is appended whole */
 	stream_append(&l->node->stream, l->self, bytes);
 	repl_wake_senders(l);
 }

@@ -22,7 +22,7 @@ repl_shift_history(struct repl_lcore *l)
 	memcpy(repl->id2, repl->id, sizeof(repl->id2));
 	repl->second_offset = stream_end(&repl->stream) + 1;
 	repl_new_id(repl, &l->server->prng);
-	if (!repl->restored) /* at start it is no news */
+	if (!repl->restored) /* at start this happens every time */
 		notes_add(l->notes, NOTE_WARNING,
 			  "Setting secondary replication ID to %s, valid up to offset: %lu. New "
 			  "replication ID is %s",

@@ -83,7 +83,7 @@ entry_take(struct repl *repl)
 	return NULL;
 }
 
-/* Returns 1 for "9.0.0", the digits of the major version. */
+/* Returns the number of digits of the major version: 1 for "9.0.0". */
 static size_t
 major_len(struct span version)
 {
@@ -314,7 +314,7 @@ watch(struct repl_lcore *l, struct replica *r)
 	bool waits = state == REPLICA_ASKED || (state == REPLICA_SNAPSHOT && !r->capa_eof);
 	if (!waits || l->now_us < r->newline_at_us)
 		return;
-	if (replica_send(r, "\n", 1)) /* else with the next look */
+	if (replica_send(r, "\n", 1)) /* otherwise the next watch tries again */
 		r->newline_at_us = l->now_us + NEWLINE_US;
 }
 

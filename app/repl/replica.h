@@ -24,14 +24,14 @@ enum replica_state {
 	REPLICA_ONLINE,
 };
 
-/* Why a replica that we sent to was dropped: it comes back with PSYNC. INFO counts each. */
+/* Why we disconnected a replica; it comes back with PSYNC. INFO counts each reason. */
 enum replica_cut {
 	CUT_NO_ROOM,      /* no memory to send from */
-	CUT_BACKLOG,      /* needs what the stream does not hold any more */
+	CUT_BACKLOG,      /* it needs bytes that the stream no longer has */
 	CUT_OUTPUT_LIMIT, /* client-output-buffer-limit replica */
 	CUT_SILENT,       /* repl-timeout without an ACK, or without taking a byte */
-	CUT_SNAPSHOT,     /* could not be made */
-	CUT_HISTORY,      /* ours is another one now */
+	CUT_SNAPSHOT,     /* its snapshot could not be made */
+	CUT_HISTORY,      /* our replication id has changed */
 	CUT_COUNT
 };
 
@@ -44,26 +44,35 @@ struct replica_entry {
 	_Atomic uint8_t why;
 	_Atomic uint16_t port; /* REPLCONF listening-port */
 	_Atomic uint32_t address;
-	_Atomic uint32_t number; /* how many have had this place */
+	_Atomic uint32_t number; /* how many replicas have had this entry */
 	_Atomic uint64_t acked, acked_at_us;
 };
 
-/* PSYNC, or SYNC if id.at is NULL: a full sync without a line that names the history. Returns the
- * error; NULL: the next barrier decides. */
+/* Handles PSYNC, or SYNC if id.at is NULL. Returns the error for the client, or NULL: then the next
+ * barrier decides between a partial and a full sync. All functions here run on the lcore that has
+ * the replica's connection. */
 const char *replica_ask(struct repl_lcore *l, struct client *client, struct span id,
 			int64_t offset);
+/* Notes an option of REPLCONF in the session. Returns false for an unknown rdb-filter-only. */
 bool replica_option(struct repl_lcore *l, struct client *client, struct span name,
 		    struct span value);
+/* Handles REPLCONF ACK. A client that is no replica is ignored. */
 void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset);
-bool replica_waits(const struct repl_lcore *l); /* for a barrier */
+/* Returns whether a replica waits for replica_act(), which begins its sync inside a barrier. */
+bool replica_waits(const struct repl_lcore *l);
 void replica_act(struct repl_lcore *l);
+/* Call this once a turn: it sends what is due. Returns true if there was work. */
 bool replica_turn(struct repl_lcore *l);
-/* Updates repl_lcore.sent. True: it has changed. */
+/* Updates repl_lcore.sent, and returns whether it has changed. */
 bool replica_tell_sent(struct repl_lcore *l);
-/* Looked at before the lcore sleeps: can more of the stream be sent to its replicas? */
+/* Returns whether more of the stream can be sent. The lcore asks before it sleeps. */
 bool replica_is_owed(const struct repl_lcore *l);
-void replica_watch(struct repl_lcore *l); /* ten times a second: timeouts, keepalives */
+/* Call this ten times a second, for timeouts and keepalives. */
+void replica_watch(struct repl_lcore *l);
+/* These take over a part of the snapshot, and note the end of one lcore's share. */
 void replica_part(struct repl_lcore *l, struct remote_part *part);
 void replica_share_end(struct repl_lcore *l, bool failed);
-void replica_part_used(void *repl_lcore, void *part); /* back to its lcore (remote_call.h Q4) */
+/* Returns a part that has been sent to the lcore that made it (remote_call.h Q4). */
+void replica_part_used(void *repl_lcore, void *part);
+/* Returns NAME of the INFO field replica_cut_NAME. */
 const char *replica_cut_name(enum replica_cut why);

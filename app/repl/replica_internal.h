@@ -31,9 +31,9 @@ struct replica {
 	bool without_stream;  /* rdb-only: it is disconnected after its snapshot */
 	bool heard;           /* it has acknowledged something, so it does so each second */
 	bool caught_up;       /* since its sync it has been sent all of the stream once */
-	uint32_t queued_seen; /* by the last replica_watch() */
+	uint32_t queued_seen; /* queued bytes at the last replica_watch() */
 	uint64_t asked_at_us;
-	uint64_t moved_at_us;   /* when it took bytes, or had nothing to take */
+	uint64_t moved_at_us;   /* when it last took bytes, or had none to take */
 	uint64_t newline_at_us; /* of the next newline, while it waits for a snapshot */
 	uint64_t soft_at_us;    /* beyond the soft output limit since; 0: it is not */
 	/* snapshot */
@@ -78,7 +78,7 @@ replica_can_share(const struct replica *r)
 	return r->capa_eof && !r->plain && !r->without_keys;
 }
 
-/* False: no mbuf. */
+/* Queues bytes on the replica's connection. Returns false if there is no mbuf. */
 bool replica_send(struct replica *r, const void *bytes, size_t len);
 /* Ends its connection. */
 void replica_end(struct repl_lcore *l, struct replica *r);
@@ -94,7 +94,7 @@ void replica_begin_full(struct repl_lcore *l, struct replica *first);
 /* Queues a part on its connection, which gives the part back when it has been sent. */
 void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *part);
 
-/* replica_stream.c. True: something was sent. */
+/* replica_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);
-/* client-output-buffer-limit replica */
+/* Disconnects the replica if it exceeds client-output-buffer-limit replica. */
 void replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed);

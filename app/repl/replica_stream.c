@@ -30,7 +30,7 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 		uint64_t left = committed - r->sent;
 		uint32_t need = left < SEND_PIECE ? (uint32_t)left : SEND_PIECE;
 		if (!conn_room(r->client->conn, need, &at, &end))
-			return sent; /* no mbuf now: next turn */
+			return sent; /* there is no mbuf: the next turn tries again */
 		size_t n = (size_t)(end - at) < left ? (size_t)(end - at) : left;
 		if (!stream_read(&l->node->stream, r->sent, at, n)) {
 			conn_commit(r->client->conn, at);

@@ -22,10 +22,10 @@
 #include "proto/base/assert.h"
 #include "proto/rdb/writer.h"
 
-/* Together with its header a size class of the allocator. */
+/* With its header a part fills one size class of the allocator. */
 #define SNAPSHOT_PART   ((size_t)64 * 1024 - sizeof(struct remote_part))
 #define SNAPSHOT_SMALL  ((size_t)4 * 1024) /* larger records are kept by reference first */
-#define SNAPSHOT_PIECES 16u                /* of the keyspace, taken in one turn */
+#define SNAPSHOT_PIECES 16u                /* pieces of the keyspace that are taken in one turn */
 #define SNAPSHOT_AROUND 64u                /* bytes of a record besides key and value */
 
 struct held {
@@ -101,7 +101,7 @@ part_close(struct snapshot_share *s)
 		remote_parts_add(&l->outgoing, part);
 }
 
-/* True: it is open, and has what did not fit into the one before. */
+/* Opens the next part, with what did not fit into the one before. False: no memory. */
 static bool
 part_open(struct snapshot_share *s)
 {
@@ -223,7 +223,7 @@ write_held(struct snapshot_share *s)
 
 /* ---- shares ---- */
 
-/* The sender's share has them, in a part of their own. */
+/* Function libraries go into the sender's share, in a part of their own. */
 static void
 take_functions(struct repl_lcore *l)
 {
@@ -289,7 +289,7 @@ share_end(struct repl_lcore *l)
 	struct snapshot_share *s = l->share;
 	part_close(s);
 	if (l->outgoing.first != NULL)
-		return; /* next turn */
+		return; /* the next turn tries again */
 	if (s->sender == l->self)
 		snapshot_share_end(l, s->failed);
 	else if (!mail_send(l->mailboxes, l->self, s->sender, MAIL_SNAPSHOT, 0, s->failed))

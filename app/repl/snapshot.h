@@ -19,17 +19,20 @@ enum snapshot_times {
 	SNAPSHOT_TIMES_APART,
 };
 
-/* Writes the magic and the aux fields, with the history that is at offset; UINT64_MAX: there is
- * none. */
+/* Writes the magic and the aux fields, and returns their length. offset is that of the cut, or
+ * UINT64_MAX to leave the replication id and offset out. */
 size_t snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_times times,
 		       uint8_t at[SNAPSHOT_HEADER_MAX]);
-/* Inside a barrier: begins a share on every lcore; returns how many could be made. ahead: parts of
- * each that may be under way. */
+/* Begins a share on every lcore, and returns how many there was memory for. Each may have ahead
+ * parts under way. Call it inside a barrier. */
 unsigned snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_times times);
+/* Writes about one part of this lcore's share. Returns true if there was work. */
 bool snapshot_turn(struct repl_lcore *l);
-/* True: it has no share, or as many parts are under way as may be. */
+/* Returns true if the lcore has no share, or must wait for parts to come back. */
 bool snapshot_waits(const struct repl_lcore *l);
+/* Frees a part of this lcore that has been sent or written, so that the next can be made. */
 void snapshot_part_done(struct repl_lcore *l, struct remote_part *part);
-/* Called on the lcore that sends the snapshot: parts go on to replica_part(). */
+/* The lcore that sends or saves the snapshot calls these for each part, which they take over, and
+ * for the end of each share. failed: that lcore had no memory. */
 void snapshot_part(struct repl_lcore *l, struct remote_part *part);
 void snapshot_share_end(struct repl_lcore *l, bool failed);

@@ -22,10 +22,9 @@
 #define WORD       sizeof(uint64_t)
 #define BLOCK_BITS 12
 #define NO_LCORE   STREAM_LCORES_MAX
-/* Blocks above those that the backlog takes, which are not given back: they
- * are used again and again. */
+/* So many blocks beyond the backlog are not given back, because they are soon used again. */
 #define BLOCKS_SPARE 4u
-#define PATIENCE     200u /* looks at another lcore, between two naps */
+#define PATIENCE     200u /* polls of another lcore between two sleeps */
 
 _Static_assert(STREAM_SEGMENTS_MAX <= 1u << BLOCK_BITS, "a place has room for a block's number");
 
@@ -35,7 +34,7 @@ set_bit(_Atomic uint64_t *words, uint32_t bit)
 	atomic_fetch_or_explicit(&words[bit / 64], 1ull << bit % 64, memory_order_acq_rel);
 }
 
-/* True: it was set. */
+/* Returns whether the bit was set. */
 static bool
 clear_bit(_Atomic uint64_t *words, uint32_t bit)
 {
@@ -52,7 +51,7 @@ stream_init(struct stream *s, const struct stream_memory *memory, uint64_t backl
 	memset(s, 0, sizeof(*s));
 	s->memory = *memory;
 	s->segment_bits = (uint32_t)__builtin_ctz(memory->segment);
-	/* Each lcore may hold a block that it has taken in vain. */
+	/* Each lcore may hold a block for a segment that another lcore begins first. */
 	s->most = blocks - STREAM_LCORES_MAX;
 	atomic_init(&s->backlog, backlog);
 	for (unsigned i = 0; i < STREAM_LCORES_MAX; i++)
@@ -75,7 +74,7 @@ stream_restart(struct stream *s, uint64_t offset)
 
 /* ---- bytes ---- */
 
-/* Bytes before the first whole word of a block's memory. */
+/* Returns the number of bytes before the first whole word. */
 static size_t
 edge(const uint8_t *at, size_t len)
 {
@@ -136,7 +135,7 @@ block_at(const struct stream *s, uint32_t block)
 					      ((size_t)(block - m->own_count) << s->segment_bits);
 }
 
-/* NULL: it has none yet, or no more. */
+/* Returns a segment's memory, or NULL if it has none yet, or no longer. */
 static uint8_t *
 memory_of(const struct stream *s, uint64_t segment)
 {
@@ -147,7 +146,7 @@ memory_of(const struct stream *s, uint64_t segment)
 	return block_at(s, place & ((1u << BLOCK_BITS) - 1));
 }
 
-/* All below this position is there, as far as others than self have to do with it. */
+/* Returns the position below which all lcores other than self have finished writing. */
 static uint64_t
 written(const struct stream *s, unsigned self)
 {
@@ -169,7 +168,7 @@ is_needed(const struct stream *s, uint64_t below)
 	return false;
 }
 
-/* The oldest segment, when *next* is about to be written: is it still of use? */
+/* Returns whether the oldest segment is still backlog, or needed, when next is written. */
 static bool
 is_kept(const struct stream *s, uint64_t oldest, uint64_t next)
 {
@@ -202,7 +201,7 @@ end_oldest(struct stream *s, unsigned self, uint64_t next)
 	}
 }
 
-/* Another lcore is writing, which it does for microseconds, unless it has lost its core. */
+/* Waits for another lcore's append, which takes microseconds unless it has lost its core. */
 static void
 wait_for_writer(unsigned looks)
 {
@@ -226,7 +225,7 @@ take_block(struct stream *s)
 	}
 }
 
-/* The first who needs it gives a segment its memory. */
+/* The first lcore that writes to a segment gives it its memory. */
 static uint8_t *
 begin_segment(struct stream *s, unsigned self, uint64_t segment)
 {
@@ -262,7 +261,8 @@ stream_append(struct stream *s, unsigned self, struct span bytes)
 		uint64_t segment = at >> s->segment_bits;
 		size_t into = at & (s->memory.segment - 1), n = s->memory.segment - into;
 		n = n < bytes.len ? n : bytes.len;
-		/* No lower than need be: what is there may be read, and its memory used again. */
+		/* Raise the bound as early as possible, so that what is written can be read and
+		 * reused. */
 		atomic_store_explicit(from, at, memory_order_release);
 		uint8_t *memory = memory_of(s, segment);
 		if (__builtin_expect(memory == NULL, false))

@@ -51,9 +51,9 @@ struct stream {
 	/* Positions count from the start of the process and never fall. An
 	 * offset is a position and shift. */
 	_Alignas(64) _Atomic uint64_t end;
-	_Alignas(64) _Atomic uint64_t first; /* nothing below is of this history */
+	_Alignas(64) _Atomic uint64_t first; /* where the current history begins */
 	_Atomic uint64_t shift;
-	_Atomic uint64_t oldest; /* segment; the memory of those below is others' */
+	_Atomic uint64_t oldest; /* the oldest segment that still has its memory */
 	struct {
 		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: not writing */
 	} writing[STREAM_LCORES_MAX];
@@ -64,19 +64,20 @@ struct stream {
 	_Atomic uint64_t free[STREAM_SEGMENTS_MAX / 64], written[STREAM_SEGMENTS_MAX / 64];
 };
 
-/* backlog: see struct stream. */
+/* Sets up an empty stream that keeps backlog bytes. The memory must outlive it. */
 void stream_init(struct stream *stream, const struct stream_memory *memory, uint64_t backlog);
 /* Starts a new history whose next byte has this offset. Call it inside a barrier. */
 void stream_restart(struct stream *stream, uint64_t offset);
 /* Appends any number of bytes on lcore self, and returns the offset after them. */
 uint64_t stream_append(struct stream *stream, unsigned self, struct span bytes);
+/* Returns the offset after the last byte that any lcore has reserved. */
 uint64_t stream_end(const struct stream *stream);
 /*
  * Returns the offset below which all bytes are written. It may fall for a moment, because a writer
  * announces a lower bound before it knows its place.
  */
 uint64_t stream_committed(const struct stream *stream);
-/* Lowest offset that may still be read. */
+/* Returns the lowest offset that may still be read. */
 uint64_t stream_oldest(const struct stream *stream);
 /* Copies [from, from + len), which must be committed. False: overwritten, at least in part. */
 bool stream_read(const struct stream *stream, uint64_t from, uint8_t *at, size_t len);
@@ -85,9 +86,9 @@ bool stream_read(const struct stream *stream, uint64_t from, uint8_t *at, size_t
  *     STREAM_NEEDS_NOTHING, it needs nothing more. */
 #define STREAM_NEEDS_NOTHING UINT64_MAX
 void stream_need(struct stream *stream, unsigned reader, uint64_t from);
-/* Any thread, now and then: drops bytes that no reader needs any more, and gives unused memory on
- * demand back by release(): that of so many segments at most. Returns their number. */
+/* Drops bytes that no reader needs any more, and passes up to most unused on-demand segments to
+ * release(). Returns their number. Any thread may call it. */
 unsigned stream_give_back(struct stream *stream, unsigned most,
 			  void (*release)(void *at, size_t size));
-/* Bytes of memory that it takes. */
+/* Returns the bytes of memory that the stream takes. */
 uint64_t stream_memory_used(const struct stream *stream);

@@ -10,10 +10,10 @@
  * several times as far. */
 #define BACKLOG_SHARE 8u
 #define IDLE_SEGMENTS (2u * STREAM_LCORES_MAX)
-/* Returning so many segments to the kernel costs a control turn a few hundred microseconds. */
+/* Few enough that returning them to the kernel does not delay a control turn. */
 #define SEGMENTS_A_TURN 4u
 
-/* Some machines promise no more address space than they have memory. */
+/* Without overcommit the kernel refuses more address space than there is memory. */
 static void *
 reserve(uint32_t *segments, uint32_t segment)
 {

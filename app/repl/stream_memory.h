@@ -1,6 +1,8 @@
-/* app/repl/stream_memory.h - where the replication stream of a node lies: in cluster mode the
- * backlog in memory of EAL's, from the start; what slow replicas need beyond it, and all of a node
- * alone, which may never have one, in pages of the kernel's, which cost memory only while in use.
+/* app/repl/stream_memory.h - the memory of the replication stream.
+ *
+ * In cluster mode the backlog is in EAL's memory from the start. What slow replicas need beyond it
+ * is in pages of the kernel, which cost memory only while they are in use. A standalone node may
+ * never have a replica, so all of its stream is in such pages.
  */
 #pragma once
 #include <stdbool.h>
@@ -9,9 +11,10 @@
 
 #include "app/repl/stream.h"
 
-/* False: no memory for a backlog of so many bytes. own: it lies in EAL's memory. */
+/* Sets up memory for a backlog of so many bytes, in EAL's memory if own is true. Returns false if
+ * there is not enough. */
 bool stream_memory_create(struct stream_memory *memory, uint64_t backlog, bool own, int socket_id);
 void stream_memory_free(struct stream_memory *memory);
-/* Control lcore, each turn: what no replica needs any more goes back to the kernel, a few segments
- * at a time. True: there may be more. */
+/* Returns a few segments that no replica needs to the kernel. The control lcore calls it each turn.
+ * Returns true if there may be more. */
 bool stream_memory_turn(struct stream *stream);

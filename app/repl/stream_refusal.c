@@ -7,7 +7,7 @@
 #include "app/cmd/command.h"
 #include "proto/base/shared_words.h"
 
-/* Errors that a key's value or its absence makes, whatever version the node is of. */
+/* Returns true for errors that a key's value or absence causes in any version of Redis. */
 static bool
 lies_in_the_keys(const char *error)
 {

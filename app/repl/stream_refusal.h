@@ -20,8 +20,8 @@ struct command;
 
 enum stream_refusal {
 	STREAM_APPLIED,
-	/* It writes nothing, or its keys explain why it failed: it fails like
-	 * that on the primary, too. */
+	/* The command writes nothing, or its keys explain the error: it fails on the primary
+	 * too. */
 	STREAM_PASSED,
 	STREAM_UNKNOWN,  /* a command that this node lacks */
 	STREAM_OPTIONS,  /* a write whose words this node does not understand */
@@ -30,7 +30,7 @@ enum stream_refusal {
 	STREAM_REFUSAL_COUNT
 };
 
-/* command: NULL: unknown. error: begins with its code. */
+/* Classifies a failure. command is NULL if it is unknown; error begins with its code. */
 enum stream_refusal stream_refusal_of(const struct command *command, const char *error);
 /* Returns why the link to the primary ends, or SYNC_END_NONE if it goes on. */
 enum sync_end stream_refusal_reason(enum stream_refusal refusal);

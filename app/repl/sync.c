@@ -21,12 +21,12 @@
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
-#define COMMAND_MAX   512 /* of a command of the handshake */
+#define COMMAND_MAX   512 /* bytes of a command of the handshake */
 #define BUFFER_KEPT   ((size_t)1 << 20)
 #define TELL_US       1000000  /* attempts to connect are logged so often, at most */
 #define CONNECT_US    3000000  /* a connection attempt without an answer ends then */
 #define SYNC_RETRY_US 1000000  /* after a full sync that broke off; as Redis */
-#define RETRY_MAX_US  60000000 /* between full syncs that all brought what this node refuses */
+#define RETRY_MAX_US  60000000 /* longest wait between full syncs that are refused */
 #define DISK_RETRY_US 5000000  /* a full disk needs longer */
 
 /* ---- life ---- */
@@ -371,7 +371,6 @@ shrink_buffer(struct repl_lcore *l)
 	s->from = s->len = s->size = 0;
 }
 
-/* Shows our primary among the clients, whose stream begins. */
 void
 sync_introduce(struct repl_lcore *l)
 {
@@ -388,7 +387,7 @@ sync_introduce(struct repl_lcore *l)
 
 /* ---- answers ---- */
 
-/* id: the history's new one; empty: it has not changed. */
+/* Handles +CONTINUE. id is the primary's replication id, or empty if it has not changed. */
 static enum sync_end
 continue_history(struct repl_lcore *l, struct span id)
 {
@@ -507,7 +506,7 @@ is_due(const struct repl_lcore *l)
 	return sync_burst_is_due(&s->burst, l->node->lcores, l->server->now_us);
 }
 
-/* True: all that the primary has sent is used, but for half a command or half a payload. */
+/* Returns whether all that has arrived is handled, except an incomplete command or payload. */
 static bool
 is_used_up(const struct sync *s)
 {

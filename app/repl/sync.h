@@ -12,27 +12,32 @@ struct sync;
 /* Bytes that repl->link must have. They are reserved at start, so that no node lacks the memory to
  * follow a primary. */
 size_t sync_size(void);
+/* Sets up l->sync for repl->primary_address and primary_port. The next turn connects. */
 void sync_create(struct repl_lcore *l);
-/* Inside a barrier, or when all lcores have ended. */
+/* Ends the link, if there is one. Call it inside a barrier, or when all lcores have ended. */
 void sync_destroy(struct repl_lcore *l);
 /* At shutdown: closes the link for good. A half-loaded payload stays until sync_destroy(). */
 void sync_stop(struct repl_lcore *l);
 /* At start: removes files that a node which was killed during a full sync has left in this
  * folder. */
 void sync_remove_stale_files(const char *dir);
-/* True: sync_act() has something to do, for which it needs a barrier. */
+/* Returns whether sync_act() has work. That handles what has arrived, inside a barrier. */
 bool sync_waits(const struct repl_lcore *l);
 void sync_act(struct repl_lcore *l);
 /* Before a change of role, inside a barrier: applies a part of what has arrived from the old
  * primary, which is its stream, or a snapshot that is complete. True: call again in the next
  * barrier. */
 bool sync_catch_up(struct repl_lcore *l);
+/* Call this once a turn: it connects, sends ACKs and checks timeouts. True: there is work. */
 bool sync_turn(struct repl_lcore *l);
+/* Returns when sync_turn() is due, in monotonic microseconds. sync may be NULL. */
 uint64_t sync_next_at(const struct sync *sync);
+/* Returns whether conn is the link. Its events (CONN_* of app/net) go to sync_event(). */
 bool sync_owns(const struct sync *sync, const struct conn *conn);
 void sync_event(struct repl_lcore *l, uint8_t events);
+/* Returns the word that ROLE and master_link_state show. */
 const char *sync_state_name(const struct sync *sync);
-/* True: a full sync is under way, and its payload is awaited or arrives. */
+/* Returns whether a full sync is under way; sync_payload() then tells its progress. */
 bool sync_receives_all(const struct sync *sync);
 struct sync_payload {
 	int64_t total, read; /* bytes; total 0: not announced, -1: the payload has not begun */

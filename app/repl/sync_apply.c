@@ -9,16 +9,16 @@
 #include "app/ipc/barrier.h"
 #include "proto/base/elapsed.h"
 
-/* No more commands are begun in a barrier that has lasted so long, or for such a part of the time
- * that it took to meet: lcores that share cores meet seldom. */
+/* A barrier begins no more commands after APPLY_US, or after 1/APPLY_PART of the time that it took
+ * to meet if that is longer: lcores that share cores meet seldom. */
 #define APPLY_US   40
 #define APPLY_PART 8
 /* If lcores need so many times longer for their shares, one of them was waiting for a core. */
 #define SHARED_LATE 4
 #define ALONE_MAX   1023u /* barriers until it is tried again */
-/* Fewer calls are run by data lcore 1: the others would need longer to begin. */
+/* Data lcore 1 runs fewer calls than this alone, because starting the others takes longer. */
 #define SHARED_MIN 16u
-/* The next line of a command, behind its key: often all that is left of it. */
+/* Bytes behind a key that are prefetched: often all that is left of the command. */
 #define WORDS_AHEAD 64
 
 /* Returns the error of a command that failed, without its end of line. If a part of the reply came
@@ -70,12 +70,12 @@ static void
 end_transaction(struct server *server, bool acts)
 {
 	uint64_t unix_ms = server->unix_ms;
-	server->unix_ms = 0; /* as above */
+	server->unix_ms = 0; /* a key expires when the primary says so */
 	call_end_transaction(server, acts);
 	server->unix_ms = unix_ms;
 }
 
-/* Tells INFO what failed. True: the link ends there. */
+/* Records failed commands for INFO. Returns true if one of them ends the link. */
 static bool
 has_ended(struct repl_lcore *l, struct burst_share *share)
 {
@@ -87,7 +87,7 @@ has_ended(struct repl_lcore *l, struct burst_share *share)
 	return share->reason != SYNC_END_NONE;
 }
 
-/* Calls up to that one have run. */
+/* Counts the calls before end as applied. */
 static void
 advance(struct sync *s, uint32_t end)
 {
@@ -143,7 +143,7 @@ run_group(struct repl_lcore *l)
 
 /* ---- on all data lcores ---- */
 
-/* Returns where the calls end that lcores can run at the same time; next: there are too few. */
+/* Returns the end of the calls that lcores can run in parallel; b->next if they are too few. */
 static uint32_t
 shared_end(const struct repl_lcore *l)
 {
@@ -158,7 +158,7 @@ shared_end(const struct repl_lcore *l)
 	return end - b->next < SHARED_MIN ? b->next : whole_end(b, end);
 }
 
-/* The calls and their words come from data lcore 1's cache. */
+/* Prefetches the calls and their arguments, which are in data lcore 1's cache. */
 static void
 fetch_keys(struct server *server, const struct burst *b, const uint32_t *own, uint32_t count)
 {
@@ -174,7 +174,7 @@ fetch_keys(struct server *server, const struct burst *b, const uint32_t *own, ui
 	keyspace_prefetch(server->keys, keys, count);
 }
 
-/* Is it this lcore's to run, or a transaction's end that its waiting clients are to hear of? */
+/* Returns whether this lcore runs the call, or serves its blocked clients after that EXEC. */
 static bool
 concerns(const struct burst *b, uint32_t i, const struct server *server)
 {
@@ -212,7 +212,7 @@ run_share(void *first, unsigned lcore)
 	share->ticks = preempt_none() ? server_ticks(server) - start : 0;
 }
 
-/* Nobody stands still for longer than the slowest lcore needs. */
+/* Sizes the next shares by the slowest lcore's time, since all wait for that one. */
 static void
 limit_shares(struct burst *b, uint32_t count, uint64_t longest, uint64_t most)
 {
@@ -223,8 +223,8 @@ limit_shares(struct burst *b, uint32_t count, uint64_t longest, uint64_t most)
 		b->shared_max *= 2;
 }
 
-/* Where lcores share cores, a held one gives its core away, and would have to get it back for its
- * share: data lcore 1 is faster alone. */
+/* Where lcores share cores, one that waits yields its core and would have to get it back for its
+ * share. Data lcore 1 then runs the calls alone for a while. */
 static void
 limit_sharing(struct burst *b, bool late)
 {

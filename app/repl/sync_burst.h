@@ -29,8 +29,8 @@ struct repl_lcore;
 
 enum burst_kind {
 	BURST_RUNS,
-	BURST_SKIPPED, /* it changes no key, and is nothing to run */
-	BURST_EXEC,    /* nor is this, but now clients that wait for keys are served */
+	BURST_SKIPPED, /* it changes no key, and is not run */
+	BURST_EXEC,    /* not run either, but blocked clients are served now */
 	BURST_GETACK,  /* the primary asks for our offset */
 };
 
@@ -47,13 +47,13 @@ struct burst_place {
 
 /* What an lcore notes about the calls that it has run, for data lcore 1. */
 struct burst_share {
-	struct session session; /* as which it runs them */
+	struct session session; /* the session in which it runs them */
 	uint32_t failures;      /* calls that failed; the last one: */
 	struct span command;
 	char error[STREAM_FAILURE_TEXT];
 	enum sync_end reason; /* why the link ends at call ended_at */
 	uint32_t ended_at;
-	uint64_t ticks; /* that it took; 0: not known */
+	uint64_t ticks; /* how long the calls took; 0: not known */
 };
 
 struct burst {
@@ -62,10 +62,10 @@ struct burst {
 	bool full;           /* there may be more whole commands behind them */
 	bool urgent;         /* the primary waits for an answer to one of them */
 	uint64_t since_us;   /* when the first of them came */
-	uint32_t shared_end; /* until there lcores run their calls now */
-	uint32_t shared_max; /* calls at once, so that this does not take too long */
-	/* Barriers in which data lcore 1 runs all, since others have no core to themselves; and how
-	 * many it will be if that goes on. */
+	uint32_t shared_end; /* the lcores now run their calls up to this one */
+	uint32_t shared_max; /* most calls in one share, to keep barriers short */
+	/* For how many more barriers data lcore 1 runs all calls, because other lcores have no core
+	 * to themselves; and for how many it will do so the next time. */
 	uint32_t alone, alone_next;
 	struct span *wide;  /* arguments of a command that has more than BURST_ARGS_MAX */
 	uint32_t wide_argc; /* 0: there is none */
@@ -93,7 +93,7 @@ void sync_burst_init(struct burst *burst, uint32_t address, uint16_t port);
 /* Parses what has been received and adds it to the calls that wait. Returns why the link must end
  * when these have run. */
 enum sync_end sync_burst_parse(struct repl_lcore *l);
-/* True: they are to be run now. lcores: how many have to meet for that. */
+/* Returns whether the calls are to be run now. lcores is how many have to meet for that. */
 bool sync_burst_is_due(const struct burst *burst, unsigned lcores, uint64_t now_us);
 /* Forgets all calls. */
 void sync_burst_clear(struct repl_lcore *l);

@@ -1,8 +1,7 @@
 /* app/repl/sync_load.c - full sync: the primary's RDB payload replaces our keys.
  *
- *     AWAITED --$length, $EOF:mark--> TO_FILE --all is here, and can be read--> FROM_FILE -->
- *         stream
- *                                \--> DIRECT (we hold nothing that could be lost) -----^
+ *     AWAITED --$length or $EOF:mark--> TO_FILE --> IN_FILE --> FROM_FILE --> the stream
+ *                                   '--> DIRECT, if we hold nothing that could be lost --^
  */
 #include "app/repl/repl_role.h"
 #include "app/repl/sync_state.h"

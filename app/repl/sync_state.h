@@ -33,11 +33,11 @@ struct sync {
 	/* For sync_catch_up(): what had arrived when it began ends there in the stream. 0: it has
 	 * not begun. */
 	uint64_t owed_until;
-	enum greeting greeting; /* whose answer is awaited */
+	enum greeting greeting; /* the step whose answer is awaited */
 	uint64_t retry_at_us, ack_at_us, heard_at_us;
 	uint64_t tell_at_us; /* the next attempt to connect is logged from then on */
-	bool refused;        /* the link ends for what the primary has sent, not for the network */
-	unsigned vain;       /* full syncs in a row that ended so: the wait doubles */
+	bool refused;        /* the link ends because of what the primary sent */
+	unsigned vain;       /* full syncs in a row that were refused: the wait doubles */
 	/* bytes received and not used: lines, an RDB's tail, commands */
 	uint8_t *buffer;
 	size_t from, len, size;
@@ -64,7 +64,7 @@ struct sync {
 	struct burst burst;   /* commands that are to be applied */
 	size_t parsed;        /* their bytes, from "from" on */
 	enum sync_end broken; /* why the link ends behind them */
-	/* Where the stream went on, and how fresh our data was then. */
+	/* The offset at which the stream began on this link, and how fresh our data was then. */
 	uint64_t began_at, fresh_before_us;
 	/* For a transaction that begins behind the parsed bytes. looked: bytes searched in vain for
 	 * its EXEC; whole: once that is here, all bytes of it that are not parsed yet. */
@@ -87,6 +87,7 @@ sync_set_payload(struct sync *s, enum payload payload)
 
 /* Takes the next line out of the buffer. The spans in values point there. */
 enum primary_line sync_take_line(struct sync *s, struct primary_values *values);
+/* Shows our primary in CLIENT LIST, when its stream begins. */
 void sync_introduce(struct repl_lcore *l);
 /* Sends REPLCONF ACK at once, besides the one each second. */
 void sync_acknowledge(struct repl_lcore *l, uint64_t offset);

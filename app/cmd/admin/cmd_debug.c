@@ -1,14 +1,14 @@
 /* app/cmd/admin/cmd_debug.c - DEBUG: what tests ask a node to do, and the digest by
  * which two nodes are compared.
  *
- *     of a key      d = 0; d = mix(d, name); d = mix(d, type); d = mix(d, value); if it expires, d
- *                   ^= sha1("!!expire!!")
- *     of a database mix(0, its number) ^ sha1(d) of every key, in any order
- *     mix(d, x)     sha1(d ^ sha1(x))
- *     a list        mix of every element in turn; a set ^ sha1 of every member; a hash or zset ^
- *                   sha1 of mix(mix(0, name), value or score)
+ *     mix(d, x)       sha1(d ^ sha1(x))
+ *     a key           d = mix(mix(mix(0, name), type), value); if it expires, ^ sha1("!!expire!!")
+ *     a database      mix(0, its number) ^ sha1(d) of every key, in any order
+ *     a list          mix of every element in turn
+ *     a set           ^ sha1 of every member
+ *     a hash or zset  ^ sha1 of mix(mix(0, name), value or score)
  *
- * Those of redis-server, so that one can be compared with the other.
+ * These are the digests of redis-server, so that a node can be compared with one.
  */
 #include <stdio.h>
 #include <string.h>
@@ -360,7 +360,7 @@ reload_slot(struct server *server, struct call *call, const struct keyspace *ks,
 	return fine;
 }
 
-/* Replicas have these values already. */
+/* Nothing is fed to replicas, since they have these values already. */
 static void
 debug_reload(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -404,7 +404,7 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 			"need to set this option in the configuration file, and then restart "
 			"the server.");
 	} else if (call->queues) {
-		return; /* whether it may run at all was asked */
+		return; /* after MULTI only the permission is checked */
 	} else if (span_is(call->argv[1], "set-active-expire") && call->argc == 3) {
 		debug_set_active_expire(server, call, w);
 	} else if (span_is(call->argv[1], "set-disable-deny-scripts") && call->argc == 3) {

@@ -1,4 +1,4 @@
-/* app/cmd/admin/cmd_memory.c - MEMORY: what a key takes, and what the node does. */
+/* app/cmd/admin/cmd_memory.c - MEMORY: how much a key takes, and how much the node takes. */
 #include <stdio.h>
 #include <string.h>
 

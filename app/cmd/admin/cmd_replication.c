@@ -1,5 +1,5 @@
-/* app/cmd/admin/cmd_replication.c - commands of replicas and of who waits for them; the node around
- * the server answers (server_hooks). */
+/* app/cmd/admin/cmd_replication.c - the commands of replication, and WAIT. app/repl answers them,
+ * through struct server_hooks. */
 #include "app/cmd/command.h"
 
 /* A server without a node around it has no history that anybody could follow. */

@@ -25,7 +25,7 @@ config_was_shown(struct server *server, struct call *call, uint32_t argument, co
 	return false;
 }
 
-/* Shows what matches, once each, if w is not NULL; answers how many. A name without
+/* Returns how many directives match, and writes each once if w is not NULL. A name without
  * wildcards is shown as it was asked for. */
 static size_t
 config_get_pass(struct server *server, struct call *call, struct resp_writer *w)
@@ -121,7 +121,7 @@ config_take_everywhere(struct server *server, struct config *changed)
 	return true;
 }
 
-/* A folder that is not there would be noticed by the next save only. */
+/* Checks dir now, because otherwise only the next save would notice that it is missing. */
 static bool
 folder_is_there(struct server *server, struct config *changed, struct resp_writer *w)
 {
@@ -299,8 +299,8 @@ cmd_bgsave(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, later ? "Background saving scheduled" : "Background saving started");
 }
 
-/* Backup scripts send it out of habit: a refusal that names the remedy is better than a file that
- * nobody reads at the next start. */
+/* Backup scripts send BGREWRITEAOF out of habit. A refusal that names the remedy is better than a
+ * file that nobody reads at the next start. */
 void
 cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -368,7 +368,7 @@ cmd_module(struct server *server, struct call *call, struct resp_writer *w)
 	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
 }
 
-/* There is one database: what would go to another is refused. */
+/* There is only database 0, so a move to another one is refused. */
 void
 cmd_move(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -13,7 +13,7 @@
 #include "app/cmd/latency.h"
 #include "app/cmd/server.h"
 
-/* Per second, since one to two seconds ago; if nothing has happened since long, since then. */
+/* Rates per second, over the last one to two seconds, or since the last activity before that. */
 struct info_rates {
 	double commands, in, out, replica_in, replica_out;
 };
@@ -32,17 +32,17 @@ struct info_sums {
 	 * since they all look at the same sum.
 	 */
 	uint64_t excess_us, all_excess_us;
-	double stale; /* of the members' stale_share */
+	double stale; /* mean of the members' stale_share */
 	struct node_figures node;
-	/* Behind this struct. errors: in the order of their codes. The others only if their section
-	 * is wanted, a row each; else NULL. */
+	/* These arrays lie behind this struct. errors is sorted by code. The others have an entry
+	 * for each row, and are NULL unless their section is wanted. */
 	uint32_t error_count;
 	struct error_stats *errors;
 	struct command_stats *commands;
 	struct latency_histogram *latencies;
 };
 
-/* Does the call ask for that section? on_request: plain INFO does not show it. */
+/* Returns whether the call asks for that section. on_request: plain INFO does not show it. */
 bool info_wants(const struct call *call, const char *name, bool on_request);
 /* These implement size and share of struct gather for INFO. */
 size_t info_sums_size(const struct server *server, const struct call *call);

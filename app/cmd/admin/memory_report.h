@@ -1,14 +1,13 @@
 /* app/cmd/admin/memory_report.h - what the node's memory holds, for INFO memory and MEMORY STATS.
  *
- *     EAL's memory  system ----------------------------------------------------------.
- *       pages that hold something  active ---------------------------.  free pages,  |  packets,
- *                                  connections,
- *         keys and values  data | buffers of clients and the server   |  never given  | 
- *                                                                     replication stream
- *         `------------ used ------------------------------------'   |  back         |
+ *     system            all of EAL's memory
+ *       active          pages of the allocator that hold something
+ *         used          what is allocated in them
+ *           data        keys and values; the rest is buffers of clients and of the server
+ *       the rest        free pages, packets, connections, the replication stream
  *
- * Pages are the node's from its start on, so what the operating system counts as resident says
- * nothing of fragmentation: used_memory_rss is active.
+ * The node has all its pages from the start, so what the operating system counts as resident says
+ * nothing about fragmentation. used_memory_rss shows active instead.
  */
 #pragma once
 #include <stddef.h>

@@ -1,17 +1,15 @@
 /* app/cmd/admin/reply_cache.h - whole replies of CLUSTER SLOTS, SHARDS and NODES, made once by the
  * control lcore, copied by all data lcores.
  *
- *     control (app/control/replies.h)                 data lcores (cmd_cluster.c)
- *     reply_cache_put(kind, reply)  --reply, then fresh--> reply_cache_has(): the call runs here,
- *                                   else on control, which caches a new one
- *     reply_cache_invalidate(kind)        ------fresh: no------> reply_cache_get(): the last one
- *                                         that was cached
+ *     control (app/control/replies.h)     data lcores (cmd_cluster.c)
+ *     reply_cache_put()                   reply_cache_has() is true: the call is answered here
+ *     reply_cache_invalidate()            it is false: the call goes to control, which caches anew
  *
  * B1  A reply never changes once it is cached. One that was replaced is kept until every
  *     data lcore has passed a loop boundary since: what reply_cache_get() returns is
  *     good for the rest of the turn.
- * B2  Invalidated means: a call that is routed from now on goes to control. One that was routed
- *     before still runs, and tells what held then.
+ * B2  After an invalidation, newly routed calls go to control. A call that was routed before still
+ *     runs, with the reply that was valid then.
  * Writer: the control lcore. Readers: all.
  */
 #pragma once
@@ -39,7 +37,7 @@ struct reply_cache {
 	atomic_bool fresh[REPLY_CACHE_KIND_COUNT];
 };
 
-/* Which kind is "CLUSTER <subcommand>"? REPLY_CACHE_KIND_COUNT: none. */
+/* Returns the kind of a CLUSTER command's reply; REPLY_CACHE_KIND_COUNT if it is not cached. */
 enum reply_cache_kind reply_cache_kind_of(const struct span *argv, uint32_t argc);
 
 /* Returns whether a fresh reply is cached. Any lcore may call it; reply_cache may be NULL. */
