@@ -28,6 +28,8 @@
 #define PAUSE_SHORT 400
 #define PAUSE_LONG  200
 
+#define COLLECT_RESERVE 1024 /* bytes beyond memory_max for the call of the collector */
+
 /* ---- memory ---- */
 
 /* Scripts take and give back the same few small pieces again and again. */
@@ -122,17 +124,31 @@ collect(struct interpreter *in, lua_State *L)
 }
 
 /* Collects garbage between two runs, and drops compiled scripts if memory stays short. */
+static int
+make_room_protected(lua_State *L)
+{
+	struct interpreter *in = lua_touserdata(L, 1);
+	collect(in, L);
+	if (in->used < in->memory_max / 2 || in->for_functions) /* those keep things of their own */
+		return 0;
+	lua_createtable(L, 0, 0);
+	lua_rawseti(L, LUA_REGISTRYINDEX, in->compiled);
+	collect(in, L);
+	return 0;
+}
+
+/* Collecting allocates too, so it may fail. The next run then tries again. */
 static void
 make_room(struct interpreter *in)
 {
 	if (in->used < in->collect_at)
 		return;
-	collect(in, in->L);
-	if (in->used < in->memory_max / 2 || in->for_functions) /* those keep things of their own */
-		return;
-	lua_createtable(in->L, 0, 0);
-	lua_rawseti(in->L, LUA_REGISTRYINDEX, in->compiled);
-	collect(in, in->L);
+	/* The call itself needs memory, also when a script has used up all that it may. */
+	in->memory_max += COLLECT_RESERVE;
+	int status = lua_cpcall(in->L, make_room_protected, in);
+	in->memory_max -= COLLECT_RESERVE;
+	if (status != 0)
+		lua_settop(in->L, 0);
 }
 
 /* ---- life ---- */

@@ -136,6 +136,40 @@ START_TEST(json_of_a_long_text_takes_little_more_memory_than_the_text)
 }
 END_TEST
 
+static void *
+no_alloc(struct allocator *a, size_t size)
+{
+	(void)a, (void)size;
+	return NULL;
+}
+
+static void *
+no_resize(struct allocator *a, void *at, size_t old_size, size_t size)
+{
+	(void)a, (void)at, (void)old_size, (void)size;
+	return NULL;
+}
+
+/* The collection after a run allocates too: Lua makes a smaller table for the remaining strings. */
+START_TEST(a_node_without_memory_fails_the_script_and_goes_on)
+{
+	static const char script[] =
+		"local t = {} for i = 1, 20000 do t[i] = 'string ' .. i end return #t";
+	struct fixture *f = fixture_create(MEMORY);
+	struct allocator working = f->allocator;
+	ck_assert_str_eq(eval(f, script), ":20000\r\n");
+	f->allocator.alloc = no_alloc;
+	f->allocator.resize = no_resize;
+	/* The text of the error needs memory too. Without it the reply fails, and is empty here. */
+	const char *reply = eval(f, script);
+	ck_assert_msg(reply[0] == '\0' || strstr(reply, "not enough memory") != NULL, "%s", reply);
+	f->allocator.alloc = working.alloc;
+	f->allocator.resize = working.resize;
+	ck_assert_str_eq(eval(f, script), ":20000\r\n");
+	fixture_free(f);
+}
+END_TEST
+
 /* Functions are kept as long as there is room, and made again afterwards. */
 START_TEST(many_scripts_do_not_fill_the_interpreter)
 {
@@ -240,6 +274,7 @@ main(void)
 		"interpreter", replies_become_values, errors_of_commands_are_counted_once,
 		keys_and_arguments_are_new_for_each_run, memory_is_bounded,
 		json_of_a_long_text_takes_little_more_memory_than_the_text,
+		a_node_without_memory_fails_the_script_and_goes_on,
 		many_scripts_do_not_fill_the_interpreter, garbage_is_collected_before_the_bound,
 		killed_script_does_not_survive, words_of_commands_are_limited_by_the_stack_alone,
 		log_and_targets_reach_the_host, endless_replies_end, known_faults_are_mended);
