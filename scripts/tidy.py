@@ -158,6 +158,11 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "nodes_file_status": ("cluster/nodes_file.h", "NODES_FILE_", None),
     "rdb_value_status": ("app/cmd/values/rdb_value.h", "RDB_VALUE_", None),
     "first_line_result": ("app/script/first_line.h", "FIRST_LINE_", None),
+    "hll_result": ("app/cmd/values/hll.h", "HLL_", None),
+    "rss_result": ("app/env/rss.h", "RSS_", None),
+    "put_result": ("app/store/collection.h", "PUT_", None),
+    "key_result": ("app/store/keyspace.h", "KEY_", None),
+    "cookie_verdict": ("proto/inet/cookie.h", "COOKIE_", None),
     "profile_result": ("app/env/profile.h", "PROFILE_", None),
 }
 WITHOUT_README = re.compile(r"^(\.ci|\.github|\.|tests/fuzz/corpus.*|tests/unit/.+|tests/golden/.+|scripts/.+|debian/source)$")
@@ -466,9 +471,13 @@ def check_python(tree: Tree) -> Iterator[Finding]:
         text = tree.read(p) if p.endswith(".py") or p.startswith("scripts/") else ""
         if p.endswith(".py") or re.match(r"#!\S*python", text):
             try:
-                ast.parse(text)
+                module = ast.parse(text)
             except SyntaxError as error:
                 yield Finding("python", p, error.lineno or 1, f"does not parse: {error.msg}")
+                continue
+            for node in ast.walk(module):
+                if isinstance(node, ast.FunctionDef) and (count := (node.end_lineno or 0) - node.lineno) > FUNCTION_LINES_MAX:
+                    yield Finding("python", p, node.lineno, f"{node.name}: {count} lines, at most {FUNCTION_LINES_MAX}: take a part out", node.name)
 
 
 def subject_fault(subject: str) -> str | None:

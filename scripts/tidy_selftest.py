@@ -81,6 +81,7 @@ PLANTED = [
       "tests/test_x.py": "drop_tcp_soon\n"}),
     ("words", "TODO", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* TODO: more */\n"}),
     ("words", "one machine", "scripts/y:1", {"scripts/y": "cd /work/main\n"}),
+    ("python", "f: 71 lines", "tests/t.py:1", {"tests/t.py": "def f():\n" + "    pass\n" * 71}),
     ("python", "does not parse", "tests/t.py:1", {"tests/t.py": "def (:\n"}),
 ]
 
