@@ -2,6 +2,7 @@
 import re
 import socket
 import threading
+from collections.abc import Sequence
 
 from lab import check
 
@@ -13,11 +14,11 @@ expire K 1000|persist K|type K|set K V nx|set K V get|getdel K|setex K 1000 V|re
 multi & set K V & incr K & get K & exec|multi & get K & discard|sismember K V|unlink K K""")
 
 
-def encoded(words):
+def encoded(words: Sequence[str]) -> bytes:
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in map(str.encode, words))
 
 
-def answers(address, data):
+def answers(address: tuple[str, int], data: bytes) -> bytes:
     """All that the server says to this, sent as fast as it is taken."""
     with socket.create_connection(address, timeout=30) as s:
         threading.Thread(target=s.sendall, args=(data + END,), daemon=True).start()
@@ -29,7 +30,7 @@ def answers(address, data):
         return bytes(out)
 
 
-def check_same(ours, stock):
+def check_same(ours: bytes, stock: bytes) -> None:
     if ours != stock:
         at = next((i for i, (a, b) in enumerate(zip(ours, stock)) if a != b), min(len(ours), len(stock)))
         check(False, f"byte {at}: {ours[max(at - 60, 0):at + 60]!r}, redis-server {stock[max(at - 60, 0):at + 60]!r}")
