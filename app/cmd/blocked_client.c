@@ -295,8 +295,6 @@ blocked_clients_serve(struct server *server)
 		more = false;
 		for (unsigned i = 0; i < server->group->count; i++) {
 			struct server *holder = server->group->members[i];
-			if (holder->in_script) /* it serves them after its script */
-				continue;
 			more |= !TAILQ_EMPTY(&holder->blocked_clients.ready);
 			serve_ready(server, holder);
 		}

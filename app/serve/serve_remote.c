@@ -147,7 +147,8 @@ serve_send_calls(struct serve *serve, struct remote_call *p)
 static void
 run_script(struct serve *serve, struct remote_call *p)
 {
-	if (!script_try_lock(serve->of.server, &p->calls[0])) {
+	/* At shutdown other lcores may stop, and a script could wait for them for ever. */
+	if (serve->draining || !script_try_lock(serve->of.server, &p->calls[0])) {
 		STAILQ_INSERT_TAIL(&serve->acting, p, link);
 		return;
 	}
