@@ -35,7 +35,9 @@ struct key {
 	uint64_t hash;
 };
 
-#define KEY_GROUP_MAX 16 /* the most keys that keyspace_prefetch() takes */
+/* Keys that keyspace_prefetch() takes at once. tests/bench/results/parts.txt (bench_parts) has what
+ * a cache miss costs alone, and among so many. */
+#define KEY_GROUP_MAX 16
 
 enum key_result { KEY_OK, KEY_ABSENT, KEY_FULL };
 
