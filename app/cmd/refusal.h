@@ -25,6 +25,14 @@ enum refusal {
 	REFUSAL_NO_REPLICAS, /* min-replicas-to-write */
 	REFUSAL_MONITOR,     /* a MONITOR client used the keyspace */
 	REFUSAL_SUBSCRIBED,  /* a RESP2 subscriber sent a command that it may not run */
+	/* The rest are reasons to refuse redis.call() only. */
+	REFUSAL_SCRIPT_NOT_ALLOWED, /* the command has the flag noscript */
+	REFUSAL_SCRIPT_UNSUPPORTED, /* the command cannot run inside a script here yet */
+	REFUSAL_SCRIPT_READ_ONLY,   /* the script has the flag no-writes */
+	REFUSAL_SCRIPT_KILLED,      /* SCRIPT KILL came before its first write */
+	REFUSAL_SCRIPT_NO_LOCK,     /* it has no upgrade lock for another lcore's key */
+	REFUSAL_SCRIPT_CROSS_SLOT,  /* its keys are of several slots */
+	REFUSAL_SCRIPT_KEY_MOVING,  /* a MIGRATE is moving the key */
 	REFUSAL_COUNT,
 };
 

@@ -47,6 +47,13 @@ static const struct {
 	[REFUSAL_NO_REPLICAS] = {"no_replicas", "NOREPLICAS Not enough good replicas to write."},
 	[REFUSAL_MONITOR] = {"monitor", "ERR Replica can't interact with the keyspace"},
 	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
+	[REFUSAL_SCRIPT_NOT_ALLOWED] = {"script_not_allowed", NULL},
+	[REFUSAL_SCRIPT_UNSUPPORTED] = {"script_unsupported", NULL},
+	[REFUSAL_SCRIPT_READ_ONLY] = {"script_read_only", NULL},
+	[REFUSAL_SCRIPT_KILLED] = {"script_killed", NULL},
+	[REFUSAL_SCRIPT_NO_LOCK] = {"script_no_lock", NULL},
+	[REFUSAL_SCRIPT_CROSS_SLOT] = {"script_cross_slot", NULL},
+	[REFUSAL_SCRIPT_KEY_MOVING] = {"script_key_moving", NULL},
   /* clang-format on */
 };
 
@@ -302,6 +309,13 @@ call_refuse(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- scripts ---- */
 
 const char *
+refuse_in_script(struct server *server, enum refusal refusal, const char *error)
+{
+	count(server, refusal);
+	return error;
+}
+
+const char *
 refusal_when_stale(struct server *server, unsigned flags)
 {
 	uint32_t mode = group_mode(server->group);
@@ -310,8 +324,8 @@ refusal_when_stale(struct server *server, unsigned flags)
 	bool stale = (mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_LINK_UP);
 	if (!stale || !refused || (flags & COMMAND_STALE))
 		return NULL;
-	count(server, REFUSAL_STALE);
-	return "ERR Can not execute the command on a stale replica";
+	return refuse_in_script(server, REFUSAL_STALE,
+				"ERR Can not execute the command on a stale replica");
 }
 
 const char *

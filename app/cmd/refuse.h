@@ -11,6 +11,8 @@
  * and w has the error or the redirection. It may evict keys to make room for the call.
  */
 enum refusal call_refuse(struct server *server, struct call *call, struct resp_writer *w);
+/* Counts the refusal of a redis.call(), and returns error, which is its text for scripts. */
+const char *refuse_in_script(struct server *server, enum refusal refusal, const char *error);
 /* Both count and return the error for a command of a script, or NULL if it may run: on a replica
  * whose link to the primary is down; and for the script's first write. */
 const char *refusal_when_stale(struct server *server, unsigned flags);

@@ -69,12 +69,16 @@ static const char *
 refusal_of_words(const struct scripting *s, const struct call *call, unsigned flags)
 {
 	if (!call->admitted) /* a script may call whatever it likes */
-		return "ERR Wrong number of args calling Redis command from script";
+		return refuse_in_script(
+			s->server, REFUSAL_ARITY,
+			"ERR Wrong number of args calling Redis command from script");
 	if ((flags & COMMAND_NOSCRIPT) && !s->server->group->scripts_may_all)
-		return "ERR This Redis command is not allowed from script";
+		return refuse_in_script(s->server, REFUSAL_SCRIPT_NOT_ALLOWED,
+					"ERR This Redis command is not allowed from script");
 	if (call->route == ROUTE_CONTROL || call->route == ROUTE_REWRITE ||
 	    call->route == ROUTE_WAIT || call->route == ROUTE_MIGRATE)
-		return "ERR This Redis command is not there yet inside a script";
+		return refuse_in_script(s->server, REFUSAL_SCRIPT_UNSUPPORTED,
+					"ERR This Redis command is not there yet inside a script");
 	return NULL;
 }
 
@@ -87,13 +91,15 @@ refusal_of_state(struct scripting *s, const struct call *call, unsigned flags)
 	if (why != NULL)
 		return why;
 	if (run->read_only && (flags & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)))
-		return "ERR Write commands are not allowed from read-only scripts.";
+		return refuse_in_script(
+			s->server, REFUSAL_SCRIPT_READ_ONLY,
+			"ERR Write commands are not allowed from read-only scripts.");
 	if (run->wrote || !(flags & (COMMAND_WRITE | COMMAND_DENYOOM)))
 		return NULL;
 	why = refusal_of_script_write(s->server, call);
 	if (why == NULL && run->oom_at_start && (flags & COMMAND_DENYOOM) &&
 	    !(s->session.flags & SESSION_PRIMARY))
-		why = ERROR_OOM;
+		why = refuse_in_script(s->server, REFUSAL_NO_MEMORY, ERROR_OOM);
 	return why;
 }
 
@@ -108,19 +114,27 @@ refusal_of_slot(struct scripting *s, const struct call *call)
 		return NULL;
 	enum redirect redirect = redirect_check(s->server, call, &w);
 	if (redirect == REDIRECT_DOWN_READS_ONLY)
-		return "ERR Script attempted to execute a write command while the cluster is down "
-		       "and readonly";
+		return refuse_in_script(
+			s->server, REFUSAL_REDIRECTED,
+			"ERR Script attempted to execute a write command while the cluster is down "
+			"and readonly");
 	if (redirect == REDIRECT_DOWN)
-		return "ERR Script attempted to execute a command while the cluster is down";
+		return refuse_in_script(
+			s->server, REFUSAL_REDIRECTED,
+			"ERR Script attempted to execute a command while the cluster is down");
 	if (redirect != REDIRECT_NONE)
-		return "ERR Script attempted to access a non local key in a cluster node";
+		return refuse_in_script(
+			s->server, REFUSAL_REDIRECTED,
+			"ERR Script attempted to access a non local key in a cluster node");
 	if (s->run.start->flags & (SCRIPT_UNFLAGGED | SCRIPT_ALLOW_CROSS_SLOT))
 		return NULL;
 	if (s->run.slot < 0)
 		s->run.slot = call->key.slot;
-	return s->run.slot == call->key.slot ? NULL
-					     : "ERR Script attempted to access keys that do not "
-					       "hash to the same slot";
+	return s->run.slot == call->key.slot
+		       ? NULL
+		       : refuse_in_script(s->server, REFUSAL_SCRIPT_CROSS_SLOT,
+					  "ERR Script attempted to access keys that do not "
+					  "hash to the same slot");
 }
 
 /* ---- the command ---- */
@@ -165,7 +179,8 @@ refusal_of(struct scripting *s, struct call *call)
 {
 	struct server *server = s->server;
 	if (!is_known(call))
-		return "ERR Unknown Redis command called from script";
+		return refuse_in_script(s->server, REFUSAL_UNKNOWN_COMMAND,
+					"ERR Unknown Redis command called from script");
 	unsigned flags = call_flags(call);
 	const char *why = refusal_of_words(s, call, flags);
 	if (why == NULL)
@@ -173,13 +188,16 @@ refusal_of(struct scripting *s, struct call *call)
 	if (why != NULL)
 		return why;
 	if ((flags & COMMAND_WRITE) && !s->run.wrote && !script_may_write(server))
-		return SCRIPT_KILLED_ERROR;
+		return refuse_in_script(s->server, REFUSAL_SCRIPT_KILLED, SCRIPT_KILLED_ERROR);
 	s->run.wrote |= (flags & COMMAND_WRITE) != 0;
 	if (!reach(s, call))
-		return "ERR Script attempted to access a key of another lcore without the lock";
+		return refuse_in_script(
+			s->server, REFUSAL_SCRIPT_NO_LOCK,
+			"ERR Script attempted to access a key of another lcore without the lock");
 	why = refusal_of_slot(s, call);
 	if (why == NULL && meets_key_lock(server, call))
-		why = "TRYAGAIN The key is being moved to another node";
+		why = refuse_in_script(s->server, REFUSAL_SCRIPT_KEY_MOVING,
+				       "TRYAGAIN The key is being moved to another node");
 	return why;
 }
 

@@ -1,6 +1,7 @@
 /* tests/unit/app/cmd/scripts/test_scripting.c - promises X1 to X4 and Y1: what a script's
  * commands may do, what replicas get, and how a long one ends. Errors are redis-server 7.0.15's. */
 #include "app/cmd/scripts/busy.h"
+#include "app/store/slot_table.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -285,6 +286,53 @@ START_TEST(commands_are_refused_as_in_redis)
 }
 END_TEST
 
+static void
+expect_refusal(struct server_fixture *d, const char *script, enum refusal refusal)
+{
+	const _Atomic uint64_t *counter = &d->group.members[0]->refusals.refused[refusal];
+	uint64_t before = *counter;
+	const char *reply = eval(d, script, NULL);
+	ck_assert_msg(reply[0] == '-' && *counter == before + 1, "%s: %s", script, reply);
+}
+
+START_TEST(each_refusal_of_a_call_has_its_counter)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	struct server *server = d->group.members[0];
+	expect_refusal(d, "redis.call('nope')", REFUSAL_UNKNOWN_COMMAND);
+	expect_refusal(d, "redis.call('get')", REFUSAL_ARITY);
+	expect_refusal(d, "redis.call('blpop', 'a', 0)", REFUSAL_SCRIPT_NOT_ALLOWED);
+	expect_refusal(d, "redis.call('migrate', '10.0.0.2', 1, 'a', 0, 1)",
+		       REFUSAL_SCRIPT_UNSUPPORTED);
+	expect_refusal(d, "#!lua flags=no-writes\nredis.call('set', 'a', 1)",
+		       REFUSAL_SCRIPT_READ_ONLY);
+
+	struct key key;
+	struct key_lock *lock = key_lock_create(server->allocator, 1);
+	keyspace_key(server->keys, SPAN("a"), &key);
+	key_lock_add(lock, key.hash);
+	SLIST_INSERT_HEAD(&server->key_locks, lock, link);
+	expect_refusal(d, "redis.call('set', 'a', 1)", REFUSAL_SCRIPT_KEY_MOVING);
+	SLIST_REMOVE_HEAD(&server->key_locks, link);
+	key_lock_free(server->allocator, lock);
+
+	size_t size = (slot_table_size() + 63) / 64 * 64;
+	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
+	d->group.slots = table;
+	slot_table_set_mode(table, SLOT_MODE_OK, 0);
+	expect_refusal(d, "redis.call('get', 'a')", REFUSAL_REDIRECTED);
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		slot_table_set(table, (uint16_t)slot, slot_word(SLOT_LOCAL, 0));
+	expect_refusal(d, "#!lua\nredis.call('get', 'a') redis.call('get', 'b')",
+		       REFUSAL_SCRIPT_CROSS_SLOT);
+	/* These need a kill between two looks of the script, and a wrong proof (X4). */
+	ck_assert_uint_eq(server->refusals.refused[REFUSAL_SCRIPT_KILLED], 0);
+	ck_assert_uint_eq(server->refusals.refused[REFUSAL_SCRIPT_NO_LOCK], 0);
+	server_fixture_close(d);
+	free(table);
+}
+END_TEST
+
 /* redis-cli --ldb: whatever SCRIPT DEBUG answers, EVAL is what it sends next. Then "<endsession>"
  * is what it takes for the end of a session (redis-cli.c, cliFormatReplyRaw()); a reply follows. */
 START_TEST(who_wants_to_debug_changes_no_data)
@@ -563,7 +611,8 @@ main(void)
 		scripts_of_declared_keys_need_no_lock, one_script_at_a_time_may_need_other_members,
 		function_that_is_replaced_on_its_way_needs_the_lock,
 		numbers_reach_commands_as_printf_writes_them, commands_are_refused_as_in_redis,
-		who_wants_to_debug_changes_no_data, long_script_is_told_to_others_and_can_be_killed,
+		each_refusal_of_a_call_has_its_counter, who_wants_to_debug_changes_no_data,
+		long_script_is_told_to_others_and_can_be_killed,
 		times_that_a_long_script_sets_count_from_their_command,
 		wait_for_other_members_is_not_the_scripts_own_time,
 		key_that_is_being_moved_is_not_changed_from_another_member,
