@@ -136,8 +136,11 @@ static uint16_t
 poll_queue(struct wire *wire, unsigned self, uint16_t queue, struct rte_mbuf **frames,
 	   uint64_t now_us)
 {
-	if (!queue_lock(wire, self, queue))
+	struct wire_lcore *at = &wire->at[self];
+	if (!queue_lock(wire, self, queue)) {
+		at->locked_out |= at->has_queue && queue == at->queue;
 		return 0;
+	}
 	uint16_t n = port_rx(wire->port, queue, frames, BURST);
 	queue_unlock(wire, queue);
 	atomic_store_explicit(&wire->queues[queue].polled_us, now_us, memory_order_relaxed);
@@ -185,6 +188,7 @@ wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_
 	struct wire_lcore *at = &wire->at[self];
 	uint16_t count = 0;
 	ASSERT(max >= 2 * BURST && self >= wire->first);
+	at->locked_out = false;
 	if (wire->lcores - wire->first > 1)
 		count = take_handed(wire, self, frames, BURST);
 	/* What others took from our queue, while we were busy, is older than what is in it now. If
@@ -264,6 +268,8 @@ wire_congested(struct wire *wire, unsigned self, uint64_t now_us)
 	struct wire_lcore *at = &wire->at[self];
 	bool congested = congestion_look(&at->congestion, frames_owed(wire, self), now_us);
 	counter_add(&at->counters.held, congested);
+	congested |= at->locked_out && !wire->idles[self]->never_sleeps;
+	at->locked_out = false; /* the last round of a shutdown follows without a poll */
 	return congested;
 }
 

@@ -14,6 +14,9 @@
  *     send wait in the lcore's outbox.
  * W3  A frame that finds a ring or outbox full is dropped and counted.
  * W4  While the driver is congested (congestion.h) an lcore builds no more frames for it.
+ * W5  An lcore that may sleep treats its own queue as congested, too, while another one has it. The
+ *     frames that it cannot take would end each sleep at once: on a core that both share it would
+ *     poll for a whole time slice, while the other one cannot run and give the queue back.
  *
  * With as many queues as lcores and hardware that spreads flows as owner.h does, only frames of
  * the cluster bus and ARP are handed on.
@@ -45,7 +48,8 @@ struct wire_counters { /* written by its lcore */
 
 struct wire_lcore {
 	_Alignas(64) uint16_t queue;
-	bool has_queue; /* it is this queue's regular poller */
+	bool has_queue;  /* it is this queue's regular poller */
+	bool locked_out; /* and another lcore had the queue when it polled last (W5) */
 	/* The ring to read first, one further each time, so that busy lcores do not starve
 	 * others. */
 	uint8_t next_from;
@@ -82,7 +86,8 @@ uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames
 		      uint64_t now_us);
 /* Takes ownership of all frames. count 0: only tries to empty the outbox. */
 void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count);
-/* W4. Asked before each round of output; if true, the caller skips the round. */
+/* W4, W5. Asked before each round of output; if true, the caller skips the round, and does not
+ * sleep on its descriptors: where cores are shared it naps. */
 bool wire_congested(struct wire *wire, unsigned self, uint64_t now_us);
 /* True: frames wait for the driver, so the caller ends its round of output. */
 bool wire_owes(const struct wire *wire, unsigned self);

@@ -16,7 +16,7 @@ static struct rte_mempool *pool;
 static struct port port;
 static struct wire wire;
 static struct rte_ring *line; /* what the device will receive */
-static struct idle polls;     /* nobody sleeps */
+static struct idle idle;      /* of all lcores; none is asleep */
 
 /* The port and its pool, for all cases. */
 static bool
@@ -40,7 +40,7 @@ open_port(void)
 static void
 open_wire(void)
 {
-	static struct idle *const idles[LCORES] = {&polls, &polls, &polls, &polls};
+	static struct idle *const idles[LCORES] = {&idle, &idle, &idle, &idle};
 	const struct owner_map owners = {.data_count = LCORES - 1, .client_port = 6379};
 	ck_assert_int_eq(wire_init(&wire, &port, &owners, LCORES, idles), 0);
 }
@@ -115,11 +115,36 @@ START_TEST(who_always_hands_frames_on_keeps_nobody_elses_waiting)
 }
 END_TEST
 
+START_TEST(an_lcore_whose_queue_another_has_does_not_wait_for_its_descriptor)
+{
+	struct rte_mbuf *frames[MAX];
+	open_wire();
+	arrive(0, 1);
+	ck_assert(!atomic_flag_test_and_set(&wire.queues[0].locked));
+	for (unsigned lcore = 1; lcore < LCORES; lcore++) {
+		ck_assert_uint_eq(wire_receive(&wire, lcore, frames, MAX, 1000000), 0);
+		/* Only the first one is woken by the queue. */
+		ck_assert_int_eq(wire_congested(&wire, lcore, 1000000), lcore == 1);
+	}
+	ck_assert(!wire_congested(&wire, 1, 1000000)); /* one poll holds back one round */
+	idle.never_sleeps = true; /* it has a core of its own, and need not hold back its output */
+	ck_assert_uint_eq(wire_receive(&wire, 1, frames, MAX, 1000000), 0);
+	ck_assert(!wire_congested(&wire, 1, 1000000));
+	idle.never_sleeps = false;
+	atomic_flag_clear(&wire.queues[0].locked);
+	ck_assert_uint_eq(wire_receive(&wire, 1, frames, MAX, 1000001), 1);
+	ck_assert(!wire_congested(&wire, 1, 1000001));
+	rte_pktmbuf_free(frames[0]);
+	wire_close(&wire);
+}
+END_TEST
+
 int
 main(void)
 {
 	if (!open_port())
 		return 1;
 	return RUN_CASES("lcore_wire", what_others_took_from_our_queue_comes_before_what_is_in_it,
-			 who_always_hands_frames_on_keeps_nobody_elses_waiting);
+			 who_always_hands_frames_on_keeps_nobody_elses_waiting,
+			 an_lcore_whose_queue_another_has_does_not_wait_for_its_descriptor);
 }
