@@ -8,6 +8,8 @@ they take all their replies and leave. The ordinary ones ask at random times thr
 counts from the request to the kernel's timestamp of its arrival, so the time that this program
 needs to read it is left out. A greedy client is a generator, which does one step at a time.
 """
+import os
+import pathlib
 import random
 import select
 import socket
@@ -48,10 +50,10 @@ def connect(receive_buffer: int = 0) -> socket.socket:
     return link
 
 
-def send_some(link: socket.socket, data: bytes) -> bytes:
-    """Returns what the kernel did not take."""
+def send_some(link: socket.socket, data: memoryview, most: int) -> memoryview:
+    """Returns what is still to be sent."""
     try:
-        return data[link.send(data):]
+        return data[link.send(data[:most]):]
     except BlockingIOError:
         return data
 
@@ -153,19 +155,19 @@ class Greedy:
 
     def parked(self, key: bytes, piece: int) -> Steps:
         """Waits in BLPOP, and sends more than a window of commands behind it, piece octets at a time."""
-        rest = b"SET %s.value %s\r\n" % (key, VALUE) * 150
+        rest = memoryview(b"SET %s.value %s\r\n" % (key, VALUE) * 150)
         with connect() as link:
             link.send(b"BLPOP %s 0\r\n" % key)
             yield
             self.arrived += 1
             while not self.leaving:
-                rest = send_some(link, rest[:piece]) + rest[piece:]
+                rest = send_some(link, rest, piece)
                 yield
             with connect() as pusher:
                 pusher.send(b"RPUSH %s go\r\n" % key)
                 wanted = memoryview(b"*2\r\n" + bulk(key) + bulk(b"go") + b"+OK\r\n" * 150)
                 while wanted:
-                    rest, wanted = send_some(link, rest), read_some(link, wanted, len(wanted))
+                    rest, wanted = send_some(link, rest, len(rest)), read_some(link, wanted, len(wanted))
                     yield
 
     def slow(self) -> Steps:
@@ -263,6 +265,17 @@ def bus_links(stock: redis.Redis) -> list[tuple[bytes, int]]:
     return sorted((link[1], link[5]) for link in say(stock, "CLUSTER LINKS"))
 
 
+def leave_cores_of(node_pid: int) -> None:
+    """Moves this program to the cores that have no data lcore, if there are any. The kernel would
+    run it on the core of the lcore that wakes it, and the replies would wait for its greedy steps."""
+    free = os.sched_getaffinity(0)
+    for thread in pathlib.Path(f"/proc/{node_pid}/task").iterdir():
+        if "worker" in (thread / "comm").read_text():
+            free -= os.sched_getaffinity(int(thread.name))
+    if free:
+        os.sched_setaffinity(0, free)
+
+
 def one_round(node: redis.Redis, ordinary: Ordinary, seconds: float, before: list[int]) -> None:
     ordinary.times_us.clear()
     ordinary.run("alone", None, seconds)
@@ -289,6 +302,7 @@ def full(rounds: int, seconds: float, mbufs: int) -> None:
         say(stock, f"CLUSTER MEET {NODE_IP} {PORT}")
         lab.wait(lambda: len(bus_links(stock)) == 2 and b"cluster_state:ok" in say(node, "CLUSTER INFO"), "they meet", 20)
         node.rpush("list", *[VALUE] * ELEMENTS)
+        leave_cores_of(lab.processes[1].pid)
         ordinary = Ordinary(node, RawHost())
         ordinary.run("warming up", None, 0.3)
         time.sleep(0.3)  # the kernel delays its last ACKs
