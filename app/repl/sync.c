@@ -21,7 +21,7 @@
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
-#define COMMAND_MAX   512 /* bytes of a command of the handshake */
+#define COMMAND_MAX   (2 * CONFIG_TEXT_MAX + 64) /* bytes of AUTH, the longest command sent */
 #define BUFFER_KEPT   ((size_t)1 << 20)
 #define TELL_US       1000000  /* attempts to connect are logged so often, at most */
 #define CONNECT_US    3000000  /* a connection attempt without an answer ends then */
@@ -172,10 +172,15 @@ say(struct repl_lcore *l, const struct span *words, uint32_t count)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "$%zu\r\n%.*s\r\n",
 					words[i].len, (int)words[i].len, (const char *)words[i].at);
 	}
-	if (!conn_room(l->sync->conn, (uint32_t)len, &at, &end))
-		return false;
-	memcpy(at, text, len);
-	conn_commit(l->sync->conn, at + len);
+	/* Only AUTH can need two pieces. If there is no room for its second, the link ends. */
+	for (size_t done = 0; done < len;) {
+		size_t n = len - done < RESP_ROOM_MAX ? len - done : RESP_ROOM_MAX;
+		if (!conn_room(l->sync->conn, (uint32_t)n, &at, &end))
+			return false;
+		memcpy(at, text + done, n);
+		conn_commit(l->sync->conn, at + n);
+		done += n;
+	}
 	return true;
 }
 

@@ -57,6 +57,10 @@ tell_callers(void)
 		if ((head->events & CONN_ACCEPTED) != 0 && !take_in(conn))
 			continue;
 		struct caller *c = head->user;
+		if (c == NULL) { /* it has ended before its handshake was complete */
+			conn_release(conn, scheduler_now_us());
+			continue;
+		}
 		c->connected |= (head->events & CONN_CONNECTED) != 0;
 		c->closing |= (head->events & CONN_PEER_DONE) != 0;
 		c->ended |= (head->events & CONN_END) != 0;

@@ -1,6 +1,7 @@
 /* tests/sim/node/lcores.h - cases of one node and its lcores: most are in lcores.c, those with a
- * replica in lcores_replica.c, those of commands that ask all lcores in lcores_gather.c, and those
- * of pipelines that run on all at once in lcores_scatter.c. */
+ * replica in lcores_replica.c, those with a primary in lcores_primary.c, those of commands that ask
+ * all lcores in lcores_gather.c, and those of pipelines that run on all at once in
+ * lcores_scatter.c. */
 #pragma once
 #include <stdbool.h>
 
@@ -30,6 +31,11 @@ void leave(struct caller *c, struct caller *admin, enum leaving how, int64_t id)
 void ok_follows_the_stream(struct host *host);
 void ok_of_a_pipeline_follows_the_stream(struct host *host);
 void replicas_share_a_snapshot(struct host *host);
+
+void link_ends_without_an_mbuf(struct host *host);
+void link_ends_without_memory_for_a_command(struct host *host);
+void link_ends_if_its_file_is_unreadable(struct host *host);
+void longest_auth_reaches_the_primary(struct host *host);
 
 void who_asks_all_lcores_may_leave(struct host *host);
 void keys_begins_anew_after_a_pause(struct host *host);

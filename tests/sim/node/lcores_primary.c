@@ -1,0 +1,196 @@
+/* tests/sim/node/lcores_primary.c - cases of a replica that is short of something while it talks to
+ * its primary, which the case plays. tests/interop/test_link_ends.py has the primary's faults. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <rte_mbuf.h>
+
+#include "app/net/stack_internal.h"
+#include "app/repl/sync_end.h"
+#include "proto/base/assert.h"
+#include "tests/sim/node/lcores.h"
+
+#define HISTORY    "1111111111111111111111111111111111111111"
+#define BACK_US    65000000 /* by then the node has connected again */
+#define HEARD_MAX  1024
+#define LONG_VALUE 2000000u
+/* An RDB of version 9 without a checksum, whose only key is k. */
+#define RDB_HEAD "REDIS0009\xfe\0\0\1k"
+#define RDB_TAIL "\xff\0\0\0\0\0\0\0\0"
+
+#define SEND(c, literal) caller_send(c, literal, sizeof(literal) - 1)
+
+/* Returns what the node has sent, as text. */
+static const char *
+hear(struct caller *link)
+{
+	static char text[HEARD_MAX];
+	size_t len = 0, n;
+	while ((n = caller_read(link, text + len, sizeof(text) - 1 - len, SOON_US)) > 0)
+		len += n;
+	text[len] = '\0';
+	return text;
+}
+
+static void
+accept_replica(struct caller *link)
+{
+	*link = (struct caller){.conn = NULL};
+	ASSERT(caller_accept(link, BACK_US));
+	expect(strstr(hear(link), "PING") != NULL, "the node does not begin with PING");
+}
+
+static void
+make_replica(struct caller *admin, struct caller *link)
+{
+	caller_say(admin, "REPLICAOF 10.0.0.2 %u", HOST_PORT);
+	accept_replica(link);
+	struct answer answer;
+	caller_hear(admin, &answer);
+	expect(answer.kind == ANSWER_TEXT, "REPLICAOF says %s", answer.text);
+}
+
+/* Answers the handshake from PING on, and announces a full sync. */
+static void
+begin_full_sync(struct caller *link)
+{
+	SEND(link, "+PONG\r\n");
+	while (strstr(hear(link), "REPLCONF") != NULL)
+		SEND(link, "+OK\r\n");
+	SEND(link, "+FULLRESYNC " HISTORY " 0\r\n");
+}
+
+static void
+expect_key(struct caller *admin, const char *value)
+{
+	struct answer answer;
+	caller_ask(admin, &answer, "GET k");
+	expect(strcmp(answer.text, value) == 0, "k is '%s', not '%s'", answer.text, value);
+}
+
+static void
+give_full_sync(struct caller *admin, struct caller *link)
+{
+	begin_full_sync(link);
+	SEND(link, "$27\r\n" RDB_HEAD "\3new" RDB_TAIL);
+	pass(CLOSE_US);
+	expect_key(admin, "new");
+}
+
+static void
+expect_end(const struct host *host, struct caller *link, enum sync_end end)
+{
+	uint32_t count = host->node.repl->link_ends[end]; /* the next attempt may have failed too */
+	expect(count > 0, "%s is not counted", sync_end_name(end));
+	caller_hang_up(link);
+}
+
+/* The node connects again, and then it follows. */
+static void
+expect_recovery(struct caller *admin, struct caller *link)
+{
+	accept_replica(link);
+	give_full_sync(admin, link);
+	caller_hang_up(link);
+	caller_hang_up(admin);
+}
+
+void
+link_ends_without_an_mbuf(struct host *host)
+{
+	struct caller admin, link;
+	struct stack *stack = host->node.data[0]->stack;
+	struct rte_mempool *usual = stack->config.pool;
+	struct rte_mempool *empty =
+		rte_pktmbuf_pool_create("empty", 1, 0, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
+	ASSERT(empty != NULL && rte_pktmbuf_alloc(empty) != NULL);
+	dial(&admin, host, 2);
+	make_replica(&admin, &link);
+	stack->config.pool = empty;
+	SEND(&link, "+PONG\r\n");
+	pass(QUICK_US);
+	stack->config.pool = usual;
+	rte_mempool_free(empty);
+	expect_end(host, &link, SYNC_END_NO_MBUF);
+	expect_recovery(&admin, &link);
+}
+
+static struct allocator plenty;
+
+static void *
+resize_little(struct allocator *a, void *at, size_t old_size, size_t size)
+{
+	return size > LONG_VALUE / 2 ? NULL : plenty.resize(a, at, old_size, size);
+}
+
+void
+link_ends_without_memory_for_a_command(struct host *host)
+{
+	static const char value[LONG_VALUE];
+	struct caller admin, link;
+	struct allocator *a = host->node.data[0]->repl.allocator;
+	dial(&admin, host, 2);
+	make_replica(&admin, &link);
+	give_full_sync(&admin, &link);
+	plenty = *a;
+	a->resize = resize_little;
+	SEND(&link, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nshort\r\n");
+	SEND(&link, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n");
+	caller_lend(&link, value, sizeof(value));
+	SEND(&link, "\r\n");
+	pass(SOON_US);
+	a->resize = plenty.resize;
+	expect_key(&admin, "short"); /* what came before it is applied */
+	expect_end(host, &link, SYNC_END_NO_MEMORY);
+	expect_recovery(&admin, &link);
+}
+
+/* A replica that has keys writes the snapshot to a file first. Here that file cannot be read. */
+void
+link_ends_if_its_file_is_unreadable(struct host *host)
+{
+	static const char value[LONG_VALUE];
+	struct caller admin, link;
+	struct answer answer;
+	const struct file_pieces *file = &host->node.repl->pieces;
+	dial(&admin, host, 2);
+	caller_ask(&admin, &answer, "SET k old");
+	make_replica(&admin, &link);
+	begin_full_sync(&link);
+	SEND(&link, "$2000028\r\n" RDB_HEAD "\x80\x00\x1e\x84\x80"); /* LONG_VALUE in 32 bits */
+	caller_lend(&link, value, sizeof(value));
+	pass(CLOSE_US);
+	int write_only = open(file->path, O_WRONLY | O_APPEND);
+	ASSERT(write_only >= 0 && dup2(write_only, file->fd) >= 0);
+	close(write_only);
+	SEND(&link, RDB_TAIL);
+	pass(3 * SOON_US);
+	expect_end(host, &link, SYNC_END_READ_FAILED);
+	expect_recovery(&admin, &link);
+}
+
+/* The longest command of the handshake. redis-server sends AUTH whatever its length. */
+void
+longest_auth_reaches_the_primary(struct host *host)
+{
+	char user[CONFIG_TEXT_MAX] = "", password[CONFIG_TEXT_MAX] = "", auth[HEARD_MAX];
+	struct caller admin, link;
+	struct answer answer;
+	memset(user, 'u', sizeof(user) - 1);
+	memset(password, 'p', sizeof(password) - 1);
+	dial(&admin, host, 2);
+	caller_ask(&admin, &answer, "CONFIG SET masteruser %s", user);
+	caller_ask(&admin, &answer, "CONFIG SET masterauth %s", password);
+	caller_ask(&admin, &answer, "CONFIG SET masterauth %sp", password);
+	expect(answer.kind == ANSWER_ERROR, "a longer password is taken");
+	make_replica(&admin, &link);
+	SEND(&link, "+PONG\r\n");
+	snprintf(auth, sizeof(auth), "*3\r\n$4\r\nAUTH\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n",
+		 strlen(user), user, strlen(password), password);
+	const char *heard = hear(&link);
+	expect(strcmp(heard, auth) == 0, "the primary hears '%s'", heard);
+	caller_hang_up(&link);
+	caller_hang_up(&admin);
+}
