@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/step.h"
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/say.h"
@@ -257,7 +258,21 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
 	       (unsigned long long)totals->agree_seed);
 }
 
-/* How many reasons no seed met. */
+/* These need races that hundreds of seeds do not bring about. A stranger cannot cause them: its
+ * messages are refused before, as those of an unknown sender. Returns the test in
+ * tests/unit/cluster that causes the refusal, or NULL if the simulator must meet it. */
+static const char *
+unit_test_of(enum cluster_trace trace, unsigned number)
+{
+	static const char *const tests[WORLD_ROLES_MAX] = {
+		[MESSAGE_FAIL_UNKNOWN_NODE] = "test_failure.c",
+		[MESSAGE_UPDATE_MYSELF] = "test_slots.c",
+		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "test_manual.c",
+	};
+	return trace == TRACE_MESSAGE_REFUSED ? tests[number] : NULL;
+}
+
+/* How many required reasons no seed met. */
 static unsigned
 print_never(const struct totals *totals)
 {
@@ -267,10 +282,15 @@ print_never(const struct totals *totals)
 			const char *reason = say_reason(reasoned[i], number);
 			if (reason == NULL || totals->counts.reasons[reasoned[i]][number] > 0)
 				continue;
-			printf("never: %s %s\n", cluster_trace_name(reasoned[i]), reason);
-			never++;
+			const char *trace = cluster_trace_name(reasoned[i]);
+			const char *test = unit_test_of(reasoned[i], number);
+			if (test != NULL)
+				printf("not required: %s %s, see %s\n", trace, reason, test);
+			else
+				printf("never: %s %s\n", trace, reason);
+			never += test == NULL;
 		}
-	printf("%u of the reasons for a refusal were never met\n", never);
+	printf("%u of the required reasons for a refusal were never met\n", never);
 	return never;
 }
 
