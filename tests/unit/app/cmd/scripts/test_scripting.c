@@ -325,9 +325,6 @@ START_TEST(each_refusal_of_a_call_has_its_counter)
 		slot_table_set(table, (uint16_t)slot, slot_word(SLOT_LOCAL, 0));
 	expect_refusal(d, "#!lua\nredis.call('get', 'a') redis.call('get', 'b')",
 		       REFUSAL_SCRIPT_CROSS_SLOT);
-	/* These need a kill between two looks of the script, and a wrong proof (X4). */
-	ck_assert_uint_eq(server->refusals.refused[REFUSAL_SCRIPT_KILLED], 0);
-	ck_assert_uint_eq(server->refusals.refused[REFUSAL_SCRIPT_NO_LOCK], 0);
 	server_fixture_close(d);
 	free(table);
 }
@@ -601,6 +598,52 @@ START_TEST(flush_in_a_script_does_not_wait_for_the_file)
 }
 END_TEST
 
+/* The script's redis.log() is the moment at which another lcore runs SCRIPT KILL. */
+static void
+kill_when_told(void *owner, unsigned level, struct span line)
+{
+	(void)owner, (void)level;
+	if (span_equal(line, SPAN("now")))
+		talk_meanwhile(NULL, true);
+}
+
+/* Y2: the kill comes after the script's last look, and before its first write. */
+START_TEST(script_that_was_killed_unawares_does_not_write)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	struct server *server = d->group.members[0];
+	session_open(server, &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
+	make_scripts_long(d, "SCRIPT kill");
+	server->hooks.breathe = NULL;
+	server->hooks.log = kill_when_told;
+	expect_refusal(d,
+		       "for i = 1, 1e6 do end redis.log(redis.LOG_WARNING, 'now') "
+		       "redis.call('set', 'a', 1)",
+		       REFUSAL_SCRIPT_KILLED);
+	ck_assert_str_eq(heard, "+OK\r\n");
+	ck_assert_str_eq(say(d, "EXISTS a"), ":0\r\n");
+	session_close(server, &other);
+	server_fixture_close(d);
+}
+END_TEST
+
+/* X4: the call is given the route that a wrong proof would give it. */
+START_TEST(script_without_the_lock_does_not_reach_another_member)
+{
+	struct server_fixture *d = server_fixture_open(3);
+	struct server *server = d->group.members[0];
+	uint8_t reply[2 * RESP_ROOM_MAX];
+	struct resp_writer w = {.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere};
+	struct call call = identified(d, BY_ARGUMENT KEY_0 " " KEY_1);
+	call.route = ROUTE_MEMBER;
+	call_execute(server, &call, &w);
+	ck_assert_uint_eq(reply[0], '-');
+	ck_assert_uint_eq(server->refusals.refused[REFUSAL_SCRIPT_NO_LOCK], 1);
+	ck_assert_str_eq(say(d, "EXISTS " KEY_1), ":0\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -618,6 +661,7 @@ main(void)
 		key_that_is_being_moved_is_not_changed_from_another_member,
 		long_function_is_shown_whatever_its_name,
 		call_that_would_wait_for_a_script_is_refused_as_any_other,
-		script_that_has_written_is_not_killed,
-		flush_in_a_script_does_not_wait_for_the_file);
+		script_that_has_written_is_not_killed, flush_in_a_script_does_not_wait_for_the_file,
+		script_that_was_killed_unawares_does_not_write,
+		script_without_the_lock_does_not_reach_another_member);
 }
