@@ -324,6 +324,25 @@ START_TEST(every_word_has_a_name)
 }
 END_TEST
 
+/* UPDATES_MAX (RULES.md E2 12) */
+START_TEST(a_stale_frame_is_answered_by_three_updates_at_most)
+{
+	for (unsigned owners = 3; owners <= 4; owners++) {
+		struct land l = land_new();
+		node_fixture_primary(l.h, 'd', 30, 39);
+		node_fixture_primary(l.h, 'e', 40, 49);
+		node_fixture_primary(l.h, 'f', 50, 59);
+		node_fixture_settle(l.h);
+		struct bus_head *head = claim(&l, l.b, 20, 'b');
+		for (unsigned i = 1; i < owners; i++)
+			slot_bitmap_set(&head->slots, 20 + 10 * i, true);
+		node_fixture_deliver(l.h, l.b);
+		ck_assert_uint_eq(node_fixture_sent_count(l.h, BUS_UPDATE), 3);
+		node_fixture_free(l.h);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -338,5 +357,6 @@ main(void)
 		the_importer_goes_on_with_the_heir_of_its_source, update_is_taken_if_it_is_news,
 		settling_an_imported_slot_raises_our_epoch_and_is_told,
 		settling_our_last_slot_on_another_makes_us_its_replica,
-		keys_found_at_a_start_open_or_take_their_slot, every_word_has_a_name);
+		keys_found_at_a_start_open_or_take_their_slot, every_word_has_a_name,
+		a_stale_frame_is_answered_by_three_updates_at_most);
 }

@@ -369,6 +369,41 @@ START_TEST(traces_beyond_their_share_of_a_step_are_only_counted)
 }
 END_TEST
 
+START_TEST(a_great_epoch_is_believed_only_within_a_step_of_ours)
+{
+	struct node_fixture *h = node_fixture_new();
+	const uint64_t most = EPOCH_JUMP_MAX + EPOCH_STEP_MAX;
+	ck_assert(epoch_is_credible(h->c, most));
+	ck_assert(!epoch_is_credible(h->c, most + 1));
+	ck_assert_int_eq(epoch_set(h->c, EPOCH_JUMP_MAX + 1), SET_EPOCH_TOO_GREAT);
+	ck_assert_int_eq(epoch_set(h->c, EPOCH_JUMP_MAX), SET_EPOCH_DONE);
+	h->c->live.current_epoch = most;
+	ck_assert(epoch_is_credible(h->c, most + EPOCH_STEP_MAX));
+	ck_assert(!epoch_is_credible(h->c, most + EPOCH_STEP_MAX + 1));
+	node_fixture_free(h);
+}
+END_TEST
+
+START_TEST(gossip_ends_where_the_room_of_a_step_does)
+{
+	struct node_fixture *h = node_fixture_new();
+	uint32_t b = node_fixture_primary(h, 'b', 0, 9);
+	for (unsigned i = 1; i < 8; i++)
+		node_fixture_primary(h, (char)('b' + i), 10 * i, 10 * i + 9);
+	node_fixture_settle(h);
+	for (unsigned room = 0; room <= 1; room++) {
+		step_begin(h->c, &h->facts, h->out);
+		h->out->gossip_count = EFFECT_GOSSIP_MAX - room;
+		ck_assert(!emit_has_room(h->c, h->out, 1));
+		ck_assert(emit_pong_on(h->c, h->out, b, h->c->nodes[b].in));
+		ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->msg->ping.gossip_count, room);
+		ck_assert_uint_eq(h->out->gossip_count, EFFECT_GOSSIP_MAX);
+		step_end(h->c, h->out);
+	}
+	node_fixture_free(h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -383,5 +418,7 @@ main(void)
 			 a_light_frame_is_the_links_or_closes_it,
 			 a_replica_says_that_its_primary_has_failed,
 			 what_heads_say_is_what_is_on_disk,
-			 traces_beyond_their_share_of_a_step_are_only_counted);
+			 traces_beyond_their_share_of_a_step_are_only_counted,
+			 a_great_epoch_is_believed_only_within_a_step_of_ours,
+			 gossip_ends_where_the_room_of_a_step_does);
 }

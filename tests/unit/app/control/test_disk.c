@@ -206,6 +206,22 @@ START_TEST(a_file_that_cannot_be_opened_is_a_failure)
 }
 END_TEST
 
+/* NODES_FILE_MAX */
+START_TEST(a_file_of_more_than_64_megabytes_is_refused_and_not_cut)
+{
+	const off_t most = 64 << 20;
+	size_t len;
+	FILE *file = tmpfile();
+	ck_assert(file != NULL && ftruncate(fileno(file), most) == 0);
+	void *text = disk_read_file(fileno(file), &len);
+	ck_assert(text != NULL && len == (size_t)most);
+	free(text);
+	ck_assert_int_eq(ftruncate(fileno(file), most + 1), 0);
+	ck_assert(disk_read_file(fileno(file), &len) == NULL && errno == EFBIG);
+	fclose(file);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -215,5 +231,6 @@ main(void)
 			 a_slow_disk_delays_the_result_and_not_the_caller,
 			 lines_are_appended_to_a_file_that_was_opened_or_replaced,
 			 a_locked_file_is_held_and_the_lock_moves_to_what_replaces_it,
-			 a_file_that_cannot_be_opened_is_a_failure);
+			 a_file_that_cannot_be_opened_is_a_failure,
+			 a_file_of_more_than_64_megabytes_is_refused_and_not_cut);
 }

@@ -22,3 +22,7 @@ test('unit/port',
   executable('test_port', 'test_port.c', include_directories: root, override_options: quick, dependencies: [env_dep, check],
     c_args: dpdk_args, link_args: between),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+test('unit/config_load',
+  executable('test_config_load', 'test_config_load.c', include_directories: root, override_options: quick,
+    dependencies: [env_dep, config_dep, check], c_args: dpdk_args),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)

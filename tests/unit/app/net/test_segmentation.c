@@ -7,7 +7,7 @@
 #define VALUE_SIZE  (1u << 20)
 #define BURST       64u
 #define MSS         1448u
-#define FRAME_MBUFS 16
+#define FRAME_MBUFS STACK_FRAME_MBUFS_MAX
 /* Whole segments in as many mbufs as a frame may have. */
 #define FRAME_SEGMENTS (FRAME_MBUFS * (RTE_MBUF_DEFAULT_BUF_SIZE - CHUNK_PAYLOAD_OFFSET) / MSS)
 

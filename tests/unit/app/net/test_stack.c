@@ -81,6 +81,24 @@ START_TEST(the_newest_packets_wait_for_an_address)
 }
 END_TEST
 
+START_TEST(every_frame_of_a_burst_is_read_however_long_it_is)
+{
+	for (uint16_t count = STACK_BURST_MAX; count <= STACK_BURST_MAX + 1; count++) {
+		struct stack_config config = ordinary_config();
+		struct stack *stack = stack_with(&config);
+		struct rte_mbuf *frames[STACK_BURST_MAX + 1];
+		struct tcp_segment answer = {.flags = 0};
+		for (unsigned i = 0; i < count; i++)
+			frames[i] = frame_from(i, syn(i), "");
+		stack_input(stack, frames, count, NOW);
+		collect(stack, count - 1u, &answer, NOW);
+		ck_assert_uint_eq(stack->counters.cookies_sent, count - HALF_OPEN);
+		ck_assert_uint_eq(answer.ack, syn(count - 1u).seq + 1);
+		stack_destroy(stack);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -89,5 +107,6 @@ main(void)
 		return 1;
 	return RUN_CASES("stack", so_many_ports_are_listened_on_and_no_more,
 			 answers_beyond_their_queue_are_dropped_and_counted,
-			 the_newest_packets_wait_for_an_address);
+			 the_newest_packets_wait_for_an_address,
+			 every_frame_of_a_burst_is_read_however_long_it_is);
 }

@@ -370,6 +370,25 @@ START_TEST(each_end_has_its_reply_and_is_counted)
 }
 END_TEST
 
+/* ERROR_LINE_MAX */
+START_TEST(an_error_that_is_too_long_is_no_answer_and_deletes_nothing)
+{
+	for (size_t len = 4096; len <= 4097; len++) {
+		char line[4200] = "-";
+		memset(line + 1, 'e', len);
+		memcpy(line + 1 + len, "\r\n", 3);
+		setup();
+		struct transfer_order order = order_of_all();
+		struct transfer *t = create(&order);
+		write_all(t, 512);
+		ck_assert_int_eq(read_answers(t, line, sizeof(line)), len == 4096);
+		ck_assert_uint_eq(finish(t, TRANSFER_NOT_ANSWERED)[0], '-');
+		ck_assert_str_eq(say(source, "DBSIZE"), ":3\r\n");
+		teardown();
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -381,6 +400,6 @@ main(void)
 			 a_new_connection_is_told_again_what_the_old_one_did_not_answer,
 			 keys_that_go_by_themselves_are_passed_over,
 			 a_long_value_that_is_deleted_while_it_is_sent_arrives_whole,
-			 what_is_no_answer_ends_the_transfer,
-			 each_end_has_its_reply_and_is_counted);
+			 what_is_no_answer_ends_the_transfer, each_end_has_its_reply_and_is_counted,
+			 an_error_that_is_too_long_is_no_answer_and_deletes_nothing);
 }

@@ -1,0 +1,245 @@
+/* tests/unit/app/cmd/test_limits.c - commands at the limits that are private to their handlers, and
+ * one past them. Each case names its limit. */
+#include <stdarg.h>
+
+#include "tests/unit/app/cmd/server_fixture.h"
+#include "tests/unit/runner.h"
+
+#define TEXT_MAX 8192
+
+static const char *sayf(struct server_fixture *d, const char *format, ...)
+	__attribute__((format(printf, 2, 3)));
+
+static const char *
+sayf(struct server_fixture *d, const char *format, ...)
+{
+	char text[TEXT_MAX];
+	va_list arguments;
+	va_start(arguments, format);
+	int len = vsnprintf(text, sizeof(text), format, arguments);
+	va_end(arguments);
+	ck_assert_int_lt(len, TEXT_MAX);
+	return say(d, text);
+}
+
+static void
+expect_begin(const char *reply, const char *begin)
+{
+	ck_assert_msg(strncmp(reply, begin, strlen(begin)) == 0, "%.100s", reply);
+}
+
+static uint64_t
+next_tick(void)
+{
+	static uint64_t ticks;
+	return ++ticks;
+}
+
+/* SLOWLOG_ARGS_MAX. Redis: slowlogCreateEntry(). */
+START_TEST(slow_log_keeps_32_words_and_counts_the_rest)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	struct span argv[33] = {SPAN("DEL")};
+	for (unsigned i = 1; i < 33; i++)
+		argv[i] = i == 31 ? SPAN("last") : SPAN("x");
+	d->group.members[0]->hooks.ticks = next_tick;
+	d->group.members[0]->hooks.ticks_per_us = 1;
+	say(d, "CONFIG SET slowlog-log-slower-than 0");
+	say_words(d, argv, 32);
+	ck_assert_ptr_nonnull(strstr(say(d, "SLOWLOG GET 1"), "\r\n*32\r\n$3\r\nDEL\r\n"));
+	ck_assert_ptr_nonnull(strstr(d->reply, "\r\nlast\r\n"));
+	say_words(d, argv, 33);
+	ck_assert_ptr_nonnull(strstr(say(d, "SLOWLOG GET 1"), "\r\n*32\r\n$3\r\nDEL\r\n"));
+	ck_assert_ptr_nonnull(strstr(d->reply, "\r\n... (2 more arguments)\r\n"));
+	ck_assert_ptr_null(strstr(d->reply, "\r\nlast\r\n"));
+	server_fixture_close(d);
+}
+END_TEST
+
+/* GONE_MAX: one call deletes 64 of them, and the next one the rest. */
+START_TEST(scan_shows_no_expired_key_however_many_it_meets)
+{
+	for (unsigned count = 64; count <= 65; count++) {
+		struct server_fixture *d = server_fixture_open(1);
+		say(d, "SET stays v");
+		for (unsigned i = 0; i < count; i++)
+			sayf(d, "SET key%u v PX 10", i);
+		d->unix_ms += 11;
+		for (unsigned call = 0; call < 2; call++) {
+			ck_assert_str_eq(say(d, "SCAN 0 COUNT 1000000"),
+					 "*2\r\n$1\r\n0\r\n*1\r\n$5\r\nstays\r\n");
+			ck_assert_str_eq(say(d, "DBSIZE"),
+					 count == 65 && call == 0 ? ":2\r\n" : ":1\r\n");
+		}
+		server_fixture_close(d);
+	}
+}
+END_TEST
+
+/* DRAW_FEW_MAX */
+START_TEST(random_members_are_distinct_by_either_method)
+{
+	enum { MEMBERS = 2000 };
+	struct server_fixture *d = server_fixture_open(1);
+	for (unsigned i = 0; i < MEMBERS; i++)
+		sayf(d, "SADD s m%u", i);
+	for (unsigned count = 256; count <= 257; count++) {
+		bool seen[MEMBERS] = {false};
+		unsigned found = 0;
+		for (const char *at = sayf(d, "SRANDMEMBER s %u", count);
+		     (at = strchr(at, 'm')) != NULL; found++) {
+			unsigned long member = strtoul(++at, NULL, 10);
+			ck_assert(member < MEMBERS && !seen[member]);
+			seen[member] = true;
+		}
+		ck_assert_uint_eq(found, count);
+	}
+	server_fixture_close(d);
+}
+END_TEST
+
+static bool
+no_more_room(struct resp_writer *w, size_t need)
+{
+	(void)w, (void)need;
+	return false;
+}
+
+/* REPEATS_MAX. At the limit the reply would have a gigabyte: it ends where its room does. */
+START_TEST(repeated_draws_end_with_their_room_or_are_refused)
+{
+	static const struct resp_sink sink = {no_more_room, NULL};
+	const unsigned most = (1u << 30) / 6;
+	char count[16];
+	uint8_t room[2 * RESP_ROOM_MAX];
+	struct server_fixture *d = server_fixture_open(1);
+	say(d, "SADD s m");
+	snprintf(count, sizeof(count), "-%u", most);
+	struct span argv[] = {SPAN("SRANDMEMBER"), SPAN("s"), span_of(count)};
+	struct call call = {.session = &d->session, .argv = argv, .argc = 3};
+	struct resp_writer w = {.at = room, .end = room + sizeof(room), .sink = &sink};
+	call_identify(d->group.members[0], &call);
+	call_execute(d->group.members[0], &call, &w);
+	ck_assert(w.failed);
+	ck_assert_mem_eq(room, "*178956970\r\n$1\r\nm\r\n", 19);
+	ck_assert_str_eq(sayf(d, "SRANDMEMBER s -%u", most + 1), "-ERR value is out of range\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+/* SMALL_MAX of collection.h: the form in memory changes there, whatever the encoding is called. */
+START_TEST(listpack_of_more_than_512_items_keeps_them_all)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	char expected[32];
+	expect_begin(say(d, "CONFIG SET hash-max-listpack-entries 600 "
+			    "zset-max-listpack-entries 600"),
+		     "+OK");
+	for (unsigned count = 1; count <= 513; count++) {
+		ck_assert_str_eq(sayf(d, "HSET h f%u %u", count, 1000 + count), ":1\r\n");
+		ck_assert_str_eq(sayf(d, "ZADD z %u m%u", 1000 + count, count), ":1\r\n");
+		for (unsigned i = 1; count >= 512 && i <= count; i++) {
+			snprintf(expected, sizeof(expected), "$4\r\n%u\r\n", 1000 + i);
+			ck_assert_str_eq(sayf(d, "HGET h f%u", i), expected);
+			ck_assert_str_eq(sayf(d, "ZSCORE z m%u", i), expected);
+		}
+	}
+	ck_assert_str_eq(say(d, "OBJECT ENCODING h"), "$8\r\nlistpack\r\n");
+	ck_assert_str_eq(say(d, "OBJECT ENCODING z"), "$8\r\nlistpack\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+/* SMALL_MAX of keyspace_flush.c: more keys are freed later, here when the server is destroyed. */
+START_TEST(flush_leaves_no_key_whether_it_frees_at_once_or_later)
+{
+	for (unsigned count = 512; count <= 513; count++) {
+		struct server_fixture *d = server_fixture_open(1);
+		for (unsigned i = 0; i < count; i++)
+			sayf(d, "SET key%u v", i);
+		ck_assert_str_eq(say(d, "FLUSHALL ASYNC"), "+OK\r\n");
+		ck_assert_str_eq(say(d, "KEYS *"), "*0\r\n");
+		ck_assert_str_eq(say(d, "SETNX key0 new"), ":1\r\n");
+		ck_assert_str_eq(say(d, "DBSIZE"), ":1\r\n");
+		server_fixture_close(d);
+	}
+}
+END_TEST
+
+/* ID_WORD_MAX and FLOAT_TEXT_MAX. Redis: streamGenericParseIDOrReply() and string2ld(). */
+START_TEST(longest_id_and_longest_float_are_read)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	ck_assert_str_eq(sayf(d, "XADD x 1-%0125d f v", 1), "$3\r\n1-1\r\n");
+	expect_begin(sayf(d, "XADD x 1-%0126d f v", 2), "-ERR Invalid stream ID");
+	ck_assert_str_eq(sayf(d, "INCRBYFLOAT f %05119d", 1), "$1\r\n1\r\n");
+	expect_begin(sayf(d, "INCRBYFLOAT f %05120d", 1), "-ERR value is not a valid float");
+	server_fixture_close(d);
+}
+END_TEST
+
+/* SESSION_NAME_MAX, with the zero at the end. */
+START_TEST(name_of_a_library_has_at_most_63_bytes)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	ck_assert_str_eq(sayf(d, "CLIENT SETINFO lib-name %063d", 1), "+OK\r\n");
+	expect_begin(sayf(d, "CLIENT SETINFO lib-name %064d", 1), "-ERR lib-name");
+	server_fixture_close(d);
+}
+END_TEST
+
+/* PATTERN_MAX of sandbox.c: Lua's matcher recurses once for each item of these patterns. */
+START_TEST(longest_pattern_of_a_script_fits_the_stack)
+{
+	static const char find[] =
+		"EVAL return(string.find(('a'):rep(9000),('a?'):rep(8192)..'%s')) 0";
+	struct server_fixture *d = server_fixture_open(1);
+	ck_assert_str_eq(sayf(d, find, ""), ":1\r\n");
+	ck_assert_ptr_nonnull(strstr(sayf(d, find, "a"), "pattern too long"));
+	server_fixture_close(d);
+}
+END_TEST
+
+/* INTEGER_SIZE_MAX of lib_struct.c, and SHORT_TEXT_MAX of lib_cjson.c with six bytes for each. */
+START_TEST(libraries_of_scripts_write_their_longest_items)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	ck_assert_str_eq(say(d, "EVAL return(#struct.pack('i32',1)) 0"), ":32\r\n");
+	ck_assert_ptr_nonnull(strstr(say(d, "EVAL return(#struct.pack('i33',1)) 0"),
+				     "integral size 33 is larger than limit of 32"));
+	ck_assert_str_eq(say(d, "EVAL return(#cjson.encode(('\\1'):rep(4096))) 0"), ":24578\r\n");
+	ck_assert_str_eq(say(d, "EVAL return(#cjson.encode(('\\1'):rep(4097))) 0"), ":24584\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+/* COUNT_MAX of cmd_stream_claim.c. Redis: xautoclaimCommand(). */
+START_TEST(greatest_count_of_autoclaim_takes_what_there_is)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	say(d, "XADD x 1-1 f v");
+	say(d, "XGROUP CREATE x g 0");
+	say(d, "XREADGROUP GROUP g a STREAMS x >");
+	ck_assert_str_eq(sayf(d, "XAUTOCLAIM x g b 0 0 JUSTID COUNT %ld", INT64_MAX / 16),
+			 "*3\r\n$3\r\n0-0\r\n*1\r\n$3\r\n1-1\r\n*0\r\n");
+	ck_assert_str_eq(sayf(d, "XAUTOCLAIM x g b 0 0 JUSTID COUNT %ld", INT64_MAX / 16 + 1),
+			 "-ERR COUNT must be > 0\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("limits", slow_log_keeps_32_words_and_counts_the_rest,
+			 scan_shows_no_expired_key_however_many_it_meets,
+			 random_members_are_distinct_by_either_method,
+			 repeated_draws_end_with_their_room_or_are_refused,
+			 listpack_of_more_than_512_items_keeps_them_all,
+			 flush_leaves_no_key_whether_it_frees_at_once_or_later,
+			 longest_id_and_longest_float_are_read,
+			 name_of_a_library_has_at_most_63_bytes,
+			 longest_pattern_of_a_script_fits_the_stack,
+			 libraries_of_scripts_write_their_longest_items,
+			 greatest_count_of_autoclaim_takes_what_there_is);
+}
