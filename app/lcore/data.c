@@ -121,7 +121,7 @@ transmit(struct data_lcore *d, uint64_t now_us)
 	return sent;
 }
 
-/* The phases follow in their order. */
+/* Enters the next phase. None may be skipped. */
 static void
 set_phase(struct data_lcore *d, enum data_phase phase)
 {
@@ -155,7 +155,8 @@ on_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
 		repl_mail(&d->repl, mail);
 }
 
-/* What refuse_calls() has left. Handling it may run another such script, which adds more. */
+/* Handles the mail that refuse_calls() has put aside. That may run another long script, which adds
+ * more. */
 static unsigned
 read_late_mail(struct data_lcore *d, uint64_t now_us)
 {
@@ -206,7 +207,7 @@ leave_barrier(struct data_lcore *d)
 }
 
 /* Acts in the barrier if a command or a snapshot needs all data lcores to stand still. Returns
- * whether one did: it has been done, or is tried again in the next turn. */
+ * whether one does; if the barrier was not free, the next turn tries again. */
 static bool
 meet(struct data_lcore *d, uint64_t now_us)
 {
@@ -226,12 +227,12 @@ meet(struct data_lcore *d, uint64_t now_us)
 		repl_act(&d->repl);
 		repl_settle_everywhere(&d->repl); /* a pause may be over */
 	}
-	/* What our primary has sent is about keys of several lcores. */
+	/* Our primary's commands may have written keys of several lcores. */
 	d->server->group->joint_writes += server_is_replica(d->server);
 	serve_act(&d->serve);
 	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
 		repl_flush_all(d->repl.node);
-		repl_settle_everywhere(&d->repl); /* or one has begun */
+		repl_settle_everywhere(&d->repl); /* a pause may have begun */
 	}
 	leave_barrier(d);
 	serve_acted(&d->serve, now_us);
@@ -249,8 +250,8 @@ refuse_calls(struct data_lcore *d)
 			d->late_mails[d->late_count++] = mail;
 }
 
-/* What a turn does for connections while a command is half done: nothing that changes keys, or
- * that is appended to the stream. */
+/* Does the part of a turn that is safe in the middle of a command. It changes no key, and appends
+ * nothing to the replication stream. */
 static void
 breathe(struct data_lcore *d, bool busy)
 {
@@ -269,10 +270,10 @@ breathe(struct data_lcore *d, bool busy)
 		n = stack_output(d->stack, frames, DATA_BURST, now_us);
 		send_frames(d, frames, n, now_us);
 	}
-	counter_add(&d->counters.turns, 1); /* control sees that the lcore is well */
+	counter_add(&d->counters.turns, 1); /* so that control sees no stall */
 }
 
-/* Those that stand still for the script cannot do it themselves: their memory is this lcore's. */
+/* Lcores that stand still for the script cannot poll, so this one does it for them. */
 void
 data_breathe(void *data_lcore, bool busy)
 {
@@ -313,8 +314,8 @@ data_release_others(void *data_lcore)
 	leave_barrier(d);
 }
 
-/* The end of a turn's commands: their effects are appended to the replication stream, and fences of
- * the control lcore are answered. */
+/* Ends a turn's commands: appends their effects to the replication stream, and answers the control
+ * lcore's fences. */
 static unsigned
 boundary(struct data_lcore *d)
 {
@@ -332,7 +333,7 @@ boundary(struct data_lcore *d)
 }
 
 /* Sends a copy of the configuration to the control lcore, which reads the cluster's directives.
- * False: no memory, or no room in the ring; the next turn tries again. */
+ * Returns false without memory or room in the ring; the next turn tries again. */
 static bool
 mail_config(struct data_lcore *d)
 {
@@ -488,8 +489,8 @@ account_snapshot(struct data_lcore *d, uint64_t cycles)
 	counter_add(&d->counters.snapshot_turns[step], 1);
 }
 
-/* Counts a turn that took DATA_LONG_US or longer. If the kernel ran something else on this core
- * meanwhile, it counts as interrupted instead. own: cycles outside of the driver. */
+/* Counts a turn that took DATA_LONG_US or longer, or counts it as interrupted if the thread was
+ * preempted. own is the number of its cycles outside the driver. */
 static void
 account_long(struct data_lcore *d, uint64_t cycles, uint64_t own)
 {
@@ -546,11 +547,11 @@ data_turn(struct data_lcore *d)
 	}
 	idle_busy(d->idle);
 	if (work == 0 && d->serve.of.shares_cores)
-		relax_nap(); /* who has the queue's lock may need this core */
+		relax_nap(); /* the lcore with the queue's lock may need this core */
 }
 
-/* The data lcore that the calling thread runs. Read by the allocators' checks in sanitizer
- * builds. */
+/* Returns where the calling thread keeps its data lcore. The allocators' checks read it in
+ * sanitizer builds. */
 static const struct data_lcore **
 running(void)
 {
@@ -565,7 +566,7 @@ may_use(const struct allocator *a)
 	return *running() == d || barrier_holds(d->serve.of.barrier, d->index);
 }
 
-/* check NULL: the lcore has ended, and any thread may use its memory. */
+/* Ties the allocators to this lcore. With check NULL any thread may use them, as after its end. */
 static void
 claim_memory(struct data_lcore *d, bool (*check)(const struct allocator *a))
 {

@@ -39,7 +39,7 @@
 #define DATA_TICK_US        1000    /* server_tick() runs at least this often */
 #define DATA_TICK_BUDGET_US 250     /* time that server_tick() may spend on expiry */
 #define DATA_DRAIN_US       1000000 /* shutdown: time for clients to acknowledge our FIN */
-/* shutdown: how often an lcore without clients looks whether the others have any */
+/* At shutdown an lcore without clients checks so often whether the others still have any. */
 #define DATA_DRAIN_LOOK_US 1000
 
 #define DATA_STEPS 12u /* buckets of snapshot_turns: below 16 us, 32 us, ... 16 ms, and above */
@@ -50,12 +50,13 @@
 struct data_counters { /* written by the lcore, read by anybody */
 	_Atomic uint64_t turns, busy_cycles, idle_cycles, rx_cycles, tx_cycles;
 	_Atomic uint64_t longest_turn_cycles;
-	/* All data lcores stood still for this one. The longest is one that was not interrupted. */
+	/* These measure the time for which all data lcores stood still for this one. The longest
+	 * leaves out barriers in which the thread was preempted. */
 	_Atomic uint64_t standstill_cycles, longest_standstill_cycles;
-	/* interrupted: the thread was preempted */
+	/* A long turn counts as interrupted instead if the thread was preempted. */
 	_Atomic uint64_t long_turns[DATA_LONGS], interrupted_turns;
-	_Atomic uint64_t interrupted_cycles; /* of such turns, outside of the driver */
-	/* Turns while a snapshot is written, by their length without rx and tx. */
+	_Atomic uint64_t interrupted_cycles; /* those turns' cycles outside the driver */
+	/* These count the turns during a snapshot by their length, without rx and tx. */
 	_Atomic uint64_t snapshot_turns[DATA_STEPS];
 };
 
@@ -69,16 +70,16 @@ struct data_lcore {
 	struct wire *wire;
 	const struct clock *clock;
 	struct idle *idle;
-	struct idle *idles; /* of all data lcores */
+	struct idle *idles; /* those of all data lcores */
 	unsigned lcores;    /* how many data lcores */
 	enum idle_mode idle_mode;
 	struct mailboxes *mailboxes;
 	struct stack *stack;
 	struct server *server;
-	struct allocator *allocator, *data_allocator; /* of buffers, of keys and values */
+	struct allocator *allocator, *data_allocator; /* for buffers; for keys and values */
 	struct impair *rx_impair, *tx_impair;         /* NULL: no net-impair */
 	struct serve serve;
-	struct mail late_mails[DATA_LATE_MAILS]; /* that came while a script ran for long */
+	struct mail late_mails[DATA_LATE_MAILS]; /* mail that came during a long script */
 	unsigned late_count;
 	struct control_requests control_requests;
 	struct repl_lcore repl;
@@ -88,26 +89,27 @@ struct data_lcore {
 	uint32_t reset;              /* connections that had to be reset at shutdown */
 	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */
 	uint32_t shutdown_mailed;
-	/* the driver is congested: this turn builds no frames, and the lcore must not sleep */
+	/* The driver is congested: this turn builds no frames, and the lcore must not sleep. */
 	bool held;
-	uint64_t held_others_at;      /* when all others stood still for this lcore; in cycles */
+	uint64_t held_others_at;      /* the TSC when its current barrier began */
 	uint64_t long_cycles;         /* DATA_LONG_US */
 	uint64_t wire_cycles;         /* rx + tx at the last turn of a snapshot; 0: none */
 	bool config_owed;             /* the last CONFIG SET has not been mailed to control yet */
 	struct stack_payload payload; /* what the server's counters include already */
 	bool full_told;               /* the log was told that EAL's memory is used up */
-	uint32_t link_came_up;        /* when neighbours were told of our address last */
+	uint32_t link_came_up;        /* port_watch_came_up() at our last ARP announcement */
 	const struct machine *machine;
 	struct notes notes;
 	struct data_counters counters;
 };
 
-/* struct server_hooks: others stand still in the middle of a turn of this lcore. */
+/* These are server_hooks.hold_others and release_others: they stop the other data lcores in the
+ * middle of a command of this one, and let them go on. */
 void data_hold_others(void *data_lcore);
 void data_release_others(void *data_lcore);
-/* The same: a script of this lcore runs for long. */
+/* Keeps connections going during a long script of this lcore (app/cmd/hooks.h). */
 void data_breathe(void *data_lcore, bool busy);
 /* Runs one turn. Sleeps if there was nothing to do and idle-mode is adaptive. */
 void data_turn(struct data_lcore *d);
-/* The loop; rte_eal_remote_launch()'s signature. Returns when the lcore has stopped. */
+/* Runs turns until the lcore has stopped. It has the signature for rte_eal_remote_launch(). */
 int data_main(void *data_lcore);
