@@ -1,9 +1,9 @@
-/* app/script/interpreter.c - life of an interpreter, and the run of one script or function.
+/* app/script/interpreter.c - creates interpreters, and runs scripts and functions in them.
  *
  * Everything that may raise an error of Lua runs inside run_protected(): also the reply, since each
- * string that is pushed takes memory. Scripts are kept by the number of their text; they are a
- * cache, and given up when they fill the interpreter. Libraries stay: their functions may share
- * what they count in.
+ * string that is pushed takes memory. Compiled scripts are cached by the number of their text, and
+ * dropped when they fill the interpreter. Libraries stay, because their functions may share
+ * variables.
  */
 #include "app/script/interpreter.h"
 
@@ -32,7 +32,7 @@
 
 /* ---- memory ---- */
 
-/* Scripts take and give back the same few small pieces again and again. */
+/* This is a cached block. Scripts allocate and free the same few small sizes again and again. */
 struct spare {
 	struct spare *next;
 };
@@ -129,7 +129,7 @@ make_room_protected(lua_State *L)
 {
 	struct interpreter *in = lua_touserdata(L, 1);
 	collect(in, L);
-	if (in->used < in->memory_max / 2 || in->for_functions) /* those keep things of their own */
+	if (in->used < in->memory_max / 2 || in->for_functions) /* libraries have state */
 		return 0;
 	lua_createtable(L, 0, 0);
 	lua_rawseti(L, LUA_REGISTRYINDEX, in->compiled);
@@ -151,7 +151,7 @@ make_room(struct interpreter *in)
 		lua_settop(in->L, 0);
 }
 
-/* ---- life ---- */
+/* ---- creating and destroying ---- */
 
 static int
 panic(lua_State *L)
@@ -304,8 +304,8 @@ struct run {
 	bool replying; /* an error now would cut the reply */
 };
 
-/* Leaves the table of what is kept, and on it what was made of the source: a function, or for a
- * library a table of them. False: nothing yet, and the table alone is left. */
+/* Pushes the table of compiled sources, and then this source's entry: a function, or for a library
+ * a table of them. If there is no entry, it pushes only the table and returns false. */
 static bool
 push_kept(lua_State *L, const struct run *r)
 {
@@ -317,15 +317,15 @@ push_kept(lua_State *L, const struct run *r)
 	return kept;
 }
 
-/* Holds the script's number if it is tame. Another script may take the place: then this one's words
- * are looked through, as any other's. */
+/* Returns the place that has the script's number if it changes no table. Another script may take
+ * the place; then this one's KEYS and ARGV are checked like any other's. */
 static uint32_t *
 tame_place(const struct run *r)
 {
 	return &r->in->tame[r->source->number % SCRIPTS_TAME];
 }
 
-/* Where the script is kept if it is short. */
+/* Returns the place where the script is kept if it is short. */
 static struct short_script **
 short_place(const struct run *r)
 {
@@ -343,7 +343,7 @@ keep_short(const struct run *r, struct span bytecode)
 		(*place)->number = short_script_read(bytecode, *place) ? r->source->number : 0;
 }
 
-/* Leaves the function. False: the error has been written. */
+/* Pushes the script's function, compiling it if needed. On error it replies and returns false. */
 static bool
 push_script(lua_State *L, struct run *r)
 {
@@ -358,7 +358,7 @@ push_script(lua_State *L, struct run *r)
 	unsigned facts = code_facts(bytecode);
 	keep_short(r, bytecode);
 	lua_pop(L, 1);
-	if ((facts & CODE_SETS_GLOBALS) == 0) { /* it need not see them through their lock */
+	if ((facts & CODE_SETS_GLOBALS) == 0) { /* it needs no read-only proxy */
 		lua_rawgeti(L, LUA_REGISTRYINDEX, r->in->globals);
 		lua_setfenv(L, -2);
 	}
@@ -369,7 +369,7 @@ push_script(lua_State *L, struct run *r)
 	return true;
 }
 
-/* Runs what is on top, the text of a library, below it the handler of errors. */
+/* Runs the library's chunk, which is on top of the stack. The error handler is at index 1. */
 static int
 run_loader(lua_State *L, struct interpreter *in)
 {
@@ -383,7 +383,8 @@ run_loader(lua_State *L, struct interpreter *in)
 	return status;
 }
 
-/* Leaves the table of the library's functions. False: the error has been written. */
+/* Pushes the table of the library's functions, loading it if needed. On error it replies and
+ * returns false. */
 static bool
 push_library(lua_State *L, struct run *r)
 {
@@ -497,9 +498,10 @@ run_protected(lua_State *L)
 	if (arguments < 0)
 		return 0;
 	int status = lua_pcall(L, arguments, 1, 1);
-	/* error(KEYS) writes to it: interpreter_locate_error() */
+	/* A failed script may have changed KEYS: interpreter_locate_error() writes to the table
+	 * that error() was given. */
 	r->in->words_kept = status == 0 && *tame_place(r) == r->source->number;
-	if (status == LUA_ERRMEM) /* the error takes some, too */
+	if (status == LUA_ERRMEM) /* the error reply needs memory too */
 		collect(r->in, L);
 	r->replying = true;
 	if (status == 0)
@@ -532,7 +534,7 @@ run(struct run *r)
 	make_room(in);
 }
 
-/* Compiles or loads the source. False: the error has been written. */
+/* Compiles or loads the source. On error it replies and returns false. */
 static bool
 prepare(struct run *r)
 {
@@ -569,7 +571,7 @@ interpreter_forget(struct interpreter *in, uint32_t number)
 {
 	lua_rawgeti(in->L, LUA_REGISTRYINDEX, in->compiled);
 	lua_rawgeti(in->L, -1, (int)number);
-	if (!lua_isnil(in->L, -1)) { /* a new place in the table might take memory */
+	if (!lua_isnil(in->L, -1)) { /* setting an absent key might allocate */
 		lua_pushnil(in->L);
 		lua_rawseti(in->L, -3, (int)number);
 	}

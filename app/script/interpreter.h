@@ -23,7 +23,7 @@
 #include "proto/base/span.h"
 #include "proto/resp/writer.h"
 
-/* Instructions between two calls of host->look: 25 to 50 us. */
+/* host->look is called after so many instructions, which take 25 to 50 us. */
 #define INTERPRETER_STEP 10000
 
 enum script_fate {
@@ -33,17 +33,17 @@ enum script_fate {
 
 enum script_log_level { SCRIPT_DEBUG, SCRIPT_VERBOSE, SCRIPT_NOTICE, SCRIPT_WARNING };
 
-/* redis.set_repl(). */
+/* These are the flags of redis.set_repl(). */
 enum script_target { SCRIPT_TO_FILE = 1, SCRIPT_TO_REPLICAS = 2 };
 
-/* Which keys a script uses, as far as that is known. */
+/* These say which keys a script uses, as far as that is known. */
 enum script_reach {
 	SCRIPT_REACH_UNKNOWN,  /* so far only those of the lcore that has its declared keys */
 	SCRIPT_REACH_DECLARED, /* only its declared ones, by proof: declared_keys.h */
 	SCRIPT_REACH_ALL,      /* a run has used keys of other lcores */
 };
 
-/* What the code of a script tells about the words of one redis.call(). */
+/* This is what a script's bytecode tells about the arguments of one redis.call(). */
 struct command_shape {
 	struct span name;
 	uint32_t count;     /* of words, the name included; at most 32 */
@@ -53,10 +53,10 @@ struct command_shape {
 };
 
 struct script_host {
-	/* Runs a command. Returns its whole reply in that protocol, valid until the next call; at
-	 * NULL: there was no memory for it. */
+	/* Runs a command and returns its whole reply in that protocol, valid until the next call.
+	 * The span's address is NULL if there was no memory for the reply. */
 	struct span (*call)(void *owner, const struct span *argv, uint32_t argc, unsigned protocol);
-	/* Whether there is such a command. */
+	/* Returns whether there is such a command. */
 	bool (*knows)(void *owner, const struct span *argv, uint32_t argc);
 	void (*log)(void *owner, enum script_log_level level, struct span text);
 	void (*set_targets)(void *owner, unsigned targets);
@@ -73,41 +73,38 @@ struct interpreter_options {
 	size_t memory_max;
 	const struct script_host *host; /* copied */
 	const char *version;            /* REDIS_VERSION: "7.0.15" */
-	uint32_t seed;                  /* of math.random */
-	bool functions;                 /* of libraries, not scripts */
+	uint32_t seed;                  /* the seed of math.random */
+	bool functions;                 /* it runs libraries' functions, not EVAL scripts */
 };
 
 struct interpreter;
 struct library; /* app/script/library.h */
 
-/* NULL: no memory. */
+/* Returns a new interpreter, or NULL without memory. */
 struct interpreter *interpreter_create(const struct interpreter_options *options);
 void interpreter_destroy(struct interpreter *in);
 size_t interpreter_memory(const struct interpreter *in);
 
 struct script_source {
-	uint32_t number;  /* what it is kept by, never used for another text */
-	struct span code; /* without its "#!lua" line, but with the end of that */
+	uint32_t number;  /* identifies the text, and is never used for another */
+	struct span code; /* the text without its "#!lua" line; the newline stays */
 };
 
 struct script_call {
 	struct script_source source;
-	const char *name; /* what errors call it: its SHA-1, or the function's name */
+	const char *name; /* for error messages: its SHA-1, or the function's name */
 	const struct span *keys, *args;
 	uint32_t key_count, arg_count;
 };
 
-/* Compiles a new script, and sets *reach. False: the error has been written. */
+/* Compiles a new script, and sets *reach. On error it replies and returns false. */
 bool interpreter_compile(struct interpreter *in, const struct script_source *source,
 			 enum script_reach *reach, struct resp_writer *w);
-/* Runs the library's text, which registers its functions with it. False: the error has been
- * written. */
+/* Runs the library's text, which registers its functions. On error it replies and returns false. */
 bool interpreter_load(struct interpreter *in, struct library *library, struct resp_writer *w);
 /* Drops what the interpreter keeps of the library with this number. */
 void interpreter_forget(struct interpreter *in, uint32_t number);
-/*
- * Runs a script or function, compiling or loading it first if needed. The result or error goes to
- * w. *counted: the reply is an error that host->call() has already returned.
- */
+/* Runs a script or function, compiling or loading it first if needed. The result or error goes to
+ * w. *counted is set if the reply is an error that host->call() has already returned. */
 void interpreter_run(struct interpreter *in, const struct script_call *call, struct resp_writer *w,
 		     bool *counted);

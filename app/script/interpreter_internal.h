@@ -1,13 +1,13 @@
-/* app/script/interpreter_internal.h - what the files of interpreter.h need of each other:
- * interpreter.c (life, running), sandbox.c (what scripts find), redis_api.c (the table redis),
- * register_function.c, replies.c (between RESP and Lua). */
+/* app/script/interpreter_internal.h - what the files behind interpreter.h share: interpreter.c
+ * (memory, running), sandbox.c (the globals of scripts), redis_api.c (the table redis),
+ * register_function.c and replies.c (conversion between RESP and Lua). */
 #pragma once
 #include <lua5.1/lua.h>
 
 #include "app/script/interpreter.h"
 #include "proto/resp/double.h"
 
-/* Small pieces of memory are kept by their size, in steps of 16 bytes. */
+/* Small blocks that Lua frees are cached by their size, in steps of 16 bytes. */
 #define SPARE_MAX         256u
 #define SPARE_CLASSES     (SPARE_MAX / 16)
 #define SPARE_CLASS(size) ((unsigned)((size) + 15) / 16 - 1)
@@ -25,25 +25,25 @@ struct interpreter {
 	size_t used, memory_max;
 	struct spare *spare[SPARE_CLASSES];
 	size_t spare_bytes;
-	size_t collect_at; /* so much used: garbage is collected before Lua itself would begin */
+	size_t collect_at; /* a full collection is forced when used reaches this */
 	uint64_t random;   /* lib_random.c */
-	/* References in Lua's registry. */
-	int globals;    /* the table that holds them */
+	/* These are references into Lua's registry. */
+	int globals;    /* the table of globals */
 	int loader;     /* what a library sees as its globals while it loads */
 	int runner;     /* run_protected() */
 	int handler;    /* interpreter_locate_error() */
 	int compiled;   /* functions by the number of their text; for a library a table of them */
-	int functions;  /* that table of the library that loads */
+	int functions;  /* that table of the library that is loading */
 	int keys, args; /* KEYS and ARGV of the last script */
 	uint32_t key_count, arg_count;
-	bool words_kept;             /* it has left both as they were */
+	bool words_kept;             /* the last script has not changed either table */
 	uint32_t tame[SCRIPTS_TAME]; /* by number: scripts that leave all tables as they are */
 	struct short_script *shorts[SCRIPTS_TAME]; /* also by number */
-	struct answers *answers; /* of the commands that a script has run before; NULL: none */
-	struct library *library; /* that loads and is new; NULL: the registry has it */
+	struct answers *answers; /* recorded replies to replay (short_script.h H1), or NULL */
+	struct library *library; /* the new library that is loading; NULL: a registered one */
 	bool loading;
 	bool for_functions;
-	uint8_t protocol; /* in which replies reach the script */
+	uint8_t protocol; /* the RESP version in which the script gets replies */
 	uint8_t fate;     /* enum script_fate */
 };
 
@@ -56,14 +56,14 @@ interpreter_of(lua_State *L)
 	return in;
 }
 
-/* Handles errors for lua_pcall(): {err=, source=, line=}. */
+/* This is the error handler for lua_pcall(). It returns a table with err, source and line. */
 int interpreter_locate_error(lua_State *L);
 void interpreter_seed(struct interpreter *in, uint32_t seed); /* lib_random.c */
 
 /* sandbox.c. Fills an empty interpreter: in->globals, and what functions see as their globals. */
 void sandbox_open(lua_State *L, const char *version);
-/* Whether functions see what a library may use while it loads: the table redis alone, with other
- * things in it. */
+/* Switches functions' globals to those of a loading library, or back. A loading library sees only
+ * the table redis, with other entries than a running function. */
 void sandbox_set_loading(lua_State *L, bool loads);
 /*
  * Compiles source text, never bytecode, and pushes the function or the error. name appears in
@@ -71,10 +71,10 @@ void sandbox_set_loading(lua_State *L, bool loads);
  */
 int sandbox_load(lua_State *L, struct span code, const char *name);
 
-/* code_facts.c. What a function, or one within it, might do. */
+/* code_facts.c. code_facts() returns these flags for what a function, or one within it, may do. */
 enum code_fact {
 	CODE_SETS_GLOBALS = 1,
-	CODE_SETS_ITEMS = 2, /* of tables that are there already */
+	CODE_SETS_ITEMS = 2, /* in tables that exist already */
 };
 unsigned code_facts(struct span bytecode);
 
@@ -82,7 +82,7 @@ unsigned code_facts(struct span bytecode);
 enum api_user { API_SCRIPTS = 1, API_FUNCTIONS = 2, API_LOADER = 4 };
 void redis_api_open(lua_State *L, const char *version, enum api_user user);
 int redis_register_function(lua_State *L); /* register_function.c */
-/* {err = "CODE text"}: text may begin with "-CODE ", else it is ERR. */
+/* Pushes {err = "CODE text"}. The code is ERR unless text begins with "-CODE ". */
 void push_error(lua_State *L, const char *text);
 /* Raises the error, and does not return. */
 static inline int
@@ -95,7 +95,7 @@ fail(lua_State *L, const char *text)
 /* Formats a number as a command's argument, since Lua keeps only 14 digits. Returns the length. */
 size_t number_for_command(lua_Number number, char text[DOUBLE_TEXT_MAX]);
 
-/* replies.c. Leaves one value for a whole reply. */
+/* replies.c. Pushes a whole reply as one Lua value. */
 void push_reply(lua_State *L, struct span reply);
 /*
  * Pops a value and writes it as a reply. protocol is the script's; see interpreter_run() for

@@ -22,7 +22,7 @@ is_name(const char *text, size_t len)
 
 /* ---- the first line ---- */
 
-/* NULL: the error has been written. */
+/* Returns the library's name from its first line. On error it replies and returns NULL. */
 static const char *
 take_name(const struct first_line *line, struct resp_writer *w)
 {
@@ -118,7 +118,7 @@ library_add_function(struct library *library, struct span name, const char *desc
 	const char *text = (const char *)name.at;
 	if (!is_name(text, name.len))
 		return BAD_NAME;
-	/* Redis takes names that differ in case alone, and dies when it deletes them. */
+	/* Redis accepts names that differ only in case, and crashes when it deletes them. */
 	for (const struct function *f = library->first; f != NULL; f = f->next)
 		if (strlen(f->name) == name.len && strncasecmp(f->name, text, name.len) == 0)
 			return "Function already exists in the library";
@@ -181,7 +181,7 @@ has_function(const struct library *library, const char *name)
 	return false;
 }
 
-/* Whether a library of that name is among those that are added. */
+/* Returns whether a library of that name is among those that are added. */
 static bool
 is_replaced(const struct library *added, const char *name)
 {

@@ -20,8 +20,8 @@
 #define REGISTRY_BUCKETS 256u
 
 struct function {
-	struct function *next;   /* of its library, in the order in which they were registered */
-	struct function *beside; /* of its bucket */
+	struct function *next;   /* in its library, in the order of registration */
+	struct function *beside; /* the next one in its bucket */
 	struct library *library;
 	const char *description; /* NULL: none */
 	size_t size;
@@ -43,36 +43,35 @@ struct library {
 
 struct registry {
 	struct library *first;
-	struct library
-		*removed; /* its owner frees them, once no interpreter keeps their functions */
+	struct library *removed; /* to be freed once no interpreter has their functions */
 	struct function *buckets[REGISTRY_BUCKETS];
 	uint32_t libraries, functions;
 	uint64_t bytes;
-	uint32_t numbers;            /* ever given to libraries */
-	struct allocator *allocator; /* whose memory the registry itself is; its owner's */
+	uint32_t numbers;            /* the last number that a library was given */
+	struct allocator *allocator; /* the allocator of this struct itself */
 };
 
-/* What happens to libraries that are there. */
+/* These say what happens to existing libraries when others are added. */
 enum registry_policy {
-	REGISTRY_APPEND,  /* one of the same name refuses the new one */
-	REGISTRY_REPLACE, /* it goes */
-	REGISTRY_FLUSH,   /* all go */
+	REGISTRY_APPEND,  /* a new one with an existing name is refused */
+	REGISTRY_REPLACE, /* an existing one with the same name is removed */
+	REGISTRY_FLUSH,   /* all existing ones are removed */
 };
 
-/* number: never used for another library. NULL: the first line is wrong or there is no memory; the
- * error has been written. */
+/* Creates a library without functions. number must never be used for another. If the first line is
+ * wrong or there is no memory, it replies with the error and returns NULL. */
 struct library *library_create(struct allocator *allocator, struct span text, uint32_t number,
 			       struct resp_writer *w);
 void library_free(struct library *library);
-/* NULL: it was added; else why not. */
+/* Adds a function to the library. Returns NULL, or the reason why it was refused. */
 const char *library_add_function(struct library *library, struct span name, const char *description,
 				 unsigned flags);
 
-/* NULL: not here. */
+/* These return the library or function of that name, or NULL. */
 struct library *registry_find(const struct registry *registry, struct span name);
 struct function *registry_find_function(const struct registry *registry, struct span name);
-/* added: linked by next; the registry's from then on. False: the error has been written, and they
- * are still the caller's. */
+/* Adds the libraries of the list added, which is linked by next, and takes ownership of them. On
+ * error it replies and returns false, and they are still the caller's. */
 bool registry_add(struct registry *registry, struct library *added, enum registry_policy policy,
 		  struct resp_writer *w);
 /* These move libraries to registry->removed. */

@@ -1,4 +1,4 @@
-/* app/script/redis_api.c - the table redis: commands, replies made by hand, the log. */
+/* app/script/redis_api.c - the Lua table redis: redis.call(), helpers for replies, and the log. */
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <math.h>
@@ -16,7 +16,7 @@
 
 /* ---- commands ---- */
 
-struct numbers { /* the first of a call's arguments that are numbers, as texts */
+struct numbers { /* the texts of a call's first numeric arguments */
 	char texts[NUMBERS_ON_STACK][DOUBLE_TEXT_MAX];
 	unsigned count;
 };
@@ -50,7 +50,8 @@ take_number(lua_State *L, int index, struct numbers *numbers)
 	return (struct span){(const uint8_t *)at, len};
 }
 
-/* The call's arguments, which stay where they are. False: the error is on top. */
+/* Fills words with the call's arguments, which stay on Lua's stack. On error it pushes the error
+ * and returns false. */
 static bool
 take_words(lua_State *L, struct span *words, int count, struct numbers *numbers)
 {
@@ -93,7 +94,7 @@ run_command(struct interpreter *in, const struct span *words, uint32_t count)
 	return in->host.call(in->host.owner, words, count, in->protocol);
 }
 
-/* Leaves the reply. True: it is an error. */
+/* Runs the command and pushes its reply. Returns true if that is an error. */
 static bool
 call_command(lua_State *L)
 {
@@ -107,7 +108,7 @@ call_command(lua_State *L)
 	struct span reply = run_command(in, words, (uint32_t)count);
 	if (reply.at == NULL)
 		return luaL_error(L, "not enough memory for a reply") != 0;
-	if (count > WORDS_ON_STACK) /* they would leave no room for it */
+	if (count > WORDS_ON_STACK) /* the arguments would leave no room for the reply */
 		lua_settop(L, 0);
 	push_reply(L, reply);
 	return reply.at[0] == '-';
@@ -142,7 +143,7 @@ redis_acl_check_cmd(lua_State *L)
 	return 1;
 }
 
-/* ---- replies made by hand ---- */
+/* ---- helpers that build replies ---- */
 
 static bool
 is_one_text(lua_State *L)
@@ -253,7 +254,7 @@ redis_log(lua_State *L)
 	return 0;
 }
 
-/* Scripts have been replicated by what they change since 7.0. */
+/* This always returns true: since Redis 7.0 scripts are replicated by their effects. */
 static int
 redis_replicate_commands(lua_State *L)
 {

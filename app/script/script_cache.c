@@ -1,5 +1,5 @@
-/* app/script/script_cache.c - chains that only grow at their heads: adding is one exchange, and who
- * walks a chain needs no lock. */
+/* app/script/script_cache.c - a hash table whose chains grow only at their heads. Adding is one
+ * compare-and-swap, and readers need no lock. */
 #include "app/script/script_cache.h"
 
 #include <ctype.h>
@@ -30,7 +30,7 @@ script_flag_name(unsigned flag)
 	return flag_names[__builtin_ctz(flag)];
 }
 
-/* "a,b". False: the error has been written. */
+/* Parses flag names separated by commas. On error it replies and returns false. */
 static bool
 read_flags(const char *names, unsigned *flags, struct resp_writer *w)
 {

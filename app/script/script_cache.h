@@ -24,7 +24,7 @@ enum script_flag {
 	SCRIPT_ALLOW_STALE = 4,
 	SCRIPT_NO_CLUSTER = 8,
 	SCRIPT_ALLOW_CROSS_SLOT = 16,
-	SCRIPT_UNFLAGGED = 32, /* no "#!lua" line: what was there before flags */
+	SCRIPT_UNFLAGGED = 32, /* it has no "#!lua" line, as scripts before Redis 7.0 */
 };
 
 struct script {
@@ -43,9 +43,9 @@ struct script {
 
 struct script_cache {
 	_Atomic(struct script *) buckets[SCRIPT_CACHE_BUCKETS];
-	_Atomic uint32_t numbers; /* ever given to texts */
+	_Atomic uint32_t numbers; /* the last number that a text was given */
 	_Atomic uint64_t count, bytes;
-	struct allocator *allocator; /* whose memory the cache itself is; its owner's */
+	struct allocator *allocator; /* the allocator of this struct itself */
 };
 
 static inline struct span
@@ -55,15 +55,16 @@ script_text(const struct script *script)
 }
 /* Parses 40 hexadecimal digits in either case. Returns false for anything else. */
 bool script_digest_parse(struct span name, uint8_t digest[SHA1_SIZE]);
-/* NULL: not here. */
+/* Returns the script with this digest, or NULL. */
 struct script *script_cache_find(struct script_cache *cache, const uint8_t digest[SHA1_SIZE]);
-/* Creates a script without adding it to the cache. NULL: its first line is wrong or there is no
- * memory; the error has been written. */
+/* Creates a script without adding it to the cache. If its first line is wrong or there is no
+ * memory, it replies with the error and returns NULL. */
 struct script *script_create(struct script_cache *cache, struct allocator *allocator,
 			     struct span text, const uint8_t digest[SHA1_SIZE],
 			     struct resp_writer *w);
 void script_free(struct script *script);
-/* Returns the one that is in the cache then: another lcore may have been first. */
+/* Adds the script and returns it. If another lcore has added the same text first, it frees script
+ * and returns that one. */
 struct script *script_cache_add(struct script_cache *cache, struct script *script);
 void script_cache_clear(struct script_cache *cache);
 

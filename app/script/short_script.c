@@ -9,7 +9,7 @@
 #include "app/script/interpreter_internal.h"
 #include "proto/base/number.h"
 
-#define PATIENCE        64 /* a run that stops costs so much of it, a whole one gives back 1 */
+#define PATIENCE        64 /* a run that stops costs so much; a whole one earns 1 */
 #define PATIENCE_MAX    255
 #define WHOLE_AS_TEXT   1e14 /* from here on Lua writes integers with an exponent */
 #define NUMBER_TEXT_MAX 64u
@@ -17,9 +17,9 @@
 struct run {
 	const struct short_script *script;
 	const struct script_host *host;
-	const uint32_t *next; /* instruction; NULL: it is over, and has left this: */
+	const uint32_t *next; /* the next instruction; NULL: result is set */
 	const struct item *result;
-	uint32_t results_end; /* the register behind what the last call has left */
+	uint32_t results_end; /* the register after the last call's results */
 	uint32_t items_used;
 	struct answers *answers;
 	size_t bytes_used; /* of answers->bytes */
@@ -57,7 +57,7 @@ set_text(struct item *to, struct span text)
 	to->text = text;
 }
 
-/* What strtod() takes, and spaces behind it. */
+/* Parses what strtod() accepts, and allows trailing spaces. */
 static bool
 parse_number(struct span text, double *out)
 {
@@ -84,7 +84,7 @@ to_number(const struct item *item, double *out)
 	return item->kind == ITEM_NUMBER;
 }
 
-/* ---- instructions; false: the script has to stop ---- */
+/* ---- instructions; each returns false if the script has to stop ---- */
 
 static struct item *
 target(struct run *r, uint32_t i)
@@ -92,7 +92,7 @@ target(struct run *r, uint32_t i)
 	return &r->registers[ARG_A(i)];
 }
 
-/* arg: B or C. */
+/* Returns the register or constant that arg, the B or C of an instruction, names. */
 static const struct item *
 operand(const struct run *r, uint32_t arg)
 {
@@ -136,7 +136,7 @@ do_getglobal(struct run *r, uint32_t i)
 	return true;
 }
 
-/* KEYS[1], redis.call */
+/* Handles only elements of KEYS and ARGV, redis.call and redis.pcall. */
 static bool
 do_gettable(struct run *r, uint32_t i)
 {
@@ -220,7 +220,7 @@ do_len(struct run *r, uint32_t i)
 	return true;
 }
 
-/* NULL: there is no room. */
+/* Returns len bytes of answers->bytes, or NULL if there is no room. */
 static uint8_t *
 take_room(struct run *r, size_t len)
 {
@@ -231,7 +231,7 @@ take_room(struct run *r, size_t len)
 	return at;
 }
 
-/* As a part of a text. */
+/* Appends a text or an integer to the text that is being built. */
 static bool
 append(struct run *r, const struct item *item)
 {
@@ -271,7 +271,7 @@ do_jmp(struct run *r, uint32_t i)
 	return true;
 }
 
-/* Whether two tables are the same only Lua knows. */
+/* It stops at tables and functions, since only Lua knows whether two are the same. */
 static bool
 do_eq(struct run *r, uint32_t i)
 {
@@ -287,7 +287,7 @@ do_eq(struct run *r, uint32_t i)
 	return true;
 }
 
-/* OP_LT and OP_LE. How texts are ordered depends on the locale. */
+/* Runs OP_LT and OP_LE for numbers. It stops at texts, whose order depends on the locale. */
 static bool
 do_order(struct run *r, uint32_t i)
 {
@@ -329,7 +329,7 @@ do_return(struct run *r, uint32_t i)
 
 /* ---- calls ---- */
 
-/* It is kept first: it may have to be given again. */
+/* Converts a reply to an item. It records the reply first, because Lua may need it again (H1). */
 static bool
 take_reply(struct run *r, struct span reply, struct item *to)
 {
@@ -391,8 +391,8 @@ call_tonumber(const struct item *args, uint32_t count, struct item *to)
 	return true;
 }
 
-/* OP_CALL and OP_TAILCALL: both functions leave one value. Further results that the script asks for
- * are nil, and take the registers of the arguments. */
+/* Runs OP_CALL and OP_TAILCALL. Both known functions return one value. Further results that the
+ * script asks for are nil, and take the registers of the arguments. */
 static bool
 do_call(struct run *r, uint32_t i)
 {
@@ -448,7 +448,7 @@ is_known(const struct short_script *s, uint32_t i)
 		return JUMP(i) >= 0;
 	if (opcode == OP_GETGLOBAL)
 		return s->constants[ARG_BX(i)].name < GLOBALS;
-	if (opcode == OP_SETLIST) /* all of them, and not as many as a call leaves */
+	if (opcode == OP_SETLIST) /* only a fixed number of items, in one batch */
 		return ARG_B(i) != 0 && ARG_C(i) == 1;
 	return instructions[opcode] != NULL;
 }
@@ -467,7 +467,7 @@ name_of(struct span text)
 	return calls ? NAME_CALL : NAME_OTHER;
 }
 
-/* used: bytes of s->texts. */
+/* Reads one constant. *used counts the bytes taken of s->texts. Returns false if it is full. */
 static bool
 read_constant(const uint8_t **at, struct short_script *s, size_t *used, struct item *out)
 {
@@ -514,12 +514,12 @@ short_script_read(struct span bytecode, struct short_script *s)
 	for (uint32_t i = 0; i < count; i++)
 		if (!is_known(s, s->code[i]))
 			return false;
-	return bytecode_int(&at) == 0; /* functions within it */
+	return bytecode_int(&at) == 0; /* it must have no nested functions */
 }
 
 /* ---- running ---- */
 
-/* As write_value() does it. */
+/* Writes an item as a reply, in the same way as write_value(). */
 static void
 write_item(const struct item *item, struct resp_writer *w)
 {

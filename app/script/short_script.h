@@ -22,17 +22,17 @@
 #define SHORT_TEXTS     1024u /* bytes of constants */
 #define SHORT_REGISTERS 32u
 #define SHORT_CALLS     16u   /* commands of one run */
-#define SHORT_BYTES     2048u /* of its replies, and of texts that it makes */
-#define SHORT_ITEMS     32u   /* of its lists */
+#define SHORT_BYTES     2048u /* bytes of its replies and of the texts that it makes */
+#define SHORT_ITEMS     32u   /* items of all its lists */
 
-/* A condition takes the first two for false. */
+/* These are the types of values. A condition takes the first two for false. */
 enum item_kind {
 	ITEM_NIL,
 	ITEM_FALSE,
 	ITEM_TRUE,
 	ITEM_NUMBER,
 	ITEM_TEXT,
-	ITEM_STATUS, /* the reply "+OK", a table to scripts; text: all of it */
+	ITEM_STATUS, /* a reply such as "+OK", a table to scripts; text has all of it */
 	ITEM_LIST,   /* a table that the script has made, and does not change */
 	ITEM_WORDS,  /* KEYS, ARGV */
 	ITEM_REDIS,
@@ -40,7 +40,7 @@ enum item_kind {
 	ITEM_TO_NUMBER,
 };
 
-/* What a text means as the name of a global, or as one within the table redis. */
+/* These say what a text means as the name of a global, or of an entry of the table redis. */
 enum item_name { NAME_KEYS, NAME_ARGV, NAME_REDIS, NAME_TO_NUMBER, GLOBALS, NAME_CALL, NAME_OTHER };
 
 struct item {
@@ -61,19 +61,21 @@ struct short_script {
 	struct item constants[SHORT_CONSTANTS];
 	uint8_t texts[SHORT_TEXTS];
 	uint8_t registers; /* how many it uses */
-	uint8_t patience;  /* 0: it has stopped too often, and is Lua's from now on */
+	uint8_t patience;  /* falls when it stops; at 0 only Lua runs it */
 };
 
-/* The replies that a script has had so far, which are replayed when Lua runs it again. */
+/* These are the replies that a script has had so far. They are replayed when Lua runs it again. */
 struct answers {
 	struct span replies[SHORT_CALLS];
 	uint32_t count, taken;
 	uint8_t bytes[SHORT_BYTES];
 };
 
-/* False: it is not short, or has something that is not known here. */
+/* Reads a script's bytecode into out. Returns false if it is too long, or uses anything that is not
+ * implemented here. */
 bool short_script_read(struct span bytecode, struct short_script *out);
-/* True: its result has been written to w. False: it has stopped, and answers is filled. */
+/* Runs the script, writes its result to w and returns true. If it has to stop, it returns false,
+ * and answers has the replies for Lua's run (H1). */
 bool short_script_run(struct short_script *s, const struct script_host *host,
 		      const struct script_call *call, struct answers *answers,
 		      struct resp_writer *w);
