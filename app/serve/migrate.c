@@ -38,8 +38,8 @@ struct migrate_job {
 	uint16_t port;
 	bool silent;        /* CLIENT REPLY OFF */
 	bool retried;       /* G4 */
-	uint64_t moved_us;  /* when something moved last */
-	uint32_t in_flight; /* unacknowledged bytes then */
+	uint64_t moved_us;  /* when it last made progress */
+	uint32_t in_flight; /* the unacknowledged bytes at that time */
 };
 
 void
@@ -77,7 +77,7 @@ find_idle(const struct migration *m, const struct migrate_job *job)
 	return NULL;
 }
 
-/* G5. False: all are busy. */
+/* Closes an idle link if the limit is reached (G5). Returns false if all links are busy. */
 static bool
 make_room(struct serve *serve, uint64_t now_us)
 {
@@ -146,7 +146,7 @@ migrate_event(struct serve *serve, struct conn *conn, uint8_t events, uint64_t n
 	return true;
 }
 
-/* ---- life of a job ---- */
+/* ---- starting and finishing a job ---- */
 
 static uint16_t
 port_of(struct span port)
@@ -223,7 +223,7 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 
 /* ---- a step ---- */
 
-/* Sends what there is room for, at most MIGRATE_TURN_MAX. True: there is more to send at once. */
+/* Sends what there is room for, at most MIGRATE_TURN_MAX. Returns true if more can go at once. */
 static bool
 send_some(struct migrate_job *job)
 {
@@ -241,7 +241,7 @@ send_some(struct migrate_job *job)
 	return !transfer_is_sent(job->transfer);
 }
 
-/* Reads what the target answers. False: it is malformed. */
+/* Reads the target's replies. Returns false if they are malformed. */
 static bool
 hear(struct migrate_job *job, uint64_t now_us)
 {
@@ -281,8 +281,8 @@ is_overdue(const struct migrate_job *job, uint64_t now_us)
 	return now_us >= job->moved_us + transfer_order(job->transfer)->timeout_ms * 1000;
 }
 
-/* The target has answered everything: what is left is deleting. True: there is more to do at
- * once. */
+/* Finishes a job whose keys are all answered, once they are deleted here. Returns true if there is
+ * more to do at once. */
 static bool
 step_answered(struct serve *serve, struct migrate_job *job, bool settled, uint64_t now_us)
 {
@@ -292,8 +292,8 @@ step_answered(struct serve *serve, struct migrate_job *job, bool settled, uint64
 	return false;
 }
 
-/* The connection is broken, or the timeout has passed. True: there is more to do at once, as trying
- * again (G4). */
+/* Retries (G4) or fails a job whose connection is broken or whose timeout has passed. Returns true
+ * if there is more to do at once. */
 static bool
 give_up(struct serve *serve, struct migrate_job *job, bool settled, uint64_t now_us)
 {
@@ -329,7 +329,7 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	return more;
 }
 
-/* True: there is more to do at once. */
+/* Advances a job. Returns true if there is more to do at once. */
 static bool
 step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {

@@ -52,12 +52,12 @@ struct migration {
 void migrate_init(struct migration *m);
 /* Runs a MIGRATE whose keys are on this lcore, after all commands that came before it. */
 void migrate_take(struct serve *serve, struct remote_call *p);
-/* struct server_hooks.migrate; migration is the struct serve. */
+/* Starts a job for the transfer; migration is the struct serve. This is server_hooks.migrate. */
 bool migrate_begin(void *migration, const struct call *call, struct transfer *t);
-/* True: conn is a connection to a target, and its events have been handled. */
+/* Handles the events if conn is a connection to a target, and returns whether it is. */
 bool migrate_event(struct serve *serve, struct conn *conn, uint8_t events, uint64_t now_us);
-/* Each turn: every job takes a step. True: there is more to do at once. */
+/* Lets every job take a step. Call it each turn. Returns true if there is more to do at once. */
 bool migrate_turn(struct serve *serve, uint64_t now_us);
 uint64_t migrate_next_at(const struct serve *serve);
-/* At shutdown: ends all jobs, with an error. */
+/* Ends all jobs with an error, and closes all links. Call it at shutdown. */
 void migrate_stop(struct serve *serve, uint64_t now_us);

@@ -90,7 +90,7 @@ serve_mark_end(struct serve *serve, struct client *client, enum client_end end)
 	if (client->end != CLIENT_OPEN)
 		return;
 	client->end = (uint8_t)true_reason(client, end);
-	if (client->remote_call != NULL) { /* when it is back */
+	if (client->remote_call != NULL) { /* it ends when that is back */
 		serve_leave(serve, client->remote_call);
 		return;
 	}
@@ -148,7 +148,7 @@ add_source(struct serve *serve, struct client *client)
 	serve->sources[serve->source_count++] = client;
 }
 
-/* The call at the free end of serve->calls, where it was parsed, joins the group. */
+/* Adds the call that was parsed at the free end of serve->calls to the group. */
 static void
 add_call(struct serve *serve, struct client *client)
 {
@@ -193,16 +193,16 @@ serve_runs_here(struct serve *serve, const struct call *call)
 	       (call->route == ROUTE_MEMBER && call->member == serve->of.self - 1);
 }
 
-/* True: a pause stops this call on the lcore of its keys, so that it runs before what reaches those
- * keys later. */
+/* Returns whether the call would wait out a pause on the lcore of its keys. There it runs before
+ * whatever reaches those keys later. */
 static bool
 is_held_elsewhere(const struct serve *serve, const struct call *call)
 {
 	return has_member(call) && !serve_is_ours(serve, call);
 }
 
-/* Finds the command and its route. ROUTE_PAUSED: it waits for the end of a pause, or of a MIGRATE
- * of its keys. */
+/* Finds the command and its route. That is ROUTE_PAUSED if the call has to wait here for the end of
+ * a pause, or of a MIGRATE of its keys. */
 static void
 identify(struct serve *serve, struct call *call)
 {
@@ -244,7 +244,7 @@ run_before(struct serve *serve, const struct call *call)
 	return first;
 }
 
-/* A script runs for long, and the command would wait for its lcore. */
+/* Replies -BUSY to a command that would have to wait for a long script on another lcore. */
 static enum pump
 refuse_as_busy(struct serve *serve, struct client *client, const struct call *call,
 	       const struct resp_command *command)
@@ -277,7 +277,7 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 			return PUMP_BROKEN;
 		}
 		bool alone = command->argc > 0 && call_stands_alone(call);
-		/* Nobody else's commands are to wait for the end of a script. */
+		/* Other clients' commands must not wait for the end of a script. */
 		bool first = alone && serve->count > 0 &&
 			     (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
 		if (alone && (client->in_group || first)) {
@@ -351,7 +351,7 @@ serve_end_broken(struct serve *serve, struct client *client)
 	serve_mark_end(serve, client, CLIENT_END_PROTOCOL);
 }
 
-/* Handles one source of one client. True: there may be more to do. */
+/* Handles one source of one client. Returns true if there may be more to do. */
 static bool
 pump_step(struct serve *serve, struct client *client)
 {
@@ -429,7 +429,7 @@ serve_end_half_closed(struct serve *serve, struct client *client)
 		serve_mark_end(serve, client, CLIENT_END_PEER);
 }
 
-/* ---- life of clients ---- */
+/* ---- accepting and closing clients ---- */
 
 void
 serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
@@ -466,7 +466,7 @@ serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 	conn_release(conn, now_us);
 }
 
-/* True: it ends before it has all its replies. */
+/* Returns whether the client is closed before it has all its replies. */
 static bool
 is_cut_off(const struct client *client)
 {

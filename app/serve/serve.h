@@ -33,7 +33,7 @@
 #include "app/serve/migrate.h"
 #include "proto/base/counter.h"
 
-/* Arguments of a group; a command with more runs alone, from the heap. */
+/* A group has room for so many arguments. A command with more runs alone, from the heap. */
 #define SERVE_ARGS_MAX 1024
 
 /* Scatters that an lcore has under way. Each holds a remote call for every lcore, so this bounds
@@ -42,7 +42,7 @@
 
 struct serve_counters {
 	_Atomic uint64_t batches, calls;
-	_Atomic uint64_t calls_away; /* those in remote calls that were sent */
+	_Atomic uint64_t calls_away; /* calls that were mailed to another data lcore */
 	_Atomic uint64_t remote_calls_sent, remote_calls_served, barriers, mail_full;
 	_Atomic uint64_t scatters;
 	_Atomic uint64_t ended[CLIENT_END_COUNT]; /* clients, by reason */
@@ -56,7 +56,7 @@ struct serve_options {
 	struct allocator *allocator;
 	struct mailboxes *mailboxes;
 	struct barrier *barrier;
-	_Atomic uint32_t *clients; /* of the whole node */
+	_Atomic uint32_t *clients; /* the number of clients of the whole node */
 	struct repl_lcore *repl;
 	struct notes *notes;
 	unsigned self; /* lcore, from 1; serves the group's member self - 1 */
@@ -79,30 +79,30 @@ struct serve {
 	struct remote_call_list acted;     /* have their replies */
 	struct remote_call_list pipelines; /* serve_pipeline.c: wait for the barrier */
 	bool acts;                         /* inside the barrier */
-	bool in_pipelines;                 /* there: pipelines run */
+	bool in_pipelines;                 /* pipelines are running, inside the barrier */
 	uint64_t pipelines_since;          /* server_ticks() when the first of them began to wait */
-	uint64_t pipeline_client;          /* the last client that had one, by its id; when */
+	uint64_t pipeline_client;          /* the id of the last client with a pipeline */
 	uint64_t pipeline_at_us;
-	uint64_t crowded_until_us;       /* several clients have pipelines at a time */
-	uint32_t pipeline_calls;         /* so many more of their commands may run in it */
-	uint32_t pipeline_queued;        /* what the client whose commands run had to be sent */
+	uint64_t crowded_until_us;       /* until then several clients have pipelines */
+	uint32_t pipeline_calls;         /* how many more commands may run in this barrier */
+	uint32_t pipeline_queued;        /* the running client's queued output, in bytes */
 	uint32_t scatters;               /* under way */
 	struct remote_call_list waiting; /* WAIT */
 	struct remote_call_list saving;  /* SAVE, SHUTDOWN */
-	/* Calls that may wait for a key, and whose clients have left. */
+	/* These calls may be blocked on a key, and their clients have left. */
 	TAILQ_HEAD(, remote_call) leaving;
 	bool some_left; /* the client of a paused call may have left */
-	/* Calls of our clients that wait for the end of a pause (CLIENT PAUSE, manual failover), or
-	 * for the end of a MIGRATE of their keys. */
+	/* These calls of our clients wait for the end of a pause (CLIENT PAUSE, manual failover),
+	 * or for a MIGRATE to release their keys. */
 	struct remote_call_list paused;
 	struct remote_call_list held; /* as paused, for other lcores' clients */
-	/* When to look for those in held whose clients have left; UINT64_MAX: it is empty. */
+	/* This is when to check whether those clients have left; UINT64_MAX if there are none. */
 	uint64_t held_look_us;
-	/* When to look again at calls whose keys are in a MIGRATE of another lcore; UINT64_MAX:
+	/* This is when to retry calls whose keys another lcore's MIGRATE has locked; UINT64_MAX if
 	 * there are none. */
 	uint64_t look_again_us;
 	enum pause_level paused_at;     /* the strictest pause that stopped one of them */
-	struct remote_part *used_parts; /* sent, of other lcores: to be mailed back */
+	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
 	bool corks; /* a replica follows: replies to writes leave after the stream */
 	struct client_list
@@ -122,54 +122,53 @@ void serve_init(struct serve *serve, const struct serve_options *options);
  * looks at the next frames: stack_input() is all that may be called between the two. */
 void serve_ready(struct serve *serve, uint64_t now_us);
 void serve_finish(struct serve *serve, uint64_t now_us);
-/* Delivers what clients of other lcores have published. Called after frames or mail were taken in,
- * and before their commands run. Returns how much there was. */
+/* Delivers what other lcores and nodes have published. Call it after frames or mail were taken in,
+ * and before their commands run. Returns the number of mails. */
 unsigned serve_hear(struct serve *serve);
 /* Runs commands that waited for the end of a pause, if it is over, before those that came later. */
 void serve_resume(struct serve *serve, uint64_t now_us);
-/* Sends what was published here to the lcores that have subscribers: before the reply to the client
- * that published it, and before another lcore acts. */
+/* Mails what was published here to the lcores that have subscribers. Call it before the publisher's
+ * reply leaves, and before another lcore acts in the barrier. */
 void serve_post_messages(struct serve *serve);
 /* Prefetches what serve_mail() will need for these mails, at most KEY_GROUP_MAX of any kind. */
 void serve_prefetch_mail(struct serve *serve, const struct mail *mails, unsigned count);
-/* Handles MAIL_CALLS, MAIL_REPLIES and MAIL_PART_DONE. serve_settle() follows the last one of a
- * turn. */
+/* Handles MAIL_CALLS, MAIL_REPLIES and MAIL_PART_DONE. Call serve_settle() after a turn's last
+ * mail. */
 void serve_mail(struct serve *serve, const struct mail *mail, uint64_t now_us);
-/* Does what the turn left over: mail that waited, WAITs, writes after a pause, clients to be ended.
- * True: mail still waits. */
+/* Does what the turn left over: mail that waited, MIGRATE, WAIT, writes after a pause, and clients
+ * to be closed. Returns true if work is left, so that the lcore must not sleep. */
 bool serve_settle(struct serve *serve, uint64_t now_us);
-/* struct server_hooks.publish; publisher is the struct serve. */
+/* Queues a message for other lcores; publisher is the struct serve. This is
+ * server_hooks.publish. */
 void serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,
 		   struct span text);
-/* Are there calls that need the barrier? serve_act() runs them inside it, and serve_acted() gives
- * their replies to the clients afterwards. */
+/* serve_wants_barrier() returns whether any call needs the barrier. serve_act() runs those calls
+ * inside it, and serve_acted() gives their replies to the clients afterwards. */
 bool serve_wants_barrier(const struct serve *serve);
 void serve_act(struct serve *serve);
 void serve_acted(struct serve *serve, uint64_t now_us);
-/* Last before stack_output(): hands subscribers what this lcore, or one that acted, has written for
- * them, and sends what subscribers of other lcores are to get. */
+/* Flushes the messages that were written for our subscribers, and mails those for other lcores.
+ * Call it last before stack_output(). */
 void serve_flush_listeners(struct serve *serve, uint64_t now_us);
-/* Replies to writes, see serve_cork.c. Before a turn's frames: finds out whether there is a replica
- * to wait for, and goes on with clients whose wait is over. Returns how many. */
+/* Finds out whether replies have a replica to wait for (serve_cork.c), and resumes the clients
+ * whose wait is over. Call it before a turn's frames. Returns the number of those clients. */
 unsigned serve_begin_corks(struct serve *serve);
-/* Called when the replication stream has been sent. Returns how many clients go on in the next
- * turn. */
+/* Releases the replies whose writes have left for a replica. Call it after the stream was sent.
+ * Returns how many clients go on in the next turn. */
 unsigned serve_uncork(struct serve *serve, uint64_t now_us);
-/* Looked at before the lcore sleeps: has the stream been sent that a reply waits for? */
+/* Returns whether a waiting reply may leave now. The lcore asks before it sleeps. */
 bool serve_cork_is_over(const struct serve *serve);
-/* When a WAIT, a pause or a MIGRATE ends; UINT64_MAX: never. */
+/* Returns when a WAIT, a pause, a cork or a MIGRATE next needs a turn; UINT64_MAX if none does. */
 uint64_t serve_next_at(const struct serve *serve);
-/* Looked at before the lcore sleeps: have replicas acknowledged what a WAIT waits for? */
+/* Returns whether a WAIT can be answered now. The lcore asks before it sleeps. */
 bool serve_wait_is_over(const struct serve *serve);
 /* Ends connections whose session is marked for it (CLIENT KILL, idle timeout). */
 void serve_sweep(struct serve *serve, uint64_t now_us);
-/* Shutdown: FIN to every client once its replies have left. */
+/* Begins the shutdown: every client gets a FIN once its replies have left. */
 void serve_drain(struct serve *serve, uint64_t now_us);
-/* From within a script that runs for long: refuses what this lcore's clients ask, and lets them end
- * it. */
+/* Refuses the commands of this lcore's clients, except those that may end the script. Call it from
+ * within a script that has exceeded busy-reply-threshold. */
 void serve_while_busy(struct serve *serve, uint64_t now_us);
-/*
- * Called during a long script: refuses commands that other lcores have sent, and delivers their
- * replies. False: the mail must be handled later.
- */
+/* Handles a mail during such a script: refuses other lcores' commands, and delivers replies.
+ * Returns false if the mail has to wait for the script's end. */
 bool serve_refuse_mail(struct serve *serve, const struct mail *mail);

@@ -30,7 +30,8 @@ runs_inside_script(struct serve *serve, const struct call *call)
 	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0);
 }
 
-/* WATCH, and what ends it, of other lcores' keys: no key is touched. */
+/* Returns whether the call only starts or ends a WATCH of other lcores' keys, and touches no
+ * key. */
 static bool
 is_about_watches(const struct call *call)
 {
@@ -40,8 +41,8 @@ is_about_watches(const struct call *call)
 	       (call->command->traits & more) == 0;
 }
 
-/* The next command of the client. False: there is none that can run now; *again: it is to be
- * looked at when the script has ended. */
+/* Handles the client's next command. Returns false if none can run now, and sets *again if one has
+ * to wait for the end of the script. */
 static bool
 talk_step(struct serve *serve, struct client *client, bool *again)
 {
@@ -75,7 +76,7 @@ talk_step(struct serve *serve, struct client *client, bool *again)
 	return client_flush(client) && !serve_client_stopped(client);
 }
 
-/* False: its news stay for later. */
+/* Handles a connection's events. Returns false if they have to wait for the end of the script. */
 static bool
 talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
@@ -100,7 +101,7 @@ talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 	return !again;
 }
 
-/* False: some of its commands may run, later. */
+/* Refuses a remote call. Returns false, and does nothing, if one of its commands may run later. */
 static bool
 refuse_remote_call(struct serve *serve, struct remote_call *p)
 {

@@ -86,7 +86,7 @@ serve_begin_corks(struct serve *serve)
 	return count;
 }
 
-/* K1. If the oldest wait has timed out, no reply waits for a while. */
+/* Suspends all waiting for a while if the oldest wait has timed out (K1). */
 static void
 lose_patience(struct serve *serve, uint64_t now_us)
 {
@@ -97,8 +97,8 @@ lose_patience(struct serve *serve, uint64_t now_us)
 	serve->uncorked_offset = stream_end(&serve->of.repl->node->stream);
 }
 
-/* K1. True: replies wait. end: of the stream, which a new history may have put below
- * uncorked_offset. */
+/* Returns whether replies wait for the stream at present (K1). end is the stream's end, which a new
+ * history may have put below uncorked_offset. */
 static bool
 is_patient(const struct serve *serve, uint64_t sent, uint64_t end, uint64_t now_us)
 {
@@ -121,8 +121,8 @@ announce(const struct serve *serve)
 		atomic_fetch_and(corked, ~self);
 }
 
-/* Ends the turn of clients with replies to writes. leaves: the stream has been sent, so the replies
- * may leave. */
+/* Ends the turn of clients with replies to writes. If leaves is true, the stream has been sent, and
+ * so the replies may leave. */
 static void
 end_turn(struct serve *serve, bool leaves, uint64_t end, uint64_t now_us)
 {

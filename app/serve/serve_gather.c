@@ -14,8 +14,8 @@
 
 #include "app/cmd/command.h"
 
-/* gathered.append. With CLIENT REPLY OFF the handler has another writer, and the shares are not
- * sent. */
+/* This is gathered.append. With CLIENT REPLY OFF the handler has another writer, and the shares are
+ * not sent. */
 static void
 append(struct gathered *g, struct resp_writer *w)
 {
@@ -91,7 +91,7 @@ add_share(struct serve *serve, struct remote_call *p)
 	g->ticks += server_ticks(server) - start;
 }
 
-/* On data lcore 1, which adds the last share: runs the handler, and sends the reply home. */
+/* Runs the handler and sends the reply home. Data lcore 1 does so, after adding the last share. */
 static void
 reply(struct serve *serve, struct remote_call *p)
 {
@@ -105,7 +105,7 @@ reply(struct serve *serve, struct remote_call *p)
 	serve_answer(serve, p);
 }
 
-/* Z3: sends the command home, where it begins again, inside a barrier. */
+/* Sends the command home, where it runs again inside a barrier (gather.h Z3). */
 static void
 run_in_barrier(struct serve *serve, struct remote_call *p)
 {

@@ -1,9 +1,9 @@
-/* app/serve/serve_internal.h - what the files of this folder need of each other. Names of files say
- * where the functions below them are; without one they are in serve.c. */
+/* app/serve/serve_internal.h - the functions that this folder's files share. A comment that begins
+ * with a file's name says where the functions from there on are; the first are in serve.c. */
 #pragma once
 #include "app/serve/serve.h"
 
-#define SERVE_LOOK_AGAIN_US 5000 /* to look at what other lcores change without a mail */
+#define SERVE_LOOK_AGAIN_US 5000 /* how often to poll what no mail announces */
 
 enum pump {
 	PUMP_FULL,      /* the group is full: run it and go on */
@@ -14,10 +14,10 @@ enum pump {
 	PUMP_PARKED,    /* its next commands run elsewhere */
 };
 
-/* True: the call has no keys, or its keys are on this lcore. */
+/* Returns whether the call has no keys, or its keys are on this lcore. */
 bool serve_is_ours(const struct serve *serve, const struct call *call);
 bool serve_runs_here(struct serve *serve, const struct call *call);
-/* The stricter of CLIENT PAUSE and a manual failover. */
+/* Returns the stricter of the pauses of CLIENT PAUSE and of a manual failover. */
 enum pause_level serve_pause_level(const struct serve *serve);
 bool serve_client_stopped(const struct client *client);
 /* Ends the client when this turn's groups have run. The first reason stays. */
@@ -31,17 +31,18 @@ enum resp_status serve_parse(struct serve *serve, struct client *client, struct 
 			     struct call *call, struct resp_command *command);
 /* Does everything that can be done for the client now. */
 void serve_pump(struct serve *serve, struct client *client);
-/* The client goes on with what it has sent in the next turn. */
+/* Leaves the rest of the client's input for the next turn. */
 void serve_put_off(struct client *client);
 
-/* serve_remote.c. Runs the calls here. False: it waits for a key, and is answered later. */
+/* serve_remote.c. Runs the calls here. Returns false if the call has blocked on a key; then it is
+ * answered later. */
 bool serve_remote_call(struct serve *serve, struct remote_call *p);
-/* The remote call's client has left (remote_call.h Q3). */
+/* Records that the remote call's client has left (remote_call.h Q3). */
 void serve_leave(struct serve *serve, struct remote_call *p);
-/* Called after everything that could be done for the client: if its peer has sent a FIN, it ends
- * now, or when its remote call is back. */
+/* Ends a client whose peer has sent a FIN: now, or when its remote call is back. Call it after
+ * serve_pump(). */
 void serve_end_half_closed(struct serve *serve, struct client *client);
-/* All its calls have replies: returns the remote call to its home lcore. */
+/* Returns a remote call to its home lcore, once all its calls have replies. */
 void serve_answer(struct serve *serve, struct remote_call *p);
 /* Runs the client's earlier commands, then sends this one off in a remote call. The client is
  * parked, and its arguments stay where they are (R2). */
@@ -64,7 +65,8 @@ void serve_send_calls(struct serve *serve, struct remote_call *p);
 void serve_cork_calls(struct serve *serve, const struct remote_call *p);
 void serve_write_replies(struct serve *serve, struct remote_call *p, size_t size);
 void serve_unpark(struct serve *serve, struct client *client, bool answered);
-/* Called at home: the replies go to the client, which goes on. */
+/* Gives the replies to the client, frees the remote call, and resumes the client. Call it at
+ * home. */
 void serve_deliver(struct serve *serve, struct remote_call *p);
 /* Delivers the replies in serve->acted, or sends them to their clients' lcores. */
 void serve_return_acted(struct serve *serve);
@@ -76,7 +78,7 @@ bool serve_is_killed(const struct remote_call *p);
 void serve_return_unanswered(struct serve *serve, struct remote_call *p);
 /* Sends a remote call on to a lcore, after all that its commands have done here. */
 void serve_pass_on(struct serve *serve, struct remote_call *p, unsigned to);
-/* A reply has been sent: its memory goes back to the lcore that made it (remote_call.h Q4). */
+/* Returns a part that has been sent to the lcore that made it (remote_call.h Q4). */
 void serve_part_done(void *serve, void *part);
 /* Does the same for all parts of a list that will not be sent. */
 void serve_drop_parts(struct serve *serve, struct remote_parts *parts);
@@ -88,9 +90,9 @@ void serve_scatter(struct serve *serve, struct remote_call *first);
 /* serve_deliver() for a remote call of a scatter: when it is the last, the client goes on. */
 void serve_collect(struct serve *serve, struct remote_call *back);
 
-/* serve_gather.c. At home, before a call of ROUTE_GATHER leaves. False: no memory. */
+/* serve_gather.c. Prepares a call of ROUTE_GATHER, at home. Returns false without memory. */
 bool serve_begin_gather(struct serve *serve, struct remote_call *p);
-/* On each lcore that it reaches: adds this one's share, and sends it on. */
+/* Adds this lcore's share to the call, and sends it on. */
 void serve_gather(struct serve *serve, struct remote_call *p);
 /* Discards what the lcores have written for the call. */
 void serve_drop_gathered(struct serve *serve, struct remote_call *p);
@@ -101,16 +103,16 @@ void serve_end_gather(struct serve *serve, struct remote_call *p); /* at home */
  * are answered at once, by the handler. */
 void serve_begin_wait(struct serve *serve, struct remote_call *p);
 void serve_answer_waits(struct serve *serve, uint64_t now_us);
-/* SAVE and SHUTDOWN have begun in this barrier, and are answered when it is known how they end.
- * False: it is another command. */
+/* Queues a SAVE or SHUTDOWN that has begun in this barrier, until its outcome is known. Returns
+ * false if the call waits for neither. */
 bool serve_await_save(struct serve *serve, struct remote_call *p);
 void serve_answer_saves(struct serve *serve);
 
 /* serve.c. Creates the client of a new connection, or refuses it. */
 void serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 
-/* serve_pipeline.c. True: p, which is full or ends where another lcore's keys begin, is taken over,
- * and runs inside the barrier with what follows it. */
+/* serve_pipeline.c. Takes over p if it is worth running inside the barrier with the commands that
+ * follow it, and returns whether it did. size is the bytes of its first command. */
 bool serve_begin_pipeline(struct serve *serve, struct remote_call *p, size_t size);
 /* Returns whether p's client has a long pipeline of commands of about this size while lcores share
  * cores, where each remote call waits for the kernel's scheduler. */
@@ -127,19 +129,21 @@ void serve_route_in_pipeline(struct serve *serve, struct call *call);
  */
 bool serve_pipeline_goes_on(struct serve *serve, struct client *client, const struct call *call);
 
-/* serve_busy.c. Once a turn: refuses calls that wait for the barrier while a script keeps it. */
+/* serve_busy.c. Refuses the calls that wait for the barrier while a long script keeps it. Call it
+ * once a turn. */
 void serve_refuse_acting(struct serve *serve);
 
-/* serve_pause.c. True: one of the calls has to wait. list: serve->paused or serve->held. */
+/* serve_pause.c. The first returns whether one of the calls has to wait. The second queues them on
+ * list, which is serve->paused or serve->held. */
 bool serve_is_paused(struct serve *serve, const struct remote_call *p, enum pause_level level);
 void serve_pause(struct serve *serve, struct remote_call *p, struct remote_call_list *list);
-/* Once a turn: returns paused calls whose clients have left. */
+/* Sends paused calls home whose clients have left. Call it once a turn. */
 void serve_drop_left(struct serve *serve, uint64_t now_us);
 
-/* serve_cork.c. Called before a command runs whose reply must not leave before the stream, or
- * before such replies of another lcore are queued. */
+/* serve_cork.c. Makes the client's replies wait for the stream if the call may write. Call it
+ * before the call runs, or before its reply from another lcore is queued. */
 void serve_cork(struct serve *serve, struct client *client, const struct call *call);
-/* True: the client's next commands have to wait for another turn. */
+/* Returns whether the client's next commands have to wait for another turn. */
 bool serve_cork_ends_turn(struct serve *serve, const struct client *client);
 void serve_forget_cork(struct serve *serve, struct client *client); /* the client ends */
 uint64_t serve_cork_next_at(const struct serve *serve);

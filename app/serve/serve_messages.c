@@ -1,5 +1,5 @@
-/* app/serve/serve_messages.c - published messages: to lcores that have subscribers, and from them
- * and the cluster bus. */
+/* app/serve/serve_messages.c - mails published messages to the lcores that have subscribers, and
+ * delivers those from other lcores and from the cluster bus. */
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
 
@@ -44,7 +44,7 @@ serve_hear(struct serve *serve)
 	struct mailboxes *mailboxes = serve->of.mailboxes;
 	struct mail mails[NEWS_BURST];
 	unsigned count = mail_news_count(mailboxes, serve->of.self),
-		 n = 0; /* what comes meanwhile is for the next turn */
+		 n = 0; /* later mail is for the next turn */
 	for (unsigned left = count; left > 0; left -= n) {
 		n = mail_receive_news(mailboxes, serve->of.self, mails,
 				      left < NEWS_BURST ? left : NEWS_BURST);

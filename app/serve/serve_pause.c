@@ -51,7 +51,7 @@ take_first(struct serve *serve, struct remote_call_list *list)
 	return p;
 }
 
-/* Returns those calls of a list that a pause has stopped and whose clients have left. */
+/* Sends those calls of a list home that a pause has stopped and whose clients have left. */
 static void
 drop(struct serve *serve, struct remote_call_list *list)
 {
@@ -121,7 +121,7 @@ resume(struct serve *serve, enum pause_level level)
 	}
 }
 
-/* True: something that stopped commands may have ended. */
+/* Returns whether a pause or key lock that stopped commands may have ended. */
 static bool
 may_resume(const struct serve *serve, uint64_t now_us)
 {

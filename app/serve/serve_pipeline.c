@@ -16,13 +16,13 @@
 #include "app/cmd/command.h"
 #include "app/serve/pipeline_budget.h"
 
-/* Bytes of replies, which are copied there, that take as long as a command. */
+/* Copying so many bytes of replies takes as long as running a command. */
 #define PIPELINE_COPY     2048u
 #define PIPELINE_CROWD_US 1000u
 #define PIPELINE_FOLLOW   8u /* commands that must have arrived behind the remote call's */
-#define PIPELINE_RUN      4u /* a remote call with more is worth its journey */
+#define PIPELINE_RUN      4u /* a remote call with more is worth its round trip */
 
-/* Have so many more commands of this size arrived? */
+/* Returns whether PIPELINE_FOLLOW more commands of this size have arrived. */
 static bool
 more_follow(const struct client *client, size_t size)
 {
@@ -30,8 +30,8 @@ more_follow(const struct client *client, size_t size)
 	return held >= client->taken + PIPELINE_FOLLOW * size;
 }
 
-/* Where every lcore has a core, many clients' remote calls keep all of them busy at once, which is
- * more than one lcore does in the barrier. */
+/* Returns whether remote calls are better, because several clients have pipelines. If every lcore
+ * has a core, they keep all lcores busy at once, while only one works in the barrier. */
 static bool
 is_crowded(struct serve *serve, const struct client *client)
 {
@@ -44,7 +44,7 @@ is_crowded(struct serve *serve, const struct client *client)
 	return !serve->of.shares_cores && now_us < serve->crowded_until_us;
 }
 
-/* The key, which another lcore has, is looked at in the barrier. */
+/* Judges by the command alone. Its key is another lcore's, and is checked in the barrier. */
 static bool
 may_be_short(const struct command *command)
 {
@@ -71,7 +71,7 @@ serve_begin_pipeline(struct serve *serve, struct remote_call *p, size_t size)
 	return true;
 }
 
-/* What a pause or a MIGRATE stops has to wait on the lcore of its keys. */
+/* A call that a pause or a MIGRATE stops has to wait on the lcore of its keys. */
 bool
 serve_runs_in_pipeline(struct serve *serve, const struct call *call)
 {
@@ -90,8 +90,8 @@ serve_route_in_pipeline(struct serve *serve, struct call *call)
 		call->route = ROUTE_BARRIER;
 }
 
-/* True: the call would run here, while all others stand still, and take long. A script could also
- * want the barrier for itself. */
+/* Returns whether the call would run here, and keep all others waiting for long. A script could
+ * also want the barrier for itself. */
 static bool
 lasts_here(struct serve *serve, const struct call *call)
 {

@@ -9,7 +9,7 @@
 #include "app/cmd/command.h"
 #include "proto/base/assert.h"
 
-/* Returns NULL for mail that carries none. */
+/* Returns the remote call that a mail carries, or NULL. */
 static struct remote_call *
 remote_call_in(const struct mail *mail)
 {

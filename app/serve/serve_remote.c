@@ -103,7 +103,7 @@ add_followers(struct serve *serve, struct client *client, struct remote_call *p)
 	}
 }
 
-/* NULL: no memory. */
+/* Returns a copy of this lcore's configuration, or NULL without memory. */
 static struct config *
 copy_config(struct serve *serve)
 {
@@ -307,15 +307,17 @@ note_calls_of_control(const struct serve *serve, const struct remote_call *p)
 				 p->failed >> i & 1 ? p->writer.error : NULL, ticks);
 }
 
-/* A script runs for long, here or on the lcore for which this one stands still. */
+/* Returns whether a command is half done, here or on the lcore for which this one stands still.
+ * That is so during a long script. */
 static bool
 is_inside_command(const struct server *server)
 {
 	return server->in_script || server->group->actor != NULL;
 }
 
-/* If replies of the client wait for the stream already, these wait for what their commands have
- * appended. That may still be in this lcore's feed: a pipeline in the barrier, a blocked client. */
+/* Corks the replies of a remote call. If the client's replies wait already, these must wait for
+ * their own effects too. Those may still be in this lcore's feed, after a pipeline in the barrier
+ * or a blocked client, so the feed is flushed first. */
 void
 serve_cork_calls(struct serve *serve, const struct remote_call *p)
 {
@@ -492,8 +494,8 @@ serve_is_killed(const struct remote_call *p)
 	return (p->client->session.flags & SESSION_CLOSE_NOW) != 0;
 }
 
-/* Inside the barrier: CLIENT KILL has marked sessions. What their commands still wait for is not
- * for them, though their lcores take their time to notice. */
+/* Marks the remote calls of clients that CLIENT KILL has hit in this barrier. Their lcores notice
+ * later, and nothing may be done for those clients meanwhile. */
 static void
 leave_killed(const struct server *server)
 {
@@ -561,8 +563,8 @@ serve_act(struct serve *serve)
 	serve_post_messages(serve); /* before another lcore can see the effects, and publish */
 }
 
-/* client-output-buffer-limit pubsub. True: beyond the hard limit, or beyond the soft one for too
- * long. */
+/* Returns whether a subscriber is beyond the hard limit of client-output-buffer-limit pubsub, or
+ * has been beyond the soft one for too long. */
 static bool
 listens_too_slowly(const struct serve *serve, struct client *client)
 {
