@@ -52,9 +52,9 @@ struct server {
 	uint64_t aside;                /* bytes kept for a snapshot (memory.h V6) */
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
-	bool over;         /* memory is above maxmemory, and memory_tick() has to evict */
-	bool digging;      /* deleted data is still being freed in steps */
-	bool stands_still; /* writes are paused: nothing expires, and nothing is evicted */
+	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
+	bool lazyfree_pending; /* deleted data is still being freed in steps */
+	bool stands_still;     /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
 	struct feed feed;
 	struct keyspace_watch watch;

@@ -169,14 +169,14 @@ memory_make_room(struct server *server, const struct call *call)
 static bool
 cannot_evict_by_policy(const struct server *server)
 {
-	return server->config.maxmemory_policy == EVICT_NOTHING && !server->digging;
+	return server->config.maxmemory_policy == EVICT_NOTHING && !server->lazyfree_pending;
 }
 
 void
 memory_flush(struct server *server)
 {
 	keyspace_flush(server->keys, server->aside);
-	server->digging = true;
+	server->lazyfree_pending = true;
 	budget_set_cannot_evict(&server->group->budget, server->member, false);
 }
 

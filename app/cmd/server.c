@@ -735,7 +735,7 @@ server_tick(struct server *server, uint64_t budget_us)
 {
 	memory_tick(server);
 	feed_shrink(server);
-	server->digging = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
+	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
 	bool rounds = server->now_us >= server->active_expire_at_us;
 	blocked_clients_tick(server, rounds);
 	if (!rounds)
@@ -765,7 +765,7 @@ expire_next_at(const struct server *server)
 uint64_t
 server_next_at(const struct server *server)
 {
-	if (server->over || server->digging)
+	if (server->over || server->lazyfree_pending)
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 || server->blocked_clients.count > 0 ||

@@ -295,7 +295,7 @@ share_end(struct repl_lcore *l)
 	else if (!mail_send(l->mailboxes, l->self, s->sender, MAIL_SNAPSHOT, 0, s->failed))
 		return;
 	keyspace_unguard(l->server->keys);
-	l->server->digging = true; /* what was flushed meanwhile can be released */
+	l->server->lazyfree_pending = true; /* what was flushed meanwhile can be released */
 	if (s->functions != NULL)
 		snapshot_part_done(l, s->functions);
 	if (s->half.entry != NULL)

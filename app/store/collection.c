@@ -13,7 +13,7 @@
 #include "proto/base/number.h"
 
 #define SHARED_MIN   64u /* a zset's names from this length on are one blob for both trees */
-#define BURY_AT_ONCE 8u  /* nodes that are freed at once */
+#define FREE_AT_ONCE 8u  /* nodes that are freed at once */
 #define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
 
 /* The forms in which items are stored. */
@@ -669,11 +669,11 @@ collection_check(const struct collection *c)
 	ASSERT(c->items.count == 0 || c->items.count == c->scores.count);
 }
 
-/* ---- the graveyard ---- */
+/* ---- lazy freeing ---- */
 
 /* The pointer to the next collection is stored in place of this one's count. */
 static struct collection *
-next_grave(const struct collection *c)
+next_to_free(const struct collection *c)
 {
 	return (struct collection *)(uintptr_t)c->items.count;
 }
@@ -686,13 +686,13 @@ put_before(struct collection *c, const struct collection *next)
 		c->scores.root = NULL;
 	}
 	c->items.count = (uintptr_t)next & ADDRESS_MAX;
-	ASSERT(next_grave(c) == next);
+	ASSERT(next_to_free(c) == next);
 }
 
 void
-graveyard_bury(struct graveyard *g, struct allocator *a, struct collection *c)
+lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c)
 {
-	unsigned steps = BURY_AT_ONCE;
+	unsigned steps = FREE_AT_ONCE;
 	if (release_some(a, c, &steps))
 		return;
 	put_before(c, g->first);
@@ -701,10 +701,10 @@ graveyard_bury(struct graveyard *g, struct allocator *a, struct collection *c)
 }
 
 bool
-graveyard_work(struct graveyard *g, struct allocator *a, unsigned steps)
+lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps)
 {
 	while (g->first != NULL && steps > 0) {
-		struct collection *c = g->first, *next = next_grave(c);
+		struct collection *c = g->first, *next = next_to_free(c);
 		if (!release_some(a, c, &steps)) {
 			put_before(c, next);
 			break;

@@ -149,12 +149,12 @@ uint64_t collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
 			 void (*visit)(void *owner, const struct item *item), void *owner);
 
 /* This lists deleted collections that are too large to be freed at once (lazy free). */
-struct graveyard {
+struct lazyfree {
 	struct collection *first;
 	uint64_t count;
 };
 
-/* Frees the collection now if it is small, else in later calls of graveyard_work(). */
-void graveyard_bury(struct graveyard *g, struct allocator *a, struct collection *c);
+/* Frees the collection now if it is small, else in later calls of lazyfree_step(). */
+void lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c);
 /* Frees up to steps nodes. Returns true if nothing is left. */
-bool graveyard_work(struct graveyard *g, struct allocator *a, unsigned steps);
+bool lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps);

@@ -259,14 +259,14 @@ entry_free(struct keyspace *ks, struct entry *e)
 	if (blob != NULL)
 		blob_release(ks->allocator, blob);
 	if (c != NULL)
-		graveyard_bury(&ks->graves, ks->allocator, c);
+		lazyfree_add(&ks->lazyfree, ks->allocator, c);
 	ks->allocator->release(ks->allocator, e, size_of(e));
 }
 
-struct graveyard *
-keyspace_graves(struct keyspace *ks)
+struct lazyfree *
+keyspace_lazyfree(struct keyspace *ks)
 {
-	return &ks->graves;
+	return &ks->lazyfree;
 }
 
 size_t

@@ -123,7 +123,7 @@ enum key_result keyspace_put(struct keyspace *ks, const struct key *key, struct 
 enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *key,
 					struct collection *c, uint64_t expire_ms);
 /* Returns the list of this keyspace's collections that are being freed in steps. */
-struct graveyard *keyspace_graves(struct keyspace *ks);
+struct lazyfree *keyspace_lazyfree(struct keyspace *ks);
 /* Call these before and after each change of a collection; elements counts what has changed. */
 void keyspace_edit(struct keyspace *ks, const struct key *key);
 void keyspace_edited(struct keyspace *ks, struct entry *entry, uint64_t elements);

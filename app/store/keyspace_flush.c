@@ -137,7 +137,7 @@ bool
 keyspace_release_some(struct keyspace *ks, unsigned nodes)
 {
 	struct flushed_tables **at = &ks->flushed, *r;
-	if (!graveyard_work(&ks->graves, ks->allocator, nodes))
+	if (!lazyfree_step(&ks->lazyfree, ks->allocator, nodes))
 		return false;
 	while (*at != NULL && guard_needs(ks, (*at)->tables))
 		at = &(*at)->next;

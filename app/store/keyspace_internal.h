@@ -46,7 +46,7 @@ struct keyspace {
 	bool sample_found; /* ... and there were some */
 	const struct access *access;
 	struct keyspace_counters counters;
-	struct graveyard graves;
+	struct lazyfree lazyfree;
 	const struct keyspace_watch *watch;
 	bool keep_expired;
 	bool listening;                 /* watch->changed hears of every change */

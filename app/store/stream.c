@@ -566,7 +566,7 @@ find_whole(const struct stream_value *s, const struct stream_trim *trim)
 
 /* False: no memory. */
 static bool
-drop_oldest(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+drop_oldest(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 	    struct whole_nodes w)
 {
 	struct tree *t = &s->base.items;
@@ -575,7 +575,7 @@ drop_oldest(struct allocator *a, struct graveyard *graves, struct stream_value *
 		struct collection *before = collection_ref(a, &s->base);
 		bool cut = before != NULL && tree_cut(a, t, 0, w.nodes);
 		if (before != NULL)
-			graveyard_bury(graves, a, before);
+			lazyfree_add(lazyfree, a, before);
 		s->length -= cut ? w.entries : 0;
 		return cut;
 	}
@@ -630,7 +630,7 @@ trim_within(struct allocator *a, struct stream_value *s, const struct stream_tri
 }
 
 uint64_t
-stream_trim(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+stream_trim(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 	    const struct stream_trim *trim, bool *full)
 {
 	struct tree *t = &s->base.items;
@@ -639,7 +639,7 @@ stream_trim(struct allocator *a, struct graveyard *graves, struct stream_value *
 	*full = false;
 	if (!trim->by_id && s->length <= trim->length)
 		return 0;
-	*full = !drop_oldest(a, graves, s, find_whole(s, trim));
+	*full = !drop_oldest(a, lazyfree, s, find_whole(s, trim));
 	bool goes_on = !*full && !trim->approximate && t->count > 0;
 	if (goes_on && (trim->by_id || s->length > trim->length)) {
 		tree_seek(t, 0, &at);

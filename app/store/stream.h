@@ -63,8 +63,8 @@ struct stream_trim {
 	uint64_t limit;      /* at most so many entries are removed; 0: any number */
 };
 /* Returns how many entries it removed. *full: it ended early for lack of memory. Many nodes are
- * freed later, by way of the graveyard. */
-uint64_t stream_trim(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+ * freed later, in steps. */
+uint64_t stream_trim(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		     const struct stream_trim *trim, bool *full);
 
 /* An iterator over the entries of a range. The entries of the stream must not change while it is

@@ -280,7 +280,7 @@ stream_range_next(struct stream_range *r, struct item *item)
 /* before: a reference to the stream as it was, so that edits copy what they change. Keeps the edits
  * if done is true, else undoes them. The rest is freed in steps. */
 static bool
-end_edits(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+end_edits(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 	  struct stream_value *before, bool done)
 {
 	if (!done) {
@@ -288,7 +288,7 @@ end_edits(struct allocator *a, struct graveyard *graves, struct stream_value *s,
 		*s = *before;
 		*before = edited;
 	}
-	graveyard_bury(graves, a, &before->base);
+	lazyfree_add(lazyfree, a, &before->base);
 	return done;
 }
 
@@ -378,14 +378,14 @@ remove_group(struct allocator *a, struct stream_value *s, struct span name,
 }
 
 bool
-group_destroy(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+group_destroy(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 	      struct span name)
 {
 	struct stream_group g;
 	bool there = group_find(s, name, &g);
 	ASSERT(there);
 	struct stream_value *before = stream_ref(a, s);
-	return before != NULL && end_edits(a, graves, s, before, remove_group(a, s, name, &g));
+	return before != NULL && end_edits(a, lazyfree, s, before, remove_group(a, s, name, &g));
 }
 
 /* ---- consumers ---- */
@@ -457,11 +457,11 @@ remove_consumer(struct allocator *a, struct stream_value *s, const struct stream
 }
 
 bool
-consumer_delete(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+consumer_delete(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		const struct stream_group *g, struct span name)
 {
 	struct stream_value *before = stream_ref(a, s);
-	return before != NULL && end_edits(a, graves, s, before, remove_consumer(a, s, g, name));
+	return before != NULL && end_edits(a, lazyfree, s, before, remove_consumer(a, s, g, name));
 }
 
 struct span

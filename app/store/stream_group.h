@@ -63,7 +63,7 @@ enum put_result group_create(struct allocator *a, struct stream_value *s, struct
 bool group_store(struct allocator *a, struct stream_value *s, struct span name,
 		 const struct stream_group *g);
 /* Removes an existing group with its consumers and pending entries. False: no memory. */
-bool group_destroy(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+bool group_destroy(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		   struct span name);
 struct stream_group group_of(const struct item *item); /* item: of s->groups */
 
@@ -77,7 +77,7 @@ enum put_result consumer_create(struct allocator *a, struct stream_value *s,
 bool consumer_store(struct allocator *a, struct stream_value *s, const struct stream_group *g,
 		    struct span name, const struct stream_consumer *c);
 /* Also removes its pending entries, in time that grows with their number. */
-bool consumer_delete(struct allocator *a, struct graveyard *graves, struct stream_value *s,
+bool consumer_delete(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		     const struct stream_group *g, struct span name);
 /* The name points into the stream, and is valid until a consumer is created or removed. */
 struct span consumer_name(const struct stream_value *s, uint32_t number);

@@ -204,8 +204,8 @@ run_single(struct bench *b, unsigned phase)
 		uint64_t begun = rte_rdtsc();
 		server_tick(b->server, 0);
 		note(b, phase, step++, begun);
-	} while (b->server->digging && step < TICKS_MAX);
-	return !b->server->digging;
+	} while (b->server->lazyfree_pending && step < TICKS_MAX);
+	return !b->server->lazyfree_pending;
 }
 
 /* Does what snapshot.c does with a large key. */

@@ -69,8 +69,8 @@ can_add(const struct server *server, struct stream_options *o, const struct stre
 static uint64_t
 trim(struct members *m, const struct stream_trim *trim, bool *full)
 {
-	return stream_trim(members_allocator(m), keyspace_graves(m->holder->keys), stream_of(m->c),
-			   trim, full);
+	return stream_trim(members_allocator(m), keyspace_lazyfree(m->holder->keys),
+			   stream_of(m->c), trim, full);
 }
 
 void

@@ -149,7 +149,7 @@ destroy_group(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	struct stream_value *s = stream_of(m.c);
 	bool there = group_find(s, call->argv[3], &g);
-	if (there && !group_destroy(members_allocator(&m), keyspace_graves(m.holder->keys), s,
+	if (there && !group_destroy(members_allocator(&m), keyspace_lazyfree(m.holder->keys), s,
 				    call->argv[3])) {
 		reply_out_of_memory(w);
 		return;
@@ -198,7 +198,7 @@ delete_consumer(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	uint64_t pending = consumer_pending(s, c.number).left;
-	if (!consumer_delete(members_allocator(&m), keyspace_graves(m.holder->keys), s, &g,
+	if (!consumer_delete(members_allocator(&m), keyspace_lazyfree(m.holder->keys), s, &g,
 			     call->argv[4])) {
 		reply_out_of_memory(w);
 		return;

@@ -136,7 +136,7 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	}
 	ck_assert_uint_gt(server_counters(t->server)->evicted_keys, KEYS);
 	keyspace_unguard(t->server->keys);
-	while (server_next_at(t->server) <= t->server->now_us || t->server->digging) {
+	while (server_next_at(t->server) <= t->server->now_us || t->server->lazyfree_pending) {
 		next_turn(t);
 		server_tick(t->server, 1000);
 	}

@@ -175,9 +175,9 @@ hold_or_release(void)
 		return;
 	}
 	compare(f.held, f.then);
-	struct graveyard g = {0};
-	graveyard_bury(&g, a, f.held);
-	while (!graveyard_work(&g, a, 1 + (unsigned)prng_below(&f.prng, 3)))
+	struct lazyfree g = {0};
+	lazyfree_add(&g, a, f.held);
+	while (!lazyfree_step(&g, a, 1 + (unsigned)prng_below(&f.prng, 3)))
 		;
 	f.held = NULL;
 }
@@ -346,9 +346,9 @@ START_TEST(scores_stay_exact_when_one_is_no_small_integer)
 }
 END_TEST
 
-START_TEST(a_large_grave_is_emptied_in_steps)
+START_TEST(a_large_collection_is_freed_in_steps)
 {
-	struct graveyard g = {0};
+	struct lazyfree g = {0};
 	limited_init(&f.memory);
 	for (unsigned round = 0; round < 2; round++) {
 		struct collection *c = collection_create(&f.memory.table, VALUE_ZSET);
@@ -358,11 +358,11 @@ START_TEST(a_large_grave_is_emptied_in_steps)
 			zset_put(&f.memory.table, &rules, c,
 				 (struct span){(uint8_t *)name, (size_t)len}, n);
 		}
-		graveyard_bury(&g, &f.memory.table, c);
+		lazyfree_add(&g, &f.memory.table, c);
 	}
 	ck_assert_uint_eq(g.count, 2);
 	unsigned turns = 0;
-	while (!graveyard_work(&g, &f.memory.table, 10))
+	while (!lazyfree_step(&g, &f.memory.table, 10))
 		turns++;
 	ck_assert_uint_gt(turns, 5);
 	ck_assert_uint_eq(g.count, 0);
@@ -378,5 +378,5 @@ main(void)
 			 scores_come_in_their_order_and_names_within,
 			 integers_take_the_bytes_that_the_longest_needs,
 			 scores_stay_exact_when_one_is_no_small_integer,
-			 a_large_grave_is_emptied_in_steps);
+			 a_large_collection_is_freed_in_steps);
 }

@@ -133,7 +133,7 @@ static void
 hold_or_release(void)
 {
 	struct allocator *a = &f.memory.table;
-	struct graveyard g = {0};
+	struct lazyfree g = {0};
 	if (f.held == NULL) {
 		f.held = f.c->timed ? collection_ref(a, f.c) : collection_copy(a, f.c);
 		memcpy(f.then, f.facts, sizeof(f.then));
@@ -143,8 +143,8 @@ hold_or_release(void)
 	struct collection *copy = collection_copy(a, f.held);
 	compare(copy, f.then, NOW_MS);
 	collection_destroy(a, copy);
-	graveyard_bury(&g, a, f.held);
-	while (!graveyard_work(&g, a, 1 + (unsigned)prng_below(&f.prng, 3)))
+	lazyfree_add(&g, a, f.held);
+	while (!lazyfree_step(&g, a, 1 + (unsigned)prng_below(&f.prng, 3)))
 		;
 	f.held = NULL;
 }
