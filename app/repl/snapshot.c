@@ -160,7 +160,7 @@ hold(struct snapshot_share *s, const struct entry *e)
 		s->failed = true;
 		return;
 	}
-	held->bytes = keyspace_held_bytes(l->server->keys, held->entry);
+	held->bytes = keyspace_ref_bytes(l->server->keys, held->entry);
 	l->server->aside += held->bytes;
 	held->next = s->held;
 	s->held = held;
@@ -197,10 +197,10 @@ unhold(struct snapshot_share *s)
 }
 
 static void
-let_go(struct snapshot_share *s)
+release_entry(struct snapshot_share *s)
 {
 	s->lcore->server->aside -= s->half_bytes;
-	keyspace_let_go(s->lcore->server->keys, (struct entry *)(uintptr_t)s->half.entry);
+	keyspace_unref(s->lcore->server->keys, (struct entry *)(uintptr_t)s->half.entry);
 	s->half.entry = NULL;
 }
 
@@ -216,7 +216,7 @@ write_held(struct snapshot_share *s)
 		fits = write_key(s, &s->half);
 	}
 	if (fits && rdb_value_write(&s->writer, &s->half))
-		let_go(s);
+		release_entry(s);
 	else
 		part_close(s);
 }
@@ -299,10 +299,10 @@ share_end(struct repl_lcore *l)
 	if (s->functions != NULL)
 		snapshot_part_done(l, s->functions);
 	if (s->half.entry != NULL)
-		let_go(s);
+		release_entry(s);
 	while (s->held != NULL) {
 		unhold(s);
-		let_go(s);
+		release_entry(s);
 	}
 	l->share = NULL;
 	l->allocator->release(l->allocator, s, sizeof(*s));

@@ -270,7 +270,7 @@ keyspace_lazyfree(struct keyspace *ks)
 }
 
 size_t
-keyspace_held_bytes(const struct keyspace *ks, const struct entry *e)
+keyspace_ref_bytes(const struct keyspace *ks, const struct entry *e)
 {
 	const struct allocator *a = ks->allocator;
 	const struct blob *blob = entry_blob(e);
@@ -281,7 +281,7 @@ keyspace_held_bytes(const struct keyspace *ks, const struct entry *e)
 }
 
 void
-keyspace_let_go(struct keyspace *ks, struct entry *held)
+keyspace_unref(struct keyspace *ks, struct entry *held)
 {
 	entry_free(ks, held);
 }

@@ -91,11 +91,11 @@ bool keyspace_take_next(struct keyspace *ks);
 /* Ends the snapshot, without taking the pieces that are left. */
 void keyspace_unguard(struct keyspace *ks);
 /* Returns a copy of the entry that later changes do not affect, or NULL if there is no memory.
- * Release it with keyspace_let_go(). */
+ * Release it with keyspace_unref(). */
 struct entry *keyspace_ref(struct keyspace *ks, const struct entry *entry);
 /* Estimates the bytes that a result of keyspace_ref() keeps in memory. */
-size_t keyspace_held_bytes(const struct keyspace *ks, const struct entry *held);
-void keyspace_let_go(struct keyspace *ks, struct entry *held);
+size_t keyspace_ref_bytes(const struct keyspace *ks, const struct entry *held);
+void keyspace_unref(struct keyspace *ks, struct entry *held);
 
 /* Fills in a key for name, with its slot and hash. It points to name's bytes. */
 void keyspace_key(const struct keyspace *ks, struct span name, struct key *out);

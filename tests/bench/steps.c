@@ -241,7 +241,7 @@ run_save(struct bench *b, unsigned phase)
 	whole = whole && rdb_writer_window(&w, b->file + b->file_len, b->file_size - b->file_len) &&
 		rdb_write_end(&w);
 	b->file_len = w.total;
-	keyspace_let_go(keys, held);
+	keyspace_unref(keys, held);
 	return whole;
 }
 

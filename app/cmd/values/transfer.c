@@ -136,7 +136,7 @@ transfer_create(struct server *server, const struct transfer_order *order)
 }
 
 static void
-let_go(struct transfer *t)
+release_blob(struct transfer *t)
 {
 	if (t->blob != NULL)
 		blob_release(t->server->data, t->blob);
@@ -147,7 +147,7 @@ void
 transfer_free(struct transfer *t)
 {
 	struct server *server = t->server;
-	let_go(t);
+	release_blob(t);
 	SLIST_REMOVE(&server->key_locks, t->key_lock, key_lock, link);
 	server->released = true;
 	key_lock_free(server->allocator, t->key_lock);
@@ -177,7 +177,7 @@ set_stage(struct transfer *t, enum stage stage)
 void
 transfer_begin(struct transfer *t, int64_t db)
 {
-	let_go(t);
+	release_blob(t);
 	t->db = db;
 	set_stage(t, STAGE_AUTH);
 	t->wants_auth = t->order.password.at != NULL;
@@ -385,7 +385,7 @@ lay_out_key(struct transfer *t)
 			continue;
 		keyspace_key(server->keys, t->order.keys[t->next_key], &key);
 		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
-		let_go(t);
+		release_blob(t);
 		if (e != NULL && e->type != VALUE_STRING) {
 			t->blob = rdb_value_dump(server->data, e, &server->rules, RDB_TIMES_KEPT);
 			t->no_memory |= t->blob == NULL;
@@ -436,7 +436,7 @@ write_footer(struct transfer *t)
 	store_le16(t->footer, RDB_VERSION_WRITTEN);
 	store_le64(t->footer + 2, crc64(t->crc, t->footer, 2));
 	t->footer = NULL;
-	let_go(t);
+	release_blob(t);
 }
 
 static size_t

@@ -639,7 +639,7 @@ START_TEST(a_long_value_grows_where_it_lies)
 	ck_assert_uint_eq(entry_value(held).len, begin + steps - 1);
 	ck_assert_ptr_ne(entry_value(held).at, at);
 	ck_assert_uint_eq(at[begin + steps - 2], 'x');
-	keyspace_let_go(f->keys, held);
+	keyspace_unref(f->keys, held);
 	f->memory.refuse_all = true; /* K3 */
 	ck_assert_ptr_null(keyspace_resize(f->keys, &key, 2 * begin, 1));
 	f->memory.refuse_all = false;

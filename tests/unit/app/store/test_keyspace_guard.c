@@ -335,8 +335,8 @@ START_TEST(what_is_held_stays_as_it_was)
 	ck_assert_int_eq(entry_value(held[1]).at[0], 'a');
 	f.memory.refuse_in = 2;
 	ck_assert_ptr_null(keyspace_ref(f.keys, held[0]));
-	keyspace_let_go(f.keys, held[0]);
-	keyspace_let_go(f.keys, held[1]);
+	keyspace_unref(f.keys, held[0]);
+	keyspace_unref(f.keys, held[1]);
 	teardown();
 }
 END_TEST
