@@ -75,7 +75,7 @@ client_flush(struct client *client)
 	else if (w->at != NULL)
 		conn_commit(client->conn, w->at);
 	w->at = w->end = NULL;
-	client->session.output_held = conn_queued(client->conn);
+	client->session.output_buffered = conn_queued(client->conn);
 	return !w->failed;
 }
 
@@ -116,7 +116,7 @@ void
 client_drained(struct client *client)
 {
 	uint32_t queued = conn_queued(client->conn);
-	client->session.output_held = queued;
+	client->session.output_buffered = queued;
 	if (client->soft_at_s != 0 && queued < client->config->pubsub_output_soft)
 		client->soft_at_s = 0;
 }
@@ -197,7 +197,7 @@ input_free(struct client *client)
 	client->allocator->release(client->allocator, client->input, client->input_size);
 	client->input = NULL;
 	client->input_from = client->input_len = client->input_size = 0;
-	client->session.input_held = 0;
+	client->session.input_buffered = 0;
 }
 
 void
@@ -237,7 +237,7 @@ input_reserve(struct client *client, size_t size)
 		return false;
 	client->input = larger;
 	client->input_size = size;
-	client->session.input_held = size;
+	client->session.input_buffered = size;
 	if (size > client->largest->input)
 		client->largest->input = size;
 	return true;

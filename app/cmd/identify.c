@@ -192,7 +192,7 @@ call_is_paused(const struct call *call, enum pause_level level)
 
 /* Inside a barrier keys may be anybody's. */
 static bool
-key_is_held(struct server *server, bool barrier, struct span name)
+key_is_locked(struct server *server, bool barrier, struct span name)
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
@@ -202,21 +202,21 @@ key_is_held(struct server *server, bool barrier, struct span name)
 
 /* call is a single command, inside or outside a transaction. */
 static bool
-writes_held_key(struct server *server, bool barrier, const struct call *call)
+names_locked_key(struct server *server, bool barrier, const struct call *call)
 {
 	struct call_keys k;
 	if (!(call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) ||
 	    !command_keys(call->command, call->argv, call->argc, &k))
 		return false;
 	for (uint32_t i = 0; i < call_keys_count(&k); i++)
-		if (key_is_held(server, barrier, call->argv[call_keys_at(&k, i)]))
+		if (key_is_locked(server, barrier, call->argv[call_keys_at(&k, i)]))
 			return true;
 	return false;
 }
 
 /* Returns whether we, or inside a barrier any member, have locked keys. */
 static bool
-some_keys_are_held(const struct server *server, bool barrier)
+some_keys_are_locked(const struct server *server, bool barrier)
 {
 	const struct server_group *group = server->group;
 	bool held = !SLIST_EMPTY(&server->key_locks);
@@ -226,17 +226,17 @@ some_keys_are_held(const struct server *server, bool barrier)
 }
 
 bool
-call_is_held(struct server *server, const struct call *call)
+call_writes_locked_key(struct server *server, const struct call *call)
 {
 	bool barrier = call->route == ROUTE_BARRIER;
-	if (!some_keys_are_held(server, barrier) || !call->admitted || call->queues ||
+	if (!some_keys_are_locked(server, barrier) || !call->admitted || call->queues ||
 	    (call->session->flags & SESSION_PRIMARY))
 		return false;
 	const struct transaction *t = call_transaction(call);
 	if (t == NULL)
-		return writes_held_key(server, barrier, call);
+		return names_locked_key(server, barrier, call);
 	for (const struct queued_call *q = t->first; q != NULL; q = q->next)
-		if (writes_held_key(server, barrier, &q->call))
+		if (names_locked_key(server, barrier, &q->call))
 			return true;
 	return false;
 }

@@ -182,7 +182,7 @@ enum pause_level server_pause_level(const struct server *server);
 bool call_is_paused(const struct call *call, enum pause_level level);
 /* Returns whether an identified call writes a key that MIGRATE has locked. If so, identify it again
  * after a key lock is released. Ask on the call's member, or inside a barrier. */
-bool call_is_held(struct server *server, const struct call *call);
+bool call_writes_locked_key(struct server *server, const struct call *call);
 /* Returns whether the call is sure to be quick. Ask on its member, or inside a barrier. */
 bool call_is_short(struct server *server, const struct call *call);
 /* Returns whether the call's member owns all of its keys, not only the first. */

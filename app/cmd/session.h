@@ -82,8 +82,8 @@ struct session {
 	const char *last_command; /* "config|get"; NULL: none */
 	uint64_t active_ms;
 	uint64_t commands, bytes_in, bytes_out;
-	uint64_t input_held,
-		output_held;       /* bytes buffered for it, kept current by the connection layer */
+	uint64_t input_buffered,
+		output_buffered;   /* bytes buffered for it, kept current by the connection layer */
 	struct watch *watches;     /* WATCH: a chain */
 	struct listener *listener; /* SUBSCRIBE; NULL: never */
 	/* These fields are seldom used. */

@@ -248,7 +248,7 @@ is_refused_in_queue(const struct server *server, const struct transaction *t,
 static void
 check_size(struct server *server, struct session *session)
 {
-	if (session->transaction->bytes + session->input_held <=
+	if (session->transaction->bytes + session->input_buffered <=
 	    server->config.client_query_buffer_limit)
 		return;
 	session->flags |= SESSION_CLOSE_NOW;

@@ -291,7 +291,7 @@ waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_
 	static const char *const setslot[] = {"setslot"};
 	if (only_reads(argv, argc))
 		return false;
-	return !word_in(argv[1], setslot, 1) || !save_holds_all(node) ||
+	return !word_in(argv[1], setslot, 1) || !save_is_current(node) ||
 	       persist_owes(node->cluster);
 }
 

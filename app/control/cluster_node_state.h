@@ -76,7 +76,7 @@ void save_close(struct cluster_node *node);
 /* Starts the save for an EFFECT_PERSIST. If its text is made later, it holds newer state too. */
 void save_begin(struct cluster_node *node, const struct effect *persist);
 /* Returns whether all decisions so far are in the file, except those that may be written later. */
-bool save_holds_all(const struct cluster_node *node);
+bool save_is_current(const struct cluster_node *node);
 /* Returns whether a save is complete that save_turn() has not reported yet. */
 bool save_is_over(const struct cluster_node *node);
 /* Takes finished saves from the helper thread, and repeats failed ones. Returns the number of the

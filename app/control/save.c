@@ -200,7 +200,7 @@ save_begin(struct cluster_node *node, const struct effect *persist)
 }
 
 bool
-save_holds_all(const struct cluster_node *node)
+save_is_current(const struct cluster_node *node)
 {
 	return node->save.in_file && !node->cluster->save_wanted;
 }

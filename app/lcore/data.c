@@ -90,7 +90,7 @@ transmit_stream(struct data_lcore *d, uint64_t now_us)
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
 	uint16_t n = DATA_BURST;
-	while (d->repl.replicas != NULL && !d->held && n == DATA_BURST &&
+	while (d->repl.replicas != NULL && !d->congested && n == DATA_BURST &&
 	       !wire_owes(d->wire, d->index)) {
 		n = stack_output_urgent(d->stack, frames, DATA_BURST, now_us);
 		sent += n;
@@ -106,10 +106,10 @@ transmit(struct data_lcore *d, uint64_t now_us)
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
 	uint16_t n;
-	d->held = wire_congested(d->wire, d->index, now_us);
+	d->congested = wire_congested(d->wire, d->index, now_us);
 	if (d->repl.node != NULL)
 		sent = transmit_stream(d, now_us);
-	if (d->held) {
+	if (d->congested) {
 		wire_send(d->wire, d->index, NULL, 0);
 		return sent;
 	}
@@ -541,7 +541,7 @@ data_turn(struct data_lcore *d)
 		drain(d, now_us);
 
 	account(d, started, in_driver, work > 0);
-	if (work == 0 && d->idle_mode == IDLE_ADAPTIVE && !d->held) {
+	if (work == 0 && d->idle_mode == IDLE_ADAPTIVE && !d->congested) {
 		rest(d);
 		return;
 	}

@@ -90,7 +90,7 @@ struct data_lcore {
 	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */
 	uint32_t shutdown_mailed;
 	/* The driver is congested: this turn builds no frames, and the lcore must not sleep. */
-	bool held;
+	bool congested;
 	uint64_t held_others_at;      /* the TSC when its current barrier began */
 	uint64_t long_cycles;         /* DATA_LONG_US */
 	uint64_t wire_cycles;         /* rx + tx at the last turn of a snapshot; 0: none */

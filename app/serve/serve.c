@@ -33,8 +33,8 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	TAILQ_INIT(&serve->leaving);
 	STAILQ_INIT(&serve->saving);
 	STAILQ_INIT(&serve->paused);
-	STAILQ_INIT(&serve->held);
-	serve->look_again_us = serve->held_look_us = UINT64_MAX;
+	STAILQ_INIT(&serve->paused_remote);
+	serve->look_again_us = serve->remote_look_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)
 		TAILQ_INIT(&serve->corked[i]);
 	migrate_init(&serve->migration);
@@ -196,7 +196,7 @@ serve_runs_here(struct serve *serve, const struct call *call)
 /* Returns whether the call would wait out a pause on the lcore of its keys. There it runs before
  * whatever reaches those keys later. */
 static bool
-is_held_elsewhere(const struct serve *serve, const struct call *call)
+pauses_elsewhere(const struct serve *serve, const struct call *call)
 {
 	return has_member(call) && !serve_is_ours(serve, call);
 }
@@ -207,8 +207,8 @@ static void
 identify(struct serve *serve, struct call *call)
 {
 	call_identify(serve->of.server, call);
-	if ((call_is_paused(call, serve_pause_level(serve)) && !is_held_elsewhere(serve, call)) ||
-	    (serve_is_ours(serve, call) && call_is_held(serve->of.server, call)))
+	if ((call_is_paused(call, serve_pause_level(serve)) && !pauses_elsewhere(serve, call)) ||
+	    (serve_is_ours(serve, call) && call_writes_locked_key(serve->of.server, call)))
 		call->route = ROUTE_PAUSED;
 	if (__builtin_expect(serve->in_pipelines, false))
 		serve_route_in_pipeline(serve, call);
@@ -558,7 +558,7 @@ serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
 		return;
 	}
 	client->half_closed |= (events & CONN_PEER_DONE) != 0;
-	if ((events & CONN_WRITABLE) && client->session.output_held > 0)
+	if ((events & CONN_WRITABLE) && client->session.output_buffered > 0)
 		client_drained(client);
 	if (events & CONN_READABLE)
 		serve_pump(serve, client);

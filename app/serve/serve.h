@@ -95,9 +95,9 @@ struct serve {
 	/* These calls of our clients wait for the end of a pause (CLIENT PAUSE, manual failover),
 	 * or for a MIGRATE to release their keys. */
 	struct remote_call_list paused;
-	struct remote_call_list held; /* as paused, for other lcores' clients */
+	struct remote_call_list paused_remote; /* as paused, for other lcores' clients */
 	/* This is when to check whether those clients have left; UINT64_MAX if there are none. */
-	uint64_t held_look_us;
+	uint64_t remote_look_us;
 	/* This is when to retry calls whose keys another lcore's MIGRATE has locked; UINT64_MAX if
 	 * there are none. */
 	uint64_t look_again_us;

@@ -134,7 +134,7 @@ bool serve_pipeline_goes_on(struct serve *serve, struct client *client, const st
 void serve_refuse_acting(struct serve *serve);
 
 /* serve_pause.c. The first returns whether one of the calls has to wait. The second queues them on
- * list, which is serve->paused or serve->held. */
+ * list, which is serve->paused or serve->paused_remote. */
 bool serve_is_paused(struct serve *serve, const struct remote_call *p, enum pause_level level);
 void serve_pause(struct serve *serve, struct remote_call *p, struct remote_call_list *list);
 /* Sends paused calls home whose clients have left. Call it once a turn. */

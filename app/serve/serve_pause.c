@@ -20,10 +20,10 @@ is_stopped(const struct remote_call *p, enum pause_level level)
 bool
 serve_is_paused(struct serve *serve, const struct remote_call *p, enum pause_level level)
 {
-	bool held = false;
+	bool locked = false;
 	for (uint32_t i = 0; i < p->count; i++)
-		held |= call_is_held(serve->of.server, &p->calls[i]);
-	return held || is_stopped(p, level);
+		locked |= call_writes_locked_key(serve->of.server, &p->calls[i]);
+	return locked || is_stopped(p, level);
 }
 
 void
@@ -36,8 +36,8 @@ serve_pause(struct serve *serve, struct remote_call *p, struct remote_call_list 
 	serve->of.server->blocked++;
 	if (list == &serve->paused)
 		session_set_wait(&p->client->session, WAIT_PAUSE);
-	if (list == &serve->held && serve->held_look_us == UINT64_MAX)
-		serve->held_look_us = serve->of.server->now_us + SERVE_LOOK_AGAIN_US;
+	if (list == &serve->paused_remote && serve->remote_look_us == UINT64_MAX)
+		serve->remote_look_us = serve->of.server->now_us + SERVE_LOOK_AGAIN_US;
 }
 
 static struct remote_call *
@@ -75,11 +75,11 @@ serve_drop_left(struct serve *serve, uint64_t now_us)
 	if (serve->some_left)
 		drop(serve, &serve->paused);
 	serve->some_left = false;
-	if (now_us < serve->held_look_us)
+	if (now_us < serve->remote_look_us)
 		return;
-	drop(serve, &serve->held); /* other lcores do not tell when a client leaves */
-	serve->held_look_us =
-		STAILQ_EMPTY(&serve->held) ? UINT64_MAX : now_us + SERVE_LOOK_AGAIN_US;
+	drop(serve, &serve->paused_remote); /* other lcores do not tell when a client leaves */
+	serve->remote_look_us =
+		STAILQ_EMPTY(&serve->paused_remote) ? UINT64_MAX : now_us + SERVE_LOOK_AGAIN_US;
 }
 
 /* Runs the calls that nothing stops any more: the pause is over, or the MIGRATE of their keys.
@@ -87,19 +87,19 @@ serve_drop_left(struct serve *serve, uint64_t now_us)
 static void
 resume(struct serve *serve, enum pause_level level)
 {
-	struct remote_call_list held = STAILQ_HEAD_INITIALIZER(held), paused;
+	struct remote_call_list paused_remote = STAILQ_HEAD_INITIALIZER(paused_remote), paused;
 	struct remote_call *p;
-	drop(serve, &serve->held);
+	drop(serve, &serve->paused_remote);
 	drop(serve, &serve->paused);
 	STAILQ_INIT(&paused);
-	STAILQ_CONCAT(&held, &serve->held);
+	STAILQ_CONCAT(&paused_remote, &serve->paused_remote);
 	STAILQ_CONCAT(&paused, &serve->paused);
 	serve->paused_at = level;
 	serve->of.server->released = false;
 	serve->look_again_us = UINT64_MAX;
-	while ((p = take_first(serve, &held)) != NULL) {
+	while ((p = take_first(serve, &paused_remote)) != NULL) {
 		if (serve_is_paused(serve, p, level))
-			serve_pause(serve, p, &serve->held);
+			serve_pause(serve, p, &serve->paused_remote);
 		else
 			serve_others(serve, p);
 	}
@@ -107,7 +107,8 @@ resume(struct serve *serve, enum pause_level level)
 		struct call *call = &p->calls[0];
 		call_identify(serve->of.server, call);
 		if (call_is_paused(call, level) ||
-		    (serve_is_ours(serve, call) && call_is_held(serve->of.server, call))) {
+		    (serve_is_ours(serve, call) &&
+		     call_writes_locked_key(serve->of.server, call))) {
 			serve_pause(serve, p, &serve->paused);
 		} else if (call->route == ROUTE_WAIT) {
 			serve_begin_wait(serve, p);
@@ -125,7 +126,7 @@ resume(struct serve *serve, enum pause_level level)
 static bool
 may_resume(const struct serve *serve, uint64_t now_us)
 {
-	if (STAILQ_EMPTY(&serve->paused) && STAILQ_EMPTY(&serve->held))
+	if (STAILQ_EMPTY(&serve->paused) && STAILQ_EMPTY(&serve->paused_remote))
 		return false;
 	return serve_pause_level(serve) < serve->paused_at || serve->of.server->released ||
 	       now_us >= serve->look_again_us;
@@ -168,14 +169,14 @@ serve_next_at(const struct serve *serve)
 	STAILQ_FOREACH(p, &serve->waiting, link)
 	at = p->wait_until_us < at ? p->wait_until_us : at;
 	if (serve->paused_at != PAUSE_NONE &&
-	    (!STAILQ_EMPTY(&serve->paused) || !STAILQ_EMPTY(&serve->held))) {
+	    (!STAILQ_EMPTY(&serve->paused) || !STAILQ_EMPTY(&serve->paused_remote))) {
 		uint64_t ends = pause_ends_at(serve);
 		at = ends < at ? ends : at;
 	}
 	uint64_t corks = serve_cork_next_at(serve);
 	at = corks < at ? corks : at;
 	at = serve->look_again_us < at ? serve->look_again_us : at;
-	at = serve->held_look_us < at ? serve->held_look_us : at;
+	at = serve->remote_look_us < at ? serve->remote_look_us : at;
 	uint64_t migrates = migrate_next_at(serve);
 	return migrates < at ? migrates : at;
 }

@@ -26,8 +26,8 @@
 static bool
 more_follow(const struct client *client, size_t size)
 {
-	size_t held = client->input_len - client->input_from + conn_unread(client->conn);
-	return held >= client->taken + PIPELINE_FOLLOW * size;
+	size_t queued = client->input_len - client->input_from + conn_unread(client->conn);
+	return queued >= client->taken + PIPELINE_FOLLOW * size;
 }
 
 /* Returns whether remote calls are better, because several clients have pipelines. If every lcore
@@ -79,7 +79,7 @@ serve_runs_in_pipeline(struct serve *serve, const struct call *call)
 	here.route = ROUTE_BARRIER;
 	return call_is_short(serve->of.server, call) &&
 	       !call_is_paused(call, serve_pause_level(serve)) &&
-	       !call_is_held(serve->of.server, &here);
+	       !call_writes_locked_key(serve->of.server, &here);
 }
 
 void

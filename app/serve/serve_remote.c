@@ -524,17 +524,17 @@ act_for(struct serve *serve, struct remote_call *p)
 		serve_return_unanswered(serve, p);
 		return;
 	}
-	bool held = call_is_held(serve->of.server, call);
-	if (!held && !call_is_paused(call, serve_pause_level(serve))) {
+	bool locked = call_writes_locked_key(serve->of.server, call);
+	if (!locked && !call_is_paused(call, serve_pause_level(serve))) {
 		call->route = ROUTE_BARRIER;
 		if (serve_remote_call(serve, p) && !serve_await_save(serve, p))
 			STAILQ_INSERT_TAIL(&serve->acted, p, link);
 	} else if (call->route == ROUTE_SCRIPT) {
-		serve_pause(serve, p, &serve->held);
+		serve_pause(serve, p, &serve->paused_remote);
 	} else {
 		call->session = &p->session; /* it may be sent away later */
 		serve_pause(serve, p, &serve->paused);
-		if (held) /* the lcore that moves its keys sends no mail */
+		if (locked) /* the lcore that moves its keys sends no mail */
 			serve->look_again_us = serve->of.server->now_us + SERVE_LOOK_AGAIN_US;
 	}
 }
@@ -570,13 +570,13 @@ listens_too_slowly(const struct serve *serve, struct client *client)
 {
 	const struct config *config = server_config(serve->of.server);
 	uint64_t hard = config->pubsub_output_limit, soft = config->pubsub_output_soft;
-	uint64_t held = conn_queued(client->conn);
+	uint64_t queued = conn_queued(client->conn);
 	uint32_t now_s = (uint32_t)(serve->of.server->now_us / 1000000) + 1;
-	if (soft == 0 || held < soft)
+	if (soft == 0 || queued < soft)
 		client->soft_at_s = 0;
 	else if (client->soft_at_s == 0)
 		client->soft_at_s = now_s;
-	client->beyond_limit = (hard != 0 && held >= hard) ||
+	client->beyond_limit = (hard != 0 && queued >= hard) ||
 			       (client->soft_at_s != 0 &&
 				now_s - client->soft_at_s > config->pubsub_output_soft_s);
 	return client->beyond_limit;
@@ -637,7 +637,7 @@ serve_mail(struct serve *serve, const struct mail *mail, uint64_t now_us)
 		serve_gather(serve, p);
 	} else if (mail->kind == MAIL_CALLS) {
 		if (serve_is_paused(serve, p, serve_pause_level(serve)))
-			serve_pause(serve, p, &serve->held);
+			serve_pause(serve, p, &serve->paused_remote);
 		else
 			serve_others(serve, p);
 	} else if (mail->kind == MAIL_REPLIES) {

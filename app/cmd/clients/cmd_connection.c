@@ -263,8 +263,8 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		s->id, s->address, s->local_address, s->name != NULL ? s->name : "",
 		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
 		pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
-		pubsub_count(s, CHANNEL_SHARD), queued, s->input_held, bytes, s->output_held,
-		s->input_held + s->output_held + bytes,
+		pubsub_count(s, CHANNEL_SHARD), queued, s->input_buffered, bytes,
+		s->output_buffered, s->input_buffered + s->output_buffered + bytes,
 		s->last_command != NULL ? s->last_command : "NULL",
 		s->flags & SESSION_PRIMARY ? "(superuser)" : "default", s->protocol);
 	return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;

@@ -168,10 +168,10 @@ static bool
 meets_key_lock(struct server *server, const struct call *call)
 {
 	if (!server->acting)
-		return call_is_held(server, call);
+		return call_writes_locked_key(server, call);
 	struct call anywhere = *call;
 	anywhere.route = ROUTE_BARRIER;
-	return call_is_held(server, &anywhere);
+	return call_writes_locked_key(server, &anywhere);
 }
 
 static const char *

@@ -8,7 +8,7 @@
 
 #define KEYS 500
 
-START_TEST(what_was_added_is_held_and_nothing_else)
+START_TEST(what_was_added_is_locked_and_nothing_else)
 {
 	struct allocator a;
 	struct prng prng;
@@ -84,7 +84,7 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("key_lock", what_was_added_is_held_and_nothing_else,
+	return RUN_CASES("key_lock", what_was_added_is_locked_and_nothing_else,
 			 hashes_that_share_a_place_are_told_apart,
 			 a_list_holds_what_any_of_its_sets_holds, no_memory_is_told);
 }

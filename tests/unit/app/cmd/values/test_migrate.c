@@ -159,10 +159,10 @@ START_TEST(it_goes_to_whose_keys_they_are)
 END_TEST
 
 static bool
-is_held(struct session_fixture *t, const char *words)
+is_locked_out(struct session_fixture *t, const char *words)
 {
 	session_fixture_identify(t, words);
-	return call_is_held(t->server, &t->call);
+	return call_writes_locked_key(t->server, &t->call);
 }
 
 START_TEST(writers_of_its_keys_wait_and_nobody_else)
@@ -170,22 +170,27 @@ START_TEST(writers_of_its_keys_wait_and_nobody_else)
 	setup(1);
 	struct session_fixture *t = &members[0];
 	session_fixture_line(t, "MSET a 1 b 2 c 3");
-	ck_assert(!is_held(t, "SET a x"));
+	ck_assert(!is_locked_out(t, "SET a x"));
 	session_fixture_line(t, "MIGRATE h 1  0 1 KEYS a absent b");
-	ck_assert(is_held(t, "SET a x") && is_held(t, "DEL c b") && is_held(t, "MSET c 1 b 2"));
-	ck_assert(is_held(t, "MIGRATE h 1 a 0 1") && is_held(t, "MIGRATE h 1  0 1 KEYS c a"));
-	ck_assert(is_held(t, "GETDEL a") && is_held(t, "RENAME c a") && is_held(t, "EXPIRE b 1"));
-	ck_assert(!is_held(t, "GET a") && !is_held(t, "MGET a b") && !is_held(t, "EXISTS a"));
-	ck_assert(!is_held(t, "SET c x") && !is_held(t, "SET absent x"));
-	ck_assert(!is_held(t, "FLUSHALL") && !is_held(t, "PING") && !is_held(t, "NOSUCH a"));
-	ck_assert(!is_held(t, "SET a")); /* refused anyway */
+	ck_assert(is_locked_out(t, "SET a x") && is_locked_out(t, "DEL c b") &&
+		  is_locked_out(t, "MSET c 1 b 2"));
+	ck_assert(is_locked_out(t, "MIGRATE h 1 a 0 1") &&
+		  is_locked_out(t, "MIGRATE h 1  0 1 KEYS c a"));
+	ck_assert(is_locked_out(t, "GETDEL a") && is_locked_out(t, "RENAME c a") &&
+		  is_locked_out(t, "EXPIRE b 1"));
+	ck_assert(!is_locked_out(t, "GET a") && !is_locked_out(t, "MGET a b") &&
+		  !is_locked_out(t, "EXISTS a"));
+	ck_assert(!is_locked_out(t, "SET c x") && !is_locked_out(t, "SET absent x"));
+	ck_assert(!is_locked_out(t, "FLUSHALL") && !is_locked_out(t, "PING") &&
+		  !is_locked_out(t, "NOSUCH a"));
+	ck_assert(!is_locked_out(t, "SET a")); /* refused anyway */
 	t->session.flags |= SESSION_PRIMARY;
-	ck_assert(!is_held(t, "SET a x"));
+	ck_assert(!is_locked_out(t, "SET a x"));
 	t->session.flags &= ~(uint32_t)SESSION_PRIMARY;
 	t->server->released = false;
 	transfer_free(taken);
 	taken = NULL;
-	ck_assert(t->server->released && !is_held(t, "SET a x"));
+	ck_assert(t->server->released && !is_locked_out(t, "SET a x"));
 	teardown();
 }
 END_TEST
@@ -199,9 +204,9 @@ START_TEST(inside_a_barrier_every_members_holds_count)
 	session_fixture_line(t, "SET k v");
 	session_fixture_line(t, "MIGRATE h 1 k 0 1");
 	ck_assert_ptr_nonnull(taken);
-	ck_assert(is_held(other, "MSET foo 1 x1 2 k 5"));
+	ck_assert(is_locked_out(other, "MSET foo 1 x1 2 k 5"));
 	ck_assert(other->call.route == ROUTE_BARRIER);
-	ck_assert(!is_held(other, "MSET foo 1 x1 2 a 5"));
+	ck_assert(!is_locked_out(other, "MSET foo 1 x1 2 a 5"));
 	teardown();
 }
 END_TEST
