@@ -49,12 +49,12 @@ struct server {
 	struct access access;
 	struct collection_rules rules; /* when collections change their encoding */
 	uint64_t credit;               /* the bytes taken from the group's budget */
-	uint64_t aside;                /* bytes kept for a snapshot (memory.h V6) */
+	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
 	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
 	bool lazyfree_pending; /* deleted data is still being freed in steps */
-	bool stands_still;     /* writes are paused: nothing expires, and nothing is evicted */
+	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
 	struct feed feed;
 	struct keyspace_watch watch;

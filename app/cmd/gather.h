@@ -8,8 +8,8 @@
  *     moments, but each has the effects of all commands that had replies before this one came.
  * Z2  The handler finds the shares in server->gathered. If that is NULL, it looks at all members
  *     itself: there is only one, or all stand still (inside MULTI, for a script).
- * Z3  Where a reply must show one moment, and the shares may not (in_doubt), they are thrown away,
- *     and the command runs again inside a barrier.
+ * Z3  Where a reply must show one moment, and the shares may not (needs_barrier), they are thrown
+ *     away, and the command runs again inside a barrier.
  */
 #pragma once
 #include <stdbool.h>
@@ -24,7 +24,7 @@ struct gathered {
 	/* A share writes here. Its output precedes that of members with higher numbers. */
 	struct resp_writer *w;
 	bool replaces;         /* set by a share to drop what earlier shares have written */
-	bool in_doubt;         /* Z3; set by each share, the last one decides */
+	bool needs_barrier;    /* Z3; set by each share, the last one decides */
 	bool failed;           /* some share had no memory for what it writes */
 	uint64_t bytes, count; /* written so far; keys, as the shares count them */
 	uint64_t ticks;        /* time that the shares took */

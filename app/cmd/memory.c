@@ -26,17 +26,17 @@ memory_used_by_all(const struct server_group *group)
 }
 
 uint64_t
-memory_aside(const struct server *server)
+memory_for_snapshot(const struct server *server)
 {
-	return server->aside + keyspace_flushed_bytes_guarded(server->keys);
+	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys);
 }
 
 /* Estimates the node's memory from the budget. With one member the figure is exact. */
 static uint64_t
 used_by_all_about(struct server *server)
 {
-	uint64_t used = memory_used(server), aside = memory_aside(server);
-	used -= aside < used ? aside : used;
+	uint64_t used = memory_used(server), kept = memory_for_snapshot(server);
+	used -= kept < used ? kept : used;
 	uint64_t taken = budget_settle(&server->group->budget, &server->credit, used);
 	return server->group->count == 1 ? used : taken;
 }
@@ -146,7 +146,7 @@ make_room_below_limit(struct server *server, const struct call *call)
 	if (!is_over(server))
 		return true;
 	bool from_primary = (call->session->flags & SESSION_PRIMARY) != 0;
-	if (is_exempt(server) || server->stands_still) /* V5 */
+	if (is_exempt(server) || server->writes_paused) /* V5 */
 		return true;
 	if (server->config.maxmemory_policy == EVICT_NOTHING)
 		return release_for_call(server) || from_primary;
@@ -175,7 +175,7 @@ cannot_evict_by_policy(const struct server *server)
 void
 memory_flush(struct server *server)
 {
-	keyspace_flush(server->keys, server->aside);
+	keyspace_flush(server->keys, server->snapshot_bytes);
 	server->lazyfree_pending = true;
 	budget_set_cannot_evict(&server->group->budget, server->member, false);
 }
@@ -197,7 +197,7 @@ void
 memory_tick(struct server *server)
 {
 	bool evicts = server->config.maxmemory_policy != EVICT_NOTHING && !is_exempt(server) &&
-		      !server->stands_still;
+		      !server->writes_paused;
 	bool over = is_over(server); /* and settles the budget, for the peak */
 	note_excess(server, over);
 	server->over = over && evicts;

@@ -33,7 +33,7 @@ struct server_group;
 uint64_t memory_used(const struct server *server);
 uint64_t memory_used_by_all(const struct server_group *group);
 /* Returns how many of this lcore's bytes are kept for a snapshot (V6). */
-uint64_t memory_aside(const struct server *server);
+uint64_t memory_for_snapshot(const struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
 /*

@@ -634,7 +634,7 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 	if (__builtin_expect(server->acting || !TAILQ_EMPTY(&server->blocked_clients.ready),
 			     false) &&
 	    !is_inside_script(server)) {
-		if (!call->half)
+		if (!call->mid_transaction)
 			blocked_clients_serve(server);
 		if (server->acting) {
 			server->group->joint_writes += may_write(call);

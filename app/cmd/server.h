@@ -56,7 +56,7 @@ struct call {
 	uint8_t script_flags;          /* enum script_flag, if it runs a script */
 	bool refused_as_busy;          /* set by server_reply_busy() */
 	bool grouped;                  /* it runs in a batch that call_end_group() ends */
-	bool half;                     /* more of its transaction follows: call_end_transaction() */
+	bool mid_transaction;          /* more of its transaction follows: call_end_transaction() */
 	const struct command *command; /* NULL: unknown */
 	struct key key;                /* the first key; at NULL: the command has none */
 	struct blocked_client *blocked_client; /* NULL: it may not wait */

@@ -47,7 +47,7 @@ repl_of(const struct repl *repl, unsigned member)
  * move. True while the file is loaded, when there is no offset yet; and until our role is known, so
  * that replicas can go on where the file ends. */
 bool
-repl_stands_still(const struct repl_lcore *l)
+repl_writes_paused(const struct repl_lcore *l)
 {
 	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
 	       atomic_load_explicit(&l->node->group->leaving, memory_order_relaxed) ||
@@ -58,16 +58,16 @@ repl_stands_still(const struct repl_lcore *l)
 /* A replica's keys expire when its primary says so. While the offset must not move, or writes are
  * paused by CLIENT PAUSE, no key expires. */
 static void
-settle_keys(const struct repl_lcore *l, struct server *server, bool stands_still)
+settle_keys(const struct repl_lcore *l, struct server *server, bool writes_paused)
 {
-	server->stands_still = stands_still;
-	keyspace_keep_expired(server->keys, l->node->role == REPL_REPLICA || stands_still);
+	server->writes_paused = writes_paused;
+	keyspace_keep_expired(server->keys, l->node->role == REPL_REPLICA || writes_paused);
 }
 
 static bool
 writes_are_paused(const struct repl_lcore *l)
 {
-	return repl_stands_still(l) || server_pause_level(l->server) != PAUSE_NONE;
+	return repl_writes_paused(l) || server_pause_level(l->server) != PAUSE_NONE;
 }
 
 void
@@ -88,7 +88,7 @@ void
 repl_settle_others(const struct repl_lcore *l)
 {
 	for (unsigned i = 0; i < l->node->lcores; i++)
-		settle_keys(l, l->node->group->members[i], l->server->stands_still);
+		settle_keys(l, l->node->group->members[i], l->server->writes_paused);
 }
 
 /* Inside a barrier. */
@@ -159,7 +159,7 @@ keep_alive(struct repl_lcore *l)
 	if (l->self != 1 || l->now_us < ping_at_us(l))
 		return;
 	l->pinged_us = l->now_us;
-	if (atomic_load(&repl->senders) == 0 || repl->role != REPL_PRIMARY || repl_stands_still(l))
+	if (atomic_load(&repl->senders) == 0 || repl->role != REPL_PRIMARY || repl_writes_paused(l))
 		return;
 	stream_append(&repl->stream, l->self, SPAN(ping));
 	repl_wake_senders(l);

@@ -184,7 +184,7 @@ void repl_break_history(struct repl_lcore *l);
 void repl_wake_senders(const struct repl_lcore *l);
 /* True: the offset must not move, because of a manual failover, a shutdown, or a file that is being
  * loaded. */
-bool repl_stands_still(const struct repl_lcore *l);
+bool repl_writes_paused(const struct repl_lcore *l);
 /* These tell this lcore, or all of them, whether keys may expire. Call one after a change and
  * before the next command; the second inside a barrier, or before the lcores run. */
 void repl_settle(const struct repl_lcore *l);

@@ -40,7 +40,7 @@ void
 repl_ask_acks(struct repl_lcore *l)
 {
 	static const char ask[] = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
-	if (l->node->role != REPL_PRIMARY || !l->node->backlog || repl_stands_still(l))
+	if (l->node->role != REPL_PRIMARY || !l->node->backlog || repl_writes_paused(l))
 		return; /* replicas send an ACK each second anyway */
 	stream_append(&l->node->stream, l->self, SPAN(ask));
 	repl_wake_senders(l);

@@ -108,7 +108,7 @@ part_open(struct snapshot_share *s)
 	struct repl_lcore *l = s->lcore;
 	s->part = remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
 	s->failed |= s->part == NULL;
-	l->server->aside += s->part != NULL ? s->part->size : 0;
+	l->server->snapshot_bytes += s->part != NULL ? s->part->size : 0;
 	return s->part != NULL &&
 	       rdb_writer_window(&s->writer, (uint8_t *)(s->part + 1), SNAPSHOT_PART);
 }
@@ -161,7 +161,7 @@ hold(struct snapshot_share *s, const struct entry *e)
 		return;
 	}
 	held->bytes = keyspace_ref_bytes(l->server->keys, held->entry);
-	l->server->aside += held->bytes;
+	l->server->snapshot_bytes += held->bytes;
 	held->next = s->held;
 	s->held = held;
 }
@@ -199,7 +199,7 @@ unhold(struct snapshot_share *s)
 static void
 release_entry(struct snapshot_share *s)
 {
-	s->lcore->server->aside -= s->half_bytes;
+	s->lcore->server->snapshot_bytes -= s->half_bytes;
 	keyspace_unref(s->lcore->server->keys, (struct entry *)(uintptr_t)s->half.entry);
 	s->half.entry = NULL;
 }
@@ -239,7 +239,7 @@ take_functions(struct repl_lcore *l)
 	part->bytes.len = functions_write(l->node->group, (uint8_t *)(part + 1), size);
 	part->snapshot = s->number;
 	part->functions = true;
-	l->server->aside += part->size;
+	l->server->snapshot_bytes += part->size;
 	s->functions = part;
 }
 
@@ -367,7 +367,7 @@ snapshot_part_done(struct repl_lcore *l, struct remote_part *part)
 {
 	if (l->share != NULL && l->share->number == part->snapshot)
 		l->share->under_way--;
-	l->server->aside -= part->snapshot != 0 ? part->size : 0;
+	l->server->snapshot_bytes -= part->snapshot != 0 ? part->size : 0;
 	remote_part_free(part);
 }
 

@@ -107,7 +107,7 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 						      : BURST_NOBODY;
 	s->parsed += command->size;
 	s->whole -= s->whole < command->size ? s->whole : command->size;
-	call->half = s->whole > 0;
+	call->mid_transaction = s->whole > 0;
 	b->places[b->count++] = (struct burst_place){
 		.size = command->size, .kind = (uint8_t)kind, .open = s->whole > 0};
 	b->urgent |= kind == BURST_GETACK;

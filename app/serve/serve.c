@@ -54,7 +54,7 @@ serve_pause_level(const struct serve *serve)
 	 * A pause has just ended. A key that expired during it must be deleted ahead of the write
 	 * that finds it gone, or replicas would apply that write to the old value.
 	 */
-	if (__builtin_expect(serve->of.server->stands_still, false) && level == PAUSE_NONE &&
+	if (__builtin_expect(serve->of.server->writes_paused, false) && level == PAUSE_NONE &&
 	    repl != NULL) {
 		if (serve->acts)
 			repl_settle_everywhere(repl);

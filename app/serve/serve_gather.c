@@ -1,7 +1,7 @@
 /* app/serve/serve_gather.c - a command's way over all data lcores (app/cmd/gather.h).
  *
  *     home: serve_begin_gather() --> lcore N --> ... --> lcore 1: replies --> home: serve_deliver()
- *                                                           `--> home: the barrier, if in doubt
+ *                                                           `--> home: the barrier, if it is needed
  *
  * The remote call itself travels, and what each lcore has written lies in parts of its own, which
  * home sends and gives back (remote_call.h Q4). Rejected: asking all lcores at once, which needs a
@@ -130,7 +130,7 @@ serve_gather(struct serve *serve, struct remote_call *p)
 	add_share(serve, p);
 	if (serve->of.self > 1)
 		serve_pass_on(serve, p, serve->of.self - 1);
-	else if (p->gathered.in_doubt)
+	else if (p->gathered.needs_barrier)
 		run_in_barrier(serve, p);
 	else
 		reply(serve, p);

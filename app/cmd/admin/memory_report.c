@@ -39,7 +39,7 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	r->active += active_of(m, r->active == 0);
 	r->used += memory_used(m);
 	r->data += m->data->used;
-	r->aside += memory_aside(m);
+	r->snapshot_bytes += memory_for_snapshot(m);
 	r->startup += m->startup_bytes;
 	r->keys += keyspace_count(m->keys);
 	r->sessions += m->session_count;
@@ -137,8 +137,8 @@ memory_report_info(const struct server *server, const struct memory_report *r, s
 	add_both(t, "maxmemory", server->config.maxmemory);
 	text_add(t, "maxmemory_policy:%s\r\n", evict_policy_name(server->config.maxmemory_policy));
 	add_fragmentation(t, r);
-	text_add(t, "mem_not_counted_for_evict:%lu\r\nmem_replication_backlog:%lu\r\n", r->aside,
-		 r->node.backlog);
+	text_add(t, "mem_not_counted_for_evict:%lu\r\nmem_replication_backlog:%lu\r\n",
+		 r->snapshot_bytes, r->node.backlog);
 	text_add(t, "mem_total_replication_buffers:%lu\r\nmem_clients_slaves:%lu\r\n",
 		 r->node.backlog + r->node.replicas, r->node.replicas);
 	text_add(t, "mem_clients_normal:%lu\r\nmem_cluster_links:%lu\r\nmem_aof_buffer:0\r\n",

@@ -261,7 +261,7 @@ share_keys(struct server *member, const struct call *call, struct gathered *g)
 	walk.w = g->w;
 	walk_all(&walk, (struct members){member->member, member->member + 1});
 	g->count += walk.found;
-	g->in_doubt = g->joint_writes != member->group->joint_writes;
+	g->needs_barrier = g->joint_writes != member->group->joint_writes;
 }
 
 const struct gather gather_keys = {NULL, share_keys};
@@ -445,7 +445,7 @@ share_random_key(struct server *member, const struct call *call, struct gathered
 	uint64_t count = e != NULL ? keyspace_count(member->keys) : 0;
 	(void)call;
 	g->count += count;
-	g->in_doubt = g->count == 0;
+	g->needs_barrier = g->count == 0;
 	g->replaces = count > 0 && prng_below(&member->prng, g->count) < count;
 	if (g->replaces)
 		resp_bulk(g->w, entry_key(e));

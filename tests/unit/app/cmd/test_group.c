@@ -79,7 +79,7 @@ gather(struct session_fixture *t)
 	ck_assert(of->size == NULL || of->size(t->server, &t->call) <= sizeof(sums));
 	for (unsigned i = group.count; i-- > 0;)
 		add_share(group.members[i], &t->call, &g);
-	if (g.in_doubt)
+	if (g.needs_barrier)
 		return false;
 	group.members[0]->gathered = &g;
 	call_execute(group.members[0], &t->call, &t->writer);
@@ -341,11 +341,11 @@ START_TEST(a_rename_over_members_is_not_seen_by_halves)
 	body_len = 0;
 	add_share(group.members[2], &keys, &g);
 	add_share(group.members[1], &keys, &g);
-	ck_assert(!g.in_doubt);
+	ck_assert(!g.needs_barrier);
 	ck_assert_str_eq(say(1, "RENAME bar foo"), "+OK\r\n");
 	session_fixture_identify(t, "KEYS *");
 	add_share(group.members[0], &t->call, &g);
-	ck_assert(g.in_doubt && g.count == 0);
+	ck_assert(g.needs_barrier && g.count == 0);
 	ck_assert_str_eq(say(0, "KEYS *"), "*1\r\n$3\r\nfoo\r\n");
 	teardown();
 }

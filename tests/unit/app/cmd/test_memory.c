@@ -96,11 +96,11 @@ START_TEST(what_a_snapshot_keeps_is_not_counted)
 	struct session_fixture *t = open_alone("noeviction");
 	fill(t, 0, 10, "");
 	limit(t, memory_used(t->server) - 1);
-	t->server->aside = 1000;
+	t->server->snapshot_bytes = 1000;
 	ck_assert_str_eq(session_fixture_line(t, "SET a b"), "+OK\r\n");
 	ck_assert_ptr_nonnull(strstr(session_fixture_line(t, "INFO memory"),
 				     "\r\nmem_not_counted_for_evict:1000\r\n"));
-	t->server->aside = 0;
+	t->server->snapshot_bytes = 0;
 	ck_assert_str_eq(session_fixture_line(t, "SET a b"), OOM);
 	session_fixture_close(t);
 }
@@ -124,7 +124,7 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	t->server->watch.take = take_nothing;
 	ck_assert(keyspace_guard(t->server->keys));
 	ck_assert_str_eq(session_fixture_line(t, "FLUSHDB"), "+OK\r\n");
-	uint64_t kept = memory_aside(t->server);
+	uint64_t kept = memory_for_snapshot(t->server);
 	ck_assert_uint_gt(kept, keys_bytes / 2);
 	fill(t, 0, KEYS / 2, "");
 	ck_assert_uint_eq(server_counters(t->server)->evicted_keys, 0);
@@ -140,7 +140,7 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 		next_turn(t);
 		server_tick(t->server, 1000);
 	}
-	ck_assert_uint_eq(memory_aside(t->server), 0);
+	ck_assert_uint_eq(memory_for_snapshot(t->server), 0);
 	session_fixture_close(t);
 }
 END_TEST
@@ -309,7 +309,7 @@ START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 	struct session_fixture *t = open_alone("allkeys-lru");
 	fill(t, 0, 1000, "");
 	limit(t, memory_used(t->server) / 2);
-	t->server->stands_still = true;
+	t->server->writes_paused = true;
 	next_turn(t);
 	server_tick(t->server, 1000);
 	ck_assert_uint_eq(keyspace_count(t->server->keys), 1000);
@@ -317,7 +317,7 @@ START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 	ck_assert_str_eq(session_fixture_line(t, "GET k"), "+QUEUED\r\n"); /* takes memory, too */
 	session_fixture_line(t, "DISCARD");
 	ck_assert_uint_eq(keyspace_count(t->server->keys), 1000);
-	t->server->stands_still = false;
+	t->server->writes_paused = false;
 	next_turn(t);
 	server_tick(t->server, 1000);
 	ck_assert_uint_eq(keyspace_count(t->server->keys), 1000 - EVICT_TURN_MAX);
