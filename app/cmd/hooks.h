@@ -63,7 +63,7 @@ struct server_hooks {
 	void (*hold_others)(void *owner);
 	void (*release_others)(void *owner);
 	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
-	void (*breathe)(void *owner, bool busy);
+	void (*process_events)(void *owner, bool busy);
 	/* Logs a line for redis.log(). level is an enum script_log_level. */
 	void (*log)(void *owner, unsigned level, struct span text);
 	void *owner;

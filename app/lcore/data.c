@@ -253,7 +253,7 @@ refuse_calls(struct data_lcore *d)
 /* Does the part of a turn that is safe in the middle of a command. It changes no key, and appends
  * nothing to the replication stream. */
 static void
-breathe(struct data_lcore *d, bool busy)
+process_events(struct data_lcore *d, bool busy)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	uint64_t now_us = clock_now_us(d->clock);
@@ -275,13 +275,13 @@ breathe(struct data_lcore *d, bool busy)
 
 /* Lcores that stand still for the script cannot poll, so this one does it for them. */
 void
-data_breathe(void *data_lcore, bool busy)
+data_process_events(void *data_lcore, bool busy)
 {
 	struct data_lcore *d = data_lcore;
 	const struct server_group *group = d->server->group;
 	for (unsigned i = 0; i < group->count; i++)
 		if (i == d->server->member || d->server->acting)
-			breathe(group->members[i]->hooks.owner, busy);
+			process_events(group->members[i]->hooks.owner, busy);
 }
 
 /* Another lcore may be in a long script. Packets flow meanwhile, so that it can be killed. */
@@ -295,7 +295,7 @@ data_hold_others(void *data_lcore)
 		wake_others(d);
 		if (barrier_enter(barrier, d->index))
 			break;
-		breathe(d, server_is_busy(d->server));
+		process_events(d, server_is_busy(d->server));
 	}
 	d->held_others_at = rte_rdtsc();
 	if (d->repl.node == NULL)

@@ -108,7 +108,7 @@ struct data_lcore {
 void data_hold_others(void *data_lcore);
 void data_release_others(void *data_lcore);
 /* Keeps connections going during a long script of this lcore (app/cmd/hooks.h). */
-void data_breathe(void *data_lcore, bool busy);
+void data_process_events(void *data_lcore, bool busy);
 /* Runs one turn. Sleeps if there was nothing to do and idle-mode is adaptive. */
 void data_turn(struct data_lcore *d);
 /* Runs turns until the lcore has stopped. It has the signature for rte_eal_remote_launch(). */

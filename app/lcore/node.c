@@ -227,7 +227,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .count_traffic = node_count_traffic,
 			  .hold_others = data_hold_others,
 			  .release_others = data_release_others,
-			  .breathe = data_breathe,
+			  .process_events = data_process_events,
 			  .log = log_line_of_script,
 			  .transport = node_transport,
 			  .owner = d,

@@ -6,7 +6,7 @@
 
 #include "proto/base/shared_words.h"
 
-#define BREATHE_US     1000 /* packets wait so long at most while a script runs */
+#define EVENTS_US      1000 /* packets wait so long at most while a script runs */
 #define NAME_SHOWN_MAX (SCRIPT_NOTE_MAX / 2)
 
 static uint64_t
@@ -27,8 +27,8 @@ script_begins(struct scripting *s, enum script_kind kind)
 {
 	uint64_t call_began = s->server->timing.ticks;
 	s->run.began = call_began != 0 ? call_began : server_ticks(s->server);
-	s->run.breathe_at_us = BREATHE_US;
-	s->run.renew_at = s->run.began + BREATHE_US * s->server->hooks.ticks_per_us;
+	s->run.events_at_us = EVENTS_US;
+	s->run.renew_at = s->run.began + EVENTS_US * s->server->hooks.ticks_per_us;
 	atomic_store_explicit(&s->server->script,
 			      kind == SCRIPT_FUNCTION ? SCRIPT_RUNS | SCRIPT_IS_FUNCTION
 						      : SCRIPT_RUNS,
@@ -62,7 +62,7 @@ void
 script_renew_time(struct scripting *s, uint64_t ticks)
 {
 	s->server->wall_ms = server_wall_us(s->server) / 1000;
-	s->run.renew_at = ticks + BREATHE_US * s->server->hooks.ticks_per_us;
+	s->run.renew_at = ticks + EVENTS_US * s->server->hooks.ticks_per_us;
 }
 
 void
@@ -132,7 +132,7 @@ script_look(void *scripting)
 	uint64_t us = runs_us(s), limit_ms = server->config.busy_reply_threshold_ms;
 	if (s->load_until != 0)
 		return server_ticks(server) < s->load_until ? SCRIPT_GOES_ON : SCRIPT_KILLED;
-	if (s->run.call == NULL || us < s->run.breathe_at_us)
+	if (s->run.call == NULL || us < s->run.events_at_us)
 		return SCRIPT_GOES_ON;
 	script_renew_time(s, server_ticks(server));
 	bool is_long = (state_of(server) & SCRIPT_IS_LONG) != 0;
@@ -143,9 +143,9 @@ script_look(void *scripting)
 		atomic_fetch_add(&server->group->closed, GROUP_BUSY);
 		tell_long(s, us / 1000);
 	}
-	if (server->hooks.breathe != NULL)
-		server->hooks.breathe(server->hooks.owner, is_long);
-	s->run.breathe_at_us = runs_us(s) + BREATHE_US;
+	if (server->hooks.process_events != NULL)
+		server->hooks.process_events(server->hooks.owner, is_long);
+	s->run.events_at_us = runs_us(s) + EVENTS_US;
 	return state_of(server) & SCRIPT_HAS_TO_END ? SCRIPT_KILLED : SCRIPT_GOES_ON;
 }
 

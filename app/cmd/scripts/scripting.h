@@ -38,14 +38,14 @@ struct script_start {
 struct script_run {              /* the one that runs */
 	const struct call *call; /* EVAL or FCALL; NULL: none does */
 	const struct script_start *start;
-	bool read_only;    /* it may not write */
-	bool wrote;        /* X2 */
-	bool oom_at_start; /* memory was short when it began, and it may not take more */
-	unsigned targets;  /* enum script_target */
-	uint64_t began, breathe_at_us; /* ticks; since then: when others are looked after */
-	uint64_t renew_at;             /* ticks: script_renew_time() */
-	bool uses_other_members;       /* it has used keys of others */
-	int32_t home;                  /* the member of its declared keys; -1: it has none */
+	bool read_only;               /* it may not write */
+	bool wrote;                   /* X2 */
+	bool oom_at_start;            /* memory was short when it began, and it may not take more */
+	unsigned targets;             /* enum script_target */
+	uint64_t began, events_at_us; /* ticks; since then: when others are looked after */
+	uint64_t renew_at;            /* ticks: script_renew_time() */
+	bool uses_other_members;      /* it has used keys of others */
+	int32_t home;                 /* the member of its declared keys; -1: it has none */
 	int32_t slot; /* all its keys are to be of it; -1: of any, or none was used yet */
 };
 

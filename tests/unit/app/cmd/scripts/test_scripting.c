@@ -411,7 +411,7 @@ make_scripts_long(struct server_fixture *d, const char *words)
 	struct server_hooks *hooks = &d->group.members[0]->hooks;
 	hooks->ticks = fake_ticks;
 	hooks->ticks_per_us = 1;
-	hooks->breathe = talk_meanwhile;
+	hooks->process_events = talk_meanwhile;
 	d->group.members[0]->config.busy_reply_threshold_ms = 5;
 	talking = d;
 	said = words;
