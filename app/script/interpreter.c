@@ -218,7 +218,7 @@ interpreter_destroy(struct interpreter *in)
 {
 	if (in->L != NULL)
 		lua_close(in->L);
-	for (unsigned i = 0; i < SCRIPTS_TAME; i++)
+	for (unsigned i = 0; i < SCRIPT_PLACES; i++)
 		if (in->shorts[i] != NULL)
 			allocate(in, in->shorts[i], sizeof(*in->shorts[i]), 0);
 	release_spares(in);
@@ -282,9 +282,9 @@ on_count(lua_State *L, lua_Debug *event)
 	lua_gc(L, LUA_GCSETPAUSE, PAUSE_LONG);
 	if (in->used >= in->collect_at)
 		collect(in, L);
-	if (in->fate == SCRIPT_GOES_ON)
-		in->fate = (uint8_t)in->host.look(in->host.owner);
-	if (in->fate == SCRIPT_GOES_ON)
+	if (in->verdict == SCRIPT_GOES_ON)
+		in->verdict = (uint8_t)in->host.look(in->host.owner);
+	if (in->verdict == SCRIPT_GOES_ON)
 		return;
 	lua_sethook(L, on_count, LUA_MASKLINE, 0);
 	fail(L,
@@ -320,16 +320,16 @@ push_kept(lua_State *L, const struct run *r)
 /* Returns the place that has the script's number if it changes no table. Another script may take
  * the place; then this one's KEYS and ARGV are checked like any other's. */
 static uint32_t *
-tame_place(const struct run *r)
+keeps_tables_place(const struct run *r)
 {
-	return &r->in->tame[r->source->number % SCRIPTS_TAME];
+	return &r->in->keeps_tables[r->source->number % SCRIPT_PLACES];
 }
 
 /* Returns the place where the script is kept if it is short. */
 static struct short_script **
 short_place(const struct run *r)
 {
-	return &r->in->shorts[r->source->number % SCRIPTS_TAME];
+	return &r->in->shorts[r->source->number % SCRIPT_PLACES];
 }
 
 /* A script that takes another's place reuses its memory. */
@@ -363,7 +363,7 @@ push_script(lua_State *L, struct run *r)
 		lua_setfenv(L, -2);
 	}
 	if (facts == 0)
-		*tame_place(r) = r->source->number;
+		*keeps_tables_place(r) = r->source->number;
 	lua_pushvalue(L, -1);
 	lua_rawseti(L, -3, (int)r->source->number);
 	return true;
@@ -500,7 +500,7 @@ run_protected(lua_State *L)
 	int status = lua_pcall(L, arguments, 1, 1);
 	/* A failed script may have changed KEYS: interpreter_locate_error() writes to the table
 	 * that error() was given. */
-	r->in->words_kept = status == 0 && *tame_place(r) == r->source->number;
+	r->in->words_kept = status == 0 && *keeps_tables_place(r) == r->source->number;
 	if (status == LUA_ERRMEM) /* the error reply needs memory too */
 		collect(r->in, L);
 	r->replying = true;
@@ -517,7 +517,7 @@ run(struct run *r)
 {
 	struct interpreter *in = r->in;
 	in->protocol = 2;
-	in->fate = SCRIPT_GOES_ON;
+	in->verdict = SCRIPT_GOES_ON;
 	lua_sethook(in->L, on_count, LUA_MASKCOUNT, INTERPRETER_STEP);
 	lua_gc(in->L, LUA_GCSETPAUSE, PAUSE_SHORT);
 	lua_rawgeti(in->L, LUA_REGISTRYINDEX, in->runner);
@@ -587,7 +587,7 @@ interpreter_run(struct interpreter *in, const struct script_call *call, struct r
 		.in = in, .call = call, .source = &call->source, .w = w, .counted = counted};
 	struct short_script *script = in->for_functions ? NULL : *short_place(&r);
 	*counted = false;
-	if (script != NULL && script->number == call->source.number && script->patience > 0) {
+	if (script != NULL && script->number == call->source.number && script->credit > 0) {
 		if (short_script_run(script, &in->host, call, &answers, w))
 			return;
 		in->answers = &answers;

@@ -26,7 +26,7 @@
 /* host->look is called after so many instructions, which take 25 to 50 us. */
 #define INTERPRETER_STEP 10000
 
-enum script_fate {
+enum script_verdict {
 	SCRIPT_GOES_ON,
 	SCRIPT_KILLED, /* the script ends with an error, whatever it catches */
 };
@@ -61,7 +61,7 @@ struct script_host {
 	void (*log)(void *owner, enum script_log_level level, struct span text);
 	void (*set_targets)(void *owner, unsigned targets);
 	/* This is called periodically while a script runs. */
-	enum script_fate (*look)(void *owner);
+	enum script_verdict (*look)(void *owner);
 	void *owner;
 	/* Returns whether every key that such a command can use is an element of KEYS. It is asked
 	 * when a script is compiled or a library loads. NULL: no script is proven. */

@@ -14,7 +14,7 @@
 #define SPARE_SIZE(class) ((size_t)((class) + 1) * 16)
 #define SPARE_BYTES_MAX   ((size_t)256 * 1024)
 
-#define SCRIPTS_TAME 256u
+#define SCRIPT_PLACES 256u
 
 struct spare;
 
@@ -36,15 +36,15 @@ struct interpreter {
 	int functions;  /* that table of the library that is loading */
 	int keys, args; /* KEYS and ARGV of the last script */
 	uint32_t key_count, arg_count;
-	bool words_kept;             /* the last script has not changed either table */
-	uint32_t tame[SCRIPTS_TAME]; /* by number: scripts that leave all tables as they are */
-	struct short_script *shorts[SCRIPTS_TAME]; /* also by number */
+	bool words_kept;                      /* the last script has not changed either table */
+	uint32_t keeps_tables[SCRIPT_PLACES]; /* numbers of scripts that change no table */
+	struct short_script *shorts[SCRIPT_PLACES]; /* short scripts, by their number */
 	struct answers *answers; /* recorded replies to replay (short_script.h H1), or NULL */
 	struct library *library; /* the new library that is loading; NULL: a registered one */
 	bool loading;
 	bool for_functions;
 	uint8_t protocol; /* the RESP version in which the script gets replies */
-	uint8_t fate;     /* enum script_fate */
+	uint8_t verdict;  /* enum script_verdict */
 };
 
 /* Returns the interpreter that L, or the coroutine L, belongs to. */

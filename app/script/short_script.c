@@ -9,8 +9,8 @@
 #include "app/script/interpreter_internal.h"
 #include "proto/base/number.h"
 
-#define PATIENCE        64 /* a run that stops costs so much; a whole one earns 1 */
-#define PATIENCE_MAX    255
+#define STOP_COST       64 /* a run that stops costs so much; a whole one earns 1 */
+#define CREDIT_MAX      255
 #define WHOLE_AS_TEXT   1e14 /* from here on Lua writes integers with an exponent */
 #define NUMBER_TEXT_MAX 64u
 
@@ -499,7 +499,7 @@ short_script_read(struct span bytecode, struct short_script *s)
 	bytecode_text(&at);
 	at += BYTECODE_LINES_SIZE + BYTECODE_SIZES_SIZE;
 	s->registers = at[-1];
-	s->patience = PATIENCE;
+	s->credit = STOP_COST;
 	uint32_t count = (uint32_t)bytecode_int(&at);
 	if (count > SHORT_CODE || s->registers > SHORT_REGISTERS)
 		return false;
@@ -578,12 +578,12 @@ short_script_run(struct short_script *s, const struct script_host *host,
 	while (r.next != NULL) {
 		uint32_t i = *r.next++;
 		if (!instructions[OPCODE(i)](&r, i)) {
-			s->patience = s->patience > PATIENCE ? s->patience - PATIENCE : 0;
+			s->credit = s->credit > STOP_COST ? s->credit - STOP_COST : 0;
 			return false;
 		}
 	}
-	if (s->patience < PATIENCE_MAX)
-		s->patience++;
+	if (s->credit < CREDIT_MAX)
+		s->credit++;
 	write_item(r.result, w);
 	return true;
 }

@@ -61,7 +61,7 @@ struct short_script {
 	struct item constants[SHORT_CONSTANTS];
 	uint8_t texts[SHORT_TEXTS];
 	uint8_t registers; /* how many it uses */
-	uint8_t patience;  /* falls when it stops; at 0 only Lua runs it */
+	uint8_t credit;    /* falls when it stops; at 0 only Lua runs it */
 };
 
 /* These are the replies that a script has had so far. They are replayed when Lua runs it again. */

@@ -124,7 +124,7 @@ tell_long(const struct scripting *s, uint64_t ms)
 		hooks->log(hooks->owner, SCRIPT_WARNING, span_of(line));
 }
 
-enum script_fate
+enum script_verdict
 script_look(void *scripting)
 {
 	struct scripting *s = scripting;

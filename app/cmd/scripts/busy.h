@@ -31,7 +31,7 @@ bool script_may_write(struct server *server);
 /* Returns whether the script was ended although it had written. */
 bool script_is_undone(const struct server *server);
 /* struct script_host.look */
-enum script_fate script_look(void *scripting);
+enum script_verdict script_look(void *scripting);
 /* Keys that a script has seen do not expire while it runs, but the times that it gives them count
  * from now, as in Redis: to be called from run.renew_at on. */
 void script_renew_time(struct scripting *s, uint64_t ticks);

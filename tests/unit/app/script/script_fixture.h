@@ -12,7 +12,7 @@ struct fixture {
 	struct allocator allocator;
 	struct interpreter *in;
 	struct script_cache cache;
-	enum script_fate fate; /* what the host says when it looks */
+	enum script_verdict verdict; /* what the host says when it looks */
 	unsigned looks, calls, targets;
 	uint64_t words; /* of all calls, as one number */
 	char logged[128];
@@ -61,12 +61,12 @@ fixture_targets(void *owner, unsigned targets)
 	((struct fixture *)owner)->targets = targets;
 }
 
-static inline enum script_fate
+static inline enum script_verdict
 fixture_look(void *owner)
 {
 	struct fixture *f = owner;
 	f->looks++;
-	return f->fate;
+	return f->verdict;
 }
 
 /* functions: of libraries, not scripts. */

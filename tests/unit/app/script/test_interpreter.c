@@ -205,11 +205,11 @@ START_TEST(killed_script_does_not_survive)
 	};
 	struct fixture *f = fixture_create(MEMORY);
 	for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
-		f->fate = SCRIPT_KILLED;
+		f->verdict = SCRIPT_KILLED;
 		const char *reply = eval(f, scripts[i]);
 		ck_assert_ptr_nonnull(
 			strstr(reply, "-ERR Script killed by user with SCRIPT KILL... script: "));
-		f->fate = SCRIPT_GOES_ON;
+		f->verdict = SCRIPT_GOES_ON;
 		ck_assert_str_eq(eval(f, "local n = 0 for i = 1, 1e5 do n = n + 1 end return n"),
 				 ":100000\r\n");
 	}

@@ -159,10 +159,10 @@ END_TEST
 START_TEST(library_that_loads_for_too_long_is_ended)
 {
 	struct fixture *f = fixture_create_kind(MEMORY, true);
-	f->fate = SCRIPT_KILLED;
+	f->verdict = SCRIPT_KILLED;
 	ck_assert_ptr_null(load(f, LIB "while 1 do end"));
 	ck_assert_ptr_nonnull(strstr((const char *)f->reply, "FUNCTION LOAD timeout"));
-	f->fate = SCRIPT_GOES_ON;
+	f->verdict = SCRIPT_GOES_ON;
 	struct library *l = load(f, LIB "redis.register_function('f', function() return 1 end)");
 	ck_assert_str_eq(call(f, l, "f", ""), ":1\r\n");
 	library_free(l);

@@ -118,8 +118,8 @@ same_as_lua(struct fixture *f, struct fixture *lua, const char *text)
 			      (const char *)f->reply, f->calls, (const char *)lua->reply,
 			      lua->calls);
 	}
-	const struct short_script *script = f->in->shorts[number % SCRIPTS_TAME];
-	return script != NULL && script->number == number && script->patience > 64;
+	const struct short_script *script = f->in->shorts[number % SCRIPT_PLACES];
+	return script != NULL && script->number == number && script->credit > 64;
 }
 
 START_TEST(what_only_lua_knows_does_not_run_a_command_twice)
