@@ -16,12 +16,12 @@
 
 #define RING_FLAGS       (RING_F_SP_ENQ | RING_F_SC_DEQ)
 #define CACHE_LINE_BYTES 64
-#define PATIENT_NICE     10
+#define BACKGROUND_NICE  10
 
 struct disk {
 	struct rte_ring *todo, *done;
 	struct idle *waker;
-	bool patient;
+	bool background;
 	int event_fd;
 	_Atomic bool stopping;
 	pthread_t thread;
@@ -47,15 +47,15 @@ help(void *owner)
 	struct disk *disk = owner;
 	uint64_t ignored;
 	void *job;
-	if (disk->patient)
-		setpriority(PRIO_PROCESS, 0, PATIENT_NICE); /* a failure is harmless */
+	if (disk->background)
+		setpriority(PRIO_PROCESS, 0, BACKGROUND_NICE); /* a failure is harmless */
 	while (read(disk->event_fd, &ignored, sizeof(ignored)) > 0 || errno == EINTR) {
 		while (rte_ring_sc_dequeue(disk->todo, &job) == 0) {
 			((struct disk_job *)job)->run(job);
 			/* The ring has room for all jobs that may be under way. */
 			rte_ring_sp_enqueue(disk->done, job);
 			idle_wake(disk->waker);
-			if (disk->patient)
+			if (disk->background)
 				/*
 				 * Otherwise a thread that needs this core waits for a 4 ms slice.
 				 */
@@ -76,13 +76,13 @@ wake_helper(struct disk *disk)
 }
 
 struct disk *
-disk_create(struct idle *waker, bool patient)
+disk_create(struct idle *waker, bool background)
 {
 	struct disk *disk = calloc(1, sizeof(*disk));
 	if (disk == NULL)
 		return NULL;
 	disk->waker = waker;
-	disk->patient = patient;
+	disk->background = background;
 	disk->todo = ring_new("disk_todo");
 	disk->done = ring_new("disk_done");
 	disk->event_fd = eventfd(0, EFD_CLOEXEC);

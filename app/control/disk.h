@@ -38,10 +38,10 @@ struct disk_replace { /* must begin with job */
 	int lock_fd;
 };
 
-/* Starts the helper thread. waker is woken when a job is done. A patient helper has long jobs, and
- * lets other threads on its core go first. Returns NULL, with errno, if there is no memory or
+/* Starts the helper thread. waker is woken when a job is done. A background helper has long jobs,
+ * and lets other threads on its core go first. Returns NULL, with errno, if there is no memory or
  * thread. */
-struct disk *disk_create(struct idle *waker, bool patient);
+struct disk *disk_create(struct idle *waker, bool background);
 /* Waits for the jobs under way, and ends the thread. disk may be NULL. */
 void disk_destroy(struct disk *disk);
 /* Hands a job to the helper. Returns false if too many are under way: try again later. */

@@ -24,7 +24,7 @@
 #define NO_LCORE   STREAM_LCORES_MAX
 /* So many blocks beyond the backlog are not given back, because they are soon used again. */
 #define BLOCKS_SPARE 4u
-#define PATIENCE     200u /* polls of another lcore between two sleeps */
+#define SPINS_MAX    200u /* polls of another lcore between two sleeps */
 
 _Static_assert(STREAM_SEGMENTS_MAX <= 1u << BLOCK_BITS, "a place has room for a block's number");
 
@@ -205,10 +205,10 @@ end_oldest(struct stream *s, unsigned self, uint64_t next)
 static void
 wait_for_writer(unsigned looks)
 {
-	if (looks % PATIENCE == 0)
+	if (looks % SPINS_MAX == 0)
 		relax_nap();
 	else
-		relax(looks % PATIENCE);
+		relax(looks % SPINS_MAX);
 }
 
 static uint32_t

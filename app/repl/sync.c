@@ -56,13 +56,13 @@ retry_after_us(struct repl_lcore *l)
 	if (s->disk_failed)
 		return DISK_RETRY_US;
 	if (!whole || !s->refused) {
-		s->vain = 0;
+		s->failed_syncs = 0;
 		return whole ? SYNC_RETRY_US : REPL_RETRY_US;
 	}
-	uint64_t wait_us = (uint64_t)REPL_RETRY_US << s->vain;
+	uint64_t wait_us = (uint64_t)REPL_RETRY_US << s->failed_syncs;
 	if (wait_us >= RETRY_MAX_US)
 		return RETRY_MAX_US;
-	s->vain++;
+	s->failed_syncs++;
 	return wait_us;
 }
 

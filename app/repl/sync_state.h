@@ -35,9 +35,9 @@ struct sync {
 	uint64_t owed_until;
 	enum greeting greeting; /* the step whose answer is awaited */
 	uint64_t retry_at_us, ack_at_us, heard_at_us;
-	uint64_t tell_at_us; /* the next attempt to connect is logged from then on */
-	bool refused;        /* the link ends because of what the primary sent */
-	unsigned vain;       /* full syncs in a row that were refused: the wait doubles */
+	uint64_t tell_at_us;   /* the next attempt to connect is logged from then on */
+	bool refused;          /* the link ends because of what the primary sent */
+	unsigned failed_syncs; /* full syncs in a row that were refused: the wait doubles */
 	/* bytes received and not used: lines, an RDB's tail, commands */
 	uint8_t *buffer;
 	size_t from, len, size;

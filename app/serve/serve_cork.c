@@ -88,7 +88,7 @@ serve_begin_corks(struct serve *serve)
 
 /* Suspends all waiting for a while if the oldest wait has timed out (K1). */
 static void
-lose_patience(struct serve *serve, uint64_t now_us)
+check_timeout(struct serve *serve, uint64_t now_us)
 {
 	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
 	if (first == NULL || now_us < first->corked_at_us + SERVE_CORK_US)
@@ -100,7 +100,7 @@ lose_patience(struct serve *serve, uint64_t now_us)
 /* Returns whether replies wait for the stream at present (K1). end is the stream's end, which a new
  * history may have put below uncorked_offset. */
 static bool
-is_patient(const struct serve *serve, uint64_t sent, uint64_t end, uint64_t now_us)
+corking_is_on(const struct serve *serve, uint64_t sent, uint64_t end, uint64_t now_us)
 {
 	return now_us >= serve->uncorked_until_us &&
 	       (sent >= serve->uncorked_offset || end < serve->uncorked_offset);
@@ -151,14 +151,14 @@ serve_uncork(struct serve *serve, uint64_t now_us)
 		return 0;
 	struct repl *repl = serve->of.repl->node;
 	uint64_t sent = repl_sent(repl), end = stream_end(&repl->stream);
-	lose_patience(serve, now_us);
-	bool patient = is_patient(serve, sent, end, now_us);
-	while ((client = TAILQ_FIRST(waits)) != NULL && (!patient || sent >= client->cork_offset)) {
+	check_timeout(serve, now_us);
+	bool corking = corking_is_on(serve, sent, end, now_us);
+	while ((client = TAILQ_FIRST(waits)) != NULL && (!corking || sent >= client->cork_offset)) {
 		conn_uncork(client->conn);
 		move(serve, client, CORK_OVER);
 		count++;
 	}
-	end_turn(serve, !patient || sent >= end, end, now_us);
+	end_turn(serve, !corking || sent >= end, end, now_us);
 	announce(serve);
 	return count;
 }

@@ -19,7 +19,7 @@
 
 struct disk {
 	struct idle *waker;
-	bool patient;
+	bool background;
 	int task;
 	unsigned taken, run, given; /* jobs so far: submitted, done by the helper, given back */
 	struct disk_job *jobs[DISK_JOBS_MAX];
@@ -65,7 +65,7 @@ help(void *owner)
 			scheduler_wait(IDLE_FOR_EVER);
 		scheduler_sleep(takes_us());
 		struct disk_job *job = disk->jobs[disk->run % DISK_JOBS_MAX];
-		if (*full() && disk->patient)
+		if (*full() && disk->background)
 			run_without_room(job);
 		else
 			job->run(job);
@@ -76,12 +76,12 @@ help(void *owner)
 }
 
 struct disk *
-disk_create(struct idle *waker, bool patient)
+disk_create(struct idle *waker, bool background)
 {
 	struct disk *disk = calloc(1, sizeof(*disk));
 	ASSERT(disk != NULL);
 	disk->waker = waker;
-	disk->patient = patient;
+	disk->background = background;
 	disk->task = scheduler_start(help, disk);
 	return disk;
 }
