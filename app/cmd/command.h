@@ -60,8 +60,8 @@ struct server {
 	struct keyspace_watch watch;
 	struct watch_table watched; /* our keys that are watched or waited for */
 	struct watch *left_watches; /* closed sessions' watches on other members' keys */
-	struct blocked_clients blocked_clients;     /* clients that wait for our keys */
-	struct listener_list heard, left_listeners; /* pubsub.h */
+	struct blocked_clients blocked_clients;        /* clients that wait for our keys */
+	struct listener_list to_flush, left_listeners; /* pubsub.h */
 	struct notices notices;
 	bool monitored;     /* there are MONITOR clients: monitor.h */
 	bool channels_left; /* we have lost a slot whose shard channels have subscribers here */

@@ -35,11 +35,11 @@ struct channel {
 TAILQ_HEAD(channel_list, channel);
 
 struct listener {                    /* the state of a session that has subscribed */
-	STAILQ_ENTRY(listener) link; /* in server->heard or server->left_listeners */
+	STAILQ_ENTRY(listener) link; /* in server->to_flush or server->left_listeners */
 	struct session *session;     /* NULL: it has ended */
 	struct subscription_list subscriptions[CHANNEL_KIND_COUNT];
 	uint32_t counts[CHANNEL_KIND_COUNT];
-	bool heard;
+	bool to_flush;
 };
 
 struct reached { /* the receivers of one message */
@@ -284,8 +284,8 @@ pubsub_close(struct server *server, struct session *session)
 	struct listener *l = session->listener;
 	if (l == NULL)
 		return;
-	if (l->heard)
-		STAILQ_REMOVE(&server->heard, l, listener, link);
+	if (l->to_flush)
+		STAILQ_REMOVE(&server->to_flush, l, listener, link);
 	l->session = NULL;
 	session->listener = NULL;
 	STAILQ_INSERT_TAIL(&server->left_listeners, l, link);
@@ -303,20 +303,20 @@ writer_of(struct server *server, struct listener *l)
 		return NULL;
 	struct resp_writer *w = server->hooks.writer(l->session);
 	w->protocol = l->session->protocol;
-	if (!l->heard)
-		STAILQ_INSERT_TAIL(&server->heard, l, link);
-	l->heard = true;
+	if (!l->to_flush)
+		STAILQ_INSERT_TAIL(&server->to_flush, l, link);
+	l->to_flush = true;
 	return w;
 }
 
 struct session *
-pubsub_heard(struct server *server)
+pubsub_next_to_flush(struct server *server)
 {
-	struct listener *l = STAILQ_FIRST(&server->heard);
+	struct listener *l = STAILQ_FIRST(&server->to_flush);
 	if (l == NULL)
 		return NULL;
-	STAILQ_REMOVE_HEAD(&server->heard, link);
-	l->heard = false;
+	STAILQ_REMOVE_HEAD(&server->to_flush, link);
+	l->to_flush = false;
 	return l->session;
 }
 
@@ -392,7 +392,7 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 }
 
 void
-pubsub_hear(struct server *server, enum channel_kind kind, struct span channel, struct span text)
+pubsub_deliver(struct server *server, enum channel_kind kind, struct span channel, struct span text)
 {
 	const struct pubsub *p = server->group->pubsub;
 	struct key key;

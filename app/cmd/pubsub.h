@@ -5,7 +5,7 @@
  *
  *     PUBLISH --pubsub_send()--> our own listeners: written to their connections at once
  *                            '-> hooks.publish: members that have some, and the cluster's nodes
- *     a message from another lcore --pubsub_hear()--> our own listeners
+ *     a message from another lcore --pubsub_deliver()--> our own listeners
  *
  * N1  The registry changes only while all members stand still; any member may read it at any
  *     time, without a lock. So PUBLISH replies at once with the right count, and sends mail only to
@@ -50,10 +50,10 @@ STAILQ_HEAD(listener_list, listener);
 int64_t pubsub_send(struct server *server, enum channel_kind kind, struct span channel,
 		    struct span text, bool nodes);
 /* Delivers a message to this member's subscribers only. */
-void pubsub_hear(struct server *server, enum channel_kind kind, struct span channel,
-		 struct span text);
+void pubsub_deliver(struct server *server, enum channel_kind kind, struct span channel,
+		    struct span text);
 /* Returns the next session with new messages, or NULL. The caller must send its output. */
-struct session *pubsub_heard(struct server *server);
+struct session *pubsub_next_to_flush(struct server *server);
 
 /* Subscribes one of the server's sessions. With several members, call it inside a barrier. Returns
  * false if there is no memory. */

@@ -21,7 +21,7 @@
 
 _Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four bytes");
 _Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
-_Static_assert((MAIL_NEWS_SIZE & (MAIL_NEWS_SIZE - 1)) == 0, "rte_ring wants a power of two");
+_Static_assert((MAIL_PUBSUB_SIZE & (MAIL_PUBSUB_SIZE - 1)) == 0, "rte_ring wants a power of two");
 
 struct lookahead { /* mails that were taken from one ring and not returned yet */
 	unsigned next, count;
@@ -38,7 +38,7 @@ struct inbox {
 struct mailboxes {
 	unsigned lcores;
 	struct idle *idles[MAIL_LCORES_MAX];
-	struct inbox mail[MAIL_LCORES_MAX], news[MAIL_LCORES_MAX]; /* [to] */
+	struct inbox mail[MAIL_LCORES_MAX], pubsub[MAIL_LCORES_MAX]; /* [to] */
 	struct {
 		/* This counts the receiver's unread MAIL_MESSAGES. It changes after a mail is put
 		 * in or taken out. */
@@ -67,14 +67,14 @@ mailboxes_create(unsigned node, unsigned lcores, struct idle *const *idles)
 	}
 	mailboxes->lcores = lcores;
 	for (unsigned to = 0; to < lcores; to++) {
-		struct inbox *mail = &mailboxes->mail[to], *news = &mailboxes->news[to];
+		struct inbox *mail = &mailboxes->mail[to], *pubsub = &mailboxes->pubsub[to];
 		mailboxes->idles[to] = idles[to];
 		for (unsigned from = 0; from < lcores; from++) {
 			if (to == from)
 				continue;
 			mail->rings[from] = create_ring("mail", node, from, to, MAIL_RING_SIZE);
-			news->rings[from] = create_ring("news", node, from, to, MAIL_NEWS_SIZE);
-			if (mail->rings[from] == NULL || news->rings[from] == NULL) {
+			pubsub->rings[from] = create_ring("news", node, from, to, MAIL_PUBSUB_SIZE);
+			if (mail->rings[from] == NULL || pubsub->rings[from] == NULL) {
 				mailboxes_destroy(mailboxes);
 				return NULL;
 			}
@@ -91,7 +91,7 @@ mailboxes_destroy(struct mailboxes *mailboxes)
 	for (unsigned to = 0; to < mailboxes->lcores; to++)
 		for (unsigned from = 0; from < mailboxes->lcores; from++) {
 			rte_ring_free(mailboxes->mail[to].rings[from]);
-			rte_ring_free(mailboxes->news[to].rings[from]);
+			rte_ring_free(mailboxes->pubsub[to].rings[from]);
 		}
 	rte_free(mailboxes);
 }
@@ -101,11 +101,11 @@ mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 	  uint64_t b)
 {
 	struct mail mail = {.kind = kind, .from = from, .a = a, .b = b, .sent = rte_rdtsc()};
-	bool news = kind == MAIL_MESSAGES;
-	struct rte_ring *ring = (news ? mailboxes->news : mailboxes->mail)[to].rings[from];
+	bool pubsub = kind == MAIL_MESSAGES;
+	struct rte_ring *ring = (pubsub ? mailboxes->pubsub : mailboxes->mail)[to].rings[from];
 	if (rte_ring_sp_enqueue_elem(ring, &mail, sizeof(mail)) != 0)
 		return false;
-	if (news)
+	if (pubsub)
 		atomic_fetch_add_explicit(&mailboxes->announced[to].count, 1, memory_order_release);
 	idle_wake(mailboxes->idles[to]);
 	return true;
@@ -174,17 +174,17 @@ mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigne
 }
 
 unsigned
-mail_news_count(const struct mailboxes *mailboxes, unsigned to)
+mail_pubsub_count(const struct mailboxes *mailboxes, unsigned to)
 {
 	return atomic_load_explicit(&mailboxes->announced[to].count, memory_order_acquire);
 }
 
 unsigned
-mail_receive_news(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max)
+mail_receive_pubsub(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max)
 {
-	if (mail_news_count(mailboxes, to) == 0)
+	if (mail_pubsub_count(mailboxes, to) == 0)
 		return 0;
-	unsigned count = take(&mailboxes->news[to], mailboxes->lcores, out, max);
+	unsigned count = take(&mailboxes->pubsub[to], mailboxes->lcores, out, max);
 	atomic_fetch_sub_explicit(&mailboxes->announced[to].count, count, memory_order_relaxed);
 	return count;
 }
@@ -193,5 +193,5 @@ bool
 mail_waiting(const struct mailboxes *mailboxes, unsigned to)
 {
 	return has_mail(&mailboxes->mail[to], mailboxes->lcores) ||
-	       mail_news_count(mailboxes, to) > 0;
+	       mail_pubsub_count(mailboxes, to) > 0;
 }

@@ -22,7 +22,7 @@
 
 #define MAIL_LCORES_MAX       16         /* control and fifteen data lcores */
 #define MAIL_RING_SIZE        1024       /* a power of two; a ring has room for one less */
-#define MAIL_NEWS_SIZE        1024       /* for MAIL_MESSAGES; M4 holds until it is full */
+#define MAIL_PUBSUB_SIZE      1024       /* for MAIL_MESSAGES; M4 holds until it is full */
 #define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
 
 /* Each comment names sender and receiver, and says what the arguments a and b are. */
@@ -86,8 +86,8 @@ bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mai
  * lcore to may call this function and those below. */
 unsigned mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max);
 /* These count and receive MAIL_MESSAGES only. Each costs one load when there are none. */
-unsigned mail_news_count(const struct mailboxes *mailboxes, unsigned to);
-unsigned mail_receive_news(struct mailboxes *mailboxes, unsigned to, struct mail *out,
-			   unsigned max);
+unsigned mail_pubsub_count(const struct mailboxes *mailboxes, unsigned to);
+unsigned mail_receive_pubsub(struct mailboxes *mailboxes, unsigned to, struct mail *out,
+			     unsigned max);
 /* Returns whether any mail waits. An lcore asks this last before it sleeps. */
 bool mail_waiting(const struct mailboxes *mailboxes, unsigned to);

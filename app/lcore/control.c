@@ -29,7 +29,7 @@
 #include "app/store/slot_table.h"
 
 #define CONTROL_CLOCK_US 1000000 /* wall clock is compared once a second */
-#define CONTROL_NEWS_US  100000  /* log lines of data lcores wait at most this long */
+#define CONTROL_LOG_US   100000  /* log lines of data lcores wait at most this long */
 #define CONTROL_REST_US  CLUSTER_NODE_REST_US
 #define CONTROL_BURST    64
 #define CONTROL_MAILS    32 /* mails that are read in a turn */
@@ -196,7 +196,7 @@ static void
 read_mail(struct local_node *node)
 {
 	struct mail mails[CONTROL_MAILS];
-	unsigned n = mail_receive_news(node->mailboxes, 0, mails, CONTROL_MAILS / 2);
+	unsigned n = mail_receive_pubsub(node->mailboxes, 0, mails, CONTROL_MAILS / 2);
 	n += mail_receive(node->mailboxes, 0, mails + n, CONTROL_MAILS / 2);
 	for (unsigned i = 0; i < n; i++)
 		on_mail(node, &mails[i]);
@@ -206,7 +206,7 @@ read_mail(struct local_node *node)
 
 /* Writes the log lines of data lcores, and looks whether packet buffers run short. */
 static void
-tell_news(struct local_node *node, uint64_t now_us)
+write_logs(struct local_node *node, uint64_t now_us)
 {
 	for (unsigned i = 0; i < node->data_count; i++)
 		notes_tell(&node->data[i]->notes);
@@ -281,7 +281,7 @@ work_is_waiting(void *control_node)
 static void
 rest(struct local_node *node, uint64_t now_us)
 {
-	uint64_t sleep_us = CONTROL_NEWS_US;
+	uint64_t sleep_us = CONTROL_LOG_US;
 	if (node->control_stack != NULL) {
 		uint64_t at = stack_next_at(node->control_stack);
 		uint64_t cluster_at = cluster_node_next_at(node->cluster);
@@ -330,7 +330,7 @@ control_turn(struct local_node *node)
 	tell_departure(node);
 	if (node->cluster == NULL) /* in cluster mode the cluster's core sets it */
 		log_set_role((group_mode(&node->group) & SLOT_MODE_REPLICA) != 0);
-	tell_news(node, now_us);
+	write_logs(node, now_us);
 	look_at_port(node, now_us);
 	read_mail(node);
 	rewrite_turn(&node->rewrite);

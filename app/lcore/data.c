@@ -55,7 +55,7 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	set_time(d, now_us);
 	/* Published messages, requests for the barrier, and commands that a pause held back are
 	 * older than these frames, so they go first. */
-	work += serve_hear(&d->serve);
+	work += serve_receive_messages(&d->serve);
 	barrier_visit(d->serve.of.barrier, d->index);
 	serve_resume(&d->serve, now_us);
 	work += serve_begin_corks(&d->serve);
@@ -179,7 +179,7 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 			break;
 		*now_us = clock_now_us(d->clock); /* as in receive() */
 		set_time(d, *now_us);
-		serve_hear(&d->serve); /* before those commands run (mail.h M4) */
+		serve_receive_messages(&d->serve); /* before those commands run (mail.h M4) */
 		serve_prefetch_mail(&d->serve, mails, n);
 		for (unsigned i = 0; i < n; i++)
 			on_mail(d, &mails[i], *now_us);

@@ -243,7 +243,7 @@ send_some(struct migrate_job *job)
 
 /* Reads the target's replies. Returns false if they are malformed. */
 static bool
-hear(struct migrate_job *job, uint64_t now_us)
+read_replies(struct migrate_job *job, uint64_t now_us)
 {
 	struct conn *conn = job->link->conn;
 	struct span in;
@@ -317,7 +317,7 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	bool more = false, sane = true;
 	if (link->connected && !link->gone) {
 		more = !link->closing && send_some(job);
-		sane = hear(job, now_us);
+		sane = read_replies(job, now_us);
 		note_progress(job, now_us);
 	}
 	bool paused = serve_pause_level(serve) != PAUSE_NONE; /* G3 */

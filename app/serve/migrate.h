@@ -4,7 +4,7 @@
  *     remote call --migrate_take()--> refused, +NOKEY, or a job --answers-->
  *         reply: the remote call goes home, its client goes on
  *
- *     job     without a link --> connecting --> sending, hearing --> deleting --> over
+ *     job     without a link --> connecting --> sending, reading --> deleting --> over
  *     link    connecting --> busy <--> idle --LINK_IDLE_US--> closed
  *
  * G1  Only the client that sent MIGRATE waits. Other clients are served, except for writes to the

@@ -124,7 +124,7 @@ void serve_ready(struct serve *serve, uint64_t now_us);
 void serve_finish(struct serve *serve, uint64_t now_us);
 /* Delivers what other lcores and nodes have published. Call it after frames or mail were taken in,
  * and before their commands run. Returns the number of mails. */
-unsigned serve_hear(struct serve *serve);
+unsigned serve_receive_messages(struct serve *serve);
 /* Runs commands that waited for the end of a pause, if it is over, before those that came later. */
 void serve_resume(struct serve *serve, uint64_t now_us);
 /* Mails what was published here to the lcores that have subscribers. Call it before the publisher's

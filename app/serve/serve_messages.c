@@ -3,7 +3,7 @@
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
 
-#define NEWS_BURST 8
+#define PUBSUB_BURST 8
 
 void
 serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,
@@ -21,7 +21,7 @@ serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span chan
 /* Messages from the bus (from is 0) come to this lcore alone, which passes them on, so that they
  * keep their order. */
 static void
-hear_messages(struct serve *serve, struct remote_part *part, unsigned from)
+deliver_messages(struct serve *serve, struct remote_part *part, unsigned from)
 {
 	while (part != NULL) {
 		struct remote_part *next = part->next;
@@ -31,28 +31,28 @@ hear_messages(struct serve *serve, struct remote_part *part, unsigned from)
 				pubsub_send(serve->of.server, (enum channel_kind)m.kind, m.channel,
 					    m.text, false);
 			else
-				pubsub_hear(serve->of.server, (enum channel_kind)m.kind, m.channel,
-					    m.text);
+				pubsub_deliver(serve->of.server, (enum channel_kind)m.kind,
+					       m.channel, m.text);
 		serve_part_done(serve, part);
 		part = next;
 	}
 }
 
 unsigned
-serve_hear(struct serve *serve)
+serve_receive_messages(struct serve *serve)
 {
 	struct mailboxes *mailboxes = serve->of.mailboxes;
-	struct mail mails[NEWS_BURST];
-	unsigned count = mail_news_count(mailboxes, serve->of.self),
+	struct mail mails[PUBSUB_BURST];
+	unsigned count = mail_pubsub_count(mailboxes, serve->of.self),
 		 n = 0; /* later mail is for the next turn */
 	for (unsigned left = count; left > 0; left -= n) {
-		n = mail_receive_news(mailboxes, serve->of.self, mails,
-				      left < NEWS_BURST ? left : NEWS_BURST);
+		n = mail_receive_pubsub(mailboxes, serve->of.self, mails,
+					left < PUBSUB_BURST ? left : PUBSUB_BURST);
 		if (n == 0)
 			break;
 		for (unsigned i = 0; i < n; i++)
-			hear_messages(serve, (struct remote_part *)(uintptr_t)mails[i].a,
-				      mails[i].from);
+			deliver_messages(serve, (struct remote_part *)(uintptr_t)mails[i].a,
+					 mails[i].from);
 	}
 	return count;
 }

@@ -545,7 +545,7 @@ serve_act(struct serve *serve)
 	struct remote_call *p;
 	counter_add(&serve->counters.barriers, 1);
 	serve->acts = true;
-	serve_hear(serve);
+	serve_receive_messages(serve);
 	server_release_left_watches(serve->of.server);
 	end_left_blocked_clients(serve);
 	if (blocked_clients_want_barrier(serve->of.server))
@@ -586,7 +586,7 @@ void
 serve_flush_listeners(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;
-	while ((session = pubsub_heard(serve->of.server)) != NULL) {
+	while ((session = pubsub_next_to_flush(serve->of.server)) != NULL) {
 		struct client *client = client_of_session(session);
 		if (!client_flush(client) || listens_too_slowly(serve, client))
 			serve_mark_end(serve, client, CLIENT_END_OUTPUT);

@@ -392,8 +392,8 @@ has_entries(const struct server *server, const struct blocked_client_place *plac
 
 /* Also true if the group was destroyed, because the client must get an error then. */
 static bool
-has_news(const struct server *server, const struct blocked_client_place *place,
-	 const struct entry *e)
+has_undelivered(const struct server *server, const struct blocked_client_place *place,
+		const struct entry *e)
 {
 	const struct span *argv = place->blocked_client->call->argv;
 	struct stream_group g;
@@ -414,7 +414,7 @@ wait_for_entries(struct server *server, struct call *call, const struct reading 
 		.count = r->streams,
 		.type = VALUE_STREAM,
 		.timeout_ms = r->timeout_ms,
-		.look = r->group.at != NULL ? has_news : has_entries,
+		.look = r->group.at != NULL ? has_undelivered : has_entries,
 		.needs_keys = r->group.at != NULL,
 	};
 	if (!blocked_client_wait(server, call, &keys, w)) {

@@ -140,9 +140,9 @@ START_TEST(messages_reach_channels_then_patterns)
 	HEARS(1, ">3\r\n$8\r\nsmessage\r\n$4\r\nnews\r\n$1\r\nx\r\n");
 	SAY("PUBLISH other x", ":0\r\n");
 	HEARS(0, "");
-	ck_assert_ptr_eq(pubsub_heard(d->group.members[0]), &ears[0].session);
-	ck_assert_ptr_eq(pubsub_heard(d->group.members[0]), &ears[1].session);
-	ck_assert_ptr_null(pubsub_heard(d->group.members[0]));
+	ck_assert_ptr_eq(pubsub_next_to_flush(d->group.members[0]), &ears[0].session);
+	ck_assert_ptr_eq(pubsub_next_to_flush(d->group.members[0]), &ears[1].session);
+	ck_assert_ptr_null(pubsub_next_to_flush(d->group.members[0]));
 	SAY("PUBSUB NUMSUB news other", "*4\r\n$4\r\nnews\r\n:1\r\n$5\r\nother\r\n:0\r\n");
 	SAY("PUBSUB SHARDNUMSUB news", "*2\r\n$4\r\nnews\r\n:1\r\n");
 	SAY("PUBSUB CHANNELS n*", "*1\r\n$4\r\nnews\r\n");
@@ -165,7 +165,7 @@ START_TEST(members_that_listen_are_handed_the_message)
 	SAY("PUBLISH b y", ":1\r\n");
 	ck_assert_str_eq(published, "4 0 a x;4 0 b y;");
 	HEARS(2, "");
-	pubsub_hear(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
+	pubsub_deliver(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
 	HEARS(2, "*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n"
 		 "*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$1\r\na\r\n$1\r\nx\r\n");
 	teardown();
@@ -177,11 +177,11 @@ START_TEST(who_has_gone_is_forgotten_in_the_next_barrier)
 	setup(2);
 	struct server *last = d->group.members[1];
 	listen_to(2, CHANNEL_PLAIN, "a");
-	pubsub_hear(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
+	pubsub_deliver(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
 	pubsub_close(last, &ears[2].session);
-	ck_assert_ptr_null(pubsub_heard(last));
+	ck_assert_ptr_null(pubsub_next_to_flush(last));
 	heard(2);
-	pubsub_hear(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
+	pubsub_deliver(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
 	HEARS(2, "");
 	ck_assert(pubsub_wants_barrier(last));
 	pubsub_act(last);

@@ -40,12 +40,12 @@ START_TEST(messages_fill_a_ring_of_their_own)
 {
 	struct mailboxes *mailboxes = open_mailboxes(2);
 	struct mail mail;
-	for (uint64_t i = 0; i < MAIL_NEWS_SIZE - 1; i++)
+	for (uint64_t i = 0; i < MAIL_PUBSUB_SIZE - 1; i++)
 		ck_assert(mail_send(mailboxes, 0, 1, MAIL_MESSAGES, i, 0));
 	ck_assert(!mail_send(mailboxes, 0, 1, MAIL_MESSAGES, 0, 0));
-	ck_assert_uint_eq(mail_news_count(mailboxes, 1), MAIL_NEWS_SIZE - 1);
+	ck_assert_uint_eq(mail_pubsub_count(mailboxes, 1), MAIL_PUBSUB_SIZE - 1);
 	ck_assert(mail_send(mailboxes, 0, 1, MAIL_FENCE, 0, 0));
-	ck_assert_uint_eq(mail_receive_news(mailboxes, 1, &mail, 1), 1);
+	ck_assert_uint_eq(mail_receive_pubsub(mailboxes, 1, &mail, 1), 1);
 	ck_assert(mail_send(mailboxes, 0, 1, MAIL_MESSAGES, 0, 0));
 	mailboxes_destroy(mailboxes);
 }
