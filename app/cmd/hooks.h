@@ -96,7 +96,7 @@ struct server_hooks {
 	const char *(*save)(void *replication, enum save_how how, bool *later);
 	/* Starts or aborts a shutdown, inside a barrier; words has bits of enum shutdown_word.
 	 * Returns NULL or the error. If it has started, the client waits (WAIT_SHUTDOWN). */
-	const char *(*leave)(void *replication, unsigned words);
+	const char *(*shutdown)(void *replication, unsigned words);
 	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);
 	uint64_t (*saved_at_s)(const void *replication); /* LASTSAVE */

@@ -176,8 +176,9 @@ server_pause_level(const struct server *server)
 {
 	if (server->now_us < server->pause_until_us)
 		return server->pause;
-	return atomic_load_explicit(&server->group->leaving, memory_order_relaxed) ? PAUSE_WRITES
-										   : PAUSE_NONE;
+	return atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed)
+		       ? PAUSE_WRITES
+		       : PAUSE_NONE;
 }
 
 bool

@@ -87,7 +87,7 @@ struct server_group {
 	/* Clients are refused unless this is 0. It has GROUP_LOADING while the RDB file is loaded,
 	 * and GROUP_BUSY is added for each script that has exceeded busy-reply-threshold. */
 	_Atomic uint32_t closed;
-	_Atomic bool leaving; /* the node is shutting down, so writes wait */
+	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
 	struct server *members[SERVER_GROUP_MAX];
 	struct budget budget;                   /* the memory that the members use */
 	_Atomic uint64_t slow_entries;          /* the id of the next SLOWLOG entry */

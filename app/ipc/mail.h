@@ -32,7 +32,7 @@ enum mail_kind {
 	MAIL_SHUTDOWN, /* data -> control: SHUTDOWN has done its work, the node may end */
 	/* Data 1 -> control: the RDB file has been loaded at start, or refused: struct rdb_load. */
 	MAIL_LOADED,
-	MAIL_LEAVE, /* control -> data 1: SIGTERM or SIGINT; a: flags as for SHUTDOWN */
+	MAIL_SIGNAL, /* control -> data 1: SIGTERM or SIGINT; a: flags as for SHUTDOWN */
 	/* Data -> control: CONFIG SET has run. a is a copy of struct config from rte_malloc(),
 	 * which the receiver frees. */
 	MAIL_CONFIG_CHANGED,

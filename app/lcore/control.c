@@ -86,43 +86,43 @@ read_signals(struct local_node *node, int fd)
 	struct signalfd_siginfo info;
 	while (read(fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
 		bool interrupt = info.ssi_signo == SIGINT;
-		if (interrupt && atomic_load(&node->group.leaving)) {
+		if (interrupt && atomic_load(&node->group.shutting_down)) {
 			log_warning("You insist... exiting now.");
 			stop(node);
 			return;
 		}
 		log_notice("Received %s scheduling shutdown...", interrupt ? "SIGINT" : "SIGTERM");
-		node->leave_owed = true;
-		node->leave_words = interrupt ? node->config->shutdown_on_sigint
-					      : node->config->shutdown_on_sigterm;
+		node->signal_owed = true;
+		node->shutdown_words = interrupt ? node->config->shutdown_on_sigint
+						 : node->config->shutdown_on_sigterm;
 	}
-	if (node->leave_owed)
-		node->leave_owed =
-			!mail_send(node->mailboxes, 0, 1, MAIL_LEAVE, node->leave_words, 0);
+	if (node->signal_owed)
+		node->signal_owed =
+			!mail_send(node->mailboxes, 0, 1, MAIL_SIGNAL, node->shutdown_words, 0);
 }
 
 /* Reports how a shutdown gets on, in redis-server's words. */
 static void
 tell_departure(struct local_node *node)
 {
-	uint64_t news = atomic_load_explicit(&node->repl->leave.news, memory_order_relaxed);
-	if (news == node->leave_told)
+	uint64_t event = atomic_load_explicit(&node->repl->shutdown.event, memory_order_relaxed);
+	if (event == node->shutdown_logged)
 		return;
-	node->leave_told = news;
-	switch ((enum leave_news)(news % LEAVE_NEWS_KINDS)) {
-	case LEAVE_SAVES:
+	node->shutdown_logged = event;
+	switch ((enum shutdown_event)(event % SHUTDOWN_EVENT_COUNT)) {
+	case SHUTDOWN_EVENT_SAVING:
 		service_notify(node->service, "STATUS=Saving the final RDB snapshot\n");
 		break;
-	case LEAVE_SAVE_FAILED:
+	case SHUTDOWN_EVENT_SAVE_FAILED:
 		log_warning("Error trying to save the DB, can't exit.");
 		service_notify(node->service, "STATUS=Error trying to save the DB, can't exit.\n");
 		break;
-	case LEAVE_ABORTED:
+	case SHUTDOWN_EVENT_ABORTED:
 		log_notice("Shutdown manually aborted.");
 		service_notify(node->service, "STATUS=Ready to accept connections\n");
 		break;
-	case LEAVE_SILENT:
-	case LEAVE_NEWS_KINDS:
+	case SHUTDOWN_EVENT_NONE:
+	case SHUTDOWN_EVENT_COUNT:
 		break;
 	}
 }
@@ -225,8 +225,8 @@ look_at_port(struct local_node *node, uint64_t now_us)
 		    "when the card is back",
 		    node->port->id,
 		    loss == PORT_REMOVED ? "was taken away" : "was reset by its host");
-	node->failed = node->leave_owed = true;
-	node->leave_words = SHUTDOWN_NOW | SHUTDOWN_FORCE;
+	node->failed = node->signal_owed = true;
+	node->shutdown_words = SHUTDOWN_NOW | SHUTDOWN_FORCE;
 }
 
 /* One turn of the bus's stack. True: there was something to do. */

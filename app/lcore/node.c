@@ -130,10 +130,10 @@ save_file(void *repl_lcore, enum save_how how, bool *later)
 }
 
 static const char *
-leave(void *repl_lcore, unsigned words)
+ask_shutdown(void *repl_lcore, unsigned words)
 {
 	const struct repl_lcore *l = repl_lcore;
-	return leave_ask(repl_of(l->node, 0), words);
+	return shutdown_ask(repl_of(l->node, 0), words);
 }
 
 static uint64_t
@@ -233,7 +233,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .owner = d,
 			  .replicate = call_replication,
 			  .save = save_file,
-			  .leave = leave,
+			  .shutdown = ask_shutdown,
 			  .rewrite = rewrite_now,
 			  .saved_at_s = saved_at_s,
 			  .forget_syncs = forget_syncs,

@@ -62,10 +62,10 @@ struct local_node {
 	bool stopping, failed; /* failed: exit status 1 */
 	uint32_t stop_owed;    /* bit i: data lcore i + 1 has not been told to stop yet */
 	int signal_fd;
-	bool leave_owed;     /* data lcore 1 has not been told of a signal yet */
-	uint64_t leave_told; /* the value of repl->leave.news that was logged last */
+	bool signal_owed;         /* data lcore 1 has not been told of a signal yet */
+	uint64_t shutdown_logged; /* the value of repl->shutdown.event that was logged last */
 	/* flags of SHUTDOWN that the directive for that signal has */
-	unsigned leave_words;
+	unsigned shutdown_words;
 	uint64_t started_us, clock_at_us; /* clock_at_us: next clock_sync() */
 };
 

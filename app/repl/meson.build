@@ -1,5 +1,5 @@
 repl_lib = static_library('repl',
-  files('file_pieces.c', 'leave.c', 'psync.c', 'rdb_file.c', 'rdb_keys.c', 'rdb_load.c', 'repl.c',
+  files('file_pieces.c', 'shutdown.c', 'psync.c', 'rdb_file.c', 'rdb_keys.c', 'rdb_load.c', 'repl.c',
     'repl_commands.c', 'repl_feed.c', 'repl_info.c', 'repl_role.c', 'replica.c',
     'replica_snapshot.c', 'replica_stream.c', 'snapshot.c', 'stream.c', 'stream_memory.c',
     'stream_refusal.c', 'sync.c', 'sync_apply.c', 'sync_burst.c', 'sync_end.c', 'sync_file.c',

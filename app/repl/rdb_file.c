@@ -282,7 +282,7 @@ moves_keys(const struct repl *repl)
 void
 rdb_file_act(struct repl_lcore *l)
 {
-	bool last = l->node->leave.state == LEAVE_SAVING;
+	bool last = l->node->shutdown.state == SHUTDOWN_SAVING;
 	if (rdb_file_wants_barrier(l) && !(last && moves_keys(l->node)))
 		begin(l);
 }

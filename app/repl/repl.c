@@ -50,7 +50,7 @@ bool
 repl_writes_paused(const struct repl_lcore *l)
 {
 	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
-	       atomic_load_explicit(&l->node->group->leaving, memory_order_relaxed) ||
+	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed) ||
 	       (atomic_load_explicit(&l->node->group->closed, memory_order_relaxed) &
 		GROUP_LOADING) != 0;
 }
@@ -106,19 +106,19 @@ bool
 repl_wants_barrier(const struct repl_lcore *l)
 {
 	if (l->node->load.under_way) /* D2 */
-		return rdb_load_wants_barrier(l) || l->leave_asked;
+		return rdb_load_wants_barrier(l) || l->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       l->server->feed.failed || replica_waits(l) || sync_waits(l) ||
-	       rdb_file_wants_barrier(l) || l->leave_asked;
+	       rdb_file_wants_barrier(l) || l->shutdown_asked;
 }
 
 void
 repl_act(struct repl_lcore *l)
 {
 	repl_flush_all(l->node);
-	if (l->leave_asked)
-		leave_ask(l, l->leave_words);
-	l->leave_asked = false;
+	if (l->shutdown_asked)
+		shutdown_ask(l, l->shutdown_words);
+	l->shutdown_asked = false;
 	rdb_load_act(l);
 	if (l->node->load.under_way)
 		return;
@@ -211,7 +211,7 @@ repl_turn(struct repl_lcore *l, uint64_t now_us)
 	if (l->self == 1) {
 		busy |= file_pieces_turn(&l->node->pieces);
 		busy |= rdb_load_turn(l);
-		leave_turn(l);
+		shutdown_turn(l);
 	}
 	busy |= replica_turn(l);
 	return sync_turn(l) || busy;
@@ -227,8 +227,8 @@ repl_next_at(const struct repl_lcore *l)
 	bool counts = l->self == 1 && config->min_replicas_to_write > 0;
 	if (l->self == 1 && config->save_points.count > 0 && l->watch_at_us + SAVE_LOOK_US < at)
 		at = l->watch_at_us + SAVE_LOOK_US;
-	if (l->self == 1 && leave_next_at(l) < at)
-		at = leave_next_at(l);
+	if (l->self == 1 && shutdown_next_at(l) < at)
+		at = shutdown_next_at(l);
 	if ((l->replicas != NULL || counts) && l->watch_at_us < at)
 		at = l->watch_at_us;
 	return !snapshot_waits(l) || l->used != NULL ? l->now_us : at;
@@ -258,9 +258,9 @@ repl_mail(struct repl_lcore *l, const struct mail *mail)
 	case MAIL_NEW_HISTORY:
 		l->new_history = true;
 		break;
-	case MAIL_LEAVE:
-		l->leave_asked = true;
-		l->leave_words = (unsigned)mail->a;
+	case MAIL_SIGNAL:
+		l->shutdown_asked = true;
+		l->shutdown_words = (unsigned)mail->a;
 		break;
 	case MAIL_RESUME:
 		l->resume_us = mail->a;

@@ -30,11 +30,11 @@
 #include "app/ipc/notes.h"
 #include "app/net/stack.h"
 #include "app/repl/file_pieces.h"
-#include "app/repl/leave.h"
 #include "app/repl/psync.h"
 #include "app/repl/rdb_file.h"
 #include "app/repl/rdb_load.h"
 #include "app/repl/replica.h"
+#include "app/repl/shutdown.h"
 #include "app/repl/stream.h"
 #include "app/repl/stream_refusal.h"
 
@@ -72,7 +72,7 @@ struct repl {
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
-	struct leave leave;
+	struct shutdown shutdown;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
@@ -114,8 +114,8 @@ struct repl_lcore {
 	bool emptied;                   /* CLUSTER RESET of a replica */
 	uint32_t roles;                 /* changes of role that were asked so far */
 	uint64_t resume_us;             /* end time of a pause to lift; 0: none */
-	bool leave_asked;               /* SIGTERM or SIGINT has come */
-	unsigned leave_words;           /* its flags, as for SHUTDOWN */
+	bool shutdown_asked;            /* SIGTERM or SIGINT has come */
+	unsigned shutdown_words;        /* its flags, as for SHUTDOWN */
 	_Atomic uint64_t changes;       /* changes of its keys, as of its last repl_flush() */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */

@@ -99,7 +99,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	for (struct replica *r = first->next; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED && get_the_same(first, r))
 			begin_payload(l, r, offset, header);
-	if (repl->role == REPL_PRIMARY && !repl_writes_paused(l)) /* P1, leave.h L2 */
+	if (repl->role == REPL_PRIMARY && !repl_writes_paused(l)) /* P1, shutdown.h L2 */
 		stream_append(&repl->stream, l->self, SPAN(select));
 	repl->snapshot_sender = l->self;
 	repl->snapshot_shares =

@@ -44,13 +44,13 @@ replica_may_become(enum replica_state from, enum replica_state to)
 }
 
 bool
-leave_may_become(enum leave_state from, enum leave_state to)
+shutdown_may_become(enum shutdown_state from, enum shutdown_state to)
 {
 	static const uint8_t next[] = {
-		[LEAVE_STAY] = TO(LEAVE_REPLICAS),
-		[LEAVE_REPLICAS] = TO(LEAVE_STAY) | TO(LEAVE_SAVING) | TO(LEAVE_GONE),
-		[LEAVE_SAVING] = TO(LEAVE_STAY) | TO(LEAVE_GONE),
-		[LEAVE_GONE] = 0,
+		[SHUTDOWN_IDLE] = TO(SHUTDOWN_WAITING),
+		[SHUTDOWN_WAITING] = TO(SHUTDOWN_IDLE) | TO(SHUTDOWN_SAVING) | TO(SHUTDOWN_DONE),
+		[SHUTDOWN_SAVING] = TO(SHUTDOWN_IDLE) | TO(SHUTDOWN_DONE),
+		[SHUTDOWN_DONE] = 0,
 	};
 	return (next[from] & TO(to)) != 0;
 }

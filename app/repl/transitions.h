@@ -17,8 +17,8 @@
 #pragma once
 #include <stdbool.h>
 
-#include "app/repl/leave.h"
 #include "app/repl/replica.h"
+#include "app/repl/shutdown.h"
 
 /* The states of the link to our primary. */
 enum sync_state {
@@ -42,4 +42,4 @@ enum payload {
 bool sync_may_become(enum sync_state from, enum sync_state to);
 bool payload_may_become(enum payload from, enum payload to);
 bool replica_may_become(enum replica_state from, enum replica_state to);
-bool leave_may_become(enum leave_state from, enum leave_state to);
+bool shutdown_may_become(enum shutdown_state from, enum shutdown_state to);

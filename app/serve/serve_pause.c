@@ -163,8 +163,9 @@ serve_next_at(const struct serve *serve)
 {
 	const struct remote_call *p;
 	/* No mail tells how a save or a shutdown ends. */
-	bool looks = !STAILQ_EMPTY(&serve->saving) ||
-		     atomic_load_explicit(&serve->of.server->group->leaving, memory_order_relaxed);
+	bool looks =
+		!STAILQ_EMPTY(&serve->saving) ||
+		atomic_load_explicit(&serve->of.server->group->shutting_down, memory_order_relaxed);
 	uint64_t at = looks ? serve->of.server->now_us + SERVE_LOOK_AGAIN_US : UINT64_MAX;
 	STAILQ_FOREACH(p, &serve->waiting, link)
 	at = p->wait_until_us < at ? p->wait_until_us : at;

@@ -122,8 +122,8 @@ serve_await_save(struct serve *serve, struct remote_call *p)
 	enum session_wait wait = p->client->session.wait;
 	if (wait != WAIT_SAVE && wait != WAIT_SHUTDOWN)
 		return false;
-	p->wait_offset =
-		wait == WAIT_SAVE ? rdb_file_awaited(&repl->node->file) : repl->node->leave.asked;
+	p->wait_offset = wait == WAIT_SAVE ? rdb_file_awaited(&repl->node->file)
+					   : repl->node->shutdown.asked;
 	STAILQ_INSERT_TAIL(&serve->saving, p, link);
 	return true;
 }
@@ -148,7 +148,7 @@ answer_save(const struct serve *serve, struct remote_call *p)
 	const struct repl *repl = l->node;
 	bool saves = p->client->session.wait == WAIT_SAVE;
 	bool known =
-		p->wait_offset <= atomic_load(saves ? &repl->file.ended : &repl->leave.given_up);
+		p->wait_offset <= atomic_load(saves ? &repl->file.ended : &repl->shutdown.given_up);
 	if (!known && !serve->draining)
 		return false;
 	remote_call_open(p, serve->of.self, serve->of.allocator);

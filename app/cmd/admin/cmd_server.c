@@ -264,8 +264,8 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 	const char *error = NULL;
 	if (!take_shutdown_words(call, &words))
 		error = ERROR_SYNTAX;
-	else if (server->hooks.leave != NULL)
-		error = server->hooks.leave(server->hooks.replication, words);
+	else if (server->hooks.shutdown != NULL)
+		error = server->hooks.shutdown(server->hooks.replication, words);
 	else if (words & SHUTDOWN_ABORT)
 		error = "ERR No shutdown in progress.";
 	else

@@ -51,7 +51,7 @@ START_TEST(a_shutdown_that_is_over_cannot_be_taken_back)
 {
 	/* 0 STAY, 1 REPLICAS, 2 SAVING, 3 GONE */
 	static const char arrows[] = " 0>1  1>2  1>3  2>3  1>0  2>0 ";
-	EXPECT_ARROWS(leave_may_become, LEAVE_GONE, arrows);
+	EXPECT_ARROWS(shutdown_may_become, SHUTDOWN_DONE, arrows);
 }
 END_TEST
 

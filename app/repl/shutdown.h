@@ -1,4 +1,4 @@
-/* app/repl/leave.h - a shutdown that may still fail or be aborted: SHUTDOWN, SIGTERM, SIGINT.
+/* app/repl/shutdown.h - a shutdown that may still fail or be aborted: SHUTDOWN, SIGTERM, SIGINT.
  *
  *     STAY --asked, in a barrier: writes wait--> REPLICAS --all caught up, or shutdown-timeout-->
  *     SAVING --on disk--> GONE: control ends the node
@@ -18,14 +18,20 @@
 
 struct repl_lcore;
 
-enum leave_state { LEAVE_STAY, LEAVE_REPLICAS, LEAVE_SAVING, LEAVE_GONE };
+enum shutdown_state { SHUTDOWN_IDLE, SHUTDOWN_WAITING, SHUTDOWN_SAVING, SHUTDOWN_DONE };
 
 /* Progress of a shutdown, which control reports to the log and to systemd. */
-enum leave_news { LEAVE_SILENT, LEAVE_SAVES, LEAVE_SAVE_FAILED, LEAVE_ABORTED, LEAVE_NEWS_KINDS };
+enum shutdown_event {
+	SHUTDOWN_EVENT_NONE,
+	SHUTDOWN_EVENT_SAVING,
+	SHUTDOWN_EVENT_SAVE_FAILED,
+	SHUTDOWN_EVENT_ABORTED,
+	SHUTDOWN_EVENT_COUNT
+};
 
-struct leave {
-	enum leave_state state;    /* written by set_state() of leave.c only */
-	_Atomic uint64_t news;     /* asked * LEAVE_NEWS_KINDS + enum leave_news */
+struct shutdown {
+	enum shutdown_state state; /* written by set_state() of shutdown.c only */
+	_Atomic uint64_t event;    /* asked * SHUTDOWN_EVENT_COUNT + enum shutdown_event */
 	unsigned words;            /* enum shutdown_word, of all requests together */
 	uint64_t asked;            /* shutdowns so far */
 	_Atomic uint64_t given_up; /* number of the last one that failed or was aborted */
@@ -36,8 +42,8 @@ struct leave {
 
 /* Inside a barrier: begins a shutdown, or aborts it. words: flags of enum shutdown_word. Returns
  * the error, or NULL. first: data lcore 1. */
-const char *leave_ask(struct repl_lcore *first, unsigned words);
+const char *shutdown_ask(struct repl_lcore *first, unsigned words);
 /* Each turn of data lcore 1: takes the next step when it is due. */
-void leave_turn(struct repl_lcore *first);
-/* Returns when leave_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
-uint64_t leave_next_at(const struct repl_lcore *first);
+void shutdown_turn(struct repl_lcore *first);
+/* Returns when shutdown_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
+uint64_t shutdown_next_at(const struct repl_lcore *first);

@@ -1,0 +1,130 @@
+/* app/repl/shutdown.c - the steps of a shutdown, each checked once a turn. */
+#include "app/repl/shutdown.h"
+
+#include "app/cmd/command.h"
+#include "app/repl/repl.h"
+#include "app/repl/transitions.h"
+#include "app/store/slot_table.h"
+#include "proto/base/assert.h"
+
+#define SHUTDOWN_LOOK_US                                                                           \
+	5000 /* how often to check on other lcores and the disk, which send no mail */
+
+static void
+set_state(struct shutdown *shutdown, enum shutdown_state state)
+{
+	ASSERT(shutdown_may_become(shutdown->state, state));
+	shutdown->state = state;
+}
+
+static void
+tell(struct repl *repl, enum shutdown_event event)
+{
+	atomic_store(&repl->shutdown.event, repl->shutdown.asked * SHUTDOWN_EVENT_COUNT + event);
+}
+
+static void
+stay(struct repl_lcore *l, enum shutdown_event why)
+{
+	struct repl *repl = l->node;
+	tell(repl, why);
+	set_state(&repl->shutdown, SHUTDOWN_IDLE);
+	repl->shutdown.words = 0;
+	atomic_store(&repl->group->shutting_down, false);
+	atomic_store(&repl->shutdown.given_up, repl->shutdown.asked);
+}
+
+const char *
+shutdown_ask(struct repl_lcore *first, unsigned words)
+{
+	struct repl *repl = first->node;
+	struct shutdown *shutdown = &repl->shutdown;
+	if (words & SHUTDOWN_ABORT) {
+		if (shutdown->state == SHUTDOWN_IDLE || shutdown->state == SHUTDOWN_DONE)
+			return "ERR No shutdown in progress.";
+		stay(first, SHUTDOWN_EVENT_ABORTED);
+		return NULL;
+	}
+	shutdown->words |= words;
+	if (shutdown->state != SHUTDOWN_IDLE)
+		return NULL;
+	uint64_t timeout_us = (uint64_t)server_config(first->server)->shutdown_timeout_s * 1000000;
+	repl_flush_all(repl);
+	shutdown->asked++;
+	set_state(shutdown, SHUTDOWN_WAITING);
+	shutdown->offset = stream_end(&repl->stream);
+	shutdown->until_us = words & SHUTDOWN_NOW ? 0 : first->server->now_us + timeout_us;
+	if (!repl_all_acked(repl, shutdown->offset))
+		repl_ask_acks(first);
+	atomic_store(&repl->group->shutting_down, true);
+	repl_settle_everywhere(first);
+	return NULL;
+}
+
+/* SHUTDOWN's SAVE and NOSAVE override the save points. A half-loaded data set is never saved. */
+static bool
+saves(const struct repl_lcore *l)
+{
+	unsigned words = l->node->shutdown.words;
+	if ((words & SHUTDOWN_NOSAVE) || rdb_file_is_loading(l))
+		return false;
+	return (words & SHUTDOWN_SAVE) || server_config(l->server)->save_points.count > 0;
+}
+
+static void
+go(struct repl_lcore *l)
+{
+	set_state(&l->node->shutdown, SHUTDOWN_DONE);
+	l->server->wants |= SERVER_WANT_SHUTDOWN;
+}
+
+/* There is one snapshot at a time, and one for replicas goes at their speed. They have had their
+ * shutdown-timeout, so it makes way for the last save (Redis: finishShutdown() kills its child). */
+static void
+end_full_sync(struct repl *repl)
+{
+	if (repl->snapshot_sender != 0 && !repl->file.taking)
+		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
+}
+
+void
+shutdown_turn(struct repl_lcore *first)
+{
+	struct repl *repl = first->node;
+	struct shutdown *shutdown = &repl->shutdown;
+	switch (shutdown->state) {
+	case SHUTDOWN_IDLE:
+	case SHUTDOWN_DONE:
+		break;
+	case SHUTDOWN_WAITING:
+		if (first->now_us < shutdown->until_us && !repl_all_acked(repl, shutdown->offset))
+			break;
+		if (!saves(first)) {
+			go(first);
+			break;
+		}
+		shutdown->save = rdb_file_schedule(
+			&repl->file, "Saving the final RDB snapshot before exiting.", true);
+		set_state(shutdown, SHUTDOWN_SAVING);
+		tell(repl, SHUTDOWN_EVENT_SAVING);
+		break;
+	case SHUTDOWN_SAVING:
+		end_full_sync(repl);
+		if (atomic_load(&repl->file.ended) < shutdown->save)
+			break;
+		if (atomic_load(&repl->group->save_failed) && !(shutdown->words & SHUTDOWN_FORCE))
+			stay(first, SHUTDOWN_EVENT_SAVE_FAILED);
+		else
+			go(first);
+		break;
+	}
+}
+
+uint64_t
+shutdown_next_at(const struct repl_lcore *first)
+{
+	enum shutdown_state state = first->node->shutdown.state;
+	return state == SHUTDOWN_WAITING || state == SHUTDOWN_SAVING
+		       ? first->now_us + SHUTDOWN_LOOK_US
+		       : UINT64_MAX;
+}
