@@ -9,8 +9,8 @@
 #include "proto/base/bytes.h"
 #include "proto/inet/checksum.h"
 
-#define STRANGERS          0xc6120000u /* 198.18.0.0/15, reserved for benchmarks (RFC 2544 C.2.2) */
-#define STRANGERS_MASK     0x0001ffffu
+#define SOURCES            0xc6120000u /* 198.18.0.0/15, reserved for benchmarks (RFC 2544 C.2.2) */
+#define SOURCES_MASK       0x0001ffffu
 #define L3_OFFSET          14
 #define L4_OFFSET          34
 #define IP_CHECKSUM_OFFSET 24
@@ -88,7 +88,7 @@ build(struct flood *flood, struct rte_mbuf *m)
 {
 	uint64_t drawn = prng_next(&flood->prng);
 	uint32_t number = (uint32_t)drawn;
-	uint32_t source = htobe32(STRANGERS | ((uint32_t)(drawn >> 32) & STRANGERS_MASK));
+	uint32_t source = htobe32(SOURCES | ((uint32_t)(drawn >> 32) & SOURCES_MASK));
 	uint16_t port = htobe16((uint16_t)(1024 + (drawn >> 49) % 60000));
 	uint8_t *at = (uint8_t *)rte_pktmbuf_append(m, FLOOD_SYN_SIZE);
 	memcpy(at, flood->syn, FLOOD_SYN_SIZE);

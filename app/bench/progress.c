@@ -12,10 +12,10 @@
 void
 progress_wait(struct load *load)
 {
-	const struct timespec nap = {.tv_nsec = 1000000000 / LOOKS_PER_SECOND};
+	const struct timespec interval = {.tv_nsec = 1000000000 / LOOKS_PER_SECOND};
 	uint64_t before = 0;
 	for (unsigned look = 1;; look++) {
-		nanosleep(&nap, NULL);
+		nanosleep(&interval, NULL);
 		uint32_t phase = atomic_load_explicit(&load->shown_phase, memory_order_relaxed);
 		uint64_t replies = atomic_load_explicit(&load->shown_replies, memory_order_relaxed);
 		if (phase == LOAD_DONE || phase == LOAD_FAILED)

@@ -256,7 +256,8 @@ take_in_place(struct bus *bus, struct link *link, struct span at)
 bool
 bus_may_collect(uint32_t size, uint64_t all, bool known)
 {
-	return size <= BUS_COLLECT_FIRST || all <= (known ? BUS_COLLECT_MAX : BUS_STRANGER_MAX);
+	return size <= BUS_COLLECT_FIRST ||
+	       all <= (known ? BUS_COLLECT_MAX : BUS_COLLECT_UNKNOWN_MAX);
 }
 
 static bool
@@ -385,7 +386,7 @@ read_link(struct bus *bus, struct link *link)
 /* All places are taken: ends one link of an unknown node, so that a known one can connect. Looks at
  * EVICT_LOOKS places per call. */
 static void
-evict_stranger(struct bus *bus)
+evict_unknown_link(struct bus *bus)
 {
 	for (unsigned i = 0; i < EVICT_LOOKS; i++) {
 		struct link *link = &bus->links[bus->evict_at++ % bus->places];
@@ -409,7 +410,7 @@ accept_link(struct bus *bus, struct conn *conn)
 		link = link_new(bus, bus->next_accepted, conn_head(conn)->remote_address);
 	if (link == NULL) {
 		counter_add(&bus->counters.refused_full, 1);
-		evict_stranger(bus);
+		evict_unknown_link(bus);
 		conn_abort(conn);
 		conn_release(conn, bus->now_us);
 		return;

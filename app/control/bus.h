@@ -31,9 +31,9 @@ struct bus;
 
 /* Limits for the bytes of incomplete frames, all links together: for known nodes, and for unknown
  * ones, whose link ends when their frames would exceed it. */
-#define BUS_COLLECT_MAX   ((uint64_t)1 << 30)
-#define BUS_STRANGER_MAX  ((uint64_t)64 << 20)
-#define BUS_COLLECT_FIRST 4096u /* every link may have it; enough for most frames */
+#define BUS_COLLECT_MAX         ((uint64_t)1 << 30)
+#define BUS_COLLECT_UNKNOWN_MAX ((uint64_t)64 << 20)
+#define BUS_COLLECT_FIRST       4096u /* every link may have it; enough for most frames */
 /* A link ends if more than this many bytes, published messages not counted, are unacknowledged by
  * the peer when the next frame is sent. */
 #define BUS_QUEUE_MAX (1u << 20)

@@ -26,8 +26,8 @@
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 
-#define NAP_US_MIN 10000 /* shorter delays are normal scheduling */
-#define MORE_MAX   64    /* steps for one event, if its effects need more room */
+#define STALL_US_MIN 10000 /* shorter delays are normal scheduling */
+#define MORE_MAX     64    /* steps for one event, if its effects need more room */
 
 static const uint32_t *
 maybe_keys(void)
@@ -168,7 +168,7 @@ static void
 watch_ourselves(struct cluster_node *node, uint64_t now_us)
 {
 	uint64_t due_us = node->now_us + CLUSTER_NODE_REST_US;
-	if (!node->begun || now_us < due_us + NAP_US_MIN)
+	if (!node->begun || now_us < due_us + STALL_US_MIN)
 		return;
 	counter_add(&node->counters.stalls, 1);
 	counter_raise(&node->counters.longest_stall_us, now_us - due_us);

@@ -10,8 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define POLITE 200   /* after so many polls the core is offered to other threads */
-#define NAP_NS 50000 /* the kernel's default timer slack; less would gain little */
+#define POLITE         200   /* after so many polls the core is offered to other threads */
+#define BRIEF_SLEEP_NS 50000 /* the kernel's default timer slack; less would gain little */
 
 _Static_assert(sizeof(_Atomic unsigned) == 4, "futex(2) compares four bytes");
 
@@ -40,7 +40,7 @@ relax_wake(_Atomic unsigned *word)
 }
 
 void
-relax_nap(void)
+relax_sleep_briefly(void)
 {
-	nanosleep(&(struct timespec){.tv_nsec = NAP_NS}, NULL);
+	nanosleep(&(struct timespec){.tv_nsec = BRIEF_SLEEP_NS}, NULL);
 }

@@ -19,4 +19,4 @@ bool relax_sleep(_Atomic unsigned *word, unsigned seen, unsigned us);
 /* Wakes the lcores that sleep on this word, after it has changed. */
 void relax_wake(_Atomic unsigned *word);
 /* Sleeps briefly. It is for waits that no other lcore ends with a wake-up. */
-void relax_nap(void);
+void relax_sleep_briefly(void);

@@ -547,7 +547,7 @@ data_turn(struct data_lcore *d)
 	}
 	idle_busy(d->idle);
 	if (work == 0 && d->serve.of.shares_cores)
-		relax_nap(); /* the lcore with the queue's lock may need this core */
+		relax_sleep_briefly(); /* the lcore with the queue's lock may need this core */
 }
 
 /* Returns where the calling thread keeps its data lcore. The allocators' checks read it in

@@ -206,7 +206,7 @@ static void
 wait_for_writer(unsigned looks)
 {
 	if (looks % SPINS_MAX == 0)
-		relax_nap();
+		relax_sleep_briefly();
 	else
 		relax(looks % SPINS_MAX);
 }

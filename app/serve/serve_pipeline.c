@@ -1,8 +1,8 @@
 /* app/serve/serve_pipeline.c - clients that send many commands at once about keys of many lcores.
  *
  * A remote call takes along only those next commands that go to the same lcore, and the client is
- * parked until it is back: with random keys that is a journey for nearly every command. So such a
- * client asks for the barrier, and its lcore runs its commands there, whosever their keys are:
+ * parked until it is back: with random keys that is a round trip for nearly every command. So such
+ * a client asks for the barrier, and its lcore runs its commands there, on any lcore's keys:
  *
  *     parked --barrier--> the remote call's commands run here, and what follows them
  *                             --many commands, or a long one--> the next turn goes on

@@ -189,7 +189,7 @@ lcore(void *owner, unsigned self)
 	atomic_fetch_add(&run->left, 1);
 	while (atomic_load(&run->left) < LCORES) { /* another one may have taken the barrier */
 		barrier_visit(&run->barrier, self);
-		relax_nap();
+		relax_sleep_briefly();
 	}
 }
 

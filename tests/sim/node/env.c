@@ -204,7 +204,7 @@ relax_wake(_Atomic unsigned *word)
 }
 
 void
-relax_nap(void)
+relax_sleep_briefly(void)
 {
 	scheduler_sleep(NAP_US);
 }

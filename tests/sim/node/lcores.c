@@ -129,7 +129,7 @@ clients_of(const struct host *host)
 
 /* Barriers and remote calls so far. */
 static uint64_t
-journeys_of(const struct host *host)
+round_trips_of(const struct host *host)
 {
 	uint64_t sum = 0;
 	for (unsigned i = 0; i < LCORES; i++)
@@ -177,11 +177,11 @@ paused_client_leaves_in_peace(struct host *host)
 		uint32_t before = clients_of(host);
 		caller_say(&waits, "BLPOP %s 0", key_of(lcore));
 		pass(SOON_US);
-		uint64_t journeys = journeys_of(host);
+		uint64_t round_trips = round_trips_of(host);
 		caller_hang_up(&waits);
 		pass(SOON_US);
-		expect(journeys_of(host) < journeys + 5, "%lu barriers for one that left",
-		       journeys_of(host) - journeys);
+		expect(round_trips_of(host) < round_trips + 5, "%lu barriers for one that left",
+		       round_trips_of(host) - round_trips);
 		expect(clients_of(host) == before - 1, "it is still a client");
 		pass(1000000);
 	}
@@ -579,7 +579,7 @@ busy_lcore_answers_everybody(struct host *host)
 
 /* Two in three of its commands are about other lcores' keys. */
 static void
-a_pipeline_needs_few_journeys(struct host *host)
+a_pipeline_needs_few_round_trips(struct host *host)
 {
 	static char bytes[PIPELINE * 64];
 	struct caller c;
@@ -591,15 +591,16 @@ a_pipeline_needs_few_journeys(struct host *host)
 		len += (size_t)snprintf(bytes + len, sizeof(bytes) - len,
 					"*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n", strlen(key), key);
 	}
-	uint64_t journeys = journeys_of(host);
+	uint64_t round_trips = round_trips_of(host);
 	caller_lend(&c, bytes, len);
 	for (unsigned i = 0; i < PIPELINE; i++) {
 		caller_hear(&c, &answer);
 		expect(answer.kind == ANSWER_NUMBER && answer.number == i / LCORES + 1,
 		       "reply %u is %ld", i, answer.number);
 	}
-	journeys = journeys_of(host) - journeys;
-	expect(journeys <= PIPELINE / 20, "%lu journeys for %u commands", journeys, PIPELINE);
+	round_trips = round_trips_of(host) - round_trips;
+	expect(round_trips <= PIPELINE / 20, "%lu round trips for %u commands", round_trips,
+	       PIPELINE);
 }
 
 /* ---- sleep ---- */
@@ -802,7 +803,7 @@ static const struct story stories[] = {
 	{"who_listens_later_hears_nothing_older",   who_listens_later_hears_nothing_older,   false},
 	{"parked_writes_come_first",                parked_writes_come_first,                false},
 	{"busy_lcore_answers_everybody",            busy_lcore_answers_everybody,            false},
-	{"a_pipeline_needs_few_journeys",           a_pipeline_needs_few_journeys,           false},
+	{"a_pipeline_needs_few_round_trips",        a_pipeline_needs_few_round_trips,        false},
 	{"nobody_sleeps_beside_mail",               nobody_sleeps_beside_mail,               false},
 	{"nobody_sleeps_beside_the_stream",         nobody_sleeps_beside_the_stream,         true },
 	{"who_has_left_is_served_nothing",          who_has_left_is_served_nothing,          false},

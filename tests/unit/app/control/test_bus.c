@@ -434,8 +434,8 @@ END_TEST
 
 START_TEST(incomplete_frames_have_a_limit_for_peers_and_one_for_strangers)
 {
-	ck_assert(bus_may_collect(BUS_COLLECT_FIRST + 1, BUS_STRANGER_MAX, false));
-	ck_assert(!bus_may_collect(BUS_COLLECT_FIRST + 1, BUS_STRANGER_MAX + 1, false));
+	ck_assert(bus_may_collect(BUS_COLLECT_FIRST + 1, BUS_COLLECT_UNKNOWN_MAX, false));
+	ck_assert(!bus_may_collect(BUS_COLLECT_FIRST + 1, BUS_COLLECT_UNKNOWN_MAX + 1, false));
 	ck_assert(bus_may_collect(BUS_COLLECT_FIRST + 1, BUS_COLLECT_MAX, true));
 	ck_assert(!bus_may_collect(BUS_COLLECT_FIRST + 1, BUS_COLLECT_MAX + 1, true));
 	ck_assert(bus_may_collect(BUS_COLLECT_FIRST, BUS_COLLECT_MAX + 1, false));

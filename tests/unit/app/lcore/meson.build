@@ -26,5 +26,5 @@ test('unit/lcore_wire_limits',
 
 test('unit/lcore_control_calls',
   executable('test_lcore_control_calls', 'test_control_calls.c', include_directories: root, override_options: quick,
-    dependencies: [lcore_dep, dpdk, jemalloc, check], c_args: dpdk_args, link_args: '-Wl,--wrap=mail_send,--wrap=relax_nap'),
+    dependencies: [lcore_dep, dpdk, jemalloc, check], c_args: dpdk_args, link_args: '-Wl,--wrap=mail_send,--wrap=relax_sleep_briefly'),
   suite: 'unit', protocol: 'exitcode', timeout: 60)

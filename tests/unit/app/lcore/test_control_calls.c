@@ -9,10 +9,10 @@ static struct control_calls calls;
 static uint64_t room, sent, naps;
 static struct mail last;
 
-/* The linker's --wrap sends the calls of mail_send() and relax_nap() here. */
+/* The linker's --wrap sends the calls of mail_send() and relax_sleep_briefly() here. */
 bool ring_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
 	       uint64_t a, uint64_t b) __asm__("__wrap_mail_send");
-void ring_read_one(void) __asm__("__wrap_relax_nap");
+void ring_read_one(void) __asm__("__wrap_relax_sleep_briefly");
 
 bool
 ring_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind, uint64_t a,

@@ -187,7 +187,7 @@ other_lcore(void *index)
 {
 	while (!atomic_load(&stops))
 		if (!barrier_visit(&barrier, (unsigned)(uintptr_t)index))
-			relax_nap();
+			relax_sleep_briefly();
 	return NULL;
 }
 
