@@ -47,7 +47,7 @@ refuse_write(lua_State *L)
 	return lua_error(L);
 }
 
-/* Pushes the table that a locked one shows. False: the value is no locked table. */
+/* Pushes the table that a locked one shows. Returns false if the value is no locked table. */
 static bool
 push_shown(lua_State *L, int index)
 {

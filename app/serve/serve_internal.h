@@ -54,7 +54,8 @@ void serve_send_off(struct serve *serve, struct remote_call *p);
  * its source has no further whole command. */
 bool serve_parse_next(struct serve *serve, struct client *client, struct call *call,
 		      struct resp_command *command);
-/* Makes an empty remote call for the client, with room for args arguments. NULL: no memory. */
+/* Returns an empty remote call for the client, with room for args arguments, or NULL without
+ * memory. */
 struct remote_call *serve_new_remote_call(struct serve *serve, struct client *client,
 					  uint32_t args);
 /* Mails a remote call to the other data lcore that owns its keys. */

@@ -7,8 +7,8 @@
 
 #define WAIT_MS_MAX (INT64_MAX / 2000)
 
-/* CLIENT REPLY: what is answered here, instead of by the command's handler, is not for the client.
- * The remote call has the flags of when the command came. */
+/* Returns whether CLIENT REPLY suppresses a reply that is written here instead of by the handler.
+ * The remote call has the session's flags from when the command came. */
 static bool
 is_silent(const struct remote_call *p)
 {
@@ -59,7 +59,7 @@ serve_wait_is_over(const struct serve *serve)
 	return false;
 }
 
-/* Returns the error for a WAIT that ends without a count. NULL: it has a count, or never waited. */
+/* Returns the error for a WAIT that ends without a count, or NULL if it has one or never waited. */
 static const char *
 wait_error(const struct serve *serve, const struct remote_call *p)
 {
@@ -139,8 +139,8 @@ tell_outcome(const struct repl *repl, bool saves, struct resp_writer *w)
 		resp_simple(w, "OK");
 }
 
-/* Replies to SAVE or SHUTDOWN. False: its outcome is not known yet. If the node ends, no reply is
- * sent. */
+/* Replies to SAVE or SHUTDOWN, or returns false if its outcome is not known yet. If the node ends,
+ * no reply is sent. */
 static bool
 answer_save(const struct serve *serve, struct remote_call *p)
 {
