@@ -12,8 +12,6 @@
 #include "proto/base/crc16.h"
 #include "proto/base/number.h"
 
-#define GET_KEYS_BUCKETS_MAX (1u << 20)
-
 enum about { ABOUT_KEYSLOT, ABOUT_COUNT_KEYS, ABOUT_GET_KEYS, ABOUT_COUNT };
 
 static const struct {
