@@ -357,8 +357,15 @@ blocked_clients_act(struct server *server)
 {
 	struct blocked_clients *all = &server->blocked_clients;
 	struct blocked_client *t;
+	bool has_work = !LIST_EMPTY(&all->timed_out);
+	for (unsigned i = 0; i < server->group->count; i++) {
+		struct blocked_clients *theirs = &server->group->members[i]->blocked_clients;
+		has_work |= !TAILQ_EMPTY(&theirs->deferred);
+		TAILQ_CONCAT(&theirs->ready, &theirs->deferred, ready_link);
+	}
+	if (!has_work)
+		return;
 	server_set_acting(server, true);
-	TAILQ_CONCAT(&all->ready, &all->deferred, ready_link);
 	blocked_clients_serve(server);
 	while ((t = LIST_FIRST(&all->timed_out)) != NULL)
 		blocked_client_end(t, UNBLOCK_TIMEOUT);

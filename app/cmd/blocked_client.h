@@ -155,7 +155,8 @@ void blocked_clients_tick(struct server *server, bool slots);
 /* Returns when a timeout may be due next, in monotonic us; UINT64_MAX if none is set. */
 uint64_t blocked_clients_next_at(const struct server *server);
 bool blocked_clients_want_barrier(const struct server *server);
-/* Does the work for which blocked_clients_want_barrier() asked. Call it inside the barrier. */
+/* Does the work for which blocked_clients_want_barrier() asked. Call it first in every barrier: it
+ * also serves other members' ready keys, which Redis serves before any later command. */
 void blocked_clients_act(struct server *server);
 /* Removes and returns a client whose reply has been written, or NULL. */
 struct blocked_client *blocked_clients_answered(struct server *server);

@@ -548,8 +548,7 @@ serve_act(struct serve *serve)
 	serve_receive_messages(serve);
 	server_release_left_watches(serve->of.server);
 	end_left_blocked_clients(serve);
-	if (blocked_clients_want_barrier(serve->of.server))
-		blocked_clients_act(serve->of.server);
+	blocked_clients_act(serve->of.server);
 	if (pubsub_wants_barrier(serve->of.server))
 		pubsub_act(serve->of.server);
 	while ((p = STAILQ_FIRST(&serve->acting)) != NULL) {

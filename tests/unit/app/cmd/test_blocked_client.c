@@ -421,6 +421,20 @@ START_TEST(keys_of_several_members_are_served_inside_a_barrier)
 }
 END_TEST
 
+/* Else it could pop inside a CLIENT PAUSE that the other member begins in its barrier. */
+START_TEST(a_ready_key_is_served_in_any_members_barrier)
+{
+	setup(2);
+	ck_assert(wait_for(0, "BLPOP foo bar 0"));
+	SAY("RPUSH bar a", ":1\r\n");
+	blocked_clients_act(d->group.members[0]);
+	HEARS(&waiters[0], "*2\r\n$3\r\nbar\r\n$1\r\na\r\n");
+	ck_assert(!blocked_clients_want_barrier(d->group.members[1]));
+	ck_assert_uint_eq(answered(0), 1);
+	teardown();
+}
+END_TEST
+
 /* Blocks a client on keys of two members and lets its timeout pass. Its reply needs a barrier. */
 static void
 time_out_before_the_barrier(void)
@@ -588,6 +602,7 @@ main(void)
 			 who_has_left_is_served_nothing, a_new_replica_sends_who_waits_away,
 			 in_a_transaction_nobody_waits, who_hears_no_replies_is_served_all_the_same,
 			 keys_of_several_members_are_served_inside_a_barrier,
+			 a_ready_key_is_served_in_any_members_barrier,
 			 a_timed_out_client_pops_nothing_after_client_kill,
 			 a_timed_out_client_pops_nothing_on_a_new_replica,
 			 a_timed_out_client_pops_nothing_after_client_unblock,
