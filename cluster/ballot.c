@@ -22,8 +22,8 @@ has_stale_slot(const struct cluster *c, const struct bus_head *request, uint16_t
 }
 
 /* This rule is not needed for safety; it keeps two replicas of one primary from winning one after
- * the other. Valkey 8.1 dropped it. Redis refuses manual failovers for it, too: the second one away
- * from the same primary within 2T gets no votes.
+ * the other. Valkey 8.1 dropped it. We exempt manual failovers (BUS_FORCE_ACK); in Redis the second
+ * one away from the same primary within two node timeouts gets no votes.
  */
 static bool
 voted_just_now(const struct cluster *c, const struct node *primary, const struct bus_head *request)

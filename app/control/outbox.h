@@ -49,9 +49,11 @@ struct outbox {
 	uint64_t bytes;
 };
 
-/* Returns a frame with one holder; NULL if there is no memory. */
+/* Returns an empty frame with one holder and room for size bytes, or NULL if there is no memory.
+ * The caller writes bytes and sets len. */
 struct frame *frame_create(struct frames *frames, uint32_t size);
-void frame_release(struct frame *frame); /* may be NULL */
+/* Drops one reference, and frees the frame with the last. frame may be NULL. */
+void frame_release(struct frame *frame);
 
 void outbox_init(struct outbox *box);
 /* Drops all frames that wait. */

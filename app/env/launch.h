@@ -15,7 +15,8 @@ struct launch {
 	char **words; /* the copies that both arrays point to */
 };
 
-/* False: no memory. launch_free() frees the copies. */
+/* Fills *launch from main()'s arguments. Returns false if there is no memory. Call launch_free()
+ * in either case. */
 bool launch_read(struct launch *launch, int argc, char *const *argv);
 /* Uses the words of directive eal-args for EAL, unless the command line has arguments for EAL.
  * False: no memory. */

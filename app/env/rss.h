@@ -26,7 +26,7 @@ enum rss_result {
 
 struct rss {
 	enum rss_result result;
-	uint16_t table; /* entries, a power of two; 0: none that is ours */
+	uint16_t table; /* entries of the redirection table, a power of two; 0: it is not ours */
 };
 
 /* Calls rte_eth_dev_configure() and returns its result. If the plan has RSS, adds that to *conf,
@@ -34,5 +34,5 @@ struct rss {
 int rss_configure(uint16_t port_id, const struct port_plan *plan, struct rte_eth_conf *conf);
 /* Programs the key and table of a started port, and returns what the device has accepted. */
 struct rss rss_program(uint16_t port_id, const struct port_plan *plan);
-/* For the log: what the device does with connections. */
+/* Returns a text for the log that says how the device spreads connections. */
 const char *rss_result_text(enum rss_result result);

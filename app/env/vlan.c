@@ -1,5 +1,6 @@
-/* app/env/vlan.c - by software, since not every device does it, and since rte_vlan_insert() refuses
- * mbufs that a connection keeps for retransmission. Their headers are written anew each time.
+/* app/env/vlan.c - tags are inserted and stripped in software, since not every device can do it.
+ * rte_vlan_insert() is not used: it refuses mbufs that a connection keeps for retransmission.
+ * Changing those is safe here, because their headers are written anew for each transmission.
  */
 #include "app/env/vlan.h"
 

@@ -11,7 +11,7 @@
 #include "app/store/slot_table.h"
 #include "proto/base/elapsed.h"
 
-#define SAVE_LOOK_US 900000 /* a sleeping node looks once a second whether a save point is due */
+#define SAVE_LOOK_US 900000 /* a sleeping node checks its save points once a second */
 
 void
 repl_new_id(struct repl *repl, struct prng *prng)
@@ -91,7 +91,6 @@ repl_settle_others(const struct repl_lcore *l)
 		settle_keys(l, l->node->group->members[i], l->server->writes_paused);
 }
 
-/* Inside a barrier. */
 void
 repl_feed_everywhere(const struct repl_lcore *l, bool on)
 {
@@ -105,7 +104,7 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 bool
 repl_wants_barrier(const struct repl_lcore *l)
 {
-	if (l->node->load.under_way) /* D2 */
+	if (l->node->load.under_way) /* rdb_load.h D2 */
 		return rdb_load_wants_barrier(l) || l->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       l->server->feed.failed || replica_waits(l) || sync_waits(l) ||

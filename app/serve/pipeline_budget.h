@@ -10,6 +10,7 @@
 #define PIPELINE_CALLS_MAX 4096u
 #define PIPELINE_RATE      4u /* commands in a microsecond */
 
+/* Returns how many commands may run, from PIPELINE_CALLS to PIPELINE_CALLS_MAX. */
 static inline uint32_t
 pipeline_budget(uint64_t waited_us)
 {

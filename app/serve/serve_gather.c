@@ -1,4 +1,4 @@
-/* app/serve/serve_gather.c - a command's way over all data lcores (app/cmd/gather.h).
+/* app/serve/serve_gather.c - passes a command from one data lcore to the next (app/cmd/gather.h).
  *
  *     home: serve_begin_gather() --> lcore N --> ... --> lcore 1: replies --> home: serve_deliver()
  *                                                           `--> home: the barrier, if it is needed
@@ -74,7 +74,7 @@ add_share(struct serve *serve, struct remote_call *p)
 	struct gathered *g = &p->gathered;
 	uint64_t start = server_ticks(server);
 	remote_call_open(p, serve->of.self, serve->of.allocator);
-	p->inline_len = REMOTE_CALL_INLINE; /* that room is the reply's */
+	p->inline_len = REMOTE_CALL_INLINE; /* keeps the inline buffer free for the reply itself */
 	g->w = &p->writer;
 	g->replaces = false;
 	p->calls[0].command->gather->share(server, &p->calls[0], g);

@@ -38,7 +38,7 @@ struct pending_record {
 
 static const struct span no_text = {NULL, 0};
 
-/* ---- all five ---- */
+/* ---- all five trees of a stream's groups ---- */
 
 #define TREES 5u
 
@@ -419,7 +419,7 @@ consumer_create(struct allocator *a, struct stream_value *s, const struct stream
 		return PUT_FULL;
 	if (tree_insert(a, &s->consumers, &at, &item))
 		return PUT_NEW;
-	/* cannot fail: its path is exclusive */
+	/* The insertion has left no shared node on this path, so removing allocates nothing. */
 	bool removed = tree_remove(a, &s->consumer_names, &by_itself);
 	ASSERT(removed);
 	return PUT_FULL;
@@ -498,7 +498,8 @@ insert_owned(struct allocator *a, struct stream_value *s, uint32_t consumer, str
 	return tree_insert(a, &s->owned, &at, &item);
 }
 
-/* Cannot fail, because the caller has made the path exclusive. */
+/* Cannot fail: the caller has copied the shared nodes on the item's path (tree_own(), or an
+ * insertion), so nothing is allocated. */
 static void
 drop_owned(struct allocator *a, struct stream_value *s, uint32_t consumer, struct stream_id id)
 {
@@ -587,7 +588,7 @@ pending_remove(struct allocator *a, struct stream_value *s, const struct stream_
 	return PUT_OLD;
 }
 
-/* ---- how far a group is ---- */
+/* ---- entries read, and lag ---- */
 
 /* Whether XDEL has removed an entry at or above that ID, as far as max_deleted tells. */
 static bool

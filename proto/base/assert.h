@@ -1,8 +1,8 @@
 /* proto/base/assert.h - two kinds of assertion: for cold paths and for hot paths.
  *
  * ASSERT   is always compiled: control paths, cluster decisions, start-up, structure checks.
- * DASSERT  is compiled only with -DPOLLIS_DEBUG (debug, sanitizer, simulator and fuzz builds). It
- *          is for code that runs per packet or per key.
+ * DASSERT  is compiled only with -DPOLLIS_DEBUG, which meson sets with a sanitizer or with
+ *          -Ddebug_assertions=true. It is for code that runs per packet or per key.
  *
  * An assertion states what only a bug in this program can break. Input from a peer never reaches
  * one: a parser refuses it with an enum value. The expression must have no side effect.

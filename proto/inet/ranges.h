@@ -1,11 +1,11 @@
-/* proto/inet/ranges.h - which bytes arrived ahead of their turn: a short sorted list of runs.
+/* proto/inet/ranges.h - the bytes that TCP received out of order: a short sorted list of runs.
  *
  *     rcv_nxt                 first.left   first.right      next.left
  *     ---|---- missing ---------|== here ==|--- missing ------|== here ...
  *
  * R1  Runs are not empty, do not touch, and stand in sequence order.
  * R2  There are never more than RANGES_MAX of them, nor more than the caller allows.
- * The list holds numbers; the bytes stay with their owner.
+ * The list holds sequence numbers; the bytes stay with their owner. All zero is an empty list.
  */
 #pragma once
 #include <stdint.h>
@@ -29,9 +29,10 @@ enum ranges_answer {
 	RANGES_FULL,    /* it would need one run more than allowed */
 };
 
-/* Adds the first contiguous piece of *run that is not here yet, and narrows *run to it. */
+/* Adds the first contiguous piece of *run that is not here yet, and narrows *run to it.
+ * count_max is the most runs that the caller allows (R2). */
 enum ranges_answer ranges_add(struct ranges *ranges, struct range *run, unsigned count_max);
-/* Bytes of the run that begins at from, which leaves the list; 0: none begins there. */
+/* Removes the first run if it begins at from, and returns its length in bytes; else returns 0. */
 uint32_t ranges_take(struct ranges *ranges, tcp_seq from);
 /* Asserts R1 and R2, and that all lies inside (after, end]. */
 void ranges_check(const struct ranges *ranges, tcp_seq after, tcp_seq end);

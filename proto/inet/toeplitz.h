@@ -1,13 +1,14 @@
 /* proto/inet/toeplitz.h - the hash by which NICs spread connections over their queues (receive side
  * scaling, RSS).
  *
- * A bit of the input that is set adds 32 bits of the key, from the place of that bit on. The key is
- * that of Microsoft's RSS specification, whose verification suite is the unit test.
+ * For each bit that is set in the input, the 32 bits of the key that begin at the same position are
+ * XORed into the hash. The key is that of Microsoft's RSS specification, whose verification suite
+ * is the unit test.
  */
 #pragma once
 #include <stdint.h>
 
-/* What devices take is 40 or 52 bytes long; TCP over IPv4 uses the first 16, the rest is 0. */
+/* Devices take a key of 40 or 52 bytes. Ours has 40, padded with zeros; TCP over IPv4 uses 16. */
 #define TOEPLITZ_KEY_MAX 64
 
 extern const uint8_t toeplitz_key[TOEPLITZ_KEY_MAX];

@@ -5,7 +5,7 @@
  *     S  string                    L  number
  *     D  score                     T  score as text
  *     M  time in ms                I  id of a stream entry
- *     n  number, to item.numbers   (  count: what stands up to ) repeats that often
+ *     n  number, to item.numbers   (  count: the letters up to ) repeat that often
  *     E  expiry in ms, e  in s     l  idle seconds, q  frequency
  *     A  value of AUX              F  function
  *     V  magic                     C  checksum
@@ -197,7 +197,7 @@ take_number(struct rdb_reader *r, struct span *in, uint64_t *out, enum rdb_event
 	return take == TAKE_OK ? done : refused(r, take);
 }
 
-/* The key may lie at the start of the scratch memory: then the string is put behind it. */
+/* The key may lie at the start of the scratch memory: then the string is put after it. */
 static enum rdb_event
 take_string(struct rdb_reader *r, struct span *in, enum rdb_event done)
 {

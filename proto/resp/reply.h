@@ -1,7 +1,7 @@
 /* proto/resp/reply.h - reads replies of RESP2 and RESP3, for code that is a client of another
  * server. The input may be cut anywhere.
  *
- *     bytes --> reply_next() --> REPLY_TOKEN  one piece of a reply; *in has moved behind it
+ *     bytes --> reply_next() --> REPLY_TOKEN  one piece of a reply; *in has moved past it
  *                                REPLY_MORE   *in is used up; call again with what comes next
  *                                REPLY_BAD_*  the peer does not speak RESP: close the connection
  *
@@ -10,7 +10,7 @@
  * P1  Nothing is copied but the digits of a header line that is cut. The payload of a
  *     text comes as spans into the bytes given, one or more, the last one marked: a reply
  *     of any size needs no memory.
- * P2  Nothing behind the last token is touched: after FULLRESYNC the caller may read what
+ * P2  Nothing after the last token is touched: after FULLRESYNC the caller may read what
  *     follows as something else.
  * P3  What comes out does not depend on how the bytes were cut, but for the
  *     number of spans of a text.

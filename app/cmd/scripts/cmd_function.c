@@ -20,7 +20,8 @@ record_change(struct server *server, const struct call *call)
 	feed_instead(server, call->argv, call->argc);
 }
 
-/* The word may have any length. Line ends become spaces, even where other errors drop them. */
+/* Writes the error in pieces, because the word may have any length. Line ends become spaces, even
+ * where other errors drop them. */
 static void
 reply_unknown_argument(struct span word, struct resp_writer *w)
 {

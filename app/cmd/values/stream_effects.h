@@ -19,8 +19,8 @@ struct group_place { /* a group, and the key and name under which it is found */
 	struct stream_group group;
 };
 
-/* Finds the consumer in the group, or creates it, and sets that it is seen now. PUT_NEW: it is new,
- * and replicas have not been told. PUT_FULL: no memory. */
+/* Finds the consumer in the group, or creates it, and sets its seen time to now. PUT_OLD: it
+ * existed. PUT_NEW: it is new, and replicas have not been told. PUT_FULL: no memory. */
 enum put_result see_consumer(const struct members *m, const struct group_place *g, struct span name,
 			     struct stream_consumer *c);
 /* Makes the entry pending at replicas as p says. If it was deleted from the stream, they drop it

@@ -248,8 +248,8 @@ take_stream_options(struct server *server, struct call *call, bool adds, struct 
 	return settle_limit(server, call, o, w);
 }
 
-/* The first entry that is left, deleted or not. With it as MINID a replica removes the same whole
- * nodes. */
+/* Returns the ID of the first entry that trimming has left, even if it is marked as deleted. With
+ * that as MINID a replica removes the same whole nodes. */
 static struct stream_id
 first_left(const struct stream_value *s)
 {
