@@ -103,8 +103,9 @@ last_words(const char *noise, const char *end, char out[EAL_WORDS_MAX])
 	const char *lines[2] = {"", ""};
 	int lengths[2] = {0, 0};
 	for (unsigned found = 0; found < 2 && end > noise;) {
-		const char *start = memrchr(noise, '\n', (size_t)(end - noise));
-		start = start != NULL ? start + 1 : noise;
+		const char *start = end;
+		while (start > noise && start[-1] != '\n')
+			start--;
 		size_t len = (size_t)(end - start);
 		if (len > 0 && memmem(start, len, twice, sizeof(twice) - 1) == NULL) {
 			lines[found] = start;
