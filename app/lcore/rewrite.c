@@ -93,9 +93,11 @@ rewrite_turn(struct rewrite *rewrite)
 		finish(rewrite, done->result);
 	begin(rewrite);
 	while ((p = STAILQ_FIRST(&rewrite->answered)) != NULL) {
-		if (!mail_send(rewrite->mailboxes, 0, p->home, MAIL_REPLIES, (uintptr_t)p, 0))
+		STAILQ_REMOVE_HEAD(&rewrite->answered, link); /* once sent, home may free it */
+		if (!mail_send(rewrite->mailboxes, 0, p->home, MAIL_REPLIES, (uintptr_t)p, 0)) {
+			STAILQ_INSERT_HEAD(&rewrite->answered, p, link);
 			return;
-		STAILQ_REMOVE_HEAD(&rewrite->answered, link);
+		}
 	}
 }
 

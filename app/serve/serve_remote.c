@@ -64,9 +64,11 @@ post_waiting(struct serve *serve)
 	}
 	while ((p = STAILQ_FIRST(&serve->outgoing)) != NULL) {
 		enum mail_kind kind = p->to == p->home ? MAIL_REPLIES : MAIL_CALLS;
-		if (!mail_send(serve->of.mailboxes, serve->of.self, p->to, kind, (uintptr_t)p, 0))
+		STAILQ_REMOVE_HEAD(&serve->outgoing, link); /* once sent, link is the receiver's */
+		if (!mail_send(serve->of.mailboxes, serve->of.self, p->to, kind, (uintptr_t)p, 0)) {
+			STAILQ_INSERT_HEAD(&serve->outgoing, p, link);
 			break;
-		STAILQ_REMOVE_HEAD(&serve->outgoing, link);
+		}
 	}
 }
 
