@@ -159,6 +159,24 @@ run_script(struct serve *serve, struct remote_call *p)
 	serve_answer(serve, p);
 }
 
+/* Returns whether a command is half done, here or on the lcore for which this one stands still.
+ * That is so during a long script. */
+static bool
+is_inside_command(const struct server *server)
+{
+	return server->in_script || server->group->actor != NULL;
+}
+
+/* Passes on the writes and messages of the client's earlier commands, which those of its next ones
+ * on another lcore must not overtake. A client that has written for a replica is corked. */
+static void
+flush_earlier_effects(struct serve *serve, const struct client *client)
+{
+	if (client->cork != CORK_NONE && !is_inside_command(serve->of.server))
+		repl_flush(serve->of.repl);
+	serve_post_messages(serve);
+}
+
 void
 serve_send_off(struct serve *serve, struct remote_call *p)
 {
@@ -194,6 +212,7 @@ serve_send_off(struct serve *serve, struct remote_call *p)
 		p->client->session.watches = NULL;
 	bool control = call->route == ROUTE_CONTROL || call->route == ROUTE_REWRITE;
 	if (!control && !p->gathers) {
+		flush_earlier_effects(serve, p->client);
 		serve_send_calls(serve, p);
 		return;
 	}
@@ -307,14 +326,6 @@ note_calls_of_control(const struct serve *serve, const struct remote_call *p)
 	for (uint32_t i = 0; i < p->count; i++)
 		server_note_call(serve->of.server, &p->calls[i],
 				 p->failed >> i & 1 ? p->writer.error : NULL, ticks);
-}
-
-/* Returns whether a command is half done, here or on the lcore for which this one stands still.
- * That is so during a long script. */
-static bool
-is_inside_command(const struct server *server)
-{
-	return server->in_script || server->group->actor != NULL;
 }
 
 /* Corks the replies of a remote call. If the client's replies wait already, these must wait for
