@@ -136,7 +136,7 @@ serve_collect(struct serve *serve, struct remote_call *back)
 		return;
 	const struct session *last = &s->calls[s->members[s->count - 1]]->session;
 	session->last_command = last->last_command;
-	session->active_ms = last->active_ms;
+	session->active_ms = serve->of.server->now_us / 1000; /* the last may have run long ago */
 	session->commands += s->count;
 	for (unsigned member = 0; member < serve->of.server->group->count; member++)
 		if (s->calls[member] != NULL)
