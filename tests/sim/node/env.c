@@ -26,6 +26,7 @@
 #define WAKE_US_MAX 20                 /* at most so long does a sleeping lcore take to wake up */
 #define LONG_US     5000               /* an lcore that sleeps longer waits for others */
 #define NAP_US      100
+#define PREEMPT_US  1000
 
 static struct {
 	bool verbose;
@@ -35,6 +36,7 @@ static struct {
 	uint64_t ticks;
 	const struct idle *kept_up;
 	bool is_up;
+	int preempted; /* a task, or TASK_NONE */
 } env;
 
 void
@@ -43,6 +45,7 @@ env_begin(bool verbose)
 	env.verbose = verbose;
 	env.clock_count = 0;
 	env.ticks = 0;
+	env.preempted = TASK_NONE;
 	env_let_sleep();
 }
 
@@ -180,6 +183,14 @@ idle_wake(struct idle *idle)
 {
 	if (atomic_load(&idle->asleep))
 		env_wake(idle, scheduler_now_us() + scheduler_random(WAKE_US_MAX));
+	if (env.preempted != TASK_NONE && env.preempted == scheduler_self())
+		scheduler_sleep(PREEMPT_US);
+}
+
+void
+env_preempt_after_mail(int task)
+{
+	env.preempted = task;
 }
 
 void

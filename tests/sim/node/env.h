@@ -20,6 +20,9 @@ void env_wake(struct idle *idle, uint64_t at_us);
 void env_keep_up(struct idle *idle);
 bool env_is_up(void); /* the lcore has stopped there */
 void env_let_sleep(void);
+/* From now on this task stops for a millisecond whenever it has sent mail, so the receiver acts on
+ * it before the sender's next instruction. */
+void env_preempt_after_mail(int task);
 /* Prints a line if the run is verbose. */
 void env_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Returns the name of the host whose task is running, for that line. */

@@ -45,3 +45,6 @@ void node_alone_keeps_the_order_across_slots(struct host *host);
 void scatters_end_at_their_limit(struct host *host);
 void scatter_waits_for_a_paused_part(struct host *host);
 void client_of_a_scatter_may_leave(struct host *host);
+void client_of_a_slow_scatter_is_not_idle(struct host *host);
+void calls_behind_a_full_ring_all_arrive(struct host *host);
+void effects_keep_the_strict_order(struct host *host);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tests/sim/node/env.h"
 #include "tests/sim/node/lcores.h"
 
 /* Commands for each lcore. Simulated lcores share cores, so more would run at the barrier. */
@@ -141,4 +142,94 @@ client_of_a_scatter_may_leave(struct host *host)
 		caller_hang_up(&c);
 	}
 	expect(serve->counters.scatters == LEAVINGS, "%lu scatters", serve->counters.scatters);
+}
+
+/* The last command has run long before the replies leave. */
+void
+client_of_a_slow_scatter_is_not_idle(struct host *host)
+{
+	struct caller c;
+	struct answer answer;
+	open_client(host, &c, "slot");
+	caller_ask(&c, &answer, "CONFIG SET timeout 1");
+	freeze(host, 1, true);
+	send_pipeline(&c);
+	pass(CLOSE_US);
+	freeze(host, 1, false);
+	hear_pipeline(&c, 0);
+	pass(2 * SOON_US);
+	expect(has_value(&c, 2, "2"), "it was closed as idle right after its replies");
+}
+
+static void
+release_nothing(struct allocator *allocator, void *at, size_t size)
+{
+	(void)allocator, (void)at, (void)size;
+}
+
+/* Fills the ring from lcore 2 to lcore 1, which is stopped, with mail that has no effect. */
+static void
+fill_ring(struct mailboxes *mailboxes)
+{
+	static struct allocator allocator = {.release = release_nothing};
+	static struct remote_part part = {.allocator = &allocator};
+	while (mail_send(mailboxes, 2, 1, MAIL_PART_DONE, (uintptr_t)&part, 0))
+		;
+}
+
+/* The receiver links the first remote call into its list of paused ones, while the sender still has
+ * the second to send. */
+void
+calls_behind_a_full_ring_all_arrive(struct host *host)
+{
+	struct caller c[2];
+	struct answer answer;
+	const struct serve *serve = open_client(host, &c[0], "slot");
+	dial(&c[1], host, 2);
+	caller_ask(&c[0], &answer, "CLIENT PAUSE 500 WRITE");
+	freeze(host, 1, true);
+	fill_ring(serve->of.mailboxes);
+	for (unsigned i = 0; i < 2; i++) {
+		caller_say(&c[i], "INCR %s", key_of(1));
+		pass(QUICK_US);
+	}
+	expect(serve->counters.mail_full == 2, "%lu calls wait", serve->counters.mail_full);
+	env_preempt_after_mail(host->tasks[2]);
+	freeze(host, 1, false);
+	for (unsigned i = 0; i < 2; i++) {
+		caller_hear(&c[i], &answer);
+		expect(answer.kind == ANSWER_NUMBER && answer.number == i + 1,
+		       "client %u has no reply, or a wrong one", i);
+	}
+}
+
+static void
+expect_order(struct caller *c, const char *who)
+{
+	char text[1024];
+	size_t len = 0, n;
+	while ((n = caller_read(c, text + len, sizeof(text) - 1 - len, SOON_US)) > 0)
+		len += n;
+	text[len] = '\0';
+	const char *first = strstr(text, "first");
+	expect(first != NULL && strstr(first, "second") != NULL, "%s gets %s", who, text);
+}
+
+/* The first write is the home lcore's own, and the second one's lcore is faster than home. */
+void
+effects_keep_the_strict_order(struct host *host)
+{
+	struct caller replica, monitor, c;
+	struct answer answer;
+	char bytes[128];
+	follow(&replica, host, 1);
+	open_client(host, &c, "strict");
+	dial(&monitor, host, 1);
+	caller_ask(&monitor, &answer, "MONITOR");
+	int len = snprintf(bytes, sizeof(bytes), "SET %s first\r\n", key_of(2));
+	len += snprintf(bytes + len, sizeof(bytes) - (size_t)len, "SET %s second\r\n", key_of(3));
+	env_preempt_after_mail(host->tasks[2]);
+	caller_send(&c, bytes, (size_t)len);
+	expect_order(&replica, "the replica");
+	expect_order(&monitor, "the monitor");
 }

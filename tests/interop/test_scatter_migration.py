@@ -1,0 +1,89 @@
+"""In a cluster, pipelines over all lcores count up random keys while slots move to a redis-server. A client sends again what was redirected.
+Every count comes once and in its order, and a key is never served by the old node after it was sent to the new one."""
+import os
+import random
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+os.environ.setdefault("POLLIS_LCORES", "0@0,1@0,2@1")  # lcores that share cores would run long pipelines at the barrier
+
+import redis
+from redis.crc import key_slot
+
+from cluster_lab import ClusterLab
+from lab import check, drawn_from
+
+CLIENTS, TAGS, KEYS, DEPTH, MOVED_SLOTS, KEYS_AT_ONCE = 3, 12, 8, 100, 4, 6
+
+
+def connect(lab, who):
+    return redis.Redis(*lab.address(who), socket_timeout=30)
+
+
+def count(client, keys, asking=False):
+    """The replies to an INCR of each key, errors among them."""
+    pipeline = client.pipeline(transaction=False)
+    for key in keys:
+        if asking:
+            pipeline.execute_command("ASKING")
+        pipeline.incr(key)
+    replies = pipeline.execute(raise_on_error=False)
+    return replies[1::2] if asking else replies
+
+
+def work(lab, counts, seed, stop):
+    """Returns how many commands were redirected."""
+    draw, source, target, redirected = random.Random(seed), connect(lab, 1), connect(lab, "r1"), 0
+    while not stop.is_set():
+        keys, again = draw.choices(list(counts), k=DEPTH), []
+        for key, reply in zip(keys, count(source, keys)):
+            if isinstance(reply, Exception):
+                check(str(reply).split()[:2] in (["ASK", str(key_slot(key))], ["MOVED", str(key_slot(key))]), f"{key}: {reply}")
+                again.append(key)
+                continue
+            counts[key] += 1
+            check(key not in again and reply == counts[key], f"{key} is {reply}, not {counts[key]}; redirected before: {again}")
+        for key, reply in zip(again, count(target, again, asking=True)):
+            counts[key] += 1
+            check(reply == counts[key], f"{key} is {reply} at the target, not {counts[key]}")
+        redirected += len(again)
+    return redirected
+
+
+def move(lab, slots):
+    source, target = connect(lab, 1), connect(lab, "r1")
+    source_id, target_id = (lab.cli(who, "CLUSTER", "MYID") for who in (1, "r1"))
+    for slot in slots:
+        target.execute_command("CLUSTER", "SETSLOT", slot, "IMPORTING", source_id)
+        source.execute_command("CLUSTER", "SETSLOT", slot, "MIGRATING", target_id)
+        while keys := source.execute_command("CLUSTER", "GETKEYSINSLOT", slot, KEYS_AT_ONCE):
+            source.execute_command("MIGRATE", *lab.address("r1"), "", 0, 20000, "KEYS", *keys)
+        for node in (target, source):
+            node.execute_command("CLUSTER", "SETSLOT", slot, "NODE", target_id)
+
+
+def main():
+    counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
+    with ClusterLab(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
+        lab.join()
+        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+        lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
+        lab.wait(lambda: all(lab.info(who)["cluster_state"] == "ok" and len(lab.nodes(who)) == 2 for who in (1, "r1")), "both are ok", 20)
+        node, stop = connect(lab, 1), threading.Event()
+        for own in counts:
+            check(count(node, list(own)) == list(own.values()), "the keys are not new")
+        with ThreadPoolExecutor(CLIENTS) as pool:
+            workers = [pool.submit(work, lab, own, drawn_from() * 100 + client, stop) for client, own in enumerate(counts)]
+            try:
+                move(lab, [key_slot(b"%d" % tag) for tag in range(MOVED_SLOTS)])
+            finally:
+                stop.set()
+            redirected = sum(worker.result() for worker in workers)
+        moved, scatters = connect(lab, "r1").dbsize(), node.info("dpdk")["scatters"]
+        check(moved == MOVED_SLOTS * CLIENTS * KEYS and node.dbsize() == TAGS * CLIENTS * KEYS - moved, f"{moved} keys have moved")
+        check(redirected > 0 and scatters > MOVED_SLOTS, f"only {redirected} redirections and {scatters} scatters")
+    print(f"{sum(sum(own.values()) for own in counts)} counts in {scatters} scatters, {redirected} of them redirected")
+
+
+if __name__ == "__main__":
+    main()
