@@ -19,8 +19,10 @@
 #include "app/env/tsan.h"
 #include "proto/base/counter.h"
 
-#define POOL_CACHE   256
-#define CACHES_SHARE 8 /* of a pool: the most that all caches hold */
+#define POOL_CACHE 256
+/* All caches together hold at most this share of a pool. It is less than what lies between "low"
+ * and "very low" of app/net/pressure.c, so that filling caches cannot get a client reset. */
+#define CACHES_SHARE 32
 #define POOL_BURST   (POOL_CACHE + RTE_MEMPOOL_CACHE_MAX_SIZE) /* most that are taken at once */
 #define CONTROL_SIZE (RTE_PKTMBUF_HEADROOM + 256)              /* for ARP, RST and pure ACK */
 #define LINK_WAIT_MS 3000
