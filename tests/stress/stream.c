@@ -8,6 +8,7 @@
 #include "app/repl/stream.h"
 
 #include <sched.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -251,11 +252,41 @@ lap_body(void *owner, unsigned self)
 	atomic_store(&lap->stream.writing[1].from, UINT64_MAX);
 }
 
+/* ---- a reader in the middle of an append, whatever the scheduler does ---- */
+
+#define PAGE 4096u
+
+static struct stream stopped;
+static uint8_t *unreadable;
+static _Atomic uint64_t committed_meanwhile = UINT64_MAX;
+
+static void
+on_fault(int number)
+{
+	(void)number;
+	committed_meanwhile = stream_committed(&stopped);
+	mprotect(unreadable, PAGE, PROT_READ);
+}
+
+/* The append stops at its first byte, because that cannot be read yet. */
+static void
+look_into_an_append(void)
+{
+	begin_stream(&stopped);
+	unreadable = mmap(NULL, PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	THREADS_CHECK(unreadable != MAP_FAILED);
+	sigaction(SIGSEGV,
+		  &(struct sigaction){.sa_handler = on_fault, .sa_flags = (int)SA_RESETHAND}, NULL);
+	stream_append(&stopped, 1, (struct span){unreadable, PAGE});
+	THREADS_CHECK(committed_meanwhile == 0 && stream_committed(&stopped) == PAGE);
+}
+
 int
 main(void)
 {
 	static struct run run;
 	static struct lap lap;
+	look_into_an_append();
 	begin_stream(&run.stream);
 	stream_need(&run.stream, 1, 0);
 	threads_run(&run, WRITERS + READERS + 1, body);
