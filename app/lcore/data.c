@@ -536,6 +536,8 @@ data_turn(struct data_lcore *d)
 	if (d->repl.node != NULL)
 		work += repl_turn(&d->repl, now_us);
 	serve_flush_listeners(&d->serve, now_us);
+	if (work > 0) /* TCP's timestamps must not fall behind those sent during a long script */
+		now_us = clock_now_us(d->clock);
 	work += transmit(d, now_us);
 	if (unlikely(d->phase == DATA_DRAINING))
 		drain(d, now_us);
