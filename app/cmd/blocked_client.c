@@ -352,17 +352,23 @@ blocked_clients_want_barrier(const struct server *server)
 	       !TAILQ_EMPTY(&server->blocked_clients.deferred);
 }
 
+/* Makes the keys ready that have waited for a barrier, and returns whether there were any. */
+static bool
+ready_deferred(struct blocked_clients *all)
+{
+	bool any = !TAILQ_EMPTY(&all->deferred);
+	TAILQ_CONCAT(&all->ready, &all->deferred, ready_link);
+	return any;
+}
+
 void
 blocked_clients_act(struct server *server)
 {
 	struct blocked_clients *all = &server->blocked_clients;
 	struct blocked_client *t;
 	bool has_work = !LIST_EMPTY(&all->timed_out);
-	for (unsigned i = 0; i < server->group->count; i++) {
-		struct blocked_clients *theirs = &server->group->members[i]->blocked_clients;
-		has_work |= !TAILQ_EMPTY(&theirs->deferred);
-		TAILQ_CONCAT(&theirs->ready, &theirs->deferred, ready_link);
-	}
+	for (unsigned i = 0; i < server->group->count; i++)
+		has_work |= ready_deferred(&server->group->members[i]->blocked_clients);
 	if (!has_work)
 		return;
 	server_set_acting(server, true);
