@@ -11,7 +11,7 @@
 #define USUAL_REPLY 64u /* bytes that are prefetched for each reply, before any is known */
 
 _Static_assert(REMOTE_BATCH_CALLS_MAX <= 32, "detached has a bit for each");
-_Static_assert(REMOTE_BATCH_CALLS_MAX >= CALL_BATCH_MAX &&
+_Static_assert(REMOTE_BATCH_CALLS_MAX >= CALL_GROUP_MAX &&
 		       REMOTE_BATCH_ARGS_MAX >= REMOTE_CALL_ARGS_MAX,
 	       "an empty batch has room for any remote call");
 _Static_assert(REMOTE_BATCH_BYTES <= UINT16_MAX, "offsets have 16 bits");

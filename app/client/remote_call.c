@@ -65,7 +65,7 @@ remote_call_pool_trim(struct remote_call_pool *pool)
 ALWAYS_INLINE bool
 remote_call_add(struct remote_call *p, const struct call *call)
 {
-	if (p->count == CALL_BATCH_MAX || call->argc > p->args_size - p->args_used)
+	if (p->count == CALL_GROUP_MAX || call->argc > p->args_size - p->args_used)
 		return false;
 	struct span *argv = &p->args[p->args_used];
 	for (uint32_t i = 0; i < call->argc; i++) /* too few for a call of memcpy() */

@@ -110,8 +110,8 @@ struct remote_call {
 	struct gathered gathered;
 	struct remote_parts body;
 	struct blocked_client blocked_client; /* of a call that may block */
-	struct call calls[CALL_BATCH_MAX];
-	uint32_t reply_ends[CALL_BATCH_MAX]; /* in a scatter: bytes up to each reply's end */
+	struct call calls[CALL_GROUP_MAX];
+	uint32_t reply_ends[CALL_GROUP_MAX]; /* in a scatter: bytes up to each reply's end */
 	uint8_t bytes[REMOTE_CALL_INLINE];
 	struct span args[]; /* args_size */
 };

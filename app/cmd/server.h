@@ -1,7 +1,7 @@
 /* app/cmd/server.h - a single-threaded Redis without a network. Each data lcore has one.
  *
  *     argv --> call_identify() : finds the command, its key and its route; starts the prefetch
- *          --> call_prefetch() : prefetches the entries of up to CALL_BATCH_MAX calls
+ *          --> call_prefetch() : prefetches the entries of up to CALL_GROUP_MAX calls
  *          --> call_execute()  : checks arity, authentication and limits, runs, and replies
  *
  * S1  A server knows no socket, mbuf, clock or thread. Its owner calls server_set_time() once per
@@ -25,7 +25,7 @@
 #include "proto/base/span.h"
 #include "proto/resp/writer.h"
 
-#define CALL_BATCH_MAX KEY_GROUP_MAX
+#define CALL_GROUP_MAX KEY_GROUP_MAX
 
 struct call_keys;
 struct command; /* one row of the command table: app/cmd/command.h */
@@ -191,7 +191,7 @@ bool call_is_short(struct server *server, const struct call *call);
 /* Returns whether the call's member owns all of its keys, not only the first. */
 bool call_keys_are_together(const struct server_group *group, const struct call *call,
 			    const struct call_keys *k);
-/* Prefetches the entries of up to CALL_BATCH_MAX identified calls that will run here. */
+/* Prefetches the entries of up to CALL_GROUP_MAX identified calls that will run here. */
 void call_prefetch(struct server *server, const struct call *calls, size_t count);
 /* This sink discards replies, as for CLIENT REPLY OFF and for our primary. */
 extern const struct resp_sink call_nowhere;

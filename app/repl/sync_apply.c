@@ -121,7 +121,7 @@ run_group(struct repl_lcore *l)
 	struct burst *b = &s->burst;
 	struct burst_share *share = &b->shares[0];
 	uint32_t left = b->count - b->next;
-	uint32_t end = whole_end(b, b->next + (left < CALL_BATCH_MAX ? left : CALL_BATCH_MAX));
+	uint32_t end = whole_end(b, b->next + (left < CALL_GROUP_MAX ? left : CALL_GROUP_MAX));
 	call_prefetch_anywhere(l->server, b->calls + b->next, end - b->next);
 	while (b->next < end) {
 		uint32_t i = b->next;
@@ -162,7 +162,7 @@ shared_end(const struct repl_lcore *l)
 static void
 fetch_keys(struct server *server, const struct burst *b, const uint32_t *own, uint32_t count)
 {
-	const struct key *keys[CALL_BATCH_MAX];
+	const struct key *keys[CALL_GROUP_MAX];
 	for (uint32_t i = 0; i < count; i++) {
 		const struct call *call = &b->calls[own[i]];
 		keys[i] = &call->key;
@@ -192,8 +192,8 @@ run_share(void *first, unsigned lcore)
 	struct server *server = l->node->group->members[lcore - 1];
 	uint64_t start = server_ticks(server);
 	for (uint32_t at = b->next; at < b->shared_end && share->reason == SYNC_END_NONE;) {
-		uint32_t own[CALL_BATCH_MAX], count = 0;
-		for (; at < b->shared_end && count < CALL_BATCH_MAX; at++) {
+		uint32_t own[CALL_GROUP_MAX], count = 0;
+		for (; at < b->shared_end && count < CALL_GROUP_MAX; at++) {
 			if (!concerns(b, at, server))
 				continue;
 			__builtin_prefetch(&b->calls[at]);

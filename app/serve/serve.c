@@ -268,7 +268,7 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 	for (;;) {
 		if (client->taken == source.len)
 			return PUMP_EXHAUSTED;
-		if (serve->count == CALL_BATCH_MAX || serve->source_count == CALL_BATCH_MAX)
+		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX)
 			return PUMP_FULL;
 		struct call *call = &serve->calls[serve->count];
 		enum resp_status status = serve_parse(serve, client, source, call, command);

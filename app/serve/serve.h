@@ -1,7 +1,7 @@
 /* app/serve/serve.h - RESP over connections: from received bytes to queued replies.
  *
  *     stack_next_ready() --> parse all complete commands
- *         keys of this lcore      a group of <= CALL_BATCH_MAX calls, across connections:
+ *         keys of this lcore      a group of <= CALL_GROUP_MAX calls, across connections:
  *                                 call_prefetch() for all, then call_execute() for each, in order
  *         keys of another lcore   a remote call by mail, in a batch with those of other clients
  *                                 (serve_batch.c); the client is parked meanwhile
@@ -71,9 +71,9 @@ struct serve {
 	bool draining; /* shutting down: no new clients, no more commands */
 	bool fetched;  /* the group's keys have been prefetched */
 	uint32_t count, source_count, args_used;
-	struct call calls[CALL_BATCH_MAX];
-	struct client *owners[CALL_BATCH_MAX];
-	struct client *sources[CALL_BATCH_MAX];
+	struct call calls[CALL_GROUP_MAX];
+	struct client *owners[CALL_GROUP_MAX];
+	struct client *sources[CALL_GROUP_MAX];
 	struct span args[SERVE_ARGS_MAX];
 	STAILQ_HEAD(, client) closing;     /* clients that end when this turn's groups have run */
 	struct remote_call_list outgoing;  /* R3 */

@@ -106,7 +106,7 @@ static bool
 refuse_remote_call(struct serve *serve, struct remote_call *p)
 {
 	struct server *server = serve->of.server;
-	bool refused[CALL_BATCH_MAX];
+	bool refused[CALL_GROUP_MAX];
 	uint32_t count = p->count;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct call *call = &p->calls[i];

@@ -47,7 +47,7 @@ open_scatter(struct serve *serve, struct remote_call *first)
 	if (s == NULL)
 		return NULL;
 	memset(s->open, 0, sizeof(s->open));
-	memset(s->order, 0, CALL_BATCH_MAX);
+	memset(s->order, 0, CALL_GROUP_MAX);
 	s->count = first->count;
 	s->remote_call_count = s->pending = 0;
 	join(s, first, first->calls[0].member);
@@ -131,7 +131,7 @@ serve_scatter(struct serve *serve, struct remote_call *first)
 	counter_add(&serve->counters.scatters, 1);
 	for (unsigned member = 0; member < serve->of.server->group->count; member++)
 		send_open(serve, s, member);
-	if (s->count > CALL_BATCH_MAX) /* our share takes long enough for an exchange of mail */
+	if (s->count > CALL_GROUP_MAX) /* our share takes long enough for an exchange of mail */
 		serve_send_staged(serve);
 	run_own(serve, s, own);
 }

@@ -186,9 +186,9 @@ write_as_primary(struct bench *b)
 	uint8_t *at = b->text, *end = b->text + b->len;
 	server->feed.on = true;
 	while (at < end) {
-		struct span argv[CALL_BATCH_MAX][4];
-		struct call calls[CALL_BATCH_MAX];
-		for (unsigned i = 0; i < CALL_BATCH_MAX; i++) {
+		struct span argv[CALL_GROUP_MAX][4];
+		struct call calls[CALL_GROUP_MAX];
+		for (unsigned i = 0; i < CALL_GROUP_MAX; i++) {
 			struct resp_command command;
 			resp_parse(&parser, &limits, at, (size_t)(end - at), argv[i], 4, &command);
 			calls[i] = (struct call){
@@ -196,8 +196,8 @@ write_as_primary(struct bench *b)
 			call_identify(server, &calls[i]);
 			at += command.size;
 		}
-		call_prefetch(server, calls, CALL_BATCH_MAX);
-		for (unsigned i = 0; i < CALL_BATCH_MAX; i++) {
+		call_prefetch(server, calls, CALL_GROUP_MAX);
+		for (unsigned i = 0; i < CALL_GROUP_MAX; i++) {
 			uint8_t reply[RESP_ROOM_MAX];
 			struct resp_writer w = {.at = reply,
 						.end = reply + sizeof(reply),

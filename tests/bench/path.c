@@ -28,7 +28,7 @@
 #define VALUE_LEN  64u
 #define REQUEST    160u
 #define WORDS_MAX  6
-#define REPLY_ROOM ((size_t)CALL_BATCH_MAX * RESP_ROOM_MAX)
+#define REPLY_ROOM ((size_t)CALL_GROUP_MAX * RESP_ROOM_MAX)
 
 enum op { GET, SET, LIMIT, OPS };
 
@@ -115,8 +115,8 @@ static size_t
 run_group(struct bench *b, const uint32_t *keys, uint32_t count)
 {
 	static const struct resp_limits limits = {.bulk_max = 1u << 20};
-	struct span argv[CALL_BATCH_MAX][WORDS_MAX];
-	struct call calls[CALL_BATCH_MAX];
+	struct span argv[CALL_GROUP_MAX][WORDS_MAX];
+	struct call calls[CALL_GROUP_MAX];
 	b->writer.at = b->replies;
 	b->writer.end = b->replies + sizeof(b->replies);
 	for (unsigned i = 0; i < count; i++) {
@@ -142,7 +142,7 @@ run_group(struct bench *b, const uint32_t *keys, uint32_t count)
 static void
 draw(struct bench *b, uint32_t *keys, uint32_t from, struct prng *prng)
 {
-	for (uint32_t i = 0; i < CALL_BATCH_MAX; i++) {
+	for (uint32_t i = 0; i < CALL_GROUP_MAX; i++) {
 		keys[i] = prng != NULL ? (uint32_t)prng_below(prng, b->keys) : from + i;
 		if (keys[i] >= b->keys)
 			keys[i] = 0;
@@ -154,15 +154,15 @@ draw(struct bench *b, uint32_t *keys, uint32_t from, struct prng *prng)
 static bool
 run(struct bench *b, enum op op, uint32_t count, struct prng *prng)
 {
-	uint32_t keys[2][CALL_BATCH_MAX], together = op == LIMIT ? 1 : CALL_BATCH_MAX;
+	uint32_t keys[2][CALL_GROUP_MAX], together = op == LIMIT ? 1 : CALL_GROUP_MAX;
 	draw(b, keys[0], 0, prng);
-	for (uint32_t group = 0; group * CALL_BATCH_MAX < count; group++) {
-		draw(b, keys[(group + 1) % 2], (group + 1) * CALL_BATCH_MAX, prng);
+	for (uint32_t group = 0; group * CALL_GROUP_MAX < count; group++) {
+		draw(b, keys[(group + 1) % 2], (group + 1) * CALL_GROUP_MAX, prng);
 		const uint32_t *now = keys[group % 2];
 		size_t bytes = 0;
-		for (uint32_t i = 0; i < CALL_BATCH_MAX; i += together)
+		for (uint32_t i = 0; i < CALL_GROUP_MAX; i += together)
 			bytes += run_group(b, now + i, together);
-		size_t each = bytes / CALL_BATCH_MAX;
+		size_t each = bytes / CALL_GROUP_MAX;
 		if (each < ops[op].reply_min || each > ops[op].reply_max)
 			return false;
 	}

@@ -29,7 +29,7 @@
 #define ROUNDS         3u
 #define REQUEST        160u
 #define WORDS          9u
-#define REPLY_ROOM     ((size_t)CALL_BATCH_MAX * RESP_ROOM_MAX)
+#define REPLY_ROOM     ((size_t)CALL_GROUP_MAX * RESP_ROOM_MAX)
 #define TICKS_MAX      2000000u /* a million elements need fewer */
 #define SCRAMBLE       0x9e3779b97f4a7c15u
 #define FIRST_MS       1700000000000u
@@ -95,7 +95,7 @@ struct bench {
 	float *least[PHASES]; /* us per step */
 	uint32_t steps[PHASES], room;
 	float once[PHASES];
-	uint8_t requests[CALL_BATCH_MAX][REQUEST], replies[REPLY_ROOM];
+	uint8_t requests[CALL_GROUP_MAX][REQUEST], replies[REPLY_ROOM];
 };
 
 static bool
@@ -169,9 +169,9 @@ static bool
 run_group(struct bench *b, unsigned phase, uint32_t from, uint32_t count)
 {
 	static const struct resp_limits limits = {.bulk_max = 1u << 20};
-	struct span argv[CALL_BATCH_MAX][WORDS];
-	struct call calls[CALL_BATCH_MAX];
-	size_t lens[CALL_BATCH_MAX];
+	struct span argv[CALL_GROUP_MAX][WORDS];
+	struct call calls[CALL_GROUP_MAX];
+	size_t lens[CALL_GROUP_MAX];
 	for (uint32_t i = 0; i < count; i++)
 		lens[i] = render(b, phases[phase].work, from + i, b->requests[i]);
 	b->writer.at = b->replies;
@@ -189,7 +189,7 @@ run_group(struct bench *b, unsigned phase, uint32_t from, uint32_t count)
 	call_prefetch(b->server, calls, count);
 	for (uint32_t i = 0; i < count; i++)
 		call_execute(b->server, &calls[i], &b->writer);
-	note(b, phase, from / CALL_BATCH_MAX, begun);
+	note(b, phase, from / CALL_GROUP_MAX, begun);
 	return b->writer.at > b->replies && b->replies[0] != '-';
 }
 
@@ -302,8 +302,8 @@ run_phase(struct bench *b, unsigned phase)
 	if (p->share == 0)
 		return run_single(b, phase);
 	bool good = true;
-	for (uint32_t i = 0; i < b->members / p->share && good; i += CALL_BATCH_MAX)
-		good = run_group(b, phase, i, CALL_BATCH_MAX);
+	for (uint32_t i = 0; i < b->members / p->share && good; i += CALL_GROUP_MAX)
+		good = run_group(b, phase, i, CALL_GROUP_MAX);
 	return good;
 }
 

@@ -232,7 +232,7 @@ pause_a_write_before_reads(struct host *host, struct caller *c, struct caller *a
 	caller_say(admin, "CLIENT PAUSE 5000 WRITE");
 	pass(QUICK_US);
 	send_times(c, 3, (const char *[]){"INCR", "GET", NULL},
-		   (unsigned[]){1, 2 * CALL_BATCH_MAX});
+		   (unsigned[]){1, 2 * CALL_GROUP_MAX});
 	pass(QUICK_US);
 	freeze(host, 3, false);
 	caller_hear(admin, &answer);
@@ -249,7 +249,7 @@ reads_stay_behind_a_paused_write(struct host *host)
 	pause_a_write_before_reads(host, &c, &admin);
 	caller_ask(&admin, &answer, "CLIENT UNPAUSE");
 	hear_increments(&c, 0, 1);
-	for (unsigned i = 0; i < 2 * CALL_BATCH_MAX; i++) {
+	for (unsigned i = 0; i < 2 * CALL_GROUP_MAX; i++) {
 		caller_hear(&c, &answer);
 		expect(strcmp(answer.text, "1") == 0, "read %u has overtaken the write", i);
 	}

@@ -126,7 +126,7 @@ END_TEST
 START_TEST(commands_arrive_as_they_were_packed)
 {
 	struct session session = {0};
-	struct call calls[CALL_BATCH_MAX];
+	struct call calls[CALL_GROUP_MAX];
 	begin();
 	struct remote_call *p = remote_call("hset", 5, 4);
 	p->session.protocol = 3;

@@ -200,11 +200,11 @@ START_TEST(a_remote_call_is_full_at_its_limits)
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		words[i] = (struct span){bytes, i};
 	struct remote_call *p = remote_call_create(&pool, 1);
-	for (unsigned i = 0; i < CALL_BATCH_MAX; i++)
+	for (unsigned i = 0; i < CALL_GROUP_MAX; i++)
 		ck_assert(remote_call_add(p, &call));
 	ck_assert(!remote_call_add(p, &call)); /* calls */
-	ck_assert_ptr_eq(p->calls[CALL_BATCH_MAX - 1].session, &p->session);
-	ck_assert_ptr_eq(p->calls[CALL_BATCH_MAX - 1].argv, &p->args[CALL_BATCH_MAX - 1]);
+	ck_assert_ptr_eq(p->calls[CALL_GROUP_MAX - 1].session, &p->session);
+	ck_assert_ptr_eq(p->calls[CALL_GROUP_MAX - 1].argv, &p->args[CALL_GROUP_MAX - 1]);
 	remote_call_free(&pool, p);
 	p = remote_call_create(&pool, 1);
 	call.argc = REMOTE_CALL_ARGS_MAX - 1;
