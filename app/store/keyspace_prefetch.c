@@ -6,7 +6,9 @@
  */
 #include "app/store/keyspace_internal.h"
 
-#define LINE               ((size_t)64)
+#include "proto/base/compiler.h"
+#include "proto/base/prefetch.h"
+
 #define TABLE_SHARE        16u   /* bytes that a key costs beside its entry, about */
 #define VALUE_PREFETCH_MAX 1152u /* of an entry; the hardware prefetcher does the rest */
 
@@ -33,7 +35,7 @@ keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key)
  * Prefetches the entries whose tags match. Keys with no match but a chained bucket move to the
  * front of wanted, with that bucket. Returns their number.
  */
-static inline __attribute__((always_inline)) size_t
+static ALWAYS_INLINE size_t
 read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, size_t *found)
 {
 	size_t left = 0;
@@ -43,7 +45,7 @@ read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, 
 		if (places != 0) {
 			const uint8_t *e = b->at[first_place(places)];
 			__builtin_prefetch(e);
-			__builtin_prefetch(e + LINE);
+			__builtin_prefetch(e + CACHE_LINE);
 			entries[(*found)++] = (const struct entry *)e;
 		} else if ((b = next_in_chain(b)) != NULL) {
 			__builtin_prefetch(b);
@@ -59,12 +61,13 @@ prefetch_value(const struct entry *e)
 {
 	const uint8_t *at = (const uint8_t *)e;
 	size_t size = sizeof(*e) + e->key_len + e->value_len;
-	for (size_t line = 2 * LINE; line < size && line < VALUE_PREFETCH_MAX; line += LINE)
+	for (size_t line = 2 * CACHE_LINE; line < size && line < VALUE_PREFETCH_MAX;
+	     line += CACHE_LINE)
 		__builtin_prefetch(at + line);
 }
 
 /* Key i is in spaces[i * step]. */
-static inline __attribute__((always_inline)) void
+static ALWAYS_INLINE void
 prefetch_group(const struct keyspace *const *spaces, size_t step, const struct key *const *keys,
 	       size_t count)
 {
@@ -83,7 +86,7 @@ prefetch_group(const struct keyspace *const *spaces, size_t step, const struct k
 	while (left > 0)
 		left = read_buckets(wanted, left, entries, &found);
 	/* If entries are short on average, reading their lengths would only stall. */
-	if (ks->allocator->used <= ks->count * (2 * LINE + TABLE_SHARE))
+	if (ks->allocator->used <= ks->count * (2 * CACHE_LINE + TABLE_SHARE))
 		return;
 	for (size_t i = 0; i < found; i++)
 		prefetch_value(entries[i]);
