@@ -46,8 +46,7 @@ bool
 remote_batch_add(struct remote_batch *b, struct remote_call *p)
 {
 	union remote_batch_extent used = b->used;
-	if (used.calls + p->count > REMOTE_BATCH_CALLS_MAX ||
-	    used.args + p->args_used > REMOTE_BATCH_ARGS_MAX)
+	if (!remote_batch_has_room(used.calls, used.args, p))
 		return false;
 	b->remote_calls[used.remote_calls++] =
 		(struct batched_remote_call){.remote_call = p,

@@ -112,6 +112,14 @@ struct remote_call *batch_writer_close(struct batch_writer *w);
 unsigned remote_batch_get_replies(const struct remote_batch *batch, uint64_t now_ms,
 				  struct remote_call *out[REMOTE_BATCH_CALLS_MAX]);
 
+/* Returns whether a batch that has so many calls and arguments has room for the remote call. */
+static inline bool
+remote_batch_has_room(uint32_t calls, uint32_t args, const struct remote_call *remote_call)
+{
+	return calls + remote_call->count <= REMOTE_BATCH_CALLS_MAX &&
+	       args + remote_call->args_used <= REMOTE_BATCH_ARGS_MAX;
+}
+
 static inline bool
 remote_batch_is_detached(const struct remote_batch *batch, unsigned i)
 {

@@ -13,6 +13,9 @@
 #include "app/cmd/command.h"
 #include "proto/base/assert.h"
 
+/* An lcore that sends no more remote calls than this between two ticks frees its spare memory. */
+#define QUIET_REMOTE_CALLS 32u
+
 /* ---- home: sending ---- */
 
 /* Returns an empty batch, or NULL at the limit and without memory. */
@@ -86,8 +89,7 @@ void
 serve_stage(struct serve *serve, struct remote_call *p)
 {
 	struct staged *staged = &serve->batching.staged[p->to];
-	if (staged->calls + p->count > REMOTE_BATCH_CALLS_MAX ||
-	    staged->args + p->args_used > REMOTE_BATCH_ARGS_MAX)
+	if (!remote_batch_has_room(staged->calls, staged->args, p))
 		serve_send_staged_to(serve, p->to);
 	staged->remote_calls[staged->count++] = p;
 	staged->calls += p->count;
@@ -117,7 +119,7 @@ serve_trim(struct serve *serve)
 {
 	struct batching *g = &serve->batching;
 	uint64_t sent = counter_read(&serve->counters.remote_calls_sent);
-	bool busy = sent - g->sent_at_trim > REMOTE_BATCH_CALLS_MAX;
+	bool busy = sent - g->sent_at_trim > QUIET_REMOTE_CALLS;
 	g->sent_at_trim = sent;
 	if (busy)
 		return;
