@@ -449,6 +449,12 @@ keyspace_keep_expired(struct keyspace *ks, bool keep)
 	ks->keep_expired = keep;
 }
 
+bool
+keyspace_keeps_expired(const struct keyspace *ks)
+{
+	return ks->keep_expired;
+}
+
 void
 about_to_change(struct keyspace *ks, const struct key *key)
 {

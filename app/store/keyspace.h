@@ -84,6 +84,7 @@ void keyspace_listen(struct keyspace *ks, bool listen);
 /* While keep is true, expired keys are hidden but not deleted, because a replica waits for its
  * primary's DEL. */
 void keyspace_keep_expired(struct keyspace *ks, bool keep);
+bool keyspace_keeps_expired(const struct keyspace *ks);
 /* Begins a snapshot (K5): each present entry will go to watch->take once. Returns false, with
  * nothing guarded, if there is no memory. */
 bool keyspace_guard(struct keyspace *ks);

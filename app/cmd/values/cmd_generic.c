@@ -419,21 +419,57 @@ cmd_scan(struct server *server, struct call *call, struct resp_writer *w)
 		find_key(server, walk.gone[i]); /* which deletes it */
 }
 
-/*
- * Returns a random key of this member, or NULL. Expired keys are deleted on the way; a replica,
- * which may not delete them, retries as often as Redis.
- */
+/* Returns a random key of these members, expired or not, or NULL if they have none. */
 static const struct entry *
-own_random_key(struct server *server)
+draw_key(struct server *server, struct members members)
 {
-	for (unsigned tries = 0; tries < RANDOM_TRIES; tries++) {
-		const struct entry *e = keyspace_random(server->keys, &server->prng);
-		uint64_t at = e != NULL ? entry_expire_ms(e) : 0;
-		if (at == 0 || at > server->unix_ms)
+	struct server *const *all = server->group->members;
+	uint64_t count = 0;
+	for (unsigned i = members.first; i < members.end; i++)
+		count += keyspace_count(all[i]->keys);
+	if (count == 0)
+		return NULL;
+	uint64_t nth = prng_below(&server->prng, count);
+	unsigned member = members.first;
+	while (nth >= keyspace_count(all[member]->keys))
+		nth -= keyspace_count(all[member++]->keys);
+	return keyspace_random(all[member]->keys, &server->prng);
+}
+
+static bool
+has_expired(const struct server *server, const struct entry *e)
+{
+	uint64_t at = entry_expire_ms(e);
+	return at != 0 && at <= server->unix_ms;
+}
+
+/* Returns whether a search for a key that has not expired may never end: all keys have an expiry
+ * time, and expired ones are not deleted, as on a replica and during a pause. */
+static bool
+may_search_for_ever(const struct server *server, struct members members)
+{
+	bool kept = false;
+	for (unsigned i = members.first; i < members.end; i++) {
+		const struct keyspace *keys = server->group->members[i]->keys;
+		if (keyspace_expires_count(keys) < keyspace_count(keys))
+			return false;
+		kept |= keyspace_keeps_expired(keys);
+	}
+	return kept;
+}
+
+/* Returns a random key of these members, or NULL if they have none. Expired keys are deleted on the
+ * way. As in Redis, a search that might never end returns an expired one after RANDOM_TRIES. */
+static const struct entry *
+random_key(struct server *server, struct members members)
+{
+	for (uint64_t tries = 1;; tries++) {
+		const struct entry *e = draw_key(server, members);
+		if (e == NULL || !has_expired(server, e) ||
+		    (tries >= RANDOM_TRIES && may_search_for_ever(server, members)))
 			return e;
 		find_key(server, entry_key(e)); /* which deletes it */
 	}
-	return NULL;
 }
 
 /* Reservoir sampling: a member's key replaces the one chosen so far with the probability of its
@@ -441,8 +477,9 @@ own_random_key(struct server *server)
 static void
 share_random_key(struct server *member, const struct call *call, struct gathered *g)
 {
-	const struct entry *e = own_random_key(member);
-	uint64_t count = e != NULL ? keyspace_count(member->keys) : 0;
+	const struct entry *e =
+		random_key(member, (struct members){member->member, member->member + 1});
+	uint64_t count = e != NULL && !has_expired(member, e) ? keyspace_count(member->keys) : 0;
 	(void)call;
 	g->count += count;
 	g->needs_barrier = g->count == 0;
@@ -456,36 +493,15 @@ const struct gather gather_randomkey = {NULL, share_random_key};
 void
 cmd_randomkey(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct server_group *group = server->group;
-	struct members members = members_of(server, call);
 	if (server->gathered != NULL) {
 		server->gathered->append(server->gathered, w);
 		return;
 	}
-	for (unsigned tries = 0; tries < RANDOM_TRIES; tries++) {
-		uint64_t count = 0;
-		for (unsigned i = members.first; i < members.end; i++)
-			count += keyspace_count(group->members[i]->keys);
-		if (count == 0)
-			break;
-		/* A member is drawn by its share of the keys. */
-		uint64_t nth = prng_below(&server->prng, count);
-		unsigned member = members.first;
-		while (nth >= keyspace_count(group->members[member]->keys))
-			nth -= keyspace_count(group->members[member++]->keys);
-		const struct entry *e =
-			keyspace_random(group->members[member]->keys, &server->prng);
-		if (e == NULL)
-			break;
-		uint64_t at = entry_expire_ms(e);
-		if (at != 0 && at <= server->unix_ms) {
-			find_key(server, entry_key(e)); /* which deletes it */
-			continue;
-		}
+	const struct entry *e = random_key(server, members_of(server, call));
+	if (e != NULL)
 		resp_bulk(w, entry_key(e));
-		return;
-	}
-	resp_null(w);
+	else
+		resp_null(w);
 }
 
 void

@@ -339,16 +339,34 @@ START_TEST(xgroup_takes_each_option_once_and_xinfo_shows_ten_entries)
 }
 END_TEST
 
-/* RANDOM_TRIES */
-START_TEST(randomkey_deletes_at_most_100_expired_keys)
+static struct server_fixture *
+open_with_expired_keys(unsigned members, bool kept)
 {
-	for (unsigned count = 100; count <= 101; count++) {
-		struct server_fixture *d = server_fixture_open(1);
-		for (unsigned i = 0; i < count; i++)
-			sayf(d, "SET key%u v PX 10", i);
-		d->unix_ms += 11;
+	struct server_fixture *d = server_fixture_open(members);
+	for (unsigned i = 0; i < 5000; i++)
+		sayf(d, "SET key%u v PX 10", i);
+	for (unsigned i = 0; i < members; i++)
+		keyspace_keep_expired(d->group.members[i]->keys, kept);
+	d->unix_ms += 11;
+	return d;
+}
+
+/* Redis: dbRandomKey(). RANDOM_TRIES ends only the search of a replica whose keys all expire. */
+START_TEST(randomkey_passes_any_number_of_expired_keys)
+{
+	for (unsigned members = 1; members <= 2; members++) {
+		struct server_fixture *d = open_with_expired_keys(members, false);
+		say(d, "SET live v EX 100");
+		ck_assert_str_eq(say(d, "RANDOMKEY"), "$4\r\nlive\r\n");
+		say(d, "DEL live");
 		ck_assert_str_eq(say(d, "RANDOMKEY"), "$-1\r\n");
-		ck_assert_str_eq(say(d, "DBSIZE"), count == 100 ? ":0\r\n" : ":1\r\n");
+		ck_assert_str_eq(say(d, "DBSIZE"), ":0\r\n");
+		server_fixture_close(d);
+
+		d = open_with_expired_keys(members, true);
+		ck_assert_ptr_nonnull(strstr(say(d, "RANDOMKEY"), "\r\nkey"));
+		say(d, "SET live v");
+		ck_assert_str_eq(say(d, "RANDOMKEY"), "$4\r\nlive\r\n");
 		server_fixture_close(d);
 	}
 }
@@ -372,5 +390,5 @@ main(void)
 		approximate_trimming_takes_100_nodes_and_at_most_a_million_entries,
 		errors_repeat_128_bytes_of_what_is_unknown, object_reports_the_limits_of_redis,
 		xgroup_takes_each_option_once_and_xinfo_shows_ten_entries,
-		randomkey_deletes_at_most_100_expired_keys);
+		randomkey_passes_any_number_of_expired_keys);
 }
