@@ -83,7 +83,8 @@ evict_one(struct server *server)
 	feed_delete(server, entry_key(e));
 	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
 	keyspace_key(server->keys, entry_key(e), &key);
-	keyspace_delete(server->keys, &key, 0); /* at time 0 it cannot count as expired */
+	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
+	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
 	server->counters.evicted_keys++;
 	return true;
 }

@@ -72,6 +72,19 @@ START_TEST(noeviction_refuses_what_needs_room_and_nothing_else)
 }
 END_TEST
 
+/* As rdb_changes_since_last_save of redis-server 7.0.15. */
+START_TEST(an_evicted_key_is_no_change_to_save)
+{
+	struct session_fixture *t = open_alone("allkeys-random");
+	fill(t, 0, KEYS, "");
+	limit(t, memory_used(t->server) - SLACK);
+	fill(t, KEYS, KEYS + 1, "");
+	ck_assert_uint_gt(server_counters(t->server)->evicted_keys, 0);
+	ck_assert_uint_eq(keyspace_counters(t->server->keys)->changes, KEYS + 1);
+	session_fixture_close(t);
+}
+END_TEST
+
 /* As redis-server 7.0.15: a queue takes memory, and is not to run in part. */
 START_TEST(a_transaction_takes_nothing_while_there_is_no_room)
 {
@@ -438,6 +451,7 @@ int
 main(void)
 {
 	return RUN_CASES("memory", noeviction_refuses_what_needs_room_and_nothing_else,
+			 an_evicted_key_is_no_change_to_save,
 			 a_transaction_takes_nothing_while_there_is_no_room,
 			 what_a_snapshot_keeps_is_not_counted,
 			 what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
