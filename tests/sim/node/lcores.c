@@ -838,6 +838,7 @@ static const struct story stories[] = {
 	 false											    },
 	{"reads_stay_behind_a_paused_write",              reads_stay_behind_a_paused_write,          false},
 	{"client_of_a_long_scatter_may_leave",            client_of_a_long_scatter_may_leave,        false},
+	{"late_batch_leaves_no_gap_in_a_slot",            late_batch_leaves_no_gap_in_a_slot,        false},
 	{"scatters_end_at_their_limit",                   scatters_end_at_their_limit,               false},
 	{"scatter_waits_for_a_paused_part",               scatter_waits_for_a_paused_part,           false},
 	{"client_of_a_scatter_may_leave",                 client_of_a_scatter_may_leave,             false},

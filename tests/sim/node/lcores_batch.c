@@ -1,6 +1,7 @@
 /* tests/sim/node/lcores_batch.c - cases of remote calls that travel in a batch
  * (app/serve/serve_batch.c), and of scatters with several remote calls for one lcore. The clients'
- * home is lcore 2. Every reply is the one that redis-server gives. */
+ * home is lcore 2. These cases stop lcores, so redis-server cannot run them;
+ * tests/interop/test_scatter.py compares replies with it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -266,4 +267,37 @@ client_of_a_long_scatter_may_leave(struct host *host)
 	leave(&c, &admin, HANGS_UP, 0);
 	pass(CLOSE_US);
 	expect(serve->scatters == 0, "its reads wait for the end of the pause");
+}
+
+/* The write at the head of a scatter is dropped during a pause, because its client has left. More
+ * writes of the key are in a batch that the lcore reads only after the pause. */
+void
+late_batch_leaves_no_gap_in_a_slot(struct host *host)
+{
+	struct caller c, admin;
+	struct answer answer;
+	struct mail mails[2];
+	const struct serve *serve = open_scattering_client(host, &c);
+	struct mailboxes *mailboxes = serve->of.mailboxes;
+	dial(&admin, host, 1);
+	freeze(host, 3, true);
+	caller_say(&admin, "CLIENT PAUSE 5000 WRITE");
+	pass(QUICK_US);
+	send_one_source(host, &c, 2 * REMOTE_BATCH_CALLS_MAX);
+	pass(QUICK_US);
+	expect(mail_receive(mailboxes, 3, mails, 2) == 2 && mails[0].kind == MAIL_BATCH &&
+		       mails[1].kind == MAIL_BATCH,
+	       "the scatter is not in two batches");
+	mail_send(mailboxes, HOME, 3, MAIL_BATCH, mails[0].a, mails[0].b);
+	freeze(host, 3, false);
+	caller_hear(&admin, &answer);
+	leave(&c, &admin, HANGS_UP, 0);
+	pass(SOON_US);
+	caller_ask(&admin, &answer, "CLIENT UNPAUSE");
+	pass(SOON_US);
+	mail_send(mailboxes, HOME, 3, MAIL_BATCH, mails[1].a, mails[1].b);
+	pass(SOON_US);
+	expect(serve->scatters == 0, "the scatter has not ended");
+	caller_ask(&admin, &answer, "GET %s", key_of(3));
+	expect(answer.kind == ANSWER_NULL, "%s later writes have run", answer.text);
 }

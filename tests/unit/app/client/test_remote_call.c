@@ -250,11 +250,31 @@ START_TEST(used_remote_calls_serve_again_up_to_the_limit)
 }
 END_TEST
 
+/* The remote calls in between have replies if they were refused during a long script. */
+START_TEST(a_dropped_remote_call_is_found_behind_answered_ones)
+{
+	struct remote_call *chain[3];
+	setup();
+	for (unsigned i = 0; i < 3; i++) {
+		chain[i] = remote_call_create(&pool, 1);
+		chain[i]->earlier = i > 0 ? chain[i - 1] : NULL;
+	}
+	ck_assert(!remote_call_follows_unanswered(chain[2]));
+	chain[0]->unanswered = true;
+	ck_assert(!remote_call_follows_unanswered(chain[0]));
+	ck_assert(remote_call_follows_unanswered(chain[2]));
+	for (unsigned i = 0; i < 3; i++)
+		remote_call_free(&pool, chain[i]);
+	check_memory();
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("remote_call", a_remote_call_carries_what_was_written,
 			 small_replies_need_no_part, used_remote_calls_serve_again_up_to_the_limit,
 			 a_remote_call_is_full_at_its_limits,
+			 a_dropped_remote_call_is_found_behind_answered_ones,
 			 a_remote_call_that_gets_no_memory_says_so_and_leaks_none);
 }
