@@ -1,18 +1,22 @@
 /* tests/bench/lcores.c - a node whose data lcores have all cores, and are saturated nevertheless:
  * each lcore runs a load generator between its turns.
  *
- *     bench_lcores EAL-ARGS -- ROUNDS SECONDS KEYS
+ *     bench_lcores EAL-ARGS -- SECONDS KEYS
  *
  *     lcore n:  generator n --ring--> queue n --> data_turn() --mail--> other lcores
  *
  * EAL needs a port for the node and one for each generator, all --vdev net_nullN,no-rx=1. Callbacks
  * copy their frames into rings, as a device would. Every connection belongs to the lcore of its
- * generator, as with RSS. Prints a line for each run: whose keys, connections of each lcore (0: one
- * in all), pipeline, the node's busy cycles outside of the driver for each GET, and GETs a second.
- * scripts/bench-lcores makes a table of them.
+ * generator, as with RSS.
+ *
+ * Each line of standard input asks for a run: whose keys, connections of each lcore (0: one in
+ * all), and pipeline, as in "away 64 16". The answer is a line with the node's busy cycles outside
+ * of the driver for each GET, and GETs a second. Between runs no lcore polls, so that
+ * scripts/bench-lcores can let several nodes take turns.
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <rte_cycles.h>
 #include <rte_ethdev.h>
@@ -38,19 +42,9 @@ enum whose { HOME, AWAY, ANY, STRICT }; /* STRICT: as ANY, but with pipeline-ord
 
 static const char *const whose_names[] = {"home", "away", "any", "strict"};
 
-static const struct pattern {
+struct pattern {
 	enum whose keys;
 	uint32_t connections, pipeline;
-} patterns[] = {
-	{HOME,   64, 1  },
-        {AWAY,   64, 1  },
-        {ANY,    64, 1  },
-        {HOME,   64, 16 },
-        {AWAY,   64, 16 },
-	{ANY,    64, 16 },
-        {STRICT, 64, 16 },
-        {ANY,    0,  256},
-        {STRICT, 0,  256},
 };
 
 struct pair { /* a data lcore and its generator */
@@ -270,9 +264,24 @@ run(struct bench *b, const struct pattern *pattern)
 		generator->load = NULL;
 	}
 	if (!b->options.load_only)
-		printf("%s %u %u %.0f %.0f\n", whose_names[pattern->keys], pattern->connections,
-		       pattern->pipeline, (double)(own_cycles(b) - before) / (double)replies,
+		printf("%.0f %.0f\n", (double)(own_cycles(b) - before) / (double)replies,
 		       (double)replies / b->options.seconds);
+}
+
+/* Returns false at the end of standard input. */
+static bool
+read_pattern(struct pattern *pattern)
+{
+	char line[TEXT_MAX], *numbers;
+	if (fgets(line, sizeof(line), stdin) == NULL)
+		return false;
+	const char *whose = strtok_r(line, " ", &numbers);
+	for (pattern->keys = HOME; strcmp(whose, whose_names[pattern->keys]) != 0; pattern->keys++)
+		need(pattern->keys != STRICT, "keys are home, away, any or strict");
+	pattern->connections = (uint32_t)strtoul(numbers, &numbers, 10);
+	pattern->pipeline = (uint32_t)strtoul(numbers, NULL, 10);
+	need(pattern->pipeline > 0, "a line is KEYS CONNECTIONS PIPELINE");
+	return true;
 }
 
 int
@@ -280,8 +289,7 @@ main(int argc, char **argv)
 {
 	struct eal_lcores lcores;
 	char error[BENCH_ERROR_MAX];
-	need(argc > 4, "usage: bench_lcores EAL-ARGS -- ROUNDS SECONDS KEYS");
-	long rounds = strtol(argv[argc - 3], NULL, 10);
+	need(argc > 3, "usage: bench_lcores EAL-ARGS -- SECONDS KEYS");
 	char *words[] = {"--ip",      "10.77.0.10/24", "--server",  "10.77.0.2",   "--warm-up",
 			 "0",         "--command",     "GET {key}", "--reply",     "bulk:64",
 			 "--seconds", argv[argc - 2],  "--keys",    argv[argc - 1]};
@@ -295,8 +303,7 @@ main(int argc, char **argv)
 	run(b, &(struct pattern){HOME, 1, 1});
 	run(b, &(struct pattern){ANY, 0, 1});
 	b->options.load = b->options.load_only = false;
-	for (long round = 0; round < rounds; round++)
-		for (size_t i = 0; i < RTE_DIM(patterns); i++)
-			run(b, &patterns[i]);
+	for (struct pattern pattern; read_pattern(&pattern); fflush(stdout))
+		run(b, &pattern);
 	return EXIT_SUCCESS;
 }
