@@ -25,9 +25,10 @@ if get_option('b_pgo') == 'generate'
   add_project_arguments('-fprofile-update=atomic', language: 'c') # lcores run the same code
 elif get_option('b_pgo') == 'use'
   # What the training did not run is compiled as without a profile, not for size. The profile
-  # inlines more functions, which makes two warnings guess wrong.
-  add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', '-Wno-maybe-uninitialized', '-Wno-format-truncation',
-    language: 'c')
+  # inlines more functions, which makes three warnings guess wrong, also when it links.
+  wrong_guesses = ['-Wno-maybe-uninitialized', '-Wno-format-truncation', '-Wno-stringop-overflow']
+  add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', wrong_guesses, language: 'c')
+  add_project_link_arguments(wrong_guesses, language: 'c')
 endif
 if get_option('b_sanitize') == 'thread'
   # On x86 rte_ring relies on the processor's memory order, which ThreadSanitizer cannot see. This
