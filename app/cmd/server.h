@@ -55,7 +55,7 @@ struct call {
 	bool queues;    /* it is put into the session's transaction, not run */
 	uint8_t script_flags;          /* enum script_flag, if it runs a script */
 	bool refused_as_busy;          /* set by server_reply_busy() */
-	bool grouped;                  /* it runs in a batch that call_end_group() ends */
+	bool grouped;                  /* it runs in a group that call_end_group() ends */
 	bool mid_transaction;          /* more of its transaction follows: call_end_transaction() */
 	const struct command *command; /* NULL: unknown */
 	struct key key;                /* the first key; at NULL: the command has none */
