@@ -46,7 +46,7 @@ struct keyspace_counters {
 	uint64_t expired;
 	uint64_t not_yet; /* keys that active expiry visited before they were due */
 	/* This counts entries set or deleted, and elements of collections, as redis-server does for
-	 * its save points. A command that has not raised it has changed nothing. */
+	 * its save points. Evicted keys are left out. A command that has not raised it has changed nothing. */
 	uint64_t changes;
 };
 
@@ -176,6 +176,10 @@ void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
 /* Returns a random entry, or NULL. It may have expired, and the choice is not uniform. */
 const struct entry *keyspace_random(const struct keyspace *ks, struct prng *prng);
+/* Walks the keys from a random place, and returns the first that has not expired at now_ms, or
+ * NULL. It deletes nothing, and visits each key once at most. */
+const struct entry *keyspace_any_live(const struct keyspace *ks, struct prng *prng,
+				      uint64_t now_ms);
 /* Visits entries, or only those that expire, bucket after bucket from where the last call ended: at
  * least want of them, or all there are. Returns how many. */
 unsigned keyspace_sample(struct keyspace *ks, unsigned want, bool expiring,

@@ -5,6 +5,10 @@
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 
+/* Random slots or buckets that are tried before they are walked in order. One of fifteen lcores in
+ * a cluster of three has one slot in 45. */
+#define DRAWS_MAX 256u
+
 static uint32_t
 reverse(uint32_t v)
 {
@@ -82,21 +86,63 @@ random_in_chain(const struct bucket *first, struct prng *prng)
 	return b->at[nth];
 }
 
+/* Returns a slot that has keys. A node of a cluster has long ranges without any, so taking the next
+ * one after an empty slot would mostly give the first of a range. */
+static uint32_t
+random_slot(const struct keyspace *ks, struct prng *prng)
+{
+	uint32_t slot;
+	for (unsigned i = 0; i < DRAWS_MAX; i++) {
+		slot = (uint32_t)prng_below(prng, SLOT_COUNT);
+		if (ks->tables[slot].count > 0)
+			return slot;
+	}
+	uint64_t nth = prng_below(prng, ks->count);
+	for (slot = 0; nth >= ks->tables[slot].count; slot++)
+		nth -= ks->tables[slot].count;
+	return slot;
+}
+
 const struct entry *
 keyspace_random(const struct keyspace *ks, struct prng *prng)
 {
 	if (ks->count == 0)
 		return NULL;
-	uint32_t slot = (uint32_t)prng_below(prng, SLOT_COUNT);
-	while (ks->tables[slot].count == 0)
-		slot = (slot + 1) % SLOT_COUNT;
-	const struct table *t = &ks->tables[slot];
-	for (;;) {
-		const struct bucket *b = bucket_at(t, (uint32_t)prng_below(prng, used_buckets(t)));
-		const struct entry *e = random_in_chain(b, prng);
-		if (e != NULL)
-			return e;
+	const struct table *t = &ks->tables[random_slot(ks, prng)];
+	const struct entry *e = NULL;
+	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
+		i = draws < DRAWS_MAX ? (uint32_t)prng_below(prng, used_buckets(t))
+				      : (i + 1) % used_buckets(t);
+		e = random_in_chain(bucket_at(t, i), prng);
 	}
+	return e;
+}
+
+static const struct entry *
+live_in_chain(const struct bucket *b, uint64_t now_ms)
+{
+	for (; b != NULL; b = next_in_chain(b))
+		for (unsigned i = 0; i < entries_in(b); i++)
+			if (!is_expired(b->at[i], now_ms))
+				return b->at[i];
+	return NULL;
+}
+
+const struct entry *
+keyspace_any_live(const struct keyspace *ks, struct prng *prng, uint64_t now_ms)
+{
+	if (ks->count == 0)
+		return NULL;
+	const struct entry *e = NULL;
+	uint32_t first_slot = random_slot(ks, prng), first_bucket = (uint32_t)prng_next(prng);
+	for (uint32_t n = 0; n < SLOT_COUNT && e == NULL; n++) {
+		const struct table *t = &ks->tables[(first_slot + n) % SLOT_COUNT];
+		uint32_t buckets = t->count > 0 ? used_buckets(t) : 0;
+		for (uint32_t i = 0; i < buckets && e == NULL; i++)
+			e = live_in_chain(bucket_at(t, (first_bucket % buckets + i) % buckets),
+					  now_ms);
+	}
+	return e;
 }
 
 static void

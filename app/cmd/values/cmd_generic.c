@@ -11,8 +11,8 @@
 #include "proto/base/number.h"
 
 #define SCAN_COUNT             10
-#define SCAN_BUCKETS_PER_COUNT 10 /* bounds a SCAN over empty buckets */
-#define RANDOM_TRIES           100
+#define SCAN_BUCKETS_PER_COUNT 10  /* bounds a SCAN over empty buckets */
+#define RANDOM_TRIES           100 /* expired keys that RANDOMKEY draws, as on a replica of Redis */
 /* A scan deletes at most so many expired keys, and leaves the rest to active expiry. */
 #define GONE_MAX 64u
 
@@ -443,33 +443,29 @@ has_expired(const struct server *server, const struct entry *e)
 	return at != 0 && at <= server->unix_ms;
 }
 
-/* Returns whether a search for a key that has not expired may never end: all keys have an expiry
- * time, and expired ones are not deleted, as on a replica and during a pause. */
-static bool
-may_search_for_ever(const struct server *server, struct members members)
-{
-	bool kept = false;
-	for (unsigned i = members.first; i < members.end; i++) {
-		const struct keyspace *keys = server->group->members[i]->keys;
-		if (keyspace_expires_count(keys) < keyspace_count(keys))
-			return false;
-		kept |= keyspace_keeps_expired(keys);
-	}
-	return kept;
-}
-
-/* Returns a random key of these members, or NULL if they have none. Expired keys are deleted on the
- * way. As in Redis, a search that might never end returns an expired one after RANDOM_TRIES. */
+/*
+ * Returns a random key of these members, or NULL if all have expired. Only the first RANDOM_TRIES
+ * expired ones are deleted on the way: replicas and subscribers get a message for each. Where they
+ * are kept, on a replica and during a pause, one of them is returned if there is no other, as by a
+ * replica of Redis.
+ */
 static const struct entry *
 random_key(struct server *server, struct members members)
 {
-	for (uint64_t tries = 1;; tries++) {
-		const struct entry *e = draw_key(server, members);
-		if (e == NULL || !has_expired(server, e) ||
-		    (tries >= RANDOM_TRIES && may_search_for_ever(server, members)))
+	const struct entry *e;
+	for (unsigned tries = 0; tries < RANDOM_TRIES; tries++) {
+		e = draw_key(server, members);
+		if (e == NULL || !has_expired(server, e))
 			return e;
 		find_key(server, entry_key(e)); /* which deletes it */
 	}
+	for (unsigned i = members.first; i < members.end; i++) {
+		e = keyspace_any_live(server->group->members[i]->keys, &server->prng,
+				      server->unix_ms);
+		if (e != NULL)
+			return e;
+	}
+	return keyspace_keeps_expired(server->keys) ? draw_key(server, members) : NULL;
 }
 
 /* Reservoir sampling: a member's key replaces the one chosen so far with the probability of its

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 
 #include "app/cmd/values/stream_words.h"
+#include "proto/base/crc16.h"
 #include "proto/resp/parser.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
@@ -351,22 +352,45 @@ open_with_expired_keys(unsigned members, bool kept)
 	return d;
 }
 
-/* Redis: dbRandomKey(). RANDOM_TRIES ends only the search of a replica whose keys all expire. */
+/* RANDOM_TRIES limits deletions, not the search. The replies are those of Redis: dbRandomKey(). */
 START_TEST(randomkey_passes_any_number_of_expired_keys)
 {
 	for (unsigned members = 1; members <= 2; members++) {
 		struct server_fixture *d = open_with_expired_keys(members, false);
 		say(d, "SET live v EX 100");
 		ck_assert_str_eq(say(d, "RANDOMKEY"), "$4\r\nlive\r\n");
-		say(d, "DEL live");
+		server_fixture_close(d);
+
+		d = open_with_expired_keys(members, false);
 		ck_assert_str_eq(say(d, "RANDOMKEY"), "$-1\r\n");
-		ck_assert_str_eq(say(d, "DBSIZE"), ":0\r\n");
+		ck_assert_str_eq(say(d, "DBSIZE"), ":4900\r\n");
 		server_fixture_close(d);
 
 		d = open_with_expired_keys(members, true);
 		ck_assert_ptr_nonnull(strstr(say(d, "RANDOMKEY"), "\r\nkey"));
 		say(d, "SET live v");
 		ck_assert_str_eq(say(d, "RANDOMKEY"), "$4\r\nlive\r\n");
+		server_fixture_close(d);
+	}
+}
+END_TEST
+
+/* DRAWS_MAX of keyspace_walk.c. The keys' slots are the first 100, or the first two. */
+START_TEST(randomkey_prefers_no_slot_of_a_range)
+{
+	static const unsigned ranges[] = {100, 2};
+	for (unsigned r = 0; r < 2; r++) {
+		struct server_fixture *d = server_fixture_open(1);
+		unsigned in_first = 0;
+		for (unsigned slot = 0, n = 0; slot < ranges[r]; n++) {
+			char name[16];
+			int len = snprintf(name, sizeof(name), "%u", n);
+			if (key_slot((const uint8_t *)name, (size_t)len) == slot)
+				sayf(d, "SET {%s}%s v", name, slot++ == 0 ? "first" : "");
+		}
+		for (unsigned i = 0; i < 1000; i++)
+			in_first += strstr(say(d, "RANDOMKEY"), "first") != NULL;
+		ck_assert_uint_lt(in_first, 1000 / ranges[r] + 100);
 		server_fixture_close(d);
 	}
 }
@@ -390,5 +414,5 @@ main(void)
 		approximate_trimming_takes_100_nodes_and_at_most_a_million_entries,
 		errors_repeat_128_bytes_of_what_is_unknown, object_reports_the_limits_of_redis,
 		xgroup_takes_each_option_once_and_xinfo_shows_ten_entries,
-		randomkey_passes_any_number_of_expired_keys);
+		randomkey_passes_any_number_of_expired_keys, randomkey_prefers_no_slot_of_a_range);
 }
