@@ -839,6 +839,8 @@ static const struct story stories[] = {
 	{"reads_stay_behind_a_paused_write",              reads_stay_behind_a_paused_write,          false},
 	{"client_of_a_long_scatter_may_leave",            client_of_a_long_scatter_may_leave,        false},
 	{"late_batch_leaves_no_gap_in_a_slot",            late_batch_leaves_no_gap_in_a_slot,        false},
+	{"quiet_lcore_frees_its_spare_remote_calls",      quiet_lcore_frees_its_spare_remote_calls,
+	 false											    },
 	{"scatters_end_at_their_limit",                   scatters_end_at_their_limit,               false},
 	{"scatter_waits_for_a_paused_part",               scatter_waits_for_a_paused_part,           false},
 	{"client_of_a_scatter_may_leave",                 client_of_a_scatter_may_leave,             false},

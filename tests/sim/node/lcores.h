@@ -71,4 +71,5 @@ void scatter_ends_at_its_limit_of_commands(struct host *host);
 void scatter_ends_at_its_limit_of_remote_calls(struct host *host);
 void reads_stay_behind_a_paused_write(struct host *host);
 void client_of_a_long_scatter_may_leave(struct host *host);
+void quiet_lcore_frees_its_spare_remote_calls(struct host *host);
 void late_batch_leaves_no_gap_in_a_slot(struct host *host);

@@ -301,3 +301,21 @@ late_batch_leaves_no_gap_in_a_slot(struct host *host)
 	caller_ask(&admin, &answer, "GET %s", key_of(3));
 	expect(answer.kind == ANSWER_NULL, "%s later writes have run", answer.text);
 }
+
+/* QUIET_REMOTE_CALLS of serve_batch.c. */
+void
+quiet_lcore_frees_its_spare_remote_calls(struct host *host)
+{
+	struct caller c;
+	struct serve *serve = serve_of(host, HOME);
+	dial(&c, host, HOME);
+	send_increments(&c, 3, 2);
+	hear_increments(&c, 0, 2);
+	for (unsigned sent = 33; sent >= 32; sent--) {
+		serve->batching.sent_at_trim = serve->counters.remote_calls_sent - sent;
+		serve_trim(serve);
+		expect((serve->remote_calls.spare_count > 0) == (sent == 33) &&
+			       (serve->batching.spare_count > 0) == (sent == 33),
+		       "%u spares after %u remote calls", serve->remote_calls.spare_count, sent);
+	}
+}

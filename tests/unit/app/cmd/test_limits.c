@@ -396,6 +396,19 @@ START_TEST(randomkey_prefers_no_slot_of_a_range)
 }
 END_TEST
 
+/* SEARCHED_MAX of acl_log.c. Redis: addACLLogEntry(). */
+START_TEST(acl_log_merges_a_repetition_with_the_last_ten_entries)
+{
+	for (unsigned users = 10; users <= 11; users++) {
+		struct server_fixture *d = server_fixture_open(1);
+		for (unsigned i = 0; i <= users; i++)
+			sayf(d, "AUTH user%u wrong", i % users);
+		expect_begin(say(d, "ACL LOG 20"), users == 10 ? "*10\r\n" : "*12\r\n");
+		server_fixture_close(d);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -414,5 +427,6 @@ main(void)
 		approximate_trimming_takes_100_nodes_and_at_most_a_million_entries,
 		errors_repeat_128_bytes_of_what_is_unknown, object_reports_the_limits_of_redis,
 		xgroup_takes_each_option_once_and_xinfo_shows_ten_entries,
-		randomkey_passes_any_number_of_expired_keys, randomkey_prefers_no_slot_of_a_range);
+		randomkey_passes_any_number_of_expired_keys, randomkey_prefers_no_slot_of_a_range,
+		acl_log_merges_a_repetition_with_the_last_ten_entries);
 }
