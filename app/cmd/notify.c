@@ -28,8 +28,10 @@ publish(struct server *server, struct span head, struct span tail, struct span t
 	struct allocator *a = server->allocator;
 	size_t size = head.len + tail.len;
 	uint8_t *channel = a->alloc(a, size);
-	if (channel == NULL)
+	if (channel == NULL) {
+		server->counters.events_dropped++;
 		return;
+	}
 	memcpy(channel, head.at, head.len);
 	if (tail.len > 0)
 		memcpy(channel + head.len, tail.at, tail.len);
@@ -274,8 +276,10 @@ add_notice(struct server *key_owner, struct span name)
 	struct notices *n = &key_owner->notices;
 	struct allocator *a = key_owner->allocator;
 	struct notice *notice = a->alloc(a, sizeof(*notice) + name.len);
-	if (notice == NULL)
+	if (notice == NULL) {
+		key_owner->counters.events_dropped++;
 		return NULL;
+	}
 	*notice = (struct notice){.len = (uint32_t)name.len};
 	if (name.len > 0)
 		memcpy(notice->name, name.at, name.len);

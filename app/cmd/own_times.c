@@ -12,9 +12,9 @@ remember(struct server *key_owner, struct span name, uint64_t expire_ms)
 	if (key_owner->own_times == NULL)
 		key_owner->own_times = collection_create(a, VALUE_ZSET);
 	/* Without memory the key stays until this node becomes a primary. */
-	if (key_owner->own_times != NULL)
-		(void)!zset_put(a, &key_owner->rules, key_owner->own_times, name,
-				(double)expire_ms);
+	if (key_owner->own_times == NULL || zset_put(a, &key_owner->rules, key_owner->own_times,
+						     name, (double)expire_ms) == PUT_FULL)
+		key_owner->counters.own_times_dropped++;
 }
 
 void

@@ -136,6 +136,7 @@ struct server_counters {
 	uint64_t expire_capped;         /* its rounds that ran out of time */
 	uint64_t over_us;               /* the time spent above maxmemory */
 	uint64_t cut_input, cut_output; /* clients closed for exceeding a buffer limit */
+	uint64_t events_dropped, own_times_dropped; /* without memory: notify.h, own_times.h */
 };
 
 struct server_options {

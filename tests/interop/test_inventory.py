@@ -32,6 +32,7 @@ OUR_SECTIONS = ("Cluster", "Dpdk")  # fields of ours beside cluster_enabled
 OUR_FIELDS = {
     "clients that were cut off, as Redis 7.4 counts them":
         "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections",
+    "work that was dropped for lack of memory, where a stock node aborts": "keyspace_events_dropped slave_expires_dropped",
     "the version that is ours": "pollis_version",
     "hash fields that expire, as Valkey 9 counts them": "expired_fields",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",

@@ -69,6 +69,8 @@ info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 		 "client_query_buffer_limit_disconnections:%lu\r\n"
 		 "client_output_buffer_limit_disconnections:%lu\r\n",
 		 c->cut_input, c->cut_output);
+	text_add(t, "keyspace_events_dropped:%lu\r\nslave_expires_dropped:%lu\r\n",
+		 c->events_dropped, c->own_times_dropped);
 	add_keys(s, sums, t);
 	text_add(t, "total_error_replies:%lu\r\nunexpected_error_replies:%lu\r\n", c->error_replies,
 		 c->unexpected_errors);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/cmd/memory.h"
+#include "app/store/slot_table.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -159,6 +160,28 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 END_TEST
 
 /* Memory is refused below maxmemory: the handler answers, once, and nothing has changed. */
+/* Each allocation of a write to a replica fails once. */
+START_TEST(what_a_write_drops_for_lack_of_memory_is_counted)
+{
+	unsigned events = 0, expires = 0;
+	for (unsigned nth = 1; nth < 20; nth++) {
+		struct session_fixture *t = open_alone("noeviction");
+		session_fixture_line(t,
+				     "CONFIG SET notify-keyspace-events KEA replica-read-only no");
+		atomic_store(&t->server->group->mode, SLOT_MODE_REPLICA | SLOT_MODE_LINK_UP);
+		t->memory.refuse_in = nth;
+		session_fixture_line(t, "SET k v EX 100");
+		t->memory.refuse_in = 0;
+		const char *info = session_fixture_line(t, "INFO stats");
+		events += strstr(info, "keyspace_events_dropped:1\r\n") != NULL;
+		expires += strstr(info, "slave_expires_dropped:1\r\n") != NULL;
+		session_fixture_close(t);
+	}
+	ck_assert_uint_ge(events, 4); /* "set" and "expire", each on two channels */
+	ck_assert_uint_gt(expires, 0);
+}
+END_TEST
+
 START_TEST(a_handler_whose_memory_is_refused_says_so_and_keeps_the_old_value)
 {
 	static const char *const lines[] = {"GETSET k 0123456789012345",
@@ -455,6 +478,7 @@ main(void)
 			 a_transaction_takes_nothing_while_there_is_no_room,
 			 what_a_snapshot_keeps_is_not_counted,
 			 what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
+			 what_a_write_drops_for_lack_of_memory_is_counted,
 			 a_handler_whose_memory_is_refused_says_so_and_keeps_the_old_value,
 			 an_old_value_is_told_after_the_new_one_has_its_place,
 			 every_policy_makes_room_before_the_command,
