@@ -8,13 +8,36 @@
 #include "app/ipc/relax.h"
 #include "proto/base/assert.h"
 
-#define SPINS 100 /* a few microseconds, before an lcore on a shared core sleeps */
+#define SPINS 100 /* polls before an lcore on a shared core sleeps */
 
 enum { FREE, WAITING, STOPPED, SHARES };
 
+static inline bool
+may_move(unsigned from, unsigned to)
+{
+	static const uint8_t allowed[] = {
+		[FREE] = 1u << WAITING,
+		[WAITING] = 1u << FREE | 1u << STOPPED,
+		[STOPPED] = 1u << FREE | 1u << WAITING | 1u << SHARES,
+		[SHARES] = 1u << STOPPED,
+	};
+	return (allowed[from] >> to & 1) != 0;
+}
+
+/* Changes a state that no other lcore may change at this moment. */
+static void
+set_state(struct barrier *barrier, unsigned lcore, unsigned to)
+{
+	_Atomic unsigned *state = &barrier->at[lcore].state;
+	DASSERT(may_move(atomic_load_explicit(state, memory_order_relaxed), to));
+	atomic_store_explicit(state, to, memory_order_release);
+}
+
+/* Changes a state for which its lcore and the actor may race. Returns false if it was not from. */
 static bool
 move(struct barrier *barrier, unsigned lcore, unsigned from, unsigned to)
 {
+	DASSERT(may_move(from, to));
 	return atomic_compare_exchange_strong_explicit(&barrier->at[lcore].state, &from, to,
 						       memory_order_acq_rel, memory_order_acquire);
 }
@@ -198,7 +221,7 @@ barrier_leave(struct barrier *barrier, unsigned self)
 	for (unsigned i = 1; i <= barrier->count; i++) {
 		if (i == self)
 			continue;
-		atomic_store_explicit(&barrier->at[i].state, FREE, memory_order_release);
+		set_state(barrier, i, FREE);
 		wake(barrier, i, &barrier->at[i].state);
 	}
 }
@@ -212,7 +235,7 @@ barrier_share(struct barrier *barrier, unsigned self, void (*work)(void *owner, 
 	for (unsigned i = 1; i <= barrier->count; i++) {
 		if (i == self)
 			continue;
-		atomic_store_explicit(&barrier->at[i].state, SHARES, memory_order_release);
+		set_state(barrier, i, SHARES);
 		wake(barrier, i, &barrier->at[i].state);
 	}
 	work(owner, self);
@@ -231,7 +254,7 @@ barrier_has_stopped(const struct barrier *barrier, unsigned lcore)
 static void
 show_up(struct barrier *barrier, unsigned self)
 {
-	atomic_store_explicit(&barrier->at[self].state, WAITING, memory_order_release);
+	set_state(barrier, self, WAITING);
 	if (!barrier->shares_cores)
 		return;
 	atomic_fetch_add(&barrier->wakeups, 1);
@@ -251,7 +274,7 @@ barrier_wait_for_actor(struct barrier *barrier, unsigned self)
 			return;
 		if (now == SHARES) {
 			barrier->work(barrier->owner, self);
-			atomic_store_explicit(state, STOPPED, memory_order_release);
+			set_state(barrier, self, STOPPED);
 			wake(barrier, atomic_load_explicit(&barrier->actor, memory_order_relaxed),
 			     state);
 			continue;

@@ -3,9 +3,9 @@
  *
  *     actor     barrier_ask() --> barrier_enter(): all others wait --> acts --> barrier_leave()
  *               barrier_withdraw(): it has asked, and does not need the barrier any more
- *     others    FREE --barrier_visit()--> WAITING --actor--> HELD --barrier_leave()--> FREE
+ *     others    FREE --barrier_visit()--> WAITING --actor--> STOPPED --barrier_leave()--> FREE
  *                 ^------- gave up after BARRIER_SPINS -------'
- *               WAITING --actor--> HELD --barrier_share()--> SHARES --its share is done--> HELD
+ *               STOPPED --barrier_share()--> SHARES --its share is done--> STOPPED
  *
  * A1  From the moment when barrier_enter() returns true until barrier_leave() no other lcore
  *     touches anything: what they wrote before is visible to the actor, and what the actor
@@ -32,7 +32,7 @@
 #include <stdint.h>
 
 #define BARRIER_LCORES_MAX 16
-#define BARRIER_SPINS      20000 /* some hundred microseconds of pauses */
+#define BARRIER_SPINS      20000 /* A2; tests/bench/apply.c prints how long lcores stand still */
 #define BARRIER_SLEEP_US   1000
 
 struct barrier {
