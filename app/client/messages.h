@@ -6,8 +6,9 @@
  *     The receiver calls messages_read() on each part, and returns it with MAIL_PART_DONE.
  *
  * L1  Messages to one lcore arrive in the order they were added.
- * L2  If more than MESSAGES_QUEUED_MAX bytes wait for an lcore that does not read its mail, further
- *     messages are dropped and counted; a single message may be longer.
+ * L2  If more than MESSAGES_QUEUED_MAX bytes wait for one lcore, because it does not read its mail
+ *     or one command has published them all, further messages are dropped and counted; a single
+ *     message may be longer.
  * Each lcore has one struct messages, the control lcore too.
  */
 #pragma once

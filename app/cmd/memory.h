@@ -26,7 +26,7 @@ struct server;
 struct call;
 struct server_group;
 
-#define EVICT_TURN_MAX 256u
+#define EVICT_TURN_MAX 256u /* V3: other clients wait for no longer than so many evictions */
 
 /* These return the bytes of keys, values and buffers: of this lcore, and of all lcores. Call the
  * second inside a barrier. */

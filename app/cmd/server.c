@@ -27,7 +27,7 @@
 #define EXPIRE_LAZY_US    10000   /* ... and few of the keys that were looked at are over */
 #define EXPIRE_WORTH      32u     /* keys with a time that may be looked at for each that is over */
 #define EXPIRE_BUCKETS    32u     /* looked at between two looks at the clock */
-#define RELEASED_PER_TICK 128u    /* nodes of large collections that were deleted: about 50 us */
+#define RELEASED_PER_TICK 128u    /* nodes of deleted collections; tests/bench/steps.c times it */
 
 /* ---- the table's index ---- */
 

@@ -17,7 +17,7 @@
 
 #include "proto/base/assert.h"
 
-#define MAIL_AHEAD 8
+#define MAIL_AHEAD 8 /* mails taken from a ring at once: each dequeue writes a shared cache line */
 
 _Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four bytes");
 _Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");

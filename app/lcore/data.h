@@ -62,8 +62,8 @@ struct data_counters { /* written by the lcore, read by anybody */
 
 enum data_phase { DATA_RUNNING, DATA_DRAINING, DATA_STOPPED };
 
-#define DATA_MAIL_BURST 8u
-#define DATA_LATE_MAILS 256u
+#define DATA_MAIL_BURST 8u   /* mails whose cache misses overlap (serve_prefetch.c) */
+#define DATA_LATE_MAILS 256u /* put aside during a long script; more stay in the rings */
 
 struct data_lcore {
 	unsigned index; /* in the mailboxes; control is 0 */

@@ -10,8 +10,8 @@
 
 #include "proto/base/assert.h"
 
-#define BURST       32
-#define FLUSH_TRIES 100
+#define BURST       32  /* frames of one poll, as in DPDK's examples */
+#define FLUSH_TRIES 100 /* a shutdown does not wait for ever for a queue's lock */
 
 int
 wire_init(struct wire *wire, struct port *port, const struct owner_map *owners, unsigned lcores,

@@ -18,7 +18,7 @@
 #include "proto/inet/cookie.h"
 #include "proto/inet/isn.h"
 
-#define PREFETCH_AHEAD 4
+#define PREFETCH_AHEAD 4 /* frames: a header arrives while those before it are checked */
 
 struct burst {
 	uint16_t count; /* TCP segments */

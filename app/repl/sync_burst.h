@@ -18,6 +18,7 @@
 #include "app/repl/stream_refusal.h"
 #include "proto/base/span.h"
 
+/* These bound the parsed commands that wait for a barrier, and so the size of struct burst. */
 #define BURST_CALLS_MAX 512u
 #define BURST_ARGS_MAX  4096u
 

@@ -22,7 +22,7 @@
 #include "proto/base/span.h"
 #include "proto/resp/writer.h"
 
-/* host->poll is called after so many instructions, which take 25 to 50 us. */
+/* host->poll is called after so many instructions of Lua. */
 #define INTERPRETER_STEP 10000
 
 enum script_verdict {

@@ -3,7 +3,7 @@
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
 
-#define PUBSUB_BURST 8
+#define PUBSUB_BURST 8 /* mails of messages that are taken from the rings at once */
 
 void
 serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,

@@ -18,9 +18,9 @@
 
 /* Copying so many bytes of replies takes as long as running a command. */
 #define PIPELINE_COPY     2048u
-#define PIPELINE_CROWD_US 1000u
-#define PIPELINE_FOLLOW   8u /* commands that must have arrived behind the remote call's */
-#define PIPELINE_RUN      4u /* a remote call with more is worth its round trip */
+#define PIPELINE_CROWD_US 1000u /* two clients' pipelines within this time count as concurrent */
+#define PIPELINE_FOLLOW   8u    /* commands that must have arrived behind the remote call's */
+#define PIPELINE_RUN      4u    /* a remote call with more is worth its round trip */
 
 /* Returns whether PIPELINE_FOLLOW more commands of this size have arrived. */
 static bool

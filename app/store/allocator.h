@@ -16,8 +16,8 @@ struct allocator {
 	void (*release)(struct allocator *a, void *at, size_t size); /* at may be NULL */
 	/* The bytes that an allocation of size really takes. */
 	size_t (*usable)(const struct allocator *a, size_t size);
-	/* Returns the bytes of pages that are in use. refresh measures now, which costs some ten
-	 * microseconds; otherwise the figure is from the last refresh of any allocator. */
+	/* Returns the bytes of pages that are in use. refresh measures now, which takes the
+	 * arenas' locks; otherwise the figure is from the last refresh of any allocator. */
 	size_t (*active)(const struct allocator *a, bool refresh);
 	size_t used;    /* bytes handed out, as usable() counts them */
 	size_t mapped;  /* bytes of the large regions from which they come */

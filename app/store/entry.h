@@ -20,6 +20,7 @@
 
 #include "proto/base/span.h"
 
+/* A longer string is a blob, which replies and snapshots refer to instead of copying it. */
 #define ENTRY_INLINE_MAX 4096u
 
 enum entry_flag {

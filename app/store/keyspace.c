@@ -29,7 +29,7 @@
 #include "proto/base/compiler.h"
 #include "proto/base/crc16.h"
 
-#define LOAD       5u /* entries per bucket before one is split */
+#define LOAD       5u /* entries per bucket before one is split; scripts/bench-memory */
 #define ARRAY_STEP 4u /* the first array grows by so many buckets */
 
 /* ---- hash ---- */

@@ -46,7 +46,8 @@ struct keyspace_counters {
 	uint64_t expired;
 	uint64_t not_yet; /* keys that active expiry visited before they were due */
 	/* This counts entries set or deleted, and elements of collections, as redis-server does for
-	 * its save points. Evicted keys are left out. A command that has not raised it has changed nothing. */
+	 * its save points: without evicted keys. A command that has not raised it has changed
+	 * nothing. */
 	uint64_t changes;
 };
 
@@ -60,7 +61,7 @@ struct keyspace_watch {
 	void (*take)(void *owner,
 		     const struct entry *entry); /* of a guarded piece, see keyspace_guard() */
 	void (*changed)(void *owner, struct span name, uint64_t hash); /* see keyspace_listen() */
-	/* Deletes expired fields of a hash (see keyspace_note_fields()) for some 50 us at most.
+	/* Deletes a bounded number of expired fields of a hash (see keyspace_note_fields()).
 	 * Returns when the next one is due, which may be at once; EXPIRY_NEVER if none has a time;
 	 * or FIELDS_GONE if the hash is empty, and the keyspace then deletes its key. It may change
 	 * the collection, between keyspace_edit() and keyspace_edited(). */

@@ -4,7 +4,7 @@
 
 #include "proto/base/number.h"
 
-#define EXPIRED_PER_STEP 64u  /* fields: some 50 us */
+#define EXPIRED_PER_STEP 64u  /* fields, between two checks of the tick's time budget */
 #define RETRY_MS         100u /* after memory ran out */
 
 /* ---- reading ---- */
