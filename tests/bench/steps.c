@@ -1,10 +1,11 @@
-/* tests/bench/steps.c - measures how long commands on a key with millions of members occupy its
- * lcore, in microseconds.
+/* tests/bench/steps.c - measures how long work on millions of keys, or on a key with millions of
+ * members, occupies its lcore, in microseconds.
  *
  *     bench_steps [EAL options: -m 6144 for 10 million members] -- [MEMBERS [LONGEST_US [stream]]]
  *
  * A step is what cannot be interrupted: a group of calls, a part of a snapshot, what is loaded of a
- * file in one turn, or one tick of the server, which frees a part of what DEL or XTRIM left.
+ * file in one turn, or one tick of the server, which frees a part of what DEL, FLUSHALL or XTRIM
+ * left, or deletes a part of what has expired.
  * Members are added in an order that is bad for every type. Interruptions by the host take longer
  * than any step, but hit other steps each time. So the whole sequence runs ROUNDS times and the
  * shortest time of each step counts; "once" is the longest time in any round.
@@ -34,11 +35,16 @@
 #define SCRAMBLE       0x9e3779b97f4a7c15u
 #define FIRST_MS       1700000000000u
 #define PER_MS         10u /* entries of the stream */
+#define LIFE_MS        1000u
 #define CONSUMERS      10u
 #define SAVE_PART      ((size_t)64 * 1024) /* as in snapshot.c */
 #define FILE_PER_ENTRY 48u                 /* bytes that are enough */
 
 enum work {
+	SET,
+	FLUSHALL,
+	HSETEX,
+	EXPIRE,
 	SADD,
 	ZADD,
 	ZINCRBY,
@@ -62,6 +68,12 @@ struct phase {
 
 /* XTRIM counts the entries of the shorter side, so it takes longest in the middle. */
 static const struct phase phases[] = {
+	{"keys are set",        SET,          10, true },
+        {"FLUSHALL ASYNC",      FLUSHALL,     0,  false},
+	{"keys are set",        SET,          10, true },
+        {"they expire",         EXPIRE,       0,  false},
+	{"fields are set",      HSETEX,       10, true },
+        {"they expire",         EXPIRE,       0,  false},
 	{"a set grows",         SADD,         1,  true },
         {"DEL of it",           DEL,          0,  false},
 	{"a sorted set grows",  ZADD,         1,  true },
@@ -109,7 +121,13 @@ static void
 command_line(const struct bench *b, enum work work, uint32_t number, char line[REQUEST])
 {
 	uint64_t member = (number + 1) * SCRAMBLE;
-	if (work == SADD)
+	if (work == SET)
+		snprintf(line, REQUEST, "SET %016lx value PX %u", member, LIFE_MS);
+	else if (work == FLUSHALL)
+		snprintf(line, REQUEST, "FLUSHALL ASYNC");
+	else if (work == HSETEX)
+		snprintf(line, REQUEST, "HSETEX key PX %u FIELDS 1 %016lx value", LIFE_MS, member);
+	else if (work == SADD)
 		snprintf(line, REQUEST, "SADD key %016lx", member);
 	else if (work == ZADD || work == ZINCRBY)
 		snprintf(line, REQUEST, "%s key %lu %016lx", work == ZADD ? "ZADD" : "ZINCRBY",
@@ -208,6 +226,20 @@ run_single(struct bench *b, unsigned phase)
 	return !b->server->lazyfree_pending;
 }
 
+/* A tick without a time budget takes one step of active expiry. */
+static bool
+run_expiry(struct bench *b, unsigned phase)
+{
+	struct server *s = b->server;
+	for (uint32_t step = 0; keyspace_count(s->keys) > 0 && step < TICKS_MAX; step++) {
+		server_set_time(s, FIRST_MS + LIFE_MS + 1, s->active_expire_at_us + 1000000);
+		uint64_t begun = rte_rdtsc();
+		server_tick(s, 0);
+		note(b, phase, step, begun);
+	}
+	return keyspace_count(s->keys) == 0;
+}
+
 /* Does what snapshot.c does with a large key. */
 static bool
 run_save(struct bench *b, unsigned phase)
@@ -295,6 +327,8 @@ run_phase(struct bench *b, unsigned phase)
 		close_server(b);
 	if (b->server == NULL && !open_server(b))
 		return false;
+	if (p->work == EXPIRE)
+		return run_expiry(b, phase);
 	if (p->work == SAVE)
 		return run_save(b, phase);
 	if (p->work == LOAD)
