@@ -24,10 +24,13 @@ endif
 if get_option('b_pgo') == 'generate'
   add_project_arguments('-fprofile-update=atomic', language: 'c') # lcores run the same code
 elif get_option('b_pgo') == 'use'
-  # What the training did not run is compiled as without a profile, not for size. The profile
-  # inlines more functions, which makes three warnings guess wrong, also when it links.
+  # What the training did not run is compiled as without a profile, not for size.
+  add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', language: 'c')
+endif
+if get_option('b_pgo') != 'off'
+  # Other functions are inlined then, which makes three warnings guess wrong, also when linking.
   wrong_guesses = ['-Wno-maybe-uninitialized', '-Wno-format-truncation', '-Wno-stringop-overflow']
-  add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', wrong_guesses, language: 'c')
+  add_project_arguments(wrong_guesses, language: 'c')
   add_project_link_arguments(wrong_guesses, language: 'c')
 endif
 if get_option('b_sanitize') == 'thread'
