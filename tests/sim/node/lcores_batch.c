@@ -311,11 +311,14 @@ quiet_lcore_frees_its_spare_remote_calls(struct host *host)
 	dial(&c, host, HOME);
 	send_increments(&c, 3, 2);
 	hear_increments(&c, 0, 2);
+	freeze(host, HOME, true);
 	for (unsigned sent = 33; sent >= 32; sent--) {
 		serve->batching.sent_at_trim = serve->counters.remote_calls_sent - sent;
-		serve_trim(serve);
+		host->node.data[HOME - 1]->tick_at_us = 0;
+		one_turn(host, HOME);
 		expect((serve->remote_calls.spare_count > 0) == (sent == 33) &&
 			       (serve->batching.spare_count > 0) == (sent == 33),
 		       "%u spares after %u remote calls", serve->remote_calls.spare_count, sent);
 	}
+	freeze(host, HOME, false);
 }
