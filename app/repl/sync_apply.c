@@ -37,9 +37,8 @@ error_text(const struct resp_writer *w, const uint8_t reply[RESP_ROOM_MAX])
  * data as of the command before, if there are several lcores also some later commands about other
  * slots, and can be elected with it like a replica whose link is down. */
 static void
-run(struct server *server, struct burst *b, uint32_t i, struct burst_share *share)
+run(struct server *server, struct call *call, uint32_t i, struct burst_share *share)
 {
-	struct call *call = &b->calls[i];
 	uint8_t reply[RESP_ROOM_MAX];
 	reply[0] = '\0';
 	struct resp_writer w = {
@@ -129,7 +128,7 @@ run_group(struct repl_lcore *l)
 			sync_acknowledge(l, s->applied);
 		b->calls[i].route = ROUTE_BARRIER;
 		if (b->places[i].kind == BURST_RUNS)
-			run(l->server, b, i, share);
+			run(l->server, &b->calls[i], i, share);
 		else if (b->places[i].kind == BURST_EXEC)
 			end_transaction(l->server, true);
 		if (has_ended(l, share))
@@ -158,13 +157,16 @@ shared_end(const struct repl_lcore *l)
 	return end - b->next < SHARED_MIN ? b->next : whole_end(b, end);
 }
 
-/* Prefetches the calls and their arguments, which are in data lcore 1's cache. */
+/* Copies the calls, since running one writes to it and its neighbours are other lcores'. Prefetches
+ * their keys, and their arguments, which are in data lcore 1's cache. */
 static void
-fetch_keys(struct server *server, const struct burst *b, const uint32_t *own, uint32_t count)
+fetch_calls(struct server *server, const struct burst *b, const uint32_t *own, uint32_t count,
+	    struct call *calls)
 {
 	const struct key *keys[CALL_GROUP_MAX];
 	for (uint32_t i = 0; i < count; i++) {
-		const struct call *call = &b->calls[own[i]];
+		struct call *call = &calls[i];
+		*call = b->calls[own[i]];
 		keys[i] = &call->key;
 		keyspace_prefetch_table(server->keys, keys[i]);
 		__builtin_prefetch(call->argv);
@@ -192,6 +194,7 @@ run_share(void *first, unsigned lcore)
 	struct server *server = l->node->group->members[lcore - 1];
 	uint64_t start = server_ticks(server);
 	for (uint32_t at = b->next; at < b->shared_end && share->reason == SYNC_END_NONE;) {
+		struct call calls[CALL_GROUP_MAX];
 		uint32_t own[CALL_GROUP_MAX], count = 0;
 		for (; at < b->shared_end && count < CALL_GROUP_MAX; at++) {
 			if (!concerns(b, at, server))
@@ -200,12 +203,12 @@ run_share(void *first, unsigned lcore)
 			__builtin_prefetch((const uint8_t *)&b->calls[at + 1] - 1);
 			own[count++] = at;
 		}
-		fetch_keys(server, b, own, count);
+		fetch_calls(server, b, own, count, calls);
 		for (uint32_t i = 0; i < count && share->reason == SYNC_END_NONE; i++)
 			if (b->places[own[i]].kind == BURST_EXEC)
 				end_transaction(server, false);
 			else
-				run(server, b, own[i], share);
+				run(server, &calls[i], own[i], share);
 		call_end_group(server);
 		server_show_key_count(server);
 	}

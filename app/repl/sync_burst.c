@@ -10,6 +10,9 @@
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
 
+#define CALLS_AHEAD 8u                /* that are prefetched; tests/bench/apply.c measures it */
+#define ARGS_AHEAD  (3 * CALLS_AHEAD) /* as many as SET has */
+
 static const struct resp_limits limits = {.bulk_max = RDB_STRING_MAX_DEFAULT};
 
 static bool
@@ -87,6 +90,16 @@ member_of(const struct server_group *group, const struct call *call)
 	return call->member;
 }
 
+/* Other lcores have read the places of the last burst. Each store would wait for their copy to be
+ * given up. */
+static void
+prefetch_places(const struct burst *b)
+{
+	__builtin_prefetch(&b->calls[(b->count + CALLS_AHEAD) % BURST_CALLS_MAX], 1);
+	__builtin_prefetch(&b->args[(b->args_used + ARGS_AHEAD) % BURST_ARGS_MAX], 1);
+	__builtin_prefetch(&b->places[(b->count + CALLS_AHEAD) % BURST_CALLS_MAX], 1);
+}
+
 static void
 add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 {
@@ -94,6 +107,7 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 	struct burst *b = &s->burst;
 	struct call *call = &b->calls[b->count];
 	enum burst_kind kind = BURST_SKIPPED; /* an empty line */
+	prefetch_places(b);
 	*call = (struct call){
 		.session = &b->shares[0].session, .argv = argv, .argc = command->argc};
 	if (command->argc > 0) {

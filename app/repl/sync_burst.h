@@ -16,6 +16,7 @@
 
 #include "app/cmd/server.h"
 #include "app/repl/stream_refusal.h"
+#include "proto/base/prefetch.h"
 #include "proto/base/span.h"
 
 /* These bound the parsed commands that wait for a barrier, and so the size of struct burst. */
@@ -54,7 +55,8 @@ struct burst_share {
 	char error[STREAM_FAILURE_TEXT];
 	enum sync_end reason; /* why the link ends at call ended_at */
 	uint32_t ended_at;
-	uint64_t ticks; /* how long the calls took; 0: not known */
+	uint64_t ticks;          /* how long the calls took; 0: not known */
+	uint8_t gap[CACHE_LINE]; /* the next lcore writes to its session with every call */
 };
 
 struct burst {
