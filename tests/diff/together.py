@@ -239,8 +239,8 @@ class Writer:
         self.random = random
         self.tag = random.choice([b"", b"", b"{a}"])
         # DBSIZE counts an expired key until active expiry comes by, at each server at another moment.
-        left_out = random.choice(["1 dbsize", "1 pexpire ANY 1"])
-        rows = [line.split() for line in GRAMMAR.splitlines() if line and line != left_out]
+        left_out = random.choice([("dbsize",), ("pexpire ANY 1", "px 1")])
+        rows = [line.split() for line in GRAMMAR.splitlines() if line and not line.endswith(left_out)]
         self.rows = [row[1:] for row in rows for _ in range(int(row[0]))]  # a row begins with its weight
 
     def key(self, kind: str) -> bytes:
