@@ -64,6 +64,13 @@ entry_expire_ms(const struct entry *e) /* Unix time; 0: never */
 	return at;
 }
 
+static inline bool
+entry_has_expired(const struct entry *e, uint64_t now_ms)
+{
+	uint64_t at = entry_expire_ms(e);
+	return at != 0 && at <= now_ms;
+}
+
 static inline const uint8_t *
 entry_key_at(const struct entry *e)
 {

@@ -487,7 +487,7 @@ static ALWAYS_INLINE struct entry *
 find_live(struct keyspace *ks, const struct key *key, uint64_t now_ms, struct place *place)
 {
 	struct entry *e = find(ks, key, place);
-	if (e == NULL || !is_expired(e, now_ms))
+	if (e == NULL || !entry_has_expired(e, now_ms))
 		return e;
 	if (!ks->keep_expired)
 		delete_expired(ks, key->slot, e, place);

@@ -62,7 +62,7 @@ visit_bucket(struct keyspace *ks, uint16_t slot, struct bucket *first, uint64_t 
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
 	 * again. A table that loses its last entry has no buckets any more. */
 	for (unsigned n = 0; t->count > 0 && (e = nth_entry(first, n, &place)) != NULL;) {
-		if (is_expired(e, now_ms)) {
+		if (entry_has_expired(e, now_ms)) {
 			delete_expired(ks, slot, e, &place);
 			continue;
 		}

@@ -159,13 +159,6 @@ void about_to_change(struct keyspace *ks, const struct key *key);
 void delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);
 void delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);
 
-static inline bool
-is_expired(const struct entry *e, uint64_t now_ms)
-{
-	uint64_t at = entry_expire_ms(e);
-	return at != 0 && at <= now_ms;
-}
-
 /* Call this when an entry with an expiry is added, or an entry gets one. */
 static inline void
 count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)

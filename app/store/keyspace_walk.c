@@ -123,7 +123,7 @@ live_in_chain(const struct bucket *b, uint64_t now_ms)
 {
 	for (; b != NULL; b = next_in_chain(b))
 		for (unsigned i = 0; i < entries_in(b); i++)
-			if (!is_expired(b->at[i], now_ms))
+			if (!entry_has_expired(b->at[i], now_ms))
 				return b->at[i];
 	return NULL;
 }

@@ -188,9 +188,8 @@ static void
 visit(void *owner, const struct entry *e)
 {
 	struct walk *walk = owner;
-	uint64_t at = entry_expire_ms(e);
 	walk->seen++;
-	if (at != 0 && at <= walk->server->unix_ms) {
+	if (entry_has_expired(e, walk->server->unix_ms)) {
 		if (walk->gone_count < GONE_MAX)
 			walk->gone[walk->gone_count++] = entry_key(e);
 		return;
@@ -436,13 +435,6 @@ draw_key(struct server *server, struct members members)
 	return keyspace_random(all[member]->keys, &server->prng);
 }
 
-static bool
-has_expired(const struct server *server, const struct entry *e)
-{
-	uint64_t at = entry_expire_ms(e);
-	return at != 0 && at <= server->unix_ms;
-}
-
 /*
  * Returns a random key of these members, or NULL if all have expired. Only the first RANDOM_TRIES
  * expired ones are deleted on the way: replicas and subscribers get a message for each. Where they
@@ -455,7 +447,7 @@ random_key(struct server *server, struct members members)
 	const struct entry *e;
 	for (unsigned tries = 0; tries < RANDOM_TRIES; tries++) {
 		e = draw_key(server, members);
-		if (e == NULL || !has_expired(server, e))
+		if (e == NULL || !entry_has_expired(e, server->unix_ms))
 			return e;
 		find_key(server, entry_key(e)); /* which deletes it */
 	}
@@ -475,7 +467,9 @@ share_random_key(struct server *member, const struct call *call, struct gathered
 {
 	const struct entry *e =
 		random_key(member, (struct members){member->member, member->member + 1});
-	uint64_t count = e != NULL && !has_expired(member, e) ? keyspace_count(member->keys) : 0;
+	uint64_t count = e != NULL && !entry_has_expired(e, member->unix_ms)
+				 ? keyspace_count(member->keys)
+				 : 0;
 	(void)call;
 	g->count += count;
 	g->needs_barrier = g->count == 0;
