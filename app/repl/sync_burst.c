@@ -90,10 +90,10 @@ member_of(const struct server_group *group, const struct call *call)
 	return call->member;
 }
 
-/* Other lcores have read the places of the last burst. Each store would wait for their copy to be
- * given up. */
+/* Other lcores have read the calls of the last burst. Each store would wait for their copy of its
+ * cache line to be given up. */
 static void
-prefetch_places(const struct burst *b)
+prefetch_to_overwrite(const struct burst *b)
 {
 	__builtin_prefetch(&b->calls[(b->count + CALLS_AHEAD) % BURST_CALLS_MAX], 1);
 	__builtin_prefetch(&b->args[(b->args_used + ARGS_AHEAD) % BURST_ARGS_MAX], 1);
@@ -107,7 +107,7 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 	struct burst *b = &s->burst;
 	struct call *call = &b->calls[b->count];
 	enum burst_kind kind = BURST_SKIPPED; /* an empty line */
-	prefetch_places(b);
+	prefetch_to_overwrite(b);
 	*call = (struct call){
 		.session = &b->shares[0].session, .argv = argv, .argc = command->argc};
 	if (command->argc > 0) {

@@ -159,7 +159,6 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 }
 END_TEST
 
-/* Memory is refused below maxmemory: the handler answers, once, and nothing has changed. */
 /* Each allocation of a write to a replica fails once. */
 START_TEST(what_a_write_drops_for_lack_of_memory_is_counted)
 {
@@ -182,6 +181,7 @@ START_TEST(what_a_write_drops_for_lack_of_memory_is_counted)
 }
 END_TEST
 
+/* Memory is refused below maxmemory: the handler answers, once, and nothing has changed. */
 START_TEST(a_handler_whose_memory_is_refused_says_so_and_keeps_the_old_value)
 {
 	static const char *const lines[] = {"GETSET k 0123456789012345",
