@@ -10,6 +10,9 @@ from lab import KERNEL_IP, NODE_IP, PORT, Lab, check, die_with_parent
 
 STOCK_PORT, SENTINEL_PORT = 7001, 26379
 KEYS = 1000
+# Sentinel opens a link at most once a second (sentinelReconnectInstance() of Redis 7.0), and counts the wait against the server. With
+# 1000 ms it now and then takes the primary that it has just chosen for dead, and fails over once more.
+DOWN_AFTER_MS = 3000
 
 
 def wait(condition: Callable[[], bool], what: str, seconds: float = 30) -> float:
@@ -30,12 +33,12 @@ def server(folder: str, *options: str) -> "subprocess.Popen[bytes]":
 
 
 with tempfile.TemporaryDirectory() as folder:
-    ours, watched = os.path.join(folder, "pollis.conf"), os.path.join(folder, "sentinel.conf")
+    ours, watched, log = (os.path.join(folder, name) for name in ("pollis.conf", "sentinel.conf", "sentinel.log"))
     with open(ours, "w", encoding="ascii") as f:
         f.write(f"replicaof {KERNEL_IP} {STOCK_PORT}\n")
     with open(watched, "w", encoding="ascii") as f:
-        f.write(f"port {SENTINEL_PORT}\nsentinel monitor shop {KERNEL_IP} {STOCK_PORT} 1\nsentinel down-after-milliseconds shop 1000\n"
-                "sentinel failover-timeout shop 10000\n")
+        f.write(f"port {SENTINEL_PORT}\nsentinel monitor shop {KERNEL_IP} {STOCK_PORT} 1\nsentinel down-after-milliseconds shop {DOWN_AFTER_MS}\n"
+                f"sentinel failover-timeout shop 10000\nlogfile {log}\n")
     with Lab("--config", ours, memory=512) as lab:
         stock = server(folder, "--port", str(STOCK_PORT), "--save", "")
         other, node = redis.Redis(KERNEL_IP, STOCK_PORT), lab.redis()
@@ -63,6 +66,9 @@ with tempfile.TemporaryDirectory() as folder:
             wait(lambda: node.role()[0] == b"slave" and node.info("replication")["master_link_status"] == "up", "the node follows again", 60)
             check(f"replicaof {KERNEL_IP} {STOCK_PORT}" in open(ours, encoding="ascii").read(), "its file says whom")
             check(other.dbsize() == node.dbsize() == KEYS, "no key is lost")
+        except AssertionError as error:
+            events = [line for line in open(log, encoding="utf-8") if "saved on disk" not in line]
+            raise AssertionError(f"{error}; Sentinel's log ends:\n{''.join(events[-25:])}") from error
         finally:
             for process in (looks, stock):
                 process.kill()
