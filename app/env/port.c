@@ -158,6 +158,7 @@ configure(struct port *port, uint16_t card_mtu)
 		.rxmode = {.offloads = plan->rx_offloads, .mtu = plan->mtu},
 		.txmode = {.offloads = plan->tx_offloads                            },
 	};
+	conf.rxmode.max_lro_pkt_size = plan->rx_coalesced_max;
 	conf.intr_conf = (struct rte_eth_intr_conf){
 		.lsc = plan->link_events, .rxq = plan->rx_interrupts, .rmv = plan->removal_events};
 	int rc = rss_configure(port->id, plan, &conf);

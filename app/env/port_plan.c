@@ -83,7 +83,7 @@ mtu_limit(const struct rte_eth_dev_info *info, const struct profile *profile)
 }
 
 /* Makes mbufs large enough for a whole frame, even if a device rounds the buffer size down: the
- * stack does not accept frames in several segments. */
+ * stack cannot verify the checksum of a frame in several mbufs. */
 static enum port_refusal
 plan_mtu(const struct rte_eth_dev_info *info, const struct profile *profile,
 	 const struct port_options *options, struct port_plan *out)
@@ -146,6 +146,19 @@ plan_segmentation(const struct rte_eth_dev_info *info, uint64_t allowed, struct 
 	out->tx_mbufs_max = mbufs;
 }
 
+/* Large receive offload. A long frame comes in several mbufs, and only the device has seen the
+ * checksums of its segments. */
+static void
+plan_coalescing(const struct rte_eth_dev_info *info, uint64_t allowed, struct port_plan *out)
+{
+	const uint64_t needed = RTE_ETH_RX_OFFLOAD_TCP_LRO | RTE_ETH_RX_OFFLOAD_TCP_CKSUM;
+	if ((allowed & needed) != needed ||
+	    (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_SCATTER) == 0)
+		return;
+	out->rx_offloads |= needed | RTE_ETH_RX_OFFLOAD_SCATTER;
+	out->rx_coalesced_max = RTE_MIN(info->max_lro_pkt_size, (uint32_t)UINT16_MAX);
+}
+
 static void
 plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile,
 	      const struct port_options *options, struct port_plan *out)
@@ -162,6 +175,7 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	out->tx_offloads = tx & RTE_ETH_TX_OFFLOAD_TCP_CKSUM;
 	out->tx_tcp_checksum = out->tx_offloads != 0;
 	plan_segmentation(info, tx, out);
+	plan_coalescing(info, rx, out);
 	if (out->queues > 1 && profile->rss && options->rss_allowed)
 		out->rss_hf = info->flow_type_rss_offloads & RTE_ETH_RSS_NONFRAG_IPV4_TCP;
 	out->rx_interrupts = profile->rx_interrupts && options->interrupts;

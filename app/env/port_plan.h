@@ -53,6 +53,9 @@ struct port_plan {
 	bool tx_tcp_checksum;
 	/* The most mbufs in a frame that the device cuts into TCP segments; 0: it does not. */
 	uint16_t tx_mbufs_max;
+	/* The most bytes in a frame that the device joins from TCP segments; 0: it has no such
+	 * setting, or does not. */
+	uint32_t rx_coalesced_max;
 	uint32_t data_mbufs,
 		control_mbufs;   /* sizes of the pools; control: frames without payload */
 	uint16_t mbuf_data_size; /* with headroom */

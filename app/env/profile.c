@@ -160,8 +160,9 @@ static bool
 take_rx_offloads(struct profile *profile, size_t offset, struct span words)
 {
 	static const struct offload known[OFFLOADS_MAX] = {
-		{"ipv4-checksum", RTE_ETH_RX_OFFLOAD_IPV4_CKSUM},
-		{"tcp-checksum",  RTE_ETH_RX_OFFLOAD_TCP_CKSUM },
+		{"ipv4-checksum",  RTE_ETH_RX_OFFLOAD_IPV4_CKSUM},
+		{"tcp-checksum",   RTE_ETH_RX_OFFLOAD_TCP_CKSUM },
+		{"tcp-coalescing", RTE_ETH_RX_OFFLOAD_TCP_LRO   },
 	};
 	(void)offset;
 	return take_offloads(&profile->rx_offloads, words, known);
@@ -180,7 +181,7 @@ take_tx_offloads(struct profile *profile, size_t offset, struct span words)
 }
 
 #define AT(field)   offsetof(struct profile, field)
-#define RX_OFFLOADS "none, or ipv4-checksum and tcp-checksum"
+#define RX_OFFLOADS "none, or ipv4-checksum, tcp-checksum and tcp-coalescing"
 #define TX_OFFLOADS "none, or ipv4-checksum, tcp-checksum and tcp-segmentation"
 
 static const struct row rows[] = {

@@ -132,6 +132,9 @@ stack_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		 s->rx_packets, s->rx_bytes, s->tx_packets, s->tx_bytes);
 	text_add(l, "tcp_segmentation:%d\r\ntx_segmented:%lu\r\n", stack_segments(asked->stack),
 		 s->tx_segmented);
+	text_add(l, "tcp_coalescing:%d\r\nrx_coalesced:%lu\r\n",
+		 (asked->wire->port->plan.rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0,
+		 s->rx_coalesced);
 	text_add(l, "connections:%u\r\naccepted:%lu\r\nconnected:%lu\r\ntimeouts:%lu\r\n",
 		 connections, s->accepted, s->connected, s->timeouts);
 	text_add(l, "half_open:%lu\r\nconnection_bytes:%u\r\nconnection_trouble_bytes:%u\r\n",

@@ -78,10 +78,20 @@ queue_unlock(struct wire *wire, uint16_t queue)
 
 /* ---- receiving ---- */
 
+/* Frames that wait for a busy lcore must not take the whole pool. So a ring is full earlier for
+ * those of many mbufs. */
+static bool
+ring_takes(struct rte_ring *ring, struct rte_mbuf *m)
+{
+	if (unlikely(m->nb_segs > 1) && rte_ring_count(ring) * m->nb_segs >= WIRE_RING_SIZE)
+		return false;
+	return rte_ring_sp_enqueue(ring, m) == 0;
+}
+
 static void
 hand_on(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
 {
-	if (rte_ring_sp_enqueue(wire->rings[to][self], m) != 0) {
+	if (!ring_takes(wire->rings[to][self], m)) {
 		counter_add(&wire->at[self].counters.ring_full, 1);
 		rte_pktmbuf_free(m);
 		return;

@@ -156,20 +156,56 @@ ooo_insert(struct conn *conn, struct rte_mbuf *m)
 		ooo_join_next(conn, prev);
 }
 
+/* m has accepted payload and nothing else, from this offset of it on. */
+static ALWAYS_INLINE void
+keep_mbuf(struct conn *conn, struct rte_mbuf *m, const struct tcp_accept *accept, uint32_t offset)
+{
+	struct chunk *c = chunk_of(m);
+	c->kind = CHUNK_BYTES;
+	if (accept->at == 0) {
+		rx_append(conn, m);
+		return;
+	}
+	/* RCV.NXT did not move: the offset counts from it. */
+	c->position = conn->tcp.rcv_nxt + accept->at + offset;
+	ooo_insert(conn, m);
+}
+
+/* Takes a frame of several mbufs apart, and keeps those with accepted payload. That begins skip
+ * bytes into the frame. */
+static NOINLINE void
+keep_chain(struct conn *conn, struct rte_mbuf *m, uint32_t skip, const struct tcp_accept *accept)
+{
+	uint32_t kept = 0;
+	for (struct rte_mbuf *next; m != NULL; m = next) {
+		uint32_t skipped = RTE_MIN(skip, m->data_len);
+		uint32_t len = RTE_MIN(m->data_len - skipped, accept->take - kept);
+		next = m->next;
+		m->next = NULL;
+		m->nb_segs = 1;
+		m->data_off = (uint16_t)(m->data_off + skipped);
+		m->pkt_len = m->data_len = (uint16_t)len;
+		if (len > 0)
+			keep_mbuf(conn, m, accept, kept);
+		else
+			rte_pktmbuf_free(m);
+		skip -= skipped;
+		kept += len;
+	}
+}
+
 void
 conn_keep(struct conn *conn, struct rte_mbuf *m, uint32_t offset, const struct tcp_accept *accept)
 {
-	rte_pktmbuf_adj(m, (uint16_t)(offset + accept->skip));
-	rte_pktmbuf_trim(m, (uint16_t)(m->data_len - accept->take));
-	struct chunk *c = chunk_of(m);
-	c->kind = CHUNK_BYTES;
-	if (accept->at != 0) {
-		/* RCV.NXT did not move: the offset counts from it. */
-		c->position = conn->tcp.rcv_nxt + accept->at;
-		ooo_insert(conn, m);
-		return;
+	if (unlikely(m->nb_segs > 1)) {
+		keep_chain(conn, m, offset + accept->skip, accept);
+	} else {
+		rte_pktmbuf_adj(m, (uint16_t)(offset + accept->skip));
+		rte_pktmbuf_trim(m, (uint16_t)(m->data_len - accept->take));
+		keep_mbuf(conn, m, accept, 0);
 	}
-	rx_append(conn, m);
+	if (accept->at != 0)
+		return;
 	for (uint32_t left = accept->ready - accept->take; left > 0;) {
 		struct rte_mbuf *next = conn->ooo_first;
 		ASSERT(next != NULL && next->data_len <= left);

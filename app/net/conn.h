@@ -78,8 +78,8 @@ conn_sendable(const struct conn *conn)
 uint32_t conn_chunk_capacity(const struct conn *conn);
 /* Frees the bytes that the peer has acknowledged. */
 void conn_release_acked(struct conn *conn, uint32_t acked);
-/* Queues the payload of m that accept names; it begins at offset in the frame. Takes ownership of
- * m. */
+/* Queues the payload of m that accept names; it begins at offset in the frame, which may have
+ * several mbufs. Takes ownership of m. */
 void conn_keep(struct conn *conn, struct rte_mbuf *m, uint32_t offset,
 	       const struct tcp_accept *accept);
 /* Returns the chunk that has exactly the bytes [from, from + len) of the send queue, or NULL. */

@@ -3,6 +3,10 @@
  *
  * stack_output() counts such a frame as its segments. So it may return fewer frames than it was
  * asked for and have more, for the next turn: stack_next_at() tells.
+ *
+ * The other way round is large receive offload: the device joins the segments of a connection to
+ * a long frame. stack_input() takes one at any time, if its first mbuf has all headers and the
+ * device vouches for its TCP checksum. TCP sees it as one segment.
  */
 #pragma once
 #include <stdbool.h>

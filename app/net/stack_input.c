@@ -339,8 +339,8 @@ has_to_wait(const struct conn *conn, const struct tcp_segment *s)
 }
 
 /* TCP takes one run of a segment (tcp.h, T2). What lies behind it, in a segment that covers bytes
- * received before, is a segment of its own: returns a copy of m for it, and *packet describes it;
- * NULL: nothing is left, or there is no mbuf. */
+ * received before, is a segment of its own: returns a copy of that payload, and *packet describes
+ * it; NULL: nothing is left, or there is no mbuf. */
 static struct rte_mbuf *
 rest_of(struct conn *conn, struct rte_mbuf *m, struct packet *packet,
 	const struct tcp_accept *accept)
@@ -348,11 +348,12 @@ rest_of(struct conn *conn, struct rte_mbuf *m, struct packet *packet,
 	uint16_t used = (uint16_t)(accept->skip + accept->take);
 	if (used == packet->segment.payload_len)
 		return NULL;
-	packet->payload_offset = (uint16_t)(packet->payload_offset + used);
+	uint32_t from = (uint32_t)packet->payload_offset + used;
+	packet->payload_offset = 0;
 	packet->payload_len = (uint16_t)(packet->payload_len - used);
 	packet->segment.payload_len = (uint16_t)(packet->segment.payload_len - used);
 	packet->segment.seq += used;
-	return rte_pktmbuf_copy(m, conn->stack->config.pool, 0, UINT32_MAX);
+	return rte_pktmbuf_copy(m, conn->stack->config.pool, from, packet->payload_len);
 }
 
 /* Takes ownership of m. Returns what has to come in after it (rest_of()); NULL: nothing. */
@@ -440,13 +441,10 @@ burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 {
 	struct packet *packet = &b->packets[b->count];
 	counter_add(&stack->counters.rx_bytes, m->pkt_len);
-	/* Rings are set up so that a frame fits one mbuf; what a device scatters all the same is
-	 * joined here. */
-	if (unlikely(m->nb_segs > 1) && rte_pktmbuf_linearize(m) < 0) {
-		counter_add(&stack->counters.packet[PACKET_DROP_SHORT], 1);
-		rte_pktmbuf_free(m);
-		return;
-	}
+	/* A frame of the wire fits one mbuf, and is joined if a device scatters it all the same. A
+	 * longer one has several TCP segments (segmentation.h), and stays as it is. */
+	if (unlikely(m->nb_segs > 1) && rte_pktmbuf_linearize(m) < 0)
+		counter_add(&stack->counters.rx_coalesced, 1);
 	enum packet_kind kind = parse(stack, m, packet);
 	if (unlikely(kind == PACKET_DROP_ETHERTYPE))
 		kind = parse_untagged(stack, m, packet);
