@@ -222,6 +222,30 @@ append(struct conn *conn, const uint8_t *from, size_t len)
 	return true;
 }
 
+static void
+keep_pattern(void *owner, void *object)
+{
+	(void)owner;
+	(void)object;
+}
+
+/* Sends a request that may not fit into the open chunk. For a device that cuts segments, a long
+ * value is sent by reference: it is copied anyway when the long frame is built. */
+static bool
+send_in_pieces(struct bench_lcore *b, uint32_t c, uint64_t now)
+{
+	struct conn *conn = b->conns[c];
+	struct workload_gap gap = {0};
+	size_t len = load_render(b->load, c, now, b->scratch,
+				 b->port->plan.tx_mbufs_max > 0 ? &gap : NULL);
+	if (gap.at == NULL)
+		return append(conn, b->scratch, len);
+	size_t before = (size_t)(gap.at - b->scratch);
+	return append(conn, b->scratch, before) &&
+	       conn_reference(conn, gap.bytes, keep_pattern, NULL, NULL) &&
+	       append(conn, gap.at, len - before);
+}
+
 static bool
 send_requests(struct bench_lcore *b, uint32_t c, uint32_t count, uint64_t now)
 {
@@ -232,12 +256,12 @@ send_requests(struct bench_lcore *b, uint32_t c, uint32_t count, uint64_t now)
 		if (!conn_room(conn, 1, &at, &end))
 			return false;
 		for (; count > 0 && (size_t)(end - at) >= request_max; count--)
-			at += load_render(b->load, c, now, at);
+			at += load_render(b->load, c, now, at, NULL);
 		conn_commit(conn, at);
 		if (count == 0)
 			return true;
 		count--;
-		if (!append(conn, b->scratch, load_render(b->load, c, now, b->scratch)))
+		if (!send_in_pieces(b, c, now))
 			return false;
 	}
 	return true;

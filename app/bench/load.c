@@ -336,7 +336,7 @@ draw_request(struct load *load, uint64_t number)
 }
 
 size_t
-load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at)
+load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at, struct workload_gap *gap)
 {
 	struct load_conn *c = &load->conns[conn];
 	struct load_pending p = {.op = WORKLOAD_ASIDE};
@@ -353,7 +353,7 @@ load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at)
 	DASSERT(c->count < load->pending_max);
 	c->pending[(c->first + c->count++) & (load->pending_max - 1)] = p;
 	load->pending++;
-	return workload_request(&load->workload, (enum workload_op)p.op, p.key, at);
+	return workload_request(&load->workload, (enum workload_op)p.op, p.key, at, gap);
 }
 
 /* ---- replies ---- */

@@ -127,8 +127,9 @@ void load_lost(struct load *load, const char *why);
  * send all of them, as they are not returned again. */
 uint32_t load_next(struct load *load, uint64_t now, uint32_t *conn);
 /* Writes the connection's next request, at most load->workload.request_max bytes, and returns its
- * length. */
-size_t load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at);
+ * length. gap: as of workload_request(). */
+size_t load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at,
+		   struct workload_gap *gap);
 /* Checks the bytes that a connection has received, which may be cut anywhere. */
 void load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now);
 /* Ends phases and detects timeouts. Call it once per turn. */

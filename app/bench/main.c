@@ -36,7 +36,8 @@ static const char help[] =
 	"OPTIONS\n"
 	"  --ip 10.77.0.1/24          our address (required)\n"
 	"  --gateway 10.77.0.254      for a server outside that network\n"
-	"  --mtu 1500                 bytes of an IP packet\n";
+	"  --mtu 1500                 bytes of an IP packet\n"
+	"  --long-frames              on net_vhost: the other end takes frames of many segments\n";
 
 static int
 fail(const char *error)
@@ -86,6 +87,14 @@ start_port(const struct load *load, struct port *port, char error[BENCH_ERROR_MA
 			 port_refusal_text(refusal));
 		return false;
 	}
+	/* net_vhost passes such frames on, but does not offer it: that depends on its client. */
+	if (o->long_frames && strcmp(info.driver_name, "net_vhost") != 0) {
+		snprintf(error, BENCH_ERROR_MAX, "--long-frames is for net_vhost, not for %s",
+			 info.driver_name);
+		return false;
+	}
+	if (o->long_frames)
+		plan.tx_mbufs_max = STACK_FRAME_MBUFS_MAX;
 	return port_start(port, id, &plan, CHUNK_PRIVATE_SIZE, error) == 0;
 }
 

@@ -72,6 +72,7 @@ static const struct option options[] = {
 	{"--ip",             AT(ip),              0,                  0,                     CIDR,    true },
 	{"--gateway",        AT(gateway),         0,                  0,                     ADDRESS, true },
 	{"--mtu",            AT(mtu),             576,                9216,                  U16,     true },
+	{"--long-frames",    AT(long_frames),     0,                  0,                     FLAG,    true },
 	{"--server",         AT(server),          0,                  0,                     SERVER,  false},
 	{"--connections",    AT(connections),     1,                  BENCH_CONNECTIONS_MAX, U32,     false},
 	{"--active",         AT(active),          1,                  BENCH_CONNECTIONS_MAX, U32,     false},

@@ -23,6 +23,7 @@ struct bench_reply {
 struct bench_options {
 	uint32_t ip, netmask, gateway; /* ours, in host order; not for kernel sockets */
 	uint16_t mtu;
+	bool long_frames; /* the other end of net_vhost takes frames of many segments */
 	uint32_t server;
 	uint16_t port;
 	uint32_t connections, pipeline;

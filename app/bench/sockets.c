@@ -152,7 +152,7 @@ send_due(struct client *client)
 	while ((count = load_next(client->load, now, &c)) > 0) {
 		struct socket_conn *conn = &client->conns[c];
 		for (; count > 0; count--)
-			conn->to += load_render(client->load, c, now, conn->out + conn->to);
+			conn->to += load_render(client->load, c, now, conn->out + conn->to, NULL);
 		flush(client, c);
 	}
 }

@@ -108,24 +108,28 @@ put_key(const struct workload *w, uint32_t key, uint8_t *at)
 }
 
 static uint8_t *
-put_value(const struct workload *w, uint32_t key, uint8_t *at)
+put_value(const struct workload *w, uint32_t key, uint8_t *at, struct workload_gap *gap)
 {
 	uint32_t size = workload_value_size(w, key);
 	uint64_t stamp = mix(key);
 	uint32_t head = size < STAMP_SIZE ? size : STAMP_SIZE;
 	at = put(at, &stamp, head);
-	return put(at, w->pattern + head, size - head);
+	if (size < WORKLOAD_GAP_MIN || gap == NULL || gap->at != NULL)
+		return put(at, w->pattern + head, size - head);
+	gap->at = at;
+	gap->bytes = (struct span){w->pattern + head, size - head};
+	return at;
 }
 
 /* Writes the value as a bulk string. */
 static uint8_t *
-put_sized_value(const struct workload *w, uint32_t key, uint8_t *at)
+put_sized_value(const struct workload *w, uint32_t key, uint8_t *at, struct workload_gap *gap)
 {
 	char digits[NUMBER_SIZE_MAX];
 	*at++ = '$';
 	at = put(at, digits, number_format_unsigned(workload_value_size(w, key), digits));
 	at = put(at, "\r\n", 2);
-	at = put_value(w, key, at);
+	at = put_value(w, key, at, gap);
 	return put(at, "\r\n", 2);
 }
 
@@ -139,7 +143,8 @@ put_number(uint32_t key, uint8_t *at)
 }
 
 size_t
-workload_request(const struct workload *w, enum workload_op op, uint32_t key, uint8_t *at)
+workload_request(const struct workload *w, enum workload_op op, uint32_t key, uint8_t *at,
+		 struct workload_gap *gap)
 {
 	const struct template *t = &w->templates[op];
 	const char *text = t->text;
@@ -161,7 +166,7 @@ workload_request(const struct workload *w, enum workload_op op, uint32_t key, ui
 			at = put_number(key, at);
 			break;
 		case TEMPLATE_VALUE:
-			at = put_sized_value(w, key, at);
+			at = put_sized_value(w, key, at, gap);
 			break;
 		}
 	return (size_t)(at - start);

@@ -35,13 +35,24 @@ struct workload {
 	char digits[256][2];
 };
 
+#define WORKLOAD_GAP_MIN 16384 /* bytes */
+
+/* The part of a long value that was left out of a request, for a transport that sends it from where
+ * it lies. */
+struct workload_gap {
+	uint8_t *at;       /* where in the request it belongs; NULL: nothing was left out */
+	struct span bytes; /* unchanged until workload_free() */
+};
+
 /* Prepares the templates and the pattern. Returns false if there is no memory. Call workload_free()
  * in either case. */
 bool workload_init(struct workload *w, const struct bench_options *o);
 void workload_free(struct workload *w);
 uint32_t workload_value_size(const struct workload *w, uint32_t key);
-/* Writes a request, at most request_max bytes, and returns its length. */
-size_t workload_request(const struct workload *w, enum workload_op op, uint32_t key, uint8_t *at);
+/* Writes a request, at most request_max bytes, and returns its length. If gap is not NULL it
+ * must be zeroed, and the first value of WORKLOAD_GAP_MIN bytes or more leaves one. */
+size_t workload_request(const struct workload *w, enum workload_op op, uint32_t key, uint8_t *at,
+			struct workload_gap *gap);
 /* Returns whether the key's value contains piece at offset. The piece must end within
  * workload_value_size(). */
 bool workload_value_is(const struct workload *w, uint32_t key, uint32_t offset, struct span piece);

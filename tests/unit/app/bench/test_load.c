@@ -64,7 +64,7 @@ key_of(struct span name)
 {
 	static uint8_t bytes[256];
 	for (uint32_t key = 0; key < KEYS; key++) {
-		size_t len = workload_request(&fake.load->workload, WORKLOAD_GET, key, bytes);
+		size_t len = workload_request(&fake.load->workload, WORKLOAD_GET, key, bytes, NULL);
 		if (memcmp(bytes + len - 2 - name.len, name.at, name.len) == 0)
 			return key;
 	}
@@ -106,7 +106,7 @@ answer(uint32_t c, const struct span *argv)
 		return;
 	}
 	/* The tail of a SET request is the bulk string. */
-	size_t len = workload_request(&fake.load->workload, WORKLOAD_SET, key, set);
+	size_t len = workload_request(&fake.load->workload, WORKLOAD_SET, key, set, NULL);
 	size_t tail = 4 + (workload_value_size(&fake.load->workload, key) > 9) + 1 +
 		      workload_value_size(&fake.load->workload, key) + 1;
 	reply(fake.load, c, (char *)set + len - tail, tail, piece);
@@ -142,8 +142,8 @@ turn(void)
 		fake.most = count > fake.most ? count : fake.most;
 		fake.together = ++senders > fake.together ? senders : fake.together;
 		for (; count > 0; count--)
-			fake.len[c] +=
-				load_render(fake.load, c, fake.now, fake.out[c] + fake.len[c]);
+			fake.len[c] += load_render(fake.load, c, fake.now,
+						   fake.out[c] + fake.len[c], NULL);
 	}
 }
 

@@ -31,7 +31,7 @@ request(const struct workload *w, enum workload_op op, uint32_t key, struct span
 	struct resp_command command;
 	*bytes = malloc(w->request_max); /* its end is where a sanitizer looks */
 	ck_assert_ptr_nonnull(*bytes);
-	size_t len = workload_request(w, op, key, *bytes);
+	size_t len = workload_request(w, op, key, *bytes, NULL);
 	ck_assert_uint_le(len, w->request_max);
 	ck_assert_int_eq(resp_parse(&parser, &limits, *bytes, len, argv, 4, &command), RESP_OK);
 	ck_assert_uint_eq(command.size, len);
@@ -141,7 +141,7 @@ expect_request(const char *line, bool inlined, const char *expected)
 	struct workload w;
 	uint8_t bytes[1000], wanted[1000], one[100], *to = wanted;
 	ck_assert_msg(workload_init(&w, &o), "%s", line);
-	size_t len = workload_request(&w, WORKLOAD_COMMAND, 5, bytes);
+	size_t len = workload_request(&w, WORKLOAD_COMMAND, 5, bytes, NULL);
 	ck_assert_uint_le(len, w.request_max);
 	for (; *expected != '\0'; expected++) {
 		if (*expected != 'K' && *expected != 'k' && *expected != 'V') {
@@ -149,7 +149,8 @@ expect_request(const char *line, bool inlined, const char *expected)
 			continue;
 		}
 		/* "$16 name" and "$8 value" end a SET. K: key 5, k: key 0, V: the value of 0. */
-		size_t size = workload_request(&w, WORKLOAD_SET, *expected == 'K' ? 5 : 0, one);
+		size_t size =
+			workload_request(&w, WORKLOAD_SET, *expected == 'K' ? 5 : 0, one, NULL);
 		const uint8_t *from = one + size - (*expected == 'V' ? 10 : 16 + 2 + 4 + 8 + 2);
 		size = *expected == 'V' ? 8 : 16;
 		memcpy(to, from, size);
