@@ -27,6 +27,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
+#include "proto/base/copy.h"
 #include "proto/base/crc16.h"
 
 #define LOAD       5u /* entries per bucket before one is split; scripts/bench-memory */
@@ -293,6 +294,16 @@ value_at(struct entry *e)
 	return (uint8_t *)(uintptr_t)entry_value(e).at;
 }
 
+/* value may be the entry's own. */
+static inline void
+write_value(struct entry *e, struct span value)
+{
+	if (__builtin_expect(value.len >= COPY_STREAMING_MIN, 0))
+		copy_streaming(value_at(e), value.at, value.len);
+	else
+		memmove(value_at(e), value.at, value.len);
+}
+
 /* Returns an entry for a value of len bytes, which the caller fills in. */
 static struct entry *
 entry_for(struct keyspace *ks, struct span key, size_t len, uint64_t expire_ms)
@@ -539,14 +550,14 @@ keyspace_put(struct keyspace *ks, const struct key *key, struct span value, uint
 	if (e != NULL && fits_in_place(e, value.len, expire_ms)) {
 		if (expire_ms != 0)
 			change_expiry(ks, key->slot, e, expire_ms);
-		memmove(value_at(e), value.at, value.len);
+		write_value(e, value);
 		keyspace_touch(ks, e);
 		return KEY_OK;
 	}
 	const struct entry *old = e;
 	e = entry_for(ks, (struct span){key->at, key->len}, value.len, expire_ms);
 	if (e != NULL && value.len > 0)
-		memcpy(value_at(e), value.at, value.len);
+		write_value(e, value);
 	if (e != NULL)
 		note_access(ks, e, old);
 	return e != NULL && install_or_free(ks, key, e) ? KEY_OK : refused(ks);

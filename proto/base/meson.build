@@ -1,6 +1,7 @@
 proto_base_sources = files(
   'address.c',
   'assert.c',
+  'copy.c',
   'crc16.c',
   'crc64.c',
   'glob.c',
