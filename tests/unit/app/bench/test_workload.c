@@ -217,6 +217,32 @@ START_TEST(a_template_has_so_many_bytes_and_parts_and_no_more)
 }
 END_TEST
 
+START_TEST(a_request_is_the_same_with_its_gap_filled)
+{
+	static uint8_t whole[3 * WORKLOAD_GAP_MIN], around[3 * WORKLOAD_GAP_MIN];
+	for (uint32_t size = WORKLOAD_GAP_MIN - 1; size <= WORKLOAD_GAP_MIN; size++) {
+		struct bench_options o = {.keys = 6,
+					  .key_size = 16,
+					  .value_min = size,
+					  .value_max = size,
+					  .command = "MSET {key} {value} {key} {value}"};
+		struct workload w;
+		struct workload_gap gap = {0};
+		ck_assert(workload_init(&w, &o));
+		size_t len = workload_request(&w, WORKLOAD_COMMAND, 5, whole, NULL);
+		size_t less = workload_request(&w, WORKLOAD_COMMAND, 5, around, &gap);
+		ck_assert_uint_eq(less + gap.bytes.len, len);
+		ck_assert((gap.at != NULL) == (size == WORKLOAD_GAP_MIN));
+		if (gap.at != NULL) {
+			memmove(gap.at + gap.bytes.len, gap.at, (size_t)(around + less - gap.at));
+			memcpy(gap.at, gap.bytes.at, gap.bytes.len);
+		}
+		ck_assert_mem_eq(around, whole, len);
+		workload_free(&w);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -224,5 +250,6 @@ main(void)
 			 a_set_carries_the_value_of_its_key, a_value_is_checked_in_any_two_pieces,
 			 no_two_keys_are_the_same, a_command_is_written_as_its_template_says,
 			 numbers_of_keys_have_ten_digits_and_are_spread,
-			 a_template_has_so_many_bytes_and_parts_and_no_more);
+			 a_template_has_so_many_bytes_and_parts_and_no_more,
+			 a_request_is_the_same_with_its_gap_filled);
 }
