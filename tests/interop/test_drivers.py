@@ -5,7 +5,7 @@
     net_vhost        pollis-bench on net_virtio_user            } over shared hugepages: skipped, and said so,
     net_virtio_user  pollis-bench on net_vhost                  } where there are none
 
-and once more net_virtio_user, for values of 100 KB, with a net_vhost that takes long frames (TCP segmentation offload),
+and once more net_virtio_user, for values of 100 KB, with a net_vhost that takes and sends long frames (TSO and LRO),
 and net_tap with the addresses of a cloud.
 """
 import array
@@ -88,7 +88,7 @@ def eal(name, core, vdev):
             "--no-telemetry", "--file-prefix", name, "--vdev", vdev]
 
 
-def shared_memory_pair(driver, node_vdev, bench_vdev, node_first, keys=1000, value=64):
+def shared_memory_pair(driver, node_vdev, bench_vdev, node_first, keys=1000, value=64, options=()):
     """pollis-bench asks the node five times for each key and checks every reply."""
     with tempfile.TemporaryDirectory(prefix="pollis-d") as folder:
         path = os.path.join(folder, "vhost.sock")
@@ -96,7 +96,7 @@ def shared_memory_pair(driver, node_vdev, bench_vdev, node_first, keys=1000, val
             "--", "--ip", f"{NODE_IP}/24", "--port", str(PORT), "--maxclients", "100", "--save", ""]
         bench = [f"{BUILD}/app/bench/pollis-bench"] + eal("pollis-db", CORES[1], bench_vdev.format(path)) + [
             "--", "--ip", f"{KERNEL_IP}/24", "--server", f"{NODE_IP}:{PORT}", "--connections", "4", "--keys", str(keys), "--load",
-            "--value-size", str(value), "--mix", "50:50", "--warm-up", "0", "--requests", str(5 * keys), "--json", "--quiet"]
+            "--value-size", str(value), "--mix", "50:50", "--warm-up", "0", "--requests", str(5 * keys), "--json", "--quiet", *options]
         log_path = os.path.join(folder, "log")
         started = []
         try:
@@ -139,8 +139,8 @@ with Hugepages(HUGE_MB) as there:
                                                  ("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={}", False)):
             shared_memory_pair(name, node_end, bench_end, first)
             done.append(name)
-        server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1,linear-buffer=1,ext-buffer=1", False,
-                                    keys=200, value=100000)["server_growth"]
-        check(server.get("tx_segmented", 0) > 0, f"long frames leave through net_virtio_user: {server}")
+        server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
+                                    keys=200, value=100000, options=["--long-frames"])["server_growth"]
+        check(server.get("tx_segmented", 0) > 0 and server.get("rx_coalesced", 0) > 0, f"long frames pass net_virtio_user both ways: {server}")
         done.append("net_virtio_user with long frames")
     print(f"drivers: {', '.join(done)} answer{'' if there else '; net_vhost and net_virtio_user skipped: hugepages cannot be had'}")

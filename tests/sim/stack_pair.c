@@ -13,7 +13,8 @@
  *     sim_stack_pair --seeds 1000 --first 1 [--seconds 60] [--loss 10 --reorder 10 --duplicate 5
  *         --corrupt 1] [--segmentation]
  * With --segmentation streams are written in long pieces, and both devices cut long frames into
- * segments, which the wire then treats one by one.
+ * segments, which the wire then treats one by one. The receiving device joins those that arrive
+ * together.
  * Exit status: 0 clean, 1 a violation (its seed is printed).
  */
 #include <getopt.h>
@@ -31,6 +32,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/prng.h"
 #include "tests/sim/eal.h"
+#include "tests/unit/app/net/coalescer.h"
 #include "tests/unit/app/net/segmenter.h"
 
 #define FRAME_MBUFS      16
@@ -76,7 +78,7 @@ struct sim {
 	uint32_t opened, finished;
 	uint64_t bytes, steps;
 	struct impair_counters faults; /* in both directions */
-	uint64_t retransmits, segmented;
+	uint64_t retransmits, segmented, coalesced;
 	const char *violation;
 };
 
@@ -312,6 +314,8 @@ turn(struct sim *sim, unsigned who)
 	struct host *host = &sim->hosts[who], *peer = &sim->hosts[1 - who];
 	struct rte_mbuf *frames[BURST];
 	uint16_t count = impair_pop(peer->out, frames, BURST, sim->now_us);
+	if (segmentation)
+		count = coalescer_join(frames, count);
 	stack_input(host->stack, frames, count, sim->now_us);
 	stack_tick(host->stack, sim->now_us);
 	serve(sim, host);
@@ -361,7 +365,8 @@ host_open(struct sim *sim, unsigned who, struct rte_mempool *pool)
 	struct impair_config wire = faults;
 	wire.seed = sim->seed * 2 + who;
 	wire.delay_us = sim->delay_us;
-	wire.jitter_us = sim->delay_us / 2;
+	/* Segments that are to be joined must arrive together. */
+	wire.jitter_us = segmentation ? 0 : sim->delay_us / 2;
 	if (segmentation)
 		config.segmentation = (struct stack_segmentation){.mbufs_max = FRAME_MBUFS,
 								  .prepare = segmenter_prepare};
@@ -421,8 +426,8 @@ check_faults(struct sim *sim)
 	if ((faults.loss > 0 && f->lost == 0) || (faults.duplicate > 0 && f->duplicated == 0) ||
 	    (faults.reorder > 0 && f->reordered == 0) || (faults.corrupt > 0 && f->corrupted == 0))
 		violate(sim, "a kind of fault never happened");
-	if (segmentation && sim->segmented == 0)
-		violate(sim, "no frame was cut into segments");
+	if (segmentation && (sim->segmented == 0 || sim->coalesced == 0))
+		violate(sim, "no frame was cut into segments, or none was joined");
 	if (f->full > 0)
 		violate(sim, "the wire was full: packets without bound");
 }
@@ -434,6 +439,7 @@ close_hosts(struct sim *sim)
 		struct host *host = &sim->hosts[i];
 		sim->retransmits += stack_counters(host->stack)->retransmits;
 		sim->segmented += stack_counters(host->stack)->tx_segmented;
+		sim->coalesced += stack_counters(host->stack)->rx_coalesced;
 		faults_add(&sim->faults, impair_counters(host->out));
 		impair_destroy(host->out);
 		stack_destroy(host->stack);

@@ -180,6 +180,33 @@ START_TEST(tcp_segmentation_is_asked_for_where_device_and_profile_have_it)
 }
 END_TEST
 
+/* The virtio specification, 5.1.3.1 and 5.1.6.3.1: long frames need the guest's checksum feature,
+ * and mergeable buffers unless each buffer has 64 KB. */
+START_TEST(tcp_coalescing_is_asked_for_where_device_and_profile_have_it)
+{
+	const uint64_t all = RTE_ETH_RX_OFFLOAD_TCP_LRO | RTE_ETH_RX_OFFLOAD_TCP_CKSUM |
+			     RTE_ETH_RX_OFFLOAD_SCATTER;
+	const uint64_t lacking[] = {0, RTE_ETH_RX_OFFLOAD_TCP_LRO, RTE_ETH_RX_OFFLOAD_TCP_CKSUM,
+				    RTE_ETH_RX_OFFLOAD_SCATTER};
+	struct rte_eth_dev_info info = *device_info("net_virtio_user");
+	struct profile profile = profile_of("net_virtio_user");
+	struct port_plan plan;
+	for (size_t i = 0; i < COUNT(lacking); i++) {
+		info.rx_offload_capa = all & ~lacking[i];
+		ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
+		ck_assert_uint_eq(plan.rx_offloads,
+				  i == 0 ? all : RTE_ETH_RX_OFFLOAD_TCP_CKSUM & ~lacking[i]);
+	}
+	info.rx_offload_capa = all;
+	info.max_lro_pkt_size = 65280; /* net_mlx5's */
+	ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
+	ck_assert_uint_eq(plan.rx_coalesced_max, 65280);
+	profile.rx_offloads = RTE_ETH_RX_OFFLOAD_TCP_CKSUM;
+	ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
+	ck_assert_uint_eq(plan.rx_offloads, RTE_ETH_RX_OFFLOAD_TCP_CKSUM);
+}
+END_TEST
+
 START_TEST(masks_take_away_and_a_driver_without_a_file_gets_little)
 {
 	for (size_t i = 0; i < DEVICE_COUNT; i++)
@@ -478,6 +505,7 @@ main(void)
 	return RUN_CASES("port_plan", a_profile_can_take_the_checksums_away_from_a_card,
 			 every_profile_gives_the_plan_that_its_devices_can_take,
 			 tcp_segmentation_is_asked_for_where_device_and_profile_have_it,
+			 tcp_coalescing_is_asked_for_where_device_and_profile_have_it,
 			 masks_take_away_and_a_driver_without_a_file_gets_little,
 			 a_wanted_mtu_is_taken_up_to_the_limit_and_refused_past_it,
 			 without_an_mtu_the_port_keeps_its_own,

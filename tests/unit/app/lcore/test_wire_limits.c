@@ -4,6 +4,7 @@
 
 #include <rte_ethdev.h>
 
+#include "proto/inet/packet.h"
 #include "tests/unit/app/net/eal.h"
 #include "tests/unit/runner.h"
 
@@ -20,6 +21,7 @@ static struct idle polls; /* nobody sleeps */
 static struct {
 	unsigned arriving, takes; /* frames that it still gives and takes */
 	unsigned taken;
+	unsigned mbufs;    /* of a frame that it gives; 0: one */
 	unsigned refusals; /* calls that take nothing, from now on */
 	void *queues[PORT_QUEUES_MAX], *callbacks[PORT_QUEUES_MAX];
 } device;
@@ -38,13 +40,31 @@ frame_of(uint32_t number)
 	return m;
 }
 
+/* Makes it a frame of several segments, from a client of lcore 2. */
+static void
+lengthen(struct rte_mbuf *m)
+{
+	struct packet_flow flow = {.source = 1, .destination = 2, .destination_port = 6379};
+	struct tcp_segment s = {.flags = TCP_ACK, .options.wscale = TCP_WSCALE_ABSENT};
+	uint8_t *at = rte_pktmbuf_mtod(m, uint8_t *);
+	do {
+		flow.source_port++;
+		packet_tcp_headers(at, &flow, &s, false);
+	} while (owner_of_frame(&wire.owners, at, FRAME) != 2);
+	while (m->nb_segs < device.mbufs)
+		ck_assert_int_eq(rte_pktmbuf_chain(m, frame_of(0)), 0);
+}
+
 static uint16_t
 device_rx(void *queue, struct rte_mbuf **frames, uint16_t max)
 {
 	(void)queue;
 	uint16_t n = 0;
 	while (n < max && device.arriving > 0) {
-		frames[n++] = frame_of(0);
+		frames[n] = frame_of(0);
+		if (device.mbufs > 0)
+			lengthen(frames[n]);
+		n++;
 		device.arriving--;
 	}
 	return n;
@@ -75,7 +95,7 @@ open_wire(void)
 {
 	static struct idle *idles[MAIL_LCORES_MAX] = {&polls, &polls, &polls};
 	const struct owner_map owners = {.data_count = 2, .client_port = 6379};
-	device.arriving = device.takes = device.taken = 0;
+	device.arriving = device.takes = device.taken = device.mbufs = 0;
 	port.plan.queues = 1;
 	port.socket_id = SOCKET_ID_ANY;
 	port.data_pool = pool;
@@ -114,6 +134,19 @@ START_TEST(a_ring_to_another_lcore_takes_its_limit_and_not_one_more)
 	while ((n = receive(2)) > 0)
 		handed += n;
 	ck_assert_uint_eq(handed, RING_ROOM);
+	close_wire();
+}
+END_TEST
+
+START_TEST(long_frames_in_a_ring_hold_no_more_mbufs_than_short_ones)
+{
+	open_wire();
+	device.mbufs = 32;
+	device.arriving = 100;
+	while (device.arriving > 0)
+		ck_assert_uint_eq(receive(1), 0);
+	ck_assert_uint_eq(rte_mempool_in_use_count(pool), WIRE_RING_SIZE);
+	ck_assert_uint_eq(counter_read(&wire.at[1].counters.ring_full), 100 - WIRE_RING_SIZE / 32);
 	close_wire();
 }
 END_TEST
@@ -213,6 +246,7 @@ main(void)
 	ops->rxq.clbk = ops->txq.clbk = device.callbacks;
 	return RUN_CASES("lcore_wire_limits",
 			 a_ring_to_another_lcore_takes_its_limit_and_not_one_more,
+			 long_frames_in_a_ring_hold_no_more_mbufs_than_short_ones,
 			 an_outbox_takes_its_limit_while_another_lcore_has_the_queue,
 			 the_backlog_of_a_port_takes_its_limit_and_keeps_the_order,
 			 a_flush_asks_the_device_100_times, a_flush_tries_a_locked_queue_100_times);
