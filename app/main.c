@@ -123,6 +123,7 @@ start_port(struct config *config, const struct eal_lcores *lcores, struct port *
 		.rx_offload_mask = config->net_impair[0] != '\0' ? 0 : UINT64_MAX,
 		.tx_offload_mask = UINT64_MAX,
 		.rss_allowed = true,
+		.iova_is_va = rte_eal_iova_mode() == RTE_IOVA_VA,
 	};
 	uint16_t id;
 	if (port_find(config->device, &id, error) < 0)

@@ -9,6 +9,7 @@
 
 #include <rte_cycles.h>
 #include <rte_errno.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 #include <rte_prefetch.h>
 
@@ -43,6 +44,7 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 		.control = port->control_pool,
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum,
 		.segmentation = { .mbufs_max = port->plan.tx_mbufs_max,
+                         .zero_copy = port->plan.tx_zero_copy,
                          .prepare = port_prepare_long,
                          .device = b->port},
 		.conn_max = o->connections / o->addresses + CONN_SPARE,
@@ -69,8 +71,11 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 	}
 	b->conns = calloc(o->connections, sizeof(*b->conns));
 	b->scratch = malloc(b->load->workload.request_max);
-	if (created && b->conns != NULL && b->scratch != NULL)
+	b->pattern = rte_malloc("pattern", o->value_max, 0);
+	if (created && b->conns != NULL && b->scratch != NULL && b->pattern != NULL) {
+		memcpy(b->pattern, b->load->workload.pattern, o->value_max);
 		return true;
+	}
 	snprintf(error, BENCH_ERROR_MAX, "no memory for %u connections: give EAL more (-m)",
 		 o->connections);
 	return false;
@@ -84,6 +89,7 @@ bench_lcore_close(struct bench_lcore *b)
 			stack_destroy(b->stacks[i]);
 	free(b->conns);
 	free(b->scratch);
+	rte_free(b->pattern);
 }
 
 /* Returns the number of the stack whose address the frame is for, or 0, whose stack drops frames
@@ -230,7 +236,7 @@ keep_pattern(void *owner, void *object)
 }
 
 /* Sends a request that may not fit into the open chunk. For a device that cuts segments, a long
- * value is sent by reference: it is copied anyway when the long frame is built. */
+ * value is sent by reference, from the pattern's copy in EAL's memory. */
 static bool
 send_in_pieces(struct bench_lcore *b, uint32_t c, uint64_t now)
 {
@@ -241,6 +247,7 @@ send_in_pieces(struct bench_lcore *b, uint32_t c, uint64_t now)
 	if (gap.at == NULL)
 		return append(conn, b->scratch, len);
 	size_t before = (size_t)(gap.at - b->scratch);
+	gap.bytes.at = b->pattern + (gap.bytes.at - b->load->workload.pattern);
 	return append(conn, b->scratch, before) &&
 	       conn_reference(conn, gap.bytes, keep_pattern, NULL, NULL) &&
 	       append(conn, gap.at, len - before);

@@ -21,6 +21,7 @@ struct bench_lcore {
 	struct conn **conns;
 	uint32_t opened;  /* connections opened so far */
 	uint8_t *scratch; /* one request */
+	uint8_t *pattern; /* that of the workload, where a device can read it */
 	struct flood flood;
 	/* This runs one turn of a server that shares this thread. It is NULL if there is none. */
 	void (*run_server)(void *server);

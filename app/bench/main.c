@@ -93,8 +93,10 @@ start_port(const struct load *load, struct port *port, char error[BENCH_ERROR_MA
 			 info.driver_name);
 		return false;
 	}
-	if (o->long_frames)
+	if (o->long_frames) {
 		plan.tx_mbufs_max = STACK_FRAME_MBUFS_MAX;
+		plan.tx_zero_copy = true; /* it copies by virtual addresses */
+	}
 	return port_start(port, id, &plan, CHUNK_PRIVATE_SIZE, error) == 0;
 }
 

@@ -27,6 +27,7 @@
 #define CONTROL_SIZE (RTE_PKTMBUF_HEADROOM + 256)              /* for ARP, RST and pure ACK */
 #define LINK_WAIT_MS 3000
 #define FLUSH_TRIES  100
+#define TX_UNFREED   4 /* descriptors */
 
 /* Writes the names of all ports, each behind a blank. */
 static void
@@ -128,6 +129,21 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 	return -ENOMEM;
 }
 
+/* A frame that is not freed pins the value that it points at. So with zero-copy the driver is asked
+ * to free frames as early as the limits of tx_free_thresh allow. It refuses if its ring is shorter
+ * than it has told. */
+static int
+set_up_tx_queue(const struct port *port, uint16_t queue, struct rte_eth_txconf conf)
+{
+	uint16_t size = port->plan.tx_descriptors;
+	unsigned socket_id = (unsigned)port->socket_id;
+	conf.tx_free_thresh = (uint16_t)(size - TX_UNFREED);
+	if (port->plan.tx_zero_copy &&
+	    rte_eth_tx_queue_setup(port->id, queue, size, socket_id, &conf) == 0)
+		return 0;
+	return rte_eth_tx_queue_setup(port->id, queue, size, socket_id, NULL);
+}
+
 /* By default a full queue of ixgbe, igb or igc keeps its frames in the card's common buffer, where
  * they hold up those of all other queues. With one queue that buffer only adds room. */
 static int
@@ -143,8 +159,7 @@ set_up_queues(struct port *port)
 					    (unsigned)port->socket_id, &info.default_rxconf,
 					    port->data_pool);
 		if (rc == 0)
-			rc = rte_eth_tx_queue_setup(port->id, q, plan->tx_descriptors,
-						    (unsigned)port->socket_id, NULL);
+			rc = set_up_tx_queue(port, q, info.default_txconf);
 	}
 	return rc;
 }

@@ -34,7 +34,8 @@ struct port_options {
 	bool rss_allowed;
 	/* Use rx interrupts for adaptive mode, if the profile says that they work. */
 	bool interrupts;
-	bool pci; /* a card, whose interrupts would have to be armed before each sleep */
+	bool pci;        /* a card, whose interrupts would have to be armed before each sleep */
+	bool iova_is_va; /* EAL's IOVA mode */
 };
 
 struct port_plan {
@@ -53,6 +54,7 @@ struct port_plan {
 	bool tx_tcp_checksum;
 	/* The most mbufs in a frame that the device cuts into TCP segments; 0: it does not. */
 	uint16_t tx_mbufs_max;
+	bool tx_zero_copy; /* such a frame may have mbufs that point anywhere into EAL's memory */
 	/* The most bytes in a frame that the device joins from TCP segments; 0: it has no such
 	 * setting, or does not. */
 	uint32_t rx_coalesced_max;

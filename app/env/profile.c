@@ -130,7 +130,7 @@ take_mtu(struct profile *profile, size_t offset, struct span words)
 	return take_number(profile, offset, words, 0, PROFILE_MTU_MAX);
 }
 
-#define OFFLOADS_MAX 3
+#define OFFLOADS_MAX 4
 
 struct offload {
 	const char *word;
@@ -175,6 +175,7 @@ take_tx_offloads(struct profile *profile, size_t offset, struct span words)
 		{"ipv4-checksum",    RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
 		{"tcp-checksum",     RTE_ETH_TX_OFFLOAD_TCP_CKSUM },
 		{"tcp-segmentation", RTE_ETH_TX_OFFLOAD_TCP_TSO   },
+		{"zero-copy",        PROFILE_TX_ZERO_COPY         },
 	};
 	(void)offset;
 	return take_offloads(&profile->tx_offloads, words, known);
@@ -182,7 +183,7 @@ take_tx_offloads(struct profile *profile, size_t offset, struct span words)
 
 #define AT(field)   offsetof(struct profile, field)
 #define RX_OFFLOADS "none, or ipv4-checksum, tcp-checksum and tcp-coalescing"
-#define TX_OFFLOADS "none, or ipv4-checksum, tcp-checksum and tcp-segmentation"
+#define TX_OFFLOADS "none, or ipv4-checksum, tcp-checksum, tcp-segmentation and zero-copy"
 
 static const struct row rows[] = {
 	{"driver",        "one word, as the device reports it", take_driver,      AT(driver)       },

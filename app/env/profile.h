@@ -21,6 +21,9 @@
 #define PROFILE_RING_MAX  32768
 #define PROFILE_MTU_MAX   9600
 
+/* In tx_offloads, beside DPDK's bits: long frames may point at values instead of copying them. */
+#define PROFILE_TX_ZERO_COPY (UINT64_C(1) << 63)
+
 struct profile {
 	char driver[PROFILE_NAME_MAX];    /* from rte_eth_dev_info; "any" fits all */
 	char tested_on[PROFILE_NOTE_MAX]; /* "nothing yet" if it was not tested */

@@ -54,6 +54,8 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum && !impaired,
 		.rx_checksums_ignored = port->plan.rx_checksums_ignored,
 		.segmentation = { .mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
+                         /* The bus counts on getting its frames back with their ACK. */
+				 .zero_copy = port->plan.tx_zero_copy && lcore > 0,
                          .prepare = port_prepare_long,
                          .device = node->port},
 		.allocator = lcore == 0 ? NULL : node->data[lcore - 1]->allocator,

@@ -124,14 +124,17 @@ stack_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 {
 	struct stack_counters sum = {0}, *s = &sum;
 	unsigned connections = 0;
+	size_t pinned = 0;
 	for (unsigned i = 0; i < asked->lcores; i++) {
 		stack_counters_add(&sum, stack_counters(member_of(asked, i)->stack));
 		connections += stack_conn_count(member_of(asked, i)->stack);
+		pinned += stack_pinned_bytes(member_of(asked, i)->stack);
 	}
 	text_add(l, "rx_packets:%lu\r\nrx_bytes:%lu\r\ntx_packets:%lu\r\ntx_bytes:%lu\r\n",
 		 s->rx_packets, s->rx_bytes, s->tx_packets, s->tx_bytes);
 	text_add(l, "tcp_segmentation:%d\r\ntx_segmented:%lu\r\n", stack_segments(asked->stack),
 		 s->tx_segmented);
+	text_add(l, "tx_zero_copy:%lu\r\npinned_bytes:%zu\r\n", s->tx_zero_copy, pinned);
 	text_add(l, "tcp_coalescing:%d\r\nrx_coalesced:%lu\r\n",
 		 (asked->wire->port->plan.rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0,
 		 s->rx_coalesced);

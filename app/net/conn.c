@@ -446,6 +446,12 @@ tx_find(struct conn *conn, uint32_t from)
 	return m;
 }
 
+struct chunk *
+conn_chunk_at(struct conn *conn, uint32_t from)
+{
+	return chunk_of(tx_find(conn, from));
+}
+
 struct rte_mbuf *
 conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len)
 {

@@ -84,7 +84,9 @@ void conn_keep(struct conn *conn, struct rte_mbuf *m, uint32_t offset,
 	       const struct tcp_accept *accept);
 /* Returns the chunk that has exactly the bytes [from, from + len) of the send queue, or NULL. */
 struct rte_mbuf *conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len);
-/* Copies them to at. The caller knows that they are queued. */
+/* Returns the chunk that has the byte at offset from of the send queue. */
+struct chunk *conn_chunk_at(struct conn *conn, uint32_t from);
+/* Copies the bytes [from, from + len) to at. The caller knows that they are queued. */
 void conn_copy_queued(struct conn *conn, uint32_t from, uint32_t len, uint8_t *at);
 /* Frees what was received out of order. */
 void conn_drop_ahead(struct conn *conn);

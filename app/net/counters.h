@@ -14,6 +14,7 @@ struct stack_counters { /* written by the stack's lcore, read by anybody (counte
 	_Atomic uint64_t resets_sent, no_listener, conn_full, no_mbuf, arp_failed, arp_conflicts;
 	_Atomic uint64_t retransmits, accepted, connected, timeouts;
 	_Atomic uint64_t tx_segmented; /* frames; tx_packets counts what the device made of them */
+	_Atomic uint64_t tx_zero_copy; /* of those: with external buffers */
 	_Atomic uint64_t rx_coalesced; /* frames of several mbufs; one each in rx_packets */
 	/* segments became shorter; RSTs not sent, by rate limit */
 	_Atomic uint64_t path_mtu, resets_limited;

@@ -10,6 +10,7 @@
  */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct rte_mbuf;
@@ -20,6 +21,9 @@ struct stack;
 struct stack_segmentation {
 	/* Most mbufs in one frame, up to STACK_FRAME_MBUFS_MAX; 0: no offload. */
 	uint16_t mbufs_max;
+	/* The device reads all of EAL's memory by virtual addresses, so long references need not be
+	 * copied (pin.h). */
+	bool zero_copy;
 	/* Called once for each such frame, when its headers are there. False: the device refuses
 	 * it, and gets no other one. */
 	bool (*prepare)(void *device, struct rte_mbuf *frame);
@@ -28,3 +32,5 @@ struct stack_segmentation {
 
 /* Returns whether the stack uses segmentation offload. */
 bool stack_segments(const struct stack *stack);
+/* Returns the size of the references that are sent without a copy, and not released yet. */
+size_t stack_pinned_bytes(const struct stack *stack);

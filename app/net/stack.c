@@ -118,6 +118,7 @@ stack_create(const char *name, const struct stack_config *config)
 	TAILQ_INIT(&stack->half_open_conns);
 	TAILQ_INIT(&stack->orphans);
 	STAILQ_INIT(&stack->dirty);
+	STAILQ_INIT(&stack->pins.released);
 	STAILQ_INIT(&stack->free);
 	for (uint32_t i = 0; i < config->conn_max; i++)
 		STAILQ_INSERT_TAIL(&stack->free, &stack->conns[i], dirty_link);
@@ -139,6 +140,7 @@ stack_destroy(struct stack *stack)
 		stack->control_count--;
 	}
 	neighbour_drop_all(stack);
+	pins_drop(&stack->pins);
 	rte_hash_free(stack->flows);
 	rte_free(stack->conns);
 	rte_free(stack->time_waits);
@@ -527,6 +529,7 @@ stack_tick(struct stack *stack, uint64_t now_us)
 	}
 	time_wait_tick(stack);
 	neighbour_tick(stack);
+	pins_tick(&stack->pins);
 	stack_relieve(stack);
 }
 
@@ -559,6 +562,12 @@ uint32_t
 stack_conn_count(const struct stack *stack)
 {
 	return atomic_load_explicit(&stack->conn_count, memory_order_relaxed);
+}
+
+size_t
+stack_pinned_bytes(const struct stack *stack)
+{
+	return stack->pins.bytes;
 }
 
 bool

@@ -158,8 +158,8 @@ void conn_set_buffered(struct conn *conn, uint32_t buffered);
 bool conn_room(struct conn *conn, uint32_t need, uint8_t **at, uint8_t **end);
 /* Bytes up to at were written into the window of conn_room(): they are queued, and it is closed. */
 void conn_commit(struct conn *conn, uint8_t *at);
-/* Queues bytes that do not change until release(owner, object). False: no mbuf; release was not
- * called. */
+/* Queues bytes that do not change until release(owner, object). That may come long after their
+ * ACK (pin.h Z2), except after conn_set_replicates(). False: no mbuf; release was not called. */
 bool conn_reference(struct conn *conn, struct span bytes,
 		    void (*release)(void *owner, void *object), void *owner, void *object);
 /* Memory for what the send queue notes about such bytes. */

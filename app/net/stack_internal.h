@@ -7,6 +7,7 @@
 #include <rte_mbuf.h>
 
 #include "app/net/conn.h"
+#include "app/net/pin.h"
 #include "app/net/sources.h"
 #include "app/net/stack.h"
 #include "proto/base/counter.h"
@@ -101,6 +102,7 @@ struct stack {
 	struct arp_queue arp_queues[ARP_CACHE_MAX];
 	struct icmp_bucket icmp_bucket, reset_bucket;
 	struct prng prng;
+	struct pins pins;
 	/* pressure.c */
 	struct sources sources;
 	uint64_t checked_at_us;

@@ -4,8 +4,8 @@
  * A segment that covers exactly one chunk leaves as that chunk: headers are written in front of the
  * payload and the mbuf's reference count keeps it for retransmission. Any other segment (partly
  * acknowledged, across chunks, of a referenced value, or still in the driver's ring) is copied into
- * an mbuf of its own. If the device cuts segments, those behind it are copied, too, and leave in
- * the same frame.
+ * an mbuf of its own. If the device cuts segments, those behind it leave in the same frame:
+ * copied, too, or attached where they lie (pin.h).
  */
 #include <rte_ether.h>
 #include <rte_ip.h>
@@ -28,6 +28,7 @@
  * refuse shorter ones than this. */
 #define LONG_PAYLOAD_MAX (UINT16_MAX - 20 - 60)
 #define LONG_MSS_MIN     500
+#define ATTACHED_MAX     (15u * 1024) /* in one mbuf: descriptors of some cards end below 16 KB */
 
 static void
 offload_flags(struct rte_mbuf *m, uint8_t l4_size, bool offload)
@@ -112,6 +113,18 @@ finish(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m, struc
 	return BUILT_FRAME;
 }
 
+/* Copies one segment into an mbuf of its own. */
+static enum built
+build_segment(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf **out)
+{
+	struct rte_mbuf *m = rte_pktmbuf_alloc(conn->stack->config.pool);
+	if (unlikely(m == NULL))
+		return refuse(conn, emit);
+	conn_copy_queued(conn, emit->from, emit->head.payload_len,
+			 (uint8_t *)m->buf_addr + CHUNK_PAYLOAD_OFFSET);
+	return finish(conn, emit, m, out);
+}
+
 /* m and the mbufs behind it have the payload of several segments, and nothing else. */
 static enum built
 finish_long(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m,
@@ -144,41 +157,107 @@ finish_long(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m,
 	return BUILT_LONG;
 }
 
+/* The payload of a long frame, before it is built: copied bytes, then pinned ones, then copied ones
+ * again. */
+struct long_plan {
+	uint32_t max;  /* bytes in all */
+	uint32_t room; /* for copied bytes in an mbuf */
+	uint16_t mbufs;
+	struct pin *pin;    /* NULL: all are copied */
+	uint32_t pinned_at; /* where the pinned bytes begin in the payload */
+	struct span pinned;
+};
+
+static uint16_t
+pieces_of(size_t len, uint32_t piece)
+{
+	return (uint16_t)((len + piece - 1) / piece);
+}
+
+/* Plans to attach the chunk in which the first segment ends, if that is worth it. One mbuf has the
+ * headers and what comes before, another one what follows. Retransmissions are copied, so that they
+ * pass even if the device cannot read some memory. */
+static void
+plan_zero_copy(struct conn *conn, const struct tcp_emit *emit, struct long_plan *plan)
+{
+	const struct stack_segmentation *device = &conn->stack->config.segmentation;
+	if (!device->zero_copy || device->mbufs_max < 3 || emit->retransmit ||
+	    (conn->flags & CONN_REPLICATES))
+		return;
+	uint32_t last = emit->from + emit->head.payload_len - 1;
+	struct chunk *c = conn_chunk_at(conn, last);
+	uint32_t inside = RTE_MIN(conn->tx_front + last - c->position + 1, emit->head.payload_len);
+	uint32_t skip = conn->tx_front + last + 1 - inside - c->position;
+	if (c->len - skip <= plan->room || (plan->pin = pin_of(conn->stack, c)) == NULL)
+		return;
+	uint32_t len = RTE_MIN(c->len - skip, (device->mbufs_max - 2u) * ATTACHED_MAX);
+	plan->pinned_at = emit->head.payload_len - inside;
+	plan->max = RTE_MIN(plan->max, plan->pinned_at + len + plan->room);
+	plan->pinned = (struct span){c->at + skip, RTE_MIN(len, plan->max - plan->pinned_at)};
+	plan->mbufs = (uint16_t)(pieces_of(plan->pinned.len, ATTACHED_MAX) + 2);
+}
+
+static struct long_plan
+plan_long(struct conn *conn, const struct tcp_emit *emit)
+{
+	const struct stack_config *config = &conn->stack->config;
+	struct long_plan plan = {.max = RTE_MIN(LONG_PAYLOAD_MAX, conn_sendable(conn) - emit->from),
+				 .room = rte_pktmbuf_data_room_size(config->pool) -
+					 CHUNK_PAYLOAD_OFFSET};
+	plan_zero_copy(conn, emit, &plan);
+	if (plan.pin == NULL) {
+		plan.max = RTE_MIN(plan.max, config->segmentation.mbufs_max * plan.room);
+		plan.mbufs = pieces_of(plan.max, plan.room);
+	}
+	return plan;
+}
+
+/* Puts the payload into the first of the mbufs, chains those, and returns how many they are. */
+static uint16_t
+fill_long(struct conn *conn, const struct tcp_emit *emit, const struct long_plan *plan,
+	  struct rte_mbuf **mbufs)
+{
+	uint32_t len = emit->head.payload_len;
+	uint32_t pinned_end = RTE_MIN(len, plan->pinned_at + (uint32_t)plan->pinned.len);
+	uint16_t used = 0;
+	for (uint32_t at = 0; at < len; at += mbufs[used++]->data_len) {
+		struct rte_mbuf *m = mbufs[used];
+		if (used > 0)
+			mbufs[used - 1]->next = m;
+		if (used > 0 && at < pinned_end) {
+			pin_attach(plan->pin, m,
+				   (struct span){plan->pinned.at + (at - plan->pinned_at),
+						 RTE_MIN(ATTACHED_MAX, pinned_end - at)});
+			continue;
+		}
+		m->data_off = CHUNK_PAYLOAD_OFFSET;
+		m->data_len = (uint16_t)(at < pinned_end ? plan->pinned_at
+							 : RTE_MIN(plan->room, len - at));
+		conn_copy_queued(conn, emit->from + at, m->data_len,
+				 rte_pktmbuf_mtod(m, uint8_t *));
+	}
+	mbufs[0]->nb_segs = used;
+	return used;
+}
+
 /* Adds to emit the segments behind it, as many as may leave and fit into one frame. */
 static enum built
 build_long(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 {
 	struct stack *stack = conn->stack;
-	struct rte_mbuf *pieces[STACK_FRAME_MBUFS_MAX];
-	const uint32_t room = rte_pktmbuf_data_room_size(stack->config.pool) - CHUNK_PAYLOAD_OFFSET;
-	uint32_t most = RTE_MIN(LONG_PAYLOAD_MAX, stack->config.segmentation.mbufs_max * room);
-	uint32_t max = RTE_MIN(most, conn_sendable(conn) - emit->from);
-	uint16_t count = (uint16_t)((max + room - 1) / room), used = 0;
-	if (unlikely(rte_pktmbuf_alloc_bulk(stack->config.pool, pieces, count) != 0)) {
-		max = emit->head.payload_len;
-		count = 1;
-		pieces[0] = rte_pktmbuf_alloc(stack->config.pool);
-		if (pieces[0] == NULL)
-			return refuse(conn, emit);
+	struct rte_mbuf *mbufs[STACK_FRAME_MBUFS_MAX];
+	struct long_plan plan = plan_long(conn, emit);
+	if (unlikely(rte_pktmbuf_alloc_bulk(stack->config.pool, mbufs, plan.mbufs) != 0))
+		return build_segment(conn, emit, out);
+	if (tcp_lengthen(&conn->tcp, conn_sendable(conn), plan.max - emit->head.payload_len,
+			 stack->now_us, emit) == 0) {
+		rte_pktmbuf_free_bulk(mbufs, plan.mbufs);
+		return build_segment(conn, emit, out);
 	}
-	tcp_lengthen(&conn->tcp, conn_sendable(conn), max - emit->head.payload_len, stack->now_us,
-		     emit);
-	uint32_t len = emit->head.payload_len;
-	for (uint32_t at = 0; at < len; at += room, used++) {
-		struct rte_mbuf *m = pieces[used];
-		m->data_off = CHUNK_PAYLOAD_OFFSET;
-		m->data_len = (uint16_t)RTE_MIN(room, len - at);
-		conn_copy_queued(conn, emit->from + at, m->data_len,
-				 rte_pktmbuf_mtod(m, uint8_t *));
-		if (used > 0)
-			pieces[used - 1]->next = m;
-	}
-	if (used < count)
-		rte_pktmbuf_free_bulk(pieces + used, count - used);
-	pieces[0]->nb_segs = used;
-	if (len <= conn->tcp.snd_mss)
-		return finish(conn, emit, pieces[0], out);
-	return finish_long(conn, emit, pieces[0], out);
+	uint16_t used = fill_long(conn, emit, &plan, mbufs);
+	rte_pktmbuf_free_bulk(mbufs + used, plan.mbufs - used);
+	counter_add(&stack->counters.tx_zero_copy, plan.pin != NULL);
+	return finish_long(conn, emit, mbufs[0], out);
 }
 
 /* For a segment that does not lie in a chunk as it has to leave. */
@@ -190,11 +269,7 @@ build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 	if (stack->config.segmentation.mbufs_max > 1 && len == conn->tcp.snd_mss &&
 	    len >= LONG_MSS_MIN && !stack->scarce_mbufs)
 		return build_long(conn, emit, out);
-	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.pool);
-	if (unlikely(m == NULL))
-		return refuse(conn, emit);
-	conn_copy_queued(conn, emit->from, len, (uint8_t *)m->buf_addr + CHUNK_PAYLOAD_OFFSET);
-	return finish(conn, emit, m, out);
+	return build_segment(conn, emit, out);
 }
 
 /* Adds to emit what leaves in the same frame. */

@@ -141,6 +141,6 @@ with Hugepages(HUGE_MB) as there:
             done.append(name)
         server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
                                     keys=200, value=100000, options=["--long-frames"])["server_growth"]
-        check(server.get("tx_segmented", 0) > 0 and server.get("rx_coalesced", 0) > 0, f"long frames pass net_virtio_user both ways: {server}")
+        check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")
         done.append("net_virtio_user with long frames")
     print(f"drivers: {', '.join(done)} answer{'' if there else '; net_vhost and net_virtio_user skipped: hugepages cannot be had'}")

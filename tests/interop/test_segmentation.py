@@ -2,6 +2,7 @@
 
 The kernel reads values of 1 MB: as they come, with a receive buffer of 4 KB, and with 1 % and 5 % of the segments lost on their way. The driver
 takes no segment whose frame is longer than its MTU, so the client's interface has a smaller one.
+All that with and without zero-copy. And a value that is replaced while it is on its way arrives as it was.
 """
 import os
 import pathlib
@@ -17,18 +18,18 @@ SIZE = 1 << 20
 ROUNDS = 8
 
 
-def profiles(folder):
+def profiles(folder, offloads):
     """The profile of net_tap, with what it leaves off."""
     name = "net_tap.conf"
     shutil.copy(os.path.join(ROOT, "drivers-config", name), folder)
     path = pathlib.Path(folder, name)
-    lines = ["tx-offloads tcp-checksum tcp-segmentation" if line.startswith("tx-offloads") else line for line in path.read_text().splitlines()]
+    lines = [f"tx-offloads {offloads}" if line.startswith("tx-offloads") else line for line in path.read_text().splitlines()]
     path.write_text("\n".join(lines) + "\n")
     return folder
 
 
-def read_value(value, buffer=None, pause=0.0):
-    """GET by a plain socket. buffer: of the kernel, in bytes; pause: between two reads."""
+def read_value(value, buffer=None, meanwhile=None):
+    """GET by a plain socket. buffer: of the kernel, in bytes; meanwhile: what is done after the first read."""
     with socket.socket() as s:
         if buffer is not None:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
@@ -39,8 +40,9 @@ def read_value(value, buffer=None, pause=0.0):
         while len(got) < len(wanted):
             piece = s.recv(65536)
             check(piece, f"the connection ended after {len(got)} bytes")
+            if meanwhile is not None and not got:
+                meanwhile()
             got += piece
-            time.sleep(pause)
         check(got == wanted, "the value comes back as it was")
 
 
@@ -51,8 +53,8 @@ def lose(percent):
             f"add rule netdev lossy in numgen random mod 100 < {percent} drop")
 
 
-with tempfile.TemporaryDirectory(prefix="pollis-s") as folder:
-    with Lab("--profile-dir", profiles(folder)) as lab:
+def story(offloads):
+    with tempfile.TemporaryDirectory(prefix="pollis-s") as folder, Lab("--profile-dir", profiles(folder, offloads)) as lab:
         run("ip", "link", "set", "dtap0", "mtu", str(MTU))
         value = os.urandom(SIZE)
         lab.redis().set("value", value)
@@ -73,5 +75,12 @@ with tempfile.TemporaryDirectory(prefix="pollis-s") as folder:
             took_ms = (time.monotonic() - began) / rounds * 1000
             figures[name] = f"{name}: {segments / rounds:.0f} segments, {long_frames / rounds:.0f} long frames, {took_ms:.0f} ms"
         lose(0)
-        check(lab.cli("PING") == b"PONG\n", "PING")
-    print("segmentation: a value of 1 MB in " + "; ".join(figures.values()))
+        client = lab.redis()
+        read_value(value, 32768, lambda: (client.setrange("value", SIZE // 2, "other"), client.set("value", os.urandom(SIZE))))
+        check((lab.dpdk()["tx_zero_copy"] > 0) == ("zero-copy" in offloads), f"{offloads}: {lab.dpdk()}")
+        check(lab.dpdk()["pinned_bytes"] == 0, "no value stays pinned")
+        return figures
+
+
+story("tcp-checksum tcp-segmentation zero-copy")
+print("segmentation: a value of 1 MB in " + "; ".join(story("tcp-checksum tcp-segmentation").values()))

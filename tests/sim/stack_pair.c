@@ -14,7 +14,7 @@
  *         --corrupt 1] [--segmentation]
  * With --segmentation streams are written in long pieces, and both devices cut long frames into
  * segments, which the wire then treats one by one. The receiving device joins those that arrive
- * together.
+ * together. The server sends without a copy.
  * Exit status: 0 clean, 1 a violation (its seed is printed).
  */
 #include <getopt.h>
@@ -24,6 +24,7 @@
 
 #include <rte_eal.h>
 #include <rte_errno.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 
 #include "app/net/chunk.h"
@@ -78,7 +79,7 @@ struct sim {
 	uint32_t opened, finished;
 	uint64_t bytes, steps;
 	struct impair_counters faults; /* in both directions */
-	uint64_t retransmits, segmented, coalesced;
+	uint64_t retransmits, segmented, zero_copy, coalesced;
 	const char *violation;
 };
 
@@ -164,7 +165,7 @@ static void
 release(void *owner, void *object)
 {
 	(void)owner;
-	free(object);
+	rte_free(object); /* it overwrites the bytes */
 }
 
 /* Writes the next bytes as a server writes a large value: not into mbufs. */
@@ -173,13 +174,13 @@ send_piece(struct sim *sim, struct host *host, struct end *end)
 {
 	uint32_t n = 1 + (uint32_t)prng_below(&sim->prng, 30000);
 	n = RTE_MIN(n, end->to_send - end->sent);
-	uint8_t *piece = malloc(n);
+	uint8_t *piece = rte_malloc("piece", n, 0);
 	ASSERT(piece != NULL);
 	stream_bytes(sim, end->id, host->server, end->sent, piece, n);
 	if (conn_reference(end->conn, (struct span){piece, n}, release, NULL, piece))
 		end->sent += n;
 	else
-		free(piece);
+		rte_free(piece);
 }
 
 static void
@@ -369,6 +370,7 @@ host_open(struct sim *sim, unsigned who, struct rte_mempool *pool)
 	wire.jitter_us = segmentation ? 0 : sim->delay_us / 2;
 	if (segmentation)
 		config.segmentation = (struct stack_segmentation){.mbufs_max = FRAME_MBUFS,
+								  .zero_copy = who == 1,
 								  .prepare = segmenter_prepare};
 	tcp_config_defaults(&config.tcp, config.mtu);
 	host->pool = pool;
@@ -426,8 +428,8 @@ check_faults(struct sim *sim)
 	if ((faults.loss > 0 && f->lost == 0) || (faults.duplicate > 0 && f->duplicated == 0) ||
 	    (faults.reorder > 0 && f->reordered == 0) || (faults.corrupt > 0 && f->corrupted == 0))
 		violate(sim, "a kind of fault never happened");
-	if (segmentation && (sim->segmented == 0 || sim->coalesced == 0))
-		violate(sim, "no frame was cut into segments, or none was joined");
+	if (segmentation && (sim->segmented == 0 || sim->zero_copy == 0 || sim->coalesced == 0))
+		violate(sim, "a kind of long frame was never made");
 	if (f->full > 0)
 		violate(sim, "the wire was full: packets without bound");
 }
@@ -439,6 +441,7 @@ close_hosts(struct sim *sim)
 		struct host *host = &sim->hosts[i];
 		sim->retransmits += stack_counters(host->stack)->retransmits;
 		sim->segmented += stack_counters(host->stack)->tx_segmented;
+		sim->zero_copy += stack_counters(host->stack)->tx_zero_copy;
 		sim->coalesced += stack_counters(host->stack)->rx_coalesced;
 		faults_add(&sim->faults, impair_counters(host->out));
 		impair_destroy(host->out);

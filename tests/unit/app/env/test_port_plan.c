@@ -180,6 +180,26 @@ START_TEST(tcp_segmentation_is_asked_for_where_device_and_profile_have_it)
 }
 END_TEST
 
+/* DPDK's programmer's guide, "IOVA Mode Detection": with physical addresses a value's pages may lie
+ * anywhere. net_virtio_user gives its backend virtual ones in either mode. */
+START_TEST(zero_copy_needs_segmentation_and_virtual_addresses)
+{
+	for (unsigned i = 0; i < 16; i++) {
+		bool user = i & 1, virtual = i & 2, cuts = i & 4, allowed = i & 8;
+		const char *driver = user ? "net_virtio_user" : "net_virtio";
+		struct rte_eth_dev_info info = *device_info(driver);
+		struct profile profile = profile_of(driver);
+		struct port_options options = usual;
+		struct port_plan plan;
+		options.iova_is_va = virtual;
+		profile.tx_offloads = (cuts ? TSO : 0) | (allowed ? PROFILE_TX_ZERO_COPY : 0);
+		ck_assert_int_eq(port_plan(&info, &profile, &options, &plan), PORT_PLANNED);
+		ck_assert_msg(plan.tx_zero_copy == ((user || virtual) && cuts && allowed), "%u", i);
+		ck_assert_uint_eq(plan.tx_offloads & PROFILE_TX_ZERO_COPY, 0);
+	}
+}
+END_TEST
+
 /* The virtio specification, 5.1.3.1 and 5.1.6.3.1: long frames need the guest's checksum feature,
  * and mergeable buffers unless each buffer has 64 KB. */
 START_TEST(tcp_coalescing_is_asked_for_where_device_and_profile_have_it)
@@ -506,6 +526,7 @@ main(void)
 			 every_profile_gives_the_plan_that_its_devices_can_take,
 			 tcp_segmentation_is_asked_for_where_device_and_profile_have_it,
 			 tcp_coalescing_is_asked_for_where_device_and_profile_have_it,
+			 zero_copy_needs_segmentation_and_virtual_addresses,
 			 masks_take_away_and_a_driver_without_a_file_gets_little,
 			 a_wanted_mtu_is_taken_up_to_the_limit_and_refused_past_it,
 			 without_an_mtu_the_port_keeps_its_own,

@@ -21,7 +21,7 @@ coalescer_classify(struct rte_mbuf *m)
 	if (type != (RTE_PTYPE_L2_ETHER | RTE_PTYPE_L3_IPV4 | RTE_PTYPE_L4_TCP) ||
 	    rte_raw_cksum(ip, sizeof(*ip)) != 0xffff ||
 	    RTE_ETHER_HDR_LEN + rte_be_to_cpu_16(ip->total_length) != m->data_len ||
-	    rte_ipv4_udptcp_cksum_verify(ip, ip + 1) != 0)
+	    rte_ipv4_udptcp_cksum(ip, ip + 1) != 0)
 		return;
 	m->packet_type = type;
 	m->l2_len = RTE_ETHER_HDR_LEN;

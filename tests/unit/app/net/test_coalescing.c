@@ -34,8 +34,8 @@ close_conn(void)
 	ck_assert_uint_eq(rte_mempool_avail_count(pool), MBUFS);
 }
 
-/* As virtio delivers it: the bytes [from, from + len) of the stream and padding, piece bytes in each
- * mbuf, with a checksum that was never computed. */
+/* As virtio delivers it: the bytes [from, from + len) of the stream and padding, piece bytes in
+ * each mbuf, with a checksum that was never computed. */
 static struct rte_mbuf *
 long_frame(uint32_t from, uint32_t len, uint32_t piece, uint32_t padding)
 {

@@ -1,6 +1,8 @@
 /* tests/unit/app/net/test_segmentation.c - long frames, and what a peer gets of them once the
  * device has cut them.
  */
+#include <rte_malloc.h>
+
 #include "tests/unit/app/net/segmenter.h"
 #include "tests/unit/app/net/strangers.h"
 
@@ -11,13 +13,15 @@
 /* Whole segments in as many mbufs as a frame may have. */
 #define FRAME_SEGMENTS (FRAME_MBUFS * (RTE_MBUF_DEFAULT_BUF_SIZE - CHUNK_PAYLOAD_OFFSET) / MSS)
 
-static uint8_t value[VALUE_SIZE];
+static uint8_t *value; /* in memory of EAL */
+static unsigned released;
 
 static void
-keep(void *owner, void *object)
+count_release(void *owner, void *object)
 {
 	(void)owner;
 	(void)object;
+	released++;
 }
 
 static struct stack *
@@ -43,7 +47,7 @@ connect_with(struct stack *stack, unsigned peer, uint32_t window)
 static void
 reply(struct conn *conn, uint32_t len)
 {
-	ck_assert(conn_reference(conn, (struct span){value, len}, keep, NULL, NULL));
+	ck_assert(conn_reference(conn, (struct span){value, len}, count_release, NULL, NULL));
 }
 
 struct received { /* by one peer, from its first byte on */
@@ -86,7 +90,7 @@ turn(struct stack *stack, uint16_t max, struct received r[])
 		uint16_t segments = 1;
 		cut[0] = out[i];
 		r[rte_pktmbuf_mtod(out[i], const uint8_t *)[33] - (PEERS & 255)].frames++;
-		ck_assert_uint_le(out[i]->nb_segs, FRAME_MBUFS);
+		ck_assert_uint_le(out[i]->nb_segs, stack->config.segmentation.mbufs_max);
 		if (out[i]->ol_flags & RTE_MBUF_F_TX_TCP_SEG) {
 			ck_assert_uint_eq(out[i]->tso_segsz, MSS);
 			segments = segmenter_cut(out[i], pool, cut);
@@ -250,11 +254,162 @@ START_TEST(a_long_frame_is_one_ip_packet_however_large_mbufs_are)
 }
 END_TEST
 
+/* ---- without a copy ---- */
+
+static struct stack *
+stack_that_pins(uint16_t mbufs_max)
+{
+	struct stack *stack = stack_that_cuts(segmenter_prepare);
+	stack->config.segmentation.mbufs_max = mbufs_max;
+	stack->config.segmentation.zero_copy = true;
+	released = 0;
+	return stack;
+}
+
+static void
+close_stack(struct stack *stack)
+{
+	stack_check(stack);
+	stack_destroy(stack);
+	ck_assert_uint_eq(rte_mempool_avail_count(pool), MBUFS);
+}
+
+/* The peer acknowledges all that was sent. */
+static void
+answer(struct stack *stack, const struct conn *conn, uint8_t flags)
+{
+	struct tcp_segment s = ack_of(
+		&(struct tcp_segment){.seq = conn->tcp.snd_nxt - 1, .ack = conn->tcp.rcv_nxt});
+	s.flags |= flags;
+	send_segment(stack, 0, s, "", NOW);
+}
+
+/* Queues value[from, from + len) as a short reply is: in mbufs. */
+static void
+reply_in_mbufs(struct conn *conn, uint32_t from, uint32_t len)
+{
+	for (uint8_t *at, *end; len > 0;) {
+		ck_assert(conn_room(conn, 1, &at, &end));
+		uint32_t n = RTE_MIN(len, (uint32_t)(end - at));
+		memcpy(at, value + from, n);
+		conn_commit(conn, at + n);
+		from += n;
+		len -= n;
+	}
+}
+
+/* Three long values with so many other bytes before each and behind the last one. */
+static void
+check_pipeline(uint16_t mbufs_max, uint32_t between, uint32_t len)
+{
+	struct stack *stack = stack_that_pins(mbufs_max);
+	struct conn *conn = connect_with(stack, 0, VALUE_SIZE);
+	struct received r[1] = {{0}};
+	uint32_t at = 0;
+	for (unsigned i = 0; i < 3; i++, at += between + len) {
+		reply_in_mbufs(conn, at, between);
+		ck_assert(conn_reference(conn, (struct span){value + at + between, len},
+					 count_release, NULL, NULL));
+	}
+	reply_in_mbufs(conn, at, between);
+	while (turn(stack, BURST, r) > 0)
+		;
+	ck_assert_uint_eq(r[0].bytes, at + between);
+	ck_assert_uint_eq(stack_counters(stack)->tx_zero_copy > 0, len >= PIN_BYTES_MIN);
+	answer(stack, conn, 0);
+	ck_assert_uint_eq(released, 3);
+	ck_assert_uint_eq(stack_pinned_bytes(stack), 0);
+	close_stack(stack);
+}
+
+START_TEST(pinned_and_copied_bytes_arrive_in_their_order)
+{
+	static const uint32_t betweens[] = {0, 11, MSS - 1, MSS, MSS + 1};
+	static const uint32_t lens[] = {PIN_BYTES_MIN - 1, PIN_BYTES_MIN, 45 * MSS, 100000};
+	for (size_t b = 0; b < RTE_DIM(betweens); b++)
+		for (size_t l = 0; l < RTE_DIM(lens); l++) {
+			check_pipeline(FRAME_MBUFS, betweens[b], lens[l]);
+			check_pipeline(3, betweens[b], lens[l]);
+		}
+}
+END_TEST
+
+/* Z1. RFC 9293 3.10.7.4: any ACK up to SND.NXT is acceptable, also of bytes that have not left. */
+START_TEST(a_value_is_kept_until_the_device_has_read_it)
+{
+	for (uint8_t flags = 0; flags <= TCP_RST; flags += TCP_RST) {
+		struct stack *stack = stack_that_pins(FRAME_MBUFS);
+		struct conn *conn = connect_with(stack, 0, VALUE_SIZE);
+		struct rte_mbuf *out[BURST], *more[BURST];
+		reply(conn, 50000);
+		ck_assert_uint_eq(stack_output(stack, out, BURST, NOW), 1);
+		ck_assert_ptr_eq(rte_pktmbuf_mtod(out[0]->next, void *), value);
+		answer(stack, conn, flags);
+		ck_assert_uint_eq(stack_output(stack, more, BURST, NOW), 0);
+		conn_release(conn, NOW);
+		stack_tick(stack, NOW);
+		ck_assert_uint_eq(released, 0);
+		rte_pktmbuf_free(out[0]);
+		stack_tick(stack, NOW);
+		ck_assert_uint_eq(released, 1);
+		close_stack(stack);
+	}
+}
+END_TEST
+
+START_TEST(a_driver_may_free_its_frames_after_the_stack_has_ended)
+{
+	struct stack *stack = stack_that_pins(FRAME_MBUFS);
+	struct rte_mbuf *out[BURST];
+	reply(connect_with(stack, 0, VALUE_SIZE), 50000);
+	ck_assert_uint_eq(stack_output(stack, out, BURST, NOW), 1);
+	stack_destroy(stack);
+	ck_assert_uint_eq(released, 1);
+	rte_pktmbuf_free(out[0]);
+	ck_assert_uint_eq(rte_mempool_avail_count(pool), MBUFS);
+}
+END_TEST
+
+/* Returns whether the first frame of these bytes points at them. */
+static bool
+leaves_pinned(struct stack *stack, struct conn *conn, struct span bytes)
+{
+	struct rte_mbuf *out[BURST];
+	uint64_t before = stack_counters(stack)->tx_zero_copy;
+	ck_assert(conn_reference(conn, bytes, count_release, NULL, NULL));
+	rte_pktmbuf_free_bulk(out, stack_output(stack, out, BURST, NOW));
+	return stack_counters(stack)->tx_zero_copy > before;
+}
+
+START_TEST(what_cannot_be_pinned_is_copied)
+{
+	static uint8_t elsewhere[PIN_BYTES_MIN];
+	const struct span bytes = {value, PIN_BYTES_MIN};
+	uint8_t *long_value = rte_malloc("long", PINNED_BYTES_MAX - PIN_BYTES_MIN, 0);
+	struct stack *stack = stack_that_pins(FRAME_MBUFS);
+	struct conn *replica = connect_with(stack, 0, VALUE_SIZE);
+	ck_assert_ptr_nonnull(long_value);
+	conn_set_replicates(replica);
+	ck_assert(!leaves_pinned(stack, replica, bytes));
+	ck_assert(!leaves_pinned(stack, connect_with(stack, 1, VALUE_SIZE),
+				 (struct span){elsewhere, sizeof(elsewhere)}));
+	ck_assert(leaves_pinned(stack, connect_with(stack, 2, 4 * MSS),
+				(struct span){long_value, PINNED_BYTES_MAX - PIN_BYTES_MIN}));
+	ck_assert(leaves_pinned(stack, connect_with(stack, 3, VALUE_SIZE), bytes));
+	ck_assert_uint_eq(stack_pinned_bytes(stack), PINNED_BYTES_MAX);
+	ck_assert(!leaves_pinned(stack, connect_with(stack, 4, VALUE_SIZE), bytes));
+	close_stack(stack);
+	ck_assert_uint_eq(released, 5);
+	rte_free(long_value);
+}
+END_TEST
+
 int
 main(void)
 {
 	pool = eal_pool(MBUFS);
-	if (pool == NULL)
+	value = rte_malloc("value", VALUE_SIZE, 0);
+	if (pool == NULL || value == NULL)
 		return 1;
 	for (uint32_t i = 0; i < VALUE_SIZE; i++)
 		value[i] = (uint8_t)(i * 2654435761u >> 24);
@@ -263,5 +418,9 @@ main(void)
 			 a_small_reply_is_a_frame_as_ever,
 			 a_device_that_refuses_a_long_frame_gets_no_other,
 			 with_few_mbufs_left_ordinary_segments_leave,
-			 a_long_frame_is_one_ip_packet_however_large_mbufs_are);
+			 a_long_frame_is_one_ip_packet_however_large_mbufs_are,
+			 pinned_and_copied_bytes_arrive_in_their_order,
+			 a_value_is_kept_until_the_device_has_read_it,
+			 a_driver_may_free_its_frames_after_the_stack_has_ended,
+			 what_cannot_be_pinned_is_copied);
 }

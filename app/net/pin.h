@@ -1,0 +1,41 @@
+/* app/net/pin.h - zero-copy sending: mbufs point at a referenced chunk's bytes, as external
+ * buffers, and a pin keeps those bytes for as long as a driver has such an mbuf.
+ *
+ *     pin_of(chunk) --> pin_attach() for each mbuf --> the driver frees them, on any lcore --+
+ *                   --> the chunk is acknowledged or dropped --------------------------------+
+ *                                                 pins_tick() calls the chunk's release() <--+
+ *
+ * Z1  An ACK does not show that the device has read a frame: a peer may acknowledge what it has not
+ *     got, or reset the connection. It must not be sent what the memory holds next.
+ * Z2  Drivers free what they have sent only when they send more. So bytes may stay pinned on an
+ *     idle node, PINNED_BYTES_MAX at most. Beyond that limit chunks are copied.
+ * Private to app/net.
+ */
+#pragma once
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/queue.h>
+
+#include "proto/base/span.h"
+
+#define PIN_BYTES_MIN    (16u * 1024) /* shorter chunks are copied */
+#define PINNED_BYTES_MAX (32u << 20)  /* of a stack */
+
+struct chunk;
+struct pin;
+struct rte_mbuf;
+struct stack;
+
+struct pins {
+	STAILQ_HEAD(, pin) released; /* their chunks are gone; the oldest first */
+	size_t bytes;                /* of all pins */
+};
+
+/* Returns the chunk's pin, which the first call makes. NULL: the chunk has to be copied. */
+struct pin *pin_of(struct stack *stack, struct chunk *chunk);
+/* Makes the new mbuf m one that has these bytes of the pinned chunk, fewer than 64 KB. */
+void pin_attach(struct pin *pin, struct rte_mbuf *m, struct span bytes);
+/* Releases chunks that are gone, and that no mbuf points at any more. */
+void pins_tick(struct pins *pins);
+/* Releases all that are gone, when the stack ends. The driver may free its mbufs later. */
+void pins_drop(struct pins *pins);
