@@ -78,20 +78,25 @@ queue_unlock(struct wire *wire, uint16_t queue)
 
 /* ---- receiving ---- */
 
-/* Frames that wait for a busy lcore must not take the whole pool. So a ring is full earlier for
- * those of many mbufs. */
 static bool
-ring_takes(struct rte_ring *ring, struct rte_mbuf *m)
+enqueue(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
 {
-	if (unlikely(m->nb_segs > 1) && rte_ring_count(ring) * m->nb_segs >= WIRE_RING_SIZE)
-		return false;
-	return rte_ring_sp_enqueue(ring, m) == 0;
+	struct rte_ring *ring = wire->rings[to][self];
+	_Atomic uint32_t *waiting = &wire->at[to].long_mbufs;
+	uint32_t mbufs = m->nb_segs;
+	if (likely(mbufs == 1))
+		return rte_ring_sp_enqueue(ring, m) == 0;
+	if (atomic_fetch_add_explicit(waiting, mbufs, memory_order_relaxed) < WIRE_LONG_MBUFS_MAX &&
+	    rte_ring_sp_enqueue(ring, m) == 0)
+		return true;
+	atomic_fetch_sub_explicit(waiting, mbufs, memory_order_relaxed);
+	return false;
 }
 
 static void
 hand_on(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
 {
-	if (!ring_takes(wire->rings[to][self], m)) {
+	if (!enqueue(wire, self, to, m)) {
 		counter_add(&wire->at[self].counters.ring_full, 1);
 		rte_pktmbuf_free(m);
 		return;
@@ -188,6 +193,11 @@ take_handed(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t
 							   (void **)&frames[count],
 							   (unsigned)(max - count), NULL));
 	}
+	if (unlikely(atomic_load_explicit(&at->long_mbufs, memory_order_relaxed) > 0))
+		for (uint16_t i = 0; i < count; i++)
+			if (frames[i]->nb_segs > 1)
+				atomic_fetch_sub_explicit(&at->long_mbufs, frames[i]->nb_segs,
+							  memory_order_relaxed);
 	return count;
 }
 

@@ -33,10 +33,12 @@
 #include "app/net/owner.h"
 #include "proto/base/counter.h"
 
-#define WIRE_RING_SIZE  1024 /* a power of two: one frame fewer may be under way to an lcore */
-#define WIRE_OUTBOX_MAX 512
-#define WIRE_STALE_US   100
-#define WIRE_ASLEEP_US  5000
+#define WIRE_RING_SIZE 1024 /* a power of two: one frame fewer may be under way to an lcore */
+/* Coalesced frames that wait for a busy lcore must not take the whole pool. */
+#define WIRE_LONG_MBUFS_MAX 1024
+#define WIRE_OUTBOX_MAX     512
+#define WIRE_STALE_US       100
+#define WIRE_ASLEEP_US      5000
 
 struct wire_counters { /* written by its lcore */
 	/* received: from the port, for any lcore; ARP is not handed on, but copied. */
@@ -58,6 +60,8 @@ struct wire_lcore {
 	struct wire_counters counters;
 	uint64_t seen_polled_us[PORT_QUEUES_MAX]; /* polled_us of each queue, as last read */
 	struct rte_mbuf *outbox[WIRE_OUTBOX_MAX];
+	/* Of coalesced frames in the rings to this lcore. Senders add them, and it subtracts. */
+	_Alignas(64) _Atomic uint32_t long_mbufs;
 };
 
 struct wire_queue {

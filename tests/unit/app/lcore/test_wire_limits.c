@@ -21,7 +21,7 @@ static struct idle polls; /* nobody sleeps */
 static struct {
 	unsigned arriving, takes; /* frames that it still gives and takes */
 	unsigned taken;
-	unsigned mbufs;    /* of a frame that it gives; 0: one */
+	unsigned mbufs;    /* of a TCP frame that it gives; 0: it gives ARP */
 	unsigned refusals; /* calls that take nothing, from now on */
 	void *queues[PORT_QUEUES_MAX], *callbacks[PORT_QUEUES_MAX];
 } device;
@@ -40,7 +40,7 @@ frame_of(uint32_t number)
 	return m;
 }
 
-/* Makes it a frame of several segments, from a client of lcore 2. */
+/* Makes it a frame of device.mbufs, from a client of lcore 2. */
 static void
 lengthen(struct rte_mbuf *m)
 {
@@ -138,15 +138,26 @@ START_TEST(a_ring_to_another_lcore_takes_its_limit_and_not_one_more)
 }
 END_TEST
 
-START_TEST(long_frames_in_a_ring_hold_no_more_mbufs_than_short_ones)
+static void
+hand_to_lcore_2(unsigned frames, unsigned mbufs)
 {
-	open_wire();
-	device.mbufs = 32;
-	device.arriving = 100;
+	device.mbufs = mbufs;
+	device.arriving = frames;
 	while (device.arriving > 0)
 		ck_assert_uint_eq(receive(1), 0);
-	ck_assert_uint_eq(rte_mempool_in_use_count(pool), WIRE_RING_SIZE);
-	ck_assert_uint_eq(counter_read(&wire.at[1].counters.ring_full), 100 - WIRE_RING_SIZE / 32);
+}
+
+START_TEST(long_frames_wait_up_to_a_limit_of_their_own)
+{
+	open_wire();
+	for (unsigned round = 1; round <= 2; round++) {
+		hand_to_lcore_2(500, 1);
+		hand_to_lcore_2(WIRE_LONG_MBUFS_MAX / 32 + 1, 32);
+		ck_assert_uint_eq(rte_mempool_in_use_count(pool), 500 + WIRE_LONG_MBUFS_MAX);
+		ck_assert_uint_eq(counter_read(&wire.at[1].counters.ring_full), round);
+		while (receive(2) > 0)
+			;
+	}
 	close_wire();
 }
 END_TEST
@@ -246,7 +257,7 @@ main(void)
 	ops->rxq.clbk = ops->txq.clbk = device.callbacks;
 	return RUN_CASES("lcore_wire_limits",
 			 a_ring_to_another_lcore_takes_its_limit_and_not_one_more,
-			 long_frames_in_a_ring_hold_no_more_mbufs_than_short_ones,
+			 long_frames_wait_up_to_a_limit_of_their_own,
 			 an_outbox_takes_its_limit_while_another_lcore_has_the_queue,
 			 the_backlog_of_a_port_takes_its_limit_and_keeps_the_order,
 			 a_flush_asks_the_device_100_times, a_flush_tries_a_locked_queue_100_times);
