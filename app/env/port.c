@@ -130,8 +130,8 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 }
 
 /* A frame that is not freed pins the value that it points at. So with zero-copy the driver is asked
- * to free frames as early as the limits of tx_free_thresh allow. It refuses if its ring is shorter
- * than it has told. */
+ * to free frames early. net_virtio_user does not tell the size of its ring: it refuses if that is
+ * shorter than the plan's, and frees late if it is longer. */
 static int
 set_up_tx_queue(const struct port *port, uint16_t queue, struct rte_eth_txconf conf)
 {

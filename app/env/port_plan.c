@@ -147,12 +147,14 @@ plan_segmentation(const struct rte_eth_dev_info *info, uint64_t allowed, struct 
 }
 
 /* Large receive offload. A long frame comes in several mbufs, and only the device has seen the
- * checksums of its segments. */
+ * checksums of its segments. Two of the longest must fit the ring. */
 static void
 plan_coalescing(const struct rte_eth_dev_info *info, uint64_t allowed, struct port_plan *out)
 {
 	const uint64_t needed = RTE_ETH_RX_OFFLOAD_TCP_LRO | RTE_ETH_RX_OFFLOAD_TCP_CKSUM;
-	if ((allowed & needed) != needed ||
+	uint32_t ring =
+		(uint32_t)out->rx_descriptors * (out->mbuf_data_size - RTE_PKTMBUF_HEADROOM);
+	if ((allowed & needed) != needed || ring < 2 * UINT16_MAX ||
 	    (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_SCATTER) == 0)
 		return;
 	out->rx_offloads |= needed | RTE_ETH_RX_OFFLOAD_SCATTER;

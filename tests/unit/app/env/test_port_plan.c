@@ -221,6 +221,10 @@ START_TEST(tcp_coalescing_is_asked_for_where_device_and_profile_have_it)
 	info.max_lro_pkt_size = 65280; /* net_mlx5's */
 	ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
 	ck_assert_uint_eq(plan.rx_coalesced_max, 65280);
+	for (profile.rx_ring = 63; profile.rx_ring <= 64; profile.rx_ring++) {
+		ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
+		ck_assert((plan.rx_offloads == all) == (profile.rx_ring == 64));
+	}
 	profile.rx_offloads = RTE_ETH_RX_OFFLOAD_TCP_CKSUM;
 	ck_assert_int_eq(port_plan(&info, &profile, &usual, &plan), PORT_PLANNED);
 	ck_assert_uint_eq(plan.rx_offloads, RTE_ETH_RX_OFFLOAD_TCP_CKSUM);
