@@ -390,6 +390,16 @@ log_memory_full(struct data_lcore *d)
 		  full_at);
 }
 
+/* Returns the memory that this lcore's keys may take, or SIZE_MAX while no limit is known. */
+static size_t
+memory_share(const struct data_lcore *d)
+{
+	size_t maxmemory = server_config(d->server)->maxmemory,
+	       full_at = d->data_allocator->full_at;
+	return RTE_MIN(maxmemory > 0 ? maxmemory / d->lcores : SIZE_MAX,
+		       full_at > 0 ? full_at : SIZE_MAX);
+}
+
 static void
 tick(struct data_lcore *d, uint64_t now_us)
 {
@@ -400,6 +410,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 	log_memory_full(d);
 	serve_trim(&d->serve);
 	stack_set_keepalive(d->stack, server_config(d->server)->tcp_keepalive_s);
+	stack_limit_pins(d->stack, memory_share(d));
 	d->tick_at_us = now_us + DATA_TICK_US;
 	if (d->link_came_up != port_watch_came_up(&d->wire->port->watch)) {
 		d->link_came_up = port_watch_came_up(&d->wire->port->watch);

@@ -18,6 +18,25 @@ struct pin {
 	void *owner, *object;
 };
 
+void
+pins_init(struct pins *pins)
+{
+	*pins = (struct pins){.bytes_max = PINNED_BYTES_MAX};
+	STAILQ_INIT(&pins->released);
+}
+
+void
+stack_limit_pins(struct stack *stack, size_t memory)
+{
+	stack->pins.bytes_max = RTE_MIN(memory / PINNED_SHARE, PINNED_BYTES_MAX);
+}
+
+size_t
+stack_pinned_bytes(const struct stack *stack)
+{
+	return stack->pins.bytes;
+}
+
 static void
 free_memory(void *bytes, void *mbuf)
 {
@@ -62,7 +81,7 @@ pin_of(struct stack *stack, struct chunk *chunk)
 	if (chunk->release == chunk_gone)
 		return chunk->object;
 	/* A device can read only EAL's memory. */
-	if (stack->pins.bytes + chunk->len > PINNED_BYTES_MAX ||
+	if (stack->pins.bytes + chunk->len > stack->pins.bytes_max ||
 	    rte_mem_virt2memseg_list(chunk->at) == NULL)
 		return NULL;
 	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.pool);

@@ -7,8 +7,9 @@
  *
  * Z1  An ACK does not show that the device has read a frame: a peer may acknowledge what it has not
  *     got, or reset the connection. It must not be sent what the memory holds next.
- * Z2  Drivers free what they have sent only when they send more. So bytes may stay pinned on an
- *     idle node, PINNED_BYTES_MAX at most. Beyond that limit chunks are copied.
+ * Z2  Drivers free what they have sent only when they send more. On an idle node a value may stay
+ *     pinned: deleting or evicting it frees nothing, and changing it makes a copy. So only a small
+ *     share of the memory is pinned at a time, and other chunks are copied.
  * Private to app/net.
  */
 #pragma once
@@ -20,6 +21,7 @@
 
 #define PIN_BYTES_MIN    (16u * 1024) /* shorter chunks are copied */
 #define PINNED_BYTES_MAX (32u << 20)  /* of a stack */
+#define PINNED_SHARE     128          /* of the memory of stack_limit_pins(), at most */
 
 struct chunk;
 struct pin;
@@ -28,9 +30,10 @@ struct stack;
 
 struct pins {
 	STAILQ_HEAD(, pin) released; /* their chunks are gone; the oldest first */
-	size_t bytes;                /* of all pins */
+	size_t bytes, bytes_max;     /* of all pins */
 };
 
+void pins_init(struct pins *pins);
 /* Returns the chunk's pin, which the first call makes. NULL: the chunk has to be copied. */
 struct pin *pin_of(struct stack *stack, struct chunk *chunk);
 /* Makes the new mbuf m one that has these bytes of the pinned chunk, fewer than 64 KB. */

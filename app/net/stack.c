@@ -118,7 +118,7 @@ stack_create(const char *name, const struct stack_config *config)
 	TAILQ_INIT(&stack->half_open_conns);
 	TAILQ_INIT(&stack->orphans);
 	STAILQ_INIT(&stack->dirty);
-	STAILQ_INIT(&stack->pins.released);
+	pins_init(&stack->pins);
 	STAILQ_INIT(&stack->free);
 	for (uint32_t i = 0; i < config->conn_max; i++)
 		STAILQ_INSERT_TAIL(&stack->free, &stack->conns[i], dirty_link);
@@ -562,12 +562,6 @@ uint32_t
 stack_conn_count(const struct stack *stack)
 {
 	return atomic_load_explicit(&stack->conn_count, memory_order_relaxed);
-}
-
-size_t
-stack_pinned_bytes(const struct stack *stack)
-{
-	return stack->pins.bytes;
 }
 
 bool

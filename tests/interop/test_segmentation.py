@@ -79,6 +79,13 @@ def story(offloads):
         read_value(value, 32768, lambda: (client.setrange("value", SIZE // 2, "other"), client.set("value", os.urandom(SIZE))))
         check((lab.dpdk()["tx_zero_copy"] > 0) == ("zero-copy" in offloads), f"{offloads}: {lab.dpdk()}")
         check(lab.dpdk()["pinned_bytes"] == 0, "no value stays pinned")
+        # Drivers may keep a pinned value for long, and it would then take the place of keys.
+        for maxmemory in (100 * SIZE, 1000 * SIZE):
+            client.config_set("maxmemory", maxmemory)
+            before = lab.dpdk()["tx_zero_copy"]
+            client.get("value")
+            pinned = lab.dpdk()["tx_zero_copy"] > before
+            check(pinned == ("zero-copy" in offloads and maxmemory > 100 * SIZE), f"pinned: {pinned}, with a maxmemory of {maxmemory}")
         return figures
 
 

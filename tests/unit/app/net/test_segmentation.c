@@ -337,14 +337,14 @@ END_TEST
 /* Z1. RFC 9293 3.10.7.4: any ACK up to SND.NXT is acceptable, also of bytes that have not left. */
 START_TEST(a_value_is_kept_until_the_device_has_read_it)
 {
-	for (uint8_t flags = 0; flags <= TCP_RST; flags += TCP_RST) {
+	for (unsigned resets = 0; resets < 2; resets++) {
 		struct stack *stack = stack_that_pins(FRAME_MBUFS);
 		struct conn *conn = connect_with(stack, 0, VALUE_SIZE);
 		struct rte_mbuf *out[BURST], *more[BURST];
 		reply(conn, 50000);
 		ck_assert_uint_eq(stack_output(stack, out, BURST, NOW), 1);
 		ck_assert_ptr_eq(rte_pktmbuf_mtod(out[0]->next, void *), value);
-		answer(stack, conn, flags);
+		answer(stack, conn, resets ? TCP_RST : 0);
 		ck_assert_uint_eq(stack_output(stack, more, BURST, NOW), 0);
 		conn_release(conn, NOW);
 		stack_tick(stack, NOW);
