@@ -248,21 +248,18 @@ bool
 client_collect(struct client *client, size_t want, size_t limit)
 {
 	input_compact(client);
-	for (;;) {
-		struct span next = conn_peek(client->conn);
-		if (next.len == 0)
-			return true;
-		size_t len = client->input_len + next.len;
-		size_t size = want > len ? want : len;
-		if (size > client->input_size && want <= len)
-			size = len < CLIENT_INPUT_MIN ? CLIENT_INPUT_MIN : len + len / 2;
-		client->beyond_limit = len > limit;
-		if (client->beyond_limit || !input_reserve(client, size))
-			return false;
-		memcpy(client->input + client->input_len, next.at, next.len);
-		client->input_len = len;
-		conn_consume(client->conn, (uint32_t)next.len);
-	}
+	size_t len = client->input_len + conn_unread(client->conn);
+	if (len == client->input_len)
+		return true;
+	size_t size = want > len ? want : len;
+	if (size > client->input_size && want < len)
+		size = len < CLIENT_INPUT_MIN ? CLIENT_INPUT_MIN : len + len / 2;
+	client->beyond_limit = len > limit;
+	if (client->beyond_limit || !input_reserve(client, size))
+		return false;
+	conn_read_all(client->conn, client->input + client->input_len);
+	client->input_len = len;
+	return true;
 }
 
 /* ---- opening and closing ---- */

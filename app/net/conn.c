@@ -18,6 +18,7 @@
 #include "app/store/allocator.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
+#include "proto/base/prefetch.h"
 #include "proto/resp/writer.h"
 
 #define SEGMENT_PREFETCH_MAX 2048 /* bytes; longer ones are jumbo frames */
@@ -249,6 +250,23 @@ conn_consume(struct conn *conn, uint32_t count)
 	if (conn->rx_first == NULL)
 		conn->rx_last = NULL;
 	stack_conn_dirty(conn);
+}
+
+/* The processor's own prefetcher does not find the next mbuf, whose bytes a device or another core
+ * has written. */
+void
+conn_read_all(struct conn *conn, uint8_t *to)
+{
+	for (struct rte_mbuf *m = conn->rx_first, *next; m != NULL; m = next) {
+		next = chunk_of(m)->next;
+		if (next != NULL) {
+			const uint8_t *at = rte_pktmbuf_mtod(next, const uint8_t *);
+			prefetch_to_read(at, at + RTE_MIN(next->data_len, SEGMENT_PREFETCH_MAX));
+		}
+		rte_memcpy(to, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len);
+		to += m->data_len;
+	}
+	conn_consume(conn, conn->rx_bytes);
 }
 
 void

@@ -50,6 +50,20 @@ conn_consume(struct conn *c, uint32_t count)
 	conn.unread.len = 0;
 }
 
+uint32_t
+conn_unread(const struct conn *c)
+{
+	(void)c;
+	return (uint32_t)conn.unread.len;
+}
+
+void
+conn_read_all(struct conn *c, uint8_t *to)
+{
+	memcpy(to, conn.unread.at, conn.unread.len);
+	conn_consume(c, conn_unread(c));
+}
+
 void
 conn_reference_labelled(struct conn *c, struct conn_label *label, struct span bytes,
 			void (*release)(void *owner, void *object), void *owner, void *object)

@@ -71,12 +71,13 @@ arrive(struct rte_mbuf *m)
 static uint32_t
 read_all(void)
 {
+	static uint8_t bytes[STREAM_SIZE];
 	struct tcp_segment ack = {0};
-	uint32_t len = 0;
-	for (struct span s; (s = conn_peek(conn)).len > 0; len += (uint32_t)s.len) {
-		ck_assert_mem_eq(s.at, stream + len, s.len);
-		conn_consume(conn, (uint32_t)s.len);
-	}
+	uint32_t len = conn_unread(conn);
+	memset(bytes, 0, sizeof(bytes));
+	conn_read_all(conn, bytes);
+	ck_assert(memcmp(bytes, stream, len) == 0 && bytes[len] == 0);
+	ck_assert_uint_eq(conn_unread(conn), 0);
 	collect(stack, 0, &ack, NOW);
 	ck_assert_uint_eq(ack.ack, first.seq + len);
 	return len;
