@@ -265,8 +265,11 @@ conn_read_all(struct conn *conn, uint8_t *to)
 		}
 		rte_memcpy(to, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len);
 		to += m->data_len;
+		mbuf_free(m);
 	}
-	conn_consume(conn, conn->rx_bytes);
+	conn->rx_first = conn->rx_last = NULL;
+	conn->rx_bytes = 0;
+	stack_conn_dirty(conn);
 }
 
 void
