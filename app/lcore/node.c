@@ -42,6 +42,8 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 	const struct config *config = node->config;
 	const struct port *port = node->port;
 	bool impaired = config->net_impair[0] != '\0';
+	/* The bus counts on getting its messages back with their ACK. */
+	bool zero_copy = port->plan.tx_zero_copy && lcore > 0;
 	/* As many as the bus has places for links (bus.h). */
 	uint32_t bus_conns = RTE_MAX(NODE_BUS_CONN_MIN, 4 * config->cluster_nodes_max);
 	*out = (struct stack_config){
@@ -54,8 +56,7 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum && !impaired,
 		.rx_checksums_ignored = port->plan.rx_checksums_ignored,
 		.segmentation = { .mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
-                         /* The bus counts on getting its frames back with their ACK. */
-				 .zero_copy = port->plan.tx_zero_copy && lcore > 0,
+                         .zero_copy = zero_copy,
                          .prepare = port_prepare_long,
                          .device = node->port},
 		.allocator = lcore == 0 ? NULL : node->data[lcore - 1]->allocator,
