@@ -4,20 +4,20 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "proto/base/prefetch.h"
+
 #ifdef __SSE2__
 #include <emmintrin.h>
-
-#define LINE 64u
 
 /* Whole lines only: a part of one would have to be read first, too. */
 static void
 stream(uint8_t *to, const uint8_t *from, size_t len)
 {
-	size_t at = -(uintptr_t)to % LINE;
+	size_t at = -(uintptr_t)to % CACHE_LINE;
 	memcpy(to, from, at);
-	for (; len - at >= LINE; at += LINE)
+	for (; len - at >= CACHE_LINE; at += CACHE_LINE)
 #pragma GCC unroll 4
-		for (size_t i = at; i < at + LINE; i += sizeof(__m128i))
+		for (size_t i = at; i < at + CACHE_LINE; i += sizeof(__m128i))
 			_mm_stream_si128((void *)(to + i),
 					 _mm_loadu_si128((const void *)(from + i)));
 	memcpy(to + at, from + at, len - at);
