@@ -75,6 +75,7 @@ def story(offloads):
             took_ms = (time.monotonic() - began) / rounds * 1000
             figures[name] = f"{name}: {segments / rounds:.0f} segments, {long_frames / rounds:.0f} long frames, {took_ms:.0f} ms"
         lose(0)
+        check(lab.cli("PING") == b"PONG\n", "PING")
         client = lab.redis()
         read_value(value, 32768, lambda: (client.setrange("value", SIZE // 2, "other"), client.set("value", os.urandom(SIZE))))
         check((lab.dpdk()["tx_zero_copy"] > 0) == ("zero-copy" in offloads), f"{offloads}: {lab.dpdk()}")
