@@ -27,7 +27,7 @@
 #define CONTROL_SIZE (RTE_PKTMBUF_HEADROOM + 256)              /* for ARP, RST and pure ACK */
 #define LINK_WAIT_MS 3000
 #define FLUSH_TRIES  100
-#define TX_UNFREED   4 /* descriptors */
+#define TX_UNFREED   4 /* DPDK wants tx_free_thresh below the ring size minus 3 */
 
 /* Writes the names of all ports, each behind a blank. */
 static void

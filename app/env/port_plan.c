@@ -177,7 +177,8 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	out->tx_offloads = tx & RTE_ETH_TX_OFFLOAD_TCP_CKSUM;
 	out->tx_tcp_checksum = out->tx_offloads != 0;
 	plan_segmentation(info, tx, out);
-	/* A value is not in one piece by physical addresses, which net_virtio_user never uses. */
+	/* A value is contiguous only in virtual memory, so the device must take virtual addresses.
+	 * net_virtio_user does in either IOVA mode. */
 	out->tx_zero_copy =
 		out->tx_mbufs_max > 0 && (profile->tx_offloads & PROFILE_TX_ZERO_COPY) != 0 &&
 		(options->iova_is_va || strcmp(profile->driver, "net_virtio_user") == 0);

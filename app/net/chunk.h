@@ -6,7 +6,7 @@
  *     CHUNK_BYTES      payload lies in the mbuf at CHUNK_PAYLOAD_OFFSET. Headers are written in
  *                      front of it when it is sent, so a segment that is exactly one chunk leaves
  *                      without a copy
- *     CHUNK_REFERENCE  payload lies elsewhere, unchanged until release(); sent by copy or by pin.h
+ *     CHUNK_REFERENCE  payload lies elsewhere, unchanged until release(); copied, or pinned (pin.h)
  *     CHUNK_LABEL      the same, and struct chunk lies there, too: in front of it is no mbuf
  *     CHUNK_HEAP       received payload in an mbuf that is of no pool: it lies in the len bytes at
  *                      object, which the allocator at owner gave

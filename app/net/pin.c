@@ -119,7 +119,7 @@ unpin_oldest(struct pins *pins)
 	unpin(pins, pin);
 }
 
-/* Frames are freed in about the order of their ACKs, so a turn looks at one pin only. */
+/* Frames are freed in about the order of their ACKs, so it stops at the first pin still in use. */
 void
 pins_tick(struct pins *pins)
 {
