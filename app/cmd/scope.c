@@ -37,10 +37,16 @@ config_scope(const struct server *server, const struct call *call)
 	return rewrites && server->config.file[0] != '\0' ? SCOPE_FILE : SCOPE_BARRIER;
 }
 
+/* The subcommands that act on the cluster bus run on the control lcore, as CLUSTER does. */
 enum command_scope
 debug_scope(const struct server *server, const struct call *call)
 {
-	(void)server;
+	if (server->group->slots != NULL &&
+	    strcmp(server->config.enable_debug_command, "yes") == 0 &&
+	    is_one_of(call->argv[1], "drop-cluster-packet-filter close-cluster-link-on-packet-drop "
+				     "clusterlink disable-cluster-reconnection "
+				     "disable-cluster-random-ping"))
+		return SCOPE_CLUSTER;
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }
 

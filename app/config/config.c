@@ -295,6 +295,8 @@ config_next(const struct config *config, struct span pattern, size_t index, cons
 		const char *candidate = name_of(row, index % names);
 		if (candidate == NULL || !glob_match(pattern, span_of(candidate), true))
 			continue;
+		if ((row->flags & HIDDEN) && !is_name(pattern, candidate))
+			continue;
 		*name = candidate;
 		config_show(config, row, value);
 		/* A directive without effect shows its first harmless value, whatever was set. */

@@ -39,6 +39,9 @@ enum shutdown_word {
 	SHUTDOWN_NOW = 4,   /* do not wait for replicas that lag */
 	SHUTDOWN_FORCE = 8, /* exit even if the RDB file cannot be written */
 	SHUTDOWN_ABORT = 16,
+	SHUTDOWN_SAFE = 32,     /* refuse to shut down a primary that has slots */
+	SHUTDOWN_FAILOVER = 64, /* ask a replica that is in sync to take over */
+	SHUTDOWN_RESTART = 128, /* DEBUG RESTART: start the program again afterwards */
 };
 enum idle_mode { IDLE_BUSY, IDLE_ADAPTIVE };
 
@@ -74,7 +77,9 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint64_t client_query_buffer_limit;
 	uint64_t busy_reply_threshold_ms; /* 0: clients never get -BUSY */
 	uint64_t client_output_limit;     /* hard limit of class normal; 0: none */
-	uint32_t notify_classes;          /* notify-keyspace-events: enum notify_class */
+	uint64_t client_output_soft;      /* soft limit of class normal; 0: none */
+	uint32_t client_output_soft_s;
+	uint32_t notify_classes; /* notify-keyspace-events: enum notify_class */
 	uint64_t pubsub_output_limit, pubsub_output_soft; /* of class pubsub; 0: none */
 	uint32_t pubsub_output_soft_s;
 	uint64_t replica_output_limit, replica_output_soft; /* of class replica; 0: none */
@@ -110,6 +115,9 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool cluster_replica_no_failover, cluster_allow_reads_when_down;
 	bool cluster_allow_pubsubshard_when_down;
 	bool cluster_fast_suspicion, cluster_fast_election, cluster_self_fencing;
+	bool cluster_restart_handover;
+	uint64_t cluster_link_sendbuf_limit; /* bytes; 0: the bus's own limit */
+	char cluster_announce_human_nodename[CONFIG_TEXT_MAX];
 	/* replication */
 	uint32_t replicaof_address; /* outside of cluster mode: our primary */
 	uint16_t replicaof_port;    /* 0: we have none */
@@ -122,6 +130,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t min_replicas_to_write, min_replicas_max_lag_s;
 	uint32_t replica_priority;
 	bool replica_announced;
+	char repl_diskless_load[CONFIG_WORD_MAX], propagation_error_behavior[CONFIG_WORD_MAX];
 	/* the process */
 	/* EAL's arguments, separated by blanks, so that a file is enough to start a node. */
 	char eal_args[CONFIG_VALUE_MAX];
@@ -135,6 +144,10 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	char dir[CONFIG_TEXT_MAX], dbfilename[CONFIG_TEXT_MAX];
 	struct save_points save_points;
 	bool stop_writes_on_bgsave_error;
+	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "valkey" or "redis" */
+	/* For tests: microseconds per key. A negative value -n means 1 microsecond per n keys. */
+	int64_t key_load_delay, rdb_key_save_delay;
+	uint32_t watchdog_period_ms; /* 0: stalled data lcores are not logged */
 	uint32_t shutdown_timeout_s;
 	unsigned shutdown_on_sigint, shutdown_on_sigterm; /* enum shutdown_word; 0: default */
 	char loglevel[CONFIG_WORD_MAX];

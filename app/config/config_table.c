@@ -37,6 +37,7 @@
 #define IN_STEPS     "what is deleted is always released in small steps"
 #define OWN_ENCODING "the node chooses its own layout of small collections"
 #define USE_LCORES   "threads are EAL's lcores: choose their cores with --lcores before the --"
+#define ONE_DATABASE "there is one database, 0: SELECT of another is refused"
 #define YES_NO_LOCAL "no, yes, local"
 
 #define OUTPUT_LIMITS "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"
@@ -166,6 +167,10 @@ const struct directive config_table[] = {
 		  READ(syslog_facility)),
 	DIRECTIVE("crash-log-enabled", FLAGS(WARN_ONLY), YES_NO("no"),
 		  ONLY("no", "no report is written at a crash: collect core dumps")),
+	DIRECTIVE("watchdog-period", FLAGS(HIDDEN), NUMBER(0, INT_MAX, "0"),
+		  READ(watchdog_period_ms)),
+	DIRECTIVE("enable-debug-assert", FLAGS(FIXED | HIDDEN), YES_NO("no"),
+		  ANY("costly assertions are a build option")),
 	DIRECTIVE("crash-memcheck-enabled", YES_NO("yes"), ANY("no report is written at a crash")),
 	DIRECTIVE("always-show-logo", FLAGS(FIXED), YES_NO("no"), ANY("there is no logo")),
 	DIRECTIVE("ignore-warnings", TEXT(""),
@@ -209,6 +214,14 @@ const struct directive config_table[] = {
 	DIRECTIVE("rdb-version-check", WORD("strict, relaxed", "strict"),
 		  ONLY("strict",
 		       "files of unknown versions are refused: use rdb-version-check strict")),
+	DIRECTIVE("rdb-field-ttl-format", WORD("valkey, redis", "valkey"),
+		  READ(rdb_field_ttl_format)),
+	DIRECTIVE("rdb-key-save-delay", FLAGS(HIDDEN), NUMBER(INT_MIN, INT_MAX, "0"),
+		  READ(rdb_key_save_delay)),
+	DIRECTIVE("key-load-delay", FLAGS(HIDDEN), NUMBER(INT_MIN, INT_MAX, "0"),
+		  READ(key_load_delay)),
+	DIRECTIVE("loading-process-events-interval-bytes", FLAGS(HIDDEN), MEMORY(1024, "2097152"),
+		  ANY("clients are served between any two steps of a load")),
 	DIRECTIVE("sanitize-dump-payload", WORD("no, yes, clients", "no"),
 		  ANY("payloads are always checked to their end")),
 	DIRECTIVE("appendonly", YES_NO("no"),
@@ -228,7 +241,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("aof-disable-auto-gc", YES_NO("no"), ANY(NO_AOF)),
 	/* keys and memory */
 	DIRECTIVE("databases", FLAGS(FIXED | WARN_ONLY), NUMBER(1, INT_MAX, "1"),
-		  ONLY("1", "there is one database, 0: SELECT of another is refused")),
+		  ONLY("1", ONE_DATABASE)),
 	DIRECTIVE("maxmemory", MEMORY(0, "0"), READ(maxmemory)),
 	DIRECTIVE("maxmemory-policy", SPECIAL(KIND_EVICTION, "noeviction"), READ(maxmemory_policy)),
 	DIRECTIVE("maxmemory-samples", NUMBER(1, INT_MAX, "5"), READ(maxmemory_samples)),
@@ -319,8 +332,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("replica-ignore-disk-write-errors", YES_NO("no"),
 		  ANY("a replica goes on when its disk fails")),
 	DIRECTIVE("propagation-error-behavior", WORD("ignore, panic, panic-on-replicas", "ignore"),
-		  ONLY("ignore", "the node does not end itself for a failed command: use "
-				 "propagation-error-behavior ignore")),
+		  READ(propagation_error_behavior)),
 	DIRECTIVE("min-replicas-to-write", ALIAS("min-slaves-to-write"), NUMBER(0, INT_MAX, "0"),
 		  READ(min_replicas_to_write)),
 	DIRECTIVE("min-replicas-max-lag", ALIAS("min-slaves-max-lag"), NUMBER(0, INT_MAX, "10"),
@@ -357,9 +369,16 @@ const struct directive config_table[] = {
 		  READ(cluster_allow_reads_when_down)),
 	DIRECTIVE("cluster-allow-pubsubshard-when-down", YES_NO("yes"),
 		  READ(cluster_allow_pubsubshard_when_down)),
-	DIRECTIVE("cluster-link-sendbuf-limit", MEMORY(0, "0"),
-		  ONLY("0", "links of the bus have bounds of their own: use "
-			    "cluster-link-sendbuf-limit 0")),
+	DIRECTIVE("cluster-link-sendbuf-limit", MEMORY(0, "0"), READ(cluster_link_sendbuf_limit)),
+	DIRECTIVE("cluster-announce-human-nodename", SPECIAL(KIND_NODE_NAME, ""),
+		  READ(cluster_announce_human_nodename)),
+	DIRECTIVE("cluster-databases", FLAGS(FIXED | WARN_ONLY), NUMBER(1, INT_MAX, "1"),
+		  ONLY("1", ONE_DATABASE)),
+	DIRECTIVE("cluster-slot-stats-enabled", YES_NO("no"),
+		  ANY("there is no CLUSTER SLOT-STATS")),
+	DIRECTIVE("cluster-config-save-behavior", WORD("sync, best-effort", "sync"),
+		  ANY("if nodes.conf cannot be saved, the node keeps running and tries again")),
+	DIRECTIVE("cluster-restart-handover", YES_NO("yes"), READ(cluster_restart_handover)),
 	DIRECTIVE("cluster-fast-suspicion", YES_NO("no"), READ(cluster_fast_suspicion)),
 	DIRECTIVE("cluster-fast-election", YES_NO("no"), READ(cluster_fast_election)),
 	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),

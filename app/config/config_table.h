@@ -18,6 +18,7 @@ enum config_kind {
 	/* texts with a form of their own */
 	KIND_FILE_NAME,   /* no path */
 	KIND_HOST_NAME,   /* letters, digits, hyphens, dots */
+	KIND_NODE_NAME,   /* no character that separates fields in nodes.conf */
 	KIND_ENDPOINT,    /* an address that we announce */
 	KIND_PERCENTILES, /* numbers from 0 to 100 */
 	KIND_OOM_SCORES,  /* three numbers */
@@ -41,6 +42,7 @@ enum config_flag {
 	/* Stock files repeat Redis's default, which we cannot honour, so it is a warning at start
 	 * and not an error. */
 	WARN_ONLY = 8,
+	HIDDEN = 16, /* CONFIG GET shows it only when asked for its exact name */
 };
 
 #define ALIASES_MAX 2

@@ -161,6 +161,17 @@ host_name_is_valid(const char *value, char *error)
 	return false;
 }
 
+static bool
+node_name_is_valid(const char *value, char *error)
+{
+	for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++)
+		if (*at <= ',' || *at == 0x7f || strchr(";<=>?@[]^{|}~\\", *at) != NULL) {
+			config_bad(error, "Announced human node name contained invalid character");
+			return false;
+		}
+	return true;
+}
+
 /* The address must have no blank or comma, since nodes.conf, INFO and the bus carry it. */
 static bool
 endpoint_is_valid(const char *value, char *error)
@@ -225,6 +236,8 @@ text_is_valid(const struct directive *row, const char *value, char *error)
 		return file_name_is_valid(row, value, error);
 	if (row->kind == KIND_HOST_NAME)
 		return host_name_is_valid(value, error);
+	if (row->kind == KIND_NODE_NAME)
+		return node_name_is_valid(value, error);
 	if (row->kind == KIND_ENDPOINT)
 		return endpoint_is_valid(value, error);
 	if (row->kind == KIND_PERCENTILES)
