@@ -1,12 +1,21 @@
 # Parts of app/repl that need no EAL, compiled into their tests.
-golden_others = '-DGOLDEN_OTHERS="' + meson.project_source_root() / 'tests/golden/rdb-others' + '"'
+rdb_folders = [
+  '-DGOLDEN_FILES="' + meson.project_source_root() / 'tests/golden/rdb-files' + '"',
+  '-DEXTERNAL_FILES="' + meson.project_source_root() / '../shared/rdb-files' + '"',
+]
 foreach name : ['rdb_keys', 'stream_refusal']
   test('unit/repl_' + name,
     executable('test_repl_' + name, 'test_' + name + '.c', '../../../../app/repl/' + name + '.c',
       include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
-      c_args: [march, golden_others]),
+      c_args: [march, rdb_folders]),
     suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach
+
+test('unit/repl_rdb_external',
+  executable('test_repl_rdb_external', 'test_rdb_external.c', '../../../../app/repl/rdb_keys.c',
+    include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
+    c_args: [march, rdb_folders]),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/repl_stream',
   executable('test_repl_stream', 'test_stream.c', '../../../../app/repl/stream.c', include_directories: root,

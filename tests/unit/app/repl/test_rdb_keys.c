@@ -1,122 +1,78 @@
-/* tests/unit/app/repl/test_rdb_keys.c - files that others wrote, in all versions of the format
- * there have been, open with the keys that redis-server finds in them, or are refused for the
- * reason that tests/golden/rdb-others/expected.tsv gives.
- */
+/* tests/unit/app/repl/test_rdb_keys.c - RDB files of all versions load with the keys that a stock
+ * server finds in them. */
 #include "app/repl/rdb_keys.h"
 
-#include <stdio.h>
-
 #include "proto/base/bytes.h"
-#include "tests/unit/app/cmd/server_fixture.h"
-#include "tests/unit/runner.h"
+#include "tests/unit/app/repl/rdb_files.h"
 
-#define FILE_MAX  (1u << 20)
-#define FILES_MIN 40u
-#define LOADED_MS 1797926400000ull /* when redis-server read them */
+#define FILES_MIN 14u
 
-static const char *const refusals[] = {
-	[RDB_KEYS_TAKEN] = "-",
-	[RDB_KEYS_NO_ROOM] = "no_room",
-	[RDB_KEYS_NO_MEMORY] = "no_memory",
-	[RDB_KEYS_OTHER_TYPE] = "other_type",
-	[RDB_KEYS_BAD_VALUE] = "bad_value",
-	[RDB_KEYS_OTHER_DATABASE] = "other_database",
-	[RDB_KEYS_FUNCTIONS] = "functions",
-	[RDB_KEYS_BAD] = "bad",
-};
-
-static struct span
-read_file(const char *name)
+START_TEST(golden_files_load_as_in_redis_server)
 {
-	static uint8_t bytes[FILE_MAX];
-	char path[512];
-	snprintf(path, sizeof(path), GOLDEN_OTHERS "/%s", name);
-	FILE *f = fopen(path, "rb");
-	ck_assert_msg(f != NULL, "%s", path);
-	size_t len = fread(bytes, 1, sizeof(bytes) - 1, f);
-	ck_assert_uint_lt(len, sizeof(bytes) - 1);
-	fclose(f);
-	bytes[len] = '\0';
-	return (struct span){bytes, len};
+	ck_assert_uint_ge(check_folder(GOLDEN_FILES, NULL), FILES_MIN);
 }
+END_TEST
 
-/* In pieces of a size that cuts most strings. */
-static enum rdb_keys_refusal
-load(struct server_fixture *d, struct span file, struct rdb_keys *keys, size_t piece)
-{
-	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
-	bool only_reads = keys->only_reads;
-	rdb_keys_init(keys, d->group.members[0], &d->allocator, file.len);
-	keys->only_reads = only_reads;
-	keys->dead_ms = d->unix_ms = LOADED_MS;
-	while (refusal == RDB_KEYS_TAKEN && !keys->done && file.len > 0) {
-		struct span in = {file.at, file.len < piece ? file.len : piece};
-		size_t len = in.len;
-		refusal = rdb_keys_read(keys, &in);
-		file.at += len;
-		file.len -= len;
-	}
-	rdb_keys_free(keys);
-	return refusal;
-}
-
-/* Refused for the same reason before any key is touched, but for what only shows when values are
- * built. */
-static void
-check_reading(struct server_fixture *d, const char *name, const char *refusal, size_t piece)
+/* The digest covers neither groups nor the value of a TTL. The replies are those of Redis 7.0. */
+START_TEST(old_files_keep_groups_and_ttls)
 {
 	static struct rdb_keys keys;
-	keys.only_reads = true;
-	enum rdb_keys_refusal found = load(d, read_file(name), &keys, piece);
-	const char *word = found == RDB_KEYS_BAD ? rdb_event_name(keys.bad) : refusals[found];
-	bool in_values = strcmp(refusal, refusals[RDB_KEYS_BAD_VALUE]) == 0;
-	ck_assert_msg(strcmp(word, in_values ? "-" : refusal) == 0, "%s, only read: %s", name,
-		      word);
-	ck_assert_str_eq(say(d, "DBSIZE"), ":0\r\n");
+	struct server_fixture *d = server_fixture_open(1);
+	ck_assert_int_eq(load(d, read_file(GOLDEN_FILES, "old-v9-stream.rdb"), &keys, 1),
+			 RDB_KEYS_TAKEN);
+	ck_assert_str_eq(
+		say(d, "XPENDING stream g"),
+		"*4\r\n:1\r\n$3\r\n5-0\r\n$3\r\n5-0\r\n*1\r\n*2\r\n$5\r\nalice\r\n$1\r\n1\r\n");
+	ck_assert_str_eq(say(d, "XGROUP CREATECONSUMER stream g bob"), ":0\r\n");
+	ck_assert_int_eq(load(d, read_file(GOLDEN_FILES, "old-v2-expiry-in-seconds.rdb"), &keys, 1),
+			 RDB_KEYS_TAKEN);
+	ck_assert_str_eq(say(d, "PEXPIRETIME later"), ":2114380800000\r\n");
+	server_fixture_close(d);
 }
+END_TEST
 
-static void
-check_file(const char *line, const char *name, const char *count, const char *digest,
-	   const char *refusal)
+START_TEST(unsupported_contents_are_refused)
 {
+	static const struct {
+		struct span file;
+		enum rdb_keys_refusal refusal;
+	} cases[] = {
+		{SPAN("REDIS0003\xfe\x02\0\x01k\x01v\xff"),             RDB_KEYS_OTHER_DATABASE},
+		{SPAN("REDIS0008\xfe\0\x07\x01k\x05\x02\x01\0\xff"),    RDB_KEYS_OTHER_TYPE    },
+		{SPAN("REDIS0010\xf5\x03lua\xff"),                      RDB_KEYS_FUNCTIONS     },
+ /* A zipmap whose only field has no value. */
+		{SPAN("REDIS0003\xfe\0\x09\x01k\x04\x01\x01g\xff\xff"), RDB_KEYS_BAD_VALUE     },
+	};
 	static struct rdb_keys keys;
-	char text[128];
-	for (size_t piece = 97; piece < FILE_MAX; piece *= 1000) {
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct server_fixture *d = server_fixture_open(1);
-		check_reading(d, name, refusal, piece);
-		enum rdb_keys_refusal found = load(d, read_file(name), &keys, piece);
-		const char *word =
-			found == RDB_KEYS_BAD ? rdb_event_name(keys.bad) : refusals[found];
-		ck_assert_msg(strcmp(word, refusal) == 0, "%s: %s", name, word);
-		ck_assert_msg(found != RDB_KEYS_TAKEN || keys.done, "%s has no end", name);
-		snprintf(text, sizeof(text), ":%s\r\n", count);
-		if (strcmp(count, "-") != 0)
-			ck_assert_msg(strcmp(say(d, "DBSIZE"), text) == 0, "%s: %s", line,
-				      d->reply);
-		snprintf(text, sizeof(text), "+%s\r\n", digest);
-		if (strcmp(digest, "-") != 0)
-			ck_assert_msg(strcmp(say(d, "DEBUG DIGEST"), text) == 0, "%s: %s", line,
-				      d->reply);
+		ck_assert_int_eq(load(d, cases[i].file, &keys, 3), cases[i].refusal);
+		ck_assert_str_eq(say(d, "DBSIZE"), ":0\r\n");
 		server_fixture_close(d);
 	}
 }
+END_TEST
 
-START_TEST(files_that_others_wrote_open_or_are_refused_by_name)
+static void *
+refuse_memory(struct allocator *a, size_t size)
 {
-	static char list[16384];
-	char name[128], count[16], digest[64], refusal[32];
-	unsigned files = 0;
-	struct span text = read_file("expected.tsv");
-	ck_assert_uint_lt(text.len, sizeof(list));
-	memcpy(list, text.at, text.len);
-	for (char *line = strtok(list, "\n"); line != NULL; line = strtok(NULL, "\n")) {
-		if (sscanf(line, "%127s %15s %63s %31s", name, count, digest, refusal) != 4 ||
-		    strcmp(name, "file") == 0)
-			continue;
-		check_file(line, name, count, digest, refusal);
-		files++;
-	}
-	ck_assert_uint_ge(files, FILES_MIN);
+	(void)a;
+	(void)size;
+	return NULL;
+}
+
+START_TEST(lack_of_memory_is_refused)
+{
+	static struct rdb_keys keys;
+	struct server_fixture *d = server_fixture_open(1);
+	void *(*alloc)(struct allocator *, size_t) = d->allocator.alloc;
+	d->allocator.alloc = refuse_memory;
+	ck_assert_int_eq(load(d, SPAN("REDIS0003\0\x01k\x01v\xff"), &keys, 97), RDB_KEYS_NO_MEMORY);
+	/* The value is longer than the reader's scratch memory. */
+	static uint8_t file[9000] = "REDIS0003\0\x01k\x60\0";
+	ck_assert_int_eq(load(d, (struct span){file, sizeof(file)}, &keys, 97), RDB_KEYS_NO_ROOM);
+	d->allocator.alloc = alloc;
+	server_fixture_close(d);
 }
 END_TEST
 
@@ -249,7 +205,9 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("rdb_keys", files_that_others_wrote_open_or_are_refused_by_name,
+	return RUN_CASES("rdb_keys", golden_files_load_as_in_redis_server,
+			 old_files_keep_groups_and_ttls, unsupported_contents_are_refused,
+			 lack_of_memory_is_refused,
 			 collections_without_items_are_passed_over_and_counted,
 			 what_stands_between_keys_makes_none, fields_have_the_times_of_a_file,
 			 long_keys_keep_their_names_beside_long_values,
