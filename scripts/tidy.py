@@ -166,7 +166,7 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "cookie_verdict": ("proto/inet/cookie.h", "COOKIE_", None),
     "profile_result": ("app/env/profile.h", "PROFILE_", None),
 }
-WITHOUT_README = re.compile(r"^(\.ci|\.github|\.|tests/fuzz/corpus.*|tests/unit/.+|tests/golden/.+|scripts/.+|debian/source)$")
+WITHOUT_README = re.compile(r"^(\.ci|\.github|\.|tests/fuzz/corpus.*|tests/unit/.+|tests/golden/.+|tests/(interop|lab)/.+|scripts/.+|debian/source)$")
 
 
 class Finding:

@@ -6,7 +6,7 @@ import sys
 import tempfile
 import time
 
-from failover_trace import Trace
+from lab.measure.failover_trace import Trace
 from lab import ROOT, check
 
 TIMEOUT_MS = 1000

@@ -1,187 +1,223 @@
-"""Several nodes on one bridge in a network namespace of their own, stock redis-servers beside them on its kernel side.
+"""Pollis nodes and stock servers in a network of their own.
 
-    with ClusterLab(6) as lab:          # nodes 1 to 6 at 10.78.0.11 to .16, nobody knows anybody
-        lab.create()                    # redis-cli --cluster create
+    with Cluster(3, stock=3) as lab:    # nodes 1 to 3, and "r1" to "r3"; none knows another yet
+        lab.create()
         lab.cli(1, "CLUSTER", "NODES")
-    with ClusterLab(3, stock=3):        # and three redis-servers at 10.78.0.1:7001 to 7003, called "r1" to "r3"
 
-Everything is taken down when the block ends, also after a failure or an interrupt. A namespace that exists already is not touched.
+The calling thread is in the cluster's namespace during the block. Everything is removed when the
+block ends, also after a failure or a signal.
 """
 from __future__ import annotations
 
-import ctypes
 import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
-import time
-from collections.abc import Callable, Sequence
-from typing import Self
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Self
 
-from lab import BUILD, CLONE_NEWNET, check, die_with_parent, run, shape_lcores, shape_options
+from lab import process
+from lab.expect import check, wait_until
+from lab.network import Bridge, Namespace, Who, take_down_on_signals
+from lab.node import pollis_command
+from lab.resp import Connection, fields
+from lab.settings import BUILD, shape
+from lab.stock import DEBIAN, find
 
-Who = int | str  # 1: the first of ours; "r1": the first redis-server
-Seen = tuple[str, frozenset[str], str, tuple[str, ...]]  # a node as another sees it: id, flags, epoch, slots
+Seen = tuple[str, frozenset[str], str, tuple[str, ...]]  # id, flags, epoch and slots of a node
 
-NET = "10.78.0"
-STOCK_PORT = 7000
-SLOTS = 16384
-LAST_LINES = 4
+LAST_LINES = 8
 
 
-class ClusterLab:
-    def __init__(self, count: int, stock: int = 0, options: Sequence[str] = (), environment: dict[str, str] | None = None) -> None:
+class Cluster:
+    """count Pollis nodes and stock stock servers, all with the directives in options.
+
+    network: Bridge, or Wires or Routers of faults.py.
+    version: of all stock servers, or a dict by name; Debian's where it has no entry.
+    own_options: returns further directives for one node, at each of its starts.
+    lcores: returns a Pollis node's argument of --lcores instead of the shape's.
+    memory: megabytes for each Pollis node. build: where its program is.
+    prefix_command: goes in front of every node's command line.
+    prepare: is called in the namespace before the first node starts.
+    """
+
+    def __init__(self, count: int, stock: int = 0, options: Sequence[str] = (),
+                 environment: Mapping[str, str] | None = None, *, network: type[Bridge] = Bridge,
+                 version: str | Mapping[str, str] = DEBIAN,
+                 own_options: Callable[[Who], Sequence[str]] = lambda who: (),
+                 lcores: Callable[[int], str] | None = None, memory: int = 256, build: str = BUILD,
+                 prefix_command: Sequence[str] = (),
+                 prepare: Callable[[Cluster], None] | None = None) -> None:
         self.name = f"pollis-c{os.getpid()}"
         self.count, self.stock = count, stock
         self.options = ["--cluster-node-timeout", "2000", *options]
         self.environment = {**os.environ, **(environment or {})}
-        self.memory = 256  # megabytes of each of ours
+        self.network_type, self.own_options, self.prepare = network, own_options, prepare
+        self.lcores = lcores or shape().lcores
+        self.memory, self.build, self.prefix_command = memory, build, prefix_command
+        self.versions = {who: find(version if isinstance(version, str) else version.get(who, DEBIAN))
+                         for who in self.everybody() if isinstance(who, str)}
         self.processes: dict[Who, subprocess.Popen[bytes]] = {}
-        self.folder = tempfile.mkdtemp(prefix=self.name)
+        self.frozen: set[Who] = set()
 
     def __enter__(self) -> Self:
-        run("ip", "netns", "add", self.name)
+        self.space = Namespace(self.name)
+        self.network: Any = self.network_type(self.space, self.count)
+        self.folder = tempfile.mkdtemp(prefix=self.name)
         try:
-            self.watch_signals()
-            run("ip", "-n", self.name, "link", "set", "lo", "up")
-            self.lay_out()
-            for who in self.everybody():
-                self.start(who)
-        except BaseException:
-            self.__exit__()
+            take_down_on_signals()
+            self.space.join()
+            self.network.lay_out()
+            if self.prepare:
+                self.prepare(self)
+            self.start(*self.everybody())
+        except BaseException as error:
+            self.__exit__(type(error))
             raise
         return self
 
-    def __exit__(self, *trouble: object) -> None:
+    def __exit__(self, trouble: type[BaseException] | None = None, *_: object) -> None:
         try:
-            if any(trouble):
-                self.last_words()
-            for who in list(self.processes):
+            for who in self.processes:
                 self.kill(who)
+            for who in self.processes:
+                if trouble:
+                    for line in self.log(who).splitlines()[-LAST_LINES:]:
+                        print(f"{who}: {line.strip()[:200]}")
+                process.check_no_sanitizer_report(self.log(who))
         finally:
-            subprocess.run(["ip", "netns", "del", self.name], check=False, timeout=60)
-            for i in range(1, self.count + 1):
-                shutil.rmtree(f"/var/run/dpdk/{self.name}-{i}", ignore_errors=True)
+            self.network.remove()
+            self.space.remove()
+            for who in range(1, self.count + 1):
+                shutil.rmtree(f"/var/run/dpdk/{self.name}-{who}", ignore_errors=True)
             shutil.rmtree(self.folder, ignore_errors=True)
 
-    def last_words(self) -> None:
-        """What each node logged last: often all that is left of a failure elsewhere."""
-        for who in self.processes:
-            for line in self.log(who).splitlines()[-LAST_LINES:]:
-                print(f"{who}: {line.strip()[:160]}")
-
-    def watch_signals(self) -> None:
-        """An end from outside takes everything down, too."""
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-
-    def lay_out(self) -> None:
-        """The network inside our namespace, before any node is there."""
-        run("ip", "-n", self.name, "link", "add", "br0", "type", "bridge")
-        run("ip", "-n", self.name, "addr", "add", f"{NET}.1/24", "dev", "br0")
-        run("ip", "-n", self.name, "link", "set", "br0", "up")
-
-    def join(self) -> None:
-        """Sockets that this process opens from now on are the namespace's."""
-        with open(f"/var/run/netns/{self.name}", encoding="utf-8") as f:
-            check(ctypes.CDLL(None).setns(f.fileno(), CLONE_NEWNET) == 0, "setns failed: root is needed")
+    # ---- names and addresses ----
 
     def everybody(self) -> list[Who]:
-        return list(range(1, self.count + 1)) + [f"r{i}" for i in range(1, self.stock + 1)]
+        return [*range(1, self.count + 1), *(f"r{i}" for i in range(1, self.stock + 1))]
 
     def address(self, who: Who) -> tuple[str, int]:
-        if isinstance(who, int):
-            return f"{NET}.{10 + who}", 6379
-        return f"{NET}.1", STOCK_PORT + int(who[1:])
+        ip, port = self.network.address(who)
+        return ip, port
+
+    def endpoint(self, who: Who) -> str:
+        """The address as "ip:port"."""
+        return "{}:{}".format(*self.address(who))
+
+    def at(self, endpoint: str) -> Who | None:
+        return next((who for who in self.everybody() if self.endpoint(who) == endpoint), None)
 
     def path(self, who: Who, file: str) -> str:
         return os.path.join(self.folder, f"{who}.{file}")
 
+    # ---- processes and faults ----
+
     def command(self, who: Who) -> list[str]:
-        own = ["--dir", self.folder, "--cluster-enabled", "yes", "--cluster-config-file", f"{who}.nodes.conf"] + self.options
         if isinstance(who, str):
             ip, port = self.address(who)
-            return ["redis-server", "--port", str(port), "--bind", ip, "--protected-mode", "no", "--save", "",
-                    "--dbfilename", f"{who}.rdb", "--repl-diskless-sync-delay", "0"] + own
-        return [f"{BUILD}/app/pollis", "--lcores", shape_lcores(who), "--no-huge", "-m", str(self.memory), "--no-pci",
-                "--file-prefix", f"{self.name}-{who}", "--vdev", f"net_tap0,iface=dtap{who}", "--",
-                "--ip", f"{self.address(who)[0]}/24", "--port", "6379", "--maxclients", "64", "--rx-mbufs", "4096",
-                "--save", "", "--dbfilename", f"{who}.rdb"] + shape_options() + own
+            program = [self.versions[who].server, "--port", str(port), "--bind", ip,
+                       "--protected-mode", "no", "--repl-diskless-sync-delay", "0"]
+        else:
+            device = f"net_tap0,iface={self.network.wire(who)}"
+            program = [*pollis_command(f"{self.name}-{who}", device, self.lcores(who), self.memory,
+                                       build=self.build), *self.network.options(who),
+                       "--maxclients", "64", "--rx-mbufs", "4096", *shape().options]
+        return [*self.prefix_command, *program, "--save", "", "--dir", self.folder,
+                "--dbfilename", f"{who}.rdb", "--cluster-enabled", "yes",
+                "--cluster-config-file", f"{who}.nodes.conf", *self.options, *self.own_options(who)]
 
-    def namespace(self, who: Who) -> str:
-        """Where it runs. Others may give who a namespace of its own, with a wire to the bridge."""
-        return self.name
+    def start(self, *nodes: Who, ready: str = process.READY) -> None:
+        """Starts the nodes side by side, and connects each once it has logged ready."""
+        logged = {who: len(self.log(who)) if who in self.processes else 0 for who in nodes}
+        for who in nodes:
+            argv = ["ip", "netns", "exec", self.network.namespace(who).name, *self.command(who)]
+            self.processes[who] = process.start_server(argv, self.path(who, "log"), self.environment)
+        for who in nodes:
+            process.await_line(self.processes[who], self.path(who, "log"), ready, logged[who])
+            self.network.plug(who)
 
-    def start(self, who: Who) -> None:
-        with open(self.path(who, "log"), "a", encoding="utf-8") as log:
-            before = log.tell()
-            self.processes[who] = subprocess.Popen(["ip", "netns", "exec", self.namespace(who), *self.command(who)], stdout=log, stderr=log,
-                                                   stdin=subprocess.DEVNULL, preexec_fn=die_with_parent, env=self.environment)
-        self.wait(lambda: "Ready to accept" in self.log(who)[before:] or self.processes[who].poll() is not None, f"{who} starts", 20)
-        check(self.processes[who].poll() is None, f"{who} ended at start: {self.log(who)[before:]}")
-        self.plug(who)
-
-    def plug(self, who: Who) -> None:
-        """Its interface, now that it is there, gets its place in the network."""
-        if isinstance(who, int):
-            run("ip", "-n", self.name, "link", "set", f"dtap{who}", "master", "br0", "up")
+    def alive(self, who: Who) -> bool:
+        return self.processes[who].poll() is None
 
     def kill(self, who: Who, how: signal.Signals = signal.SIGKILL) -> None:
-        if self.processes[who].poll() is None:
-            self.processes[who].send_signal(how)
-            self.processes[who].wait(timeout=20)
+        process.end(self.processes[who], how)
+        self.frozen.discard(who)
+
+    def strike(self, how: str, who: Who) -> None:
+        """kill: SIGKILL. stop: SIGSTOP. cut: its wire leaves the network. Returns at once."""
+        if how == "cut":
+            self.network.isolate(who)
+        elif how == "stop":
+            self.processes[who].send_signal(signal.SIGSTOP)
+            self.frozen.add(who)
+        else:
+            self.processes[who].send_signal(signal.SIGKILL)
+
+    def recover(self, how: str, who: Who) -> None:
+        if how == "cut":
+            self.network.rejoin(who)
+        elif how == "stop":
+            self.processes[who].send_signal(signal.SIGCONT)
+            self.frozen.discard(who)
+        else:
+            self.kill(who)
+            self.start(who)
 
     def log(self, who: Who) -> str:
-        with open(self.path(who, "log"), encoding="utf-8", errors="replace") as f:
-            return f.read()
+        return process.read_log(self.path(who, "log"))
+
+    # ---- commands ----
 
     def tool(self, *argv: str, timeout: float = 60) -> str:
-        return subprocess.run(["ip", "netns", "exec", self.name, *argv], check=False, timeout=timeout, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True).stdout
+        """Runs a program in the cluster's namespace. Returns its output, whatever its status."""
+        return subprocess.run(["ip", "netns", "exec", self.name, *argv], check=False, text=True,
+                              timeout=timeout, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT).stdout
 
-    def cli(self, who: Who, *args: str) -> str:
+    def cli(self, who: Who, *arguments: str) -> str:
         ip, port = self.address(who)
-        return self.tool("redis-cli", "-h", ip, "-p", str(port), *args).strip()
+        return self.tool("redis-cli", "-h", ip, "-p", str(port), *arguments).strip()
+
+    def ask(self, who: Who, *arguments: object, seconds: float = 20) -> Any:
+        """One command on a new connection. Raises Refusal or Down."""
+        with Connection(self.address(who), seconds) as connection:
+            return connection.call(*arguments)
 
     def create(self, *members: Who) -> None:
-        addresses = ["{}:{}".format(*self.address(who)) for who in members or self.everybody()]
-        out = self.tool("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "0", "--cluster-yes")
+        """redis-cli --cluster create, without replicas."""
+        nodes = members or self.everybody()
+        out = self.tool("redis-cli", "--cluster", "create", *map(self.endpoint, nodes),
+                        "--cluster-replicas", "0", "--cluster-yes")
         check("[OK] All 16384 slots covered." in out, f"--cluster create: {out}")
-        self.wait(lambda: all(self.info(who)["cluster_state"] == "ok" for who in members or self.everybody()), "every node is ok", 15)
+        wait_until(lambda: all(self.info(who)["cluster_state"] == "ok" for who in nodes),
+                   "every node is ok", 15)
 
     def give_slot(self, slot: int, source: Who, target: Who) -> None:
-        """An empty slot. Only who imports it takes a new epoch with it: with an old one it would lose it again to the next PING of the source."""
+        """Moves an empty slot. The target must import it, or it would not take a new epoch."""
         ids = {who: self.cli(who, "CLUSTER", "MYID") for who in (source, target)}
-        for who, how, peer in ((target, "IMPORTING", source), (target, "NODE", target), (source, "NODE", target)):
-            said = self.cli(who, "CLUSTER", "SETSLOT", str(slot), how, ids[peer])
-            check(said == "OK", f"SETSLOT {slot} {how} at {who}: {said}")
+        for who, how, peer in ((target, "IMPORTING", source), (target, "NODE", target),
+                               (source, "NODE", target)):
+            reply = self.cli(who, "CLUSTER", "SETSLOT", str(slot), how, ids[peer])
+            check(reply == "OK", f"SETSLOT {slot} {how} at {who}: {reply}")
 
     def info(self, who: Who) -> dict[str, str]:
-        """CLUSTER INFO as a dict of texts."""
-        return dict(line.split(":", 1) for line in self.cli(who, "CLUSTER", "INFO").splitlines() if ":" in line)
+        """CLUSTER INFO."""
+        return fields(self.cli(who, "CLUSTER", "INFO"))
 
     def counters(self, who: Who) -> dict[str, int]:
-        """INFO cluster as a dict of numbers."""
-        return {name: int(value) for name, _, value in (line.partition(":") for line in self.cli(who, "INFO", "cluster").splitlines())
-                if value.strip().isdigit()}
+        """The numbers of INFO cluster."""
+        info = fields(self.cli(who, "INFO", "cluster"))
+        return {name: int(value) for name, value in info.items() if value.isdigit()}
 
     def nodes(self, who: Who) -> dict[str, Seen]:
-        """CLUSTER NODES as seen by who: address -> (id, flags without myself, epoch, slots)."""
-        out = {}
-        for line in self.cli(who, "CLUSTER", "NODES").splitlines():
-            words = line.split()
-            if len(words) >= 8:
-                flags = frozenset(words[2].split(",")) - {"myself"}
-                out[words[1].split("@")[0]] = (words[0], flags, words[6], tuple(words[8:]))
-        return out
+        """CLUSTER NODES by endpoint, without the flag myself."""
+        rows = [line.split() for line in self.cli(who, "CLUSTER", "NODES").splitlines()]
+        return {row[1].split("@")[0]:
+                (row[0], frozenset(row[2].split(",")) - {"myself"}, row[6], tuple(row[8:]))
+                for row in rows if len(row) >= 8}
 
     def flags(self, seen_by: Who, who: Who) -> frozenset[str]:
-        return self.nodes(seen_by).get("{}:{}".format(*self.address(who)), ("", frozenset(), "", ()))[1]
-
-    @staticmethod
-    def wait(condition: Callable[[], object], what: str, seconds: float) -> None:
-        deadline = time.monotonic() + seconds
-        while not condition():
-            check(time.monotonic() < deadline, f"not within {seconds} s: {what}")
-            time.sleep(0.05)
+        seen = self.nodes(seen_by).get(self.endpoint(who))
+        return seen[1] if seen else frozenset()

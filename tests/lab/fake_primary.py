@@ -2,7 +2,7 @@
 
     with tempfile.TemporaryDirectory() as home:
         write_conf(home)                                # of a node that is its replica
-        with Lab("--cluster-enabled", "yes", "--dir", home):
+        with Node("--cluster-enabled", "yes", "--dir", home):
             primary = Primary()
             primary.asked()                             # greeted, then ("?", -1)
             primary.whole(rdb(b"REDIS0010", string(b"key", b"value")), offset=1000)

@@ -1,82 +1,116 @@
-"""Clusters in which every node, ours or stock, has a wire of its own to the bridge, so that each fault means the same to both.
+"""Networks in which every node, Pollis or stock, has a link of its own that can fail."""
+from collections.abc import Iterable
 
-    with FaultLab(6, stock=0, options=[...]) as lab:    # as ClusterLab; "r1" to "r6" are at 10.78.0.31 to .36, port 6379
-        lab.strike("cut", 1)                            # kill: SIGKILL; cut: its wire leaves the bridge; stop: SIGSTOP
-        lab.recover("cut", 1)                           # start again, plug in again, SIGCONT
+from lab.network import NET, Bridge, Namespace, Who
+from lab.process import run
+from lab.settings import PORT
 
-A node that is cut off sees its link up and hears nothing; what it sends is lost without a word, and nobody answers RST for it.
-Its wire ends at a bridge that is never up: if it ended at no bridge, the namespace's kernel would answer its ARP requests and take its frames.
-"""
-from __future__ import annotations
+FAULTS = ("kill", "cut", "stop")  # of Cluster.strike()
 
-import signal
-import subprocess
-from collections.abc import Sequence
-
-from cluster_lab import NET, ClusterLab, Who
-from lab import run
-
-FAULTS = ("kill", "cut", "stop")
-PORT = 6379
 STOCK_HOST = 30
 DEAD_BRIDGE = "cut"
 BRIDGE_MAC = "02:00:0a:4e:00:01"
+ROUTED_NET = "10.79"
+CUT_PREFERENCE = 1000
 
 
-class FaultLab(ClusterLab):
-    def __init__(self, count: int, stock: int = 0, options: Sequence[str] = (), environment: dict[str, str] | None = None) -> None:
-        super().__init__(count, stock, options, environment)
-        self.own: list[Who] = []  # stock nodes that have their namespace
+class Wires(Bridge):
+    """A bridge with a wire to each node. Stock server i is at 10.78.0.(30 + i).
 
-    def __exit__(self, *trouble: object) -> None:
-        try:
-            super().__exit__(*trouble)
-        finally:
-            for who in self.own:
-                subprocess.run(["ip", "netns", "del", self.namespace(who)], check=False, timeout=60)
+    A node that is cut off sees its link up and receives nothing, and nobody answers RST for it.
+    Its wire then ends at a bridge that is down. Without any bridge, the kernel would answer the
+    node's ARP requests and take its frames.
+    """
 
     def lay_out(self) -> None:
         super().lay_out()
-        run("ip", "-n", self.name, "link", "add", DEAD_BRIDGE, "type", "bridge")
-        # By default a bridge has the address of one of its ports: while that one changes bridges, the kernel would take its frames.
-        run("ip", "-n", self.name, "link", "set", "br0", "address", BRIDGE_MAC)
+        self.space.ip("link", "add", DEAD_BRIDGE, "type", "bridge")
+        # By default a bridge has the address of one of its ports. While that port changes bridges,
+        # the kernel would take its frames.
+        self.space.ip("link", "set", "br0", "address", BRIDGE_MAC)
 
     def address(self, who: Who) -> tuple[str, int]:
-        return super().address(who) if isinstance(who, int) else (f"{NET}.{STOCK_HOST + int(who[1:])}", PORT)
+        if isinstance(who, int):
+            return super().address(who)
+        return f"{NET}.{STOCK_HOST + int(who[1:])}", PORT
 
-    def namespace(self, who: Who) -> str:
-        return self.name if isinstance(who, int) else f"{self.name}-{who}"
+    def namespace(self, who: Who) -> Namespace:
+        if isinstance(who, int):
+            return self.space
+        if who not in self.hosts:
+            host = self.hosts[who] = Namespace(f"{self.space.name}-{who}")
+            self.space.ip("link", "add", self.wire(who), "type", "veth", "peer", "name", "wire",
+                          "netns", host.name)
+            host.ip("addr", "add", f"{self.address(who)[0]}/24", "dev", "wire")
+            host.ip("link", "set", "wire", "up")
+            self.attach(who)
+        return self.hosts[who]
 
-    def wire(self, who: Who) -> str:
-        """The bridge's end of it."""
-        return f"dtap{who}" if isinstance(who, int) else f"wire-{who}"
+    def plug(self, who: Who) -> None:
+        if isinstance(who, int):
+            self.attach(who)
 
-    def start(self, who: Who) -> None:
-        if isinstance(who, str) and who not in self.own:
-            self.lay_wire(who)
-        super().start(who)
+    def attach(self, who: Who) -> None:
+        self.space.ip("link", "set", self.wire(who), "master", "br0", "up")
 
-    def lay_wire(self, who: Who) -> None:
-        space = self.namespace(who)
-        run("ip", "netns", "add", space)
-        self.own.append(who)
-        run("ip", "-n", self.name, "link", "add", self.wire(who), "type", "veth", "peer", "name", "wire", "netns", space)
-        run("ip", "-n", space, "addr", "add", f"{self.address(who)[0]}/24", "dev", "wire")
-        for device in ("lo", "wire"):
-            run("ip", "-n", space, "link", "set", device, "up")
-        run("ip", "-n", self.name, "link", "set", self.wire(who), "master", "br0", "up")
+    def isolate(self, who: Who) -> None:
+        self.space.ip("link", "set", self.wire(who), "master", DEAD_BRIDGE)
 
-    def strike(self, how: str, who: Who) -> None:
-        if how == "cut":
-            run("ip", "-n", self.name, "link", "set", self.wire(who), "master", DEAD_BRIDGE)
-        else:
-            self.processes[who].send_signal(signal.SIGKILL if how == "kill" else signal.SIGSTOP)
+    def rejoin(self, who: Who) -> None:
+        self.attach(who)
 
-    def recover(self, how: str, who: Who) -> None:
-        if how == "kill":
-            self.kill(who)
-            self.start(who)
-        elif how == "cut":
-            run("ip", "-n", self.name, "link", "set", self.wire(who), "master", "br0")
-        else:
-            self.processes[who].send_signal(signal.SIGCONT)
+
+class Routers(Wires):
+    """A subnet for each node, so that any direction between any two nodes can be cut.
+
+    Node n is at 10.79.n.2, and the cluster's namespace routes for it at 10.79.n.1. A cut is a
+    policy rule, because neither VLANs nor packet filters for bridges are in every kernel.
+    """
+
+    def __init__(self, space: Namespace, count: int) -> None:
+        super().__init__(space, count)
+        self.cuts: set[tuple[Who, Who]] = set()
+
+    def lay_out(self) -> None:
+        run("ip", "netns", "exec", self.space.name, "sh", "-c",
+            "echo 1 > /proc/sys/net/ipv4/ip_forward")
+
+    def number(self, who: Who) -> int:
+        return who if isinstance(who, int) else self.count + int(who[1:])
+
+    def address(self, who: Who) -> tuple[str, int]:
+        return f"{ROUTED_NET}.{self.number(who)}.2", PORT
+
+    def gateway(self, who: Who) -> str:
+        return f"{ROUTED_NET}.{self.number(who)}.1"
+
+    def options(self, who: int) -> list[str]:
+        return [*super().options(who), "--gateway", self.gateway(who)]
+
+    def attach(self, who: Who) -> None:
+        self.space.ip("addr", "add", f"{self.gateway(who)}/24", "dev", self.wire(who))
+        self.space.ip("link", "set", self.wire(who), "up")
+        if who in self.hosts:
+            self.hosts[who].ip("route", "add", "default", "via", self.gateway(who))
+
+    def rule(self, source: Who, target: Who) -> list[str]:
+        preference = CUT_PREFERENCE + 32 * self.number(source) + self.number(target)
+        return ["pref", str(preference), "iif", self.wire(source),
+                "to", f"{ROUTED_NET}.{self.number(target)}.0/24", "blackhole"]
+
+    def cut(self, directions: Iterable[tuple[Who, Who]]) -> None:
+        """Drops all packets from a to b, for each (a, b)."""
+        for direction in directions:
+            if direction not in self.cuts:
+                self.space.ip("rule", "add", *self.rule(*direction))
+                self.cuts.add(direction)
+
+    def heal(self) -> None:
+        while self.cuts:
+            self.space.ip("rule", "del", *self.rule(*self.cuts.pop()))
+
+    def isolate(self, who: Who) -> None:
+        raise NotImplementedError("use cut() with the directions")
+
+    def rejoin(self, who: Who) -> None:
+        raise NotImplementedError("use heal()")

@@ -18,10 +18,9 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 
-import frames
+from lab import frames
 import redis
-from cluster_lab import NET, ClusterLab, Who
-from lab import PORT, SHAPE, check, drawn_from, run, say
+from lab import NET, PORT, Cluster, Who, check, drawn_from, run, say, shape, wait_until
 
 NODE_IP, RAW_IP, RAW_MAC = f"{NET}.11", f"{NET}.200", frames.mac("02:00:00:00:00:c8")
 ORDINARY, EACH_KIND = 50, 50
@@ -68,7 +67,7 @@ def read_some(link: socket.socket, wanted: memoryview, most: int) -> memoryview:
     return wanted[len(got):]
 
 
-class GreedyLab(ClusterLab):
+class GreedyLab(Cluster):
     def __init__(self, mbufs: int) -> None:
         super().__init__(1, stock=1)
         self.memory, self.mbufs = 768, mbufs
@@ -79,7 +78,6 @@ class GreedyLab(ClusterLab):
 
     def lay_out(self) -> None:
         super().lay_out()
-        self.join()
         run("ip", "link", "add", "raw0", "type", "veth", "peer", "name", "raw1")
         run("ip", "link", "set", "raw1", "master", "br0", "up")
         run("ip", "link", "set", "raw0", "arp", "off", "up")
@@ -289,7 +287,7 @@ def one_round(node: redis.Redis, ordinary: Ordinary, seconds: float, before: lis
     ordinary.run("leaving", None, 0.1)
     for flow in list(ordinary.host.flows.values())[-EACH_KIND:]:
         flow.send(flow.snd_una, flags=frames.RST)
-    ClusterLab.wait(lambda: all(now <= then + MBUFS_LEFT for now, then in zip(in_use(node), before)),
+    wait_until(lambda: all(now <= then + MBUFS_LEFT for now, then in zip(in_use(node), before)),
                     f"data and control mbufs in use go from {in_use(node)} back to {before}", 10)
     phases = ", ".join(f"{phase} {p99(times)}" for phase, times in ordinary.times_us.items())
     print(f"p99 in us: {phases}; data mbufs in use: {before[0]}, {held}, {in_use(node)[0]}", flush=True)
@@ -300,7 +298,7 @@ def full(rounds: int, seconds: float, mbufs: int) -> None:
         node, stock = (redis.Redis(*lab.address(who), socket_timeout=PATIENCE_S) for who in lab.everybody())
         say(node, "CLUSTER ADDSLOTSRANGE 0 16383")
         say(stock, f"CLUSTER MEET {NODE_IP} {PORT}")
-        lab.wait(lambda: len(bus_links(stock)) == 2 and b"cluster_state:ok" in say(node, "CLUSTER INFO"), "they meet", 20)
+        wait_until(lambda: len(bus_links(stock)) == 2 and b"cluster_state:ok" in say(node, "CLUSTER INFO"), "they meet", 20)
         node.rpush("list", *[VALUE] * ELEMENTS)
         leave_cores_of(lab.processes[1].pid)
         ordinary = Ordinary(node, RawHost())
@@ -315,6 +313,6 @@ def full(rounds: int, seconds: float, mbufs: int) -> None:
             check(bus_links(stock) == links, f"the bus links were {links}, and are {bus_links(stock)}")
             check(lab.flags("r1", 1) == lab.flags(1, "r1") == {"master"}, "a node is taken for failing")
         check(node.info("dpdk")["evicted_stalled"] == 0, "a client was reset for want of mbufs")
-    print(f"greedy, shape {SHAPE}: nobody reset, bus links up, pools back; p99 {p99(alone)} us alone ({len(alone)} replies), "
+    print(f"greedy, shape {shape().name}: nobody reset, bus links up, pools back; p99 {p99(alone)} us alone ({len(alone)} replies), "
           f"{p99(disturbed)} us disturbed ({len(disturbed)}): {p99(disturbed) / p99(alone):.2f} times")
     check(p99(disturbed) <= 2 * p99(alone), "the p99 is more than twice what it is alone")

@@ -19,8 +19,8 @@ import redis
 from redis.exceptions import ResponseError
 from redis.crc import key_slot
 
-from cluster_lab import ClusterLab, Seen, Who
-from lab import check
+from lab import Cluster, Who, check, wait_until
+from lab.cluster import Seen
 
 Address = tuple[str, int]
 
@@ -118,9 +118,8 @@ class Writer(threading.Thread):
 
 
 class Shards:
-    def __init__(self, lab: ClusterLab, pairs: Sequence[Sequence[Who]]) -> None:
+    def __init__(self, lab: Cluster, pairs: Sequence[Sequence[Who]]) -> None:
         self.lab = lab
-        lab.join()
         self.pairs = [list(pair) for pair in pairs]
         self.everybody = [who for pair in pairs for who in pair]
         self.ranges = [(i * SLOTS // len(pairs), (i + 1) * SLOTS // len(pairs) - 1) for i in range(len(pairs))]
@@ -175,15 +174,15 @@ class Shards:
         for who in self.everybody:
             if who != first:
                 check(lab.cli(who, "CLUSTER", "MEET", ip, str(port)) == "OK", f"{who} meets {first}")
-        lab.wait(lambda: all(len(lab.nodes(who)) == len(self.everybody) for who in self.everybody) and self.all_ok() and self.agree(),
+        wait_until(lambda: all(len(lab.nodes(who)) == len(self.everybody) for who in self.everybody) and self.all_ok() and self.agree(),
                  "everybody knows everybody", 40)
         self.step("met")
         for primary, replica in self.pairs:
             answer = lab.cli(replica, "CLUSTER", "REPLICATE", lab.cli(primary, "CLUSTER", "MYID"))
             check(answer == "OK", f"REPLICATE at {replica}: {answer}")
         for primary, replica in self.pairs:
-            lab.wait(lambda: self.follows(replica, primary), f"{replica} follows {primary}", 30)
-        lab.wait(self.agree, "all views agree", 30)
+            wait_until(lambda: self.follows(replica, primary), f"{replica} follows {primary}", 30)
+        wait_until(self.agree, "all views agree", 30)
         self.step("every replica's link is up")
 
     def fill(self, count: int, tag: str = "key") -> None:
@@ -245,11 +244,11 @@ class Shards:
         lab, (old, new) = self.lab, self.pairs[i]
         begun, others = time.monotonic(), [who for who in self.everybody if who != old]
         lab.kill(old)
-        lab.wait(lambda: any("fail" in self.line_of(who, old)[1] for who in others), f"somebody calls {old} failed", 20)
+        wait_until(lambda: any("fail" in self.line_of(who, old)[1] for who in others), f"somebody calls {old} failed", 20)
         failed = time.monotonic() - begun
-        lab.wait(lambda: self.is_primary(new), f"{new} is elected", 20)
+        wait_until(lambda: self.is_primary(new), f"{new} is elected", 20)
         elected = time.monotonic() - begun
-        lab.wait(lambda: all(self.line_of(who, new)[3] == ("{}-{}".format(*self.ranges[i]),) and
+        wait_until(lambda: all(self.line_of(who, new)[3] == ("{}-{}".format(*self.ranges[i]),) and
                              lab.info(who).get("cluster_state") == "ok" for who in others), "everybody knows the winner", 20)
         self.holds_all(i, new)
         self.step(f"{old} killed: FAIL after {failed:.1f} s, {new} elected after {elected:.1f} s; {len(self.written[i])} keys there")
@@ -258,8 +257,8 @@ class Shards:
         writer = self.writer(i, new, f"r{i}")  # a snapshot is sent while keys change
         writer.start()
         lab.start(old)
-        lab.wait(lambda: self.follows(old, new), f"{old} returns and follows {new}", 40)
-        lab.wait(self.agree, f"all views agree after {old} returned", 30)
+        wait_until(lambda: self.follows(old, new), f"{old} returns and follows {new}", 40)
+        wait_until(self.agree, f"all views agree after {old} returned", 30)
         self.written[i].update((key, (value, False)) for key, value in writer.stop().items())
         self.settle(i, new)
         self.holds_all(i, old)
@@ -281,9 +280,9 @@ class Shards:
         begun = time.monotonic()
         answer = lab.cli(replica, "CLUSTER", "FAILOVER")
         check(answer == "OK", f"CLUSTER FAILOVER at {replica}: {answer}")
-        lab.wait(lambda: self.is_primary(replica), f"{replica} takes over", 20)
+        wait_until(lambda: self.is_primary(replica), f"{replica} takes over", 20)
         took = time.monotonic() - begun
-        lab.wait(lambda: self.follows(primary, replica), f"{primary} follows {replica}", 30)
+        wait_until(lambda: self.follows(primary, replica), f"{primary} follows {replica}", 30)
         time.sleep(0.3)
         count = 0
         for writer in writers:
@@ -294,7 +293,7 @@ class Shards:
         self.settle(i, replica)
         self.holds_all(i, replica)
         self.holds_all(i, primary)
-        lab.wait(lambda: self.agree() and self.all_ok(), "all views agree", 30)
+        wait_until(lambda: self.agree() and self.all_ok(), "all views agree", 30)
         after = self.info(replica)
         partial, full = (int(after[f]) - int(before[f]) for f in ("sync_partial_ok", "sync_full"))
         check((partial, full) == (1, 0), f"{primary} went on with {partial} partial, {full} full syncs")
@@ -310,12 +309,12 @@ class Shards:
             lab.kill(who)
         for who in [pair[0] for pair in self.pairs] + [pair[1] for pair in self.pairs]:  # no elections before everybody is there
             lab.start(who)
-        lab.wait(lambda: self.all_ok() and self.agree(), "the cluster is ok again", 40)
+        wait_until(lambda: self.all_ok() and self.agree(), "the cluster is ok again", 40)
         check(lab.nodes(self.everybody[0]) == before, f"was {before}, is {lab.nodes(self.everybody[0])}")
         for who in self.everybody:
             check(lab.info(who)["cluster_current_epoch"] == epochs[who], f"current epoch of {who}")
         for primary, replica in self.pairs:
-            lab.wait(lambda: self.follows(replica, primary), f"{replica} follows {primary} again", 30)
+            wait_until(lambda: self.follows(replica, primary), f"{replica} follows {primary} again", 30)
         self.step("all restarted: same ids, epochs, slots and roles")
 
     def story(self, keys: int = 3000) -> float:

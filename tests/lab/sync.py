@@ -10,9 +10,8 @@ import time
 
 import redis
 
-from chaos_client import Connection, Refusal
-from lab import check, drawn_from
-from shards import Steps
+from lab import Connection, Refusal, check, drawn_from, wait_until
+from lab.shards import Steps
 
 BATCH = 500
 TTL_MS = (300, 4000, 3600000)
@@ -124,7 +123,7 @@ class Shard:
 
     def wait_up(self, who):
         try:
-            self.lab.wait(lambda: self.up(who), f"{who} follows {self.primary}", self.seconds)
+            wait_until(lambda: self.up(who), f"{who} follows {self.primary}", self.seconds)
         except AssertionError as e:
             raise AssertionError(f"{e}: {self.info(who)}") from e
 
@@ -145,7 +144,7 @@ class Shard:
         for who in self.nodes:
             if who != self.primary:
                 lab.cli(self.primary, "CLUSTER", "MEET", *map(str, lab.address(who)))
-        lab.wait(lambda: all(len(lab.nodes(who)) == len(self.nodes) and lab.info(who)["cluster_state"] == "ok" for who in self.nodes),
+        wait_until(lambda: all(len(lab.nodes(who)) == len(self.nodes) and lab.info(who)["cluster_state"] == "ok" for who in self.nodes),
                  "everybody knows everybody", 30)
         self.step("met")
 
@@ -185,7 +184,7 @@ class Shard:
         act()
         for who in self.replicas:
             self.wait_up(who)
-        self.lab.wait(lambda: self.syncs()[1] >= partial + len(self.replicas), f"{len(self.replicas)} go on after {what}", self.seconds)
+        wait_until(lambda: self.syncs()[1] >= partial + len(self.replicas), f"{len(self.replicas)} go on after {what}", self.seconds)
         check(self.syncs()[0] == full, f"whole syncs after {what}: {self.syncs()[0] - full}")
         self.step(f"{what}: {len(self.replicas)} went on with +CONTINUE")
 
@@ -196,9 +195,9 @@ class Shard:
         old = self.primary
         full = self.info(new)["sync_full"], self.info(old)["sync_full"]
         mine = self.lab.cli(old, "CLUSTER", "MYID")  # who does not know its replica yet does not pause for it
-        self.lab.wait(lambda: "{}:{}@".format(*self.lab.address(new)) in self.lab.cli(old, "CLUSTER", "REPLICAS", mine), f"{old} knows {new}", 20)
+        wait_until(lambda: "{}:{}@".format(*self.lab.address(new)) in self.lab.cli(old, "CLUSTER", "REPLICAS", mine), f"{old} knows {new}", 20)
         check(self.lab.cli(new, "CLUSTER", "FAILOVER") == "OK", f"FAILOVER at {new}")
-        self.lab.wait(lambda: self.info(new)["role"] == "master", f"{new} takes over", 20)
+        wait_until(lambda: self.info(new)["role"] == "master", f"{new} takes over", 20)
         self.primary = new
         self.replicas = [who for who in self.replicas if who != new] + [old]
         for who in self.replicas:

@@ -39,7 +39,7 @@ def row(node, name):
 
 
 def nodes_file(node):
-    path = os.path.join(node.lab.path(node.who, "files"), f"{node.who}.nodes.conf")
+    path = os.path.join(node.folder(), f"{node.who}.nodes.conf")
     return pathlib.Path(path).read_text(encoding="ascii")
 
 

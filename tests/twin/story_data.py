@@ -1,7 +1,7 @@
 """What replicas are told of writes, and what clients are told."""
 import random
 
-from chaos_client import Refusal
+from lab import Refusal
 from twin import check, same_data, story, wait_until
 
 CLIENTS = 8  # so that each lcore has some

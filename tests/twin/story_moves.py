@@ -10,9 +10,9 @@ def come_back_at(new, old):
     """old has ended. Its folder is now that of new, which was nobody: one node, at another address."""
     new.kill()
     for kind in ("nodes.conf", "rdb"):
-        source = os.path.join(old.lab.path(old.who, "files"), f"{old.who}.{kind}")
+        source = os.path.join(old.folder(), f"{old.who}.{kind}")
         if os.path.exists(source):
-            shutil.copy(source, os.path.join(new.lab.path(new.who, "files"), f"{new.who}.{kind}"))
+            shutil.copy(source, os.path.join(new.folder(), f"{new.who}.{kind}"))
     new.start()
     new.tags = old.tags
 
@@ -71,8 +71,8 @@ def a_reinstalled_machine_joins_again(x, a, b, c):
     old = x.id()
     x.kill()
     wait_until(a.leads, "A leads")
-    for file in os.listdir(x.lab.path(x.who, "files")):
-        os.remove(os.path.join(x.lab.path(x.who, "files"), file))
+    for file in os.listdir(x.folder()):
+        os.remove(os.path.join(x.folder(), file))
     x.start()
     check(x.id() != old, "it is another node")
     time.sleep(1)

@@ -11,6 +11,7 @@
 Roles X, X1, X2 are the nodes in question: redis-server first, then Pollis. All others are always redis-server. Each node has its own wire.
 """
 import base64
+import contextlib
 import inspect
 import os
 import pathlib
@@ -18,18 +19,17 @@ import random
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 import zlib
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "tests" / "interop"))
+sys.path.insert(0, str(ROOT / "tests"))
 
 from redis.crc import key_slot
 
-from chaos_client import Connection, Down, Refusal
-from cluster_lab import NET
-from fault_lab import FaultLab
-from lab import check, run  # noqa: F401  stories import them from here
+import lab as harness
+from lab import NET, Cluster, Connection, Down, Refusal, Wires, check, run, stays  # noqa: F401  for the stories
 
 SLOTS = 16384
 OUR_IP = f"{NET}.1"
@@ -64,25 +64,8 @@ def story(shards, *, spare="", config="", cluster=True, quick=False, seconds=90)
 
 
 def wait_until(condition, what, seconds=WAIT_S):
-    """Asks again and again. A node that does not answer, or refuses, has not done it yet."""
-    deadline, last = time.monotonic() + seconds, ""
-    while True:
-        try:
-            if condition():
-                return
-            last = ""
-        except (Down, Refusal) as e:
-            last = f" ({e})"
-        check(time.monotonic() < deadline, f"not within {seconds} s: {what}{last}")
-        time.sleep(0.05)
-
-
-def stays(condition, what, seconds):
-    """The opposite of waiting: condition holds all the time."""
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        check(condition(), f"no longer so: {what}")
-        time.sleep(0.1)
+    """As lab.wait_until. A node that does not answer, or refuses, has not done it yet."""
+    return harness.wait_until(condition, what, seconds, tolerate=(Down, Refusal))
 
 
 def padded(begin, size):
@@ -100,9 +83,9 @@ def text(reply):
 class Node:
     """One role. Every method is a thing that an operator or a client does."""
 
-    def __init__(self, lab, name, who, first_slot, last_slot):
-        self.lab, self.name, self.who = lab, name, who
-        self.address = lab.address(who)
+    def __init__(self, stage, name, who, first_slot, last_slot):
+        self.stage, self.lab, self.name, self.who = stage, stage.lab, name, who
+        self.address = self.lab.address(who)
         self.at = "{}:{}".format(*self.address)  # as CLUSTER NODES and redis-cli --cluster have it
         self.password = None  # what we say to it
         self.reachable = True  # neither killed nor stopped nor cut off
@@ -164,7 +147,7 @@ class Node:
 
     def serves(self):
         """The cluster is up, as it sees it; outside of a cluster, it answers."""
-        return self.cluster_info("cluster_state") == "ok" if self.lab.tell.cluster else self.ask("PING") == "PONG"
+        return self.cluster_info("cluster_state") == "ok" if self.stage.tell.cluster else self.ask("PING") == "PONG"
 
     def leads(self):
         return self.ask("ROLE")[0] == "master"
@@ -178,7 +161,7 @@ class Node:
     def known_as_replica(self):
         """All nodes that can be asked have a link to it and say whose replica it is, as it does. Before that they do not vote for it, or their votes are
         lost, and its primary does not pause."""
-        others = [node for node in self.lab.nodes_of.values() if node.reachable]
+        others = [node for node in self.stage.nodes_of.values() if node.reachable]
         return len({(node.primary_of(self), node.row_of(self)[7:8] == ["connected"]) for node in [self, *others]}) == 1 and self.primary_of(self) != "-"
 
     def row_of(self, other):
@@ -200,9 +183,13 @@ class Node:
     def alive(self):
         return self.lab.processes[self.who].poll() is None
 
+    def folder(self):
+        """Its working directory."""
+        return self.stage.disk(self.who)
+
     def file(self):
         """Where its snapshot is."""
-        return os.path.join(self.lab.path(self.who, "files"), f"{self.who}.rdb")
+        return os.path.join(self.folder(), f"{self.who}.rdb")
 
     def log(self):
         return self.lab.log(self.who)
@@ -235,7 +222,7 @@ class Node:
 
     def lacks(self, written):
         """The keys that have another value here, or none. It may be a replica."""
-        first = ("READONLY",) if self.lab.tell.cluster else ("PING",)
+        first = ("READONLY",) if self.stage.tell.cluster else ("PING",)
         found = self.pipeline([first, *(("GET", key) for key in written)])[1:]
         return [key for key, value in zip(written, found) if value != written[key]]
 
@@ -249,7 +236,7 @@ class Node:
 
     def replicate(self, primary):
         """CLUSTER REPLICATE, or REPLICAOF outside of a cluster, and until the link is up."""
-        self.ask(*(("CLUSTER", "REPLICATE", primary.id()) if self.lab.tell.cluster else ("REPLICAOF", *primary.address)))
+        self.ask(*(("CLUSTER", "REPLICATE", primary.id()) if self.stage.tell.cluster else ("REPLICAOF", *primary.address)))
         wait_until(lambda: self.follows(primary), f"{self} follows {primary}")
 
     def want_password(self, password):
@@ -264,7 +251,7 @@ class Node:
     def settle(self, *names_and_values):
         """CONFIG SET, and CONFIG REWRITE: it is so after a restart, too."""
         self.ask("CONFIG", "SET", *names_and_values)
-        self.lab.settled.setdefault(self.who, {}).update(zip(names_and_values[::2], map(str, names_and_values[1::2])))
+        self.stage.settled.setdefault(self.who, {}).update(zip(names_and_values[::2], map(str, names_and_values[1::2])))
 
     def fail_over(self, *how):
         """CLUSTER FAILOVER here, and until this node leads."""
@@ -300,11 +287,11 @@ class Node:
 
     def fill_disk(self):
         """Its folder has room for nodes.conf, and for no snapshot."""
-        used = shutil.disk_usage(self.lab.path(self.who, "files")).used
-        run("mount", "-o", f"remount,size={used + ROOM}", self.lab.path(self.who, "files"))
+        used = shutil.disk_usage(self.folder()).used
+        run("mount", "-o", f"remount,size={used + ROOM}", self.folder())
 
     def free_disk(self):
-        run("mount", "-o", f"remount,size={DISK}", self.lab.path(self.who, "files"))
+        run("mount", "-o", f"remount,size={DISK}", self.folder())
 
     def tool(self, command, *options):
         """redis-cli --cluster COMMAND with this node's address, started: a Popen."""
@@ -334,8 +321,8 @@ class Node:
     def cut(self):
         """Its wire leaves the network: packets from and to other nodes are lost, nobody is told. We are at its own end and can still ask it."""
         self.reachable = False
-        run("ip", "-n", self.lab.name, "link", "set", self.lab.wire(self.who), "nomaster")  # in a bridge, even a dead one, it has no route
-        run("ip", "-n", self.lab.name, "route", "replace", f"{self.address[0]}/32", "dev", self.lab.wire(self.who), "src", OUR_IP)
+        run("ip", "-n", self.lab.name, "link", "set", self.lab.network.wire(self.who), "nomaster")  # in a bridge, even a dead one, it has no route
+        run("ip", "-n", self.lab.name, "route", "replace", f"{self.address[0]}/32", "dev", self.lab.network.wire(self.who), "src", OUR_IP)
 
     def restore(self):
         run("ip", "-n", self.lab.name, "route", "del", f"{self.address[0]}/32")
@@ -344,11 +331,11 @@ class Node:
 
     def slow(self, rate, queue="20s"):
         """What is sent to this node passes at this rate ("2mbit"); until full_speed(), or its restart."""
-        run("tc", "-n", self.lab.name, "qdisc", "replace", "dev", self.lab.wire(self.who), "root", "tbf", "rate", rate, "burst", "16kb",
+        run("tc", "-n", self.lab.name, "qdisc", "replace", "dev", self.lab.network.wire(self.who), "root", "tbf", "rate", rate, "burst", "16kb",
             "latency", queue)
 
     def full_speed(self):
-        run("tc", "-n", self.lab.name, "qdisc", "del", "dev", self.lab.wire(self.who), "root")
+        run("tc", "-n", self.lab.name, "qdisc", "del", "dev", self.lab.network.wire(self.who), "root")
 
 
 def same_data(*nodes, seconds=WAIT_S):
@@ -364,43 +351,42 @@ def same_data(*nodes, seconds=WAIT_S):
         raise AssertionError(f"offset and digest still differ after {seconds} s: {seen}") from e
 
 
-class Cluster(FaultLab):
+class Stage:
     """The nodes of one story, started and joined. Pollis is in the roles X, X1, ... if ours is true."""
 
     def __init__(self, tell, ours):
         self.names = [name for shard in tell.shards for name in shard] + tell.spare
-        count = sum(self.is_ours(name, ours) for name in self.names)
+        self.tell, self.roles, self.nodes_of, self.settled = tell, {}, {}, {}
+        for name in self.names:
+            mine = ours and name.startswith("X")
+            number = 1 + sum(isinstance(who, int) == mine for who in self.roles.values())
+            self.roles[name] = number if mine else f"r{number}"
         options = ["--enable-debug-command", "yes", "--maxclients", "200"]
         for name, value in tell.config:
             options += [f"--{name}", value]
-        super().__init__(count, len(self.names) - count, options)
-        self.tell, self.roles, self.nodes_of, self.disks, self.settled = tell, {}, {}, [], {}
-        for name in self.names:
-            mine = self.is_ours(name, ours)
-            number = 1 + sum(isinstance(who, int) == mine for who in self.roles.values())
-            self.roles[name] = number if mine else f"r{number}"
+        count = sum(isinstance(who, int) for who in self.roles.values())
+        self.lab = Cluster(count, len(self.names) - count, options, network=Wires, own_options=self.own_options, prepare=self.mount_disks)
+        self.cleanup = contextlib.ExitStack()
+        self.disks = tempfile.mkdtemp(prefix="pollis-twin")
 
-    @staticmethod
-    def is_ours(name, ours):
-        return ours and name.startswith("X")
+    def disk(self, who):
+        return os.path.join(self.disks, str(who))
 
-    def command(self, who):
-        own = ["--dir", self.path(who, "files"), *([] if self.tell.cluster else ["--cluster-enabled", "no"])]
-        settled = [word for name, value in self.settled.get(who, {}).items() if value != "" for word in (f"--{name}", value)]
-        return [*super().command(who), *own, *settled]
+    def mount_disks(self, lab):
+        for who in lab.everybody():
+            os.mkdir(self.disk(who))
+            run("mount", "-t", "tmpfs", "-o", f"size={DISK}", "tmpfs", self.disk(who))
+            self.cleanup.callback(subprocess.run, ["umount", "-l", self.disk(who)], check=False, timeout=60)
 
-    def start(self, who):
-        folder = self.path(who, "files")
-        if not os.path.exists(folder):
-            os.mkdir(folder)
-            run("mount", "-t", "tmpfs", "-o", f"size={DISK}", "tmpfs", folder)
-            self.disks.append(folder)
-        super().start(who)
+    def own_options(self, who):
+        own = ["--dir", self.disk(who), *([] if self.tell.cluster else ["--cluster-enabled", "no"])]
+        return own + [word for name, value in self.settled.get(who, {}).items() if value != "" for word in (f"--{name}", value)]
 
     def __enter__(self):
-        super().__enter__()
-        try:
-            self.join()
+        with self.cleanup:
+            self.cleanup.callback(shutil.rmtree, self.disks, ignore_errors=True)
+            self.cleanup.enter_context(self.lab)
+            self.cleanup.callback(self.keep_logs)
             for i, shard in enumerate(self.tell.shards):
                 slots = self.slots_of(i)
                 self.nodes_of.update({name: Node(self, name, self.roles[name], *slots) for name in shard})
@@ -410,26 +396,18 @@ class Cluster(FaultLab):
             else:
                 self.pair()
             self.nodes_of.update(spare)
-        except BaseException:
-            self.__exit__(*sys.exc_info())
-            raise
+            self.cleanup = self.cleanup.pop_all()
         return [self.nodes_of[name] for name in self.names]
 
-    def __exit__(self, *trouble):
+    def __exit__(self, *_):
+        self.cleanup.close()
+
+    def keep_logs(self):
         keep = os.environ.get("TWIN_LOGS")
         if keep:
             os.makedirs(keep, exist_ok=True)
             for name, who in self.roles.items():
-                if os.path.exists(self.path(who, "log")):
-                    pathlib.Path(keep, f"{name}.log").write_text(self.log(who), encoding="utf-8")
-        for who in list(self.processes):
-            self.kill(who)
-        for folder in self.disks:
-            subprocess.run(["umount", "-l", folder], check=False, timeout=60)
-        super().__exit__(*trouble)
-
-    def last_words(self):
-        """The whole logs are kept."""
+                pathlib.Path(keep, f"{name}.log").write_text(self.lab.log(who), encoding="utf-8")
 
     def slots_of(self, shard):
         count = len(self.tell.shards)
@@ -478,7 +456,7 @@ def play(name, ours):
     tell = STORIES[name]
     check(subprocess.run(["id", "-u"], capture_output=True, text=True, check=True).stdout.strip() == "0", "root is needed")
     begun = time.monotonic()
-    with Cluster(tell, ours) as nodes:
+    with Stage(tell, ours) as nodes:
         formed = time.monotonic()
         tell(*nodes)
         print(f"formed in {formed - begun:.1f} s, told in {time.monotonic() - formed:.1f} s")

@@ -4,7 +4,7 @@ import subprocess
 import tempfile
 import threading
 
-from lab import NODE_IP, PORT, ROOT, Lab, check
+from lab import NODE_IP, PORT, ROOT, Node, check
 
 HERE = f"{ROOT}/tests/interop"
 NODE_PACKAGES = {"ioredis": "ioredis@5", "node-redis": "node-redis@npm:redis@latest", "valkey-glide": "valkey-glide@npm:@valkey/valkey-glide@latest"}
@@ -43,10 +43,10 @@ def by_node(folder):
     return list(NODE_PACKAGES) if done.returncode == 0 else []
 
 
-def main():
+def test_client_talk():
     with tempfile.TemporaryDirectory(prefix="pollis-talk") as folder:
         names = by_node(folder)  # before the lab: the registry is outside its namespace
-        with Lab() as lab:
+        with Node() as lab:
             done = [by_python(lab)]
             for name in names:
                 done.append(run(name, "node", f"{HERE}/talk.js", name, env={"PATH": "/usr/bin:/bin", "NODE_PATH": f"{folder}/node_modules"}))
@@ -54,7 +54,3 @@ def main():
             done.append(run("php-redis", "php", f"{HERE}/talk.php"))
     skipped = "" if names else f"; {', '.join(NODE_PACKAGES)} skipped: no npm, or its registry cannot be reached"
     print(f"channels, transactions and pops that wait: {', '.join(done)}{skipped}")
-
-
-if __name__ == "__main__":
-    main()

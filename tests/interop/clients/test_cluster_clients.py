@@ -11,9 +11,8 @@ import time
 from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
-from cluster_lab import ClusterLab
-from lab import check
-from shards import Shards
+from lab import Cluster, check, wait_until
+from lab.shards import Shards
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PACKAGES = ("ioredis@5", "node-redis-4@npm:redis@4", "node-redis@npm:redis@latest", "valkey-glide@npm:@valkey/valkey-glide@latest")
@@ -106,17 +105,17 @@ def move_slot(lab, tag, source, target):
 
 
 def fail_over(lab, primary, replica):
-    lab.wait(lambda: "master_link_status:up" in lab.cli(replica, "INFO", "replication"), f"{replica} is in sync", 10)
+    wait_until(lambda: "master_link_status:up" in lab.cli(replica, "INFO", "replication"), f"{replica} is in sync", 10)
     lab.kill(primary)
-    lab.wait(lambda: "master" in lab.flags(1, replica), f"{replica} takes over from {primary}", 20)
-    lab.wait(lambda: lab.info(1)["cluster_state"] == "ok", "the cluster is ok", 10)
+    wait_until(lambda: "master" in lab.flags(1, replica), f"{replica} takes over from {primary}", 20)
+    wait_until(lambda: lab.info(1)["cluster_state"] == "ok", "the cluster is ok", 10)
 
 
 def hand_over(lab, primary, replica):
     """Both live on: the primary holds its clients back until the replica has won, and sends them there."""
-    lab.wait(lambda: "master_link_status:up" in lab.cli(replica, "INFO", "replication"), f"{replica} is in sync", 10)
+    wait_until(lambda: "master_link_status:up" in lab.cli(replica, "INFO", "replication"), f"{replica} is in sync", 10)
     check(lab.cli(replica, "CLUSTER", "FAILOVER") == "OK", f"CLUSTER FAILOVER at {replica}")
-    lab.wait(lambda: "slave" in lab.flags(3, primary), f"{primary} follows {replica}", 10)
+    wait_until(lambda: "slave" in lab.flags(3, primary), f"{primary} follows {replica}", 10)
 
 
 def run(lab, modules, missing):
@@ -148,13 +147,9 @@ def run(lab, modules, missing):
     print(f"{calls}, redis-cli -c: no error through ASK, MOVED and three failovers" + (f"; {', '.join(NODE_CLIENTS)} skipped: {missing}" if missing else ""))
 
 
-def main():
+def test_cluster_clients():
     logging.disable(logging.ERROR)  # python3-redis tells every redirection
     with tempfile.TemporaryDirectory(prefix="pollis-npm") as npm:
         why = install(npm)
-        with ClusterLab(4, stock=2) as cluster:
+        with Cluster(4, stock=2) as cluster:
             run(cluster, npm, why)
-
-
-if __name__ == "__main__":
-    main()

@@ -8,7 +8,9 @@ import sys
 import tempfile
 import time
 
-from lab import NODE_IP, PORT, ROOT, Lab, check
+import pytest
+
+from lab import NODE_IP, PORT, ROOT, Node, check
 
 HERE = f"{ROOT}/tests/interop"
 NODE_PACKAGES = ["ioredis@5", "redlock@5.0.0-beta.2", "rate-limiter-flexible", "connect-redis@7", "express-session", "bullmq", "socket.io", "socket.io-client",
@@ -124,12 +126,13 @@ def by_celery(folder):
     return "celery: at once, later, tried again, and a chord"
 
 
-def main():
+@pytest.mark.long
+def test_script_clients():
     has_celery = subprocess.run([sys.executable, "-c", "import celery"], check=False, capture_output=True).returncode == 0
     done, skipped = [], []
     with tempfile.TemporaryDirectory(prefix="pollis-scripts-") as folder:
         has_packages = node_packages(folder)  # before the lab: the registry is outside its namespace
-        with Lab() as lab:
+        with Node() as lab:
             for use, there, what in (
                     (lambda: by_node(folder), has_packages, "npm's packages"),
                     (lambda: [by_sidekiq(lab, folder)], shutil.which("sidekiq"), "ruby-sidekiq"),
@@ -142,7 +145,3 @@ def main():
     if skipped:
         print(f"SKIP: not installed: {', '.join(skipped)}")
         sys.exit(77)
-
-
-if __name__ == "__main__":
-    main()

@@ -2,8 +2,9 @@
 import sys
 import tempfile
 
-from cluster_lab import ClusterLab
-from lab import ROOT, check
+import pytest
+
+from lab import ROOT, Cluster, check
 from test_script_clients import node_packages
 
 FOR_CLUSTERS = ("redis@5", "connect-redis-9@npm:connect-redis@9")  # the older one knows no cluster of node-redis
@@ -17,17 +18,14 @@ def by_node(lab, first, folder):
     return done
 
 
-def main():
+@pytest.mark.long
+def test_script_cluster():
     with tempfile.TemporaryDirectory(prefix="pollis-scripts-") as folder:
         if not node_packages(folder, *FOR_CLUSTERS):
             print("skipped: npm's packages are not to be had")
             sys.exit(77)
-        with ClusterLab(3, stock=3) as lab:
+        with Cluster(3, stock=3) as lab:
             for members in (("r1", "r2", "r3"), (1, 2, 3)):
                 lab.create(*members)
                 done = by_node(lab, members[0], folder)
     print("; ".join(done))
-
-
-if __name__ == "__main__":
-    main()

@@ -15,5 +15,6 @@ def chaos(*options):
     return done.stdout.strip().splitlines()[-1]
 
 
-last = [chaos("--seconds", "12", "--seed", "4"), chaos("--hand-back", "1", "--stock", "half", "--seed", "1")]
-print("; ".join(last))
+def test_chaos():
+    last = [chaos("--seconds", "12", "--seed", "4"), chaos("--hand-back", "1", "--stock", "half", "--seed", "1")]
+    print("; ".join(last))

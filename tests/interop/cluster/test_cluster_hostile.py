@@ -4,8 +4,8 @@ import os
 import socket
 import struct
 
-from cluster_lab import NET, ClusterLab
-from lab import CLONE_NEWNET, check
+from lab import NET, Cluster, check, wait_until
+from lab.network import CLONE_NEWNET
 
 HEAD = 2256
 PING, UPDATE = 0, 7
@@ -60,46 +60,47 @@ def dropped(data):
     return answers(data + head())
 
 
-with ClusterLab(1) as lab:
-    fd = os.open(f"/var/run/netns/{lab.name}", os.O_RDONLY)
-    check(ctypes.CDLL(None).setns(fd, CLONE_NEWNET) == 0, "setns failed: root is needed")
-    os.close(fd)
-    CASES = [
-        ("bus_frames_bad_signature", closes, b"GET / HTTP/1.1\r\n\r\n"),
-        ("bus_frames_bad_length", closes, head(length=HEAD - 1)),
-        ("bus_frames_bad_length", closes, head(length=0)),
-        ("bus_frames_too_long", closes, head(length=FRAME_MAX + 1)),
-        ("bus_frames_too_long", closes, head(length=0xffffffff)),
-        ("bus_frames_drop_version", dropped, head(version=2)),
-        ("bus_frames_drop_length", dropped, head(count=3)),
-        ("bus_frames_drop_length", dropped, head(kind=UPDATE)),
-        ("bus_frames_drop_count", dropped, head(count=5000, length=HEAD + 5000 * 104) + bytes(5000 * 104)),
-        ("bus_frames_drop_extension", dropped, head(message_flags=4, extensions=1, length=HEAD + 16) + struct.pack(">IHH", 0, 0, 0) + bytes(8)),
-    ]
-    for name, happens, data in CASES:
-        before = lab.counters(1)[name]
-        check(happens(data), f"{name}: {happens.__name__} did not happen")
-        check(lab.counters(1)[name] == before + 1, f"{name} counts {lab.counters(1)[name] - before}")
-    # One frame in any number of pieces, several frames in one piece, a part of one and then silence.
-    for pieces in (2, 3, 16, 200):
-        check(answers(head(), pieces), f"a frame in {pieces} pieces")
-    with dial() as s:
-        s.sendall(head() * 5)
-        got = b""
-        while len(got) < 5 * HEAD:
-            got += s.recv(65536)
-    for size in (1, 7, 8, 15, 16, 17, HEAD - 1):
+def test_cluster_hostile():
+    with Cluster(1) as lab:
+        fd = os.open(f"/var/run/netns/{lab.name}", os.O_RDONLY)
+        check(ctypes.CDLL(None).setns(fd, CLONE_NEWNET) == 0, "setns failed: root is needed")
+        os.close(fd)
+        CASES = [
+            ("bus_frames_bad_signature", closes, b"GET / HTTP/1.1\r\n\r\n"),
+            ("bus_frames_bad_length", closes, head(length=HEAD - 1)),
+            ("bus_frames_bad_length", closes, head(length=0)),
+            ("bus_frames_too_long", closes, head(length=FRAME_MAX + 1)),
+            ("bus_frames_too_long", closes, head(length=0xffffffff)),
+            ("bus_frames_drop_version", dropped, head(version=2)),
+            ("bus_frames_drop_length", dropped, head(count=3)),
+            ("bus_frames_drop_length", dropped, head(kind=UPDATE)),
+            ("bus_frames_drop_count", dropped, head(count=5000, length=HEAD + 5000 * 104) + bytes(5000 * 104)),
+            ("bus_frames_drop_extension", dropped, head(message_flags=4, extensions=1, length=HEAD + 16) + struct.pack(">IHH", 0, 0, 0) + bytes(8)),
+        ]
+        for name, happens, data in CASES:
+            before = lab.counters(1)[name]
+            check(happens(data), f"{name}: {happens.__name__} did not happen")
+            check(lab.counters(1)[name] == before + 1, f"{name} counts {lab.counters(1)[name] - before}")
+        # One frame in any number of pieces, several frames in one piece, a part of one and then silence.
+        for pieces in (2, 3, 16, 200):
+            check(answers(head(), pieces), f"a frame in {pieces} pieces")
         with dial() as s:
-            s.sendall(head()[:size])
-    big = head(count=0, length=FRAME_MAX)
-    stuck = [dial() for _ in range(20)]
-    for s in stuck:
-        s.sendall(big)  # promises 8 MB: not more than so many are believed at once
-    lab.wait(lambda: lab.counters(1)["bus_end_collect"] >= 10, "unfinished frames are bounded", 10)
-    for s in stuck:
-        s.close()
-    lab.wait(lambda: lab.counters(1)["bus_links"] == 0, "every link is gone", 10)
-    check(len(lab.nodes(1)) == 1, "nobody became known")
-    check(answers(head()), "the node goes on")
-    check(lab.cli(1, "PING") == "PONG", "and serves")
-    print(f"hostile bus: {len(CASES)} kinds of frames, each under its own name; unfinished ones bounded")
+            s.sendall(head() * 5)
+            got = b""
+            while len(got) < 5 * HEAD:
+                got += s.recv(65536)
+        for size in (1, 7, 8, 15, 16, 17, HEAD - 1):
+            with dial() as s:
+                s.sendall(head()[:size])
+        big = head(count=0, length=FRAME_MAX)
+        stuck = [dial() for _ in range(20)]
+        for s in stuck:
+            s.sendall(big)  # promises 8 MB: not more than so many are believed at once
+        wait_until(lambda: lab.counters(1)["bus_end_collect"] >= 10, "unfinished frames are bounded", 10)
+        for s in stuck:
+            s.close()
+        wait_until(lambda: lab.counters(1)["bus_links"] == 0, "every link is gone", 10)
+        check(len(lab.nodes(1)) == 1, "nobody became known")
+        check(answers(head()), "the node goes on")
+        check(lab.cli(1, "PING") == "PONG", "and serves")
+        print(f"hostile bus: {len(CASES)} kinds of frames, each under its own name; unfinished ones bounded")

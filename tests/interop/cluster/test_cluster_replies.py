@@ -12,8 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from cluster_commands import ARITY, NOBODY, READS, comparable
 from wire import Wire
 
-from cluster_lab import ClusterLab
-from lab import check
+from lab import Cluster, check
 
 SLOT = 15495  # of "a" and of all that is tagged {a}
 NAMES = ("A", "B", "C")  # a primary with all slots; an empty one; A's replica
@@ -155,7 +154,6 @@ def refusals_are_counted(side):
 
 
 def main(lab):
-    lab.join()
     asked = {line.split()[1] for line in ERRORS + ANSWERS if line.startswith("CLUSTER ") and len(line.split()) > 1}
     check(not set(SUBCOMMANDS) - asked, f"nobody asks for {set(SUBCOMMANDS) - asked}")
     sides = [Side(lab, [1, 2, 3]), Side(lab, ["r1", "r2", "r3"])]
@@ -179,5 +177,6 @@ def main(lab):
     print(f"CLUSTER live: {c.equal} replies equal in 4 states at 3 nodes, {len(DIFFERENT)} lines excused")
 
 
-with ClusterLab(3, stock=3) as cluster:
-    main(cluster)
+def test_cluster_replies():
+    with Cluster(3, stock=3) as cluster:
+        main(cluster)

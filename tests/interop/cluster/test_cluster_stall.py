@@ -6,8 +6,9 @@ import os
 import subprocess
 import time
 
-from cluster_lab import ClusterLab
-from lab import SHAPE, SHAPES, check
+import pytest
+
+from lab import Cluster, check, shape, wait_until
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WALL = 17, 0x4206, 0x4207, 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -19,7 +20,7 @@ def data_lcore_stands_still(pid):
     """Stops one thread, as a debugger would; the control lcore runs on."""
     tids = [int(path.split("/")[4]) for path in glob.glob(f"/proc/{pid}/task/*/comm")
             if open(path, encoding="utf-8").read().startswith(("rte-worker", "lcore-worker"))]
-    check(len(tids) == SHAPES[SHAPE][0], f"threads of data lcores: {tids}")
+    check(len(tids) == shape().data_lcores, f"threads of data lcores: {tids}")
     tid = tids[0]
     check(LIBC.ptrace(PTRACE_SEIZE, tid, None, None) == 0 and LIBC.ptrace(PTRACE_INTERRUPT, tid, None, None) == 0,
           f"ptrace: {os.strerror(ctypes.get_errno())}")
@@ -40,7 +41,7 @@ def a_lcore_that_stands_still(lab):
     """Stopped by a debugger: below the node timeout (2 s) nobody notices. How long until it is called failed?"""
     lab.create()
     # Who was called by a node knows it before its own call: the cluster may be well already, and that connection yet to come.
-    lab.wait(lambda: len(links(lab, 2)) == 4, "a node that knows two has a connection each way with both", 5)
+    wait_until(lambda: len(links(lab, 2)) == 4, "a node that knows two has a connection each way with both", 5)
     suspected, before = [], links(lab, 2)
     with data_lcore_stands_still(lab.processes[2].pid):
         until = time.monotonic() + 1.3
@@ -53,9 +54,9 @@ def a_lcore_that_stands_still(lab):
     check(len(after) == 4 and all(abs(a - b) < 100 for a, b in zip(before, after)), f"connections of the bus were given up: {before}, then {after}")
     with data_lcore_stands_still(lab.processes[2].pid):
         started = time.monotonic()
-        lab.wait(lambda: "fail" in lab.flags(1, 2) and "fail" in lab.flags(3, 2), "a node whose data plane stands still is called failed", 12)
+        wait_until(lambda: "fail" in lab.flags(1, 2) and "fail" in lab.flags(3, 2), "a node whose data plane stands still is called failed", 12)
         failed = time.monotonic() - started
-    lab.wait(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "it returns", 12)
+    wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "it returns", 12)
     check(lab.counters(2)["cluster_data_stopped"] == 1, "the watchdog counted one stop")
     check("A data lcore has not turned" in lab.log(2), "and said so")
     return failed
@@ -75,16 +76,18 @@ def a_command_that_sleeps(lab):
     answer = sleeping.communicate(timeout=10)[0].strip()
     check(answer == "OK", f"DEBUG SLEEP answers {answer}")
     check(lab.counters(2)["cluster_data_stopped"] == 1, "PONGs stopped once")
-    lab.wait(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "all is well", 12)
+    wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "all is well", 12)
 
 
 def main():
-    with ClusterLab(3) as lab:
+    with Cluster(3) as lab:
         failed = a_lcore_that_stands_still(lab)
-    with ClusterLab(3, options=["--cluster-node-timeout", "1000", "--enable-debug-command", "yes"]) as lab:
+    with Cluster(3, options=["--cluster-node-timeout", "1000", "--enable-debug-command", "yes"]) as lab:
         a_command_that_sleeps(lab)
     print(f"stall: 1.3 s of a data lcore passed unnoticed; when it stood still for good the node was failed after {failed:.1f} s (node timeout 2 s); "
           "DEBUG SLEEP 2 at a node timeout of 1 s: PONGs stopped, no suspicion before 2 s")
 
 
-main()
+@pytest.mark.alone
+def test_cluster_stall():
+    main()

@@ -1,7 +1,14 @@
 """Shards of every kind in one cluster: ours with a stock replica, stock with ours, ours with ours."""
-from cluster_lab import ClusterLab
-from shards import Shards
+import pytest
 
-with ClusterLab(4, stock=2) as lab:
-    seconds = Shards(lab, [(1, "r1"), ("r2", 2), (3, 4)]).story()
-    print(f"shards of every kind: three failovers and hand-backs, nothing acknowledged was lost ({seconds:.0f} s)")
+from lab import Cluster
+from lab.shards import Shards
+
+
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "three")
+def test_failover_pairs():
+    with Cluster(4, stock=2) as lab:
+        seconds = Shards(lab, [(1, "r1"), ("r2", 2), (3, 4)]).story()
+        print(f"shards of every kind: three failovers and hand-backs, nothing acknowledged was lost ({seconds:.0f} s)")

@@ -5,10 +5,10 @@ import socket
 import threading
 import time
 
+import pytest
 import redis
 
-from cluster_lab import ClusterLab
-from lab import check
+from lab import Cluster, check, wait_until
 
 TAG = "{m}"
 LATE_S = 1.0  # how long a silent target is waited for
@@ -102,7 +102,7 @@ def only_writers_wait(lab, ours, host):
     begin = time.monotonic()
     threads = [threading.Thread(target=call, args=("migrate", "MIGRATE", host, silent.port, f"{TAG}a", 0, int(LATE_S * 1000)))]
     threads[0].start()
-    lab.wait(lambda: silent.taken, "the target is asked", 5)
+    wait_until(lambda: silent.taken, "the target is asked", 5)
     threads += [threading.Thread(target=call, args=(f"write{n}", "APPEND", f"{TAG}a", "x")) for n in range(3)]
     threads += [threading.Thread(target=call, args=("again", "MIGRATE", host, 1, f"{TAG}a", 0, 100))]
     for thread in threads[1:]:
@@ -132,7 +132,7 @@ def killed_client(lab, ours, host):
     link.send_command("CLIENT", "ID")
     number = link.read_response()
     link.send_command("MIGRATE", host, silent.port, f"{TAG}a", 0, 500)
-    lab.wait(lambda: silent.taken, "the target is asked", 5)
+    wait_until(lambda: silent.taken, "the target is asked", 5)
     check(ours.client_kill_filter(_id=number) == 1, "CLIENT KILL")
     check(ours.set(f"{TAG}a", "after") is True, "SET waits for the end of it")
     said = []
@@ -155,7 +155,7 @@ def cached_sockets(client):
 def idle_links_make_room(lab, ours, host):
     """One target more than there are connections: the one that has been idle for longest is closed."""
     targets = [Silent(host, b"+OK\r\n+OK\r\n") for _ in range(LINKS + 1)]
-    lab.wait(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
+    wait_until(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
     for n, target in enumerate(targets):
         ours.set(f"{TAG}a", n)
         check(ask(ours, "MIGRATE", host, target.port, f"{TAG}a", 0, 5000) == b"OK", f"target {n}")
@@ -174,14 +174,14 @@ def idle_links_make_room(lab, ours, host):
 
 def busy_links_are_waited_for(lab, ours, host):
     """As many targets as there are connections keep silent: one more MIGRATE waits until one of them answers, at most its timeout."""
-    lab.wait(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
+    wait_until(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
     targets = [Silent(host) for _ in range(LINKS)]
     last = Silent(host, b"+OK\r\n+OK\r\n")
     clients = [socket.create_connection(lab.address(1), 10) for _ in targets]
     ours.mset({f"{TAG}{n}": n for n in range(LINKS + 1)})
     for n, (client, target) in enumerate(zip(clients, targets)):
         client.sendall(f"MIGRATE {host} {target.port} {TAG}{n} 0 8000\r\n".encode())
-    lab.wait(lambda: all(target.taken for target in targets), "all are asked", 5)
+    wait_until(lambda: all(target.taken for target in targets), "all are asked", 5)
     beyond = ["MIGRATE", host, last.port, f"{TAG}{LINKS}", 0]
     said = ask(ours, *beyond, 300)
     check(said == "ResponseError IOERR error or timeout connecting to the client", f"no connection was free: {said}")
@@ -221,13 +221,12 @@ def dying_target(lab, ours, target):
 
 def own_all_slots(lab, who):
     lab.cli(who, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-    lab.wait(lambda: lab.info(who)["cluster_state"] == "ok", f"{who} is ok", 10)
+    wait_until(lambda: lab.info(who)["cluster_state"] == "ok", f"{who} is ok", 10)
 
 
 def run(lab):
     for who in (1, "r1", "r2"):
         own_all_slots(lab, who)
-    lab.join()
     ours = connect(lab, 1)
     lines = same_replies(lab, ours, connect(lab, "r1"), "r2")
     served = only_writers_wait(lab, ours, lab.address("r2")[0])
@@ -238,5 +237,9 @@ def run(lab):
     print(f"{lines} calls answered as by redis-server, {served} calls served beside a silent target, {rate:.0f} MB/s to redis-server")
 
 
-with ClusterLab(1, stock=2, options=("--maxclients", "300")) as cluster:
-    run(cluster)
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.alone
+def test_migrate():
+    with Cluster(1, stock=2, options=("--maxclients", "300")) as cluster:
+        run(cluster)

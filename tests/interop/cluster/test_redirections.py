@@ -1,10 +1,10 @@
 """MOVED, ASK, TRYAGAIN, CROSSSLOT, CLUSTERDOWN and READONLY as a plain client sees them, also inside MULTI: word for word what a stock node
 says in our place."""
+import pytest
 import redis
 
-from cluster_lab import ClusterLab
-from lab import check
-from shards import Shards, Client
+from lab import Cluster, check, wait_until
+from lab.shards import Shards, Client
 
 TAG = "{t}"
 SLOT = 15891  # of TAG; in the last of three shards
@@ -70,51 +70,55 @@ def migrating(shards, source, target):
             for answer in answers]
 
 
-with ClusterLab(4, stock=2) as lab:
-    shards = Shards(lab, [(1, "r1"), ("r2", 2), (3, 4)])
-    shards.form()
-    shards.fill(300)
-    client = Client([lab.address(1)])
-    check(client.call(f"{TAG}here", "SET", f"{TAG}here", "v"), "SET")
-    check(client.moved == 1, "one MOVED leads there")
-    owner = "{}:{}".format(*lab.address(3))
-    for who in (1, "r1", "r2", 2, 4):
-        check(says(shards, who, "GET", f"{TAG}here") == f"MOVED {SLOT} {owner}", f"MOVED from {who}: {says(shards, who, 'GET', TAG + 'here')}")
-    shards.step("MOVED, from primaries and replicas of both kinds")
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("three")
+def test_redirections():
+    with Cluster(4, stock=2) as lab:
+        shards = Shards(lab, [(1, "r1"), ("r2", 2), (3, 4)])
+        shards.form()
+        shards.fill(300)
+        client = Client([lab.address(1)])
+        check(client.call(f"{TAG}here", "SET", f"{TAG}here", "v"), "SET")
+        check(client.moved == 1, "one MOVED leads there")
+        owner = "{}:{}".format(*lab.address(3))
+        for who in (1, "r1", "r2", 2, 4):
+            check(says(shards, who, "GET", f"{TAG}here") == f"MOVED {SLOT} {owner}", f"MOVED from {who}: {says(shards, who, 'GET', TAG + 'here')}")
+        shards.step("MOVED, from primaries and replicas of both kinds")
 
-    # Ours gives to stock, stock gives to ours: SLOT is first ours (3), then stock's (r2).
-    ours = migrating(shards, 3, "r2")
-    check(ours[0] == "b'v'" and ours[1] == f"ASK {SLOT} target" and ours[2].startswith("TRYAGAIN") and ours[3] == f"ASK {SLOT} target"
-          and ours[4] == f"MOVED {SLOT} source" and ours[5] == "b'OK'" and ours[6].startswith("TRYAGAIN"), f"migrating: {ours}")
-    check([ours[11], ours[14], ours[18], ours[21], ours[26]] == ["[b'v']", f"ASK {SLOT} target", f"ASK {SLOT} target", f"MOVED {SLOT} source", "b'QUEUED'"]
-          and ours[27] == "[b'OK', 1]" and ours[28] == f"MOVED {SLOT} source", f"in MULTI: {ours[9:]}")
-    check(client.call(f"{TAG}here", "DEL", f"{TAG}here") == 1, "DEL")
-    lab.give_slot(SLOT, 3, "r2")
-    check(client.call(f"{TAG}here", "SET", f"{TAG}here", "v"), "SET at the new owner")
-    lab.wait(lambda: says(shards, 1, "GET", f"{TAG}here").endswith("{}:{}".format(*lab.address("r2"))), "everybody knows the new owner", 10)
-    stock = migrating(shards, "r2", 3)
-    check(stock == ours, f"stock says {stock}, we say {ours}")
-    shards.step("ASK and TRYAGAIN, ours to stock and stock to ours, in the same words, also in MULTI")
+        # Ours gives to stock, stock gives to ours: SLOT is first ours (3), then stock's (r2).
+        ours = migrating(shards, 3, "r2")
+        check(ours[0] == "b'v'" and ours[1] == f"ASK {SLOT} target" and ours[2].startswith("TRYAGAIN") and ours[3] == f"ASK {SLOT} target"
+              and ours[4] == f"MOVED {SLOT} source" and ours[5] == "b'OK'" and ours[6].startswith("TRYAGAIN"), f"migrating: {ours}")
+        check([ours[11], ours[14], ours[18], ours[21], ours[26]] == ["[b'v']", f"ASK {SLOT} target", f"ASK {SLOT} target", f"MOVED {SLOT} source", "b'QUEUED'"]
+              and ours[27] == "[b'OK', 1]" and ours[28] == f"MOVED {SLOT} source", f"in MULTI: {ours[9:]}")
+        check(client.call(f"{TAG}here", "DEL", f"{TAG}here") == 1, "DEL")
+        lab.give_slot(SLOT, 3, "r2")
+        check(client.call(f"{TAG}here", "SET", f"{TAG}here", "v"), "SET at the new owner")
+        wait_until(lambda: says(shards, 1, "GET", f"{TAG}here").endswith("{}:{}".format(*lab.address("r2"))), "everybody knows the new owner", 10)
+        stock = migrating(shards, "r2", 3)
+        check(stock == ours, f"stock says {stock}, we say {ours}")
+        shards.step("ASK and TRYAGAIN, ours to stock and stock to ours, in the same words, also in MULTI")
 
-    crossed = [says(shards, who, "MGET", "a", "b") for who in (1, "r2")]
-    check(crossed[0] == crossed[1] and crossed[0].startswith("CROSSSLOT"), f"CROSSSLOT: {crossed}")
-    crossed = [talk(shards, who, ("MULTI",), *[("GET", key) for key in list(shards.written[i])[:2]], ("EXEC",)) for i, who in enumerate((1, "r2"))]
-    check(crossed[0] == crossed[1] and crossed[0][3].startswith("CROSSSLOT"), f"CROSSSLOT of a transaction: {crossed}")
-    for primary, replica in shards.pairs:
-        key, (value, _) = next(iter(shards.written[shards.pairs.index([primary, replica])].items()))
-        check(says(shards, replica, "GET", key).startswith("MOVED"), "a replica redirects")
-        check(says(shards, replica, "GET", key, before=[("READONLY",)]) == value.encode(), f"READONLY at {replica}")
-        check(says(shards, replica, "SET", key, "x", before=[("READONLY",)]).startswith("MOVED"), f"a write after READONLY at {replica}")
-        check(says(shards, replica, "GET", key, before=[("READONLY",), ("READWRITE",)]).startswith("MOVED"), f"READWRITE at {replica}")
-        read = talk(shards, replica, ("READONLY",), ("MULTI",), ("GET", key), ("EXEC",), ("MULTI",), ("SET", key, "x"), ("EXEC",))
-        check(read[3] == str([value.encode()]) and read[5].startswith("MOVED") and "discarded" in read[6], f"MULTI after READONLY at {replica}: {read}")
-    shards.step("CROSSSLOT; READONLY, READWRITE at replicas of both kinds")
+        crossed = [says(shards, who, "MGET", "a", "b") for who in (1, "r2")]
+        check(crossed[0] == crossed[1] and crossed[0].startswith("CROSSSLOT"), f"CROSSSLOT: {crossed}")
+        crossed = [talk(shards, who, ("MULTI",), *[("GET", key) for key in list(shards.written[i])[:2]], ("EXEC",)) for i, who in enumerate((1, "r2"))]
+        check(crossed[0] == crossed[1] and crossed[0][3].startswith("CROSSSLOT"), f"CROSSSLOT of a transaction: {crossed}")
+        for primary, replica in shards.pairs:
+            key, (value, _) = next(iter(shards.written[shards.pairs.index([primary, replica])].items()))
+            check(says(shards, replica, "GET", key).startswith("MOVED"), "a replica redirects")
+            check(says(shards, replica, "GET", key, before=[("READONLY",)]) == value.encode(), f"READONLY at {replica}")
+            check(says(shards, replica, "SET", key, "x", before=[("READONLY",)]).startswith("MOVED"), f"a write after READONLY at {replica}")
+            check(says(shards, replica, "GET", key, before=[("READONLY",), ("READWRITE",)]).startswith("MOVED"), f"READWRITE at {replica}")
+            read = talk(shards, replica, ("READONLY",), ("MULTI",), ("GET", key), ("EXEC",), ("MULTI",), ("SET", key, "x"), ("EXEC",))
+            check(read[3] == str([value.encode()]) and read[5].startswith("MOVED") and "discarded" in read[6], f"MULTI after READONLY at {replica}: {read}")
+        shards.step("CROSSSLOT; READONLY, READWRITE at replicas of both kinds")
 
-    for who in (3, 4):
-        lab.kill(who)
-    for who in (1, "r2"):
-        lab.wait(lambda: lab.info(who)["cluster_state"] == "fail", f"{who} knows that slots are missing", 20)
-    down = [says(shards, who, "GET", key) for who, key in ((1, next(iter(shards.written[0]))), ("r2", next(iter(shards.written[1]))))]
-    check(down[0] == down[1] and down[0].startswith("CLUSTERDOWN"), f"CLUSTERDOWN: {down}")
-    shards.step("CLUSTERDOWN when a shard is gone")
-    print(f"redirections: word for word a stock node's ({shards.step.total():.0f} s)")
+        for who in (3, 4):
+            lab.kill(who)
+        for who in (1, "r2"):
+            wait_until(lambda: lab.info(who)["cluster_state"] == "fail", f"{who} knows that slots are missing", 20)
+        down = [says(shards, who, "GET", key) for who, key in ((1, next(iter(shards.written[0]))), ("r2", next(iter(shards.written[1]))))]
+        check(down[0] == down[1] and down[0].startswith("CLUSTERDOWN"), f"CLUSTERDOWN: {down}")
+        shards.step("CLUSTERDOWN when a shard is gone")
+        print(f"redirections: word for word a stock node's ({shards.step.total():.0f} s)")

@@ -9,12 +9,12 @@ import sys
 import threading
 import time
 
+import pytest
 import redis
 from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
-from cluster_lab import ClusterLab
-from lab import check
+from lab import Cluster, check, wait_until
 
 WRITERS = 2
 KEYS = 400  # of each writer
@@ -80,7 +80,7 @@ def owned(lab, who):
 
 def agree(lab, members):
     """Everybody has heard what was moved: what redis-cli looks at before it moves anything."""
-    lab.wait(lambda: len({tuple(sorted((a, n[3]) for a, n in lab.nodes(who).items() if n[3])) for who in members}) == 1, f"{members} agree", 15)
+    wait_until(lambda: len({tuple(sorted((a, n[3]) for a, n in lab.nodes(who).items() if n[3])) for who in members}) == 1, f"{members} agree", 15)
 
 
 def maps(lab, who):
@@ -140,8 +140,8 @@ def move_around(lab, client):
     moved += reshard(lab, 2, 1)  # ours to ours
     agree(lab, members)
     cluster(lab, "add-node", at(lab, 3), at(lab, 1), expect="[OK] New node added correctly.")
-    lab.wait(lambda: all(int(lab.info(who)["cluster_known_nodes"]) == 5 for who in [*members, 3, "r2"]), "everybody knows the new node", 15)
-    lab.wait(lambda: lab.info(3)["cluster_state"] == "ok", "the new node is ok: until then it refuses keys", 15)
+    wait_until(lambda: all(int(lab.info(who)["cluster_known_nodes"]) == 5 for who in [*members, 3, "r2"]), "everybody knows the new node", 15)
+    wait_until(lambda: lab.info(3)["cluster_state"] == "ok", "the new node is ok: until then it refuses keys", 15)
     members.append(3)
     moved += reshard(lab, "r1", 3, SLOTS // 2)
     agree(lab, members)
@@ -165,7 +165,7 @@ def verify(lab, client, writers):
     check(not wrong, f"{len(wrong)} of {len(model)} keys lost a write: {wrong[:5]}")
     sizes = {who: int(lab.cli(who, "DBSIZE")) for who in (1, "r1", 2)}
     check(sum(sizes.values()) == len(model), f"{sizes} keys are there, {len(model)} were written")
-    lab.wait(lambda: int(lab.cli("r2", "DBSIZE")) == sizes[1], f"the replica has its primary's {sizes[1]} keys", 10)
+    wait_until(lambda: int(lab.cli("r2", "DBSIZE")) == sizes[1], f"the replica has its primary's {sizes[1]} keys", 10)
     timed = [key for key in model if int(key.split(":")[1]) % 3 and int(key.split(":")[1]) % 2]
     check(all(0 < client.pttl(key) <= 3600000 for key in timed), "keys keep their time")
     return len(model)
@@ -174,8 +174,7 @@ def verify(lab, client, writers):
 def run(lab):
     lab.create(1, "r1", 2)
     cluster(lab, "add-node", at(lab, "r2"), at(lab, 1), "--cluster-slave", "--cluster-master-id", ident(lab, 1))
-    lab.wait(lambda: "master_link_status:up" in lab.cli("r2", "INFO", "replication"), "r2 follows 1", 20)
-    lab.join()
+    wait_until(lambda: "master_link_status:up" in lab.cli("r2", "INFO", "replication"), "r2 follows 1", 20)
     writers = [Writer(lab.address(1), n) for n in range(WRITERS)]
     client = RedisCluster(host=lab.address(1)[0], port=lab.address(1)[1], cluster_error_retry_attempts=50)
     for writer in writers:
@@ -194,6 +193,8 @@ def run(lab):
           f"{max(w.longest for w in writers) * 1000:.0f} ms: {keys} keys are where and what they should be")
 
 
-logging.disable(logging.ERROR)  # python3-redis tells every redirection
-with ClusterLab(3, stock=2) as laboratory:
-    run(laboratory)
+@pytest.mark.core
+def test_reshard():
+    logging.disable(logging.ERROR)  # python3-redis tells every redirection
+    with Cluster(3, stock=2) as laboratory:
+        run(laboratory)

@@ -5,8 +5,8 @@ import time
 
 import redis
 
-from fake_primary import Primary, rdb, string, write_conf
-from lab import NODE_IP, PORT, Lab, check
+from lab.fake_primary import Primary, rdb, string, write_conf
+from lab import NODE_IP, PORT, Node, check
 
 FSYNC_MS = 1000
 OLD, NEW = 1000, 400000
@@ -21,7 +21,7 @@ def payload(count, value):
 def play(delay, old, new):
     with tempfile.TemporaryDirectory() as home:
         write_conf(home)
-        with Lab("--cluster-enabled", "yes", "--dir", home, prefix_command=("env", f"POLLIS_TEST_FSYNC_DELAY_MS={FSYNC_MS}")):
+        with Node("--cluster-enabled", "yes", "--dir", home, prefix_command=("env", f"POLLIS_TEST_FSYNC_DELAY_MS={FSYNC_MS}")):
             primary = Primary()
             primary.asked()
             primary.whole(old)
@@ -48,6 +48,7 @@ def play(delay, old, new):
             return count
 
 
-old_data, new_data = payload(OLD, b"old"), payload(NEW, b"new")
-counts = [play(delay, old_data, new_data) for delay in DELAYS]
-print(f"took over with {counts} keys, of {OLD} old and {NEW} new ones")
+def test_takeover_loading():
+    old_data, new_data = payload(OLD, b"old"), payload(NEW, b"new")
+    counts = [play(delay, old_data, new_data) for delay in DELAYS]
+    print(f"took over with {counts} keys, of {OLD} old and {NEW} new ones")

@@ -1,7 +1,6 @@
 """Libraries that were written for Valkey, which calls the table redis "server", reach a node in three ways: by add-node, by a whole sync and by the
 replication stream. The node's functions answer as Valkey's do."""
-from cluster_lab import ClusterLab
-from lab import check, valkey_9
+from lab import Cluster, check, stock, wait_until
 
 VALKEY, REPLICA, ADDED = "r1", 1, 2
 SECONDS = 20
@@ -11,7 +10,7 @@ server.register_function{{function_name='{0}', flags={{'no-writes'}}, callback=f
 end}}"""
 
 
-class Mixed(ClusterLab):
+class Mixed(Cluster):
     def __init__(self, program):
         super().__init__(2, stock=1)
         self.program = program
@@ -32,10 +31,10 @@ class Mixed(ClusterLab):
         self.wait(lambda: self.cli(who, "FCALL_RO", name, "0", "word") == expected, f"{name} answers at {who} as at the Valkey: {expected}", SECONDS)
 
 
-def main():
-    with Mixed(valkey_9()) as lab:
+def test_valkey_libraries():
+    with Mixed(stock.find("valkey-9.1").server) as lab:
         lab.cli(VALKEY, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-        lab.wait(lambda: lab.info(VALKEY)["cluster_state"] == "ok", "the Valkey serves", SECONDS)
+        wait_until(lambda: lab.info(VALKEY)["cluster_state"] == "ok", "the Valkey serves", SECONDS)
         expected = lab.load("before")
         check(expected.startswith("word\n"), f"the function runs at the Valkey: {expected}")
         lab.add_node(REPLICA, "--cluster-slave")
@@ -45,7 +44,3 @@ def main():
         lab.add_node(ADDED)
         lab.answers(ADDED, "before", expected)
     print("libraries of Valkey 9 came by a whole sync, by the stream and by add-node")
-
-
-if __name__ == "__main__":
-    main()

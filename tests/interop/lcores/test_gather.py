@@ -10,7 +10,7 @@ import time
 
 os.environ.setdefault("POLLIS_SHAPE", "three")
 
-from lab import NODE_IP, PORT, SHAPE, Lab, RedisServer, check, say
+from lab import NODE_IP, PORT, Node, RedisServer, check, say, shape
 
 CLIENTS, KEYS = 12, 500
 ASKED = ["INFO", "KEYS *", "CLIENT LIST", "RANDOMKEY", "KEYS key:1*", "INFO everything"]
@@ -187,8 +187,8 @@ def leavers(lab, clients):
     check(raw((NODE_IP, PORT), b"CLIENT REPLY OFF\r\nKEYS *\r\nINFO\r\nCLIENT LIST\r\nCLIENT REPLY ON\r\n") == b"+OK\r\n", "CLIENT REPLY OFF")
 
 
-def main():
-    with tempfile.TemporaryDirectory(prefix="pollis-gather") as folder, Lab("--enable-debug-command", "yes") as lab:
+def test_gather():
+    with tempfile.TemporaryDirectory(prefix="pollis-gather") as folder, Node("--enable-debug-command", "yes") as lab:
         stock = RedisServer(folder)
         with stock as theirs:
             clients = [lab.redis() for _ in range(CLIENTS)]
@@ -196,14 +196,10 @@ def main():
         for client in clients:
             client.ping()
         own_client(clients)
-        if SHAPE != "one":
+        if shape().name != "one":
             nobody_stands_still(lab, clients)
         sums_grow(lab, clients)
         leavers(lab, clients)
-        slowest = busy_lcore(lab, clients) if SHAPE != "one" else 0.0
-    print(f"ok: {len(ASKED)} commands over all data lcores ({SHAPE}); beside a busy lcore the slowest PING took {slowest * 1000:.0f} ms")
+        slowest = busy_lcore(lab, clients) if shape().name != "one" else 0.0
+    print(f"ok: {len(ASKED)} commands over all data lcores ({shape().name}); beside a busy lcore the slowest PING took {slowest * 1000:.0f} ms")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -9,8 +9,7 @@ import time
 import redis
 from redis.cluster import RedisCluster
 
-from cluster_lab import ClusterLab
-from lab import check, say
+from lab import Cluster, check, say, wait_until
 from test_cluster_clients import NODE_CLIENTS, install, tag_of
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -18,7 +17,7 @@ LCORES, FIRST, STRIPE = 3, 7001, 64
 KEYS = 3000
 
 
-class Lab(ClusterLab):
+class Lab(Cluster):
     def command(self, who):
         argv = super().command(who)
         if isinstance(who, int):
@@ -47,7 +46,7 @@ def slots_of(lab, who):
 def wait_for_ports(lab):
     ips = {lab.address(who)[0] for who in ours(lab)}
     for who in ours(lab):
-        lab.wait(lambda who=who: all(port == expected_port(slot) for slot, (ip, port) in slots_of(lab, who).items() if ip in ips),
+        wait_until(lambda who=who: all(port == expected_port(slot) for slot, (ip, port) in slots_of(lab, who).items() if ip in ips),
                  f"{who} names the lcores' ports, also those of the other one", 25)
     return ips
 
@@ -121,13 +120,12 @@ def by_node(lab, name, modules):
     check(process.returncode == 0, f"{name}: {out}")
 
 
-def main():
+def test_lcore_ports():
     logging.disable(logging.ERROR)
     with tempfile.TemporaryDirectory(prefix="pollis-npm") as modules:
         missing = install(modules)
         with Lab(2, stock=1) as lab:
             lab.create()
-            lab.join()
             maps(lab)
             redirections(lab)
             shares = {"python3-redis": share_away(lab, lambda: by_python(lab, 1)), "its main ports": share_away(lab, lambda: by_python(lab, "r1"))}
@@ -135,14 +133,9 @@ def main():
         if not missing:
             with Lab(3) as lab:  # these ask any node for the map, and a stock one tells main ports
                 lab.create()
-                lab.join()
                 wait_for_ports(lab)
                 for name in NODE_CLIENTS:
                     shares[name] = share_away(lab, lambda name=name: by_node(lab, name, modules))
     said = ", ".join(f"{name} {share:.3f}" for name, share in shares.items())
     check(all(share < 0.05 for name, share in shares.items() if name != "its main ports"), f"calls that left their lcore: {said}")
     print(f"share of calls that left their lcore: {said}" + (f"; {', '.join(NODE_CLIENTS)} skipped: {missing}" if missing else ""))
-
-
-if __name__ == "__main__":
-    main()

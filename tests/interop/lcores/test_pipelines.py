@@ -9,10 +9,11 @@ import time
 
 os.environ.setdefault("POLLIS_SHAPE", "three")
 
+import pytest
 import redis
 
-from lab import KERNEL_IP, NODE_IP, PORT, Lab, RedisServer, check, drawn_from, say
-from pipelines import FORMS, answers, check_same, encoded
+from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, check, drawn_from, say
+from lab.pipelines import FORMS, answers, check_same, encoded
 
 COMMANDS, KEYS, SECONDS, SCRIPTS = 60000, 400, 3, 40
 
@@ -153,17 +154,21 @@ def check_order(clients):
     return seen
 
 
-with tempfile.TemporaryDirectory() as folder, Lab() as lab:
-    stock = RedisServer(folder)
-    with stock as client:
-        check_order([type(client)(port=stock.port) for _ in range(5)])  # what the node is asked for, redis-server does
-        client.flushall()
-        size = check_replies(lab, stock)
-        ours, its = (NODE_IP, PORT), ("127.0.0.1", stock.port)
-        check_scripts(ours, its)
-        check(answers_after_the_end(ours) == answers_after_the_end(its), "a client that sends no more does not hear all answers")
-        left = [moved_meanwhile(address, host) for address, host in ((its, "127.0.0.1"), (ours, KERNEL_IP))]
-        check(left[0] == left[1], f"a key that is written while it moves: redis-server has {left[0]}, the node {left[1]}")
-        check_wide(stock)
-    jobs, reads = check_order([lab.redis() for _ in range(5)])
-print(f"pipelines: {size >> 10} KB of commands are answered as by redis-server; {jobs} jobs and {reads} reads found everything in its order")
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "queues")
+def test_pipelines():
+    with tempfile.TemporaryDirectory() as folder, Node() as lab:
+        stock = RedisServer(folder)
+        with stock as client:
+            check_order([type(client)(port=stock.port) for _ in range(5)])  # what the node is asked for, redis-server does
+            client.flushall()
+            size = check_replies(lab, stock)
+            ours, its = (NODE_IP, PORT), ("127.0.0.1", stock.port)
+            check_scripts(ours, its)
+            check(answers_after_the_end(ours) == answers_after_the_end(its), "a client that sends no more does not hear all answers")
+            left = [moved_meanwhile(address, host) for address, host in ((its, "127.0.0.1"), (ours, KERNEL_IP))]
+            check(left[0] == left[1], f"a key that is written while it moves: redis-server has {left[0]}, the node {left[1]}")
+            check_wide(stock)
+        jobs, reads = check_order([lab.redis() for _ in range(5)])
+    print(f"pipelines: {size >> 10} KB of commands are answered as by redis-server; {jobs} jobs and {reads} reads found everything in its order")

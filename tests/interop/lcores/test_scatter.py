@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 os.environ.setdefault("POLLIS_LCORES", "0@0,1@0,2@1")  # lcores that share cores would run long pipelines at the barrier
 
-from lab import NODE_IP, PORT, Lab, RedisServer, check, drawn_from
-from pipelines import FORMS, answers, check_same, encoded
+from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from
+from lab.pipelines import FORMS, answers, check_same, encoded
 
 CLIENTS, COMMANDS, KEYS = 4, 6000, 60
 SIZES = [1] * 20 + [30] * 20 + [300] * 5 + [3000, 20000, 70000]  # replies in the remote call, in its parts, and by reference
@@ -42,10 +42,10 @@ def wait_for_link(replica):
         time.sleep(0.05)
 
 
-def main():
+def test_scatter():
     pipelines = [pipeline(client) for client in range(CLIENTS)]
     options = ("--pipeline-order", "slot", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
-    with tempfile.TemporaryDirectory() as folder, Lab(*options) as lab, RedisServer(folder) as stock:
+    with tempfile.TemporaryDirectory() as folder, Node(*options) as lab, RedisServer(folder) as stock:
         wanted = [answers(("127.0.0.1", stock.connection_pool.connection_kwargs["port"]), data) for data in pipelines]
         stock.replicaof(NODE_IP, PORT)
         wait_for_link(stock)
@@ -65,7 +65,3 @@ def main():
         check(scatters > COMMANDS // 10, f"only {scatters} scatters")
         check(node.info("dpdk")["remote_batches"] > COMMANDS // 20, "few remote calls travelled in batches")
     print(f"{sum(map(len, got)) >> 20} MB of replies from {scatters} scatters are redis-server's")
-
-
-if __name__ == "__main__":
-    main()

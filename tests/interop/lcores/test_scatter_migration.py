@@ -10,8 +10,7 @@ os.environ.setdefault("POLLIS_LCORES", "0@0,1@0,2@1")  # lcores that share cores
 import redis
 from redis.crc import key_slot
 
-from cluster_lab import ClusterLab
-from lab import check, drawn_from
+from lab import Cluster, check, drawn_from, wait_until
 
 CLIENTS, TAGS, KEYS, DEPTH, MOVED_SLOTS, KEYS_AT_ONCE = 3, 12, 8, 100, 4, 6
 
@@ -62,13 +61,12 @@ def move(lab, slots):
             node.execute_command("CLUSTER", "SETSLOT", slot, "NODE", target_id)
 
 
-def main():
+def test_scatter_migration():
     counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
-    with ClusterLab(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
-        lab.join()
+    with Cluster(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
         lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
-        lab.wait(lambda: all(lab.info(who)["cluster_state"] == "ok" and len(lab.nodes(who)) == 2 for who in (1, "r1")), "both are ok", 20)
+        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and len(lab.nodes(who)) == 2 for who in (1, "r1")), "both are ok", 20)
         node, stop = connect(lab, 1), threading.Event()
         for own in counts:
             check(count(node, list(own)) == list(own.values()), "the keys are not new")
@@ -83,7 +81,3 @@ def main():
         check(moved == MOVED_SLOTS * CLIENTS * KEYS and node.dbsize() == TAGS * CLIENTS * KEYS - moved, f"{moved} keys have moved")
         check(redirected > 0 and scatters > MOVED_SLOTS, f"only {redirected} redirections and {scatters} scatters")
     print(f"{sum(sum(own.values()) for own in counts)} counts in {scatters} scatters, {redirected} of them redirected")
-
-
-if __name__ == "__main__":
-    main()

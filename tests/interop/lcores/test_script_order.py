@@ -3,7 +3,9 @@ import random
 import threading
 import time
 
-from lab import Lab, check, drawn_from
+import pytest
+
+from lab import Node, check, drawn_from
 
 ACCOUNTS, EACH, SECONDS, CLIENTS = 4, 1000, 6, 6
 TEXT_SECONDS = 0.1  # then there is a new one
@@ -39,8 +41,11 @@ def look(lab, until, told):
             told["wrong"] = found
 
 
-def main():
-    with Lab() as lab:
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "three")
+def test_script_order():
+    with Node() as lab:
         lab.redis().mset({f"account:{n}": EACH for n in range(ACCOUNTS)})
         told, until = {"moves": 0, "looks": 0}, time.monotonic() + SECONDS
         threads = [threading.Thread(target=move, args=(lab, drawn_from() * 100 + n, until, told)) for n in range(CLIENTS)]
@@ -51,7 +56,3 @@ def main():
             thread.join()
         check(set(told) == {"moves", "looks"} and told["moves"] > 100 and told["looks"] > 100, f"{told}")
     print(f"{told['moves']} moves by scripts, {told['looks']} looks that found all the money")
-
-
-if __name__ == "__main__":
-    main()

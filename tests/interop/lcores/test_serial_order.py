@@ -16,7 +16,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, f"{ROOT}/tests/diff")
 
 import serial
-from lab import NODE_IP, PORT, Lab, RedisServer, check, drawn_from
+from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from
 
 CONNECTIONS, KEYS, SECONDS, DEPTH_MAX = 50, 150, 4, 3
 PAIR = (b"pair:1", b"pair:2", b"pair:3", b"pair:4")
@@ -154,7 +154,7 @@ def main():
             return
         histories.setdefault(call[1], []).append(serial.Op((call[0], *call[2:]), reply, begin, end))
 
-    with Lab("--enable-debug-command", "yes") as lab:
+    with Node("--enable-debug-command", "yes") as lab:
         clients = [Client(random.Random(seed * 100 + i), i) for i in range(CONNECTIONS)]
         run(clients, record)
         check(not apart, f"keys that are written together were read apart: {apart[:3]} (seed {seed})")
@@ -167,4 +167,5 @@ def main():
           f"({time.monotonic() - started:.1f} s to find it)")
 
 
-main()
+def test_serial_order():
+    main()

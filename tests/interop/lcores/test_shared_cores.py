@@ -7,7 +7,7 @@ import time
 
 os.environ["POLLIS_LCORES"] = ",".join(f"{i}@{i % min(os.cpu_count() or 1, 2)}" for i in range(4))
 
-from lab import Lab, check, drawn_from
+from lab import Node, check, drawn_from
 
 KEYS, ROUNDS = 5000, 300
 SWITCHES_MAX = 25  # of the data lcores' threads, for each barrier
@@ -60,21 +60,22 @@ def work(lab, job, seed, errors):
         errors.append(repr(e))
 
 
-with Lab("--idle-mode", "busy") as lab:
-    turns = lab.dpdk()["lcore_turns"]
-    time.sleep(1)
-    turns = lab.dpdk()["lcore_turns"] - turns
-    check(turns < TURNS_MAX, f"{turns:.0f} turns in a second without work")
-    before, barriers, errors = switches(lab.node.pid), lab.dpdk()["barriers"], []
-    threads = [threading.Thread(target=work, args=(lab, job, drawn_from() + seed, errors))
-               for seed, job in enumerate((pipelines, pipelines, many_keys, transactions, information))]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    check(not errors, "; ".join(errors))
-    barriers = lab.dpdk()["barriers"] - barriers
-    each = (switches(lab.node.pid) - before) / barriers
-    check(barriers > ROUNDS, f"only {barriers:.0f} barriers")
-    check(each < SWITCHES_MAX, f"{each:.0f} times in a barrier an lcore gets or leaves its core")
-print(f"shared cores: {barriers:.0f} barriers with {each:.1f} switches each; {turns:.0f} turns in a second without work")
+def test_shared_cores():
+    with Node("--idle-mode", "busy") as lab:
+        turns = lab.dpdk()["lcore_turns"]
+        time.sleep(1)
+        turns = lab.dpdk()["lcore_turns"] - turns
+        check(turns < TURNS_MAX, f"{turns:.0f} turns in a second without work")
+        before, barriers, errors = switches(lab.process.pid), lab.dpdk()["barriers"], []
+        threads = [threading.Thread(target=work, args=(lab, job, drawn_from() + seed, errors))
+                   for seed, job in enumerate((pipelines, pipelines, many_keys, transactions, information))]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        check(not errors, "; ".join(errors))
+        barriers = lab.dpdk()["barriers"] - barriers
+        each = (switches(lab.process.pid) - before) / barriers
+        check(barriers > ROUNDS, f"only {barriers:.0f} barriers")
+        check(each < SWITCHES_MAX, f"{each:.0f} times in a barrier an lcore gets or leaves its core")
+    print(f"shared cores: {barriers:.0f} barriers with {each:.1f} switches each; {turns:.0f} turns in a second without work")

@@ -5,5 +5,7 @@ import sys
 
 from lab import BUILD, ROOT, drawn_from
 
-sys.exit(subprocess.run([os.path.join(ROOT, "scripts", "stress"), "--minutes", "0.5", "--build", BUILD, "--seed", str(drawn_from())],
-                        check=False, timeout=280).returncode)
+
+def test_stress():
+    sys.exit(subprocess.run([os.path.join(ROOT, "scripts", "stress"), "--minutes", "0.5", "--build", BUILD, "--seed", str(drawn_from())],
+                            check=False, timeout=280).returncode)

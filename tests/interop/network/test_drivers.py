@@ -19,7 +19,7 @@ import subprocess
 import tempfile
 import time
 
-from lab import BUILD, KERNEL_IP, NODE_IP, PORT, SHAPE, SHAPES, Hugepages, Lab, check, die_with_parent, run
+from lab import BUILD, KERNEL_IP, NODE_IP, PORT, Hugepages, Node, check, die_with_parent, run, shape
 
 SIOCETHTOOL = 0x8946
 ETHTOOL_STXCSUM, ETHTOOL_STSO, ETHTOOL_SGSO = 0x17, 0x1f, 0x24
@@ -36,7 +36,7 @@ def offload_off(interface, command):
         fcntl.ioctl(s, SIOCETHTOOL, request)
 
 
-class VethLab(Lab):
+class VethLab(Node):
     """The node has one end of a veth pair by packet socket, the kernel's stack the other."""
 
     def command(self):
@@ -66,13 +66,13 @@ def kernel_side(lab_class, driver, queues=1):
         check(client.get("value") == value, f"300 KB over {driver} are identical")
         check(client.config_get("idle-mode") == {"idle-mode": "adaptive"}, f"{driver} idles adaptively by its profile")
         lab.kill(signal.SIGTERM)
-        check(lab.node.returncode == 0, f"clean exit on {driver}: {lab.log()}")
+        check(lab.process.returncode == 0, f"clean exit on {driver}: {lab.log()}")
 
 
 def behind_a_router():
     """A guest of Google Compute Engine has a /32, and reaches even the next address through its router, the only one that answers ARP."""
     client = "10.77.0.3"
-    with Lab("--ip", f"{NODE_IP}/32", "--gateway", KERNEL_IP, memory=512) as lab:
+    with Node("--ip", f"{NODE_IP}/32", "--gateway", KERNEL_IP, memory=512) as lab:
         run("ip", "addr", "add", f"{client}/32", "dev", "lo")
         for name, value in (("arp_ignore", "1"), ("arp_announce", "2")):  # ARP on dtap0 knows only dtap0's own address
             with open(f"/proc/sys/net/ipv4/conf/dtap0/{name}", "w", encoding="ascii") as f:
@@ -129,18 +129,19 @@ def wait_for_socket(path, process):
         time.sleep(0.02)
 
 
-kernel_side(Lab, "net_tap", SHAPES[SHAPE][0] if SHAPE == "queues" else 1)
-kernel_side(VethLab, "net_af_packet")
-behind_a_router()
-done = ["net_tap", "net_af_packet", "net_tap with a /32"]
-with Hugepages(HUGE_MB) as there:
-    if there:
-        for name, node_end, bench_end, first in (("net_vhost", "net_vhost0,iface={}", "net_virtio_user0,path={}", True),
-                                                 ("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={}", False)):
-            shared_memory_pair(name, node_end, bench_end, first)
-            done.append(name)
-        server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
-                                    keys=200, value=100000, options=["--long-frames"])["server_growth"]
-        check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")
-        done.append("net_virtio_user with long frames")
-    print(f"drivers: {', '.join(done)} answer{'' if there else '; net_vhost and net_virtio_user skipped: hugepages cannot be had'}")
+def test_drivers():
+    kernel_side(Node, "net_tap", shape().data_lcores if shape().name == "queues" else 1)
+    kernel_side(VethLab, "net_af_packet")
+    behind_a_router()
+    done = ["net_tap", "net_af_packet", "net_tap with a /32"]
+    with Hugepages(HUGE_MB) as there:
+        if there:
+            for name, node_end, bench_end, first in (("net_vhost", "net_vhost0,iface={}", "net_virtio_user0,path={}", True),
+                                                     ("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={}", False)):
+                shared_memory_pair(name, node_end, bench_end, first)
+                done.append(name)
+            server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
+                                        keys=200, value=100000, options=["--long-frames"])["server_growth"]
+            check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")
+            done.append("net_virtio_user with long frames")
+        print(f"drivers: {', '.join(done)} answer{'' if there else '; net_vhost and net_virtio_user skipped: hugepages cannot be had'}")

@@ -7,15 +7,15 @@ reset, and all packet buffers come back.
 The full form (greedy_run.py) has 200 such clients, octets out of order, a cluster bus, and compares
 the p99 of 50 ordinary clients. It needs a quiet machine, and half a minute for each shape:
 
-    sudo POLLIS_SHAPE=one /usr/bin/python3 tests/interop/test_greedy.py --full
+    sudo POLLIS_SHAPE=one /usr/bin/python3 tests/interop/network/test_greedy.py --full
 """
 import argparse
 import socket
 import sys
 import time
 
-from greedy_run import full
-from lab import NODE_IP, PORT, Lab, check
+from lab.greedy import full
+from lab import NODE_IP, PORT, Node, check
 
 MBUFS = 4096
 PARKED, OCTETS = 40, 1500
@@ -68,40 +68,41 @@ def in_use(lab):
     return int(lab.dpdk()["data_mbufs_in_use"])
 
 
-parser = argparse.ArgumentParser()
-parser.add_argument("--full", action="store_true", help="the full form, which the other options are for")
-parser.add_argument("--rounds", type=int, default=3)
-parser.add_argument("--seconds", type=float, default=2, help="of each phase that is compared")
-parser.add_argument("--mbufs", type=int, default=MBUFS)
-args = parser.parse_args()
-if args.full:
-    full(args.rounds, args.seconds, args.mbufs)
-    sys.exit(0)
+def test_greedy():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--full", action="store_true", help="the full form, which the other options are for")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=2, help="of each phase that is compared")
+    parser.add_argument("--mbufs", type=int, default=MBUFS)
+    args = parser.parse_args()
+    if args.full:
+        full(args.rounds, args.seconds, args.mbufs)
+        sys.exit(0)
 
-with Lab("--rx-mbufs", str(MBUFS), "--maxclients", "256", "--client-output-buffer-limit", "pubsub 0 0 0", memory=768) as node:
-    ordinary = [connect() for _ in range(ORDINARY)]
-    alone = ask_all(ordinary)
-    before = in_use(node)
+    with Node("--rx-mbufs", str(MBUFS), "--maxclients", "256", "--client-output-buffer-limit", "pubsub 0 0 0", memory=768) as node:
+        ordinary = [connect() for _ in range(ORDINARY)]
+        alone = ask_all(ordinary)
+        before = in_use(node)
 
-    parked = park(PARKED)
-    with_parked, held = ask_all(ordinary), in_use(node) - before
-    check(held < 10 * PARKED, f"{PARKED} clients that sent {OCTETS} octets each hold {held} mbufs")
+        parked = park(PARKED)
+        with_parked, held = ask_all(ordinary), in_use(node) - before
+        check(held < 10 * PARKED, f"{PARKED} clients that sent {OCTETS} octets each hold {held} mbufs")
 
-    silent = be_silent(SILENT)
-    publisher = connect()
-    for _ in range(MESSAGES):
-        publisher.sendall(b"PUBLISH news " + b"m" * MESSAGE + b"\r\n")
-        check(publisher.recv(100).startswith(b":"), "PUBLISH")
-    with_silent, held = ask_all(ordinary), in_use(node)
-    figures = node.dpdk()
-    check(int(figures["evicted_stalled"]) == 0, "a client was reset for want of mbufs")
-    check(max(with_parked, with_silent) < max(LONGEST_S, 2 * alone), f"longest reply {with_parked:.3f} s, {with_silent:.3f} s")
+        silent = be_silent(SILENT)
+        publisher = connect()
+        for _ in range(MESSAGES):
+            publisher.sendall(b"PUBLISH news " + b"m" * MESSAGE + b"\r\n")
+            check(publisher.recv(100).startswith(b":"), "PUBLISH")
+        with_silent, held = ask_all(ordinary), in_use(node)
+        figures = node.dpdk()
+        check(int(figures["evicted_stalled"]) == 0, "a client was reset for want of mbufs")
+        check(max(with_parked, with_silent) < max(LONGEST_S, 2 * alone), f"longest reply {with_parked:.3f} s, {with_silent:.3f} s")
 
-    for link in parked + silent + [publisher]:
-        link.close()
-    deadline = time.monotonic() + 20
-    while in_use(node) > before + 64 and time.monotonic() < deadline:
-        time.sleep(0.2)
-    check(in_use(node) <= before + 64, f"{in_use(node)} mbufs are in use, {before} were before")
-print(f"greedy: {PARKED} parked and {SILENT} silent clients; the longest PING {alone * 1000:.0f} ms alone, {with_parked * 1000:.0f} and "
-      f"{with_silent * 1000:.0f} ms beside them; {held} of {MBUFS} mbufs in use")
+        for link in parked + silent + [publisher]:
+            link.close()
+        deadline = time.monotonic() + 20
+        while in_use(node) > before + 64 and time.monotonic() < deadline:
+            time.sleep(0.2)
+        check(in_use(node) <= before + 64, f"{in_use(node)} mbufs are in use, {before} were before")
+    print(f"greedy: {PARKED} parked and {SILENT} silent clients; the longest PING {alone * 1000:.0f} ms alone, {with_parked * 1000:.0f} and "
+          f"{with_silent * 1000:.0f} ms beside them; {held} of {MBUFS} mbufs in use")

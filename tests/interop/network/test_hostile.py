@@ -10,8 +10,8 @@ import socket
 import struct
 import time
 
-from frames import ACK, FIN, ICMP, PSH, RST, SYN, TCP, UDP, URG, arp, ether, icmp, ipv4, mac, tcp
-from lab import KERNEL_IP, NODE_IP, PORT, SHAPE, SHAPES, Lab, check, drawn_from, run
+from lab.frames import ACK, FIN, ICMP, PSH, RST, SYN, TCP, UDP, URG, arp, ether, icmp, ipv4, mac, tcp
+from lab import KERNEL_IP, NODE_IP, PORT, Node, check, drawn_from, run, shape
 
 EVIL = mac("02:66:66:66:66:66")
 EVERYBODY = b"\xff" * 6
@@ -21,7 +21,7 @@ ETH_P_ALL = 3
 REPEAT = 3
 SETTLE_SECONDS = 3
 BUSY = ["drop_tcp_seq", "drop_tcp_paws", "drop_tcp_duplicate"]  # on a busy machine the kernel sends again what was only late, and changes a flow's queue
-if SHAPE != "one":  # frames also overtake each other when lcores poll a queue in turn
+if shape().name != "one":  # frames also overtake each other when lcores poll a queue in turn
     BUSY.append("resets_sent")  # so a handshake's ACK may be read when its short connection has come and gone: it is a stranger's then
 NOISE_FRAMES = 3000
 ECHO_FRAMES = 3000
@@ -74,7 +74,7 @@ class Attack:
     def expect(self, name, *frames, also=()):
         """Each frame, REPEAT times, raises this counter and no other (but those of also). ARP is for every lcore; one of them tells of conflicts."""
         before = self.counters()
-        copies = SHAPES[SHAPE][0] if name.startswith("drop_") else 1
+        copies = shape().data_lcores if name.startswith("drop_") else 1
         expected = REPEAT * sum(copies if frame[12:14] == ARP.to_bytes(2, "big") else 1 for frame in frames)
         check(name in before, f"INFO dpdk has no {name}")
         self.unread(quiet=0)
@@ -254,28 +254,29 @@ def noise(a, seed):
     a.ask()
 
 
-with Lab() as lab:
-    quiet_namespace()
-    time.sleep(0.3)
-    attack = Attack(lab)
-    attack.ask()
-    lab.cli("SET", "untouched", "yes")
-    calm = lab.dpdk()
-    for part in (ethernet, ip_headers, tcp_headers, connection, icmp_messages, arp_lies):
-        part(attack)
-    seed = drawn_from()
-    print(f"noise: seed {seed}", flush=True)
-    noise(attack, seed)
-    check(lab.cli("GET", "untouched") == b"yes\n", "a hostile FLUSHALL was executed")
-    attack.client.close()
-    deadline = time.monotonic() + 30
-    while time.monotonic() < deadline:
-        left = lab.dpdk()
-        if left["connections"] <= calm["connections"] and left["data_mbufs_in_use"] <= calm["data_mbufs_in_use"] + TX_LEFT_MAX:
-            break
-        time.sleep(0.5)
-    else:
-        check(False, f"not back at the baseline after 30 s: {left} instead of {calm}")
-    check(lab.alive(), f"the node ended: {lab.log()}")
-    print(f"hostile: {attack.cases} kinds of frames each dropped under its name, {NOISE_FRAMES} of noise; "
-          f"{left['connections']:.0f} connections, {left['data_mbufs_in_use']:.0f} data mbufs in use at the end")
+def test_hostile():
+    with Node() as lab:
+        quiet_namespace()
+        time.sleep(0.3)
+        attack = Attack(lab)
+        attack.ask()
+        lab.cli("SET", "untouched", "yes")
+        calm = lab.dpdk()
+        for part in (ethernet, ip_headers, tcp_headers, connection, icmp_messages, arp_lies):
+            part(attack)
+        seed = drawn_from()
+        print(f"noise: seed {seed}", flush=True)
+        noise(attack, seed)
+        check(lab.cli("GET", "untouched") == b"yes\n", "a hostile FLUSHALL was executed")
+        attack.client.close()
+        deadline = time.monotonic() + 30
+        while time.monotonic() < deadline:
+            left = lab.dpdk()
+            if left["connections"] <= calm["connections"] and left["data_mbufs_in_use"] <= calm["data_mbufs_in_use"] + TX_LEFT_MAX:
+                break
+            time.sleep(0.5)
+        else:
+            check(False, f"not back at the baseline after 30 s: {left} instead of {calm}")
+        check(lab.alive(), f"the node ended: {lab.log()}")
+        print(f"hostile: {attack.cases} kinds of frames each dropped under its name, {NOISE_FRAMES} of noise; "
+              f"{left['connections']:.0f} connections, {left['data_mbufs_in_use']:.0f} data mbufs in use at the end")

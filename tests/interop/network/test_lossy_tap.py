@@ -9,7 +9,9 @@ import os
 import sys
 import time
 
-from lab import Lab, check
+import pytest
+
+from lab import Node, check
 
 MEGABYTES = int(sys.argv[1]) if len(sys.argv) > 1 else 5
 SIZE = MEGABYTES << 20
@@ -18,7 +20,7 @@ SECONDS_MAX = 120 + 20 * MEGABYTES
 
 def transfer(faults):
     """5 MB up and down under these faults; what INFO counted."""
-    with Lab("--net-impair", faults, memory=1024 + 4 * MEGABYTES) as lab:
+    with Node("--net-impair", faults, memory=1024 + 4 * MEGABYTES) as lab:
         value = os.urandom(SIZE)
         client = lab.redis(socket_timeout=SECONDS_MAX)
         started = time.monotonic()
@@ -35,8 +37,10 @@ def transfer(faults):
         return counted
 
 
-transfer("loss=5,seed=1")
-c = transfer("loss=5,reorder=5,duplicate=2,corrupt=0.5,seed=1")
-check(c["impair_rx_corrupted"] + c["impair_tx_corrupted"] > 5 and c["drop_tcp_checksum"] > 0, f"no corruption seen: {c}")
-check(c["impair_rx_reordered"] > 50 and c["impair_rx_duplicated"] > 20, f"no reordering or duplication: {c}")
-print(f"lossy tap: {MEGABYTES} MB each way identical, twice")
+@pytest.mark.alone
+def test_lossy_tap():
+    transfer("loss=5,seed=1")
+    c = transfer("loss=5,reorder=5,duplicate=2,corrupt=0.5,seed=1")
+    check(c["impair_rx_corrupted"] + c["impair_tx_corrupted"] > 5 and c["drop_tcp_checksum"] > 0, f"no corruption seen: {c}")
+    check(c["impair_rx_reordered"] > 50 and c["impair_rx_duplicated"] > 20, f"no reordering or duplication: {c}")
+    print(f"lossy tap: {MEGABYTES} MB each way identical, twice")

@@ -5,7 +5,7 @@
 Every second client says QUIT, so that the node closes first and TIME-WAIT is its own. A stock server on Linux, in the node's place, keeps 3 of
 100 connections waiting for a second or more. With arguments it is the long run:
 
-    sudo /usr/bin/python3 tests/interop/test_nat.py --seconds 120
+    sudo /usr/bin/python3 tests/interop/network/test_nat.py --seconds 120
 """
 import argparse
 import ctypes
@@ -17,7 +17,8 @@ import subprocess
 import sys
 import time
 
-from lab import CLONE_NEWNET, KERNEL_IP, NODE_IP, PORT, Lab, check, run
+from lab.network import CLONE_NEWNET
+from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run
 
 PORTS = 3000
 LONGEST_S = 0.1
@@ -103,7 +104,7 @@ def main():
         print("SKIP: nft is missing: apt-get install nftables")
         sys.exit(77)
     inside = f"pollis-nat{os.getpid()}"
-    with Lab("--maxclients", "5000") as lab:
+    with Node("--maxclients", "5000") as lab:
         router()
         run("ip", "netns", "add", inside)
         try:
@@ -119,7 +120,7 @@ def main():
             write("ipv4/tcp_tw_reuse", 1)  # the client's own ports would not last either
             clients = Clients()
             clients.run(args.seconds, args.rate)
-            lab.join()
+            lab.space.join()
             info = lab.dpdk()
         finally:
             subprocess.run(["ip", "netns", "del", inside], check=False, timeout=60)
@@ -133,4 +134,5 @@ def main():
         print(said)
 
 
-main()
+def test_nat():
+    main()

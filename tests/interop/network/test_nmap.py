@@ -6,21 +6,23 @@ import re
 import shutil
 import sys
 
-from lab import NODE_IP, PORT, Lab, check, run
+from lab import NODE_IP, PORT, Node, check, run
 
 DIFFICULTY_MIN = 200  # nmap's scale; 260 and more is "Good luck!"
 
-if shutil.which("nmap") is None:
-    print("nmap: left out, it is not installed (scripts/install-deps)")
-    sys.exit(0)
 
-with Lab() as lab:
-    text = run("nmap", "-n", "-Pn", "-O", "-v", "--max-os-tries", "1", "-p", f"{PORT},1", NODE_IP).stdout
-    found = re.search(r"TCP Sequence Prediction: Difficulty=(\d+) \((.*)\)", text)
-    check(found is not None, f"nmap says nothing of sequence numbers:\n{text}")
-    check(int(found.group(1)) >= DIFFICULTY_MIN, found.group())
-    check(f"{PORT}/tcp open" in text and re.search(r"^1/tcp\s+closed", text, re.M) is not None, f"ports:\n{text}")
-    identifiers = re.search(r"IP ID Sequence Generation: (.*)", text)
-    check(identifiers is not None and identifiers.group(1) == "All zeros", f"IP identification: {identifiers and identifiers.group(1)}")
-    check(lab.redis().ping(), "the node still serves")
-    print(f"nmap: sequence numbers {found.group(2)} (difficulty {found.group(1)}), IP identification {identifiers.group(1).lower()}")
+def test_nmap():
+    if shutil.which("nmap") is None:
+        print("nmap: left out, it is not installed (scripts/install-deps)")
+        sys.exit(0)
+
+    with Node() as lab:
+        text = run("nmap", "-n", "-Pn", "-O", "-v", "--max-os-tries", "1", "-p", f"{PORT},1", NODE_IP).stdout
+        found = re.search(r"TCP Sequence Prediction: Difficulty=(\d+) \((.*)\)", text)
+        check(found is not None, f"nmap says nothing of sequence numbers:\n{text}")
+        check(int(found.group(1)) >= DIFFICULTY_MIN, found.group())
+        check(f"{PORT}/tcp open" in text and re.search(r"^1/tcp\s+closed", text, re.M) is not None, f"ports:\n{text}")
+        identifiers = re.search(r"IP ID Sequence Generation: (.*)", text)
+        check(identifiers is not None and identifiers.group(1) == "All zeros", f"IP identification: {identifiers and identifiers.group(1)}")
+        check(lab.redis().ping(), "the node still serves")
+        print(f"nmap: sequence numbers {found.group(2)} (difficulty {found.group(1)}), IP identification {identifiers.group(1).lower()}")

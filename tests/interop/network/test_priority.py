@@ -10,8 +10,8 @@ import struct
 import subprocess
 import time
 
-from frames import ACK, IPV4_TYPE, PSH, SYN, TCP, arp, ether, ipv4, mac, tcp
-from lab import NODE_IP, PORT, Lab, check, die_with_parent, run
+from lab.frames import ACK, IPV4_TYPE, PSH, SYN, TCP, arp, ether, ipv4, mac, tcp
+from lab import NODE_IP, PORT, Node, check, die_with_parent, run
 
 ARP_TYPE, TAG_TYPE, PRIORITY = 0x806, 0x8100, 5 << 13
 ETH_P_ALL = 3
@@ -112,12 +112,13 @@ def served(device, address, server, vlan=0):
     check(client.ping(50000, vlan=8) is None, f"{server} answers another VLAN")
 
 
-check(os.geteuid() == 0, "root is needed")
-with Lab(memory=512) as node:
-    with redis_server(node):
-        served("stock", "10.77.1.50", "10.77.1.2")
-    served("dtap0", "10.77.0.50", NODE_IP)
-with Lab("--vlan", "7", memory=512) as node:
-    served("dtap0", "10.77.0.50", NODE_IP, vlan=7)
-    check(TaggingClient("dtap0", "10.77.0.51", NODE_IP).find() is None, "a node in VLAN 7 answers ARP without a VLAN")
-print(f"priority: {CONNECTIONS} connections of tagged frames each, served as by redis-server, and in VLAN 7; none of another VLAN")
+def test_priority():
+    check(os.geteuid() == 0, "root is needed")
+    with Node(memory=512) as node:
+        with redis_server(node):
+            served("stock", "10.77.1.50", "10.77.1.2")
+        served("dtap0", "10.77.0.50", NODE_IP)
+    with Node("--vlan", "7", memory=512) as node:
+        served("dtap0", "10.77.0.50", NODE_IP, vlan=7)
+        check(TaggingClient("dtap0", "10.77.0.51", NODE_IP).find() is None, "a node in VLAN 7 answers ARP without a VLAN")
+    print(f"priority: {CONNECTIONS} connections of tagged frames each, served as by redis-server, and in VLAN 7; none of another VLAN")

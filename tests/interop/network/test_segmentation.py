@@ -11,7 +11,7 @@ import socket
 import tempfile
 import time
 
-from lab import NODE_IP, PORT, ROOT, Lab, check, run
+from lab import NODE_IP, PORT, ROOT, Node, check, run
 
 MTU = 1480
 SIZE = 1 << 20
@@ -54,7 +54,7 @@ def lose(percent):
 
 
 def story(offloads):
-    with tempfile.TemporaryDirectory(prefix="pollis-s") as folder, Lab("--profile-dir", profiles(folder, offloads)) as lab:
+    with tempfile.TemporaryDirectory(prefix="pollis-s") as folder, Node("--profile-dir", profiles(folder, offloads)) as lab:
         run("ip", "link", "set", "dtap0", "mtu", str(MTU))
         value = os.urandom(SIZE)
         lab.redis().set("value", value)
@@ -90,5 +90,6 @@ def story(offloads):
         return figures
 
 
-story("tcp-checksum tcp-segmentation zero-copy")
-print("segmentation: a value of 1 MB in " + "; ".join(story("tcp-checksum tcp-segmentation").values()))
+def test_segmentation():
+    story("tcp-checksum tcp-segmentation zero-copy")
+    print("segmentation: a value of 1 MB in " + "; ".join(story("tcp-checksum tcp-segmentation").values()))

@@ -7,7 +7,7 @@ import re
 import subprocess
 import tempfile
 
-from lab import BUILD, NODE_IP, Lab, check
+from lab import BUILD, NODE_IP, Node, check
 
 POLLIS = f"{BUILD}/app/pollis"
 FOLDER = tempfile.TemporaryDirectory()
@@ -76,7 +76,7 @@ def check_installed():
 
 
 def check_denied(options, remedy):
-    with Lab(*options, memory=512) as lab:
+    with Node(*options, memory=512) as lab:
         said = lab.cli("GET", "a").decode()
         check(said.startswith("DENIED ") and remedy in said, f"{options}: {said}")
         check("all clients are refused" in lab.log(), "the log says so, too")
@@ -89,30 +89,31 @@ def check_debian():
     with open(INSTALLED[0], encoding="utf-8") as f:
         text = re.sub(r"(?m)^(pidfile|dir) .*", lambda line: f"{line[1]} {FOLDER.name}{'/pid' if line[1] == 'pidfile' else ''}", f.read())
     options = ["--daemonize", "no", "--logfile", ""]
-    with Lab("--config", write("debian.conf", text), *options, memory=512) as lab:
+    with Node("--config", write("debian.conf", text), *options, memory=512) as lab:
         said = lab.cli("PING").decode()
         check(said.startswith("DENIED Redis is running in protected mode"), said)
         check(f"Write 'bind {NODE_IP}'" in lab.log() and "Set requirepass" in lab.log(), lab.log())
-    with Lab("--config", write("mended.conf", text + f"bind {NODE_IP}\nrequirepass secret\n"), *options, memory=512) as lab:
+    with Node("--config", write("mended.conf", text + f"bind {NODE_IP}\nrequirepass secret\n"), *options, memory=512) as lab:
         check(lab.cli("-a", "secret", "PING") == b"PONG\n", "served with the password")
         check(lab.cli("-a", "secret", "CONFIG", "GET", "dir").decode().split()[1] == os.path.realpath(FOLDER.name), "its folder")
 
 
 def check_served(options, warned):
-    with Lab(*options, memory=512) as lab:
+    with Node(*options, memory=512) as lab:
         check(lab.cli("PING") == b"PONG\n", f"{options}: served")
         check(("there is no password" in lab.log()) == warned, f"{options}: {lab.log()}")
         check(b"protected-mode\nno\n" in lab.cli("CONFIG", "GET", "protected-mode"), "what is done is shown")
 
 
-check_forms()
-check_includes()
-check_limits()
-check_installed()
-check_served([], True)
-check_served(["--protected-mode", "no", "--bind", f"127.0.0.1 {NODE_IP}"], False)
-check_denied(["--protected-mode", "yes"], "requirepass")
-check_denied(["--requirepass", "x", "--bind", "127.0.0.1", "-::1"], f"bind {NODE_IP}")
-check_debian()
-FOLDER.cleanup()
-print("configuration files: forms, includes, installed ones; who is served")
+def test_config_files():
+    check_forms()
+    check_includes()
+    check_limits()
+    check_installed()
+    check_served([], True)
+    check_served(["--protected-mode", "no", "--bind", f"127.0.0.1 {NODE_IP}"], False)
+    check_denied(["--protected-mode", "yes"], "requirepass")
+    check_denied(["--requirepass", "x", "--bind", "127.0.0.1", "-::1"], f"bind {NODE_IP}")
+    check_debian()
+    FOLDER.cleanup()
+    print("configuration files: forms, includes, installed ones; who is served")

@@ -5,9 +5,10 @@ import socket
 import tempfile
 import time
 
+import pytest
 import redis
 
-from lab import NODE_IP, PORT, Lab, RedisServer, check
+from lab import NODE_IP, PORT, Node, RedisServer, check
 
 ETH_P_ALL = 3
 
@@ -77,7 +78,7 @@ def check_keepalive(lab):
 
 def check_save_on_signal():
     with tempfile.TemporaryDirectory() as folder:
-        with Lab("--dir", folder, "--shutdown-on-sigterm", "save", memory=512) as lab:
+        with Node("--dir", folder, "--shutdown-on-sigterm", "save", memory=512) as lab:
             lab.cli("SET", "a", "1")
             lab.kill(signal.SIGTERM)
             check(os.path.exists(f"{folder}/dump.rdb"), "SIGTERM saves although there are no save points")
@@ -89,7 +90,7 @@ def check_rewrite():
         path = f"{folder}/node.conf"
         with open(path, "wb") as f:
             f.write(b"# mine\r\nmin-slaves-max-lag 9\r\nhz 10\r\n")
-        with Lab("--config", path, "--dir", folder, memory=512) as lab:
+        with Node("--config", path, "--dir", folder, memory=512) as lab:
             lab.cli("CONFIG", "SET", "min-replicas-max-lag", "8", "requirepass", "a b#c")
             lab.cli("-a", "a b#c", "CONFIG", "REWRITE")
             with open(path, "rb") as f:
@@ -98,13 +99,15 @@ def check_rewrite():
             check(b'requirepass "a b#c"\n' in text, text)
 
 
-with tempfile.TemporaryDirectory() as stock_folder, Lab(memory=512) as node:
-    with RedisServer(stock_folder) as stock:
-        check_same(node.redis(decode_responses=True), redis.Redis(port=stock.connection_pool.connection_kwargs["port"], decode_responses=True))
-    check_password(node)
-    check_keepalive(node)
-    node.cli("CONFIG", "SET", "tcp-keepalive", "60")
-    check(node.cli("CONFIG", "GET", "tcp-keepalive") == b"tcp-keepalive\n60\n", "set at once")
-check_save_on_signal()
-check_rewrite()
-print(f"CONFIG: {len(SAME)} commands answered as redis-server does; password, signal and rewrite")
+@pytest.mark.core
+def test_config_set():
+    with tempfile.TemporaryDirectory() as stock_folder, Node(memory=512) as node:
+        with RedisServer(stock_folder) as stock:
+            check_same(node.redis(decode_responses=True), redis.Redis(port=stock.connection_pool.connection_kwargs["port"], decode_responses=True))
+        check_password(node)
+        check_keepalive(node)
+        node.cli("CONFIG", "SET", "tcp-keepalive", "60")
+        check(node.cli("CONFIG", "GET", "tcp-keepalive") == b"tcp-keepalive\n60\n", "set at once")
+    check_save_on_signal()
+    check_rewrite()
+    print(f"CONFIG: {len(SAME)} commands answered as redis-server does; password, signal and rewrite")

@@ -8,8 +8,8 @@ import tempfile
 import time
 import urllib.request
 
-from lab import NODE_IP, PORT, Lab, RedisServer, check, die_with_parent
-from monitoring_tools import TOOLS, faults
+from lab import NODE_IP, PORT, Node, RedisServer, check, die_with_parent
+from lab.monitoring_tools import TOOLS, faults
 
 EXPORTER = "prometheus-redis-exporter"
 # What a stock server has and we have not: pattern of names -> why.
@@ -63,7 +63,7 @@ def main():
     if shutil.which(EXPORTER) is None:
         print(f"skipped: {EXPORTER} is missing: scripts/install-deps")
         sys.exit(77)
-    with Lab(), tempfile.TemporaryDirectory(prefix="pollis-exporter") as folder:
+    with Node(), tempfile.TemporaryDirectory(prefix="pollis-exporter") as folder:
         stock = RedisServer(folder)
         with stock:
             for port, host in ((PORT, NODE_IP), (stock.port, "127.0.0.1")):
@@ -82,4 +82,5 @@ def main():
           f"{len(set(ours) - set(theirs))} more; all that {', '.join(TOOLS)} read is there, or has its reason")
 
 
-main()
+def test_exporter():
+    main()

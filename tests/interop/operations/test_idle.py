@@ -2,7 +2,9 @@
 import os
 import time
 
-from lab import Lab, check
+import pytest
+
+from lab import Node, check
 
 SECONDS = 10
 
@@ -13,13 +15,15 @@ def cpu_seconds(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-with Lab() as lab:
-    r = lab.redis()
-    r.set("k", "v", ex=1000)
-    time.sleep(1)
-    before = cpu_seconds(lab.node.pid)
-    time.sleep(SECONDS)
-    share = (cpu_seconds(lab.node.pid) - before) / SECONDS
-    check(share < 0.02, f"idle node takes {share:.1%} of a core")
-    check(r.get("k") == b"v", "still serves")
-    print(f"idle: {share:.2%} of a core")
+@pytest.mark.alone
+def test_idle():
+    with Node() as lab:
+        r = lab.redis()
+        r.set("k", "v", ex=1000)
+        time.sleep(1)
+        before = cpu_seconds(lab.process.pid)
+        time.sleep(SECONDS)
+        share = (cpu_seconds(lab.process.pid) - before) / SECONDS
+        check(share < 0.02, f"idle node takes {share:.1%} of a core")
+        check(r.get("k") == b"v", "still serves")
+        print(f"idle: {share:.2%} of a core")

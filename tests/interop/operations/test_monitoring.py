@@ -5,7 +5,7 @@ import socket
 import tempfile
 import time
 
-from lab import NODE_IP, PORT, Lab, RedisServer, check, say
+from lab import NODE_IP, PORT, Node, RedisServer, check, say
 
 TALK = [
     "SET a 1", "GET a", "GET none", "INCR a", "LPUSH a 1", "NOSUCH", "GET", "CONFIG GET hz", "CONFIG GET", "CONFIG NOSUCH x", "CONFIG",
@@ -223,7 +223,7 @@ def check_info_is_whole(client):
 
 def check_pools():
     """A warning before the packet buffers are used up: clients that read nothing hold them."""
-    with Lab("--rx-mbufs", "4096", memory=512) as lab:
+    with Node("--rx-mbufs", "4096", memory=512) as lab:
         client = lab.redis()
         client.set("v", "x" * 1000)
         total, deaf = lab.dpdk()["data_mbufs"], []
@@ -251,7 +251,7 @@ def restart_and_look(folder):
     """What is said at the next start, by both."""
     for name in ("ours", "stock"):
         check(os.path.exists(f"{folder}/{name}/dump.rdb"), f"{name} saved")
-    with Lab("--dir", f"{folder}/ours", memory=512) as lab:
+    with Node("--dir", f"{folder}/ours", memory=512) as lab:
         wait_for_lines(lab.log, AT_START, "the node")
     log = f"{folder}/stock/second.log"
     with RedisServer(f"{folder}/stock", "--logfile", log):
@@ -263,7 +263,7 @@ def main():
         os.mkdir(f"{folder}/ours")
         os.mkdir(f"{folder}/stock")
         log = f"{folder}/stock.log"
-        with Lab("--dir", f"{folder}/ours", memory=512) as lab:
+        with Node("--dir", f"{folder}/ours", memory=512) as lab:
             stock = RedisServer(f"{folder}/stock", "--logfile", log)
             with stock as theirs:
                 ours = lab.redis()
@@ -288,4 +288,5 @@ def main():
     print(f"counters, SLOWLOG and log lines as redis-server's; INFO of {size} bytes is whole; packet buffers warn before they are used up")
 
 
-main()
+def test_monitoring():
+    main()

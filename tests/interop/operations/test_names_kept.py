@@ -1,12 +1,14 @@
 """What the last release listed is there still: fields of INFO, directives, commands. Monitoring, files and scripts of users name them."""
-from lab import ROOT, Lab, check
+from lab import ROOT, Node, check
 
-with open(f"{ROOT}/tests/golden/pollis-a8c1ccd-names.txt", encoding="ascii") as file:
-    released = {tuple(line.split()) for line in file}
-with Lab() as lab:
-    fields = [line.split(":")[0] for section in ("everything", "dpdk") for line in lab.cli("INFO", section).decode().splitlines() if ":" in line]
-    directives = lab.redis().config_get("*")
-    commands = lab.cli("COMMAND", "LIST").decode().split()
-there = {(kind, name) for kind, names in (("info", fields), ("config", directives), ("commands", commands)) for name in names}
-check(len(released) > 700 and released <= there, f"gone since the last release: {sorted(released - there)}")
-print(f"names: all {len(released)} fields, directives and commands of the last release are there")
+
+def test_names_kept():
+    with open(f"{ROOT}/tests/golden/pollis-a8c1ccd-names.txt", encoding="ascii") as file:
+        released = {tuple(line.split()) for line in file}
+    with Node() as lab:
+        fields = [line.split(":")[0] for section in ("everything", "dpdk") for line in lab.cli("INFO", section).decode().splitlines() if ":" in line]
+        directives = lab.redis().config_get("*")
+        commands = lab.cli("COMMAND", "LIST").decode().split()
+    there = {(kind, name) for kind, names in (("info", fields), ("config", directives), ("commands", commands)) for name in names}
+    check(len(released) > 700 and released <= there, f"gone since the last release: {sorted(released - there)}")
+    print(f"names: all {len(released)} fields, directives and commands of the last release are there")

@@ -10,9 +10,10 @@ import socket
 import subprocess
 import time
 
+import pytest
 import redis
 
-from lab import NODE_IP, ROOT, Hugepages, Lab, check, run, shape_lcores, shape_options
+from lab import NODE_IP, ROOT, Hugepages, Node, check, run, shape
 
 CLONE_NEWNS = 0x20000
 COPY = "/mnt/copy"
@@ -39,7 +40,7 @@ def read_unit():
         return dict(line.rstrip("\n").split("=", 1) for line in f if "=" in line and not line.startswith("#"))
 
 
-class ServiceLab(Lab):
+class ServiceLab(Node):
     """Its node has the user, the capabilities and the command line that the unit names."""
 
     def command(self):
@@ -48,7 +49,7 @@ class ServiceLab(Lab):
         return ["chroot", COPY, "env", "-C", unit["WorkingDirectory"], "NOTIFY_SOCKET=/run/notify", f"RUNTIME_DIRECTORY=/run/{unit['RuntimeDirectory']}",
                 "setpriv", "--reuid", unit["User"], "--regid", unit["Group"], "--init-groups", "--no-new-privs", "--pdeathsig", "KILL",
                 "--inh-caps", f"-all,{capabilities}", "--ambient-caps", f"-all,{capabilities}", "--bounding-set", f"-all,{capabilities}",
-                *unit["ExecStart"].split(), *shape_options()]
+                *unit["ExecStart"].split(), *shape().options]
 
 
 def capture(lab):
@@ -87,7 +88,7 @@ def try_package(package):
     on_copy("dpkg", "--no-triggers", "--install", package)
     on_copy("install", "-d", "-o", "pollis", "/run/pollis")
     with open(f"{COPY}/etc/pollis/pollis.conf", "a", encoding="utf-8") as f:
-        f.write(f"ip {NODE_IP}/24\neal-args --lcores {shape_lcores()} --no-huge -m 1024 --no-pci --vdev net_tap0,iface=dtap0\ncluster-enabled yes\n")
+        f.write(f"ip {NODE_IP}/24\neal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci --vdev net_tap0,iface=dtap0\ncluster-enabled yes\n")
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(f"{COPY}/run/notify")
     os.chmod(f"{COPY}/run/notify", 0o777)
@@ -111,12 +112,14 @@ def try_package(package):
     return captured
 
 
-missing = [tool for tool in ("dpkg-deb", "dh") if shutil.which(tool) is None]
-if missing:
-    print(f"skipped: {missing[0]} is missing, so no package can be built")
-else:
-    built = subprocess.run([f"{ROOT}/scripts/package"], capture_output=True, text=True, timeout=600, check=False)
-    check(built.returncode == 0, built.stderr)
-    copy_machine()
-    packets = try_package(built.stdout.strip())
-    print(f"package: installed, started as its unit says, upgraded, removed; keys stayed until the purge; packets: {packets}")
+@pytest.mark.long
+def test_package():
+    missing = [tool for tool in ("dpkg-deb", "dh") if shutil.which(tool) is None]
+    if missing:
+        print(f"skipped: {missing[0]} is missing, so no package can be built")
+    else:
+        built = subprocess.run([f"{ROOT}/scripts/package"], capture_output=True, text=True, timeout=600, check=False)
+        check(built.returncode == 0, built.stderr)
+        copy_machine()
+        packets = try_package(built.stdout.strip())
+        print(f"package: installed, started as its unit says, upgraded, removed; keys stayed until the purge; packets: {packets}")

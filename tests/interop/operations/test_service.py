@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import time
 
-from lab import BUILD, NODE_IP, PORT, Lab, RedisServer, check, die_with_parent, shape_lcores, shape_options
+from lab import BUILD, NODE_IP, PORT, Node, RedisServer, check, die_with_parent, shape
 
 PASSWORD = "a-secret-of-ours"
 
@@ -29,7 +29,7 @@ class Manager:
         return said
 
 
-class FileLab(Lab):
+class FileLab(Node):
     """Its node is started with a file alone, as the unit does."""
 
     def __init__(self, folder, *options):
@@ -37,8 +37,8 @@ class FileLab(Lab):
         self.file = f"{folder}/pollis.conf"
         with open(self.file, "w", encoding="utf-8") as f:
             f.write(f"ip {NODE_IP}/24\nport {PORT}\ndir {folder}\nsave 3600 1\nlogfile {self.log_path}\npidfile pid\n"
-                    f"eal-args --lcores {shape_lcores()} --no-huge -m 1024 --no-pci --file-prefix {self.name} --vdev net_tap0,iface=dtap0\n")
-        self.arguments = [*shape_options(), *options]
+                    f"eal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci --file-prefix {self.name} --vdev net_tap0,iface=dtap0\n")
+        self.arguments = [*shape().options, *options]
 
     def command(self):
         return [f"{BUILD}/app/pollis", self.file, *self.arguments]
@@ -82,21 +82,21 @@ def supervised(folder, manager):
     with FileLab(folder, "--supervised", "systemd", "--daemonize", "yes", "--requirepass", PASSWORD) as lab:
         said = manager.lines("READY=1")
         check(said == [line.replace("Redis", "Pollis") for line in stock_ready], f"{said}, stock: {stock_ready}")
-        check(PASSWORD not in command_line(lab.node.pid), command_line(lab.node.pid))
-        check(command_line(lab.node.pid) == f"{BUILD}/app/pollis {NODE_IP}:{PORT}", command_line(lab.node.pid))
+        check(PASSWORD not in command_line(lab.process.pid), command_line(lab.process.pid))
+        check(command_line(lab.process.pid) == f"{BUILD}/app/pollis {NODE_IP}:{PORT}", command_line(lab.process.pid))
         with open(f"{folder}/pid", encoding="utf-8") as f:
-            check(f.read() == f"{lab.node.pid}\n", "the pid file names the process")
+            check(f.read() == f"{lab.process.pid}\n", "the pid file names the process")
         client = lab.redis(password=PASSWORD)
         client.config_set("proc-title-template", "node {port}")
-        wait("CONFIG SET changes the title", lambda: command_line(lab.node.pid) == f"node {PORT}")
+        wait("CONFIG SET changes the title", lambda: command_line(lab.process.pid) == f"node {PORT}")
         client.config_set("proc-title-template", "{title} again")
-        wait("{title} is still the name of the program", lambda: command_line(lab.node.pid) == f"{BUILD}/app/pollis again")
+        wait("{title} is still the name of the program", lambda: command_line(lab.process.pid) == f"{BUILD}/app/pollis again")
         for n in range(1000):
             client.set(f"key{n}", "value")
-        lab.node.send_signal(signal.SIGTERM)
+        lab.process.send_signal(signal.SIGTERM)
         said = manager.lines("STOPPING=1")
         check(set(said) == set(stock_end), f"{said}, stock: {stock_end}")
-        check(lab.node.wait(timeout=15) == 0, lab.log())
+        check(lab.process.wait(timeout=15) == 0, lab.log())
         check(not os.path.exists(f"{folder}/pid"), "the pid file is removed")
         lab.start()
         check(manager.lines("READY=1") == ["STATUS=Pollis is loading...", "STATUS=Ready to accept connections", "READY=1"], "after loading")
@@ -113,7 +113,7 @@ def a_failing_save(folder, manager):
         client = lab.redis()
         client.set("key", "value")
         shutil.rmtree(data)
-        lab.node.send_signal(signal.SIGTERM)
+        lab.process.send_signal(signal.SIGTERM)
         said = manager.lines("STATUS=Error trying to save the DB, can't exit.")
         check("STOPPING=1" not in said, said)
         check("Error trying to save the DB, can't exit." in lab.log(), lab.log())
@@ -130,7 +130,7 @@ def in_the_background(folder):
         with open(f"{folder}/pid", encoding="utf-8") as f:
             pid = int(f.read())
         try:
-            check(pid != lab.node.pid and "Ready to accept" in lab.log(), lab.log())
+            check(pid != lab.process.pid and "Ready to accept" in lab.log(), lab.log())
             again = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
             check(again.returncode == 1 and "another process uses this --file-prefix" in again.stderr, again.stderr)
         finally:
@@ -139,9 +139,10 @@ def in_the_background(folder):
             check(not os.path.exists(f"{folder}/pid"), "the pid file is removed")
 
 
-with tempfile.TemporaryDirectory() as work:
-    systemd = Manager(work)
-    supervised(work, systemd)
-    a_failing_save(work, systemd)
-    in_the_background(work)
-print("service: systemd hears what it hears from redis-server; a file alone starts the node, in the background, too")
+def test_service():
+    with tempfile.TemporaryDirectory() as work:
+        systemd = Manager(work)
+        supervised(work, systemd)
+        a_failing_save(work, systemd)
+        in_the_background(work)
+    print("service: systemd hears what it hears from redis-server; a file alone starts the node, in the background, too")

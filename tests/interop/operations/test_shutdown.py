@@ -2,7 +2,9 @@
 import signal
 import socket
 
-from lab import NODE_IP, PORT, Lab, check
+import pytest
+
+from lab import NODE_IP, PORT, Node, check
 
 
 def connections(count):
@@ -15,24 +17,26 @@ def connections(count):
     return out
 
 
-with Lab() as lab:
-    lab.node.send_signal(signal.SIGHUP)  # redis-server ignores it
-    clients = connections(100)
-    lab.node.send_signal(signal.SIGTERM)
-    try:  # it drains: who comes now is reset, and not told that there are too many
-        with socket.create_connection((NODE_IP, PORT), timeout=5) as late:
-            check(late.recv(100) in (b"", b"+PONG\r\n"), "nothing is said to who comes late")
-    except OSError:
-        pass
-    for s in clients:
-        check(s.recv(100) == b"", "FIN, not data")
-        s.close()
-    check(lab.node.wait(timeout=10) == 0, f"exit status {lab.node.returncode}: {lab.log()}")
-    lab.start()
-    clients = connections(3)
-    clients[0].sendall(b"SHUTDOWN NOSAVE\r\n")
-    for s in clients:
-        check(s.recv(100) == b"", "FIN, not data")
-        s.close()
-    check(lab.node.wait(timeout=10) == 0, f"exit status {lab.node.returncode}: {lab.log()}")
-    print("shutdown: 103 connections closed in order")
+@pytest.mark.core
+def test_shutdown():
+    with Node() as lab:
+        lab.process.send_signal(signal.SIGHUP)  # redis-server ignores it
+        clients = connections(100)
+        lab.process.send_signal(signal.SIGTERM)
+        try:  # it drains: who comes now is reset, and not told that there are too many
+            with socket.create_connection((NODE_IP, PORT), timeout=5) as late:
+                check(late.recv(100) in (b"", b"+PONG\r\n"), "nothing is said to who comes late")
+        except OSError:
+            pass
+        for s in clients:
+            check(s.recv(100) == b"", "FIN, not data")
+            s.close()
+        check(lab.process.wait(timeout=10) == 0, f"exit status {lab.process.returncode}: {lab.log()}")
+        lab.start()
+        clients = connections(3)
+        clients[0].sendall(b"SHUTDOWN NOSAVE\r\n")
+        for s in clients:
+            check(s.recv(100) == b"", "FIN, not data")
+            s.close()
+        check(lab.process.wait(timeout=10) == 0, f"exit status {lab.process.returncode}: {lab.log()}")
+        print("shutdown: 103 connections closed in order")

@@ -7,7 +7,9 @@ import subprocess
 import tempfile
 import time
 
-from lab import BUILD, Hugepages, Lab, check, die_with_parent, run
+import pytest
+
+from lab import BUILD, Hugepages, Node, check, die_with_parent, run
 
 POLLIS = f"{BUILD}/app/pollis"
 EAL = ["--no-huge", "-m", "256", "--no-pci", "--file-prefix", f"pollis-e{os.getpid()}"]
@@ -71,7 +73,7 @@ def check_case(command, argv, expected):
 
 def check_name_taken():
     """A second node with the same command line, and the same prefix, beside the first."""
-    with Lab("--maxclients", "100", memory=256) as lab:
+    with Node("--maxclients", "100", memory=256) as lab:
         check_case(lab.command(), [], "another process uses this --file-prefix")
         check(lab.cli("PING") == b"PONG\n", "the first node goes on")
 
@@ -155,18 +157,20 @@ def check_hugetlbfs(nobody):
     os.rmdir(point)
 
 
-for argv, expected in CASES:
-    check_case([POLLIS], argv, expected)
-with tempfile.TemporaryDirectory() as folder:
-    os.chmod(folder, 0o755)
-    for argv, expected in NOBODY_CASES:
-        check_case(NOBODY + [shutil.copy(POLLIS, folder)], argv, expected)
-    check_hugetlbfs(NOBODY + [f"{folder}/pollis"])
-check_name_taken()
-check_few_files()
-check_hardly_any_files()
-check_shared_cores()
-check_several_ports()
-shutil.rmtree(FOLDER)
-shutil.rmtree(f"/var/run/dpdk/{EAL[-1]}", ignore_errors=True)
-print(f"start-up errors: {len(CASES) + len(NOBODY_CASES) + 2} cases, one line each")
+@pytest.mark.core
+def test_startup_errors():
+    for argv, expected in CASES:
+        check_case([POLLIS], argv, expected)
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        for argv, expected in NOBODY_CASES:
+            check_case(NOBODY + [shutil.copy(POLLIS, folder)], argv, expected)
+        check_hugetlbfs(NOBODY + [f"{folder}/pollis"])
+    check_name_taken()
+    check_few_files()
+    check_hardly_any_files()
+    check_shared_cores()
+    check_several_ports()
+    shutil.rmtree(FOLDER)
+    shutil.rmtree(f"/var/run/dpdk/{EAL[-1]}", ignore_errors=True)
+    print(f"start-up errors: {len(CASES) + len(NOBODY_CASES) + 2} cases, one line each")

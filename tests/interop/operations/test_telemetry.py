@@ -11,14 +11,14 @@ import sys
 import tempfile
 import time
 
-from lab import ROOT, Hugepages, Lab, check, run
+from lab import ROOT, Hugepages, Node, check, run
 
 TELEMETRY = "/usr/bin/dpdk-telemetry.py"
 HUGE_MB = 800
 SLOT_COUNT = 16384
 
 
-class SharedLab(Lab):
+class SharedLab(Node):
     """On hugepages that a secondary process can map."""
 
     def __init__(self, huge_dir, *options, **more):
@@ -94,7 +94,7 @@ def check_capture(lab, folder):
 
 
 def private_node():
-    with Lab("--cluster-enabled", "yes", "--dir", tempfile.gettempdir(), "--cluster-config-file", f"nodes-tel{os.getpid()}.conf") as lab:
+    with Node("--cluster-enabled", "yes", "--dir", tempfile.gettempdir(), "--cluster-config-file", f"nodes-tel{os.getpid()}.conf") as lab:
         check("packets cannot be captured: EAL shares no memory" in lab.log(), lab.log())
         capture = subprocess.run([f"{ROOT}/scripts/capture", "--file-prefix", "nosuch", "/dev/null"], capture_output=True, text=True,
                                  check=False, timeout=20)
@@ -127,4 +127,5 @@ def main():
     print("telemetry, slots and " + ("capture work" if there else "no capture: hugepages cannot be had"))
 
 
-main()
+def test_telemetry():
+    main()

@@ -10,9 +10,8 @@ import time
 
 import redis
 
-from chaos_client import Connection, Refusal
-from lab import KERNEL_IP, NODE_IP, PORT, Lab, RedisServer, check, drawn_from
-from sync_lab import HARMLESS, Draw, fill
+from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, drawn_from
+from lab.sync import HARMLESS, Draw, fill
 
 WRITES, BATCH = 6000, 50
 
@@ -219,12 +218,13 @@ def change_places(x, client, replica, port):
     same(client, replica)
 
 
-with tempfile.TemporaryDirectory() as stock_folder, tempfile.TemporaryDirectory() as our_folder:
-    with Lab("--config", write_file(our_folder), memory=1024) as lab:
-        stock = Stock(stock_folder)
-        try:
-            day(stock, stock_folder)
-        finally:
-            stock.end(signal.SIGKILL)
-        day(Ours(lab), our_folder)
-print(f"alone: followed, backed up, restarted, replica and primary again, as redis-server; {2 * WRITES} writes of all types")
+def test_alone():
+    with tempfile.TemporaryDirectory() as stock_folder, tempfile.TemporaryDirectory() as our_folder:
+        with Node("--config", write_file(our_folder), memory=1024) as lab:
+            stock = Stock(stock_folder)
+            try:
+                day(stock, stock_folder)
+            finally:
+                stock.end(signal.SIGKILL)
+            day(Ours(lab), our_folder)
+    print(f"alone: followed, backed up, restarted, replica and primary again, as redis-server; {2 * WRITES} writes of all types")

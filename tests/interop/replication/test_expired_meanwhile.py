@@ -9,7 +9,7 @@ stream must have a DEL for every key.
 import signal
 import time
 
-from cluster_lab import ClusterLab, check
+from lab import Cluster, check, wait_until
 
 KEYS, LIFE_S = 3000, 10
 STARTS = 12
@@ -23,7 +23,7 @@ def info(lab, who):
 def write(lab, primary, command):
     """N in command: the number of the key."""
     ip, port = lab.address(primary)
-    lab.wait(lambda: "CLUSTERDOWN" not in lab.cli(primary, "EXISTS", "any"), f"{primary} serves", 10)  # not for 2 s after its start
+    wait_until(lambda: "CLUSTERDOWN" not in lab.cli(primary, "EXISTS", "any"), f"{primary} serves", 10)  # not for 2 s after its start
     out = lab.tool("sh", "-c", f"seq 1 {KEYS} | sed 's/.*/{command.replace('N', '&')}/' | redis-cli -h {ip} -p {port} --pipe")
     check("errors: 0" in out, out)
 
@@ -32,7 +32,7 @@ def follow(lab, primary, replicas):
     def all_do():
         end = info(lab, primary)["master_repl_offset"]
         return all((i.get("master_link_status"), i["master_repl_offset"]) == ("up", end) for i in (info(lab, who) for who in replicas))
-    lab.wait(all_do, f"{replicas} follow {primary}", 20)
+    wait_until(all_do, f"{replicas} follow {primary}", 20)
 
 
 def same(lab, members, count, what):
@@ -41,7 +41,7 @@ def same(lab, members, count, what):
         return len(set(seen)) == 1 and seen[0][0] == str(count)
     seen = []
     try:
-        lab.wait(all_have, "", 10)
+        wait_until(all_have, "", 10)
     except AssertionError as error:
         raise AssertionError(f"{what}: expected {count} keys, the same of all of {members}: {seen}") from error
 
@@ -90,7 +90,7 @@ def meet(lab):
         ip, port = lab.address(who)
         lab.cli(1, "CLUSTER", "MEET", ip, str(port))
     known = str(len(others) + 1)
-    lab.wait(lambda: all(lab.info(who)["cluster_known_nodes"] == known and lab.info(who)["cluster_state"] == "ok" for who in lab.everybody()),
+    wait_until(lambda: all(lab.info(who)["cluster_known_nodes"] == known and lab.info(who)["cluster_state"] == "ok" for who in lab.everybody()),
              "they know one another", 40)
     home = lab.cli(1, "CLUSTER", "MYID")
     for who in others:
@@ -103,9 +103,9 @@ def story(lab):
     primary_restarts(lab, 1, [2, "r1"])
     replica_restarts(lab, 1, "r1", [2])
     replica_restarts(lab, 1, 2, ["r1"])
-    lab.wait(lambda: "slave" in lab.flags(1, "r1"), "1 knows r1 as its replica", 10)
+    wait_until(lambda: "slave" in lab.flags(1, "r1"), "1 knows r1 as its replica", 10)
     check(lab.cli("r1", "CLUSTER", "FAILOVER") == "OK", "r1 takes over")
-    lab.wait(lambda: info(lab, "r1")["role"] == "master", "r1 leads", 10)
+    wait_until(lambda: info(lab, "r1")["role"] == "master", "r1 leads", 10)
     follow(lab, "r1", [1, 2])
     primary_restarts(lab, "r1", [1, 2])
 
@@ -121,7 +121,7 @@ def starts(lab):
     least = sum(len(f"*2\r\n$3\r\nDEL\r\n${len(key)}\r\n{key}\r\n") for key in (f"goes:{n}" for n in range(1, KEYS + 1)))
     for i in range(STARTS):
         lab.start(1)
-        lab.wait(lambda: lab.cli(1, "DBSIZE") == "0", "the keys go", 10)
+        wait_until(lambda: lab.cli(1, "DBSIZE") == "0", "the keys go", 10)
         found = info(lab, 1)
         told = int(found["master_repl_offset"]) - int(found["second_repl_offset"]) + 1
         check(told >= least, f"start {i + 1}: {told} bytes for replicas, DEL of all keys takes {least}")
@@ -129,9 +129,12 @@ def starts(lab):
 
 
 OPTIONS = ("--cluster-node-timeout", "15000", "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")
-with ClusterLab(2, stock=1, options=OPTIONS) as several:
-    story(several)
-with ClusterLab(1, stock=1, options=OPTIONS) as single:
-    starts(single)
-print(f"expired meanwhile: {KEYS} keys were over when a primary came back, and had more time when a replica did: nobody lost one, as redis-server; "
-      f"all were told of at each of {STARTS} starts")
+
+
+def test_expired_meanwhile():
+    with Cluster(2, stock=1, options=OPTIONS) as several:
+        story(several)
+    with Cluster(1, stock=1, options=OPTIONS) as single:
+        starts(single)
+    print(f"expired meanwhile: {KEYS} keys were over when a primary came back, and had more time when a replica did: nobody lost one, as redis-server; "
+          f"all were told of at each of {STARTS} starts")

@@ -5,7 +5,9 @@ One shard: node 1, with replicas 2 and r1, a redis-server. Each of them restarts
 import signal
 import time
 
-from cluster_lab import ClusterLab, check
+import pytest
+
+from lab import Cluster, check, wait_until
 
 KEYS = 3_000
 
@@ -26,7 +28,7 @@ def follow(lab, primary, replicas):
         end = replication(lab, primary)["master_repl_offset"]
         return all(replication(lab, who).get("master_link_status", "").strip() == "up" and replication(lab, who)["slave_repl_offset"] == end
                    for who in replicas)
-    lab.wait(all_do, f"{replicas} follow {primary}", 20)
+    wait_until(all_do, f"{replicas} follow {primary}", 20)
 
 
 def equal(lab, members, what):
@@ -35,7 +37,7 @@ def equal(lab, members, what):
 
 
 def write(lab, primary, word):
-    lab.wait(lambda: lab.info(primary)["cluster_state"] == "ok", f"{primary} serves", 20)
+    wait_until(lambda: lab.info(primary)["cluster_state"] == "ok", f"{primary} serves", 20)
     ip, port = lab.address(primary)
     out = lab.tool("sh", "-c", f"seq 1 {KEYS} | sed 's/.*/SET &{word} {word} EX 1000&/' | redis-cli -h {ip} -p {port} --pipe")
     check("errors: 0" in out, out)
@@ -54,7 +56,7 @@ def story(lab):
     for who in (2, "r1"):
         ip, port = lab.address(who)
         lab.cli(1, "CLUSTER", "MEET", ip, str(port))
-    lab.wait(lambda: all(lab.info(who)["cluster_known_nodes"] == "3" and lab.info(who)["cluster_state"] == "ok" for who in everybody),
+    wait_until(lambda: all(lab.info(who)["cluster_known_nodes"] == "3" and lab.info(who)["cluster_state"] == "ok" for who in everybody),
              "they know one another", 15)
     home = lab.cli(1, "CLUSTER", "MYID")
     for who in (2, "r1"):
@@ -75,9 +77,9 @@ def story(lab):
     check(syncs(lab, 1) == (0, 4), f"replicas of ours restarted: {syncs(lab, 1)}")
     equal(lab, everybody, "with our primary")
 
-    lab.wait(lambda: "slave" in lab.flags(1, "r1"), "1 knows r1 as its replica: of others it hears no CLUSTER FAILOVER", 10)
+    wait_until(lambda: "slave" in lab.flags(1, "r1"), "1 knows r1 as its replica: of others it hears no CLUSTER FAILOVER", 10)
     check(lab.cli("r1", "CLUSTER", "FAILOVER") == "OK", "r1 takes over")
-    lab.wait(lambda: replication(lab, "r1")["role"].strip() == "master", "r1 leads at the first attempt", 5)
+    wait_until(lambda: replication(lab, "r1")["role"].strip() == "master", "r1 leads at the first attempt", 5)
     follow(lab, "r1", [1, 2])
     before = syncs(lab, "r1")
     restart(lab, 2)
@@ -91,6 +93,8 @@ def story(lab):
     return time.monotonic() - begun
 
 
-with ClusterLab(2, stock=1, options=("--cluster-node-timeout", "15000", "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")) as lab:
-    took = story(lab)
-print(f"history: five restarts from files, both ways with redis-server, each went on with +CONTINUE ({took:.1f} s)")
+@pytest.mark.core
+def test_history():
+    with Cluster(2, stock=1, options=("--cluster-node-timeout", "15000", "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")) as lab:
+        took = story(lab)
+    print(f"history: five restarts from files, both ways with redis-server, each went on with +CONTINUE ({took:.1f} s)")

@@ -5,8 +5,8 @@ import socket
 import tempfile
 import time
 
-from fake_primary import HISTORY, MARK, PRIMARY_PORT, Primary, rdb, string, text
-from lab import KERNEL_IP, NODE_IP, PORT, Lab, check, run
+from lab.fake_primary import HISTORY, MARK, PRIMARY_PORT, Primary, rdb, string, text
+from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run
 
 FULL = f"+FULLRESYNC {HISTORY} 1000\r\n".encode()
 GOOD = rdb(b"REDIS0010", string(b"key", b"value"))
@@ -145,11 +145,11 @@ def full_syncs(client):
         check(client.info("replication")[name] == 1, name)
 
 
-def main():
+def test_link_ends():
     with tempfile.TemporaryDirectory() as home:
         folder = os.path.join(home, "dir")
         os.mkdir(folder)
-        with Lab("--dir", folder, "--save", "", "--replicaof", f"{KERNEL_IP} {PRIMARY_PORT}") as lab:
+        with Node("--dir", folder, "--save", "", "--replicaof", f"{KERNEL_IP} {PRIMARY_PORT}") as lab:
             link = Link(lab.redis())
             handshake(link)
             for name, answer in ANSWERS_TO_PSYNC.items():
@@ -163,7 +163,3 @@ def main():
             check(counts == expected, f"each is counted once: {set(counts.items()) ^ set(expected.items())}")
             full_syncs(link.client)
     print(f"link ends: {len(link.seen)} reasons, each under its own name")
-
-
-if __name__ == "__main__":
-    main()

@@ -6,8 +6,8 @@ import time
 
 import redis
 
-from fake_primary import SECONDS, Primary, length, rdb, string, text, write_conf
-from lab import Lab, check
+from lab.fake_primary import SECONDS, Primary, length, rdb, string, text, write_conf
+from lab import Node, check
 
 NEVER = b"\xff" * 8
 IN_2100 = (4102444800000).to_bytes(8, "little")
@@ -119,14 +119,15 @@ def unknown_words(client, primary):
     return gaps
 
 
-with tempfile.TemporaryDirectory() as home:
-    write_conf(home)
-    with Lab("--cluster-enabled", "yes", "--cluster-node-timeout", "60000", "--dir", home) as lab:
-        player, replica = Primary(), redis.Redis(connection_pool=lab.redis(single_connection_client=True).connection_pool)
-        replica.execute_command("READONLY")
-        greeted(player)
-        count = newer_words(lab, replica, player)
-        failing_words(lab, replica, player)
-        waits = unknown_words(replica, player)
-        print(f"{count} commands of newer primaries applied, 4 that failed passed, 5 whole syncs after "
-              f"{', '.join(f'{wait:.1f}' for wait in waits)} s")
+def test_newer_primaries():
+    with tempfile.TemporaryDirectory() as home:
+        write_conf(home)
+        with Node("--cluster-enabled", "yes", "--cluster-node-timeout", "60000", "--dir", home) as lab:
+            player, replica = Primary(), redis.Redis(connection_pool=lab.redis(single_connection_client=True).connection_pool)
+            replica.execute_command("READONLY")
+            greeted(player)
+            count = newer_words(lab, replica, player)
+            failing_words(lab, replica, player)
+            waits = unknown_words(replica, player)
+            print(f"{count} commands of newer primaries applied, 4 that failed passed, 5 whole syncs after "
+                  f"{', '.join(f'{wait:.1f}' for wait in waits)} s")

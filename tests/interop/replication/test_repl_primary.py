@@ -12,7 +12,7 @@ import time
 
 import redis
 
-from lab import NODE_IP, PORT, Lab, RedisServer, check
+from lab import NODE_IP, PORT, Node, RedisServer, check
 
 BACKLOG = 16 << 20
 VALUE = b"v" * 65536
@@ -211,7 +211,7 @@ def fill_places(client):
 
 def play_ours(folder):
     """The names of INFO's fields."""
-    with Lab("--enable-debug-command", "yes", "--cluster-enabled", "yes", "--dir", folder) as lab:
+    with Node("--enable-debug-command", "yes", "--cluster-enabled", "yes", "--dir", folder) as lab:
         check(lab.cli("CLUSTER", "ADDSLOTSRANGE", "0", "16383") == b"OK\n", "all slots are ours")
         until(lambda: b"cluster_state:ok" in lab.cli("CLUSTER", "INFO"), "the cluster of one is ok", 10)
         bound_kernel()
@@ -232,10 +232,11 @@ def play_stock(folder):
         return Story(primary, ("127.0.0.1", stock.port), replica).play(False)
 
 
-begun = time.monotonic()
-with tempfile.TemporaryDirectory() as home:
-    ours = play_ours(home)
-    if "--beside" in sys.argv:
-        theirs = play_stock(home)
-        check(ours == theirs, f"INFO replication: only ours {set(ours) - set(theirs)}, only redis-server's {set(theirs) - set(ours)}")
-print(f"a primary's duties to a stock replica: min-replicas, WAIT, keepalive, silence, limits ({time.monotonic() - begun:.1f} s)")
+def test_repl_primary():
+    begun = time.monotonic()
+    with tempfile.TemporaryDirectory() as home:
+        ours = play_ours(home)
+        if "--beside" in sys.argv:
+            theirs = play_stock(home)
+            check(ours == theirs, f"INFO replication: only ours {set(ours) - set(theirs)}, only redis-server's {set(theirs) - set(ours)}")
+    print(f"a primary's duties to a stock replica: min-replicas, WAIT, keepalive, silence, limits ({time.monotonic() - begun:.1f} s)")

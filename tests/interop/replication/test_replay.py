@@ -8,8 +8,8 @@ import re
 import tempfile
 import time
 
-from fake_primary import SECONDS, Primary, write_conf
-from lab import ROOT, Lab, check
+from lab.fake_primary import SECONDS, Primary, write_conf
+from lab import ROOT, Node, check
 
 
 def read_links(path):
@@ -69,11 +69,12 @@ def play(lab, primary, path):
     return count
 
 
-begun = time.monotonic()
-with tempfile.TemporaryDirectory() as home:
-    write_conf(home)
-    with Lab("--cluster-enabled", "yes", "--cluster-node-timeout", "60000", "--dir", home) as node:
-        player = Primary()
-        played = [play(node, player, path) for path in sorted(glob.glob(f"{ROOT}/tests/golden/repl/*.bin"))]
-        check(len(played) == 4, f"{len(played)} files")
-        print(f"{sum(played)} links of stock primaries of four versions replayed to the same offsets ({time.monotonic() - begun:.1f} s)")
+def test_replay():
+    begun = time.monotonic()
+    with tempfile.TemporaryDirectory() as home:
+        write_conf(home)
+        with Node("--cluster-enabled", "yes", "--cluster-node-timeout", "60000", "--dir", home) as node:
+            player = Primary()
+            played = [play(node, player, path) for path in sorted(glob.glob(f"{ROOT}/tests/golden/repl/*.bin"))]
+            check(len(played) == 4, f"{len(played)} files")
+            print(f"{sum(played)} links of stock primaries of four versions replayed to the same offsets ({time.monotonic() - begun:.1f} s)")

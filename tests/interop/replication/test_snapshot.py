@@ -9,8 +9,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from chaos_client import Connection, Refusal
-from lab import NODE_IP, PORT, Lab, RedisServer, check, drawn_from
+import pytest
+
+from lab import NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, drawn_from
 
 LARGE = 12000  # items of a large collection
 KEYS = 5000
@@ -173,13 +174,17 @@ def evicted_beside(client):
     return client.info("stats")["evicted_keys"]
 
 
-begun = time.monotonic()
-with tempfile.TemporaryDirectory() as home, Lab("--enable-debug-command", "yes", "--cluster-enabled", "yes", "--dir", home) as lab:
-    check(lab.cli("CLUSTER", "ADDSLOTSRANGE", "0", "16383") == b"OK\n", "all slots are ours")
-    while b"cluster_state:ok" not in lab.cli("CLUSTER", "INFO"):
-        time.sleep(0.05)
-    size, wrote = story(home)
-    evicted = evicted_beside(lab.redis())
-    check(0 < evicted < NEW, f"{evicted} keys were evicted for {NEW} new ones beside a snapshot")
-    print(f"three snapshots, {size >> 20} MB, each as at its cut under {wrote.count} writes (20 took {wrote.longest * 1000:.0f} ms at most), and the "
-          f"stream leads to the node's digest; {evicted} evictions for {NEW} keys ({time.monotonic() - begun:.1f} s)")
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "three")
+def test_snapshot():
+    begun = time.monotonic()
+    with tempfile.TemporaryDirectory() as home, Node("--enable-debug-command", "yes", "--cluster-enabled", "yes", "--dir", home) as lab:
+        check(lab.cli("CLUSTER", "ADDSLOTSRANGE", "0", "16383") == b"OK\n", "all slots are ours")
+        while b"cluster_state:ok" not in lab.cli("CLUSTER", "INFO"):
+            time.sleep(0.05)
+        size, wrote = story(home)
+        evicted = evicted_beside(lab.redis())
+        check(0 < evicted < NEW, f"{evicted} keys were evicted for {NEW} new ones beside a snapshot")
+        print(f"three snapshots, {size >> 20} MB, each as at its cut under {wrote.count} writes (20 took {wrote.longest * 1000:.0f} ms at most), and the "
+              f"stream leads to the node's digest; {evicted} evictions for {NEW} keys ({time.monotonic() - begun:.1f} s)")

@@ -5,7 +5,7 @@ import time
 
 import redis
 
-from lab import KERNEL_IP, Lab, check, die_with_parent, say
+from lab import KERNEL_IP, Node, check, die_with_parent, say
 
 PRIMARY_PORT = 7000
 KEYS = 50
@@ -26,8 +26,8 @@ def answers(client):
         return False
 
 
-def main():
-    with Lab() as lab:  # what starts from now on is in its namespace
+def test_stream_refused():
+    with Node() as lab:  # what starts from now on is in its namespace
         server = subprocess.Popen(["redis-server", "--port", str(PRIMARY_PORT), "--bind", KERNEL_IP, "--protected-mode", "no", "--save", "",
                                    "--repl-diskless-sync-delay", "0"], stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
         try:
@@ -62,7 +62,3 @@ def run(replica, primary):
     wait(lambda: link().get("master_link_status") == "up", "then the next whole sync is complete", 30)
     wait(lambda: replica.get("n") == b"2", "it has what was written meanwhile", 5)
     print(f"refused: {asked} whole syncs in vain after a write to database 1; complete when that was empty")
-
-
-if __name__ == "__main__":
-    main()

@@ -2,8 +2,7 @@
 import os
 import subprocess
 
-from cluster_lab import ClusterLab
-from lab import check
+from lab import Cluster, check
 
 
 def ended_process():
@@ -12,7 +11,7 @@ def ended_process():
     return process.pid
 
 
-class Folder(ClusterLab):
+class Folder(Cluster):
     """Files of the folder before the first node starts there."""
 
     def lay_out(self):
@@ -25,9 +24,10 @@ class Folder(ClusterLab):
                 file.write(b"REDIS0010")
 
 
-with Folder(1) as lab:
-    left = os.listdir(lab.folder)
-    check(lab.stale not in left, f"the file of an ended process is still there: {left}")
-    check(set(lab.others) <= set(left), f"{set(lab.others) - set(left)} were none of ours")
-    check(f"Removed {lab.folder}/{lab.stale}" in lab.log(1), "the log tells")
-print("leftovers: the file of an ended process was removed, others stay")
+def test_sync_leftovers():
+    with Folder(1) as lab:
+        left = os.listdir(lab.folder)
+        check(lab.stale not in left, f"the file of an ended process is still there: {left}")
+        check(set(lab.others) <= set(left), f"{set(lab.others) - set(left)} were none of ours")
+        check(f"Removed {lab.folder}/{lab.stale}" in lab.log(1), "the log tells")
+    print("leftovers: the file of an ended process was removed, others stay")

@@ -7,9 +7,10 @@ CLUSTER FAILOVER, and the others sync from that. After each step all members hav
 """
 import argparse
 
-from cluster_lab import ClusterLab
-from lab import check
-from sync_lab import Shard, fill
+import pytest
+
+from lab import Cluster, check
+from lab.sync import Shard, fill
 
 LARGE = 100000
 
@@ -38,19 +39,23 @@ def story(shard, keys):
         check("MASTER <-> REPLICA sync: Finished with success" in shard.lab.log(who), f"the log of {who} says nothing of its link")
 
 
-parser = argparse.ArgumentParser()
-parser.add_argument("--keys", type=int, default=4000)
-wanted = parser.parse_args().keys
-laboratory = ClusterLab(2, stock=2, options=["--enable-debug-command", "yes"])
-laboratory.memory += wanted * 700 // 1000000 * 2
-with laboratory:
-    laboratory.join()
-    all_four = Shard(laboratory, "r1", 20 + wanted / 5000)
-    try:
-        story(all_four, wanted)
-    except BaseException:
-        for who in laboratory.everybody():
-            print(f"---- {who}", laboratory.log(who)[-2500:], sep="\n")
-        raise
-    print(f"four pairings: {all_four.full} whole syncs of {wanted} keys under writes, then +CONTINUE after cut links and three failovers; "
-          f"all equal ({all_four.step.total():.0f} s)")
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "three")
+def test_sync_pairs():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--keys", type=int, default=4000)
+    wanted = parser.parse_args().keys
+    laboratory = Cluster(2, stock=2, options=["--enable-debug-command", "yes"])
+    laboratory.memory += wanted * 700 // 1000000 * 2
+    with laboratory:
+        laboratory.join()
+        all_four = Shard(laboratory, "r1", 20 + wanted / 5000)
+        try:
+            story(all_four, wanted)
+        except BaseException:
+            for who in laboratory.everybody():
+                print(f"---- {who}", laboratory.log(who)[-2500:], sep="\n")
+            raise
+        print(f"four pairings: {all_four.full} whole syncs of {wanted} keys under writes, then +CONTINUE after cut links and three failovers; "
+              f"all equal ({all_four.step.total():.0f} s)")

@@ -8,10 +8,8 @@ import argparse
 import threading
 import time
 
-from chaos_client import Connection, Refusal
-from fault_lab import FaultLab
-from lab import check
-from sync_lab import Shard
+from lab import Cluster, Connection, Refusal, Wires, check
+from lab.sync import Shard
 
 KEYS = 2000
 VALUE = "x" * 2000
@@ -41,34 +39,34 @@ def pour(address, until, least=0):
     return count * len(VALUE) / (1 << 20), longest
 
 
-parser = argparse.ArgumentParser()
-parser.add_argument("--seconds", type=float, default=4)
-seconds = parser.parse_args().seconds
-options = ["--enable-debug-command", "yes", "--repl-ping-replica-period", "1", "--client-output-buffer-limit", f"replica {LIMIT_MB}mb 0 0"]
-with FaultLab(2, options=options) as lab:
-    lab.join()
-    shard = Shard(lab, 1, 20)
-    shard.begin(KEYS, 2)
-    pour(lab.address(1), time.monotonic() + 0.5)  # all keys are there
-    shard.equal()
-    primary = shard.nodes[1]
-    before = primary.info("memory")["used_memory"]
-    over = threading.Event()
-    brake = threading.Thread(target=slow_down, args=(lab, 2, over))
-    brake.start()
-    written, worst = pour(lab.address(1), time.monotonic() + seconds, 4 * LIMIT_MB + 1)
-    over.set()
-    after = primary.info("memory")
-    grown = (after["used_memory"] - before) / (1 << 20)
-    buffers = after["mem_total_replication_buffers"] >> 20
-    brake.join()
-    told = [reason for reason in REASONS if reason in lab.log(1)]
-    shard.wait_up(2)
-    shard.equal()
-    shard.writer.stop()
-    check(written > 4 * LIMIT_MB, f"only {written:.0f} MB were written")
-    check(grown < LIMIT_MB, f"{grown:.1f} MB more memory")
-    check(buffers <= 2 * LIMIT_MB + BACKLOG_MB, f"{buffers} MB of replication buffers")
-    check(told, f"no reason in the log: {lab.log(1)[-500:]}")
-    print(f"a slow replica: {written:.0f} MB written meanwhile, a hundred at once in {worst * 1000:.0f} ms at most, {grown:+.1f} MB; it "
-          f"{told[0]}, and caught up ({shard.step.total():.0f} s)")
+def test_sync_slow():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--seconds", type=float, default=4)
+    seconds = parser.parse_args().seconds
+    options = ["--enable-debug-command", "yes", "--repl-ping-replica-period", "1", "--client-output-buffer-limit", f"replica {LIMIT_MB}mb 0 0"]
+    with Cluster(2, options=options, network=Wires) as lab:
+        shard = Shard(lab, 1, 20)
+        shard.begin(KEYS, 2)
+        pour(lab.address(1), time.monotonic() + 0.5)  # all keys are there
+        shard.equal()
+        primary = shard.nodes[1]
+        before = primary.info("memory")["used_memory"]
+        over = threading.Event()
+        brake = threading.Thread(target=slow_down, args=(lab, 2, over))
+        brake.start()
+        written, worst = pour(lab.address(1), time.monotonic() + seconds, 4 * LIMIT_MB + 1)
+        over.set()
+        after = primary.info("memory")
+        grown = (after["used_memory"] - before) / (1 << 20)
+        buffers = after["mem_total_replication_buffers"] >> 20
+        brake.join()
+        told = [reason for reason in REASONS if reason in lab.log(1)]
+        shard.wait_up(2)
+        shard.equal()
+        shard.writer.stop()
+        check(written > 4 * LIMIT_MB, f"only {written:.0f} MB were written")
+        check(grown < LIMIT_MB, f"{grown:.1f} MB more memory")
+        check(buffers <= 2 * LIMIT_MB + BACKLOG_MB, f"{buffers} MB of replication buffers")
+        check(told, f"no reason in the log: {lab.log(1)[-500:]}")
+        print(f"a slow replica: {written:.0f} MB written meanwhile, a hundred at once in {worst * 1000:.0f} ms at most, {grown:+.1f} MB; it "
+              f"{told[0]}, and caught up ({shard.step.total():.0f} s)")

@@ -5,37 +5,37 @@
 import argparse
 import time
 
-from fault_lab import FaultLab
-from lab import check
-from sync_lab import Shard
+from lab import Cluster, Wires, check
+from lab.sync import Shard
 
 KEYS = 3000
 RING_MB = 16  # of the stream: what a replica that is away can cost, whatever is written
 
-parser = argparse.ArgumentParser()
-parser.add_argument("--partition", type=float, default=3)
-seconds = parser.parse_args().partition
-options = ["--enable-debug-command", "yes", "--net-impair", "loss=1,seed=1", "--repl-timeout", "2", "--repl-ping-replica-period", "1"]
-with FaultLab(2, options=options) as lab:
-    lab.join()
-    shard = Shard(lab, 1, 20)
-    shard.begin(KEYS, 2)
-    shard.equal()
-    before = shard.nodes[1].info("memory")["used_memory"]
 
-    def partition():
-        lab.strike("cut", 2)
-        time.sleep(seconds)
-        check(shard.info(1)["connected_slaves"] == 0, "the replica is silent: its primary has let it go")
-        lab.recover("cut", 2)
+def test_sync_trouble():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--partition", type=float, default=3)
+    seconds = parser.parse_args().partition
+    options = ["--enable-debug-command", "yes", "--net-impair", "loss=1,seed=1", "--repl-timeout", "2", "--repl-ping-replica-period", "1"]
+    with Cluster(2, options=options, network=Wires) as lab:
+        shard = Shard(lab, 1, 20)
+        shard.begin(KEYS, 2)
+        shard.equal()
+        before = shard.nodes[1].info("memory")["used_memory"]
 
-    shard.continued(f"{seconds:.0f} s without a wire", partition)
-    grown = (shard.nodes[1].info("memory")["used_memory"] - before) / (1 << 20)
-    shard.equal()
-    shard.writer.stop()
-    check(grown < RING_MB, f"{grown:.1f} MB more memory after the partition")
-    check("was cut off: silent" in lab.log(1) and "repl-timeout: the primary is silent" in lab.log(2), "the logs say why")
-    lost = sum(float(shard.nodes[who].info("dpdk")[f"impair_{way}_lost"]) for who in (1, 2) for way in ("rx", "tx"))
-    check(lost > 20, f"only {lost} frames were lost")
-    print(f"1 % loss, {lost:.0f} frames, and {seconds:.0f} s of partition: one whole sync, then +CONTINUE; equal; {grown:+.1f} MB "
-          f"({shard.step.total():.0f} s)")
+        def partition():
+            lab.strike("cut", 2)
+            time.sleep(seconds)
+            check(shard.info(1)["connected_slaves"] == 0, "the replica is silent: its primary has let it go")
+            lab.recover("cut", 2)
+
+        shard.continued(f"{seconds:.0f} s without a wire", partition)
+        grown = (shard.nodes[1].info("memory")["used_memory"] - before) / (1 << 20)
+        shard.equal()
+        shard.writer.stop()
+        check(grown < RING_MB, f"{grown:.1f} MB more memory after the partition")
+        check("was cut off: silent" in lab.log(1) and "repl-timeout: the primary is silent" in lab.log(2), "the logs say why")
+        lost = sum(float(shard.nodes[who].info("dpdk")[f"impair_{way}_lost"]) for who in (1, 2) for way in ("rx", "tx"))
+        check(lost > 20, f"only {lost} frames were lost")
+        print(f"1 % loss, {lost:.0f} frames, and {seconds:.0f} s of partition: one whole sync, then +CONTINUE; equal; {grown:+.1f} MB "
+              f"({shard.step.total():.0f} s)")

@@ -2,10 +2,10 @@
 import threading
 import time
 
+import pytest
 import redis
 
-from cluster_lab import ClusterLab
-from lab import Lab, check
+from lab import Cluster, Node, check, wait_until
 
 JOBS, WORKERS, PUSHERS = 1000, 24, 4
 
@@ -117,15 +117,14 @@ def check_jobs(lab, client):
 def check_cluster():
     """Who waits hears of a primary that is one no longer, and of a slot that has left."""
     slot, key = 12182, "foo"
-    with ClusterLab(3) as lab:
-        lab.join()
+    with Cluster(3) as lab:
         first, second = (redis.Redis(*lab.address(who), socket_timeout=10) for who in (1, 2))
         first.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         for who in (2, 3):
             first.execute_command("CLUSTER", "MEET", *lab.address(who))
-        lab.wait(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "3" for who in (1, 2, 3)), "a cluster", 15)
+        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "3" for who in (1, 2, 3)), "a cluster", 15)
         second.execute_command("CLUSTER", "REPLICATE", lab.cli(1, "CLUSTER", "MYID"))
-        lab.wait(lambda: "master_link_status:up" in lab.cli(2, "INFO", "replication"), "a replica", 15)
+        wait_until(lambda: "master_link_status:up" in lab.cli(2, "INFO", "replication"), "a replica", 15)
         waiter = Waiter(first, "BLPOP", key, 0)
         waiting(first, 1)
         second.execute_command("CLUSTER", "FAILOVER")
@@ -141,8 +140,11 @@ def check_cluster():
         check(f"{slot} {lab.address(3)[0]}:6379" in waiter.reply(), "MOVED")
 
 
-def main():
-    with Lab() as lab:
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "three")
+def test_blocking():
+    with Node() as lab:
         client = lab.redis()
         check_order(client)
         check_ends(client)
@@ -152,7 +154,3 @@ def main():
     check_cluster()
     print(f"{JOBS} jobs of 5 queues done once each by {WORKERS} workers that wait, in {took:.1f} s; "
           "order, timeouts, UNBLOCK, KILL, close, a failover and a moved slot as Redis")
-
-
-if __name__ == "__main__":
-    main()

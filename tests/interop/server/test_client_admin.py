@@ -7,9 +7,10 @@ import tempfile
 import threading
 import time
 
+import pytest
 import redis
 
-from lab import Lab, check
+from lab import Node, check
 
 CLIENTS = 12
 PAUSE_MS = 400
@@ -130,7 +131,7 @@ def check_rewrite():
         path = f"{folder}/node.conf"
         with open(path, "w", encoding="ascii") as f:
             f.write("# ours, to stay\nmaxclients 500\n\nhz 10 \n# end\n")
-        with Lab("--config", path) as lab:
+        with Node("--config", path) as lab:
             clients = [lab.redis() for _ in range(6)]
             clients[0].config_set("hz", 50)
             clients[1].config_set("slowlog-max-len", 7)
@@ -157,23 +158,25 @@ def check_rewrite():
                 check(str(e).startswith("Rewriting config file: No such file"), str(e))
             finally:
                 os.rename(folder + "-gone", folder)
-        with Lab("--config", path) as lab:
+        with Node("--config", path) as lab:
             check(lab.redis().config_get("hz") == {"hz": "50"}, "the node does not read what it wrote")
 
 
 def main():
-    with Lab("--enable-debug-command", "yes") as lab:
+    with Node("--enable-debug-command", "yes") as lab:
         clients = [lab.redis() for _ in range(CLIENTS)]
         every(clients, "PING")
         check_pause(lab, clients)
         check_latency(clients[0])
         check_kill(lab, clients)
     nodes = f"nodes-admin{os.getpid()}.conf"
-    with Lab("--cluster-enabled", "yes", "--dir", "/tmp", "--cluster-config-file", nodes) as lab:
+    with Node("--cluster-enabled", "yes", "--dir", "/tmp", "--cluster-config-file", nodes) as lab:
         check_wait(lab, lab.redis())
     os.unlink(f"/tmp/{nodes}")
     check_rewrite()
     print("pause, kill, unblock, latency and rewriting hold over all lcores")
 
 
-main()
+@pytest.mark.shapes("three")
+def test_client_admin():
+    main()

@@ -2,7 +2,7 @@
 import socket
 import time
 
-from lab import NODE_IP, PORT, Lab, check
+from lab import NODE_IP, PORT, Node, check
 
 
 def closed(*sent):
@@ -58,7 +58,7 @@ def ends(client):
 
 
 def main():
-    with Lab(memory=512) as lab:
+    with Node(memory=512) as lab:
         client = lab.redis()
         for name, way in WAYS.items():
             before = ends(client)
@@ -76,4 +76,5 @@ def main():
     print(f"{len(WAYS)} ways for a connection to end, each counted by its reason")
 
 
-main()
+def test_client_ends():
+    main()

@@ -7,7 +7,7 @@ import shutil
 import tempfile
 import time
 
-from lab import Lab, RedisServer, check
+from lab import Node, RedisServer, check
 
 SIZES = (1, 5, 300, 3000)
 LARGE = 60_000
@@ -100,21 +100,22 @@ def snapshot(ours, folder):
     check(took < 0.05, f"deleting large ones took {took:.3f} s")
 
 
-folder, other = tempfile.mkdtemp(prefix="pollis-collections-"), tempfile.mkdtemp(prefix="pollis-collections-")
-try:
-    with RedisServer(folder) as stock_server:
-        fill(stock_server)
-        wanted = digest(stock_server)
-        stock_server.save()
-    with Lab("--dir", folder, "--enable-debug-command", "yes") as lab:
-        redis = lab.redis()
-        loaded(redis, wanted)
-        with RedisServer(other) as stock_server:
-            by_payload(redis, stock_server)
-        copies_go_their_own_way(redis)
-        snapshot(redis, folder)
-        check(os.path.exists(os.path.join(folder, "dump.rdb")), "the file")
-finally:
-    shutil.rmtree(folder)
-    shutil.rmtree(other)
-print(f"collections: {len(SIZES)} sizes of five kinds by file and payload both ways; a snapshot of {LARGE} fields under writes")
+def test_collections():
+    folder, other = tempfile.mkdtemp(prefix="pollis-collections-"), tempfile.mkdtemp(prefix="pollis-collections-")
+    try:
+        with RedisServer(folder) as stock_server:
+            fill(stock_server)
+            wanted = digest(stock_server)
+            stock_server.save()
+        with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
+            redis = lab.redis()
+            loaded(redis, wanted)
+            with RedisServer(other) as stock_server:
+                by_payload(redis, stock_server)
+            copies_go_their_own_way(redis)
+            snapshot(redis, folder)
+            check(os.path.exists(os.path.join(folder, "dump.rdb")), "the file")
+    finally:
+        shutil.rmtree(folder)
+        shutil.rmtree(other)
+    print(f"collections: {len(SIZES)} sizes of five kinds by file and payload both ways; a snapshot of {LARGE} fields under writes")

@@ -9,7 +9,7 @@ import tempfile
 
 import redis
 
-from lab import NODE_IP, PORT, Lab, RedisServer, check, drawn_from, say
+from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from, say
 
 DRAWN = 20
 # directive: value, what is said then. Replies are compared.
@@ -88,7 +88,7 @@ def main():
     names = sorted(TRIES)
     if os.environ.get("DIRECTIVES") != "all":
         names = random.Random(drawn_from()).sample(names, DRAWN)
-    with tempfile.TemporaryDirectory() as folder, Lab("--enable-debug-command", "yes", memory=512):
+    with tempfile.TemporaryDirectory() as folder, Node("--enable-debug-command", "yes", memory=512):
         stock = RedisServer(folder)
         with stock:
             differing = []
@@ -100,4 +100,5 @@ def main():
     print(f"{len(names)} directives do what they do in redis-server: {', '.join(names)}")
 
 
-main()
+def test_directives():
+    main()

@@ -6,9 +6,7 @@ import random
 import subprocess
 import time
 
-from chaos_client import Connection, Refusal
-from cluster_lab import ClusterLab
-from lab import ROOT, check, drawn_from, valkey_9
+from lab import ROOT, Cluster, Connection, Refusal, check, drawn_from, stock, wait_until
 
 REPLIES_SECONDS = 15
 STEP_SECONDS = 20
@@ -26,7 +24,7 @@ COMMANDS = (  # {k}: a prefix of keys; all of one slot
     "RENAME {k}x {k}renamed", "HSETEX {k}gone PX 1 FIELDS 1 a 1", "HSETEX {k}short PX 300 FIELDS 2 a 1 b 2", "HSET {k}short c 3")
 
 
-class Shard(ClusterLab):
+class Shard(Cluster):
     """Node r1 is the Valkey."""
 
     def __init__(self, program):
@@ -126,7 +124,7 @@ def story(lab):
     check(lab.cli(VALKEY, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "OK", "all slots are the Valkey's")
     for who in (OURS, OLD):
         lab.cli(VALKEY, "CLUSTER", "MEET", lab.address(who)[0], str(lab.address(who)[1]))
-    lab.wait(lambda: lab.info(VALKEY)["cluster_state"] == "ok", "the cluster is up", STEP_SECONDS)
+    wait_until(lambda: lab.info(VALKEY)["cluster_state"] == "ok", "the cluster is up", STEP_SECONDS)
     count = write(lab, VALKEY, "file", draw)
     lab.follow(OURS, VALKEY)
     times = [lab.equal("a whole sync of the Valkey", VALKEY, OURS)]
@@ -151,8 +149,8 @@ def story(lab):
     return count, times
 
 
-def main():
-    program = valkey_9()
+def test_hash_times():
+    program = stock.find("valkey-9.1").server
     # Not HSCAN: Valkey 9 judges its options before its cursor, Redis 7.0 the other way round.
     replies = subprocess.run([f"{ROOT}/scripts/diff", "--beside", program, "--only", "h(?!ello|scan).*", "--seed", str(drawn_from()), "--calls", "1000000",
                               "--seconds", str(REPLIES_SECONDS), "--no-progress"], check=False, timeout=120, capture_output=True, text=True)
@@ -160,7 +158,3 @@ def main():
     with Shard(program) as lab:
         count, times = story(lab)
     print(f"replies: {replies.stdout.strip().splitlines()[-1]}; {count} commands by two primaries; fields with times, equal on both: {times}")
-
-
-if __name__ == "__main__":
-    main()

@@ -2,8 +2,7 @@
 
 A name without one fails, and so does one that both have by now.
 """
-from cluster_lab import ClusterLab
-from lab import check
+from lab import Cluster, check
 
 COMMANDS: dict[str, str] = {}  # reason: commands that only a redis-server has, for good
 NEWER = {  # reason: commands that redis-server got after 7.0
@@ -81,13 +80,9 @@ def compare(ours, theirs):
         yield from (f"{what} {name}: no such difference" for name in sorted((missing - stock) | (extra - mine)))
 
 
-def main():
-    with ClusterLab(1, stock=1) as lab:
+def test_inventory():
+    with Cluster(1, stock=1) as lab:
         ours, theirs = inventory(lab, 1), inventory(lab, "r1")
     faults = list(compare(ours, theirs))
     check(not faults, "\n".join(faults))
     print(f"inventory: {len(ours['cmds'])} commands, {len(ours['conf'])} directives, {len(ours['info'])} fields of INFO; every difference has its reason")
-
-
-if __name__ == "__main__":
-    main()

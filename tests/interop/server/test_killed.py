@@ -7,7 +7,7 @@ import time
 
 os.environ.setdefault("POLLIS_SHAPE", "three")
 
-from lab import NODE_IP, PORT, ROOT, Lab, RedisServer, check
+from lab import NODE_IP, PORT, ROOT, Node, RedisServer, check
 
 sys.path.append(f"{ROOT}/tests/diff")
 from wire import Wire, request
@@ -79,7 +79,7 @@ def stories(address, who):
 
 
 def main():
-    with Lab("--enable-debug-command", "yes") as lab, tempfile.TemporaryDirectory() as folder:
+    with Node("--enable-debug-command", "yes") as lab, tempfile.TemporaryDirectory() as folder:
         server = RedisServer(folder)
         with server:
             stories(("127.0.0.1", server.port), "redis-server")
@@ -88,4 +88,5 @@ def main():
     print(f"{CLIENTS} killed clients wrote nothing more in {3 * ROUNDS} rounds")
 
 
-main()
+def test_killed():
+    main()

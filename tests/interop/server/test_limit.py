@@ -3,7 +3,7 @@ import socket
 import tempfile
 import time
 
-from lab import KERNEL_IP, NODE_IP, PORT, Lab, RedisServer, check
+from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, check
 
 ALLOWED, MORE = 10, 200
 MESSAGE = b"-ERR max number of clients reached\r\n"
@@ -39,11 +39,12 @@ def flood(address):
         link.close()
 
 
-with tempfile.TemporaryDirectory() as folder, Lab("--maxclients", str(ALLOWED), memory=512) as node:
-    server = RedisServer(folder, "--maxclients", str(ALLOWED), "--bind", KERNEL_IP, "127.0.0.1", "--protected-mode", "no")
-    with server as client:
-        client.connection_pool.disconnect()
-        time.sleep(0.2)
-        flood((KERNEL_IP, server.port))
-    flood((NODE_IP, PORT))
-print(f"limit: {MORE} clients beyond {ALLOWED} heard why they are refused")
+def test_limit():
+    with tempfile.TemporaryDirectory() as folder, Node("--maxclients", str(ALLOWED), memory=512) as node:
+        server = RedisServer(folder, "--maxclients", str(ALLOWED), "--bind", KERNEL_IP, "127.0.0.1", "--protected-mode", "no")
+        with server as client:
+            client.connection_pool.disconnect()
+            time.sleep(0.2)
+            flood((KERNEL_IP, server.port))
+        flood((NODE_IP, PORT))
+    print(f"limit: {MORE} clients beyond {ALLOWED} heard why they are refused")

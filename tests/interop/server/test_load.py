@@ -6,9 +6,10 @@ import sys
 import tempfile
 import time
 
+import pytest
 import redis
 
-from lab import Lab, RedisServer, check
+from lab import Node, RedisServer, check
 
 KEYS = int(sys.argv[1]) if len(sys.argv) > 1 else 250_000
 BAD = {  # the file -> what the line says of it
@@ -51,36 +52,39 @@ def refusal(lab):
     return "it was loaded"
 
 
-folder = tempfile.mkdtemp(prefix="pollis-load-")
-path = os.path.join(folder, "dump.rdb")
-try:
-    with Lab("--dir", folder, "--enable-debug-command", "yes", memory=max(1024, KEYS // 4000)) as lab:
-        lab.kill()
-        digest = make_file(folder)
-        begun = time.monotonic()
-        lab.start(ready="memory:")
-        refused, percent = watch_loading(lab)
-        took = time.monotonic() - begun
-        info = lab.redis().info("persistence")
-        check(refused > 0 and len(percent) > 1 and percent[0] < 100, f"while it loads: {refused} refused, {percent}")
-        check((info["rdb_last_load_keys_loaded"], info["rdb_last_load_keys_expired"], info["loading"]) == (KEYS, 1, 0), f"{info}")
-        check(lab.redis().execute_command("DEBUG", "DIGEST") == digest, "other keys than redis-server's")
-        while not (lines := [x for x in lab.log().splitlines() if "DB loaded" in x]):  # by a lcore of its own
-            check(time.monotonic() < begun + took + 5, "nothing says that it was loaded")
-            time.sleep(0.02)
-        line = lines[0]
-        lab.kill()
-        lab.options += ["--cluster-enabled", "yes", "--cluster-config-file", "load.conf"]
-        lab.start()
-        time.sleep(0.3)
-        slots = lab.cli("CLUSTER", "INFO").decode()
-        check("cluster_slots_assigned:16384" in slots, f"slots of keys that were found: {slots}")
-        lab.kill()
-        for kind, (content, reason) in BAD.items():
-            with open(path, "wb") as file:
-                file.write(content)
-            said = refusal(lab)
-            check(reason in said and lab.node.wait(timeout=10) == 1, f"a file {kind}: {said}, exit status {lab.node.returncode}")
-finally:
-    shutil.rmtree(folder)
-print(f"load: {refused} calls were told -LOADING; {len(BAD)} kinds of bad files refused in a line; {line.split(': ', 1)[1]}")
+@pytest.mark.core
+@pytest.mark.asan
+def test_load():
+    folder = tempfile.mkdtemp(prefix="pollis-load-")
+    path = os.path.join(folder, "dump.rdb")
+    try:
+        with Node("--dir", folder, "--enable-debug-command", "yes", memory=max(1024, KEYS // 4000)) as lab:
+            lab.kill()
+            digest = make_file(folder)
+            begun = time.monotonic()
+            lab.start(ready="memory:")
+            refused, percent = watch_loading(lab)
+            took = time.monotonic() - begun
+            info = lab.redis().info("persistence")
+            check(refused > 0 and len(percent) > 1 and percent[0] < 100, f"while it loads: {refused} refused, {percent}")
+            check((info["rdb_last_load_keys_loaded"], info["rdb_last_load_keys_expired"], info["loading"]) == (KEYS, 1, 0), f"{info}")
+            check(lab.redis().execute_command("DEBUG", "DIGEST") == digest, "other keys than redis-server's")
+            while not (lines := [x for x in lab.log().splitlines() if "DB loaded" in x]):  # by a lcore of its own
+                check(time.monotonic() < begun + took + 5, "nothing says that it was loaded")
+                time.sleep(0.02)
+            line = lines[0]
+            lab.kill()
+            lab.options += ["--cluster-enabled", "yes", "--cluster-config-file", "load.conf"]
+            lab.start()
+            time.sleep(0.3)
+            slots = lab.cli("CLUSTER", "INFO").decode()
+            check("cluster_slots_assigned:16384" in slots, f"slots of keys that were found: {slots}")
+            lab.kill()
+            for kind, (content, reason) in BAD.items():
+                with open(path, "wb") as file:
+                    file.write(content)
+                said = refusal(lab)
+                check(reason in said and lab.process.wait(timeout=10) == 1, f"a file {kind}: {said}, exit status {lab.process.returncode}")
+    finally:
+        shutil.rmtree(folder)
+    print(f"load: {refused} calls were told -LOADING; {len(BAD)} kinds of bad files refused in a line; {line.split(': ', 1)[1]}")

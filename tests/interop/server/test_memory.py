@@ -6,9 +6,10 @@ SHARE bytes more. The figures printed are the lowest and highest used_memory see
 import threading
 import time
 
+import pytest
 import redis
 
-from lab import SHAPES, SHAPE, Lab, check
+from lab import Node, check, shape
 
 LIMIT = 64 << 20
 SHARE = 6 << 20
@@ -183,8 +184,8 @@ def memory_subcommands(r):
 
 def hugepages_are_the_limit():
     """maxmemory 0: the node takes values until EAL has no more, refuses, and goes on."""
-    lcores = SHAPES[SHAPE][0]
-    with Lab("--maxclients", "100", memory=170 + 40 * lcores, name="pollis-m") as lab:
+    lcores = shape().data_lcores
+    with Node("--maxclients", "100", memory=170 + 40 * lcores, name="pollis-m") as lab:
         r = lab.redis()
         stored, refused = 0, 0
         r.xgroup_create("queue", "workers", "0", mkstream=True)
@@ -222,16 +223,18 @@ def hugepages_are_the_limit():
               f"then refused {refused} times")
 
 
-with Lab() as node:
-    control = node.redis()
-    control.config_set("maxmemory", LIMIT)
-    control.config_set("maxmemory-policy", "volatile-lru")
-    volatile_policies(node, control)
-    allkeys_policies(node, control)
-    object_tells_what_the_policy_keeps(control)
-    shrinking_is_done_in_steps(control)
-    noeviction_refuses(control)
-    memory_subcommands(control)
-    check(node.alive(), "the node lives")
-hugepages_are_the_limit()
-print("memory: eight policies, maxmemory lowered, hugepages used up")
+@pytest.mark.shapes("three")
+def test_memory():
+    with Node() as node:
+        control = node.redis()
+        control.config_set("maxmemory", LIMIT)
+        control.config_set("maxmemory-policy", "volatile-lru")
+        volatile_policies(node, control)
+        allkeys_policies(node, control)
+        object_tells_what_the_policy_keeps(control)
+        shrinking_is_done_in_steps(control)
+        noeviction_refuses(control)
+        memory_subcommands(control)
+        check(node.alive(), "the node lives")
+    hugepages_are_the_limit()
+    print("memory: eight policies, maxmemory lowered, hugepages used up")

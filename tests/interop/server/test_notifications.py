@@ -3,7 +3,9 @@ import re
 import tempfile
 import time
 
-from lab import SHAPE, Lab, RedisServer, check
+import pytest
+
+from lab import Node, RedisServer, check, shape
 
 LISTENERS, PIPELINED = 12, 500
 COMMANDS = """
@@ -52,7 +54,7 @@ def events(client, classes):
     run(client, [c for line in COMMANDS.strip().splitlines() for c in line.split("|")])
     client.publish("__key: end", "")
     heard, ended = [], False
-    while not ended or SHAPE != "one":  # what other lcores tell may come behind the end
+    while not ended or shape().name != "one":  # what other lcores tell may come behind the end
         message = listener.get_message(timeout=0.5 if ended else 5)
         check(ended or message is not None, "the end is not heard")
         if message is None:
@@ -81,7 +83,7 @@ def lines(client, other):
     for words in (("blpop", "q", 0), ("hello", 2, "auth", "default", "secret"), ("config", "get", "hz"), ("get",), ("echo", "end")):
         run(other, [" ".join(map(str, words))])
     heard = []
-    while not any('"end"' in line for line in heard) or (SHAPE != "one" and connection.can_read(0.5)):  # the same
+    while not any('"end"' in line for line in heard) or (shape().name != "one" and connection.can_read(0.5)):  # the same
         line = connection.read_response().decode()
         match = re.fullmatch(r'\d+\.\d{6} \[0 [\d.]+:\d+\] (.*)', line)
         check(match, f"a line of MONITOR: {line}")
@@ -119,7 +121,7 @@ def key_of(event):
 
 
 def differences(ours, theirs):
-    if SHAPE != "one":
+    if shape().name != "one":
         ours, theirs = sorted(ours, key=key_of), sorted(theirs, key=key_of)
     for i, (a, b) in enumerate(zip(ours + [None], theirs + [None])):
         if a != b:
@@ -127,8 +129,9 @@ def differences(ours, theirs):
     return None
 
 
-def main():
-    with tempfile.TemporaryDirectory() as folder, Lab() as lab, RedisServer(folder) as stock:
+@pytest.mark.shapes("three")
+def test_notifications():
+    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
         client, count = lab.redis(), 0
         for classes in ("KEA", "En", "Em", "Kg$"):
             ours, theirs = events(client, classes), events(stock, classes)
@@ -136,7 +139,7 @@ def main():
             check(found is None, f"{classes}: {found}")
             count += len(ours)
         ours, theirs = lines(client, lab.redis()), lines(stock, stock)
-        if SHAPE != "one":
+        if shape().name != "one":
             ours, theirs = sorted(ours), sorted(theirs)
         check(ours == theirs, f"MONITOR: ours {ours}, redis-server's {theirs}")
         check_none_lost(client, lab)
@@ -144,7 +147,3 @@ def main():
         while client.client_list(_type="normal")[0]["flags"] == "O":
             check(time.monotonic() < deadline, "a monitor that has gone stays")
     print(f"{count} events of {COMMANDS.count('|') + COMMANDS.count(chr(10))} commands and {len(ours)} lines of MONITOR, as redis-server's")
-
-
-if __name__ == "__main__":
-    main()

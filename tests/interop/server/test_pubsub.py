@@ -2,10 +2,10 @@
 import threading
 import time
 
+import pytest
 import redis
 
-from cluster_lab import ClusterLab
-from lab import Lab, check
+from lab import Cluster, Node, check, wait_until
 
 LISTENERS, PUBLISHERS, MESSAGES = 12, 4, 500
 
@@ -102,18 +102,17 @@ def check_slow(lab, client):
 
 def check_cluster():
     """Nodes 1 and 2 are ours, r1 and r2 are redis-servers: 1 and r1 are primaries, 2 follows r1 and r2 follows 1."""
-    with ClusterLab(2, stock=2) as lab:
-        lab.join()
+    with Cluster(2, stock=2) as lab:
         clients = {who: redis.Redis(*lab.address(who), socket_timeout=10) for who in lab.everybody()}
         clients[1].execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
         clients["r1"].execute_command("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
         for who in (2, "r1", "r2"):
             clients[1].execute_command("CLUSTER", "MEET", *lab.address(who))
-        lab.wait(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "4" for who in clients), "a cluster", 20)
+        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "4" for who in clients), "a cluster", 20)
         for replica, primary in ((2, "r1"), ("r2", 1)):
             clients[replica].execute_command("CLUSTER", "REPLICATE", lab.cli(primary, "CLUSTER", "MYID"))
-        lab.wait(lambda: all("master_link_status:up" in lab.cli(who, "INFO", "replication") for who in (2, "r2")), "replicas", 20)
-        lab.wait(lambda: all(lab.cli(who, "CLUSTER", "NODES").count("slave ") == 2 for who in clients), "everybody knows the replicas", 20)
+        wait_until(lambda: all("master_link_status:up" in lab.cli(who, "INFO", "replication") for who in (2, "r2")), "replicas", 20)
+        wait_until(lambda: all(lab.cli(who, "CLUSTER", "NODES").count("slave ") == 2 for who in clients), "everybody knows the replicas", 20)
         listeners = {who: Listener(client, "SUBSCRIBE", "all") for who, client in clients.items()}
         for listener in listeners.values():
             listener.hear()
@@ -142,8 +141,11 @@ def check_shards(lab, clients):
     check(ours.hear() == [b"sunsubscribe", b"bar", 0], "a slot that left takes its channels along")
 
 
-def main():
-    with Lab() as lab:
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("three")
+def test_pubsub():
+    with Node() as lab:
         client = lab.redis()
         check_words(client)
         started = time.monotonic()
@@ -152,7 +154,3 @@ def main():
         check_slow(lab, client)
     check_cluster()
     print(f"{PUBLISHERS * MESSAGES} messages to {LISTENERS} listeners in {took:.1f} s, in order; limits; over the bus to and from redis-server; shard channels")
-
-
-if __name__ == "__main__":
-    main()

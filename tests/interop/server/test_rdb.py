@@ -72,8 +72,9 @@ def same_bytes(folder):
         check(one.read() == two.read(), "the copy differs from the file of redis-server")
 
 
-with tempfile.TemporaryDirectory() as where:
-    golden(where)
-    seconds = saved(where)
-    same_bytes(where)
-print(f"rdb: 3 copies of the golden file and one of 3002 keys have the stock digest; {LARGE >> 20} MB copied twice in {seconds:.1f} s")
+def test_rdb():
+    with tempfile.TemporaryDirectory() as where:
+        golden(where)
+        seconds = saved(where)
+        same_bytes(where)
+    print(f"rdb: 3 copies of the golden file and one of 3002 keys have the stock digest; {LARGE >> 20} MB copied twice in {seconds:.1f} s")

@@ -7,7 +7,9 @@ import shutil
 import tempfile
 import time
 
-from lab import Lab, RedisServer, check
+import pytest
+
+from lab import Node, RedisServer, check
 
 KEYS = 100_000
 
@@ -93,21 +95,23 @@ def kill_while_saving(lab, expected):
         check(digest(client) == expected, f"killed {wait_ms} ms into BGSAVE: the file is damaged (new: {seen})")
 
 
-folder = tempfile.mkdtemp(prefix="pollis-rdb-")
-path = os.path.join(folder, "dump.rdb")
-try:
-    with Lab("--dir", folder, "--enable-debug-command", "yes") as lab:
-        kill_while_saving(lab, save_and_load(lab, folder))
-        lab.kill()
-        size = os.path.getsize(path)
-        with open(path, "r+b") as file:
-            file.seek(size // 2)
-            byte = file.read(1)
-            file.seek(size // 2)
-            file.write(bytes([byte[0] ^ 1]))
-        refused(lab, "damaged")
-        os.truncate(path, size // 2)
-        refused(lab, "truncated")
-finally:
-    shutil.rmtree(folder)
-print(f"rdb file: {KEYS} keys saved under writes, loaded by redis-server and back; four kills while saving left it whole")
+@pytest.mark.core
+def test_rdb_file():
+    folder = tempfile.mkdtemp(prefix="pollis-rdb-")
+    path = os.path.join(folder, "dump.rdb")
+    try:
+        with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
+            kill_while_saving(lab, save_and_load(lab, folder))
+            lab.kill()
+            size = os.path.getsize(path)
+            with open(path, "r+b") as file:
+                file.seek(size // 2)
+                byte = file.read(1)
+                file.seek(size // 2)
+                file.write(bytes([byte[0] ^ 1]))
+            refused(lab, "damaged")
+            os.truncate(path, size // 2)
+            refused(lab, "truncated")
+    finally:
+        shutil.rmtree(folder)
+    print(f"rdb file: {KEYS} keys saved under writes, loaded by redis-server and back; four kills while saving left it whole")

@@ -10,9 +10,10 @@ import tempfile
 import threading
 import time
 
+import pytest
 import redis
 
-from lab import Lab, RedisServer, check
+from lab import Node, RedisServer, check
 
 KEYS = 50_000
 
@@ -90,8 +91,8 @@ def end_and_start(lab, how):
         lab.kill(signal.SIGTERM)
     else:
         check(error_of_end(client, *how.split()) is None, how)
-        lab.node.wait(timeout=15)
-    check(lab.node.returncode == 0, f"{how}: exit status {lab.node.returncode}")
+        lab.process.wait(timeout=15)
+    check(lab.process.returncode == 0, f"{how}: exit status {lab.process.returncode}")
     lab.start()
     return lab.redis().get("last").decode()
 
@@ -123,27 +124,30 @@ def failing_disk(lab, folder):
     check(words[0] == words[1] and words[0][0].startswith("MISCONF") and words[0][3], f"with a disk that fails: {words}")
     client.config_set("stop-writes-on-bgsave-error", "no")
     client.set("x", 2)
-    lab.node.send_signal(signal.SIGTERM)
+    lab.process.send_signal(signal.SIGTERM)
     wait_until("SIGTERM's try", lambda: "final RDB" in lab.log().split("SIGTERM")[-1])
     time.sleep(0.2)
     client.set("x", 3)  # it stays, and serves
     error_of_end(client, "SHUTDOWN", "FORCE")
-    lab.node.wait(timeout=15)
+    lab.process.wait(timeout=15)
 
 
-folder = tempfile.mkdtemp(prefix="pollis-save-")
-try:
-    with Lab("--dir", folder, "--enable-protected-configs", "yes") as lab:
-        answers = save_beside_others(lab)
-        save_point(lab.redis(), os.path.join(folder, "dump.rdb"))
-        check(end_and_start(lab, "SHUTDOWN SAVE") == "SHUTDOWN SAVE", "SHUTDOWN SAVE lost a write")
-        check(end_and_start(lab, "SIGTERM") == "SHUTDOWN SAVE", "without save points SIGTERM saves nothing")
-        lab.redis().config_set("save", "3600 1")
-        check(end_and_start(lab, "SIGTERM") == "SIGTERM", "with save points SIGTERM lost a write")
-        lab.redis().config_set("save", "3600 1")
-        check(end_and_start(lab, "SHUTDOWN NOSAVE") == "SIGTERM", "SHUTDOWN NOSAVE saved")
-        flush_during_save(lab)
-        failing_disk(lab, folder)
-finally:
-    shutil.rmtree(folder)
-print(f"save: {answers} answers to others while SAVE ran; save points, SIGTERM and SHUTDOWN as redis-server; a failing disk is told; FLUSHDB ends a save")
+@pytest.mark.core
+@pytest.mark.asan
+def test_save():
+    folder = tempfile.mkdtemp(prefix="pollis-save-")
+    try:
+        with Node("--dir", folder, "--enable-protected-configs", "yes") as lab:
+            answers = save_beside_others(lab)
+            save_point(lab.redis(), os.path.join(folder, "dump.rdb"))
+            check(end_and_start(lab, "SHUTDOWN SAVE") == "SHUTDOWN SAVE", "SHUTDOWN SAVE lost a write")
+            check(end_and_start(lab, "SIGTERM") == "SHUTDOWN SAVE", "without save points SIGTERM saves nothing")
+            lab.redis().config_set("save", "3600 1")
+            check(end_and_start(lab, "SIGTERM") == "SIGTERM", "with save points SIGTERM lost a write")
+            lab.redis().config_set("save", "3600 1")
+            check(end_and_start(lab, "SHUTDOWN NOSAVE") == "SIGTERM", "SHUTDOWN NOSAVE saved")
+            flush_during_save(lab)
+            failing_disk(lab, folder)
+    finally:
+        shutil.rmtree(folder)
+    print(f"save: {answers} answers to others while SAVE ran; save points, SIGTERM and SHUTDOWN as redis-server; a failing disk is told; FLUSHDB ends a save")

@@ -4,9 +4,10 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 import redis
 
-from lab import Lab, RedisServer, check, say
+from lab import Node, RedisServer, check, say
 
 KEYS = [f"{{a}}:{n}" for n in range(8)]  # of the lcore that is busy
 SPREAD = [f"item:{n}" for n in range(8)]  # of all lcores; the first is not of the lcore of the next three
@@ -170,14 +171,12 @@ def half_done(open_client):
     return b"half" in found
 
 
-def main():
-    with tempfile.TemporaryDirectory() as folder, Lab() as lab, RedisServer(folder) as stock:
+@pytest.mark.asan
+@pytest.mark.shapes("three")
+def test_script_busy():
+    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
         port = stock.connection_pool.connection_kwargs["port"]
         for story in (talk, early_pipeline, early_batches, beside_a_long_one, all_lcores_wanted, behind_a_long_one, half_done):
             wanted, got = story(lambda **options: redis.Redis(port=port, **options)), story(lab.redis)
             check(got == wanted, f"{story.__name__}, redis-server: {wanted}\nPollis: {got}")
     print(f"{len(KEYS)} connections watched keys while a script ran; others were refused, and saw no script half done")
-
-
-if __name__ == "__main__":
-    main()

@@ -3,7 +3,7 @@ import socket
 import tempfile
 import time
 
-from lab import Lab, RedisServer, check, say
+from lab import Node, RedisServer, check, say
 
 OPTIONS = ("--cluster-enabled", "yes", "--cluster-require-full-coverage", "no")
 LUA, ANY_SLOT, NO_CLUSTER = "#!lua\n", "#!lua flags=allow-cross-slot-keys\n", "#!lua flags=no-cluster\n"
@@ -30,18 +30,14 @@ def answers(client):
     return [say(client, call) for call in CALLS]
 
 
-def main():
+def test_script_slots():
     with socket.socket() as probe:  # the usual one, 10000 above the other, may not exist
         probe.bind(("127.0.0.1", 0))
         bus = str(probe.getsockname()[1])
     with tempfile.TemporaryDirectory() as folder, RedisServer(folder, *OPTIONS, "--cluster-port", bus) as stock:
         expected = answers(stock)
-    with tempfile.TemporaryDirectory() as folder, Lab("--dir", folder, *OPTIONS) as lab:
+    with tempfile.TemporaryDirectory() as folder, Node("--dir", folder, *OPTIONS) as lab:
         found = answers(lab.redis())
     wrong = [f"{call}: {ours}, redis-server: {theirs}" for call, theirs, ours in zip(CALLS, expected, found, strict=True) if ours != theirs]
     check(not wrong, "\n".join(wrong))
     print(f"{len(CALLS)} scripts in cluster mode are answered as by redis-server")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """The node acknowledges a long script's request while it runs. Its reply must not have an older TCP timestamp than that ACK: the client's kernel
 would drop it (RFC 7323 5.3, PAWS), and wait for a retransmission."""
-from lab import Lab, check
+from lab import Node, check
 
 RUNS = 20
 
@@ -11,9 +11,10 @@ def dropped_by_paws():
     return int(dict(zip(names, values))["PAWSEstab"])
 
 
-with Lab() as lab:
-    client = lab.redis()
-    for _ in range(RUNS):
-        client.eval("for _ = 1, 10000 do redis.call('incr', KEYS[1]) end", 1, "counter")
-    check(dropped_by_paws() == 0, f"the kernel has dropped {dropped_by_paws()} segments as too old")
-print(f"no reply of {RUNS} long scripts was dropped as too old")
+def test_script_timestamps():
+    with Node() as lab:
+        client = lab.redis()
+        for _ in range(RUNS):
+            client.eval("for _ = 1, 10000 do redis.call('incr', KEYS[1]) end", 1, "counter")
+        check(dropped_by_paws() == 0, f"the kernel has dropped {dropped_by_paws()} segments as too old")
+    print(f"no reply of {RUNS} long scripts was dropped as too old")

@@ -4,7 +4,7 @@ import time
 
 import redis
 
-from lab import Lab, RedisServer, check
+from lab import Node, RedisServer, check
 
 SILENT_SECONDS = 0.15  # who hears nothing for so long goes on waiting
 # A line is a step: "1: COMMAND" is sent by the first reader, and the next step comes once it waits or is answered; the others are a writer's.
@@ -176,9 +176,9 @@ def tell(client, steps):
     return heard
 
 
-def main():
+def test_stream_readers():
     stories = [story.splitlines() for story in STORIES.strip().split("\n\n")]
-    with tempfile.TemporaryDirectory() as folder, Lab() as lab, RedisServer(folder) as stock:
+    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
         with lab.redis() as ours:
             wrong = []
             for name, *steps in stories:
@@ -188,7 +188,3 @@ def main():
                         wrong.append(f"{name}: {step}: {reply}, redis-server {theirs}")
             check(not wrong, "\n".join(wrong))
     print(f"{len(stories)} stories of readers end as with redis-server")
-
-
-if __name__ == "__main__":
-    main()

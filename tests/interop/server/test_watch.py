@@ -1,7 +1,7 @@
 """WATCH notices what it does at redis-server: each command here on a key of each type, whether it changes something or not."""
 import tempfile
 
-from lab import Lab, RedisServer, check
+from lab import Node, RedisServer, check
 
 KEYS = "del k|set k abc|set k 5|set k abc ex 1000|rpush k a b c d|hset k a 1 b 2|sadd k a b 3|sadd k 1 2 3|zadd k 1 a 2 b|pfadd k a b|geoadd k 1 2 x|" \
     "xadd k 1-1 a b & xadd k 2-1 a b & " \
@@ -50,10 +50,10 @@ def told(client, watcher, key, command):
     return [watcher.read_response() for _ in range(3)][-1] is None
 
 
-def main():
+def test_watch():
     keys, commands = KEYS.split("|"), COMMANDS.strip().replace("\n", "|").split("|")
     refused = 0
-    with tempfile.TemporaryDirectory() as folder, Lab() as lab, RedisServer(folder) as stock:
+    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
         clients = [lab.redis(), stock]
         watchers = [client.connection_pool.make_connection() for client in clients]
         for key in keys:
@@ -63,7 +63,3 @@ def main():
                       f"redis-server's {'refuses' if theirs else 'runs'}")
                 refused += theirs
     print(f"{len(keys) * len(commands)} changes and none: EXEC refuses after {refused}, as redis-server's")
-
-
-if __name__ == "__main__":
-    main()

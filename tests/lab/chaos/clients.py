@@ -1,23 +1,21 @@
-"""The clients of a chaos run: a plain RESP connection, a writer, a reader, and one that only makes noise.
+"""The clients of a chaos run: a writer, a reader, and one that only makes noise.
 
 A writer owns its keys, all of one shard, and writes version after version, each followed by WAIT 1 on the same connection (history.py). It goes
 where it is redirected to, asks another member when one is silent, and records what it was told; a write without an answer retires its key.
 A connection that is given up is reset, so that the kernel does not deliver later what the client believes lost.
 """
 import random
-import socket
-import struct
 import threading
 import time
 
 from redis.crc import key_slot
 
-from history import ACKED, APPLIED, REFUSED, UNKNOWN, Read, Write
+from lab import Connection, Down, Refusal
+from lab.chaos.history import ACKED, APPLIED, REFUSED, UNKNOWN, Read, Write
 
 WAIT_MS = 800
 ANSWER_S = 2.0
 STRICT_S = 12.0  # a manual failover may hold writes for five seconds, twice
-CONNECT_S = 0.7  # or a quarter of a longer patience: a SYN that is lost is sent again after a second
 KEYS = 24  # of one writer, at a time
 KEPT = 200  # of one writer, that are still read
 AT_ONCE = 8  # GETs of one look
@@ -27,93 +25,6 @@ PACE_S = 0.003  # between two writes of one writer, in the mean: half an hour's 
 REFUSED_S = 0.02
 TRANSIENT = ("MOVED", "ASK", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "TRYAGAIN", "READONLY", "UNBLOCKED", "NOREPLICAS")
 DEMOTED = ("UNBLOCKED ", "ERR WAIT cannot be used with replica")  # what WAIT says when its node was demoted after the write, or while it waits
-
-
-class Down(Exception):
-    """No answer: refused, reset, closed or too late."""
-
-
-class Refusal(Exception):
-    """An error reply."""
-
-    def __init__(self, text):
-        super().__init__(text)
-        self.kind = text.split(" ", 1)[0]
-
-
-class Connection:
-    def __init__(self, address, seconds=ANSWER_S):
-        self.buffer = b""
-        try:
-            self.socket = socket.create_connection(address, timeout=max(seconds / 4, CONNECT_S))
-        except OSError as e:
-            raise Down(str(e)) from e
-        self.socket.settimeout(seconds)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
-
-    def close(self):
-        self.socket.close()
-
-    def send(self, *commands):
-        out = []
-        for words in commands:
-            out.append(b"*%d\r\n" % len(words))
-            for word in words:
-                word = word if isinstance(word, bytes) else str(word).encode()
-                out.append(b"$%d\r\n%s\r\n" % (len(word), word))
-        try:
-            self.socket.sendall(b"".join(out))
-        except OSError as e:
-            raise Down(str(e)) from e
-
-    def more(self):
-        try:
-            data = self.socket.recv(65536)
-        except OSError as e:
-            raise Down(str(e)) from e
-        if not data:
-            raise Down("closed")
-        self.buffer += data
-
-    def line(self):
-        while (end := self.buffer.find(b"\r\n")) < 0:
-            self.more()
-        line, self.buffer = self.buffer[:end], self.buffer[end + 2:]
-        return line
-
-    def receive(self):
-        """A reply; an error is a Refusal as a value."""
-        line = self.line()
-        kind, rest = line[:1], line[1:]
-        if kind == b"+":
-            return rest
-        if kind == b"-":
-            return Refusal(rest.decode())
-        if kind == b":":
-            return int(rest)
-        if kind == b"*":
-            return [self.receive() for _ in range(int(rest))]
-        size = int(rest)
-        if size < 0:
-            return None
-        while len(self.buffer) < size + 2:
-            self.more()
-        value, self.buffer = self.buffer[:size], self.buffer[size + 2:]
-        return value
-
-    def call(self, *words):
-        self.send(words)
-        answer = self.receive()
-        if isinstance(answer, Refusal):
-            raise answer
-        return answer
 
 
 def reign_of(who, info):

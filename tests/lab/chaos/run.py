@@ -1,6 +1,6 @@
 """A chaos run: shards, clients that write and read, faults drawn from a seed, and at the end the question whether the history could have been so.
 
-    with ChaosLab(6) as lab:
+    with Cluster(6, options=members.OPTIONS, network=Routers) as lab:
         run = Run(lab, pairs, seed); run.begin(); run.faults(seconds); violations = run.finish()
 
 One fault at a time (kinds below), or two in different shards. Before a fault every shard is whole, and after it has been healed every shard must
@@ -11,10 +11,10 @@ import random
 import signal
 import time
 
-from chaos_client import Connection, Down, Noise, Reader, Refusal, Writer, version_of
-from chaos_lab import fields
-from history import ACKED, APPLIED, Final, Write, check_history
-from lab import check
+from lab import Connection, Down, Refusal, check, fields
+from lab.chaos.clients import Noise, Reader, Writer, version_of
+from lab.chaos.members import ASK_S, describe, form, heal, shards, whole
+from lab.chaos.history import ACKED, APPLIED, Final, Write, check_history
 
 SLOTS = 16384
 HEALED_S = 30
@@ -50,7 +50,7 @@ class Run:
     # ---- clients ----
 
     def begin(self):
-        self.lab.form(self.pairs)
+        form(self.lab, self.pairs)
         for i in range(len(self.pairs)):
             mine = [Writer(self, i, f"w{i}{chr(97 + n)}") for n in range(WRITERS)]
             self.writers += mine
@@ -113,11 +113,11 @@ class Run:
                 if done:
                     self.count[done.__name__] = self.count.get(done.__name__, 0) + 1
             self.progress(always=True)
-            self.pairs = self.lab.shards()
+            self.pairs = shards(self.lab)
             self.play(steps)
-            self.lab.heal()
+            heal(self.lab)
             self.doing += "; healing"
-            self.healed_in = max(self.healed_in, self.until(self.lab.whole, "whole after " + self.doing, HEALED_S))
+            self.healed_in = max(self.healed_in, self.until(lambda: whole(self.lab), "whole after " + self.doing, HEALED_S))
 
     def play(self, steps):
         """Generators that say how long until their next step, all at the same time."""
@@ -131,7 +131,7 @@ class Run:
                 due.append((time.monotonic() + pause, n, step))
 
     def taken_over(self, old, new):
-        member = self.lab.member(new)
+        member = describe(self.lab, new)
         return None if member is not None and member.role == "master" else f"{new} has not taken over from {old}"
 
     # ---- manual failovers to and fro ----
@@ -141,10 +141,10 @@ class Run:
             for way in ("there", "back"):
                 for shard in range(len(self.pairs)):
                     self.doing = f"round {n + 1} of {rounds}, {way}, shard {shard}"
-                    self.pairs = self.lab.shards()
+                    self.pairs = shards(self.lab)
                     self.count["failover"] = self.count.get("failover", 0) + 1
                     self.play([failover(self, shard)])
-                    self.healed_in = max(self.healed_in, self.until(self.lab.whole, "whole after " + self.doing, HEALED_S))
+                    self.healed_in = max(self.healed_in, self.until(lambda: whole(self.lab), "whole after " + self.doing, HEALED_S))
 
     # ---- the end ----
 
@@ -161,7 +161,7 @@ class Run:
         failed = self.failed_client()
         check(failed is None, failed)
         operations = [op for client in self.writers + self.readers for op in client.operations]
-        pairs = self.lab.shards()
+        pairs = shards(self.lab)
         for primary, replica in pairs:
             self.until(lambda: self.unequal(primary, replica), f"{primary} and {replica} hold the same", EQUAL_S)
         for who in self.lab.everybody():
@@ -177,7 +177,7 @@ class Run:
     def unequal(self, primary, replica):
         try:
             digests = [self.lab.ask(who, "DEBUG", "DIGEST", seconds=10) for who in (primary, replica)]
-            offsets = [self.lab.member(who).offset for who in (primary, replica)]
+            offsets = [describe(self.lab, who).offset for who in (primary, replica)]
         except (Down, AttributeError) as e:
             return f"no answer: {e}"
         if offsets[0] != offsets[1]:
@@ -231,37 +231,37 @@ def kill_replica(run, shard):
 def pause_primary(run, shard):
     """Shorter than the node timeout (2 s), or so long that the replica takes over."""
     primary = run.pairs[shard][0]
-    run.lab.freeze(primary)
+    run.lab.strike("stop", primary)
     yield run.random.choice((0.3, 1, 2.5, 5, 7))
-    run.lab.thaw(primary)
+    run.lab.recover("stop", primary)
     yield 0.5
 
 
 def pause_replica(run, shard):
     replica = run.pairs[shard][1]
-    run.lab.freeze(replica)
+    run.lab.strike("stop", replica)
     yield run.random.choice((0.3, 1, 3, 6))
-    run.lab.thaw(replica)
+    run.lab.recover("stop", replica)
 
 
 def cut_off(run, shard):
     """One node hears nobody, is heard by nobody, or both."""
     alone = run.pairs[shard][run.random.randrange(2)]
-    run.lab.cut(directions({alone}, run, run.random.choice(("in", "out", "both"))))
+    run.lab.network.cut(directions({alone}, run, run.random.choice(("in", "out", "both"))))
     yield run.random.choice((0.5, 2, 5, 8))
 
 
 def cut_group(run, shard):
     """Two or three nodes and the rest: somebody is the minority."""
     group = set(run.random.sample(sorted(run.lab.everybody(), key=str), run.random.choice((2, 2, 3))))
-    run.lab.cut(directions(group, run, run.random.choice(("in", "out", "both", "both"))))
+    run.lab.network.cut(directions(group, run, run.random.choice(("in", "out", "both", "both"))))
     yield run.random.choice((1, 4, 8))
 
 
 def cut_pair(run, shard):
     """Primary and replica do not hear each other, or one does not; all others do."""
     primary, replica = run.pairs[shard]
-    run.lab.cut(run.random.choice(([(primary, replica)], [(replica, primary)], [(primary, replica), (replica, primary)])))
+    run.lab.network.cut(run.random.choice(([(primary, replica)], [(replica, primary)], [(primary, replica), (replica, primary)])))
     yield run.random.choice((1, 3, 6))
 
 
@@ -278,7 +278,7 @@ def manual(run, shard, *option):
         yield 0.2
     run.asked[replica] = time.monotonic()
     try:
-        answer = run.lab.ask(replica, "CLUSTER", "FAILOVER", *option)
+        answer = run.lab.ask(replica, "CLUSTER", "FAILOVER", *option, seconds=ASK_S)
         check(answer == b"OK", f"CLUSTER FAILOVER at {replica}: {answer}")
     except (Down, Refusal) as e:
         raise Unhealed(f"CLUSTER FAILOVER {' '.join(option)} at {replica}: {e}") from e

@@ -16,7 +16,7 @@ import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from cluster_lab import Who
+    from lab import Who
 
 LINE = re.compile(r"^\d+:[A-Z] (\d+ \w+ \d+ \d\d:\d\d:\d\d\.\d+) \S (.*)$", re.MULTILINE)
 WORDS = {

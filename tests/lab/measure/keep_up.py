@@ -9,8 +9,7 @@ import json
 import subprocess
 import time
 
-from cluster_lab import ClusterLab, Who
-from lab import BUILD, check
+from lab import BUILD, Cluster, Who, check, wait_until
 
 MEGABYTES = 768
 CLIENTS = ("--connections", "8", "--pipeline", "64", "--mix", "0:100", "--keys", "1000000")
@@ -33,7 +32,7 @@ class KeptUp:
                 f"{self.longest_us:.0f} us; {self.written * self.share / max(self.still, 1e-9) / 1e6:.2f} M writes in a second of that")
 
 
-class Pair(ClusterLab):
+class Pair(Cluster):
     """Node 1 with one data lcore, and node 2 that follows it."""
 
     def __init__(self, lcores: int) -> None:
@@ -62,7 +61,7 @@ class Pair(ClusterLab):
 
 def measure(lcores: int, seconds: float) -> KeptUp:
     with Pair(lcores) as lab:
-        lab.wait(lambda: lab.fields(2, "replication").get("master_link_status") == "up", "the replica follows", 20)
+        wait_until(lambda: lab.fields(2, "replication").get("master_link_status") == "up", "the replica follows", 20)
         load = subprocess.Popen(["ip", "netns", "exec", lab.name, f"{BUILD}/app/bench/pollis-bench-sockets", "--server", f"{lab.address(1)[0]}:6379",
                                  "--json", "--quiet", "--seconds", str(seconds + 2 * SETTLE_S), *CLIENTS], stdout=subprocess.PIPE, text=True)
         time.sleep(SETTLE_S)
@@ -72,7 +71,7 @@ def measure(lcores: int, seconds: float) -> KeptUp:
         out = load.communicate(timeout=60)[0]
         ended = time.monotonic()
         check(load.returncode == 0, "the clients of the primary failed")
-        lab.wait(lambda: lab.offset(1) == lab.offset(2), "the replica has all", CATCH_UP_S)
+        wait_until(lambda: lab.offset(1) == lab.offset(2), "the replica has all", CATCH_UP_S)
         behind = time.monotonic() - ended
         check(lab.cli(1, "DBSIZE") == lab.cli(2, "DBSIZE"), "both have the same keys")
         return KeptUp(lcores, json.loads(out)["rps"], (after[1] - before[1]) / (after[0] - before[0]), behind,

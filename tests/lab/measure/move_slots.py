@@ -8,15 +8,14 @@ import tempfile
 import time
 
 import lab as shapes
-from cluster_lab import ClusterLab
-from lab import check
+from lab import Cluster, check, wait_until
 
 SLOTS = 1000
 KEYS = 3000  # of all 16384 slots: most of them are empty
 MEMORY = "/dev/shm"
 
 
-class Nodes(ClusterLab):
+class Nodes(Cluster):
     """prefix: in front of every node's command line, and of redis-cli's."""
 
     def __init__(self, count: int, stock: int, prefix: list[str]) -> None:
@@ -57,7 +56,7 @@ def measure(kind: str, rounds: int, on_disk: bool, prefix: list[str]) -> float:
             taken = []
             for n in range(rounds):
                 source, target = members[n % 2], members[1 - n % 2]
-                lab.wait(lambda: agreed(lab, members), "all agree", 20)
+                wait_until(lambda: agreed(lab, members), "all agree", 20)
                 taken.append(reshard(lab, source, target))
             held = sum(int(lab.cli(who, "DBSIZE")) for who in members)
             check(held == KEYS, f"{held} of {KEYS} keys are there")

@@ -9,7 +9,7 @@ import random
 import threading
 import time
 
-from lab import check, run
+from lab import Wires, check, run, wait_until
 
 VALUE = random.Random(1).randbytes(10000)  # nothing that a snapshot could compress
 BATCH = 100
@@ -45,7 +45,7 @@ class SteadyWriter(threading.Thread):
         self.per_beat = max(1, round(megabytes_per_s * 1e6 * BEAT_S / len(VALUE)))
 
     def run(self) -> None:
-        from chaos_client import Connection
+        from lab import Connection
         due = time.monotonic()
         with Connection(self.address, 30) as node:
             while not self.stopping.is_set():
@@ -58,7 +58,7 @@ class SteadyWriter(threading.Thread):
 
 
 def fill(address: tuple[str, int], megabytes: int) -> None:
-    from chaos_client import Connection
+    from lab import Connection
     with Connection(address, 60) as node:
         for first in range(0, megabytes * 1000000 // len(VALUE), BATCH):
             node.send(*[("SET", f"{{s}}{n}", VALUE) for n in range(first, first + BATCH)])
@@ -74,13 +74,12 @@ def measure(primary, replicas, megabytes: int, mbit: int, write_mb_s: float) -> 
 
 def measure_here(primary, replicas, megabytes: int, mbit: int, write_mb_s: float) -> SlowSync:
     import redis
-    from fault_lab import FaultLab
+    from lab import Cluster, Wires, wait_until
     everybody = [primary, *replicas]
     ours = sum(isinstance(who, int) for who in everybody)
-    lab = FaultLab(ours, stock=len(everybody) - ours, options=["--cluster-node-timeout", "15000"])
+    lab = Cluster(ours, stock=len(everybody) - ours, options=["--cluster-node-timeout", "15000"], network=Wires)
     lab.memory = 1024 + megabytes * 2
     with lab:
-        lab.join()
         nodes = {who: redis.Redis(*lab.address(who), socket_timeout=60) for who in everybody}
 
         def used_mb() -> float:
@@ -89,12 +88,12 @@ def measure_here(primary, replicas, megabytes: int, mbit: int, write_mb_s: float
         check(lab.cli(primary, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "OK", "all slots")
         for who in replicas:
             lab.cli(who, "CLUSTER", "MEET", *map(str, lab.address(primary)))
-        lab.wait(lambda: all(len(lab.nodes(who)) == len(everybody) for who in everybody), "everybody knows everybody", 30)
-        lab.wait(lambda: lab.info(primary)["cluster_state"] == "ok", "the cluster is ok", 30)
+        wait_until(lambda: all(len(lab.nodes(who)) == len(everybody) for who in everybody), "everybody knows everybody", 30)
+        wait_until(lambda: lab.info(primary)["cluster_state"] == "ok", "the cluster is ok", 30)
         nodes[primary].config_set("client-output-buffer-limit", OUTPUT_LIMIT)
         fill(lab.address(primary), megabytes)
         for who in replicas:
-            run("ip", "netns", "exec", lab.name, "tc", "qdisc", "add", "dev", lab.wire(who), "root", "tbf", "rate", f"{mbit}mbit",
+            run("ip", "netns", "exec", lab.name, "tc", "qdisc", "add", "dev", lab.network.wire(who), "root", "tbf", "rate", f"{mbit}mbit",
                 "burst", "128kb", "latency", "50ms")
         before, most, begun = used_mb(), 0.0, time.monotonic()
         writer = SteadyWriter(lab.address(primary), write_mb_s)
@@ -114,7 +113,7 @@ def measure_here(primary, replicas, megabytes: int, mbit: int, write_mb_s: float
         def offsets() -> set[int]:
             return {nodes[who].info("replication")["master_repl_offset"] for who in everybody}
 
-        lab.wait(lambda: len(offsets()) == 1, f"equal offsets: {offsets()}", 60)
+        wait_until(lambda: len(offsets()) == 1, f"equal offsets: {offsets()}", 60)
         sizes = {nodes[who].dbsize() for who in everybody}
         check(len(sizes) == 1, f"numbers of keys differ: {sizes}")
         time.sleep(SETTLE_S)

@@ -11,8 +11,7 @@ import threading
 import time
 import traceback
 
-from chaos_client import Connection, Down, Refusal
-from lab import check
+from lab import Connection, Down, Refusal, check
 
 ANSWER_S = 60  # a sanitizer makes a node ten times slower, and two cores are shared by all
 SIZES = (1, 20, 20, 20, 300, 4000, 17000, 100000)  # from 16 KB on a value is sent by reference

@@ -18,9 +18,9 @@ import time
 
 import redis
 
-from cluster_lab import ClusterLab
-from lab import CLONE_NEWNET, ROOT, check
-from stress_clients import ANSWER_S, Connection, Down, Refusal, all_clients
+from lab import ROOT, Cluster, check, wait_until
+from lab.network import CLONE_NEWNET
+from lab.stress.clients import ANSWER_S, Connection, Down, Refusal, all_clients
 
 QUIET_S = 30  # until all that was under way has ended
 NODE_TIMEOUT_MS = 30000  # under ThreadSanitizer a turn may take seconds
@@ -34,7 +34,7 @@ REPORT = re.compile(r"^SUMMARY: .*|^.*runtime error: .*|^\S+\.[ch]:\d+: \w+: .*"
 SUPPRESSIONS = f"{ROOT}/tests/stress/tsan.supp"
 
 
-class StressLab(ClusterLab):
+class StressLab(Cluster):
     """One of ours, and in a cluster one redis-server."""
 
     def __init__(self, lcores, cluster, queues, build, kept):
@@ -72,7 +72,7 @@ class StressLab(ClusterLab):
     @staticmethod
     def wait(condition, what, seconds):
         """A node with a sanitizer on a busy machine takes its time, to start, too."""
-        ClusterLab.wait(condition, what, max(seconds, PATIENCE_S))
+        wait_until(condition, what, max(seconds, PATIENCE_S))
 
     def reports(self):
         """What sanitizers and assertions have said, each once."""
@@ -127,7 +127,7 @@ class Run:
                     and self.node.info("persistence")["rdb_bgsave_in_progress"] == 0)
 
         try:
-            self.lab.wait(quiet, "all is quiet", QUIET_S)
+            wait_until(quiet, "all is quiet", QUIET_S)
         except AssertionError as e:
             raise AssertionError(f"{e}: {self.node.info('clients')}, {self.node.client_list()}") from e
         memory = self.node.info("memory")
@@ -198,7 +198,7 @@ class Run:
         lab = self.lab
         check(lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "OK", "all slots")
         lab.cli("r1", "CLUSTER", "MEET", *map(str, self.address))
-        lab.wait(lambda: len(lab.nodes(1)) == len(lab.nodes("r1")) == 2 and all(lab.info(who)["cluster_state"] == "ok" for who in (1, "r1")),
+        wait_until(lambda: len(lab.nodes(1)) == len(lab.nodes("r1")) == 2 and all(lab.info(who)["cluster_state"] == "ok" for who in (1, "r1")),
                  "both know each other", 30)
         check(lab.cli("r1", "CLUSTER", "REPLICATE", lab.cli(1, "CLUSTER", "MYID")) == "OK", "REPLICATE")
         self.follows(self.stock)
@@ -208,20 +208,20 @@ class Run:
             info = replica.info("replication")
             return info["role"] == "slave" and info["master_link_status"] == "up"
 
-        self.lab.wait(up, "the replica has all", ANSWER_S)
+        wait_until(up, "the replica has all", ANSWER_S)
 
     def equal(self, replica):
         for node in (self.node, self.stock):
             node.execute_command("CLIENT", "UNPAUSE")
         self.follows(replica)
-        self.lab.wait(lambda: self.node.execute_command("DEBUG", "DIGEST") == self.stock.execute_command("DEBUG", "DIGEST"),
+        wait_until(lambda: self.node.execute_command("DEBUG", "DIGEST") == self.stock.execute_command("DEBUG", "DIGEST"),
                       "both have the same keys", ANSWER_S)
 
     def hand_over(self, old, new):
         old.execute_command("CLIENT", "UNPAUSE")
         self.follows(new)
         check(new.execute_command("CLUSTER", "FAILOVER"), "FAILOVER")
-        self.lab.wait(lambda: new.info("replication")["role"] == "master", "it takes over", ANSWER_S)
+        wait_until(lambda: new.info("replication")["role"] == "master", "it takes over", ANSWER_S)
         self.follows(old)
 
     def change_roles(self):

@@ -2,7 +2,7 @@
  * that must not happen.
  *
  * One client writes versions 1, 2, 3 ... of a key, each followed by WAIT 1. The promises are those
- * of tests/interop/history.py, checked while the run goes on, since here it is known which
+ * of tests/lab/chaos/history.py, checked while the run goes on, since here it is known which
  * operations had ended when another began:
  *
  * H1  A read that begins after WAIT has acknowledged a write sees that version or a later one, on

@@ -1,7 +1,7 @@
 /* tests/sim/node/lcores_batch.c - cases of remote calls that travel in a batch
  * (app/serve/serve_batch.c), and of scatters with several remote calls for one lcore. The clients'
  * home is lcore 2. These cases stop lcores, so redis-server cannot run them;
- * tests/interop/test_scatter.py compares replies with it. */
+ * tests/interop/lcores/test_scatter.py compares replies with it. */
 #include <stdio.h>
 #include <string.h>
 

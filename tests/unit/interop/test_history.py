@@ -3,7 +3,7 @@ import pathlib
 import random
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "interop"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "lab" / "chaos"))
 from history import ACKED, APPLIED, REFUSED, SHOWN, UNKNOWN, Final, Read, Write, check_history
 
 A, B = "1/aaaa", "2/bbbb"

@@ -2,7 +2,7 @@
  * themselves, and of keys of several members.
  *
  * Which event a command makes is compared with redis-server's by
- * tests/interop/test_notifications.py.
+ * tests/interop/server/test_notifications.py.
  */
 #include "app/cmd/notify.h"
 

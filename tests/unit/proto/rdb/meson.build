@@ -6,5 +6,5 @@ foreach name : ['dump', 'lzf', 'packed', 'reader', 'writer']
       override_options: quick, dependencies: [proto_dep, check], link_with: rdb_transcript, c_args: march + golden_rdb),
     suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
-# Not a test of its own: tests/interop/test_rdb.py runs it.
+# Not a test of its own: tests/interop/server/test_rdb.py runs it.
 executable('rdb_copy', 'rdb_copy.c', dependencies: proto_dep, c_args: march)

@@ -1,5 +1,5 @@
 /* tests/unit/proto/rdb/rdb_copy.c - reads an RDB file as it would come over a network and writes it
- * again. For tests/interop/test_rdb.py.
+ * again. For tests/interop/server/test_rdb.py.
  *
  *     rdb_copy [--plain] [--segment N] IN OUT
  *

@@ -1,0 +1,72 @@
+"""What pytest does around every live test. Each runs in a process of its own (pytest.ini)."""
+import os
+import threading
+import time
+
+import pytest
+
+from lab import SHAPES, Missing, drawn_from
+from lab.network import isolate
+
+STALL_S = 5
+
+
+def pytest_addoption(parser):
+    parser.addoption("--shape", choices=SHAPES, default=os.environ.get("POLLIS_SHAPE"),
+                     help="run every test in this shape, and in no other")
+
+
+def pytest_report_header():
+    return f"POLLIS_SEED={drawn_from()}"
+
+
+def pytest_generate_tests(metafunc):
+    marker = metafunc.definition.get_closest_marker("shapes")
+    forced = metafunc.config.getoption("shape")
+    names = [forced] if forced else ["one", *(marker.args if marker else ())]
+    shapes = [pytest.param(name, marks=getattr(pytest.mark, name)) for name in names]
+    metafunc.parametrize("node_shape", shapes, indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def node_shape(request, monkeypatch):
+    """Sets the shape in the environment, where lab.shape() and child processes find it."""
+    monkeypatch.setenv("POLLIS_SHAPE", request.param)
+
+
+@pytest.fixture(autouse=True)
+def private_network(request):
+    """Keeps a test away from the machine's network, also outside of a Node or Cluster block."""
+    if not request.node.get_closest_marker("downloads"):
+        isolate()
+
+
+@pytest.fixture(autouse=True)
+def stall_watch(record_property):
+    """Notes in the report when the whole machine paused, as virtual machines do."""
+    def watch():
+        before = time.monotonic()
+        while not done.wait(1):
+            now = time.monotonic()
+            if now - before > STALL_S:
+                record_property("stalled", round(now - before))
+            before = now
+
+    done = threading.Event()
+    watcher = threading.Thread(target=watch, daemon=True)
+    watcher.start()
+    yield
+    done.set()
+    watcher.join()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item, call):
+    """Turns lab.Missing into a skip. In CI a skip is a failure."""
+    report = (yield).get_result()
+    if call.excinfo and call.excinfo.errisinstance(Missing):
+        report.outcome = "skipped"
+        report.longrepr = (str(item.path), item.location[1], f"Skipped: {call.excinfo.value}")
+    if report.skipped and os.environ.get("CI"):
+        report.outcome = "failed"
+        report.longrepr = f"CI must run every test: {call.excinfo.value}"

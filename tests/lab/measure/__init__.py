@@ -1,0 +1,1 @@
+"""Live measurements for scripts/bench-failover and scripts/bench-sync."""

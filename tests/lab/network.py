@@ -1,0 +1,112 @@
+"""Network namespaces, and the simplest network of a cluster. faults.py has the others."""
+import ctypes
+import os
+import signal
+import subprocess
+import sys
+import threading
+
+from lab.expect import check
+from lab.needs import Missing, require
+from lab.process import run
+from lab.settings import PORT
+
+Who = int | str  # 1: the first Pollis node; "r1": the first stock server
+
+NET = "10.78.0"
+STOCK_PORT = 7000
+SLOTS = 16384
+CLONE_NEWNET = 0x40000000
+
+
+def isolate() -> None:
+    """Moves this thread into a new namespace that has only loopback."""
+    if os.geteuid() != 0 or not os.path.exists("/dev/net/tun"):
+        raise Missing("live tests need root and /dev/net/tun")
+    require("ip")
+    check(ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "no network namespace can be made")
+    run("ip", "link", "set", "lo", "up")
+
+
+def take_down_on_signals() -> None:
+    """Turns SIGTERM and SIGHUP into an exception, so that with-blocks clean up."""
+    if threading.current_thread() is threading.main_thread():
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            signal.signal(number, lambda *_: sys.exit(1))
+
+
+class Namespace:
+    """A new named network namespace. One that exists already is not touched."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.home: int | None = None
+        run("ip", "netns", "add", name)
+        self.ip("link", "set", "lo", "up")
+
+    def ip(self, *arguments: str) -> None:
+        run("ip", "-n", self.name, *arguments)
+
+    def join(self) -> None:
+        """Sockets and processes that this thread creates from now on belong to the namespace."""
+        if self.home is None:
+            self.home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        with open(f"/var/run/netns/{self.name}", "rb") as there:
+            check(ctypes.CDLL(None).setns(there.fileno(), CLONE_NEWNET) == 0, "setns needs root")
+
+    def leave(self) -> None:
+        if self.home is not None:
+            ctypes.CDLL(None).setns(self.home, CLONE_NEWNET)
+            os.close(self.home)
+            self.home = None
+
+    def remove(self) -> None:
+        self.leave()
+        subprocess.run(["ip", "netns", "del", self.name], check=False, timeout=60)
+
+
+class Bridge:
+    """Node i is at 10.78.0.(10 + i) on a bridge. Stock servers share the bridge's own address."""
+
+    def __init__(self, space: Namespace, count: int) -> None:
+        self.space = space
+        self.count = count  # of Pollis nodes
+        self.hosts: dict[Who, Namespace] = {}  # stock servers with a namespace of their own
+
+    def lay_out(self) -> None:
+        """Builds the network, before any node starts."""
+        self.space.ip("link", "add", "br0", "type", "bridge")
+        self.space.ip("addr", "add", f"{NET}.1/24", "dev", "br0")
+        self.space.ip("link", "set", "br0", "up")
+
+    def address(self, who: Who) -> tuple[str, int]:
+        if isinstance(who, int):
+            return f"{NET}.{10 + who}", PORT
+        return f"{NET}.1", STOCK_PORT + int(who[1:])
+
+    def options(self, who: int) -> list[str]:
+        """The directives that place a Pollis node in this network."""
+        return ["--ip", f"{self.address(who)[0]}/24", "--port", str(PORT)]
+
+    def wire(self, who: Who) -> str:
+        """The name of the interface at the network's end of a node's link."""
+        return f"dtap{who}" if isinstance(who, int) else f"wire-{who}"
+
+    def namespace(self, who: Who) -> Namespace:
+        """Where the node runs."""
+        return self.space
+
+    def plug(self, who: Who) -> None:
+        """Connects the tap of a node that has just started."""
+        if isinstance(who, int):
+            self.space.ip("link", "set", self.wire(who), "master", "br0", "up")
+
+    def isolate(self, who: Who) -> None:
+        raise NotImplementedError("this network has no links to cut: use Wires")
+
+    def rejoin(self, who: Who) -> None:
+        raise NotImplementedError("this network has no links to cut: use Wires")
+
+    def remove(self) -> None:
+        for host in self.hosts.values():
+            host.remove()

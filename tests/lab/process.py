@@ -1,0 +1,59 @@
+"""Child processes: short commands, and servers that log to a file."""
+import ctypes
+import re
+import signal
+import subprocess
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from lab.expect import check, wait_until
+
+PR_SET_PDEATHSIG = 1
+START_S = 40
+READY = "Ready to accept"
+SANITIZER_REPORT = re.compile(r"==\d+==ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error: ")
+
+
+def die_with_parent() -> None:
+    """Runs in a child before exec, so that a test that is killed takes its servers along."""
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def run(*argv: str, **options: Any) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(argv, check=True, capture_output=True, text=True, timeout=60, **options)
+
+
+def read_log(path: str) -> str:
+    with open(path, encoding="utf-8", errors="replace") as log:
+        return log.read()
+
+
+def start_server(argv: Sequence[str], log_path: str,
+                 environment: Mapping[str, str] | None = None) -> subprocess.Popen[bytes]:
+    """Starts a server whose output is appended to log_path."""
+    with open(log_path, "ab") as log:
+        return subprocess.Popen(argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
+                                preexec_fn=die_with_parent, env=environment)
+
+
+def await_line(process: subprocess.Popen[bytes], log_path: str, line: str, skip: int = 0) -> None:
+    """Waits until the server has logged line, after the first skip characters of its log."""
+    def logged() -> str:
+        return read_log(log_path)[skip:]
+
+    wait_until(lambda: line in logged() or process.poll() is not None,
+               lambda: f"the server logs '{line}': {logged()}", START_S, every=0.02)
+    check(line in logged(), lambda: f"the server ended at start: {logged()}")
+
+
+def end(process: subprocess.Popen[bytes], how: signal.Signals = signal.SIGKILL) -> None:
+    if process.poll() is None:
+        process.send_signal(how)
+        process.wait(timeout=20)
+
+
+def check_no_sanitizer_report(log: str) -> None:
+    """UBSan lets the process go on, and a test may not notice a crash: the log has both."""
+    report = SANITIZER_REPORT.search(log)
+    if report:
+        raise AssertionError(f"sanitizer report: {log[max(report.start() - 200, 0):][:6000]}")

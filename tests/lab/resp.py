@@ -1,0 +1,117 @@
+"""A minimal RESP client, and replies as they came."""
+import socket
+import struct
+from collections.abc import Sequence
+from typing import Any, Self
+
+import redis
+
+ANSWER_S = 2.0
+CONNECT_S = 0.7  # or a quarter of a longer time limit: a lost SYN is sent again after a second
+
+
+class Down(Exception):
+    """No answer: refused, reset, closed or too late."""
+
+
+class Refusal(Exception):
+    """An error reply."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        self.kind = text.split(" ", 1)[0]
+
+
+class Connection:
+    """A RESP2 connection. Closing resets it, so that the kernel delivers no request later."""
+
+    def __init__(self, address: tuple[str, int], seconds: float = ANSWER_S) -> None:
+        self.buffer = b""
+        try:
+            self.socket = socket.create_connection(address, timeout=max(seconds / 4, CONNECT_S))
+        except OSError as e:
+            raise Down(str(e)) from e
+        self.socket.settimeout(seconds)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self.socket.close()
+
+    def send(self, *commands: Sequence[object]) -> None:
+        out = []
+        for words in commands:
+            out.append(b"*%d\r\n" % len(words))
+            for word in words:
+                word = word if isinstance(word, bytes) else str(word).encode()
+                out.append(b"$%d\r\n%s\r\n" % (len(word), word))
+        try:
+            self.socket.sendall(b"".join(out))
+        except OSError as e:
+            raise Down(str(e)) from e
+
+    def more(self) -> None:
+        try:
+            data = self.socket.recv(65536)
+        except OSError as e:
+            raise Down(str(e)) from e
+        if not data:
+            raise Down("closed")
+        self.buffer += data
+
+    def line(self) -> bytes:
+        while (end := self.buffer.find(b"\r\n")) < 0:
+            self.more()
+        line, self.buffer = self.buffer[:end], self.buffer[end + 2:]
+        return line
+
+    def receive(self) -> Any:
+        """A reply; an error is a Refusal as a value."""
+        line = self.line()
+        kind, rest = line[:1], line[1:]
+        if kind == b"+":
+            return rest
+        if kind == b"-":
+            return Refusal(rest.decode())
+        if kind == b":":
+            return int(rest)
+        if kind == b"*":
+            return [self.receive() for _ in range(int(rest))]
+        size = int(rest)
+        if size < 0:
+            return None
+        while len(self.buffer) < size + 2:
+            self.more()
+        value, self.buffer = self.buffer[:size], self.buffer[size + 2:]
+        return value
+
+    def call(self, *words: object) -> Any:
+        self.send(words)
+        answer = self.receive()
+        if isinstance(answer, Refusal):
+            raise answer
+        return answer
+
+
+def say(client: redis.Redis, words: str | list[str]) -> Any:
+    """The reply without redis-py's conversions. A string is split into arguments at blanks."""
+    connection = client.connection_pool.get_connection("_")
+    try:
+        connection.send_command(*(words.split() if isinstance(words, str) else words))
+        return connection.read_response()
+    except redis.ResponseError as error:
+        return f"error: {error}"
+    finally:
+        client.connection_pool.release(connection)
+
+
+def fields(info: str | bytes) -> dict[str, str]:
+    """The reply to INFO or CLUSTER INFO as a dict."""
+    text = info.decode() if isinstance(info, bytes) else info
+    return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)

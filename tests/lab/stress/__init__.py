@@ -1,0 +1,1 @@
+"""scripts/stress: one node under all kinds of clients at once."""
