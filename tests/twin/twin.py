@@ -8,11 +8,13 @@
         wait_until(x.leads, "X leads")
         x.must_have(written)
 
-Roles X, X1, X2 are the nodes in question: redis-server first, then Pollis. All others are always redis-server. Each node has its own wire.
+Roles X, X1, X2 are the nodes in question: redis-server first, then Pollis. All others are always stock. Each node has its own wire.
 """
 import base64
 import contextlib
+import functools
 import inspect
+import itertools
 import os
 import pathlib
 import random
@@ -43,19 +45,18 @@ ROOM = 100000  # bytes left on a full disk
 NOISE = base64.b64encode(random.Random(1).randbytes(48000)).decode()
 
 
-class Skipped(Exception):
-    """This machine cannot run the story; the text says why."""
-
-
-def story(shards, *, spare="", config="", cluster=True, quick=False, seconds=90):
+def story(shards, *, spare="", config="", cluster=True, quick=False, seconds=90, peers=(), beyond_stock=False):
     """shards: "A X, B" is primary A with replica X, and primary B. spare: nodes that start alone, knowing nobody. config: directives of
     all nodes, as "name value" separated by commas. cluster: False: with cluster-enabled no, and replicas by REPLICAOF. quick: is run by
-    scripts/test, too. seconds: it failed if it takes longer."""
+    scripts/test --all. seconds: it failed if it takes longer. peers: the stock version that it needs, or several; it runs once with each.
+    beyond_stock: stock cannot pass it in the roles X, so it has no control."""
     def register(tell):
         tell.shards = [shard.split() for shard in shards.split(",")]
         tell.spare = spare.split()
         tell.config = [line.split(None, 1) for line in config.split(",") if line.strip()]
         tell.cluster, tell.quick, tell.seconds = cluster, quick, seconds
+        tell.peers, tell.beyond_stock = (peers,) if isinstance(peers, str) else tuple(peers), beyond_stock
+        check(set(tell.peers) <= set(harness.stock.VERSIONS), f"{tell.__name__}: peers must be among {harness.stock.VERSIONS}")
         check(tell.__name__ not in STORIES, f"two stories are called {tell.__name__}")
         check(inspect.getdoc(tell), f"{tell.__name__} has no docstring")
         STORIES[tell.__name__] = tell
@@ -80,6 +81,13 @@ def text(reply):
     return [text(item) for item in reply] if isinstance(reply, list) else reply
 
 
+@functools.cache
+def tags_of(first_slot, last_slot):
+    """Return the first TAGS numbers that are hash tags of these slots."""
+    tags = (str(n) for n in itertools.count() if first_slot <= key_slot(b"%d" % n) <= last_slot)
+    return list(itertools.islice(tags, TAGS))
+
+
 class Node:
     """One role. Every method is a thing that an operator or a client does."""
 
@@ -89,12 +97,8 @@ class Node:
         self.at = "{}:{}".format(*self.address)  # as CLUSTER NODES and redis-cli --cluster have it
         self.password = None  # what we say to it
         self.reachable = True  # neither killed nor stopped nor cut off
-        self.tags = []
-        for n in range(100000):
-            if first_slot <= key_slot(str(n).encode()) <= last_slot:
-                self.tags.append(str(n))
-            if len(self.tags) == TAGS:
-                break
+        self.stock = stage.stock  # the peers' version: name, server, cli, benchmark
+        self.tags = tags_of(first_slot, last_slot)
 
     def __str__(self):
         return self.name
@@ -295,12 +299,12 @@ class Node:
 
     def tool(self, command, *options):
         """redis-cli --cluster COMMAND with this node's address, started: a Popen."""
-        return subprocess.Popen(["redis-cli", "--cluster", command, self.at, *map(str, options)], text=True, stdin=subprocess.DEVNULL,
+        return subprocess.Popen([self.stock.cli, "--cluster", command, self.at, *map(str, options)], text=True, stdin=subprocess.DEVNULL,
                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def cluster_tool(self, command, *options, seconds=60, refused=False):
         """The same, to its end; whatever it asks is answered by yes. Returns what it said. refused: it must fail."""
-        done = subprocess.run(["redis-cli", "--cluster", command, self.at, *map(str, options)], text=True, input="yes\n" * 9, timeout=seconds,
+        done = subprocess.run([self.stock.cli, "--cluster", command, self.at, *map(str, options)], text=True, input="yes\n" * 9, timeout=seconds,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         check((done.returncode != 0) == refused, f"redis-cli --cluster {command}: {done.stdout[-300:]}")
         return done.stdout
@@ -354,7 +358,8 @@ def same_data(*nodes, seconds=WAIT_S):
 class Stage:
     """The nodes of one story, started and joined. Pollis is in the roles X, X1, ... if ours is true."""
 
-    def __init__(self, tell, ours):
+    def __init__(self, tell, ours, version):
+        self.stock = harness.stock.find(version)
         self.names = [name for shard in tell.shards for name in shard] + tell.spare
         self.tell, self.roles, self.nodes_of, self.settled = tell, {}, {}, {}
         for name in self.names:
@@ -365,7 +370,8 @@ class Stage:
         for name, value in tell.config:
             options += [f"--{name}", value]
         count = sum(isinstance(who, int) for who in self.roles.values())
-        self.lab = Cluster(count, len(self.names) - count, options, network=Wires, own_options=self.own_options, prepare=self.mount_disks)
+        self.lab = Cluster(count, len(self.names) - count, options, network=Wires, version=version,
+                           own_options=self.own_options, prepare=self.mount_disks)
         self.cleanup = contextlib.ExitStack()
         self.disks = tempfile.mkdtemp(prefix="pollis-twin")
 
@@ -427,17 +433,21 @@ class Stage:
             primary.ask("CLUSTER", "ADDSLOTSRANGE", *self.slots_of(i))
             primary.ask("CLUSTER", "SET-CONFIG-EPOCH", i + 1)
         members = list(self.nodes_of.values())
-        for node in members[1:]:
-            members[0].ask("CLUSTER", "MEET", *node.address)
-        known = [str(len(members))]
-        wait_until(lambda: all([node.cluster_info("cluster_known_nodes")] == known and not node.sees(node)[0] & {"handshake"}
-                               and "handshake" not in node.ask("CLUSTER", "NODES") for node in members), "everybody knows everybody", 40)
+        for node, other in itertools.combinations(members, 2):  # gossip would take seconds to introduce them
+            node.ask("CLUSTER", "MEET", *other.address)
+        for node in members:
+            wait_until(lambda: knows(node, len(members)), f"{node} knows all nodes", 40)
         pairs = [(self.nodes_of[name], self.nodes_of[shard[0]]) for shard in shards for name in shard[1:]]
         for replica, primary in pairs:
             replica.ask("CLUSTER", "REPLICATE", primary.id())
         for replica, primary in pairs:
             wait_until(lambda: replica.follows(primary), f"{replica} follows {primary}", 40)
         wait_until(lambda: agree(*members), "all nodes agree", 40)
+
+
+def knows(node, count):
+    table = node.ask("CLUSTER", "NODES")
+    return len(table.splitlines()) == count and "handshake" not in table
 
 
 def agree(*nodes):
@@ -451,12 +461,13 @@ def agree(*nodes):
     return len(views) == 1 and not any("fail" in line[1] for line in next(iter(views)))
 
 
-def play(name, ours):
+def play(name, ours, version):
     """Tells one story. Raises what went wrong."""
     tell = STORIES[name]
-    check(subprocess.run(["id", "-u"], capture_output=True, text=True, check=True).stdout.strip() == "0", "root is needed")
+    if os.geteuid() != 0 or not os.path.exists("/dev/net/tun"):
+        raise harness.Missing("scenarios need root and /dev/net/tun")
     begun = time.monotonic()
-    with Stage(tell, ours) as nodes:
+    with Stage(tell, ours, version) as nodes:
         formed = time.monotonic()
         tell(*nodes)
         print(f"formed in {formed - begun:.1f} s, told in {time.monotonic() - formed:.1f} s")
