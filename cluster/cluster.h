@@ -47,6 +47,7 @@ struct cluster_config {
 	uint32_t migration_barrier;
 	uint32_t manual_failover_timeout_ms;
 	uint32_t blacklist_ttl_s;
+	uint64_t link_sendbuf_limit; /* bytes that may wait on one link; 0: no limit */
 	bool allow_replica_migration, require_full_coverage, replica_no_failover;
 	bool allow_reads_when_down;
 	enum endpoint_type preferred_endpoint;
@@ -152,7 +153,7 @@ void cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms);
 /* Returns when CLUSTER_TICK is due, in monotonic ms: at most CLUSTER_TICK_MS after the last. */
 uint64_t cluster_next_at(const struct cluster *c);
 
-/* Runs a CLUSTER command; argv[0] is "CLUSTER". Data lcores answer those about keys (KEYSLOT,
+/* Runs a CLUSTER command, or a DEBUG command about the bus; argv[0] says which. Data lcores answer those about keys (KEYSLOT,
  * COUNTKEYSINSLOT, GETKEYSINSLOT). It writes the reply to w and fills out as a step does. The
  * caller must not send the reply before the effects that wait (C2) have run. A refusal is an error
  * reply, and its reason is returned. */

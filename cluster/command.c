@@ -85,8 +85,9 @@ reply_no_such_form(struct request *r)
 {
 	resp_errorf(request_refuse(r, REQUEST_SYNTAX),
 		    "ERR unknown subcommand or wrong number of arguments for '%.*s'. "
-		    "Try CLUSTER HELP.",
-		    shown_len(r), (const char *)r->argv[1].at);
+		    "Try %s HELP.",
+		    shown_len(r), (const char *)r->argv[1].at,
+		    request_is(r, 0, "debug") ? "DEBUG" : "CLUSTER");
 }
 
 /* ---- reading ---- */
@@ -185,6 +186,10 @@ dispatch(struct request *r)
 	if (r->argc < 2) {
 		resp_error(request_refuse(r, REQUEST_SYNTAX),
 			   "ERR wrong number of arguments for 'cluster' command");
+		return;
+	}
+	if (request_is(r, 0, "debug")) {
+		command_debug(r);
 		return;
 	}
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {

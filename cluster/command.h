@@ -63,5 +63,7 @@ void command_set_config_epoch(struct request *r);
 void command_bumpepoch(struct request *r);
 void command_count_failure_reports(struct request *r);
 void command_replicas(struct request *r);
+/* command_debug.c: argv[0] is "DEBUG" */
+void command_debug(struct request *r);
 /* command_help.c */
 void command_help(struct request *r);

@@ -83,6 +83,10 @@ enum cluster_trace {
 	/* number: how many slots had keys in the RDB file, but were not ours. */
 	TRACE_SLOTS_LOADED,
 	TRACE_MESSAGE_REFUSED, /* number: enum message_refusal */
+	TRACE_LINK_OVERFLOW,   /* a link with node was closed; number: bytes that waited on it */
+	TRACE_EMPTIED,         /* node has taken our last slot, and we stay a primary */
+	TRACE_SUB_REPLICA,    /* our primary, whose index is number, has become a replica of node */
+	TRACE_ELECTION_RESET, /* another node has won the epoch number, for which we asked */
 	TRACE_COUNT,
 };
 

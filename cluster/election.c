@@ -295,6 +295,9 @@ election_run(struct cluster *c, struct effects *out)
 {
 	struct election *e = &c->election;
 	bool manual = c->manual.state == MANUAL_CAN_START;
+	if (e->lost_epoch != 0)
+		emit_trace(c, out, TRACE_ELECTION_RESET, NODE_NONE, e->lost_epoch);
+	e->lost_epoch = 0;
 	enum election_refusal refusal = election_decide(c, manual);
 	if (refusal != ELECTION_ALLOWED) {
 		note_refusal(c, refusal, out);
@@ -354,6 +357,7 @@ election_on_epoch(struct cluster *c, uint64_t config_epoch)
 {
 	if (c->election.state != ELECTION_ASKING || config_epoch < c->election.epoch)
 		return;
+	c->election.lost_epoch = c->election.epoch;
 	election_reset(c);
 	c->failover_wanted = true;
 }

@@ -79,6 +79,7 @@ struct election {
 	struct voter_set votes;
 	uint64_t start_at_ms; /* of the last attempt, the base of timeout and retry; 0: none yet */
 	uint64_t again_at_ms; /* fast_election, ASKING: when to repeat the request */
+	uint64_t lost_epoch;  /* another node has won it; 0 once that is traced */
 	uint32_t rank, shard_rank;
 	uint8_t refused; /* the enum election_refusal that was traced last */
 };

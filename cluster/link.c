@@ -108,6 +108,27 @@ link_close_out(struct cluster *c, uint32_t node, struct effects *out)
 	c->nodes[node].connect_at_ms = c->now_ms;
 }
 
+void
+link_close_in(struct cluster *c, uint32_t node, struct effects *out)
+{
+	emit_close(out, c->nodes[node].in);
+	view_set_in(c, node, 0);
+}
+
+/* Returns whether more than cluster-link-sendbuf-limit waits on a link, and traces it if so. */
+static bool
+overflows(struct cluster *c, uint32_t node, bus_link link, struct effects *out)
+{
+	const struct cluster_facts *facts = c->facts;
+	struct link_facts queue;
+	if (c->config.link_sendbuf_limit == 0 || link == 0 || facts->link == NULL ||
+	    !facts->link(facts->link_owner, link, &queue) ||
+	    queue.buffer_used <= c->config.link_sendbuf_limit)
+		return false;
+	emit_trace(c, out, TRACE_LINK_OVERFLOW, node, queue.buffer_used);
+	return true;
+}
+
 static void
 connect_node(struct cluster *c, uint32_t node, struct effects *out)
 {
@@ -186,7 +207,11 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 		failure_suspect(c, node, out);
 		return true;
 	}
-	if (n->out == 0 && c->now_ms >= n->connect_at_ms)
+	if (overflows(c, node, n->out, out))
+		link_close_out(c, node, out);
+	if (overflows(c, node, n->in, out))
+		link_close_in(c, node, out);
+	if (n->out == 0 && c->now_ms >= n->connect_at_ms && !c->debug.no_reconnection)
 		connect_node(c, node, out);
 	if (node_has(n, NODE_HANDSHAKE))
 		return true;
@@ -237,7 +262,7 @@ link_next_at(const struct cluster *c, uint32_t node)
 	if (node_has(n, NODE_MYSELF | NODE_NOADDR | NODE_HANDSHAKE))
 		return UINT64_MAX;
 	if (n->out == 0)
-		return n->connect_at_ms;
+		return c->debug.no_reconnection ? UINT64_MAX : n->connect_at_ms;
 	if (n->ping_sent_ms == 0)
 		return n->pong_received_ms + link_ping_interval_ms(c) + 1;
 	return node_has(n, NODE_PFAIL | NODE_FAIL) ? UINT64_MAX : failure_suspect_at(c, node);

@@ -35,6 +35,8 @@ void link_on_down(struct cluster *c, bus_link link);
 void link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *out);
 /* Closes the outbound link, if there is one. The next tick connects again. */
 void link_close_out(struct cluster *c, uint32_t node, struct effects *out);
+/* Closes the inbound link, if there is one. */
+void link_close_in(struct cluster *c, uint32_t node, struct effects *out);
 /* Connects, reconnects or pings a node as due. Returns false if out is full; call it again in the
  * next step. It removes a node whose handshake has timed out. */
 bool link_tick_node(struct cluster *c, uint32_t node, struct effects *out);

@@ -3,6 +3,7 @@ cluster_sources = files(
   'ballot.c',
   'check.c',
   'command.c',
+  'command_debug.c',
   'command_help.c',
   'command_nodes.c',
   'command_slots.c',

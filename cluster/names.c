@@ -53,6 +53,10 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_STATE_FAIL] = "state_fail",
 		[TRACE_ADDRESS_CHANGED] = "address_changed",
 		[TRACE_MESSAGE_REFUSED] = "message_refused",
+		[TRACE_LINK_OVERFLOW] = "link_overflow",
+		[TRACE_EMPTIED] = "emptied",
+		[TRACE_SUB_REPLICA] = "sub_replica",
+		[TRACE_ELECTION_RESET] = "election_reset",
 	};
 	return NAME_OF(names, trace);
 }

@@ -145,8 +145,8 @@ render_info_text(struct text_writer *t, const struct cluster *c, const struct cl
 	put_count(t, "cluster_my_epoch", node_epoch(c, &c->nodes[0]));
 	put_message_counts(t, c->counters.sent, "_sent");
 	put_message_counts(t, c->counters.received, "_received");
-	/* cluster-link-sendbuf-limit: we have none to exceed. */
-	put_count(t, "total_cluster_links_buffer_limit_exceeded", 0);
+	put_count(t, "total_cluster_links_buffer_limit_exceeded",
+		  c->counters.traced[TRACE_LINK_OVERFLOW]);
 }
 
 void

@@ -9,8 +9,8 @@
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 
-/* The replicas of every node, in the order of the view: one walk over the view
- * instead of one per range of slots. */
+/* The replicas of every node: one walk over the view instead of one per range of slots. They are
+ * sorted by id, as in Valkey, so that all nodes give the same reply. */
 struct replica_lists {
 	uint32_t first[CLUSTER_NODES_MAX], next[CLUSTER_NODES_MAX];
 };
@@ -25,8 +25,11 @@ replica_lists_make(struct replica_lists *lists, const struct cluster *c)
 		uint32_t primary = c->nodes[i].primary;
 		if (!c->nodes[i].in_use || primary == NODE_NONE)
 			continue;
-		lists->next[i] = lists->first[primary];
-		lists->first[primary] = i;
+		uint32_t *at = &lists->first[primary];
+		while (*at != NODE_NONE && node_id_compare(&c->nodes[*at].id, &c->nodes[i].id) < 0)
+			at = &lists->next[*at];
+		lists->next[i] = *at;
+		*at = i;
 	}
 }
 

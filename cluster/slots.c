@@ -115,6 +115,8 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 		role_follow(c, node, out);
 		return;
 	}
+	if (all_lost && mine == 0)
+		emit_trace(c, out, TRACE_EMPTIED, node, 0);
 	for (unsigned slot = 0; taking->has_dirty && slot < SLOT_COUNT; slot++) {
 		if (slot_bitmap_has(&taking->dirty, slot))
 			emit_add(out, EFFECT_DROP_SLOT)->slot = (uint16_t)slot;
@@ -231,10 +233,13 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 		persist_slot(c, slot);
 	}
 	const struct node *me = &c->nodes[0];
-	if (was_mine && node != 0 && node_is_primary(me) && me->slot_count == 0 &&
-	    c->config.allow_replica_migration) {
+	if (!was_mine || node == 0 || me->slot_count > 0)
+		return;
+	if (c->config.allow_replica_migration) {
 		emit_trace(c, out, TRACE_DEMOTED, node, 1);
 		role_follow(c, node, out);
+	} else {
+		emit_trace(c, out, TRACE_EMPTIED, node, 0);
 	}
 }
 

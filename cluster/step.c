@@ -134,7 +134,7 @@ on_tick(struct cluster *c, struct effects *out)
 {
 	if (c->tick_cursor == 0) {
 		migrate_count(c);
-		if (c->now_ms >= c->random_ping_at_ms) {
+		if (c->now_ms >= c->random_ping_at_ms && !c->debug.no_random_ping) {
 			c->random_ping_at_ms = c->now_ms + LINK_RANDOM_PING_MS;
 			link_tick_random(c, out);
 		}
@@ -348,12 +348,28 @@ is_outbound(bus_link link)
 	return link != 0 && (link & 1) == 0;
 }
 
+/* Applies DEBUG DROP-CLUSTER-PACKET-FILTER. Returns true if the frame is dropped. */
+static bool
+is_filtered(struct cluster *c, const struct cluster_event *event, struct effects *out)
+{
+	uint16_t type = event->msg->head.type;
+	if (type >= BUS_TYPE_COUNT || (c->debug.dropped_types >> type & 1) == 0)
+		return false;
+	if (c->debug.close_on_drop) {
+		emit_close(out, event->link);
+		link_on_down(c, event->link);
+	}
+	return true;
+}
+
 static void
 on_message(struct cluster *c, const struct cluster_event *event, struct effects *out)
 {
 	const struct bus_head *head = &event->msg->head;
 	if (head->type < BUS_TYPE_COUNT)
 		c->counters.received[head->type]++;
+	if (is_filtered(c, event, out))
+		return;
 	uint32_t bound = is_outbound(event->link) ? view_by_link(c, event->link) : NODE_NONE;
 	if (is_outbound(event->link) && bound == NODE_NONE) {
 		refuse(c, out, NODE_NONE, MESSAGE_LINK_FORGOTTEN);

@@ -85,6 +85,11 @@ struct cluster_counters {
 	uint64_t reports_full, nodes_full, traces_cut;
 };
 
+struct cluster_debug {          /* set by DEBUG subcommands (command_debug.c) */
+	uint32_t dropped_types; /* a bit for each enum bus_type that is dropped on arrival */
+	bool close_on_drop, no_reconnection, no_random_ping;
+};
+
 /* This maps a hash to the index of a node or report, by linear probing. A place holds
  * (tag << 32 | index + 1), or 0 if it is free. */
 struct view_table {
@@ -135,6 +140,7 @@ struct cluster {
 	enum pong_broadcast broadcast;
 	uint8_t ports_payload[4]; /* the payload that announces our lcores' ports */
 	struct cluster_counters counters;
+	struct cluster_debug debug;
 	struct node nodes[];
 };
 

@@ -117,6 +117,11 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 	case TRACE_ELECTION_EXPIRED:
 		log_warning("Currently unable to failover: Failover attempt expired.");
 		break;
+	case TRACE_ELECTION_RESET:
+		log_warning("Failover election in progress for epoch %lu, but another node has "
+			    "claimed an equal or higher epoch. Resetting the election.",
+			    e->number);
+		break;
 	case TRACE_ELECTION_REFUSED:
 		log_no_bid((enum election_refusal)e->number);
 		break;
@@ -183,6 +188,14 @@ log_state(const struct cluster *c, const struct effect *e)
 			    "%.*s",
 			    ID(c, e->node));
 		break;
+	case TRACE_SUB_REPLICA:
+		log_notice("I'm a sub-replica! Reconfiguring myself as a replica of %.*s from %.*s",
+			   ID(c, e->node), ID(c, (uint32_t)e->number));
+		break;
+	case TRACE_EMPTIED:
+		log_notice("My last slot was migrated to node %.*s. I am now an empty primary.",
+			   ID(c, e->node));
+		break;
 	case TRACE_MIGRATED:
 		log_warning("Migrating to orphaned master %.*s", ID(c, e->node));
 		break;
@@ -230,9 +243,19 @@ log_members(const struct cluster *c, const struct effect *e)
 			    view_has(c, e->node) ? c->nodes[e->node].ip : "?",
 			    view_has(c, e->node) ? c->nodes[e->node].port : 0);
 		break;
+	case TRACE_LINK_OVERFLOW:
+		log_warning("Freeing cluster link with node %.*s: %lu bytes wait to be sent, "
+			    "exceeding send buffer memory limit.",
+			    ID(c, e->node), e->number);
+		break;
 	case TRACE_MESSAGE_REFUSED:
-		log_debug("Frame refused: %s",
-			  message_refusal_name((enum message_refusal)e->number));
+		if (e->number == MESSAGE_WRONG_ID)
+			log_notice("PONG contains mismatching sender ID. About node %.*s: another "
+				   "node answers at its address.",
+				   ID(c, e->node));
+		else
+			log_debug("Frame refused: %s",
+				  message_refusal_name((enum message_refusal)e->number));
 		break;
 	default:
 		break;

@@ -32,6 +32,8 @@ announce(const struct config *config, struct cluster_config *out)
 	else
 		address_text(config->ip, out->ip);
 	snprintf(out->hostname, sizeof(out->hostname), "%s", config->cluster_announce_hostname);
+	snprintf(out->nodename, sizeof(out->nodename), "%s",
+		 config->cluster_announce_human_nodename);
 }
 
 void
@@ -45,6 +47,7 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.migration_barrier = config->cluster_migration_barrier,
 		.manual_failover_timeout_ms = MANUAL_FAILOVER_TIMEOUT_MS,
 		.blacklist_ttl_s = BLACKLIST_TTL_S,
+		.link_sendbuf_limit = config->cluster_link_sendbuf_limit,
 		.allow_replica_migration = config->cluster_allow_replica_migration,
 		.require_full_coverage = config->cluster_require_full_coverage,
 		.replica_no_failover = config->cluster_replica_no_failover,

@@ -31,8 +31,12 @@ feed_key(void *server, const struct entry *e)
  * 7.2. It is done at once, because the slot may come back, and late deletions would hit its new
  * keys. */
 static void
-drop_slot(struct server *server, uint16_t slot)
+drop_slot(struct data_lcore *d, uint16_t slot)
 {
+	struct server *server = d->server;
+	if (keyspace_slot_count(server->keys, slot) > 0)
+		notes_add(&d->notes, NOTE_NOTICE,
+			  "Deleting keys in dirty slot %u, which another node has taken", slot);
 	if (server->feed.on)
 		keyspace_slot_visit(server->keys, slot, feed_key, server);
 	keyspace_slot_clear(server->keys, slot);
@@ -49,7 +53,7 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 		count_keys(d, (uint32_t *)(uintptr_t)mail->a, mail->b);
 		d->control_requests.counts_pending++;
 	} else if (mail->kind == MAIL_DROP_SLOT) {
-		drop_slot(d->server, (uint16_t)mail->a);
+		drop_slot(d, (uint16_t)mail->a);
 	} else if (mail->kind == MAIL_DROP_ALL) {
 		memory_flush(d->server);
 		d->repl.emptied = d->index == 1;

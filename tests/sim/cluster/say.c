@@ -57,8 +57,8 @@ say_number(const struct world *w, const struct host *h, const struct effect *eff
 	const struct cluster *c = h->cluster;
 	enum cluster_trace trace = (enum cluster_trace)effect->trace;
 	const char *reason = say_reason(trace, effect->number);
-	bool is_node =
-		trace == TRACE_REPORT || trace == TRACE_FAIL_TOLD || trace == TRACE_UPDATE_SENT;
+	bool is_node = trace == TRACE_SUB_REPLICA || trace == TRACE_REPORT ||
+		       trace == TRACE_FAIL_TOLD || trace == TRACE_UPDATE_SENT;
 	char name[16] = "";
 	text[0] = '\0';
 	if (trace == TRACE_ROLE_CHANGED) {
