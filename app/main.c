@@ -228,6 +228,9 @@ run_node(struct process *process, struct config *config, struct service *service
 		fail_in_log(config, error);
 	} else {
 		open_to_inspection(node);
+		/* Test harnesses and start scripts wait for these two lines of redis-server. */
+		log_notice("Port: %u, PID: %d", config->port, (int)getpid());
+		log_notice("Server initialized");
 		node->service = service;
 		service_started(service);
 		status = node_run(node);

@@ -13,8 +13,8 @@
 void log_set_level(const char *level);
 /* Sets the letter after the process id: S for a replica, else M. */
 void log_set_role(bool replica);
-/* Appends to this file instead of standard error. The file is opened for each line, as redis-server
- * does, so it may be renamed at any time. Returns 0 or negative errno. */
+/* Appends to this file instead of standard output. The file is opened for each line, as
+ * redis-server does, so it may be renamed at any time. Returns 0 or negative errno. */
 int log_to_file(const char *path);
 /* Writes our lines to syslog as well. facility: "user", "local0" to "local7". */
 void log_to_syslog(const char *ident, const char *facility);
