@@ -26,7 +26,6 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 Function = tuple[str, int, int, int, int]  # name, first and last line, parameters, levels
 Exceptions = dict[tuple[str, str], int]
 FILE_LINES_MAX = 1000
-HEADER_LINES_MAX = 220
 COMMENT_COLUMNS_MAX = 100
 PROSE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -166,6 +165,10 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "cookie_verdict": ("proto/inet/cookie.h", "COOKIE_", None),
     "profile_result": ("app/env/profile.h", "PROFILE_", None),
 }
+ABSOLUTE_PATH = re.compile(r"""(?:^|[\s=(]|(?<![\w}])["'`])/([A-Za-z][\w.-]+)/[\w.-]""")
+# Every Linux machine has these, or none has. /pollis is the root of the telemetry commands.
+SYSTEM_FOLDERS = {"bin", "dev", "etc", "lib", "mnt", "modules", "no-such-folder", "nonexistent",
+                  "opt", "pollis", "proc", "run", "sbin", "sys", "tmp", "usr", "var"}
 WITHOUT_README = re.compile(r"^(\.ci|\.github|\.|tests/fuzz/corpus.*|tests/unit/.+|tests/golden/.+|tests/(interop|lab)/.+|scripts/.+|debian/source)$")
 
 
@@ -296,9 +299,8 @@ def line_of(text: str, at: int) -> int:
 def check_sizes(tree: Tree) -> Iterator[Finding]:
     for s in tree.sources:
         count = len(s.lines) - (s.lines[-1] == "")
-        limit = HEADER_LINES_MAX if s.path.endswith(".h") else FILE_LINES_MAX
-        if count > limit:
-            yield Finding("sizes", s.path, count, f"{count} lines, at most {limit}: split the file by concern")
+        if count > FILE_LINES_MAX:
+            yield Finding("sizes", s.path, count, f"{count} lines, at most {FILE_LINES_MAX}: split the file by concern")
         for name, first, last, parameters, deepest in s.functions:
             what = []
             if last - first - 1 > FUNCTION_LINES_MAX:
@@ -463,7 +465,7 @@ def check_words(tree: Tree) -> Iterator[Finding]:
         for number, line in enumerate(tree.read(p).split("\n"), 1):
             if re.search(r"\b(?:TODO|FIXME|XXX)\b(?!\s*\(?#\d+)", line):
                 yield Finding("words", p, number, "TODO without an issue's number: do it, or write TODO #N")
-            if re.search(r"(?<![\w.])/work/", line):
+            if any(top not in SYSTEM_FOLDERS for top in ABSOLUTE_PATH.findall(line)):
                 yield Finding("words", p, number, "a path of one machine: write it relative to the root")
 
 

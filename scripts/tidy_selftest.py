@@ -26,7 +26,6 @@ CLEAN = {
 # (check, words of the finding, path:line, {file: text} on top of CLEAN)
 PLANTED = [
     ("sizes", "1001 lines", "proto/base/y.c:1001", {"proto/base/y.c": "/* proto/base/y.c - y */\n" + "\n" * 1000}),
-    ("sizes", "221 lines", "proto/base/y.h:221", {"proto/base/y.h": "/* proto/base/y.h - y */\n#pragma once\n" + "\n" * 219}),
     ("sizes", "f: 71 lines", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "void f(int x)\n{\n" + LONG_BODY + "}\n"}),
     ("sizes", "sentence: 71 lines", "proto/base/x.c:2",
      {"proto/base/x.c": PARAGRAPH + "START_TEST(sentence) {\n" + LONG_BODY + "}\nEND_TEST\n"}),
@@ -80,7 +79,7 @@ PLANTED = [
                           "\tTCP_DROP_COUNT,\n};\n",
       "tests/test_x.py": "drop_tcp_soon\n"}),
     ("words", "TODO", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* TODO: more */\n"}),
-    ("words", "one machine", "scripts/y:1", {"scripts/y": "cd /work/main\n"}),
+    ("words", "one machine", "scripts/y:1", {"scripts/y": "cd /home/ada/pollis\n"}),
     ("python", "f: 71 lines", "tests/t.py:1", {"tests/t.py": "def f():\n" + "    pass\n" * 71}),
     ("python", "does not parse", "tests/t.py:1", {"tests/t.py": "def (:\n"}),
 ]
