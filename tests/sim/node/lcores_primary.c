@@ -1,5 +1,6 @@
 /* tests/sim/node/lcores_primary.c - cases of a replica that is short of something while it talks to
- * its primary, which the case plays. tests/interop/replication/test_link_ends.py has the primary's faults. */
+ * its primary, which the case plays. tests/interop/replication/test_link_ends.py has the
+ * primary's faults. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>

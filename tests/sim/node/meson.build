@@ -12,9 +12,12 @@ sim_lcores = executable('sim_lcores',
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
   c_args: dpdk_args)
-# Sanitizers do not follow tasks from stack to stack.
-if get_option('b_sanitize') == 'none'
-  test('sim/node', sim_node, args: ['--first', '20', '--seeds', '15'], suite: 'sim', timeout: 300)
+# scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
+if get_option('b_sanitize') != 'thread'
+  seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
+  test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: 'sim', timeout: 300)
   test('sim/lcores', sim_lcores, suite: 'sim', timeout: 120)
+endif
+if get_option('b_sanitize') == 'none'
   test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
 endif

@@ -7,6 +7,11 @@
 #include <sys/mman.h>
 #include <ucontext.h>
 
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#include <sanitizer/common_interface_defs.h>
+#endif
+
 #include "proto/base/assert.h"
 #include "proto/base/prng.h"
 #include "tests/sim/node/env.h"
@@ -31,8 +36,33 @@ static struct {
 	struct prng prng;
 	int self, count; /* count: places of the table that were ever used */
 	jmp_buf scheduler;
+	const void *stack; /* the scheduler's own, as AddressSanitizer reports it */
+	size_t stack_size;
 	struct task tasks[TASKS_MAX];
 } turns = {.self = TASK_NONE};
+
+/* AddressSanitizer must be told before and after each switch between stacks. */
+static void
+begin_switch(const struct task *to)
+{
+#ifdef __SANITIZE_ADDRESS__
+	if (to != NULL && !to->begun) /* an earlier task may have been stopped inside a function */
+		ASAN_UNPOISON_MEMORY_REGION(to->stack, STACK_SIZE);
+	__sanitizer_start_switch_fiber(NULL, to != NULL ? to->stack : turns.stack,
+				       to != NULL ? STACK_SIZE : turns.stack_size);
+#endif
+	(void)to;
+}
+
+static void
+end_switch(bool in_task)
+{
+#ifdef __SANITIZE_ADDRESS__
+	__sanitizer_finish_switch_fiber(NULL, in_task ? &turns.stack : NULL,
+					in_task ? &turns.stack_size : NULL);
+#endif
+	(void)in_task;
+}
 
 void
 scheduler_begin(uint64_t seed)
@@ -94,8 +124,10 @@ static void
 task_main(void)
 {
 	struct task *task = &turns.tasks[turns.self];
+	end_switch(true);
 	task->run(task->owner);
 	task->used = false;
+	begin_switch(NULL);
 	_longjmp(turns.scheduler, 1);
 }
 
@@ -141,8 +173,11 @@ scheduler_wait(uint64_t until_us)
 	ASSERT(turns.self != TASK_NONE);
 	struct task *task = &turns.tasks[turns.self];
 	task->at_us = until_us;
-	if (_setjmp(task->place) == 0)
+	if (_setjmp(task->place) == 0) {
+		begin_switch(NULL);
 		_longjmp(turns.scheduler, 1);
+	}
+	end_switch(true);
 }
 
 void
@@ -189,8 +224,11 @@ choose(void)
 static void
 resume(struct task *task)
 {
-	if (_setjmp(turns.scheduler) != 0)
+	if (_setjmp(turns.scheduler) != 0) {
+		end_switch(false);
 		return;
+	}
+	begin_switch(task);
 	if (task->begun)
 		_longjmp(task->place, 1);
 	task->begun = true;
