@@ -40,12 +40,15 @@ if get_option('b_sanitize') == 'thread'
 endif
 
 # The node is optimised as a whole when it is linked; scripts/bench --instructions with and without
-# -Dwhole=false shows the gain. Its objects also hold ordinary code for the tests, which are linked
-# without that optimisation because it would take minutes.
+# -Dwhole=false shows the gain. Where tests are built, its objects also hold ordinary code, and the
+# tests are linked without that optimisation because it would take minutes.
 if get_option('whole') and get_option('b_sanitize') == 'none' and cc.get_id() == 'gcc'
-  whole = ['-flto=auto', '-ffat-lto-objects']
+  whole = ['-flto=auto']
   whole_link = ['-flto', '-flto=auto']
-  add_project_link_arguments('-fno-lto', language: 'c')
+  if get_option('tests')
+    whole += '-ffat-lto-objects'
+    add_project_link_arguments('-fno-lto', language: 'c')
+  endif
 else
   whole = []
   whole_link = []

@@ -1,11 +1,10 @@
-# Everything here passes without root, hugepages and a NIC, but for interop/, which scripts/test runs.
+# Everything here passes without root, hugepages and a NIC, and needs no Python package.
+# The live tests are run by pytest.
 subdir('unit')
 subdir('pkt')
 subdir('sim')
 subdir('stress')
-if is_variable('sim_cluster_dep')
-  subdir('scenario')
-endif
+subdir('scenario')
 subdir('fuzz')
 subdir('diff')
 subdir('bench')

@@ -100,7 +100,7 @@ add(struct cards *cards, const char *address, const char *sysfs)
 		return;
 	struct card *card = &cards->at[cards->count++];
 	*card = (struct card){.state = CARD_ABSENT};
-	snprintf(card->address, sizeof(card->address), "%s", address);
+	snprintf(card->address, sizeof(card->address), "%.*s", CARD_ADDRESS_MAX - 1, address);
 	read_sysfs(card, sysfs);
 }
 

@@ -1,6 +1,5 @@
 # Each target is fuzz_<name>.c with its seeds in corpus/<name>. Without -Dfuzz=true a driver replays the seeds and changes of them
 # (suite fuzz-smoke); with it (scripts/fuzz, clang) the targets are libFuzzer's. What is not there yet is passed over.
-fs = import('fs')
 
 fuzz_targets = [ # name, dependency by name of variable, changes of each seed in fuzz-smoke
   ['resp', 'proto_dep', '500'],
@@ -24,7 +23,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
 
 foreach target : fuzz_targets
   name = target[0]
-  if not fs.exists('fuzz_' + name + '.c') or not is_variable(target[1])
+  if name == 'stack' and not dpdk.found()
     continue
   endif
   sources = files('fuzz_' + name + '.c')
@@ -42,10 +41,8 @@ foreach target : fuzz_targets
   else
     replay = executable('fuzz_' + name, sources, 'driver.c',
       include_directories: root, dependencies: deps, c_args: args)
-    if fs.is_dir('corpus' / name)
-      test('fuzz-smoke/' + name, replay,
-        args: ['--changes', target[2], meson.current_source_dir() / 'corpus' / name],
-        suite: 'fuzz-smoke', protocol: 'exitcode', timeout: 120)
-    endif
+    test('fuzz-smoke/' + name, replay,
+      args: ['--changes', target[2], meson.current_source_dir() / 'corpus' / name],
+      suite: 'fuzz-smoke', protocol: 'exitcode', timeout: 120)
   endif
 endforeach

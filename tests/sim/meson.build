@@ -1,5 +1,4 @@
 # Simulators: virtual time, faults drawn from a seed.
-fs = import('fs')
 
 sim_tcp_pair = executable('sim_tcp_pair', files('tcp_pair.c'),
   dependencies: proto_dep,
@@ -19,7 +18,4 @@ if dpdk.found()
   subdir('node')
 endif
 
-# Until the cluster's own sources are all there it is passed over.
-if fs.exists(meson.project_source_root() / 'cluster' / 'step.c') and fs.exists(meson.project_source_root() / 'cluster' / 'nodes_file.c')
-  subdir('cluster')
-endif
+subdir('cluster')

@@ -1,4 +1,4 @@
-# One folder of tests for each folder of sources; what is not there yet is passed over.
+# One folder of tests for each folder of sources.
 fs = import('fs')
 # For the tests' own files, not for what they test: test_election.c compiles in 0.5 s instead of 4.
 quick = ['optimization=0']
@@ -7,7 +7,5 @@ if dpdk.found()
   folders += ['app/env', 'app/ipc', 'app/net', 'app/control', 'app/client', 'app/repl', 'app/serve', 'app/lcore', 'app/bench']
 endif
 foreach folder : folders
-  if fs.exists(folder / 'meson.build')
-    subdir(folder)
-  endif
+  subdir(folder)
 endforeach

@@ -1,11 +1,7 @@
 inet_tests = ['arp', 'checksum', 'icmp', 'options', 'packet', 'toeplitz']
 
 # The machines of one connection.
-foreach name : ['scoreboard', 'cc', 'cookie', 'isn', 'ranges', 'rtt', 'tcp', 'tcp_close', 'tcp_input', 'tcp_output', 'tcp_recover', 'tcp_recovery', 'tcp_state', 'tcp_time_wait', 'tcp_timer']
-  if fs.exists('test_' + name + '.c')
-    inet_tests += name
-  endif
-endforeach
+inet_tests += ['scoreboard', 'cc', 'cookie', 'isn', 'ranges', 'rtt', 'tcp', 'tcp_recover', 'tcp_recovery', 'tcp_state', 'tcp_time_wait', 'tcp_timer']
 
 foreach name : inet_tests
   test('unit/' + name,
