@@ -28,6 +28,15 @@ def pytest_generate_tests(metafunc):
     metafunc.parametrize("node_shape", shapes, indirect=True)
 
 
+def pytest_collection_modifyitems(items):
+    """Starts the tests with the longest time limits first, so that none runs alone at the end."""
+    def limit(item):
+        marker = item.get_closest_marker("timeout")
+        return marker.args[0] if marker else float(item.config.getini("timeout"))
+
+    items.sort(key=limit, reverse=True)
+
+
 @pytest.fixture(autouse=True)
 def node_shape(request, monkeypatch):
     """Sets the shape in the environment, where lab.shape() and child processes find it."""
@@ -62,11 +71,20 @@ def stall_watch(record_property):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    """Turns lab.Missing into a skip. In CI a skip is a failure."""
+    """Turns lab.Missing into a skip."""
     report = (yield).get_result()
     if call.excinfo and call.excinfo.errisinstance(Missing):
         report.outcome = "skipped"
         report.longrepr = (str(item.path), item.location[1], f"Skipped: {call.excinfo.value}")
+    forbid_skip_in_ci(report)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report():
+    forbid_skip_in_ci((yield).get_result())
+
+
+def forbid_skip_in_ci(report):
     if report.skipped and os.environ.get("CI"):
         report.outcome = "failed"
-        report.longrepr = f"CI must run every test: {call.excinfo.value}"
+        report.longrepr = f"CI must run every test: {report.longrepr}"

@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from lab.expect import check, wait_until
+from lab.needs import Missing
+from lab.settings import ROOT
 
 PR_SET_PDEATHSIG = 1
 START_S = 40
@@ -21,6 +23,15 @@ def die_with_parent() -> None:
 
 def run(*argv: str, **options: Any) -> subprocess.CompletedProcess[str]:
     return subprocess.run(argv, check=True, capture_output=True, text=True, timeout=60, **options)
+
+
+def run_script(name: str, *arguments: str, nice: bool = False) -> None:
+    """Runs scripts/NAME, whose output becomes the test's. nice: live tests get the cores first."""
+    argv = [*(["nice", "-n", "19"] if nice else []), f"{ROOT}/scripts/{name}", *arguments]
+    status = subprocess.run(argv, check=False, preexec_fn=die_with_parent).returncode
+    if status == Missing.EXIT_STATUS:
+        raise Missing(f"scripts/{name} cannot run here")
+    check(status == 0, f"scripts/{name} {' '.join(arguments)}: exit status {status}")
 
 
 def read_log(path: str) -> str:

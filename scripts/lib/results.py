@@ -1,0 +1,96 @@
+"""Runs meson test and pytest, and reads what they report. A run that tested nothing fails."""
+import json
+import os
+import pathlib
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Literal, NamedTuple
+from xml.etree import ElementTree
+
+Verdict = Literal["passed", "failed", "skipped", "flaky"]
+
+# Reads other projects' RDB files, which exist only beside some checkouts: CI may skip it too.
+OPTIONAL = {"unit/repl_rdb_external"}
+NO_TESTS_SELECTED = 5  # pytest's exit status
+
+
+class Result(NamedTuple):
+    name: str
+    verdict: Verdict
+    seconds: float = 0
+    detail: str = ""  # why it failed, or was skipped
+    stalled: bool = False  # the whole machine paused during the test
+
+
+def run_logged(argv: Sequence[str], log: pathlib.Path, folder: pathlib.Path,
+               environment: Mapping[str, str]) -> int:
+    with open(log, "wb") as output:
+        return subprocess.run(argv, cwd=folder, env={**os.environ, **environment}, check=False,
+                              stdin=subprocess.DEVNULL, stdout=output, stderr=output).returncode
+
+
+def tail(text: str, lines: int = 45) -> str:
+    return "\n".join(text.splitlines()[-lines:])
+
+
+def vouched(results: list[Result], step: str, status: int, log: pathlib.Path) -> list[Result]:
+    """Adds a failure if the runner reported no test, or failed without naming one."""
+    if results and (status == 0 or any(result.verdict == "failed" for result in results)):
+        return results
+    why = f"exit status {status}" if results else "no test was reported"
+    output = tail(log.read_text(errors="replace"), 20)
+    return [*results, Result(step, "failed", detail=f"{why}: see {log}\n{output}")]
+
+
+def meson_result(line: str, build: str) -> Result:
+    test = json.loads(line)
+    name = test["name"].split(" / ")[-1]
+    verdict: Verdict = "passed" if test["result"] in ("OK", "EXPECTEDFAIL") else "failed"
+    if test["result"] == "SKIP" and (name in OPTIONAL or not os.environ.get("CI")):
+        verdict = "skipped"
+    output = tail(test.get("stdout", "") + test.get("stderr", ""))
+    return Result(f"{name} ({build})", verdict, test["duration"],
+                  output if verdict == "skipped" else f"{test['result']}\n{output}")
+
+
+def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
+                prefix: Sequence[str] = ()) -> list[Result]:
+    report = build / "meson-logs" / f"{suite}.json"
+    report.unlink(missing_ok=True)
+    log = logs / f"{suite}.{build.name}.log"
+    argv = [*prefix, "meson", "test", "--no-rebuild", "--suite", suite, "--logbase", suite,
+            "--timeout-multiplier", "8"]
+    environment = {"CK_FORK": "yes" if build.name == "release" else "no",
+                   "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}
+    status = run_logged(argv, log, build, environment)
+    lines = report.read_text().splitlines() if report.exists() else []
+    results = [meson_result(line, build.name) for line in lines]
+    return vouched(results, f"{suite} ({build.name})", status, log)
+
+
+def pytest_result(case: ElementTree.Element) -> Result:
+    name = f"{case.get('file')}::{case.get('name')}"
+    seconds = float(case.get("time", 0))
+    stalled = case.find("properties/property[@name='stalled']") is not None
+    for trouble in case:
+        if trouble.tag in ("failure", "error"):
+            output = tail(case.findtext("system-out", ""), 25)
+            detail = f"{tail(trouble.text or '', 25)}\n{output}"
+            return Result(name, "failed", seconds, detail, stalled)
+        if trouble.tag == "skipped":
+            return Result(name, "skipped", seconds, trouble.get("message", ""))
+    return Result(name, "passed", seconds)
+
+
+def pytest_run(folder: pathlib.Path, arguments: Sequence[str], log: pathlib.Path,
+               environment: Mapping[str, str], may_be_empty: bool = False) -> list[Result]:
+    report = log.with_suffix(".xml")
+    report.unlink(missing_ok=True)
+    argv = [sys.executable, "-m", "pytest", "-v", "--tb=short", "-o", "junit_logging=system-out",
+            f"--junitxml={report}", *arguments]
+    status = run_logged(argv, log, folder, environment)
+    if status == NO_TESTS_SELECTED and may_be_empty:
+        return []
+    cases = ElementTree.parse(report).iter("testcase") if report.exists() else ()
+    return vouched([pytest_result(case) for case in cases], log.stem, status, log)

@@ -1,0 +1,81 @@
+"""A broken harness must turn the run red: each test here sabotages one part of it."""
+import json
+import os
+import pathlib
+import shutil
+
+import pytest
+import results
+import tiers
+
+from lab import ROOT, process, wait_until
+
+pytestmark = pytest.mark.core
+
+PASSED = json.dumps({"name": "unit / a", "result": "OK", "duration": 1})
+SKIPPED = json.dumps({"name": "unit / a", "result": "SKIP", "duration": 1})
+
+
+def verdicts(found):
+    return [result.verdict for result in found]
+
+
+@pytest.mark.parametrize("log, status, expected", [
+    (PASSED, 0, ["passed"]),
+    (None, 0, ["failed"]),
+    ("", 0, ["failed"]),
+    (PASSED, 1, ["passed", "failed"]),
+    (SKIPPED, 0, ["failed"]),
+], ids=["control", "no_log", "empty_log", "exit_status", "skip_in_ci"])
+def test_a_meson_suite_must_report_tests(tmp_path, monkeypatch, log, status, expected):
+    meson = tmp_path / "meson"
+    writes = "" if log is None else f"printf %s '{log}' >meson-logs/unit.json"
+    meson.write_text(f"#!/bin/sh\n{writes}\nexit {status}\n")
+    meson.chmod(0o755)
+    (tmp_path / "meson-logs").mkdir()
+    (tmp_path / "meson-logs" / "unit.json").write_text(PASSED)  # of an earlier run
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setenv("CI", "true")
+    assert verdicts(results.meson_suite(tmp_path, "unit", tmp_path)) == expected
+
+
+@pytest.mark.parametrize("source, ci, expected", [
+    ("def test_it(): lab.require('sh')", "true", "passed"),
+    ("def test_it(): lab.require('no-such-tool')", "", "skipped"),
+    ("def test_it(): lab.require('no-such-tool')", "true", "failed"),
+    ("def test_it(): pytest.skip('why not')", "true", "failed"),
+    ("pytest.skip('why not', allow_module_level=True)", "true", "failed"),
+    ("def test_it(): os.abort()", "", "failed"),
+    ("def test_it(): os._exit(0)", "", "failed"),
+    ("", "", "failed"),
+], ids=["control", "missing", "missing_in_ci", "skip_in_ci", "module_skip_in_ci", "crash", "exit",
+        "no_test"])
+def test_pytest_must_run_its_tests(tmp_path, source, ci, expected):
+    tests = pathlib.Path(ROOT, "tests")
+    for name in ("conftest.py", "pytest.ini"):
+        shutil.copy(tests / name, tmp_path)
+    (tmp_path / "test_it.py").write_text(f"import os, lab, pytest\n{source}\n")
+    environment = {"CI": ci, "PYTHONPATH": str(tests)}
+    found = results.pytest_run(tmp_path, ["test_it.py"], tmp_path / "it.log", environment)
+    assert verdicts(found) == [expected], found
+
+
+def test_a_run_needs_a_passed_test_and_no_failed_one():
+    def status(*kinds):
+        return tiers.report([results.Result("a", kind) for kind in kinds])
+
+    assert status("passed", "skipped") == 0
+    assert [status(), status("skipped"), status("passed", "failed")] == [1, 1, 1]
+
+
+def test_wait_until_fails_when_its_time_is_over():
+    with pytest.raises(AssertionError, match=r"never \(division by zero\)"):
+        wait_until(lambda: 1 / 0, "never", 0.1, tolerate=(ZeroDivisionError,))
+
+
+@pytest.mark.parametrize("line", ["==7==ERROR: AddressSanitizer: heap-use-after-free",
+                                  "a.c:1:2: runtime error: signed integer overflow"])
+def test_a_sanitizer_report_in_a_log_fails(line):
+    process.check_no_sanitizer_report("Ready to accept connections\n")
+    with pytest.raises(AssertionError, match="sanitizer report"):
+        process.check_no_sanitizer_report(f"Ready to accept connections\n{line}\n")

@@ -1,0 +1,28 @@
+"""scripts/planted: every planted bug is found by the tests that its patch names."""
+import pytest
+
+from lab import require, run_script
+
+
+def test_planted_patches_apply():
+    require("patch")
+    run_script("planted", "--check")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+def test_planted_bugs_are_found():
+    run_script("planted", nice=True)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_planted_runner_tells_a_bug_from_none():
+    run_script("planted", "--self-test", nice=True)
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.timeout(3600)
+def test_planted_bugs_are_found_by_live_clusters():
+    run_script("planted", "--live")

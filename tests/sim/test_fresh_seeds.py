@@ -1,0 +1,14 @@
+"""The simulators with seeds that no earlier run had. A failure prints the seed to replay."""
+import secrets
+
+import pytest
+
+from lab import run_script
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+
+
+@pytest.mark.parametrize("script, seeds", [("sim", 100), ("sim-node", 30), ("sim-tcp", 100)])
+def test_fresh_seeds_are_clean(script, seeds):
+    first = 10_000 + secrets.randbelow(1_000_000_000)
+    run_script(script, "--first", str(first), "--seeds", str(seeds), nice=True)
