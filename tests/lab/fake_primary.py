@@ -10,9 +10,8 @@
 """
 import re
 import socket
-import time
 
-from lab import KERNEL_IP, NODE_IP, PORT, check
+from lab import KERNEL_IP, NODE_IP, PORT, check, wait_until
 
 PRIMARY, REPLICA = "a" * 40, "b" * 40
 PRIMARY_PORT = 7001
@@ -74,9 +73,13 @@ class Primary:
 
     def acknowledged(self, offset):
         """Waits for it."""
-        deadline = time.monotonic() + SECONDS
-        while (words := self.words()) != ["REPLCONF", "ACK", str(offset)]:
-            check(time.monotonic() < deadline, f"the last ACK is {words}, not {offset}")
+        heard = []
+
+        def arrived():
+            heard[:] = self.words()
+            return heard == ["REPLCONF", "ACK", str(offset)]
+
+        wait_until(arrived, lambda: f"an ACK of {offset}: the last was {heard}", SECONDS, every=0)
 
     def whole(self, payload, offset=1000):
         self.link.sendall(f"+FULLRESYNC {HISTORY} {offset}\r\n$EOF:{MARK}\r\n".encode() + payload + MARK.encode())

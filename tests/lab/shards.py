@@ -175,7 +175,7 @@ class Shards:
             if who != first:
                 check(lab.cli(who, "CLUSTER", "MEET", ip, str(port)) == "OK", f"{who} meets {first}")
         wait_until(lambda: all(len(lab.nodes(who)) == len(self.everybody) for who in self.everybody) and self.all_ok() and self.agree(),
-                 "everybody knows everybody", 40)
+                   "everybody knows everybody", 40)
         self.step("met")
         for primary, replica in self.pairs:
             answer = lab.cli(replica, "CLUSTER", "REPLICATE", lab.cli(primary, "CLUSTER", "MYID"))
@@ -249,7 +249,7 @@ class Shards:
         wait_until(lambda: self.is_primary(new), f"{new} is elected", 20)
         elected = time.monotonic() - begun
         wait_until(lambda: all(self.line_of(who, new)[3] == ("{}-{}".format(*self.ranges[i]),) and
-                             lab.info(who).get("cluster_state") == "ok" for who in others), "everybody knows the winner", 20)
+                               lab.info(who).get("cluster_state") == "ok" for who in others), "everybody knows the winner", 20)
         self.holds_all(i, new)
         self.step(f"{old} killed: FAIL after {failed:.1f} s, {new} elected after {elected:.1f} s; {len(self.written[i])} keys there")
         self.add(i, new, 200, f"while{old}")

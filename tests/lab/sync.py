@@ -122,10 +122,8 @@ class Shard:
         return (info["role"], info.get("master_host"), info.get("master_port"), info.get("master_link_status")) == ("slave", host, port, "up")
 
     def wait_up(self, who):
-        try:
-            wait_until(lambda: self.up(who), f"{who} follows {self.primary}", self.seconds)
-        except AssertionError as e:
-            raise AssertionError(f"{e}: {self.info(who)}") from e
+        wait_until(lambda: self.up(who), lambda: f"{who} follows {self.primary}: {self.info(who)}",
+                   self.seconds)
 
     def heard(self, who, calls=500):
         """Under writes a replica heard from its primary just now, whichever of its lcores is asked: each turn has its own time."""
@@ -145,7 +143,7 @@ class Shard:
             if who != self.primary:
                 lab.cli(self.primary, "CLUSTER", "MEET", *map(str, lab.address(who)))
         wait_until(lambda: all(len(lab.nodes(who)) == len(self.nodes) and lab.info(who)["cluster_state"] == "ok" for who in self.nodes),
-                 "everybody knows everybody", 30)
+                   "everybody knows everybody", 30)
         self.step("met")
 
     def begin(self, keys, *replicas):
@@ -210,16 +208,19 @@ class Shard:
         members = [self.primary, *self.replicas]
         self.writer.stop()
         self.nodes[self.primary].execute_command("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-        deadline = time.monotonic() + self.seconds
-        while True:
+        offsets = set()
+
+        def agree():
+            nonlocal offsets
             offsets = {self.nodes[who].info("replication")["master_repl_offset"] for who in members}
             answers = {self.nodes[who].execute_command(*question) for who in members}
-            if (len(offsets), len(answers)) == (1, 1):
-                break
-            if time.monotonic() > deadline:
-                links = [self.info(who).get("master_link_error") for who in members]
-                raise AssertionError(f"offsets {offsets}, links {links}, keys that differ: {self.different(members)}")
-            time.sleep(0.05)
+            return (len(offsets), len(answers)) == (1, 1)
+
+        def difference():
+            links = [self.info(who).get("master_link_error") for who in members]
+            return f"offsets {offsets}, links {links}, keys that differ: {self.different(members)}"
+
+        wait_until(agree, difference, self.seconds)
         self.nodes[self.primary].execute_command("DEBUG", "SET-ACTIVE-EXPIRE", 1)
         self.step(f"{', '.join(map(str, members))} are equal at {offsets.pop()}, {self.writer.count} writes later")
         self.write()

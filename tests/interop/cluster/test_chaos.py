@@ -7,14 +7,15 @@ from lab import ROOT, check
 
 
 def chaos(*options):
-    """What its last line says."""
     done = subprocess.run([sys.executable, os.path.join(ROOT, "scripts", "chaos"), *options], check=False, timeout=140, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     print(done.stdout, flush=True)
     check(done.returncode == 0, f"scripts/chaos {' '.join(options)}: exit status {done.returncode}")
-    return done.stdout.strip().splitlines()[-1]
 
 
-def test_chaos():
-    last = [chaos("--seconds", "12", "--seed", "4"), chaos("--hand-back", "1", "--stock", "half", "--seed", "1")]
-    print("; ".join(last))
+def test_random_faults_lose_no_acknowledged_write():
+    chaos("--seconds", "12", "--seed", "4")
+
+
+def test_manual_failovers_with_stock_members_lose_no_write():
+    chaos("--hand-back", "1", "--stock", "half", "--seed", "1")

@@ -54,7 +54,7 @@ def hand_back(lab, primary, replica, observer):
     read_all(lab, observer)
 
 
-def test_cluster_failover():
+def test_pollis_and_stock_replicas_take_over_from_each_other():
     with Cluster(3, stock=3) as lab:
         lab.create(1, 2, "r1")
         for joining in (3, "r2", "r3"):

@@ -1,11 +1,8 @@
 """Bytes on the bus port that no peer would send: each ends its link or is dropped under its own name, and the node goes on."""
-import ctypes
-import os
 import socket
 import struct
 
 from lab import NET, Cluster, check, wait_until
-from lab.network import CLONE_NEWNET
 
 HEAD = 2256
 PING, UPDATE = 0, 7
@@ -60,12 +57,9 @@ def dropped(data):
     return answers(data + head())
 
 
-def test_cluster_hostile():
+def test_malformed_bus_frames_are_counted_and_the_node_goes_on():
     with Cluster(1) as lab:
-        fd = os.open(f"/var/run/netns/{lab.name}", os.O_RDONLY)
-        check(ctypes.CDLL(None).setns(fd, CLONE_NEWNET) == 0, "setns failed: root is needed")
-        os.close(fd)
-        CASES = [
+        cases = [
             ("bus_frames_bad_signature", closes, b"GET / HTTP/1.1\r\n\r\n"),
             ("bus_frames_bad_length", closes, head(length=HEAD - 1)),
             ("bus_frames_bad_length", closes, head(length=0)),
@@ -77,7 +71,7 @@ def test_cluster_hostile():
             ("bus_frames_drop_count", dropped, head(count=5000, length=HEAD + 5000 * 104) + bytes(5000 * 104)),
             ("bus_frames_drop_extension", dropped, head(message_flags=4, extensions=1, length=HEAD + 16) + struct.pack(">IHH", 0, 0, 0) + bytes(8)),
         ]
-        for name, happens, data in CASES:
+        for name, happens, data in cases:
             before = lab.counters(1)[name]
             check(happens(data), f"{name}: {happens.__name__} did not happen")
             check(lab.counters(1)[name] == before + 1, f"{name} counts {lab.counters(1)[name] - before}")
@@ -103,4 +97,4 @@ def test_cluster_hostile():
         check(len(lab.nodes(1)) == 1, "nobody became known")
         check(answers(head()), "the node goes on")
         check(lab.cli(1, "PING") == "PONG", "and serves")
-        print(f"hostile bus: {len(CASES)} kinds of frames, each under its own name; unfinished ones bounded")
+        print(f"hostile bus: {len(cases)} kinds of frames, each under its own name; unfinished ones bounded")

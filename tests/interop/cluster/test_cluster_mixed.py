@@ -2,7 +2,7 @@
 from lab import Cluster, check, wait_until
 
 
-def test_cluster_mixed():
+def test_pollis_and_stock_nodes_form_one_cluster():
     with Cluster(3, stock=3) as lab:
         ours, stock = [1, 2, 3], ["r1", "r2", "r3"]
         everybody = ours + stock
@@ -12,7 +12,7 @@ def test_cluster_mixed():
             check(lab.cli(caller, "CLUSTER", "MEET", ip, str(port)) == "OK", f"{caller} meets {called}")
             wait_until(lambda: "master" in lab.flags(caller, called), f"{caller} knows {called}", 10)
         wait_until(lambda: all(len(lab.nodes(i)) == 6 and not any("handshake" in flags for _, flags, _, _ in lab.nodes(i).values())
-                             for i in everybody), "everybody knows everybody", 20)
+                               for i in everybody), "everybody knows everybody", 20)
         share = 16384 // 6
         for n, who in enumerate(everybody):
             last = 16383 if n == 5 else (n + 1) * share - 1

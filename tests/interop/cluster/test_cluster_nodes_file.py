@@ -8,7 +8,7 @@ MARKED, GIVEN = 5, 6
 SETTLED_S = 1.5  # the next text is written after a second
 
 
-def test_cluster_nodes_file():
+def test_slot_changes_in_nodes_conf_survive_a_kill():
     with Cluster(3, stock=1) as lab:
         lab.create(1, 2, 3)
         me, other = (lab.cli(i, "CLUSTER", "MYID") for i in (1, 2))

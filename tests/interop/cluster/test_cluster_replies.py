@@ -4,15 +4,10 @@ Two clusters of three that do not know each other, one of ours, one of stock, go
 lines, and the replies must be equal once ids and addresses are replaced by names. tests/diff/cluster_commands.py compares what orders change;
 here are those that live nodes answer otherwise: keys of slots, redirections, sessions, and every error of every subcommand in every state.
 """
-import os
-import sys
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "diff"))
-
 from cluster_commands import ARITY, NOBODY, READS, comparable
 from wire import Wire
 
-from lab import Cluster, check
+from lab import Cluster, check, wait_until
 
 SLOT = 15495  # of "a" and of all that is tagged {a}
 NAMES = ("A", "B", "C")  # a primary with all slots; an empty one; A's replica
@@ -119,7 +114,7 @@ class Comparison:
                 side.must(name, order)
 
     def wait(self, condition, what):
-        self.sides[0].lab.wait(lambda: all(condition(side, name) for side in self.sides for name in NAMES), what, 20)
+        wait_until(lambda: all(condition(side, name) for side in self.sides for name in NAMES), what, 20)
 
 
 def form(c):
@@ -153,7 +148,7 @@ def refusals_are_counted(side):
     check(counts() == expected, f"refusals: {set(counts().items()) ^ set(expected.items())}")
 
 
-def main(lab):
+def compare_in_every_state(lab):
     asked = {line.split()[1] for line in ERRORS + ANSWERS if line.startswith("CLUSTER ") and len(line.split()) > 1}
     check(not set(SUBCOMMANDS) - asked, f"nobody asks for {set(SUBCOMMANDS) - asked}")
     sides = [Side(lab, [1, 2, 3]), Side(lab, ["r1", "r2", "r3"])]
@@ -167,7 +162,7 @@ def main(lab):
     c.state("on its way")
     c.all(f"CLUSTER SETSLOT {SLOT} STABLE", "A", "B")
     c.all("CLUSTER DELSLOTS 100", "A")
-    sides[0].lab.wait(lambda: all(lab.info(side.who["A"])["cluster_state"] == "fail" for side in sides), "a slot that nobody serves", 10)
+    wait_until(lambda: all(lab.info(side.who["A"])["cluster_state"] == "fail" for side in sides), "a slot that nobody serves", 10)
     c.state("down")
     for side in sides:
         side.close()
@@ -177,6 +172,6 @@ def main(lab):
     print(f"CLUSTER live: {c.equal} replies equal in 4 states at 3 nodes, {len(DIFFERENT)} lines excused")
 
 
-def test_cluster_replies():
+def test_cluster_commands_answer_as_redis_server_in_every_state():
     with Cluster(3, stock=3) as cluster:
-        main(cluster)
+        compare_in_every_state(cluster)

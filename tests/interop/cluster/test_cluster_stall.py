@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from lab import Cluster, check, shape, wait_until
+from lab import Cluster, check, shape, stays, wait_until
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WALL = 17, 0x4206, 0x4207, 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -37,29 +37,27 @@ def links(lab, who):
     return sorted(int(after) for before, after in zip(lines, lines[1:]) if before == "create-time")
 
 
+def suspected(lab):
+    return any(lab.flags(observer, 2) & {"fail", "fail?"} for observer in (1, 3))
+
+
 def a_lcore_that_stands_still(lab):
-    """Stopped by a debugger: below the node timeout (2 s) nobody notices. How long until it is called failed?"""
+    """Stopped by a debugger: below the node timeout (2 s) nobody notices. Beyond it, the node fails."""
     lab.create()
     # Who was called by a node knows it before its own call: the cluster may be well already, and that connection yet to come.
     wait_until(lambda: len(links(lab, 2)) == 4, "a node that knows two has a connection each way with both", 5)
-    suspected, before = [], links(lab, 2)
+    before = links(lab, 2)
     with data_lcore_stands_still(lab.processes[2].pid):
-        until = time.monotonic() + 1.3
-        while time.monotonic() < until:
-            suspected += [flags for flags in (lab.flags(1, 2), lab.flags(3, 2)) if flags & {"fail", "fail?"}]
-    check(not suspected, f"a slow command looked like a dead node: {suspected}")
+        stays(lambda: not suspected(lab), "nobody takes a slow command for a dead node", 1.3, every=0)
     check(lab.counters(2)["cluster_data_stopped"] == 0, "the watchdog was patient")
     # Control polls the queue meanwhile. Where it does not, each side gives up connections that were silent for half a node timeout.
     after = links(lab, 2)
     check(len(after) == 4 and all(abs(a - b) < 100 for a, b in zip(before, after)), f"connections of the bus were given up: {before}, then {after}")
     with data_lcore_stands_still(lab.processes[2].pid):
-        started = time.monotonic()
         wait_until(lambda: "fail" in lab.flags(1, 2) and "fail" in lab.flags(3, 2), "a node whose data plane stands still is called failed", 12)
-        failed = time.monotonic() - started
     wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "it returns", 12)
     check(lab.counters(2)["cluster_data_stopped"] == 1, "the watchdog counted one stop")
     check("A data lcore has not turned" in lab.log(2), "and said so")
-    return failed
 
 
 def a_command_that_sleeps(lab):
@@ -69,25 +67,23 @@ def a_command_that_sleeps(lab):
     sleeping = subprocess.Popen(["ip", "netns", "exec", lab.name, "redis-cli", "-h", ip, "-p", str(port), "DEBUG", "SLEEP", "2"],
                                 stdout=subprocess.PIPE, text=True)
     begun = time.monotonic()
-    while time.monotonic() - begun < 1.9:
-        for observer in (1, 3):
-            flags = lab.flags(observer, 2)
-            check(not flags & {"fail", "fail?"} or time.monotonic() - begun > 2, f"{flags} after {time.monotonic() - begun:.2f} s")
+    stays(lambda: not suspected(lab) or time.monotonic() - begun > 2,
+          "nobody suspects the node before two node timeouts", 1.9, every=0)
     answer = sleeping.communicate(timeout=10)[0].strip()
     check(answer == "OK", f"DEBUG SLEEP answers {answer}")
     check(lab.counters(2)["cluster_data_stopped"] == 1, "PONGs stopped once")
     wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "all is well", 12)
 
 
-def main():
+# Both tests run alone: on busy cores a stall would last longer than the test intends.
+@pytest.mark.alone
+def test_a_stalled_data_lcore_fails_the_node_only_after_the_node_timeout():
     with Cluster(3) as lab:
-        failed = a_lcore_that_stands_still(lab)
-    with Cluster(3, options=["--cluster-node-timeout", "1000", "--enable-debug-command", "yes"]) as lab:
-        a_command_that_sleeps(lab)
-    print(f"stall: 1.3 s of a data lcore passed unnoticed; when it stood still for good the node was failed after {failed:.1f} s (node timeout 2 s); "
-          "DEBUG SLEEP 2 at a node timeout of 1 s: PONGs stopped, no suspicion before 2 s")
+        a_lcore_that_stands_still(lab)
 
 
 @pytest.mark.alone
-def test_cluster_stall():
-    main()
+def test_a_slow_command_raises_no_suspicion_before_two_node_timeouts():
+    options = ["--cluster-node-timeout", "1000", "--enable-debug-command", "yes"]
+    with Cluster(3, options=options) as lab:
+        a_command_that_sleeps(lab)

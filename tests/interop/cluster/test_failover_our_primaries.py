@@ -6,7 +6,7 @@ from lab.shards import Shards
 
 
 @pytest.mark.shapes("queues")
-def test_failover_our_primaries():
+def test_stock_replicas_take_over_without_losing_a_write():
     with Cluster(3, stock=3) as lab:
         seconds = Shards(lab, [(1, "r1"), (2, "r2"), (3, "r3")]).story()
         print(f"our primaries, stock replicas: three failovers and hand-backs, nothing acknowledged was lost ({seconds:.0f} s)")

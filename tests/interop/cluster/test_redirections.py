@@ -73,7 +73,7 @@ def migrating(shards, source, target):
 @pytest.mark.core
 @pytest.mark.asan
 @pytest.mark.shapes("three")
-def test_redirections():
+def test_redirections_equal_those_of_a_stock_node():
     with Cluster(4, stock=2) as lab:
         shards = Shards(lab, [(1, "r1"), ("r2", 2), (3, 4)])
         shards.form()

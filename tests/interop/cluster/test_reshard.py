@@ -2,10 +2,10 @@
 
     1, 2, 3: ours    r1: a stock primary    r2: a stock replica of 1, which must hear of every key that leaves
 
-usage: test_reshard.py [SLOTS]    how many each reshard moves
+POLLIS_RESHARD_SLOTS: how many slots each reshard moves, 8 by default.
 """
 import logging
-import sys
+import os
 import threading
 import time
 
@@ -18,7 +18,7 @@ from lab import Cluster, check, wait_until
 
 WRITERS = 2
 KEYS = 400  # of each writer
-SLOTS = int(sys.argv[1]) if len(sys.argv) > 1 else 8  # moved by each reshard
+SLOTS = int(os.environ.get("POLLIS_RESHARD_SLOTS", "8"))
 
 
 class Writer(threading.Thread):
@@ -194,7 +194,7 @@ def run(lab):
 
 
 @pytest.mark.core
-def test_reshard():
+def test_resharding_under_writes_loses_no_write():
     logging.disable(logging.ERROR)  # python3-redis tells every redirection
     with Cluster(3, stock=2) as laboratory:
         run(laboratory)

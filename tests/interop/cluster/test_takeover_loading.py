@@ -3,10 +3,11 @@ with a part, wherever the change of role meets the loading."""
 import tempfile
 import time
 
+import pytest
 import redis
 
+from lab import NODE_IP, PORT, Node, check, wait_until
 from lab.fake_primary import Primary, rdb, string, write_conf
-from lab import NODE_IP, PORT, Node, check
 
 FSYNC_MS = 1000
 OLD, NEW = 1000, 400000
@@ -33,22 +34,14 @@ def play(delay, old, new):
             check(node.execute_command("CLUSTER", "FAILOVER", "TAKEOVER") in (b"OK", "OK", True), "it takes over")
             time.sleep(delay)
             primary.link.sendall(new[-100:])
-            deadline = time.monotonic() + SECONDS
-            while True:
-                try:
-                    if node.info("replication")["role"] == "master" and not node.info("persistence")["loading"]:
-                        break
-                except redis.BusyLoadingError:
-                    pass
-                check(time.monotonic() < deadline, "it leads")
-                time.sleep(0.02)
+            wait_until(lambda: node.info("replication")["role"] == "master"
+                       and not node.info("persistence")["loading"],
+                       "it leads", SECONDS, tolerate=(redis.BusyLoadingError,))
             count = node.dbsize()
             check(count in (OLD, NEW), f"it leads with {count} keys")
             primary.listener.close()
-            return count
 
 
-def test_takeover_loading():
-    old_data, new_data = payload(OLD, b"old"), payload(NEW, b"new")
-    counts = [play(delay, old_data, new_data) for delay in DELAYS]
-    print(f"took over with {counts} keys, of {OLD} old and {NEW} new ones")
+@pytest.mark.parametrize("delay", DELAYS)
+def test_a_takeover_during_a_full_sync_keeps_all_old_or_all_new_keys(delay):
+    play(delay, payload(OLD, b"old"), payload(NEW, b"new"))
