@@ -1,4 +1,4 @@
-"""Replication of a node outside of cluster mode: a day told with redis-server in its place first, then with the node.
+"""Replication of a node outside of cluster mode: one scenario, run on redis-server and on the node.
 
 It has a stock replica under writes of every type, is backed up by redis-cli, restarts, follows its replica and leads again.
 """
@@ -6,14 +6,14 @@ import re
 import signal
 import subprocess
 import tempfile
-import time
 
 import redis
 
-from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, drawn_from
+from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, die_with_parent, drawn_from, run, wait_until
 from lab.sync import HARMLESS, Draw, fill
 
 WRITES, BATCH = 6000, 50
+STARTING = (redis.ConnectionError, redis.BusyLoadingError)
 
 
 class Stock:
@@ -28,7 +28,8 @@ class Stock:
 
     def start(self):
         with open(self.log_path, "w", encoding="utf-8") as log:
-            self.process = subprocess.Popen(["redis-server", self.file], stdout=log)
+            self.process = subprocess.Popen(["redis-server", self.file], stdout=log,
+                                            preexec_fn=die_with_parent)
 
     def log(self):
         with open(self.log_path, encoding="utf-8") as f:
@@ -53,18 +54,6 @@ def write_file(folder, more=""):
     return path
 
 
-def wait(what, condition, seconds=20):
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            if condition():
-                return
-        except (redis.ConnectionError, redis.BusyLoadingError):
-            pass
-        check(time.monotonic() < deadline, f"not within {seconds} s: {what}")
-        time.sleep(0.05)
-
-
 def write_all_kinds(address, seed):
     """Keys of one command have no tag in common: with several data lcores they are several ones'."""
     draw = Draw(seed)
@@ -83,10 +72,7 @@ def same(a, b):
     def equal():
         seen[:] = [(c.info("replication")["master_repl_offset"], c.execute_command("DEBUG", "DIGEST")) for c in (a, b)]
         return seen[0] == seen[1]
-    try:
-        wait("", equal)
-    except AssertionError as e:
-        raise AssertionError(f"offset and digest differ: {seen}") from e
+    wait_until(equal, lambda: f"offset and digest are the same: {seen}", tolerate=STARTING)
 
 
 def follows(client, address, port):
@@ -108,11 +94,11 @@ def back_up(x, client, folder):
     done = subprocess.run([*cli, "--rdb", path], capture_output=True, text=True, timeout=60, check=False)
     check(done.returncode == 0, f"--rdb: {done.stdout}{done.stderr}")
     with RedisServer(folder, "--dbfilename", "backup.rdb") as reader:
-        wait("the backup is read", lambda: reader.dbsize() == client.dbsize())
+        wait_until(lambda: reader.dbsize() == client.dbsize(), "the backup is read", tolerate=STARTING)
         check(reader.execute_command("DEBUG", "DIGEST") == client.execute_command("DEBUG", "DIGEST"), "the backup has all")
     with subprocess.Popen([*cli, "--replica"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as listener:
         try:
-            wait("redis-cli follows", lambda: client.info("replication")["connected_slaves"] == 1)
+            wait_until(lambda: client.info("replication")["connected_slaves"] == 1, "redis-cli follows", tolerate=STARTING)
             client.set("shown", "now")
             for line in listener.stdout:
                 if "shown" in line:
@@ -121,12 +107,12 @@ def back_up(x, client, folder):
                 check(False, "--replica ended")
         finally:
             listener.kill()
-    wait("redis-cli has gone", lambda: client.info("replication")["connected_slaves"] == 0)
+    wait_until(lambda: client.info("replication")["connected_slaves"] == 0, "redis-cli has gone", tolerate=STARTING)
 
 
 def day(x, folder):
     client = redis.Redis(x.address, x.port, socket_timeout=20)
-    wait("it serves", client.ping)
+    wait_until(client.ping, "it serves", tolerate=STARTING)
     check(client.execute_command("ROLE") == [b"master", 0, []], "ROLE of who was never followed")
     check(client.execute_command("WAIT", 0, 100) == 0 and client.execute_command("WAIT", 1, 100) == 0, "WAIT")
     check(client.execute_command("REPLICAOF", "NO", "ONE") in (True, b"OK"), "REPLICAOF NO ONE")
@@ -138,7 +124,7 @@ def day(x, folder):
     back_up(x, client, folder)
     with RedisServer(folder, "--dbfilename", "replica.rdb", "--bind", "*", "--protected-mode", "no", "--replicaof", f"{x.address} {x.port}") as replica:
         replica_port = replica.info("server")["tcp_port"]
-        wait("the replica follows", lambda: follows(replica, x.address, x.port))
+        wait_until(lambda: follows(replica, x.address, x.port), "the replica follows", tolerate=STARTING)
         write_all_kinds((x.address, x.port), drawn_from())
         check(client.execute_command("WAIT", 1, 5000) in (0, 1), "WAIT on another connection")
         same(client, replica)
@@ -164,7 +150,7 @@ def restart(x, client, replica):
     x.end(signal.SIGTERM)
     x.start()
     client.connection_pool.disconnect()
-    wait("the replica goes on where it was", lambda: client.info("stats")["sync_partial_ok"] == 1)
+    wait_until(lambda: client.info("stats")["sync_partial_ok"] == 1, "the replica goes on where it was", tolerate=STARTING)
     check(client.info("stats")["sync_full"] == 0, "a whole sync after a restart")
     client.set("after", "the restart")
     same(client, replica)
@@ -173,7 +159,7 @@ def restart(x, client, replica):
 def logged(x, *lines):
     """Operators look for these lines, with the letter of its role in front."""
     for line in lines:
-        wait(f"the log has {line}", lambda line=line: re.search(rf"(?m)^\d+:{line}", x.log()))
+        wait_until(lambda line=line: re.search(rf"(?m)^\d+:{line}", x.log()), f"the log has {line}", tolerate=STARTING)
 
 
 def reconnect(x, client, replica, port):
@@ -184,8 +170,8 @@ def reconnect(x, client, replica, port):
     line, = client.client_list(_type="master")
     check((line["addr"], line["flags"], line["user"]) == (f"{KERNEL_IP}:{port}", "M", "(superuser)"), f"CLIENT LIST TYPE master: {line}")
     check(client.execute_command("CLIENT", "KILL", "TYPE", "master") == 1, "CLIENT KILL TYPE master")
-    wait("it goes on where it was", lambda: replica.info("stats")["sync_partial_ok"] == before + 1)
-    wait("it follows", lambda: follows(client, KERNEL_IP, port))
+    wait_until(lambda: replica.info("stats")["sync_partial_ok"] == before + 1, "it goes on where it was", tolerate=STARTING)
+    wait_until(lambda: follows(client, KERNEL_IP, port), "it follows", tolerate=STARTING)
     check(replica.info("stats")["sync_full"] == 0, "it needs no whole sync")
 
 
@@ -197,7 +183,7 @@ def change_places(x, client, replica, port):
     check(client.execute_command("REPLICAOF", KERNEL_IP, port) in (True, b"OK"), "REPLICAOF")
     client.execute_command("CLIENT", "UNPAUSE")
     check("READONLY" in refused(client, "SET", "a", "1") or "read only" in refused(client, "SET", "a", "1"), "a replica takes no writes")
-    wait("it follows", lambda: follows(client, KERNEL_IP, port))
+    wait_until(lambda: follows(client, KERNEL_IP, port), "it follows", tolerate=STARTING)
     check(replica.info("stats")["sync_full"] == 0, "it needs no whole sync")
     reconnect(x, client, replica, port)
     write_all_kinds((KERNEL_IP, port), drawn_from() + 1)
@@ -208,23 +194,26 @@ def change_places(x, client, replica, port):
     x.end(signal.SIGTERM)
     x.start()
     client.connection_pool.disconnect()
-    wait("it follows again, as its file says", lambda: follows(client, KERNEL_IP, port))
+    wait_until(lambda: follows(client, KERNEL_IP, port), "it follows again, as its file says", tolerate=STARTING)
     same(client, replica)
     client.execute_command("REPLICAOF", "NO", "ONE")
-    wait("it leads", lambda: client.set("mine", "again"))
+    wait_until(lambda: client.set("mine", "again"), "it leads", tolerate=STARTING)
     logged(x, r"M .* \* MASTER MODE enabled \(user request from 'id=\d+ addr=", r"M .* # Setting secondary replication ID to \w{40}, valid up to offset: \d+")
     replica.execute_command("REPLICAOF", x.address, x.port)
-    wait("the other follows", lambda: follows(replica, x.address, x.port))
+    wait_until(lambda: follows(replica, x.address, x.port), "the other follows", tolerate=STARTING)
     same(client, replica)
 
 
-def test_alone():
-    with tempfile.TemporaryDirectory() as stock_folder, tempfile.TemporaryDirectory() as our_folder:
-        with Node("--config", write_file(our_folder), memory=1024) as lab:
-            stock = Stock(stock_folder)
-            try:
-                day(stock, stock_folder)
-            finally:
-                stock.end(signal.SIGKILL)
-            day(Ours(lab), our_folder)
-    print(f"alone: followed, backed up, restarted, replica and primary again, as redis-server; {2 * WRITES} writes of all types")
+def test_the_standalone_scenario_holds_for_redis_server():
+    run("ip", "addr", "add", f"{KERNEL_IP}/32", "dev", "lo")
+    with tempfile.TemporaryDirectory() as folder:
+        stock = Stock(folder)
+        try:
+            day(stock, folder)
+        finally:
+            stock.end(signal.SIGKILL)
+
+
+def test_a_standalone_node_leads_restarts_and_follows():
+    with tempfile.TemporaryDirectory() as folder, Node("--config", write_file(folder)) as lab:
+        day(Ours(lab), folder)

@@ -5,13 +5,18 @@ keeps them until its primary says so, since what it missed may have given them m
 
 What the lcores do first decides whether one of them deletes a key that nobody is told of, so a node starts often from one file: each time its
 stream must have a DEL for every key.
+
+The tests do not wait for a TTL: while the node is away, they move the expiry times in its file
+from the future to the past.
 """
+import pathlib
 import signal
-import time
 
 from lab import Cluster, check, wait_until
 
-KEYS, LIFE_S = 3000, 10
+KEYS = 3000
+FUTURE_MS, PAST_MS = 4102444800000, 1000000000000  # the years 2100 and 2001
+EXPIRY_OPCODE, NO_CHECKSUM = b"\xfc", bytes(8)
 STARTS = 12
 
 
@@ -40,10 +45,7 @@ def same(lab, members, count, what):
         seen[:] = [(lab.cli(who, "DBSIZE"), lab.cli(who, "DEBUG", "DIGEST")) for who in members]
         return len(set(seen)) == 1 and seen[0][0] == str(count)
     seen = []
-    try:
-        wait_until(all_have, "", 10)
-    except AssertionError as error:
-        raise AssertionError(f"{what}: expected {count} keys, the same of all of {members}: {seen}") from error
+    wait_until(all_have, lambda: f"{what}: {members} have the same {count} keys: {seen}", 10)
 
 
 def leave(lab, who):
@@ -52,14 +54,20 @@ def leave(lab, who):
     lab.kill(who, signal.SIGTERM)
 
 
+def expire_in_file(lab, who):
+    future, past = (EXPIRY_OPCODE + ms.to_bytes(8, "little") for ms in (FUTURE_MS, PAST_MS))
+    path = pathlib.Path(lab.path(who, "rdb"))
+    data = path.read_bytes()
+    check(data.count(future) == KEYS, f"{who} saved {data.count(future)} keys with a TTL")
+    path.write_bytes(data.replace(future, past)[:-len(NO_CHECKSUM)] + NO_CHECKSUM)
+
+
 def primary_restarts(lab, primary, replicas):
     write(lab, primary, "SET stays:N N")
-    write(lab, primary, f"SET goes:N N EX {LIFE_S}")
-    over = time.monotonic() + LIFE_S
+    write(lab, primary, f"SET goes:N N PXAT {FUTURE_MS}")
     follow(lab, primary, replicas)
     leave(lab, primary)
-    check(time.monotonic() < over - 1, "this machine is too slow: keys were over before the file was saved")
-    time.sleep(over - time.monotonic() + 0.5)
+    expire_in_file(lab, primary)
     lab.start(primary)
     follow(lab, primary, replicas)
     check((info(lab, primary)["sync_full"], info(lab, primary)["sync_partial_ok"]) == ("0", str(len(replicas))), f"{primary} restarted: a whole sync")
@@ -67,13 +75,11 @@ def primary_restarts(lab, primary, replicas):
 
 
 def replica_restarts(lab, primary, replica, others):
-    write(lab, primary, f"SET longer:N N EX {LIFE_S}")
-    over = time.monotonic() + LIFE_S
+    write(lab, primary, f"SET longer:N N PXAT {FUTURE_MS}")
     follow(lab, primary, [replica, *others])
     leave(lab, replica)
     write(lab, primary, "PERSIST longer:N")
-    check(time.monotonic() < over - 1, "this machine is too slow: keys were over before they were given more time")
-    time.sleep(over - time.monotonic() + 0.5)
+    expire_in_file(lab, replica)
     before = info(lab, primary)["sync_full"]
     lab.start(replica)
     follow(lab, primary, [replica, *others])
@@ -91,7 +97,7 @@ def meet(lab):
         lab.cli(1, "CLUSTER", "MEET", ip, str(port))
     known = str(len(others) + 1)
     wait_until(lambda: all(lab.info(who)["cluster_known_nodes"] == known and lab.info(who)["cluster_state"] == "ok" for who in lab.everybody()),
-             "they know one another", 40)
+               "they know one another", 40)
     home = lab.cli(1, "CLUSTER", "MYID")
     for who in others:
         check(lab.cli(who, "CLUSTER", "REPLICATE", home) == "OK", f"{who} becomes a replica")
@@ -112,12 +118,10 @@ def story(lab):
 
 def starts(lab):
     meet(lab)
-    write(lab, 1, f"SET goes:N N EX {LIFE_S}")
-    over = time.monotonic() + LIFE_S
+    write(lab, 1, f"SET goes:N N PXAT {FUTURE_MS}")
     leave(lab, 1)
-    check(time.monotonic() < over - 1, "this machine is too slow: keys were over before the file was saved")
     lab.kill("r1")
-    time.sleep(over - time.monotonic() + 0.5)
+    expire_in_file(lab, 1)
     least = sum(len(f"*2\r\n$3\r\nDEL\r\n${len(key)}\r\n{key}\r\n") for key in (f"goes:{n}" for n in range(1, KEYS + 1)))
     for i in range(STARTS):
         lab.start(1)
@@ -131,10 +135,11 @@ def starts(lab):
 OPTIONS = ("--cluster-node-timeout", "15000", "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")
 
 
-def test_expired_meanwhile():
-    with Cluster(2, stock=1, options=OPTIONS) as several:
-        story(several)
-    with Cluster(1, stock=1, options=OPTIONS) as single:
-        starts(single)
-    print(f"expired meanwhile: {KEYS} keys were over when a primary came back, and had more time when a replica did: nobody lost one, as redis-server; "
-          f"all were told of at each of {STARTS} starts")
+def test_a_shard_stays_equal_when_keys_expire_while_a_member_is_down():
+    with Cluster(2, stock=1, options=OPTIONS) as lab:
+        story(lab)
+
+
+def test_every_start_replicates_the_deletion_of_all_expired_keys():
+    with Cluster(1, stock=1, options=OPTIONS) as lab:
+        starts(lab)

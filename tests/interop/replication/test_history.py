@@ -57,7 +57,7 @@ def story(lab):
         ip, port = lab.address(who)
         lab.cli(1, "CLUSTER", "MEET", ip, str(port))
     wait_until(lambda: all(lab.info(who)["cluster_known_nodes"] == "3" and lab.info(who)["cluster_state"] == "ok" for who in everybody),
-             "they know one another", 15)
+               "they know one another", 15)
     home = lab.cli(1, "CLUSTER", "MYID")
     for who in (2, "r1"):
         check(lab.cli(who, "CLUSTER", "REPLICATE", home) == "OK", f"{who} becomes a replica")
@@ -94,7 +94,7 @@ def story(lab):
 
 
 @pytest.mark.core
-def test_history():
+def test_a_restart_from_the_rdb_file_needs_no_full_sync():
     with Cluster(2, stock=1, options=("--cluster-node-timeout", "15000", "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")) as lab:
         took = story(lab)
     print(f"history: five restarts from files, both ways with redis-server, each went on with +CONTINUE ({took:.1f} s)")

@@ -8,8 +8,8 @@ import tempfile
 import pytest
 import redis
 
-from lab.fake_primary import HISTORY, Primary, rdb, string, write_conf
 from lab import Node, check
+from lab.fake_primary import HISTORY, Primary, rdb, string, write_conf
 
 COUNTS = (1, 100, 50000, 1, 20000)
 
@@ -19,7 +19,7 @@ def command(*words):
 
 
 @pytest.mark.core
-def test_last_words():
+def test_the_stream_before_a_fin_is_applied_to_its_end():
     with tempfile.TemporaryDirectory() as home:
         write_conf(home)
         with Node("--cluster-enabled", "yes", "--cluster-node-timeout", "60000", "--dir", home) as lab:

@@ -1,12 +1,12 @@
 """Each way in which a primary can fail its replica ends the link, is counted under its own name in
 INFO, and is followed by another attempt. The test plays the primary."""
+import functools
 import os
 import socket
 import tempfile
-import time
 
+from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run, wait_until
 from lab.fake_primary import HISTORY, MARK, PRIMARY_PORT, Primary, rdb, string, text
-from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run
 
 FULL = f"+FULLRESYNC {HISTORY} 1000\r\n".encode()
 GOOD = rdb(b"REDIS0010", string(b"key", b"value"))
@@ -47,14 +47,13 @@ class Link:
     def __init__(self, client):
         self.client, self.primary, self.seen = client, Primary(), set()
 
-    def wait(self, name, count):
-        deadline = time.monotonic() + 15
-        while (info := self.client.info("replication"))[name] < count:
-            check(time.monotonic() < deadline, f"{name} stays {info[name]}: {info.get('master_link_error')}")
-            time.sleep(0.02)
+    def counted(self, name, count):
+        info = functools.partial(self.client.info, "replication")
+        wait_until(lambda: info()[name] >= count, lambda: f"{name} reaches {count}: {info()}", 15,
+                   every=0.02)
 
     def ends(self, name):
-        self.wait(name, 1)
+        self.counted(name, 1)
         self.seen.add(name)
 
     def accept(self):
@@ -72,7 +71,7 @@ class Link:
         before = self.client.info("replication")["master_link_end_closed"]
         self.primary.asked()
         self.primary.link.close()
-        self.wait("master_link_end_closed", before + 1)
+        self.counted("master_link_end_closed", before + 1)
         self.seen.add("master_link_end_closed")
 
     def synced(self):
@@ -145,7 +144,7 @@ def full_syncs(client):
         check(client.info("replication")[name] == 1, name)
 
 
-def test_link_ends():
+def test_each_end_of_the_link_is_counted_under_its_own_name():
     with tempfile.TemporaryDirectory() as home:
         folder = os.path.join(home, "dir")
         os.mkdir(folder)

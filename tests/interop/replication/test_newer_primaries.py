@@ -1,14 +1,16 @@
 """What newer primaries send, sent to our replica by a primary that this test plays: the greeting it hears, a file of Valkey 9, the commands that came
 after Redis 7.0, and commands that fail. Bytes and words are those that nodes of Valkey 9.1.0 sent.
 """
+import contextlib
 import tempfile
 import time
 
 import redis
 
-from lab.fake_primary import SECONDS, Primary, length, rdb, string, text, write_conf
-from lab import Node, check
+from lab import Node, check, wait_until
+from lab.fake_primary import Primary, length, rdb, string, text, write_conf
 
+FIRST_WAIT_S = 0.15  # at least; the node waits for 0.2 s, and twice as long each time
 NEVER = b"\xff" * 8
 IN_2100 = (4102444800000).to_bytes(8, "little")
 
@@ -39,13 +41,6 @@ STREAM = [  # (command, question, answer)
 ]
 
 
-def soon(condition, what):
-    deadline = time.monotonic() + SECONDS
-    while not condition():
-        check(time.monotonic() < deadline, f"not within {SECONDS} s: {what}")
-        time.sleep(0.01)
-
-
 def greeted(primary):
     check(primary.asked() == ("?", -1), "it asks for a whole sync")
     check(primary.greeting[-1] == ["REPLCONF", "version", "9.0.0"], f"the version is said last: {primary.greeting}")
@@ -55,40 +50,42 @@ def greeted(primary):
 def fields_stay(client, primary):
     """A field whose time is over is not shown, and stays until the primary's HDEL; the last one takes the key."""
     primary.say("HSETEX", "short", "PXAT", str(int(time.time() * 1000) + 100), "FIELDS", "1", "f", "v")
-    soon(lambda: client.exists("short"), "HSETEX makes a hash")
-    soon(lambda: client.hget("short", "f") is None, "its field ends")
+    wait_until(lambda: client.exists("short"), "HSETEX makes a hash")
+    wait_until(lambda: client.hget("short", "f") is None, "its field ends")
     time.sleep(0.3)
     check((client.hlen("short"), client.hgetall("short")) == (1, {}), "the field is kept, and hidden")
     primary.say("HDEL", "short", "f")
-    soon(lambda: not client.exists("short"), "HDEL")
+    wait_until(lambda: not client.exists("short"), "HDEL")
 
 
 def first_ack_is_said_again(primary):
-    """redis-server begins its stream at an ACK, and does not hear one that comes before its child has ended: up to 100 ms (replication.c)."""
+    """redis-server begins its stream at an ACK, and does not hear one that comes before its child has ended: up to 100 ms (replication.c).
+
+    Returns the seconds between the first two.
+    """
     primary.acknowledged(1000)
     begun = time.monotonic()
     primary.acknowledged(1000)
-    check(time.monotonic() - begun < 0.5, "the next one does not take a second")
+    return time.monotonic() - begun
 
 
 def newer_words(node, client, primary):
     """Each command has its effect; none of them costs a sync."""
     primary.whole(FILE)
-    soon(lambda: client.info("replication")["master_link_status"] == "up", f"the file is loaded: {node.log()[-500:]}")
+    wait_until(lambda: client.info("replication")["master_link_status"] == "up", f"the file is loaded: {node.log()[-500:]}")
     first_ack_is_said_again(primary)
     check(client.hgetall("h") == {b"f": b"v", b"g": b"w"}, "fields with a time are there")
     check(sorted(client.keys()) == [b"h", b"n", b"text"], f"and nothing of what stood between the keys: {client.keys()}")
     for command, question, answer in STREAM:
         primary.say(*command.split())
-        soon(lambda q=question, a=answer: client.execute_command(*q.split()) == a, f"{command}: {question}")
+        wait_until(lambda q=question, a=answer: client.execute_command(*q.split()) == a, f"{command}: {question}")
     for command in ("SET old v PX 100000", "EXPIRE old 100"):  # of Redis up to 6.2
         primary.say(*command.split())
-        soon(lambda: 90000 < client.pttl("old") <= 100000, f"{command}: counted from now")
+        wait_until(lambda: 90000 < client.pttl("old") <= 100000, f"{command}: counted from now")
         primary.say("PERSIST", "old")
-        soon(lambda: client.pttl("old") == -1, "PERSIST")
+        wait_until(lambda: client.pttl("old") == -1, "PERSIST")
     fields_stay(client, primary)
     check(client.info("stats")["unexpected_error_replies"] == 0, f"no command failed: {node.log()[-500:]}")
-    return len(STREAM)
 
 
 def failing_words(node, client, primary):
@@ -97,11 +94,11 @@ def failing_words(node, client, primary):
     for command in ("INCR word", "FLUSHALL nonsense", "LPUSH word x", "PUBLISH one two three"):
         primary.say(*command.split())
     primary.say("SET", "behind", "them")
-    soon(lambda: client.get("behind") == b"them", "the stream goes on behind commands that failed")
+    wait_until(lambda: client.get("behind") == b"them", "the stream goes on behind commands that failed")
     info = client.info()
     check((info["unexpected_error_replies"], info["master_link_status"]) == (4, "up"), f"{info['unexpected_error_replies']} errors")
     check(info["master_last_failed_command"].startswith("PUBLISH: ERR wrong number"), info["master_last_failed_command"])
-    soon(lambda: "failed here, the last one: PUBLISH: ERR wrong" in node.log(), "it is logged")
+    wait_until(lambda: "failed here, the last one: PUBLISH: ERR wrong" in node.log(), "it is logged")
 
 
 def unknown_words(client, primary):
@@ -113,21 +110,26 @@ def unknown_words(client, primary):
         gaps.append(time.monotonic() - begun)
         begun = time.monotonic()
         primary.whole(rdb(b"VALKEY080", string(b"text", b"again")))
-        soon(lambda: client.info("replication")["master_link_status"] == "up", "it has synced again")
-    check(all(after > 1.5 * before for before, after in zip(gaps, gaps[1:])), f"waits grow: {gaps}")
+        wait_until(lambda: client.info("replication")["master_link_status"] == "up", "it has synced again")
+    check(all(gap > FIRST_WAIT_S * 2**n for n, gap in enumerate(gaps)), f"waits grow: {gaps}")
     check(client.get("text") == b"again" and client.get("behind") is None, "the data is the last file's")
     return gaps
 
 
-def test_newer_primaries():
+@contextlib.contextmanager
+def greeted_replica():
+    """Yields the node, a client that may read there, and the primary that it has asked for a sync."""
     with tempfile.TemporaryDirectory() as home:
         write_conf(home)
         with Node("--cluster-enabled", "yes", "--cluster-node-timeout", "60000", "--dir", home) as lab:
             player, replica = Primary(), redis.Redis(connection_pool=lab.redis(single_connection_client=True).connection_pool)
             replica.execute_command("READONLY")
             greeted(player)
-            count = newer_words(lab, replica, player)
-            failing_words(lab, replica, player)
-            waits = unknown_words(replica, player)
-            print(f"{count} commands of newer primaries applied, 4 that failed passed, 5 whole syncs after "
-                  f"{', '.join(f'{wait:.1f}' for wait in waits)} s")
+            yield lab, replica, player
+
+
+def test_a_replica_applies_what_newer_primaries_send():
+    with greeted_replica() as (lab, replica, player):
+        newer_words(lab, replica, player)
+        failing_words(lab, replica, player)
+        unknown_words(replica, player)

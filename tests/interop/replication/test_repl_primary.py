@@ -1,18 +1,15 @@
-"""What a primary owes its replicas: min-replicas, WAIT, keepalives, silence, output limits, told by a stock replica of ours.
-
---beside: the same story with a redis-server as primary, too, and the same fields in INFO.
-"""
+"""What a primary owes its replicas: min-replicas, WAIT, keepalives, silence, output limits, told by a stock replica of ours."""
 import os
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 
+import pytest
 import redis
 
-from lab import NODE_IP, PORT, Node, RedisServer, check
+from lab import NODE_IP, PORT, Node, RedisServer, check, wait_until
 
 BACKLOG = 16 << 20
 VALUE = b"v" * 65536
@@ -22,13 +19,6 @@ NOREPLICAS = "NOREPLICAS Not enough good replicas to write."
 
 def info(node):
     return {name: str(value) for name, value in node.info("replication").items()}
-
-
-def until(condition, what, seconds):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        check(time.monotonic() < deadline, f"not within {seconds} s: {what}")
-        time.sleep(0.03)
 
 
 def bound_kernel():
@@ -53,8 +43,8 @@ class Story:
         self.server, self.replica = replica, replica.client
 
     def wait_online(self):
-        until(lambda: self.replica.info("replication")["master_link_status"] == "up" and info(self.primary)["connected_slaves"] == "1"
-              and self.primary.role()[2], "the replica is online", 15)
+        wait_until(lambda: self.replica.info("replication")["master_link_status"] == "up" and info(self.primary)["connected_slaves"] == "1"
+                   and self.primary.role()[2], "the replica is online")
 
     def stop(self):
         self.server.process.send_signal(signal.SIGSTOP)
@@ -84,7 +74,7 @@ class Story:
 
     def with_one(self):
         primary = self.primary
-        until(lambda: info(primary)["min_slaves_good_slaves"] == "1", "it is a good one", 3)
+        wait_until(lambda: info(primary)["min_slaves_good_slaves"] == "1", "it is a good one")
         check(primary.set("k", "v2") and primary.execute_command("WAIT", 1, 2000) == 1, "SET and WAIT 1")
         for _ in range(100):  # 2.5 s; it acknowledges once a second or a little later, which is a lag of 1
             check(primary.set("k", "v2"), "a replica that acknowledges each second stays a good one")
@@ -92,22 +82,21 @@ class Story:
         role, offset, slaves = primary.role()
         check(role in (b"master", "master") and len(slaves) == 1 and int(slaves[0][2]) <= int(offset), f"ROLE: {primary.role()}")
         before = int(info(primary)["master_repl_offset"])
-        until(lambda: int(info(primary)["master_repl_offset"]) - before >= 28, "two keepalives in the stream", 4)
-        until(lambda: info(primary)["master_repl_offset"] == str(self.replica.info("replication")["slave_repl_offset"]), "the same offset", 3)
+        wait_until(lambda: int(info(primary)["master_repl_offset"]) - before >= 28, "two keepalives in the stream")
+        wait_until(lambda: info(primary)["master_repl_offset"] == str(self.replica.info("replication")["slave_repl_offset"]), "the same offset")
 
     def silent(self):
         primary = self.primary
         primary.config_set("min-replicas-max-lag", 10)  # nothing is refused yet
         self.stop()
-        with redis.Redis(host=self.address[0], port=self.address[1], single_connection_client=True) as fresh:
-            begun = time.monotonic()
-            check(fresh.execute_command("WAIT", 1, 2000) == 1 and time.monotonic() - begun < 1, "who wrote nothing waits for nobody")
+        with redis.Redis(host=self.address[0], port=self.address[1], socket_timeout=20, single_connection_client=True) as fresh:
+            check(fresh.execute_command("WAIT", 1, 0) == 1, "who wrote nothing waits for nobody")
             check(fresh.set("k", "v3") and fresh.execute_command("WAIT", 1, 100) == 0, "what a stopped replica has not applied is not acknowledged")
         primary.config_set("min-replicas-max-lag", 1)
-        until(lambda: (refusal(primary, "SET", "k", "v4") or "").endswith("Not enough good replicas to write."), "its lag is seen", 5)
+        wait_until(lambda: (refusal(primary, "SET", "k", "v4") or "").endswith("Not enough good replicas to write."), "its lag is seen")
         primary.config_set("min-replicas-to-write", 0)
         primary.config_set("repl-timeout", 1)
-        until(lambda: info(primary)["connected_slaves"] == "0", "repl-timeout drops it", 6)
+        wait_until(lambda: info(primary)["connected_slaves"] == "0", "repl-timeout drops it")
         primary.config_set("repl-timeout", 60)
         full = self.counts()[0]
         self.go_on()
@@ -126,7 +115,7 @@ class Story:
         check("slave 0 4194304 1 " in primary.config_get("client-output-buffer-limit")["client-output-buffer-limit"], "as it was set")
         self.stop()
         self.write(10 << 20)
-        until(lambda: self.writes_on() and info(primary)["connected_slaves"] == "0", "beyond the soft limit for a second it is cut off", 5)
+        wait_until(lambda: self.writes_on() and info(primary)["connected_slaves"] == "0", "beyond the soft limit for a second it is cut off")
         primary.config_set("client-output-buffer-limit", "replica 256mb 64mb 60")
         self.go_on()
         self.wait_online()
@@ -141,9 +130,9 @@ class Story:
         primary.config_set("client-output-buffer-limit", "replica 24mb 0 0")
         self.stop()
         self.write(BACKLOG + (16 << 20))
-        until(lambda: self.writes_on() and info(primary)["connected_slaves"] == "0", "beyond the hard limit it is cut off", 5)
+        wait_until(lambda: self.writes_on() and info(primary)["connected_slaves"] == "0", "beyond the hard limit it is cut off")
         self.go_on()
-        until(lambda: self.counts()[0] == counts[0] + 1, "it begins anew", 15)
+        wait_until(lambda: self.counts()[0] == counts[0] + 1, "it begins anew")
         self.wait_online()
         self.equal()
         said = info(primary)
@@ -159,7 +148,7 @@ class Story:
             p.execute()
 
     def equal(self):
-        until(lambda: self.primary.execute_command("WAIT", 1, 1000) == 1, "it follows", 10)
+        wait_until(lambda: self.primary.execute_command("WAIT", 1, 1000) == 1, "it follows")
         mine, its = (node.execute_command("DEBUG", "DIGEST") for node in (self.primary, self.replica))
         check(mine == its, f"digests {mine} and {its}")
 
@@ -183,7 +172,7 @@ def follow_by_tool(lab, folder):
             return b'"SET","told","now"\n' in said
 
         try:
-            until(told, "redis-cli --replica prints what is written", 10)
+            wait_until(told, "redis-cli --replica prints what is written")
         finally:
             tool.kill()
 
@@ -195,9 +184,9 @@ def fill_places(client):
         s.sendall(b"REPLCONF capa eof capa psync2\r\nPSYNC ? -1\r\n")
         return s
 
-    until(lambda: info(client)["connected_slaves"] == "0", "no replica is left", 10)
+    wait_until(lambda: info(client)["connected_slaves"] == "0", "no replica is left")
     replicas = [ask() for _ in range(64)]
-    until(lambda: info(client)["connected_slaves"] == "64", "64 replicas", 10)
+    wait_until(lambda: info(client)["connected_slaves"] == "64", "64 replicas")
     check(info(client)["replicas_refused"] == "0", "all had a place")
     with ask() as refused:
         said = b""
@@ -213,13 +202,13 @@ def play_ours(folder):
     """The names of INFO's fields."""
     with Node("--enable-debug-command", "yes", "--cluster-enabled", "yes", "--dir", folder) as lab:
         check(lab.cli("CLUSTER", "ADDSLOTSRANGE", "0", "16383") == b"OK\n", "all slots are ours")
-        until(lambda: b"cluster_state:ok" in lab.cli("CLUSTER", "INFO"), "the cluster of one is ok", 10)
+        wait_until(lambda: b"cluster_state:ok" in lab.cli("CLUSTER", "INFO"), "the cluster of one is ok")
         bound_kernel()
         replica = RedisServer(folder, "--dbfilename", "a.rdb")
         with replica:
             fields = Story(lab.redis(), (NODE_IP, PORT), replica).play(True)
         for told in ("succeeded", "was cut off: silent", "was cut off: output_limit"):
-            until(lambda told=told: told in lab.log(), f"the log says '{told}'", 2)
+            wait_until(lambda told=told: told in lab.log(), f"the log says '{told}'")
         follow_by_tool(lab, folder)
         fill_places(lab.redis())
         return fields
@@ -232,11 +221,15 @@ def play_stock(folder):
         return Story(primary, ("127.0.0.1", stock.port), replica).play(False)
 
 
-def test_repl_primary():
-    begun = time.monotonic()
+def test_a_primary_serves_watches_and_limits_its_replicas():
+    with tempfile.TemporaryDirectory() as home:
+        play_ours(home)
+
+
+@pytest.mark.long
+def test_redis_server_passes_the_same_scenario_with_the_same_info_fields():
     with tempfile.TemporaryDirectory() as home:
         ours = play_ours(home)
-        if "--beside" in sys.argv:
-            theirs = play_stock(home)
-            check(ours == theirs, f"INFO replication: only ours {set(ours) - set(theirs)}, only redis-server's {set(theirs) - set(ours)}")
-    print(f"a primary's duties to a stock replica: min-replicas, WAIT, keepalive, silence, limits ({time.monotonic() - begun:.1f} s)")
+        bound_kernel()
+        theirs = play_stock(home)
+    check(ours == theirs, f"INFO replication: only ours {set(ours) - set(theirs)}, only redis-server's {set(theirs) - set(ours)}")

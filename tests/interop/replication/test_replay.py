@@ -1,6 +1,6 @@
 """What stock primaries once sent their replicas, sent to ours: it comes to the same offsets, and asks for what the stock replica asked for.
 
-tests/golden/repl has the answers to PSYNC of four versions, with payloads and streams. This script plays the primary. When a stock replica
+tests/golden/repl has the answers to PSYNC of four versions, with payloads and streams. The test plays the primary. When a stock replica
 went on after a failover, ours is sent the same continuation, and must have asked for it with the same id and offset.
 """
 import glob
@@ -8,8 +8,8 @@ import re
 import tempfile
 import time
 
+from lab import ROOT, Node, check, wait_until
 from lab.fake_primary import SECONDS, Primary, write_conf
-from lab import ROOT, Node, check
 
 
 def read_links(path):
@@ -36,10 +36,8 @@ def lives(links):
 
 def reached(client, offset):
     """Sooner than the next ACK, which comes each second."""
-    deadline = time.monotonic() + SECONDS
-    while (at := client.info("replication")["slave_repl_offset"]) != offset:
-        check(time.monotonic() < deadline, f"it stands at {at}, not at {offset}")
-        time.sleep(0.01)
+    wait_until(lambda: client.info("replication")["slave_repl_offset"] == offset,
+               f"it reaches offset {offset}", SECONDS, every=0.01)
 
 
 def send(primary, answer):
@@ -69,7 +67,7 @@ def play(lab, primary, path):
     return count
 
 
-def test_replay():
+def test_recorded_streams_lead_to_the_offsets_of_stock_replicas():
     begun = time.monotonic()
     with tempfile.TemporaryDirectory() as home:
         write_conf(home)

@@ -3,28 +3,17 @@ import os
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable
 
 import redis
-from lab import KERNEL_IP, NODE_IP, PORT, Node, check, die_with_parent
+
+from lab import KERNEL_IP, NODE_IP, PORT, Node, check, die_with_parent, wait_until
 
 STOCK_PORT, SENTINEL_PORT = 7001, 26379
 KEYS = 1000
+STARTING = (redis.ConnectionError,)
 # Sentinel opens a link at most once a second (sentinelReconnectInstance() of Redis 7.0), and counts the wait against the server. With
 # 1000 ms it now and then takes the primary that it has just chosen for dead, and fails over once more.
 DOWN_AFTER_MS = 3000
-
-
-def wait(condition: Callable[[], bool], what: str, seconds: float = 30) -> float:
-    begun = time.monotonic()
-    while True:
-        try:
-            if condition():
-                return time.monotonic() - begun
-        except redis.ConnectionError:
-            pass
-        check(time.monotonic() < begun + seconds, f"not within {seconds} s: {what}")
-        time.sleep(0.05)
 
 
 def server(folder: str, *options: str) -> "subprocess.Popen[bytes]":
@@ -32,7 +21,7 @@ def server(folder: str, *options: str) -> "subprocess.Popen[bytes]":
                             preexec_fn=die_with_parent)
 
 
-def test_sentinel():
+def test_sentinel_promotes_the_node_and_demotes_it_again():
     with tempfile.TemporaryDirectory() as folder:
         ours, watched, log = (os.path.join(folder, name) for name in ("pollis.conf", "sentinel.conf", "sentinel.log"))
         with open(ours, "w", encoding="ascii") as f:
@@ -44,27 +33,28 @@ def test_sentinel():
             stock = server(folder, "--port", str(STOCK_PORT), "--save", "")
             other, node = redis.Redis(KERNEL_IP, STOCK_PORT), lab.redis()
             sentinel = redis.Redis(KERNEL_IP, SENTINEL_PORT, decode_responses=True)
-            wait(lambda: node.info("replication").get("master_link_status") == "up", "the node follows redis-server")
+            wait_until(lambda: node.info("replication").get("master_link_status") == "up", "the node follows redis-server", 30, tolerate=STARTING)
             for n in range(KEYS):
                 other.set(f"key:{n}", n)
             looks = server(folder, watched, "--sentinel")
             try:
-                wait(lambda: len(sentinel.sentinel_slaves("shop")) == 1, "Sentinel knows the node")
+                wait_until(lambda: len(sentinel.sentinel_slaves("shop")) == 1, "Sentinel knows the node", 30, tolerate=STARTING)
                 time.sleep(2)  # it asks for INFO each second before it believes that a replica can take over
                 stock.kill()
                 stock.wait()
-                taken = wait(lambda: node.role()[0] == b"master", "the node is made the primary")
+                wait_until(lambda: node.role()[0] == b"master", "the node is made the primary", 30, tolerate=STARTING)
                 check(node.dbsize() == KEYS, f"{node.dbsize()} of {KEYS} keys")
-                wait(lambda: "replicaof" not in open(ours, encoding="ascii").read(), "its file says so, too")
-                wait(lambda: sentinel.sentinel_get_master_addr_by_name("shop") == (NODE_IP, PORT), "clients are told")
+                wait_until(lambda: "replicaof" not in open(ours, encoding="ascii").read(), "its file says so, too", 30, tolerate=STARTING)
+                wait_until(lambda: sentinel.sentinel_get_master_addr_by_name("shop") == (NODE_IP, PORT), "clients are told", 30, tolerate=STARTING)
 
                 # Sentinel would make it a replica, too, when it has looked at it for a while.
                 stock = server(folder, "--port", str(STOCK_PORT), "--save", "", "--replicaof", NODE_IP, str(PORT))
-                wait(lambda: other.info("replication").get("master_link_status") == "up", "redis-server follows the node")
-                wait(lambda: sentinel.sentinel_slaves("shop")[0]["master-link-status"] == "ok", "Sentinel has seen that")
+                wait_until(lambda: other.info("replication").get("master_link_status") == "up", "redis-server follows the node", 30, tolerate=STARTING)
+                wait_until(lambda: sentinel.sentinel_slaves("shop")[0]["master-link-status"] == "ok", "Sentinel has seen that", 30, tolerate=STARTING)
                 time.sleep(2)
                 sentinel.execute_command("SENTINEL", "FAILOVER", "shop")
-                wait(lambda: node.role()[0] == b"slave" and node.info("replication")["master_link_status"] == "up", "the node follows again", 60)
+                wait_until(lambda: node.role()[0] == b"slave" and node.info("replication")["master_link_status"] == "up",
+                           "the node follows again", 60, tolerate=STARTING)
                 check(f"replicaof {KERNEL_IP} {STOCK_PORT}" in open(ours, encoding="ascii").read(), "its file says whom")
                 check(other.dbsize() == node.dbsize() == KEYS, "no key is lost")
             except AssertionError as error:
@@ -74,4 +64,3 @@ def test_sentinel():
                 for process in (looks, stock):
                     process.kill()
                     process.wait()
-    print(f"sentinel: the node leads {taken:.1f} s after the primary's death, and follows again after SENTINEL FAILOVER; {KEYS} keys are there")

@@ -1,6 +1,6 @@
 """A snapshot is the moment of its cut, whatever is written while it is sent, and the stream goes on from there.
 
-Replicas that this script plays read slowly while a writer changes everything, large collections above all. What they got is loaded by a
+Replicas that the test plays read slowly while a writer changes everything, large collections above all. What they got is loaded by a
 redis-server, whose DEBUG DIGEST must be that of the cut; the stream, replayed there, leads to the digest that the node has in the end.
 """
 import random
@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, drawn_from
+from lab import NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, drawn_from, wait_until
 
 LARGE = 12000  # items of a large collection
 KEYS = 5000
@@ -177,12 +177,11 @@ def evicted_beside(client):
 @pytest.mark.core
 @pytest.mark.asan
 @pytest.mark.shapes("two", "three")
-def test_snapshot():
+def test_a_snapshot_and_its_stream_lead_to_the_digest_of_the_primary():
     begun = time.monotonic()
     with tempfile.TemporaryDirectory() as home, Node("--enable-debug-command", "yes", "--cluster-enabled", "yes", "--dir", home) as lab:
         check(lab.cli("CLUSTER", "ADDSLOTSRANGE", "0", "16383") == b"OK\n", "all slots are ours")
-        while b"cluster_state:ok" not in lab.cli("CLUSTER", "INFO"):
-            time.sleep(0.05)
+        wait_until(lambda: b"cluster_state:ok" in lab.cli("CLUSTER", "INFO"), "the cluster is ok")
         size, wrote = story(home)
         evicted = evicted_beside(lab.redis())
         check(0 < evicted < NEW, f"{evicted} keys were evicted for {NEW} new ones beside a snapshot")

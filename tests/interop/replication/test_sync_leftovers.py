@@ -11,23 +11,19 @@ def ended_process():
     return process.pid
 
 
-class Folder(Cluster):
-    """Files of the folder before the first node starts there."""
+def test_a_start_removes_only_the_temporary_file_of_an_ended_process():
+    gone = ended_process()
+    stale = f"temp-sync-{gone}.rdb"
+    others = {f"temp-sync-{os.getpid()}.rdb", f"temp-sync-0{gone}.rdb", f"temp-sync-{gone}.rdb.bak",
+              "temp-sync-.rdb", f"temp-{gone}.rdb", "keep.rdb"}
 
-    def lay_out(self):
-        super().lay_out()
-        gone = ended_process()
-        self.stale = f"temp-sync-{gone}.rdb"
-        self.others = [f"temp-sync-{os.getpid()}.rdb", f"temp-sync-0{gone}.rdb", f"temp-sync-{gone}.rdb.bak", "temp-sync-.rdb", f"temp-{gone}.rdb", "keep.rdb"]
-        for name in [self.stale, *self.others]:
-            with open(os.path.join(self.folder, name), "wb") as file:
+    def write_files(lab):
+        for name in [stale, *others]:
+            with open(os.path.join(lab.folder, name), "wb") as file:
                 file.write(b"REDIS0010")
 
-
-def test_sync_leftovers():
-    with Folder(1) as lab:
-        left = os.listdir(lab.folder)
-        check(lab.stale not in left, f"the file of an ended process is still there: {left}")
-        check(set(lab.others) <= set(left), f"{set(lab.others) - set(left)} were none of ours")
-        check(f"Removed {lab.folder}/{lab.stale}" in lab.log(1), "the log tells")
-    print("leftovers: the file of an ended process was removed, others stay")
+    with Cluster(1, prepare=write_files) as lab:
+        left = set(os.listdir(lab.folder))
+        check(stale not in left, f"the file of an ended process is still there: {left}")
+        check(others <= left, f"{others - left} were none of ours")
+        check(f"Removed {lab.folder}/{stale}" in lab.log(1), "the log tells")

@@ -2,11 +2,7 @@
 
 One shard of two stock nodes and two of ours. The primary is stock, and a stock node and one of ours sync from it; then ours takes over by
 CLUSTER FAILOVER, and the others sync from that. After each step all members have the same DEBUG DIGEST at the same offset.
-
---keys N: how many there are (default 4000); 1000000 takes minutes. Rates are printed.
 """
-import argparse
-
 import pytest
 
 from lab import Cluster, check
@@ -39,17 +35,9 @@ def story(shard, keys):
         check("MASTER <-> REPLICA sync: Finished with success" in shard.lab.log(who), f"the log of {who} says nothing of its link")
 
 
-@pytest.mark.core
-@pytest.mark.asan
-@pytest.mark.shapes("two", "three")
-def test_sync_pairs():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--keys", type=int, default=4000)
-    wanted = parser.parse_args().keys
-    laboratory = Cluster(2, stock=2, options=["--enable-debug-command", "yes"])
-    laboratory.memory += wanted * 700 // 1000000 * 2
-    with laboratory:
-        laboratory.join()
+def sync_all_pairings(wanted):
+    memory = 256 + wanted * 700 // 1000000 * 2
+    with Cluster(2, stock=2, options=["--enable-debug-command", "yes"], memory=memory) as laboratory:
         all_four = Shard(laboratory, "r1", 20 + wanted / 5000)
         try:
             story(all_four, wanted)
@@ -59,3 +47,17 @@ def test_sync_pairs():
             raise
         print(f"four pairings: {all_four.full} whole syncs of {wanted} keys under writes, then +CONTINUE after cut links and three failovers; "
               f"all equal ({all_four.step.total():.0f} s)")
+
+
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "three")
+def test_all_pairings_are_equal_after_full_and_partial_syncs():
+    sync_all_pairings(4000)
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.timeout(900)
+def test_all_pairings_are_equal_with_a_million_keys():
+    sync_all_pairings(1000000)

@@ -1,10 +1,10 @@
 """A replica a hundred times slower than its primary is written to: it falls behind until it is cut off, in clear words, at a bounded cost, and
 catches up when it is itself again.
 
---seconds S: how long it is slow (default 4): it runs for 2 ms of every 200. Replies to writes wait for a replica
+POLLIS_SLOW_SECONDS: how long it is slow (default 4): it runs for 2 ms of every 200. Replies to writes wait for a replica
 for 100 ms: one that always came back before that would be waited for, and never be behind.
 """
-import argparse
+import os
 import threading
 import time
 
@@ -39,10 +39,8 @@ def pour(address, until, least=0):
     return count * len(VALUE) / (1 << 20), longest
 
 
-def test_sync_slow():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=float, default=4)
-    seconds = parser.parse_args().seconds
+def test_a_slow_replica_is_cut_off_at_a_bounded_cost_and_catches_up():
+    seconds = float(os.environ.get("POLLIS_SLOW_SECONDS", "4"))
     options = ["--enable-debug-command", "yes", "--repl-ping-replica-period", "1", "--client-output-buffer-limit", f"replica {LIMIT_MB}mb 0 0"]
     with Cluster(2, options=options, network=Wires) as lab:
         shard = Shard(lab, 1, 20)

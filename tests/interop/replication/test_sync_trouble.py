@@ -1,21 +1,19 @@
 """Replication between two of ours while one frame in a hundred is lost, and over a partition: no whole sync but the first.
 
---partition SECONDS: how long the replica's wire is cut (default 3; longer than repl-timeout, which is 2).
+POLLIS_PARTITION_SECONDS: how long the replica's wire is cut (default 3; longer than repl-timeout, which is 2).
 """
-import argparse
+import os
 import time
 
-from lab import Cluster, Wires, check
+from lab import Cluster, Wires, check, wait_until
 from lab.sync import Shard
 
 KEYS = 3000
 RING_MB = 16  # of the stream: what a replica that is away can cost, whatever is written
 
 
-def test_sync_trouble():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--partition", type=float, default=3)
-    seconds = parser.parse_args().partition
+def test_packet_loss_and_a_partition_need_no_full_sync():
+    seconds = float(os.environ.get("POLLIS_PARTITION_SECONDS", "3"))
     options = ["--enable-debug-command", "yes", "--net-impair", "loss=1,seed=1", "--repl-timeout", "2", "--repl-ping-replica-period", "1"]
     with Cluster(2, options=options, network=Wires) as lab:
         shard = Shard(lab, 1, 20)
@@ -26,7 +24,7 @@ def test_sync_trouble():
         def partition():
             lab.strike("cut", 2)
             time.sleep(seconds)
-            check(shard.info(1)["connected_slaves"] == 0, "the replica is silent: its primary has let it go")
+            wait_until(lambda: shard.info(1)["connected_slaves"] == 0, "the replica is silent: its primary has let it go")
             lab.recover("cut", 2)
 
         shard.continued(f"{seconds:.0f} s without a wire", partition)
