@@ -3,60 +3,63 @@
 Connections land on whichever lcore the flow belongs to, so each check uses enough of them to meet every one.
 """
 import os
-import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
 
-from lab import Node, check
+from lab import Node, check, wait_until
+
+pytestmark = pytest.mark.shapes("three")
 
 CLIENTS = 12
 PAUSE_MS = 400
+ENDLESS_MS = 600000  # only UNPAUSE ends this pause
 
 
 def every(clients, *command):
     return [c.execute_command(*command) for c in clients]
 
 
-def timed(client, out, *command):
+def connect(lab):
+    clients = [lab.redis() for _ in range(CLIENTS)]
+    every(clients, "PING")
+    return clients
+
+
+def blocked(client):
+    return client.info("clients")["blocked_clients"]
+
+
+def check_held_back(clients, mode, *command):
+    """No client gets its reply early in a pause, which ends by itself."""
+    def reply_ms(client):
+        client.execute_command(*command)
+        return (time.monotonic() - start) * 1000
+
     start = time.monotonic()
-    out.append((client.execute_command(*command), time.monotonic() - start))
-
-
-def all_at_once(clients, *command):
-    out, threads = [], []
-    for client in clients:
-        threads.append(threading.Thread(target=timed, args=(client, out, *command)))
-        threads[-1].start()
-    for t in threads:
-        t.join(20)
-    check(len(out) == len(clients), f"{command}: only {len(out)} of {len(clients)} were answered")
-    return out
+    clients[0].execute_command("CLIENT", "PAUSE", PAUSE_MS, *mode)
+    with ThreadPoolExecutor(len(clients)) as pool:
+        earliest = min(pool.map(reply_ms, clients))
+    check(earliest > PAUSE_MS * 3 / 4, f"{command[0]} was answered {earliest:.0f} ms into a pause of {PAUSE_MS} ms")
 
 
 def check_pause(lab, clients):
     every(clients, "SET", "k", "old")
-    clients[0].execute_command("CLIENT", "PAUSE", PAUSE_MS, "WRITE")
-    check(all(took < PAUSE_MS / 2000 for _, took in all_at_once(clients, "GET", "k")), "reads wait though only writes are paused")
-    writes = all_at_once(clients, "SET", "k", "new")
-    check(all(took > PAUSE_MS / 4000 for _, took in writes), f"a write was let through: {writes}")
+    clients[0].execute_command("CLIENT", "PAUSE", ENDLESS_MS, "WRITE")
+    check(every(clients, "GET", "k") == [b"old"] * CLIENTS, "reads are answered while writes are paused")
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        writes = [pool.submit(client.set, "k", "last") for client in clients[1:]]
+        wait_until(lambda: blocked(clients[0]) == len(writes), "every write is paused")
+        check(not any(write.done() for write in writes) and clients[0].get("k") == b"old", "a write was not paused")
+        clients[0].execute_command("CLIENT", "UNPAUSE")
+        check(all(write.result() for write in writes) and clients[0].get("k") == b"last", "UNPAUSE did not wake everybody")
+    check_held_back(clients, ["WRITE"], "SET", "k", "new")
     # Of more than one slot, and of all lcores: neither slips through at the barrier.
-    clients[0].execute_command("CLIENT", "PAUSE", PAUSE_MS, "WRITE")
-    check(all(took > PAUSE_MS / 4000 for _, took in all_at_once(clients[:4], "MSET", *(f"m{i}" for i in range(20)))), "MSET slipped through")
-    clients[0].execute_command("CLIENT", "PAUSE", PAUSE_MS)
-    check(all(took > PAUSE_MS / 4000 for _, took in all_at_once(clients, "PING")), "PING was answered though all is paused")
-    # UNPAUSE ends it at once, for everybody.
-    clients[0].execute_command("CLIENT", "PAUSE", 20000, "WRITE")
-    out = []
-    waiting = threading.Thread(target=lambda: out.extend(all_at_once(clients[1:], "SET", "k", "last")))
-    waiting.start()
-    time.sleep(0.3)
-    check(not out, "a write was not paused")
-    clients[0].execute_command("CLIENT", "UNPAUSE")
-    waiting.join(5)
-    check(len(out) == len(clients) - 1 and clients[0].get("k") == b"last", "UNPAUSE did not wake everybody")
+    check_held_back(clients[:4], ["WRITE"], "MSET", *(f"m{i}" for i in range(20)))
+    check_held_back(clients, [], "PING")
     # Pipelined behind what waits: in order.
     pipe = clients[1].pipeline(transaction=False)
     clients[0].execute_command("CLIENT", "PAUSE", 200, "WRITE")
@@ -64,7 +67,7 @@ def check_pause(lab, clients):
     check(lab.alive(), "the node is gone")
 
 
-def check_kill(lab, clients):
+def check_kill(clients):
     rows = clients[0].client_list()
     check(len(rows) == CLIENTS, f"CLIENT LIST shows {len(rows)} of {CLIENTS}")
     check(all(r["tcp"] == "ESTABLISHED" and 0 < int(r["rtt"]) < 1000000 and int(r["cwnd"]) >= int(r["mss"]) > 500 and int(r["retrans"]) >= 0 for r in rows),
@@ -81,10 +84,7 @@ def check_kill(lab, clients):
     check(clients[0].execute_command("CLIENT", "KILL", "ADDR", address, "ID", ids[-2]) == 1, "KILL ADDR and ID")
     check(clients[0].execute_command("CLIENT", "KILL", "ADDR", address) == 0, "KILL ADDR of one that is gone")
     check(clients[0].execute_command("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes") == CLIENTS - 3, "KILL TYPE normal")
-    deadline = time.monotonic() + 3
-    while len(clients[0].client_list()) > 1 and time.monotonic() < deadline:
-        time.sleep(0.02)
-    check(len(clients[0].client_list()) == 1, "who was killed is still there")
+    wait_until(lambda: len(clients[0].client_list()) == 1, "the killed clients are gone")
 
 
 def check_wait(lab, client):
@@ -100,9 +100,7 @@ def check_wait(lab, client):
         who = other.client_id()
         thread = threading.Thread(target=wait)
         thread.start()
-        deadline = time.monotonic() + 5
-        while client.info("clients")["blocked_clients"] == 0 and time.monotonic() < deadline:
-            time.sleep(0.02)
+        wait_until(lambda: blocked(client), "WAIT blocks")
         check(client.execute_command("CLIENT", "UNBLOCK", who, word) == 1, "UNBLOCK found nobody")
         thread.join(5)
         check(out == [expected], f"WAIT after UNBLOCK {word}: {out}")
@@ -125,58 +123,59 @@ def check_latency(client):
     check(client.execute_command("LATENCY", "RESET") == 1 and client.execute_command("LATENCY", "LATEST") == [], "LATENCY RESET")
 
 
-def check_rewrite():
-    """The file keeps comments and order; what was set is written, behind CONFIG SET on another connection, too."""
-    with tempfile.TemporaryDirectory(prefix="pollis-admin") as folder:
-        path = f"{folder}/node.conf"
-        with open(path, "w", encoding="ascii") as f:
-            f.write("# ours, to stay\nmaxclients 500\n\nhz 10 \n# end\n")
-        with Node("--config", path) as lab:
-            clients = [lab.redis() for _ in range(6)]
-            clients[0].config_set("hz", 50)
-            clients[1].config_set("slowlog-max-len", 7)
-            check(all(c.execute_command("CONFIG", "REWRITE") for c in clients), "CONFIG REWRITE")
-            # In one pipeline: what was set just before is in the file when the reply is here.
-            for i in range(5):
-                pipe = clients[i].pipeline(transaction=False)
-                pipe.execute_command("CONFIG", "SET", "timeout", 1000 + i)
-                pipe.execute_command("CONFIG", "REWRITE")
-                pipe.execute_command("PING")
-                check(pipe.execute()[2], "the pipeline behind CONFIG REWRITE")
-                with open(path, encoding="ascii") as f:
-                    text = f.read()
-                check(f"timeout {1000 + i}\n" in text, f"the last CONFIG SET is not in the file: {text}")
-            check(text.startswith("# ours, to stay\nmaxclients 500\n\nhz 50\n# end\n"), f"comments or order are lost: {text}")
-            check(text.count("# Generated by CONFIG REWRITE") == 1 and "slowlog-max-len 7\n" in text, text)
-            check(os.listdir(folder) == ["node.conf"], f"temporary files are left: {os.listdir(folder)}")
-            check(clients[0].info("server")["config_file"] == path, "INFO config_file")
-            os.rename(folder, folder + "-gone")
-            try:
-                clients[0].execute_command("CONFIG", "REWRITE")
-                check(False, "CONFIG REWRITE into a folder that is gone is OK")
-            except redis.ResponseError as e:
-                check(str(e).startswith("Rewriting config file: No such file"), str(e))
-            finally:
-                os.rename(folder + "-gone", folder)
-        with Node("--config", path) as lab:
-            check(lab.redis().config_get("hz") == {"hz": "50"}, "the node does not read what it wrote")
+def test_client_pause_holds_back_the_commands_of_its_mode():
+    with Node() as lab:
+        check_pause(lab, connect(lab))
 
 
-def main():
+def test_client_list_and_kill_reach_every_client():
+    with Node() as lab:
+        check_kill(connect(lab))
+
+
+def test_a_slow_command_is_a_latency_event():
     with Node("--enable-debug-command", "yes") as lab:
-        clients = [lab.redis() for _ in range(CLIENTS)]
-        every(clients, "PING")
-        check_pause(lab, clients)
-        check_latency(clients[0])
-        check_kill(lab, clients)
-    nodes = f"nodes-admin{os.getpid()}.conf"
-    with Node("--cluster-enabled", "yes", "--dir", "/tmp", "--cluster-config-file", nodes) as lab:
+        check_latency(lab.redis())
+
+
+def test_client_unblock_ends_a_wait(tmp_path):
+    with Node("--cluster-enabled", "yes", "--dir", str(tmp_path)) as lab:
         check_wait(lab, lab.redis())
-    os.unlink(f"/tmp/{nodes}")
-    check_rewrite()
-    print("pause, kill, unblock, latency and rewriting hold over all lcores")
 
 
-@pytest.mark.shapes("three")
-def test_client_admin():
-    main()
+def test_config_rewrite_keeps_comments_and_writes_what_was_set(tmp_path):
+    """The file keeps comments and order; what was set is written, behind CONFIG SET on another connection, too."""
+    folder = str(tmp_path / "config")
+    os.mkdir(folder)
+    path = f"{folder}/node.conf"
+    with open(path, "w", encoding="ascii") as f:
+        f.write("# ours, to stay\nmaxclients 500\n\nhz 10 \n# end\n")
+    with Node("--config", path) as lab:
+        clients = [lab.redis() for _ in range(6)]
+        clients[0].config_set("hz", 50)
+        clients[1].config_set("slowlog-max-len", 7)
+        check(all(c.execute_command("CONFIG", "REWRITE") for c in clients), "CONFIG REWRITE")
+        # In one pipeline: what was set just before is in the file when the reply is here.
+        for i in range(5):
+            pipe = clients[i].pipeline(transaction=False)
+            pipe.execute_command("CONFIG", "SET", "timeout", 1000 + i)
+            pipe.execute_command("CONFIG", "REWRITE")
+            pipe.execute_command("PING")
+            check(pipe.execute()[2], "the pipeline behind CONFIG REWRITE")
+            with open(path, encoding="ascii") as f:
+                text = f.read()
+            check(f"timeout {1000 + i}\n" in text, f"the last CONFIG SET is not in the file: {text}")
+        check(text.startswith("# ours, to stay\nmaxclients 500\n\nhz 50\n# end\n"), f"comments or order are lost: {text}")
+        check(text.count("# Generated by CONFIG REWRITE") == 1 and "slowlog-max-len 7\n" in text, text)
+        check(os.listdir(folder) == ["node.conf"], f"temporary files are left: {os.listdir(folder)}")
+        check(clients[0].info("server")["config_file"] == path, "INFO config_file")
+        os.rename(folder, folder + "-gone")
+        try:
+            clients[0].execute_command("CONFIG", "REWRITE")
+            check(False, "CONFIG REWRITE into a folder that is gone is OK")
+        except redis.ResponseError as e:
+            check(str(e).startswith("Rewriting config file: No such file"), str(e))
+        finally:
+            os.rename(folder + "-gone", folder)
+    with Node("--config", path) as lab:
+        check(lab.redis().config_get("hz") == {"hz": "50"}, "the node does not read what it wrote")

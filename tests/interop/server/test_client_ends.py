@@ -1,8 +1,7 @@
 """Why clients' connections ended: all of enum client_end but CLIENT_OPEN are fields of INFO dpdk, and each way to end one counts for its own."""
 import socket
-import time
 
-from lab import NODE_IP, PORT, Node, check
+from lab import NODE_IP, PORT, Node, check, wait_until
 
 
 def closed(*sent):
@@ -30,9 +29,10 @@ def kill(client):
 def too_deaf(client):
     client.set("large", "x" * 500000)
     client.config_set("client-output-buffer-limit", "normal 1mb 0 0")
+    before = ends(client)
     with socket.create_connection((NODE_IP, PORT), 10) as one:
         one.sendall(b"GET large\r\n" * 100)
-        time.sleep(0.5)
+        wait_until(lambda: ends(client) != before, "a client that does not read is disconnected")
     client.config_set("client-output-buffer-limit", "normal 0 0 0")
 
 
@@ -57,24 +57,15 @@ def ends(client):
     return {name: count for name, count in client.info("dpdk").items() if name.startswith("client_end_")}
 
 
-def main():
+def test_each_end_of_a_connection_is_counted_by_its_reason():
     with Node(memory=512) as lab:
         client = lab.redis()
         for name, way in WAYS.items():
             before = ends(client)
             check(before.keys() == WAYS.keys(), f"fields: {sorted(before)}")
             way(client)
-            deadline = time.monotonic() + 5
-            while (after := ends(client)) == before and time.monotonic() < deadline:
-                time.sleep(0.01)
+            wait_until(lambda: ends(client) != before, f"{name} is counted", every=0.01)
+            after = ends(client)
             grown = {n: after[n] - before[n] for n in after if after[n] != before[n]}
             check(grown == {name: 1}, f"{name}: {grown}")
-        deadline = time.monotonic() + 5
-        while "Closing client for lack of memory" not in lab.log():  # by a lcore of its own
-            check(time.monotonic() < deadline, "the log names who was cut off")
-            time.sleep(0.05)
-    print(f"{len(WAYS)} ways for a connection to end, each counted by its reason")
-
-
-def test_client_ends():
-    main()
+        wait_until(lambda: "Closing client for lack of memory" in lab.log(), "the log names who was cut off")

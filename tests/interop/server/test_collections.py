@@ -2,15 +2,11 @@
 
 Compared by DEBUG DIGEST and DIGEST-VALUE, which depend on values alone, not on how they are kept.
 """
-import os
-import shutil
-import tempfile
-import time
-
-from lab import Node, RedisServer, check
+from lab import Node, RedisServer, check, wait_until
 
 SIZES = (1, 5, 300, 3000)
 LARGE = 60_000
+LARGE_KEYS = ("h:large", "l:large", "z:large")
 TYPES = {"l": b"list", "s": b"set", "i": b"set", "z": b"zset", "h": b"hash"}
 
 
@@ -73,12 +69,16 @@ def copies_go_their_own_way(ours):
         check(ours.zrank(key, ours.zrange(key, -1, -1)[0]) == ours.zcard(key) - 1, f"{key}: the last one's rank")
 
 
-def snapshot(ours, folder):
-    """The file is what there was at the cut, whatever is written to the same keys meanwhile."""
+def fill_large(ours):
     for begin in range(0, LARGE, 1000):
         ours.hset("h:large", mapping={f"field {i}": i for i in range(begin, begin + 1000)})
         ours.rpush("l:large", *range(begin, begin + 1000))
         ours.zadd("z:large", {f"member {i}": i / 3 for i in range(begin, begin + 1000)})
+
+
+def snapshot(ours, folder):
+    """The file is what there was at the cut, whatever is written to the same keys meanwhile."""
+    fill_large(ours)
     expected = digest(ours)
     ours.bgsave()
     for i in range(300):
@@ -87,35 +87,34 @@ def snapshot(ours, folder):
         ours.sadd("s:300", f"later {i}")
         ours.zincrby("z:large", 0.5 - i, f"member {i}")
         ours.zpopmax("z:large")
-    deadline = time.monotonic() + 30
-    while ours.info("persistence")["rdb_bgsave_in_progress"]:
-        check(time.monotonic() < deadline, "BGSAVE does not end")
-        time.sleep(0.02)
+    wait_until(lambda: not ours.info("persistence")["rdb_bgsave_in_progress"], "BGSAVE ends", 30)
     with RedisServer(folder) as stock:
         check(digest(stock) == expected, "redis-server finds something else in our file than there was at the cut")
-    began = time.monotonic()
-    for key in ("h:large", "l:large", "z:large"):
-        ours.delete(key)
-    took = time.monotonic() - began
-    check(took < 0.05, f"deleting large ones took {took:.3f} s")
 
 
-def test_collections():
-    folder, other = tempfile.mkdtemp(prefix="pollis-collections-"), tempfile.mkdtemp(prefix="pollis-collections-")
-    try:
-        with RedisServer(folder) as stock_server:
-            fill(stock_server)
-            wanted = digest(stock_server)
-            stock_server.save()
-        with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
-            redis = lab.redis()
-            loaded(redis, wanted)
-            with RedisServer(other) as stock_server:
-                by_payload(redis, stock_server)
-            copies_go_their_own_way(redis)
-            snapshot(redis, folder)
-            check(os.path.exists(os.path.join(folder, "dump.rdb")), "the file")
-    finally:
-        shutil.rmtree(folder)
-        shutil.rmtree(other)
-    print(f"collections: {len(SIZES)} sizes of five kinds by file and payload both ways; a snapshot of {LARGE} fields under writes")
+def test_collections_survive_files_payloads_and_snapshots(tmp_path, tmp_path_factory):
+    folder = str(tmp_path)
+    with RedisServer(folder) as stock:
+        fill(stock)
+        wanted = digest(stock)
+        stock.save()
+    with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
+        ours = lab.redis()
+        loaded(ours, wanted)
+        with RedisServer(str(tmp_path_factory.mktemp("empty"))) as stock:
+            by_payload(ours, stock)
+        copies_go_their_own_way(ours)
+        snapshot(ours, folder)
+        check((tmp_path / "dump.rdb").exists(), "the file")
+
+
+def test_a_large_collection_is_freed_after_del_has_answered():
+    with Node() as lab:
+        ours = lab.redis()
+        fill_large(ours)
+        for key in LARGE_KEYS:
+            size = ours.memory_usage(key, samples=0)
+            before, deleted, after = ours.pipeline().info("memory").delete(key).info("memory").execute()
+            freed = before["used_memory"] - after["used_memory"]
+            check(deleted == 1 and freed < size / 10, f"DEL {key} itself freed {freed} of {size} bytes")
+            wait_until(lambda: before["used_memory"] - ours.info("memory")["used_memory"] > size / 2, f"{key} is freed")

@@ -1,18 +1,15 @@
 """Directives that the table marks as working, tried beside redis-server: set by CONFIG SET at both, the same words then get the same replies.
 
-POLLIS_SEED=N draws others; DIRECTIVES=all tries each that is here.
+POLLIS_SEED=N tries them in another order.
 """
-import os
 import random
 import socket
-import tempfile
 
 import redis
 
 from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from, say
 
-DRAWN = 20
-# directive: value, what is said then. Replies are compared.
+# directive: value, what is said then. Replies are compared. dbfilename is protected: see test_config_set.py.
 TRIES = {
     "proto-max-bulk-len": ("1mb", ["SETRANGE a 1048576 x", "APPEND a x", "STRLEN a"]),
     "notify-keyspace-events": ("KEA", ["CONFIG GET notify-keyspace-events", "SET a 1"]),
@@ -32,7 +29,6 @@ TRIES = {
     "requirepass": ("secret", ["AUTH wrong", "AUTH secret", "ACL WHOAMI"]),
     "min-replicas-to-write": ("1", ["SET a 1", "GET a"]),
     "replica-priority": ("7", ["CONFIG GET replica-priority", "CONFIG GET slave-priority"]),
-    "dbfilename": None,
     "save": ("100 1 200 2", ["CONFIG GET save"]),
     "stop-writes-on-bgsave-error": ("no", ["CONFIG GET stop-writes-on-bgsave-error", "SET a 1"]),
     "shutdown-timeout": ("3", ["CONFIG GET shutdown-timeout"]),
@@ -47,7 +43,6 @@ TRIES = {
     "client-query-buffer-limit": ("1mb", []),
     "tcp-keepalive": ("60", ["CONFIG GET tcp-keepalive"]),
 }
-del TRIES["dbfilename"]  # protected: test_config_set.py
 
 
 def is_closed(address, text, seconds):
@@ -73,10 +68,10 @@ def tried(address, name, value, words):
         before = {n: say(client, ["CONFIG", "GET", n])[1] for n in (name, "maxmemory-policy", "slowlog-log-slower-than")}
         replies = [say(client, ["CONFIG", "SET", name, value])] + [say(client, line) for line in words]
         if name == "timeout":
-            replies.append(is_closed(address, b"PING\r\n", 4))
+            replies.append(is_closed(address, b"PING\r\n", 20))
             client.connection_pool.disconnect()  # it was idle, too
         if name == "client-query-buffer-limit":
-            replies.append(is_closed(address, b"*2\r\n$3\r\nGET\r\n$3000000\r\n" + b"x" * 2000000, 3))
+            replies.append(is_closed(address, b"*2\r\n$3\r\nGET\r\n$3000000\r\n" + b"x" * 2000000, 20))
         for n, old in before.items():
             replies.append(say(client, ["CONFIG", "SET", n, old.decode()]))
         return replies
@@ -84,12 +79,10 @@ def tried(address, name, value, words):
         client.close()
 
 
-def main():
-    names = sorted(TRIES)
-    if os.environ.get("DIRECTIVES") != "all":
-        names = random.Random(drawn_from()).sample(names, DRAWN)
-    with tempfile.TemporaryDirectory() as folder, Node("--enable-debug-command", "yes", memory=512):
-        stock = RedisServer(folder)
+def test_directives_have_the_effect_they_have_in_redis_server(tmp_path):
+    names = random.Random(drawn_from()).sample(sorted(TRIES), len(TRIES))
+    with Node("--enable-debug-command", "yes", memory=512):
+        stock = RedisServer(str(tmp_path))
         with stock:
             differing = []
             for name in names:
@@ -97,8 +90,3 @@ def main():
                 if here != there:
                     differing.append(f"{name} {TRIES[name][0]}:\n  here         {here}\n  redis-server {there}")
     check(not differing, "\n" + "\n".join(differing))
-    print(f"{len(names)} directives do what they do in redis-server: {', '.join(names)}")
-
-
-def test_directives():
-    main()

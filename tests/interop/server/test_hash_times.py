@@ -1,12 +1,10 @@
 """Hash fields that expire, beside a Valkey 9: the same replies; and one shard of it and of ours that hand it over to each other, with every
 command that came after Redis 7.0, by stream and by whole sync, so that data and times are equal on both. A redis-server 7.0 has the data, too.
 """
-import os
 import random
 import subprocess
-import time
 
-from lab import ROOT, Cluster, Connection, Refusal, check, drawn_from, stock, wait_until
+from lab import ROOT, Cluster, Connection, Refusal, became, check, drawn_from, stock, wait_until
 
 REPLIES_SECONDS = 15
 STEP_SECONDS = 20
@@ -24,29 +22,14 @@ COMMANDS = (  # {k}: a prefix of keys; all of one slot
     "RENAME {k}x {k}renamed", "HSETEX {k}gone PX 1 FIELDS 1 a 1", "HSETEX {k}short PX 300 FIELDS 2 a 1 b 2", "HSET {k}short c 3")
 
 
-class Shard(Cluster):
-    """Node r1 is the Valkey."""
+class Shard:
+    """The steps of the scenario on a cluster whose node r1 is the Valkey."""
 
-    def __init__(self, program):
-        super().__init__(1, stock=2, options=["--enable-debug-command", "yes", "--cluster-node-timeout", "5000"])
-        self.program = program
-
-    def __enter__(self):
-        """Whoever asks a node is in its network from here on: outside of it these addresses are somebody else's."""
-        super().__enter__()
-        try:
-            self.join()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def command(self, who):
-        return [self.program if word == "redis-server" and who == VALKEY else word for word in super().command(who)]
+    def __init__(self, lab):
+        self.lab = lab
 
     def ask(self, who, *lines):
-        check(os.stat("/proc/self/ns/net").st_ino == os.stat(f"/var/run/netns/{self.name}").st_ino, "this process is in the lab's network")
-        with Connection(self.address(who), STEP_SECONDS) as node:
+        with Connection(self.lab.address(who), STEP_SECONDS) as node:
             node.call("READONLY")
             node.send(*(line.split() if isinstance(line, str) else line for line in lines))
             return [node.receive() for _ in lines]
@@ -56,25 +39,19 @@ class Shard(Cluster):
 
     def follow(self, who, primary):
         """As a replica, to the end of its sync."""
-        address = "{}:{}".format(*self.address(primary))
-        self.wait(lambda: address in self.nodes(who), f"{who} knows {primary}", STEP_SECONDS)
-        self.wait(lambda: self.cli(who, "CLUSTER", "REPLICATE", self.cli(primary, "CLUSTER", "MYID")) == "OK", f"{who} replicates", STEP_SECONDS)
+        address = self.lab.endpoint(primary)
+        wait_until(lambda: address in self.lab.nodes(who), f"{who} knows {primary}", STEP_SECONDS)
+        wait_until(lambda: self.lab.cli(who, "CLUSTER", "REPLICATE", self.lab.cli(primary, "CLUSTER", "MYID")) == "OK", f"{who} replicates", STEP_SECONDS)
         self.wait_up(who)
 
     def wait_up(self, who):
-        self.wait(lambda: "master_link_status:up" in self.cli(who, "INFO", "replication"), f"{who} is in sync: {self.log(who)[-600:]}", STEP_SECONDS)
+        wait_until(lambda: "master_link_status:up" in self.lab.cli(who, "INFO", "replication"),
+                   lambda: f"{who} is in sync: {self.lab.log(who)[-600:]}", STEP_SECONDS)
 
     def hand_over(self, to, away):
-        self.wait(lambda: self.cli(to, "CLUSTER", "FAILOVER") == "OK" and self.soon(lambda: self.leads(to)), f"{to} leads", STEP_SECONDS)
-        self.wait(lambda: not self.leads(away), f"{away} follows", STEP_SECONDS)
+        wait_until(lambda: self.lab.cli(to, "CLUSTER", "FAILOVER") == "OK" and became(lambda: self.leads(to), 5), f"{to} leads", STEP_SECONDS)
+        wait_until(lambda: not self.leads(away), f"{away} follows", STEP_SECONDS)
         self.wait_up(away)
-
-    @staticmethod
-    def soon(condition):
-        deadline = time.monotonic() + 5
-        while not condition() and time.monotonic() < deadline:
-            time.sleep(0.05)
-        return condition()
 
     def data(self, who, with_times):
         """DEBUG DIGEST tells keys and values; when fields expire is asked for each. In few steps: a look has to be short beside STEP_SECONDS, as fields
@@ -95,7 +72,7 @@ class Shard(Cluster):
             return len({repr(data) for data in found.values()}) == 1
 
         try:
-            self.wait(same, f"{what}: {nodes} are equal", STEP_SECONDS)
+            wait_until(same, f"{what}: {nodes} are equal", STEP_SECONDS)
         except AssertionError as e:
             first, second = (found[who] for who in nodes[:2])
             unlike = {key: (first[2].get(key), second[2].get(key)) for key in {*first[2], *second[2]} if first[2].get(key) != second[2].get(key)}
@@ -103,7 +80,7 @@ class Shard(Cluster):
         return sum(time != -1 for times in found[nodes[0]][2].values() for time in times.values())
 
 
-def write(lab, who, tag, draw):
+def write(shard, who, tag, draw):
     """All commands, then many of those about fields, in any order."""
     lines = [line.format(k=f"{{{tag}}}") for line in COMMANDS]
     for _ in range(RANDOM_WRITES):
@@ -114,47 +91,48 @@ def write(lab, who, tag, draw):
             f"HEXPIRE {key} {draw.randrange(5000, 9000)} LT FIELDS 2 {fields[0]} {fields[1]}", f"HPERSIST {key} FIELDS 1 {fields[0]}",
             f"HGETEX {key} PX {draw.randrange(1, 60)} FIELDS 1 {fields[0]}", f"HINCRBY {key}n {fields[0]} 2", f"HSETEX {key}n PX 50 FIELDS 1 {fields[1]} 3",
             f"HGETDEL {key} FIELDS 2 {fields[0]} {fields[1]}", f"HSETNX {key} {fields[0]} y")))
-    wrong = [f"{line}: {answer}" for line, answer in zip(lines, lab.ask(who, *lines)) if isinstance(answer, Refusal)]
+    wrong = [f"{line}: {answer}" for line, answer in zip(lines, shard.ask(who, *lines)) if isinstance(answer, Refusal)]
     check(not wrong, f"refused by {who}: {wrong[:5]}")
-    return len(lines)
 
 
 def story(lab):
-    draw = random.Random(drawn_from())
+    shard, draw = Shard(lab), random.Random(drawn_from())
     check(lab.cli(VALKEY, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "OK", "all slots are the Valkey's")
     for who in (OURS, OLD):
         lab.cli(VALKEY, "CLUSTER", "MEET", lab.address(who)[0], str(lab.address(who)[1]))
     wait_until(lambda: lab.info(VALKEY)["cluster_state"] == "ok", "the cluster is up", STEP_SECONDS)
-    count = write(lab, VALKEY, "file", draw)
-    lab.follow(OURS, VALKEY)
-    times = [lab.equal("a whole sync of the Valkey", VALKEY, OURS)]
-    count += write(lab, VALKEY, "stream", draw)
-    times.append(lab.equal("the Valkey's stream", VALKEY, OURS))
-    lab.hand_over(OURS, VALKEY)
-    lab.follow(OLD, OURS)
-    lab.equal("a whole sync of ours, which a 7.0 can read", OURS, OLD, with_times=False)
-    count += write(lab, OURS, "ours", draw)
-    times.append(lab.equal("our stream", OURS, VALKEY))
-    lab.equal("our stream, as a 7.0 reads it", OURS, OLD, with_times=False)
+    write(shard, VALKEY, "file", draw)
+    shard.follow(OURS, VALKEY)
+    times = [shard.equal("a whole sync of the Valkey", VALKEY, OURS)]
+    write(shard, VALKEY, "stream", draw)
+    times.append(shard.equal("the Valkey's stream", VALKEY, OURS))
+    shard.hand_over(OURS, VALKEY)
+    shard.follow(OLD, OURS)
+    shard.equal("a whole sync of ours, which a 7.0 can read", OURS, OLD, with_times=False)
+    write(shard, OURS, "ours", draw)
+    times.append(shard.equal("our stream", OURS, VALKEY))
+    shard.equal("our stream, as a 7.0 reads it", OURS, OLD, with_times=False)
     lab.kill(OLD)
     lab.kill(VALKEY)
     lab.start(VALKEY)  # without a file
-    lab.wait_up(VALKEY)
-    times.append(lab.equal("a whole sync of ours", OURS, VALKEY))
-    lab.hand_over(VALKEY, OURS)
-    count += write(lab, VALKEY, "back", draw)
-    times.append(lab.equal("handed back", VALKEY, OURS))
+    shard.wait_up(VALKEY)
+    times.append(shard.equal("a whole sync of ours", OURS, VALKEY))
+    shard.hand_over(VALKEY, OURS)
+    write(shard, VALKEY, "back", draw)
+    times.append(shard.equal("handed back", VALKEY, OURS))
     check(min(times) > 10, f"fields have times: {times}")
     check("unexpected_error_replies:0" in lab.cli(OURS, "INFO", "stats"), f"no command of the Valkey failed here: {lab.log(OURS)[-600:]}")
-    return count, times
 
 
-def test_hash_times():
+def test_hash_commands_are_answered_as_by_valkey():
     program = stock.find("valkey-9.1").server
     # Not HSCAN: Valkey 9 judges its options before its cursor, Redis 7.0 the other way round.
     replies = subprocess.run([f"{ROOT}/scripts/diff", "--beside", program, "--only", "h(?!ello|scan).*", "--seed", str(drawn_from()), "--calls", "1000000",
                               "--seconds", str(REPLIES_SECONDS), "--no-progress"], check=False, timeout=120, capture_output=True, text=True)
     check(replies.returncode == 0, replies.stdout[-3000:] + replies.stderr[-1000:])
-    with Shard(program) as lab:
-        count, times = story(lab)
-    print(f"replies: {replies.stdout.strip().splitlines()[-1]}; {count} commands by two primaries; fields with times, equal on both: {times}")
+
+
+def test_field_ttls_are_replicated_to_and_from_valkey():
+    options = ["--enable-debug-command", "yes", "--cluster-node-timeout", "5000"]
+    with Cluster(1, stock=2, options=options, version={VALKEY: "valkey-9.1"}) as lab:
+        story(lab)

@@ -80,7 +80,7 @@ def compare(ours, theirs):
         yield from (f"{what} {name}: no such difference" for name in sorted((missing - stock) | (extra - mine)))
 
 
-def test_inventory():
+def test_every_difference_from_redis_server_has_a_reason():
     with Cluster(1, stock=1) as lab:
         ours, theirs = inventory(lab, 1), inventory(lab, "r1")
     faults = list(compare(ours, theirs))

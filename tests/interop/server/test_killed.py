@@ -1,15 +1,10 @@
 """Who has been killed does nothing any more: CLIENT KILL has answered, and none of its clients' commands is carried out later. Told with redis-server
 first. Their commands wait for the end of a pause, or for a lcore that is busy; their keys are several lcores'."""
-import os
-import sys
-import tempfile
 import time
 
-os.environ.setdefault("POLLIS_SHAPE", "three")
+import pytest
 
-from lab import NODE_IP, PORT, ROOT, Node, RedisServer, check
-
-sys.path.append(f"{ROOT}/tests/diff")
+from lab import NODE_IP, PORT, Node, RedisServer, check, wait_until
 from wire import Wire, request
 
 CLIENTS, ROUNDS = 12, 20
@@ -40,9 +35,7 @@ def paused(address, admin, transaction):
     admin.call(b"CLIENT", b"PAUSE", b"60000", b"WRITE")
     for number, wire in enumerate(wires):
         wire.send(request([b"MSET", b"a%d" % number, b"1", b"b%d" % number, b"2"] if number % 2 else [b"SET", b"a%d" % number, b"1"]))
-    deadline = time.monotonic() + 10
-    while blocked(admin) < CLIENTS:
-        check(time.monotonic() < deadline, f"only {blocked(admin)} of {CLIENTS} clients are paused")
+    wait_until(lambda: blocked(admin) >= CLIENTS, f"all {CLIENTS} clients are paused", every=0.001)
     calls = [*kill(ids), [b"CLIENT", b"UNPAUSE"]]
     answers = say(admin, [[b"MULTI"], *calls, [b"EXEC"]] if transaction else calls)
     check(b"".join(answers).endswith(b":1\r\n" * CLIENTS + b"+OK\r\n"), f"CLIENT KILL: {answers}")
@@ -78,15 +71,11 @@ def stories(address, who):
         check(at_once == later, f"{who}: clients wrote after they had been killed: DBSIZE {at_once}, then {later}")
 
 
-def main():
-    with Node("--enable-debug-command", "yes") as lab, tempfile.TemporaryDirectory() as folder:
-        server = RedisServer(folder)
-        with server:
-            stories(("127.0.0.1", server.port), "redis-server")
+@pytest.mark.shapes("two", "three")
+def test_a_killed_client_writes_nothing_more(tmp_path):
+    server = RedisServer(str(tmp_path))
+    with server:
+        stories(("127.0.0.1", server.port), "redis-server")
+    with Node("--enable-debug-command", "yes") as lab:
         stories((NODE_IP, PORT), "pollis")
         check(lab.alive(), "the node is gone")
-    print(f"{CLIENTS} killed clients wrote nothing more in {3 * ROUNDS} rounds")
-
-
-def test_killed():
-    main()

@@ -1,7 +1,5 @@
 """Beyond maxclients: everybody hears why, also who sends a command at once, beside redis-server and by the same client."""
 import socket
-import tempfile
-import time
 
 from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, check
 
@@ -39,12 +37,9 @@ def flood(address):
         link.close()
 
 
-def test_limit():
-    with tempfile.TemporaryDirectory() as folder, Node("--maxclients", str(ALLOWED), memory=512) as node:
-        server = RedisServer(folder, "--maxclients", str(ALLOWED), "--bind", KERNEL_IP, "127.0.0.1", "--protected-mode", "no")
-        with server as client:
-            client.connection_pool.disconnect()
-            time.sleep(0.2)
+def test_clients_beyond_maxclients_are_told_why(tmp_path):
+    with Node("--maxclients", str(ALLOWED), memory=512):
+        server = RedisServer(str(tmp_path), "--maxclients", str(ALLOWED + 1), "--bind", KERNEL_IP, "127.0.0.1", "--protected-mode", "no")
+        with server:  # its own client stays connected, and takes one place
             flood((KERNEL_IP, server.port))
         flood((NODE_IP, PORT))
-    print(f"limit: {MORE} clients beyond {ALLOWED} heard why they are refused")

@@ -1,17 +1,18 @@
 """The file at start: clients are told -LOADING while it is read, keys of slots that nobody has bring the slots along, and what is no whole file of
-ours ends the node in one line."""
+ours ends the node in one line.
+
+POLLIS_LOAD_KEYS is the number of keys in the file.
+"""
 import os
-import shutil
-import sys
-import tempfile
-import time
 
 import pytest
 import redis
 
-from lab import Node, RedisServer, check
+from lab import Node, RedisServer, check, wait_until
 
-KEYS = int(sys.argv[1]) if len(sys.argv) > 1 else 250_000
+pytestmark = [pytest.mark.core, pytest.mark.asan]
+
+KEYS = 250_000
 BAD = {  # the file -> what the line says of it
     "empty": (b"", "truncated"),
     "text": (b"this is no dump\n" * 9, "no RDB file"),
@@ -21,9 +22,9 @@ BAD = {  # the file -> what the line says of it
 }
 
 
-def make_file(folder):
+def make_file(folder, keys):
     with RedisServer(folder) as stock:
-        stock.execute_command("DEBUG", "POPULATE", KEYS, "key", 50)
+        stock.execute_command("DEBUG", "POPULATE", keys, "key", 50)
         stock.set("short", "life", px=1)
         stock.save()
         return stock.execute_command("DEBUG", "DIGEST")
@@ -32,16 +33,19 @@ def make_file(folder):
 def watch_loading(lab):
     """What a client sees from its first answer on. How often it was refused, and INFO's figures meanwhile."""
     client, refused, seen = lab.redis(), 0, set()
-    deadline = time.monotonic() + 120
-    while True:
-        check(time.monotonic() < deadline, "the file is not loaded in time")
-        info = client.info("persistence")
-        seen.add(info.get("loading_loaded_perc", 100))
+
+    def served():
+        nonlocal refused
+        seen.add(client.info("persistence").get("loading_loaded_perc", 100))
         try:
             client.get("key:1")
-            return refused, sorted(seen)
+            return True
         except redis.BusyLoadingError:
             refused += 1
+            return False
+
+    wait_until(served, "the file is loaded", 120, every=0)
+    return refused, sorted(seen)
 
 
 def refusal(lab):
@@ -52,39 +56,29 @@ def refusal(lab):
     return "it was loaded"
 
 
-@pytest.mark.core
-@pytest.mark.asan
-def test_load():
-    folder = tempfile.mkdtemp(prefix="pollis-load-")
-    path = os.path.join(folder, "dump.rdb")
-    try:
-        with Node("--dir", folder, "--enable-debug-command", "yes", memory=max(1024, KEYS // 4000)) as lab:
-            lab.kill()
-            digest = make_file(folder)
-            begun = time.monotonic()
-            lab.start(ready="memory:")
-            refused, percent = watch_loading(lab)
-            took = time.monotonic() - begun
-            info = lab.redis().info("persistence")
-            check(refused > 0 and len(percent) > 1 and percent[0] < 100, f"while it loads: {refused} refused, {percent}")
-            check((info["rdb_last_load_keys_loaded"], info["rdb_last_load_keys_expired"], info["loading"]) == (KEYS, 1, 0), f"{info}")
-            check(lab.redis().execute_command("DEBUG", "DIGEST") == digest, "other keys than redis-server's")
-            while not (lines := [x for x in lab.log().splitlines() if "DB loaded" in x]):  # by a lcore of its own
-                check(time.monotonic() < begun + took + 5, "nothing says that it was loaded")
-                time.sleep(0.02)
-            line = lines[0]
-            lab.kill()
-            lab.options += ["--cluster-enabled", "yes", "--cluster-config-file", "load.conf"]
-            lab.start()
-            time.sleep(0.3)
-            slots = lab.cli("CLUSTER", "INFO").decode()
-            check("cluster_slots_assigned:16384" in slots, f"slots of keys that were found: {slots}")
-            lab.kill()
-            for kind, (content, reason) in BAD.items():
-                with open(path, "wb") as file:
-                    file.write(content)
-                said = refusal(lab)
-                check(reason in said and lab.process.wait(timeout=10) == 1, f"a file {kind}: {said}, exit status {lab.process.returncode}")
-    finally:
-        shutil.rmtree(folder)
-    print(f"load: {refused} calls were told -LOADING; {len(BAD)} kinds of bad files refused in a line; {line.split(': ', 1)[1]}")
+def test_a_file_is_loaded_while_clients_are_told_to_wait(tmp_path):
+    keys = int(os.environ.get("POLLIS_LOAD_KEYS", KEYS))
+    with Node("--dir", str(tmp_path), "--enable-debug-command", "yes", memory=max(1024, keys // 4000)) as lab:
+        lab.kill()
+        digest = make_file(str(tmp_path), keys)
+        lab.start(ready="memory:")
+        refused, percent = watch_loading(lab)
+        info = lab.redis().info("persistence")
+        check(refused > 0 and len(percent) > 1 and percent[0] < 100, f"while it loads: {refused} refused, {percent}")
+        check((info["rdb_last_load_keys_loaded"], info["rdb_last_load_keys_expired"], info["loading"]) == (keys, 1, 0), f"{info}")
+        check(lab.redis().execute_command("DEBUG", "DIGEST") == digest, "other keys than redis-server's")
+        wait_until(lambda: "DB loaded" in lab.log(), "the log says that the file was loaded")
+        lab.kill()
+        lab.options += ["--cluster-enabled", "yes", "--cluster-config-file", "load.conf"]
+        lab.start()
+        wait_until(lambda: b"cluster_slots_assigned:16384" in lab.cli("CLUSTER", "INFO"),
+                   lambda: f"the node claims the slots of its keys: {lab.cli('CLUSTER', 'INFO')}")
+
+
+def test_a_bad_file_ends_the_node_with_the_reason(tmp_path):
+    with Node("--dir", str(tmp_path), "--cluster-enabled", "yes") as lab:
+        lab.kill()
+        for kind, (content, reason) in BAD.items():
+            (tmp_path / "dump.rdb").write_bytes(content)
+            said = refusal(lab)
+            check(reason in said and lab.process.wait(timeout=10) == 1, f"a file {kind}: {said}, exit status {lab.process.returncode}")

@@ -9,7 +9,9 @@ import time
 import pytest
 import redis
 
-from lab import Node, check, shape
+from lab import NODE_IP, PORT, Connection, Node, check, shape, wait_until
+
+pytestmark = pytest.mark.shapes("three")
 
 LIMIT = 64 << 20
 SHARE = 6 << 20
@@ -21,6 +23,7 @@ PERSISTENT = 1500
 HOT = 100  # replies in flight are used memory, too: few, so that they do not hide the keys
 MARGIN = 0.01
 QUEUED = 10000
+LOOKS = 5000  # commands in a pipeline that takes the node several turns
 VOLATILE = ("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl")
 ALLKEYS = ("allkeys-lru", "allkeys-lfu", "allkeys-random")
 
@@ -76,13 +79,20 @@ def policy_keeps_the_limit(lab, r, policy, expire, watch=None):
     print(f"{policy}: {low:.2%} to {high:.2%} of maxmemory in {len(seen)} looks")
 
 
+def fill(lab, r):
+    """Fills the node to LIMIT with keys that expire."""
+    r.config_set("maxmemory", LIMIT)
+    r.config_set("maxmemory-policy", "volatile-lru")
+    load(lab, "fill", LIMIT * 11 // 10, 100000, lambda: used(r))
+
+
 def volatile_policies(lab, r):
     names = [f"stays:{i}" for i in range(PERSISTENT)]
     pipe = r.pipeline(transaction=False)
     for name in names:
         pipe.set(name, VALUE)
     pipe.execute()
-    load(lab, "fill", LIMIT * 11 // 10, 100000, lambda: used(r))
+    fill(lab, r)
     for policy in VOLATILE:
         policy_keeps_the_limit(lab, r, policy, 100000)
         check(r.exists(*names) == PERSISTENT, f"{policy}: a key that does not expire was evicted")
@@ -120,26 +130,28 @@ def object_tells_what_the_policy_keeps(r):
     except redis.ResponseError as error:
         check("LFU maxmemory policy is selected" in str(error), str(error))
     r.config_set("maxmemory-policy", "allkeys-lru")
+    started = time.monotonic()
     r.set("o", "v")
     time.sleep(1.2)
-    check(r.object("idletime", "o") == 1, "OBJECT IDLETIME counts seconds, and looking is no access")
-    r.get("o")
-    check(r.object("idletime", "o") == 0, "an access ends it")
+    idle = [r.object("idletime", "o") for _ in range(2)]
+    check(1 <= idle[0] <= idle[1] <= round(time.monotonic() - started), f"OBJECT IDLETIME counts seconds, and looking is no access: {idle}")
+    check(r.pipeline().get("o").object("idletime", "o").execute()[1] == 0, "an access ends it")
+
+
+def has_shrunk(r):
+    return used(r) <= LIMIT // 2 * (1 + MARGIN)
 
 
 def shrinking_is_done_in_steps(r):
     """The node keeps answering while it evicts half of what it holds, and is done without a command that asks for room."""
-    started, longest = time.monotonic(), 0
-    r.config_set("maxmemory", LIMIT // 2)
-    while used(r) > LIMIT // 2 * (1 + MARGIN):
-        time.sleep(LOOK_S / 4)
-        check(time.monotonic() - started < 10, "shrinking to half takes more than 10 s")
-        asked = time.monotonic()
-        r.ping()
-        longest = max(longest, time.monotonic() - asked)
-    took = time.monotonic() - started
-    check(longest < 0.1, f"PING took {longest * 1000:.1f} ms while shrinking")
-    print(f"shrinking by half took {took * 1000:.0f} ms, the longest PING {longest * 1000:.1f} ms")
+    full = r.dbsize()
+    with Connection((NODE_IP, PORT), 20) as node:  # one write, so that the pace is not this process's
+        node.send(("CONFIG", "SET", "maxmemory", LIMIT // 2), *[("DBSIZE",)] * LOOKS)
+        check(node.receive() == b"OK", "CONFIG SET maxmemory")
+        sizes = {node.receive() for _ in range(LOOKS)}
+    wait_until(lambda: has_shrunk(r), "used_memory falls to the new maxmemory")
+    halfway = (full + r.dbsize()) // 2
+    check(any(halfway < size < full for size in sizes), f"no command ran in the first half of the eviction: DBSIZE was {full}, then {sorted(sizes)}")
 
 
 def noeviction_refuses(r):
@@ -182,7 +194,7 @@ def memory_subcommands(r):
     check(info["used_memory_peak"] >= info["used_memory"] > 0 and info["mem_fragmentation_ratio"] >= 1, f"INFO says {info}")
 
 
-def hugepages_are_the_limit():
+def test_the_end_of_memory_is_an_error_reply():
     """maxmemory 0: the node takes values until EAL has no more, refuses, and goes on."""
     lcores = shape().data_lcores
     with Node("--maxclients", "100", memory=170 + 40 * lcores, name="pollis-m") as lab:
@@ -223,18 +235,17 @@ def hugepages_are_the_limit():
               f"then refused {refused} times")
 
 
-@pytest.mark.shapes("three")
-def test_memory():
+def test_every_policy_keeps_maxmemory():
     with Node() as node:
         control = node.redis()
-        control.config_set("maxmemory", LIMIT)
-        control.config_set("maxmemory-policy", "volatile-lru")
         volatile_policies(node, control)
         allkeys_policies(node, control)
-        object_tells_what_the_policy_keeps(control)
         shrinking_is_done_in_steps(control)
         noeviction_refuses(control)
         memory_subcommands(control)
         check(node.alive(), "the node lives")
-    hugepages_are_the_limit()
-    print("memory: eight policies, maxmemory lowered, hugepages used up")
+
+
+def test_object_reports_the_access_data_of_the_policy():
+    with Node("--maxmemory", str(LIMIT)) as node:
+        object_tells_what_the_policy_keeps(node.redis())

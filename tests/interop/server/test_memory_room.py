@@ -10,7 +10,7 @@ REFUSED_MAX = 1000          # those that find the end of the memory
 
 
 @pytest.mark.core
-def test_memory_room():
+def test_keys_are_evicted_when_memory_ends_below_maxmemory():
     with Node("--maxmemory", "1gb", "--maxmemory-policy", "allkeys-lru", memory=256) as lab:
         r = lab.redis()
         refused = last = 0

@@ -1,11 +1,12 @@
 """Keyspace notifications and MONITOR: for the same commands the same events and lines as redis-server's, in the same order."""
 import re
-import tempfile
 import time
 
 import pytest
 
-from lab import Node, RedisServer, check, shape
+from lab import Node, RedisServer, check, shape, wait_until
+
+pytestmark = pytest.mark.shapes("three")
 
 LISTENERS, PIPELINED = 12, 500
 COMMANDS = """
@@ -129,21 +130,26 @@ def differences(ours, theirs):
     return None
 
 
-@pytest.mark.shapes("three")
-def test_notifications():
-    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
-        client, count = lab.redis(), 0
+def test_commands_publish_the_events_of_redis_server(tmp_path):
+    with Node() as lab, RedisServer(str(tmp_path)) as stock:
+        client = lab.redis()
         for classes in ("KEA", "En", "Em", "Kg$"):
             ours, theirs = events(client, classes), events(stock, classes)
+            check(theirs, f"{classes}: redis-server published nothing")
             found = differences(ours, theirs)
             check(found is None, f"{classes}: {found}")
-            count += len(ours)
+
+
+def test_monitor_shows_the_lines_of_redis_server(tmp_path):
+    with Node() as lab, RedisServer(str(tmp_path)) as stock:
+        client = lab.redis()
         ours, theirs = lines(client, lab.redis()), lines(stock, stock)
         if shape().name != "one":
             ours, theirs = sorted(ours), sorted(theirs)
         check(ours == theirs, f"MONITOR: ours {ours}, redis-server's {theirs}")
-        check_none_lost(client, lab)
-        deadline = time.monotonic() + 5
-        while client.client_list(_type="normal")[0]["flags"] == "O":
-            check(time.monotonic() < deadline, "a monitor that has gone stays")
-    print(f"{count} events of {COMMANDS.count('|') + COMMANDS.count(chr(10))} commands and {len(ours)} lines of MONITOR, as redis-server's")
+        wait_until(lambda: all("O" not in row["flags"] for row in client.client_list()), "a monitor that has left is gone")
+
+
+def test_every_listener_gets_every_event():
+    with Node() as lab:
+        check_none_lost(lab.redis(), lab)

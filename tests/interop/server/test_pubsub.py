@@ -1,11 +1,12 @@
 """Channels: what subscribers hear in which order, over lcores and over the cluster's bus, with stock nodes among them; shard channels."""
 import threading
-import time
 
 import pytest
 import redis
 
 from lab import Cluster, Node, check, wait_until
+
+pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("three")]
 
 LISTENERS, PUBLISHERS, MESSAGES = 12, 4, 500
 
@@ -51,10 +52,7 @@ def check_words(client):
     check(client.pubsub_numsub("a", "x") == [(b"a", 1), (b"x", 0)] and client.pubsub_numpat() == 1, "NUMSUB, NUMPAT")
     check(sorted(client.pubsub_channels()) == [b"a", b"b"] and client.pubsub_channels("b*") == [b"b"], "CHANNELS")
     check(client.execute_command("CLIENT", "KILL", "TYPE", "pubsub") == 1, "KILL TYPE pubsub")
-    deadline = time.monotonic() + 5
-    while client.pubsub_numpat() or client.pubsub_channels():
-        check(time.monotonic() < deadline, "subscriptions of a client that has gone stay")
-        time.sleep(0.01)
+    wait_until(lambda: not client.pubsub_numpat() and not client.pubsub_channels(), "a killed client's subscriptions are gone")
 
 
 def check_many(lab, client):
@@ -87,20 +85,19 @@ def check_many(lab, client):
         listener.close()
 
 
-def check_slow(lab, client):
+def check_slow(client):
     """Who does not read is cut off at the limit of his class; others are not."""
     client.config_set("client-output-buffer-limit", "pubsub 1mb 0 0")
     slow, other = Listener(client, "SUBSCRIBE", "big"), Listener(client, "SUBSCRIBE", "small")
     other.hear()
-    text, deadline = "x" * 65536, time.monotonic() + 10
-    while client.publish("big", text):
-        check(time.monotonic() < deadline, "a listener that does not read is never cut off")
+    wait_until(lambda: client.pubsub_numsub("big") == [(b"big", 1)], "the slow listener has subscribed")
+    wait_until(lambda: not client.publish("big", "x" * 65536), "a listener that does not read is cut off", every=0)
     check(client.publish("small", "y") == 1 and other.hear() == [b"message", b"small", b"y"], "another was cut off")
     slow.close()
     other.close()
 
 
-def check_cluster():
+def test_messages_cross_the_bus_to_and_from_redis_server():
     """Nodes 1 and 2 are ours, r1 and r2 are redis-servers: 1 and r1 are primaries, 2 follows r1 and r2 follows 1."""
     with Cluster(2, stock=2) as lab:
         clients = {who: redis.Redis(*lab.address(who), socket_timeout=10) for who in lab.everybody()}
@@ -141,16 +138,13 @@ def check_shards(lab, clients):
     check(ours.hear() == [b"sunsubscribe", b"bar", 0], "a slot that left takes its channels along")
 
 
-@pytest.mark.core
-@pytest.mark.asan
-@pytest.mark.shapes("three")
-def test_pubsub():
+def test_subscribers_get_every_message_in_order():
     with Node() as lab:
         client = lab.redis()
         check_words(client)
-        started = time.monotonic()
         check_many(lab, client)
-        took = time.monotonic() - started
-        check_slow(lab, client)
-    check_cluster()
-    print(f"{PUBLISHERS * MESSAGES} messages to {LISTENERS} listeners in {took:.1f} s, in order; limits; over the bus to and from redis-server; shard channels")
+
+
+def test_only_a_subscriber_that_does_not_read_is_cut_off():
+    with Node() as lab:
+        check_slow(lab.redis())

@@ -5,8 +5,6 @@ Stock and copy are compared by DEBUG DIGEST, which depends on values alone, not 
 import os
 import shutil
 import subprocess
-import tempfile
-import time
 
 from lab import BUILD, ROOT, RedisServer, check
 
@@ -57,13 +55,10 @@ def saved(folder):
         pipe.execute()
         client.save()
         expected = digest(client)
-    started = time.monotonic()
     check(copy(folder, "saved.rdb", "again.rdb") == 3002, "keys")
-    took = time.monotonic() - started
     with stock(folder, "again.rdb") as client:
         check(digest(client) == expected, "digest")
         check(client.strlen("large") == LARGE, "large")
-    return took
 
 
 def same_bytes(folder):
@@ -72,9 +67,10 @@ def same_bytes(folder):
         check(one.read() == two.read(), "the copy differs from the file of redis-server")
 
 
-def test_rdb():
-    with tempfile.TemporaryDirectory() as where:
-        golden(where)
-        seconds = saved(where)
-        same_bytes(where)
-    print(f"rdb: 3 copies of the golden file and one of 3002 keys have the stock digest; {LARGE >> 20} MB copied twice in {seconds:.1f} s")
+def test_copies_of_the_golden_file_have_its_data_and_its_bytes(tmp_path):
+    golden(str(tmp_path))
+    same_bytes(str(tmp_path))
+
+
+def test_a_copy_of_a_large_file_has_its_data(tmp_path):
+    saved(str(tmp_path))

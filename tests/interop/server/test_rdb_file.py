@@ -3,13 +3,11 @@
 A node that is killed while it saves leaves the file that was there; one that is cut short or damaged stops the start.
 """
 import os
-import shutil
-import tempfile
 import time
 
 import pytest
 
-from lab import Node, RedisServer, check
+from lab import Node, RedisServer, check, wait_until
 
 KEYS = 100_000
 
@@ -36,10 +34,7 @@ def fill_large(client, word):
 
 
 def saved(client, before):
-    deadline = time.monotonic() + 30
-    while client.info("persistence")["rdb_bgsave_in_progress"]:
-        check(time.monotonic() < deadline, "BGSAVE does not end")
-        time.sleep(0.02)
+    wait_until(lambda: not client.info("persistence")["rdb_bgsave_in_progress"], "BGSAVE ends", 30)
     info = client.info("persistence")
     check(info["rdb_last_bgsave_status"] == "ok", f"BGSAVE failed: {info}")
     check(int(client.lastsave().timestamp()) >= before, "LASTSAVE is old")
@@ -96,22 +91,14 @@ def kill_while_saving(lab, expected):
 
 
 @pytest.mark.core
-def test_rdb_file():
-    folder = tempfile.mkdtemp(prefix="pollis-rdb-")
-    path = os.path.join(folder, "dump.rdb")
-    try:
-        with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
-            kill_while_saving(lab, save_and_load(lab, folder))
-            lab.kill()
-            size = os.path.getsize(path)
-            with open(path, "r+b") as file:
-                file.seek(size // 2)
-                byte = file.read(1)
-                file.seek(size // 2)
-                file.write(bytes([byte[0] ^ 1]))
-            refused(lab, "damaged")
-            os.truncate(path, size // 2)
-            refused(lab, "truncated")
-    finally:
-        shutil.rmtree(folder)
-    print(f"rdb file: {KEYS} keys saved under writes, loaded by redis-server and back; four kills while saving left it whole")
+def test_the_file_is_whole_after_writes_and_kills_and_refused_if_damaged(tmp_path):
+    folder, path = str(tmp_path), tmp_path / "dump.rdb"
+    with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
+        kill_while_saving(lab, save_and_load(lab, folder))
+        lab.kill()
+        content = bytearray(path.read_bytes())
+        content[len(content) // 2] ^= 1
+        path.write_bytes(content)
+        refused(lab, "damaged")
+        os.truncate(path, len(content) // 2)
+        refused(lab, "truncated")

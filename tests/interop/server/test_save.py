@@ -4,16 +4,16 @@ SAVE keeps its own client waiting, not the others. SIGTERM with save points save
 writes in redis-server's words.
 """
 import os
-import shutil
 import signal
 import tempfile
 import threading
-import time
 
 import pytest
 import redis
 
-from lab import Node, RedisServer, check
+from lab import Node, RedisServer, check, stays, wait_until
+
+pytestmark = [pytest.mark.core, pytest.mark.asan]
 
 KEYS = 50_000
 
@@ -31,13 +31,6 @@ def error_of(client, *words):
     return None
 
 
-def wait_until(what, condition, seconds=15):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        check(time.monotonic() < deadline, f"{what}: not after {seconds} s")
-        time.sleep(0.02)
-
-
 def save_beside_others(lab):
     """Answers of another client while SAVE is under way."""
     client, other = lab.redis(), lab.redis()
@@ -53,7 +46,6 @@ def save_beside_others(lab):
     info = other.info("persistence")
     check(done == [True] and answers > 0, f"SAVE: {done}, others had {answers} answers")
     check(info["rdb_saves"] == 1 and info["rdb_bgsave_in_progress"] == 0, f"after SAVE: {info}")
-    return answers
 
 
 def save_point(client, path):
@@ -63,11 +55,10 @@ def save_point(client, path):
     client.config_set("save", "1 5000 1 3")
     client.set("a", 1)
     client.set("b", 1)
-    time.sleep(2.3)  # more than a second, in whole seconds
-    check(not os.path.exists(path), "two changes are less than three")
+    stays(lambda: not os.path.exists(path), "two changes are less than three", 2.3)  # more than a second, in whole seconds
     client.set("c", 1)
-    wait_until("save 1 3", lambda: os.path.exists(path))
-    wait_until("its end", lambda: client.info("persistence")["rdb_changes_since_last_save"] == 0)
+    wait_until(lambda: os.path.exists(path), "save 1 3")
+    wait_until(lambda: client.info("persistence")["rdb_changes_since_last_save"] == 0, "its end")
 
 
 def flush_during_save(lab):
@@ -119,35 +110,38 @@ def failing_disk(lab, folder):
                 node.set("x", 1)
                 check(error_of(node, "SAVE") is not None or node is stock, "SAVE without a folder is OK")
                 node.execute_command("BGSAVE")
-                wait_until("rdb_last_bgsave_status:err", lambda n=node: n.info("persistence")["rdb_last_bgsave_status"] == "err")
+                wait_until(lambda n=node: n.info("persistence")["rdb_last_bgsave_status"] == "err", "rdb_last_bgsave_status:err")
                 words.append([error_of(node, *c) for c in (("SET", "x", "1"), ("PING",), ("GET", "x"), ("SHUTDOWN",), ("SHUTDOWN", "ABORT"))])
     check(words[0] == words[1] and words[0][0].startswith("MISCONF") and words[0][3], f"with a disk that fails: {words}")
     client.config_set("stop-writes-on-bgsave-error", "no")
     client.set("x", 2)
     lab.process.send_signal(signal.SIGTERM)
-    wait_until("SIGTERM's try", lambda: "final RDB" in lab.log().split("SIGTERM")[-1])
-    time.sleep(0.2)
+    wait_until(lambda: "final RDB" in lab.log().split("SIGTERM")[-1], "SIGTERM's try")
+    stays(lab.alive, "a node that cannot save goes on", 0.2)
     client.set("x", 3)  # it stays, and serves
     error_of_end(client, "SHUTDOWN", "FORCE")
     lab.process.wait(timeout=15)
 
 
-@pytest.mark.core
-@pytest.mark.asan
-def test_save():
-    folder = tempfile.mkdtemp(prefix="pollis-save-")
-    try:
-        with Node("--dir", folder, "--enable-protected-configs", "yes") as lab:
-            answers = save_beside_others(lab)
-            save_point(lab.redis(), os.path.join(folder, "dump.rdb"))
-            check(end_and_start(lab, "SHUTDOWN SAVE") == "SHUTDOWN SAVE", "SHUTDOWN SAVE lost a write")
-            check(end_and_start(lab, "SIGTERM") == "SHUTDOWN SAVE", "without save points SIGTERM saves nothing")
-            lab.redis().config_set("save", "3600 1")
-            check(end_and_start(lab, "SIGTERM") == "SIGTERM", "with save points SIGTERM lost a write")
-            lab.redis().config_set("save", "3600 1")
-            check(end_and_start(lab, "SHUTDOWN NOSAVE") == "SIGTERM", "SHUTDOWN NOSAVE saved")
-            flush_during_save(lab)
-            failing_disk(lab, folder)
-    finally:
-        shutil.rmtree(folder)
-    print(f"save: {answers} answers to others while SAVE ran; save points, SIGTERM and SHUTDOWN as redis-server; a failing disk is told; FLUSHDB ends a save")
+def test_save_blocks_only_its_client_and_save_points_count_changes(tmp_path):
+    with Node("--dir", str(tmp_path)) as lab:
+        save_beside_others(lab)
+        save_point(lab.redis(), tmp_path / "dump.rdb")
+
+
+def test_the_node_saves_at_its_end_exactly_when_it_should(tmp_path):
+    with Node("--dir", str(tmp_path)) as lab:
+        fill(lab.redis())
+        lab.redis().config_set("save", "1 5000 1 3")
+        check(end_and_start(lab, "SHUTDOWN SAVE") == "SHUTDOWN SAVE", "SHUTDOWN SAVE lost a write")
+        check(end_and_start(lab, "SIGTERM") == "SHUTDOWN SAVE", "without save points SIGTERM saves nothing")
+        lab.redis().config_set("save", "3600 1")
+        check(end_and_start(lab, "SIGTERM") == "SIGTERM", "with save points SIGTERM lost a write")
+        lab.redis().config_set("save", "3600 1")
+        check(end_and_start(lab, "SHUTDOWN NOSAVE") == "SIGTERM", "SHUTDOWN NOSAVE saved")
+        flush_during_save(lab)
+
+
+def test_a_node_that_cannot_save_refuses_writes_and_stays(tmp_path):
+    with Node("--dir", str(tmp_path), "--enable-protected-configs", "yes") as lab:
+        failing_disk(lab, str(tmp_path))

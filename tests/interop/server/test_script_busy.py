@@ -1,5 +1,4 @@
 """While a script runs for too long, redis-server answers WATCH and what ends it, and refuses the rest; so does a node, whichever lcore has the client."""
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -7,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from lab import Node, RedisServer, check, say
+from lab import Node, RedisServer, check, say, wait_until
 
 KEYS = [f"{{a}}:{n}" for n in range(8)]  # of the lcore that is busy
 SPREAD = [f"item:{n}" for n in range(8)]  # of all lcores; the first is not of the lcore of the next three
@@ -21,9 +20,7 @@ def talk(open_client):
     first.execute_command("CONFIG", "SET", "busy-reply-threshold", 100)
     runs = threading.Thread(target=lambda: say(open_client(socket_timeout=30), ["EVAL", "while true do end", "1", KEYS[0]]))
     runs.start()
-    until = time.monotonic() + SECONDS
-    while "BUSY" not in str(say(first, f"GET {KEYS[0]}")):
-        check(time.monotonic() < until, "nobody is told that a script runs")
+    wait_until_busy(first, f"GET {KEYS[0]}")
     links = [open_client(socket_timeout=SECONDS) for _ in KEYS]
     answers = [[say(link, words) for words in (f"WATCH {key}", f"GET {key}", "UNWATCH", f"WATCH {key}")] for link, key in zip(links, KEYS)]
     check(say(first, "SCRIPT KILL") == b"OK", "SCRIPT KILL")
@@ -82,10 +79,19 @@ def open_links(open_client, count):
     return links
 
 
-def wait_until_busy(link):
-    until = time.monotonic() + SECONDS
-    while "BUSY" not in str(say(link, "PING")):
-        check(time.monotonic() < until, "nobody is told that a script runs")
+def wait_until_busy(link, words="PING"):
+    wait_until(lambda: "BUSY" in str(say(link, words)), "clients are told that a script runs", SECONDS, every=0)
+
+
+def kill_until_answered(killer, runs):
+    """The script may not have begun yet, or have been refused during a pause."""
+    def answered():
+        if runs.can_read(0.005):
+            return True
+        say(killer, "SCRIPT KILL")
+        return False
+
+    wait_until(answered, "the script is killed", SECONDS, every=0)
 
 
 def early_batches(open_client):
@@ -117,11 +123,8 @@ def beside_a_long_one(open_client):
         asked = [begin(link, before, ("EXISTS", KEYS[3])) for link in others]
         reply_of(pause)
         answered.update(reply in (0, 1) or reply.startswith("BUSY") for reply in map(reply_of, asked * 2))
-        until = time.monotonic() + SECONDS
         for _ in range(2):
-            while not runs.can_read(0.005):  # the script may not have begun yet, or have been refused during the pause
-                check(time.monotonic() < until, "the script cannot be killed")
-                say(first, "SCRIPT KILL")
+            kill_until_answered(first, runs)
             reply_of(runs)
     return answered
 
@@ -173,10 +176,11 @@ def half_done(open_client):
 
 @pytest.mark.asan
 @pytest.mark.shapes("three")
-def test_script_busy():
-    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
-        port = stock.connection_pool.connection_kwargs["port"]
-        for story in (talk, early_pipeline, early_batches, beside_a_long_one, all_lcores_wanted, behind_a_long_one, half_done):
-            wanted, got = story(lambda **options: redis.Redis(port=port, **options)), story(lab.redis)
-            check(got == wanted, f"{story.__name__}, redis-server: {wanted}\nPollis: {got}")
-    print(f"{len(KEYS)} connections watched keys while a script ran; others were refused, and saw no script half done")
+@pytest.mark.parametrize("story", [talk, early_pipeline, early_batches, beside_a_long_one, all_lcores_wanted, behind_a_long_one, half_done])
+def test_clients_beside_a_busy_script_are_answered_as_by_redis_server(story, tmp_path):
+    server = RedisServer(str(tmp_path))
+    with server:
+        wanted = story(lambda **options: redis.Redis(port=server.port, **options))
+    with Node() as lab:
+        got = story(lab.redis)
+        check(got == wanted, f"redis-server: {wanted}\nPollis: {got}")

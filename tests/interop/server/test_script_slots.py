@@ -1,9 +1,8 @@
 """Scripts in cluster mode beside a redis-server, each of them with half of the slots: which keys a script may use, declared or not, by its first line."""
 import socket
 import tempfile
-import time
 
-from lab import Node, RedisServer, check, say
+from lab import Node, RedisServer, check, say, wait_until
 
 OPTIONS = ("--cluster-enabled", "yes", "--cluster-require-full-coverage", "no")
 LUA, ANY_SLOT, NO_CLUSTER = "#!lua\n", "#!lua flags=allow-cross-slot-keys\n", "#!lua flags=no-cluster\n"
@@ -23,14 +22,11 @@ CALLS = [
 
 def answers(client):
     client.execute_command("CLUSTER ADDSLOTSRANGE", 0, 8191)
-    until = time.monotonic() + 20
-    while client.execute_command("CLUSTER INFO")["cluster_state"] != "ok":
-        check(time.monotonic() < until, "the cluster becomes ok")
-        time.sleep(0.05)
+    wait_until(lambda: client.execute_command("CLUSTER INFO")["cluster_state"] == "ok", "the cluster is ok")
     return [say(client, call) for call in CALLS]
 
 
-def test_script_slots():
+def test_scripts_may_use_the_slots_that_redis_server_allows():
     with socket.socket() as probe:  # the usual one, 10000 above the other, may not exist
         probe.bind(("127.0.0.1", 0))
         bus = str(probe.getsockname()[1])

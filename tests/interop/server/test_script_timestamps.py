@@ -11,7 +11,7 @@ def dropped_by_paws():
     return int(dict(zip(names, values))["PAWSEstab"])
 
 
-def test_script_timestamps():
+def test_the_reply_to_a_long_script_is_not_dropped_as_too_old():
     with Node() as lab:
         client = lab.redis()
         for _ in range(RUNS):

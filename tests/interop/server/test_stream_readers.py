@@ -1,12 +1,11 @@
 """Clients that wait for entries of streams hear what they would hear from redis-server: each story runs at both, and every reply is compared."""
-import tempfile
-import time
 
 import redis
 
-from lab import Node, RedisServer, check
+from lab import Node, RedisServer, check, wait_until
 
 SILENT_SECONDS = 0.15  # who hears nothing for so long goes on waiting
+WRITER_SECONDS = 20  # a writer is always answered
 # A line is a step: "1: COMMAND" is sent by the first reader, and the next step comes once it waits or is answered; the others are a writer's.
 STORIES = """
 one entry for all who wait without a group
@@ -129,13 +128,12 @@ XADD s 1-1 a b
 
 class Reader:
     def __init__(self, client):
-        self.connection, self.waits = client.connection_pool.make_connection(), False
+        self.connection = client.connection_pool.make_connection()
         self.connection.connect()
 
-    def reply(self):
-        if not self.connection.can_read(SILENT_SECONDS):
+    def reply(self, seconds=SILENT_SECONDS):
+        if not self.connection.can_read(seconds):
             return "waits"
-        self.waits = False
         try:
             return self.connection.read_response()
         except redis.ResponseError as e:
@@ -143,7 +141,6 @@ class Reader:
 
     def ask(self, words):
         self.connection.send_command(*words.split())
-        self.waits = True
 
 
 def blocked(client):
@@ -159,26 +156,24 @@ def tell(client, steps):
         who, _, words = step.partition(": ")
         if not words:
             writer.ask(step)
-            heard.append((step, writer.reply()))
+            heard.append((step, writer.reply(WRITER_SECONDS)))
             continue
         before = blocked(client)
         reader = readers[who] = Reader(client)
         reader.ask(words)
-        deadline = time.monotonic() + 1
-        while blocked(client) == before and not reader.connection.can_read(0.01):
-            check(time.monotonic() < deadline, f"{step}: neither waits nor is answered")
+        wait_until(lambda: blocked(client) != before or reader.connection.can_read(0.01), f"{step} blocks or is answered", every=0)
+    wait_until(lambda: blocked(client) + sum(bool(reader.connection.can_read(0)) for reader in readers.values()) >= len(readers),
+               "every reader is blocked or has its reply", every=0.005)
     heard += [(who, reader.reply()) for who, reader in readers.items()]
     for reader in (writer, *readers.values()):
         reader.connection.disconnect()
-    deadline = time.monotonic() + 5
-    while blocked(client):
-        check(time.monotonic() < deadline, "a reader has left and still waits")
+    wait_until(lambda: not blocked(client), "readers that have left are not blocked", every=0.005)
     return heard
 
 
-def test_stream_readers():
+def test_blocked_readers_get_the_replies_of_redis_server(tmp_path):
     stories = [story.splitlines() for story in STORIES.strip().split("\n\n")]
-    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
+    with Node() as lab, RedisServer(str(tmp_path)) as stock:
         with lab.redis() as ours:
             wrong = []
             for name, *steps in stories:

@@ -1,6 +1,4 @@
 """WATCH notices what it does at redis-server: each command here on a key of each type, whether it changes something or not."""
-import tempfile
-
 from lab import Node, RedisServer, check
 
 KEYS = "del k|set k abc|set k 5|set k abc ex 1000|rpush k a b c d|hset k a 1 b 2|sadd k a b 3|sadd k 1 2 3|zadd k 1 a 2 b|pfadd k a b|geoadd k 1 2 x|" \
@@ -50,10 +48,10 @@ def told(client, watcher, key, command):
     return [watcher.read_response() for _ in range(3)][-1] is None
 
 
-def test_watch():
+def test_watch_notices_the_changes_that_redis_server_notices(tmp_path):
     keys, commands = KEYS.split("|"), COMMANDS.strip().replace("\n", "|").split("|")
     refused = 0
-    with tempfile.TemporaryDirectory() as folder, Node() as lab, RedisServer(folder) as stock:
+    with Node() as lab, RedisServer(str(tmp_path)) as stock:
         clients = [lab.redis(), stock]
         watchers = [client.connection_pool.make_connection() for client in clients]
         for key in keys:
