@@ -113,13 +113,46 @@ note_output(struct client *client)
 		client->largest->output = queued;
 }
 
+struct output_limits { /* of a class of client-output-buffer-limit */
+	uint64_t hard, soft;
+	uint32_t soft_s;
+};
+
+static struct output_limits
+output_limits(const struct client *client)
+{
+	const struct config *config = client->config;
+	if (client->session.flags & (SESSION_SUBSCRIBED | SESSION_MONITOR))
+		return (struct output_limits){config->pubsub_output_limit,
+					      config->pubsub_output_soft,
+					      config->pubsub_output_soft_s};
+	return (struct output_limits){config->client_output_limit, config->client_output_soft,
+				      config->client_output_soft_s};
+}
+
 void
 client_drained(struct client *client)
 {
 	uint32_t queued = conn_queued(client->conn);
 	client->session.output_buffered = queued;
-	if (client->soft_at_s != 0 && queued < client->config->pubsub_output_soft)
+	if (client->soft_at_s != 0 && queued < output_limits(client).soft)
 		client->soft_at_s = 0;
+}
+
+bool
+client_exceeds_limits(struct client *client, uint64_t now_us)
+{
+	struct output_limits limits = output_limits(client);
+	uint64_t queued = conn_queued(client->conn);
+	uint32_t now_s = (uint32_t)(now_us / 1000000) + 1;
+	if (limits.soft == 0 || queued < limits.soft)
+		client->soft_at_s = 0;
+	else if (client->soft_at_s == 0)
+		client->soft_at_s = now_s;
+	client->beyond_limit =
+		(limits.hard != 0 && queued >= limits.hard) ||
+		(client->soft_at_s != 0 && now_s - client->soft_at_s > limits.soft_s);
+	return client->beyond_limit;
 }
 
 static bool

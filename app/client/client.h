@@ -111,5 +111,8 @@ bool client_moves(struct session *session);
 struct resp_writer *client_writer(struct session *session);
 /* Updates the accounting of output. Call it when the peer has acknowledged some. */
 void client_drained(struct client *client);
+/* Returns whether the client's output is beyond the hard limit of its class, or has been beyond the
+ * soft limit for too long. It is not for replicas. */
+bool client_exceeds_limits(struct client *client, uint64_t now_us);
 /* Hands the replies written so far to the connection. Returns false if the writer has failed. */
 bool client_flush(struct client *client);

@@ -217,9 +217,9 @@ const struct command command_table[] = {
 	{"expiretime", cmd_expiretime, 2, R | F, SCOPE_SLOT, KEY(RO | ACCESS),
 	 ABOUT("7.0.0", "generic", "@keyspace @read @fast",
 	       "Tells the Unix time in seconds at which a key ends")},
-	{"failover", cmd_failover, -1, A | N | ST, SCOPE_CONN,
+	{"failover", cmd_failover, -1, A | N | ST, SCOPE_STILL, .traits = TRAIT_STANDS_ALONE,
 	 ABOUT("6.2.0", "server", "@admin @slow @dangerous",
-	       "Is refused: Sentinel, or CLUSTER FAILOVER, change roles")},
+	       "Hands the role of primary over to a replica")},
 	{"fcall", cmd_fcall, -3, SCR | MR, SCOPE_SCRIPT, COUNTED(2, RW | ACCESS | UPDATE),
 	 SCRIPT_BY(function)
 	 ABOUT("7.0.0", "scripting", "@slow @scripting", "Runs a function of a library")},

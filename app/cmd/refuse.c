@@ -11,12 +11,14 @@
 #include "app/cmd/subcommand.h"
 #include "app/cmd/transaction.h"
 #include "app/config/admission.h"
+#include "app/script/interpreter.h"
 #include "app/store/slot_table.h"
 #include "proto/base/compiler.h"
 #include "proto/base/counter.h"
 
-#define ARGS_SHOWN_MAX 128u /* of an unknown command's arguments, as Redis */
-#define NO_AUTH        "NOAUTH Authentication required."
+#define ARGS_SHOWN_MAX  128u /* of an unknown command's arguments, as Redis */
+#define REPLICA_LOG_MAX 160
+#define NO_AUTH         "NOAUTH Authentication required."
 
 static const struct {
 	const char *name;
@@ -48,6 +50,10 @@ static const struct {
 	[REFUSAL_NO_REPLICAS] = {"no_replicas", "NOREPLICAS Not enough good replicas to write."},
 	[REFUSAL_MONITOR] = {"monitor", "ERR Replica can't interact with the keyspace"},
 	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
+	[REFUSAL_REPLICA_LINK] = {"replica_link", NULL},
+	[REFUSAL_NO_DATABASE] = {"no_database",
+		"ERR This connection's SELECT was refused, because there is only database 0. Send "
+		"SELECT 0 to use that one"},
 	[REFUSAL_CLUSTER_MODE] = {"cluster_mode", NULL},
 	[REFUSAL_NO_CLUSTER_MODE] = {"no_cluster_mode", NULL},
 	[REFUSAL_NO_FEATURE] = {"no_feature", NULL},
@@ -92,7 +98,7 @@ refusal_of_words(const struct server *server, const struct call *call)
 	if (!call_arity_is_valid(call))
 		return REFUSAL_ARITY;
 	if ((call->session->flags & SESSION_NOT_BOUND) &&
-	    ((call->command->traits & TRAIT_PROBES) == 0 || server->config.requirepass[0] == '\0'))
+	    ((call->command->traits & TRAIT_PROBES) == 0 || server->config.requirepass.len == 0))
 		return REFUSAL_DENIED;
 	return REFUSAL_NO_AUTH;
 }
@@ -152,7 +158,8 @@ lacks_replicas(const struct server *server)
 {
 	const struct config *config = &server->config;
 	return config->min_replicas_to_write > 0 && config->min_replicas_max_lag_s > 0 &&
-	       atomic_load_explicit(&server->group->good_replicas, memory_order_relaxed) <
+	       (unsigned)__builtin_popcountll(
+		       atomic_load_explicit(&server->group->good_replicas, memory_order_relaxed)) <
 		       config->min_replicas_to_write;
 }
 
@@ -194,13 +201,39 @@ only_listens(const struct call *call)
 	       !command_replies_by_push(c) && (c->traits & TRAIT_WHILE_SUBSCRIBED) == 0;
 }
 
-static enum refusal
-refusal_of_listener(const struct call *call, unsigned flags)
+/* Returns whether the call would use keys after its session's SELECT was refused. The commands of a
+ * transaction are checked when they run, since one of them may be a SELECT. */
+static bool
+lacks_database(const struct call *call)
 {
+	const struct command *c = call->command;
+	return (call->session->flags & SESSION_NO_DATABASE) && !call->queues &&
+	       ((c->flags & (COMMAND_WRITE | COMMAND_READONLY)) ||
+		(c->traits & TRAIT_RUNS_SCRIPT) ||
+		(call->key.at != NULL && !(c->flags & COMMAND_PUBSUB) &&
+		 !(c->traits & TRAIT_RUNS_QUEUE)));
+}
+
+static enum refusal
+refusal_of_session(const struct call *call, unsigned flags)
+{
+	if (lacks_database(call))
+		return REFUSAL_NO_DATABASE;
 	if ((call->session->flags & SESSION_MONITOR) &&
 	    (flags & (COMMAND_WRITE | COMMAND_READONLY)))
 		return REFUSAL_MONITOR;
 	return only_listens(call) ? REFUSAL_SUBSCRIBED : REFUSAL_NONE;
+}
+
+/* Only REPLCONF ACK and a repeated PSYNC have no reply. */
+static NOINLINE bool
+has_reply(const struct call *call)
+{
+	if (!call->admitted)
+		return true;
+	if (span_is(call->argv[0], "replconf"))
+		return call->argc < 3 || call->argc % 2 == 0 || !span_is(call->argv[1], "ack");
+	return !span_is(call->argv[0], "psync") && !span_is(call->argv[0], "sync");
 }
 
 /* As in Redis, redirections come before BUSY. Only the member of a key can judge them. */
@@ -221,6 +254,8 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	const struct server_group *group = server->group;
 	uint32_t session = call->session->flags;
 	enum refusal refusal = REFUSAL_NONE;
+	if (__builtin_expect(session & SESSION_REPLICA, false) && has_reply(call))
+		return REFUSAL_REPLICA_LINK;
 	if (call->command == NULL || !call->admitted)
 		return refusal_of_words(server, call);
 	if (__builtin_expect(call->refused_as_busy, false))
@@ -237,8 +272,9 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		refusal = refusal_when_closed(call, closed, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
-	if (refusal == REFUSAL_NONE && (session & (SESSION_MONITOR | SESSION_SUBSCRIBED)))
-		refusal = refusal_of_listener(call, flags);
+	if (refusal == REFUSAL_NONE &&
+	    (session & (SESSION_MONITOR | SESSION_SUBSCRIBED | SESSION_NO_DATABASE)))
+		refusal = refusal_of_session(call, flags);
 	return refusal;
 }
 
@@ -281,6 +317,25 @@ reply_subscribed(const struct call *call, struct resp_writer *w)
 		    sub != NULL ? sub->name : call->command->name);
 }
 
+/* Disconnects a replica instead of replying, and logs that in redis-server's words. */
+static void
+close_replica_link(struct server *server, const struct call *call)
+{
+	char text[REPLICA_LOG_MAX];
+	const char *name = call->command != NULL ? call_row_name(call_row(call)) : NULL;
+	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
+	if (server->hooks.log == NULL)
+		return;
+	snprintf(text, sizeof(text),
+		 "Replica generated a reply to command '%s', disconnecting it: addr=%s",
+		 name != NULL ? name : "<unknown>", session_origin(call->session)->address);
+	server->hooks.log(server->hooks.owner, SCRIPT_WARNING, span_of(text));
+	if (call->admitted && (call_flags(call) & (COMMAND_WRITE | COMMAND_READONLY)))
+		server->hooks.log(server->hooks.owner, SCRIPT_WARNING,
+				  SPAN("== CRITICAL == This master is sending an error to its "
+				       "replica: 'Replica can't interact with the keyspace'"));
+}
+
 /* Counts a refusal, and returns its error if that is the same for every call. */
 static const char *
 count(struct server *server, enum refusal refusal)
@@ -308,6 +363,8 @@ reply_refusal(struct server *server, struct call *call, enum refusal refusal, st
 		resp_error(w, scripts_busy_error(server->group));
 	else if (refusal == REFUSAL_SUBSCRIBED)
 		reply_subscribed(call, w);
+	else if (refusal == REFUSAL_REPLICA_LINK)
+		close_replica_link(server, call);
 }
 
 ALWAYS_INLINE enum refusal
@@ -317,6 +374,15 @@ call_refuse(struct server *server, struct call *call, struct resp_writer *w)
 	if (__builtin_expect(refusal != REFUSAL_NONE, false))
 		reply_refusal(server, call, refusal, w);
 	return refusal;
+}
+
+bool
+refuse_in_transaction(struct server *server, const struct call *call, struct resp_writer *w)
+{
+	if (!lacks_database(call))
+		return false;
+	resp_error(w, count(server, REFUSAL_NO_DATABASE));
+	return true;
 }
 
 struct resp_writer *

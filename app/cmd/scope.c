@@ -34,7 +34,18 @@ config_scope(const struct server *server, const struct call *call)
 	bool rewrites = call->argc == 2 && span_is(call->argv[1], "rewrite");
 	if (span_is(call->argv[1], "get")) /* every lcore has all directives */
 		return SCOPE_CONN;
+	if (span_is(call->argv[1], "set")) /* the node applies it after the barrier */
+		return SCOPE_STILL;
 	return rewrites && server->config.file[0] != '\0' ? SCOPE_FILE : SCOPE_BARRIER;
+}
+
+bool
+debug_is_about_bus(const struct call *call)
+{
+	return is_one_of(call->argv[1],
+			 "drop-cluster-packet-filter close-cluster-link-on-packet-drop "
+			 "clusterlink disable-cluster-reconnection "
+			 "disable-cluster-random-ping");
 }
 
 /* The subcommands that act on the cluster bus run on the control lcore, as CLUSTER does. */
@@ -42,10 +53,7 @@ enum command_scope
 debug_scope(const struct server *server, const struct call *call)
 {
 	if (server->group->slots != NULL &&
-	    strcmp(server->config.enable_debug_command, "yes") == 0 &&
-	    is_one_of(call->argv[1], "drop-cluster-packet-filter close-cluster-link-on-packet-drop "
-				     "clusterlink disable-cluster-reconnection "
-				     "disable-cluster-random-ping"))
+	    strcmp(server->config.enable_debug_command, "yes") == 0 && debug_is_about_bus(call))
 		return SCOPE_CLUSTER;
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }

@@ -136,7 +136,7 @@ static void
 password_changed(struct server *server)
 {
 	const uint32_t let_in = SESSION_AUTHENTICATED | SESSION_NO_PASSWORD;
-	bool open = server->config.requirepass[0] == '\0';
+	bool open = server->config.requirepass.len == 0;
 	struct session *session;
 	TAILQ_FOREACH (session, &server->sessions, link) {
 		if (open && (session->flags & (SESSION_AUTHENTICATED | SESSION_NOT_BOUND)) == 0)
@@ -335,7 +335,7 @@ session_open(struct server *server, struct session *session, const char *address
 	session->protocol = 2;
 	if (admission_of(&server->config) != ADMISSION_ALL)
 		session->flags |= SESSION_NOT_BOUND;
-	else if (server->config.requirepass[0] == '\0')
+	else if (server->config.requirepass.len == 0)
 		session->flags |= SESSION_AUTHENTICATED;
 	snprintf(session->address, sizeof(session->address), "%s", address);
 	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
@@ -375,6 +375,8 @@ session_close(struct server *server, struct session *session)
 	session_rename(server, &session->name, SPAN(""));
 	session_rename(server, &session->lib_name, SPAN(""));
 	session_rename(server, &session->lib_version, SPAN(""));
+	session_rename(server, &session->replica_host, SPAN(""));
+	session_rename(server, &session->replica_node_id, SPAN(""));
 	transaction_close(server, session);
 	pubsub_close(server, session);
 	TAILQ_REMOVE(&server->sessions, session, link);

@@ -77,8 +77,8 @@ struct server_group {
 	const struct slot_table *slots; /* cluster mode: who serves what; NULL: we serve all */
 	_Atomic uint32_t mode;          /* enum slot_mode, outside cluster mode */
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
-	_Atomic uint32_t good_replicas;        /* for min-replicas-to-write; written by app/repl */
-	struct pubsub *pubsub;                 /* channels and subscribers; NULL: none so far */
+	_Atomic uint64_t good_replicas; /* min-replicas-to-write: a bit for each, from app/repl */
+	struct pubsub *pubsub;          /* channels and subscribers; NULL: none so far */
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes
 	 * it, and others read it inside a barrier. */
 	struct session *primary;
@@ -87,6 +87,7 @@ struct server_group {
 	/* Clients are refused unless this is 0. It has GROUP_LOADING while the RDB file is loaded,
 	 * and GROUP_BUSY is added for each script that has exceeded busy-reply-threshold. */
 	_Atomic uint32_t closed;
+	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
 	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
 	struct server *members[SERVER_GROUP_MAX];
 	struct budget budget;                   /* the memory that the members use */

@@ -47,6 +47,8 @@ enum session_flag {
 	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only that
 	 * lcore's keys. Cluster clients ask every port, and add up. */
 	SESSION_ONE_LCORE = 1 << 28,
+	/* Its SELECT was refused, so it must not use the keys of database 0 by mistake. */
+	SESSION_NO_DATABASE = 1 << 29,
 	SESSION_PRIMARY = 1024, /* our primary's stream: no slot or role check applies */
 };
 
@@ -98,12 +100,13 @@ struct session {
 	uint64_t id;
 	uint64_t created_ms;
 	uint32_t db;
-	uint32_t replica_address; /* REPLCONF ip-address; 0: that of its connection */
-	uint16_t replica_port;    /* REPLCONF listening-port */
-	uint8_t replica_capa;     /* enum replica_capa */
+	uint16_t replica_port; /* REPLCONF listening-port */
+	uint8_t replica_capa;  /* enum replica_capa */
 	/* These come from the server's allocator, or are NULL. name may have any length; the others
 	 * are shorter than SESSION_NAME_MAX. */
 	char *name, *lib_name, *lib_version;
+	/* REPLCONF ip-address and set-cluster-node-id, also from the allocator or NULL. */
+	char *replica_host, *replica_node_id;
 	char address[SESSION_ADDRESS_MAX], local_address[SESSION_ADDRESS_MAX];
 };
 
@@ -124,7 +127,7 @@ session_origin(const struct session *session)
  */
 void session_open(struct server *server, struct session *session, const char *address,
 		  const char *local_address, uint64_t now_ms);
-/* Sets one of a session's three names to a copy of to, or to NULL if that is empty. Without memory
+/* Sets one of a session's names to a copy of to, or to NULL if that is empty. Without memory
  * it returns false and keeps the old name. */
 bool session_rename(struct server *server, char **name, struct span to);
 /* Marks a session that has sent PSYNC as a replica. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/cmd/redirect.h"
+#include "app/cmd/refuse.h"
 #include "app/cmd/subcommand.h"
 #include "app/cmd/watch.h"
 #include "app/script/script_cache.h"
@@ -69,7 +70,7 @@ transaction_choose_route(const struct server *server, struct call *call)
 		members |= UINT32_C(1) << server->member;
 	route_to(server, call, members);
 	bool leaves = resets && s->listener != NULL; /* pubsub.h N1 */
-	if (((runs && t->needs_barrier) || leaves) && server->group->count > 1)
+	if ((runs && t->needs_barrier) || (leaves && server->group->count > 1))
 		call->route = ROUTE_BARRIER;
 }
 
@@ -384,7 +385,8 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 		q->call.session = call->session;
 		q->call.route = call->route;
 		q->call.grouped = true;
-		call_run(server, &q->call, w);
+		if (!refuse_in_transaction(server, &q->call, w))
+			call_run(server, &q->call, w);
 	}
 	call_end_group(server);
 	feed_end(server, mark);

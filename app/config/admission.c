@@ -27,7 +27,7 @@ admission_is_bound(const struct config *config)
 enum admission
 admission_of(const struct config *config)
 {
-	if (config->protected_mode && config->requirepass[0] == '\0')
+	if (config->protected_mode && config->requirepass.len == 0)
 		return ADMISSION_PROTECTED;
 	return admission_is_bound(config) ? ADMISSION_ALL : ADMISSION_NOT_BOUND;
 }

@@ -13,6 +13,7 @@
 
 #define PORT_OF_BUS     10000 /* the default distance of the bus port from the client port */
 #define PORT_OF_BUS_MAX (65535 - PORT_OF_BUS)
+#define STOCK_DATABASES 16
 #define LCORES_MAX      15
 #define LCORE_PORT_MAX  (57343 - LCORES_MAX + 1)
 
@@ -58,6 +59,40 @@ config_is_harmless(const struct directive *row, const char *value)
 	}
 }
 
+/* ---- memory ---- */
+
+char *
+config_buffer_create(size_t size)
+{
+	return calloc(1, size);
+}
+
+void
+config_buffer_free(void *buffer)
+{
+	free(buffer);
+}
+
+/* Replaces a password by a copy of value. Returns false, and keeps it, if there is no memory. */
+static bool
+secret_set(struct config_secret *secret, struct span value)
+{
+	uint8_t *copy = value.len > 0 ? calloc(1, value.len) : NULL;
+	if (value.len > 0 && copy == NULL)
+		return false;
+	if (copy != NULL)
+		memcpy(copy, value.at, value.len);
+	free(secret->at);
+	*secret = (struct config_secret){copy, value.len};
+	return true;
+}
+
+struct span
+config_secret_bytes(const struct config_secret *secret)
+{
+	return secret->len > 0 ? (struct span){secret->at, secret->len} : SPAN("");
+}
+
 /* ---- the interface ---- */
 
 bool
@@ -70,8 +105,9 @@ config_init(struct config *config)
 		return false;
 	config->idle_mode = IDLE_ADAPTIVE;
 	for (size_t i = 0; i < config_table_count; i++)
-		if (config_take(config, &config_table[i], config_table[i].initial, error) !=
-		    CONFIG_OK)
+		if (config_table[i].kind != KIND_SECRET &&
+		    config_take(config, &config_table[i], config_table[i].initial, error) !=
+			    CONFIG_OK)
 			return false;
 	config->save_points.given = false;
 	return true;
@@ -82,17 +118,26 @@ config_free(struct config *config)
 {
 	free(config->entries);
 	config->entries = NULL;
+	secret_set(&config->requirepass, SPAN(""));
+	secret_set(&config->masterauth, SPAN(""));
 }
 
 bool
 config_copy(struct config *to, const struct config *from)
 {
+	struct config_secret requirepass = {0}, masterauth = {0};
 	struct config_entry *entries = calloc(config_table_count, sizeof(*entries));
-	if (entries == NULL)
+	if (entries == NULL || !secret_set(&requirepass, config_secret_bytes(&from->requirepass)) ||
+	    !secret_set(&masterauth, config_secret_bytes(&from->masterauth))) {
+		free(requirepass.at);
+		free(entries);
 		return false;
+	}
 	memcpy(entries, from->entries, config_table_count * sizeof(*entries));
 	*to = *from;
 	to->entries = entries;
+	to->requirepass = requirepass;
+	to->masterauth = masterauth;
 	return true;
 }
 
@@ -115,7 +160,7 @@ config_find(const struct config *config, struct span name, const char **own)
 /* Handles names that occur in files but have no row. An error that repeats the name must stay one
  * line, although quotes allow any byte in it. */
 static enum config_result
-take_other(struct config *config, const char *name, const char *value, char error[CONFIG_ERROR_MAX])
+take_other(struct config *config, const char *name, struct span value, char error[CONFIG_ERROR_MAX])
 {
 	if (strcasecmp(name, "user") == 0)
 		return config_take_user(config, value, error);
@@ -133,9 +178,33 @@ take_other(struct config *config, const char *name, const char *value, char erro
 	return CONFIG_UNKNOWN;
 }
 
+static enum config_result
+take_bytes(struct config *config, const struct directive *row, struct span value,
+	   char error[CONFIG_ERROR_MAX])
+{
+	char text[CONFIG_VALUE_MAX];
+	if (row->kind == KIND_SECRET)
+		return secret_set((void *)((char *)config + row->offset), value)
+			       ? CONFIG_OK
+			       : config_bad(error, "out of memory");
+	if (value.len >= sizeof(text))
+		return config_bad(error, "argument is too long");
+	snprintf(text, sizeof(text), "%.*s", (int)value.len, (const char *)value.at);
+	if (strlen(text) != value.len)
+		return config_bad(error, "argument must not contain a zero byte");
+	return config_take(config, row, text, error);
+}
+
 enum config_result
 config_set(struct config *config, const char *name, const char *value, bool starting,
 	   char error[CONFIG_ERROR_MAX])
+{
+	return config_set_bytes(config, name, span_of(value), starting, error);
+}
+
+enum config_result
+config_set_bytes(struct config *config, const char *name, struct span value, bool starting,
+		 char error[CONFIG_ERROR_MAX])
 {
 	unsigned alias;
 	const struct directive *row = config_row_of(span_of(name), &alias);
@@ -148,7 +217,7 @@ config_set(struct config *config, const char *name, const char *value, bool star
 	}
 	struct config_entry *entry = &config->entries[row - config_table], before = *entry;
 	config->save_points.given &= starting;
-	enum config_result result = config_take(config, row, value, error);
+	enum config_result result = take_bytes(config, row, value, error);
 	if (result != CONFIG_OK)
 		return result;
 	if (!starting && !config_is_harmless(row, entry->text)) {
@@ -159,6 +228,15 @@ config_set(struct config *config, const char *name, const char *value, bool star
 	entry->written = true;
 	entry->place = config->place;
 	return CONFIG_OK;
+}
+
+int64_t
+config_databases_expected(const struct config *config)
+{
+	unsigned alias;
+	const struct config_entry *entry =
+		&config->entries[config_row_of(SPAN("databases"), &alias) - config_table];
+	return entry->written ? strtoll(entry->text, NULL, 10) : STOCK_DATABASES;
 }
 
 /* ---- errors and warnings at start ---- */
@@ -258,7 +336,7 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 	snprintf(text, size,
 		 "there is no password: everybody who reaches this node is served. Set "
 		 "requirepass, or write 'protected-mode no' if that is meant");
-	return admission == ADMISSION_ALL && config->requirepass[0] == '\0' &&
+	return admission == ADMISSION_ALL && config->requirepass.len == 0 &&
 	       !config->entries[mode - config_table].written;
 }
 
@@ -306,4 +384,14 @@ config_next(const struct config *config, struct span pattern, size_t index, cons
 		return index + 1;
 	}
 	return 0;
+}
+
+struct span
+config_whole_value(const struct config *config, const char *name, const char *value)
+{
+	unsigned alias;
+	const struct directive *row = config_row_of(span_of(name), &alias);
+	return row->kind == KIND_SECRET
+		       ? config_secret_bytes((const void *)((const char *)config + row->offset))
+		       : span_of(value);
 }

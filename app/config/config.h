@@ -19,147 +19,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/config/save_points.h"
-#include "app/store/evict.h"
+#include "app/config/config_values.h"
 #include "proto/base/span.h"
-
-/* These are buffer sizes, including the terminating zero. */
-#define CONFIG_FILE_PATH_MAX 512  /* of the file itself */
-#define CONFIG_TEXT_MAX      256  /* value of a text directive */
-#define CONFIG_WORD_MAX      24   /* value that is one of a few words */
-#define CONFIG_VALUE_MAX     1024 /* any value */
-#define CONFIG_ERROR_MAX     160
-#define CONFIG_WARNING_MAX   320
-#define CONFIG_HASH_MAX      65 /* SHA-256 of a password in hexadecimal digits */
-
-/* The options of SHUTDOWN and of shutdown-on-sigterm. */
-enum shutdown_word {
-	SHUTDOWN_SAVE = 1,
-	SHUTDOWN_NOSAVE = 2,
-	SHUTDOWN_NOW = 4,   /* do not wait for replicas that lag */
-	SHUTDOWN_FORCE = 8, /* exit even if the RDB file cannot be written */
-	SHUTDOWN_ABORT = 16,
-	SHUTDOWN_SAFE = 32,     /* refuse to shut down a primary that has slots */
-	SHUTDOWN_FAILOVER = 64, /* ask a replica that is in sync to take over */
-	SHUTDOWN_RESTART = 128, /* DEBUG RESTART: start the program again afterwards */
-};
-enum idle_mode { IDLE_BUSY, IDLE_ADAPTIVE };
-
-/* Where a directive was written. */
-struct config_place {
-	uint16_t file; /* as the caller numbers its files, from 1; 0: the command line */
-	uint32_t line;
-};
-
-struct config { /* directives that no code reads are only kept as texts, in entries */
-	/* network */
-	/* The addresses, separated by blanks: see app/config/admission.h. */
-	char bind[CONFIG_TEXT_MAX];
-	uint16_t port;
-	uint16_t lcore_port; /* of the first data lcore, the others follow; 0: they have none */
-	uint32_t ip, netmask, gateway; /* host order; "ip 10.0.0.2/24", "gateway 10.0.0.1" */
-	uint32_t maxclients;
-	uint32_t timeout_s, tcp_keepalive_s;
-	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */
-	uint16_t vlan;                /* 0: frames have no tag */
-	uint32_t mtu;
-	char profile[CONFIG_TEXT_MAX]; /* drivers-config/<profile>.conf; empty: by driver name */
-	char profile_dir[CONFIG_TEXT_MAX]; /* empty: where the build has drivers-config/ */
-	enum idle_mode idle_mode;
-	bool idle_mode_set;               /* false: the profile decides */
-	char net_impair[CONFIG_TEXT_MAX]; /* app/net/impair.h; empty: off */
-	uint32_t net_source_max; /* connections per source address and data lcore; 0: no limit */
-	uint32_t rx_mbufs;       /* 0: computed by port_plan */
-	uint16_t queues;         /* 0: as many as data lcores, or what the device has */
-	/* protocol */
-	char pipeline_order[CONFIG_WORD_MAX]; /* "strict", "slot", or "auto": by cluster mode */
-	uint64_t proto_max_bulk_len;
-	uint64_t client_query_buffer_limit;
-	uint64_t busy_reply_threshold_ms; /* 0: clients never get -BUSY */
-	uint64_t client_output_limit;     /* hard limit of class normal; 0: none */
-	uint64_t client_output_soft;      /* soft limit of class normal; 0: none */
-	uint32_t client_output_soft_s;
-	uint32_t notify_classes; /* notify-keyspace-events: enum notify_class */
-	uint64_t pubsub_output_limit, pubsub_output_soft; /* of class pubsub; 0: none */
-	uint32_t pubsub_output_soft_s;
-	uint64_t replica_output_limit, replica_output_soft; /* of class replica; 0: none */
-	uint32_t replica_output_soft_s; /* above the soft one for longer than this: cut off */
-	/* data */
-	uint64_t maxmemory;
-	enum evict_policy maxmemory_policy;
-	uint32_t maxmemory_samples, lfu_log_factor, lfu_decay_time;
-	bool replica_ignore_maxmemory;
-	uint32_t hash_max_listpack_entries, hash_max_listpack_value;
-	uint32_t zset_max_listpack_entries, zset_max_listpack_value, set_max_intset_entries;
-	uint64_t hll_sparse_max_bytes;
-	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */
-	uint32_t hz;
-	/* security */
-	char requirepass[CONFIG_TEXT_MAX];
-	/* The password in the line "user default": its hash, or nopass. Empty without that line. */
-	char default_user[CONFIG_HASH_MAX];
-	struct config_place default_user_place;
-	bool protected_mode; /* off by default, unlike in Redis */
-	char enable_debug_command[CONFIG_WORD_MAX], enable_protected_configs[CONFIG_WORD_MAX];
-	/* cluster; see cluster/RULES.md I, and struct cluster_config for our own directives */
-	bool cluster_enabled;
-	uint16_t cluster_port; /* 0: port + 10000 */
-	char cluster_config_file[CONFIG_TEXT_MAX];
-	uint32_t cluster_nodes_max; /* not in Redis: the most nodes that we can know */
-	uint32_t cluster_node_timeout_ms, cluster_ping_interval_ms;
-	char cluster_announce_ip[CONFIG_TEXT_MAX], cluster_announce_hostname[CONFIG_TEXT_MAX];
-	uint16_t cluster_announce_port, cluster_announce_bus_port; /* 0: the real one */
-	char cluster_preferred_endpoint_type[CONFIG_WORD_MAX];
-	uint32_t cluster_replica_validity_factor, cluster_migration_barrier;
-	bool cluster_allow_replica_migration, cluster_require_full_coverage;
-	bool cluster_replica_no_failover, cluster_allow_reads_when_down;
-	bool cluster_allow_pubsubshard_when_down;
-	bool cluster_fast_suspicion, cluster_fast_election, cluster_self_fencing;
-	bool cluster_restart_handover;
-	uint64_t cluster_link_sendbuf_limit; /* bytes; 0: the bus's own limit */
-	char cluster_announce_human_nodename[CONFIG_TEXT_MAX];
-	/* replication */
-	uint32_t replicaof_address; /* outside of cluster mode: our primary */
-	uint16_t replicaof_port;    /* 0: we have none */
-	char masterauth[CONFIG_TEXT_MAX], masteruser[CONFIG_TEXT_MAX];
-	uint64_t repl_backlog_size;
-	uint32_t repl_ping_replica_period_s, repl_timeout_s;
-	char replica_announce_ip[CONFIG_TEXT_MAX]; /* empty: the connection's */
-	uint16_t replica_announce_port;            /* 0: the real one */
-	bool replica_read_only, replica_serve_stale_data;
-	uint32_t min_replicas_to_write, min_replicas_max_lag_s;
-	uint32_t replica_priority;
-	bool replica_announced;
-	char repl_diskless_load[CONFIG_WORD_MAX], propagation_error_behavior[CONFIG_WORD_MAX];
-	/* the process */
-	/* EAL's arguments, separated by blanks, so that a file is enough to start a node. */
-	char eal_args[CONFIG_VALUE_MAX];
-	bool daemonize, set_proc_title;
-	char supervised[CONFIG_WORD_MAX]; /* no, systemd, auto */
-	char pidfile[CONFIG_TEXT_MAX], logfile[CONFIG_TEXT_MAX],
-		proc_title_template[CONFIG_TEXT_MAX];
-	bool syslog_enabled;
-	char syslog_ident[CONFIG_TEXT_MAX], syslog_facility[CONFIG_WORD_MAX];
-	/* files and logs */
-	char dir[CONFIG_TEXT_MAX], dbfilename[CONFIG_TEXT_MAX];
-	struct save_points save_points;
-	bool stop_writes_on_bgsave_error;
-	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "valkey" or "redis" */
-	/* For tests: microseconds per key. A negative value -n means 1 microsecond per n keys. */
-	int64_t key_load_delay, rdb_key_save_delay;
-	uint32_t watchdog_period_ms; /* 0: stalled data lcores are not logged */
-	uint32_t shutdown_timeout_s;
-	unsigned shutdown_on_sigint, shutdown_on_sigterm; /* enum shutdown_word; 0: default */
-	char loglevel[CONFIG_WORD_MAX];
-	int64_t slowlog_log_slower_than;
-	int64_t slowlog_max_len, acllog_max_len;
-	int64_t latency_monitor_threshold; /* ms; 0: off */
-	bool latency_tracking;
-	char latency_percentiles[CONFIG_TEXT_MAX]; /* "50 99 99.9": what INFO latencystats shows */
-	char file[CONFIG_FILE_PATH_MAX];           /* what --config named, absolute; empty: none */
-	struct config_entry *entries; /* one for each directive of the table, owned by config.c */
-	struct config_place place;    /* of what is being read */
-};
 
 enum config_result {
 	CONFIG_OK,
@@ -190,6 +51,12 @@ enum config_result config_find(const struct config *config, struct span name, co
  */
 enum config_result config_set(struct config *config, const char *name, const char *value,
 			      bool starting, char error[CONFIG_ERROR_MAX]);
+/* The same for a value of any bytes. Only passwords may have a zero byte, or any length. */
+enum config_result config_set_bytes(struct config *config, const char *name, struct span value,
+				    bool starting, char error[CONFIG_ERROR_MAX]);
+/* Returns how many databases clients expect: what the directive databases asks for, or else
+ * Redis's default of 16. */
+int64_t config_databases_expected(const struct config *config);
 
 /* ---- files and arguments ---- */
 
@@ -221,6 +88,9 @@ size_t config_warning(const struct config *config, size_t index, struct config_p
 /* Gets the next directive whose name or alias matches. index is as for config_warning(). */
 size_t config_next(const struct config *config, struct span pattern, size_t index,
 		   const char **name, char value[CONFIG_VALUE_MAX]);
+/* Returns the whole value of a directive for which config_next() has given name and value. They
+ * differ for a password that is long or has a zero byte. */
+struct span config_whole_value(const struct config *config, const char *name, const char *value);
 /* Writes the new file for CONFIG REWRITE to at: the old text with current values. Returns its
  * length; if that exceeds size, call again with more room. */
 size_t config_rewrite(const struct config *config, const char *old, size_t old_len, char *at,

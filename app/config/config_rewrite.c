@@ -33,18 +33,18 @@ put(struct output *o, const char *bytes, size_t len)
 
 /* Writes the value in quotes, so that it stays one word whatever it contains. */
 static void
-put_quoted(struct output *o, const char *value)
+put_quoted(struct output *o, struct span value)
 {
 	put(o, "\"", 1);
-	for (; *value != '\0'; value++) {
-		unsigned char c = (unsigned char)*value;
+	for (size_t i = 0; i < value.len; i++) {
+		uint8_t c = value.at[i];
 		char hex[4] = {'\\', 'x', "0123456789abcdef"[c >> 4], "0123456789abcdef"[c & 15]};
 		if (c == '"' || c == '\\')
 			put(o, (char[]){'\\', (char)c}, 2);
 		else if (c < ' ' || c == 127)
 			put(o, hex, sizeof(hex));
 		else
-			put(o, value, 1);
+			put(o, (const char *)&value.at[i], 1);
 	}
 	put(o, "\"", 1);
 }
@@ -69,13 +69,14 @@ needs_quotes(const struct directive *row, const char *value)
 }
 
 static void
-put_directive(struct output *o, const struct directive *row, const char *value, struct span newline)
+put_directive(struct output *o, const struct config *config, const struct directive *row,
+	      const char *value, struct span newline)
 {
 	unsigned each = words_a_line(row), words = 0;
 	put(o, row->name, strlen(row->name));
 	put(o, " ", 1);
 	if (needs_quotes(row, value)) {
-		put_quoted(o, value);
+		put_quoted(o, config_whole_value(config, row->name, value));
 		value = "";
 	}
 	for (; *value != '\0'; value++) {
@@ -161,13 +162,14 @@ put_changed(const struct config *config, const bool *seen, bool *signed_before, 
 	for (size_t i = 0; i < config_table_count; i++) {
 		config_show(config, &config_table[i], value);
 		config_show(&defaults, &config_table[i], initial);
-		if (seen[i] || strcmp(value, initial) == 0)
+		size_t len = config_whole_value(config, config_table[i].name, value).len;
+		if (seen[i] || (len == strlen(initial) && strcmp(value, initial) == 0))
 			continue;
 		show_in_units(config, &config_table[i], value);
 		if (!*signed_before)
 			put(o, SIGNATURE, strlen(SIGNATURE));
 		*signed_before = true;
-		put_directive(o, &config_table[i], value, SPAN("\n"));
+		put_directive(o, config, &config_table[i], value, SPAN("\n"));
 	}
 	config_free(&defaults);
 }
@@ -210,7 +212,7 @@ config_rewrite(const struct config *config, const char *old, size_t old_len, cha
 			show_in_units(config, row, value);
 			/* Redis does not accept an empty replicaof. */
 			if (row->kind != KIND_PRIMARY || *value != '\0')
-				put_directive(&o, row, value, newline);
+				put_directive(&o, config, row, value, newline);
 			seen[row - config_table] = true;
 		}
 		old = stop == end ? end : stop + newline.len;

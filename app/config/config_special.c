@@ -68,7 +68,7 @@ take_primary(struct config *config, const char *value, char *error)
 
 /* ---- limits, policies, events ---- */
 
-/* Parses "normal 0 0 0 replica 256mb 64mb 60". Class normal's soft limit has no effect. */
+/* Parses "normal 0 0 0 replica 256mb 64mb 60". */
 static enum config_result
 take_output_limits(struct config *config, const char *value, char *error)
 {
@@ -87,11 +87,10 @@ take_output_limits(struct config *config, const char *value, char *error)
 		    seconds < 0 || seconds > INT_MAX)
 			return config_bad(error, "Error in hard, soft or soft_seconds setting in "
 						 "buffer limit configuration.");
-		if (strcasecmp(class, "normal") == 0 && soft != 0 && (limit == 0 || soft < limit))
-			return config_bad(error, "class normal has a hard limit only: write "
-						 "'normal HARD 0 0'");
 		if (strcasecmp(class, "normal") == 0) {
 			config->client_output_limit = (uint64_t)limit;
+			config->client_output_soft = (uint64_t)soft;
+			config->client_output_soft_s = (uint32_t)seconds;
 		} else if (strcasecmp(class, "slave") == 0 || strcasecmp(class, "replica") == 0) {
 			config->replica_output_limit = (uint64_t)limit;
 			config->replica_output_soft = (uint64_t)soft;
@@ -112,9 +111,10 @@ static void
 show_output_limits(const struct config *config, char value[CONFIG_VALUE_MAX])
 {
 	snprintf(value, CONFIG_VALUE_MAX,
-		 "normal %" PRIu64 " 0 0 slave %" PRIu64 " %" PRIu64 " %u pubsub %" PRIu64
-		 " %" PRIu64 " %u",
-		 config->client_output_limit, config->replica_output_limit,
+		 "normal %" PRIu64 " %" PRIu64 " %u slave %" PRIu64 " %" PRIu64
+		 " %u pubsub %" PRIu64 " %" PRIu64 " %u",
+		 config->client_output_limit, config->client_output_soft,
+		 config->client_output_soft_s, config->replica_output_limit,
 		 config->replica_output_soft, config->replica_output_soft_s,
 		 config->pubsub_output_limit, config->pubsub_output_soft,
 		 config->pubsub_output_soft_s);

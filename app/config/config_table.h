@@ -14,12 +14,14 @@ enum config_kind {
 	KIND_NUMBER, /* min to max */
 	KIND_MEMORY, /* the same with units: 64mb */
 	KIND_TEXT,
-	KIND_WORD, /* one of words */
+	KIND_SECRET, /* struct config_secret */
+	KIND_WORD,   /* one of words */
 	/* texts with a form of their own */
 	KIND_FILE_NAME,   /* no path */
 	KIND_HOST_NAME,   /* letters, digits, hyphens, dots */
 	KIND_NODE_NAME,   /* no character that separates fields in nodes.conf */
-	KIND_ENDPOINT,    /* an address that we announce */
+	KIND_ENDPOINT,    /* an address that we announce on the bus */
+	KIND_HOST,        /* an address or a host name that we announce to our primary */
 	KIND_PERCENTILES, /* numbers from 0 to 100 */
 	KIND_OOM_SCORES,  /* three numbers */
 	KIND_PROC_TITLE,  /* text and {variables} */
@@ -95,13 +97,16 @@ enum config_result config_take_special(struct config *config, const struct direc
 				       const char *value, char error[CONFIG_ERROR_MAX]);
 void config_show_special(const struct config *config, const struct directive *row,
 			 char value[CONFIG_VALUE_MAX]);
+/* These allocate and free a buffer on libc's heap. The first returns NULL without memory. */
+char *config_buffer_create(size_t size);
+void config_buffer_free(void *buffer);
 /* Parses a size such as "64mb". Returns false if it is malformed. */
 bool config_parse_memory(const char *text, int64_t *value);
 /* Copies the next word into word and returns the rest of the value. Returns NULL if there is no
  * word, or if it does not fit. */
 const char *config_next_word(const char *at, char *word, size_t size);
 /* These parse the directive user, and check that it agrees with requirepass. */
-enum config_result config_take_user(struct config *config, const char *value,
+enum config_result config_take_user(struct config *config, struct span value,
 				    char error[CONFIG_ERROR_MAX]);
 bool config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX]);
 /* Returns whether the value is one of the row's harmless ones. */

@@ -11,10 +11,11 @@
 #include "app/config/config.h"
 #include "app/config/config_table.h"
 
-#define BLANKS " \t\r\v\f"
+#define BLANKS     " \t\r\v\f"
+#define LINE_EXTRA 4 /* bytes: the zero after the name, an empty value, and the last zero */
 
-struct line { /* its words: the name, then the values */
-	char words[CONFIG_VALUE_MAX];
+struct line {                 /* its words: the name, then the values */
+	char *words;          /* has room for the whole input and LINE_EXTRA bytes */
 	size_t len, value_at; /* value_at: where the first value begins */
 	unsigned count;
 };
@@ -70,10 +71,8 @@ take_word(const char **at, const char *end, struct line *line)
 			return unbalanced;
 		if (quote == '\'' && c == '\\' && p < end && *p == '\'')
 			c = *p++;
-		if (c == '\0')
+		if (c == '\0' && (p[-1] == '\0' || line->count == 0)) /* a value may have \x00 */
 			return "the line has a zero byte: save the file as plain text (UTF-8)";
-		if (line->len + 1 >= sizeof(line->words))
-			return "the line is too long";
 		line->words[line->len++] = c;
 	}
 	if (quote != '\0' && (p++ >= end || (p < end && !is_blank(*p))))
@@ -92,17 +91,15 @@ split_line(const char *at, const char *end, struct line *line)
 			at++;
 		if (at == end || (line->count == 0 && *at == '#'))
 			break;
-		if (line->count > 1 && line->len + 1 < sizeof(line->words))
+		if (line->count > 1)
 			line->words[line->len++] = ' ';
 		flaw = take_word(&at, end, line);
 		if (line->count++ == 0 && flaw == NULL) {
 			line->words[line->len++] = '\0';
 			line->value_at = line->len;
 		}
-		if (line->len >= sizeof(line->words))
-			flaw = "the line is too long";
 	}
-	line->words[line->len < sizeof(line->words) ? line->len : sizeof(line->words) - 1] = '\0';
+	line->words[line->len] = '\0';
 	return flaw;
 }
 
@@ -114,7 +111,8 @@ static enum config_result
 set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR_MAX])
 {
 	unsigned alias;
-	const char *name = line->words, *value = line->words + line->value_at;
+	const char *name = line->words;
+	struct span value = {(const uint8_t *)name + line->value_at, line->len - line->value_at};
 	const struct directive *row = config_row_of(span_of(name), &alias);
 	if (row != NULL && (line->count < 2 || (line->count > 2 && !(row->flags & WORDS)))) {
 		snprintf(error, CONFIG_ERROR_MAX, "wrong number of arguments: %s takes %s",
@@ -123,7 +121,7 @@ set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR
 					    : "one value, with quotes around blanks");
 		return CONFIG_BAD_VALUE;
 	}
-	return config_set(config, name, value, true, error);
+	return config_set_bytes(config, name, value, true, error);
 }
 
 /* ---- files ---- */
@@ -155,35 +153,55 @@ end_of_line(const char *at, const char *end)
 	return at;
 }
 
-enum config_result
-config_read(struct config *config, struct config_text *text, char error[CONFIG_ERROR_MAX])
+static enum config_result
+take_include(struct config_text *text, const struct line *line, char error[CONFIG_ERROR_MAX])
 {
-	struct line line;
-	if (is_utf16(text)) {
-		text->place.line = 1;
-		return config_bad(error, "the file is UTF-16 text: save it as UTF-8");
-	}
+	const char *path = line->words + line->value_at;
+	if (line->len - line->value_at >= sizeof(text->include))
+		return config_bad(error, "the line is too long");
+	if (strlen(path) != line->len - line->value_at)
+		return config_bad(error, "argument must not contain a zero byte");
+	memcpy(text->include, path, strlen(path) + 1);
+	return CONFIG_INCLUDE;
+}
+
+static enum config_result
+read_lines(struct config *config, struct config_text *text, struct line *line,
+	   char error[CONFIG_ERROR_MAX])
+{
 	while (text->at < text->end) {
 		const char *stop = end_of_line(text->at, text->end);
-		const char *flaw = split_line(text->at, stop, &line);
+		const char *flaw = split_line(text->at, stop, line);
 		text->place.line++;
 		text->at = stop + (text->end - stop > 1 && stop[0] == '\r' && stop[1] == '\n') +
 			   (stop < text->end);
 		if (flaw != NULL)
 			return config_bad(error, flaw);
-		if (line.count == 0)
+		if (line->count == 0)
 			continue;
-		if (strcasecmp(line.words, "include") == 0 && line.count == 2) {
-			snprintf(text->include, sizeof(text->include), "%s",
-				 line.words + line.value_at);
-			return CONFIG_INCLUDE;
-		}
+		if (strcasecmp(line->words, "include") == 0 && line->count == 2)
+			return take_include(text, line, error);
 		config->place = text->place;
-		enum config_result result = set_line(config, &line, error);
+		enum config_result result = set_line(config, line, error);
 		if (result != CONFIG_OK)
 			return result;
 	}
 	return CONFIG_OK;
+}
+
+enum config_result
+config_read(struct config *config, struct config_text *text, char error[CONFIG_ERROR_MAX])
+{
+	if (is_utf16(text)) {
+		text->place.line = 1;
+		return config_bad(error, "the file is UTF-16 text: save it as UTF-8");
+	}
+	struct line line = {
+		.words = config_buffer_create((size_t)(text->end - text->at) + LINE_EXTRA)};
+	enum config_result result = line.words != NULL ? read_lines(config, text, &line, error)
+						       : config_bad(error, "out of memory");
+	config_buffer_free(line.words);
+	return result;
 }
 
 /* ---- arguments ---- */
@@ -195,27 +213,22 @@ is_option(const char *argument)
 }
 
 /* Appends an argument to the line as one more word. */
-static bool
+static void
 add_argument(struct line *line, const char *argument)
 {
-	int room = (int)(sizeof(line->words) - line->len);
-	int len = snprintf(line->words + line->len, (size_t)room, "%s%s",
-			   line->count > 1 ? " " : "", argument);
-	if (len >= room)
-		return false;
-	line->len += (size_t)len;
-	line->count++;
-	return true;
+	if (line->count++ > 1)
+		line->words[line->len++] = ' ';
+	memcpy(line->words + line->len, argument, strlen(argument) + 1);
+	line->len += strlen(argument);
 }
 
 /* As in redis-server, the word after a name is its value whatever it looks like, except that --save
  * may stand alone. */
-enum config_result
-config_parse_args(struct config *config, int argc, char *const *argv, char error[CONFIG_ERROR_MAX])
+static enum config_result
+read_arguments(struct config *config, int argc, char *const *argv, struct line *line,
+	       char error[CONFIG_ERROR_MAX])
 {
-	config->place = (struct config_place){0, 0};
 	for (int i = 0; i < argc;) {
-		struct line line;
 		char reason[CONFIG_ERROR_MAX];
 		const char *name = argv[i++];
 		if (!is_option(name)) {
@@ -224,22 +237,35 @@ config_parse_args(struct config *config, int argc, char *const *argv, char error
 			return CONFIG_UNKNOWN;
 		}
 		name += 2;
-		const char *flaw = split_line(name, name + strlen(name), &line);
+		const char *flaw = split_line(name, name + strlen(name), line);
 		bool alone = strcasecmp(name, "save") == 0 && (i == argc || is_option(argv[i]));
 		if (alone)
-			add_argument(&line, "");
-		else if (line.count == 1 && i < argc && flaw == NULL &&
-			 !add_argument(&line, argv[i++]))
-			flaw = "an argument is too long";
+			add_argument(line, "");
+		else if (line->count == 1 && i < argc && flaw == NULL)
+			add_argument(line, argv[i++]);
 		for (; i < argc && flaw == NULL && !is_option(argv[i]); i++)
-			if (!add_argument(&line, argv[i]))
-				flaw = "an argument is too long";
+			add_argument(line, argv[i]);
 		enum config_result result =
-			flaw != NULL ? config_bad(reason, flaw) : set_line(config, &line, reason);
+			flaw != NULL ? config_bad(reason, flaw) : set_line(config, line, reason);
 		if (result != CONFIG_OK) {
 			snprintf(error, CONFIG_ERROR_MAX, "--%.40s: %.110s", name, reason);
 			return result;
 		}
 	}
 	return CONFIG_OK;
+}
+
+enum config_result
+config_parse_args(struct config *config, int argc, char *const *argv, char error[CONFIG_ERROR_MAX])
+{
+	size_t size = LINE_EXTRA;
+	for (int i = 0; i < argc; i++)
+		size += strlen(argv[i]) + 1;
+	config->place = (struct config_place){0, 0};
+	struct line line = {.words = config_buffer_create(size)};
+	enum config_result result = line.words != NULL
+					    ? read_arguments(config, argc, argv, &line, error)
+					    : config_bad(error, "out of memory");
+	config_buffer_free(line.words);
+	return result;
 }

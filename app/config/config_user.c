@@ -14,49 +14,64 @@
 #define NO_PASSWORD "nopass"
 
 static bool
-grants_all(const char *rule)
+is_rule(struct span word, const char *rule)
 {
-	static const char *const rules[] = {"on",
-					    "sanitize-payload",
-					    "skip-sanitize-payload",
-					    "~*",
-					    "allkeys",
-					    "&*",
-					    "allchannels",
-					    "+@all",
-					    "allcommands"};
+	return word.len == strlen(rule) && strncasecmp((const char *)word.at, rule, word.len) == 0;
+}
+
+static bool
+grants_all(struct span word)
+{
+	static const char *const rules[] = {
+		"on",          "sanitize-payload", "skip-sanitize-payload",
+		"~*",          "allkeys",          "&*",
+		"allchannels", "alldbs",           "+@all",
+		"allcommands"};
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
-		if (strcasecmp(rule, rules[i]) == 0)
+		if (is_rule(word, rules[i]))
 			return true;
 	return false;
 }
 
 static void
-hash_text(const char *password, char text[CONFIG_HASH_MAX])
+hash_text(struct span password, char text[CONFIG_HASH_MAX])
 {
 	uint8_t hash[SHA256_SIZE];
-	sha256((struct span){(const uint8_t *)password, strlen(password)}, hash);
+	sha256(password, hash);
 	for (size_t i = 0; i < sizeof(hash); i++)
 		snprintf(text + 2 * i, CONFIG_HASH_MAX - 2 * i, "%02x", hash[i]);
 }
 
-enum config_result
-config_take_user(struct config *config, const char *value, char error[CONFIG_ERROR_MAX])
+/* Takes the next word off the value. It is empty at the end. */
+static struct span
+next_word(struct span *value)
 {
-	char word[CONFIG_TEXT_MAX], password[CONFIG_HASH_MAX] = "";
-	const char *at = config_next_word(value, word, sizeof(word));
-	bool known = at != NULL && strcmp(word, "default") == 0;
-	while (known && at[strspn(at, " ")] != '\0') {
-		at = config_next_word(at, word, sizeof(word));
-		if (at != NULL && grants_all(word))
+	size_t from = 0, to;
+	while (from < value->len && value->at[from] == ' ')
+		from++;
+	for (to = from; to < value->len && value->at[to] != ' ';)
+		to++;
+	struct span word = {value->at + from, to - from};
+	*value = (struct span){value->at + to, value->len - to};
+	return word;
+}
+
+enum config_result
+config_take_user(struct config *config, struct span value, char error[CONFIG_ERROR_MAX])
+{
+	char password[CONFIG_HASH_MAX] = "";
+	struct span word = next_word(&value);
+	bool known = word.len == strlen("default") && span_begins(word, SPAN("default"));
+	while (known && (word = next_word(&value)).len > 0) {
+		if (grants_all(word))
 			continue;
-		known = at != NULL && password[0] == '\0';
-		if (known && strcasecmp(word, NO_PASSWORD) == 0)
+		known = password[0] == '\0';
+		if (known && is_rule(word, NO_PASSWORD))
 			snprintf(password, sizeof(password), "%s", NO_PASSWORD);
-		else if (known && word[0] == '#' && strlen(word) == CONFIG_HASH_MAX)
-			snprintf(password, sizeof(password), "%.*s", CONFIG_HASH_MAX - 1, word + 1);
-		else if (known && word[0] == '>')
-			hash_text(word + 1, password);
+		else if (known && word.at[0] == '#' && word.len == CONFIG_HASH_MAX)
+			memcpy(password, word.at + 1, CONFIG_HASH_MAX - 1);
+		else if (known && word.at[0] == '>')
+			hash_text((struct span){word.at + 1, word.len - 1}, password);
 		else
 			known = false;
 	}
@@ -74,8 +89,8 @@ bool
 config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX])
 {
 	char password[CONFIG_HASH_MAX] = NO_PASSWORD;
-	if (config->requirepass[0] != '\0')
-		hash_text(config->requirepass, password);
+	if (config->requirepass.len > 0)
+		hash_text(config_secret_bytes(&config->requirepass), password);
 	if (config->default_user[0] == '\0' || strcasecmp(config->default_user, password) == 0)
 		return true;
 	config_bad(error,

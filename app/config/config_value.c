@@ -174,14 +174,15 @@ node_name_is_valid(const char *value, char *error)
 
 /* The address must have no blank or comma, since nodes.conf, INFO and the bus carry it. */
 static bool
-endpoint_is_valid(const char *value, char *error)
+endpoint_is_valid(const char *value, size_t size, char *error)
 {
 	size_t len =
-		strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.:");
-	if (value[len] == '\0' && len < ENDPOINT_MAX)
+		strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.:_");
+	if (value[len] == '\0' && len < size)
 		return true;
-	config_bad(error, "expected an address of at most 45 letters, digits, dots, colons and "
-			  "hyphens");
+	snprintf(error, CONFIG_ERROR_MAX,
+		 "expected an address of at most %zu letters, digits, dots, colons and hyphens",
+		 size - 1);
 	return false;
 }
 
@@ -238,8 +239,9 @@ text_is_valid(const struct directive *row, const char *value, char *error)
 		return host_name_is_valid(value, error);
 	if (row->kind == KIND_NODE_NAME)
 		return node_name_is_valid(value, error);
-	if (row->kind == KIND_ENDPOINT)
-		return endpoint_is_valid(value, error);
+	if (row->kind == KIND_ENDPOINT || row->kind == KIND_HOST)
+		return endpoint_is_valid(value, row->kind == KIND_HOST ? row->size : ENDPOINT_MAX,
+					 error);
 	if (row->kind == KIND_PERCENTILES)
 		return percentiles_are_valid(value, error);
 	if (row->kind == KIND_PROC_TITLE && !proc_title_is_valid(value)) {
@@ -287,6 +289,14 @@ config_take(struct config *config, const struct directive *row, const char *valu
 				  : store_text(at, size, value, error);
 }
 
+static void
+show_secret(struct span secret, char value[CONFIG_VALUE_MAX])
+{
+	size_t len = secret.len < CONFIG_VALUE_MAX ? secret.len : CONFIG_VALUE_MAX - 1;
+	memcpy(value, secret.at, len);
+	value[len] = '\0';
+}
+
 void
 config_show(const struct config *config, const struct directive *row, char value[CONFIG_VALUE_MAX])
 {
@@ -295,6 +305,8 @@ config_show(const struct config *config, const struct directive *row, char value
 		snprintf(value, CONFIG_VALUE_MAX, "%s", config->entries[row - config_table].text);
 	else if (row->kind >= KIND_NETWORK)
 		config_show_special(config, row, value);
+	else if (row->kind == KIND_SECRET)
+		show_secret(config_secret_bytes(at), value);
 	else if (row->kind == KIND_BOOL)
 		snprintf(value, CONFIG_VALUE_MAX, "%s", *(const bool *)at ? "yes" : "no");
 	else if (row->kind == KIND_NUMBER || row->kind == KIND_MEMORY)

@@ -6,6 +6,18 @@
 
 #include "proto/base/number.h"
 
+static bool
+has_point(const struct save_points *points, struct save_point point)
+{
+	for (uint32_t i = 0; i < points->count; i++)
+		if (points->at[i].seconds == point.seconds &&
+		    points->at[i].changes == point.changes)
+			return true;
+	return false;
+}
+
+/* CONFIG REWRITE copies the points of included files into the main file, so a point that an earlier
+ * line has given is not added again. */
 bool
 save_points_set(struct save_points *points, const char *text)
 {
@@ -24,9 +36,12 @@ save_points_set(struct save_points *points, const char *text)
 		have = (have + 1) % 2;
 		if (have != 0)
 			continue;
+		struct save_point point = {(uint32_t)pair[0], (uint32_t)pair[1]};
+		if (points->given && has_point(points, point))
+			continue;
 		if (set.count == SAVE_POINTS_MAX)
 			return false;
-		set.at[set.count++] = (struct save_point){(uint32_t)pair[0], (uint32_t)pair[1]};
+		set.at[set.count++] = point;
 	}
 	if (have == 0)
 		*points = set;

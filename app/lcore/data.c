@@ -229,7 +229,10 @@ meet(struct data_lcore *d, uint64_t now_us)
 	}
 	/* Our primary's commands may have written keys of several lcores. */
 	d->server->group->joint_writes += server_is_replica(d->server);
+	uint64_t config_version = d->server->config.version;
 	serve_act(&d->serve);
+	if (replicates && d->server->config.version != config_version)
+		repl_config_changed(&d->repl);
 	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
 		repl_flush_all(d->repl.node);
 		repl_settle_everywhere(&d->repl); /* a pause may have begun */
@@ -357,6 +360,17 @@ mail_config(struct data_lcore *d)
 	return false;
 }
 
+void
+data_config_applied(struct data_lcore *const *data, unsigned count, const struct config *config)
+{
+	_Atomic uint64_t *applied = &data[0]->repl.node->config_applied;
+	if (atomic_load_explicit(applied, memory_order_relaxed) == config->version)
+		return;
+	atomic_store(applied, config->version);
+	for (unsigned i = 0; i < count; i++)
+		idle_wake(data[i]->idle);
+}
+
 /* Does what commands asked of the node. If a ring is full, the next turn tries again. */
 static void
 pass_on_wants(struct data_lcore *d, uint64_t now_us)
@@ -374,6 +388,19 @@ pass_on_wants(struct data_lcore *d, uint64_t now_us)
 		d->shutdown_mailed = 1;
 	if (d->shutdown_mailed == 1 && mail_send(d->mailboxes, d->index, 0, MAIL_SHUTDOWN, 0, 0))
 		d->shutdown_mailed = 2;
+}
+
+/* Wakes the control lcore if this turn has left something to log. */
+static void
+wake_logger(struct data_lcore *d)
+{
+	uint32_t written = atomic_load_explicit(&d->notes.written, memory_order_relaxed);
+	if (likely(written == d->notes_announced && !d->repl.wakes_control))
+		return;
+	d->notes_announced = written;
+	d->repl.wakes_control = false;
+	if (d->repl.node != NULL && d->repl.node->control_idle != NULL)
+		idle_wake(d->repl.node->control_idle);
 }
 
 static void
@@ -557,6 +584,7 @@ data_turn(struct data_lcore *d)
 	if (d->repl.node != NULL)
 		work += repl_turn(&d->repl, now_us);
 	serve_flush_listeners(&d->serve, now_us);
+	wake_logger(d);
 	if (work > 0) /* TCP's timestamps must not fall behind those sent during a long script */
 		now_us = clock_now_us(d->clock);
 	work += transmit(d, now_us);

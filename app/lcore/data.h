@@ -104,6 +104,7 @@ struct data_lcore {
 	uint32_t link_came_up;        /* port_watch_came_up() at our last ARP announcement */
 	const struct machine *machine;
 	struct notes notes;
+	uint32_t notes_announced; /* notes.written when the control lcore was last woken */
 	struct data_counters counters;
 };
 
@@ -113,6 +114,10 @@ void data_stop_others(void *data_lcore);
 void data_resume_others(void *data_lcore);
 /* Keeps connections going during a long script of this lcore (app/cmd/hooks.h). */
 void data_process_events(void *data_lcore, bool busy);
+/* Tells the data lcores that this configuration is in effect on the control lcore, which calls this
+ * each turn. The reply to CONFIG SET waits for it. */
+void data_config_applied(struct data_lcore *const *data, unsigned count,
+			 const struct config *config);
 /* Runs one turn. Sleeps if there was nothing to do and idle-mode is adaptive. */
 void data_turn(struct data_lcore *d);
 /* Runs turns until the lcore has stopped. It has the signature for rte_eal_remote_launch(). */

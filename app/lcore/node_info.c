@@ -329,6 +329,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 	const struct data_lcore *d = data_lcore;
 	if (strcmp(section, "server") == 0) {
 		machine_lines(t, d);
+		shutdown_info(&d->repl, t);
 	} else if (strcmp(section, "clients") == 0) {
 		text_add(t, "cluster_connections:%lu\r\n",
 			 d->cluster != NULL ? cluster_node_links(d->cluster) : 0);

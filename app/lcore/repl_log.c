@@ -3,6 +3,8 @@
 #include "app/lcore/repl_log.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "app/env/log.h"
 #include "proto/base/address.h"
@@ -27,16 +29,29 @@ log_link(struct repl_log *log, const struct repl *repl)
 }
 
 static void
-log_failures(struct repl_log *log, struct repl *repl)
+log_failures(struct repl_log *log, struct repl *repl, uint64_t now_us)
 {
 	char text[STREAM_FAILURE_TEXT];
 	uint32_t count;
-	if (!stream_failure_read(&repl->stream_failure, &count, text) ||
+	if (now_us < log->failures_at_us ||
+	    !stream_failure_read(&repl->stream_failure, &count, text) ||
 	    count == log->stream_failures)
 		return;
 	log_warning("== CRITICAL == %u commands of our master failed here, the last one: %s",
 		    count - log->stream_failures, text);
 	log->stream_failures = count;
+	log->failures_at_us = now_us + REPL_LOG_US;
+}
+
+/* The keys may differ from the primary's, so they are not saved. */
+static void
+panic(struct repl_log *log, struct repl *repl, uint64_t now_us)
+{
+	log->failures_at_us = 0;
+	log_failures(log, repl, now_us);
+	log_warning("A command of the master failed here, and propagation-error-behavior says to "
+		    "panic. Exiting");
+	_exit(EXIT_FAILURE);
 }
 
 static void
@@ -63,10 +78,10 @@ log_broken(struct repl_log *log, const struct repl *repl)
 static void
 log_replica(const struct replica_glance *now, uint8_t before)
 {
-	char name[32], ip[ADDRESS_TEXT_MAX];
+	char name[REPLICA_NAME_MAX];
 	if (now->state == before)
 		return;
-	snprintf(name, sizeof(name), "%s:%u", address_text(now->address, ip), now->port);
+	snprintf(name, sizeof(name), "%s:%u", now->host, (uint16_t)now->port);
 	if (now->state == REPLICA_FREE && now->why == CUT_SILENT)
 		log_warning("Disconnecting timedout replica (%s sync): %s",
 			    before == REPLICA_ONLINE ? "streaming" : "full", name);
@@ -108,7 +123,9 @@ check_replica(struct repl_log *log, const struct repl *repl, unsigned i)
 	bool taken = atomic_load(&e->taken);
 	now.state = atomic_load(&e->state);
 	now.why = atomic_load(&e->why);
-	now.address = atomic_load(&e->address);
+	if (now.number == last->number && now.state == last->state)
+		return;
+	replica_entry_host(e, now.host);
 	now.port = atomic_load(&e->port);
 	if (atomic_load(&e->number) != now.number)
 		return; /* another replica took the entry: the next look reports it */
@@ -123,11 +140,13 @@ check_replica(struct repl_log *log, const struct repl *repl, unsigned i)
 void
 repl_log_turn(struct repl_log *log, struct repl *repl, uint64_t now_us)
 {
+	if (atomic_load(&repl->panics))
+		panic(log, repl, now_us);
+	log_failures(log, repl, now_us);
 	if (now_us < log->at_us)
 		return;
 	log->at_us = now_us + REPL_LOG_US;
 	log_link(log, repl);
-	log_failures(log, repl);
 	log_refused(log, repl);
 	log_broken(log, repl);
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)

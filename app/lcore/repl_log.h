@@ -14,12 +14,14 @@
 
 /* A copy of a replica_entry. */
 struct replica_glance {
-	uint32_t number, address, port;
+	uint32_t number, port;
+	char host[REPLICA_HOST_MAX];
 	uint8_t state, why;
 };
 
-struct repl_log {       /* all zero at first */
-	uint64_t at_us; /* when to look next */
+struct repl_log {                /* all zero at first */
+	uint64_t at_us;          /* when to look next */
+	uint64_t failures_at_us; /* when to look for failed commands next */
 	bool link_up;
 	const char *link_error;
 	uint32_t loads, stream_failures, refused, broken;

@@ -11,6 +11,15 @@ is_same(struct span id, const char *own)
 	return memcmp(id.at, own, REPL_ID_LEN) == 0;
 }
 
+/* The stream is kept in segments, which may hold much more than a small backlog. */
+uint64_t
+psync_oldest(const struct repl *repl)
+{
+	uint64_t oldest = stream_oldest(&repl->stream), end = stream_end(&repl->stream);
+	uint64_t size = atomic_load_explicit(&repl->stream.backlog, memory_order_relaxed);
+	return size < REPL_BACKLOG_MIN && end - oldest > size ? end - size : oldest;
+}
+
 /* PSYNC's offsets name the next byte and count from 1; ours count the bytes before it. */
 enum psync_answer
 psync_answer(const struct repl *repl, struct span id, int64_t offset)
@@ -23,7 +32,7 @@ psync_answer(const struct repl *repl, struct span id, int64_t offset)
 	if (!first && offset > (int64_t)repl->second_offset)
 		return PSYNC_BEYOND_SECOND;
 	uint64_t from = (uint64_t)offset - 1;
-	bool in_backlog = repl->backlog && offset >= 1 && from >= stream_oldest(&repl->stream) &&
+	bool in_backlog = repl->backlog && offset >= 1 && from >= psync_oldest(repl) &&
 			  from <= stream_end(&repl->stream);
 	return in_backlog ? PSYNC_CONTINUES : PSYNC_NO_BACKLOG;
 }

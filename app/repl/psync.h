@@ -18,3 +18,5 @@ enum psync_answer {
 /* Decides a PSYNC. offset is that of the next byte that the replica needs, counted from 1. Any data
  * lcore may call it. */
 enum psync_answer psync_answer(const struct repl *repl, struct span id, int64_t offset);
+/* Returns the lowest stream offset from which a replica may go on. */
+uint64_t psync_oldest(const struct repl *repl);

@@ -26,6 +26,8 @@
 #define GENTLE_STEP ((uint64_t)64 << 10)
 #define URGENT_STEP ((uint64_t)4 << 20) /* as rdb-save-incremental-fsync of Redis */
 
+#define FLUSHED "all keys have been flushed"
+
 void
 rdb_file_path(char path[DISK_PATH_MAX], const char *dir, const char *name)
 {
@@ -98,7 +100,7 @@ run_end(struct disk_job *job)
 	struct rdb_file_job *j = (struct rdb_file_job *)job;
 	struct rdb_file *file = j->file;
 	int rc = file->error;
-	if (rc == 0 && j->stale)
+	if (rc == 0 && j->given_up != NULL)
 		rc = -ECANCELED;
 	if (rc == 0)
 		rc = j->keep && file->fd >= 0 ? finish(file) : -ENOMEM;
@@ -108,7 +110,7 @@ run_end(struct disk_job *job)
 	if (rc < 0)
 		unlink(file->temporary);
 	if (rc == -ECANCELED) {
-		log_notice("Background saving was given up: all keys have been flushed");
+		log_notice("Background saving was given up: %s", j->given_up);
 	} else if (rc < 0) {
 		log_warning("Background saving error: %s: %s", file->path, strerrordesc_np(-rc));
 	} else {
@@ -173,7 +175,7 @@ begin(struct repl_lcore *first)
 	repl_flush_all(repl);
 	file->changes_at_cut = rdb_file_changes(repl);
 	file->taking = true;
-	file->stale = false;
+	file->given_up = NULL;
 	file->failed = !put_header(first);
 	repl->snapshot_sender = first->self;
 	repl->snapshot_shares = snapshot_begin(first, SNAPSHOT_AHEAD, SNAPSHOT_TIMES_KEPT);
@@ -200,6 +202,18 @@ rdb_file_awaited(const struct rdb_file *file)
 	return file->number + file->scheduled;
 }
 
+void
+rdb_file_give_up(struct repl *repl, const char *why)
+{
+	struct rdb_file *file = &repl->file;
+	if (!under_way(file))
+		return;
+	if (file->taking)
+		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
+	file->given_up = why;
+	file->failed = true;
+}
+
 /* Handles FLUSHALL like Redis's flushAllDataAndResetRDB(), which kills the child: a replica that is
  * being sent the keys has to sync anew, too. */
 static const char *
@@ -209,8 +223,7 @@ save_flushed(struct repl_lcore *first)
 	struct rdb_file *file = &repl->file;
 	if (repl->snapshot_sender != 0)
 		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
-	if (under_way(file))
-		file->stale = file->failed = true;
+	rdb_file_give_up(repl, FLUSHED);
 	if (server_config(first->server)->save_points.count == 0)
 		return "there are no save points";
 	/*
@@ -231,9 +244,7 @@ save_anew(struct repl_lcore *first)
 	struct rdb_file *file = &repl->file;
 	if (!under_way(file))
 		return "no file is being saved";
-	if (file->taking)
-		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
-	file->stale = file->failed = true;
+	rdb_file_give_up(repl, FLUSHED);
 	rdb_file_schedule(file, "All keys have been flushed. Saving...", true);
 	return NULL;
 }
@@ -354,7 +365,7 @@ submit(struct rdb_file *file, struct remote_part *part)
 				   .part = part,
 				   .in_use = true,
 				   .keep = !file->failed,
-				   .stale = file->stale};
+				   .given_up = file->given_up};
 	if (!disk_submit(file->disk, &j->job)) {
 		j->in_use = false;
 		return false;
@@ -429,7 +440,8 @@ rdb_file_info(const struct repl_lcore *l, struct text *out)
 	const struct rdb_file *file = &l->node->file;
 	bool failed = atomic_load(&l->node->group->save_failed), busy = under_way(file);
 	text_add(out, "rdb_changes_since_last_save:%lu\r\nrdb_bgsave_in_progress:%d\r\n",
-		 rdb_file_changes(l->node) - file->changes_saved, busy);
+		 rdb_file_changes(l->node) - file->changes_saved,
+		 busy || l->node->snapshot_sender != 0);
 	text_add(out, "rdb_last_save_time:%lu\r\nrdb_last_bgsave_status:%s\r\n", file->saved_at_s,
 		 failed ? "err" : "ok");
 	text_add(out,

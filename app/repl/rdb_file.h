@@ -35,15 +35,15 @@ struct rdb_file_job { /* job must be first */
 	struct rdb_file *file;
 	struct remote_part *part; /* NULL: the end of the file */
 	bool in_use, keep;        /* keep: rename the file at the end; else remove it */
-	bool stale;               /* ... because its keys have been flushed meanwhile */
+	const char *given_up;     /* why it is removed, if that is no failure; else NULL */
 };
 
 struct rdb_file {
 	struct disk *disk;
 	bool taking;            /* the snapshot's shares are not complete */
 	bool ending;            /* they are; the end has not been submitted yet */
-	bool failed;            /* no memory for a share; or stale */
-	bool stale;             /* FLUSHALL came after its cut */
+	bool failed;            /* no memory for a share; or given up */
+	const char *given_up;   /* why it is no longer wanted, for the log; NULL: it is */
 	bool scheduled;         /* a save begins as soon as no snapshot is under way */
 	bool urgent;            /* a client or a shutdown waits for it */
 	uint64_t number;        /* of the save that began last */
@@ -68,6 +68,8 @@ const char *rdb_file_save(struct repl_lcore *first, enum save_how how, bool *lat
  * is for the log. An urgent save does not yield the disk to others. Returns its number: it has
  * ended when file->ended is no less. */
 uint64_t rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent);
+/* Stops the save in progress, if there is one. Call it on data lcore 1, or inside a barrier. */
+void rdb_file_give_up(struct repl *repl, const char *why);
 /* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */
 uint64_t rdb_file_awaited(const struct rdb_file *file);
 /* Ten times a second, on data lcore 1: schedules a save if a save point is due. */

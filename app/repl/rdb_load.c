@@ -17,7 +17,40 @@
 #include "app/repl/repl_role.h"
 #include "proto/base/elapsed.h"
 
-#define REASON_MAX 64
+#define REASON_MAX    64
+#define DELAYED_SLICE 64u /* bytes that are read at a time under key-load-delay */
+
+bool
+rdb_load_pauses(const struct repl_lcore *first)
+{
+	return server_config(first->server)->key_load_delay != 0 &&
+	       key_delay_waits(&first->node->load.delay, first->server->now_us);
+}
+
+uint64_t
+rdb_load_next_at(const struct repl_lcore *first)
+{
+	return rdb_load_pauses(first) ? first->node->load.delay.until_us : UINT64_MAX;
+}
+
+enum rdb_keys_refusal
+rdb_load_read(struct repl_lcore *first, struct rdb_keys *keys, struct span *in)
+{
+	int64_t setting = server_config(first->server)->key_load_delay;
+	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
+	if (setting == 0)
+		return rdb_keys_read(keys, in);
+	while (refusal == RDB_KEYS_TAKEN && in->len > 0 && !keys->done && !rdb_load_pauses(first)) {
+		struct span slice = {in->at, in->len < DELAYED_SLICE ? in->len : DELAYED_SLICE};
+		size_t offered = slice.len;
+		uint64_t count = keys->count;
+		refusal = rdb_keys_read(keys, &slice);
+		*in = (struct span){in->at + offered - slice.len, in->len - offered + slice.len};
+		key_delay_add(&first->node->load.delay, setting, keys->count - count,
+			      first->server->now_us);
+	}
+	return refusal;
+}
 
 static void
 refuse(struct rdb_load *load, const char *reason)
@@ -111,14 +144,15 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 }
 
 static const char *
-take_in(struct rdb_load *load, const struct file_piece *piece, struct span *in,
+take_in(struct repl_lcore *first, const struct file_piece *piece, struct span *in,
 	char text[REASON_MAX])
 {
+	struct rdb_keys *keys = first->node->load.keys;
 	if (piece->job.result < 0)
 		return strerrordesc_np(-piece->job.result);
 	if (piece->len == 0)
 		return "it ends too early: truncated";
-	return reason_of(load->keys, rdb_keys_read(load->keys, in), text);
+	return reason_of(keys, rdb_load_read(first, keys, in), text);
 }
 
 static void
@@ -163,7 +197,8 @@ bool
 rdb_load_wants_barrier(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
-	return l->self == 1 && repl->load.under_way && file_pieces_next(&repl->pieces) != NULL;
+	return l->self == 1 && repl->load.under_way && file_pieces_next(&repl->pieces) != NULL &&
+	       !rdb_load_pauses(l);
 }
 
 void
@@ -175,7 +210,7 @@ rdb_load_act(struct repl_lcore *first)
 	const struct file_piece *piece = file_pieces_next(&first->node->pieces);
 	char text[REASON_MAX];
 	struct span rest = file_pieces_rest(&first->node->pieces), in = rest;
-	const char *reason = take_in(load, piece, &in, text);
+	const char *reason = take_in(first, piece, &in, text);
 	log_maker(first);
 	atomic_fetch_add_explicit(&load->taken_in, rest.len - in.len, memory_order_relaxed);
 	file_pieces_used(&first->node->pieces, in.len);
@@ -196,7 +231,7 @@ rdb_load_turn(struct repl_lcore *first)
 		return false;
 	if (load->under_way) {
 		file_pieces_read_ahead(pieces);
-		return file_pieces_next(pieces) != NULL;
+		return rdb_load_wants_barrier(first);
 	}
 	file_pieces_end(pieces);
 	if (!pieces->open)

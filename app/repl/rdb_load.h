@@ -18,10 +18,11 @@
 #include <stdint.h>
 
 #include "app/control/disk.h"
+#include "app/repl/key_delay.h"
+#include "app/repl/rdb_keys.h"
 
 #define RDB_LOAD_ERROR_MAX 256
 
-struct rdb_keys;
 struct text;
 struct repl_lcore;
 
@@ -33,6 +34,7 @@ struct rdb_load {
 	uint64_t loaded, expired;  /* keys */
 	/* Keys without items, which were skipped: in this file and in full syncs. */
 	uint64_t empty;
+	struct key_delay delay;
 	char path[DISK_PATH_MAX];
 	char error[RDB_LOAD_ERROR_MAX]; /* empty: none */
 };
@@ -45,5 +47,12 @@ bool rdb_load_turn(struct repl_lcore *first);
 /* True: the next piece has been read; rdb_load_act() loads it, inside a barrier. */
 bool rdb_load_wants_barrier(const struct repl_lcore *l);
 void rdb_load_act(struct repl_lcore *first);
+/* Returns when key-load-delay lets the load go on; UINT64_MAX if it does not wait. */
+uint64_t rdb_load_next_at(const struct repl_lcore *first);
+/* These apply key-load-delay to any load, also to that of a full sync. The first works as
+ * rdb_keys_read(), but returns early once the second says that the load has to pause. */
+enum rdb_keys_refusal rdb_load_read(struct repl_lcore *first, struct rdb_keys *keys,
+				    struct span *in);
+bool rdb_load_pauses(const struct repl_lcore *first);
 /* Appends the fields of INFO persistence that are about loading. */
 void rdb_load_info(const struct rdb_load *load, uint64_t now_us, struct text *out);

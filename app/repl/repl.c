@@ -11,7 +11,9 @@
 #include "app/store/slot_table.h"
 #include "proto/base/elapsed.h"
 
-#define SAVE_POLL_US 900000 /* a sleeping node checks its save points once a second */
+#define SAVE_POLL_US    900000 /* a sleeping node checks save points and backlog once a second */
+#define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
+#define BACKLOG_LEAST   (16u << 10) /* as in Redis */
 
 void
 repl_new_id(struct repl *repl, struct prng *prng)
@@ -24,8 +26,9 @@ repl_new_id(struct repl *repl, struct prng *prng)
 uint64_t
 repl_backlog(const struct config *config)
 {
-	return config->repl_backlog_size > REPL_BACKLOG_MIN ? config->repl_backlog_size
-							    : REPL_BACKLOG_MIN;
+	uint64_t size = config->repl_backlog_size;
+	uint64_t least = size < BACKLOG_DEFAULT ? BACKLOG_LEAST : REPL_BACKLOG_MIN;
+	return size > least ? size : least;
 }
 
 void
@@ -45,11 +48,14 @@ repl_of(const struct repl *repl, unsigned member)
 
 /* True during a manual failover and a shutdown, because replicas wait for an offset that does not
  * move. True while the file is loaded, when there is no offset yet; and until our role is known, so
- * that replicas can go on where the file ends. */
+ * that replicas can go on where the file ends. True from the moment a primary is told to become a
+ * replica, because its new primary would not know what it appended. */
 bool
 repl_writes_paused(const struct repl_lcore *l)
 {
 	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
+	       (l->node->role == REPL_PRIMARY &&
+		(group_mode(l->node->group) & SLOT_MODE_REPLICA)) ||
 	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed) ||
 	       (atomic_load_explicit(&l->node->group->closed, memory_order_relaxed) &
 		GROUP_LOADING) != 0;
@@ -108,7 +114,24 @@ repl_wants_barrier(const struct repl_lcore *l)
 		return rdb_load_wants_barrier(l) || l->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       l->server->feed.failed || replica_waits(l) || sync_waits(l) ||
-	       rdb_file_wants_barrier(l) || l->shutdown_asked;
+	       rdb_file_wants_barrier(l) || l->shutdown_asked || l->backlog_expired;
+}
+
+/* repl-backlog-ttl: a primary that has had no replica for so long stops collecting its writes. Its
+ * keys then differ from what the offset says, so it takes a new id (Redis: replicationCron()). */
+static void
+drop_backlog(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	l->backlog_expired = false;
+	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || repl_writes_paused(l))
+		return;
+	repl_break_history(l);
+	repl->backlog = false;
+	repl_feed_everywhere(l, false);
+	notes_add(l->notes, NOTE_NOTICE,
+		  "Replication backlog freed after %lu seconds without connected replicas.",
+		  server_config(l->server)->repl_backlog_ttl_s);
 }
 
 /* The order of the steps matters:
@@ -137,8 +160,12 @@ repl_act(struct repl_lcore *l)
 	rdb_load_act(l);
 	if (l->node->load.under_way)
 		return;
-	if (l->server->feed.failed)
+	if (l->server->feed.failed) {
+		atomic_fetch_add(&l->node->broken_histories, 1);
 		repl_break_history(l);
+	}
+	if (l->backlog_expired)
+		drop_backlog(l);
 	if (l->emptied)
 		repl_drop_all(l);
 	if ((l->new_history || l->role_changed) && sync_catch_up(l))
@@ -186,18 +213,25 @@ repl_lag_s(const struct repl_lcore *l, const struct replica_entry *e)
 	return elapsed(atomic_load(&e->acked_at_us), l->now_us) / 1000000;
 }
 
-/* Counts replicas that have acknowledged something within min-replicas-max-lag (Redis:
- * refreshGoodSlavesCount()). */
-static unsigned
-count_good(const struct repl_lcore *l)
+void
+repl_config_changed(struct repl_lcore *l)
 {
-	uint64_t most_s = server_config(l->server)->min_replicas_max_lag_s;
-	unsigned good = 0;
-	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
-		const struct replica_entry *e = &l->node->replicas[i];
-		good += atomic_load(&e->state) == REPLICA_ONLINE && repl_lag_s(l, e) <= most_s;
-	}
-	return good;
+	struct repl *repl = l->node;
+	atomic_store_explicit(&repl->stream.backlog, repl_backlog(server_config(l->server)),
+			      memory_order_relaxed);
+	for (unsigned i = 0; i < repl->lcores; i++)
+		replica_count_good(repl_of(repl, i));
+}
+
+static void
+watch_backlog(struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	uint64_t ttl_s = server_config(l->server)->repl_backlog_ttl_s;
+	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || !repl->backlog ||
+	    repl_writes_paused(l) || l->followed_us == 0)
+		l->followed_us = l->now_us;
+	l->backlog_expired = ttl_s != 0 && (l->now_us - l->followed_us) / 1000000 >= ttl_s;
 }
 
 static void
@@ -209,9 +243,7 @@ watch(struct repl_lcore *l)
 	replica_watch(l);
 	if (l->self != 1)
 		return;
-	atomic_store_explicit(&l->node->group->good_replicas, count_good(l), memory_order_relaxed);
-	atomic_store_explicit(&l->node->stream.backlog, repl_backlog(server_config(l->server)),
-			      memory_order_relaxed);
+	watch_backlog(l);
 	rdb_file_watch(l);
 }
 
@@ -236,16 +268,21 @@ repl_turn(struct repl_lcore *l, uint64_t now_us)
 uint64_t
 repl_next_at(const struct repl_lcore *l)
 {
-	uint64_t at = sync_next_at(l->sync);
+	uint64_t at = sync_next_at(l);
 	if (l->self == 1 && ping_at_us(l) < at)
 		at = ping_at_us(l);
 	const struct config *config = server_config(l->server);
-	bool counts = l->self == 1 && config->min_replicas_to_write > 0;
-	if (l->self == 1 && config->save_points.count > 0 && l->watch_at_us + SAVE_POLL_US < at)
+	bool polls = config->save_points.count > 0 || l->node->backlog;
+	if (l->self == 1 && polls && l->watch_at_us + SAVE_POLL_US < at)
 		at = l->watch_at_us + SAVE_POLL_US;
+	if (l->self == 1 && rdb_load_next_at(l) < at)
+		at = rdb_load_next_at(l);
+	if (l->share != NULL && key_delay_waits(&l->snapshot_delay, l->now_us) &&
+	    l->snapshot_delay.until_us < at)
+		at = l->snapshot_delay.until_us;
 	if (l->self == 1 && shutdown_next_at(l) < at)
 		at = shutdown_next_at(l);
-	if ((l->replicas != NULL || counts) && l->watch_at_us < at)
+	if ((l->replicas != NULL || l->share != NULL) && l->watch_at_us < at)
 		at = l->watch_at_us;
 	return !snapshot_waits(l) || l->used != NULL ? l->now_us : at;
 }

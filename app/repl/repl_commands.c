@@ -59,12 +59,37 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		resp_error(w, "NOMASTERLINK Can't SYNC while not connected with my master");
 		return;
 	}
-	if (!sync && !take_integer(call->argv[2], &offset, w))
+	if (!sync && !take_integer(call->argv[2], &offset, w)) {
+		notes_add(l->notes, NOTE_WARNING,
+			  "Replica %s asks for synchronization but with a wrong offset",
+			  call->session->address);
 		return;
+	}
 	struct span id = sync ? (struct span){NULL, 0} : call->argv[1];
 	const char *error = replica_ask(l, client, id, offset);
 	if (error != NULL)
 		resp_error(w, error);
+}
+
+/* Keeps the host that a replica announces, as text. One that would break INFO's line is ignored.
+ * Returns false if an error has been written. */
+static bool
+take_host(struct repl_lcore *l, struct session *session, struct span host, struct resp_writer *w)
+{
+	if (host.len >= REPLICA_HOST_MAX) {
+		resp_errorf(w,
+			    "ERR REPLCONF ip-address provided by replica instance is too long: %zu "
+			    "bytes",
+			    host.len);
+		return false;
+	}
+	for (size_t i = 0; i < host.len; i++)
+		if (host.at[i] <= ' ' || host.at[i] > '~' || host.at[i] == ',')
+			host.len = 0;
+	if (session_rename(l->server, &session->replica_host, host))
+		return true;
+	reply_out_of_memory(w);
+	return false;
 }
 
 /* Redis: replconfCommand(). */
@@ -84,8 +109,8 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	}
 	for (uint32_t i = 1; i + 1 < call->argc; i += 2) {
 		if (span_is(call->argv[i], "ip-address") &&
-		    !address_parse(call->argv[i + 1], &call->session->replica_address))
-			call->session->replica_address = 0;
+		    !take_host(l, call->session, call->argv[i + 1], w))
+			return;
 		if (!replica_option(l, client, call->argv[i], call->argv[i + 1])) {
 			resp_error(w, "ERR Unsupported rdb-filter-only option");
 			return;
@@ -145,8 +170,9 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 	resp_array(w, count);
 	for (unsigned i = 0; i < count; i++) {
 		const struct replica_entry *e = &repl->replicas[online[i]];
+		char host[REPLICA_HOST_MAX];
 		resp_array(w, 3);
-		write_address(w, atomic_load(&e->address));
+		resp_bulk_text(w, replica_entry_host(e, host));
 		resp_bulk_integer(w, atomic_load(&e->port));
 		resp_bulk_integer(w, (int64_t)atomic_load(&e->acked));
 	}
@@ -212,6 +238,7 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	note_primary(l->node, address, (uint16_t)port);
 	l->server->wants |= SERVER_WANT_CONFIG_CHANGED;
 	repl_follow(l->node, address, (uint16_t)port);
+	repl_settle_everywhere(l);
 	log_request(l, call->session, address, (uint16_t)port);
 	resp_simple(w, "OK");
 }

@@ -5,13 +5,10 @@
 
 #include "app/cmd/command.h"
 
-/* No replica can go on from a history with a hole in it: a new one begins.
- * Inside a barrier, or with one lcore. */
 void
 repl_break_history(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	atomic_fetch_add(&repl->broken_histories, 1);
 	repl_new_id(repl, &l->server->prng);
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
@@ -55,6 +52,13 @@ repl_publish_sent(struct repl_lcore *l)
 }
 
 void
+repl_feed_select(struct repl_lcore *l)
+{
+	if (atomic_exchange(&l->node->select_due, false))
+		stream_append(&l->node->stream, l->self, SPAN("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"));
+}
+
+void
 repl_flush(struct repl_lcore *l)
 {
 	const struct keyspace_counters *c = keyspace_counters(l->server->keys);
@@ -65,6 +69,8 @@ repl_flush(struct repl_lcore *l)
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
+	if (atomic_load_explicit(&l->node->select_due, memory_order_relaxed))
+		repl_feed_select(l);
 	stream_append(&l->node->stream, l->self, bytes);
 	repl_wake_senders(l);
 }

@@ -117,30 +117,28 @@ repl_info(const struct repl_lcore *l, struct text *out)
 	const struct repl *repl = l->node;
 	unsigned count = 0;
 	const struct config *config = server_config(l->server);
-	uint64_t end = stream_end(&repl->stream), oldest = stream_oldest(&repl->stream);
+	uint64_t end = stream_end(&repl->stream), oldest = psync_oldest(repl);
 	if (repl_role_shown(repl) == REPL_REPLICA)
 		info_replica(l, out);
 	else
 		text_add(out, "role:master\r\n");
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
-		count += atomic_load(&repl->replicas[i].state) >= REPLICA_SNAPSHOT;
+		count += atomic_load(&repl->replicas[i].state) != REPLICA_FREE;
 	text_add(out, "connected_slaves:%u\r\n", count);
 	if (config->min_replicas_to_write > 0 && config->min_replicas_max_lag_s > 0)
 		text_add(out, "min_slaves_good_slaves:%u\r\n",
-			 atomic_load(&repl->group->good_replicas));
+			 (unsigned)__builtin_popcountll(atomic_load(&repl->group->good_replicas)));
 	count = 0;
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
 		const struct replica_entry *e = &repl->replicas[i];
 		uint8_t state = atomic_load(&e->state);
-		if (state < REPLICA_SNAPSHOT)
+		if (state == REPLICA_FREE)
 			continue;
-		char ip[ADDRESS_TEXT_MAX];
+		char host[REPLICA_HOST_MAX];
 		text_add(out, "slave%u:ip=%s,port=%u,state=%s,offset=%lu,lag=%lu\r\n", count++,
-			 address_text(atomic_load(&e->address), ip), atomic_load(&e->port),
-			 state == REPLICA_SNAPSHOT  ? "wait_bgsave"
-			 : state == REPLICA_LOADING ? "send_bulk"
-						    : "online",
-			 atomic_load(&e->acked), state == REPLICA_ONLINE ? repl_lag_s(l, e) : 0);
+			 replica_entry_host(e, host), atomic_load(&e->port),
+			 replica_state_name(state), atomic_load(&e->acked),
+			 state == REPLICA_ONLINE ? repl_lag_s(l, e) : 0);
 	}
 	text_add(out, "master_failover_state:no-failover\r\nmaster_replid:%s\r\n", repl->id);
 	text_add(out, "master_replid2:%s\r\nmaster_repl_offset:%lu\r\n", repl->id2, end);

@@ -9,13 +9,17 @@
 #include "app/repl/psync.h"
 #include "app/repl/replica_internal.h"
 #include "proto/base/address.h"
+#include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
 #define NEWLINE_US             1000000
 #define VERSION_OF_FIELD_TIMES 9 /* of Valkey: it reads times of hash fields from a snapshot */
 /* Replicas that lost the same primary ask a new one at about the same time. The first one waits so
  * long for others to share its snapshot, as with redis-server's repl-diskless-sync-delay. */
-#define GATHER_US 250000
+#define GATHER_US            250000
+#define SYNC_DELAY_DEFAULT_S 5 /* of repl-diskless-sync-delay */
+
+_Static_assert(REPL_REPLICAS_MAX <= 64, "good_replicas has a bit for each");
 
 static struct replica *
 find(const struct repl_lcore *l, const struct client *client)
@@ -24,6 +28,29 @@ find(const struct repl_lcore *l, const struct client *client)
 		if (r->client == client)
 			return r;
 	return NULL;
+}
+
+/* ---- min-replicas-to-write ---- */
+
+/* A replica is good if it is online, and has acknowledged something within min-replicas-max-lag
+ * (Redis: refreshGoodSlavesCount()). */
+void
+replica_judge(const struct replica *r, enum replica_state state)
+{
+	const struct repl_lcore *l = r->lcore;
+	_Atomic uint64_t *bits = &l->node->group->good_replicas;
+	uint64_t bit = UINT64_C(1) << (r->entry - l->node->replicas);
+	bool good = state == REPLICA_ONLINE && !r->without_stream &&
+		    repl_lag_s(l, r->entry) <= server_config(l->server)->min_replicas_max_lag_s;
+	if (good != ((atomic_load_explicit(bits, memory_order_relaxed) & bit) != 0))
+		atomic_fetch_xor(bits, bit);
+}
+
+void
+replica_count_good(struct repl_lcore *l)
+{
+	for (const struct replica *r = l->replicas; r != NULL; r = r->next)
+		replica_judge(r, state_of(r));
 }
 
 /* ---- bytes ---- */
@@ -63,6 +90,14 @@ replica_cut_off(struct repl_lcore *l, struct replica *r, enum replica_cut why)
 	atomic_fetch_add_explicit(&l->node->cuts[why], 1, memory_order_relaxed);
 	atomic_store(&r->entry->why, (uint8_t)why);
 	replica_end(l, r);
+}
+
+void
+replica_killed(void *repl_lcore, struct session *session)
+{
+	struct replica *r = find(repl_lcore, client_of_session(session));
+	if (r != NULL && (session->flags & SESSION_CLOSE_NOW))
+		replica_end(repl_lcore, r);
 }
 
 /* ---- becoming a replica ---- */
@@ -121,8 +156,8 @@ replica_option(struct repl_lcore *l, struct client *client, struct span name, st
 static void
 replica_name(const struct replica *r, char name[REPLICA_NAME_MAX])
 {
-	char ip[ADDRESS_TEXT_MAX];
-	snprintf(name, REPLICA_NAME_MAX, "%s:%u", address_text(atomic_load(&r->entry->address), ip),
+	char host[REPLICA_HOST_MAX];
+	snprintf(name, REPLICA_NAME_MAX, "%s:%u", replica_entry_host(r->entry, host),
 		 atomic_load(&r->entry->port));
 }
 
@@ -132,11 +167,13 @@ entry_publish(struct replica *r)
 {
 	struct replica_entry *e = r->entry;
 	const struct client *client = r->client;
+	char host[REPLICA_HOST_MAX] = "";
 	atomic_store(&e->why, CUT_COUNT);
 	atomic_store(&e->port, client->session.replica_port);
-	uint32_t announced = client->session.replica_address;
-	atomic_store(&e->address,
-		     announced != 0 ? announced : conn_head(client->conn)->remote_address);
+	atomic_store(&e->address, conn_head(client->conn)->remote_address);
+	if (client->session.replica_host != NULL)
+		snprintf(host, sizeof(host), "%s", client->session.replica_host);
+	shared_words_write(&e->host_version, e->host, host, sizeof(host) / sizeof(uint64_t));
 	set_state(r, REPLICA_ASKED);
 }
 
@@ -157,6 +194,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	}
 	memset(r, 0, sizeof(*r));
 	r->client = client;
+	r->lcore = l;
 	r->entry = entry;
 	r->wanted = offset;
 	r->capa_eof = client->session.replica_capa & CAPA_EOF;
@@ -244,14 +282,31 @@ begin_partial(struct repl_lcore *l, struct replica *r)
 	need_stream(l, r, r->sent);
 	atomic_fetch_add(&l->node->partial_syncs, 1);
 	r->heard = true;
-	set_state(r, REPLICA_ONLINE);
 	atomic_store_explicit(&r->entry->acked, r->sent, memory_order_relaxed);
-	atomic_store_explicit(&r->entry->acked_at_us, l->now_us, memory_order_relaxed);
+	atomic_store_explicit(&r->entry->acked_at_us, l->server->now_us, memory_order_relaxed);
+	set_state(r, REPLICA_ONLINE);
 	if (!replica_send(r, line, len))
 		replica_cut_off(l, r, CUT_NO_ROOM);
 }
 
 /* ---- turns ---- */
+
+/* Returns whether a replica has waited long enough for others to share its snapshot. A snapshot
+ * costs no fork here, so repl-diskless-sync-delay counts only if it is above its default. */
+static bool
+has_gathered(const struct repl_lcore *l, const struct replica *r)
+{
+	const struct config *config = server_config(l->server);
+	uint64_t waited_us = elapsed(r->asked_at_us, l->server->now_us);
+	uint32_t delay_s = config->repl_diskless_sync_delay_s, waiting = 0;
+	for (unsigned i = 0; config->repl_diskless_sync_max_replicas > 0 && i < REPL_REPLICAS_MAX;
+	     i++)
+		waiting += atomic_load(&l->node->replicas[i].state) == REPLICA_ASKED;
+	if (waiting > 0 && waiting >= config->repl_diskless_sync_max_replicas)
+		return true;
+	return waited_us >=
+	       (delay_s > SYNC_DELAY_DEFAULT_S ? delay_s * UINT64_C(1000000) : GATHER_US);
+}
 
 /* There is one snapshot at a time. A replica that has no history yet cannot give one. */
 static bool
@@ -259,7 +314,7 @@ can_begin_full(const struct repl_lcore *l, const struct replica *r)
 {
 	const struct repl *repl = l->node;
 	return repl->snapshot_sender == 0 && (repl->role == REPL_PRIMARY || repl->backlog) &&
-	       (!replica_can_share(r) || l->server->now_us >= r->asked_at_us + GATHER_US);
+	       (!replica_can_share(r) || has_gathered(l, r));
 }
 
 /*
@@ -291,21 +346,24 @@ replica_act(struct repl_lcore *l)
 			replica_begin_full(l, r);
 }
 
-/* Cuts off a replica after repl-timeout: if it is online, without an ACK; else, without taking any
- * of the queued bytes. Redis: replicationCron(). */
+/* Cuts off a replica after repl-timeout: if it is online, without an ACK; if it loads a snapshot
+ * that it has received, without a newline; else, without taking any of the queued bytes. Redis:
+ * replicationCron(). */
 static void
 watch(struct repl_lcore *l, struct replica *r)
 {
 	enum replica_state state = state_of(r);
 	uint32_t queued = conn_queued(r->client->conn);
 	uint64_t limit_us = (uint64_t)server_config(l->server)->repl_timeout_s * 1000000;
-	if (queued == 0 || queued < r->queued_seen)
+	bool has_spoken = r->client->session.bytes_in != r->bytes_seen;
+	if (queued < r->queued_seen || (queued == 0 && (state != REPLICA_LOADING || has_spoken)))
 		r->moved_at_us = l->now_us;
+	r->bytes_seen = r->client->session.bytes_in;
 	r->queued_seen = queued;
 	uint64_t since = r->moved_at_us;
 	if (state == REPLICA_ONLINE && r->heard)
 		since = atomic_load_explicit(&r->entry->acked_at_us, memory_order_relaxed);
-	if (l->now_us - since > limit_us) {
+	if (elapsed(since, l->now_us) > limit_us) {
 		replica_cut_off(l, r, CUT_SILENT);
 		return;
 	}
@@ -324,6 +382,8 @@ replica_watch(struct repl_lcore *l)
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) != REPLICA_FREE)
 			watch(l, r);
+	replica_count_good(l);
+	replica_end_unwanted_snapshot(l);
 }
 
 static void
@@ -379,10 +439,12 @@ replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset)
 	struct replica *r = find(l, client);
 	if (r == NULL)
 		return;
+	r->heard = true;
+	atomic_store_explicit(&r->entry->acked_at_us, l->server->now_us, memory_order_relaxed);
 	if (state_of(r) == REPLICA_LOADING)
 		set_state(r, REPLICA_ONLINE);
-	r->heard = true;
-	atomic_store_explicit(&r->entry->acked_at_us, l->now_us, memory_order_relaxed);
+	else
+		replica_judge(r, state_of(r));
 	if (offset > atomic_load_explicit(&r->entry->acked, memory_order_relaxed))
 		atomic_store_explicit(&r->entry->acked, offset, memory_order_release);
 	for (unsigned i = 0; i < l->node->lcores; i++) /* a client may WAIT for it */
@@ -406,6 +468,7 @@ repl_client_gone(struct repl_lcore *l, const struct client *client)
 		atomic_store_explicit(&r->entry->acked, 0, memory_order_relaxed);
 		set_state(r, REPLICA_FREE);
 		atomic_store(&r->entry->taken, false);
+		replica_end_unwanted_snapshot(l);
 		if (l->replicas == NULL) {
 			atomic_store(&l->sent, 0);
 			atomic_fetch_and(&l->node->senders, ~(1u << l->self));

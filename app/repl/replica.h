@@ -9,11 +9,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/address.h"
+#include "proto/base/shared_words.h"
 #include "proto/base/span.h"
+
+#define REPLICA_HOST_MAX 256                    /* bytes of an announced host name, with its zero */
+#define REPLICA_NAME_MAX (REPLICA_HOST_MAX + 6) /* "10.0.0.2:6379" */
 
 struct client;
 struct remote_part;
 struct repl_lcore;
+struct session;
 
 enum replica_state {
 	REPLICA_FREE,
@@ -42,11 +48,35 @@ struct replica_entry {
 	_Atomic bool taken; /* some lcore has this place, though the state may be free already */
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;
-	_Atomic uint16_t port; /* REPLCONF listening-port */
-	_Atomic uint32_t address;
-	_Atomic uint32_t number; /* how many replicas have had this entry */
+	_Atomic uint16_t port;    /* REPLCONF listening-port */
+	_Atomic uint32_t address; /* of its connection */
+	_Atomic uint32_t number;  /* how many replicas have had this entry */
 	_Atomic uint64_t acked, acked_at_us;
+	/* REPLCONF ip-address, as text; empty if it has sent none. See shared_words.h. */
+	_Atomic uint32_t host_version;
+	_Atomic uint64_t host[REPLICA_HOST_MAX / sizeof(uint64_t)];
 };
+
+/* Returns the host that the replica has announced, or else its address. Any lcore may call this. */
+static inline const char *
+replica_entry_host(const struct replica_entry *e, char text[REPLICA_HOST_MAX])
+{
+	uint32_t version;
+	if (shared_words_read(&e->host_version, e->host, text, REPLICA_HOST_MAX / sizeof(uint64_t),
+			      &version) &&
+	    text[0] != '\0')
+		return text;
+	return address_text(atomic_load(&e->address), text);
+}
+
+/* Returns the replica's state in INFO's words. */
+static inline const char *
+replica_state_name(enum replica_state state)
+{
+	if (state == REPLICA_ONLINE)
+		return "online";
+	return state == REPLICA_LOADING ? "send_bulk" : "wait_bgsave";
+}
 
 /* Handles PSYNC, or SYNC if id.at is NULL. Returns the error for the client, or NULL: then the next
  * barrier decides between a partial and a full sync. id is copied. client is used until
@@ -58,6 +88,10 @@ bool replica_option(struct repl_lcore *l, struct client *client, struct span nam
 		    struct span value);
 /* Handles REPLCONF ACK. A client that is no replica is ignored. */
 void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset);
+/* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
+void replica_killed(void *repl_lcore, struct session *session);
+/* Updates this lcore's bits of server_group.good_replicas. */
+void replica_count_good(struct repl_lcore *l);
 /* Returns whether a replica waits for replica_act(), which begins its sync inside a barrier. */
 bool replica_waits(const struct repl_lcore *l);
 void replica_act(struct repl_lcore *l);

@@ -14,11 +14,11 @@
 #include "proto/base/assert.h"
 
 #define REPLICA_LINE_MAX 512
-#define REPLICA_NAME_MAX 32 /* "10.0.0.2:6379" */
 
 struct replica {
 	struct replica *next;
 	struct client *client;
+	struct repl_lcore *lcore;
 	struct replica_entry *entry;
 	struct span id; /* the replication id it asked for */
 	char id_text[REPL_ID_LEN];
@@ -32,6 +32,7 @@ struct replica {
 	bool heard;           /* it has acknowledged something, so it does so each second */
 	bool caught_up;       /* since its sync it has been sent all of the stream once */
 	uint32_t queued_seen; /* queued bytes at the last replica_watch() */
+	uint64_t bytes_seen;  /* bytes that it had sent by then */
 	uint64_t asked_at_us;
 	uint64_t moved_at_us;   /* when it last took bytes, or had none to take */
 	uint64_t newline_at_us; /* of the next newline, while it waits for a snapshot */
@@ -48,11 +49,16 @@ state_of(const struct replica *r)
 	return (enum replica_state)atomic_load_explicit(&r->entry->state, memory_order_relaxed);
 }
 
-/* The only writer of its state. */
+/* Sets or clears the replica's bit of server_group.good_replicas, as if it had that state. */
+void replica_judge(const struct replica *r, enum replica_state state);
+
+/* The only writer of its state. Writes are admitted or refused by the new state before INFO can
+ * show it. */
 static inline void
 set_state(struct replica *r, enum replica_state state)
 {
 	ASSERT(replica_may_become(state_of(r), state));
+	replica_judge(r, state);
 	atomic_store_explicit(&r->entry->state, (uint8_t)state, memory_order_release);
 }
 
@@ -92,6 +98,8 @@ void replica_log_full_sync(const struct repl_lcore *l, const struct replica *r);
 /* replica_snapshot.c. Inside a barrier: begins a snapshot for a replica that cannot go on where it
  * was, and for those behind it that can share it. */
 void replica_begin_full(struct repl_lcore *l, struct replica *first);
+/* Stops the snapshot that this lcore sends, if its replicas have all gone. */
+void replica_end_unwanted_snapshot(struct repl_lcore *l);
 /* Queues a part on its connection, which gives the part back when it has been sent. Without memory
  * the replica is cut off, and the part goes back at once. */
 void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *part);

@@ -77,6 +77,15 @@ cut_off_all(struct repl_lcore *l)
 		replica_cut_off(l, r, CUT_SNAPSHOT);
 }
 
+void
+replica_end_unwanted_snapshot(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	if (repl->snapshot_sender == l->self && !repl->file.taking &&
+	    in_snapshot(l->replicas) == NULL)
+		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
+}
+
 static bool
 get_the_same(const struct replica *a, const struct replica *b)
 {
@@ -86,7 +95,6 @@ get_the_same(const struct replica *a, const struct replica *b)
 void
 replica_begin_full(struct repl_lcore *l, struct replica *first)
 {
-	static const char select[] = "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n";
 	struct repl *repl = l->node;
 	uint8_t bytes[SNAPSHOT_HEADER_MAX];
 	if (!repl->backlog)
@@ -99,8 +107,13 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	for (struct replica *r = first->next; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED && get_the_same(first, r))
 			begin_payload(l, r, offset, header);
-	if (repl->role == REPL_PRIMARY && !repl_writes_paused(l)) /* P1, shutdown.h L2 */
-		stream_append(&repl->stream, l->self, SPAN(select));
+	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
+	 * offset is 0, because that offset tells other nodes that a replica has no data. */
+	atomic_store(&repl->select_due, repl->role == REPL_PRIMARY);
+	if (repl->slots != NULL && offset == 0 && !repl_writes_paused(l)) /* shutdown.h L2 */
+		repl_feed_select(l);
+	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
+		  l->server->hooks.process_id);
 	repl->snapshot_sender = l->self;
 	repl->snapshot_shares =
 		snapshot_begin(l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX, first->times);
@@ -146,7 +159,7 @@ replica_part(struct repl_lcore *l, struct remote_part *part)
 	}
 	struct replica *first = in_snapshot(l->replicas), *r;
 	if (first == NULL) { /* its replicas have gone: it stops, so that another can begin */
-		atomic_store_explicit(&l->node->snapshot_unwanted, true, memory_order_relaxed);
+		replica_end_unwanted_snapshot(l);
 		replica_part_used(l, part);
 		return;
 	}
@@ -177,6 +190,7 @@ end_buffered(struct repl_lcore *l, struct replica *r, struct span tail)
 	size_t len = add(line, 0, "$", 1);
 	len += number_format_unsigned(r->total, line + len);
 	len = add(line, len, "\r\n", 2);
+	atomic_store_explicit(&r->entry->acked_at_us, l->now_us, memory_order_relaxed);
 	set_state(r, REPLICA_ONLINE);
 	if (!replica_send(r, line, len))
 		replica_cut_off(l, r, CUT_NO_ROOM);

@@ -2,10 +2,12 @@
 #include "app/repl/shutdown.h"
 
 #include "app/cmd/command.h"
+#include "app/cmd/text.h"
 #include "app/repl/repl.h"
 #include "app/repl/transitions.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 #define SHUTDOWN_POLL_US                                                                           \
 	5000 /* how often to check on other lcores and the disk, which send no mail */
@@ -54,11 +56,42 @@ shutdown_ask(struct repl_lcore *first, unsigned words)
 	set_state(shutdown, SHUTDOWN_WAITING);
 	shutdown->offset = stream_end(&repl->stream);
 	shutdown->until_us = words & SHUTDOWN_NOW ? 0 : first->server->now_us + timeout_us;
-	if (!repl_all_acked(repl, shutdown->offset))
+	if (first->server->now_us < shutdown->until_us && !repl_all_acked(repl, shutdown->offset)) {
+		notes_add(first->notes, NOTE_NOTICE, "Waiting for replicas before shutting down.");
 		repl_ask_acks(first);
+	}
 	atomic_store(&repl->group->shutting_down, true);
 	repl_settle_everywhere(first);
 	return NULL;
+}
+
+/* Logs which replicas stay behind, in redis-server's words. */
+static void
+log_replicas(struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	unsigned count = 0, lagging = 0;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
+		const struct replica_entry *e = &repl->replicas[i];
+		enum replica_state state = atomic_load(&e->state);
+		uint64_t acked = atomic_load(&e->acked);
+		char host[REPLICA_HOST_MAX];
+		count += state != REPLICA_FREE;
+		if (state == REPLICA_FREE || acked >= repl->shutdown.offset)
+			continue;
+		lagging++;
+		notes_add(l->notes, NOTE_WARNING,
+			  "Lagging replica %s:%u reported offset %lu behind master, lag=%lu, "
+			  "state=%s.",
+			  replica_entry_host(e, host), atomic_load(&e->port),
+			  repl->shutdown.offset - acked,
+			  state == REPLICA_ONLINE ? repl_lag_s(l, e) : 0,
+			  replica_state_name(state));
+	}
+	if (count > 0)
+		notes_add(l->notes, NOTE_NOTICE,
+			  "%u of %u replicas are in sync when shutting down.", count - lagging,
+			  count);
 }
 
 /* SHUTDOWN's SAVE and NOSAVE override the save points. A half-loaded data set is never saved.
@@ -100,10 +133,12 @@ shutdown_turn(struct repl_lcore *first)
 	case SHUTDOWN_WAITING:
 		if (first->now_us < shutdown->until_us && !repl_all_acked(repl, shutdown->offset))
 			break;
+		log_replicas(first);
 		if (!saves(first)) {
 			go(first);
 			break;
 		}
+		rdb_file_give_up(repl, "the node shuts down");
 		shutdown->save = rdb_file_schedule(
 			&repl->file, "Saving the final RDB snapshot before exiting.", true);
 		set_state(shutdown, SHUTDOWN_SAVING);
@@ -128,4 +163,13 @@ shutdown_next_at(const struct repl_lcore *first)
 	return state == SHUTDOWN_WAITING || state == SHUTDOWN_SAVING
 		       ? first->now_us + SHUTDOWN_POLL_US
 		       : UINT64_MAX;
+}
+
+void
+shutdown_info(const struct repl_lcore *l, struct text *out)
+{
+	const struct shutdown *shutdown = &l->node->shutdown;
+	if (shutdown->state != SHUTDOWN_IDLE)
+		text_add(out, "shutdown_in_milliseconds:%lu\r\n",
+			 elapsed(l->server->now_us, shutdown->until_us) / 1000);
 }

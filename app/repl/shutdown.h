@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 struct repl_lcore;
+struct text;
 
 enum shutdown_state { SHUTDOWN_IDLE, SHUTDOWN_WAITING, SHUTDOWN_SAVING, SHUTDOWN_DONE };
 
@@ -47,3 +48,5 @@ const char *shutdown_ask(struct repl_lcore *first, unsigned words);
 void shutdown_turn(struct repl_lcore *first);
 /* Returns when shutdown_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
 uint64_t shutdown_next_at(const struct repl_lcore *first);
+/* Appends the line of INFO server about a shutdown in progress. */
+void shutdown_info(const struct repl_lcore *l, struct text *out);

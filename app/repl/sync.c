@@ -21,7 +21,8 @@
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
-#define COMMAND_MAX     (2 * CONFIG_TEXT_MAX + 64) /* bytes of AUTH, the longest command sent */
+#define COMMAND_MAX     256 /* bytes of a command that is sent in one piece */
+#define WORD_FRAME_MAX  32  /* the end of one argument, and the length line of the next */
 #define BUFFER_KEPT     ((size_t)1 << 20)
 #define LOG_INTERVAL_US 1000000  /* attempts to connect are logged so often, at most */
 #define CONNECT_US      3000000  /* a connection attempt without an answer ends then */
@@ -102,7 +103,7 @@ hang_up(struct repl_lcore *l, enum sync_end reason)
 	s->retry_at_us = l->now_us + retry_after_us(l);
 	sync_set_state(s, SYNC_IDLE);
 	s->ends = SYNC_END_NONE;
-	s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
+	s->has_rest = s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
 	note_end(l, reason);
 	/* Data begins to age when the link ends, though the primary may have been silent before
 	 * (Redis: repl_down_since). */
@@ -161,27 +162,43 @@ sync_payload(const struct sync *s)
 /* ---- sending ---- */
 
 static bool
-say(struct repl_lcore *l, const struct span *words, uint32_t count)
+send_bytes(struct conn *conn, struct span bytes)
 {
-	char text[COMMAND_MAX];
-	size_t len = (size_t)snprintf(text, sizeof(text), "*%u\r\n", count);
 	uint8_t *at, *end;
-	for (uint32_t i = 0; i < count; i++) {
-		if (len + words[i].len + 32 > sizeof(text))
+	for (size_t done = 0; done < bytes.len;) {
+		size_t n = bytes.len - done < RESP_ROOM_MAX ? bytes.len - done : RESP_ROOM_MAX;
+		if (!conn_room(conn, (uint32_t)n, &at, &end))
 			return false;
-		len += (size_t)snprintf(text + len, sizeof(text) - len, "$%zu\r\n%.*s\r\n",
-					words[i].len, (int)words[i].len, (const char *)words[i].at);
-	}
-	/* Only AUTH can need two pieces. If there is no room for its second, the link ends. */
-	for (size_t done = 0; done < len;) {
-		size_t n = len - done < RESP_ROOM_MAX ? len - done : RESP_ROOM_MAX;
-		if (!conn_room(l->sync->conn, (uint32_t)n, &at, &end))
-			return false;
-		memcpy(at, text + done, n);
-		conn_commit(l->sync->conn, at + n);
+		memcpy(at, bytes.at + done, n);
+		conn_commit(conn, at + n);
 		done += n;
 	}
 	return true;
+}
+
+/* Sends a command. Returns false without an mbuf. A command of up to COMMAND_MAX bytes is then not
+ * sent at all. Only those of the handshake can be longer, and for them the link ends. */
+static bool
+say(struct repl_lcore *l, const struct span *words, uint32_t count)
+{
+	char text[COMMAND_MAX];
+	struct conn *conn = l->sync->conn;
+	size_t len = (size_t)snprintf(text, sizeof(text), "*%u\r\n", count);
+	for (uint32_t i = 0; i < count; i++) {
+		len += (size_t)snprintf(text + len, sizeof(text) - len, "$%zu\r\n", words[i].len);
+		if (len + words[i].len + WORD_FRAME_MAX <= sizeof(text)) {
+			memcpy(text + len, words[i].at, words[i].len);
+			len += words[i].len;
+		} else if (send_bytes(conn, (struct span){(uint8_t *)text, len}) &&
+			   send_bytes(conn, words[i])) {
+			len = 0;
+		} else {
+			return false;
+		}
+		text[len++] = '\r';
+		text[len++] = '\n';
+	}
+	return send_bytes(conn, (struct span){(uint8_t *)text, len});
 }
 
 void
@@ -233,11 +250,11 @@ greet(struct repl_lcore *l)
 	case GREET_PING:
 		return say(l, (struct span[]){SPAN("PING")}, 1);
 	case GREET_AUTH:
-		if (config->masterauth[0] == '\0')
+		if (config->masterauth.len == 0)
 			break;
 		if (config->masteruser[0] != '\0')
 			auth[n++] = span_of(config->masteruser);
-		auth[n++] = span_of(config->masterauth);
+		auth[n++] = config_secret_bytes(&config->masterauth);
 		return say(l, auth, n);
 	case GREET_PORT:
 		n = (uint32_t)number_format_unsigned(config->replica_announce_port != 0
@@ -519,7 +536,7 @@ is_used_up(const struct sync *s)
 {
 	if (s->state == SYNC_STREAMING)
 		return !has_commands(s);
-	if (conn_unread(s->conn) > 0)
+	if (conn_unread(s->conn) > 0 || s->has_rest)
 		return false;
 	return !uses_file(s) || (!s->file_complete && s->from == s->len);
 }
@@ -543,7 +560,7 @@ sync_act(struct repl_lcore *l)
 	sync_drop_half(l);
 	if (s->conn == NULL)
 		return;
-	if (!uses_file(s) && s->state != SYNC_STREAMING)
+	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest)
 		reason = collect(l);
 	if (reason == SYNC_END_NONE)
 		reason = read_answers(l);
@@ -575,13 +592,15 @@ sync_waits(const struct repl_lcore *l)
 		return true;
 	if (s->conn == NULL)
 		return false;
+	if (s->state == SYNC_LOADING && rdb_load_pauses(l))
+		return false;
 	if (uses_file(s))
 		return s->payload == PAYLOAD_IN_FILE ||
 		       (s->payload == PAYLOAD_FROM_FILE &&
 			file_pieces_next(&l->node->pieces) != NULL);
 	if (s->state == SYNC_STREAMING)
 		return is_due(l);
-	return conn_unread(s->conn) > 0;
+	return conn_unread(s->conn) > 0 || s->has_rest;
 }
 
 bool
@@ -656,6 +675,18 @@ connect_again(struct repl_lcore *l)
 	s->heard_at_us = l->now_us;
 }
 
+/* The log lines are redis-server's. */
+static void
+time_out(struct repl_lcore *l, enum sync_end reason)
+{
+	enum sync_state state = l->sync->state;
+	notes_add(l->notes, NOTE_WARNING, "%s",
+		  state == SYNC_STREAMING ? "MASTER timeout: no data nor PING received..."
+		  : state == SYNC_LOADING ? "Timeout receiving bulk data from MASTER..."
+					  : "Timeout connecting to the MASTER...");
+	hang_up(l, reason);
+}
+
 bool
 sync_turn(struct repl_lcore *l)
 {
@@ -676,7 +707,8 @@ sync_turn(struct repl_lcore *l)
 		hang_up(l, reason);
 	else
 		end_if_used_up(l);
-	if (uses_file(s) && (s->payload > PAYLOAD_TO_FILE || conn_unread(s->conn) > 0))
+	if (s->has_rest ||
+	    (uses_file(s) && (s->payload > PAYLOAD_TO_FILE || conn_unread(s->conn) > 0)))
 		s->heard_at_us = l->now_us; /* the primary waits for us */
 	uint64_t silence_us = l->now_us - s->heard_at_us;
 	if (s->state == SYNC_IDLE && l->now_us >= s->retry_at_us) {
@@ -684,10 +716,10 @@ sync_turn(struct repl_lcore *l)
 		return true;
 	}
 	if (s->state == SYNC_CONNECTING && silence_us > CONNECT_US)
-		hang_up(l, SYNC_END_NO_ANSWER);
+		time_out(l, SYNC_END_NO_ANSWER);
 	if (s->state != SYNC_IDLE &&
 	    silence_us > (uint64_t)server_config(l->server)->repl_timeout_s * 1000000)
-		hang_up(l, SYNC_END_SILENT);
+		time_out(l, SYNC_END_SILENT);
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
 		show_life(l);
 	if (s->state == SYNC_STREAMING && l->now_us >= s->ack_at_us) {
@@ -698,8 +730,9 @@ sync_turn(struct repl_lcore *l)
 }
 
 uint64_t
-sync_next_at(const struct sync *s)
+sync_next_at(const struct repl_lcore *l)
 {
+	const struct sync *s = l->sync;
 	if (s == NULL)
 		return UINT64_MAX;
 	switch (s->state) {
@@ -710,7 +743,7 @@ sync_next_at(const struct sync *s)
 			return s->burst.since_us + BURST_US;
 		return s->ack_at_us;
 	case SYNC_LOADING:
-		return s->ack_at_us;
+		return sync_waits(l) ? l->now_us : s->ack_at_us;
 	case SYNC_CONNECTING:
 	case SYNC_GREETING:
 	case SYNC_ASKING:

@@ -31,8 +31,8 @@ void sync_act(struct repl_lcore *l);
 bool sync_catch_up(struct repl_lcore *l);
 /* Call this once a turn: it connects, sends ACKs and checks timeouts. True: there is work. */
 bool sync_turn(struct repl_lcore *l);
-/* Returns when sync_turn() is due, in monotonic microseconds. sync may be NULL. */
-uint64_t sync_next_at(const struct sync *sync);
+/* Returns when sync_turn() is due, in monotonic microseconds. */
+uint64_t sync_next_at(const struct repl_lcore *l);
 /* Returns whether conn is the link. Its events (CONN_* of app/net) go to sync_event(). */
 bool sync_owns(const struct sync *sync, const struct conn *conn);
 void sync_event(struct repl_lcore *l, uint8_t events);

@@ -74,13 +74,25 @@ end_transaction(struct server *server, bool acts)
 	server->unix_ms = unix_ms;
 }
 
+/* As in Redis, a writable replica may differ from its primary on purpose. */
+static bool
+panics(const struct config *config)
+{
+	return config->replica_read_only &&
+	       strcmp(config->propagation_error_behavior, "ignore") != 0;
+}
+
 /* Records failed commands for INFO. Returns true if one of them ends the link. */
 static bool
 has_ended(struct repl_lcore *l, struct burst_share *share)
 {
+	bool failed = share->failures > 0;
 	for (; share->failures > 0; share->failures--)
 		stream_failure_note(&l->node->stream_failure, share->command,
 				    span_of(share->error));
+	if (failed && panics(server_config(l->server)))
+		atomic_store(&l->node->panics, true);
+	l->wakes_control |= failed;
 	if (share->reason != SYNC_END_NONE)
 		l->node->backlog = false;
 	return share->reason != SYNC_END_NONE;

@@ -185,7 +185,7 @@ take_keys(struct repl_lcore *l, struct span *in)
 	unsigned release = rdb_keys_expected(&s->keys, in->len) / l->node->lcores + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
 		keyspace_release_some(l->node->group->members[i]->keys, release);
-	return sync_load_reason(rdb_keys_read(&s->keys, in));
+	return sync_load_reason(rdb_load_read(l, &s->keys, in));
 }
 
 static enum sync_end
@@ -198,6 +198,7 @@ load_direct(struct repl_lcore *l)
 		return reason;
 	s->payload_read += (int64_t)(s->len - s->from - in.len);
 	s->from = s->len - in.len;
+	s->has_rest = in.len > 0 && !s->keys.done;
 	if (!s->keys.done)
 		return SYNC_END_NONE;
 	if (s->by_mark) {

@@ -599,6 +599,21 @@ serve_sweep(struct serve *serve, uint64_t now_us)
 }
 
 void
+serve_check_limits(struct serve *serve, uint64_t now_us)
+{
+	struct session *session;
+	serve->limits_at_us = now_us + SERVE_LIMITS_US;
+	if (server_config(serve->of.server)->client_output_soft == 0)
+		return;
+	TAILQ_FOREACH (session, server_sessions(serve->of.server), link) {
+		struct client *client = client_of_session(session);
+		if (!(session->flags & SESSION_REPLICA) && session->output_buffered > 0 &&
+		    client_exceeds_limits(client, now_us))
+			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	}
+}
+
+void
 serve_drain(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;

@@ -104,6 +104,7 @@ struct serve {
 	/* This is when to retry calls whose keys another lcore's MIGRATE has locked; UINT64_MAX if
 	 * there are none. */
 	uint64_t retry_at_us;
+	uint64_t limits_at_us;          /* when serve_check_limits() is due */
 	enum pause_level paused_at;     /* the strictest pause that stopped one of them */
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */

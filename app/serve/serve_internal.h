@@ -3,7 +3,8 @@
 #pragma once
 #include "app/serve/serve.h"
 
-#define SERVE_POLL_US 5000 /* how often to poll what no mail announces */
+#define SERVE_POLL_US   5000   /* how often to poll what no mail announces */
+#define SERVE_LIMITS_US 250000 /* how often clients are checked against the soft output limit */
 
 enum pump {
 	PUMP_FULL,      /* the group is full: run it and go on */
@@ -23,6 +24,8 @@ bool serve_client_stopped(const struct client *client);
 /* Ends the client when this turn's groups have run. The first reason stays. */
 void serve_mark_end(struct serve *serve, struct client *client, enum client_end end);
 void serve_end_marked(struct serve *serve, uint64_t now_us);
+/* Marks clients of class normal to end whose output has exceeded the soft limit for too long. */
+void serve_check_limits(struct serve *serve, uint64_t now_us);
 /* Sends the reply to a protocol error, then ends the client. */
 void serve_end_broken(struct serve *serve, struct client *client);
 void serve_run_group(struct serve *serve);

@@ -186,6 +186,8 @@ serve_next_at(const struct serve *serve)
 		uint64_t ends = pause_ends_at(serve);
 		at = ends < at ? ends : at;
 	}
+	if (serve->of.server->config.client_output_soft != 0 && serve->limits_at_us < at)
+		at = serve->limits_at_us;
 	uint64_t corks = serve_cork_next_at(serve);
 	at = corks < at ? corks : at;
 	at = serve->retry_at_us < at ? serve->retry_at_us : at;

@@ -280,7 +280,7 @@ static void
 session_merge(struct session *session, const struct session *travelled)
 {
 	const uint32_t changes = SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT | SESSION_ASKING |
-				 SESSION_MULTI | SESSION_DIRTY_EXEC;
+				 SESSION_MULTI | SESSION_DIRTY_EXEC | SESSION_NO_DATABASE;
 	session->flags = (session->flags & ~changes) | (travelled->flags & changes) |
 			 (travelled->flags & SESSION_CLOSE_AFTER_REPLY);
 	session->last_command = travelled->last_command;
@@ -586,32 +586,14 @@ serve_act(struct serve *serve)
 	serve_post_messages(serve); /* before another lcore can see the effects, and publish */
 }
 
-/* Returns whether a subscriber is beyond the hard limit of client-output-buffer-limit pubsub, or
- * has been beyond the soft one for too long. */
-static bool
-listens_too_slowly(const struct serve *serve, struct client *client)
-{
-	const struct config *config = server_config(serve->of.server);
-	uint64_t hard = config->pubsub_output_limit, soft = config->pubsub_output_soft;
-	uint64_t queued = conn_queued(client->conn);
-	uint32_t now_s = (uint32_t)(serve->of.server->now_us / 1000000) + 1;
-	if (soft == 0 || queued < soft)
-		client->soft_at_s = 0;
-	else if (client->soft_at_s == 0)
-		client->soft_at_s = now_s;
-	client->beyond_limit = (hard != 0 && queued >= hard) ||
-			       (client->soft_at_s != 0 &&
-				now_s - client->soft_at_s > config->pubsub_output_soft_s);
-	return client->beyond_limit;
-}
-
 void
 serve_flush_listeners(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;
 	while ((session = pubsub_next_to_flush(serve->of.server)) != NULL) {
 		struct client *client = client_of_session(session);
-		if (!client_flush(client) || listens_too_slowly(serve, client))
+		if (!client_flush(client) ||
+		    client_exceeds_limits(client, serve->of.server->now_us))
 			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
 	}
 	serve_end_marked(serve, now_us);
@@ -712,6 +694,8 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	if (!STAILQ_EMPTY(&serve->saving))
 		serve_answer_saves(serve);
 	serve_drop_left(serve, now_us);
+	if (now_us >= serve->limits_at_us)
+		serve_check_limits(serve, now_us);
 	serve_resume(serve, now_us);
 	if (!STAILQ_EMPTY(&serve->acting) || !STAILQ_EMPTY(&serve->pipelines))
 		serve_refuse_acting(serve);

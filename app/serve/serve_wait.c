@@ -124,6 +124,7 @@ serve_await_save(struct serve *serve, struct remote_call *p)
 		return false;
 	p->wait_offset = wait == WAIT_SAVE ? rdb_file_awaited(&repl->node->file)
 					   : repl->node->shutdown.asked;
+	serve->of.server->blocked += wait == WAIT_SHUTDOWN;
 	STAILQ_INSERT_TAIL(&serve->saving, p, link);
 	return true;
 }
@@ -151,6 +152,7 @@ answer_save(const struct serve *serve, struct remote_call *p)
 		p->wait_offset <= atomic_load(saves ? &repl->file.ended : &repl->shutdown.given_up);
 	if (!known && !serve->draining)
 		return false;
+	serve->of.server->blocked -= !saves;
 	remote_call_open(p, serve->of.self, serve->of.allocator);
 	known &= !is_silent(p);
 	if (known && (p->calls[0].command->flags & COMMAND_WRITE))

@@ -15,15 +15,20 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/refuse.h"
+#include "app/cmd/scope.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/cmd/values/stream_words.h"
+#include "app/script/interpreter.h"
+#include "app/store/slot_table.h"
 #include "proto/base/number.h"
 #include "proto/base/sha1.h"
 #include "proto/resp/double.h"
 
-#define SLEEP_TEXT_MAX  32u
-#define OBJECT_TEXT_MAX 256u
-#define DUMP_FRAME_SIZE 11u /* type, version and checksum around a DUMP payload's value */
+#define SLEEP_TEXT_MAX    32u
+#define OBJECT_TEXT_MAX   256u
+#define POPULATE_TEXT_MAX 128u /* of a key, as in Redis */
+#define LOG_TEXT_MAX      512u
+#define DUMP_FRAME_SIZE   11u /* type, version and checksum around a DUMP payload's value */
 
 /* ---- digests ---- */
 
@@ -378,6 +383,101 @@ debug_reload(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR Error trying to load the RDB dump, check server logs.");
 }
 
+/* ---- DEBUG POPULATE, LOG and REPLICATE ---- */
+
+static bool
+take_count(struct span word, int64_t *count, struct resp_writer *w)
+{
+	if (number_parse(word.at, word.len, count) && *count >= 0)
+		return true;
+	resp_error(w, "ERR value is out of range, must be positive");
+	return false;
+}
+
+/* Adds the keys prefix:0 and so on that do not exist yet. Their values are value:0 and so on, cut
+ * or padded with zero bytes to size unless that is 0. value is zeroed, and has room for either.
+ * Returns false if memory ran out. */
+static bool
+populate(struct server *server, struct span prefix, int64_t count, size_t size, char *value)
+{
+	char name[POPULATE_TEXT_MAX];
+	int shown = prefix.len < sizeof(name) ? (int)prefix.len : (int)sizeof(name);
+	for (int64_t i = 0; i < count; i++) {
+		struct key key;
+		snprintf(name, sizeof(name), "%.*s:%ld", shown, (const char *)prefix.at, i);
+		if (find_key(server, span_of(name)) != NULL)
+			continue;
+		size_t len = (size_t)snprintf(value, POPULATE_TEXT_MAX, "value:%ld", i);
+		keyspace_key(server->keys, span_of(name), &key);
+		if (keyspace_put(keys_of(server, &key), &key,
+				 (struct span){(uint8_t *)value, size > 0 ? size : len},
+				 0) != KEY_OK)
+			return false;
+	}
+	return true;
+}
+
+/* DEBUG POPULATE count [prefix [size]]. As in Redis, replicas do not get the keys. */
+static void
+debug_populate(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct allocator *a = server->allocator;
+	int64_t count, size = 0;
+	if (!take_count(call->argv[2], &count, w) ||
+	    (call->argc == 5 && !take_count(call->argv[4], &size, w)))
+		return;
+	if ((atomic_load(&server->group->closed) & GROUP_LOADING) ||
+	    (group_mode(server->group) & SLOT_MODE_LOADING)) {
+		resp_error(w, "LOADING Redis is loading the dataset in memory");
+		return;
+	}
+	if ((uint64_t)size > server->config.proto_max_bulk_len) {
+		resp_error(w, ERROR_TOO_LONG);
+		return;
+	}
+	size_t room = (size_t)size + POPULATE_TEXT_MAX;
+	char *value = a->alloc(a, room);
+	if (value != NULL)
+		memset(value, 0, room);
+	if (value != NULL && populate(server, call->argc > 3 ? call->argv[3] : SPAN("key"), count,
+				      (size_t)size, value))
+		resp_simple(w, "OK");
+	else
+		reply_out_of_memory(w);
+	a->release(a, value, room);
+}
+
+static void
+debug_log(struct server *server, struct span message, struct resp_writer *w)
+{
+	char text[LOG_TEXT_MAX];
+	snprintf(text, sizeof(text), "DEBUG LOG: %.*s",
+		 message.len < sizeof(text) ? (int)message.len : (int)sizeof(text),
+		 (const char *)message.at);
+	if (server->hooks.log != NULL)
+		server->hooks.log(server->hooks.owner, SCRIPT_WARNING, span_of(text));
+	resp_simple(w, "OK");
+}
+
+static void
+debug_replicate(struct server *server, struct call *call, struct resp_writer *w)
+{
+	feed_command(server, call->argv + 2, call->argc - 2);
+	resp_simple(w, "OK");
+}
+
+/* In cluster mode the control lcore runs these (scope.c), unless they are in a transaction. */
+static void
+debug_bus(struct server *server, struct call *call, struct resp_writer *w)
+{
+	if (server->group->slots != NULL)
+		resp_error(w, "ERR Command not allowed inside a transaction");
+	else if (span_is(call->argv[1], "clusterlink"))
+		resp_error(w, "ERR Debug option only available for cluster mode enabled setup!");
+	else
+		resp_simple(w, "OK");
+}
+
 static bool
 debug_value(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -385,6 +485,8 @@ debug_value(struct server *server, struct call *call, struct resp_writer *w)
 		return false;
 	if (span_is(call->argv[1], "object"))
 		debug_object(server, call, w);
+	else if (span_is(call->argv[1], "log"))
+		debug_log(server, call->argv[2], w);
 	else if (span_is(call->argv[1], "protocol"))
 		debug_protocol(call, w);
 	else if (span_is(call->argv[1], "quicklist-packed-threshold"))
@@ -418,6 +520,12 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 		debug_digest_value(server, call, w);
 	} else if (span_is(call->argv[1], "reload")) {
 		debug_reload(server, call, w);
+	} else if (span_is(call->argv[1], "populate") && call->argc >= 3 && call->argc <= 5) {
+		debug_populate(server, call, w);
+	} else if (span_is(call->argv[1], "replicate") && call->argc >= 3) {
+		debug_replicate(server, call, w);
+	} else if (debug_is_about_bus(call)) {
+		debug_bus(server, call, w);
 	} else if (!debug_value(server, call, w)) {
 		reply_subcommand_syntax(w, call);
 	}

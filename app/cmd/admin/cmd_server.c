@@ -46,7 +46,7 @@ config_get_pass(struct server *server, struct call *call, struct resp_writer *w)
 				resp_bulk(w, call->argv[i]);
 			else
 				resp_bulk_text(w, name);
-			resp_bulk_text(w, value);
+			resp_bulk(w, config_whole_value(&server->config, name, value));
 		}
 	return count;
 }
@@ -116,6 +116,7 @@ config_take_everywhere(struct server *server, struct config *changed)
 {
 	struct config copies[SERVER_GROUP_MAX];
 	const struct server_group *group = server->group;
+	changed->version++;
 	for (unsigned i = 0; i < group->count; i++)
 		if (!config_copy(&copies[i], changed)) {
 			while (i-- > 0)
@@ -151,7 +152,7 @@ static void
 config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct config changed;
-	char value[CONFIG_VALUE_MAX], error[CONFIG_ERROR_MAX];
+	char error[CONFIG_ERROR_MAX];
 	const char *name = NULL;
 	if (call->argc % 2 != 0) {
 		resp_error(w, ERROR_SYNTAX);
@@ -164,14 +165,9 @@ config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	for (uint32_t i = 2; i < call->argc; i += 2) {
-		struct span v = call->argv[i + 1];
-		enum config_result result = CONFIG_BAD_VALUE;
 		config_find(&server->config, call->argv[i], &name);
-		snprintf(error, sizeof(error), "argument is too long");
-		if (v.len < sizeof(value)) {
-			snprintf(value, sizeof(value), "%.*s", (int)v.len, (const char *)v.at);
-			result = config_set(&changed, name, value, false, error);
-		}
+		enum config_result result =
+			config_set_bytes(&changed, name, call->argv[i + 1], false, error);
 		if (result == CONFIG_OK)
 			continue;
 		enum refusal refusal = result == CONFIG_REFUSED ? REFUSAL_CONFIG_UNSUPPORTED

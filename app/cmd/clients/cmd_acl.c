@@ -21,9 +21,8 @@ static const char *const categories[] = {
 static void
 password_hash(const struct server *server, char text[HASH_TEXT + 1])
 {
-	const char *password = server->config.requirepass;
 	uint8_t hash[SHA256_SIZE];
-	sha256((struct span){(const uint8_t *)password, strlen(password)}, hash);
+	sha256(config_secret_bytes(&server->config.requirepass), hash);
 	for (unsigned i = 0; i < SHA256_SIZE; i++)
 		snprintf(text + (size_t)2 * i, 3, "%02x", hash[i]);
 }
@@ -31,7 +30,7 @@ password_hash(const struct server *server, char text[HASH_TEXT + 1])
 static bool
 has_password(const struct server *server)
 {
-	return server->config.requirepass[0] != '\0';
+	return server->config.requirepass.len > 0;
 }
 
 static void

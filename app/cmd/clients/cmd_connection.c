@@ -34,20 +34,39 @@ cmd_echo(struct server *server, struct call *call, struct resp_writer *w)
 	resp_bulk(w, call->argv[1]);
 }
 
+/* Some client libraries ignore this error. If a stock server would have had that database, their
+ * next commands must not reach the keys of database 0: FLUSHDB would delete them all. */
+static void
+refuse_database(const struct server *server, struct session *session, int64_t db,
+		struct resp_writer *w)
+{
+	resp_error(w, "ERR DB index is out of range");
+	if (server->group->slots == NULL && db > 0 &&
+	    db < config_databases_expected(&server->config) &&
+	    (session->flags & (SESSION_SCRIPT | SESSION_PRIMARY)) == 0)
+		session->flags |= SESSION_NO_DATABASE;
+}
+
+static void
+select_first_database(struct session *session, struct resp_writer *w)
+{
+	session->flags &= ~(uint32_t)SESSION_NO_DATABASE;
+	resp_simple(w, "OK");
+}
+
 void
 cmd_select(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t db;
-	(void)server;
 	if (!number_parse(call->argv[1].at, call->argv[1].len, &db))
 		resp_error(w, "ERR value is not an integer or out of range");
 	else if (db < INT_MIN || db > INT_MAX)
 		resp_errorf(w, "ERR value is out of range, value must between %d and %d", INT_MIN,
 			    INT_MAX);
 	else if (db != 0) /* one database, as in cluster mode */
-		resp_error(w, "ERR DB index is out of range");
+		refuse_database(server, call->session, db, w);
 	else
-		resp_simple(w, "OK");
+		select_first_database(call->session, w);
 }
 
 void
@@ -67,8 +86,8 @@ is_default_user(struct span user) /* user names are case-sensitive */
 static bool
 password_fits(const struct server *server, struct span user, struct span password)
 {
-	const char *wanted = server->config.requirepass;
-	size_t len = strlen(wanted);
+	const uint8_t *wanted = config_secret_bytes(&server->config.requirepass).at;
+	size_t len = server->config.requirepass.len;
 	unsigned different = password.len != len || !is_default_user(user);
 	/* Every byte is compared, so that timing reveals nothing about the password. */
 	for (size_t i = 0; i < password.len; i++)
@@ -104,7 +123,7 @@ cmd_auth(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_SYNTAX);
 		return;
 	}
-	if (call->argc == 2 && server->config.requirepass[0] == '\0') {
+	if (call->argc == 2 && server->config.requirepass.len == 0) {
 		resp_error(w, "ERR AUTH <password> called without any password configured for the "
 			      "default user. Are you sure your configuration is correct?");
 		return;
@@ -121,10 +140,11 @@ cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 	transaction_end(server, s);
 	pubsub_leave(server, s);
 	s->flags &= ~(uint32_t)(SESSION_READONLY | SESSION_ASKING | SESSION_REPLY_OFF |
-				SESSION_NO_EVICT | SESSION_NO_TOUCH | SESSION_MONITOR);
+				SESSION_NO_EVICT | SESSION_NO_TOUCH | SESSION_MONITOR |
+				SESSION_NO_DATABASE);
 	session_rename(server, &s->name, SPAN(""));
 	s->protocol = w->protocol = 2;
-	if (server->config.requirepass[0] != '\0')
+	if (server->config.requirepass.len > 0)
 		s->flags &= ~(uint32_t)SESSION_AUTHENTICATED;
 	resp_simple(w, "RESET");
 }
@@ -487,6 +507,8 @@ kill_sessions_of(struct server *server, struct call *call, const struct kill_fil
 			continue;
 		s->flags |= s == call->session ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
 		killed++;
+		if ((s->flags & SESSION_REPLICA) && server->hooks.replica_killed != NULL)
+			server->hooks.replica_killed(server->hooks.replication, s);
 	}
 	if (killed > 0)
 		server->wants |= SERVER_WANT_SWEEP;

@@ -31,11 +31,18 @@
 
 /* ---- lcores ---- */
 
+uint64_t *
+host_turn_us_min(void)
+{
+	static uint64_t us = 1;
+	return &us;
+}
+
 static void
 take_time(void)
 {
 	bool slow = scheduler_random(SLOW_ONE) == 0;
-	scheduler_sleep(1 + scheduler_random(slow ? SLOW_TURN_US : TURN_US));
+	scheduler_sleep(*host_turn_us_min() + scheduler_random(slow ? SLOW_TURN_US : TURN_US));
 }
 
 static void

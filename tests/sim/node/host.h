@@ -66,3 +66,5 @@ uint32_t host_full_syncs(const struct host *host);
 bool host_serves(const struct host *host, const char *key);
 /* Returns how many bytes its lcores use for keys and clients. */
 uint64_t host_memory(const struct host *host);
+/* Returns where the least length of a turn is kept. It is 1 microsecond at first. */
+uint64_t *host_turn_us_min(void);

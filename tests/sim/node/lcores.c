@@ -508,9 +508,11 @@ void
 one_turn(const struct host *host, unsigned lcore)
 {
 	uint64_t before = scheduler_of(host, lcore);
+	*host_turn_us_min() = 2; /* so that no second turn begins before the next look */
 	freeze(host, lcore, false);
 	while (scheduler_of(host, lcore) == before)
 		pass(1);
+	*host_turn_us_min() = 1;
 	freeze(host, lcore, true);
 	pass(TURN_US);
 }

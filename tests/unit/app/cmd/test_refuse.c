@@ -100,6 +100,46 @@ START_TEST(the_state_of_a_connection_refuses_some_commands)
 }
 END_TEST
 
+/* Redis: _addReplyToBufferOrList() disconnects the replica. */
+START_TEST(no_reply_enters_the_stream_of_a_replica)
+{
+	setup();
+	t.session.flags |= SESSION_REPLICA;
+	expect("REPLCONF ACK 5", REFUSAL_NONE, "none", "");
+	expect("PSYNC ? -1", REFUSAL_NONE, "none", "");
+	ck_assert(!(t.session.flags & SESSION_CLOSE_AFTER_REPLY));
+	expect("PING", REFUSAL_REPLICA_LINK, "replica_link", "");
+	expect("NOPE", REFUSAL_REPLICA_LINK, "replica_link", "");
+	ck_assert(t.session.flags & SESSION_CLOSE_AFTER_REPLY);
+	t.session.flags &= ~(uint32_t)SESSION_REPLICA;
+	session_fixture_close(&t);
+}
+END_TEST
+
+/* With stock's 16 databases none of these commands would touch database 0. */
+START_TEST(a_refused_select_keeps_the_client_out_of_database_0)
+{
+	static const char *const commands[] = {"FLUSHDB", "GET k", "DBSIZE", "WATCH k",
+					       "EVAL return 0"};
+	setup();
+	session_fixture_line(&t, "SET k v");
+	session_fixture_line(&t, "SELECT 16"); /* stock refuses this too, and stays in 0 */
+	expect("GET k", REFUSAL_NONE, "none", "");
+	session_fixture_line(&t, "SELECT 1");
+	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+		expect(commands[i], REFUSAL_NO_DATABASE, "no_database", "-ERR This connection's");
+	expect("PUBLISH c m", REFUSAL_NONE, "none", "");
+	session_fixture_line(&t, "SELECT 0");
+	session_fixture_line(&t, "MULTI");
+	session_fixture_line(&t, "SELECT 15");
+	session_fixture_line(&t, "FLUSHDB");
+	ck_assert_ptr_nonnull(strstr(session_fixture_line(&t, "EXEC"), "SELECT was refused"));
+	session_fixture_line(&t, "RESET");
+	ck_assert_str_eq(session_fixture_line(&t, "GET k"), "$1\r\nv\r\n");
+	session_fixture_close(&t);
+}
+END_TEST
+
 START_TEST(the_state_of_the_node_refuses_commands)
 {
 	setup();
@@ -225,7 +265,8 @@ main(void)
 {
 	return RUN_CASES(
 		"refuse", words_that_are_no_command_are_refused,
-		a_client_that_is_not_let_in_is_refused,
+		a_client_that_is_not_let_in_is_refused, no_reply_enters_the_stream_of_a_replica,
+		a_refused_select_keeps_the_client_out_of_database_0,
 		the_state_of_a_connection_refuses_some_commands,
 		the_state_of_the_node_refuses_commands, a_write_needs_replicas_a_disk_and_memory,
 		a_redirection_is_counted_with_its_reason, config_counts_why_it_changes_nothing,

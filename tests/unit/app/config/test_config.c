@@ -250,10 +250,6 @@ START_TEST(output_limits_are_read_in_groups_of_four)
 		{"client-output-buffer-limit", "normal 1mb 0 -1",             CONFIG_BAD_VALUE,
 		 "Error in hard"										 },
 		{"client-output-buffer-limit", "normal x 0 0",                CONFIG_BAD_VALUE, "Error in hard"  },
-		{"client-output-buffer-limit", "normal 2mb 1mb 9",            CONFIG_BAD_VALUE,
-		 "hard limit only"									       },
-		{"client-output-buffer-limit", "normal 0 1mb 9",              CONFIG_BAD_VALUE,
-		 "hard limit only"									       },
 		{"client-output-buffer-limit", "normal 1048576 1mb 9",        CONFIG_OK,
 		 LIMITS("1048576")									       },
 		{"client-output-buffer-limit", "master 1 1 1",                CONFIG_BAD_VALUE,
@@ -555,7 +551,7 @@ END_TEST
 
 START_TEST(texts_are_taken_up_to_their_limit)
 {
-	static const char *const names[] = {"requirepass", "masterauth"}; /* live; only stored */
+	static const char *const names[] = {"masteruser", "tls-ciphers"}; /* live; only stored */
 	char text[A_LONG_TEXT_MAX], error[ERROR_SIZE], value[CONFIG_VALUE_MAX];
 	for (size_t i = 0; i < COUNT(names); i++) {
 		struct config config = fresh();
@@ -643,52 +639,58 @@ check_text(const struct text_case *c)
 START_TEST(a_text_is_read_line_by_line)
 {
 	static const struct text_case cases[] = {
-		{"",								 CONFIG_OK,         0, "port",        "6379"                     },
-		{"port 7000",							CONFIG_OK,         0, "port",        "7000"                     },
-		{"port 7000\n",						      CONFIG_OK,         0, "port",        "7000"                     },
-		{"port 7000\r\n",						    CONFIG_OK,         0, "port",        "7000"                     },
-		{"# port 1\n\n   \n\tport\t7000  \n",                                CONFIG_OK,         0, "port",        "7000"                     },
-		{"port 1\nport 2\n",						 CONFIG_OK,         0, "port",        "2"                        },
-		{"requirepass \"a b\"\n",					    CONFIG_OK,         0, "requirepass", "a b"                      },
-		{"requirepass 'a b'\n",					      CONFIG_OK,         0, "requirepass", "a b"                      },
-		{"requirepass \"\"\n",					       CONFIG_OK,         0, "requirepass", ""                         },
-		{"requirepass \"\\x41\\n\\t\\\"\\\\\\q\"",                           CONFIG_OK,         0, "requirepass",
-		 "A\n\t\"\\q"															},
-		{"requirepass a#b",						  CONFIG_OK,         0, "requirepass", "a#b"                      },
-		{"latency-tracking-info-percentiles 1  2\t3",                        CONFIG_OK,         0,
-		 "latency-tracking-info-percentiles",								     "1 2 3"                    },
-		{"\n\nport x\n",						     CONFIG_BAD_VALUE,  3, NULL,          "integer"                  },
-		{"port 1\nnothing 2\nport x\n",                                      CONFIG_UNKNOWN,    2, NULL,          "'nothing'"                },
-		{"requirepass",						      CONFIG_BAD_VALUE,  1, NULL,          "wrong number of arguments"},
-		{"requirepass secret # prod",                                        CONFIG_BAD_VALUE,  1, NULL,
-		 "wrong number of arguments"													 },
-		{"dir /a b",							 CONFIG_BAD_VALUE,  1, NULL,          "wrong number of arguments"},
-		{"requirepass \"a\"b",					       CONFIG_BAD_VALUE,  1, NULL,          "unbalanced quotes"        },
-		{"requirepass 'a\\'b'",					      CONFIG_OK,         0, "requirepass", "a'b"                      },
-		{"bind  10.0.0.1\t127.0.0.1 ",                                       CONFIG_OK,         0, "bind",        "10.0.0.1 127.0.0.1"       },
-		{"list-max-ziplist-entries 512\nlua-replicate-commands yes\nport 7", CONFIG_OK,         0,
-		 "port",												  "7"                        },
-		{"rename-command CONFIG \"\"",                                       CONFIG_NO_FEATURE, 1, NULL,          "remove rename-command"    },
-		{"user default on nopass ~* &* +@all",                               CONFIG_OK,         0, "port",
+		{"",								       CONFIG_OK,         0, "port",                       "6379"                     },
+		{"port 7000",							      CONFIG_OK,         0, "port",                       "7000"                     },
+		{"port 7000\n",							    CONFIG_OK,         0, "port",                       "7000"                     },
+		{"port 7000\r\n",							  CONFIG_OK,         0, "port",                       "7000"                     },
+		{"# port 1\n\n   \n\tport\t7000  \n",                                      CONFIG_OK,         0, "port",                       "7000"                     },
+		{"port 1\nport 2\n",						       CONFIG_OK,         0, "port",                       "2"                        },
+		{"requirepass \"a b\"\n",						  CONFIG_OK,         0, "requirepass",                "a b"                      },
+		{"requirepass 'a b'\n",						    CONFIG_OK,         0, "requirepass",                "a b"                      },
+		{"requirepass \"\"\n",						     CONFIG_OK,         0, "requirepass",                ""                         },
+		{"requirepass \"\\x41\\n\\t\\\"\\\\\\q\"",                                 CONFIG_OK,         0, "requirepass",
+		 "A\n\t\"\\q"																	     },
+		{"requirepass a#b",							CONFIG_OK,         0, "requirepass",                "a#b"                      },
+		{"latency-tracking-info-percentiles 1  2\t3",                              CONFIG_OK,         0,
+		 "latency-tracking-info-percentiles",											  "1 2 3"                    },
+		{"\n\nport x\n",							   CONFIG_BAD_VALUE,  3, NULL,                         "integer"                  },
+		{"port 1\nnothing 2\nport x\n",                                            CONFIG_UNKNOWN,    2, NULL,                         "'nothing'"                },
+		{"requirepass",							    CONFIG_BAD_VALUE,  1, NULL,                         "wrong number of arguments"},
+		{"requirepass secret # prod",					      CONFIG_BAD_VALUE,  1, NULL,
+		 "wrong number of arguments"															      },
+		{"dir /a b",							       CONFIG_BAD_VALUE,  1, NULL,                         "wrong number of arguments"},
+		{"requirepass \"a\"b",						     CONFIG_BAD_VALUE,  1, NULL,                         "unbalanced quotes"        },
+		{"requirepass 'a\\'b'",						    CONFIG_OK,         0, "requirepass",                "a'b"                      },
+		{"bind  10.0.0.1\t127.0.0.1 ",                                             CONFIG_OK,         0, "bind",                       "10.0.0.1 127.0.0.1"       },
+		{"list-max-ziplist-entries 512\nlua-replicate-commands yes\nport 7",       CONFIG_OK,         0,
+		 "port",														       "7"                        },
+		{"rename-command CONFIG \"\"",                                             CONFIG_NO_FEATURE, 1, NULL,                         "remove rename-command"    },
+		{"user default on nopass ~* &* +@all",                                     CONFIG_OK,         0, "port",
 		 /* Redis's REWRITE. */
-		 "6379"															      },
-		{"user alice on nopass ~* +@all",                                    CONFIG_OTHER_USER, 1, NULL,          "use requirepass"          },
-		{"user default on nopass ~* +@all -flushall",                        CONFIG_OTHER_USER, 1, NULL,
-		 "use requirepass"														   },
-		{"user default off",						 CONFIG_OTHER_USER, 1, NULL,          "use requirepass"          },
-		{"user default on >a >b ~* +@all",                                   CONFIG_OTHER_USER, 1, NULL,          "one password"             },
-		{"include",							  CONFIG_NO_FEATURE, 1, NULL,          "include"                  },
+		 "6379"																		   },
+		{"user default on nopass sanitize-payload ~* &* alldbs +@all",             CONFIG_OK,         0, "port",
+		 "6379"																		   },
+		{"client-output-buffer-limit normal 2mb 1mb 9 replica 0 0 0 pubsub 0 0 0",
+		 CONFIG_OK,										   0, "client-output-buffer-limit",
+		 "normal 2097152 1048576 9 slave 0 0 0 pubsub 0 0 0"												      },
+		{"save 1 2\nsave 3 4\nsave 1 2 5 6",                                       CONFIG_OK,         0, "save",                       "1 2 3 4 5 6"              },
+		{"user alice on nopass ~* +@all",                                          CONFIG_OTHER_USER, 1, NULL,                         "use requirepass"          },
+		{"user default on nopass ~* +@all -flushall",                              CONFIG_OTHER_USER, 1, NULL,
+		 "use requirepass"																	},
+		{"user default off",						       CONFIG_OTHER_USER, 1, NULL,                         "use requirepass"          },
+		{"user default on >a >b ~* +@all",                                         CONFIG_OTHER_USER, 1, NULL,                         "one password"             },
+		{"include",								CONFIG_NO_FEATURE, 1, NULL,                         "include"                  },
  /* as editors save files */
-		{"\xef\xbb\xbfport 7000\n",                                          CONFIG_OK,         0, "port",        "7000"                     },
-		{"port 7000\rhz 7\r",						CONFIG_OK,         0, "hz",          "7"                        },
-		{"port 7000\r\nhz 7\r\n",					    CONFIG_OK,         0, "hz",          "7"                        },
-		{"port 7000\r\nhz x\r\n",					    CONFIG_BAD_VALUE,  2, NULL,          "integer"                  },
-		{"port 7000 \t \v\f\n",					      CONFIG_OK,         0, "port",        "7000"                     },
-		{"\xff\xfe#",							CONFIG_BAD_VALUE,  1, NULL,          "save it as UTF-8"         },
-		{"requirepass \"a",						  CONFIG_BAD_VALUE,  1, NULL,          "unbalanced quotes"        },
-		{"requirepass 'a",						   CONFIG_BAD_VALUE,  1, NULL,          "unbalanced quotes"        },
-		{"requirepass \"a\\",						CONFIG_BAD_VALUE,  1, NULL,          "unbalanced quotes"        },
-		{"requirepass \"\\x00\"",					    CONFIG_BAD_VALUE,  1, NULL,          "zero byte"                },
+		{"\xef\xbb\xbfport 7000\n",						CONFIG_OK,         0, "port",                       "7000"                     },
+		{"port 7000\rhz 7\r",						      CONFIG_OK,         0, "hz",                         "7"                        },
+		{"port 7000\r\nhz 7\r\n",						  CONFIG_OK,         0, "hz",                         "7"                        },
+		{"port 7000\r\nhz x\r\n",						  CONFIG_BAD_VALUE,  2, NULL,                         "integer"                  },
+		{"port 7000 \t \v\f\n",						    CONFIG_OK,         0, "port",                       "7000"                     },
+		{"\xff\xfe#",							      CONFIG_BAD_VALUE,  1, NULL,                         "save it as UTF-8"         },
+		{"requirepass \"a",							CONFIG_BAD_VALUE,  1, NULL,                         "unbalanced quotes"        },
+		{"requirepass 'a",							 CONFIG_BAD_VALUE,  1, NULL,                         "unbalanced quotes"        },
+		{"requirepass \"a\\",						      CONFIG_BAD_VALUE,  1, NULL,                         "unbalanced quotes"        },
+		{"masteruser \"\\x00\"",						   CONFIG_BAD_VALUE,  1, NULL,                         "zero byte"                },
 	};
 	for (size_t i = 0; i < COUNT(cases); i++)
 		check_text(&cases[i]);
@@ -697,12 +699,43 @@ END_TEST
 
 START_TEST(a_line_may_be_as_long_as_a_value)
 {
-	char text[CONFIG_VALUE_MAX + 32] = "requirepass ";
+	char text[CONFIG_VALUE_MAX + 32] = "masteruser ";
 	size_t head = strlen(text);
 	memset(text + head, 'x', CONFIG_TEXT_MAX - 1);
-	check_text(&(struct text_case){text, CONFIG_OK, 0, "requirepass", text + head});
+	check_text(&(struct text_case){text, CONFIG_OK, 0, "masteruser", text + head});
 	memset(text + head, 'x', CONFIG_VALUE_MAX);
 	check_text(&(struct text_case){text, CONFIG_BAD_VALUE, 1, NULL, "too long"});
+}
+END_TEST
+
+/* redis-server keeps every byte, and writes them back. */
+START_TEST(a_password_has_any_bytes_and_any_length)
+{
+	static const char *const names[] = {"requirepass", "masterauth"};
+	static char file[32768];
+	uint8_t bytes[3 * CONFIG_VALUE_MAX];
+	char error[ERROR_SIZE], value[CONFIG_VALUE_MAX];
+	int line;
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (uint8_t)i;
+	for (size_t i = 0; i < COUNT(names); i++) {
+		struct config config = fresh(), copy, read = fresh();
+		ck_assert_int_eq(config_set_bytes(&config, names[i],
+						  (struct span){bytes, sizeof(bytes)}, false,
+						  error),
+				 CONFIG_OK);
+		ck_assert(config_copy(&copy, &config));
+		config_free(&config);
+		size_t len = config_rewrite(&copy, "", 0, file, sizeof(file));
+		ck_assert_uint_lt(len, sizeof(file));
+		ck_assert_int_eq(parse(&read, file, len, &line, error), CONFIG_OK);
+		struct span whole =
+			config_whole_value(&read, names[i], shown(&read, names[i], value));
+		ck_assert_uint_eq(whole.len, sizeof(bytes));
+		ck_assert_mem_eq(whole.at, bytes, sizeof(bytes));
+		config_free(&copy);
+		config_free(&read);
+	}
 }
 END_TEST
 
@@ -751,18 +784,19 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"config", numbers_and_words_are_taken_in_range_only, memory_has_the_units_of_redis,
-		addresses_are_four_octets_and_a_prefix, output_limits_are_read_in_groups_of_four,
-		save_points_are_pairs, there_are_sixteen_save_points_at_most,
-		a_save_is_due_after_its_time_and_changes,
-		config_set_refuses_at_once_what_would_not_happen,
-		a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
-		texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
-		who_is_served_follows_from_bind_and_protected_mode,
-		a_default_of_redis_that_has_no_effect_is_warned_of,
-		what_is_fixed_at_start_cannot_be_set_later, texts_are_taken_up_to_their_limit,
-		every_directive_takes_what_it_shows, a_copy_changes_alone,
-		a_text_is_read_line_by_line, a_line_may_be_as_long_as_a_value,
-		arguments_are_names_and_the_words_behind_them);
+	return RUN_CASES("config", numbers_and_words_are_taken_in_range_only,
+			 memory_has_the_units_of_redis, addresses_are_four_octets_and_a_prefix,
+			 output_limits_are_read_in_groups_of_four, save_points_are_pairs,
+			 there_are_sixteen_save_points_at_most,
+			 a_save_is_due_after_its_time_and_changes,
+			 config_set_refuses_at_once_what_would_not_happen,
+			 a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
+			 texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
+			 who_is_served_follows_from_bind_and_protected_mode,
+			 a_default_of_redis_that_has_no_effect_is_warned_of,
+			 what_is_fixed_at_start_cannot_be_set_later,
+			 texts_are_taken_up_to_their_limit, every_directive_takes_what_it_shows,
+			 a_copy_changes_alone, a_text_is_read_line_by_line,
+			 a_line_may_be_as_long_as_a_value, a_password_has_any_bytes_and_any_length,
+			 arguments_are_names_and_the_words_behind_them);
 }

@@ -53,8 +53,8 @@ is_read(const char *field)
 static bool
 is_new(const char *field)
 {
-	return strstr("watchdog_period_ms rdb_field_ttl_format rdb_key_save_delay key_load_delay "
-		      "propagation_error_behavior cluster_link_sendbuf_limit "
+	return strstr("watchdog_period_ms rdb_field_ttl_format rdb_key_save_delay "
+		      "cluster_link_sendbuf_limit "
 		      "cluster_announce_human_nodename cluster_restart_handover",
 		      field) != NULL;
 }

@@ -1,0 +1,122 @@
+/* app/repl/repl_state.h - the state behind repl.h.
+ *
+ * All lcores share struct repl: its fields are atomic, or written inside a barrier by its actor.
+ * Each lcore has a struct repl_lcore of its own.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/queue.h>
+
+#include "app/client/remote_call.h"
+#include "app/cmd/server.h"
+#include "app/control/repl_facts.h"
+#include "app/env/idle.h"
+#include "app/ipc/mail.h"
+#include "app/ipc/notes.h"
+#include "app/net/stack.h"
+#include "app/repl/file_pieces.h"
+#include "app/repl/key_delay.h"
+#include "app/repl/psync.h"
+#include "app/repl/rdb_file.h"
+#include "app/repl/rdb_load.h"
+#include "app/repl/replica.h"
+#include "app/repl/shutdown.h"
+#include "app/repl/stream.h"
+#include "app/repl/stream_refusal.h"
+
+#define REPL_ID_LEN       40
+#define REPL_REPLICAS_MAX STREAM_READERS_MAX /* of the node */
+#define REPL_BACKLOG_MIN  (16u << 20)        /* bytes: see repl_backlog() */
+#define REPL_ACK_US       1000000
+#define REPL_ACK_AGAIN_US 100000 /* right after a full sync */
+#define REPL_WATCH_US     100000
+#define REPL_RETRY_US     200000 /* between two attempts to reach our primary */
+struct client;
+struct sync;
+struct snapshot_share;
+
+enum repl_role { REPL_PRIMARY, REPL_REPLICA };
+
+struct repl {
+	struct stream stream;
+	struct repl_facts *facts;
+	struct dataset dataset; /* data lcore 1's; others read the copy in facts */
+	enum repl_role role;
+	char id[REPL_ID_LEN + 1], id2[REPL_ID_LEN + 1];
+	uint64_t second_offset; /* PSYNC offsets of id2 are valid up to here; 0: none */
+	bool backlog;           /* the stream has a backlog for partial syncs */
+	bool restored;          /* the history is the file's; no role is known yet */
+	/* The database that our primary's stream has selected last; 0 on a primary. */
+	int64_t stream_db;
+	_Atomic bool select_due; /* SELECT 0 is to come before the next write */
+	uint32_t primary_address;
+	uint16_t primary_port;
+	struct sync *link;                /* memory for the link to our primary: sync_size() */
+	_Atomic unsigned snapshot_sender; /* the lcore that sends it; 0: there is none */
+	unsigned snapshot_shares;         /* not complete yet; used by the sender */
+	_Atomic bool snapshot_unwanted;   /* its replicas have gone */
+	unsigned half_of; /* used by the sender: lcore whose last record is incomplete; 0: none */
+	struct remote_parts joining; /* other lcores' parts, kept until it is complete */
+	struct rdb_file file;        /* while file.taking, the snapshot is for it */
+	struct rdb_load load;
+	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
+	struct stream_failure stream_failure; /* the last command of our primary that failed here */
+	struct shutdown shutdown;
+	struct replica_entry replicas[REPL_REPLICAS_MAX];
+	_Atomic uint32_t replicas_taken;   /* replicas so far */
+	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
+	_Atomic uint32_t senders;          /* lcores that send to replicas: a bit for each */
+	/* Lcores with replies that wait for the stream to be sent (serve_cork.c): a bit for
+	 * each. */
+	_Atomic uint32_t corked;
+	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;
+	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
+	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */
+	_Atomic uint32_t cuts[CUT_COUNT], link_ends[SYNC_END_COUNT], psyncs[PSYNC_ANSWER_COUNT];
+	const char *_Atomic link_error; /* text of the last enum sync_end; NULL: none */
+	struct server_group *group;
+	struct barrier *barrier; /* of its data lcores */
+	struct slot_table *slots;
+	struct idle *idles;
+	struct idle *control_idle;       /* wakes the control lcore for log lines; may be NULL */
+	_Atomic uint64_t config_applied; /* the config.version that the control lcore has applied */
+	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
+	unsigned lcores;
+	uint16_t port; /* on which we serve clients */
+};
+
+struct repl_lcore {
+	struct repl *node;
+	unsigned self;
+	struct server *server;
+	struct allocator *allocator;
+	struct stack *stack;
+	struct mailboxes *mailboxes;
+	struct notes *notes;
+	struct replica *replicas;     /* those that this lcore sends to */
+	struct snapshot_share *share; /* its part of the snapshot under way; NULL: none */
+	struct sync *sync;            /* link to our primary; data lcore 1 only */
+	uint32_t snapshots;           /* snapshots that this lcore had a share in */
+	struct remote_parts outgoing; /* parts of its share, to be mailed to the sender */
+	struct remote_part *used;     /* sent parts of other lcores, to be mailed back */
+	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
+	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
+	bool backlog_expired;
+	bool wakes_control;              /* there is something for the control lcore to log */
+	struct key_delay snapshot_delay; /* rdb-key-save-delay */
+	uint64_t watch_at_us;            /* next replica_watch() */
+	bool new_history, role_changed;  /* asked by control, done in the next barrier */
+	bool other_shard;                /* with role_changed: our keys are not from its history */
+	bool emptied;                    /* CLUSTER RESET of a replica */
+	uint32_t roles;                  /* changes of role that were asked so far */
+	uint64_t resume_us;              /* end time of a pause to lift; 0: none */
+	bool shutdown_asked;             /* SIGTERM or SIGINT has come */
+	unsigned shutdown_words;         /* its flags, as for SHUTDOWN */
+	_Atomic uint64_t changes;        /* changes of its keys, as of its last repl_flush() */
+	/* One more than the stream offset up to which the most advanced of its replicas has been
+	 * sent. 0: none has caught up yet. */
+	_Atomic uint64_t sent;
+	uint64_t now_us; /* of the last repl_turn(): the lcore may have slept since */
+};
