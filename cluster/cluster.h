@@ -81,15 +81,15 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	 * 0 if it has no data of its shard. */
 	uint64_t offset;
 	bool has_data;        /* we hold all keys of our shard as of offset, even if that is 0 */
-	bool loading;         /* replica: a full sync is replacing the old keys */
+	bool loading;         /* we load our file, or a full sync replaces the old keys */
 	bool primary_link_up; /* replica: in sync, and receiving the stream */
 	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
 	 * has not happened since the start, or since we were a primary. */
 	uint64_t data_fresh_ms;
 	/* All data lcores have obeyed EFFECT_PAUSE_WRITES, so offset is final (RULES.md A35). */
 	bool writes_paused;
-	/* This is false while the watchdog finds a data lcore stalled. We then send neither PING
-	 * nor PONG. */
+	/* This is false while we cannot serve clients: a data lcore is stalled, we load our file as
+	 * a primary, we make our last save, or the port is down. We are then silent (emit.h E3). */
 	bool data_alive;
 	/* Another command of the same client follows at once, as in EXEC. The cluster state is
 	 * evaluated, and changes are announced and saved, only after the last one. */
@@ -153,10 +153,10 @@ void cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms);
 /* Returns when CLUSTER_TICK is due, in monotonic ms: at most CLUSTER_TICK_MS after the last. */
 uint64_t cluster_next_at(const struct cluster *c);
 
-/* Runs a CLUSTER command, or a DEBUG command about the bus; argv[0] says which. Data lcores answer those about keys (KEYSLOT,
- * COUNTKEYSINSLOT, GETKEYSINSLOT). It writes the reply to w and fills out as a step does. The
- * caller must not send the reply before the effects that wait (C2) have run. A refusal is an error
- * reply, and its reason is returned. */
+/* Runs a CLUSTER command, or a DEBUG command about the bus; argv[0] says which. Data lcores answer
+ * those about keys (KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT). It writes the reply to w and fills
+ * out as a step does. The caller must not send the reply before the effects that wait (C2) have
+ * run. A refusal is an error reply, and its reason is returned. */
 enum request_refusal cluster_command(struct cluster *c, const struct span *argv, uint32_t argc,
 				     const struct cluster_facts *facts, struct resp_writer *w,
 				     struct effects *out);

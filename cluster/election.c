@@ -299,6 +299,8 @@ election_run(struct cluster *c, struct effects *out)
 		emit_trace(c, out, TRACE_ELECTION_RESET, NODE_NONE, e->lost_epoch);
 	e->lost_epoch = 0;
 	enum election_refusal refusal = election_decide(c, manual);
+	if (refusal == ELECTION_DATA_STALLED && e->state == ELECTION_ASKING)
+		return; /* most stalls are short, and a new attempt would have to wait */
 	if (refusal != ELECTION_ALLOWED) {
 		note_refusal(c, refusal, out);
 		return;

@@ -54,7 +54,7 @@ enum election_refusal {
 	ELECTION_SWITCHED_OFF,  /* cluster-replica-no-failover */
 	ELECTION_NEVER_SYNCED,  /* we hold no whole data set of its shard */
 	ELECTION_DATA_TOO_OLD,
-	ELECTION_DATA_STALLED, /* a data lcore is stalled */
+	ELECTION_DATA_STALLED, /* we cannot serve (facts.data_alive) */
 	/*
 			 * A full sync has replaced only part of the keys. This stops manual
 			 * failovers too.

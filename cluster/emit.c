@@ -173,7 +173,7 @@ static bool
 ping_family(struct cluster *c, struct effects *out, enum bus_type type, uint32_t node,
 	    bus_link link, bool brief)
 {
-	if (!c->facts->data_alive)
+	if (!c->facts->data_alive && node != NODE_NONE) /* E3 */
 		return false;
 	struct bus_msg *msg = new_ping(c, out, type, EMIT_DURABLE, node, brief);
 	if (msg == NULL)
@@ -210,6 +210,18 @@ bool
 emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link)
 {
 	return ping_family(c, out, BUS_PONG, node, link, false);
+}
+
+bool
+emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link,
+	    const struct bus_head *ping)
+{
+	if (!emit_pong_on(c, out, node, link))
+		return false;
+	/* The view may not know yet what this PING says: its sender reads extensions. */
+	if ((ping->message_flags & BUS_EXT_DATA) != 0 && !takes_extensions(c, node))
+		fill_extensions(c, &out->messages[out->message_count - 1].ping);
+	return true;
 }
 
 static bool
@@ -333,7 +345,7 @@ emit_vote(struct cluster *c, struct effects *out, uint32_t node)
 void
 emit_update(struct cluster *c, struct effects *out, uint32_t to, uint32_t about)
 {
-	if (!c->nodes[to].out_up)
+	if (!c->nodes[to].out_up || !c->facts->data_alive)
 		return;
 	/* About ourselves we reveal only what is on disk (cluster.h C3). */
 	if (about == 0 && !node_id_is_nobody(&c->durable.replica_of))
@@ -362,6 +374,8 @@ emit_mfstart(struct cluster *c, struct effects *out, uint32_t node)
 bool
 emit_module(struct cluster *c, struct effects *out, uint32_t node, const struct bus_module *module)
 {
+	if (!c->facts->data_alive)
+		return false;
 	struct bus_msg *msg = new_message(c, out, BUS_MODULE, EMIT_DURABLE);
 	if (msg == NULL)
 		return false;

@@ -7,8 +7,10 @@
  *     save (cluster.h C3).
  * E2  A message for which there is no room is not sent; functions that return a bool report that. A
  *     trace for which there is no room is only counted.
- * E3  While a data lcore is stalled (facts.data_alive) neither PING nor PONG is sent: a node that
- *     cannot serve must be failed over.
+ * E3  A node that cannot serve (facts.data_alive) must be replaced, and peers take any frame for a
+ *     sign of life. So it holds back heartbeats, FAIL, UPDATE and MODULE until it can serve again.
+ *     It still votes, because replicas do not decide who has failed, and it answers nodes that it
+ *     does not know yet, because they do not ask again.
  */
 #pragma once
 #include <stdbool.h>
@@ -41,6 +43,9 @@ bool emit_has_room(const struct cluster *c, const struct effects *out, unsigned 
 bool emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief);
 bool emit_ping_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link);
 bool emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link);
+/* Answers a PING or MEET that came on link from node, which may be NODE_NONE. */
+bool emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link,
+		 const struct bus_head *ping);
 /* Sends a PONG to every node, or every sibling, whose outbound link is up. If after is not 0, the
  * PONG shows the live state and waits for that save. */
 void emit_pong_all(struct cluster *c, struct effects *out, bool siblings_only, uint64_t after);

@@ -254,7 +254,7 @@ failure_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 void
 failure_broadcast(struct cluster *c, struct effects *out)
 {
-	if (!c->fails_unsent)
+	if (!c->fails_unsent || !c->facts->data_alive)
 		return;
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];

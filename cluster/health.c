@@ -100,7 +100,8 @@ health_decide(const struct cluster *c)
 	enum health_reason reason = reason_of_view(c);
 	if (reason != HEALTH_OK || c->health.ok || !node_is_primary(&c->nodes[0]))
 		return reason;
-	if (c->now_ms - c->health.started_ms < HEALTH_WRITABLE_MS)
+	uint64_t ready_ms = c->health.loading_ms != 0 ? c->health.loading_ms : c->health.started_ms;
+	if (c->now_ms - ready_ms < HEALTH_WRITABLE_MS)
 		return HEALTH_STARTING;
 	if (c->health.minority_ms != 0 && c->now_ms - c->health.minority_ms < health_rejoin_ms(c))
 		return HEALTH_REJOINING;
@@ -118,6 +119,8 @@ void
 health_run(struct cluster *c, struct effects *out)
 {
 	struct health *h = &c->health;
+	if (c->facts->loading && node_is_primary(&c->nodes[0]))
+		h->loading_ms = c->now_ms;
 	enum health_reason reason = health_decide(c);
 	if ((reachable_count(c) < view_quorum(c) && !is_new(c)) || reason == HEALTH_FENCED)
 		h->minority_ms = c->now_ms;

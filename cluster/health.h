@@ -2,8 +2,8 @@
  *
  * H1  fail: a slot without owner or with a failed one (require_full_coverage), or fewer than a
  *     quorum of voting primaries in reach. A minority never serves.
- * H2  A primary is not ok for the first HEALTH_WRITABLE_MS after its start, nor for
- *     clamp(T, 0.5 s, 5 s) after it was in a minority: it may have been replaced and not
+ * H2  A primary is not ok for HEALTH_WRITABLE_MS after its start and after loading its file, nor
+ *     for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have been replaced and not
  *     know. A replica does not wait.
  * H3  self_fencing: a primary is not ok while a majority of voters has not answered a ping sent
  *     within 7/8 T. A peer counts that ping as a sign of life, so it cannot hold us for PFAIL
@@ -35,6 +35,7 @@ struct health {
 	bool ok;
 	uint8_t reason;      /* enum health_reason */
 	uint64_t started_ms, /* of this process */
+		loading_ms,  /* last seen loading its file as a primary; 0: never */
 		minority_ms; /* last seen in a minority; 0: never */
 };
 

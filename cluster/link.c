@@ -183,8 +183,6 @@ tick_ping(struct cluster *c, uint32_t node, struct effects *out)
 	bool brief = c->config.ping_interval_ms != 0;
 	if (n->pong_pending && n->in != 0)
 		n->pong_pending = !emit_pong_on(c, out, node, n->in);
-	if (n->ping_pending && n->out_up)
-		n->ping_pending = !emit_ping(c, out, node, false);
 	if (needs_meet(c, n)) {
 		n->flags |= NODE_MEET;
 		n->in_lost_ms = c->now_ms; /* the next MEET waits as long again */
@@ -213,6 +211,8 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 		link_close_in(c, node, out);
 	if (n->out == 0 && c->now_ms >= n->connect_at_ms && !c->debug.no_reconnection)
 		connect_node(c, node, out);
+	if (n->ping_pending && n->out_up)
+		n->ping_pending = !emit_ping(c, out, node, false);
 	if (node_has(n, NODE_HANDSHAKE))
 		return true;
 	if (is_stuck(c, n))

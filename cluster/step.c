@@ -86,10 +86,11 @@ step_end(struct cluster *c, struct effects *out)
 	if (c->health_wanted)
 		health_run(c, out);
 	c->health_wanted = false;
-	if (c->broadcast != PONG_TO_NOBODY)
+	if (c->broadcast != PONG_TO_NOBODY && c->facts->data_alive) {
 		emit_pong_all(c, out, c->broadcast == PONG_TO_SIBLINGS,
 			      c->broadcast == PONG_TO_ALL ? persist_covers(c) : 0);
-	c->broadcast = PONG_TO_NOBODY;
+		c->broadcast = PONG_TO_NOBODY;
+	}
 	if (c->slots_changed)
 		emit_add(out, EFFECT_SLOTS);
 	c->version += c->slots_changed || c->save_wanted;
@@ -242,7 +243,8 @@ on_heartbeat(struct cluster *c, uint32_t sender, uint32_t bound, const struct cl
 		handshake_learn_own_ip(c, event->own_ip, type == BUS_MEET);
 	if (sender == NODE_NONE && type == BUS_MEET && handshake_on_meet(c, event) == MEET_FULL)
 		refuse(c, out, NODE_NONE, MESSAGE_NODES_FULL);
-	if (type != BUS_PONG && !emit_pong_on(c, out, sender, event->link) && sender != NODE_NONE)
+	if (type != BUS_PONG && !emit_answer(c, out, sender, event->link, &event->msg->head) &&
+	    sender != NODE_NONE)
 		c->nodes[sender].pong_pending = true;
 	if (bound != NODE_NONE && node_has(&c->nodes[bound], NODE_HANDSHAKE)) {
 		sender = handshake_on_answer(c, bound, sender, event, out);

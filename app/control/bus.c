@@ -47,6 +47,7 @@ struct bus {
 	bus_link next_accepted;
 	uint32_t accepted_now, evict_at;
 	uint64_t collected;
+	bool holds_messages;
 	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
 	char own_ip[ADDRESS_TEXT_MAX];
 	struct frames frames;
@@ -491,7 +492,8 @@ bus_ready(struct bus *bus, uint64_t now_us)
 	bus->now_us = now_us;
 	while ((conn = stack_next_ready(bus->of.stack)) != NULL)
 		ready_conn(bus, conn);
-	send_messages(bus);
+	if (!bus->holds_messages)
+		send_messages(bus);
 	settle(bus);
 }
 
@@ -601,6 +603,12 @@ bus_frame_of(struct bus *bus, const struct bus_msg *msg)
 	bus->encoded = msg;
 	frame->len = (uint32_t)len;
 	return (struct span){frame->bytes, len};
+}
+
+void
+bus_hold_messages(struct bus *bus, bool hold)
+{
+	bus->holds_messages = hold;
 }
 
 void

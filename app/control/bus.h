@@ -102,6 +102,8 @@ void bus_send(struct bus *bus, bus_link link, struct span frame);
  * dropped for a full outbox or for lack of memory. A message for a link that is not open is only
  * counted. */
 bool bus_publish(struct bus *bus, bus_link link, const struct bus_msg *msg);
+/* While hold is true, published messages stay in their outboxes. */
+void bus_hold_messages(struct bus *bus, bool hold);
 /* Returns the encoded message, valid until the next call with another msg; an empty span if there
  * is no memory. The same msg pointer is not encoded again before bus_forget_frame(). */
 struct span bus_frame_of(struct bus *bus, const struct bus_msg *msg);

@@ -28,6 +28,9 @@
 
 #define STALL_US_MIN 10000 /* shorter delays are normal scheduling */
 #define MORE_MAX     64    /* steps for one event, if its effects need more room */
+/* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
+#define DATA_STALL_MS_MIN UINT64_C(50)
+#define DATA_STALL_MS_MAX UINT64_C(500)
 
 static const uint32_t *
 maybe_keys(void)
@@ -52,6 +55,14 @@ cluster_node_offset(const struct cluster_node *node)
 	return dataset_offset(&dataset, node->of.hooks.stream_end(node->of.hooks.owner));
 }
 
+/* A replica that loads its file has nothing to be replaced in, and stays on the bus. */
+static bool
+can_serve(const struct cluster_node *node)
+{
+	unsigned ignored = node_is_replica(view_myself(node->cluster)) ? OUTAGE_LOADING : 0;
+	return (node->outages & ~ignored) == 0;
+}
+
 static void
 gather(const struct cluster_node *node, struct cluster_facts *facts)
 {
@@ -61,12 +72,13 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.unix_ms = clock_unix_ms(node->of.clock, node->now_us),
 		.offset = cluster_node_offset(node),
 		.has_data = dataset_is_whole(&dataset),
-		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0,
+		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0 ||
+			   (node->outages & OUTAGE_LOADING) != 0,
 		.primary_link_up = dataset.state == DATASET_STREAMING,
 		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
 		.writes_paused =
 			node->pause_until_ms != 0 && node->fence_answered >= node->pause_fence,
-		.data_alive = node->data_alive,
+		.data_alive = can_serve(node),
 		.slot_keys = node->loaded_keys != NULL ? node->loaded_keys : maybe_keys(),
 		.link = bus_link_facts,
 		.link_owner = node->bus,
@@ -135,21 +147,40 @@ cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys)
 	node->loaded_keys = NULL;
 }
 
+/* Short stalls are common on a busy machine. Only one that may get this node replaced is logged. */
 static void
-watch_data(struct cluster_node *node)
+log_stall(struct cluster_node *node)
 {
-	bool alive = node->of.hooks.data_alive(node->of.hooks.owner, node->now_ms,
-					       node->of.config->cluster_node_timeout_ms);
-	if (alive == node->data_alive)
-		return;
-	node->data_alive = alive;
-	if (alive) {
-		log_warning("The data lcores turn again: heartbeats go on");
+	if ((node->outages & OUTAGE_STALLED) == 0) {
+		if (node->stall_logged)
+			log_warning("The data lcores turn again: heartbeats go on");
+		node->stalled_ms = 0;
+		node->stall_logged = false;
 		return;
 	}
+	if (node->stalled_ms == 0)
+		node->stalled_ms = node->now_ms;
+	if (node->stall_logged ||
+	    node->now_ms - node->stalled_ms <= node->of.config->cluster_node_timeout_ms)
+		return;
+	node->stall_logged = true;
 	counter_add(&node->counters.stopped_data, 1);
-	log_warning("A data lcore has not turned for longer than cluster-node-timeout: no more "
-		    "heartbeats, so that a replica can take over");
+	log_warning("A data lcore has not turned for longer than cluster-node-timeout. This node "
+		    "sends no heartbeats meanwhile, so that a replica can take over");
+}
+
+/* Returns true if an outage has begun or ended. */
+static bool
+watch_outages(struct cluster_node *node)
+{
+	uint64_t stall_ms =
+		RTE_MAX(node->of.config->cluster_node_timeout_ms / 10, DATA_STALL_MS_MIN);
+	unsigned before = node->outages;
+	node->outages = node->of.hooks.outages(node->of.hooks.owner, node->now_ms,
+					       RTE_MIN(stall_ms, DATA_STALL_MS_MAX));
+	bus_hold_messages(node->bus, !can_serve(node));
+	log_stall(node);
+	return node->outages != before;
 }
 
 /* Replaced replies are freed when no data lcore can be copying them any more (reply_cache.h B1). */
@@ -185,7 +216,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	if (!node->begun)
 		effects_begin(node);
 	node->begun = true;
-	watch_data(node);
+	bool changed = watch_outages(node);
 	bus_ready(node->bus, now_us);
 	uint64_t number = save_turn(node);
 	if (number != 0)
@@ -193,7 +224,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	bool paused = node->pause_until_ms != 0 && !node->paused_seen &&
 		      node->fence_answered >= node->pause_fence;
 	node->paused_seen = node->paused_seen || paused;
-	if (paused || node->now_ms >= cluster_next_at(node->cluster))
+	if (paused || changed || node->now_ms >= cluster_next_at(node->cluster))
 		step(node, &tick);
 	turn_replies(node);
 	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
@@ -388,7 +419,6 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 	node->of = *options;
 	node->now_us = options->now_us;
 	node->now_ms = options->now_us / 1000;
-	node->data_alive = true;
 	node->save.job.lock_fd = -1;
 	allocator_init_libc(&node->allocator);
 	deferred_effects_init(&node->deferred, &node->allocator);

@@ -52,6 +52,13 @@ struct cluster_role { /* this node's role */
 	bool same_shard; /* our keys are of that primary's history */
 };
 
+enum outage { /* reasons why the node cannot serve clients, as bits */
+	      OUTAGE_STALLED = 1,
+	      OUTAGE_LOADING = 2, /* the RDB file, at start */
+	      OUTAGE_LAST_SAVE = 4,
+	      OUTAGE_NO_PORT = 8,
+};
+
 struct cluster_hooks { /* towards the data lcores; they may queue, but neither wait nor refuse */
 	void *owner;
 	/* Asks for a fence. Call cluster_node_fenced(number) once all have ended a turn since. */
@@ -61,8 +68,8 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	void (*drop_all)(void *owner);
-	/* Returns whether every data lcore has made a turn within the timeout. */
-	bool (*data_alive)(void *owner, uint64_t now_ms, uint64_t timeout_ms);
+	/* Returns the set of enum outage. A data lcore is stalled after stall_ms without a turn. */
+	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
 	/* Delivers a message to our subscribers. The texts are valid only during the call. */
 	void (*published)(void *owner, bool shard, struct span channel, struct span text);
 	uint64_t (*stream_end)(void *owner); /* offset after the last write */

@@ -129,25 +129,35 @@ hook_drop_all(void *owner)
 	post_all(owner, MAIL_DROP_ALL, 0, 0);
 }
 
-/* False: a data lcore has not turned for timeout_ms. An lcore may just be asleep, so it is woken
- * when half of that time has passed. */
+/* An lcore may just be asleep. So it is woken after half of stall_ms, and has the other half to
+ * make a turn. */
 static bool
-hook_data_alive(void *owner, uint64_t now_ms, uint64_t timeout_ms)
+is_stalled(struct watched_lcore *w, const struct data_lcore *d, uint64_t now_ms, uint64_t stall_ms)
+{
+	uint64_t turns = counter_read(&d->counters.turns);
+	if (turns != w->turns || w->turned_ms == 0)
+		*w = (struct watched_lcore){.turns = turns, .turned_ms = now_ms};
+	if (now_ms - w->turned_ms <= stall_ms / 2)
+		return false;
+	if (w->woken_ms == 0)
+		w->woken_ms = now_ms;
+	idle_wake(d->idle);
+	return now_ms - w->woken_ms > stall_ms / 2;
+}
+
+static unsigned
+hook_outages(void *owner, uint64_t now_ms, uint64_t stall_ms)
 {
 	struct control_calls *o = owner;
-	bool alive = true;
-	for (unsigned i = 0; i < o->data_count; i++) {
-		const struct data_lcore *d = o->data[i];
-		uint64_t turns = counter_read(&d->counters.turns);
-		if (turns != o->watched_turns[i] || o->watched_ms[i] == 0) {
-			o->watched_turns[i] = turns;
-			o->watched_ms[i] = now_ms;
-		}
-		if (now_ms - o->watched_ms[i] > timeout_ms / 2)
-			idle_wake(d->idle);
-		alive = alive && now_ms - o->watched_ms[i] <= timeout_ms;
-	}
-	return alive;
+	unsigned outages = o->port_down ? OUTAGE_NO_PORT : 0;
+	for (unsigned i = 0; i < o->data_count; i++)
+		if (is_stalled(&o->watched[i], o->data[i], now_ms, stall_ms))
+			outages |= OUTAGE_STALLED;
+	if ((atomic_load(&o->repl->group->closed) & GROUP_LOADING) != 0)
+		outages |= OUTAGE_LOADING;
+	if (atomic_load(&o->repl->shutdown.event) % SHUTDOWN_EVENT_COUNT == SHUTDOWN_EVENT_SAVING)
+		outages |= OUTAGE_LAST_SAVE;
+	return outages;
 }
 
 static void
@@ -176,7 +186,7 @@ control_calls_hooks(struct control_calls *control_calls)
 		.pause = hook_pause,
 		.drop_slots = hook_drop_slots,
 		.drop_all = hook_drop_all,
-		.data_alive = hook_data_alive,
+		.outages = hook_outages,
 		.published = hook_published,
 		.stream_end = hook_stream_end,
 	};

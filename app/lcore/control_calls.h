@@ -48,6 +48,11 @@ struct unsent_mail { /* J3 */
 	unsigned to;
 };
 
+struct watched_lcore {
+	uint64_t turns, turned_ms; /* its count of turns, and when that last changed */
+	uint64_t woken_ms;         /* when it was first woken since then; 0: not yet */
+};
+
 STAILQ_HEAD(control_call_list, control_call);
 STAILQ_HEAD(unsent_list, unsent_mail);
 
@@ -72,7 +77,8 @@ struct control_calls {
 	bool counts_known; /* slot_keys is valid for the call in front */
 	/* load_ended: the keys loaded at start must be counted; load_counts: that is under way */
 	bool load_ended, load_counts;
-	uint64_t watched_ms[MAIL_LCORES_MAX], watched_turns[MAIL_LCORES_MAX];
+	struct watched_lcore watched[MAIL_LCORES_MAX];
+	bool port_down; /* set by the control loop while the port does not work */
 	uint32_t slot_keys[SLOT_COUNT];
 };
 
