@@ -76,7 +76,9 @@ election_decide(const struct cluster *c, bool manual)
 		return ELECTION_ALLOWED;
 	if (c->config.replica_no_failover)
 		return ELECTION_SWITCHED_OFF;
-	if (!c->facts->has_data || !persist_role_is_durable(c))
+	/* Factor 0 asks for a primary at any price, so a replica without data may be one too. */
+	bool has_enough = c->facts->has_data || c->config.replica_validity_factor == 0;
+	if (!has_enough || !persist_role_is_durable(c))
 		return ELECTION_NEVER_SYNCED;
 	return data_is_too_old(c) ? ELECTION_DATA_TOO_OLD : ELECTION_ALLOWED;
 }
@@ -94,7 +96,7 @@ election_rank(const struct cluster *c)
 			continue;
 		bool tie_lost = n->offset == c->facts->offset &&
 				node_id_compare(&n->id, &me->id) < 0; /* Valkey 8.0 */
-		rank += n->offset > c->facts->offset || tie_lost;
+		rank += n->offset > c->facts->offset || tie_lost || !c->facts->has_data;
 	}
 	return rank;
 }

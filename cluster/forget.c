@@ -80,7 +80,7 @@ take_new_identity(struct cluster *c)
 	struct node *me = view_myself(c);
 	struct node_id id = view_random_id(c);
 	view_rename(c, 0, &id);
-	me->shard_id = view_random_id(c);
+	c->data_shard = me->shard_id = view_random_id(c);
 	me->config_epoch = 0;
 	c->live = (struct public_state){0};
 	/* No peer knows the new identity, so it may be shown before it is saved. */
@@ -100,7 +100,7 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 	if (node_is_replica(me)) {
 		emit_add(out, EFFECT_DROP_ALL)->after = persist_number(c);
 		role_lead(c, out);
-		me->shard_id = view_random_id(c); /* it leaves its shard */
+		c->data_shard = me->shard_id = view_random_id(c); /* it leaves its shard */
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		view_set_owner(c, (uint16_t)slot, NODE_NONE);

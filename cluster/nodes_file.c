@@ -645,12 +645,17 @@ read_pass(struct reader *r, struct span text, bool filling)
 static void
 settle_shards(struct cluster *c)
 {
+	/* Redis 7.0's file names no shards. Our primary's is ours, as in role_follow(). */
+	uint32_t primary = c->nodes[0].primary;
+	if (primary != NODE_NONE && node_id_is_nobody(&c->nodes[primary].shard_id))
+		c->nodes[primary].shard_id = c->nodes[0].shard_id;
 	for (uint32_t i = 0; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (n->in_use && n->primary != NODE_NONE &&
 		    !node_id_is_nobody(&c->nodes[n->primary].shard_id))
 			n->shard_id = c->nodes[n->primary].shard_id;
 	}
+	c->data_shard = c->nodes[0].shard_id;
 }
 
 /* V4 (view.h): no epoch is beyond the current one. */

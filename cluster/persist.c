@@ -136,4 +136,5 @@ persist_done(struct cluster *c, uint64_t number)
 	c->durable = c->in_flight;
 	c->durable_number = number;
 	c->in_flight_number = 0;
+	c->data_left = c->data_left && !persist_role_is_durable(c);
 }

@@ -35,8 +35,12 @@ role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 	c->slots_changed = true;
 	persist_want(c);
 	/* A replica must announce the same shard id as its primary (RULES.md A42, G). */
-	if (node_is_replica(&c->nodes[0]) && c->nodes[0].primary == node)
-		role_set_shard(c, 0, shard_id);
+	if (!node_is_replica(&c->nodes[0]) || c->nodes[0].primary != node)
+		return;
+	role_set_shard(c, 0, shard_id);
+	/* A primary has only renamed its shard. One that is a replica now has left it (R5). */
+	if (node_is_primary(&c->nodes[node]))
+		c->data_shard = *shard_id;
 }
 
 static void
@@ -67,13 +71,14 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	ASSERT(me->slot_count == 0);
 	if (node_is_replica(me) && me->primary == node)
 		return;
-	uint32_t before = view_my_primary(c);
-	bool same_shard = before != NODE_NONE && view_same_shard(c, before, node);
+	bool same_shard = node_id_equal(&c->data_shard, &c->nodes[node].shard_id);
 	view_set_role(c, 0, true, node);
 	if (node_id_is_nobody(&c->nodes[node].shard_id))
 		/* Redis 7.0 sends no shard id, so we invent one, as 7.2 does. */
 		c->nodes[node].shard_id = view_random_id(c);
 	role_set_shard(c, 0, &c->nodes[node].shard_id);
+	c->data_shard = me->shard_id;
+	c->data_left = c->data_left || !same_shard;
 	reset_role_state(c);
 	announce_role(c, out, node, same_shard);
 }
@@ -84,6 +89,7 @@ role_lead(struct cluster *c, struct effects *out)
 	if (node_is_primary(&c->nodes[0]))
 		return;
 	view_set_role(c, 0, false, NODE_NONE);
+	c->data_shard = c->nodes[0].shard_id;
 	reset_role_state(c);
 	emit_add(out, EFFECT_NEW_HISTORY)->after = persist_number(c);
 	announce_role(c, out, NODE_NONE, true);

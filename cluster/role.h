@@ -7,6 +7,9 @@
  *     shard leaves them unowned.
  * R3  A header older than what we know of the claim changes no role (Valkey 8.1).
  * R4  We replicate only primaries: if ours becomes a replica, we follow its primary.
+ * R5  The shard of our keys is recorded when we begin to follow a primary, and is not derived from
+ *     the view: our primary may have moved to another shard, with whose offsets ours has nothing to
+ *     do.
  */
 #pragma once
 #include <stdbool.h>

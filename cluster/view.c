@@ -461,7 +461,7 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	struct node_id id = view_random_id(c);
 	uint32_t me = view_add(c, &id, NODE_MYSELF | NODE_PRIMARY);
 	ASSERT(me == 0);
-	c->nodes[me].shard_id = view_random_id(c);
+	c->data_shard = c->nodes[me].shard_id = view_random_id(c);
 	persist_want(c);
 	persist_loaded(c);
 	return c;

@@ -71,7 +71,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.now_ms = node->now_ms,
 		.unix_ms = clock_unix_ms(node->of.clock, node->now_us),
 		.offset = cluster_node_offset(node),
-		.has_data = dataset_is_whole(&dataset),
+		.has_data = dataset_is_eligible(&dataset),
 		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0 ||
 			   (node->outages & OUTAGE_LOADING) != 0,
 		.primary_link_up = dataset.state == DATASET_STREAMING,

@@ -15,10 +15,13 @@ enter(struct dataset *d, enum dataset_state state, uint64_t fresh_us)
 		[DATASET_PARTIAL] =
 			1u << DATASET_PARTIAL | 1u << DATASET_STREAMING | 1u << DATASET_OWN,
 		[DATASET_WHOLE] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL |
-				  1u << DATASET_STREAMING | 1u << DATASET_OWN,
+				  1u << DATASET_BEHIND | 1u << DATASET_STREAMING |
+				  1u << DATASET_OWN,
+		[DATASET_BEHIND] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL |
+				   1u << DATASET_STREAMING | 1u << DATASET_OWN,
 		[DATASET_STREAMING] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL |
-				      1u << DATASET_WHOLE | 1u << DATASET_STREAMING |
-				      1u << DATASET_OWN,
+				      1u << DATASET_BEHIND | 1u << DATASET_WHOLE |
+				      1u << DATASET_STREAMING | 1u << DATASET_OWN,
 		[DATASET_OWN] = 1u << DATASET_NONE | 1u << DATASET_PARTIAL | 1u << DATASET_WHOLE |
 				1u << DATASET_OWN,
 	};
@@ -80,6 +83,13 @@ dataset_refuse_stream(struct dataset *d, uint64_t fresh_us)
 }
 
 void
+dataset_refuse(struct dataset *d)
+{
+	if (d->state == DATASET_WHOLE || d->state == DATASET_STREAMING)
+		enter(d, DATASET_BEHIND, 0);
+}
+
+void
 dataset_lose_link(struct dataset *d)
 {
 	if (d->state == DATASET_STREAMING)
@@ -92,10 +102,16 @@ dataset_is_whole(const struct dataset *d)
 	return d->state >= DATASET_WHOLE;
 }
 
+bool
+dataset_is_eligible(const struct dataset *d)
+{
+	return dataset_is_whole(d) && d->state != DATASET_BEHIND;
+}
+
 uint64_t
 dataset_offset(const struct dataset *d, uint64_t end)
 {
-	return dataset_is_whole(d) ? end : 0;
+	return dataset_is_eligible(d) ? end : 0;
 }
 
 void

@@ -17,6 +17,8 @@
  *     full_sync_required). Offset 0 does not tell whether there is data.
  * S3  Only the replication stream keeps data fresh, not what a primary sends before its RDB or
  *     while it refuses a sync.
+ * S4  A replica that has refused the content of its primary's stream or snapshot knows that it lacks
+ *     writes. Until a stream is accepted again it announces offset 0, so that it ranks last.
  * These functions have no state of their own, and the time is an argument. The node's value is in
  * repl_facts.h.
  */
@@ -28,7 +30,8 @@ enum dataset_state {
 	DATASET_NONE,      /* replica: no keys, or keys of a shard that it has left */
 	DATASET_PARTIAL,   /* replica: the old keys are deleted, the new ones are incomplete */
 	DATASET_WHOLE,     /* replica: all keys of its shard as of the offset, but no stream */
-	DATASET_STREAMING, /* replica: the same, and the stream arrives */
+	DATASET_BEHIND,    /* replica: the same, and it has refused writes that came after them */
+	DATASET_STREAMING, /* replica: as DATASET_WHOLE, and the stream arrives */
 	DATASET_OWN,       /* primary */
 	DATASET_STATE_COUNT
 };
@@ -57,11 +60,15 @@ void dataset_hear(struct dataset *d, uint64_t now_us);
 /* The stream began with a command that we cannot apply. The data gets the age that it had before
  * this stream: fresh_us, or 0 for unknown. The state must be DATASET_STREAMING. */
 void dataset_refuse_stream(struct dataset *d, uint64_t fresh_us);
+/* The stream or the snapshot has something that we do not support (S4). Valid in any state. */
+void dataset_refuse(struct dataset *d);
 /* The link to our primary has ended, in whatever state it was. */
 void dataset_lose_link(struct dataset *d);
 
 /* True: we have all keys of our shard as of our offset, so we could serve them. */
 bool dataset_is_whole(const struct dataset *d);
+/* True: the data is whole, and we have refused nothing that followed it (S4). */
+bool dataset_is_eligible(const struct dataset *d);
 /* Returns the offset for bus headers. end: the end of the replication stream. */
 uint64_t dataset_offset(const struct dataset *d, uint64_t end);
 /* Asserts the invariants. */

@@ -90,7 +90,7 @@ host_facts(struct world *w, struct host *h)
 		.now_ms = now_ms,
 		.unix_ms = w->now_us / US_PER_MS + h->unix_skew_ms,
 		.offset = dataset_offset(belief, h->repl.copy.end),
-		.has_data = dataset_is_whole(belief),
+		.has_data = dataset_is_eligible(belief),
 		.loading = h->repl.link == REPL_LOADING,
 		.primary_link_up = belief->state == DATASET_STREAMING,
 		.data_fresh_ms = (belief->fresh_us + US_PER_MS - 1) / US_PER_MS,

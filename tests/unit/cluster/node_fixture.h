@@ -145,6 +145,7 @@ node_fixture_replica(struct node_fixture *h, char letter, uint32_t primary)
 	uint32_t node = letter == 'm' ? 0 : node_fixture_add(h, letter, NODE_REPLICA);
 	view_set_role(h->c, node, true, primary);
 	h->c->nodes[node].shard_id = h->c->nodes[primary].shard_id;
+	h->c->data_shard = h->c->nodes[0].shard_id;
 	persist_want(h->c);
 	return node;
 }

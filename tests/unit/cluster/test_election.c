@@ -354,8 +354,12 @@ START_TEST(data_that_no_stream_has_kept_fresh_is_offered_with_factor_0_alone)
 	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_DATA_TOO_OLD);
 	b.h->c->config.replica_validity_factor = 0;
 	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_ALLOWED);
+	/* Without data it stands too, behind a sibling that it would otherwise precede. */
+	b.h->c->nodes[node_fixture_replica(b.h, 'z', b.b)].offset = b.h->facts.offset = 0;
+	ck_assert_uint_eq(election_rank(b.h->c), 0);
 	b.h->facts.has_data = false;
-	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_NEVER_SYNCED);
+	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_ALLOWED);
+	ck_assert_uint_eq(election_rank(b.h->c), 1);
 	b.h->c->facts = NULL;
 	node_fixture_free(b.h);
 }

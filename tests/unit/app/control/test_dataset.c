@@ -39,6 +39,23 @@ START_TEST(only_the_stream_keeps_data_fresh)
 }
 END_TEST
 
+START_TEST(refused_content_leaves_offset_0_until_a_stream_is_accepted)
+{
+	struct dataset d = in_sync(MINUTE);
+	dataset_refuse(&d);
+	dataset_lose_link(&d);
+	dataset_follow(&d, true);
+	dataset_refuse(&d);
+	expect(d, DATASET_BEHIND, 0, 0);
+	ck_assert(dataset_is_whole(&d) && !dataset_is_eligible(&d));
+	dataset_stream(&d, 2 * MINUTE);
+	expect(d, DATASET_STREAMING, 2 * MINUTE, 100);
+	dataset_clear(&d);
+	dataset_refuse(&d);
+	expect(d, DATASET_PARTIAL, 0, 0);
+}
+END_TEST
+
 START_TEST(a_stream_that_is_refused_keeps_nothing_fresh)
 {
 	struct dataset d = in_sync(MINUTE);
@@ -117,6 +134,7 @@ int
 main(void)
 {
 	return RUN_CASES("dataset", only_the_stream_keeps_data_fresh,
+			 refused_content_leaves_offset_0_until_a_stream_is_accepted,
 			 a_stream_that_is_refused_keeps_nothing_fresh,
 			 another_shards_keys_count_for_nothing,
 			 the_same_shards_next_primary_changes_neither_offset_nor_age,
