@@ -38,9 +38,10 @@ ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *req
 	      uint16_t *stale_slot)
 {
 	const struct node *n = &c->nodes[node];
+	bool forced = (request->message_flags & BUS_FORCE_ACK) != 0;
 	if (!node_votes(&c->nodes[0]))
 		return BALLOT_NOT_A_VOTER;
-	if (c->now_ms - c->health.started_ms < BALLOT_RESTART_MS)
+	if (c->now_ms - c->health.started_ms < BALLOT_RESTART_MS && !forced)
 		return BALLOT_RESTARTING;
 	if (request->current_epoch < c->live.current_epoch)
 		return BALLOT_OLD_EPOCH;
@@ -51,7 +52,9 @@ ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *req
 	if (n->primary == NODE_NONE)
 		return BALLOT_PRIMARY_UNKNOWN;
 	const struct node *primary = &c->nodes[n->primary];
-	if (!node_has(primary, NODE_FAIL) && (request->message_flags & BUS_FORCE_ACK) == 0)
+	bool failed = n->primary == 0 ? c->restart.state == RESTART_YIELDING
+				      : node_has(primary, NODE_FAIL);
+	if (!failed && !forced)
 		return BALLOT_PRIMARY_ALIVE;
 	if (voted_just_now(c, primary, request))
 		return BALLOT_TOO_SOON;
@@ -65,6 +68,8 @@ ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *reque
 		  struct effects *out)
 {
 	uint16_t stale_slot = 0;
+	if (c->nodes[node].primary == 0)
+		restart_on_request(c);
 	enum ballot ballot = ballot_decide(c, node, request, &stale_slot);
 	if (ballot != BALLOT_GRANTED) {
 		emit_trace(c, out, TRACE_BALLOT_REFUSED, node, ballot);

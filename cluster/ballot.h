@@ -17,7 +17,7 @@ struct bus_head;
 enum ballot {
 	BALLOT_GRANTED,
 	BALLOT_NOT_A_VOTER,     /* we are not a primary with slots */
-	BALLOT_RESTARTING,      /* within BALLOT_RESTART_MS of our start */
+	BALLOT_RESTARTING,      /* within BALLOT_RESTART_MS of our start, without FORCE_ACK */
 	BALLOT_OLD_EPOCH,       /* the request's current epoch is below ours */
 	BALLOT_ALREADY_VOTED,   /* we have voted in this epoch */
 	BALLOT_NOT_A_REPLICA,   /* the requester is not a replica */

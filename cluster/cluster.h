@@ -50,6 +50,7 @@ struct cluster_config {
 	uint64_t link_sendbuf_limit; /* bytes that may wait on one link; 0: no limit */
 	bool allow_replica_migration, require_full_coverage, replica_no_failover;
 	bool allow_reads_when_down;
+	bool restart_handover; /* see restart.h */
 	enum endpoint_type preferred_endpoint;
 	uint16_t port, cport; /* what we announce */
 	struct lcore_ports lcore_ports;

@@ -55,6 +55,12 @@ data_is_too_old(const struct cluster *c)
 	return c->facts->data_fresh_ms == 0 || data_age_ms(c) > limit;
 }
 
+bool
+election_data_is_too_old(const struct cluster *c)
+{
+	return node_is_replica(&c->nodes[0]) && c->facts->has_data && data_is_too_old(c);
+}
+
 enum election_refusal
 election_decide(const struct cluster *c, bool manual)
 {

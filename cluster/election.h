@@ -95,6 +95,8 @@ void voter_set_drop(struct voter_set *votes, uint32_t voter);
  * data and cluster-replica-no-failover (RULES.md A26).
  */
 enum election_refusal election_decide(const struct cluster *c, bool manual);
+/* Returns whether we are a replica whose data is complete, but too old for an election. */
+bool election_data_is_too_old(const struct cluster *c);
 /* Returns how many siblings have a greater offset, or ours and a smaller id (RULES.md A29). Without
  * data we rank behind all of them. */
 uint32_t election_rank(const struct cluster *c);

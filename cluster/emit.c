@@ -107,6 +107,8 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
 	if (c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused)
 		head->message_flags |= BUS_PAUSED;
+	if (replica && election_data_is_too_old(c))
+		head->message_flags |= BUS_DATA_TOO_OLD;
 	if (type == BUS_PING || type == BUS_PONG || type == BUS_MEET)
 		/* As in Valkey 8.0, the bit says that we understand extensions (RULES.md B4). */
 		head->message_flags |= BUS_EXT_DATA;
@@ -209,6 +211,8 @@ emit_ping_on(struct cluster *c, struct effects *out, uint32_t node, bus_link lin
 bool
 emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link)
 {
+	if (c->restart.state == RESTART_YIELDING && node != NODE_NONE) /* restart.h Y3 */
+		return false;
 	return ping_family(c, out, BUS_PONG, node, link, false);
 }
 
@@ -307,6 +311,17 @@ emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed)
 	msg->failed = c->nodes[failed].id;
 	send_all(c, out, msg, 0);
 	return true;
+}
+
+void
+emit_own_fail(struct cluster *c, struct effects *out, uint32_t node)
+{
+	struct bus_msg *msg =
+		c->facts->data_alive ? new_message(c, out, BUS_FAIL, EMIT_DURABLE) : NULL;
+	if (msg == NULL)
+		return;
+	msg->failed = c->nodes[0].id;
+	send_to(c, out, c->nodes[node].out, msg, 0);
 }
 
 void

@@ -61,6 +61,8 @@ bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
 void emit_ping_voters(struct cluster *c, struct effects *out);
 /* Broadcasts a FAIL message. Returns false if there is no room for it in this step. */
 bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
+/* Sends a FAIL message about ourselves to one node, whose outbound link must be up. */
+void emit_own_fail(struct cluster *c, struct effects *out, uint32_t node);
 /* Asks all nodes that have not voted for us. The caller has requested the epoch's save. */
 void emit_auth_request_all(struct cluster *c, struct effects *out, bool force_ack);
 /* Asks one node, whose outbound link must be up. */

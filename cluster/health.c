@@ -103,6 +103,8 @@ health_decide(const struct cluster *c)
 	uint64_t ready_ms = c->health.loading_ms != 0 ? c->health.loading_ms : c->health.started_ms;
 	if (c->now_ms - ready_ms < HEALTH_WRITABLE_MS)
 		return HEALTH_STARTING;
+	if (c->restart.state != RESTART_DECIDED)
+		return HEALTH_HANDOVER;
 	if (c->health.minority_ms != 0 && c->now_ms - c->health.minority_ms < health_rejoin_ms(c))
 		return HEALTH_REJOINING;
 	return HEALTH_OK;

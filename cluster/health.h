@@ -28,6 +28,7 @@ enum health_reason {
 	HEALTH_FENCED,    /* H3 */
 	HEALTH_STARTING,  /* H2 */
 	HEALTH_REJOINING, /* H2 */
+	HEALTH_HANDOVER,  /* restart.h Y1 */
 	HEALTH_REASON_COUNT,
 };
 

@@ -59,6 +59,8 @@ link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects 
 	 * or its answer would never come. */
 	c->nodes[node].ping_pending = !emit_ping(c, out, node, false);
 	election_ask_again(c, node, out);
+	if (c->restart.state == RESTART_YIELDING)
+		emit_own_fail(c, out, node);
 }
 
 void

@@ -25,6 +25,7 @@ cluster_sources = files(
   'persist.c',
   'render.c',
   'render_slots.c',
+  'restart.c',
   'role.c',
   'slots.c',
   'step.c',

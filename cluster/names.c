@@ -57,6 +57,8 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_EMPTIED] = "emptied",
 		[TRACE_SUB_REPLICA] = "sub_replica",
 		[TRACE_ELECTION_RESET] = "election_reset",
+		[TRACE_HANDOVER_STARTED] = "handover_started",
+		[TRACE_HANDOVER_EXPIRED] = "handover_expired",
 	};
 	return NAME_OF(names, trace);
 }
@@ -143,6 +145,7 @@ health_reason_name(enum health_reason reason)
 		[HEALTH_FENCED] = "fenced",
 		[HEALTH_STARTING] = "starting",
 		[HEALTH_REJOINING] = "rejoining",
+		[HEALTH_HANDOVER] = "handover",
 	};
 	return NAME_OF(names, reason);
 }

@@ -693,5 +693,6 @@ nodes_file_read(struct cluster *c, struct span text, uint32_t *line)
 	settle_shards(c);
 	settle_epochs(&r);
 	persist_loaded(c);
+	restart_begin(c);
 	return NODES_FILE_OK;
 }

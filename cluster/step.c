@@ -80,6 +80,7 @@ step_end(struct cluster *c, struct effects *out)
 	role_follow_chain(c, out);
 	failure_broadcast(c, out); /* before a request for votes: voters must know */
 	step_end_failover(c, out);
+	restart_run(c, out);
 	if (c->suspicion_wanted && c->config.fast_suspicion)
 		emit_ping_voters(c, out);
 	c->suspicion_wanted = false;
@@ -204,6 +205,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 		(n->offset == 0) != (head->offset == 0); /* SLOTS hides replicas without data */
 	n->offset = head->offset;
 	n->offset_ms = c->now_ms;
+	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
 	if ((head->message_flags & BUS_PAUSED) != 0)

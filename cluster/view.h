@@ -22,6 +22,7 @@
 #include "cluster/health.h"
 #include "cluster/manual.h"
 #include "cluster/persist.h"
+#include "cluster/restart.h"
 
 #define NODE_NONE UINT32_MAX
 /* This limits the failure reports of all nodes together; see make_room() in failure.c. */
@@ -37,7 +38,8 @@ struct node {
 	bool out_up, pong_on_out; /* out is established; a PONG has come on it */
 	/* These are unsent on out, and on in (emit.h E2, E3); the tick retries. */
 	bool ping_pending, pong_pending;
-	bool fail_unsent; /* we reached the quorum, and the FAIL still has to be sent */
+	bool fail_unsent;  /* we reached the quorum, and the FAIL still has to be sent */
+	bool data_too_old; /* a replica has said that it would start no election */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
 	uint64_t sampled;      /* the number of the last gossip section that included it */
@@ -133,6 +135,7 @@ struct cluster {
 	struct election election;
 	struct manual manual;
 	struct health health;
+	struct restart restart;
 	uint64_t tick_at_ms, random_ping_at_ms;
 	uint32_t tick_cursor; /* where a tick that ran out of room resumes; 0: at the start */
 	uint64_t sampled;     /* gossip sections built so far */

@@ -196,6 +196,23 @@ log_state(const struct cluster *c, const struct effect *e)
 		log_notice("My last slot was migrated to node %.*s. I am now an empty primary.",
 			   ID(c, e->node));
 		break;
+	case TRACE_HANDOVER_STARTED:
+		log_warning(
+			"Replica %.*s has %lu bytes of writes that this node lost in its restart. "
+			"Letting a replica take over (cluster-restart-handover).",
+			ID(c, e->node), e->number);
+		break;
+	case TRACE_HANDOVER_EXPIRED:
+		if (e->node != NODE_NONE)
+			log_warning(
+				"Replica %.*s has not answered since the restart. This node stays "
+				"the primary, with the data that it has loaded.",
+				ID(c, e->node));
+		else
+			log_warning(
+				"No replica has taken over in time. This node stays the primary, "
+				"and its data replaces that of its replicas.");
+		break;
 	case TRACE_MIGRATED:
 		log_warning("Migrating to orphaned master %.*s", ID(c, e->node));
 		break;

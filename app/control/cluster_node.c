@@ -183,6 +183,16 @@ watch_outages(struct cluster_node *node)
 	return node->outages != before;
 }
 
+/* A primary that was replaced must give no snapshot until its data lcores know that, too. */
+static void
+watch_restart(const struct cluster_node *node)
+{
+	struct repl_facts *facts = node->of.facts;
+	if (repl_facts_undecided(facts) && node->cluster->restart.state == RESTART_DECIDED &&
+	    persist_role_is_durable(node->cluster) && repl_facts_role_is_settled(facts))
+		atomic_store_explicit(&facts->undecided, false, memory_order_release);
+}
+
 /* Replaced replies are freed when no data lcore can be copying them any more (reply_cache.h B1). */
 static void
 turn_replies(struct cluster_node *node)
@@ -226,6 +236,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	node->paused_seen = node->paused_seen || paused;
 	if (paused || changed || node->now_ms >= cluster_next_at(node->cluster))
 		step(node, &tick);
+	watch_restart(node);
 	turn_replies(node);
 	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
 }
@@ -423,10 +434,12 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 	allocator_init_libc(&node->allocator);
 	deferred_effects_init(&node->deferred, &node->allocator);
 	replies_init(&node->replies, &node->allocator);
-	if (create_parts(node, error))
-		return node;
-	cluster_node_destroy(node);
-	return NULL;
+	if (!create_parts(node, error)) {
+		cluster_node_destroy(node);
+		return NULL;
+	}
+	atomic_store(&options->facts->undecided, node->cluster->restart.state != RESTART_DECIDED);
+	return node;
 }
 
 void

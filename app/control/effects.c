@@ -42,6 +42,10 @@ change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same
 		dataset_follow(&node->dataset_asked, same_shard);
 	else
 		dataset_lead(&node->dataset_asked);
+	for (unsigned i = 0; i < REPL_FACTS_ID_LEN; i++)
+		atomic_store_explicit(&node->of.facts->node_id[i],
+				      view_myself(node->cluster)->id.bytes[i],
+				      memory_order_relaxed);
 	atomic_fetch_add_explicit(&node->of.facts->roles_asked, 1, memory_order_relaxed);
 	hooks->role(hooks->owner, &role);
 	log_set_role(replica);

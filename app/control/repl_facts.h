@@ -14,11 +14,18 @@
 
 #include "app/control/dataset.h"
 
+#define REPL_FACTS_ID_LEN 40
+
 struct repl_facts {
 	_Atomic uint64_t dataset; /* dataset_pack() */
 	_Atomic uint32_t roles_asked, roles_taken;
 	/* Writes wait until this monotonic time (manual failover); 0: no pause. */
 	_Atomic uint64_t paused_until_us;
+	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The
+	 * control lcore sets this before the data lcores run, and clears it once. */
+	_Atomic bool undecided;
+	/* Our id in the cluster. It is written before each change of role is asked for. */
+	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN];
 };
 
 static inline struct dataset
@@ -40,6 +47,13 @@ repl_facts_role_is_settled(const struct repl_facts *facts)
 {
 	uint32_t taken = atomic_load_explicit(&facts->roles_taken, memory_order_acquire);
 	return taken == atomic_load_explicit(&facts->roles_asked, memory_order_relaxed);
+}
+
+/* True: PSYNC must be refused, and the offset must not move. */
+static inline bool
+repl_facts_undecided(const struct repl_facts *facts)
+{
+	return atomic_load_explicit(&facts->undecided, memory_order_acquire);
 }
 
 static inline bool

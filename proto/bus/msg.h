@@ -106,8 +106,9 @@ enum bus_node_flag {
 enum bus_message_flag {
 	BUS_PAUSED = 1,
 	BUS_FORCE_ACK = 2,
-	BUS_EXT_DATA = 4
-}; /* first mflags byte */
+	BUS_EXT_DATA = 4,
+	BUS_DATA_TOO_OLD = 128, /* not in Redis or Valkey, which ignore it (RULES.md B1) */
+};                              /* first mflags byte */
 
 struct bus_head {
 	/* This is an enum bus_type. Of a message of unknown type only the header is used. */

@@ -74,7 +74,8 @@ broken_rule(const struct cluster *c, const struct bus_head *request, const struc
 		return "though it is no voting primary";
 	if (node_is_primary(candidate) || candidate->primary == NODE_NONE)
 		return "for no replica";
-	if ((request->message_flags & BUS_FORCE_ACK) == 0 &&
+	bool yields = candidate->primary == 0 && c->restart.state == RESTART_YIELDING;
+	if ((request->message_flags & BUS_FORCE_ACK) == 0 && !yields &&
 	    (c->nodes[candidate->primary].flags & NODE_FAIL) == 0)
 		return "though the primary has not failed";
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {

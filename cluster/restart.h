@@ -1,0 +1,42 @@
+/* cluster/restart.h - a primary that restarts with less data than its replica holds lets that
+ * replica take over, instead of replacing the replica's data by its own (RULES.md E2 15).
+ *
+ *     LISTENING --no replica is ahead, or the wait is over-----------------> DECIDED
+ *         '--a replica is ahead--> YIELDING --replaced, or the wait is over--^
+ *
+ * Y1  Until it is decided, the node is not ok (health.h), and its caller refuses PSYNC.
+ * Y2  A replica is ahead if it can start an election, and its header has a greater offset than the
+ *     one that we loaded.
+ * Y3  To yield, the node sends a FAIL message about itself, which every version of Redis and Valkey
+ *     believes, and answers no PING, since a PONG would clear the FAIL. The election that follows
+ *     is an ordinary one. The node votes in it, so a cluster of one or two shards has a quorum too.
+ * Y4  Waits are bounded, and begin when a quorum of voters has been heard. Before that the node
+ *     could not serve, and no replica could be elected.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cluster;
+struct effects;
+
+/* A replica has 2T to ask for votes, which is as long as peers keep the FAIL anyway, but at least
+ * this long: Redis waits up to 1 s, and 1 s more for each rank. */
+#define RESTART_YIELD_MS_MIN 5000
+
+enum restart_state { RESTART_DECIDED, RESTART_LISTENING, RESTART_YIELDING };
+
+struct restart {
+	enum restart_state state;
+	uint64_t loaded_ms, offset; /* when our file was loaded, 0 before that; its offset */
+	uint64_t quorum_ms;         /* when the waits of Y4 began; 0: not yet */
+	uint64_t until_ms;          /* YIELDING: when we give up */
+	bool asked;                 /* YIELDING: one of our replicas has asked for votes */
+};
+
+/* Begins to listen if nodes.conf, which has just been read, gives us slots and a replica. */
+void restart_begin(struct cluster *c);
+/* Takes the next step if it is due. */
+void restart_run(struct cluster *c, struct effects *out);
+/* Notes that one of our replicas asks for votes. It gets time for a second attempt. */
+void restart_on_request(struct cluster *c);
