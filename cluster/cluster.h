@@ -95,6 +95,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* Another command of the same client follows at once, as in EXEC. The cluster state is
 	 * evaluated, and changes are announced and saved, only after the last one. */
 	bool more;
+	bool from_primary;         /* the command has come in our primary's replication stream */
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
 	/* Fills *out for CLUSTER LINKS, or returns false for an unknown link. It may be NULL. */
 	bool (*link)(void *link_owner, bus_link link, struct link_facts *out);

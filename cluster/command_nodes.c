@@ -188,11 +188,17 @@ command_failover(struct request *r)
 	};
 	/* clang-format on */
 	enum manual_form form = MANUAL_DEFAULT;
-	if (r->argc > 3) {
+	/* A Valkey primary that shuts down names one of the replicas that read its stream. */
+	bool names = r->facts->from_primary && r->argc == 5 && request_is(r, 3, "replicaid");
+	if (names && request_node(r, 4) != 0) {
+		reply_ok(r);
+		return;
+	}
+	if (r->argc > 3 && !names) {
 		reply_no_such_form(r);
 		return;
 	}
-	if (r->argc == 3) {
+	if (r->argc >= 3) {
 		if (request_is(r, 2, "force")) {
 			form = MANUAL_FORCE;
 		} else if (request_is(r, 2, "takeover")) {

@@ -5,6 +5,7 @@
  */
 #include "cluster/command.h"
 #include "cluster/slots.h"
+#include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
 /* Adds the slots first to last to the map. If one of them cannot be added (or deleted), writes the
@@ -148,7 +149,7 @@ static void
 setslot_migrating(struct request *r, uint16_t slot)
 {
 	uint32_t node;
-	if (r->c->owner[slot] != 0) {
+	if (r->c->owner[slot] != 0 && node_is_primary(view_myself(r->c))) {
 		resp_errorf(request_refuse(r, REQUEST_NOT_THE_OWNER),
 			    "ERR I'm not the owner of hash slot %u", (unsigned)slot);
 		return;
@@ -191,25 +192,38 @@ setslot_node(struct request *r, uint16_t slot)
 	reply_ok(r);
 }
 
+/* Returns the number of arguments without Valkey's "TIMEOUT ms" at the end. Valkey waits so long
+ * for its replicas before it runs the command; we run it at once. */
+static uint32_t
+argc_before_timeout(const struct request *r)
+{
+	int64_t ms;
+	if (r->argc < 6 || !request_is(r, r->argc - 2, "timeout"))
+		return r->argc;
+	struct span word = r->argv[r->argc - 1];
+	return number_parse(word.at, word.len, &ms) && ms >= 0 ? r->argc - 2 : r->argc;
+}
+
 void
 command_setslot(struct request *r)
 {
 	uint16_t slot;
-	if (node_is_replica(view_myself(r->c))) {
+	uint32_t argc = argc_before_timeout(r);
+	if (node_is_replica(view_myself(r->c)) && (!r->facts->from_primary || r->c->data_left)) {
 		resp_error(request_refuse(r, REQUEST_ON_A_REPLICA),
 			   "ERR Please use SETSLOT only with masters.");
 		return;
 	}
 	if (!request_slot(r, 2, &slot))
 		return;
-	if (request_is(r, 3, "migrating") && r->argc == 5) {
+	if (request_is(r, 3, "migrating") && argc == 5) {
 		setslot_migrating(r, slot);
-	} else if (request_is(r, 3, "importing") && r->argc == 5) {
+	} else if (request_is(r, 3, "importing") && argc == 5) {
 		setslot_importing(r, slot);
-	} else if (request_is(r, 3, "stable") && r->argc == 4) {
+	} else if (request_is(r, 3, "stable") && argc == 4) {
 		slots_open(r->c, slot, NODE_NONE, NODE_NONE);
 		reply_ok(r);
-	} else if (request_is(r, 3, "node") && r->argc == 5) {
+	} else if (request_is(r, 3, "node") && argc == 5) {
 		setslot_node(r, slot);
 	} else {
 		resp_error(request_refuse(r, REQUEST_SYNTAX),
@@ -225,8 +239,8 @@ cluster_setslot_counts(const struct cluster *c, const struct span *argv, uint32_
 		       uint16_t *slot)
 {
 	const struct request r = {.argv = argv, .argc = argc};
-	if (argc != 5 || !request_is(&r, 1, "setslot") || !request_is(&r, 3, "node") ||
-	    !request_slot_read(&r, 2, slot))
+	if (argc_before_timeout(&r) != 5 || !request_is(&r, 1, "setslot") ||
+	    !request_is(&r, 3, "node") || !request_slot_read(&r, 2, slot))
 		return false;
 	return c->owner[*slot] == 0 || c->migrating_to[*slot] != NODE_NONE;
 }

@@ -102,10 +102,9 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 		role_lead(c, out);
 		c->data_shard = me->shard_id = view_random_id(c); /* it leaves its shard */
 	}
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		view_set_owner(c, (uint16_t)slot, NODE_NONE);
-		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
-	}
+	slots_close_all(c);
 	while (c->high > 1) /* index high - 1 is always in use */
 		view_remove(c, c->high - 1, out);
 	c->broadcast = PONG_TO_NOBODY;

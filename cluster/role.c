@@ -47,8 +47,6 @@ static void
 reset_role_state(struct cluster *c)
 {
 	election_reset(c);
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
 	c->broadcast = PONG_TO_ALL;
 	persist_want(c);
 }
@@ -72,6 +70,10 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	if (node_is_replica(me) && me->primary == node)
 		return;
 	bool same_shard = node_id_equal(&c->data_shard, &c->nodes[node].shard_id);
+	/* The new primary has our marks only if a stream has brought them to it. We cannot know that
+	 * of marks that an operator set here, and one that is never removed would do harm later. */
+	if (!same_shard || node_is_primary(me))
+		slots_close_all(c);
 	view_set_role(c, 0, true, node);
 	if (node_id_is_nobody(&c->nodes[node].shard_id))
 		/* Redis 7.0 sends no shard id, so we invent one, as 7.2 does. */
@@ -127,6 +129,7 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 		if (!node_is_primary(&c->nodes[primary]))
 			role_set_primary(c, primary, out);
 		epoch_raise_node(c, primary, head->config_epoch);
+		slots_redirect(c, sender, primary);
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT && c->nodes[sender].slot_count > 0; slot++) {
 		if (c->owner[slot] == sender)

@@ -52,15 +52,19 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 		slot_bitmap_set(&taking->dirty, slot, true);
 		taking->has_dirty = true;
 	}
-	if (old == 0)
-		c->migrating_to[slot] = NODE_NONE; /* Valkey 8.1; Redis leaves the mark */
+	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
+	 * mark). After a failover within the shard it still is. */
+	if (old == 0 || !view_same_shard(c, 0, node))
+		c->migrating_to[slot] = NODE_NONE;
 	if (old != NODE_NONE && old == mine)
 		taking->from_mine++;
 	/* The importer goes on with the node that replaced its source. */
 	if (old != NODE_NONE && c->importing_from[slot] == old)
-		c->importing_from[slot] = node;
+		c->importing_from[slot] = node == mine ? NODE_NONE : node;
 	view_set_owner(c, slot, node);
 	persist_slot(c, slot);
+	if (old != NODE_NONE && c->nodes[old].slot_count == 0 && view_same_shard(c, old, node))
+		slots_redirect(c, old, node);
 }
 
 static void
@@ -221,8 +225,11 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 {
 	ASSERT(node != NODE_NONE && node_is_primary(&c->nodes[node]));
 	ASSERT(node == 0 || c->owner[slot] != 0 || slots_key_count(c, slot) == 0);
-	bool was_mine = c->owner[slot] == 0,
+	uint32_t mine = view_my_primary(c);
+	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
 	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
+	if (node != 0 && node == mine)
+		slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	slots_assign(c, slot, node, out);
@@ -232,13 +239,12 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 		c->broadcast = PONG_TO_ALL;
 		persist_slot(c, slot);
 	}
-	const struct node *me = &c->nodes[0];
-	if (!was_mine || node == 0 || me->slot_count > 0)
+	if (!was_mine || c->nodes[mine].slot_count > 0)
 		return;
 	if (c->config.allow_replica_migration) {
 		emit_trace(c, out, TRACE_DEMOTED, node, 1);
 		role_follow(c, node, out);
-	} else {
+	} else if (mine == 0) {
 		emit_trace(c, out, TRACE_EMPTIED, node, 0);
 	}
 }
@@ -250,6 +256,24 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 	c->migrating_to[slot] = migrating_to;
 	c->slots_changed = true;
 	persist_slot(c, slot);
+}
+
+void
+slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->migrating_to[slot] == old)
+			slots_open(c, (uint16_t)slot, NODE_NONE, node);
+		else if (c->importing_from[slot] == old)
+			slots_open(c, (uint16_t)slot, node, NODE_NONE);
+	}
+}
+
+void
+slots_close_all(struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
 }
 
 void

@@ -7,6 +7,8 @@
  * O3  Keys of lost slots are dropped, unless we lost everything and become a replica: then the sync
  *     replaces them.
  * O4  If another node takes all our (or our primary's) slots, we follow it.
+ * O5  A replica has the marks that its primary's stream brings, and keeps them when it takes over
+ *     (RULES.md A44).
  */
 #pragma once
 #include <stdbool.h>
@@ -48,6 +50,10 @@ void slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effect
 /* Sets both marks of a slot, for SETSLOT IMPORTING, MIGRATING and STABLE. */
 void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,
 		uint32_t migrating_to); /* NODE_NONE: no such mark */
+/* Makes the marks that name old name node, which has replaced it in a failover. */
+void slots_redirect(struct cluster *c, uint32_t old, uint32_t node);
+/* Removes all marks. The caller requests the save. */
+void slots_close_all(struct cluster *c);
 /* Keeps new keys out of our slot, which must be empty to be given to node. Until slots_reopen(),
  * clients get -ASK to node for keys that are not here. */
 void slots_close(struct cluster *c, uint16_t slot, uint32_t node);

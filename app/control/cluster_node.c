@@ -365,6 +365,21 @@ cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_
 	return c->save_wanted ? c->live_number + 1 : c->live_number;
 }
 
+void
+cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint32_t argc,
+			struct resp_writer *w)
+{
+	struct cluster_facts facts;
+	gather(node, &facts);
+	facts.from_primary = true;
+	facts.slot_keys = NULL; /* the primary has checked its keys, which are ours too */
+	enum request_refusal refusal =
+		cluster_command(node->cluster, argv, argc, &facts, w, node->effects);
+	counter_add(&node->counters.requests[refusal], 1);
+	effects_run(node);
+	replies_follow(&node->replies, node->cluster, &facts);
+}
+
 uint64_t
 cluster_node_durable(const struct cluster_node *node)
 {

@@ -135,6 +135,9 @@ bool cluster_node_closes_slot(struct cluster_node *node, const struct span *argv
  * reached the returned number. */
 uint64_t cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_t argc,
 			      bool more, const uint32_t *slot_keys, struct resp_writer *w);
+/* Runs a CLUSTER command of our primary's replication stream. Nobody reads the reply in w. */
+void cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint32_t argc,
+			     struct resp_writer *w);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
 /* Returns the number of the last state that is on disk. */

@@ -64,6 +64,9 @@ enum mail_kind {
 	 * b is SLOT_COUNT, write those of all the receiver's slots. */
 	MAIL_COUNT_KEYS,
 	MAIL_COUNTED, /* data -> control: the counts are written */
+	/* Data 1 -> control: a CLUSTER command of our primary. Control -> data 1: one for our
+	 * replicas. a is a struct cluster_words, which the receiver frees. */
+	MAIL_CLUSTER_WORDS,
 	MAIL_KIND_COUNT,
 };
 

@@ -5,10 +5,13 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include <rte_malloc.h>
+
 #include "app/cmd/command.h"
 #include "app/cmd/transaction.h"
 #include "app/control/cluster_node.h"
 #include "app/env/log.h"
+#include "app/ipc/cluster_words.h"
 #include "app/ipc/relax.h"
 #include "app/lcore/data.h"
 #include "proto/base/address.h"
@@ -374,6 +377,14 @@ take_messages(struct control_calls *o, struct remote_part *part)
 	}
 }
 
+static void
+take_words(struct control_calls *o, struct cluster_words *words)
+{
+	struct resp_writer bin = {.sink = &call_nowhere, .protocol = 2};
+	cluster_node_replicated(o->cluster, words->argv, words->argc, &bin);
+	rte_free(words);
+}
+
 bool
 control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 {
@@ -384,6 +395,8 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 		remote_part_free(object);
 	} else if (mail->kind == MAIL_MESSAGES) {
 		take_messages(control_calls, object);
+	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
+		take_words(control_calls, object);
 	} else if (mail->kind == MAIL_FENCED) {
 		take_fenced(control_calls, mail);
 	} else if (mail->kind == MAIL_COUNTED) {
