@@ -1,0 +1,192 @@
+"""Which files each suite has, and what each file needs."""
+from __future__ import annotations
+
+import dataclasses
+import enum
+
+from . import SetupError
+from .source import Source
+
+
+class Harness(enum.Enum):
+    EXTERNAL = enum.auto()  # test_helper.tcl against one server that is already running
+    SPAWNING = enum.auto()  # test_helper.tcl, which starts its servers
+    CLUSTER = enum.auto()  # Redis's tests/cluster/run.tcl; a file ends at its first failure
+
+
+@dataclasses.dataclass(frozen=True)
+class Edit:
+    """Replaces a regular expression in the copy of a file. It is an error if nothing matches."""
+    pattern: str
+    replacement: str
+    note: str = ""  # printed below the file's row
+
+
+@dataclasses.dataclass(frozen=True)
+class TestFile:
+    name: str  # as --single takes it
+    seconds: int = 10  # the approximate run time; long files are started first
+    instances: int = 0  # for Harness.CLUSTER, which would start 20
+    memory_mb: int = 256  # of each node
+    varies: bool = False  # the number and the names of its tests are random
+    edits: tuple[Edit, ...] = ()  # for the stock server and the node alike
+    stand_ins: tuple[Edit, ...] = ()  # for the node only
+    without_tag: str = ""  # blocks with this tag are not run against the node
+
+    @property
+    def harness(self) -> Harness:
+        if self.name.startswith("cluster/"):
+            return Harness.CLUSTER
+        if self.name.startswith(("integration/", "unit/cluster/")):
+            return Harness.SPAWNING
+        return Harness.EXTERNAL
+
+    @property
+    def path(self) -> str:
+        folder = "cluster/tests/" if self.harness is Harness.CLUSTER else "cluster/"
+        return f"tests/{self.name.replace('cluster/', folder, 1)}.tcl"
+
+    @property
+    def stem(self) -> str:
+        """The name of its log and of its entry in the cache."""
+        return self.name.removeprefix("unit/").replace("/", "-")
+
+
+def fewer(variable: str, old: int, new: int, unit: str) -> Edit:
+    return Edit(rf"set {variable} {old}\b", f"set {variable} {new}", f"{new} of {old} {unit}")
+
+
+# These tests send a command, and look for its effect on another connection without waiting for it.
+# The order is certain only if one thread serves both connections over loopback.
+RACES = {
+    "pubsub": (Edit(r"^ *p?unsubscribe \$rd1(?=\n *assert_equal 0 )",
+                    r"\g<0>; $rd1 read; $rd1 read; $rd1 read", "waits for UNSUBSCRIBE's replies"),),
+    "type/stream-cgroups": (Edit(r'Alice BLOCK 0 STREAMS mystream ">"(?=\n *r )',
+                                 r"\g<0>; wait_for_blocked_clients_count 1",
+                                 "waits until XREADGROUP blocks"),),
+}
+
+
+def command_file(name: str) -> TestFile:
+    # The stream files turn on the append-only file outside of any test, which would end the run.
+    tag = "needs:debug" if name.startswith("type/stream") else ""
+    return TestFile(f"unit/{name}", memory_mb=1024, edits=RACES.get(name, ()), without_tag=tag)
+
+
+COMMANDS = [command_file(name) for name in """
+    type/string type/incr type/list type/list-3 type/set type/zset type/hash expire keyspace scan
+    sort bitops bitfield hyperloglog geo multi pubsub dump protocol introspection-2 scripting
+    functions type/stream type/stream-cgroups""".split()]
+
+SWITCH_ON = Edit(r"^if \{false\} \{", "if {true} {", "switched on (Redis ships it disabled)")
+
+CLUSTER = [
+    TestFile("cluster/00-base", 15, 10),
+    TestFile("cluster/01-faildet", 30, 10),
+    TestFile("cluster/02-failover", 30, 10),
+    TestFile("cluster/03-failover-loop", 60, 10, varies=True,
+             edits=(fewer("iterations", 20, 8, "iterations"),)),
+    TestFile("cluster/04-resharding", 60, 10, edits=(
+        fewer("numkeys", 50000, 10000, "keys"), fewer("numops", 200000, 40000, "writes"))),
+    TestFile("cluster/05-slave-selection", 70, 18),
+    TestFile("cluster/06-slave-stop-cond", 40, 10),
+    TestFile("cluster/07-replica-migration", 70, 15),
+    TestFile("cluster/08-update-msg", 30, 10),
+    TestFile("cluster/09-pubsub", 15, 10),
+    TestFile("cluster/10-manual-failover", 70, 10),
+    TestFile("cluster/11-manual-takeover", 30, 10),
+    TestFile("cluster/12-replica-migration-2", 60, 20),
+    TestFile("cluster/12.1-replica-migration-3", 60, 20),
+    TestFile("cluster/13-no-failover-option", 30, 10),
+    TestFile("cluster/14-consistency-check", 25, 10),
+    TestFile("cluster/15-cluster-slots", 40, 20),
+    TestFile("cluster/16-transactions-on-replica", 10, 3),
+    TestFile("cluster/17-diskless-load-swapdb", 15, 3),
+    TestFile("cluster/18-info", 10, 3),
+    TestFile("cluster/19-cluster-nodes-slots", 10, 4),
+    TestFile("cluster/20-half-migrated-slot", 15, 3, edits=(SWITCH_ON,)),
+    TestFile("cluster/21-many-slot-migration", 40, 10, edits=(
+        SWITCH_ON, Edit(r"< 40000\b", "< 10000", "10000 of 40000 keys"),
+        Edit(r"slot < 1000\b", "slot < 200", "200 of 1000 slots"))),
+    TestFile("cluster/22-replica-in-sync", 20, 3),
+    TestFile("cluster/23-multiple-slot-operations", 15, 10),
+    TestFile("cluster/24-links", 20, 4),
+    TestFile("cluster/25-pubsubshard-slot-migration", 15, 6),
+    TestFile("cluster/26-pubsubshard", 15, 6),
+    TestFile("cluster/27-endpoints", 40, 20),
+    TestFile("cluster/28-cluster-shards", 50, 20),
+    TestFile("cluster/29-slot-migration-response", 10, 3),
+]
+
+TWO_MODES = Edit(r"foreach sdl \{disabled swapdb\}",
+                 'foreach sdl [expr {$mdl ? "swapdb" : "disabled"}]',
+                 "2 of 4 combinations of diskless sync and diskless load")
+
+INTEGRATION = [
+    TestFile("integration/replication", 240, memory_mb=1024, edits=(
+        TWO_MODES, fewer("attempts", 100, 10, "interrupted loads"),
+        Edit(r"1,3000000000\b", "1,500000000", "a busy script of 1/6 the length"))),
+    TestFile("integration/replication-2", 30),
+    TestFile("integration/replication-3", 30, stand_ins=(
+        Edit(r"^(?= *test \{Slave is able to evict)", "r flushall; after 500\n",
+             "databases (FLUSHALL in place of an unused database)"),)),
+    TestFile("integration/replication-4", 30),
+    TestFile("integration/replication-buffer", 60, memory_mb=1024),
+    TestFile("integration/replication-psync", 120, memory_mb=512, edits=(TWO_MODES,)),
+    TestFile("integration/psync2", 60, varies=True, edits=(fewer("duration", 40, 20, "seconds"),)),
+    TestFile("integration/psync2-reg", 25, varies=True,
+             edits=(fewer("duration", 20, 10, "seconds"),),
+             stand_ins=(Edit(r"-s \$R_unixsocket\(0\)", "-h $R_host(0) -p $R_port(0) -c 5",
+                             "unixsocket (redis-benchmark connects by TCP)"),)),
+    TestFile("integration/psync2-pingoff", 30),
+    TestFile("integration/psync2-master-restart", 20),
+    TestFile("integration/block-repl", 30),
+    TestFile("integration/shutdown", 20, memory_mb=512),
+    TestFile("integration/failover", 20),
+]
+
+VALKEY_CLUSTER = [
+    TestFile("unit/cluster/failover", 120, varies=True),
+    TestFile("unit/cluster/failover2", 120, edits=(
+        Edit(r"^run_solo \{cluster\} \{", "if {false} {", "without the block of 47 nodes"),)),
+    TestFile("unit/cluster/manual-failover", 240),
+    TestFile("unit/cluster/replica-migration", 240),
+    TestFile("unit/cluster/slot-migration", 120),
+    *(TestFile(f"unit/cluster/{name}", 30) for name in """
+        announced-endpoints auto-failover-on-shutdown base cluster-multiple-meets
+        cluster-reliable-meet faildet failure-marking faster-failover half-migrated-slot
+        manual-takeover misc no-failover-option noaddr packet pubsubshard-slot-migration
+        replica-in-sync sharded-pubsub shardid-propagation shutdown slave-stop-cond
+        slot-migration-response slot-ownership transactions-on-replica update-msg""".split()),
+]
+
+SUITES = {
+    "redis": {"commands": COMMANDS, "cluster": CLUSTER, "integration": INTEGRATION},
+    "valkey": {"cluster": VALKEY_CLUSTER},
+}
+
+
+def select(source: Source, suites: list[str], singles: list[str]) -> list[TestFile]:
+    """The files of the named suites (default: the first), or those of them named in singles."""
+    available = SUITES[source.family]
+    suites = list(dict.fromkeys(suites)) or [next(iter(available))]
+    for suite in suites:
+        if suite not in available:
+            raise SetupError(f"a {source.family} tree is run with --suite {' or '.join(available)}")
+    files = [file for suite in suites for file in available[suite]]
+    if not singles:
+        return files
+    if "commands" in suites:  # --single also takes the command files that are not run by default
+        unit = source.path / "tests/unit"
+        paths = [*unit.glob("*.tcl"), *unit.glob("type/*.tcl")]
+        files += [command_file(str(path.with_suffix("").relative_to(unit))) for path in paths]
+    return list(dict.fromkeys(find_file(files, name) for name in singles))
+
+
+def find_file(files: list[TestFile], name: str) -> TestFile:
+    """Takes "hash", "type/hash" or "unit/type/hash", and "02" for "cluster/02-failover"."""
+    found = {file for file in files if f"/{file.name}".endswith(f"/{name}")
+             or file.name.startswith(f"cluster/{name}-")}
+    if len(found) != 1:
+        raise SetupError(f"{'more than one' if found else 'no'} file {name} in the suite")
+    return found.pop()

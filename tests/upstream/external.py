@@ -1,0 +1,57 @@
+"""Runs a command beside one server that owns all slots: external.py PORT COMMAND...
+
+The command suite needs this, because it treats the node as an external server. It runs inside the
+sandbox, in the copy of the tests.
+"""
+from __future__ import annotations
+
+import os
+import pathlib
+import subprocess
+import sys
+import time
+
+HOST = os.environ["SUITE_HOST"]
+START_SECONDS = 60
+CONFIGURATION = """port {port}
+dir tests/tmp
+logfile log.txt
+save ""
+maxclients 10000
+cluster-enabled yes
+enable-debug-command yes
+enable-protected-configs yes
+"""
+
+
+def wait_for_reply(port: str, command: str, expected: str) -> bool:
+    deadline = time.monotonic() + START_SECONDS
+    while time.monotonic() < deadline:
+        reply = subprocess.run(["src/redis-cli", "-h", HOST, "-p", port, *command.split()],
+                               capture_output=True, text=True, check=False, timeout=START_SECONDS)
+        if expected in reply.stdout:
+            return True
+        time.sleep(0.05)
+    return False
+
+
+def fail(reason: str) -> int:
+    pathlib.Path("fatal").write_text(reason, "utf-8")
+    return 1
+
+
+def main(port: str, *command: str) -> int:
+    pathlib.Path("server.conf").write_text(CONFIGURATION.format(port=port), "ascii")
+    server = subprocess.Popen(["src/redis-server", "server.conf"])  # it ends with the sandbox
+    for request, expected in (("PING", "PONG"), ("CLUSTER ADDSLOTSRANGE 0 16383", "OK"),
+                              ("CLUSTER INFO", "cluster_state:ok")):
+        if not wait_for_reply(port, request, expected):
+            return fail(f"the server did not answer {request} with {expected}")
+    status = subprocess.call(command)
+    if server.poll() is not None:
+        return fail(f"the server exited with status {server.returncode}")
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,76 @@
+"""Makes the copy of the tests that one run works in. The source tree itself is never changed."""
+from __future__ import annotations
+
+import pathlib
+import re
+import shutil
+from collections.abc import Iterable
+
+from . import SetupError
+from .catalog import Edit, Harness, TestFile
+from .sandbox import HOST
+from .source import Source
+
+HERE = pathlib.Path(__file__).resolve().parent
+
+# A node takes longer to start than a stock server, and its tap is configured after its start.
+SERVER_EDITS = (
+    Edit(r"^proc server_is_up .*", r"\g<0>\n    set retrynum 600"),
+    Edit(r"^proc wait_server_started .*", r"\g<0>\n    ::pollis::wait_for_network $pid"),
+)
+# The cluster harness learns to skip a test, and prints each name on a line of its own. At the end
+# it stops all instances at once, because they would otherwise fail over to each other.
+INSTANCES_EDITS = (
+    Edit(r"^proc test .*", r"\g<0>\n    if {[::pollis::is_skipped $descr]} return"),
+    Edit(r'puts -nonewline "\$ts> .*', r'puts "\\n$ts> $descr"'),
+    Edit(r"^proc cleanup .*", r"\g<0>\n    catch {exec kill {*}$::pids}"),
+)
+
+
+def edited(path: pathlib.Path, edits: Iterable[Edit]) -> str:
+    if not path.exists():
+        raise SetupError(f"the source has no {path}")
+    text = path.read_text("latin-1")
+    for edit in edits:
+        text, count = re.subn(edit.pattern, edit.replacement, text, flags=re.MULTILINE)
+        if count == 0:
+            raise SetupError(f"{path.name} has changed: nothing in it matches {edit.pattern}")
+    return text
+
+
+def apply(path: pathlib.Path, *edits: Edit) -> None:
+    path.write_text(edited(path, edits), "latin-1")
+
+
+def append_source(path: pathlib.Path, script: str) -> None:
+    with path.open("a", encoding="utf-8") as file:
+        file.write(f"\nsource {{{HERE / script}}}\n")
+
+
+def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool) -> None:
+    tests = home / "tests"
+    shutil.copytree(source.path / "tests", tests, copy_function=shutil.copyfile)
+    for folder in (tests / "tmp", tests / "cluster/tmp", home / "src", home / "run"):
+        folder.mkdir(parents=True, exist_ok=True)
+    (home / "src" / f"{source.family}-server").symlink_to(HERE / "server.py")
+    for name in ("cli", "benchmark", "check-rdb", "check-aof"):
+        (home / "src" / source.tool(name).name).symlink_to(source.tool(name))
+
+    # The node drops packets from 127.0.0.0/8, as RFC 1122 requires of a network interface.
+    for path in (*tests.rglob("*.tcl"), *tests.rglob("*.conf")):
+        text = path.read_bytes().replace(b"127.0.0.1", HOST.encode())
+        text = text.replace(b"socket localhost", f"socket {HOST}".encode())
+        path.write_bytes(text.replace(b"/tmp/repldump", b"tests/tmp/repldump"))
+
+    append_source(tests / "support/server.tcl", "harness.tcl")
+    apply(tests / "support/server.tcl", *SERVER_EDITS)
+    apply(home / file.path, *file.edits)
+    if file.harness is Harness.CLUSTER:
+        apply(tests / "instances.tcl", *INSTANCES_EDITS)
+        apply(tests / "cluster/run.tcl", Edit(r"(?<=^set ::instances_count )\d+",
+                                              str(file.instances)))
+    if source.family == "valkey":  # none of the selected files reads the statistics of slots
+        apply(tests / "support/cluster_util.tcl", Edit(" cluster-slot-stats-enabled yes", ""))
+    if stand_ins:
+        apply(home / file.path, *file.stand_ins)
+        append_source(tests / f"support/{source.family}.tcl", "stand_ins.tcl")
