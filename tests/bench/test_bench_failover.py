@@ -1,13 +1,14 @@
-"""scripts/bench-failover: what it reads from logs, and one failover by a cut wire, whose phases come in order and whose trace holds."""
+"""scripts/bench-failover: what it reads from logs, and one failover of each kind of server, whose phases come in order."""
 import json
 import os
 import subprocess
 import sys
-import tempfile
 import time
 
+import pytest
+
+from lab import ROOT, check, stock
 from lab.measure.failover_trace import Trace
-from lab import ROOT, check
 
 TIMEOUT_MS = 1000
 IDS = {1: "a" * 40, 2: "b" * 40, 3: "c" * 40}
@@ -22,7 +23,7 @@ def breaches(ms, words):
     return len(Trace({2: line(ms, words)}, IDS).breaches(1, FAULT_S, TIMEOUT_MS))
 
 
-def logs_are_read():
+def test_logs_are_read():
     """Each kind of breach is seen, and what is none is not taken for one."""
     suspected = f"*** NODE {IDS[1]} possibly failing"
     for ms, words, count in (
@@ -38,25 +39,27 @@ def logs_are_read():
     check(trace.phases(1, 2, FAULT_S) == {"pfail": 1015, "fail": 1020, "wins": 1040}, "another's request for votes is not the successor's")
 
 
-def one_failover():
-    with tempfile.TemporaryDirectory() as folder:
-        path = os.path.join(folder, "result.json")
-        done = subprocess.run([sys.executable, os.path.join(ROOT, "scripts", "bench-failover"), "--rounds", "1", "--kinds", "pollis-fast", "--how", "cut",
-                               "--node-timeout", str(TIMEOUT_MS), "--json", path], capture_output=True, text=True, timeout=120, check=False)
-        check(done.returncode == 0, f"bench-failover: {done.stdout[-1500:]}{done.stderr[-1500:]}")
-        with open(path, encoding="utf-8") as f:
-            phases = json.load(f)["kinds"]["pollis-fast"][0]
+def one_failover(path, *options):
+    """Return what the script measured, after a check of the order of the phases."""
+    done = subprocess.run([sys.executable, os.path.join(ROOT, "scripts", "bench-failover"), "--rounds", "1", "--node-timeout", str(TIMEOUT_MS),
+                           "--json", path, *options], capture_output=True, text=True, check=False)
+    check(done.returncode == 0, f"bench-failover: {done.stdout[-1500:]}{done.stderr[-1500:]}")
+    result = json.loads(path.read_text(encoding="utf-8"))
+    [[phases]] = result["kinds"].values()
     order = [phases[name] for name in ("pfail", "fail", "asks", "wins", "acked")]
-    check(order == sorted(order) and order[0] >= TIMEOUT_MS - 20, f"phases out of order or too early: {phases}")
-    return order[-1]
+    check(order == sorted(order), f"phases out of order: {phases}")
+    return result
 
 
-def main():
-    logs_are_read()
-    begun = time.monotonic()
-    acked = one_failover()
-    print(f"bench_failover: a wire was cut, a successor served {acked} ms later (timeout {TIMEOUT_MS} ms); {time.monotonic() - begun:.1f} s")
+@pytest.mark.alone
+def test_a_failover_of_pollis_is_measured(tmp_path):
+    """The script itself fails if a node was suspected before the node timeout."""
+    one_failover(tmp_path / "result.json", "--kinds", "pollis-fast", "--how", "cut")
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.alone
+@pytest.mark.parametrize("version", (stock.DEBIAN, *stock.CURRENT))
+def test_a_failover_of_stock_is_measured(tmp_path, version):
+    stock.find(version)
+    result = one_failover(tmp_path / "result.json", "--kinds", "redis-server", "--stock", version, "--node-timeout", "500")
+    assert result["peer"].startswith(version.replace("-", "-server "))

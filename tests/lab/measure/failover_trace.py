@@ -19,10 +19,11 @@ if TYPE_CHECKING:
     from lab import Who
 
 LINE = re.compile(r"^\d+:[A-Z] (\d+ \w+ \d+ \d\d:\d\d:\d\d\.\d+) \S (.*)$", re.MULTILINE)
+NAME = r"(?: \([^)]*\))?"  # since Redis 7.2 a node's name follows its ID
 WORDS = {
-    "pfail": re.compile(r"\*\*\* NODE (\w{40}) possibly failing(?:: no answer for (\d+) ms)?"),
-    "fail": re.compile(r"Marking node (\w{40}) as failing \(quorum reached\)"),
-    "told": re.compile(r"FAIL message received (?:about|from \w{40} about) (\w{40})"),
+    "pfail": re.compile(rf"(?:\*\*\* )?NODE (\w{{40}}){NAME} possibly failing(?:: no answer for (\d+) ms)?"),
+    "fail": re.compile(rf"Marking node (\w{{40}}){NAME} as failing \(quorum reached\)"),
+    "told": re.compile(rf"FAIL message received (?:about|from \w{{40}}{NAME} about) (\w{{40}})"),
     "cleared": re.compile(r"Clear FAIL state for node (\w{40})"),
     "asks": re.compile(r"Starting a failover election for epoch"),
     "denied": re.compile(r"Failover auth denied to (\w{40})"),

@@ -9,7 +9,7 @@ import json
 import subprocess
 import time
 
-from lab import BUILD, Cluster, Who, check, wait_until
+from lab import BUILD, Cluster, Who, check, fields, wait_until
 
 MEGABYTES = 768
 CLIENTS = ("--connections", "8", "--pipeline", "64", "--mix", "0:100", "--keys", "1000000")
@@ -32,46 +32,42 @@ class KeptUp:
                 f"{self.longest_us:.0f} us; {self.written * self.share / max(self.still, 1e-9) / 1e6:.2f} M writes in a second of that")
 
 
-class Pair(Cluster):
+def pair(lcores: int) -> Cluster:
     """Node 1 with one data lcore, and node 2 that follows it."""
+    placement = {1: "0@0,1@0", 2: ",".join(["0@1", *(f"{i}@{i % 2}" for i in range(1, lcores + 1))])}
+    lab: Cluster = Cluster(2, options=["--cluster-enabled", "no", "--rx-mbufs", "8192", "--queues", "1"], memory=MEGABYTES, lcores=placement.__getitem__,
+                           own_options=lambda who: [] if who == 1 else ["--replicaof", "{} {}".format(*lab.address(1))])
+    return lab
 
-    def __init__(self, lcores: int) -> None:
-        super().__init__(2)
-        self.lcores = lcores
 
-    def command(self, who: Who) -> list[str]:
-        mine = ["0@0", "1@0"] if who == 1 else ["0@1", *(f"{i}@{i % 2}" for i in range(1, self.lcores + 1))]
-        follows = [] if who == 1 else ["--replicaof", f"{self.address(1)[0]} {self.address(1)[1]}"]
-        return [f"{BUILD}/app/pollis", "--lcores", ",".join(mine), "--no-huge", "-m", str(MEGABYTES), "--no-pci", "--file-prefix",
-                f"{self.name}-{who}", "--vdev", f"net_tap0,iface=dtap{who}", "--", "--ip", f"{self.address(who)[0]}/24", "--port", "6379",
-                "--maxclients", "64", "--rx-mbufs", "8192", "--queues", "1", "--save", "", "--dir", self.folder, *follows]
+def info(lab: Cluster, who: Who, section: str) -> dict[str, str]:
+    return fields(lab.cli(who, "INFO", section))
 
-    def fields(self, who: Who, section: str) -> dict[str, str]:
-        return dict(line.strip().split(":", 1) for line in self.cli(who, "INFO", section).splitlines() if ":" in line)
 
-    def offset(self, who: Who) -> int:
-        return int(self.fields(who, "replication")["master_repl_offset"])
+def offset(lab: Cluster, who: Who) -> int:
+    return int(info(lab, who, "replication")["master_repl_offset"])
 
-    def standstill(self) -> tuple[float, float, float]:
-        """Seconds so far, of these how many all stood still, and the longest time."""
-        f = self.fields(2, "dpdk")
-        hz = float(f["tsc_hz"])
-        return time.monotonic(), int(f["standstill_cycles"]) / hz, int(f["longest_standstill_cycles"]) / hz
+
+def standstill(lab: Cluster) -> tuple[float, float, float]:
+    """Seconds so far, of these how many all stood still, and the longest time."""
+    f = info(lab, 2, "dpdk")
+    hz = float(f["tsc_hz"])
+    return time.monotonic(), int(f["standstill_cycles"]) / hz, int(f["longest_standstill_cycles"]) / hz
 
 
 def measure(lcores: int, seconds: float) -> KeptUp:
-    with Pair(lcores) as lab:
-        wait_until(lambda: lab.fields(2, "replication").get("master_link_status") == "up", "the replica follows", 20)
+    with pair(lcores) as lab:
+        wait_until(lambda: info(lab, 2, "replication").get("master_link_status") == "up", "the replica follows", 20)
         load = subprocess.Popen(["ip", "netns", "exec", lab.name, f"{BUILD}/app/bench/pollis-bench-sockets", "--server", f"{lab.address(1)[0]}:6379",
                                  "--json", "--quiet", "--seconds", str(seconds + 2 * SETTLE_S), *CLIENTS], stdout=subprocess.PIPE, text=True)
         time.sleep(SETTLE_S)
-        before, still = (lab.offset(1), lab.offset(2)), lab.standstill()
+        before, still = (offset(lab, 1), offset(lab, 2)), standstill(lab)
         time.sleep(seconds)
-        after, later = (lab.offset(1), lab.offset(2)), lab.standstill()
+        after, later = (offset(lab, 1), offset(lab, 2)), standstill(lab)
         out = load.communicate(timeout=60)[0]
         ended = time.monotonic()
         check(load.returncode == 0, "the clients of the primary failed")
-        wait_until(lambda: lab.offset(1) == lab.offset(2), "the replica has all", CATCH_UP_S)
+        wait_until(lambda: offset(lab, 1) == offset(lab, 2), "the replica has all", CATCH_UP_S)
         behind = time.monotonic() - ended
         check(lab.cli(1, "DBSIZE") == lab.cli(2, "DBSIZE"), "both have the same keys")
         return KeptUp(lcores, json.loads(out)["rps"], (after[1] - before[1]) / (after[0] - before[0]), behind,

@@ -1,15 +1,15 @@
 """A whole sync over a slow wire while the primary is written to: does it end at the first try, and what does it cost the primary's memory?
 
-    print(measure(primary="r1", replicas=(1, "r2"), options).line())      # names as in fault_lab.py
+    print(measure(primary="r1", replicas=(1, "r2"), options).line())      # names as in cluster.py
 """
-import concurrent.futures
 import dataclasses
-import multiprocessing
 import random
 import threading
 import time
 
-from lab import Wires, check, run, wait_until
+import redis
+
+from lab import Cluster, Connection, Wires, check, run, wait_until
 
 VALUE = random.Random(1).randbytes(10000)  # nothing that a snapshot could compress
 BATCH = 100
@@ -45,7 +45,6 @@ class SteadyWriter(threading.Thread):
         self.per_beat = max(1, round(megabytes_per_s * 1e6 * BEAT_S / len(VALUE)))
 
     def run(self) -> None:
-        from lab import Connection
         due = time.monotonic()
         with Connection(self.address, 30) as node:
             while not self.stopping.is_set():
@@ -58,7 +57,6 @@ class SteadyWriter(threading.Thread):
 
 
 def fill(address: tuple[str, int], megabytes: int) -> None:
-    from lab import Connection
     with Connection(address, 60) as node:
         for first in range(0, megabytes * 1000000 // len(VALUE), BATCH):
             node.send(*[("SET", f"{{s}}{n}", VALUE) for n in range(first, first + BATCH)])
@@ -66,20 +64,11 @@ def fill(address: tuple[str, int], megabytes: int) -> None:
                 check(node.receive() == b"OK", "SET")
 
 
-def measure(primary, replicas, megabytes: int, mbit: int, write_mb_s: float) -> SlowSync:
-    """In a process of its own: it joins the cluster's namespace, and cannot come back."""
-    with concurrent.futures.ProcessPoolExecutor(1, mp_context=multiprocessing.get_context("fork")) as one:
-        return one.submit(measure_here, primary, replicas, megabytes, mbit, write_mb_s).result()
-
-
-def measure_here(primary, replicas, megabytes: int, mbit: int, write_mb_s: float) -> SlowSync:
-    import redis
-    from lab import Cluster, Wires, wait_until
+def measure(primary, replicas, megabytes: int, mbit: int, write_mb_s: float, version: str) -> SlowSync:
     everybody = [primary, *replicas]
     ours = sum(isinstance(who, int) for who in everybody)
-    lab = Cluster(ours, stock=len(everybody) - ours, options=["--cluster-node-timeout", "15000"], network=Wires)
-    lab.memory = 1024 + megabytes * 2
-    with lab:
+    with Cluster(ours, stock=len(everybody) - ours, options=["--cluster-node-timeout", "15000"], network=Wires, version=version,
+                 memory=1024 + megabytes * 2) as lab:
         nodes = {who: redis.Redis(*lab.address(who), socket_timeout=60) for who in everybody}
 
         def used_mb() -> float:
@@ -101,11 +90,13 @@ def measure_here(primary, replicas, megabytes: int, mbit: int, write_mb_s: float
         mine = lab.cli(primary, "CLUSTER", "MYID")
         for who in replicas:
             check(lab.cli(who, "CLUSTER", "REPLICATE", mine) == "OK", f"REPLICATE at {who}")
-        deadline = begun + 30 + PATIENCE * len(replicas) * megabytes * 8 / mbit
-        while any(nodes[who].info("replication").get("master_link_status") != "up" for who in replicas):
+
+        def in_sync() -> bool:
+            nonlocal most
             most = max(most, used_mb())
-            check(time.monotonic() < deadline, f"not in sync after {time.monotonic() - begun:.0f} s")
-            time.sleep(0.2)
+            return all(nodes[who].info("replication").get("master_link_status") == "up" for who in replicas)
+
+        wait_until(in_sync, "the replicas are in sync", 30 + PATIENCE * len(replicas) * megabytes * 8 / mbit, every=0.2)
         seconds = time.monotonic() - begun
         writer.stopping.set()
         writer.join(timeout=60)
