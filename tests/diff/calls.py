@@ -10,6 +10,7 @@ import collections
 import dataclasses
 import hashlib
 import re
+from collections.abc import Callable
 from random import Random
 from typing import Union
 
@@ -530,9 +531,10 @@ def parse_form(text: str) -> Form:
 class Generator:
     """Calls without end; all chance comes from random (a random.Random)."""
 
-    def __init__(self, random: Random, known: set[str], inside: set[str]) -> None:
-        """known: commands that are sent; inside: commands that scripts call."""
-        self.random = random
+    def __init__(self, random: Random, known: set[str], inside: set[str],
+                 is_left_out: Callable[[list[bytes]], bool] = lambda args: False) -> None:
+        """known: commands that are sent; inside: commands that scripts call; is_left_out: selects calls that are never made."""
+        self.random, self.is_left_out = random, is_left_out
         self.scripts = Scripts(random, self.inside_script)
         self.newest = 1  # ms of the last stream ID made here
         self.ids: collections.deque[bytes] = collections.deque(maxlen=IDS_MAX)
@@ -713,7 +715,7 @@ class Generator:
                 continue
             if self.may_wait(args) and self.random.random() < 0.9:
                 continue
-            if self.is_safe(args):
+            if self.is_safe(args) and not self.is_left_out(args):
                 return Call(args)
 
     @staticmethod
@@ -738,6 +740,8 @@ class Generator:
             return False  # two strings of 256 MB: more than the node has here
         if words[0] in (b"srandmember", b"hrandfield", b"zrandmember") and args[2:3] == [b"-2147483648"]:
             return False  # redis-server makes a reply of so many
+        if words[:2] == [b"function", b"list"] and any(b"\n" in a for a in args):
+            return False  # Valkey 9.1 and Redis 8.8 copy the line break into their error, which breaks the protocol
         if words[:2] == [b"script", b"debug"]:
             return len(args) != 3  # the next script would wait for a debugger
         if words[0] == b"shutdown":

@@ -1,41 +1,44 @@
 #!/usr/bin/python3
 """CLUSTER in all its forms against redis-servers in cluster mode: the same state, the same command, the same reply.
 
-usage: tests/diff/cluster_commands.py [--verbose]
+usage: tests/diff/cluster_commands.py [--verbose] [--stock VERSION|all]...
 
 Our side is build/release/tests/diff/cluster_repl, which needs no NIC: it reads the nodes.conf that the redis-server wrote. So the two have
 the same ids, slots and epochs, and every reply must be equal byte for byte, but for what comparable() masks and the order of nodes excuse. At the
 end a redis-server loads a nodes.conf that we wrote.
 
+With several versions, all commands run with each in turn, and verdict.py decides each reply. The known differences of known.py must still differ.
+
 Environment: POLLIS_BUILD (default build/release). Ports 18311 to 18314 and 28311 to 28314 on 127.0.0.1.
 The last line is "N replies equal, N differ".
 """
+import argparse
 import os
 import re
 import shutil
-import signal
-import ctypes
 import subprocess
 import sys
 import tempfile
-import time
+from typing import NamedTuple
 
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+import verdict
+from known import KNOWN
+from lab import BUILD, Missing, die_with_parent, wait_until
+from lab.stock import VERSIONS, find
 from wire import Wire, parse
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-REPL = os.path.join(ROOT, os.environ.get("POLLIS_BUILD", "build/release"), "tests/diff/cluster_repl")
+REPL = os.path.join(BUILD, "tests/diff/cluster_repl")
 FIRST_PORT = 18311
 NOBODY = "f" * 40
-
-
-def die_with_parent():
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
 class Stock:
     """A redis-server in cluster mode."""
 
-    def __init__(self, folder, number, conf=None):
+    def __init__(self, program, folder, number, conf=None):
+        self.program = program
         self.port = FIRST_PORT + number
         self.folder = os.path.join(folder, str(number))
         os.mkdir(self.folder)
@@ -45,22 +48,18 @@ class Stock:
         self.hostname = f"host{number}.example" if number == 2 else ""
         hostname = ["--cluster-announce-hostname", self.hostname] if self.hostname else []
         self.process = subprocess.Popen(
-            ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", self.folder, "--save", "",
+            [program, "--port", str(self.port), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", self.folder, "--save", "",
              "--cluster-node-timeout", "2000", "--repl-diskless-sync-delay", "0", "--logfile", "log", *hostname],
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
         self.wire = None
 
+    def log(self):
+        with open(os.path.join(self.folder, "log"), encoding="utf-8", errors="replace") as log:
+            return log.read()
+
     def connect(self):
-        end = time.monotonic() + 10
-        while True:
-            try:
-                self.wire = Wire(("127.0.0.1", self.port))
-                return self
-            except OSError:
-                if time.monotonic() > end or self.process.poll() is not None:
-                    with open(os.path.join(self.folder, "log"), encoding="utf-8", errors="replace") as log:
-                        sys.exit(f"redis-server does not start:\n{log.read()[-2000:]}")
-                time.sleep(0.02)
+        self.wire = wait_until(lambda: Wire(("127.0.0.1", self.port)), lambda: f"{self.program} starts: {self.log()[-2000:]}", tolerate=(OSError,))
+        return self
 
     def call(self, line):
         return self.wire.call(*line.encode().split())
@@ -153,19 +152,29 @@ def comparable(line, raw, mask=lambda reply: reply):
     return kind, value
 
 
+class Result(NamedTuple):
+    line: str
+    theirs: object
+    ours: object
+
+
 class Comparison:
+    """The results with one stock version. Node IDs are replaced by names, so that versions can be compared with each other."""
+
     def __init__(self, verbose):
-        self.equal, self.different, self.verbose = 0, 0, verbose
+        self.results, self.names, self.verbose = [], {}, verbose
+
+    def named(self, text):
+        return re.sub("[0-9a-f]{40}", lambda found: self.names.get(found[0], found[0]), text)
+
+    def add(self, line, theirs, ours):
+        self.results.append(Result(self.named(line), theirs, ours))
 
     def call(self, stock, ours, line):
-        theirs, mine = stock.call(line), ours.call(line)
-        if comparable(line, theirs) == comparable(line, mine):
-            self.equal += 1
-            if self.verbose:
-                print(f"{line[:100]}\n    {theirs[:150]!r}")
-            return
-        self.different += 1
-        print(f"DIFFERS: {line}\n  redis: {comparable(line, theirs)!r}\n  ours:  {comparable(line, mine)!r}")
+        replies = [side.call(line) for side in (stock, ours)]
+        self.add(line, *(comparable(line, self.named(reply.decode("latin-1")).encode("latin-1")) for reply in replies))
+        if self.verbose:
+            print(f"{line[:100]}\n    {replies[0][:150]!r}")
 
     def calls(self, stock, ours, lines):
         for line in lines:
@@ -242,11 +251,12 @@ def pair(stock, stops):
 def compare_alone(comparison, stock, stops):
     ours = pair(stock, stops)
     myself = stock.text("CLUSTER MYID")
+    comparison.names[myself] = "M" * 40
     for protocol in (2, 3):
         stock.call(f"HELLO {protocol}")
         ours.must(f"HELLO {protocol}")
         comparison.calls(stock, ours, fill(ALONE if protocol == 2 else [*READS, "CLUSTER HELP", "CLUSTER LINKS", "CLUSTER NoSuch"], {}, myself))
-    wait(lambda: stock.call("SET a b") == b"+OK\r\n", "no write is taken")  # 2 s after its start
+    wait_until(lambda: stock.call("SET a b") == b"+OK\r\n", "stock accepts a write")  # 2 s after its start
     ours.must("!keys 15495 1")
     comparison.calls(stock, ours, fill(WITH_KEYS, {}, myself))
     # A stranger in handshake is a line of NODES, counted, and nobody's shard.
@@ -255,22 +265,13 @@ def compare_alone(comparison, stock, stops):
     for line in ("CLUSTER SHARDS", "CLUSTER INFO", "CLUSTER SET-CONFIG-EPOCH 3"):
         comparison.call(stock, ours, line)
     theirs, mine = (sorted(node.split(" ", 1)[1] for node in nodes_of(side)) for side in (stock, ours))
-    comparison.equal += theirs == mine
-    if theirs != mine:
-        comparison.different += 1
-        print(f"DIFFERS: CLUSTER NODES in handshake\n  redis: {theirs}\n  ours:  {mine}")
-
-
-def wait(condition, what):
-    end = time.monotonic() + 15
-    while not condition():
-        if time.monotonic() > end:
-            sys.exit(f"redis-server: {what}")
-        time.sleep(0.05)
+    comparison.add("CLUSTER NODES in handshake", theirs, mine)
 
 
 def join(stocks):
     stocks[0].call("CLUSTER ADDSLOTSRANGE 0 16383")
+    for epoch, stock in enumerate(reversed(stocks), 1):  # collisions would give each run other epochs
+        stock.call(f"CLUSTER SET-CONFIG-EPOCH {epoch}")
     for other in stocks[1:]:
         stocks[0].call(f"CLUSTER MEET 127.0.0.1 {other.port}")
 
@@ -281,18 +282,19 @@ def wait_until_joined(stocks):
     def everywhere(condition):
         return lambda: all(condition(s) for s in stocks)
 
-    wait(everywhere(lambda s: s.text("CLUSTER NODES").count(" connected") == 3 and "handshake" not in s.text("CLUSTER NODES")), "not joined")
-    wait(everywhere(lambda s: "cluster_state:ok" in s.text("CLUSTER INFO")), "not ok")
+    wait_until(everywhere(lambda s: s.text("CLUSTER NODES").count(" connected") == 3 and "handshake" not in s.text("CLUSTER NODES")), "stock has joined")
+    wait_until(everywhere(lambda s: "cluster_state:ok" in s.text("CLUSTER INFO")), "stock is ok")
     c.call(f"CLUSTER REPLICATE {a.text('CLUSTER MYID')}")
     a.call("SET a b")
-    wait(everywhere(lambda s: f"slave {a.text('CLUSTER MYID')}" in s.text("CLUSTER NODES")), "no replica")
-    wait(everywhere(lambda s: b"loading" not in s.call("CLUSTER SHARDS")), "the replica is not in sync")
+    wait_until(everywhere(lambda s: f"slave {a.text('CLUSTER MYID')}" in s.text("CLUSTER NODES")), "all know the replica")
+    wait_until(everywhere(lambda s: b"loading" not in s.call("CLUSTER SHARDS")), "the replica is in sync")
     a.call("DEL a")
 
 
 def compare_three(comparison, stocks, stops):
     wait_until_joined(stocks)
     ids = {name: stock.text("CLUSTER MYID") for name, stock in zip("ABC", stocks)}
+    comparison.names.update({node: name * 40 for name, node in ids.items()})
     ours = [pair(stock, stops) for stock in stocks]
     for side in ours:
         side.must("!linked")
@@ -314,30 +316,23 @@ def compare_files(comparison, folder, stock, ours, stops):
     expected = nodes_of(ours)
     stock.stop()
     shutil.rmtree(stock.folder)
-    again = Stock(folder, stock.port - FIRST_PORT, path)
+    again = Stock(stock.program, folder, stock.port - FIRST_PORT, path)
     stops.append(again)
     found = nodes_of(again.connect())
 
     def drop(lines):
         return [re.sub(" (dis)?connected", "", line) for line in lines]
 
-    with open(os.path.join(again.folder, "log"), encoding="utf-8", errors="replace") as log:
-        skipped = log.read().count("Skipping unknown cluster config variable")
-    if drop(found) == drop(expected) and skipped > 0:
-        comparison.equal += 1
-    else:
-        comparison.different += 1
-        print(f"DIFFERS: redis-server reads our nodes.conf ({skipped} variables skipped)\n  ours:  {expected}\n  redis: {found}")
+    skipped = "Skipping unknown cluster config variable" in again.log()
+    comparison.add("stock loads our nodes.conf", (sorted(map(comparison.named, drop(found))), skipped), (sorted(map(comparison.named, drop(expected))), True))
 
 
-def main():
-    if shutil.which("redis-server") is None:
-        sys.exit("redis-server is missing: scripts/install-deps")
-    comparison = Comparison("--verbose" in sys.argv)
+def results_with(program, verbose):
+    comparison = Comparison(verbose)
     stops = []
     folder = tempfile.mkdtemp(prefix="cluster-commands-")
     try:
-        stocks = [Stock(folder, number) for number in range(4)]
+        stocks = [Stock(program, folder, number) for number in range(4)]
         stops += stocks
         for stock in stocks:
             stock.connect()
@@ -349,9 +344,44 @@ def main():
         for one in stops:
             one.stop()
         shutil.rmtree(folder)
-    print(f"{comparison.equal} replies equal, {comparison.different} differ")
-    sys.exit(comparison.different != 0)
+    return comparison.results
+
+
+def judge(results):
+    """Print the differences and return the exit status. results has a list for each version."""
+    entries = [known for known in KNOWN if known.cluster] if set(verdict.CURRENT) & set(results) else []
+    equal, different, seen = 0, 0, set()
+    for row in zip(*results.values(), strict=True):
+        by_version, line = dict(zip(results, row)), row[0].line
+        judges = verdict.judges(by_version, lambda a, b: a.theirs == b.theirs)
+        if any(by_version[version].theirs == by_version[version].ours for version in judges):
+            equal += 1
+        elif names := {known.name for known in entries if re.fullmatch(known.cluster, line, re.IGNORECASE)}:
+            seen |= names
+        else:
+            different += 1
+            print(f"DIFFERS: {line}")
+            for version in judges:
+                print(f"  {version:10} {by_version[version].theirs!r}\n  {'ours':10} {by_version[version].ours!r}")
+    stale = [known.name for known in entries if known.name not in seen] if set(verdict.CURRENT) <= set(results) else []
+    for name in stale:
+        print(f"NO LONGER DIFFERS, remove it from tests/diff/known.py: {name}")
+    print(f"{equal} replies equal, {different} differ")
+    return 1 if different or stale or not equal else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--verbose", action="store_true")
+    parser.add_argument("--stock", action="append", choices=[*VERSIONS, "all"], metavar="VERSION")
+    options = parser.parse_args()
+    try:
+        programs = {version: find(version).server for version in verdict.versions(options.stock)}
+    except Missing as missing:
+        print(missing)
+        return Missing.EXIT_STATUS
+    return judge({version: results_with(program, options.verbose) for version, program in programs.items()})
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

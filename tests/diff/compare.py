@@ -35,6 +35,7 @@ def sorted_pairs(reply: Reply) -> object:
 
 
 STREAM = 19  # the type that 7.0 writes
+NEWER_STREAMS = (21, 27)  # of Valkey 9.1 and Redis 8.8
 COMPRESSED = 0xC3
 
 
@@ -125,6 +126,8 @@ def dump(reply: Reply) -> object:
     kind, payload = reply
     if payload and payload[0] == STREAM:
         return kind, StreamParts(payload).all()
+    if payload and payload[0] in NEWER_STREAMS:
+        return kind, payload[0]
     return kind, payload if payload is None or payload[:1] == b"\0" else None
 
 
@@ -138,8 +141,8 @@ def without_idle(reply: Reply) -> Reply:
     return kind, [without_idle(item) for item, before in zip(items, [None, *items]) if before not in HERE_ONLY]
 
 
-HERE_ONLY = (("$", b"idle"), ("$", b"seen-time"), ("$", b"radix-tree-nodes"))
-OF_A_CLIENT = (("$", b"age-seconds"), ("$", b"client-info"))
+HERE_ONLY = (("$", b"idle"), ("$", b"inactive"), ("$", b"seen-time"), ("$", b"active-time"), ("$", b"radix-tree-nodes"))
+OF_A_CLIENT = (("$", b"age-seconds"), ("$", b"client-info"), ("$", b"entry-id"), ("$", b"timestamp-created"), ("$", b"timestamp-last-updated"))
 WHEN = 10**12  # ms: since 2001
 
 
@@ -245,6 +248,7 @@ EXCEPTIONS: dict[bytes, Optional[Exempt]] = {
     b"lolwut": kind_only,
     b"memory help": kind_only,
     b"memory usage": kind_only,  # it is another memory
+    b"module help": kind_only,
     b"object encoding": kind_only,  # Redis tells how the value came to be, we only what it is
     b"object help": kind_only,
     b"pubsub help": kind_only,
@@ -262,7 +266,8 @@ EXCEPTIONS: dict[bytes, Optional[Exempt]] = {
     b"config get": None,  # see config_get
 }
 SCRIPTS = (b"eval", b"eval_ro", b"evalsha", b"evalsha_ro", b"fcall", b"fcall_ro")
-CONTAINERS = (b"acl", b"client", b"command", b"config", b"function", b"latency", b"memory", b"object", b"pubsub", b"script", b"slowlog", b"xgroup", b"xinfo")
+CONTAINERS = (b"acl", b"client", b"command", b"config", b"function", b"latency", b"memory", b"module", b"object", b"pubsub", b"script", b"slowlog",
+              b"xgroup", b"xinfo")
 # Redis counts a key that is past its time until it looks at it; we may have looked earlier.
 NEAR = {b"dbsize": 10, b"ttl": 2, b"expiretime": 2, b"pttl": 2000, b"pexpiretime": 2000,
         b"httl": 2, b"hexpiretime": 2, b"hpttl": 2000, b"hpexpiretime": 2000}

@@ -14,10 +14,12 @@ import re
 import select
 import socket
 import time
-from collections.abc import Sequence
 from random import Random
 
-from wire import Wire, request
+import verdict
+from known import is_left_out
+from lab import became, wait_until
+from wire import Address, Wire, request
 
 CLIENTS, STEPS = 5, 25
 SETTLE_SECONDS = 3.0  # for our node to come to what redis-server said
@@ -261,18 +263,25 @@ class Writer:
 
     def story(self, length: int) -> list[Step]:
         r = self.random
-        steps = []
+        steps, silenced = [], set()
         for _ in range(length):
             count = 1 if r.random() < 0.8 else r.randrange(2, 9)
             calls = [[self.word(word) for word in r.choice(self.rows)] for _ in range(count)]
             inline = r.random() < 0.05 and all(word and b" " not in word for call in calls for word in call)
-            steps.append(Step(r.randrange(CLIENTS), calls, inline))
+            client = r.randrange(CLIENTS)
+            if [b"client", b"reply", b"skip"] in calls:
+                silenced.add(client)
+            if client in silenced:
+                calls = [[b"ping"] if call == [b"quit"] else call for call in calls]
+            steps.append(Step(client, calls, inline))
         return steps
 
 
 MASKS = [
     (re.compile(rb"\$\d+\r\n\d{13}-\d+\r\n"), b"$ID\r\n"),
     (re.compile(rb"\$2\r\nid\r\n:\d+\r\n"), b"$2\r\nid\r\n:ID\r\n"),
+    # HELLO names the product. Unmasked, it would make the current servers disagree for the rest of the story.
+    (re.compile(rb"\$6\r\nserver\r\n\$\d\r\n\w+\r\n\$7\r\nversion\r\n\$\d+\r\n[\d.]+\r\n"), b"$PRODUCT\r\n"),
 ]
 
 
@@ -341,17 +350,28 @@ class Side:
     def state(self) -> list[tuple[bytes, bool]]:
         return [(masked(bytes(heard)), ended) for heard, ended in zip(self.heard, self.ended)]
 
-    def agrees(self, other: Side) -> bool:
-        """Whether all clients heard the same. Who was killed may have been told a little more."""
-        return all(a == b or (a[1] and b[1] and a[0].startswith(b[0])) for a, b in zip(self.state(), other.state()))
+
+def heard_the_same(theirs: Side, ours: Side) -> bool:
+    """Whether all clients heard the same. Who was killed may have been told a little more."""
+    return all(a == b or (a[1] and b[1] and a[0].startswith(b[0])) for a, b in zip(ours.state(), theirs.state()))
+
+
+def without_known_differences(story: list[Step]) -> list[Step]:
+    """Drop each step that would complete the pattern of a known difference."""
+    kept: list[Step] = []
+    for step in story:
+        if not is_left_out(*(call for one in [*kept, step] for call in one.calls)):
+            kept.append(step)
+    return kept
 
 
 class Together:
-    """Plays stories until one of the options' limits, and says where the two servers differ."""
+    """Plays stories until one of the options' limits, and says where the node differs from stock."""
 
-    def __init__(self, options: argparse.Namespace, servers: Sequence[tuple[str, int]]) -> None:
+    def __init__(self, options: argparse.Namespace, stocks: dict[str, Address], node: Address) -> None:
         self.options = options
-        self.sides = [Side(server) for server in servers]
+        self.theirs, self.ours = {version: Side(address) for version, address in stocks.items()}, Side(node)
+        self.sides = [*self.theirs.values(), self.ours]
         self.calls = self.differences = 0
         if options.cluster:
             self.join()
@@ -359,13 +379,15 @@ class Together:
     def join(self) -> None:
         for side in self.sides:
             side.probe.call(b"CLUSTER", b"ADDSLOTSRANGE", b"0", b"16383")
-            while b"cluster_state:ok" not in side.probe.call(b"CLUSTER", b"INFO"):
-                time.sleep(0.05)
+        for side in self.sides:
+            wait_until(lambda: b"cluster_state:ok" in side.probe.call(b"CLUSTER", b"INFO"), "the cluster is ok")
 
     def run(self) -> int:
         seed, until = self.options.seed, time.monotonic() + (self.options.seconds or float("inf"))
         while self.calls < self.options.calls and time.monotonic() < until and self.differences < self.options.differences:
             story = Writer(Random(seed)).story(STEPS)
+            if self.options.leave_out:
+                story = without_known_differences(story)
             at = self.play(story)
             if at is not None:
                 self.tell(seed, story[:at + 1])
@@ -382,13 +404,14 @@ class Together:
         story = self.shorten(story[:again + 1])
         self.play(story)
         print(f"story {seed}:\n{shown(story)}", flush=True)
-        for client, (theirs, ours) in enumerate(zip(*(side.state() for side in self.sides))):
-            if theirs != ours:
-                print(f"  client {client} heard\n    redis  {tail(theirs)}\n    pollis {tail(ours)}", flush=True)
+        for client, states in enumerate(zip(*(side.state() for side in self.sides))):
+            if len(set(states)) > 1:
+                print(f"  client {client} heard")
+                for name, state in zip([*self.theirs, "pollis"], states):
+                    print(f"    {name:10} {tail(state)}", flush=True)
 
     def play(self, story: list[Step]) -> int | None:
         """The number of the step at which somebody heard something else. None: nobody did."""
-        theirs, ours = self.sides
         for side in self.sides:
             side.open()
         for at, step in enumerate(story):
@@ -396,21 +419,30 @@ class Together:
             for side in self.sides:
                 side.send(step)
             time.sleep(step.rest_ms() / 1000)
-            theirs.settle()
+            self.settle()
             if not self.agree():
                 return at
         time.sleep(LAST_WORDS_SECONDS)
         return None if self.agree() else len(story) - 1
 
+    def settle(self) -> None:
+        for side in self.theirs.values():
+            side.settle()
+
+    def passes(self) -> bool:
+        return verdict.passes(self.theirs, self.ours, heard_the_same)
+
     def agree(self) -> bool:
-        theirs, ours = self.sides
-        deadline = time.monotonic() + SETTLE_SECONDS
-        while not ours.agrees(theirs):
-            if time.monotonic() > deadline:
-                theirs.settle()  # it may have been late itself
-                return ours.agrees(theirs)
-            ours.listen(0.01)
-        ours.listen(0)
+        def caught_up() -> bool:
+            if self.passes():
+                return True
+            self.ours.listen(0.01)
+            return False
+
+        if not became(caught_up, SETTLE_SECONDS, every=0):
+            self.settle()  # stock may have been late itself
+            return self.passes()
+        self.ours.listen(0)
         return True
 
     def shorten(self, story: list[Step]) -> list[Step]:

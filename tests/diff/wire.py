@@ -5,6 +5,7 @@ import socket
 from collections.abc import Sequence
 from typing import Any
 
+Address = tuple[str, int]
 Reply = tuple[str, Any]  # kind and value
 
 

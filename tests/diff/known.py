@@ -1,0 +1,114 @@
+"""The known differences: replies on which Valkey 9.1 and Redis 8.8 agree against the node.
+
+This list may only shrink. `scripts/diff --known` replays every example and fails for an entry
+that no longer differs; remove the entry in the commit that fixes it.
+
+An example is a list of commands, split as a shell would, and the last reply is the one that
+differs. If the first character of a command is "&", it blocks: the remaining commands go over a
+second connection, and the blocked command's reply is the one that differs.
+
+A known difference often changes the data, after which other replies differ too. So a run against
+both current servers does not send the calls that `pattern` matches. Runs against Redis 7.0 alone
+still send them. The pattern is matched without regard to case against one call, or against a
+scenario of --together with one call per line; white space inside an argument becomes "_".
+An entry has no pattern if the random runs cannot produce the difference.
+
+An entry about CLUSTER has no example here. Its `cluster` pattern matches the lines of
+cluster_commands.py that show it, and that program fails if none of them differs.
+"""
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+
+class Known(NamedTuple):
+    name: str
+    example: Sequence[str] = ()
+    pattern: str = ""
+    cluster: str = ""
+
+
+GROUP = "XGROUP CREATE s g 0 MKSTREAM"
+MIN = "-9223372036854775808"
+
+KNOWN = [
+    # Bugs of Redis 7.0 that stock has fixed.
+    Known("lag of a group after unread entries are trimmed",
+          [GROUP, *(f"XADD s {n} f v" for n in range(1, 6)),
+           "XREADGROUP GROUP g c COUNT 1 STREAMS s >", "XTRIM s MAXLEN 2",
+           "XREADGROUP GROUP g c STREAMS s >", "XINFO GROUPS s"],
+          r"^xinfo (groups|stream .* full)"),
+    Known("a client's own message arrives inside EXEC's reply",
+          ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
+          r"^hello 3(?s:.*)publish"),
+    Known("XSETID accepts an ID below the last deleted one",
+          ["XADD s 5-0 a 1", "XDEL s 5-0", "XSETID s 2-0"]),
+    Known("an empty read does not create the consumer",
+          [GROUP, "XREADGROUP GROUP g c STREAMS s >", "XGROUP CREATECONSUMER s g c"],
+          r"^xgroup createconsumer"),
+    Known("the clock moves during a script",
+          ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
+                    local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
+    Known("doubles have 17 digits", ["ZADD z 0.1 a", "ZSCORE z a"],
+          r"^z(add|incrby|union|inter).*(\d\.(?!5\b|0\b)\d|\de[-\d]|\d{17})|^geo.* storedist"),
+    Known("a script passes 1e17 to a command with an exponent",
+          ["""EVAL "redis.call('set', KEYS[1], 1e17)" 1 k""", "GET k"],
+          r"call\(('[^']*',_|[\w\[\].]+,_)+(-0\.1|1e17|1e-7|1e300|-?2\^63|0/0|\d{17})"),
+    Known("a read-only transaction is refused above maxmemory",
+          ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
+    Known("a failed HELLO sets the client's name",
+          ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
+    Known("SET stores a key that has already expired",
+          ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
+    Known("BITCOUNT looks up the key before it checks its arguments", ["BITCOUNT nokey a b"],
+          r"^bitcount \S* (?!-?[1-9]\d? -?[1-9]\d?( bit| byte)?$)"),
+    Known("BITPOS looks up the key before it checks its arguments", ["BITPOS nokey 1 a"],
+          r"^bitpos \S* \S* (?!-?[1-9]\d?( -?[1-9]\d?( bit| byte)?)?$)"),
+    Known("LPOS accepts the lowest rank", [f"LPOS l a RANK {MIN}"], rf"^lpos .*{MIN}"),
+    Known("LREM accepts the lowest count", [f"LREM l {MIN} a"], rf"^lrem .*{MIN}"),
+    Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
+    Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
+    Known("SCAN's rules for a cursor's text", ["SCAN -1"], r"^(scan|[hsz]scan \S*) (?!\d+( |$))"),
+    Known("the error of a blocked XREADGROUP whose stream is deleted",
+          [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "DEL s"],
+          r"^xreadgroup group g c block"),
+    Known("scripts from EVAL are never evicted",
+          [*(f"EVAL 'return {n}' 0" for n in range(1, 502)),
+           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"]),
+
+    # Other changes of behaviour.
+    Known("the error of an unbalanced XREADGROUP", ["XREADGROUP GROUP g c STREAMS s t >"],
+          r"^xreadgroup .*? streams( \S* \S*)* \S*$"),
+    Known("the errors of CLUSTER MEET for a port that is no number",
+          cluster=r"CLUSTER MEET (a b|\S+ 1 x|\S+ 9{20})"),
+
+    # Features that are newer than Redis 7.0.
+    Known("blocking commands in scripts", ["""EVAL "return redis.call('blpop', 'a', 0)" 0"""],
+          r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
+    Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),
+    Known("entry-id and timestamps in ACL LOG", ["AUTH nobody bad", "ACL LOG 1"], r"^acl log(?! reset)"),
+    Known("inactive in XINFO CONSUMERS",
+          [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
+    Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
+    Known("ZRANK and ZREVRANK WITHSCORE", ["ZRANK z a WITHSCORE"], r"^(command getkeys\w* )?z(rev)?rank \S* \S* "),
+    Known("COMMAND GETKEYS without arguments", ["COMMAND GETKEYS scan"], r"^command getkeys\w* \S*$"),
+    Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
+          r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
+
+    # Bugs of both current servers, which the node must not copy.
+    Known("CLIENT SETNAME accepts anything after a zero byte", ["CLIENT SETNAME a\0\xff"],
+          r"^client setname .*\x00"),
+    Known("LSET wraps a huge index around", ["RPUSH l a b", "LSET l 9223372036854775806 c"],
+          r"^lset \S* -?\d{10}"),
+]
+
+LEFT_OUT = re.compile("|".join(known.pattern for known in KNOWN if known.pattern).encode(),
+                      re.IGNORECASE | re.MULTILINE)
+
+
+def is_left_out(*calls: Sequence[bytes]) -> bool:
+    """Return whether these calls match the pattern of a known difference."""
+    lines = (b" ".join(re.sub(rb"\s", b"_", argument) for argument in call) for call in calls)
+    return LEFT_OUT.search(b"\n".join(lines)) is not None

@@ -1,0 +1,93 @@
+"""The node's replies against those of stock servers. README.md says what is compared."""
+import operator
+import subprocess
+import sys
+
+import pytest
+
+import examples
+import verdict
+from known import Known
+from lab import NODE_IP, PORT, ROOT, SHAPES, Node, RedisServer, drawn_from, shape, stock
+
+TWENTY_SECONDS = ("--calls", "1000000", "--seconds", "20")
+
+
+def run(program, *options):
+    """Return the exit status and the output, which pytest also shows after a failure."""
+    done = subprocess.run([sys.executable, f"{ROOT}/{program}", *map(str, options)], text=True,
+                          stdout=subprocess.PIPE, check=False)
+    print(done.stdout)
+    return done.returncode, done.stdout
+
+
+def diff(*options):
+    return run("scripts/diff", "--no-progress", *options)[0]
+
+
+def seed():
+    """Each shape gets other commands."""
+    return drawn_from() + list(SHAPES).index(shape().name)
+
+
+@pytest.fixture
+def current_servers():
+    for version in stock.CURRENT:
+        stock.find(version)
+
+
+@pytest.mark.core
+@pytest.mark.shapes("three", "queues")
+def test_random_commands_against_debian():
+    assert diff("--seed", seed(), *TWENTY_SECONDS) == 0
+
+
+def test_random_commands_against_all_versions(current_servers):
+    assert diff("--stock", "all", "--seed", seed(), "--calls", 30000) == 0
+
+
+def test_several_clients_against_debian():
+    cluster = ["--cluster"] if shape().name == "queues" else []
+    assert diff("--together", "--seed", 1000 * seed(), *TWENTY_SECONDS, *cluster) == 0
+
+
+@pytest.mark.parametrize("mode", [(), ("--cluster",)], ids=["standalone", "cluster"])
+def test_several_clients_against_all_versions(current_servers, mode):
+    assert diff("--together", "--stock", "all", "--seed", 1000 * seed(), "--calls", 2000, *mode) == 0
+
+
+def test_cluster_commands_against_debian():
+    assert run("tests/diff/cluster_commands.py")[0] == 0
+
+
+def test_cluster_commands_against_all_versions(current_servers):
+    assert run("tests/diff/cluster_commands.py", "--stock", "all")[0] == 0
+
+
+def test_every_known_difference_still_exists(current_servers):
+    assert diff("--known") == 0
+
+
+def test_a_difference_that_is_not_left_out_fails(current_servers):
+    """LSET with a huge index is a bug of both current servers, so this difference will stay."""
+    status, output = run("scripts/diff", "--stock", "all", "--send-known", "--only", "lset|rpush",
+                         "--calls", 5000, "--differences", 1)
+    assert status == 1 and "stopped at so many differences" in output
+
+
+def test_an_entry_that_does_not_differ_is_reported(tmp_path):
+    entries = [Known("equal", ["SET k v", "GET k"]), Known("differs", ["CONFIG GET port"])]
+    with Node(), RedisServer(str(tmp_path)) as client:
+        stocks = {stock.DEBIAN: ("127.0.0.1", int(client.config_get("port")["port"]))}
+        assert [examples.replay([known], stocks, (NODE_IP, PORT)) for known in entries] == [1, 0]
+
+
+@pytest.mark.parametrize("debian, valkey, redis, accepted", [
+    ("a", "a", "a", "a"),
+    ("a", "b", "b", "b"),
+    ("a", "a", "b", "ab"),
+    ("a", "b", "c", "abc"),
+])
+def test_which_replies_pass(debian, valkey, redis, accepted):
+    answers = dict(zip(verdict.ALL, (debian, valkey, redis)))
+    assert [ours for ours in "abcd" if verdict.passes(answers, ours, operator.eq)] == list(accepted)
