@@ -1,10 +1,7 @@
 """Stock cluster clients (redis-cli -c, python3-redis, php-redis, ioredis, node-redis 4 and newest, valkey-glide) through ASK, MOVED and
 failovers: no error but those that are a caller's to repeat with redis-server, too (clients.js, clients.php), reaches their caller."""
+import contextlib
 import logging
-import os
-import shutil
-import subprocess
-import tempfile
 import threading
 import time
 
@@ -12,17 +9,10 @@ from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
 from lab import Cluster, check, wait_until
+from lab.client_programs import NODE_CLIENTS, ClusterClient, node_program, php_program, tag_of
 from lab.shards import Shards
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-PACKAGES = ("ioredis@5", "node-redis-4@npm:redis@4", "node-redis@npm:redis@latest", "valkey-glide@npm:@valkey/valkey-glide@latest")
-NODE_CLIENTS = [package.split("@")[0] for package in PACKAGES]  # as clients.js knows them
 KEYS = 40
-
-
-def tag_of(first, last):
-    """A hash tag whose slot is in that range."""
-    return next(tag for tag in (f"{{t{n}}}" for n in range(1000)) if first <= key_slot(tag.encode()) <= last)
 
 
 class Python(threading.Thread):
@@ -46,35 +36,6 @@ class Python(threading.Thread):
         self.join(timeout=30)
         check(not self.is_alive() and self.error is None, f"python3-redis after {self.calls} calls: {self.error!r}")
         return f"{self.calls} calls"
-
-
-class Process:
-    """clients.js or clients.php, until it is stopped."""
-
-    def __init__(self, kind, argv, address, tag, **environment):
-        self.kind = kind
-        self.process = subprocess.Popen([*argv, address[0], str(address[1]), tag], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        stderr=subprocess.STDOUT, text=True, env={**os.environ, **environment})
-
-    def stop(self):
-        try:
-            out, _ = self.process.communicate(timeout=10)
-        except subprocess.TimeoutExpired as e:
-            raise AssertionError(f"{self.kind} waits for an answer without end") from e
-        finally:
-            self.process.kill()
-            self.process.wait(timeout=10)
-        check(self.process.returncode == 0, f"{self.kind} ended with {self.process.returncode}: {out}")
-        return out.strip()
-
-
-def install(folder):
-    """Why the client for Node.js cannot be tried here, or None."""
-    if shutil.which("npm") is None:
-        return "npm is not installed"
-    done = subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, *PACKAGES], check=False, timeout=60,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    return None if done.returncode == 0 else "the npm registry cannot be reached"
 
 
 def asked(lab, who):
@@ -118,17 +79,17 @@ def hand_over(lab, primary, replica):
     wait_until(lambda: "slave" in lab.flags(3, primary), f"{primary} follows {replica}", 10)
 
 
-def run(lab, modules, missing):
+def run(lab, programs, running):
     shards = Shards(lab, [(1, "r1"), ("r2", 2), (3, 4)])
     shards.form()
     tag = tag_of(*shards.ranges[1])
-    clients = {"python3-redis": Python(lab.address(1), tag)}
+    clients = {name: running.enter_context(ClusterClient(name, argv, lab.address(1), tag)) for name, argv in programs.items()}
+    for name, client in clients.items():
+        wait_until(lambda: client.ended() or lab.cli(1, "-c", "EXISTS", f"{name}:2").endswith("1"), f"{name} writes", 60)
+    clients["python3-redis"] = Python(lab.address(1), tag)
     clients["python3-redis"].start()
-    clients["php-redis"] = Process("php-redis", ["php", f"{HERE}/clients.php"], lab.address(1), tag)
-    if missing is None:
-        clients.update({name: Process(name, ["node", f"{HERE}/clients.js", name], lab.address(1), tag, NODE_PATH=f"{modules}/node_modules")
-                        for name in NODE_CLIENTS})
-    time.sleep(1)
+    wait_until(lambda: lab.cli(1, "-c", "EXISTS", "python:2").endswith("1"), "python3-redis writes")
+    wait_until(lambda: int(lab.cli("r2", "CLUSTER", "COUNTKEYSINSLOT", str(key_slot(tag.encode())))) == KEYS // 4, "the slot has its keys")
     move_slot(lab, tag, "r2", 3)
     check(asked(lab, "r2") > 0, "somebody was sent on by ASK")
     shards.step("a slot moved to us, by ASK and MOVED")
@@ -144,12 +105,11 @@ def run(lab, modules, missing):
     shards.step("our primary handed over to a stock replica and took over again")
     said.update({name: client.stop() for name, client in clients.items()})
     calls = ", ".join(f"{name} {what}" for name, what in said.items())
-    print(f"{calls}, redis-cli -c: no error through ASK, MOVED and three failovers" + (f"; {', '.join(NODE_CLIENTS)} skipped: {missing}" if missing else ""))
+    print(f"{calls}, redis-cli -c: no error through ASK, MOVED and three failovers")
 
 
-def test_cluster_clients():
+def test_cluster_clients_see_no_error_through_redirections_and_failovers():
     logging.disable(logging.ERROR)  # python3-redis tells every redirection
-    with tempfile.TemporaryDirectory(prefix="pollis-npm") as npm:
-        why = install(npm)
-        with Cluster(4, stock=2) as cluster:
-            run(cluster, npm, why)
+    programs = {"php-redis": php_program("clients.php"), **{name: [*node_program("clients.js"), name] for name in NODE_CLIENTS}}
+    with Cluster(4, stock=2) as cluster, contextlib.ExitStack() as running:
+        run(cluster, programs, running)

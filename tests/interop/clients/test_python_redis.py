@@ -1,14 +1,12 @@
 """python3-redis over RESP2, and RESP3 by hand where the packaged client has none."""
-import os
 import socket
-import sys
 
 import pytest
 
-from lab import NODE_IP, PORT, ROOT, Node, check
+from lab import NODE_IP, PORT, Node, check
+from wire import Wire
 
-sys.path.append(os.path.join(ROOT, "tests", "diff"))
-from wire import Wire  # pylint: disable=wrong-import-position
+pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("three", "queues")]
 
 
 def resp3(*commands):
@@ -21,10 +19,7 @@ def resp3(*commands):
         return out
 
 
-@pytest.mark.core
-@pytest.mark.asan
-@pytest.mark.shapes("three", "queues")
-def test_python_redis():
+def test_python_redis_works_over_resp2():
     with Node() as lab:
         r = lab.redis(decode_responses=True)
         check(r.ping() is True, "ping")
@@ -59,6 +54,9 @@ def test_python_redis():
         check(all(v == big for v in p.execute()), "60 MB of replies to one client")
         check(r.flushall() and r.dbsize() == 0, "flushall")
 
+
+def test_replies_have_their_resp3_types():
+    with Node():
         lines = resp3(b"HELLO 3\r\n")
         check(lines[0] == b"%7\r\n", f"HELLO 3 answers a map: {lines}")
         lines = resp3(b"HELLO 9\r\n", b"GET none\r\n")
@@ -81,4 +79,3 @@ def test_python_redis():
             hello_and_reply.close()
         lines = resp3(b"*1\r\n+PING\r\n")
         check(lines == [b"-ERR Protocol error: expected '$', got '+'\r\n"], f"{lines}")
-        print("python3-redis: RESP2 and RESP3 ok")

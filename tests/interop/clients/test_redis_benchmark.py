@@ -3,7 +3,7 @@ import subprocess
 
 import pytest
 
-from lab import NODE_IP, Node, check
+from lab import NODE_IP, Node, check, require
 
 # connections, pipeline, requests
 SHAPES = [(1, 1, 500), (1, 16, 8000), (1, 100, 20000), (50, 1, 5000), (50, 16, 20000), (50, 100, 50000), (1000, 1, 5000), (1000, 16, 32000),
@@ -12,7 +12,8 @@ STALL_MS = 10000  # 100,000 requests in flight take some seconds on a busy machi
 
 
 @pytest.mark.alone
-def test_redis_benchmark():
+def test_redis_benchmark_meets_no_error_and_no_stall():
+    require("redis-benchmark")
     with Node() as lab:
         for clients, pipeline, requests in SHAPES:
             out = subprocess.run(

@@ -1,15 +1,17 @@
 """The stock redis-cli: plain commands, every -- mode that wants no cluster, and a 64 MB value in and out. What asks for a replica's link
 (--replica, --rdb, --functions-rdb) is in test_repl_primary.py, --cluster in test_cluster_create.py and test_reshard.py."""
+import contextlib
 import hashlib
 import os
 import pty
 import subprocess
 import tempfile
-import time
 
 import pytest
 
-from lab import NODE_IP, PORT, Node, check
+from lab import NODE_IP, PORT, Node, check, wait_until
+
+pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("three", "queues")]
 
 SIZE = 64 << 20
 
@@ -20,15 +22,16 @@ def watch(wanted, *argv):
     with subprocess.Popen(["redis-cli", "-h", NODE_IP, "-p", str(PORT), *argv], stdin=its, stdout=its, stderr=its) as tool:
         os.close(its)
         os.set_blocking(ours, False)
-        said, deadline = b"", time.monotonic() + 10
+        said = bytearray()
+
+        def has_said_it():
+            check(tool.poll() is None, f"{argv[0]} has ended: {said[-500:]}")
+            with contextlib.suppress(BlockingIOError):
+                said.extend(os.read(ours, 65536))
+            return wanted in said
+
         try:
-            while wanted not in said:
-                check(time.monotonic() < deadline and tool.poll() is None, f"{argv[0]}: {said[-500:]}")
-                time.sleep(0.05)
-                try:
-                    said += os.read(ours, 65536)
-                except BlockingIOError:
-                    pass
+            wait_until(has_said_it, lambda: f"{argv[0]} prints {wanted}: {said[-500:]}")
         finally:
             tool.terminate()
             os.close(ours)
@@ -86,11 +89,8 @@ def scripts(lab):
         check(lab.cli("EXISTS", "untouched") == b"0\n", "--ldb has changed a key")
 
 
-@pytest.mark.core
-@pytest.mark.asan
-@pytest.mark.shapes("three", "queues")
-def test_redis_cli():
-    with Node(memory=2048) as lab:
+def test_every_standalone_mode_of_redis_cli_works():
+    with Node() as lab:
         check(lab.cli("PING") == b"PONG\n", "PING")
         check(lab.cli("SET", "k", "v") == b"OK\n", "SET")
         check(lab.cli("GET", "k") == b"v\n", "GET")
@@ -110,10 +110,13 @@ def test_redis_cli():
         formats(lab)
         passwords(lab)
         scripts(lab)
+
+
+def test_a_value_of_64_mb_comes_back_unchanged():
+    with Node(memory=2048) as lab:
         value = os.urandom(SIZE)
         check(lab.cli("-x", "SET", "big", input=value, timeout=60) == b"OK\n", "SET of 64 MB")
         back = lab.cli("--raw", "GET", "big", timeout=60)
         check(len(back) == SIZE + 1 and hashlib.sha256(back[:-1]).digest() == hashlib.sha256(value).digest(),
               f"64 MB came back different ({len(back)} bytes)")
         check(lab.cli("DEL", "big") == b"1\n", "DEL")
-        print("redis-cli: every mode ok, 64 MB identical")

@@ -2,19 +2,16 @@
 Sidekiq and Celery with workers of their own. These two cannot use a cluster; test_script_cluster.py runs the others on one."""
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
-import tempfile
-import time
 
 import pytest
 
-from lab import NODE_IP, PORT, ROOT, Node, check
+from lab import NODE_IP, PORT, Node, became, check, require
+from lab.client_programs import node_program, require_library
 
-HERE = f"{ROOT}/tests/interop"
-NODE_PACKAGES = ["ioredis@5", "redlock@5.0.0-beta.2", "rate-limiter-flexible", "connect-redis@7", "express-session", "bullmq", "socket.io", "socket.io-client",
-                 "@socket.io/redis-streams-adapter"]
+pytestmark = pytest.mark.long
+
 URL = f"redis://{NODE_IP}:{PORT}/0"
 SECONDS = 30
 
@@ -65,21 +62,6 @@ print(double.delay(1).get(timeout=20), later.get(timeout=20), again.get(timeout=
 """
 
 
-def node_packages(folder, *more):
-    """False: there is no npm, or its registry cannot be reached."""
-    if shutil.which("npm") is None:
-        return False
-    return subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, *NODE_PACKAGES, *more], check=False, timeout=120,
-                          capture_output=True).returncode == 0
-
-
-def by_node(folder):
-    done = subprocess.run(["node", f"{HERE}/scripts.js", NODE_IP, str(PORT)], check=False, timeout=60, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, env={"PATH": "/usr/bin:/bin", "NODE_PATH": f"{folder}/node_modules"})
-    check(done.returncode == 0, f"scripts.js: {done.stdout[-800:]}")
-    return done.stdout.strip().splitlines()
-
-
 class Worker:
     """A program that works on jobs in the folder until the block ends."""
 
@@ -109,13 +91,10 @@ def by_sidekiq(lab, folder):
     with Worker(folder, "sidekiq", "-r", "./jobs.rb", "-c", "2") as worker:
         subprocess.run(["ruby", "-e", SIDEKIQ_CLIENT], cwd=folder, check=True, timeout=20, capture_output=True, env={**os.environ, "REDIS_URL": URL})
         client = lab.redis()
-        until = time.monotonic() + SECONDS
-        while client.llen("done") < 3 and time.monotonic() < until:
-            time.sleep(0.1)
+        became(lambda: client.llen("done") >= 3, SECONDS)
         done = sorted(name.decode() for name in client.lrange("done", 0, -1))
         check(done == ["again", "later", "now"], f"sidekiq: {done}: {worker.log()}")
         check(client.zcard("schedule") == 1, "sidekiq: the job that is due in an hour is still scheduled")
-    return "sidekiq: at once, later, and tried again"
 
 
 def by_celery(folder):
@@ -123,25 +102,22 @@ def by_celery(folder):
     with Worker(folder, sys.executable, "-m", "celery", "-A", "jobs", "worker", "-c", "2", "--pool", "threads") as worker:
         done = subprocess.run([sys.executable, "-c", CELERY_CLIENT], cwd=folder, check=False, timeout=60, capture_output=True, text=True)
         check(done.stdout.strip() == "2 4 6 12", f"celery: {done.stdout} {done.stderr[-400:]}: {worker.log()}")
-    return "celery: at once, later, tried again, and a chord"
 
 
-@pytest.mark.long
-def test_script_clients():
-    has_celery = subprocess.run([sys.executable, "-c", "import celery"], check=False, capture_output=True).returncode == 0
-    done, skipped = [], []
-    with tempfile.TemporaryDirectory(prefix="pollis-scripts-") as folder:
-        has_packages = node_packages(folder)  # before the lab: the registry is outside its namespace
-        with Node() as lab:
-            for use, there, what in (
-                    (lambda: by_node(folder), has_packages, "npm's packages"),
-                    (lambda: [by_sidekiq(lab, folder)], shutil.which("sidekiq"), "ruby-sidekiq"),
-                    (lambda: [by_celery(folder)], has_celery, "python3-celery")):
-                if there:
-                    done += use()
-                else:
-                    skipped.append(what)
-    print("; ".join(done))
-    if skipped:
-        print(f"SKIP: not installed: {', '.join(skipped)}")
-        sys.exit(77)
+def test_node_js_libraries_lock_limit_queue_and_broadcast():
+    program = node_program("scripts.js")
+    with Node():
+        done = subprocess.run([*program, NODE_IP, str(PORT)], check=False, timeout=60, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        check(done.returncode == 0 and "\nsocket.io:" in done.stdout, f"scripts.js: {done.stdout[-800:]}")
+
+
+def test_sidekiq_runs_jobs_at_once_later_and_again(tmp_path):
+    require("ruby", "sidekiq")
+    with Node() as lab:
+        by_sidekiq(lab, tmp_path)
+
+
+def test_celery_runs_jobs_at_once_later_again_and_in_a_chord(tmp_path):
+    require_library("python3-celery", sys.executable, "-c", "import celery")
+    with Node():
+        by_celery(tmp_path)
