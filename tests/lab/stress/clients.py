@@ -1,4 +1,4 @@
-"""The clients of a stress (stress_run.py): threads that come, do a few things of one kind, and go, in order or in the middle of a command.
+"""The clients of a stress (run.py): threads that come, do a few things of one kind, and go, in order or in the middle of a command.
 
 What each expects is little, and never changes: every command is answered within ANSWER_S, an error is one that it may meet, and a value that is
 read is a whole one that somebody wrote. A connection that is closed is no fault: others kill clients.

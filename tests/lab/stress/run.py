@@ -1,6 +1,6 @@
 """One node with several data lcores under everything that clients do at once, for as long as one likes: what scripts/stress runs.
 
-    with StressLab(lcores, cluster=False, queues=4, build=..., kept=...) as lab:
+    with stress_lab(lcores, cluster=False, queues=4, build=..., kept=...) as lab:
         Run(lab, seed).round(20)
 
 A round: load; quiet, and what memory is in use then; load again; quiet: no more is in use. Then the node is told to end while clients wait, ends in
@@ -9,7 +9,7 @@ the links between the two break while whole snapshots travel.
 
 What a sanitizer or an assertion writes into the node's log fails the run, as does an exit status other than 0.
 """
-import ctypes
+import contextlib
 import os
 import re
 import shutil
@@ -18,13 +18,11 @@ import time
 
 import redis
 
-from lab import ROOT, Cluster, check, wait_until
-from lab.network import CLONE_NEWNET
-from lab.stress.clients import ANSWER_S, Connection, Down, Refusal, all_clients
+from lab import ROOT, Cluster, Connection, Down, Refusal, became, check, wait_until
+from lab.stress.clients import ANSWER_S, all_clients
 
 QUIET_S = 30  # until all that was under way has ended
 NODE_TIMEOUT_MS = 30000  # under ThreadSanitizer a turn may take seconds
-PATIENCE_S = 90
 END_S = 90  # until the node has drained, saved and looked for leaks
 MEMORY_SPARE = 256 << 10  # histories of latencies, tables that have grown with the first load's keys
 FEED_KEPT = 256 << 10  # app/cmd/feed.c: each lcore keeps a buffer for replicas of up to this size, or has just given a larger one back
@@ -34,54 +32,25 @@ REPORT = re.compile(r"^SUMMARY: .*|^.*runtime error: .*|^\S+\.[ch]:\d+: \w+: .*"
 SUPPRESSIONS = f"{ROOT}/tests/stress/tsan.supp"
 
 
-class StressLab(Cluster):
-    """One of ours, and in a cluster one redis-server."""
-
-    def __init__(self, lcores, cluster, queues, build, kept):
-        environment = {"TSAN_OPTIONS": f"suppressions={SUPPRESSIONS}:history_size=7",
-                       "UBSAN_OPTIONS": "print_stacktrace=1"}
-        super().__init__(1, stock=int(cluster), options=["--cluster-node-timeout", str(NODE_TIMEOUT_MS)], environment={**environment, **os.environ})
-        self.cluster, self.queues, self.build, self.kept = cluster, queues, build, kept
-        cores = os.cpu_count()
-        self.lcores = ",".join(f"{i}@{i % cores}" for i in range(lcores + 1))
-        self.home = os.open("/proc/self/ns/net", os.O_RDONLY)
-
-    def __exit__(self, *trouble):
+@contextlib.contextmanager
+def stress_lab(lcores, cluster, queues, build, kept):
+    """One Pollis node, and in a cluster one redis-server. After a failure their logs and files are copied to kept."""
+    environment = {"TSAN_OPTIONS": f"suppressions={SUPPRESSIONS}:history_size=7", "UBSAN_OPTIONS": "print_stacktrace=1", **os.environ}
+    cores = ",".join(f"{i}@{i % os.cpu_count()}" for i in range(lcores + 1))
+    own = ["--queues", str(queues), "--maxclients", "500", "--rx-mbufs", "0", "--cluster-enabled", "yes" if cluster else "no"]
+    with Cluster(1, stock=int(cluster), options=["--cluster-node-timeout", str(NODE_TIMEOUT_MS), "--enable-debug-command", "yes"],
+                 environment=environment, own_options=lambda who: own if who == 1 else (), lcores=lambda who: cores, memory=1024,
+                 build=str(build)) as lab:
         try:
-            if any(trouble):
-                shutil.copytree(self.folder, self.kept, dirs_exist_ok=True)
-            ctypes.CDLL(None).setns(self.home, CLONE_NEWNET)
-            os.close(self.home)
-        finally:
-            super().__exit__(*trouble)
-
-    def command(self, who):
-        if isinstance(who, str):
-            return super().command(who) + ["--enable-debug-command", "yes"]
-        return [f"{self.build}/app/pollis", "--lcores", self.lcores, "--no-huge", "-m", "1024", "--no-pci", "--file-prefix", f"{self.name}-{who}",
-                "--vdev", f"net_tap0,iface=dtap{who}", "--", "--ip", f"{self.address(who)[0]}/24", "--port", "6379", "--queues", str(self.queues),
-                "--save", "", "--dir", self.folder, "--dbfilename", f"{who}.rdb", "--enable-debug-command", "yes", "--maxclients", "500",
-                *(["--cluster-enabled", "yes", "--cluster-config-file", f"{who}.nodes.conf", *self.options] if self.cluster else [])]
-
-    def start(self, who):
-        try:
-            super().start(who)
-        except AssertionError as e:
-            raise AssertionError(f"{e}: {self.log(who)[-1500:]}") from e
-
-    @staticmethod
-    def wait(condition, what, seconds):
-        """A node with a sanitizer on a busy machine takes its time, to start, too."""
-        wait_until(condition, what, max(seconds, PATIENCE_S))
-
-    def reports(self):
-        """What sanitizers and assertions have said, each once."""
-        return sorted(set(REPORT.findall(self.log(1))))
+            yield lab
+        except BaseException:
+            shutil.copytree(lab.folder, kept, dirs_exist_ok=True)
+            raise
 
 
 class Run:
     def __init__(self, lab, seed):
-        self.lab, self.seed, self.cluster = lab, seed, lab.cluster
+        self.lab, self.seed, self.cluster = lab, seed, lab.stock > 0
         self.phase = self.answers = 0
         self.address = lab.address(1)
         self.node = redis.Redis(*self.address, socket_timeout=ANSWER_S)
@@ -97,8 +66,7 @@ class Run:
         try:
             if act is not None:
                 act()
-            while time.monotonic() < until and not any(client.error for client in clients):
-                time.sleep(0.1)
+            became(lambda: any(client.error for client in clients), until - time.monotonic(), every=0.1)
         finally:
             for client in clients:
                 client.stopping = True
@@ -111,9 +79,13 @@ class Run:
         check(not late, f"clients that do not end: {late}")
         self.answers += sum(client.answers for client in clients)
 
+    def reports(self):
+        """What sanitizers and assertions have said, each once."""
+        return sorted(set(REPORT.findall(self.lab.log(1))))
+
     def alive(self):
         process = self.lab.processes[1]
-        check(process.poll() is None, f"the node has ended with status {process.returncode}: {self.lab.reports()[:3] or self.lab.log(1)[-1500:]}")
+        check(process.poll() is None, f"the node has ended with status {process.returncode}: {self.reports()[:3] or self.lab.log(1)[-1500:]}")
 
     def in_use(self):
         """Without keys and clients, when all that was under way has ended: bytes and mbufs."""
@@ -126,21 +98,22 @@ class Run:
             return (memory["lazyfree_pending_objects"] == 0 and clients["blocked_clients"] == 0 and dpdk["connections"] <= links
                     and self.node.info("persistence")["rdb_bgsave_in_progress"] == 0)
 
-        try:
-            wait_until(quiet, "all is quiet", QUIET_S)
-        except AssertionError as e:
-            raise AssertionError(f"{e}: {self.node.info('clients')}, {self.node.client_list()}") from e
+        wait_until(quiet, lambda: f"all is quiet: {self.node.info('clients')}, {self.node.client_list()}", QUIET_S)
         memory = self.node.info("memory")
         return memory["used_memory"] - memory["mem_replication_backlog"], self.node.info("dpdk")["data_mbufs_in_use"]
 
     def back(self, before):
         """What is in use has not grown. Some of it is given back in steps."""
-        deadline = time.monotonic() + QUIET_S
         spare = MEMORY_SPARE + (self.node.info("dpdk")["data_lcores"] * FEED_KEPT if self.cluster else 0)
-        while (now := self.in_use())[0] > before[0] + spare or now[1] > before[1] + MBUFS_SPARE:
-            check(time.monotonic() < deadline,
-                  f"in use without keys and clients: {before[0]} bytes and {before[1]} mbufs, after more load {now[0]} and {now[1]}")
-            time.sleep(0.5)
+        now = before
+
+        def is_back():
+            nonlocal now
+            now = self.in_use()
+            return now[0] <= before[0] + spare and now[1] <= before[1] + MBUFS_SPARE
+
+        check(became(is_back, QUIET_S, every=0.5),
+              f"in use without keys and clients: {before[0]} bytes and {before[1]} mbufs, after more load {now[0]} and {now[1]}")
 
     def end(self, how):
         """Clients wait for keys, and are told; the node ends in order."""
@@ -162,7 +135,7 @@ class Run:
                 check(not isinstance(down.__cause__, TimeoutError), "a client hears nothing of the end")
             client.close()
         status = self.lab.processes[1].wait(timeout=END_S)
-        reports = self.lab.reports()
+        reports = self.reports()
         check(not reports, "\n".join([f"{len(reports)} reports", *reports]))
         check(status == 0, f"exit status {status}: {self.lab.log(1)[-1500:]}")
 
@@ -199,7 +172,7 @@ class Run:
         check(lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "OK", "all slots")
         lab.cli("r1", "CLUSTER", "MEET", *map(str, self.address))
         wait_until(lambda: len(lab.nodes(1)) == len(lab.nodes("r1")) == 2 and all(lab.info(who)["cluster_state"] == "ok" for who in (1, "r1")),
-                 "both know each other", 30)
+                   "both know each other", 30)
         check(lab.cli("r1", "CLUSTER", "REPLICATE", lab.cli(1, "CLUSTER", "MYID")) == "OK", "REPLICATE")
         self.follows(self.stock)
 
@@ -215,7 +188,7 @@ class Run:
             node.execute_command("CLIENT", "UNPAUSE")
         self.follows(replica)
         wait_until(lambda: self.node.execute_command("DEBUG", "DIGEST") == self.stock.execute_command("DEBUG", "DIGEST"),
-                      "both have the same keys", ANSWER_S)
+                   "both have the same keys", ANSWER_S)
 
     def hand_over(self, old, new):
         old.execute_command("CLIENT", "UNPAUSE")
