@@ -1,18 +1,18 @@
 """Commands that ask every data lcore while the others go on: INFO, KEYS, CLIENT LIST, RANDOMKEY. Beside redis-server the replies are the same; nobody
 stands still for them, also not while one lcore is busy for long; sums never go back, and whoever leaves in between harms nobody."""
-import os
 import re
+import select
 import socket
-import sys
-import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-os.environ.setdefault("POLLIS_SHAPE", "three")
+import pytest
 
-from lab import NODE_IP, PORT, Node, RedisServer, check, say, shape
+from lab import NODE_IP, PORT, Connection, Node, RedisServer, check, say, shape, wait_until
 
 CLIENTS, KEYS = 12, 500
+BUSY_S, NEWCOMERS = 2, 48
 ASKED = ["INFO", "KEYS *", "CLIENT LIST", "RANDOMKEY", "KEYS key:1*", "INFO everything"]
 GROWS = ["total_commands_processed", "total_connections_received", "total_net_input_bytes", "total_net_output_bytes", "total_reads_processed",
          "total_writes_processed", "keyspace_hits", "keyspace_misses", "used_memory_peak", "calls", "busy_cycles", "rx_packets", "parcels_sent"]
@@ -116,59 +116,63 @@ def sums_grow(lab, clients):
                 told = client.info("everything")
                 faults.extend(f"{name}: {told[name]} after {last[name]}" for name in GROWS if told[name] < last[name])
                 last = {name: told[name] for name in GROWS}
-    threads = [threading.Thread(target=load, args=(client,)) for client in clients[:4]]
-    threads += [threading.Thread(target=ask, args=(clients[at:at + 4],)) for at in (4, 8)]
-    for thread in threads:
-        thread.start()
-    time.sleep(3)
-    stop.set()
-    for thread in threads:
-        thread.join(20)
+
+    with ThreadPoolExecutor(6) as pool:
+        jobs = [pool.submit(load, client) for client in clients[:4]] + [pool.submit(ask, clients[at:at + 4]) for at in (4, 8)]
+        time.sleep(3)
+        stop.set()
+    for job in jobs:
+        job.result()
     check(not faults, f"{faults[:5]}")
     check(lab.alive(), "the node is gone")
 
 
-def busy_lcore(lab, clients):
-    """One lcore is busy for a second: who asks all of them waits for it, all others' clients do not."""
-    answered, asked, slept = [], [], []
+def ping_from_newcomers(sleeper):
+    """Opens connections side by side. Returns after how many seconds each got its PONG, for those that got it before the sleeper's reply."""
+    links, start, served = [socket.socket() for _ in range(NEWCOMERS)], time.monotonic(), []
+    for link in links:
+        link.setblocking(False)
+        link.connect_ex((NODE_IP, PORT))
+    connecting, asking = set(links), set()
+    while True:
+        answered, connected, _ = select.select([sleeper, *asking], list(connecting), [], 20)
+        check(answered or connected, "DEBUG SLEEP does not end")
+        if sleeper in answered:
+            return served
+        for link in answered:
+            check(link.recv(100) == b"+PONG\r\n", "PING")
+            served.append(time.monotonic() - start)
+        for link in connected:
+            link.sendall(b"PING\r\n")
+        connecting, asking = connecting - set(connected), asking - set(answered) | set(connected)
 
-    def sleep():
-        start = time.monotonic()
-        clients[0].execute_command("DEBUG", "SLEEP", "1")
-        slept.append(time.monotonic() - start)
 
-    def ask(client, words):
+def beside_a_busy_lcore(lab):
+    """A command that asks all lcores waits for the busy one, and other clients do not. Returns the times of ping_from_newcomers()."""
+    def ask(words):
+        asking.wait()
+        check(say(lab.redis(), words), words)
+        return time.monotonic() - start
+
+    fill(lab.redis())
+    asking = threading.Event()
+    with Connection((NODE_IP, PORT), 20) as sleeper, ThreadPoolExecutor(len(ASKED)) as pool:
+        asked = pool.map(ask, ASKED)
         start = time.monotonic()
-        check(say(client, words), words)
-        asked.append(time.monotonic() - start)
-    sleeper = threading.Thread(target=sleep)
-    sleeper.start()
-    time.sleep(0.2)
-    askers = [threading.Thread(target=ask, args=(lab.redis(), words)) for words in ASKED]
-    for asker in askers:
-        asker.start()
-    until = time.monotonic() + 0.5
-    quick = [lab.redis(socket_timeout=0.25) for _ in range(CLIENTS)]
-    for client in quick:
         try:
-            client.ping()
-            answered.append(client)
-        except Exception:  # its connection is the busy lcore's
-            client.close()
-    slowest = 0.0
-    while time.monotonic() < until:
-        for client in answered:
-            start = time.monotonic()
-            client.ping()
-            slowest = max(slowest, time.monotonic() - start)
-    for thread in [sleeper, *askers]:
-        thread.join(20)
-    check(slept and min(slept) >= 1 and len(asked) == len(ASKED) and max(asked) > 0.5, f"who asks all waits for the busy one: {slept} {asked}")
-    check(len(answered) >= CLIENTS // 4, f"only {len(answered)} of {CLIENTS} clients were served beside a busy lcore")
-    return slowest
+            sleeper.send(("DEBUG", "SLEEP", BUSY_S))
+            time.sleep(0.2)  # no command can tell that the lcore has begun to sleep
+        finally:
+            asking.set()
+        served = ping_from_newcomers(sleeper.socket)
+        check(sleeper.receive() == b"OK" and time.monotonic() - start >= BUSY_S, "DEBUG SLEEP ended early")
+        asked = list(asked)
+    check(max(asked) >= BUSY_S, f"who asks all waits for the busy one: {asked}")
+    check(len(served) >= NEWCOMERS // 4, f"only {len(served)} of {NEWCOMERS} clients were served beside a busy lcore")
+    return served
 
 
-def leavers(lab, clients):
+def leavers(clients):
     """Who disconnects while its command is on its way; what it was to get is given back."""
     used = clients[0].info("memory")["used_memory"]
     for n in range(300):
@@ -177,29 +181,47 @@ def leavers(lab, clients):
         if n % 2:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")  # by RST
         s.close()
-    deadline = time.monotonic() + 10
-    while len(clients[0].client_list()) > len(clients) and time.monotonic() < deadline:
-        time.sleep(0.05)
-    check(len(clients[0].client_list()) <= len(clients), "who has left is still there")
+    wait_until(lambda: len(clients[0].client_list()) <= len(clients), "the clients that have left are gone")
     more = clients[0].info("memory")["used_memory"] - used
     check(more < 200000, f"{more} bytes more are used")
     check(raw((NODE_IP, PORT), b"KEYS key:7\r\nINFO keyspace\r\n").startswith(b"*1\r\n$5\r\nkey:7\r\n$"), "a FIN behind the commands ends no reply")
     check(raw((NODE_IP, PORT), b"CLIENT REPLY OFF\r\nKEYS *\r\nINFO\r\nCLIENT LIST\r\nCLIENT REPLY ON\r\n") == b"+OK\r\n", "CLIENT REPLY OFF")
 
 
-def test_gather():
-    with tempfile.TemporaryDirectory(prefix="pollis-gather") as folder, Node("--enable-debug-command", "yes") as lab:
-        stock = RedisServer(folder)
-        with stock as theirs:
-            clients = [lab.redis() for _ in range(CLIENTS)]
-            replies(clients[0], theirs, stock.port)
-        for client in clients:
-            client.ping()
-        own_client(clients)
-        if shape().name != "one":
-            nobody_stands_still(lab, clients)
+def connect(lab):
+    clients = [lab.redis() for _ in range(CLIENTS)]
+    check(all(client.ping() for client in clients), "PING")
+    fill(clients[0])
+    return clients
+
+
+@pytest.fixture
+def several_lcores(monkeypatch):
+    """Replaces the shape one, in which a test would assert nothing."""
+    if shape().data_lcores == 1:
+        monkeypatch.setenv("POLLIS_SHAPE", "three")
+
+
+@pytest.mark.shapes("two", "three")
+def test_gathered_replies_are_those_of_redis_server(tmp_path):
+    with Node() as lab:
+        stock = RedisServer(str(tmp_path))
+        with stock as theirs, lab.redis() as ours:
+            replies(ours, theirs, stock.port)
+        own_client(connect(lab))
+
+
+@pytest.mark.shapes("two", "three")
+def test_sums_never_fall_and_leaving_clients_leak_nothing():
+    with Node() as lab:
+        clients = connect(lab)
         sums_grow(lab, clients)
-        leavers(lab, clients)
-        slowest = busy_lcore(lab, clients) if shape().name != "one" else 0.0
-    print(f"ok: {len(ASKED)} commands over all data lcores ({shape().name}); beside a busy lcore the slowest PING took {slowest * 1000:.0f} ms")
-    return 0
+        leavers(clients)
+
+
+@pytest.mark.shapes("two")
+@pytest.mark.usefixtures("several_lcores")
+def test_gathering_stops_no_other_lcore():
+    with Node("--enable-debug-command", "yes") as lab:
+        nobody_stands_still(lab, connect(lab))
+        beside_a_busy_lcore(lab)

@@ -2,28 +2,22 @@
 counted and listed once; a stock node beside knows the main port only, and its clients are served, too."""
 import logging
 import os
-import subprocess
-import tempfile
-import time
 
 import redis
 from redis.cluster import RedisCluster
 
 from lab import Cluster, check, say, wait_until
-from test_cluster_clients import NODE_CLIENTS, install, tag_of
+from lab.client_programs import NODE_CLIENTS, ClusterClient, node_program, tag_of
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 LCORES, FIRST, STRIPE = 3, 7001, 64
 KEYS = 3000
+AWAY_MAX = 0.05  # the share of calls that may leave their lcore
 
 
-class Lab(Cluster):
-    def command(self, who):
-        argv = super().command(who)
-        if isinstance(who, int):
-            argv[argv.index("--lcores") + 1] = ",".join(f"{i}@{i % (os.cpu_count() or 1)}" for i in range(LCORES + 1))
-            argv += ["--queues", "1", "--lcore-ports", str(FIRST)]
-        return argv
+def cluster_with_ports(count, stock=0):
+    lcores = ",".join(f"{i}@{i % (os.cpu_count() or 1)}" for i in range(LCORES + 1))
+    return Cluster(count, stock, lcores=lambda who: lcores,
+                   own_options=lambda who: ("--queues", "1", "--lcore-ports", str(FIRST)) if isinstance(who, int) else ())
 
 
 def ours(lab):
@@ -47,7 +41,7 @@ def wait_for_ports(lab):
     ips = {lab.address(who)[0] for who in ours(lab)}
     for who in ours(lab):
         wait_until(lambda who=who: all(port == expected_port(slot) for slot, (ip, port) in slots_of(lab, who).items() if ip in ips),
-                 f"{who} names the lcores' ports, also those of the other one", 25)
+                   f"{who} names the lcores' ports, also those of the other one", 25)
     return ips
 
 
@@ -111,31 +105,29 @@ def counts(lab):
         check(sorted(cluster.scan_iter(count=100)) == names, "SCAN of all ports: each key once")
 
 
-def by_node(lab, name, modules):
-    argv = ["node", f"{HERE}/clients.js", name, lab.address(1)[0], "6379", tag_of(0, 100)]
-    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          env={**os.environ, "NODE_PATH": f"{modules}/node_modules"}) as process:
-        time.sleep(2)
-        out, _ = process.communicate(timeout=30)
-    check(process.returncode == 0, f"{name}: {out}")
+def by_node(lab, name, program):
+    enough = calls(lab)["calls"] + 2 * KEYS
+    with ClusterClient(name, [*program, name], lab.address(1), tag_of(0, 100)) as client:
+        wait_until(lambda: client.ended() or calls(lab)["calls"] > enough, f"{name} makes {2 * KEYS} calls", 60, every=0.5)
+        client.stop()
 
 
-def test_lcore_ports():
-    logging.disable(logging.ERROR)
-    with tempfile.TemporaryDirectory(prefix="pollis-npm") as modules:
-        missing = install(modules)
-        with Lab(2, stock=1) as lab:
-            lab.create()
-            maps(lab)
-            redirections(lab)
-            shares = {"python3-redis": share_away(lab, lambda: by_python(lab, 1)), "its main ports": share_away(lab, lambda: by_python(lab, "r1"))}
-            counts(lab)
-        if not missing:
-            with Lab(3) as lab:  # these ask any node for the map, and a stock one tells main ports
-                lab.create()
-                wait_for_ports(lab)
-                for name in NODE_CLIENTS:
-                    shares[name] = share_away(lab, lambda name=name: by_node(lab, name, modules))
-    said = ", ".join(f"{name} {share:.3f}" for name, share in shares.items())
-    check(all(share < 0.05 for name, share in shares.items() if name != "its main ports"), f"calls that left their lcore: {said}")
-    print(f"share of calls that left their lcore: {said}" + (f"; {', '.join(NODE_CLIENTS)} skipped: {missing}" if missing else ""))
+def test_lcore_ports_are_announced_and_lead_to_the_lcore_of_a_slot():
+    logging.disable(logging.ERROR)  # python3-redis logs every redirection
+    with cluster_with_ports(2, stock=1) as lab:
+        lab.create()
+        maps(lab)
+        redirections(lab)
+        share = share_away(lab, lambda: by_python(lab, 1))
+        check(share < AWAY_MAX, f"{share:.3f} of the calls left their lcore")
+        by_python(lab, "r1")  # through the main ports
+        counts(lab)
+
+
+def test_node_js_clients_reach_the_lcore_of_a_slot():
+    program = node_program("clients.js")
+    with cluster_with_ports(3) as lab:  # these ask any node for the map, and a stock one tells main ports
+        lab.create()
+        wait_for_ports(lab)
+        shares = {name: share_away(lab, lambda: by_node(lab, name, program)) for name in NODE_CLIENTS}
+        check(max(shares.values()) < AWAY_MAX, f"shares of calls that left their lcore: {shares}")

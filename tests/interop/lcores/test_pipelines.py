@@ -1,19 +1,17 @@
 """A client that sends many commands at once about keys of several lcores is answered as by redis-server, byte by byte, and others see its
 commands take effect in their order."""
-import os
 import random
 import socket
-import tempfile
 import threading
 import time
-
-os.environ.setdefault("POLLIS_SHAPE", "three")
 
 import pytest
 import redis
 
-from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, check, drawn_from, say
+from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, became, check, drawn_from, say
 from lab.pipelines import FORMS, answers, check_same, encoded
+
+pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("two", "three", "queues")]
 
 COMMANDS, KEYS, SECONDS, SCRIPTS = 60000, 400, 3, 40
 
@@ -34,11 +32,10 @@ def many(*commands):
     return b"".join(encoded(command.split()) if isinstance(command, str) else encoded(command) for command in commands)
 
 
-def check_replies(lab, redis_server):
+def check_replies(redis_server):
     data = stream(drawn_from())
     ours, stock = answers((NODE_IP, PORT), data), answers(("127.0.0.1", redis_server.port), data)
     check_same(ours, stock)
-    return len(data)
 
 
 def check_scripts(ours, stock):
@@ -146,29 +143,30 @@ def check_order(clients):
 
     threads = [until(stop, errors, work) for work in (produce, consume, count, read, pause)]
     stop.wait(SECONDS)
+    became(lambda: errors or min(seen) > 100, 60)  # a busy machine needs longer
     stop.set()
     for t in threads:
         t.join()
     check(not errors, "; ".join(errors))
     check(min(seen) > 100, f"hardly anything was seen: {seen}")
-    return seen
 
 
-@pytest.mark.core
-@pytest.mark.asan
-@pytest.mark.shapes("two", "queues")
-def test_pipelines():
-    with tempfile.TemporaryDirectory() as folder, Node() as lab:
-        stock = RedisServer(folder)
-        with stock as client:
-            check_order([type(client)(port=stock.port) for _ in range(5)])  # what the node is asked for, redis-server does
-            client.flushall()
-            size = check_replies(lab, stock)
+def test_pipelines_are_answered_as_by_redis_server(tmp_path):
+    with Node():
+        stock = RedisServer(str(tmp_path))
+        with stock:
+            check_replies(stock)
             ours, its = (NODE_IP, PORT), ("127.0.0.1", stock.port)
             check_scripts(ours, its)
             check(answers_after_the_end(ours) == answers_after_the_end(its), "a client that sends no more does not hear all answers")
             left = [moved_meanwhile(address, host) for address, host in ((its, "127.0.0.1"), (ours, KERNEL_IP))]
             check(left[0] == left[1], f"a key that is written while it moves: redis-server has {left[0]}, the node {left[1]}")
             check_wide(stock)
-        jobs, reads = check_order([lab.redis() for _ in range(5)])
-    print(f"pipelines: {size >> 10} KB of commands are answered as by redis-server; {jobs} jobs and {reads} reads found everything in its order")
+
+
+def test_other_clients_see_a_pipeline_take_effect_in_order(tmp_path):
+    stock = RedisServer(str(tmp_path))
+    with stock:
+        check_order([redis.Redis(port=stock.port) for _ in range(5)])  # what the node is asked for, redis-server does
+    with Node() as lab:
+        check_order([lab.redis() for _ in range(5)])

@@ -1,15 +1,10 @@
 """With pipeline-order slot a pipeline runs on several lcores at once. Each client has keys of its own here, and is answered as by redis-server,
 byte by byte, while others pause the node's writes, and a replica gets all of it."""
-import os
 import random
-import tempfile
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
-os.environ.setdefault("POLLIS_LCORES", "0@0,1@0,2@1")  # lcores that share cores would run long pipelines at the barrier
-
-from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from
+from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from, wait_until
 from lab.pipelines import FORMS, answers, check_same, encoded
 
 CLIENTS, COMMANDS, KEYS = 4, 6000, 60
@@ -35,27 +30,22 @@ def pause_often(client, stop):
         client.execute_command("CLIENT", "PAUSE", 3, "WRITE")
 
 
-def wait_for_link(replica):
-    until = time.monotonic() + 20
-    while replica.info("replication")["master_link_status"] != "up":
-        check(time.monotonic() < until, "the replica has no link")
-        time.sleep(0.05)
-
-
-def test_scatter():
+def test_scattered_pipelines_are_answered_and_replicated_as_by_redis_server(tmp_path, monkeypatch):
+    monkeypatch.setenv("POLLIS_SHAPE", "two")  # lcores that share cores would run long pipelines at the barrier
     pipelines = [pipeline(client) for client in range(CLIENTS)]
     options = ("--pipeline-order", "slot", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
-    with tempfile.TemporaryDirectory() as folder, Node(*options) as lab, RedisServer(folder) as stock:
+    with Node(*options) as lab, RedisServer(str(tmp_path)) as stock:
         wanted = [answers(("127.0.0.1", stock.connection_pool.connection_kwargs["port"]), data) for data in pipelines]
         stock.replicaof(NODE_IP, PORT)
-        wait_for_link(stock)
+        wait_until(lambda: stock.info("replication")["master_link_status"] == "up", "the replica has its link")
         node, stop = lab.redis(), threading.Event()
         with ThreadPoolExecutor(CLIENTS + 1) as pool:
-            pool.submit(pause_often, lab.redis(), stop)
+            pauser = pool.submit(pause_often, lab.redis(), stop)
             try:
                 got = list(pool.map(lambda data: answers((NODE_IP, PORT), data), pipelines))
             finally:
                 stop.set()
+        pauser.result()
         for ours, theirs in zip(got, wanted):
             check_same(ours, theirs)
         node.set("last", 1)

@@ -1,11 +1,8 @@
 """In a cluster, pipelines over all lcores count up random keys while slots move to a redis-server. A client sends again what was redirected.
 Every count comes once and in its order, and a key is never served by the old node after it was sent to the new one."""
-import os
 import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
-
-os.environ.setdefault("POLLIS_LCORES", "0@0,1@0,2@1")  # lcores that share cores would run long pipelines at the barrier
 
 import redis
 from redis.crc import key_slot
@@ -61,7 +58,8 @@ def move(lab, slots):
             node.execute_command("CLUSTER", "SETSLOT", slot, "NODE", target_id)
 
 
-def test_scatter_migration():
+def test_scattered_counts_stay_in_order_while_slots_move(monkeypatch):
+    monkeypatch.setenv("POLLIS_SHAPE", "two")  # lcores that share cores would run long pipelines at the barrier
     counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
     with Cluster(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
         lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")

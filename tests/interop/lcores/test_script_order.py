@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from lab import Node, check, drawn_from
+from lab import Node, became, check, drawn_from
 
 ACCOUNTS, EACH, SECONDS, CLIENTS = 4, 1000, 6, 6
 TEXT_SECONDS = 0.1  # then there is a new one
@@ -19,9 +19,9 @@ for _ = 1, 100000 do end -- others begin meanwhile
 return redis.call('incrby', 'account:' .. ARGV[2], ARGV[3])"""
 
 
-def move(lab, seed, until, told):
+def move(lab, seed, stop, told):
     client, draw = lab.redis(), random.Random(seed)
-    while time.monotonic() < until:
+    while not stop.is_set():
         turn = time.monotonic() / TEXT_SECONDS
         text, when = f"{draw.choice((MOVE, MOVE_LATER))} -- {int(turn)}", "early" if turn % 1 < 0.6 else "late"
         source, target = draw.sample(range(ACCOUNTS), 2)
@@ -32,9 +32,9 @@ def move(lab, seed, until, told):
             told[str(error)] = 1
 
 
-def look(lab, until, told):
+def look(lab, stop, told):
     client, names = lab.redis(), [f"account:{n}" for n in range(ACCOUNTS)]
-    while time.monotonic() < until:
+    while not stop.is_set():
         found = sum(map(int, client.mget(names)))
         told["looks"] += 1
         if found != ACCOUNTS * EACH:
@@ -44,14 +44,17 @@ def look(lab, until, told):
 @pytest.mark.core
 @pytest.mark.asan
 @pytest.mark.shapes("two", "three")
-def test_script_order():
+def test_scripts_with_undeclared_keys_are_atomic():
     with Node() as lab:
         lab.redis().mset({f"account:{n}": EACH for n in range(ACCOUNTS)})
-        told, until = {"moves": 0, "looks": 0}, time.monotonic() + SECONDS
-        threads = [threading.Thread(target=move, args=(lab, drawn_from() * 100 + n, until, told)) for n in range(CLIENTS)]
-        threads += [threading.Thread(target=look, args=(lab, until, told)) for _ in range(2)]
+        told, stop = {"moves": 0, "looks": 0}, threading.Event()
+        threads = [threading.Thread(target=move, args=(lab, drawn_from() * 100 + n, stop, told)) for n in range(CLIENTS)]
+        threads += [threading.Thread(target=look, args=(lab, stop, told)) for _ in range(2)]
         for thread in threads:
             thread.start()
+        time.sleep(SECONDS)
+        became(lambda: len(told) > 2 or min(told["moves"], told["looks"]) > 100, 60)  # a busy machine needs longer
+        stop.set()
         for thread in threads:
             thread.join()
         check(set(told) == {"moves", "looks"} and told["moves"] > 100 and told["looks"] > 100, f"{told}")

@@ -1,19 +1,15 @@
-"""50 connections, three data lcores: every reply and the final digest must be explainable by some serial order (tests/diff/serial.py).
+"""50 connections: every reply and the final digest must be explainable by some serial order (tests/diff/serial.py).
 
 Single-key commands are checked key by key. MSET, MGET and DEL of keys that live on several lcores meet at a barrier: two keys that are only
 ever written together must never be read apart. In the end a redis-server that is given the values we read has the same DEBUG DIGEST.
 """
-import os
 import random
 import selectors
 import socket
-import sys
 import tempfile
 import time
 
-os.environ.setdefault("POLLIS_SHAPE", "three")
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, f"{ROOT}/tests/diff")
+import pytest
 
 import serial
 from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from
@@ -140,7 +136,8 @@ def final_digest(lab, histories):
         return client.execute_command("DEBUG", "DIGEST"), other.execute_command("DEBUG", "DIGEST")
 
 
-def main():
+@pytest.mark.shapes("two", "three")
+def test_a_serial_order_explains_every_reply():
     seed = drawn_from()
     serial.self_test(seed)
     histories, apart, count = {}, [], 0
@@ -165,7 +162,3 @@ def main():
     check(violation is None, f"no serial order explains {violation} (seed {seed})")
     print(f"{count} calls of {CONNECTIONS} connections on {len(histories)} keys are explained by a serial order "
           f"({time.monotonic() - started:.1f} s to find it)")
-
-
-def test_serial_order():
-    main()

@@ -5,8 +5,6 @@ import random
 import threading
 import time
 
-os.environ["POLLIS_LCORES"] = ",".join(f"{i}@{i % min(os.cpu_count() or 1, 2)}" for i in range(4))
-
 from lab import Node, check, drawn_from
 
 KEYS, ROUNDS = 5000, 300
@@ -60,11 +58,12 @@ def work(lab, job, seed, errors):
         errors.append(repr(e))
 
 
-def test_shared_cores():
+def test_lcores_that_share_cores_yield_instead_of_spinning(monkeypatch):
+    monkeypatch.setenv("POLLIS_LCORES", ",".join(f"{i}@{i % min(os.cpu_count() or 1, 2)}" for i in range(4)))
     with Node("--idle-mode", "busy") as lab:
-        turns = lab.dpdk()["lcore_turns"]
+        started, turns = time.monotonic(), lab.dpdk()["lcore_turns"]
         time.sleep(1)
-        turns = lab.dpdk()["lcore_turns"] - turns
+        turns = (lab.dpdk()["lcore_turns"] - turns) / (time.monotonic() - started)
         check(turns < TURNS_MAX, f"{turns:.0f} turns in a second without work")
         before, barriers, errors = switches(lab.process.pid), lab.dpdk()["barriers"], []
         threads = [threading.Thread(target=work, args=(lab, job, drawn_from() + seed, errors))
