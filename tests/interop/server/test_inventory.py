@@ -16,7 +16,10 @@ DIRECTIVES = {  # reason: directives that only we have
         "aof-rewrite-cpulist bgsave-cpulist bio-cpulist server-cpulist commandlog-execution-slower-than commandlog-large-reply-max-len "
         "commandlog-large-request-max-len commandlog-reply-larger-than commandlog-request-larger-than commandlog-slow-execution-max-len "
         "dual-channel-replication-enabled hide-user-data-from-log locale-collate primaryauth primaryuser rdb-version-check "
-        "set-max-listpack-entries set-max-listpack-value",
+        "set-max-listpack-entries set-max-listpack-value "
+        "cluster-announce-human-nodename cluster-config-save-behavior cluster-databases cluster-slot-stats-enabled",
+    "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
+    "a restarted primary lets its replica take over": "cluster-restart-handover",
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan",
     "cluster clients reach the lcore of a slot": "lcore-ports",
