@@ -47,13 +47,14 @@ repl_of(const struct repl *repl, unsigned member)
 }
 
 /* True during a manual failover and a shutdown, because replicas wait for an offset that does not
- * move. True while the file is loaded, when there is no offset yet; and until our role is known, so
+ * move. True while the file is loaded, when there is no offset yet; and until our role is certain, so
  * that replicas can go on where the file ends. True from the moment a primary is told to become a
  * replica, because its new primary would not know what it appended. */
 bool
 repl_writes_paused(const struct repl_lcore *l)
 {
 	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
+	       repl_facts_undecided(l->node->facts) ||
 	       (l->node->role == REPL_PRIMARY &&
 		(group_mode(l->node->group) & SLOT_MODE_REPLICA)) ||
 	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed) ||

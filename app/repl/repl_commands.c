@@ -55,6 +55,11 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	struct client *client = client_of_session(call->session);
 	int64_t offset = -1;
 	bool sync = span_is(call->argv[0], "sync");
+	/* After any other error a stock replica would forget its offset. */
+	if (repl_facts_undecided(l->node->facts)) {
+		resp_error(w, "LOADING This node does not know yet whether it is still a primary");
+		return;
+	}
 	if (l->node->role == REPL_REPLICA && !repl_facts_link_up(l->node->facts)) {
 		resp_error(w, "NOMASTERLINK Can't SYNC while not connected with my master");
 		return;
