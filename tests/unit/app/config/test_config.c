@@ -251,7 +251,7 @@ START_TEST(output_limits_are_read_in_groups_of_four)
 		 "Error in hard"										 },
 		{"client-output-buffer-limit", "normal x 0 0",                CONFIG_BAD_VALUE, "Error in hard"  },
 		{"client-output-buffer-limit", "normal 1048576 1mb 9",        CONFIG_OK,
-		 LIMITS("1048576")									       },
+		 "normal 1048576 1048576 9 slave 268435456 67108864 60 pubsub 33554432 8388608 60"               },
 		{"client-output-buffer-limit", "master 1 1 1",                CONFIG_BAD_VALUE,
 		 "Invalid client class"									  },
 	};
