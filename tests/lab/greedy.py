@@ -7,6 +7,9 @@ Each round has four phases: the ordinary clients are alone, the greedy ones arri
 they take all their replies and leave. The ordinary ones ask at random times throughout. A reply
 counts from the request to the kernel's timestamp of its arrival, so the time that this program
 needs to read it is left out. A greedy client is a generator, which does one step at a time.
+
+POLLIS_GREEDY_ROUNDS (3), POLLIS_GREEDY_SECONDS (2, of each phase that is compared) and
+POLLIS_GREEDY_MBUFS (4096) change the size of a run.
 """
 import os
 import pathlib
@@ -18,9 +21,9 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 
-from lab import frames
 import redis
-from lab import NET, PORT, Cluster, Who, check, drawn_from, run, say, shape, wait_until
+
+from lab import NET, PORT, Cluster, check, drawn_from, frames, run, say, shape, wait_until
 
 NODE_IP, RAW_IP, RAW_MAC = f"{NET}.11", f"{NET}.200", frames.mac("02:00:00:00:00:c8")
 ORDINARY, EACH_KIND = 50, 50
@@ -67,20 +70,10 @@ def read_some(link: socket.socket, wanted: memoryview, most: int) -> memoryview:
     return wanted[len(got):]
 
 
-class GreedyLab(Cluster):
-    def __init__(self, mbufs: int) -> None:
-        super().__init__(1, stock=1)
-        self.memory, self.mbufs = 768, mbufs
-
-    def command(self, who: Who) -> list[str]:
-        own = ["--maxclients", "1024", "--rx-mbufs", str(self.mbufs)]
-        return super().command(who) + (own if who == 1 else [])
-
-    def lay_out(self) -> None:
-        super().lay_out()
-        run("ip", "link", "add", "raw0", "type", "veth", "peer", "name", "raw1")
-        run("ip", "link", "set", "raw1", "master", "br0", "up")
-        run("ip", "link", "set", "raw0", "arp", "off", "up")
+def wire_raw_host(_: Cluster) -> None:
+    run("ip", "link", "add", "raw0", "type", "veth", "peer", "name", "raw1")
+    run("ip", "link", "set", "raw1", "master", "br0", "up")
+    run("ip", "link", "set", "raw0", "arp", "off", "up")
 
 
 class RawHost:
@@ -288,13 +281,18 @@ def one_round(node: redis.Redis, ordinary: Ordinary, seconds: float, before: lis
     for flow in list(ordinary.host.flows.values())[-EACH_KIND:]:
         flow.send(flow.snd_una, flags=frames.RST)
     wait_until(lambda: all(now <= then + MBUFS_LEFT for now, then in zip(in_use(node), before)),
-                    f"data and control mbufs in use go from {in_use(node)} back to {before}", 10)
+               f"data and control mbufs in use go from {in_use(node)} back to {before}", 10)
     phases = ", ".join(f"{phase} {p99(times)}" for phase, times in ordinary.times_us.items())
     print(f"p99 in us: {phases}; data mbufs in use: {before[0]}, {held}, {in_use(node)[0]}", flush=True)
 
 
-def full(rounds: int, seconds: float, mbufs: int) -> None:
-    with GreedyLab(mbufs) as lab:
+def full() -> tuple[int, int]:
+    """Returns the p99 of the ordinary clients in microseconds: alone, and beside the greedy ones."""
+    rounds = int(os.environ.get("POLLIS_GREEDY_ROUNDS", "3"))
+    seconds = float(os.environ.get("POLLIS_GREEDY_SECONDS", "2"))
+    own = ["--maxclients", "1024", "--rx-mbufs", os.environ.get("POLLIS_GREEDY_MBUFS", "4096")]
+    with Cluster(1, stock=1, memory=768, own_options=lambda who: own if who == 1 else [],
+                 prepare=wire_raw_host) as lab:
         node, stock = (redis.Redis(*lab.address(who), socket_timeout=PATIENCE_S) for who in lab.everybody())
         say(node, "CLUSTER ADDSLOTSRANGE 0 16383")
         say(stock, f"CLUSTER MEET {NODE_IP} {PORT}")
@@ -315,4 +313,4 @@ def full(rounds: int, seconds: float, mbufs: int) -> None:
         check(node.info("dpdk")["evicted_stalled"] == 0, "a client was reset for want of mbufs")
     print(f"greedy, shape {shape().name}: nobody reset, bus links up, pools back; p99 {p99(alone)} us alone ({len(alone)} replies), "
           f"{p99(disturbed)} us disturbed ({len(disturbed)}): {p99(disturbed) / p99(alone):.2f} times")
-    check(p99(disturbed) <= 2 * p99(alone), "the p99 is more than twice what it is alone")
+    return p99(alone), p99(disturbed)

@@ -2,8 +2,8 @@
 
     net_tap          the kernel, through the tap
     net_af_packet    the kernel, through a veth pair in the namespace
-    net_vhost        pollis-bench on net_virtio_user            } over shared hugepages: skipped, and said so,
-    net_virtio_user  pollis-bench on net_vhost                  } where there are none
+    net_vhost        pollis-bench on net_virtio_user            } over shared hugepages
+    net_virtio_user  pollis-bench on net_vhost                  }
 
 and once more net_virtio_user, for values of 100 KB, with a net_vhost that takes and sends long frames (TSO and LRO),
 and net_tap with the addresses of a cloud.
@@ -17,9 +17,10 @@ import socket
 import struct
 import subprocess
 import tempfile
-import time
 
-from lab import BUILD, KERNEL_IP, NODE_IP, PORT, Hugepages, Node, check, die_with_parent, run, shape
+import pytest
+
+from lab import BUILD, KERNEL_IP, NODE_IP, PORT, Hugepages, Missing, Node, check, die_with_parent, run, shape, wait_until
 
 SIOCETHTOOL = 0x8946
 ETHTOOL_STXCSUM, ETHTOOL_STSO, ETHTOOL_SGSO = 0x17, 0x1f, 0x24
@@ -36,18 +37,12 @@ def offload_off(interface, command):
         fcntl.ioctl(s, SIOCETHTOOL, request)
 
 
-class VethLab(Node):
-    """The node has one end of a veth pair by packet socket, the kernel's stack the other."""
-
-    def command(self):
-        return [word.replace("net_tap0,iface=dtap0", "net_af_packet0,iface=node0") for word in super().command()]
-
-    def start(self):
-        run("ip", "link", "add", "node0", "type", "veth", "peer", "name", "dtap0")
-        run("ip", "link", "set", "node0", "up")
-        for command in (ETHTOOL_STXCSUM, ETHTOOL_STSO, ETHTOOL_SGSO):
-            offload_off("dtap0", command)
-        super().start()
+def veth_pair(_):
+    """The node gets one end by packet socket, the kernel's stack the other."""
+    run("ip", "link", "add", "node0", "type", "veth", "peer", "name", "dtap0")
+    run("ip", "link", "set", "node0", "up")
+    for command in (ETHTOOL_STXCSUM, ETHTOOL_STSO, ETHTOOL_SGSO):
+        offload_off("dtap0", command)
 
 
 def check_log(log, driver, idle, queues=1):
@@ -56,8 +51,8 @@ def check_log(log, driver, idle, queues=1):
     check("no profile" not in log, log)
 
 
-def kernel_side(lab_class, driver, queues=1):
-    with lab_class() as lab:
+def kernel_side(node, driver, queues=1):
+    with node as lab:
         check_log(lab.log(), driver, "adaptive", queues)
         check(lab.cli("PING") == b"PONG\n", f"PING over {driver}")
         value = os.urandom(300000)
@@ -69,7 +64,7 @@ def kernel_side(lab_class, driver, queues=1):
         check(lab.process.returncode == 0, f"clean exit on {driver}: {lab.log()}")
 
 
-def behind_a_router():
+def test_a_node_with_a_32_bit_prefix_answers_through_its_gateway():
     """A guest of Google Compute Engine has a /32, and reaches even the next address through its router, the only one that answers ARP."""
     client = "10.77.0.3"
     with Node("--ip", f"{NODE_IP}/32", "--gateway", KERNEL_IP, memory=512) as lab:
@@ -90,7 +85,9 @@ def eal(name, core, vdev):
 
 def shared_memory_pair(driver, node_vdev, bench_vdev, node_first, keys=1000, value=64, options=()):
     """pollis-bench asks the node five times for each key and checks every reply."""
-    with tempfile.TemporaryDirectory(prefix="pollis-d") as folder:
+    with Hugepages(HUGE_MB) as there, tempfile.TemporaryDirectory(prefix="pollis-d") as folder:
+        if not there:
+            raise Missing(f"{HUGE_MB} MB of hugepages cannot be reserved")
         path = os.path.join(folder, "vhost.sock")
         node = [f"{BUILD}/app/pollis"] + eal("pollis-dn", CORES[0], node_vdev.format(path)) + [
             "--", "--ip", f"{NODE_IP}/24", "--port", str(PORT), "--maxclients", "100", "--save", ""]
@@ -123,25 +120,31 @@ def shared_memory_pair(driver, node_vdev, bench_vdev, node_first, keys=1000, val
 
 
 def wait_for_socket(path, process):
-    deadline = time.monotonic() + 30
-    while not os.path.exists(path):
-        check(process.poll() is None and time.monotonic() < deadline, f"{process.args[0]} makes no {path}")
-        time.sleep(0.02)
+    wait_until(lambda: os.path.exists(path) or process.poll() is not None,
+               f"{process.args[0]} makes {path}", 30)
+    check(os.path.exists(path), f"{process.args[0]} ended without making {path}")
 
 
-def test_drivers():
-    kernel_side(Node, "net_tap", shape().data_lcores if shape().name == "queues" else 1)
-    kernel_side(VethLab, "net_af_packet")
-    behind_a_router()
-    done = ["net_tap", "net_af_packet", "net_tap with a /32"]
-    with Hugepages(HUGE_MB) as there:
-        if there:
-            for name, node_end, bench_end, first in (("net_vhost", "net_vhost0,iface={}", "net_virtio_user0,path={}", True),
-                                                     ("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={}", False)):
-                shared_memory_pair(name, node_end, bench_end, first)
-                done.append(name)
-            server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
-                                        keys=200, value=100000, options=["--long-frames"])["server_growth"]
-            check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")
-            done.append("net_virtio_user with long frames")
-        print(f"drivers: {', '.join(done)} answer{'' if there else '; net_vhost and net_virtio_user skipped: hugepages cannot be had'}")
+def test_net_tap_serves_the_kernel():
+    kernel_side(Node(), "net_tap", shape().data_lcores if shape().name == "queues" else 1)
+
+
+def test_net_af_packet_serves_the_kernel():
+    kernel_side(Node(device="net_af_packet0,iface=node0", prepare=veth_pair), "net_af_packet")
+
+
+@pytest.mark.alone
+def test_net_vhost_serves_a_virtio_peer():
+    shared_memory_pair("net_vhost", "net_vhost0,iface={}", "net_virtio_user0,path={}", True)
+
+
+@pytest.mark.alone
+def test_net_virtio_user_serves_a_vhost_peer():
+    shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={}", False)
+
+
+@pytest.mark.alone
+def test_net_virtio_user_sends_and_receives_long_frames():
+    server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
+                                keys=200, value=100000, options=["--long-frames"])["server_growth"]
+    check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")

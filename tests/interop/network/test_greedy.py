@@ -4,24 +4,21 @@ reset, and all packet buffers come back.
     PARKED   BLPOP, then one octet a segment          SILENT   SUBSCRIBE, and never read
     ORDINARY connected from the beginning, PING in turn, before and during all this
 
-The full form (greedy_run.py) has 200 such clients, octets out of order, a cluster bus, and compares
-the p99 of 50 ordinary clients. It needs a quiet machine, and half a minute for each shape:
-
-    sudo POLLIS_SHAPE=one /usr/bin/python3 tests/interop/network/test_greedy.py --full
+The full form (lab/greedy.py) has 200 such clients, octets out of order and a cluster bus.
+tests/bench/limits_network.py judges the latencies of both forms.
 """
-import argparse
 import socket
-import sys
 import time
 
+import pytest
+
+from lab import NODE_IP, PORT, Node, check, wait_until
 from lab.greedy import full
-from lab import NODE_IP, PORT, Node, check
 
 MBUFS = 4096
 PARKED, OCTETS = 40, 1500
 SILENT, MESSAGES, MESSAGE = 40, 400, 2000
 ORDINARY, ROUNDS = 10, 30
-LONGEST_S = 1.0  # of one reply, on a machine that does other things, too
 
 
 def connect(receive_buffer=0):
@@ -68,17 +65,8 @@ def in_use(lab):
     return int(lab.dpdk()["data_mbufs_in_use"])
 
 
-def test_greedy():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="the full form, which the other options are for")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=2, help="of each phase that is compared")
-    parser.add_argument("--mbufs", type=int, default=MBUFS)
-    args = parser.parse_args()
-    if args.full:
-        full(args.rounds, args.seconds, args.mbufs)
-        sys.exit(0)
-
+def serve_beside_greedy_clients():
+    """Returns the longest PING in seconds: alone, beside the parked and beside the silent clients."""
     with Node("--rx-mbufs", str(MBUFS), "--maxclients", "256", "--client-output-buffer-limit", "pubsub 0 0 0", memory=768) as node:
         ordinary = [connect() for _ in range(ORDINARY)]
         alone = ask_all(ordinary)
@@ -93,16 +81,23 @@ def test_greedy():
         for _ in range(MESSAGES):
             publisher.sendall(b"PUBLISH news " + b"m" * MESSAGE + b"\r\n")
             check(publisher.recv(100).startswith(b":"), "PUBLISH")
-        with_silent, held = ask_all(ordinary), in_use(node)
+        with_silent = ask_all(ordinary)
         figures = node.dpdk()
         check(int(figures["evicted_stalled"]) == 0, "a client was reset for want of mbufs")
-        check(max(with_parked, with_silent) < max(LONGEST_S, 2 * alone), f"longest reply {with_parked:.3f} s, {with_silent:.3f} s")
 
         for link in parked + silent + [publisher]:
             link.close()
-        deadline = time.monotonic() + 20
-        while in_use(node) > before + 64 and time.monotonic() < deadline:
-            time.sleep(0.2)
-        check(in_use(node) <= before + 64, f"{in_use(node)} mbufs are in use, {before} were before")
-    print(f"greedy: {PARKED} parked and {SILENT} silent clients; the longest PING {alone * 1000:.0f} ms alone, {with_parked * 1000:.0f} and "
-          f"{with_silent * 1000:.0f} ms beside them; {held} of {MBUFS} mbufs in use")
+        wait_until(lambda: in_use(node) <= before + 64,
+                   lambda: f"the mbufs in use go from {in_use(node)} back to {before}")
+    return alone, with_parked, with_silent
+
+
+def test_greedy_clients_leave_packet_buffers_for_the_others():
+    serve_beside_greedy_clients()
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.shapes("three", "queues")
+def test_200_greedy_clients_cost_no_connection_and_no_bus_link():
+    full()

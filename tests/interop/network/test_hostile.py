@@ -10,8 +10,8 @@ import socket
 import struct
 import time
 
+from lab import KERNEL_IP, NODE_IP, PORT, Node, became, check, drawn_from, run, shape, wait_until
 from lab.frames import ACK, FIN, ICMP, PSH, RST, SYN, TCP, UDP, URG, arp, ether, icmp, ipv4, mac, tcp
-from lab import KERNEL_IP, NODE_IP, PORT, Node, check, drawn_from, run, shape
 
 EVIL = mac("02:66:66:66:66:66")
 EVERYBODY = b"\xff" * 6
@@ -20,12 +20,17 @@ IPV4, ARP = 0x800, 0x806
 ETH_P_ALL = 3
 REPEAT = 3
 SETTLE_SECONDS = 3
-BUSY = ["drop_tcp_seq", "drop_tcp_paws", "drop_tcp_duplicate"]  # on a busy machine the kernel sends again what was only late, and changes a flow's queue
-if shape().name != "one":  # frames also overtake each other when lcores poll a queue in turn
-    BUSY.append("resets_sent")  # so a handshake's ACK may be read when its short connection has come and gone: it is a stranger's then
 NOISE_FRAMES = 3000
 ECHO_FRAMES = 3000
 TX_LEFT_MAX = 8  # frames that the driver has sent and not given back yet
+
+
+def busy():
+    """Counters that rise by themselves on a busy machine: the kernel sends again what was only late, and changes a flow's queue."""
+    names = ["drop_tcp_seq", "drop_tcp_paws", "drop_tcp_duplicate"]
+    if shape().name != "one":  # frames also overtake each other when lcores poll a queue in turn
+        names.append("resets_sent")  # so a handshake's ACK may be read when its short connection has come and gone: it is a stranger's then
+    return names
 
 
 def quiet_namespace():
@@ -81,11 +86,10 @@ class Attack:
         for frame in frames * REPEAT:
             self.raw.send(frame)
         wanted = before[name] + expected
-        deadline = time.monotonic() + SETTLE_SECONDS
-        while (after := self.counters())[name] < wanted and time.monotonic() < deadline:
-            time.sleep(0.02)
-        rose = {k: after[k] - before[k] for k in after if after[k] != before[k] and (k == name or k not in (*also, *BUSY))}
-        more = rose.get(name, 0) > expected and name in BUSY
+        became(lambda: self.counters()[name] >= wanted, SETTLE_SECONDS, every=0.02)
+        after = self.counters()
+        rose = {k: after[k] - before[k] for k in after if after[k] != before[k] and (k == name or k not in (*also, *busy()))}
+        more = rose.get(name, 0) > expected and name in busy()
         fine = rose == {name: rose[name] if more else expected}
         check(fine, f"{expected} frames for {name}, but {rose}{'' if fine else self.heard()}")
         self.ask()
@@ -231,7 +235,7 @@ def arp_lies(a):
                   a.arp(1, EVIL, "224.0.0.1", NOBODY, NODE_IP), a.arp(2, EVIL, "127.0.0.1", a.node, NODE_IP)):
         a.raw.send(frame)
         a.ask()
-    rose = {k for k, _ in a.counters().items() - before} - set(BUSY)
+    rose = {k for k, _ in a.counters().items() - before} - set(busy())
     check(not rose, f"a lie that changes nothing was counted as something: {rose}{a.heard() if rose else ''}")
     # Told to us in person it is believed (arp.h, A1), until the owner speaks to us: here at once, because its kernel has to ask.
     a.raw.send(a.arp(2, EVIL, KERNEL_IP, a.node, NODE_IP))
@@ -254,7 +258,7 @@ def noise(a, seed):
     a.ask()
 
 
-def test_hostile():
+def test_hostile_frames_are_counted_and_service_goes_on():
     with Node() as lab:
         quiet_namespace()
         time.sleep(0.3)
@@ -269,14 +273,11 @@ def test_hostile():
         noise(attack, seed)
         check(lab.cli("GET", "untouched") == b"yes\n", "a hostile FLUSHALL was executed")
         attack.client.close()
-        deadline = time.monotonic() + 30
-        while time.monotonic() < deadline:
+
+        def at_baseline():
             left = lab.dpdk()
-            if left["connections"] <= calm["connections"] and left["data_mbufs_in_use"] <= calm["data_mbufs_in_use"] + TX_LEFT_MAX:
-                break
-            time.sleep(0.5)
-        else:
-            check(False, f"not back at the baseline after 30 s: {left} instead of {calm}")
+            return left["connections"] <= calm["connections"] and left["data_mbufs_in_use"] <= calm["data_mbufs_in_use"] + TX_LEFT_MAX
+
+        wait_until(at_baseline, lambda: f"back at the baseline: {lab.dpdk()} instead of {calm}", 30, every=0.5)
         check(lab.alive(), f"the node ended: {lab.log()}")
-        print(f"hostile: {attack.cases} kinds of frames each dropped under its name, {NOISE_FRAMES} of noise; "
-              f"{left['connections']:.0f} connections, {left['data_mbufs_in_use']:.0f} data mbufs in use at the end")
+        print(f"hostile: {attack.cases} kinds of frames each dropped under its name, {NOISE_FRAMES} of noise")

@@ -1,21 +1,22 @@
 """The wrapped live tap at 5 % loss, plain and with reordering, duplication and corruption: 5 MB each way, identical.
 
-    test_lossy_tap.py [MEGABYTES]      by hand with more than 5, for instance 100
+POLLIS_LOSSY_MEGABYTES sets another size, for instance 100.
 
 A retransmission that is lost again costs the kernel a timeout of at least 200 ms: the way up takes 3 to 6 s, the way down a second or less.
 """
 import hashlib
 import os
-import sys
 import time
 
 import pytest
 
 from lab import Node, check
 
-MEGABYTES = int(sys.argv[1]) if len(sys.argv) > 1 else 5
+MEGABYTES = int(os.environ.get("POLLIS_LOSSY_MEGABYTES", "5"))
 SIZE = MEGABYTES << 20
 SECONDS_MAX = 120 + 20 * MEGABYTES
+
+pytestmark = pytest.mark.timeout(2 * SECONDS_MAX)
 
 
 def transfer(faults):
@@ -37,10 +38,11 @@ def transfer(faults):
         return counted
 
 
-@pytest.mark.alone
-def test_lossy_tap():
+def test_a_value_arrives_intact_under_loss():
     transfer("loss=5,seed=1")
+
+
+def test_a_value_arrives_intact_under_reordering_duplication_and_corruption():
     c = transfer("loss=5,reorder=5,duplicate=2,corrupt=0.5,seed=1")
     check(c["impair_rx_corrupted"] + c["impair_tx_corrupted"] > 5 and c["drop_tcp_checksum"] > 0, f"no corruption seen: {c}")
     check(c["impair_rx_reordered"] > 50 and c["impair_rx_duplicated"] > 20, f"no reordering or duplication: {c}")
-    print(f"lossy tap: {MEGABYTES} MB each way identical, twice")

@@ -3,25 +3,21 @@
     client's namespace -- 10.78.0.0/24 -- the lab's: masquerade to PORTS ports -- tap -- node
 
 Every second client says QUIT, so that the node closes first and TIME-WAIT is its own. A stock server on Linux, in the node's place, keeps 3 of
-100 connections waiting for a second or more. With arguments it is the long run:
+100 connections waiting for a second or more.
 
-    sudo /usr/bin/python3 tests/interop/network/test_nat.py --seconds 120
+POLLIS_NAT_RATE: connections per second, 2000 by default.
 """
-import argparse
-import ctypes
 import os
 import select
-import shutil
 import socket
 import subprocess
-import sys
 import time
 
-from lab.network import CLONE_NEWNET
-from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run
+import pytest
+
+from lab import KERNEL_IP, NODE_IP, PORT, Namespace, Node, check, require, run
 
 PORTS = 3000
-LONGEST_S = 0.1
 SENT = (b"PING\r\n", b"PING\r\nQUIT\r\n")
 WANTED = (b"+PONG\r\n", b"+PONG\r\n+OK\r\n")
 
@@ -95,44 +91,55 @@ def router():
     write("netfilter/nf_conntrack_tcp_timeout_close", 1)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=int, default=10)
-    parser.add_argument("--rate", type=int, default=2000)
-    args = parser.parse_args()
-    if shutil.which("nft") is None:
-        print("SKIP: nft is missing: apt-get install nftables")
-        sys.exit(77)
-    inside = f"pollis-nat{os.getpid()}"
+def kernel_counter(file, group, name):
+    """A counter of this thread's namespace."""
+    with open(f"/proc/thread-self/net/{file}", encoding="ascii") as f:
+        names, values = (line.split() for line in f if line.startswith(f"{group}:"))
+    return int(values[names.index(name)])
+
+
+def connect_through_nat(seconds):
+    """Returns the seconds that each connection took to be established."""
+    require("nft")
+    rate = int(os.environ.get("POLLIS_NAT_RATE", "2000"))
     with Node("--maxclients", "5000") as lab:
         router()
-        run("ip", "netns", "add", inside)
+        inside = Namespace(f"pollis-nat{os.getpid()}")
         try:
-            run("ip", "link", "add", "inside0", "type", "veth", "peer", "name", "wire0", "netns", inside)
+            run("ip", "link", "add", "inside0", "type", "veth", "peer", "name", "wire0", "netns", inside.name)
             run("ip", "addr", "add", "10.78.0.1/24", "dev", "inside0")
             run("ip", "link", "set", "inside0", "up")
-            run("ip", "-n", inside, "addr", "add", "10.78.0.2/24", "dev", "wire0")
-            run("ip", "-n", inside, "link", "set", "wire0", "up")
-            run("ip", "-n", inside, "route", "add", "default", "via", "10.78.0.1")
-            with open(f"/var/run/netns/{inside}", encoding="ascii") as there:
-                check(ctypes.CDLL(None).setns(there.fileno(), CLONE_NEWNET) == 0, "setns")
+            inside.ip("addr", "add", "10.78.0.2/24", "dev", "wire0")
+            inside.ip("link", "set", "wire0", "up")
+            inside.ip("route", "add", "default", "via", "10.78.0.1")
+            inside.join()
             write("ipv4/ip_local_port_range", "1024 65535")
             write("ipv4/tcp_tw_reuse", 1)  # the client's own ports would not last either
             clients = Clients()
-            clients.run(args.seconds, args.rate)
-            lab.space.join()
-            info = lab.dpdk()
+            clients.run(seconds, rate)
+            repeated = kernel_counter("netstat", "TcpExt", "TCPSynRetrans")
+            resets = kernel_counter("snmp", "Tcp", "OutRsts")
         finally:
-            subprocess.run(["ip", "netns", "del", inside], check=False, timeout=60)
-        times = sorted(clients.times)
-        half, most, longest = (times[int((len(times) - 1) * share)] * 1e3 for share in (0.5, 0.99, 1))
-        said = (f"nat: {len(times)} connections of {KERNEL_IP} in {args.seconds} s through {PORTS} ports: connected after {half:.1f} ms, "
-                f"99 of 100 within {most:.1f}, all within {longest:.1f}")
-        check(not clients.failures, f"{len(clients.failures)} failed, e.g. {clients.failures[:3]}; {said}")
-        late = sum(t > LONGEST_S for t in times)
-        check(late == 0, f"{late} waited for longer than {LONGEST_S * 1e3:.0f} ms; {said}; {info}")
-        print(said)
+            inside.remove()
+        info = lab.dpdk()
+    times = sorted(clients.times)
+    half, most, longest = (times[int((len(times) - 1) * share)] * 1e3 for share in (0.5, 0.99, 1))
+    print(f"nat: {len(times)} connections of {KERNEL_IP} in {seconds} s through {PORTS} ports: connected after {half:.1f} ms, "
+          f"99 of 100 within {most:.1f}, all within {longest:.1f}; {repeated} SYNs repeated, {resets} resets")
+    check(not clients.failures, f"{len(clients.failures)} failed, e.g. {clients.failures[:3]}")
+    # A SYN that cannot reopen a connection in TIME-WAIT gets an ACK. Linux answers that with RST and
+    # repeats the SYN within 10 ms. Any other repetition follows a second of silence.
+    check(repeated <= resets, f"{repeated - resets} SYNs were not answered: {info}")
+    return times
 
 
-def test_nat():
-    main()
+# Both tests run alone: if the node is kept from its core, the tap's queue overflows and drops SYNs.
+@pytest.mark.alone
+def test_no_syn_for_a_port_in_time_wait_goes_unanswered():
+    connect_through_nat(10)
+
+
+@pytest.mark.long
+@pytest.mark.alone
+def test_no_syn_goes_unanswered_in_two_minutes():
+    connect_through_nat(120)

@@ -3,19 +3,14 @@
 It asks an open and a closed port with every odd set of flags and options that it knows (its T1 to T7), and draws six initial sequence numbers.
 """
 import re
-import shutil
-import sys
 
-from lab import NODE_IP, PORT, Node, check, run
+from lab import NODE_IP, PORT, Node, check, require, run
 
 DIFFICULTY_MIN = 200  # nmap's scale; 260 and more is "Good luck!"
 
 
-def test_nmap():
-    if shutil.which("nmap") is None:
-        print("nmap: left out, it is not installed (scripts/install-deps)")
-        sys.exit(0)
-
+def test_nmap_finds_the_sequence_numbers_unpredictable():
+    require("nmap")
     with Node() as lab:
         text = run("nmap", "-n", "-Pn", "-O", "-v", "--max-os-tries", "1", "-p", f"{PORT},1", NODE_IP).stdout
         found = re.search(r"TCP Sequence Prediction: Difficulty=(\d+) \((.*)\)", text)

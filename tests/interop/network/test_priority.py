@@ -1,6 +1,6 @@
 """Frames that have an 802.1Q tag: for their priority alone (VLAN 0), as some switches and adapters send all of theirs, and for the node's VLAN.
 
-A client of raw frames tags everything, ARP included. redis-server behind the kernel's stack serves it first, then the node. A node with --vlan
+A client of raw frames tags everything, ARP included. redis-server behind the kernel's stack serves it, and so does the node. A node with --vlan
 answers in that VLAN only, and tags all that it sends: the kernel takes the tag off, and tells it beside the frame.
 """
 import contextlib
@@ -8,10 +8,9 @@ import os
 import socket
 import struct
 import subprocess
-import time
 
+from lab import NODE_IP, PORT, Node, became, check, die_with_parent, run
 from lab.frames import ACK, IPV4_TYPE, PSH, SYN, TCP, arp, ether, ipv4, mac, tcp
-from lab import NODE_IP, PORT, Node, check, die_with_parent, run
 
 ARP_TYPE, TAG_TYPE, PRIORITY = 0x806, 0x8100, 5 << 13
 ETH_P_ALL = 3
@@ -40,20 +39,18 @@ class TaggingClient:
 
     def receive(self, wanted, seconds=5):
         """What wanted() makes of the first frame to us that it takes. Who asks for our address is told."""
-        deadline = time.monotonic() + seconds
-        while time.monotonic() < deadline:
+        def look():
             try:
                 frame, vlan = self.next_frame()
             except socket.timeout:
-                continue
+                return None
             if vlan != self.vlan:
-                continue
+                return None
             kind, payload = int.from_bytes(frame[12:14], "big"), frame[14:]
             if kind == ARP_TYPE and payload[6:8] == b"\0\1" and payload[24:28] == socket.inet_aton(self.address):
                 self.send(frame[6:12], ARP_TYPE, arp(2, OURS, self.address, frame[6:12], self.server))
-            if frame[:6] == OURS and (found := wanted(kind, payload)) is not None:
-                return found
-        return None
+            return wanted(kind, payload) if frame[:6] == OURS else None
+        return became(look, seconds, every=0)
 
     def find(self):
         """The server's MAC address."""
@@ -83,9 +80,9 @@ class TaggingClient:
 
 
 @contextlib.contextmanager
-def redis_server(lab):
+def redis_server():
     """In a namespace of its own, behind a pair of interfaces: the end here is called stock."""
-    name = f"{lab.name}s"
+    name = f"pollis-s{os.getpid()}"
     run("ip", "netns", "add", name)
     server = None
     try:
@@ -112,13 +109,17 @@ def served(device, address, server, vlan=0):
     check(client.ping(50000, vlan=8) is None, f"{server} answers another VLAN")
 
 
-def test_priority():
-    check(os.geteuid() == 0, "root is needed")
-    with Node(memory=512) as node:
-        with redis_server(node):
-            served("stock", "10.77.1.50", "10.77.1.2")
+def test_redis_server_serves_frames_with_a_priority_tag():
+    with redis_server():
+        served("stock", "10.77.1.50", "10.77.1.2")
+
+
+def test_the_node_serves_frames_with_a_priority_tag():
+    with Node(memory=512):
         served("dtap0", "10.77.0.50", NODE_IP)
-    with Node("--vlan", "7", memory=512) as node:
+
+
+def test_a_node_in_a_vlan_answers_only_there():
+    with Node("--vlan", "7", memory=512):
         served("dtap0", "10.77.0.50", NODE_IP, vlan=7)
         check(TaggingClient("dtap0", "10.77.0.51", NODE_IP).find() is None, "a node in VLAN 7 answers ARP without a VLAN")
-    print(f"priority: {CONNECTIONS} connections of tagged frames each, served as by redis-server, and in VLAN 7; none of another VLAN")

@@ -11,7 +11,9 @@ import socket
 import tempfile
 import time
 
-from lab import NODE_IP, PORT, ROOT, Node, check, run
+import pytest
+
+from lab import NODE_IP, PORT, ROOT, Node, check, require, run
 
 MTU = 1480
 SIZE = 1 << 20
@@ -90,6 +92,8 @@ def story(offloads):
         return figures
 
 
-def test_segmentation():
-    story("tcp-checksum tcp-segmentation zero-copy")
-    print("segmentation: a value of 1 MB in " + "; ".join(story("tcp-checksum tcp-segmentation").values()))
+@pytest.mark.parametrize("more", ["", " zero-copy"], ids=["copied", "zero-copy"])
+def test_segmented_values_arrive_intact(more):
+    require("nft")
+    figures = story(f"tcp-checksum tcp-segmentation{more}")
+    print("segmentation: a value of 1 MB in " + "; ".join(figures.values()))

@@ -11,7 +11,7 @@ import random
 import signal
 import time
 
-from lab import Connection, Down, Refusal, check, fields
+from lab import Connection, Down, Refusal, became, check, fields
 from lab.chaos.clients import Noise, Reader, Writer, version_of
 from lab.chaos.members import ASK_S, describe, form, heal, shards, whole
 from lab.chaos.history import ACKED, APPLIED, Final, Write, check_history
@@ -92,10 +92,17 @@ class Run:
     def until(self, condition, what, seconds):
         """Waits until condition() is None; what it says otherwise is the reason."""
         begun = time.monotonic()
-        while (missing := condition()) is not None:
-            if time.monotonic() - begun > seconds:
-                raise Unhealed(f"not within {seconds} s: {what}: {missing}")
-            self.sleep(0.1)
+        missing = None
+
+        def holds():
+            nonlocal missing
+            missing = condition()
+            if missing is not None:
+                self.sleep(0.1)
+            return missing is None
+
+        if not became(holds, seconds, every=0):
+            raise Unhealed(f"not within {seconds} s: {what}: {missing}")
         return time.monotonic() - begun
 
     # ---- faults ----
