@@ -7,15 +7,28 @@ import re
 import subprocess
 import tempfile
 
-from lab import BUILD, NODE_IP, Node, check
+import pytest
+
+from lab import BUILD, NODE_IP, Missing, Node, check
 
 POLLIS = f"{BUILD}/app/pollis"
-FOLDER = tempfile.TemporaryDirectory()
 INSTALLED = ["/etc/redis/redis.conf", "/etc/valkey/valkey.conf"]
 
 
-def write(name, content):
-    path = os.path.join(FOLDER.name, name)
+@pytest.fixture
+def folder():
+    with tempfile.TemporaryDirectory() as path:
+        yield path
+
+
+def debian_file():
+    if not os.path.exists(INSTALLED[0]):
+        raise Missing(f"{INSTALLED[0]} not found: apt-get install redis-server")
+    return INSTALLED[0]
+
+
+def write(folder, name, content):
+    path = os.path.join(folder, name)
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "wb") as f:
         f.write(content if isinstance(content, bytes) else content.encode())
@@ -33,45 +46,45 @@ def check_refused(path, *expected):
     check(status == 1 and all(word in out for word in expected), f"{path}: expected {expected}: {out}")
 
 
-def check_includes():
-    write("conf.d/10.conf", "port 7001\n")
-    write("conf.d/20.conf", "port 7002\ntimeout x\n")
-    main = write("main.conf", f"include {FOLDER.name}/conf.d/1*.conf\ninclude {FOLDER.name}/none/*.conf\n")
+def test_includes_are_read_and_their_errors_are_located(folder):
+    write(folder, "conf.d/10.conf", "port 7001\n")
+    write(folder, "conf.d/20.conf", "port 7002\ntimeout x\n")
+    main = write(folder, "main.conf", f"include {folder}/conf.d/1*.conf\ninclude {folder}/none/*.conf\n")
     check(checked(main)[0] == 0, "a pattern that matches, and one that does not")
-    check_refused(write("all.conf", f"hz 10\ninclude {FOLDER.name}/conf.d/*.conf\n"), "20.conf:2: ", "integer")
-    check_refused(write("absent.conf", f"include {FOLDER.name}/absent\n"), "absent: No such file")
-    check_refused(write("self.conf", f"include {FOLDER.name}/self.conf\n"), "self.conf: more than")
+    check_refused(write(folder, "all.conf", f"hz 10\ninclude {folder}/conf.d/*.conf\n"), "20.conf:2: ", "integer")
+    check_refused(write(folder, "absent.conf", f"include {folder}/absent\n"), "absent: No such file")
+    check_refused(write(folder, "self.conf", f"include {folder}/self.conf\n"), "self.conf: more than")
 
 
-def check_limits():
+def test_the_limits_on_files_are_exact(folder):
     """64 files (CONFIG_FILES_MAX), 16 within each other, 1 MB each; one more is refused."""
-    write("one", "port 7000\n")
+    write(folder, "one", "port 7000\n")
     for files, status in ((64, 0), (65, 1)):
-        main = write("many", f"include {FOLDER.name}/one\n" * (files - 1))
+        main = write(folder, "many", f"include {folder}/one\n" * (files - 1))
         check(checked(main)[0] == status, f"{files} files")
     for deep, status in ((16, 0), (17, 1)):
         for i in range(1, deep):
-            write(f"deep{i}", f"include {FOLDER.name}/deep{i + 1}\n")
-        write(f"deep{deep}", "port 7000\n")
-        check(checked(f"{FOLDER.name}/deep1")[0] == status, f"{deep} files within each other")
+            write(folder, f"deep{i}", f"include {folder}/deep{i + 1}\n")
+        write(folder, f"deep{deep}", "port 7000\n")
+        check(checked(f"{folder}/deep1")[0] == status, f"{deep} files within each other")
     for size, status in ((1 << 20, 0), ((1 << 20) + 1, 1)):
-        check(checked(write("large", "#" * (size - 1) + "\n"))[0] == status, f"a file of {size} bytes")
+        check(checked(write(folder, "large", "#" * (size - 1) + "\n"))[0] == status, f"a file of {size} bytes")
 
 
-def check_forms():
+def test_encodings_are_accepted_or_refused_with_the_line(folder):
     for name, content in {"bom": b"\xef\xbb\xbfport 7000\n", "crlf": b"port 7000\r\n", "cr": b"port 7000\rhz 10\r", "blanks": b"port 7000 \t \n"}.items():
-        status, out = checked(write(name, content))
+        status, out = checked(write(folder, name, content))
         check(status == 0, f"{name}: {out}")
-    check_refused(write("utf16", "port 7000\n".encode("utf-16")), "utf16:1: ", "save it as UTF-8")
-    check_refused(write("two", "port x\nappendfsync never\n"), "two:1: ", "two:2: ")
-    check_refused(write("late", "appendonly yes\nhz 10\n"), "late:1: appendonly")
-    check_refused(write("dir", f"dir {FOLDER.name}/nowhere\n"), "nowhere: No such file")
-    check_refused(write("log", f"logfile {FOLDER.name}/nowhere/log\n"), "Can't open the log file", "nowhere/log: No such file")
+    check_refused(write(folder, "utf16", "port 7000\n".encode("utf-16")), "utf16:1: ", "save it as UTF-8")
+    check_refused(write(folder, "two", "port x\nappendfsync never\n"), "two:1: ", "two:2: ")
+    check_refused(write(folder, "late", "appendonly yes\nhz 10\n"), "late:1: appendonly")
+    check_refused(write(folder, "dir", f"dir {folder}/nowhere\n"), "nowhere: No such file")
+    check_refused(write(folder, "log", f"logfile {folder}/nowhere/log\n"), "Can't open the log file", "nowhere/log: No such file")
 
 
-def check_installed():
-    for path in filter(os.path.exists, INSTALLED):
-        status, out = checked(path, "--dir", FOLDER.name, "--daemonize", "no")  # as the unit of Debian starts it
+def test_installed_files_pass_the_check(folder):
+    for path in [debian_file(), *filter(os.path.exists, INSTALLED[1:])]:
+        status, out = checked(path, "--dir", folder, "--daemonize", "no")  # as the unit of Debian starts it
         check(status == 0, f"{path}: {out}")
 
 
@@ -82,20 +95,18 @@ def check_denied(options, remedy):
         check("all clients are refused" in lab.log(), "the log says so, too")
 
 
-def check_debian():
+def test_debians_file_serves_after_the_changes_that_the_log_names(folder):
     """Debian's own file, its folders moved: clients hear why they are refused, and are served after the two lines that the log names."""
-    if not os.path.exists(INSTALLED[0]):
-        return
-    with open(INSTALLED[0], encoding="utf-8") as f:
-        text = re.sub(r"(?m)^(pidfile|dir) .*", lambda line: f"{line[1]} {FOLDER.name}{'/pid' if line[1] == 'pidfile' else ''}", f.read())
+    with open(debian_file(), encoding="utf-8") as f:
+        text = re.sub(r"(?m)^(pidfile|dir) .*", lambda line: f"{line[1]} {folder}{'/pid' if line[1] == 'pidfile' else ''}", f.read())
     options = ["--daemonize", "no", "--logfile", ""]
-    with Node("--config", write("debian.conf", text), *options, memory=512) as lab:
+    with Node("--config", write(folder, "debian.conf", text), *options, memory=512) as lab:
         said = lab.cli("PING").decode()
         check(said.startswith("DENIED Redis is running in protected mode"), said)
         check(f"Write 'bind {NODE_IP}'" in lab.log() and "Set requirepass" in lab.log(), lab.log())
-    with Node("--config", write("mended.conf", text + f"bind {NODE_IP}\nrequirepass secret\n"), *options, memory=512) as lab:
+    with Node("--config", write(folder, "mended.conf", text + f"bind {NODE_IP}\nrequirepass secret\n"), *options, memory=512) as lab:
         check(lab.cli("-a", "secret", "PING") == b"PONG\n", "served with the password")
-        check(lab.cli("-a", "secret", "CONFIG", "GET", "dir").decode().split()[1] == os.path.realpath(FOLDER.name), "its folder")
+        check(lab.cli("-a", "secret", "CONFIG", "GET", "dir").decode().split()[1] == os.path.realpath(folder), "its folder")
 
 
 def check_served(options, warned):
@@ -105,15 +116,11 @@ def check_served(options, warned):
         check(b"protected-mode\nno\n" in lab.cli("CONFIG", "GET", "protected-mode"), "what is done is shown")
 
 
-def test_config_files():
-    check_forms()
-    check_includes()
-    check_limits()
-    check_installed()
+def test_an_open_node_serves_and_warns_unless_that_was_asked_for():
     check_served([], True)
     check_served(["--protected-mode", "no", "--bind", f"127.0.0.1 {NODE_IP}"], False)
+
+
+def test_refused_clients_are_told_the_remedy():
     check_denied(["--protected-mode", "yes"], "requirepass")
     check_denied(["--requirepass", "x", "--bind", "127.0.0.1", "-::1"], f"bind {NODE_IP}")
-    check_debian()
-    FOLDER.cleanup()
-    print("configuration files: forms, includes, installed ones; who is served")

@@ -10,6 +10,8 @@ import redis
 
 from lab import NODE_IP, PORT, Node, RedisServer, check
 
+pytestmark = pytest.mark.core
+
 ETH_P_ALL = 3
 
 # Each is said to both, in this order.
@@ -76,7 +78,7 @@ def check_keepalive(lab):
             pass  # a timeout here: nobody asked
 
 
-def check_save_on_signal():
+def test_shutdown_on_sigterm_saves_without_save_points():
     with tempfile.TemporaryDirectory() as folder:
         with Node("--dir", folder, "--shutdown-on-sigterm", "save", memory=512) as lab:
             lab.cli("SET", "a", "1")
@@ -84,7 +86,7 @@ def check_save_on_signal():
             check(os.path.exists(f"{folder}/dump.rdb"), "SIGTERM saves although there are no save points")
 
 
-def check_rewrite():
+def test_config_rewrite_keeps_comments_and_line_ends():
     """What CONFIG REWRITE writes, the next start reads: to a file with CR LF, comments and an old name."""
     with tempfile.TemporaryDirectory() as folder:
         path = f"{folder}/node.conf"
@@ -99,15 +101,15 @@ def check_rewrite():
             check(b'requirepass "a b#c"\n' in text, text)
 
 
-@pytest.mark.core
-def test_config_set():
+def test_config_answers_as_redis_server():
     with tempfile.TemporaryDirectory() as stock_folder, Node(memory=512) as node:
         with RedisServer(stock_folder) as stock:
             check_same(node.redis(decode_responses=True), redis.Redis(port=stock.connection_pool.connection_kwargs["port"], decode_responses=True))
         check_password(node)
+
+
+def test_tcp_keepalive_takes_effect_at_once():
+    with Node(memory=512) as node:
         check_keepalive(node)
         node.cli("CONFIG", "SET", "tcp-keepalive", "60")
         check(node.cli("CONFIG", "GET", "tcp-keepalive") == b"tcp-keepalive\n60\n", "set at once")
-    check_save_on_signal()
-    check_rewrite()
-    print(f"CONFIG: {len(SAME)} commands answered as redis-server does; password, signal and rewrite")

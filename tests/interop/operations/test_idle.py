@@ -1,29 +1,27 @@
-"""An idle adaptive node with a connection open: under 2 % of a core over 10 s."""
-import os
+"""An idle adaptive node with an open connection sleeps. tests/bench/limits_network.py measures its CPU time."""
+import contextlib
 import time
-
-import pytest
 
 from lab import Node, check
 
-SECONDS = 10
+SECONDS = 3
+TURNS_PER_S_MAX = 500  # an lcore that polls every millisecond has 1000, one that spins has millions
 
 
-def cpu_seconds(pid):
-    with open(f"/proc/{pid}/stat", encoding="ascii") as f:
-        fields = f.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-@pytest.mark.alone
-def test_idle():
-    with Node() as lab:
-        r = lab.redis()
-        r.set("k", "v", ex=1000)
+@contextlib.contextmanager
+def idle_node():
+    with Node() as node:
+        client = node.redis()
+        client.set("k", "v", ex=1000)
         time.sleep(1)
-        before = cpu_seconds(lab.process.pid)
+        yield node
+        check(client.get("k") == b"v", "it still serves")
+
+
+def test_an_idle_node_sleeps_instead_of_polling():
+    with idle_node() as node:
+        begun, before = time.monotonic(), node.dpdk()["lcore_turns"]
         time.sleep(SECONDS)
-        share = (cpu_seconds(lab.process.pid) - before) / SECONDS
-        check(share < 0.02, f"idle node takes {share:.1%} of a core")
-        check(r.get("k") == b"v", "still serves")
-        print(f"idle: {share:.2%} of a core")
+        rate = (node.dpdk()["lcore_turns"] - before) / (time.monotonic() - begun)
+        print(f"idle: {rate:.0f} turns a second")
+        check(rate < TURNS_PER_S_MAX, f"the idle node makes {rate:.0f} turns a second")

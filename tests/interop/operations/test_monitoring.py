@@ -5,7 +5,9 @@ import socket
 import tempfile
 import time
 
-from lab import NODE_IP, PORT, Node, RedisServer, check, say
+import pytest
+
+from lab import NODE_IP, PORT, Node, RedisServer, check, say, wait_until
 
 TALK = [
     "SET a 1", "GET a", "GET none", "INCR a", "LPUSH a 1", "NOSUCH", "GET", "CONFIG GET hz", "CONFIG GET", "CONFIG NOSUCH x", "CONFIG",
@@ -48,12 +50,8 @@ def counted(client):
     return {"deltas": {name: int(after[name]) - int(before[name]) for name in DELTAS}, "calls": calls, "errors": errors, "latencies": latencies}
 
 
-FAULTS = []  # all are told at the end
-
-
 def check_same(what, ours, theirs):
-    if ours != theirs:
-        FAULTS.append(f"{what}:\n  here         {ours}\n  redis-server {theirs}")
+    check(ours == theirs, f"{what}:\n  here         {ours}\n  redis-server {theirs}")
 
 
 def check_counters(ours, theirs):
@@ -80,8 +78,7 @@ def check_traffic(ours, theirs):
     check_same("bytes in", small[0][0], small[1][0])
     check_same("bytes in", large[0][0], large[1][0])
     more = [large[i][1] - small[i][1] for i in (0, 1)]
-    if abs(more[0] - more[1]) > 100:
-        FAULTS.append(f"bytes out for a value of 100000 more: {more}")
+    check(abs(more[0] - more[1]) <= 100, f"bytes out for a value of 100000 more: {more}")
 
 
 def check_slowlog(ours, theirs):
@@ -145,14 +142,11 @@ def offend(host, port, client):
 
 
 def wait_for_lines(log, patterns, who):
-    deadline = time.monotonic() + 10
-    while True:
+    def missing():
         text = log()
-        missing = [p for p in patterns if not re.search(r"(?m)^\d+:[MSC] .* " + p, text)]
-        if not missing:
-            return
-        check(time.monotonic() < deadline, f"{who} did not log {missing}:\n{text[-3000:]}")
-        time.sleep(0.1)
+        return [p for p in patterns if not re.search(r"(?m)^\d+:[MSC] .* " + p, text)]
+
+    wait_until(lambda: not missing(), lambda: f"{who} logs {missing()}:\n{log()[-3000:]}")
 
 
 def follow(host, port, client):
@@ -162,10 +156,7 @@ def follow(host, port, client):
             now = raw_info(client, "replication")
             words = words.format(id=now["master_replid"], next=int(now["master_repl_offset"]) + 1)
             replica.sendall(f"PSYNC {words}\r\n".encode())
-            deadline = time.monotonic() + 10
-            while raw_info(client, "stats")[counter] == "0":
-                check(time.monotonic() < deadline, f"{host}: {counter} does not count PSYNC {words}")
-                time.sleep(0.02)
+            wait_until(lambda: raw_info(client, "stats")[counter] != "0", f"{host}: {counter} counts PSYNC {words}")
 
 
 def check_reset(ours, theirs):
@@ -195,10 +186,8 @@ def check_subscribers(lab, client):
                 got = len(reads.recv(min(left, 65536)))
                 check(got > 0, "a subscriber that had read everything was cut off")
                 left -= got
-            deadline, held = time.monotonic() + 1, []
-            while b"0" not in held:  # its last ACK may be on its way
-                check(time.monotonic() < deadline, f"omem of who has read everything: {held}")
-                held = re.findall(rb"sub=1 .* omem=(\d+)", say(client, "CLIENT LIST"))
+            wait_until(lambda: b"0" in re.findall(rb"sub=1 .* omem=(\d+)", say(client, "CLIENT LIST")),
+                       "omem is 0 for the subscriber that has read everything")  # its last ACK may be on its way
             time.sleep(3.5)
         client.publish("news", "end")
         check(reads.recv(100).endswith(b"end\r\n"), "it hears the next message")
@@ -218,10 +207,9 @@ def check_info_is_whole(client):
             say(client, [*words, "a", "1", "1"])
     whole = say(client, "INFO ALL")
     check(len(whole) > 32768 and b"# Keyspace" in whole and b"# Dpdk" in whole and whole.endswith(b"\r\n"), f"{len(whole)} bytes: {whole[-200:]}")
-    return len(whole)
 
 
-def check_pools():
+def test_the_log_warns_before_the_packet_buffers_are_used_up():
     """A warning before the packet buffers are used up: clients that read nothing hold them."""
     with Node("--rx-mbufs", "4096", memory=512) as lab:
         client = lab.redis()
@@ -236,15 +224,13 @@ def check_pools():
             if "Packet buffers run short" in lab.log():
                 break
             time.sleep(0.05)
-        time.sleep(0.3)
-        check("# Packet buffers run short: " in lab.log(), f"{lab.dpdk()['data_mbufs_in_use']} of {total} in use: {lab.log()[-1000:]}")
+        wait_until(lambda: "# Packet buffers run short: " in lab.log(),
+                   lambda: f"{lab.dpdk()['data_mbufs_in_use']} of {total} in use: {lab.log()[-1000:]}")
         check(client.get("v") is not None, "clients are still served")
         for one in deaf:
             one.close()
-        deadline = time.monotonic() + 10
-        while "mbufs are free again" not in lab.log():
-            check(time.monotonic() < deadline, f"not free again: {lab.dpdk()['data_mbufs_in_use']} of {total}")
-            time.sleep(0.1)
+        wait_until(lambda: "mbufs are free again" in lab.log(),
+                   lambda: f"free again: {lab.dpdk()['data_mbufs_in_use']} of {total}", 10)
 
 
 def restart_and_look(folder):
@@ -258,7 +244,23 @@ def restart_and_look(folder):
         wait_for_lines(lambda: open(log, encoding="utf-8").read(), AT_START, "redis-server")
 
 
-def main():
+@pytest.mark.parametrize("compare", [check_counters, check_traffic, check_slowlog, check_lists])
+def test_statistics_equal_those_of_redis_server(compare):
+    with tempfile.TemporaryDirectory() as folder, Node(memory=512) as lab, RedisServer(folder) as theirs:
+        compare(lab.redis(), theirs)
+
+
+def test_only_a_subscriber_that_stays_over_the_soft_limit_is_cut_off():
+    with Node(memory=512) as lab:
+        check_subscribers(lab, lab.redis())
+
+
+def test_a_long_info_is_complete():
+    with tempfile.TemporaryDirectory() as folder, Node("--dir", folder, memory=512) as lab:
+        check_info_is_whole(lab.redis())
+
+
+def test_log_lines_and_resetstat_equal_those_of_redis_server():
     with tempfile.TemporaryDirectory(prefix="pollis-monitoring") as folder:
         os.mkdir(f"{folder}/ours")
         os.mkdir(f"{folder}/stock")
@@ -267,10 +269,8 @@ def main():
             stock = RedisServer(f"{folder}/stock", "--logfile", log)
             with stock as theirs:
                 ours = lab.redis()
-                check_counters(ours, theirs)
-                check_traffic(ours, theirs)
-                check_slowlog(ours, theirs)
-                check_lists(ours, theirs)
+                for client in (ours, theirs):
+                    counted(client)  # so that there is something to reset
                 offend(NODE_IP, PORT, ours)
                 offend("127.0.0.1", stock.port, theirs)
                 wait_for_lines(lambda: open(log, encoding="utf-8").read(), LOGGED, "redis-server")
@@ -280,13 +280,4 @@ def main():
                 follow("127.0.0.1", stock.port, theirs)
                 check_reset(ours, theirs)
                 check((cut["client_query_buffer_limit_disconnections"], cut["client_output_buffer_limit_disconnections"]) == ("1", "1"), f"{cut}")
-            check_subscribers(lab, ours)
-            size = check_info_is_whole(ours)
-        check(not FAULTS, "\n".join(FAULTS))
         restart_and_look(folder)
-    check_pools()
-    print(f"counters, SLOWLOG and log lines as redis-server's; INFO of {size} bytes is whole; packet buffers warn before they are used up")
-
-
-def test_monitoring():
-    main()

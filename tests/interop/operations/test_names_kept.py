@@ -2,7 +2,7 @@
 from lab import ROOT, Node, check
 
 
-def test_names_kept():
+def test_released_fields_directives_and_commands_still_exist():
     with open(f"{ROOT}/tests/golden/pollis-a8c1ccd-names.txt", encoding="ascii") as file:
         released = {tuple(line.split()) for line in file}
     with Node() as lab:

@@ -4,16 +4,16 @@ The package is installed on a copy of this machine's files that only this proces
 """
 import ctypes
 import os
-import shutil
 import signal
 import socket
 import subprocess
-import time
 
 import pytest
 import redis
 
-from lab import NODE_IP, ROOT, Hugepages, Node, check, run, shape
+from lab import NODE_IP, ROOT, Hugepages, Missing, Node, check, require, run, shape, wait_until
+
+pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(900)]  # they build first
 
 CLONE_NEWNS = 0x20000
 COPY = "/mnt/copy"
@@ -40,51 +40,35 @@ def read_unit():
         return dict(line.rstrip("\n").split("=", 1) for line in f if "=" in line and not line.startswith("#"))
 
 
-class ServiceLab(Node):
-    """Its node has the user, the capabilities and the command line that the unit names."""
-
-    def command(self):
-        unit = read_unit()
-        capabilities = unit["AmbientCapabilities"].lower().replace("cap_", "+").replace(" ", ",")
-        return ["chroot", COPY, "env", "-C", unit["WorkingDirectory"], "NOTIFY_SOCKET=/run/notify", f"RUNTIME_DIRECTORY=/run/{unit['RuntimeDirectory']}",
-                "setpriv", "--reuid", unit["User"], "--regid", unit["Group"], "--init-groups", "--no-new-privs", "--pdeathsig", "KILL",
-                "--inh-caps", f"-all,{capabilities}", "--ambient-caps", f"-all,{capabilities}", "--bounding-set", f"-all,{capabilities}",
-                *unit["ExecStart"].split(), *shape().options]
-
-
-def capture(lab):
-    """A node with hugepages, whose folder is user pollis's, as the head of the unit says."""
-    with Hugepages(512) as there:
-        if not there or shutil.which("dpdk-dumpcap") is None:
-            return "not tried"
-        os.makedirs(f"{COPY}/dev/hugepages", exist_ok=True)
-        run("mount", "-t", "hugetlbfs", "none", f"{COPY}/dev/hugepages")
-        on_copy("chown", "pollis", "/dev/hugepages")
-        on_copy("sed", "-i", "s/--no-huge -m 1024/-m 384/", "/etc/pollis/pollis.conf")
-        lab.start()
-        dumping = subprocess.Popen(["chroot", COPY, "pollis-capture", "--seconds", "3", "/tmp/packets"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        while dumping.poll() is None:
-            lab.cli("ECHO", "a-word-to-be-found")
-            time.sleep(0.1)
-        lab.kill(signal.SIGTERM)
-        run("umount", f"{COPY}/dev/hugepages")
-        with open(f"{COPY}/tmp/packets", "rb") as f:
-            check(b"a-word-to-be-found" in f.read(), f"pollis-capture: {dumping.stdout.read()}")
-    return "captured"
+def as_the_unit_says(_):
+    """A command line with the user, the capabilities and the arguments that the unit names."""
+    unit = read_unit()
+    capabilities = unit["AmbientCapabilities"].lower().replace("cap_", "+").replace(" ", ",")
+    return ["chroot", COPY, "env", "-C", unit["WorkingDirectory"], "NOTIFY_SOCKET=/run/notify", f"RUNTIME_DIRECTORY=/run/{unit['RuntimeDirectory']}",
+            "setpriv", "--reuid", unit["User"], "--regid", unit["Group"], "--init-groups", "--no-new-privs", "--pdeathsig", "KILL",
+            "--inh-caps", f"-all,{capabilities}", "--ambient-caps", f"-all,{capabilities}", "--bounding-set", f"-all,{capabilities}",
+            *unit["ExecStart"].split(), *shape().options]
 
 
 def when_up(command, *arguments):
     """A node of a cluster refuses commands for a moment after its start, as Redis does."""
-    deadline = time.monotonic() + 10
-    while True:
+    def reply():
         try:
-            return command(*arguments)
+            return [command(*arguments)]
         except redis.ResponseError as e:
-            check("CLUSTERDOWN" in str(e) and time.monotonic() < deadline, e)
-            time.sleep(0.05)
+            check("CLUSTERDOWN" in str(e), str(e))
+            return None
+
+    return wait_until(reply, "the cluster is up", 10)[0]
 
 
-def try_package(package):
+def install():
+    """Builds, installs and configures the package. Returns its path, and systemd's end of NOTIFY_SOCKET."""
+    require("dpkg-deb", "dh")
+    built = subprocess.run([f"{ROOT}/scripts/package"], capture_output=True, text=True, timeout=600, check=False)
+    check(built.returncode == 0, built.stderr)
+    package = built.stdout.strip()
+    copy_machine()
     on_copy("dpkg", "--no-triggers", "--install", package)
     on_copy("install", "-d", "-o", "pollis", "/run/pollis")
     with open(f"{COPY}/etc/pollis/pollis.conf", "a", encoding="utf-8") as f:
@@ -93,7 +77,12 @@ def try_package(package):
     manager.bind(f"{COPY}/run/notify")
     os.chmod(f"{COPY}/run/notify", 0o777)
     manager.settimeout(10)
-    with ServiceLab() as lab:
+    return package, manager
+
+
+def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
+    package, manager = install()
+    with Node(command=as_the_unit_says) as lab:
         while b"READY=1" not in manager.recv(4096):
             pass
         lab.redis().execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -104,22 +93,27 @@ def try_package(package):
         lab.start()
         check(when_up(lab.redis().get, "key") == b"value", "an upgrade keeps keys and configuration")
         lab.kill(signal.SIGTERM)
-        captured = capture(lab)
     on_copy("dpkg", "--no-triggers", "--remove", "pollis")
     check(not os.path.exists(f"{COPY}/usr/bin/pollis") and os.path.exists(f"{COPY}/var/lib/pollis/dump.rdb"), "a removal leaves the keys")
     on_copy("dpkg", "--no-triggers", "--purge", "pollis")
     check(not os.path.exists(f"{COPY}/var/lib/pollis"), "a purge deletes them")
-    return captured
 
 
-@pytest.mark.long
-def test_package():
-    missing = [tool for tool in ("dpkg-deb", "dh") if shutil.which(tool) is None]
-    if missing:
-        print(f"skipped: {missing[0]} is missing, so no package can be built")
-    else:
-        built = subprocess.run([f"{ROOT}/scripts/package"], capture_output=True, text=True, timeout=600, check=False)
-        check(built.returncode == 0, built.stderr)
-        copy_machine()
-        packets = try_package(built.stdout.strip())
-        print(f"package: installed, started as its unit says, upgraded, removed; keys stayed until the purge; packets: {packets}")
+def test_pollis_capture_records_the_packets_of_the_service():
+    """A node with hugepages, whose folder is user pollis's, as the head of the unit says."""
+    require("dpdk-dumpcap")
+    with Hugepages(512) as there:
+        if not there:
+            raise Missing("512 MB of hugepages cannot be reserved")
+        _, manager = install()
+        os.makedirs(f"{COPY}/dev/hugepages", exist_ok=True)
+        run("mount", "-t", "hugetlbfs", "none", f"{COPY}/dev/hugepages")
+        on_copy("chown", "pollis", "/dev/hugepages")
+        on_copy("sed", "-i", "s/--no-huge -m 1024/-m 384/", "/etc/pollis/pollis.conf")
+        with manager, Node(command=as_the_unit_says) as lab:
+            dumping = subprocess.Popen(["chroot", COPY, "pollis-capture", "--seconds", "3", "/tmp/packets"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            wait_until(lambda: lab.cli("ECHO", "a-word-to-be-found") and dumping.poll() is not None, "pollis-capture ends", 60, every=0.1)
+            lab.kill(signal.SIGTERM)
+        run("umount", f"{COPY}/dev/hugepages")
+    with open(f"{COPY}/tmp/packets", "rb") as f:
+        check(b"a-word-to-be-found" in f.read(), f"pollis-capture: {dumping.stdout.read()}")

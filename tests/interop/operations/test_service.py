@@ -5,9 +5,10 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 
-from lab import BUILD, NODE_IP, PORT, Node, RedisServer, check, die_with_parent, shape
+import pytest
+
+from lab import BUILD, NODE_IP, PORT, Node, RedisServer, check, die_with_parent, shape, wait_until
 
 PASSWORD = "a-secret-of-ours"
 
@@ -29,19 +30,20 @@ class Manager:
         return said
 
 
-class FileLab(Node):
-    """Its node is started with a file alone, as the unit does."""
+def file_node(folder, *options):
+    """A node that is started with a file alone, as the unit does."""
+    file = f"{folder}/pollis.conf"
+    node = Node(command=lambda _: [f"{BUILD}/app/pollis", file, *shape().options, *options])
+    with open(file, "w", encoding="utf-8") as f:
+        f.write(f"ip {NODE_IP}/24\nport {PORT}\ndir {folder}\nsave 3600 1\nlogfile {node.log_path}\npidfile pid\n"
+                f"eal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci --file-prefix {node.name} --vdev net_tap0,iface=dtap0\n")
+    return node
 
-    def __init__(self, folder, *options):
-        super().__init__()
-        self.file = f"{folder}/pollis.conf"
-        with open(self.file, "w", encoding="utf-8") as f:
-            f.write(f"ip {NODE_IP}/24\nport {PORT}\ndir {folder}\nsave 3600 1\nlogfile {self.log_path}\npidfile pid\n"
-                    f"eal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci --file-prefix {self.name} --vdev net_tap0,iface=dtap0\n")
-        self.arguments = [*shape().options, *options]
 
-    def command(self):
-        return [f"{BUILD}/app/pollis", self.file, *self.arguments]
+@pytest.fixture
+def folder():
+    with tempfile.TemporaryDirectory() as path:
+        yield path
 
 
 def command_line(pid):
@@ -58,13 +60,6 @@ def has_ended(pid):
         return True
 
 
-def wait(what, condition):
-    deadline = time.monotonic() + 10
-    while not condition():
-        check(time.monotonic() < deadline, what)
-        time.sleep(0.02)
-
-
 def stock_says(folder, manager):
     with RedisServer(folder, "--supervised", "systemd", "--save", "3600 1") as client:
         ready = manager.lines("READY=1")
@@ -76,10 +71,11 @@ def stock_says(folder, manager):
         return ready, manager.lines("STATUS=Saving the final RDB snapshot")
 
 
-def supervised(folder, manager):
+def test_systemd_hears_what_it_hears_from_redis_server(folder):
+    manager = Manager(folder)
     stock_ready, stock_end = stock_says(folder, manager)
     os.unlink(f"{folder}/dump.rdb")
-    with FileLab(folder, "--supervised", "systemd", "--daemonize", "yes", "--requirepass", PASSWORD) as lab:
+    with file_node(folder, "--supervised", "systemd", "--daemonize", "yes", "--requirepass", PASSWORD) as lab:
         said = manager.lines("READY=1")
         check(said == [line.replace("Redis", "Pollis") for line in stock_ready], f"{said}, stock: {stock_ready}")
         check(PASSWORD not in command_line(lab.process.pid), command_line(lab.process.pid))
@@ -88,9 +84,9 @@ def supervised(folder, manager):
             check(f.read() == f"{lab.process.pid}\n", "the pid file names the process")
         client = lab.redis(password=PASSWORD)
         client.config_set("proc-title-template", "node {port}")
-        wait("CONFIG SET changes the title", lambda: command_line(lab.process.pid) == f"node {PORT}")
+        wait_until(lambda: command_line(lab.process.pid) == f"node {PORT}", "CONFIG SET changes the title")
         client.config_set("proc-title-template", "{title} again")
-        wait("{title} is still the name of the program", lambda: command_line(lab.process.pid) == f"{BUILD}/app/pollis again")
+        wait_until(lambda: command_line(lab.process.pid) == f"{BUILD}/app/pollis again", "{title} is still the name of the program")
         for n in range(1000):
             client.set(f"key{n}", "value")
         lab.process.send_signal(signal.SIGTERM)
@@ -101,14 +97,15 @@ def supervised(folder, manager):
         lab.start()
         check(manager.lines("READY=1") == ["STATUS=Pollis is loading...", "STATUS=Ready to accept connections", "READY=1"], "after loading")
         check(lab.redis(password=PASSWORD).dbsize() == 1000, "ready means that all keys are there")
-        check(f"Configuration loaded: {lab.file}" in lab.log() and f"port={PORT}" in lab.log(), lab.log())
+        check(f"Configuration loaded: {folder}/pollis.conf" in lab.log() and f"port={PORT}" in lab.log(), lab.log())
 
 
-def a_failing_save(folder, manager):
+def test_a_node_that_cannot_save_does_not_announce_its_end(folder):
     """systemd ends a service that said STOPPING=1 and stays: whoever keeps keys that no disk took must not have said so."""
+    manager = Manager(folder)
     data = f"{folder}/data"
     os.mkdir(data)
-    with FileLab(folder, "--supervised", "auto", "--dir", data) as lab:
+    with file_node(folder, "--supervised", "auto", "--dir", data) as lab:
         manager.lines("READY=1")
         client = lab.redis()
         client.set("key", "value")
@@ -120,9 +117,9 @@ def a_failing_save(folder, manager):
         check(client.get("key") == b"value", "it goes on")
 
 
-def in_the_background(folder):
-    del os.environ["NOTIFY_SOCKET"]
-    with FileLab(folder) as lab:
+def test_daemonize_starts_one_node_in_the_background(folder):
+    os.environ.pop("NOTIFY_SOCKET", None)
+    with file_node(folder) as lab:
         lab.kill(signal.SIGTERM)
         command = [*lab.command(), "--daemonize", "yes"]
         started = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False, preexec_fn=die_with_parent)
@@ -135,14 +132,5 @@ def in_the_background(folder):
             check(again.returncode == 1 and "another process uses this --file-prefix" in again.stderr, again.stderr)
         finally:
             os.kill(pid, signal.SIGTERM)
-            wait("it ends", lambda: has_ended(pid))
+            wait_until(lambda: has_ended(pid), "it ends")
             check(not os.path.exists(f"{folder}/pid"), "the pid file is removed")
-
-
-def test_service():
-    with tempfile.TemporaryDirectory() as work:
-        systemd = Manager(work)
-        supervised(work, systemd)
-        a_failing_save(work, systemd)
-        in_the_background(work)
-    print("service: systemd hears what it hears from redis-server; a file alone starts the node, in the background, too")

@@ -5,21 +5,15 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 
 import pytest
 
-from lab import BUILD, Hugepages, Node, check, die_with_parent, run
+from lab import BUILD, Hugepages, Missing, Node, became, check, die_with_parent, run, wait_until
 
 POLLIS = f"{BUILD}/app/pollis"
 EAL = ["--no-huge", "-m", "256", "--no-pci", "--file-prefix", f"pollis-e{os.getpid()}"]
 CLUSTER = ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--cluster-enabled", "yes", "--cluster-config-file"]
-FOLDER = tempfile.mkdtemp()
-BROKEN, HELD = f"{FOLDER}/broken.conf", f"{FOLDER}/held.conf"
-with open(BROKEN, "w", encoding="utf-8") as f:
-    f.write("0123456789012345678901234567890123456789 10.0.0.1:6379@16379 myself,master - 0 0")
-held = open(HELD, "w", encoding="utf-8")
-fcntl.flock(held, fcntl.LOCK_EX)
+BROKEN, HELD = "broken.conf", "held.conf"  # in the working directory
 CASES = [
     (EAL + ["-l", "0,1", "--", "--port", "6379"], "ip is missing"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1"], "prefix"),
@@ -36,7 +30,7 @@ CASES = [
     (EAL + ["--lcores", "(0-16)@0", "--", "--ip", "10.0.0.1/24"], "at most 15 data lcores"),
     (EAL + CLUSTER + [BROKEN], "broken.conf: the file is cut short"),
     (EAL + CLUSTER + [HELD], "held.conf is used by another node"),
-    (EAL + CLUSTER + [f"{FOLDER}/no/nodes.conf"], "No such file"),
+    (EAL + CLUSTER + ["no/nodes.conf"], "No such file"),
     (EAL + ["-l", "0,77", "--", "--ip", "10.0.0.1/24"], "core"),
     (EAL + ["-l", "0,1", "--vdev", "net_nosuch0", "--", "--ip", "10.0.0.1/24"], "does not know the driver"),
     (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=nosuch", "--", "--ip", "10.0.0.1/24"], "interface in --vdev is not there"),
@@ -64,6 +58,20 @@ NOBODY_CASES = [
 ]
 
 
+@pytest.fixture(autouse=True)
+def working_directory(monkeypatch):
+    """An empty folder that user nobody can read."""
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        monkeypatch.chdir(folder)
+        yield
+    shutil.rmtree(f"/var/run/dpdk/{EAL[-1]}", ignore_errors=True)
+
+
+def as_nobody():
+    return [*NOBODY, shutil.copy(POLLIS, os.getcwd())]
+
+
 def check_case(command, argv, expected):
     done = subprocess.run(command + argv, capture_output=True, text=True, timeout=60, check=False)
     lines = [line for line in done.stderr.splitlines() if line.startswith("pollis: ")]
@@ -71,7 +79,8 @@ def check_case(command, argv, expected):
     check(len(lines) == 1 and expected in lines[0], f"{argv}: expected '{expected}': {done.stderr}")
 
 
-def check_name_taken():
+@pytest.mark.core
+def test_a_second_node_with_the_same_prefix_is_refused():
     """A second node with the same command line, and the same prefix, beside the first."""
     with Node("--maxclients", "100", memory=256) as lab:
         check_case(lab.command(), [], "another process uses this --file-prefix")
@@ -81,18 +90,17 @@ def check_name_taken():
 def start_and_end(files, seconds=20, lcores="0@0,1@1,2@0", more=()):
     """A node that may open so many files: it ends by itself, or serves until SIGTERM. (what it said, exit status, files that it had open)"""
     argv = ["prlimit", f"--nofile={files}", POLLIS, *EAL, "--lcores", lcores, "--vdev", "net_null0", *more, "--",
-            "--ip", "10.0.0.1/24", "--save", "3600 1", "--dir", FOLDER]
+            "--ip", "10.0.0.1/24", "--save", "3600 1", "--dir", os.getcwd()]
     with tempfile.TemporaryFile("w+") as said:
         node = subprocess.Popen(argv, stdout=said, stderr=said, preexec_fn=die_with_parent)
         try:
-            deadline, opened = time.monotonic() + seconds, 0
-            while node.poll() is None and not opened:
-                check(time.monotonic() < deadline, f"with {files} files it neither starts nor ends")
-                time.sleep(0.05)
-                said.seek(0)
-                if "Ready to accept" in said.read():
-                    time.sleep(0.2)  # without signals it would seem to serve
-                    opened = len(os.listdir(f"/proc/{node.pid}/fd"))
+            def ready():
+                return b"Ready to accept" in os.pread(said.fileno(), 1 << 20, 0)
+
+            opened = 0
+            wait_until(lambda: ready() or node.poll() is not None, f"with {files} files it starts or ends", seconds)
+            if ready() and not became(lambda: node.poll() is not None, 0.2):  # without signals it would seem to serve
+                opened = len(os.listdir(f"/proc/{node.pid}/fd"))
             if node.poll() is None:
                 node.send_signal(signal.SIGTERM)
             try:
@@ -106,11 +114,12 @@ def start_and_end(files, seconds=20, lcores="0@0,1@1,2@0", more=()):
             node.wait()
 
 
-def check_few_files():
+@pytest.mark.core
+def test_a_node_that_is_short_of_files_ends_or_obeys_signals():
     """Whatever cannot be opened at start, no node stays that no signal ends. The first one leaves a file, which the others have open when they ask
     for signals."""
     said, status, enough = start_and_end(1024)
-    check(status == 0 and enough > 10 and os.path.exists(f"{FOLDER}/dump.rdb"), f"status {status}: {said}")
+    check(status == 0 and enough > 10 and os.path.exists("dump.rdb"), f"status {status}: {said}")
     refusals = []
     for files in range(enough + 1, enough - 4, -1):
         said, status, _ = start_and_end(files)
@@ -119,7 +128,8 @@ def check_few_files():
     check(any("signals cannot be read" in said for said in refusals), f"no node was without signals: {[said[-200:] for said in refusals]}")
 
 
-def check_hardly_any_files():
+@pytest.mark.core
+def test_a_failure_inside_eal_is_reported_without_a_core_dump():
     """Where EAL cannot have a pipe it ends the process itself: its words are told all the same, and no core is dumped."""
     reasons = []
     for files in (8, 12, 16, 20, 24):
@@ -129,48 +139,49 @@ def check_hardly_any_files():
     check(any("Cannot create pipe" in reason for reason in reasons), f"no pipe was refused: {reasons}")
 
 
-def check_shared_cores():
+@pytest.mark.core
+def test_the_log_names_data_lcores_that_share_a_core():
     """Data lcores that share a core work, but a client that needs several of them is served slowly: the log says so."""
     for lcores, told in {"0@0,1@0,2@1": False, "0@0,1@1,2@1": True}.items():
         said, status, _ = start_and_end(1024, lcores=lcores)
         check(status == 0 and ("2 data lcores share 1 core:" in said) == told, f"{lcores}: status {status}: {said}")
 
 
-def check_several_ports():
+@pytest.mark.core
+def test_the_log_names_all_ports_if_there_are_several():
     """The first port may be the wrong one: the log names them all, if there is a choice."""
     for more in ((), ("--vdev", "net_null1")):
         said, status, _ = start_and_end(1024, more=more)
         check(status == 0 and ("several ports: net_null0 net_null1. The node takes port 0" in said) == bool(more), f"{more}: status {status}: {said}")
 
 
-def check_hugetlbfs(nobody):
+@pytest.mark.alone
+def test_a_hugetlbfs_that_may_not_be_written_is_named():
     """There are hugepages, and a mounted hugetlbfs of root's."""
-    point = tempfile.mkdtemp()
+    point = os.path.abspath("huge")
+    os.mkdir(point)
     with Hugepages(256) as there:
-        if there:
-            run("mount", "-t", "hugetlbfs", "-o", "mode=755", "none", point)
-            try:
-                check_case(nobody, ["-l", "0,1", "-m", "128", "--no-pci", "--file-prefix", f"pollis-e{os.getpid()}", "--huge-dir", point, "--",
-                                    "--ip", "10.0.0.1/24"], "may not write to the mounted hugetlbfs")
-            finally:
-                run("umount", point)
-    os.rmdir(point)
+        if not there:
+            raise Missing("256 MB of hugepages cannot be reserved")
+        run("mount", "-t", "hugetlbfs", "-o", "mode=755", "none", point)
+        try:
+            check_case(as_nobody(), ["-l", "0,1", "-m", "128", "--no-pci", "--file-prefix", EAL[-1], "--huge-dir", point, "--",
+                                     "--ip", "10.0.0.1/24"], "may not write to the mounted hugetlbfs")
+        finally:
+            run("umount", point)
 
 
 @pytest.mark.core
-def test_startup_errors():
-    for argv, expected in CASES:
-        check_case([POLLIS], argv, expected)
-    with tempfile.TemporaryDirectory() as folder:
-        os.chmod(folder, 0o755)
-        for argv, expected in NOBODY_CASES:
-            check_case(NOBODY + [shutil.copy(POLLIS, folder)], argv, expected)
-        check_hugetlbfs(NOBODY + [f"{folder}/pollis"])
-    check_name_taken()
-    check_few_files()
-    check_hardly_any_files()
-    check_shared_cores()
-    check_several_ports()
-    shutil.rmtree(FOLDER)
-    shutil.rmtree(f"/var/run/dpdk/{EAL[-1]}", ignore_errors=True)
-    print(f"start-up errors: {len(CASES) + len(NOBODY_CASES) + 2} cases, one line each")
+def test_each_start_up_failure_names_its_cause_in_one_line():
+    with open(BROKEN, "w", encoding="utf-8") as f:
+        f.write("0123456789012345678901234567890123456789 10.0.0.1:6379@16379 myself,master - 0 0")
+    with open(HELD, "w", encoding="utf-8") as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        for argv, expected in CASES:
+            check_case([POLLIS], argv, expected)
+
+
+@pytest.mark.core
+def test_a_missing_capability_is_named():
+    for argv, expected in NOBODY_CASES:
+        check_case(as_nobody(), argv, expected)

@@ -1,34 +1,21 @@
 """A node as DPDK's own tools see it: dpdk-telemetry.py reads /pollis/..., scripts/slots the ownership table, scripts/capture packets.
 
-Capturing needs memory that processes share: hugepages and a hugetlbfs, mounted for the test; where they cannot be had that part is named
-as skipped. A node that shares none says so in its log, and scripts/capture in its error.
+Capturing needs memory that processes share: hugepages and a hugetlbfs, mounted for the test.
+A node that shares none says so in its log, and scripts/capture in its error.
 """
 import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
-import time
 
-from lab import ROOT, Hugepages, Node, check, run
+import pytest
+
+from lab import ROOT, Hugepages, Missing, Node, check, require, run, wait_until
 
 TELEMETRY = "/usr/bin/dpdk-telemetry.py"
 HUGE_MB = 800
 SLOT_COUNT = 16384
-
-
-class SharedLab(Node):
-    """On hugepages that a secondary process can map."""
-
-    def __init__(self, huge_dir, *options, **more):
-        super().__init__(*options, **more)
-        self.huge_dir = huge_dir
-
-    def command(self):
-        words = super().command()
-        at = words.index("--no-huge")
-        return words[:at] + ["--huge-dir", self.huge_dir] + words[at + 1:]
 
 
 def ask(lab, command):
@@ -80,9 +67,8 @@ def check_capture(lab, folder):
     path = f"{folder}/packets.pcapng"
     capture = subprocess.Popen([f"{ROOT}/scripts/capture", "--file-prefix", lab.name, "--seconds", "3", path],
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    time.sleep(1.5)
-    for _ in range(5):
-        lab.cli("SET", "captured-key", "captured-value")
+    wait_until(lambda: lab.cli("SET", "captured-key", "captured-value") and capture.poll() is not None,
+               "scripts/capture ends", 30)
     out = capture.communicate(timeout=30)[0]
     check(capture.returncode == 0 and "captured to" in out, f"scripts/capture: {out}")
     with open(path, "rb") as f:
@@ -93,39 +79,34 @@ def check_capture(lab, folder):
     check(lab.cli("PING") == b"PONG\n", "the node has suffered")
 
 
-def private_node():
-    with Node("--cluster-enabled", "yes", "--dir", tempfile.gettempdir(), "--cluster-config-file", f"nodes-tel{os.getpid()}.conf") as lab:
+def test_telemetry_and_scripts_slots_show_the_node():
+    require(TELEMETRY)
+    with tempfile.TemporaryDirectory() as folder, Node("--cluster-enabled", "yes", "--dir", folder) as lab:
+        check_telemetry(lab)
+        check_slots(lab)
+
+
+def test_a_node_without_shared_memory_says_that_it_cannot_be_captured():
+    require("dpdk-dumpcap")
+    with Node() as lab:
         check("packets cannot be captured: EAL shares no memory" in lab.log(), lab.log())
         capture = subprocess.run([f"{ROOT}/scripts/capture", "--file-prefix", "nosuch", "/dev/null"], capture_output=True, text=True,
                                  check=False, timeout=20)
         check(capture.returncode == 1 and "can be attached to" in capture.stderr, capture.stderr)
-        check_telemetry(lab)
-        check_slots(lab)
-    os.unlink(f"{tempfile.gettempdir()}/nodes-tel{os.getpid()}.conf")
 
 
-def shared_node(folder):
-    huge_dir = f"{folder}/huge"
-    os.mkdir(huge_dir)
-    run("mount", "-t", "hugetlbfs", "none", huge_dir)
-    try:
-        with SharedLab(huge_dir, memory=512) as lab:
-            check("packets can be captured" in lab.log(), lab.log())
-            check_capture(lab, folder)
-    finally:
-        run("umount", huge_dir)
-
-
-def main():
-    if not os.path.exists(TELEMETRY):
-        print(f"skipped: {TELEMETRY} is missing")
-        sys.exit(77)
-    private_node()
+@pytest.mark.alone
+def test_scripts_capture_records_both_directions():
+    require("dpdk-dumpcap")
     with Hugepages(HUGE_MB) as there, tempfile.TemporaryDirectory(prefix="pollis-telemetry") as folder:
-        if there:
-            shared_node(folder)
-    print("telemetry, slots and " + ("capture work" if there else "no capture: hugepages cannot be had"))
-
-
-def test_telemetry():
-    main()
+        if not there:
+            raise Missing(f"{HUGE_MB} MB of hugepages cannot be reserved")
+        huge_dir = f"{folder}/huge"
+        os.mkdir(huge_dir)
+        run("mount", "-t", "hugetlbfs", "none", huge_dir)
+        try:
+            with Node(huge_dir=huge_dir, memory=512) as lab:
+                check("packets can be captured" in lab.log(), lab.log())
+                check_capture(lab, folder)
+        finally:
+            run("umount", huge_dir)
