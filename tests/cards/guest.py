@@ -8,15 +8,15 @@ Without KVM, so it runs anywhere, and says nothing about speed.
 """
 from __future__ import annotations
 
-import ctypes
 import pathlib
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import time
 from collections.abc import Iterator
+
+from lab import Missing, check, die_with_parent, wait_until
 
 CARDS = {  # what qemu calls the card, and its options with room for several queues
     "e1000": "e1000,netdev=n0",
@@ -54,18 +54,10 @@ while :; do sh <&3 >/dev/ttyS0 2>&1; done
 """
 
 
-class Missing(Exception):
-    """Something that this machine has not, so that there is no virtual machine."""
-
-
 def check_tools() -> None:
     for tool, package in (("qemu-system-x86_64", "qemu-system-x86"), ("busybox", "busybox-static")):
         if shutil.which(tool) is None:
             raise Missing(f"{tool} is missing: apt-get install --no-install-recommends {package}")
-
-
-def die_with_parent() -> None:
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
 
 
 # ---- the kernel ----
@@ -191,15 +183,13 @@ class Guest:
 
     def connect(self, name: str) -> socket.socket:
         out = socket.socket(socket.AF_UNIX)
-        deadline = time.monotonic() + 10
-        while True:
-            try:
-                out.connect(f"{self.folder}/{name}")
-                return out
-            except OSError:
-                if time.monotonic() > deadline or self.qemu.poll() is not None:
-                    raise Missing(f"qemu does not start: {(self.folder / 'qemu').read_text()[-500:]}") from None
-                time.sleep(0.05)
+
+        def connected() -> bool:
+            check(self.qemu.poll() is None, lambda: f"qemu does not start: {(self.folder / 'qemu').read_text()[-500:]}")
+            return out.connect_ex(f"{self.folder}/{name}") == 0
+
+        wait_until(connected, f"qemu opens its socket {name}")
+        return out
 
     def run(self, command: str, timeout: float = 30) -> str:
         """What a command of the guest's shell says. Its exit status is in the last line if it is not 0."""
@@ -229,9 +219,13 @@ class Guest:
 
     def wait_for(self, command: str, text: str, timeout: float, what: str) -> str:
         """Until text is in what the command says. It gives up at once if that has "hopeless"."""
-        deadline = time.monotonic() + timeout
-        while text not in (said := self.run(command)):
-            if time.monotonic() > deadline or "hopeless" in said:
-                raise AssertionError(f"{what}: no '{text}' within {timeout:.0f} s in: {said[-1500:]}")
-            time.sleep(0.2)
+        said = ""
+
+        def appeared() -> bool:
+            nonlocal said
+            said = self.run(command)
+            check(text in said or "hopeless" not in said, f"{what}: no '{text}' in: {said[-1500:]}")
+            return text in said
+
+        wait_until(appeared, lambda: f"{what}: '{text}' in: {said[-1500:]}", timeout, every=0.2)
         return said

@@ -1,7 +1,21 @@
-"""One row of scripts/test-cards: all its stories on a virtio card with three data lcores. Skipped without qemu or busybox."""
-import os
+"""scripts/test-cards: all its scenarios on each emulated card."""
+import subprocess
 
-from lab import ROOT
+import pytest
 
-SCRIPT = f"{ROOT}/scripts/test-cards"
-os.execv(SCRIPT, [SCRIPT, "--card", "virtio", "--lcores", "3"])
+from lab import ROOT, Missing, check, die_with_parent
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.downloads  # Debian's kernel, unless it is installed; the script then leaves the network
+@pytest.mark.timeout(900)  # the first one builds a node
+@pytest.mark.parametrize("card, lcores", [("virtio", 3), ("e1000", 1), ("e1000e", 1), ("vmxnet3", 1)])
+def test_the_node_serves_on_an_emulated_card(card, lcores):
+    done = subprocess.run([f"{ROOT}/scripts/test-cards", "--card", card, "--lcores", str(lcores)],
+                          check=False, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          preexec_fn=die_with_parent)
+    print(done.stdout)
+    if done.returncode == Missing.EXIT_STATUS:
+        raise Missing(done.stdout.splitlines()[-1])
+    check(done.returncode == 0, f"scripts/test-cards: exit status {done.returncode}")
