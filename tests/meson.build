@@ -8,3 +8,8 @@ subdir('scenario')
 subdir('fuzz')
 subdir('diff')
 subdir('bench')
+if dpdk.found() # preloaded by tests/interop/network/test_port_faults.py
+  shared_module('faulty_port', 'lab/faulty_port.c', name_prefix: '', c_args: dpdk_args,
+    dependencies: dpdk.partial_dependency(compile_args: true, includes: true),
+    override_options: ['b_sanitize=none'])
+endif

@@ -10,6 +10,7 @@
 
 #include <rte_cycles.h>
 #include <rte_errno.h>
+#include <rte_flow.h>
 #include <rte_mbuf.h>
 #include <rte_mbuf_pool_ops.h>
 #include <rte_ring.h>
@@ -166,7 +167,7 @@ set_up_queues(struct port *port)
 
 /* card_mtu: what the port had before it was first configured. */
 static int
-configure(struct port *port, uint16_t card_mtu)
+configure(struct port *port, uint16_t card_mtu, struct rss *rss)
 {
 	const struct port_plan *plan = &port->plan;
 	struct rte_eth_conf conf = {
@@ -188,9 +189,9 @@ configure(struct port *port, uint16_t card_mtu)
 	if (rc == 0)
 		rc = rte_eth_dev_start(port->id);
 	if (rc == 0 && plan->isolated) /* key and queues are in a rule, which cannot be read */
-		port->rss.result = plan->rss_hf != 0 ? RSS_UNREAD : RSS_OFF;
+		rss->result = plan->rss_hf != 0 ? RSS_UNREAD : RSS_OFF;
 	else if (rc == 0)
-		port->rss = rss_program(port->id, plan);
+		*rss = rss_program(port->id, plan);
 	return rc;
 }
 
@@ -201,12 +202,12 @@ configure_what_it_takes(struct port *port)
 {
 	uint16_t card_mtu = port->plan.mtu, wanted = port->plan.queues;
 	rte_eth_dev_get_mtu(port->id, &card_mtu);
-	int rc = configure(port, card_mtu), first = rc;
+	int rc = configure(port, card_mtu, &port->rss), first = rc;
 	while (rc < 0 && port->plan.queues > 1) {
 		port->plan.queues = port_fewer_queues(port->plan.queues);
 		if (port->plan.queues == 1)
 			port->plan.rss_hf = 0;
-		rc = configure(port, card_mtu);
+		rc = configure(port, card_mtu, &port->rss);
 	}
 	if (rc == 0 && first < 0)
 		log_notice("port %u: the device refuses %u queues (%s) and takes %u: lcores hand "
@@ -250,29 +251,48 @@ wait_for_link(uint16_t port_id)
 
 /* Chooses the node's address, and takes its frames if others are to stay with the kernel. */
 static int
-take_address(struct port *port, const struct rte_ether_addr *mac, char error[PORT_ERROR_MAX])
+take_address(struct port *port, struct rte_ether_addr mac, char error[PORT_ERROR_MAX])
 {
-	memcpy(port->mac, mac->addr_bytes, sizeof(port->mac));
-	if (!port->plan.isolated) {
-		/* ARP fails silently if both ends have the same address. */
-		port->mac[5] ^= port->plan.mac_apart;
-		return 0;
-	}
-	/* The last octet stays: the next address may be that of the card's next port. */
-	port->mac[0] ^= RTE_ETHER_LOCAL_ADMIN_ADDR;
-	int rc = isolate_take(port->id, &port->plan, port->mac, error);
+	/* ARP fails silently if both ends have the same address. On an isolated port the last octet
+	 * stays: the next address may be that of the card's next port. */
+	if (port->plan.isolated)
+		mac.addr_bytes[0] ^= RTE_ETHER_LOCAL_ADMIN_ADDR;
+	else
+		mac.addr_bytes[5] ^= port->plan.mac_apart;
+	if (memcmp(port->mac, mac.addr_bytes, sizeof(port->mac)) != 0)
+		memcpy(port->mac, mac.addr_bytes, sizeof(port->mac));
+	return port->plan.isolated ? isolate_take(port->id, &port->plan, port->mac, error) : 0;
+}
+
+/* The steps after the device was configured and started, which gave rc. */
+static int
+finish_start(struct port *port, int rc, char error[PORT_ERROR_MAX])
+{
+	struct rte_ether_addr mac;
+	if (rc == 0 && rte_eth_fp_ops[port->id].rx_pkt_burst == NULL)
+		rc = -ENOTSUP; /* net_gve starts a device with DQO queues, and cannot poll it */
+	if (rc == 0)
+		rc = rte_eth_macaddr_get(port->id, &mac);
 	if (rc < 0) {
-		rte_eth_dev_stop(port->id);
-		rte_eth_dev_close(port->id);
+		snprintf(error, PORT_ERROR_MAX, "port %u does not start: %s: see drivers-config/",
+			 port->id, rte_strerror(-rc));
+		return rc;
 	}
-	return rc;
+	rc = take_address(port, mac, error);
+	if (rc < 0)
+		return rc;
+	for (uint16_t q = 0; q < PORT_QUEUES_MAX; q++)
+		port->rx_fds[q] = port->plan.rx_interrupts && q < port->plan.queues
+					  ? rte_eth_dev_rx_intr_ctl_q_get_fd(port->id, q)
+					  : -1;
+	poll_without_signals(port);
+	return 0;
 }
 
 int
 port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, uint16_t private_size,
 	   char error[PORT_ERROR_MAX])
 {
-	struct rte_ether_addr mac;
 	struct rte_eth_dev_info info;
 	memset(port, 0, sizeof(*port));
 	port->id = port_id;
@@ -285,28 +305,68 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 		rc = isolate_port(port_id, error);
 	if (rc < 0)
 		return rc;
-	rc = configure_what_it_takes(port);
-	if (rc == 0 && rte_eth_fp_ops[port_id].rx_pkt_burst == NULL)
-		rc = -ENOTSUP; /* net_gve starts a device with DQO queues, and cannot poll it */
-	if (rc == 0)
-		rc = rte_eth_macaddr_get(port_id, &mac);
+	int configured = configure_what_it_takes(port);
+	rc = finish_start(port, configured, error);
 	if (rc < 0) {
-		snprintf(error, PORT_ERROR_MAX, "port %u does not start: %s: see drivers-config/",
-			 port_id, rte_strerror(-rc));
+		if (configured == 0)
+			port_stop(port);
 		return rc;
 	}
-	rc = take_address(port, &mac, error);
-	if (rc < 0)
-		return rc;
-	for (uint16_t q = 0; q < PORT_QUEUES_MAX; q++)
-		port->rx_fds[q] = plan->rx_interrupts && q < port->plan.queues
-					  ? rte_eth_dev_rx_intr_ctl_q_get_fd(port_id, q)
-					  : -1;
-	poll_without_signals(port);
 	wait_for_link(port_id);
-	if (rte_eth_dev_info_get(port_id, &info) == 0)
-		port_watch_start(&port->watch, port_id, &info);
-	return 0;
+	rc = rte_eth_dev_info_get(port_id, &info);
+	if (rc == 0)
+		rc = port_watch_start(&port->watch, port_id, &info);
+	if (rc < 0)
+		snprintf(error, PORT_ERROR_MAX, "port %u cannot be monitored: %s", port_id,
+			 rte_strerror(-rc));
+	return rc;
+}
+
+bool
+port_halt(struct port *port)
+{
+	atomic_store(&port->halted, true);
+	return atomic_load(&port->preparing) == 0;
+}
+
+static int
+reset_and_start(struct port *port, char error[PORT_ERROR_MAX])
+{
+	struct rss rss; /* if the table differs now, lcores hand more frames on */
+	if (port->plan.isolated)
+		rte_flow_flush(port->id, NULL);
+	int rc = rte_eth_dev_reset(port->id);
+	if (rc == -ENOTSUP)
+		rc = rte_eth_dev_stop(port->id);
+	if (rc < 0) {
+		snprintf(error, PORT_ERROR_MAX, "port %u cannot be reset: %s", port->id,
+			 rte_strerror(-rc));
+		return rc;
+	}
+	rc = port->plan.isolated ? isolate_port(port->id, error) : 0;
+	/* The device may have forgotten its MTU, whatever the library remembers. */
+	return rc < 0 ? rc : finish_start(port, configure(port, RTE_ETHER_MTU, &rss), error);
+}
+
+int
+port_restart(struct port *port, char error[PORT_ERROR_MAX])
+{
+	struct port_watch *watch = &port->watch;
+	pthread_mutex_lock(&watch->driver);
+	/* Cleared first, so that a reset that comes during this one is not lost. */
+	enum port_loss loss = atomic_load(&watch->loss);
+	if (loss != PORT_REMOVED)
+		atomic_compare_exchange_strong(&watch->loss, &loss, PORT_HERE);
+	int rc = reset_and_start(port, error);
+	if (rc == 0) {
+		counter_add(&port->restarts, 1);
+		atomic_store(&port->halted, false);
+		atomic_fetch_add(&watch->came_up, 1);
+	} else {
+		port_watch_lose(watch, PORT_RESET);
+	}
+	pthread_mutex_unlock(&watch->driver);
+	return rc;
 }
 
 void
@@ -322,11 +382,16 @@ port_stop(struct port *port)
 bool
 port_prepare_long(void *port, struct rte_mbuf *frame)
 {
-	const struct port *p = port;
+	struct port *p = port;
 	frame->ol_flags = RTE_MBUF_F_TX_TCP_SEG | RTE_MBUF_F_TX_TCP_CKSUM | RTE_MBUF_F_TX_IPV4;
 	if (p->plan.tx_offloads & RTE_ETH_TX_OFFLOAD_IPV4_CKSUM)
 		frame->ol_flags |= RTE_MBUF_F_TX_IP_CKSUM;
-	return rte_eth_tx_prepare(p->id, 0, &frame, 1) == 1;
+	/* Drivers read their queue here, and the caller holds no queue's lock. Sequentially
+	 * consistent, as in port_halt(): one of the two sees the other. */
+	atomic_fetch_add(&p->preparing, 1);
+	bool prepared = !atomic_load(&p->halted) && rte_eth_tx_prepare(p->id, 0, &frame, 1) == 1;
+	atomic_fetch_sub(&p->preparing, 1);
+	return prepared;
 }
 
 void
@@ -343,6 +408,8 @@ port_backlog(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16
 		rte_pktmbuf_free_bulk(frames + kept, count - kept);
 	}
 	uint16_t sent = rte_eth_tx_burst(port->id, queue, q->backlog, (uint16_t)waiting);
+	counter_add(&q->offers, 1);
+	counter_add(&q->taken, sent);
 	waiting -= sent;
 	memmove(q->backlog, q->backlog + sent, waiting * sizeof(q->backlog[0]));
 	atomic_store_explicit(&q->backlog_count, waiting, memory_order_relaxed);

@@ -23,6 +23,7 @@
 struct port_queue {
 	_Alignas(64) _Atomic uint32_t backlog_count; /* written by the lcore that uses the queue */
 	_Atomic uint64_t tx_lost;                    /* written by the same lcore */
+	_Atomic uint64_t offers, taken; /* attempts to send the backlog, and frames sent in them */
 	struct rte_mbuf *backlog[PORT_BACKLOG_MAX];
 };
 
@@ -32,9 +33,12 @@ struct port {
 	struct port_plan plan;    /* queues: as many as the device took in the end */
 	struct port_watch watch;
 	struct rss rss;
-	uint16_t vlan;          /* whose tag all frames have; 0: none */
-	_Atomic uint64_t alien; /* frames dropped because they had another one, or none */
-	uint8_t mac[6];
+	uint16_t vlan;              /* whose tag all frames have; 0: none */
+	_Atomic uint64_t alien;     /* frames dropped because they had another one, or none */
+	uint8_t mac[6];             /* a restart may change it, and then raises watch.came_up */
+	_Atomic bool halted;        /* from port_halt() until a restart has succeeded */
+	_Atomic unsigned preparing; /* lcores in port_prepare_long() */
+	_Atomic uint64_t restarts;
 	int socket_id;
 	struct rte_mempool *data_pool, *control_pool;
 	int rx_fds[PORT_QUEUES_MAX]; /* readable when frames wait; -1: not supported */
@@ -52,8 +56,16 @@ int port_start(struct port *port, uint16_t port_id, const struct port_plan *plan
 	       uint16_t private_size, char error[PORT_ERROR_MAX]);
 /* Closes the device, after all lcores have ended. The pools stay until EAL ends. */
 void port_stop(struct port *port);
+/* Begins a restart. The caller must keep all lcores off the queues until port_restart() has
+ * succeeded. Returns false while another thread is still in the driver: call it again. */
+bool port_halt(struct port *port);
+/* Resets a halted port and starts it as planned; mac and rx_fds may change. It can block for
+ * seconds. Main lcore. Returns 0, or negative errno with one line in error; the port then stays
+ * halted, and the call may be repeated. */
+int port_restart(struct port *port, char error[PORT_ERROR_MAX]);
 /* port: struct port *. For a frame that the device is to cut into TCP segments: asks for that, and
- * gives the headers the form that the driver wants. False: it does not take such a frame. */
+ * gives the headers the form that the driver wants. False: it does not take such a frame, or the
+ * port is halted. */
 bool port_prepare_long(void *port, struct rte_mbuf *frame);
 /* Keeps frames that the driver did not take. They are sent before new ones, so that the order is
  * kept. Those beyond PORT_BACKLOG_MAX are freed and counted in tx_lost. */

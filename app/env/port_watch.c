@@ -1,31 +1,34 @@
-/* app/env/port_watch.c - two callbacks, and a look at link and counters once a second. */
+/* app/env/port_watch.c - two callbacks, and a thread that polls link and counters. */
 #include "app/env/port_watch.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include <rte_bus.h>
 #include <rte_dev.h>
 #include <rte_ethdev.h>
-#include <rte_timer.h>
 
 #include "app/env/log.h"
 
-#define POLL_US         1000000
+#define US_PER_S        1000000
 #define LOG_INTERVAL_US 60000000 /* dropped frames are worth a line a minute */
 
-static void
-lose(struct port_watch *watch, enum port_loss loss)
+void
+port_watch_lose(struct port_watch *watch, enum port_loss loss)
 {
 	enum port_loss here = PORT_HERE;
-	atomic_compare_exchange_strong(&watch->loss, &here, loss);
+	if (loss == PORT_REMOVED)
+		atomic_store(&watch->loss, loss);
+	else
+		atomic_compare_exchange_strong(&watch->loss, &here, loss);
 }
 
 static int
 on_port_event(uint16_t id, enum rte_eth_event_type type, void *watch, void *unused)
 {
 	(void)id, (void)unused;
-	lose(watch, type == RTE_ETH_EVENT_INTR_RMV ? PORT_REMOVED : PORT_RESET);
+	port_watch_lose(watch, type == RTE_ETH_EVENT_INTR_RMV ? PORT_REMOVED : PORT_RESET);
 	return 0;
 }
 
@@ -35,7 +38,7 @@ on_card_event(const char *name, enum rte_dev_event_type type, void *watch)
 {
 	(void)name;
 	if (type == RTE_DEV_EVENT_REMOVE)
-		lose(watch, PORT_REMOVED);
+		port_watch_lose(watch, PORT_REMOVED);
 }
 
 bool
@@ -43,28 +46,6 @@ port_is_card(const struct rte_eth_dev_info *info)
 {
 	const struct rte_bus *bus = info->device != NULL ? rte_dev_bus(info->device) : NULL;
 	return bus != NULL && strcmp(rte_bus_name(bus), "pci") == 0;
-}
-
-void
-port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *info)
-{
-	*watch = (struct port_watch){.id = id, .started = true};
-	watch->drops_by_queue = strcmp(info->driver_name, "net_ixgbe") == 0; /* with rx_drop_en */
-	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RMV, on_port_event, watch);
-	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RESET, on_port_event, watch);
-	if (!port_is_card(info))
-		return;
-	snprintf(watch->card, sizeof(watch->card), "%s", rte_dev_name(info->device));
-	rte_dev_event_callback_register(watch->card, on_card_event, watch);
-}
-
-void
-port_watch_stop(struct port_watch *watch)
-{
-	rte_eth_dev_callback_unregister(watch->id, RTE_ETH_EVENT_INTR_RMV, on_port_event, watch);
-	rte_eth_dev_callback_unregister(watch->id, RTE_ETH_EVENT_INTR_RESET, on_port_event, watch);
-	if (watch->card[0] != '\0')
-		rte_dev_event_callback_unregister(watch->card, on_card_event, watch);
 }
 
 static uint64_t
@@ -123,23 +104,72 @@ poll_port(struct port_watch *watch, uint64_t now_us)
 	struct rte_eth_link link = {.link_status = RTE_ETH_LINK_UP};
 	struct rte_eth_stats stats = {0};
 	if (watch->card[0] != '\0' && !card_present(watch->card, CARD_SYSFS)) {
-		lose(watch, PORT_REMOVED);
+		port_watch_lose(watch, PORT_REMOVED);
 		return;
 	}
 	if (rte_eth_link_get_nowait(watch->id, &link) == 0 &&
 	    rte_eth_stats_get(watch->id, &stats) == 0)
 		log_news(watch, port_watch_take(watch, &link, &stats, now_us));
-	rte_timer_manage(); /* net_ena finds out by a timer that its device hangs */
 }
 
-enum port_loss
-port_watch_turn(struct port_watch *watch, uint64_t now_us)
+static void *
+poll_each_second(void *port_watch)
 {
-	enum port_loss loss = atomic_load_explicit(&watch->loss, memory_order_relaxed);
-	if (loss == PORT_HERE && watch->started && now_us >= watch->at_us) {
-		watch->at_us = now_us + POLL_US;
-		poll_port(watch, now_us);
-		loss = atomic_load_explicit(&watch->loss, memory_order_relaxed);
+	struct port_watch *watch = port_watch;
+	struct timespec at;
+	pthread_mutex_lock(&watch->driver);
+	while (!watch->stopping) {
+		clock_gettime(CLOCK_MONOTONIC, &at);
+		if (atomic_load(&watch->loss) == PORT_HERE)
+			poll_port(watch, (uint64_t)at.tv_sec * US_PER_S);
+		clock_gettime(CLOCK_MONOTONIC, &at); /* a slow poll must still release the mutex */
+		at.tv_sec++;
+		pthread_cond_clockwait(&watch->wake, &watch->driver, CLOCK_MONOTONIC, &at);
 	}
-	return loss;
+	pthread_mutex_unlock(&watch->driver);
+	return NULL;
+}
+
+int
+port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *info)
+{
+	*watch = (struct port_watch){
+		.id = id, .driver = PTHREAD_MUTEX_INITIALIZER, .wake = PTHREAD_COND_INITIALIZER};
+	watch->drops_by_queue = strcmp(info->driver_name, "net_ixgbe") == 0; /* with rx_drop_en */
+	if (port_is_card(info))
+		snprintf(watch->card, sizeof(watch->card), "%s", rte_dev_name(info->device));
+	int rc = pthread_create(&watch->thread, NULL, poll_each_second, watch);
+	if (rc != 0)
+		return -rc;
+	pthread_setname_np(watch->thread, "pollis-port");
+	watch->started = true;
+	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RMV, on_port_event, watch);
+	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RESET, on_port_event, watch);
+	if (watch->card[0] != '\0')
+		rte_dev_event_callback_register(watch->card, on_card_event, watch);
+	return 0;
+}
+
+void
+port_watch_stop(struct port_watch *watch)
+{
+	if (!watch->started)
+		return;
+	rte_eth_dev_callback_unregister(watch->id, RTE_ETH_EVENT_INTR_RMV, on_port_event, watch);
+	rte_eth_dev_callback_unregister(watch->id, RTE_ETH_EVENT_INTR_RESET, on_port_event, watch);
+	if (watch->card[0] != '\0')
+		rte_dev_event_callback_unregister(watch->card, on_card_event, watch);
+	pthread_mutex_lock(&watch->driver);
+	watch->stopping = true;
+	pthread_cond_signal(&watch->wake);
+	pthread_mutex_unlock(&watch->driver);
+	pthread_join(watch->thread, NULL);
+}
+
+bool
+port_watch_queue_hangs(struct queue_progress *progress, uint64_t offers, uint64_t taken)
+{
+	bool refused = offers != progress->offers && taken == progress->taken;
+	*progress = (struct queue_progress){offers, taken, refused ? progress->checks + 1 : 0};
+	return progress->checks >= PORT_HUNG_CHECKS;
 }

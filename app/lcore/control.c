@@ -213,20 +213,24 @@ write_logs(struct local_node *node, uint64_t now_us)
 	pool_watch_turn(&node->pools, node->port, now_us);
 }
 
-/* A node whose port was removed cannot be reached. It saves its keys if it has save points, and
- * ends. */
+/* A node whose port is gone cannot be reached. It saves its keys, even without save points, because
+ * a supervisor may start it again, and ends. */
 static void
 check_port(struct local_node *node, uint64_t now_us)
 {
-	enum port_loss loss = port_watch_turn(&node->port->watch, now_us);
-	if (loss == PORT_HERE || node->failed)
+	if (node->failed)
 		return;
-	log_warning("Port %u %s: the node ends, so that a replica can take over. Start it again "
-		    "when the card is back",
-		    node->port->id,
-		    loss == PORT_REMOVED ? "was taken away" : "was reset by its host");
-	node->failed = node->signal_pending = true;
-	node->shutdown_words = SHUTDOWN_NOW | SHUTDOWN_FORCE;
+	enum port_health health = port_recovery_turn(&node->recovery, &node->wire, now_us);
+	node->control_calls.port_down = health != PORT_WORKS;
+	if (health == PORT_GONE) {
+		node->failed = node->signal_pending = true;
+		node->shutdown_words = SHUTDOWN_NOW | SHUTDOWN_FORCE | SHUTDOWN_SAVE;
+	}
+	uint32_t came_up = port_watch_came_up(&node->port->watch);
+	if (node->control_stack != NULL && node->link_came_up != came_up) {
+		node->link_came_up = came_up;
+		stack_link_came_up(node->control_stack, node->port->mac);
+	}
 }
 
 /* One turn of the bus's stack. True: there was something to do. */
@@ -320,6 +324,7 @@ control_begin(struct local_node *node)
 void
 control_turn(struct local_node *node)
 {
+	check_port(node, clock_now_us(&node->clock)); /* first, because a restart takes time */
 	uint64_t now_us = clock_now_us(&node->clock);
 	long preempted = node->cluster != NULL ? preemptions() : 0;
 	bool busy = false;
@@ -331,7 +336,6 @@ control_turn(struct local_node *node)
 	if (node->cluster == NULL) /* in cluster mode the cluster's core sets it */
 		log_set_role((group_mode(&node->group) & SLOT_MODE_REPLICA) != 0);
 	write_logs(node, now_us);
-	check_port(node, now_us);
 	read_mail(node);
 	rewrite_turn(&node->rewrite);
 	if (node->control_stack != NULL)

@@ -441,7 +441,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 	d->tick_at_us = now_us + DATA_TICK_US;
 	if (d->link_came_up != port_watch_came_up(&d->wire->port->watch)) {
 		d->link_came_up = port_watch_came_up(&d->wire->port->watch);
-		stack_announce(d->stack); /* the switch may have forgotten us */
+		stack_link_came_up(d->stack, d->wire->port->mac);
 	}
 }
 

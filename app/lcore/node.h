@@ -19,6 +19,7 @@
 #include "app/lcore/control_calls.h"
 #include "app/lcore/data.h"
 #include "app/lcore/pool_watch.h"
+#include "app/lcore/port_recovery.h"
 #include "app/lcore/repl_log.h"
 #include "app/lcore/rewrite.h"
 #include "app/lcore/wire.h"
@@ -31,6 +32,8 @@ struct local_node {
 	struct config *config;
 	const struct service *service; /* told when the node is ready; NULL: there is none */
 	struct port *port;
+	struct port_recovery recovery;
+	uint32_t link_came_up; /* as the bus last saw it */
 	struct clock clock;
 	struct idle control_idle;
 	struct idle data_idles[MAIL_LCORES_MAX];

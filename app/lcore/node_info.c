@@ -168,6 +168,7 @@ pool_lines(struct text *l, const struct port *port)
 	text_add(l, "control_mbufs:%u\r\ncontrol_mbufs_in_use:%u\r\n", port->control_pool->size,
 		 rte_mempool_in_use_count(port->control_pool));
 	text_add(l, "link_up:%d\r\nlink_mbps:%u\r\n", port->watch.up, port->watch.mbps);
+	text_add(l, "port_restarts:%lu\r\n", port->restarts);
 	text_add(l, "drop_port_full:%lu\r\ndrop_port_no_mbuf:%lu\r\ndrop_port_damaged:%lu\r\n",
 		 port->watch.ring_full, port->watch.no_mbuf, port->watch.damaged);
 }

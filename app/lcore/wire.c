@@ -10,8 +10,9 @@
 
 #include "proto/base/assert.h"
 
-#define BURST       32  /* frames of one poll, as in DPDK's examples */
-#define FLUSH_TRIES 100 /* a shutdown does not wait for ever for a queue's lock */
+#define BURST       32   /* frames of one poll, as in DPDK's examples */
+#define SEIZE_TRIES 1000 /* a polling lcore holds its queue much of the time */
+#define FLUSH_TRIES 100  /* a shutdown does not wait for ever for a queue's lock */
 
 int
 wire_init(struct wire *wire, struct port *port, const struct owner_map *owners, unsigned lcores,
@@ -74,6 +75,25 @@ static void
 queue_unlock(struct wire *wire, uint16_t queue)
 {
 	atomic_flag_clear_explicit(&wire->queues[queue].locked, memory_order_release);
+}
+
+bool
+wire_seize(struct wire *wire)
+{
+	uint16_t queues = wire->port->plan.queues;
+	for (uint16_t q = 0; q < queues; q++)
+		for (unsigned i = 0; i < SEIZE_TRIES && (wire->seized >> q & 1) == 0; i++)
+			wire->seized |= (uint32_t)queue_lock(wire, 0, q) << q;
+	return wire->seized == (UINT32_C(1) << queues) - 1;
+}
+
+void
+wire_release(struct wire *wire)
+{
+	for (uint16_t q = 0; q < wire->port->plan.queues; q++)
+		if (wire->seized >> q & 1)
+			queue_unlock(wire, q);
+	wire->seized = 0;
 }
 
 /* ---- receiving ---- */

@@ -74,6 +74,7 @@ struct wire {
 	struct port *port;
 	struct owner_map owners;
 	unsigned lcores; /* control (0) and data */
+	uint32_t seized; /* a bit for each queue whose lock control holds for a restart */
 	unsigned first;  /* lowest lcore that takes part: 0, or 1 where control has no stack */
 	struct rte_ring *rings[MAIL_LCORES_MAX][MAIL_LCORES_MAX]; /* [to][from] */
 	struct idle *idles[MAIL_LCORES_MAX];
@@ -99,5 +100,9 @@ bool wire_congested(struct wire *wire, unsigned self, uint64_t now_us);
 bool wire_has_pending(const struct wire *wire, unsigned self);
 /* Asked before self sleeps: is a frame waiting in its rings or in its outbox? */
 bool wire_waiting(const struct wire *wire, unsigned self);
+/* Control lcore: takes the locks of all queues, and keeps them. Returns false while some are still
+ * held by other lcores: call it again. Lcores go on as in W2 until wire_release(). */
+bool wire_seize(struct wire *wire);
+void wire_release(struct wire *wire);
 /* At shutdown: tries to send what is still queued. */
 void wire_flush(struct wire *wire, unsigned self);

@@ -42,6 +42,21 @@ stack_announce(struct stack *stack)
 		arp_announce(&stack->arp, stack->now_us);
 }
 
+void
+stack_link_came_up(struct stack *stack, const uint8_t mac[6])
+{
+	struct ether_address *own = &stack->config.host.mac;
+	if (memcmp(own->bytes, mac, sizeof(own->bytes)) != 0) {
+		memcpy(own->bytes, mac, sizeof(own->bytes));
+		memcpy(stack->arp.config.mac, mac, sizeof(own->bytes));
+		for (uint32_t i = 0; i < stack->config.conn_max; i++)
+			if (stack->conns[i].flags & CONN_IN_USE)
+				stack->conns[i].flow.source_mac = *own;
+	}
+	stack->config.segmentation.mbufs_max = stack->long_mbufs_max;
+	stack_announce(stack); /* the switch may have forgotten us */
+}
+
 static void
 queue_drop(struct stack *stack, uint32_t index)
 {

@@ -25,7 +25,7 @@ struct stack_segmentation {
 	 * copied (pin.h). */
 	bool zero_copy;
 	/* Called once for each such frame, when its headers are there. False: the device refuses
-	 * it, and gets no other one. */
+	 * it, and gets no other one until stack_link_came_up(). */
 	bool (*prepare)(void *device, struct rte_mbuf *frame);
 	void *device;
 };

@@ -124,6 +124,7 @@ stack_create(const char *name, const struct stack_config *config)
 		STAILQ_INSERT_TAIL(&stack->free, &stack->conns[i], dirty_link);
 	wheel_init(&stack->wheel, 0);
 	prng_seed(&stack->prng, config->seed);
+	stack->long_mbufs_max = config->segmentation.mbufs_max;
 	arp_cache_init(&stack->arp, config->host.mac.bytes, config->host.address);
 	return stack;
 }

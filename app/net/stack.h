@@ -83,6 +83,9 @@ struct conn *stack_connect(struct stack *stack, uint32_t address, uint16_t port,
 /* Ends every connection with a RST, at the deadline of a shutdown. */
 void stack_abort_all(struct stack *stack);
 void stack_announce(struct stack *stack); /* gratuitous ARP, sent by the next turns */
+/* The link is back, or the port was restarted: takes its address, which may be a new one, announces
+ * it, and offers the device long frames again. Connections go on. */
+void stack_link_came_up(struct stack *stack, const uint8_t mac[6]);
 /* Drops most SYNs of a full burst while too many connections are half open: in a flood frames of
  * connections would wait behind them in the device's queue, or be lost there. Called before
  * stack_input() with all frames of a turn, 64 at most. Frees those that it drops, moves the others

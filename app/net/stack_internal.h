@@ -86,6 +86,7 @@ struct stack {
 	struct wheel wheel;
 	struct rte_mbuf *control[STACK_CONTROL_MAX];
 	uint32_t control_first, control_count;
+	uint16_t long_mbufs_max; /* as configured; a refusal by the device clears that of config */
 	struct listener listeners[STACK_LISTENERS_MAX];
 	struct conn_dirty_list free;
 	struct conn *conns;           /* config.conn_max */

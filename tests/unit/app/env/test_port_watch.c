@@ -88,14 +88,28 @@ START_TEST(drops_of_single_queues_count_where_the_driver_has_them_nowhere_else)
 }
 END_TEST
 
-START_TEST(a_port_that_was_not_started_is_not_asked)
+START_TEST(a_removal_overrides_a_reset)
 {
 	struct port_watch watch = {0};
-	ck_assert_int_eq(port_watch_turn(&watch, SECOND), PORT_HERE);
-	watch.loss = PORT_RESET;
-	ck_assert_int_eq(port_watch_turn(&watch, SECOND), PORT_RESET);
-	watch.loss = PORT_REMOVED;
-	ck_assert_int_eq(port_watch_turn(&watch, SECOND), PORT_REMOVED);
+	port_watch_lose(&watch, PORT_RESET);
+	port_watch_lose(&watch, PORT_HUNG);
+	ck_assert_int_eq(watch.loss, PORT_RESET);
+	port_watch_lose(&watch, PORT_REMOVED);
+	port_watch_lose(&watch, PORT_RESET);
+	ck_assert_int_eq(watch.loss, PORT_REMOVED);
+}
+END_TEST
+
+START_TEST(a_queue_hangs_if_it_takes_nothing_that_it_is_offered)
+{
+	struct queue_progress idle = {0}, slow = {0}, hung = {0};
+	for (unsigned second = 1; second <= 2 * PORT_HUNG_CHECKS; second++) {
+		/* An lcore in a long command offers nothing, although frames may wait. */
+		ck_assert(!port_watch_queue_hangs(&idle, 1, 0));
+		ck_assert(!port_watch_queue_hangs(&slow, 1000ul * second, second / 2));
+		ck_assert_int_eq(port_watch_queue_hangs(&hung, 1000ul * second, 0),
+				 second >= PORT_HUNG_CHECKS);
+	}
 }
 END_TEST
 
@@ -105,5 +119,6 @@ main(void)
 	return RUN_CASES("port_watch", each_change_of_the_link_is_told_once,
 			 a_start_without_link_is_told, drops_are_told_once_a_minute,
 			 drops_of_single_queues_count_where_the_driver_has_them_nowhere_else,
-			 a_port_that_was_not_started_is_not_asked);
+			 a_removal_overrides_a_reset,
+			 a_queue_hangs_if_it_takes_nothing_that_it_is_offered);
 }
