@@ -340,6 +340,8 @@ control_turn(struct local_node *node)
 	rewrite_turn(&node->rewrite);
 	if (node->control_stack != NULL)
 		busy = turn_stack(node, now_us);
+	data_config_applied(node->data, node->data_count, node->config);
+	watchdog_turn(&node->watchdog, node->config, node->data, node->data_count, now_us);
 	repl_log_turn(&node->repl_log, node->repl, now_us);
 	busy |= stream_memory_turn(&node->repl->stream);
 	account(node, now_us, preempted);

@@ -181,6 +181,7 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->barrier = &node->barrier;
 	node->repl->facts = &node->repl_facts;
 	node->repl->idles = node->data_idles;
+	node->repl->control_idle = &node->control_idle;
 	node->repl->lcores = node->data_count;
 	node->repl->port = node->config->port;
 	node->repl->file.disk = disk_create(&node->data_idles[0], true);
@@ -240,6 +241,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .rewrite = rewrite_now,
 			  .saved_at_s = saved_at_s,
 			  .forget_syncs = forget_syncs,
+			  .replica_killed = replica_killed,
 			  .find_folder = config_find_folder,
 			  .replication = &d->repl,
 			  .migrate = migrate_begin,

@@ -22,6 +22,7 @@
 #include "app/lcore/port_recovery.h"
 #include "app/lcore/repl_log.h"
 #include "app/lcore/rewrite.h"
+#include "app/lcore/watchdog.h"
 #include "app/lcore/wire.h"
 
 #define NODE_ERROR_MAX 256
@@ -55,6 +56,7 @@ struct local_node {
 	struct rewrite rewrite;
 	struct repl_facts repl_facts;
 	struct repl_log repl_log;
+	struct watchdog watchdog;
 	struct machine machine;
 	struct pool_watch pools;
 	unsigned data_count, stopped_count;

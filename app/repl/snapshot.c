@@ -40,6 +40,7 @@ struct snapshot_share {
 	uint32_t number;           /* of the snapshots that this lcore had a share in */
 	uint32_t under_way, ahead; /* parts that are not back yet; how many may be */
 	bool failed, walked;
+	int64_t key_delay; /* rdb-key-save-delay at the cut */
 	enum snapshot_times times;
 	struct rdb_writer writer;
 	uint64_t taken;                /* bytes in parts before this one */
@@ -72,7 +73,8 @@ snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_times
 		     rdb_write_aux_number(&w, SPAN("redis-bits"), 64) &&
 		     rdb_write_aux_number(&w, SPAN("ctime"), (int64_t)(l->server->unix_ms / 1000));
 	if (offset != UINT64_MAX)
-		whole = whole && rdb_write_aux_number(&w, SPAN("repl-stream-db"), 0) &&
+		whole = whole &&
+			rdb_write_aux_number(&w, SPAN("repl-stream-db"), l->node->stream_db) &&
 			rdb_write_aux(&w, SPAN("repl-id"), id) &&
 			rdb_write_aux_number(&w, SPAN("repl-offset"), (int64_t)offset);
 	whole = whole && rdb_write_select(&w, 0);
@@ -175,6 +177,9 @@ take(void *server_owner, const struct entry *e)
 	struct snapshot_share *s = ((struct repl_lcore *)server->hooks.replication)->share;
 	if (s == NULL || s->failed)
 		return;
+	/* The lcores work at the same time, so each waits as long as for the keys of all. */
+	key_delay_add(&s->lcore->snapshot_delay, s->key_delay, server->group->count,
+		      server->now_us);
 	if (s->times == SNAPSHOT_TIMES_APART)
 		hash_feed_all_times(server->group->actor != NULL ? server->group->actor : server,
 				    e);
@@ -272,6 +277,8 @@ snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_times times)
 		s->lcore = at;
 		s->sender = l->self;
 		s->ahead = ahead;
+		s->key_delay = server->config.rdb_key_save_delay;
+		at->snapshot_delay = (struct key_delay){0};
 		s->times = times;
 		s->number = ++at->snapshots;
 		rdb_writer_init(&s->writer, &(struct rdb_writer_options){.unsummed = true});
@@ -322,9 +329,16 @@ post_parts(struct repl_lcore *l)
 }
 
 static bool
+is_delayed(const struct snapshot_share *s)
+{
+	return key_delay_waits(&s->lcore->snapshot_delay, s->lcore->now_us);
+}
+
+static bool
 is_complete(const struct snapshot_share *s)
 {
-	return s->failed || (s->walked && s->half.entry == NULL && s->deferred == NULL);
+	return s->failed ||
+	       (s->walked && s->half.entry == NULL && s->deferred == NULL && !is_delayed(s));
 }
 
 bool
@@ -333,7 +347,8 @@ snapshot_waits(const struct repl_lcore *l)
 	const struct snapshot_share *s = l->share;
 	if (s == NULL)
 		return true;
-	return s->under_way >= s->ahead && !is_complete(s) && l->outgoing.first == NULL &&
+	return (s->under_way >= s->ahead || is_delayed(s)) && !is_complete(s) &&
+	       l->outgoing.first == NULL &&
 	       !atomic_load_explicit(&l->node->snapshot_unwanted, memory_order_relaxed);
 }
 
@@ -349,7 +364,7 @@ snapshot_turn(struct repl_lcore *l)
 		send_functions(s);
 	uint64_t until = s->writer.total + SNAPSHOT_PART;
 	for (unsigned n = 0; n < SNAPSHOT_PIECES && s->writer.total < until; n++) {
-		if (s->failed || s->under_way >= s->ahead)
+		if (s->failed || s->under_way >= s->ahead || is_delayed(s))
 			break;
 		if (s->half.entry != NULL || s->deferred != NULL)
 			write_deferred(s);
