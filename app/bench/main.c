@@ -11,6 +11,7 @@
 #include <rte_ethdev.h>
 #include <rte_launch.h>
 #include <rte_lcore.h>
+#include <rte_log.h>
 #include <rte_malloc.h>
 
 #include "app/bench/lcore.h"
@@ -180,6 +181,7 @@ main(int argc, char **argv)
 		return fail(error);
 	if (eal_start(argc, argv, &lcores, error) < 0)
 		return fail(error);
+	rte_openlog_stream(stderr); /* standard output is for the report, which programs read */
 	int status = run(&options, &lcores);
 	rte_eal_cleanup();
 	return status;
