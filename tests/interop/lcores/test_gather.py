@@ -12,7 +12,8 @@ import pytest
 from lab import NODE_IP, PORT, Connection, Node, RedisServer, check, say, shape, wait_until
 
 CLIENTS, KEYS = 12, 500
-BUSY_S, NEWCOMERS = 2, 48
+BUSY_S = 3  # well above the 1 s for which an idle lcore may sleep
+NEWCOMERS = 48
 ASKED = ["INFO", "KEYS *", "CLIENT LIST", "RANDOMKEY", "KEYS key:1*", "INFO everything"]
 GROWS = ["total_commands_processed", "total_connections_received", "total_net_input_bytes", "total_net_output_bytes", "total_reads_processed",
          "total_writes_processed", "keyspace_hits", "keyspace_misses", "used_memory_peak", "calls", "busy_cycles", "rx_packets", "parcels_sent"]
