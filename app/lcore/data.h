@@ -87,7 +87,8 @@ struct data_lcore {
 	unsigned late_count;
 	struct control_requests control_requests;
 	struct repl_lcore repl;
-	const struct cluster_node *cluster; /* for INFO; NULL: no cluster */
+	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
+	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
 	uint64_t tick_at_us, drain_until_us;
 	bool drained;                /* it has no clients of its own left */
 	uint32_t reset;              /* connections that had to be reset at shutdown */

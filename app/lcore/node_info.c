@@ -120,6 +120,13 @@ drop_line(void *text, const char *name, uint64_t count)
 }
 
 static void
+bus_stack_lines(struct text *l, const struct stack_counters *s)
+{
+	text_add(l, "bus_retransmits:%lu\r\nbus_timeouts:%lu\r\n", s->retransmits, s->timeouts);
+	text_add(l, "bus_no_mbuf:%lu\r\nbus_arp_failed:%lu\r\n", s->no_mbuf, s->arp_failed);
+}
+
+static void
 stack_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
 {
 	struct stack_counters sum = {0}, *s = &sum;
@@ -348,6 +355,8 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 	} else if (strcmp(section, "dpdk") == 0) {
 		lcore_lines(t, d, figures);
 		stack_lines(t, d, figures);
+		if (d->bus_counters != NULL)
+			bus_stack_lines(t, d->bus_counters);
 		client_lines(t, d);
 		refusal_lines(t, d->server->group);
 		ring_lines(t, d);

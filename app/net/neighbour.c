@@ -6,6 +6,8 @@
  * once a second and not once a segment. If the cache has forgotten the neighbour, that MAC is used
  * while it is asked for.
  */
+#include <string.h>
+
 #include <rte_ether.h>
 #include <rte_mbuf.h>
 
@@ -57,14 +59,36 @@ stack_link_came_up(struct stack *stack, const uint8_t mac[6])
 	stack_announce(stack); /* the switch may have forgotten us */
 }
 
+/* A frame that is to be sent has no use for its receive hash, so the link to the next is there. */
+_Static_assert(sizeof(((struct rte_mbuf *)NULL)->hash) >= sizeof(void *), "room for a link");
+
+static void
+queue_push(struct stack *stack, struct arp_queue *q, struct rte_mbuf *m)
+{
+	if (q->count == 0)
+		q->first = m;
+	else
+		memcpy(&q->last->hash, &m, sizeof(void *));
+	q->last = m;
+	stack->arp_shared += ++q->count > ARP_QUEUE_OWN;
+}
+
+static struct rte_mbuf *
+queue_pop(struct stack *stack, struct arp_queue *q)
+{
+	struct rte_mbuf *m = q->first;
+	memcpy(&q->first, &m->hash, sizeof(void *)); /* meaningless after the last one */
+	stack->arp_shared -= q->count-- > ARP_QUEUE_OWN;
+	return m;
+}
+
 static void
 queue_drop(struct stack *stack, uint32_t index)
 {
 	struct arp_queue *q = &stack->arp_queues[index];
 	counter_add(&stack->counters.arp_failed, q->count);
-	for (unsigned i = 0; i < q->count; i++)
-		rte_pktmbuf_free(q->packets[i]);
-	q->count = 0;
+	while (q->count > 0)
+		rte_pktmbuf_free(queue_pop(stack, q));
 }
 
 static struct arp_queue *
@@ -83,14 +107,11 @@ static void
 wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
 {
 	struct arp_queue *q = queue_of(stack, index);
-	if (q->count == ARP_QUEUE_MAX) { /* the newest are kept (RFC 1122 2.3.2.2) */
-		rte_pktmbuf_free(q->packets[0]);
+	if (q->count >= ARP_QUEUE_OWN && stack->arp_shared == ARP_QUEUE_SHARED) {
+		rte_pktmbuf_free(queue_pop(stack, q)); /* the newest are kept (RFC 1122 2.3.2.2) */
 		counter_add(&stack->counters.arp_failed, 1);
-		memmove(&q->packets[0], &q->packets[1],
-			sizeof(q->packets[0]) * (ARP_QUEUE_MAX - 1));
-		q->count--;
 	}
-	q->packets[q->count++] = m;
+	queue_push(stack, q, m);
 }
 
 static uint32_t
@@ -172,13 +193,11 @@ neighbour_input(struct stack *stack, const struct arp_packet *arp)
 		return;
 	struct arp_queue *q = queue_of(stack, outcome.index);
 	const uint8_t *mac = stack->arp.entries[outcome.index].mac;
-	for (unsigned i = 0; i < q->count; i++) {
-		struct rte_ether_hdr *ether =
-			rte_pktmbuf_mtod(q->packets[i], struct rte_ether_hdr *);
-		memcpy(ether->dst_addr.addr_bytes, mac, 6);
-		stack_control_push(stack, q->packets[i]);
+	while (q->count > 0) {
+		struct rte_mbuf *m = queue_pop(stack, q);
+		memcpy(rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, mac, 6);
+		stack_control_push(stack, m);
 	}
-	q->count = 0;
 }
 
 void

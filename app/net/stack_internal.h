@@ -65,10 +65,15 @@ struct shared_address { /* of hosts behind a NAT: input_time_wait() */
 	uint64_t until_us;
 };
 
+/* Packets that wait for an address. Each address may keep its newest ARP_QUEUE_OWN; beyond that,
+ * all share ARP_QUEUE_SHARED, so that many connections can open through one gateway at once. */
+#define ARP_QUEUE_OWN    4
+#define ARP_QUEUE_SHARED (STACK_CONTROL_MAX / 2) /* they all leave by the control queue */
+
 struct arp_queue {
-	struct rte_mbuf *packets[ARP_QUEUE_MAX];
-	uint32_t address; /* whose MAC they wait for */
-	uint8_t count;
+	struct rte_mbuf *first, *last; /* linked by neighbour.c */
+	uint32_t address;              /* whose MAC they wait for */
+	uint32_t count;
 };
 
 struct stack {
@@ -101,6 +106,7 @@ struct stack {
 	struct tcp_recovery_pool recovery_pool;
 	struct arp_cache arp;
 	struct arp_queue arp_queues[ARP_CACHE_MAX];
+	uint32_t arp_shared; /* packets in them beyond ARP_QUEUE_OWN of each */
 	struct icmp_bucket icmp_bucket, reset_bucket;
 	struct prng prng;
 	struct pins pins;

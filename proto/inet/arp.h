@@ -14,8 +14,8 @@
  *     announcement counts as the answer for a PENDING or FAILED entry.
  * A2  At most one request per destination and second (RFC 1122 2.3.2.1), and one for each claim of
  *     another MAC.
- * The cache knows addresses, not packets: the caller keeps the packets that wait for an entry (a
- * list of mbufs per entry index, the newest ARP_QUEUE_MAX of them).
+ * The cache knows addresses, not packets: the caller keeps the packets that wait for an entry, in
+ * a list for each entry index.
  */
 #pragma once
 #include <stdbool.h>
@@ -24,7 +24,6 @@
 struct ether_address;
 
 #define ARP_CACHE_MAX  4096 /* entries, a power of two; the longest unused one makes room */
-#define ARP_QUEUE_MAX  4    /* packets that may wait for one address */
 #define ARP_FRAME_SIZE 42   /* 14 Ethernet + 28 ARP; the driver pads */
 
 enum arp_operation { ARP_REQUEST = 1, ARP_REPLY = 2 };

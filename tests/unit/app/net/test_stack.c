@@ -63,21 +63,26 @@ START_TEST(the_newest_packets_wait_for_an_address)
 		.target = OURS
         };
 	struct rte_mbuf *m;
-	uint8_t next = 1;
-	for (uint8_t i = 0; i < ARP_QUEUE_MAX; i++)
-		ck_assert(!neighbour_resolve(stack, frame_of(i), PEERS));
+	const unsigned most = ARP_QUEUE_OWN + ARP_QUEUE_SHARED;
+	unsigned next = 1, baseline = rte_mempool_avail_count(pool);
+	for (unsigned i = 0; i < most; i++)
+		ck_assert(!neighbour_resolve(stack, frame_of((uint8_t)i), PEERS));
+	for (unsigned i = 0; i < ARP_QUEUE_OWN; i++) /* another address still has its own places */
+		ck_assert(!neighbour_resolve(stack, frame_of(0), PEERS + 1));
 	ck_assert_uint_eq(stack->counters.arp_failed, 0);
-	ck_assert(!neighbour_resolve(stack, frame_of(ARP_QUEUE_MAX), PEERS));
+	ck_assert(!neighbour_resolve(stack, frame_of((uint8_t)most), PEERS));
 	ck_assert_uint_eq(stack->counters.arp_failed, 1);
 	neighbour_input(stack, &answer);
 	while (stack_output(stack, &m, 1, NOW) == 1) {
 		const uint8_t *at = rte_pktmbuf_mtod(m, const uint8_t *);
 		if (m->data_len == 60) /* not the request */
-			ck_assert_uint_eq(at[20], next++);
+			ck_assert_uint_eq(at[20], (uint8_t)next++);
 		rte_pktmbuf_free(m);
 	}
-	ck_assert_uint_eq(next, ARP_QUEUE_MAX + 1);
+	ck_assert_uint_eq(next, most + 1);
+	ck_assert_uint_eq(stack->arp_shared, 0);
 	stack_destroy(stack);
+	ck_assert_uint_eq(rte_mempool_avail_count(pool), baseline);
 }
 END_TEST
 
