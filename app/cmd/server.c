@@ -151,9 +151,7 @@ server_config_changed(struct server *server)
 {
 	const struct config *config = &server->config;
 	password_changed(server);
-	server->orders_by_slot = strcmp(config->pipeline_order, "auto") == 0
-					 ? config->cluster_enabled
-					 : strcmp(config->pipeline_order, "slot") == 0;
+	server->orders_by_slot = strcmp(config->pipeline_order, "slot") == 0;
 	server->rules = (struct collection_rules){
 		.seed = server->rules.seed,
 		.hash_entries_max = config->hash_max_listpack_entries,

@@ -1,13 +1,14 @@
 """In a cluster, pipelines over all lcores count up random keys while slots move to a redis-server. A client sends again what was redirected.
 Every count comes once and in its order, and a key is never served by the old node after it was sent to the new one."""
 import random
+import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import redis
 from redis.crc import key_slot
 
-from lab import Cluster, check, drawn_from, wait_until
+from lab import Cluster, Connection, check, drawn_from, wait_until
 
 CLIENTS, TAGS, KEYS, DEPTH, MOVED_SLOTS, KEYS_AT_ONCE = 3, 12, 8, 100, 4, 6
 
@@ -62,6 +63,7 @@ def test_scattered_counts_stay_in_order_while_slots_move(monkeypatch):
     monkeypatch.setenv("POLLIS_SHAPE", "two")  # lcores that share cores would run long pipelines at the barrier
     counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
     with Cluster(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
+        check(lab.cli(1, "CONFIG", "SET", "pipeline-order", "slot") == "OK", "pipeline-order")
         lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
         wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and len(lab.nodes(who)) == 2 for who in (1, "r1")), "both are ok", 20)
@@ -79,3 +81,22 @@ def test_scattered_counts_stay_in_order_while_slots_move(monkeypatch):
         check(moved == MOVED_SLOTS * CLIENTS * KEYS and node.dbsize() == TAGS * CLIENTS * KEYS - moved, f"{moved} keys have moved")
         check(redirected > 0 and scatters > MOVED_SLOTS, f"only {redirected} redirections and {scatters} scatters")
     print(f"{sum(sum(own.values()) for own in counts)} counts in {scatters} scatters, {redirected} of them redirected")
+
+
+def test_a_cluster_node_keeps_the_order_of_a_pipeline_by_default(monkeypatch):
+    """As with redis-server, a replica gets the writes of a pipeline in the client's order."""
+    monkeypatch.setenv("POLLIS_SHAPE", "two")
+    keys = [f"key:{n}" for n in range(2000)]
+    with Cluster(1, stock=1) as lab:
+        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+        lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
+        primary = lab.cli(1, "CLUSTER", "MYID")
+        wait_until(lambda: lab.cli("r1", "CLUSTER", "REPLICATE", primary) == "OK", "r1 replicates")
+        wait_until(lambda: "state=online" in lab.cli(1, "INFO") and lab.info(1)["cluster_state"] == "ok", "the shard is up")
+        with Connection(lab.address("r1"), 20) as monitor, Connection(lab.address(1), 20) as client:
+            monitor.call("MONITOR")
+            client.send(*(("SET", key, 1) for key in keys))
+            seen = []
+            while len(seen) < len(keys):
+                seen += re.findall(r'"SET" "(key:\d+)"', monitor.receive().decode(), re.I)
+        check(seen == keys, "the replica applies the writes in their order")
