@@ -60,7 +60,7 @@ struct cluster_config {
 	/* The rest make failover faster and stay compatible on the wire (RULES.md E2). With all of
 	 * them off we behave as Redis 7.0. */
 	bool fast_suspicion; /* tell all voting primaries of a PFAIL at once */
-	/* Elections have no fixed delay and no jitter, and a lost one is retried sooner. */
+	/* The best replica asks for votes without delay, and a lost election is retried sooner. */
 	bool fast_election;
 	/* Wait longer behind failed shards of smaller shard id (RULES.md A30, Valkey 8.1). */
 	bool failed_primary_rank;

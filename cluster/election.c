@@ -89,6 +89,14 @@ election_decide(const struct cluster *c, bool manual)
 	return data_is_too_old(c) ? ELECTION_DATA_TOO_OLD : ELECTION_ALLOWED;
 }
 
+/* A sibling that is marked FAIL will not stand, so we skip it; Redis counts it. */
+static bool
+is_rival(const struct cluster *c, const struct node *n)
+{
+	return n->in_use && node_is_replica(n) && n->primary == c->nodes[0].primary &&
+	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) && !n->data_too_old;
+}
+
 uint32_t
 election_rank(const struct cluster *c)
 {
@@ -96,9 +104,7 @@ election_rank(const struct cluster *c)
 	uint32_t rank = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		/* A replica marked FAIL will not stand, so we skip it; Redis counts it. */
-		if (!n->in_use || !node_is_replica(n) || n->primary != me->primary ||
-		    node_has(n, NODE_NOFAILOVER | NODE_FAIL))
+		if (!is_rival(c, n))
 			continue;
 		bool tie_lost = n->offset == c->facts->offset &&
 				node_id_compare(&n->id, &me->id) < 0; /* Valkey 8.0 */
@@ -115,11 +121,11 @@ election_shard_rank(const struct cluster *c)
 	uint32_t rank = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		if (!n->in_use || !node_votes(n) || !node_has(n, NODE_FAIL) ||
+		if (!n->in_use || !node_votes(n) || !node_has(n, NODE_PFAIL | NODE_FAIL) ||
 		    n->replica_count == 0)
 			continue;
-		if (i == c->nodes[0].primary ||
-		    (recent_ms != 0 && c->now_ms - n->fail_ms > recent_ms))
+		if (i == c->nodes[0].primary || (node_has(n, NODE_FAIL) && recent_ms != 0 &&
+						 c->now_ms - n->fail_ms > recent_ms))
 			continue;
 		rank += node_id_compare(&n->shard_id, mine) < 0;
 	}
@@ -152,7 +158,7 @@ move_to(struct cluster *c, enum election_state state)
 	ASSERT((allowed[e->state] >> state & 1) != 0);
 	e->state = state;
 	if (state != ELECTION_ASKING) {
-		e->epoch = 0;
+		e->epoch = e->end_at_ms = 0;
 		e->votes = (struct voter_set){0};
 	}
 }
@@ -162,6 +168,7 @@ election_reset(struct cluster *c)
 {
 	move_to(c, ELECTION_IDLE);
 	c->election.start_at_ms = 0;
+	c->election.collisions = 0;
 	c->election.refused = ELECTION_ALLOWED;
 }
 
@@ -184,28 +191,59 @@ static uint64_t
 rank_delay_ms(const struct cluster *c)
 {
 	const struct election *e = &c->election;
-	if (c->config.fast_election)
-		return (e->rank + (uint64_t)e->shard_rank) * ELECTION_FAST_RANK_MS;
 	return e->rank * (uint64_t)ELECTION_RANK_MS +
 	       e->shard_rank * (uint64_t)ELECTION_SHARD_RANK_MS;
+}
+
+/* L5. An offset from before the FAIL may have grown since. */
+static bool
+is_best(const struct cluster *c)
+{
+	uint64_t fail_ms = c->nodes[c->nodes[0].primary].fail_ms;
+	if (!c->config.fast_election || !c->facts->has_data || c->election.rank != 0)
+		return false;
+	for (uint32_t i = 1; i < c->high; i++) {
+		if (is_rival(c, &c->nodes[i]) && c->nodes[i].offset_ms < fail_ms)
+			return false;
+	}
+	return true;
+}
+
+/* Brings the start forward if we have turned out to be the best replica. */
+static void
+hurry(struct cluster *c)
+{
+	struct election *e = &c->election;
+	if (e->best || !is_best(c))
+		return;
+	e->best = true;
+	uint64_t at_ms = c->now_ms + election_shard_rank(c) * (uint64_t)ELECTION_FAST_RANK_MS;
+	if (at_ms < e->start_at_ms)
+		e->start_at_ms = at_ms;
 }
 
 static void
 schedule(struct cluster *c, bool manual, struct effects *out)
 {
 	struct election *e = &c->election;
-	bool again = e->start_at_ms != 0;
 	move_to(c, ELECTION_WAITING);
+	e->best = false;
 	e->rank = manual ? 0 : election_rank(c);
 	e->shard_rank = !manual && c->config.failed_primary_rank ? election_shard_rank(c) : 0;
-	e->start_at_ms = c->now_ms + (manual ? 0 : rank_delay_ms(c));
-	if (!manual && !c->config.fast_election)
-		e->start_at_ms += ELECTION_DELAY_MS + prng_below(&c->prng, ELECTION_JITTER_MS);
-	else if (!manual && again) /* two shards whose attempts collided must not collide again */
-		e->start_at_ms += prng_below(&c->prng, c->config.node_timeout_ms / 4 + 1);
+	e->start_at_ms = c->now_ms;
+	if (!manual) {
+		e->start_at_ms += rank_delay_ms(c) + ELECTION_DELAY_MS +
+				  prng_below(&c->prng, ELECTION_JITTER_MS);
+		hurry(c);
+	}
 	emit_trace(c, out, TRACE_ELECTION_WAITING, c->nodes[0].primary, e->start_at_ms - c->now_ms);
+	/* Siblings need our offset to compute their ranks. A PING also brings us theirs. */
+	for (uint32_t i = 1; i < c->high && c->config.fast_election && !manual && !e->best; i++) {
+		if (is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
+			emit_ping(c, out, i, true);
+	}
 	if (c->broadcast == PONG_TO_NOBODY)
-		c->broadcast = PONG_TO_SIBLINGS; /* they need our offset to compute their ranks */
+		c->broadcast = PONG_TO_SIBLINGS;
 }
 
 /* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md A29). */
@@ -214,18 +252,20 @@ follow_rank(struct cluster *c)
 {
 	struct election *e = &c->election;
 	uint32_t rank = election_rank(c);
-	if (rank == e->rank)
-		return;
-	e->start_at_ms -= rank_delay_ms(c);
-	e->rank = rank;
-	e->start_at_ms += rank_delay_ms(c);
+	if (rank != e->rank) {
+		e->start_at_ms -= rank_delay_ms(c);
+		e->rank = rank;
+		e->start_at_ms += rank_delay_ms(c);
+		e->best = false;
+	}
+	hurry(c);
 }
 
 /* Returns whether our vote requests carry FORCE_ACK (election.h L5). */
 static bool
 forces(const struct cluster *c)
 {
-	return c->config.fast_election || c->manual.state == MANUAL_CAN_START;
+	return c->election.best || c->manual.state == MANUAL_CAN_START;
 }
 
 /* A request is valid only for its own epoch, so none is sent once the current epoch moves on. */
@@ -240,7 +280,8 @@ request(struct cluster *c, struct effects *out)
 {
 	if (may_request(c))
 		emit_auth_request_all(c, out, forces(c));
-	c->election.again_at_ms = c->now_ms + ELECTION_FAST_AGAIN_MS;
+	c->election.again_at_ms =
+		c->now_ms + ELECTION_FAST_AGAIN_MS + elapsed(c->election.start_at_ms, c->now_ms);
 }
 
 static void
@@ -307,8 +348,12 @@ election_run(struct cluster *c, struct effects *out)
 		emit_trace(c, out, TRACE_ELECTION_RESET, NODE_NONE, e->lost_epoch);
 	e->lost_epoch = 0;
 	enum election_refusal refusal = election_decide(c, manual);
-	if (refusal == ELECTION_DATA_STALLED && e->state == ELECTION_ASKING)
-		return; /* most stalls are short, and a new attempt would have to wait */
+	if (refusal == ELECTION_DATA_STALLED && e->state == ELECTION_ASKING) {
+		/* Most stalls are short, and a new attempt would have to wait. */
+		e->again_at_ms = c->now_ms + ELECTION_FAST_AGAIN_MS;
+		e->end_at_ms = e->end_at_ms != 0 ? e->again_at_ms : 0;
+		return;
+	}
 	if (refusal != ELECTION_ALLOWED) {
 		note_refusal(c, refusal, out);
 		return;
@@ -320,6 +365,11 @@ election_run(struct cluster *c, struct effects *out)
 	    c->now_ms - e->start_at_ms > election_timeout_ms(c)) {
 		emit_trace(c, out, TRACE_ELECTION_EXPIRED, c->nodes[0].primary, e->epoch);
 		move_to(c, ELECTION_IDLE);
+	}
+	if (e->end_at_ms != 0 && c->now_ms >= e->end_at_ms) { /* L7 */
+		emit_trace(c, out, TRACE_ELECTION_EXPIRED, c->nodes[0].primary, e->epoch);
+		move_to(c, ELECTION_IDLE);
+		e->start_at_ms = 0;
 	}
 	bool may_retry = e->start_at_ms == 0 || c->now_ms > e->start_at_ms + election_retry_ms(c);
 	if (e->state == ELECTION_IDLE && may_retry)
@@ -370,4 +420,15 @@ election_on_epoch(struct cluster *c, uint64_t config_epoch)
 	c->election.lost_epoch = c->election.epoch;
 	election_reset(c);
 	c->failover_wanted = true;
+}
+
+void
+election_on_rival(struct cluster *c, uint64_t epoch)
+{
+	struct election *e = &c->election;
+	if (e->state != ELECTION_ASKING || !e->best || epoch < e->epoch || e->end_at_ms != 0)
+		return;
+	uint64_t left_ms = (uint64_t)ELECTION_COLLISION_MS << e->collisions;
+	e->collisions += e->collisions < ELECTION_COLLISIONS_MAX;
+	e->end_at_ms = c->now_ms + left_ms + prng_below(&c->prng, left_ms);
 }

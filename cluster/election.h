@@ -11,11 +11,17 @@
  * L3  A candidate has voted for itself in the epoch that it asks for, so the winner of E is never
  *     part of another majority for E.
  * L4  A new primary, a new manual failover or a win resets the attempt (RULES.md A28, Valkey 8.1).
- * L5  With fast_election a request carries FORCEACK, as Valkey 9.1's does: a quorum has declared
- *     FAIL, so a voter that does not know of it yet need not refuse (E2 3). Voters that have not
- *     replied are asked again within the attempt: a temporary refusal, or a lost frame, costs a
- *     moment and not a whole attempt. A node that has voted refuses the repeated request, so L1 and
- *     L3 stand. RULES.md A26 to A31, A33, A34.
+ * L5  With fast_election the best replica does not wait: it has data, and every sibling has shown
+ *     since the FAIL that it is not ahead. Its request carries FORCEACK, as Valkey 9.1's does: a
+ *     quorum has declared FAIL, so a voter that does not know of it yet need not refuse (E2 3).
+ *     Other replicas keep Redis's delays, or they would overtake a better stock sibling.
+ * L6  With fast_election, voters that have not replied are asked again within the attempt, so that
+ *     a temporary refusal or a lost frame does not cost a whole attempt. A node that has voted
+ *     refuses the repeated request, so L1 and L3 stand.
+ * L7  Without a random delay, the best replicas of two shards may split the votes of one epoch. So
+ *     they go by the rank of their shards, and one that hears a rival ends its attempt early, after
+ *     a random time that doubles with each collision.
+ * RULES.md A26 to A31, A33, A34.
  */
 #pragma once
 #include <stdbool.h>
@@ -33,8 +39,10 @@ struct bus_head;
 #define ELECTION_JITTER_MS       500
 #define ELECTION_RANK_MS         1000
 #define ELECTION_SHARD_RANK_MS   500 /* RULES.md A30 */
-#define ELECTION_FAST_RANK_MS    20  /* fast_election: per rank, of either kind */
-#define ELECTION_FAST_AGAIN_MS   50  /* fast_election: silent voters are asked again */
+#define ELECTION_FAST_RANK_MS    20  /* L7: per rank of the shard */
+#define ELECTION_FAST_AGAIN_MS   50  /* L6: the first pause; it doubles */
+#define ELECTION_COLLISION_MS    100 /* L7: the least time left after the first collision */
+#define ELECTION_COLLISIONS_MAX  8   /* L7: that time doubles at most so often */
 
 /* This has a bit for each index in the view. The epoch of the votes is in struct election. */
 struct voter_set {
@@ -79,7 +87,10 @@ struct election {
 	struct voter_set votes;
 	uint64_t start_at_ms; /* of the last attempt, the base of timeout and retry; 0: none yet */
 	uint64_t again_at_ms; /* fast_election, ASKING: when to repeat the request */
-	uint64_t lost_epoch;  /* another node has won it; 0 once that is traced */
+	uint64_t end_at_ms;   /* L7, ASKING: when to give up after a collision; 0: none */
+	uint32_t collisions;
+	bool best;           /* L5 */
+	uint64_t lost_epoch; /* another node has won it; 0 once that is traced */
 	uint32_t rank, shard_rank;
 	uint8_t refused; /* the enum election_refusal that was traced last */
 };
@@ -119,6 +130,8 @@ enum vote_ignored election_on_vote(struct cluster *c, uint32_t voter, const stru
  * because that peer has won it (Valkey 8.1, RULES.md A34).
  */
 void election_on_epoch(struct cluster *c, uint64_t config_epoch);
+/* Notes another replica's request for votes in this epoch (L7). */
+void election_on_rival(struct cluster *c, uint64_t epoch);
 /* Makes us primary with our primary's slots, after a win or a TAKEOVER (RULES.md A34). We must be a
  * replica whose primary is known. */
 void election_take_over(struct cluster *c, uint64_t epoch, struct effects *out);

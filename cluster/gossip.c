@@ -162,13 +162,16 @@ learn(struct cluster *c, const struct bus_gossip *entry, struct effects *out)
 
 /*
  * Adopts a newer PONG time from gossip, which saves a ping (RULES.md A17). This is off with a
- * configured ping interval, which promises that each node checks its peers itself.
+ * configured ping interval, which promises that each node checks its peers itself. It is also off
+ * for voters with self-fencing, since only our own pings renew the lease (health.h H3).
  */
 static void
 adopt_pong(struct cluster *c, struct node *n, const struct bus_gossip *entry)
 {
 	uint64_t at_ms = (uint64_t)entry->pong_received_s * 1000, unix_ms = c->facts->unix_ms;
 	if (n->ping_sent_ms != 0 || n->report_first != NODE_NONE || c->config.ping_interval_ms != 0)
+		return;
+	if (c->config.self_fencing && node_votes(n))
 		return;
 	if (at_ms > unix_ms + GOSSIP_PONG_TOLERANCE_MS)
 		return;

@@ -165,6 +165,8 @@ cluster_next_at(const struct cluster *c)
 	if (c->config.fast_election && c->election.state == ELECTION_ASKING &&
 	    c->election.again_at_ms < at_ms)
 		at_ms = c->election.again_at_ms;
+	if (c->election.end_at_ms != 0 && c->election.end_at_ms < at_ms)
+		at_ms = c->election.end_at_ms;
 	bool waits = (c->manual.state == MANUAL_WAIT_OFFSET && c->manual.offset_known) ||
 		     (c->manual.state == MANUAL_PAUSED_FOR && !c->manual.announced);
 	if (waits && c->now_ms + MANUAL_OFFSET_POLL_MS < at_ms)
@@ -205,6 +207,9 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 		(n->offset == 0) != (head->offset == 0); /* SLOTS hides replicas without data */
 	n->offset = head->offset;
 	n->offset_ms = c->now_ms;
+	/* A sibling's offset may make us the best replica (election.h L5). */
+	c->failover_wanted |= c->config.fast_election && c->election.state == ELECTION_WAITING &&
+			      n->primary == c->nodes[0].primary;
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
@@ -302,6 +307,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		refusal = of_fail[failure_on_message(c, &msg->failed, sender, out)];
 		break;
 	case BUS_AUTH_REQUEST:
+		election_on_rival(c, msg->head.current_epoch);
 		ballot_on_request(c, sender, &msg->head, out);
 		break;
 	case BUS_AUTH_ACK:

@@ -507,13 +507,55 @@ START_TEST(with_fast_election_the_best_asks_in_the_same_step)
 	b = bid_new();
 	uint32_t r = node_fixture_replica(b.h, 'a', b.b);
 	node_fixture_settle(b.h);
-	(void)r;
+	b.h->c->nodes[r].offset = 50;
 	b.h->c->config.fast_election = true;
 	fail_primary(&b);
+	/* The sibling's offset is from before the failure, so it is asked first. */
 	ck_assert_ptr_null(node_fixture_sent(b.h, BUS_AUTH_REQUEST));
-	ck_assert_uint_eq(cluster_next_at(b.h->c), b.h->facts.now_ms + ELECTION_FAST_RANK_MS);
-	node_fixture_tick(b.h, ELECTION_FAST_RANK_MS);
+	ck_assert_uint_eq(node_fixture_sent(b.h, BUS_PING)->link, b.h->c->nodes[r].out);
+	node_fixture_frame(b.h, BUS_PONG, r);
+	node_fixture_deliver(b.h, r);
 	ck_assert_uint_gt(node_fixture_sent_count(b.h, BUS_AUTH_REQUEST), 0);
+	node_fixture_free(b.h);
+}
+END_TEST
+
+/* A Redis 7.0 sibling of rank 0 asks within 1000 ms, and must not be overtaken. */
+START_TEST(with_fast_election_other_ranks_keep_the_delays_of_redis)
+{
+	struct bid b = bid_new();
+	uint32_t r = node_fixture_replica(b.h, 'z', b.b);
+	node_fixture_settle(b.h);
+	b.h->c->config.node_timeout_ms = 15000; /* the links outlast the delay */
+	b.h->c->nodes[r].offset = 50;
+	b.h->c->config.fast_election = true;
+	fail_primary(&b);
+	uint64_t failed_ms = b.h->facts.now_ms;
+	node_fixture_frame(b.h, BUS_PONG, r)->offset = 101;
+	node_fixture_deliver(b.h, r);
+	while (b.h->c->election.state != ELECTION_ASKING)
+		node_fixture_tick(b.h, 10);
+	ck_assert_uint_ge(b.h->facts.now_ms - failed_ms, 1500);
+	ck_assert_uint_eq(node_fixture_sent(b.h, BUS_AUTH_REQUEST)->msg->head.message_flags &
+				  BUS_FORCE_ACK,
+			  0);
+	node_fixture_free(b.h);
+}
+END_TEST
+
+START_TEST(with_fast_election_a_collision_ends_the_attempt_early)
+{
+	struct bid b = bid_new();
+	uint32_t rival = node_fixture_replica(b.h, 'r', b.c);
+	b.h->c->config.fast_election = true;
+	ask_now(&b);
+	uint64_t epoch = b.h->c->election.epoch;
+	node_fixture_frame(b.h, BUS_AUTH_REQUEST, rival);
+	node_fixture_deliver(b.h, rival);
+	node_fixture_tick(b.h, ELECTION_COLLISION_MS - 1);
+	ck_assert_uint_eq(b.h->c->election.epoch, epoch);
+	node_fixture_tick(b.h, ELECTION_COLLISION_MS + 1);
+	ck_assert_uint_eq(b.h->c->election.epoch, epoch + 1);
 	node_fixture_free(b.h);
 }
 END_TEST
@@ -544,7 +586,7 @@ START_TEST(with_fast_election_who_has_not_voted_is_asked_again)
 	/* An epoch that others have gone beyond is not asked for again. */
 	b.h->c->live.current_epoch = epoch + 1;
 	persist_want(b.h->c);
-	node_fixture_tick(b.h, ELECTION_FAST_AGAIN_MS);
+	node_fixture_tick(b.h, 2 * (uint64_t)ELECTION_FAST_AGAIN_MS);
 	ck_assert_ptr_null(node_fixture_sent(b.h, BUS_AUTH_REQUEST));
 	ck_assert_uint_gt(cluster_next_at(b.h->c), b.h->facts.now_ms); /* and no tick in vain */
 	node_fixture_free(b.h);
@@ -579,6 +621,8 @@ main(void)
 		a_primary_that_returns_ends_the_bid,
 		an_epoch_that_another_won_is_asked_for_anew_at_once,
 		with_fast_election_the_best_asks_in_the_same_step,
+		with_fast_election_other_ranks_keep_the_delays_of_redis,
+		with_fast_election_a_collision_ends_the_attempt_early,
 		with_fast_election_who_has_not_voted_is_asked_again,
 		an_epoch_that_update_shows_as_won_ends_the_bid_too,
 		the_winner_of_an_epoch_has_no_vote_left_in_it, every_word_has_a_name);
