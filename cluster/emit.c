@@ -125,15 +125,23 @@ new_message(struct cluster *c, struct effects *out, enum bus_type type, enum emi
 	return msg;
 }
 
+/* Redis 7.0 shows that it reads extensions only if it has a host name itself. So ours goes to all
+ * peers, as Redis 7.0's does (RULES.md B4). */
 static void
-fill_extensions(const struct cluster *c, struct bus_ping *ping)
+fill_hostname(const struct cluster *c, struct bus_ping *ping)
 {
 	const struct node *me = &c->nodes[0];
-	ping->extensions = 0;
 	if (me->hostname[0] != 0) {
 		ping->extensions |= BUS_EXT_HOSTNAME;
 		memcpy(ping->hostname, me->hostname, BUS_NAME_MAX);
 	}
+}
+
+static void
+fill_extensions(const struct cluster *c, struct bus_ping *ping)
+{
+	const struct node *me = &c->nodes[0];
+	fill_hostname(c, ping);
 	if (me->nodename[0] != 0) {
 		ping->extensions |= BUS_EXT_NODENAME;
 		memcpy(ping->nodename, me->nodename, BUS_NAME_MAX);
@@ -182,6 +190,8 @@ ping_family(struct cluster *c, struct effects *out, enum bus_type type, uint32_t
 		return false;
 	if (takes_extensions(c, node))
 		fill_extensions(c, &msg->ping);
+	else if (node != NODE_NONE && c->nodes[node].offset_ms != 0)
+		fill_hostname(c, &msg->ping); /* it has been heard, so it is no 7.2 (RULES.md G) */
 	send_to(c, out, link, msg, 0);
 	return true;
 }
@@ -254,6 +264,7 @@ broadcast_new(struct cluster *c, struct effects *out, enum bus_type type, enum e
 	struct bus_msg *plain = new_ping(c, out, type, state, NODE_NONE, false);
 	struct bus_msg *extended = &out->messages[out->message_count++];
 	*extended = *plain;
+	fill_hostname(c, &plain->ping);
 	fill_extensions(c, &extended->ping);
 	*b = (struct broadcast){plain, extended};
 	return true;

@@ -34,8 +34,17 @@ epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch)
 	if (config_epoch <= n->config_epoch)
 		return;
 	n->config_epoch = config_epoch;
+	n->epoch_ms = c->now_ms;
 	persist_want(c);
 	election_on_epoch(c, config_epoch);
+}
+
+bool
+epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_epoch)
+{
+	const struct node *n = &c->nodes[node];
+	return config_epoch < n->config_epoch && n->epoch_ms != 0 &&
+	       c->now_ms - n->epoch_ms < c->config.node_timeout_ms;
 }
 
 void

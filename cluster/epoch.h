@@ -29,6 +29,10 @@ enum set_epoch_refusal {
 
 /* Returns whether we accept this epoch from a peer (see EPOCH_JUMP_MAX). */
 bool epoch_is_credible(const struct cluster *c, uint64_t epoch);
+/* Returns whether a header with this config epoch left node before one that we have already seen.
+ * No frame is under way for longer than T. After that the node's epoch has really fallen: a replica
+ * that restarts loads 0 (RULES.md A38), and keeps it when it is reset. */
+bool epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_epoch);
 /* Raises the current epoch, and a primary's config epoch, to those in its header (Q1). */
 void epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
 /* Takes a new config epoch if we share ours with a primary of greater id (Q2). */

@@ -7,6 +7,7 @@
 #include "cluster/slots.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 static bool
 is_current(const struct cluster *c, const struct banned *b)
@@ -72,6 +73,26 @@ forget_node(struct cluster *c, const struct node_id *id, uint64_t ttl_ms, struct
 	view_remove(c, node, out);
 	persist_want(c);
 	return FORGET_DONE;
+}
+
+void
+forget_pardon(struct cluster *c, const struct node_id *id)
+{
+	for (unsigned i = 0; i < VIEW_BLACKLIST_MAX && anybody_is_banned(c); i++) {
+		if (node_id_equal(&c->blacklist[i].id, id))
+			c->blacklist[i].until_ms = 0;
+	}
+}
+
+/* The report has only the time that is left, so the ban is taken to last as long as ours. */
+void
+forget_on_report(struct cluster *c, uint32_t node, uint64_t left_s, struct effects *out)
+{
+	const struct node *n = &c->nodes[node];
+	uint64_t age_ms = elapsed(left_s, c->config.blacklist_ttl_s) * 1000;
+	struct node_id id = n->id;
+	if (n->met_ms == 0 || c->now_ms - n->met_ms >= age_ms)
+		forget_node(c, &id, left_s * 1000, out);
 }
 
 static void

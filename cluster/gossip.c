@@ -278,6 +278,6 @@ gossip_process_extensions(struct cluster *c, uint32_t sender, const struct bus_p
 		const struct bus_forgotten *f = &ping->forgotten[i];
 		uint32_t node = view_find(c, &f->id);
 		if (node != NODE_NONE && node != sender && f->ttl_s > 0)
-			forget_node(c, &f->id, f->ttl_s * 1000, out);
+			forget_on_report(c, node, f->ttl_s, out);
 	}
 }

@@ -4,6 +4,7 @@
 #include "cluster/handshake.h"
 
 #include "cluster/emit.h"
+#include "cluster/forget.h"
 #include "cluster/link.h"
 #include "cluster/role.h"
 #include "cluster/view.h"
@@ -47,6 +48,7 @@ begin(struct cluster *c, const char *ip, const struct bus_head *address, uint16_
 	if (node == NODE_NONE)
 		return MEET_FULL;
 	struct node *n = &c->nodes[node];
+	n->invited = (flags & NODE_MEET) != 0;
 	copy_ip(n->ip, ip);
 	n->port = address->port;
 	n->pport = address->pport;
@@ -131,6 +133,8 @@ handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 	}
 	struct node *n = &c->nodes[temporary];
 	view_rename(c, temporary, &head->sender);
+	n->met_ms = c->now_ms;
+	forget_pardon(c, &n->id);
 	n->flags &= (uint16_t) ~(NODE_HANDSHAKE | NODE_MEET);
 	bool replica = !node_id_is_nobody(&head->replica_of);
 	view_set_role(c, temporary, replica, replica ? view_find(c, &head->replica_of) : NODE_NONE);

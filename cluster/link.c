@@ -90,6 +90,7 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 		return;
 	emit_close(out, n->in);
 	view_set_in(c, node, link);
+	n->invited = false;
 	/*
 	 * The peer has just connected, so it is reachable. It may ask for a vote, and our answer
 	 * needs an outbound link. Reconnect now: an attempt that began while the peer was down
@@ -168,12 +169,13 @@ ping_is_due(const struct cluster *c, const struct node *n)
 
 /*
  * A peer that answers but has not connected to us may not know us, and gets another MEET, as in
- * Valkey 8.1. This is limited to peers that can handle a repeated MEET.
+ * Valkey 8.1. This is limited to peers that say that they can handle a repeated MEET, and to those
+ * whose half of the handshake has failed. Any other peer may have forgotten us on purpose.
  */
 static bool
 needs_meet(const struct cluster *c, const struct node *n)
 {
-	return n->out_up && n->in == 0 && node_has(n, NODE_LIGHT_MODULE) &&
+	return n->out_up && n->in == 0 && (node_has(n, NODE_LIGHT_MODULE) || n->invited) &&
 	       !node_has(n, NODE_PFAIL | NODE_FAIL) &&
 	       c->now_ms - n->in_lost_ms > link_handshake_timeout_ms(c);
 }

@@ -195,7 +195,7 @@ role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 		return;
 	}
 	if (node_is_primary(n) ||
-	    (n->config_epoch > head->config_epoch && claims_slots(head))) /* R3 */
+	    (epoch_is_delayed(c, sender, head->config_epoch) && claims_slots(head))) /* R3 */
 		return;
 	role_set_primary(c, sender, out);
 }

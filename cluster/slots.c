@@ -180,8 +180,8 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
 	    !has_unclaimed_slots(c, claimant))
 		return;
-	/* A claim with an older epoch than the node's own is a delayed one. */
-	if (primary == sender && head->config_epoch >= n->config_epoch)
+	if (primary == sender && node_id_is_nobody(&head->replica_of) &&
+	    !epoch_is_delayed(c, sender, head->config_epoch))
 		slots_claimed(c, sender, head->config_epoch, &head->slots, out);
 	send_updates(c, sender, head, out);
 }

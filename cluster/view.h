@@ -39,6 +39,7 @@ struct node {
 	/* These are unsent on out, and on in (emit.h E2, E3); the tick retries. */
 	bool ping_pending, pong_pending;
 	bool fail_unsent;  /* we reached the quorum, and the FAIL still has to be sent */
+	bool invited;      /* an operator told us to MEET it, and it has not connected to us yet */
 	bool data_too_old; /* a replica has said that it would start no election */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
@@ -61,7 +62,9 @@ struct node {
 	/* These say when it was marked FAIL, when we last voted for one of its replicas, and since
 	 * when it has no healthy replica. 0 means that this does not apply. */
 	uint64_t fail_ms, voted_ms, orphaned_ms;
-	uint64_t promoted_ms;    /* when we learned that it became a primary; 0: never */
+	uint64_t epoch_ms;    /* when config_epoch last rose; 0: not since our start */
+	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */
+	uint64_t promoted_ms; /* when we learned that it became a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
 	struct slot_bitmap slots;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];

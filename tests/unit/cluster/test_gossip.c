@@ -353,16 +353,53 @@ START_TEST(what_others_forgot_is_forgotten)
 }
 END_TEST
 
+START_TEST(a_ban_from_before_a_meet_is_ignored)
+{
+	struct node_fixture *h = crowd_new(2);
+	h->c->nodes[2].met_ms = h->facts.now_ms - 5000;
+	node_fixture_frame(h, BUS_PING, 1)->message_flags = BUS_EXT_DATA;
+	h->msg.ping.extensions = BUS_EXT_FORGOTTEN;
+	h->msg.ping.forgotten_count = 1;
+	h->msg.ping.forgotten[0] = (struct bus_forgotten){.id = h->c->nodes[2].id, .ttl_s = 54};
+	node_fixture_deliver(h, 1);
+	ck_assert(view_has(h->c, 2));
+	h->msg.ping.forgotten[0].ttl_s = 56;
+	node_fixture_deliver(h, 1);
+	ck_assert(!view_has(h->c, 2));
+	node_fixture_free(h);
+}
+END_TEST
+
+START_TEST(with_self_fencing_a_voter_is_pinged_whatever_gossip_says)
+{
+	for (unsigned fences = 0; fences < 2; fences++) {
+		struct node_fixture *h = crowd_new(1);
+		struct node *x = &h->c->nodes[node_fixture_primary(h, 'x', 16000, 16000)];
+		h->c->config.self_fencing = fences;
+		uint64_t pong_ms = x->pong_received_ms = h->facts.now_ms - 5000;
+		node_fixture_frame(h, BUS_PING, 1);
+		h->gossip[0] =
+			(struct bus_gossip){.id = x->id,
+					    .flags = NODE_PRIMARY,
+					    .pong_received_s = (uint32_t)(h->facts.unix_ms / 1000)};
+		h->msg.ping.gossip_count = 1;
+		node_fixture_deliver(h, 1);
+		ck_assert_uint_eq(x->pong_received_ms == pong_ms, fences);
+		node_fixture_free(h);
+	}
+}
+END_TEST
+
 START_TEST(extensions_go_to_those_who_showed_the_bit)
 {
 	struct node_fixture *h = crowd_new(2);
 	memcpy(cluster_config(h->c)->hostname, "me.example", 11);
 	node_fixture_frame(h, BUS_PING, 1);
 	node_fixture_deliver(h, 1);
-	ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->msg->ping.extensions, 0);
+	/* Redis 7.0 reads the host name, and warns of any other extension. */
+	ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->msg->ping.extensions, BUS_EXT_HOSTNAME);
 	ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->msg->head.message_flags, BUS_EXT_DATA);
 	node_fixture_frame(h, BUS_PING, 1)->message_flags = BUS_EXT_DATA;
-	node_fixture_deliver(h, 1); /* the answer was on its way before the bit was seen */
 	node_fixture_deliver(h, 1);
 	ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->msg->ping.extensions,
 			  BUS_EXT_HOSTNAME | BUS_EXT_SHARD_ID);
@@ -398,5 +435,7 @@ main(void)
 			 a_pong_heard_by_another_saves_a_ping, a_failing_node_may_have_moved,
 			 names_are_taken_and_cleared, what_others_forgot_is_forgotten,
 			 extensions_go_to_those_who_showed_the_bit,
+			 a_ban_from_before_a_meet_is_ignored,
+			 with_self_fencing_a_voter_is_pinged_whatever_gossip_says,
 			 a_section_draws_three_nodes_for_each_entry_and_no_more);
 }

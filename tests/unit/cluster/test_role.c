@@ -100,6 +100,7 @@ START_TEST(a_header_of_yesterday_changes_no_role)
 	ck_assert(node_fixture_flagged(k.h, k.c, NODE_PRIMARY));
 	/* r was a primary of epoch 'y' once: its old claim is older than that. */
 	k.h->c->nodes[k.r].config_epoch = 'y';
+	k.h->c->nodes[k.r].epoch_ms = k.h->facts.now_ms;
 	k.h->c->live.current_epoch = 'z';
 	persist_want(k.h->c);
 	head = node_fixture_frame(k.h, BUS_PONG, k.r);
