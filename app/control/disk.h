@@ -10,6 +10,9 @@
  *     machine stops; result 0 means that text and name are on disk.
  * K4  disk_append(): the bytes survive the end of the process, but a power failure only after the
  *     next replacement.
+ * K5  A locked file has a spare beside it, PATH.spare, that holds room on the disk. If the disk is
+ *     full, the text is written into the spare and the two files exchange their names. Only then
+ *     may a reader that stays in the file during two replacements see it change.
  * One lcore submits and takes back the jobs of a struct disk. A job's run() does its work: that for
  * replacing a file is here, and RDB files have their own.
  */

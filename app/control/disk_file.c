@@ -17,9 +17,10 @@
 #include "app/control/disk.h"
 
 /* Tests set this variable to make every fsync take so many ms longer. */
-#define DELAY_VARIABLE "POLLIS_TEST_FSYNC_DELAY_MS"
-#define LOCK_ATTEMPTS  10
-#define NODES_FILE_MAX (64ul << 20)
+#define DELAY_VARIABLE       "POLLIS_TEST_FSYNC_DELAY_MS"
+#define LOCK_ATTEMPTS        10
+#define NODES_FILE_MAX       (64ul << 20)
+#define SPARE_GROWTH_DIVISOR 4 /* the spare is a quarter longer than the text */
 
 /* ---- replacing a file ---- */
 
@@ -78,17 +79,15 @@ disk_sync_directory(const char *path)
 	return rc;
 }
 
-void
-disk_run_replace(struct disk_job *job)
+/* Returns the descriptor of the new file at r->path, or negative errno. */
+static int
+replace_by_new(const struct disk_replace *r)
 {
-	struct disk_replace *r = (struct disk_replace *)job;
 	char temporary[DISK_PATH_MAX + 32];
 	snprintf(temporary, sizeof(temporary), "%s.tmp-%d", r->path, (int)gettid());
 	int fd = open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644);
-	if (fd < 0) {
-		job->result = -errno;
-		return;
-	}
+	if (fd < 0)
+		return -errno;
 	int rc = disk_write_all(fd, r->text, r->len);
 	if (rc == 0)
 		rc = disk_sync(fd);
@@ -96,19 +95,70 @@ disk_run_replace(struct disk_job *job)
 		rc = -errno;
 	if (rc == 0 && rename(temporary, r->path) < 0)
 		rc = -errno;
-	if (rc < 0) {
-		unlink(temporary);
-		close(fd);
-		job->result = rc;
+	if (rc == 0)
+		return fd;
+	unlink(temporary);
+	close(fd);
+	return rc;
+}
+
+/* The same by way of the spare, whose blocks are overwritten and so need not be allocated (K5). */
+static int
+replace_by_spare(const struct disk_replace *r, const char *spare)
+{
+	int fd = open(spare, O_RDWR | O_CLOEXEC);
+	if (fd < 0)
+		return -ENOSPC;
+	int rc = disk_write_all(fd, r->text, r->len);
+	if (rc == 0 && (ftruncate(fd, (off_t)r->len) < 0 || fcntl(fd, F_SETFL, O_APPEND) < 0))
+		rc = -errno;
+	if (rc == 0)
+		rc = disk_sync(fd);
+	if (rc == 0 && (flock(fd, LOCK_EX | LOCK_NB) < 0 ||
+			renameat2(AT_FDCWD, spare, AT_FDCWD, r->path, RENAME_EXCHANGE) < 0))
+		rc = -errno;
+	if (rc == 0)
+		return fd;
+	close(fd);
+	return rc;
+}
+
+/* Gives the spare room for a text of len bytes that grows a little. A failure is ignored: the next
+ * replacement tries again. */
+static void
+reserve_spare(const char *spare, size_t len)
+{
+	struct stat stat;
+	off_t size = (off_t)(len + len / SPARE_GROWTH_DIVISOR + 1);
+	int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+	if (fd < 0)
+		return;
+	if (fstat(fd, &stat) == 0 && stat.st_size < size)
+		(void)posix_fallocate(fd, 0, size);
+	close(fd);
+}
+
+void
+disk_run_replace(struct disk_job *job)
+{
+	struct disk_replace *r = (struct disk_replace *)job;
+	char spare[DISK_PATH_MAX + 32];
+	snprintf(spare, sizeof(spare), "%s.spare", r->path);
+	int fd = replace_by_new(r);
+	if ((fd == -ENOSPC || fd == -EDQUOT) && r->lock_fd >= 0)
+		fd = replace_by_spare(r, spare);
+	if (fd < 0) {
+		job->result = fd;
 		return;
 	}
-	if (r->lock_fd >= 0) {
-		close(r->lock_fd);
-		r->lock_fd = fd;
-	} else {
-		close(fd);
-	}
 	job->result = disk_sync_directory(r->path);
+	if (r->lock_fd < 0) {
+		close(fd);
+		return;
+	}
+	close(r->lock_fd);
+	r->lock_fd = fd;
+	reserve_spare(spare, r->len);
 }
 
 /* ---- at start ---- */
