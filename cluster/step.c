@@ -120,7 +120,7 @@ static void
 schedule_tick(struct cluster *c)
 {
 	uint64_t at_ms = c->now_ms + CLUSTER_TICK_MS;
-	for (uint32_t i = 1; ticks_exactly(c) && i < c->high; i++) {
+	for (uint32_t i = 1; ticks_exactly(c) && c->facts->data_alive && i < c->high; i++) {
 		uint64_t due_ms = c->nodes[i].in_use ? link_next_at(c, i) : UINT64_MAX;
 		if (due_ms < at_ms)
 			at_ms = due_ms;

@@ -1,0 +1,164 @@
+/* tests/unit/cluster/test_shard.c - what a node keeps when primaries change: its data (role.h R5)
+ * and its open slots (slots.h O5); and the commands that come in the replication stream. */
+#include "tests/unit/runner.h"
+
+#include "tests/unit/cluster/node_fixture_command.h"
+
+#define OK "+OK\r\n"
+
+struct shard { /* we and s replicate p; a is another primary, and t its replica */
+	struct node_fixture *h;
+	uint32_t p, s, a, t;
+};
+
+static struct shard
+shard_new(void)
+{
+	struct shard k = {.h = node_fixture_new()};
+	k.p = node_fixture_primary(k.h, 'p', 0, 9);
+	k.a = node_fixture_primary(k.h, 'a', 10, 19);
+	k.s = node_fixture_replica(k.h, 's', k.p);
+	k.t = node_fixture_replica(k.h, 't', k.a);
+	node_fixture_replica(k.h, 'm', k.p);
+	node_fixture_settle(k.h);
+	return k;
+}
+
+static void
+wins(struct shard *k, uint32_t replica)
+{
+	struct bus_head *head = node_fixture_frame(k->h, BUS_PONG, replica);
+	head->replica_of = (struct node_id){{0}};
+	head->config_epoch = ++head->current_epoch;
+	node_fixture_deliver(k->h, replica);
+}
+
+static const char *
+replicated(struct shard *k, const char *line)
+{
+	k->h->facts.from_primary = true;
+	const char *reply = node_fixture_command(k->h, line);
+	k->h->facts.from_primary = false;
+	return reply;
+}
+
+/* Redis 7.0 names no shard; later versions name the new one in the same frame. */
+START_TEST(a_replica_that_follows_its_primary_into_another_shard_has_no_data)
+{
+	for (unsigned names = 0; names < 2; names++) {
+		struct shard k = shard_new();
+		const struct node *a = &k.h->c->nodes[k.a];
+		struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.p);
+		head->replica_of = a->id;
+		head->slots = a->slots;
+		k.h->msg.ping.extensions = names ? BUS_EXT_SHARD_ID : 0;
+		k.h->msg.ping.shard_id = a->shard_id;
+		node_fixture_deliver(k.h, k.p);
+		ck_assert_uint_eq(k.h->c->nodes[0].primary, k.a);
+		ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_ROLE, 0)->number, ROLE_OTHER_SHARD);
+		ck_assert_uint_eq(node_fixture_sent(k.h, BUS_PONG)->msg->head.offset, 0);
+		ck_assert_ptr_nonnull(node_fixture_traced(k.h, TRACE_SUB_REPLICA));
+		node_fixture_free(k.h);
+	}
+}
+END_TEST
+
+START_TEST(a_replica_keeps_its_data_when_a_sibling_wins_a_renamed_shard)
+{
+	struct shard k = shard_new();
+	node_fixture_frame(k.h, BUS_PONG, k.p);
+	k.h->msg.ping.extensions = BUS_EXT_SHARD_ID;
+	k.h->msg.ping.shard_id = node_fixture_id('x');
+	node_fixture_deliver(k.h, k.p);
+	wins(&k, k.s);
+	ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_ROLE, 0)->number, 0);
+	node_fixture_free(k.h);
+}
+END_TEST
+
+START_TEST(open_slots_survive_failovers_at_both_ends)
+{
+	struct shard k = shard_new();
+	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 1 MIGRATING $a"),
+			 "-ERR Please use SETSLOT only with masters.\r\n");
+	ck_assert_str_eq(replicated(&k, "CLUSTER SETSLOT 1 MIGRATING $a TIMEOUT 500"), OK);
+	ck_assert_str_eq(replicated(&k, "CLUSTER SETSLOT 11 IMPORTING $a"), OK);
+	wins(&k, k.s);
+	wins(&k, k.t);
+	node_fixture_saved(k.h);
+	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER FAILOVER TAKEOVER"), OK);
+	ck_assert_uint_eq(k.h->c->migrating_to[1], k.t);
+	ck_assert_uint_eq(k.h->c->importing_from[11], k.t);
+	node_fixture_free(k.h);
+}
+END_TEST
+
+START_TEST(a_replica_ends_a_move_with_its_primary)
+{
+	struct shard k = shard_new();
+	replicated(&k, "CLUSTER SETSLOT 1 MIGRATING $a");
+	replicated(&k, "CLUSTER SETSLOT 2 MIGRATING $a");
+	replicated(&k, "CLUSTER SETSLOT 11 IMPORTING $a");
+	ck_assert_str_eq(replicated(&k, "CLUSTER SETSLOT 1 NODE $a"), OK);
+	ck_assert_str_eq(replicated(&k, "CLUSTER SETSLOT 11 NODE $p"), OK);
+	ck_assert(k.h->c->owner[1] == k.a && k.h->c->migrating_to[1] == NODE_NONE);
+	ck_assert(k.h->c->owner[11] == k.p && k.h->c->importing_from[11] == NODE_NONE);
+	node_fixture_command(k.h, "CLUSTER REPLICATE $a");
+	ck_assert_uint_eq(k.h->c->migrating_to[2], NODE_NONE);
+	node_fixture_free(k.h);
+}
+END_TEST
+
+START_TEST(only_the_replica_that_its_primary_names_asks_for_votes)
+{
+	struct shard k = shard_new();
+	ck_assert(node_fixture_command(k.h, "CLUSTER FAILOVER FORCE REPLICAID $m")[0] == '-');
+	ck_assert_str_eq(replicated(&k, "CLUSTER FAILOVER FORCE REPLICAID $s"), OK);
+	ck_assert_int_eq(k.h->c->election.state, ELECTION_IDLE);
+	ck_assert_str_eq(replicated(&k, "CLUSTER FAILOVER FORCE REPLICAID $m"), OK);
+	ck_assert_ptr_nonnull(node_fixture_sent(k.h, BUS_AUTH_REQUEST));
+	node_fixture_free(k.h);
+}
+END_TEST
+
+START_TEST(a_win_is_repeated_on_the_links_that_peers_opened)
+{
+	struct shard k = shard_new();
+	node_fixture_command(k.h, "CLUSTER FAILOVER TAKEOVER");
+	node_fixture_saved(k.h);
+	ck_assert_uint_le(cluster_next_at(k.h->c), k.h->facts.now_ms);
+	node_fixture_tick(k.h, 0);
+	const struct effect *pong = node_fixture_sent(k.h, BUS_PONG);
+	ck_assert_uint_eq(pong->link, k.h->c->nodes[k.p].in);
+	ck_assert(node_id_is_nobody(&pong->msg->head.replica_of));
+	node_fixture_free(k.h);
+}
+END_TEST
+
+START_TEST(a_claim_with_a_fallen_epoch_counts_after_the_timeout)
+{
+	struct shard k = shard_new();
+	k.h->c->nodes[k.a].epoch_ms = k.h->facts.now_ms;
+	for (unsigned late = 0; late < 2; late++) {
+		struct bus_head *head = node_fixture_frame(k.h, BUS_PING, k.a);
+		head->config_epoch = 0;
+		slot_bitmap_set(&head->slots, 20, true);
+		node_fixture_deliver(k.h, k.a);
+		ck_assert_uint_eq(k.h->c->owner[20], late ? k.a : NODE_NONE);
+		k.h->facts.now_ms += HAND_T;
+	}
+	node_fixture_free(k.h);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("shard", a_replica_that_follows_its_primary_into_another_shard_has_no_data,
+			 a_replica_keeps_its_data_when_a_sibling_wins_a_renamed_shard,
+			 open_slots_survive_failovers_at_both_ends,
+			 a_replica_ends_a_move_with_its_primary,
+			 only_the_replica_that_its_primary_names_asks_for_votes,
+			 a_win_is_repeated_on_the_links_that_peers_opened,
+			 a_claim_with_a_fallen_epoch_counts_after_the_timeout);
+}
