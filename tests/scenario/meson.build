@@ -1,7 +1,8 @@
 # Cluster stories: commands and the full trace below each. One test per file.
 scenario = executable('scenario', files('scenario.c', 'story.c'), dependencies: sim_cluster_dep, c_args: march)
 foreach name : [
-  'address', 'collision', 'failover', 'failure', 'fast', 'fast_again', 'forget', 'half_heard', 'manual',
+  'address', 'collision', 'failover', 'failure', 'fast', 'fast_again', 'forget', 'half_heard', 'handover', 'handover_alone',
+  'manual',
   'manual_timeout', 'many_fail', 'meet', 'migration', 'minority', 'old_data', 'partition', 'rank',
   'refusals', 'replicate', 'role_on_disk', 'slot_conflict', 'stands_still', 'stopped', 'update', 'vote_crash', 'vote_on_disk',
   'votes_twice',

@@ -2,8 +2,8 @@
 #include "tests/sim/cluster/check.h"
 
 static const struct checker *const checkers[] = {
-	&check_votes,   &check_wins, &check_slots, &check_epochs, &check_disk,
-	&check_failure, &check_bids, &check_links, &check_chains, &check_replies,
+	&check_votes, &check_wins,  &check_slots,  &check_epochs,  &check_disk,     &check_failure,
+	&check_bids,  &check_links, &check_chains, &check_replies, &check_restarts,
 };
 #define CHECKER_COUNT (sizeof(checkers) / sizeof(checkers[0]))
 _Static_assert(CHECKER_COUNT <= WORLD_CHECKERS, "room for the state of every checker");

@@ -20,6 +20,8 @@
  *     check_agreement  K10  some time after the last fault all nodes agree on slots, roles and
  *                           health (liveness)
  *     check_replies    K11  CLUSTER SLOTS changes only if the version of the view does
+ *     check_restarts   K12  a node that cannot serve is silent
+ *                      K13  a restarted primary does not wipe a replica that has more
  *
  * Checkers see only what W3 (world.h) allows. A violation ends the run.
  */
@@ -49,7 +51,7 @@ struct checker {
 };
 
 extern const struct checker check_votes, check_wins, check_slots, check_epochs, check_disk,
-	check_failure, check_bids, check_links, check_chains, check_replies;
+	check_failure, check_bids, check_links, check_chains, check_replies, check_restarts;
 
 void check_init(struct world *w);
 void check_free(struct world *w);

@@ -51,6 +51,7 @@ host_init(struct world *w, uint32_t index)
 	net_init_host(h, w->options.hosts);
 	uint64_t timeout_ms = w->options.node_timeout_ms;
 	h->config = settings_of_tests(timeout_ms);
+	h->config.restart_handover = true;
 	h->config.port = WORLD_PORT;
 	h->config.cport = WORLD_CPORT;
 	if (w->options.fast) {
@@ -79,6 +80,12 @@ host_now_ms(const struct world *w, const struct host *h)
 	return h->clock_ms + w->now_us / US_PER_MS;
 }
 
+bool
+host_can_serve(const struct world *w, const struct host *h)
+{
+	return !h->data_dead && !(repl_loads_file(w, h) && node_is_primary(&h->cluster->nodes[0]));
+}
+
 static struct cluster_facts
 host_facts(struct world *w, struct host *h)
 {
@@ -86,15 +93,16 @@ host_facts(struct world *w, struct host *h)
 	const struct dataset *belief = &h->repl.belief;
 	uint64_t now_ms = host_now_ms(w, h);
 	const struct node *myself = &h->cluster->nodes[0];
+	bool loads = repl_loads_file(w, h);
 	return (struct cluster_facts){
 		.now_ms = now_ms,
 		.unix_ms = w->now_us / US_PER_MS + h->unix_skew_ms,
-		.offset = dataset_offset(belief, h->repl.copy.end),
-		.has_data = dataset_is_eligible(belief),
-		.loading = h->repl.link == REPL_LOADING,
+		.offset = loads ? 0 : dataset_offset(belief, h->repl.copy.end),
+		.has_data = !loads && dataset_is_eligible(belief),
+		.loading = loads || h->repl.link == REPL_LOADING,
 		.primary_link_up = belief->state == DATASET_STREAMING,
 		.data_fresh_ms = (belief->fresh_us + US_PER_MS - 1) / US_PER_MS,
-		.data_alive = !h->data_dead,
+		.data_alive = host_can_serve(w, h),
 		.writes_paused = now_ms<h->repl.pause_until_ms, .slot_keys = myself->slot_count> 0
 					 ? w->keys
 					 : NULL};
@@ -167,6 +175,7 @@ host_trace(struct world *w, struct host *h, const struct effect *effect)
 		w->counts.reasons[effect->trace][effect->number]++;
 	host_digest(w, w->now_us ^ (uint64_t)effect->trace << 40 ^ (uint64_t)h->index << 32 ^
 			       effect->number);
+	h->repl.gave_up = h->repl.gave_up || effect->trace == TRACE_HANDOVER_EXPIRED;
 	check_trace(w, h, effect);
 	say_trace(w, h, effect);
 }
@@ -402,6 +411,8 @@ host_boot(struct world *w, struct host *h)
 	repl_boot(w, h);
 	uint32_t primary = h->cluster->nodes[0].primary;
 	repl_follow(w, h, primary == NODE_NONE ? NULL : &h->cluster->nodes[primary].id, true);
+	if (primary == NODE_NONE)
+		h->repl.led_history = h->repl.copy.history;
 	check_boot(w, h);
 	host_event(w, h, &(struct cluster_event){.kind = CLUSTER_TICK});
 }

@@ -44,6 +44,12 @@ struct replication {      /* repl.c */
 	uint64_t save_us;
 	struct copy saved;
 	uint32_t saved_shard;
+	uint64_t load_us;   /* how long it takes to load its RDB file */
+	uint64_t loaded_us; /* when the load of this process ends */
+	uint64_t booted_us;
+	uint32_t led_history;  /* the history that it began as a primary at its start; else none */
+	uint64_t followed_us;  /* since when this process follows its primary */
+	bool gave_up;          /* this process has stopped waiting for a replica (restart.h Y4) */
 	struct dataset belief; /* what the node itself believes of its copy */
 };
 
@@ -103,6 +109,9 @@ void repl_update(struct world *w, struct host *h);
 /* primary: NULL makes the host a primary. same_shard: as its node sees it. */
 void repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool same_shard);
 void repl_boot(struct world *w, struct host *h);
+/* Returns whether it is loading its RDB file, and whether it can serve clients. */
+bool repl_loads_file(const struct world *w, const struct host *h);
+bool host_can_serve(const struct world *w, const struct host *h);
 void repl_drop(struct world *w, struct host *h); /* deletes its keys: CLUSTER RESET */
 /* Returns how old its data is by Redis's rules; UINT64_MAX: too old for any election. */
 uint64_t repl_age_ms(const struct world *w, const struct host *h);

@@ -88,7 +88,7 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		.latency_us = 50 + (uint32_t)prng_below(prng, 2000),
 		.jitter_us = 50 + (uint32_t)prng_below(prng, 4000),
 		.known = nodes >= KNOWN_FROM || prng_below(prng, 2) == 0,
-		.fast = !arguments->calm && prng_below(prng, 3) == 0};
+		.fast = !arguments->calm && prng_below(prng, 2) == 0};
 }
 
 /* Directives that may be set so or so. */
@@ -97,6 +97,7 @@ vary(struct world *w, struct prng *prng)
 {
 	bool validity = prng_below(prng, 4) != 0, coverage = prng_below(prng, 2) != 0,
 	     migrate = prng_below(prng, 4) != 0;
+	bool pings = prng_below(prng, 2) == 0, fences = prng_below(prng, 2) == 0;
 	uint32_t barrier = (uint32_t)prng_below(prng, 2);
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		struct cluster_config *config = &w->hosts[i].config;
@@ -104,6 +105,8 @@ vary(struct world *w, struct prng *prng)
 		config->require_full_coverage = coverage;
 		config->allow_replica_migration = migrate;
 		config->migration_barrier = barrier;
+		config->ping_interval_ms *= pings;
+		config->self_fencing = config->self_fencing && fences;
 		config->blacklist_ttl_s = 5;
 		config->repl_ping_period_s = validity && barrier == 0 ? 1 : 10;
 		config->replica_no_failover = prng_below(prng, 20) == 0;

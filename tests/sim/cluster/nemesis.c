@@ -202,6 +202,23 @@ fault_kill_two(struct world *w)
 	}
 }
 
+/* A supervisor starts the process again within the node timeout. Half of the time its RDB file, if
+ * it has one, takes long to load. */
+static void
+fault_quick_restart(struct world *w)
+{
+	struct host *h = any_running(w);
+	if (!host_running(h))
+		return;
+	host_crash(w, h, below(w, 2) == 0);
+	h->repl.load_us = below(w, 2) == 0 ? duration_us(w) : 0;
+	h->restarting = true;
+	world_push(w,
+		   (struct event){.due_us = w->now_us + below(w, w->options.node_timeout_ms * MS),
+				  .kind = EVENT_RESTART,
+				  .host = h->index});
+}
+
 static void
 fault_kill_between(struct world *w)
 {
@@ -354,37 +371,39 @@ static const struct fault {
 	enum fault_class class;
 	void (*strike)(struct world *w);
 } table[] = {
-	{"cut one way",             8,  ALWAYS,  fault_cut         },
-	{"partition",               6,  ALWAYS,  fault_partition   },
-	{"isolate",                 6,  ALWAYS,  fault_isolate     },
-	{"loss and duplicates",     4,  ALWAYS,  fault_loss        },
-	{"slow network",            3,  ALWAYS,  fault_slow        },
-	{"kill",		    8,  ALWAYS,  fault_kill        },
-	{"power off",               6,  ALWAYS,  fault_power       },
-	{"kill two primaries",      4,  ALWAYS,  fault_kill_two    },
-	{"crash between effects",   10, ALWAYS,  fault_kill_between},
-	{"pause",		   6,  ALWAYS,  fault_pause       },
-	{"clock step",              2,  ALWAYS,  fault_clock       },
-	{"slow disk",               5,  ALWAYS,  fault_disk_slow   },
-	{"broken disk",             3,  ALWAYS,  fault_disk_broken },
-	{"connection reset",        3,  ALWAYS,  fault_reset       },
-	{"half-open connection",    3,  ALWAYS,  fault_half_open   },
-	{"replication cut",         5,  ALWAYS,  fault_repl_cut    },
-	{"replicas refused",        4,  ALWAYS,  fault_refusal     },
-	{"data lcore stands still", 2,  ALWAYS,  fault_data_dead   },
-	{"stranger calls",          4,  ALWAYS,  fault_stranger    },
-	{"broken frame",            3,  ALWAYS,  fault_broken_frame},
-	{"MEET of itself",          1,  ALWAYS,  operator_meet_self},
-	{"FAILOVER",                6,  ALWAYS,  operator_failover },
-	{"FAILOVER FORCE",          4,  ALWAYS,  operator_force    },
-	{"REPLICATE",               4,  ALWAYS,  operator_replicate},
-	{"FAILOVER TAKEOVER",       3,  UNSAFE,  operator_takeover },
-	{"SETSLOT",                 4,  UNSAFE,  operator_move_slot},
-	{"BUMPEPOCH",               2,  UNSAFE,  operator_bump     },
-	{"FORGET",                  2,  REBUILD, operator_forget   },
-	{"RESET",		   2,  REBUILD, operator_reset    },
-	{"new address",             2,  REBUILD, fault_move        },
-	{"edited nodes.conf",       2,  REBUILD, fault_edit        },
+	{"cut one way",             8,  ALWAYS,  fault_cut          },
+	{"partition",               6,  ALWAYS,  fault_partition    },
+	{"isolate",                 6,  ALWAYS,  fault_isolate      },
+	{"loss and duplicates",     4,  ALWAYS,  fault_loss         },
+	{"slow network",            3,  ALWAYS,  fault_slow         },
+	{"kill",		    8,  ALWAYS,  fault_kill         },
+	{"power off",               6,  ALWAYS,  fault_power        },
+	{"quick restart",           8,  ALWAYS,  fault_quick_restart},
+	{"kill two primaries",      4,  ALWAYS,  fault_kill_two     },
+	{"crash between effects",   10, ALWAYS,  fault_kill_between },
+	{"pause",		   6,  ALWAYS,  fault_pause        },
+	{"clock step",              2,  ALWAYS,  fault_clock        },
+	{"slow disk",               5,  ALWAYS,  fault_disk_slow    },
+	{"broken disk",             3,  ALWAYS,  fault_disk_broken  },
+	{"connection reset",        3,  ALWAYS,  fault_reset        },
+	{"half-open connection",    3,  ALWAYS,  fault_half_open    },
+	{"replication cut",         5,  ALWAYS,  fault_repl_cut     },
+	{"replicas refused",        4,  ALWAYS,  fault_refusal      },
+	{"data lcore stands still", 2,  ALWAYS,  fault_data_dead    },
+	{"stranger calls",          4,  ALWAYS,  fault_stranger     },
+	{"broken frame",            3,  ALWAYS,  fault_broken_frame },
+	{"MEET of itself",          1,  ALWAYS,  operator_meet_self },
+	{"FAILOVER",                6,  ALWAYS,  operator_failover  },
+	{"FAILOVER FORCE",          4,  ALWAYS,  operator_force     },
+	{"REPLICATE",               4,  ALWAYS,  operator_replicate },
+	{"FAILOVER TAKEOVER",       3,  UNSAFE,  operator_takeover  },
+	{"SETSLOT",                 4,  UNSAFE,  operator_move_slot },
+	{"merge of two shards",     3,  UNSAFE,  operator_merge     },
+	{"BUMPEPOCH",               2,  UNSAFE,  operator_bump      },
+	{"FORGET",                  2,  REBUILD, operator_forget    },
+	{"RESET",		   2,  REBUILD, operator_reset     },
+	{"new address",             2,  REBUILD, fault_move         },
+	{"edited nodes.conf",       2,  REBUILD, fault_edit         },
 };
 #define FAULT_COUNT (sizeof(table) / sizeof(table[0]))
 _Static_assert(FAULT_COUNT <= NEMESIS_KINDS_MAX, "room for the count of every kind");
@@ -489,6 +508,12 @@ nemesis_heal(struct world *w)
 		host_resume(w, h);
 		host_restart(w, h);
 	}
+}
+
+bool
+nemesis_has_stopped(const struct world *w)
+{
+	return w->nemesis->stopped;
 }
 
 bool

@@ -16,6 +16,7 @@ struct nemesis_profile {
 
 void nemesis_begin(struct world *w, const struct nemesis_profile *profile);
 void nemesis_heal(struct world *w);
+bool nemesis_has_stopped(const struct world *w); /* nemesis_heal() was called */
 /* For world_run_until(): repairs what FORGET, RESET and new addresses have left, as an operator
  * would. True once all nodes agree. */
 bool nemesis_repaired(struct world *w);

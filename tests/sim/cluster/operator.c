@@ -4,10 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/sim/cluster/world.h"
+#include "tests/sim/cluster/check.h"
+#include "tests/sim/cluster/nemesis.h"
 
-#define TRIES     16
-#define ANSWER_US 20000u
+#define TRIES            16
+#define ANSWER_US        20000u
+#define MERGE_US         200000u
+#define MERGE_VOTERS_MIN 3u /* so many shards remain */
 
 static bool
 is_replica(const struct host *h)
@@ -123,6 +126,52 @@ operator_move_slot(struct world *w)
 	setslot(w, source, slot, "MIGRATING", target);
 	world_later(w, prng_below(&w->fault_prng, 500000), settle_slot,
 		    (uint64_t)slot << 32 | (uint64_t)target->index << 16 | source->index);
+}
+
+static void
+kill_host(struct world *w, uint64_t index)
+{
+	if (!nemesis_has_stopped(w))
+		host_crash(w, &w->hosts[index], false);
+}
+
+/* number: target, source. A source that has not followed by itself is told to. */
+static void
+end_merge(struct world *w, uint64_t number)
+{
+	struct host *source = &w->hosts[number & 0xffff], *target = &w->hosts[number >> 16];
+	if (host_running(source) && !is_replica(source))
+		about(w, source, "CLUSTER REPLICATE %.40s", target);
+	world_later(w, prng_below(&w->fault_prng, MERGE_US), kill_host, target->index);
+}
+
+static void
+take_range(struct world *w, struct host *h, unsigned first, unsigned last)
+{
+	char text[WORLD_TEXT_MAX];
+	(void)snprintf(text, sizeof(text), "CLUSTER DELSLOTSRANGE %u %u", first, last);
+	(void)host_command(w, h, text);
+	(void)snprintf(text, sizeof(text), "CLUSTER ADDSLOTSRANGE %u %u", first, last);
+	(void)host_command(w, h, text);
+}
+
+void
+operator_merge(struct world *w)
+{
+	struct host *source = pick(w, is_voter), *target = pick(w, is_voter);
+	if (source == NULL || target == NULL || source == target ||
+	    target->cluster->voter_count <= MERGE_VOTERS_MIN)
+		return;
+	w->electorate_touched = true;
+	(void)host_command(w, target, "CLUSTER BUMPEPOCH");
+	const uint32_t *owner = source->cluster->owner;
+	for (unsigned slot = 0, first = 0; slot < SLOT_COUNT; slot++) {
+		if (owner[slot] != 0)
+			first = slot + 1;
+		else if (slot + 1 == SLOT_COUNT || owner[slot + 1] != 0)
+			take_range(w, target, first, slot);
+	}
+	world_later(w, MERGE_US, end_merge, (uint64_t)target->index << 16 | source->index);
 }
 
 void

@@ -11,6 +11,8 @@ void operator_force(struct world *w);
 void operator_takeover(struct world *w);
 void operator_replicate(struct world *w);
 void operator_move_slot(struct world *w);
+/* Gives all slots of one primary to another, which it then replicates and which may soon die. */
+void operator_merge(struct world *w);
 void operator_bump(struct world *w);
 void operator_meet_self(struct world *w);
 void operator_forget(struct world *w);

@@ -32,6 +32,24 @@ clock_us(const struct world *w, const struct host *h)
 	return h->clock_ms * US_PER_MS + w->now_us;
 }
 
+bool
+repl_loads_file(const struct world *w, const struct host *h)
+{
+	return w->now_us < h->repl.loaded_us;
+}
+
+/* As repl_facts_undecided(): a primary that was replaced refuses until its role has changed. */
+static bool
+refuses(const struct world *w, const struct host *primary)
+{
+	const struct cluster *c = primary->cluster;
+	return primary->repl_refuses || repl_loads_file(w, primary) ||
+	       c->restart.state != RESTART_DECIDED ||
+	       (primary->repl.led_history != HISTORY_NONE &&
+		primary->repl.led_history == primary->repl.copy.history &&
+		node_is_replica(&c->nodes[0]));
+}
+
 static bool
 reachable(const struct world *w, const struct host *h, const struct host *primary)
 {
@@ -125,9 +143,9 @@ follow_down(struct world *w, struct host *h, const struct host *primary)
 	struct replication *r = &h->repl;
 	const struct replication *p = &primary->repl;
 	bool reached = reachable(w, h, primary);
-	if (reached && primary->repl_refuses)
+	if (reached && refuses(w, primary))
 		dataset_hear(&h->repl.belief, clock_us(w, h)); /* -NOAUTH is an answer, too */
-	if (!reached || primary->repl_refuses || (p->primary != HOST_NONE && p->link != REPL_UP)) {
+	if (!reached || refuses(w, primary) || (p->primary != HOST_NONE && p->link != REPL_UP)) {
 		r->due_us = 0;
 	} else if (r->due_us == 0) {
 		r->due_us = w->now_us + CONNECT_US_MIN;
@@ -201,7 +219,7 @@ void
 repl_update(struct world *w, struct host *h)
 {
 	struct replication *r = &h->repl;
-	if (r->updated_us == w->now_us)
+	if (r->updated_us == w->now_us || repl_loads_file(w, h))
 		return;
 	if (r->primary == HOST_NONE)
 		write_some(w, h);
@@ -239,6 +257,8 @@ repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool
 		lead(w, h);
 		return;
 	}
+	r->followed_us = w->now_us;
+	r->led_history = HISTORY_NONE;
 	r->primary_id = *primary;
 	r->primary = world_find(w, primary);
 	if (r->primary == HOST_NONE)
@@ -267,16 +287,20 @@ void
 repl_boot(struct world *w, struct host *h)
 {
 	struct replication *r = &h->repl;
-	*r = (struct replication){.primary = HOST_NONE,
-				  .rate = r->rate,
-				  .shard = r->shard,
-				  .saves = r->saves,
-				  .saved = r->saved,
-				  .copy = r->saved,
-				  .saved_shard = r->saved_shard,
-				  .copy_shard = r->saved_shard,
-				  .updated_us = w->now_us,
-				  .fresh_us = REPL_NEVER};
+	*r = (struct replication){
+		.primary = HOST_NONE,
+		.rate = r->rate,
+		.shard = r->shard,
+		.saves = r->saves,
+		.saved = r->saved,
+		.copy = r->saved,
+		.saved_shard = r->saved_shard,
+		.copy_shard = r->saved_shard,
+		.load_us = r->load_us,
+		.loaded_us = r->saved.history != HISTORY_NONE ? w->now_us + r->load_us : 0,
+		.booted_us = w->now_us,
+		.updated_us = w->now_us,
+		.fresh_us = REPL_NEVER};
 	if (r->copy.history != HISTORY_NONE)
 		dataset_restore(&r->belief);
 }
