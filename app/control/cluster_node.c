@@ -324,6 +324,13 @@ only_reads(const struct span *argv, uint32_t argc)
 	return argc < 2 || word_in(argv[1], words, sizeof(words) / sizeof(words[0]));
 }
 
+bool
+cluster_node_is_promoted(const struct cluster_node *node)
+{
+	return node_is_primary(view_myself(node->cluster)) &&
+	       !persist_role_is_durable(node->cluster);
+}
+
 /* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and the
  * reply need not wait for the data lcores' fence. A slot that becomes ours is served only when its
  * save is over, so that reply waits. */
@@ -354,12 +361,13 @@ cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_
 	if (slot_keys != NULL)
 		facts.slot_keys = slot_keys;
 	facts.more = node->put_off = more;
+	bool promoted = cluster_node_is_promoted(node);
 	enum request_refusal refusal =
 		cluster_command(node->cluster, argv, argc, &facts, w, node->effects);
 	counter_add(&node->counters.requests[refusal], 1);
 	effects_run(node);
 	replies_follow(&node->replies, c, &facts);
-	if (!waits_for_save(node, argv, argc))
+	if (!waits_for_save(node, argv, argc) && promoted == cluster_node_is_promoted(node))
 		return 0;
 	/* The save that holds all that is decided by now (persist.h). */
 	return c->save_wanted ? c->live_number + 1 : c->live_number;

@@ -140,6 +140,8 @@ void cluster_node_replicated(struct cluster_node *node, const struct span *argv,
 			     struct resp_writer *w);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
+/* Returns whether we have decided to become a primary, and that is not on disk yet. */
+bool cluster_node_is_promoted(const struct cluster_node *node);
 /* Returns the number of the last state that is on disk. */
 uint64_t cluster_node_durable(const struct cluster_node *node);
 

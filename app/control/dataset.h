@@ -17,8 +17,8 @@
  *     full_sync_required). Offset 0 does not tell whether there is data.
  * S3  Only the replication stream keeps data fresh, not what a primary sends before its RDB or
  *     while it refuses a sync.
- * S4  A replica that has refused the content of its primary's stream or snapshot knows that it lacks
- *     writes. Until a stream is accepted again it announces offset 0, so that it ranks last.
+ * S4  A replica that has refused the content of its primary's stream or snapshot lacks writes.
+ *     Until a stream is accepted again it announces offset 0, so that it ranks last.
  * These functions have no state of their own, and the time is an argument. The node's value is in
  * repl_facts.h.
  */

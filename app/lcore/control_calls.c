@@ -288,6 +288,7 @@ run_order(struct control_calls *o, struct control_call *control_call)
 						      control_call->silent ? &bin : &p->writer);
 		p->failed |= (uint32_t)(p->writer.errors != errors) << control_call->done;
 		o->counts_known = false;
+		control_call->promotes |= after != 0 && cluster_node_is_promoted(o->cluster);
 		control_call->after = after > control_call->after ? after : control_call->after;
 		end_call(control_call, call);
 	}
@@ -324,7 +325,8 @@ reply_settled(struct control_calls *o)
 	STAILQ_CONCAT(&all, &o->settling);
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, next);
-		if (control_call->after > durable) {
+		if (control_call->after > durable ||
+		    (control_call->promotes && !repl_facts_role_is_settled(o->facts))) {
 			STAILQ_INSERT_TAIL(&o->settling, control_call, next);
 			continue;
 		}

@@ -8,7 +8,7 @@
  * J1  Remote calls run in the order they came, one command at a time; one that needs to know how
  *     many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
  * J2  A reply leaves when the state that it tells of is on disk; that of SETSLOT waits for it only
- *     if this node gets the slot.
+ *     if this node gets the slot. That of a promotion also waits until the data lcores have the role.
  * J3  Mail that finds its ring full is kept in order and sent on a later turn. Its causes bound
  *     it: a reply for each client that waits, one for each slot that is given up, and changes of
  *     role, of which none comes any more when a data lcore stands still: heartbeats stop then.
@@ -39,6 +39,7 @@ struct control_call { /* a remote call of CLUSTER commands */
 	const struct queued_call *queued; /* the next command of an EXEC that runs */
 	/* begun: the call at done has been prepared; silent: CLIENT REPLY suppresses its reply */
 	bool begun, silent;
+	bool promotes;  /* it has made us a primary (J2) */
 	uint64_t after; /* number of the state that must be on disk before the reply (J2) */
 };
 
