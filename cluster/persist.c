@@ -127,8 +127,8 @@ persist_end(struct cluster *c, struct effects *out)
 }
 
 /*
- * Our last PONG to a peer may still be unread on its own link when it reads our claim on ours. Redis
- * 7.0 then takes us for a replica again and leaves our slots without an owner, until the next
+ * Our last PONG to a peer may still be unread on its own link when it reads our claim on ours.
+ * Redis 7.0 then takes us for a replica again and leaves our slots without an owner, until the next
  * heartbeat. So a PONG with the new role follows on that link at once.
  */
 static void

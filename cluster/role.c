@@ -70,8 +70,8 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	if (node_is_replica(me) && me->primary == node)
 		return;
 	bool same_shard = node_id_equal(&c->data_shard, &c->nodes[node].shard_id);
-	/* The new primary has our marks only if a stream has brought them to it. We cannot know that
-	 * of marks that an operator set here, and one that is never removed would do harm later. */
+	/* The new primary has our marks only if a stream has brought them to it. That is unknown
+	 * for marks that an operator set here, and a mark that stays would do harm later. */
 	if (!same_shard || node_is_primary(me))
 		slots_close_all(c);
 	view_set_role(c, 0, true, node);

@@ -34,8 +34,8 @@ enum replicate_refusal {
 enum replicate_refusal role_replicate(struct cluster *c, uint32_t node, struct effects *out);
 /*
  * Makes us a replica of node, a primary, and tells all nodes. We join its shard; pauses and
- * elections end, and so do slot marks, unless we are a replica of that shard already. We must own no
- * slots.
+ * elections end, and so do slot marks, unless we are a replica of that shard already. We must own
+ * no slots.
  */
 void role_follow(struct cluster *c, uint32_t node, struct effects *out);
 /* Makes us a primary, without slots, and begins a new replication history. It does nothing if we

@@ -131,8 +131,8 @@ struct cluster {
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
 	uint64_t stall_count, last_stall_ms;     /* stalls so far, and when the last one ended */
-	/* The shard whose keys we hold or are about to get (role.h R5). data_left: we have decided to
-	 * follow a primary of another shard, and the facts still describe the old keys. */
+	/* The shard whose keys we hold or are about to get (role.h R5). data_left: we have decided
+	 * to follow a primary of another shard, and the facts still describe the old keys. */
 	struct node_id data_shard;
 	bool data_left;
 	struct election election;

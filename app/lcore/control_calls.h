@@ -8,7 +8,7 @@
  * J1  Remote calls run in the order they came, one command at a time; one that needs to know how
  *     many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
  * J2  A reply leaves when the state that it tells of is on disk; that of SETSLOT waits for it only
- *     if this node gets the slot. That of a promotion also waits until the data lcores have the role.
+ *     if this node gets the slot. That of a promotion also waits for the data lcores' new role.
  * J3  Mail that finds its ring full is kept in order and sent on a later turn. Its causes bound
  *     it: a reply for each client that waits, one for each slot that is given up, and changes of
  *     role, of which none comes any more when a data lcore stands still: heartbeats stop then.

@@ -1,17 +1,16 @@
 /* tests/sim/cluster/check_restarts.c - K12: a node that cannot serve gives no sign of life to the
- * nodes that it knows. K13: a restarted primary does not replace the data of a replica that has more
- * and could take over, unless it has waited for that replica in vain.
+ * nodes that it knows. K13: a restarted primary does not replace the data of a replica that has
+ * more and could take over, unless it has waited for that replica in vain.
  */
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
-struct life {                /* of one host's process */
-	bool heard_stranger; /* the last frame that it received came from a node that it did not know */
-	bool replicas
-		[WORLD_HOSTS_MAX]; /* hosts that its nodes.conf had as its replicas, with slots */
-	uint8_t link;              /* enum repl_link, as of its last step */
+struct life {                           /* of one host's process */
+	bool heard_stranger;            /* its last frame came from a node that it did not know */
+	bool replicas[WORLD_HOSTS_MAX]; /* its replicas, by nodes.conf at its start */
+	uint8_t link;                   /* enum repl_link, as of its last step */
 };
 
 static void *
