@@ -32,6 +32,7 @@ class TestFile:
     edits: tuple[Edit, ...] = ()  # for the stock server and the node alike
     stand_ins: tuple[Edit, ...] = ()  # for the node only
     without_tag: str = ""  # blocks with this tag are not run against the node
+    crash_valkey_9_1_0: tuple[str, ...] = ()  # tests of later fixes, which that control must skip
 
     @property
     def harness(self) -> Harness:
@@ -125,7 +126,8 @@ TWO_MODES = Edit(r"foreach sdl \{disabled swapdb\}",
 INTEGRATION = [
     TestFile("integration/replication", 240, memory_mb=1024, edits=(
         TWO_MODES, fewer("attempts", 100, 10, "interrupted loads"),
-        Edit(r"1,3000000000\b", "1,500000000", "a busy script of 1/6 the length"))),
+        Edit(r"1,3000000000\b", "1,500000000", "a busy script of 1/6 the length"),
+        Edit(r"(populate [12]000 master) 100000\b", r"\1 20000", "values of 20 KB, not 100 KB"))),
     TestFile("integration/replication-2", 30),
     TestFile("integration/replication-3", 30, stand_ins=(
         Edit(r"^(?= *test \{Slave is able to evict)", "r flushall; after 500\n",
@@ -146,16 +148,20 @@ INTEGRATION = [
 ]
 
 VALKEY_CLUSTER = [
-    TestFile("unit/cluster/failover", 120, varies=True),
+    TestFile("unit/cluster/failover", 120, varies=True,
+             crash_valkey_9_1_0=("Failover with cluster-node-time set to 0",)),
     TestFile("unit/cluster/failover2", 120, edits=(
         Edit(r"^run_solo \{cluster\} \{", "if {false} {", "without the block of 47 nodes"),)),
     TestFile("unit/cluster/manual-failover", 240),
     TestFile("unit/cluster/replica-migration", 240),
-    TestFile("unit/cluster/slot-migration", 120),
+    TestFile("unit/cluster/slot-migration", 120, crash_valkey_9_1_0=(
+        "Cross-DB COPY command should not be allow during slot migration",)),
+    TestFile("unit/cluster/packet", crash_valkey_9_1_0=(
+        "Forged PUBLISH packet with wrapped length does not crash the server",)),
     *(TestFile(f"unit/cluster/{name}", 30) for name in """
         announced-endpoints auto-failover-on-shutdown base cluster-multiple-meets
         cluster-reliable-meet faildet failure-marking faster-failover half-migrated-slot
-        manual-takeover misc no-failover-option noaddr packet pubsubshard-slot-migration
+        manual-takeover misc no-failover-option noaddr pubsubshard-slot-migration
         replica-in-sync sharded-pubsub shardid-propagation shutdown slave-stop-cond
         slot-migration-response slot-ownership transactions-on-replica update-msg""".split()),
 ]

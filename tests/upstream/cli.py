@@ -106,6 +106,8 @@ def run_suites(options: argparse.Namespace) -> int:
     runner = make_runner(options)
     files = catalog.select(runner.source, options.suite, options.single)
     listed = known.load()
+    if not options.control_only:
+        runner.check_node_starts(files[0])
     order = sorted(files, key=lambda file: -file.seconds) if options.jobs > 1 else files
     results = {}
     print(report.heading(), flush=True)

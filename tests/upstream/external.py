@@ -24,10 +24,14 @@ enable-protected-configs yes
 """
 
 
-def wait_for_reply(port: str, command: str, expected: str) -> bool:
+def program(name: str) -> pathlib.Path:
+    return next(pathlib.Path("src").glob(f"*-{name}"))
+
+
+def wait_for_reply(server: subprocess.Popen[bytes], port: str, command: str, expected: str) -> bool:
     deadline = time.monotonic() + START_SECONDS
-    while time.monotonic() < deadline:
-        reply = subprocess.run(["src/redis-cli", "-h", HOST, "-p", port, *command.split()],
+    while time.monotonic() < deadline and server.poll() is None:
+        reply = subprocess.run([program("cli"), "-h", HOST, "-p", port, *command.split()],
                                capture_output=True, text=True, check=False, timeout=START_SECONDS)
         if expected in reply.stdout:
             return True
@@ -42,10 +46,10 @@ def fail(reason: str) -> int:
 
 def main(port: str, *command: str) -> int:
     pathlib.Path("server.conf").write_text(CONFIGURATION.format(port=port), "ascii")
-    server = subprocess.Popen(["src/redis-server", "server.conf"])  # it ends with the sandbox
+    server = subprocess.Popen([program("server"), "server.conf"])  # it ends with the sandbox
     for request, expected in (("PING", "PONG"), ("CLUSTER ADDSLOTSRANGE 0 16383", "OK"),
                               ("CLUSTER INFO", "cluster_state:ok")):
-        if not wait_for_reply(port, request, expected):
+        if not wait_for_reply(server, port, request, expected):
             return fail(f"the server did not answer {request} with {expected}")
     status = subprocess.call(command)
     if server.poll() is not None:

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 
 from lab import SHAPES
 
-from . import output, sandbox, tree
+from . import SetupError, output, sandbox, tree
 from .catalog import Harness, TestFile
 from .output import Result
 from .source import CACHE, Source
@@ -27,6 +27,7 @@ FILE_SECONDS = 900
 SILENCE_SECONDS = 300  # test_helper.tcl gives up on a test that prints nothing for this long
 CONTROL_ATTEMPTS = 2  # the suites have timing assumptions that a busy machine can break
 EXTERNAL_PORT = "6379"
+BESIDE_SERVER = (sys.executable, "-B", str(tree.HERE / "external.py"), EXTERNAL_PORT)
 LOG_NAMES = ("stdout", "stderr", "log.txt", "err.txt")
 CRASH = re.compile(r"^.*(?:assertion failed|PANIC in|Sanitizer|runtime error:).*", re.MULTILINE)
 
@@ -40,6 +41,16 @@ class Runner:
     strict: bool  # no stand-ins
     stop: threading.Event = dataclasses.field(default_factory=threading.Event)
 
+    def check_node_starts(self, file: TestFile) -> None:
+        """The harnesses would wait for minutes in every file for a node that cannot start."""
+        log = self.logs / "first-start.log"
+        with new_home() as folder:
+            home = pathlib.Path(folder)
+            tree.prepare(home, self.source, file, stand_ins=False)
+            environment = self.environment(home, file, is_control=False)
+            if self.run_in_sandbox([*BESIDE_SERVER, "true"], home, environment, log) != 0:
+                raise SetupError(f"{self.node} does not start: {log.read_text('utf-8', 'replace')}")
+
     def control(self, file: TestFile) -> Result:
         """What the stock server passes. Only a good run is cached."""
         text = tree.edited(self.source.path / file.path, file.edits)
@@ -48,8 +59,9 @@ class Runner:
         cached = folder / f"{file.stem}-{key}.json"
         if cached.exists():
             return Result(collections.Counter(json.loads(cached.read_text("utf-8"))))
+        skipped = file.crash_valkey_9_1_0 if self.source.stock_version == "9.1.0" else ()
         for _ in range(CONTROL_ATTEMPTS):
-            result = self.run(file, (), is_control=True)
+            result = self.run(file, skipped, is_control=True)
             # Some command tests cannot pass on any external server in cluster mode.
             if file.harness is not Harness.EXTERNAL:
                 result.errors += [f"{name}: {reason}" for name, reason in result.failed]
@@ -66,16 +78,19 @@ class Runner:
         log = self.logs / f"{'stock-' if is_control else ''}{file.stem}.log"
         command = harness_command(file, skipped, is_control)
         notes = {edit.note for edit in file.stand_ins if stand_ins}
+        node_options = ""
         if stand_ins and file.name.startswith("integration/"):
             command.append("--singledb")
-            notes.add("databases (--singledb)")
+            # With more databases configured, the node refuses keys after a SELECT that failed.
+            node_options = " --databases 1"
+            notes.add('databases (--singledb, and "databases 1")')
         started = time.monotonic()
-        with tempfile.TemporaryDirectory(prefix="pollis-suite-",
-                                         ignore_cleanup_errors=True) as folder:
+        with new_home() as folder:
             home = pathlib.Path(folder)
             tree.prepare(home, self.source, file, stand_ins)
             environment = self.environment(home, file, is_control)
             environment.update(SUITE_SKIPPED="\n".join(skipped), SUITE_STAND_INS="1" * stand_ins)
+            environment["SUITE_OPTIONS"] += node_options
             status = self.run_in_sandbox(command, home, environment, log)
             result = collect(file, home, log, status)
         result.stand_ins = sorted(notes.union(result.stand_ins))
@@ -115,6 +130,10 @@ class Runner:
         return process.returncode
 
 
+def new_home() -> tempfile.TemporaryDirectory[str]:
+    return tempfile.TemporaryDirectory(prefix="pollis-suite-", ignore_cleanup_errors=True)
+
+
 def harness_command(file: TestFile, skipped: Sequence[str], is_control: bool) -> list[str]:
     if file.harness is Harness.CLUSTER:
         return ["tclsh", "tests/cluster/run.tcl", "--dont-clean",
@@ -126,8 +145,8 @@ def harness_command(file: TestFile, skipped: Sequence[str], is_control: bool) ->
     if file.harness is Harness.SPAWNING:
         return [*command, "--clients", "1"]
     tags = f"-slow -{file.without_tag}" if file.without_tag and not is_control else "-slow"
-    return [sys.executable, "-B", str(tree.HERE / "external.py"), EXTERNAL_PORT, *command,
-            "--host", sandbox.HOST, "--port", EXTERNAL_PORT, "--cluster-mode", "--tags", tags]
+    return [*BESIDE_SERVER, *command, "--host", sandbox.HOST, "--port", EXTERNAL_PORT,
+            "--cluster-mode", "--tags", tags]
 
 
 def collect(file: TestFile, home: pathlib.Path, log: pathlib.Path, status: int) -> Result:

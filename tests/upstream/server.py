@@ -77,7 +77,7 @@ def attach(pid: int, tap: str, address: str, check: Sequence[str]) -> None:
 
 def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     """Prepares the network for a node, and returns its arguments."""
-    if os.environ["SUITE_STAND_INS"]:
+    if os.environ.get("SUITE_STAND_INS"):
         remove_missing_features(path)
     lines = path.read_text("latin-1").splitlines()
     port = int(value_of("port", lines, options))
