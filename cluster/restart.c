@@ -24,13 +24,13 @@ was_heard(const struct node *n)
 	return n->offset_ms != 0;
 }
 
-static bool
-quorum_was_heard(const struct cluster *c)
+static uint32_t
+other_voters_heard(const struct cluster *c)
 {
-	uint32_t count = 1;
+	uint32_t count = 0;
 	for (uint32_t i = 1; i < c->high; i++)
 		count += c->nodes[i].in_use && node_votes(&c->nodes[i]) && was_heard(&c->nodes[i]);
-	return count >= view_quorum(c);
+	return count;
 }
 
 void
@@ -49,14 +49,28 @@ decide(struct cluster *c)
 	c->health_wanted = true;
 }
 
-/* Voters that restarted together with us refuse their votes at first, and Redis would not ask them
- * again for 4T. So we wait until that is over. */
+/*
+ * A stock replica asks for votes once in 4T, so its request must not be lost. Voters that restarted
+ * together with us refuse at first. And the replica's link to us still leads to our old process,
+ * until its next PING, which may take T/2. We wait that long only if our own vote is needed.
+ */
+static bool
+could_be_elected(const struct cluster *c, const struct node *replica)
+{
+	uint64_t quorum_ms = c->restart.quorum_ms;
+	if (quorum_ms == 0 || c->now_ms - c->health.started_ms < BALLOT_RESTART_MS)
+		return false;
+	bool needed = other_voters_heard(c) < view_quorum(c);
+	return replica->in != 0 ||
+	       c->now_ms - quorum_ms >= (needed ? c->config.node_timeout_ms : RESTART_LINK_MS);
+}
+
 static void
 yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	if (r->quorum_ms == 0 || c->now_ms - c->health.started_ms < BALLOT_RESTART_MS ||
-	    !c->facts->data_alive || !emit_fail_all(c, out, 0))
+	if (!could_be_elected(c, &c->nodes[replica]) || !c->facts->data_alive ||
+	    !emit_fail_all(c, out, 0))
 		return;
 	r->state = RESTART_YIELDING;
 	r->until_ms = c->now_ms + longer(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
@@ -109,7 +123,7 @@ restart_run(struct cluster *c, struct effects *out)
 		r->loaded_ms = c->now_ms;
 		r->offset = c->facts->offset;
 	}
-	if (r->quorum_ms == 0 && quorum_was_heard(c))
+	if (r->quorum_ms == 0 && other_voters_heard(c) + 1 >= view_quorum(c))
 		r->quorum_ms = c->now_ms;
 	if (!c->config.restart_handover) {
 		/* An election that began while we were silent gets the time to end. */

@@ -23,6 +23,7 @@ struct effects;
 /* A replica has 2T to ask for votes, which is as long as peers keep the FAIL anyway, but at least
  * this long: Redis waits up to 1 s, and 1 s more for each rank. */
 #define RESTART_YIELD_MS_MIN 5000
+#define RESTART_LINK_MS      3000 /* the wait for a replica to connect, if other voters suffice */
 
 enum restart_state { RESTART_DECIDED, RESTART_LISTENING, RESTART_YIELDING };
 

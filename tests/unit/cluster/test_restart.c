@@ -103,6 +103,21 @@ START_TEST(a_primary_that_lacks_writes_fails_itself_and_votes)
 }
 END_TEST
 
+START_TEST(a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect)
+{
+	struct shard s = restarted();
+	hear(&s, s.b, 0, 0);
+	hear(&s, s.r, 101, 0);
+	view_set_in(s.h->c, s.r, 0);
+	node_fixture_tick(s.h, 7000);
+	ck_assert_int_eq(s.h->c->restart.state, RESTART_LISTENING);
+	node_fixture_frame(s.h, BUS_PING, s.r);
+	node_fixture_receive(s.h, s.h->accepted += 2);
+	ck_assert_int_eq(s.h->c->restart.state, RESTART_YIELDING);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
 {
 	struct shard s = yielding();
@@ -171,6 +186,7 @@ main(void)
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
 			 a_primary_that_lacks_writes_fails_itself_and_votes,
+			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
 			 the_wait_for_an_election_ends_after_twice_the_timeout,
 			 a_silent_replica_gets_the_timeout_once_a_quorum_is_heard,
 			 without_the_directive_a_primary_stays,
