@@ -4,7 +4,7 @@
 
 #include "cluster/ballot.h"
 #include "cluster/election.h"
-#include "tests/unit/cluster/node_fixture_ask.h"
+#include "tests/unit/cluster/node_fixture_command.h"
 
 struct bid { /* we replicate b, which failed; c, d, e vote */
 	struct node_fixture *h;
@@ -365,6 +365,17 @@ START_TEST(data_that_no_stream_has_kept_fresh_is_offered_with_factor_0_alone)
 }
 END_TEST
 
+START_TEST(a_pending_manual_failover_removes_the_delay)
+{
+	struct bid b = bid_new();
+	node_fixture_replica(b.h, 'a', b.b);
+	ck_assert_str_eq(node_fixture_command(b.h, "CLUSTER FAILOVER"), "+OK\r\n");
+	fail_primary(&b);
+	ck_assert_ptr_nonnull(node_fixture_sent(b.h, BUS_AUTH_REQUEST));
+	node_fixture_free(b.h);
+}
+END_TEST
+
 START_TEST(a_refusal_is_told_once)
 {
 	struct bid b = bid_new();
@@ -605,25 +616,26 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"election", a_bid_waits_half_a_second_and_some_chance,
-		the_request_shows_the_primarys_claim_and_waits_for_its_epoch,
-		a_majority_of_distinct_voters_wins, only_primaries_with_slots_count,
-		a_voter_that_is_forgotten_has_not_voted, every_place_of_the_view_has_its_vote,
-		what_a_win_reveals_waits_for_it, rank_is_by_offset_then_by_id,
-		the_delay_follows_the_rank_both_ways, a_failed_replica_is_no_rival,
-		failed_shards_of_smaller_id_go_first_on_demand, every_reason_not_to_bid,
-		data_older_than_the_factor_allows_is_not_offered,
-		data_that_no_stream_has_kept_fresh_is_offered_with_factor_0_alone,
-		a_refusal_is_told_once, an_attempt_expires_and_the_next_waits_for_twice_as_long,
-		timeouts_grow_with_the_node_timeout,
-		a_voter_that_could_not_be_reached_is_asked_when_it_can,
-		a_primary_that_returns_ends_the_bid,
-		an_epoch_that_another_won_is_asked_for_anew_at_once,
-		with_fast_election_the_best_asks_in_the_same_step,
-		with_fast_election_other_ranks_keep_the_delays_of_redis,
-		with_fast_election_a_collision_ends_the_attempt_early,
-		with_fast_election_who_has_not_voted_is_asked_again,
-		an_epoch_that_update_shows_as_won_ends_the_bid_too,
-		the_winner_of_an_epoch_has_no_vote_left_in_it, every_word_has_a_name);
+	return RUN_CASES("election", a_bid_waits_half_a_second_and_some_chance,
+			 the_request_shows_the_primarys_claim_and_waits_for_its_epoch,
+			 a_majority_of_distinct_voters_wins, only_primaries_with_slots_count,
+			 a_voter_that_is_forgotten_has_not_voted,
+			 every_place_of_the_view_has_its_vote, what_a_win_reveals_waits_for_it,
+			 rank_is_by_offset_then_by_id, the_delay_follows_the_rank_both_ways,
+			 a_failed_replica_is_no_rival,
+			 failed_shards_of_smaller_id_go_first_on_demand, every_reason_not_to_bid,
+			 data_older_than_the_factor_allows_is_not_offered,
+			 data_that_no_stream_has_kept_fresh_is_offered_with_factor_0_alone,
+			 a_refusal_is_told_once, a_pending_manual_failover_removes_the_delay,
+			 an_attempt_expires_and_the_next_waits_for_twice_as_long,
+			 timeouts_grow_with_the_node_timeout,
+			 a_voter_that_could_not_be_reached_is_asked_when_it_can,
+			 a_primary_that_returns_ends_the_bid,
+			 an_epoch_that_another_won_is_asked_for_anew_at_once,
+			 with_fast_election_the_best_asks_in_the_same_step,
+			 with_fast_election_other_ranks_keep_the_delays_of_redis,
+			 with_fast_election_a_collision_ends_the_attempt_early,
+			 with_fast_election_who_has_not_voted_is_asked_again,
+			 an_epoch_that_update_shows_as_won_ends_the_bid_too,
+			 the_winner_of_an_epoch_has_no_vote_left_in_it, every_word_has_a_name);
 }
