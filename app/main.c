@@ -24,6 +24,7 @@
 #include "app/env/log.h"
 #include "app/env/port.h"
 #include "app/env/profile.h"
+#include "app/env/resolver.h"
 #include "app/env/service.h"
 #include "app/lcore/control.h"
 #include "app/lcore/node.h"
@@ -221,6 +222,9 @@ run_node(struct process *process, struct config *config, struct service *service
 	struct local_node *node = &process->node;
 	char error[ERROR_MAX];
 	int status = EXIT_FAILURE;
+	if (resolver_start() < 0)
+		return fail_in_log(
+			config, "no thread for resolving host names: raise the limit of processes");
 	if (!start_port(config, lcores, &process->port, error))
 		return fail_in_log(config, error);
 	log_far_lcores(lcores, &process->port);

@@ -113,6 +113,7 @@ STATICS = {
     "app/lcore/telemetry.c": "shared",  # DPDK's telemetry passes no owner to what it calls
     "app/lcore/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls
     "app/env/log.c": "state",  # a process has one log
+    "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
     "app/cmd/server.c": "bin",  # written by each thread, read by nobody
 }

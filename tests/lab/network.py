@@ -17,6 +17,7 @@ NET = "10.78.0"
 STOCK_PORT = 7000
 SLOTS = 16384
 CLONE_NEWNET = 0x40000000
+CLONE_NEWNS = 0x20000
 
 
 def isolate() -> None:
@@ -33,6 +34,28 @@ def take_down_on_signals() -> None:
     if threading.current_thread() is threading.main_thread():
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda *_: sys.exit(1))
+
+
+class Hosts:
+    """A private /etc/hosts for this process and those that it starts from now on."""
+
+    def __init__(self, folder: str) -> None:
+        self.path = os.path.join(folder, "hosts")
+        self.addresses = {"localhost": "127.0.0.1"}
+        self.write()
+        check(ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0, "no mount namespace can be made")
+        run("mount", "--make-rprivate", "/")
+        if not os.path.exists("/etc/hosts"):  # a minimal system has none to mount over
+            os.mknod("/etc/hosts", 0o644)
+        run("mount", "--bind", self.path, "/etc/hosts")
+
+    def set(self, name: str, address: str) -> None:
+        self.addresses[name] = address
+        self.write()
+
+    def write(self) -> None:
+        with open(self.path, "w", encoding="ascii") as hosts:  # in place: the mount follows the inode
+            hosts.writelines(f"{address} {name}\n" for name, address in self.addresses.items())
 
 
 class Namespace:

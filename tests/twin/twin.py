@@ -355,6 +355,11 @@ def same_data(*nodes, seconds=WAIT_S):
         raise AssertionError(f"offset and digest still differ after {seconds} s: {seen}") from e
 
 
+def host_name(role):
+    """A name that all nodes resolve to the role's address. stage.hosts.set() changes or adds one."""
+    return f"{role.lower()}.example.test"
+
+
 class Stage:
     """The nodes of one story, started and joined. Pollis is in the roles X, X1, ... if ours is true."""
 
@@ -391,7 +396,10 @@ class Stage:
     def __enter__(self):
         with self.cleanup:
             self.cleanup.callback(shutil.rmtree, self.disks, ignore_errors=True)
+            self.hosts = harness.network.Hosts(self.disks)
             self.cleanup.enter_context(self.lab)
+            for name, who in self.roles.items():
+                self.hosts.set(host_name(name), self.lab.address(who)[0])
             self.cleanup.callback(self.keep_logs)
             for i, shard in enumerate(self.tell.shards):
                 slots = self.slots_of(i)
