@@ -7,6 +7,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/scripts/functions.h"
+#include "app/cmd/values/rdb_names.h"
 #include "app/store/field_times.h"
 #include "proto/base/number.h"
 
@@ -78,6 +79,23 @@ expiry_of(const struct rdb_item *item)
 	return item->expire_ms > 0 ? (uint64_t)item->expire_ms : 1;
 }
 
+/* Gives a key that has just been stored the idle time or LFU counter of the file, if it has the one
+ * that the key's lcore tracks. */
+static void
+restore_access(struct rdb_keys *keys, const struct key *key)
+{
+	const struct rdb_item *item = &keys->reader.item;
+	struct server *key_owner = owner_of_key(keys->server, key);
+	const struct access *rule = &key_owner->access;
+	if (rule->frequency ? item->freq == RDB_NO_FREQ : item->idle_s == RDB_NO_IDLE)
+		return;
+	struct entry *e = keyspace_find(key_owner->keys, key, 0);
+	uint64_t idle_ms = item->idle_s < UINT32_MAX ? item->idle_s * 1000 : UINT64_MAX;
+	if (e != NULL)
+		e->access = rule->frequency ? access_with_frequency(rule, (unsigned)item->freq)
+					    : access_with_idle(rule, idle_ms);
+}
+
 static bool
 put_string(struct rdb_keys *keys)
 {
@@ -90,7 +108,10 @@ put_string(struct rdb_keys *keys)
 	}
 	keyspace_key(keys->server->keys, item->key, &key);
 	keys->count++;
-	return keyspace_put(keys_of(keys->server, &key), &key, item->bytes, expire_ms) == KEY_OK;
+	if (keyspace_put(keys_of(keys->server, &key), &key, item->bytes, expire_ms) != KEY_OK)
+		return false;
+	restore_access(keys, &key);
+	return true;
 }
 
 /* Begins the value of the key that has just been read, in the memory of the lcore that owns its
@@ -101,8 +122,8 @@ begin_collection(struct rdb_keys *keys)
 	const struct rdb_item *item = &keys->reader.item;
 	struct key key;
 	bool is_string = item->type == RDB_TYPE_STRING;
-	if (!is_string && !rdb_value_known(item->type))
-		return RDB_KEYS_OTHER_TYPE;
+	if (item->type == RDB_TYPE_MODULE)
+		return RDB_KEYS_TAKEN; /* refused at the next event, which names the module */
 	keys->is_string = is_string && !keys->only_reads;
 	if (is_string || keys->only_reads)
 		return RDB_KEYS_TAKEN;
@@ -142,9 +163,10 @@ end_collection(struct rdb_keys *keys)
 	}
 	keyspace_key(keys->server->keys, item->key, &key);
 	keys->count++;
-	bool put =
-		keyspace_put_collection(keys_of(keys->server, &key), &key, c, expire_ms) == KEY_OK;
-	return put ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
+	if (keyspace_put_collection(keys_of(keys->server, &key), &key, c, expire_ms) != KEY_OK)
+		return RDB_KEYS_NO_MEMORY;
+	restore_access(keys, &key);
+	return RDB_KEYS_TAKEN;
 }
 
 static enum rdb_keys_refusal
@@ -197,6 +219,45 @@ take_library(struct rdb_keys *keys)
 	return library != NULL && functions_add(server, library, REGISTRY_APPEND, &w);
 }
 
+/* Takes an event of RDB_OP_SLOT_IMPORT: the job's name, or one end of a range. False: the range is
+ * invalid. */
+static bool
+take_import(struct rdb_keys *keys, enum rdb_event event)
+{
+	const struct rdb_item *item = &keys->reader.item;
+	if (event == RDB_STRING) {
+		keys->import.job_len =
+			item->bytes.len < RDB_KEYS_ID_LEN ? item->bytes.len : RDB_KEYS_ID_LEN;
+		if (item->bytes.at != NULL)
+			memcpy(keys->import.job, item->bytes.at, keys->import.job_len);
+	}
+	if (event != RDB_NUMBER)
+		return true;
+	keys->import.has_first = !keys->import.has_first;
+	if (keys->import.has_first) {
+		keys->import.first = item->number;
+		return true;
+	}
+	if (keys->import.first > item->number || item->number >= SLOT_COUNT)
+		return false;
+	if (keys->slot_import != NULL && !keys->only_reads)
+		keys->slot_import(keys->owner,
+				  (struct span){keys->import.job, keys->import.job_len},
+				  (uint16_t)keys->import.first, (uint16_t)item->number);
+	return true;
+}
+
+/* Only a module knows whether its aux data matters (a search index's definition does), so that is
+ * refused like its keys. */
+static bool
+is_unsupported(const struct rdb_keys *keys, enum rdb_event event)
+{
+	uint8_t type = keys->reader.item.type;
+	return event == RDB_MODULE_AUX || (event == RDB_NUMBER && type == RDB_TYPE_MODULE) ||
+	       (event == RDB_BAD_TYPE && type == RDB_TYPE_ARRAY &&
+		keys->reader.dialect == RDB_DIALECT_REDIS);
+}
+
 static enum rdb_keys_refusal
 take(struct rdb_keys *keys, enum rdb_event event)
 {
@@ -217,15 +278,39 @@ take(struct rdb_keys *keys, enum rdb_event event)
 		return RDB_KEYS_NO_MEMORY;
 	if (event == RDB_VALUE_END)
 		keys->is_string = false;
-	if (event == RDB_MODULE_AUX)
+	keys->bad = event;
+	if (is_unsupported(keys, event))
 		return RDB_KEYS_OTHER_TYPE;
+	if (item->type == RDB_OP_SLOT_IMPORT && !take_import(keys, event))
+		return RDB_KEYS_BAD_VALUE;
 	if (event == RDB_SELECT && item->number != 0)
 		return RDB_KEYS_OTHER_DATABASE;
 	if (event == RDB_FUNCTION && !keys->only_reads && !take_library(keys))
 		return RDB_KEYS_FUNCTIONS;
 	keys->done = event == RDB_FILE_END;
-	keys->bad = event;
 	return event >= RDB_BAD_MAGIC ? RDB_KEYS_BAD : RDB_KEYS_TAKEN;
+}
+
+bool
+rdb_keys_refusal_detail(const struct rdb_keys *keys, char text[RDB_KEYS_DETAIL_SIZE])
+{
+	const struct rdb_reader *r = &keys->reader;
+	char name[RDB_TYPE_NAME_SIZE];
+	text[0] = '\0';
+	if (keys->bad == RDB_BAD_VERSION) {
+		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u", r->version);
+	} else if (keys->bad == RDB_BAD_OPCODE) {
+		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, opcode %u", r->version,
+			 r->item.type);
+	} else if (keys->bad == RDB_MODULE_AUX) {
+		rdb_module_name(r->item.number, name);
+		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, aux data of module %.9s",
+			 r->version, name);
+	} else if (keys->bad == RDB_BAD_TYPE || is_unsupported(keys, keys->bad)) {
+		rdb_type_name(r->item.type, r->dialect, r->item.number, name);
+		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, %s", r->version, name);
+	}
+	return text[0] != '\0';
 }
 
 unsigned

@@ -19,12 +19,13 @@ struct server;
 #define RDB_KEYS_SCRATCH     4096u
 #define RDB_KEYS_ID_LEN      40u
 #define RDB_KEYS_VERSION_MAX 24u
+#define RDB_KEYS_DETAIL_SIZE 64u
 
 enum rdb_keys_refusal {
-	RDB_KEYS_TAKEN,     /* nothing was refused */
-	RDB_KEYS_NO_ROOM,   /* for a string while it is read */
-	RDB_KEYS_NO_MEMORY, /* for a key or its value */
-	RDB_KEYS_OTHER_TYPE,
+	RDB_KEYS_TAKEN,      /* nothing was refused */
+	RDB_KEYS_NO_ROOM,    /* for a string while it is read */
+	RDB_KEYS_NO_MEMORY,  /* for a key or its value */
+	RDB_KEYS_OTHER_TYPE, /* an array, or data of a module */
 	/* A malformed collection: an item twice, a packed blob that is broken. */
 	RDB_KEYS_BAD_VALUE,
 	RDB_KEYS_OTHER_DATABASE,
@@ -56,6 +57,16 @@ struct rdb_keys {
 		char id[RDB_KEYS_ID_LEN];
 		int64_t offset, db; /* -1: not told */
 	} history;
+	/* Called for each slot range of an atomic slot import that Valkey had under way. job is
+	 * valid during the call, and cut to RDB_KEYS_ID_LEN bytes. The callback may be NULL. */
+	void (*slot_import)(void *owner, struct span job, uint16_t first, uint16_t last);
+	void *owner;
+	struct {
+		uint8_t job[RDB_KEYS_ID_LEN];
+		size_t job_len;
+		uint64_t first;
+		bool has_first;
+	} import;
 	char maker[RDB_KEYS_VERSION_MAX]; /* redis-ver; empty: not told */
 	int64_t made_s;                   /* ctime; 0: not told */
 	bool done;                        /* the file's end was read */
@@ -72,6 +83,9 @@ void rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocato
  * What is left of in after a step must stay in its place until the next call. After a refusal it
  * must not be called again; the keys that were loaded stay. */
 enum rdb_keys_refusal rdb_keys_read(struct rdb_keys *keys, struct span *in);
+/* After a refusal, writes what was not supported, such as "RDB version 14, type 28 (array)" or "RDB
+ * version 15". Returns false and writes an empty text if the refusal has no such detail. */
+bool rdb_keys_refusal_detail(const struct rdb_keys *keys, char text[RDB_KEYS_DETAIL_SIZE]);
 /* Returns about how many keys one rdb_keys_read() of len bytes adds at most. */
 unsigned rdb_keys_expected(const struct rdb_keys *keys, size_t len);
 /* True: the file names the replication id and offset of its keys. */

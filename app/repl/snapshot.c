@@ -14,8 +14,8 @@
  */
 #include <string.h>
 
+#include "app/cmd/command.h"
 #include "app/cmd/scripts/functions.h"
-#include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/repl/repl.h"
 #include "app/repl/snapshot.h"
@@ -41,7 +41,7 @@ struct snapshot_share {
 	uint32_t under_way, ahead; /* parts that are not back yet; how many may be */
 	bool failed, walked;
 	int64_t key_delay; /* rdb-key-save-delay at the cut */
-	enum snapshot_times times;
+	enum rdb_version version;
 	struct rdb_writer writer;
 	uint64_t taken;                /* bytes in parts before this one */
 	struct remote_part *part;      /* being written */
@@ -51,13 +51,52 @@ struct snapshot_share {
 	size_t half_bytes;
 };
 
-static enum rdb_dialect
-dialect_for(const struct repl_lcore *l, enum snapshot_times times)
+/* Counts of the keys that RDB version 10 cannot hold whole. */
+struct newer_keys {
+	uint64_t hashes, streams;
+};
+
+static struct newer_keys
+count_newer_keys(const struct repl *r)
 {
-	uint64_t hashes = 0;
-	for (unsigned i = 0; i < l->node->lcores; i++)
-		hashes += keyspace_timed_hashes(l->node->group->members[i]->keys);
-	return times == SNAPSHOT_TIMES_KEPT && hashes > 0 ? RDB_DIALECT_VALKEY : RDB_DIALECT_REDIS;
+	struct newer_keys keys = {0, 0};
+	for (unsigned i = 0; i < r->lcores; i++) {
+		keys.hashes += keyspace_timed_hashes(r->group->members[i]->keys);
+		keys.streams += keyspace_extended_streams(r->group->members[i]->keys);
+	}
+	return keys;
+}
+
+static enum rdb_version
+version_for(const struct repl_lcore *l, enum snapshot_times times)
+{
+	struct newer_keys keys = count_newer_keys(l->node);
+	enum rdb_version for_ttls = rdb_field_ttl_version(server_config(l->server));
+	if (times == SNAPSHOT_TIMES_APART && for_ttls == RDB_VERSION_VALKEY)
+		return RDB_VERSION_WRITTEN;
+	if (keys.streams > 0 && times != SNAPSHOT_FOR_VALKEY_9)
+		return RDB_VERSION_NEWEST;
+	if (keys.hashes == 0)
+		return RDB_VERSION_WRITTEN;
+	return times == SNAPSHOT_FOR_VALKEY_9  ? RDB_VERSION_VALKEY
+	       : times == SNAPSHOT_FOR_REDIS_8 ? RDB_VERSION_FIELD_TTLS
+					       : for_ttls;
+}
+
+static void
+warn_of_omissions(struct repl_lcore *l, enum rdb_version version)
+{
+	struct newer_keys keys = count_newer_keys(l->node);
+	if (keys.hashes > 0 && version == RDB_VERSION_WRITTEN)
+		notes_add(l->notes, NOTE_WARNING,
+			  "Full sync omits the field TTLs of %lu hashes. If all replicas run Redis "
+			  "7.4 or later, set rdb-field-ttl-format to redis",
+			  keys.hashes);
+	if (keys.streams > 0 && version != RDB_VERSION_NEWEST)
+		notes_add(l->notes, NOTE_WARNING,
+			  "Full sync omits the XNACK and IDMP state of %lu streams: the replica "
+			  "does not announce RDB version 14",
+			  keys.streams);
 }
 
 size_t
@@ -68,7 +107,7 @@ snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_times
 	struct rdb_writer w;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	bool whole = rdb_writer_window(&w, at, SNAPSHOT_HEADER_MAX) &&
-		     rdb_write_header(&w, dialect_for(l, times)) &&
+		     rdb_write_magic(&w, version_for(l, times)) &&
 		     rdb_write_aux(&w, SPAN("redis-ver"), SPAN("7.0.15")) &&
 		     rdb_write_aux_number(&w, SPAN("redis-bits"), 64) &&
 		     rdb_write_aux_number(&w, SPAN("ctime"), (int64_t)(l->server->unix_ms / 1000));
@@ -120,22 +159,28 @@ part_open(struct snapshot_share *s)
 static struct rdb_value_out
 value_out(const struct snapshot_share *s, const struct entry *e)
 {
-	return rdb_value_out(e, &s->lcore->server->rules,
-			     s->times == SNAPSHOT_TIMES_KEPT ? RDB_TIMES_KEPT : RDB_TIMES_LEFT_OUT);
+	return rdb_value_out(e, &s->lcore->server->rules, s->version);
 }
 
+/* As in Redis, the idle time or the LFU counter is written only if the eviction policy uses it. */
 static bool
 write_key(struct snapshot_share *s, const struct rdb_value_out *out)
 {
+	const struct server *server = s->lcore->server;
 	const struct entry *e = out->entry;
+	enum evict_policy policy = server->config.maxmemory_policy;
 	uint64_t expire_ms = entry_expire_ms(e);
-	return rdb_write_key(
-		&s->writer, &(struct rdb_write_key){.key = entry_key(e),
-						    .type = out->type,
-						    .expire_ms = expire_ms != 0 ? (int64_t)expire_ms
-										: RDB_NO_EXPIRE,
-						    .idle_s = RDB_NO_IDLE,
-						    .freq = RDB_NO_FREQ});
+	struct rdb_write_key key = {.key = entry_key(e),
+				    .type = out->type,
+				    .expire_ms =
+					    expire_ms != 0 ? (int64_t)expire_ms : RDB_NO_EXPIRE,
+				    .idle_s = RDB_NO_IDLE,
+				    .freq = RDB_NO_FREQ};
+	if (server->access.frequency)
+		key.freq = (int16_t)access_frequency(&server->access, e->access);
+	else if (policy == EVICT_ALL_LRU || policy == EVICT_VOLATILE_LRU)
+		key.idle_s = access_idle_ms(&server->access, e->access) / 1000;
+	return rdb_write_key(&s->writer, &key);
 }
 
 static void
@@ -180,9 +225,6 @@ take(void *server_owner, const struct entry *e)
 	/* The lcores work at the same time, so each waits as long as for the keys of all. */
 	key_delay_add(&s->lcore->snapshot_delay, s->key_delay, server->group->count,
 		      server->now_us);
-	if (s->times == SNAPSHOT_TIMES_APART)
-		hash_feed_all_times(server->group->actor != NULL ? server->group->actor : server,
-				    e);
 	size_t need = e->key_len + rdb_value_size_max(e, SNAPSHOT_SMALL) + SNAPSHOT_AROUND;
 	if (s->half.entry == NULL && need <= SNAPSHOT_SMALL)
 		write_small(s, e, need);
@@ -261,7 +303,9 @@ unsigned
 snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_times times)
 {
 	struct repl *r = l->node;
+	enum rdb_version version = version_for(l, times);
 	unsigned shares = 0;
+	warn_of_omissions(l, version);
 	atomic_store_explicit(&r->snapshot_unwanted, false, memory_order_relaxed);
 	for (unsigned i = 0; i < r->lcores; i++) {
 		struct server *server = r->group->members[i];
@@ -279,7 +323,7 @@ snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_times times)
 		s->ahead = ahead;
 		s->key_delay = server->config.rdb_key_save_delay;
 		at->snapshot_delay = (struct key_delay){0};
-		s->times = times;
+		s->version = version;
 		s->number = ++at->snapshots;
 		rdb_writer_init(&s->writer, &(struct rdb_writer_options){.unsummed = true});
 		at->share = s;

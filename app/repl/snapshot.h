@@ -11,11 +11,15 @@
 struct remote_part;
 struct repl_lcore;
 
-/* Expiry times of hash fields, which only Valkey since 9.0 reads from a file. */
+/* Who reads the snapshot. It is written in RDB version 10, unless the data needs a later version
+ * that the reader supports. Data that the reader cannot load is left out, with a warning. */
 enum snapshot_times {
-	/* They are in the snapshot: its version is Valkey's if there are any. */
+	/* A file, a backup or a Pollis replica: nothing is left out. */
 	SNAPSHOT_TIMES_KEPT,
-	/* They are not in it: HPEXPIREAT follows in the stream, behind the snapshot's offset. */
+	SNAPSHOT_FOR_VALKEY_9,
+	SNAPSHOT_FOR_REDIS_8,
+	/* A replica that does not tell its version. It counts as Redis 7.0, or as Redis 7.4 or
+	 * later with "rdb-field-ttl-format redis". */
 	SNAPSHOT_TIMES_APART,
 };
 

@@ -27,7 +27,8 @@ enum entry_flag {
 	ENTRY_HAS_EXPIRE = 1,
 	ENTRY_HAS_BLOB = 2,
 	ENTRY_HAS_COLLECTION = 4,
-	ENTRY_HAS_TIMED_FIELDS = 8, /* some field of the hash may have an expire time */
+	ENTRY_HAS_TIMED_FIELDS = 8,    /* some field of the hash may have an expire time */
+	ENTRY_IS_EXTENDED_STREAM = 16, /* stream_is_extended() */
 };
 
 struct collection;

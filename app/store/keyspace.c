@@ -24,6 +24,7 @@
 
 #include "app/store/blob.h"
 #include "app/store/keyspace_internal.h"
+#include "app/store/stream.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
@@ -584,6 +585,8 @@ keyspace_put_collection(struct keyspace *ks, const struct key *key, struct colle
 		return refused(ks);
 	if (hash_has_times(c))
 		keyspace_note_fields(ks, key, e, field_times_first(c));
+	if (c->type == VALUE_STREAM)
+		keyspace_note_stream(ks, e);
 	return KEY_OK;
 }
 
@@ -717,6 +720,22 @@ uint64_t
 keyspace_timed_hashes(const struct keyspace *ks)
 {
 	return ks->timed_hashes;
+}
+
+uint64_t
+keyspace_extended_streams(const struct keyspace *ks)
+{
+	return ks->extended_streams;
+}
+
+void
+keyspace_note_stream(struct keyspace *ks, struct entry *entry)
+{
+	bool extended = stream_is_extended(stream_of(entry_collection(entry)));
+	ks->extended_streams += extended;
+	ks->extended_streams -= (entry->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+	entry->flags &= (uint8_t)~ENTRY_IS_EXTENDED_STREAM;
+	entry->flags |= extended ? ENTRY_IS_EXTENDED_STREAM : 0;
 }
 
 const struct keyspace_counters *

@@ -154,6 +154,10 @@ uint64_t keyspace_count(const struct keyspace *ks);
 uint64_t keyspace_expires_count(const struct keyspace *ks);
 /* Returns the number of hashes that have fields with an expire time. */
 uint64_t keyspace_timed_hashes(const struct keyspace *ks);
+/* Returns how many streams need RDB version 14 (stream_is_extended()). */
+uint64_t keyspace_extended_streams(const struct keyspace *ks);
+/* Keeps that count. Call it after each change to a stream. */
+void keyspace_note_stream(struct keyspace *ks, struct entry *entry);
 /* The sum of the expiry times of keys, and the number of those keys. */
 struct expiry_sum {
 	unsigned __int128 ms;

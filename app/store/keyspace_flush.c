@@ -108,7 +108,7 @@ keyspace_flush(struct keyspace *ks, size_t other_bytes)
 	memset(ks->tables, 0, sizeof(ks->tables));
 	slot_expiry_clear(&ks->expiry);
 	ks->counters.changes += ks->count;
-	ks->count = ks->expires = ks->timed_hashes = 0;
+	ks->count = ks->expires = ks->timed_hashes = ks->extended_streams = 0;
 	ks->expire_sum = 0;
 }
 

@@ -38,8 +38,9 @@ struct keyspace {
 	struct allocator *allocator;
 	uint64_t seed;
 	uint64_t count, expires;
-	uint64_t timed_hashes; /* entries that are ENTRY_HAS_TIMED_FIELDS */
-	uint32_t visit_bucket; /* the next one of the slot that expiry.visited names */
+	uint64_t timed_hashes;     /* entries that are ENTRY_HAS_TIMED_FIELDS */
+	uint64_t extended_streams; /* entries that are ENTRY_IS_EXTENDED_STREAM */
+	uint32_t visit_bucket;     /* the next one of the slot that expiry.visited names */
 	uint32_t sample_slot, sample_bucket;
 	/* All buckets of sample_slot so far were looked at for entries that expire ... */
 	bool sample_whole;
@@ -183,4 +184,5 @@ uncount_entry(struct keyspace *ks, const struct entry *e)
 {
 	uncount_expiry(ks, e);
 	ks->timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	ks->extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
 }

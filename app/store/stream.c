@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "app/store/stream_group.h"
+#include "app/store/stream_idmp.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 
@@ -29,6 +30,7 @@ stream_create(struct allocator *a)
 	s->base.encoding = ENCODING_STREAM;
 	s->base.items = tree_empty(nodes);
 	stream_groups_init(s);
+	idmp_init(&s->idmp);
 	return s;
 }
 
@@ -191,6 +193,8 @@ stream_copy(struct allocator *a, const struct stream_value *s)
 	copy->last = s->last;
 	copy->first = s->first;
 	copy->max_deleted = s->max_deleted;
+	copy->released = s->released;
+	idmp_copy_numbers(&s->idmp, &copy->idmp);
 	if (copy_nodes(a, &s->base.items, copy) && stream_groups_copy(a, s, copy))
 		return copy;
 	collection_destroy(a, &copy->base);
@@ -667,7 +671,8 @@ stream_trim(struct allocator *a, struct lazyfree *lazyfree, struct stream_value 
 	bool goes_on = !*full && !trim->approximate && t->count > 0;
 	if (goes_on && (trim->by_id || s->length > trim->length)) {
 		tree_seek(t, 0, &at);
-		trim_within(a, s, trim, &at, full);
+		if (trim->limit == 0 || before - s->length + live_at(&at) <= trim->limit)
+			trim_within(a, s, trim, &at, full);
 	}
 	if (s->length < before)
 		settle_first(s);
@@ -694,4 +699,5 @@ stream_check(const struct stream_value *s)
 	ASSERT(live == s->length && stream_id_compare(last, s->last) <= 0);
 	ASSERT(!stream_first_from(s, first, &first) || stream_id_compare(first, s->first) == 0);
 	stream_groups_check(s);
+	idmp_check(&s->idmp);
 }

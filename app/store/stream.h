@@ -4,6 +4,7 @@
  *     base.items           a tree of nodes (stream_node.h), by the ID of each node's first entry
  *     length, last ...     numbers that RDB files hold, too
  *     groups ... owned     trees of stream_group.h; they are empty without consumer groups
+ *     idmp                 the idempotent IDs of recent entries (stream_idmp.h)
  *
  * R1  After the same commands nodes begin, end and look exactly as in redis-server: XTRIM with ~
  *     removes whole nodes, and RDB files hold them. The exception is an entry that XSETID has
@@ -20,6 +21,17 @@
 
 #define STREAM_BYTES_MAX (UINT64_C(1) << 30) /* of an entry's names and values, of a node */
 
+#define IDMP_DURATION_DEFAULT 100u /* seconds */
+#define IDMP_MAXSIZE_DEFAULT  100u
+
+struct stream_idmp {
+	struct tree producers, ids, order;
+	uint32_t duration_s, max_ids; /* how long IDs are kept, and how many for each producer */
+	uint32_t sweep;               /* rank of the producer that is checked for expiry next */
+	uint64_t added, duplicates;   /* XINFO: iids-added, iids-duplicates */
+	uint64_t serial;              /* numbers the producers and their records */
+};
+
 struct stream_value {
 	struct collection base;
 	uint64_t length, added;       /* entries now; entries ever added */
@@ -27,7 +39,18 @@ struct stream_value {
 	struct stream_id max_deleted; /* the greatest ID that XDEL has removed */
 	struct tree groups, consumers, consumer_names, pending, owned;
 	uint32_t next_number; /* of a group or consumer; none is used twice */
+	uint64_t released;    /* pending entries of all groups that XNACK has released */
+	struct stream_idmp idmp;
 };
+
+/* Whether the stream has state that only RDB version 14 can hold. */
+static inline bool
+stream_is_extended(const struct stream_value *s)
+{
+	return s->released > 0 || s->idmp.added > 0 || s->idmp.producers.count > 0 ||
+	       s->idmp.duration_s != IDMP_DURATION_DEFAULT ||
+	       s->idmp.max_ids != IDMP_MAXSIZE_DEFAULT;
+}
 
 static inline struct stream_value *
 stream_of(struct collection *c) /* NULL gives NULL */

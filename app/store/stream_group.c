@@ -38,9 +38,9 @@ struct pending_record {
 
 static const struct span no_text = {NULL, 0};
 
-/* ---- all five trees of a stream's groups ---- */
+/* ---- all trees of a stream besides its entries ---- */
 
-#define TREES 5u
+#define TREES 8u
 
 static void
 trees_of(const struct stream_value *s, struct tree *out[TREES])
@@ -51,6 +51,9 @@ trees_of(const struct stream_value *s, struct tree *out[TREES])
 	out[2] = &own->consumer_names;
 	out[3] = &own->pending;
 	out[4] = &own->owned;
+	out[5] = &own->idmp.producers;
+	out[6] = &own->idmp.ids;
+	out[7] = &own->idmp.order;
 }
 
 void
@@ -372,8 +375,11 @@ remove_group(struct allocator *a, struct stream_value *s, struct span name,
 	while (stream_range_next(&consumers, &item))
 		if (!forget_consumer(a, s, consumer_of(&item).number))
 			return false;
+	struct stream_range released = consumer_pending(s, g->number);
+	s->released -= released.left;
 	tree_find(&s->groups, 0, name, &at);
-	return remove_range(a, &s->consumers, group_consumers(s, g)) &&
+	return remove_range(a, &s->owned, released) &&
+	       remove_range(a, &s->consumers, group_consumers(s, g)) &&
 	       remove_range(a, &s->pending, group_pending(s, g)) && tree_remove(a, &s->groups, &at);
 }
 
@@ -469,8 +475,7 @@ consumer_name(const struct stream_value *s, uint32_t number)
 {
 	struct tree_cursor at;
 	bool there = tree_find(&s->consumer_names, number, no_text, &at);
-	ASSERT(there);
-	return tree_item(&at).value;
+	return there ? tree_item(&at).value : SPAN("");
 }
 
 /* ---- pending ---- */
@@ -522,8 +527,10 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 	if (!tree_find(&s->pending, item.key, item.name, &at)) {
 		if (!insert_owned(a, s, p->consumer, p->id))
 			return false;
-		if (tree_insert(a, &s->pending, &at, &item))
+		if (tree_insert(a, &s->pending, &at, &item)) {
+			s->released += pending_is_released(g, p);
 			return true;
+		}
 		drop_owned(a, s, p->consumer, p->id);
 		return false;
 	}
@@ -536,6 +543,8 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 		if (!tree_own(a, &s->owned, &old) || !insert_owned(a, s, p->consumer, p->id))
 			return false;
 		drop_owned(a, s, owner, p->id);
+		s->released += pending_is_released(g, p);
+		s->released -= owner == g->number;
 	}
 	return tree_set_value(a, &s->pending, &at, item.value);
 }
@@ -569,6 +578,7 @@ pending_assign(struct allocator *a, struct stream_value *s, const struct stream_
 	record.consumer = consumer;
 	bool done = insert_owned(a, s, consumer, id) &&
 		    tree_set_value(a, &s->pending, &at, RECORD(&record));
+	s->released += done && consumer == g->number;
 	return done ? PUT_NEW : PUT_FULL;
 }
 
@@ -585,7 +595,34 @@ pending_remove(struct allocator *a, struct stream_value *s, const struct stream_
 	if (!tree_own(a, &s->owned, &owned) || !tree_remove(a, &s->pending, &at))
 		return PUT_FULL;
 	drop_owned(a, s, owner, id);
+	s->released -= owner == g->number;
 	return PUT_OLD;
+}
+
+struct stream_id
+groups_last_read_by_all(const struct stream_value *s)
+{
+	struct stream_id lowest = STREAM_ID_MAX;
+	struct tree_cursor at;
+	for (tree_seek(&s->groups, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+		struct item item = tree_item(&at);
+		struct stream_id last = group_of(&item).last;
+		if (stream_id_compare(last, lowest) < 0)
+			lowest = last;
+	}
+	return lowest;
+}
+
+bool
+groups_have_pending(const struct stream_value *s, struct stream_id id)
+{
+	struct tree_cursor at, pending;
+	for (tree_seek(&s->groups, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+		struct item item = tree_item(&at);
+		if (find_id(&s->pending, group_of(&item).number, id, &pending))
+			return true;
+	}
+	return false;
 }
 
 /* ---- entries read, and lag ---- */
@@ -644,7 +681,7 @@ void
 stream_groups_check(const struct stream_value *s)
 {
 	struct tree_cursor at;
-	uint64_t pending = 0, consumers = 0;
+	uint64_t pending = 0, released = 0, consumers = 0;
 	struct tree *trees[TREES];
 	trees_of(s, trees);
 	for (unsigned i = 0; i < TREES; i++)
@@ -654,6 +691,7 @@ stream_groups_check(const struct stream_value *s)
 		struct stream_group g = group_of(&item);
 		struct stream_range owned, range = group_consumers(s, &g);
 		consumers += range.left;
+		released += consumer_pending(s, g.number).left;
 		while (stream_range_next(&range, &item)) {
 			struct stream_consumer c = consumer_of(&item);
 			struct stream_pending p;
@@ -665,5 +703,6 @@ stream_groups_check(const struct stream_value *s)
 		}
 	}
 	ASSERT(consumers == s->consumers.count && consumers == s->consumer_names.count);
-	ASSERT(pending == s->pending.count && pending == s->owned.count);
+	ASSERT(released == s->released);
+	ASSERT(pending + released == s->pending.count && s->pending.count == s->owned.count);
 }

@@ -12,7 +12,8 @@
  * however many groups there are. Groups and consumers have numbers; the items of one are
  * neighbours in a tree, and their count is the difference of two ranks.
  *
- * Q1  Each pending entry has exactly one consumer, of the same group.
+ * Q1  Each pending entry has exactly one consumer, of the same group, or has been released by
+ *     XNACK. The group's own number then stands for the consumer.
  * Q2  When memory is refused nothing has changed.
  * An entry may be deleted from the stream while it is pending.
  *
@@ -42,7 +43,14 @@ struct stream_pending {
 	uint64_t deliveries;
 };
 
-/* stream.c calls these for its functions of the same names. */
+static inline bool
+pending_is_released(const struct stream_group *g, const struct stream_pending *p)
+{
+	return p->consumer == g->number;
+}
+
+/* stream.c calls these for its functions of the same names. They cover the trees of s->idmp,
+ * too. */
 void stream_groups_init(struct stream_value *s);
 void stream_groups_ref(const struct stream_value *s);
 bool stream_groups_copy(struct allocator *a, const struct stream_value *s,
@@ -81,7 +89,7 @@ bool consumer_store(struct allocator *a, struct stream_value *s, const struct st
 bool consumer_delete(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		     const struct stream_group *g, struct span name);
 /* Returns the name of an existing consumer. It points into the stream, and is valid until a
- * consumer is created or removed. */
+ * consumer is created or removed. The number of a group gives an empty name (Q1). */
 struct span consumer_name(const struct stream_value *s, uint32_t number);
 struct stream_consumer consumer_of(const struct item *item); /* item: of s->consumers */
 
@@ -126,6 +134,11 @@ struct stream_range consumer_pending_from(const struct stream_value *s, uint32_t
 bool stream_range_next(struct stream_range *r, struct item *item);
 struct stream_pending pending_of(const struct item *item); /* item: of s->pending */
 struct stream_id owned_of(const struct item *item);        /* item: of s->owned */
+
+/* The lowest last delivered ID of all groups; STREAM_ID_MAX if there is no group. */
+struct stream_id groups_last_read_by_all(const struct stream_value *s);
+/* Whether the entry is pending in some group. */
+bool groups_have_pending(const struct stream_value *s, struct stream_id id);
 
 /* ---- entries-read and lag, by the rules of Redis 7.0 ---- */
 

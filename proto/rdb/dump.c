@@ -6,7 +6,8 @@
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 
-#define VERSION_SIZE 2u
+#define VERSION_SIZE         2u
+#define UNSUMMED_VERSION_MIN 12u
 
 enum rdb_dump_status
 rdb_dump_check(struct span payload)
@@ -15,9 +16,12 @@ rdb_dump_check(struct span payload)
 		return DUMP_BAD_SIZE;
 	size_t body_end = payload.len - RDB_DUMP_FOOTER_SIZE;
 	size_t summed = body_end + VERSION_SIZE;
-	if (!rdb_dump_version_known(load_le16(payload.at + body_end)))
+	uint16_t version = load_le16(payload.at + body_end);
+	if (!rdb_dump_version_known(version))
 		return DUMP_BAD_VERSION;
 	uint64_t crc = load_le64(payload.at + summed);
+	if (crc == 0 && version >= UNSUMMED_VERSION_MIN && version != RDB_VERSION_VALKEY)
+		return DUMP_OK;
 	return crc == crc64(0, payload.at, summed) ? DUMP_OK : DUMP_BAD_CHECKSUM;
 }
 
@@ -46,11 +50,26 @@ rdb_dump_begin(struct rdb_writer *w, uint8_t type)
 	return rdb_write_type(w, type);
 }
 
+static enum rdb_version
+version_of(uint8_t type)
+{
+	switch (type) {
+	case RDB_TYPE_HASH_TTL:
+		return RDB_VERSION_VALKEY;
+	case RDB_TYPE_HASH_TTL_REDIS:
+		return RDB_VERSION_FIELD_TTLS;
+	case RDB_TYPE_STREAM_5:
+		return RDB_VERSION_NEWEST;
+	default:
+		return RDB_VERSION_WRITTEN;
+	}
+}
+
 bool
 rdb_dump_end(struct rdb_writer *w, uint8_t type)
 {
 	uint8_t version[VERSION_SIZE];
-	store_le16(version, type == RDB_TYPE_HASH_TTL ? RDB_VERSION_VALKEY : RDB_VERSION_WRITTEN);
+	store_le16(version, (uint16_t)version_of(type));
 	return rdb_write_checksum(w, version, sizeof(version));
 }
 

@@ -40,15 +40,16 @@ rdb_dump_version_known(uint16_t version)
 	return rdb_version_known(rdb_dump_dialect(version), version);
 }
 
-/* Checks only the footer: version and checksum. A checksum of 0 is compared like any other, unlike
- * in files, where it means that there is none. */
+/* Checks only the footer: version and checksum. Redis 8 leaves the checksum 0 in atomic slot
+ * migrations, so that is accepted in Redis's versions from 12 on, which older servers refuse. */
 enum rdb_dump_status rdb_dump_check(struct span payload) __attribute__((warn_unused_result));
 /* Checks the footer, and fills out on DUMP_OK. out->body is valid as long as the payload. The body
  * is validated only when it is read. */
 enum rdb_dump_status rdb_dump_open(struct span payload, struct rdb_dump *out)
 	__attribute__((warn_unused_result));
 
-/* These write the type and the footer. They return false if the window is full (writer.h W1). */
+/* These write the type, and the footer with the oldest version that has the type. They return false
+ * if the window is full (writer.h W1). */
 bool rdb_dump_begin(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 bool rdb_dump_end(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 /* Returns the greatest possible size of the payload for a string of len bytes. */

@@ -3,9 +3,9 @@
  *     magic and version | aux ... | [select db | [resize]
  *         | { [expire] [idle or freq] type key value } ... ] ... | end | crc64
  *
- * Redis writes REDIS0010 (7.0) and REDIS0011 (7.2; Valkey to 8.1), Valkey 9 writes VALKEY080, in
- * which some numbers mean other things than in later versions of Redis. So types and opcodes belong
- * to a dialect. Redis: src/rdb.h, rdbLoadRioWithLoadingCtx().
+ * Redis writes REDIS0010 (7.0), 0011 (7.2; Valkey to 8.1), 0012 (7.4), 0013 (8.6) and 0014 (8.8).
+ * Valkey 9 writes VALKEY080, in which some numbers mean other things than in Redis since 7.4. So
+ * types and opcodes belong to a dialect. Redis: src/rdb.h, rdbLoadRioWithLoadingCtx().
  */
 #pragma once
 #include <stdbool.h>
@@ -13,9 +13,17 @@
 
 enum rdb_dialect { RDB_DIALECT_REDIS, RDB_DIALECT_VALKEY };
 
-#define RDB_VERSION_WRITTEN    10u /* what every node since Redis 7.0 reads */
-#define RDB_VERSION_REDIS_MAX  12u
-#define RDB_VERSION_VALKEY     80u
+/* The versions that are written. Each is used only for data that version 10 cannot hold. */
+enum rdb_version {
+	RDB_VERSION_WRITTEN = 10,    /* what every server since Redis 7.0 reads */
+	RDB_VERSION_FIELD_TTLS = 12, /* adds hash field TTLs, for Redis 7.4 and later */
+	/* Also adds released entries and idempotent IDs of streams, for Redis 8.8 and later. It can
+	 * hold every value. */
+	RDB_VERSION_NEWEST = 14,
+	RDB_VERSION_VALKEY = 80, /* adds hash field TTLs, for Valkey 9 and later */
+};
+
+#define RDB_VERSION_REDIS_MAX  14u
 #define RDB_VERSION_CHECKSUM   5u /* files of older versions end without a checksum */
 #define RDB_MAGIC_SIZE         9u
 #define RDB_STRING_MAX_DEFAULT (512ull << 20)
@@ -61,8 +69,19 @@ enum rdb_type {
 	RDB_TYPE_SET_LISTPACK = 20,     /* listpack, Redis 7.2 */
 	RDB_TYPE_STREAM_3 = 21,         /* see reader.c, Redis 7.2 */
 	RDB_TYPE_HASH_TTL = 22,         /* (string, string, expiry in ms or -1), Valkey 9 */
+	/* The remaining types exist only in Redis's dialect. A field's expiry of 0 means none. */
+	RDB_TYPE_HASH_TTL_RC = 22, /* (expiry, string, string), release candidates of Redis 7.4 */
+	RDB_TYPE_HASH_TTL_LISTPACK_RC = 23, /* listpack: field, value, expiry ..., likewise */
+	RDB_TYPE_HASH_TTL_REDIS = 24,       /* least expiry, (expiry - least + 1, string, string) */
+	RDB_TYPE_HASH_TTL_LISTPACK = 25,    /* least expiry, listpack: field, value, expiry ... */
+	RDB_TYPE_STREAM_4 = 26,             /* see reader.c, Redis 8.6 */
+	RDB_TYPE_STREAM_5 = 27,             /* see reader.c, Redis 8.8 */
+	RDB_TYPE_ARRAY = 28,                /* refused, Redis 8.8 */
 	RDB_TYPE_COUNT,
 };
+
+/* Redis refuses a file with a later expiry of a hash field. It lies in the year 10889. */
+#define RDB_FIELD_EXPIRY_MAX ((UINT64_C(1) << 48) - 1)
 
 enum rdb_node { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 

@@ -39,10 +39,16 @@
 /* A stream has its listpacks, its length and its last id. From version 2 on, the first id, the
  * greatest deleted id and the number of entries ever added follow. Each group has a name, a last
  * id, [entries read], pending entries (id, delivery time, delivery count) and consumers (name, seen
- * time, [active time], ids). Redis: rdbLoadObject(). */
+ * time, [active time], ids). Redis: rdbLoadObject().
+ *
+ * From version 4 on, a stream ends with its idempotency state: duration, maximum size, producers
+ * (name, (idempotent ID, entry id)), IDs added and duplicates. In version 5 each group ends with
+ * the ids that XNACK has released. */
 #define STREAM_1 "(SS)LLL(SLL(IML)(SM(I)))."
 #define STREAM_2 "(SS)LLLLLLLL(SLLL(IML)(SM(I)))."
 #define STREAM_3 "(SS)LLLLLLLL(SLLL(IML)(SMM(I)))."
+#define STREAM_4 "(SS)LLLLLLLL(SLLL(IML)(SMM(I)))LL(S(SLL))LL."
+#define STREAM_5 "(SS)LLLLLLLL(SLLL(IML)(SMM(I))(I))LL(S(SLL))LL."
 
 static const char *const value_programs[RDB_TYPE_COUNT] = {
 	[RDB_TYPE_STRING] = "S.",
@@ -65,15 +71,20 @@ static const char *const value_programs[RDB_TYPE_COUNT] = {
 	[RDB_TYPE_STREAM_2] = STREAM_2,
 	[RDB_TYPE_SET_LISTPACK] = "S.",
 	[RDB_TYPE_STREAM_3] = STREAM_3,
-	[RDB_TYPE_HASH_TTL] = "(SSM).",
+	[RDB_TYPE_HASH_TTL_RC] = "(LSS).",
+	[RDB_TYPE_HASH_TTL_LISTPACK_RC] = "S.",
+	[RDB_TYPE_HASH_TTL_REDIS] = "M(LSS).",
+	[RDB_TYPE_HASH_TTL_LISTPACK] = "MS.",
+	[RDB_TYPE_STREAM_4] = STREAM_4,
+	[RDB_TYPE_STREAM_5] = STREAM_5,
 };
 
 static const char *
 value_program(uint8_t type, enum rdb_dialect dialect)
 {
-	if (type >= RDB_TYPE_COUNT || (type == RDB_TYPE_HASH_TTL && dialect != RDB_DIALECT_VALKEY))
-		return NULL;
-	return value_programs[type];
+	if (dialect == RDB_DIALECT_VALKEY && type >= RDB_TYPE_HASH_TTL)
+		return type == RDB_TYPE_HASH_TTL ? "(SSM)." : NULL;
+	return type < RDB_TYPE_COUNT ? value_programs[type] : NULL;
 }
 
 /* Returns the program of an opcode, or NULL if the opcode is unknown. */

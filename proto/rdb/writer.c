@@ -209,15 +209,22 @@ put_string(struct rdb_writer *w, struct span bytes)
 /* ---- items ---- */
 
 bool
+rdb_write_magic(struct rdb_writer *w, enum rdb_version version)
+{
+	uint8_t magic[RDB_MAGIC_SIZE];
+	memcpy(magic, version == RDB_VERSION_VALKEY ? "VALKEY0" : "REDIS00", RDB_MAGIC_SIZE - 2);
+	magic[RDB_MAGIC_SIZE - 2] = (uint8_t)('0' + version / 10);
+	magic[RDB_MAGIC_SIZE - 1] = (uint8_t)('0' + version % 10);
+	begin(w);
+	put_small(w, magic, sizeof(magic));
+	return end(w);
+}
+
+bool
 rdb_write_header(struct rdb_writer *w, enum rdb_dialect dialect)
 {
-	_Static_assert(RDB_VERSION_WRITTEN == 10 && RDB_VERSION_VALKEY == 80,
-		       "the magic names the version");
-	static const uint8_t magic[][RDB_MAGIC_SIZE] = {
-		[RDB_DIALECT_REDIS] = "REDIS0010", [RDB_DIALECT_VALKEY] = "VALKEY080"};
-	begin(w);
-	put_small(w, magic[dialect], sizeof(magic[dialect]));
-	return end(w);
+	return rdb_write_magic(w, dialect == RDB_DIALECT_VALKEY ? RDB_VERSION_VALKEY
+								: RDB_VERSION_WRITTEN);
 }
 
 bool

@@ -10,8 +10,8 @@
  *     given must stay as they are.
  * W2  A counting writer has no window, is never full, and its total is exactly what a writer with
  *     the same options would give: a replica must be told the length of what it gets.
- * W3  What is written is version 10, or Valkey's 80 on request, with the encodings that Redis
- *     chooses: integers where the text is one, LZF if it saves 4 bytes (rdbSaveRawString(),
+ * W3  What is written is one of enum rdb_version, with the encodings that Redis chooses:
+ *     integers where the text is one, LZF if it saves 4 bytes (rdbSaveRawString(),
  *     rdbSaveLzfStringObject()).
  *
  * The order of calls is the caller's: header, aux ..., { select, resize, { key, parts of the value
@@ -69,7 +69,8 @@ bool rdb_writer_window(struct rdb_writer *w, uint8_t *at, size_t size);
 size_t rdb_writer_take(struct rdb_writer *w);
 
 #define RDB_UNUSED_RESULT __attribute__((warn_unused_result))
-/* Use RDB_DIALECT_VALKEY only if a value has a type that needs it: fewer nodes can read it. */
+bool rdb_write_magic(struct rdb_writer *w, enum rdb_version version) RDB_UNUSED_RESULT;
+/* Writes the magic of the dialect's oldest version that is written. */
 bool rdb_write_header(struct rdb_writer *w, enum rdb_dialect dialect) RDB_UNUSED_RESULT;
 bool rdb_write_aux(struct rdb_writer *w, struct span name, struct span value) RDB_UNUSED_RESULT;
 bool rdb_write_aux_number(struct rdb_writer *w, struct span name, int64_t value) RDB_UNUSED_RESULT;

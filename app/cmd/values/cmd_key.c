@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/cmd/values/hash_fields.h"
+#include "app/cmd/values/rdb_names.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/store/blob.h"
 #include "proto/base/number.h"
@@ -231,7 +232,8 @@ cmd_object(struct server *server, struct call *call, struct resp_writer *w)
 static void
 dump_collection(struct server *server, const struct entry *e, struct resp_writer *w)
 {
-	struct blob *payload = rdb_value_dump(server->data, e, &server->rules, RDB_TIMES_KEPT);
+	struct blob *payload = rdb_value_dump(server->data, e, &server->rules,
+					      rdb_payload_version(e, &server->config));
 	if (payload == NULL) {
 		reply_out_of_memory(w);
 		return;
@@ -447,8 +449,8 @@ decode_collection(struct server *server, struct server *key_owner, const struct 
 	return c;
 }
 
-/* Replicas get the absolute time, whatever the call's options were, and a payload of the
- * version that all of them read. */
+/* Replicas get the absolute time, whatever the call's options were, and a payload of the version
+ * that all of them read. What that version leaves out follows, for the replicas that support it. */
 static void
 feed_restored(struct server *server, const struct call *call, const struct restore *r,
 	      const struct rdb_dump *dump)
@@ -460,13 +462,15 @@ feed_restored(struct server *server, const struct call *call, const struct resto
 	const struct entry *e = find_key_as_left(server, call->argv[1]);
 	struct blob *older = NULL;
 	if (server->feed.on && dump->version > RDB_VERSION_WRITTEN)
-		older = rdb_value_dump(key_owner->data, e, &key_owner->rules, RDB_TIMES_LEFT_OUT);
+		older = rdb_value_dump(key_owner->data, e, &key_owner->rules, RDB_VERSION_WRITTEN);
 	if (older != NULL)
 		payload = (struct span){older->bytes, older->len};
-	feed_instead(server,
-		     (struct span[]){SPAN("RESTORE"), call->argv[1], at, payload, SPAN("REPLACE"),
-				     SPAN("ABSTTL")},
-		     6);
+	struct span argv[] = {SPAN("RESTORE"), call->argv[1],   at,
+			      payload,         SPAN("REPLACE"), SPAN("ABSTTL")};
+	feed_instead(server, argv, 6);
+	argv[3] = call->argv[3];
+	if (older != NULL && rdb_value_type(e, RDB_VERSION_NEWEST) == RDB_TYPE_STREAM_5)
+		feed_instead(server, argv, 6);
 	hash_feed_all_times(server, e);
 	if (older != NULL)
 		blob_release(key_owner->data, older);
@@ -499,6 +503,21 @@ restore_collection(struct server *server, struct call *call, const struct restor
 	restore_done(server, call, r, put, w);
 }
 
+static void
+refuse_type(const struct rdb_dump *dump, struct resp_writer *w)
+{
+	struct rdb_limits limits = {.size = dump->body.len};
+	struct rdb_reader reader;
+	struct span in = dump->body;
+	char name[RDB_TYPE_NAME_SIZE];
+	rdb_reader_init_value(&reader, &limits, dump->type, dump->dialect, SPAN(""));
+	/* A module's value begins with the module's ID. */
+	uint64_t module_id = rdb_read(&reader, &in) == RDB_NUMBER ? reader.item.number : 0;
+	rdb_type_name(dump->type, dump->dialect, module_id, name);
+	resp_errorf(w, "ERR Bad data format: %s of RDB version %u is not supported", name,
+		    dump->version);
+}
+
 void
 cmd_restore(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -519,5 +538,5 @@ cmd_restore(struct server *server, struct call *call, struct resp_writer *w)
 	else if (rdb_value_known(dump.type))
 		restore_collection(server, call, &r, &dump, w);
 	else
-		resp_error(w, "ERR this node does not know the type of that value yet");
+		refuse_type(&dump, w);
 }

@@ -10,6 +10,7 @@
 
 #define DRAW_FEW_MAX  256u
 #define ITEMS_AT_ONCE 32u
+#define FED_AT_ONCE   64u /* members in one ZADD */
 /* More repeated members cannot fit in CLIENT_QUEUED_MAX: even an empty one takes 6 bytes. */
 #define REPEATS_MAX ((UINT64_C(1) << 30) / 6)
 
@@ -56,6 +57,8 @@ members_end(struct members *m, struct resp_writer *w)
 	if (m->c == NULL)
 		return true;
 	bool empty = collection_is_void(m->c);
+	if (m->entry != NULL && m->c->type == VALUE_STREAM)
+		keyspace_note_stream(ks, m->entry);
 	if (m->entry != NULL && m->quiet) {
 		keyspace_count_changes(ks, (int64_t)m->changed);
 		keyspace_touch(ks, m->entry);
@@ -95,6 +98,32 @@ members_store(struct server *server, const struct key *key, struct collection *c
 		return true;
 	reply_out_of_memory(w);
 	return false;
+}
+
+void
+members_feed_zset(struct server *server, struct span key)
+{
+	char text[DOUBLE_TEXT_MAX];
+	struct tree_cursor at;
+	if (!server->feed.on)
+		return;
+	const struct entry *e = find_key_as_left(server, key);
+	struct feed_mark mark = feed_begin(server);
+	feed_instead(server, (struct span[]){SPAN("DEL"), key}, 2);
+	if (e != NULL)
+		tree_seek(&entry_collection(e)->scores, 0, &at);
+	while (e != NULL && !tree_at_end(&at)) {
+		struct feed_words words =
+			feed_words_begin(server, (struct span[]){SPAN("ZADD"), key}, 2);
+		for (unsigned n = 0; n < FED_AT_ONCE && !tree_at_end(&at); n++, tree_next(&at)) {
+			struct item item = tree_item(&at);
+			size_t len = double_format(item_score(&item), text);
+			feed_words_add(server, &words, (struct span){(const uint8_t *)text, len});
+			feed_words_add(server, &words, item.name);
+		}
+		feed_words_end(server, &words);
+	}
+	feed_end(server, mark);
 }
 
 void

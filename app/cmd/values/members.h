@@ -108,3 +108,6 @@ void pop_some(struct server *server, struct call *call, bool waits,
  * c. Without memory it replies and returns false. */
 bool members_store(struct server *server, const struct key *key, struct collection *c,
 		   struct resp_writer *w);
+/* Feeds the sorted set that a command has stored at this key as DEL and ZADD, in place of the
+ * command. It is for options that Redis 7.0 does not have. */
+void members_feed_zset(struct server *server, struct span key);

@@ -8,6 +8,9 @@ _Static_assert(STREAM_ID_SIZE == RDB_STREAM_ID_SIZE, "an ID is 16 bytes");
 
 /* ---- writing ---- */
 
+/* As a rank: a consumer without a name, for released entries of a group that has no consumer. */
+#define MADE_UP_CONSUMER UINT64_MAX
+
 enum part {
 	PART_NODES, /* how many */
 	PART_NODE_ID_SIZE,
@@ -26,8 +29,21 @@ enum part {
 	PART_CONSUMERS, /* how many */
 	PART_CONSUMER_NAME,
 	PART_CONSUMER_SEEN,
+	PART_CONSUMER_ACTIVE,
 	PART_OWNED, /* how many */
 	PART_OWNED_ID,
+	PART_RELEASED, /* how many */
+	PART_RELEASED_ID,
+	PART_IDMP_DURATION,
+	PART_IDMP_MAXSIZE,
+	PART_PRODUCERS, /* how many */
+	PART_PRODUCER_NAME,
+	PART_RECORDS, /* how many */
+	PART_RECORD_IID,
+	PART_RECORD_MS,
+	PART_RECORD_SEQ,
+	PART_IDMP_ADDED,
+	PART_IDMP_DUPLICATES,
 	PART_END,
 };
 
@@ -75,7 +91,9 @@ write_numbers(struct rdb_writer *w, struct rdb_stream_out *o, const struct strea
 static void
 next_group(struct rdb_stream_out *o, const struct stream_value *s)
 {
-	o->part = o->group < s->groups.count ? PART_GROUP_NAME : PART_END;
+	o->part = o->group < s->groups.count ? PART_GROUP_NAME
+		  : o->extended              ? PART_IDMP_DURATION
+					     : PART_END;
 }
 
 static bool
@@ -119,15 +137,36 @@ write_pending(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor
 	return rdb_write_number(w, p.deliveries);
 }
 
-/* Continues with the consumer at rank o->consumer, or with the next group. */
+/* Continues after the IDs of a consumer, or after the released ones. */
 static void
 next_consumer(struct rdb_stream_out *o, const struct stream_value *s)
 {
-	o->part = PART_CONSUMER_NAME;
-	if (o->consumers_left > 0)
-		return;
-	o->group++;
-	next_group(o, s);
+	if (o->released_left > 0 && (!o->extended || o->released_counted)) {
+		o->part = PART_RELEASED_ID;
+	} else if (o->consumers_left > 0) {
+		o->part = PART_CONSUMER_NAME;
+	} else if (o->extended && !o->released_counted) {
+		o->part = PART_RELEASED;
+	} else {
+		o->group++;
+		next_group(o, s);
+	}
+}
+
+static bool
+write_released(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *at,
+	       const struct stream_value *s)
+{
+	if (o->part == PART_RELEASED) {
+		o->released_counted = true;
+		next_consumer(o, s);
+		return rdb_write_number(w, o->released_left);
+	}
+	tree_seek(&s->owned, o->released++, at);
+	struct item item = tree_item(at);
+	o->released_left--;
+	next_consumer(o, s);
+	return write_id(w, owned_of(&item));
 }
 
 static bool
@@ -145,12 +184,19 @@ static bool
 write_consumer(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *at,
 	       const struct stream_value *s)
 {
-	tree_seek(&s->consumers, o->consumer, at);
-	struct item item = tree_item(at);
-	struct stream_consumer c = consumer_of(&item);
-	if (o->part++ == PART_CONSUMER_NAME)
+	struct item item = {.name = SPAN("")};
+	struct stream_consumer c = {0};
+	if (o->consumer != MADE_UP_CONSUMER) {
+		tree_seek(&s->consumers, o->consumer, at);
+		item = tree_item(at);
+		c = consumer_of(&item);
+	}
+	uint8_t part = o->part++;
+	if (part == PART_CONSUMER_NAME)
 		return rdb_write_string(w, item.name);
-	if (o->part == PART_OWNED)
+	if (part == PART_CONSUMER_SEEN && !o->extended)
+		o->part = PART_OWNED;
+	if (part != PART_OWNED)
 		return rdb_write_time(w, c.seen_ms);
 	struct stream_range r = consumer_pending(s, c.number);
 	*at = r.at;
@@ -159,7 +205,29 @@ write_consumer(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_curso
 	o->consumers_left--;
 	if (r.left == 0)
 		next_consumer(o, s);
-	return rdb_write_number(w, r.left);
+	return rdb_write_number(w, r.left + (o->extended ? 0 : o->released_left));
+}
+
+static bool
+begin_consumers(struct rdb_writer *w, struct rdb_stream_out *o, const struct stream_value *s,
+		const struct stream_group *g)
+{
+	struct stream_range consumers = group_consumers(s, g);
+	struct stream_range released = consumer_pending(s, g->number);
+	o->consumer = tree_rank(&consumers.at);
+	o->consumers_left = consumers.left;
+	o->released = tree_rank(&released.at);
+	o->released_left = released.left;
+	o->released_counted = false;
+	if (consumers.left == 0 && released.left > 0 && !o->extended) {
+		o->consumer = MADE_UP_CONSUMER;
+		o->consumers_left = 1;
+	}
+	if (o->consumers_left > 0)
+		o->part = PART_CONSUMER_NAME;
+	else
+		next_consumer(o, s);
+	return rdb_write_number(w, o->consumers_left);
 }
 
 static bool
@@ -173,6 +241,8 @@ write_groups(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor 
 	}
 	if (o->part > PART_PENDING && o->part < PART_CONSUMERS)
 		return write_pending(w, o, at);
+	if (o->part >= PART_RELEASED)
+		return write_released(w, o, at, s);
 	if (o->part == PART_OWNED_ID)
 		return write_owned(w, o, at, s);
 	if (o->part > PART_CONSUMERS)
@@ -184,22 +254,85 @@ write_groups(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor 
 		return write_group(w, o, &item);
 	if (o->part == PART_PENDING)
 		return begin_pending(w, o, at, s, &g);
-	struct stream_range r = group_consumers(s, &g);
-	o->consumer = tree_rank(&r.at);
-	o->consumers_left = r.left;
-	next_consumer(o, s);
+	return begin_consumers(w, o, s, &g);
+}
+
+/* Continues with the producer at rank o->producer, or with the counters. */
+static void
+next_producer(struct rdb_stream_out *o, const struct stream_idmp *d)
+{
+	o->part = o->producer < d->producers.count ? PART_PRODUCER_NAME : PART_IDMP_ADDED;
+}
+
+static bool
+write_producer(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *at,
+	       const struct stream_idmp *d)
+{
+	tree_seek(&d->producers, o->producer, at);
+	struct item item = tree_item(at);
+	if (o->part++ == PART_PRODUCER_NAME)
+		return rdb_write_string(w, item.name);
+	struct stream_range r = idmp_records(d, idmp_producer_of(&item));
+	*at = r.at;
+	o->left = r.left;
+	o->producer++;
+	if (r.left == 0)
+		next_producer(o, d);
 	return rdb_write_number(w, r.left);
+}
+
+static bool
+write_record(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *at,
+	     const struct stream_idmp *d)
+{
+	struct item item = tree_item(at);
+	struct idmp_record record = idmp_record_of(d, &item);
+	uint8_t part = o->part++;
+	if (part == PART_RECORD_IID)
+		return rdb_write_string(w, record.iid);
+	if (part == PART_RECORD_MS)
+		return rdb_write_number(w, record.id.ms);
+	tree_next(at);
+	o->part = PART_RECORD_IID;
+	if (--o->left == 0)
+		next_producer(o, d);
+	return rdb_write_number(w, record.id.seq);
+}
+
+static bool
+write_idmp(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *at,
+	   const struct stream_idmp *d)
+{
+	if (o->part == PART_PRODUCER_NAME || o->part == PART_RECORDS)
+		return write_producer(w, o, at, d);
+	if (o->part >= PART_RECORD_IID && o->part <= PART_RECORD_SEQ)
+		return write_record(w, o, at, d);
+	switch (o->part++) {
+	case PART_IDMP_DURATION:
+		return rdb_write_number(w, d->duration_s);
+	case PART_IDMP_MAXSIZE:
+		return rdb_write_number(w, d->max_ids);
+	case PART_PRODUCERS:
+		next_producer(o, d);
+		return rdb_write_number(w, d->producers.count);
+	case PART_IDMP_ADDED:
+		return rdb_write_number(w, d->added);
+	default:
+		return rdb_write_number(w, d->duplicates);
+	}
 }
 
 bool
 rdb_stream_write(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *at,
-		 const struct stream_value *s)
+		 const struct stream_value *s, uint8_t type)
 {
 	bool fits = true;
+	o->extended = type == RDB_TYPE_STREAM_5;
 	while (fits && o->part != PART_END)
-		fits = o->part < PART_NUMBERS    ? write_nodes(w, o, at, s)
-		       : o->part == PART_NUMBERS ? write_numbers(w, o, s)
-						 : write_groups(w, o, at, s);
+		fits = o->part < PART_NUMBERS         ? write_nodes(w, o, at, s)
+		       : o->part == PART_NUMBERS      ? write_numbers(w, o, s)
+		       : o->part < PART_IDMP_DURATION ? write_groups(w, o, at, s)
+						      : write_idmp(w, o, at, &s->idmp);
 	return fits;
 }
 
@@ -220,15 +353,19 @@ size_t
 rdb_stream_size_max(const struct stream_value *s, size_t limit)
 {
 	const size_t number = RDB_LEN_SIZE_MAX;
-	size_t size = (2 + RDB_STREAM_NUMBERS) * number;
+	size_t size = (7 + RDB_STREAM_NUMBERS) * number;
 	size += s->pending.count * (RDB_STREAM_ID_SIZE + sizeof(int64_t) + number);
 	size += s->owned.count * RDB_STREAM_ID_SIZE;
 	if (size <= limit)
 		size += tree_size_max(&s->base.items, 2 * number + RDB_STREAM_ID_SIZE, limit);
 	if (size <= limit)
-		size += tree_size_max(&s->groups, 6 * number, limit);
+		size += tree_size_max(&s->groups, 9 * number, limit);
 	if (size <= limit)
-		size += tree_size_max(&s->consumers, 3 * number, limit);
+		size += tree_size_max(&s->consumers, 4 * number, limit);
+	if (size <= limit)
+		size += tree_size_max(&s->idmp.producers, 2 * number, limit);
+	if (size <= limit)
+		size += tree_size_max(&s->idmp.order, 3 * number, limit);
 	return size;
 }
 
@@ -249,9 +386,22 @@ enum expected {
 	EXPECTS_CONSUMERS, /* how many */
 	EXPECTS_CONSUMER_NAME,
 	EXPECTS_CONSUMER_SEEN,
-	/* only type 21 has this time; else the count of its pending entries comes */
+	/* only types from 21 on have this time; else the count of its pending entries comes */
 	EXPECTS_CONSUMER_ACTIVE,
 	EXPECTS_OWNED_ID,
+	EXPECTS_RELEASED, /* how many; only in type 27 */
+	EXPECTS_RELEASED_ID,
+	/* Types before 26 end here. */
+	EXPECTS_IDMP_DURATION,
+	EXPECTS_IDMP_MAXSIZE,
+	EXPECTS_PRODUCERS, /* how many */
+	EXPECTS_PRODUCER_NAME,
+	EXPECTS_RECORDS, /* how many */
+	EXPECTS_RECORD_IID,
+	EXPECTS_RECORD_MS,
+	EXPECTS_RECORD_SEQ,
+	EXPECTS_IDMP_ADDED,
+	EXPECTS_IDMP_DUPLICATES,
 	EXPECTS_END,
 };
 
@@ -341,27 +491,88 @@ take_pending(struct allocator *a, struct stream_value *s, struct rdb_stream_in *
 	}
 }
 
-/* After the last consumer of a group each pending entry must have a consumer. */
+/* At the end of a group each pending entry must have a consumer, or be released. */
 static enum rdb_stream_part
-next_expected_consumer(const struct stream_value *s, struct rdb_stream_in *in)
+end_group(const struct stream_value *s, struct rdb_stream_in *in)
 {
-	if (in->consumers > 0) {
-		in->expects = EXPECTS_CONSUMER_NAME;
-		return RDB_STREAM_TAKEN;
-	}
-	in->expects = --in->groups > 0 ? EXPECTS_GROUP_NAME : EXPECTS_END;
+	in->expects = --in->groups > 0 ? EXPECTS_GROUP_NAME : EXPECTS_IDMP_DURATION;
 	return s->owned.count == s->pending.count ? RDB_STREAM_TAKEN : RDB_STREAM_BAD;
 }
 
 static enum rdb_stream_part
+next_expected_consumer(const struct stream_value *s, struct rdb_stream_in *in, uint8_t type)
+{
+	if (in->consumers == 0 && type != RDB_TYPE_STREAM_5)
+		return end_group(s, in);
+	in->expects = in->consumers > 0 ? EXPECTS_CONSUMER_NAME : EXPECTS_RELEASED;
+	return RDB_STREAM_TAKEN;
+}
+
+/* Takes an ID of the current consumer, or a released one. */
+static enum rdb_stream_part
 take_owned(struct allocator *a, struct stream_value *s, struct rdb_stream_in *in,
 	   const struct rdb_item *item)
 {
+	bool released = in->expects == EXPECTS_RELEASED_ID;
 	enum put_result result = pending_assign(a, s, &in->group, stream_id_load(item->bytes.at),
-						in->consumer.number);
-	if (result != PUT_NEW)
+						released ? in->group.number : in->consumer.number);
+	if (result != PUT_NEW || --in->owned > 0)
 		return part_of(result);
-	return --in->owned > 0 ? RDB_STREAM_TAKEN : next_expected_consumer(s, in);
+	return released ? end_group(s, in) : next_expected_consumer(s, in, item->type);
+}
+
+static enum rdb_stream_part
+take_idmp_setting(uint32_t *setting, uint64_t number, uint32_t max)
+{
+	*setting = (uint32_t)number;
+	return number >= 1 && number <= max ? RDB_STREAM_TAKEN : RDB_STREAM_BAD;
+}
+
+static void
+next_expected_record(struct rdb_stream_in *in)
+{
+	in->expects = in->records > 0     ? EXPECTS_RECORD_IID
+		      : in->producers > 0 ? EXPECTS_PRODUCER_NAME
+					  : EXPECTS_IDMP_ADDED;
+}
+
+static enum rdb_stream_part
+take_idmp(struct allocator *a, struct stream_idmp *d, struct rdb_stream_in *in, uint64_t number,
+	  struct span name)
+{
+	switch (in->expects++) {
+	case EXPECTS_IDMP_DURATION:
+		return take_idmp_setting(&d->duration_s, number, IDMP_DURATION_MAX);
+	case EXPECTS_IDMP_MAXSIZE:
+		return take_idmp_setting(&d->max_ids, number, IDMP_MAXSIZE_MAX);
+	case EXPECTS_PRODUCERS:
+		in->producers = number;
+		next_expected_record(in);
+		return RDB_STREAM_TAKEN;
+	case EXPECTS_PRODUCER_NAME:
+	case EXPECTS_RECORD_IID:
+		return RDB_STREAM_NAME;
+	case EXPECTS_RECORDS:
+		in->producers--;
+		in->records = number;
+		next_expected_record(in);
+		return number > 0 ? part_of(idmp_open_producer(a, d, name, &in->producer))
+				  : RDB_STREAM_TAKEN;
+	case EXPECTS_RECORD_MS:
+		in->numbers[0] = number;
+		return RDB_STREAM_TAKEN;
+	case EXPECTS_RECORD_SEQ:
+		in->records--;
+		next_expected_record(in);
+		return part_of(idmp_put(a, d, in->producer, name,
+					(struct stream_id){in->numbers[0], number}));
+	case EXPECTS_IDMP_ADDED:
+		d->added = number;
+		return RDB_STREAM_TAKEN;
+	default:
+		d->duplicates = number;
+		return RDB_STREAM_TAKEN;
+	}
 }
 
 static enum rdb_stream_part
@@ -383,8 +594,9 @@ take_consumer(struct allocator *a, struct stream_value *s, struct rdb_stream_in 
 }
 
 static enum rdb_stream_part
-take_count(const struct stream_value *s, struct rdb_stream_in *in, uint64_t count)
+take_count(const struct stream_value *s, struct rdb_stream_in *in, const struct rdb_item *item)
 {
+	uint64_t count = item->number;
 	switch (in->expects) {
 	case EXPECTS_NODES:
 		in->nodes = count;
@@ -392,7 +604,7 @@ take_count(const struct stream_value *s, struct rdb_stream_in *in, uint64_t coun
 		return RDB_STREAM_TAKEN;
 	case EXPECTS_GROUPS:
 		in->groups = count;
-		in->expects = count > 0 ? EXPECTS_GROUP_NAME : EXPECTS_END;
+		in->expects = count > 0 ? EXPECTS_GROUP_NAME : EXPECTS_IDMP_DURATION;
 		return RDB_STREAM_TAKEN;
 	case EXPECTS_PENDING:
 		in->pending = count;
@@ -400,12 +612,16 @@ take_count(const struct stream_value *s, struct rdb_stream_in *in, uint64_t coun
 		return RDB_STREAM_TAKEN;
 	case EXPECTS_CONSUMERS:
 		in->consumers = count;
-		return next_expected_consumer(s, in);
+		return next_expected_consumer(s, in, item->type);
+	case EXPECTS_RELEASED:
+		in->owned = count;
+		in->expects = EXPECTS_RELEASED_ID;
+		return count > 0 ? RDB_STREAM_TAKEN : end_group(s, in);
 	default:
 		ASSERT(in->expects == EXPECTS_CONSUMER_ACTIVE);
 		in->owned = count;
 		in->expects = EXPECTS_OWNED_ID;
-		return count > 0 ? RDB_STREAM_TAKEN : next_expected_consumer(s, in);
+		return count > 0 ? RDB_STREAM_TAKEN : next_expected_consumer(s, in, item->type);
 	}
 }
 
@@ -423,11 +639,13 @@ enum rdb_stream_part
 rdb_stream_part(struct allocator *a, struct stream_value *s, struct rdb_stream_in *in,
 		enum rdb_event event, const struct rdb_item *item, struct span name)
 {
-	if (!is_part(event))
+	if (!is_part(event) || in->expects == EXPECTS_END)
 		return RDB_STREAM_BAD;
+	if (in->expects >= EXPECTS_IDMP_DURATION)
+		return take_idmp(a, &s->idmp, in, item->number, name);
 	if (event == RDB_COUNT)
-		return take_count(s, in, item->number);
-	switch ((enum expected)in->expects) {
+		return take_count(s, in, item);
+	switch (in->expects) {
 	case EXPECTS_NODE_ID:
 	case EXPECTS_NODE:
 		return take_node(a, s, in, item);
@@ -447,13 +665,9 @@ rdb_stream_part(struct allocator *a, struct stream_value *s, struct rdb_stream_i
 	case EXPECTS_CONSUMER_ACTIVE:
 		return take_consumer(a, s, in, item, name);
 	case EXPECTS_OWNED_ID:
+	case EXPECTS_RELEASED_ID:
 		return take_owned(a, s, in, item);
-	case EXPECTS_NODES:
-	case EXPECTS_GROUPS:
-	case EXPECTS_PENDING:
-	case EXPECTS_CONSUMERS:
-	case EXPECTS_END:
-		break;
+	default:
+		return RDB_STREAM_BAD;
 	}
-	return RDB_STREAM_BAD;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/cmd/text.h"
+#include "app/config/config.h"
 #include "app/store/blob.h"
 #include "app/store/field_times.h"
 #include "proto/base/assert.h"
@@ -17,19 +18,35 @@
 #include "proto/rdb/zipmap.h"
 
 #define SCORE_SIZE 8u
-#define TIME_SIZE  8u
 
 /* ---- writing ---- */
 
+enum rdb_version
+rdb_field_ttl_version(const struct config *config)
+{
+	return strcmp(config->rdb_field_ttl_format, "redis") == 0 ? RDB_VERSION_FIELD_TTLS
+								  : RDB_VERSION_VALKEY;
+}
+
+enum rdb_version
+rdb_payload_version(const struct entry *e, const struct config *config)
+{
+	return e->type == VALUE_HASH ? rdb_field_ttl_version(config) : RDB_VERSION_NEWEST;
+}
+
 uint8_t
-rdb_value_type(const struct entry *e, enum rdb_value_times times)
+rdb_value_type(const struct entry *e, enum rdb_version version)
 {
 	static const uint8_t types[] = {
 		[VALUE_STRING] = RDB_TYPE_STRING, [VALUE_LIST] = RDB_TYPE_LIST,
 		[VALUE_SET] = RDB_TYPE_SET,       [VALUE_ZSET] = RDB_TYPE_ZSET,
 		[VALUE_HASH] = RDB_TYPE_HASH,     [VALUE_STREAM] = RDB_TYPE_STREAM_2};
-	if (times == RDB_TIMES_KEPT && hash_has_times(entry_collection(e)))
-		return RDB_TYPE_HASH_TTL;
+	struct collection *c = entry_collection(e);
+	if (version != RDB_VERSION_WRITTEN && hash_has_times(c))
+		return version == RDB_VERSION_VALKEY ? RDB_TYPE_HASH_TTL : RDB_TYPE_HASH_TTL_REDIS;
+	if (version == RDB_VERSION_NEWEST && e->type == VALUE_STREAM &&
+	    stream_is_extended(stream_of(c)))
+		return RDB_TYPE_STREAM_5;
 	return types[e->type];
 }
 
@@ -43,7 +60,7 @@ rdb_value_size_max(const struct entry *e, size_t limit)
 		return size + entry_value(e).len;
 	if (c->type == VALUE_STREAM)
 		return rdb_stream_size_max(stream_of(c), limit);
-	size += hash_has_times(c) ? collection_count(c) * TIME_SIZE : 0;
+	size += hash_has_times(c) ? (collection_count(c) + 1) * RDB_LEN_SIZE_MAX : 0;
 	for (tree_seek(collection_order(c), 0, &at); !tree_at_end(&at) && size <= limit;
 	     tree_next(&at)) {
 		struct item item = tree_item(&at);
@@ -71,17 +88,33 @@ time_of(const struct rdb_value_out *out, struct collection *c, struct span field
 	return at_ms == FIELD_FOREVER ? RDB_NO_EXPIRE : (int64_t)at_ms;
 }
 
-/* Writes the next part of an item: its name, value, score or expiry. */
+/* Returns the nearest expiry that Redis's format can hold. */
+static uint64_t
+redis_expiry(uint64_t at_ms)
+{
+	return at_ms == 0 ? 1 : at_ms > RDB_FIELD_EXPIRY_MAX ? RDB_FIELD_EXPIRY_MAX : at_ms;
+}
+
+static uint64_t
+relative_time_of(const struct rdb_value_out *out, struct collection *c, struct span field)
+{
+	uint64_t at_ms = field_time(out->rules, c, field);
+	return at_ms == FIELD_FOREVER ? 0 : redis_expiry(at_ms) - out->least_ms + 1;
+}
+
+/* Writes the next part of an item. */
 static bool
 write_part(struct rdb_writer *w, struct rdb_value_out *out, struct collection *c)
 {
-	static const uint8_t parts[RDB_TYPE_COUNT] = {
-		[RDB_TYPE_LIST] = 1, [RDB_TYPE_SET] = 1,      [RDB_TYPE_ZSET] = 2,
-		[RDB_TYPE_HASH] = 2, [RDB_TYPE_HASH_TTL] = 3,
+	/* n: name, v: value, s: score, t: expiry, r: relative expiry */
+	static const char parts[RDB_TYPE_COUNT][4] = {
+		[RDB_TYPE_LIST] = "n",       [RDB_TYPE_SET] = "n",
+		[RDB_TYPE_ZSET] = "ns",      [RDB_TYPE_HASH] = "nv",
+		[RDB_TYPE_HASH_TTL] = "nvt", [RDB_TYPE_HASH_TTL_REDIS] = "rnv",
 	};
 	struct item item = tree_item(&out->at);
-	uint8_t part = out->part++;
-	if (out->part == parts[out->type]) {
+	char part = parts[out->type][out->part++];
+	if (parts[out->type][out->part] == '\0') {
 		out->part = 0;
 		out->left--;
 		if (c->type == VALUE_ZSET)
@@ -89,12 +122,18 @@ write_part(struct rdb_writer *w, struct rdb_value_out *out, struct collection *c
 		else
 			tree_next(&out->at);
 	}
-	if (part == 0)
+	switch (part) {
+	case 'n':
 		return rdb_write_string(w, item.name);
-	if (part == 2)
+	case 'v':
+		return rdb_write_string(w, item.value);
+	case 's':
+		return rdb_write_score(w, item_score(&item));
+	case 't':
 		return rdb_write_time(w, time_of(out, c, item.name));
-	return c->type == VALUE_ZSET ? rdb_write_score(w, item_score(&item))
-				     : rdb_write_string(w, item.value);
+	default:
+		return rdb_write_number(w, relative_time_of(out, c, item.name));
+	}
 }
 
 /* The writer keeps what it has no room for, so the state here advances before each write. */
@@ -104,11 +143,18 @@ rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out)
 	struct collection *c = entry_collection(out->entry);
 	bool fits = true;
 	if (c != NULL && c->type == VALUE_STREAM)
-		return rdb_stream_write(w, &out->stream, &out->at, stream_of(c));
+		return rdb_stream_write(w, &out->stream, &out->at, stream_of(c), out->type);
 	if (!out->begun) {
 		out->begun = true;
 		if (c == NULL)
 			return rdb_write_string(w, entry_value(out->entry));
+		if (out->type == RDB_TYPE_HASH_TTL_REDIS) {
+			out->least_ms = redis_expiry(field_times_first(c));
+			fits = rdb_write_time(w, (int64_t)out->least_ms);
+		}
+	}
+	if (fits && !out->counted && c != NULL) {
+		out->counted = true;
 		out->left = collection_count(c);
 		seek_first(c, &out->at);
 		fits = rdb_write_number(w, out->left);
@@ -127,9 +173,9 @@ write_dump(struct rdb_writer *w, struct rdb_value_out out)
 /* The value is written twice; the first pass only measures it (writer.h W2). */
 struct blob *
 rdb_value_dump(struct allocator *a, const struct entry *e, const struct collection_rules *rules,
-	       enum rdb_value_times times)
+	       enum rdb_version version)
 {
-	struct rdb_value_out out = rdb_value_out(e, rules, times);
+	struct rdb_value_out out = rdb_value_out(e, rules, version);
 	struct rdb_writer w;
 	rdb_writer_init(&w, &(struct rdb_writer_options){.counting = true});
 	bool whole = write_dump(&w, out);
@@ -169,10 +215,15 @@ type_of(uint8_t rdb_type)
 	case RDB_TYPE_HASH_ZIPLIST:
 	case RDB_TYPE_HASH_LISTPACK:
 	case RDB_TYPE_HASH_TTL:
+	case RDB_TYPE_HASH_TTL_LISTPACK_RC:
+	case RDB_TYPE_HASH_TTL_REDIS:
+	case RDB_TYPE_HASH_TTL_LISTPACK:
 		return VALUE_HASH;
 	case RDB_TYPE_STREAM_1:
 	case RDB_TYPE_STREAM_2:
 	case RDB_TYPE_STREAM_3:
+	case RDB_TYPE_STREAM_4:
+	case RDB_TYPE_STREAM_5:
 		return VALUE_STREAM;
 	default:
 		return VALUE_STRING;
@@ -250,11 +301,37 @@ put_score_text(struct rdb_value *v, struct span text)
 	return put_score(v, (double)score);
 }
 
+/* Sets the expiry of the field whose value has just been stored. */
+static enum rdb_value_status
+set_time(struct rdb_value *v, uint64_t at_ms)
+{
+	struct span name = {v->name, v->name_len};
+	return field_set_time(v->allocator, v->rules, &v->c, name, at_ms) ? RDB_VALUE_OK
+									  : RDB_VALUE_NO_MEMORY;
+}
+
+/* As set_time(), for Redis's formats, in which 0 means no expiry. */
+static enum rdb_value_status
+set_redis_time(struct rdb_value *v, uint64_t at_ms)
+{
+	if (at_ms > RDB_FIELD_EXPIRY_MAX)
+		return RDB_VALUE_BAD;
+	return at_ms == 0 ? RDB_VALUE_OK : set_time(v, at_ms);
+}
+
+static enum rdb_value_status
+put_field(struct rdb_value *v, struct span value)
+{
+	struct span name = {v->name, v->name_len};
+	enum put_result result = collection_put(v->allocator, v->rules, v->c, name, value);
+	v->has_name = false;
+	return result == PUT_NEW ? set_redis_time(v, v->field_ms) : status_of(result);
+}
+
 /* Stores one string: an element, a member, a field or its value, or a score as text. */
 static enum rdb_value_status
 put_text(struct rdb_value *v, struct span text)
 {
-	struct span name = {v->name, v->name_len};
 	switch ((enum value_type)v->c->type) {
 	case VALUE_LIST:
 		return append(v, text);
@@ -264,10 +341,7 @@ put_text(struct rdb_value *v, struct span text)
 	case VALUE_ZSET:
 		return v->has_name ? put_score_text(v, text) : keep_name(v, text);
 	case VALUE_HASH:
-		if (!v->has_name)
-			return keep_name(v, text);
-		v->has_name = false;
-		return status_of(collection_put(v->allocator, v->rules, v->c, name, text));
+		return v->has_name ? put_field(v, text) : keep_name(v, text);
 	case VALUE_STRING:
 	case VALUE_STREAM:
 		break;
@@ -275,17 +349,33 @@ put_text(struct rdb_value *v, struct span text)
 	return RDB_VALUE_BAD;
 }
 
-/* Sets the expiry of the field whose value has just been stored. */
+/* Valkey writes a time after each field. Redis writes one before all fields: the least. */
 static enum rdb_value_status
 put_time(struct rdb_value *v, int64_t at_ms)
 {
-	struct span name = {v->name, v->name_len};
-	if (v->type != RDB_TYPE_HASH_TTL || v->has_name || at_ms < RDB_NO_EXPIRE)
-		return RDB_VALUE_BAD;
-	if (at_ms == RDB_NO_EXPIRE ||
-	    field_set_time(v->allocator, v->rules, &v->c, name, (uint64_t)at_ms))
+	if (v->type != RDB_TYPE_HASH_TTL) {
+		v->least_ms = (uint64_t)at_ms;
 		return RDB_VALUE_OK;
-	return RDB_VALUE_NO_MEMORY;
+	}
+	if (at_ms < RDB_NO_EXPIRE)
+		return RDB_VALUE_BAD;
+	return at_ms == RDB_NO_EXPIRE ? RDB_VALUE_OK : set_time(v, (uint64_t)at_ms);
+}
+
+/* Takes the kind of a list's next node, or the expiry of a hash's next field. */
+static enum rdb_value_status
+put_number(struct rdb_value *v, uint64_t number)
+{
+	if (v->c->type != VALUE_HASH) {
+		v->node = number;
+		return number == RDB_NODE_PLAIN || number == RDB_NODE_PACKED ? RDB_VALUE_OK
+									     : RDB_VALUE_BAD;
+	}
+	v->field_ms = number;
+	if (number == 0 || v->type == RDB_TYPE_HASH_TTL_RC)
+		return RDB_VALUE_OK;
+	return __builtin_add_overflow(number - 1, v->least_ms, &v->field_ms) ? RDB_VALUE_BAD
+									     : RDB_VALUE_OK;
 }
 
 struct packed_form {
@@ -314,6 +404,8 @@ form_of(const struct rdb_value *v)
 	case RDB_TYPE_SET_LISTPACK:
 	case RDB_TYPE_ZSET_LISTPACK:
 	case RDB_TYPE_HASH_LISTPACK:
+	case RDB_TYPE_HASH_TTL_LISTPACK_RC:
+	case RDB_TYPE_HASH_TTL_LISTPACK:
 		return listpack;
 	case RDB_TYPE_LIST_QUICKLIST_2:
 		return v->node == RDB_NODE_PACKED ? listpack : none;
@@ -329,10 +421,17 @@ put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob
 	char text[NUMBER_SIZE_MAX];
 	uint32_t count;
 	size_t at = 0;
-	if (form->check(blob, &count) != PACKED_OK)
+	/* In these, each field and value is followed by an expiry. */
+	bool timed =
+		v->type == RDB_TYPE_HASH_TTL_LISTPACK || v->type == RDB_TYPE_HASH_TTL_LISTPACK_RC;
+	if (form->check(blob, &count) != PACKED_OK || (timed && count % 3 != 0))
 		return RDB_VALUE_BAD;
-	while (form->next(blob, &at, &entry)) {
-		enum rdb_value_status status = put_text(v, packed_text(&entry, text));
+	for (uint32_t i = 0; form->next(blob, &at, &entry); i++) {
+		enum rdb_value_status status = RDB_VALUE_BAD;
+		if (!timed || i % 3 < 2)
+			status = put_text(v, packed_text(&entry, text));
+		else if (entry.is_integer)
+			status = set_redis_time(v, (uint64_t)entry.integer);
 		if (status != RDB_VALUE_OK)
 			return status;
 	}
@@ -366,9 +465,7 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 	case RDB_COUNT:
 		return RDB_VALUE_OK;
 	case RDB_NUMBER:
-		v->node = item->number;
-		return v->node == RDB_NODE_PLAIN || v->node == RDB_NODE_PACKED ? RDB_VALUE_OK
-									       : RDB_VALUE_BAD;
+		return put_number(v, item->number);
 	case RDB_STRING:
 		form = form_of(v);
 		return form.check != NULL ? put_packed(v, &form, item->bytes)

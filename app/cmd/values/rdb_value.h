@@ -6,8 +6,8 @@
  *
  * B1  Collections are written in the plain forms that every version reads (count, then items), and
  *     read in all forms there have been.
- * B2  Times of hash fields are in the value, which then has a type that only Valkey since 9.0
- *     reads, or are left out: the caller chooses.
+ * B2  The caller chooses the version. What that cannot hold is left out: TTLs of hash fields, and
+ *     the extended state of streams (rdb_stream.h).
  * B3  What a payload may hold but a collection may not (a name twice, no item at all, a packed blob
  *     that is broken) is refused.
  */
@@ -22,10 +22,16 @@
 #include "proto/rdb/reader.h"
 #include "proto/rdb/writer.h"
 
-enum rdb_value_times { RDB_TIMES_KEPT, RDB_TIMES_LEFT_OUT };
+#define RDB_TIMES_KEPT RDB_VERSION_NEWEST
 
+struct config;
+
+/* Returns the version that rdb-field-ttl-format chooses for hash fields with a TTL. */
+enum rdb_version rdb_field_ttl_version(const struct config *config);
+/* Returns the version for a payload that leaves nothing out. */
+enum rdb_version rdb_payload_version(const struct entry *e, const struct config *config);
 /* Returns the enum rdb_type that the entry is written as. */
-uint8_t rdb_value_type(const struct entry *e, enum rdb_value_times times);
+uint8_t rdb_value_type(const struct entry *e, enum rdb_version version);
 /* Returns an upper bound of the written size. Counting may stop once it exceeds limit. */
 size_t rdb_value_size_max(const struct entry *e, size_t limit);
 
@@ -34,17 +40,19 @@ struct rdb_value_out {
 	const struct collection_rules *rules;
 	uint8_t type; /* enum rdb_type */
 	bool begun;
-	uint8_t part;  /* of the next item: 0 its name, 1 and 2 what belongs to it */
-	uint64_t left; /* items */
+	bool counted;      /* the number of items has been written */
+	uint8_t part;      /* index of the next part of the current item */
+	uint64_t left;     /* items */
+	uint64_t least_ms; /* RDB_TYPE_HASH_TTL_REDIS: the earliest expiry of a field */
 	struct rdb_stream_out stream;
 	struct tree_cursor at;
 };
 
 static inline struct rdb_value_out
-rdb_value_out(const struct entry *e, const struct collection_rules *rules,
-	      enum rdb_value_times times)
+rdb_value_out(const struct entry *e, const struct collection_rules *rules, enum rdb_version version)
 {
-	return (struct rdb_value_out){.entry = e, .rules = rules, .type = rdb_value_type(e, times)};
+	return (struct rdb_value_out){
+		.entry = e, .rules = rules, .type = rdb_value_type(e, version)};
 }
 /*
  * Writes as much of the value as fits, and returns true when it is complete. Otherwise call it
@@ -54,7 +62,7 @@ bool rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out);
 
 /* Returns the entry's DUMP payload, which the caller releases, or NULL if there is no memory. */
 struct blob *rdb_value_dump(struct allocator *a, const struct entry *e,
-			    const struct collection_rules *rules, enum rdb_value_times times);
+			    const struct collection_rules *rules, enum rdb_version version);
 
 enum rdb_value_status { RDB_VALUE_OK, RDB_VALUE_BAD, RDB_VALUE_NO_MEMORY };
 
@@ -65,6 +73,9 @@ struct rdb_value {
 	uint8_t type; /* enum rdb_type */
 	bool has_name;
 	uint64_t node; /* enum rdb_node of what comes next */
+	/* Redis's hashes with TTLs: what expiries are relative to, and that of the next field, or
+	 * 0. */
+	uint64_t least_ms, field_ms;
 	uint8_t *name; /* a field or member whose value or score is still to come */
 	size_t name_len, name_size;
 	struct rdb_stream_in stream;

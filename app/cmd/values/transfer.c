@@ -7,6 +7,7 @@
 #include "app/cmd/command.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/store/blob.h"
+#include "app/store/field_times.h"
 #include "app/store/key_lock.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
@@ -25,6 +26,8 @@
 enum key_state {
 	KEY_WAITS,
 	KEY_SENT,
+	KEY_OFFERED,  /* sent in the first of two formats (U6) */
+	KEY_DECLINED, /* refused in that format; waits for the second pass */
 	KEY_ACKNOWLEDGED,
 	KEY_OVER, /* absent, refused by the target, or settled */
 };
@@ -40,6 +43,8 @@ struct transfer {
 	enum stage stage; /* of the command that is laid out next */
 	int64_t db;
 	uint32_t next_key; /* to be laid out */
+	uint32_t declined; /* keys that are KEY_DECLINED */
+	bool second_pass;
 	struct span pieces[PIECES_MAX];
 	unsigned piece_count, piece;
 	size_t piece_sent;
@@ -85,14 +90,23 @@ static void
 set_key(struct transfer *t, uint32_t key, enum key_state state)
 {
 	static const uint8_t next[] = {
-		[KEY_WAITS] = 1u << KEY_SENT | 1u << KEY_OVER,
+		[KEY_WAITS] = 1u << KEY_SENT | 1u << KEY_OFFERED | 1u << KEY_OVER,
 		/* A key waits again if the connection broke before any answer. */
 		[KEY_SENT] = 1u << KEY_WAITS | 1u << KEY_ACKNOWLEDGED | 1u << KEY_OVER,
+		[KEY_OFFERED] = 1u << KEY_WAITS | 1u << KEY_ACKNOWLEDGED | 1u << KEY_DECLINED |
+				1u << KEY_OVER,
+		[KEY_DECLINED] = 1u << KEY_WAITS,
 		[KEY_ACKNOWLEDGED] = 1u << KEY_OVER,
 		[KEY_OVER] = 0,
 	};
 	ASSERT((next[t->states[key]] >> state & 1) != 0);
 	t->states[key] = (uint8_t)state;
+}
+
+static bool
+is_unanswered(const struct transfer *t, uint32_t key)
+{
+	return t->states[key] == KEY_SENT || t->states[key] == KEY_OFFERED;
 }
 
 /* Finds and locks the keys that exist here. */
@@ -166,11 +180,13 @@ transfer_found(const struct transfer *t)
 	return t->found;
 }
 
-/* The stages follow in order, and start again with each connection. */
+/* The stages follow in order, and start again with each connection. The second pass repeats
+ * STAGE_KEYS. */
 static void
 set_stage(struct transfer *t, enum stage stage)
 {
-	ASSERT(stage == STAGE_AUTH || stage == t->stage + 1);
+	ASSERT(stage == STAGE_AUTH || stage == t->stage + 1 ||
+	       (stage == STAGE_KEYS && t->second_pass));
 	t->stage = stage;
 }
 
@@ -188,7 +204,7 @@ transfer_begin(struct transfer *t, int64_t db)
 	memset(&t->reader, 0, sizeof(t->reader));
 	t->next_key = t->answered_key;
 	for (uint32_t i = t->answered_key; i < t->order.count; i++)
-		if (t->states[i] == KEY_SENT)
+		if (is_unanswered(t, i))
 			set_key(t, i, KEY_WAITS);
 }
 
@@ -374,6 +390,15 @@ lay_out_restore(struct transfer *t, struct span name, const struct entry *e)
 	close_text(t, from);
 }
 
+static enum rdb_version
+payload_version(const struct transfer *t, const struct entry *e)
+{
+	enum rdb_version first = rdb_payload_version(e, &t->server->config);
+	if (!t->second_pass)
+		return first;
+	return first == RDB_VERSION_VALKEY ? RDB_VERSION_FIELD_TTLS : RDB_VERSION_VALKEY;
+}
+
 /* Prepares the command for the next key that still exists. Returns false if there is none. */
 static bool
 lay_out_key(struct transfer *t)
@@ -387,11 +412,13 @@ lay_out_key(struct transfer *t)
 		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
 		release_blob(t);
 		if (e != NULL && e->type != VALUE_STRING) {
-			t->blob = rdb_value_dump(server->data, e, &server->rules, RDB_TIMES_KEPT);
+			t->blob = rdb_value_dump(server->data, e, &server->rules,
+						 payload_version(t, e));
 			t->no_memory |= t->blob == NULL;
 		}
 		bool sent = e != NULL && (e->type == VALUE_STRING || t->blob != NULL);
-		set_key(t, t->next_key, sent ? KEY_SENT : KEY_OVER);
+		bool offered = sent && !t->second_pass && hash_has_times(entry_collection(e));
+		set_key(t, t->next_key, offered ? KEY_OFFERED : sent ? KEY_SENT : KEY_OVER);
 		if (!sent)
 			continue;
 		lay_out_restore(t, t->order.keys[t->next_key++], e);
@@ -482,7 +509,7 @@ transfer_is_sent(const struct transfer *t)
 static void
 find_unanswered(struct transfer *t)
 {
-	while (t->answered_key < t->next_key && t->states[t->answered_key] != KEY_SENT)
+	while (t->answered_key < t->next_key && !is_unanswered(t, t->answered_key))
 		t->answered_key++;
 }
 
@@ -500,8 +527,8 @@ keep_error(struct transfer *t, struct span text)
 static bool
 on_answer(struct transfer *t, bool error)
 {
-	t->refused |= error;
 	if (t->wants_auth || t->wants_select) {
+		t->refused |= error;
 		t->refused_at_once |= error;
 		if (t->wants_auth)
 			t->wants_auth = false;
@@ -510,7 +537,15 @@ on_answer(struct transfer *t, bool error)
 		return true;
 	}
 	find_unanswered(t);
-	if (t->answered_key == t->next_key)
+	bool expected = t->answered_key < t->next_key;
+	if (expected && error && t->states[t->answered_key] == KEY_OFFERED && !t->refused_at_once) {
+		set_key(t, t->answered_key++, KEY_DECLINED);
+		t->declined++;
+		t->error_len = t->refused ? t->error_len : 0;
+		return true;
+	}
+	t->refused |= error;
+	if (!expected)
 		return false;
 	bool acknowledged = !error && !t->refused_at_once;
 	set_key(t, t->answered_key++, acknowledged ? KEY_ACKNOWLEDGED : KEY_OVER);
@@ -537,13 +572,19 @@ transfer_read(struct transfer *t, struct span in)
 	return status == REPLY_MORE;
 }
 
+static bool
+pass_is_answered(const struct transfer *t)
+{
+	uint32_t key = t->answered_key;
+	while (key < t->next_key && !is_unanswered(t, key))
+		key++;
+	return transfer_is_sent(t) && !t->wants_auth && !t->wants_select && key == t->next_key;
+}
+
 bool
 transfer_is_answered(const struct transfer *t)
 {
-	uint32_t key = t->answered_key;
-	while (key < t->next_key && t->states[key] != KEY_SENT)
-		key++;
-	return transfer_is_sent(t) && !t->wants_auth && !t->wants_select && key == t->next_key;
+	return t->declined == 0 && pass_is_answered(t);
 }
 
 bool
@@ -572,6 +613,17 @@ delete_key(struct transfer *t, struct span name)
 		feed_delete(server, name);
 }
 
+static void
+begin_second_pass(struct transfer *t)
+{
+	for (uint32_t i = 0; i < t->order.count; i++)
+		if (t->states[i] == KEY_DECLINED)
+			set_key(t, i, KEY_WAITS);
+	t->declined = t->next_key = t->answered_key = t->settled_key = 0;
+	t->second_pass = true;
+	set_stage(t, STAGE_KEYS);
+}
+
 bool
 transfer_settle(struct transfer *t, unsigned max)
 {
@@ -586,6 +638,8 @@ transfer_settle(struct transfer *t, unsigned max)
 		set_key(t, t->settled_key, KEY_OVER);
 		deleted++;
 	}
+	if (t->declined > 0 && pass_is_answered(t))
+		begin_second_pass(t);
 	return true;
 }
 

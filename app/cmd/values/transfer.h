@@ -22,6 +22,9 @@
  *     collection is written out whole before it is sent.
  * U5  When the connection breaks, keys without a reply are kept here. As with Redis, they may be at
  *     the target too.
+ * U6  Valkey and Redis refuse each other's payloads of hashes with field TTLs. Such a hash is first
+ *     sent as rdb-field-ttl-format says. If the target refuses it, it is sent in the other format
+ *     after all other keys have been settled, so transfer_is_sent() can become false again.
  *
  * Only the lcore that owns the keys uses a transfer. The caller has the connection and the timer.
  */

@@ -11,8 +11,6 @@
 static enum rdb_keys_refusal
 refusal_of(const char *name)
 {
-	if (strstr(name, "_with_hfe") != NULL && strstr(name, "valkey") == NULL)
-		return RDB_KEYS_BAD;
 	if (strstr(name, "multiple_databases") != NULL)
 		return RDB_KEYS_OTHER_DATABASE;
 	if (strstr(name, "with_module") != NULL)

@@ -197,10 +197,11 @@ START_TEST(versions_that_are_not_known_are_refused)
                 {10, DUMP_OK         },
 		{11, DUMP_OK         },
                 {12, DUMP_OK         },
-                {13, DUMP_BAD_VERSION},
-		{79, DUMP_BAD_VERSION},
+                {14, DUMP_OK         },
+		{15, DUMP_BAD_VERSION},
+                {79, DUMP_BAD_VERSION},
                 {80, DUMP_OK         },
-                {81, DUMP_BAD_VERSION},
+		{81, DUMP_BAD_VERSION},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		uint8_t out[64];

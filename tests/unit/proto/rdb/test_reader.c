@@ -281,11 +281,11 @@ START_TEST(items_of_every_kind)
 		{"REDIS0010", SPAN("\x06\x01k"),
 		 /* Modules of the first kind. */
 		 "bad_type key=1:k\n"												 },
-		{"REDIS0012", SPAN("\x18\x01k"),
-		 /* Hashes with expiring fields. */
+		{"REDIS0012", SPAN("\x1c\x01k"),
+		 /* Arrays. */
 		 "bad_type key=1:k\n"												 },
-		{"REDIS0012", SPAN("\x16\x01k"),
-		 /* Valkey's are not Redis's. */
+		{"VALKEY080", SPAN("\x18\x01k"),
+		 /* Redis's types are not Valkey's. */
 		 "bad_type key=1:k\n"												 },
 		{"REDIS0010", SPAN("\xc8\x01k"),						  "bad_type key=1:k\n"                },
 		{"REDIS0010", SPAN("\x00\xc4"),						   "bad_encoding\n"                    },
@@ -430,8 +430,8 @@ START_TEST(what_is_no_rdb_file_or_of_an_unknown_version_is_refused)
 	} cases[] = {
 		{"REDIS0000", RDB_BAD_VERSION},
                 {"REDIS0001", RDB_MORE       },
-		{"REDIS0012", RDB_MORE       },
-                {"REDIS0013", RDB_BAD_VERSION},
+		{"REDIS0014", RDB_MORE       },
+                {"REDIS0015", RDB_BAD_VERSION},
 		{"REDIS0080", RDB_BAD_VERSION},
                 {"VALKEY080", RDB_MORE       },
 		{"VALKEY011", RDB_BAD_VERSION},

@@ -27,7 +27,7 @@ entry_of(const struct server_fixture *d, const char *name)
 static size_t
 write_whole(const struct entry *e, uint8_t *at)
 {
-	struct rdb_value_out out = rdb_value_out(e, rules, RDB_TIMES_KEPT);
+	struct rdb_value_out out = rdb_value_out(e, rules, RDB_VERSION_VALKEY);
 	struct rdb_writer w;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	ck_assert(rdb_writer_window(&w, at, WHOLE_MAX));
@@ -38,7 +38,7 @@ write_whole(const struct entry *e, uint8_t *at)
 static size_t
 write_pieces(const struct entry *e, uint8_t *at, size_t window)
 {
-	struct rdb_value_out out = rdb_value_out(e, rules, RDB_TIMES_KEPT);
+	struct rdb_value_out out = rdb_value_out(e, rules, RDB_VERSION_VALKEY);
 	struct rdb_writer w;
 	size_t len = 0;
 	bool done = false;

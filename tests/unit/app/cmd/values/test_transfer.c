@@ -389,6 +389,41 @@ START_TEST(an_error_that_is_too_long_is_no_answer_and_deletes_nothing)
 }
 END_TEST
 
+/* U6. The first answer is that of Redis 8.8 to a payload of Valkey. */
+START_TEST(a_hash_with_field_ttls_is_sent_again_in_the_other_format)
+{
+	static const char refusal[] = "-ERR DUMP payload version or checksum are wrong\r\n";
+	for (unsigned accepts = 0; accepts < 2; accepts++) {
+		setup();
+		say(source, "DEL a");
+		say(source, "HSETEX a PXAT 4102444800000 FIELDS 1 f v");
+		struct transfer_order order = order_of_all();
+		struct transfer *t = create(&order);
+		write_all(t, 4096);
+		ck_assert_ptr_nonnull(memmem(bytes, sent, "\r\n\x16\x01\x01", 5));
+		ck_assert(read_answers(t, "+OK\r\n", 3) && read_answers(t, refusal, 3) &&
+			  read_answers(t, "+OK\r\n+OK\r\n", 3));
+		ck_assert(!transfer_is_answered(t));
+		ck_assert(transfer_settle(t, KEYS));
+		ck_assert_str_eq(say(source, "KEYS *"), "*1\r\n$1\r\na\r\n");
+		sent = 0;
+		write_all(t, 4096);
+		ck_assert_ptr_nonnull(memmem(bytes, sent, "\r\n\x18", 3));
+		run_target();
+		ck_assert_str_eq(say(target, "HPEXPIRETIME a FIELDS 1 f"),
+				 "*1\r\n:4102444800000\r\n");
+		ck_assert(read_answers(t, accepts ? answers : "-ERR again\r\n", 3));
+		ck_assert(transfer_settle(t, KEYS) && transfer_is_answered(t));
+		ck_assert_str_eq(
+			finish(t, transfer_result(t)),
+			accepts ? "+OK\r\n"
+				: "-ERR Target instance replied with error: ERR again\r\n");
+		ck_assert_str_eq(say(source, "EXISTS a"), accepts ? ":0\r\n" : ":1\r\n");
+		teardown();
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -400,6 +435,7 @@ main(void)
 			 a_new_connection_is_told_again_what_the_old_one_did_not_answer,
 			 keys_that_go_by_themselves_are_passed_over,
 			 a_long_value_that_is_deleted_while_it_is_sent_arrives_whole,
+			 a_hash_with_field_ttls_is_sent_again_in_the_other_format,
 			 what_is_no_answer_ends_the_transfer, each_end_has_its_reply_and_is_counted,
 			 an_error_that_is_too_long_is_no_answer_and_deletes_nothing);
 }
