@@ -19,7 +19,9 @@ HANDLER(setex);
 HANDLER(psetex);
 HANDLER(getset);
 HANDLER(getdel);
+HANDLER(delex);
 HANDLER(delifeq);
+HANDLER(digest);
 HANDLER(getex);
 HANDLER(mget);
 HANDLER(mset);
@@ -140,6 +142,11 @@ HANDLER(xadd);
 HANDLER(xautoclaim);
 HANDLER(xclaim);
 HANDLER(xdel);
+HANDLER(xdelex);
+HANDLER(xackdel);
+HANDLER(xnack);
+HANDLER(xcfgset);
+HANDLER(xidmprecord);
 HANDLER(xgroup);
 HANDLER(xinfo);
 HANDLER(xlen);
@@ -190,3 +197,6 @@ HANDLER(zdiffstore);
 
 /* This is keyspace_watch.fields_due; it is in values/hash_fields.c. */
 uint64_t hash_fields_due(void *server, const struct key *key, struct entry *entry, uint64_t now_ms);
+
+/* The .key_flags of DELEX, which reads the value only if it has a condition. */
+unsigned delex_key_flags(const struct span *argv, uint32_t argc);

@@ -198,12 +198,24 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- BITOP ---- */
 
-enum bit_operation { BITOP_AND, BITOP_OR, BITOP_XOR, BITOP_NOT, BITOP_UNKNOWN };
+/* In DIFF, DIFF1 and ANDOR, X is the first source and Y the OR of the others. */
+enum bit_operation {
+	BITOP_AND,
+	BITOP_OR,
+	BITOP_XOR,
+	BITOP_NOT,
+	BITOP_DIFF,  /* X and not Y */
+	BITOP_DIFF1, /* Y and not X */
+	BITOP_ANDOR, /* X and Y */
+	BITOP_ONE,   /* the bits that are set in exactly one source */
+	BITOP_UNKNOWN
+};
 
 static enum bit_operation
 bit_operation_of(struct span word)
 {
-	static const char *const names[] = {"and", "or", "xor", "not"};
+	static const char *const names[] = {"and",  "or",    "xor",   "not",
+					    "diff", "diff1", "andor", "one"};
 	for (unsigned i = 0; i < BITOP_UNKNOWN; i++)
 		if (span_is(word, names[i]))
 			return (enum bit_operation)i;
@@ -223,6 +235,38 @@ combine(uint8_t *at, size_t len, enum bit_operation operation, struct span opera
 		memset(at + both, 0, len - both);
 }
 
+/* Computes BITOP_DIFF, BITOP_DIFF1 or BITOP_ANDOR. */
+static void
+compute_with_others(struct server *server, struct call *call, enum bit_operation operation,
+		    uint8_t *at, size_t len)
+{
+	struct span first = value_of(find_key(server, call->argv[3]));
+	memset(at, 0, len);
+	for (uint32_t i = 4; i < call->argc; i++)
+		combine(at, len, BITOP_OR, value_of(find_key(server, call->argv[i])));
+	for (size_t i = 0; i < len; i++) {
+		unsigned x = i < first.len ? first.at[i] : 0, y = at[i];
+		at[i] = (uint8_t)(operation == BITOP_DIFF    ? x & ~y
+				  : operation == BITOP_DIFF1 ? y & ~x
+							     : x & y);
+	}
+}
+
+/* at has 2 * len bytes: its second half collects the bits that are set in any source. */
+static void
+compute_one(struct server *server, struct call *call, uint8_t *at, size_t len)
+{
+	uint8_t *seen = at + len;
+	memset(at, 0, 2 * len);
+	for (uint32_t k = 3; k < call->argc; k++) {
+		struct span source = value_of(find_key(server, call->argv[k]));
+		for (size_t i = 0; i < source.len; i++) {
+			at[i] = (uint8_t)((at[i] & ~source.at[i]) | (source.at[i] & ~seen[i]));
+			seen[i] |= source.at[i];
+		}
+	}
+}
+
 static void
 compute(struct server *server, struct call *call, enum bit_operation operation, uint8_t *at,
 	size_t len)
@@ -237,21 +281,34 @@ compute(struct server *server, struct call *call, enum bit_operation operation, 
 		combine(at, len, operation, value_of(find_key(server, call->argv[i])));
 }
 
+static bool
+check_sources(enum bit_operation operation, uint32_t sources, struct resp_writer *w)
+{
+	static const char *const names[BITOP_UNKNOWN] = {
+		[BITOP_DIFF] = "DIFF", [BITOP_DIFF1] = "DIFF1", [BITOP_ANDOR] = "ANDOR"};
+	if (operation == BITOP_UNKNOWN)
+		resp_error(w, ERROR_SYNTAX);
+	else if (operation == BITOP_NOT && sources != 1)
+		resp_error(w, "ERR BITOP NOT must be called with a single source key.");
+	else if (names[operation] != NULL && sources < 2)
+		resp_errorf(w, "ERR BITOP %s must be called with at least two source keys.",
+			    names[operation]);
+	else
+		return true;
+	return false;
+}
+
+/* For the operations that Redis 7.0 does not have, replicas get the result. */
 void
 cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
 	enum bit_operation operation = bit_operation_of(call->argv[1]);
 	struct keyspace *ks = keys_of(server, &call->key);
+	bool feeds_result = operation > BITOP_NOT;
 	size_t len = 0;
-	if (operation == BITOP_UNKNOWN) {
-		resp_error(w, ERROR_SYNTAX);
+	if (!check_sources(operation, call->argc - 3, w))
 		return;
-	}
-	if (operation == BITOP_NOT && call->argc != 4) {
-		resp_error(w, "ERR BITOP NOT must be called with a single source key.");
-		return;
-	}
 	for (uint32_t i = 3; i < call->argc; i++) {
 		const struct entry *e = find_key(server, call->argv[i]);
 		if (!check_type(e, VALUE_STRING, w))
@@ -260,18 +317,29 @@ cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 		len = value.len > len ? value.len : len;
 	}
 	if (len == 0) {
-		keyspace_delete(ks, &call->key, server->unix_ms);
+		if (keyspace_delete(ks, &call->key, server->unix_ms) && feeds_result)
+			feed_instead(server, (struct span[]){SPAN("DEL"), call->argv[2]}, 2);
 		resp_integer(w, 0);
 		return;
 	}
-	uint8_t *at = a->alloc(a, len);
-	if (at != NULL)
+	size_t size = operation == BITOP_ONE ? 2 * len : len;
+	uint8_t *at = a->alloc(a, size);
+	struct span result = {at, len};
+	if (at != NULL && operation == BITOP_ONE)
+		compute_one(server, call, at, len);
+	else if (at != NULL && operation > BITOP_NOT)
+		compute_with_others(server, call, operation, at, len);
+	else if (at != NULL)
 		compute(server, call, operation, at, len);
-	if (at != NULL && keyspace_put(ks, &call->key, (struct span){at, len}, 0) == KEY_OK)
+	if (at != NULL && keyspace_put(ks, &call->key, result, 0) == KEY_OK) {
+		if (feeds_result)
+			feed_instead(server, (struct span[]){SPAN("SET"), call->argv[2], result},
+				     3);
 		resp_integer(w, (int64_t)len);
-	else
+	} else {
 		reply_out_of_memory(w);
-	a->release(a, at, len);
+	}
+	a->release(a, at, size);
 }
 
 /* ---- BITFIELD ---- */

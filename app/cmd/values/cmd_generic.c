@@ -68,8 +68,8 @@ static void
 expire(struct server *server, struct call *call, unsigned form, struct resp_writer *w)
 {
 	uint64_t at;
-	unsigned conditions;
-	if (!take_conditions(call, call->argc, &conditions, w) ||
+	unsigned conditions = 0;
+	if (!take_conditions(call, 3, call->argc, &conditions, w) ||
 	    !take_expiry(server, call, call->argv[2], form, &at, w))
 		return;
 	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);

@@ -12,6 +12,7 @@
 #define ERROR_MEMBER       "ERR could not decode requested zset member"
 #define COORDINATE_MAX     40u /* text of one */
 #define FOUND_AT_ONCE      32u
+#define VERTICES_MIN       3
 #define DISTANCE_FRACTIONS 10000
 
 /* ---- words ---- */
@@ -273,6 +274,46 @@ take_box(struct search *s, const struct span *words, struct resp_writer *w)
 	return true;
 }
 
+static void
+free_polygon(struct search *s)
+{
+	struct allocator *a = s->server->allocator;
+	if (s->shape.vertices != NULL)
+		a->release(a, s->shape.vertices, s->shape.vertex_count * sizeof(struct geo_point));
+	s->shape.vertices = NULL;
+}
+
+/* Parses "count longitude latitude ..." after BYPOLYGON at *i, and moves *i to its last word. */
+static bool
+take_polygon(struct search *s, uint32_t *i, struct resp_writer *w)
+{
+	struct allocator *a = s->server->allocator;
+	struct span word = s->call->argv[++*i];
+	int64_t count;
+	if (!number_parse(word.at, word.len, &count) || count < INT32_MIN || count > INT32_MAX) {
+		resp_error(w, "ERR invalid number of vertices");
+		return false;
+	}
+	if (count < VERTICES_MIN || count > (s->call->argc - *i - 1) / 2) {
+		resp_error(w, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+		return false;
+	}
+	free_polygon(s);
+	s->shape.vertex_count = (uint32_t)count;
+	s->shape.vertices = a->alloc(a, (size_t)count * sizeof(struct geo_point));
+	if (s->shape.vertices == NULL) {
+		reply_out_of_memory(w);
+		return false;
+	}
+	for (uint32_t k = 0; k < count; k++, *i += 2)
+		if (!take_point(&s->call->argv[*i + 1], &s->shape.vertices[k], w))
+			return false;
+	s->shape.centre = geo_centre_of(s->shape.vertices, s->shape.vertex_count);
+	s->has_centre = s->has_shape = true;
+	s->unit = 1;
+	return true;
+}
+
 static bool
 take_count(struct search *s, struct span word, struct resp_writer *w)
 {
@@ -292,6 +333,14 @@ take_place(struct search *s, uint32_t *i, struct resp_writer *w)
 	uint32_t more = s->call->argc - *i - 1;
 	bool box = s->has_shape && s->shape.box, circle = s->has_shape && !s->shape.box;
 	bool fixed = s->has_centre && !s->centre_is_member;
+	bool polygon = s->shape.vertices != NULL;
+	if (more >= 2 && span_is(*word, "bypolygon") &&
+	    (polygon || (!s->has_centre && !s->has_shape)))
+		return take_polygon(s, i, w);
+	if (polygon) { /* it excludes any other centre or shape */
+		resp_error(w, ERROR_SYNTAX);
+		return false;
+	}
 	if (more >= 1 && span_is(*word, "frommember") && !fixed) {
 		*i += 1;
 		return take_member(s, word[1], w);
@@ -476,6 +525,8 @@ store_found(const struct search *s, uint64_t count, struct resp_writer *w)
 	} else if (members_store(s->server, &key, c, w)) {
 		if (count > 0)
 			keyspace_count_changes(keys_of(s->server, &key), (int64_t)count - 1);
+		if (s->shape.vertices != NULL)
+			members_feed_zset(s->server, s->call->argv[s->stored_at]);
 		resp_integer(w, (int64_t)count);
 	}
 }
@@ -517,6 +568,7 @@ cmd_geosearch(struct server *server, struct call *call, struct resp_writer *w)
 	struct search s = {.server = server, .call = call, .form = FORM_SEARCH};
 	if (begin(&s, 1, w) && take_options(&s, 2, w) && check_options(&s, w))
 		search(&s, w);
+	free_polygon(&s);
 }
 
 void
@@ -526,6 +578,7 @@ cmd_geosearchstore(struct server *server, struct call *call, struct resp_writer 
 		.server = server, .call = call, .form = FORM_SEARCH_STORE, .stored_at = 1};
 	if (begin(&s, 2, w) && take_options(&s, 3, w) && check_options(&s, w))
 		search(&s, w);
+	free_polygon(&s);
 }
 
 static void

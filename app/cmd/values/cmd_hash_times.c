@@ -117,14 +117,15 @@ expire_one(struct members *m, struct span name, unsigned conditions, uint64_t at
 static void
 expire_fields(struct server *server, struct call *call, unsigned form, struct resp_writer *w)
 {
-	struct field_names names;
+	struct field_names names = {.step = 1};
 	struct members m;
 	uint64_t at_ms;
 	unsigned conditions = 0;
 	bool full = false;
-	uint32_t fields = find_fields(call, 3);
-	if ((fields < call->argc && !take_conditions(call, fields, &conditions, w)) ||
-	    !take_fields(call, fields + 1, 1, ERROR_FIELDS, &names, w) ||
+	uint32_t fields = find_fields(call, 3), late = find_late_options(call, fields, 1);
+	if ((fields < call->argc && !take_conditions(call, 3, fields, &conditions, w)) ||
+	    !take_conditions(call, late, call->argc, &conditions, w) ||
+	    !take_fields(call, fields + 1, late, ERROR_FIELDS, &names, w) ||
 	    !take_field_expiry(server, call, call->argv[2], form, &at_ms, w) ||
 	    !hash_begin(server, call, names, &m, w))
 		return;
@@ -180,9 +181,9 @@ persist_one(struct members *m, struct span name, bool *full)
 void
 cmd_hpersist(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct field_names names;
+	struct field_names names = {.step = 1};
 	struct members m;
-	if (!take_fields(call, 3, 1, ERROR_FIELDS, &names, w) ||
+	if (!take_fields(call, 3, call->argc, ERROR_FIELDS, &names, w) ||
 	    !hash_begin(server, call, names, &m, w))
 		return;
 	resp_array(w, names.count);
@@ -199,11 +200,11 @@ cmd_hpersist(struct server *server, struct call *call, struct resp_writer *w)
 static void
 reply_times(struct server *server, struct call *call, unsigned form, struct resp_writer *w)
 {
-	struct field_names names;
+	struct field_names names = {.step = 1};
 	struct collection *c;
 	struct tree_cursor at;
 	uint64_t since_ms = form & EXPIRY_ABSOLUTE ? 0 : server->wall_ms;
-	if (!take_fields(call, 3, 1, ERROR_SYNTAX, &names, w) ||
+	if (!take_fields(call, 3, call->argc, ERROR_SYNTAX, &names, w) ||
 	    !members_find(server, call, VALUE_HASH, &c, w))
 		return;
 	resp_array(w, names.count);
@@ -265,9 +266,9 @@ reply_field(struct members *m, struct span name, struct resp_writer *w)
 void
 cmd_hgetdel(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct field_names names;
+	struct field_names names = {.step = 1};
 	struct members m;
-	if (!take_fields(call, 3, 1, ERROR_FIELDS, &names, w) ||
+	if (!take_fields(call, 3, call->argc, ERROR_FIELDS, &names, w) ||
 	    !hash_begin(server, call, names, &m, w))
 		return;
 	resp_array(w, names.count);
@@ -291,17 +292,26 @@ take_option_expiry(struct server *server, const struct call *call, const struct 
 	       take_field_expiry(server, call, o->time, set_expiry_form(o), at_ms, w);
 }
 
+/* Parses the arguments of HGETEX and HSETEX after the key. The caller sets names->step. */
+static bool
+take_options_and_fields(struct call *call, unsigned allowed, struct set_options *o,
+			struct field_names *names, struct resp_writer *w)
+{
+	uint32_t fields = find_fields(call, 2), late = find_late_options(call, fields, names->step);
+	return (fields == call->argc || set_take_options(call, 2, fields, allowed, o, w)) &&
+	       set_take_options(call, late, call->argc, allowed, o, w) &&
+	       take_fields(call, fields + 1, late, ERROR_FIELDS, names, w);
+}
+
 /* HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS count field ... */
 void
 cmd_hgetex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct set_options o = {.flags = 0};
-	struct field_names names;
+	struct field_names names = {.step = 1};
 	struct members m;
 	uint64_t at_ms;
-	uint32_t fields = find_fields(call, 2);
-	if ((fields < call->argc && !set_take_options(call, 2, fields, SET_PERSIST, &o, w)) ||
-	    !take_fields(call, fields + 1, 1, ERROR_FIELDS, &names, w) ||
+	if (!take_options_and_fields(call, SET_PERSIST, &o, &names, w) ||
 	    !hash_begin(server, call, names, &m, w) ||
 	    !take_option_expiry(server, call, &o, &at_ms, w))
 		return;
@@ -390,12 +400,10 @@ cmd_hsetex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const unsigned allowed = SET_NX | SET_XX | SET_FNX | SET_FXX | SET_KEEPTTL;
 	struct set_options o = {.flags = 0};
-	struct field_names names;
+	struct field_names names = {.step = 2};
 	struct members m;
 	uint64_t at_ms;
-	uint32_t fields = find_fields(call, 2);
-	if ((fields < call->argc && !set_take_options(call, 2, fields, allowed, &o, w)) ||
-	    !take_fields(call, fields + 1, 2, ERROR_FIELDS, &names, w) ||
+	if (!take_options_and_fields(call, allowed, &o, &names, w) ||
 	    !hash_begin(server, call, names, &m, w))
 		return;
 	if ((o.flags & SET_NX && m.c != NULL) || (o.flags & SET_XX && m.c == NULL)) {

@@ -1,5 +1,6 @@
 /* app/cmd/values/cmd_stream.c - XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
-#include "app/cmd/values/stream_words.h"
+#include "app/cmd/values/stream_delete.h"
+#include "app/cmd/values/stream_idempotence.h"
 
 #include "proto/base/number.h"
 
@@ -66,17 +67,34 @@ can_add(const struct server *server, struct stream_options *o, const struct stre
 	return choose_id(server, o, last, w) && check_size(fields, w);
 }
 
+/* Trims if the options say so, and feeds the call, which is XADD or XTRIM. Returns how many entries
+ * it removed. */
 static uint64_t
-trim(struct members *m, const struct stream_trim *trim, bool *full)
+trim_and_feed(struct members *m, struct call *call, const struct stream_options *o, bool *full)
 {
-	return stream_trim(members_allocator(m), keyspace_lazyfree(m->key_owner->keys),
-			   stream_of(m->c), trim, full);
+	char id[STREAM_ID_TEXT_MAX];
+	struct server *server = m->server;
+	const struct stream_value *s = stream_of(m->c);
+	bool adds = o->id_at != 0, by_itself = stream_trim_feeds_itself(o, s);
+	bool several = o->references == REFERENCES_DELETE || by_itself;
+	struct feed_mark mark = several ? feed_begin(server) : (struct feed_mark){0, 0};
+	if (adds && by_itself)
+		feed_joined(server,
+			    (struct span[]){SPAN("XADD"), call->argv[1], stream_id_text(o->id, id)},
+			    3, &call->argv[o->id_at + 1], call->argc - o->id_at - 1);
+	uint64_t trimmed = o->trims ? stream_trim_as_told(m, o, full) : 0;
+	if (!by_itself && (adds || trimmed > 0))
+		feed_stream_options(server, call, o, s, *full);
+	if (several)
+		feed_end(server, mark);
+	return trimmed;
 }
 
 void
 cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct stream_options o;
+	struct idempotence once;
 	struct members m;
 	bool full = false;
 	if (!take_stream_options(server, call, true, &o, w) || !check_fields(call, &o, w) ||
@@ -88,21 +106,28 @@ cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	const struct stream_fields fields = {&call->argv[o.id_at + 1],
 					     (call->argc - o.id_at - 1) / 2};
+	if (o.idmp_at != 0) {
+		idempotence_begin(&once, call, &o, &fields);
+		if (idempotence_reply_repeated(&m, call, &o, &once, w))
+			return;
+	}
 	if (!can_add(server, &o, stream_of(m.c), &fields, w) || !members_make(&m, VALUE_STREAM, w))
 		return;
-	struct stream_value *s = stream_of(m.c);
-	if (!stream_add(members_allocator(&m), members_rules(&m), s, o.id, &fields)) {
+	if (o.idmp_at != 0 ? !idempotence_add(&m, &once, o.id, &fields)
+			   : !stream_add(members_allocator(&m), members_rules(&m), stream_of(m.c),
+					 o.id, &fields)) {
 		if (m.entry == NULL)
 			collection_destroy(members_allocator(&m), m.c);
 		reply_out_of_memory(w);
 		return;
 	}
-	uint64_t trimmed = o.trims ? trim(&m, &o.trim, &full) : 0;
 	m.changed = 1;
 	if (!members_end(&m, w))
 		return;
+	uint64_t trimmed = trim_and_feed(&m, call, &o, &full);
+	if (o.idmp_at != 0)
+		idempotence_feed(&m, &once, o.id);
 	notify_done(m.key_owner, call->argv[1], trimmed > 0 ? DONE_XADD | DONE_XTRIM : DONE_XADD);
-	feed_stream_options(server, call, &o, s, full);
 	reply_stream_id(o.id, w);
 }
 
@@ -113,7 +138,7 @@ cmd_xtrim(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct stream_options o;
 	struct members m;
-	bool full;
+	bool full = false;
 	if (!take_stream_options(server, call, false, &o, w) ||
 	    !members_begin(server, call->argv[1], VALUE_STREAM, &m, w))
 		return;
@@ -121,13 +146,10 @@ cmd_xtrim(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 0);
 		return;
 	}
-	struct stream_value *s = stream_of(m.c);
-	m.changed = trim(&m, &o.trim, &full);
+	m.changed = trim_and_feed(&m, call, &o, &full);
 	members_end(&m, w);
-	if (m.changed > 0) {
+	if (m.changed > 0)
 		notify_done(m.key_owner, call->argv[1], DONE_XTRIM);
-		feed_stream_options(server, call, &o, s, full);
-	}
 	if (full)
 		reply_out_of_memory(w);
 	else

@@ -105,9 +105,19 @@ forget_pending(struct claim *c, const struct stream_pending *p)
 {
 	if (pending_remove(members_allocator(&c->m), c->s, &c->at.group, p->id) == PUT_FULL)
 		return false;
-	feed_claim(c->m.server, &c->at, c->s, p);
+	if (pending_is_released(&c->at.group, p)) /* it has no consumer */
+		feed_ack(c->m.server, c->at.key, c->at.name, p->id);
+	else
+		feed_claim(c->m.server, &c->at, c->s, p);
 	c->m.changed++;
 	return true;
+}
+
+static bool
+is_idle(const struct claim *c, const struct stream_pending *p)
+{
+	return c->idle_ms == 0 || pending_is_released(&c->at.group, p) ||
+	       c->now_ms - p->delivered_ms >= c->idle_ms;
 }
 
 /* False: no memory. */
@@ -120,7 +130,7 @@ claim_pending(struct claim *c, struct stream_pending *p)
 	p->delivered_ms = c->delivered_ms;
 	if (c->deliveries >= 0)
 		p->deliveries = (uint64_t)c->deliveries;
-	else if (!c->only_ids)
+	else if (!c->only_ids && p->deliveries < INT64_MAX) /* XNACK FATAL sets the maximum */
 		p->deliveries++;
 	if (!pending_put(members_allocator(&c->m), c->s, &c->at.group, p)) {
 		c->claimed.count--;
@@ -222,7 +232,7 @@ claim_one(struct claim *c, struct stream_id id)
 		return !pending || forget_pending(c, &p);
 	if (!pending && !c->force)
 		return true;
-	if (pending && c->idle_ms > 0 && c->now_ms - p.delivered_ms < c->idle_ms)
+	if (pending && !is_idle(c, &p))
 		return true;
 	return claim_pending(c, &p);
 }
@@ -352,7 +362,7 @@ claim_from(struct claim *c, struct stream_id from, int64_t count)
 		if (!stream_has(c->s, p.id)) {
 			c->full = !list_gone(c, &p);
 			count--;
-		} else if (c->idle_ms == 0 || c->now_ms - p.delivered_ms >= c->idle_ms) {
+		} else if (is_idle(c, &p)) {
 			c->full = !claim_pending(c, &p);
 			count--;
 		}

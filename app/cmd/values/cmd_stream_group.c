@@ -333,7 +333,8 @@ next_pending(const struct stream_value *s, const struct stream_group *g,
 			*p = pending_of(&item);
 		else if (!pending_find(s, g, owned_of(&item), p))
 			return false;
-		if (o->idle_ms == 0 || now_ms - p->delivered_ms >= o->idle_ms)
+		if (o->idle_ms == 0 || pending_is_released(g, p) ||
+		    now_ms - p->delivered_ms >= o->idle_ms)
 			return true;
 	}
 	return false;
@@ -362,7 +363,7 @@ reply_pending(const struct stream_value *s, const struct stream_group *g,
 		resp_array(w, 4);
 		reply_stream_id(p.id, w);
 		resp_bulk(w, consumer_name(s, p.consumer));
-		resp_integer(w, idle_ms > 0 ? idle_ms : 0);
+		resp_integer(w, pending_is_released(g, &p) ? -1 : idle_ms > 0 ? idle_ms : 0);
 		resp_integer(w, (int64_t)p.deliveries);
 	}
 }

@@ -1,8 +1,12 @@
 /* app/cmd/values/cmd_stream_info.c - XINFO. Its replies have the fields of Redis 7.0, so not the
- * active-time and inactive that 7.2 has added to consumers. */
+ * active-time and inactive that 7.2 has added to consumers. The fields of Redis 8 for IDMP and
+ * XNACK appear only in streams that have such state. */
 #include "app/cmd/values/stream_words.h"
 
+#include "app/store/stream_idmp.h"
+
 #define ENTRIES_SHOWN 10 /* entries of each list that FULL shows without COUNT */
+#define IDMP_FIELDS   6u
 
 static void
 name_id(const char *name, struct stream_id id, struct resp_writer *w)
@@ -38,8 +42,23 @@ reply_progress(const struct stream_value *s, const struct stream_group *g, struc
 /* ---- STREAM ---- */
 
 static void
-reply_numbers(const struct stream_value *s, struct resp_writer *w)
+reply_idmp(const struct stream_idmp *d, uint64_t now_ms, struct resp_writer *w)
 {
+	uint64_t producers, records;
+	idmp_count(d, now_ms, &producers, &records);
+	name_number("idmp-duration", d->duration_s, w);
+	name_number("idmp-maxsize", d->max_ids, w);
+	name_number("pids-tracked", producers, w);
+	name_number("iids-tracked", records, w);
+	name_number("iids-added", d->added, w);
+	name_number("iids-duplicates", d->duplicates, w);
+}
+
+/* Begins the map of XINFO STREAM. fields is its size without those of IDMP. */
+static void
+reply_numbers(const struct stream_value *s, unsigned fields, uint64_t now_ms, struct resp_writer *w)
+{
+	resp_map(w, fields + (stream_is_extended(s) ? IDMP_FIELDS : 0));
 	name_number("length", s->length, w);
 	name_number("radix-tree-keys", s->base.items.count, w);
 	/* Redis counts the nodes of its radix tree; any number will do */
@@ -48,6 +67,8 @@ reply_numbers(const struct stream_value *s, struct resp_writer *w)
 	name_id("max-deleted-entry-id", s->max_deleted, w);
 	name_number("entries-added", s->added, w);
 	name_id("recorded-first-entry-id", s->first, w);
+	if (stream_is_extended(s))
+		reply_idmp(&s->idmp, now_ms, w);
 }
 
 static void
@@ -100,12 +121,14 @@ reply_full_group(const struct stream_value *s, const struct item *item, uint64_t
 	struct stream_group g = group_of(item);
 	struct stream_range pending = group_pending(s, &g), consumers = group_consumers(s, &g);
 	struct item one;
-	resp_map(w, 7);
+	resp_map(w, stream_is_extended(s) ? 8 : 7);
 	resp_bulk_text(w, "name");
 	resp_bulk(w, item->name);
 	name_id("last-delivered-id", g.last, w);
 	reply_progress(s, &g, w);
 	name_number("pel-count", pending.left, w);
+	if (stream_is_extended(s))
+		name_number("nacked-count", consumer_pending(s, g.number).left, w);
 	pending = no_more_than(pending, max);
 	resp_bulk_text(w, "pending");
 	resp_array(w, pending.left);
@@ -124,11 +147,10 @@ reply_full_group(const struct stream_value *s, const struct item *item, uint64_t
 }
 
 static void
-reply_full(const struct stream_value *s, uint64_t max, struct resp_writer *w)
+reply_full(const struct stream_value *s, uint64_t max, uint64_t now_ms, struct resp_writer *w)
 {
 	struct tree_cursor at;
-	resp_map(w, 9);
-	reply_numbers(s, w);
+	reply_numbers(s, 9, now_ms, w);
 	resp_bulk_text(w, "entries");
 	reply_stream_range(s, (struct stream_id){0, 0}, STREAM_ID_MAX, max, false, w);
 	resp_bulk_text(w, "groups");
@@ -171,11 +193,10 @@ info_stream(struct server *server, struct call *call, struct resp_writer *w)
 			   count == 0  ? UINT64_MAX
 			   : count < 0 ? ENTRIES_SHOWN
 				       : (uint64_t)count,
-			   w);
+			   server->wall_ms, w);
 		return;
 	}
-	resp_map(w, 10);
-	reply_numbers(s, w);
+	reply_numbers(s, 10, server->wall_ms, w);
 	name_number("groups", s->groups.count, w);
 	reply_edge(s, "first-entry", false, w);
 	reply_edge(s, "last-entry", true, w);

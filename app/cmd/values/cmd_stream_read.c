@@ -320,7 +320,7 @@ reply_pending_entry(struct group_reader *g, struct stream_id id, struct resp_wri
 	}
 	if (pending_find(g->s, &g->at.group, id, &p)) {
 		p.delivered_ms = (int64_t)g->m.server->wall_ms;
-		p.deliveries++;
+		p.deliveries += p.deliveries < INT64_MAX;
 		/* Without memory the delivery is not counted; the reply is the same. */
 		(void)!pending_put(members_allocator(&g->m), g->s, &g->at.group, &p);
 	}

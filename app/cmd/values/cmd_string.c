@@ -5,12 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <xxhash.h>
 
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
 #include "app/cmd/values/set_options.h"
 #include "app/store/blob.h"
 #include "proto/base/number.h"
+
+#define DIGEST_LEN 16u /* hexadecimal digits */
 
 /* Sets the key. Without memory it replies -OOM and returns false. */
 static bool
@@ -75,10 +78,57 @@ reply_kept(struct server *server, struct kept *kept, struct resp_writer *w)
 	forget(kept);
 }
 
+/* ---- conditions on a value ---- */
+
+static void
+digest_of(struct span value, char text[DIGEST_LEN + 1])
+{
+	snprintf(text, DIGEST_LEN + 1, "%016llx",
+		 (unsigned long long)XXH3_64bits(value.at, value.len));
+}
+
+void
+cmd_digest(struct server *server, struct call *call, struct resp_writer *w)
+{
+	char text[DIGEST_LEN + 1];
+	const struct entry *e = find_first_key(server, call);
+	if (!check_type(e, VALUE_STRING, w))
+		return;
+	if (e == NULL) {
+		resp_null(w);
+		return;
+	}
+	digest_of(entry_value(e), text);
+	resp_bulk_text(w, text);
+}
+
+/* As in Redis, a digest is validated only if the key exists, and only by its length. */
+static bool
+check_condition(const struct value_condition *c, const struct entry *e, struct resp_writer *w)
+{
+	if (e == NULL || !c->by_digest || c->operand.len == DIGEST_LEN)
+		return true;
+	resp_error(w, "ERR must be exactly 16 hexadecimal characters");
+	return false;
+}
+
+/* e is a string, or NULL, which equals nothing. */
+static bool
+condition_holds(const struct value_condition *c, const struct entry *e)
+{
+	char text[DIGEST_LEN + 1];
+	if (e == NULL)
+		return c->negated;
+	if (!c->by_digest)
+		return span_equal(entry_value(e), c->operand) != c->negated;
+	digest_of(entry_value(e), text);
+	return (strncasecmp(text, (const char *)c->operand.at, DIGEST_LEN) == 0) != c->negated;
+}
+
 /* ---- SET and its relatives ---- */
 
-/* Returns whether NX, XX or IFEQ holds. A command from our primary always passes: the condition
- * held there. */
+/* Returns whether NX, XX and the value condition hold. A command from our primary always passes:
+ * the condition held there. */
 static bool
 set_condition_is_met(const struct call *call, const struct set_options *o, const struct entry *old)
 {
@@ -86,14 +136,13 @@ set_condition_is_met(const struct call *call, const struct set_options *o, const
 		return true;
 	if (((o->flags & SET_NX) && old != NULL) || ((o->flags & SET_XX) && old == NULL))
 		return false;
-	return (o->flags & SET_IFEQ) == 0 ||
-	       (old != NULL && span_equal(entry_value(old), o->equal));
+	return (o->flags & SET_IF) == 0 || condition_holds(&o->condition, old);
 }
 
 void
 cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const unsigned needs_old = SET_NX | SET_XX | SET_IFEQ | SET_GET | SET_KEEPTTL;
+	const unsigned needs_old = SET_NX | SET_XX | SET_IF | SET_GET | SET_KEEPTTL;
 	struct set_options o = {.flags = 0};
 	if (call->argc > 3 && (!set_take_options(call, 3, call->argc, needs_old, &o, w) ||
 			       !set_take_expiry(server, call, &o, w)))
@@ -107,7 +156,8 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 			keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
 		if (o.flags & SET_GET)
 			count_lookup(server, old, call->argv[1]);
-		if ((o.flags & (SET_GET | SET_IFEQ)) && !check_type(old, VALUE_STRING, w))
+		if ((o.flags & (SET_GET | SET_IF)) &&
+		    (!check_type(old, VALUE_STRING, w) || !check_condition(&o.condition, old, w)))
 			return;
 		if (!set_condition_is_met(call, &o, old)) {
 			reply_value(server, (o.flags & SET_GET) ? old : NULL, w);
@@ -188,18 +238,49 @@ cmd_getdel(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* Replicas get the outcome, not the condition. */
+static void
+delete_if(struct server *server, struct call *call, bool condition, struct resp_writer *w)
+{
+	if (condition) {
+		keyspace_delete(keys_of(server, &call->key), &call->key, server->unix_ms);
+		feed_instead(server, (struct span[]){SPAN("DEL"), call->argv[1]}, 2);
+	}
+	resp_integer(w, condition);
+}
+
 void
 cmd_delifeq(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *e = find_first_key(server, call);
-	if (!check_type(e, VALUE_STRING, w))
+	if (check_type(e, VALUE_STRING, w))
+		delete_if(server, call, e != NULL && span_equal(entry_value(e), call->argv[2]), w);
+}
+
+/* DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] */
+void
+cmd_delex(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct value_condition c;
+	if (call->argc != 2 && call->argc != 4) {
+		reply_wrong_arity(w, call->command->name);
 		return;
-	bool equal = e != NULL && span_equal(entry_value(e), call->argv[2]);
-	if (equal) {
-		keyspace_delete(keys_of(server, &call->key), &call->key, server->unix_ms);
-		feed_instead(server, (struct span[]){SPAN("DEL"), call->argv[1]}, 2);
 	}
-	resp_integer(w, equal);
+	const struct entry *e = find_key(server, call->argv[1]);
+	if (e == NULL || call->argc == 2)
+		delete_if(server, call, e != NULL, w);
+	else if (e->type != VALUE_STRING)
+		resp_error(w, "ERR Key should be of string type if conditions are specified");
+	else if (!value_condition_parse(call->argv[2], call->argv[3], &c))
+		resp_error(w, "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
+	else if (check_condition(&c, e, w))
+		delete_if(server, call, condition_holds(&c, e), w);
+}
+
+unsigned
+delex_key_flags(const struct span *argv, uint32_t argc)
+{
+	(void)argv;
+	return argc > 2 ? KEY_RW | KEY_DELETE : KEY_RM | KEY_DELETE;
 }
 
 void

@@ -11,7 +11,7 @@
 #include "proto/base/sort.h"
 
 enum operation { OPERATION_UNION, OPERATION_INTER, OPERATION_DIFF };
-enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
+enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT };
 
 struct source {
 	struct collection *c; /* NULL: empty */
@@ -23,6 +23,7 @@ struct merge {
 	enum operation operation;
 	enum aggregate aggregate;
 	bool counts, with_scores; /* ZINTERCARD; WITHSCORES */
+	bool feeds_result;        /* Redis 7.0 would refuse the call */
 	struct source *sources;
 	uint32_t count;
 	int64_t limit; /* of what is counted; 0: none */
@@ -111,10 +112,13 @@ take_aggregate(struct merge *m, struct span word, struct resp_writer *w)
 		m->aggregate = AGGREGATE_MIN;
 	else if (span_is(word, "max"))
 		m->aggregate = AGGREGATE_MAX;
+	else if (span_is(word, "count"))
+		m->aggregate = AGGREGATE_COUNT;
 	else {
 		resp_error(w, ERROR_SYNTAX);
 		return false;
 	}
+	m->feeds_result |= m->aggregate == AGGREGATE_COUNT;
 	return true;
 }
 
@@ -159,10 +163,12 @@ number_or_zero(double score)
 	return isnan(score) ? 0 : score;
 }
 
+/* AGGREGATE COUNT is a sum in which every member has the score 1. */
 static double
-score_in(const struct source *s, const struct item *item)
+score_in(const struct merge *m, const struct source *s, const struct item *item)
 {
-	return s->weight * (s->c->type == VALUE_SET ? 1 : item_score(item));
+	return s->weight *
+	       (s->c->type == VALUE_SET || m->aggregate == AGGREGATE_COUNT ? 1 : item_score(item));
 }
 
 static bool
@@ -174,7 +180,7 @@ find_score(const struct merge *m, const struct source *s, struct span name, doub
 	    (s->c->type == VALUE_SET ? !collection_find(&m->server->rules, s->c, name, &at)
 				     : !zset_score(&m->server->rules, s->c, name, score)))
 		return false;
-	*score *= s->weight;
+	*score = m->aggregate == AGGREGATE_COUNT ? s->weight : *score * s->weight;
 	return true;
 }
 
@@ -183,6 +189,7 @@ aggregated(const struct merge *m, double a, double b)
 {
 	switch (m->aggregate) {
 	case AGGREGATE_SUM:
+	case AGGREGATE_COUNT:
 		return number_or_zero(a + b);
 	case AGGREGATE_MIN:
 		return b < a ? b : a;
@@ -226,7 +233,7 @@ filter_first(struct merge *m)
 	for (tree_seek(collection_order(s->c), 0, &at); !tree_at_end(&at) && !m->full;
 	     tree_next(&at)) {
 		struct item item = tree_item(&at);
-		double score = number_or_zero(score_in(s, &item));
+		double score = number_or_zero(score_in(m, s, &item));
 		if (is_in_result(m, item.name, &score))
 			put_result(m, item.name, score);
 		if (m->limit > 0 && m->found == (uint64_t)m->limit)
@@ -245,7 +252,7 @@ unite(struct merge *m)
 		for (tree_seek(collection_order(s->c), 0, &at); !tree_at_end(&at) && !m->full;
 		     tree_next(&at)) {
 			struct item item = tree_item(&at);
-			double score = number_or_zero(score_in(s, &item));
+			double score = number_or_zero(score_in(m, s, &item));
 			if (zset_score(&m->server->rules, m->out, item.name, &before))
 				score = aggregated(m, before, score);
 			put_result(m, item.name, score);
@@ -281,8 +288,11 @@ finish(struct merge *m, struct call *call, bool stored, struct resp_writer *w)
 		resp_integer(w, (int64_t)m->found);
 	} else if (stored) {
 		int64_t count = (int64_t)collection_count(m->out);
-		if (members_store(m->server, &call->key, m->out, w))
-			resp_integer(w, count);
+		if (!members_store(m->server, &call->key, m->out, w))
+			return;
+		if (m->feeds_result)
+			members_feed_zset(m->server, call->argv[1]);
+		resp_integer(w, count);
 		return;
 	} else {
 		reply_result(m, w);

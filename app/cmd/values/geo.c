@@ -3,6 +3,7 @@
 #include "app/cmd/values/geo.h"
 
 #include <math.h>
+#include <stddef.h>
 
 #define EARTH_RADIUS_M 6372797.560856 /* quadratic mean, WGS 84 */
 #define MERCATOR_MAX_M 20037726.37
@@ -138,9 +139,42 @@ geo_distance(struct geo_point a, struct geo_point b)
 	return 2 * EARTH_RADIUS_M * asin(sqrt(u * u + cos(from) * cos(to) * v * v));
 }
 
+struct geo_point
+geo_centre_of(const struct geo_point *vertices, uint32_t count)
+{
+	double x = 0, y = 0, z = 0;
+	for (const struct geo_point *v = vertices; v < vertices + count; v++) {
+		x += cos(radians(v->latitude)) * cos(radians(v->longitude));
+		y += cos(radians(v->latitude)) * sin(radians(v->longitude));
+		z += sin(radians(v->latitude));
+	}
+	return (struct geo_point){degrees(atan2(y, x)),
+				  within(degrees(atan2(z, sqrt(x * x + y * y))), GEO_LATITUDE_MAX)};
+}
+
+/* The even-odd rule, in the plane of longitude and latitude: a point is inside if an odd number of
+ * edges lie east of it. */
+static bool
+is_in_polygon(const struct geo_shape *s, struct geo_point p)
+{
+	unsigned crossed = 0;
+	struct geo_point to = s->vertices[s->vertex_count - 1];
+	for (uint32_t i = 0; i < s->vertex_count; to = s->vertices[i++]) {
+		struct geo_point from = s->vertices[i];
+		if ((from.latitude > p.latitude) == (to.latitude > p.latitude))
+			continue;
+		double east = (to.longitude - from.longitude) * (p.latitude - from.latitude) /
+			      (to.latitude - from.latitude);
+		crossed += p.longitude < east + from.longitude;
+	}
+	return crossed % 2 == 1;
+}
+
 bool
 geo_is_inside(const struct geo_shape *s, struct geo_point p, double *distance)
 {
+	if (s->vertices != NULL && !is_in_polygon(s, p))
+		return false;
 	if (s->box) {
 		struct geo_point beside = {s->centre.longitude, p.latitude};
 		if (distance_north(p.latitude, s->centre.latitude) > s->height / 2 ||
@@ -148,7 +182,7 @@ geo_is_inside(const struct geo_shape *s, struct geo_point p, double *distance)
 			return false;
 	}
 	*distance = geo_distance(s->centre, p);
-	return s->box || *distance <= s->radius;
+	return s->box || s->vertices != NULL || *distance <= s->radius;
 }
 
 /* ---- cells that cover a shape ---- */
@@ -168,6 +202,30 @@ bounds_of(const struct geo_shape *s)
 	double edge = latitude < 0 ? latitude - up : latitude + up;
 	double aside = degrees(side / cos(radians(edge)));
 	return (struct bounds){longitude - aside, latitude - up, longitude + aside, latitude + up};
+}
+
+static struct bounds
+polygon_bounds(const struct geo_shape *s)
+{
+	struct bounds b = {INFINITY, INFINITY, -INFINITY, -INFINITY};
+	for (const struct geo_point *v = s->vertices; v < s->vertices + s->vertex_count; v++)
+		b = (struct bounds){fmin(b.west, v->longitude), fmin(b.south, v->latitude),
+				    fmax(b.east, v->longitude), fmax(b.north, v->latitude)};
+	return b;
+}
+
+/* Returns the radius of a circle around the centre that contains the shape. */
+static double
+outer_radius(const struct geo_shape *s, const struct bounds *b)
+{
+	double radius = s->radius;
+	if (s->box)
+		return sqrt(s->width / 2 * (s->width / 2) + s->height / 2 * (s->height / 2));
+	for (unsigned i = 0; s->vertices != NULL && i < 4; i++) {
+		struct geo_point corner = {i & 1 ? b->east : b->west, i & 2 ? b->north : b->south};
+		radius = fmax(radius, geo_distance(s->centre, corner));
+	}
+	return radius;
 }
 
 /* Returns the finest level whose cells are about as large as the shape. Cells are narrower near the
@@ -244,11 +302,8 @@ geo_cover(const struct geo_shape *s, struct geo_range ranges[GEO_CELLS_MAX])
                 {1,  -1},
                 {-1, -1}
         };
-	struct bounds b = bounds_of(s);
-	double radius =
-		s->box ? sqrt(s->width / 2 * (s->width / 2) + s->height / 2 * (s->height / 2))
-		       : s->radius;
-	unsigned level = level_for(radius, s->centre.latitude), count = 0;
+	struct bounds b = s->vertices != NULL ? polygon_bounds(s) : bounds_of(s);
+	unsigned level = level_for(outer_radius(s, &b), s->centre.latitude), count = 0;
 	struct cell centre = cell_of(s->centre, GEO_LATITUDE_MAX, level);
 	if (level > 1 && !reaches(centre, &b))
 		centre = cell_of(s->centre, GEO_LATITUDE_MAX, --level);

@@ -29,12 +29,18 @@ void geo_hash(struct geo_point p, char text[GEO_HASH_SIZE]);
 /* Returns the distance in metres on a sphere, which is off by up to 0.5 %. */
 double geo_distance(struct geo_point a, struct geo_point b);
 
-/* A box has a width and a height, a circle a radius, all in metres. */
+/* A box has a width and a height, a circle a radius, all in metres. A polygon has vertices. */
 struct geo_shape {
 	struct geo_point centre;
 	bool box;
 	double radius, width, height;
+	struct geo_point *vertices; /* NULL: it is no polygon */
+	uint32_t vertex_count;
 };
+
+/* Returns the point from which distances in a polygon are measured: the mean of its vertices on the
+ * sphere, as in Valkey. */
+struct geo_point geo_centre_of(const struct geo_point *vertices, uint32_t count);
 
 /* Returns whether p is inside the shape, and if so sets its distance from the centre, in metres. */
 bool geo_is_inside(const struct geo_shape *s, struct geo_point p, double *distance);

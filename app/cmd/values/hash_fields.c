@@ -277,14 +277,32 @@ find_fields(const struct call *call, uint32_t from)
 	return i + 1 < call->argc ? i : call->argc;
 }
 
+uint32_t
+find_late_options(const struct call *call, uint32_t fields, uint32_t step)
+{
+	static const char *const options[] = {"nx", "xx", "gt",   "lt",   "fnx",     "fxx",
+					      "ex", "px", "exat", "pxat", "keepttl", "persist"};
+	int64_t count;
+	if (fields + 1 >= call->argc ||
+	    !number_parse(call->argv[fields + 1].at, call->argv[fields + 1].len, &count) ||
+	    count <= 0 || count >= call->argc)
+		return call->argc;
+	uint64_t end = fields + 2 + (uint64_t)count * step;
+	for (size_t i = 0; end < call->argc && i < sizeof(options) / sizeof(options[0]); i++)
+		if (span_is(call->argv[end], options[i]))
+			return (uint32_t)end;
+	return call->argc;
+}
+
 bool
-take_fields(const struct call *call, uint32_t at, uint32_t step, const char *mismatch,
+take_fields(const struct call *call, uint32_t at, uint32_t end, const char *mismatch,
 	    struct field_names *names, struct resp_writer *w)
 {
+	uint32_t step = names->step;
 	int64_t count = 0;
-	if (at < call->argc && !take_integer(call->argv[at], &count, w))
+	if (at < end && !take_integer(call->argv[at], &count, w))
 		return false;
-	uint32_t words = at < call->argc ? call->argc - at - 1 : 0;
+	uint32_t words = at < end ? end - at - 1 : 0;
 	if (count <= 0 || words % step != 0 || count != words / step) {
 		resp_error(w, mismatch);
 		return false;

@@ -58,11 +58,14 @@ void hash_feed_persist(struct members *m, struct field_names names);
 /* Feeds the expiries of all fields of a hash. Does nothing for NULL or another type. */
 void hash_feed_all_times(struct server *server, const struct entry *e);
 
-/* Parses "count field ..." from argv[at] on, with step words for each field. On error it replies,
- * with the text mismatch for a wrong count, and returns false. */
-bool take_fields(const struct call *call, uint32_t at, uint32_t step, const char *mismatch,
+/* Parses "count field ..." in argv[at ... end - 1]. The caller sets names->step. On error it
+ * replies, with the text mismatch for a wrong count, and returns false. */
+bool take_fields(const struct call *call, uint32_t at, uint32_t end, const char *mismatch,
 		 struct field_names *names, struct resp_writer *w);
 /* Returns the index of FIELDS at or after from; argc if it is missing or the last word. */
 uint32_t find_fields(const struct call *call, uint32_t from);
+/* Redis 8 also accepts options after the fields. Returns the index of the first one, or argc if the
+ * fields that are announced at argv[fields] are not followed by an option. */
+uint32_t find_late_options(const struct call *call, uint32_t fields, uint32_t step);
 #define ERROR_FIELDS                                                                               \
 	"ERR numfields should be greater than 0 and match the provided number of fields"

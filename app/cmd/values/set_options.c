@@ -49,8 +49,8 @@ take_flag(struct span word, unsigned allowed, struct set_options *o)
 		const char *word;
 		unsigned flag, excludes;
 	} words[] = {
-		{"nx",      SET_NX,      SET_XX | SET_IFEQ       },
-		{"xx",      SET_XX,      SET_NX | SET_IFEQ       },
+		{"nx",      SET_NX,      SET_XX                  },
+		{"xx",      SET_XX,      SET_NX                  },
 		{"fnx",     SET_FNX,     SET_FXX                 },
 		{"fxx",     SET_FXX,     SET_FNX                 },
 		{"get",     SET_GET,     0                       },
@@ -66,15 +66,28 @@ take_flag(struct span word, unsigned allowed, struct set_options *o)
 	return false;
 }
 
+bool
+value_condition_parse(struct span word, struct span operand, struct value_condition *c)
+{
+	bool negated = span_is(word, "ifne") || span_is(word, "ifdne");
+	bool by_digest = span_is(word, "ifdeq") || span_is(word, "ifdne");
+	if (!negated && !by_digest && !span_is(word, "ifeq"))
+		return false;
+	*c = (struct value_condition){negated, by_digest, operand};
+	return true;
+}
+
 /* Parses an option that takes one argument. */
 static bool
 take_pair(struct span word, struct span value, unsigned allowed, struct set_options *o)
 {
-	if ((allowed & SET_IFEQ) && span_is(word, "ifeq") &&
-	    (o->flags & (SET_NX | SET_XX | SET_IFEQ)) == 0) {
-		o->flags |= SET_IFEQ;
-		o->equal = value;
-		return true;
+	struct value_condition before = o->condition;
+	if ((allowed & SET_IF) && value_condition_parse(word, value, &o->condition)) {
+		bool same = before.negated == o->condition.negated &&
+			    before.by_digest == o->condition.by_digest;
+		bool conflicts = (o->flags & (SET_NX | SET_XX)) || ((o->flags & SET_IF) && !same);
+		o->flags |= SET_IF;
+		return !conflicts;
 	}
 	if (!is_expiry_unit(word) || (o->flags & (SET_KEEPTTL | SET_PERSIST)) ||
 	    ((o->flags & SET_EXPIRE) && !is_same_word(word, o->unit)))
@@ -90,6 +103,11 @@ set_take_options(struct call *call, uint32_t from, uint32_t end, unsigned allowe
 		 struct set_options *o, struct resp_writer *w)
 {
 	for (uint32_t i = from; i < end; i++) {
+		/* After IFEQ, Valkey refuses any other condition. Redis accepts NX, XX and a
+		 * repetition after each of the four, and replicates them as they were given. */
+		if ((o->flags & SET_IF) && !o->condition.negated && !o->condition.by_digest &&
+		    !(call->session->flags & SESSION_PRIMARY))
+			allowed &= ~(unsigned)(SET_NX | SET_XX | SET_IF);
 		if (take_flag(call->argv[i], allowed, o))
 			continue;
 		if (i + 1 == end || !take_pair(call->argv[i], call->argv[i + 1], allowed, o)) {
@@ -104,7 +122,8 @@ set_take_options(struct call *call, uint32_t from, uint32_t end, unsigned allowe
 /* ---- EXPIRE and its like ---- */
 
 bool
-take_conditions(struct call *call, uint32_t end, unsigned *conditions, struct resp_writer *w)
+take_conditions(struct call *call, uint32_t from, uint32_t end, unsigned *conditions,
+		struct resp_writer *w)
 {
 	static const struct {
 		const char *word;
@@ -115,8 +134,7 @@ take_conditions(struct call *call, uint32_t end, unsigned *conditions, struct re
                 {"gt", EXPIRE_GT},
                 {"lt", EXPIRE_LT}
         };
-	*conditions = 0;
-	for (uint32_t i = 3; i < end; i++) {
+	for (uint32_t i = from; i < end; i++) {
 		unsigned before = *conditions;
 		bool known = false;
 		for (size_t k = 0; k < 4; k++)

@@ -17,15 +17,25 @@ enum set_flag {
 	SET_KEEPTTL = 8,
 	SET_EXPIRE = 16, /* EX, PX, EXAT or PXAT; always allowed */
 	SET_PERSIST = 32,
-	SET_IFEQ = 64,
+	SET_IF = 64,   /* IFEQ, IFNE, IFDEQ or IFDNE */
 	SET_FNX = 128, /* none of the fields is there */
 	SET_FXX = 256, /* all of them are */
 };
 
+/* A comparison with a string's value, for SET and DELEX. */
+struct value_condition {
+	bool negated;   /* IFNE, IFDNE */
+	bool by_digest; /* IFDEQ, IFDNE: the operand is a result of DIGEST */
+	struct span operand;
+};
+
+/* False: word is none of the four conditions, and *c has not changed. */
+bool value_condition_parse(struct span word, struct span operand, struct value_condition *c);
+
 struct set_options {
 	unsigned flags;
 	struct span unit, time; /* SET_EXPIRE: as given; set_take_expiry() validates them later */
-	struct span equal;      /* SET_IFEQ */
+	struct value_condition condition; /* SET_IF */
 	uint64_t expire_ms;
 };
 
@@ -43,9 +53,10 @@ bool set_take_expiry(struct server *server, const struct call *call, struct set_
 
 enum expire_condition { EXPIRE_NX = 1, EXPIRE_XX = 2, EXPIRE_GT = 4, EXPIRE_LT = 8 };
 
-/* Parses the conditions in argv[3 ... end - 1] of EXPIRE, HEXPIRE and their like. On error it
- * replies and returns false. */
-bool take_conditions(struct call *call, uint32_t end, unsigned *conditions, struct resp_writer *w);
+/* Adds the conditions in argv[from ... end - 1] of EXPIRE, HEXPIRE and their like to *conditions.
+ * On error it replies and returns false. */
+bool take_conditions(struct call *call, uint32_t from, uint32_t end, unsigned *conditions,
+		     struct resp_writer *w);
 /* Returns whether the expiry wanted may replace old. Both are Unix ms. old is 0 if there is none,
  * which GT and LT take for infinity. */
 bool expire_conditions_are_met(unsigned conditions, uint64_t old, int64_t wanted);

@@ -54,6 +54,22 @@ feed_claim(struct server *server, const struct group_place *g, const struct stre
 }
 
 void
+feed_ack(struct server *server, struct span key, struct span group, struct stream_id id)
+{
+	char text[STREAM_ID_TEXT_MAX];
+	feed_instead(server, (struct span[]){SPAN("XACK"), key, group, stream_id_text(id, text)},
+		     4);
+}
+
+void
+feed_newer(struct server *server, const struct span *argv, uint32_t argc)
+{
+	feed_leave_transaction(server);
+	feed_instead(server, argv, argc);
+	feed_enter_transaction(server);
+}
+
+void
 feed_group_position(struct server *server, const struct group_place *g)
 {
 	char last[STREAM_ID_TEXT_MAX], read[NUMBER_SIZE_MAX];

@@ -27,6 +27,10 @@ enum put_result see_consumer(const struct members *m, const struct group_place *
  * from the pending entries. */
 void feed_claim(struct server *server, const struct group_place *g, const struct stream_value *s,
 		const struct stream_pending *p);
+/* Feeds XACK of one entry. */
+void feed_ack(struct server *server, struct span key, struct span group, struct stream_id id);
+/* Feeds a command that only Redis 8 and Pollis have. Older replicas ignore it (feed.h). */
+void feed_newer(struct server *server, const struct span *argv, uint32_t argc);
 /* Feeds the group's last delivered ID and entries read. */
 void feed_group_position(struct server *server, const struct group_place *g);
 /* Feeds XGROUP CREATECONSUMER, for a new consumer that no XCLAIM may tell replicas of. */

@@ -184,6 +184,41 @@ take_new_id(struct span word, struct stream_options *o, struct resp_writer *w)
 	return take_stream_id(ms, &o->id, w);
 }
 
+bool
+stream_references_parse(struct span word, enum stream_references *references)
+{
+	if (*references != REFERENCES_NOT_GIVEN)
+		return false;
+	*references = span_is(word, "keepref")  ? REFERENCES_KEEP
+		      : span_is(word, "delref") ? REFERENCES_DELETE
+		      : span_is(word, "acked")  ? REFERENCES_ACKED
+						: REFERENCES_NOT_GIVEN;
+	return *references != REFERENCES_NOT_GIVEN;
+}
+
+/* Reads "IDMP producer iid" or "IDMPAUTO producer" at argv[*i]; *i is then the index of its last
+ * word. */
+static bool
+take_idmp(struct call *call, uint32_t *i, struct stream_options *o, struct resp_writer *w)
+{
+	bool automatic = span_is(call->argv[*i], "idmpauto");
+	if (o->idmp_at != 0) {
+		resp_error(w, "ERR syntax error, IDMP/IDMPAUTO specified multiple times");
+		return false;
+	}
+	o->idmp_at = *i;
+	o->idmp_words = automatic ? 2 : 3;
+	*i += o->idmp_words - 1;
+	if (call->argv[o->idmp_at + 1].len == 0)
+		resp_errorf(w, "ERR syntax error, %s requires a non-empty producer ID",
+			    automatic ? "IDMPAUTO" : "IDMP");
+	else if (call->argv[*i].len == 0)
+		resp_error(w, "ERR syntax error, IDMP requires a non-empty idempotent ID");
+	else
+		return true;
+	return false;
+}
+
 /* Sets the most entries that trimming with ~ may remove. Our primary has already applied its own
  * limit. */
 static bool
@@ -208,33 +243,56 @@ settle_limit(struct server *server, const struct call *call, struct stream_optio
 	return true;
 }
 
+/* Reads the option at argv[*i], or notes the ID of XADD; *i is then the index of its last word. */
+static bool
+take_stream_option(struct call *call, uint32_t *i, bool adds, struct stream_options *o,
+		   struct resp_writer *w)
+{
+	struct span word = call->argv[*i];
+	uint32_t more = call->argc - *i - 1;
+	if (adds && word.len > 0 && !isalpha(word.at[0])) { /* the usual case: no option */
+		o->id_at = *i;
+		return true;
+	}
+	if (more >= 1 && (span_is(word, "maxlen") || span_is(word, "minid")))
+		return take_threshold(call, i, o, w);
+	if (more >= 1 && span_is(word, "limit")) {
+		o->limited = true;
+		return take_not_negative(call->argv[++*i], &o->trim.limit,
+					 "ERR The LIMIT argument must be >= 0.", w);
+	}
+	if (adds &&
+	    ((more >= 2 && span_is(word, "idmp")) || (more >= 1 && span_is(word, "idmpauto"))))
+		return take_idmp(call, i, o, w);
+	if (stream_references_parse(word, &o->references)) {
+		o->references_at = *i;
+	} else if (adds && span_is(word, "nomkstream")) {
+		o->no_make = true;
+	} else if (adds) {
+		o->id_at = *i;
+	} else {
+		resp_error(w, ERROR_SYNTAX);
+		return false;
+	}
+	return true;
+}
+
 bool
 take_stream_options(struct server *server, struct call *call, bool adds, struct stream_options *o,
 		    struct resp_writer *w)
 {
 	*o = (struct stream_options){0};
-	for (uint32_t i = 2; i < call->argc && o->id_at == 0; i++) {
-		struct span word = call->argv[i];
-		bool more = i + 1 < call->argc;
-		if (more && (span_is(word, "maxlen") || span_is(word, "minid"))) {
-			if (!take_threshold(call, &i, o, w))
-				return false;
-		} else if (more && span_is(word, "limit")) {
-			o->limited = true;
-			if (!take_not_negative(call->argv[++i], &o->trim.limit,
-					       "ERR The LIMIT argument must be >= 0.", w))
-				return false;
-		} else if (adds && span_is(word, "nomkstream")) {
-			o->no_make = true;
-		} else if (adds) {
-			o->id_at = i;
-		} else {
-			resp_error(w, ERROR_SYNTAX);
+	for (uint32_t i = 2; i < call->argc && o->id_at == 0; i++)
+		if (!take_stream_option(call, &i, adds, o, w))
 			return false;
-		}
-	}
 	if (o->id_at != 0 && !take_new_id(call->argv[o->id_at], o, w))
 		return false;
+	if (o->idmp_at != 0 && o->has_id && !(call->session->flags & SESSION_PRIMARY)) {
+		resp_error(
+			w,
+			"ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+		return false;
+	}
 	if (o->trim.limit > 0 && !o->trims) {
 		resp_error(w,
 			   "ERR syntax error, LIMIT cannot be used without specifying a trimming "
@@ -264,10 +322,12 @@ feed_stream_options(struct server *server, struct call *call, const struct strea
 {
 	char id[STREAM_ID_TEXT_MAX], threshold[STREAM_ID_TEXT_MAX];
 	bool anew = o->trims && (o->trim.approximate || full);
-	if (!server->feed.on || (!anew && (o->id_at == 0 || o->has_seq)))
+	if (!server->feed.on || (!anew && o->references_at == 0 && (o->id_at == 0 || o->has_seq)))
 		return; /* the call itself gives the same result there */
 	struct span new_id = stream_id_text(s->last, id), end;
-	if (o->trim.by_id)
+	if (o->trim.by_id && stream_options_regard_groups(o))
+		end = stream_id_text(s->length > 0 ? s->first : o->trim.id, threshold);
+	else if (o->trim.by_id)
 		end = stream_id_text(first_left(s), threshold);
 	else
 		end = (struct span){(const uint8_t *)threshold,
@@ -275,6 +335,9 @@ feed_stream_options(struct server *server, struct call *call, const struct strea
 	struct feed_words words = feed_words_begin(server, NULL, 0);
 	for (uint32_t i = 0; i < call->argc; i++) {
 		struct span word = call->argv[i];
+		if ((i == o->references_at && i > 0) ||
+		    (i >= o->idmp_at && i < o->idmp_at + o->idmp_words))
+			continue;
 		if (i == o->id_at && i > 0)
 			word = new_id;
 		else if (anew && i == o->threshold_at)

@@ -24,6 +24,16 @@ bool check_stream_ids(const struct call *call, uint32_t first, struct resp_write
 bool take_range_from(struct span word, struct stream_id *from, struct resp_writer *w);
 bool take_range_to(struct span word, struct stream_id *to, struct resp_writer *w);
 
+/* What a deletion does about the consumer groups that refer to an entry. */
+enum stream_references {
+	REFERENCES_NOT_GIVEN,
+	REFERENCES_KEEP,   /* KEEPREF, the default: the entry stays pending */
+	REFERENCES_DELETE, /* DELREF: it is removed from the pending entries of all groups */
+	REFERENCES_ACKED,  /* ACKED: all groups must have read and acknowledged it */
+};
+/* Parses one of the three options. False: word is none of them, or *references is already set. */
+bool stream_references_parse(struct span word, enum stream_references *references);
+
 struct stream_options { /* options of XADD and XTRIM */
 	struct stream_trim trim;
 	bool trims, no_make, limited; /* MAXLEN or MINID, NOMKSTREAM, LIMIT were given */
@@ -31,12 +41,23 @@ struct stream_options { /* options of XADD and XTRIM */
 	uint32_t threshold_at;        /* index of the argument; 0: none */
 	uint32_t id_at;               /* index of the ID of XADD */
 	struct stream_id id;
+	enum stream_references references;
+	uint32_t references_at;       /* index of that option; 0: none */
+	uint32_t idmp_at, idmp_words; /* IDMP has 3 words and IDMPAUTO 2; 0: neither was given */
 };
+
+/* With DELREF and ACKED, ~ only limits the work, as in Redis: single entries are trimmed, too. */
+static inline bool
+stream_options_regard_groups(const struct stream_options *o)
+{
+	return o->references == REFERENCES_DELETE || o->references == REFERENCES_ACKED;
+}
+
 /* adds: the call is XADD, else XTRIM. */
 bool take_stream_options(struct server *server, struct call *call, bool adds,
 			 struct stream_options *o, struct resp_writer *w);
-/* Feeds replicas the call with the ID that was chosen and the exact result of trimming. full:
- * stream_trim() ran out of memory. */
+/* Feeds replicas the call with the ID that was chosen and the exact result of trimming, and without
+ * the options that Redis 7.0 does not have. full: stream_trim() ran out of memory. */
 void feed_stream_options(struct server *server, struct call *call, const struct stream_options *o,
 			 const struct stream_value *s, bool full);
 

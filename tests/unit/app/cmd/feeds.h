@@ -8,14 +8,15 @@
 
 #include "app/cmd/values/rdb_value.h"
 #include "app/store/blob.h"
-#include "app/store/stream_group.h"
+#include "app/store/stream_idmp.h"
 #include "proto/base/crc16.h"
 #include "proto/base/prng.h"
 #include "proto/resp/parser.h"
 #include "tests/unit/app/cmd/feed_forms.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 
-#define KEYS 12 /* in one slot */
+#define KEYS         12 /* in one slot */
+#define FED_ARGS_MAX 256
 
 static struct server *primary; /* its keys are {t}... */
 static struct session_fixture replica;
@@ -71,13 +72,17 @@ random_line(char line[SESSION_FIXTURE_LINE_MAX], struct prng *prng)
 	line[len] = '\0';
 }
 
-/* Replicas of Redis 7.0 get the stream, too. Only times of hash fields cannot be said in words that
- * it knows. */
+/* Replicas of Redis 7.0 get the stream, too. Only field TTLs, released entries and idempotent IDs
+ * cannot be expressed in commands that it has. */
 static inline bool
 is_known_to_replicas(const struct command *command)
 {
-	return strcmp(command->since, "7.1") < 0 || strcmp(command->name, "hpexpireat") == 0 ||
-	       strcmp(command->name, "hpersist") == 0;
+	static const char *const newer[] = {"hpexpireat", "hpersist", "xnack", "xcfgset",
+					    "xidmprecord"};
+	for (size_t i = 0; i < sizeof(newer) / sizeof(newer[0]); i++)
+		if (strcmp(command->name, newer[i]) == 0)
+			return true;
+	return strcmp(command->since, "7.1") < 0;
 }
 
 /* Applies a command of the stream as app/repl/sync.c does. */
@@ -103,10 +108,10 @@ apply_feed(struct server *fed)
 	struct resp_limits limits = {.bulk_max = 1u << 20};
 	struct span bytes = feed_take(fed);
 	while (bytes.len > 0) {
-		struct span argv[SESSION_FIXTURE_ARGS_MAX];
+		struct span argv[FED_ARGS_MAX];
 		struct resp_command command;
 		ck_assert_int_eq(resp_parse(&parser, &limits, (uint8_t *)(uintptr_t)bytes.at,
-					    bytes.len, argv, SESSION_FIXTURE_ARGS_MAX, &command),
+					    bytes.len, argv, FED_ARGS_MAX, &command),
 				 RESP_OK);
 		apply(argv, command.argc);
 		bytes.at += command.size;
@@ -135,18 +140,32 @@ forget_seen(struct allocator *a, struct stream_value *s)
 	}
 }
 
+/* Each node removes expired idempotent IDs and counts duplicates by itself. Trimming with ACKED may
+ * raise max_deleted at a replica. */
+static inline void
+forget_local_state(struct allocator *a, const struct entry *e)
+{
+	struct stream_value *s = stream_of(entry_collection(e));
+	forget_seen(a, s);
+	for (unsigned i = 0; i < 8; i++)
+		idmp_prune(a, &s->idmp, 0, primary->unix_ms);
+	s->idmp.duplicates = 0;
+	if (span_equal(entry_key(e), SPAN("{t}acked")))
+		s->max_deleted = (struct stream_id){0, 0};
+}
+
 /* Compares DUMP payloads. They show the order of members, too, which is the same because both
  * servers have the same hash secret. */
 static inline void
 check_collection(const struct entry *e, const struct entry *other, const char *line)
 {
 	if (e->type == VALUE_STREAM) {
-		forget_seen(primary->data, stream_of(entry_collection(e)));
-		forget_seen(&replica.memory.table, stream_of(entry_collection(other)));
+		forget_local_state(primary->data, e);
+		forget_local_state(&replica.memory.table, other);
 	}
-	struct blob *a = rdb_value_dump(primary->data, e, &primary->rules, RDB_TIMES_KEPT);
+	struct blob *a = rdb_value_dump(primary->data, e, &primary->rules, RDB_VERSION_NEWEST);
 	struct blob *b = rdb_value_dump(&replica.memory.table, other, &replica.server->rules,
-					RDB_TIMES_KEPT);
+					RDB_VERSION_NEWEST);
 	collection_check(entry_collection(e));
 	ck_assert_msg(a->len == b->len && memcmp(a->bytes, b->bytes, a->len) == 0, "'%s'", line);
 	ck_assert(entry_expire_ms(e) == entry_expire_ms(other));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/rdb/dump.h"
+#include "tests/unit/app/cmd/recorded.h"
 #include "tests/unit/app/cmd/rows.h"
 #include "tests/unit/runner.h"
 
@@ -111,10 +112,63 @@ START_TEST(payloads_of_valkey_9_are_restored_and_told_to_replicas_as_older_ones)
 }
 END_TEST
 
+START_TEST(replies_are_those_of_the_latest_servers)
+{
+	struct server_fixture *latest = server_fixture_open(1);
+	ck_assert_uint_gt(check_recorded(latest, GOLDEN_RDB "/../newer/redis-8.8.0-commands.txt"),
+			  200);
+	say(latest, "FLUSHALL");
+	ck_assert_uint_gt(check_recorded(latest, GOLDEN_RDB "/../newer/valkey-9.1.0-commands.txt"),
+			  15);
+	server_fixture_close(latest);
+}
+END_TEST
+
+/* Redis 8.8 forgets an idempotent ID after IDMP-DURATION, by default 100 s. */
+START_TEST(idempotent_ids_expire_and_their_memory_is_freed)
+{
+	struct server_fixture *one = server_fixture_open(1);
+	char line[64];
+	size_t used = 0;
+	ck_assert_str_eq(say(one, "XADD s IDMP p a * f v"), "$15\r\n1700000000000-0\r\n");
+	one->unix_ms += 99000;
+	ck_assert_str_eq(say(one, "XADD s IDMP p a * f v"), "$15\r\n1700000000000-0\r\n");
+	one->unix_ms += 2000;
+	ck_assert_ptr_nonnull(strstr(say(one, "XINFO STREAM s"), "iids-tracked\r\n:0\r\n"));
+	ck_assert_str_eq(say(one, "XADD s IDMP p a * f v"), "$15\r\n1700000101000-0\r\n");
+	/* Each producer is used once, and about 100 of them are live. */
+	for (unsigned i = 0; i < 10000; i++) {
+		one->unix_ms += 1000;
+		snprintf(line, sizeof(line), "XADD s MAXLEN 1 IDMP %u a * f v", i * 7919 % 10007);
+		ck_assert_int_eq(say(one, line)[0], '$');
+		used = i == 1000 ? one->allocator.used : used;
+	}
+	ck_assert_uint_lt(one->allocator.used, used + 32768);
+	server_fixture_close(one);
+}
+END_TEST
+
+/* Redis 8.8 replicates these as they were given, and a repeated XADD with its "*". */
+START_TEST(what_redis_8_replicates_is_accepted_from_a_primary)
+{
+	struct server_fixture *one = server_fixture_open(1);
+	one->session.flags |= SESSION_PRIMARY;
+	ck_assert_str_eq(say(one, "SET k v IFEQ a IFEQ b XX"), "+OK\r\n");
+	ck_assert_str_eq(say(one, "XADD s IDMP p a 5-0 f v"), "$3\r\n5-0\r\n");
+	say(one, "XADD s IDMP p a * f v");
+	ck_assert_str_eq(say(one, "XLEN s"), ":1\r\n");
+	ck_assert_ptr_nonnull(strstr(say(one, "XINFO STREAM s"), "iids-duplicates\r\n:1\r\n"));
+	server_fixture_close(one);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("newer_commands", strings_are_written_under_a_condition,
 			 fields_are_read_and_deleted_at_once,
-			 payloads_of_valkey_9_are_restored_and_told_to_replicas_as_older_ones);
+			 payloads_of_valkey_9_are_restored_and_told_to_replicas_as_older_ones,
+			 replies_are_those_of_the_latest_servers,
+			 idempotent_ids_expire_and_their_memory_is_freed,
+			 what_redis_8_replicates_is_accepted_from_a_primary);
 }

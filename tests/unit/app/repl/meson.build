@@ -1,6 +1,7 @@
 # Parts of app/repl that need no EAL, compiled into their tests.
 rdb_folders = [
   '-DGOLDEN_FILES="' + meson.project_source_root() / 'tests/golden/rdb-files' + '"',
+  '-DGOLDEN_NEWER="' + meson.project_source_root() / 'tests/golden/newer' + '"',
   '-DEXTERNAL_FILES="' + meson.project_source_root() / '../shared/rdb-files' + '"',
 ]
 foreach name : ['rdb_keys', 'stream_refusal']
@@ -11,11 +12,13 @@ foreach name : ['rdb_keys', 'stream_refusal']
     suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach
 
-test('unit/repl_rdb_external',
-  executable('test_repl_rdb_external', 'test_rdb_external.c', '../../../../app/repl/rdb_keys.c',
-    include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
-    c_args: [march, rdb_folders]),
-  suite: 'unit', protocol: 'exitcode', timeout: 60)
+foreach name : ['external', 'newer']
+  test('unit/repl_rdb_' + name,
+    executable('test_repl_rdb_' + name, 'test_rdb_' + name + '.c', '../../../../app/repl/rdb_keys.c',
+      include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
+      c_args: [march, rdb_folders]),
+    suite: 'unit', protocol: 'exitcode', timeout: 60)
+endforeach
 
 test('unit/repl_stream',
   executable('test_repl_stream', 'test_stream.c', '../../../../app/repl/stream.c', include_directories: root,
