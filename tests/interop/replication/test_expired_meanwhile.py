@@ -141,5 +141,7 @@ def test_a_shard_stays_equal_when_keys_expire_while_a_member_is_down():
 
 
 def test_every_start_replicates_the_deletion_of_all_expired_keys():
-    with Cluster(1, stock=1, options=OPTIONS) as lab:
+    # Otherwise each start would first wait for the offset of the replica, which is down.
+    own = {1: ["--cluster-restart-handover", "no"], "r1": []}
+    with Cluster(1, stock=1, options=OPTIONS, own_options=own.get) as lab:
         starts(lab)
