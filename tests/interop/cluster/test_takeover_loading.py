@@ -1,12 +1,13 @@
 """A replica is told to take over while a primary's snapshot comes, and its disk is slow: it leads with all keys of the old data or of the new, never
 with a part, wherever the change of role meets the loading."""
+import contextlib
 import tempfile
 import time
 
 import pytest
 import redis
 
-from lab import NODE_IP, PORT, Node, check, wait_until
+from lab import NODE_IP, PORT, Connection, Node, check, wait_until
 from lab.fake_primary import Primary, rdb, string, write_conf
 
 FSYNC_MS = 1000
@@ -31,14 +32,18 @@ def play(delay, old, new):
             check(node.dbsize() == OLD, "the first snapshot is there")
             primary.asked()
             primary.link.sendall(b"+FULLRESYNC " + b"e" * 40 + b" 5000\r\n$%d\r\n" % len(new) + new[:-100])
-            check(node.execute_command("CLUSTER", "FAILOVER", "TAKEOVER") in (b"OK", "OK", True), "it takes over")
-            time.sleep(delay)
-            primary.link.sendall(new[-100:])
+            with Connection((NODE_IP, PORT), SECONDS) as operator:
+                operator.send(("CLUSTER", "FAILOVER", "TAKEOVER"))  # its reply waits for the disk
+                time.sleep(delay)
+                with contextlib.suppress(ConnectionError):  # if we are late, it has hung up
+                    primary.link.sendall(new[-100:])
+                check(operator.receive() == b"OK", "it takes over")
             wait_until(lambda: node.info("replication")["role"] == "master"
                        and not node.info("persistence")["loading"],
                        "it leads", SECONDS, tolerate=(redis.BusyLoadingError,))
             count = node.dbsize()
             check(count in (OLD, NEW), f"it leads with {count} keys")
+            print(f"it leads with {count} keys")
             primary.listener.close()
 
 
