@@ -3,6 +3,7 @@ import threading
 import time
 
 from twin import ANSWER_S, Down, Refusal, check, padded
+from lab import wait_until
 
 PATIENCE_S = 2  # for one answer
 GIVE_UP_S = 30  # for one write
@@ -64,9 +65,7 @@ class Application(Client):
     def work(self):
         while not self.stopping:
             key, value, begun = self.node.key(self.kind, self.count), f"{self.kind} {self.count}", time.monotonic()
-            while not self.accepted(key, value):
-                check(time.monotonic() < begun + GIVE_UP_S, f"a write was not accepted within {GIVE_UP_S} s")
-                time.sleep(0.02)
+            wait_until(lambda: self.accepted(key, value), "a write is accepted", GIVE_UP_S, every=0.02)
             self.written[key] = value
             self.longest = max(self.longest, time.monotonic() - begun)
             self.count += 1
