@@ -42,6 +42,9 @@ rdb_keys_free(struct rdb_keys *keys)
 	if (keys->building)
 		rdb_value_free(&keys->value);
 	keys->building = false;
+	if (keys->expired_names != NULL)
+		collection_destroy(keys->allocator, keys->expired_names);
+	keys->expired_names = NULL;
 }
 
 /* A long key stays in its room until its value ends (reader.h), so that room is set aside, and the
@@ -79,6 +82,24 @@ expiry_of(const struct rdb_item *item)
 	return item->expire_ms > 0 ? (uint64_t)item->expire_ms : 1;
 }
 
+/* Leaves the current key out as expired. False: no memory for its name. */
+static bool
+drop_expired(struct rdb_keys *keys)
+{
+	struct item name = {.name = keys->reader.item.key};
+	struct tree_cursor at;
+	keys->expired++;
+	if (!rdb_keys_have_history(keys))
+		return true;
+	if (keys->expired_names == NULL)
+		keys->expired_names = collection_create(keys->allocator, VALUE_LIST);
+	if (keys->expired_names == NULL)
+		return false;
+	struct tree *names = &keys->expired_names->items;
+	tree_seek(names, names->count, &at);
+	return tree_insert(keys->allocator, names, &at, &name);
+}
+
 /* Gives a key that has just been stored the idle time or LFU counter of the file, if it has the one
  * that the key's lcore tracks. */
 static void
@@ -102,10 +123,8 @@ put_string(struct rdb_keys *keys)
 	const struct rdb_item *item = &keys->reader.item;
 	uint64_t expire_ms = expiry_of(item);
 	struct key key;
-	if (expire_ms != 0 && expire_ms <= keys->dead_ms) {
-		keys->expired++;
-		return true;
-	}
+	if (expire_ms != 0 && expire_ms <= keys->dead_ms)
+		return drop_expired(keys);
 	keyspace_key(keys->server->keys, item->key, &key);
 	keys->count++;
 	if (keyspace_put(keys_of(keys->server, &key), &key, item->bytes, expire_ms) != KEY_OK)
@@ -149,17 +168,17 @@ end_collection(struct rdb_keys *keys)
 	}
 	if (expire_ms != 0 && expire_ms <= keys->dead_ms) {
 		collection_destroy(allocator, c);
-		keys->expired++;
-		return RDB_KEYS_TAKEN;
+		return drop_expired(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 	}
-	if (!field_times_remove_over(allocator, keys->value.rules, c, keys->dead_ms)) {
+	/* With a history, active expiry removes the fields, and tells the replicas. */
+	uint64_t fields_dead_ms = rdb_keys_have_history(keys) ? 0 : keys->dead_ms;
+	if (!field_times_remove_over(allocator, keys->value.rules, c, fields_dead_ms)) {
 		collection_destroy(allocator, c);
 		return RDB_KEYS_NO_MEMORY;
 	}
 	if (collection_is_void(c)) {
 		collection_destroy(allocator, c);
-		keys->expired++;
-		return RDB_KEYS_TAKEN;
+		return drop_expired(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 	}
 	keyspace_key(keys->server->keys, item->key, &key);
 	keys->count++;
@@ -199,7 +218,7 @@ note_history(struct rdb_keys *keys, struct span name, struct span value)
 		(void)!number_parse(value.at, value.len, &keys->history.offset);
 	else if (span_is(name, "repl-stream-db"))
 		(void)!number_parse(value.at, value.len, &keys->history.db);
-	if (rdb_keys_have_history(keys))
+	if (rdb_keys_have_history(keys) && !keys->feeds_expired)
 		keys->dead_ms = 0;
 }
 

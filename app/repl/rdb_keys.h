@@ -46,6 +46,10 @@ struct rdb_keys {
 	/* rdb_keys_read() returns after a step of less than a millisecond. That does not pay where
 	 * lcores share cores: they take as long to meet in the next barrier. */
 	bool in_steps;
+	/* For a primary: expired keys are left out of a file with a history, too, and their names
+	 * are kept, so that the caller can tell the replicas. It may take the list over. */
+	bool feeds_expired;
+	struct collection *expired_names; /* a list; NULL: none */
 	size_t room_len, key_room_len;
 	uint8_t *room;          /* a string that the reader fills */
 	uint8_t *key_room;      /* an earlier one that has the current key */
@@ -90,5 +94,5 @@ bool rdb_keys_refusal_detail(const struct rdb_keys *keys, char text[RDB_KEYS_DET
 unsigned rdb_keys_expected(const struct rdb_keys *keys, size_t len);
 /* True: the file names the replication id and offset of its keys. */
 bool rdb_keys_have_history(const struct rdb_keys *keys);
-/* Frees a value that is half read. It may be called at any time, also twice. */
+/* Frees what the reading holds. It may be called at any time, also twice. */
 void rdb_keys_free(struct rdb_keys *keys);

@@ -202,12 +202,37 @@ START_TEST(keys_with_an_expiry_up_to_zero_have_expired)
 }
 END_TEST
 
+/* Redis: rdbLoadRioWithLoadingCtx() with RDBFLAGS_FEED_REPL. */
+START_TEST(a_primary_keeps_the_names_of_expired_keys)
+{
+	static struct rdb_keys keys;
+	struct span in = SPAN("REDIS0004\xfa\x0erepl-stream-db\xc0\0\xfa\x0brepl-offset\xc0\x07"
+			      "\xfa\x07repl-id\x28"
+			      "0123456789012345678901234567890123456789"
+			      "\xfd\x01\0\0\0\0\x01s\x01v\xfd\x01\0\0\0\x01\x01l\x01\x01v"
+			      "\0\x01k\x01v\xff");
+	struct server_fixture *d = server_fixture_open(1);
+	struct server *server = d->group.members[0];
+	rdb_keys_init(&keys, server, &d->allocator, in.len);
+	keys.dead_ms = LOADED_MS;
+	keys.feeds_expired = true;
+	ck_assert_int_eq(rdb_keys_read(&keys, &in), RDB_KEYS_TAKEN);
+	ck_assert(keys.done && keys.count == 1 && keys.expired == 2);
+	struct tree_cursor at;
+	ck_assert_uint_eq(collection_count(keys.expired_names), 2);
+	tree_seek(&keys.expired_names->items, 1, &at);
+	ck_assert(span_equal(tree_item(&at).name, SPAN("l")));
+	rdb_keys_free(&keys);
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("rdb_keys", golden_files_load_as_in_redis_server,
 			 old_files_keep_groups_and_ttls, unsupported_contents_are_refused,
-			 lack_of_memory_is_refused,
+			 lack_of_memory_is_refused, a_primary_keeps_the_names_of_expired_keys,
 			 collections_without_items_are_passed_over_and_counted,
 			 what_stands_between_keys_makes_none, fields_have_the_times_of_a_file,
 			 long_keys_keep_their_names_beside_long_values,
