@@ -347,6 +347,9 @@ def same_data(*nodes, seconds=WAIT_S):
     seen = {}
 
     def equal():
+        seen.update({node.name: node.offset() for node in nodes})
+        if len(set(seen.values())) > 1:
+            return False  # DEBUG DIGEST blocks a node, and would starve the replication that we wait for
         seen.update({node.name: (node.offset(), node.digest()[:8]) for node in nodes})
         return len(set(seen.values())) == 1
     try:
