@@ -36,9 +36,16 @@ def all_nodes_restart(x1, a, b, x2, c):
         node.must_have(written[1])
 
 
+def without_handover(node):
+    """Pollis would let the replica take over (story_restarts.py). A stock server has no such directive."""
+    if node.ask("CONFIG", "GET", "cluster-restart-handover"):
+        node.settle("cluster-restart-handover", "no")
+
+
 @story("X A, B, C", config="cluster-node-timeout 6000")
 def a_primary_that_restarts_at_once_leads_with_its_file(x, a, _b, _c):
     """X dies and is back before anybody misses it, with what it had saved. Its replica agrees with it."""
+    without_handover(x)
     written = x.write(1000)
     x.ask("SAVE")
     x.write(100, "later")
@@ -53,6 +60,7 @@ def a_primary_that_restarts_at_once_leads_with_its_file(x, a, _b, _c):
 @story("X A, B, C", config="cluster-node-timeout 6000")
 def a_primary_that_restarts_without_a_file_is_empty(x, a, _b, _c):
     """The same without a file: what every operator of a primary without persistence is warned of. The replica is empty, too."""
+    without_handover(x)
     x.write(1000)
     same_data(x, a)
     x.restart()

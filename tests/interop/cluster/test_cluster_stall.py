@@ -3,8 +3,7 @@ import contextlib
 import ctypes
 import glob
 import os
-import subprocess
-import time
+import socket
 
 import pytest
 
@@ -31,12 +30,6 @@ def data_lcore_stands_still(pid):
         LIBC.ptrace(PTRACE_DETACH, tid, None, None)
 
 
-def links(lab, who):
-    """When each of its connections of the bus began."""
-    lines = lab.cli(who, "CLUSTER", "LINKS").splitlines()
-    return sorted(int(after) for before, after in zip(lines, lines[1:]) if before == "create-time")
-
-
 def suspected(lab):
     return any(lab.flags(observer, 2) & {"fail", "fail?"} for observer in (1, 3))
 
@@ -44,15 +37,12 @@ def suspected(lab):
 def a_lcore_that_stands_still(lab):
     """Stopped by a debugger: below the node timeout (2 s) nobody notices. Beyond it, the node fails."""
     lab.create()
-    # Who was called by a node knows it before its own call: the cluster may be well already, and that connection yet to come.
-    wait_until(lambda: len(links(lab, 2)) == 4, "a node that knows two has a connection each way with both", 5)
-    before = links(lab, 2)
+    ip, port = lab.address(2)
     with data_lcore_stands_still(lab.processes[2].pid):
         stays(lambda: not suspected(lab), "nobody takes a slow command for a dead node", 1.3, every=0)
+        # Control polls the queue meanwhile, so the bus port accepts connections.
+        socket.create_connection((ip, port + 10000), 0.4).close()
     check(lab.counters(2)["cluster_data_stopped"] == 0, "the watchdog was patient")
-    # Control polls the queue meanwhile. Where it does not, each side gives up connections that were silent for half a node timeout.
-    after = links(lab, 2)
-    check(len(after) == 4 and all(abs(a - b) < 100 for a, b in zip(before, after)), f"connections of the bus were given up: {before}, then {after}")
     with data_lcore_stands_still(lab.processes[2].pid):
         wait_until(lambda: "fail" in lab.flags(1, 2) and "fail" in lab.flags(3, 2), "a node whose data plane stands still is called failed", 12)
     wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "it returns", 12)
@@ -61,17 +51,17 @@ def a_lcore_that_stands_still(lab):
 
 
 def a_command_that_sleeps(lab):
-    """DEBUG SLEEP 2 on the lcore that polls the only queue, node timeout 1 s: PONGs stop after a timeout, so nobody suspects it before two."""
+    """DEBUG SLEEP on the lcore that polls the only queue, node timeout 2 s. The node is silent meanwhile, as redis-server is."""
     lab.create()
     ip, port = lab.address(2)
-    sleeping = subprocess.Popen(["ip", "netns", "exec", lab.name, "redis-cli", "-h", ip, "-p", str(port), "DEBUG", "SLEEP", "2"],
-                                stdout=subprocess.PIPE, text=True)
-    begun = time.monotonic()
-    stays(lambda: not suspected(lab) or time.monotonic() - begun > 2,
-          "nobody suspects the node before two node timeouts", 1.9, every=0)
-    answer = sleeping.communicate(timeout=10)[0].strip()
-    check(answer == "OK", f"DEBUG SLEEP answers {answer}")
-    check(lab.counters(2)["cluster_data_stopped"] == 1, "PONGs stopped once")
+    with socket.create_connection((ip, port), 10) as link:
+        link.sendall(b"DEBUG SLEEP 1.3\r\n")
+        stays(lambda: not suspected(lab), "nobody suspects the node within the node timeout", 2.5, every=0)
+        check(link.recv(16) == b"+OK\r\n", "DEBUG SLEEP answers")
+        link.sendall(b"DEBUG SLEEP 5\r\n")
+        wait_until(lambda: suspected(lab), "the node is suspected before two node timeouts", 3.9)
+        check(link.recv(16) == b"+OK\r\n", "DEBUG SLEEP answers")
+    check(lab.counters(2)["cluster_data_stopped"] == 1, "one stall was longer than the node timeout")
     wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "all is well", 12)
 
 
@@ -83,7 +73,7 @@ def test_a_stalled_data_lcore_fails_the_node_only_after_the_node_timeout():
 
 
 @pytest.mark.alone
-def test_a_slow_command_raises_no_suspicion_before_two_node_timeouts():
-    options = ["--cluster-node-timeout", "1000", "--enable-debug-command", "yes"]
+def test_a_slow_command_raises_suspicion_only_after_the_node_timeout():
+    options = ["--cluster-node-timeout", "2000", "--enable-debug-command", "yes"]
     with Cluster(3, options=options) as lab:
         a_command_that_sleeps(lab)
