@@ -378,8 +378,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-config-save-behavior", WORD("sync, best-effort", "sync"),
 		  ANY("if nodes.conf cannot be saved, the node keeps running and tries again")),
 	DIRECTIVE("cluster-restart-handover", YES_NO("yes"), READ(cluster_restart_handover)),
-	DIRECTIVE("cluster-fast-suspicion", YES_NO("no"), READ(cluster_fast_suspicion)),
-	DIRECTIVE("cluster-fast-election", YES_NO("no"), READ(cluster_fast_election)),
+	DIRECTIVE("cluster-fast-suspicion", YES_NO("yes"), READ(cluster_fast_suspicion)),
+	DIRECTIVE("cluster-fast-election", YES_NO("yes"), READ(cluster_fast_election)),
 	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),
 	DIRECTIVE("cluster-ping-interval", NUMBER(0, INT_MAX, "0"), READ(cluster_ping_interval_ms)),
 };
