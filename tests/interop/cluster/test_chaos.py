@@ -3,7 +3,9 @@ import os
 import subprocess
 import sys
 
-from lab import ROOT, check
+import pytest
+
+from lab import ROOT, check, stock
 
 
 def chaos(*options):
@@ -19,3 +21,8 @@ def test_random_faults_lose_no_acknowledged_write():
 
 def test_manual_failovers_with_stock_members_lose_no_write():
     chaos("--hand-back", "1", "--stock", "half", "--seed", "1")
+
+
+@pytest.mark.parametrize("version", stock.CURRENT)
+def test_restarts_beside_current_servers_lose_no_acknowledged_write(version):
+    chaos("--stock", "half", "--version", stock.find(version).name, "--restarts", "--faults", "restart_primary", "--seconds", "12", "--seed", "2")

@@ -5,8 +5,8 @@ times at which they began and ended; only "a ended before b began" is ever used 
 
 The claim. A shard has one primary and exactly one replica. WAIT 1 answers 1 only when the replica has applied the write, so from then on both
 members have it; whoever is primary later has it, as long as no member loses its memory while it alone has the data. The run's faults keep to
-that: a shard is whole (link up) before a fault hits it; a killed primary starts again only when the other has taken over (it would come back
-empty, and its replica would follow it: Redis promises nothing there); no second fault hits the same shard. FORCE and TAKEOVER skip the
+that: a shard is whole (link up) before a fault hits it; a killed stock primary starts again only when the other has taken over (it would come
+back empty, and its replica would follow it; a Pollis primary hands over instead); no second fault hits the same shard. FORCE and TAKEOVER skip the
 handshake of offsets, not this rule: they are given to a replica whose link is up. A write that is not acknowledged may survive or not.
 
     H1  A read that begins after a write was acknowledged sees that version or a later one, whoever answers as primary.

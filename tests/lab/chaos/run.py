@@ -7,6 +7,7 @@ One fault at a time (kinds below), or two in different shards. Before a fault ev
 be whole again within HEALED_S, with all views equal and cluster_state ok: else the run fails, as it does when history.py finds a violation.
 Which faults, which shards and how long is the seed's; who is primary then, and when exactly things happen, is not.
 """
+import pathlib
 import random
 import signal
 import time
@@ -32,12 +33,13 @@ class Unhealed(Exception):
 
 
 class Run:
-    def __init__(self, lab, pairs, seed, only=None, strict=False):
+    def __init__(self, lab, pairs, seed, only=None, strict=False, restarts=False):
         """only: names of kinds of faults, else all; strict: no client may meet an error but redirections, and nothing answered OK may be lost."""
         self.lab, self.pairs, self.seed, self.strict = lab, pairs, seed, strict
-        self.kinds = [kind for kind, weight in KINDS for _ in range(weight) if only is None or kind.__name__ in only]
+        kinds = [*KINDS, RESTART] if restarts else KINDS
+        self.kinds = [kind for kind, weight in kinds for _ in range(weight) if only is None or kind.__name__ in only]
         self.beside = [kind for kind in BESIDE if only is None or kind.__name__ in only]
-        check(self.kinds, f"no kind of fault is called {only}: there are {', '.join(kind.__name__ for kind, _ in KINDS)}")
+        check(self.kinds, f"no kind of fault is called {only}: there are {', '.join(kind.__name__ for kind, _ in kinds)}")
         self.random = random.Random(seed)
         self.ranges = [(i * SLOTS // len(pairs), (i + 1) * SLOTS // len(pairs) - 1) for i in range(len(pairs))]
         self.begun = self.told = time.monotonic()
@@ -228,6 +230,23 @@ def kill_primary(run, shard):
     run.lab.start(primary)
 
 
+def restart_primary(run, shard):
+    """kill -9, and back within the node timeout, empty or from an older file. A stock primary would wipe its replica then, so it stays away."""
+    primary = run.pairs[shard][0]
+    if isinstance(primary, str):
+        yield from kill_primary(run, shard)
+        return
+    from_file = run.random.random() < 0.5
+    if from_file:
+        run.lab.ask(primary, "SAVE")
+        yield run.random.uniform(0.2, 1)
+    run.lab.kill(primary)
+    if not from_file:
+        pathlib.Path(run.lab.path(primary, "rdb")).unlink(missing_ok=True)
+    yield run.random.uniform(0, 1)
+    run.lab.start(primary)
+
+
 def kill_replica(run, shard):
     replica = run.pairs[shard][1]
     run.lab.kill(replica, run.random.choice((signal.SIGKILL, signal.SIGTERM)))
@@ -310,5 +329,6 @@ def failover_takeover(run, shard):
 
 KINDS = [(kill_primary, 7), (kill_replica, 3), (pause_primary, 4), (pause_replica, 2), (cut_off, 4), (cut_group, 3), (cut_pair, 3),
          (failover, 4), (failover_force, 2), (failover_takeover, 1)]
+RESTART = (restart_primary, 10)  # only on request, so that the seeds of planted bugs keep their faults
 ALONE = (cut_group, cut_off, failover_takeover)
 BESIDE = (kill_replica, pause_replica, failover, cut_pair)
