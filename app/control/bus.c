@@ -12,18 +12,24 @@
 
 #include "app/control/link_state.h"
 #include "app/control/outbox.h"
+#include "app/env/log.h"
+#include "app/env/resolver.h"
 #include "app/store/allocator.h"
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/resp/writer.h"
 
-#define EVICT_SAMPLES 64
+#define EVICT_SAMPLES     64
+#define UNRESOLVED_LOG_US 10000000
 
 struct link {
 	bus_link id;
 	enum link_state state; /* written by set_state() only */
-	struct conn *conn;     /* NULL: stack_connect() failed */
+	struct conn *conn;     /* NULL: the host is being resolved, or the attempt failed */
+	char host[BUS_IP_LEN]; /* outbound: an address or a name, as the peer announces it */
+	uint16_t port;
+	bool resolves; /* it is in bus->resolving */
 	char ip[ADDRESS_TEXT_MAX];
 	uint64_t created_us;
 	uint8_t *partial; /* the incomplete frame */
@@ -35,6 +41,7 @@ struct link {
 	bool publishes;   /* it is in bus->publishing */
 	STAILQ_ENTRY(link) next;
 	STAILQ_ENTRY(link) next_publishing;
+	STAILQ_ENTRY(link) next_resolving;
 };
 
 STAILQ_HEAD(link_list, link);
@@ -49,6 +56,8 @@ struct bus {
 	uint64_t collected;
 	bool holds_messages;
 	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
+	struct link_list resolving;
+	uint64_t resolve_at_us, unresolved_log_at_us;
 	char own_ip[ADDRESS_TEXT_MAX];
 	struct frames frames;
 	const struct bus_msg *encoded; /* the message whose encoding is in frame */
@@ -97,6 +106,7 @@ bus_create(const struct bus_options *options)
 	STAILQ_INIT(&bus->failed);
 	STAILQ_INIT(&bus->closed);
 	STAILQ_INIT(&bus->publishing);
+	STAILQ_INIT(&bus->resolving);
 	bus->frames.allocator = options->allocator;
 	for (uint32_t i = 0; i < places; i++)
 		STAILQ_INSERT_TAIL(&bus->free, &bus->links[i], next);
@@ -195,6 +205,8 @@ link_free(struct bus *bus, struct link *link)
 	outbox_clear(&link->messages);
 	if (link->publishes)
 		STAILQ_REMOVE(&bus->publishing, link, link, next_publishing);
+	if (link->resolves)
+		STAILQ_REMOVE(&bus->resolving, link, link, next_resolving);
 	if (link->conn != NULL) {
 		conn_consume(link->conn, conn_unread(link->conn));
 		conn_release(link->conn, bus->now_us);
@@ -471,6 +483,53 @@ send_messages(struct bus *bus)
 }
 
 static void
+log_unresolved(struct bus *bus, const struct link *link)
+{
+	if (bus->now_us < bus->unresolved_log_at_us)
+		return;
+	bus->unresolved_log_at_us = bus->now_us + UNRESOLVED_LOG_US;
+	log_warning("Unable to connect to Cluster Node [%s]:%u: the host has no IPv4 address",
+		    link->host, link->port);
+}
+
+/* Opens the connection, or leaves the link in bus->resolving until its host name is resolved. */
+static void
+dial(struct bus *bus, struct link *link)
+{
+	uint32_t address = 0;
+	enum resolve_result result = resolver_lookup(span_of(link->host), &address);
+	link->resolves = result == RESOLVE_PENDING;
+	if (link->resolves) {
+		STAILQ_INSERT_TAIL(&bus->resolving, link, next_resolving);
+		return;
+	}
+	address_text(address, link->ip);
+	if (result == RESOLVE_DONE)
+		link->conn = stack_connect(bus->of.stack, address, link->port, link, bus->now_us);
+	else
+		log_unresolved(bus, link);
+	if (link->conn == NULL)
+		link_fail(bus, link, BUS_END_NO_ROUTE);
+}
+
+static void
+resolve_hosts(struct bus *bus)
+{
+	struct link_list all = STAILQ_HEAD_INITIALIZER(all);
+	struct link *link;
+	if (bus->now_us < bus->resolve_at_us)
+		return;
+	bus->resolve_at_us = bus->now_us + RESOLVER_POLL_US;
+	STAILQ_CONCAT(&all, &bus->resolving);
+	while ((link = STAILQ_FIRST(&all)) != NULL) {
+		STAILQ_REMOVE_HEAD(&all, next_resolving);
+		link->resolves = false;
+		if (link->state == LINK_CONNECTING)
+			dial(bus, link);
+	}
+}
+
+static void
 settle(struct bus *bus)
 {
 	struct link *link;
@@ -494,6 +553,7 @@ bus_ready(struct bus *bus, uint64_t now_us)
 		ready_conn(bus, conn);
 	if (!bus->holds_messages)
 		send_messages(bus);
+	resolve_hosts(bus);
 	settle(bus);
 }
 
@@ -502,9 +562,8 @@ bus_ready(struct bus *bus, uint64_t now_us)
 void
 bus_connect(struct bus *bus, bus_link id, const char *ip, uint16_t port, uint64_t now_us)
 {
-	uint32_t address = 0;
-	bool parsed = address_parse(span_of(ip), &address);
-	struct link *link = link_new(bus, id, address);
+	bus->now_us = now_us;
+	struct link *link = link_new(bus, id, 0);
 	ASSERT((id & 1) == 0);
 	if (link == NULL) {
 		counter_add(&bus->counters.ended[BUS_END_NO_ROUTE], 1);
@@ -513,9 +572,11 @@ bus_connect(struct bus *bus, bus_link id, const char *ip, uint16_t port, uint64_
 		return;
 	}
 	set_state(link, LINK_CONNECTING);
-	if (parsed && port != 0)
-		link->conn = stack_connect(bus->of.stack, address, port, link, now_us);
-	if (link->conn == NULL)
+	snprintf(link->host, sizeof(link->host), "%s", ip);
+	link->port = port;
+	if (ip[0] != '\0' && port != 0)
+		dial(bus, link);
+	else
 		link_fail(bus, link, BUS_END_NO_ROUTE);
 }
 

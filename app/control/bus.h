@@ -45,7 +45,7 @@ enum bus_end {
 	BUS_END_COLLECT, /* an unknown node's frame would exceed the limit */
 	BUS_END_QUEUE,   /* the peer does not read: BUS_QUEUE_MAX */
 	BUS_END_NO_MBUF,
-	BUS_END_NO_ROUTE, /* the address is not valid, or the stack has no connection left */
+	BUS_END_NO_ROUTE, /* the host has no address, or the stack has no connection left */
 	/* Accepted from an unknown node; closed because all places were taken. */
 	BUS_END_EVICTED,
 	BUS_END_COUNT,
@@ -87,8 +87,9 @@ void bus_destroy(struct bus *bus);
 /* Handles all events of the stack and reports them with on_event. An event and its message are
  * valid only during that callback. */
 void bus_ready(struct bus *bus, uint64_t now_us);
-/* Opens a link under an even number (U1). LINK_UP or LINK_DOWN follows in bus_ready(). If all
- * places are taken no event follows, and the cluster notices by its timeout. */
+/* Opens a link under an even number (U1). ip may be a host name, which is resolved anew for each
+ * link. LINK_UP or LINK_DOWN follows in bus_ready(). If all places are taken no event follows, and
+ * the cluster notices by its timeout. */
 void bus_connect(struct bus *bus, bus_link link, const char *ip, uint16_t port, uint64_t now_us);
 /* Closes a link without an event (U4). A link that has ended already is ignored. */
 void bus_close(struct bus *bus, bus_link link);

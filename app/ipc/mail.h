@@ -24,6 +24,7 @@
 #define MAIL_RING_SIZE        1024       /* a power of two; a ring has room for one less */
 #define MAIL_PUBSUB_SIZE      1024       /* for MAIL_MESSAGES; M4 holds until it is full */
 #define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
+#define MAIL_ROLE_NAMED       (1u << 17) /* our primary announces a host name as its address */
 
 /* Each comment names sender and receiver, and says what the arguments a and b are. */
 enum mail_kind {
@@ -50,7 +51,8 @@ enum mail_kind {
 	MAIL_SNAPSHOT,
 	/* Control -> data 1: a is our primary's address, or 0 if that is not known yet. b is its
 	 * client port, with MAIL_ROLE_OTHER_SHARD if that applies. If both are 0, we are a
-	 * primary. */
+	 * primary. With MAIL_ROLE_NAMED in b, a is a struct cluster_words that has the host name,
+	 * and that the receiver frees. */
 	MAIL_ROLE,
 	MAIL_NEW_HISTORY, /* control -> data 1: we were promoted: shift the replication id */
 	/* Control -> data 1: a manual failover is over. The pause that would end at a (us) ends in
