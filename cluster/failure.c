@@ -90,7 +90,8 @@ failure_suspect(struct cluster *c, uint32_t node, struct effects *out)
 	if (c->now_ms < failure_suspect_at(c, node) || node_has(n, NODE_PFAIL | NODE_FAIL))
 		return;
 	set_pfail(c, n, true);
-	c->suspicion_wanted = true;
+	/* A replica's opinion does not count. It pings only to collect reports on its primary. */
+	c->suspicion_wanted |= node_votes(&c->nodes[0]) || node == c->nodes[0].primary;
 	emit_trace(c, out, TRACE_PFAIL, node, c->now_ms - n->ping_sent_ms);
 	/* The reports of the others may be here already. Redis waits for the next report, which
 	 * never comes in a cluster with one voter (Redis issue 12824). */
@@ -267,6 +268,17 @@ failure_broadcast(struct cluster *c, struct effects *out)
 		n->fail_unsent = false;
 	}
 	c->fails_unsent = false;
+}
+
+void
+failure_tell_voters(struct cluster *c, struct effects *out)
+{
+	c->suspicion_wanted = c->suspicion_wanted && c->config.fast_suspicion;
+	if (!c->suspicion_wanted || c->now_ms < c->suspicion_at_ms)
+		return;
+	emit_ping_voters(c, out);
+	c->suspicion_wanted = false;
+	c->suspicion_at_ms = c->now_ms + (uint64_t)c->voter_count * FAILURE_TELL_MS_PER_VOTER;
 }
 
 void

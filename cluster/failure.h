@@ -23,6 +23,9 @@ struct cluster;
 
 #define FAILURE_REPORT_FACTOR 2 /* x T */
 #define FAILURE_UNDO_FACTOR   2 /* x T */
+/* Suspicions are collected for so long per voter, so that telling them takes at most 250 PINGs a
+ * second, however many nodes fail. */
+#define FAILURE_TELL_MS_PER_VOTER 4
 
 enum fail_refusal { FAIL_TAKEN, FAIL_UNKNOWN_NODE, FAIL_MYSELF, FAIL_ALREADY, FAIL_REFUSAL_COUNT };
 
@@ -53,6 +56,8 @@ enum fail_refusal failure_on_message(struct cluster *c, const struct node_id *fa
 void failure_on_pong(struct cluster *c, uint32_t node, struct effects *out);
 /* Broadcasts the pending FAIL messages. It sets out->more if they do not all fit. */
 void failure_broadcast(struct cluster *c, struct effects *out);
+/* Pings the voters if there is a new suspicion to tell (fast_suspicion). */
+void failure_tell_voters(struct cluster *c, struct effects *out);
 /* Drops the reports by and about a node that leaves the view, and its PFAIL flag. */
 void failure_forget(struct cluster *c, uint32_t node);
 /* Sets FAIL or PFAIL as in flags, which come from nodes.conf or from gossip. */

@@ -81,9 +81,7 @@ step_end(struct cluster *c, struct effects *out)
 	failure_broadcast(c, out); /* before a request for votes: voters must know */
 	step_end_failover(c, out);
 	restart_run(c, out);
-	if (c->suspicion_wanted && c->config.fast_suspicion)
-		emit_ping_voters(c, out);
-	c->suspicion_wanted = false;
+	failure_tell_voters(c, out);
 	if (c->health_wanted)
 		health_run(c, out);
 	c->health_wanted = false;

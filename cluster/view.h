@@ -140,9 +140,10 @@ struct cluster {
 	struct health health;
 	struct restart restart;
 	uint64_t tick_at_ms, random_ping_at_ms;
-	uint32_t tick_cursor; /* where a tick that ran out of room resumes; 0: at the start */
-	uint64_t sampled;     /* gossip sections built so far */
-	uint64_t version;     /* grows when the view's part of CLUSTER SLOTS may have changed */
+	uint64_t suspicion_at_ms; /* fast_suspicion: when the voters may be pinged again */
+	uint32_t tick_cursor;     /* where a tick that ran out of room resumes; 0: at the start */
+	uint64_t sampled;         /* gossip sections built so far */
+	uint64_t version;         /* grows when the view's part of CLUSTER SLOTS may have changed */
 	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
 		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
