@@ -371,7 +371,7 @@ election_run(struct cluster *c, struct effects *out)
 		move_to(c, ELECTION_IDLE);
 		e->start_at_ms = 0;
 	}
-	/* If the primary fails while a manual failover waits for it, the operator's choice stands. */
+	/* If the primary fails during a manual failover, the operator's choice stands. */
 	bool chosen = c->manual.state != MANUAL_IDLE;
 	bool may_retry = e->start_at_ms == 0 || c->now_ms > e->start_at_ms + election_retry_ms(c);
 	if (e->state == ELECTION_IDLE && may_retry)

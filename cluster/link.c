@@ -88,7 +88,7 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 	struct node *n = &c->nodes[node];
 	if ((link & 1) == 0 || n->in == link || view_by_link(c, link) != NODE_NONE)
 		return;
-	/* The peer may have restarted. Then our own link is dead too, which only a frame reveals. */
+	/* If the peer has restarted, our own link is dead too, which only a frame reveals. */
 	n->ping_pending = n->ping_pending || n->in != 0;
 	emit_close(out, n->in);
 	view_set_in(c, node, link);

@@ -2,7 +2,7 @@
  * for a while, then it must agree.
  *
  *     scripts/sim --seeds N [--first S] [--nodes M] [--seconds T] [--timeout MS] [--loss PERCENT]
- *         [--calm] [--all] [--twice]
+ *         [--calm] [--kill-third] [--all] [--twice]
  *                 [--require-all-refusals] [--verbose]
  *
  * Exit status: 0 clean; 10 crash (an assertion or a signal), 11 safety, 12 liveness: the seed is
@@ -20,6 +20,7 @@
 #include "cluster/step.h"
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/nemesis.h"
+#include "tests/sim/cluster/outage.h"
 #include "tests/sim/cluster/say.h"
 #include "tests/sim/cluster/world.h"
 
@@ -44,7 +45,7 @@ struct arguments {
 	uint32_t nodes; /* 0: from the seed */
 	uint64_t timeout_ms;
 	uint32_t loss_per_million;
-	bool calm, twice, verbose, all, require;
+	bool calm, twice, verbose, all, require, kill_third;
 };
 
 struct totals {
@@ -77,6 +78,8 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		 least = nodes < 6 ? nodes / 2 + 1 : nodes / 3;
 	least = least < 1 ? 1 : least;
 	uint32_t shards = least + (uint32_t)prng_below(prng, most - least + 1);
+	if (arguments->kill_third)
+		shards = nodes / 2; /* each has a replica */
 	uint64_t timeout_ms =
 		timeouts_ms[prng_below(prng, sizeof(timeouts_ms) / sizeof(timeouts_ms[0]))];
 	return (struct world_options){
@@ -87,6 +90,7 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		.loss_per_million = arguments->loss_per_million,
 		.latency_us = 50 + (uint32_t)prng_below(prng, 2000),
 		.jitter_us = 50 + (uint32_t)prng_below(prng, 4000),
+		.instant_syncs = arguments->kill_third,
 		.known = nodes >= KNOWN_FROM || prng_below(prng, 2) == 0,
 		.fast = !arguments->calm && prng_below(prng, 2) == 0};
 }
@@ -110,6 +114,18 @@ vary(struct world *w, struct prng *prng)
 		config->blacklist_ttl_s = 5;
 		config->repl_ping_period_s = validity && barrier == 0 ? 1 : 10;
 		config->replica_no_failover = prng_below(prng, 20) == 0;
+	}
+}
+
+/* The defaults of the node. */
+static void
+use_defaults(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		struct cluster_config *config = &w->hosts[i].config;
+		config->fast_suspicion = config->fast_election = true;
+		config->self_fencing = false;
+		config->ping_interval_ms = 0;
 	}
 }
 
@@ -180,7 +196,10 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 		w->say = print_line;
 		w->say_frames = true;
 	}
-	vary(w, &prng);
+	if (arguments->kill_third)
+		use_defaults(w);
+	else
+		vary(w, &prng);
 	if (!setup_create(w)) {
 		char text[WORLD_TEXT_MAX];
 		const char *what = check_disagreement(w, text);
@@ -188,7 +207,9 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 			      what == NULL ? "nodes are missing" : what);
 	}
 	*agree_us = 0;
-	if (w->violation == VIOLATION_NONE)
+	if (w->violation == VIOLATION_NONE && arguments->kill_third)
+		outage_run(w);
+	else if (w->violation == VIOLATION_NONE)
 		*agree_us = run_trouble(w, arguments, &prng);
 	return w;
 }
@@ -354,6 +375,7 @@ parse(int argc, char **argv, struct arguments *arguments)
 		{"timeout",              required_argument, NULL, 't'},
 		{"loss",                 required_argument, NULL, 'l'},
 		{"calm",                 no_argument,       NULL, 'c'},
+		{"kill-third",           no_argument,       NULL, 'k'},
 		{"all",                  no_argument,       NULL, 'a'},
 		{"twice",                no_argument,       NULL, '2'},
 		{"require-all-refusals", no_argument,       NULL, 'r'},
@@ -375,6 +397,7 @@ parse(int argc, char **argv, struct arguments *arguments)
 		arguments->seconds = option == 's' ? number : arguments->seconds;
 		arguments->timeout_ms = option == 't' ? number : arguments->timeout_ms;
 		arguments->calm |= option == 'c';
+		arguments->kill_third |= option == 'k';
 		arguments->all |= option == 'a';
 		arguments->twice |= option == '2';
 		arguments->require |= option == 'r';
@@ -413,7 +436,7 @@ main(int argc, char **argv)
 		}
 	}
 	print_totals(&totals, done, wall() - begun);
-	if (print_never(&totals) > 0 && arguments.require && status == 0)
+	if (!arguments.kill_third && print_never(&totals) > 0 && arguments.require && status == 0)
 		status = EXIT_NEVER;
 	else if (status != 0)
 		printf("violated: see above; replay: --first %llu --seeds 1 --verbose\n",

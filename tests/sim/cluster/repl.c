@@ -127,7 +127,7 @@ static void
 ask(struct world *w, struct host *h, const struct host *primary)
 {
 	struct replication *r = &h->repl;
-	if (w->options.steady || can_continue(w, r, &primary->repl)) {
+	if (w->options.steady || w->options.instant_syncs || can_continue(w, r, &primary->repl)) {
 		begin_stream(w, h, primary->repl.copy);
 		return;
 	}

@@ -23,7 +23,7 @@
 #include "proto/bus/codec.h"
 #include "tests/sim/cluster/host.h"
 
-#define WORLD_HOSTS_MAX 1024
+#define WORLD_HOSTS_MAX 2048
 #define WORLD_REPLY_MAX (1u << 20)
 #define WORLD_PORT      7000
 #define WORLD_CPORT     17000
@@ -48,6 +48,7 @@ struct world_options {
 	bool fast; /* the directives of RULES.md E2 */
 	/* Nothing but the nodes themselves draws: fixed delays, rates and ids, for stories. */
 	bool steady;
+	bool instant_syncs; /* a full sync takes no time */
 	bool verbose;
 };
 
