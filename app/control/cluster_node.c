@@ -69,7 +69,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 	struct dataset dataset = cluster_node_dataset(node);
 	*facts = (struct cluster_facts){
 		.now_ms = node->now_ms,
-		.unix_ms = clock_unix_ms(node->of.clock, node->now_us),
+		.unix_ms = node->unix_ms,
 		.offset = cluster_node_offset(node),
 		.has_data = dataset_is_eligible(&dataset),
 		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0 ||
@@ -216,13 +216,25 @@ watch_ourselves(struct cluster_node *node, uint64_t now_us)
 	cluster_stalled(node->cluster, due_us / 1000, now_us / 1000);
 }
 
+/* Replies convert monotonic times to Unix times. The two clocks round differently, so their
+ * distance is kept unless the wall clock has really moved: one moment is always shown the same. */
+static void
+set_time(struct cluster_node *node, uint64_t now_us)
+{
+	uint64_t unix_ms = clock_unix_ms(node->of.clock, now_us);
+	node->unix_ms += now_us / 1000 - node->now_ms;
+	if (node->unix_ms + 1 < unix_ms || unix_ms + 1 < node->unix_ms)
+		node->unix_ms = unix_ms;
+	node->now_us = now_us;
+	node->now_ms = now_us / 1000;
+}
+
 void
 cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 {
 	static const struct cluster_event tick = {.kind = CLUSTER_TICK};
 	watch_ourselves(node, now_us);
-	node->now_us = now_us;
-	node->now_ms = now_us / 1000;
+	set_time(node, now_us);
 	if (!node->begun)
 		effects_begin(node);
 	node->begun = true;
@@ -451,8 +463,7 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 		return NULL;
 	}
 	node->of = *options;
-	node->now_us = options->now_us;
-	node->now_ms = options->now_us / 1000;
+	set_time(node, options->now_us);
 	node->save.job.lock_fd = -1;
 	allocator_init_libc(&node->allocator);
 	deferred_effects_init(&node->deferred, &node->allocator);

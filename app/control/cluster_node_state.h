@@ -54,6 +54,7 @@ struct cluster_node {
 	struct save save;
 	struct replies replies;
 	uint64_t now_us, now_ms;
+	uint64_t unix_ms; /* the wall clock at now_ms; see set_time() */
 	uint64_t fence_asked, fence_answered;
 	uint64_t pause_until_ms, pause_fence; /* writes are paused once pause_fence is answered */
 	bool paused_seen;                     /* a step knows that writes are paused */
