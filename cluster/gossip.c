@@ -180,6 +180,20 @@ adopt_pong(struct cluster *c, struct node *n, const struct bus_gossip *entry)
 		n->pong_received_ms = c->now_ms - age_ms;
 }
 
+/* A FAIL needs the suspicions of a quorum, and each of them takes T from that voter's own PING. So
+ * a voter that hears of a PING without an answer sends its own now, instead of up to T/2 later. */
+static void
+join_probe(const struct cluster *c, struct node *n, const struct bus_gossip *entry)
+{
+	if (entry->ping_sent_s == 0 || n->ping_sent_ms != 0 || !c->config.fast_suspicion ||
+	    !node_votes(&c->nodes[0]) || c->now_ms - n->data_received_ms < GOSSIP_PROBE_MS)
+		return;
+	uint64_t latest_ms =
+		((uint64_t)entry->ping_sent_s + 1) * 1000; /* seconds are rounded down */
+	if (c->facts->unix_ms >= latest_ms + GOSSIP_PROBE_MS)
+		n->ping_pending = true;
+}
+
 static void
 adopt_address(struct cluster *c, uint32_t node, const struct bus_gossip *entry, struct effects *out)
 {
@@ -218,6 +232,7 @@ take_entry(struct cluster *c, uint32_t reporter, const struct bus_gossip *entry,
 		failure_unreport(c, node, reporter);
 	if (!failing)
 		adopt_pong(c, &c->nodes[node], entry);
+	join_probe(c, &c->nodes[node], entry);
 	adopt_address(c, node, entry, out);
 }
 

@@ -19,6 +19,7 @@ struct cluster;
 #define GOSSIP_WANTED_DIVISOR    10
 #define GOSSIP_TRIES_FACTOR      3
 #define GOSSIP_PONG_TOLERANCE_MS 500 /* how far a peer's clock may run ahead (RULES.md A17) */
+#define GOSSIP_PROBE_MS          500 /* see join_probe() in gossip.c */
 
 /* Writes at most room gossip entries to at, and returns their number. receiver is NODE_NONE for a
  * broadcast. brief limits the random entries to GOSSIP_WANTED_MIN. */

@@ -390,6 +390,27 @@ START_TEST(with_self_fencing_a_voter_is_pinged_whatever_gossip_says)
 }
 END_TEST
 
+START_TEST(with_fast_suspicion_an_unanswered_ping_of_a_peer_brings_ours)
+{
+	for (unsigned waited_s = 0; waited_s <= 2; waited_s += 2) {
+		struct node_fixture *h = crowd_new(1);
+		struct node *x = &h->c->nodes[node_fixture_primary(h, 'x', 16000, 16000)];
+		node_fixture_primary(h, 'm', 16001, 16001);
+		h->c->config.fast_suspicion = true;
+		x->data_received_ms -= 3000;
+		node_fixture_frame(h, BUS_PING, 1);
+		h->gossip[0] = (struct bus_gossip){
+			.id = x->id,
+			.flags = NODE_PRIMARY,
+			.ping_sent_s = (uint32_t)(h->facts.unix_ms / 1000 - waited_s)};
+		h->msg.ping.gossip_count = 1;
+		node_fixture_deliver(h, 1);
+		ck_assert_uint_eq(x->ping_pending, waited_s > 0);
+		node_fixture_free(h);
+	}
+}
+END_TEST
+
 START_TEST(extensions_go_to_those_who_showed_the_bit)
 {
 	struct node_fixture *h = crowd_new(2);
@@ -436,6 +457,7 @@ main(void)
 			 names_are_taken_and_cleared, what_others_forgot_is_forgotten,
 			 extensions_go_to_those_who_showed_the_bit,
 			 a_ban_from_before_a_meet_is_ignored,
+			 with_fast_suspicion_an_unanswered_ping_of_a_peer_brings_ours,
 			 with_self_fencing_a_voter_is_pinged_whatever_gossip_says,
 			 a_section_draws_three_nodes_for_each_entry_and_no_more);
 }
