@@ -78,6 +78,8 @@ enum replica_capa {
 	CAPA_NO_KEYS = 4,      /* rdb-filter-only */
 	CAPA_NO_STREAM = 8,    /* rdb-only */
 	CAPA_FIELD_TIMES = 16, /* version 9 or later of Valkey */
+	CAPA_REDIS_8 = 32,     /* capa rdb-channel-repl, which only Redis 8 sends */
+	CAPA_ANY_RDB = 64,     /* capa any-rdb: Pollis, which loads all that it writes */
 };
 
 struct session {

@@ -142,7 +142,7 @@ put_header(struct repl_lcore *first)
 		return false;
 	part->bytes.len =
 		snapshot_header(first, repl->backlog ? stream_end(&repl->stream) : UINT64_MAX,
-				SNAPSHOT_TIMES_KEPT, (uint8_t *)(part + 1));
+				SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
 	remote_parts_add(&repl->file.parts, part);
 	return true;
 }
@@ -178,7 +178,7 @@ begin(struct repl_lcore *first)
 	file->given_up = NULL;
 	file->failed = !put_header(first);
 	repl->snapshot_sender = first->self;
-	repl->snapshot_shares = snapshot_begin(first, SNAPSHOT_AHEAD, SNAPSHOT_TIMES_KEPT);
+	repl->snapshot_shares = snapshot_begin(first, SNAPSHOT_AHEAD, SNAPSHOT_FOR_POLLIS);
 	file->failed |= repl->snapshot_shares < repl->lcores;
 	if (repl->snapshot_shares > 0)
 		return;

@@ -94,9 +94,9 @@ rdb_load_open(struct repl_lcore *first)
 	load->started_s = first->server->unix_ms / 1000;
 	rdb_keys_init(load->keys, first->server, a, load->size);
 	load->keys->in_steps = !first->node->barrier->shares_cores;
-	/* A primary tells its replicas which keys have expired. So expired keys are loaded in
-	 * cluster mode, on a replica, and from a file with a history that a replica may go on with.
-	 * Redis: rdbLoadRioWithLoadingCtx(). */
+	/* A replica waits for its primary's DEL, so expired keys are loaded unless this node is
+	 * known to be a primary. Redis: rdbLoadRioWithLoadingCtx(). */
+	load->keys->feeds_expired = true;
 	if (first->node->slots == NULL && config->replicaof_port == 0)
 		load->keys->dead_ms = first->server->unix_ms;
 	load->found = load->under_way = true;
@@ -172,10 +172,26 @@ end(struct repl_lcore *l)
 		repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
 	if (keys->count > 0 || rdb_keys_have_history(keys))
 		dataset_restore(&repl->dataset);
+	load->expired_names = keys->expired_names;
+	load->keys->expired_names = NULL;
 	repl_show_dataset(repl);
 	repl_flush_all(repl);
 	repl->file.changes_saved = rdb_file_changes(repl);
 	atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_LOADING);
+}
+
+void
+rdb_load_feed_expired(struct repl_lcore *l)
+{
+	struct collection *names = l->node->load.expired_names;
+	struct tree_cursor at;
+	if (names == NULL)
+		return;
+	for (tree_seek(&names->items, 0, &at); !tree_at_end(&at); tree_next(&at))
+		feed_delete(l->server, tree_item(&at).name);
+	collection_destroy(repl_of(l->node, 0)->allocator, names);
+	l->node->load.expired_names = NULL;
+	repl_flush_all(l->node);
 }
 
 /* Logs which server made the file, once its first lines are read. */

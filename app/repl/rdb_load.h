@@ -34,6 +34,7 @@ struct rdb_load {
 	uint64_t loaded, expired;  /* keys */
 	/* Keys without items, which were skipped: in this file and in full syncs. */
 	uint64_t empty;
+	struct collection *expired_names; /* until rdb_load_feed_expired(); NULL: none */
 	struct key_delay delay;
 	char path[DISK_PATH_MAX];
 	char error[RDB_LOAD_ERROR_MAX]; /* empty: none */
@@ -47,6 +48,9 @@ bool rdb_load_turn(struct repl_lcore *first);
 /* True: the next piece has been read; rdb_load_act() loads it, inside a barrier. */
 bool rdb_load_wants_barrier(const struct repl_lcore *l);
 void rdb_load_act(struct repl_lcore *first);
+/* Feeds a DEL for each key that was left out as expired. Call it inside a barrier, after the new
+ * history has begun. */
+void rdb_load_feed_expired(struct repl_lcore *l);
 /* Returns when key-load-delay lets the load go on; UINT64_MAX if it does not wait. */
 uint64_t rdb_load_next_at(const struct repl_lcore *first);
 /* These apply key-load-delay to any load, also to that of a full sync. The first works as

@@ -122,6 +122,7 @@ repl_change_role(struct repl_lcore *l)
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, repl->role == REPL_PRIMARY && repl->backlog);
+	rdb_load_feed_expired(l);
 	if (repl->role == REPL_REPLICA)
 		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
 	if (repl->role == REPL_REPLICA && repl->primary_address != 0)

@@ -138,6 +138,10 @@ replica_option(struct repl_lcore *l, struct client *client, struct span name, st
 		session->replica_capa |= CAPA_EOF;
 	else if (span_is(name, "capa") && span_is(value, "psync2"))
 		session->replica_capa |= CAPA_PSYNC2;
+	else if (span_is(name, "capa") && span_is(value, "rdb-channel-repl"))
+		session->replica_capa |= CAPA_REDIS_8;
+	else if (span_is(name, "capa") && span_is(value, "any-rdb"))
+		session->replica_capa |= CAPA_ANY_RDB;
 	else if (span_is(name, "version") && number_parse(value.at, major_len(value), &number) &&
 		 number >= VERSION_OF_FIELD_TIMES)
 		session->replica_capa |= CAPA_FIELD_TIMES;
@@ -177,6 +181,17 @@ entry_publish(struct replica *r)
 	set_state(r, REPLICA_ASKED);
 }
 
+/* rdb-only and SYNC come from backup tools, which get what a file would hold. */
+static enum snapshot_reader
+reader_of(unsigned capa, bool plain_sync)
+{
+	if (plain_sync || (capa & (CAPA_NO_STREAM | CAPA_ANY_RDB)))
+		return SNAPSHOT_FOR_POLLIS;
+	if (capa & CAPA_FIELD_TIMES)
+		return SNAPSHOT_FOR_VALKEY_9;
+	return capa & CAPA_REDIS_8 ? SNAPSHOT_FOR_REDIS_8 : SNAPSHOT_FOR_UNKNOWN;
+}
+
 const char *
 replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset)
 {
@@ -201,8 +216,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	r->capa_psync2 = client->session.replica_capa & CAPA_PSYNC2;
 	r->without_keys = client->session.replica_capa & CAPA_NO_KEYS;
 	r->without_stream = client->session.replica_capa & CAPA_NO_STREAM;
-	r->times = client->session.replica_capa & CAPA_FIELD_TIMES ? SNAPSHOT_TIMES_KEPT
-								   : SNAPSHOT_TIMES_APART;
+	r->reader = reader_of(client->session.replica_capa, id.at == NULL);
 	r->plain = id.at == NULL;
 	if (!r->plain && id.len == REPL_ID_LEN) {
 		memcpy(r->id_text, id.at, REPL_ID_LEN);

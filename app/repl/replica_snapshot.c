@@ -89,7 +89,7 @@ replica_end_unwanted_snapshot(struct repl_lcore *l)
 static bool
 get_the_same(const struct replica *a, const struct replica *b)
 {
-	return replica_can_share(a) && replica_can_share(b) && a->times == b->times;
+	return replica_can_share(a) && replica_can_share(b) && a->reader == b->reader;
 }
 
 void
@@ -100,7 +100,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	if (!repl->backlog)
 		repl_feed_everywhere(l, true);
 	uint64_t offset = stream_end(&repl->stream);
-	struct span header = {bytes, snapshot_header(l, offset, first->times, bytes)};
+	struct span header = {bytes, snapshot_header(l, offset, first->reader, bytes)};
 	begin_payload(l, first, offset, header);
 	if (!first->capa_eof)
 		(void)buffer_part(l, first, header);
@@ -116,7 +116,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 		  l->server->hooks.process_id);
 	repl->snapshot_sender = l->self;
 	repl->snapshot_shares =
-		snapshot_begin(l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX, first->times);
+		snapshot_begin(l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX, first->reader);
 	if (repl->snapshot_shares == 0)
 		repl->snapshot_sender = 0;
 	if (repl->snapshot_shares < repl->lcores)

@@ -68,19 +68,19 @@ count_newer_keys(const struct repl *r)
 }
 
 static enum rdb_version
-version_for(const struct repl_lcore *l, enum snapshot_times times)
+version_for(const struct repl_lcore *l, enum snapshot_reader reader)
 {
 	struct newer_keys keys = count_newer_keys(l->node);
 	enum rdb_version for_ttls = rdb_field_ttl_version(server_config(l->server));
-	if (times == SNAPSHOT_TIMES_APART && for_ttls == RDB_VERSION_VALKEY)
+	if (reader == SNAPSHOT_FOR_UNKNOWN && for_ttls == RDB_VERSION_VALKEY)
 		return RDB_VERSION_WRITTEN;
-	if (keys.streams > 0 && times != SNAPSHOT_FOR_VALKEY_9)
+	if (keys.streams > 0 && reader != SNAPSHOT_FOR_VALKEY_9)
 		return RDB_VERSION_NEWEST;
 	if (keys.hashes == 0)
 		return RDB_VERSION_WRITTEN;
-	return times == SNAPSHOT_FOR_VALKEY_9  ? RDB_VERSION_VALKEY
-	       : times == SNAPSHOT_FOR_REDIS_8 ? RDB_VERSION_FIELD_TTLS
-					       : for_ttls;
+	return reader == SNAPSHOT_FOR_VALKEY_9  ? RDB_VERSION_VALKEY
+	       : reader == SNAPSHOT_FOR_REDIS_8 ? RDB_VERSION_FIELD_TTLS
+						: for_ttls;
 }
 
 static void
@@ -100,14 +100,14 @@ warn_of_omissions(struct repl_lcore *l, enum rdb_version version)
 }
 
 size_t
-snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_times times,
+snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_reader reader,
 		uint8_t at[SNAPSHOT_HEADER_MAX])
 {
 	struct span id = {(const uint8_t *)l->node->id, REPL_ID_LEN};
 	struct rdb_writer w;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	bool whole = rdb_writer_window(&w, at, SNAPSHOT_HEADER_MAX) &&
-		     rdb_write_magic(&w, version_for(l, times)) &&
+		     rdb_write_magic(&w, version_for(l, reader)) &&
 		     rdb_write_aux(&w, SPAN("redis-ver"), SPAN("7.0.15")) &&
 		     rdb_write_aux_number(&w, SPAN("redis-bits"), 64) &&
 		     rdb_write_aux_number(&w, SPAN("ctime"), (int64_t)(l->server->unix_ms / 1000));
@@ -300,10 +300,10 @@ send_functions(struct snapshot_share *s)
 }
 
 unsigned
-snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_times times)
+snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader)
 {
 	struct repl *r = l->node;
-	enum rdb_version version = version_for(l, times);
+	enum rdb_version version = version_for(l, reader);
 	unsigned shares = 0;
 	warn_of_omissions(l, version);
 	atomic_store_explicit(&r->snapshot_unwanted, false, memory_order_relaxed);

@@ -13,25 +13,25 @@ struct repl_lcore;
 
 /* Who reads the snapshot. It is written in RDB version 10, unless the data needs a later version
  * that the reader supports. Data that the reader cannot load is left out, with a warning. */
-enum snapshot_times {
+enum snapshot_reader {
 	/* A file, a backup or a Pollis replica: nothing is left out. */
-	SNAPSHOT_TIMES_KEPT,
+	SNAPSHOT_FOR_POLLIS,
 	SNAPSHOT_FOR_VALKEY_9,
 	SNAPSHOT_FOR_REDIS_8,
 	/* A replica that does not tell its version. It counts as Redis 7.0, or as Redis 7.4 or
 	 * later with "rdb-field-ttl-format redis". */
-	SNAPSHOT_TIMES_APART,
+	SNAPSHOT_FOR_UNKNOWN,
 };
 
 /* Writes the magic and the aux fields, and returns their length. offset is that of the cut, or
  * UINT64_MAX to leave the replication id and offset out. */
-size_t snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_times times,
+size_t snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_reader reader,
 		       uint8_t at[SNAPSHOT_HEADER_MAX]);
 /* Begins a share on every lcore, and returns how many there was memory for. Each may have ahead
  * parts under way. Call it inside a barrier, while no other snapshot is under way. l is the lcore
  * that gets the parts. With fewer shares than lcores the snapshot is incomplete, and the caller
  * must not use it. */
-unsigned snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_times times);
+unsigned snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader);
 /* Writes about one part of this lcore's share. Returns true if there was work. */
 bool snapshot_turn(struct repl_lcore *l);
 /* Returns true if the lcore has no share, or must wait for parts to come back. */

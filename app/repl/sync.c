@@ -276,8 +276,9 @@ greet(struct repl_lcore *l)
 	case GREET_CAPA:
 		return say(l,
 			   (struct span[]){SPAN("REPLCONF"), SPAN("capa"), SPAN("eof"),
-					   SPAN("capa"), SPAN("psync2")},
-			   5);
+					   SPAN("capa"), SPAN("psync2"), SPAN("capa"),
+					   SPAN("any-rdb")},
+			   7);
 	case GREET_VERSION:
 		/* Valkey 9.1 puts fields with a time only into files for 9.0.0 and later. */
 		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("version"), SPAN("9.0.0")}, 3);

@@ -321,7 +321,9 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		note_progress(job, now_us);
 	}
 	bool paused = serve_pause_level(serve) != PAUSE_NONE; /* G3 */
+	bool was_sent = transfer_is_sent(job->transfer);
 	bool settled = transfer_settle(job->transfer, paused ? 0 : MIGRATE_DELETE_MAX);
+	more |= was_sent && !transfer_is_sent(job->transfer); /* transfer.h U6 */
 	if (sane && transfer_is_answered(job->transfer))
 		return step_answered(serve, job, settled, now_us);
 	if (link->gone || link->closing || !sane || is_overdue(job, now_us))

@@ -221,13 +221,6 @@ rdb_write_magic(struct rdb_writer *w, enum rdb_version version)
 }
 
 bool
-rdb_write_header(struct rdb_writer *w, enum rdb_dialect dialect)
-{
-	return rdb_write_magic(w, dialect == RDB_DIALECT_VALKEY ? RDB_VERSION_VALKEY
-								: RDB_VERSION_WRITTEN);
-}
-
-bool
 rdb_write_aux(struct rdb_writer *w, struct span name, struct span value)
 {
 	begin(w);

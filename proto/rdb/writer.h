@@ -70,8 +70,6 @@ size_t rdb_writer_take(struct rdb_writer *w);
 
 #define RDB_UNUSED_RESULT __attribute__((warn_unused_result))
 bool rdb_write_magic(struct rdb_writer *w, enum rdb_version version) RDB_UNUSED_RESULT;
-/* Writes the magic of the dialect's oldest version that is written. */
-bool rdb_write_header(struct rdb_writer *w, enum rdb_dialect dialect) RDB_UNUSED_RESULT;
 bool rdb_write_aux(struct rdb_writer *w, struct span name, struct span value) RDB_UNUSED_RESULT;
 bool rdb_write_aux_number(struct rdb_writer *w, struct span name, int64_t value) RDB_UNUSED_RESULT;
 bool rdb_write_function(struct rdb_writer *w, struct span code) RDB_UNUSED_RESULT;

@@ -253,7 +253,7 @@ run_save(struct bench *b, unsigned phase)
 	struct entry *held = keyspace_ref(keys, keyspace_find(keys, &key, FIRST_MS));
 	if (held == NULL)
 		return false;
-	struct rdb_value_out out = rdb_value_out(held, &b->server->rules, RDB_TIMES_KEPT);
+	struct rdb_value_out out = rdb_value_out(held, &b->server->rules, RDB_VERSION_NEWEST);
 	const struct rdb_write_key head = {SPAN("key"), out.type, RDB_NO_EXPIRE, RDB_NO_IDLE,
 					   RDB_NO_FREQ};
 	bool whole = false;
@@ -262,7 +262,7 @@ run_save(struct bench *b, unsigned phase)
 	for (uint32_t step = 0; !whole && b->file_len + SAVE_PART <= b->file_size; step++) {
 		bool fits = rdb_writer_window(&w, part, SAVE_PART);
 		if (step == 0)
-			fits = rdb_write_header(&w, RDB_DIALECT_REDIS) && rdb_write_key(&w, &head);
+			fits = rdb_write_magic(&w, RDB_VERSION_WRITTEN) && rdb_write_key(&w, &head);
 		whole = fits && rdb_value_write(&w, &out);
 		size_t len = rdb_writer_take(&w);
 		note(b, phase, step, begun);

@@ -220,7 +220,8 @@ debug_object(struct server *server, struct call *call, struct resp_writer *w)
 	char text[OBJECT_TEXT_MAX];
 	const struct entry *e = find_key_as_left(server, call->argv[2]);
 	struct blob *payload =
-		e != NULL ? rdb_value_dump(server->data, e, &server->rules, RDB_TIMES_KEPT) : NULL;
+		e != NULL ? rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_NEWEST)
+			  : NULL;
 	if (e == NULL) {
 		resp_error(w, "ERR no such key");
 		return;
@@ -322,7 +323,7 @@ reload_key(struct server *server, struct call *call, struct span name)
 	struct entry *e = find_key(server, name);
 	if (e == NULL)
 		return true;
-	struct blob *payload = rdb_value_dump(server->data, e, &server->rules, RDB_TIMES_KEPT);
+	struct blob *payload = rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_NEWEST);
 	if (payload == NULL)
 		return false;
 	struct span argv[] = {

@@ -22,8 +22,6 @@
 #include "proto/rdb/reader.h"
 #include "proto/rdb/writer.h"
 
-#define RDB_TIMES_KEPT RDB_VERSION_NEWEST
-
 struct config;
 
 /* Returns the version that rdb-field-ttl-format chooses for hash fields with a TTL. */

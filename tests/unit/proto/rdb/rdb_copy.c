@@ -239,7 +239,7 @@ on_event(struct copy *c, const struct rdb_item *item, enum rdb_event event)
 	if (event >= RDB_BAD_MAGIC)
 		fail(rdb_event_name(event));
 	if (event == RDB_VERSION)
-		all(c, rdb_write_header(w, RDB_DIALECT_REDIS));
+		all(c, rdb_write_magic(w, RDB_VERSION_WRITTEN));
 	else if (event == RDB_AUX)
 		all(c, rdb_write_aux(w, item->key, item->bytes));
 	else if (event == RDB_FUNCTION)

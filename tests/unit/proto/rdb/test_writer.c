@@ -93,7 +93,7 @@ static void
 write_all(struct out *out)
 {
 	struct rdb_writer *w = &out->writer;
-	all(out, rdb_write_header(w, RDB_DIALECT_REDIS));
+	all(out, rdb_write_magic(w, RDB_VERSION_WRITTEN));
 	all(out, rdb_write_aux(w, SPAN("redis-ver"), SPAN("7.0.15")));
 	all(out, rdb_write_aux_number(w, SPAN("redis-bits"), 64));
 	all(out, rdb_write_aux_number(w, SPAN("repl-offset"), INT64_MAX));
