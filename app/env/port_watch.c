@@ -68,6 +68,8 @@ port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 		news = up ? PORT_LINK_UP : PORT_LINK_DOWN;
 	if (up && !was_up)
 		atomic_fetch_add_explicit(&watch->came_up, 1, memory_order_relaxed);
+	if (drops < watch->logged) /* a reset has cleared the device's counters */
+		watch->logged = 0;
 	if (drops > watch->logged && now_us >= watch->log_at_us) {
 		news |= PORT_DROPS;
 		watch->log_at_us = now_us + LOG_INTERVAL_US;

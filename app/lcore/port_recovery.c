@@ -53,14 +53,15 @@ restart(struct port_recovery *recovery, struct wire *wire, uint64_t now_us)
 {
 	struct port *port = wire->port;
 	char error[PORT_ERROR_MAX];
+	if (now_us >= recovery->give_up_at_us)
+		return give_up(port, "cannot be restarted");
 	if (now_us < recovery->next_at_us || !wire_seize(wire) || !port_halt(port))
 		return PORT_DOWN;
 	if (port_restart(port, error) < 0) {
 		if (recovery->failures++ == 0)
 			log_warning("%s. Retrying for %u s", error, PORT_RECOVERY_US / 1000000);
 		recovery->next_at_us = now_us + RETRY_US;
-		return now_us < recovery->give_up_at_us ? PORT_DOWN
-							: give_up(port, "cannot be restarted");
+		return PORT_DOWN;
 	}
 	watch_descriptors(wire);
 	wire_release(wire);

@@ -8,6 +8,8 @@
  * While the port is down, control holds the locks of all queues. Data lcores go on, their frames
  * are lost as on a broken wire, and TCP retransmits them.
  *
+ * DPDK's telemetry thread is not held off: its /ethdev commands may enter the driver meanwhile.
+ *
  * The restart blocks the control lcore, which could send no heartbeat meanwhile anyway. A helper
  * thread was rejected: net_ena runs its watchdog on the EAL lcore that started the port.
  */

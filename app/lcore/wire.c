@@ -252,7 +252,9 @@ wire_waiting(const struct wire *wire, unsigned self)
 		if (from != self && wire->rings[self][from] != NULL &&
 		    !rte_ring_empty(wire->rings[self][from]))
 			return true;
-	return wire->at[self].outbox_count > 0;
+	/* A halted port takes nothing, perhaps for many seconds. */
+	return wire->at[self].outbox_count > 0 &&
+	       !atomic_load_explicit(&wire->port->halted, memory_order_relaxed);
 }
 
 /* ---- sending ---- */
