@@ -20,7 +20,7 @@ class Result(NamedTuple):
     verdict: Verdict
     seconds: float = 0
     detail: str = ""  # why it failed, or was skipped
-    stalled: bool = False  # the whole machine paused during the test
+    stalled: bool = False  # it failed, and a pause of the whole machine may be the reason
 
 
 def run_logged(argv: Sequence[str], log: pathlib.Path, folder: pathlib.Path,
@@ -77,7 +77,8 @@ def pytest_result(case: ElementTree.Element) -> Result:
         if trouble.tag in ("failure", "error"):
             output = tail(case.findtext("system-out", ""), 25)
             detail = f"{tail(trouble.text or '', 25)}\n{output}"
-            return Result(name, "failed", seconds, detail, stalled)
+            excused = stalled and "sanitizer report" not in (trouble.text or "")
+            return Result(name, "failed", seconds, detail, excused)
         if trouble.tag == "skipped":
             return Result(name, "skipped", seconds, trouble.get("message", ""))
     return Result(name, "passed", seconds)

@@ -17,6 +17,7 @@ SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
 LIVE_JOBS = (os.cpu_count() or 1) + 1  # live tests mostly wait
 IN_BACKGROUND = ("nice", "-n", "19")
 SLOWEST_SHOWN = 20
+ONE_OR_TWO = "(one or two)"  # shapes
 ASAN_NODE = {
     "POLLIS_BUILD": "build/asan",
     "POLLIS_PATIENCE": "3",
@@ -87,7 +88,7 @@ class Run:
 
     def default_tier(self) -> None:
         self.without_nodes()
-        core = "core and (one or two)"
+        core = f"core and {ONE_OR_TWO}"
         self.live("live", f"{core} and not alone")
         self.live("live-alone", f"{core} and alone", jobs=1)
 
@@ -104,10 +105,10 @@ class Run:
             self.live("live", "not long and not alone")
         self.live("live-alone", "not long and alone", jobs=1)
         if sanitized and sanitized.result():
-            self.live("live-asan", "asan and not long and not three and not queues", 2, "asan")
+            self.live("live-asan", f"asan and {ONE_OR_TWO} and not long", 2, "asan")
 
     def long_tier(self) -> None:
-        self.live("long", "long and not alone", LIVE_JOBS + 1)
+        self.live("long", "long and not alone", 2 * LIVE_JOBS)
         self.live("long-alone", "long and alone", jobs=1)
 
 
@@ -138,6 +139,8 @@ def arguments() -> argparse.Namespace:
     options = parser.parse_args()
     if options.only == "planted":
         options.match = "test_planted"
+    elif options.only not in (None, "live"):
+        options.match = ""  # it chooses among live tests only
     if options.match:
         options.all, options.long = options.all or not options.long, options.long or not options.all
     if options.match or options.shape:

@@ -37,6 +37,7 @@ def current_servers():
 
 
 @pytest.mark.core
+@pytest.mark.asan
 @pytest.mark.shapes("three", "queues")
 def test_random_commands_against_debian():
     assert diff("--seed", seed(), *TWENTY_SECONDS) == 0

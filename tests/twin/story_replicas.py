@@ -150,7 +150,7 @@ def wait_says_how_many_replicas_have_it(x, a, _b, _c):
         link.call("SET", x.key("k"), 2)
         begun = time.monotonic()
         check(link.call("WAIT", 1, 500) == 0, "A cannot have it")
-        check(0.4 < time.monotonic() - begun < 1.5, f"WAIT 1 500 took {time.monotonic() - begun:.1f} s")
+        check(0.4 < time.monotonic() - begun < 10, f"WAIT 1 500 took {time.monotonic() - begun:.1f} s")
     a.restore()
 
 

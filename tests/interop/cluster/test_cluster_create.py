@@ -44,6 +44,7 @@ def storm(lab, who):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_six_nodes_agree_and_notice_a_failure_and_a_return():
     with Cluster(6) as lab:
         everybody = list(range(1, 7))

@@ -9,6 +9,7 @@ KEYS, OTHERS = 500, 50
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_keys_of_a_lost_slot_are_deleted_at_the_replicas_too():
     with Cluster(2, stock=2) as lab:  # 1 leads 2 (ours) and r2; r1 takes a slot away
         lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "8191")

@@ -194,6 +194,7 @@ def run(lab):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_resharding_under_writes_loses_no_write():
     logging.disable(logging.ERROR)  # python3-redis tells every redirection
     with Cluster(3, stock=2) as laboratory:

@@ -10,7 +10,7 @@ import redis
 
 from lab import NODE_IP, PORT, Node, RedisServer, check
 
-pytestmark = pytest.mark.core
+pytestmark = [pytest.mark.core, pytest.mark.asan]
 
 ETH_P_ALL = 3
 

@@ -18,6 +18,7 @@ def connections(count):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_sigterm_and_shutdown_close_every_connection_with_a_fin():
     with Node() as lab:
         lab.process.send_signal(signal.SIGHUP)  # redis-server ignores it

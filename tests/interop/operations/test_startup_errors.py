@@ -80,6 +80,7 @@ def check_case(command, argv, expected):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_a_second_node_with_the_same_prefix_is_refused():
     """A second node with the same command line, and the same prefix, beside the first."""
     with Node("--maxclients", "100", memory=256) as lab:
@@ -115,6 +116,7 @@ def start_and_end(files, seconds=20, lcores="0@0,1@1,2@0", more=()):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_a_node_that_is_short_of_files_ends_or_obeys_signals():
     """Whatever cannot be opened at start, no node stays that no signal ends. The first one leaves a file, which the others have open when they ask
     for signals."""
@@ -129,6 +131,7 @@ def test_a_node_that_is_short_of_files_ends_or_obeys_signals():
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_a_failure_inside_eal_is_reported_without_a_core_dump():
     """Where EAL cannot have a pipe it ends the process itself: its words are told all the same, and no core is dumped."""
     reasons = []
@@ -140,6 +143,7 @@ def test_a_failure_inside_eal_is_reported_without_a_core_dump():
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_the_log_names_data_lcores_that_share_a_core():
     """Data lcores that share a core work, but a client that needs several of them is served slowly: the log says so."""
     for lcores, told in {"0@0,1@0,2@1": False, "0@0,1@1,2@1": True}.items():
@@ -148,6 +152,7 @@ def test_the_log_names_data_lcores_that_share_a_core():
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_the_log_names_all_ports_if_there_are_several():
     """The first port may be the wrong one: the log names them all, if there is a choice."""
     for more in ((), ("--vdev", "net_null1")):
@@ -172,6 +177,7 @@ def test_a_hugetlbfs_that_may_not_be_written_is_named():
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_each_start_up_failure_names_its_cause_in_one_line():
     with open(BROKEN, "w", encoding="utf-8") as f:
         f.write("0123456789012345678901234567890123456789 10.0.0.1:6379@16379 myself,master - 0 0")
@@ -182,6 +188,7 @@ def test_each_start_up_failure_names_its_cause_in_one_line():
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_a_missing_capability_is_named():
     for argv, expected in NOBODY_CASES:
         check_case(as_nobody(), argv, expected)

@@ -94,6 +94,7 @@ def story(lab):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_a_restart_from_the_rdb_file_needs_no_full_sync():
     with Cluster(2, stock=1, options=("--cluster-node-timeout", "15000", "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")) as lab:
         took = story(lab)

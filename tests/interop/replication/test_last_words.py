@@ -19,6 +19,7 @@ def command(*words):
 
 
 @pytest.mark.core
+@pytest.mark.asan
 def test_the_stream_before_a_fin_is_applied_to_its_end():
     with tempfile.TemporaryDirectory() as home:
         write_conf(home)
