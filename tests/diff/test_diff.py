@@ -47,6 +47,7 @@ def test_random_commands_against_all_versions(current_servers):
     assert diff("--stock", "all", "--seed", seed(), "--calls", 30000) == 0
 
 
+@pytest.mark.shapes("queues")
 def test_several_clients_against_debian():
     cluster = ["--cluster"] if shape().name == "queues" else []
     assert diff("--together", "--seed", 1000 * seed(), *TWENTY_SECONDS, *cluster) == 0
