@@ -122,7 +122,8 @@ expire_fields(struct server *server, struct call *call, unsigned form, struct re
 	uint64_t at_ms;
 	unsigned conditions = 0;
 	bool full = false;
-	uint32_t fields = find_fields(call, 3), late = find_late_options(call, fields, 1);
+	uint32_t fields = find_fields(call, 3);
+	uint32_t late = find_late_options(call, 3, fields, 1, OPTION_TTL_CONDITION);
 	if ((fields < call->argc && !take_conditions(call, 3, fields, &conditions, w)) ||
 	    !take_conditions(call, late, call->argc, &conditions, w) ||
 	    !take_fields(call, fields + 1, late, ERROR_FIELDS, &names, w) ||
@@ -297,7 +298,11 @@ static bool
 take_options_and_fields(struct call *call, unsigned allowed, struct set_options *o,
 			struct field_names *names, struct resp_writer *w)
 {
-	uint32_t fields = find_fields(call, 2), late = find_late_options(call, fields, names->step);
+	unsigned may_be_late =
+		OPTION_EXPIRY |
+		(allowed & SET_PERSIST ? OPTION_PERSIST : OPTION_KEEPTTL | OPTION_FIELD_CONDITION);
+	uint32_t fields = find_fields(call, 2);
+	uint32_t late = find_late_options(call, 2, fields, names->step, may_be_late);
 	return (fields == call->argc || set_take_options(call, 2, fields, allowed, o, w)) &&
 	       set_take_options(call, late, call->argc, allowed, o, w) &&
 	       take_fields(call, fields + 1, late, ERROR_FIELDS, names, w);

@@ -6,6 +6,7 @@
 
 #define EXPIRED_PER_STEP 64u  /* fields, between two checks of the tick's time budget */
 #define RETRY_MS         100u /* after memory ran out */
+#define LATE_TIME_MAX    ((INT64_C(1) << 46) - 1) /* Redis refuses a greater one in any unit */
 
 /* ---- reading ---- */
 
@@ -277,21 +278,61 @@ find_fields(const struct call *call, uint32_t from)
 	return i + 1 < call->argc ? i : call->argc;
 }
 
-uint32_t
-find_late_options(const struct call *call, uint32_t fields, uint32_t step)
+/* Returns the word's enum field_option, or 0. */
+static unsigned
+option_of(struct span word)
 {
-	static const char *const options[] = {"nx", "xx", "gt",   "lt",   "fnx",     "fxx",
-					      "ex", "px", "exat", "pxat", "keepttl", "persist"};
+	if (span_is(word, "nx") || span_is(word, "xx") || span_is(word, "gt") ||
+	    span_is(word, "lt"))
+		return OPTION_TTL_CONDITION;
+	if (span_is(word, "fnx") || span_is(word, "fxx"))
+		return OPTION_FIELD_CONDITION;
+	if (span_is(word, "ex") || span_is(word, "px") || span_is(word, "exat") ||
+	    span_is(word, "pxat"))
+		return OPTION_EXPIRY;
+	return span_is(word, "keepttl")   ? OPTION_KEEPTTL
+	       : span_is(word, "persist") ? OPTION_PERSIST
+					  : 0;
+}
+
+static bool
+is_time(struct span word)
+{
+	int64_t time;
+	return number_parse(word.at, word.len, &time) && time >= 0 && time <= LATE_TIME_MAX;
+}
+
+/* Checks the options in argv[i ... end - 1], and removes what they exclude from *allowed. */
+static bool
+are_options(const struct call *call, uint32_t i, uint32_t end, unsigned *allowed)
+{
+	const unsigned about_ttl = OPTION_EXPIRY | OPTION_KEEPTTL | OPTION_PERSIST;
+	while (i < end) {
+		unsigned option = option_of(call->argv[i]);
+		if ((*allowed & option) == 0)
+			return false;
+		*allowed &= ~(option & about_ttl ? about_ttl : option);
+		i++;
+		if (option == OPTION_EXPIRY && (i == end || !is_time(call->argv[i++])))
+			return false;
+	}
+	return true;
+}
+
+uint32_t
+find_late_options(const struct call *call, uint32_t from, uint32_t fields, uint32_t step,
+		  unsigned allowed)
+{
 	int64_t count;
 	if (fields + 1 >= call->argc ||
 	    !number_parse(call->argv[fields + 1].at, call->argv[fields + 1].len, &count) ||
 	    count <= 0 || count >= call->argc)
 		return call->argc;
 	uint64_t end = fields + 2 + (uint64_t)count * step;
-	for (size_t i = 0; end < call->argc && i < sizeof(options) / sizeof(options[0]); i++)
-		if (span_is(call->argv[end], options[i]))
-			return (uint32_t)end;
-	return call->argc;
+	bool valid = end < call->argc && (from == 2 || is_time(call->argv[2])) &&
+		     are_options(call, from, fields, &allowed) &&
+		     are_options(call, (uint32_t)end, call->argc, &allowed);
+	return valid ? (uint32_t)end : call->argc;
 }
 
 bool

@@ -64,8 +64,18 @@ bool take_fields(const struct call *call, uint32_t at, uint32_t end, const char 
 		 struct field_names *names, struct resp_writer *w);
 /* Returns the index of FIELDS at or after from; argc if it is missing or the last word. */
 uint32_t find_fields(const struct call *call, uint32_t from);
-/* Redis 8 also accepts options after the fields. Returns the index of the first one, or argc if the
- * fields that are announced at argv[fields] are not followed by an option. */
-uint32_t find_late_options(const struct call *call, uint32_t fields, uint32_t step);
+enum field_option {
+	OPTION_TTL_CONDITION = 1,   /* NX, XX, GT, LT */
+	OPTION_FIELD_CONDITION = 2, /* FNX, FXX */
+	OPTION_EXPIRY = 4,          /* EX, PX, EXAT, PXAT */
+	OPTION_KEEPTTL = 8,
+	OPTION_PERSIST = 16,
+};
+/* Redis 8 also accepts options after the fields that argv[fields] announces. Returns the index of
+ * the first one. Returns argc if there is none, or if Redis would refuse the options from
+ * argv[from] on: each must be in allowed, and of another kind. If from is 3, argv[2] must be a
+ * time. */
+uint32_t find_late_options(const struct call *call, uint32_t from, uint32_t fields, uint32_t step,
+			   unsigned allowed);
 #define ERROR_FIELDS                                                                               \
 	"ERR numfields should be greater than 0 and match the provided number of fields"
