@@ -4,6 +4,7 @@
 #include "proto/rdb/dump.h"
 #include "tests/unit/app/cmd/recorded.h"
 #include "tests/unit/app/repl/rdb_files.h"
+#include "tests/unit/app/store/limited.h"
 
 #define PAYLOAD_MAX 1024u
 #define QUERIES_MIN 14u
@@ -38,6 +39,42 @@ START_TEST(files_load_with_all_their_state)
 			check_queries(d, servers[i]);
 			server_fixture_close(d);
 		}
+}
+END_TEST
+
+/* Pollis saved each of them after it had loaded the stock server's file. */
+START_TEST(files_of_pollis_load_with_all_their_state)
+{
+	static const char *const files[][2] = {
+		{"pollis-rdb-12", "redis-7.4.7" },
+		{"pollis-rdb-14", "redis-8.8.0" },
+		{"pollis-rdb-80", "valkey-9.1.0"}
+        };
+	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+		struct server_fixture *d = open_with(files[i][0], FILE_MAX);
+		check_queries(d, files[i][1]);
+		server_fixture_close(d);
+	}
+}
+END_TEST
+
+START_TEST(each_allocation_of_a_load_may_fail)
+{
+	static struct limited memory;
+	enum rdb_keys_refusal refusal = RDB_KEYS_NO_MEMORY;
+	unsigned refused = 0;
+	for (unsigned n = 1; memory.refuse_in == 0; n++) {
+		limited_init(&memory);
+		struct server_fixture *d = server_fixture_open_with(1, &memory.table);
+		memory.refuse_in = n;
+		refusal = load(d, read_file(GOLDEN_NEWER, "redis-8.8.0.rdb"), &keys, FILE_MAX);
+		ck_assert(refusal == RDB_KEYS_TAKEN || refusal == RDB_KEYS_NO_MEMORY);
+		refused += refusal == RDB_KEYS_NO_MEMORY;
+		server_fixture_close(d);
+		ck_assert_uint_eq(memory.table.used, 0);
+	}
+	ck_assert_int_eq(refusal, RDB_KEYS_TAKEN);
+	ck_assert_uint_gt(refused, 30);
 }
 END_TEST
 
@@ -254,9 +291,11 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"rdb_newer", files_load_with_all_their_state, written_values_keep_all_their_state,
-		released_entries_stay_pending_in_version_10, extended_streams_are_counted,
-		unsupported_data_is_refused_by_name, payloads_are_validated_as_in_redis,
-		idle_times_and_lfu_counters_are_loaded, slot_imports_of_valkey_are_reported);
+	return RUN_CASES("rdb_newer", files_load_with_all_their_state,
+			 files_of_pollis_load_with_all_their_state,
+			 each_allocation_of_a_load_may_fail, written_values_keep_all_their_state,
+			 released_entries_stay_pending_in_version_10, extended_streams_are_counted,
+			 unsupported_data_is_refused_by_name, payloads_are_validated_as_in_redis,
+			 idle_times_and_lfu_counters_are_loaded,
+			 slot_imports_of_valkey_are_reported);
 }
