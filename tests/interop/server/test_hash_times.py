@@ -4,7 +4,7 @@ command that came after Redis 7.0, by stream and by whole sync, so that data and
 import random
 import subprocess
 
-from lab import ROOT, Cluster, Connection, Refusal, became, check, drawn_from, stock, wait_until
+from lab import ROOT, Cluster, Connection, Refusal, became, check, drawn_from, wait_until
 
 REPLIES_SECONDS = 15
 STEP_SECONDS = 20
@@ -125,9 +125,10 @@ def story(lab):
 
 
 def test_hash_commands_are_answered_as_by_valkey():
-    program = stock.find("valkey-9.1").server
+    # Options after the fields are answered as by Redis 8.8.
+    judges = ["--stock", "valkey-9.1", "--stock", "redis-8.8"]
     # Not HSCAN: Valkey 9 judges its options before its cursor, Redis 7.0 the other way round.
-    replies = subprocess.run([f"{ROOT}/scripts/diff", "--beside", program, "--only", "h(?!ello|scan).*", "--seed", str(drawn_from()), "--calls", "1000000",
+    replies = subprocess.run([f"{ROOT}/scripts/diff", *judges, "--only", "h(?!ello|scan).*", "--seed", str(drawn_from()), "--calls", "1000000",
                               "--seconds", str(REPLIES_SECONDS), "--no-progress"], check=False, timeout=120, capture_output=True, text=True)
     check(replies.returncode == 0, replies.stdout[-3000:] + replies.stderr[-1000:])
 
