@@ -16,6 +16,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/scripts/functions.h"
+#include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/repl/repl.h"
 #include "app/repl/snapshot.h"
@@ -42,6 +43,7 @@ struct snapshot_share {
 	bool failed, walked;
 	int64_t key_delay; /* rdb-key-save-delay at the cut */
 	enum rdb_version version;
+	uint64_t ttl_bytes_left, ttls_omitted; /* see feed_field_ttls() */
 	struct rdb_writer writer;
 	uint64_t taken;                /* bytes in parts before this one */
 	struct remote_part *part;      /* being written */
@@ -84,14 +86,9 @@ version_for(const struct repl_lcore *l, enum snapshot_reader reader)
 }
 
 static void
-warn_of_omissions(struct repl_lcore *l, enum rdb_version version)
+warn_of_streams(struct repl_lcore *l, enum rdb_version version)
 {
 	struct newer_keys keys = count_newer_keys(l->node);
-	if (keys.hashes > 0 && version == RDB_VERSION_WRITTEN)
-		notes_add(l->notes, NOTE_WARNING,
-			  "Full sync omits the field TTLs of %lu hashes. If all replicas run Redis "
-			  "7.4 or later, set rdb-field-ttl-format to redis",
-			  keys.hashes);
 	if (keys.streams > 0 && version != RDB_VERSION_NEWEST)
 		notes_add(l->notes, NOTE_WARNING,
 			  "Full sync omits the XNACK and IDMP state of %lu streams: the replica "
@@ -213,6 +210,36 @@ defer(struct snapshot_share *s, const struct entry *e)
 	s->deferred = deferred;
 }
 
+/* Returns how many bytes of field TTLs one share may feed: together, 3/4 of the replicas' hard
+ * output limit, so that the sync can still end. */
+static uint64_t
+ttl_budget(const struct repl_lcore *l)
+{
+	uint64_t limit = server_config(l->server)->replica_output_limit;
+	return limit == 0 ? UINT64_MAX : limit / 4 * 3 / l->node->lcores;
+}
+
+/* A replica that gets version 10 may be Redis 7.4, whose handshake is that of 7.0. So the TTLs
+ * follow as HPEXPIREAT, which 7.0 ignores. All replicas share that stream, so this is done only for
+ * a hash that has not been flushed since the cut, and only while the offset may move. */
+static void
+feed_field_ttls(struct snapshot_share *s, struct server *server, const struct entry *e)
+{
+	struct server *feeder = server->group->actor != NULL ? server->group->actor : server;
+	struct key key;
+	keyspace_key(server->keys, entry_key(e), &key);
+	if (keyspace_find(server->keys, &key, 0) != e)
+		return;
+	if (!feeder->feed.on || s->ttl_bytes_left == 0 || repl_writes_paused(s->lcore)) {
+		s->ttls_omitted++;
+		return;
+	}
+	size_t before = feeder->feed.len;
+	hash_feed_all_times(feeder, e);
+	size_t fed = feeder->feed.len - before;
+	s->ttl_bytes_left -= fed < s->ttl_bytes_left ? fed : s->ttl_bytes_left;
+}
+
 /* Writes an entry, or keeps it by reference. If there is no memory the share has failed, and the
  * replica is cut off: it never misses a key. */
 static void
@@ -225,6 +252,8 @@ take(void *server_owner, const struct entry *e)
 	/* The lcores work at the same time, so each waits as long as for the keys of all. */
 	key_delay_add(&s->lcore->snapshot_delay, s->key_delay, server->group->count,
 		      server->now_us);
+	if (s->version == RDB_VERSION_WRITTEN && hash_has_times(entry_collection(e)))
+		feed_field_ttls(s, server, e);
 	size_t need = e->key_len + rdb_value_size_max(e, SNAPSHOT_SMALL) + SNAPSHOT_AROUND;
 	if (s->half.entry == NULL && need <= SNAPSHOT_SMALL)
 		write_small(s, e, need);
@@ -305,7 +334,7 @@ snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader
 	struct repl *r = l->node;
 	enum rdb_version version = version_for(l, reader);
 	unsigned shares = 0;
-	warn_of_omissions(l, version);
+	warn_of_streams(l, version);
 	atomic_store_explicit(&r->snapshot_unwanted, false, memory_order_relaxed);
 	for (unsigned i = 0; i < r->lcores; i++) {
 		struct server *server = r->group->members[i];
@@ -324,6 +353,7 @@ snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader
 		s->key_delay = server->config.rdb_key_save_delay;
 		at->snapshot_delay = (struct key_delay){0};
 		s->version = version;
+		s->ttl_bytes_left = ttl_budget(l);
 		s->number = ++at->snapshots;
 		rdb_writer_init(&s->writer, &(struct rdb_writer_options){.unsummed = true});
 		at->share = s;
@@ -345,6 +375,11 @@ share_end(struct repl_lcore *l)
 		snapshot_share_end(l, s->failed);
 	else if (!mail_send(l->mailboxes, l->self, s->sender, MAIL_SNAPSHOT, 0, s->failed))
 		return;
+	if (s->ttls_omitted > 0 && !s->failed)
+		notes_add(l->notes, NOTE_WARNING,
+			  "Full sync omits the field TTLs of %lu hashes. If all replicas run Redis "
+			  "7.4 or later, set rdb-field-ttl-format to redis",
+			  s->ttls_omitted);
 	keyspace_unguard(l->server->keys);
 	l->server->lazyfree_pending = true; /* what was flushed meanwhile can be released */
 	if (s->functions != NULL)

@@ -18,8 +18,9 @@ enum snapshot_reader {
 	SNAPSHOT_FOR_POLLIS,
 	SNAPSHOT_FOR_VALKEY_9,
 	SNAPSHOT_FOR_REDIS_8,
-	/* A replica that does not tell its version. It counts as Redis 7.0, or as Redis 7.4 or
-	 * later with "rdb-field-ttl-format redis". */
+	/* A replica that does not tell its version. It gets version 10, and a primary feeds the
+	 * field TTLs after it. With "rdb-field-ttl-format redis" it counts as Redis 7.4 or
+	 * later. */
 	SNAPSHOT_FOR_UNKNOWN,
 };
 

@@ -7,7 +7,7 @@ import time
 
 import redis
 from clients import Client
-from twin import Refusal, agree, check, story, wait_until
+from twin import Refusal, agree, check, same_data, story, wait_until
 
 LATER = 4102444800000  # the year 2100
 WITH_TTLS = ("redis-7.4", "redis-8.8", "valkey-9.1")
@@ -185,6 +185,50 @@ def field_ttls_do_not_fill_the_replication_stream(x, a):
     check(x.offset() < 1000, f"the replication stream has {x.offset()} bytes")
 
 
+def write_hashes(node, with_ttls):
+    keys = [node.key("hash", n) for n in range(300)]
+    node.pipeline([("HSET", key, *(word for n in range(20) for word in (n, "v"))) for key in keys])
+    if with_ttls:
+        node.pipeline([("HPEXPIREAT", key, LATER + n, "FIELDS", 1, n)
+                       for key in keys for n in range(20)])
+    return [("HPEXPIRETIME", key, "FIELDS", 1, 19) for key in keys]
+
+
+@story("X", spare="A", cluster=False, peers="redis-7.4")
+def redis_7_4_gets_field_ttls_with_default_settings(x, a):
+    """A makes a full sync from X, although its handshake is that of Redis 7.0."""
+    queries = write_hashes(x, with_ttls=True)
+    a.replicate(x)
+    wait_until(lambda: a.pipeline(queries) == x.pipeline(queries), "A has the TTLs")
+
+
+@story("X1 X2", spare="A", cluster=False, peers="redis-7.4")
+def ttls_of_flushed_hashes_do_not_reach_new_ones(x1, x2, a):
+    """While A syncs, X1 is flushed and gets the same hashes without TTLs. No replica has any."""
+    queries = write_hashes(x1, with_ttls=True)
+    x1.ask("CONFIG", "SET", "rdb-key-save-delay", 10000)
+    a.ask("REPLICAOF", *x1.address)
+    wait_until(lambda: a.info("master_sync_in_progress") == "1", "the sync has begun")
+    x1.ask("FLUSHDB")
+    write_hashes(x1, with_ttls=False)
+    wait_until(lambda: a.follows(x1), "A follows X1")
+    for replica in (a, x2):
+        same_data(x1, replica)
+        check(replica.pipeline(queries) == [[-1]] * len(queries), f"{replica} has TTLs")
+
+
+@story("X", spare="A", cluster=False, peers="redis-7.4")
+def many_field_ttls_do_not_prevent_a_sync(x, a):
+    """As commands, the field TTLs of X would exceed the output limit of replicas."""
+    queries = write_hashes(x, with_ttls=True)
+    x.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 200kb 0 0",
+          "repl-backlog-size", "16kb", "rdb-key-save-delay", 3000)
+    a.replicate(x)
+    check(x.info("sync_full") == "1", "A has needed another full sync")
+    complete = a.pipeline(queries) == x.pipeline(queries)
+    check(complete or "omits the field TTLs" in x.log(), "TTLs are lost without a warning")
+
+
 @story("A X", cluster=False, peers=tuple(NEW_COMMANDS), quick=True)
 def new_commands_of_a_primary_are_applied(a, x):
     """A replicates the commands and options that Redis 7.0 does not have. X needs no other sync."""
@@ -210,7 +254,7 @@ def new_commands_reach_replicas_of_redis_7_0(x, a, b):
     b.replicate(x)
     for replica in (a, b):
         must_hold(replica, contents(x, newer=False), newer=False)
-    check("omits the field TTLs of 1 hashes" in x.log(), "X has not logged what B lacks")
+    check("omits the XNACK and IDMP state of 2 streams" in x.log(), "X has not logged what B lacks")
 
 
 def random_stream_command(draw, step):
@@ -355,8 +399,6 @@ def a_rolling_upgrade_and_back_keeps_every_type(a, b, c, x1, x2, x3):
     for old, new in pairs:
         fill(old)
         expected[old] = contents(old)
-        if old.stock.name == "redis-7.4":  # its handshake is that of Redis 7.0
-            prefer_redis_format(new)
         for node in (a, b, c, x1, x2, x3):
             new.ask("CLUSTER", "MEET", *node.address)
     wait_until(lambda: agree(a, b, c, x1, x2, x3), "all agree", 40)

@@ -274,14 +274,16 @@ delete_all(struct deleter *d, struct resp_writer *w)
 }
 
 static void
-delete_entries(struct server *server, struct call *call, struct deleter *d, struct resp_writer *w)
+delete_entries(struct server *server, struct call *call, bool acknowledges, struct resp_writer *w)
 {
-	bool acknowledges = d->group_name != NULL;
-	if (!members_begin(server, call->argv[1], VALUE_STREAM, &d->m, w) ||
+	struct span key = call->argv[1];
+	struct deleter deleter = {.group_name = acknowledges ? &call->argv[2] : NULL},
+		       *d = &deleter;
+	if (!members_begin(server, key, VALUE_STREAM, &d->m, w) ||
 	    !take_deletion_options(call, acknowledges ? 3 : 2, d, w))
 		return;
 	if (d->m.c != NULL &&
-	    (!acknowledges || group_find(stream_of(d->m.c), *d->group_name, &d->group))) {
+	    (!acknowledges || group_find(stream_of(d->m.c), call->argv[2], &d->group))) {
 		delete_all(d, w);
 		return;
 	}
@@ -293,11 +295,11 @@ delete_entries(struct server *server, struct call *call, struct deleter *d, stru
 void
 cmd_xdelex(struct server *server, struct call *call, struct resp_writer *w)
 {
-	delete_entries(server, call, &(struct deleter){.group_name = NULL}, w);
+	delete_entries(server, call, false, w);
 }
 
 void
 cmd_xackdel(struct server *server, struct call *call, struct resp_writer *w)
 {
-	delete_entries(server, call, &(struct deleter){.group_name = &call->argv[2]}, w);
+	delete_entries(server, call, true, w);
 }
