@@ -5,8 +5,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
+#include "app/env/log.h"
 #include "app/store/allocator.h"
 #include "proto/base/assert.h"
 
@@ -31,7 +33,9 @@ run_write(struct disk_job *job)
 	struct file_pieces *f = piece->file;
 	job->result = f->failed;
 	if (job->result == 0 && f->fd < 0) {
-		f->fd = open(f->path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+		f->fd = f->path[0] != '\0'
+				? open(f->path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644)
+				: memfd_create("snapshot", MFD_CLOEXEC);
 		job->result = f->fd < 0 ? -errno : 0;
 	}
 	if (job->result == 0)
@@ -57,14 +61,34 @@ run_read(struct disk_job *job)
 	}
 }
 
+static int
+replace_file(const struct file_pieces *f)
+{
+	if (f->kept_len == 0)
+		return unlink(f->kept_as) == 0 || errno == ENOENT ? 0 : -errno;
+	int rc = f->failed;
+	if (rc == 0 && ftruncate(f->fd, (off_t)f->kept_len) < 0)
+		rc = -errno;
+	if (rc == 0)
+		rc = disk_sync(f->fd);
+	if (rc == 0 && rename(f->path, f->kept_as) < 0)
+		rc = -errno;
+	return rc == 0 ? disk_sync_directory(f->kept_as) : rc;
+}
+
 static void
 close_file(struct file_pieces *f)
 {
+	int rc = f->kept_as[0] != '\0' && !f->closed ? replace_file(f) : 0;
+	if (rc < 0)
+		log_warning("Failed to replace %s by the master's snapshot: %s", f->kept_as,
+			    strerrordesc_np(-rc));
+	f->closed = true;
 	if (f->fd < 0)
 		return;
 	close(f->fd);
 	f->fd = -1;
-	if (f->temporary)
+	if (f->temporary && f->path[0] != '\0')
 		unlink(f->path);
 }
 
@@ -87,7 +111,8 @@ file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd, co
 		return false;
 	f->allocator = allocator;
 	f->open = true;
-	f->ending = false;
+	f->ending = f->closed = false;
+	f->kept_as[0] = '\0';
 	f->asked = f->done = f->used = f->taken = 0;
 	f->error = f->failed = 0;
 	f->fd = fd;
@@ -142,11 +167,17 @@ file_pieces_turn(struct file_pieces *f)
 	return busy;
 }
 
+bool
+file_pieces_full(const struct file_pieces *f)
+{
+	return f->asked - f->done == FILE_PIECES;
+}
+
 struct file_piece *
 file_pieces_room(struct file_pieces *f)
 {
 	struct file_piece *piece = &f->pieces[f->asked % FILE_PIECES];
-	if (f->asked - f->done == FILE_PIECES)
+	if (file_pieces_full(f))
 		return NULL;
 	if (piece->job.run != NULL) { /* from the last round */
 		piece->job.run = NULL;
@@ -213,6 +244,21 @@ file_pieces_end(struct file_pieces *f)
 		return;
 	f->ending = true;
 	f->end.run = NULL;
+}
+
+void
+file_pieces_keep(struct file_pieces *f, const char *path, uint64_t len)
+{
+	ASSERT(f->open && !f->ending && f->temporary);
+	snprintf(f->kept_as, sizeof(f->kept_as), "%s", path);
+	f->kept_len = len;
+	file_pieces_end(f);
+}
+
+bool
+file_pieces_keeps(const struct file_pieces *f)
+{
+	return f->open && f->kept_as[0] != '\0';
 }
 
 void

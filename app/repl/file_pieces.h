@@ -5,6 +5,7 @@
  *     read    file_pieces_read_ahead() --job--> helper: read --> file_pieces_next() -> use it ->
  *             file_pieces_used()
  *     end     file_pieces_end() --job--> helper: close, remove what is temporary
+ *             file_pieces_keep() --job--> helper: fsync, rename, close
  *
  * P1  At most FILE_PIECES pieces are under way, however large the file is: the faster side waits
  *     for the slower one.
@@ -46,14 +47,16 @@ struct file_pieces {
 	/* The helper thread owns these fields while jobs are under way. */
 	int fd;     /* -1: none is open */
 	int failed; /* negative errno of the first write that failed */
-	bool temporary;
-	char path[DISK_PATH_MAX];
+	bool temporary, closed;
+	char path[DISK_PATH_MAX];    /* empty: the file is in memory */
+	char kept_as[DISK_PATH_MAX]; /* the file that it replaces at the end; empty: none */
+	uint64_t kept_len;           /* its length then; 0: both files are removed */
 	struct disk_job end;
 };
 
 /* Begins to read fd, which is open already and is closed at the end. If fd is -1, the first job
- * creates the temporary file at path. Returns false if there is no memory, or another file is still
- * open; fd then stays the caller's. */
+ * creates the temporary file at path, or in memory if path is empty. Returns false if there is no
+ * memory, or another file is still open; fd then stays the caller's. */
 bool file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd,
 		       const char *path);
 /* Each turn: takes back what the helper has done, and closes the file after file_pieces_end().
@@ -62,6 +65,8 @@ bool file_pieces_turn(struct file_pieces *f);
 
 /* Returns the piece to fill, from its len on; NULL: all are still being written. */
 struct file_piece *file_pieces_room(struct file_pieces *f);
+/* Returns whether all pieces are being written. */
+bool file_pieces_full(const struct file_pieces *f);
 /* Writes that piece, which is full, or the last one. */
 void file_pieces_write(struct file_pieces *f);
 /* Returns true if no job is under way. */
@@ -81,6 +86,11 @@ void file_pieces_used(struct file_pieces *f, size_t left);
 
 /* Closes the file in a later turn, and removes a temporary one. Call it at any time. */
 void file_pieces_end(struct file_pieces *f);
+/* Ends a temporary file, whose first len bytes then replace the file at path durably. With len 0
+ * the file at path is removed instead. A failure is logged, and leaves that file as it was. */
+void file_pieces_keep(struct file_pieces *f, const char *path, uint64_t len);
+/* Returns whether that has been asked for, and is not done yet. */
+bool file_pieces_keeps(const struct file_pieces *f);
 /* Waits for the helper, destroys f->disk and closes the file. Call it when the lcores have
  * ended. */
 void file_pieces_close(struct file_pieces *f);

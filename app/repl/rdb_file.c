@@ -153,6 +153,12 @@ under_way(const struct rdb_file *file)
 	return file->taking || file->ending || file->jobs_under_way > 0;
 }
 
+bool
+rdb_file_is_saving(const struct rdb_file *file)
+{
+	return under_way(file);
+}
+
 static void
 begin(struct repl_lcore *first)
 {
@@ -276,7 +282,8 @@ bool
 rdb_file_wants_barrier(const struct repl_lcore *l)
 {
 	const struct rdb_file *file = &l->node->file;
-	return l->self == 1 && file->scheduled && l->node->snapshot_sender == 0 && !under_way(file);
+	return l->self == 1 && file->scheduled && l->node->snapshot_sender == 0 &&
+	       !under_way(file) && !(group_mode(l->node->group) & SLOT_MODE_LOADING);
 }
 
 /* True: a MIGRATE is under way. Its keys are deleted when their target has them, and the last file
@@ -417,7 +424,8 @@ rdb_file_turn(struct repl_lcore *l)
 		file->parts.first = next;
 		busy = true;
 	}
-	if (file->ending && submit(file, NULL))
+	/* A full sync's snapshot is older than this one, so it must get the file's name first. */
+	if (file->ending && !file_pieces_keeps(&l->node->pieces) && submit(file, NULL))
 		file->ending = false;
 	return busy;
 }

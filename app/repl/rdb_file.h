@@ -68,6 +68,7 @@ const char *rdb_file_save(struct repl_lcore *first, enum save_how how, bool *lat
  * is for the log. An urgent save does not yield the disk to others. Returns its number: it has
  * ended when file->ended is no less. */
 uint64_t rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent);
+bool rdb_file_is_saving(const struct rdb_file *file);
 /* Stops the save in progress, if there is one. Call it on data lcore 1, or inside a barrier. */
 void rdb_file_give_up(struct repl *repl, const char *why);
 /* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */

@@ -256,9 +256,9 @@ repl_turn(struct repl_lcore *l, uint64_t now_us)
 	keep_alive(l);
 	watch(l);
 	bool busy = snapshot_turn(l);
-	busy |= rdb_file_turn(l);
 	if (l->self == 1) {
 		busy |= file_pieces_turn(&l->node->pieces);
+		busy |= rdb_file_turn(l);
 		busy |= rdb_load_turn(l);
 		shutdown_turn(l);
 	}

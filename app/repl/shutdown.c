@@ -146,6 +146,10 @@ shutdown_turn(struct repl_lcore *first)
 		break;
 	case SHUTDOWN_SAVING:
 		end_full_sync(repl);
+		if (repl->file.scheduled && rdb_file_is_loading(first)) {
+			go(first); /* a full sync has deleted the keys before the save began */
+			break;
+		}
 		if (atomic_load(&repl->file.ended) < shutdown->save)
 			break;
 		if (atomic_load(&repl->group->save_failed) && !(shutdown->words & SHUTDOWN_FORCE))

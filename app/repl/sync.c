@@ -90,6 +90,9 @@ hang_up(struct repl_lcore *l, enum sync_end reason)
 		s->half_loaded |= s->payload == PAYLOAD_DIRECT || s->payload == PAYLOAD_FROM_FILE;
 		if (s->file_begun)
 			file_pieces_end(&l->node->pieces);
+		if (!s->half_loaded)
+			repl_change_mode(l->node, 0, SLOT_MODE_LOADING);
+		atomic_store(&l->node->group->loads_async, false);
 	}
 	l->node->group->primary = NULL;
 	sync_burst_clear(l);
@@ -594,6 +597,8 @@ sync_waits(const struct repl_lcore *l)
 	if (s->conn == NULL)
 		return false;
 	if (s->state == SYNC_LOADING && rdb_load_pauses(l))
+		return false;
+	if (s->has_rest && sync_file_is_behind(l))
 		return false;
 	if (uses_file(s))
 		return s->payload == PAYLOAD_IN_FILE ||

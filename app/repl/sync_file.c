@@ -6,6 +6,9 @@
  *
  * This needs no barrier, since no key is touched. If the disk is slower, bytes wait in the
  * connection, whose window closes.
+ *
+ * With repl-diskless-load swapdb the file is in memory. A file on disk replaces the RDB file once it
+ * has been loaded; a node without keys writes it while it loads.
  */
 #include "app/repl/sync_state.h"
 
@@ -117,21 +120,29 @@ fill(struct sync *s, struct file_piece *piece)
 	}
 }
 
+/* Returns false if there is no memory. The last attempt's file must have been closed. */
+static bool
+open_file(struct repl_lcore *l)
+{
+	char path[DISK_PATH_MAX] = "", name[FILE_NAME_SIZE];
+	snprintf(name, sizeof(name), FILE_NAME, (int)getpid());
+	if (l->sync->on_disk)
+		rdb_file_path(path, server_config(l->server)->dir, name);
+	l->sync->file_begun = file_pieces_begin(&l->node->pieces, l->allocator, -1, path);
+	return l->sync->file_begun;
+}
+
 static enum sync_end
 begin_file(struct repl_lcore *l)
 {
-	char path[DISK_PATH_MAX], name[FILE_NAME_SIZE];
 	struct sync *s = l->sync;
 	if (l->node->pieces.open) /* the last attempt's file is still being closed */
 		return SYNC_END_NONE;
-	snprintf(name, sizeof(name), FILE_NAME, (int)getpid());
-	rdb_file_path(path, server_config(l->server)->dir, name);
 	memset(s->tail, 0, sizeof(s->tail));
 	rdb_keys_init(&s->keys, l->server, l->allocator,
 		      s->by_mark ? UINT64_MAX : (uint64_t)s->payload_size);
 	s->keys.only_reads = true;
-	s->file_begun = file_pieces_begin(&l->node->pieces, l->allocator, -1, path);
-	return s->file_begun ? SYNC_END_NONE : SYNC_END_NO_MEMORY;
+	return open_file(l) ? SYNC_END_NONE : SYNC_END_NO_MEMORY;
 }
 
 static enum sync_end
@@ -166,7 +177,7 @@ sync_file_turn(struct repl_lcore *l)
 	}
 	if (file->error != 0) {
 		s->disk_failed = true;
-		return reason_of(file->error);
+		return s->on_disk ? reason_of(file->error) : SYNC_END_NO_MEMORY;
 	}
 	while (!s->file_complete && (piece = file_pieces_room(file)) != NULL) {
 		fill(s, piece);
@@ -181,4 +192,70 @@ sync_file_turn(struct repl_lcore *l)
 	if (s->file_complete && file_pieces_settled(file))
 		sync_set_payload(s, PAYLOAD_IN_FILE);
 	return SYNC_END_NONE;
+}
+
+/* ---- the copy of a payload that is loaded directly ---- */
+
+bool
+sync_file_is_behind(const struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	const struct file_pieces *file = &l->node->pieces;
+	return s->on_disk && (s->file_begun ? file_pieces_full(file) : file->open);
+}
+
+size_t
+sync_file_room(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	struct file_pieces *file = &l->node->pieces;
+	if (sync_file_is_behind(l))
+		return 0;
+	if (s->on_disk && (s->file_begun ? file->error != 0 : !open_file(l))) {
+		notes_add(l->notes, NOTE_WARNING,
+			  "The master's snapshot is loaded, but cannot be written to dir: %s",
+			  strerrordesc_np(s->file_begun ? -file->error : ENOMEM));
+		file_pieces_end(file);
+		s->on_disk = s->file_begun = false;
+	}
+	return s->on_disk ? FILE_PIECE_SIZE - file_pieces_room(file)->len : SIZE_MAX;
+}
+
+void
+sync_file_copy(struct repl_lcore *l, struct span bytes)
+{
+	struct file_pieces *file = &l->node->pieces;
+	if (!l->sync->on_disk)
+		return;
+	struct file_piece *piece = file_pieces_room(file);
+	memcpy(piece->bytes + piece->len, bytes.at, bytes.len);
+	piece->len += bytes.len;
+	if (piece->len == FILE_PIECE_SIZE || l->sync->keys.done)
+		file_pieces_write(file);
+}
+
+/* ---- the end ---- */
+
+void
+sync_file_end(struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	const struct config *config = server_config(l->server);
+	struct repl *repl = l->node;
+	char path[DISK_PATH_MAX];
+	bool has_mark = s->by_mark && s->payload == PAYLOAD_FROM_FILE;
+	uint64_t len = (uint64_t)s->payload_read - (has_mark ? REPL_ID_LEN : 0);
+	if (!s->file_begun)
+		return;
+	rdb_file_path(path, config->dir, config->dbfilename);
+	if (!s->on_disk) {
+		file_pieces_end(&repl->pieces);
+	} else if (rdb_file_is_saving(&repl->file)) { /* it would put the old keys over our file */
+		file_pieces_end(&repl->pieces);
+		rdb_file_give_up(repl, "a full sync has replaced the keys");
+		rdb_file_schedule(&repl->file, "Saving the keys of the full sync...", true);
+	} else {
+		bool removes = config->rdb_del_sync_files && config->save_points.count == 0;
+		file_pieces_keep(&repl->pieces, path, removes ? 0 : len);
+	}
 }

@@ -2,6 +2,8 @@
  *
  *     AWAITED --$length or $EOF:mark--> TO_FILE --> IN_FILE --> FROM_FILE --> the stream
  *                                   '--> DIRECT, if we hold nothing that could be lost --^
+ *
+ * repl-diskless-load changes the choice: see begin_payload().
  */
 #include "app/repl/repl_role.h"
 #include "app/repl/sync_state.h"
@@ -26,14 +28,10 @@ sync_begin_loading(struct repl_lcore *l, const struct primary_values *history)
 	s->payload_read = 0;
 }
 
-/* True: there are keys, or a complete data set that happens to have none. */
-static bool
-has_data_set(const struct repl *repl)
+static void
+log_loading(const struct repl_lcore *l)
 {
-	uint64_t count = 0;
-	for (unsigned i = 0; i < repl->lcores; i++)
-		count += keyspace_count(repl->group->members[i]->keys);
-	return count > 0 || dataset_is_whole(&repl->dataset);
+	notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync: Loading DB in memory");
 }
 
 /* Deletes the old keys. From here on their history cannot be continued. */
@@ -47,7 +45,9 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 	sync_set_payload(s, payload);
 	if (payload == PAYLOAD_FROM_FILE)
 		notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync: Flushing old data");
-	notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync: Loading DB in memory");
+	if (s->on_disk || payload == PAYLOAD_DIRECT)
+		log_loading(l);
+	atomic_store(&repl->group->loads_async, false);
 	repl_change_mode(repl, SLOT_MODE_LOADING, 0);
 	dataset_clear(&repl->dataset);
 	repl_show_dataset(repl);
@@ -81,6 +81,26 @@ log_payload(const struct repl_lcore *l, const char *to)
 			  s->payload_size, to);
 }
 
+/* As in Redis, the old keys are served meanwhile only if they are of the primary's history. */
+static void
+begin_swap(struct repl_lcore *l)
+{
+	log_loading(l);
+	if (memcmp(l->sync->id, l->node->id, REPL_ID_LEN) == 0)
+		atomic_store(&l->node->group->loads_async, true);
+	else
+		repl_change_mode(l->node, SLOT_MODE_LOADING, 0);
+}
+
+/*
+ * Chooses the way by repl-diskless-load. An empty data set that is complete counts as one to keep.
+ *
+ *                        with a data set                         without
+ *     disabled           through a file on disk                  directly, with a copy on disk
+ *     on-empty-db        the same, or directly if it is empty    directly
+ *     swapdb             through a file in memory                directly
+ *     flush-before-load  directly                                directly
+ */
 static void
 begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 {
@@ -89,12 +109,19 @@ begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 	if (s->by_mark)
 		memcpy(s->mark, announced->id.at, REPL_ID_LEN);
 	s->payload_size = announced->number;
-	bool to_disk = has_data_set(l->node);
-	log_payload(l, to_disk ? "to disk" : "to parser");
-	if (to_disk)
-		sync_set_payload(s, PAYLOAD_TO_FILE);
-	else
+	const char *way = server_config(l->server)->repl_diskless_load;
+	bool has_keys = group_key_count(l->node->group) > 0;
+	bool swaps = strcmp(way, "swapdb") == 0;
+	s->on_disk = strcmp(way, "disabled") == 0 || (has_keys && strcmp(way, "on-empty-db") == 0);
+	bool keeps_old = (s->on_disk || swaps) && (has_keys || dataset_is_whole(&l->node->dataset));
+	log_payload(l, keeps_old && s->on_disk ? "to disk" : "to parser");
+	if (!keeps_old) {
 		replace_keys(l, PAYLOAD_DIRECT);
+		return;
+	}
+	sync_set_payload(s, PAYLOAD_TO_FILE);
+	if (swaps)
+		begin_swap(l);
 }
 
 /* Reads lines until one announces the payload. */
@@ -154,6 +181,7 @@ finish_loading(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
+	sync_file_end(l);
 	repl->load.empty += s->keys.empty;
 	rdb_keys_free(&s->keys);
 	memcpy(repl->id, s->id, sizeof(repl->id));
@@ -192,12 +220,21 @@ static enum sync_end
 load_direct(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
+	size_t room;
+	while (!s->keys.done && s->from < s->len && !rdb_load_pauses(l) &&
+	       (room = sync_file_room(l)) > 0) {
+		struct span offered = {s->buffer + s->from, s->len - s->from};
+		offered.len = offered.len < room ? offered.len : room;
+		struct span left = offered;
+		enum sync_end reason = take_keys(l, &left);
+		if (reason != SYNC_END_NONE)
+			return reason;
+		size_t used = offered.len - left.len;
+		sync_file_copy(l, (struct span){offered.at, used});
+		s->payload_read += (int64_t)used;
+		s->from += used;
+	}
 	struct span in = {s->buffer + s->from, s->len - s->from};
-	enum sync_end reason = take_keys(l, &in);
-	if (reason != SYNC_END_NONE)
-		return reason;
-	s->payload_read += (int64_t)(s->len - s->from - in.len);
-	s->from = s->len - in.len;
 	s->has_rest = in.len > 0 && !s->keys.done;
 	if (!s->keys.done)
 		return SYNC_END_NONE;
@@ -226,7 +263,6 @@ load_from_file(struct repl_lcore *l)
 	file_pieces_used(file, in.len);
 	if (reason != SYNC_END_NONE || !l->sync->keys.done)
 		return reason;
-	file_pieces_end(file);
 	finish_loading(l);
 	return SYNC_END_NONE;
 }

@@ -53,6 +53,7 @@ struct sync {
 	enum payload payload;               /* written by sync_set_payload() only */
 	int64_t payload_size, payload_read; /* as struct sync_payload */
 	char tail[REPL_ID_LEN];             /* its last bytes so far */
+	bool on_disk;  /* the payload is written to a file in dir, and becomes the RDB file */
 	bool has_rest; /* a direct load has paused with bytes left in the buffer */
 	bool file_begun, file_complete, disk_failed;
 	struct rdb_keys keys;
@@ -103,5 +104,12 @@ enum sync_end sync_load_reason(enum rdb_keys_refusal refusal);
 void sync_drop_half(struct repl_lcore *l);
 /* sync_file.c: each turn while the payload is PAYLOAD_TO_FILE. */
 enum sync_end sync_file_turn(struct repl_lcore *l);
+/* These copy a payload that is loaded directly to the file. The first returns whether the disk is
+ * behind. The second returns how many bytes may be loaded now, and the third takes those. */
+bool sync_file_is_behind(const struct repl_lcore *l);
+size_t sync_file_room(struct repl_lcore *l);
+void sync_file_copy(struct repl_lcore *l, struct span bytes);
+/* Ends the file of a payload that has been loaded. If it is on disk, it replaces the RDB file. */
+void sync_file_end(struct repl_lcore *l);
 /* sync_apply.c: applies commands of the burst, and whole transactions, for a limited time. */
 enum sync_end sync_apply(struct repl_lcore *l);
