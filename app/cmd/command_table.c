@@ -724,6 +724,7 @@ const struct command command_table[] = {
 	{"sunsubscribe", cmd_sunsubscribe, -1, PS | N | LS, SCOPE_BARRIER, KEYS(NOT),
 	 ABOUT("7.0.0", "pubsub", "@pubsub @slow", "Listens no longer to channels of a shard")},
 	{"swapdb", cmd_swapdb, 3, W | F, SCOPE_CONN, FEED(SAME), EVENT(NAMED, GENERIC, "swapdb"),
+	 .traits = TRAIT_PICKS_DATABASE,
 	 ABOUT("4.0.0", "server", "@keyspace @write @fast @dangerous",
 	       "Lets two databases change places")},
 	{"sync", cmd_replication, 1, A | N | X | L, SCOPE_CONN,

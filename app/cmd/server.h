@@ -96,9 +96,10 @@ struct server_group {
 	struct registry *functions;             /* NULL: none yet; changed inside a barrier */
 	/* DEBUG sets this, inside a barrier, to let scripts call every command. */
 	bool scripts_may_all;
-	uint64_t joint_writes;     /* counts the writes that ran inside a barrier: gather.h Z3 */
-	uint8_t padding[64];       /* keeps the lock off the cache lines that commands read */
-	_Atomic bool upgrade_lock; /* scripts/scripting.h X4 */
+	uint64_t joint_writes;       /* counts the writes that ran inside a barrier: gather.h Z3 */
+	uint8_t padding[64];         /* keeps the lock off the cache lines that commands read */
+	_Atomic bool upgrade_lock;   /* scripts/scripting.h X4 */
+	_Atomic uint32_t migrations; /* MIGRATE commands under way: script_try_lock() */
 };
 
 enum { GROUP_LOADING = 1, GROUP_BUSY = 2 };

@@ -102,8 +102,9 @@ struct session {
 	uint64_t id;
 	uint64_t created_ms;
 	uint32_t db;
-	uint16_t replica_port; /* REPLCONF listening-port */
-	uint8_t replica_capa;  /* enum replica_capa */
+	uint16_t replica_port;   /* REPLCONF listening-port */
+	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
+	uint8_t replica_capa;    /* enum replica_capa */
 	/* These come from the server's allocator, or are NULL. name may have any length; the others
 	 * are shorter than SESSION_NAME_MAX. */
 	char *name, *lib_name, *lib_version;

@@ -57,7 +57,8 @@ void repl_stop(struct repl_lcore *l);
 /* Call this when a client's connection has ended: if it was a replica, that is freed. */
 void repl_client_gone(struct repl_lcore *l, const struct client *client);
 
-/* Runs PSYNC, SYNC, REPLCONF, REPLICAOF, WAIT or ROLE, for struct server_hooks. */
+/* Runs PSYNC, SYNC, REPLCONF, REPLICAOF, WAIT, ROLE, or a command of stream_cluster.h, for struct
+ * server_hooks. */
 void repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w);
 /* Returns how many replicas have acknowledged offset, for WAIT. */
 unsigned repl_acked(const struct repl *repl, uint64_t offset);

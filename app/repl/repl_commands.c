@@ -116,6 +116,13 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		if (span_is(call->argv[i], "ip-address") &&
 		    !take_host(l, call->session, call->argv[i + 1], w))
 			return;
+		if (span_is(call->argv[i], "set-cluster-node-id") &&
+		    call->argv[i + 1].len == REPL_FACTS_ID_LEN &&
+		    !session_rename(l->server, &call->session->replica_node_id,
+				    call->argv[i + 1])) {
+			reply_out_of_memory(w);
+			return;
+		}
 		if (!replica_option(l, client, call->argv[i], call->argv[i + 1])) {
 			resp_error(w, "ERR Unsupported rdb-filter-only option");
 			return;
@@ -251,7 +258,9 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 void
 repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
-	if (span_is(call->argv[0], "replconf"))
+	if (span_is(call->argv[0], "cluster") || span_is(call->argv[0], "trimslots"))
+		stream_cluster_call(l, call, w);
+	else if (span_is(call->argv[0], "replconf"))
 		call_replconf(l, call, w);
 	else if (span_is(call->argv[0], "wait"))
 		call_wait(l, call, w);

@@ -54,6 +54,7 @@ repl_delete_data(struct repl *repl)
 	for (unsigned i = 0; i < repl->lcores; i++)
 		memory_flush(repl->group->members[i]);
 	functions_clear(repl->group);
+	memset(&repl->moving, 0, sizeof(repl->moving));
 }
 
 /* The old primary's history is given up, too, so that no replica goes on with it from an empty
@@ -107,6 +108,19 @@ repl_role_shown(const struct repl *repl)
 	return repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
 }
 
+/* Our replicas go on from the old primary's stream, in the database that it had selected. */
+static void
+take_over_stream(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	if (repl->stream_db != 0) {
+		atomic_store(&repl->select_due, true);
+		repl_feed_select(l);
+	}
+	repl->stream_db = 0;
+	stream_cluster_promoted(l);
+}
+
 void
 repl_change_role(struct repl_lcore *l)
 {
@@ -123,6 +137,8 @@ repl_change_role(struct repl_lcore *l)
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, repl->role == REPL_PRIMARY && repl->backlog);
 	rdb_load_feed_expired(l);
+	if (repl->role == REPL_PRIMARY)
+		take_over_stream(l);
 	if (repl->role == REPL_REPLICA)
 		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
 	if (repl->role == REPL_REPLICA && repl->primary_address != 0)

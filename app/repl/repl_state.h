@@ -24,6 +24,7 @@
 #include "app/repl/replica.h"
 #include "app/repl/shutdown.h"
 #include "app/repl/stream.h"
+#include "app/repl/stream_cluster.h"
 #include "app/repl/stream_refusal.h"
 
 #define REPL_ID_LEN       40
@@ -63,6 +64,7 @@ struct repl {
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
+	struct moving_slots moving;
 	struct shutdown shutdown;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */

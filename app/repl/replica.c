@@ -132,6 +132,9 @@ replica_option(struct repl_lcore *l, struct client *client, struct span name, st
 	int64_t number;
 	struct session *session = &client->session;
 	(void)l;
+	if (span_is(name, "version") && number_parse(value.at, major_len(value), &number) &&
+	    number >= 0 && number <= UINT8_MAX)
+		session->replica_version = (uint8_t)number;
 	if (span_is(name, "listening-port") && number_parse(value.at, value.len, &number))
 		session->replica_port = (uint16_t)number;
 	else if (span_is(name, "capa") && span_is(value, "eof"))
@@ -173,6 +176,7 @@ entry_publish(struct replica *r)
 	const struct client *client = r->client;
 	char host[REPLICA_HOST_MAX] = "";
 	atomic_store(&e->why, CUT_COUNT);
+	atomic_store(&e->version, client->session.replica_version);
 	atomic_store(&e->port, client->session.replica_port);
 	atomic_store(&e->address, conn_head(client->conn)->remote_address);
 	if (client->session.replica_host != NULL)

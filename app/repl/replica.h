@@ -48,6 +48,7 @@ struct replica_entry {
 	_Atomic bool taken; /* some lcore has this place, though the state may be free already */
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;
+	_Atomic uint8_t version;  /* REPLCONF version: its major number; 0: not sent */
 	_Atomic uint16_t port;    /* REPLCONF listening-port */
 	_Atomic uint32_t address; /* of its connection */
 	_Atomic uint32_t number;  /* how many replicas have had this entry */

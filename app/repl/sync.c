@@ -21,14 +21,15 @@
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
-#define COMMAND_MAX     256 /* bytes of a command that is sent in one piece */
-#define WORD_FRAME_MAX  32  /* the end of one argument, and the length line of the next */
-#define BUFFER_KEPT     ((size_t)1 << 20)
-#define LOG_INTERVAL_US 1000000  /* attempts to connect are logged so often, at most */
-#define CONNECT_US      3000000  /* a connection attempt without an answer ends then */
-#define SYNC_RETRY_US   1000000  /* after a full sync that broke off; as Redis */
-#define RETRY_MAX_US    60000000 /* longest wait between full syncs that are refused */
-#define DISK_RETRY_US   5000000  /* a full disk needs longer */
+#define COMMAND_MAX      256 /* bytes of a command that is sent in one piece */
+#define WORD_FRAME_MAX   32  /* the end of one argument, and the length line of the next */
+#define BUFFER_KEPT      ((size_t)1 << 20)
+#define LOG_INTERVAL_US  1000000  /* attempts to connect are logged so often, at most */
+#define CONNECT_US       3000000  /* a connection attempt without an answer ends then */
+#define SYNC_RETRY_US    1000000  /* after a full sync that broke off; as Redis */
+#define RETRY_MAX_US     60000000 /* longest wait between full syncs that are refused */
+#define REFUSED_RETRY_US 2000000  /* first wait after a snapshot whose content was refused */
+#define DISK_RETRY_US    5000000  /* a full disk needs longer */
 
 /* ---- life ---- */
 
@@ -46,11 +47,22 @@ sync_create(struct repl_lcore *l)
 	sync_burst_init(&l->sync->burst, l->node->primary_address, l->node->primary_port);
 }
 
+/* Returns whether the link ends because the primary holds or sent something that this node does not
+ * support. This node then knows that it lacks writes. */
+static bool
+refuses_content(const struct sync *s, enum sync_end reason)
+{
+	if (reason == SYNC_END_NO_MEMORY)
+		return s->state == SYNC_STREAMING;
+	return (reason >= SYNC_END_BAD_SNAPSHOT && reason <= SYNC_END_BAD_LIBRARY) ||
+	       (reason >= SYNC_END_LONG_COMMAND && reason <= SYNC_END_SELECT);
+}
+
 /* Returns how long to wait before the next attempt. A full sync costs the primary a snapshot, and
- * one that has something which this node refuses will most likely fail again. So each time the wait
- * is longer, until a link ends for another reason. */
+ * one that has something which this node refuses will most likely fail again. So the wait doubles
+ * each time, until a link ends for another reason or has worked for a while. */
 static uint64_t
-retry_after_us(struct repl_lcore *l)
+retry_after_us(struct repl_lcore *l, enum sync_end reason)
 {
 	struct sync *s = l->sync;
 	bool whole = s->state == SYNC_LOADING || (s->state == SYNC_STREAMING && !l->node->backlog);
@@ -60,7 +72,10 @@ retry_after_us(struct repl_lcore *l)
 		s->failed_syncs = 0;
 		return whole ? SYNC_RETRY_US : REPL_RETRY_US;
 	}
-	uint64_t wait_us = (uint64_t)REPL_RETRY_US << s->failed_syncs;
+	if (s->state == SYNC_STREAMING && elapsed(s->streams_since_us, l->now_us) > RETRY_MAX_US)
+		s->failed_syncs = 0;
+	bool lasts = s->state == SYNC_LOADING && refuses_content(s, reason);
+	uint64_t wait_us = (uint64_t)(lasts ? REFUSED_RETRY_US : REPL_RETRY_US) << s->failed_syncs;
 	if (wait_us >= RETRY_MAX_US)
 		return RETRY_MAX_US;
 	s->failed_syncs++;
@@ -103,7 +118,9 @@ hang_up(struct repl_lcore *l, enum sync_end reason)
 	s->broken = SYNC_END_NONE;
 	s->catch_up_offset = 0;
 	memset(&s->parser, 0, sizeof(s->parser));
-	s->retry_at_us = l->now_us + retry_after_us(l);
+	s->retry_at_us = l->now_us + retry_after_us(l, reason);
+	if (refuses_content(s, reason))
+		dataset_refuse(&l->node->dataset);
 	sync_set_state(s, SYNC_IDLE);
 	s->ends = SYNC_END_NONE;
 	s->has_rest = s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
@@ -240,6 +257,50 @@ set_greeting(struct sync *s, enum greeting greeting)
 	s->greeting = greeting;
 }
 
+/* True: our keys are those of history id at the end of our stream. */
+static bool
+may_continue(const struct repl *repl)
+{
+	return repl->backlog && dataset_is_whole(&repl->dataset);
+}
+
+static bool
+ask_sync(struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	char text[NUMBER_SIZE_MAX + 1];
+	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
+	text[n] = '\0';
+	sync_set_state(l->sync, SYNC_ASKING);
+	if (!may_continue(repl)) {
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Partial resynchronization not possible (no cached master)");
+		return say(l, (struct span[]){SPAN("PSYNC"), SPAN("?"), SPAN("-1")}, 3);
+	}
+	notes_add(l->notes, NOTE_NOTICE, "Trying a partial resynchronization (request %s:%s).",
+		  repl->id, text);
+	return say(l,
+		   (struct span[]){
+			   SPAN("PSYNC"),
+			   {(const uint8_t *)repl->id, REPL_ID_LEN},
+			   {(uint8_t *)text,           n          }
+        },
+		   3);
+}
+
+/* Valkey names a replica by this id when it asks one to take over at its shutdown. */
+static bool
+say_node_id(struct repl_lcore *l)
+{
+	uint8_t id[REPL_FACTS_ID_LEN];
+	for (unsigned i = 0; i < sizeof(id); i++)
+		id[i] = atomic_load(&l->node->facts->node_id[i]);
+	struct span words[] = {
+		SPAN("REPLCONF"), SPAN("SET-CLUSTER-NODE-ID"), {id, sizeof(id)}
+        };
+	return say(l, words, 3);
+}
+
 /* Sends the next command of the handshake. The primary may refuse those that it does not know. */
 static bool
 greet(struct repl_lcore *l)
@@ -285,42 +346,15 @@ greet(struct repl_lcore *l)
 	case GREET_VERSION:
 		/* Valkey 9.1 puts fields with a time only into files for 9.0.0 and later. */
 		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("version"), SPAN("9.0.0")}, 3);
+	case GREET_NODE_ID:
+		if (l->node->slots == NULL)
+			break;
+		return say_node_id(l);
 	case GREET_DONE:
-		return true;
+		return ask_sync(l);
 	}
 	set_greeting(s, s->greeting + 1);
 	return greet(l);
-}
-
-/* True: our keys are those of history id at the end of our stream. */
-static bool
-may_continue(const struct repl *repl)
-{
-	return repl->backlog && dataset_is_whole(&repl->dataset);
-}
-
-static bool
-ask_sync(struct repl_lcore *l)
-{
-	const struct repl *repl = l->node;
-	char text[NUMBER_SIZE_MAX + 1];
-	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
-	text[n] = '\0';
-	sync_set_state(l->sync, SYNC_ASKING);
-	if (!may_continue(repl)) {
-		notes_add(l->notes, NOTE_NOTICE,
-			  "Partial resynchronization not possible (no cached master)");
-		return say(l, (struct span[]){SPAN("PSYNC"), SPAN("?"), SPAN("-1")}, 3);
-	}
-	notes_add(l->notes, NOTE_NOTICE, "Trying a partial resynchronization (request %s:%s).",
-		  repl->id, text);
-	return say(l,
-		   (struct span[]){
-			   SPAN("PSYNC"),
-			   {(const uint8_t *)repl->id, REPL_ID_LEN},
-			   {(uint8_t *)text,           n          }
-        },
-		   3);
 }
 
 /* ---- receiving ---- */
@@ -405,6 +439,7 @@ sync_introduce(struct repl_lcore *l)
 	char ip[ADDRESS_TEXT_MAX];
 	session->id = server->next_session_id;
 	server->next_session_id += l->node->group->count;
+	l->sync->streams_since_us = l->now_us;
 	session->created_ms = session->active_ms = l->now_us / 1000;
 	snprintf(session->local_address, sizeof(session->local_address), "%s:%u",
 		 address_text(server_config(server)->ip, ip), conn_head(l->sync->conn)->local_port);
@@ -457,8 +492,6 @@ on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span ans
 	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
 		return SYNC_END_AUTH_REFUSED;
 	set_greeting(s, s->greeting + 1);
-	if (s->greeting == GREET_DONE)
-		return ask_sync(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
 	return greet(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
 }
 

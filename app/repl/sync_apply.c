@@ -8,6 +8,7 @@
 #include "app/env/preempt.h"
 #include "app/ipc/barrier.h"
 #include "proto/base/elapsed.h"
+#include "proto/base/number.h"
 
 /* A barrier begins no more commands after APPLY_US, or after 1/APPLY_PART of the time that it took
  * to meet if that is longer: lcores that share cores meet seldom. */
@@ -32,10 +33,25 @@ error_text(const struct resp_writer *w, const uint8_t reply[RESP_ROOM_MAX])
 	return (struct span){(const uint8_t *)w->error, strlen(w->error)};
 }
 
+static void
+note_failure(struct server *server, const struct call *call, uint32_t i, struct burst_share *share,
+	     enum stream_refusal refusal, struct span error)
+{
+	server_counters(server)->unexpected_errors++;
+	share->failures++;
+	share->command = call->argv[0];
+	snprintf(share->error, sizeof(share->error), "%.*s", (int)error.len,
+		 (const char *)error.at);
+	if (refusal == STREAM_PASSED)
+		return;
+	share->reason = stream_refusal_reason(refusal);
+	share->ended_at = i;
+}
+
 /* Runs call number i on the calling lcore. If it fails, our keys could differ from the primary's
  * from here on: then the link ends, and the next sync is a full one. Until then this node has the
  * data as of the command before, if there are several lcores also some later commands about other
- * slots, and can be elected with it like a replica whose link is down. */
+ * slots. */
 static void
 run(struct server *server, struct call *call, uint32_t i, struct burst_share *share)
 {
@@ -51,17 +67,8 @@ run(struct server *server, struct call *call, uint32_t i, struct burst_share *sh
 	server->unix_ms = unix_ms;
 	if (w.errors == 0)
 		return;
-	enum stream_refusal refusal = stream_refusal_of(call->command, w.error);
-	struct span error = error_text(&w, reply);
-	server_counters(server)->unexpected_errors++;
-	share->failures++;
-	share->command = call->argv[0];
-	snprintf(share->error, sizeof(share->error), "%.*s", (int)error.len,
-		 (const char *)error.at);
-	if (refusal == STREAM_PASSED)
-		return;
-	share->reason = stream_refusal_reason(refusal);
-	share->ended_at = i;
+	note_failure(server, call, i, share, stream_refusal_of(call->command, w.error),
+		     error_text(&w, reply));
 }
 
 /* Readers that wait for a stream are given all that a transaction has added. */
@@ -124,6 +131,71 @@ whole_end(const struct burst *b, uint32_t most)
 
 /* ---- on data lcore 1 ---- */
 
+/* Runs a call while our primary has selected a database other than 0. That database has no keys,
+ * so the link goes on until a command would put one there. */
+static void
+run_elsewhere(struct repl_lcore *l, struct call *call, uint32_t i, struct burst_share *share)
+{
+	const struct command *c = call->command;
+	char error[STREAM_FAILURE_TEXT];
+	if (span_is(call->argv[0], "flushdb"))
+		return;
+	if (c == NULL || (c->flags & COMMAND_PUBSUB) ||
+	    (call->key.at == NULL && !(c->traits & TRAIT_RUNS_SCRIPT))) {
+		run(l->server, call, i, share);
+		return;
+	}
+	snprintf(error, sizeof(error), "ERR database %ld does not exist here", l->node->stream_db);
+	note_failure(l->server, call, i, share, STREAM_DATABASE, span_of(error));
+}
+
+static void
+run_cluster(struct repl_lcore *l, struct call *call, uint32_t i, struct burst_share *share)
+{
+	uint8_t reply[RESP_ROOM_MAX];
+	struct resp_writer w = {
+		.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere, .protocol = 2};
+	if (l->server->hooks.replicate != NULL)
+		l->server->hooks.replicate(l, call, &w);
+	if (w.errors > 0)
+		note_failure(l->server, call, i, share,
+			     strncmp(w.error, "OOM ", 4) == 0 ? STREAM_MEMORY : STREAM_UNKNOWN,
+			     error_text(&w, reply));
+}
+
+static void
+run_alone(struct repl_lcore *l, uint32_t i)
+{
+	struct burst *b = &l->sync->burst;
+	struct burst_share *share = &b->shares[0];
+	struct call *call = &b->calls[i];
+	call->route = ROUTE_BARRIER;
+	switch ((enum burst_kind)b->places[i].kind) {
+	case BURST_RUNS:
+		if (l->node->stream_db == 0)
+			run(l->server, call, i, share);
+		else
+			run_elsewhere(l, call, i, share);
+		break;
+	case BURST_EXEC:
+		end_transaction(l->server, true);
+		break;
+	case BURST_GETACK:
+		sync_acknowledge(l, l->sync->applied);
+		break;
+	case BURST_SELECT:
+		if (!number_parse(call->argv[1].at, call->argv[1].len, &l->node->stream_db))
+			note_failure(l->server, call, i, share, STREAM_DATABASE,
+				     SPAN(ERROR_NOT_INTEGER));
+		break;
+	case BURST_CLUSTER:
+		run_cluster(l, call, i, share);
+		break;
+	case BURST_SKIPPED:
+		break;
+	}
+}
+
 /* Runs the next calls. */
 static enum sync_end
 run_group(struct repl_lcore *l)
@@ -136,13 +208,7 @@ run_group(struct repl_lcore *l)
 	call_prefetch_anywhere(l->server, b->calls + b->next, end - b->next);
 	while (b->next < end) {
 		uint32_t i = b->next;
-		if (b->places[i].kind == BURST_GETACK)
-			sync_acknowledge(l, s->applied);
-		b->calls[i].route = ROUTE_BARRIER;
-		if (b->places[i].kind == BURST_RUNS)
-			run(l->server, &b->calls[i], i, share);
-		else if (b->places[i].kind == BURST_EXEC)
-			end_transaction(l->server, true);
+		run_alone(l, i);
 		if (has_ended(l, share))
 			break;
 		advance(s, i + 1);
@@ -162,7 +228,7 @@ shared_end(const struct repl_lcore *l)
 	uint32_t end = b->next, most = b->next + b->shared_max;
 	/* MONITOR and keyspace events must show the commands in the stream's order. */
 	if (l->node->group->count == 1 || b->alone > 0 || l->server->monitored ||
-	    l->server->notices.classes != 0)
+	    l->server->notices.classes != 0 || l->node->stream_db != 0)
 		return b->next;
 	while (end < b->count && end < most && b->members[end] != BURST_ALONE)
 		end++;

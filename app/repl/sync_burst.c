@@ -57,13 +57,14 @@ is_half(struct sync *s, size_t at, enum sync_end *reason)
 }
 
 /*
- * A transaction needs no MULTI here, since nobody sees a part of it. Slot changes reach us over the
- * cluster bus. Redis up to 6.2 also sends SCRIPT LOAD; what a script writes comes as commands.
+ * A transaction needs no MULTI here, since nobody sees a part of it. Redis up to 6.2 also sends
+ * SCRIPT LOAD; what a script writes comes as commands. Databases other than 0 are empty, or the link
+ * would have ended, so swapping two of them changes nothing.
  */
 static enum burst_kind
 kind_of(const struct call *call)
 {
-	static const char *const skipped[] = {"multi", "replconf", "cluster", "script"};
+	static const char *const skipped[] = {"multi", "replconf", "script"};
 	if (call->key.at != NULL)
 		return BURST_RUNS;
 	if (call->argc >= 2 && span_is(call->argv[0], "replconf") &&
@@ -71,6 +72,13 @@ kind_of(const struct call *call)
 		return BURST_GETACK;
 	if (span_is(call->argv[0], "exec"))
 		return BURST_EXEC;
+	if (call->argc == 2 && span_is(call->argv[0], "select"))
+		return BURST_SELECT;
+	if (span_is(call->argv[0], "cluster") || span_is(call->argv[0], "trimslots"))
+		return BURST_CLUSTER;
+	if (call->argc == 3 && span_is(call->argv[0], "swapdb") && !span_is(call->argv[1], "0") &&
+	    !span_is(call->argv[2], "0"))
+		return BURST_SKIPPED;
 	for (unsigned i = 0; i < sizeof(skipped) / sizeof(skipped[0]); i++)
 		if (span_is(call->argv[0], skipped[i]))
 			return BURST_SKIPPED;
@@ -117,7 +125,7 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 		b->full |= kind == BURST_RUNS && call_stands_alone(call);
 	}
 	b->members[b->count] = kind == BURST_RUNS     ? member_of(l->node->group, call)
-			       : kind == BURST_GETACK ? BURST_ALONE
+			       : kind >= BURST_GETACK ? BURST_ALONE
 						      : BURST_NOBODY;
 	s->parsed += command->size;
 	s->whole -= s->whole < command->size ? s->whole : command->size;

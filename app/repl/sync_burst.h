@@ -33,7 +33,10 @@ enum burst_kind {
 	BURST_RUNS,
 	BURST_SKIPPED, /* it changes no key, and is not run */
 	BURST_EXEC,    /* not run either, but blocked clients are served now */
-	BURST_GETACK,  /* the primary asks for our offset */
+	/* Data lcore 1 handles those from here on. */
+	BURST_GETACK, /* the primary asks for our offset */
+	BURST_SELECT,
+	BURST_CLUSTER, /* stream_cluster.h */
 };
 
 #define BURST_ALONE  255u /* it is run by data lcore 1 while all others stand still */

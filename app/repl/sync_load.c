@@ -182,6 +182,7 @@ finish_loading(struct repl_lcore *l)
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
 	sync_file_end(l);
+	repl->stream_db = s->keys.history.db > 0 ? s->keys.history.db : 0;
 	repl->load.empty += s->keys.empty;
 	rdb_keys_free(&s->keys);
 	memcpy(repl->id, s->id, sizeof(repl->id));

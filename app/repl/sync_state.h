@@ -22,6 +22,7 @@ enum greeting {
 	GREET_IP,
 	GREET_CAPA,
 	GREET_VERSION,
+	GREET_NODE_ID,
 	GREET_DONE
 };
 
@@ -68,6 +69,7 @@ struct sync {
 	enum sync_end broken; /* why the link ends behind them */
 	/* The offset at which the stream began on this link, and how fresh our data was then. */
 	uint64_t began_at, fresh_before_us;
+	uint64_t streams_since_us;
 	/* For a transaction that begins behind the parsed bytes. searched: bytes read in vain for
 	 * its EXEC; whole: once that is here, all bytes of it that are not parsed yet. */
 	size_t searched, whole;

@@ -288,8 +288,7 @@ link_reads_a_part_at_a_time(struct host *host)
 void
 refused_syncs_wait_a_minute_at_most(struct host *host)
 {
-	static const uint64_t waits_ms[] = {200,   400,   800,   1600,  3200, 6400,
-					    12800, 25600, 51200, 60000, 60000};
+	static const uint64_t waits_ms[] = {2000, 4000, 8000, 16000, 32000, 60000, 60000};
 	struct caller admin, link;
 	dial(&admin, host, 2);
 	make_replica(&admin, &link);
