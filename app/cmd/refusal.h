@@ -30,7 +30,7 @@ enum refusal {
 	/* Handlers of operators' commands refuse for these reasons. */
 	REFUSAL_CLUSTER_MODE,    /* REPLICAOF, FAILOVER, MOVE or SWAPDB on a cluster node */
 	REFUSAL_NO_CLUSTER_MODE, /* CLUSTER, ASKING, READONLY or READWRITE on any other node */
-	REFUSAL_NO_FEATURE,      /* BGREWRITEAOF, FAILOVER, MODULE LOAD */
+	REFUSAL_NO_FEATURE,      /* BGREWRITEAOF, MODULE LOAD */
 	REFUSAL_DEBUG_DISABLED,  /* enable-debug-command */
 	REFUSAL_SAVING,          /* SAVE or BGSAVE while a snapshot is being made */
 	REFUSAL_CONFIG_UNKNOWN,

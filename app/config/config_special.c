@@ -150,11 +150,13 @@ static const struct {
 	const char *word;
 	unsigned flag;
 } shutdown_words[] = {
-	{"default", 0              },
-        {"save",    SHUTDOWN_SAVE  },
-        {"nosave",  SHUTDOWN_NOSAVE},
-	{"now",     SHUTDOWN_NOW   },
-        {"force",   SHUTDOWN_FORCE },
+	{"default",  0                },
+	{"save",     SHUTDOWN_SAVE    },
+	{"nosave",   SHUTDOWN_NOSAVE  },
+	{"now",      SHUTDOWN_NOW     },
+	{"force",    SHUTDOWN_FORCE   },
+	{"safe",     SHUTDOWN_SAFE    },
+	{"failover", SHUTDOWN_FAILOVER},
 };
 
 static enum config_result
@@ -170,13 +172,14 @@ take_shutdown(unsigned *flags, const char *value, char *error)
 			if (strcasecmp(word, shutdown_words[i].word) == 0)
 				break;
 		if (value == NULL || i == COUNT(shutdown_words))
-			return config_bad(error, "argument(s) must be one of the following: "
-						 "default, save, nosave, now, force");
+			return config_bad(error,
+					  "argument(s) must be one of the following: "
+					  "default, save, nosave, now, force, safe, failover");
 		set |= shutdown_words[i].flag;
 	}
 	if (count == 0)
 		return config_bad(error, "argument(s) must be one of the following: default, save, "
-					 "nosave, now, force");
+					 "nosave, now, force, safe, failover");
 	if ((set & both) == both)
 		return config_bad(error, "shutdown options SAVE and NOSAVE can't be used "
 					 "simultaneously");

@@ -47,9 +47,9 @@ repl_of(const struct repl *repl, unsigned member)
 }
 
 /* True during a manual failover and a shutdown, because replicas wait for an offset that does not
- * move. True while the file is loaded, when there is no offset yet; and until our role is certain, so
- * that replicas can go on where the file ends. True from the moment a primary is told to become a
- * replica, because its new primary would not know what it appended. */
+ * move. True while the file is loaded, when there is no offset yet; and until our role is certain,
+ * so that replicas can go on where the file ends. True from the moment a primary is told to become
+ * a replica, because its new primary would not know what it appended. */
 bool
 repl_writes_paused(const struct repl_lcore *l)
 {
@@ -115,7 +115,8 @@ repl_wants_barrier(const struct repl_lcore *l)
 		return rdb_load_wants_barrier(l) || l->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       l->server->feed.failed || replica_waits(l) || sync_waits(l) ||
-	       rdb_file_wants_barrier(l) || l->shutdown_asked || l->backlog_expired;
+	       rdb_file_wants_barrier(l) || l->shutdown_asked || l->backlog_expired ||
+	       failover_wants_barrier(l) || shutdown_wants_barrier(l);
 }
 
 /* repl-backlog-ttl: a primary that has had no replica for so long stops collecting its writes. Its
@@ -167,6 +168,8 @@ repl_act(struct repl_lcore *l)
 	}
 	if (l->backlog_expired)
 		drop_backlog(l);
+	shutdown_act(l);
+	failover_act(l);
 	if (l->emptied)
 		repl_drop_all(l);
 	if ((l->new_history || l->role_changed) && sync_catch_up(l))
@@ -276,6 +279,8 @@ repl_next_at(const struct repl_lcore *l)
 	bool polls = config->save_points.count > 0 || l->node->backlog;
 	if (l->self == 1 && polls && l->watch_at_us + SAVE_POLL_US < at)
 		at = l->watch_at_us + SAVE_POLL_US;
+	if (failover_next_at(l) < at)
+		at = failover_next_at(l);
 	if (l->self == 1 && rdb_load_next_at(l) < at)
 		at = rdb_load_next_at(l);
 	if (l->share != NULL && key_delay_waits(&l->snapshot_delay, l->now_us) &&

@@ -102,5 +102,5 @@ uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *repl
 void repl_new_id(struct repl *repl, struct prng *prng);
 /* Switches the collecting of effects on or off for all lcores. Call it inside a barrier. */
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
-/* Disconnects the replicas that this lcore sends to. */
+/* Disconnects the replicas to which this lcore has begun to send. */
 void repl_drop_replicas(struct repl_lcore *l, enum replica_cut why);

@@ -48,6 +48,34 @@ repl_ask_acks(struct repl_lcore *l)
 
 /* ---- commands ---- */
 
+/* After any other error than these a stock replica would forget its offset. */
+static const char *
+refusal_of_sync(const struct repl *repl)
+{
+	if (repl_facts_undecided(repl->facts))
+		return "LOADING This node does not know yet whether it is still a primary";
+	if (repl->failover.state != FAILOVER_NONE)
+		return "NOMASTERLINK Can't SYNC while failing over";
+	if (repl_role_shown(repl) == REPL_REPLICA && !repl_facts_link_up(repl->facts))
+		return "NOMASTERLINK Can't SYNC while not connected with my master";
+	return NULL;
+}
+
+/* PSYNC ... FAILOVER: our primary asks us to take its place. */
+static const char *
+refusal_of_takeover(const struct repl *repl, struct span id)
+{
+	if (repl->slots != NULL)
+		return "ERR PSYNC FAILOVER is not allowed in cluster mode.";
+	if (repl_role_shown(repl) == REPL_PRIMARY)
+		return "ERR PSYNC FAILOVER can't be sent to a master.";
+	if (id.len != REPL_ID_LEN || memcmp(id.at, repl->id, REPL_ID_LEN) != 0)
+		return "ERR PSYNC FAILOVER replid must match my replid.";
+	if (!repl->backlog)
+		return "ERR PSYNC FAILOVER is refused: this replica needs a full sync.";
+	return repl->failover.state != FAILOVER_NONE ? refusal_of_sync(repl) : NULL;
+}
+
 /* Redis: syncCommand(). */
 static void
 call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
@@ -55,13 +83,13 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	struct client *client = client_of_session(call->session);
 	int64_t offset = -1;
 	bool sync = span_is(call->argv[0], "sync");
-	/* After any other error a stock replica would forget its offset. */
-	if (repl_facts_undecided(l->node->facts)) {
-		resp_error(w, "LOADING This node does not know yet whether it is still a primary");
-		return;
-	}
-	if (l->node->role == REPL_REPLICA && !repl_facts_link_up(l->node->facts)) {
-		resp_error(w, "NOMASTERLINK Can't SYNC while not connected with my master");
+	bool takes_over = !sync && call->argc > 3 && span_is(call->argv[3], "failover");
+	const char *error =
+		takes_over ? refusal_of_takeover(l->node, call->argv[1]) : refusal_of_sync(l->node);
+	if (call->session->flags & SESSION_REPLICA)
+		return; /* Redis ignores a second PSYNC too */
+	if (error != NULL) {
+		resp_error(w, error);
 		return;
 	}
 	if (!sync && !take_integer(call->argv[2], &offset, w)) {
@@ -71,7 +99,7 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		return;
 	}
 	struct span id = sync ? (struct span){NULL, 0} : call->argv[1];
-	const char *error = replica_ask(l, client, id, offset);
+	error = replica_ask(l, client, id, offset, takes_over);
 	if (error != NULL)
 		resp_error(w, error);
 }
@@ -190,18 +218,6 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 	}
 }
 
-/* Changes the configuration of all members, which CONFIG REWRITE writes. Inside a barrier, or with
- * one lcore. */
-static void
-note_primary(const struct repl *repl, uint32_t address, uint16_t port)
-{
-	for (unsigned i = 0; i < repl->lcores; i++) {
-		struct config *config = server_config(repl->group->members[i]);
-		config->replicaof_address = address;
-		config->replicaof_port = port;
-	}
-}
-
 /* Logs the client that sent REPLICAOF, in redis-server's words. port is 0 for NO ONE. */
 static void
 log_request(const struct repl_lcore *l, const struct session *by, uint32_t address, uint16_t port)
@@ -223,6 +239,10 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	const struct config *config = server_config(l->server);
 	uint32_t address = 0;
 	int64_t port = 0;
+	if (l->node->failover.state != FAILOVER_NONE) {
+		resp_error(w, "ERR REPLICAOF not allowed while failing over.");
+		return;
+	}
 	if (!span_is(call->argv[1], "no") || !span_is(call->argv[2], "one")) {
 		if (call->session->flags & SESSION_REPLICA) {
 			resp_error(w, "ERR Command is not valid when client is a replica.");
@@ -247,10 +267,7 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		resp_simple(w, port != 0 ? "OK Already connected to specified master" : "OK");
 		return;
 	}
-	note_primary(l->node, address, (uint16_t)port);
-	l->server->wants |= SERVER_WANT_CONFIG_CHANGED;
-	repl_follow(l->node, address, (uint16_t)port);
-	repl_settle_everywhere(l);
+	repl_set_primary(l, address, (uint16_t)port);
 	log_request(l, call->session, address, (uint16_t)port);
 	resp_simple(w, "OK");
 }
@@ -266,6 +283,8 @@ repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		call_wait(l, call, w);
 	else if (span_is(call->argv[0], "replicaof") || span_is(call->argv[0], "slaveof"))
 		call_replicaof(l, call, w);
+	else if (span_is(call->argv[0], "failover"))
+		failover_call(l, call, w);
 	else if (span_is(call->argv[0], "role"))
 		call_role(l, w);
 	else

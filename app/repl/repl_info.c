@@ -140,7 +140,8 @@ repl_info(const struct repl_lcore *l, struct text *out)
 			 replica_state_name(state), atomic_load(&e->acked),
 			 state == REPLICA_ONLINE ? repl_lag_s(l, e) : 0);
 	}
-	text_add(out, "master_failover_state:no-failover\r\nmaster_replid:%s\r\n", repl->id);
+	text_add(out, "master_failover_state:%s\r\nmaster_replid:%s\r\n",
+		 failover_state_name(repl->failover.state), repl->id);
 	text_add(out, "master_replid2:%s\r\nmaster_repl_offset:%lu\r\n", repl->id2, end);
 	text_add(out, "second_repl_offset:%ld\r\nrepl_backlog_active:%d\r\n",
 		 repl->second_offset != 0 ? (long)repl->second_offset : -1L, repl->backlog);

@@ -94,6 +94,20 @@ repl_follow(struct repl *repl, uint32_t address, uint16_t port)
 			 port != 0 ? 0 : SLOT_MODE_REPLICA);
 }
 
+void
+repl_set_primary(struct repl_lcore *l, uint32_t address, uint16_t port)
+{
+	struct repl *repl = l->node;
+	for (unsigned i = 0; i < repl->lcores; i++) {
+		struct config *config = server_config(repl->group->members[i]);
+		config->replicaof_address = address;
+		config->replicaof_port = port;
+	}
+	l->server->wants |= SERVER_WANT_CONFIG_CHANGED;
+	repl_follow(repl, address, port);
+	repl_settle_everywhere(l);
+}
+
 bool
 repl_role_is_pending(const struct repl *repl)
 {

@@ -14,6 +14,8 @@ void repl_drop_all(struct repl_lcore *l);
 /* REPLICAOF, outside of cluster mode: follows this primary from the next barrier on. With port 0
  * the node becomes a primary. address is in host order. Any actor may call it. */
 void repl_follow(struct repl *repl, uint32_t address, uint16_t port);
+/* Does the same, and changes the configuration that CONFIG REWRITE writes. */
+void repl_set_primary(struct repl_lcore *l, uint32_t address, uint16_t port);
 /* Returns whether REPLICAOF has been answered, and the barrier that carries it out is still to
  * come. Any data lcore may call this and the next function. */
 bool repl_role_is_pending(const struct repl *repl);

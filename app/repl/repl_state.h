@@ -16,6 +16,7 @@
 #include "app/ipc/mail.h"
 #include "app/ipc/notes.h"
 #include "app/net/stack.h"
+#include "app/repl/failover.h"
 #include "app/repl/file_pieces.h"
 #include "app/repl/key_delay.h"
 #include "app/repl/psync.h"
@@ -65,6 +66,7 @@ struct repl {
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
 	struct moving_slots moving;
+	struct failover failover;
 	struct shutdown shutdown;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */

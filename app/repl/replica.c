@@ -7,6 +7,7 @@
 
 #include "app/cmd/command.h"
 #include "app/repl/psync.h"
+#include "app/repl/repl_role.h"
 #include "app/repl/replica_internal.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
@@ -17,6 +18,7 @@
 /* Replicas that lost the same primary ask a new one at about the same time. The first one waits so
  * long for others to share its snapshot, as with redis-server's repl-diskless-sync-delay. */
 #define GATHER_US            250000
+#define VERSION_OF_HANDOVER  9 /* of Valkey: it obeys CLUSTER FAILOVER FORCE REPLICAID */
 #define SYNC_DELAY_DEFAULT_S 5 /* of repl-diskless-sync-delay */
 
 _Static_assert(REPL_REPLICAS_MAX <= 64, "good_replicas has a bit for each");
@@ -197,11 +199,10 @@ reader_of(unsigned capa, bool plain_sync)
 }
 
 const char *
-replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset)
+replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset,
+	    bool takes_over)
 {
 	struct allocator *a = l->allocator;
-	if (find(l, client) != NULL)
-		return NULL; /* Redis's syncCommand() ignores a second PSYNC too */
 	struct replica *r = a->alloc(a, sizeof(*r));
 	if (r == NULL)
 		return "ERR no memory for another replica";
@@ -216,6 +217,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	r->lcore = l;
 	r->entry = entry;
 	r->wanted = offset;
+	r->takes_over = takes_over;
 	r->capa_eof = client->session.replica_capa & CAPA_EOF;
 	r->capa_psync2 = client->session.replica_capa & CAPA_PSYNC2;
 	r->without_keys = client->session.replica_capa & CAPA_NO_KEYS;
@@ -346,14 +348,28 @@ replica_waits(const struct repl_lcore *l)
 		return false;
 	for (const struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED &&
-		    (can_begin_full(l, r) || can_continue(l->node, r)))
+		    (r->takes_over || can_begin_full(l, r) || can_continue(l->node, r)))
 			return true;
 	return false;
+}
+
+static void
+take_over(struct repl_lcore *l, struct replica *r)
+{
+	r->takes_over = false;
+	if (repl_role_shown(l->node) == REPL_PRIMARY)
+		return;
+	repl_set_primary(l, 0, 0);
+	notes_add(l->notes, NOTE_NOTICE, "MASTER MODE enabled (failover request from 'addr=%s')",
+		  r->client->session.address);
 }
 
 void
 replica_act(struct repl_lcore *l)
 {
+	for (struct replica *r = l->replicas; r != NULL; r = r->next)
+		if (state_of(r) == REPLICA_ASKED && r->takes_over)
+			take_over(l, r);
 	if (!repl_facts_role_is_settled(l->node->facts))
 		return;
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
@@ -469,6 +485,24 @@ replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset)
 		idle_wake(&l->node->idles[i]);
 }
 
+const char *
+replica_successor(const struct repl *repl)
+{
+	const char *id = NULL;
+	for (unsigned i = 0; i < repl->lcores; i++)
+		for (const struct replica *r = repl_of(repl, i)->replicas; r != NULL; r = r->next) {
+			const struct session *session = &r->client->session;
+			if (state_of(r) == REPLICA_FREE || r->without_stream)
+				continue;
+			if (session->replica_version < VERSION_OF_HANDOVER)
+				return NULL;
+			if (state_of(r) == REPLICA_ONLINE && session->replica_node_id != NULL &&
+			    atomic_load(&r->entry->acked) >= repl->shutdown.offset)
+				id = session->replica_node_id;
+		}
+	return id;
+}
+
 void
 repl_client_gone(struct repl_lcore *l, const struct client *client)
 {
@@ -500,5 +534,6 @@ void
 repl_drop_replicas(struct repl_lcore *l, enum replica_cut why)
 {
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
-		replica_cut_off(l, r, why);
+		if (state_of(r) != REPLICA_ASKED) /* that one has been sent nothing yet */
+			replica_cut_off(l, r, why);
 }

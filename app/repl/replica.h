@@ -18,6 +18,7 @@
 
 struct client;
 struct remote_part;
+struct repl;
 struct repl_lcore;
 struct session;
 
@@ -81,9 +82,10 @@ replica_state_name(enum replica_state state)
 
 /* Handles PSYNC, or SYNC if id.at is NULL. Returns the error for the client, or NULL: then the next
  * barrier decides between a partial and a full sync. id is copied. client is used until
- * repl_client_gone(). All functions here run on the lcore that has the replica's connection. */
-const char *replica_ask(struct repl_lcore *l, struct client *client, struct span id,
-			int64_t offset);
+ * repl_client_gone(). With takes_over this node becomes a primary first (failover.h).
+ * All functions here run on the lcore that has the replica's connection. */
+const char *replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset,
+			bool takes_over);
 /* Notes an option of REPLCONF in the session. Returns false for an unknown rdb-filter-only. */
 bool replica_option(struct repl_lcore *l, struct client *client, struct span name,
 		    struct span value);
@@ -91,6 +93,9 @@ bool replica_option(struct repl_lcore *l, struct client *client, struct span nam
 void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset);
 /* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
 void replica_killed(void *repl_lcore, struct session *session);
+/* Returns the cluster's id of a replica that has all of the stream. Returns NULL if there is none,
+ * or if any replica would not understand CLUSTER FAILOVER in the stream. Call it in a barrier. */
+const char *replica_successor(const struct repl *repl);
 /* Updates this lcore's bits of server_group.good_replicas. */
 void replica_count_good(struct repl_lcore *l);
 /* Returns whether a replica waits for replica_act(), which begins its sync inside a barrier. */

@@ -27,6 +27,7 @@ struct replica {
 	bool capa_eof, capa_psync2;
 	bool plain; /* SYNC: the snapshot comes without a line that names the history */
 	enum snapshot_reader reader;
+	bool takes_over;      /* it is our primary, and this node has yet to take its place */
 	bool without_keys;    /* rdb-filter-only: its snapshot has no keys */
 	bool without_stream;  /* rdb-only: it is disconnected after its snapshot */
 	bool heard;           /* it has acknowledged something, so it does so each second */

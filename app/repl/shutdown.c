@@ -12,6 +12,8 @@
 #define SHUTDOWN_POLL_US                                                                           \
 	5000 /* how often to check on other lcores and the disk, which send no mail */
 
+#define HANDOVER_US 100000 /* how long replicas have to acknowledge SHUTDOWN FAILOVER */
+
 static void
 set_state(struct shutdown *shutdown, enum shutdown_state state)
 {
@@ -32,8 +34,21 @@ stay(struct repl_lcore *l, enum shutdown_event why)
 	publish_event(repl, why);
 	set_state(&repl->shutdown, SHUTDOWN_IDLE);
 	repl->shutdown.words = 0;
+	repl->shutdown.asks_replica = repl->shutdown.has_asked = false;
 	atomic_store(&repl->group->shutting_down, false);
 	atomic_store(&repl->shutdown.given_up, repl->shutdown.asked);
+}
+
+static bool
+serves_slots(const struct repl *repl)
+{
+	for (unsigned slot = 0; repl->slots != NULL && slot < SLOT_COUNT; slot++) {
+		enum slot_state state =
+			slot_word_state(slot_table_get(repl->slots, (uint16_t)slot));
+		if (state == SLOT_LOCAL || state == SLOT_MIGRATING)
+			return true;
+	}
+	return false;
 }
 
 const char *
@@ -46,6 +61,14 @@ shutdown_ask(struct repl_lcore *first, unsigned words)
 			return "ERR No shutdown in progress.";
 		stay(first, SHUTDOWN_EVENT_ABORTED);
 		return NULL;
+	}
+	if ((words & SHUTDOWN_SAFE) && serves_slots(repl)) {
+		notes_add(first->notes, NOTE_WARNING,
+			  "This is a voting primary. Shutting down may cause the cluster to go "
+			  "down. %s",
+			  words & SHUTDOWN_FORCE ? "Exit anyway." : "Can't exit.");
+		if (!(words & SHUTDOWN_FORCE))
+			return "ERR Errors trying to SHUTDOWN. Check logs.";
 	}
 	shutdown->words |= words;
 	if (shutdown->state != SHUTDOWN_IDLE)
@@ -64,6 +87,44 @@ shutdown_ask(struct repl_lcore *first, unsigned words)
 	repl_settle_everywhere(first);
 	return NULL;
 }
+
+/* ---- SHUTDOWN FAILOVER ---- */
+
+bool
+shutdown_wants_barrier(const struct repl_lcore *l)
+{
+	return l->node->shutdown.asks_replica && l->self == 1;
+}
+
+/* Asks a replica that has all of the stream to take over, as Valkey does. Replicas then get a
+ * moment to acknowledge that, before this node falls silent. */
+void
+shutdown_act(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	struct shutdown *shutdown = &repl->shutdown;
+	if (!shutdown_wants_barrier(l))
+		return;
+	shutdown->asks_replica = false;
+	shutdown->has_asked = true;
+	const char *id = replica_successor(repl);
+	if (id == NULL) {
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Unable to find a replica to perform the auto failover on shutdown.");
+		return;
+	}
+	struct span ask[] = {SPAN("CLUSTER"), SPAN("FAILOVER"), SPAN("FORCE"), SPAN("REPLICAID"),
+			     span_of(id)};
+	feed_command(l->server, ask, sizeof(ask) / sizeof(ask[0]));
+	repl_flush(l);
+	shutdown->offset = stream_end(&repl->stream);
+	shutdown->until_us = l->server->now_us + HANDOVER_US;
+	feed_command(l->server, (struct span[]){SPAN("REPLCONF"), SPAN("GETACK"), SPAN("*")}, 3);
+	repl_flush(l);
+	notes_add(l->notes, NOTE_NOTICE, "Perform auto failover to replica %s on shutdown.", id);
+}
+
+/* ---- the last steps ---- */
 
 /* Logs which replicas stay behind, in redis-server's words. */
 static void
@@ -132,6 +193,11 @@ shutdown_turn(struct repl_lcore *first)
 		break;
 	case SHUTDOWN_WAITING:
 		if (first->now_us < shutdown->until_us && !repl_all_acked(repl, shutdown->offset))
+			break;
+		shutdown->asks_replica = (shutdown->words & SHUTDOWN_FAILOVER) &&
+					 !shutdown->has_asked && repl->slots != NULL &&
+					 repl->role == REPL_PRIMARY && !repl->load.under_way;
+		if (shutdown->asks_replica)
 			break;
 		log_replicas(first);
 		if (!saves(first)) {

@@ -7,8 +7,8 @@
  *
  * L1  The file has every write that was acknowledged: from the first step on writes wait, while
  *     reads and the bus go on.
- * L2  Nothing is appended to the stream any more, so that replicas which have all of it go on with
- *     +CONTINUE after the restart.
+ * L2  Nothing is appended to the stream after the file's offset, so that replicas which have all of
+ *     it go on with +CONTINUE after the restart.
  * Written inside a barrier, or by data lcore 1.
  */
 #pragma once
@@ -33,6 +33,8 @@ enum shutdown_event {
 struct shutdown {
 	enum shutdown_state state; /* written by set_state() of shutdown.c only */
 	_Atomic uint64_t event;    /* asked * SHUTDOWN_EVENT_COUNT + enum shutdown_event */
+	bool asks_replica; /* SHUTDOWN FAILOVER: shutdown_act() is to ask a replica to take over */
+	bool has_asked;
 	unsigned words;            /* enum shutdown_word, of all requests together */
 	uint64_t asked;            /* shutdowns so far */
 	_Atomic uint64_t given_up; /* number of the last one that failed or was aborted */
@@ -46,6 +48,9 @@ struct shutdown {
 const char *shutdown_ask(struct repl_lcore *first, unsigned words);
 /* Each turn of data lcore 1: takes the next step when it is due. */
 void shutdown_turn(struct repl_lcore *first);
+/* Returns whether shutdown_act() has work for this lcore, inside a barrier. */
+bool shutdown_wants_barrier(const struct repl_lcore *l);
+void shutdown_act(struct repl_lcore *l);
 /* Returns when shutdown_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
 uint64_t shutdown_next_at(const struct repl_lcore *first);
 /* Appends the line of INFO server about a shutdown in progress. */

@@ -26,7 +26,7 @@ struct repl_lcore;
 struct resp_writer;
 
 struct moving_slots { /* all zero: no slot is moving */
-	/* For each slot: 0, or the number of its job from 1, or UINT8_MAX for a job without name. */
+	/* By slot: 0, the number of its job from 1, or UINT8_MAX for a job without a name. */
 	uint8_t job_of[SLOT_COUNT];
 	char names[MOVING_JOBS_MAX][MOVING_JOB_NAME_LEN]; /* a free one begins with a zero */
 };

@@ -271,21 +271,18 @@ ask_sync(struct repl_lcore *l)
 	char text[NUMBER_SIZE_MAX + 1];
 	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
 	text[n] = '\0';
+	struct span words[] = {SPAN("PSYNC"), span_of(repl->id), span_of(text), SPAN("FAILOVER")};
 	sync_set_state(l->sync, SYNC_ASKING);
 	if (!may_continue(repl)) {
 		notes_add(l->notes, NOTE_NOTICE,
 			  "Partial resynchronization not possible (no cached master)");
-		return say(l, (struct span[]){SPAN("PSYNC"), SPAN("?"), SPAN("-1")}, 3);
+		words[1] = SPAN("?");
+		words[2] = SPAN("-1");
+	} else {
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Trying a partial resynchronization (request %s:%s).", repl->id, text);
 	}
-	notes_add(l->notes, NOTE_NOTICE, "Trying a partial resynchronization (request %s:%s).",
-		  repl->id, text);
-	return say(l,
-		   (struct span[]){
-			   SPAN("PSYNC"),
-			   {(const uint8_t *)repl->id, REPL_ID_LEN},
-			   {(uint8_t *)text,           n          }
-        },
-		   3);
+	return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
 }
 
 /* Valkey names a replica by this id when it asks one to take over at its shutdown. */
@@ -498,6 +495,8 @@ on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span ans
 static enum sync_end
 on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primary_values *values)
 {
+	if (line != PRIMARY_MORE && line != PRIMARY_ALIVE)
+		failover_answered(l, line == PRIMARY_FULLRESYNC || line == PRIMARY_CONTINUE);
 	switch (line) {
 	case PRIMARY_MORE:
 	case PRIMARY_ALIVE:

@@ -58,8 +58,8 @@ is_half(struct sync *s, size_t at, enum sync_end *reason)
 
 /*
  * A transaction needs no MULTI here, since nobody sees a part of it. Redis up to 6.2 also sends
- * SCRIPT LOAD; what a script writes comes as commands. Databases other than 0 are empty, or the link
- * would have ended, so swapping two of them changes nothing.
+ * SCRIPT LOAD; what a script writes comes as commands. Databases other than 0 are empty, or the
+ * link would have ended, so swapping two of them changes nothing.
  */
 static enum burst_kind
 kind_of(const struct call *call)

@@ -7,8 +7,8 @@
  * This needs no barrier, since no key is touched. If the disk is slower, bytes wait in the
  * connection, whose window closes.
  *
- * With repl-diskless-load swapdb the file is in memory. A file on disk replaces the RDB file once it
- * has been loaded; a node without keys writes it while it loads.
+ * With repl-diskless-load swapdb the file is in memory. A file on disk replaces the RDB file once
+ * it has been loaded; a node without keys writes it while it loads.
  */
 #include "app/repl/sync_state.h"
 

@@ -23,7 +23,6 @@ cmd_replicaof(struct server *server, struct call *call, struct resp_writer *w)
 		cmd_replication(server, call, w);
 }
 
-/* The first two answers are those of Redis 7.0. */
 void
 cmd_failover(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -31,10 +30,6 @@ cmd_failover(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(refuse_in_handler(server, REFUSAL_CLUSTER_MODE, w),
 			   "ERR FAILOVER not allowed in cluster mode. "
 			   "Use CLUSTER FAILOVER command instead.");
-	else if (call->argc == 2 && span_is(call->argv[1], "abort"))
-		resp_error(w, "ERR No failover in progress.");
 	else
-		resp_error(refuse_in_handler(server, REFUSAL_NO_FEATURE, w),
-			   "ERR This node has no FAILOVER. Use SENTINEL FAILOVER, or "
-			   "REPLICAOF NO ONE at the replica, then REPLICAOF here");
+		cmd_replication(server, call, w);
 }

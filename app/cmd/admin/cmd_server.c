@@ -256,7 +256,8 @@ cmd_time(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 take_shutdown_words(const struct call *call, unsigned *words)
 {
-	static const char *const names[] = {"save", "nosave", "now", "force", "abort"};
+	static const char *const names[] = {"save",  "nosave", "now",     "force",
+					    "abort", "safe",   "failover"};
 	const unsigned both = SHUTDOWN_SAVE | SHUTDOWN_NOSAVE;
 	*words = 0;
 	for (uint32_t i = 1; i < call->argc; i++) {
@@ -265,8 +266,8 @@ take_shutdown_words(const struct call *call, unsigned *words)
 			k++;
 		*words |= 1u << k;
 	}
-	return *words < SHUTDOWN_ABORT << 1 && (*words & both) != both &&
-	       (*words <= SHUTDOWN_ABORT || !(*words & SHUTDOWN_ABORT));
+	return *words < SHUTDOWN_FAILOVER << 1 && (*words & both) != both &&
+	       (*words == SHUTDOWN_ABORT || !(*words & SHUTDOWN_ABORT));
 }
 
 void

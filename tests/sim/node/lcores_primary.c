@@ -175,7 +175,7 @@ link_ends_if_its_file_is_unreadable(struct host *host)
 	expect_recovery(&admin, &link);
 }
 
-/* A command of the handshake that is sent in pieces. redis-server sends AUTH whatever its length. */
+/* This command of the handshake is sent in pieces. redis-server sends AUTH of any length. */
 void
 longest_auth_reaches_the_primary(struct host *host)
 {

@@ -49,16 +49,6 @@ is_read(const char *field)
 	return found;
 }
 
-/* The code that reads these fields follows in the next commits. */
-static bool
-is_new(const char *field)
-{
-	return strstr("watchdog_period_ms rdb_field_ttl_format rdb_key_save_delay "
-		      "cluster_link_sendbuf_limit "
-		      "cluster_announce_human_nodename cluster_restart_handover",
-		      field) != NULL;
-}
-
 START_TEST(every_field_of_a_directive_is_read)
 {
 	sources = calloc(1, SOURCES_MAX);
@@ -67,7 +57,7 @@ START_TEST(every_field_of_a_directive_is_read)
 	ck_assert(is_read("maxclients") && !is_read("no_such_field"));
 	for (size_t i = 0; i < config_table_count; i++) {
 		const struct directive *row = &config_table[i];
-		ck_assert_msg(row->field == NULL || is_read(row->field) || is_new(row->field),
+		ck_assert_msg(row->field == NULL || is_read(row->field),
 			      "%s: no code reads config.%s", row->name, row->field);
 	}
 	free(sources);
