@@ -202,13 +202,17 @@ key_is_locked(struct server *server, bool barrier, struct span name)
 	return key_locks_have(&key_owner->key_locks, key.hash);
 }
 
-/* call is a single command, inside or outside a transaction. */
+/* call is a single command, inside or outside a transaction. A script cannot wait halfway, so one
+ * that may use any key counts as naming a locked one. */
 static bool
 names_locked_key(struct server *server, bool barrier, const struct call *call)
 {
 	struct call_keys k;
-	if (!(call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) ||
-	    !command_keys(call->command, call->argv, call->argc, &k))
+	if (!(call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)))
+		return false;
+	if ((call->command->traits & TRAIT_RUNS_SCRIPT) && !script_keys_are_declared(server, call))
+		return true;
+	if (!command_keys(call->command, call->argv, call->argc, &k))
 		return false;
 	for (uint32_t i = 0; i < call_keys_count(&k); i++)
 		if (key_is_locked(server, barrier, call->argv[call_keys_at(&k, i)]))

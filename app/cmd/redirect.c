@@ -250,13 +250,13 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 	enum slot_state state = slot_word_state(word);
 	uint32_t mode = slot_table_mode(t);
 	enum redirect redirect = REDIRECT_NONE;
-	if (mode & SLOT_MODE_REPLICA) /* the change of role unblocks the client */
-		return false;
+	if ((mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_FOLLOWS))
+		return false; /* the change of role is about to unblock the client */
 	if (!(mode & SLOT_MODE_OK))
 		redirect = REDIRECT_DOWN;
 	else if (state == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
-	else if (state == SLOT_REMOTE)
+	else if (state == SLOT_REMOTE && !is_our_primarys(t, word))
 		redirect = REDIRECT_MOVED;
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);

@@ -21,6 +21,8 @@ bool script_by_function(const struct server *server, const struct call *call,
 /* Sets call->script_flags of an admitted call that runs a script, and returns its scope. That is
  * SCOPE_SCRIPT if the script may need other members in the middle of its run. */
 enum command_scope script_choose_scope(const struct server *server, struct call *call);
+/* Returns whether the script of a call is proven to use only the keys that the call declares. */
+bool script_keys_are_declared(const struct server *server, const struct call *call);
 /* These enclose call_execute() of ROUTE_SCRIPT, on the call's member. If script_try_lock() returns
  * false, the call has to run inside a barrier instead (scripts/scripting.h X4). */
 bool script_try_lock(struct server *server, const struct call *call);

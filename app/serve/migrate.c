@@ -14,6 +14,8 @@
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
 
+#define SCRIPT_RETRY_US 100 /* a MIGRATE that has met a script is tried again after this time */
+
 #define POLL_US 10000 /* how often to look for the end of a pause, or for a free link */
 
 struct migrate_link {
@@ -146,6 +148,16 @@ migrate_event(struct serve *serve, struct conn *conn, uint8_t events, uint64_t n
 	return true;
 }
 
+bool
+migrate_owns(const struct migration *migration, const struct conn *conn)
+{
+	const struct migrate_link *link;
+	TAILQ_FOREACH (link, &migration->links, next)
+		if (link->conn == conn)
+			return true;
+	return false;
+}
+
 /* ---- starting and finishing a job ---- */
 
 static uint16_t
@@ -184,11 +196,22 @@ void
 migrate_take(struct serve *serve, struct remote_call *p)
 {
 	struct migration *m = &serve->migration;
+	struct server_group *group = serve->of.server->group;
 	serve_run_group(serve);
+	/* A script on another lcore may yet need these keys, and could not wait for them. It
+	 * checks the count after it has taken the lock, so one of the two sees the other. */
+	atomic_fetch_add(&group->migrations, 1);
+	if (atomic_load(&group->upgrade_lock)) {
+		atomic_fetch_sub(&group->migrations, 1);
+		serve_pause(serve, p, &serve->paused_remote);
+		serve->retry_at_us = serve->of.server->now_us + SCRIPT_RETRY_US;
+		return;
+	}
 	m->taking = p;
 	serve_remote_call(serve, p);
 	if (m->taking == NULL)
 		return; /* a job has it */
+	atomic_fetch_sub(&group->migrations, 1);
 	m->taking = NULL;
 	serve_answer(serve, p);
 }
@@ -214,6 +237,7 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 	m->ended[end]++;
 	transfer_finish(job->transfer, end, job->silent ? NULL : &p->writer);
 	transfer_free(job->transfer);
+	atomic_fetch_sub(&serve->of.server->group->migrations, 1);
 	TAILQ_REMOVE(&m->jobs, job, next);
 	a->release(a, job, sizeof(*job));
 	serve->of.server->blocked--;

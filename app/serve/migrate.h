@@ -63,3 +63,5 @@ bool migrate_turn(struct serve *serve, uint64_t now_us);
 uint64_t migrate_next_at(const struct serve *serve);
 /* Ends all jobs with an error, and closes all links. Call it at shutdown. */
 void migrate_stop(struct serve *serve, uint64_t now_us);
+/* Returns whether conn is a connection to a target. */
+bool migrate_owns(const struct migration *migration, const struct conn *conn);

@@ -532,6 +532,13 @@ end_client(struct serve *serve, struct client *client, uint64_t now_us)
 }
 
 void
+serve_end_now(struct serve *serve, struct client *client, enum client_end end, uint64_t now_us)
+{
+	client->end = (uint8_t)true_reason(client, end);
+	end_client(serve, client, now_us);
+}
+
+void
 serve_end_marked(struct serve *serve, uint64_t now_us)
 {
 	struct client *client;

@@ -76,29 +76,48 @@ talk_step(struct serve *serve, struct client *client, bool *again)
 	return client_flush(client) && !serve_client_stopped(client);
 }
 
+/* Ends a client that has left or is to be closed, so that its place is free for the operator who
+ * comes to kill the script. */
+static void
+end_if_done(struct serve *serve, struct client *client, uint64_t now_us)
+{
+	if (serve_client_stopped(client))
+		serve_end_now(serve, client, CLIENT_END_QUIT, now_us);
+	else if (client->half_closed)
+		serve_end_now(serve, client, CLIENT_END_PEER, now_us);
+}
+
 /* Handles a connection's events. Returns false if they have to wait for the end of the script. */
 static bool
 talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
 	struct conn_head *head = conn_head(conn);
-	bool others = (serve->of.repl != NULL && repl_owns(serve->of.repl, conn)) ||
-		      serve->migration.link_count > 0;
-	if (others || (head->events & (CONN_END | CONN_PEER_DONE)) != 0)
+	if ((serve->of.repl != NULL && repl_owns(serve->of.repl, conn)) ||
+	    migrate_owns(&serve->migration, conn))
 		return false;
 	if (head->events & CONN_ACCEPTED) {
 		head->events &= (uint8_t)~CONN_ACCEPTED;
 		serve_accept(serve, conn, now_us);
 	}
 	struct client *client = head->user;
-	if (client == NULL || !can_talk(serve, client))
-		return client == NULL;
+	bool leaves = (head->events & (CONN_END | CONN_PEER_DONE)) != 0;
+	if (client == NULL)
+		return (head->events & CONN_END) == 0;
+	bool replicates = (client->session.flags & SESSION_REPLICA) != 0;
+	if (!can_talk(serve, client) || (leaves && replicates))
+		return false;
 	bool again = false;
 	while (talk_step(serve, client, &again))
 		;
-	if (serve_client_stopped(client))
+	if (again)
+		return false;
+	head->events = 0;
+	client->half_closed |= leaves;
+	if (!replicates)
+		end_if_done(serve, client, now_us);
+	else if (serve_client_stopped(client))
 		serve_mark_end(serve, client, CLIENT_END_QUIT); /* once the script has ended */
-	head->events = again ? head->events : 0;
-	return !again;
+	return true;
 }
 
 /* Refuses a remote call. Returns false, and does nothing, if one of its commands may run later. */

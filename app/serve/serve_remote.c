@@ -548,7 +548,9 @@ act_for(struct serve *serve, struct remote_call *p)
 		serve_return_unanswered(serve, p);
 		return;
 	}
-	bool locked = call_writes_locked_key(serve->of.server, call);
+	struct call here = *call;
+	here.route = ROUTE_BARRIER; /* so that the key locks of all lcores count */
+	bool locked = call_writes_locked_key(serve->of.server, &here);
 	if (!locked && !call_is_paused(call, serve_pause_level(serve))) {
 		call->route = ROUTE_BARRIER;
 		if (serve_remote_call(serve, p) && !serve_await_save(serve, p))
@@ -558,9 +560,9 @@ act_for(struct serve *serve, struct remote_call *p)
 	} else {
 		call->session = &p->session; /* it may be sent away later */
 		serve_pause(serve, p, &serve->paused);
-		if (locked) /* the lcore that moves its keys sends no mail */
-			serve->retry_at_us = serve->of.server->now_us + SERVE_POLL_US;
 	}
+	if (locked) /* the lcore that moves its keys sends no mail */
+		serve->retry_at_us = serve->of.server->now_us + SERVE_POLL_US;
 }
 
 void

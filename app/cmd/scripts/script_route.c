@@ -82,6 +82,13 @@ script_choose_scope(const struct server *server, struct call *call)
 	return reach == SCRIPT_REACH_ALL ? SCOPE_BARRIER : SCOPE_SCRIPT;
 }
 
+bool
+script_keys_are_declared(const struct server *server, const struct call *call)
+{
+	struct script_start start;
+	return find_reach(server, call, &start) == SCRIPT_REACH_DECLARED;
+}
+
 /* ---- the upgrade lock ---- */
 
 bool
@@ -91,8 +98,9 @@ script_try_lock(struct server *server, const struct call *call)
 	enum script_reach reach = find_reach(server, call, &start);
 	if (reach != SCRIPT_REACH_UNKNOWN)
 		return reach == SCRIPT_REACH_DECLARED;
-	server->scripting->has_upgrade_lock =
-		!atomic_exchange_explicit(&server->group->upgrade_lock, true, memory_order_acquire);
+	server->scripting->has_upgrade_lock = !atomic_exchange(&server->group->upgrade_lock, true);
+	if (atomic_load(&server->group->migrations) > 0) /* only a barrier can see all key locks */
+		script_unlock(server);
 	return server->scripting->has_upgrade_lock;
 }
 
