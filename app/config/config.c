@@ -189,9 +189,14 @@ take_bytes(struct config *config, const struct directive *row, struct span value
 			       : config_bad(error, "out of memory");
 	if (value.len >= sizeof(text))
 		return config_bad(error, "argument is too long");
-	snprintf(text, sizeof(text), "%.*s", (int)value.len, (const char *)value.at);
-	if (strlen(text) != value.len)
-		return config_bad(error, "argument must not contain a zero byte");
+	bool is_text = row->kind >= KIND_TEXT && row->kind != KIND_WORD && row->kind < KIND_NETWORK;
+	for (size_t i = 0; i < value.len; i++) {
+		if (value.at[i] == 0 && is_text)
+			return config_bad(error, "argument must not contain a zero byte");
+		/* The other kinds refuse a question mark with their usual error. */
+		text[i] = (char)(value.at[i] != 0 ? value.at[i] : '?');
+	}
+	text[value.len] = '\0';
 	return config_take(config, row, text, error);
 }
 
