@@ -90,7 +90,7 @@ struct serve {
 	uint32_t pipeline_queued;        /* the running client's queued output, in bytes */
 	uint32_t scatters;               /* under way */
 	struct remote_call_list waiting; /* WAIT */
-	struct remote_call_list saving;  /* SAVE, SHUTDOWN */
+	struct remote_call_list saving;  /* SAVE, SHUTDOWN, CONFIG SET */
 	/* These calls may be blocked on a key, and their clients have left. */
 	TAILQ_HEAD(, remote_call) leaving;
 	bool some_left;   /* the client of a paused call may have left */

@@ -129,6 +129,9 @@ void serve_answer_waits(struct serve *serve, uint64_t now_us);
 /* Queues a SAVE or SHUTDOWN that has begun in this barrier, until its outcome is known. Returns
  * false if the call waits for neither. */
 bool serve_await_save(struct serve *serve, struct remote_call *p);
+/* Holds back the replies of a call that has changed the configuration since that version, until the
+ * control lcore has applied it too. Returns false if the call has changed nothing. */
+bool serve_await_config(struct serve *serve, struct remote_call *p, uint64_t version);
 void serve_answer_saves(struct serve *serve);
 
 /* serve.c. Creates the client of a new connection, or refuses it. */

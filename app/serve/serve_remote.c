@@ -553,7 +553,9 @@ act_for(struct serve *serve, struct remote_call *p)
 	bool locked = call_writes_locked_key(serve->of.server, &here);
 	if (!locked && !call_is_paused(call, serve_pause_level(serve))) {
 		call->route = ROUTE_BARRIER;
-		if (serve_remote_call(serve, p) && !serve_await_save(serve, p))
+		uint64_t config_version = serve->of.server->config.version;
+		if (serve_remote_call(serve, p) && !serve_await_save(serve, p) &&
+		    !serve_await_config(serve, p, config_version))
 			STAILQ_INSERT_TAIL(&serve->acted, p, link);
 	} else if (call->route == ROUTE_SCRIPT) {
 		serve_pause(serve, p, &serve->paused_remote);

@@ -1,5 +1,5 @@
-/* app/serve/serve_wait.c - clients that wait for replicas (WAIT) or for the disk (SAVE, SHUTDOWN):
- * each is looked at once a turn. */
+/* app/serve/serve_wait.c - clients that wait for replicas (WAIT), for the disk (SAVE, SHUTDOWN)
+ * or for the control lcore (CONFIG SET): each is looked at once a turn. */
 #include "app/cmd/blocked_client.h"
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
@@ -13,6 +13,12 @@ static bool
 is_silent(const struct remote_call *p)
 {
 	return (p->session.flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP_NEXT)) != 0;
+}
+
+static bool
+config_is_applied(const struct serve *serve, const struct remote_call *p)
+{
+	return p->wait_offset <= atomic_load(&serve->of.repl->node->config_applied);
 }
 
 /* ---- replicas ---- */
@@ -55,6 +61,9 @@ serve_wait_is_over(const struct serve *serve)
 	const struct remote_call *p;
 	STAILQ_FOREACH(p, &serve->waiting, link)
 	if (wait_is_over(serve, p, 0))
+		return true;
+	STAILQ_FOREACH(p, &serve->saving, link)
+	if (p->client->session.wait == WAIT_BARRIER && config_is_applied(serve, p))
 		return true;
 	return false;
 }
@@ -129,6 +138,16 @@ serve_await_save(struct serve *serve, struct remote_call *p)
 	return true;
 }
 
+bool
+serve_await_config(struct serve *serve, struct remote_call *p, uint64_t version)
+{
+	if (serve->of.server->config.version == version || serve->of.repl == NULL)
+		return false;
+	p->wait_offset = serve->of.server->config.version;
+	STAILQ_INSERT_TAIL(&serve->saving, p, link);
+	return true;
+}
+
 static void
 reply_outcome(const struct repl *repl, bool saves, struct resp_writer *w)
 {
@@ -147,6 +166,8 @@ answer_save(const struct serve *serve, struct remote_call *p)
 {
 	const struct repl_lcore *l = serve->of.server->hooks.replication;
 	const struct repl *repl = l->node;
+	if (p->client->session.wait == WAIT_BARRIER) /* CONFIG SET has its reply already */
+		return config_is_applied(serve, p) || serve->draining;
 	bool saves = p->client->session.wait == WAIT_SAVE;
 	bool known =
 		p->wait_offset <= atomic_load(saves ? &repl->file.ended : &repl->shutdown.given_up);

@@ -426,12 +426,15 @@ last_configuration_wins(struct host *host)
 	dial(&c[0], host, 2);
 	dial(&c[1], host, 1);
 	freeze(host, 0, true);
-	caller_ask(&c[0], &answer, "CONFIG SET timeout 1000");
-	caller_ask(&c[1], &answer, "CONFIG SET timeout 2000");
-	expect(says(&answer, "OK"), "CONFIG SET says %s", answer.text);
-	pass(1000);
-	freeze(host, 0, false);
+	caller_say(&c[0], "CONFIG SET timeout 1000");
 	pass(SOON_US);
+	caller_say(&c[1], "CONFIG SET timeout 2000");
+	pass(SOON_US);
+	expect(conn_unread(c[1].conn) == 0, "CONFIG SET replies before control has the value");
+	freeze(host, 0, false);
+	caller_hear(&c[0], &answer);
+	caller_hear(&c[1], &answer);
+	expect(says(&answer, "OK"), "CONFIG SET says %s", answer.text);
 	expect(host->node.config->timeout_s == 2000, "control has %u",
 	       (unsigned)host->node.config->timeout_s);
 }
