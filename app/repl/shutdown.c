@@ -32,6 +32,7 @@ stay(struct repl_lcore *l, enum shutdown_event why)
 {
 	struct repl *repl = l->node;
 	publish_event(repl, why);
+	l->wakes_control = true;
 	set_state(&repl->shutdown, SHUTDOWN_IDLE);
 	repl->shutdown.words = 0;
 	repl->shutdown.asks_replica = repl->shutdown.has_asked = false;
