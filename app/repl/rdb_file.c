@@ -278,12 +278,16 @@ rdb_file_save(struct repl_lcore *first, enum save_how how, bool *later)
 	return NULL;
 }
 
+/* A part of a data set is not saved while it loads. After a load that broke off, the old file stays
+ * unless a client asks for a new one. */
 bool
 rdb_file_wants_barrier(const struct repl_lcore *l)
 {
-	const struct rdb_file *file = &l->node->file;
-	return l->self == 1 && file->scheduled && l->node->snapshot_sender == 0 &&
-	       !under_way(file) && !(group_mode(l->node->group) & SLOT_MODE_LOADING);
+	const struct repl *repl = l->node;
+	const struct rdb_file *file = &repl->file;
+	return l->self == 1 && file->scheduled && repl->snapshot_sender == 0 && !under_way(file) &&
+	       !(group_mode(repl->group) & SLOT_MODE_LOADING) &&
+	       (file->urgent || repl->dataset.state != DATASET_PARTIAL);
 }
 
 /* True: a MIGRATE is under way. Its keys are deleted when their target has them, and the last file
