@@ -93,6 +93,8 @@ rdb_load_open(struct repl_lcore *first)
 	load->started_us = first->now_us;
 	load->started_s = first->server->unix_ms / 1000;
 	rdb_keys_init(load->keys, first->server, a, load->size);
+	load->keys->slot_import = stream_cluster_import;
+	load->keys->owner = &first->node->moving;
 	load->keys->in_steps = !first->node->barrier->shares_cores;
 	/* A replica waits for its primary's DEL, so expired keys are loaded unless this node is
 	 * known to be a primary. Redis: rdbLoadRioWithLoadingCtx(). */

@@ -92,8 +92,11 @@ job_named(const struct moving_slots *moving, struct span name)
 }
 
 void
-stream_cluster_import(struct moving_slots *moving, struct span name, unsigned first, unsigned last)
+stream_cluster_import(void *moving_slots, struct span name, uint16_t first, uint16_t last)
 {
+	struct moving_slots *moving = moving_slots;
+	if (first > last || last >= SLOT_COUNT)
+		return;
 	unsigned job = job_named(moving, name);
 	for (unsigned i = 0; job == 0 && name.len == MOVING_JOB_NAME_LEN && i < MOVING_JOBS_MAX;
 	     i++)
@@ -101,7 +104,7 @@ stream_cluster_import(struct moving_slots *moving, struct span name, unsigned fi
 			memcpy(moving->names[i], name.at, name.len);
 			job = i + 1;
 		}
-	memset(moving->job_of + first, job != 0 ? (int)job : NAMELESS, last - first + 1);
+	memset(moving->job_of + first, job != 0 ? (int)job : NAMELESS, (size_t)last - first + 1);
 }
 
 /* Returns the argument behind the keyword NAME; it is empty if there is none. */
@@ -125,7 +128,7 @@ establish(struct moving_slots *moving, const struct call *call)
 	for (i++;
 	     i + 1 < call->argc && parse_range(call->argv[i], call->argv[i + 1], &first, &last);
 	     i += 2)
-		stream_cluster_import(moving, name_of(call), first, last);
+		stream_cluster_import(moving, name_of(call), (uint16_t)first, (uint16_t)last);
 }
 
 /* CLUSTER SYNCSLOTS FINISH STATE state NAME job. The keys of a failed job are deleted before. */

@@ -33,9 +33,8 @@ struct moving_slots { /* all zero: no slot is moving */
 
 /* Runs such a command of our primary. w gets an error if it is unknown or malformed. */
 void stream_cluster_call(struct repl_lcore *l, const struct call *call, struct resp_writer *w);
-/* Marks slots as being imported by the named job of Valkey. */
-void stream_cluster_import(struct moving_slots *moving, struct span name, unsigned first,
-			   unsigned last);
+/* Marks slots as being imported by the named job of Valkey. This is rdb_keys.slot_import. */
+void stream_cluster_import(void *moving_slots, struct span name, uint16_t first, uint16_t last);
 /* After a promotion: deletes the keys of moving slots that are not ours, and ends their jobs at our
  * replicas. */
 void stream_cluster_promoted(struct repl_lcore *l);
