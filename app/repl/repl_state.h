@@ -66,6 +66,8 @@ struct repl {
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
 	struct moving_slots moving;
+	uint32_t
+		primary_node; /* the slot table's number of the last primary that we have followed */
 	struct failover failover;
 	struct shutdown shutdown;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];

@@ -224,17 +224,35 @@ feed_deletion(void *server, const struct entry *e)
 }
 
 void
+stream_cluster_note_primary(struct repl *repl)
+{
+	if (repl->slots == NULL)
+		return;
+	uint32_t node = atomic_load(&repl->slots->primary);
+	if (node != repl->primary_node && node < SLOT_TABLE_NODES &&
+	    (slot_table_mode(repl->slots) & SLOT_MODE_REPLICA))
+		repl->primary_node = node;
+}
+
+/* The table may still show the slots that we have just taken over as those of our old primary. */
+static bool
+is_of_another_shard(const struct repl *repl, unsigned slot)
+{
+	uint32_t word = slot_table_get(repl->slots, (uint16_t)slot);
+	return slot_word_state(word) == SLOT_REMOTE && slot_word_node(word) != repl->primary_node;
+}
+
+void
 stream_cluster_promoted(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	struct moving_slots *moving = &repl->moving;
 	bool failed[UINT8_MAX + 1] = {false};
 	uint64_t deleted = 0;
+	stream_cluster_note_primary(repl);
 	for (unsigned slot = 0; repl->slots != NULL && slot < SLOT_COUNT; slot++) {
-		enum slot_state state =
-			slot_word_state(slot_table_get(repl->slots, (uint16_t)slot));
 		struct keyspace *keys = owner_of_slot(repl, slot)->keys;
-		if (moving->job_of[slot] == 0 || state != SLOT_REMOTE)
+		if (moving->job_of[slot] == 0 || !is_of_another_shard(repl, slot))
 			continue;
 		failed[moving->job_of[slot]] = true;
 		keyspace_slot_visit(keys, (uint16_t)slot, feed_deletion, l->server);

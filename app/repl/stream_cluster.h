@@ -22,6 +22,7 @@
 #define MOVING_JOB_NAME_LEN 40u
 
 struct call;
+struct repl;
 struct repl_lcore;
 struct resp_writer;
 
@@ -35,6 +36,9 @@ struct moving_slots { /* all zero: no slot is moving */
 void stream_cluster_call(struct repl_lcore *l, const struct call *call, struct resp_writer *w);
 /* Marks slots as being imported by the named job of Valkey. This is rdb_keys.slot_import. */
 void stream_cluster_import(void *moving_slots, struct span name, uint16_t first, uint16_t last);
+/* Notes which node of the slot table is our primary. Data lcore 1 of a replica calls it each turn;
+ * it needs no barrier. */
+void stream_cluster_note_primary(struct repl *repl);
 /* After a promotion: deletes the keys of moving slots that are not ours, and ends their jobs at our
  * replicas. */
 void stream_cluster_promoted(struct repl_lcore *l);

@@ -732,6 +732,7 @@ sync_turn(struct repl_lcore *l)
 	if (s == NULL)
 		return false;
 	enum sync_end reason = SYNC_END_NONE;
+	stream_cluster_note_primary(l->node);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
 		reason = sync_file_turn(l);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
