@@ -67,7 +67,7 @@ struct repl {
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
 	struct moving_slots moving;
 	uint32_t
-		primary_node; /* the slot table's number of the last primary that we have followed */
+		primary_node; /* our last primary's number in the slot table */
 	struct failover failover;
 	struct shutdown shutdown;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
