@@ -265,7 +265,7 @@ follow_rank(struct cluster *c)
 static bool
 forces(const struct cluster *c)
 {
-	return c->election.best || c->manual.state == MANUAL_CAN_START;
+	return c->manual.state == MANUAL_CAN_START;
 }
 
 /* A request is valid only for its own epoch, so none is sent once the current epoch moves on. */

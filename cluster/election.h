@@ -12,9 +12,9 @@
  *     part of another majority for E.
  * L4  A new primary, a new manual failover or a win resets the attempt (RULES.md A28, Valkey 8.1).
  * L5  With fast_election the best replica does not wait: it has data, and every sibling has shown
- *     since the FAIL that it is not ahead. Its request carries FORCEACK, as Valkey 9.1's does: a
- *     quorum has declared FAIL, so a voter that does not know of it yet need not refuse (E2 3).
- *     Other replicas keep Redis's delays, or they would overtake a better stock sibling.
+ *     since the FAIL that it is not ahead. Other replicas keep Redis's delays, or they would
+ *     overtake a better stock sibling. Only a manual failover carries FORCEACK: our FAIL may be
+ *     one that the voters have cleared, because the primary is back.
  * L6  With fast_election, voters that have not replied are asked again within the attempt, so that
  *     a temporary refusal or a lost frame does not cost a whole attempt. A node that has voted
  *     refuses the repeated request, so L1 and L3 stand.

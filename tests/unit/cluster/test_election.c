@@ -576,7 +576,8 @@ START_TEST(with_fast_election_who_has_not_voted_is_asked_again)
 	struct bid b = bid_new();
 	b.h->c->config.fast_election = true;
 	fail_primary(&b);
-	ck_assert_uint_ne(node_fixture_sent(b.h, BUS_AUTH_REQUEST)->msg->head.message_flags &
+	/* Voters for which the primary is back must be able to refuse. */
+	ck_assert_uint_eq(node_fixture_sent(b.h, BUS_AUTH_REQUEST)->msg->head.message_flags &
 				  BUS_FORCE_ACK,
 			  0);
 	uint64_t asked_ms = b.h->facts.now_ms, epoch = b.h->c->election.epoch;
