@@ -20,6 +20,7 @@
 #define VAR_LAST_VOTE_EPOCH "lastVoteEpoch"
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
+#define VAR_FOREIGN_OFFSET  "foreign-offset:"
 #define VAR_SLOT            "slot:"
 
 static const char *const status_texts[NODES_FILE_STATUS_COUNT] = {
@@ -117,6 +118,11 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 		if (!node_id_is_nobody(&n->shard_id)) {
 			put_vars_of(&t, VAR_SHARD_ID, n);
 			text_id(&t, &n->shard_id);
+			text_word(&t, "\n");
+		}
+		if (n->foreign_offset != 0) {
+			put_vars_of(&t, VAR_FOREIGN_OFFSET, n);
+			text_number(&t, n->foreign_offset);
 			text_word(&t, "\n");
 		}
 		if (n->nodename[0] != '\0') {
@@ -556,12 +562,17 @@ fill_var(struct reader *r, struct span name, struct span value)
 	if (starts_with(name, VAR_SLOT, &of))
 		return fill_changed_slot(r, of, value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);
-	if (!shard && !starts_with(name, VAR_NODENAME, &of))
+	bool offset = starts_with(name, VAR_FOREIGN_OFFSET, &of);
+	if (!shard && !offset && !starts_with(name, VAR_NODENAME, &of))
 		return NODES_FILE_OK; /* another implementation's variable */
 	uint32_t node = named_node(r->c, of);
 	if (node == NODE_NONE)
 		return NODES_FILE_BAD_VARS;
 	struct node *n = &r->c->nodes[node];
+	if (offset)
+		return number_at_most(value, UINT64_MAX, &n->foreign_offset)
+			       ? NODES_FILE_OK
+			       : NODES_FILE_BAD_NUMBER;
 	if (shard)
 		return take_id(value, &n->shard_id) ? NODES_FILE_OK : NODES_FILE_BAD_FIELD;
 	if ((n->flags & NODE_MYSELF) != 0)

@@ -4,6 +4,7 @@
  *                                     Redis 7.0 writes it
  *     vars shard-id:<id> <shard id>   ours: what a line of Redis 7.0 has no place for
  *     vars nodename:<id> <name>       ours
+ *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
  *     vars currentEpoch <n> lastVoteEpoch <n>
  *     vars slot:<n> <owner>,<migrating to>,<importing from> currentEpoch <n> lastVoteEpoch <n>
  *                                     ours, behind the text: what has become of the slot since; an
@@ -57,14 +58,14 @@ enum nodes_file_status {
 const char *nodes_file_status_text(enum nodes_file_status status);
 
 /*
- * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's three lines
- * have less than 1024 bytes without its slots. A slot takes at most 6 bytes at its owner
+ * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's four lines
+ * have less than 1152 bytes without its slots. A slot takes at most 6 bytes at its owner
  * (" 16383") and 51 as an open slot (" [16383->-<id>]").
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
-	return ((size_t)nodes_max + 1) * 1024 + (size_t)SLOT_COUNT * (6 + 51);
+	return ((size_t)nodes_max + 1) * 1152 + (size_t)SLOT_COUNT * (6 + 51);
 }
 
 /* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is

@@ -99,7 +99,8 @@ hear_replicas(struct cluster *c, struct effects *out)
 		if (!was_heard(n)) {
 			silent = i;
 			waits = waits || is_awaited(c, n);
-		} else if (n->offset > c->restart.offset) { /* Y2 */
+		} else if (n->offset > c->restart.offset &&
+			   n->offset != n->foreign_offset) { /* Y2 */
 			yield_to(c, i, out);
 			return;
 		}
@@ -135,6 +136,21 @@ restart_run(struct cluster *c, struct effects *out)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, NODE_NONE, 0);
 		decide(c);
 	}
+}
+
+/* A replica of ours cannot be ahead of us while we serve. An unsynced one's offset stands still. */
+void
+restart_note_offset(struct cluster *c, uint32_t node, bool moved)
+{
+	struct node *n = &c->nodes[node];
+	bool ahead = c->restart.state == RESTART_DECIDED && !c->facts->loading &&
+		     n->offset > c->facts->offset;
+	bool foreign = n->primary == 0 && (moved || ahead || n->offset == n->foreign_offset);
+	uint64_t offset = foreign ? n->offset : 0;
+	if (offset == n->foreign_offset)
+		return;
+	n->foreign_offset = offset;
+	persist_want(c);
 }
 
 void

@@ -12,6 +12,8 @@
  *     is an ordinary one. The node votes in it, so a cluster of one or two shards has a quorum too.
  * Y4  Waits are bounded, and begin when a quorum of voters has been heard. Before that the node
  *     could not serve, and no replica could be elected.
+ * Y5  Until its first sync, a Redis replica announces the offset that it had in its former shard.
+ *     We note such an offset in nodes.conf, and a replica that still has it is not ahead.
  */
 #pragma once
 #include <stdbool.h>
@@ -39,5 +41,8 @@ struct restart {
 void restart_begin(struct cluster *c);
 /* Takes the next step if it is due. */
 void restart_run(struct cluster *c, struct effects *out);
+/* Notes the offset of node if it is our replica and that offset is foreign (Y5). moved: the header
+ * that brought the offset has also made it our replica, and it comes from another shard. */
+void restart_note_offset(struct cluster *c, uint32_t node, bool moved);
 /* Notes that one of our replicas asks for votes. It gets time for a second attempt. */
 void restart_on_request(struct cluster *c);

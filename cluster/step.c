@@ -228,7 +228,10 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		handshake_update_address(c, sender, event, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
+	bool elsewhere =
+		(node_votes(n) || n->primary != NODE_NONE) && !view_same_shard(c, sender, 0);
 	role_on_head(c, sender, &msg->head, out);
+	restart_note_offset(c, sender, elsewhere);
 	slots_on_head(c, sender, &msg->head, out);
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);

@@ -141,6 +141,16 @@ START_TEST(a_file_of_the_first_pollis_loads)
 }
 END_TEST
 
+START_TEST(a_file_with_a_foreign_offset_loads)
+{
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-foreign-offset", 1));
+	ck_assert_uint_eq(c->nodes[2].primary, 0);
+	ck_assert_uint_eq(c->nodes[2].foreign_offset, 44091);
+	free(c);
+}
+END_TEST
+
 START_TEST(a_golden_file_says_who_owns_what)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -605,8 +615,8 @@ int
 main(void)
 {
 	return RUN_CASES("nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-			 a_golden_file_says_who_owns_what, a_replica_speaks_for_its_primary,
-			 what_is_written_reads_as_the_same,
+			 a_file_with_a_foreign_offset_loads, a_golden_file_says_who_owns_what,
+			 a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 			 our_ports_and_names_are_those_of_the_configuration,
 			 open_slots_names_and_failures_are_read,
 			 the_text_is_written_as_redis_7_0_would, nodes_in_handshake_are_not_written,

@@ -118,6 +118,30 @@ START_TEST(a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect)
 }
 END_TEST
 
+START_TEST(an_offset_of_another_shard_is_no_reason_to_yield)
+{
+	for (uint64_t later = 500; later <= 501; later++) {
+		struct shard s = restarted();
+		hear(&s, s.r, 100, 0);
+		hear(&s, s.r, 500, 0);
+		ck_assert_uint_eq(s.h->c->nodes[s.r].foreign_offset, 500);
+		restart_begin(s.h->c);
+		hear(&s, s.r, later, 0); /* if it has changed, the replica has synced meanwhile */
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
+				 later == 500 ? RESTART_DECIDED : RESTART_YIELDING);
+		node_fixture_free(s.h);
+	}
+	struct shard s = restarted();
+	uint32_t moved = node_fixture_replica(s.h, 's', s.b);
+	struct bus_head *head = node_fixture_frame(s.h, BUS_PING, moved);
+	head->replica_of = s.h->c->nodes[0].id;
+	head->offset = 50;
+	node_fixture_deliver(s.h, moved);
+	ck_assert_uint_eq(s.h->c->nodes[moved].foreign_offset, 50);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
 {
 	struct shard s = yielding();
@@ -185,6 +209,7 @@ main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
+			 an_offset_of_another_shard_is_no_reason_to_yield,
 			 a_primary_that_lacks_writes_fails_itself_and_votes,
 			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
 			 the_wait_for_an_election_ends_after_twice_the_timeout,
