@@ -113,6 +113,7 @@ enum cluster_event_kind {
 	CLUSTER_PERSISTED,     /* number: the save that is complete */
 	/* The RDB file is loaded, and facts.slot_keys counts its keys (slots_on_load()). */
 	CLUSTER_LOADED,
+	CLUSTER_RESYNCED, /* a full sync has ended (slots_on_resync()) */
 };
 
 struct cluster_event {

@@ -270,6 +270,15 @@ slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
 }
 
 void
+slots_on_resync(struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_replica(&c->nodes[0]); slot++) {
+		if (c->migrating_to[slot] != NODE_NONE || c->importing_from[slot] != NODE_NONE)
+			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
+	}
+}
+
+void
 slots_close_all(struct cluster *c)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)

@@ -52,6 +52,8 @@ void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,
 		uint32_t migrating_to); /* NODE_NONE: no such mark */
 /* Makes the marks that name old name node, which has replaced it in a failover. */
 void slots_redirect(struct cluster *c, uint32_t old, uint32_t node);
+/* Removes a replica's marks after a full sync, which may have skipped the end of a move. */
+void slots_on_resync(struct cluster *c);
 /* Removes all marks. The caller requests the save. */
 void slots_close_all(struct cluster *c);
 /* Keeps new keys out of our slot, which must be empty to be given to node. Until slots_reopen(),

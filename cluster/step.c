@@ -451,6 +451,9 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 	case CLUSTER_LOADED:
 		on_loaded(c, out);
 		break;
+	case CLUSTER_RESYNCED:
+		slots_on_resync(c);
+		break;
 	}
 	step_end(c, out);
 }

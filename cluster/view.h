@@ -62,9 +62,8 @@ struct node {
 	/* These say when it was marked FAIL, when we last voted for one of its replicas, and since
 	 * when it has no healthy replica. 0 means that this does not apply. */
 	uint64_t fail_ms, voted_ms, orphaned_ms;
-	uint64_t
-		foreign_offset; /* our replica's offset in another history (restart.h Y5); 0: none */
-	uint64_t epoch_ms;      /* when config_epoch last rose; 0: not since our start */
+	uint64_t foreign_offset; /* see restart.h Y5; 0: none */
+	uint64_t epoch_ms;       /* when config_epoch last rose; 0: not since our start */
 	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */
 	uint64_t promoted_ms; /* when we learned that it became a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */

@@ -139,6 +139,13 @@ persisted(struct cluster_node *node, uint64_t number)
 }
 
 void
+cluster_node_resynced(struct cluster_node *node)
+{
+	static const struct cluster_event event = {.kind = CLUSTER_RESYNCED};
+	step(node, &event);
+}
+
+void
 cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys)
 {
 	static const struct cluster_event event = {.kind = CLUSTER_LOADED};
@@ -343,16 +350,22 @@ cluster_node_is_promoted(const struct cluster_node *node)
 	       !persist_role_is_durable(node->cluster);
 }
 
+static bool
+is_setslot(const struct span *argv, uint32_t argc)
+{
+	static const char *const setslot[] = {"setslot"};
+	return argc > 1 && word_in(argv[1], setslot, 1);
+}
+
 /* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and the
  * reply need not wait for the data lcores' fence. A slot that becomes ours is served only when its
  * save is over, so that reply waits. */
 static bool
 waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_t argc)
 {
-	static const char *const setslot[] = {"setslot"};
 	if (only_reads(argv, argc))
 		return false;
-	return !word_in(argv[1], setslot, 1) || !save_is_current(node) ||
+	return !is_setslot(argv, argc) || !save_is_current(node) ||
 	       persist_is_pending(node->cluster);
 }
 
@@ -377,6 +390,8 @@ cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_
 	enum request_refusal refusal =
 		cluster_command(node->cluster, argv, argc, &facts, w, node->effects);
 	counter_add(&node->counters.requests[refusal], 1);
+	if (refusal == REQUEST_DONE && is_setslot(argv, argc))
+		node->of.hooks.replicate(node->of.hooks.owner, argv, argc);
 	effects_run(node);
 	replies_follow(&node->replies, c, &facts);
 	if (!waits_for_save(node, argv, argc) && promoted == cluster_node_is_promoted(node))

@@ -68,6 +68,8 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	void (*drop_all)(void *owner);
+	/* Passes a successful SETSLOT to our replicas. argv is valid only during the call. */
+	void (*replicate)(void *owner, const struct span *argv, uint32_t argc);
 	/* Returns the set of enum outage. A data lcore is stalled after stall_ms without a turn. */
 	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
 	/* Delivers a message to our subscribers. The texts are valid only during the call. */
@@ -138,6 +140,8 @@ uint64_t cluster_node_command(struct cluster_node *node, const struct span *argv
 /* Runs a CLUSTER command of our primary's replication stream. Nobody reads the reply in w. */
 void cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint32_t argc,
 			     struct resp_writer *w);
+/* Reports that a full sync from our primary has ended. */
+void cluster_node_resynced(struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
 /* Returns whether we have decided to become a primary, and that is not on disk yet. */

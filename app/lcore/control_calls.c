@@ -132,6 +132,15 @@ hook_drop_all(void *owner)
 	post_all(owner, MAIL_DROP_ALL, 0, 0);
 }
 
+/* Without memory the replicas miss the command, as those of Redis always do. */
+static void
+hook_replicate(void *owner, const struct span *argv, uint32_t argc)
+{
+	struct cluster_words *words = cluster_words_copy(argv, argc);
+	if (words != NULL)
+		post(owner, 1, MAIL_CLUSTER_WORDS, (uintptr_t)words, 0);
+}
+
 /* An lcore may just be asleep. So it is woken after half of stall_ms, and has the other half to
  * make a turn. */
 static bool
@@ -189,6 +198,7 @@ control_calls_hooks(struct control_calls *control_calls)
 		.pause = hook_pause,
 		.drop_slots = hook_drop_slots,
 		.drop_all = hook_drop_all,
+		.replicate = hook_replicate,
 		.outages = hook_outages,
 		.published = hook_published,
 		.stream_end = hook_stream_end,
@@ -380,9 +390,19 @@ take_messages(struct control_calls *o, struct remote_part *part)
 }
 
 static void
+watch_syncs(struct control_calls *o)
+{
+	uint32_t loads = atomic_load_explicit(&o->repl->loads, memory_order_relaxed);
+	if (loads != o->loads_seen)
+		cluster_node_resynced(o->cluster);
+	o->loads_seen = loads;
+}
+
+static void
 take_words(struct control_calls *o, struct cluster_words *words)
 {
 	struct resp_writer bin = {.sink = &call_nowhere, .protocol = 2};
+	watch_syncs(o); /* the command may be the first one after a full sync */
 	cluster_node_replicated(o->cluster, words->argv, words->argc, &bin);
 	rte_free(words);
 }
@@ -441,6 +461,7 @@ void
 control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 {
 	post_waiting(control_calls);
+	watch_syncs(control_calls);
 	if (control_calls->load_ended && !control_calls->counting && !control_calls->counts_known) {
 		ask_counts(control_calls, SLOT_COUNT);
 		control_calls->load_ended = false;

@@ -1,10 +1,14 @@
 /* app/lcore/control_requests.c - control requests of the cluster on a data lcore. */
 #include "app/lcore/control_requests.h"
 
+#include <rte_malloc.h>
+
 #include "app/cmd/command.h"
 #include "app/cmd/memory.h"
 #include "app/control/cluster_node.h"
+#include "app/ipc/cluster_words.h"
 #include "app/lcore/data.h"
+#include "app/repl/stream_cluster.h"
 
 static bool
 is_mine(const struct data_lcore *d, unsigned slot)
@@ -54,6 +58,10 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 		d->control_requests.counts_pending++;
 	} else if (mail->kind == MAIL_DROP_SLOT) {
 		drop_slot(d, (uint16_t)mail->a);
+	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
+		struct cluster_words *words = (struct cluster_words *)(uintptr_t)mail->a;
+		repl_feed_setslot(&d->repl, words->argv, words->argc);
+		rte_free(words);
 	} else if (mail->kind == MAIL_DROP_ALL) {
 		memory_flush(d->server);
 		d->repl.emptied = d->index == 1;

@@ -103,6 +103,9 @@ START_TEST(a_replica_ends_a_move_with_its_primary)
 	ck_assert_str_eq(replicated(&k, "CLUSTER SETSLOT 11 NODE $p"), OK);
 	ck_assert(k.h->c->owner[1] == k.a && k.h->c->migrating_to[1] == NODE_NONE);
 	ck_assert(k.h->c->owner[11] == k.p && k.h->c->importing_from[11] == NODE_NONE);
+	node_fixture_step(k.h, &(struct cluster_event){.kind = CLUSTER_RESYNCED});
+	ck_assert_uint_eq(k.h->c->migrating_to[2], NODE_NONE);
+	ck_assert_str_eq(replicated(&k, "CLUSTER SETSLOT 2 MIGRATING $a"), OK);
 	node_fixture_command(k.h, "CLUSTER REPLICATE $a");
 	ck_assert_uint_eq(k.h->c->migrating_to[2], NODE_NONE);
 	node_fixture_free(k.h);
