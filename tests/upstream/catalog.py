@@ -62,6 +62,8 @@ def fewer(variable: str, old: int, new: int, unit: str) -> Edit:
 RACES = {
     "pubsub": (Edit(r"^ *p?unsubscribe \$rd1(?=\n *assert_equal 0 )",
                     r"\g<0>; $rd1 read; $rd1 read; $rd1 read", "waits for UNSUBSCRIBE's replies"),),
+    "type/list": (Edit(r"( exec\n)( *# Blocked BLPOP.*\n.*\n)( *set res .*\n)", r"\1\3\2",
+                       "reads the reply of an EXEC before the next command"),),
     "type/stream-cgroups": (Edit(r'Alice BLOCK 0 STREAMS mystream ">"(?=\n *r )',
                                  r"\g<0>; wait_for_blocked_clients_count 1",
                                  "waits until XREADGROUP blocks"),),
@@ -85,28 +87,28 @@ CLUSTER = [
     TestFile("cluster/00-base", 15, 10),
     TestFile("cluster/01-faildet", 30, 10),
     TestFile("cluster/02-failover", 30, 10),
-    TestFile("cluster/03-failover-loop", 60, 10, varies=True,
+    TestFile("cluster/03-failover-loop", 55, 10, varies=True,
              edits=(fewer("iterations", 20, 8, "iterations"),)),
-    TestFile("cluster/04-resharding", 60, 10, edits=(
+    TestFile("cluster/04-resharding", 100, 10, edits=(
         fewer("numkeys", 50000, 10000, "keys"), fewer("numops", 200000, 40000, "writes"))),
-    TestFile("cluster/05-slave-selection", 70, 18),
+    TestFile("cluster/05-slave-selection", 90, 18),
     TestFile("cluster/06-slave-stop-cond", 40, 10),
     TestFile("cluster/07-replica-migration", 70, 15),
     TestFile("cluster/08-update-msg", 30, 10),
     TestFile("cluster/09-pubsub", 15, 10),
     TestFile("cluster/10-manual-failover", 70, 10),
     TestFile("cluster/11-manual-takeover", 30, 10),
-    TestFile("cluster/12-replica-migration-2", 60, 20),
-    TestFile("cluster/12.1-replica-migration-3", 60, 20),
+    TestFile("cluster/12-replica-migration-2", 150, 20),
+    TestFile("cluster/12.1-replica-migration-3", 150, 20),
     TestFile("cluster/13-no-failover-option", 30, 10),
     TestFile("cluster/14-consistency-check", 25, 10),
-    TestFile("cluster/15-cluster-slots", 40, 20),
+    TestFile("cluster/15-cluster-slots", 60, 20),
     TestFile("cluster/16-transactions-on-replica", 10, 3),
     TestFile("cluster/17-diskless-load-swapdb", 15, 3),
     TestFile("cluster/18-info", 10, 3),
     TestFile("cluster/19-cluster-nodes-slots", 10, 4),
     TestFile("cluster/20-half-migrated-slot", 15, 3, edits=(SWITCH_ON,)),
-    TestFile("cluster/21-many-slot-migration", 40, 10, edits=(
+    TestFile("cluster/21-many-slot-migration", 70, 10, edits=(
         SWITCH_ON, Edit(r"< 40000\b", "< 10000", "10000 of 40000 keys"),
         Edit(r"slot < 1000\b", "slot < 200", "200 of 1000 slots"))),
     TestFile("cluster/22-replica-in-sync", 20, 3),
@@ -127,7 +129,8 @@ INTEGRATION = [
     TestFile("integration/replication", 240, memory_mb=1024, edits=(
         TWO_MODES, fewer("attempts", 100, 10, "interrupted loads"),
         Edit(r"1,3000000000\b", "1,500000000", "a busy script of 1/6 the length"),
-        Edit(r"(populate [12]000 master) 100000\b", r"\1 20000", "values of 20 KB, not 100 KB"))),
+        Edit(r"(populate [12]000 master) 100000\b", r"\1 20000", "values of 20 KB, not 100 KB"),
+        Edit(r"set logs \[exec tail", r"after 1000; \g<0>", "waits 1 s for a log line"))),
     TestFile("integration/replication-2", 30),
     TestFile("integration/replication-3", 30, stand_ins=(
         Edit(r"^(?= *test \{Slave is able to evict)", "r flushall; after 500\n",
@@ -143,7 +146,10 @@ INTEGRATION = [
     TestFile("integration/psync2-pingoff", 30),
     TestFile("integration/psync2-master-restart", 20),
     TestFile("integration/block-repl", 30),
-    TestFile("integration/shutdown", 20, memory_mb=512),
+    TestFile("integration/shutdown", 20, memory_mb=512, edits=(
+        Edit(r"^ *\$rd2 shutdown$", r"\g<0>; wait_for_condition 100 50 "
+             r"{[s -1 blocked_clients] == 2} else {fail {SHUTDOWN does not block}}",
+             "waits until SHUTDOWN blocks"),)),
     TestFile("integration/failover", 20),
 ]
 

@@ -1,6 +1,8 @@
 """Prints the table."""
 from __future__ import annotations
 
+import re
+
 from .catalog import TestFile
 from .output import Result
 from .verdict import Verdict
@@ -15,7 +17,7 @@ def heading() -> str:
 
 def shorten(text: str) -> str:
     line = " ".join(text.split())[:REASON_COLUMNS_MAX]
-    return line.encode("ascii", "replace").decode()
+    return re.sub(r"[^ -~]", "?", line)
 
 
 def row(file: TestFile, verdict: Verdict, ours: Result | None, with_known: bool) -> str:

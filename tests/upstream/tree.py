@@ -18,6 +18,9 @@ SERVER_EDITS = (
     Edit(r"^proc server_is_up .*", r"\g<0>\n    set retrynum 600"),
     Edit(r"^proc wait_server_started .*", r"\g<0>\n    ::pollis::wait_for_network $pid"),
 )
+# A data lcore does not write its log lines itself, so a line can appear after the reply.
+LOG_EDIT = Edit(r"^proc verify_log_message .*", r"\g<0>\n    "
+                "catch {wait_for_log_messages $srv_idx [list $pattern] $from_line 100 20}")
 # The cluster harness learns to skip a test, and prints each name on a line of its own. At the end
 # it stops all instances at once, because they would otherwise fail over to each other.
 INSTANCES_EDITS = (
@@ -64,6 +67,7 @@ def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool)
 
     append_source(tests / "support/server.tcl", "harness.tcl")
     apply(tests / "support/server.tcl", *SERVER_EDITS)
+    apply(tests / "support/util.tcl", LOG_EDIT)
     apply(home / file.path, *file.edits)
     if file.harness is Harness.CLUSTER:
         apply(tests / "instances.tcl", *INSTANCES_EDITS)
