@@ -42,7 +42,7 @@ replica_judge(const struct replica *r, enum replica_state state)
 	const struct repl_lcore *l = r->lcore;
 	_Atomic uint64_t *bits = &l->node->group->good_replicas;
 	uint64_t bit = UINT64_C(1) << (r->entry - l->node->replicas);
-	bool good = state == REPLICA_ONLINE && !r->without_stream &&
+	bool good = state == REPLICA_ONLINE && r->heard && !r->without_stream &&
 		    repl_lag_s(l, r->entry) <= server_config(l->server)->min_replicas_max_lag_s;
 	if (good != ((atomic_load_explicit(bits, memory_order_relaxed) & bit) != 0))
 		atomic_fetch_xor(bits, bit);

@@ -36,7 +36,7 @@ STREAMS = {
     "master_link_end_bad_stream": b"*1\r\n$x\r\n",
     "master_link_end_unknown_command": b"*1\r\n$4\r\nNOPE\r\n",
     "master_link_end_write_refused": b"*4\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n$4\r\nNOPE\r\n",
-    "master_link_end_select": b"*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n",
+    "master_link_end_select": b"*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n",
 }
 # These need a node that is short of resources, a disk that loses data, or a gigabyte. Nothing here may count as one.
 # tests/sim/node/lcores_primary.c causes them.

@@ -35,7 +35,7 @@ def run(replica, primary):
     with primary.pipeline(transaction=False) as pipe:
         check(pipe.incr("n").execute_command("SELECT", 1).set("other", 1).execute_command("SELECT", 0).incr("n").execute()[-1] == 2, "the primary has counted")
     wait_until(lambda: "database" in link().get("master_link_error", ""), "the whole sync's end has a reason", 10)
-    check("select" in link()["master_last_failed_command"].lower(), f"the command is named: {link()}")
+    check("set: err database 1" in link()["master_last_failed_command"].lower(), f"the command is named: {link()}")
     kept = link()["slave_repl_offset"]
 
     def unchanged():
