@@ -30,7 +30,8 @@ on_boot(void *state, struct world *w, const struct host *h)
 	for (uint32_t i = 1; i < c->high && node_votes(&c->nodes[0]); i++) {
 		uint32_t host =
 			c->nodes[i].primary == 0 ? world_find(w, &c->nodes[i].id) : HOST_NONE;
-		if (host != HOST_NONE)
+		/* One that was ahead while this node served has a history that was given up. */
+		if (host != HOST_NONE && c->nodes[i].foreign_offset == 0)
 			life->replicas[host] = true;
 	}
 }
