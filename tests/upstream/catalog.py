@@ -130,7 +130,8 @@ INTEGRATION = [
         TWO_MODES, fewer("attempts", 100, 10, "interrupted loads"),
         Edit(r"1,3000000000\b", "1,500000000", "a busy script of 1/6 the length"),
         Edit(r"(populate [12]000 master) 100000\b", r"\1 20000", "values of 20 KB, not 100 KB"),
-        Edit(r"set logs \[exec tail", r"after 1000; \g<0>", "waits 1 s for a log line"))),
+        Edit(r"set logs \[exec tail", r"after 1000; \g<0>", "waits 1 s for a log line"),
+        Edit(r"wrong offset(?=\} \$logs)", r"\g<0>*", "that line need not be the last"))),
     TestFile("integration/replication-2", 30),
     TestFile("integration/replication-3", 30, stand_ins=(
         Edit(r"^(?= *test \{Slave is able to evict)", "r flushall; after 500\n",
