@@ -186,12 +186,11 @@ def field_ttls_do_not_fill_the_replication_stream(x, a):
 
 
 def write_hashes(node, with_ttls):
-    keys = [node.key("hash", n) for n in range(300)]
-    node.pipeline([("HSET", key, *(word for n in range(20) for word in (n, "v"))) for key in keys])
+    keys = [f"hash:{n}" for n in range(4000)]
+    node.pipeline([("HSET", key, "f", "v" * 50) for key in keys])
     if with_ttls:
-        node.pipeline([("HPEXPIREAT", key, LATER + n, "FIELDS", 1, n)
-                       for key in keys for n in range(20)])
-    return [("HPEXPIRETIME", key, "FIELDS", 1, 19) for key in keys]
+        node.pipeline([("HPEXPIREAT", key, LATER, "FIELDS", 1, "f") for key in keys])
+    return [("HPEXPIRETIME", key, "FIELDS", 1, "f") for key in keys]
 
 
 @story("X", spare="A", cluster=False, peers="redis-7.4")
@@ -206,11 +205,12 @@ def redis_7_4_gets_field_ttls_with_default_settings(x, a):
 def ttls_of_flushed_hashes_do_not_reach_new_ones(x1, x2, a):
     """While A syncs, X1 is flushed and gets the same hashes without TTLs. No replica has any."""
     queries = write_hashes(x1, with_ttls=True)
-    x1.ask("CONFIG", "SET", "rdb-key-save-delay", 10000)
+    x1.ask("CONFIG", "SET", "rdb-key-save-delay", 1000)
     a.ask("REPLICAOF", *x1.address)
-    wait_until(lambda: a.info("master_sync_in_progress") == "1", "the sync has begun")
+    wait_until(lambda: x1.info("sync_full") == "2", "the sync has begun")
     x1.ask("FLUSHDB")
     write_hashes(x1, with_ttls=False)
+    check(not a.follows(x1), "the sync has ended too early")
     wait_until(lambda: a.follows(x1), "A follows X1")
     for replica in (a, x2):
         same_data(x1, replica)
@@ -220,9 +220,13 @@ def ttls_of_flushed_hashes_do_not_reach_new_ones(x1, x2, a):
 @story("X", spare="A", cluster=False, peers="redis-7.4")
 def many_field_ttls_do_not_prevent_a_sync(x, a):
     """As commands, the field TTLs of X would exceed the output limit of replicas."""
-    queries = write_hashes(x, with_ttls=True)
-    x.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 200kb 0 0",
-          "repl-backlog-size", "16kb", "rdb-key-save-delay", 3000)
+    keys = [f"{n:01000}" for n in range(100)]  # each command repeats the long key: 3 MB in all
+    for field in range(30):
+        x.pipeline([command for key in keys for command in (
+            ("HSET", key, field, "v"), ("HPEXPIREAT", key, LATER + field, "FIELDS", 1, field))])
+    queries = [("HPEXPIRETIME", key, "FIELDS", 1, 29) for key in keys]
+    x.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 2mb 0 0",
+          "repl-backlog-size", "16kb", "rdb-key-save-delay", 10000)
     a.replicate(x)
     check(x.info("sync_full") == "1", "A has needed another full sync")
     complete = a.pipeline(queries) == x.pipeline(queries)
