@@ -60,7 +60,7 @@ INCLUDES = {
     "app/ipc/": PROTO + ("app/env/",),
     "app/client/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/ipc/"),
     "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/"),
-    "app/serve/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/ipc/", "app/client/", "app/repl/"),
+    "app/serve/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/", "app/repl/"),
     "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/", "app/repl/",
                            "app/serve/"),
     "app/bench/": PROTO + ("app/env/", "app/net/", "app/store/"),

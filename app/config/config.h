@@ -54,6 +54,8 @@ enum config_result config_set(struct config *config, const char *name, const cha
 /* The same for a value of any bytes. Only passwords may have a zero byte, or any length. */
 enum config_result config_set_bytes(struct config *config, const char *name, struct span value,
 				    bool starting, char error[CONFIG_ERROR_MAX]);
+/* Returns whether text can be a host name or an address. */
+bool config_is_host(struct span text);
 /* Returns how many databases clients expect: what the directive databases asks for, or else
  * Redis's default of 16. */
 int64_t config_databases_expected(const struct config *config);

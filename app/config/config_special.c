@@ -39,29 +39,40 @@ take_gateway(struct config *config, const char *value, char *error)
 	return config_bad(error, "expected an address, e.g. 10.77.0.1");
 }
 
-/* Parses "10.0.0.3 6379". "no one" and an empty value mean that this node is a primary. */
+bool
+config_is_host(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++)
+		if (text.at[i] <= ' ' || text.at[i] > '~' || strchr(",\"'\\", text.at[i]) != NULL)
+			return false;
+	return text.len > 0 && text.len < CONFIG_TEXT_MAX;
+}
+
+/* Parses "10.0.0.3 6379" or "db1.example.org 6379".
+ * "no one" and an empty value mean that this node is a primary. */
 static enum config_result
 take_primary(struct config *config, const char *value, char *error)
 {
-	char host[CONFIG_WORD_MAX], port[CONFIG_WORD_MAX];
+	char host[CONFIG_TEXT_MAX], port[CONFIG_WORD_MAX];
 	int64_t number;
-	config->replicaof_address = config->replicaof_port = 0;
+	config->replicaof_host[0] = '\0';
+	config->replicaof_port = 0;
 	const char *rest = config_next_word(value, host, sizeof(host));
 	if (value[strspn(value, " ")] == '\0')
 		return CONFIG_OK;
 	if (rest != NULL)
 		rest = config_next_word(rest, port, sizeof(port));
 	if (rest == NULL || rest[strspn(rest, " ")] != '\0')
-		return config_bad(error, "expected the primary's IPv4 address and port, e.g. "
+		return config_bad(error, "expected the primary's host and port, e.g. "
 					 "10.77.0.3 6379");
 	if (strcasecmp(host, "no") == 0 && strcasecmp(port, "one") == 0)
 		return CONFIG_OK;
 	if (!number_parse((const uint8_t *)port, strlen(port), &number) || number < 1 ||
 	    number > UINT16_MAX)
 		return config_bad(error, "Invalid master port");
-	if (!address_parse(span_of(host), &config->replicaof_address))
-		return config_bad(error, "names are not looked up: write the primary's IPv4 "
-					 "address");
+	if (!config_is_host(span_of(host)))
+		return config_bad(error, "Invalid master host");
+	memcpy(config->replicaof_host, host, strlen(host) + 1);
 	config->replicaof_port = (uint16_t)number;
 	return CONFIG_OK;
 }
@@ -240,8 +251,8 @@ config_show_special(const struct config *config, const struct directive *row,
 	} else if (row->kind == KIND_ADDRESS && config->gateway != 0) {
 		address_text(config->gateway, value);
 	} else if (row->kind == KIND_PRIMARY && config->replicaof_port != 0) {
-		snprintf(value, CONFIG_VALUE_MAX, "%s %u",
-			 address_text(config->replicaof_address, address), config->replicaof_port);
+		snprintf(value, CONFIG_VALUE_MAX, "%s %u", config->replicaof_host,
+			 config->replicaof_port);
 	} else if (row->kind == KIND_IDLE_MODE) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s",
 			 config->idle_mode == IDLE_BUSY ? "busy" : "adaptive");

@@ -296,7 +296,7 @@ const struct directive config_table[] = {
 		  ONLY("|C", "SORT ALPHA compares bytes: use locale-collate C")),
 	/* replication */
 	DIRECTIVE("replicaof", ALIAS("slaveof"), FLAGS(FIXED | WORDS), SPECIAL(KIND_PRIMARY, ""),
-		  READ(replicaof_address)),
+		  READ(replicaof_host)),
 	DIRECTIVE("masterauth", ALIAS("primaryauth"), SPECIAL(KIND_SECRET, ""), READ(masterauth)),
 	DIRECTIVE("masteruser", ALIAS("primaryuser"), TEXT(""), READ(masteruser)),
 	DIRECTIVE("repl-backlog-size", MEMORY(1, "1048576"), READ(repl_backlog_size)),

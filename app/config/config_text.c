@@ -114,7 +114,8 @@ set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR
 	const char *name = line->words;
 	struct span value = {(const uint8_t *)name + line->value_at, line->len - line->value_at};
 	const struct directive *row = config_row_of(span_of(name), &alias);
-	if (row != NULL && (line->count < 2 || (line->count > 2 && !(row->flags & WORDS)))) {
+	bool needs_value = row != NULL && row->kind != KIND_SAVE; /* "save" alone means none */
+	if (needs_value && (line->count < 2 || (line->count > 2 && !(row->flags & WORDS)))) {
 		snprintf(error, CONFIG_ERROR_MAX, "wrong number of arguments: %s takes %s",
 			 row->name,
 			 row->flags & WORDS ? "at least one value, \"\" for none"

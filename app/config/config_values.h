@@ -112,8 +112,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint64_t cluster_link_sendbuf_limit; /* bytes; 0: the bus's own limit */
 	char cluster_announce_human_nodename[CONFIG_TEXT_MAX];
 	/* replication */
-	uint32_t replicaof_address; /* outside of cluster mode: our primary */
-	uint16_t replicaof_port;    /* 0: we have none */
+	char replicaof_host[CONFIG_TEXT_MAX]; /* outside of cluster mode: our primary */
+	uint16_t replicaof_port;              /* 0: we have none */
 	struct config_secret masterauth;
 	char masteruser[CONFIG_TEXT_MAX];
 	uint64_t repl_backlog_size;

@@ -246,6 +246,9 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 		effects_begin(node);
 	node->begun = true;
 	bool changed = watch_outages(node);
+	/* The reply to CONFIG SET leaves after this turn. */
+	changed |= node->config_version != node->of.config->version;
+	node->config_version = node->of.config->version;
 	bus_ready(node->bus, now_us);
 	uint64_t number = save_turn(node);
 	if (number != 0)

@@ -59,8 +59,9 @@ struct cluster_node {
 	uint64_t pause_until_ms, pause_fence; /* writes are paused once pause_fence is answered */
 	bool paused_seen;                     /* a step knows that writes are paused */
 	bool begun;
-	unsigned outages;    /* set of enum outage, as of this turn */
-	uint64_t stalled_ms; /* since when a data lcore is stalled; 0: none is */
+	uint64_t config_version; /* of the configuration that the last turn has seen */
+	unsigned outages;        /* set of enum outage, as of this turn */
+	uint64_t stalled_ms;     /* since when a data lcore is stalled; 0: none is */
 	bool stall_logged;
 	bool put_off; /* the last command left something to the next step */
 	/* The state that our data will have after the pending change of role. */

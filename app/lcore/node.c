@@ -469,7 +469,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	if (rc == 0 && node->control_stack != NULL)
 		rc = create_cluster(node, error);
 	else if (rc == 0)
-		repl_follow(node->repl, config->replicaof_address, config->replicaof_port);
+		repl_follow(node->repl);
 	if (rc == 0)
 		rc = open_file(node, error);
 	return rc;

@@ -21,8 +21,10 @@ log_link(struct repl_log *log, const struct repl *repl)
 		log_notice("Successful partial resynchronization with master.");
 	if (!up && log->link_up)
 		log_warning("Connection with master lost.");
-	if (!up && error != NULL && (log->link_up || error != log->link_error))
-		log_warning("MASTER <-> REPLICA sync: no link: %s", error);
+	char text[STREAM_FAILURE_TEXT];
+	const char *shown = repl_link_error(repl, text);
+	if (!up && shown != NULL && (log->link_up || error != log->link_error))
+		log_warning("MASTER <-> REPLICA sync: no link: %s", shown);
 	log->link_up = up;
 	log->link_error = up ? NULL : error;
 	log->loads = loads;

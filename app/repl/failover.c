@@ -50,7 +50,7 @@ give_up(struct repl_lcore *l, const char *why)
 	else
 		notes_add(l->notes, NOTE_NOTICE, "FAILOVER to any replica aborted: %s", why);
 	if (f->state == FAILOVER_IN_PROGRESS)
-		repl_set_primary(l, 0, 0);
+		repl_set_primary(l, SPAN(""), 0);
 	end(l->node);
 }
 
@@ -65,14 +65,11 @@ is_named(const struct replica_entry *e, struct span host, int64_t port)
 	       strncasecmp(text, (const char *)host.at, host.len) == 0;
 }
 
-/* A replica that announces a name is reached at the address of its connection. */
 static void
 set_target(struct failover *f, const struct replica_entry *e)
 {
 	replica_entry_host(e, f->host);
 	f->port = atomic_load(&e->port);
-	if (!address_parse(span_of(f->host), &f->address))
-		f->address = atomic_load(&e->address);
 }
 
 /* Returns a replica that may be the target and has all of the stream, or NULL. */
@@ -228,7 +225,7 @@ failover_act(struct repl_lcore *l)
 			  "FAILOVER to %s:%u time out exceeded, failing over.", f->host, f->port);
 	}
 	f->state = FAILOVER_IN_PROGRESS;
-	repl_set_primary(l, f->address, f->port);
+	repl_set_primary(l, span_of(f->host), f->port);
 }
 
 void

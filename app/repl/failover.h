@@ -23,7 +23,6 @@ struct failover {
 	uint64_t until_us; /* TIMEOUT; UINT64_MAX: none */
 	bool force;
 	char host[REPLICA_HOST_MAX]; /* the target, as INFO names it; empty: any replica */
-	uint32_t address;
 	uint16_t port;
 };
 

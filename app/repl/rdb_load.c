@@ -17,7 +17,7 @@
 #include "app/repl/repl_role.h"
 #include "proto/base/elapsed.h"
 
-#define REASON_MAX    64
+#define REASON_MAX    104
 #define DELAYED_SLICE 64u /* bytes that are read at a time under key-load-delay */
 
 bool
@@ -56,7 +56,7 @@ static void
 refuse(struct rdb_load *load, const char *reason)
 {
 	snprintf(load->error, sizeof(load->error),
-		 "%.140s is not loaded: %.70s: move it away, or mend it", load->path, reason);
+		 "%.110s is not loaded: %.103s: move it away, or mend it", load->path, reason);
 }
 
 /* Frees what was needed to read the file, some of it memory of other lcores. Inside a
@@ -111,6 +111,7 @@ rdb_load_open(struct repl_lcore *first)
 static const char *
 reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[REASON_MAX])
 {
+	char detail[RDB_KEYS_DETAIL_SIZE];
 	switch (refusal) {
 	case RDB_KEYS_TAKEN:
 		return NULL;
@@ -119,7 +120,9 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 	case RDB_KEYS_NO_MEMORY:
 		return "out of memory: give EAL more (-m)";
 	case RDB_KEYS_OTHER_TYPE:
-		return "it holds a type that is not there yet";
+		snprintf(text, REASON_MAX, "it holds a type that is not there yet%s%s",
+			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail);
+		return text;
 	case RDB_KEYS_BAD_VALUE:
 		return "it holds a collection that is none: damaged?";
 	case RDB_KEYS_OTHER_DATABASE:

@@ -5,9 +5,13 @@
 #include "app/repl/snapshot.h"
 #include "app/repl/sync.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include <rte_malloc.h>
+
 #include "app/cmd/command.h"
+#include "app/ipc/cluster_words.h"
 #include "app/store/slot_table.h"
 #include "proto/base/elapsed.h"
 
@@ -293,6 +297,22 @@ repl_next_at(const struct repl_lcore *l)
 	return !snapshot_waits(l) || l->used != NULL ? l->now_us : at;
 }
 
+static void
+take_primary(struct repl *repl, const struct mail *mail)
+{
+	repl->primary_host[0] = '\0';
+	repl->primary_address = 0;
+	if (mail->b & MAIL_ROLE_NAMED) {
+		struct cluster_words *name = (struct cluster_words *)(uintptr_t)mail->a;
+		snprintf(repl->primary_host, sizeof(repl->primary_host), "%.*s",
+			 (int)name->argv[0].len, (const char *)name->argv[0].at);
+		rte_free(name);
+	} else if (mail->a != 0) {
+		repl->primary_address = (uint32_t)mail->a;
+		address_text(repl->primary_address, repl->primary_host);
+	}
+}
+
 void
 repl_mail(struct repl_lcore *l, const struct mail *mail)
 {
@@ -308,7 +328,7 @@ repl_mail(struct repl_lcore *l, const struct mail *mail)
 		snapshot_part_done(l, part);
 		break;
 	case MAIL_ROLE:
-		l->node->primary_address = (uint32_t)mail->a;
+		take_primary(l->node, mail);
 		l->node->primary_port = (uint16_t)mail->b;
 		l->role_changed = true;
 		l->other_shard |= (mail->b & MAIL_ROLE_OTHER_SHARD) != 0;

@@ -66,6 +66,17 @@ unsigned repl_acked(const struct repl *repl, uint64_t offset);
 bool repl_all_acked(const struct repl *repl, uint64_t offset);
 /* Appends REPLCONF GETACK to the stream, unless the offset must not move. */
 void repl_ask_acks(struct repl_lcore *l);
+/* Returns why the link to our primary has ended, or NULL. Any lcore may call this. */
+static inline const char *
+repl_link_error(const struct repl *repl, char text[STREAM_FAILURE_TEXT])
+{
+	uint32_t count;
+	const char *error = atomic_load(&repl->link_error);
+	if (error != NULL && atomic_load(&repl->link_has_detail) &&
+	    stream_failure_read(&repl->link_detail, &count, text))
+		return text;
+	return error;
+}
 /* Appends the lines of INFO replication. */
 void repl_info(const struct repl_lcore *l, struct text *out);
 /* Like repl_info() for INFO replication, this appends sync_full and sync_partial_* for Stats. */

@@ -5,10 +5,10 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "app/client/client.h"
 #include "app/cmd/command.h"
-#include "proto/base/address.h"
 #include "proto/base/number.h"
 
 #define CLIENT_TEXT_MAX 512
@@ -174,13 +174,6 @@ call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		resp_integer(w, repl_acked(l->node, offset));
 }
 
-static void
-write_address(struct resp_writer *w, uint32_t a)
-{
-	char text[ADDRESS_TEXT_MAX];
-	resp_bulk_text(w, address_text(a, text));
-}
-
 /* Redis: roleCommand(). */
 static void
 call_role(struct repl_lcore *l, struct resp_writer *w)
@@ -194,7 +187,7 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 		bool up = sync != NULL && repl->dataset.state == DATASET_STREAMING;
 		resp_array(w, 5);
 		resp_bulk_text(w, "slave");
-		write_address(w, repl->primary_address);
+		resp_bulk_text(w, repl_primary_host(repl));
 		resp_integer(w, repl->primary_port);
 		resp_bulk_text(w, sync != NULL ? sync_state_name(sync) : "connect");
 		resp_integer(w, up ? (int64_t)end : -1);
@@ -220,16 +213,16 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 
 /* Logs the client that sent REPLICAOF, in redis-server's words. port is 0 for NO ONE. */
 static void
-log_request(const struct repl_lcore *l, const struct session *by, uint32_t address, uint16_t port)
+log_request(const struct repl_lcore *l, const struct session *by, uint16_t port)
 {
-	char client[CLIENT_TEXT_MAX], ip[ADDRESS_TEXT_MAX];
+	char client[CLIENT_TEXT_MAX];
 	session_text(l->server, by, client, sizeof(client));
 	if (port == 0)
 		notes_add(l->notes, NOTE_NOTICE, "MASTER MODE enabled (user request from '%s')",
 			  client);
 	else
 		notes_add(l->notes, NOTE_NOTICE, "REPLICAOF %s:%u enabled (user request from '%s')",
-			  address_text(address, ip), port, client);
+			  l->node->primary_host, port, client);
 }
 
 /* Redis: replicaofCommand(). */
@@ -237,8 +230,12 @@ static void
 call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
 	const struct config *config = server_config(l->server);
-	uint32_t address = 0;
+	struct span host = SPAN("");
 	int64_t port = 0;
+	if (atomic_load(&l->node->group->loads_async)) {
+		resp_error(w, "LOADING Redis is loading the dataset in memory");
+		return;
+	}
 	if (l->node->failover.state != FAILOVER_NONE) {
 		resp_error(w, "ERR REPLICAOF not allowed while failing over.");
 		return;
@@ -253,13 +250,14 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 			resp_error(w, "ERR Invalid master port");
 			return;
 		}
-		if (!address_parse(call->argv[1], &address)) {
-			resp_error(w,
-				   "ERR names are not looked up: give the master's IPv4 address");
+		host = call->argv[1];
+		if (!config_is_host(host)) {
+			resp_error(w, "ERR Invalid master host");
 			return;
 		}
 	}
-	if (address == config->replicaof_address && port == config->replicaof_port) {
+	if (port == config->replicaof_port && host.len == strlen(config->replicaof_host) &&
+	    strncasecmp((const char *)host.at, config->replicaof_host, host.len) == 0) {
 		if (port != 0)
 			notes_add(l->notes, NOTE_NOTICE,
 				  "REPLICAOF would result into synchronization with the master we "
@@ -267,8 +265,8 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		resp_simple(w, port != 0 ? "OK Already connected to specified master" : "OK");
 		return;
 	}
-	repl_set_primary(l, address, (uint16_t)port);
-	log_request(l, call->session, address, (uint16_t)port);
+	repl_set_primary(l, host, (uint16_t)port);
+	log_request(l, call->session, (uint16_t)port);
 	resp_simple(w, "OK");
 }
 

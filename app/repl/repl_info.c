@@ -7,7 +7,6 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
-#include "proto/base/address.h"
 #include "proto/base/elapsed.h"
 
 /* Progress of a full sync. The size of a payload in the $EOF form is not known. */
@@ -31,18 +30,17 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	const struct dataset *d = &repl->dataset;
 	bool pending = repl_role_is_pending(repl); /* a link is then one to the former primary */
 	const struct sync *sync = pending ? NULL : repl_of(repl, 0)->sync;
-	char host[ADDRESS_TEXT_MAX];
 	bool up = !pending && d->state == DATASET_STREAMING;
 	long seconds = d->fresh_us != 0 ? (long)(elapsed(d->fresh_us, l->now_us) / 1000000) : -1;
 	uint64_t offset = dataset_is_whole(d) ? stream_end(&repl->stream) : 1;
-	text_add(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n",
-		 address_text(repl->primary_address, host), repl->primary_port);
+	text_add(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n", repl_primary_host(repl),
+		 repl->primary_port);
 	text_add(out, "master_link_status:%s\r\nmaster_last_io_seconds_ago:%ld\r\n",
 		 up ? "up" : "down", up ? seconds : -1L);
 	text_add(out, "master_sync_in_progress:%d\r\nmaster_link_state:%s\r\n",
 		 sync_receives_all(sync), sync != NULL ? sync_state_name(sync) : "none");
-	const char *error = atomic_load(&repl->link_error);
 	char failure[STREAM_FAILURE_TEXT];
+	const char *error = repl_link_error(repl, failure);
 	uint32_t failures;
 	if (error != NULL)
 		text_add(out, "master_link_error:%s\r\n", error);

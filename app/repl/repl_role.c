@@ -3,6 +3,7 @@
 #include "app/repl/repl_role.h"
 #include "app/repl/sync.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "app/cmd/command.h"
@@ -81,10 +82,13 @@ repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear)
 }
 
 void
-repl_follow(struct repl *repl, uint32_t address, uint16_t port)
+repl_follow(struct repl *repl)
 {
 	struct repl_lcore *first = repl_of(repl, 0);
-	repl->primary_address = address;
+	const struct config *config = server_config(first->server);
+	uint16_t port = config->replicaof_port;
+	memcpy(repl->primary_host, config->replicaof_host, sizeof(repl->primary_host));
+	repl->primary_address = 0;
 	repl->primary_port = port;
 	first->new_history |= repl->role == REPL_REPLICA && port == 0;
 	first->role_changed = true;
@@ -95,16 +99,17 @@ repl_follow(struct repl *repl, uint32_t address, uint16_t port)
 }
 
 void
-repl_set_primary(struct repl_lcore *l, uint32_t address, uint16_t port)
+repl_set_primary(struct repl_lcore *l, struct span host, uint16_t port)
 {
 	struct repl *repl = l->node;
 	for (unsigned i = 0; i < repl->lcores; i++) {
 		struct config *config = server_config(repl->group->members[i]);
-		config->replicaof_address = address;
+		snprintf(config->replicaof_host, sizeof(config->replicaof_host), "%.*s",
+			 (int)host.len, (const char *)host.at);
 		config->replicaof_port = port;
 	}
 	l->server->wants |= SERVER_WANT_CONFIG_CHANGED;
-	repl_follow(repl, address, port);
+	repl_follow(repl);
 	repl_settle_everywhere(l);
 }
 
@@ -155,7 +160,7 @@ repl_change_role(struct repl_lcore *l)
 		take_over_stream(l);
 	if (repl->role == REPL_REPLICA)
 		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
-	if (repl->role == REPL_REPLICA && repl->primary_address != 0)
+	if (repl->role == REPL_REPLICA && repl->primary_host[0] != '\0')
 		sync_create(l);
 	if (follows)
 		dataset_follow(&repl->dataset, !l->other_shard);

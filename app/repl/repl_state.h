@@ -52,8 +52,9 @@ struct repl {
 	bool restored;          /* the history is the file's; no role is known yet */
 	/* The database that our primary's stream has selected last; 0 on a primary. */
 	int64_t stream_db;
-	_Atomic bool select_due; /* SELECT 0 is to come before the next write */
-	uint32_t primary_address;
+	_Atomic bool select_due;            /* SELECT 0 is to come before the next write */
+	char primary_host[CONFIG_TEXT_MAX]; /* a name or an address; empty: not known yet */
+	uint32_t primary_address;           /* what it was resolved to last; 0: it has not been */
 	uint16_t primary_port;
 	struct sync *link;                /* memory for the link to our primary: sync_size() */
 	_Atomic unsigned snapshot_sender; /* the lcore that sends it; 0: there is none */
@@ -65,9 +66,10 @@ struct repl {
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
+	struct stream_failure link_detail;    /* link_error with more details, if link_has_detail */
+	_Atomic bool link_has_detail;
 	struct moving_slots moving;
-	uint32_t
-		primary_node; /* our last primary's number in the slot table */
+	uint32_t primary_node; /* our last primary's number in the slot table */
 	struct failover failover;
 	struct shutdown shutdown;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];

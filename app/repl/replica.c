@@ -359,7 +359,7 @@ take_over(struct repl_lcore *l, struct replica *r)
 	r->takes_over = false;
 	if (repl_role_shown(l->node) == REPL_PRIMARY)
 		return;
-	repl_set_primary(l, 0, 0);
+	repl_set_primary(l, SPAN(""), 0);
 	notes_add(l->notes, NOTE_NOTICE, "MASTER MODE enabled (failover request from 'addr=%s')",
 		  r->client->session.address);
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/env/resolver.h"
 #include "app/store/slot_table.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
@@ -82,13 +83,23 @@ retry_after_us(struct repl_lcore *l, enum sync_end reason)
 	return wait_us;
 }
 
-/* The log and INFO say of a damaged snapshot what is wrong with it. */
+/* The log and INFO say of a damaged snapshot what is wrong with it. They also name a version or
+ * type that is not supported, and a host that cannot be resolved. */
 static void
 note_end(struct repl_lcore *l, enum sync_end reason)
 {
-	atomic_fetch_add_explicit(&l->node->link_ends[reason], 1, memory_order_relaxed);
-	l->node->link_error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
-							      : sync_end_text(reason);
+	struct repl *repl = l->node;
+	char refused[RDB_KEYS_DETAIL_SIZE] = "";
+	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
+		rdb_keys_refusal_detail(&l->sync->keys, refused);
+	const char *detail = reason == SYNC_END_NO_ADDRESS ? repl->primary_host : refused;
+	const char *error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
+							    : sync_end_text(reason);
+	atomic_fetch_add_explicit(&repl->link_ends[reason], 1, memory_order_relaxed);
+	if (detail[0] != '\0')
+		stream_failure_note(&repl->link_detail, span_of(error), span_of(detail));
+	repl->link_has_detail = detail[0] != '\0';
+	repl->link_error = error;
 }
 
 static void
@@ -691,21 +702,43 @@ sync_event(struct repl_lcore *l, uint8_t events)
 	end_if_used_up(l);
 }
 
+/* Resolves our primary's name, anew for each attempt. Returns false if there is no address yet. */
+static bool
+resolve(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	struct repl *repl = l->node;
+	switch (resolver_lookup(span_of(repl->primary_host), &repl->primary_address)) {
+	case RESOLVE_DONE:
+		sync_burst_init(&s->burst, repl->primary_address, repl->primary_port);
+		return true;
+	case RESOLVE_PENDING:
+		s->retry_at_us = l->now_us + RESOLVER_POLL_US;
+		break;
+	case RESOLVE_FAILED:
+		s->retry_at_us = l->now_us + SYNC_RETRY_US;
+		note_end(l, SYNC_END_NO_ADDRESS);
+		break;
+	}
+	return false;
+}
+
 static void
 connect_again(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	const struct repl *repl = l->node;
+	if (!resolve(l))
+		return;
 	s->conn = stack_connect(l->stack, repl->primary_address, repl->primary_port, s, l->now_us);
 	s->retry_at_us = l->now_us + REPL_RETRY_US;
 	if (s->conn == NULL)
 		return;
 	conn_set_replicates(s->conn);
 	if (l->now_us >= s->log_at_us) {
-		char ip[ADDRESS_TEXT_MAX];
 		s->log_at_us = l->now_us + LOG_INTERVAL_US;
-		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u",
-			  address_text(repl->primary_address, ip), repl->primary_port);
+		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u", repl->primary_host,
+			  repl->primary_port);
 		notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync started");
 	}
 	s->conn_ended = false;

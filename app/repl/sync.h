@@ -12,7 +12,7 @@ struct sync;
 /* Bytes that repl->link must have. They are reserved at start, so that no node lacks the memory to
  * follow a primary. */
 size_t sync_size(void);
-/* Sets up l->sync for repl->primary_address and primary_port. The next turn connects. There must be
+/* Sets up l->sync for repl->primary_host and primary_port. The next turn connects. There must be
  * no link yet. */
 void sync_create(struct repl_lcore *l);
 /* Ends the link, if there is one. Call it inside a barrier, or when all lcores have ended. */

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/env/resolver.h"
 #include "app/serve/serve_internal.h"
-#include "proto/base/address.h"
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
 
@@ -185,7 +185,6 @@ migrate_begin(void *migration, const struct call *call, struct transfer *t)
 		.silent = (call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0,
 		.moved_us = serve->of.server->now_us,
 	};
-	(void)address_parse(order->host, &job->address); /* else 0: names are not resolved here */
 	m->taking = NULL;
 	serve->of.server->blocked++;
 	TAILQ_INSERT_TAIL(&m->jobs, job, next);
@@ -363,6 +362,11 @@ step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		finish(serve, job, TRANSFER_ROLE_CHANGED, now_us);
 		return false;
 	}
+	if (job->address == 0 && job->port != 0 &&
+	    resolver_lookup(transfer_order(job->transfer)->host, &job->address) ==
+		    RESOLVE_PENDING &&
+	    !is_overdue(job, now_us))
+		return false;
 	/* A node cannot reach its own address. */
 	if (job->address == 0 || job->address == serve->of.local_address || job->port == 0) {
 		finish(serve, job, job->port == 0 ? TRANSFER_NOT_WRITTEN : TRANSFER_NOT_CONNECTED,

@@ -164,3 +164,13 @@ def cluster_reset_raises_no_alarm_about_memory(_a, x, _b):
     x.ask("CLUSTER", "RESET")
     wait_until(x.leads, "X is a primary")
     stays(lambda: x.info("histories_broken") in ("", "0"), "nothing is counted", 0.5)
+
+
+@story("X")
+def config_set_has_taken_effect_when_it_replies(x):
+    """CLUSTER SLOTS is pipelined behind a new host name, also behind one set in a transaction."""
+    for n in range(20):
+        change = ("CONFIG", "SET", "cluster-announce-hostname", f"name{n}")
+        commands = [change] if n % 2 else [("MULTI",), change, ("EXEC",)]
+        slots = x.pipeline([*commands, ("CLUSTER", "SLOTS")])[-1]
+        check(f"'name{n}'" in str(slots), f"round {n}: {slots}")
