@@ -147,7 +147,7 @@ static void
 begin(struct repl_lcore *l, const struct request *r, const struct replica_entry *target)
 {
 	struct failover *f = &l->node->failover;
-	bool ends = r->timeout_ms > 0 && r->timeout_ms < TIMEOUT_MS_MAX;
+	bool ends = r->timeout_ms > 0 && (uint64_t)r->timeout_ms < TIMEOUT_MS_MAX;
 	*f = (struct failover){
 		.state = FAILOVER_WAITING,
 		.number = f->number + 1,
