@@ -140,6 +140,7 @@ def main() -> int:
     try:
         return run_suites(options)
     except (SetupError, Missing) as error:
-        sys.exit(f"redis-suite: {error}")
+        print(f"redis-suite: {error}", file=sys.stderr)
+        return Missing.EXIT_STATUS if isinstance(error, Missing) else 1
     except KeyboardInterrupt:
         return 130
