@@ -81,11 +81,15 @@ static void
 hook_role(void *owner, const struct cluster_role *role)
 {
 	uint32_t address;
+	struct span host = span_of(role->ip);
+	struct cluster_words *name;
 	uint64_t shard = role->same_shard ? 0 : MAIL_ROLE_OTHER_SHARD;
 	if (!role->replica)
 		post(owner, 1, MAIL_ROLE, 0, 0);
-	else if (address_parse(span_of(role->ip), &address))
+	else if (address_parse(host, &address))
 		post(owner, 1, MAIL_ROLE, address, role->port | shard);
+	else if (host.len > 0 && (name = cluster_words_copy(&host, 1)) != NULL)
+		post(owner, 1, MAIL_ROLE, (uintptr_t)name, role->port | shard | MAIL_ROLE_NAMED);
 	else
 		post(owner, 1, MAIL_ROLE, 0, 1 | shard);
 }

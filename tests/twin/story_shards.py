@@ -2,7 +2,7 @@
 import pathlib
 import time
 
-from twin import agree, check, run, same_data, stays, story, wait_until
+from twin import agree, check, host_name, run, same_data, stays, story, wait_until
 
 
 def fill_disk_completely(node):
@@ -168,3 +168,26 @@ def a_source_follows_a_failover_of_its_target(x, b, d, _c):
     x.ask("CLUSTER", "SETSLOT", slot, "MIGRATING", b.id())
     d.take_over(b)
     wait_until(lambda: x.says("GET", x.key("k")) == f"ASK {slot} {d.at}", "X sends clients to D", 5)
+
+
+@story("A, B, C", spare="X")
+def a_node_joins_peers_that_announce_host_names(a, b, c, x):
+    """Every node has a name in cluster-announce-ip. X joins, redirects by name, and becomes A's
+    replica and then its successor."""
+    written = a.write(100)
+    for node in (a, b, c, x):
+        node.ask("CONFIG", "SET", "cluster-announce-ip", host_name(node.name))
+    a.ask("CLUSTER", "MEET", *x.address)
+    key = b.key("k")
+    moved = f"MOVED {b.ask('CLUSTER', 'KEYSLOT', key)} {host_name('B')}:{b.address[1]}"
+    wait_until(lambda: x.says("GET", key) == moved, "X redirects to B's name")
+    x.ask("CLUSTER", "REPLICATE", a.id())
+    wait_until(lambda: x.info("master_link_status") == "up", "X follows A")
+    check(x.info("master_host") == host_name("A"), "INFO shows A's name")
+    same_data(a, x)
+    for node in (b, c):
+        wait_until(lambda: any(host_name("X") in line and " slave " in line and "connected" in line.split()
+                               for line in node.ask("CLUSTER", "NODES").splitlines()), f"{node} knows X")
+    a.kill()
+    wait_until(x.leads, "X leads")
+    x.must_have(written)
