@@ -79,7 +79,8 @@ def on_empty_db_needs_no_disk(a, x):
 @story("A X", cluster=False, config="repl-backlog-size 16kb")
 def swapdb_serves_the_old_keys_and_keeps_them_if_the_sync_breaks(a, x):
     """X falls out of the backlog. A dies in the middle of the full sync."""
-    x.ask("CONFIG", "SET", "repl-diskless-load", "swapdb")
+    x.ask("CONFIG", "SET", "repl-diskless-load", "swapdb",
+          "loading-process-events-interval-bytes", 1024)
     written = a.write(100)
     same_data(a, x)
     a.ask("CONFIG", "SET", "rdb-key-save-delay", 20000, "rdbcompression", "no")

@@ -3,6 +3,7 @@ INFO, and is followed by another attempt. The test plays the primary."""
 import functools
 import os
 import socket
+import shutil
 import tempfile
 
 from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run, wait_until
@@ -115,7 +116,7 @@ def files(link, folder):
         link.answers("master_link_end_disk_full", sized(LARGE))
     finally:
         run("umount", "-l", folder)
-    os.rmdir(folder)
+    shutil.rmtree(folder)
     link.answers("master_link_end_write_failed", sized(GOOD))
     check(link.client.get("key") == b"value", "the old keys stay")
 
