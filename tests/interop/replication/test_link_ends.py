@@ -41,7 +41,8 @@ STREAMS = {
 }
 # These need a node that is short of resources, a disk that loses data, or a gigabyte. Nothing here may count as one.
 # tests/sim/node/lcores_primary.c causes them.
-NOT_CAUSED = ("master_link_end_no_mbuf", "master_link_end_no_memory", "master_link_end_long_command", "master_link_end_read_failed")
+NOT_CAUSED = ("master_link_end_no_mbuf", "master_link_end_no_memory", "master_link_end_long_command", "master_link_end_read_failed",
+              "master_link_end_no_address")  # tests/twin/story_primary_names.py causes this one
 
 
 class Link:
