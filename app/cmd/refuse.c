@@ -330,7 +330,7 @@ close_replica_link(struct server *server, const struct call *call)
 		 "Replica generated a reply to command '%s', disconnecting it: addr=%s",
 		 name != NULL ? name : "<unknown>", session_origin(call->session)->address);
 	server->hooks.log(server->hooks.owner, SCRIPT_WARNING, span_of(text));
-	if (call->admitted && (call_flags(call) & (COMMAND_WRITE | COMMAND_READONLY)))
+	if (call->command != NULL && (call->command->flags & (COMMAND_WRITE | COMMAND_READONLY)))
 		server->hooks.log(server->hooks.owner, SCRIPT_WARNING,
 				  SPAN("== CRITICAL == This master is sending an error to its "
 				       "replica: 'Replica can't interact with the keyspace'"));

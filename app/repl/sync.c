@@ -89,10 +89,11 @@ static void
 note_end(struct repl_lcore *l, enum sync_end reason)
 {
 	struct repl *repl = l->node;
-	char refused[RDB_KEYS_DETAIL_SIZE] = "";
+	char detail[CONFIG_TEXT_MAX] = "";
 	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
-		rdb_keys_refusal_detail(&l->sync->keys, refused);
-	const char *detail = reason == SYNC_END_NO_ADDRESS ? repl->primary_host : refused;
+		rdb_keys_refusal_detail(&l->sync->keys, detail);
+	else if (reason == SYNC_END_NO_ADDRESS)
+		snprintf(detail, sizeof(detail), "%s", repl->primary_host);
 	const char *error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
 							    : sync_end_text(reason);
 	atomic_fetch_add_explicit(&repl->link_ends[reason], 1, memory_order_relaxed);
