@@ -11,8 +11,8 @@ KEYS = 50
 SECONDS, ASKED_MAX = 6, 5  # after 0.2, 0.4, 0.8, 1.6 and 3.2 s
 
 
-def test_a_refused_write_keeps_the_old_data_and_syncs_back_off():
-    with Node() as lab:  # what starts from now on is in its namespace
+def test_a_refused_write_keeps_the_old_data_and_syncs_back_off(tmp_path):
+    with Node("--dir", str(tmp_path)) as lab:  # what starts from now on is in its namespace
         server = subprocess.Popen(["redis-server", "--port", str(PRIMARY_PORT), "--bind", KERNEL_IP, "--protected-mode", "no", "--save", "",
                                    "--repl-diskless-sync-delay", "0"], stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
         try:
