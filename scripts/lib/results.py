@@ -70,7 +70,7 @@ def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
 
 
 def pytest_result(case: ElementTree.Element) -> Result:
-    name = f"{case.get('file')}::{case.get('name')}"
+    name = f"{case.get('file')}::{case.get('name')}".partition("@")[0]  # without xdist's group
     seconds = float(case.get("time", 0))
     stalled = case.find("properties/property[@name='stalled']") is not None
     for trouble in case:

@@ -7,9 +7,9 @@ from lab import ROOT, Missing, check, die_with_parent
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.xdist_group("cards")  # one after the other: they share a build folder
 @pytest.mark.downloads  # Debian's kernel, unless it is installed; the script then leaves the network
-@pytest.mark.timeout(900)  # the first one builds a node
+@pytest.mark.timeout(3000)  # the first one builds a node
 @pytest.mark.parametrize("card, lcores", [("virtio", 3), ("e1000", 1), ("e1000e", 1), ("vmxnet3", 1)])
 def test_the_node_serves_on_an_emulated_card(card, lcores):
     done = subprocess.run([f"{ROOT}/scripts/test-cards", "--card", card, "--lcores", str(lcores)],

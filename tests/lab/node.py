@@ -14,6 +14,7 @@ import os
 import shutil
 import signal
 import subprocess
+import tempfile
 from collections.abc import Callable, Sequence
 from typing import Any, Self
 
@@ -71,6 +72,7 @@ class Node:
 
     def __enter__(self) -> Self:
         self.space = Namespace(self.name)
+        self.folder = tempfile.mkdtemp(prefix=self.name)  # its working directory
         try:
             take_down_on_signals()
             self.space.join()
@@ -90,6 +92,7 @@ class Node:
             self.remove_log()
         finally:
             self.space.remove()
+            shutil.rmtree(self.folder, ignore_errors=True)
             shutil.rmtree(f"/var/run/dpdk/{self.name}", ignore_errors=True)
 
     def remove_log(self) -> None:
@@ -109,7 +112,7 @@ class Node:
     def start(self, ready: str = process.READY) -> None:
         """Starts the node with an empty log, and connects it once it has logged ready."""
         self.remove_log()
-        self.process = process.start_server(self.command(), self.log_path)
+        self.process = process.start_server(self.command(), self.log_path, folder=self.folder)
         process.await_line(self.process, self.log_path, ready)
         self.space.ip("addr", "replace", f"{KERNEL_IP}/24", "dev", "dtap0")
         self.space.ip("link", "set", "dtap0", "up")

@@ -25,9 +25,9 @@ def run(*argv: str, **options: Any) -> subprocess.CompletedProcess[str]:
     return subprocess.run(argv, check=True, capture_output=True, text=True, timeout=60, **options)
 
 
-def run_script(name: str, *arguments: str, nice: bool = False) -> None:
-    """Runs scripts/NAME, whose output becomes the test's. nice: live tests get the cores first."""
-    argv = [*(["nice", "-n", "19"] if nice else []), f"{ROOT}/scripts/{name}", *arguments]
+def run_script(name: str, *arguments: str) -> None:
+    """Runs scripts/NAME, whose output becomes the test's."""
+    argv = [f"{ROOT}/scripts/{name}", *arguments]
     status = subprocess.run(argv, check=False, preexec_fn=die_with_parent).returncode
     if status == Missing.EXIT_STATUS:
         raise Missing(f"scripts/{name} cannot run here")
@@ -40,11 +40,12 @@ def read_log(path: str) -> str:
 
 
 def start_server(argv: Sequence[str], log_path: str,
-                 environment: Mapping[str, str] | None = None) -> subprocess.Popen[bytes]:
+                 environment: Mapping[str, str] | None = None,
+                 folder: str | None = None) -> subprocess.Popen[bytes]:
     """Starts a server whose output is appended to log_path."""
     with open(log_path, "ab") as log:
         return subprocess.Popen(argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                preexec_fn=die_with_parent, env=environment)
+                                preexec_fn=die_with_parent, env=environment, cwd=folder)
 
 
 def await_line(process: subprocess.Popen[bytes], log_path: str, line: str, skip: int = 0) -> None:

@@ -12,17 +12,16 @@ def test_planted_patches_apply():
 @pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_planted_bugs_are_found():
-    run_script("planted", nice=True)
+    run_script("planted")
 
 
 @pytest.mark.long
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(3000)
 def test_planted_runner_tells_a_bug_from_none():
-    run_script("planted", "--self-test", nice=True)
+    run_script("planted", "--self-test")
 
 
 @pytest.mark.long
-@pytest.mark.alone
 @pytest.mark.timeout(3600)
 def test_planted_bugs_are_found_by_live_clusters():
     run_script("planted", "--live")

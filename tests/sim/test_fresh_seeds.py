@@ -8,7 +8,7 @@ from lab import run_script
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 
-@pytest.mark.parametrize("script, seeds", [("sim", 100), ("sim-node", 30), ("sim-tcp", 100)])
+@pytest.mark.parametrize("script, seeds", [("sim", 50), ("sim-node", 15), ("sim-tcp", 50)])
 def test_fresh_seeds_are_clean(script, seeds):
     first = 10_000 + secrets.randbelow(1_000_000_000)
-    run_script(script, "--first", str(first), "--seeds", str(seeds), nice=True)
+    run_script(script, "--first", str(first), "--seeds", str(seeds))

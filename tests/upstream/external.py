@@ -9,7 +9,9 @@ import os
 import pathlib
 import subprocess
 import sys
-import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+from lab import became
 
 HOST = os.environ["SUITE_HOST"]
 START_SECONDS = 60
@@ -29,14 +31,13 @@ def program(name: str) -> pathlib.Path:
 
 
 def wait_for_reply(server: subprocess.Popen[bytes], port: str, command: str, expected: str) -> bool:
-    deadline = time.monotonic() + START_SECONDS
-    while time.monotonic() < deadline and server.poll() is None:
+    def replies() -> bool:
         reply = subprocess.run([program("cli"), "-h", HOST, "-p", port, *command.split()],
                                capture_output=True, text=True, check=False, timeout=START_SECONDS)
-        if expected in reply.stdout:
-            return True
-        time.sleep(0.05)
-    return False
+        return expected in reply.stdout
+
+    ended_or_replied = became(lambda: server.poll() is not None or replies(), START_SECONDS)
+    return ended_or_replied and server.poll() is None
 
 
 def fail(reason: str) -> int:

@@ -3,6 +3,7 @@
 The package is installed on a copy of this machine's files that only this process sees and that ends with it: an overlay in a mount namespace.
 """
 import ctypes
+import glob
 import os
 import signal
 import socket
@@ -13,7 +14,7 @@ import redis
 
 from lab import NODE_IP, ROOT, Hugepages, Missing, Node, check, require, run, shape, wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(900)]  # they build first
+pytestmark = [pytest.mark.long, pytest.mark.xdist_group("package"), pytest.mark.timeout(3000)]  # the first builds it
 
 CLONE_NEWNS = 0x20000
 COPY = "/mnt/copy"
@@ -62,12 +63,19 @@ def when_up(command, *arguments):
     return wait_until(reply, "the cluster is up", 10)[0]
 
 
+def package_of_this_commit():
+    commit = run("git", "-C", ROOT, "rev-parse", "--short=8", "HEAD").stdout.strip()
+    for package in glob.glob(f"{ROOT}/build/package/pollis_*.g{commit}_amd64.deb"):
+        return package
+    built = subprocess.run([f"{ROOT}/scripts/package"], capture_output=True, text=True, check=False)
+    check(built.returncode == 0, built.stderr)
+    return built.stdout.strip()
+
+
 def install():
     """Builds, installs and configures the package. Returns its path, and systemd's end of NOTIFY_SOCKET."""
     require("dpkg-deb", "dh")
-    built = subprocess.run([f"{ROOT}/scripts/package"], capture_output=True, text=True, timeout=600, check=False)
-    check(built.returncode == 0, built.stderr)
-    package = built.stdout.strip()
+    package = package_of_this_commit()
     copy_machine()
     on_copy("dpkg", "--no-triggers", "--install", package)
     on_copy("install", "-d", "-o", "pollis", "/run/pollis")
