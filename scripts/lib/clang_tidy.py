@@ -46,7 +46,7 @@ def key(path: str, common: bytes) -> str:
 def lint(build: pathlib.Path, path: str, steps: int) -> str:
     """What clang-tidy has to say of one file, one finding a line."""
     extra = ["-Wno-unknown-warning-option", FEW_INTRINSICS, "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
-    command = ["clang-tidy", "--quiet", "-p", str(build), *(f"--extra-arg={word}" for word in extra),
+    command = ["clang-tidy", "--extra-arg=-Wno-error", "--quiet", "-p", str(build), *(f"--extra-arg={word}" for word in extra),
                "--header-filter=/(app|cluster|proto|tests)/", path]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=FILE_SECONDS_MAX, check=False)
