@@ -8,6 +8,7 @@ struct entry;
 struct key;
 struct resp_writer;
 struct server;
+struct span;
 
 #define HANDLER(name)                                                                              \
 	void cmd_##name(struct server *server, struct call *call, struct resp_writer *w)

@@ -190,7 +190,8 @@ init_quietly(int argc, char **argv, char noise[EAL_NOISE_MAX])
 	noise[n] = '\0';
 	if (taken < 0)
 		return taken; /* what EAL's threads still say goes to the file */
-	rte_openlog_stream(stdout); /* as redis-server, until logfile names a file */
+	/* As in redis-server, until logfile names a file. */
+	rte_openlog_stream(stdout);
 	if (stream != NULL)
 		fclose(stream);
 	fclose(file);
