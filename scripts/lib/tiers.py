@@ -14,7 +14,7 @@ from results import Result, meson_suite, pytest_run, run_logged, tail
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
 SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
-LIVE_JOBS = (os.cpu_count() or 1) + 1  # live tests mostly wait
+LIVE_JOBS = 2 * (os.cpu_count() or 1)  # live tests mostly wait
 IN_BACKGROUND = ("nice", "-n", "19")
 SLOWEST_SHOWN = 20
 ONE_OR_TWO = "(one or two)"  # shapes

@@ -305,6 +305,8 @@ class Shards:
         lab = self.lab
         before = lab.nodes(self.everybody[0])
         epochs = {who: lab.info(who)["cluster_current_epoch"] for who in self.everybody}
+        for primary, _ in self.pairs:  # one that restarts with less than its replica's file would hand over
+            check(lab.ask(primary, "SAVE") == b"OK", f"SAVE at {primary}")
         for who in self.everybody:
             lab.kill(who)
         for who in [pair[0] for pair in self.pairs] + [pair[1] for pair in self.pairs]:  # no elections before everybody is there

@@ -4,6 +4,8 @@ Two clusters of three that do not know each other, one of ours, one of stock, go
 lines, and the replies must be equal once ids and addresses are replaced by names. tests/diff/cluster_commands.py compares what orders change;
 here are those that live nodes answer otherwise: keys of slots, redirections, sessions, and every error of every subcommand in every state.
 """
+import re
+
 from cluster_commands import ARITY, NOBODY, READS, comparable
 from wire import Wire
 
@@ -65,6 +67,8 @@ class Side:
         if isinstance(value, bytes):
             for text, name in sorted(self.texts.items(), key=lambda pair: -len(pair[0])):
                 value = value.replace(text, name)
+            # Like Valkey's, and unlike those of Redis, our replicas list their primary's open slots.
+            value = re.sub(rb"(myself,slave .* connected)( \[\d+-[<>]-\w+\])+", rb"\1", value)
         return kind, "a port" if value in self.ports else value
 
     def call(self, name, line):

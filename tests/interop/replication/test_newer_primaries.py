@@ -43,7 +43,8 @@ STREAM = [  # (command, question, answer)
 
 def greeted(primary):
     check(primary.asked() == ("?", -1), "it asks for a whole sync")
-    check(primary.greeting[-1] == ["REPLCONF", "version", "9.0.0"], f"the version is said last: {primary.greeting}")
+    check(primary.greeting[-2:] == [["REPLCONF", "version", "9.0.0"], ["REPLCONF", "SET-CLUSTER-NODE-ID", "b" * 40]],
+          f"version and id are said last, as by Valkey: {primary.greeting}")
     check(all(len(words) == 3 or words[1] == "capa" for words in primary.greeting[1:]), f"one question at a time: {primary.greeting}")
 
 

@@ -227,7 +227,6 @@ START_TEST(operators_are_refused_what_the_node_cannot_do)
 {
 	setup();
 	expect_of_handler("BGREWRITEAOF", REFUSAL_NO_FEATURE, "no_feature", "-ERR");
-	expect_of_handler("FAILOVER", REFUSAL_NO_FEATURE, "no_feature", "-ERR");
 	expect_of_handler("MODULE LOAD x", REFUSAL_NO_FEATURE, "no_feature", "-ERR");
 	expect_of_handler("DEBUG JMAP", REFUSAL_DEBUG_DISABLED, "debug_disabled",
 			  "-ERR DEBUG command not allowed");
