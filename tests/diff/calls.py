@@ -487,7 +487,7 @@ SECONDS = [b"0", b"-1", b"9223372036854775807", b"-9223372036854775808", b"92233
 PAST_AND_FUTURE = [b"1", b"1000", b"4000000000", b"4000000001", b"5000000000000", b"5000000000001"]
 WALKS: list[list[bytes]] = [[], [b"match", b"key:*"], [b"count", b"3"], [b"type", b"string"], [b"type", b"stream"], [b"match", b"*[0-5]", b"count", b"1"]]
 UNKNOWN = [[b"nosuch"], [b"nosuch", b"a", b"b"], [b"nosuch"] + [b"argument"] * 40, [b"n" * 300, b"x" * 300], [b""], [b"get "],
-           [b"no\r\nsuch", b"a\r\nb"], [b"bin\x00\xff", b"\x00"], [b"get\x00", b"a"]]
+           [b"no\r\nsuch", b"a\r\nb"], [b"bin\x00\xff", b"\x00"], [b"nosuch\x00", b"a"]]  # not "get\0": stock finds GET for it, or not, by its hash seed
 CONTAINERS = ("acl", "client", "cluster", "command", "config", "function", "latency", "object", "pubsub", "script", "slowlog", "memory", "module", "xgroup",
               "xinfo", "bitfield", "bitfield_ro")
 SOON = 100000  # what duration() makes is at least this, in seconds and in ms

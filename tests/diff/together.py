@@ -267,6 +267,8 @@ class Writer:
         for _ in range(length):
             count = 1 if r.random() < 0.8 else r.randrange(2, 9)
             calls = [[self.word(word) for word in r.choice(self.rows)] for _ in range(count)]
+            # CONFIG SET waits for the control lcore. A client that its pipeline has woken may run meanwhile.
+            calls = [call for call in calls if call[:2] == [b"config", b"set"]][:1] or calls
             inline = r.random() < 0.05 and all(word and b" " not in word for call in calls for word in call)
             client = r.randrange(CLIENTS)
             if [b"client", b"reply", b"skip"] in calls:

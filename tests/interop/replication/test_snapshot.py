@@ -141,11 +141,11 @@ def story(folder):
     fill(node)
     at_cut = node.call("DEBUG", "DIGEST")
     replicas = [Replica("eof", "psync2"), Replica(), Replica("eof")]
-    first = replicas[0].header()
     writer = Writer()
-    writer.start()
     with ThreadPoolExecutor() as readers:  # at the same time: replicas that share a snapshot wait for the slowest, as at a redis-server
         others = [readers.submit(replica.whole) for replica in replicas[1:]]
+        first = replicas[0].header()  # another one may get its snapshot first, so those are read already
+        writer.start()
         got = [(first[0], replicas[0].snapshot(first[1], 0.005))]
         got += [other.result() for other in others]
     writer.stop()
