@@ -155,9 +155,13 @@ host_name_is_valid(const char *value, char *error)
 {
 	size_t len =
 		strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.");
-	if (value[len] == '\0')
+	if (strlen(value) >= CONFIG_TEXT_MAX)
+		config_bad(error, "Hostnames must be less than 256 characters");
+	else if (value[len] != '\0')
+		config_bad(error,
+			   "Hostnames may only contain alphanumeric characters, hyphens or dots");
+	else
 		return true;
-	config_bad(error, "Hostnames may only contain alphanumeric characters, hyphens or dots");
 	return false;
 }
 
