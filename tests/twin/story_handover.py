@@ -8,7 +8,7 @@ from twin import agree, check, same_data, story, wait_until
 @story("X A, B, C")
 def timers_ring_at_the_new_primary(x, a, _b, _c):
     """Applications use expired events as timers. Some are set at X, then A takes over: each rings once, at whoever leads then; replicas say "del"."""
-    links = [node.connect(3) for node in (x, a)]
+    links = [node.connect() for node in (x, a)]
     for node, link in zip((x, a), links):
         node.ask("CONFIG", "SET", "notify-keyspace-events", "Exg")
         link.send(("SUBSCRIBE", "__keyevent@0__:expired", "__keyevent@0__:del"))

@@ -17,7 +17,7 @@ check_recorded(struct server_fixture *d, const char *path)
 		size_t len = 0;
 		for (const char *at = say(d, command); *at != '\0' && len < sizeof(ours) - 1; at++)
 			if (*at != '\r')
-				ours[len++] = *at == '\n' ? '|' : *at;
+				ours[len++] = (char)(*at == '\n' ? '|' : *at);
 		ours[len] = '\0';
 		if (strcmp(ours, recorded) == 0)
 			continue;
