@@ -137,6 +137,8 @@ class Cluster:
         for who in nodes:
             process.await_line(self.processes[who], self.path(who, "log"), ready, logged[who])
             self.network.plug(who)
+            if logged[who]:  # a new tap has a new MAC, which a slow start announced unplugged
+                self.space.ip("neighbour", "flush", "to", self.address(who)[0])
 
     def alive(self, who: Who) -> bool:
         return self.processes[who].poll() is None
