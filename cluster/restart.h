@@ -6,7 +6,7 @@
  *
  * Y1  Until it is decided, the node is not ok (health.h), and its caller refuses PSYNC.
  * Y2  A replica is ahead if it can start an election, and its header has a greater offset than the
- *     one that we loaded.
+ *     one that we loaded. One that is still in its full sync is not.
  * Y3  To yield, the node sends a FAIL message about itself, which every version of Redis and Valkey
  *     believes, and answers no PING, since a PONG would clear the FAIL. The election that follows
  *     is an ordinary one. The node votes in it, so a cluster of one or two shards has a quorum too.

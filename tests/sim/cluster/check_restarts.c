@@ -10,6 +10,7 @@
 struct life {                           /* of one host's process */
 	bool heard_stranger;            /* its last frame came from a node that it did not know */
 	bool replicas[WORLD_HOSTS_MAX]; /* its replicas, by nodes.conf at its start */
+	uint64_t loading_us;            /* when it was last seen in the load of a full sync */
 	uint8_t link;                   /* enum repl_link, as of its last step */
 };
 
@@ -79,6 +80,8 @@ on_stepped(void *state, struct world *w, const struct host *h)
 	struct life *lives = state;
 	const struct replication *r = &h->repl;
 	bool begins = r->link == REPL_ASKED && lives[h->index].link != REPL_ASKED;
+	if (r->link == REPL_LOADING || lives[h->index].link == REPL_LOADING)
+		lives[h->index].loading_us = w->now_us;
 	lives[h->index].link = (uint8_t)r->link;
 	if (!begins)
 		return;
@@ -88,6 +91,8 @@ on_stepped(void *state, struct world *w, const struct host *h)
 	    r->followed_us >= p->booted_us || !lives[primary->index].replicas[h->index] ||
 	    !could_take_over(w, h))
 		return;
+	if (lives[h->index].loading_us >= p->booted_us)
+		return; /* it had no data to show when its primary came back (restart.h Y2) */
 	uint64_t loaded = w->histories.list[p->led_history].at;
 	if (r->copy.end > loaded)
 		world_violate(

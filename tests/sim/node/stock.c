@@ -50,6 +50,7 @@ struct stock {
 	uint64_t begin; /* offset of the stream's first byte */
 	uint8_t *stream, *payload;
 	size_t len, sent, payload_len;
+	bool has_k0; /* before that, INCR would create it */
 	uint32_t version;
 	struct change changes[CHANGES_MAX];
 	unsigned change_count;
@@ -106,6 +107,7 @@ write_set(struct stock *s)
 	if (s->len + size > STREAM_MAX - 65536)
 		size = VERSION_LEN;
 	note_change(s, key, ++s->version);
+	s->has_k0 |= key == 0;
 	snprintf(text, sizeof(text), "*3\r\n$3\r\nSET\r\n$2\r\nk%u\r\n$%u\r\n%010u", key, size,
 		 s->version);
 	write_text(s, text);
@@ -118,7 +120,7 @@ static void
 write_unit(struct stock *s)
 {
 	uint64_t what = scheduler_random(10);
-	if (what == 0) {
+	if (what == 0 || (what == 1 && !s->has_k0)) {
 		write_text(s, "*1\r\n$4\r\nPING\r\n");
 	} else if (what == 1) { /* fails, as no value is a number */
 		write_text(s, "*2\r\n$4\r\nINCR\r\n$2\r\nk0\r\n");
