@@ -57,7 +57,7 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	if (host_can_serve(w, h) || after != 0 || to == HOST_NONE || head->type == BUS_AUTH_ACK ||
 	    head->type == BUS_MFSTART)
 		return;
-	bool stranger = head->type == BUS_PONG && life->heard_stranger;
+	bool stranger = head->type == BUS_PONG && (life->heard_stranger || h->reads_forgery);
 	if (!stranger)
 		world_violate(w, VIOLATION_SAFETY, "K12: n%u cannot serve, but sends %s to n%u",
 			      h->index + 1, bus_type_name(head->type), to + 1);
@@ -93,6 +93,8 @@ on_stepped(void *state, struct world *w, const struct host *h)
 		return;
 	if (lives[h->index].loading_us >= p->booted_us)
 		return; /* it had no data to show when its primary came back (restart.h Y2) */
+	if (primary->cluster == NULL || !node_votes(&primary->cluster->nodes[0]))
+		return; /* its slots have gone to another shard meanwhile */
 	uint64_t loaded = w->histories.list[p->led_history].at;
 	if (r->copy.end > loaded)
 		world_violate(

@@ -61,6 +61,7 @@ struct held { /* an effect that waits for a state number, or behind one that doe
 };
 
 struct host {
+	bool reads_forgery; /* its current step handles a frame that a stranger made up */
 	uint32_t index, life;
 	bool alive, paused, machine_down, data_dead, restarting;
 	bool repl_cut, repl_refuses; /* repl_refuses: its replicas get -NOAUTH */

@@ -413,7 +413,9 @@ net_receive(struct world *w, struct conn_end *end, const struct frame *frame)
 				      .own_ip = h->ip};
 	if (end->open && !frame->lies)
 		check_receive(w, h, from, w->message);
+	h->reads_forgery = frame->lies;
 	host_event(w, h, &event);
+	h->reads_forgery = false;
 }
 
 static bool
