@@ -7,7 +7,7 @@ from lab import ROOT, Missing, check, die_with_parent
 
 
 @pytest.mark.long
-@pytest.mark.xdist_group("cards")  # one after the other: they share a build folder
+@pytest.mark.alone  # on busy cores the guest does not boot in time
 @pytest.mark.downloads  # Debian's kernel, unless it is installed; the script then leaves the network
 @pytest.mark.timeout(3000)  # the first one builds a node
 @pytest.mark.parametrize("card, lcores", [("virtio", 3), ("e1000", 1), ("e1000e", 1), ("vmxnet3", 1)])

@@ -22,6 +22,7 @@ def test_planted_runner_tells_a_bug_from_none():
 
 
 @pytest.mark.long
+@pytest.mark.alone  # some bugs show only if clients write fast enough
 @pytest.mark.timeout(3600)
 def test_planted_bugs_are_found_by_live_clusters():
     run_script("planted", "--live")
