@@ -88,9 +88,7 @@ class Run:
 
     def default_tier(self) -> None:
         self.without_nodes()
-        core = f"core and {ONE_OR_TWO}"
-        self.live("live", f"{core} and not alone")
-        self.live("live-alone", f"{core} and alone", jobs=1)
+        self.live("live", f"core and {ONE_OR_TWO}")
 
     def all_tier(self) -> None:
         self.without_nodes()
