@@ -21,6 +21,7 @@ ONE_OR_TWO = "(one or two)"  # shapes
 ASAN_NODE = {
     "POLLIS_BUILD": "build/asan",
     "POLLIS_PATIENCE": "3",
+    "LSAN_OPTIONS": f"suppressions={ROOT}/tests/lab/leaks.supp:print_suppressions=0",
     "UBSAN_OPTIONS": "print_stacktrace=1",
 }
 
