@@ -177,5 +177,7 @@ def test_config_rewrite_keeps_comments_and_writes_what_was_set(tmp_path):
             check(str(e).startswith("Rewriting config file: No such file"), str(e))
         finally:
             os.rename(folder + "-gone", folder)
-    with Node("--config", path) as lab:
-        check(lab.redis().config_get("hz") == {"hz": "50"}, "the node does not read what it wrote")
+    os.makedirs(lab.folder)  # the file names the first node's working directory
+    with Node("--config", path) as second:
+        os.rmdir(lab.folder)
+        check(second.redis().config_get("hz") == {"hz": "50"}, "the node does not read what it wrote")

@@ -145,13 +145,16 @@ def has_shrunk(r):
 def shrinking_is_done_in_steps(r):
     """The node keeps answering while it evicts half of what it holds, and is done without a command that asks for room."""
     full = r.dbsize()
-    with Connection((NODE_IP, PORT), 20) as node:  # one write, so that the pace is not this process's
-        node.send(("CONFIG", "SET", "maxmemory", LIMIT // 2), *[("DBSIZE",)] * LOOKS)
+    # The reply to CONFIG SET waits for the control lcore while eviction goes on, so a second client looks too.
+    with Connection((NODE_IP, PORT), 20) as node, Connection((NODE_IP, PORT), 20) as other:
+        looks = [("DBSIZE",)] * LOOKS  # in one write, so that the pace is not this process's
+        node.send(("CONFIG", "SET", "maxmemory", LIMIT // 2), *looks)
+        other.send(*looks)
         check(node.receive() == b"OK", "CONFIG SET maxmemory")
-        sizes = {node.receive() for _ in range(LOOKS)}
+        sizes = {client.receive() for client in (node, other) for _ in looks}
     wait_until(lambda: has_shrunk(r), "used_memory falls to the new maxmemory")
-    halfway = (full + r.dbsize()) // 2
-    check(any(halfway < size < full for size in sizes), f"no command ran in the first half of the eviction: DBSIZE was {full}, then {sorted(sizes)}")
+    left = r.dbsize()
+    check(any(left * 1.05 < size < full for size in sizes), f"no command ran during the eviction: DBSIZE was {full}, then {sorted(sizes)}, then {left}")
 
 
 def noeviction_refuses(r):

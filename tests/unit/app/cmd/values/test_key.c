@@ -147,8 +147,9 @@ assert_fed(struct server_fixture *d, const char *command, const char *expected)
 	struct server *server = d->group.members[0];
 	say(d, command);
 	struct span fed = feed_take(server);
-	ck_assert_msg(fed.len == strlen(expected) && memcmp(fed.at, expected, fed.len) == 0,
-		      "%s: %.*s", command, (int)fed.len, (const char *)fed.at);
+	ck_assert_msg(fed.len == strlen(expected) &&
+			      (fed.len == 0 || memcmp(fed.at, expected, fed.len) == 0),
+		      "%s: %.*s", command, (int)fed.len, fed.len > 0 ? (const char *)fed.at : "");
 }
 
 START_TEST(replicas_are_told_what_changed_and_nothing_else)
