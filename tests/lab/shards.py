@@ -309,8 +309,9 @@ class Shards:
             check(lab.ask(primary, "SAVE") == b"OK", f"SAVE at {primary}")
         for who in self.everybody:
             lab.kill(who)
-        for who in [pair[0] for pair in self.pairs] + [pair[1] for pair in self.pairs]:  # no elections before everybody is there
-            lab.start(who)
+        # Primaries first, and side by side: one that starts a node timeout after the others would be replaced.
+        for members in zip(*self.pairs):
+            lab.start(*members)
         wait_until(lambda: self.all_ok() and self.agree(), "the cluster is ok again", 40)
         check(lab.nodes(self.everybody[0]) == before, f"was {before}, is {lab.nodes(self.everybody[0])}")
         for who in self.everybody:
