@@ -120,7 +120,7 @@ class Writer(Client):
         self.longest = max(self.longest, end - begin)
         if outcome == UNKNOWN:
             self.retire(key)
-        time.sleep(REFUSED_S if outcome in (UNKNOWN, REFUSED) else self.random.expovariate(1 / PACE_S))
+        time.sleep(REFUSED_S if outcome in (UNKNOWN, REFUSED) else self.random.expovariate(1 / PACE_S) * self.run_of.pace)
 
     def write(self, key, version):
         """(outcome, reign)"""
@@ -198,7 +198,7 @@ class Reader(Client):
                     self.reads += 1
         if refusal is not None:
             self.follow(refusal)
-        time.sleep(self.random.random() * 0.03)
+        time.sleep(self.random.random() * 0.03 * self.run_of.pace)
 
 
 class Noise(Client):
@@ -216,7 +216,7 @@ class Noise(Client):
                 self.leave()
         except Down:
             self.leave()
-        time.sleep(0.02 + self.random.random() * 0.02)
+        time.sleep((0.02 + self.random.random() * 0.02) * self.run_of.pace)
 
 
 def version_of(value):

@@ -33,9 +33,10 @@ class Unhealed(Exception):
 
 
 class Run:
-    def __init__(self, lab, pairs, seed, only=None, strict=False, restarts=False):
+    def __init__(self, lab, pairs, seed, only=None, strict=False, restarts=False, pace=1.0):
         """only: names of kinds of faults, else all; strict: no client may meet an error but redirections, and nothing answered OK may be lost."""
         self.lab, self.pairs, self.seed, self.strict = lab, pairs, seed, strict
+        self.pace = pace  # factor for the pauses between the requests of each client
         kinds = [*KINDS, RESTART] if restarts else KINDS
         self.kinds = [kind for kind, weight in kinds for _ in range(weight) if only is None or kind.__name__ in only]
         self.beside = [kind for kind in BESIDE if only is None or kind.__name__ in only]
