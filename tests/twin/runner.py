@@ -179,11 +179,13 @@ def arguments(argv):
     parser.add_argument("--stock", metavar="VERSION", choices=stock.VERSIONS, default=stock.DEBIAN,
                         help=f"peers and control of the scenarios that name no version: {', '.join(stock.VERSIONS)} ({stock.DEBIAN})")
     parser.add_argument("--jobs", metavar="N", type=int, default=1, help="run N scenarios side by side (1)")
+    parser.add_argument("--repeat", metavar="N", type=int, default=1,
+                        help="run each scenario N times, each in a new cluster (1)")
     parser.add_argument("--keep-logs", action="store_true", help="keep the logs of runs that pass, too")
     parser.add_argument("--build", metavar="DIR", help="Pollis from this build (build/release)")
     args = parser.parse_args(argv)
-    if args.jobs < 1:
-        parser.error("--jobs must be at least 1")
+    if args.jobs < 1 or args.repeat < 1:
+        parser.error("--jobs and --repeat must be at least 1")
     return args
 
 
@@ -200,7 +202,7 @@ def main(argv):
         print("twin: no such story")
         return 1
     columns = [column for column in COLUMNS if column in (args.columns or COLUMNS)]
-    wanted = cases(stories, args.stock)
+    wanted = cases(stories, args.stock) * args.repeat
     width = max(len(title(*case)) for case in wanted)
     print(f"{'story':{width}}", *(f"{COLUMNS[column]:24}" for column in columns), flush=True)
     pool = concurrent.futures.ThreadPoolExecutor(args.jobs)

@@ -39,6 +39,24 @@ def a_primary_that_is_back_from_an_old_file_lets_its_replica_take_over(x1, x2, _
     is_replaced(x1, x2, written)
 
 
+@story("X1 X2, B, C", config=PATIENT, beyond_stock=True)
+def a_primary_that_is_back_empty_lets_a_pollis_replica_take_over(x1, x2, _b, _c):
+    """X1 has no file, and X2 keeps its keys and leads."""
+    written = synced(x1, x2)
+    x1.restart()
+    is_replaced(x1, x2, written)
+
+
+@story("X A, B, C", config=PATIENT, beyond_stock=True, peers=PEERS)
+def a_primary_that_is_back_from_an_old_file_lets_a_stock_replica_take_over(x, a, _b, _c):
+    """X's file lacks the last 1000 writes, which A has."""
+    written = synced(x, a)
+    x.ask("SAVE")
+    written.update(synced(x, a, "later"))
+    x.restart()
+    is_replaced(x, a, written)
+
+
 @story("X A", config=PATIENT, beyond_stock=True, peers=PEERS)
 def the_only_primary_hands_over_after_a_restart(x, a):
     """No other primary could declare a failure or vote, so X does both."""

@@ -42,16 +42,16 @@ def fill(address):
         check(all(connection.receive() == b"OK" for _ in range(KEYS)), "all keys are written")
 
 
-def shard_with_voters(lab):
-    """Node 1 has the slot of {b} and its keys, r3 is its replica, r1 and r2 vote."""
+def shard_with_voters(lab, replica="r3"):
+    """Node 1 has the slot of {b}, its keys and a replica; r1 and r2 vote."""
     lab.create(1, "r1", "r2")
-    lab.ask("r3", "CLUSTER", "MEET", *lab.address(1))
+    lab.ask(replica, "CLUSTER", "MEET", *lab.address(1))
     primary = lab.cli(1, "CLUSTER", "MYID")
-    wait_until(lambda: lab.cli("r3", "CLUSTER", "REPLICATE", primary) == "OK", "r3 replicates")
-    wait_until(lambda: all("slave" in lab.flags(who, "r3") for who in (1, "r1", "r2")),
+    wait_until(lambda: lab.cli(replica, "CLUSTER", "REPLICATE", primary) == "OK", "it replicates")
+    wait_until(lambda: all("slave" in lab.flags(who, replica) for who in (1, "r1", "r2")),
                "all know the replica")
     fill(lab.address(1))
-    wait_until(lambda: lab.ask("r3", "DBSIZE") == KEYS, "the replica has all keys")
+    wait_until(lambda: lab.ask(replica, "DBSIZE") == KEYS, "the replica has all keys")
 
 
 @pytest.mark.shapes("three", "queues")
@@ -95,13 +95,28 @@ def test_a_hung_transmit_queue_is_restarted(card):
         check("has a transmit queue that takes no frames" in node.log(), node.log)
 
 
-def test_a_reset_of_a_primary_leaves_its_replica_whole(card):
-    with Cluster(1, stock=3, options=["--cluster-node-timeout", "5000"],
-                 prefix_command=card.prefix) as lab:
-        shard_with_voters(lab)
-        card.strike("reset")
-        check(lab.ask(1, "SET", "{b}after", 1) == b"OK", "the primary takes writes")
-        wait_until(lambda: lab.ask("r3", "DBSIZE") == KEYS + 1, "the replica has every key")
+class OneFaultyCard(Cluster):
+    """Only node 1 runs with prefix_command."""
+
+    def command(self, who):
+        return super().command(who)[0 if who == 1 else len(self.prefix_command):]
+
+
+@pytest.mark.parametrize("replica, resets", [
+    ("r3", 1),
+    pytest.param("r3", 20, marks=pytest.mark.long),
+    pytest.param(2, 20, marks=pytest.mark.long),
+], ids=["once", "stock", "pollis"])
+def test_a_reset_of_a_primary_leaves_its_replica_whole(card, replica, resets):
+    ours = 2 if replica == 2 else 1
+    with OneFaultyCard(ours, stock=4 - ours, options=["--cluster-node-timeout", "5000"],
+                       prefix_command=card.prefix) as lab:
+        shard_with_voters(lab, replica)
+        for n in range(1, resets + 1):
+            card.strike("reset")
+            check(lab.ask(1, "SET", f"{{b}}after{n}", 1) == b"OK", "the primary takes writes")
+            wait_until(lambda: lab.ask(replica, "DBSIZE") == KEYS + n, "the replica has every key")
+        check(lab.log(1).count("Port 0 is restarted") == resets, lab.log(1))
         check("sync_full:1\n" in lab.cli(1, "INFO", "stats"), "there was no second full sync")
 
 
