@@ -11,13 +11,18 @@ is_same(struct span id, const char *own)
 	return memcmp(id.at, own, REPL_ID_LEN) == 0;
 }
 
-/* The stream is kept in segments, which may hold much more than a small backlog. */
+/* The stream is kept in segments, which may hold much more than a small backlog. As in Redis, what
+ * is kept for a slow replica is backlog for the others too. */
 uint64_t
 psync_oldest(const struct repl *repl)
 {
 	uint64_t oldest = stream_oldest(&repl->stream), end = stream_end(&repl->stream);
 	uint64_t size = atomic_load_explicit(&repl->stream.backlog, memory_order_relaxed);
-	return size < REPL_BACKLOG_MIN && end - oldest > size ? end - size : oldest;
+	if (size >= REPL_BACKLOG_MIN || end - oldest <= size)
+		return oldest;
+	uint64_t needed = stream_needed(&repl->stream);
+	uint64_t from = needed < end - size ? needed : end - size;
+	return from > oldest ? from : oldest;
 }
 
 /* PSYNC's offsets name the next byte and count from 1; ours count the bytes before it. */

@@ -9,6 +9,9 @@
 #include "app/cmd/text.h"
 #include "proto/base/elapsed.h"
 
+/* The stream's memory is reported in Redis's steps, so that a keepalive does not change it. */
+#define MEMORY_STEP (16u << 10)
+
 /* Progress of a full sync. The size of a payload in the $EOF form is not known. */
 static void
 info_payload(const struct repl_lcore *l, const struct sync *sync, struct text *out)
@@ -100,11 +103,13 @@ repl_forget_syncs(struct repl *repl)
 	repl->file.saves = 0;
 }
 
+/* Counts the bytes that are kept. Spare segments are left out, like an allocator's free pages. */
 void
 repl_memory(const struct repl *repl, struct node_memory *out)
 {
-	uint64_t used = stream_memory_used(&repl->stream),
-		 most = atomic_load(&repl->stream.backlog);
+	uint64_t oldest = psync_oldest(repl), most = atomic_load(&repl->stream.backlog);
+	uint64_t kept = repl->backlog ? stream_end(&repl->stream) - oldest : 0;
+	uint64_t used = (kept + MEMORY_STEP - 1) / MEMORY_STEP * MEMORY_STEP;
 	out->backlog = used < most ? used : most;
 	out->replicas = used - out->backlog;
 }

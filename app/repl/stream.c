@@ -159,13 +159,15 @@ written(const struct stream *s, unsigned self)
 	return lowest;
 }
 
-static bool
-is_needed(const struct stream *s, uint64_t below)
+static uint64_t
+needed_position(const struct stream *s)
 {
-	for (unsigned i = 0; i < STREAM_READERS_MAX; i++)
-		if (atomic_load_explicit(&s->needs[i].from, memory_order_relaxed) < below)
-			return true;
-	return false;
+	uint64_t lowest = IDLE;
+	for (unsigned i = 0; i < STREAM_READERS_MAX; i++) {
+		uint64_t from = atomic_load_explicit(&s->needs[i].from, memory_order_relaxed);
+		lowest = from < lowest ? from : lowest;
+	}
+	return lowest;
 }
 
 /* Returns whether the oldest segment is still backlog, or needed, when next is written. */
@@ -177,7 +179,7 @@ is_kept(const struct stream *s, uint64_t oldest, uint64_t next)
 		return false;
 	return end + atomic_load_explicit(&s->backlog, memory_order_relaxed) >
 		       next << s->segment_bits ||
-	       is_needed(s, end);
+	       needed_position(s) < end;
 }
 
 /* Ends the oldest segments that are of no use, so that next can be written. Returns false if memory
@@ -340,6 +342,13 @@ stream_need(struct stream *s, unsigned reader, uint64_t from)
 	if (from != STREAM_NEEDS_NOTHING)
 		from -= atomic_load_explicit(&s->shift, memory_order_relaxed);
 	atomic_store_explicit(&s->needs[reader].from, from, memory_order_relaxed);
+}
+
+uint64_t
+stream_needed(const struct stream *s)
+{
+	uint64_t position = needed_position(s);
+	return position == IDLE ? STREAM_NEEDS_NOTHING : offset_of(s, position);
 }
 
 unsigned

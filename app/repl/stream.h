@@ -90,6 +90,8 @@ bool stream_read(const struct stream *stream, uint64_t from, uint8_t *at, size_t
  *     to one lcore at a time. */
 #define STREAM_NEEDS_NOTHING UINT64_MAX
 void stream_need(struct stream *stream, unsigned reader, uint64_t from);
+/* Returns the lowest offset that a reader needs, or STREAM_NEEDS_NOTHING. */
+uint64_t stream_needed(const struct stream *stream);
 /* Drops bytes that no reader needs any more, and passes up to most unused on-demand segments to
  * release(). Returns their number. Any thread may call it. */
 unsigned stream_give_back(struct stream *stream, unsigned most,

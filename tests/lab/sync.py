@@ -111,6 +111,11 @@ class Shard:
         self.full = 0
         self.step = Steps()
 
+    def memory(self, who):
+        """used_memory without the replication backlog and buffers."""
+        info = self.nodes[who].info("memory")
+        return info["used_memory"] - info["mem_total_replication_buffers"]
+
     def info(self, who):
         info = self.nodes[who].info("replication")
         info.update(self.nodes[who].info("stats"))

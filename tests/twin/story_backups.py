@@ -125,7 +125,7 @@ def deleting_many_members_worries_nobody(x, a, b, c):
     x.ask("UNLINK", key + "2")
     same_data(x, a)
     check(x.info("sync_full") == syncs and agree(x, a, b, c), "nobody was worried")
-    wait_until(lambda: int(x.info("used_memory")) < 30000000, "its memory is given back", 10)
+    wait_until(lambda: x.memory() < 30000000, "its memory is given back", 10)
 
 
 @story("X, A, B", spare="D", seconds=60)

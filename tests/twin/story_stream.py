@@ -94,9 +94,9 @@ def memory_of_a_large_write_is_given_back(x, a):
     """A value of 7 MB is written and deleted. After some ordinary writes the node uses what it used before."""
     x.write(2000, size=1000)
     same_data(x, a)
-    before = int(x.info("used_memory"))
+    before = x.memory()
     x.ask("SET", "big", padded("", 7 * MEGABYTE))
     x.ask("DEL", "big")
     x.write(2000, size=1000)
     same_data(x, a)
-    wait_until(lambda: int(x.info("used_memory")) < before + 2 * MEGABYTE, "its memory is given back", 5)
+    wait_until(lambda: x.memory() < before + 2 * MEGABYTE, "its memory is given back", 5)

@@ -180,6 +180,11 @@ class Node:
     def offset(self):
         return int(self.info("master_repl_offset"))
 
+    def memory(self):
+        """used_memory without the replication backlog and buffers."""
+        info = self.info()
+        return int(info["used_memory"]) - int(info["mem_total_replication_buffers"])
+
     def digest(self):
         """One number for all keys, values and types."""
         return self.ask("DEBUG", "DIGEST")

@@ -162,7 +162,8 @@ def story(folder):
 def evicted_beside(client):
     """What is kept for a replica that does not read evicts nothing: only new keys do. How many went for NEW of them."""
     client.config_set("maxmemory-policy", "allkeys-random")
-    client.config_set("maxmemory", client.info("memory")["used_memory"] + (1 << 20))
+    memory = client.info("memory")
+    client.config_set("maxmemory", memory["used_memory"] - memory["mem_not_counted_for_evict"] + (1 << 20))
     replica = Replica("eof")
     replica.header()
     with Connection((NODE_IP, PORT), 20) as node:

@@ -48,14 +48,14 @@ def test_a_slow_replica_is_cut_off_at_a_bounded_cost_and_catches_up():
         pour(lab.address(1), time.monotonic() + 0.5)  # all keys are there
         shard.equal()
         primary = shard.nodes[1]
-        before = primary.info("memory")["used_memory"]
+        before = shard.memory(1)
         over = threading.Event()
         brake = threading.Thread(target=slow_down, args=(lab, 2, over))
         brake.start()
         written, worst = pour(lab.address(1), time.monotonic() + seconds, 4 * LIMIT_MB + 1)
         over.set()
         after = primary.info("memory")
-        grown = (after["used_memory"] - before) / (1 << 20)
+        grown = (shard.memory(1) - before) / (1 << 20)
         buffers = after["mem_total_replication_buffers"] >> 20
         brake.join()
         told = [reason for reason in REASONS if reason in lab.log(1)]

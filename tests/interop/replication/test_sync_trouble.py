@@ -19,7 +19,7 @@ def test_packet_loss_and_a_partition_need_no_full_sync():
         shard = Shard(lab, 1, 20)
         shard.begin(KEYS, 2)
         shard.equal()
-        before = shard.nodes[1].info("memory")["used_memory"]
+        before = shard.memory(1)
 
         def partition():
             lab.strike("cut", 2)
@@ -28,7 +28,7 @@ def test_packet_loss_and_a_partition_need_no_full_sync():
             lab.recover("cut", 2)
 
         shard.continued(f"{seconds:.0f} s without a wire", partition)
-        grown = (shard.nodes[1].info("memory")["used_memory"] - before) / (1 << 20)
+        grown = (shard.memory(1) - before) / (1 << 20)
         shard.equal()
         shard.writer.stop()
         check(grown < RING_MB, f"{grown:.1f} MB more memory after the partition")
