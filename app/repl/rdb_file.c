@@ -131,6 +131,18 @@ rdb_file_changes(const struct repl *repl)
 	return sum;
 }
 
+/* Returns the offset that the file names, or UINT64_MAX for none. After a restart it decides which
+ * node of a shard has the newer data, so keys of another shard get none. A cluster primary without
+ * a backlog keeps its last one: with none, any replica from before that would seem to be ahead. */
+static uint64_t
+file_offset(const struct repl *repl)
+{
+	uint64_t end = stream_end(&repl->stream);
+	if (repl->role == REPL_REPLICA)
+		return repl->backlog && dataset_is_whole(&repl->dataset) ? end : UINT64_MAX;
+	return repl->backlog || (repl->slots != NULL && end > 0) ? end : UINT64_MAX;
+}
+
 static bool
 put_header(struct repl_lcore *first)
 {
@@ -140,9 +152,12 @@ put_header(struct repl_lcore *first)
 	struct remote_part *part = remote_part_create(first->allocator, 0, SNAPSHOT_HEADER_MAX);
 	if (part == NULL)
 		return false;
+	uint64_t offset = file_offset(repl);
 	part->bytes.len =
-		snapshot_header(first, repl->backlog ? stream_end(&repl->stream) : UINT64_MAX,
-				SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
+		snapshot_header(first, offset, SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
+	/* Without a backlog, later keys have the same offset, so they need another history. */
+	if (offset != UINT64_MAX && !repl->backlog)
+		repl_new_id(repl, &first->server->prng);
 	remote_parts_add(&repl->file.parts, part);
 	return true;
 }

@@ -97,7 +97,8 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 {
 	struct repl *repl = l->node;
 	uint8_t bytes[SNAPSHOT_HEADER_MAX];
-	if (!repl->backlog)
+	bool begins_backlog = !repl->backlog;
+	if (begins_backlog)
 		repl_feed_everywhere(l, true);
 	uint64_t offset = stream_end(&repl->stream);
 	struct span header = {bytes, snapshot_header(l, offset, first->reader, bytes)};
@@ -108,9 +109,11 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 		if (state_of(r) == REPLICA_ASKED && get_the_same(first, r))
 			begin_payload(l, r, offset, header);
 	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
-	 * offset is 0, because that offset tells other nodes that a replica has no data. */
+	 * offset is 0, because that offset tells other nodes that a replica has no data; and with
+	 * a new backlog, because a file with older keys may have this offset. */
 	atomic_store(&repl->select_due, repl->role == REPL_PRIMARY);
-	if (repl->slots != NULL && offset == 0 && !repl_writes_paused(l)) /* shutdown.h L2 */
+	if (repl->slots != NULL && (offset == 0 || begins_backlog) &&
+	    !repl_writes_paused(l)) /* shutdown.h L2 */
 		repl_feed_select(l);
 	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
 		  l->server->hooks.process_id);

@@ -216,3 +216,34 @@ def a_replica_does_not_depose_a_primary_that_is_back(a, x, b, _c):
     x.thaw()
     stays(lambda: not x.leads(), "X is a replica", 4)
     a.must_have(written)
+
+
+@story("X A, B, C", config=PATIENT + ", repl-backlog-ttl 1")
+def a_replica_from_before_the_backlog_expired_does_not_take_over(x, a, _b, _c):
+    """A is away for longer than repl-backlog-ttl. X takes more writes and restarts cleanly."""
+    x.settle("save", "3600 1")
+    written = synced(x, a)
+    a.ask("CONFIG", "SET", "masterauth", "wrong")
+    x.ask("CLIENT", "KILL", "TYPE", "replica")
+    wait_until(lambda: x.info("repl_backlog_active") == "0", "the backlog is freed")
+    written.update(x.write(1000, "later"))
+    x.shut_down()
+    x.start()
+    wait_until(x.serves, "X serves")
+    a.ask("CONFIG", "SET", "masterauth", "")
+    same_data(x, a)
+    x.must_have(written)
+
+
+@story("A, B X", config=PATIENT, beyond_stock=True)
+def keys_of_another_shard_are_saved_without_their_offset(a, b, x):
+    """X moves from B to A, and restarts before its sync. B's offset would rank it first."""
+    x.settle("save", "3600 1")
+    synced(b, x)
+    a.ask("CONFIG", "SET", "requirepass", "secret")
+    a.password = "secret"
+    x.ask("CLUSTER", "REPLICATE", a.id())
+    wait_until(lambda: x.ask("ROLE")[1] == a.address[0], "X follows A")
+    x.shut_down()
+    x.start()
+    check(x.ask("DBSIZE") == 1000 and x.offset() == 0, f"X has offset {x.offset()}")
