@@ -157,6 +157,14 @@ config_find(const struct config *config, struct span name, const char **own)
 	return CONFIG_OK;
 }
 
+bool
+config_waits_for_load(struct span name)
+{
+	unsigned alias;
+	const struct directive *row = config_row_of(name, &alias);
+	return row != NULL && (row->flags & NOT_LOADING) != 0;
+}
+
 /* Handles names that occur in files but have no row. An error that repeats the name must stay one
  * line, although quotes allow any byte in it. */
 static enum config_result

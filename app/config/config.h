@@ -45,6 +45,8 @@ bool config_copy(struct config *to, const struct config *from);
  * CONFIG_PROTECTED or CONFIG_UNKNOWN. If it is known, *own is our spelling of name, a static
  * string. */
 enum config_result config_find(const struct config *config, struct span name, const char **own);
+/* Returns whether CONFIG SET must refuse the directive while a data set is being loaded. */
+bool config_waits_for_load(struct span name);
 /*
  * Sets a directive, or explains in error why not. While starting, immutable ones may be set, and
  * refusals are left to config_check_start(). Only config_find() reports CONFIG_PROTECTED.

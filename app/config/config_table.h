@@ -44,7 +44,8 @@ enum config_flag {
 	/* Stock files repeat Redis's default, which we cannot honour, so it is a warning at start
 	 * and not an error. */
 	WARN_ONLY = 8,
-	HIDDEN = 16, /* CONFIG GET shows it only when asked for its exact name */
+	HIDDEN = 16,      /* CONFIG GET shows it only when asked for its exact name */
+	NOT_LOADING = 32, /* CONFIG SET cannot change it while a data set is loaded */
 };
 
 #define ALIASES_MAX 2

@@ -164,6 +164,12 @@ sync_stop(struct repl_lcore *l)
 	l->sync->retry_at_us = UINT64_MAX;
 }
 
+void
+sync_kill(struct repl_lcore *l)
+{
+	hang_up(l, SYNC_END_KILLED);
+}
+
 bool
 sync_owns(const struct sync *s, const struct conn *conn)
 {
@@ -736,6 +742,7 @@ connect_again(struct repl_lcore *l)
 	if (s->conn == NULL)
 		return;
 	conn_set_replicates(s->conn);
+	conn_set_urgent(s->conn);
 	if (l->now_us >= s->log_at_us) {
 		s->log_at_us = l->now_us + LOG_INTERVAL_US;
 		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u", repl->primary_host,

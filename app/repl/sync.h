@@ -19,6 +19,9 @@ void sync_create(struct repl_lcore *l);
 void sync_destroy(struct repl_lcore *l);
 /* At shutdown: closes the link for good. A half-loaded payload stays until sync_destroy(). */
 void sync_stop(struct repl_lcore *l);
+/* CLIENT KILL has hit the link: ends it at once. Call it inside a barrier, but not for a command of
+ * the stream. The reset is among the frames of stack_output_urgent(). */
+void sync_kill(struct repl_lcore *l);
 /* At start: removes files that a node which was killed during a full sync has left in this
  * folder. */
 void sync_remove_stale_files(const char *dir);
