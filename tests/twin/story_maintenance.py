@@ -41,7 +41,9 @@ def holds_writes(node):
     return False
 
 
-@story("X A, B, C", seconds=90)
+# With a short node timeout A drops its bus link to X, whose PONGs wait on the slow wire, and the
+# failover never begins.
+@story("X A, B, C", seconds=90, config="cluster-node-timeout 30000")
 def what_ended_during_a_failover_begins_anew(x, a, _b, _c):
     """A lags when it is told to take over, which is given up. Counters end meanwhile, and clients that waited begin new ones: A has the same."""
     counters = [x.key("visits", n) for n in range(40)]
@@ -49,8 +51,9 @@ def what_ended_during_a_failover_begins_anew(x, a, _b, _c):
     x.write(200, "photo", size=50000)
     with a.connect(60) as operator:
         operator.send(("CLUSTER", "FAILOVER"))
-        held = False
+        held, deadline = False, time.monotonic() + 30
         while not held:
+            check(time.monotonic() < deadline, "X holds no writes for the failover")
             x.pipeline([("SET", key, 100, "PX", 3000) for key in counters])
             held = any(holds_writes(x) for _ in range(100))
         links = [x.connect() for _ in counters]

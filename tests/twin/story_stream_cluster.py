@@ -125,3 +125,39 @@ def a_reader_that_waits_at_a_replica_is_redirected(a, x, b):
             node.ask("CLUSTER", "SETSLOT", slot_of(key), "NODE", b.id())
         reply = reader.receive()
     check(isinstance(reply, Refusal) and reply.kind == "MOVED", f"the reader gets {reply}")
+
+
+@story("A X1 X2, B, C", peers="valkey-9.1", config="cluster-node-timeout 15000")
+def only_the_replica_that_its_primary_names_takes_over(a, x1, x2, _b, _c):
+    """A's stream has CLUSTER FAILOVER FORCE REPLICAID, which both replicas read."""
+    written = a.write(100)
+    same_data(a, x1, x2)
+    wait_until(x2.known_as_replica, "all know that X2 is a replica")
+    a.ask("DEBUG", "REPLICATE", "CLUSTER", "FAILOVER", "FORCE", "REPLICAID", x2.id())
+    wait_until(lambda: x1.follows(x2) and a.follows(x2), "both others follow X2")
+    x2.must_have(written)
+    check(x1.cluster_info("cluster_stats_messages_auth-req_sent") in ("", "0"), "X1 asked for votes")
+
+
+def announced_offset(node, other):
+    """The replication offset of other, as node has it from the cluster bus."""
+    members = [dict(zip(words[::2], words[1::2]))
+               for shard in node.ask("CLUSTER", "SHARDS") for words in shard[3]]
+    return next(m["replication-offset"] for m in members if m["ip"] == other.address[0])
+
+
+@story("A X S, B, C", beyond_stock=True, config="cluster-replica-validity-factor 0")
+def a_replica_that_refused_its_stream_does_not_win(a, x, s, _b, _c):
+    """X stops at a command that it does not know, and cannot sync again. S goes on and leads."""
+    written = a.write(100)
+    same_data(a, x, s)
+    wait_until(lambda: announced_offset(s, x) > 0, "S knows X's offset")
+    x.ask("CONFIG", "SET", "masterauth", "wrong")
+    a.ask("DEBUG", "REPLICATE", "NO-SUCH-WRITE", a.key("key"))
+    wait_until(lambda: x.info("master_link_end_unknown_command") == "1", "X refuses the stream")
+    written.update(a.write(100, "later"))
+    same_data(a, s)
+    wait_until(lambda: announced_offset(s, x) == 0, "S knows that X lacks writes")
+    a.kill()
+    wait_until(s.leads, "S leads")
+    s.must_have(written)
