@@ -1,5 +1,5 @@
-/* app/cmd/pubsub.c - the registry: a table of channels, a list of patterns;
- * each with its listeners by member.
+/* app/cmd/pubsub.c - the registry: hash tables of channels and of subscriptions. Each channel has
+ * its listeners by member, and shard channels are also listed by slot.
  *
  * Rejected: a table per member, asked by mail. A PUBLISH would have to wait for all members'
  * counts before it could be answered.
@@ -9,12 +9,12 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/pubsub_table.h"
 #include "app/cmd/redirect.h"
 #include "proto/base/glob.h"
 
-#define BUCKETS 4096u
-
 struct subscription {
+	struct pubsub_node node; /* must be first: find_subscription() casts it back */
 	LIST_ENTRY(subscription) of_channel, of_listener;
 	struct channel *channel;
 	struct listener *listener;
@@ -23,9 +23,10 @@ struct subscription {
 LIST_HEAD(subscription_list, subscription);
 
 struct channel {
-	TAILQ_ENTRY(channel) link;
-	uint64_t hash;
-	uint32_t len, count; /* count: of subscriptions */
+	struct pubsub_node node; /* must be first: find() casts it back */
+	TAILQ_ENTRY(channel) of_kind;
+	LIST_ENTRY(channel) of_slot; /* only for a shard channel */
+	uint32_t len, count;         /* count: of subscriptions */
 	uint16_t slot;
 	uint8_t kind;
 	struct subscription_list by_member[SERVER_GROUP_MAX];
@@ -33,6 +34,7 @@ struct channel {
 };
 
 TAILQ_HEAD(channel_list, channel);
+LIST_HEAD(slot_channels, channel);
 
 struct listener {                    /* the state of a session that has subscribed */
 	STAILQ_ENTRY(listener) link; /* in server->to_flush or server->left_listeners */
@@ -49,8 +51,9 @@ struct reached { /* the receivers of one message */
 
 struct pubsub {
 	uint64_t counts[CHANNEL_KIND_COUNT];
-	struct channel_list patterns;
-	struct channel_list buckets[BUCKETS];
+	struct channel_list by_kind[CHANNEL_KIND_COUNT]; /* oldest first */
+	struct slot_channels *by_slot; /* SLOT_COUNT lists; NULL before the first shard channel */
+	struct pubsub_table channels, subscriptions;
 };
 
 /* ---- the registry ---- */
@@ -62,23 +65,19 @@ allocator_of(const struct server *server)
 	return server->group->members[0]->allocator;
 }
 
-static struct channel_list *
-list_of(struct pubsub *p, enum channel_kind kind, uint64_t hash)
-{
-	return kind == CHANNEL_PATTERN ? &p->patterns : &p->buckets[hash % BUCKETS];
-}
-
 static struct channel *
 find(const struct server *server, enum channel_kind kind, const struct key *name)
 {
 	struct pubsub *p = server->group->pubsub;
-	struct channel *c;
+	struct pubsub_node *n;
 	if (p == NULL || p->counts[kind] == 0)
 		return NULL;
-	TAILQ_FOREACH (c, list_of(p, kind, name->hash), link)
-		if (c->hash == name->hash && c->kind == kind && c->len == name->len &&
+	LIST_FOREACH (n, pubsub_table_bucket(&p->channels, name->hash), link) {
+		struct channel *c = (struct channel *)n;
+		if (n->hash == name->hash && c->kind == kind && c->len == name->len &&
 		    (c->len == 0 || memcmp(c->name, name->at, c->len) == 0))
 			return c;
+	}
 	return NULL;
 }
 
@@ -93,32 +92,51 @@ open_registry(struct server *server)
 	if (p == NULL)
 		return false;
 	memset(p->counts, 0, sizeof(p->counts));
-	TAILQ_INIT(&p->patterns);
-	for (unsigned i = 0; i < BUCKETS; i++)
-		TAILQ_INIT(&p->buckets[i]);
+	for (unsigned kind = 0; kind < CHANNEL_KIND_COUNT; kind++)
+		TAILQ_INIT(&p->by_kind[kind]);
+	p->by_slot = NULL;
+	pubsub_table_init(&p->channels);
+	pubsub_table_init(&p->subscriptions);
 	server->group->pubsub = p;
 	return true;
+}
+
+static bool
+open_slots(struct pubsub *p, struct allocator *a)
+{
+	if (p->by_slot != NULL)
+		return true;
+	p->by_slot = a->alloc(a, SLOT_COUNT * sizeof(*p->by_slot));
+	if (p->by_slot != NULL)
+		memset(p->by_slot, 0, SLOT_COUNT * sizeof(*p->by_slot));
+	return p->by_slot != NULL;
 }
 
 static struct channel *
 find_or_create(struct server *server, enum channel_kind kind, const struct key *name)
 {
 	struct allocator *a = allocator_of(server);
+	struct pubsub *p = server->group->pubsub;
 	struct channel *c = find(server, kind, name);
 	if (c != NULL)
 		return c;
+	if (kind == CHANNEL_SHARD && !open_slots(p, a))
+		return NULL;
 	c = a->alloc(a, sizeof(*c) + name->len);
 	if (c == NULL)
 		return NULL;
 	memset(c, 0, sizeof(*c)); /* a zeroed LIST_HEAD is empty */
-	c->hash = name->hash;
+	c->node.hash = name->hash;
 	c->len = name->len;
 	c->slot = name->slot;
 	c->kind = (uint8_t)kind;
 	if (name->len > 0)
 		memcpy(c->name, name->at, name->len);
-	TAILQ_INSERT_TAIL(list_of(server->group->pubsub, kind, name->hash), c, link);
-	server->group->pubsub->counts[kind]++;
+	pubsub_table_add(&p->channels, a, &c->node);
+	TAILQ_INSERT_TAIL(&p->by_kind[kind], c, of_kind);
+	if (kind == CHANNEL_SHARD)
+		LIST_INSERT_HEAD(&p->by_slot[c->slot], c, of_slot);
+	p->counts[kind]++;
 	return c;
 }
 
@@ -129,7 +147,10 @@ forget_if_silent(struct server *server, struct channel *c)
 	struct pubsub *p = server->group->pubsub;
 	if (c->count > 0)
 		return;
-	TAILQ_REMOVE(list_of(p, (enum channel_kind)c->kind, c->hash), c, link);
+	pubsub_table_remove(&p->channels, a, &c->node);
+	TAILQ_REMOVE(&p->by_kind[c->kind], c, of_kind);
+	if (c->kind == CHANNEL_SHARD)
+		LIST_REMOVE(c, of_slot);
 	p->counts[c->kind]--;
 	a->release(a, c, sizeof(*c) + c->len);
 }
@@ -168,20 +189,22 @@ pubsub_total(const struct server_group *group, enum channel_kind kind)
 	return group->pubsub != NULL ? group->pubsub->counts[kind] : 0;
 }
 
-/* Searches the shorter of the channel's and the subscriber's lists. */
+static uint64_t
+subscription_hash(const struct listener *l, const struct channel *c)
+{
+	return c->node.hash ^ ((uintptr_t)l * UINT64_C(0x9e3779b97f4a7c15)) >> 32;
+}
+
 static struct subscription *
 find_subscription(const struct server *server, const struct listener *l, const struct channel *c)
 {
-	struct subscription *s;
-	if (c->count < l->counts[c->kind]) {
-		LIST_FOREACH (s, &c->by_member[server->member], of_channel)
-			if (s->listener == l)
-				return s;
-		return NULL;
-	}
-	LIST_FOREACH (s, &l->subscriptions[c->kind], of_listener)
-		if (s->channel == c)
+	const struct pubsub_table *t = &server->group->pubsub->subscriptions;
+	struct pubsub_node *n;
+	LIST_FOREACH (n, pubsub_table_bucket(t, subscription_hash(l, c)), link) {
+		struct subscription *s = (struct subscription *)n;
+		if (s->channel == c && s->listener == l)
 			return s;
+	}
 	return NULL;
 }
 
@@ -211,7 +234,9 @@ pubsub_subscribe(struct server *server, struct session *session, enum channel_ki
 		forget_if_silent(server, c);
 		return false;
 	}
-	*s = (struct subscription){.channel = c, .listener = l};
+	*s = (struct subscription){
+		.node.hash = subscription_hash(l, c), .channel = c, .listener = l};
+	pubsub_table_add(&server->group->pubsub->subscriptions, a, &s->node);
 	LIST_INSERT_HEAD(&c->by_member[server->member], s, of_channel);
 	LIST_INSERT_HEAD(&l->subscriptions[kind], s, of_listener);
 	c->count++;
@@ -227,6 +252,7 @@ unsubscribe(struct server *server, struct subscription *s)
 {
 	struct allocator *a = allocator_of(server);
 	struct listener *l = s->listener;
+	pubsub_table_remove(&server->group->pubsub->subscriptions, a, &s->node);
 	LIST_REMOVE(s, of_channel);
 	LIST_REMOVE(s, of_listener);
 	s->channel->count--;
@@ -380,7 +406,7 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 	if (c != NULL)
 		deliver(server, c, channel, text, &reached);
 	if (kind == CHANNEL_PLAIN && p != NULL)
-		TAILQ_FOREACH (c, &p->patterns, link)
+		TAILQ_FOREACH (c, &p->by_kind[CHANNEL_PATTERN], of_kind)
 			if (glob_match((struct span){c->name, c->len}, channel, false))
 				deliver(server, c, channel, text, &reached);
 	uint32_t others = reached.members & ~(UINT32_C(1) << server->member);
@@ -401,7 +427,7 @@ pubsub_deliver(struct server *server, enum channel_kind kind, struct span channe
 	if (c != NULL)
 		write_to_listeners(server, c, channel, text, true);
 	if (kind == CHANNEL_PLAIN && p != NULL)
-		TAILQ_FOREACH (c, &p->patterns, link)
+		TAILQ_FOREACH (c, &p->by_kind[CHANNEL_PATTERN], of_kind)
 			if (glob_match((struct span){c->name, c->len}, channel, false))
 				write_to_listeners(server, c, channel, text, true);
 }
@@ -412,10 +438,9 @@ pubsub_visit(const struct server_group *group, enum channel_kind kind,
 {
 	const struct pubsub *p = group->pubsub;
 	const struct channel *c;
-	for (unsigned i = 0; p != NULL && i < BUCKETS; i++)
-		TAILQ_FOREACH (c, &p->buckets[i], link)
-			if (c->kind == kind)
-				visit(owner, (struct span){c->name, c->len}, c->count);
+	if (p != NULL)
+		TAILQ_FOREACH (c, &p->by_kind[kind], of_kind)
+			visit(owner, (struct span){c->name, c->len}, c->count);
 }
 
 uint32_t
@@ -435,19 +460,24 @@ pubsub_listeners(const struct server *server, enum channel_kind kind, struct spa
 
 /* ---- slots that leave, sessions that end ---- */
 
-/* Finds a shard channel that our sessions subscribe to, but whose slot has left this node. */
+/* Returns the first shard channel of a slot that has left this node, or NULL. */
 static struct channel *
-find_lost_channel(const struct server *server)
+first_lost_channel(const struct server *server, unsigned slot)
 {
-	const struct pubsub *p = server->group->pubsub;
-	struct channel *c;
-	for (unsigned i = 0; i < BUCKETS; i++)
-		TAILQ_FOREACH (c, &p->buckets[i], link)
-			if (c->kind == CHANNEL_SHARD &&
-			    !LIST_EMPTY(&c->by_member[server->member]) &&
-			    !redirect_slot_is_here(server, c->slot))
-				return c;
-	return NULL;
+	struct channel *c = LIST_FIRST(&server->group->pubsub->by_slot[slot]);
+	return c != NULL && !redirect_slot_is_here(server, (uint16_t)slot) ? c : NULL;
+}
+
+/* Returns whether our sessions subscribe to a shard channel whose slot has left this node. */
+static bool
+has_lost_channel(const struct server *server)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		for (const struct channel *c = first_lost_channel(server, slot); c != NULL;
+		     c = LIST_NEXT(c, of_slot))
+			if (!LIST_EMPTY(&c->by_member[server->member]))
+				return true;
+	return false;
 }
 
 void
@@ -455,7 +485,7 @@ pubsub_tick(struct server *server)
 {
 	if (server->group->slots == NULL || pubsub_total(server->group, CHANNEL_SHARD) == 0)
 		return;
-	server->channels_left = find_lost_channel(server) != NULL;
+	server->channels_left = has_lost_channel(server);
 	if (server->channels_left && server->group->count == 1)
 		pubsub_act(server);
 }
@@ -490,14 +520,17 @@ pubsub_act(struct server *server)
 {
 	struct allocator *a = allocator_of(server);
 	struct listener *l;
-	struct channel *c;
 	while ((l = STAILQ_FIRST(&server->left_listeners)) != NULL) {
 		STAILQ_REMOVE_HEAD(&server->left_listeners, link);
 		unsubscribe_all(server, l);
 		a->release(a, l, sizeof(*l));
 	}
-	while (server->channels_left && (c = find_lost_channel(server)) != NULL)
-		close_channel(server, c);
+	for (unsigned slot = 0; server->channels_left && slot < SLOT_COUNT; slot++)
+		for (struct channel *c = first_lost_channel(server, slot), *next; c != NULL;
+		     c = next) {
+			next = LIST_NEXT(c, of_slot);
+			close_channel(server, c);
+		}
 	server->channels_left = false;
 }
 
@@ -505,10 +538,10 @@ static struct subscription *
 any_subscription(const struct server_group *group)
 {
 	const struct pubsub *p = group->pubsub;
-	const struct channel *c = TAILQ_FIRST(&p->patterns);
+	const struct channel *c = NULL;
 	struct subscription *s = NULL;
-	for (unsigned i = 0; i < BUCKETS && c == NULL; i++)
-		c = TAILQ_FIRST(&p->buckets[i]);
+	for (unsigned kind = 0; kind < CHANNEL_KIND_COUNT && c == NULL; kind++)
+		c = TAILQ_FIRST(&p->by_kind[kind]);
 	for (unsigned i = 0; i < group->count && c != NULL && s == NULL; i++)
 		s = LIST_FIRST(&c->by_member[i]);
 	return s;
@@ -536,6 +569,8 @@ pubsub_free(struct server *server)
 		unsubscribe_all(server, l);
 		a->release(a, l, sizeof(*l));
 	}
+	if (p->by_slot != NULL)
+		a->release(a, p->by_slot, SLOT_COUNT * sizeof(*p->by_slot));
 	a->release(a, p, sizeof(*p));
 	group->pubsub = NULL;
 }

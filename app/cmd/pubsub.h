@@ -78,7 +78,7 @@ uint64_t pubsub_total(const struct server_group *group, enum channel_kind kind);
 /* Counts the subscribers of a channel; with own, only those of this lcore. */
 uint32_t pubsub_listeners(const struct server *server, enum channel_kind kind, struct span name,
 			  bool own);
-/* Visits the channels that have subscribers. Patterns are not visited. */
+/* Visits the channels of that kind that have subscribers. */
 void pubsub_visit(const struct server_group *group, enum channel_kind kind,
 		  void (*visit)(void *owner, struct span name, uint32_t listeners), void *owner);
 

@@ -275,10 +275,73 @@ START_TEST(a_transaction_may_subscribe_and_hears_itself)
 }
 END_TEST
 
+static const char *
+numbered(const char *prefix, unsigned number)
+{
+	static char name[32];
+	snprintf(name, sizeof(name), "%s%u", prefix, number);
+	return name;
+}
+
+START_TEST(subscriptions_are_found_while_the_tables_grow_and_shrink)
+{
+	const unsigned count = 3000;
+	setup(1);
+	struct server *server = d->group.members[0];
+	for (unsigned kind = CHANNEL_PLAIN; kind <= CHANNEL_PATTERN; kind++) {
+		listen_to(1, kind, "c7");
+		size_t used = d->allocator.used;
+		for (unsigned i = 0; i < 2 * count; i++)
+			listen_to(1, kind, numbered("c", i % count));
+		ck_assert_uint_eq(pubsub_total(&d->group, kind), count);
+		ck_assert_uint_eq(pubsub_count(&ears[1].session, kind), count);
+		for (unsigned i = 0; i < count; i++) {
+			struct span name = span_of(numbered("c", i));
+			ck_assert_uint_eq(pubsub_listeners(server, kind, name, false), 1);
+			ck_assert(!pubsub_unsubscribe(server, &ears[0].session, kind, name));
+			ck_assert(pubsub_unsubscribe(server, &ears[1].session, kind, name));
+			ck_assert_uint_eq(pubsub_listeners(server, kind, name, false), 0);
+		}
+		ck_assert_uint_lt(d->allocator.used, used);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(all_channels_of_a_lost_slot_close_and_no_others)
+{
+	size_t size = (slot_table_size() + 63) / 64 * 64;
+	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
+	setup(2);
+	for (unsigned i = 0; i < 10; i++) {
+		listen_to(i % 2 == 0 ? 0 : 2, CHANNEL_SHARD, numbered("{foo}", i)); /* 12182 */
+		listen_to(0, CHANNEL_SHARD, numbered("{bar}", i));                  /* 5061 */
+	}
+	d->group.slots = table;
+	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
+	for (unsigned i = 0; i < 2; i++) {
+		struct server *member = d->group.members[i];
+		pubsub_tick(member);
+		ck_assert(pubsub_wants_barrier(member));
+		pubsub_act(member);
+		ck_assert_uint_eq(pubsub_total(&d->group, CHANNEL_SHARD), 15 - 5 * i);
+		pubsub_tick(member);
+		ck_assert(!pubsub_wants_barrier(member));
+	}
+	ck_assert_uint_eq(pubsub_count(&ears[0].session, CHANNEL_SHARD), 10);
+	ck_assert_uint_eq(pubsub_count(&ears[2].session, CHANNEL_SHARD), 0);
+	d->group.slots = NULL;
+	free(table);
+	teardown();
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("pubsub", subscriptions_are_counted_and_told_one_by_one,
+	return RUN_CASES("pubsub", subscriptions_are_found_while_the_tables_grow_and_shrink,
+			 all_channels_of_a_lost_slot_close_and_no_others,
+			 subscriptions_are_counted_and_told_one_by_one,
 			 messages_reach_channels_then_patterns,
 			 members_that_listen_are_handed_the_message,
 			 who_has_gone_is_forgotten_in_the_next_barrier,
