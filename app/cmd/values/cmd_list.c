@@ -6,6 +6,8 @@
 #define ERROR_NO_KEY       "ERR no such key"
 #define ERROR_OUT_OF_RANGE "ERR index out of range"
 
+#define TRIM_SINGLY_MAX 128u /* LTRIM removes more elements than this by cutting the tree */
+
 enum list_end { LIST_HEAD_END, LIST_TAIL_END };
 
 static uint64_t
@@ -425,6 +427,29 @@ cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, removed);
 }
 
+/* Keeps stay elements from rank first on. The others are freed later, in steps. Without memory it
+ * returns false, and the list is unchanged. */
+static bool
+cut_ends(struct members *m, uint64_t first, uint64_t stay)
+{
+	struct allocator *a = members_allocator(m);
+	struct tree *t = &m->c->items;
+	uint64_t count = length(m->c);
+	struct collection *before = collection_ref(a, m->c);
+	if (before == NULL)
+		return false;
+	bool cut = tree_cut(a, t, first + stay, count - first - stay) && tree_cut(a, t, 0, first);
+	if (cut) {
+		m->changed += count - stay;
+	} else {
+		struct tree partial = *t;
+		*t = before->items;
+		before->items = partial;
+	}
+	lazyfree_add(keyspace_lazyfree(m->key_owner->keys), a, before);
+	return cut;
+}
+
 void
 cmd_ltrim(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -442,6 +467,9 @@ cmd_ltrim(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "OK");
 		return;
 	}
+	/* Removing single elements needs no memory, so LTRIM also works on a full node. */
+	if (length(m.c) - stay > TRIM_SINGLY_MAX && cut_ends(&m, first, stay))
+		first = 0;
 	for (uint64_t i = 0; m.c != NULL && i < first && !full; i++)
 		full = !remove_at(&m, 0);
 	while (m.c != NULL && !full && length(m.c) > stay)

@@ -217,7 +217,8 @@ enum set_operation { SET_UNION, SET_INTER, SET_DIFF };
 struct combine {
 	struct server *server;
 	struct collection **operands; /* NULL: empty */
-	uint32_t count;
+	uint32_t count, room;         /* of operands: in use, and allocated */
+	struct collection *absorbed;  /* an operand that replaces small ones, or NULL */
 	enum set_operation operation;
 	/* This collects a union or a result to be stored. If NULL, members are only counted or
 	 * replied. */
@@ -228,6 +229,28 @@ struct combine {
 	bool full;
 };
 
+static void
+release_operands(const struct combine *o)
+{
+	struct allocator *a = o->server->allocator;
+	if (o->absorbed != NULL)
+		collection_destroy(a, o->absorbed);
+	a->release(a, o->operands, o->room * sizeof(*o->operands));
+}
+
+/* Replaces the small operands of a difference with their union. */
+static void
+absorb_small(struct combine *o)
+{
+	uint32_t kept = 1;
+	for (uint32_t i = 1; i < o->count; i++)
+		if (!members_absorb(o->server, o->operands[0], o->operands[i], &o->absorbed))
+			o->operands[kept++] = o->operands[i];
+	if (kept < o->count)
+		o->operands[kept++] = o->absorbed;
+	o->count = kept;
+}
+
 /* Finds the sets at argv[from ... end - 1]. On error it replies and returns false, and nothing
  * needs to be freed. */
 static bool
@@ -235,7 +258,7 @@ take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 	      struct resp_writer *w)
 {
 	struct allocator *a = o->server->allocator;
-	o->count = end - from;
+	o->count = o->room = end - from;
 	o->operands = a->alloc(a, o->count * sizeof(*o->operands));
 	if (o->operands == NULL) {
 		reply_out_of_memory(w);
@@ -245,10 +268,12 @@ take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 		const struct entry *e = find_key(o->server, call->argv[from + i]);
 		o->operands[i] = e != NULL ? entry_collection(e) : NULL;
 		if (!check_type(e, VALUE_SET, w)) {
-			a->release(a, o->operands, o->count * sizeof(*o->operands));
+			release_operands(o);
 			return false;
 		}
 	}
+	if (o->operation == SET_DIFF && o->count > 2)
+		absorb_small(o);
 	return true;
 }
 
@@ -337,7 +362,6 @@ static void
 reply_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)
 {
-	struct allocator *a = server->allocator;
 	struct combine o = {.server = server, .operation = operation};
 	if (!take_operands(&o, call, 1, call->argc, w))
 		return;
@@ -345,7 +369,7 @@ reply_combined(struct server *server, struct call *call, enum set_operation oper
 	resp_set(w, o.found);
 	o.w = w;
 	combine_all(&o);
-	a->release(a, o.operands, o.count * sizeof(*o.operands));
+	release_operands(&o);
 }
 
 /* Builds the union in a temporary set, and replies with that. */
@@ -369,7 +393,7 @@ reply_union(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (o.out != NULL)
 		collection_destroy(a, o.out);
-	a->release(a, o.operands, o.count * sizeof(*o.operands));
+	release_operands(&o);
 }
 
 /* Replicas get the command unchanged, since the same sets give the same result there. */
@@ -377,7 +401,6 @@ static void
 store_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)
 {
-	struct allocator *a = server->allocator;
 	struct combine o = {.server = server,
 			    .operation = operation,
 			    .allocator = owner_of_key(server, &call->key)->data};
@@ -393,7 +416,7 @@ store_combined(struct server *server, struct call *call, enum set_operation oper
 	} else if (members_store(server, &call->key, o.out, w)) {
 		resp_integer(w, (int64_t)o.found);
 	}
-	a->release(a, o.operands, o.count * sizeof(*o.operands));
+	release_operands(&o);
 }
 
 void
@@ -441,7 +464,6 @@ cmd_sdiffstore(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_sintercard(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct allocator *a = server->allocator;
 	struct combine o = {.server = server, .operation = SET_INTER};
 	int64_t keys, limit = 0;
 	if (!number_parse(call->argv[1].at, call->argv[1].len, &keys) || keys <= 0) {
@@ -466,5 +488,5 @@ cmd_sintercard(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	combine_all(&o);
 	resp_integer(w, (int64_t)o.found);
-	a->release(a, o.operands, o.count * sizeof(*o.operands));
+	release_operands(&o);
 }

@@ -241,6 +241,24 @@ filter_first(struct merge *m)
 	}
 }
 
+/* Computes a difference, in which the union of the small sources replaces them. */
+static void
+subtract(struct merge *m)
+{
+	struct collection *absorbed = NULL;
+	uint32_t count = m->count, kept = 1;
+	for (uint32_t i = 1; i < count; i++)
+		if (!members_absorb(m->server, m->sources[0].c, m->sources[i].c, &absorbed))
+			m->sources[kept++] = m->sources[i];
+	if (kept < count)
+		m->sources[kept++] = (struct source){absorbed, 1};
+	m->count = kept;
+	filter_first(m);
+	m->count = count; /* for sources_size() */
+	if (absorbed != NULL)
+		collection_destroy(m->server->allocator, absorbed);
+}
+
 static void
 unite(struct merge *m)
 {
@@ -316,6 +334,8 @@ combine(struct merge m, struct call *call, bool stored, struct resp_writer *w)
 		m.full = !m.counts && m.out == NULL;
 		if (!m.full && m.operation == OPERATION_UNION)
 			unite(&m);
+		else if (!m.full && m.operation == OPERATION_DIFF && m.count > 2)
+			subtract(&m);
 		else if (!m.full)
 			filter_first(&m);
 		finish(&m, call, stored, w);

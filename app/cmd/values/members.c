@@ -8,7 +8,8 @@
 #include "proto/base/number.h"
 #include "proto/resp/double.h"
 
-#define DRAW_FEW_MAX  256u
+#define DRAW_ON_STACK 512u /* places for drawn ranks that need no allocation */
+#define ABSORB_RATIO  4u   /* adding a member to a set costs about this many lookups */
 #define ITEMS_AT_ONCE 32u
 #define FED_AT_ONCE   64u /* members in one ZADD */
 /* More repeated members cannot fit in CLIENT_QUEUED_MAX: even an empty one takes 6 bytes. */
@@ -183,6 +184,26 @@ remove_members(struct server *server, struct call *call, enum value_type type,
 		reply_out_of_memory(w);
 	else
 		resp_integer(w, removed);
+}
+
+bool
+members_absorb(struct server *server, const struct collection *first, struct collection *other,
+	       struct collection **absorbed)
+{
+	struct tree_cursor at;
+	if (first == NULL || other == NULL)
+		return true;
+	if (collection_count(other) * ABSORB_RATIO > collection_count(first))
+		return false;
+	if (*absorbed == NULL)
+		*absorbed = collection_create(server->allocator, VALUE_SET);
+	if (*absorbed == NULL)
+		return false;
+	for (tree_seek(collection_order(other), 0, &at); !tree_at_end(&at); tree_next(&at))
+		if (collection_put(server->allocator, &server->rules, *absorbed,
+				   tree_item(&at).name, (struct span){NULL, 0}) == PUT_FULL)
+			return false;
+	return true;
 }
 
 /* ---- scanning ---- */
@@ -390,37 +411,48 @@ take_random_options(struct call *call, const char *with, struct random_options *
 	return true;
 }
 
-/* Draws a few ranks out of many, and repeats a draw that gives a duplicate. */
-static void
-draw_few(struct prng *prng, uint64_t n, uint64_t count, void (*visit)(void *owner, uint64_t rank),
-	 void *owner)
+/* Draws a few ranks out of many, and repeats a draw that gives a duplicate. Returns false, before
+ * any visit, if there is no memory for the hash table of drawn ranks. */
+static bool
+draw_few(struct server *server, uint64_t n, uint64_t count,
+	 void (*visit)(void *owner, uint64_t rank), void *owner)
 {
-	uint64_t drawn[DRAW_FEW_MAX];
-	for (uint64_t done = 0; done < count;) {
-		uint64_t rank = prng_below(prng, n), i = 0;
-		while (i < done && drawn[i] != rank)
-			i++;
-		if (i < done)
+	struct allocator *a = server->allocator;
+	uint64_t on_stack[DRAW_ON_STACK];
+	size_t size = 1;
+	while (size < 2 * count)
+		size *= 2;
+	uint64_t *drawn = size <= DRAW_ON_STACK ? on_stack : a->alloc(a, size * sizeof(*drawn));
+	if (drawn == NULL)
+		return false;
+	memset(drawn, 0, size * sizeof(*drawn)); /* a used place holds rank + 1 */
+	while (count > 0) {
+		uint64_t rank = prng_below(&server->prng, n), i = rank & (size - 1);
+		while (drawn[i] != 0 && drawn[i] != rank + 1)
+			i = (i + 1) & (size - 1);
+		if (drawn[i] != 0)
 			continue;
-		drawn[done++] = rank;
+		drawn[i] = rank + 1;
 		visit(owner, rank);
+		count--;
 	}
+	if (drawn != on_stack)
+		a->release(a, drawn, size * sizeof(*drawn));
+	return true;
 }
 
 /*
- * Draws count <= n distinct ranks below n. Unless they are few, it uses selection sampling, which
- * takes one pass and no memory.
+ * Draws count <= n distinct ranks below n. For more than a quarter of them, or without memory, it
+ * uses selection sampling, which takes one pass over all ranks.
  */
 static void
-draw_ranks(struct prng *prng, uint64_t n, uint64_t count, void (*visit)(void *owner, uint64_t rank),
-	   void *owner)
+draw_ranks(struct server *server, uint64_t n, uint64_t count,
+	   void (*visit)(void *owner, uint64_t rank), void *owner)
 {
-	if (count <= DRAW_FEW_MAX && count <= n / 4) {
-		draw_few(prng, n, count, visit, owner);
+	if (count <= n / 4 && draw_few(server, n, count, visit, owner))
 		return;
-	}
 	for (uint64_t rank = 0; rank < n && count > 0; rank++)
-		if (prng_below(prng, n - rank) < count) {
+		if (prng_below(&server->prng, n - rank) < count) {
 			visit(owner, rank);
 			count--;
 		}
@@ -468,7 +500,7 @@ reply_draws(struct server *server, struct collection *c, const struct random_opt
 	uint64_t count = n == 0 ? 0 : o->repeats || o->count < n ? o->count : n;
 	resp_array(w, o->with && w->protocol < 3 ? 2 * count : count);
 	if (!o->repeats)
-		draw_ranks(&server->prng, n, count, reply_drawn, &d);
+		draw_ranks(server, n, count, reply_drawn, &d);
 	for (uint64_t i = 0; o->repeats && i < count && !w->failed; i++)
 		reply_drawn(&d, prng_below(&server->prng, n));
 }

@@ -108,6 +108,15 @@ void pop_some(struct server *server, struct call *call, bool waits,
  * c. Without memory it replies and returns false. */
 bool members_store(struct server *server, const struct key *key, struct collection *c,
 		   struct resp_writer *w);
+/*
+ * Prepares the difference of first and many other sets or sorted sets, each NULL if it is empty.
+ * If other is much smaller than first, its members are added to the set *absorbed, so that one
+ * lookup there replaces a lookup in each small operand. Returns false if other must still be
+ * searched, because it is large or memory ran out. *absorbed is NULL at first; if it is set, the
+ * caller destroys it with server->allocator.
+ */
+bool members_absorb(struct server *server, const struct collection *first, struct collection *other,
+		    struct collection **absorbed);
 /* Feeds the sorted set that a command has stored at this key as DEL and ZADD, in place of the
  * command. It is for options that Redis 7.0 does not have. */
 void members_feed_zset(struct server *server, struct span key);

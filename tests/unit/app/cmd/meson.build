@@ -6,7 +6,7 @@ foreach path : [
   'admin/command', 'admin/info', 'admin/reply_cache', 'blocked_client', 'command_table', 'feed',
   'feed_group', 'group', 'latency', 'limits', 'memory', 'newer_commands', 'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse',
   'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'server', 'session_wait', 'timing', 'transaction', 'values/bits', 'values/geo',
-  'values/hash_times', 'values/hll', 'values/key', 'values/migrate', 'values/rdb_value', 'values/stream',
+  'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate', 'values/rdb_value', 'values/stream',
   'values/transfer']
   name = fs.name(path)
   test('unit/' + name,
