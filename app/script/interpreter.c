@@ -37,6 +37,43 @@ struct spare {
 	struct spare *next;
 };
 
+/*
+ * Lua requires that shrinking a block never fails. Without memory for a smaller block the old one
+ * stays, and this record in its unused last bytes keeps the size with which it must be released.
+ */
+struct oversized {
+	struct oversized *next;
+	size_t size;
+};
+
+/* Rounds up, so that a block that is too large has room for a struct oversized. */
+static size_t
+block_size(size_t size)
+{
+	_Static_assert(sizeof(struct oversized) <= SPARE_SIZE(0), "fits in one step of sizes");
+	return (size + SPARE_SIZE(0) - 1) / SPARE_SIZE(0) * SPARE_SIZE(0);
+}
+
+static void
+note_oversized(struct interpreter *in, void *at, size_t held)
+{
+	struct oversized *o = (struct oversized *)at + held / sizeof(*o) - 1;
+	*o = (struct oversized){in->oversized, held};
+	in->oversized = o;
+}
+
+/* Returns the true size of a block that has size bytes for Lua, and drops its record, if any. */
+static size_t
+take_held_size(struct interpreter *in, const void *at, size_t size)
+{
+	for (struct oversized **link = &in->oversized, *o; (o = *link) != NULL; link = &o->next)
+		if ((const char *)(o + 1) - o->size == at) {
+			*link = o->next;
+			return o->size;
+		}
+	return block_size(size);
+}
+
 static void *
 take(struct interpreter *in, size_t size)
 {
@@ -82,17 +119,29 @@ release_spares(struct interpreter *in)
 static void *
 move(struct interpreter *in, void *at, size_t old_size, size_t size)
 {
+	if (old_size == size)
+		return at;
 	if (old_size > SPARE_MAX && size > SPARE_MAX)
 		return in->allocator->resize(in->allocator, at, old_size, size);
-	if (old_size <= SPARE_MAX && size <= SPARE_MAX &&
-	    SPARE_CLASS(old_size) == SPARE_CLASS(size))
-		return at;
 	void *moved = take(in, size);
 	if (moved == NULL)
 		return NULL;
 	memcpy(moved, at, old_size < size ? old_size : size);
 	give_back(in, at, old_size);
 	return moved;
+}
+
+static void *
+reallocate(struct interpreter *in, void *at, size_t old_size, size_t size)
+{
+	size_t held = take_held_size(in, at, old_size);
+	void *moved = move(in, at, held, block_size(size));
+	if (moved != NULL)
+		return moved;
+	bool fits = size <= held;
+	if (block_size(fits ? size : old_size) < held)
+		note_oversized(in, at, held);
+	return fits ? at : NULL;
 }
 
 /* This is Lua's allocator, which enforces memory_max (I2). */
@@ -102,13 +151,13 @@ allocate(void *owner, void *at, size_t old_size, size_t size)
 	struct interpreter *in = owner;
 	if (size == 0) {
 		if (at != NULL)
-			give_back(in, at, old_size);
+			give_back(in, at, take_held_size(in, at, old_size));
 		in->used -= old_size;
 		return NULL;
 	}
 	if (size > old_size && in->used + (size - old_size) > in->memory_max)
 		return NULL;
-	void *moved = at == NULL ? take(in, size) : move(in, at, old_size, size);
+	void *moved = at == NULL ? take(in, block_size(size)) : reallocate(in, at, old_size, size);
 	if (moved != NULL)
 		in->used += size - old_size;
 	return moved;

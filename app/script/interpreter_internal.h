@@ -16,6 +16,7 @@
 
 #define SCRIPT_PLACES 256u
 
+struct oversized;
 struct spare;
 
 struct interpreter {
@@ -25,8 +26,9 @@ struct interpreter {
 	size_t used, memory_max;
 	struct spare *spare[SPARE_CLASSES];
 	size_t spare_bytes;
-	size_t collect_at; /* a full collection is forced when used reaches this */
-	uint64_t random;   /* lib_random.c */
+	struct oversized *oversized; /* blocks that could not be shrunk */
+	size_t collect_at;           /* a full collection is forced when used reaches this */
+	uint64_t random;             /* lib_random.c */
 	/* These are references into Lua's registry. */
 	int globals;    /* the table of globals */
 	int loader;     /* what a library sees as its globals while it loads */

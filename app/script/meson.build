@@ -1,6 +1,12 @@
 # Debian's Lua 5.1: README.md says why this one, and what it lacks.
-lua = dependency('lua5.1', include_type: 'system')
-lua_bitop = dependency('lua5.1-bitop', include_type: 'system')
+# It is linked statically, so that lua_strings.c can replace one of its internal functions.
+lua = declare_dependency(
+  link_with: static_library('lua_strings', 'lua_strings.c', c_args: march),
+  link_args: '-Wl,--wrap=luaS_newlstr',
+  dependencies: [
+    dependency('lua5.1', include_type: 'system').partial_dependency(compile_args: true),
+    cc.find_library('lua5.1', static: true)])
+lua_bitop = cc.find_library('lua5.1-bitop', static: true)
 
 script_lib = static_library('script',
   files('code_facts.c', 'declared_keys.c', 'first_line.c', 'interpreter.c', 'lib_bit.c', 'lib_cjson.c', 'lib_cmsgpack.c', 'lib_random.c', 'lib_struct.c', 'library.c', 'lua_bytes.c', 'redis_api.c', 'register_function.c', 'replies.c', 'sandbox.c', 'script_cache.c', 'short_script.c'),

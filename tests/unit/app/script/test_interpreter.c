@@ -1,6 +1,7 @@
 /* tests/unit/app/script/test_interpreter.c - promises I1 to I3, commands and what they answer. */
 #include "app/script/interpreter_internal.h"
 #include "tests/unit/app/script/script_fixture.h"
+#include "tests/unit/app/store/limited.h"
 #include "tests/unit/runner.h"
 
 #define MEMORY (16u << 20)
@@ -316,13 +317,72 @@ START_TEST(only_small_blocks_are_kept_and_only_so_many)
 }
 END_TEST
 
+/* The order is that of redis-server 7.0.15. It depends on a hash of every byte. */
+START_TEST(long_fields_come_in_the_order_of_redis)
+{
+	struct fixture *f = fixture_create(MEMORY);
+	ck_assert_str_eq(eval(f, "local t, order = {}, '' "
+				 "for i = 1, 9 do t[i .. string.rep('x', 99)] = i end "
+				 "for _, i in pairs(t) do order = order .. i end return order"),
+			 "$9\r\n769813254\r\n");
+	fixture_free(f);
+}
+END_TEST
+
+/* Strings are created again while the collector is about to sweep their first copies. */
+START_TEST(equal_long_strings_stay_one_string)
+{
+	struct fixture *f = fixture_create(MEMORY);
+	ck_assert_str_eq(eval(f, "local t, pad, found = {}, string.rep('x', 99), 0 "
+				 "for i = 1, 5000 do local garbage = (i + 1) .. pad "
+				 "garbage = nil collectgarbage('step') t[i .. pad] = i end "
+				 "collectgarbage() for i = 1, 5000 do "
+				 "if t[i .. pad] == i then found = found + 1 end end return found"),
+			 ":5000\r\n");
+	fixture_free(f);
+}
+END_TEST
+
+/* Lua 5.1's manual requires this of a lua_Alloc. */
+START_TEST(a_block_shrinks_without_memory_and_is_released_whole)
+{
+	static const size_t sizes[] = {100000, 5000, 257, 256, 17, 16, 1};
+	const size_t count = sizeof(sizes) / sizeof(sizes[0]);
+	for (size_t from = 0; from + 1 < count; from++) {
+		struct limited memory;
+		limited_init(&memory);
+		struct interpreter *in = interpreter_create(
+			&(struct interpreter_options){.allocator = &memory.table,
+						      .memory_max = MEMORY,
+						      .host = &(struct script_host){0},
+						      .version = "7.0.15"});
+		lua_Alloc allocate = lua_getallocf(in->L, NULL);
+		size_t used = interpreter_memory(in);
+		char *block = allocate(in, NULL, 0, sizes[from]);
+		memory.refuse_all = true;
+		for (size_t i = from + 1; i < count; i++) {
+			block = allocate(in, block, sizes[i - 1], sizes[i]);
+			ck_assert_ptr_nonnull(block);
+			memset(block, 0xff, sizes[i]);
+			ck_assert_ptr_null(allocate(in, block, sizes[i], 200000));
+		}
+		allocate(in, block, 1, 0);
+		ck_assert_uint_eq(interpreter_memory(in), used);
+		interpreter_destroy(in);
+		ck_assert_uint_eq(memory.table.used, 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES(
-		"interpreter", replies_become_values, errors_of_commands_are_counted_once,
-		keys_and_arguments_are_new_for_each_run, memory_is_bounded,
-		json_of_a_long_text_takes_little_more_memory_than_the_text,
+		"interpreter", long_fields_come_in_the_order_of_redis,
+		equal_long_strings_stay_one_string,
+		a_block_shrinks_without_memory_and_is_released_whole, replies_become_values,
+		errors_of_commands_are_counted_once, keys_and_arguments_are_new_for_each_run,
+		memory_is_bounded, json_of_a_long_text_takes_little_more_memory_than_the_text,
 		a_node_without_memory_fails_the_script_and_goes_on,
 		many_scripts_do_not_fill_the_interpreter, garbage_is_collected_before_the_bound,
 		killed_script_does_not_survive, words_of_commands_are_limited_by_the_stack_alone,
