@@ -119,8 +119,6 @@ release_spares(struct interpreter *in)
 static void *
 move(struct interpreter *in, void *at, size_t old_size, size_t size)
 {
-	if (old_size == size)
-		return at;
 	if (old_size > SPARE_MAX && size > SPARE_MAX)
 		return in->allocator->resize(in->allocator, at, old_size, size);
 	void *moved = take(in, size);
@@ -135,6 +133,8 @@ static void *
 reallocate(struct interpreter *in, void *at, size_t old_size, size_t size)
 {
 	size_t held = take_held_size(in, at, old_size);
+	if (block_size(size) == held)
+		return at;
 	void *moved = move(in, at, held, block_size(size));
 	if (moved != NULL)
 		return moved;
