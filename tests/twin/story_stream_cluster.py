@@ -161,3 +161,24 @@ def a_replica_that_refused_its_stream_does_not_win(a, x, s, _b, _c):
     a.kill()
     wait_until(s.leads, "S leads")
     s.must_have(written)
+
+
+@story("A X S, B, C", peers="redis-8.8", beyond_stock=True)
+def a_replica_that_refused_a_snapshot_does_not_win(a, x, s, _b, _c):
+    """X misses a write of an array, and refuses the snapshot that has it. Then A dies."""
+    a.write(100)
+    same_data(a, x, s)
+    wait_until(lambda: announced_offset(s, x) > 0, "S knows X's offset")
+    a.ask("CONFIG", "SET", "repl-backlog-size", "16kb")
+    x.ask("CONFIG", "SET", "masterauth", "wrong")
+    x.ask("CLIENT", "KILL", "TYPE", "master")
+    a.ask("ARSET", a.key("array"), 0, "a")
+    written = a.write(1000, "later", size=1000)
+    same_data(a, s)
+    x.ask("CONFIG", "SET", "masterauth", "")
+    wait_until(lambda: "array" in x.info("master_link_error"), "X refuses the snapshot")
+    wait_until(lambda: announced_offset(s, x) == 0, "S knows that X lacks writes")
+    check(x.ask("DBSIZE") == 100, "X has its old keys")
+    a.kill()
+    wait_until(s.leads, "S leads")
+    s.must_have(written)

@@ -101,6 +101,17 @@ def test_config_rewrite_keeps_comments_and_line_ends():
             check(b'requirepass "a b#c"\n' in text, text)
 
 
+def test_rewrites_do_not_multiply_included_save_points(tmp_path):
+    """Each rewrite copies them into the main file, and each start reads both files."""
+    main, points = tmp_path / "node.conf", [(900 + n, 1) for n in range(9)]
+    (tmp_path / "save.conf").write_text("".join(f"save {s} {c}\n" for s, c in points))
+    main.write_text(f"include {tmp_path}/save.conf\n")
+    for _ in range(2):
+        with Node("--config", str(main), "--dir", str(tmp_path)) as lab:
+            check(lab.cli("CONFIG", "REWRITE") == b"OK\n", "the file is rewritten")
+            check(main.read_text().count("\nsave 9") == len(points), main.read_text())
+
+
 def test_config_answers_as_redis_server():
     with tempfile.TemporaryDirectory() as stock_folder, Node(memory=512) as node:
         with RedisServer(stock_folder) as stock:
