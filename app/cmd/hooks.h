@@ -104,6 +104,8 @@ struct server_hooks {
 	void (*forget_syncs)(void *replication);         /* CONFIG RESETSTAT, inside a barrier */
 	/* CLIENT KILL has hit a replica of this server. It no longer counts from here on. */
 	void (*replica_killed)(void *replication, struct session *session);
+	/* CLIENT KILL of another client has hit the link to our primary. Inside a barrier. */
+	void (*primary_killed)(void *owner);
 	/* Makes the path of a directory absolute, in place. Returns NULL or the error. */
 	const char *(*find_folder)(char path[CONFIG_TEXT_MAX]);
 	/* Reads the clock for INFO commandstats and SLOWLOG. Without it no call is timed. */

@@ -1,6 +1,7 @@
 /* app/lcore/data.c - the poll loop. Read data_turn() first: the functions above it are its
  * steps. */
 #include "app/lcore/data.h"
+#include "app/repl/sync.h"
 
 #include <rte_cycles.h>
 #include <rte_malloc.h>
@@ -118,6 +119,19 @@ transmit(struct data_lcore *d, uint64_t now_us)
 		send_frames(d, frames, n, now_us);
 	} while (n == DATA_BURST && !wire_has_pending(d->wire, d->index));
 	return sent;
+}
+
+/* The primary learns of it at once, however long the rest of the transaction takes. */
+void
+data_primary_killed(void *data_lcore)
+{
+	const struct data_lcore *d = data_lcore;
+	struct data_lcore *first = d->repl.node->group->members[0]->hooks.owner;
+	struct rte_mbuf *frames[DATA_BURST];
+	uint64_t now_us = clock_now_us(d->clock);
+	sync_kill(&first->repl);
+	send_frames(first, frames, stack_output_urgent(first->stack, frames, DATA_BURST, now_us),
+		    now_us);
 }
 
 /* Enters the next phase. None may be skipped. */

@@ -113,6 +113,8 @@ struct data_lcore {
  * middle of a command of this one, and let them go on. */
 void data_stop_others(void *data_lcore);
 void data_resume_others(void *data_lcore);
+/* This is server_hooks.primary_killed. */
+void data_primary_killed(void *data_lcore);
 /* Keeps connections going during a long script of this lcore (app/cmd/hooks.h). */
 void data_process_events(void *data_lcore, bool busy);
 /* Tells the data lcores that this configuration is in effect on the control lcore, which calls this

@@ -242,6 +242,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .saved_at_s = saved_at_s,
 			  .forget_syncs = forget_syncs,
 			  .replica_killed = replica_killed,
+			  .primary_killed = data_primary_killed,
 			  .find_folder = config_find_folder,
 			  .replication = &d->repl,
 			  .migrate = migrate_begin,

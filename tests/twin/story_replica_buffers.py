@@ -61,3 +61,26 @@ def two_replicas_sync_one_after_the_other_under_writes(x, a, b):
     client.stop()
     same_data(x, a, b)
     check(int(syncs(x)[1]) <= int(full) + 2, f"{syncs(x)[1]} whole syncs, {full} before")
+
+
+@story("X A B", cluster=False, config="repl-backlog-size 16kb")
+def what_is_kept_for_a_slow_replica_is_backlog_and_used_memory(x, a, b):
+    """A is stopped while 40 MB are written. B misses them too, and needs no full sync."""
+    same_data(x, a, b)
+    x.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 0 0 0")
+    before, used = syncs(x), int(x.info("used_memory"))
+    b.ask("CONFIG", "SET", "masterauth", "wrong")
+    a.freeze()
+    x.pipeline([("SET", "k", padded("", MEGABYTE))] * 20)  # more than A's socket takes
+    wait_until(lambda: b.offset() == x.offset(), "B has the first half")
+    b.ask("CLIENT", "KILL", "TYPE", "master")
+    x.pipeline([("SET", "k", padded("", MEGABYTE))] * 20)
+    info = x.info()
+    for field, least in (("used_memory", used), ("mem_not_counted_for_evict", 0),
+                         ("mem_total_replication_buffers", 0), ("repl_backlog_histlen", 0)):
+        check(int(info[field]) > least + 20 * MEGABYTE, f"{field} is {info[field]}")
+    b.ask("CONFIG", "SET", "masterauth", "")
+    same_data(x, b)
+    check(syncs(x) == before, f"{before} became {syncs(x)}")
+    a.thaw()
+    wait_until(lambda: int(x.info("mem_total_replication_buffers")) < MEGABYTE, "they are freed")

@@ -143,7 +143,7 @@ memory_doctor(struct server *server, struct call *call, struct resp_writer *w)
 					"Fragmentation: %.2f bytes were taken for each that is "
 					"used.\n",
 					memory_ratio(r.active, r.used));
-	if (max > 0 && r.used > max)
+	if (max > 0 && r.used - r.not_evicted > max)
 		len += (size_t)snprintf(text + len, sizeof(text) - len,
 					"More is used than maxmemory allows.\n");
 	if (len == 0)

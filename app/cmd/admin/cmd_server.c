@@ -6,6 +6,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/refuse.h"
+#include "app/store/slot_table.h"
 #include "proto/base/number.h"
 
 #define SECOND_US 1000000u
@@ -65,10 +66,18 @@ reply_config_set_failed(struct resp_writer *w, struct span name, const char *why
 		    (int)name.len, (const char *)name.at, why);
 }
 
+static bool
+is_loading(const struct server_group *group)
+{
+	return (atomic_load(&group->closed) & GROUP_LOADING) != 0 ||
+	       (group_mode(group) & SLOT_MODE_LOADING) != 0 || atomic_load(&group->loads_async);
+}
+
 /* Returns why CONFIG SET does not take the name that is argument i. */
 static enum refusal
-refusal_of_name(const struct config *config, const struct call *call, uint32_t i)
+refusal_of_name(const struct server *server, const struct call *call, uint32_t i)
 {
+	const struct config *config = &server->config;
 	const char *own, *before;
 	enum config_result result = config_find(config, call->argv[i], &own);
 	if (result == CONFIG_UNKNOWN)
@@ -77,6 +86,8 @@ refusal_of_name(const struct config *config, const struct call *call, uint32_t i
 		return REFUSAL_CONFIG_IMMUTABLE;
 	if (result == CONFIG_PROTECTED)
 		return REFUSAL_CONFIG_PROTECTED;
+	if (config_waits_for_load(call->argv[i]) && is_loading(server->group))
+		return REFUSAL_LOADING;
 	for (uint32_t k = 2; k < i; k += 2)
 		if (config_find(config, call->argv[k], &before) == CONFIG_OK && before == own)
 			return REFUSAL_CONFIG_DUPLICATE;
@@ -94,10 +105,13 @@ config_set_names_are_valid(struct server *server, struct call *call, struct resp
 	};
 	for (uint32_t i = 2; i < call->argc; i += 2) {
 		struct span name = call->argv[i];
-		enum refusal refusal = refusal_of_name(&server->config, call, i);
+		enum refusal refusal = refusal_of_name(server, call, i);
 		if (refusal == REFUSAL_NONE)
 			continue;
-		if (refusal == REFUSAL_CONFIG_UNKNOWN)
+		if (refusal == REFUSAL_LOADING)
+			resp_error(refuse_in_handler(server, refusal, w),
+				   "LOADING Redis is loading the dataset in memory");
+		else if (refusal == REFUSAL_CONFIG_UNKNOWN)
 			resp_errorf(refuse_in_handler(server, refusal, w),
 				    "ERR Unknown option or number of arguments for CONFIG SET - "
 				    "'%.*s'",

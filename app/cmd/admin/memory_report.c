@@ -39,7 +39,7 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	r->active += active_of(m, r->active == 0);
 	r->used += memory_used(m);
 	r->data += m->data->used;
-	r->snapshot_bytes += memory_for_snapshot(m);
+	r->not_evicted += memory_for_snapshot(m);
 	r->startup += m->startup_bytes;
 	r->keys += keyspace_count(m->keys);
 	r->sessions += m->session_count;
@@ -51,13 +51,17 @@ void
 memory_report_end(struct memory_report *r, struct server_group *group)
 {
 	const struct server_hooks *hooks = &group->members[0]->hooks;
+	r->clients = above(r->used - r->data, r->startup);
+	if (hooks->memory != NULL)
+		hooks->memory(hooks->owner, &r->node);
+	uint64_t stream = r->node.backlog + r->node.replicas;
+	r->used += stream;
+	r->active += stream;
+	r->not_evicted += stream;
 	/* As in Redis, the peak is never below a usage that was reported. */
 	budget_raise_peak(&group->budget, r->used);
 	r->peak = atomic_load_explicit(&group->budget.peak, memory_order_relaxed);
 	r->active = r->active > r->used ? r->active : r->used;
-	r->clients = above(r->used - r->data, r->startup);
-	if (hooks->memory != NULL)
-		hooks->memory(hooks->owner, &r->node);
 }
 
 void
@@ -138,7 +142,7 @@ memory_report_info(const struct server *server, const struct memory_report *r, s
 	text_add(t, "maxmemory_policy:%s\r\n", evict_policy_name(server->config.maxmemory_policy));
 	add_fragmentation(t, r);
 	text_add(t, "mem_not_counted_for_evict:%lu\r\nmem_replication_backlog:%lu\r\n",
-		 r->snapshot_bytes, r->node.backlog);
+		 r->not_evicted, r->node.backlog);
 	text_add(t, "mem_total_replication_buffers:%lu\r\nmem_clients_slaves:%lu\r\n",
 		 r->node.backlog + r->node.replicas, r->node.replicas);
 	text_add(t, "mem_clients_normal:%lu\r\nmem_cluster_links:%lu\r\nmem_aof_buffer:0\r\n",

@@ -21,8 +21,8 @@ struct text;
 
 struct memory_report { /* bytes of all lcores, and counts */
 	uint64_t used, peak, startup, data, active;
-	uint64_t snapshot_bytes; /* of used: kept for a snapshot */
-	uint64_t clients;        /* buffers of what serves clients */
+	uint64_t not_evicted; /* of used: kept for a snapshot, and the replication stream */
+	uint64_t clients;     /* buffers of what serves clients */
 	uint64_t keys, sessions;
 	uint64_t vm_eval, vm_functions; /* interpreters of scripts, and of functions */
 	struct node_memory node;

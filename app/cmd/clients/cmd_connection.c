@@ -525,6 +525,9 @@ kill_sessions(struct server *server, struct call *call, const struct kill_filter
 	if (primary != NULL && is_meant(primary, f) && (primary->flags & SESSION_CLOSE_NOW) == 0) {
 		primary->flags |= SESSION_CLOSE_NOW;
 		killed++;
+		if (server->hooks.primary_killed != NULL &&
+		    !(call->session->flags & SESSION_PRIMARY))
+			server->hooks.primary_killed(server->hooks.owner);
 	}
 	/* Killed clients must not pop elements before their lcores get to close them. */
 	if (killed > 0)

@@ -112,15 +112,11 @@ merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL
 	return true;
 }
 
-/*
- * Caches the count in the value, as Redis does, so this read is replicated. A replica does so only
- * when its primary says.
- */
+/* Caches the count in the value, as Redis does, so this read is replicated. A replica caches it
+ * too, for itself. */
 static void
 keep_count(struct server *server, const struct call *call, const struct entry *e, uint64_t count)
 {
-	if (server_is_replica(server) && !(call->session->flags & SESSION_PRIMARY))
-		return;
 	struct keyspace *ks = keys_of(server, &call->key);
 	uint8_t *bytes = keyspace_resize(ks, &call->key, entry_value(e).len, server->unix_ms);
 	if (bytes == NULL)
