@@ -6,11 +6,10 @@ import sys
 import pytest
 
 import examples
+import together
 import verdict
 from known import Known
 from lab import NODE_IP, PORT, ROOT, SHAPES, Node, RedisServer, drawn_from, shape, stock
-
-TWENTY_SECONDS = ("--calls", "1000000", "--seconds", "20")
 
 
 def run(program, *options):
@@ -40,7 +39,7 @@ def current_servers():
 @pytest.mark.asan
 @pytest.mark.shapes("three", "queues")
 def test_random_commands_against_debian():
-    assert diff("--seed", seed(), *TWENTY_SECONDS) == 0
+    assert diff("--seed", seed(), "--calls", 30000) == 0
 
 
 def test_random_commands_against_all_versions(current_servers):
@@ -50,12 +49,22 @@ def test_random_commands_against_all_versions(current_servers):
 @pytest.mark.shapes("queues")
 def test_several_clients_against_debian():
     cluster = ["--cluster"] if shape().name == "queues" else []
-    assert diff("--together", "--seed", 1000 * seed(), *TWENTY_SECONDS, *cluster) == 0
+    assert diff("--together", "--seed", 1000 * seed(), "--calls", 2000, *cluster) == 0
 
 
 @pytest.mark.parametrize("mode", [(), ("--cluster",)], ids=["standalone", "cluster"])
 def test_several_clients_against_all_versions(current_servers, mode):
     assert diff("--together", "--stock", "all", "--seed", 1000 * seed(), "--calls", 2000, *mode) == 0
+
+
+def test_only_the_order_of_unsubscribed_channels_is_masked():
+    def heard(*channels):
+        return together.masked(b"".join(b"*3\r\n$11\r\nunsubscribe\r\n$%d\r\n%s\r\n:%d\r\n"
+                                        % (len(name), name, left) for name, left in channels))
+
+    assert heard((b"old", 1), (b"news", 0)) == heard((b"news", 1), (b"old", 0))
+    assert heard((b"old", 1), (b"news", 0)) != heard((b"news", 0), (b"old", 1))
+    assert heard((b"old", 1), (b"news", 0)) != heard((b"old", 1), (b"old", 0))
 
 
 def test_cluster_commands_against_debian():

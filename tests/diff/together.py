@@ -287,9 +287,26 @@ MASKS = [
 ]
 
 
+# Redis goes through a client's channels, and through all patterns, in the order of a hash table whose seed
+# differs at each start. Each of these matches one push of such a run, and captures the name in it.
+UNORDERED = [
+    rb"[*>]3\r\n\$1[12]\r\n[ps]?unsubscribe\r\n(\$\d+\r\n[^\r]*\r\n):\d+\r\n",
+    rb"[*>]4\r\n\$8\r\npmessage\r\n(\$\d+\r\n[^\r]*\r\n)(?:\$\d+\r\n[^\r]*\r\n){2}",
+]
+
+
+def with_sorted_names(push: bytes, run: bytes) -> bytes:
+    """Sort the names in a run of pushes, and leave everything else in its place."""
+    names = iter(sorted(re.findall(push, run)))
+    return re.sub(push, lambda one: run[one.start():one.start(1)] + next(names) + run[one.end(1):one.end()], run)
+
+
 def masked(heard: bytes) -> bytes:
     for pattern, to in MASKS:
         heard = pattern.sub(to, heard)
+    for push in UNORDERED:
+        for run in reversed(list(re.finditer(b"(?:%s){2,}" % push, heard))):
+            heard = heard[:run.start()] + with_sorted_names(push, run[0]) + heard[run.end():]
     return heard
 
 
