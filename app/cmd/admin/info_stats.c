@@ -2,6 +2,7 @@
 #include "app/cmd/admin/info_stats.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "app/cmd/admin/info_sums.h"
 #include "app/cmd/command.h"
@@ -132,7 +133,12 @@ void
 info_errorstats(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	(void)s;
-	for (uint32_t i = 0; i < sums->error_count; i++)
-		text_add(t, "errorstat_%s:count=%lu\r\n", sums->errors[i].code,
-			 sums->errors[i].count);
+	for (uint32_t i = 0; i < sums->error_count; i++) {
+		/* A script chooses its error codes, which must not break the format of INFO. */
+		char code[ERROR_CODE_MAX];
+		memcpy(code, sums->errors[i].code, sizeof(code));
+		for (char *at = code; (at = strpbrk(at, ":#\r\n")) != NULL;)
+			*at = '_';
+		text_add(t, "errorstat_%s:count=%lu\r\n", code, sums->errors[i].count);
+	}
 }

@@ -8,7 +8,7 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define CLIENT_LINE_MAX 1024
+#define CLIENT_LINE_MAX 1024 /* bytes of a line of CLIENT LIST, without the client's name */
 
 void
 cmd_ping(struct server *server, struct call *call, struct resp_writer *w)
@@ -300,6 +300,39 @@ client_line(const struct server *server, const struct session *s, char *at, size
 	return len + 1;
 }
 
+static size_t
+client_line_size(const struct session *s)
+{
+	return CLIENT_LINE_MAX + (s->name != NULL ? strlen(s->name) : 0);
+}
+
+struct whole_line {
+	char *at;
+	size_t size;
+	char on_stack[2 * CLIENT_LINE_MAX];
+};
+
+/* Formats the client's line. A long name needs memory; without that the line is cut. */
+static struct span
+whole_line_open(struct whole_line *l, struct server *server, const struct session *s)
+{
+	struct allocator *a = server->allocator;
+	l->size = client_line_size(s);
+	l->at = l->size > sizeof(l->on_stack) ? a->alloc(a, l->size) : NULL;
+	if (l->at == NULL) {
+		l->at = l->on_stack;
+		l->size = sizeof(l->on_stack);
+	}
+	return (struct span){(const uint8_t *)l->at, client_line(server, s, l->at, l->size)};
+}
+
+static void
+whole_line_close(struct whole_line *l, struct server *server)
+{
+	if (l->at != l->on_stack)
+		server->allocator->release(server->allocator, l->at, l->size);
+}
+
 /* These are the types of CLIENT LIST and CLIENT KILL. */
 enum client_type { TYPE_NORMAL, TYPE_REPLICA, TYPE_MASTER, TYPE_PUBSUB, TYPE_ANY };
 
@@ -380,13 +413,14 @@ share_clients(struct server *member, const struct call *call, struct gathered *g
 	struct resp_writer nowhere = {.sink = &call_nowhere};
 	enum client_type type;
 	const struct session *s;
-	char line[CLIENT_LINE_MAX];
+	struct whole_line line;
 	if (!check_client_list(call, &type, &nowhere))
 		return;
 	TAILQ_FOREACH (s, &member->sessions, link)
-		if (is_wanted(call, type, s))
-			resp_raw(g->w, (struct span){(const uint8_t *)line,
-						     client_line(member, s, line, sizeof(line))});
+		if (is_wanted(call, type, s)) {
+			resp_raw(g->w, whole_line_open(&line, member, s));
+			whole_line_close(&line, member);
+		}
 }
 
 const struct gather gather_clients = {NULL, share_clients};
@@ -419,11 +453,12 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	const struct server_group *group = server->group;
+	const struct session *s;
 	size_t size = 1 + CLIENT_LINE_MAX, len = 0;
 	for (unsigned i = 0; i < group->count; i++)
-		size += group->members[i]->session_count * CLIENT_LINE_MAX;
+		TAILQ_FOREACH (s, &group->members[i]->sessions, link)
+			size += client_line_size(s);
 	char *text = server->allocator->alloc(server->allocator, size);
-	const struct session *s;
 	if (text == NULL) {
 		reply_out_of_memory(w);
 		return;
@@ -431,7 +466,7 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 	for (unsigned i = 0; i < group->count; i++)
 		TAILQ_FOREACH (s, &group->members[i]->sessions, link)
 			if (is_wanted(call, type, s))
-				len += client_line(server, s, text + len, CLIENT_LINE_MAX);
+				len += client_line(server, s, text + len, client_line_size(s));
 	if (group->primary != NULL && is_wanted(call, type, group->primary))
 		len += client_line(server, group->primary, text + len, CLIENT_LINE_MAX);
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, len});
@@ -605,9 +640,9 @@ client_setname(struct server *server, struct call *call, struct resp_writer *w)
 static void
 client_info(struct server *server, struct call *call, struct resp_writer *w)
 {
-	char line[CLIENT_LINE_MAX];
-	size_t len = client_line(server, call->session, line, sizeof(line));
-	resp_verbatim(w, "txt", (struct span){(const uint8_t *)line, len});
+	struct whole_line line;
+	resp_verbatim(w, "txt", whole_line_open(&line, server, call->session));
+	whole_line_close(&line, server);
 }
 
 /* Sets the session's flag for ON, and clears it for OFF. */

@@ -468,10 +468,40 @@ START_TEST(an_empty_set_of_functions_travels_and_no_other)
 }
 END_TEST
 
+/* As redis-server 7.0.15 writes it. */
+START_TEST(an_error_code_cannot_break_the_format_of_info)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	say(d, "EVAL return{err='B:C#D\\32x'} 0");
+	ck_assert_ptr_nonnull(strstr(say(d, "INFO errorstats"), "\nerrorstat_B_C_D:count=1\r\n"));
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(a_long_client_name_is_listed_whole)
+{
+	static char line[6000] = "CLIENT SETNAME ";
+	char *name = line + strlen(line);
+	struct server_fixture *d = server_fixture_open(2);
+	for (size_t len = 1000; len <= 5000; len += 4000) {
+		memset(name, 'n', len);
+		ck_assert_str_eq(say(d, line), "+OK\r\n");
+		for (unsigned i = 0; i < 2; i++) {
+			const char *at =
+				strstr(say(d, i == 0 ? "CLIENT LIST" : "CLIENT INFO"), name);
+			ck_assert(at != NULL && strstr(at, " resp=2") != NULL);
+		}
+	}
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("server", the_digest_is_that_of_redis_however_many_lcores_there_are,
+	return RUN_CASES("server", an_error_code_cannot_break_the_format_of_info,
+			 a_long_client_name_is_listed_whole,
+			 the_digest_is_that_of_redis_however_many_lcores_there_are,
 			 slow_commands_of_all_lcores_are_told_newest_first,
 			 a_slow_command_is_kept_in_part_and_a_password_not_at_all,
 			 calls_failures_refusals_and_errors_are_counted_by_name,
