@@ -114,8 +114,7 @@ static void
 log_line_of_script(void *data_lcore, unsigned level, struct span text)
 {
 	struct data_lcore *d = data_lcore;
-	int len = text.len < NOTE_TEXT_MAX ? (int)text.len : (int)NOTE_TEXT_MAX;
-	notes_add(&d->notes, (enum note_level)level, "%.*s", len, (const char *)text.at);
+	notes_add_of_script(&d->notes, (enum note_level)level, text);
 }
 
 static void
