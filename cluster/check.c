@@ -74,28 +74,18 @@ check_nodes(const struct cluster *c)
 static void
 check_reports(const struct cluster *c)
 {
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < c->high; i++) {
-		const struct node *n = &c->nodes[i];
-		uint32_t own = 0;
-		for (uint32_t at = n->in_use ? n->report_first : NODE_NONE; at != NODE_NONE;
-		     at = c->reports[at].next) {
-			uint32_t reporter = c->reports[at].reporter;
-			ASSERT(view_has(c, reporter) && reporter != i);
-			ASSERT(view_find_report(c, i, reporter) == at);
-			uint32_t next = c->reports[at].next;
-			ASSERT(next == NODE_NONE || c->reports[next].before == at);
-			own++;
-			ASSERT(count + own <= VIEW_REPORTS_MAX);
+	uint32_t counts[CLUSTER_NODES_MAX];
+	memset(counts, 0, c->high * sizeof(*counts));
+	for (uint32_t reporter = 0; reporter < c->high; reporter++) {
+		for (uint32_t i = 0; i < c->high; i++) {
+			if (*view_report(c, i, reporter) == 0)
+				continue;
+			ASSERT(view_has(c, i) && view_has(c, reporter) && reporter != i);
+			counts[i]++;
 		}
-		ASSERT(!n->in_use || own == n->report_count);
-		count += own;
 	}
-	for (uint32_t at = c->report_free; at != NODE_NONE; at = c->reports[at].next) {
-		count++;
-		ASSERT(count <= VIEW_REPORTS_MAX);
-	}
-	ASSERT(count == VIEW_REPORTS_MAX);
+	for (uint32_t i = 0; i < c->high; i++)
+		ASSERT(!c->nodes[i].in_use || counts[i] == c->nodes[i].report_count);
 }
 
 static void

@@ -209,7 +209,18 @@ is_best(const struct cluster *c)
 	return true;
 }
 
-/* Brings the start forward if we have turned out to be the best replica. */
+static bool
+has_rival(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		if (is_rival(c, &c->nodes[i]))
+			return true;
+	}
+	return false;
+}
+
+/* Brings the start forward if we have turned out to be the best replica. When many shards have
+ * failed our turn may come later instead; we wait for it if no sibling could overtake us. */
 static void
 hurry(struct cluster *c)
 {
@@ -218,7 +229,7 @@ hurry(struct cluster *c)
 		return;
 	e->best = true;
 	uint64_t at_ms = c->now_ms + election_shard_rank(c) * (uint64_t)ELECTION_FAST_RANK_MS;
-	if (at_ms < e->start_at_ms)
+	if (at_ms < e->start_at_ms || !has_rival(c))
 		e->start_at_ms = at_ms;
 }
 

@@ -1,7 +1,6 @@
 /* cluster/failure.c - PFAIL is our own opinion; FAIL needs a quorum of voters. Any node that counts
- * the quorum broadcasts FAIL, but a replica does not count itself. Reports come from one pool and
- * are listed per node. A hash table finds them: with a hundred failed nodes and a hundred
- * reporters, a heartbeat would otherwise walk ten thousand.
+ * the quorum broadcasts FAIL, but a replica does not count itself. Reports are a table with a
+ * place for each pair of nodes, because the loss of a third of 1,000 nodes brings over 50,000.
  */
 #include "cluster/failure.h"
 
@@ -98,88 +97,29 @@ failure_suspect(struct cluster *c, uint32_t node, struct effects *out)
 	failure_decide(c, node, out);
 }
 
-static void
-remove_report(struct cluster *c, uint32_t report)
-{
-	struct report *r = &c->reports[report];
-	struct node *n = &c->nodes[r->node];
-	view_index_report(c, report, false);
-	if (r->before == NODE_NONE)
-		n->report_first = r->next;
-	else
-		c->reports[r->before].next = r->next;
-	if (r->next != NODE_NONE)
-		c->reports[r->next].before = r->before;
-	n->report_count--;
-	r->next = c->report_free;
-	c->report_free = report;
-}
-
-/*
- * Frees a report when the pool is full, as it is when much of a large cluster is gone. With equal
- * shares no node would reach the quorum, so nodes late in the view give way and the nodes fail one
- * after another. A node that has failed needs no reports.
- */
-static void
-make_room(struct cluster *c, uint32_t node)
-{
-	for (uint32_t i = c->high - 1; i > 0; i--) {
-		const struct node *n = &c->nodes[i];
-		if (n->in_use && n->report_count > 0 && (i > node || node_has(n, NODE_FAIL))) {
-			remove_report(c, n->report_first);
-			return;
-		}
-	}
-}
-
-/* Returns the new report's index, or NODE_NONE if the pool is full. */
-static uint32_t
-add_report(struct cluster *c, uint32_t node, uint32_t reporter)
-{
-	if (c->report_free == NODE_NONE)
-		make_room(c, node);
-	uint32_t report = c->report_free;
-	struct node *n = &c->nodes[node];
-	if (report == NODE_NONE)
-		return NODE_NONE;
-	c->report_free = c->reports[report].next;
-	c->reports[report] = (struct report){
-		.node = node, .reporter = reporter, .before = NODE_NONE, .next = n->report_first};
-	if (n->report_first != NODE_NONE)
-		c->reports[n->report_first].before = report;
-	n->report_first = report;
-	n->report_count++;
-	view_index_report(c, report, true);
-	return report;
-}
-
 void
 failure_report(struct cluster *c, uint32_t node, uint32_t reporter, struct effects *out)
 {
 	ASSERT(node != 0);
 	if (node == reporter)
 		return;
-	uint32_t report = view_find_report(c, node, reporter);
-	if (report == NODE_NONE) {
-		report = add_report(c, node, reporter);
-		if (report == NODE_NONE) {
-			c->counters.reports_full++;
-			return;
-		}
+	uint32_t *report = view_report(c, node, reporter);
+	if (*report == 0) {
+		c->nodes[node].report_count++;
 		emit_trace(c, out, TRACE_REPORT, node, reporter);
 	}
-	c->reports[report].at_ms = c->now_ms;
+	*report = (uint32_t)c->now_ms != 0 ? (uint32_t)c->now_ms : UINT32_MAX; /* 1 ms earlier */
 	failure_decide(c, node, out);
 }
 
 void
 failure_unreport(struct cluster *c, uint32_t node, uint32_t reporter)
 {
-	if (c->nodes[node].report_count == 0) /* the usual case, which needs no lookup */
+	uint32_t *report = view_report(c, node, reporter);
+	if (c->nodes[node].report_count == 0 || *report == 0)
 		return;
-	uint32_t report = view_find_report(c, node, reporter);
-	if (report != NODE_NONE)
-		remove_report(c, report);
+	*report = 0;
+	c->nodes[node].report_count--;
 }
 
 uint32_t
@@ -187,12 +127,35 @@ failure_report_count(struct cluster *c, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
 	uint64_t valid_ms = FAILURE_REPORT_FACTOR * c->config.node_timeout_ms;
-	for (uint32_t at = n->report_first, next; at != NODE_NONE; at = next) {
-		next = c->reports[at].next;
-		if (c->now_ms - c->reports[at].at_ms > valid_ms)
-			remove_report(c, at);
+	for (uint32_t i = 0; i < c->high && n->report_count > 0; i++) {
+		uint32_t age_ms = (uint32_t)c->now_ms - *view_report(c, node, i);
+		if (age_ms > valid_ms)
+			failure_unreport(c, node, i);
 	}
 	return n->report_count;
+}
+
+void
+failure_sweep(struct cluster *c)
+{
+	if (c->now_ms - c->reports_swept_ms < FAILURE_SWEEP_MS)
+		return;
+	c->reports_swept_ms = c->now_ms;
+	for (uint32_t i = 1; i < c->high; i++) {
+		if (c->nodes[i].in_use)
+			failure_report_count(c, i);
+	}
+}
+
+/* F5 */
+static void
+plan_broadcast(struct cluster *c, uint32_t node)
+{
+	if (c->voter_count <= FAILURE_PROMPT_VOTERS_MAX)
+		c->fails_at_ms = c->now_ms;
+	else if (!c->fails_unsent)
+		c->fails_at_ms = c->now_ms + prng_below(&c->prng, c->voter_count);
+	c->nodes[node].fail_unsent = c->fails_unsent = true;
 }
 
 void
@@ -208,8 +171,7 @@ failure_decide(struct cluster *c, uint32_t node, struct effects *out)
 	if (count < quorum)
 		return;
 	set_fail(c, n);
-	n->fail_unsent = true;
-	c->fails_unsent = true;
+	plan_broadcast(c, node);
 	emit_trace(c, out, TRACE_FAIL, node, count);
 }
 
@@ -222,6 +184,8 @@ failure_on_message(struct cluster *c, const struct node_id *failed, uint32_t sen
 		return FAIL_UNKNOWN_NODE;
 	if (node == 0)
 		return FAIL_MYSELF;
+	if (c->now_ms < c->fails_at_ms) /* F5 */
+		c->nodes[node].fail_unsent = false;
 	if (node_has(&c->nodes[node], NODE_FAIL))
 		return FAIL_ALREADY;
 	set_fail(c, &c->nodes[node]);
@@ -257,6 +221,13 @@ failure_broadcast(struct cluster *c, struct effects *out)
 {
 	if (!c->fails_unsent || !c->facts->data_alive)
 		return;
+	if (c->now_ms < c->fails_at_ms) {
+		/* Our own primary's FAIL does not wait: it has to precede our request for votes. */
+		uint32_t primary = c->nodes[0].primary;
+		if (primary != NODE_NONE && c->nodes[primary].fail_unsent)
+			c->nodes[primary].fail_unsent = !emit_fail_all(c, out, primary);
+		return;
+	}
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (!n->in_use || !n->fail_unsent)
@@ -286,9 +257,8 @@ failure_forget(struct cluster *c, uint32_t node)
 {
 	struct node *n = &c->nodes[node];
 	set_pfail(c, n, false);
-	while (n->report_first != NODE_NONE)
-		remove_report(c, n->report_first);
 	for (uint32_t i = 0; i < c->high; i++) {
+		failure_unreport(c, node, i);
 		if (c->nodes[i].in_use)
 			failure_unreport(c, i, node);
 	}

@@ -12,6 +12,8 @@
  * F3  There is at most one report per reporter and node.
  * F4  Time in which we were stalled ourselves, up to T, does not count as a peer's silence: PFAIL
  *     comes that much later. The last FAILURE_STALLS_MAX stalls are remembered.
+ * F5  Many nodes count a quorum at the same moment. In a large cluster each of them waits a random
+ *     time, up to 1 ms per voter, and sends no FAIL message that another has sent meanwhile.
  */
 #pragma once
 #include <stdbool.h>
@@ -26,6 +28,9 @@ struct cluster;
 /* Suspicions are collected for so long per voter, so that telling them takes at most 250 PINGs a
  * second, however many nodes fail. */
 #define FAILURE_TELL_MS_PER_VOTER 4
+/* With up to so many voters, FAIL messages are sent at once (F5). */
+#define FAILURE_PROMPT_VOTERS_MAX 16
+#define FAILURE_SWEEP_MS          (UINT64_C(24) * 3600 * 1000)
 
 enum fail_refusal { FAIL_TAKEN, FAIL_UNKNOWN_NODE, FAIL_MYSELF, FAIL_ALREADY, FAIL_REFUSAL_COUNT };
 
@@ -40,13 +45,14 @@ void failure_suspect(struct cluster *c, uint32_t node, struct effects *out);
 uint64_t failure_suspect_at(const struct cluster *c, uint32_t node);
 /* Returns how long we were stalled since since_ms, at most the node timeout. */
 uint64_t failure_stalled_ms(const struct cluster *c, uint64_t since_ms);
-/* Adds or refreshes a failure report about another node, then runs failure_decide(). If the pool of
- * reports is full, the report may be dropped (counters.reports_full). */
+/* Adds or refreshes a failure report about another node, then runs failure_decide(). */
 void failure_report(struct cluster *c, uint32_t node, uint32_t reporter, struct effects *out);
 /* Withdraws a report, if there is one. */
 void failure_unreport(struct cluster *c, uint32_t node, uint32_t reporter);
 /* Drops the expired reports about the node, and counts the rest. */
 uint32_t failure_report_count(struct cluster *c, uint32_t node);
+/* Drops all expired reports once a day, so that none gets too old for its 32-bit time. */
+void failure_sweep(struct cluster *c);
 /* Marks the node FAIL if a quorum reports it. failure_broadcast() sends that later. */
 void failure_decide(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a FAIL message: marks the node FAIL, or returns why not (RULES.md A13). */

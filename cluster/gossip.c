@@ -169,7 +169,7 @@ static void
 adopt_pong(struct cluster *c, struct node *n, const struct bus_gossip *entry)
 {
 	uint64_t at_ms = (uint64_t)entry->pong_received_s * 1000, unix_ms = c->facts->unix_ms;
-	if (n->ping_sent_ms != 0 || n->report_first != NODE_NONE || c->config.ping_interval_ms != 0)
+	if (n->ping_sent_ms != 0 || n->report_count != 0 || c->config.ping_interval_ms != 0)
 		return;
 	if (c->config.self_fencing && node_votes(n))
 		return;

@@ -22,7 +22,8 @@
 #include "proto/base/assert.h"
 
 /* Header flags that say what a peer can do or wants; they change with its configuration. */
-#define FLAGS_FOLLOWED (NODE_NOFAILOVER | NODE_LIGHT_PUBLISH | NODE_LIGHT_MODULE)
+#define FLAGS_FOLLOWED    (NODE_NOFAILOVER | NODE_LIGHT_PUBLISH | NODE_LIGHT_MODULE)
+#define TICK_NODES_PER_MS 16 /* the least time between two ticks is 1 ms for so many nodes */
 
 static void
 follow_text(struct cluster *c, char *to, const char *from, size_t size)
@@ -113,7 +114,8 @@ ticks_exactly(const struct cluster *c)
 	       config->ping_interval_ms != 0;
 }
 
-/* Schedules a tick in 100 ms, as Redis does, or with exact timing at the first deadline. */
+/* Schedules a tick in 100 ms, as Redis does, or with exact timing at the first deadline. A tick
+ * visits every node, so a large cluster collects the deadlines of its links. */
 static void
 schedule_tick(struct cluster *c)
 {
@@ -123,6 +125,9 @@ schedule_tick(struct cluster *c)
 		if (due_ms < at_ms)
 			at_ms = due_ms;
 	}
+	uint64_t gap_ms = c->high / TICK_NODES_PER_MS;
+	if (at_ms < c->now_ms + gap_ms)
+		at_ms = c->now_ms + (gap_ms < CLUSTER_TICK_MS ? gap_ms : CLUSTER_TICK_MS);
 	uint64_t fence_ms = health_fence_at(c);
 	if (fence_ms < at_ms)
 		at_ms = fence_ms;
@@ -134,6 +139,7 @@ on_tick(struct cluster *c, struct effects *out)
 {
 	if (c->tick_cursor == 0) {
 		migrate_count(c);
+		failure_sweep(c);
 		if (c->now_ms >= c->random_ping_at_ms && !c->debug.no_random_ping) {
 			c->random_ping_at_ms = c->now_ms + LINK_RANDOM_PING_MS;
 			link_tick_random(c, out);
@@ -165,6 +171,8 @@ cluster_next_at(const struct cluster *c)
 		at_ms = c->election.again_at_ms;
 	if (c->election.end_at_ms != 0 && c->election.end_at_ms < at_ms)
 		at_ms = c->election.end_at_ms;
+	if (c->fails_unsent && c->fails_at_ms > c->now_ms && c->fails_at_ms < at_ms)
+		at_ms = c->fails_at_ms;
 	bool waits = (c->manual.state == MANUAL_WAIT_OFFSET && c->manual.offset_known) ||
 		     (c->manual.state == MANUAL_PAUSED_FOR && !c->manual.announced);
 	if (waits && c->now_ms + MANUAL_OFFSET_POLL_MS < at_ms)

@@ -10,12 +10,10 @@
 #include "cluster/lcore_ports.h"
 #include "proto/base/assert.h"
 
-#define TABLE_FACTOR   4 /* places per node: short probes even when full */
-#define REPORT_PLACES  (2 * VIEW_REPORTS_MAX)
+#define TABLE_FACTOR   4  /* places per node: short probes even when full */
 #define LINK_NODE_BITS 13 /* outbound link: counter, index, 0 */
 
 _Static_assert(CLUSTER_NODES_MAX < 1u << LINK_NODE_BITS, "an outbound link names its node");
-_Static_assert((REPORT_PLACES & (REPORT_PLACES - 1)) == 0, "a mask finds a place");
 
 static uint32_t
 table_places(uint32_t nodes_max)
@@ -36,8 +34,8 @@ size_t
 cluster_size(uint32_t nodes_max)
 {
 	ASSERT(nodes_max >= 1 && nodes_max <= CLUSTER_NODES_MAX);
-	return table_at(nodes_max) +
-	       sizeof(uint64_t) * (2 * table_places(nodes_max) + REPORT_PLACES);
+	return table_at(nodes_max) + sizeof(uint64_t) * 2 * table_places(nodes_max) +
+	       sizeof(uint32_t) * nodes_max * nodes_max;
 }
 
 /* Mixes every bit into every other; keyed for ids, since peers choose them. */
@@ -86,16 +84,8 @@ table_put(struct view_table *table, uint64_t hash, uint32_t index)
 }
 
 static uint64_t
-report_hash(uint32_t node, uint32_t reporter)
-{
-	return mix((uint64_t)node << 32 | reporter);
-}
-
-static uint64_t
 table_hash(const struct cluster *c, const struct view_table *table, uint32_t index)
 {
-	if (table == &c->by_report)
-		return report_hash(c->reports[index].node, c->reports[index].reporter);
 	const struct node *n = &c->nodes[index];
 	return table == &c->by_id ? view_hash(c, &n->id) : mix(n->in);
 }
@@ -184,31 +174,6 @@ view_by_link(const struct cluster *c, bus_link link)
 	return NODE_NONE;
 }
 
-uint32_t
-view_find_report(const struct cluster *c, uint32_t node, uint32_t reporter)
-{
-	const struct view_table *table = &c->by_report;
-	uint64_t hash = report_hash(node, reporter);
-	for (uint32_t at = (uint32_t)hash & table->mask; table->places[at] != 0;
-	     at = (at + 1) & table->mask) {
-		uint32_t report = place_index(table->places[at]);
-		if (table->places[at] >> 32 == hash >> 32 && c->reports[report].node == node &&
-		    c->reports[report].reporter == reporter)
-			return report;
-	}
-	return NODE_NONE;
-}
-
-void
-view_index_report(struct cluster *c, uint32_t report, bool on)
-{
-	uint64_t hash = table_hash(c, &c->by_report, report);
-	if (on)
-		table_put(&c->by_report, hash, report);
-	else
-		table_take(c, &c->by_report, hash, report);
-}
-
 struct node_id
 view_random_id(struct cluster *c)
 {
@@ -241,7 +206,6 @@ view_add(struct cluster *c, const struct node_id *id, uint16_t flags)
 			   .in_use = true,
 			   .flags = flags,
 			   .primary = NODE_NONE,
-			   .report_first = NODE_NONE,
 			   .created_ms = c->now_ms,
 			   .in_lost_ms = c->now_ms};
 	table_put(&c->by_id, view_hash(c, id), node);
@@ -448,13 +412,11 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	c->by_id.mask = table_places(nodes_max) - 1;
 	c->by_link.places = c->by_id.places + table_places(nodes_max);
 	c->by_link.mask = c->by_id.mask;
-	c->by_report.places = c->by_link.places + table_places(nodes_max);
-	c->by_report.mask = REPORT_PLACES - 1;
+	c->reports = (uint32_t *)(c->by_link.places + table_places(nodes_max));
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		c->owner[slot] = c->migrating_to[slot] = c->importing_from[slot] = NODE_NONE;
 	c->closing_to = NODE_NONE;
-	for (uint32_t i = 0; i < VIEW_REPORTS_MAX; i++)
-		c->reports[i].next = i + 1 < VIEW_REPORTS_MAX ? i + 1 : NODE_NONE;
+	c->reports_swept_ms = now_ms;
 	c->health.started_ms = now_ms;
 	c->manual.replica = NODE_NONE;
 	c->tick_at_ms = now_ms;

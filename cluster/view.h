@@ -24,9 +24,7 @@
 #include "cluster/persist.h"
 #include "cluster/restart.h"
 
-#define NODE_NONE UINT32_MAX
-/* This limits the failure reports of all nodes together; see make_room() in failure.c. */
-#define VIEW_REPORTS_MAX   16384
+#define NODE_NONE          UINT32_MAX
 #define VIEW_BLACKLIST_MAX 256
 #define FAILURE_STALLS_MAX 8
 
@@ -49,8 +47,8 @@ struct node {
 	uint64_t acked_ms;                      /* send time of the last ping that was answered */
 	bus_link out, in;                       /* the outbound and the inbound link; 0: none */
 	uint64_t out_created_ms, connect_at_ms; /* when out was created; when to connect again */
-	uint64_t in_lost_ms; /* since when it has no inbound link, or our last MEET */
-	uint32_t report_first, report_count; /* index into reports; expired ones count, too */
+	uint64_t in_lost_ms;   /* since when it has no inbound link, or our last MEET */
+	uint32_t report_count; /* failure reports about it; expired ones count, too */
 	char ip[BUS_IP_LEN];
 	uint16_t port, pport, cport; /* for clients, for plaintext beside TLS, and for the bus */
 	struct lcore_ports lcore_ports;
@@ -71,11 +69,6 @@ struct node {
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
 };
 
-struct report {                                /* reporter has told us that node is failing */
-	uint32_t node, reporter, before, next; /* before and next link the node's reports */
-	uint64_t at_ms;
-};
-
 struct stall { /* a time in which we did not run: failure.h F4 */
 	uint64_t until_ms, stalled_ms;
 };
@@ -88,7 +81,7 @@ struct banned { /* a node that CLUSTER FORGET has put on the blacklist */
 struct cluster_counters {
 	uint64_t sent[BUS_TYPE_COUNT], received[BUS_TYPE_COUNT];
 	uint64_t traced[TRACE_COUNT];
-	uint64_t reports_full, nodes_full, traces_cut;
+	uint64_t nodes_full, traces_cut;
 };
 
 struct cluster_debug {          /* set by DEBUG subcommands (command_debug.c) */
@@ -96,7 +89,7 @@ struct cluster_debug {          /* set by DEBUG subcommands (command_debug.c) */
 	bool close_on_drop, no_reconnection, no_random_ping;
 };
 
-/* This maps a hash to the index of a node or report, by linear probing. A place holds
+/* This maps a hash to the index of a node, by linear probing. A place holds
  * (tag << 32 | index + 1), or 0 if it is free. */
 struct view_table {
 	uint32_t mask;
@@ -113,21 +106,21 @@ struct cluster {
 	const struct cluster_facts *facts;            /* of the current step; NULL between steps */
 	struct public_state live, in_flight, durable; /* see persist.h and persist_live() */
 	uint64_t live_number, in_flight_number,
-		durable_number;                      /* of saves; in_flight_number 0: none */
-	uint64_t next_link;                          /* view_new_link() makes ids from it */
-	uint32_t nodes_max, node_count, high;        /* every index in use is below high */
-	uint32_t pfail_count, owned_count;           /* nodes in PFAIL; slots with an owner */
-	uint32_t voter_count;                        /* voting primaries: the cluster's size */
-	struct view_table by_id, by_link, by_report; /* by_link: inbound only */
-	uint64_t id_secret;                          /* the seed of view_hash() */
+		durable_number;               /* of saves; in_flight_number 0: none */
+	uint64_t next_link;                   /* view_new_link() makes ids from it */
+	uint32_t nodes_max, node_count, high; /* every index in use is below high */
+	uint32_t pfail_count, owned_count;    /* nodes in PFAIL; slots with an owner */
+	uint32_t voter_count;                 /* voting primaries: the cluster's size */
+	struct view_table by_id, by_link;     /* by_link: inbound only */
+	uint64_t id_secret;                   /* the seed of view_hash() */
 	uint32_t owner[SLOT_COUNT];
 	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
 	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;
-	bool any_not_claiming; /* a bit of not_claiming may be set */
-	struct report reports[VIEW_REPORTS_MAX];
-	uint32_t report_free; /* the head of the list of unused reports */
+	bool any_not_claiming;     /* a bit of not_claiming may be set */
+	uint32_t *reports;         /* see view_report() */
+	uint64_t reports_swept_ms; /* see failure_sweep() */
 	struct banned blacklist[VIEW_BLACKLIST_MAX];
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
@@ -142,6 +135,7 @@ struct cluster {
 	struct restart restart;
 	uint64_t tick_at_ms, random_ping_at_ms;
 	uint64_t suspicion_at_ms; /* fast_suspicion: when the voters may be pinged again */
+	uint64_t fails_at_ms;     /* when the unsent FAIL messages are due (failure.h F5) */
 	uint32_t tick_cursor;     /* where a tick that ran out of room resumes; 0: at the start */
 	uint64_t sampled;         /* gossip sections built so far */
 	uint64_t version;         /* grows when the view's part of CLUSTER SLOTS may have changed */
@@ -192,6 +186,14 @@ view_quorum(const struct cluster *c)
 	return c->voter_count / 2 + 1;
 }
 
+/* Returns the place of reporter's failure report about node. It holds the low 32 bits of the time
+ * of the report, or 0 if there is none. The reports in one frame lie in one row. */
+static inline uint32_t *
+view_report(const struct cluster *c, uint32_t node, uint32_t reporter)
+{
+	return &c->reports[(size_t)reporter * c->nodes_max + node];
+}
+
 /* Returns whether the index is in use. It checks indexes that come from outside. */
 bool view_has(const struct cluster *c, uint32_t node);
 uint32_t view_find(const struct cluster *c, const struct node_id *id); /* NODE_NONE: unknown */
@@ -204,9 +206,6 @@ void view_fetch_place(const struct cluster *c, uint64_t hash);
 void view_fetch_node(const struct cluster *c, uint64_t hash);
 uint32_t view_find_hashed(const struct cluster *c, const struct node_id *id, uint64_t hash);
 uint32_t view_by_link(const struct cluster *c, bus_link link); /* NODE_NONE: unknown */
-/* These find reporter's report about node (or NODE_NONE), and add or drop its index entry. */
-uint32_t view_find_report(const struct cluster *c, uint32_t node, uint32_t reporter);
-void view_index_report(struct cluster *c, uint32_t report, bool on);
 /* Adds a node of an unknown id; flags has its role, and never PFAIL. Returns its index, which may
  * be that of a removed node, or NODE_NONE if the view is full. */
 uint32_t view_add(struct cluster *c, const struct node_id *id, uint16_t flags);

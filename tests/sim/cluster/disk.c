@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/node_line.h"
 #include "cluster/nodes_file.h"
 #include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
@@ -182,12 +183,33 @@ disk_parse(const char *text, size_t len)
 	return facts;
 }
 
+/* Writes what disk_parse() reads of a primary. Each of 1,000 nodes saves some hundred times during
+ * an outage, and whole files would take most of the run. */
+static char *
+disk_render_short(const struct cluster *c, const struct cluster_facts *facts, size_t *len)
+{
+	char *text = malloc(DISK_TEXT_SPARE);
+	struct text_writer t = text_buffer(text, DISK_TEXT_SPARE);
+	ASSERT(text != NULL);
+	node_line(&t, c, &c->nodes[0], facts);
+	text_word(&t, "\nvars currentEpoch ");
+	text_number(&t, c->live.current_epoch);
+	text_word(&t, " lastVoteEpoch ");
+	text_number(&t, c->live.last_vote_epoch);
+	text_word(&t, "\n");
+	ASSERT(t.len <= DISK_TEXT_SPARE);
+	*len = t.len;
+	return text;
+}
+
 static char *
 disk_render(const struct world *w, const struct host *h, size_t *len)
 {
 	struct cluster_facts facts = {.now_ms = host_now_ms(w, h),
 				      .unix_ms = host_now_ms(w, h) + h->unix_skew_ms,
 				      .data_alive = true};
+	if (w->options.short_files)
+		return disk_render_short(h->cluster, &facts, len);
 	/* Most texts are about as long as the last one. */
 	size_t room = h->disk.len + DISK_TEXT_SPARE;
 	char *text = malloc(room);

@@ -22,7 +22,7 @@
 #define CHECK_HOSTS_MAX 100 /* beyond, every invariant is looked at only now and then */
 #define CHECK_CHANGES   8
 #define CHECK_EVERY     256
-#define CHECK_RARELY    4096
+#define CHECK_RARELY    65536
 #define DIGEST_PRIME    0x100000001b3ull
 
 static void
@@ -137,14 +137,27 @@ host_encode(const struct bus_msg *msg)
 	return frame;
 }
 
+/* The frames of a broadcast share their bytes. */
+static struct frame *
+host_frame(struct world *w, const struct bus_msg *msg)
+{
+	if (w->encoded_msg != msg) {
+		frame_drop(w->encoded);
+		w->encoded = host_encode(msg);
+		w->encoded_msg = msg;
+	}
+	w->encoded->refs++;
+	return w->encoded;
+}
+
 static void
-host_hold(struct host *h, const struct effect *effect)
+host_hold(struct world *w, struct host *h, const struct effect *effect)
 {
 	struct held *held = calloc(1, sizeof(*held));
 	ASSERT(held != NULL);
 	held->effect = *effect;
 	if (effect->kind == EFFECT_SEND) {
-		held->frame = host_encode(effect->msg);
+		held->frame = host_frame(w, effect->msg);
 		held->head = effect->msg->head;
 	}
 	held->effect.msg = NULL;
@@ -194,7 +207,7 @@ host_do(struct world *w, struct host *h, const struct effect *effect)
 		net_close(w, h, effect->link);
 		break;
 	case EFFECT_SEND:
-		host_release(w, h, &effect->msg->head, effect, host_encode(effect->msg));
+		host_release(w, h, &effect->msg->head, effect, host_frame(w, effect->msg));
 		break;
 	case EFFECT_ROLE:
 		repl_follow(w, h,
@@ -235,6 +248,7 @@ host_crashes(struct world *w, struct host *h, const char *where)
 static bool
 host_run(struct world *w, struct host *h, const struct effects *out)
 {
+	w->encoded_msg = NULL;
 	for (unsigned i = 0; i < out->count; i++) {
 		const struct effect *effect = &out->list[i];
 		if (effect->kind != EFFECT_TRACE && host_crashes(w, h, "between two effects"))
@@ -242,7 +256,7 @@ host_run(struct world *w, struct host *h, const struct effects *out)
 		/* A trace is no act: what has been decided has been decided,
 		 * whether it waits for the disk or not. */
 		if (effect->after > h->disk.done_number && effect->kind != EFFECT_TRACE)
-			host_hold(h, effect);
+			host_hold(w, h, effect);
 		else
 			host_do(w, h, effect);
 		if (w->violation != VIOLATION_NONE)

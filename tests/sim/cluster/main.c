@@ -91,6 +91,7 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		.latency_us = 50 + (uint32_t)prng_below(prng, 2000),
 		.jitter_us = 50 + (uint32_t)prng_below(prng, 4000),
 		.instant_syncs = arguments->kill_third,
+		.short_files = arguments->kill_third,
 		.known = nodes >= KNOWN_FROM || prng_below(prng, 2) == 0,
 		.fast = !arguments->calm && prng_below(prng, 2) == 0};
 }

@@ -150,6 +150,7 @@ world_free(struct world *w)
 	for (uint32_t i = 0; i < w->host_count; i++)
 		host_free(w, &w->hosts[i]);
 	check_free(w);
+	frame_drop(w->encoded);
 	free(w->nemesis);
 	histories_free(&w->histories);
 	free(w->heap);

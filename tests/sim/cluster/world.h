@@ -49,6 +49,8 @@ struct world_options {
 	/* Nothing but the nodes themselves draws: fixed delays, rates and ids, for stories. */
 	bool steady;
 	bool instant_syncs; /* a full sync takes no time */
+	/* Saves keep only the own line and the epochs, so no host may restart. */
+	bool short_files;
 	bool verbose;
 };
 
@@ -104,6 +106,8 @@ struct world {
 	uint32_t keys[SLOT_COUNT]; /* how many keys each slot holds, wherever it is served */
 	struct histories histories;
 	struct effects *effects;
+	const struct bus_msg *encoded_msg; /* the last message of this step that was encoded */
+	struct frame *encoded;
 	struct bus_msg *message; /* the one being received */
 	struct bus_gossip *gossip;
 	uint8_t *reply;

@@ -243,44 +243,16 @@ START_TEST(a_voter_that_calls_itself_a_replica_reports_nothing)
 }
 END_TEST
 
-START_TEST(reports_beyond_the_pool_are_refused_and_counted)
+START_TEST(a_report_is_not_fresh_again_when_its_time_wraps)
 {
 	struct ward w = ward_new();
-	uint32_t kept = w.h->c->report_free;
-	w.h->c->report_free = NODE_NONE;
-	step_begin(w.h->c, &w.h->facts, w.h->out);
-	failure_report(w.h->c, w.b, w.c, w.h->out);
-	ck_assert_uint_eq(w.h->c->counters.reports_full, 1);
+	report(&w, w.c, NODE_PFAIL);
+	for (unsigned i = 0; i < 2; i++) {
+		w.h->facts.now_ms += UINT64_C(1) << 31;
+		cluster_step(w.h->c, &(struct cluster_event){.kind = CLUSTER_TICK}, &w.h->facts,
+			     w.h->out);
+	}
 	ck_assert_uint_eq(failure_report_count(w.h->c, w.b), 0);
-	w.h->c->report_free = kept;
-	step_end(w.h->c, w.h->out);
-	cluster_check(w.h->c);
-	node_fixture_free(w.h);
-}
-END_TEST
-
-START_TEST(a_full_pool_serves_one_node_after_the_other)
-{
-	struct ward w = ward_new();
-	struct cluster *c = w.h->c;
-	uint32_t first = w.b < w.c ? w.b : w.c, second = w.b < w.c ? w.c : w.b;
-	step_begin(c, &w.h->facts, w.h->out);
-	failure_report(c, second, w.d, w.h->out);
-	uint32_t kept = c->report_free;
-	c->report_free = NODE_NONE;
-	failure_report(c, first, w.d, w.h->out);
-	ck_assert_uint_eq(failure_report_count(c, first), 1);
-	ck_assert_uint_eq(failure_report_count(c, second), 0);
-	failure_report(c, second, w.d, w.h->out);
-	ck_assert_uint_eq(c->counters.reports_full, 1);
-	ck_assert_uint_eq(failure_report_count(c, first), 1);
-	failure_set_flags(c, first, NODE_FAIL); /* it needs no more of them */
-	failure_report(c, second, w.d, w.h->out);
-	ck_assert_uint_eq(failure_report_count(c, first), 0);
-	ck_assert_uint_eq(failure_report_count(c, second), 1);
-	c->report_free = kept;
-	step_end(c, w.h->out);
-	cluster_check(c);
 	node_fixture_free(w.h);
 }
 END_TEST
@@ -430,9 +402,9 @@ START_TEST(every_word_has_a_name)
 }
 END_TEST
 
-START_TEST(the_pool_holds_its_number_of_reports_and_no_more)
+START_TEST(every_node_can_report_every_other)
 {
-	const uint32_t reporters = 128, nodes = 2 + reporters + VIEW_REPORTS_MAX / reporters;
+	const uint32_t nodes = 300, reports = (nodes - 1) * (nodes - 2);
 	struct cluster_config config = settings_of_tests(HAND_T);
 	struct cluster *c = cluster_format(malloc(cluster_size(nodes)), nodes, &config, 1, 1000);
 	static struct effects out;
@@ -441,13 +413,14 @@ START_TEST(the_pool_holds_its_number_of_reports_and_no_more)
 		memcpy(id.bytes, &i, sizeof(i));
 		ck_assert_uint_eq(view_add(c, &id, NODE_PRIMARY), i);
 	}
-	for (uint32_t i = 0; i < VIEW_REPORTS_MAX; i++)
-		failure_report(c, 1 + reporters + i / reporters, 1 + i % reporters, &out);
-	ck_assert_uint_eq(c->counters.reports_full, 0);
-	failure_report(c, nodes - 1, 1, &out);
-	ck_assert_uint_eq(c->counters.reports_full, 1);
+	for (uint32_t i = 1; i < nodes; i++) {
+		for (uint32_t reporter = 1; reporter < nodes; reporter++)
+			failure_report(c, i, reporter, &out);
+	}
+	for (uint32_t i = 1; i < nodes; i++)
+		ck_assert_uint_eq(failure_report_count(c, i), nodes - 2);
 	ck_assert_uint_eq(out.count, EFFECT_TRACES_MAX);
-	ck_assert_uint_eq(c->counters.traces_cut, VIEW_REPORTS_MAX - EFFECT_TRACES_MAX);
+	ck_assert_uint_eq(c->counters.traces_cut, reports - EFFECT_TRACES_MAX);
 	free(c);
 }
 END_TEST
@@ -476,6 +449,33 @@ START_TEST(a_message_beyond_the_limit_of_a_step_is_not_sent)
 }
 END_TEST
 
+START_TEST(in_a_large_cluster_a_fail_that_another_sent_is_not_repeated)
+{
+	for (unsigned told = 0; told < 2; told++) {
+		struct ward w = ward_new();
+		struct cluster *c = w.h->c;
+		for (unsigned i = 0; i < FAILURE_PROMPT_VOTERS_MAX; i++)
+			node_fixture_primary(w.h, (char)('A' + i), 1000 + i, 1000 + i);
+		node_fixture_settle(w.h);
+		step_begin(c, &w.h->facts, w.h->out);
+		failure_set_flags(c, w.b, NODE_PFAIL);
+		for (uint32_t i = 1; i < c->high; i++)
+			failure_report(c, w.b, i, w.h->out);
+		step_end(c, w.h->out);
+		ck_assert(node_has(&c->nodes[w.b], NODE_FAIL));
+		ck_assert_ptr_null(node_fixture_sent(w.h, BUS_FAIL));
+		if (told) {
+			node_fixture_frame(w.h, BUS_FAIL, w.c);
+			w.h->msg.failed = c->nodes[w.b].id;
+			node_fixture_deliver(w.h, w.c);
+		}
+		node_fixture_tick(w.h, c->voter_count);
+		ck_assert((node_fixture_sent(w.h, BUS_FAIL) == NULL) == told);
+		node_fixture_free(w.h);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -489,13 +489,13 @@ main(void)
 		a_replica_counts_reports_but_not_itself, reports_count_for_twice_the_timeout,
 		a_reporter_may_take_it_back, only_voting_primaries_report,
 		a_voter_that_calls_itself_a_replica_reports_nothing,
-		reports_beyond_the_pool_are_refused_and_counted,
-		a_full_pool_serves_one_node_after_the_other, alone_as_voter_we_are_the_quorum,
+		a_report_is_not_fresh_again_when_its_time_wraps, alone_as_voter_we_are_the_quorum,
 		a_fail_message_is_believed_of_anybody_known,
 		a_pong_ends_suspicion_on_our_own_link_only,
 		a_failed_primary_with_slots_returns_only_after_twice_the_timeout,
 		many_fails_are_told_over_several_steps, fast_suspicion_tells_voters_at_once,
-		every_word_has_a_name, the_pool_holds_its_number_of_reports_and_no_more,
+		every_word_has_a_name, every_node_can_report_every_other,
 		a_fail_waits_when_a_quarter_of_the_effects_is_used,
-		a_message_beyond_the_limit_of_a_step_is_not_sent);
+		a_message_beyond_the_limit_of_a_step_is_not_sent,
+		in_a_large_cluster_a_fail_that_another_sent_is_not_repeated);
 }
