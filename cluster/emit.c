@@ -138,7 +138,7 @@ fill_hostname(const struct cluster *c, struct bus_ping *ping)
 }
 
 static void
-fill_extensions(const struct cluster *c, struct bus_ping *ping)
+fill_extensions(const struct cluster *c, struct bus_ping *ping, enum emit_state state)
 {
 	const struct node *me = &c->nodes[0];
 	fill_hostname(c, ping);
@@ -154,7 +154,10 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping)
 	 * (RULES.md G).
 	 */
 	ping->extensions |= BUS_EXT_SHARD_ID;
-	ping->shard_id = me->shard_id;
+	/* With our old role, a new shard id would tell our replicas that their shard has only been
+	 * renamed, and they would offer its keys as those of the new one (role.h R5). */
+	bool old_role = state == EMIT_DURABLE && !persist_role_is_durable(c);
+	ping->shard_id = old_role ? c->durable.shard_id : me->shard_id;
 }
 
 static bool
@@ -189,7 +192,7 @@ ping_family(struct cluster *c, struct effects *out, enum bus_type type, uint32_t
 	if (msg == NULL)
 		return false;
 	if (takes_extensions(c, node))
-		fill_extensions(c, &msg->ping);
+		fill_extensions(c, &msg->ping, EMIT_DURABLE);
 	else if (node != NODE_NONE && c->nodes[node].offset_ms != 0)
 		fill_hostname(c, &msg->ping); /* it has been heard, so it is no 7.2 (RULES.md G) */
 	send_to(c, out, link, msg, 0);
@@ -234,7 +237,7 @@ emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link
 		return false;
 	/* The view may not know yet what this PING says: its sender reads extensions. */
 	if ((ping->message_flags & BUS_EXT_DATA) != 0 && !takes_extensions(c, node))
-		fill_extensions(c, &out->messages[out->message_count - 1].ping);
+		fill_extensions(c, &out->messages[out->message_count - 1].ping, EMIT_DURABLE);
 	return true;
 }
 
@@ -265,7 +268,7 @@ broadcast_new(struct cluster *c, struct effects *out, enum bus_type type, enum e
 	struct bus_msg *extended = &out->messages[out->message_count++];
 	*extended = *plain;
 	fill_hostname(c, &plain->ping);
-	fill_extensions(c, &extended->ping);
+	fill_extensions(c, &extended->ping, state);
 	*b = (struct broadcast){plain, extended};
 	return true;
 }

@@ -43,6 +43,7 @@ persist_live(struct cluster *c)
 {
 	const struct node *me = view_myself(c);
 	uint32_t shown = view_my_primary(c);
+	c->live.shard_id = me->shard_id;
 	c->live.replica_of = (struct node_id){{0}};
 	if (node_is_replica(me) && me->primary != NODE_NONE)
 		c->live.replica_of = c->nodes[me->primary].id;

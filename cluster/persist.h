@@ -30,8 +30,9 @@ struct effects;
 struct public_state { /* what our frames say of ourselves */
 	uint64_t current_epoch, config_epoch;
 	struct node_id replica_of; /* all zero: we are a primary */
-	struct slot_bitmap slots;  /* own, or our primary's */
-	uint64_t last_vote_epoch;  /* persisted with the rest, not sent */
+	struct node_id shard_id;
+	struct slot_bitmap slots; /* own, or our primary's */
+	uint64_t last_vote_epoch; /* persisted with the rest, not sent */
 };
 
 #define CHANGED_SLOTS_MAX 32 /* in one save; beyond that the whole text is written */

@@ -26,6 +26,18 @@ role_replicate(struct cluster *c, uint32_t node, struct effects *out)
 	return REPLICATE_ALLOWED;
 }
 
+static bool
+is_shard_of_another(const struct cluster *c, uint32_t node)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (i != node && n->in_use && node_votes(n) &&
+		    node_id_equal(&n->shard_id, &c->nodes[node].shard_id))
+			return true;
+	}
+	return false;
+}
+
 void
 role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 {
@@ -38,8 +50,9 @@ role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 	if (!node_is_replica(&c->nodes[0]) || c->nodes[0].primary != node)
 		return;
 	role_set_shard(c, 0, shard_id);
-	/* A primary has only renamed its shard. One that is a replica now has left it (R5). */
-	if (node_is_primary(&c->nodes[node]))
+	/* A primary has only renamed its shard. One that is a replica now has left it (R5), and
+	 * so has one that names the shard of another primary. */
+	if (node_is_primary(&c->nodes[node]) && !is_shard_of_another(c, node))
 		c->data_shard = *shard_id;
 }
 

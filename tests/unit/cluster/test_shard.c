@@ -154,6 +154,43 @@ START_TEST(a_claim_with_a_fallen_epoch_counts_after_the_timeout)
 }
 END_TEST
 
+START_TEST(a_primary_that_names_another_shard_has_not_renamed_ours)
+{
+	struct shard k = shard_new();
+	struct node *a = &k.h->c->nodes[k.a];
+	a->shard_id = node_fixture_id('x');
+	node_fixture_frame(k.h, BUS_PONG, k.p);
+	k.h->msg.ping.extensions = BUS_EXT_SHARD_ID;
+	k.h->msg.ping.shard_id = a->shard_id;
+	node_fixture_deliver(k.h, k.p);
+	struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.p);
+	head->replica_of = a->id;
+	head->slots = a->slots;
+	node_fixture_deliver(k.h, k.p);
+	ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_ROLE, 0)->number, ROLE_OTHER_SHARD);
+	node_fixture_free(k.h);
+}
+END_TEST
+
+START_TEST(a_new_shard_id_is_shown_together_with_the_new_role)
+{
+	struct shard k = shard_new();
+	struct node_id ids[] = {k.h->c->nodes[0].shard_id, node_fixture_id('x')};
+	k.h->c->nodes[k.a].shard_id = ids[1];
+	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER REPLICATE $a"), OK);
+	for (unsigned saved = 0; saved < 2; saved++) {
+		node_fixture_frame(k.h, BUS_PING, k.s)->message_flags |= BUS_EXT_DATA;
+		node_fixture_deliver(k.h, k.s);
+		const struct bus_msg *pong = node_fixture_sent(k.h, BUS_PONG)->msg;
+		ck_assert(node_id_equal(&pong->head.replica_of,
+					&k.h->c->nodes[saved ? k.a : k.p].id));
+		ck_assert(node_id_equal(&pong->ping.shard_id, &ids[saved]));
+		node_fixture_saved(k.h);
+	}
+	node_fixture_free(k.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -163,5 +200,7 @@ main(void)
 			 a_replica_ends_a_move_with_its_primary,
 			 only_the_replica_that_its_primary_names_asks_for_votes,
 			 a_win_is_repeated_on_the_links_that_peers_opened,
-			 a_claim_with_a_fallen_epoch_counts_after_the_timeout);
+			 a_claim_with_a_fallen_epoch_counts_after_the_timeout,
+			 a_primary_that_names_another_shard_has_not_renamed_ours,
+			 a_new_shard_id_is_shown_together_with_the_new_role);
 }
