@@ -145,6 +145,16 @@ take_primary(struct request *r, const char *unknown, uint32_t *node)
 	return true;
 }
 
+static bool
+take_other_primary(struct request *r, uint32_t *node)
+{
+	if (!take_primary(r, "I don't know about node", node))
+		return false;
+	if (*node == 0)
+		resp_error(request_refuse(r, REQUEST_MYSELF), "ERR Target node is myself");
+	return *node != 0;
+}
+
 static void
 setslot_migrating(struct request *r, uint16_t slot)
 {
@@ -154,7 +164,7 @@ setslot_migrating(struct request *r, uint16_t slot)
 			    "ERR I'm not the owner of hash slot %u", (unsigned)slot);
 		return;
 	}
-	if (!take_primary(r, "I don't know about node", &node))
+	if (!take_other_primary(r, &node))
 		return;
 	slots_open(r->c, slot, NODE_NONE, node);
 	reply_ok(r);
@@ -169,9 +179,10 @@ setslot_importing(struct request *r, uint16_t slot)
 			    "ERR I'm already the owner of hash slot %u", (unsigned)slot);
 		return;
 	}
-	if (!take_primary(r, "I don't know about node", &node))
+	if (!take_other_primary(r, &node))
 		return;
 	slots_open(r->c, slot, node, NODE_NONE);
+	slot_bitmap_set(&r->c->import_ordered, slot, true);
 	reply_ok(r);
 }
 
@@ -204,6 +215,21 @@ argc_before_timeout(const struct request *r)
 	return number_parse(word.at, word.len, &ms) && ms >= 0 ? r->argc - 2 : r->argc;
 }
 
+/* Returns what is wrong with a TIMEOUT that follows the action, or NULL. */
+static const char *
+timeout_error(const struct request *r)
+{
+	int64_t ms;
+	uint32_t at = request_is(r, 3, "stable") ? 4 : 5;
+	if (r->argc <= at || !request_is(r, at, "timeout"))
+		return NULL;
+	if (r->argc == at + 1)
+		return "ERR Missing timeout value";
+	if (!number_parse(r->argv[at + 1].at, r->argv[at + 1].len, &ms))
+		return "ERR timeout is not an integer or out of range";
+	return ms < 0 ? "ERR timeout is negative" : NULL;
+}
+
 void
 command_setslot(struct request *r)
 {
@@ -216,7 +242,10 @@ command_setslot(struct request *r)
 	}
 	if (!request_slot(r, 2, &slot))
 		return;
-	if (request_is(r, 3, "migrating") && argc == 5) {
+	const char *error = timeout_error(r);
+	if (error != NULL) {
+		resp_error(request_refuse(r, REQUEST_SYNTAX), error);
+	} else if (request_is(r, 3, "migrating") && argc == 5) {
 		setslot_migrating(r, slot);
 	} else if (request_is(r, 3, "importing") && argc == 5) {
 		setslot_importing(r, slot);

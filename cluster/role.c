@@ -83,9 +83,9 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	if (node_is_replica(me) && me->primary == node)
 		return;
 	bool same_shard = node_id_equal(&c->data_shard, &c->nodes[node].shard_id);
-	/* The new primary has our marks only if a stream has brought them to it. That is unknown
-	 * for marks that an operator set here, and a mark that stays would do harm later. */
-	if (!same_shard || node_is_primary(me))
+	/* The new primary has our marks only if it takes SETSLOT from the stream, as those do that
+	 * read light messages. A mark that only we keep would do harm later. */
+	if (!same_shard || (node_is_primary(me) && !node_has(&c->nodes[node], NODE_LIGHT_PUBLISH)))
 		slots_close_all(c);
 	view_set_role(c, 0, true, node);
 	if (node_id_is_nobody(&c->nodes[node].shard_id))

@@ -24,6 +24,7 @@
 #include "app/env/log.h"
 #include "cluster/persist.h"
 #include "proto/base/assert.h"
+#include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
 #define STALL_US_MIN 10000 /* shorter delays are normal scheduling */
@@ -143,6 +144,27 @@ cluster_node_resynced(struct cluster_node *node)
 {
 	static const struct cluster_event event = {.kind = CLUSTER_RESYNCED};
 	step(node, &event);
+}
+
+void
+cluster_node_replicate_open_slots(struct cluster_node *node)
+{
+	const struct cluster *c = node->cluster;
+	char text[NUMBER_SIZE_MAX];
+	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
+		bool migrates = c->migrating_to[slot] != NODE_NONE;
+		uint32_t other = migrates ? c->migrating_to[slot] : c->importing_from[slot];
+		if (other == NODE_NONE)
+			continue;
+		struct span argv[] = {
+			SPAN("CLUSTER"),
+			SPAN("SETSLOT"),
+			{(const uint8_t *)text, number_format_unsigned(slot, text)},
+			migrates ? SPAN("MIGRATING") : SPAN("IMPORTING"),
+			{c->nodes[other].id.bytes,                     NODE_ID_LEN                        }
+                };
+		node->of.hooks.replicate(node->of.hooks.owner, argv, RTE_DIM(argv));
+	}
 }
 
 void

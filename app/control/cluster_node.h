@@ -142,6 +142,8 @@ void cluster_node_replicated(struct cluster_node *node, const struct span *argv,
 			     struct resp_writer *w);
 /* Reports that a full sync from our primary has ended. */
 void cluster_node_resynced(struct cluster_node *node);
+/* Passes a SETSLOT for each open slot of this primary to hooks.replicate. */
+void cluster_node_replicate_open_slots(struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
 /* Returns whether we have decided to become a primary, and that is not on disk yet. */

@@ -402,6 +402,20 @@ watch_syncs(struct control_calls *o)
 	o->loads_seen = loads;
 }
 
+/* A replica that has come online may lack our open slots: a full sync does not carry them. */
+static void
+watch_replicas(struct control_calls *o)
+{
+	_Static_assert(REPL_REPLICAS_MAX <= 64, "a bit for each replica");
+	uint64_t online = 0;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
+		online |= (uint64_t)(atomic_load(&o->repl->replicas[i].state) == REPLICA_ONLINE)
+			  << i;
+	if ((online & ~o->replicas_online) != 0)
+		cluster_node_replicate_open_slots(o->cluster);
+	o->replicas_online = online;
+}
+
 static void
 take_words(struct control_calls *o, struct cluster_words *words)
 {
@@ -466,6 +480,7 @@ control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 {
 	post_waiting(control_calls);
 	watch_syncs(control_calls);
+	watch_replicas(control_calls);
 	if (control_calls->load_ended && !control_calls->counting && !control_calls->counts_known) {
 		ask_counts(control_calls, SLOT_COUNT);
 		control_calls->load_ended = false;

@@ -79,8 +79,9 @@ struct control_calls {
 	/* load_ended: the keys loaded at start must be counted; load_counts: that is under way */
 	bool load_ended, load_counts;
 	struct watched_lcore watched[MAIL_LCORES_MAX];
-	uint32_t loads_seen; /* full syncs that the cluster node has been told of */
-	bool port_down;      /* set by the control loop while the port does not work */
+	uint64_t replicas_online; /* a bit for each entry, as of the last turn */
+	uint32_t loads_seen;      /* full syncs that the cluster node has been told of */
+	bool port_down;           /* set by the control loop while the port does not work */
 	uint32_t slot_keys[SLOT_COUNT];
 };
 
