@@ -153,6 +153,8 @@ void cluster_publish(struct cluster *c, bool shard, const struct bus_publish *pu
  * suspected for silence during that time (failure.h F4).
  */
 void cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms);
+/* Counts a frame that could not be decoded as received, as Redis does. */
+void cluster_count_malformed(struct cluster *c, uint16_t type);
 /* Returns when CLUSTER_TICK is due, in monotonic ms: at most CLUSTER_TICK_MS after the last. */
 uint64_t cluster_next_at(const struct cluster *c);
 

@@ -60,7 +60,7 @@ enum cluster_trace {
 	TRACE_FAIL_CLEARED,
 	TRACE_ELECTION_WAITING, /* number: delay ms */
 	TRACE_ELECTION_ASKING,  /* number: epoch */
-	TRACE_ELECTION_EXPIRED,
+	TRACE_ELECTION_EXPIRED, /* NODE_NONE: ended early after a collision */
 	TRACE_ELECTION_REFUSED, /* cannot start; number: enum election_refusal */
 	TRACE_VOTE_RECEIVED,    /* node voted for us; number: epoch */
 	TRACE_VOTE_IGNORED,     /* number: enum vote_ignored */

@@ -378,7 +378,7 @@ election_run(struct cluster *c, struct effects *out)
 		move_to(c, ELECTION_IDLE);
 	}
 	if (e->end_at_ms != 0 && c->now_ms >= e->end_at_ms) { /* L7 */
-		emit_trace(c, out, TRACE_ELECTION_EXPIRED, c->nodes[0].primary, e->epoch);
+		emit_trace(c, out, TRACE_ELECTION_EXPIRED, NODE_NONE, e->epoch);
 		move_to(c, ELECTION_IDLE);
 		e->start_at_ms = 0;
 	}

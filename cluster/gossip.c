@@ -140,24 +140,40 @@ copy_address(struct node *n, const struct bus_gossip *entry)
 	n->cport = entry->cport;
 }
 
-static void
+/* Returns the new node, or NODE_NONE. */
+static uint32_t
 learn(struct cluster *c, const struct bus_gossip *entry, struct effects *out)
 {
 	if ((entry->flags & NODE_NOADDR) != 0 || forget_is_banned(c, &entry->id) ||
 	    entry->ip[0] == 0 || entry->cport == 0)
-		return;
+		return NODE_NONE;
 	bool replica = (entry->flags & NODE_REPLICA) != 0;
 	uint16_t flags = (uint16_t)((entry->flags & FLAGS_LEARNED) |
 				    (replica ? NODE_REPLICA : NODE_PRIMARY));
 	uint32_t node = view_add(c, &entry->id, flags);
 	if (node == NODE_NONE) {
 		emit_trace(c, out, TRACE_MESSAGE_REFUSED, NODE_NONE, MESSAGE_NODES_FULL);
-		return;
+		return NODE_NONE;
 	}
 	copy_address(&c->nodes[node], entry);
 	failure_set_flags(c, node, entry->flags & (NODE_PFAIL | NODE_FAIL));
 	emit_trace(c, out, TRACE_NODE_ADDED, node, 0);
 	persist_want(c);
+	return node;
+}
+
+void
+gossip_process_meet(struct cluster *c, const struct bus_ping *ping, struct effects *out)
+{
+	if (!gossip_is_valid(ping))
+		return;
+	for (unsigned i = 0; i < ping->gossip_count; i++) {
+		const struct bus_gossip *entry = &ping->gossip[i];
+		uint32_t node =
+			view_find(c, &entry->id) == NODE_NONE ? learn(c, entry, out) : NODE_NONE;
+		if (node != NODE_NONE)
+			c->nodes[node].invited = true;
+	}
 }
 
 /*

@@ -5,7 +5,7 @@
  * G2  A section with an invalid id is refused whole (Valkey 8.1; Redis issue 12921).
  * G3  Reports count from voting primaries only (Valkey 8.0), and not from a frame that
  *     calls its sender a replica: such a frame is older than the sender's claim. Gossip from an
- *     unknown sender is ignored.
+ *     unknown sender is ignored, except for the new nodes in a MEET.
  */
 #pragma once
 #include <stdbool.h>
@@ -31,6 +31,9 @@ bool gossip_is_valid(const struct bus_ping *ping);
 /* Processes the gossip in a PING, PONG or MEET from a known node. */
 void gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 		    struct effects *out);
+/* Learns the nodes that the MEET of an unknown node names, as Valkey 8.1 does. If the handshake
+ * fails they never hear of us, so they get a MEET of ours unless they connect. */
+void gossip_process_meet(struct cluster *c, const struct bus_ping *ping, struct effects *out);
 /* Applies the hostname, node name, shard id and forgotten nodes (RULES.md B4). */
 void gossip_process_extensions(struct cluster *c, uint32_t sender, const struct bus_ping *ping,
 			       struct effects *out);

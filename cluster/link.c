@@ -71,6 +71,10 @@ link_on_down(struct cluster *c, bus_link link)
 		return; /* K3 */
 	struct node *n = &c->nodes[node];
 	if (n->in == link) {
+		/* A peer whose half of the handshake times out closes its link then. */
+		uint64_t open_ms = c->now_ms - n->in_lost_ms,
+			 timeout_ms = link_handshake_timeout_ms(c);
+		n->invited = n->invited && open_ms >= timeout_ms / 2 && open_ms <= 2 * timeout_ms;
 		view_set_in(c, node, 0);
 		return;
 	}
@@ -86,13 +90,14 @@ void
 link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *out)
 {
 	struct node *n = &c->nodes[node];
+	/* A peer sends only one frame on its link until its half of the handshake is over. */
+	n->invited = n->invited && n->in != link;
 	if ((link & 1) == 0 || n->in == link || view_by_link(c, link) != NODE_NONE)
 		return;
 	/* If the peer has restarted, our own link is dead too, which only a frame reveals. */
 	n->ping_pending = n->ping_pending || n->in != 0;
 	emit_close(out, n->in);
 	view_set_in(c, node, link);
-	n->invited = false;
 	/*
 	 * The peer has just connected, so it is reachable. It may ask for a vote, and our answer
 	 * needs an outbound link. Reconnect now: an attempt that began while the peer was down

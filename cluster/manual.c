@@ -63,6 +63,7 @@ manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 	}
 	c->manual = (struct manual){.state = MANUAL_IDLE,
 				    .deadline_ms = c->now_ms + c->config.manual_failover_timeout_ms,
+				    .by_primary = c->facts->from_primary,
 				    .replica = NODE_NONE};
 	enter(c, form == MANUAL_FORCE ? MANUAL_CAN_START : MANUAL_WAIT_OFFSET);
 	emit_trace(c, out, TRACE_MANUAL_STARTED, 0, form);

@@ -53,6 +53,7 @@ enum manual_end {
 
 struct manual { /* in MANUAL_PAUSED_FOR we are the primary, otherwise the replica */
 	enum manual_state state;
+	bool by_primary; /* our primary has asked for it, in its stream */
 	uint64_t deadline_ms;
 	uint64_t offset; /* what our primary stopped at */
 	bool offset_known;

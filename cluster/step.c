@@ -271,6 +271,8 @@ on_heartbeat(struct cluster *c, uint32_t sender, uint32_t bound, const struct cl
 	if (sender == NODE_NONE) {
 		if (type != BUS_MEET)
 			refuse(c, out, NODE_NONE, MESSAGE_UNKNOWN_SENDER);
+		else
+			gossip_process_meet(c, &event->msg->ping, out);
 		return;
 	}
 	take_heartbeat(c, sender, event, out);
@@ -423,6 +425,13 @@ on_message(struct cluster *c, const struct cluster_event *event, struct effects 
 		refuse(c, out, NODE_NONE, MESSAGE_UNKNOWN_SENDER);
 	else
 		on_other(c, sender, event, out);
+}
+
+void
+cluster_count_malformed(struct cluster *c, uint16_t type)
+{
+	if (type < BUS_TYPE_COUNT)
+		c->counters.received[type]++;
 }
 
 static void

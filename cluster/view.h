@@ -37,7 +37,7 @@ struct node {
 	/* These are unsent on out, and on in (emit.h E2, E3); the tick retries. */
 	bool ping_pending, pong_pending;
 	bool fail_unsent;  /* we reached the quorum, and the FAIL still has to be sent */
-	bool invited;      /* an operator told us to MEET it, and it has not connected to us yet */
+	bool invited;      /* we were to MEET it, or a MEET named it; it may not know us yet */
 	bool data_too_old; /* a replica has said that it would start no election */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */

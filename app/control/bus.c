@@ -237,10 +237,13 @@ report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
 static void
 deliver(struct bus *bus, const struct link *link, struct span frame)
 {
+	bus->msg.head.type = BUS_TYPE_COUNT; /* if the frame is refused before its type is read */
 	enum bus_status status = bus_decode(frame, bus->gossip, &bus->msg);
 	counter_add(&bus->counters.frames[status], 1);
 	if (status == BUS_OK)
 		report(bus, link, CLUSTER_MESSAGE);
+	else if (bus->of.on_malformed != NULL)
+		bus->of.on_malformed(bus->of.owner, bus->msg.head.type);
 }
 
 static void

@@ -75,7 +75,8 @@ struct bus_options {
 	uint32_t address;   /* our own, host order */
 	uint32_t nodes_max; /* there is room for twice as many links in each direction */
 	void (*on_event)(void *owner, const struct cluster_event *event);
-	bool (*is_known)(void *owner, bus_link link); /* is it bound to a node? */
+	void (*on_malformed)(void *owner, uint16_t type); /* may be NULL */
+	bool (*is_known)(void *owner, bus_link link);     /* is it bound to a node? */
 	void *owner;
 };
 

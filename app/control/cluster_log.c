@@ -112,10 +112,16 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 			e->number, c->election.rank, offset);
 		break;
 	case TRACE_ELECTION_ASKING:
+		if (c->election.best)
+			log_notice("As the best ranked replica, this node does not wait for its "
+				   "siblings.");
 		log_warning("Starting a failover election for epoch %lu.", e->number);
 		break;
 	case TRACE_ELECTION_EXPIRED:
-		log_warning("Currently unable to failover: Failover attempt expired.");
+		if (e->node == NODE_NONE)
+			log_notice("Another replica has split the votes of epoch %lu.", e->number);
+		else
+			log_warning("Currently unable to failover: Failover attempt expired.");
 		break;
 	case TRACE_ELECTION_RESET:
 		log_warning("Failover election in progress for epoch %lu, but another node has "
@@ -158,8 +164,9 @@ log_manual(const struct cluster *c, const struct effect *e)
 	if (e->trace == TRACE_MANUAL_STARTED && e->node != 0)
 		log_warning("Manual failover requested by replica %.*s.", ID(c, e->node));
 	else if (e->trace == TRACE_MANUAL_STARTED)
-		log_warning("%s failover user request accepted.",
-			    e->number == MANUAL_FORCE ? "Forced" : "Manual");
+		log_warning("%s failover %s request accepted.",
+			    e->number == MANUAL_FORCE ? "Forced" : "Manual",
+			    c->manual.by_primary ? "primary" : "user");
 	else if (e->number == MANUAL_TIMED_OUT)
 		log_warning("Manual failover timed out.");
 	else

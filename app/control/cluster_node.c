@@ -124,6 +124,13 @@ on_link_event(void *owner, const struct cluster_event *event)
 	step(owner, event);
 }
 
+static void
+on_malformed(void *owner, uint16_t type)
+{
+	const struct cluster_node *node = owner;
+	cluster_count_malformed(node->cluster, type);
+}
+
 static bool
 is_known(void *owner, bus_link link)
 {
@@ -476,6 +483,7 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		.address = of->config->ip,
 		.nodes_max = nodes_max,
 		.on_event = on_link_event,
+		.on_malformed = on_malformed,
 		.is_known = is_known,
 		.owner = node,
 	};
