@@ -15,6 +15,7 @@
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
 
+#include "app/cmd/admin/debug_restart.h"
 #include "app/config/config.h"
 #include "app/config/proc_title.h"
 #include "app/env/config_load.h"
@@ -24,6 +25,7 @@
 #include "app/env/log.h"
 #include "app/env/port.h"
 #include "app/env/profile.h"
+#include "app/env/relaunch.h"
 #include "app/env/resolver.h"
 #include "app/env/service.h"
 #include "app/lcore/control.h"
@@ -213,6 +215,7 @@ log_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 struct process { /* too large for the stack */
 	struct port port;
 	struct local_node node;
+	unsigned shutdown_words; /* of the shutdown that ended the node */
 };
 
 static int
@@ -238,6 +241,7 @@ run_node(struct process *process, struct config *config, struct service *service
 		node->service = service;
 		service_started(service);
 		status = node_run(node);
+		process->shutdown_words = node->repl->shutdown.words;
 		inspect_close();
 		telemetry_close();
 	}
@@ -248,12 +252,14 @@ run_node(struct process *process, struct config *config, struct service *service
 
 /* Runs the node. EAL is started, and the configuration is read. */
 static int
-serve(struct config *config, struct service *service, const struct eal_lcores *lcores)
+serve(struct config *config, struct service *service, const struct eal_lcores *lcores,
+      unsigned *shutdown_words)
 {
 	struct process *process = rte_zmalloc("process", sizeof(*process), RTE_CACHE_LINE_SIZE);
 	if (process == NULL)
 		return fail_in_log(config, "no memory for the node");
 	int status = run_node(process, config, service, lcores);
+	*shutdown_words = process->shutdown_words;
 	rte_free(process);
 	return status;
 }
@@ -319,7 +325,8 @@ write_pid(const struct config *config, struct service *service)
 }
 
 static int
-run(struct config *config, const struct config_files *files, struct launch *launch)
+run(struct config *config, const struct config_files *files, struct launch *launch,
+    unsigned *shutdown_words)
 {
 	struct eal_lcores lcores;
 	struct service service;
@@ -340,7 +347,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		log_shared_cores(&lcores);
 		eal_log_warnings();
 		write_pid(config, &service);
-		status = serve(config, &service, &lcores);
+		status = serve(config, &service, &lcores, shutdown_words);
 	} else {
 		fail(error);
 	}
@@ -355,6 +362,8 @@ main(int argc, char **argv)
 	struct config config;
 	struct config_files files = {0};
 	struct launch launch;
+	struct relaunch relaunch;
+	unsigned words = 0;
 	char error[ERROR_MAX] = "out of memory", title[SERVICE_TITLE_MAX];
 	if (wants_help(argc, argv)) {
 		fputs(help, stdout);
@@ -370,13 +379,18 @@ main(int argc, char **argv)
 	if (!launch_read(&launch, argc, argv) || !config_init(&config) ||
 	    !config_load(&config, &files, launch.option_count, launch.options, error))
 		return fail(error);
-	if (!launch_take_eal(&launch, config.eal_args))
+	if (!launch_take_eal(&launch, config.eal_args) || !relaunch_prepare(&relaunch, argc, argv))
 		return fail("out of memory");
 	service_title_prepare(argc, argv);
 	if (config.set_proc_title &&
 	    proc_title(&config, program_invocation_name, title, sizeof(title)))
 		service_title_set(title);
-	int status = run(&config, &files, &launch);
+	int status = run(&config, &files, &launch, &words);
+	if (status == EXIT_SUCCESS && (words & SHUTDOWN_RESTART) != 0) {
+		relaunch_run(&relaunch, words >> RESTART_DELAY_SHIFT);
+		status = fail("DEBUG RESTART: the program cannot be executed");
+	}
+	relaunch_free(&relaunch);
 	launch_free(&launch);
 	config_files_free(&files);
 	config_free(&config);

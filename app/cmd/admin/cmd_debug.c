@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/cmd/admin/debug_restart.h"
 #include "app/cmd/command.h"
 #include "app/cmd/refuse.h"
 #include "app/cmd/scope.h"
@@ -467,6 +468,36 @@ debug_replicate(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
+static bool
+is_restart(const struct call *call)
+{
+	return span_is(call->argv[1], "restart") || span_is(call->argv[1], "crash-and-recover");
+}
+
+/* DEBUG RESTART [ms] rewrites the configuration file and saves as SHUTDOWN does.
+ * DEBUG CRASH-AND-RECOVER [ms] does neither. */
+static void
+debug_restart(struct server *server, struct call *call, struct resp_writer *w)
+{
+	_Static_assert(SHUTDOWN_RESTART >> RESTART_DELAY_SHIFT == 0, "the delay has its own bits");
+	bool graceful = span_is(call->argv[1], "restart");
+	int64_t ms = 0;
+	if (call->argc > 2 && (!number_parse(call->argv[2].at, call->argv[2].len, &ms) ||
+			       ms > RESTART_DELAY_MS_MAX)) {
+		resp_error(w, "ERR value is not an integer or out of range");
+		return;
+	}
+	unsigned words = SHUTDOWN_RESTART | SHUTDOWN_NOW | (graceful ? 0 : SHUTDOWN_NOSAVE) |
+			 (unsigned)(ms > 0 ? ms : 0) << RESTART_DELAY_SHIFT;
+	bool rewrites = graceful && server->config.file[0] != '\0' && server->hooks.rewrite != NULL;
+	if (server->in_script || server->hooks.shutdown == NULL ||
+	    (rewrites && server->hooks.rewrite(&server->config) != NULL) ||
+	    server->hooks.shutdown(server->hooks.replication, words) != NULL)
+		resp_error(w, "ERR failed to restart the server. Check server logs.");
+	else
+		session_set_wait(call->session, WAIT_SHUTDOWN);
+}
+
 /* In cluster mode the control lcore runs these (scope.c), unless they are in a transaction. */
 static void
 debug_bus(struct server *server, struct call *call, struct resp_writer *w)
@@ -508,7 +539,8 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 			"need to set this option in the configuration file, and then restart "
 			"the server.");
 	} else if (call->queues) {
-		return; /* after MULTI only the permission is checked */
+		if (is_restart(call)) /* like SHUTDOWN; the others are checked by EXEC */
+			resp_error(w, "ERR Command not allowed inside a transaction");
 	} else if (span_is(call->argv[1], "set-active-expire") && call->argc == 3) {
 		debug_set_active_expire(server, call, w);
 	} else if (span_is(call->argv[1], "set-disable-deny-scripts") && call->argc == 3) {
@@ -525,6 +557,8 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 		debug_populate(server, call, w);
 	} else if (span_is(call->argv[1], "replicate") && call->argc >= 3) {
 		debug_replicate(server, call, w);
+	} else if (is_restart(call)) {
+		debug_restart(server, call, w);
 	} else if (debug_is_about_bus(call)) {
 		debug_bus(server, call, w);
 	} else if (!debug_value(server, call, w)) {

@@ -3,7 +3,9 @@ import socket
 import subprocess
 import time
 
-from lab import NODE_IP, PORT, Node, check, die_with_parent, wait_until
+import pytest
+
+from lab import KERNEL_IP, NODE_IP, PORT, Node, check, die_with_parent, wait_until
 
 
 def restart_under_load():
@@ -38,3 +40,23 @@ def restart_under_load():
 
 def test_a_node_restarts_after_a_kill_and_resets_old_connections():
     restart_under_load()
+
+
+@pytest.mark.parametrize("subcommand, kept", [("RESTART", b"1"), ("CRASH-AND-RECOVER", None)])
+def test_debug_restarts_the_node_in_the_same_process(subcommand, kept):
+    with Node("--enable-debug-command", "yes", "--save", "3600 1") as lab:
+        client = lab.redis()
+        client.set("key", "1")
+        before = client.info("server")
+        with socket.create_connection((NODE_IP, PORT), timeout=30) as operator:
+            operator.sendall(f"MULTI\r\nDEBUG {subcommand}\r\nDISCARD\r\n".encode())
+            replies = operator.makefile("rb")
+            assert [replies.readline()[:1] for _ in range(3)] == [b"+", b"-", b"+"]
+            operator.sendall(f"DEBUG {subcommand} 10\r\n".encode())
+            wait_until(lambda: lab.log().count("Ready to accept") == 2, "the second start", 60)
+        lab.space.ip("addr", "replace", f"{KERNEL_IP}/24", "dev", "dtap0")
+        lab.space.ip("link", "set", "dtap0", "up")
+        client = lab.redis()
+        after = client.info("server")
+        assert after["process_id"] == before["process_id"] and after["run_id"] != before["run_id"]
+        assert client.get("key") == kept
