@@ -154,23 +154,43 @@ INTEGRATION = [
     TestFile("integration/failover", 20),
 ]
 
+
+def wording(theirs: str, ours: str) -> Edit:
+    return Edit(theirs, ours, f'the wording of a log line ("{ours}")')
+
+
 VALKEY_CLUSTER = [
-    TestFile("unit/cluster/failover", 120, varies=True,
+    TestFile("unit/cluster/failover", 120, varies=True, stand_ins=(
+        Edit(r"^ *catch \{R \$tokill shutdown nosave\}", r"\g<0>; wait_for_condition 1000 20 "
+             r"{![process_is_alive [srv -$tokill pid]]} else {fail {the node does not exit}}",
+             "waits for the exit of a node, which closes its port some time before"),),
              crash_valkey_9_1_0=("Failover with cluster-node-time set to 0",)),
     TestFile("unit/cluster/failover2", 120, edits=(
         Edit(r"^run_solo \{cluster\} \{", "if {false} {", "without the block of 47 nodes"),)),
-    TestFile("unit/cluster/manual-failover", 240),
-    TestFile("unit/cluster/replica-migration", 240),
+    TestFile("unit/cluster/manual-failover", 240, stand_ins=(
+        Edit(r"^ *verify_log_message -[124] \$pattern .*", "",
+             "log lines that say by which message a node learned of a failover"),)),
+    TestFile("unit/cluster/replica-migration", 240, stand_ins=(
+        wording("orphaned primary", "orphaned master"),)),
+    TestFile("unit/cluster/faster-failover", 60, stand_ins=(
+        wording("This is the best ranked replica and can initiate the election immediately\\*",
+                "As the best ranked replica*"),
+        wording("primary rank #0, offset", "offset"))),
+    TestFile("unit/cluster/slot-ownership", 30, stand_ins=(
+        wording("Valkey is now ready", "Pollis is now ready"),)),
+    TestFile("unit/cluster/shardid-propagation", 30, stand_ins=(
+        Edit(r"^.*DEBUG RESTART.*", r"\g<0>; ::pollis::attach_again [srv 0 port]",
+             "the tap of a restarted node is configured again"),)),
     TestFile("unit/cluster/slot-migration", 120, crash_valkey_9_1_0=(
         "Cross-DB COPY command should not be allow during slot migration",)),
     TestFile("unit/cluster/packet", crash_valkey_9_1_0=(
         "Forged PUBLISH packet with wrapped length does not crash the server",)),
     *(TestFile(f"unit/cluster/{name}", 30) for name in """
         announced-endpoints auto-failover-on-shutdown base cluster-multiple-meets
-        cluster-reliable-meet faildet failure-marking faster-failover half-migrated-slot
+        cluster-reliable-meet faildet failure-marking half-migrated-slot
         manual-takeover misc no-failover-option noaddr pubsubshard-slot-migration
-        replica-in-sync sharded-pubsub shardid-propagation shutdown slave-stop-cond
-        slot-migration-response slot-ownership transactions-on-replica update-msg""".split()),
+        replica-in-sync sharded-pubsub shutdown slave-stop-cond
+        slot-migration-response transactions-on-replica update-msg""".split()),
 ]
 
 SUITES = {

@@ -13,3 +13,14 @@ proc ::pollis::wait_for_network {pid} {
 proc ::pollis::is_skipped {name} {
     expr {$name in [split $::env(SUITE_SKIPPED) "\n"]}
 }
+
+# DEBUG RESTART makes a new tap. The address can be added only when the old one is gone.
+proc ::pollis::attach_again {port} {
+    set peer 10.99.[expr {$port >> 8}].[expr {$port & 255}]/32
+    wait_for_condition 3000 20 {
+        ![catch {exec ip address add $::env(SUITE_HOST) peer $peer dev suite$port}]
+    } else {
+        fail "the node with port $port has made no new tap"
+    }
+    exec ip link set suite$port up
+}

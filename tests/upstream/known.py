@@ -1,4 +1,4 @@
-"""Reads known-failures.toml."""
+"""Reads the lists of known failures."""
 from __future__ import annotations
 
 import dataclasses
@@ -7,7 +7,8 @@ import tomllib
 
 from . import SetupError, catalog
 
-PATH = pathlib.Path(__file__).resolve().parent / "known-failures.toml"
+PATHS = [pathlib.Path(__file__).resolve().parent / name
+         for name in ("known-failures.toml", "known-failures-valkey.toml")]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -17,16 +18,17 @@ class Known:
     skip: bool = False
 
 
-def load(path: pathlib.Path = PATH) -> dict[str, dict[str, Known]]:
+def load(*paths: pathlib.Path) -> dict[str, dict[str, Known]]:
     """The known failures by file and test."""
     known: dict[str, dict[str, Known]] = {
         file.name: {} for suites in catalog.SUITES.values() for files in suites.values()
         for file in files}
-    try:
-        for name, entries in tomllib.loads(path.read_text("utf-8")).items():
-            for entry in entries:
-                tests = entry.pop("tests")
-                known[name].update(dict.fromkeys(tests, Known(**entry)))
-    except (KeyError, TypeError, tomllib.TOMLDecodeError) as error:
-        raise SetupError(f"{path.name} has a bad file name or entry: {error}") from error
+    for path in paths or PATHS:
+        try:
+            for name, entries in tomllib.loads(path.read_text("utf-8")).items():
+                for entry in entries:
+                    tests = entry.pop("tests")
+                    known[name].update(dict.fromkeys(tests, Known(**entry)))
+        except (KeyError, TypeError, tomllib.TOMLDecodeError) as error:
+            raise SetupError(f"{path.name} has a bad name or entry: {error}") from error
     return known
