@@ -7,6 +7,7 @@
 
 #define BYTES_PER_VICTIM    128u /* V3: a command may evict one more key per so many bytes */
 #define CALL_VICTIMS_MIN    2u
+#define EXCESS_SHARE        16u /* V2 */
 #define FULL_SHARE          32u /* 1/32 of the memory stays free once it has run out */
 #define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
 
@@ -66,7 +67,36 @@ is_exempt(const struct server *server) /* V4 */
 	return server->config.replica_ignore_maxmemory && server_is_replica(server);
 }
 
-/* Frees some deleted data or evicts one key. Returns false if there is nothing to evict. */
+static _Atomic uint64_t *
+victim_score(const struct server *server, unsigned member)
+{
+	_Static_assert(SERVER_GROUP_MAX <= BUDGET_LCORES_MAX, "a score for each member");
+	return &server->group->budget.victim_scores[member];
+}
+
+static void
+publish_score(struct server *server, uint64_t score)
+{
+	_Atomic uint64_t *own = victim_score(server, server->member);
+	if (atomic_load_explicit(own, memory_order_relaxed) != score)
+		atomic_store_explicit(own, score, memory_order_relaxed);
+}
+
+/* Returns whether to spare our victim, because another member has a much better one (V2). */
+static bool
+leaves_to_others(struct server *server, const struct evict_rule *rule, uint64_t score)
+{
+	const uint64_t most = server->config.maxmemory;
+	bool better = false;
+	for (unsigned i = 0; i < server->group->count && !better; i++) {
+		uint64_t other =
+			atomic_load_explicit(victim_score(server, i), memory_order_relaxed);
+		better = evict_is_much_better(rule, other, score);
+	}
+	return better && !is_full(server) && used_by_all_about(server) < most + most / EXCESS_SHARE;
+}
+
+/* Frees some deleted data or evicts one key. Returns false if there is nothing to evict here. */
 static bool
 evict_one(struct server *server)
 {
@@ -74,12 +104,19 @@ evict_one(struct server *server)
 	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
 		return true;
 	const struct config *config = &server->config;
-	const struct entry *e = evict_choose(server->keys, config->maxmemory_policy,
-					     config->maxmemory_samples, &server->access);
+	struct evict_rule rule = {config->maxmemory_policy, config->maxmemory_samples,
+				  &server->access};
+	uint64_t score;
+	const struct entry *e = evict_choose(&server->victims, server->keys, &rule, &score);
 	struct key key;
 	budget_set_cannot_evict(&server->group->budget, server->member, e == NULL);
+	publish_score(server, score);
 	if (e == NULL)
 		return false;
+	if (leaves_to_others(server, &rule, score)) {
+		server->wants |= SERVER_WANT_EVICTION;
+		return false;
+	}
 	feed_delete(server, entry_key(e));
 	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
 	keyspace_key(server->keys, entry_key(e), &key);
@@ -191,8 +228,19 @@ memory_config_changed(struct server *server)
 	server->access.decay_min = config->lfu_decay_time;
 	server->over = true;       /* looked at in the next turn */
 	used_by_all_about(server); /* publishes our use in the budget */
+	publish_score(server, EVICT_SCORE_UNKNOWN);
 	budget_set_cannot_evict(&server->group->budget, server->member,
 				cannot_evict_by_policy(server));
+}
+
+/* A member that had no victim may have got keys since, and others must ask it again. */
+static void
+forget_lack_of_victims(struct server *server)
+{
+	_Atomic uint64_t *own = victim_score(server, server->member);
+	if (atomic_load_explicit(own, memory_order_relaxed) == EVICT_SCORE_NONE &&
+	    keyspace_count(server->keys) > 0)
+		publish_score(server, EVICT_SCORE_UNKNOWN);
 }
 
 void
@@ -206,8 +254,10 @@ memory_tick(struct server *server)
 	if (!evicts)
 		budget_set_cannot_evict(&server->group->budget, server->member,
 					cannot_evict_by_policy(server));
-	if (!server->over)
+	if (!server->over) {
+		forget_lack_of_victims(server);
 		return;
+	}
 	uint64_t started = server_ticks(server);
 	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX)
 		server->over = evict_one(server) && is_over(server);

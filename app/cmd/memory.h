@@ -6,9 +6,10 @@
  *
  * V1  Keys are evicted before the command that needs the room runs, and replicas get both in that
  *     order.
- * V2  An lcore evicts only its own keys. If it has none left it still accepts writes while another
- *     lcore has some; that one evicts them in its next turn. With noeviction the same holds for
- *     deleted data that is still to be freed.
+ * V2  An lcore evicts only its own keys. If it has none left, or another lcore has much better
+ *     victims, it accepts the write, and that lcore evicts in its next turn. It spares its own keys
+ *     only while maxmemory is exceeded by less than 1/16. With noeviction a write is accepted
+ *     while any lcore has deleted data that is still to be freed.
  * V3  A turn evicts at most EVICT_TURN_MAX entries, plus a number in proportion to the bytes that
  *     its commands bring. So it stays short.
  * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are

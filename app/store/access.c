@@ -68,3 +68,11 @@ access_idle_ms(const struct access *rule, uint32_t word)
 	uint32_t ticks = tick(rule) - word;
 	return ticks <= TICKS_MAX ? (uint64_t)ticks * TICK_MS : 0;
 }
+
+uint64_t
+access_last_ms(const struct access *rule, uint32_t word)
+{
+	uint64_t now_ms = rule->now_ms - rule->now_ms % TICK_MS,
+		 idle_ms = access_idle_ms(rule, word);
+	return now_ms > idle_ms ? now_ms - idle_ms : 0;
+}

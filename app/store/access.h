@@ -32,6 +32,8 @@ uint32_t access_first(const struct access *rule);
 uint32_t access_again(const struct access *rule, uint32_t word);
 /* Returns the time since the last access, in steps of 64 ms. It is for words of recency. */
 uint64_t access_idle_ms(const struct access *rule, uint32_t word);
+/* Returns the Unix time of the last access, rounded down to such a step. */
+uint64_t access_last_ms(const struct access *rule, uint32_t word);
 /* Returns the counter, reduced by what it has lost since the last access. */
 unsigned access_frequency(const struct access *rule, uint32_t word);
 /* These return the word of an entry with this idle time or this counter, for RESTORE. */

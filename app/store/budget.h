@@ -12,7 +12,8 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define BUDGET_CREDIT 65536u
+#define BUDGET_CREDIT     65536u
+#define BUDGET_LCORES_MAX 16u
 
 struct budget {
 	uint8_t before[64]; /* padding, so that the counters share no cache line */
@@ -20,6 +21,9 @@ struct budget {
 	_Atomic uint64_t peak; /* of taken */
 	/* An lcore's bit is set if its last search for something to evict found nothing. */
 	_Atomic uint32_t cannot_evict;
+	uint8_t between[64];
+	/* The score of each lcore's last candidate for eviction (evict.h). */
+	_Atomic uint64_t victim_scores[BUDGET_LCORES_MAX];
 	uint8_t behind[64];
 };
 

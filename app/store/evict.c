@@ -1,7 +1,11 @@
 /* app/store/evict.c - computes a score for each sample, and chooses the entry with the highest. */
 #include "app/store/evict.h"
 
+#include <string.h>
 #include <strings.h>
+
+#define TIME_MAX    (UINT64_MAX - 1) /* a score that stands for a time is this less the time */
+#define CLEAR_SHARE 4u               /* times differ clearly if they do by a quarter */
 
 static const char *const names[EVICT_POLICIES] = {
 	[EVICT_NOTHING] = "noeviction",
@@ -35,42 +39,109 @@ evict_by_frequency(enum evict_policy policy)
 	return policy == EVICT_ALL_LFU || policy == EVICT_VOLATILE_LFU;
 }
 
-struct choice {
-	enum evict_policy policy;
-	const struct access *rule;
-	const struct entry *best;
-	uint64_t score;
-};
-
-static uint64_t
-score_of(const struct choice *c, const struct entry *e)
+static bool
+is_by_recency(enum evict_policy policy)
 {
-	if (c->policy == EVICT_ALL_LRU || c->policy == EVICT_VOLATILE_LRU)
-		return access_idle_ms(c->rule, e->access);
-	if (evict_by_frequency(c->policy))
-		return ACCESS_COUNT_MAX - access_frequency(c->rule, e->access);
-	if (c->policy == EVICT_VOLATILE_TTL)
-		return UINT64_MAX - entry_expire_ms(e);
-	return prng_next(c->rule->prng);
+	return policy == EVICT_ALL_LRU || policy == EVICT_VOLATILE_LRU;
 }
 
-static void
-judge(void *owner, const struct entry *e)
+static bool
+is_random(enum evict_policy policy)
 {
-	struct choice *c = owner;
-	uint64_t score = score_of(c, e);
-	if (c->best != NULL && score <= c->score)
+	return policy == EVICT_ALL_RANDOM || policy == EVICT_VOLATILE_RANDOM;
+}
+
+static bool
+is_volatile(enum evict_policy policy)
+{
+	return policy >= EVICT_VOLATILE_LRU;
+}
+
+static uint64_t
+score_of(const struct evict_rule *rule, const struct entry *e)
+{
+	if (e == NULL || (is_volatile(rule->policy) && (e->flags & ENTRY_HAS_EXPIRE) == 0))
+		return EVICT_SCORE_NONE;
+	if (is_by_recency(rule->policy))
+		return TIME_MAX - access_last_ms(rule->access, e->access);
+	if (evict_by_frequency(rule->policy))
+		return 1 + ACCESS_COUNT_MAX - access_frequency(rule->access, e->access);
+	return rule->policy == EVICT_VOLATILE_TTL ? TIME_MAX - entry_expire_ms(e) : 1;
+}
+
+/* Adds an entry to the pool, unless that is full of better ones or has it already. */
+static void
+offer(struct evict_pool *pool, const struct keyspace *ks, const struct entry *e, uint64_t score)
+{
+	struct key key;
+	if (pool->count == EVICT_POOL_SIZE && score <= pool->at[0].score)
 		return;
-	c->best = e;
-	c->score = score;
+	keyspace_key(ks, entry_key(e), &key);
+	for (unsigned i = 0; i < pool->count; i++)
+		if (pool->at[i].hash == key.hash)
+			return;
+	if (pool->count == EVICT_POOL_SIZE)
+		memmove(pool->at, pool->at + 1, --pool->count * sizeof(pool->at[0]));
+	unsigned i = pool->count++;
+	for (; i > 0 && pool->at[i - 1].score > score; i--)
+		pool->at[i] = pool->at[i - 1];
+	pool->at[i] = (struct evict_candidate){score, key.hash, key.slot};
+}
+
+/* Returns the best candidate, or NULL. It drops those whose keys were deleted or used meanwhile. */
+static const struct entry *
+best_of(struct evict_pool *pool, const struct keyspace *ks, const struct evict_rule *rule)
+{
+	for (; pool->count > 0; pool->count--) {
+		const struct evict_candidate *best = &pool->at[pool->count - 1];
+		const struct entry *e = keyspace_find_hash(ks, best->slot, best->hash);
+		if (score_of(rule, e) >= best->score)
+			return e;
+	}
+	return NULL;
+}
+
+static const struct entry *
+best_after_samples(struct evict_pool *pool, const struct keyspace *ks,
+		   const struct evict_rule *rule)
+{
+	const struct entry *best = NULL;
+	if (pool->policy != rule->policy)
+		*pool = (struct evict_pool){.policy = rule->policy};
+	while (best == NULL) { /* a second round begins with an empty pool, and is the last */
+		for (unsigned i = 0; i < rule->samples; i++) {
+			const struct entry *e =
+				keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+			if (e == NULL)
+				return NULL;
+			offer(pool, ks, e, score_of(rule, e));
+		}
+		best = best_of(pool, ks, rule);
+	}
+	return best;
 }
 
 const struct entry *
-evict_choose(struct keyspace *ks, enum evict_policy policy, unsigned samples,
-	     const struct access *rule)
+evict_choose(struct evict_pool *pool, const struct keyspace *ks, const struct evict_rule *rule,
+	     uint64_t *score)
 {
-	struct choice choice = {.policy = policy, .rule = rule};
-	if (policy != EVICT_NOTHING)
-		keyspace_sample(ks, samples, policy >= EVICT_VOLATILE_LRU, judge, &choice);
-	return choice.best;
+	const struct entry *e = NULL;
+	if (is_random(rule->policy))
+		e = keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+	else if (rule->policy != EVICT_NOTHING)
+		e = best_after_samples(pool, ks, rule);
+	*score = score_of(rule, e);
+	return e;
+}
+
+bool
+evict_is_much_better(const struct evict_rule *rule, uint64_t other, uint64_t own)
+{
+	if (other <= own || is_random(rule->policy))
+		return false;
+	if (other == EVICT_SCORE_UNKNOWN || evict_by_frequency(rule->policy))
+		return true;
+	uint64_t at_ms = TIME_MAX - own, now_ms = rule->access->now_ms;
+	uint64_t distance_ms = at_ms > now_ms ? at_ms - now_ms : now_ms - at_ms;
+	return other - own > distance_ms / CLEAR_SHARE;
 }

@@ -1,9 +1,7 @@
-/* app/store/evict.h - chooses the entry to evict: the best of some samples, as in Redis
- * (maxmemory-policy, maxmemory-samples).
+/* app/store/evict.h - chooses the entry to evict (maxmemory-policy, maxmemory-samples).
  *
- * Samples come from consecutive buckets, and each call continues where the last one stopped. So
- * every entry is sampled equally often, however unevenly slots are filled, and the samples share
- * cache lines.
+ * Each choice draws its samples from all slots, and adds them to a pool that keeps the best
+ * candidates for later choices, as in Redis.
  *
  * E1  A volatile policy never chooses an entry that does not expire.
  * E2  An entry is chosen whenever the policy allows any.
@@ -31,7 +29,35 @@ const char *evict_policy_name(enum evict_policy policy);
 /* Looks a policy up by name, ignoring case. Returns EVICT_POLICIES if there is none. */
 enum evict_policy evict_policy_of(const char *name);
 bool evict_by_frequency(enum evict_policy policy);
-/* Returns the best victim among at least so many samples, without deleting it. It is valid until
- * the keyspace changes. Returns NULL if the policy allows no entry to be evicted. */
-const struct entry *evict_choose(struct keyspace *ks, enum evict_policy policy, unsigned samples,
-				 const struct access *rule);
+
+#define EVICT_POOL_SIZE 16u
+
+/* A score says how well an entry suits the policy: the highest is evicted first. Scores of
+ * different keyspaces and moments can be compared. */
+#define EVICT_SCORE_NONE    UINT64_C(0) /* there is no candidate */
+#define EVICT_SCORE_UNKNOWN UINT64_MAX  /* nobody has looked for one */
+
+struct evict_candidate {
+	uint64_t score, hash;
+	uint16_t slot;
+};
+
+/* Candidates of one keyspace, the best last. Their keys may have changed since. All zero: empty. */
+struct evict_pool {
+	enum evict_policy policy; /* that gave the scores */
+	unsigned count;
+	struct evict_candidate at[EVICT_POOL_SIZE];
+};
+
+struct evict_rule {
+	enum evict_policy policy;
+	unsigned samples;
+	const struct access *access;
+};
+
+/* Returns the best victim without deleting it, and its score. It is valid until the keyspace
+ * changes. Returns NULL if the policy allows no entry to be evicted. */
+const struct entry *evict_choose(struct evict_pool *pool, const struct keyspace *ks,
+				 const struct evict_rule *rule, uint64_t *score);
+/* Returns whether a victim with score other is clearly better than one with score own. */
+bool evict_is_much_better(const struct evict_rule *rule, uint64_t other, uint64_t own);

@@ -327,9 +327,9 @@ entry_for(struct keyspace *ks, struct span key, size_t len, uint64_t expire_ms)
 static void
 change_expiry(struct keyspace *ks, uint16_t slot, struct entry *e, uint64_t expire_ms)
 {
-	uncount_expiry(ks, e);
+	ks->expire_sum = ks->expire_sum - entry_expire_ms(e) + expire_ms;
 	memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
-	count_expiry(ks, slot, expire_ms);
+	slot_expiry_note(&ks->expiry, slot, expire_ms);
 }
 
 void
@@ -354,7 +354,8 @@ delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct plac
 	remove_at(ks, place);
 	ks->tables[slot].count--;
 	ks->count--;
-	uncount_entry(ks, e);
+	slot_tally_add(&ks->all, slot, -1);
+	uncount_entry(ks, slot, e);
 	entry_free(ks, e);
 	if (ks->tables[slot].count > 0)
 		return;
@@ -375,7 +376,7 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 		place.bucket->at[place.index] = e;
 		if (e->flags & ENTRY_HAS_EXPIRE)
 			count_expiry(ks, key->slot, entry_expire_ms(e));
-		uncount_entry(ks, old);
+		uncount_entry(ks, key->slot, old);
 		entry_free(ks, old);
 		return true;
 	}
@@ -390,6 +391,7 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 		return false;
 	t->count++;
 	ks->count++;
+	slot_tally_add(&ks->all, key->slot, 1);
 	if (e->flags & ENTRY_HAS_EXPIRE)
 		count_expiry(ks, key->slot, entry_expire_ms(e));
 	if (t->count > used_buckets(t) * LOAD)
@@ -408,7 +410,6 @@ keyspace_create(struct allocator *allocator, const uint8_t secret[16])
 	memset(ks, 0, sizeof(*ks));
 	ks->allocator = allocator;
 	memcpy(&ks->seed, secret, sizeof(ks->seed));
-	ks->sample_slot = (uint32_t)(ks->seed % SLOT_COUNT);
 	slot_expiry_clear(&ks->expiry);
 	return ks;
 }
@@ -687,7 +688,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 	place.bucket->at[place.index] = e;
 	if (expire_ms != 0)
 		count_expiry(ks, key->slot, expire_ms);
-	uncount_expiry(ks, old);
+	uncount_expiry(ks, key->slot, old);
 	ks->allocator->release(ks->allocator, old, size_of(old));
 	return KEY_OK;
 }

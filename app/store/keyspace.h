@@ -179,16 +179,16 @@ void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 			 void (*visit)(void *owner, const struct entry *entry), void *owner);
 /* Deletes the keys of one slot, and returns how many there were. */
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
-/* Returns a random entry, or NULL. It may have expired, and the choice is not uniform. */
+/* Returns a random entry, or NULL. It may have expired. All have about the same chance. */
 const struct entry *keyspace_random(const struct keyspace *ks, struct prng *prng);
 /* Walks the keys from a random place, and returns the first that has not expired at now_ms, or
  * NULL. It deletes nothing, and visits each key once at most. */
 const struct entry *keyspace_any_live(const struct keyspace *ks, struct prng *prng,
 				      uint64_t now_ms);
-/* Visits entries, or only those that expire, bucket after bucket from where the last call ended: at
- * least want of them, or all there are. Returns how many. */
-unsigned keyspace_sample(struct keyspace *ks, unsigned want, bool expiring,
-			 void (*visit)(void *owner, const struct entry *entry), void *owner);
+/* Works as keyspace_random(), but can be limited to entries that expire. */
+const struct entry *keyspace_sample(const struct keyspace *ks, bool expiring, struct prng *prng);
+/* Returns an entry whose key has this slot and hash, or NULL. It may have expired. */
+const struct entry *keyspace_find_hash(const struct keyspace *ks, uint16_t slot, uint64_t hash);
 /* Does a step of active expiry: deletes expired keys and fields in at most so many buckets. Returns
  * true if more is due. */
 bool keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms);

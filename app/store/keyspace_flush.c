@@ -60,9 +60,10 @@ keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++)
-				uncount_entry(ks, b->at[k]);
+				uncount_entry(ks, slot, b->at[k]);
 	slot_expiry_clear_slot(&ks->expiry, slot);
 	ks->count -= count;
+	slot_tally_add(&ks->all, slot, -(int64_t)count);
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		bucket_clear(ks, bucket_at(t, i));
 	table_release(ks, t);
@@ -107,6 +108,8 @@ keyspace_flush(struct keyspace *ks, size_t other_bytes)
 	ks->flushed = r;
 	memset(ks->tables, 0, sizeof(ks->tables));
 	slot_expiry_clear(&ks->expiry);
+	ks->all = ks->expiring = (struct slot_tally){0};
+	memset(ks->expires_in, 0, sizeof(ks->expires_in));
 	ks->counters.changes += ks->count;
 	ks->count = ks->expires = ks->timed_hashes = ks->extended_streams = 0;
 	ks->expire_sum = 0;

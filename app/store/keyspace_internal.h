@@ -7,6 +7,7 @@
 
 #include "app/store/field_times.h"
 #include "app/store/keyspace.h"
+#include "app/store/slot_tally.h"
 
 #define BUCKET_ENTRIES 7u
 #define ARRAY_MAX      1024u /* buckets per segment, the first array included */
@@ -41,10 +42,6 @@ struct keyspace {
 	uint64_t timed_hashes;     /* entries that are ENTRY_HAS_TIMED_FIELDS */
 	uint64_t extended_streams; /* entries that are ENTRY_IS_EXTENDED_STREAM */
 	uint32_t visit_bucket;     /* the next one of the slot that expiry.visited names */
-	uint32_t sample_slot, sample_bucket;
-	/* All buckets of sample_slot so far were looked at for entries that expire ... */
-	bool sample_whole;
-	bool sample_found; /* ... and there were some */
 	const struct access *access;
 	struct keyspace_counters counters;
 	struct lazyfree lazyfree;
@@ -55,6 +52,8 @@ struct keyspace {
 	struct flushed_tables *flushed; /* tables that were flushed, and are still to be released */
 	unsigned __int128 expire_sum;   /* of the times of all keys that have one, ms */
 	struct slot_expiry expiry;
+	struct slot_tally all, expiring; /* count and expires, by slots */
+	uint32_t expires_in[SLOT_COUNT];
 };
 
 /* Where an entry is: a place in a bucket, and the bucket whose chain leads there. */
@@ -167,22 +166,27 @@ count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 	ks->expires++;
 	ks->expire_sum += at_ms;
 	slot_expiry_note(&ks->expiry, slot, at_ms);
-	ks->sample_found |= ks->sample_slot == slot;
+	ks->expires_in[slot]++;
+	slot_tally_add(&ks->expiring, slot, 1);
 }
 
 /* Call this when an entry loses its expiry; it may have none. */
 static inline void
-uncount_expiry(struct keyspace *ks, const struct entry *e)
+uncount_expiry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
-	ks->expires -= (e->flags & ENTRY_HAS_EXPIRE) != 0;
+	if ((e->flags & ENTRY_HAS_EXPIRE) == 0)
+		return;
+	ks->expires--;
 	ks->expire_sum -= entry_expire_ms(e);
+	ks->expires_in[slot]--;
+	slot_tally_add(&ks->expiring, slot, -1);
 }
 
 /* Call this when an entry is removed. */
 static inline void
-uncount_entry(struct keyspace *ks, const struct entry *e)
+uncount_entry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
-	uncount_expiry(ks, e);
+	uncount_expiry(ks, slot, e);
 	ks->timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
 	ks->extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
 }

@@ -5,9 +5,8 @@
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 
-/* Random slots or buckets that are tried before they are walked in order. One of fifteen lcores in
- * a cluster of three has one slot in 45. */
-#define DRAWS_MAX 256u
+/* Random buckets that are tried before a table is walked in order. */
+#define DRAWS_MAX 64u
 
 static uint32_t
 reverse(uint32_t v)
@@ -72,50 +71,70 @@ keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 
 /* Returns a random entry of a bucket or its overflow buckets, or NULL if there is none. */
 static const struct entry *
-random_in_chain(const struct bucket *first, struct prng *prng)
+random_in_chain(const struct bucket *b, bool expiring, struct prng *prng)
 {
-	uint64_t count = 0;
-	for (const struct bucket *b = first; b != NULL; b = next_in_chain(b))
-		count += entries_in(b);
-	if (count == 0)
-		return NULL;
-	uint64_t nth = prng_below(prng, count);
-	const struct bucket *b = first;
-	for (; nth >= entries_in(b); b = next_in_chain(b))
-		nth -= entries_in(b);
-	return b->at[nth];
+	const struct entry *chosen = NULL;
+	uint64_t seen = 0;
+	for (; b != NULL; b = next_in_chain(b))
+		for (unsigned i = 0; i < entries_in(b); i++) {
+			const struct entry *e = b->at[i];
+			if ((!expiring || (e->flags & ENTRY_HAS_EXPIRE)) &&
+			    prng_below(prng, ++seen) == 0)
+				chosen = e;
+		}
+	return chosen;
 }
 
-/* Returns a slot that has keys. A node of a cluster has long ranges without any, so taking the next
- * one after an empty slot would mostly give the first of a range. */
 static uint32_t
-random_slot(const struct keyspace *ks, struct prng *prng)
+keys_in(const struct keyspace *ks, uint32_t slot, bool expiring)
 {
-	uint32_t slot;
-	for (unsigned i = 0; i < DRAWS_MAX; i++) {
-		slot = (uint32_t)prng_below(prng, SLOT_COUNT);
-		if (ks->tables[slot].count > 0)
-			return slot;
-	}
-	uint64_t nth = prng_below(prng, ks->count);
-	for (slot = 0; nth >= ks->tables[slot].count; slot++)
-		nth -= ks->tables[slot].count;
+	return expiring ? ks->expires_in[slot] : ks->tables[slot].count;
+}
+
+/* Returns the slot of a random key, or of a random one that expires. There must be one. */
+static uint32_t
+random_slot(const struct keyspace *ks, bool expiring, struct prng *prng)
+{
+	uint64_t nth = prng_below(prng, expiring ? ks->expires : ks->count);
+	uint32_t slot = slot_tally_find(expiring ? &ks->expiring : &ks->all, &nth);
+	for (; nth >= keys_in(ks, slot, expiring); slot++)
+		nth -= keys_in(ks, slot, expiring);
 	return slot;
+}
+
+const struct entry *
+keyspace_sample(const struct keyspace *ks, bool expiring, struct prng *prng)
+{
+	if ((expiring ? ks->expires : ks->count) == 0)
+		return NULL;
+	const struct table *t = &ks->tables[random_slot(ks, expiring, prng)];
+	const struct entry *e = NULL;
+	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
+		i = draws < DRAWS_MAX ? (uint32_t)prng_below(prng, used_buckets(t))
+				      : (i + 1) % used_buckets(t);
+		e = random_in_chain(bucket_at(t, i), expiring, prng);
+	}
+	return e;
 }
 
 const struct entry *
 keyspace_random(const struct keyspace *ks, struct prng *prng)
 {
-	if (ks->count == 0)
+	return keyspace_sample(ks, false, prng);
+}
+
+const struct entry *
+keyspace_find_hash(const struct keyspace *ks, uint16_t slot, uint64_t hash)
+{
+	const struct table *t = &ks->tables[slot];
+	if (t->count == 0)
 		return NULL;
-	const struct table *t = &ks->tables[random_slot(ks, prng)];
-	const struct entry *e = NULL;
-	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
-		i = draws < DRAWS_MAX ? (uint32_t)prng_below(prng, used_buckets(t))
-				      : (i + 1) % used_buckets(t);
-		e = random_in_chain(bucket_at(t, i), prng);
-	}
-	return e;
+	for (const struct bucket *b = bucket_at(t, bucket_index(t, hash)); b != NULL;
+	     b = next_in_chain(b))
+		for (uint64_t left = places_of_tag(b, tag_of(hash)); left != 0; left &= left - 1)
+			if (hash_of(ks, b->at[first_place(left)]) == hash)
+				return b->at[first_place(left)];
+	return NULL;
 }
 
 static const struct entry *
@@ -134,7 +153,8 @@ keyspace_any_live(const struct keyspace *ks, struct prng *prng, uint64_t now_ms)
 	if (ks->count == 0)
 		return NULL;
 	const struct entry *e = NULL;
-	uint32_t first_slot = random_slot(ks, prng), first_bucket = (uint32_t)prng_next(prng);
+	uint32_t first_slot = random_slot(ks, false, prng),
+		 first_bucket = (uint32_t)prng_next(prng);
 	for (uint32_t n = 0; n < SLOT_COUNT && e == NULL; n++) {
 		const struct table *t = &ks->tables[(first_slot + n) % SLOT_COUNT];
 		uint32_t buckets = t->count > 0 ? used_buckets(t) : 0;
@@ -145,47 +165,12 @@ keyspace_any_live(const struct keyspace *ks, struct prng *prng, uint64_t now_ms)
 	return e;
 }
 
+/* Checks that the tally leads to the last key of a slot, given how many keys there are up to it. */
 static void
-sample_next_slot(struct keyspace *ks)
+check_tally(const struct slot_tally *t, uint32_t slot, uint64_t keys)
 {
-	uint32_t slot = ks->sample_slot;
-	if (ks->sample_whole && !ks->sample_found)
-		slot_expiry_clear_slot(&ks->expiry, slot);
-	ks->sample_slot = (slot + 1) % SLOT_COUNT;
-	ks->sample_bucket = 0;
-	ks->sample_whole = true;
-	ks->sample_found = false;
-}
-
-unsigned
-keyspace_sample(struct keyspace *ks, unsigned want, bool expiring,
-		void (*visit)(void *owner, const struct entry *entry), void *owner)
-{
-	const unsigned timed = ENTRY_HAS_EXPIRE | ENTRY_HAS_TIMED_FIELDS;
-	unsigned seen = 0;
-	if ((expiring ? ks->expires : ks->count) == 0)
-		return 0;
-	for (uint32_t slots = 0; seen < want && slots <= SLOT_COUNT;) {
-		const struct table *t = &ks->tables[ks->sample_slot];
-		if (t->count == 0 || ks->sample_bucket >= used_buckets(t) ||
-		    (expiring && !slot_expiry_has_times(&ks->expiry, ks->sample_slot))) {
-			sample_next_slot(ks);
-			slots++;
-			continue;
-		}
-		ks->sample_whole = ks->sample_whole && expiring;
-		for (const struct bucket *b = bucket_at(t, ks->sample_bucket++); b != NULL;
-		     b = next_in_chain(b))
-			for (unsigned i = 0; i < entries_in(b); i++) {
-				const struct entry *e = b->at[i];
-				ks->sample_found |= (e->flags & timed) != 0;
-				if (expiring && (e->flags & ENTRY_HAS_EXPIRE) == 0)
-					continue;
-				visit(owner, e);
-				seen++;
-			}
-	}
-	return seen;
+	uint64_t nth = keys - 1;
+	ASSERT(slot_tally_find(t, &nth) == slot - slot % TALLY_SLOTS);
 }
 
 void
@@ -197,6 +182,7 @@ keyspace_check(const struct keyspace *ks)
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		const struct table *t = &ks->tables[slot];
 		uint32_t here = 0;
+		uint64_t expires_before = expires;
 		for (uint32_t i = 0; i < used_buckets(t); i++)
 			for (const struct bucket *b = bucket_at(t, i); b != NULL;
 			     b = next_in_chain(b))
@@ -220,7 +206,12 @@ keyspace_check(const struct keyspace *ks)
 					here++;
 				}
 		ASSERT(here == t->count);
+		ASSERT(expires - expires_before == ks->expires_in[slot]);
 		count += here;
+		if (here > 0)
+			check_tally(&ks->all, slot, count);
+		if (expires > expires_before)
+			check_tally(&ks->expiring, slot, expires);
 	}
 	ASSERT(timed == ks->timed_hashes);
 	ASSERT(count == ks->count && expires == ks->expires && expire_sum == ks->expire_sum);

@@ -20,6 +20,7 @@ struct fixture {
 	struct keyspace *keys;
 	struct access access;
 	struct prng prng;
+	struct evict_pool pool;
 };
 
 static struct fixture fixture;
@@ -69,6 +70,16 @@ find(struct fixture *f, uint32_t n)
 	return keyspace_find(f->keys, &key, 0);
 }
 
+static const struct entry *
+choose(struct fixture *f, enum evict_policy policy)
+{
+	uint64_t score;
+	const struct evict_rule rule = {policy, SAMPLES, &f->access};
+	const struct entry *e = evict_choose(&f->pool, f->keys, &rule, &score);
+	ck_assert_int_eq(e == NULL, score == EVICT_SCORE_NONE);
+	return e;
+}
+
 /* Evicts so many; answers how many of them were of the first half. */
 static uint32_t
 evict(struct fixture *f, enum evict_policy policy, uint32_t count)
@@ -76,7 +87,7 @@ evict(struct fixture *f, enum evict_policy policy, uint32_t count)
 	uint32_t first_half = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct key key;
-		const struct entry *e = evict_choose(f->keys, policy, SAMPLES, &f->access);
+		const struct entry *e = choose(f, policy);
 		ck_assert_ptr_nonnull(e);
 		first_half += number_of(e) < KEYS / 2;
 		keyspace_key(f->keys, entry_key(e), &key);
@@ -213,6 +224,20 @@ START_TEST(the_idle_the_rare_and_the_short_lived_go_first)
 }
 END_TEST
 
+START_TEST(a_candidate_that_was_used_meanwhile_stays)
+{
+	struct fixture *f = setup(false);
+	fill(f, false);
+	for (unsigned i = 0; i < 100; i++) /* fills the pool with the first half */
+		ck_assert_ptr_nonnull(choose(f, EVICT_ALL_LRU));
+	f->access.now_ms += MINUTE_MS;
+	for (uint32_t n = 0; n < KEYS / 2; n++)
+		keyspace_touch(f->keys, find(f, n));
+	ck_assert_uint_le(evict(f, EVICT_ALL_LRU, EVICT_POOL_SIZE), 1);
+	teardown(f);
+}
+END_TEST
+
 START_TEST(random_policies_prefer_nobody)
 {
 	static const enum evict_policy policies[] = {EVICT_ALL_RANDOM, EVICT_VOLATILE_RANDOM};
@@ -248,8 +273,7 @@ START_TEST(volatile_policies_never_touch_what_does_not_expire)
 		expiring = (uint32_t)keyspace_expires_count(f->keys);
 		evict(f, (enum evict_policy)p, expiring); /* E2: all of them are found */
 		ck_assert_uint_eq(keyspace_expires_count(f->keys), 0);
-		ck_assert_ptr_null(
-			evict_choose(f->keys, (enum evict_policy)p, SAMPLES, &f->access));
+		ck_assert_ptr_null(choose(f, (enum evict_policy)p));
 		for (uint32_t n = 0; n < KEYS; n++)
 			ck_assert_int_eq(find(f, n) != NULL, n % 97 != 0 && n % 97 != 50);
 		teardown(f);
@@ -261,11 +285,10 @@ START_TEST(an_empty_keyspace_and_noeviction_choose_nothing)
 {
 	struct fixture *f = setup(false);
 	for (unsigned p = 0; p < EVICT_POLICIES; p++)
-		ck_assert_ptr_null(
-			evict_choose(f->keys, (enum evict_policy)p, SAMPLES, &f->access));
+		ck_assert_ptr_null(choose(f, (enum evict_policy)p));
 	put(f, 1, 0);
-	ck_assert_ptr_null(evict_choose(f->keys, EVICT_NOTHING, SAMPLES, &f->access));
-	ck_assert_ptr_nonnull(evict_choose(f->keys, EVICT_ALL_LRU, SAMPLES, &f->access));
+	ck_assert_ptr_null(choose(f, EVICT_NOTHING));
+	ck_assert_ptr_nonnull(choose(f, EVICT_ALL_LRU));
 	teardown(f);
 }
 END_TEST
@@ -285,12 +308,13 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"evict", names_are_those_of_redis_in_any_case, idle_time_is_told_to_a_tick,
-		an_access_that_another_lcore_dates_later_is_one_of_now, the_counter_is_a_logarithm,
-		the_counter_decays_by_one_in_lfu_decay_time_minutes,
-		the_idle_the_rare_and_the_short_lived_go_first, random_policies_prefer_nobody,
-		volatile_policies_never_touch_what_does_not_expire,
-		an_empty_keyspace_and_noeviction_choose_nothing,
-		all_keys_can_be_evicted_one_by_one);
+	return RUN_CASES("evict", names_are_those_of_redis_in_any_case, idle_time_is_told_to_a_tick,
+			 an_access_that_another_lcore_dates_later_is_one_of_now,
+			 the_counter_is_a_logarithm,
+			 the_counter_decays_by_one_in_lfu_decay_time_minutes,
+			 the_idle_the_rare_and_the_short_lived_go_first,
+			 a_candidate_that_was_used_meanwhile_stays, random_policies_prefer_nobody,
+			 volatile_policies_never_touch_what_does_not_expire,
+			 an_empty_keyspace_and_noeviction_choose_nothing,
+			 all_keys_can_be_evicted_one_by_one);
 }
