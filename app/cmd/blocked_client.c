@@ -64,11 +64,10 @@ take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 		struct watched_key *k = watched_key_open(key_owner, &key);
 		if (k == NULL)
 			return false;
-		bool twice = false;
-		for (uint32_t j = 0; j < t->place_count && !twice; j++)
-			twice = t->places[j].key == k;
-		if (twice)
+		if (!TAILQ_EMPTY(&k->places) &&
+		    TAILQ_LAST(&k->places, place_list)->blocked_client == t)
 			continue;
+		k->needed |= keys->needs_keys;
 		*place = (struct blocked_client_place){.blocked_client = t,
 						       .key = k,
 						       .argument = keys->first + i,
@@ -247,10 +246,12 @@ static void
 serve_key(struct server *server, struct server *key_owner, struct watched_key *k)
 {
 	struct blocked_client_place *place = TAILQ_FIRST(&k->places), *next;
-	const struct key key = {k->name, k->len, k->slot, k->hash};
+	const struct key key = {k->name, k->len, k->slot, k->node.hash};
 	for (; place != NULL; place = next) {
 		next = TAILQ_NEXT(place, link);
 		const struct entry *e = keyspace_find(key_owner->keys, &key, server->unix_ms);
+		if (e == NULL && !k->needed) /* all the others stay */
+			return;
 		enum prospect prospect = prospect_of(server, place, e);
 		if (prospect == STAYS)
 			continue;

@@ -59,7 +59,7 @@ struct server {
 	struct server_counters counters;
 	struct feed feed;
 	struct keyspace_watch watch;
-	struct watch_table watched; /* our keys that are watched or waited for */
+	struct chain_table watched; /* our keys that are watched or waited for */
 	struct watch *left_watches; /* closed sessions' watches on other members' keys */
 	struct blocked_clients blocked_clients;        /* clients that wait for our keys */
 	struct listener_list to_flush, left_listeners; /* pubsub.h */

@@ -8,13 +8,13 @@
 
 #include <string.h>
 
+#include "app/cmd/chain_table.h"
 #include "app/cmd/command.h"
-#include "app/cmd/pubsub_table.h"
 #include "app/cmd/redirect.h"
 #include "proto/base/glob.h"
 
 struct subscription {
-	struct pubsub_node node; /* must be first: find_subscription() casts it back */
+	struct chain_node node; /* must be first: find_subscription() casts it back */
 	LIST_ENTRY(subscription) of_channel, of_listener;
 	struct channel *channel;
 	struct listener *listener;
@@ -23,7 +23,7 @@ struct subscription {
 LIST_HEAD(subscription_list, subscription);
 
 struct channel {
-	struct pubsub_node node; /* must be first: find() casts it back */
+	struct chain_node node; /* must be first: find() casts it back */
 	TAILQ_ENTRY(channel) of_kind;
 	LIST_ENTRY(channel) of_slot; /* only for a shard channel */
 	uint32_t len, count;         /* count: of subscriptions */
@@ -53,7 +53,7 @@ struct pubsub {
 	uint64_t counts[CHANNEL_KIND_COUNT];
 	struct channel_list by_kind[CHANNEL_KIND_COUNT]; /* oldest first */
 	struct slot_channels *by_slot; /* SLOT_COUNT lists; NULL before the first shard channel */
-	struct pubsub_table channels, subscriptions;
+	struct chain_table channels, subscriptions;
 };
 
 /* ---- the registry ---- */
@@ -69,10 +69,10 @@ static struct channel *
 find(const struct server *server, enum channel_kind kind, const struct key *name)
 {
 	struct pubsub *p = server->group->pubsub;
-	struct pubsub_node *n;
+	struct chain_node *n;
 	if (p == NULL || p->counts[kind] == 0)
 		return NULL;
-	LIST_FOREACH (n, pubsub_table_bucket(&p->channels, name->hash), link) {
+	LIST_FOREACH (n, chain_table_bucket(&p->channels, name->hash), link) {
 		struct channel *c = (struct channel *)n;
 		if (n->hash == name->hash && c->kind == kind && c->len == name->len &&
 		    (c->len == 0 || memcmp(c->name, name->at, c->len) == 0))
@@ -95,8 +95,8 @@ open_registry(struct server *server)
 	for (unsigned kind = 0; kind < CHANNEL_KIND_COUNT; kind++)
 		TAILQ_INIT(&p->by_kind[kind]);
 	p->by_slot = NULL;
-	pubsub_table_init(&p->channels);
-	pubsub_table_init(&p->subscriptions);
+	chain_table_init(&p->channels);
+	chain_table_init(&p->subscriptions);
 	server->group->pubsub = p;
 	return true;
 }
@@ -132,7 +132,7 @@ find_or_create(struct server *server, enum channel_kind kind, const struct key *
 	c->kind = (uint8_t)kind;
 	if (name->len > 0)
 		memcpy(c->name, name->at, name->len);
-	pubsub_table_add(&p->channels, a, &c->node);
+	chain_table_add(&p->channels, a, &c->node);
 	TAILQ_INSERT_TAIL(&p->by_kind[kind], c, of_kind);
 	if (kind == CHANNEL_SHARD)
 		LIST_INSERT_HEAD(&p->by_slot[c->slot], c, of_slot);
@@ -147,7 +147,7 @@ forget_if_silent(struct server *server, struct channel *c)
 	struct pubsub *p = server->group->pubsub;
 	if (c->count > 0)
 		return;
-	pubsub_table_remove(&p->channels, a, &c->node);
+	chain_table_remove(&p->channels, a, &c->node);
 	TAILQ_REMOVE(&p->by_kind[c->kind], c, of_kind);
 	if (c->kind == CHANNEL_SHARD)
 		LIST_REMOVE(c, of_slot);
@@ -198,9 +198,9 @@ subscription_hash(const struct listener *l, const struct channel *c)
 static struct subscription *
 find_subscription(const struct server *server, const struct listener *l, const struct channel *c)
 {
-	const struct pubsub_table *t = &server->group->pubsub->subscriptions;
-	struct pubsub_node *n;
-	LIST_FOREACH (n, pubsub_table_bucket(t, subscription_hash(l, c)), link) {
+	const struct chain_table *t = &server->group->pubsub->subscriptions;
+	struct chain_node *n;
+	LIST_FOREACH (n, chain_table_bucket(t, subscription_hash(l, c)), link) {
 		struct subscription *s = (struct subscription *)n;
 		if (s->channel == c && s->listener == l)
 			return s;
@@ -236,7 +236,7 @@ pubsub_subscribe(struct server *server, struct session *session, enum channel_ki
 	}
 	*s = (struct subscription){
 		.node.hash = subscription_hash(l, c), .channel = c, .listener = l};
-	pubsub_table_add(&server->group->pubsub->subscriptions, a, &s->node);
+	chain_table_add(&server->group->pubsub->subscriptions, a, &s->node);
 	LIST_INSERT_HEAD(&c->by_member[server->member], s, of_channel);
 	LIST_INSERT_HEAD(&l->subscriptions[kind], s, of_listener);
 	c->count++;
@@ -252,7 +252,7 @@ unsubscribe(struct server *server, struct subscription *s)
 {
 	struct allocator *a = allocator_of(server);
 	struct listener *l = s->listener;
-	pubsub_table_remove(&server->group->pubsub->subscriptions, a, &s->node);
+	chain_table_remove(&server->group->pubsub->subscriptions, a, &s->node);
 	LIST_REMOVE(s, of_channel);
 	LIST_REMOVE(s, of_listener);
 	s->channel->count--;

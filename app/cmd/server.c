@@ -184,6 +184,7 @@ server_create(const struct server_options *options)
 	server->scripting = scripting_create(server);
 	server->keys = keyspace_create(server->data, options->hash_secret);
 	TAILQ_INIT(&server->sessions);
+	chain_table_init(&server->watched);
 	slowlog_init(&server->slowlog);
 	acl_log_init(&server->acl_log);
 	if (server->stats == NULL || server->index == NULL || server->histograms == NULL ||

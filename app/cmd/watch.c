@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
-#include "proto/base/assert.h"
 
 struct watch {
 	LIST_ENTRY(watch) link; /* of its key */
@@ -27,37 +26,18 @@ size_of(const struct watched_key *k)
 	return sizeof(*k) + k->len;
 }
 
-static struct watched_list *
-bucket_of(const struct watch_table *t, uint64_t hash)
-{
-	return &t->buckets[hash % WATCH_BUCKETS];
-}
-
 static struct watched_key *
-find(const struct watch_table *t, struct span name, uint64_t hash)
+find(const struct chain_table *t, struct span name, uint64_t hash)
 {
-	struct watched_key *k;
+	struct chain_node *node;
 	if (t->count == 0)
 		return NULL;
-	LIST_FOREACH (k, bucket_of(t, hash), link)
-		if (k->hash == hash && k->len == name.len &&
-		    (name.len == 0 || memcmp(k->name, name.at, name.len) == 0))
+	LIST_FOREACH (node, chain_table_bucket(t, hash), link) {
+		struct watched_key *k = (struct watched_key *)node;
+		if (node->hash == hash && span_equal((struct span){k->name, k->len}, name))
 			return k;
+	}
 	return NULL;
-}
-
-static bool
-table_open(struct server *server)
-{
-	struct watch_table *t = &server->watched;
-	struct allocator *a = server->allocator;
-	size_t size = WATCH_BUCKETS * sizeof(t->buckets[0]);
-	if (t->buckets != NULL)
-		return true;
-	t->buckets = a->alloc(a, size);
-	if (t->buckets != NULL)
-		memset(t->buckets, 0, size); /* a zeroed LIST_HEAD is empty */
-	return t->buckets != NULL;
 }
 
 void
@@ -69,24 +49,22 @@ watch_listen(struct server *server)
 struct watched_key *
 watched_key_open(struct server *server, const struct key *key)
 {
-	struct watch_table *t = &server->watched;
+	struct chain_table *t = &server->watched;
 	struct allocator *a = server->allocator;
 	struct span name = {key->at, key->len};
-	if (!table_open(server))
-		return NULL;
 	struct watched_key *k = find(t, name, key->hash);
 	if (k != NULL)
 		return k;
 	k = a->alloc(a, sizeof(*k) + key->len);
 	if (k == NULL)
 		return NULL;
-	*k = (struct watched_key){.hash = key->hash, .slot = key->slot, .len = key->len};
+	*k = (struct watched_key){.node.hash = key->hash, .slot = key->slot, .len = key->len};
 	LIST_INIT(&k->watches);
 	TAILQ_INIT(&k->places);
 	if (key->len > 0)
 		memcpy(k->name, key->at, key->len);
-	LIST_INSERT_HEAD(bucket_of(t, key->hash), k, link);
-	if (t->count++ == 0)
+	chain_table_add(t, a, &k->node);
+	if (t->count == 1)
 		watch_listen(server);
 	return k;
 }
@@ -96,9 +74,9 @@ watched_key_close(struct server *server, struct watched_key *k)
 {
 	if (!LIST_EMPTY(&k->watches) || !TAILQ_EMPTY(&k->places) || k->ready)
 		return;
-	LIST_REMOVE(k, link);
+	chain_table_remove(&server->watched, server->allocator, &k->node);
 	server->allocator->release(server->allocator, k, size_of(k));
-	if (--server->watched.count == 0)
+	if (server->watched.count == 0)
 		watch_listen(server);
 }
 
@@ -146,7 +124,8 @@ watches_are_clean(struct server *server, const struct watch *chain)
 	for (const struct watch *w = chain; w != NULL; w = w->next) {
 		const struct server *key_owner = server->group->members[w->member];
 		const struct watched_key *k = w->key;
-		struct key key = {.at = k->name, .len = k->len, .slot = k->slot, .hash = k->hash};
+		struct key key = {
+			.at = k->name, .len = k->len, .slot = k->slot, .hash = k->node.hash};
 		/* Use our own time: a member that is stopped has not read the clock. */
 		bool there = keyspace_find(key_owner->keys, &key, server->unix_ms) != NULL;
 		uint64_t changes = counter_read(&k->changes) - w->seen;
@@ -229,21 +208,23 @@ free_key(struct allocator *a, struct watched_key *k)
 	}
 	TAILQ_FOREACH (place, &k->places, link)
 		place->key = NULL;
-	LIST_REMOVE(k, link);
 	a->release(a, k, size_of(k));
 }
 
 void
 watch_table_free(struct server *server)
 {
-	struct watch_table *t = &server->watched;
+	struct chain_table *t = &server->watched;
 	struct allocator *a = server->allocator;
-	for (unsigned i = 0; i < WATCH_BUCKETS && t->buckets != NULL; i++)
-		for (; !LIST_EMPTY(&t->buckets[i]); t->count--)
-			free_key(a, LIST_FIRST(&t->buckets[i]));
-	ASSERT(t->count == 0);
-	a->release(a, t->buckets, WATCH_BUCKETS * sizeof(t->buckets[0]));
-	t->buckets = NULL;
+	for (size_t i = 0; i < t->size; i++)
+		for (struct chain_node *n = LIST_FIRST(&t->buckets[i]), *next; n != NULL;
+		     n = next) {
+			next = LIST_NEXT(n, link);
+			free_key(a, (struct watched_key *)n);
+		}
+	if (t->buckets != t->first)
+		a->release(a, t->buckets, t->size * sizeof(t->buckets[0]));
+	chain_table_init(t);
 }
 
 void

@@ -20,11 +20,9 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "app/cmd/chain_table.h"
 #include "proto/base/counter.h"
 #include "proto/base/span.h"
-
-/* The table does not grow: only a client that watches some 100,000 keys is slowed down. */
-#define WATCH_BUCKETS 1024u
 
 struct key;
 struct server;
@@ -32,25 +30,18 @@ struct blocked_client_place;
 struct watch;
 
 struct watched_key {
-	LIST_ENTRY(watched_key) link;
+	struct chain_node node; /* first, with the key's hash */
 	LIST_HEAD(, watch) watches;
-	TAILQ_HEAD(, blocked_client_place) places; /* blocked clients, the oldest first */
+	TAILQ_HEAD(place_list, blocked_client_place) places; /* blocked clients, the oldest first */
 	TAILQ_ENTRY(watched_key) ready_link;
 	/* It has changed while a client was blocked on it: it is in a list of its member's
 	 * blocked clients, or being served. */
 	bool ready;
+	bool needed; /* a client has waited here that must be told if the key is deleted */
 	_Atomic uint64_t changes; /* read by the lcores whose sessions watch it */
-	uint64_t hash;
 	uint16_t slot;
 	uint32_t len;
 	uint8_t name[];
-};
-
-LIST_HEAD(watched_list, watched_key);
-
-struct watch_table {
-	struct watched_list *buckets; /* WATCH_BUCKETS; NULL: nobody has watched yet */
-	uint64_t count;               /* of watched keys */
 };
 
 /* Returns the watched_key of a key, which is created if need be and counts changes from then on.

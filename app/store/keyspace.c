@@ -566,6 +566,21 @@ keyspace_put(struct keyspace *ks, const struct key *key, struct span value, uint
 }
 
 enum key_result
+keyspace_put_blob(struct keyspace *ks, const struct key *key, struct blob *blob, uint64_t expire_ms)
+{
+	struct place place;
+	const struct entry *old = find(ks, key, &place);
+	about_to_change(ks, key);
+	struct entry *e =
+		entry_create(ks, (struct span){key->at, key->len}, 0, expire_ms, ENTRY_HAS_BLOB);
+	if (e == NULL)
+		return refused(ks);
+	set_outside(e, blob_ref(blob));
+	note_access(ks, e, old);
+	return install_or_free(ks, key, e) ? KEY_OK : refused(ks);
+}
+
+enum key_result
 keyspace_put_collection(struct keyspace *ks, const struct key *key, struct collection *c,
 			uint64_t expire_ms)
 {

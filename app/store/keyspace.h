@@ -121,6 +121,9 @@ struct entry *keyspace_find(struct keyspace *ks, const struct key *key, uint64_t
  * Returns KEY_OK or KEY_FULL. */
 enum key_result keyspace_put(struct keyspace *ks, const struct key *key, struct span value,
 			     uint64_t expire_ms);
+/* Works as keyspace_put(), but shares a blob of the keyspace's allocator instead of copying it. */
+enum key_result keyspace_put_blob(struct keyspace *ks, const struct key *key, struct blob *blob,
+				  uint64_t expire_ms);
 /* Sets the key to a collection, which must not be empty. It takes ownership of c, and destroys it
  * on KEY_FULL. */
 enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *key,

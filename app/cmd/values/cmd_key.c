@@ -17,18 +17,24 @@
 
 /* ---- COPY, RENAME ---- */
 
-/* Within one lcore the copy shares its nodes with the original until one of them changes. */
-static bool
-put_collection_copy(struct server *server, const struct key *to, const struct entry *e)
+/* Within one lcore the copy shares a long string, or the nodes of a collection, with the original
+ * until one of them changes. */
+static enum key_result
+put_value(struct server *server, const struct key *to, const struct entry *e)
 {
 	struct key from;
+	struct keyspace *keys = keys_of(server, to);
 	struct allocator *a = owner_of_key(server, to)->data;
 	const struct collection *c = entry_collection(e);
+	uint64_t expire_ms = entry_expire_ms(e);
 	keyspace_key(server->keys, entry_key(e), &from);
-	struct collection *copy = owner_of_key(server, &from)->data == a ? collection_ref(a, c)
-									 : collection_copy(a, c);
-	return copy != NULL &&
-	       keyspace_put_collection(keys_of(server, to), to, copy, entry_expire_ms(e)) == KEY_OK;
+	bool shares = owner_of_key(server, &from)->data == a;
+	if (c == NULL && shares && entry_blob(e) != NULL)
+		return keyspace_put_blob(keys, to, entry_blob(e), expire_ms);
+	if (c == NULL)
+		return keyspace_put(keys, to, entry_value(e), expire_ms);
+	struct collection *copy = shares ? collection_ref(a, c) : collection_copy(a, c);
+	return copy != NULL ? keyspace_put_collection(keys, to, copy, expire_ms) : KEY_FULL;
 }
 
 /* Copies e's value and expiry to another key, which must not be e's own. */
@@ -37,11 +43,7 @@ put_copy(struct server *server, struct span name, const struct entry *e, struct 
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
-	struct keyspace *to = keys_of(server, &key);
-	uint64_t expire_ms = entry_expire_ms(e);
-	bool done = e->type == VALUE_STRING
-			    ? keyspace_put(to, &key, entry_value(e), expire_ms) == KEY_OK
-			    : put_collection_copy(server, &key, e);
+	bool done = put_value(server, &key, e) == KEY_OK;
 	if (!done)
 		reply_out_of_memory(w);
 	return done;
