@@ -277,6 +277,11 @@ input_reserve(struct client *client, size_t size)
 	return true;
 }
 
+/* A command that announces more than INPUT_TRUSTED bytes gets room for INPUT_GROWTH times what has
+ * arrived, each time the buffer is full. */
+#define INPUT_TRUSTED ((size_t)1 << 20)
+#define INPUT_GROWTH  8u
+
 bool
 client_collect(struct client *client, size_t want, size_t limit)
 {
@@ -284,7 +289,10 @@ client_collect(struct client *client, size_t want, size_t limit)
 	size_t len = client->input_len + conn_unread(client->conn);
 	if (len == client->input_len)
 		return true;
+	size_t trusted = len < INPUT_TRUSTED / INPUT_GROWTH ? INPUT_TRUSTED : len * INPUT_GROWTH;
 	size_t size = want > len ? want : len;
+	if (size > trusted)
+		size = len <= client->input_size ? len : trusted;
 	if (size > client->input_size && want < len)
 		size = len < CLIENT_INPUT_MIN ? CLIENT_INPUT_MIN : len + len / 2;
 	client->beyond_limit = len > limit;

@@ -23,6 +23,7 @@
 #include "app/cmd/slowlog.h"
 #include "app/cmd/timing.h"
 #include "app/cmd/watch.h"
+#include "app/store/defrag.h"
 #include "app/store/evict.h"
 #include "app/store/key_lock.h"
 #include "app/store/keyspace.h"
@@ -107,6 +108,7 @@ struct server {
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
 	struct refusal_counters refusals;
 	struct evict_pool victims;
+	struct defrag defrag;
 };
 
 /* Works as call_identify_alone(), for a command of a running script. If its key is the script's

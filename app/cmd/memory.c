@@ -2,14 +2,18 @@
 #include "app/cmd/memory.h"
 
 #include "app/cmd/command.h"
+#include "app/cmd/scripts.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
 #define BYTES_PER_VICTIM    128u /* V3: a command may evict one more key per so many bytes */
 #define CALL_VICTIMS_MIN    2u
-#define EXCESS_SHARE        16u /* V2 */
-#define FULL_SHARE          32u /* 1/32 of the memory stays free once it has run out */
-#define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
+#define EXCESS_SHARE        16u  /* V2 */
+#define SHORT_EXCESS_SHARE  256u /* the same while memory is short (V7) */
+#define TURN_MOVES          128u /* steps of defrag_step() */
+#define CALL_MOVES_MAX      16384u
+#define PASS_SHARE          128u /* a pass ends before writes have brought 1/128 of the memory */
+#define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
 
 uint64_t
 memory_used(const struct server *server)
@@ -33,32 +37,49 @@ memory_for_snapshot(const struct server *server)
 	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys);
 }
 
+uint64_t
+memory_not_counted(const struct server *server)
+{
+	return memory_for_snapshot(server) + scripting_memory(server);
+}
+
 /* Estimates the node's memory from the budget. With one member the figure is exact. */
 static uint64_t
 used_by_all_about(struct server *server)
 {
-	uint64_t used = memory_used(server), kept = memory_for_snapshot(server);
+	uint64_t used = memory_used(server), kept = memory_not_counted(server);
 	used -= kept < used ? kept : used;
 	uint64_t taken = budget_settle(&server->group->budget, &server->credit, used);
 	return server->group->count == 1 ? used : taken;
 }
 
-/* If memory once ran out below maxmemory, the limit is from then on a little below that point. An
- * eviction policy then evicts keys, where otherwise every write would fail. With noeviction the
- * rest is kept for commands that maxmemory does not refuse, such as XREADGROUP, whose readers empty
- * the queue that has filled the memory. */
-static bool
-is_full(const struct server *server)
+/* V7. Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
+ * It is what was used when memory became short, less what is lacking now. */
+static uint64_t
+limit_of_pages(struct server *server)
 {
-	const struct allocator *a = server->data;
-	return a->full_at > 0 && a->used > a->full_at - a->full_at / FULL_SHARE;
+	_Atomic uint64_t *full_at = &server->group->budget.full_at;
+	uint64_t lack = allocator_lack(server->data);
+	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
+	if ((lack > 0) != (at > 0)) {
+		at = lack > 0 ? used_by_all_about(server) : 0;
+		atomic_store_explicit(full_at, at, memory_order_relaxed);
+	}
+	return lack == 0 ? UINT64_MAX : at - (lack < at ? lack : at);
+}
+
+uint64_t
+memory_limit(struct server *server)
+{
+	uint64_t most = server->config.maxmemory, pages = limit_of_pages(server);
+	return most > 0 && most < pages ? most : pages;
 }
 
 static bool
 is_over(struct server *server)
 {
-	const uint64_t most = server->config.maxmemory;
-	return (most > 0 && used_by_all_about(server) > most) || is_full(server);
+	uint64_t limit = memory_limit(server);
+	return limit != UINT64_MAX && used_by_all_about(server) > limit;
 }
 
 static bool
@@ -86,14 +107,16 @@ publish_score(struct server *server, uint64_t score)
 static bool
 leaves_to_others(struct server *server, const struct evict_rule *rule, uint64_t score)
 {
-	const uint64_t most = server->config.maxmemory;
+	uint64_t limit = memory_limit(server);
+	uint64_t excess =
+		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
 	bool better = false;
 	for (unsigned i = 0; i < server->group->count && !better; i++) {
 		uint64_t other =
 			atomic_load_explicit(victim_score(server, i), memory_order_relaxed);
 		better = evict_is_much_better(rule, other, score);
 	}
-	return better && !is_full(server) && used_by_all_about(server) < most + most / EXCESS_SHARE;
+	return better && used_by_all_about(server) - excess < limit;
 }
 
 /* Frees some deleted data or evicts one key. Returns false if there is nothing to evict here. */
@@ -146,13 +169,20 @@ note_excess(struct server *server, bool over)
 	}
 }
 
+static uint64_t
+argument_bytes(const struct call *call)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 1; i < call->argc; i++)
+		bytes += call->argv[i].len;
+	return bytes;
+}
+
 /* Evicts a bounded number of keys; memory_tick() does the rest. */
 static bool
 evict_for_call(struct server *server, const struct call *call)
 {
-	uint64_t most = CALL_VICTIMS_MIN;
-	for (uint32_t i = 1; i < call->argc; i++)
-		most += call->argv[i].len / BYTES_PER_VICTIM;
+	uint64_t most = CALL_VICTIMS_MIN + argument_bytes(call) / BYTES_PER_VICTIM;
 	while (is_over(server)) {
 		if (server->evicted_in_turn < EVICT_TURN_MAX)
 			server->evicted_in_turn++;
@@ -179,9 +209,32 @@ release_for_call(struct server *server)
 	return !no_member_can_evict(server->group);
 }
 
+static void
+move_some(struct server *server, unsigned steps)
+{
+	struct defrag_counters keys =
+		defrag_step(&server->defrag, server->keys, allocator_lack(server->data) > 0, steps);
+	server->counters.moved_keys += keys.moved;
+	server->counters.kept_keys += keys.kept;
+}
+
+/* While memory is short, writes do a part of the moving, so that a pass ends before they have used
+ * up what is left. */
+static void
+move_for_call(struct server *server, const struct call *call)
+{
+	uint64_t pass_bytes = server->data->mapped / PASS_SHARE + 1;
+	uint64_t steps =
+		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
+	if (!server->in_script)
+		move_some(server, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
+}
+
 static NOINLINE bool
 make_room_below_limit(struct server *server, const struct call *call)
 {
+	if (allocator_lack(server->data) > 0)
+		move_for_call(server, call);
 	if (!is_over(server))
 		return true;
 	bool from_primary = (call->session->flags & SESSION_PRIMARY) != 0;
@@ -200,7 +253,7 @@ make_room_below_limit(struct server *server, const struct call *call)
 bool
 memory_make_room(struct server *server, const struct call *call)
 {
-	bool limited = server->config.maxmemory > 0 || server->data->full_at > 0;
+	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0;
 	return !limited || make_room_below_limit(server, call);
 }
 
@@ -248,6 +301,7 @@ memory_tick(struct server *server)
 {
 	bool evicts = server->config.maxmemory_policy != EVICT_NOTHING && !is_exempt(server) &&
 		      !server->writes_paused;
+	move_some(server, TURN_MOVES);
 	bool over = is_over(server); /* and settles the budget, for the peak */
 	note_excess(server, over);
 	server->over = over && evicts;

@@ -17,7 +17,9 @@
  * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
  *     manual failover needs our offset to stand still.
  * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
- *     Evicting to make room for it would only keep more.
+ *     Evicting to make room for it would only keep more. Lua's heap is not counted either.
+ * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
+ *     maxmemory, with the same policy. It ends when pages are free again.
  */
 #pragma once
 #include <stdbool.h>
@@ -35,6 +37,10 @@ uint64_t memory_used(const struct server *server);
 uint64_t memory_used_by_all(const struct server_group *group);
 /* Returns how many of this lcore's bytes are kept for a snapshot (V6). */
 uint64_t memory_for_snapshot(const struct server *server);
+/* Returns how many of them maxmemory does not count (V6). */
+uint64_t memory_not_counted(const struct server *server);
+/* Returns the node's present limit (V7), or UINT64_MAX if there is none. */
+uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
 /*
@@ -44,5 +50,5 @@ bool memory_make_room(struct server *server, const struct call *call);
 void memory_flush(struct server *server);
 /* Call this when maxmemory, its policy or the policy's settings may have changed. */
 void memory_config_changed(struct server *server);
-/* Continues the eviction that calls have left over. Call it once per turn. */
+/* Continues the eviction that calls have left over, and moves values (defrag.h). Call it once per turn. */
 void memory_tick(struct server *server);

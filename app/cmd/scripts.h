@@ -10,6 +10,8 @@ struct server_group;
 /* These create and free a server's scripting state. The first returns NULL without memory. */
 struct scripting *scripting_create(struct server *server);
 void scripting_free(struct server *server);
+/* Returns the bytes of the server's Lua heaps. */
+uint64_t scripting_memory(const struct server *server);
 
 /* These are the find_script() of command rows. They find the script that argv[1] names, and return
  * false if it is not known. What *out points to is valid until the next barrier. */

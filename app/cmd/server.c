@@ -773,7 +773,7 @@ expire_next_at(const struct server *server)
 uint64_t
 server_next_at(const struct server *server)
 {
-	if (server->over || server->lazyfree_pending)
+	if (server->over || server->lazyfree_pending || server->defrag.running)
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 || server->blocked_clients.count > 0 ||

@@ -132,6 +132,7 @@ struct buffer_sizes { /* the bytes that one client has buffered */
 struct server_counters {
 	uint64_t commands, connections, rejected_connections, keyspace_hits, keyspace_misses;
 	uint64_t expired_keys, evicted_keys, error_replies;
+	uint64_t moved_keys, kept_keys;             /* visited by defrag_step() */
 	uint64_t expired_fields, unexpected_errors; /* errors of commands that our primary sent */
 	struct traffic traffic;
 	uint64_t expire_ticks;          /* the time spent in active expiry */

@@ -32,7 +32,7 @@
 
 #define NO_AOF       "there is no append-only file"
 #define NO_TLS       "there is no TLS"
-#define NO_DEFRAG    "the allocator does not move values"
+#define NO_DEFRAG    "values are always moved when fragmentation has grown"
 #define NO_FORK      "snapshots are written without a fork, and synced as they are written"
 #define IN_STEPS     "what is deleted is always released in small steps"
 #define OWN_ENCODING "the node chooses its own layout of small collections"
@@ -264,8 +264,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("replica-lazy-flush", ALIAS("slave-lazy-flush"), YES_NO("no"), ANY(IN_STEPS)),
 	DIRECTIVE("activerehashing", YES_NO("yes"), ANY("tables grow in small steps")),
 	DIRECTIVE("jemalloc-bg-thread", YES_NO("yes"), ANY("the node returns memory by itself")),
-	DIRECTIVE("activedefrag", YES_NO("no"),
-		  ONLY("no", "the allocator does not move values: use activedefrag no")),
+	DIRECTIVE("activedefrag", YES_NO("no"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-cycle-max", NUMBER(1, 99, "25"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-cycle-min", NUMBER(1, 99, "1"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-ignore-bytes", MEMORY(1, "104857600"), ANY(NO_DEFRAG)),

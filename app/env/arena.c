@@ -5,71 +5,31 @@
 #include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <jemalloc/jemalloc.h>
-#include <rte_cycles.h>
 #include <rte_malloc.h>
-#include <rte_memory.h>
+
+#include "app/env/pages.h"
 
 #define PAGE_SIZE 4096u
-/* The arena counts as full when an extent up to this size is refused. Larger ones may be refused
- * while most values still fit. */
-#define SMALL_EXTENTS (2u << 20)
+/* A page that is up to 1/8 fuller than the average of its size class is emptied too, so that
+ * evenly filled pages do not all stay. */
+#define MOVE_MARGIN 8u
+
+/* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them. */
+__attribute__((used, visibility("default"))) const char *malloc_conf = "retain:false";
 
 struct arena {
 	extent_hooks_t hooks; /* must be first: jemalloc passes its address to the hooks */
 	struct allocator *table;
-	uint8_t *reserve; /* the unused part of it */
-	size_t reserve_left;
-	bool reserve_last;   /* the reserve is for when the heap is used up */
-	size_t refused_from; /* extents of at least this size were refused lately, */
-	uint64_t retry_at;   /* and are not requested before this time (TSC) */
-	int socket_id;
+	struct page_user pages;
 	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
 	unsigned index, tcache;
+	size_t query[3]; /* the MIB of experimental.utilization.query */
 };
 
-/* Memory of the other sockets is slower, and better than none. */
-static void *
-take_near(const char *name, size_t size, size_t alignment, int socket_id)
-{
-	void *at = rte_malloc_socket(name, size, (unsigned)alignment, socket_id);
-	if (at == NULL && rte_socket_count() > 1)
-		at = rte_malloc_socket(name, size, (unsigned)alignment, SOCKET_ID_ANY);
-	return at;
-}
-
 /* ---- extents ---- */
-
-/* Sizes are whole pages. */
-static void *
-take_reserve(struct arena *arena, size_t size, size_t alignment)
-{
-	size_t gap = (size_t)(-(uintptr_t)arena->reserve & (alignment - 1));
-	if (size > arena->reserve_left || gap > arena->reserve_left - size)
-		return NULL;
-	uint8_t *at = arena->reserve + gap;
-	arena->reserve = at + size;
-	arena->reserve_left -= gap + size;
-	return at;
-}
-
-/* Once the hugepages are used up, each further request would cost a lock and system calls, so there
- * is only one per second. */
-static void *
-take_heap(struct arena *arena, size_t size, size_t alignment)
-{
-	if (size >= arena->refused_from && rte_rdtsc() < arena->retry_at)
-		return NULL;
-	void *at = take_near("arena", size, alignment, arena->socket_id);
-	if (at != NULL) {
-		arena->refused_from = SIZE_MAX;
-		return at;
-	}
-	arena->refused_from = size < arena->refused_from ? size : arena->refused_from;
-	arena->retry_at = rte_rdtsc() + rte_get_tsc_hz();
-	return NULL;
-}
 
 /* The signatures are jemalloc's.
  * NOLINTBEGIN(readability-function-size,readability-non-const-parameter) */
@@ -80,38 +40,30 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 {
 	struct arena *arena = (struct arena *)hooks;
 	(void)arena_index;
-	if (new_addr != NULL) /* an extent cannot grow in place */
-		return NULL;
-	void *at = arena->reserve_last ? NULL : take_reserve(arena, size, alignment);
-	if (at == NULL)
-		at = take_heap(arena, size, alignment);
-	if (at == NULL && size <= SMALL_EXTENTS) {
-		arena->table->full_at = arena->table->used;
-		at = take_reserve(arena, size, alignment);
-	}
+	void *at = pages_take(&arena->pages, new_addr, size, alignment);
 	if (at == NULL)
 		return NULL;
-	arena->table->mapped += size;
+	arena->table->mapped = arena->pages.taken;
 	if (*zero)
 		memset(at, 0, size);
 	*commit = true;
 	return at;
 }
 
-/* Returns true, so that jemalloc keeps the extent for reuse. */
 static bool
 extent_dalloc(extent_hooks_t *hooks, void *at, size_t size, bool committed, unsigned arena_index)
 {
-	(void)hooks, (void)at, (void)size, (void)committed, (void)arena_index;
-	return true;
+	struct arena *arena = (struct arena *)hooks;
+	(void)committed, (void)arena_index;
+	pages_give(&arena->pages, at, size);
+	arena->table->mapped = arena->pages.taken;
+	return false;
 }
 
-/* Extents are split and merged, so none is surely a whole block of rte_malloc(). They are freed
- * when the process ends. */
 static void
 extent_destroy(extent_hooks_t *hooks, void *at, size_t size, bool committed, unsigned arena_index)
 {
-	(void)hooks, (void)at, (void)size, (void)committed, (void)arena_index;
+	extent_dalloc(hooks, at, size, committed, arena_index);
 }
 
 static bool
@@ -131,7 +83,7 @@ extent_split(extent_hooks_t *hooks, void *at, size_t size, size_t size_a, size_t
 	return false;
 }
 
-/* Any neighbours may merge, because no extent is freed alone. */
+/* Any neighbours may merge, because the pool takes back any range. */
 static bool
 extent_merge(extent_hooks_t *hooks, void *a, size_t size_a, void *b, size_t size_b, bool committed,
 	     unsigned arena_index)
@@ -195,6 +147,39 @@ arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 	return moved;
 }
 
+/* What experimental.utilization.query returns about the slab of an allocation. */
+struct utilization {
+	uint8_t *current; /* the slab that the next allocation of this size comes from */
+	size_t free, regions, size;
+	size_t all_free, all_regions; /* of all slabs of this size */
+};
+
+static bool
+is_in_sparse_slab(const struct arena *arena, void *at)
+{
+	struct utilization u;
+	size_t size = sizeof(u);
+	if (mallctlbymib(arena->query, RTE_DIM(arena->query), &u, &size, &at, sizeof(at)) != 0 ||
+	    u.free == 0 || u.all_free < u.regions || (uintptr_t)at - (uintptr_t)u.current < u.size)
+		return false;
+	size_t average = (u.all_regions - u.all_free) * u.regions;
+	return (u.regions - u.free) * u.all_regions <= average + average / MOVE_MARGIN;
+}
+
+/* It bypasses the cache, which would hand out the places that were just left. */
+static void *
+arena_move(struct allocator *a, void *at, size_t size)
+{
+	const struct arena *arena = a->state;
+	int flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE_NONE;
+	void *moved = is_in_sparse_slab(arena, at) ? mallocx(size, flags) : NULL;
+	if (moved == NULL)
+		return at;
+	memcpy(moved, at, size);
+	sdallocx(at, size, flags);
+	return moved;
+}
+
 static size_t
 arena_active(const struct allocator *a, bool refresh)
 {
@@ -222,7 +207,7 @@ set_decay(const struct arena *arena, const char *name)
 }
 
 int
-arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool reserve_last)
+arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 {
 	struct arena *arena = rte_zmalloc_socket("arena state", sizeof(*arena), 0, socket_id);
 	extent_hooks_t *hooks;
@@ -230,27 +215,21 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool re
 	if (arena == NULL)
 		return -ENOMEM;
 	arena->hooks = hooks_template;
-	arena->socket_id = socket_id;
 	arena->table = a;
-	arena->refused_from = SIZE_MAX;
 	a->mapped = 0;
-	if (reserve > 0) {
-		arena->reserve = take_near("reserve", reserve, PAGE_SIZE, socket_id);
-		arena->reserve_left = reserve;
-		arena->reserve_last = reserve_last;
-		if (arena->reserve == NULL) {
-			rte_free(arena);
-			return -ENOMEM;
-		}
+	if (!pages_open(&arena->pages, socket_id, reserve)) {
+		rte_free(arena);
+		return -ENOMEM;
 	}
 	hooks = &arena->hooks;
 	if (mallctl("arenas.create", &arena->index, &size, &hooks, sizeof(hooks)) != 0 ||
 	    mallctl("tcache.create", &arena->tcache, &size, NULL, 0) != 0) {
-		rte_free(arena->reserve);
 		rte_free(arena);
 		return -ENOTSUP;
 	}
 	arena->flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE(arena->tcache);
+	size = RTE_DIM(arena->query);
+	bool moves = mallctlnametomib("experimental.utilization.query", arena->query, &size) == 0;
 	int rc = set_decay(arena, "arena.0.dirty_decay_ms");
 	if (rc == 0)
 		rc = set_decay(arena, "arena.0.muzzy_decay_ms");
@@ -259,9 +238,17 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool re
 				.release = arena_release,
 				.usable = arena_usable,
 				.active = arena_active,
+				.move = moves ? arena_move : NULL,
 				.mapped = a->mapped,
+				.lack = pages_lack(),
 				.state = arena};
 	return rc;
+}
+
+void
+arena_take_rest(void)
+{
+	pages_take_rest();
 }
 
 void

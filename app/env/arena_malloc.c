@@ -3,11 +3,16 @@
 #include "app/env/arena.h"
 
 int
-arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool reserve_last)
+arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 {
-	(void)socket_id, (void)reserve, (void)reserve_last;
+	(void)socket_id, (void)reserve;
 	allocator_init_libc(a);
 	return 0;
+}
+
+void
+arena_take_rest(void)
+{
 }
 
 void

@@ -1,5 +1,5 @@
 env_lib = static_library('env',
-  files(get_option('b_sanitize') == 'none' ? 'arena.c' : 'arena_malloc.c', 'card.c', 'clock.c', 'config_load.c', 'eal.c', 'eal_output.c', 'idle.c', 'launch.c', 'log.c', 'machine.c', 'port.c', 'port_plan.c', 'port_watch.c', 'preempt.c', 'profile.c', 'relaunch.c', 'resolver.c', 'rss.c', 'inspect.c', 'isolate.c', 'secret.c', 'service.c', 'vlan.c') +
+  files(get_option('b_sanitize') == 'none' ? ['arena.c', 'pages.c'] : 'arena_malloc.c', 'extents.c', 'card.c', 'clock.c', 'config_load.c', 'eal.c', 'eal_output.c', 'idle.c', 'launch.c', 'log.c', 'machine.c', 'port.c', 'port_plan.c', 'port_watch.c', 'preempt.c', 'profile.c', 'relaunch.c', 'resolver.c', 'rss.c', 'inspect.c', 'isolate.c', 'secret.c', 'service.c', 'vlan.c') +
     (get_option('b_sanitize') == 'thread' ? files('tsan.c') : []),
   include_directories: root,
   dependencies: [dpdk, jemalloc, proto_dep, dependency('libbsd')],

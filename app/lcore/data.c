@@ -8,6 +8,7 @@
 #include <rte_mbuf.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/memory.h"
 #include "app/env/preempt.h"
 #include "app/env/tsan.h"
 #include "app/ipc/relax.h"
@@ -420,25 +421,22 @@ wake_logger(struct data_lcore *d)
 static void
 log_memory_full(struct data_lcore *d)
 {
-	size_t full_at = d->data_allocator->full_at;
-	if (full_at == 0 || d->full_logged)
+	if (d->full_logged || allocator_lack(d->data_allocator) == 0)
 		return;
 	d->full_logged = true;
 	notes_add(&d->notes, NOTE_WARNING,
 		  "Out Of Memory: EAL's memory is used up, keys of this lcore have %zu "
-		  "bytes. From now on keys are evicted or, with maxmemory-policy "
+		  "bytes. Until some is freed, keys are evicted or, with maxmemory-policy "
 		  "noeviction, writes refused. Give EAL more (-m)",
-		  full_at);
+		  d->data_allocator->used);
 }
 
 /* Returns the memory that this lcore's keys may take, or SIZE_MAX while no limit is known. */
 static size_t
 memory_share(const struct data_lcore *d)
 {
-	size_t maxmemory = server_config(d->server)->maxmemory,
-	       full_at = d->data_allocator->full_at;
-	return RTE_MIN(maxmemory > 0 ? maxmemory / d->lcores : SIZE_MAX,
-		       full_at > 0 ? full_at : SIZE_MAX);
+	uint64_t limit = memory_limit(d->server);
+	return limit == UINT64_MAX ? SIZE_MAX : limit / d->lcores;
 }
 
 static void

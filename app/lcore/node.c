@@ -27,9 +27,6 @@
 
 /* Memory of each data lcore that keys cannot take, so that there is always some for buffers. */
 #define NODE_RESERVE (16u << 20)
-/* The last memory for its keys. Writes that need more are refused when it is touched; those that
- * maxmemory does not refuse go on. */
-#define NODE_KEYS_RESERVE (4u << 20)
 /* Connections above maxclients: those that get an error reply, and those that are closing. */
 #define NODE_CONN_SPARE    128
 #define SLEEP_PIECE_US     1000000u
@@ -310,9 +307,9 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	d->allocator = &node->allocators[i].buffers;
 	d->data_allocator = &node->allocators[i].data;
 	int socket_id = (int)rte_lcore_to_socket_id(node->data_lcore_ids[i]);
-	int rc = arena_allocator_init(d->allocator, socket_id, NODE_RESERVE, false);
+	int rc = arena_allocator_init(d->allocator, socket_id, NODE_RESERVE);
 	if (rc == 0)
-		rc = arena_allocator_init(d->data_allocator, socket_id, NODE_KEYS_RESERVE, true);
+		rc = arena_allocator_init(d->data_allocator, socket_id, 0);
 	if (rc == 0)
 		rc = create_stack(node, d->index, &d->stack, error);
 	if (rc == 0)
@@ -482,6 +479,7 @@ node_run(struct local_node *node)
 	bool loads = node->repl->load.under_way;
 	if (!control_open(node))
 		return 1;
+	arena_take_rest();
 	for (unsigned i = 0; i < node->data_count; i++) {
 		node->data[i]->server->hooks.supervised =
 			node->service != NULL && node->service->fd >= 0;

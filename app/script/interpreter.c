@@ -28,6 +28,9 @@
 #define PAUSE_SHORT 400
 #define PAUSE_LONG  200
 
+/* Beyond what the collector's pause allows, so much garbage may wait for the next script. */
+#define GARBAGE_MAX ((size_t)4 << 20)
+
 #define COLLECT_RESERVE 1024 /* bytes beyond memory_max for the call of the collector */
 
 /* ---- memory ---- */
@@ -190,12 +193,13 @@ make_room_protected(lua_State *L)
 static void
 make_room(struct interpreter *in)
 {
-	if (in->used < in->collect_at)
+	if (in->used < in->collect_at && in->used < in->live / 100 * PAUSE_SHORT + GARBAGE_MAX)
 		return;
 	/* The call itself needs memory, also when a script has used up all that it may. */
 	in->memory_max += COLLECT_RESERVE;
 	int status = lua_cpcall(in->L, make_room_protected, in);
 	in->memory_max -= COLLECT_RESERVE;
+	in->live = in->used;
 	if (status != 0)
 		lua_settop(in->L, 0);
 }

@@ -6,6 +6,7 @@
  * asked for. A failed resize() returns NULL and leaves the old memory as it is.
  */
 #pragma once
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -19,15 +20,26 @@ struct allocator {
 	/* Returns the bytes of pages that are in use. refresh measures now, which takes the
 	 * arenas' locks; otherwise the figure is from the last refresh of any allocator. */
 	size_t (*active)(const struct allocator *a, bool refresh);
-	size_t used;    /* bytes handed out, as usable() counts them */
-	size_t mapped;  /* bytes of the large regions from which they come */
-	size_t full_at; /* the value of used when memory last ran out; 0: it never has */
+	/* Moves an allocation if that helps to empty a page, and returns its address. It may be
+	 * NULL. */
+	void *(*move)(struct allocator *a, void *at, size_t size);
+	size_t used;   /* bytes handed out, as usable() counts them */
+	size_t mapped; /* bytes of the pages from which they come */
+	/* This is 0 until the node's memory is about to run out, and then the bytes that should be
+	 * freed. NULL: there is no such limit. */
+	const _Atomic size_t *lack;
 	void *state;
 	/* Returns whether the calling lcore may use the allocator: it is the owner, or inside a
 	 * barrier. Sanitizer builds and tests/sim/node assert it at each use. It may be NULL. */
 	bool (*may_use)(const struct allocator *a);
 	const void *lcore; /* the owner, for may_use */
 };
+
+static inline size_t
+allocator_lack(const struct allocator *a)
+{
+	return a->lack != NULL ? atomic_load_explicit(a->lack, memory_order_relaxed) : 0;
+}
 
 /* Initializes an allocator that uses malloc() and free(), and counts the bytes. */
 void allocator_init_libc(struct allocator *a);

@@ -18,7 +18,8 @@
 struct budget {
 	uint8_t before[64]; /* padding, so that the counters share no cache line */
 	_Atomic uint64_t taken;
-	_Atomic uint64_t peak; /* of taken */
+	_Atomic uint64_t peak;    /* of taken */
+	_Atomic uint64_t full_at; /* taken when memory became short; 0: it is not short */
 	/* An lcore's bit is set if its last search for something to evict found nothing. */
 	_Atomic uint32_t cannot_evict;
 	uint8_t between[64];

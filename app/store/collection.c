@@ -88,6 +88,20 @@ collection_create(struct allocator *a, enum value_type type)
 	return create_as(a, &form);
 }
 
+bool
+collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
+		     unsigned *steps)
+{
+	if ((*moved)->type != VALUE_STREAM)
+		*moved = a->move(a, *moved, size_of(*moved));
+	struct collection *c = *moved;
+	uint64_t items = c->items.count, scores = c->type == VALUE_ZSET ? c->scores.count : 0;
+	for (; *rank<items + scores && * steps> 0; --*steps)
+		*rank = *rank < items ? tree_move_leaf(a, &c->items, *rank)
+				      : items + tree_move_leaf(a, &c->scores, *rank - items);
+	return *rank >= items + scores;
+}
+
 static bool release_some(struct allocator *a, struct collection *c, unsigned *steps);
 
 static bool

@@ -77,6 +77,10 @@ enum put_result { PUT_NEW, PUT_OLD, PUT_FULL };
 struct collection *collection_create(struct allocator *a, enum value_type type);
 /* Frees all of it at once, whatever its size. c must not be NULL. */
 void collection_destroy(struct allocator *a, struct collection *c);
+/* Offers the collection's nodes to allocator.move, from *rank on, which is 0 at first. *moved gets
+ * its new address, and *steps is reduced by the leaves visited. Returns true when all are done. */
+bool collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
+			  unsigned *steps);
 uint64_t collection_count(const struct collection *c); /* of a stream: its nodes */
 /* Returns whether it is empty and not a stream, so that its key must be deleted (L1). */
 bool collection_is_void(const struct collection *c);

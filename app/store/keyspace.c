@@ -190,22 +190,6 @@ remove_at(struct keyspace *ks, const struct place *place)
 
 /* ---- entries ---- */
 
-/* The value is not stored in the entry itself. */
-#define ENTRY_OUTSIDE (ENTRY_HAS_BLOB | ENTRY_HAS_COLLECTION)
-
-static size_t
-entry_size(uint32_t key_len, size_t value_len, unsigned flags)
-{
-	return sizeof(struct entry) + (flags & ENTRY_HAS_EXPIRE ? 8 : 0) + key_len +
-	       (flags & ENTRY_OUTSIDE ? sizeof(void *) : value_len);
-}
-
-static size_t
-size_of(const struct entry *e)
-{
-	return entry_size(e->key_len, e->value_len, e->flags);
-}
-
 /* Creates an entry without its value, which the caller fills in behind the key. */
 static struct entry *
 entry_create(struct keyspace *ks, struct span key, size_t value_len, uint64_t expire_ms,
@@ -225,29 +209,22 @@ entry_create(struct keyspace *ks, struct span key, size_t value_len, uint64_t ex
 	return e;
 }
 
-/* Sets the pointer to the entry's blob or collection. */
-static void
-set_outside(struct entry *e, const void *value)
-{
-	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + e->key_len, &value, sizeof(value));
-}
-
 struct entry *
 keyspace_ref(struct keyspace *ks, const struct entry *e)
 {
 	struct blob *blob = entry_blob(e);
 	struct collection *c = entry_collection(e);
-	struct entry *ref = ks->allocator->alloc(ks->allocator, size_of(e));
+	struct entry *ref = ks->allocator->alloc(ks->allocator, entry_size_of(e));
 	if (ref == NULL)
 		return NULL;
-	memcpy(ref, e, size_of(e));
+	memcpy(ref, e, entry_size_of(e));
 	if (blob != NULL)
 		blob_ref(blob);
 	if (c == NULL)
 		return ref;
 	c = collection_ref(ks->allocator, c);
 	if (c == NULL) {
-		ks->allocator->release(ks->allocator, ref, size_of(ref));
+		ks->allocator->release(ks->allocator, ref, entry_size_of(ref));
 		return NULL;
 	}
 	set_outside(ref, c);
@@ -263,7 +240,7 @@ entry_free(struct keyspace *ks, struct entry *e)
 		blob_release(ks->allocator, blob);
 	if (c != NULL)
 		lazyfree_add(&ks->lazyfree, ks->allocator, c);
-	ks->allocator->release(ks->allocator, e, size_of(e));
+	ks->allocator->release(ks->allocator, e, entry_size_of(e));
 }
 
 struct lazyfree *
@@ -278,7 +255,7 @@ keyspace_ref_bytes(const struct keyspace *ks, const struct entry *e)
 	const struct allocator *a = ks->allocator;
 	const struct blob *blob = entry_blob(e);
 	const struct collection *c = entry_collection(e);
-	size_t bytes = a->usable(a, size_of(e));
+	size_t bytes = a->usable(a, entry_size_of(e));
 	bytes += blob != NULL ? a->usable(a, blob_size(blob)) : 0;
 	return bytes + (c != NULL ? collection_memory_about(a, c) : 0);
 }
@@ -704,7 +681,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 	if (expire_ms != 0)
 		count_expiry(ks, key->slot, expire_ms);
 	uncount_expiry(ks, key->slot, old);
-	ks->allocator->release(ks->allocator, old, size_of(old));
+	ks->allocator->release(ks->allocator, old, entry_size_of(old));
 	return KEY_OK;
 }
 

@@ -138,6 +138,29 @@ report_change(struct keyspace *ks, struct span name, uint64_t hash)
 		ks->watch->changed(ks->watch->owner, name, hash);
 }
 
+/* The value is not stored in the entry itself. */
+#define ENTRY_OUTSIDE (ENTRY_HAS_BLOB | ENTRY_HAS_COLLECTION)
+
+static inline size_t
+entry_size(uint32_t key_len, size_t value_len, unsigned flags)
+{
+	return sizeof(struct entry) + (flags & ENTRY_HAS_EXPIRE ? 8 : 0) + key_len +
+	       (flags & ENTRY_OUTSIDE ? sizeof(void *) : value_len);
+}
+
+static inline size_t
+entry_size_of(const struct entry *e)
+{
+	return entry_size(e->key_len, e->value_len, e->flags);
+}
+
+/* Sets the pointer to the entry's blob or collection. */
+static inline void
+set_outside(struct entry *e, const void *value)
+{
+	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + e->key_len, &value, sizeof(value));
+}
+
 /* Frees an entry that is in no bucket any more, with its value. */
 void entry_free(struct keyspace *ks, struct entry *e);
 /* Frees a table's buckets, which hold nothing any more. */

@@ -881,6 +881,22 @@ tree_release(struct allocator *a, struct tree *t)
 	while (!tree_release_some(a, t, &steps));
 }
 
+uint64_t
+tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank)
+{
+	struct child root = {.node = t->root, .items = t->count}, *at = &root;
+	uint64_t first = 0; /* the rank of the first item below at */
+	while (at->node->references == 1) {
+		at->node = a->move(a, at->node, at->node->size);
+		if (at->node->level == 0)
+			break;
+		for (at = children(at->node); first + at->items <= rank; at++)
+			first += at->items;
+	}
+	t->root = root.node;
+	return first + at->items;
+}
+
 static size_t
 blobs_memory(const struct allocator *a, const struct tree_node *leaf)
 {

@@ -303,7 +303,7 @@ main(int argc, char **argv)
 	b.keys = argc > used + 1 ? (uint32_t)strtoul(argv[used + 1], NULL, 10) : KEYS;
 	prng_seed(&b.prng, 1);
 	allocator_init_libc(&b.libc);
-	if (b.keys < GROUP || arena_allocator_init(&b.arena, 0, 0, false) < 0 || !fill(&b)) {
+	if (b.keys < GROUP || arena_allocator_init(&b.arena, 0, 0) < 0 || !fill(&b)) {
 		fputs("bench_parts: no memory for so many keys: see its first lines\n", stderr);
 		return EXIT_FAILURE;
 	}

@@ -380,7 +380,7 @@ main(int argc, char **argv)
 		while (phases[b.first].work != XADD)
 			b.first++;
 	bool good = b.file != NULL && config_init(&b.config) &&
-		    arena_allocator_init(&b.arena, 0, 0, false) == 0;
+		    arena_allocator_init(&b.arena, 0, 0) == 0;
 	for (unsigned i = 0; i < PHASES && good; i++)
 		good = (b.least[i] = calloc(b.room, sizeof(*b.least[i]))) != NULL;
 	for (unsigned i = 0; i < ROUNDS * PHASES && good; i++)

@@ -37,19 +37,21 @@ add_keys(const struct server *s, const struct info_sums *sums, struct text *t)
 		 c->expire_capped, c->expire_ticks / per_ms);
 	text_add(t, "expired_fields:%lu\r\nevicted_keys:%lu\r\nevicted_clients:0\r\n",
 		 c->expired_fields, c->evicted_keys);
+	text_add(t, "active_defrag_hits:%lu\r\nactive_defrag_misses:%lu\r\n", c->moved_keys,
+		 c->kept_keys);
+	text_add(t, "active_defrag_key_hits:%lu\r\nactive_defrag_key_misses:%lu\r\n", c->moved_keys,
+		 c->kept_keys);
 	text_add(t, "total_eviction_exceeded_time:%lu\r\ncurrent_eviction_exceeded_time:%lu\r\n",
 		 sums->all_excess_us / 1000, sums->excess_us / 1000);
 	text_add(t, "keyspace_hits:%lu\r\nkeyspace_misses:%lu\r\n", c->keyspace_hits,
 		 c->keyspace_misses);
 }
 
-/* Nothing forks, moves values, tracks keys or has threads of its own for input and output. */
+/* Nothing forks, times its moving of values, tracks keys or has threads of its own for input and output. */
 static void
 add_what_never_happens(struct text *t)
 {
 	text_add(t, "latest_fork_usec:0\r\ntotal_forks:0\r\nslave_expires_tracked_keys:0\r\n"
-		    "active_defrag_hits:0\r\nactive_defrag_misses:0\r\n"
-		    "active_defrag_key_hits:0\r\nactive_defrag_key_misses:0\r\n"
 		    "total_active_defrag_time:0\r\ncurrent_active_defrag_time:0\r\n"
 		    "tracking_total_keys:0\r\ntracking_total_items:0\r\n"
 		    "tracking_total_prefixes:0\r\ndump_payload_sanitizations:0\r\n"

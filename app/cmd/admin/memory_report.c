@@ -39,7 +39,8 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	r->active += active_of(m, r->active == 0);
 	r->used += memory_used(m);
 	r->data += m->data->used;
-	r->not_evicted += memory_for_snapshot(m);
+	r->not_evicted += memory_not_counted(m);
+	r->moving += m->defrag.running;
 	r->startup += m->startup_bytes;
 	r->keys += keyspace_count(m->keys);
 	r->sessions += m->session_count;
@@ -147,6 +148,8 @@ memory_report_info(const struct server *server, const struct memory_report *r, s
 		 r->node.backlog + r->node.replicas, r->node.replicas);
 	text_add(t, "mem_clients_normal:%lu\r\nmem_cluster_links:%lu\r\nmem_aof_buffer:0\r\n",
 		 r->clients, r->node.links);
-	text_add(t, "mem_allocator:jemalloc\r\nactive_defrag_running:0\r\n"
-		    "lazyfree_pending_objects:0\r\nlazyfreed_objects:0\r\n");
+	text_add(t,
+		 "mem_allocator:jemalloc\r\nactive_defrag_running:%lu\r\n"
+		 "lazyfree_pending_objects:0\r\nlazyfreed_objects:0\r\n",
+		 r->moving);
 }

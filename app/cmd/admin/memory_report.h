@@ -21,9 +21,10 @@ struct text;
 
 struct memory_report { /* bytes of all lcores, and counts */
 	uint64_t used, peak, startup, data, active;
-	uint64_t not_evicted; /* of used: kept for a snapshot, and the replication stream */
+	uint64_t not_evicted; /* of used: snapshots, Lua and the replication stream */
 	uint64_t clients;     /* buffers of what serves clients */
 	uint64_t keys, sessions;
+	uint64_t moving;                /* lcores that move values: defrag.h */
 	uint64_t vm_eval, vm_functions; /* interpreters of scripts, and of functions */
 	struct node_memory node;
 };

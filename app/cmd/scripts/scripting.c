@@ -90,6 +90,16 @@ scripting_end_interpreters(struct server_group *group, enum script_kind kind)
 		end_interpreter(group->members[i]->scripting, kind);
 }
 
+uint64_t
+scripting_memory(const struct server *server)
+{
+	struct interpreter *const *all = server->scripting->interpreters;
+	uint64_t bytes = 0;
+	for (size_t i = 0; i < sizeof(server->scripting->interpreters) / sizeof(all[0]); i++)
+		bytes += all[i] != NULL ? interpreter_memory(all[i]) : 0;
+	return bytes;
+}
+
 void
 scripting_free(struct server *server)
 {

@@ -83,10 +83,10 @@ pieces_active(const struct allocator *a, bool refresh)
 }
 
 int
-arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool reserve_last)
+arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 {
 	struct pieces *pieces = malloc(sizeof(*pieces));
-	(void)socket_id, (void)reserve, (void)reserve_last;
+	(void)socket_id, (void)reserve;
 	ASSERT(pieces != NULL);
 	LIST_INIT(pieces);
 	*a = (struct allocator){.alloc = piece_alloc,
@@ -96,6 +96,11 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve, bool re
 				.usable = piece_usable,
 				.state = pieces};
 	return 0;
+}
+
+void
+arena_take_rest(void)
+{
 }
 
 void

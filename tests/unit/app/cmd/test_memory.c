@@ -247,7 +247,8 @@ START_TEST(keys_are_evicted_when_memory_has_run_out)
 	struct session_fixture *t = open_alone("allkeys-lru");
 	fill(t, 0, KEYS, "");
 	size_t full = t->server->data->used;
-	t->server->data->full_at = full;
+	_Atomic size_t lack = 4096;
+	t->server->data->lack = &lack;
 	for (unsigned i = KEYS; i < 2 * KEYS; i += 10) {
 		fill(t, i, i + 10, "");
 		next_turn(t);
@@ -257,16 +258,19 @@ START_TEST(keys_are_evicted_when_memory_has_run_out)
 	ck_assert_str_eq(session_fixture_line(t, "CONFIG SET maxmemory-policy noeviction"),
 			 "+OK\r\n");
 	uint64_t evicted = t->server->counters.evicted_keys;
-	t->server->data->full_at = 0;
+	lack = 0;
+	next_turn(t);
 	ck_assert_str_eq(session_fixture_line(t, "XADD s 1-1 a b"), "$3\r\n1-1\r\n");
 	ck_assert_str_eq(session_fixture_line(t, "XGROUP CREATE s g 0"), "+OK\r\n");
-	t->server->data->full_at = t->server->data->used;
+	lack = 4096;
 	next_turn(t);
 	ck_assert_str_eq(session_fixture_line(t, "SET a b"), OOM);
 	ck_assert_str_eq(
 		session_fixture_line(t, "XREADGROUP GROUP g c STREAMS s >"),
 		"*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n");
 	ck_assert_uint_eq(t->server->counters.evicted_keys, evicted);
+	lack = 0; /* the limit ends with the shortage */
+	ck_assert_str_eq(session_fixture_line(t, "SET a b"), "+OK\r\n");
 	session_fixture_close(t);
 }
 END_TEST

@@ -268,7 +268,6 @@ START_TEST(config_set_refuses_at_once_what_would_not_happen)
 		{"tls-port",             "0",        CONFIG_OK,      "0"                                },
 		{"tls-replication",      "yes",      CONFIG_REFUSED, "plain text"                       },
 		{"tls-cluster",          "yes",      CONFIG_REFUSED, "plain text"                       },
-		{"activedefrag",         "yes",      CONFIG_REFUSED, "use activedefrag no"              },
 		{"maxmemory-clients",    "5%",       CONFIG_REFUSED, "use maxmemory-clients 0"          },
 		{"maxmemory-clients",    "0%",       CONFIG_OK,      "0"                                },
 		{"list-compress-depth",  "1",        CONFIG_REFUSED, "use list-compress-depth 0"        },

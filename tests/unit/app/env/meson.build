@@ -1,4 +1,4 @@
-foreach name : ['card', 'clock', 'eal_output', 'launch', 'port_plan', 'port_watch', 'preempt', 'profile', 'resolver', 'service', 'vlan']
+foreach name : ['card', 'clock', 'eal_output', 'extents', 'launch', 'port_plan', 'port_watch', 'preempt', 'profile', 'resolver', 'service', 'vlan']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c', include_directories: root, override_options: quick, dependencies: [env_dep, check],
       c_args: dpdk_args + ['-DDRIVERS_CONFIG="' + meson.project_source_root() / 'drivers-config"']),

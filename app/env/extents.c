@@ -1,0 +1,101 @@
+/* app/env/extents.c - two red-black trees over the same ranges: by address, to find neighbours, and
+ * by size and then address, to find the best fit. */
+#include "app/env/extents.h"
+
+#include <stdint.h>
+
+#include "proto/base/assert.h"
+
+struct extent {
+	RB_ENTRY(extent) address_link, size_link;
+	uint8_t *at;
+	size_t size;
+};
+
+static int
+compare_addresses(const struct extent *a, const struct extent *b)
+{
+	return ((uintptr_t)a->at > (uintptr_t)b->at) - ((uintptr_t)a->at < (uintptr_t)b->at);
+}
+
+static int
+compare_sizes(const struct extent *a, const struct extent *b)
+{
+	return a->size != b->size ? (a->size > b->size) - (a->size < b->size)
+				  : compare_addresses(a, b);
+}
+
+/* NOLINTBEGIN: the functions are libbsd's. */
+RB_GENERATE_INTERNAL(extents_by_address, extent, address_link, compare_addresses,
+		     __attribute__((unused)) static)
+RB_GENERATE_INTERNAL(extents_by_size, extent, size_link, compare_sizes,
+		     __attribute__((unused)) static)
+/* NOLINTEND */
+
+static void
+insert(struct extents *set, uint8_t *at, size_t size)
+{
+	struct extent *e = (struct extent *)(void *)at;
+	if (size == 0)
+		return;
+	*e = (struct extent){.at = at, .size = size};
+	set->long_bytes += size >= EXTENT_LONG ? size : 0;
+	RB_INSERT(extents_by_address, &set->by_address, e);
+	RB_INSERT(extents_by_size, &set->by_size, e);
+}
+
+/* Removes a range from the set, and returns its size. */
+static size_t
+erase(struct extents *set, struct extent *e)
+{
+	set->long_bytes -= e->size >= EXTENT_LONG ? e->size : 0;
+	RB_REMOVE(extents_by_address, &set->by_address, e);
+	RB_REMOVE(extents_by_size, &set->by_size, e);
+	return e->size;
+}
+
+void
+extents_give(struct extents *set, void *at, size_t size)
+{
+	struct extent given = {.at = at, .size = size};
+	struct extent *next = RB_NFIND(extents_by_address, &set->by_address, &given);
+	struct extent *before = next != NULL ? RB_PREV(extents_by_address, &set->by_address, next)
+					     : RB_MAX(extents_by_address, &set->by_address);
+	ASSERT(next == NULL || given.at + size <= next->at);
+	ASSERT(before == NULL || before->at + before->size <= given.at);
+	if (next != NULL && given.at + size == next->at)
+		given.size += erase(set, next);
+	if (before != NULL && before->at + before->size == given.at) {
+		given.at = before->at;
+		given.size += erase(set, before);
+	}
+	insert(set, given.at, given.size);
+}
+
+/* Takes size bytes at an offset of a range, and keeps what lies around them. */
+static void *
+cut(struct extents *set, struct extent *e, size_t offset, size_t size)
+{
+	uint8_t *at = e->at;
+	size_t whole = erase(set, e);
+	insert(set, at, offset);
+	insert(set, at + offset + size, whole - offset - size);
+	return at + offset;
+}
+
+void *
+extents_take(struct extents *set, size_t size, size_t alignment)
+{
+	struct extent wanted = {.size = size +
+					(alignment > EXTENT_PAGE ? alignment - EXTENT_PAGE : 0)};
+	struct extent *e = RB_NFIND(extents_by_size, &set->by_size, &wanted);
+	return e != NULL ? cut(set, e, (size_t)(-(uintptr_t)e->at & (alignment - 1)), size) : NULL;
+}
+
+void *
+extents_take_at(struct extents *set, void *at, size_t size)
+{
+	struct extent wanted = {.at = at};
+	struct extent *e = RB_FIND(extents_by_address, &set->by_address, &wanted);
+	return e != NULL && e->size >= size ? cut(set, e, 0, size) : NULL;
+}

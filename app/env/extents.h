@@ -1,0 +1,31 @@
+/* app/env/extents.h - a set of free ranges of memory, in which neighbours merge.
+ *
+ * A range keeps its own tree nodes in its first bytes, so the set needs no other memory. Each
+ * operation takes a time in proportion to the logarithm of the number of ranges. Addresses and
+ * sizes are multiples of EXTENT_PAGE. The caller does the locking.
+ */
+#pragma once
+#include <stddef.h>
+
+#include <bsd/sys/tree.h>
+
+#define EXTENT_PAGE ((size_t)4096)
+
+#define EXTENT_LONG (16 * EXTENT_PAGE) /* any slab of jemalloc fits into such a range */
+
+struct extent;
+
+struct extents { /* all zero: empty */
+	RB_HEAD(extents_by_address, extent) by_address;
+	RB_HEAD(extents_by_size, extent) by_size;
+	size_t long_bytes; /* in ranges of at least EXTENT_LONG */
+};
+
+/* Adds a range, which must not overlap any in the set. */
+void extents_give(struct extents *set, void *at, size_t size);
+/* Takes size bytes from the smallest range that surely has them at this alignment, a power of two.
+ * Returns NULL if there is none. */
+void *extents_take(struct extents *set, size_t size, size_t alignment);
+/* Takes size bytes from the range that begins at this address. Returns NULL if there is none, or
+ * if it is too short. */
+void *extents_take_at(struct extents *set, void *at, size_t size);

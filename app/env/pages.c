@@ -1,0 +1,193 @@
+/* app/env/pages.c - keeps the free pages of each NUMA node, and gets more from EAL. */
+#include "app/env/pages.h"
+
+#include <pthread.h>
+#include <stdint.h>
+
+#include <rte_common.h>
+#include <rte_cycles.h>
+#include <rte_lcore.h>
+#include <rte_malloc.h>
+#include <rte_memory.h>
+
+#define BLOCK_MIN   ((size_t)1 << 20)
+#define BLOCK_SHARE 8u /* a new block is 1/8 of the pool */
+/* 1/32 of the pool and at least 4 MB should be free in long ranges. That serves the commands
+ * that maxmemory does not refuse, and the writes that come while keys are evicted or moved. */
+#define HEADROOM_SHARE 32u
+#define HEADROOM_MIN   ((size_t)4 << 20)
+/* Deleted keys leave scattered holes, so several times the missing bytes have to be freed. */
+#define LACK_FACTOR 4u
+/* pages_take_rest() leaves so much to the control lcore and the drivers, until the pool is full. */
+#define LEFT_SHARE 8u
+#define LEFT_MIN   ((size_t)16 << 20)
+
+static struct {
+	pthread_mutex_t lock;
+	struct extents sockets[RTE_MAX_NUMA_NODES];
+	size_t total;
+	size_t refused_from; /* EAL has lately refused blocks of this size and more, */
+	uint64_t retry_at;   /* and is not asked for them before this time (TSC) */
+} pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static struct {
+	_Atomic size_t bytes;
+} __rte_cache_aligned lack; /* every write reads it */
+
+static struct extents *
+extents_of(const void *at)
+{
+	if (rte_socket_count() == 1)
+		return &pool.sockets[0];
+	return &pool.sockets[rte_mem_virt2memseg_list(at)->socket_id];
+}
+
+/* Memory of the other sockets is slower, and better than none. */
+static void *
+take_near(size_t size, int socket_id)
+{
+	void *at = rte_malloc_socket("pages", size, EXTENT_PAGE, socket_id);
+	if (at == NULL && rte_socket_count() > 1)
+		at = rte_malloc_socket("pages", size, EXTENT_PAGE, SOCKET_ID_ANY);
+	return at;
+}
+
+static bool
+add_block(size_t size, int socket_id)
+{
+	size = RTE_ALIGN_CEIL(size, EXTENT_PAGE);
+	void *at = take_near(size, socket_id);
+	if (at == NULL)
+		return false;
+	extents_give(extents_of(at), at, size);
+	pool.total += size;
+	return true;
+}
+
+/* Adds a block of at least this size. Once the hugepages are used up, each further request would
+ * cost system calls, so there is only one for each size and second. */
+static bool
+grow(size_t least, int socket_id)
+{
+	least = RTE_MAX(least, BLOCK_MIN);
+	if (rte_rdtsc() >= pool.retry_at)
+		pool.refused_from = SIZE_MAX;
+	size_t size = RTE_MAX(least, pool.total / BLOCK_SHARE);
+	for (; least < pool.refused_from; size = RTE_MAX(least, size / 2)) {
+		if (size >= pool.refused_from)
+			continue;
+		if (add_block(size, socket_id))
+			return true;
+		pool.refused_from = size;
+		pool.retry_at = rte_rdtsc() + rte_get_tsc_hz();
+	}
+	return false;
+}
+
+static size_t
+missing_headroom(void)
+{
+	size_t wanted = RTE_MAX(HEADROOM_MIN, pool.total / HEADROOM_SHARE);
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES; i++)
+		wanted -= RTE_MIN(wanted, pool.sockets[i].long_bytes);
+	return wanted;
+}
+
+static void
+publish_lack(void)
+{
+	size_t bytes = LACK_FACTOR * missing_headroom();
+	if (atomic_load_explicit(&lack.bytes, memory_order_relaxed) != bytes)
+		atomic_store_explicit(&lack.bytes, bytes, memory_order_relaxed);
+}
+
+static void *
+take_from(struct extents *set, void *at, size_t size, size_t alignment)
+{
+	return at != NULL ? extents_take_at(set, at, size) : extents_take(set, size, alignment);
+}
+
+static void *
+take_free(int socket_id, void *at, size_t size, size_t alignment)
+{
+	unsigned near = rte_socket_count() > 1 && socket_id > 0 ? (unsigned)socket_id : 0;
+	void *taken = NULL;
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES && taken == NULL; i++)
+		taken = take_from(&pool.sockets[(near + i) % RTE_MAX_NUMA_NODES], at, size,
+				  alignment);
+	return taken;
+}
+
+static void *
+take_shared(int socket_id, void *at, size_t size, size_t alignment)
+{
+	pthread_mutex_lock(&pool.lock);
+	void *taken = take_free(socket_id, at, size, alignment);
+	if (taken == NULL && at == NULL && grow(size + alignment - EXTENT_PAGE, socket_id))
+		taken = take_free(socket_id, NULL, size, alignment);
+	while (missing_headroom() > 0 && grow(BLOCK_MIN, socket_id))
+		;
+	publish_lack();
+	pthread_mutex_unlock(&pool.lock);
+	return taken;
+}
+
+bool
+pages_open(struct page_user *user, int socket_id, size_t reserve)
+{
+	*user = (struct page_user){.socket_id = socket_id, .reserve_size = reserve};
+	if (reserve == 0)
+		return true;
+	user->reserve = take_near(reserve, socket_id);
+	if (user->reserve != NULL)
+		extents_give(&user->reserve_free, user->reserve, reserve);
+	return user->reserve != NULL;
+}
+
+void *
+pages_take(struct page_user *user, void *at, size_t size, size_t alignment)
+{
+	void *taken = take_from(&user->reserve_free, at, size, alignment);
+	if (taken == NULL)
+		taken = take_shared(user->socket_id, at, size, alignment);
+	user->taken += taken != NULL ? size : 0;
+	return taken;
+}
+
+void
+pages_give(struct page_user *user, void *at, size_t size)
+{
+	user->taken -= size;
+	if ((uintptr_t)at - (uintptr_t)user->reserve < user->reserve_size) {
+		extents_give(&user->reserve_free, at, size);
+		return;
+	}
+	pthread_mutex_lock(&pool.lock);
+	extents_give(extents_of(at), at, size);
+	publish_lack();
+	pthread_mutex_unlock(&pool.lock);
+}
+
+void
+pages_take_rest(void)
+{
+	struct rte_malloc_socket_stats stats;
+	pthread_mutex_lock(&pool.lock);
+	for (unsigned i = 0; i < rte_socket_count(); i++) {
+		int socket_id = rte_socket_id_by_idx(i);
+		size_t size = rte_malloc_get_socket_stats(socket_id, &stats) == 0
+				      ? stats.greatest_free_size
+				      : 0;
+		size_t left = RTE_MAX(LEFT_MIN, size / LEFT_SHARE);
+		if (size > left)
+			add_block(size - left, socket_id);
+	}
+	publish_lack();
+	pthread_mutex_unlock(&pool.lock);
+}
+
+const _Atomic size_t *
+pages_lack(void)
+{
+	return &lack.bytes;
+}

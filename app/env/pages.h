@@ -1,0 +1,34 @@
+/* app/env/pages.h - the one pool of pages under all arenas (arena.h), so that what one of them
+ * frees can be used by any other.
+ *
+ *     EAL's heap --large blocks--> pool <--pages--> jemalloc arenas --> keys, buffers
+ *
+ * Blocks never go back to EAL. The pool has one mutex; a user belongs to one lcore at a time.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "app/env/extents.h"
+
+/* What one arena has of the pool. */
+struct page_user {
+	int socket_id; /* the NUMA node that is tried first */
+	size_t taken;
+	/* It uses this block of its own first, so that others cannot fill or fragment it. */
+	void *reserve;
+	size_t reserve_size;
+	struct extents reserve_free;
+};
+
+/* Initializes a user, with a reserve of so many bytes. Returns false if EAL does not have them. */
+bool pages_open(struct page_user *user, int socket_id, size_t reserve);
+/* Returns size bytes, or NULL. If at is not NULL they have to begin there. */
+void *pages_take(struct page_user *user, void *at, size_t size, size_t alignment);
+void pages_give(struct page_user *user, void *at, size_t size);
+/* Takes most of what EAL has left as one block, because only pages of the same block can merge.
+ * Call it when all fixed structures have been allocated. */
+void pages_take_rest(void);
+/* Returns the word for allocator.lack. */
+const _Atomic size_t *pages_lack(void);

@@ -1,0 +1,32 @@
+/* app/store/defrag.h - moves keys and values out of pages that are mostly empty, so that those can
+ * be used for values of other sizes.
+ *
+ * A pass visits all keys, in bounded steps. It begins when the waste, which is the allocator's
+ * mapped less used bytes, has grown by a share of its memory since the last pass. So the work is in
+ * proportion to what was deleted. Values that a snapshot, a reply or a copy refers to stay where
+ * they are, and so do long elements of collections and the entries of streams.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct keyspace;
+
+struct defrag_counters {
+	uint64_t moved, kept; /* keys */
+};
+
+struct defrag { /* all zero: no pass so far */
+	bool running;
+	struct defrag_counters step; /* of the last step */
+	size_t waste; /* at the start of the running pass, or the least since the last one */
+	/* The pass goes on here. If keys have changed meanwhile, it may miss some. */
+	uint32_t slot, bucket, entry;
+	uint64_t rank; /* in the entry's collection: collection_move_some() */
+};
+
+/* Begins a pass if one is due, which is much sooner while memory is short. Then it visits about so
+ * many allocations. Pointers to entries become invalid. */
+struct defrag_counters defrag_step(struct defrag *d, struct keyspace *ks, bool memory_is_short,
+				   unsigned steps);

@@ -1,0 +1,78 @@
+/* tests/unit/app/env/test_extents.c - free ranges against a map of pages. */
+#include "app/env/extents.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "proto/base/prng.h"
+#include "tests/unit/runner.h"
+
+#define PAGES 256u
+
+static _Alignas(16 * EXTENT_PAGE) uint8_t memory[PAGES][EXTENT_PAGE];
+
+START_TEST(the_smallest_range_that_fits_is_taken)
+{
+	struct extents set = {0};
+	extents_give(&set, memory[0], 8 * EXTENT_PAGE);
+	extents_give(&set, memory[10], 2 * EXTENT_PAGE);
+	extents_give(&set, memory[20], 4 * EXTENT_PAGE);
+	ck_assert_ptr_eq(extents_take(&set, 3 * EXTENT_PAGE, EXTENT_PAGE), memory[20]);
+	ck_assert_ptr_null(extents_take(&set, 9 * EXTENT_PAGE, EXTENT_PAGE));
+	extents_give(&set, memory[8], 2 * EXTENT_PAGE); /* joins both neighbours */
+	ck_assert_ptr_eq(extents_take(&set, 12 * EXTENT_PAGE, EXTENT_PAGE), memory[0]);
+}
+END_TEST
+
+START_TEST(an_allocation_grows_into_the_range_behind_it)
+{
+	struct extents set = {0};
+	extents_give(&set, memory[4], 4 * EXTENT_PAGE);
+	ck_assert_ptr_null(extents_take_at(&set, memory[3], EXTENT_PAGE));
+	ck_assert_ptr_null(extents_take_at(&set, memory[4], 5 * EXTENT_PAGE));
+	ck_assert_ptr_eq(extents_take_at(&set, memory[4], 3 * EXTENT_PAGE), memory[4]);
+	ck_assert_ptr_eq(extents_take_at(&set, memory[7], EXTENT_PAGE), memory[7]);
+}
+END_TEST
+
+START_TEST(no_page_is_lost_or_taken_twice)
+{
+	struct extents set = {0};
+	struct prng prng;
+	bool taken[PAGES] = {0};
+	prng_seed(&prng, 1);
+	extents_give(&set, memory, sizeof(memory));
+	for (unsigned round = 0; round < 20000; round++) {
+		size_t pages = 1 + prng_below(&prng, 6),
+		       alignment = EXTENT_PAGE << prng_below(&prng, 3);
+		uint8_t *at = extents_take(&set, pages * EXTENT_PAGE, alignment);
+		ck_assert_uint_eq((uintptr_t)at % alignment, 0);
+		for (size_t i = 0; at != NULL && i < pages; i++) {
+			size_t page = (size_t)(at - memory[0]) / EXTENT_PAGE + i;
+			ck_assert(!taken[page]);
+			taken[page] = true;
+			memset(memory[page], 0xff, 128);
+		}
+		for (size_t page = prng_below(&prng, PAGES), n = 0; page < PAGES && n < 6;
+		     page++, n++) {
+			if (taken[page])
+				extents_give(&set, memory[page], EXTENT_PAGE);
+			taken[page] = false;
+		}
+	}
+	for (size_t page = 0; page < PAGES; page++)
+		if (taken[page])
+			extents_give(&set, memory[page], EXTENT_PAGE);
+	ck_assert_uint_eq(set.long_bytes, sizeof(memory));
+	ck_assert_ptr_eq(extents_take(&set, sizeof(memory), EXTENT_PAGE), memory);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("extents", the_smallest_range_that_fits_is_taken,
+			 an_allocation_grows_into_the_range_behind_it,
+			 no_page_is_lost_or_taken_twice);
+}

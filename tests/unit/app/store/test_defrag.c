@@ -1,0 +1,133 @@
+/* tests/unit/app/store/test_defrag.c - passes over a keyspace, with an allocator that moves
+ * whatever it is offered and overwrites the old place. */
+#include "app/store/defrag.h"
+
+#include <string.h>
+
+#include "tests/unit/app/store/keys.h"
+#include "tests/unit/app/store/limited.h"
+#include "tests/unit/runner.h"
+
+#define KEYS    3000u
+#define MEMBERS 20000u
+#define MB      ((size_t)1 << 20)
+
+static const struct collection_rules rules = {.zset_entries_max = 128, .zset_value_max = 64};
+static struct limited memory;
+static size_t moved_bytes;
+
+static void *
+move(struct allocator *a, void *at, size_t size)
+{
+	void *moved = malloc(size);
+	(void)a;
+	memcpy(moved, at, size);
+	explicit_bzero(at, size);
+	free(at);
+	moved_bytes += size;
+	return moved;
+}
+
+static struct span
+value_of(uint32_t n)
+{
+	static uint8_t bytes[2 * ENTRY_INLINE_MAX];
+	memset(bytes, (int)(n % 256), sizeof(bytes));
+	return (struct span){bytes, n % 100 == 0 ? sizeof(bytes) : n % 100};
+}
+
+/* Key number KEYS is a sorted set, and those before it are strings. */
+static struct keyspace *
+filled(void)
+{
+	static const uint8_t secret[16] = "sixteen bytes ok";
+	struct key key;
+	char name[NAME_SIZE];
+	limited_init(&memory);
+	memory.table.move = move;
+	struct keyspace *ks = keyspace_create(&memory.table, secret);
+	struct collection *c = collection_create(&memory.table, VALUE_ZSET);
+	for (uint32_t n = 0; n < MEMBERS; n++) {
+		key_for(ks, n, &key, name);
+		ck_assert_int_eq(
+			zset_put(&memory.table, &rules, c, (struct span){key.at, key.len}, n),
+			PUT_NEW);
+		if (n < KEYS)
+			ck_assert_int_eq(keyspace_put(ks, &key, value_of(n), 0), KEY_OK);
+	}
+	key_for(ks, KEYS, &key, name);
+	ck_assert_int_eq(keyspace_put_collection(ks, &key, c, 0), KEY_OK);
+	return ks;
+}
+
+static struct entry *
+find(struct keyspace *ks, uint32_t n)
+{
+	struct key key;
+	char name[NAME_SIZE];
+	key_for(ks, n, &key, name);
+	return keyspace_find(ks, &key, 0);
+}
+
+/* Returns the bytes that were moved, if the allocator has this much waste. */
+static size_t
+run_pass(struct defrag *d, struct keyspace *ks, size_t waste, bool memory_is_short)
+{
+	moved_bytes = 0;
+	memory.table.mapped = memory.table.used + waste;
+	do
+		ck_assert_uint_le(defrag_step(d, ks, memory_is_short, 16).moved, 64);
+	while (d->running);
+	return moved_bytes;
+}
+
+START_TEST(a_pass_moves_everything_and_changes_nothing)
+{
+	struct defrag d = {0};
+	struct keyspace *ks = filled();
+	size_t zset_bytes = collection_memory(&memory.table, entry_collection(find(ks, KEYS)));
+	ck_assert_uint_gt(run_pass(&d, ks, 100 * MB, false), zset_bytes + (size_t)KEYS * 100);
+	keyspace_check(ks);
+	for (uint32_t n = 0; n < KEYS; n++)
+		ck_assert(span_equal(entry_value(find(ks, n)), value_of(n)));
+	collection_check(entry_collection(find(ks, KEYS)));
+	ck_assert_uint_eq(collection_count(entry_collection(find(ks, KEYS))), MEMBERS);
+	keyspace_destroy(ks);
+	ck_assert_uint_eq(memory.table.used, 0);
+}
+END_TEST
+
+START_TEST(what_a_snapshot_refers_to_stays)
+{
+	struct defrag d = {0};
+	struct keyspace *ks = filled();
+	struct entry *string = keyspace_ref(ks, find(ks, 100)),
+		     *zset = keyspace_ref(ks, find(ks, KEYS));
+	ck_assert_uint_gt(run_pass(&d, ks, 100 * MB, false), 0);
+	ck_assert_ptr_eq(entry_blob(string), entry_blob(find(ks, 100)));
+	collection_check(entry_collection(zset));
+	keyspace_unref(ks, string);
+	keyspace_unref(ks, zset);
+	keyspace_destroy(ks);
+}
+END_TEST
+
+START_TEST(only_new_waste_begins_a_pass)
+{
+	struct defrag d = {0};
+	struct keyspace *ks = filled();
+	ck_assert_uint_eq(run_pass(&d, ks, 2 * MB, false), 0);
+	ck_assert_uint_gt(run_pass(&d, ks, 2 * MB, true), 0);
+	ck_assert_uint_eq(run_pass(&d, ks, 2 * MB, true), 0);
+	ck_assert_uint_gt(run_pass(&d, ks, 100 * MB, false), 0);
+	ck_assert_uint_eq(run_pass(&d, ks, 100 * MB, false), 0);
+	keyspace_destroy(ks);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("defrag", a_pass_moves_everything_and_changes_nothing,
+			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass);
+}
