@@ -447,6 +447,25 @@ cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint
 	replies_follow(&node->replies, node->cluster, &facts);
 }
 
+void
+cluster_node_take_open_slots(struct cluster_node *node, struct span list, struct resp_writer *w)
+{
+	for (size_t begin = 0, at = 0; at + NODE_ID_LEN + 1 < list.len; at++) {
+		if (list.at[at] != '<' && list.at[at] != '>')
+			continue;
+		struct span argv[] = {
+			SPAN("CLUSTER"),
+			SPAN("SETSLOT"),
+			{list.at + begin,  at - begin },
+			list.at[at] == '>' ? SPAN("MIGRATING") : SPAN("IMPORTING"),
+			{list.at + at + 1, NODE_ID_LEN}
+                };
+		cluster_node_replicated(node, argv, RTE_DIM(argv), w);
+		at += NODE_ID_LEN + 1;
+		begin = at + 1;
+	}
+}
+
 uint64_t
 cluster_node_durable(const struct cluster_node *node)
 {

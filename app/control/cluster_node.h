@@ -142,6 +142,10 @@ void cluster_node_replicated(struct cluster_node *node, const struct span *argv,
 			     struct resp_writer *w);
 /* Reports that a full sync from our primary has ended. */
 void cluster_node_resynced(struct cluster_node *node);
+/* Opens the slots that a Valkey primary's snapshot lists, as "slot>id," or "slot<id,". Replies go
+ * to w. */
+void cluster_node_take_open_slots(struct cluster_node *node, struct span list,
+				  struct resp_writer *w);
 /* Passes a SETSLOT for each open slot of this primary to hooks.replicate. */
 void cluster_node_replicate_open_slots(struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */

@@ -1,5 +1,6 @@
 /* app/ipc/cluster_words.h - a CLUSTER command that travels in the replication stream, as mail
- * between the control lcore and data lcore 1 (MAIL_CLUSTER_WORDS). Any lcore may call this. */
+ * between the control lcore and data lcore 1 (MAIL_CLUSTER_WORDS). A single word for the control
+ * lcore is the list of open slots in a snapshot. Any lcore may call this. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

@@ -421,7 +421,10 @@ take_words(struct control_calls *o, struct cluster_words *words)
 {
 	struct resp_writer bin = {.sink = &call_nowhere, .protocol = 2};
 	watch_syncs(o); /* the command may be the first one after a full sync */
-	cluster_node_replicated(o->cluster, words->argv, words->argc, &bin);
+	if (words->argc == 1)
+		cluster_node_take_open_slots(o->cluster, words->argv[0], &bin);
+	else
+		cluster_node_replicated(o->cluster, words->argv, words->argc, &bin);
 	rte_free(words);
 }
 

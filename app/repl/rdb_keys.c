@@ -30,9 +30,19 @@ rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *al
 	rdb_reader_init(&keys->reader, &limits, keys->scratch, sizeof(keys->scratch));
 }
 
+static void
+free_open_slots(struct rdb_keys *keys)
+{
+	if (keys->open_slots.at != NULL)
+		keys->allocator->release(keys->allocator, (void *)(uintptr_t)keys->open_slots.at,
+					 keys->open_slots.len);
+	keys->open_slots = (struct span){0};
+}
+
 void
 rdb_keys_free(struct rdb_keys *keys)
 {
+	free_open_slots(keys);
 	if (keys->room != NULL)
 		keys->allocator->release(keys->allocator, keys->room, keys->room_len);
 	if (keys->key_room != NULL)
@@ -204,6 +214,16 @@ take_part(struct rdb_keys *keys, enum rdb_event event)
 	return RDB_KEYS_BAD_VALUE;
 }
 
+/* Without memory we have no open slots, like a replica of Redis. */
+static void
+keep_open_slots(struct rdb_keys *keys, struct span list)
+{
+	free_open_slots(keys);
+	uint8_t *copy = list.len > 0 ? keys->allocator->alloc(keys->allocator, list.len) : NULL;
+	if (copy != NULL)
+		keys->open_slots = (struct span){memcpy(copy, list.at, list.len), list.len};
+}
+
 static void
 note_history(struct rdb_keys *keys, struct span name, struct span value)
 {
@@ -216,6 +236,8 @@ note_history(struct rdb_keys *keys, struct span name, struct span value)
 		memcpy(keys->history.id, value.at, value.len);
 	else if (span_is(name, "repl-offset"))
 		(void)!number_parse(value.at, value.len, &keys->history.offset);
+	else if (span_is(name, "cluster-slot-states"))
+		keep_open_slots(keys, value);
 	else if (span_is(name, "repl-stream-db"))
 		(void)!number_parse(value.at, value.len, &keys->history.db);
 	if (rdb_keys_have_history(keys) && !keys->feeds_expired)

@@ -61,6 +61,7 @@ struct rdb_keys {
 		char id[RDB_KEYS_ID_LEN];
 		int64_t offset, db; /* -1: not told */
 	} history;
+	struct span open_slots; /* a copy of the aux field in which Valkey lists them */
 	/* Called for each slot range of an atomic slot import that Valkey had under way. job is
 	 * valid during the call, and cut to RDB_KEYS_ID_LEN bytes. The callback may be NULL. */
 	void (*slot_import)(void *owner, struct span job, uint16_t first, uint16_t last);

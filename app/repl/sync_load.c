@@ -12,6 +12,7 @@
 
 #include "app/cmd/command.h"
 #include "app/ipc/barrier.h"
+#include "app/ipc/cluster_words.h"
 #include "app/store/slot_table.h"
 
 void
@@ -186,12 +187,14 @@ finish_loading(struct repl_lcore *l)
 	sync_file_end(l);
 	repl->stream_db = s->keys.history.db > 0 ? s->keys.history.db : 0;
 	repl->load.empty += s->keys.empty;
-	rdb_keys_free(&s->keys);
 	memcpy(repl->id, s->id, sizeof(repl->id));
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
 	repl->backlog = true;
 	atomic_fetch_add_explicit(&repl->loads, 1, memory_order_relaxed);
+	if (repl->slots != NULL && s->keys.open_slots.len > 0)
+		cluster_words_send(l->mailboxes, l->self, 0, &s->keys.open_slots, 1);
+	rdb_keys_free(&s->keys);
 	stream_restart(&repl->stream, s->offset);
 	sync_set_state(s, SYNC_STREAMING);
 	sync_introduce(l);

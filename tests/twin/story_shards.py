@@ -128,13 +128,20 @@ def a_replica_is_a_primary_in_the_reply_after_takeover(_a, x, _b, _c):
     check(role[0] == "master", f"ROLE says {role[0]}")
 
 
-def open_slot_outlives(source, replica, target):
+def open_slot_outlives(source, replica, target, joins_late=False):
     moved, stayed = source.key("moved"), source.key("stayed")
     slot = source.ask("CLUSTER", "KEYSLOT", moved)
     source.pipeline([("SET", moved, 1), ("SET", stayed, 2)])
     target.ask("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id())
     source.ask("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
     source.ask("MIGRATE", *target.address, moved, 0, 5000)
+    if joins_late:
+        replica.ask("CLUSTER", "RESET")
+        replica.ask("CLUSTER", "MEET", *source.address)
+        wait_until(lambda: replica.cluster_info("cluster_state") == "ok"
+                   and replica.says("CLUSTER", "REPLICATE", source.id()) == "OK", "it follows again")
+        wait_until(lambda: f"[{slot}->-" in replica.ask("CLUSTER", "NODES"), "it has the open slot")
+        wait_until(replica.known_as_replica, "its peers know its role")
     same_data(source, replica)
     source.kill()
     wait_until(lambda: replica.leads() and replica.serves(), f"{replica} leads")
@@ -158,6 +165,18 @@ def an_open_slot_reaches_a_stock_replica(x, a, b, _c):
 def an_open_slot_reaches_a_replica_of_the_same_kind(x1, x2, b, _c):
     """The same with X1 as the source and X2 as its replica."""
     open_slot_outlives(x1, x2, b)
+
+
+@story("A X, B, C", peers="valkey-9.1")
+def an_open_slot_comes_with_a_full_sync(a, x, b, _c):
+    """X becomes A's replica while the slot is open."""
+    open_slot_outlives(a, x, b, joins_late=True)
+
+
+@story("X A, B, C", peers="valkey-9.1")
+def an_open_slot_reaches_a_stock_replica_after_a_full_sync(x, a, b, _c):
+    """A becomes X's replica while the slot is open."""
+    open_slot_outlives(x, a, b, joins_late=True)
 
 
 @story("X, B D, C", peers="valkey-9.1")
