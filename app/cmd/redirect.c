@@ -117,6 +117,20 @@ replica_may_read(const struct server *server, const struct call *call, uint32_t 
 		 (call_flags(call) & COMMAND_READONLY)));
 }
 
+/* As in Valkey, a replica treats a READONLY client's reads of an open slot as its primary would.
+ * Returns the word that applies to the call. */
+static uint32_t
+word_for_reader(const struct server *server, const struct call *call, uint32_t word)
+{
+	uint32_t goes_to = slot_word_goes_to(word);
+	if (goes_to == 0 || !(call->session->flags & SESSION_READONLY) ||
+	    !(call_flags(call) & COMMAND_READONLY))
+		return word;
+	return is_our_primarys(server->group->slots, word)
+		       ? slot_word(SLOT_MIGRATING, goes_to)
+		       : slot_word(SLOT_IMPORTING, slot_word_node(word));
+}
+
 bool
 redirect_slot_is_here(const struct server *server, uint16_t slot)
 {
@@ -228,6 +242,7 @@ redirect_check(struct server *server, const struct call *call, struct resp_write
 	    call->command->first_key == call->command->last_key && call->command->first_key != 0 &&
 	    call->command->find_keys == NULL)
 		return REDIRECT_NONE;
+	word = word_for_reader(server, call, word);
 	enum redirect redirect = REDIRECT_NONE;
 	if (slot_word_state(word) == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;

@@ -37,6 +37,11 @@ word_of(const struct cluster *c, uint16_t slot, uint32_t old)
 		return word_until_saved(c, old);
 	if (c->importing_from[slot] != NODE_NONE && node_is_primary(&c->nodes[0]))
 		return slot_word(SLOT_IMPORTING, owner);
+	uint32_t primary = c->nodes[0].primary;
+	if (primary != NODE_NONE && owner == primary && target != NODE_NONE && target != primary)
+		return slot_word_open(owner, target);
+	if (primary != NODE_NONE && owner != primary && c->importing_from[slot] != NODE_NONE)
+		return slot_word_open(owner, primary);
 	return slot_word(SLOT_REMOTE, owner);
 }
 

@@ -1,7 +1,7 @@
 /* app/store/slot_table.h - who serves each hash slot, and where clients are sent. The control lcore
  * writes it, except for some bits of mode; any lcore may read it.
  *
- *     words[slot]       state:4  node:16                 one relaxed load per request
+ *     words[slot]       goes_to:12  state:4  node:16     one relaxed load per request
  *     mode              cluster ok, we are a replica ... one more where it matters
  *     endpoints[node]   "10.0.0.7:6379", guarded by a version: only a redirection reads it
  *     lcore_ports[node] first:16 count:8   of a node whose data lcores have ports
@@ -82,7 +82,19 @@ slot_word(enum slot_state state, uint32_t node)
 static inline enum slot_state
 slot_word_state(uint32_t word)
 {
-	return (enum slot_state)(word >> 16);
+	return (enum slot_state)(word >> 16 & 0xf);
+}
+/* At a replica, a SLOT_REMOTE word of an open slot also names the node that gets the slot. That is
+ * our primary if it imports the slot. 0: the slot is not open. */
+static inline uint32_t
+slot_word_goes_to(uint32_t word)
+{
+	return word >> 20;
+}
+static inline uint32_t
+slot_word_open(uint32_t owner, uint32_t goes_to)
+{
+	return slot_word(SLOT_REMOTE, owner) | goes_to << 20;
 }
 static inline uint32_t
 slot_word_node(uint32_t word)
