@@ -273,6 +273,15 @@ memory_flush(struct server *server)
 }
 
 void
+memory_trim(struct server *server)
+{
+	if (server->data->trim != NULL)
+		server->data->trim(server->data);
+	if (server->allocator->trim != NULL)
+		server->allocator->trim(server->allocator);
+}
+
+void
 memory_config_changed(struct server *server)
 {
 	const struct config *config = &server->config;

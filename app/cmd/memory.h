@@ -48,6 +48,8 @@ bool memory_make_room(struct server *server, const struct call *call);
  * lcore or inside a barrier.
  */
 void memory_flush(struct server *server);
+/* Lets the allocators give back what they cache. Call it when deleted data has been freed. */
+void memory_trim(struct server *server);
 /* Call this when maxmemory, its policy or the policy's settings may have changed. */
 void memory_config_changed(struct server *server);
 /* Continues the eviction that calls have left over, and moves values (defrag.h). Call it once per turn. */

@@ -744,6 +744,8 @@ server_tick(struct server *server, uint64_t budget_us)
 	memory_tick(server);
 	feed_shrink(server);
 	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
+	if (!server->lazyfree_pending)
+		memory_trim(server);
 	bool rounds = server->now_us >= server->active_expire_at_us;
 	blocked_clients_tick(server, rounds);
 	if (!rounds)

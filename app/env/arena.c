@@ -16,6 +16,7 @@
 /* A page that is up to 1/8 fuller than the average of its size class is emptied too, so that
  * evenly filled pages do not all stay. */
 #define MOVE_MARGIN 8u
+#define TRIM_BYTES  ((size_t)8 << 20) /* freed since the cache was last emptied */
 
 /* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them. */
 __attribute__((used, visibility("default"))) const char *malloc_conf = "retain:false";
@@ -26,6 +27,7 @@ struct arena {
 	struct page_user pages;
 	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
 	unsigned index, tcache;
+	size_t peak;     /* of pages.taken, since the cache was last emptied */
 	size_t query[3]; /* the MIB of experimental.utilization.query */
 };
 
@@ -44,6 +46,7 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 	if (at == NULL)
 		return NULL;
 	arena->table->mapped = arena->pages.taken;
+	arena->peak = RTE_MAX(arena->peak, arena->pages.taken);
 	if (*zero)
 		memset(at, 0, size);
 	*commit = true;
@@ -180,6 +183,16 @@ arena_move(struct allocator *a, void *at, size_t size)
 	return moved;
 }
 
+static void
+arena_trim(struct allocator *a)
+{
+	struct arena *arena = a->state;
+	if (arena->peak - arena->pages.taken < TRIM_BYTES)
+		return;
+	mallctl("tcache.flush", NULL, NULL, &arena->tcache, sizeof(arena->tcache));
+	arena->peak = arena->pages.taken;
+}
+
 static size_t
 arena_active(const struct allocator *a, bool refresh)
 {
@@ -239,6 +252,7 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 				.usable = arena_usable,
 				.active = arena_active,
 				.move = moves ? arena_move : NULL,
+				.trim = arena_trim,
 				.mapped = a->mapped,
 				.lack = pages_lack(),
 				.state = arena};

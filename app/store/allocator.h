@@ -23,6 +23,9 @@ struct allocator {
 	/* Moves an allocation if that helps to empty a page, and returns its address. It may be
 	 * NULL. */
 	void *(*move)(struct allocator *a, void *at, size_t size);
+	/* Empties the allocator's cache if much has been freed, since each place that it keeps
+	 * holds a page. It may be NULL. */
+	void (*trim)(struct allocator *a);
 	size_t used;   /* bytes handed out, as usable() counts them */
 	size_t mapped; /* bytes of the pages from which they come */
 	/* This is 0 until the node's memory is about to run out, and then the bytes that should be

@@ -52,9 +52,8 @@ def large_script(r, size):
     assert r.eval(script, 0, size // 20000) == size // 20000
 
 
-def growing_bitmap(r, size):
-    for at in range(0, size // 2, MB):
-        r.setbit("bits", 8 * at, 1)
+def large_value(r, size):
+    assert r.setrange("value", size // 20, "x") == size // 20 + 1
 
 
 def abandoned_request(r, size):
@@ -64,17 +63,26 @@ def abandoned_request(r, size):
     return client
 
 
+@pytest.mark.long
 def test_a_used_node_takes_as_much_as_a_fresh_one():
     with Node("--maxclients", "100", memory=360) as node:
         r = node.redis()
         fresh = capacity(r, "key")
-        for history in (hash_tags_in_turn, long_reply, large_script, growing_bitmap, abandoned_request):
+        for history in (hash_tags_in_turn, long_reply, large_script, large_value, abandoned_request):
             flush(r)
             kept = history(r, fresh * len(LARGE))
             flush(r)
             assert capacity(r, "key") >= 0.95 * fresh, (history.__name__, kept)
 
 
+def test_a_growing_bitmap_leaves_no_earlier_sizes_behind():
+    with Node(memory=400) as node:
+        r = node.redis()
+        for at in range(0, 120 * MB, MB):
+            assert r.setbit("bits", 8 * at, 1) == 0
+
+
+@pytest.mark.long
 def test_pages_of_deleted_small_values_are_used_for_large_ones():
     keys = 100000
     with Node("--maxclients", "100", memory=300) as node:
@@ -89,6 +97,7 @@ def test_pages_of_deleted_small_values_are_used_for_large_ones():
         assert r.mget(left) == [b"%d" % i + SMALL * 2 for i in left]
 
 
+@pytest.mark.long
 def test_a_full_cache_refuses_no_write_when_values_grow():
     with Node("--maxclients", "100", "--maxmemory-policy", "allkeys-lru", memory=300) as node:
         r = node.redis()
