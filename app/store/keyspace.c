@@ -450,7 +450,7 @@ about_to_change(struct keyspace *ks, const struct key *key)
 {
 	ks->counters.changes++;
 	if (__builtin_expect(ks->guard != NULL, 0))
-		guard_end_piece(ks, key->slot, key->hash);
+		guard_end_key(ks, key->slot, key->hash);
 	report_change(ks, (struct span){key->at, key->len}, key->hash);
 }
 
@@ -587,7 +587,7 @@ void
 keyspace_edit(struct keyspace *ks, const struct key *key)
 {
 	if (__builtin_expect(ks->guard != NULL, 0))
-		guard_end_piece(ks, key->slot, key->hash);
+		guard_end_key(ks, key->slot, key->hash);
 }
 
 void

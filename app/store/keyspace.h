@@ -6,9 +6,9 @@
  * K3  When memory is refused nothing has changed (KEY_FULL).
  * K4  An entry that was there during a whole scan is visited by it at least once.
  * K5  A snapshot is copy-on-write. It guards all keys, then takes them in pieces of 10 to 20.
- *     Before the first change in a guarded piece all its entries go to watch->take, and its guard
- *     ends. keyspace_ref() keeps an entry for longer, and shares large values instead of copying
- *     them.
+ *     Before the first change of a guarded key its entry goes to watch->take, perhaps with a
+ *     neighbour. keyspace_ref() keeps an entry for longer, and shares large values instead of
+ *     copying them.
  * K6  Callers change a collection between keyspace_edit() and keyspace_edited(). Large ones are
  *     released in steps.
  * Times are Unix times in ms.

@@ -166,9 +166,9 @@ void entry_free(struct keyspace *ks, struct entry *e);
 /* Frees a table's buckets, which hold nothing any more. */
 void table_release(struct keyspace *ks, struct table *t);
 
-/* Takes the piece of this hash for the snapshot (K5). While something is guarded, call it before an
+/* Takes the key with this hash for the snapshot (K5). While something is guarded, call it before an
  * entry changes or is added. */
-void guard_end_piece(struct keyspace *ks, uint16_t slot, uint64_t hash);
+void guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash);
 /* Takes all pieces of a slot. Only after that may its table be replaced by a smaller one. */
 void guard_end_slot(struct keyspace *ks, uint16_t slot);
 /* guard_move() records that a flush has moved the guarded tables. guard_needs() returns whether the

@@ -230,7 +230,7 @@ START_TEST(what_is_taken_is_the_state_at_the_cut)
 }
 END_TEST
 
-START_TEST(a_guard_ends_with_the_first_change_of_its_piece)
+START_TEST(a_guard_ends_with_the_first_change_of_its_key)
 {
 	struct key one, other;
 	setup(1);
@@ -245,7 +245,9 @@ START_TEST(a_guard_ends_with_the_first_change_of_its_piece)
 	keyspace_put(f.keys, &one, SPAN("4"), 0);
 	ck_assert_uint_eq(f.before_change, 1);
 	ck_assert_uint_eq(f.taken[1].number, 1);
-	ck_assert(!take_next());
+	while (take_next())
+		;
+	check_taken();
 	teardown();
 }
 END_TEST
@@ -276,6 +278,23 @@ START_TEST(a_large_slot_is_taken_in_pieces)
 	while (take_next())
 		pieces++;
 	ck_assert_uint_ge(pieces, NAMES / 100);
+	check_taken();
+	teardown();
+}
+END_TEST
+
+START_TEST(writes_to_a_tenth_of_the_keys_take_less_than_a_fifth)
+{
+	setup(1);
+	for (uint32_t n = 0; n < NAMES; n++)
+		put_in_one_slot(n);
+	cut();
+	for (uint32_t n = 0; n < NAMES; n += 10)
+		put_in_one_slot(n);
+	ck_assert_uint_ge(f.before_change, NAMES / 10);
+	ck_assert_uint_lt(f.before_change, NAMES / 5);
+	while (take_next())
+		;
 	check_taken();
 	teardown();
 }
@@ -384,8 +403,10 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("keyspace_guard", a_guard_ends_with_the_first_change_of_its_piece,
-			 a_large_slot_is_taken_in_pieces, a_slot_that_became_empty_is_not_guarded,
-			 what_is_held_stays_as_it_was, a_change_that_is_refused_is_none,
-			 a_replica_keeps_what_has_expired, what_is_taken_is_the_state_at_the_cut);
+	return RUN_CASES("keyspace_guard", a_guard_ends_with_the_first_change_of_its_key,
+			 a_large_slot_is_taken_in_pieces,
+			 writes_to_a_tenth_of_the_keys_take_less_than_a_fifth,
+			 a_slot_that_became_empty_is_not_guarded, what_is_held_stays_as_it_was,
+			 a_change_that_is_refused_is_none, a_replica_keeps_what_has_expired,
+			 what_is_taken_is_the_state_at_the_cut);
 }
