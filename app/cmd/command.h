@@ -54,6 +54,7 @@ struct server {
 	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
+	bool was_short;                /* memory has run out at some time */
 	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
 	bool lazyfree_pending; /* deleted data is still being freed in steps */
 	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
@@ -109,6 +110,8 @@ struct server {
 	struct refusal_counters refusals;
 	struct evict_pool victims;
 	struct defrag defrag;
+	/* memory.h V8: the size that is needed, and the bytes that may still be evicted for it. */
+	size_t range_size, range_credit;
 };
 
 /* Works as call_identify_alone(), for a command of a running script. If its key is the script's

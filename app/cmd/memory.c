@@ -14,6 +14,10 @@
 #define CALL_MOVES_MAX      16384u
 #define PASS_SHARE          128u /* a pass ends before writes have brought 1/128 of the memory */
 #define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
+#define RANGE_SIZE_MIN      16384u
+#define RANGE_SIZE_SHARE    32u  /* no room is made for more than 1/32 of the memory at once */
+#define RANGE_CREDIT_SHARE  16u  /* one range may cost 1/16 of the memory */
+#define RANGE_STEP_COST     256u /* the least credit that a step takes, so that it ends */
 
 uint64_t
 memory_used(const struct server *server)
@@ -61,6 +65,7 @@ limit_of_pages(struct server *server)
 	_Atomic uint64_t *full_at = &server->group->budget.full_at;
 	uint64_t lack = allocator_lack(server->data);
 	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
+	server->was_short |= lack > 0;
 	if ((lack > 0) != (at > 0)) {
 		at = lack > 0 ? used_by_all_about(server) : 0;
 		atomic_store_explicit(full_at, at, memory_order_relaxed);
@@ -108,6 +113,8 @@ static bool
 leaves_to_others(struct server *server, const struct evict_rule *rule, uint64_t score)
 {
 	uint64_t limit = memory_limit(server);
+	if (limit == UINT64_MAX || used_by_all_about(server) <= limit) /* the others do not evict */
+		return false;
 	uint64_t excess =
 		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
 	bool better = false;
@@ -230,9 +237,47 @@ move_for_call(struct server *server, const struct call *call)
 		move_some(server, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
 }
 
+/* Returns the allocation that the call's longest argument needs, or 0 if a slab can hold it. */
+static size_t
+range_for(const struct call *call)
+{
+	size_t longest = 0;
+	for (uint32_t i = 1; i < call->argc; i++)
+		longest = call->argv[i].len > longest ? call->argv[i].len : longest;
+	return longest >= RANGE_SIZE_MIN ? sizeof(struct blob) + longest : 0;
+}
+
+/* V8 */
+static void
+make_range(struct server *server, const struct call *call)
+{
+	struct allocator *a = server->data;
+	server->was_short |= a->refused > 0;
+	size_t size = server->was_short ? range_for(call) : 0;
+	size = a->refused > size ? a->refused : size;
+	if (size > 0 && size <= a->mapped / RANGE_SIZE_SHARE) {
+		server->range_size = size;
+		server->range_credit = a->mapped / RANGE_CREDIT_SHARE;
+	}
+	if (server->config.maxmemory_policy == EVICT_NOTHING || is_exempt(server) ||
+	    server->writes_paused)
+		server->range_credit = 0;
+	bool more = true;
+	for (unsigned n = 0; more && n < EVICT_TURN_MAX && server->range_credit > 0; n++) {
+		size_t before = a->used;
+		void *at = a->alloc(a, server->range_size);
+		a->release(a, at, server->range_size);
+		more = at == NULL && evict_one(server);
+		size_t cost = RANGE_STEP_COST + (before > a->used ? before - a->used : 0);
+		server->range_credit -= cost < server->range_credit ? cost : server->range_credit;
+	}
+	a->refused = 0;
+}
+
 static NOINLINE bool
 make_room_below_limit(struct server *server, const struct call *call)
 {
+	make_range(server, call);
 	if (allocator_lack(server->data) > 0)
 		move_for_call(server, call);
 	if (!is_over(server))
@@ -253,7 +298,8 @@ make_room_below_limit(struct server *server, const struct call *call)
 bool
 memory_make_room(struct server *server, const struct call *call)
 {
-	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0;
+	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
+		       server->data->refused > 0 || server->was_short;
 	return !limited || make_room_below_limit(server, call);
 }
 

@@ -20,6 +20,9 @@
  *     Evicting to make room for it would only keep more. Lua's heap is not counted either.
  * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
  *     maxmemory, with the same policy. It ends when pages are free again.
+ * V8  Free pages may be plenty, but all in ranges too short for today's values. So once memory has
+ *     run out, a write evicts until there is a range for its longest argument, or for the
+ *     allocation that was last refused.
  */
 #pragma once
 #include <stdbool.h>

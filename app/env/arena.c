@@ -125,6 +125,8 @@ arena_alloc(struct allocator *a, size_t size)
 	void *at = mallocx(size, arena->flags);
 	if (at != NULL)
 		a->used += nallocx(size, arena->flags);
+	else
+		a->refused = size;
 	return at;
 }
 
@@ -147,6 +149,8 @@ arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 	void *moved = rallocx(at, size, arena->flags);
 	if (moved != NULL)
 		a->used += nallocx(size, arena->flags) - nallocx(old_size, arena->flags);
+	else
+		a->refused = size;
 	return moved;
 }
 

@@ -28,6 +28,8 @@ struct allocator {
 	void (*trim)(struct allocator *a);
 	size_t used;   /* bytes handed out, as usable() counts them */
 	size_t mapped; /* bytes of the pages from which they come */
+	/* The size of the last request that found no free range. Its reader clears it. */
+	size_t refused;
 	/* This is 0 until the node's memory is about to run out, and then the bytes that should be
 	 * freed. NULL: there is no such limit. */
 	const _Atomic size_t *lack;

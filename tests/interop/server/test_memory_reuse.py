@@ -1,4 +1,6 @@
 """Memory that was freed can be used again, and eviction keeps the keys that redis-server keeps."""
+import random
+
 import pytest
 
 from lab import NODE_IP, PORT, Connection, Node, RedisServer, wait_until
@@ -110,6 +112,19 @@ def test_a_full_cache_refuses_no_write_when_values_grow():
             if large % 10 == 0:
                 r.touch(*hot)
             assert write(r, (f"large:{large}:{i}" for i in range(50)), LARGE) == 50
+
+
+@pytest.mark.long
+def test_a_full_cache_makes_room_where_all_holes_are_too_short():
+    with Node("--maxclients", "100", "--maxmemory-policy", "allkeys-lru", memory=300) as node:
+        r = node.redis()
+        names = []
+        while len(names) < 10000 and r.info("stats")["evicted_keys"] == 0:
+            names += [f"old:{len(names) + i}" for i in range(30)]
+            assert write(r, names[-30:], 6 * LARGE) == 30
+        r.delete(*random.Random(1).sample(names, len(names) // 10))
+        for batch in range(20):
+            assert write(r, (f"new:{batch}:{i}" for i in range(25)), 10 * LARGE) == 25
 
 
 def new_keys_kept(r):
