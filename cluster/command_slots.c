@@ -182,7 +182,6 @@ setslot_importing(struct request *r, uint16_t slot)
 	if (!take_other_primary(r, &node))
 		return;
 	slots_open(r->c, slot, node, NODE_NONE);
-	slot_bitmap_set(&r->c->import_ordered, slot, true);
 	reply_ok(r);
 }
 

@@ -54,7 +54,7 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	}
 	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
 	 * mark). After a failover within the shard it still is. */
-	if (old == 0 || !view_same_shard(c, 0, node))
+	if (!view_same_shard(c, 0, node))
 		c->migrating_to[slot] = NODE_NONE;
 	if (old != NODE_NONE && old == mine)
 		taking->from_mine++;
@@ -169,19 +169,6 @@ send_updates(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 	}
 }
 
-/* The source has given away a slot that we import, so the move is over even if the operator does
- * not tell us (Valkey 8). */
-static void
-claim_imported(struct cluster *c, uint32_t source, struct effects *out)
-{
-	for (unsigned slot = 0; c->any_not_claiming && slot < SLOT_COUNT; slot++) {
-		if (c->importing_from[slot] == source && c->owner[slot] == source &&
-		    slot_bitmap_has(&c->not_claiming, slot) &&
-		    slot_bitmap_has(&c->import_ordered, slot) && node_is_primary(&c->nodes[0]))
-			slots_settle(c, (uint16_t)slot, 0, out);
-	}
-}
-
 void
 slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
@@ -194,10 +181,8 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	    !has_unclaimed_slots(c, claimant))
 		return;
 	if (primary == sender && node_id_is_nobody(&head->replica_of) &&
-	    !epoch_is_delayed(c, sender, head->config_epoch)) {
+	    !epoch_is_delayed(c, sender, head->config_epoch))
 		slots_claimed(c, sender, head->config_epoch, &head->slots, out);
-		claim_imported(c, sender, out);
-	}
 	send_updates(c, sender, head, out);
 }
 

@@ -115,7 +115,6 @@ struct cluster {
 	uint64_t id_secret;                   /* the seed of view_hash() */
 	uint32_t owner[SLOT_COUNT];
 	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
-	struct slot_bitmap import_ordered; /* by SETSLOT, as opposed to slots_on_load() */
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
 	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;

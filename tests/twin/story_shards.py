@@ -179,6 +179,48 @@ def an_open_slot_reaches_a_stock_replica_after_a_full_sync(x, a, b, _c):
     open_slot_outlives(x, a, b, joins_late=True)
 
 
+def move_key(key, source, target):
+    """Open the key's slot, move the key, and return the slot."""
+    slot = source.ask("CLUSTER", "KEYSLOT", key)
+    target.ask("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id())
+    source.ask("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+    source.ask("MIGRATE", *target.address, key, 0, 5000)
+    return slot
+
+
+@story("X A, B, C", peers="valkey-9.1")
+def an_open_slot_outlives_a_failover_and_the_way_back(x, a, b, _c):
+    """X moves a slot to B. A takes over, then X again: it still sends readers to B."""
+    key = x.key("moved")
+    x.ask("SET", key, 1)
+    slot = move_key(key, x, b)
+    same_data(x, a)
+    a.take_over(x)
+    same_data(a, x)
+    x.take_over(a)
+    wait_until(x.serves, "X serves")
+    said = x.says("GET", key)
+    check(said == f"ASK {slot} {b.at}", f"X says {said}")
+
+
+@story("A, B, X", config="cluster-node-timeout 4000")
+def an_abandoned_import_takes_no_slot(a, b, x):
+    """X still imports a slot that A gives to B. X hears of it from A first."""
+    key, b_id = a.key("k"), b.id()
+    a.ask("SET", key, 1)
+    x.ask("CLUSTER", "SETSLOT", a.ask("CLUSTER", "KEYSLOT", key), "IMPORTING", a.id())
+    slot = move_key(key, a, b)
+    x.cut()
+    b.ask("CLUSTER", "SETSLOT", slot, "NODE", b_id)
+    a.ask("CLUSTER", "SETSLOT", slot, "NODE", b_id)
+    b.cut()
+    x.restore()
+    time.sleep(2.8)
+    b.restore()
+    stays(lambda: b.ask("DBSIZE") == 1, "B keeps the key", 4)
+    wait_until(lambda: b.says("GET", key) == "1", "B serves the key")
+
+
 @story("X, B D, C", peers="valkey-9.1")
 def a_source_follows_a_failover_of_its_target(x, b, d, _c):
     """X moves a slot to B, and D takes B's place."""

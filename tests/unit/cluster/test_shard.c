@@ -191,7 +191,7 @@ START_TEST(a_new_shard_id_is_shown_together_with_the_new_role)
 }
 END_TEST
 
-START_TEST(an_importer_takes_the_slot_that_its_source_gives_away)
+START_TEST(an_importer_leaves_the_slot_that_its_source_gives_away)
 {
 	struct shard k = shard_new();
 	node_fixture_command(k.h, "CLUSTER FAILOVER TAKEOVER");
@@ -201,13 +201,10 @@ START_TEST(an_importer_takes_the_slot_that_its_source_gives_away)
 	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 IMPORTING $a TIMEOUT -1"),
 			 "-ERR timeout is negative\r\n");
 	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 IMPORTING $a"), OK);
-	k.h->c->importing_from[12] = k.a; /* as for stale keys in the RDB file */
 	struct bus_head *head = node_fixture_frame(k.h, BUS_PING, k.a);
 	slot_bitmap_set(&head->slots, 11, false);
-	slot_bitmap_set(&head->slots, 12, false);
 	node_fixture_deliver(k.h, k.a);
-	ck_assert(k.h->c->owner[11] == 0 && k.h->c->importing_from[11] == NODE_NONE);
-	ck_assert_uint_eq(k.h->c->owner[12], k.a);
+	ck_assert_uint_eq(k.h->c->owner[11], k.a);
 	node_fixture_free(k.h);
 }
 END_TEST
@@ -224,5 +221,5 @@ main(void)
 			 a_claim_with_a_fallen_epoch_counts_after_the_timeout,
 			 a_primary_that_names_another_shard_has_not_renamed_ours,
 			 a_new_shard_id_is_shown_together_with_the_new_role,
-			 an_importer_takes_the_slot_that_its_source_gives_away);
+			 an_importer_leaves_the_slot_that_its_source_gives_away);
 }
