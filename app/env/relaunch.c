@@ -10,9 +10,11 @@
 bool
 relaunch_prepare(struct relaunch *relaunch, int argc, char *const *argv)
 {
+	char program[sizeof(relaunch->program)] = "";
+	if (readlink("/proc/self/exe", program, sizeof(program) - 1) < 0)
+		strncpy(program, argv[0], sizeof(program) - 1);
 	*relaunch = (struct relaunch){.argv = calloc((size_t)argc + 1, sizeof(char *))};
-	if (readlink("/proc/self/exe", relaunch->program, sizeof(relaunch->program) - 1) < 0)
-		strncpy(relaunch->program, argv[0], sizeof(relaunch->program) - 1);
+	memcpy(relaunch->program, program, sizeof(program));
 	sched_getaffinity(0, sizeof(relaunch->cores), &relaunch->cores);
 	for (int i = 0; relaunch->argv != NULL && i < argc; i++) {
 		relaunch->argv[i] = strdup(argv[i]);
