@@ -55,5 +55,5 @@ void memory_flush(struct server *server);
 void memory_trim(struct server *server);
 /* Call this when maxmemory, its policy or the policy's settings may have changed. */
 void memory_config_changed(struct server *server);
-/* Continues the eviction that calls have left over, and moves values (defrag.h). Call it once per turn. */
+/* Continues the eviction that calls have left over, and moves values. Call it once per turn. */
 void memory_tick(struct server *server);

@@ -10,8 +10,8 @@
 #pragma once
 #include "app/store/allocator.h"
 
-/* socket_id: NUMA node that memory is taken from first. reserve: bytes that are set aside for
- * this arena; 0: none. Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call
+/* socket_id: NUMA node that memory is taken from first. reserve: bytes that are set aside for this
+ * arena; 0: none. Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call
  * before the lcore starts; one lcore at a time may use the allocator, which must not move. */
 int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve);
 /* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated. */

@@ -47,7 +47,7 @@ add_keys(const struct server *s, const struct info_sums *sums, struct text *t)
 		 c->keyspace_misses);
 }
 
-/* Nothing forks, times its moving of values, tracks keys or has threads of its own for input and output. */
+/* Nothing forks, times defragmentation, tracks keys or has threads for input and output. */
 static void
 add_what_never_happens(struct text *t)
 {
