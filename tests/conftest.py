@@ -1,5 +1,6 @@
 """What pytest does around every live test. Each runs in a process of its own (pytest.ini)."""
 import os
+import tempfile
 import threading
 import time
 
@@ -48,6 +49,15 @@ def private_network(request):
     """Keeps a test away from the machine's network, also outside of a Node or Cluster block."""
     if not request.node.get_closest_marker("downloads"):
         isolate()
+
+
+@pytest.fixture(autouse=True)
+def private_directory(monkeypatch):
+    """A server that is given no directory must not load the dump.rdb of another test's."""
+    with tempfile.TemporaryDirectory(prefix="pollis-cwd-") as folder:
+        os.chmod(folder, 0o755)
+        monkeypatch.chdir(folder)
+        yield
 
 
 @pytest.fixture(autouse=True)
