@@ -37,8 +37,9 @@ ANSWERS = [
 CLIENTS = [
     "GET a", "GET {a}gone", "MGET a {a}gone", "MGET a b", "READONLY", "GET a", "GET {a}gone", "READWRITE", "GET a", "ASKING", "GET a", "GET a",
     "ASKING", "GET {a}gone", "ASKING", "MGET a {a}gone", "ASKING", "PING", "GET {a}gone", "EXISTS b", "DEL {a}gone"]
-DIFFERENT = {  # (state, line): why
+DIFFERENT = {  # (state, line) or (state, line, node): why
     ("empty", "CLUSTER SHARDS"): "a redis-server learns its address from the first MEET, a node of ours is told it at its start",
+    ("on its way", "GET {a}gone", "C"): "as Valkey's, our replica sends a READONLY client to the target for a key that it lacks",
 }
 
 
@@ -97,8 +98,8 @@ class Comparison:
         ours, theirs = (side.call(name, line) for side in self.sides)
         if ours == theirs:
             self.equal += 1
-        elif (state, line) in DIFFERENT:
-            self.excused.add((state, line))
+        elif excuses := DIFFERENT.keys() & {(state, line), (state, line, name)}:
+            self.excused |= excuses
         else:
             self.different.append(f"{state}, RESP{protocol}, {name}: {line}\n  redis: {theirs}\n  ours:  {ours}")
 

@@ -49,7 +49,7 @@ WAYS = {
     "client_end_killed": kill,
     "client_end_output": too_deaf,
     "client_end_input": too_long,
-    "client_end_no_memory": lambda _: closed(b"*2\r\n$3\r\nGET\r\n$500000000\r\n", b"x" * 100000),  # more than the node has
+    "client_end_no_memory": lambda _: closed(b"*2\r\n$3\r\nGET\r\n$500000000\r\n", b"x" * 70000000),  # more than the node has
 }
 
 
