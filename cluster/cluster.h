@@ -48,6 +48,7 @@ struct cluster_config {
 	uint32_t manual_failover_timeout_ms;
 	uint32_t blacklist_ttl_s;
 	uint64_t link_sendbuf_limit; /* bytes that may wait on one link; 0: no limit */
+	uint32_t gossip_percent;     /* of the known nodes, in a heartbeat; 0: the default */
 	bool allow_replica_migration, require_full_coverage, replica_no_failover;
 	bool allow_reads_when_down;
 	bool restart_handover; /* see restart.h */
@@ -75,6 +76,13 @@ struct link_facts {          /* statistics of one bus connection, for CLUSTER LI
 	uint64_t buffer_used, buffer_allocated; /* not acknowledged yet; the memory that holds it */
 };
 
+enum setslot_stage { /* of a SETSLOT that goes to the replicas first (RULES.md A44) */
+		     SETSLOT_AT_ONCE,    /* it does not */
+		     SETSLOT_CHECK,      /* if it is valid, it changes nothing and has no reply */
+		     SETSLOT_REPLICATED, /* the replicas have acknowledged it */
+		     SETSLOT_TIMED_OUT,
+};
+
 struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	uint64_t now_ms;  /* monotonic, never 0 */
 	uint64_t unix_ms; /* wall clock: only shown to others (gossip seconds), never decides */
@@ -95,7 +103,8 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* Another command of the same client follows at once, as in EXEC. The cluster state is
 	 * evaluated, and changes are announced and saved, only after the last one. */
 	bool more;
-	bool from_primary;         /* the command has come in our primary's replication stream */
+	bool from_primary; /* the command has come in our primary's replication stream */
+	enum setslot_stage setslot;
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
 	/* Fills *out for CLUSTER LINKS, or returns false for an unknown link. It may be NULL. */
 	bool (*link)(void *link_owner, bus_link link, struct link_facts *out);
@@ -166,6 +175,12 @@ enum request_refusal cluster_command(struct cluster *c, const struct span *argv,
 				     const struct cluster_facts *facts, struct resp_writer *w,
 				     struct effects *out);
 
+/*
+ * Returns true for a CLUSTER SETSLOT with a valid slot. *timeout_ms is then how long it may wait
+ * for replicas (RULES.md A44); 0 means no limit.
+ */
+bool cluster_setslot_parse(const struct span *argv, uint32_t argc, uint16_t *slot,
+			   uint64_t *timeout_ms);
 /*
  * Returns true for a CLUSTER SETSLOT slot NODE node whose outcome depends on the number of keys in
  * *slot. The caller must then supply that number in facts.slot_keys.

@@ -127,6 +127,8 @@ command_flushslots(struct request *r)
 
 /* ---- SETSLOT ---- */
 
+#define SETSLOT_TIMEOUT_MS 2000 /* RULES.md A44 */
+
 static bool
 take_primary(struct request *r, const char *unknown, uint32_t *node)
 {
@@ -164,7 +166,7 @@ setslot_migrating(struct request *r, uint16_t slot)
 			    "ERR I'm not the owner of hash slot %u", (unsigned)slot);
 		return;
 	}
-	if (!take_other_primary(r, &node))
+	if (!take_other_primary(r, &node) || r->facts->setslot == SETSLOT_CHECK)
 		return;
 	slots_open(r->c, slot, NODE_NONE, node);
 	reply_ok(r);
@@ -179,7 +181,7 @@ setslot_importing(struct request *r, uint16_t slot)
 			    "ERR I'm already the owner of hash slot %u", (unsigned)slot);
 		return;
 	}
-	if (!take_other_primary(r, &node))
+	if (!take_other_primary(r, &node) || r->facts->setslot == SETSLOT_CHECK)
 		return;
 	slots_open(r->c, slot, node, NODE_NONE);
 	reply_ok(r);
@@ -198,12 +200,22 @@ setslot_node(struct request *r, uint16_t slot)
 			    (unsigned)slot);
 		return;
 	}
+	if (r->facts->setslot == SETSLOT_CHECK)
+		return;
 	slots_settle(r->c, slot, node, r->out);
 	reply_ok(r);
 }
 
-/* Returns the number of arguments without Valkey's "TIMEOUT ms" at the end. Valkey waits so long
- * for its replicas before it runs the command; we run it at once. */
+static void
+setslot_stable(struct request *r, uint16_t slot)
+{
+	if (r->facts->setslot == SETSLOT_CHECK)
+		return;
+	slots_open(r->c, slot, NODE_NONE, NODE_NONE);
+	reply_ok(r);
+}
+
+/* Returns the number of arguments without Valkey's "TIMEOUT ms" at the end. */
 static uint32_t
 argc_before_timeout(const struct request *r)
 {
@@ -244,13 +256,15 @@ command_setslot(struct request *r)
 	const char *error = timeout_error(r);
 	if (error != NULL) {
 		resp_error(request_refuse(r, REQUEST_SYNTAX), error);
+	} else if (r->facts->setslot == SETSLOT_TIMED_OUT) {
+		resp_error(request_refuse(r, REQUEST_NO_REPLICAS),
+			   "NOREPLICAS Not enough good replicas to write.");
 	} else if (request_is(r, 3, "migrating") && argc == 5) {
 		setslot_migrating(r, slot);
 	} else if (request_is(r, 3, "importing") && argc == 5) {
 		setslot_importing(r, slot);
 	} else if (request_is(r, 3, "stable") && argc == 4) {
-		slots_open(r->c, slot, NODE_NONE, NODE_NONE);
-		reply_ok(r);
+		setslot_stable(r, slot);
 	} else if (request_is(r, 3, "node") && argc == 5) {
 		setslot_node(r, slot);
 	} else {
@@ -258,6 +272,21 @@ command_setslot(struct request *r)
 			   "ERR Invalid CLUSTER SETSLOT action or number of arguments. "
 			   "Try CLUSTER HELP");
 	}
+}
+
+bool
+cluster_setslot_parse(const struct span *argv, uint32_t argc, uint16_t *slot, uint64_t *timeout_ms)
+{
+	const struct request r = {.argv = argv, .argc = argc};
+	int64_t ms = SETSLOT_TIMEOUT_MS;
+	if (argc < 4 || !request_is(&r, 0, "cluster") || !request_is(&r, 1, "setslot") ||
+	    !request_slot_read(&r, 2, slot))
+		return false;
+	if (argc_before_timeout(&r) != argc &&
+	    !number_parse(argv[argc - 1].at, argv[argc - 1].len, &ms))
+		return false;
+	*timeout_ms = (uint64_t)ms;
+	return true;
 }
 
 /* ---- what SETSLOT slot NODE node has to know first ---- */

@@ -85,8 +85,10 @@ enum cluster_trace {
 	TRACE_MESSAGE_REFUSED, /* number: enum message_refusal */
 	TRACE_LINK_OVERFLOW,   /* a link with node was closed; number: bytes that waited on it */
 	TRACE_EMPTIED,         /* node has taken our last slot, and we stay a primary */
-	TRACE_SUB_REPLICA,    /* our primary, whose index is number, has become a replica of node */
-	TRACE_ELECTION_RESET, /* another node has won the epoch number, for which we asked */
+	TRACE_SUB_REPLICA, /* our primary, whose index is number, has become a replica of node */
+	/* Another node has won the epoch number, for which we asked. If node is 0, a manual
+	 * failover has replaced our attempt. */
+	TRACE_ELECTION_RESET,
 	TRACE_HANDOVER_STARTED, /* restart.h; number: by how many bytes node is ahead of us */
 	TRACE_HANDOVER_EXPIRED, /* node did not answer; NODE_NONE: no replica took over */
 	TRACE_COUNT,

@@ -23,9 +23,13 @@
 static uint32_t
 wanted_count(const struct cluster *c, bool brief)
 {
-	uint32_t wanted = c->node_count / GOSSIP_WANTED_DIVISOR;
+	uint32_t percent =
+		c->config.gossip_percent != 0 ? c->config.gossip_percent : GOSSIP_WANTED_PERCENT;
+	uint32_t wanted = c->node_count * percent / 100;
 	if (wanted < GOSSIP_WANTED_MIN || brief)
 		wanted = GOSSIP_WANTED_MIN;
+	if (wanted > GOSSIP_WANTED_MAX)
+		wanted = GOSSIP_WANTED_MAX;
 	uint32_t others = c->node_count > 2 ? c->node_count - 2 : 0;
 	return wanted < others ? wanted : others;
 }
@@ -95,6 +99,11 @@ gossip_build(struct cluster *c, uint32_t receiver, bool brief, struct bus_gossip
 		if (is_eligible(c, node, receiver))
 			fill_entry(c, node, &at[count++]);
 	}
+	/* Random draws seldom find a large share of the nodes, so the rest is taken in order. */
+	bool most = wanted > GOSSIP_WANTED_MIN && wanted > c->node_count / 2;
+	for (uint32_t i = 1; most && i < c->high && count < wanted && count < room; i++)
+		if (is_eligible(c, i, receiver))
+			fill_entry(c, i, &at[count++]);
 	uint32_t left = c->pfail_count;
 	for (uint32_t i = 1; i < c->high && left > 0 && count < room; i++) {
 		const struct node *n = &c->nodes[i];

@@ -2,6 +2,7 @@
  * A17, B7).
  *
  * G1  A section holds max(3, N/10) random nodes, at most N-2, then every node in PFAIL.
+ *     cluster-message-gossip-perc replaces the tenth.
  * G2  A section with an invalid id is refused whole (Valkey 8.1; Redis issue 12921).
  * G3  Reports count from voting primaries only (Valkey 8.0), and not from a frame that
  *     calls its sender a replica: such a frame is older than the sender's claim. Gossip from an
@@ -16,7 +17,8 @@
 struct cluster;
 
 #define GOSSIP_WANTED_MIN        3
-#define GOSSIP_WANTED_DIVISOR    10
+#define GOSSIP_WANTED_MAX        512 /* several sections must fit into EFFECT_GOSSIP_MAX */
+#define GOSSIP_WANTED_PERCENT    10
 #define GOSSIP_TRIES_FACTOR      3
 #define GOSSIP_PONG_TOLERANCE_MS 500 /* how far a peer's clock may run ahead (RULES.md A17) */
 #define GOSSIP_PROBE_MS          500 /* see join_probe() in gossip.c */

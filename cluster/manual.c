@@ -39,9 +39,17 @@ enter(struct cluster *c, enum manual_state state)
 	};
 	ASSERT((allowed[c->manual.state] >> state & 1) != 0);
 	c->manual.state = state;
-	if (state != MANUAL_CAN_START)
-		return;
-	election_reset(c); /* election.h L4 */
+}
+
+/* An earlier attempt, or the pause after it, must not delay the manual failover (election.h L4). */
+static void
+allow_start(struct cluster *c, struct effects *out)
+{
+	const struct election *e = &c->election;
+	enter(c, MANUAL_CAN_START);
+	if (e->start_at_ms != 0 && c->now_ms <= e->start_at_ms + election_retry_ms(c))
+		emit_trace(c, out, TRACE_ELECTION_RESET, 0, e->epoch);
+	election_reset(c);
 	c->failover_wanted = true;
 }
 
@@ -65,7 +73,10 @@ manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 				    .deadline_ms = c->now_ms + c->config.manual_failover_timeout_ms,
 				    .by_primary = c->facts->from_primary,
 				    .replica = NODE_NONE};
-	enter(c, form == MANUAL_FORCE ? MANUAL_CAN_START : MANUAL_WAIT_OFFSET);
+	if (form == MANUAL_FORCE)
+		allow_start(c, out);
+	else
+		enter(c, MANUAL_WAIT_OFFSET);
 	emit_trace(c, out, TRACE_MANUAL_STARTED, 0, form);
 	if (form == MANUAL_DEFAULT)
 		emit_mfstart(c, out, c->nodes[0].primary);
@@ -155,5 +166,5 @@ manual_run(struct cluster *c, struct effects *out)
 		announce_paused(c, out);
 	if (m->state == MANUAL_WAIT_OFFSET && m->offset_known && persist_role_is_durable(c) &&
 	    c->facts->primary_link_up && c->facts->offset == m->offset && can_be_answered(c))
-		enter(c, MANUAL_CAN_START);
+		allow_start(c, out);
 }

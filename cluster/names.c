@@ -242,6 +242,7 @@ request_refusal_name(enum request_refusal refusal)
 		[REQUEST_SLOT_UNASSIGNED] = "slot_unassigned",
 		[REQUEST_NOT_THE_OWNER] = "not_the_owner",
 		[REQUEST_ALREADY_THE_OWNER] = "already_the_owner",
+		[REQUEST_NO_REPLICAS] = "no_replicas",
 		[REQUEST_BAD_EPOCH] = "bad_epoch",
 		[REQUEST_KNOWS_NODES] = "knows_nodes",
 		[REQUEST_HAS_EPOCH] = "has_epoch",

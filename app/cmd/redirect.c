@@ -59,6 +59,21 @@ in_one_slot(const struct call *call)
 	return true;
 }
 
+/* Returns whether a call, or the transaction of an EXEC, names shard channels and no keys. */
+static bool
+names_only_channels(const struct call *call)
+{
+	struct key_walk walk;
+	struct span name;
+	if (call_transaction(call) == NULL)
+		return (call->command->flags & COMMAND_PUBSUB) != 0;
+	walk_begin(&walk, call);
+	while (walk_next(&walk, &name))
+		if (!(walk.call->command->flags & COMMAND_PUBSUB))
+			return false;
+	return (call_flags(call) & COMMAND_WRITE) == 0;
+}
+
 struct key_count {
 	uint32_t all, missing;
 	bool different; /* not all of them are the same */
@@ -72,6 +87,8 @@ count_keys(struct server *server, const struct call *call)
 	struct span name;
 	walk_begin(&walk, call);
 	while (walk_next(&walk, &name)) {
+		if (walk.call->command->flags & COMMAND_PUBSUB)
+			continue;
 		n.all++;
 		n.missing += find_key(server, name) == NULL;
 		n.different |= name.len != call->key.len ||
@@ -86,7 +103,7 @@ check_state(const struct server *server, const struct call *call, uint32_t mode)
 {
 	if (mode & SLOT_MODE_OK)
 		return REDIRECT_NONE;
-	if (call->command->flags & COMMAND_PUBSUB)
+	if (names_only_channels(call))
 		return server->config.cluster_allow_pubsubshard_when_down ? REDIRECT_NONE
 									  : REDIRECT_DOWN;
 	if ((mode & SLOT_MODE_READS_WHEN_DOWN) == 0)
@@ -112,9 +129,8 @@ static bool
 replica_may_read(const struct server *server, const struct call *call, uint32_t word)
 {
 	return is_our_primarys(server->group->slots, word) &&
-	       ((call->command->flags & COMMAND_PUBSUB) ||
-		((call->session->flags & SESSION_READONLY) &&
-		 (call_flags(call) & COMMAND_READONLY)));
+	       (names_only_channels(call) || ((call->session->flags & SESSION_READONLY) &&
+					      (call_flags(call) & COMMAND_READONLY)));
 }
 
 /* As in Valkey, a replica treats a READONLY client's reads of an open slot as its primary would.
@@ -160,7 +176,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 	if (call->command->scope == SCOPE_MIGRATE &&
 	    (state == SLOT_MIGRATING || state == SLOT_IMPORTING))
 		return REDIRECT_NONE;
-	if ((call->command->flags & COMMAND_PUBSUB) && state == SLOT_MIGRATING)
+	if (state == SLOT_MIGRATING && names_only_channels(call))
 		return REDIRECT_NONE; /* channels do not move one by one */
 	switch (state) {
 	case SLOT_LOCAL:

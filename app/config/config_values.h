@@ -98,6 +98,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool cluster_enabled;
 	uint16_t cluster_port; /* 0: port + 10000 */
 	char cluster_config_file[CONFIG_TEXT_MAX];
+	char cluster_config_save_behavior[CONFIG_WORD_MAX];
+	uint32_t cluster_message_gossip_perc;
 	uint32_t cluster_nodes_max; /* not in Redis: the most nodes that we can know */
 	uint32_t cluster_node_timeout_ms, cluster_ping_interval_ms;
 	char cluster_announce_ip[CONFIG_TEXT_MAX], cluster_announce_hostname[CONFIG_TEXT_MAX];

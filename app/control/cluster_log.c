@@ -124,9 +124,13 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 			log_warning("Currently unable to failover: Failover attempt expired.");
 		break;
 	case TRACE_ELECTION_RESET:
-		log_warning("Failover election in progress for epoch %lu, but another node has "
-			    "claimed an equal or higher epoch. Resetting the election.",
-			    e->number);
+		if (e->node == 0)
+			log_warning("Failover election in progress or waiting for its retry, but a "
+				    "manual failover has begun. Resetting the election.");
+		else
+			log_warning("Failover election in progress for epoch %lu, but another node "
+				    "has claimed an equal or higher epoch. Resetting the election.",
+				    e->number);
 		break;
 	case TRACE_ELECTION_REFUSED:
 		log_no_bid((enum election_refusal)e->number);

@@ -153,25 +153,52 @@ cluster_node_resynced(struct cluster_node *node)
 	step(node, &event);
 }
 
+/* other: the node that the action names, or NODE_NONE. */
+static void
+replicate_setslot(const struct cluster_node *node, unsigned slot, struct span action,
+		  uint32_t other)
+{
+	char text[NUMBER_SIZE_MAX];
+	struct span number = {(const uint8_t *)text, number_format_unsigned(slot, text)};
+	struct span argv[5] = {SPAN("CLUSTER"), SPAN("SETSLOT"), number, action};
+	uint32_t argc = 4;
+	if (other != NODE_NONE)
+		argv[argc++] = (struct span){node->cluster->nodes[other].id.bytes, NODE_ID_LEN};
+	node->of.hooks.replicate(node->of.hooks.owner, argv, argc);
+}
+
+static void
+replicate_mark(const struct cluster_node *node, unsigned slot)
+{
+	const struct cluster *c = node->cluster;
+	if (c->migrating_to[slot] != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("MIGRATING"), c->migrating_to[slot]);
+	else if (c->importing_from[slot] != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("IMPORTING"), c->importing_from[slot]);
+}
+
+bool
+cluster_node_is_primary(const struct cluster_node *node)
+{
+	return node_is_primary(view_myself(node->cluster));
+}
+
 void
 cluster_node_replicate_open_slots(struct cluster_node *node)
 {
-	const struct cluster *c = node->cluster;
-	char text[NUMBER_SIZE_MAX];
-	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
-		bool migrates = c->migrating_to[slot] != NODE_NONE;
-		uint32_t other = migrates ? c->migrating_to[slot] : c->importing_from[slot];
-		if (other == NODE_NONE)
-			continue;
-		struct span argv[] = {
-			SPAN("CLUSTER"),
-			SPAN("SETSLOT"),
-			{(const uint8_t *)text, number_format_unsigned(slot, text)},
-			migrates ? SPAN("MIGRATING") : SPAN("IMPORTING"),
-			{c->nodes[other].id.bytes,                     NODE_ID_LEN                        }
-                };
-		node->of.hooks.replicate(node->of.hooks.owner, argv, RTE_DIM(argv));
-	}
+	for (unsigned slot = 0; slot < SLOT_COUNT && cluster_node_is_primary(node); slot++)
+		replicate_mark(node, slot);
+}
+
+void
+cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot)
+{
+	if (!cluster_node_is_primary(node))
+		return;
+	replicate_setslot(node, slot, SPAN("STABLE"), NODE_NONE);
+	if (node->cluster->owner[slot] != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("NODE"), node->cluster->owner[slot]);
+	replicate_mark(node, slot);
 }
 
 void
@@ -402,9 +429,11 @@ waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_
 }
 
 uint64_t
-cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_t argc, bool more,
-		     const uint32_t *slot_keys, struct resp_writer *w)
+cluster_node_command(struct cluster_node *node, const struct cluster_call *call,
+		     struct resp_writer *w)
 {
+	const struct span *argv = call->argv;
+	uint32_t argc = call->argc;
 	struct cluster_facts facts;
 	const struct cluster *c = node->cluster;
 	enum reply_cache_kind kind = reply_cache_kind_of(argv, argc);
@@ -415,14 +444,16 @@ cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_
 		counter_raise(&node->counters.replies_made, node->replies.made);
 		return 0;
 	}
-	if (slot_keys != NULL)
-		facts.slot_keys = slot_keys;
-	facts.more = node->put_off = more;
+	if (call->slot_keys != NULL)
+		facts.slot_keys = call->slot_keys;
+	facts.more = node->put_off = call->more;
+	facts.setslot = call->setslot;
 	bool promoted = cluster_node_is_promoted(node);
 	enum request_refusal refusal =
 		cluster_command(node->cluster, argv, argc, &facts, w, node->effects);
-	counter_add(&node->counters.requests[refusal], 1);
-	if (refusal == REQUEST_DONE && is_setslot(argv, argc))
+	if (refusal != REQUEST_DONE || call->setslot != SETSLOT_CHECK)
+		counter_add(&node->counters.requests[refusal], 1);
+	if (refusal == REQUEST_DONE && call->setslot == SETSLOT_AT_ONCE && is_setslot(argv, argc))
 		node->of.hooks.replicate(node->of.hooks.owner, argv, argc);
 	effects_run(node);
 	replies_follow(&node->replies, c, &facts);

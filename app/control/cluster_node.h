@@ -14,7 +14,7 @@
  *     the save that says so counts as on disk only after all of them have answered the fence. What
  *     reveals it waits for that save.
  * O3  A save that fails is tried again every DISK_RETRY_MS; until then nothing that depends on it
- *     is revealed.
+ *     is revealed. With cluster-config-save-behavior sync the node exits instead.
  * O4  Nothing here waits: not for the disk, not for a data lcore.
  * O5  A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; any further delay counts
  *     as a stall (cluster_stalled()).
@@ -68,7 +68,7 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	void (*drop_all)(void *owner);
-	/* Passes a successful SETSLOT to our replicas. argv is valid only during the call. */
+	/* Passes a SETSLOT to our replicas. argv is valid only during the call. */
 	void (*replicate)(void *owner, const struct span *argv, uint32_t argc);
 	/* Returns the set of enum outage. A data lcore is stalled after stall_ms without a turn. */
 	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
@@ -132,11 +132,19 @@ uint32_t cluster_node_wants_keys(const struct cluster_node *node, const struct s
  */
 bool cluster_node_closes_slot(struct cluster_node *node, const struct span *argv, uint32_t argc,
 			      const uint32_t *slot_keys);
-/* Runs a CLUSTER command. more: another command of the same client follows (struct cluster_facts).
- * slot_keys: [SLOT_COUNT], if it wants them. The reply may be sent once cluster_node_durable() has
- * reached the returned number. */
-uint64_t cluster_node_command(struct cluster_node *node, const struct span *argv, uint32_t argc,
-			      bool more, const uint32_t *slot_keys, struct resp_writer *w);
+
+struct cluster_call { /* a client's CLUSTER command; see also struct cluster_facts */
+	const struct span *argv;
+	uint32_t argc;
+	bool more; /* another command of the same client follows */
+	enum setslot_stage setslot;
+	const uint32_t *slot_keys; /* [SLOT_COUNT], if it wants them */
+};
+
+/* Runs the command. The reply may be sent once cluster_node_durable() has reached the returned
+ * number. */
+uint64_t cluster_node_command(struct cluster_node *node, const struct cluster_call *call,
+			      struct resp_writer *w);
 /* Runs a CLUSTER command of our primary's replication stream. Nobody reads the reply in w. */
 void cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint32_t argc,
 			     struct resp_writer *w);
@@ -148,6 +156,11 @@ void cluster_node_take_open_slots(struct cluster_node *node, struct span list,
 				  struct resp_writer *w);
 /* Passes a SETSLOT for each open slot of this primary to hooks.replicate. */
 void cluster_node_replicate_open_slots(struct cluster_node *node);
+/* Passes the owner and the mark of one slot of this primary to hooks.replicate. */
+void cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot);
+bool cluster_node_is_primary(const struct cluster_node *node);
+/* Returns whether the node must exit: a save has failed under cluster-config-save-behavior sync. */
+bool cluster_node_must_exit(const struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
 /* Returns whether we have decided to become a primary, and that is not on disk yet. */

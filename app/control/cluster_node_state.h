@@ -25,6 +25,7 @@ struct save {                 /* one at a time (cluster.h C4) */
 	bool waits;           /* the text is to be made when the helper is free */
 	bool extensible;      /* the file ends with a whole line of ours */
 	bool with_helper;
+	bool fatal;   /* a save has failed, and the node must exit (O3) */
 	bool in_file; /* the last save is in the file, or may be written later */
 	uint8_t *text;
 	size_t size; /* of text */

@@ -48,6 +48,7 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.manual_failover_timeout_ms = MANUAL_FAILOVER_TIMEOUT_MS,
 		.blacklist_ttl_s = BLACKLIST_TTL_S,
 		.link_sendbuf_limit = config->cluster_link_sendbuf_limit,
+		.gossip_percent = config->cluster_message_gossip_perc,
 		.allow_replica_migration = config->cluster_allow_replica_migration,
 		.require_full_coverage = config->cluster_require_full_coverage,
 		.replica_no_failover = config->cluster_replica_no_failover,

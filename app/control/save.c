@@ -160,7 +160,7 @@ write_if_due(struct cluster_node *node)
 	struct save *s = &node->save;
 	bool due = s->waits || (s->dirty && node->now_ms >= s->begun_ms + SAVE_JOIN_MS) ||
 		   (s->fold_at_ms != 0 && node->now_ms >= s->fold_at_ms);
-	if (!due || s->with_helper || s->retry_at_ms != 0)
+	if (!due || s->fatal || s->with_helper || s->retry_at_ms != 0)
 		return;
 	s->waits = false;
 	make_text(node);
@@ -219,10 +219,24 @@ landed(struct cluster_node *node)
 	}
 	s->dirty = true;
 	counter_add(&node->counters.saves_failed, 1);
+	if (strcmp(node->of.config->cluster_config_save_behavior, "sync") == 0) {
+		log_warning(
+			"Fatal: can't update cluster config file. %s cannot be written (%s), and "
+			"cluster-config-save-behavior is sync",
+			s->job.path, rte_strerror(-result));
+		s->fatal = true;
+		return;
+	}
 	log_warning("%s cannot be written (%s): trying again; until then this node changes nothing "
 		    "that others rely on",
 		    s->job.path, rte_strerror(-result));
 	s->retry_at_ms = node->now_ms + DISK_RETRY_MS;
+}
+
+bool
+cluster_node_must_exit(const struct cluster_node *node)
+{
+	return node->save.fatal;
 }
 
 bool

@@ -67,8 +67,10 @@ enum mail_kind {
 	MAIL_COUNT_KEYS,
 	MAIL_COUNTED, /* data -> control: the counts are written */
 	/* Data 1 -> control: a CLUSTER command of our primary. Control -> data 1: one for our
-	 * replicas. a is a struct cluster_words, which the receiver frees. */
+	 * replicas. a is a struct cluster_words, which the receiver frees. If b is not 0, it
+	 * numbers a command that waits for the replicas. */
 	MAIL_CLUSTER_WORDS,
+	MAIL_CLUSTER_ACKED, /* data 1 -> control: the replicas have all commands up to number a */
 	MAIL_KIND_COUNT,
 };
 

@@ -244,6 +244,10 @@ turn_stack(struct local_node *node, uint64_t now_us)
 		stack_input(stack, frames, stack_shed(stack, frames, received), now_us);
 	stack_tick(stack, now_us);
 	cluster_node_turn(node->cluster, now_us);
+	if (cluster_node_must_exit(node->cluster)) {
+		node->failed = true;
+		stop(node);
+	}
 	control_calls_turn(&node->control_calls, now_us);
 	sent = 0;
 	do {

@@ -14,6 +14,7 @@
 #include "app/ipc/cluster_words.h"
 #include "app/ipc/relax.h"
 #include "app/lcore/data.h"
+#include "app/repl/stream_cluster.h"
 #include "proto/base/address.h"
 
 #define DROPPED_LOG_US 1000000
@@ -260,14 +261,16 @@ ask_counts(struct control_calls *o, uint32_t slot)
 }
 
 /* True: the command has to wait for key counts. A key may come between the count and the decision,
- * so the slot is closed first, and then counted again. */
+ * so the slot is closed first, and then counted again. A command that will not run now closes
+ * no slot. */
 static bool
-needs_counts(struct control_calls *o, const struct call *call)
+needs_counts(struct control_calls *o, const struct call *call, bool check_only)
 {
 	uint32_t slot = cluster_node_wants_keys(o->cluster, call->argv, call->argc);
 	if (slot == CLUSTER_NODE_NO_KEYS ||
 	    (o->counts_known &&
-	     !cluster_node_closes_slot(o->cluster, call->argv, call->argc, o->slot_keys)))
+	     (check_only ||
+	      !cluster_node_closes_slot(o->cluster, call->argv, call->argc, o->slot_keys))))
 		return false;
 	ask_counts(o, slot);
 	return true;
@@ -281,9 +284,74 @@ has_more(const struct control_call *control_call)
 	       control_call->done + 1 < control_call->remote_call->count;
 }
 
-/* Runs the commands of a remote call. False: one has to wait for key counts. */
+enum progress { PROGRESS_DONE, PROGRESS_NEEDS_COUNTS, PROGRESS_NEEDS_REPLICAS };
+
+/* Returns whether the call is a SETSLOT that has to go to the replicas first (J5). */
 static bool
-run_order(struct control_calls *o, struct control_call *control_call)
+replicates_first(const struct control_calls *o, struct control_call *control_call,
+		 const struct call *call, uint64_t now_us)
+{
+	struct setslot_wait *wait = &control_call->setslot;
+	uint64_t ms;
+	if (control_call->queued != NULL || wait->number != 0 ||
+	    !cluster_setslot_parse(call->argv, call->argc, &wait->slot, &ms))
+		return false;
+	wait->until_us = ms == 0 || ms > INT64_MAX / 1000 ? UINT64_MAX : now_us + ms * 1000;
+	return repl_setslot_is_understood(o->repl);
+}
+
+/* Without memory the command counts as not acknowledged. */
+static void
+send_setslot(struct control_calls *o, struct setslot_wait *wait, const struct call *call)
+{
+	struct cluster_words *words = cluster_words_copy(call->argv, call->argc);
+	wait->joins = o->joins;
+	if (words == NULL) {
+		wait->number = UINT64_MAX;
+		wait->until_us = 0;
+		return;
+	}
+	wait->number = ++o->setslots_sent;
+	post(o, 1, MAIL_CLUSTER_WORDS, (uintptr_t)words, wait->number);
+}
+
+static enum progress
+run_command(struct control_calls *o, struct control_call *control_call, const struct call *call,
+	    struct resp_writer *w, uint64_t now_us)
+{
+	bool checks = replicates_first(o, control_call, call, now_us);
+	enum setslot_stage stage = checks ? SETSLOT_CHECK : control_call->setslot.stage;
+	if (needs_counts(o, call, checks || stage == SETSLOT_TIMED_OUT))
+		return PROGRESS_NEEDS_COUNTS;
+	struct cluster_call command = {
+		.argv = call->argv,
+		.argc = call->argc,
+		.more = !checks && has_more(control_call),
+		.setslot = stage,
+		.slot_keys = o->counts_known ? o->slot_keys : NULL,
+	};
+	uint32_t errors = w->errors;
+	uint64_t after = cluster_node_command(o->cluster, &command, w);
+	control_call->promotes |= after != 0 && cluster_node_is_promoted(o->cluster);
+	control_call->after = after > control_call->after ? after : control_call->after;
+	if (!checks || w->errors != errors)
+		return PROGRESS_DONE;
+	send_setslot(o, &control_call->setslot, call);
+	return PROGRESS_NEEDS_REPLICAS;
+}
+
+/* A replica that came online during the wait has made us repeat the slot's earlier mark. */
+static void
+end_setslot(struct control_calls *o, struct setslot_wait *wait, bool failed)
+{
+	if (wait->number != 0 && (failed || wait->joins != o->joins))
+		cluster_node_replicate_slot(o->cluster, wait->slot);
+	*wait = (struct setslot_wait){0};
+}
+
+/* Runs the commands of a remote call, until one has to wait. */
+static enum progress
+run_order(struct control_calls *o, struct control_call *control_call, uint64_t now_us)
 {
 	struct remote_call *p = control_call->remote_call;
 	struct resp_writer bin = {.sink = &call_nowhere, .protocol = p->session.protocol};
@@ -293,32 +361,53 @@ run_order(struct control_calls *o, struct control_call *control_call)
 			begin_call(control_call, call);
 		const struct call *runs =
 			control_call->queued != NULL ? &control_call->queued->call : call;
-		if (needs_counts(o, runs))
-			return false;
-		uint32_t errors = p->writer.errors;
-		uint64_t after = cluster_node_command(o->cluster, runs->argv, runs->argc,
-						      has_more(control_call),
-						      o->counts_known ? o->slot_keys : NULL,
-						      control_call->silent ? &bin : &p->writer);
-		p->failed |= (uint32_t)(p->writer.errors != errors) << control_call->done;
+		struct resp_writer *w = control_call->silent ? &bin : &p->writer;
+		uint32_t errors = w->errors;
+		enum progress progress = run_command(o, control_call, runs, w, now_us);
 		o->counts_known = false;
-		control_call->promotes |= after != 0 && cluster_node_is_promoted(o->cluster);
-		control_call->after = after > control_call->after ? after : control_call->after;
+		if (progress != PROGRESS_DONE)
+			return progress;
+		bool failed = w->errors != errors;
+		p->failed |= (uint32_t)(failed && !control_call->silent) << control_call->done;
+		end_setslot(o, &control_call->setslot, failed);
 		end_call(control_call, call);
 	}
 	remote_call_close(p);
-	return true;
+	return PROGRESS_DONE;
 }
 
 static void
-run_waiting(struct control_calls *o)
+run_waiting(struct control_calls *o, uint64_t now_us)
 {
 	struct control_call *control_call;
 	while (!o->counting && (control_call = STAILQ_FIRST(&o->waiting)) != NULL) {
-		if (!run_order(o, control_call))
+		enum progress progress = run_order(o, control_call, now_us);
+		if (progress == PROGRESS_NEEDS_COUNTS)
 			return;
+		struct control_call_list *to =
+			progress == PROGRESS_DONE ? &o->settling : &o->replicating;
 		STAILQ_REMOVE_HEAD(&o->waiting, next);
-		STAILQ_INSERT_TAIL(&o->settling, control_call, next);
+		STAILQ_INSERT_TAIL(to, control_call, next);
+	}
+}
+
+/* Lets calls go on whose wait for the replicas is over (J5). A node that has become a replica
+ * refuses the command with the error that redis-cli expects of it. */
+static void
+resume_replicated(struct control_calls *o, uint64_t now_us)
+{
+	struct control_call_list all = STAILQ_HEAD_INITIALIZER(all);
+	struct control_call *control_call;
+	STAILQ_CONCAT(&all, &o->replicating);
+	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
+		struct setslot_wait *wait = &control_call->setslot;
+		bool runs =
+			wait->number <= o->setslots_acked || !cluster_node_is_primary(o->cluster);
+		bool over = runs || now_us >= wait->until_us;
+		struct control_call_list *to = over ? &o->waiting : &o->replicating;
+		wait->stage = runs ? SETSLOT_REPLICATED : SETSLOT_TIMED_OUT;
+		STAILQ_REMOVE_HEAD(&all, next);
+		STAILQ_INSERT_TAIL(to, control_call, next);
 	}
 }
 
@@ -411,8 +500,10 @@ watch_replicas(struct control_calls *o)
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
 		online |= (uint64_t)(atomic_load(&o->repl->replicas[i].state) == REPLICA_ONLINE)
 			  << i;
-	if ((online & ~o->replicas_online) != 0)
+	if ((online & ~o->replicas_online) != 0) {
+		o->joins++;
 		cluster_node_replicate_open_slots(o->cluster);
+	}
 	o->replicas_online = online;
 }
 
@@ -440,6 +531,8 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 		take_messages(control_calls, object);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		take_words(control_calls, object);
+	} else if (mail->kind == MAIL_CLUSTER_ACKED) {
+		control_calls->setslots_acked = mail->a;
 	} else if (mail->kind == MAIL_FENCED) {
 		take_fenced(control_calls, mail);
 	} else if (mail->kind == MAIL_COUNTED) {
@@ -489,7 +582,8 @@ control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 		control_calls->load_ended = false;
 		control_calls->load_counts = true;
 	}
-	run_waiting(control_calls);
+	resume_replicated(control_calls, now_us);
+	run_waiting(control_calls, now_us);
 	reply_settled(control_calls);
 	messages_post(&control_calls->messages, control_calls->mailboxes);
 	log_dropped(control_calls, now_us);
@@ -513,6 +607,7 @@ control_calls_init(struct control_calls *control_calls, struct mailboxes *mailbo
 	messages_init(&control_calls->messages, &control_calls->allocator, 0);
 	STAILQ_INIT(&control_calls->waiting);
 	STAILQ_INIT(&control_calls->settling);
+	STAILQ_INIT(&control_calls->replicating);
 	STAILQ_INIT(&control_calls->unsent);
 }
 
@@ -522,6 +617,7 @@ control_calls_close(struct control_calls *control_calls)
 	struct unsent_mail *unsent_mail;
 	struct control_call *control_call;
 	STAILQ_CONCAT(&control_calls->waiting, &control_calls->settling);
+	STAILQ_CONCAT(&control_calls->waiting, &control_calls->replicating);
 	while ((control_call = STAILQ_FIRST(&control_calls->waiting)) != NULL) {
 		STAILQ_REMOVE_HEAD(&control_calls->waiting, next);
 		control_calls->allocator.release(&control_calls->allocator, control_call,

@@ -15,6 +15,9 @@
  * J4  Mail is never dropped, because it may carry a fence or a role. If CONTROL_UNSENT_MAX mails
  *     are kept, or there is no memory for another, control waits until a data lcore reads its ring.
  *     This is the one exception to M2 of mail.h. Control sends no heartbeats while it waits.
+ * J5  Outside of MULTI, a valid SETSLOT first goes to the replicas, if one understands it. Its call
+ *     steps aside until they have acknowledged it, and the command is then checked again and run.
+ *     If it fails then, or times out, the replicas are sent the slot's real state.
  * Control lcore only.
  */
 #pragma once
@@ -32,6 +35,14 @@
 
 struct data_lcore;
 
+struct setslot_wait {    /* J5 */
+	uint64_t number; /* of the command; 0: it has not been sent to the replicas */
+	uint64_t until_us;
+	uint32_t joins; /* control_calls.joins when it was sent */
+	uint16_t slot;
+	enum setslot_stage stage; /* when the wait is over */
+};
+
 struct control_call { /* a remote call of CLUSTER commands */
 	STAILQ_ENTRY(control_call) next;
 	struct remote_call *remote_call;
@@ -41,6 +52,7 @@ struct control_call { /* a remote call of CLUSTER commands */
 	bool begun, silent;
 	bool promotes;  /* it has made us a primary (J2) */
 	uint64_t after; /* number of the state that must be on disk before the reply (J2) */
+	struct setslot_wait setslot;
 };
 
 struct unsent_mail { /* J3 */
@@ -65,8 +77,10 @@ struct control_calls {
 	struct data_lcore *const *data;
 	unsigned data_count;
 	struct allocator allocator;
-	struct control_call_list waiting;  /* to run */
-	struct control_call_list settling; /* have run, and wait for the disk (J2) */
+	struct control_call_list waiting;     /* to run */
+	struct control_call_list settling;    /* have run, and wait for the disk (J2) */
+	struct control_call_list replicating; /* wait for the replicas (J5) */
+	uint64_t setslots_sent, setslots_acked;
 	struct unsent_list unsent;
 	uint32_t unsent_count;
 	struct messages messages; /* from the bus, for data lcore 1, which passes them on */
@@ -80,6 +94,7 @@ struct control_calls {
 	bool load_ended, load_counts;
 	struct watched_lcore watched[MAIL_LCORES_MAX];
 	uint64_t replicas_online; /* a bit for each entry, as of the last turn */
+	uint32_t joins;           /* how often replicas have come online */
 	uint32_t loads_seen;      /* full syncs that the cluster node has been told of */
 	bool port_down;           /* set by the control loop while the port does not work */
 	uint32_t slot_keys[SLOT_COUNT];

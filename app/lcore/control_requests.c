@@ -46,6 +46,27 @@ drop_slot(struct data_lcore *d, uint16_t slot)
 	keyspace_slot_clear(server->keys, slot);
 }
 
+static void
+feed_setslot(struct data_lcore *d, struct cluster_words *words, uint64_t number)
+{
+	bool fed = repl_feed_setslot(&d->repl, words->argv, words->argc);
+	rte_free(words);
+	if (number == 0)
+		return;
+	d->control_requests.setslot_number = number;
+	if (!fed)
+		return;
+	d->control_requests.setslot_offset = stream_end(&d->repl.node->stream);
+	repl_ask_acks(&d->repl);
+}
+
+bool
+control_requests_acked(const struct data_lcore *d)
+{
+	const struct control_requests *r = &d->control_requests;
+	return r->setslot_number != 0 && !repl_setslot_is_awaited(d->repl.node, r->setslot_offset);
+}
+
 bool
 control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
 {
@@ -59,9 +80,7 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 	} else if (mail->kind == MAIL_DROP_SLOT) {
 		drop_slot(d, (uint16_t)mail->a);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
-		struct cluster_words *words = (struct cluster_words *)(uintptr_t)mail->a;
-		repl_feed_setslot(&d->repl, words->argv, words->argc);
-		rte_free(words);
+		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);
 	} else if (mail->kind == MAIL_DROP_ALL) {
 		memory_flush(d->server);
 		d->repl.emptied = d->index == 1;
@@ -77,6 +96,9 @@ control_requests_answer(struct data_lcore *d, bool mail_left)
 	struct control_requests *r = &d->control_requests;
 	if (r->counts_pending > 0 && mail_send(d->mailboxes, d->index, 0, MAIL_COUNTED, 0, 0))
 		r->counts_pending--;
+	if (control_requests_acked(d) &&
+	    mail_send(d->mailboxes, d->index, 0, MAIL_CLUSTER_ACKED, r->setslot_number, 0))
+		r->setslot_number = r->setslot_offset = 0;
 	bool passed = !mail_left || r->fence_turns++ >= CONTROL_REQUESTS_FENCE_TURNS;
 	if (passed && r->fence_answered != r->fence_asked &&
 	    mail_send(d->mailboxes, d->index, 0, MAIL_FENCED, r->fence_asked, 0))

@@ -24,6 +24,9 @@ struct control_requests {
 	uint64_t fence_asked, fence_answered;
 	unsigned fence_turns;    /* turns that the fence has waited for the end of mail */
 	unsigned counts_pending; /* answers to MAIL_COUNT_KEYS that have not left */
+	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the
+	 * replication stream. */
+	uint64_t setslot_number, setslot_offset;
 };
 
 /* Handles a mail. Returns false if it is not a request of control. */
@@ -31,3 +34,5 @@ bool control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64
 /* At the end of a turn: answers what can be answered. mail_left: more mail has come than was read.
  * True: an answer is still pending. */
 bool control_requests_answer(struct data_lcore *d, bool mail_left);
+/* Returns whether the replicas have acknowledged a SETSLOT, and control has not been told yet. */
+bool control_requests_acked(const struct data_lcore *d);

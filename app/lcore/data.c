@@ -513,6 +513,7 @@ work_is_waiting(void *data_lcore)
 	return mail_waiting(d->mailboxes, d->index) || wire_waiting(d->wire, d->index) ||
 	       barrier_is_asked(d->serve.of.barrier) || serve_wait_is_over(&d->serve) ||
 	       serve_cork_is_over(&d->serve) || replica_can_send(&d->repl) ||
+	       control_requests_acked(d) ||
 	       (d->index == 1 &&
 		(rdb_file_waiting(&d->repl.node->file) || disk_waiting(d->repl.node->pieces.disk)));
 }

@@ -279,17 +279,32 @@ stream_cluster_promoted(struct repl_lcore *l)
 	repl_flush(l);
 }
 
-void
+bool
+repl_setslot_is_awaited(const struct repl *repl, uint64_t offset)
+{
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
+		const struct replica_entry *e = &repl->replicas[i];
+		if (atomic_load(&e->state) == REPLICA_ONLINE &&
+		    atomic_load(&e->version) >= VERSION_OF_SETSLOT &&
+		    atomic_load(&e->acked) < offset)
+			return true;
+	}
+	return false;
+}
+
+bool
+repl_setslot_is_understood(const struct repl *repl)
+{
+	return repl_setslot_is_awaited(repl, UINT64_MAX);
+}
+
+bool
 repl_feed_setslot(struct repl_lcore *l, const struct span *argv, uint32_t argc)
 {
-	bool understood = false;
-	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
-		const struct replica_entry *e = &l->node->replicas[i];
-		understood |= atomic_load(&e->state) == REPLICA_ONLINE &&
-			      atomic_load(&e->version) >= VERSION_OF_SETSLOT;
-	}
-	if (!understood || l->node->role != REPL_PRIMARY || repl_writes_paused(l))
-		return;
+	if (!repl_setslot_is_understood(l->node) || l->node->role != REPL_PRIMARY ||
+	    repl_writes_paused(l))
+		return false;
 	feed_command(l->server, argv, argc);
 	repl_flush(l);
+	return true;
 }

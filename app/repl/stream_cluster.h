@@ -42,6 +42,10 @@ void stream_cluster_note_primary(struct repl *repl);
 /* After a promotion: deletes the keys of moving slots that are not ours, and ends their jobs at our
  * replicas. */
 void stream_cluster_promoted(struct repl_lcore *l);
-/* Appends a CLUSTER SETSLOT that this primary has run to the stream, if an online replica
- * understands it. It needs no barrier. */
-void repl_feed_setslot(struct repl_lcore *l, const struct span *argv, uint32_t argc);
+/* These return whether an online replica understands CLUSTER SETSLOT, and whether such a replica
+ * has yet to acknowledge offset. Any lcore may call them. */
+bool repl_setslot_is_understood(const struct repl *repl);
+bool repl_setslot_is_awaited(const struct repl *repl, uint64_t offset);
+/* Appends a CLUSTER SETSLOT of this primary to the stream, if an online replica understands it and
+ * writes are not paused. Returns whether it has. It needs no barrier. */
+bool repl_feed_setslot(struct repl_lcore *l, const struct span *argv, uint32_t argc);

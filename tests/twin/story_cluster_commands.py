@@ -1,6 +1,8 @@
 """CLUSTER commands as redis-cli --cluster sends them."""
+import pathlib
+
 from clients import Writer
-from twin import check, story, wait_until
+from twin import check, same_data, story, wait_until
 
 REPAIRS = 100
 
@@ -63,3 +65,81 @@ def a_transaction_with_an_error_is_discarded_for_that(x, a):
         replies = [client.receive() for _ in range(5)]
     check(str(replies[1]).startswith("MOVED ") and replies[2:4] == [b"QUEUED"] * 2, f"queued: {replies}")
     check(str(replies[4]) == "EXECABORT Transaction discarded because of previous errors.", f"EXEC: {replies[4]}")
+
+
+def shows_open(node, slot):
+    return f"[{slot}->-" in node.ask("CLUSTER", "NODES")
+
+
+@story("X A, B", peers="valkey-9.1", config="cluster-node-timeout 15000", quick=True)
+def setslot_waits_for_a_replica(x, a, b):
+    """A is frozen: SETSLOT times out, or waits while X serves others, and runs when A is back."""
+    slot, target = x.ask("CLUSTER", "KEYSLOT", x.key("k")), b.id()
+    x.write(1)
+    same_data(x, a)
+    a.freeze()
+    said = x.says("CLUSTER", "SETSLOT", slot, "IMPORTING", target, "TIMEOUT", 0)
+    check("already the owner" in said, f"an invalid SETSLOT says {said}")
+    said = x.says("CLUSTER", "SETSLOT", slot, "MIGRATING", target, "TIMEOUT", 50)
+    check(said == "NOREPLICAS Not enough good replicas to write.", f"SETSLOT says {said}")
+    with x.connect(10) as operator:
+        operator.send(("CLUSTER", "SETSLOT", slot, "MIGRATING", target, "TIMEOUT", 0))
+        check(x.ask("CLUSTER", "SAVECONFIG") == "OK", "other CLUSTER commands run")
+        check(not shows_open(x, slot), "X has not opened the slot yet")
+        a.thaw()
+        check(operator.receive() == b"OK", "SETSLOT succeeds")
+    check(shows_open(x, slot) and shows_open(a, slot), "both have opened the slot")
+
+
+@story("X1 X2, B", config="cluster-node-timeout 15000", beyond_stock=True, quick=True)
+def a_setslot_that_timed_out_is_undone_at_the_replica(x1, x2, b):
+    """X2 is frozen while X1 fails to give a slot away. Afterwards the slot is X1's at both."""
+    slot, target = x1.ask("CLUSTER", "KEYSLOT", x1.key("k")), b.id()
+    wait_until(lambda: "state=online" in x1.ask("INFO", "replication"), "X2 is online")
+    x2.freeze()
+    for action in ("MIGRATING", "NODE"):
+        said = x1.says("CLUSTER", "SETSLOT", slot, action, target, "TIMEOUT", 50)
+        check(said.startswith("NOREPLICAS"), f"SETSLOT {action} says {said}")
+    x2.thaw()
+    x1.ask("SET", x1.key("k"), 1)
+    same_data(x1, x2)
+    wait_until(lambda: x2.sees(x1)[2] == x1.sees(x1)[2] and not shows_open(x2, slot),
+               "X2 has the slots of X1")
+
+
+@story("X A, B", peers="redis-8.8", config="cluster-node-timeout 15000", quick=True)
+def setslot_does_not_wait_for_a_redis_replica(x, a, b):
+    """A, which does not understand SETSLOT, is frozen."""
+    slot = x.ask("CLUSTER", "KEYSLOT", x.key("k"))
+    a.freeze()
+    check(x.says("CLUSTER", "SETSLOT", slot, "MIGRATING", b.id()) == "OK", "SETSLOT succeeds")
+    a.thaw()
+
+
+@story("A X, B", peers=("valkey-9.1", "redis-8.8"), quick=True)
+def a_replica_runs_spublish_in_a_transaction(a, x, _b):
+    """A command about a key in the same transaction is still redirected."""
+    key = a.key("news")
+    with x.connect() as client:
+        client.send(("MULTI",), ("SPUBLISH", key, "text"), ("EXEC",))
+        replies = [client.receive() for _ in range(3)]
+        check(replies == [b"OK", b"QUEUED", [0]], f"replies: {replies}")
+        for command in (("GET", key), ("SET", key, 1)):
+            client.send(("MULTI",), ("SPUBLISH", key, "text"), command, ("EXEC",))
+            replies = [str(client.receive()).split()[0] for _ in range(4)]
+            check(replies[2:] == ["MOVED", "EXECABORT"], f"with {command[0]}: {replies}")
+
+
+@story("X, A", peers="valkey-9.1", config="cluster-config-save-behavior sync", quick=True)
+def a_node_exits_if_it_must_save_nodes_conf_and_cannot(x, _a):
+    """A folder has taken the place of the file."""
+    file = pathlib.Path(x.folder(), x.ask("CONFIG", "GET", "cluster-config-file")[1])
+    slot = x.ask("CLUSTER", "KEYSLOT", x.key("k"))
+    x.freeze()  # so that no save comes in between
+    file.unlink()
+    file.mkdir()
+    x.thaw()
+    x.reachable = False
+    x.says("CLUSTER", "DELSLOTS", slot)
+    wait_until(lambda: not x.alive(), "X exits")
+    check("Fatal: can't update cluster config file" in x.log(), "X logs why")

@@ -166,7 +166,13 @@ VALKEY_CLUSTER = [
              "waits for the exit of a node, which closes its port some time before"),),
              crash_valkey_9_1_0=("Failover with cluster-node-time set to 0",)),
     TestFile("unit/cluster/failover2", 120, edits=(
-        Edit(r"^run_solo \{cluster\} \{", "if {false} {", "without the block of 47 nodes"),)),
+        Edit(r"^run_solo \{cluster\} \{", "if {false} {", "without the block of 47 nodes"),),
+             stand_ins=(
+        Edit(r"^ *R 3 DEBUG DROP-CLUSTER-PACKET-FILTER \$CLUSTER_PACKET_TYPE_ALL",
+             r"R 3 CONFIG SET cluster-fast-election no; \g<0>",
+             "cluster-fast-election no, where a test needs the first election to fail"),
+        wording(r"epoch \* > reqConfigEpoch", "slot epoch > reqEpoch"),
+        wording("sending an UPDATE message about", "sending an UPDATE message"))),
     TestFile("unit/cluster/manual-failover", 240, stand_ins=(
         Edit(r"^ *verify_log_message -[124] \$pattern .*", "",
              "log lines that say by which message a node learned of a failover"),)),
@@ -183,12 +189,14 @@ VALKEY_CLUSTER = [
              "the tap of a restarted node is configured again"),)),
     TestFile("unit/cluster/slot-migration", 120, crash_valkey_9_1_0=(
         "Cross-DB COPY command should not be allow during slot migration",)),
+    TestFile("unit/cluster/misc", 30, stand_ins=(
+        wording("Could not rename tmp cluster config file", "cannot be written"),)),
     TestFile("unit/cluster/packet", crash_valkey_9_1_0=(
         "Forged PUBLISH packet with wrapped length does not crash the server",)),
     *(TestFile(f"unit/cluster/{name}", 30) for name in """
         announced-endpoints auto-failover-on-shutdown base cluster-multiple-meets
         cluster-reliable-meet faildet failure-marking half-migrated-slot
-        manual-takeover misc no-failover-option noaddr pubsubshard-slot-migration
+        manual-takeover no-failover-option noaddr pubsubshard-slot-migration
         replica-in-sync sharded-pubsub shutdown slave-stop-cond
         slot-migration-response transactions-on-replica update-msg""".split()),
 ]

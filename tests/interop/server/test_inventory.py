@@ -18,7 +18,8 @@ DIRECTIVES = {  # reason: directives that only we have
         "commandlog-large-request-max-len commandlog-reply-larger-than commandlog-request-larger-than commandlog-slow-execution-max-len "
         "dual-channel-replication-enabled hide-user-data-from-log locale-collate primaryauth primaryuser rdb-version-check "
         "set-max-listpack-entries set-max-listpack-value "
-        "cluster-announce-human-nodename cluster-config-save-behavior cluster-databases cluster-slot-stats-enabled",
+        "cluster-announce-human-nodename cluster-config-save-behavior cluster-databases "
+        "cluster-message-gossip-perc cluster-slot-stats-enabled",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "one file describes a node": "eal-args",

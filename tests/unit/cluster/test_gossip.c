@@ -63,6 +63,22 @@ START_TEST(a_section_is_a_tenth_but_three_and_never_all)
 }
 END_TEST
 
+START_TEST(a_directive_sets_the_share_of_nodes_in_a_section)
+{
+	struct node_fixture *h = crowd_new(9);
+	struct bus_gossip at[HAND_GOSSIP];
+	for (unsigned round = 0; round < 50; round++) {
+		h->c->config.gossip_percent = 70;
+		ck_assert_uint_eq(build(h, NODE_NONE, false, at), 7);
+		h->c->config.gossip_percent = 100;
+		ck_assert_uint_eq(build(h, NODE_NONE, false, at), 8);
+		h->c->config.gossip_percent = 1;
+		ck_assert_uint_le(build(h, NODE_NONE, false, at), 3);
+	}
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(some_nodes_are_not_worth_telling)
 {
 	struct node_fixture *h = node_fixture_new();
@@ -449,6 +465,7 @@ int
 main(void)
 {
 	return RUN_CASES("gossip", a_section_is_a_tenth_but_three_and_never_all,
+			 a_directive_sets_the_share_of_nodes_in_a_section,
 			 some_nodes_are_not_worth_telling, everybody_suspected_is_told_last,
 			 times_are_told_as_unix_seconds, a_node_heard_of_is_added_as_it_was_told,
 			 a_node_without_address_or_banned_is_not_added,

@@ -162,6 +162,22 @@ START_TEST(a_failover_that_does_not_succeed_ends_in_time)
 }
 END_TEST
 
+START_TEST(a_new_manual_failover_reports_the_election_that_it_resets)
+{
+	struct node_fixture *h = replica_new();
+	start(h, MANUAL_FORCE);
+	node_fixture_tick(h, 1);
+	ck_assert_int_eq(h->c->election.state, ELECTION_ASKING);
+	ck_assert_uint_eq(h->c->counters.traced[TRACE_ELECTION_RESET], 0);
+	uint64_t epoch = h->c->election.epoch;
+	start(h, MANUAL_FORCE);
+	node_fixture_tick(h, 1);
+	ck_assert_uint_eq(h->c->counters.traced[TRACE_ELECTION_RESET], 1);
+	ck_assert_uint_eq(h->c->election.epoch, epoch + 1);
+	node_fixture_free(h);
+}
+END_TEST
+
 /* We are the primary of r. */
 static struct node_fixture *
 primary_new(void)
@@ -362,6 +378,7 @@ main(void)
 			 a_paused_frame_nobody_asked_for_is_ignored,
 			 force_asks_at_once_and_takeover_asks_nobody,
 			 a_failover_that_does_not_succeed_ends_in_time,
+			 a_new_manual_failover_reports_the_election_that_it_resets,
 			 a_primary_names_its_offset_when_all_writes_have_stopped,
 			 the_pause_ends_with_the_failover, mfstart_is_for_the_primary_of_its_sender,
 			 a_replica_moves_to_an_orphan_of_five_seconds, every_reason_to_stay,

@@ -76,6 +76,36 @@ START_TEST(a_replica_keeps_its_data_when_a_sibling_wins_a_renamed_shard)
 }
 END_TEST
 
+START_TEST(setslot_changes_nothing_before_the_replicas_have_it)
+{
+	static const char *const lines[] = {
+		"CLUSTER SETSLOT 1 MIGRATING $a", "CLUSTER SETSLOT 11 IMPORTING $a",
+		"CLUSTER SETSLOT 1 NODE $a", "CLUSTER SETSLOT 2 STABLE TIMEOUT 5"};
+	struct node_fixture *h = node_fixture_new();
+	node_fixture_primary(h, 'm', 0, 9);
+	uint32_t a = node_fixture_primary(h, 'a', 10, 19);
+	node_fixture_settle(h);
+	ck_assert_str_eq(node_fixture_command(h, "CLUSTER SETSLOT 2 MIGRATING $a"), OK);
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+		h->facts.setslot = SETSLOT_CHECK;
+		ck_assert_str_eq(node_fixture_command(h, lines[i]), "");
+		h->facts.setslot = SETSLOT_TIMED_OUT;
+		ck_assert_str_eq(node_fixture_command(h, lines[i]),
+				 "-NOREPLICAS Not enough good replicas to write.\r\n");
+	}
+	ck_assert_uint_eq(h->c->owner[1], 0);
+	ck_assert_uint_eq(h->c->migrating_to[1], NODE_NONE);
+	ck_assert_uint_eq(h->c->importing_from[11], NODE_NONE);
+	ck_assert_uint_eq(h->c->migrating_to[2], a);
+	const struct span argv[] = {SPAN("CLUSTER"), SPAN("SETSLOT"), SPAN("2"), SPAN("STABLE")};
+	struct reply reply;
+	reply_begin(&reply, 2);
+	ck_assert_int_eq(cluster_command(h->c, argv, 4, &h->facts, &reply.w, h->out),
+			 REQUEST_NO_REPLICAS);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(open_slots_survive_failovers_at_both_ends)
 {
 	struct shard k = shard_new();
@@ -214,6 +244,7 @@ main(void)
 {
 	return RUN_CASES("shard", a_replica_that_follows_its_primary_into_another_shard_has_no_data,
 			 a_replica_keeps_its_data_when_a_sibling_wins_a_renamed_shard,
+			 setslot_changes_nothing_before_the_replicas_have_it,
 			 open_slots_survive_failovers_at_both_ends,
 			 a_replica_ends_a_move_with_its_primary,
 			 only_the_replica_that_its_primary_names_asks_for_votes,
