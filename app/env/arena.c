@@ -18,7 +18,8 @@
 #define MOVE_MARGIN 8u
 #define TRIM_BYTES  ((size_t)8 << 20) /* freed since the cache was last emptied */
 
-/* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them. */
+/* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them.
+ * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): jemalloc declares it */
 __attribute__((used, visibility("default"))) const char *malloc_conf = "retain:false";
 
 struct arena {

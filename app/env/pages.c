@@ -22,6 +22,8 @@
 #define LEFT_SHARE 8u
 #define LEFT_MIN   ((size_t)16 << 20)
 
+/* A process has one pool, as it has one heap of EAL.
+ * NOLINTBEGIN(cppcoreguidelines-avoid-non-const-global-variables) */
 static struct {
 	pthread_mutex_t lock;
 	struct extents sockets[RTE_MAX_NUMA_NODES];
@@ -33,6 +35,7 @@ static struct {
 static struct {
 	_Atomic size_t bytes;
 } __rte_cache_aligned lack; /* every write reads it */
+/* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
 static struct extents *
 extents_of(const void *at)
