@@ -355,7 +355,7 @@ def same_data(*nodes, seconds=WAIT_S):
         seen.update({node.name: node.offset() for node in nodes})
         if len(set(seen.values())) > 1:
             return False  # DEBUG DIGEST blocks a node, and would starve the replication that we wait for
-        seen.update({node.name: (node.offset(), node.digest()[:8]) for node in nodes})
+        seen.update({node.name: (seen[node.name], node.digest()[:8]) for node in nodes})  # a PING may come meanwhile
         return len(set(seen.values())) == 1
     try:
         wait_until(equal, "", seconds)
