@@ -106,12 +106,28 @@ has_unclaimed_slots(struct cluster *c, const struct node *n)
 	return its != 0;
 }
 
+/* Returns the node to follow when this one has taken our shard's last slot. If a failover has come
+ * in the middle of a reshard, that is our successor, whichever claim we heard last. */
+static uint32_t
+heir_of(const struct cluster *c, uint32_t mine, uint32_t node)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT && !view_same_shard(c, mine, node); slot++) {
+		uint32_t owner = c->owner[slot];
+		if (owner != NODE_NONE && owner != 0 && node_is_primary(&c->nodes[owner]) &&
+		    view_same_shard(c, mine, owner))
+			return owner;
+	}
+	return node;
+}
+
 static void
 settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
 	uint32_t mine = view_my_primary(c);
 	bool all_lost =
 		taking->from_mine > 0 && mine != NODE_NONE && c->nodes[mine].slot_count == 0;
+	if (all_lost)
+		node = heir_of(c, mine, node);
 	bool follow = c->config.allow_replica_migration || taking->claimed == taking->from_mine ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
 	if (all_lost && follow) {

@@ -63,6 +63,25 @@ START_TEST(a_replica_that_follows_its_primary_into_another_shard_has_no_data)
 }
 END_TEST
 
+/* p has given slot 0 to a, and s has won the others. We hear of s first. */
+START_TEST(a_failover_during_a_reshard_leaves_us_in_our_shard)
+{
+	struct shard k = shard_new();
+	struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.s);
+	head->replica_of = (struct node_id){{0}};
+	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, 0, false);
+	node_fixture_deliver(k.h, k.s);
+	head = node_fixture_frame(k.h, BUS_PONG, k.a);
+	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, 0, true);
+	node_fixture_deliver(k.h, k.a);
+	ck_assert_uint_eq(k.h->c->owner[0], k.a);
+	ck_assert_uint_eq(k.h->c->nodes[0].primary, k.s);
+	node_fixture_free(k.h);
+}
+END_TEST
+
 START_TEST(a_replica_keeps_its_data_when_a_sibling_wins_a_renamed_shard)
 {
 	struct shard k = shard_new();
@@ -252,5 +271,6 @@ main(void)
 			 a_claim_with_a_fallen_epoch_counts_after_the_timeout,
 			 a_primary_that_names_another_shard_has_not_renamed_ours,
 			 a_new_shard_id_is_shown_together_with_the_new_role,
+			 a_failover_during_a_reshard_leaves_us_in_our_shard,
 			 an_importer_leaves_the_slot_that_its_source_gives_away);
 }
