@@ -202,6 +202,8 @@ is_best(const struct cluster *c)
 	uint64_t fail_ms = c->nodes[c->nodes[0].primary].fail_ms;
 	if (!c->config.fast_election || !c->facts->has_data || c->election.rank != 0)
 		return false;
+	if (c->facts->primary_link_up && c->facts->data_fresh_ms > fail_ms)
+		return false; /* the primary is back, and may still be sending what we lack */
 	for (uint32_t i = 1; i < c->high; i++) {
 		if (is_rival(c, &c->nodes[i]) && c->nodes[i].offset_ms < fail_ms)
 			return false;

@@ -14,7 +14,8 @@
  * L5  With fast_election the best replica does not wait: it has data, and every sibling has shown
  *     since the FAIL that it is not ahead. Other replicas keep Redis's delays, or they would
  *     overtake a better stock sibling. Only a manual failover carries FORCEACK: our FAIL may be
- *     one that the voters have cleared, because the primary is back.
+ *     one that the voters have cleared, because the primary is back. A replica whose primary
+ *     has sent it something since the FAIL keeps the delay too.
  * L6  With fast_election, voters that have not replied are asked again within the attempt, so that
  *     a temporary refusal or a lost frame does not cost a whole attempt. A node that has voted
  *     refuses the repeated request, so L1 and L3 stand.

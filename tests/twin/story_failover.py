@@ -60,7 +60,8 @@ def a_node_that_was_away_does_not_lead_with_old_data(r, x, b, _c):
     wait_until(lambda: "fail" in b.sees(r)[0], "R has failed")
     stays(lambda: not x.leads(), "X does not lead", 8)
     r.restore()
-    wait_until(lambda: x.follows(r) and x.cluster_info("cluster_state") == "ok", "X follows R")
+    # R stays marked as failed for a moment, in which X may catch up and be elected.
+    wait_until(lambda: (x.follows(r) or r.follows(x)) and x.cluster_info("cluster_state") == "ok", "one follows the other")
     x.must_have(written)
 
 

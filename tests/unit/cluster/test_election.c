@@ -531,6 +531,19 @@ START_TEST(with_fast_election_the_best_asks_in_the_same_step)
 }
 END_TEST
 
+START_TEST(with_fast_election_a_replica_that_hears_its_primary_keeps_the_delay)
+{
+	struct bid b = bid_new();
+	b.h->c->config.fast_election = true;
+	b.h->facts.primary_link_up = true;
+	b.h->facts.data_fresh_ms = b.h->facts.now_ms + 1;
+	fail_primary(&b);
+	ck_assert_ptr_null(node_fixture_sent(b.h, BUS_AUTH_REQUEST));
+	ck_assert_uint_ge(b.h->c->election.start_at_ms, b.h->facts.now_ms + ELECTION_DELAY_MS);
+	node_fixture_free(b.h);
+}
+END_TEST
+
 /* A Redis 7.0 sibling of rank 0 asks within 1000 ms, and must not be overtaken. */
 START_TEST(with_fast_election_other_ranks_keep_the_delays_of_redis)
 {
@@ -634,6 +647,7 @@ main(void)
 			 a_primary_that_returns_ends_the_bid,
 			 an_epoch_that_another_won_is_asked_for_anew_at_once,
 			 with_fast_election_the_best_asks_in_the_same_step,
+			 with_fast_election_a_replica_that_hears_its_primary_keeps_the_delay,
 			 with_fast_election_other_ranks_keep_the_delays_of_redis,
 			 with_fast_election_a_collision_ends_the_attempt_early,
 			 with_fast_election_who_has_not_voted_is_asked_again,
