@@ -299,12 +299,22 @@ def directions(group, run, way):
     return inward + outward
 
 
+def has_link(run, replica):
+    """Whether the replica's bus link to its primary is connected."""
+    rows = [line.split() for line in run.lab.ask(replica, "CLUSTER", "NODES", seconds=ASK_S).splitlines()]
+    primary = next(row[3] for row in rows if b"myself" in row[2])
+    return all(row[7] == b"connected" for row in rows if row[0] == primary)
+
+
 def manual(run, shard, *option):
     primary, replica = run.pairs[shard]
     while isinstance(replica, str) and time.monotonic() < run.asked.get(replica, 0) + STOCK_AGAIN_S:
         yield 0.2
-    run.asked[replica] = time.monotonic()
     try:
+        begun = time.monotonic()  # after a cut, the bus link may still be connecting: FAILOVER is refused then
+        while not option and not has_link(run, replica) and time.monotonic() - begun < TAKEOVER_S:
+            yield 0.05
+        run.asked[replica] = time.monotonic()
         answer = run.lab.ask(replica, "CLUSTER", "FAILOVER", *option, seconds=ASK_S)
         check(answer == b"OK", f"CLUSTER FAILOVER at {replica}: {answer}")
     except (Down, Refusal) as e:
