@@ -9,6 +9,7 @@ Which faults, which shards and how long is the seed's; who is primary then, and 
 """
 import pathlib
 import random
+import re
 import signal
 import time
 
@@ -306,24 +307,37 @@ def has_link(run, replica):
     return all(row[7] == b"connected" for row in rows if row[0] == primary)
 
 
-def manual(run, shard, *option):
-    primary, replica = run.pairs[shard]
-    while isinstance(replica, str) and time.monotonic() < run.asked.get(replica, 0) + STOCK_AGAIN_S:
-        yield 0.2
-    try:
-        begun = time.monotonic()  # after a cut, the bus link may still be connecting: FAILOVER is refused then
-        while not option and not has_link(run, replica) and time.monotonic() - begun < TAKEOVER_S:
-            yield 0.05
-        run.asked[replica] = time.monotonic()
-        answer = run.lab.ask(replica, "CLUSTER", "FAILOVER", *option, seconds=ASK_S)
-        check(answer == b"OK", f"CLUSTER FAILOVER at {replica}: {answer}")
-    except (Down, Refusal) as e:
-        raise Unhealed(f"CLUSTER FAILOVER {' '.join(option)} at {replica}: {e}") from e
-    begun = time.monotonic()
-    while run.taken_over(primary, replica) is not None:
-        if time.monotonic() - begun > TAKEOVER_S:
-            raise Unhealed(f"CLUSTER FAILOVER {' '.join(option)}: {replica} has not taken over from {primary} within {TAKEOVER_S} s")
+def offset(run, who):
+    return int(re.search(rb"master_repl_offset:(\d+)", run.lab.ask(who, "INFO", "replication", seconds=ASK_S))[1])
+
+
+def catch_up(run, primary, replica):
+    """After a cut, the bus link may still be connecting, and TCP may wait seconds before it sends the stream again."""
+    until, written = time.monotonic() + TAKEOVER_S, offset(run, primary)
+    while (not has_link(run, replica) or offset(run, replica) < written) and time.monotonic() < until:
         yield 0.05
+
+
+def manual(run, shard, *option):
+    """A stock replica is asked twice: it gives up if another shard's election has taken its epoch."""
+    primary, replica = run.pairs[shard]
+    is_stock = isinstance(replica, str)
+    for _ in range(2 if is_stock else 1):
+        while is_stock and time.monotonic() < run.asked.get(replica, 0) + STOCK_AGAIN_S:
+            yield 0.2
+        try:
+            if not option:
+                yield from catch_up(run, primary, replica)
+            run.asked[replica] = time.monotonic()
+            answer = run.lab.ask(replica, "CLUSTER", "FAILOVER", *option, seconds=ASK_S)
+            check(answer == b"OK", f"CLUSTER FAILOVER at {replica}: {answer}")
+        except (Down, Refusal) as e:
+            raise Unhealed(f"CLUSTER FAILOVER {' '.join(option)} at {replica}: {e}") from e
+        while time.monotonic() < run.asked[replica] + TAKEOVER_S:
+            if run.taken_over(primary, replica) is None:
+                return
+            yield 0.05
+    raise Unhealed(f"CLUSTER FAILOVER {' '.join(option)}: {replica} has not taken over from {primary} within {TAKEOVER_S} s")
 
 
 def failover(run, shard):
