@@ -27,21 +27,30 @@ link_handshake_timeout_ms(const struct cluster *c)
 	return timeout > LINK_HANDSHAKE_MS_MIN ? timeout : LINK_HANDSHAKE_MS_MIN;
 }
 
+/* The node timeout counts from a PING, so a voter that pings later suspects later. */
 uint64_t
-link_ping_interval_ms(const struct cluster *c)
+link_ping_interval_ms(const struct cluster *c, const struct node *n)
 {
-	return c->config.ping_interval_ms != 0 ? c->config.ping_interval_ms
-					       : c->config.node_timeout_ms / 2;
+	uint64_t usual = c->config.node_timeout_ms / 2;
+	if (c->config.ping_interval_ms != 0)
+		return c->config.ping_interval_ms;
+	if (!c->config.fast_suspicion || !node_votes(&c->nodes[0]) || !node_votes(n))
+		return usual;
+	uint64_t least = c->config.node_timeout_ms / LINK_VOTER_PINGS;
+	uint64_t affordable = (uint64_t)c->voter_count * LINK_VOTER_PING_MS;
+	return affordable < least ? least : affordable < usual ? affordable : usual;
 }
 
 /*
- * Brings the next tick forward to at_ms. With a configured ping interval, new work must not wait
- * for a tick that was planned before it came up.
+ * Brings the next tick forward to at_ms. With short ping intervals, new work must not wait for a
+ * tick that was planned before it came up.
  */
 static void
 tick_by(struct cluster *c, uint64_t at_ms)
 {
-	if (c->config.ping_interval_ms != 0 && at_ms < c->tick_at_ms)
+	bool short_intervals = c->config.ping_interval_ms != 0 ||
+			       link_ping_interval_ms(c, &c->nodes[0]) < CLUSTER_TICK_MS;
+	if (short_intervals && at_ms < c->tick_at_ms)
 		c->tick_at_ms = at_ms > c->now_ms ? at_ms : c->now_ms;
 }
 
@@ -171,7 +180,7 @@ static bool
 ping_is_due(const struct cluster *c, const struct node *n)
 {
 	return n->out != 0 && n->ping_sent_ms == 0 &&
-	       c->now_ms - n->pong_received_ms > link_ping_interval_ms(c);
+	       c->now_ms - n->pong_received_ms > link_ping_interval_ms(c, n);
 }
 
 /*
@@ -275,6 +284,6 @@ link_next_at(const struct cluster *c, uint32_t node)
 	if (n->out == 0)
 		return c->debug.no_reconnection ? UINT64_MAX : n->connect_at_ms;
 	if (n->ping_sent_ms == 0)
-		return n->pong_received_ms + link_ping_interval_ms(c) + 1;
+		return n->pong_received_ms + link_ping_interval_ms(c, n) + 1;
 	return node_has(n, NODE_PFAIL | NODE_FAIL) ? UINT64_MAX : failure_suspect_at(c, node);
 }

@@ -15,16 +15,21 @@
 #include "cluster/effect.h"
 
 struct cluster;
+struct node;
 
 #define LINK_RANDOM_PING_MS 1000 /* RULES.md A7 */
-#define LINK_RANDOM_PICKS   5
+/* With fast_suspicion a voter pings each other voter 8 times in T, but at most one in 25 ms. */
+#define LINK_VOTER_PINGS   8
+#define LINK_VOTER_PING_MS 25
+#define LINK_RANDOM_PICKS  5
 /* Attempts to connect are T/10 apart, within these bounds, as in Valkey 9.0 (RULES.md A6). */
 #define LINK_RETRY_MS_MIN     100
 #define LINK_RETRY_MS_MAX     1500
 #define LINK_HANDSHAKE_MS_MIN 1000 /* RULES.md J: max(T, 1 s) */
 
 uint64_t link_handshake_timeout_ms(const struct cluster *c);
-uint64_t link_ping_interval_ms(const struct cluster *c); /* T/2, or what the directive says */
+/* Returns T/2, less between voters (RULES.md E2), or what the directive says. */
+uint64_t link_ping_interval_ms(const struct cluster *c, const struct node *n);
 /* These handle CLUSTER_LINK_UP and CLUSTER_LINK_DOWN. */
 void link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects *out);
 void link_on_down(struct cluster *c, bus_link link);

@@ -305,6 +305,23 @@ START_TEST(ticks_are_exact_when_asked_for)
 }
 END_TEST
 
+START_TEST(with_fast_suspicion_few_voters_ping_each_other_more_often)
+{
+	struct node_fixture *h = node_fixture_new();
+	node_fixture_primary(h, 'm', 0, 9);
+	const struct node *voter = &h->c->nodes[node_fixture_primary(h, 'p', 10, 19)];
+	const struct node *replica = &h->c->nodes[node_fixture_replica(h, 'r', 0)];
+	ck_assert_uint_eq(link_ping_interval_ms(h->c, voter), HAND_T / 2);
+	h->c->config.fast_suspicion = true;
+	ck_assert_uint_eq(link_ping_interval_ms(h->c, voter), HAND_T / 8);
+	ck_assert_uint_eq(link_ping_interval_ms(h->c, replica), HAND_T / 2);
+	h->c->voter_count = 1000;
+	ck_assert_uint_eq(link_ping_interval_ms(h->c, voter), HAND_T / 2);
+	h->c->voter_count = 2;
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(an_answer_brings_the_next_ping_after_our_interval)
 {
 	struct pair p = pair_new();
@@ -328,6 +345,7 @@ main(void)
 {
 	return RUN_CASES(
 		"link", a_missing_link_is_opened_and_greeted,
+		with_fast_suspicion_few_voters_ping_each_other_more_often,
 		a_failed_call_is_silence_and_is_repeated_in_time,
 		a_link_that_ends_leaves_its_ping_waiting, events_of_forgotten_links_change_nothing,
 		the_first_frame_binds_a_link_and_a_second_replaces_it,
