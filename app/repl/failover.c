@@ -201,7 +201,7 @@ bool
 failover_wants_barrier(const struct repl_lcore *l)
 {
 	const struct failover *f = &l->node->failover;
-	return f->state == FAILOVER_WAITING && l->self == 1 &&
+	return l->self == 1 && f->state == FAILOVER_WAITING &&
 	       (l->server->now_us >= f->until_us || find_synced(l->node) != NULL);
 }
 

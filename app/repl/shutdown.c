@@ -94,7 +94,7 @@ shutdown_ask(struct repl_lcore *first, unsigned words)
 bool
 shutdown_wants_barrier(const struct repl_lcore *l)
 {
-	return l->node->shutdown.asks_replica && l->self == 1;
+	return l->self == 1 && l->node->shutdown.asks_replica;
 }
 
 /* Asks a replica that has all of the stream to take over, as Valkey does. Replicas then get a
