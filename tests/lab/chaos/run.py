@@ -8,6 +8,7 @@ be whole again within HEALED_S, with all views equal and cluster_state ok: else 
 Which faults, which shards and how long is the seed's; who is primary then, and when exactly things happen, is not.
 """
 import pathlib
+import pathlib
 import random
 import re
 import signal
@@ -253,6 +254,8 @@ def kill_replica(run, shard):
     replica = run.pairs[shard][1]
     run.lab.kill(replica, run.random.choice((signal.SIGKILL, signal.SIGTERM)))
     yield run.random.choice((0, 0.5, 5))
+    if run.count.get("kill_replica", 0) % 2:  # with its file it would need no full sync
+        pathlib.Path(run.lab.folder, f"{replica}.rdb").unlink(missing_ok=True)
     run.lab.start(replica)
 
 
