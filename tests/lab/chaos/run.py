@@ -7,7 +7,9 @@ One fault at a time (kinds below), or two in different shards. Before a fault ev
 be whole again within HEALED_S, with all views equal and cluster_state ok: else the run fails, as it does when history.py finds a violation.
 Which faults, which shards and how long is the seed's; who is primary then, and when exactly things happen, is not.
 """
+import contextlib
 import pathlib
+import contextlib
 import pathlib
 import random
 import re
@@ -178,6 +180,8 @@ class Run:
             self.until(lambda: self.unequal(primary, replica), f"{primary} and {replica} hold the same", EQUAL_S)
         for who in self.lab.everybody():
             self.until(lambda: self.clients_left(who), f"connections that were reset are gone from {who}", EQUAL_S)
+            # A full sync repairs a replica that was sent a wrong stream, so only its log shows that.
+            check("== CRITICAL ==" not in self.lab.log(who), f"{who} could not apply its primary's stream")
         for i, pair in enumerate(pairs):
             keys = sorted({op.key for writer in self.writers if writer.shard == i for op in writer.operations})
             for who in pair:
@@ -246,6 +250,8 @@ def restart_primary(run, shard):
     run.lab.kill(primary)
     if not from_file:
         pathlib.Path(run.lab.path(primary, "rdb")).unlink(missing_ok=True)
+        with contextlib.suppress(Down):  # so that writes come during the snapshot
+            run.lab.ask(run.pairs[shard][0], "CONFIG", "SET", "rdb-key-save-delay", 200, seconds=ASK_S)
     yield run.random.uniform(0, 1)
     run.lab.start(primary)
 
@@ -256,6 +262,8 @@ def kill_replica(run, shard):
     yield run.random.choice((0, 0.5, 5))
     if run.count.get("kill_replica", 0) % 2:  # with its file it would need no full sync
         pathlib.Path(run.lab.folder, f"{replica}.rdb").unlink(missing_ok=True)
+        with contextlib.suppress(Down):  # so that writes come during the snapshot
+            run.lab.ask(run.pairs[shard][0], "CONFIG", "SET", "rdb-key-save-delay", 200, seconds=ASK_S)
     run.lab.start(replica)
 
 
