@@ -9,8 +9,6 @@ Which faults, which shards and how long is the seed's; who is primary then, and 
 """
 import contextlib
 import pathlib
-import contextlib
-import pathlib
 import random
 import re
 import signal
