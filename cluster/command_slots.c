@@ -4,6 +4,7 @@
  * one pass and the change is made only when all of them are good.
  */
 #include "cluster/command.h"
+#include "cluster/emit.h"
 #include "cluster/slots.h"
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
@@ -202,7 +203,10 @@ setslot_node(struct request *r, uint16_t slot)
 	}
 	if (r->facts->setslot == SETSLOT_CHECK)
 		return;
+	bool ends_move = r->c->owner[slot] == 0 && r->c->migrating_to[slot] == node;
 	slots_settle(r->c, slot, node, r->out);
+	if (ends_move) /* RULES.md A44 */
+		emit_update(r->c, r->out, node, node);
 	reply_ok(r);
 }
 

@@ -202,14 +202,31 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	send_updates(c, sender, head, out);
 }
 
+/* Takes the slots that we import from the sender, and that it says are ours (RULES.md A44). */
+static enum update_refusal
+take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours,
+	      struct effects *out)
+{
+	enum update_refusal refusal = UPDATE_MYSELF;
+	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
+		if (c->importing_from[slot] == sender && c->owner[slot] == sender &&
+		    slot_bitmap_has(ours, slot)) {
+			slots_settle(c, (uint16_t)slot, 0, out);
+			refusal = UPDATE_TAKEN;
+		}
+	}
+	return refusal;
+}
+
 enum update_refusal
-slots_on_update(struct cluster *c, const struct bus_update *update, struct effects *out)
+slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *update,
+		struct effects *out)
 {
 	uint32_t node = view_find(c, &update->id);
 	if (node == NODE_NONE)
 		return UPDATE_UNKNOWN_NODE;
 	if (node == 0)
-		return UPDATE_MYSELF;
+		return take_imported(c, sender, &update->slots, out);
 	struct node *n = &c->nodes[node];
 	if (update->config_epoch <= n->config_epoch || node_has(n, NODE_HANDSHAKE))
 		return UPDATE_NOTHING_NEW;

@@ -37,8 +37,8 @@ void slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
 		   const struct slot_bitmap *claimed, struct effects *out);
 /* Applies an UPDATE message, or returns why not (RULES.md A22). */
-enum update_refusal slots_on_update(struct cluster *c, const struct bus_update *update,
-				    struct effects *out);
+enum update_refusal slots_on_update(struct cluster *c, uint32_t sender,
+				    const struct bus_update *update, struct effects *out);
 /* Sets a slot's owner for ADDSLOTS, DELSLOTS or SETSLOT NODE. If that is us, the import ends. */
 void slots_assign(struct cluster *c, uint16_t slot, uint32_t node,
 		  struct effects *out); /* NODE_NONE: no owner */

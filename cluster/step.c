@@ -325,7 +325,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		election_on_vote(c, sender, &msg->head, out);
 		break;
 	case BUS_UPDATE:
-		refusal = of_update[slots_on_update(c, &msg->update, out)];
+		refusal = of_update[slots_on_update(c, sender, &msg->update, out)];
 		break;
 	case BUS_MFSTART:
 		refusal = of_mfstart[manual_on_mfstart(c, sender, event->link, out)];

@@ -240,7 +240,7 @@ START_TEST(a_new_shard_id_is_shown_together_with_the_new_role)
 }
 END_TEST
 
-START_TEST(an_importer_leaves_the_slot_that_its_source_gives_away)
+START_TEST(an_importer_takes_a_slot_only_if_its_source_says_so)
 {
 	struct shard k = shard_new();
 	node_fixture_command(k.h, "CLUSTER FAILOVER TAKEOVER");
@@ -254,6 +254,16 @@ START_TEST(an_importer_leaves_the_slot_that_its_source_gives_away)
 	slot_bitmap_set(&head->slots, 11, false);
 	node_fixture_deliver(k.h, k.a);
 	ck_assert_uint_eq(k.h->c->owner[11], k.a);
+	const uint32_t senders[] = {k.t, k.a}; /* only the source can say that the slot is ours */
+	for (size_t i = 0; i < 2; i++) {
+		node_fixture_frame(k.h, BUS_UPDATE, senders[i]);
+		k.h->msg.update = (struct bus_update){.id = k.h->c->nodes[0].id};
+		slot_bitmap_set(&k.h->msg.update.slots, 11, true);
+		slot_bitmap_set(&k.h->msg.update.slots, 12, true);
+		node_fixture_deliver(k.h, senders[i]);
+		ck_assert_uint_eq(k.h->c->owner[11], senders[i] == k.a ? 0 : k.a);
+		ck_assert_uint_eq(k.h->c->owner[12], k.a);
+	}
 	node_fixture_free(k.h);
 }
 END_TEST
@@ -272,5 +282,5 @@ main(void)
 			 a_primary_that_names_another_shard_has_not_renamed_ours,
 			 a_new_shard_id_is_shown_together_with_the_new_role,
 			 a_failover_during_a_reshard_leaves_us_in_our_shard,
-			 an_importer_leaves_the_slot_that_its_source_gives_away);
+			 an_importer_takes_a_slot_only_if_its_source_says_so);
 }

@@ -249,7 +249,7 @@ START_TEST(update_is_taken_if_it_is_news)
 		for (unsigned slot = 10; slot < 20; slot++)
 			slot_bitmap_set(&l.h->msg.update.slots, slot, true);
 		if (cases[i].refusal != UPDATE_TAKEN)
-			ck_assert_int_eq(slots_on_update(l.h->c, &l.h->msg.update, l.h->out),
+			ck_assert_int_eq(slots_on_update(l.h->c, 1, &l.h->msg.update, l.h->out),
 					 cases[i].refusal);
 		node_fixture_deliver(l.h, l.c);
 		bool taken = cases[i].refusal == UPDATE_TAKEN;
