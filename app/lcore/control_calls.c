@@ -305,7 +305,7 @@ static void
 send_setslot(struct control_calls *o, struct setslot_wait *wait, const struct call *call)
 {
 	struct cluster_words *words = cluster_words_copy(call->argv, call->argc);
-	wait->joins = o->joins;
+	wait->repeats = o->repeats;
 	if (words == NULL) {
 		wait->number = UINT64_MAX;
 		wait->until_us = 0;
@@ -340,12 +340,15 @@ run_command(struct control_calls *o, struct control_call *control_call, const st
 	return PROGRESS_NEEDS_REPLICAS;
 }
 
-/* A replica that came online during the wait has made us repeat the slot's earlier mark. */
+/* The slot's earlier state may have been sent during the wait: to a replica that came online, or to
+ * undo another SETSLOT. */
 static void
 end_setslot(struct control_calls *o, struct setslot_wait *wait, bool failed)
 {
-	if (wait->number != 0 && (failed || wait->joins != o->joins))
+	if (wait->number != 0 && (failed || wait->was_paused || wait->repeats != o->repeats)) {
 		cluster_node_replicate_slot(o->cluster, wait->slot);
+		o->repeats++;
+	}
 	*wait = (struct setslot_wait){0};
 }
 
@@ -398,11 +401,13 @@ resume_replicated(struct control_calls *o, uint64_t now_us)
 {
 	struct control_call_list all = STAILQ_HEAD_INITIALIZER(all);
 	struct control_call *control_call;
+	bool paused = repl_facts_paused(o->facts, now_us); /* nothing reaches the replicas then */
 	STAILQ_CONCAT(&all, &o->replicating);
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		struct setslot_wait *wait = &control_call->setslot;
-		bool runs =
-			wait->number <= o->setslots_acked || !cluster_node_is_primary(o->cluster);
+		wait->was_paused |= paused;
+		bool runs = (wait->number <= o->setslots_acked && !paused) ||
+			    !cluster_node_is_primary(o->cluster);
 		bool over = runs || now_us >= wait->until_us;
 		struct control_call_list *to = over ? &o->waiting : &o->replicating;
 		wait->stage = runs ? SETSLOT_REPLICATED : SETSLOT_TIMED_OUT;
@@ -501,7 +506,7 @@ watch_replicas(struct control_calls *o)
 		online |= (uint64_t)(atomic_load(&o->repl->replicas[i].state) == REPLICA_ONLINE)
 			  << i;
 	if ((online & ~o->replicas_online) != 0) {
-		o->joins++;
+		o->repeats++;
 		cluster_node_replicate_open_slots(o->cluster);
 	}
 	o->replicas_online = online;

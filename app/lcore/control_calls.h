@@ -38,8 +38,9 @@ struct data_lcore;
 struct setslot_wait {    /* J5 */
 	uint64_t number; /* of the command; 0: it has not been sent to the replicas */
 	uint64_t until_us;
-	uint32_t joins; /* control_calls.joins when it was sent */
+	uint32_t repeats; /* control_calls.repeats when it was sent */
 	uint16_t slot;
+	bool was_paused;          /* by a manual failover, so it may not have been sent */
 	enum setslot_stage stage; /* when the wait is over */
 };
 
@@ -94,7 +95,7 @@ struct control_calls {
 	bool load_ended, load_counts;
 	struct watched_lcore watched[MAIL_LCORES_MAX];
 	uint64_t replicas_online; /* a bit for each entry, as of the last turn */
-	uint32_t joins;           /* how often replicas have come online */
+	uint32_t repeats;         /* how often the state of slots was sent again */
 	uint32_t loads_seen;      /* full syncs that the cluster node has been told of */
 	bool port_down;           /* set by the control loop while the port does not work */
 	uint32_t slot_keys[SLOT_COUNT];

@@ -1,5 +1,6 @@
 """CLUSTER commands as redis-cli --cluster sends them."""
 import pathlib
+import time
 
 from clients import Writer
 from twin import check, same_data, story, wait_until
@@ -105,6 +106,37 @@ def a_setslot_that_timed_out_is_undone_at_the_replica(x1, x2, b):
     same_data(x1, x2)
     wait_until(lambda: x2.sees(x1)[2] == x1.sees(x1)[2] and not shows_open(x2, slot),
                "X2 has the slots of X1")
+
+
+@story("X1 X2, B", config="cluster-node-timeout 15000", beyond_stock=True)
+def an_undone_setslot_does_not_erase_the_next_one(x1, x2, b):
+    """X2 is frozen. Of two equal commands the first times out, and the second succeeds."""
+    setslot = ("CLUSTER", "SETSLOT", x1.ask("CLUSTER", "KEYSLOT", x1.key("k")), "MIGRATING", b.id())
+    wait_until(lambda: "state=online" in x1.ask("INFO", "replication"), "X2 is online")
+    x2.freeze()
+    with x1.connect(10) as patient:
+        patient.send((*setslot, "TIMEOUT", 0))
+        check(x1.says(*setslot, "TIMEOUT", 300).startswith("NOREPLICAS"), "one command times out")
+        x2.thaw()
+        check(patient.receive() == b"OK", "the other succeeds")
+    same_data(x1, x2)
+    time.sleep(0.5)  # X2 has the undo, and its control lcore applies it
+    wait_until(lambda: shows_open(x2, setslot[2]), "X2 has the slot open")
+
+
+@story("X1 X2, B, C", config="cluster-node-timeout 15000", beyond_stock=True)
+def setslot_is_not_acknowledged_while_a_failover_pauses_writes(x1, x2, b, c):
+    """The voters are frozen, so X1 stays paused, and X2 would win without the open slot."""
+    slot, target = x1.ask("CLUSTER", "KEYSLOT", x1.key("k")), b.id()
+    wait_until(lambda: "state=online" in x1.ask("INFO", "replication"), "X2 is online")
+    b.freeze()
+    c.freeze()
+    x2.ask("CLUSTER", "FAILOVER")
+    wait_until(lambda: x1.cluster_info("cluster_stats_messages_mfstart_received") == "1", "X1 has paused writes")
+    said = x1.says("CLUSTER", "SETSLOT", slot, "MIGRATING", target, "TIMEOUT", 100)
+    check(said.startswith("NOREPLICAS"), f"SETSLOT says {said}")
+    b.thaw()
+    c.thaw()
 
 
 @story("X A, B", peers="redis-8.8", config="cluster-node-timeout 15000", quick=True)
