@@ -42,6 +42,7 @@ load_create(const struct bench_options *options, uint64_t hz)
 	load->aside = options->aside != NULL ? n - 1 : n;
 	load->set_below = (uint64_t)((1 - options->get_share) * (double)(1ull << 32));
 	prng_seed(&load->prng, options->seed);
+	zipf_init(&load->zipf, options->keys, options->zipf);
 	load->conns = calloc(n, sizeof(*load->conns));
 	load->senders = calloc(n, sizeof(*load->senders));
 	bool inited = workload_init(&load->workload, options);
@@ -327,7 +328,8 @@ draw_request(struct load *load, uint64_t number)
 		p.key = (uint32_t)number;
 	} else if (load->phase == LOAD_WARM || load->phase == LOAD_MEASURE) {
 		uint64_t random = prng_next(&load->prng);
-		p.key = (uint32_t)(((random >> 32) * load->workload.keys) >> 32);
+		p.key = o->zipf > 0 ? zipf_rank(&load->zipf, (uint32_t)(random >> 32))
+				    : (uint32_t)(((random >> 32) * load->workload.keys) >> 32);
 		p.op = o->command != NULL                         ? WORKLOAD_COMMAND
 		       : (random & UINT32_MAX) >= load->set_below ? WORKLOAD_GET
 								  : WORKLOAD_SET;
@@ -424,6 +426,14 @@ on_info_piece(struct load *load, const struct reply_token *t)
 	load->info_len[which] += len;
 }
 
+/* Returns whether the next reply is that to MULTI or to a queued command, and not yet EXEC's. */
+static bool
+is_before_exec(const struct load *load, const struct load_conn *c, const struct load_pending *p)
+{
+	uint32_t commands = load->options->transaction;
+	return commands > 0 && p->op == WORKLOAD_COMMAND && c->queued <= commands;
+}
+
 /* Checks the kind and size of the reply; the elements of an array are not checked. */
 static void
 on_command_token(struct load *load, struct load_conn *c, const struct reply_token *t)
@@ -468,7 +478,10 @@ check_token(struct load *load, struct load_conn *c, const struct load_pending *p
 			on_info_piece(load, t);
 		return;
 	case WORKLOAD_COMMAND:
-		on_command_token(load, c, t);
+		if (is_before_exec(load, c, p))
+			c->wrong |= t->kind != REPLY_SIMPLE;
+		else
+			on_command_token(load, c, t);
 		return;
 	case WORKLOAD_FILL:
 	case WORKLOAD_ASIDE:
@@ -481,6 +494,11 @@ static void
 reply_done(struct load *load, uint32_t conn, const struct load_pending *p, uint64_t now)
 {
 	struct load_conn *c = &load->conns[conn];
+	if (is_before_exec(load, c, p) && !c->wrong) {
+		c->queued++;
+		return;
+	}
+	c->queued = 0;
 	if (conn == load->aside)
 		load->aside_replies++;
 	else

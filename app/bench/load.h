@@ -30,6 +30,7 @@
 #include "app/bench/histogram.h"
 #include "app/bench/options.h"
 #include "app/bench/workload.h"
+#include "app/bench/zipf.h"
 #include "proto/base/prng.h"
 #include "proto/resp/reply.h"
 
@@ -64,6 +65,7 @@ struct load_conn {
 	struct load_pending *pending; /* a ring with load->pending_max places */
 	uint32_t first, count;
 	uint32_t offset; /* in the value that is being received */
+	uint32_t queued; /* replies so far to the transaction's MULTI and commands */
 	bool listed;     /* it is in load->senders */
 	uint32_t round;  /* equal to load->round: it may send */
 	bool wrong;      /* the reply that is being received is wrong */
@@ -81,6 +83,7 @@ struct load {
 	const struct bench_options *options;
 	struct workload workload;
 	struct prng prng;
+	struct zipf zipf;
 	uint64_t hz;
 	enum load_phase phase;
 	uint64_t phase_at, phase_until;

@@ -1,6 +1,6 @@
 # What needs no DPDK is a library, so that tests and the client on kernel sockets see none.
 bench_lib = static_library('bench',
-  files('histogram.c', 'load.c', 'options.c', 'progress.c', 'report.c', 'template.c', 'workload.c'),
+  files('histogram.c', 'load.c', 'options.c', 'progress.c', 'report.c', 'template.c', 'workload.c', 'zipf.c'),
   include_directories: root,
   dependencies: [proto_dep, cc.find_library('m')],
   c_args: march)

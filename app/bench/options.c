@@ -31,6 +31,8 @@ const char bench_options_help[] =
 	"  --warm-up 0.2              seconds of the same before it\n"
 	"  --load                     first SET every key once; --load-only: nothing else\n"
 	"  --keys 1000000             size of the key range, random keys of it\n"
+	"  --zipf 0.99                the n-th key is chosen in proportion to 1 / n^0.99; default: "
+	"uniform\n"
 	"  --key-size 16              bytes\n"
 	"  --value-size 64            bytes, or a range, e.g. 16-1024: each key has its own size\n"
 	"  --mix 100:0                GET:SET\n"
@@ -39,6 +41,8 @@ const char bench_options_help[] =
 	"the next\n"
 	"                             key's; {number}, {value}: made from that key\n"
 	"  --inline                   it is sent as one line\n"
+	"  --transaction N            it is sent N times between MULTI and EXEC, which is one "
+	"request\n"
 	"  --reply KIND[:SIZE]        what each reply to it is to be: simple, integer, bulk:BYTES, "
 	"array:ELEMENTS\n"
 	"  --fill 'RPUSH list {value}'  what --load sends for every key, instead of SET\n"
@@ -82,11 +86,13 @@ static const struct option options[] = {
 	{"--hostile",        AT(hostile),         0,                  0,                     FLAG,    true },
 	{"--pipeline",       AT(pipeline),        1,                  BENCH_PIPELINE_MAX,    U32,     false},
 	{"--keys",           AT(keys),            1,                  4e9,                   U32,     false},
+	{"--zipf",           AT(zipf),            0,                  0.999,                 REAL,    false},
 	{"--key-size",       AT(key_size),        BENCH_KEY_SIZE_MIN, BENCH_KEY_SIZE_MAX,    U32,     false},
 	{"--value-size",     AT(value_min),       1,                  BENCH_VALUE_SIZE_MAX,  SIZES,   false},
 	{"--mix",            AT(get_share),       0,                  1e9,                   MIX,     false},
 	{"--command",        AT(command),         0,                  0,                     TEXT,    false},
 	{"--inline",         AT(inlined),         0,                  0,                     FLAG,    false},
+	{"--transaction",    AT(transaction),     1,                  BENCH_TRANSACTION_MAX, U32,     false},
 	{"--reply",          AT(reply),           0,                  0,                     REPLY,   false},
 	{"--fill",           AT(fill),            0,                  0,                     TEXT,    false},
 	{"--aside",          AT(aside),           0,                  0,                     TEXT,    false},
@@ -277,6 +283,14 @@ is_template(const struct bench_options *o, const char *line, bool inlined)
 }
 
 static bool
+is_transaction(const struct bench_options *o)
+{
+	struct template t;
+	return o->command != NULL && template_read(&t, o->command, o->key_size, o->inlined) &&
+	       template_make_transaction(&t, o->transaction);
+}
+
+static bool
 check(const struct bench_options *o, bool stack, char error[BENCH_ERROR_MAX])
 {
 	const char *what = NULL;
@@ -292,6 +306,8 @@ check(const struct bench_options *o, bool stack, char error[BENCH_ERROR_MAX])
 		 !is_template(o, o->aside, false))
 		what = "--command, --fill, --aside: words with {key}, {number} or {value} (a whole "
 		       "word) in them, 1 KB at most";
+	else if (o->transaction > 0 && !is_transaction(o))
+		what = "--transaction needs a --command, and all its copies must fit into 1 KB";
 	else if (o->aside != NULL && (o->active > 0 || o->connections < 2))
 		what = "--aside takes one of two --connections or more, and no --active";
 	else if (stack && ((o->ip ^ o->server) & o->netmask) != 0 && o->gateway == 0)

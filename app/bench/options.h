@@ -9,6 +9,7 @@
 #define BENCH_CONNECTIONS_MAX 200000
 #define BENCH_ADDRESSES_MAX   16
 #define BENCH_PIPELINE_MAX    4096
+#define BENCH_TRANSACTION_MAX 16
 #define BENCH_KEY_SIZE_MIN    16 /* a key's name has sixteen hexadecimal digits */
 #define BENCH_KEY_SIZE_MAX    250
 #define BENCH_VALUE_SIZE_MAX  (1u << 20)
@@ -36,9 +37,11 @@ struct bench_options {
 	uint64_t flood_frames; /* how many frames in all; 0: until the run ends */
 	bool hostile;          /* frames of any kind instead of SYNs */
 	uint32_t keys, key_size, value_min, value_max;
-	double get_share;    /* share of GET in the requests; the others are SET */
-	const char *command; /* a template (template.h) instead of GET and SET; NULL: none */
-	bool inlined;        /* sent as one line, not as an array */
+	double zipf;          /* the exponent of the keys' distribution; 0: uniform */
+	double get_share;     /* share of GET in the requests; the others are SET */
+	const char *command;  /* a template (template.h) instead of GET and SET; NULL: none */
+	bool inlined;         /* sent as one line, not as an array */
+	uint32_t transaction; /* command is sent so many times between MULTI and EXEC; 0: alone */
 	struct bench_reply reply;
 	const char *fill;  /* a template for loading, instead of SET */
 	const char *aside; /* a template that one connection sends while the others are measured */

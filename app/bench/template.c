@@ -133,6 +133,32 @@ template_read(struct template *t, const char *line, uint32_t key_size, bool inli
 	return true;
 }
 
+static bool
+add_template(struct template *t, const struct template *from)
+{
+	const char *text = from->text;
+	for (uint32_t i = 0; i < from->count; i++) {
+		enum template_part kind = from->parts[i].kind;
+		uint32_t len = from->parts[i].len;
+		if (kind == TEMPLATE_TEXT ? !add_text(t, text, len) : !add_part(t, kind, 0))
+			return false;
+		text += len;
+	}
+	return true;
+}
+
+bool
+template_make_transaction(struct template *t, uint32_t count)
+{
+	static const char multi[] = "*1\r\n$5\r\nMULTI\r\n", exec[] = "*1\r\n$4\r\nEXEC\r\n";
+	const struct template command = *t;
+	*t = (struct template){0};
+	bool fits = add_text(t, multi, sizeof(multi) - 1);
+	for (uint32_t i = 0; i < count && fits; i++)
+		fits = add_template(t, &command);
+	return fits && add_text(t, exec, sizeof(exec) - 1);
+}
+
 size_t
 template_size_max(const struct template *t, uint32_t key_size, uint32_t value_max)
 {

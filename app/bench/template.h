@@ -33,5 +33,7 @@ struct template
 /* Prepares a line for sending: as an inline command if inlined, else as an array of bulk strings.
  * Returns false if it is too long or empty, or has an unknown placeholder. The line is copied. */
 bool template_read(struct template *t, const char *line, uint32_t key_size, bool inlined);
+/* Replaces a request by MULTI, count copies of it, and EXEC. Returns false if that is too long. */
+bool template_make_transaction(struct template *t, uint32_t count);
 /* Returns the length of the longest request. */
 size_t template_size_max(const struct template *t, uint32_t key_size, uint32_t value_max);

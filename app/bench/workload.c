@@ -42,6 +42,9 @@ read_templates(struct workload *w, const struct bench_options *o)
 		bool inlined = op == WORKLOAD_COMMAND && o->inlined;
 		if (lines[op] != NULL && !template_read(t, lines[op], o->key_size, inlined))
 			return false;
+		if (op == WORKLOAD_COMMAND && o->transaction > 0 &&
+		    !template_make_transaction(t, o->transaction))
+			return false;
 		size_t size = template_size_max(t, o->key_size, o->value_max);
 		if (used[op] && size > w->request_max) /* smaller requests use more of a frame */
 			w->request_max = (uint32_t)size;

@@ -1,5 +1,6 @@
 /* tests/unit/app/bench/test_load.c - whole runs against a server of a few lines, in virtual
  * time: one tick is a nanosecond. */
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -418,6 +419,60 @@ START_TEST(replies_to_a_command_are_of_the_kind_and_size_that_was_said)
 }
 END_TEST
 
+START_TEST(a_transaction_is_one_request_and_its_last_reply_is_checked)
+{
+	static const struct {
+		const char *replies;
+		enum load_phase phase;
+	} rows[] = {
+		{"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n", LOAD_MEASURE},
+		{"+OK\r\n+QUEUED\r\n+QUEUED\r\n*1\r\n:1\r\n",       LOAD_FAILED },
+		{"+OK\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n",            LOAD_FAILED },
+	};
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		start((struct bench_options){
+			.requests = 1,
+			.command = "DEL a",
+			.transaction = 2,
+			.reply = {true, REPLY_ARRAY, 2}
+                });
+		while (fake.load->phase != LOAD_MEASURE)
+			turn();
+		uint32_t c = 0;
+		while (fake.len[c] == 0)
+			c++;
+		ck_assert(span_equal((struct span){fake.out[c], fake.len[c]},
+				     SPAN("*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$1\r\na\r\n"
+					  "*2\r\n$3\r\nDEL\r\n$1\r\na\r\n*1\r\n$4\r\nEXEC\r\n")));
+		reply(fake.load, c, rows[i].replies, strlen(rows[i].replies), 3);
+		ck_assert_int_eq(fake.load->phase, rows[i].phase);
+		ck_assert_uint_eq(fake.load->pending, 0);
+		load_destroy(fake.load);
+	}
+}
+END_TEST
+
+START_TEST(skewed_keys_follow_zipfs_law)
+{
+	const unsigned draws = 1u << 20;
+	static const uint32_t sizes[] = {1, 2, 3, KEYS};
+	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+		unsigned counts[KEYS] = {0};
+		struct zipf z;
+		double sum = 0;
+		zipf_init(&z, sizes[i], 0.99);
+		for (unsigned draw = 0; draw < draws; draw++)
+			counts[zipf_rank(&z, draw << 12)]++;
+		ck_assert_uint_eq(zipf_rank(&z, UINT32_MAX), sizes[i] - 1);
+		for (uint32_t n = 1; n <= sizes[i]; n++)
+			sum += pow(n, -0.99);
+		for (uint32_t n = 1; n <= sizes[i]; n++)
+			ck_assert_double_eq_tol(counts[n - 1] / (draws * pow(n, -0.99) / sum), 1,
+						0.01);
+	}
+}
+END_TEST
+
 START_TEST(one_connection_sends_its_own_command_aside)
 {
 	start((struct bench_options){
@@ -465,6 +520,7 @@ main(void)
 			 large_values_are_loaded_with_fewer_under_way,
 			 error_replies_are_counted_and_moved_apart,
 			 replies_to_a_command_are_of_the_kind_and_size_that_was_said,
-			 one_connection_sends_its_own_command_aside,
+			 a_transaction_is_one_request_and_its_last_reply_is_checked,
+			 skewed_keys_follow_zipfs_law, one_connection_sends_its_own_command_aside,
 			 without_a_number_what_is_aside_ends_with_the_others);
 }

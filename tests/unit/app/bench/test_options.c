@@ -119,6 +119,8 @@ START_TEST(what_is_wrong_is_refused_with_its_name)
 		{"--server 10.0.0.2x",					     "--server"           },
 		{"--ip 10.0.0.1/33 --server 10.0.0.2",                             "--ip"               },
 		{"--ip 10.0.0.1/0 --server 10.0.0.2",                              "--ip"               },
+		{"--server 10.0.0.2 --zipf 1",                                     "--zipf"             },
+		{"--ip 10.0.0.1/24 --server 10.0.0.2 --transaction 2",             "needs a --command"  },
 		{"--server 10.0.0.2 --pipeline 0",                                 "--pipeline"         },
 		{"--server 10.0.0.2 --pipeline 4097",                              "--pipeline"         },
 		{"--server 10.0.0.2 --pipeline 1.5",                               "--pipeline"         },
