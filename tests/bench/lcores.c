@@ -1,18 +1,22 @@
 /* tests/bench/lcores.c - a node whose data lcores have all cores, and are saturated nevertheless:
  * each lcore runs a load generator between its turns.
  *
- *     bench_lcores EAL-ARGS -- SECONDS KEYS
+ *     bench_lcores EAL-ARGS
  *
- *     lcore n:  generator n --ring--> queue n --> data_turn() --mail--> other lcores
+ *     lcore n:  generator n --ring--> queue n --> data_turn()
  *
  * EAL needs a port for the node and one for each generator, all --vdev net_nullN,no-rx=1. Callbacks
  * copy their frames into rings, as a device would. Every connection belongs to the lcore of its
  * generator, as with RSS.
  *
- * Each line of standard input asks for a run: whose keys, connections of each lcore (0: one in
- * all), and pipeline, as in "away 64 16". The answer is a line with the node's busy cycles outside
- * of the driver for each GET, and GETs a second. Between runs no lcore polls, so that
- * scripts/bench-lcores can let several nodes take turns.
+ * Each line of standard input is a request, with '|' between its arguments. It is answered by one
+ * line of JSON. Between requests no lcore polls, so that scripts/bench-lcores can let several nodes
+ * take turns.
+ *
+ *     run|OPTIONS|run|OPTIONS   runs a generator on each of the first lcores, with these options of
+ *                               pollis-bench; an error reply or a missing key ends the program
+ *     stream|on, stream|off     whether writes are appended to the replication stream
+ *     line                      measures the cycles that a cache line takes from lcore 1 to lcore 2
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,27 +29,19 @@
 #include <rte_ring.h>
 
 #include "app/bench/lcore.h"
-#include "app/cmd/command.h"
 #include "app/env/config_load.h"
 #include "app/env/profile.h"
 #include "app/lcore/node.h"
 #include "app/net/chunk.h"
-#include "proto/base/crc16.h"
 
 #define FIRST_PORT  7001
 #define RING_FRAMES 4096
 #define MBUFS       16383
-#define TEXT_MAX    48
-#define LOOK_US     20000
-
-enum whose { HOME, AWAY, ANY, STRICT }; /* STRICT: as ANY, but with pipeline-order strict */
-
-static const char *const whose_names[] = {"home", "away", "any", "strict"};
-
-struct pattern {
-	enum whose keys;
-	uint32_t connections, pipeline;
-};
+#define REQUEST_MAX 4096 /* bytes of a line */
+#define OPTIONS_MAX 64   /* arguments of a generator */
+#define LOOK_US     5000
+#define LINE_WARM   200 /* moves of the cache line before those that are timed */
+#define LINE_MOVES  4000
 
 struct pair { /* a data lcore and its generator */
 	_Alignas(RTE_CACHE_LINE_SIZE) struct bench *bench;
@@ -54,18 +50,23 @@ struct pair { /* a data lcore and its generator */
 	struct port port;
 	struct bench_options options;
 	struct bench_lcore generator; /* load NULL: it takes no part in this run */
-	char command[TEXT_MAX], fill[TEXT_MAX];
 };
 
 struct bench {
 	struct eal_lcores lcores;
 	struct config config;
-	struct bench_options options;
 	struct port port;
 	struct local_node node;
 	struct pair pairs[MAIL_LCORES_MAX];
 	uint64_t loads;           /* so far */
-	_Atomic unsigned running; /* generators */
+	_Atomic unsigned running; /* generators, or lcores that move the cache line */
+	uint64_t line_cycles;
+	_Alignas(2 * RTE_CACHE_LINE_SIZE) _Atomic unsigned line_moves;
+};
+
+struct totals {          /* of all data lcores */
+	uint64_t cycles; /* busy, outside of the driver */
+	uint64_t barriers, evicted_keys, stream_bytes;
 };
 
 static void
@@ -189,37 +190,38 @@ run_pair(void *owner)
 	return 0;
 }
 
-/* Writes the templates for keys with a hash tag whose slot that member owns. */
+/* Runs work on the first count lcores, until b->running is 0. */
 static void
-ask_member(struct pair *pair, unsigned member)
+launch(struct bench *b, lcore_function_t *work, unsigned count)
 {
-	char tag[sizeof("{4294967295}")];
-	for (unsigned n = 0;; n++) {
-		int len = snprintf(tag, sizeof(tag), "{%u}", n);
-		uint16_t slot = key_slot((const uint8_t *)tag, (size_t)len);
-		if (group_member_of(&pair->bench->node.group, slot) == member)
-			break;
+	for (unsigned i = 0; i < count; i++)
+		rte_eal_remote_launch(work, &b->pairs[i], b->lcores.data[i]);
+	while (atomic_load(&b->running) > 0) { /* EAL would spin on a data lcore's core */
+		rte_delay_us_sleep(LOOK_US);
+		/* CONFIG SET waits for this step of the control lcore, which does not run. */
+		data_config_applied(b->node.data, b->lcores.data_count,
+				    server_config(b->node.data[0]->server));
 	}
-	snprintf(pair->command, TEXT_MAX, "GET %s{key}", tag);
-	snprintf(pair->fill, TEXT_MAX, "SET %s{key} {value}", tag);
-	pair->options.command = pair->command;
-	pair->options.fill = pair->fill;
-	pair->options.keys /= pair->bench->lcores.data_count;
+	rte_eal_mp_wait_lcore();
 }
 
+/* Takes arguments from *rest up to the next "run", and opens generator i with them. */
 static void
-open_generator(struct bench *b, unsigned i, const struct pattern *pattern)
+open_generator(struct bench *b, unsigned i, char **rest)
 {
+	char *argv[OPTIONS_MAX] = {"--ip",      "10.77.0.10/24", "--server",
+				   "10.77.0.2", "--warm-up",     "0"};
+	char error[BENCH_ERROR_MAX] = "no memory for a load";
 	struct pair *pair = &b->pairs[i];
 	struct bench_options *o = &pair->options;
-	char error[BENCH_ERROR_MAX] = "no memory for a load";
-	*o = b->options;
+	int argc = 6;
+	for (char *next; (next = strsep(rest, "|")) != NULL && strcmp(next, "run") != 0;) {
+		need(argc < OPTIONS_MAX, "too many options");
+		argv[argc++] = next;
+	}
+	need(bench_options_read(o, argc, argv, true, error), error);
 	o->ip += i;
 	o->port = (uint16_t)(FIRST_PORT + i);
-	o->connections = RTE_MAX(pattern->connections, 1u);
-	o->pipeline = pattern->pipeline;
-	if (pattern->keys == HOME || pattern->keys == AWAY)
-		ask_member(pair, (i + (pattern->keys == AWAY)) % b->lcores.data_count);
 	pair->generator = (struct bench_lcore){.load = load_create(o, rte_get_tsc_hz()),
 					       .port = &pair->port,
 					       .run_server = run_turn,
@@ -228,83 +230,121 @@ open_generator(struct bench *b, unsigned i, const struct pattern *pattern)
 	prng_seed(&pair->generator.load->prng, ++b->loads); /* or its keys would be in the cache */
 }
 
-static uint64_t
-own_cycles(const struct bench *b)
+static void
+close_generator(struct bench_lcore *generator)
 {
-	uint64_t sum = 0;
+	struct load *load = generator->load;
+	const struct load_counters *c = &load->measured;
+	double hz = (double)load->hz;
+	need(load->phase == LOAD_DONE, load->failure);
+	need(load->first_error_len == 0, load->first_error);
+	need(c->misses == 0, "a key is missing");
+	printf("{\"replies\": %lu, \"seconds\": %f, \"p99_us\": %.1f}", c->replies,
+	       (double)load->measured_ticks / hz,
+	       (double)histogram_quantile(&load->latency, 0.99) * 1e6 / hz);
+	bench_lcore_close(generator);
+	load_destroy(load);
+	generator->load = NULL;
+}
+
+static struct totals
+read_totals(const struct bench *b)
+{
+	struct totals sum = {.stream_bytes = stream_end(&b->node.repl->stream)};
 	for (unsigned i = 0; i < b->lcores.data_count; i++) {
-		const struct data_counters *c = &b->pairs[i].data->counters;
-		sum += c->busy_cycles - c->rx_cycles - c->tx_cycles - c->interrupted_cycles;
+		const struct data_lcore *d = b->pairs[i].data;
+		const struct data_counters *c = &d->counters;
+		sum.cycles += c->busy_cycles - c->rx_cycles - c->tx_cycles - c->interrupted_cycles;
+		sum.barriers += d->serve.counters.barriers;
+		sum.evicted_keys += server_counters(d->server)->evicted_keys;
 	}
 	return sum;
 }
 
 static void
-run(struct bench *b, const struct pattern *pattern)
+run(struct bench *b, char *rest)
 {
-	unsigned generators = pattern->connections > 0 ? b->lcores.data_count : 1;
-	uint64_t before = own_cycles(b), replies = 0;
-	b->running = generators;
-	for (unsigned i = 0; i < generators; i++)
-		open_generator(b, i, pattern);
-	for (unsigned i = 0; i < b->lcores.data_count; i++)
-		b->pairs[i].data->server->orders_by_slot = pattern->keys != STRICT;
-	for (unsigned i = 0; i < b->lcores.data_count; i++)
-		rte_eal_remote_launch(run_pair, &b->pairs[i], b->lcores.data[i]);
-	while (atomic_load(&b->running) > 0) /* EAL would spin on a data lcore's core */
-		rte_delay_us_sleep(LOOK_US);
-	rte_eal_mp_wait_lcore();
-	for (unsigned i = 0; i < generators; i++) {
-		struct bench_lcore *generator = &b->pairs[i].generator;
-		const struct load_counters *c = &generator->load->measured;
-		need(generator->load->phase == LOAD_DONE, generator->load->failure);
-		need(c->errors + c->misses + c->wrong == 0, "a reply was not the key's value");
-		replies += c->replies;
-		bench_lcore_close(generator);
-		load_destroy(generator->load);
-		generator->load = NULL;
+	unsigned generators = 0;
+	while (rest != NULL) {
+		need(generators < b->lcores.data_count, "more generators than lcores");
+		open_generator(b, generators++, &rest);
 	}
-	if (!b->options.load_only)
-		printf("%.0f %.0f\n", (double)(own_cycles(b) - before) / (double)replies,
-		       (double)replies / b->options.seconds);
+	struct totals before = read_totals(b);
+	b->running = generators;
+	launch(b, run_pair, b->lcores.data_count);
+	struct totals after = read_totals(b);
+	printf("{\"cycles\": %lu, \"barriers\": %lu, \"evicted_keys\": %lu, \"stream_bytes\": %lu, "
+	       "\"generators\": [",
+	       after.cycles - before.cycles, after.barriers - before.barriers,
+	       after.evicted_keys - before.evicted_keys, after.stream_bytes - before.stream_bytes);
+	for (unsigned i = 0; i < generators; i++) {
+		printf("%s", i > 0 ? ", " : "");
+		close_generator(&b->pairs[i].generator);
+	}
+	printf("]}\n");
 }
 
-/* Returns false at the end of standard input. */
-static bool
-read_pattern(struct pattern *pattern)
+/* ---- the distance between the cores ---- */
+
+/* Two lcores count in turn: the first writes the odd numbers, the second the even ones. */
+static int
+move_line(void *owner)
 {
-	char line[TEXT_MAX], *numbers;
-	if (fgets(line, sizeof(line), stdin) == NULL)
-		return false;
-	const char *whose = strtok_r(line, " ", &numbers);
-	for (pattern->keys = HOME; strcmp(whose, whose_names[pattern->keys]) != 0; pattern->keys++)
-		need(pattern->keys != STRICT, "keys are home, away, any or strict");
-	pattern->connections = (uint32_t)strtoul(numbers, &numbers, 10);
-	pattern->pipeline = (uint32_t)strtoul(numbers, NULL, 10);
-	need(pattern->pipeline > 0, "a line is KEYS CONNECTIONS PIPELINE");
-	return true;
+	struct pair *pair = owner;
+	struct bench *b = pair->bench;
+	uint64_t started = 0;
+	for (unsigned i = pair != b->pairs; i <= LINE_WARM + LINE_MOVES; i += 2) {
+		while (atomic_load_explicit(&b->line_moves, memory_order_acquire) != i)
+			;
+		atomic_store_explicit(&b->line_moves, i + 1, memory_order_release);
+		if (i == LINE_WARM)
+			started = rte_rdtsc();
+	}
+	if (pair == b->pairs)
+		b->line_cycles = (rte_rdtsc() - started) / LINE_MOVES;
+	atomic_fetch_sub(&b->running, 1);
+	return 0;
+}
+
+static void
+measure_line(struct bench *b)
+{
+	need(b->lcores.data_count >= 2, "a cache line moves between two data lcores");
+	b->line_moves = 0;
+	b->running = 2;
+	launch(b, move_line, 2);
+	printf("{\"cycles\": %lu}\n", b->line_cycles);
+}
+
+static void
+answer(struct bench *b, char *request)
+{
+	const char *verb = strsep(&request, "|");
+	if (strcmp(verb, "run") == 0) {
+		run(b, request);
+	} else if (strcmp(verb, "line") == 0) {
+		measure_line(b);
+	} else {
+		need(strcmp(verb, "stream") == 0 && request != NULL,
+		     "a request is run, stream or line");
+		repl_feed_everywhere(&b->node.data[0]->repl, strcmp(request, "on") == 0);
+		printf("{}\n");
+	}
 }
 
 int
 main(int argc, char **argv)
 {
 	struct eal_lcores lcores;
-	char error[BENCH_ERROR_MAX];
-	need(argc > 3, "usage: bench_lcores EAL-ARGS -- SECONDS KEYS");
-	char *words[] = {"--ip",      "10.77.0.10/24", "--server",  "10.77.0.2",   "--warm-up",
-			 "0",         "--command",     "GET {key}", "--reply",     "bulk:64",
-			 "--seconds", argv[argc - 2],  "--keys",    argv[argc - 1]};
+	char error[BENCH_ERROR_MAX], request[REQUEST_MAX];
 	need(eal_start(argc, argv, &lcores, error) >= 0, error);
-	struct bench *b = rte_zmalloc("bench", sizeof(*b), RTE_CACHE_LINE_SIZE);
+	struct bench *b = rte_zmalloc("bench", sizeof(*b), _Alignof(struct bench));
 	need(b != NULL, "no memory");
 	b->lcores = lcores;
-	need(bench_options_read(&b->options, RTE_DIM(words), words, true, error), error);
 	start_node(b);
-	b->options.load = b->options.load_only = true;
-	run(b, &(struct pattern){HOME, 1, 1});
-	run(b, &(struct pattern){ANY, 0, 1});
-	b->options.load = b->options.load_only = false;
-	for (struct pattern pattern; read_pattern(&pattern); fflush(stdout))
-		run(b, &pattern);
+	for (; fgets(request, sizeof(request), stdin) != NULL; fflush(stdout)) {
+		request[strcspn(request, "\n")] = '\0';
+		answer(b, request);
+	}
 	return EXIT_SUCCESS;
 }
