@@ -91,3 +91,19 @@ def test_a_shape_is_measured_beside_stock(tmp_path, version):
     assert f"peer: {version.replace('-', '-server ')}." in done.stdout
     [row] = json.loads(path.read_text(encoding="utf-8"))
     assert row["pollis_rps"] > 0 and row["redis_rps"] > 0 and row["macswap_pps"] > 0
+
+
+def test_valkey_is_measured_beside_redis_by_default(tmp_path):
+    require("dpdk-testpmd", "taskset")
+    stock.find("valkey-9.1")
+    path = tmp_path / "rows.json"
+    with hugepages(SCRIPT_MB):
+        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench", "--quick", "--only",
+                               "get-c64-p1-1024B", "--seconds", "0.2", "--json", path],
+                              env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
+                              text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "peer: redis-server " in done.stdout and "peer: valkey-server 9.1." in done.stdout
+    [row] = json.loads(path.read_text(encoding="utf-8"))
+    assert row["redis_rps"] > 0 and row["valkey_rps"] > 0
+    assert row["valkey_ratio"] == pytest.approx(row["pollis_rps"] / row["valkey_rps"], abs=0.02)
