@@ -235,15 +235,15 @@ keep_pattern(void *owner, void *object)
 	(void)object;
 }
 
-/* Sends a request that may not fit into the open chunk. For a device that cuts segments, a long
- * value is sent by reference, from the pattern's copy in EAL's memory. */
+/* Sends a request that may not fit into the open chunk. A long value is sent by reference, from the
+ * pattern's copy in EAL's memory. Queued in chunks, it would cycle through more mbufs than the
+ * cache holds, and the generator would be slower than the server. */
 static bool
 send_in_pieces(struct bench_lcore *b, uint32_t c, uint64_t now)
 {
 	struct conn *conn = b->conns[c];
 	struct workload_gap gap = {0};
-	size_t len = load_render(b->load, c, now, b->scratch,
-				 b->port->plan.tx_mbufs_max > 0 ? &gap : NULL);
+	size_t len = load_render(b->load, c, now, b->scratch, &gap);
 	if (gap.at == NULL)
 		return append(conn, b->scratch, len);
 	size_t before = (size_t)(gap.at - b->scratch);
