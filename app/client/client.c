@@ -92,7 +92,8 @@ client_moves(struct session *session)
 	struct client *client = client_of_session(session);
 	uint64_t before = client->moved;
 	client->moved = (uint64_t)client->input_len << 32 | conn_queued(client->conn);
-	return client->remote_call != NULL || client->moved != before;
+	return client->remote_call != NULL || client->parking == PARK_WAITS ||
+	       client->moved != before;
 }
 
 static bool

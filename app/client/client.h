@@ -46,6 +46,16 @@ enum client_cork {
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
+/* These say whether a client's next command has found a slot busy (serve_park.c). */
+enum client_parking {
+	PARK_NONE,
+	PARK_WAITS,   /* it is linked in serve->parked, and nothing is parsed */
+	PARK_RETRIES, /* the command is tried again */
+	PARK_URGENT,  /* likewise, after a long wait */
+	PARK_APART,   /* a script is BUSY: the command is refused, or runs as a remote call */
+	PARK_BARRIER, /* it has failed too often, and runs inside a barrier */
+};
+
 struct client {
 	struct conn *conn;
 	struct allocator *allocator;
@@ -62,18 +72,24 @@ struct client {
 	/* The peer has sent a FIN: the client ends when its commands are answered, or when one of
 	 * them would have to wait. */
 	bool half_closed;
-	/* This has its commands that run elsewhere, or is NULL. Nothing is parsed meanwhile. */
+	/* This has its command that runs apart, or is NULL. Nothing is parsed meanwhile. */
 	struct remote_call *remote_call;
 	uint64_t moved;         /* what client_moves() saw last */
 	uint8_t protocol_error; /* enum resp_status; RESP_OK: none */
 	uint8_t end;            /* enum client_end; not CLIENT_OPEN: linked in serve->closing */
 	uint8_t cork;           /* enum client_cork; not CORK_NONE: linked in that list of serve */
+	uint8_t parking;        /* enum client_parking */
 	STAILQ_ENTRY(client) closing_link;
 	struct session session;
 	/* cork_link and the next two fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
 	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
+	/* The rest is used only while parking is not PARK_NONE. */
+	TAILQ_ENTRY(client) park_link;
+	uint64_t parked_at_us;
+	uint32_t parked_slot; /* the busy lock; LOCK_COUNT: it waits for something else */
+	uint32_t urgent_tries;
 };
 
 /* Every command reads so many bytes at the start of the struct. */
@@ -104,8 +120,8 @@ void client_take(struct client *client);
  * if that is unknown. Returns false without memory, or if the input exceeds limit; in that case it
  * sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
-/* Returns whether the client has a remote call, or its buffers have changed since the last call.
- * This is server_hooks.moves. */
+/* Returns whether the client has a command under way, or its buffers have changed since the last
+ * call. This is server_hooks.moves. */
 bool client_moves(struct session *session);
 /* Returns the writer of the client's replies. This is server_hooks.writer. */
 struct resp_writer *client_writer(struct session *session);

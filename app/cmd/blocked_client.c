@@ -60,18 +60,15 @@ take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 		struct blocked_client_place *place = &t->places[t->place_count];
 		struct key key;
 		keyspace_key(server->keys, t->call->argv[keys->first + i], &key);
-		struct server *key_owner = owner_of_key(server, &key);
-		struct watched_key *k = watched_key_open(key_owner, &key);
+		struct watched_key *k = watched_key_open(server, &key);
 		if (k == NULL)
 			return false;
 		if (!TAILQ_EMPTY(&k->places) &&
 		    TAILQ_LAST(&k->places, place_list)->blocked_client == t)
 			continue;
 		k->needed |= keys->needs_keys;
-		*place = (struct blocked_client_place){.blocked_client = t,
-						       .key = k,
-						       .argument = keys->first + i,
-						       .member = (uint8_t)key_owner->member};
+		*place = (struct blocked_client_place){
+			.blocked_client = t, .key = k, .argument = keys->first + i};
 		TAILQ_INSERT_TAIL(&k->places, place, link);
 		t->place_count++;
 	}
@@ -79,19 +76,38 @@ take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 }
 
 static void
-leave_places(struct blocked_client *t)
+leave_place(struct server *server, struct blocked_client_place *place)
+{
+	TAILQ_REMOVE(&place->key->places, place, link);
+	watched_key_close(server, place->key);
+	place->key = NULL;
+}
+
+static void
+free_places(struct blocked_client *t)
 {
 	struct allocator *a = t->server->allocator;
-	for (uint32_t i = 0; i < t->place_count; i++) {
-		struct blocked_client_place *place = &t->places[i];
-		if (place->key == NULL) /* the key's member was destroyed */
-			continue;
-		TAILQ_REMOVE(&place->key->places, place, link);
-		watched_key_close(t->server->group->members[place->member], place->key);
-	}
 	a->release(a, t->places, t->place_max * sizeof(*t->places));
 	t->places = NULL;
-	t->place_count = 0;
+}
+
+/* Returns false if a slot is busy. */
+static bool
+leave_places(struct blocked_client *t)
+{
+	struct server *server = t->server;
+	uint32_t held = keyspace_locks_held(server->keys);
+	for (; t->place_count > 0; t->place_count--) {
+		struct blocked_client_place *place = &t->places[t->place_count - 1];
+		if (place->key == NULL)
+			continue;
+		if (!server_lock(server, place->key->slot))
+			return false;
+		leave_place(server, place);
+		keyspace_unlock(server->keys, held);
+	}
+	free_places(t);
+	return true;
 }
 
 /* Blocks a client after its call has run. It has no alarm yet and is on no list. */
@@ -101,13 +117,12 @@ begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
 	struct server *server = t->server;
 	struct blocked_clients *all = &server->blocked_clients;
 	t->waits = true;
-	t->spans = server->acting;
 	t->silent = (t->call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
 	server->stats[t->call->command - command_table].calls--; /* counted when answered */
-	server->blocked++;
-	LIST_INSERT_HEAD(&all->waiting, t, link);
-	if (all->count++ == 0) /* the wheel was not advanced while it was empty */
+	atomic_fetch_add_explicit(&all->count, 1, memory_order_relaxed);
+	if (LIST_EMPTY(&all->waiting)) /* the wheel was not advanced while it was empty */
 		wheel_advance(&all->alarms, server->now_us);
+	LIST_INSERT_HEAD(&all->waiting, t, link);
 	if (timeout_ms > 0)
 		wheel_add(&all->alarms, &t->alarm, server->now_us + timeout_ms * 1000);
 }
@@ -141,6 +156,7 @@ void
 blocked_clients_init(struct server *server)
 {
 	struct blocked_clients *all = &server->blocked_clients;
+	STAILQ_INIT(&all->answered);
 	TAILQ_INIT(&all->ready);
 	TAILQ_INIT(&all->deferred);
 	wheel_init(&all->alarms, server->now_us);
@@ -151,7 +167,7 @@ blocked_clients_free(struct server *server)
 {
 	struct blocked_client *t;
 	LIST_FOREACH (t, &server->blocked_clients.waiting, link)
-		leave_places(t);
+		free_places(t);
 }
 
 void
@@ -162,37 +178,53 @@ blocked_client_give(struct blocked_client *blocked_client, struct call *call,
 	call->blocked_client = blocked_client;
 }
 
-/* Moves a client whose reply has been written to the list of answered ones. */
-static void
-finish(struct blocked_client *t)
+static bool
+is_claimed(const struct blocked_client *t)
 {
-	struct blocked_clients *all = &t->server->blocked_clients;
-	t->waits = false;
-	leave_places(t);
-	wheel_cancel(&all->alarms, &t->alarm);
-	if (t->timed_out)
-		LIST_REMOVE(t, timed_out_link);
-	LIST_REMOVE(t, link);
-	LIST_INSERT_HEAD(&all->answered, t, link);
-	all->count--;
-	t->server->blocked--;
+	return atomic_load_explicit(&t->claimed, memory_order_relaxed);
+}
+
+/* Gets the right to reply to the client (B2), and lists it as answered. */
+static bool
+claim(struct server *server, struct blocked_client *t)
+{
+	if (atomic_exchange(&t->claimed, true))
+		return false;
+	atomic_fetch_sub_explicit(&t->server->blocked_clients.count, 1, memory_order_relaxed);
+	if (server->hooks.open_reply != NULL)
+		server->hooks.open_reply(server->hooks.publisher, t);
+	STAILQ_INSERT_TAIL(&server->blocked_clients.answered, t, answered_link);
+	return true;
 }
 
 struct blocked_client *
 blocked_clients_answered(struct server *server)
 {
-	struct blocked_client *t = LIST_FIRST(&server->blocked_clients.answered);
+	struct blocked_client *t = STAILQ_FIRST(&server->blocked_clients.answered);
 	if (t != NULL)
-		LIST_REMOVE(t, link);
+		STAILQ_REMOVE_HEAD(&server->blocked_clients.answered, answered_link);
 	return t;
 }
 
-void
-blocked_client_end(struct blocked_client *t, enum unblock_reason reason)
+bool
+blocked_client_leave(struct blocked_client *t)
+{
+	if (!leave_places(t))
+		return false;
+	wheel_cancel(&t->server->blocked_clients.alarms, &t->alarm);
+	LIST_REMOVE(t, link);
+	t->waits = false;
+	return true;
+}
+
+bool
+blocked_client_end(struct server *server, struct blocked_client *t, enum unblock_reason reason)
 {
 	struct resp_writer *w = t->writer;
+	if (!claim(server, t))
+		return false;
 	t->gone = reason == UNBLOCK_GONE;
-	t->server->stats[t->call->command - command_table].calls++;
+	server->stats[t->call->command - command_table].calls++;
 	if (reason == UNBLOCK_ROLE) {
 		resp_error(w, UNBLOCKED_ROLE_ERROR);
 		t->call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
@@ -203,16 +235,18 @@ blocked_client_end(struct blocked_client *t, enum unblock_reason reason)
 	} else if (reason == UNBLOCK_TIMEOUT && !t->silent) {
 		resp_null_array(w); /* for every blocking command */
 	}
-	finish(t);
+	return true;
 }
 
 /* ---- keys that are ready ---- */
 
-/* Runs the command again for this key alone. server is the member that is executing. */
+/* Runs the command again for this key alone. */
 static void
-serve_place(struct server *server, const struct blocked_client_place *place)
+serve_place(struct server *server, struct blocked_client_place *place)
 {
 	struct blocked_client *t = place->blocked_client;
+	if (!claim(server, t))
+		return;
 	struct resp_writer nowhere = {.sink = &call_nowhere, .protocol = t->writer->protocol};
 	struct resp_writer *w = t->silent ? &nowhere : t->writer;
 	uint32_t errors = w->errors;
@@ -221,13 +255,7 @@ serve_place(struct server *server, const struct blocked_client_place *place)
 	call_run(server, t->call, w);
 	if (w->errors != errors)
 		server_count_error(server, w->error);
-	finish(t);
-}
-
-static bool
-has_left(const struct blocked_client *t)
-{
-	return t->left != NULL && atomic_load_explicit(t->left, memory_order_relaxed);
+	leave_place(server, place);
 }
 
 enum prospect { STAYS, SERVED, ENDS };
@@ -237,68 +265,76 @@ prospect_of(const struct server *server, const struct blocked_client_place *plac
 	    const struct entry *e)
 {
 	const struct blocked_client *t = place->blocked_client;
+	if (is_claimed(t))
+		return STAYS;
 	if (e == NULL || e->type != t->type)
 		return t->needs_keys ? ENDS : STAYS;
 	return t->can_serve == NULL || t->can_serve(server, place, e) ? SERVED : STAYS;
 }
 
-static void
-serve_key(struct server *server, struct server *key_owner, struct watched_key *k)
+/* Returns false if a client could be served, but one of its slots is busy (B3). */
+static bool
+serve_key(struct server *server, struct watched_key *k)
 {
 	struct blocked_client_place *place = TAILQ_FIRST(&k->places), *next;
 	const struct key key = {k->name, k->len, k->slot, k->node.hash};
 	for (; place != NULL; place = next) {
 		next = TAILQ_NEXT(place, link);
-		const struct entry *e = keyspace_find(key_owner->keys, &key, server->unix_ms);
+		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
 		if (e == NULL && !k->needed) /* all the others stay */
-			return;
+			break;
 		enum prospect prospect = prospect_of(server, place, e);
-		if (prospect == STAYS)
-			continue;
-		if (place->blocked_client->spans && !server->acting) {
-			TAILQ_INSERT_TAIL(&key_owner->blocked_clients.deferred, k, ready_link);
-			return;
-		}
-		if (has_left(place->blocked_client))
-			blocked_client_end(place->blocked_client, UNBLOCK_GONE);
-		else if (prospect == ENDS)
-			blocked_client_end(place->blocked_client, UNBLOCK_NO_KEY);
-		else
+		if (prospect == SERVED && !call_lock_also(server, place->blocked_client->call))
+			return false;
+		if (prospect == SERVED)
 			serve_place(server, place);
+		else if (prospect == ENDS)
+			blocked_client_end(server, place->blocked_client, UNBLOCK_NO_KEY);
 	}
+	return true;
 }
 
-/* Serves the clients at one member's ready keys. k->ready stays set meanwhile, so that the key is
- * not freed, and is not made ready again by its own clients' commands. */
 static void
-serve_ready(struct server *server, struct server *key_owner)
+defer(struct server *server, struct watched_key *k)
 {
-	struct ready_list *ready = &key_owner->blocked_clients.ready;
-	struct watched_key *k;
-	while ((k = TAILQ_FIRST(ready)) != NULL) {
-		TAILQ_REMOVE(ready, k, ready_link);
-		serve_key(server, key_owner, k);
-		if (TAILQ_LAST(&key_owner->blocked_clients.deferred, ready_list) == k)
-			continue;
-		k->ready = false;
-		watched_key_close(key_owner, k);
-	}
+	TAILQ_INSERT_TAIL(&server->blocked_clients.deferred, k, ready_link);
+	server_retry_soon(server);
 }
 
+/* k->ready stays set while a key is served, so that the key is not freed, and is not made ready
+ * again by its own clients' commands. */
 void
 blocked_clients_serve(struct server *server)
 {
-	if (!server->acting) {
-		serve_ready(server, server);
-		return;
-	}
-	for (bool more = true; more;) { /* a served client may push to another key */
-		more = false;
-		for (unsigned i = 0; i < server->group->count; i++) {
-			struct server *key_owner = server->group->members[i];
-			more |= !TAILQ_EMPTY(&key_owner->blocked_clients.ready);
-			serve_ready(server, key_owner);
+	struct ready_list *ready = &server->blocked_clients.ready;
+	struct watched_key *k;
+	while ((k = TAILQ_FIRST(ready)) != NULL) {
+		TAILQ_REMOVE(ready, k, ready_link);
+		if (!serve_key(server, k)) {
+			defer(server, k);
+			continue;
 		}
+		k->ready = false;
+		watched_key_close(server, k);
+	}
+}
+
+/* Serving a client writes, so it waits for the end of a pause. */
+static void
+serve_deferred(struct server *server)
+{
+	struct ready_list keys = TAILQ_HEAD_INITIALIZER(keys);
+	struct watched_key *k;
+	TAILQ_CONCAT(&keys, &server->blocked_clients.deferred, ready_link);
+	while ((k = TAILQ_FIRST(&keys)) != NULL) {
+		TAILQ_REMOVE(&keys, k, ready_link);
+		if (server->writes_paused || !server_lock(server, k->slot)) {
+			defer(server, k);
+			continue;
+		}
+		pubsub_catch_up(server);
+		TAILQ_INSERT_TAIL(&server->blocked_clients.ready, k, ready_link);
+		server_unlock(server);
 	}
 }
 
@@ -307,12 +343,14 @@ blocked_clients_serve(struct server *server)
 static void
 redirect_moved(struct server *server)
 {
-	struct blocked_client *t, *next;
-	for (t = LIST_FIRST(&server->blocked_clients.waiting); t != NULL; t = next) {
-		next = LIST_NEXT(t, link);
-		struct resp_writer nowhere = {.sink = &call_nowhere};
-		if (redirect_waiting(server, t->call, t->silent ? &nowhere : t->writer))
-			finish(t);
+	struct blocked_client *t;
+	LIST_FOREACH (t, &server->blocked_clients.waiting, link) {
+		uint8_t text[RESP_ROOM_MAX];
+		struct resp_writer w = {
+			.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
+		if (!is_claimed(t) && redirect_waiting(server, t->call, &w) && claim(server, t) &&
+		    !t->silent)
+			resp_raw(t->writer, (struct span){text, (size_t)(w.at - text)});
 	}
 }
 
@@ -321,19 +359,13 @@ blocked_clients_tick(struct server *server, bool slots)
 {
 	struct blocked_clients *all = &server->blocked_clients;
 	struct wheel_node *node;
-	if (all->count == 0)
+	blocked_clients_serve(server); /* with one member: keys that expiry has made ready */
+	serve_deferred(server);
+	if (LIST_EMPTY(&all->waiting))
 		return;
-	serve_ready(server, server); /* keys that expiry has made ready */
 	while ((node = wheel_advance(&all->alarms, server->now_us)) != NULL) {
-		struct blocked_client *t =
-			(struct blocked_client *)((char *)node -
-						  offsetof(struct blocked_client, alarm));
-		if (!t->spans) {
-			blocked_client_end(t, UNBLOCK_TIMEOUT);
-			continue;
-		}
-		t->timed_out = true;
-		LIST_INSERT_HEAD(&all->timed_out, t, timed_out_link);
+		void *t = (char *)node - offsetof(struct blocked_client, alarm);
+		blocked_client_end(server, t, UNBLOCK_TIMEOUT);
 	}
 	if (slots && server->group->slots != NULL)
 		redirect_moved(server);
@@ -342,44 +374,8 @@ blocked_clients_tick(struct server *server, bool slots)
 uint64_t
 blocked_clients_next_at(const struct server *server)
 {
-	return server->blocked_clients.count > 0 ? wheel_next_at(&server->blocked_clients.alarms)
-						 : UINT64_MAX;
-}
-
-bool
-blocked_clients_want_barrier(const struct server *server)
-{
-	return !LIST_EMPTY(&server->blocked_clients.timed_out) ||
-	       !TAILQ_EMPTY(&server->blocked_clients.deferred);
-}
-
-/* Makes the keys ready that have waited for a barrier, and returns whether there were any. */
-static bool
-ready_deferred(struct blocked_clients *all)
-{
-	bool any = !TAILQ_EMPTY(&all->deferred);
-	TAILQ_CONCAT(&all->ready, &all->deferred, ready_link);
-	return any;
-}
-
-void
-blocked_clients_act(struct server *server)
-{
-	struct blocked_clients *all = &server->blocked_clients;
-	struct blocked_client *t;
-	bool has_work = !LIST_EMPTY(&all->timed_out);
-	for (unsigned i = 0; i < server->group->count; i++)
-		has_work |= ready_deferred(&server->group->members[i]->blocked_clients);
-	if (!has_work)
-		return;
-	server_set_acting(server, true);
-	blocked_clients_serve(server);
-	while ((t = LIST_FIRST(&all->timed_out)) != NULL)
-		blocked_client_end(t, UNBLOCK_TIMEOUT);
-	server->group->joint_writes++; /* one of them may have been a BLMOVE */
-	server_set_acting(server, false);
-	server->acted = true; /* until server_show_key_count() */
-	server_show_key_count(server);
+	const struct blocked_clients *all = &server->blocked_clients;
+	return LIST_EMPTY(&all->waiting) ? UINT64_MAX : wheel_next_at(&all->alarms);
 }
 
 bool
@@ -388,10 +384,8 @@ blocked_clients_unblock(struct server *server, uint64_t session_id, enum unblock
 	struct blocked_client *t;
 	for (unsigned i = 0; i < server->group->count; i++)
 		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
-			if (t->call->session->id == session_id) {
-				blocked_client_end(t, reason);
-				return true;
-			}
+			if (t->call->session->id == session_id)
+				return blocked_client_end(server, t, reason);
 	return false;
 }
 
@@ -399,16 +393,11 @@ void
 blocked_clients_drop(struct server *server, bool (*belongs)(const struct session *, const void *),
 		     const void *owner)
 {
-	for (unsigned i = 0; i < server->group->count; i++) {
-		struct blocked_client *t = LIST_FIRST(
-					      &server->group->members[i]->blocked_clients.waiting),
-				      *next;
-		for (; t != NULL; t = next) {
-			next = LIST_NEXT(t, link);
+	struct blocked_client *t;
+	for (unsigned i = 0; i < server->group->count; i++)
+		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
 			if (belongs(t->call->session, owner))
-				blocked_client_end(t, UNBLOCK_GONE);
-		}
-	}
+				blocked_client_end(server, t, UNBLOCK_GONE);
 }
 
 void
@@ -416,7 +405,6 @@ blocked_clients_end_all(struct server *server, enum unblock_reason reason)
 {
 	struct blocked_client *t;
 	for (unsigned i = 0; i < server->group->count; i++)
-		while ((t = LIST_FIRST(&server->group->members[i]->blocked_clients.waiting)) !=
-		       NULL)
-			blocked_client_end(t, reason);
+		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
+			blocked_client_end(server, t, reason);
 }

@@ -5,17 +5,18 @@
  *                                                             writing command or transaction
  *     timeout, CLIENT UNBLOCK,   --> blocked_client_end()     writes the reply that says why
  *     role change, disconnect
- *     in either case             --> blocked_clients_answered(), and the owner sends the reply
+ *     in either case             --> blocked_clients_answered() on the member that replied, then
+ *                                    blocked_client_leave() on the client's own, its home
  *
  * B1  Clients are served in the order in which they began to wait for a key; of several keys, the
  *     one that was written first counts. Nothing polls.
- * B2  A blocked client belongs to the member that ran its call. Another member may serve or end it
- *     only inside a barrier.
- * B3  A client whose keys belong to several members (outside cluster mode) is served inside a
- *     barrier, which a write to such a key asks for. Until then others may take what was written,
- *     as if the client had come after them.
+ * B2  The writer serves the client, before it unlocks the key. One atomic exchange decides between
+ *     writers of different keys, the timeout, CLIENT UNBLOCK and a disconnect.
+ * B3  Serving needs the locks of all the client's keys, which outside cluster mode may be in
+ *     several slots. If one is busy, the key is served a little later. Until then others may take
+ *     what was written, as if the client had come after them.
  * B4  A client that has disconnected gets nothing: the element goes to the next client, or stays in
- *     the key. Its lcore sets left at once, and ends the blocked client in the next barrier.
+ *     the key.
  *
  * While no client waits, the cost is one branch per command.
  */
@@ -40,9 +41,8 @@ struct watched_key;
 struct blocked_client_place { /* in the queue of one key */
 	TAILQ_ENTRY(blocked_client_place) link;
 	struct blocked_client *blocked_client;
-	struct watched_key *key; /* NULL: the key's member was destroyed */
+	struct watched_key *key; /* NULL: it has left the queue */
 	uint32_t argument;       /* the key's index in argv */
-	uint8_t member;          /* the key's owner */
 	struct stream_id after;  /* XREAD: it waits for an entry above this ID */
 };
 
@@ -53,37 +53,35 @@ typedef bool (*blocked_client_test)(const struct server *server,
 				    const struct entry *entry);
 
 struct blocked_client {
-	LIST_ENTRY(blocked_client) link, timed_out_link;
+	LIST_ENTRY(blocked_client) link;            /* of home */
+	STAILQ_ENTRY(blocked_client) answered_link; /* of the member that has claimed it */
 	struct wheel_node alarm;
 	struct call *call; /* stays where it is, with its arguments, until it is answered */
 	struct resp_writer *writer;
-	struct server *server;               /* B2 */
-	struct blocked_client_place *places; /* server's memory */
+	struct server *server;               /* home */
+	struct blocked_client_place *places; /* home's memory */
 	uint32_t place_count, place_max;
 	uint32_t ready; /* index in argv of the key to be served; 0: all are tried */
 	enum value_type type;
 	blocked_client_test can_serve;
 	bool needs_keys;
-	bool waits, spans, silent; /* spans: B3; silent: CLIENT REPLY OFF or SKIP */
-	bool timed_out;            /* it is on the list of that name */
-	bool gone;                 /* it was ended with UNBLOCK_GONE */
-	const _Atomic bool *left;  /* B4; NULL: the client cannot leave */
+	bool waits;           /* until blocked_client_leave(); only home uses it */
+	bool silent;          /* CLIENT REPLY OFF or SKIP */
+	bool gone;            /* it was ended with UNBLOCK_GONE */
+	_Atomic bool claimed; /* B2: some member has written its reply, or is writing it */
 };
 
-LIST_HEAD(blocked_client_list, blocked_client);
 TAILQ_HEAD(ready_list, watched_key);
 
-/* The blocked clients of one server. */
 struct blocked_clients {
-	uint64_t count; /* clients that wait */
-	struct blocked_client_list waiting;
-	/* These have timed out and need a barrier to get their reply (B3). Until then they are
-	 * still blocked, and on the waiting list too. */
-	struct blocked_client_list timed_out;
-	struct blocked_client_list answered;
-	struct ready_list ready;
-	struct ready_list deferred; /* ready, but the first client there needs a barrier */
+	/* These are about the server's own sessions. */
+	LIST_HEAD(, blocked_client) waiting;
+	_Atomic uint64_t count; /* those that are not claimed */
 	struct wheel alarms;
+	/* These are about any member's. */
+	STAILQ_HEAD(, blocked_client) answered;
+	struct ready_list ready;    /* keys that this server has changed, and still holds */
+	struct ready_list deferred; /* B3 */
 };
 
 #define TIMEOUT_MS_MAX (UINT64_C(1) << 52) /* longer ones never end */
@@ -122,43 +120,37 @@ bool blocked_client_wait(struct server *server, struct call *call,
 			 const struct blocked_client_keys *keys, struct resp_writer *w);
 
 void blocked_clients_init(struct server *server);
-/* Drops all blocked clients without a reply when the server is destroyed. The structs themselves
- * belong to the callers of blocked_client_give(). */
+/* Drops all blocked clients without a reply when the server is destroyed, after
+ * watch_tables_free(). The structs themselves belong to the callers of blocked_client_give(). */
 void blocked_clients_free(struct server *server);
 /*
  * Lets a call block. Call it before call_execute(); afterwards blocked_client->waits tells whether
- * the call has blocked. If so, all three arguments must stay in place until
- * blocked_clients_answered() returns the client.
+ * the call has blocked. If so, other members may use all three arguments and the call's session,
+ * which must stay in place until blocked_client_leave() has returned true.
  */
 void blocked_client_give(struct blocked_client *blocked_client, struct call *call,
 			 struct resp_writer *writer);
-/* Serves the clients whose keys a command made ready; inside a barrier, those of all members. */
+/* Serves the clients whose keys this server's commands have made ready. */
 void blocked_clients_serve(struct server *server);
-/* Ends a wait, writes the reply for that reason, and lists the client as answered. */
-void blocked_client_end(struct blocked_client *blocked_client, enum unblock_reason reason);
-/*
- * Unblocks a client of any member. With several members, call it inside a barrier. Returns false if
- * no such client is blocked.
- */
+/* Ends a wait, writes the reply for that reason, and lists the client as answered. Returns false if
+ * it was claimed already. server is its home, or the actor of a barrier. */
+bool blocked_client_end(struct server *server, struct blocked_client *blocked_client,
+			enum unblock_reason reason);
+/* The next three are for clients of any member. With several, call them inside a barrier. The first
+ * returns false if no such client is blocked. The second ends the waits of the sessions for which
+ * belongs() returns true, because their connections are closed. */
 bool blocked_clients_unblock(struct server *server, uint64_t session_id,
 			     enum unblock_reason reason);
-/*
- * Ends the waits of all sessions for which belongs() returns true, because their connections are
- * closed. With several members, call it inside a barrier.
- */
 void blocked_clients_drop(struct server *server,
 			  bool (*belongs)(const struct session *, const void *), const void *owner);
-/* Ends the waits of all members' clients. With several members, call it inside a barrier. */
 void blocked_clients_end_all(struct server *server, enum unblock_reason reason);
-/* Ends the waits that have timed out, or leaves them to blocked_clients_act() (B3). If slots is
- * true, it also redirects clients whose slot is no longer served here. */
+/* Serves the keys of B3, and ends the waits that have timed out. If slots is true, it also
+ * redirects clients whose slot is no longer served here. */
 void blocked_clients_tick(struct server *server, bool slots);
 /* Returns when a timeout may be due next, in monotonic us; UINT64_MAX if none is set. */
 uint64_t blocked_clients_next_at(const struct server *server);
-/* Returns whether a client of B3 has timed out or can be served. */
-bool blocked_clients_want_barrier(const struct server *server);
-/* Does the work for which blocked_clients_want_barrier() asked. Call it first in every barrier: it
- * also serves other members' ready keys, which Redis serves before any later command. */
-void blocked_clients_act(struct server *server);
-/* Removes and returns a client whose reply has been written, or NULL. */
+/* Removes and returns a client whose reply this server has written, or NULL. */
 struct blocked_client *blocked_clients_answered(struct server *server);
+/* Takes an answered client out of the queues of its keys. Call it at home, and again later if it
+ * returns false because a slot is busy. */
+bool blocked_client_leave(struct blocked_client *blocked_client);

@@ -10,7 +10,7 @@
 
 #include "app/store/allocator.h"
 
-#define CHAIN_BUCKETS_MIN 64u /* a power of two */
+#define CHAIN_BUCKETS_MIN 8u /* a power of two */
 
 struct chain_node {
 	LIST_ENTRY(chain_node) link;

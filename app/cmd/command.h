@@ -16,6 +16,7 @@
 #include "app/cmd/handler.h"
 #include "app/cmd/handlers.h"
 #include "app/cmd/latency.h"
+#include "app/cmd/locks.h"
 #include "app/cmd/notify.h"
 #include "app/cmd/pubsub.h"
 #include "app/cmd/refusal.h"
@@ -25,7 +26,6 @@
 #include "app/cmd/watch.h"
 #include "app/store/defrag.h"
 #include "app/store/evict.h"
-#include "app/store/key_lock.h"
 #include "app/store/keyspace.h"
 
 /* Looks a command up by name, ignoring case. Returns NULL if it is unknown. */
@@ -42,15 +42,15 @@ struct command_name {
 struct server {
 	struct config config;
 	struct allocator *allocator, *data; /* for buffers; for keys and values */
-	struct keyspace *keys;
-	struct server_group *group, alone; /* alone: the group of a server that was given none */
+	struct keyspace *keys;              /* our view of the node's keys */
+	struct server_group *group, alone;  /* alone: the group of a server that was given none */
 	struct session_list sessions;
 	uint64_t session_count, next_session_id;
 	uint64_t replica_sessions; /* how many sessions have SESSION_REPLICA */
 	unsigned member;           /* our index in group->members */
 	struct access access;
 	struct collection_rules rules; /* when collections change their encoding */
-	uint64_t credit;               /* the bytes taken from the group's budget */
+	int64_t credit;                /* the bytes taken from the group's budget */
 	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
@@ -61,16 +61,17 @@ struct server {
 	struct server_counters counters;
 	struct feed feed;
 	struct keyspace_watch watch;
-	struct chain_table watched; /* our keys that are watched or waited for */
-	struct watch *left_watches; /* closed sessions' watches on other members' keys */
-	struct blocked_clients blocked_clients;        /* clients that wait for our keys */
+	struct locks locks;
+	uint64_t published;         /* messages that were handed to hooks.publish */
+	uint64_t watch_chains;      /* that were begun here */
+	struct watch *left_watches; /* ended watches whose slots were busy */
+	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */
+	struct blocked_clients blocked_clients;        /* our sessions that wait for keys */
 	struct listener_list to_flush, left_listeners; /* pubsub.h */
 	struct notices notices;
 	bool monitored;     /* there are MONITOR clients: monitor.h */
 	bool channels_left; /* we have lost a slot whose shard channels have subscribers here */
-	struct collection *own_times;   /* own_times.h; NULL: none */
-	struct key_lock_list key_locks; /* keys that a MIGRATE is moving: writers wait */
-	bool released;                  /* a key lock was released since the last check */
+	struct collection *own_times; /* own_times.h; NULL: none */
 	struct server_hooks hooks;
 	struct timing timing;
 	struct prng prng;
@@ -82,8 +83,8 @@ struct server {
 	uint64_t wait_offset;      /* the stream offset of the WAIT that is being answered */
 	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
 	bool active_expire;
-	bool orders_by_slot; /* pipeline-order: a client's commands keep their order by slot only */
-	bool acting; /* inside a barrier it runs a call for all members: server_set_acting() */
+	bool expiring;       /* active expiry is running */
+	bool acting;         /* the other members stand still for this one */
 	bool stopped_others; /* the running call has used server_stop_others() */
 	bool in_script;      /* a script runs, and its changes must not be seen yet */
 	const char *version;
@@ -101,15 +102,12 @@ struct server {
 	struct latency_histogram *histograms; /* call_rows() of them */
 	uint64_t pause_until_us;
 	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
-	uint64_t blocked;       /* clients that wait: WAIT, MIGRATE, blocked clients */
+	uint64_t blocked;       /* clients that wait, other than for keys */
 	struct command_name *index;
 	struct scripting *scripting; /* app/cmd/scripts */
-	_Atomic uint64_t key_count;  /* any lcore reads it: server_show_key_count() */
-	bool acted;                  /* inside this barrier it has run a call for all members */
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
 	struct refusal_counters refusals;
 	struct evict_pool victims;
-	struct defrag defrag;
 	/* memory.h V8: the size that is needed, and the bytes that may still be evicted for it. */
 	size_t range_size, range_credit;
 };
@@ -118,26 +116,8 @@ struct server {
  * first key, the slot and hash are not computed again. */
 void call_identify_inside(struct server *server, struct call *call, const struct call *script);
 
-/* Returns the keyspace of a key: ours, or inside a barrier any member's (server.h S3). */
-static inline struct keyspace *
-keys_of(struct server *server, const struct key *key)
-{
-	const struct server_group *group = server->group;
-	return group->count == 1 ? server->keys
-				 : group->members[group_member_of(group, key->slot)]->keys;
-}
-
-/* These prefetch up to KEY_GROUP_MAX keys, or the first keys of so many calls, of any member. */
+/* Prefetches up to KEY_GROUP_MAX keys that a command is about to read. */
 void server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count);
-void call_prefetch_anywhere(struct server *server, const struct call *calls, size_t count);
-
-/* Returns the member that owns the key. */
-static inline struct server *
-owner_of_key(struct server *server, const struct key *key)
-{
-	const struct server_group *group = server->group;
-	return group->count == 1 ? server : group->members[group_member_of(group, key->slot)];
-}
 
 /*
  * Returns whether the command confirms subscriptions by pushes. Those are not replies, so CLIENT
@@ -163,16 +143,13 @@ call_row(const struct call *call)
 	return (unsigned)(call->command - command_table);
 }
 
-/* Serves the clients that wait for a transaction's keys. Call it after the last call. If acts is
- * true, the caller is inside a barrier, and the keys may be any member's. */
-void call_end_transaction(struct server *server, bool acts);
-/* Marks the start or end of calls that may use any member's keys, inside a barrier. */
-void server_set_acting(struct server *server, bool acts);
 /*
  * Stops the other members in the middle of a command that turns out to need their keys. The rest of
  * the call runs as if inside a barrier.
  */
 void server_stop_others(struct server *server);
+/* Makes server_tick() due shortly, because a slot that it needs was busy. */
+void server_retry_soon(struct server *server);
 /* Recomputes the settings that are derived from directives. */
 void server_config_changed(struct server *server);
 bool server_is_replica(const struct server *server);
@@ -194,12 +171,3 @@ void server_note_call(struct server *server, const struct call *call, const char
 /* Counts the failure of a command that ran earlier, as if it had failed at once. text begins with
  * the error's code. */
 void server_note_failure(struct server *server, const char *command, const char *text);
-/* Counts the keys of all members exactly. Call it inside a barrier. */
-uint64_t group_key_count(const struct server_group *group);
-/*
- * Counts the node's keys without a barrier: our own as they are now, and other members' as they
- * were when their last replies left.
- */
-uint64_t server_key_count(const struct server *server);
-/* Returns one member's part of server_key_count(). */
-uint64_t member_key_count(const struct server *server, unsigned member);

@@ -50,7 +50,6 @@ enum command_trait {
 	TRAIT_CHECKS_WORDS = 4,
 	TRAIT_RUNS_QUEUE = 8,     /* EXEC */
 	TRAIT_AT_ONCE = 16,       /* inside MULTI it runs instead of being queued */
-	TRAIT_ENDS_WATCH = 32,    /* it runs where the session's watched keys are */
 	TRAIT_RESETS = 64,        /* RESET: it ends the session's subscriptions */
 	TRAIT_READS = 128,        /* a write that reads: a missing key is "keymiss" */
 	TRAIT_READS_BY_GET = 256, /* the same, if GET is among its words */
@@ -69,24 +68,21 @@ enum command_trait {
 	TRAIT_BRIEF = 524288,        /* fast whatever its key holds: timing.h T2 */
 	/* Its arguments bound its work, though it is not fast or brief: command_is_short(). */
 	TRAIT_SHORT = 1048576,
-	TRAIT_SIZED = 2097152, /* as TRAIT_SHORT, if its key holds only a few items */
 };
 
-/* Which lcores take part in a command (ARCHITECTURE.md). */
+/* What a command needs in order to run (ARCHITECTURE.md). */
 enum command_scope {
-	/* These two run on the lcore of their keys, or without keys on that of the connection. */
-	SCOPE_CONN,
-	SCOPE_SLOT,
+	SCOPE_CONN,     /* only its connection */
+	SCOPE_SLOT,     /* the locks of its keys' slots */
 	SCOPE_GATHER,   /* every lcore is asked, one after another: gather.h */
-	SCOPE_FANOUT,   /* as GATHER, for keys; SESSION_ONE_LCORE asks one lcore */
 	SCOPE_BARRIER,  /* a barrier, if there are several data lcores */
 	SCOPE_STILL,    /* a barrier even with one, so that its client can be made to wait */
 	SCOPE_REPLICAS, /* answered when replicas have acknowledged enough */
-	SCOPE_MIGRATE,  /* the lcore of its keys, and answered when the target answers */
-	SCOPE_SCAN,     /* SCAN: the lcore that its cursor has reached */
-	SCOPE_CLUSTER,  /* by subcommand: any lcore, a slot's, or control */
+	SCOPE_MIGRATE,  /* answered when the target answers */
+	SCOPE_SCAN,     /* SCAN: the slots that it can lock on its way */
+	SCOPE_CLUSTER,  /* by subcommand: nothing, a slot's lock, or the control lcore */
 	SCOPE_FILE,     /* control, which has a helper thread for the disk */
-	SCOPE_SCRIPT,   /* its keys' lcore, or all of them: scripts/script_route.c */
+	SCOPE_SCRIPT,   /* its declared keys, and perhaps others: scripts/script_route.c */
 	SCOPE_WORDS,    /* one of the above, chosen from the arguments by scope_of() */
 };
 
@@ -175,7 +171,7 @@ struct command {
 			    struct script_start *out);
 	/* Chooses the scope of a SCOPE_WORDS command from its arguments. */
 	enum command_scope (*scope_of)(const struct server *server, const struct call *call);
-	const struct gather *gather; /* of SCOPE_GATHER and SCOPE_FANOUT */
+	const struct gather *gather; /* of SCOPE_GATHER */
 
 	/* The remaining fields are read only by COMMAND, MONITOR and SLOWLOG. */
 	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: nothing is secret */

@@ -152,8 +152,7 @@ void
 feed_delete(struct server *server, struct span key)
 {
 	struct span argv[2] = {SPAN("DEL"), key};
-	struct server *actor = server->group->actor;
-	feed_command(actor != NULL ? actor : server, argv, 2);
+	feed_command(server, argv, 2);
 }
 
 /* ---- transactions ---- */
@@ -267,6 +266,7 @@ feed_take(struct server *server)
 {
 	struct feed *f = &server->feed;
 	size_t from = f->taken, end = f->nested > 0 ? f->begun : f->len;
+	f->appended += end - from;
 	/* An open transaction must not move, because its start is kept as an offset. */
 	f->taken = f->nested > 0 ? end : 0;
 	f->len = f->nested > 0 ? f->len : 0;

@@ -1,10 +1,10 @@
-/* app/cmd/feed.h - collects the commands that replicas must apply for one lcore's writes. At the
- * end of each turn they go into the replication stream.
+/* app/cmd/feed.h - collects the commands that replicas must apply for one lcore's writes. They
+ * go into the replication stream before their slots are unlocked, at the latest when the turn ends.
  *
  *     a call changed a key --> feed_call()    the command, or its outcome if that depends on
  *                                             time or chance
  *     a key expired        --> feed_delete()  DEL, before the command that found it expired
- *     the turn ends        --> feed_take()    all of it, in order
+ *     the group ends       --> feed_take()    all of it, in order
  *
  * F1  Applying the feed in order to the previous data gives the present data, at any later time and
  *     on any node.
@@ -34,6 +34,7 @@ struct feed {
 	uint8_t *at;
 	size_t len, size;
 	uint64_t commands; /* ever fed */
+	uint64_t appended; /* bytes that feed_take() has ever given out */
 	unsigned nested;   /* feed_begin() without its feed_end() */
 	size_t begun;      /* where the transaction under way begins */
 	size_t taken;      /* bytes that feed_take() has given out in the middle of one */
@@ -47,8 +48,8 @@ struct feed_mark {
 
 /* Feeds the effect of a call that has run and changed a key. */
 void feed_call(struct server *server, const struct call *call);
-/* Feeds the deletion of this member's key, which expired or was evicted. Inside a barrier it goes
- * into the acting member's feed, before the effect of the running call. */
+/* Feeds the deletion of a key that expired or was evicted, before the effect of the running
+ * call. */
 void feed_delete(struct server *server, struct span key);
 /*
  * Appends a copy of a command to the feed, unless the feed is off. If there is no memory,

@@ -1,5 +1,5 @@
 /* app/cmd/gather.h - commands that ask every member, one after another, while the others go on:
- * INFO, KEYS, CLIENT LIST, RANDOMKEY.
+ * INFO and CLIENT LIST.
  *
  *     home --> last member --> ... --> member 1 --> member 0 --------------------> home
  *              its share               its share    its share, then the handler
@@ -8,8 +8,6 @@
  *     moments, but each has the effects of all commands that had replies before this one came.
  * Z2  The handler finds the shares in server->gathered. If that is NULL, it looks at all members
  *     itself: there is only one, or all stand still (inside MULTI, for a script).
- * Z3  Where a reply must show one moment, and the shares may not (needs_barrier), they are thrown
- *     away, and the command runs again inside a barrier.
  */
 #pragma once
 #include <stdbool.h>
@@ -23,13 +21,10 @@ struct server;
 struct gathered {
 	/* A share writes here. Its output precedes that of members with higher numbers. */
 	struct resp_writer *w;
-	bool replaces;         /* set by a share to drop what earlier shares have written */
-	bool needs_barrier;    /* Z3; set by each share, the last one decides */
-	bool failed;           /* some share had no memory for what it writes */
-	uint64_t bytes, count; /* written so far; keys, as the shares count them */
-	uint64_t ticks;        /* of server_ticks(): the time that the shares took */
-	uint64_t joint_writes; /* server_group.joint_writes when the first member was asked */
-	void *sums;            /* INFO: what the shares add to; sums_size bytes, zero at first */
+	bool failed;    /* some share had no memory for what it writes */
+	uint64_t bytes; /* written so far */
+	uint64_t ticks; /* of server_ticks(): the time that the shares took */
+	void *sums;     /* INFO: what the shares add to; sums_size bytes, zero at first */
 	size_t sums_size;
 	/* For the handler: appends what the shares have written to its reply. */
 	void (*append)(struct gathered *g, struct resp_writer *w);
@@ -42,4 +37,4 @@ struct gather {
 	void (*share)(struct server *member, const struct call *call, struct gathered *g);
 };
 
-extern const struct gather gather_info, gather_keys, gather_randomkey, gather_clients;
+extern const struct gather gather_info, gather_clients;

@@ -10,6 +10,7 @@
 #include "app/config/config.h"
 #include "proto/base/span.h"
 
+struct blocked_client;
 struct call;
 struct resp_writer;
 struct session;
@@ -60,9 +61,12 @@ struct server_hooks {
 	 */
 	void (*count_traffic)(void *owner);
 	/* stop_others stops all other members in the middle of a command, and resume_others
-	 * resumes them. Only the member that has the group's upgrade lock may do so. */
+	 * resumes them. Only the holder of LOCK_ANY_KEY may do so. */
 	void (*stop_others)(void *owner);
 	void (*resume_others)(void *owner);
+	/* Lets time pass while a script waits for a slot, and keeps connections going. polls counts
+	 * the calls for this slot. */
+	void (*await_slot)(void *owner, unsigned polls);
 	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
 	void (*process_events)(void *owner, bool busy);
 	/* Logs a line for redis.log(). level is an enum script_log_level. */
@@ -89,6 +93,12 @@ struct server_hooks {
 	 * PUBSUB_NODES for the other nodes. */
 	void (*publish)(void *publisher, uint32_t targets, unsigned kind, struct span channel,
 			struct span text);
+	/* Appends the feed to the replication stream, and mails the published messages. */
+	void (*reveal)(void *publisher);
+	/* Delivers the messages that other members have sent. */
+	void (*receive)(void *publisher);
+	/* Prepares the writer of a blocked client for a reply that this member writes. */
+	void (*open_reply)(void *publisher, struct blocked_client *blocked_client);
 	void *publisher;
 	/*
 	 * Starts a save, inside a barrier, or schedules it and sets *later. Returns NULL or the

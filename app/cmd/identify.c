@@ -1,18 +1,15 @@
-/* app/cmd/identify.c - which command a call is, whose its keys are, and what
- * it may have to wait for. */
+/* app/cmd/identify.c - which command a call is, which locks it needs, and what it may have to
+ * wait for. */
 #include <string.h>
 
 #include "app/cmd/command.h"
 #include "app/cmd/redirect.h"
 #include "app/cmd/refuse.h"
-#include "app/cmd/scope.h"
 #include "app/cmd/scripts.h"
 #include "app/cmd/subcommand.h"
 #include "app/cmd/transaction.h"
 #include "proto/base/compiler.h"
 #include "proto/base/crc16.h"
-
-#define FEW_ITEMS 128u /* read or searched in microseconds */
 
 /* Out of line, so that calls without subcommands pay one test. */
 static NOINLINE int64_t
@@ -48,121 +45,64 @@ may_be_admitted(const struct call *call)
 		(call->command->flags & COMMAND_NO_AUTH) || is_of_replica(call));
 }
 
-bool
-call_keys_are_together(const struct server_group *group, const struct call *call,
-		       const struct call_keys *k)
-{
-	for (uint32_t i = 1; i < call_keys_count(k); i++) {
-		struct span name = call->argv[call_keys_at(k, i)];
-		if (group_member_of(group, key_slot(name.at, name.len)) != call->member)
-			return false;
-	}
-	return true;
-}
-
-/*
- * Routes a call to the owner of its keys (S3). Keys of several members, which are allowed only
- * outside cluster mode, need a barrier.
- */
-static ALWAYS_INLINE void
-choose_member(const struct server_group *group, struct call *call, const struct call_keys *k)
-{
-	if (k == NULL)
-		return;
-	call->route = ROUTE_MEMBER;
-	call->member = (uint8_t)group_member_of(group, call->key.slot);
-	if (k->next == 0 || group->slots != NULL || group->count == 1)
-		return; /* the first key's owner refuses keys of several slots */
-	if (!call_keys_are_together(group, call, k))
-		call->route = ROUTE_BARRIER;
-}
-
-static void
-choose_lcores(const struct server_group *group, struct call *call, const struct call_keys *keys,
-	      enum command_scope scope)
-{
-	if (group->count == 1)
-		return;
-	if (scope == SCOPE_FANOUT)
-		call->route = call->session->flags & SESSION_ONE_LCORE ? ROUTE_HERE : ROUTE_GATHER;
-	else if (scope == SCOPE_GATHER)
-		call->route = ROUTE_GATHER;
-	else if (scope == SCOPE_BARRIER)
-		call->route = ROUTE_BARRIER;
-	else
-		choose_member(group, call, keys);
-}
-
-static void
-choose_for_script(const struct server *server, struct call *call, const struct call_keys *keys)
-{
-	enum command_scope scope = script_choose_scope(server, call);
-	call->member = (uint8_t)server->member;
-	if (scope != SCOPE_CONN)
-		choose_lcores(server->group, call, keys, scope);
-	if (scope == SCOPE_SCRIPT && call->route != ROUTE_BARRIER)
-		call->route = ROUTE_SCRIPT;
-}
-
-/* Scopes that mean something with one data lcore, too. */
 static NOINLINE void
-choose_special(const struct server *server, struct call *call, const struct call_keys *keys)
+prefetch_more_tables(const struct server *server, const struct call *call,
+		     const struct call_keys *k)
 {
-	const struct server_group *group = server->group;
+	for (uint32_t i = 1; i < call_keys_count(k) && i < KEY_GROUP_MAX; i++) {
+		struct span name = call->argv[call_keys_at(k, i)];
+		keyspace_prefetch_table(server->keys, key_slot(name.at, name.len));
+	}
+}
+
+/* In cluster mode a client's keys are all in one slot, or the call is refused without using
+ * them. */
+static ALWAYS_INLINE void
+choose_locks(const struct server *server, struct call *call, const struct call_keys *k)
+{
+	call->locks = LOCKS_SLOT;
+	if (k->next == 0 ||
+	    (server->group->slots != NULL && !(call->session->flags & SESSION_PRIMARY)))
+		return;
+	call->locks |= LOCKS_MORE_KEYS;
+	prefetch_more_tables(server, call, k);
+}
+
+static NOINLINE void
+choose_route(const struct server *server, struct call *call)
+{
 	const struct command *c = call->command;
-	enum command_scope scope = c->scope;
-	if (scope == SCOPE_WORDS)
-		scope = c->scope_of(server, call);
-	switch (scope) {
+	bool several = server->group->count > 1;
+	switch (c->scope == SCOPE_WORDS ? c->scope_of(server, call) : c->scope) {
+	case SCOPE_GATHER:
+		call->route = several ? ROUTE_GATHER : ROUTE_HERE;
+		return;
+	case SCOPE_BARRIER:
+		call->route = several ? ROUTE_BARRIER : ROUTE_HERE;
+		return;
 	case SCOPE_STILL:
 		call->route = ROUTE_BARRIER;
 		return;
 	case SCOPE_REPLICAS:
-		if (server->hooks.replicate != NULL)
-			call->route = ROUTE_WAIT;
+		call->route = server->hooks.replicate != NULL ? ROUTE_WAIT : ROUTE_HERE;
 		return;
 	case SCOPE_MIGRATE:
-		choose_member(group, call, keys);
-		call->route = call->route == ROUTE_MEMBER ? ROUTE_MIGRATE : ROUTE_HERE;
-		return;
-	case SCOPE_SCAN:
-		scan_choose_route(server, call);
+		/* A script that may use any key cannot wait halfway, so no transfer begins during
+		 * one. */
+		call->locks |= several ? LOCKS_ANY_KEY : 0;
+		call->route = call->key.at != NULL ? ROUTE_MIGRATE : ROUTE_HERE;
 		return;
 	case SCOPE_CLUSTER:
-		if (group->count > 1 || group->slots != NULL)
-			cluster_choose_route(server, call);
+		cluster_choose_route(server, call);
 		return;
 	case SCOPE_FILE:
 		call->route = ROUTE_REWRITE;
 		return;
 	case SCOPE_SCRIPT:
-		choose_for_script(server, call, keys);
+		script_identify(server, call);
 		return;
-	case SCOPE_CONN:
-	case SCOPE_SLOT:
-	case SCOPE_GATHER:
-	case SCOPE_FANOUT:
-	case SCOPE_BARRIER:
-	case SCOPE_WORDS:
-		choose_lcores(group, call, keys, scope);
-	}
-}
-
-/* keys is NULL if the call has none. A call that every lcore would refuse stays on this one. */
-static ALWAYS_INLINE void
-choose_route(const struct server *server, struct call *call, const struct call_keys *keys)
-{
-	const struct server_group *group = server->group;
-	const struct command *c = call->command;
-	if (!call->admitted)
+	default:
 		return;
-	if (c->flags & COMMAND_BLOCKING) {
-		choose_member(group, call, keys);
-		call->route = call->route == ROUTE_MEMBER ? ROUTE_BLOCKING : call->route;
-	} else if (c->scope > SCOPE_BARRIER) {
-		choose_special(server, call, keys);
-	} else {
-		choose_lcores(group, call, keys, c->scope);
 	}
 }
 
@@ -192,20 +132,21 @@ call_is_paused(const struct call *call, enum pause_level level)
 	       (call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) != 0;
 }
 
-/* Inside a barrier keys may be anybody's. */
 static bool
-key_is_locked(struct server *server, bool barrier, struct span name)
+is_moving(struct server *server, struct span name, bool locked)
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
-	const struct server *key_owner = barrier ? owner_of_key(server, &key) : server;
-	return key_locks_have(&key_owner->key_locks, key.hash);
+	if (!locked ||
+	    !keyspace_holds(server->keys, key.slot)) /* then it is refused as CROSSSLOT */
+		return !locked && keyspace_has_listeners(server->keys, key.slot);
+	return watched_key_is_moving(server, &key);
 }
 
 /* call is a single command, inside or outside a transaction. A script cannot wait halfway, so one
- * that may use any key counts as naming a locked one. */
+ * that may use any key counts as naming a moving one. */
 static bool
-names_locked_key(struct server *server, bool barrier, const struct call *call)
+names_moving_key(struct server *server, const struct call *call, bool locked)
 {
 	struct call_keys k;
 	if (!(call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)))
@@ -215,67 +156,47 @@ names_locked_key(struct server *server, bool barrier, const struct call *call)
 	if (!command_keys(call->command, call->argv, call->argc, &k))
 		return false;
 	for (uint32_t i = 0; i < call_keys_count(&k); i++)
-		if (key_is_locked(server, barrier, call->argv[call_keys_at(&k, i)]))
+		if (is_moving(server, call->argv[call_keys_at(&k, i)], locked))
 			return true;
 	return false;
 }
 
-/* Returns whether we, or inside a barrier any member, have locked keys. */
-static bool
-some_keys_are_locked(const struct server *server, bool barrier)
-{
-	const struct server_group *group = server->group;
-	bool locked = !SLIST_EMPTY(&server->key_locks);
-	for (unsigned i = 0; barrier && !locked && i < group->count; i++)
-		locked = !SLIST_EMPTY(&group->members[i]->key_locks);
-	return locked;
-}
-
 static NOINLINE bool
-writes_locked_key(struct server *server, bool barrier, const struct call *call)
+writes_moving_key(struct server *server, const struct call *call, bool locked)
 {
 	if (!call->admitted || call->queues || (call->session->flags & SESSION_PRIMARY))
 		return false;
 	const struct transaction *t = call_transaction(call);
 	if (t == NULL)
-		return names_locked_key(server, barrier, call);
+		return names_moving_key(server, call, locked);
 	for (const struct queued_call *q = t->first; q != NULL; q = q->next)
-		if (names_locked_key(server, barrier, &q->call))
+		if (names_moving_key(server, &q->call, locked))
 			return true;
 	return false;
 }
 
-ALWAYS_INLINE bool
-call_writes_locked_key(struct server *server, const struct call *call)
+static ALWAYS_INLINE bool
+some_keys_move(const struct server *server)
 {
-	bool barrier = call->route == ROUTE_BARRIER;
-	return some_keys_are_locked(server, barrier) && writes_locked_key(server, barrier, call);
+	return atomic_load_explicit(&server->group->transfers, memory_order_relaxed) != 0;
 }
 
-bool
-call_is_short(struct server *server, const struct call *call)
+ALWAYS_INLINE bool
+call_writes_moving_key(struct server *server, const struct call *call)
 {
-	if (command_is_short(call->command) || call->queues)
-		return true;
-	if ((call->command->traits & TRAIT_SIZED) == 0 || call->key.at == NULL)
-		return false;
-	const struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, 0);
-	const struct collection *c = e != NULL ? entry_collection(e) : NULL;
-	/* For a stream the count is that of its nodes, each with up to a hundred entries. */
-	return c == NULL || collection_count(c) <= (e->type == VALUE_STREAM ? 1 : FEW_ITEMS);
+	return some_keys_move(server) && writes_moving_key(server, call, true);
+}
+
+ALWAYS_INLINE bool
+call_may_write_moving_key(struct server *server, const struct call *call)
+{
+	return some_keys_move(server) && writes_moving_key(server, call, false);
 }
 
 bool
 call_stands_alone(const struct call *call)
 {
 	return call->command != NULL && (call->command->traits & TRAIT_STANDS_ALONE) != 0;
-}
-
-bool
-call_is_independent(const struct call *call)
-{
-	return call->route == ROUTE_MEMBER && call->key.at != NULL &&
-	       (call->command->traits & (TRAIT_STANDS_ALONE | TRAIT_AT_ONCE)) == 0;
 }
 
 static inline bool
@@ -295,6 +216,7 @@ identify(struct server *server, struct call *call, const struct key *known)
 	call->command = command_lookup(server, call->argv[0]);
 	call->key.at = NULL;
 	call->route = ROUTE_HERE;
+	call->locks = 0;
 	call->admitted = call->command != NULL && may_be_admitted(call);
 	if (call->command == NULL)
 		return;
@@ -303,9 +225,16 @@ identify(struct server *server, struct call *call, const struct key *known)
 		call->key = *known;
 	} else if (has_keys) {
 		keyspace_key(server->keys, call->argv[k.first], &call->key);
-		keyspace_prefetch_table(server->keys, &call->key);
+		keyspace_prefetch_table(server->keys, call->key.slot);
 	}
-	choose_route(server, call, has_keys ? &k : NULL);
+	if (!call->admitted)
+		return;
+	if (has_keys && server->group->count > 1)
+		choose_locks(server, call, &k);
+	if (call->command->flags & COMMAND_BLOCKING)
+		call->route = has_keys ? ROUTE_BLOCKING : ROUTE_HERE;
+	else if (call->command->scope > SCOPE_SLOT)
+		choose_route(server, call);
 }
 
 void
@@ -317,12 +246,14 @@ call_identify(struct server *server, struct call *call)
 		transaction_choose_route(server, call);
 }
 
-/* Identifies a call of a transaction or script, which cannot wait for a gather or a lock. */
+/* Identifies a call of a transaction or script, which can neither wait for a gather nor go
+ * on past a busy slot, as a client's SCAN does. */
 static void
 identify_part(struct server *server, struct call *call, const struct key *known)
 {
 	identify(server, call, known);
-	if (call->route == ROUTE_GATHER || call->route == ROUTE_SCRIPT)
+	if (call->route == ROUTE_GATHER ||
+	    (call->admitted && call->command->scope == SCOPE_SCAN && server->group->count > 1))
 		call->route = ROUTE_BARRIER;
 }
 
@@ -341,39 +272,26 @@ call_identify_inside(struct server *server, struct call *call, const struct call
 void
 server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count)
 {
-	const struct keyspace *spaces[KEY_GROUP_MAX];
-	if (count == 0)
-		return;
-	for (size_t i = 0; i < count; i++) {
-		spaces[i] = keys_of(server, keys[i]);
-		keyspace_prefetch_table(spaces[i], keys[i]);
-	}
-	keyspace_prefetch_across(spaces, keys, count);
-}
-
-static size_t
-first_keys(const struct call *calls, size_t count, const struct key **keys)
-{
-	size_t n = 0;
 	for (size_t i = 0; i < count; i++)
-		if (calls[i].key.at != NULL)
-			keys[n++] = &calls[i].key;
-	return n;
-}
-
-void
-call_prefetch_anywhere(struct server *server, const struct call *calls, size_t count)
-{
-	const struct key *keys[KEY_GROUP_MAX];
-	server_prefetch_keys(server, keys, first_keys(calls, count, keys));
+		keyspace_prefetch_table(server->keys, keys[i]->slot);
+	keyspace_prefetch(server->keys, keys, count, 0);
 }
 
 void
 call_prefetch(struct server *server, const struct call *calls, size_t count)
 {
 	const struct key *keys[KEY_GROUP_MAX];
-	if (count == 1 && calls->key.at != NULL && (calls->command->traits & TRAIT_RUNS_SCRIPT))
+	uint32_t n = 0, writes = 0;
+	if (count == 1 && calls->key.at != NULL && (calls->command->traits & TRAIT_RUNS_SCRIPT)) {
 		keyspace_prefetch_bucket(server->keys, &calls->key); /* script_run() goes on */
-	else
-		keyspace_prefetch(server->keys, keys, first_keys(calls, count, keys));
+		return;
+	}
+	for (size_t i = 0; i < count; i++) {
+		if (calls[i].key.at == NULL)
+			continue;
+		if (calls[i].locks != 0 && (calls[i].command->flags & COMMAND_WRITE))
+			writes |= UINT32_C(1) << n;
+		keys[n++] = &calls[i].key;
+	}
+	keyspace_prefetch(server->keys, keys, n, writes);
 }

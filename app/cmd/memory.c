@@ -27,34 +27,34 @@ memory_used(const struct server *server)
 }
 
 uint64_t
-memory_used_by_all(const struct server_group *group)
-{
-	uint64_t used = 0;
-	for (unsigned i = 0; i < group->count; i++)
-		used += memory_used(group->members[i]);
-	return used;
-}
-
-uint64_t
-memory_for_snapshot(const struct server *server)
-{
-	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys);
-}
-
-uint64_t
 memory_not_counted(const struct server *server)
 {
-	return memory_for_snapshot(server) + scripting_memory(server);
+	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys) +
+	       scripting_memory(server);
 }
 
 /* Estimates the node's memory from the budget. With one member the figure is exact. */
 static uint64_t
 used_by_all_about(struct server *server)
 {
-	uint64_t used = memory_used(server), kept = memory_not_counted(server);
-	used -= kept < used ? kept : used;
+	int64_t used = (int64_t)(memory_used(server) - memory_not_counted(server));
 	uint64_t taken = budget_settle(&server->group->budget, &server->credit, used);
-	return server->group->count == 1 ? used : taken;
+	return server->group->count == 1 && used > 0 ? (uint64_t)used : taken;
+}
+
+void
+memory_settle(struct server *server)
+{
+	if (server->config.maxmemory > 0 || server->was_short)
+		used_by_all_about(server);
+}
+
+/* Returns the bytes of the pages that keys and values have. */
+static size_t
+mapped_bytes(const struct server *server)
+{
+	return server->data->mapped != NULL ? allocator_mapped(server->data)
+					    : keyspace_used(server->keys);
 }
 
 /* V7. Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
@@ -93,40 +93,32 @@ is_exempt(const struct server *server) /* V4 */
 	return server->config.replica_ignore_maxmemory && server_is_replica(server);
 }
 
-static _Atomic uint64_t *
-victim_score(const struct server *server, unsigned member)
+/* Returns whether to spare live keys, because another lcore is freeing deleted ones (V2). */
+static bool
+waits_for_others(struct server *server)
 {
-	_Static_assert(SERVER_GROUP_MAX <= BUDGET_LCORES_MAX, "a score for each member");
-	return &server->group->budget.victim_scores[member];
+	if (!keyspace_others_release(server->keys))
+		return false;
+	uint64_t limit = memory_limit(server), used = used_by_all_about(server);
+	uint64_t excess =
+		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
+	return used > limit && used - limit < excess;
 }
 
 static void
-publish_score(struct server *server, uint64_t score)
+evict(struct server *server, const struct entry *e)
 {
-	_Atomic uint64_t *own = victim_score(server, server->member);
-	if (atomic_load_explicit(own, memory_order_relaxed) != score)
-		atomic_store_explicit(own, score, memory_order_relaxed);
+	struct key key;
+	pubsub_catch_up(server);
+	feed_delete(server, entry_key(e));
+	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
+	keyspace_key(server->keys, entry_key(e), &key);
+	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
+	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
+	server->counters.evicted_keys++;
 }
 
-/* Returns whether to spare our victim, because another member has a much better one (V2). */
-static bool
-leaves_to_others(struct server *server, const struct evict_rule *rule, uint64_t score)
-{
-	uint64_t limit = memory_limit(server);
-	if (limit == UINT64_MAX || used_by_all_about(server) <= limit) /* the others do not evict */
-		return false;
-	uint64_t excess =
-		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
-	bool better = false;
-	for (unsigned i = 0; i < server->group->count && !better; i++) {
-		uint64_t other =
-			atomic_load_explicit(victim_score(server, i), memory_order_relaxed);
-		better = evict_is_much_better(rule, other, score);
-	}
-	return better && used_by_all_about(server) - excess < limit;
-}
-
-/* Frees some deleted data or evicts one key. Returns false if there is nothing to evict here. */
+/* Frees some deleted data or evicts one key. Returns false if it could do neither. */
 static bool
 evict_one(struct server *server)
 {
@@ -136,32 +128,28 @@ evict_one(struct server *server)
 	const struct config *config = &server->config;
 	struct evict_rule rule = {config->maxmemory_policy, config->maxmemory_samples,
 				  &server->access};
-	uint64_t score;
-	const struct entry *e = evict_choose(&server->victims, server->keys, &rule, &score);
-	struct key key;
-	budget_set_cannot_evict(&server->group->budget, server->member, e == NULL);
-	publish_score(server, score);
+	uint32_t held = keyspace_locks_held(server->keys);
+	uint64_t effects = server_effects(server);
+	const struct entry *e = waits_for_others(server)
+					? NULL
+					: evict_choose(&server->victims, server->keys, &rule);
 	if (e == NULL)
 		return false;
-	if (leaves_to_others(server, &rule, score)) {
-		server->wants |= SERVER_WANT_EVICTION;
-		return false;
-	}
-	feed_delete(server, entry_key(e));
-	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
-	keyspace_key(server->keys, entry_key(e), &key);
-	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
-	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
-	server->counters.evicted_keys++;
+	evict(server, e);
+	if (server_effects(server) == effects && TAILQ_EMPTY(&server->blocked_clients.ready))
+		keyspace_unlock(server->keys, held); /* locks.h L6 does not apply */
 	return true;
 }
 
+/* Returns whether memory can still be freed, although evict_one() has just failed (V2). */
 static bool
-no_member_can_evict(const struct server_group *group)
+can_evict_later(struct server *server)
 {
-	uint32_t all = (UINT32_C(1) << group->count) - 1;
-	return (atomic_load_explicit(&group->budget.cannot_evict, memory_order_relaxed) & all) ==
-	       all;
+	bool can = evict_is_possible(server->keys, server->config.maxmemory_policy) ||
+		   keyspace_others_release(server->keys);
+	if (can)
+		server_retry_soon(server);
+	return can;
 }
 
 /* Tracks the time spent above maxmemory, as far as writes and ticks observe it. */
@@ -195,10 +183,8 @@ evict_for_call(struct server *server, const struct call *call)
 			server->evicted_in_turn++;
 		else if (most-- == 0)
 			break;
-		if (!evict_one(server)) {
-			server->wants |= SERVER_WANT_EVICTION; /* V2 */
-			return !no_member_can_evict(server->group);
-		}
+		if (!evict_one(server))
+			return can_evict_later(server) || !is_over(server);
 	}
 	server->over = is_over(server);
 	return true;
@@ -211,16 +197,15 @@ evict_for_call(struct server *server, const struct call *call)
 static bool
 release_for_call(struct server *server)
 {
-	bool cannot_evict = keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
-	budget_set_cannot_evict(&server->group->budget, server->member, cannot_evict);
-	return !no_member_can_evict(server->group);
+	return !keyspace_release_some(server->keys, RELEASED_PER_VICTIM) ||
+	       keyspace_others_release(server->keys) || !is_over(server);
 }
 
 static void
 move_some(struct server *server, unsigned steps)
 {
 	struct defrag_counters keys =
-		defrag_step(&server->defrag, server->keys, allocator_lack(server->data) > 0, steps);
+		defrag_step(server->keys, allocator_lack(server->data) > 0, steps);
 	server->counters.moved_keys += keys.moved;
 	server->counters.kept_keys += keys.kept;
 }
@@ -230,7 +215,7 @@ move_some(struct server *server, unsigned steps)
 static void
 move_for_call(struct server *server, const struct call *call)
 {
-	uint64_t pass_bytes = server->data->mapped / PASS_SHARE + 1;
+	uint64_t pass_bytes = mapped_bytes(server) / PASS_SHARE + 1;
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
 	if (!server->in_script)
@@ -255,9 +240,9 @@ make_range(struct server *server, const struct call *call)
 	server->was_short |= a->refused > 0;
 	size_t size = server->was_short ? range_for(call) : 0;
 	size = a->refused > size ? a->refused : size;
-	if (size > 0 && size <= a->mapped / RANGE_SIZE_SHARE) {
+	if (size > 0 && size <= mapped_bytes(server) / RANGE_SIZE_SHARE) {
 		server->range_size = size;
-		server->range_credit = a->mapped / RANGE_CREDIT_SHARE;
+		server->range_credit = mapped_bytes(server) / RANGE_CREDIT_SHARE;
 	}
 	if (server->config.maxmemory_policy == EVICT_NOTHING || is_exempt(server) ||
 	    server->writes_paused)
@@ -303,19 +288,14 @@ memory_make_room(struct server *server, const struct call *call)
 	return !limited || make_room_below_limit(server, call);
 }
 
-/* Under noeviction a member has nothing to give once all its deleted data is freed. */
-static bool
-cannot_evict_by_policy(const struct server *server)
-{
-	return server->config.maxmemory_policy == EVICT_NOTHING && !server->lazyfree_pending;
-}
-
 void
 memory_flush(struct server *server)
 {
-	keyspace_flush(server->keys, server->snapshot_bytes);
+	uint64_t snapshot_bytes = 0;
+	for (unsigned i = 0; i < server->group->count; i++)
+		snapshot_bytes += server->group->members[i]->snapshot_bytes;
+	keyspace_flush(server->keys, snapshot_bytes);
 	server->lazyfree_pending = true;
-	budget_set_cannot_evict(&server->group->budget, server->member, false);
 }
 
 void
@@ -336,19 +316,6 @@ memory_config_changed(struct server *server)
 	server->access.decay_min = config->lfu_decay_time;
 	server->over = true;       /* looked at in the next turn */
 	used_by_all_about(server); /* publishes our use in the budget */
-	publish_score(server, EVICT_SCORE_UNKNOWN);
-	budget_set_cannot_evict(&server->group->budget, server->member,
-				cannot_evict_by_policy(server));
-}
-
-/* A member that had no victim may have got keys since, and others must ask it again. */
-static void
-forget_lack_of_victims(struct server *server)
-{
-	_Atomic uint64_t *own = victim_score(server, server->member);
-	if (atomic_load_explicit(own, memory_order_relaxed) == EVICT_SCORE_NONE &&
-	    keyspace_count(server->keys) > 0)
-		publish_score(server, EVICT_SCORE_UNKNOWN);
 }
 
 void
@@ -360,15 +327,15 @@ memory_tick(struct server *server)
 	bool over = is_over(server); /* and settles the budget, for the peak */
 	note_excess(server, over);
 	server->over = over && evicts;
-	if (!evicts)
-		budget_set_cannot_evict(&server->group->budget, server->member,
-					cannot_evict_by_policy(server));
-	if (!server->over) {
-		forget_lack_of_victims(server);
+	if (!server->over)
 		return;
-	}
 	uint64_t started = server_ticks(server);
-	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX)
-		server->over = evict_one(server) && is_over(server);
+	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX) {
+		bool evicted = evict_one(server);
+		server_unlock(server);
+		server->over = evicted && is_over(server);
+		if (!evicted)
+			can_evict_later(server);
+	}
 	latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
 }

@@ -1,15 +1,14 @@
 /* app/cmd/memory.h - memory accounting and eviction: maxmemory and its policies.
  *
- *     call_execute(DENYOOM) --> memory_make_room()  evicts own keys, and feeds a DEL for each
+ *     call_execute(DENYOOM) --> memory_make_room()  evicts keys, and feeds a DEL for each
  *     once per turn         --> memory_tick()       evicts what is still too much, as after
- *                                                   CONFIG SET or writes of other lcores
+ *                                                   CONFIG SET
  *
  * V1  Keys are evicted before the command that needs the room runs, and replicas get both in that
  *     order.
- * V2  An lcore evicts only its own keys. If it has none left, or another lcore has much better
- *     victims, it accepts the write, and that lcore evicts in its next turn. It spares its own keys
- *     only while maxmemory is exceeded by less than 1/16. With noeviction a write is accepted
- *     while any lcore has deleted data that is still to be freed.
+ * V2  An lcore evicts from any slot that it can lock at once. If all are busy, it accepts the write
+ *     and evicts later. Deleted data that another lcore has yet to free counts as free: with
+ *     noeviction always, otherwise while maxmemory is exceeded by less than 1/16.
  * V3  A turn evicts at most EVICT_TURN_MAX entries, plus a number in proportion to the bytes that
  *     its commands bring. So it stays short.
  * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
@@ -30,26 +29,21 @@
 
 struct server;
 struct call;
-struct server_group;
 
 #define EVICT_TURN_MAX 256u /* V3: other clients wait for no longer than so many evictions */
 
-/* These return the bytes of keys, values and buffers: of this lcore, and of all lcores. Call the
- * second inside a barrier. */
+/* Returns the bytes of keys, values and buffers that this lcore has allocated, less those that it
+ * has freed. Only the sum over all lcores has a meaning, and the figure may wrap. */
 uint64_t memory_used(const struct server *server);
-uint64_t memory_used_by_all(const struct server_group *group);
-/* Returns how many of this lcore's bytes are kept for a snapshot (V6). */
-uint64_t memory_for_snapshot(const struct server *server);
-/* Returns how many of them maxmemory does not count (V6). */
+/* Tells the other lcores of that figure, if there is a limit. */
+void memory_settle(struct server *server);
+/* Returns how many of this lcore's bytes maxmemory does not count (V6). */
 uint64_t memory_not_counted(const struct server *server);
 /* Returns the node's present limit (V7), or UINT64_MAX if there is none. */
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
-/*
- * Deletes all keys of this server at once; their memory is freed in steps. Call it on the server's
- * lcore or inside a barrier.
- */
+/* Deletes all keys at once; their memory is freed in steps. Call it inside a barrier. */
 void memory_flush(struct server *server);
 /* Lets the allocators give back what they cache. Call it when deleted data has been freed. */
 void memory_trim(struct server *server);

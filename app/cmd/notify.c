@@ -173,20 +173,20 @@ publish_events(struct server *server, const struct call *call, struct span key,
 /* ---- which keys ---- */
 
 static void
-free_table(struct server *key_owner)
+free_table(struct server *server)
 {
-	struct notices *n = &key_owner->notices;
-	key_owner->allocator->release(key_owner->allocator, n->table,
-				      n->table_size * sizeof(struct notice *));
+	struct notices *n = &server->notices;
+	server->allocator->release(server->allocator, n->table,
+				   n->table_size * sizeof(struct notice *));
 	n->table = NULL;
 	n->table_size = 0;
 }
 
 static void
-forget(struct server *key_owner)
+forget(struct server *server)
 {
-	struct notices *n = &key_owner->notices;
-	struct allocator *a = key_owner->allocator;
+	struct notices *n = &server->notices;
+	struct allocator *a = server->allocator;
 	while (n->first != NULL) {
 		struct notice *notice = n->first;
 		n->first = notice->next;
@@ -195,16 +195,7 @@ forget(struct server *key_owner)
 	n->last = NULL;
 	n->count = 0;
 	if (n->table != NULL)
-		free_table(key_owner);
-}
-
-/* Selects this member, or inside a barrier all: sets *first and returns the range's end. */
-static unsigned
-members_of(const struct server *server, unsigned *first)
-{
-	ASSERT(server->group->count > 0);
-	*first = server->acting ? 0 : server->member;
-	return server->acting ? server->group->count : server->member + 1;
+		free_table(server);
 }
 
 static struct span
@@ -214,25 +205,25 @@ name_of(const struct notice *notice)
 }
 
 static uint64_t
-hash_name(const struct server *key_owner, struct span name)
+hash_name(const struct server *server, struct span name)
 {
 	struct key key;
-	keyspace_key(key_owner->keys, name, &key);
+	keyspace_key(server->keys, name, &key);
 	return key.hash;
 }
 
 /* Returns the notice of that key, or NULL. */
 static struct notice *
-find_notice(const struct server *key_owner, struct span name)
+find_notice(const struct server *server, struct span name)
 {
-	const struct notices *n = &key_owner->notices;
+	const struct notices *n = &server->notices;
 	struct notice *notice = n->first;
 	if (n->table == NULL) {
 		while (notice != NULL && !span_equal(name_of(notice), name))
 			notice = notice->next;
 		return notice;
 	}
-	uint64_t hash = hash_name(key_owner, name);
+	uint64_t hash = hash_name(server, name);
 	notice = n->table[hash & (n->table_size - 1)];
 	while (notice != NULL && (notice->hash != hash || !span_equal(name_of(notice), name)))
 		notice = notice->beside;
@@ -249,35 +240,35 @@ put_in_table(struct notices *n, struct notice *notice)
 
 /* Without memory the old table stays in use; without any table the search is linear. */
 static void
-grow_table(struct server *key_owner)
+grow_table(struct server *server)
 {
-	struct notices *n = &key_owner->notices;
-	struct allocator *a = key_owner->allocator;
+	struct notices *n = &server->notices;
+	struct allocator *a = server->allocator;
 	uint32_t size = n->table_size == 0 ? 4 * FEW : 4 * n->table_size;
 	struct notice **table = a->alloc(a, size * sizeof(struct notice *));
 	if (table == NULL)
 		return;
 	bool hashed = n->table != NULL;
 	memset(table, 0, size * sizeof(struct notice *));
-	free_table(key_owner);
+	free_table(server);
 	n->table = table;
 	n->table_size = size;
 	for (struct notice *notice = n->first; notice != NULL; notice = notice->next) {
 		if (!hashed)
-			notice->hash = hash_name(key_owner, name_of(notice));
+			notice->hash = hash_name(server, name_of(notice));
 		put_in_table(n, notice);
 	}
 }
 
 /* Appends a notice for the key. Returns NULL if there is no memory. */
 static struct notice *
-add_notice(struct server *key_owner, struct span name)
+add_notice(struct server *server, struct span name)
 {
-	struct notices *n = &key_owner->notices;
-	struct allocator *a = key_owner->allocator;
+	struct notices *n = &server->notices;
+	struct allocator *a = server->allocator;
 	struct notice *notice = a->alloc(a, sizeof(*notice) + name.len);
 	if (notice == NULL) {
-		key_owner->counters.events_dropped++;
+		server->counters.events_dropped++;
 		return NULL;
 	}
 	*notice = (struct notice){.len = (uint32_t)name.len};
@@ -289,24 +280,24 @@ add_notice(struct server *key_owner, struct span name)
 		n->first = notice;
 	n->last = notice;
 	if (n->table != NULL) {
-		notice->hash = hash_name(key_owner, name);
+		notice->hash = hash_name(server, name);
 		put_in_table(n, notice);
 	}
 	if (++n->count > FEW && n->count > n->table_size)
-		grow_table(key_owner);
+		grow_table(server);
 	return notice;
 }
 
 void
-notify_note(struct server *key_owner, struct span name)
+notify_note(struct server *server, struct span name)
 {
-	if (!key_owner->notices.open)
+	if (!server->notices.open)
 		return;
-	struct notice *notice = find_notice(key_owner, name);
+	struct notice *notice = find_notice(server, name);
 	if (notice != NULL)
 		notice->silent = false;
 	else
-		add_notice(key_owner, name);
+		add_notice(server, name);
 }
 
 /* Notes which of the call's keys do not exist yet, for the event "new". */
@@ -320,14 +311,13 @@ note_absent(struct server *server, const struct call *call)
 		uint32_t i = call_keys_at(&k, n);
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
-		struct server *key_owner = owner_of_key(server, &key);
 		/* A key that the command replaces counts as new. */
 		bool anew = n + 1 == call_keys_count(&k) &&
 			    (call->command->traits & TRAIT_REPLACES) != 0;
-		if ((!anew && keyspace_find(key_owner->keys, &key, server->unix_ms) != NULL) ||
-		    find_notice(key_owner, call->argv[i]) != NULL)
+		if ((!anew && keyspace_find(server->keys, &key, server->unix_ms) != NULL) ||
+		    find_notice(server, call->argv[i]) != NULL)
 			continue;
-		struct notice *notice = add_notice(key_owner, call->argv[i]);
+		struct notice *notice = add_notice(server, call->argv[i]);
 		if (notice != NULL)
 			notice->silent = notice->is_new = true;
 	}
@@ -337,10 +327,8 @@ void
 notify_begin(struct server *server, const struct call *call)
 {
 	const struct command *c = call->command;
-	unsigned i, end = members_of(server, &i);
 	bool open = c->event_form > EVENT_SILENT;
-	for (; i < end; i++)
-		server->group->members[i]->notices.open = open;
+	server->notices.open = open;
 	server->notices.reads = c->event_form == EVENT_NONE || (c->traits & TRAIT_READS) ||
 				((c->traits & TRAIT_READS_BY_GET) && has_word(call, "get"));
 	if (open && (server->notices.classes & NOTIFY_NEW))
@@ -349,46 +337,46 @@ notify_begin(struct server *server, const struct call *call)
 
 /* Publishes the event of an expiry. The keyspace has reported the change already. */
 static void
-notify_expiry(struct server *key_owner, enum notify_class class, const char *event, struct span key)
+notify_expiry(struct server *server, enum notify_class class, const char *event, struct span key)
 {
-	if (key_owner->notices.classes == 0)
+	if (server->notices.classes == 0)
 		return;
-	struct notice *notice = find_notice(key_owner, key);
+	struct notice *notice = find_notice(server, key);
 	if (notice != NULL)
 		notice->silent = true;
-	notify_key(key_owner, class, event, key);
+	notify_key(server, class, event, key);
 }
 
 void
-notify_expired(struct server *key_owner, struct span key)
+notify_expired(struct server *server, struct span key)
 {
-	notify_expiry(key_owner, NOTIFY_EXPIRED, "expired", key);
+	notify_expiry(server, NOTIFY_EXPIRED, "expired", key);
 }
 
 void
-notify_fields_expired(struct server *key_owner, enum notify_class class, struct span key, bool gone)
+notify_fields_expired(struct server *server, enum notify_class class, struct span key, bool gone)
 {
-	notify_expiry(key_owner, class, "hexpired", key);
+	notify_expiry(server, class, "hexpired", key);
 	if (gone)
-		notify_key(key_owner, NOTIFY_GENERIC, "del", key);
+		notify_key(server, NOTIFY_GENERIC, "del", key);
 }
 
 void
-notify_done(struct server *key_owner, struct span key, unsigned what)
+notify_done(struct server *server, struct span key, unsigned what)
 {
-	if (!key_owner->notices.open || key_owner->notices.classes == 0)
+	if (!server->notices.open || server->notices.classes == 0)
 		return;
-	struct notice *notice = find_notice(key_owner, key);
+	struct notice *notice = find_notice(server, key);
 	if (notice == NULL)
-		notice = add_notice(key_owner, key);
+		notice = add_notice(server, key);
 	if (notice != NULL)
 		notice->done |= (uint16_t)what;
 }
 
 void
-notify_count_write(struct server *key_owner, struct span key)
+notify_count_write(struct server *server, struct span key)
 {
-	struct notice *notice = find_notice(key_owner, key);
+	struct notice *notice = find_notice(server, key);
 	if (notice != NULL)
 		notice->writes++;
 }
@@ -400,11 +388,11 @@ notify_config_changed(struct server *server)
 	uint32_t classes = server->config.notify_classes;
 	bool on = (classes & ways) != 0 && (classes & ~ways) != 0;
 	server->notices.classes = on ? classes : 0;
-	watch_listen(server);
+	keyspace_listen(server->keys, on);
 }
 
 static void
-publish_done(struct server *key_owner, unsigned what, struct span key, const struct entry *e)
+publish_done(struct server *server, unsigned what, struct span key, const struct entry *e)
 {
 	static const char *const events[] = {/* by bit */
 					     "hset",
@@ -422,33 +410,29 @@ publish_done(struct server *key_owner, unsigned what, struct span key, const str
 	enum notify_class class = what < DONE_XADD ? NOTIFY_HASH : NOTIFY_STREAM;
 	for (unsigned i = 0; i < sizeof(events) / sizeof(events[0]); i++)
 		if (what & 1u << i)
-			notify_key(key_owner, class, events[i], key);
+			notify_key(server, class, events[i], key);
 	if (e == NULL)
-		notify_key(key_owner, NOTIFY_GENERIC, "del", key);
+		notify_key(server, NOTIFY_GENERIC, "del", key);
 }
 
-/*
- * The key's own member publishes, so that a key's events keep their order. *first_only selects the
- * call's first key if true and the others if false; NULL selects all.
- */
+/* *first_only selects the call's first key if true and the others if false; NULL selects all. */
 static void
-publish_notices(struct server *server, const struct call *call, struct server *key_owner,
-		const bool *first_only)
+publish_notices(struct server *server, const struct call *call, const bool *first_only)
 {
-	for (const struct notice *n = key_owner->notices.first; n != NULL; n = n->next) {
+	for (const struct notice *n = server->notices.first; n != NULL; n = n->next) {
 		struct span name = {n->name, n->len};
 		if (n->silent ||
 		    (first_only != NULL && span_equal(name, call->argv[1]) != *first_only))
 			continue;
 		const struct entry *e = find_key_as_left(server, name);
 		if (n->is_new && e != NULL)
-			notify_key(key_owner, NOTIFY_NEW, "new", name);
+			notify_key(server, NOTIFY_NEW, "new", name);
 		if (n->done != 0)
-			publish_done(key_owner, n->done, name, e);
+			publish_done(server, n->done, name, e);
 		else
-			publish_events(key_owner, call, name, e);
+			publish_events(server, call, name, e);
 		for (uint32_t write = 1; write < n->writes; write++)
-			publish_events(key_owner, call, name, e);
+			publish_events(server, call, name, e);
 	}
 }
 
@@ -456,15 +440,11 @@ void
 notify_end(struct server *server, const struct call *call)
 {
 	static const bool first = true, second = false;
-	unsigned begin, end = members_of(server, &begin);
 	/* SMOVE reports its source first, though that key changes last. */
 	bool in_order = call->command->event_form == EVENT_MOVED_MEMBER;
-	for (unsigned i = begin; i < end; i++)
-		server->group->members[i]->notices.open = false;
-	for (unsigned i = begin; i < end && in_order; i++)
-		publish_notices(server, call, server->group->members[i], &first);
-	for (unsigned i = begin; i < end; i++)
-		publish_notices(server, call, server->group->members[i], in_order ? &second : NULL);
-	for (unsigned i = begin; i < end; i++)
-		forget(server->group->members[i]);
+	server->notices.open = false;
+	if (in_order)
+		publish_notices(server, call, &first);
+	publish_notices(server, call, in_order ? &second : NULL);
+	forget(server);
 }

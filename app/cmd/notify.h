@@ -25,7 +25,7 @@ struct call;
 struct notice;
 struct server;
 
-struct notices {          /* the keys of one member that the running command has changed */
+struct notices {          /* the keys that the running command has changed */
 	uint32_t classes; /* enum notify_class; 0: off */
 	bool open;        /* a command runs that may have events */
 	bool reads;       /* it reads its key: a miss is an event */
@@ -42,12 +42,12 @@ void notify_end(struct server *server, const struct call *call);
 /* Applies the current value of notify-keyspace-events. */
 void notify_config_changed(struct server *server);
 /* Reports an expired key that is about to be deleted. */
-void notify_expired(struct server *key_owner, struct span key);
+void notify_expired(struct server *server, struct span key);
 /*
  * Reports expired hash fields. gone: the key was deleted with them. class is NOTIFY_HASH if a
  * command deleted them, else NOTIFY_EXPIRED.
  */
-void notify_fields_expired(struct server *key_owner, enum notify_class class, struct span key,
+void notify_fields_expired(struct server *server, enum notify_class class, struct span key,
 			   bool gone);
 /* A handler reports these with notify_done(), where neither its row nor the key shows what it did.
  * Events are published in this order. */
@@ -65,11 +65,11 @@ enum notify_done {
 	DONE_XGROUP_CREATECONSUMER = 1024,
 	DONE_XGROUP_DELCONSUMER = 2048,
 };
-void notify_done(struct server *key_owner, struct span key, unsigned what);
+void notify_done(struct server *server, struct span key, unsigned what);
 /* Counts a write by a command that may name a key twice, so that each write gets an event. */
-void notify_count_write(struct server *key_owner, struct span key);
-/* Notes a change of one of this member's keys, right before or after it happens. */
-void notify_note(struct server *key_owner, struct span name);
+void notify_count_write(struct server *server, struct span key);
+/* Notes a change of a key, right before or after it happens. */
+void notify_note(struct server *server, struct span name);
 /* Publishes "keymiss" if the running command is one that reads its key (Y3). */
 void notify_miss(struct server *server, struct span key);
 /* Publishes an event that is not a command's own, such as "expired" or "evicted". */

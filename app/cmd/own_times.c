@@ -6,15 +6,15 @@
 #define PER_TICK 64u /* keys that a tick looks at */
 
 static void
-remember(struct server *key_owner, struct span name, uint64_t expire_ms)
+remember(struct server *server, struct span name, uint64_t expire_ms)
 {
-	struct allocator *a = key_owner->allocator;
-	if (key_owner->own_times == NULL)
-		key_owner->own_times = collection_create(a, VALUE_ZSET);
+	struct allocator *a = server->allocator;
+	if (server->own_times == NULL)
+		server->own_times = collection_create(a, VALUE_ZSET);
 	/* Without memory the key stays until this node becomes a primary. */
-	if (key_owner->own_times == NULL || zset_put(a, &key_owner->rules, key_owner->own_times,
-						     name, (double)expire_ms) == PUT_FULL)
-		key_owner->counters.own_times_dropped++;
+	if (server->own_times == NULL ||
+	    zset_put(a, &server->rules, server->own_times, name, (double)expire_ms) == PUT_FULL)
+		server->counters.own_times_dropped++;
 }
 
 void
@@ -27,10 +27,9 @@ own_times_note(struct server *server, const struct call *call)
 		struct key key;
 		struct span name = call->argv[call_keys_at(&k, i)];
 		keyspace_key(server->keys, name, &key);
-		struct server *key_owner = owner_of_key(server, &key);
-		const struct entry *e = keyspace_find(key_owner->keys, &key, 0);
+		const struct entry *e = keyspace_find(server->keys, &key, 0);
 		if (e != NULL && entry_expire_ms(e) != 0)
-			remember(key_owner, name, entry_expire_ms(e));
+			remember(server, name, entry_expire_ms(e));
 	}
 }
 
@@ -45,12 +44,15 @@ seek_first(const struct server *server, struct tree_cursor *at)
 	return (uint64_t)item_score(&item);
 }
 
-/* The key's expiry may have been changed or removed since it was remembered. */
-static void
+/* The key's expiry may have been changed or removed since it was remembered. Returns false if its
+ * slot is busy. */
+static bool
 expire_key(struct server *server, struct tree_cursor *at)
 {
 	struct key key;
 	keyspace_key(server->keys, tree_item(at).name, &key);
+	if (!server_lock(server, key.slot))
+		return false;
 	const struct entry *e = keyspace_find(server->keys, &key, 0);
 	bool later = e != NULL && entry_expire_ms(e) > server->unix_ms;
 	if (!later) {
@@ -61,6 +63,8 @@ expire_key(struct server *server, struct tree_cursor *at)
 	(void)zset_remove_at(server->allocator, &server->rules, server->own_times, at);
 	if (later)
 		remember(server, entry_key(e), entry_expire_ms(e));
+	server_unlock(server);
+	return true;
 }
 
 void
@@ -72,9 +76,8 @@ own_times_tick(struct server *server)
 		return;
 	for (unsigned left = PER_TICK; left > 0 && server_is_replica(server); left--) {
 		next_ms = seek_first(server, &at);
-		if (next_ms > server->unix_ms)
+		if (next_ms > server->unix_ms || !expire_key(server, &at))
 			break;
-		expire_key(server, &at);
 	}
 	if (next_ms == UINT64_MAX || !server_is_replica(server))
 		own_times_free(server);

@@ -11,6 +11,7 @@
 #include "app/cmd/chain_table.h"
 #include "app/cmd/command.h"
 #include "app/cmd/redirect.h"
+#include "proto/base/crc16.h"
 #include "proto/base/glob.h"
 
 struct subscription {
@@ -346,25 +347,33 @@ pubsub_next_to_flush(struct server *server)
 	return l->session;
 }
 
-/* A client of an lcore's port gets keyspace events only for that lcore's keys, because cluster
- * clients subscribe at every port. far means that the message came from another lcore. */
+/* A client of an lcore's port gets keyspace events only for the slots of that port, because cluster
+ * clients subscribe at every port. */
 static bool
-should_deliver(const struct listener *l, struct span channel, bool far)
+should_deliver(const struct server *server, const struct listener *l, struct span channel,
+	       struct span text)
 {
-	const struct span events = SPAN("__key");
-	return !far || l->session == NULL || (l->session->flags & SESSION_ONE_LCORE) == 0 ||
-	       channel.len < events.len || memcmp(channel.at, events.at, events.len) != 0;
+	const struct span by_key = SPAN("__keyspace@0__:"), by_event = SPAN("__keyevent@0__:");
+	if (l->session == NULL || (l->session->flags & SESSION_ONE_LCORE) == 0 ||
+	    channel.len < by_key.len)
+		return true;
+	struct span head = {channel.at, by_key.len}, key = text;
+	if (span_equal(head, by_key))
+		key = (struct span){channel.at + head.len, channel.len - head.len};
+	else if (!span_equal(head, by_event))
+		return true;
+	return member_of_port(server->group, key_slot(key.at, key.len)) == server->member;
 }
 
 static void
 write_to_listeners(struct server *server, const struct channel *c, struct span channel,
-		   struct span text, bool far)
+		   struct span text)
 {
 	static const char *const words[CHANNEL_KIND_COUNT] = {"message", "smessage", "pmessage"};
 	struct subscription *s;
 	LIST_FOREACH (s, &c->by_member[server->member], of_channel) {
 		struct resp_writer *w = NULL;
-		if (should_deliver(s->listener, channel, far))
+		if (should_deliver(server, s->listener, channel, text))
 			w = writer_of(server, s->listener);
 		if (w == NULL)
 			continue;
@@ -391,7 +400,7 @@ deliver(struct server *server, const struct channel *c, struct span channel, str
 	for (unsigned i = 0; i < server->group->count; i++)
 		if (!LIST_EMPTY(&c->by_member[i]))
 			out->members |= UINT32_C(1) << i;
-	write_to_listeners(server, c, channel, text, false);
+	write_to_listeners(server, c, channel, text);
 }
 
 int64_t
@@ -412,9 +421,20 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 	uint32_t others = reached.members & ~(UINT32_C(1) << server->member);
 	if (nodes && server->group->slots != NULL)
 		others |= PUBSUB_NODES;
-	if (others != 0 && server->hooks.publish != NULL)
+	if (others != 0 && server->hooks.publish != NULL) {
 		server->hooks.publish(server->hooks.publisher, others, kind, channel, text);
+		server->published++;
+	}
 	return reached.count;
+}
+
+/* The reply of an EXEC is half written while its queue runs, and its client may be a subscriber. */
+void
+pubsub_catch_up(struct server *server)
+{
+	bool in_exec = server->feed.nested > (server->in_script ? 1 : 0);
+	if (keyspace_needs_locks(server->keys) && !in_exec && server->hooks.receive != NULL)
+		server->hooks.receive(server->hooks.publisher);
 }
 
 void
@@ -425,11 +445,11 @@ pubsub_deliver(struct server *server, enum channel_kind kind, struct span channe
 	keyspace_key(server->keys, channel, &key);
 	struct channel *c = find(server, kind, &key);
 	if (c != NULL)
-		write_to_listeners(server, c, channel, text, true);
+		write_to_listeners(server, c, channel, text);
 	if (kind == CHANNEL_PLAIN && p != NULL)
 		TAILQ_FOREACH (c, &p->by_kind[CHANNEL_PATTERN], of_kind)
 			if (glob_match((struct span){c->name, c->len}, channel, false))
-				write_to_listeners(server, c, channel, text, true);
+				write_to_listeners(server, c, channel, text);
 }
 
 void

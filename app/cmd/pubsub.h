@@ -12,6 +12,9 @@
  *     members that have listeners.
  * N2  Messages of one publisher reach a listener in the order they were sent; those of a
  *     command come before its reply.
+ *     The events of one key, and the messages of one shard channel, keep their order whichever
+ *     members cause them: they are mailed before the slot is unlocked (locks.h L6), and the next
+ *     holder calls pubsub_catch_up().
  * N3  A session that ends gets no more messages at once, and leaves the registry in the next
  *     barrier.
  */
@@ -52,6 +55,8 @@ int64_t pubsub_send(struct server *server, enum channel_kind kind, struct span c
 /* Delivers a message to this member's subscribers only. */
 void pubsub_deliver(struct server *server, enum channel_kind kind, struct span channel,
 		    struct span text);
+/* Delivers the messages that other members have mailed so far (N2). Call it after locking. */
+void pubsub_catch_up(struct server *server);
 /* Returns the next session with new messages, or NULL. The caller must send its output. */
 struct session *pubsub_next_to_flush(struct server *server);
 

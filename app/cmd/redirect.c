@@ -156,15 +156,12 @@ redirect_slot_is_here(const struct server *server, uint16_t slot)
 	return state == SLOT_REMOTE ? is_our_primarys(t, word) : state != SLOT_UNOWNED;
 }
 
-/*
- * Returns true for a call that is queued on another lcore than its keys', because its slot began to
- * move after routing. EXEC checks again where the keys are.
- */
+/* Returns true if the call does not hold its slot. It is then refused as BUSY, or it is being
+ * queued and the slot has only just begun to move; EXEC checks again. */
 static bool
-keys_are_elsewhere(const struct server *server, const struct call *call)
+keys_are_unknown(const struct server *server, const struct call *call)
 {
-	return call->queues && !server->acting &&
-	       group_member_of(server->group, call->key.slot) != server->member;
+	return !keyspace_holds(server->keys, call->key.slot);
 }
 
 static enum redirect
@@ -182,7 +179,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 	case SLOT_LOCAL:
 		return REDIRECT_NONE;
 	case SLOT_MIGRATING:
-		if (keys_are_elsewhere(server, call))
+		if (keys_are_unknown(server, call))
 			return REDIRECT_NONE;
 		n = count_keys(server, call);
 		if (n.missing == 0)
@@ -191,7 +188,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 	case SLOT_IMPORTING:
 		if (!asking(call))
 			return REDIRECT_MOVED;
-		if (keys_are_elsewhere(server, call))
+		if (keys_are_unknown(server, call))
 			return REDIRECT_NONE;
 		n = count_keys(server, call);
 		return n.different && n.missing > 0 ? REDIRECT_TRY_AGAIN : REDIRECT_NONE;

@@ -1,7 +1,7 @@
 /* app/cmd/redirect.h - decides whether this node serves a command's keys, or where the client has
  * to go (cluster/RULES.md D2).
  *
- * Call it on the lcore that owns the first key's slot, right before the command runs: whether a key
+ * Call it under the lock of the first key's slot, right before the command runs: whether a key
  * is here decides between serving, -ASK and -TRYAGAIN. The server's group must have a slot table.
  */
 #pragma once
@@ -24,7 +24,7 @@ bool redirect_slot_is_here(const struct server *server, uint16_t slot);
 
 /* The next two are in admin/cmd_cluster.c. */
 
-/* Sets call->route and call->member for a subcommand of CLUSTER. */
+/* Sets call->route and call->locks for a subcommand of CLUSTER. */
 void cluster_choose_route(const struct server *server, struct call *call);
 /* Returns true for KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT, which need no cluster view. */
 bool cluster_is_about_keys(const struct call *call);

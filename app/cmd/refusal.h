@@ -45,7 +45,7 @@ enum refusal {
 	REFUSAL_SCRIPT_UNSUPPORTED, /* the command cannot run inside a script here yet */
 	REFUSAL_SCRIPT_READ_ONLY,   /* the script has the flag no-writes */
 	REFUSAL_SCRIPT_KILLED,      /* SCRIPT KILL came before its first write */
-	REFUSAL_SCRIPT_NO_LOCK,     /* it has no upgrade lock for another lcore's key */
+	REFUSAL_SCRIPT_NO_LOCK,     /* it was proven to use only its declared keys, and does not */
 	REFUSAL_SCRIPT_CROSS_SLOT,  /* its keys are of several slots */
 	REFUSAL_SCRIPT_KEY_MOVING,  /* a MIGRATE is moving the key */
 	REFUSAL_COUNT,

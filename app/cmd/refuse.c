@@ -236,13 +236,10 @@ has_reply(const struct call *call)
 	return !span_is(call->argv[0], "psync") && !span_is(call->argv[0], "sync");
 }
 
-/* As in Redis, redirections come before BUSY. Only the member of a key can judge them. */
+/* As in Redis, redirections come before BUSY. */
 static NOINLINE enum refusal
 refusal_by_script(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (call->key.at != NULL &&
-	    group_member_of(server->group, call->key.slot) != server->member)
-		return REFUSAL_BUSY;
 	enum refusal refusal = refusal_of_role(server, call, call_flags(call), w);
 	return refusal != REFUSAL_NONE ? refusal : REFUSAL_BUSY;
 }
@@ -451,6 +448,5 @@ server_reply_busy(struct server *server, const struct call *call, struct resp_wr
 {
 	struct call refused = *call;
 	refused.refused_as_busy = true;
-	refused.route = ROUTE_HERE; /* no other lcore takes part */
 	call_execute(server, &refused, w);
 }

@@ -39,6 +39,14 @@ config_scope(const struct server *server, const struct call *call)
 	return rewrites && server->config.file[0] != '\0' ? SCOPE_FILE : SCOPE_BARRIER;
 }
 
+/* At an lcore's own port, DBSIZE adds up the counts of slots. */
+enum command_scope
+dbsize_scope(const struct server *server, const struct call *call)
+{
+	(void)server;
+	return call->session->flags & SESSION_ONE_LCORE ? SCOPE_BARRIER : SCOPE_CONN;
+}
+
 bool
 debug_is_about_bus(const struct call *call)
 {
@@ -58,7 +66,7 @@ debug_scope(const struct server *server, const struct call *call)
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }
 
-/* MEMORY USAGE runs on the lcore of its key; the reports need all lcores. */
+/* MEMORY USAGE needs only its key; the reports need all lcores. */
 enum command_scope
 memory_scope(const struct server *server, const struct call *call)
 {

@@ -6,12 +6,11 @@
 
 enum command_scope client_scope(const struct server *server, const struct call *call);
 enum command_scope config_scope(const struct server *server, const struct call *call);
+enum command_scope dbsize_scope(const struct server *server, const struct call *call);
 enum command_scope debug_scope(const struct server *server, const struct call *call);
 enum command_scope memory_scope(const struct server *server, const struct call *call);
 enum command_scope function_scope(const struct server *server, const struct call *call);
 enum command_scope script_scope(const struct server *server, const struct call *call);
 enum command_scope sort_scope(const struct server *server, const struct call *call);
-/* Sets call->route and call->member for SCAN. */
-void scan_choose_route(const struct server *server, struct call *call);
 /* Returns whether a DEBUG command acts on the cluster bus. */
 bool debug_is_about_bus(const struct call *call);

@@ -20,15 +20,10 @@ bool script_by_digest(const struct server *server, const struct call *call,
 		      struct script_start *out);
 bool script_by_function(const struct server *server, const struct call *call,
 			struct script_start *out);
-/* Sets call->script_flags of an admitted call that runs a script, and returns its scope. That is
- * SCOPE_SCRIPT if the script may need other members in the middle of its run. */
-enum command_scope script_choose_scope(const struct server *server, struct call *call);
+/* Sets call->script_flags and call->locks of an admitted call that runs a script. */
+void script_identify(const struct server *server, struct call *call);
 /* Returns whether the script of a call is proven to use only the keys that the call declares. */
 bool script_keys_are_declared(const struct server *server, const struct call *call);
-/* These enclose call_execute() of ROUTE_SCRIPT, on the call's member. If script_try_lock() returns
- * false, the call has to run inside a barrier instead (scripts/scripting.h X4). */
-bool script_try_lock(struct server *server, const struct call *call);
-void script_unlock(struct server *server);
 
 /* Returns the error for commands refused while a script exceeds busy-reply-threshold. */
 const char *scripts_busy_error(const struct server_group *group);

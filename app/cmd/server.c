@@ -24,6 +24,7 @@
 #define SAMPLE_US         1000000 /* rates are told over one to two of it */
 #define EXPIRE_POLL_US    1000000 /* the wall clock, which keys expire by, may be set */
 #define EXPIRE_BUSY_US    1000    /* the same while more is due than a tick's budget allows */
+#define RETRY_US          100     /* for work that has found a slot busy */
 #define EXPIRE_LAZY_US    10000   /* ... and few of the keys that were looked at are over */
 #define EXPIRE_WORTH      32u     /* keys with a time that may be looked at for each that is over */
 #define EXPIRE_BUCKETS    32u     /* looked at between two looks at the clock */
@@ -116,6 +117,8 @@ feed_expired(void *owner, const struct entry *e)
 {
 	struct server *server = owner;
 	server->counters.expired_keys++;
+	if (server->expiring)
+		pubsub_catch_up(server);
 	feed_delete(server, entry_key(e));
 	notify_expired(server, entry_key(e));
 }
@@ -151,7 +154,6 @@ server_config_changed(struct server *server)
 {
 	const struct config *config = &server->config;
 	password_changed(server);
-	server->orders_by_slot = strcmp(config->pipeline_order, "slot") == 0;
 	server->rules = (struct collection_rules){
 		.seed = server->rules.seed,
 		.hash_entries_max = config->hash_max_listpack_entries,
@@ -165,6 +167,26 @@ server_config_changed(struct server *server)
 	notify_config_changed(server);
 	memory_config_changed(server);
 	timing_config_changed(server);
+}
+
+static bool
+open_keys(struct server *server, const struct server_options *options)
+{
+	server->keys = options->member == 0
+			       ? keyspace_create(server->data, options->hash_secret)
+			       : keyspace_join(options->group->members[0]->keys, server->data);
+	if (server->keys == NULL)
+		return false;
+	server->watch = (struct keyspace_watch){.owner = server,
+						.expired = feed_expired,
+						.fields_due = hash_fields_due,
+						.changed = watch_note_change};
+	keyspace_set_watch(server->keys, &server->watch);
+	server->access.prng = &server->prng;
+	keyspace_set_access(server->keys, &server->access);
+	server->locks.spins = !options->shares_cores;
+	server->retry_at_us = UINT64_MAX;
+	return true;
 }
 
 struct server *
@@ -182,14 +204,12 @@ server_create(const struct server_options *options)
 	server->index = a->alloc(a, INDEX_SIZE * sizeof(server->index[0]));
 	server->histograms = a->alloc(a, call_rows() * sizeof(server->histograms[0]));
 	server->scripting = scripting_create(server);
-	server->keys = keyspace_create(server->data, options->hash_secret);
 	TAILQ_INIT(&server->sessions);
-	chain_table_init(&server->watched);
 	slowlog_init(&server->slowlog);
 	acl_log_init(&server->acl_log);
 	if (server->stats == NULL || server->index == NULL || server->histograms == NULL ||
-	    server->keys == NULL || server->scripting == NULL ||
-	    !config_copy(&server->config, options->config)) {
+	    server->scripting == NULL || !config_copy(&server->config, options->config) ||
+	    !open_keys(server, options)) {
 		server_destroy(server);
 		return NULL;
 	}
@@ -209,13 +229,6 @@ server_create(const struct server_options *options)
 	prng_seed(&server->prng, options->seed);
 	make_run_id(server);
 	index_build(server);
-	server->watch = (struct keyspace_watch){.owner = server,
-						.expired = feed_expired,
-						.fields_due = hash_fields_due,
-						.changed = watch_note_change};
-	keyspace_set_watch(server->keys, &server->watch);
-	server->access.prng = &server->prng;
-	keyspace_set_access(server->keys, &server->access);
 	memcpy(&server->rules.seed, options->hash_secret, sizeof(server->rules.seed));
 	server_config_changed(server);
 	server_set_time(server, options->unix_ms, options->now_us);
@@ -230,12 +243,14 @@ void
 server_destroy(struct server *server)
 {
 	struct allocator *a = server->allocator;
-	blocked_clients_free(server);
 	own_times_free(server);
 	scripting_free(server);
-	watch_table_free(server);
-	if (server->group != NULL && server->member == 0)
-		pubsub_free(server); /* for all members */
+	if (server->group != NULL && server->member == 0) { /* for all members */
+		keyspace_set_exclusive(server->keys, true);
+		watch_tables_free(server);
+		pubsub_free(server);
+	}
+	blocked_clients_free(server);
 	if (server->keys != NULL)
 		keyspace_destroy(server->keys);
 	config_free(&server->config);
@@ -248,32 +263,6 @@ server_destroy(struct server *server)
 	a->release(a, server, sizeof(*server));
 }
 
-/* ---- how many keys there are ---- */
-
-static void
-show_key_count(struct server *member)
-{
-	atomic_store_explicit(&member->key_count, keyspace_count(member->keys),
-			      memory_order_relaxed);
-}
-
-static void
-show_all_key_counts(const struct server_group *group)
-{
-	for (unsigned i = 0; i < group->count; i++)
-		show_key_count(group->members[i]);
-}
-
-void
-server_show_key_count(struct server *server)
-{
-	if (__builtin_expect(server->acted, false))
-		show_all_key_counts(server->group);
-	else
-		show_key_count(server);
-	server->acted = false;
-}
-
 void
 server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us)
 {
@@ -281,6 +270,7 @@ server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us)
 	server->now_us = now_us;
 	server->access.now_ms = unix_ms;
 	server->evicted_in_turn = 0;
+	server->locks.busy_slot = LOCK_COUNT;
 }
 
 struct config *
@@ -293,12 +283,6 @@ struct server_counters *
 server_counters(struct server *server)
 {
 	return &server->counters;
-}
-
-uint32_t
-server_slot_count(const struct server *server, uint16_t slot)
-{
-	return keyspace_slot_count(server->keys, slot);
 }
 
 struct buffer_sizes *
@@ -317,6 +301,8 @@ uint32_t
 server_take_wants(struct server *server)
 {
 	uint32_t wants = server->wants;
+	if (keyspace_advanced_expiry(server->keys))
+		wants |= SERVER_WANT_WAKE;
 	server->wants = 0;
 	return wants;
 }
@@ -439,10 +425,27 @@ server_wall_us(const struct server *server)
 }
 
 void
-server_set_acting(struct server *server, bool acts)
+server_begin_barrier(struct server *server)
 {
-	server->acting = acts;
-	server->group->actor = acts ? server : NULL;
+	server->acting = true;
+	server->group->actor = server;
+	keyspace_set_exclusive(server->keys, true);
+}
+
+void
+server_end_barrier(struct server *server)
+{
+	for (unsigned i = 0; i < server->group->count; i++) { /* the actor may have used any view */
+		struct server *member = server->group->members[i];
+		if (member != server)
+			TAILQ_CONCAT(&server->blocked_clients.ready, &member->blocked_clients.ready,
+				     ready_link);
+	}
+	blocked_clients_serve(server);
+	memory_settle(server);
+	keyspace_set_exclusive(server->keys, false);
+	server->group->actor = NULL;
+	server->acting = false;
 }
 
 void
@@ -453,41 +456,25 @@ server_stop_others(struct server *server)
 	if (server->hooks.stop_others != NULL)
 		server->hooks.stop_others(server->hooks.owner);
 	server->stopped_others = true;
-	server_set_acting(server, true);
+	server_begin_barrier(server);
 }
 
 static void
-stop_acting(struct server *server)
+resume_others(struct server *server)
 {
-	server_set_acting(server, false);
-	server->acted = !server->stopped_others;
-	if (server->stopped_others)
-		show_all_key_counts(server->group);
-	if (server->stopped_others && server->hooks.resume_others != NULL)
-		server->hooks.resume_others(server->hooks.owner);
+	server_end_barrier(server);
 	server->stopped_others = false;
+	if (server->hooks.resume_others != NULL)
+		server->hooks.resume_others(server->hooks.owner);
 }
 
-static uint64_t
-own_changes(const struct server *server)
-{
-	const struct keyspace_counters *c = keyspace_counters(server->keys);
-	return c->changes - c->expired - server->ended_hashes;
-}
-
-/*
- * Counts the changes that commands made to our keys, or inside a barrier to all members'. Expired
- * keys are left out, since their deletion has been fed already.
- */
+/* Counts the changes that our commands have made. Expired keys are left out, since their deletion
+ * has been fed already. */
 static uint64_t
 changes_so_far(const struct server *server)
 {
-	uint64_t changes = 0;
-	if (__builtin_expect(!server->acting, true))
-		return own_changes(server);
-	for (unsigned i = 0; i < server->group->count; i++)
-		changes += own_changes(server->group->members[i]);
-	return changes;
+	const struct keyspace_counters *c = keyspace_counters(server->keys);
+	return c->changes - c->expired - server->ended_hashes;
 }
 
 static bool
@@ -595,13 +582,6 @@ ends_silence(const struct call *call)
 	return (call->command->traits & TRAIT_ENDS_SILENCE) != 0 && span_is(call->argv[1], "reply");
 }
 
-/* EXEC and scripts count as possible writes, whatever they run. */
-static bool
-may_write(const struct call *call)
-{
-	return call->command != NULL && (call->command->flags & COMMAND_READONLY) == 0;
-}
-
 void
 call_execute(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -620,8 +600,6 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 		to = &bin;
 	}
 	uint32_t errors = to->errors;
-	if (__builtin_expect(call->route == ROUTE_BARRIER, false))
-		server_set_acting(server, true);
 	if (is_refused(server, call, to)) {
 		if (call->command != NULL)
 			server->stats[call_row(call)].rejected++;
@@ -639,26 +617,14 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 	if ((session->flags & SESSION_MULTI) == 0 &&
 	    (call->command == NULL || (call->command->traits & TRAIT_KEEPS_ASKING) == 0))
 		session->flags &= ~(uint32_t)SESSION_ASKING; /* of one command, or transaction */
-	if (__builtin_expect(server->acting || !TAILQ_EMPTY(&server->blocked_clients.ready),
+	if (__builtin_expect(server->stopped_others || !TAILQ_EMPTY(&server->blocked_clients.ready),
 			     false) &&
 	    !is_inside_script(server)) {
-		if (!call->mid_transaction)
+		if (server->stopped_others)
+			resume_others(server);
+		else if (!call->mid_transaction)
 			blocked_clients_serve(server);
-		if (server->acting) {
-			server->group->joint_writes += may_write(call);
-			stop_acting(server);
-		}
 	}
-}
-
-void
-call_end_transaction(struct server *server, bool acts)
-{
-	if (acts)
-		server_set_acting(server, true);
-	blocked_clients_serve(server);
-	if (acts)
-		stop_acting(server);
 }
 
 /* ---- time ---- */
@@ -719,11 +685,15 @@ expire_some(struct server *server, uint64_t budget_us)
 {
 	const struct keyspace_counters *now = keyspace_counters(server->keys), before = *now;
 	uint64_t start = server_ticks(server), ticks;
-	bool more;
+	enum step_result result;
 	do {
-		more = keyspace_expire_some(server->keys, EXPIRE_BUCKETS, server->unix_ms);
+		server->expiring = true;
+		result = keyspace_expire_some(server->keys, EXPIRE_BUCKETS, server->unix_ms);
+		server->expiring = false;
+		server_unlock(server);
 		ticks = server_ticks(server) - start;
-	} while (more && ticks < budget_us * server->hooks.ticks_per_us);
+	} while (result == STEP_MORE && ticks < budget_us * server->hooks.ticks_per_us);
+	bool more = result != STEP_DONE;
 	bool worth =
 		(now->expired - before.expired) * EXPIRE_WORTH >= now->not_yet - before.not_yet;
 	if (more)
@@ -741,6 +711,8 @@ expire_some(struct server *server, uint64_t budget_us)
 void
 server_tick(struct server *server, uint64_t budget_us)
 {
+	server->retry_at_us = UINT64_MAX;
+	watches_release_left(server);
 	memory_tick(server);
 	feed_shrink(server);
 	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
@@ -759,6 +731,12 @@ server_tick(struct server *server, uint64_t budget_us)
 	take_sample(server);
 }
 
+void
+server_retry_soon(struct server *server)
+{
+	server->retry_at_us = server->now_us + RETRY_US;
+}
+
 static uint64_t
 expire_next_at(const struct server *server)
 {
@@ -775,13 +753,14 @@ expire_next_at(const struct server *server)
 uint64_t
 server_next_at(const struct server *server)
 {
-	if (server->over || server->lazyfree_pending || server->defrag.running)
+	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
-	bool rounds = server->config.timeout_s > 0 || server->blocked_clients.count > 0 ||
-		      server->own_times != NULL;
+	bool rounds = server->config.timeout_s > 0 ||
+		      !LIST_EMPTY(&server->blocked_clients.waiting) || server->own_times != NULL;
 	if (rounds && server->active_expire_at_us < at)
 		at = server->active_expire_at_us;
+	at = server->retry_at_us < at ? server->retry_at_us : at;
 	return expire_at < at ? expire_at : at;
 }
 
@@ -798,33 +777,6 @@ group_mode(const struct server_group *group)
 {
 	return group->slots != NULL ? slot_table_mode(group->slots)
 				    : atomic_load_explicit(&group->mode, memory_order_relaxed);
-}
-
-uint64_t
-member_key_count(const struct server *server, unsigned member)
-{
-	const struct server *other = server->group->members[member];
-	if (member == server->member || server->acting || server->acted)
-		return keyspace_count(other->keys);
-	return atomic_load_explicit(&other->key_count, memory_order_relaxed);
-}
-
-uint64_t
-server_key_count(const struct server *server)
-{
-	uint64_t count = 0;
-	for (unsigned i = 0; i < server->group->count; i++)
-		count += member_key_count(server, i);
-	return count;
-}
-
-uint64_t
-group_key_count(const struct server_group *group)
-{
-	uint64_t count = 0;
-	for (unsigned i = 0; i < group->count; i++)
-		count += keyspace_count(group->members[i]->keys);
-	return count;
 }
 
 bool
@@ -849,7 +801,7 @@ find_at(struct server *server, struct span name, uint64_t unix_ms)
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
-	return keyspace_find(keys_of(server, &key), &key, unix_ms);
+	return keyspace_find(server->keys, &key, unix_ms);
 }
 
 struct entry *
@@ -878,7 +830,7 @@ count_lookup(struct server *server, const struct entry *e, struct span key)
 ALWAYS_INLINE struct entry *
 peek_first_key(struct server *server, struct call *call)
 {
-	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	count_lookup(server, e, (struct span){call->key.at, call->key.len});
 	return e;
 }
@@ -888,7 +840,7 @@ find_first_key(struct server *server, struct call *call)
 {
 	struct entry *e = peek_first_key(server, call);
 	if (e != NULL)
-		keyspace_touch(server->keys, e); /* the rule is every member's */
+		keyspace_touch(server->keys, e);
 	return e;
 }
 
@@ -905,9 +857,7 @@ void
 reply_blob(struct server *server, struct blob *blob, struct resp_writer *w)
 {
 	struct span value = {blob->bytes, blob->len};
-	/* References are counted by the blob's own lcore, which inside a barrier need not be this
-	 * one. */
-	if (blob->len >= RESP_REF_MIN && w->sink->by_reference != NULL && !server->acting)
+	if (blob->len >= RESP_REF_MIN && w->sink->by_reference != NULL)
 		resp_bulk_reference(w, value, blob_release, server->data, blob_ref(blob));
 	else
 		resp_bulk(w, value);

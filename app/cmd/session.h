@@ -44,22 +44,18 @@ enum session_flag {
 	SESSION_ATTACK = 1 << 25, /* it sent HTTP (POST or Host:) */
 	SESSION_SCRIPT = 1 << 26, /* no client, but a script's commands */
 	SESSION_DEBUGS = 1 << 27, /* SCRIPT DEBUG YES: its scripts must have no effect */
-	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only that
-	 * lcore's keys. Cluster clients ask every port, and add up. */
+	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only the
+	 * slots announced for that port. Cluster clients ask every port, and add up. */
 	SESSION_ONE_LCORE = 1 << 28,
 	/* Its SELECT was refused, so it must not use the keys of database 0 by mistake. */
 	SESSION_NO_DATABASE = 1 << 29,
 	SESSION_PRIMARY = 1024, /* our primary's stream: no slot or role check applies */
 };
 
-/* One command changes these flags for the next, so they cannot be copied to several lcores. */
-#define SESSION_SEQUENTIAL                                                                         \
-	(SESSION_ASKING | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT | SESSION_MULTI)
-
 /* What a client waits for; its next commands wait with it. */
 enum session_wait {
 	WAIT_NONE,
-	WAIT_CALL,    /* its commands run on another lcore, or MIGRATE sends keys */
+	WAIT_CALL,    /* its command runs apart or on another lcore, or MIGRATE sends keys */
 	WAIT_BARRIER, /* they run when all data lcores stand still */
 	/* The rest are what Redis calls blocked: they may take long. */
 	WAIT_KEY,             /* a command that may wait for a key (blocked_client.h) */

@@ -1,10 +1,9 @@
 /* app/cmd/session_wait.c - what a client waits for: one thing at a time, written by one function.
  *
  *     NONE --> CALL, BARRIER, KEY, PAUSE, REPLICAS --> NONE: its replies are there
- *     BARRIER --> CALL: a pipeline that goes on where its keys are
- *             --> SAVE, SHUTDOWN: the command has begun something
- *     BARRIER, KEY --> PAUSE: stopped before it could run
- *     PAUSE --> whatever its command needs, when the pause is over
+ *     BARRIER --> SAVE, SHUTDOWN: the command has begun something
+ *             --> PAUSE: stopped before it could run
+ *     CALL, PAUSE --> whatever its command needs, when it can run
  *     REPLICAS --> UNBLOCKED, UNBLOCKED_ERROR: by another client
  */
 #include "app/cmd/session.h"
@@ -21,9 +20,9 @@ session_may_wait(enum session_wait from, enum session_wait to)
 	static const uint16_t next[] = {
 		/* A server that is alone, as in tests, saves and ends without a barrier. */
 		[WAIT_NONE] = BEGINS | TO(WAIT_SAVE) | TO(WAIT_SHUTDOWN),
-		[WAIT_CALL] = 0,
-		[WAIT_BARRIER] = TO(WAIT_CALL) | TO(WAIT_PAUSE) | TO(WAIT_SAVE) | TO(WAIT_SHUTDOWN),
-		[WAIT_KEY] = TO(WAIT_PAUSE),
+		[WAIT_CALL] = BEGINS,
+		[WAIT_BARRIER] = TO(WAIT_PAUSE) | TO(WAIT_SAVE) | TO(WAIT_SHUTDOWN),
+		[WAIT_KEY] = 0,
 		[WAIT_PAUSE] = BEGINS,
 		[WAIT_REPLICAS] = TO(WAIT_UNBLOCKED) | TO(WAIT_UNBLOCKED_ERROR),
 		[WAIT_UNBLOCKED] = 0,

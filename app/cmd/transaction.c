@@ -14,64 +14,47 @@
 #include "app/script/script_cache.h"
 #include "app/store/slot_table.h"
 
-/* ---- which member it needs ---- */
+/* ---- what it needs ---- */
 
-/* Whether the slot's state can only be judged where its keys are: -ASK and -TRYAGAIN
- * depend on which of them are there. */
+/* Returns whether -ASK or -TRYAGAIN depend on which of the call's keys are present. */
 static bool
-needs_its_keys(const struct server *server, const struct call *call)
+slot_is_open(const struct server *server, const struct call *call)
 {
 	const struct slot_table *slots = server->group->slots;
-	if (slots == NULL || call->key.at == NULL || call->route != ROUTE_MEMBER ||
-	    call->member == server->member)
+	if (slots == NULL || call->key.at == NULL)
 		return false;
-	enum slot_state state = slot_word_state(slot_table_get(slots, call->key.slot));
-	return state == SLOT_MIGRATING || state == SLOT_IMPORTING;
+	uint32_t word = slot_table_get(slots, call->key.slot);
+	enum slot_state state = slot_word_state(word);
+	return state == SLOT_MIGRATING || state == SLOT_IMPORTING || slot_word_goes_to(word) != 0;
 }
 
 static void
-route_to(const struct server *server, struct call *call, uint32_t members)
+route_exec(struct call *call, const struct transaction *t)
 {
-	if (members == 0 || members == UINT32_C(1) << server->member || server->group->count == 1) {
-		call->route = ROUTE_HERE;
-	} else if ((members & (members - 1)) == 0) {
-		call->route = ROUTE_MEMBER;
-		call->member = (uint8_t)__builtin_ctz(members);
-	} else {
-		call->route = ROUTE_BARRIER;
+	if (t->for_control && (call->session->flags & SESSION_DIRTY_EXEC) == 0) {
+		call->route = ROUTE_CONTROL;
+		return;
 	}
+	if (t->key.at != NULL)
+		call->key = t->key;
+	call->locks = LOCKS_TRANSACTION;
+	call->route = t->needs_barrier ? ROUTE_BARRIER : ROUTE_HERE;
 }
 
 void
 transaction_choose_route(const struct server *server, struct call *call)
 {
 	const struct session *s = call->session;
-	const struct transaction *t = s->transaction;
 	const struct command *c = call->command;
 	if ((s->flags & SESSION_MULTI) && (c->traits & TRAIT_AT_ONCE) == 0) {
 		call->queues = true;
-		call->route = needs_its_keys(server, call) ? ROUTE_BARRIER : ROUTE_HERE;
-		return;
+		call->route = ROUTE_HERE;
+		call->locks &= slot_is_open(server, call) ? LOCKS_SLOT : 0;
+	} else if ((c->traits & TRAIT_RUNS_QUEUE) && s->transaction != NULL) {
+		route_exec(call, s->transaction);
+	} else if ((c->traits & TRAIT_RESETS) && s->listener != NULL && server->group->count > 1) {
+		call->route = ROUTE_BARRIER; /* pubsub.h N1 */
 	}
-	if ((c->traits & TRAIT_ENDS_WATCH) == 0)
-		return;
-	uint32_t members = watches_members(s->watches);
-	bool runs = (c->traits & TRAIT_RUNS_QUEUE) && t != NULL;
-	bool resets = (c->traits & TRAIT_RESETS) != 0;
-	if (runs && t->for_control && (s->flags & SESSION_DIRTY_EXEC) == 0) {
-		call->route = ROUTE_CONTROL;
-		return;
-	}
-	if (runs)
-		members |= t->members;
-	if (runs && t->key.at != NULL)
-		call->key = t->key;
-	if (members != 0 && resets) /* what it changes in the session must stay */
-		members |= UINT32_C(1) << server->member;
-	route_to(server, call, members);
-	bool leaves = resets && s->listener != NULL; /* pubsub.h N1 */
-	if ((runs && t->needs_barrier) || (leaves && server->group->count > 1))
-		call->route = ROUTE_BARRIER;
 }
 
 const struct transaction *
@@ -153,17 +136,14 @@ transaction_close(struct server *server, struct session *session)
 		a->release(a, session->transaction, sizeof(*session->transaction));
 		session->transaction = NULL;
 	}
-	watches_leave(server, session->watches);
+	watches_release(server, session->watches);
 	session->watches = NULL;
 }
 
 static void
 drop_watches(struct server *server, struct session *session)
 {
-	if (server->acting)
-		watches_release(server, session->watches);
-	else /* all ours, unless the command was refused before it had been routed */
-		watches_leave(server, session->watches);
+	watches_release(server, session->watches);
 	session->watches = NULL;
 }
 
@@ -224,12 +204,7 @@ add_call(struct server *server, struct transaction *t, struct queued_call *q)
 	t->bytes += q->size;
 	t->flags |= call_flags(call);
 	t->in_common &= call_flags(call);
-	if (call->route == ROUTE_MEMBER || call->route == ROUTE_BLOCKING)
-		t->members |= UINT32_C(1) << call->member;
-	else if (call->route == ROUTE_BARRIER || call->route == ROUTE_REWRITE)
-		t->needs_barrier = true;
-	else
-		t->members |= UINT32_C(1) << server->member;
+	t->needs_barrier |= call->route == ROUTE_BARRIER || call->route == ROUTE_REWRITE;
 	t->for_control = is_for_control(server, call);
 	if (t->key.at == NULL)
 		t->key = call->key;
@@ -357,7 +332,7 @@ cmd_watch(struct server *server, struct call *call, struct resp_writer *w)
 	for (uint32_t i = 1; i < call->argc; i++) {
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
-		if (!watch_add(owner_of_key(server, &key), &s->watches, &key)) {
+		if (!watch_add(server, &s->watches, &key)) {
 			reply_out_of_memory(w);
 			return;
 		}
@@ -383,7 +358,6 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	/* Every call runs (T2), even if the reply finds no room and the client will be closed. */
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
 		q->call.session = call->session;
-		q->call.route = call->route;
 		q->call.grouped = true;
 		if (!refuse_in_transaction(server, &q->call, w))
 			call_run(server, &q->call, w);

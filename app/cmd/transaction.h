@@ -1,16 +1,15 @@
 /* app/cmd/transaction.h - MULTI, EXEC: commands that a session has queued, and where they will run.
  *
- *     MULTI --> queue: call, call, ... --EXEC--> all keys one member's: there
- *                  |                             several members', or a command that meets all:
- *                  |                             inside a barrier
- *                  '-- refused: EXECABORT        none: here
+ *     MULTI --> queue: call, call, ... --EXEC--> under the locks of all their slots, and of the
+ *                  |                             watched keys'
+ *                  '-- refused: EXECABORT        inside a barrier, if one of them needs that
  *
  * T1  A command that can be refused when it is queued is refused then, with the error that it would
  *     get if it ran.
  * T2  EXEC runs all of it, in order, in one step: no other command of any client runs between two
  *     of them on any key they touch.
  * T3  A replica gets what they changed as one MULTI ... EXEC.
- * T4  The queue is its home's memory: the member that runs it only reads it.
+ * T4  The queue is its home's memory: the control lcore only reads it.
  * T5  A transaction of CLUSTER commands alone runs on the control lcore, as redis-cli
  *     --cluster fix needs it. MIGRATE, and CLUSTER beside commands about keys, are refused when
  *     they are queued.
@@ -28,8 +27,6 @@ struct transaction {
 	struct server *home;
 	struct queued_call *first, *last;
 	uint64_t count, bytes;
-	/* A bit for each member whose keys are used; for home, if the session is used. */
-	uint32_t members;
 	bool needs_barrier; /* some command needs the barrier */
 	bool for_control;   /* all of them are the control lcore's (T5) */
 	uint32_t flags;     /* enum command_flag: of any of them */
@@ -37,8 +34,8 @@ struct transaction {
 	struct key key;     /* the first key; at NULL: there is none */
 };
 
-/* Decides for an identified call whether it is queued rather than run, and where EXEC, DISCARD,
- * UNWATCH and RESET run. */
+/* Decides for an identified call whether it is queued rather than run, and what EXEC and RESET
+ * need. */
 void transaction_choose_route(const struct server *server, struct call *call);
 /* call_flags() of EXEC, of containers and of what runs scripts. */
 unsigned call_flags_by_words(const struct call *call);
@@ -64,7 +61,8 @@ void transaction_aborted(struct server *server, struct call *call, struct span e
 			 struct resp_writer *w);
 /* Ends the session's transaction, if any, and all its watches. */
 void transaction_end(struct server *server, struct session *session);
-/* Frees the queue of a transaction that ended elsewhere. Call it on the session's own lcore. */
+/* Frees the queue of a transaction that the control lcore has run. Call it on the session's own
+ * lcore. */
 void transaction_settle(struct session *session);
 /* Ends the transaction and watches of a closing session. Call it on the session's own lcore. */
 void transaction_close(struct server *server, struct session *session);

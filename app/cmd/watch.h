@@ -1,19 +1,20 @@
-/* app/cmd/watch.h - WATCH: did anything happen to these keys since?
+/* app/cmd/watch.h - keys that somebody has an interest in: WATCH, blocked clients and MIGRATE.
  *
- *     session.watches --> watch --next--> watch --next--> NULL        a key of each, of any member
+ *     session.watches --> watch --next--> watch --next--> NULL        a key of each
  *                           |               |
  *                           v               v
- *     member's table     watched_key     watched_key                  one per key that anybody
+ *     the slot's table   watched_key     watched_key                  one per key that anybody
  *                                                                     watches; counts its changes
  *
- * O1  A watch belongs to the member that owns its key: it is made, asked and released there, or
- *     inside a barrier. Sessions only hold the chain.
- * O2  A key has changed when the keyspace reports it (keyspace_listen()): after a command, expiry,
- *     eviction, FLUSHALL, MIGRATE, the loss of its slot, or our primary's stream. While nobody
- *     watches a member's keys, that costs a write one branch.
+ * O1  A watched key and its watches belong to the slot: they are made, asked and released under
+ *     its lock, by any member. Sessions only hold the chain.
+ * O2  A key has changed when the keyspace reports it: after a command, expiry, eviction, FLUSHALL,
+ *     MIGRATE, the loss of its slot, or our primary's stream. While nobody watches a key of the
+ *     slot, that costs a write one branch.
  * O3  A key that had expired at WATCH, and which has only been deleted since, has not changed.
  *     Clients that wait for a key (blocked_client.h) queue at the same watched_key, and hear of it
  *     by the same change.
+ * O4  Ending a watch never waits. If its slot is busy, it is released in a later tick.
  */
 #pragma once
 #include <stdbool.h>
@@ -27,18 +28,29 @@
 struct key;
 struct server;
 struct blocked_client_place;
-struct watch;
+
+struct watch {
+	LIST_ENTRY(watch) link; /* of its key */
+	struct watch *next;     /* of its chain */
+	struct watched_key *key;
+	uint64_t chain_id; /* tells the watches of one key apart */
+	uint64_t seen;     /* the key's changes at WATCH */
+	/* The key existed but had expired: a replica waits for its primary's DEL. */
+	bool expired;
+};
 
 struct watched_key {
 	struct chain_node node; /* first, with the key's hash */
 	LIST_HEAD(, watch) watches;
 	TAILQ_HEAD(place_list, blocked_client_place) places; /* blocked clients, the oldest first */
 	TAILQ_ENTRY(watched_key) ready_link;
-	/* It has changed while a client was blocked on it: it is in a list of its member's
-	 * blocked clients, or being served. */
+	/* It has changed while a client was blocked on it: it is in a list of some member's blocked
+	 * clients, or being served. */
 	bool ready;
 	bool needed; /* a client has waited here that must be told if the key is deleted */
-	_Atomic uint64_t changes; /* read by the lcores whose sessions watch it */
+	/* These two are also used without the lock, by the holder of a watch. */
+	_Atomic uint64_t changes;
+	_Atomic uint32_t transfers; /* that are moving the key: its writers wait */
 	uint16_t slot;
 	uint32_t len;
 	uint8_t name[];
@@ -47,34 +59,25 @@ struct watched_key {
 /* Returns the watched_key of a key, which is created if need be and counts changes from then on.
  * Returns NULL if there is no memory. The caller adds a watch or a place to it, or calls
  * watched_key_close(). */
-struct watched_key *watched_key_open(struct server *key_owner, const struct key *key);
-/* Turns the keyspace's reports of changes on or off: they are needed for WATCH, blocked clients and
- * notifications (notify.h). */
-void watch_listen(struct server *server);
-/* Frees a watched_key if no session watches it and no client is blocked on it. */
-void watched_key_close(struct server *key_owner, struct watched_key *k);
+struct watched_key *watched_key_open(struct server *server, const struct key *key);
+/* Frees a watched_key if it has no watch and no client is blocked on it. */
+void watched_key_close(struct server *server, struct watched_key *k);
+bool watched_key_is_moving(const struct server *server, const struct key *key);
 
 /* Adds a watch to the chain, unless the key is in it already. Returns false without memory. */
-bool watch_add(struct server *key_owner, struct watch **chain, const struct key *key);
+bool watch_add(struct server *server, struct watch **chain, const struct key *key);
 /* Returns true if none of the keys has changed. It deletes those that have expired, which counts as
  * a change. */
 bool watches_are_clean(struct server *server, const struct watch *chain);
-/* Returns whether some key is known to have changed, without checking expiry. Call it on the
- * session's lcore while none of its commands runs elsewhere, or inside a barrier. */
+/* Returns whether some key is known to have changed, without checking expiry. It needs no lock. */
 bool watches_are_dirty(const struct watch *chain);
-/* Frees the chain. Its keys must be this member's, unless inside a barrier (O1). */
+/* Frees the chain, now or later (O4). It needs no lock. */
 void watches_release(struct server *server, struct watch *chain);
-/* Returns the members that own the keys, a bit each. */
-uint32_t watches_members(const struct watch *chain);
+/* Frees the watches whose slots were busy. */
+void watches_release_left(struct server *server);
 /* This is keyspace_watch.changed; owner is the server. */
-void watch_note_change(void *owner, struct span name, uint64_t hash);
+void watch_note_change(void *owner, const struct key *key);
 /* Serves clients that are blocked on the key, though for WATCH it has not changed. */
-void watch_wake(struct server *key_owner, struct span name);
-/* Frees the table, with all watches of this member's keys, whichever session they belong to. */
-void watch_table_free(struct server *server);
-
-/* Takes over the watches of a session that has ended. It frees those of this member's keys;
- * server_release_left_watches() frees the others inside the next barrier. */
-void watches_leave(struct server *server, struct watch *chain);
-bool server_has_left_watches(const struct server *server);
-void server_release_left_watches(struct server *server);
+void watch_wake(struct server *server, struct span name);
+/* Frees the tables of all slots with their watches, whichever session they belong to. */
+void watch_tables_free(struct server *server);

@@ -24,12 +24,18 @@ __attribute__((used, visibility("default"))) const char *malloc_conf = "retain:f
 
 struct arena {
 	extent_hooks_t hooks; /* must be first: jemalloc passes its address to the hooks */
-	struct allocator *table;
 	struct page_user pages;
-	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
-	unsigned index, tcache;
-	size_t peak;     /* of pages.taken, since the cache was last emptied */
+	unsigned index;
 	size_t query[3]; /* the MIB of experimental.utilization.query */
+};
+
+/* The state of one allocator: an lcore's cache in front of an arena. */
+struct cache {
+	struct arena *arena;
+	bool owns_arena;
+	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
+	unsigned tcache;
+	size_t peak; /* of pages.taken, since the cache was last emptied */
 };
 
 /* ---- extents ---- */
@@ -46,8 +52,6 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 	void *at = pages_take(&arena->pages, new_addr, size, alignment);
 	if (at == NULL)
 		return NULL;
-	arena->table->mapped = arena->pages.taken;
-	arena->peak = RTE_MAX(arena->peak, arena->pages.taken);
 	if (*zero)
 		memset(at, 0, size);
 	*commit = true;
@@ -60,7 +64,6 @@ extent_dalloc(extent_hooks_t *hooks, void *at, size_t size, bool committed, unsi
 	struct arena *arena = (struct arena *)hooks;
 	(void)committed, (void)arena_index;
 	pages_give(&arena->pages, at, size);
-	arena->table->mapped = arena->pages.taken;
 	return false;
 }
 
@@ -116,16 +119,16 @@ static const extent_hooks_t hooks_template = {
 static size_t
 arena_usable(const struct allocator *a, size_t size)
 {
-	return nallocx(size, ((const struct arena *)a->state)->flags);
+	return nallocx(size, ((const struct cache *)a->state)->flags);
 }
 
 static void *
 arena_alloc(struct allocator *a, size_t size)
 {
-	const struct arena *arena = a->state;
-	void *at = mallocx(size, arena->flags);
+	const struct cache *cache = a->state;
+	void *at = mallocx(size, cache->flags);
 	if (at != NULL)
-		a->used += nallocx(size, arena->flags);
+		a->used += nallocx(size, cache->flags);
 	else
 		a->refused = size;
 	return at;
@@ -134,22 +137,22 @@ arena_alloc(struct allocator *a, size_t size)
 static void
 arena_release(struct allocator *a, void *at, size_t size)
 {
-	const struct arena *arena = a->state;
+	const struct cache *cache = a->state;
 	if (at == NULL)
 		return;
-	a->used -= nallocx(size, arena->flags);
-	sdallocx(at, size, arena->flags);
+	a->used -= nallocx(size, cache->flags);
+	sdallocx(at, size, cache->flags);
 }
 
 static void *
 arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 {
-	const struct arena *arena = a->state;
+	const struct cache *cache = a->state;
 	if (at == NULL)
 		return arena_alloc(a, size);
-	void *moved = rallocx(at, size, arena->flags);
+	void *moved = rallocx(at, size, cache->flags);
 	if (moved != NULL)
-		a->used += nallocx(size, arena->flags) - nallocx(old_size, arena->flags);
+		a->used += nallocx(size, cache->flags) - nallocx(old_size, cache->flags);
 	else
 		a->refused = size;
 	return moved;
@@ -178,7 +181,7 @@ is_in_sparse_slab(const struct arena *arena, void *at)
 static void *
 arena_move(struct allocator *a, void *at, size_t size)
 {
-	const struct arena *arena = a->state;
+	const struct arena *arena = ((const struct cache *)a->state)->arena;
 	int flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE_NONE;
 	void *moved = is_in_sparse_slab(arena, at) ? mallocx(size, flags) : NULL;
 	if (moved == NULL)
@@ -191,26 +194,28 @@ arena_move(struct allocator *a, void *at, size_t size)
 static void
 arena_trim(struct allocator *a)
 {
-	struct arena *arena = a->state;
-	if (arena->peak - arena->pages.taken < TRIM_BYTES)
+	struct cache *cache = a->state;
+	size_t mapped = allocator_mapped(a);
+	cache->peak = RTE_MAX(cache->peak, mapped);
+	if (cache->peak - mapped < TRIM_BYTES)
 		return;
-	mallctl("tcache.flush", NULL, NULL, &arena->tcache, sizeof(arena->tcache));
-	arena->peak = arena->pages.taken;
+	mallctl("tcache.flush", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
+	cache->peak = allocator_mapped(a);
 }
 
 static size_t
 arena_active(const struct allocator *a, bool refresh)
 {
-	const struct arena *arena = a->state;
+	const struct arena *arena = ((const struct cache *)a->state)->arena;
 	uint64_t epoch = 1;
 	size_t mib[4], count = 4, pages = 0, size = sizeof(pages);
 	if (refresh)
 		mallctl("epoch", NULL, NULL, &epoch, sizeof(epoch));
 	if (mallctlnametomib("stats.arenas.0.pactive", mib, &count) != 0)
-		return a->mapped;
+		return allocator_mapped(a);
 	mib[2] = arena->index;
 	return mallctlbymib(mib, count, &pages, &size, NULL, 0) == 0 ? pages * PAGE_SIZE
-								     : a->mapped;
+								     : allocator_mapped(a);
 }
 
 static int
@@ -224,6 +229,33 @@ set_decay(const struct arena *arena, const char *name)
 	return -mallctlbymib(mib, count, NULL, NULL, &at_once, sizeof(at_once));
 }
 
+static int
+open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves)
+{
+	struct cache *cache = rte_zmalloc("arena cache", sizeof(*cache), 0);
+	size_t size = sizeof(cache->tcache);
+	if (cache == NULL)
+		return -ENOMEM;
+	if (mallctl("tcache.create", &cache->tcache, &size, NULL, 0) != 0) {
+		rte_free(cache);
+		return -ENOTSUP;
+	}
+	cache->arena = arena;
+	cache->owns_arena = owns_arena;
+	cache->flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE(cache->tcache);
+	*a = (struct allocator){.alloc = arena_alloc,
+				.resize = arena_resize,
+				.release = arena_release,
+				.usable = arena_usable,
+				.active = arena_active,
+				.move = moves ? arena_move : NULL,
+				.trim = arena_trim,
+				.mapped = &arena->pages.taken,
+				.lack = pages_lack(),
+				.state = cache};
+	return 0;
+}
+
 int
 arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 {
@@ -233,35 +265,28 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 	if (arena == NULL)
 		return -ENOMEM;
 	arena->hooks = hooks_template;
-	arena->table = a;
-	a->mapped = 0;
 	if (!pages_open(&arena->pages, socket_id, reserve)) {
 		rte_free(arena);
 		return -ENOMEM;
 	}
 	hooks = &arena->hooks;
-	if (mallctl("arenas.create", &arena->index, &size, &hooks, sizeof(hooks)) != 0 ||
-	    mallctl("tcache.create", &arena->tcache, &size, NULL, 0) != 0) {
+	if (mallctl("arenas.create", &arena->index, &size, &hooks, sizeof(hooks)) != 0) {
 		rte_free(arena);
 		return -ENOTSUP;
 	}
-	arena->flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE(arena->tcache);
 	size = RTE_DIM(arena->query);
 	bool moves = mallctlnametomib("experimental.utilization.query", arena->query, &size) == 0;
 	int rc = set_decay(arena, "arena.0.dirty_decay_ms");
 	if (rc == 0)
 		rc = set_decay(arena, "arena.0.muzzy_decay_ms");
-	*a = (struct allocator){.alloc = arena_alloc,
-				.resize = arena_resize,
-				.release = arena_release,
-				.usable = arena_usable,
-				.active = arena_active,
-				.move = moves ? arena_move : NULL,
-				.trim = arena_trim,
-				.mapped = a->mapped,
-				.lack = pages_lack(),
-				.state = arena};
-	return rc;
+	return rc == 0 ? open_cache(a, arena, true, moves) : rc;
+}
+
+int
+arena_allocator_share(struct allocator *a, const struct allocator *first)
+{
+	const struct cache *cache = first->state;
+	return open_cache(a, cache->arena, false, first->move != NULL);
 }
 
 void
@@ -273,14 +298,15 @@ arena_take_rest(void)
 void
 arena_allocator_close(struct allocator *a)
 {
-	struct arena *arena = a->state;
+	struct cache *cache = a->state;
 	size_t mib[3], count = 3;
-	if (arena == NULL)
+	if (cache == NULL)
 		return;
-	mallctl("tcache.destroy", NULL, NULL, &arena->tcache, sizeof(arena->tcache));
-	if (mallctlnametomib("arena.0.destroy", mib, &count) == 0) {
-		mib[1] = arena->index;
+	mallctl("tcache.destroy", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
+	if (cache->owns_arena && mallctlnametomib("arena.0.destroy", mib, &count) == 0) {
+		mib[1] = cache->arena->index;
 		mallctlbymib(mib, count, NULL, NULL, NULL, 0);
 	}
+	rte_free(cache);
 	a->state = NULL;
 }

@@ -2,9 +2,10 @@
  * heap by way of one pool (pages.h).
  *
  * So keys, values and reply blocks lie in hugepages that a device can read, lcores share a lock
- * only when they take or free whole pages, and EAL's memory is the hard limit: an allocation beyond
+ * only when they refill their caches, and EAL's memory is the hard limit: an allocation beyond
  * it fails, nothing is swapped. Memory is never given back to the kernel, because the hugepages
- * belong to the process anyway. Decay times are 0, so that freed pages reach the pool at once.
+ * belong to the process anyway; app/store/keyspace_prefetch.c relies on freed memory staying
+ * readable. Decay times are 0, so that freed pages reach the pool at once.
  * Sanitizer builds use malloc() instead (arena_malloc.c).
  */
 #pragma once
@@ -14,6 +15,9 @@
  * arena; 0: none. Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call
  * before the lcore starts; one lcore at a time may use the allocator, which must not move. */
 int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve);
+/* Makes a an allocator for another lcore that shares the memory of first, which has no reserve and
+ * must be closed last. Returns 0 or negative errno. */
+int arena_allocator_share(struct allocator *a, const struct allocator *first);
 /* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated. */
 void arena_take_rest(void);
 /* Discards everything that was allocated. EAL's heap gets the memory back only when the process

@@ -10,6 +10,14 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 	return 0;
 }
 
+int
+arena_allocator_share(struct allocator *a, const struct allocator *first)
+{
+	(void)first;
+	allocator_init_libc(a);
+	return 0;
+}
+
 void
 arena_take_rest(void)
 {

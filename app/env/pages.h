@@ -3,7 +3,8 @@
  *
  *     EAL's heap --large blocks--> pool <--pages--> jemalloc arenas --> keys, buffers
  *
- * Blocks never go back to EAL. The pool has one mutex; a user belongs to one lcore at a time.
+ * Blocks never go back to EAL. The pool has one mutex; a user without a reserve may be
+ * shared by lcores.
  */
 #pragma once
 #include <stdatomic.h>
@@ -15,7 +16,7 @@
 /* What one arena has of the pool. */
 struct page_user {
 	int socket_id; /* the NUMA node that is tried first */
-	size_t taken;
+	_Atomic size_t taken;
 	/* It uses this block of its own first, so that others cannot fill or fragment it. */
 	void *reserve;
 	size_t reserve_size;

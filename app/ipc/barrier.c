@@ -10,7 +10,7 @@
 
 #define SPINS 100 /* polls before an lcore on a shared core sleeps */
 
-enum { FREE, WAITING, STOPPED, SHARES };
+enum { FREE, WAITING, STOPPED };
 
 static inline bool
 may_move(unsigned from, unsigned to)
@@ -18,8 +18,7 @@ may_move(unsigned from, unsigned to)
 	static const uint8_t allowed[] = {
 		[FREE] = 1u << WAITING,
 		[WAITING] = 1u << FREE | 1u << STOPPED,
-		[STOPPED] = 1u << FREE | 1u << WAITING | 1u << SHARES,
-		[SHARES] = 1u << STOPPED,
+		[STOPPED] = 1u << FREE | 1u << WAITING,
 	};
 	return (allowed[from] >> to & 1) != 0;
 }
@@ -226,24 +225,6 @@ barrier_leave(struct barrier *barrier, unsigned self)
 	}
 }
 
-void
-barrier_share(struct barrier *barrier, unsigned self, void (*work)(void *owner, unsigned lcore),
-	      void *owner)
-{
-	barrier->work = work;
-	barrier->owner = owner;
-	for (unsigned i = 1; i <= barrier->count; i++) {
-		if (i == self)
-			continue;
-		set_state(barrier, i, SHARES);
-		wake(barrier, i, &barrier->at[i].state);
-	}
-	work(owner, self);
-	for (unsigned i = 1; i <= barrier->count; i++)
-		for (unsigned spins = 1; i != self && !barrier_has_stopped(barrier, i);)
-			spins = wait_for(barrier, self, &barrier->at[i].state, SHARES, spins);
-}
-
 bool
 barrier_has_stopped(const struct barrier *barrier, unsigned lcore)
 {
@@ -272,13 +253,6 @@ barrier_wait_for_actor(struct barrier *barrier, unsigned self)
 		unsigned now = atomic_load_explicit(state, memory_order_acquire);
 		if (now == FREE)
 			return;
-		if (now == SHARES) {
-			barrier->work(barrier->owner, self);
-			set_state(barrier, self, STOPPED);
-			wake(barrier, atomic_load_explicit(&barrier->actor, memory_order_relaxed),
-			     state);
-			continue;
-		}
 		bool over = spins > BARRIER_SPINS ||
 			    atomic_load_explicit(&barrier->actor, memory_order_relaxed) == 0;
 		if (now == WAITING && over && move(barrier, self, WAITING, FREE))

@@ -5,7 +5,6 @@
  *               barrier_withdraw(): it has asked, and does not need the barrier any more
  *     others    FREE --barrier_visit()--> WAITING --actor--> STOPPED --barrier_leave()--> FREE
  *                 ^------- gave up after BARRIER_SPINS -------'
- *               STOPPED --barrier_share()--> SHARES --its share is done--> STOPPED
  *
  * A1  From the moment when barrier_enter() returns true until barrier_leave() no other lcore
  *     touches anything: what they wrote before is visible to the actor, and what the actor
@@ -18,11 +17,9 @@
  *     keep one with long turns from acting. So an lcore that has asked in vain has to withdraw if
  *     it does not need the barrier any more, or no later one can act.
  * A4  An lcore that finds out in the middle of a command that it needs everybody's data (a script
- *     that reaches for keys it has not declared) goes before all that have only asked:
+ *     that calls KEYS or FLUSHALL) goes before all that have only asked:
  *     barrier_take(). Its callers see to it that only one lcore at a time does so, so no actor ever
  *     finds another lcore in the middle of a command.
- * A5  barrier_share(): every lcore does its own share of the actor's work at the same time, on its
- *     own data. To everybody else all shares happen at one moment.
  * Atomics on variables only, no fence, no lock; stressed under ThreadSanitizer by tests/stress.
  * Lcores are numbered from 1 to count.
  */
@@ -32,7 +29,7 @@
 #include <stdint.h>
 
 #define BARRIER_LCORES_MAX 16
-#define BARRIER_SPINS      20000 /* A2; tests/bench/apply.c prints how long lcores stand still */
+#define BARRIER_SPINS      20000 /* A2 */
 #define BARRIER_SLEEP_US   1000
 
 struct barrier {
@@ -41,8 +38,6 @@ struct barrier {
 	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
 	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
 	_Atomic uint64_t asked;              /* requests so far */
-	void (*work)(void *owner, unsigned lcore); /* A5; written by the actor */
-	void *owner;
 	struct {
 		_Alignas(64) _Atomic unsigned state;
 		_Atomic unsigned asleep; /* 1: it sleeps while it waits, and must be woken */
@@ -61,10 +56,6 @@ bool barrier_ask(struct barrier *barrier, unsigned self);
 bool barrier_enter(struct barrier *barrier, unsigned self);
 /* Lets the others go on. Only the actor calls it, after barrier_enter() has returned true. */
 void barrier_leave(struct barrier *barrier, unsigned self);
-/* A5. Between barrier_enter() and barrier_leave(), not after barrier_take(): calls work on every
- * lcore, and returns when all have done it. */
-void barrier_share(struct barrier *barrier, unsigned self,
-		   void (*work)(void *owner, unsigned lcore), void *owner);
 /* Makes self the actor at once, in the middle of a command (A4). Wake the lcores that sleep, call
  * barrier_enter(), and repeat all three steps until that returns true. */
 void barrier_take(struct barrier *barrier, unsigned self);

@@ -39,9 +39,6 @@ enum mail_kind {
 	MAIL_CONFIG_CHANGED,
 	MAIL_CALLS,   /* data -> data: a: struct remote_call *, to be served and sent back */
 	MAIL_REPLIES, /* data -> data: a: struct remote_call *, served */
-	/* Data -> data: a is a struct remote_batch, to run or with replies; b is its extent. */
-	MAIL_BATCH,
-	MAIL_BATCH_DONE,
 	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
 	 * it belongs to a snapshot. */
 	MAIL_PART_DONE,
@@ -58,12 +55,12 @@ enum mail_kind {
 	/* Control -> data 1: a manual failover is over. The pause that would end at a (us) ends in
 	 * the next barrier. */
 	MAIL_RESUME,
-	MAIL_DROP_SLOT, /* control -> data: a: slot that was lost: delete its keys */
-	MAIL_DROP_ALL,  /* control -> each data lcore: empty its keyspace */
+	MAIL_DROP_SLOT, /* control -> data 1: a: slot that was lost: delete its keys */
+	MAIL_DROP_ALL,  /* control -> data 1: empty the keyspace */
 	MAIL_FENCE,     /* control -> data: answer from a loop boundary; a: number */
 	MAIL_FENCED,    /* data -> control: a: number */
-	/* Control -> data: write the key count of slot b into a, which is uint32_t[SLOT_COUNT]. If
-	 * b is SLOT_COUNT, write those of all the receiver's slots. */
+	/* Control -> data 1: write the key count of slot b into a, which is uint32_t[SLOT_COUNT].
+	 * If b is SLOT_COUNT, write those of all slots. */
 	MAIL_COUNT_KEYS,
 	MAIL_COUNTED, /* data -> control: the counts are written */
 	/* Data 1 -> control: a CLUSTER command of our primary. Control -> data 1: one for our

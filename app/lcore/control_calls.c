@@ -95,19 +95,13 @@ hook_role(void *owner, const struct cluster_role *role)
 		post(owner, 1, MAIL_ROLE, 0, 1 | shard);
 }
 
-static unsigned
-lcore_of(const struct control_calls *o, unsigned slot)
-{
-	return group_member_of(o->data[0]->server->group, slot) + 1;
-}
-
 static void
 hook_drop_slots(void *owner, const struct slot_bitmap *slots)
 {
 	struct control_calls *o = owner;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_bitmap_has(slots, slot))
-			post(o, lcore_of(o, slot), MAIL_DROP_SLOT, slot, 0);
+			post(o, 1, MAIL_DROP_SLOT, slot, 0);
 }
 
 static void
@@ -134,7 +128,7 @@ hook_pause(void *owner, uint64_t until_ms)
 static void
 hook_drop_all(void *owner)
 {
-	post_all(owner, MAIL_DROP_ALL, 0, 0);
+	post(owner, 1, MAIL_DROP_ALL, 0, 0);
 }
 
 /* Without memory the replicas miss the command, as those of Redis always do. */
@@ -253,11 +247,8 @@ ask_counts(struct control_calls *o, uint32_t slot)
 {
 	o->counting = true;
 	o->counts_known = false;
-	o->counts_missing = slot == SLOT_COUNT ? o->data_count : 1;
-	if (slot == SLOT_COUNT)
-		post_all(o, MAIL_COUNT_KEYS, (uintptr_t)o->slot_keys, slot);
-	else
-		post(o, lcore_of(o, slot), MAIL_COUNT_KEYS, (uintptr_t)o->slot_keys, slot);
+	o->counts_missing = 1;
+	post(o, 1, MAIL_COUNT_KEYS, (uintptr_t)o->slot_keys, slot);
 }
 
 /* True: the command has to wait for key counts. A key may come between the count and the decision,

@@ -10,19 +10,17 @@
 #include "app/lcore/data.h"
 #include "app/repl/stream_cluster.h"
 
-static bool
-is_mine(const struct data_lcore *d, unsigned slot)
-{
-	return group_member_of(d->server->group, slot) == d->index - 1;
-}
-
-/* one: the slot to count; SLOT_COUNT: all slots of this lcore. */
+/* Goes on counting, and stops at a busy slot. */
 static void
-count_keys(struct data_lcore *d, uint32_t *slot_keys, uint64_t one)
+count_keys(struct data_lcore *d)
 {
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (one == SLOT_COUNT ? is_mine(d, slot) : one == slot)
-			slot_keys[slot] = keyspace_slot_count(d->server->keys, (uint16_t)slot);
+	struct control_requests *r = &d->control_requests;
+	for (; r->count_slot < r->count_end && server_lock(d->server, r->count_slot);
+	     r->count_slot++) {
+		r->slot_keys[r->count_slot] =
+			keyspace_slot_count(d->server->keys, (uint16_t)r->count_slot);
+		server_unlock(d->server);
+	}
 }
 
 static void
@@ -44,6 +42,53 @@ drop_slot(struct data_lcore *d, uint16_t slot)
 	if (server->feed.on)
 		keyspace_slot_visit(server->keys, slot, feed_key, server);
 	keyspace_slot_clear(server->keys, slot);
+}
+
+/* Drops a slot if it is not busy. */
+static void
+try_drop(struct data_lcore *d, uint16_t slot)
+{
+	struct control_requests *r = &d->control_requests;
+	bool locked = server_lock(d->server, slot);
+	slot_bitmap_set(&r->to_drop, slot, !locked);
+	r->drops |= !locked;
+	if (locked)
+		drop_slot(d, slot);
+	server_unlock(d->server);
+}
+
+bool
+control_requests_want_barrier(const struct data_lcore *d)
+{
+	const struct control_requests *r = &d->control_requests;
+	return r->drops || r->drops_all || r->count_slot < r->count_end;
+}
+
+void
+control_requests_act(struct data_lcore *d)
+{
+	struct control_requests *r = &d->control_requests;
+	for (uint16_t slot = 0; r->drops && slot < SLOT_COUNT; slot++)
+		if (slot_bitmap_has(&r->to_drop, slot))
+			try_drop(d, slot);
+	if (r->drops_all) {
+		memory_flush(d->server);
+		d->repl.emptied = true;
+	}
+	r->drops = r->drops_all = false;
+	count_keys(d);
+}
+
+static void
+begin_count(struct data_lcore *d, const struct mail *mail)
+{
+	struct control_requests *r = &d->control_requests;
+	r->slot_keys = (uint32_t *)(uintptr_t)mail->a;
+	r->count_slot = mail->b == SLOT_COUNT ? 0 : (uint32_t)mail->b;
+	r->count_end = mail->b == SLOT_COUNT ? SLOT_COUNT : r->count_slot + 1;
+	r->counts_pending++;
+	if (!r->drops && !r->drops_all)
+		count_keys(d);
 }
 
 static void
@@ -75,15 +120,13 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 		d->control_requests.fence_asked = mail->a;
 		d->control_requests.fence_turns = 0;
 	} else if (mail->kind == MAIL_COUNT_KEYS) {
-		count_keys(d, (uint32_t *)(uintptr_t)mail->a, mail->b);
-		d->control_requests.counts_pending++;
+		begin_count(d, mail);
 	} else if (mail->kind == MAIL_DROP_SLOT) {
-		drop_slot(d, (uint16_t)mail->a);
+		try_drop(d, (uint16_t)mail->a);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);
 	} else if (mail->kind == MAIL_DROP_ALL) {
-		memory_flush(d->server);
-		d->repl.emptied = d->index == 1;
+		d->control_requests.drops_all = true;
 	} else {
 		return false;
 	}
@@ -94,6 +137,8 @@ bool
 control_requests_answer(struct data_lcore *d, bool mail_left)
 {
 	struct control_requests *r = &d->control_requests;
+	if (control_requests_want_barrier(d))
+		return true;
 	if (r->counts_pending > 0 && mail_send(d->mailboxes, d->index, 0, MAIL_COUNTED, 0, 0))
 		r->counts_pending--;
 	if (control_requests_acked(d) &&

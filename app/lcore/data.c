@@ -1,6 +1,7 @@
 /* app/lcore/data.c - the poll loop. Read data_turn() first: the functions above it are its
  * steps. */
 #include "app/lcore/data.h"
+#include "app/repl/snapshot.h"
 #include "app/repl/sync.h"
 
 #include <rte_cycles.h>
@@ -67,7 +68,6 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 		done = (uint16_t)(done + part);
 	} while (done < left);
 	serve_finish(&d->serve, now_us);
-	serve_send_staged(&d->serve);
 	return work;
 }
 
@@ -192,12 +192,10 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 		*now_us = clock_now_us(d->clock); /* as in receive() */
 		set_time(d, *now_us);
 		serve_receive_messages(&d->serve); /* before those commands run (mail.h M4) */
-		serve_prefetch_mail(&d->serve, d->burst, n);
 		d->burst_next = 0;
 		d->burst_count = n;
 		while (d->burst_next < n) /* a long script takes the rest: refuse_calls() */
 			on_mail(d, &d->burst[d->burst_next++], *now_us);
-		serve_send_staged(&d->serve);
 		count += n;
 	}
 	return count;
@@ -228,7 +226,8 @@ meet(struct data_lcore *d, uint64_t now_us)
 {
 	struct barrier *barrier = d->serve.of.barrier;
 	bool replicates = d->repl.node != NULL;
-	if (!serve_wants_barrier(&d->serve) && !(replicates && repl_wants_barrier(&d->repl))) {
+	if (!serve_wants_barrier(&d->serve) && !control_requests_want_barrier(d) &&
+	    !(replicates && repl_wants_barrier(&d->repl))) {
 		barrier_withdraw(barrier, d->index);
 		return false;
 	}
@@ -238,14 +237,16 @@ meet(struct data_lcore *d, uint64_t now_us)
 	if (!barrier_enter(barrier, d->index))
 		return true;
 	d->stopped_others_at = rte_rdtsc();
+	server_begin_barrier(d->server);
+	control_requests_act(d);
 	if (replicates) {
 		repl_act(&d->repl);
 		repl_settle_everywhere(&d->repl); /* a pause may be over */
 	}
-	/* Our primary's commands may have written keys of several lcores. */
-	d->server->group->joint_writes += server_is_replica(d->server);
 	uint64_t config_version = d->server->config.version;
 	serve_act(&d->serve);
+	server_end_barrier(d->server);
+	serve_post_messages(&d->serve); /* before another lcore can see the effects, and publish */
 	if (replicates && d->server->config.version != config_version)
 		repl_config_changed(&d->repl);
 	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
@@ -267,7 +268,7 @@ next_mail(struct data_lcore *d, struct mail *mail)
 	return true;
 }
 
-/* Answers other lcores' clients with -BUSY. All other mail is read when the script has ended. */
+/* Answers other lcores' gathers with -BUSY. All other mail is read when the script has ended. */
 static void
 refuse_calls(struct data_lcore *d)
 {
@@ -292,7 +293,6 @@ process_events(struct data_lcore *d, bool busy)
 		serve_while_busy(&d->serve, now_us);
 		refuse_calls(d);
 	}
-	serve_send_staged(&d->serve);
 	wire_send(d->wire, d->index, NULL, 0); /* frames that found the queue locked or full */
 	while (n == DATA_BURST && !wire_has_pending(d->wire, d->index)) {
 		n = stack_output(d->stack, frames, DATA_BURST, now_us);
@@ -326,17 +326,27 @@ data_stop_others(void *data_lcore)
 		process_events(d, server_is_busy(d->server));
 	}
 	d->stopped_others_at = rte_rdtsc();
-	if (d->repl.node == NULL)
-		return;
-	repl_flush_all(d->repl.node);
-	repl_settle_others(&d->repl);
+	if (d->repl.node != NULL)
+		repl_flush_all(d->repl.node);
+}
+
+void
+data_await_slot(void *data_lcore, unsigned polls)
+{
+	struct data_lcore *d = data_lcore;
+	if (polls >= DATA_SLOT_POLLS)
+		process_events(d, server_is_busy(d->server));
+	if (polls >= DATA_SLOT_POLLS && d->idle_mode == IDLE_ADAPTIVE)
+		relax_sleep_briefly();
+	else
+		relax(polls % DATA_SLOT_POLLS);
 }
 
 void
 data_resume_others(void *data_lcore)
 {
 	struct data_lcore *d = data_lcore;
-	serve_post_messages(&d->serve); /* as at the end of serve_act() */
+	serve_post_messages(&d->serve); /* as in meet() */
 	if (d->repl.node != NULL)
 		repl_flush_all(d->repl.node);
 	leave_barrier(d);
@@ -349,7 +359,6 @@ boundary(struct data_lcore *d)
 {
 	if (d->repl.node != NULL)
 		repl_flush(&d->repl);
-	server_show_key_count(d->server);
 	bool pending = control_requests_answer(d, mail_waiting(d->mailboxes, d->index));
 	/* Messages leave before another lcore can act in the barrier: a client that subscribes
 	 * there must not get what was published before. */
@@ -393,7 +402,7 @@ pass_on_wants(struct data_lcore *d, uint64_t now_us)
 	uint32_t wants = server_take_wants(d->server);
 	if (wants & SERVER_WANT_SWEEP)
 		serve_sweep(&d->serve, now_us);
-	if (wants & SERVER_WANT_EVICTION)
+	if (wants & SERVER_WANT_WAKE)
 		wake_others(d);
 	if (wants & SERVER_WANT_CONFIG_CHANGED)
 		d->config_pending = true;
@@ -425,13 +434,14 @@ log_memory_full(struct data_lcore *d)
 		return;
 	d->full_logged = true;
 	notes_add(&d->notes, NOTE_WARNING,
-		  "Out Of Memory: EAL's memory is used up, keys of this lcore have %zu "
+		  "Out Of Memory: EAL's memory is used up, keys have %zu "
 		  "bytes. Until some is freed, keys are evicted or, with maxmemory-policy "
 		  "noeviction, writes refused. Give EAL more (-m)",
-		  d->data_allocator->used);
+		  keyspace_used(d->server->keys));
 }
 
-/* Returns the memory that this lcore's keys may take, or SIZE_MAX while no limit is known. */
+/* Returns this lcore's share of the memory that keys may take, or SIZE_MAX while no limit is
+ * known. */
 static size_t
 memory_share(const struct data_lcore *d)
 {
@@ -447,7 +457,6 @@ tick(struct data_lcore *d, uint64_t now_us)
 		return;
 	server_tick(d->server, DATA_TICK_BUDGET_US);
 	log_memory_full(d);
-	serve_trim(&d->serve);
 	stack_set_keepalive(d->stack, server_config(d->server)->tcp_keepalive_s);
 	stack_limit_pins(d->stack, memory_share(d));
 	d->tick_at_us = now_us + DATA_TICK_US;
@@ -458,8 +467,8 @@ tick(struct data_lcore *d, uint64_t now_us)
 }
 
 /* Every client has been sent a FIN; connections that have not acknowledged it in time are reset. An
- * lcore without clients goes on until no lcore has any: other lcores' clients may need its keys, or
- * a barrier. */
+ * lcore without clients goes on until no lcore has any: other lcores' clients may need it for
+ * a gather or a barrier. */
 static void
 drain(struct data_lcore *d, uint64_t now_us)
 {
@@ -513,7 +522,8 @@ work_is_waiting(void *data_lcore)
 	return mail_waiting(d->mailboxes, d->index) || wire_waiting(d->wire, d->index) ||
 	       barrier_is_asked(d->serve.of.barrier) || serve_wait_is_over(&d->serve) ||
 	       serve_cork_is_over(&d->serve) || replica_can_send(&d->repl) ||
-	       control_requests_acked(d) ||
+	       control_requests_acked(d) || !snapshot_waits(&d->repl) ||
+	       server_next_at(d->server) < d->sleeps_until_us ||
 	       (d->index == 1 &&
 		(rdb_file_waiting(&d->repl.node->file) || disk_waiting(d->repl.node->pieces.disk)));
 }
@@ -523,6 +533,7 @@ rest(struct data_lcore *d)
 {
 	uint64_t started = rte_rdtsc();
 	uint64_t now_us = clock_now_us(d->clock), at = next_at(d, now_us);
+	d->sleeps_until_us = at;
 	idle_wait(d->idle, at > now_us ? at - now_us : 0, work_is_waiting, d);
 	counter_add(&d->counters.idle_cycles, rte_rdtsc() - started);
 }

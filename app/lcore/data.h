@@ -62,7 +62,8 @@ struct data_counters { /* written by the lcore, read by anybody */
 
 enum data_phase { DATA_RUNNING, DATA_DRAINING, DATA_STOPPED };
 
-#define DATA_MAIL_BURST 8u   /* mails whose cache misses overlap (serve_prefetch.c) */
+#define DATA_MAIL_BURST 8u   /* mails that are received at once */
+#define DATA_SLOT_POLLS 100u /* of a script for a slot, before it looks after connections */
 #define DATA_LATE_MAILS 256u /* put aside during a long script; more stay in the rings */
 
 struct data_lcore {
@@ -89,7 +90,7 @@ struct data_lcore {
 	struct repl_lcore repl;
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
-	uint64_t tick_at_us, drain_until_us;
+	uint64_t tick_at_us, drain_until_us, sleeps_until_us;
 	bool drained;                /* it has no clients of its own left */
 	uint32_t reset;              /* connections that had to be reset at shutdown */
 	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */
@@ -113,7 +114,8 @@ struct data_lcore {
  * middle of a command of this one, and let them go on. */
 void data_stop_others(void *data_lcore);
 void data_resume_others(void *data_lcore);
-/* This is server_hooks.primary_killed. */
+/* These are server_hooks.await_slot and primary_killed. */
+void data_await_slot(void *data_lcore, unsigned polls);
 void data_primary_killed(void *data_lcore);
 /* Keeps connections going during a long script of this lcore (app/cmd/hooks.h). */
 void data_process_events(void *data_lcore, bool busy);

@@ -221,12 +221,14 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 		.config = node->config,
 		.allocator = d->allocator,
 		.data = d->data_allocator,
+		.shares_cores = node->shares_cores,
 		.hooks = {.figures = node_figures,
 			  .info = node_info,
 			  .memory = node_memory,
 			  .count_traffic = node_count_traffic,
 			  .stop_others = data_stop_others,
 			  .resume_others = data_resume_others,
+			  .await_slot = data_await_slot,
 			  .process_events = data_process_events,
 			  .log = log_line_of_script,
 			  .transport = node_transport,
@@ -246,6 +248,9 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .writer = client_writer,
 			  .moves = client_moves,
 			  .publish = serve_publish,
+			  .reveal = serve_reveal,
+			  .receive = serve_catch_up,
+			  .open_reply = serve_open_reply,
 			  .publisher = &d->serve,
 			  .ticks = read_ticks,
 			  .ticks_per_us = (rte_get_tsc_hz() + 500000) / 1000000,
@@ -309,7 +314,8 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	int socket_id = (int)rte_lcore_to_socket_id(node->data_lcore_ids[i]);
 	int rc = arena_allocator_init(d->allocator, socket_id, NODE_RESERVE);
 	if (rc == 0)
-		rc = arena_allocator_init(d->data_allocator, socket_id, 0);
+		rc = i == 0 ? arena_allocator_init(d->data_allocator, socket_id, 0)
+			    : arena_allocator_share(d->data_allocator, &node->allocators[0].data);
 	if (rc == 0)
 		rc = create_stack(node, d->index, &d->stack, error);
 	if (rc == 0)
@@ -456,7 +462,6 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 		rc = create_stack(node, 0, &node->control_stack, error);
 	barrier_init(&node->barrier, node->data_count, node->shares_cores);
 	node->group.count = node->data_count;
-	node->group.stripe_bits = config->lcore_port != 0 ? LCORE_STRIPE_BITS : 0;
 	if (rc == 0)
 		rc = create_replication(node, error);
 	if (rc == 0)
@@ -507,7 +512,6 @@ node_destroy(struct local_node *node)
 		rdb_file_close(&node->repl->file);
 		file_pieces_close(&node->repl->pieces);
 	}
-	/* A full sync that was cut off has memory of several lcores, so it goes before they do. */
 	if (node->data_count > 0 && node->data[0] != NULL && node->data[0]->phase == DATA_STOPPED)
 		sync_destroy(&node->data[0]->repl);
 	for (unsigned i = 0; i < node->data_count; i++) {
@@ -521,9 +525,8 @@ node_destroy(struct local_node *node)
 		if (d->server != NULL)
 			server_destroy(d->server);
 	}
-	/* Memory goes last: a blocked client is registered at the lcore of its keys, not at its
-	 * own. */
-	for (unsigned i = 0; i < node->data_count; i++) {
+	/* Memory goes last, and that of data lcore 1 after the others', which share it. */
+	for (unsigned i = node->data_count; i-- > 0;) {
 		struct data_lcore *d = node->data[i];
 		if (d == NULL)
 			continue;

@@ -14,7 +14,7 @@
 
 /* What the lcores did, added up; the longest turn is the longest of any. */
 struct lcore_sums {
-	uint64_t turns, busy, idle, rx, tx, longest, calls, away, batches;
+	uint64_t turns, busy, idle, rx, tx, longest, calls, parked, batches;
 	uint64_t standstill, longest_standstill;
 	uint64_t snapshot_turns[DATA_STEPS];
 	uint64_t long_turns[DATA_LONGS], interrupted, interrupted_cycles;
@@ -48,7 +48,7 @@ add_lcore(struct lcore_sums *sum, const struct data_lcore *d)
 	if (longest_standstill > sum->longest_standstill)
 		sum->longest_standstill = longest_standstill;
 	sum->calls += d->serve.counters.calls;
-	sum->away += d->serve.counters.calls_away;
+	sum->parked += d->serve.counters.calls_parked;
 	sum->batches += d->serve.counters.batches;
 	for (unsigned i = 0; i < DATA_STEPS; i++)
 		sum->snapshot_turns[i] += counter_read(&c->snapshot_turns[i]);
@@ -76,8 +76,9 @@ lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		text_add(l, "turns_from_%ums:%lu\r\n", 1u << i, s.long_turns[i]);
 	text_add(l, "turns_interrupted:%lu\r\ninterrupted_cycles:%lu\r\n", s.interrupted,
 		 s.interrupted_cycles);
-	text_add(l, "calls:%lu\r\ncalls_away:%lu\r\nbatches:%lu\r\nsnapshot_turns:", s.calls,
-		 s.away, s.batches);
+	text_add(l,
+		 "calls:%lu\r\ncalls_away:0\r\ncalls_parked:%lu\r\nbatches:%lu\r\nsnapshot_turns:",
+		 s.calls, s.parked, s.batches);
 	for (unsigned i = 0; i + 1 < DATA_STEPS; i++)
 		text_add(l, "below_%uus=%lu,", 16u << i, s.snapshot_turns[i]);
 	text_add(l, "longer=%lu\r\n", s.snapshot_turns[DATA_STEPS - 1]);
@@ -184,7 +185,7 @@ static void
 ring_lines(struct text *l, const struct data_lcore *asked)
 {
 	struct wire_counters sum = {0};
-	uint64_t remote_calls = 0, mail_full = 0, barriers = 0, scatters = 0, batches = 0;
+	uint64_t remote_calls = 0, mail_full = 0, barriers = 0;
 	uint64_t tx_lost = 0;
 	for (unsigned i = 0; i < asked->lcores; i++) {
 		const struct data_lcore *d = member_of(asked, i);
@@ -197,8 +198,6 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 		remote_calls += d->serve.counters.remote_calls_sent;
 		mail_full += d->serve.counters.mail_full;
 		barriers += d->serve.counters.barriers;
-		scatters += d->serve.counters.scatters;
-		batches += d->serve.counters.remote_batches;
 	}
 	text_add(l, "rss_programmed:%d\r\nhanded_on:%lu\r\nhanded_on_share:%.4f\r\n",
 		 asked->wire->port->rss.table != 0, sum.handed_on,
@@ -210,9 +209,9 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 	text_add(l, "drop_tx_full:%lu\r\ntx_held_turns:%lu\r\ndrop_vlan:%lu\r\n", tx_lost,
 		 sum.congested_turns,
 		 atomic_load_explicit(&asked->wire->port->alien, memory_order_relaxed));
-	text_add(l, "parcels_sent:%lu\r\nmail_full:%lu\r\nbarriers:%lu\r\nscatters:%lu\r\n",
-		 remote_calls, mail_full, barriers, scatters);
-	text_add(l, "remote_batches:%lu\r\n", batches);
+	text_add(l, "parcels_sent:%lu\r\nmail_full:%lu\r\nbarriers:%lu\r\n", remote_calls,
+		 mail_full, barriers);
+	text_add(l, "scatters:0\r\nremote_batches:0\r\n"); /* kept for programs that read them */
 }
 
 static void

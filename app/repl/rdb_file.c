@@ -310,10 +310,7 @@ rdb_file_wants_barrier(const struct repl_lcore *l)
 static bool
 moves_keys(const struct repl *repl)
 {
-	bool moves = false;
-	for (unsigned i = 0; i < repl->lcores; i++)
-		moves |= !SLIST_EMPTY(&repl->group->members[i]->key_locks);
-	return moves;
+	return atomic_load(&repl->group->transfers) > 0;
 }
 
 void

@@ -111,16 +111,16 @@ drop_expired(struct rdb_keys *keys)
 }
 
 /* Gives a key that has just been stored the idle time or LFU counter of the file, if it has the one
- * that the key's lcore tracks. */
+ * that the node tracks. */
 static void
 restore_access(struct rdb_keys *keys, const struct key *key)
 {
 	const struct rdb_item *item = &keys->reader.item;
-	struct server *key_owner = owner_of_key(keys->server, key);
-	const struct access *rule = &key_owner->access;
+	struct server *server = keys->server;
+	const struct access *rule = &server->access;
 	if (rule->frequency ? item->freq == RDB_NO_FREQ : item->idle_s == RDB_NO_IDLE)
 		return;
-	struct entry *e = keyspace_find(key_owner->keys, key, 0);
+	struct entry *e = keyspace_find(server->keys, key, 0);
 	uint64_t idle_ms = item->idle_s < UINT32_MAX ? item->idle_s * 1000 : UINT64_MAX;
 	if (e != NULL)
 		e->access = rule->frequency ? access_with_frequency(rule, (unsigned)item->freq)
@@ -137,29 +137,25 @@ put_string(struct rdb_keys *keys)
 		return drop_expired(keys);
 	keyspace_key(keys->server->keys, item->key, &key);
 	keys->count++;
-	if (keyspace_put(keys_of(keys->server, &key), &key, item->bytes, expire_ms) != KEY_OK)
+	if (keyspace_put(keys->server->keys, &key, item->bytes, expire_ms) != KEY_OK)
 		return false;
 	restore_access(keys, &key);
 	return true;
 }
 
-/* Begins the value of the key that has just been read, in the memory of the lcore that owns its
- * slot. */
+/* Begins the value of the key that has just been read. */
 static enum rdb_keys_refusal
 begin_collection(struct rdb_keys *keys)
 {
 	const struct rdb_item *item = &keys->reader.item;
-	struct key key;
 	bool is_string = item->type == RDB_TYPE_STRING;
 	if (item->type == RDB_TYPE_MODULE)
 		return RDB_KEYS_TAKEN; /* refused at the next event, which names the module */
 	keys->is_string = is_string && !keys->only_reads;
 	if (is_string || keys->only_reads)
 		return RDB_KEYS_TAKEN;
-	keyspace_key(keys->server->keys, item->key, &key);
-	const struct server *key_owner = owner_of_key(keys->server, &key);
-	keys->building =
-		rdb_value_begin(&keys->value, key_owner->data, &key_owner->rules, item->type);
+	const struct server *server = keys->server;
+	keys->building = rdb_value_begin(&keys->value, server->data, &server->rules, item->type);
 	return keys->building ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 }
 
@@ -192,7 +188,7 @@ end_collection(struct rdb_keys *keys)
 	}
 	keyspace_key(keys->server->keys, item->key, &key);
 	keys->count++;
-	if (keyspace_put_collection(keys_of(keys->server, &key), &key, c, expire_ms) != KEY_OK)
+	if (keyspace_put_collection(keys->server->keys, &key, c, expire_ms) != KEY_OK)
 		return RDB_KEYS_NO_MEMORY;
 	restore_access(keys, &key);
 	return RDB_KEYS_TAKEN;

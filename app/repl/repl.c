@@ -96,17 +96,11 @@ repl_settle_everywhere(const struct repl_lcore *l)
 }
 
 void
-repl_settle_others(const struct repl_lcore *l)
-{
-	for (unsigned i = 0; i < l->node->lcores; i++)
-		settle_keys(l, l->node->group->members[i], l->server->writes_paused);
-}
-
-void
 repl_feed_everywhere(const struct repl_lcore *l, bool on)
 {
 	struct repl *repl = l->node;
-	repl->backlog |= on;
+	if (on)
+		repl->backlog = true;
 	for (unsigned i = 0; i < repl->lcores; i++)
 		repl->group->members[i]->feed.on = on;
 	repl_settle_everywhere(l);

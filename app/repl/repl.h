@@ -3,7 +3,7 @@
  *
  *     primary   PSYNC --> barrier: partial, or the cut of a snapshot --> snapshot parts of all
  *               lcores --> stream --> ACKs
- *     replica   data lcore 1: link to the primary --> RDB, then stream, applied inside a barrier
+ *     replica   data lcore 1: link to the primary --> RDB, then stream, applied under slot locks
  *               --> ACK each second
  *
  * P1  A replica appends to its own stream exactly the bytes that it has applied, so that any node
@@ -102,10 +102,6 @@ bool repl_writes_paused(const struct repl_lcore *l);
  * before the next command; the second inside a barrier, or before the lcores run. */
 void repl_settle(const struct repl_lcore *l);
 void repl_settle_everywhere(const struct repl_lcore *l);
-/* For a command that takes the barrier in the middle of its run: lets keys of all lcores expire as
- * they did for it so far, even if a pause has begun or ended since. Lcores in the middle of a
- * script keep their own setting. */
-void repl_settle_others(const struct repl_lcore *l);
 /* Returns the seconds since a replica's last ACK. */
 uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *replica);
 

@@ -52,8 +52,7 @@ repl_show_dataset(struct repl *repl)
 void
 repl_delete_data(struct repl *repl)
 {
-	for (unsigned i = 0; i < repl->lcores; i++)
-		memory_flush(repl->group->members[i]);
+	memory_flush(repl->group->members[0]);
 	functions_clear(repl->group);
 	memset(&repl->moving, 0, sizeof(repl->moving));
 }

@@ -48,7 +48,7 @@ struct repl {
 	enum repl_role role;
 	char id[REPL_ID_LEN + 1], id2[REPL_ID_LEN + 1];
 	uint64_t second_offset; /* PSYNC offsets of id2 are valid up to here; 0: none */
-	bool backlog;           /* the stream has a backlog for partial syncs */
+	_Atomic bool backlog;   /* the stream has a backlog for partial syncs */
 	bool restored;          /* the history is the file's; no role is known yet */
 	/* The database that our primary's stream has selected last; 0 on a primary. */
 	int64_t stream_db;
@@ -122,7 +122,7 @@ struct repl_lcore {
 	uint64_t resume_us;              /* end time of a pause to lift; 0: none */
 	bool shutdown_asked;             /* SIGTERM or SIGINT has come */
 	unsigned shutdown_words;         /* its flags, as for SHUTDOWN */
-	_Atomic uint64_t changes;        /* changes of its keys, as of its last repl_flush() */
+	_Atomic uint64_t changes;        /* changes that it has made, as of its last repl_flush() */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;

@@ -5,6 +5,7 @@
  *     then entries come, piece by piece, or because they are about to change
  *         small ones are written into parts of SNAPSHOT_PART bytes
  *         others are kept by reference, and written a part at a time
+ *     a writer takes an entry into its own share, so shares end only when all have walked
  *     parts --mail--> snapshot_part(): whole records, one after another
  *
  * There is no fork, and keys that do not change are not copied. The walk stops while as many parts
@@ -53,32 +54,16 @@ struct snapshot_share {
 	size_t half_bytes;
 };
 
-/* Counts of the keys that RDB version 10 cannot hold whole. */
-struct newer_keys {
-	uint64_t hashes, streams;
-};
-
-static struct newer_keys
-count_newer_keys(const struct repl *r)
-{
-	struct newer_keys keys = {0, 0};
-	for (unsigned i = 0; i < r->lcores; i++) {
-		keys.hashes += keyspace_timed_hashes(r->group->members[i]->keys);
-		keys.streams += keyspace_extended_streams(r->group->members[i]->keys);
-	}
-	return keys;
-}
-
 static enum rdb_version
 version_for(const struct repl_lcore *l, enum snapshot_reader reader)
 {
-	struct newer_keys keys = count_newer_keys(l->node);
+	struct keyspace_sums keys = keyspace_sums(l->server->keys);
 	enum rdb_version for_ttls = rdb_field_ttl_version(server_config(l->server));
 	if (reader == SNAPSHOT_FOR_UNKNOWN && for_ttls == RDB_VERSION_VALKEY)
 		return RDB_VERSION_WRITTEN;
-	if (keys.streams > 0 && reader != SNAPSHOT_FOR_VALKEY_9)
+	if (keys.extended_streams > 0 && reader != SNAPSHOT_FOR_VALKEY_9)
 		return RDB_VERSION_NEWEST;
-	if (keys.hashes == 0)
+	if (keys.timed_hashes == 0)
 		return RDB_VERSION_WRITTEN;
 	return reader == SNAPSHOT_FOR_VALKEY_9  ? RDB_VERSION_VALKEY
 	       : reader == SNAPSHOT_FOR_REDIS_8 ? RDB_VERSION_FIELD_TTLS
@@ -88,12 +73,12 @@ version_for(const struct repl_lcore *l, enum snapshot_reader reader)
 static void
 warn_of_streams(struct repl_lcore *l, enum rdb_version version)
 {
-	struct newer_keys keys = count_newer_keys(l->node);
-	if (keys.streams > 0 && version != RDB_VERSION_NEWEST)
+	struct keyspace_sums keys = keyspace_sums(l->server->keys);
+	if (keys.extended_streams > 0 && version != RDB_VERSION_NEWEST)
 		notes_add(l->notes, NOTE_WARNING,
 			  "Full sync omits the XNACK and IDMP state of %lu streams: the replica "
 			  "does not announce RDB version 14",
-			  keys.streams);
+			  keys.extended_streams);
 }
 
 size_t
@@ -225,18 +210,17 @@ ttl_budget(const struct repl_lcore *l)
 static void
 feed_field_ttls(struct snapshot_share *s, struct server *server, const struct entry *e)
 {
-	struct server *feeder = server->group->actor != NULL ? server->group->actor : server;
 	struct key key;
 	keyspace_key(server->keys, entry_key(e), &key);
 	if (keyspace_find(server->keys, &key, 0) != e)
 		return;
-	if (!feeder->feed.on || s->ttl_bytes_left == 0 || repl_writes_paused(s->lcore)) {
+	if (!server->feed.on || s->ttl_bytes_left == 0 || repl_writes_paused(s->lcore)) {
 		s->ttls_omitted++;
 		return;
 	}
-	size_t before = feeder->feed.len;
-	hash_feed_all_times(feeder, e);
-	size_t fed = feeder->feed.len - before;
+	size_t before = server->feed.len;
+	hash_feed_all_times(server, e);
+	size_t fed = server->feed.len - before;
 	s->ttl_bytes_left -= fed < s->ttl_bytes_left ? fed : s->ttl_bytes_left;
 }
 
@@ -336,14 +320,16 @@ snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader
 	unsigned shares = 0;
 	warn_of_streams(l, version);
 	atomic_store_explicit(&r->snapshot_unwanted, false, memory_order_relaxed);
+	if (!keyspace_guard(l->server->keys))
+		return 0;
 	for (unsigned i = 0; i < r->lcores; i++) {
 		struct server *server = r->group->members[i];
 		struct repl_lcore *at = server->hooks.replication;
 		struct allocator *a = server->allocator;
 		struct snapshot_share *s = a->alloc(a, sizeof(*s));
 		server->watch.take = take;
-		if (s == NULL || !keyspace_guard(server->keys)) {
-			a->release(a, s, sizeof(*s));
+		if (s == NULL) {
+			keyspace_unguard(server->keys);
 			continue; /* the caller sees it by the count */
 		}
 		memset(s, 0, sizeof(*s));
@@ -414,10 +400,29 @@ is_delayed(const struct snapshot_share *s)
 }
 
 static bool
+has_nothing_to_write(const struct snapshot_share *s)
+{
+	return s->walked && s->half.entry == NULL && s->deferred == NULL;
+}
+
+static bool
 is_complete(const struct snapshot_share *s)
 {
-	return s->failed ||
-	       (s->walked && s->half.entry == NULL && s->deferred == NULL && !is_delayed(s));
+	return s->failed || (has_nothing_to_write(s) && !is_delayed(s) &&
+			     keyspace_is_taken(s->lcore->server->keys));
+}
+
+/* Takes the next piece. Returns false if its slot is busy. */
+static bool
+walk_on(struct snapshot_share *s)
+{
+	const struct repl_lcore *l = s->lcore;
+	enum step_result result = keyspace_take_next(l->server->keys);
+	s->walked = result == STEP_DONE;
+	for (unsigned i = 0; s->walked && i < l->node->lcores; i++)
+		if (i + 1 != l->self)
+			idle_wake(&l->node->idles[i]);
+	return result != STEP_BUSY;
 }
 
 bool
@@ -426,8 +431,8 @@ snapshot_waits(const struct repl_lcore *l)
 	const struct snapshot_share *s = l->share;
 	if (s == NULL)
 		return true;
-	return (s->under_way >= s->ahead || is_delayed(s)) && !is_complete(s) &&
-	       l->outgoing.first == NULL &&
+	return (s->under_way >= s->ahead || is_delayed(s) || has_nothing_to_write(s)) &&
+	       !is_complete(s) && l->outgoing.first == NULL &&
 	       !atomic_load_explicit(&l->node->snapshot_unwanted, memory_order_relaxed);
 }
 
@@ -447,9 +452,10 @@ snapshot_turn(struct repl_lcore *l)
 			break;
 		if (s->half.entry != NULL || s->deferred != NULL)
 			write_deferred(s);
-		else if (!s->walked)
-			s->walked = !keyspace_take_next(l->server->keys);
+		else if (s->walked || !walk_on(s))
+			break;
 	}
+	server_unlock(l->server);
 	post_parts(l);
 	if (is_complete(s))
 		share_end(l);

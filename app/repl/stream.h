@@ -10,8 +10,8 @@
  * lies below the lowest of these is committed. Memory for a new segment is that of the oldest one,
  * if that is neither backlog nor needed by a replica; else the stream grows.
  *
- * M1  Bytes are in the order of their offsets for every reader; a slot's order is its lcore's
- *     order, since a slot has one lcore. The bytes of one append stay together.
+ * M1  Bytes are in the order of their offsets for every reader; a slot's writes are in their
+ *     order, since it stays locked until they are appended. The bytes of one append stay together.
  * M2  Nothing at or above stream_committed() is read.
  * M3  A reader that needs overwritten bytes gets an error, and never other bytes in their place.
  * M4  A segment is not reused while a slow writer still copies into it. Others wait for it only

@@ -39,28 +39,22 @@ next_field(struct span *text, char separator)
 	return field;
 }
 
-static struct server *
-owner_of_slot(const struct repl *repl, unsigned slot)
-{
-	return repl->group->members[group_member_of(repl->group, slot)];
-}
-
 /* ---- deleting slots ---- */
 
 /* CLUSTER FLUSHSLOT slot [SYNC | ASYNC] */
 static bool
-flush_slot(struct repl *repl, const struct call *call)
+flush_slot(struct repl_lcore *l, const struct call *call)
 {
 	unsigned slot;
 	if (call->argc < 3 || call->argc > 4 || !parse_slot(call->argv[2], &slot))
 		return false;
-	keyspace_slot_clear(owner_of_slot(repl, slot)->keys, (uint16_t)slot);
+	keyspace_slot_clear(l->server->keys, (uint16_t)slot);
 	return true;
 }
 
 /* TRIMSLOTS RANGES count first last ... */
 static bool
-trim_slots(struct repl *repl, const struct call *call)
+trim_slots(struct repl_lcore *l, const struct call *call)
 {
 	int64_t count;
 	unsigned first, last;
@@ -72,8 +66,8 @@ trim_slots(struct repl *repl, const struct call *call)
 		if (!parse_range(call->argv[i], call->argv[i + 1], &first, &last))
 			return false;
 		for (unsigned slot = first; slot <= last; slot++) {
-			keyspace_slot_clear(owner_of_slot(repl, slot)->keys, (uint16_t)slot);
-			repl->moving.job_of[slot] = 0;
+			keyspace_slot_clear(l->server->keys, (uint16_t)slot);
+			l->node->moving.job_of[slot] = 0;
 		}
 	}
 	return true;
@@ -201,9 +195,9 @@ stream_cluster_call(struct repl_lcore *l, const struct call *call, struct resp_w
 	struct span subcommand = call->argc > 1 ? call->argv[1] : SPAN("");
 	bool known = true;
 	if (span_is(call->argv[0], "trimslots"))
-		known = trim_slots(repl, call);
+		known = trim_slots(l, call);
 	else if (span_is(subcommand, "flushslot"))
-		known = flush_slot(repl, call);
+		known = flush_slot(l, call);
 	else if (span_is(subcommand, "syncslots") && call->argc > 2)
 		sync_slots(&repl->moving, call);
 	else if (!span_is(subcommand, "setslot") && !span_is(subcommand, "failover"))
@@ -251,7 +245,7 @@ stream_cluster_promoted(struct repl_lcore *l)
 	uint64_t deleted = 0;
 	stream_cluster_note_primary(repl);
 	for (unsigned slot = 0; repl->slots != NULL && slot < SLOT_COUNT; slot++) {
-		struct keyspace *keys = owner_of_slot(repl, slot)->keys;
+		struct keyspace *keys = l->server->keys;
 		if (moving->job_of[slot] == 0 || !is_of_another_shard(repl, slot))
 			continue;
 		failed[moving->job_of[slot]] = true;

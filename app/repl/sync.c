@@ -5,8 +5,8 @@
  *      ^                  any failure: retry        \-- +CONTINUE --^
  *      '---------------------------------------------------------'
  *
- * Everything that changes keys happens inside a barrier: a snapshot is loaded by this lcore into
- * all keyspaces, and the stream is applied by all lcores (sync_burst.h).
+ * This lcore loads a snapshot inside barriers, and applies the stream under slot locks
+ * (sync_apply.c).
  */
 #include "app/repl/repl_role.h"
 #include "app/repl/sync_state.h"
@@ -450,7 +450,7 @@ void
 sync_introduce(struct repl_lcore *l)
 {
 	struct server *server = l->server;
-	struct session *session = &l->sync->burst.shares[0].session;
+	struct session *session = &l->sync->burst.session;
 	char ip[ADDRESS_TEXT_MAX];
 	session->id = server->next_session_id;
 	server->next_session_id += l->node->group->count;
@@ -566,7 +566,7 @@ uses_file(const struct sync *s)
 	return s->state == SYNC_LOADING && s->payload >= PAYLOAD_TO_FILE;
 }
 
-/* True: commands wait for a barrier, or more of them may have arrived. */
+/* True: commands wait to be applied, or more of them may have arrived. */
 static bool
 has_commands(const struct sync *s)
 {
@@ -574,14 +574,17 @@ has_commands(const struct sync *s)
 	       conn_unread(s->conn) > 0;
 }
 
-/* True: a barrier is needed now. */
-static bool
-is_due(const struct repl_lcore *l)
+static enum sync_end
+apply_stream(struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
-	if (!burst_waits(&s->burst))
-		return s->broken != SYNC_END_NONE;
-	return sync_burst_is_due(&s->burst, l->node->lcores, l->server->now_us);
+	read_ahead(l);
+	enum sync_end reason = sync_apply(l);
+	/* If each new stream is refused at its first command, the data gets old all the same. */
+	if (reason != SYNC_END_NONE && repl_facts_link_up(l->node->facts) &&
+	    stream_end(&l->node->stream) == s->began_at)
+		dataset_refuse_stream(&l->node->dataset, s->fresh_before_us);
+	return reason;
 }
 
 /* Returns whether all that has arrived is handled, except an incomplete command or payload. */
@@ -620,15 +623,8 @@ sync_act(struct repl_lcore *l)
 		reason = read_answers(l);
 	if (reason == SYNC_END_NONE && s->state == SYNC_LOADING)
 		reason = sync_load(l);
-	if (reason == SYNC_END_NONE && s->state == SYNC_STREAMING) {
-		read_ahead(l);
-		reason = sync_apply(l);
-		/* If each new stream is refused at its first command, the data gets old all the
-		 * same. */
-		if (reason != SYNC_END_NONE && repl_facts_link_up(l->node->facts) &&
-		    stream_end(&l->node->stream) == s->began_at)
-			dataset_refuse_stream(&l->node->dataset, s->fresh_before_us);
-	}
+	if (reason == SYNC_END_NONE && s->state == SYNC_STREAMING)
+		reason = apply_stream(l);
 	s->refused = reason != SYNC_END_NONE;
 	if (reason != SYNC_END_NONE)
 		hang_up(l, reason);
@@ -655,7 +651,7 @@ sync_waits(const struct repl_lcore *l)
 		       (s->payload == PAYLOAD_FROM_FILE &&
 			file_pieces_next(&l->node->pieces) != NULL);
 	if (s->state == SYNC_STREAMING)
-		return is_due(l);
+		return s->burst.needs_barrier;
 	return conn_unread(s->conn) > 0 || s->has_rest;
 }
 
@@ -778,10 +774,12 @@ sync_turn(struct repl_lcore *l)
 		reason = sync_file_turn(l);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
 		file_pieces_read_ahead(&l->node->pieces);
-	if (s->state == SYNC_STREAMING)
-		read_ahead(l);
+	bool killed = (s->burst.session.flags & SESSION_CLOSE_NOW) != 0;
+	uint64_t before = s->applied;
+	if (s->state == SYNC_STREAMING && !killed && !s->burst.needs_barrier && has_commands(s))
+		reason = apply_stream(l);
 	s->refused = reason != SYNC_END_NONE;
-	if (reason == SYNC_END_NONE && (s->burst.shares[0].session.flags & SESSION_CLOSE_NOW))
+	if (reason == SYNC_END_NONE && killed)
 		reason = SYNC_END_KILLED;
 	if (reason != SYNC_END_NONE)
 		hang_up(l, reason);
@@ -806,7 +804,7 @@ sync_turn(struct repl_lcore *l)
 		shrink_buffer(l);
 		sync_acknowledge(l, stream_end(&l->node->stream));
 	}
-	return s->state == SYNC_STREAMING && (burst_waits(&s->burst) ? is_due(l) : has_commands(s));
+	return s->applied != before || (s->state == SYNC_STREAMING && has_commands(s));
 }
 
 uint64_t
@@ -819,8 +817,6 @@ sync_next_at(const struct repl_lcore *l)
 	case SYNC_IDLE:
 		return s->retry_at_us;
 	case SYNC_STREAMING:
-		if (burst_waits(&s->burst) && s->burst.since_us + BURST_US < s->ack_at_us)
-			return s->burst.since_us + BURST_US;
 		return s->ack_at_us;
 	case SYNC_LOADING:
 		return sync_waits(l) ? l->now_us : s->ack_at_us;

@@ -8,10 +8,6 @@
 #include "app/cmd/command.h"
 #include "app/repl/sync_state.h"
 #include "proto/base/address.h"
-#include "proto/base/elapsed.h"
-
-#define CALLS_AHEAD 8u                /* that are prefetched; tests/bench/apply.c measures it */
-#define ARGS_AHEAD  (3 * CALLS_AHEAD) /* as many as SET has */
 
 static const struct resp_limits limits = {.bulk_max = RDB_STRING_MAX_DEFAULT};
 
@@ -85,29 +81,6 @@ kind_of(const struct call *call)
 	return BURST_RUNS;
 }
 
-/* Returns the member that can run the call without the others, as it would run a client's. */
-static uint8_t
-member_of(const struct server_group *group, const struct call *call)
-{
-	struct call_keys k;
-	const struct command *c = call->command;
-	if (call->route != ROUTE_MEMBER || c->scope != SCOPE_SLOT ||
-	    !command_keys(c, call->argv, call->argc, &k) ||
-	    !call_keys_are_together(group, call, &k))
-		return BURST_ALONE;
-	return call->member;
-}
-
-/* Other lcores have read the calls of the last burst. Each store would wait for their copy of its
- * cache line to be given up. */
-static void
-prefetch_to_overwrite(const struct burst *b)
-{
-	__builtin_prefetch(&b->calls[(b->count + CALLS_AHEAD) % BURST_CALLS_MAX], 1);
-	__builtin_prefetch(&b->args[(b->args_used + ARGS_AHEAD) % BURST_ARGS_MAX], 1);
-	__builtin_prefetch(&b->places[(b->count + CALLS_AHEAD) % BURST_CALLS_MAX], 1);
-}
-
 static void
 add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 {
@@ -115,24 +88,18 @@ add(struct repl_lcore *l, struct span *argv, const struct resp_command *command)
 	struct burst *b = &s->burst;
 	struct call *call = &b->calls[b->count];
 	enum burst_kind kind = BURST_SKIPPED; /* an empty line */
-	prefetch_to_overwrite(b);
-	*call = (struct call){
-		.session = &b->shares[0].session, .argv = argv, .argc = command->argc};
+	*call = (struct call){.session = &b->session, .argv = argv, .argc = command->argc};
 	if (command->argc > 0) {
 		call_identify(l->server, call);
 		kind = kind_of(call);
 		/* The next call may have to be identified after this one has run. */
 		b->full |= kind == BURST_RUNS && call_stands_alone(call);
 	}
-	b->members[b->count] = kind == BURST_RUNS     ? member_of(l->node->group, call)
-			       : kind >= BURST_GETACK ? BURST_ALONE
-						      : BURST_NOBODY;
 	s->parsed += command->size;
 	s->whole -= s->whole < command->size ? s->whole : command->size;
 	call->mid_transaction = s->whole > 0;
 	b->places[b->count++] = (struct burst_place){
 		.size = command->size, .kind = (uint8_t)kind, .open = s->whole > 0};
-	b->urgent |= kind == BURST_GETACK;
 	b->args_used += argv != b->wide ? command->argc : 0;
 }
 
@@ -186,15 +153,11 @@ void
 sync_burst_init(struct burst *burst, uint32_t address, uint16_t port)
 {
 	char ip[ADDRESS_TEXT_MAX];
-	burst->shared_max = BURST_CALLS_MAX / 4;
-	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++) {
-		struct session *session = &burst->shares[i].session;
-		session->flags = SESSION_PRIMARY | SESSION_AUTHENTICATED;
-		session->protocol = 2;
-		snprintf(session->address, sizeof(session->address), "%s:%u",
-			 address_text(address, ip), port);
-		burst->shares[i].reason = SYNC_END_NONE;
-	}
+	struct session *session = &burst->session;
+	session->flags = SESSION_PRIMARY | SESSION_AUTHENTICATED;
+	session->protocol = 2;
+	snprintf(session->address, sizeof(session->address), "%s:%u", address_text(address, ip),
+		 port);
 }
 
 void
@@ -205,15 +168,8 @@ sync_burst_clear(struct repl_lcore *l)
 		l->allocator->release(l->allocator, b->wide, b->wide_argc * sizeof(*b->wide));
 	b->wide = NULL;
 	b->next = b->count = b->args_used = b->wide_argc = 0;
-	b->full = b->urgent = false;
+	b->full = b->needs_barrier = false;
 	l->sync->parsed = 0;
-}
-
-bool
-sync_burst_is_due(const struct burst *burst, unsigned lcores, uint64_t now_us)
-{
-	return burst_waits(burst) && (lcores == 1 || burst->full || burst->urgent ||
-				      elapsed(burst->since_us, now_us) >= BURST_US);
 }
 
 enum sync_end
@@ -222,10 +178,8 @@ sync_burst_parse(struct repl_lcore *l)
 	struct sync *s = l->sync;
 	struct burst *b = &s->burst;
 	enum sync_end reason = SYNC_END_NONE;
-	if (!burst_waits(b)) {
+	if (!burst_waits(b))
 		sync_burst_clear(l);
-		b->since_us = l->server->now_us;
-	}
 	while (b->count < BURST_CALLS_MAX && s->from + s->parsed < s->len &&
 	       !is_half(s, s->from + s->parsed, &reason) && add_next(l, &reason))
 		;

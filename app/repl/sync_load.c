@@ -113,7 +113,7 @@ begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 		memcpy(s->mark, announced->id.at, REPL_ID_LEN);
 	s->payload_size = announced->number;
 	const char *way = server_config(l->server)->repl_diskless_load;
-	bool has_keys = group_key_count(l->node->group) > 0;
+	bool has_keys = keyspace_count(l->server->keys) > 0;
 	bool swaps = strcmp(way, "swapdb") == 0;
 	s->on_disk = strcmp(way, "disabled") == 0 || (has_keys && strcmp(way, "on-empty-db") == 0);
 	bool keeps_old = (s->on_disk || swaps) && (has_keys || dataset_is_whole(&l->node->dataset));
@@ -216,7 +216,7 @@ take_keys(struct repl_lcore *l, struct span *in)
 	struct sync *s = l->sync;
 	/* Old keys are freed first, as many as this step can add: a node need not have room for
 	 * both. */
-	unsigned release = rdb_keys_expected(&s->keys, in->len) / l->node->lcores + 1;
+	unsigned release = rdb_keys_expected(&s->keys, in->len) + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
 		keyspace_release_some(l->node->group->members[i]->keys, release);
 	return sync_load_reason(rdb_load_read(l, &s->keys, in));

@@ -102,7 +102,7 @@ void sync_acknowledge(struct repl_lcore *l, uint64_t offset);
 void sync_begin_loading(struct repl_lcore *l, const struct primary_values *history);
 enum sync_end sync_load(struct repl_lcore *l);
 enum sync_end sync_load_reason(enum rdb_keys_refusal refusal);
-/* Inside a barrier: deletes a half-loaded payload, which is in the memory of all lcores. */
+/* Inside a barrier: deletes a half-loaded payload. */
 void sync_drop_half(struct repl_lcore *l);
 /* sync_file.c: each turn while the payload is PAYLOAD_TO_FILE. */
 enum sync_end sync_file_turn(struct repl_lcore *l);

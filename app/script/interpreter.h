@@ -37,9 +37,8 @@ enum script_target { SCRIPT_TO_FILE = 1, SCRIPT_TO_REPLICAS = 2 };
 
 /* These say which keys a script uses, as far as that is known. */
 enum script_reach {
-	SCRIPT_REACH_UNKNOWN,  /* so far only those of the lcore that has its declared keys */
+	SCRIPT_REACH_UNKNOWN,  /* any key */
 	SCRIPT_REACH_DECLARED, /* only its declared ones, by proof: declared_keys.h */
-	SCRIPT_REACH_ALL,      /* a run has used keys of other lcores */
 };
 
 /* This is what a script's bytecode tells about the arguments of one redis.call(). */

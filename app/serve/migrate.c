@@ -14,8 +14,6 @@
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
 
-#define SCRIPT_RETRY_US 100 /* a MIGRATE that has met a script is tried again after this time */
-
 #define POLL_US 10000 /* how often to look for the end of a pause, or for a free link */
 
 struct migrate_link {
@@ -195,22 +193,10 @@ void
 migrate_take(struct serve *serve, struct remote_call *p)
 {
 	struct migration *m = &serve->migration;
-	struct server_group *group = serve->of.server->group;
-	serve_run_group(serve);
-	/* A script on another lcore may yet need these keys, and could not wait for them. It
-	 * checks the count after it has taken the lock, so one of the two sees the other. */
-	atomic_fetch_add(&group->migrations, 1);
-	if (atomic_load(&group->upgrade_lock)) {
-		atomic_fetch_sub(&group->migrations, 1);
-		serve_pause(serve, p, &serve->paused_remote);
-		serve->retry_at_us = serve->of.server->now_us + SCRIPT_RETRY_US;
-		return;
-	}
 	m->taking = p;
 	serve_remote_call(serve, p);
 	if (m->taking == NULL)
 		return; /* a job has it */
-	atomic_fetch_sub(&group->migrations, 1);
 	m->taking = NULL;
 	serve_answer(serve, p);
 }
@@ -236,7 +222,6 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 	m->ended[end]++;
 	transfer_finish(job->transfer, end, job->silent ? NULL : &p->writer);
 	transfer_free(job->transfer);
-	atomic_fetch_sub(&serve->of.server->group->migrations, 1);
 	TAILQ_REMOVE(&m->jobs, job, next);
 	a->release(a, job, sizeof(*job));
 	serve->of.server->blocked--;
@@ -259,6 +244,8 @@ send_some(struct migrate_job *job)
 			return false; /* acknowledgements will make room */
 		size_t n = transfer_write(job->transfer, at, (size_t)(end - at));
 		conn_commit(conn, at + n);
+		if (n == 0)
+			break; /* a slot is busy, or the remaining keys have gone */
 		sent += n;
 	}
 	return !transfer_is_sent(job->transfer);
@@ -351,7 +338,7 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		return step_answered(serve, job, settled, now_us);
 	if (link->gone || link->closing || !sane || is_overdue(job, now_us))
 		return give_up(serve, job, settled, now_us);
-	return more;
+	return more || (!settled && !paused);
 }
 
 /* Advances a job. Returns true if there is more to do at once. */
@@ -401,6 +388,7 @@ migrate_turn(struct serve *serve, uint64_t now_us)
 	for (job = TAILQ_FIRST(&serve->migration.jobs); job != NULL; job = next) {
 		next = TAILQ_NEXT(job, next);
 		more |= step(serve, job, now_us);
+		server_unlock(serve->of.server);
 	}
 	close_idle(serve, now_us);
 	return more;

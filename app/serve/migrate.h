@@ -19,7 +19,7 @@
  *     closed an idle one. After that, -IOERR.
  * G5  At most LINKS_MAX connections; idle ones make room, and a job that finds none waits
  *     for one, at most its timeout.
- * Runs on the lcore that has the keys, as a part of its struct serve.
+ * Runs on the client's lcore, as a part of its struct serve.
  */
 #pragma once
 #include <stdbool.h>
@@ -50,7 +50,7 @@ struct migration {
 };
 
 void migrate_init(struct migration *m);
-/* Runs a MIGRATE whose keys are on this lcore, after all commands that came before it. */
+/* Runs a MIGRATE whose locks are held, after all commands that came before it. */
 void migrate_take(struct serve *serve, struct remote_call *p);
 /* Starts a job for the transfer; migration is the struct serve. This is server_hooks.migrate.
  * Returns false without memory or outside of migrate_take(); then the caller still owns t. */

@@ -19,24 +19,30 @@
 #define CLIENT_TEXT_MAX 512
 #define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
 
+enum pump {
+	PUMP_FULL,      /* the group is full: run it and go on */
+	PUMP_EXHAUSTED, /* the source is used up */
+	PUMP_STARVED,   /* the next command is incomplete */
+	PUMP_WIDE,      /* a command with very many arguments */
+	PUMP_BROKEN,    /* protocol error */
+	PUMP_STOPPED,   /* the client waits, or ends */
+};
+
 void
 serve_init(struct serve *serve, const struct serve_options *options)
 {
 	memset(serve, 0, sizeof(*serve));
 	serve->of = *options;
-	serve->remote_calls.allocator = options->allocator;
 	STAILQ_INIT(&serve->closing);
 	STAILQ_INIT(&serve->outgoing);
-	STAILQ_INIT(&serve->batching.done);
 	STAILQ_INIT(&serve->acting);
 	STAILQ_INIT(&serve->acted);
-	STAILQ_INIT(&serve->pipelines);
+	TAILQ_INIT(&serve->parked);
 	STAILQ_INIT(&serve->waiting);
-	TAILQ_INIT(&serve->leaving);
+	STAILQ_INIT(&serve->leaving);
 	STAILQ_INIT(&serve->saving);
 	STAILQ_INIT(&serve->paused);
-	STAILQ_INIT(&serve->paused_remote);
-	serve->retry_at_us = serve->remote_poll_at_us = UINT64_MAX;
+	serve->retry_at_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)
 		TAILQ_INIT(&serve->corked[i]);
 	migrate_init(&serve->migration);
@@ -48,7 +54,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 static NOINLINE void
 end_pause(const struct serve *serve)
 {
-	if (serve->acts)
+	if (serve->of.server->acting)
 		repl_settle_everywhere(serve->of.repl);
 	else
 		repl_settle(serve->of.repl);
@@ -107,30 +113,59 @@ fetch(struct serve *serve)
 {
 	if (serve->count == 0 || serve->fetched)
 		return;
-	if (__builtin_expect(serve->in_pipelines, false))
-		call_prefetch_anywhere(serve->of.server, serve->calls, serve->count);
-	else
-		call_prefetch(serve->of.server, serve->calls, serve->count);
+	call_prefetch(serve->of.server, serve->calls, serve->count);
 	serve->fetched = true;
 	counter_add(&serve->counters.batches, 1);
 	counter_add(&serve->counters.calls, serve->count);
 }
 
+/* Handles call i of the group, which cannot run now. Its client's input goes back to that call, and
+ * the client's later calls are dropped from the group. */
+static NOINLINE void
+take_back(struct serve *serve, uint32_t i)
+{
+	struct client *client = serve->owners[i];
+	if (server_refuses_as_busy(serve->of.server, &serve->calls[i])) {
+		server_reply_busy(serve->of.server, &serve->calls[i], &client->writer);
+		return;
+	}
+	client->session.bytes_in -= client->taken - serve->starts[i];
+	client->taken = serve->starts[i];
+	client->parser = (struct resp_parser){0};
+	client->protocol_error = RESP_OK;
+	serve_park(serve, client);
+}
+
+/* Locks the slots of call i of the group. Returns false if it is not to run. */
+static ALWAYS_INLINE bool
+lock_call(struct serve *serve, uint32_t i)
+{
+	struct server *server = serve->of.server;
+	if (serve->owners[i]->parking == PARK_WAITS)
+		return false;
+	if (serve_lock(serve, serve->owners[i], &serve->calls[i]) &&
+	    !call_writes_moving_key(server, &serve->calls[i])) /* a MIGRATE has just begun */
+		return true;
+	take_back(serve, i);
+	return false;
+}
+
 void
 serve_run_group(struct serve *serve)
 {
+	bool locks = keyspace_needs_locks(serve->of.server->keys);
 	fetch(serve);
 	serve->fetched = false;
 	for (uint32_t i = 0; i < serve->count; i++) {
 		struct client *client = serve->owners[i];
-		if (serve_client_stopped(client))
+		if (serve_client_stopped(client) || (locks && !lock_call(serve, i)))
 			continue;
 		if (__builtin_expect(serve->corks, false))
 			serve_cork(serve, client, &serve->calls[i]);
 		call_execute(serve->of.server, &serve->calls[i], &client->writer);
 	}
 	call_end_group(serve->of.server);
-	server_show_key_count(serve->of.server);
+	server_unlock(serve->of.server);
 	for (uint32_t i = 0; i < serve->source_count; i++) {
 		struct client *client = serve->sources[i];
 		client->in_group = false;
@@ -152,10 +187,21 @@ add_source(struct serve *serve, struct client *client)
 	serve->sources[serve->source_count++] = client;
 }
 
+/* Takes a command's bytes from the client's source. The group gives them back when it has run. */
+static void
+take_command(struct serve *serve, struct client *client, const struct resp_command *command)
+{
+	client->taken += command->size;
+	client->session.bytes_in += command->size;
+	add_source(serve, client);
+}
+
 /* Adds the call that was parsed at the free end of serve->calls to the group. */
 static void
-add_call(struct serve *serve, struct client *client)
+add_call(struct serve *serve, struct client *client, const struct resp_command *command)
 {
+	serve->starts[serve->count] = client->taken;
+	take_command(serve, client, command);
 	serve->owners[serve->count] = client;
 	serve->calls[serve->count].grouped = true;
 	serve->count++;
@@ -173,49 +219,15 @@ limits_of(const struct serve *serve, const struct client *client)
 	};
 }
 
-/* Returns whether the call runs on call->member alone. */
-static bool
-has_member(const struct call *call)
-{
-	return call->route == ROUTE_MEMBER || call->route == ROUTE_BLOCKING ||
-	       call->route == ROUTE_MIGRATE || call->route == ROUTE_SCRIPT;
-}
-
-bool
-serve_is_ours(const struct serve *serve, const struct call *call)
-{
-	return call->route == ROUTE_HERE ||
-	       (has_member(call) && call->member == serve->of.self - 1);
-}
-
-ALWAYS_INLINE bool
-serve_runs_here(struct serve *serve, const struct call *call)
-{
-	if (call->route == ROUTE_BARRIER)
-		return serve->in_pipelines && serve_runs_in_pipeline(serve, call);
-	return call->route == ROUTE_HERE ||
-	       (call->route == ROUTE_MEMBER && call->member == serve->of.self - 1);
-}
-
-/* Returns whether the call would wait out a pause on the lcore of its keys. There it runs before
- * whatever reaches those keys later. */
-static bool
-pauses_elsewhere(const struct serve *serve, const struct call *call)
-{
-	return has_member(call) && !serve_is_ours(serve, call);
-}
-
-/* Finds the command and its route. That is ROUTE_PAUSED if the call has to wait here for the end of
+/* Finds the command and its route. That is ROUTE_APART if the call may have to wait for the end of
  * a pause, or of a MIGRATE of its keys. */
 static ALWAYS_INLINE void
 identify(struct serve *serve, struct call *call)
 {
 	call_identify(serve->of.server, call);
-	if ((call_is_paused(call, serve_pause_level(serve)) && !pauses_elsewhere(serve, call)) ||
-	    (serve_is_ours(serve, call) && call_writes_locked_key(serve->of.server, call)))
-		call->route = ROUTE_PAUSED;
-	if (__builtin_expect(serve->in_pipelines, false))
-		serve_route_in_pipeline(serve, call);
+	if (call_is_paused(call, serve_pause_level(serve)) ||
+	    call_may_write_moving_key(serve->of.server, call))
+		call->route = ROUTE_APART;
 }
 
 ALWAYS_INLINE enum resp_status
@@ -248,17 +260,50 @@ run_before(struct serve *serve, const struct call *call)
 	return first;
 }
 
-/* Replies -BUSY to a command that would have to wait for a long script on another lcore. */
+static bool
+can_go_on(const struct client *client)
+{
+	return client->parking != PARK_WAITS && !serve_client_stopped(client);
+}
+
+/* Handles a command that does not run in a group, after the client's earlier ones. */
 static NOINLINE enum pump
-refuse_as_busy(struct serve *serve, struct client *client, const struct call *call,
-	       const struct resp_command *command)
+set_apart(struct serve *serve, struct client *client, const struct call *call,
+	  const struct resp_command *command)
 {
 	if (client->in_group)
 		serve_run_group(serve);
-	client->taken += command->size;
-	add_source(serve, client);
+	if (!can_go_on(client))
+		return PUMP_STOPPED;
+	if (!server_refuses_as_busy(serve->of.server, call)) {
+		serve_set_apart(serve, client, call, command);
+		return PUMP_STOPPED;
+	}
+	take_command(serve, client, command);
 	server_reply_busy(serve->of.server, call, &client->writer);
 	return PUMP_FULL;
+}
+
+/* An inline command is unquoted in place, so it cannot be parsed again. Where a slot may be busy,
+ * it is parsed only when its client's earlier commands have run, and it runs apart. */
+static ALWAYS_INLINE bool
+is_parsed_once(const struct serve *serve, const struct client *client, struct span source)
+{
+	return __builtin_expect(source.at[client->taken] != '*', false) &&
+	       keyspace_needs_locks(serve->of.server->keys);
+}
+
+static ALWAYS_INLINE bool
+runs_in_group(struct client *client, struct call *call, bool parsed_once)
+{
+	if (call->route != ROUTE_HERE || call->locks == 0)
+		return call->route == ROUTE_HERE;
+	if (__builtin_expect(client->parking >= PARK_APART, false)) {
+		call->route = client->parking == PARK_BARRIER ? ROUTE_BARRIER : ROUTE_HERE;
+		client->parking = PARK_NONE;
+		return false;
+	}
+	return !parsed_once;
 }
 
 static enum pump
@@ -268,7 +313,9 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 	for (;;) {
 		if (client->taken == source.len)
 			return PUMP_EXHAUSTED;
-		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX)
+		bool once = is_parsed_once(serve, client, source);
+		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX ||
+		    (once && client->in_group))
 			return PUMP_FULL;
 		struct call *call = &serve->calls[serve->count];
 		enum resp_status status = serve_parse(serve, client, source, call, command);
@@ -280,31 +327,24 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 			client->protocol_error = (uint8_t)status;
 			return PUMP_BROKEN;
 		}
-		bool alone = command->argc > 0 && call_stands_alone(call);
+		if (command->argc == 0) {
+			take_command(serve, client, command);
+			continue;
+		}
+		bool alone = call_stands_alone(call);
 		/* Other clients' commands must not wait for the end of a script. */
 		bool first = alone && serve->count > 0 &&
 			     (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
 		if (alone && (client->in_group || first)) {
 			call = run_before(serve, call);
 			source = client_source(client);
-			if (serve_client_stopped(client))
-				return PUMP_EXHAUSTED;
+			if (!can_go_on(client))
+				return PUMP_STOPPED;
 		}
-		if (__builtin_expect(serve->in_pipelines, false) && command->argc > 0 &&
-		    !serve_pipeline_goes_on(serve, client, call))
-			return PUMP_PARKED;
-		client->session.bytes_in += command->size;
-		if (command->argc > 0 && !serve_runs_here(serve, call)) {
-			if (server_refuses_as_busy(serve->of.server, call))
-				return refuse_as_busy(serve, client, call, command);
-			return serve_park(serve, client, call, command);
-		}
-		client->taken += command->size;
-		add_source(serve, client);
-		if (command->argc == 0)
-			continue;
+		if (!runs_in_group(client, call, once))
+			return set_apart(serve, client, call, command);
 		serve->args_used += command->argc;
-		add_call(serve, client);
+		add_call(serve, client, command);
 		if (alone)
 			return PUMP_FULL;
 	}
@@ -322,26 +362,23 @@ run_wide(struct serve *serve, struct client *client, uint32_t argc)
 	if (argv == NULL)
 		return false;
 	struct span source = client_source(client);
+	bool once = is_parsed_once(serve, client, source);
 	enum resp_status status = resp_parse(&client->parser, &limits,
 					     (uint8_t *)(uintptr_t)source.at + client->taken,
 					     source.len - client->taken, argv, argc, &command);
-	bool done = status == RESP_OK;
-	if (done) {
+	if (status == RESP_OK) {
 		struct call *call = &serve->calls[serve->count];
 		*call = (struct call){
 			.session = &client->session, .argv = argv, .argc = command.argc};
 		identify(serve, call);
-		if (serve_runs_here(serve, call)) {
-			client->taken += command.size;
-			add_source(serve, client);
-			add_call(serve, client);
-			serve_run_group(serve);
-		} else {
-			done = serve_park(serve, client, call, &command) == PUMP_PARKED;
-		}
+		if (runs_in_group(client, call, once))
+			add_call(serve, client, &command);
+		else
+			set_apart(serve, client, call, &command);
+		serve_run_group(serve);
 	}
 	a->release(a, argv, argc * sizeof(*argv));
-	return done;
+	return status == RESP_OK;
 }
 
 void
@@ -365,50 +402,46 @@ pump_step(struct serve *serve, struct client *client)
 	case PUMP_EXHAUSTED:
 		if (conn_unread(client->conn) == (client->input != NULL ? 0 : client->taken))
 			return false; /* its commands run when the group is full, or last */
-		/* Bytes that came while the client was parked raise no event any more. */
+		/* Bytes that came while the client was waiting raise no event any more. */
 		serve_run_group(serve);
 		return true;
 	case PUMP_STARVED:
 		serve_run_group(serve);
-		if (conn_unread(client->conn) == 0)
+		if (conn_unread(client->conn) == 0 || client->parking == PARK_WAITS)
 			return false;
 		if (client_collect(client, command.want, config->client_query_buffer_limit))
 			return true;
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return false;
 	case PUMP_WIDE:
-		if (serve->in_pipelines) {
-			serve_put_off(client);
-			return false;
-		}
 		if (run_wide(serve, client, command.argc))
-			return client->remote_call == NULL;
+			return client->end == CLIENT_OPEN;
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return false;
 	case PUMP_BROKEN:
 		serve_run_group(serve); /* earlier commands get replies; one may be QUIT */
 		if (serve_client_stopped(client))
 			serve_mark_end(serve, client, CLIENT_END_QUIT);
-		else
+		else if (client->parking != PARK_WAITS)
 			serve_end_broken(serve, client);
 		return false;
 	case PUMP_FULL:
 		serve_run_group(serve);
 		return true;
-	case PUMP_PARKED:
+	case PUMP_STOPPED:
 		return false;
 	}
 	return false;
 }
 
-/* Runs the client's commands. A parked client goes on when its remote call is back, and one whose
- * replies wait for the stream when they have left. */
+/* Runs the client's commands. It goes on later if it has a remote call, if it is parked, or if its
+ * replies wait for the stream. */
 void
 serve_pump(struct serve *serve, struct client *client)
 {
 	while (client->remote_call == NULL &&
 	       (client->cork == CORK_NONE || !serve_cork_ends_turn(serve, client)) &&
-	       !serve_client_stopped(client) && !serve->draining && pump_step(serve, client))
+	       can_go_on(client) && !serve->draining && pump_step(serve, client))
 		;
 }
 
@@ -424,12 +457,15 @@ serve_put_off(struct client *client)
 void
 serve_end_half_closed(struct serve *serve, struct client *client)
 {
-	bool put_off = (conn_head(client->conn)->events & CONN_READABLE) != 0;
-	if (!client->half_closed || client->cork != CORK_NONE || put_off)
+	if (!client->half_closed)
+		return;
+	if (client->in_group) /* one of its commands may find a slot busy */
+		serve_run_group(serve);
+	if (client->cork != CORK_NONE || (conn_head(client->conn)->events & CONN_READABLE) != 0)
 		return;
 	if (client->remote_call != NULL)
 		serve_leave(serve, client->remote_call);
-	else
+	else if (client->parking != PARK_WAITS)
 		serve_mark_end(serve, client, CLIENT_END_PEER);
 }
 
@@ -527,6 +563,8 @@ end_client(struct serve *serve, struct client *client, uint64_t now_us)
 	if (client->session.flags & SESSION_REPLICA)
 		repl_client_gone(serve->of.repl, client);
 	serve_forget_cork(serve, client);
+	if (client->parking == PARK_WAITS)
+		serve_unpark(serve, client);
 	client_free(serve->of.server, client);
 	conn_release(conn, now_us);
 }

@@ -1,20 +1,17 @@
 /* app/serve/serve.h - RESP over connections: from received bytes to queued replies.
  *
  *     stack_next_ready() --> parse all complete commands
- *         keys of this lcore      a group of <= CALL_GROUP_MAX calls, across connections:
- *                                 call_prefetch() for all, then call_execute() for each, in order
- *         keys of another lcore   a remote call by mail, in a batch with those of other clients
- *                                 (serve_batch.c); the client is parked meanwhile
- *         all data lcores         a remote call that waits for the barrier, or asks one after
- *                                 another (serve_gather.c)
- *         a pipeline over lcores  remote calls for each lcore (serve_scatter.c), or all of it
- *                                 inside the barrier (serve_pipeline.c)
+ *         most commands           a group of <= CALL_GROUP_MAX calls, across connections:
+ *                                 call_prefetch() for all, then call_lock() and call_execute() for
+ *                                 each, in order
+ *         its slot is busy        the client is parked, and parsed again later (serve_park.c)
+ *         it may have to wait     a remote call (serve_apart.c): for a key, the barrier, a pause,
+ *                                 replicas, the control lcore, or a gather
  *
  * R1  A connection's commands run in the order they came, and its replies leave in that order.
- *     With pipeline-order slot, commands about keys of different slots may run in any order.
  * R2  Arguments point into received bytes; those are released only after the group has run, or
  *     the remote call is back.
- * R3  Mail that finds its ring full waits in outgoing, in order; its clients stay parked.
+ * R3  Mail that finds its ring full waits in outgoing, in order; its clients go on waiting.
  * One instance per data lcore.
  */
 #pragma once
@@ -32,21 +29,15 @@
 #include "app/net/stack.h"
 #include "app/repl/repl.h"
 #include "app/serve/migrate.h"
-#include "app/serve/serve_batch.h"
 #include "proto/base/counter.h"
 
 /* A group has room for so many arguments. A command with more runs alone, from the heap. */
 #define SERVE_ARGS_MAX 1024
 
-/* Scatters that an lcore has under way. Each has up to SCATTER_REMOTE_CALLS_MAX remote calls, so
- * this bounds their memory while one lcore is slow. Further clients get one at a time. */
-#define SERVE_SCATTERS_MAX 128
-
 struct serve_counters {
 	_Atomic uint64_t batches, calls;
-	_Atomic uint64_t calls_away; /* calls that were mailed to another data lcore */
-	_Atomic uint64_t remote_calls_sent, remote_calls_served, barriers, mail_full;
-	_Atomic uint64_t scatters, remote_batches;
+	_Atomic uint64_t calls_parked; /* times that a call found a slot busy */
+	_Atomic uint64_t remote_calls_sent, barriers, mail_full;
 	_Atomic uint64_t ended[CLIENT_END_COUNT]; /* clients, by reason */
 };
 
@@ -73,52 +64,39 @@ struct serve {
 	uint32_t count, source_count, args_used;
 	struct call calls[CALL_GROUP_MAX];
 	struct client *owners[CALL_GROUP_MAX];
+	size_t starts[CALL_GROUP_MAX]; /* where each call begins in its client's source */
 	struct client *sources[CALL_GROUP_MAX];
 	struct span args[SERVE_ARGS_MAX];
-	STAILQ_HEAD(, client) closing;     /* clients that end when this turn's groups have run */
-	struct remote_call_list outgoing;  /* R3 */
-	struct remote_call_list acting;    /* wait for the barrier */
-	struct remote_call_list acted;     /* have their replies */
-	struct remote_call_list pipelines; /* serve_pipeline.c: wait for the barrier */
-	bool acts;                         /* inside the barrier */
-	bool in_pipelines;                 /* pipelines are running, inside the barrier */
-	uint64_t pipelines_since;          /* server_ticks() when the first of them began to wait */
-	uint64_t pipeline_client;          /* the id of the last client with a pipeline */
-	uint64_t pipeline_at_us;
-	uint64_t crowded_until_us;       /* until then several clients have pipelines */
-	uint32_t pipeline_calls;         /* how many more commands may run in this barrier */
-	uint32_t pipeline_queued;        /* the running client's queued output, in bytes */
-	uint32_t scatters;               /* under way */
-	struct remote_call_list waiting; /* WAIT */
-	struct remote_call_list saving;  /* SAVE, SHUTDOWN, CONFIG SET */
-	/* These calls may be blocked on a key, and their clients have left. */
-	TAILQ_HEAD(, remote_call) leaving;
-	bool some_left;   /* the client of a paused call may have left */
-	bool has_dropped; /* a paused remote call of a scatter was ever returned unanswered */
-	/* These calls of our clients wait for the end of a pause (CLIENT PAUSE, manual failover),
-	 * or for a MIGRATE to release their keys. */
+	STAILQ_HEAD(, client) closing;    /* clients that end when this turn's groups have run */
+	struct remote_call_list outgoing; /* R3 */
+	struct remote_call_list acting;   /* wait for the barrier */
+	struct remote_call_list acted;    /* have their replies */
+	struct remote_call_list leaving;  /* were blocked, and a slot of their keys is busy */
+	struct remote_call_list waiting;  /* WAIT */
+	struct remote_call_list saving;   /* SAVE, SHUTDOWN, CONFIG SET */
+	struct client_list parked;        /* the longest waiting first */
+	uint32_t parked_count;
+	uint64_t parked_due_us; /* when they are looked at again, at the latest */
+	/* These calls wait for the end of a pause (CLIENT PAUSE, manual failover), or of a MIGRATE
+	 * of their keys. */
 	struct remote_call_list paused;
-	struct remote_call_list paused_remote; /* as paused, for other lcores' clients */
-	/* This is when to check whether those clients have left; UINT64_MAX if there are none. */
-	uint64_t remote_poll_at_us;
-	/* This is when to retry calls whose keys another lcore's MIGRATE has locked; UINT64_MAX if
-	 * there are none. */
-	uint64_t retry_at_us;
-	uint64_t limits_at_us;          /* when serve_check_limits() is due */
-	enum pause_level paused_at;     /* the strictest pause that stopped one of them */
+	bool some_left;             /* the client of a paused call may have left */
+	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */
+	uint64_t retry_at_us;       /* when to try those that wait for a MIGRATE; or UINT64_MAX */
+	uint64_t limits_at_us;      /* when serve_check_limits() is due */
+	enum pause_level paused_at; /* the strictest pause that stopped one of them */
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
 	bool corks; /* a replica follows: replies to writes leave after the stream */
 	struct client_list
 		corked[CORK_OVER + 1]; /* by enum client_cork; the longest waiting first */
+	uint64_t fed_before_turn;      /* feed.appended when the turn began */
 	bool cut_short;                /* a client's turn ended at SERVE_CORK_BYTES */
 	uint64_t uncorked_until_us;    /* the replicas were too slow: no reply waits until then */
 	uint64_t uncorked_offset;      /* nor until the stream has been sent up to here */
 	struct migration migration;
 	uint64_t attack_logged_us; /* when SESSION_ATTACK was logged last; 0: never */
 	struct serve_counters counters;
-	struct remote_call_pool remote_calls;
-	struct batching batching;
 };
 
 void serve_init(struct serve *serve, const struct serve_options *options);
@@ -135,25 +113,21 @@ void serve_resume(struct serve *serve, uint64_t now_us);
 /* Mails what was published here to the lcores that have subscribers. Call it before the publisher's
  * reply leaves, and before another lcore acts in the barrier. */
 void serve_post_messages(struct serve *serve);
-/* Mails the remote calls that wait for a batch. Call it when the frames of a turn, or a burst of
- * mail, have been handled. */
-void serve_send_staged(struct serve *serve);
-/* Frees the remote calls and batches that are kept for reuse, unless many were used since the last
- * call. Call it every millisecond. */
-void serve_trim(struct serve *serve);
-/* Prefetches what serve_mail() will need for these mails, which may be of any kind. */
-void serve_prefetch_mail(struct serve *serve, const struct mail *mails, unsigned count);
-/* Returns whether a mail is for serve_mail(): remote calls, batches, and parts of their replies. */
+/* Returns whether a mail is for serve_mail(): remote calls, and parts of their replies. */
 bool serve_takes_mail(const struct mail *mail);
 /* Handles such a mail. Call serve_settle() after a turn's last one. */
 void serve_mail(struct serve *serve, const struct mail *mail);
-/* Does what the turn left over: mail that waited, MIGRATE, WAIT, writes after a pause, and clients
- * to be closed. Returns true if work is left, so that the lcore must not sleep. */
+/* Does what the turn left over: mail that waited, MIGRATE, WAIT, parked and paused calls, and
+ * clients to be closed. Returns true if work is left, so that the lcore must not sleep. */
 bool serve_settle(struct serve *serve, uint64_t now_us);
 /* Queues a message for other lcores; publisher is the struct serve. This is
  * server_hooks.publish. */
 void serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,
 		   struct span text);
+/* These are server_hooks.reveal, receive and open_reply, for the same publisher. */
+void serve_reveal(void *publisher);
+void serve_catch_up(void *publisher);
+void serve_open_reply(void *publisher, struct blocked_client *blocked_client);
 /* serve_wants_barrier() returns whether any call needs the barrier. serve_act() runs those calls
  * inside it, and serve_acted() gives their replies to the clients afterwards. */
 bool serve_wants_barrier(const struct serve *serve);
@@ -170,7 +144,7 @@ unsigned serve_begin_corks(struct serve *serve);
 unsigned serve_uncork(struct serve *serve, uint64_t now_us);
 /* Returns whether a waiting reply may leave now. The lcore asks before it sleeps. */
 bool serve_cork_is_over(const struct serve *serve);
-/* Returns when a WAIT, a pause, a cork or a MIGRATE next needs a turn; UINT64_MAX if none does. */
+/* Returns when a client that waits next needs a turn; UINT64_MAX if none does. */
 uint64_t serve_next_at(const struct serve *serve);
 /* Returns whether a WAIT can be answered now. The lcore asks before it sleeps. */
 bool serve_wait_is_over(const struct serve *serve);
@@ -181,6 +155,6 @@ void serve_drain(struct serve *serve, uint64_t now_us);
 /* Refuses the commands of this lcore's clients, except those that may end the script. Call it from
  * within a script that has exceeded busy-reply-threshold. */
 void serve_while_busy(struct serve *serve, uint64_t now_us);
-/* Handles a mail during such a script: refuses other lcores' commands, and delivers replies.
+/* Handles a mail during such a script: refuses other lcores' gathers, and delivers replies.
  * Returns false if the mail has to wait for the script's end. */
 bool serve_refuse_mail(struct serve *serve, const struct mail *mail);

@@ -4,11 +4,11 @@
  * script, so only what cannot disturb a command that is half done happens there: a client whose
  * earlier commands still wait for their turn is left alone, and so is every command that would need
  * other lcores. Commands that run are those which Redis allows then (COMMAND_ALLOW_BUSY); all
- * others are refused. Other lcores refuse what would have to wait for the script's.
+ * others are refused. Other lcores refuse the same commands in their usual way.
  *
- * A script that waits for the barrier calls them too, while another lcore's script is the long one.
- * That one can end at any moment, so each command's fate is decided once, and call_execute() gets
- * no command that it would have to refuse as BUSY.
+ * A script that waits for a slot or the barrier calls them too, while another lcore's script is the
+ * long one. That one can end at any moment, so each command's fate is decided once, and
+ * call_execute() gets no command that it would have to refuse as BUSY.
  */
 #include "app/cmd/command.h"
 #include "app/cmd/transaction.h"
@@ -19,26 +19,18 @@ static bool
 can_talk(const struct serve *serve, const struct client *client)
 {
 	return client->end == CLIENT_OPEN && !client->in_group && client->remote_call == NULL &&
-	       client->cork == CORK_NONE && !serve_client_stopped(client) && !serve->draining;
+	       client->parking != PARK_WAITS && client->cork == CORK_NONE &&
+	       !serve_client_stopped(client) && !serve->draining;
 }
 
-/* Returns whether the call touches no key, so that it can run in the middle of a script. */
+/* Returns whether the call can run in the middle of a script. Of those only WATCH needs a lock,
+ * which is released with the script's. */
 static bool
 runs_inside_script(struct serve *serve, const struct call *call)
 {
-	return serve_runs_here(serve, call) &&
-	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0);
-}
-
-/* Returns whether the call only starts or ends a WATCH of other lcores' keys, and touches no
- * key. */
-static bool
-is_about_watches(const struct call *call)
-{
-	const unsigned more = TRAIT_RESETS | TRAIT_ENDS_SCRIPTS;
-	return (call->route == ROUTE_MEMBER || call->route == ROUTE_BARRIER) && call->admitted &&
-	       (call->command->flags & COMMAND_ALLOW_BUSY) != 0 &&
-	       (call->command->traits & more) == 0;
+	return call->route == ROUTE_HERE &&
+	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0) &&
+	       call_lock_also(serve->of.server, call);
 }
 
 /* Handles the client's next command. Returns false if none can run now, and sets *again if one has
@@ -58,9 +50,6 @@ talk_step(struct serve *serve, struct client *client, bool *again)
 				      server_config(server)->client_query_buffer_limit);
 	if (status == RESP_MORE)
 		return false;
-	if (status == RESP_OK && command.argc > 0 && server->group->actor != NULL &&
-	    is_about_watches(&call))
-		call.route = ROUTE_HERE; /* all lcores stand still for the script */
 	bool is_call = status == RESP_OK && command.argc > 0;
 	bool refused = is_call && server_refuses_as_busy(server, &call);
 	*again = status != RESP_OK || (is_call && !refused && !runs_inside_script(serve, &call));
@@ -120,64 +109,60 @@ talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 	return true;
 }
 
-/* Refuses a remote call. Returns false, and does nothing, if one of its commands may run later. */
-static bool
-refuse_remote_call(struct serve *serve, struct remote_call *p)
+bool
+serve_refuse_as_busy(struct serve *serve, struct remote_call *p)
 {
-	struct server *server = serve->of.server;
-	bool refused[CALL_GROUP_MAX];
-	uint32_t count = p->count;
-	for (uint32_t i = 0; i < count; i++) {
-		const struct call *call = &p->calls[i];
-		refused[i] = server_refuses_as_busy(server, call);
-		if (!refused[i] && !(serve_is_ours(serve, call) && is_about_watches(call)))
-			return false;
-	}
+	if (!server_refuses_as_busy(serve->of.server, &p->calls[0]))
+		return false;
+	serve_drop_gathered(serve, p);
+	p->bounced = false;
 	if (p->gathers)
-		serve_drop_gathered(serve, p);
-	p->gathers = false;
+		p->gathers = false;
+	else
+		p->calls[0].session = &p->client->session;
 	remote_call_open(p, serve->of.self, serve->of.allocator);
-	for (uint32_t i = 0; i < count; i++) {
-		if (refused[i])
-			server_reply_busy(server, &p->calls[i], &p->writer);
-		else
-			call_execute(server, &p->calls[i], &p->writer);
-		remote_call_end_reply(p, i);
-	}
+	server_reply_busy(serve->of.server, &p->calls[0], &p->writer);
 	remote_call_close(p);
 	serve_answer(serve, p);
 	return true;
 }
 
-/* Refuses the remote calls of a batch. Returns false if the script has ended before the last. */
-static bool
-refuse_batch(struct serve *serve, struct remote_batch *batch)
+/* WATCH is the only command with keys that Redis allows during a long script. */
+bool
+serve_lend_watch(struct serve *serve, struct remote_call *p)
 {
-	for (unsigned i = 0; i < batch->used.remote_calls; i++) {
-		if (!refuse_remote_call(serve, batch->remote_calls[i].remote_call))
-			return false;
-		remote_batch_detach(batch, i);
-	}
-	serve_return_batch(serve, batch);
+	const struct server *server = serve->of.server;
+	uint32_t slot = server->locks.busy_slot;
+	if (!server_is_busy(server) || slot == LOCK_COUNT ||
+	    (call_flags(&p->calls[0]) & COMMAND_ALLOW_BUSY) == 0)
+		return false;
+	unsigned holder = keyspace_holder(server->keys, slot);
+	if (holder == 0)
+		return false;
+	p->to = holder;
+	serve_post(serve, p);
 	return true;
+}
+
+void
+serve_run_lent(struct serve *serve, struct remote_call *p)
+{
+	p->bounced = !call_lock_also(serve->of.server, &p->calls[0]);
+	if (!p->bounced)
+		serve_remote_call(serve, p);
+	server_unlock(serve->of.server);
+	serve_answer(serve, p);
 }
 
 bool
 serve_refuse_mail(struct serve *serve, const struct mail *mail)
 {
-	void *carried = (void *)(uintptr_t)mail->a;
-	struct remote_call *p = carried;
-	if (mail->kind == MAIL_BATCH)
-		return refuse_batch(serve, carried);
-	if (mail->kind == MAIL_BATCH_DONE) {
-		serve_deliver_batch(serve, carried);
-		return true;
-	}
+	struct remote_call *p = (struct remote_call *)(uintptr_t)mail->a;
 	if (mail->kind != MAIL_CALLS && mail->kind != MAIL_REPLIES)
 		return false;
-	if (mail->kind == MAIL_CALLS || p->gathers)
-		return refuse_remote_call(serve, p);
-	serve_deliver(serve, p);
+	if (p->gathers)
+		return serve_refuse_as_busy(serve, p);
+	serve_mail(serve, mail);
 	return true;
 }
 
@@ -188,15 +173,27 @@ serve_refuse_acting(struct serve *serve)
 	struct remote_call *p;
 	if (!server_is_busy(serve->of.server))
 		return;
-	while ((p = STAILQ_FIRST(&serve->pipelines)) != NULL) {
-		STAILQ_REMOVE_HEAD(&serve->pipelines, link);
-		serve_send_off(serve, p); /* the lcore of its keys answers */
-	}
 	STAILQ_CONCAT(&all, &serve->acting);
 	while ((p = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, link);
-		if (!refuse_remote_call(serve, p))
+		if (!serve_refuse_as_busy(serve, p))
 			STAILQ_INSERT_TAIL(&serve->acting, p, link);
+	}
+}
+
+/* Refuses the remote calls of parked clients, and leaves the others' commands to talk(). */
+static void
+refuse_parked(struct serve *serve)
+{
+	for (struct client *client = TAILQ_FIRST(&serve->parked), *next; client != NULL;
+	     client = next) {
+		next = TAILQ_NEXT(client, park_link);
+		struct remote_call *p = client->remote_call;
+		if (client->in_group || (p != NULL && !serve_refuse_as_busy(serve, p)))
+			continue;
+		serve_unpark(serve, client);
+		if (p == NULL)
+			serve_put_off(client);
 	}
 }
 
@@ -205,6 +202,7 @@ serve_while_busy(struct serve *serve, uint64_t now_us)
 {
 	struct conn *conn, *first_kept = NULL;
 	serve_refuse_acting(serve);
+	refuse_parked(serve);
 	serve_return_acted(serve); /* also what has run just before the script */
 	while ((conn = stack_next_ready(serve->of.stack)) != NULL) {
 		bool seen = conn == first_kept;

@@ -59,7 +59,9 @@ serve_cork(struct serve *serve, struct client *client, const struct call *call)
 bool
 serve_cork_ends_turn(struct serve *serve, const struct client *client)
 {
-	bool ends = client->cork == CORK_TURN && serve->of.server->feed.len >= SERVE_CORK_BYTES;
+	const struct feed *feed = &serve->of.server->feed;
+	bool ends = client->cork == CORK_TURN &&
+		    feed->appended + feed->len - serve->fed_before_turn >= SERVE_CORK_BYTES;
 	serve->cut_short |= ends;
 	return ends || client->cork >= CORK_WAITS;
 }
@@ -75,6 +77,7 @@ serve_begin_corks(struct serve *serve)
 {
 	struct client *client;
 	unsigned count = 0;
+	serve->fed_before_turn = serve->of.server->feed.appended;
 	serve->corks = serve->of.repl != NULL && !serve->draining &&
 		       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_OVER])) != NULL) {

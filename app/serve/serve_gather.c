@@ -1,7 +1,6 @@
 /* app/serve/serve_gather.c - passes a command from one data lcore to the next (app/cmd/gather.h).
  *
  *     home: serve_begin_gather() --> lcore N --> ... --> lcore 1: replies --> home: serve_deliver()
- *                                                           `--> home: the barrier, if it is needed
  *
  * The remote call itself travels, and what each lcore has written lies in parts of its own, which
  * home sends and gives back (remote_call.h Q4). Rejected: asking all lcores at once, which needs a
@@ -40,15 +39,17 @@ serve_begin_gather(struct serve *serve, struct remote_call *p)
 		return false;
 	if (size > 0)
 		memset(sums, 0, size);
-	p->gathered = (struct gathered){.joint_writes = server->group->joint_writes,
-					.sums = sums,
-					.sums_size = size,
-					.append = append};
+	p->gathered = (struct gathered){.sums = sums, .sums_size = size, .append = append};
 	p->gathers = true;
-	call->member = (uint8_t)(server->group->count - 1);
+	p->to = server->group->count;
+	session_set_wait(session, WAIT_CALL);
 	/* CLIENT LIST shows its own client, too. */
 	session->last_command = call_row_name(call_row(call));
 	session->active_ms = server->now_us / 1000;
+	if (p->to == serve->of.self)
+		serve_gather(serve, p);
+	else
+		serve_post(serve, p);
 	return true;
 }
 
@@ -76,13 +77,10 @@ add_share(struct serve *serve, struct remote_call *p)
 	remote_call_open(p, serve->of.self, serve->of.allocator);
 	p->inline_len = REMOTE_CALL_INLINE; /* keeps the inline buffer free for the reply itself */
 	g->w = &p->writer;
-	g->replaces = false;
 	p->calls[0].command->gather->share(server, &p->calls[0], g);
 	remote_call_close(p);
 	p->inline_len = 0;
 	g->failed |= p->writer.failed;
-	if (g->replaces)
-		serve_drop_gathered(serve, p);
 	for (const struct remote_part *part = p->parts.first; part != NULL; part = part->next)
 		g->bytes += part->bytes.len;
 	remote_parts_join(&p->parts, &p->body);
@@ -105,33 +103,12 @@ reply(struct serve *serve, struct remote_call *p)
 	serve_answer(serve, p);
 }
 
-/* Sends the command home, where it runs again inside a barrier (gather.h Z3). */
-static void
-run_in_barrier(struct serve *serve, struct remote_call *p)
-{
-	serve_drop_gathered(serve, p);
-	p->calls[0].route = ROUTE_BARRIER;
-	if (serve->of.self != p->home) {
-		serve_pass_on(serve, p, p->home);
-		return;
-	}
-	p->gathers = false;
-	session_set_wait(&p->client->session, WAIT_NONE);
-	serve_send_off(serve, p);
-}
-
 void
 serve_gather(struct serve *serve, struct remote_call *p)
 {
-	if (p->calls[0].route == ROUTE_BARRIER) {
-		run_in_barrier(serve, p);
-		return;
-	}
 	add_share(serve, p);
 	if (serve->of.self > 1)
 		serve_pass_on(serve, p, serve->of.self - 1);
-	else if (p->gathered.needs_barrier)
-		run_in_barrier(serve, p);
 	else
 		reply(serve, p);
 }

@@ -4,20 +4,9 @@
 #include "app/serve/serve.h"
 
 #define SERVE_POLL_US   5000   /* how often to poll what no mail announces */
+#define SERVE_RETRY_US  50     /* the shortest sleep while something waits for a slot */
 #define SERVE_LIMITS_US 250000 /* how often clients are checked against the soft output limit */
 
-enum pump {
-	PUMP_FULL,      /* the group is full: run it and go on */
-	PUMP_EXHAUSTED, /* the source is used up */
-	PUMP_STARVED,   /* the next command is incomplete */
-	PUMP_WIDE,      /* a command with very many arguments */
-	PUMP_BROKEN,    /* protocol error */
-	PUMP_PARKED,    /* its next commands run elsewhere */
-};
-
-/* Returns whether the call has no keys, or its keys are on this lcore. */
-bool serve_is_ours(const struct serve *serve, const struct call *call);
-bool serve_runs_here(struct serve *serve, const struct call *call);
 /* Returns the stricter of the pauses of CLIENT PAUSE and of a manual failover. */
 enum pause_level serve_pause_level(const struct serve *serve);
 bool serve_client_stopped(const struct client *client);
@@ -39,81 +28,50 @@ enum resp_status serve_parse(struct serve *serve, struct client *client, struct 
 void serve_pump(struct serve *serve, struct client *client);
 /* Leaves the rest of the client's input for the next turn. */
 void serve_put_off(struct client *client);
-
-/* serve_remote.c. Runs the calls here. Returns false if the call has blocked on a key; then it is
- * answered later. */
-bool serve_remote_call(struct serve *serve, struct remote_call *p);
-/* Records that the remote call's client has left (remote_call.h Q3). */
-void serve_leave(struct serve *serve, struct remote_call *p);
-/* Ends a client whose peer has sent a FIN: now, or when its remote call is back. Call it after
+/* Ends a client whose peer has sent a FIN: now, or when its commands have run. Call it after
  * serve_pump(). */
 void serve_end_half_closed(struct serve *serve, struct client *client);
+
+/* serve_apart.c. Runs the call of p on this lcore, which holds its locks. Returns false if it has
+ * blocked on a key; then it is answered later. */
+bool serve_remote_call(struct serve *serve, struct remote_call *p);
+/* Takes a command out of the client's input as a remote call, and starts that. Nothing of the
+ * client is parsed until it is back, and the arguments stay where they are (R2). */
+void serve_set_apart(struct serve *serve, struct client *client, const struct call *call,
+		     const struct resp_command *command);
+/* Identifies a remote call again, after it has waited, and starts it. */
+void serve_start_again(struct serve *serve, struct remote_call *p);
+/* Records that the remote call's client has left (remote_call.h Q3). */
+void serve_leave(struct serve *serve, struct remote_call *p);
+
+/* serve_remote.c. Mails a remote call to p->to, now or when there is room (R3). */
+void serve_post(struct serve *serve, struct remote_call *p);
+/* Sends a remote call on to a lcore, after all that its commands have done here. */
+void serve_pass_on(struct serve *serve, struct remote_call *p, unsigned to);
 /* Returns a remote call to its home lcore, once all its calls have replies. */
 void serve_answer(struct serve *serve, struct remote_call *p);
-/* Runs the client's earlier commands, then sends this one off in a remote call. The client is
- * parked, and its arguments stay where they are (R2). */
-enum pump serve_park(struct serve *serve, struct client *client, const struct call *call,
-		     const struct resp_command *command);
-/* Sends a remote call to the lcore that serves it, or lets it wait for the barrier. */
-void serve_send_off(struct serve *serve, struct remote_call *p);
-/* Parses the command that follows those of a parked client, without taking it. Returns false if
- * its source has no further whole command. */
-bool serve_parse_next(struct serve *serve, struct client *client, struct call *call,
-		      struct resp_command *command);
-/* Returns an empty remote call for the client, with room for args arguments, or NULL without
- * memory. */
-struct remote_call *serve_new_remote_call(struct serve *serve, struct client *client,
-					  uint32_t args);
-/* Sends a remote call to the other data lcore that owns its keys, in a batch if it can. */
-void serve_send_calls(struct serve *serve, struct remote_call *p);
-/* Mails a remote call to p->to, now or when there is room (R3). */
-void serve_post(struct serve *serve, struct remote_call *p);
-/* Puts the writes made here into the replication stream, and mails what was published. Call it
- * before replies leave for another lcore. */
-void serve_flush_effects(struct serve *serve);
-/* Runs a remote call that another lcore has sent, or lets it wait for the end of a pause. */
-void serve_take_calls(struct serve *serve, struct remote_call *p);
-/* These are the steps of serve_deliver(). The first makes the replies wait for the replication
- * stream, the second writes their next size bytes, and the third lets the client go on, or ends it
- * if a command was not answered. */
-void serve_cork_calls(struct serve *serve, const struct remote_call *p);
-void serve_write_replies(struct serve *serve, struct remote_call *p, size_t size);
-void serve_unpark(struct serve *serve, struct client *client, bool answered);
+/* Does the same without replies, because its client has left. */
+void serve_return_unanswered(struct serve *serve, struct remote_call *p);
 /* Gives the replies to the client, frees the remote call, and resumes the client. Call it at
  * home. */
 void serve_deliver(struct serve *serve, struct remote_call *p);
-/* Delivers the replies in serve->acted, or sends them to their clients' lcores. */
+/* Delivers the replies in serve->acted. */
 void serve_return_acted(struct serve *serve);
-/* Returns whether CLIENT KILL has hit the call's client: ours, or any inside a barrier. */
-bool serve_is_killed(const struct remote_call *p);
-/* Returns a remote call without replies, because its client has left. */
-void serve_return_unanswered(struct serve *serve, struct remote_call *p);
-/* Sends a remote call on to a lcore, after all that its commands have done here. */
-void serve_pass_on(struct serve *serve, struct remote_call *p, unsigned to);
 /* Returns a part that has been sent to the lcore that made it (remote_call.h Q4). */
 void serve_part_done(void *serve, void *part);
 /* Does the same for all parts of a list that will not be sent. */
 void serve_drop_parts(struct serve *serve, struct remote_parts *parts);
 
-/* serve_batch.c. Adds a remote call that remote_batch_takes() to the next batch for p->to. */
-void serve_stage(struct serve *serve, struct remote_call *p);
-void serve_send_staged_to(struct serve *serve, unsigned to);
-/* Runs another lcore's batch, and returns it. */
-void serve_run_batch(struct serve *serve, struct remote_batch *batch);
-/* Mails a batch home, or leaves it for serve_post_batches() if the ring is full. */
-void serve_return_batch(struct serve *serve, struct remote_batch *batch);
-void serve_post_batches(struct serve *serve);
-/* Does serve_deliver() for the remote calls of a batch that is back. */
-void serve_deliver_batch(struct serve *serve, struct remote_batch *batch);
+/* serve_park.c. Takes the locks of a client's call. Returns false if the call cannot run now; then
+ * the caller either refuses it as BUSY, or parks its client. */
+bool serve_lock(struct serve *serve, struct client *client, const struct call *call);
+void serve_park(struct serve *serve, struct client *client);
+/* Takes a client out of the parked ones. */
+void serve_unpark(struct serve *serve, struct client *client);
+/* Lets the parked clients whose slots are free try again. Call it once a turn. */
+void serve_retry_parked(struct serve *serve, uint64_t now_us);
 
-/* serve_scatter.c. Returns whether the commands behind p's first one may run at the same time. */
-bool serve_may_scatter(struct serve *serve, const struct remote_call *p);
-/* Adds them to p and to remote calls for other lcores, and sends all off. */
-void serve_scatter(struct serve *serve, struct remote_call *first);
-/* serve_deliver() for a remote call of a scatter: when it is the last, the client goes on. */
-void serve_collect(struct serve *serve, struct remote_call *back);
-
-/* serve_gather.c. Prepares a call of ROUTE_GATHER, at home. Returns false without memory. */
+/* serve_gather.c. Starts a call of ROUTE_GATHER, at home. Returns false without memory. */
 bool serve_begin_gather(struct serve *serve, struct remote_call *p);
 /* Adds this lcore's share to the call, and sends it on. */
 void serve_gather(struct serve *serve, struct remote_call *p);
@@ -137,34 +95,22 @@ void serve_answer_saves(struct serve *serve);
 /* serve.c. Creates the client of a new connection, or refuses it. */
 void serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 
-/* serve_pipeline.c. Takes over p if it is worth running inside the barrier with the commands that
- * follow it, and returns whether it did. size is the bytes of its first command. */
-bool serve_begin_pipeline(struct serve *serve, struct remote_call *p, size_t size);
-/* Returns whether p's client has a long pipeline of commands of about this size while lcores share
- * cores, where each remote call waits for the kernel's scheduler. */
-bool serve_prefers_barrier(const struct serve *serve, const struct remote_call *p, size_t size);
-/* Runs the waiting pipelines. Call it inside the barrier. */
-void serve_run_pipelines(struct serve *serve);
-/* Returns whether a pipeline's call that needs other lcores may run in this barrier. */
-bool serve_runs_in_pipeline(struct serve *serve, const struct call *call);
-/* Routes a call for another lcore into this barrier, if serve_runs_in_pipeline() allows it. */
-void serve_route_in_pipeline(struct serve *serve, struct call *call);
-/*
- * Returns false if a running pipeline must leave this call to the next turn, because it may take
- * long or enough calls have run.
- */
-bool serve_pipeline_goes_on(struct serve *serve, struct client *client, const struct call *call);
-
 /* serve_busy.c. Refuses the calls that wait for the barrier while a long script keeps it. Call it
  * once a turn. */
 void serve_refuse_acting(struct serve *serve);
+/* Mails a WATCH to the lcore whose BUSY script holds its slot, and returns whether it did. That
+ * lcore calls serve_run_lent(). */
+bool serve_lend_watch(struct serve *serve, struct remote_call *p);
+void serve_run_lent(struct serve *serve, struct remote_call *p);
+/* Answers a remote call with -BUSY if that is due, and returns whether it did. */
+bool serve_refuse_as_busy(struct serve *serve, struct remote_call *p);
 
-/* serve_pause.c. The first returns whether one of the calls has to wait. The second queues them on
- * list, which is serve->paused or serve->paused_remote. */
-bool serve_is_paused(struct serve *serve, const struct remote_call *p, enum pause_level level);
-void serve_pause(struct serve *serve, struct remote_call *p, struct remote_call_list *list);
-/* Sends paused calls home whose clients have left. Call it once a turn. */
-void serve_drop_left(struct serve *serve, uint64_t now_us);
+/* serve_pause.c. Lets a call wait for the end of a pause, or of a MIGRATE of its keys. */
+void serve_pause(struct serve *serve, struct remote_call *p);
+/* Ends paused calls whose clients have left. Call it once a turn. */
+void serve_drop_left(struct serve *serve);
+/* Returns whether a pause is over, and another lcore has yet to run the calls that it stopped. */
+bool serve_others_resume(const struct serve *serve);
 
 /* serve_cork.c. Makes the client's replies wait for the stream if the call may write. Call it
  * before the call runs, or before its reply from another lcore is queued. */

@@ -63,3 +63,23 @@ serve_post_messages(struct serve *serve)
 	if (serve->messages.waiting != 0)
 		messages_post(&serve->messages, serve->of.mailboxes);
 }
+
+void
+serve_catch_up(void *publisher)
+{
+	serve_receive_messages(publisher);
+}
+
+void
+serve_flush_listeners(struct serve *serve, uint64_t now_us)
+{
+	struct session *session;
+	while ((session = pubsub_next_to_flush(serve->of.server)) != NULL) {
+		struct client *client = client_of_session(session);
+		if (!client_flush(client) ||
+		    client_exceeds_limits(client, serve->of.server->now_us))
+			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	}
+	serve_end_marked(serve, now_us);
+	serve_post_messages(serve);
+}

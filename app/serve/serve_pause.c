@@ -1,155 +1,115 @@
 /* app/serve/serve_pause.c - commands that wait for the end of a pause (CLIENT PAUSE, a manual
  * failover, SHUTDOWN) or of a MIGRATE of their keys.
  *
- * They run in the order in which they came, and before all that comes later, so each waits at the
- * lcore of its keys. Those that need all lcores, or none in particular, wait at home. As in Redis,
- * a command that a pause has stopped is dropped if its client disconnects.
+ * They run in the order in which they came. After a pause they also run before all that comes
+ * later, on any lcore: the others hold their calls back meanwhile. As in Redis, a command that a
+ * pause has stopped is dropped if its client disconnects.
  */
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "proto/base/compiler.h"
 
-static bool
-is_stopped(const struct remote_call *p, enum pause_level level)
+#define TRANSFER_POLL_US 1000 /* another lcore does not wake us when its MIGRATE ends */
+
+static uint32_t
+own_bit(const struct serve *serve)
 {
-	bool stopped = false;
-	for (uint32_t i = 0; i < p->count; i++)
-		stopped |= call_is_paused(&p->calls[i], level);
-	return stopped;
+	return UINT32_C(1) << serve->of.server->member;
 }
 
-/* Returns the last earlier remote call of its scatter that waits here, and so may have its keys, or
- * NULL. Those in between may have been refused during a long script. */
-static const struct remote_call *
-paused_before(const struct remote_call *p)
+ALWAYS_INLINE bool
+serve_others_resume(const struct serve *serve)
 {
-	do
-		p = p->earlier;
-	while (p != NULL && !p->queued);
-	return p;
-}
-
-bool
-serve_is_paused(struct serve *serve, const struct remote_call *p, enum pause_level level)
-{
-	bool locked = paused_before(p) != NULL;
-	for (uint32_t i = 0; i < p->count; i++)
-		locked |= call_writes_locked_key(serve->of.server, &p->calls[i]);
-	return locked || is_stopped(p, level);
+	uint32_t members = atomic_load_explicit(&serve->of.server->group->paused_members,
+						memory_order_relaxed);
+	return __builtin_expect(members != 0, false) && (members & own_bit(serve)) == 0 &&
+	       serve_pause_level(serve) == PAUSE_NONE;
 }
 
 void
-serve_pause(struct serve *serve, struct remote_call *p, struct remote_call_list *list)
+serve_pause(struct serve *serve, struct remote_call *p)
 {
+	struct server *server = serve->of.server;
 	enum pause_level level = serve_pause_level(serve);
-	const struct remote_call *before = paused_before(p);
-	p->paused = is_stopped(p, level) || (before != NULL && before->paused);
-	p->queued = true;
+	p->paused = call_is_paused(&p->calls[0], level);
+	if (p->paused)
+		atomic_fetch_or(&server->group->paused_members, own_bit(serve));
+	else
+		serve->retry_at_us = server->now_us + TRANSFER_POLL_US;
 	serve->paused_at = level > serve->paused_at ? level : serve->paused_at;
-	STAILQ_INSERT_TAIL(list, p, link);
-	serve->of.server->blocked++;
-	if (list == &serve->paused)
-		session_set_wait(&p->client->session, WAIT_PAUSE);
-	if (list == &serve->paused_remote && serve->remote_poll_at_us == UINT64_MAX)
-		serve->remote_poll_at_us = serve->of.server->now_us + SERVE_POLL_US;
+	STAILQ_INSERT_TAIL(&serve->paused, p, link);
+	server->blocked++;
+	session_set_wait(&p->client->session, WAIT_PAUSE);
 }
 
-static struct remote_call *
-take_first(struct serve *serve, struct remote_call_list *list)
-{
-	struct remote_call *p = STAILQ_FIRST(list);
-	if (p == NULL)
-		return NULL;
-	STAILQ_REMOVE_HEAD(list, link);
-	p->queued = false;
-	serve->of.server->blocked--;
-	return p;
-}
-
-/* Sends those calls of a list home that a pause has stopped and whose clients have left. */
+/* Tells the other lcores if no call is stopped by a pause here any more. */
 static void
-drop(struct serve *serve, struct remote_call_list *list)
+note_end_of_pause(const struct serve *serve)
+{
+	const struct remote_call *p;
+	STAILQ_FOREACH(p, &serve->paused, link)
+	if (p->paused)
+		return;
+	atomic_fetch_and(&serve->of.server->group->paused_members, ~own_bit(serve));
+}
+
+void
+serve_drop_left(struct serve *serve)
 {
 	struct remote_call_list all = STAILQ_HEAD_INITIALIZER(all);
 	struct remote_call *p;
-	STAILQ_CONCAT(&all, list);
+	bool some_left = serve->some_left;
+	serve->some_left = false;
+	if (!some_left || STAILQ_EMPTY(&serve->paused))
+		return;
+	STAILQ_CONCAT(&all, &serve->paused);
 	while ((p = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, link);
 		if (!p->paused || !atomic_load_explicit(&p->left, memory_order_relaxed)) {
-			STAILQ_INSERT_TAIL(list, p, link);
+			STAILQ_INSERT_TAIL(&serve->paused, p, link);
 			continue;
 		}
-		p->queued = false;
-		serve->has_dropped |= p->scatter != NULL;
 		serve->of.server->blocked--;
 		serve_return_unanswered(serve, p);
 	}
+	note_end_of_pause(serve);
 }
 
-void
-serve_drop_left(struct serve *serve, uint64_t now_us)
+static uint32_t
+transfers_ended(const struct serve *serve)
 {
-	if (serve->some_left)
-		drop(serve, &serve->paused);
-	serve->some_left = false;
-	if (now_us < serve->remote_poll_at_us)
-		return;
-	drop(serve, &serve->paused_remote); /* other lcores do not tell when a client leaves */
-	serve->remote_poll_at_us =
-		STAILQ_EMPTY(&serve->paused_remote) ? UINT64_MAX : now_us + SERVE_POLL_US;
+	return atomic_load_explicit(&serve->of.server->group->transfers_ended,
+				    memory_order_relaxed);
 }
 
-/* Runs the calls that nothing stops any more: the pause is over, or the MIGRATE of their keys.
- * Slots may have moved meanwhile, so those of our own clients are identified again. */
-static void
-resume(struct serve *serve, enum pause_level level)
-{
-	struct remote_call_list paused_remote = STAILQ_HEAD_INITIALIZER(paused_remote), paused;
-	struct remote_call *p;
-	drop(serve, &serve->paused_remote);
-	drop(serve, &serve->paused);
-	STAILQ_INIT(&paused);
-	STAILQ_CONCAT(&paused_remote, &serve->paused_remote);
-	STAILQ_CONCAT(&paused, &serve->paused);
-	serve->paused_at = level;
-	serve->of.server->released = false;
-	serve->retry_at_us = UINT64_MAX;
-	while ((p = take_first(serve, &paused_remote)) != NULL)
-		serve_take_calls(serve, p);
-	while ((p = take_first(serve, &paused)) != NULL) {
-		struct call *call = &p->calls[0];
-		call_identify(serve->of.server, call);
-		if (call_is_paused(call, level) ||
-		    (serve_is_ours(serve, call) &&
-		     call_writes_locked_key(serve->of.server, call))) {
-			serve_pause(serve, p, &serve->paused);
-		} else if (call->route == ROUTE_WAIT) {
-			serve_begin_wait(serve, p);
-		} else if (serve_runs_here(serve, call)) {
-			call->session = &p->client->session;
-			serve_remote_call(serve, p);
-			serve_deliver(serve, p);
-		} else {
-			serve_send_off(serve, p);
-		}
-	}
-}
-
-/* Returns whether a pause or key lock that stopped commands may have ended. */
+/* Returns whether a pause or a MIGRATE that stopped commands may have ended. */
 static bool
 may_resume(const struct serve *serve, uint64_t now_us)
 {
-	if (STAILQ_EMPTY(&serve->paused) && STAILQ_EMPTY(&serve->paused_remote))
-		return false;
-	return serve_pause_level(serve) < serve->paused_at || serve->of.server->released ||
-	       now_us >= serve->retry_at_us;
+	return !STAILQ_EMPTY(&serve->paused) &&
+	       (serve_pause_level(serve) < serve->paused_at ||
+		transfers_ended(serve) != serve->transfers_ended || now_us >= serve->retry_at_us);
 }
 
 void
 serve_resume(struct serve *serve, uint64_t now_us)
 {
+	struct remote_call_list all = STAILQ_HEAD_INITIALIZER(all);
+	struct remote_call *p;
 	if (!may_resume(serve, now_us))
 		return;
-	resume(serve, serve_pause_level(serve));
+	serve->some_left = true;
+	serve_drop_left(serve);
+	STAILQ_CONCAT(&all, &serve->paused);
+	serve->paused_at = PAUSE_NONE;
+	serve->transfers_ended = transfers_ended(serve);
+	serve->retry_at_us = UINT64_MAX;
+	while ((p = STAILQ_FIRST(&all)) != NULL) {
+		STAILQ_REMOVE_HEAD(&all, link);
+		serve->of.server->blocked--;
+		serve_start_again(serve, p);
+	}
+	note_end_of_pause(serve);
 	serve_acted(serve, now_us);
 }
 
@@ -170,6 +130,19 @@ pause_ends_at(const struct serve *serve)
 	return at;
 }
 
+/* Returns when the clients that depend on slots need a turn: those that are parked, and blocked
+ * ones that have their replies. */
+static uint64_t
+slots_next_at(const struct serve *serve)
+{
+	const struct server *server = serve->of.server;
+	if (!STAILQ_EMPTY(&server->blocked_clients.answered) || !STAILQ_EMPTY(&serve->acted))
+		return 0;
+	if (!STAILQ_EMPTY(&serve->leaving))
+		return server->now_us + SERVE_RETRY_US;
+	return serve->parked_count > 0 ? serve->parked_due_us : UINT64_MAX;
+}
+
 uint64_t
 serve_next_at(const struct serve *serve)
 {
@@ -181,8 +154,7 @@ serve_next_at(const struct serve *serve)
 	uint64_t at = polls ? serve->of.server->now_us + SERVE_POLL_US : UINT64_MAX;
 	STAILQ_FOREACH(p, &serve->waiting, link)
 	at = p->wait_until_us < at ? p->wait_until_us : at;
-	if (serve->paused_at != PAUSE_NONE &&
-	    (!STAILQ_EMPTY(&serve->paused) || !STAILQ_EMPTY(&serve->paused_remote))) {
+	if (serve->paused_at != PAUSE_NONE && !STAILQ_EMPTY(&serve->paused)) {
 		uint64_t ends = pause_ends_at(serve);
 		at = ends < at ? ends : at;
 	}
@@ -191,7 +163,8 @@ serve_next_at(const struct serve *serve)
 	uint64_t corks = serve_cork_next_at(serve);
 	at = corks < at ? corks : at;
 	at = serve->retry_at_us < at ? serve->retry_at_us : at;
-	at = serve->remote_poll_at_us < at ? serve->remote_poll_at_us : at;
+	uint64_t slots = slots_next_at(serve);
+	at = slots < at ? slots : at;
 	uint64_t migrates = migrate_next_at(serve);
 	return migrates < at ? migrates : at;
 }

@@ -22,7 +22,7 @@ libc_alloc(struct allocator *a, size_t size)
 	ASSERT_MAY_USE(a);
 	void *at = malloc(size);
 	if (at != NULL)
-		a->mapped = a->used += size;
+		a->used += size;
 	return at;
 }
 
@@ -32,7 +32,7 @@ libc_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 	ASSERT_MAY_USE(a);
 	void *moved = realloc(at, size);
 	if (moved != NULL)
-		a->mapped = a->used += size - (at != NULL ? old_size : 0);
+		a->used += size - (at != NULL ? old_size : 0);
 	return moved;
 }
 
@@ -42,15 +42,15 @@ libc_release(struct allocator *a, void *at, size_t size)
 	if (at == NULL)
 		return;
 	ASSERT_MAY_USE(a);
-	a->mapped = a->used -= size;
+	a->used -= size;
 	free(at);
 }
 
 static size_t
 libc_active(const struct allocator *a, bool refresh)
 {
-	(void)refresh;
-	return a->used;
+	(void)a, (void)refresh;
+	return 0;
 }
 
 void

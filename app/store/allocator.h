@@ -1,9 +1,12 @@
-/* app/store/allocator.h - where an lcore's keys, values and client buffers live.
+/* app/store/allocator.h - where keys, values and client buffers live.
  *
  * A table of functions, so that the store stays free of EAL: release builds give it a jemalloc
  * arena, sanitizer builds malloc. Not on the per-packet path: a request that creates or grows a
- * value may call it. Each belongs to one lcore. resize() and release() are given the size that was
- * asked for. A failed resize() returns NULL and leaves the old memory as it is.
+ * value may call it. resize() and release() are given the size that was asked for. A failed
+ * resize() returns NULL and leaves the old memory as it is.
+ *
+ * Each allocator belongs to one lcore. Those for keys share their memory: each may release what
+ * another has allocated, so only the sum of their counts has a meaning.
  */
 #pragma once
 #include <stdatomic.h>
@@ -17,8 +20,9 @@ struct allocator {
 	void (*release)(struct allocator *a, void *at, size_t size); /* at may be NULL */
 	/* The bytes that an allocation of size really takes. */
 	size_t (*usable)(const struct allocator *a, size_t size);
-	/* Returns the bytes of pages that are in use. refresh measures now, which takes the
-	 * arenas' locks; otherwise the figure is from the last refresh of any allocator. */
+	/* Returns the bytes of pages that are in use, or 0 if that is unknown. refresh measures
+	 * now, which takes the arenas' locks; otherwise the figure is from the last refresh of any
+	 * allocator. */
 	size_t (*active)(const struct allocator *a, bool refresh);
 	/* Moves an allocation if that helps to empty a page, and returns its address. It may be
 	 * NULL. */
@@ -26,8 +30,9 @@ struct allocator {
 	/* Empties the allocator's cache if much has been freed, since each place that it keeps
 	 * holds a page. It may be NULL. */
 	void (*trim)(struct allocator *a);
-	size_t used;   /* bytes handed out, as usable() counts them */
-	size_t mapped; /* bytes of the pages from which they come */
+	size_t used; /* bytes allocated less bytes released, as usable() counts them; it may wrap */
+	/* The bytes of the pages from which they come, for all that share them. NULL: unknown. */
+	const _Atomic size_t *mapped;
 	/* The size of the last request that found no free range. Its reader clears it. */
 	size_t refused;
 	/* This is 0 until the node's memory is about to run out, and then the bytes that should be
@@ -44,6 +49,12 @@ static inline size_t
 allocator_lack(const struct allocator *a)
 {
 	return a->lack != NULL ? atomic_load_explicit(a->lack, memory_order_relaxed) : 0;
+}
+
+static inline size_t
+allocator_mapped(const struct allocator *a)
+{
+	return a->mapped != NULL ? atomic_load_explicit(a->mapped, memory_order_relaxed) : 0;
 }
 
 /* Initializes an allocator that uses malloc() and free(), and counts the bytes. */

@@ -12,7 +12,7 @@ blob_create(struct allocator *a, size_t len)
 	struct blob *blob = a->alloc(a, sizeof(*blob) + len);
 	if (blob == NULL)
 		return NULL;
-	blob->references = 1;
+	atomic_init(&blob->references, 1);
 	blob->room = 0;
 	blob->len = len;
 	return blob;
@@ -58,6 +58,6 @@ blob_release(void *owner, void *object)
 	struct allocator *a = owner;
 	struct blob *blob = object;
 	ASSERT(blob->references > 0);
-	if (--blob->references == 0)
+	if (!references_drop(&blob->references))
 		a->release(a, blob, blob_size(blob));
 }

@@ -18,7 +18,7 @@ struct blob *blob_fit(struct allocator *a, struct blob *blob);
 static inline struct blob *
 blob_ref(struct blob *blob)
 {
-	blob->references++;
+	references_add(&blob->references);
 	return blob;
 }
 /* Drops a reference, and frees the blob with the last one. owner is its struct allocator; the

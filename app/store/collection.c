@@ -199,23 +199,6 @@ collection_ref(struct allocator *a, const struct collection *c)
 	return ref;
 }
 
-struct collection *
-collection_copy(struct allocator *a, const struct collection *c)
-{
-	if (c->type == VALUE_STREAM)
-		return (struct collection *)stream_copy(a, as_stream(c));
-	struct collection *copy = create_as(a, c);
-	if (copy == NULL)
-		return NULL;
-	if (c->timed)
-		copy->times = collection_copy(a, c->times);
-	if ((!c->timed || copy->times != NULL) && tree_copy(a, &c->items, &copy->items) &&
-	    (c->type != VALUE_ZSET || tree_copy(a, &c->scores, &copy->scores)))
-		return copy;
-	collection_destroy(a, copy);
-	return NULL;
-}
-
 /* ---- keys ---- */
 
 static bool

@@ -13,19 +13,20 @@
 #define REPEAT_SHARE 8u
 
 static size_t
-waste_of(const struct allocator *a)
+waste_of(const struct keyspace *ks)
 {
-	return a->mapped > a->used ? a->mapped - a->used : 0;
+	size_t mapped = allocator_mapped(ks->allocator), used = keyspace_used(ks);
+	return mapped > used ? mapped - used : 0;
 }
 
 static bool
-is_due(struct defrag *d, const struct allocator *a, bool memory_is_short)
+is_due(struct defrag *d, const struct keyspace *ks, bool memory_is_short)
 {
-	size_t waste = waste_of(a);
+	size_t waste = waste_of(ks), mapped = allocator_mapped(ks->allocator);
 	d->waste = waste < d->waste ? waste : d->waste;
 	size_t grown = waste - d->waste;
-	return memory_is_short ? grown > SHORT_DUE_MIN && grown > a->mapped / SHORT_DUE_SHARE
-			       : grown > DUE_MIN && grown > a->mapped / DUE_SHARE;
+	return memory_is_short ? grown > SHORT_DUE_MIN && grown > mapped / SHORT_DUE_SHARE
+			       : grown > DUE_MIN && grown > mapped / DUE_SHARE;
 }
 
 /* Returns false if the entry has a collection that needs more steps. */
@@ -34,7 +35,7 @@ move_value(struct defrag *d, struct allocator *a, struct entry *e, unsigned *ste
 {
 	struct blob *blob = entry_blob(e);
 	struct collection *c = entry_collection(e);
-	if (blob != NULL && blob->references == 1)
+	if (blob != NULL && !references_are_shared(&blob->references))
 		set_outside(e, a->move(a, blob, blob_size(blob)));
 	if (c == NULL)
 		return true;
@@ -67,38 +68,66 @@ move_bucket(struct defrag *d, struct allocator *a, struct bucket *b, unsigned *s
 	return true;
 }
 
+/* Goes on in the pass's slot, which is locked, until its end or that of the steps. */
 static void
-move_some(struct defrag *d, struct keyspace *ks, unsigned steps)
+move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
 {
 	struct allocator *a = ks->allocator;
-	while (steps > 0 && d->slot < SLOT_COUNT) {
-		struct table *t = &ks->tables[d->slot];
-		steps--;
-		if (d->bucket >= used_buckets(t)) {
-			if (t->first != NULL && t->capacity < ARRAY_MAX)
-				t->first = a->move(a, t->first, t->capacity * sizeof(*t->first));
-			d->slot++;
-			d->bucket = d->entry = 0;
-		} else if (move_bucket(d, a, bucket_at(t, d->bucket), &steps)) {
-			d->bucket++;
-			d->entry = 0;
-		}
+	struct table *t = table_of(ks, d->slot);
+	begin_change(t);
+	while (*steps > 0 && d->bucket < used_buckets(t)) {
+		--*steps;
+		if (!move_bucket(d, a, bucket_at(t, d->bucket), steps))
+			break;
+		d->bucket++;
+		d->entry = 0;
 	}
+	if (d->bucket >= used_buckets(t)) {
+		if (t->first != NULL && t->capacity < ARRAY_MAX)
+			t->first = a->move(a, t->first, t->capacity * sizeof(*t->first));
+		*steps -= *steps > 0;
+		d->slot++;
+		d->bucket = d->entry = 0;
+	}
+	end_change(t);
+}
+
+static struct defrag_counters
+go_on(struct defrag *d, struct keyspace *ks, unsigned steps)
+{
+	uint32_t held = ks->held_count;
+	d->step = (struct defrag_counters){0};
+	while (steps > 0 && d->slot < SLOT_COUNT && keyspace_lock(ks, d->slot, LOCK_SPINS)) {
+		move_in_slot(d, ks, &steps);
+		keyspace_unlock(ks, held);
+	}
+	struct defrag_counters step = d->step;
+	if (d->slot == SLOT_COUNT)
+		*d = (struct defrag){.running = waste_of(ks) < d->waste - d->waste / REPEAT_SHARE,
+				     .waste = waste_of(ks)};
+	return step;
 }
 
 struct defrag_counters
-defrag_step(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned steps)
+defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 {
-	const struct allocator *a = ks->allocator;
-	if (!d->running && (a->move == NULL || !is_due(d, a, memory_is_short)))
-		return (struct defrag_counters){0};
-	if (!d->running)
-		*d = (struct defrag){.running = true, .waste = waste_of(a)};
-	d->step = (struct defrag_counters){0};
-	move_some(d, ks, steps);
-	struct defrag_counters step = d->step;
-	if (d->slot == SLOT_COUNT)
-		*d = (struct defrag){.running = waste_of(a) < d->waste - d->waste / REPEAT_SHARE,
-				     .waste = waste_of(a)};
+	struct defrag *d = &ks->shared->defrag;
+	struct defrag_counters step = {0};
+	uint32_t held = ks->held_count;
+	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
+		return step;
+	if (!d->running && is_due(d, ks, memory_is_short))
+		*d = (struct defrag){.running = true, .waste = waste_of(ks)};
+	if (d->running)
+		step = go_on(d, ks, steps);
+	if (defrag_is_running(ks) != d->running)
+		atomic_store_explicit(&ks->shared->defrag_runs, d->running, memory_order_relaxed);
+	keyspace_unlock(ks, held);
 	return step;
+}
+
+bool
+defrag_is_running(const struct keyspace *ks)
+{
+	return atomic_load_explicit(&ks->shared->defrag_runs, memory_order_relaxed);
 }

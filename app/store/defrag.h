@@ -17,7 +17,7 @@ struct defrag_counters {
 	uint64_t moved, kept; /* keys */
 };
 
-struct defrag { /* all zero: no pass so far */
+struct defrag { /* a keyspace has one; all zero: no pass so far */
 	bool running;
 	struct defrag_counters step; /* of the last step */
 	size_t waste; /* at the start of the running pass, or the least since the last one */
@@ -27,6 +27,7 @@ struct defrag { /* all zero: no pass so far */
 };
 
 /* Begins a pass if one is due, which is much sooner while memory is short. Then it visits about so
- * many allocations. Pointers to entries become invalid. */
-struct defrag_counters defrag_step(struct defrag *d, struct keyspace *ks, bool memory_is_short,
-				   unsigned steps);
+ * many allocations, unless another lcore is doing so or holds the next slot. Pointers to entries
+ * become invalid. */
+struct defrag_counters defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps);
+bool defrag_is_running(const struct keyspace *ks);

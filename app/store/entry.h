@@ -18,6 +18,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "app/store/references.h"
 #include "proto/base/span.h"
 
 /* A longer string is a blob, which replies and snapshots refer to instead of copying it. */
@@ -44,7 +45,7 @@ struct entry {
 _Static_assert(sizeof(struct entry) == 12, "bytes per key are counted");
 
 struct blob {
-	uint32_t references;
+	_Atomic uint32_t references;
 	uint32_t room; /* bytes behind the value, for it to grow into */
 	size_t len;
 	uint8_t bytes[];

@@ -4,8 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define TIME_MAX    (UINT64_MAX - 1) /* a score that stands for a time is this less the time */
-#define CLEAR_SHARE 4u               /* times differ clearly if they do by a quarter */
+#define TIME_MAX (UINT64_MAX - 1) /* a score that stands for a time is this less the time */
 
 static const char *const names[EVICT_POLICIES] = {
 	[EVICT_NOTHING] = "noeviction",
@@ -61,7 +60,7 @@ static uint64_t
 score_of(const struct evict_rule *rule, const struct entry *e)
 {
 	if (e == NULL || (is_volatile(rule->policy) && (e->flags & ENTRY_HAS_EXPIRE) == 0))
-		return EVICT_SCORE_NONE;
+		return 0;
 	if (is_by_recency(rule->policy))
 		return TIME_MAX - access_last_ms(rule->access, e->access);
 	if (evict_by_frequency(rule->policy))
@@ -88,60 +87,58 @@ offer(struct evict_pool *pool, const struct keyspace *ks, const struct entry *e,
 	pool->at[i] = (struct evict_candidate){score, key.hash, key.slot};
 }
 
-/* Returns the best candidate, or NULL. It drops those whose keys were deleted or used meanwhile. */
+/* Returns the best candidate with its slot locked, or NULL. It drops those whose keys were deleted
+ * or used meanwhile, and those whose slots are in use. */
 static const struct entry *
-best_of(struct evict_pool *pool, const struct keyspace *ks, const struct evict_rule *rule)
+best_of(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {
+	uint32_t held = keyspace_locks_held(ks);
 	for (; pool->count > 0; pool->count--) {
 		const struct evict_candidate *best = &pool->at[pool->count - 1];
+		if (!keyspace_lock(ks, best->slot, 0))
+			continue;
 		const struct entry *e = keyspace_find_hash(ks, best->slot, best->hash);
 		if (score_of(rule, e) >= best->score)
 			return e;
+		keyspace_unlock(ks, held);
 	}
 	return NULL;
 }
 
-static const struct entry *
-best_after_samples(struct evict_pool *pool, const struct keyspace *ks,
-		   const struct evict_rule *rule)
+static void
+add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+{
+	uint32_t held = keyspace_locks_held(ks);
+	for (unsigned i = 0; i < rule->samples; i++) {
+		const struct entry *e =
+			keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+		if (e == NULL)
+			return;
+		offer(pool, ks, e, score_of(rule, e));
+		keyspace_unlock(ks, held);
+	}
+}
+
+const struct entry *
+evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {
 	const struct entry *best = NULL;
+	if (!evict_is_possible(ks, rule->policy))
+		return NULL;
+	if (is_random(rule->policy))
+		return keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
 	if (pool->policy != rule->policy)
 		*pool = (struct evict_pool){.policy = rule->policy};
-	while (best == NULL) { /* a second round begins with an empty pool, and is the last */
-		for (unsigned i = 0; i < rule->samples; i++) {
-			const struct entry *e =
-				keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
-			if (e == NULL)
-				return NULL;
-			offer(pool, ks, e, score_of(rule, e));
-		}
+	/* The second round begins with an empty pool. */
+	for (unsigned round = 0; round < 2 && best == NULL; round++) {
+		add_samples(pool, ks, rule);
 		best = best_of(pool, ks, rule);
 	}
 	return best;
 }
 
-const struct entry *
-evict_choose(struct evict_pool *pool, const struct keyspace *ks, const struct evict_rule *rule,
-	     uint64_t *score)
-{
-	const struct entry *e = NULL;
-	if (is_random(rule->policy))
-		e = keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
-	else if (rule->policy != EVICT_NOTHING)
-		e = best_after_samples(pool, ks, rule);
-	*score = score_of(rule, e);
-	return e;
-}
-
 bool
-evict_is_much_better(const struct evict_rule *rule, uint64_t other, uint64_t own)
+evict_is_possible(const struct keyspace *ks, enum evict_policy policy)
 {
-	if (other <= own || is_random(rule->policy))
-		return false;
-	if (other == EVICT_SCORE_UNKNOWN || evict_by_frequency(rule->policy))
-		return true;
-	uint64_t at_ms = TIME_MAX - own, now_ms = rule->access->now_ms;
-	uint64_t distance_ms = at_ms > now_ms ? at_ms - now_ms : now_ms - at_ms;
-	return other - own > distance_ms / CLEAR_SHARE;
+	return policy != EVICT_NOTHING && keyspace_has_keys(ks, is_volatile(policy));
 }

@@ -4,7 +4,7 @@
  * candidates for later choices, as in Redis.
  *
  * E1  A volatile policy never chooses an entry that does not expire.
- * E2  An entry is chosen whenever the policy allows any.
+ * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.
  */
 #pragma once
 #include <stdbool.h>
@@ -32,17 +32,13 @@ bool evict_by_frequency(enum evict_policy policy);
 
 #define EVICT_POOL_SIZE 16u
 
-/* A score says how well an entry suits the policy: the highest is evicted first. Scores of
- * different keyspaces and moments can be compared. */
-#define EVICT_SCORE_NONE    UINT64_C(0) /* there is no candidate */
-#define EVICT_SCORE_UNKNOWN UINT64_MAX  /* nobody has looked for one */
-
+/* A score says how well an entry suits the policy: the highest is evicted first. */
 struct evict_candidate {
 	uint64_t score, hash;
 	uint16_t slot;
 };
 
-/* Candidates of one keyspace, the best last. Their keys may have changed since. All zero: empty. */
+/* One lcore's candidates, the best last. Their keys may have changed since. All zero: empty. */
 struct evict_pool {
 	enum evict_policy policy; /* that gave the scores */
 	unsigned count;
@@ -55,9 +51,9 @@ struct evict_rule {
 	const struct access *access;
 };
 
-/* Returns the best victim without deleting it, and its score. It is valid until the keyspace
- * changes. Returns NULL if the policy allows no entry to be evicted. */
-const struct entry *evict_choose(struct evict_pool *pool, const struct keyspace *ks,
-				 const struct evict_rule *rule, uint64_t *score);
-/* Returns whether a victim with score other is clearly better than one with score own. */
-bool evict_is_much_better(const struct evict_rule *rule, uint64_t other, uint64_t own);
+/* Returns the best victim without deleting it, and leaves its slot locked. Returns NULL if there is
+ * none (E2). */
+const struct entry *evict_choose(struct evict_pool *pool, struct keyspace *ks,
+				 const struct evict_rule *rule);
+/* Returns whether there is a key that the policy allows to be evicted. */
+bool evict_is_possible(const struct keyspace *ks, enum evict_policy policy);

@@ -62,9 +62,11 @@ table_reserve(struct keyspace *ks, struct table *t)
 		if (first == NULL)
 			return false;
 		t->first = first;
-		t->capacity = more;
+		t->capacity = (uint16_t)more;
 		return true;
 	}
+	if ((t->capacity + ARRAY_MAX) >> CAPACITY_BITS != 0)
+		return false; /* beyond 670 million keys in one slot, chains grow instead */
 	uint32_t index = t->capacity / ARRAY_MAX - 1;
 	struct bucket *segment = a->alloc(a, ARRAY_MAX * sizeof(*segment));
 	if (segment == NULL)
@@ -149,7 +151,7 @@ split_bucket(struct keyspace *ks, struct table *t)
 static ALWAYS_INLINE struct entry *
 find(const struct keyspace *ks, const struct key *key, struct place *place)
 {
-	const struct table *t = &ks->tables[key->slot];
+	const struct table *t = table_of(ks, key->slot);
 	uint8_t tag = tag_of(key->hash);
 	struct bucket *parent = NULL;
 	if (t->count == 0)
@@ -304,9 +306,9 @@ entry_for(struct keyspace *ks, struct span key, size_t len, uint64_t expire_ms)
 static void
 change_expiry(struct keyspace *ks, uint16_t slot, struct entry *e, uint64_t expire_ms)
 {
-	ks->expire_sum = ks->expire_sum - entry_expire_ms(e) + expire_ms;
+	ks->sums.expire_ms = ks->sums.expire_ms - entry_expire_ms(e) + expire_ms;
 	memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
-	slot_expiry_note(&ks->expiry, slot, expire_ms);
+	note_due(ks, slot, expire_ms);
 }
 
 void
@@ -320,7 +322,7 @@ table_release(struct keyspace *ks, struct table *t)
 		a->release(a, t->segments[i], ARRAY_MAX * sizeof(struct bucket));
 	a->release(a, t->segments, segments * sizeof(*t->segments));
 	a->release(a, t->first, in_first * sizeof(*t->first));
-	memset(t, 0, sizeof(*t));
+	table_forget(t);
 }
 
 /* A table that becomes empty frees its buckets. Otherwise every slot would soon have some where
@@ -328,35 +330,25 @@ table_release(struct keyspace *ks, struct table *t)
 void
 delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place)
 {
+	struct table *t = table_of(ks, slot);
+	begin_change(t);
 	remove_at(ks, place);
-	ks->tables[slot].count--;
 	ks->count--;
-	slot_tally_add(&ks->all, slot, -1);
+	slot_tally_note(&ks->shared->all, slot, --t->count);
 	uncount_entry(ks, slot, e);
 	entry_free(ks, e);
-	if (ks->tables[slot].count > 0)
-		return;
-	if (ks->guard != NULL)
+	if (t->count == 0 && ks->guard != NULL)
 		guard_end_slot(ks, slot);
-	table_release(ks, &ks->tables[slot]);
+	if (t->count == 0)
+		table_release(ks, t);
+	end_change(t);
 }
 
-/* Puts e in the place of the key's old entry, or in a new one. */
+/* Adds the entry of a key that is not in the table. */
 static bool
-install(struct keyspace *ks, const struct key *key, struct entry *e)
+add(struct keyspace *ks, struct table *t, const struct key *key, struct entry *e)
 {
-	struct table *t = &ks->tables[key->slot];
-	struct place place;
 	struct bucket *none = NULL;
-	struct entry *old = find(ks, key, &place);
-	if (old != NULL) {
-		place.bucket->at[place.index] = e;
-		if (e->flags & ENTRY_HAS_EXPIRE)
-			count_expiry(ks, key->slot, entry_expire_ms(e));
-		uncount_entry(ks, key->slot, old);
-		entry_free(ks, old);
-		return true;
-	}
 	if (t->first == NULL) {
 		if (!table_reserve(ks, t))
 			return false;
@@ -366,9 +358,8 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 	struct bucket *b = bucket_at(t, bucket_index(t, key->hash));
 	if (!bucket_add(ks, b, e, tag_of(key->hash), &none))
 		return false;
-	t->count++;
 	ks->count++;
-	slot_tally_add(&ks->all, key->slot, 1);
+	slot_tally_note(&ks->shared->all, key->slot, ++t->count);
 	if (e->flags & ENTRY_HAS_EXPIRE)
 		count_expiry(ks, key->slot, entry_expire_ms(e));
 	if (t->count > used_buckets(t) * LOAD)
@@ -376,19 +367,25 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 	return true;
 }
 
-/* ---- interface ---- */
-
-struct keyspace *
-keyspace_create(struct allocator *allocator, const uint8_t secret[16])
+/* Puts e in the place of the key's old entry, or in a new one. */
+static bool
+install(struct keyspace *ks, const struct key *key, struct entry *e)
 {
-	struct keyspace *ks = allocator->alloc(allocator, sizeof(*ks));
-	if (ks == NULL)
-		return NULL;
-	memset(ks, 0, sizeof(*ks));
-	ks->allocator = allocator;
-	memcpy(&ks->seed, secret, sizeof(ks->seed));
-	slot_expiry_clear(&ks->expiry);
-	return ks;
+	struct table *t = table_of(ks, key->slot);
+	struct place place;
+	struct entry *old = find(ks, key, &place);
+	if (old != NULL) {
+		place.bucket->at[place.index] = e;
+		if (e->flags & ENTRY_HAS_EXPIRE)
+			count_expiry(ks, key->slot, entry_expire_ms(e));
+		uncount_entry(ks, key->slot, old);
+		entry_free(ks, old);
+		return true;
+	}
+	begin_change(t);
+	bool added = add(ks, t, key, e);
+	end_change(t);
+	return added;
 }
 
 /* ---- watching ---- */
@@ -434,6 +431,28 @@ keyspace_listen(struct keyspace *ks, bool listen)
 }
 
 void
+keyspace_set_listeners(struct keyspace *ks, uint16_t slot, void *listeners)
+{
+	struct table *t = table_of(ks, slot);
+	uint32_t state = state_of(t) & ~STATE_LISTENED;
+	ks->shared->listeners[slot] = listeners;
+	atomic_store_explicit(&t->state, listeners != NULL ? state | STATE_LISTENED : state,
+			      memory_order_relaxed);
+}
+
+void *
+keyspace_listeners(const struct keyspace *ks, uint16_t slot)
+{
+	return state_of(table_of(ks, slot)) & STATE_LISTENED ? ks->shared->listeners[slot] : NULL;
+}
+
+bool
+keyspace_has_listeners(const struct keyspace *ks, uint16_t slot)
+{
+	return (state_of(&ks->tables[slot]) & STATE_LISTENED) != 0;
+}
+
+void
 keyspace_keep_expired(struct keyspace *ks, bool keep)
 {
 	ks->keep_expired = keep;
@@ -451,7 +470,7 @@ about_to_change(struct keyspace *ks, const struct key *key)
 	ks->counters.changes++;
 	if (__builtin_expect(ks->guard != NULL, 0))
 		guard_end_key(ks, key->slot, key->hash);
-	report_change(ks, (struct span){key->at, key->len}, key->hash);
+	report_change(ks, key);
 }
 
 /* K3: takes back a counted change that did not happen. */
@@ -465,8 +484,8 @@ refused(struct keyspace *ks)
 void
 delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place)
 {
-	struct span key = entry_key(e);
-	about_to_change(ks, &(struct key){key.at, (uint32_t)key.len, slot, hash_of(ks, e)});
+	struct key key = key_of(ks, slot, e);
+	about_to_change(ks, &key);
 	if (ks->watch != NULL && ks->watch->expired != NULL)
 		ks->watch->expired(ks->watch->owner, e);
 	delete_at(ks, slot, e, place);
@@ -482,16 +501,6 @@ find_live(struct keyspace *ks, const struct key *key, uint64_t now_ms, struct pl
 	if (!ks->keep_expired)
 		delete_expired(ks, key->slot, e, place);
 	return NULL;
-}
-
-void
-keyspace_destroy(struct keyspace *ks)
-{
-	keyspace_unguard(ks);
-	keyspace_clear(ks);
-	while (!keyspace_release_some(ks, UINT32_MAX))
-		;
-	ks->allocator->release(ks->allocator, ks, sizeof(*ks));
 }
 
 struct entry *
@@ -517,7 +526,8 @@ fits_in_place(const struct entry *e, size_t len, uint64_t expire_ms)
 {
 	const struct blob *blob = entry_blob(e);
 	return (e->flags & ~(unsigned)ENTRY_HAS_BLOB) == (expire_ms != 0 ? ENTRY_HAS_EXPIRE : 0) &&
-	       entry_value(e).len == len && (blob == NULL || blob->references == 1);
+	       entry_value(e).len == len &&
+	       (blob == NULL || !references_are_shared(&blob->references));
 }
 
 enum key_result
@@ -591,11 +601,10 @@ keyspace_edit(struct keyspace *ks, const struct key *key)
 }
 
 void
-keyspace_edited(struct keyspace *ks, struct entry *entry, uint64_t elements)
+keyspace_edited(struct keyspace *ks, const struct key *key, struct entry *entry, uint64_t elements)
 {
 	ks->counters.changes += elements;
-	if (__builtin_expect(ks->listening, 0))
-		report_change(ks, entry_key(entry), hash_of(ks, entry));
+	report_change(ks, key);
 	keyspace_touch(ks, entry);
 }
 
@@ -630,11 +639,12 @@ keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t
 	struct span value = old != NULL ? entry_value(old) : (struct span){NULL, 0};
 	struct blob *blob = old != NULL ? entry_blob(old) : NULL;
 	about_to_change(ks, key);
-	if (old != NULL && value.len == len && (blob == NULL || blob->references == 1)) {
+	if (old != NULL && value.len == len &&
+	    (blob == NULL || !references_are_shared(&blob->references))) {
 		keyspace_touch(ks, old);
 		return value_at(old);
 	}
-	if (blob != NULL && blob->references == 1 && len > value.len)
+	if (blob != NULL && !references_are_shared(&blob->references) && len > value.len)
 		return grow_blob(ks, old, blob, len);
 	struct entry *e = entry_for(ks, (struct span){key->at, key->len}, len,
 				    old != NULL ? entry_expire_ms(old) : 0);
@@ -697,36 +707,12 @@ keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms)
 	return true;
 }
 
-uint64_t
-keyspace_count(const struct keyspace *ks)
-{
-	return ks->count;
-}
-
-uint64_t
-keyspace_expires_count(const struct keyspace *ks)
-{
-	return ks->expires;
-}
-
-uint64_t
-keyspace_timed_hashes(const struct keyspace *ks)
-{
-	return ks->timed_hashes;
-}
-
-uint64_t
-keyspace_extended_streams(const struct keyspace *ks)
-{
-	return ks->extended_streams;
-}
-
 void
 keyspace_note_stream(struct keyspace *ks, struct entry *entry)
 {
 	bool extended = stream_is_extended(stream_of(entry_collection(entry)));
-	ks->extended_streams += extended;
-	ks->extended_streams -= (entry->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+	ks->sums.extended_streams += extended;
+	ks->sums.extended_streams -= (entry->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
 	entry->flags &= (uint8_t)~ENTRY_IS_EXTENDED_STREAM;
 	entry->flags |= extended ? ENTRY_IS_EXTENDED_STREAM : 0;
 }

@@ -1,7 +1,8 @@
-/* app/store/keyspace.h - the keys of one data lcore, a table per slot.
+/* app/store/keyspace.h - the keys of a node, a table per slot.
  *
- * K1  A request reaches the lcore that owns its slot before it reaches this file: no lock, no
- *     atomic.
+ * K1  All data lcores share the tables. A struct keyspace is one lcore's view of them: it has that
+ *     lcore's allocator, counters and callbacks. The caller of a function about a key or a slot
+ *     holds that slot's lock (keyspace_lock.h).
  * K2  No call does more than a bounded piece of growth: a table grows by one bucket at a time.
  * K3  When memory is refused nothing has changed (KEY_FULL).
  * K4  An entry that was there during a whole scan is visited by it at least once.
@@ -22,12 +23,15 @@
 #include "app/store/allocator.h"
 #include "app/store/collection.h"
 #include "app/store/entry.h"
+#include "app/store/keyspace_lock.h"
 #include "app/store/slot_expiry.h"
 #include "proto/base/limits.h"
 #include "proto/base/prng.h"
 #include "proto/base/span.h"
 
 struct keyspace;
+
+#define KEYSPACE_VIEWS_MAX EXPIRY_SHARES_MAX
 
 struct key {
 	const uint8_t *at;
@@ -60,17 +64,23 @@ struct keyspace_watch {
 			const struct entry *entry); /* has expired, about to be deleted */
 	void (*take)(void *owner,
 		     const struct entry *entry); /* of a guarded piece, see keyspace_guard() */
-	void (*changed)(void *owner, struct span name, uint64_t hash); /* see keyspace_listen() */
+	void (*changed)(void *owner, const struct key *key); /* see keyspace_listen() */
 	/* Deletes a bounded number of expired fields of a hash (see keyspace_note_fields()).
 	 * Returns when the next one is due, which may be at once; EXPIRY_NEVER if none has a time;
 	 * or FIELDS_GONE if the hash is empty, and the keyspace then deletes its key. It may change
 	 * the collection, between keyspace_edit() and keyspace_edited(). */
 	uint64_t (*fields_due)(void *owner, const struct key *key, struct entry *entry,
 			       uint64_t now_ms);
+	/* A simulator may run other lcores here. */
+	void (*interleave)(void *owner, enum lock_moment moment);
 };
 
 /* Returns an empty keyspace, or NULL if there is no memory. secret keys the hash function. */
 struct keyspace *keyspace_create(struct allocator *allocator, const uint8_t secret[16]);
+/* Returns another view of an empty keyspace, or NULL. The allocators must share their memory. */
+struct keyspace *keyspace_join(struct keyspace *first, struct allocator *allocator);
+/* Deletes all keys and frees the view. No lcore may use any view from then on, but to destroy
+ * it. */
 void keyspace_destroy(struct keyspace *ks);
 
 /* watch must outlive the keyspace; NULL: no callbacks. */
@@ -79,19 +89,28 @@ void keyspace_set_watch(struct keyspace *ks, const struct keyspace_watch *watch)
 void keyspace_set_access(struct keyspace *ks, const struct access *access);
 /* Records a read access to the entry. Functions that write record their own. */
 void keyspace_touch(const struct keyspace *ks, struct entry *entry);
-/* While listen is true, watch->changed is called for every key that is set, changed or deleted:
- * after a change within a collection, before any other. It must not use the keyspace. */
+/* While listen is true, watch->changed is called for every key that this view sets, changes or
+ * deletes: after a change within a collection, before any other. It must not use the keyspace. */
 void keyspace_listen(struct keyspace *ks, bool listen);
+/* A slot has a pointer for the caller's use. While that is not NULL, all views report the changes
+ * of the slot's keys in the same way. The last function needs no lock. */
+void keyspace_set_listeners(struct keyspace *ks, uint16_t slot, void *listeners);
+void *keyspace_listeners(const struct keyspace *ks, uint16_t slot);
+bool keyspace_has_listeners(const struct keyspace *ks, uint16_t slot);
 /* While keep is true, expired keys are hidden but not deleted, because a replica waits for its
  * primary's DEL. */
 void keyspace_keep_expired(struct keyspace *ks, bool keep);
 bool keyspace_keeps_expired(const struct keyspace *ks);
-/* Begins a snapshot (K5): each present entry will go to watch->take once. Returns false, with
- * nothing guarded, if there is no memory. */
+/* Begins a snapshot (K5): each present entry will go to watch->take of some view, once. The
+ * keyspace must be exclusive. Returns false, with nothing guarded, if there is no memory. */
 bool keyspace_guard(struct keyspace *ks);
-/* Passes the next guarded piece to watch->take. Returns false if none is left. */
-bool keyspace_take_next(struct keyspace *ks);
-/* Ends the snapshot, without taking the pieces that are left. */
+enum step_result { STEP_DONE, STEP_MORE, STEP_BUSY };
+/* Passes the next guarded piece of this view's share of the slots to watch->take. The piece's slot
+ * stays locked. */
+enum step_result keyspace_take_next(struct keyspace *ks);
+/* Returns whether every view has taken its share. Until then this one may get more entries. */
+bool keyspace_is_taken(const struct keyspace *ks);
+/* Ends this view's part in the snapshot. If pieces are left, the snapshot is incomplete. */
 void keyspace_unguard(struct keyspace *ks);
 /* Returns a copy of the entry that later changes do not affect, or NULL if there is no memory.
  * Release it with keyspace_unref(). */
@@ -103,16 +122,12 @@ void keyspace_unref(struct keyspace *ks, struct entry *ref);
 /* Fills in a key for name, with its slot and hash. It points to name's bytes. */
 void keyspace_key(const struct keyspace *ks, struct span name, struct key *out);
 /* These prefetch keys: first the table of each, then the rest for a group of up to KEY_GROUP_MAX.
- * They are only hints. */
-void keyspace_prefetch_table(const struct keyspace *ks, const struct key *key);
-/*
- * Prefetches one key's bucket, between those two steps. It does not stall once the table is cached.
- */
+ * They are only hints, and need no lock. Bit i of writes says that keys[i] will be written. */
+void keyspace_prefetch_table(struct keyspace *ks, uint16_t slot);
+void keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count,
+		       uint32_t writes);
+/* Prefetches one key's bucket, between those two steps. */
 void keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key);
-void keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count);
-/* Prefetches one or more keys of several keyspaces: keys[i] is in spaces[i]. */
-void keyspace_prefetch_across(const struct keyspace *const *spaces, const struct key *const *keys,
-			      size_t count);
 
 /* Returns the key's entry, valid until the next call that can write, or NULL. A key that has
  * expired at now_ms is deleted (but see keyspace_keep_expired()); at now_ms 0 none has. */
@@ -128,11 +143,12 @@ enum key_result keyspace_put_blob(struct keyspace *ks, const struct key *key, st
  * on KEY_FULL. */
 enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *key,
 					struct collection *c, uint64_t expire_ms);
-/* Returns the list of this keyspace's collections that are being freed in steps. */
+/* Returns the list of the collections that this view frees in steps. */
 struct lazyfree *keyspace_lazyfree(struct keyspace *ks);
 /* Call these before and after each change of a collection; elements counts what has changed. */
 void keyspace_edit(struct keyspace *ks, const struct key *key);
-void keyspace_edited(struct keyspace *ks, struct entry *entry, uint64_t elements);
+void keyspace_edited(struct keyspace *ks, const struct key *key, struct entry *entry,
+		     uint64_t elements);
 /* A key that is set or deleted as a whole counts as one change; this corrects that to what
  * redis-server counts. A command that changed something must keep a count of at least 1. */
 void keyspace_count_changes(struct keyspace *ks, int64_t more);
@@ -145,36 +161,47 @@ enum key_result keyspace_expire(struct keyspace *ks, const struct key *key, uint
 				uint64_t now_ms);
 /* Returns false if the key was absent or had expired. */
 bool keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms);
-/* Deletes all keys, in a time that grows with their number. */
+/* Deletes all keys, in a time that grows with their number. This and the next function need an
+ * exclusive keyspace. */
 void keyspace_clear(struct keyspace *ks);
-/* Deletes all keys quickly; keyspace_release_some() frees them later. other_bytes of the
- * allocator's bytes are not these keys', for keyspace_flushed_bytes_guarded(). */
+/* Deletes all keys quickly; keyspace_release_some() of this view frees them later. other_bytes of
+ * the allocators' bytes are not these keys', for keyspace_flushed_bytes_guarded(). */
 void keyspace_flush(struct keyspace *ks, size_t other_bytes);
-/* Estimates the flushed bytes that cannot be freed until a snapshot has taken them. */
+/* Estimates the bytes that this view has flushed, and cannot free until a snapshot has them. */
 size_t keyspace_flushed_bytes_guarded(const struct keyspace *ks);
 
+/* Lets other views see this one's share of the next three figures. Unlocking does so, too. */
+void keyspace_publish(struct keyspace *ks);
+/* These return the number of keys, and the bytes that the allocators have handed out. They need no
+ * lock. */
 uint64_t keyspace_count(const struct keyspace *ks);
-uint64_t keyspace_expires_count(const struct keyspace *ks);
-/* Returns the number of hashes that have fields with an expire time. */
-uint64_t keyspace_timed_hashes(const struct keyspace *ks);
-/* Returns how many streams need RDB version 14 (stream_is_extended()). */
-uint64_t keyspace_extended_streams(const struct keyspace *ks);
-/* Keeps that count. Call it after each change to a stream. */
-void keyspace_note_stream(struct keyspace *ks, struct entry *entry);
-/* The sum of the expiry times of keys, and the number of those keys. */
-struct expiry_sum {
-	unsigned __int128 ms;
-	uint64_t keys;
+size_t keyspace_used(const struct keyspace *ks);
+/* Returns whether another view has deleted data that it has yet to free. */
+bool keyspace_others_release(const struct keyspace *ks);
+
+/* Each view counts what it has added less what it has removed, so the figures may wrap. */
+struct keyspace_sums {
+	unsigned __int128 expire_ms; /* the expiry times of the keys that have one */
+	uint64_t expires;            /* those keys */
+	uint64_t timed_hashes;       /* hashes that have fields with an expire time */
+	uint64_t extended_streams;   /* streams that need RDB version 14 (stream_is_extended()) */
 };
-void keyspace_add_expiry(const struct keyspace *ks, struct expiry_sum *sum);
-/* Returns their average time to live, in ms. */
-uint64_t expiry_average_ttl(const struct expiry_sum *sum, uint64_t now_ms);
+/* Adds this view's figures to sums. */
+void keyspace_add_sums(const struct keyspace *ks, struct keyspace_sums *sums);
+/* Returns the figures of all views. The keyspace must be exclusive. */
+struct keyspace_sums keyspace_sums(const struct keyspace *ks);
+/* Keeps extended_streams up to date. Call it after each change to a stream. */
+void keyspace_note_stream(struct keyspace *ks, struct entry *entry);
+/* Returns the average TTL of the keys that have one, in ms. */
+uint64_t expiry_average_ttl(const struct keyspace_sums *sums, uint64_t now_ms);
 /* The counters stay at this address, and current, as long as the keyspace exists. */
 const struct keyspace_counters *keyspace_counters(const struct keyspace *ks);
 
-/* Visits the entries of one bucket and returns the next cursor, 0 at the end. Cursors are opaque; 0
- * begins. Here and below visit may not write. */
-uint64_t keyspace_scan(const struct keyspace *ks, uint64_t cursor,
+/* Returns the first slot from this one on that has keys, or SLOT_COUNT. It needs no lock. */
+uint32_t keyspace_next_slot(const struct keyspace *ks, uint32_t slot);
+/* Visits the entries of one bucket of a slot and returns the next cursor, 0 at the slot's end.
+ * Cursors are opaque; 0 begins. Here and below visit may not write. */
+uint32_t keyspace_scan(const struct keyspace *ks, uint16_t slot, uint32_t cursor,
 		       void (*visit)(void *owner, const struct entry *entry), void *owner);
 /* These count and visit the keys of one slot. */
 uint32_t keyspace_slot_count(const struct keyspace *ks, uint16_t slot);
@@ -182,27 +209,32 @@ void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 			 void (*visit)(void *owner, const struct entry *entry), void *owner);
 /* Deletes the keys of one slot, and returns how many there were. */
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
-/* Returns a random entry, or NULL. It may have expired. All have about the same chance. */
-const struct entry *keyspace_random(const struct keyspace *ks, struct prng *prng);
-/* Walks the keys from a random place, and returns the first that has not expired at now_ms, or
- * NULL. It deletes nothing, and visits each key once at most. */
-const struct entry *keyspace_any_live(const struct keyspace *ks, struct prng *prng,
+/* Returns whether there is a key, or one that expires. It needs no lock. */
+bool keyspace_has_keys(const struct keyspace *ks, bool expiring);
+/* Returns a random entry, or a random one that expires, and locks its slot. All have about the same
+ * chance, and it may have expired. Returns NULL if there is none, or if the slots were busy. */
+const struct entry *keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng);
+/* Walks a slot from a random place, and returns the first key that has not expired at now_ms, or
+ * NULL. It deletes nothing. */
+const struct entry *keyspace_any_live(const struct keyspace *ks, uint16_t slot, struct prng *prng,
 				      uint64_t now_ms);
-/* Works as keyspace_random(), but can be limited to entries that expire. */
-const struct entry *keyspace_sample(const struct keyspace *ks, bool expiring, struct prng *prng);
 /* Returns an entry whose key has this slot and hash, or NULL. It may have expired. */
 const struct entry *keyspace_find_hash(const struct keyspace *ks, uint16_t slot, uint64_t hash);
-/* Does a step of active expiry: deletes expired keys and fields in at most so many buckets. Returns
- * true if more is due. */
-bool keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms);
+/* Does a step of active expiry in this view's share of the slots: deletes expired keys and fields
+ * in at most so many buckets. Slots in which something was deleted stay locked. Returns STEP_MORE
+ * or STEP_BUSY if more is due. */
+enum step_result keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms);
 /* Returns the Unix time at which keyspace_expire_some() may have work next; EXPIRY_NEVER if nothing
  * has a time, or if expired keys are kept. */
 uint64_t keyspace_next_due(const struct keyspace *ks);
+/* Returns whether this view has made another view's work due earlier since the last call. */
+bool keyspace_advanced_expiry(struct keyspace *ks);
 /* Call this after each change to the times of a hash's fields. due_ms is the earliest, or
  * EXPIRY_NEVER if none is left. Active expiry then calls watch->fields_due for the hash. */
 void keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *entry,
 			  uint64_t due_ms);
-/* Frees a part of the flushed keys and deleted collections, whose memory counts as used until then.
- * Returns true if nothing is left but what a snapshot still needs. */
+/* Frees a part of the keys and collections that this view has flushed or deleted. Their memory
+ * counts as used until then. Returns true if nothing is left but what a snapshot still needs. */
 bool keyspace_release_some(struct keyspace *ks, unsigned nodes);
+/* Asserts the invariants. The keyspace must be exclusive. */
 void keyspace_check(const struct keyspace *ks);

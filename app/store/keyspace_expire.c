@@ -29,11 +29,11 @@ keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *e
 		     uint64_t due_ms)
 {
 	bool timed = due_ms != EXPIRY_NEVER;
-	ks->timed_hashes += timed;
-	ks->timed_hashes -= (entry->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	ks->sums.timed_hashes += timed;
+	ks->sums.timed_hashes -= (entry->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
 	entry->flags &= (uint8_t)~ENTRY_HAS_TIMED_FIELDS;
 	entry->flags |= timed ? ENTRY_HAS_TIMED_FIELDS : 0;
-	slot_expiry_note(&ks->expiry, key->slot, due_ms);
+	note_due(ks, key->slot, due_ms);
 }
 
 /* Expires fields of a hash. Returns true if it lost its last field and was deleted. */
@@ -41,8 +41,7 @@ static bool
 expire_fields(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place,
 	      uint64_t now_ms)
 {
-	struct span name = entry_key(e);
-	struct key key = {name.at, (uint32_t)name.len, slot, hash_of(ks, e)};
+	struct key key = key_of(ks, slot, e);
 	uint64_t next_ms = ks->watch->fields_due(ks->watch->owner, &key, e, now_ms);
 	if (next_ms == FIELDS_GONE) {
 		about_to_change(ks, &key);
@@ -56,7 +55,7 @@ expire_fields(struct keyspace *ks, uint16_t slot, struct entry *e, const struct 
 static void
 visit_bucket(struct keyspace *ks, uint16_t slot, struct bucket *first, uint64_t now_ms)
 {
-	const struct table *t = &ks->tables[slot];
+	const struct table *t = table_of(ks, slot);
 	struct place place;
 	struct entry *e;
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
@@ -67,7 +66,7 @@ visit_bucket(struct keyspace *ks, uint16_t slot, struct bucket *first, uint64_t 
 			continue;
 		}
 		if (e->flags & ENTRY_HAS_EXPIRE) {
-			slot_expiry_note(&ks->expiry, slot, entry_expire_ms(e));
+			note_due(ks, slot, entry_expire_ms(e));
 			ks->counters.not_yet++;
 		}
 		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
@@ -86,28 +85,48 @@ prefetch_entries(const struct table *t, uint32_t bucket)
 		__builtin_prefetch(b->at[i]);
 }
 
-bool
+/* Visits up to *buckets buckets of the slot, which is locked. */
+static void
+visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_t now_ms)
+{
+	const struct table *t = table_of(ks, ks->visit_slot);
+	if (!ks->visiting) {
+		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot);
+		ks->visiting = true;
+		ks->visit_bucket = 0;
+	}
+	while (ks->visiting && *buckets > 0 && ks->counters.changes < changes_max) {
+		--*buckets;
+		ks->visiting = t->count > 0 && ks->visit_bucket < used_buckets(t);
+		if (!ks->visiting)
+			return;
+		prefetch_entries(t, ks->visit_bucket + BUCKETS_AHEAD);
+		visit_bucket(ks, (uint16_t)ks->visit_slot, bucket_at(t, ks->visit_bucket++),
+			     now_ms);
+	}
+}
+
+enum step_result
 keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms)
 {
-	struct slot_expiry *x = &ks->expiry;
 	uint64_t changes_max = ks->counters.changes + DELETIONS_PER_STEP;
 	if (ks->keep_expired)
-		return false;
-	for (; buckets > 0 && ks->counters.changes < changes_max; buckets--) {
-		if (x->visited == SLOT_COUNT) {
-			if (!slot_expiry_begin(x, now_ms))
-				return false;
-			ks->visit_bucket = 0;
-		}
-		const struct table *t = &ks->tables[x->visited];
-		if (t->count == 0 || ks->visit_bucket >= used_buckets(t)) {
-			slot_expiry_end(x);
-			continue;
-		}
-		prefetch_entries(t, ks->visit_bucket + BUCKETS_AHEAD);
-		visit_bucket(ks, (uint16_t)x->visited, bucket_at(t, ks->visit_bucket++), now_ms);
+		return STEP_DONE;
+	while (buckets > 0 && ks->counters.changes < changes_max) {
+		uint32_t held = ks->held_count;
+		uint64_t changes = ks->counters.changes;
+		if (!ks->visiting)
+			ks->visit_slot = slot_expiry_find(&ks->shared->expiry, ks->index,
+							  ks->visit_slot + 1, now_ms);
+		if (ks->visit_slot == SLOT_COUNT)
+			return STEP_DONE;
+		if (!keyspace_lock(ks, ks->visit_slot, LOCK_SPINS))
+			return STEP_BUSY;
+		visit_slot(ks, &buckets, changes_max, now_ms);
+		if (ks->counters.changes == changes)
+			keyspace_unlock(ks, held);
 	}
-	return x->visited < SLOT_COUNT || x->first_ms <= now_ms;
+	return keyspace_next_due(ks) <= now_ms ? STEP_MORE : STEP_DONE;
 }
 
 uint64_t
@@ -115,19 +134,21 @@ keyspace_next_due(const struct keyspace *ks)
 {
 	if (ks->keep_expired)
 		return EXPIRY_NEVER;
-	return ks->expiry.visited < SLOT_COUNT ? 0 : ks->expiry.first_ms;
+	return ks->visiting ? 0 : slot_expiry_of_share(&ks->shared->expiry, ks->index);
 }
 
-void
-keyspace_add_expiry(const struct keyspace *ks, struct expiry_sum *sum)
+bool
+keyspace_advanced_expiry(struct keyspace *ks)
 {
-	sum->ms += ks->expire_sum;
-	sum->keys += ks->expires;
+	bool advanced = ks->advanced_expiry;
+	ks->advanced_expiry = false;
+	return advanced;
 }
 
 uint64_t
-expiry_average_ttl(const struct expiry_sum *sum, uint64_t now_ms)
+expiry_average_ttl(const struct keyspace_sums *sums, uint64_t now_ms)
 {
-	uint64_t average_ms = sum->keys > 0 ? (uint64_t)(sum->ms / sum->keys) : 0;
+	bool any = (int64_t)sums->expires > 0 && (__int128)sums->expire_ms > 0;
+	uint64_t average_ms = any ? (uint64_t)(sums->expire_ms / sums->expires) : 0;
 	return average_ms > now_ms ? average_ms - now_ms : 0;
 }

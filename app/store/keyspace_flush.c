@@ -11,13 +11,6 @@
 #define SMALL_MAX         512u
 #define SLOTS_PER_RELEASE 64u /* empty slots that cost as much to pass as one entry to release */
 
-struct flushed_tables {
-	struct flushed_tables *next;
-	size_t bytes;          /* of its keys and values, about */
-	uint32_t slot, bucket; /* those before have been released */
-	struct table tables[SLOT_COUNT];
-};
-
 /* Returns how many entries it held. */
 static unsigned
 bucket_clear(struct keyspace *ks, struct bucket *first)
@@ -35,38 +28,41 @@ bucket_clear(struct keyspace *ks, struct bucket *first)
 	return count;
 }
 
-/* Calls watch->changed for all keys of a table, which are about to be deleted. */
+/* Calls watch->changed for all keys of a slot, which are about to be deleted. */
 static void
-report_changes(struct keyspace *ks, const struct table *t)
+report_changes(struct keyspace *ks, uint32_t slot)
 {
-	for (uint32_t i = 0; i < used_buckets(t); i++)
+	const struct table *t = table_of(ks, slot);
+	for (uint32_t i = 0; is_listened(ks, slot) && i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
-			for (unsigned k = 0; k < entries_in(b); k++)
-				report_change(ks, entry_key(b->at[k]), hash_of(ks, b->at[k]));
+			for (unsigned k = 0; k < entries_in(b); k++) {
+				struct key key = key_of(ks, slot, b->at[k]);
+				report_change(ks, &key);
+			}
 }
 
 uint32_t
 keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
 {
-	struct table *t = &ks->tables[slot];
+	struct table *t = table_of(ks, slot);
 	uint32_t count = t->count;
 	if (t->first == NULL)
 		return 0;
 	ks->counters.changes += count;
 	if (ks->guard != NULL)
 		guard_end_slot(ks, slot);
-	if (__builtin_expect(ks->listening, 0))
-		report_changes(ks, t);
+	report_changes(ks, slot);
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++)
 				uncount_entry(ks, slot, b->at[k]);
-	slot_expiry_clear_slot(&ks->expiry, slot);
 	ks->count -= count;
-	slot_tally_add(&ks->all, slot, -(int64_t)count);
+	slot_tally_note(&ks->shared->all, slot, 0);
+	begin_change(t);
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		bucket_clear(ks, bucket_at(t, i));
 	table_release(ks, t);
+	end_change(t);
 	return count;
 }
 
@@ -81,10 +77,28 @@ keyspace_clear(struct keyspace *ks)
 static size_t
 bytes_in_use(const struct keyspace *ks)
 {
-	size_t bytes = ks->allocator->used;
-	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
-		bytes -= r->bytes < bytes ? r->bytes : bytes;
+	size_t bytes = keyspace_used(ks);
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		for (const struct flushed_tables *r = ks->shared->views[i]->flushed; r != NULL;
+		     r = r->next)
+			bytes -= r->bytes < bytes ? r->bytes : bytes;
 	return bytes;
+}
+
+static void
+forget_keys(struct shared_keys *shared)
+{
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		table_forget(&shared->tables[slot]);
+	memset(&shared->all, 0, sizeof(shared->all));
+	memset(&shared->expiring, 0, sizeof(shared->expiring));
+	memset(shared->expires_in, 0, sizeof(shared->expires_in));
+	for (unsigned i = 0; i < shared->view_count; i++) {
+		struct keyspace *view = shared->views[i];
+		view->count = 0;
+		view->sums = (struct keyspace_sums){0};
+		keyspace_publish(view);
+	}
 }
 
 void
@@ -92,27 +106,26 @@ keyspace_flush(struct keyspace *ks, size_t other_bytes)
 {
 	struct flushed_tables *r = NULL;
 	size_t bytes = bytes_in_use(ks);
-	if (ks->count > SMALL_MAX)
+	uint64_t count = keyspace_count(ks);
+	DASSERT(!ks->needs_locks);
+	slot_expiry_clear(&ks->shared->expiry);
+	if (count > SMALL_MAX)
 		r = ks->allocator->alloc(ks->allocator, sizeof(*r));
 	if (r == NULL) {
 		keyspace_clear(ks);
 		return;
 	}
-	for (unsigned slot = 0; ks->listening && slot < SLOT_COUNT; slot++)
-		report_changes(ks, &ks->tables[slot]);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		report_changes(ks, slot);
 	memcpy(r->tables, ks->tables, sizeof(r->tables));
-	guard_move(ks, r->tables);
+	atomic_init(&r->guarded, false);
+	guard_move(ks, r);
 	r->slot = r->bucket = 0;
 	r->bytes = bytes > other_bytes ? bytes - other_bytes : 0;
 	r->next = ks->flushed;
 	ks->flushed = r;
-	memset(ks->tables, 0, sizeof(ks->tables));
-	slot_expiry_clear(&ks->expiry);
-	ks->all = ks->expiring = (struct slot_tally){0};
-	memset(ks->expires_in, 0, sizeof(ks->expires_in));
-	ks->counters.changes += ks->count;
-	ks->count = ks->expires = ks->timed_hashes = ks->extended_streams = 0;
-	ks->expire_sum = 0;
+	ks->counters.changes += count;
+	forget_keys(ks->shared);
 }
 
 /* Frees some buckets. Returns true if none is left. */
@@ -136,15 +149,10 @@ clear_some(struct keyspace *ks, struct flushed_tables *r, unsigned entries)
 	return true;
 }
 
-bool
-keyspace_release_some(struct keyspace *ks, unsigned nodes)
+static bool
+release_flushed(struct keyspace *ks, unsigned nodes)
 {
-	struct flushed_tables **at = &ks->flushed, *r;
-	if (!lazyfree_step(&ks->lazyfree, ks->allocator, nodes))
-		return false;
-	while (*at != NULL && guard_needs(ks, (*at)->tables))
-		at = &(*at)->next;
-	r = *at;
+	struct flushed_tables **at = first_unguarded(ks), *r = *at;
 	if (r == NULL)
 		return true;
 	size_t before = ks->allocator->used;
@@ -158,11 +166,20 @@ keyspace_release_some(struct keyspace *ks, unsigned nodes)
 	return false; /* the next call sees whether more is left */
 }
 
+bool
+keyspace_release_some(struct keyspace *ks, unsigned nodes)
+{
+	bool done =
+		lazyfree_step(&ks->lazyfree, ks->allocator, nodes) && release_flushed(ks, nodes);
+	keyspace_publish(ks);
+	return done;
+}
+
 size_t
 keyspace_flushed_bytes_guarded(const struct keyspace *ks)
 {
 	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
-		if (guard_needs(ks, r->tables))
+		if (atomic_load_explicit(&r->guarded, memory_order_relaxed))
 			return r->bytes;
 	return 0;
 }

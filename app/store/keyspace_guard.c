@@ -20,11 +20,13 @@
 #define PIECE_LEVEL 1u
 #define ALL_CLASSES UINT32_MAX
 
+/* All views share it. View n walks the slots n, n + view_count, and so on. */
 struct guard {
-	const struct table *tables;     /* the keyspace's, or what it was when it was flushed */
+	const struct table *tables;     /* the keyspace's, or those of flushed */
+	struct flushed_tables *flushed; /* NULL: there has been no flush since the cut */
+	_Atomic unsigned views;         /* that still refer to it */
+	_Atomic unsigned walkers;       /* views that have not reached the end of their slots */
 	uint32_t first[SLOT_COUNT + 1]; /* the first piece of each slot */
-	uint32_t left;                  /* pieces that are still guarded */
-	uint32_t next, next_slot;       /* keyspace_take_next() */
 	uint32_t guarded[];
 };
 
@@ -45,30 +47,45 @@ guard_size(uint32_t pieces)
 bool
 keyspace_guard(struct keyspace *ks)
 {
+	struct shared_keys *shared = ks->shared;
 	uint32_t pieces = 0;
-	keyspace_unguard(ks);
+	for (unsigned i = 0; i < shared->view_count; i++)
+		keyspace_unguard(shared->views[i]);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		pieces += pieces_of(&ks->tables[slot]);
+		pieces += pieces_of(table_of(ks, slot));
 	struct guard *g = ks->allocator->alloc(ks->allocator, guard_size(pieces));
 	if (g == NULL)
 		return false;
 	memset(g->guarded, 0xff, guard_size(pieces) - sizeof(*g));
 	g->tables = ks->tables;
-	g->next = g->next_slot = g->first[0] = 0;
-	g->left = pieces;
+	g->flushed = NULL;
+	atomic_init(&g->views, shared->view_count);
+	atomic_init(&g->walkers, shared->view_count);
+	g->first[0] = 0;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		g->first[slot + 1] = g->first[slot] + pieces_of(&ks->tables[slot]);
-	ks->guard = g;
+	for (unsigned i = 0; i < shared->view_count; i++) {
+		shared->views[i]->guard = g;
+		shared->views[i]->guard_slot = i;
+		shared->views[i]->guard_piece = 0;
+	}
 	return true;
 }
 
 void
 keyspace_unguard(struct keyspace *ks)
 {
-	if (ks->guard != NULL)
-		ks->allocator->release(ks->allocator, ks->guard,
-				       guard_size(ks->guard->first[SLOT_COUNT]));
+	struct guard *g = ks->guard;
+	if (g == NULL)
+		return;
 	ks->guard = NULL;
+	if (ks->guard_slot < SLOT_COUNT)
+		atomic_fetch_sub(&g->walkers, 1);
+	if (atomic_fetch_sub(&g->views, 1) > 1)
+		return;
+	if (g->flushed != NULL)
+		atomic_store_explicit(&g->flushed->guarded, false, memory_order_release);
+	ks->allocator->release(ks->allocator, g, guard_size(g->first[SLOT_COUNT]));
 }
 
 static uint32_t
@@ -85,11 +102,11 @@ take_classes(struct keyspace *ks, uint32_t slot, uint32_t piece, uint32_t classe
 	struct guard *g = ks->guard;
 	const struct table *t = &g->tables[slot];
 	uint32_t pieces = g->first[slot + 1] - g->first[slot];
+	DASSERT(holds(ks, slot));
 	classes &= g->guarded[piece];
 	if (classes == 0)
 		return false;
 	g->guarded[piece] &= ~classes;
-	g->left -= g->guarded[piece] == 0;
 	for (uint32_t i = piece - g->first[slot]; i < used_buckets(t); i += pieces)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++)
@@ -119,31 +136,39 @@ guard_end_slot(struct keyspace *ks, uint16_t slot)
 }
 
 void
-guard_move(struct keyspace *ks, const struct table *tables)
+guard_move(struct keyspace *ks, struct flushed_tables *to)
 {
-	if (ks->guard != NULL && ks->guard->tables == ks->tables)
-		ks->guard->tables = tables;
+	struct guard *g = ks->guard;
+	if (g == NULL || g->flushed != NULL)
+		return;
+	g->tables = to->tables;
+	g->flushed = to;
+	atomic_store_explicit(&to->guarded, true, memory_order_relaxed);
 }
 
-bool
-guard_needs(const struct keyspace *ks, const struct table *tables)
-{
-	return ks->guard != NULL && ks->guard->tables == tables;
-}
-
-bool
+enum step_result
 keyspace_take_next(struct keyspace *ks)
 {
 	struct guard *g = ks->guard;
-	if (g == NULL)
-		return false;
-	while (g->left > 0) {
-		uint32_t piece = g->next++;
-		while (piece >= g->first[g->next_slot + 1])
-			g->next_slot++;
-		if (take_classes(ks, g->next_slot, piece, ALL_CLASSES))
-			return true;
+	if (g == NULL || ks->guard_slot >= SLOT_COUNT)
+		return STEP_DONE;
+	for (; ks->guard_slot < SLOT_COUNT; ks->guard_slot += ks->shared->view_count) {
+		uint32_t slot = ks->guard_slot, held = ks->held_count;
+		uint32_t pieces = g->first[slot + 1] - g->first[slot];
+		if (ks->guard_piece < pieces && !keyspace_lock(ks, slot, LOCK_SPINS))
+			return STEP_BUSY;
+		while (ks->guard_piece < pieces)
+			if (take_classes(ks, slot, g->first[slot] + ks->guard_piece++, ALL_CLASSES))
+				return STEP_MORE;
+		keyspace_unlock(ks, held);
+		ks->guard_piece = 0;
 	}
-	keyspace_unguard(ks);
-	return false;
+	atomic_fetch_sub(&g->walkers, 1);
+	return STEP_DONE;
+}
+
+bool
+keyspace_is_taken(const struct keyspace *ks)
+{
+	return ks->guard == NULL || atomic_load(&ks->guard->walkers) == 0;
 }

@@ -5,9 +5,12 @@
 #define XXH_INLINE_ALL /* keys are so short that a call would cost as much as the hash */
 #include <xxhash.h>
 
+#include "app/store/defrag.h"
 #include "app/store/field_times.h"
 #include "app/store/keyspace.h"
 #include "app/store/slot_tally.h"
+#include "proto/base/assert.h"
+#include "proto/base/prefetch.h"
 
 #define BUCKET_ENTRIES 7u
 #define ARRAY_MAX      1024u /* buckets per segment, the first array included */
@@ -21,40 +24,133 @@ struct bucket {
 };
 _Static_assert(sizeof(struct bucket) == 64, "one cache line");
 
+/* The bits of table.state. Only the holder of the lock changes them, except STATE_WANTED. */
+#define STATE_HOLDER   0x0fu /* the index of the view that holds the lock, plus 1 */
+#define STATE_WANTED   0x10u /* keyspace_lock.h L3 */
+#define STATE_LISTENED 0x20u /* keyspace_set_listeners() */
+#define STATE_CHANGING 0x40u /* the lowest bit of a version: buckets are being changed */
+_Static_assert(KEYSPACE_VIEWS_MAX <= STATE_HOLDER, "every view can hold a lock");
+
+#define CAPACITY_BITS 27
+
 struct table {
 	uint32_t count;
 	uint32_t split;
 	struct bucket *first;     /* buckets [0, min(capacity, ARRAY_MAX)) */
 	struct bucket **segments; /* beyond: segments[i] holds [(i + 1) * ARRAY_MAX, ...) */
-	uint32_t capacity;
-	uint8_t level;
+	uint32_t capacity : CAPACITY_BITS;
+	uint32_t level : 32 - CAPACITY_BITS;
+	_Atomic uint32_t state;
 };
 _Static_assert(sizeof(struct table) == 32, "two to a cache line, none across");
 
-struct guard;          /* keyspace_guard.c */
-struct flushed_tables; /* keyspace_flush.c */
+struct guard; /* keyspace_guard.c */
+
+/* Tables that were flushed, and are still to be released. */
+struct flushed_tables {
+	struct flushed_tables *next;
+	size_t bytes;          /* of its keys and values, about */
+	uint32_t slot, bucket; /* those before have been released */
+	_Atomic bool guarded;  /* a snapshot still reads them */
+	struct table tables[SLOT_COUNT];
+};
+
+/* What all views share. */
+struct shared_keys {
+	struct table tables[LOCK_COUNT]; /* first: as aligned as the allocation is */
+	struct slot_tally all, expiring; /* of table.count, and of expires_in */
+	uint32_t expires_in[SLOT_COUNT];
+	void *listeners[SLOT_COUNT];
+	struct slot_expiry expiry;
+	_Atomic bool defrag_runs;
+	unsigned view_count, destroyed;
+	struct keyspace *views[KEYSPACE_VIEWS_MAX];
+	uint8_t padding[CACHE_LINE];
+	struct defrag defrag; /* under LOCK_DEFRAG */
+};
 
 struct keyspace {
-	struct table tables[SLOT_COUNT]; /* first: as aligned as the allocation is */
+	struct table *tables; /* shared->tables */
+	struct shared_keys *shared;
 	struct allocator *allocator;
 	uint64_t seed;
-	uint64_t count, expires;
-	uint64_t timed_hashes;     /* entries that are ENTRY_HAS_TIMED_FIELDS */
-	uint64_t extended_streams; /* entries that are ENTRY_IS_EXTENDED_STREAM */
-	uint32_t visit_bucket;     /* the next one of the slot that expiry.visited names */
-	const struct access *access;
-	struct keyspace_counters counters;
-	struct lazyfree lazyfree;
-	const struct keyspace_watch *watch;
+	unsigned index; /* in shared->views */
+	bool needs_locks;
 	bool keep_expired;
-	bool listening;                 /* watch->changed hears of every change */
-	struct guard *guard;            /* NULL: nothing is guarded */
-	struct flushed_tables *flushed; /* tables that were flushed, and are still to be released */
-	unsigned __int128 expire_sum;   /* of the times of all keys that have one, ms */
-	struct slot_expiry expiry;
-	struct slot_tally all, expiring; /* count and expires, by slots */
-	uint32_t expires_in[SLOT_COUNT];
+	bool listening;       /* watch->changed hears of every change */
+	bool advanced_expiry; /* keyspace_advanced_expiry() */
+	uint32_t held_count;
+	uint16_t prefetched_slot; /* the last one of keyspace_prefetch_table() */
+	uint8_t prefetches;       /* counts the groups, and wraps */
+	bool long_entries;        /* on average, when prefetches was last 0 */
+	const struct access *access;
+	const struct keyspace_watch *watch;
+	struct guard *guard; /* NULL: nothing is guarded */
+	struct keyspace_counters counters;
+	uint64_t count; /* keys added less keys deleted; it may wrap */
+	struct keyspace_sums sums;
+	struct lazyfree lazyfree;
+	struct flushed_tables *flushed;
+	uint32_t guard_slot, guard_piece;  /* keyspace_take_next() goes on here */
+	uint32_t visit_slot, visit_bucket; /* keyspace_expire_some() goes on here */
+	bool visiting;                     /* visit_slot has been begun */
+	uint16_t held[LOCK_COUNT];         /* the locks, in the order they were taken */
+	/* Other views read these: keyspace_publish(). */
+	_Atomic uint64_t shown_count;
+	_Atomic size_t shown_used;
+	_Atomic bool shown_releasing;
+	uint8_t padding[CACHE_LINE];
 };
+
+static inline uint32_t
+state_of(const struct table *t)
+{
+	return atomic_load_explicit(&t->state, memory_order_relaxed);
+}
+
+static inline bool
+holds(const struct keyspace *ks, uint32_t slot)
+{
+	return !ks->needs_locks || (state_of(&ks->tables[slot]) & STATE_HOLDER) == ks->index + 1;
+}
+
+/* Returns the table of a slot whose lock the caller holds (L1). */
+static inline struct table *
+table_of(const struct keyspace *ks, uint32_t slot)
+{
+	DASSERT(holds(ks, slot));
+	return &ks->tables[slot];
+}
+
+/* Orders accesses to buckets against those to the version. ThreadSanitizer has no fences, and does
+ * not see the prefetcher. */
+#ifdef __SANITIZE_THREAD__
+#define version_fence(order) atomic_signal_fence(order)
+#else
+#define version_fence(order) atomic_thread_fence(order)
+#endif
+
+/* These two enclose every change of a table's buckets, other than replacing an entry in its place.
+ * keyspace_prefetch.c reads buckets without the lock. */
+static inline void
+begin_change(struct table *t)
+{
+	atomic_store_explicit(&t->state, state_of(t) + STATE_CHANGING, memory_order_relaxed);
+	version_fence(memory_order_release);
+}
+
+static inline void
+end_change(struct table *t)
+{
+	atomic_store_explicit(&t->state, state_of(t) + STATE_CHANGING, memory_order_release);
+}
+
+/* Empties a table without freeing anything. Its state stays. */
+static inline void
+table_forget(struct table *t)
+{
+	memset(t, 0, offsetof(struct table, state));
+}
 
 /* Where an entry is: a place in a bucket, and the bucket whose chain leads there. */
 struct place {
@@ -130,12 +226,25 @@ next_in_chain(const struct bucket *b)
 	return b->count == BUCKET_CHAINED ? b->at[BUCKET_ENTRIES - 1] : NULL;
 }
 
-/* Reports a change of the key to watch->changed, if keyspace_listen() is on. */
-static inline void
-report_change(struct keyspace *ks, struct span name, uint64_t hash)
+/* Returns whether watch->changed hears of changes in the slot. */
+static inline bool
+is_listened(const struct keyspace *ks, uint32_t slot)
 {
-	if (__builtin_expect(ks->listening, 0))
-		ks->watch->changed(ks->watch->owner, name, hash);
+	return __builtin_expect(
+		ks->listening || (state_of(table_of(ks, slot)) & STATE_LISTENED) != 0, 0);
+}
+
+static inline void
+report_change(struct keyspace *ks, const struct key *key)
+{
+	if (is_listened(ks, key->slot))
+		ks->watch->changed(ks->watch->owner, key);
+}
+
+static inline struct key
+key_of(const struct keyspace *ks, uint32_t slot, const struct entry *e)
+{
+	return (struct key){entry_key_at(e), e->key_len, (uint16_t)slot, hash_of(ks, e)};
 }
 
 /* The value is not stored in the entry itself. */
@@ -171,10 +280,8 @@ void table_release(struct keyspace *ks, struct table *t);
 void guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash);
 /* Takes all pieces of a slot. Only after that may its table be replaced by a smaller one. */
 void guard_end_slot(struct keyspace *ks, uint16_t slot);
-/* guard_move() records that a flush has moved the guarded tables. guard_needs() returns whether the
- * snapshot still reads these tables. */
-void guard_move(struct keyspace *ks, const struct table *tables);
-bool guard_needs(const struct keyspace *ks, const struct table *tables);
+/* Records that a flush has moved the tables. */
+void guard_move(struct keyspace *ks, struct flushed_tables *to);
 
 /* Every function that sets, alters or deletes an entry begins with this (K5). */
 void about_to_change(struct keyspace *ks, const struct key *key);
@@ -182,15 +289,23 @@ void about_to_change(struct keyspace *ks, const struct key *key);
 void delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);
 void delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);
 
+/* Notes that something in the slot is due at at_ms. */
+static inline void
+note_due(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
+{
+	if (at_ms < slot_expiry_of_slot(&ks->shared->expiry, slot))
+		ks->advanced_expiry |=
+			slot_expiry_lower(&ks->shared->expiry, ks->index, slot, at_ms);
+}
+
 /* Call this when an entry with an expiry is added, or an entry gets one. */
 static inline void
 count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 {
-	ks->expires++;
-	ks->expire_sum += at_ms;
-	slot_expiry_note(&ks->expiry, slot, at_ms);
-	ks->expires_in[slot]++;
-	slot_tally_add(&ks->expiring, slot, 1);
+	ks->sums.expires++;
+	ks->sums.expire_ms += at_ms;
+	note_due(ks, slot, at_ms);
+	slot_tally_note(&ks->shared->expiring, slot, ++ks->shared->expires_in[slot]);
 }
 
 /* Call this when an entry loses its expiry; it may have none. */
@@ -199,10 +314,9 @@ uncount_expiry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
 	if ((e->flags & ENTRY_HAS_EXPIRE) == 0)
 		return;
-	ks->expires--;
-	ks->expire_sum -= entry_expire_ms(e);
-	ks->expires_in[slot]--;
-	slot_tally_add(&ks->expiring, slot, -1);
+	ks->sums.expires--;
+	ks->sums.expire_ms -= entry_expire_ms(e);
+	slot_tally_note(&ks->shared->expiring, slot, --ks->shared->expires_in[slot]);
 }
 
 /* Call this when an entry is removed. */
@@ -210,6 +324,16 @@ static inline void
 uncount_entry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
 	uncount_expiry(ks, slot, e);
-	ks->timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
-	ks->extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+	ks->sums.timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	ks->sums.extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+}
+
+/* Returns the first flushed tables that no snapshot needs; *result is NULL if there are none. */
+static inline struct flushed_tables **
+first_unguarded(struct keyspace *ks)
+{
+	struct flushed_tables **at = &ks->flushed;
+	while (*at != NULL && atomic_load_explicit(&(*at)->guarded, memory_order_acquire))
+		at = &(*at)->next;
+	return at;
 }

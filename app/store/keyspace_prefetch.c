@@ -3,60 +3,138 @@
  *
  * One key in ten is in an overflow bucket and takes another step: linear hashing leaves buckets
  * with twice the load until it is their turn to be split.
+ *
+ * This is the only code that reads tables without their locks, so another lcore may split or free
+ * a bucket meanwhile. A pointer is followed only if the table's version is unchanged after the
+ * pointer was read. It then leads to memory that was a bucket or an entry, which can still be read
+ * because allocators never unmap (app/env/arena.h). What is read there is only a hint until the
+ * version has been checked again.
  */
 #include "app/store/keyspace_internal.h"
 
 #include "proto/base/compiler.h"
-#include "proto/base/prefetch.h"
 
 #define TABLE_SHARE        16u   /* bytes that a key costs beside its entry, about */
 #define VALUE_PREFETCH_MAX 1152u /* of an entry; the hardware prefetcher does the rest */
 
+/* The sanitizers would report these reads. gcc does not inline other functions into such code, so
+ * it calls none that reads a table. */
+#define UNLOCKED __attribute__((no_sanitize("address", "thread")))
+
 struct wanted {
 	const struct bucket *bucket; /* prefetched, not read yet */
+	const struct table *table;
+	uint32_t version;
 	uint8_t tag;
+	bool writes;
 };
 
-void
-keyspace_prefetch_table(const struct keyspace *ks, const struct key *key)
+ALWAYS_INLINE void
+keyspace_prefetch_table(struct keyspace *ks, uint16_t slot)
 {
-	__builtin_prefetch(&ks->tables[key->slot]);
+	if (!ks->needs_locks) {
+		__builtin_prefetch(&ks->tables[slot]);
+	} else if (slot !=
+		   ks->prefetched_slot) { /* a hot slot is not taken from its holder again */
+		prefetch_line_to_write(&ks->tables[slot]);
+		ks->prefetched_slot = slot;
+	}
 }
 
-void
-keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key)
+static ALWAYS_INLINE uint32_t
+version_of(const struct table *t)
+{
+	return atomic_load_explicit(&t->state, memory_order_acquire) & ~(STATE_CHANGING - 1);
+}
+
+/* Returns whether what has been read since the version was taken is still true. */
+static ALWAYS_INLINE bool
+is_current(const struct wanted *w, bool shared)
+{
+	if (!shared)
+		return true;
+	version_fence(memory_order_acquire);
+	return version_of(w->table) == w->version;
+}
+
+/* Finds the key's bucket. Returns false if there is none, or the table is changing. */
+static ALWAYS_INLINE UNLOCKED bool
+find_bucket(const struct keyspace *ks, const struct key *key, struct wanted *w, bool shared)
 {
 	const struct table *t = &ks->tables[key->slot];
-	if (t->count > 0)
-		__builtin_prefetch(bucket_at(t, bucket_index(t, key->hash)));
+	w->table = t;
+	w->version = shared ? version_of(t) : 0;
+	w->tag = tag_of(key->hash);
+	const struct table seen = {.split = t->split, .level = t->level};
+	struct bucket *first = t->first, *const *segments = t->segments;
+	if (t->count == 0 || (w->version & STATE_CHANGING) != 0 || !is_current(w, shared))
+		return false;
+	uint32_t index = bucket_index(&seen, key->hash);
+	if (index < ARRAY_MAX) {
+		w->bucket = &first[index];
+		return true;
+	}
+	uintptr_t segment = (uintptr_t)segments[index / ARRAY_MAX - 1];
+	w->bucket = (const struct bucket *)(segment + index % ARRAY_MAX * sizeof(struct bucket));
+	return is_current(w, shared);
+}
+
+UNLOCKED void
+keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key)
+{
+	struct wanted w;
+	if (find_bucket(ks, key, &w, ks->needs_locks))
+		__builtin_prefetch(w.bucket);
+}
+
+static ALWAYS_INLINE void
+prefetch_entry(const uint8_t *e, bool writes)
+{
+	if (writes) {
+		prefetch_line_to_write(e);
+		prefetch_line_to_write(e + CACHE_LINE);
+	} else {
+		__builtin_prefetch(e);
+		__builtin_prefetch(e + CACHE_LINE);
+	}
 }
 
 /*
  * Prefetches the entries whose tags match. Keys with no match but a chained bucket move to the
  * front of wanted, with that bucket. Returns their number.
  */
-static ALWAYS_INLINE size_t
-read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, size_t *found)
+static ALWAYS_INLINE UNLOCKED size_t
+read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, size_t *found,
+	     bool shared)
 {
 	size_t left = 0;
 	for (size_t i = 0; i < count; i++) {
-		const struct bucket *b = wanted[i].bucket;
-		uint64_t places = places_of_tag(b, wanted[i].tag);
+		struct wanted w = wanted[i];
+		struct bucket head; /* only its tags and count */
+		__builtin_memcpy(&head, w.bucket, offsetof(struct bucket, at));
+		if (!is_current(&w, shared))
+			continue;
+		uint64_t places = places_of_tag(&head, w.tag);
+		if (places == 0 && head.count != BUCKET_CHAINED)
+			continue;
+		const void *next =
+			w.bucket->at[places != 0 ? first_place(places) : BUCKET_ENTRIES - 1];
+		if (!is_current(&w, shared))
+			continue;
 		if (places != 0) {
-			const uint8_t *e = b->at[first_place(places)];
-			__builtin_prefetch(e);
-			__builtin_prefetch(e + CACHE_LINE);
-			entries[(*found)++] = (const struct entry *)e;
-		} else if ((b = next_in_chain(b)) != NULL) {
-			__builtin_prefetch(b);
-			wanted[left++] = (struct wanted){b, wanted[i].tag};
+			prefetch_entry(next, shared && w.writes);
+			entries[(*found)++] = next;
+		} else {
+			__builtin_prefetch(next);
+			w.bucket = next;
+			wanted[left++] = w;
 		}
 	}
 	return left;
 }
 
 /* Prefetches the rest of an entry that is longer than two cache lines. */
-static void
+static ALWAYS_INLINE UNLOCKED void
 prefetch_value(const struct entry *e)
 {
 	const uint8_t *at = (const uint8_t *)e;
@@ -66,41 +144,37 @@ prefetch_value(const struct entry *e)
 		__builtin_prefetch(at + line);
 }
 
-/* Key i is in spaces[i * step]. */
-static ALWAYS_INLINE void
-prefetch_group(const struct keyspace *const *spaces, size_t step, const struct key *const *keys,
-	       size_t count)
+static ALWAYS_INLINE UNLOCKED void
+prefetch_group(const struct keyspace *ks, const struct key *const *keys, size_t count,
+	       uint32_t writes, bool shared)
 {
-	const struct keyspace *ks = spaces[0];
 	struct wanted wanted[KEY_GROUP_MAX];
 	const struct entry *entries[KEY_GROUP_MAX];
 	size_t left = 0, found = 0;
 	for (size_t i = 0; i < count; i++) {
-		const struct table *t = &spaces[i * step]->tables[keys[i]->slot];
-		if (t->count == 0)
+		if (!find_bucket(ks, keys[i], &wanted[left], shared))
 			continue;
-		const struct bucket *b = bucket_at(t, bucket_index(t, keys[i]->hash));
-		__builtin_prefetch(b);
-		wanted[left++] = (struct wanted){b, tag_of(keys[i]->hash)};
+		__builtin_prefetch(wanted[left].bucket);
+		wanted[left++].writes = (writes >> i & 1) != 0;
 	}
-	while (left > 0)
-		left = read_buckets(wanted, left, entries, &found);
-	/* If entries are short on average, reading their lengths would only stall. */
-	if (ks->allocator->used <= ks->count * (2 * CACHE_LINE + TABLE_SHARE))
-		return;
-	for (size_t i = 0; i < found; i++)
+	while (left > 0) {
+		if (shared)
+			keyspace_interleave(ks, BETWEEN_PREFETCHES);
+		left = read_buckets(wanted, left, entries, &found, shared);
+	}
+	for (size_t i = 0; i < found && ks->long_entries; i++)
 		prefetch_value(entries[i]);
 }
 
-void
-keyspace_prefetch(const struct keyspace *ks, const struct key *const *keys, size_t count)
+UNLOCKED void
+keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count, uint32_t writes)
 {
-	prefetch_group(&ks, 0, keys, count);
-}
-
-void
-keyspace_prefetch_across(const struct keyspace *const *spaces, const struct key *const *keys,
-			 size_t count)
-{
-	prefetch_group(spaces, 1, keys, count);
+	/* If entries are short on average, reading their lengths would only stall. */
+	if (ks->prefetches++ == 0)
+		ks->long_entries =
+			keyspace_used(ks) > keyspace_count(ks) * (2 * CACHE_LINE + TABLE_SHARE);
+	if (ks->needs_locks)
+		prefetch_group(ks, keys, count, writes, true);
+	else
+		prefetch_group(ks, keys, count, 0, false);
 }

@@ -6,7 +6,8 @@
 #include "proto/base/crc16.h"
 
 /* Random buckets that are tried before a table is walked in order. */
-#define DRAWS_MAX 64u
+#define DRAWS_MAX    64u
+#define FAILURES_MAX 4u /* draws of busy slots before sampling gives up */
 
 static uint32_t
 reverse(uint32_t v)
@@ -27,42 +28,37 @@ next_pattern(const struct table *t, uint32_t v)
 	return reverse(reverse(v | ~mask) + 1);
 }
 
-/* Cursor: pattern << 14 | slot. */
-uint64_t
-keyspace_scan(const struct keyspace *ks, uint64_t cursor,
+uint32_t
+keyspace_next_slot(const struct keyspace *ks, uint32_t slot)
+{
+	return slot_tally_next(&ks->shared->all, slot);
+}
+
+uint32_t
+keyspace_scan(const struct keyspace *ks, uint16_t slot, uint32_t cursor,
 	      void (*visit)(void *owner, const struct entry *entry), void *owner)
 {
-	uint32_t slot = (uint32_t)(cursor % SLOT_COUNT), v = (uint32_t)(cursor / SLOT_COUNT);
-	while (slot < SLOT_COUNT && ks->tables[slot].count == 0) {
-		slot++;
-		v = 0;
-	}
-	if (slot == SLOT_COUNT)
+	const struct table *t = table_of(ks, slot);
+	if (t->count == 0)
 		return 0;
-	const struct table *t = &ks->tables[slot];
-	for (const struct bucket *b = bucket_at(t, bucket_index(t, v)); b != NULL;
+	for (const struct bucket *b = bucket_at(t, bucket_index(t, cursor)); b != NULL;
 	     b = next_in_chain(b))
 		for (unsigned i = 0; i < entries_in(b); i++)
 			visit(owner, b->at[i]);
-	v = next_pattern(t, v);
-	if (v == 0)
-		slot++;
-	while (v == 0 && slot < SLOT_COUNT && ks->tables[slot].count == 0)
-		slot++;
-	return slot == SLOT_COUNT ? 0 : (uint64_t)v * SLOT_COUNT + slot;
+	return next_pattern(t, cursor);
 }
 
 uint32_t
 keyspace_slot_count(const struct keyspace *ks, uint16_t slot)
 {
-	return ks->tables[slot].count;
+	return table_of(ks, slot)->count;
 }
 
 void
 keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 		    void (*visit)(void *owner, const struct entry *entry), void *owner)
 {
-	const struct table *t = &ks->tables[slot];
+	const struct table *t = table_of(ks, slot);
 	for (uint32_t i = 0; t->first != NULL && i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++)
@@ -85,29 +81,39 @@ random_in_chain(const struct bucket *b, bool expiring, struct prng *prng)
 	return chosen;
 }
 
-static uint32_t
-keys_in(const struct keyspace *ks, uint32_t slot, bool expiring)
+bool
+keyspace_has_keys(const struct keyspace *ks, bool expiring)
 {
-	return expiring ? ks->expires_in[slot] : ks->tables[slot].count;
+	return !slot_tally_is_empty(expiring ? &ks->shared->expiring : &ks->shared->all);
 }
 
-/* Returns the slot of a random key, or of a random one that expires. There must be one. */
+/* Locks and returns the slot of a random key, or of a random one that expires. Returns SLOT_COUNT
+ * if there is none, or if other lcores were in the way. */
 static uint32_t
-random_slot(const struct keyspace *ks, bool expiring, struct prng *prng)
+random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 {
-	uint64_t nth = prng_below(prng, expiring ? ks->expires : ks->count);
-	uint32_t slot = slot_tally_find(expiring ? &ks->expiring : &ks->all, &nth);
-	for (; nth >= keys_in(ks, slot, expiring); slot++)
-		nth -= keys_in(ks, slot, expiring);
-	return slot;
+	const struct slot_tally *tally = expiring ? &ks->shared->expiring : &ks->shared->all;
+	for (unsigned failures = 0; failures < FAILURES_MAX;) {
+		uint64_t nth;
+		uint32_t slot = slot_tally_draw(tally, prng, &nth), held = ks->held_count;
+		if (slot == SLOT_COUNT || !keyspace_lock(ks, slot, 0)) {
+			failures++;
+			continue;
+		}
+		if (nth < (expiring ? ks->shared->expires_in[slot] : ks->tables[slot].count))
+			return slot;
+		keyspace_unlock(ks, held);
+	}
+	return SLOT_COUNT;
 }
 
 const struct entry *
-keyspace_sample(const struct keyspace *ks, bool expiring, struct prng *prng)
+keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng)
 {
-	if ((expiring ? ks->expires : ks->count) == 0)
+	uint32_t slot = random_slot(ks, expiring, prng);
+	if (slot == SLOT_COUNT)
 		return NULL;
-	const struct table *t = &ks->tables[random_slot(ks, expiring, prng)];
+	const struct table *t = table_of(ks, slot);
 	const struct entry *e = NULL;
 	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
 		i = draws < DRAWS_MAX ? (uint32_t)prng_below(prng, used_buckets(t))
@@ -118,15 +124,9 @@ keyspace_sample(const struct keyspace *ks, bool expiring, struct prng *prng)
 }
 
 const struct entry *
-keyspace_random(const struct keyspace *ks, struct prng *prng)
-{
-	return keyspace_sample(ks, false, prng);
-}
-
-const struct entry *
 keyspace_find_hash(const struct keyspace *ks, uint16_t slot, uint64_t hash)
 {
-	const struct table *t = &ks->tables[slot];
+	const struct table *t = table_of(ks, slot);
 	if (t->count == 0)
 		return NULL;
 	for (const struct bucket *b = bucket_at(t, bucket_index(t, hash)); b != NULL;
@@ -148,71 +148,78 @@ live_in_chain(const struct bucket *b, uint64_t now_ms)
 }
 
 const struct entry *
-keyspace_any_live(const struct keyspace *ks, struct prng *prng, uint64_t now_ms)
+keyspace_any_live(const struct keyspace *ks, uint16_t slot, struct prng *prng, uint64_t now_ms)
 {
-	if (ks->count == 0)
-		return NULL;
+	const struct table *t = table_of(ks, slot);
 	const struct entry *e = NULL;
-	uint32_t first_slot = random_slot(ks, false, prng),
-		 first_bucket = (uint32_t)prng_next(prng);
-	for (uint32_t n = 0; n < SLOT_COUNT && e == NULL; n++) {
-		const struct table *t = &ks->tables[(first_slot + n) % SLOT_COUNT];
-		uint32_t buckets = t->count > 0 ? used_buckets(t) : 0;
-		for (uint32_t i = 0; i < buckets && e == NULL; i++)
-			e = live_in_chain(bucket_at(t, (first_bucket % buckets + i) % buckets),
-					  now_ms);
-	}
+	uint32_t buckets = t->count > 0 ? used_buckets(t) : 0;
+	uint32_t first = buckets > 0 ? (uint32_t)prng_below(prng, buckets) : 0;
+	for (uint32_t i = 0; i < buckets && e == NULL; i++)
+		e = live_in_chain(bucket_at(t, (first + i) % buckets), now_ms);
 	return e;
 }
 
-/* Checks that the tally leads to the last key of a slot, given how many keys there are up to it. */
-static void
-check_tally(const struct slot_tally *t, uint32_t slot, uint64_t keys)
+/* ---- invariants ---- */
+
+/* Returns when active expiry will look at the slot, at the latest. */
+static uint64_t
+due_ms_of(const struct shared_keys *shared, uint32_t slot)
 {
-	uint64_t nth = keys - 1;
-	ASSERT(slot_tally_find(t, &nth) == slot - slot % TALLY_SLOTS);
+	for (unsigned i = 0; i < shared->view_count; i++)
+		if (shared->views[i]->visiting && shared->views[i]->visit_slot == slot)
+			return 0;
+	return slot_expiry_of_slot(&shared->expiry, slot);
+}
+
+static void
+check_entry(const struct entry *e, uint32_t slot, uint64_t due_ms, struct keyspace_sums *sums)
+{
+	const struct collection *c = entry_collection(e);
+	bool expires = (e->flags & ENTRY_HAS_EXPIRE) != 0;
+	bool timed = (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	ASSERT(key_slot(entry_key_at(e), e->key_len) == slot);
+	ASSERT((e->type == VALUE_STRING) == (c == NULL));
+	ASSERT(!expires || due_ms <= entry_expire_ms(e));
+	ASSERT(!hash_has_times(c) || (timed && due_ms <= field_times_first(c)));
+	sums->expires += expires;
+	sums->expire_ms += entry_expire_ms(e);
+	sums->timed_hashes += timed;
+}
+
+static void
+check_weight(const struct slot_tally *tally, uint32_t slot, uint64_t keys)
+{
+	uint32_t weight = slot_tally_weight(tally, slot);
+	ASSERT(keys <= weight && weight <= 2 * keys);
+}
+
+static uint32_t
+check_slot(const struct keyspace *ks, uint32_t slot, struct keyspace_sums *sums)
+{
+	const struct table *t = table_of(ks, slot);
+	uint64_t expires_before = sums->expires, due_ms = due_ms_of(ks->shared, slot);
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < used_buckets(t); i++)
+		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
+			for (unsigned k = 0; k < entries_in(b); k++, count++) {
+				uint64_t hash = hash_of(ks, b->at[k]);
+				ASSERT(bucket_index(t, hash) == i && b->tags[k] == tag_of(hash));
+				check_entry(b->at[k], slot, due_ms, sums);
+			}
+	ASSERT(count == t->count && (state_of(t) & STATE_CHANGING) == 0);
+	ASSERT(sums->expires - expires_before == ks->shared->expires_in[slot]);
+	check_weight(&ks->shared->all, slot, count);
+	check_weight(&ks->shared->expiring, slot, ks->shared->expires_in[slot]);
+	return count;
 }
 
 void
 keyspace_check(const struct keyspace *ks)
 {
-	const struct slot_expiry *x = &ks->expiry;
-	uint64_t count = 0, expires = 0, timed = 0;
-	unsigned __int128 expire_sum = 0;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		const struct table *t = &ks->tables[slot];
-		uint32_t here = 0;
-		uint64_t expires_before = expires;
-		for (uint32_t i = 0; i < used_buckets(t); i++)
-			for (const struct bucket *b = bucket_at(t, i); b != NULL;
-			     b = next_in_chain(b))
-				for (unsigned k = 0; k < entries_in(b); k++) {
-					const struct entry *e = b->at[k];
-					uint64_t hash = hash_of(ks, e);
-					ASSERT(bucket_index(t, hash) == i);
-					ASSERT(b->tags[k] == tag_of(hash));
-					ASSERT(key_slot(entry_key_at(e), e->key_len) == slot);
-					ASSERT((e->type == VALUE_STRING) ==
-					       (entry_collection(e) == NULL));
-					expires += (e->flags & ENTRY_HAS_EXPIRE) != 0;
-					expire_sum += entry_expire_ms(e);
-					ASSERT((e->flags & ENTRY_HAS_EXPIRE) == 0 ||
-					       x->due_ms[slot] <= entry_expire_ms(e));
-					timed += (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
-					ASSERT(!hash_has_times(entry_collection(e)) ||
-					       ((e->flags & ENTRY_HAS_TIMED_FIELDS) != 0 &&
-						x->due_ms[slot] <=
-							field_times_first(entry_collection(e))));
-					here++;
-				}
-		ASSERT(here == t->count);
-		ASSERT(expires - expires_before == ks->expires_in[slot]);
-		count += here;
-		if (here > 0)
-			check_tally(&ks->all, slot, count);
-		if (expires > expires_before)
-			check_tally(&ks->expiring, slot, expires);
-	}
-	ASSERT(timed == ks->timed_hashes);
-	ASSERT(count == ks->count && expires == ks->expires && expire_sum == ks->expire_sum);
+	struct keyspace_sums found = {0}, counted = keyspace_sums(ks);
+	uint64_t count = 0;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		count += check_slot(ks, slot, &found);
+	ASSERT(count == keyspace_count(ks) && found.timed_hashes == counted.timed_hashes);
+	ASSERT(found.expires == counted.expires && found.expire_ms == counted.expire_ms);
 }

@@ -58,7 +58,7 @@ struct item {
 };
 
 struct tree_node {
-	uint32_t references;
+	_Atomic uint32_t references;
 	uint16_t size;  /* of the node's memory */
 	uint16_t count; /* items, or children */
 	uint8_t level;  /* 0: a leaf */

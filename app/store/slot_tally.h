@@ -1,36 +1,55 @@
-/* app/store/slot_tally.h - counts keys by ranges of slots, to find the slot of the nth key in a
- * few dozen steps. Keys can then be drawn with equal chances, however unevenly slots are filled.
+/* app/store/slot_tally.h - draws slots in proportion to their keys, in a few dozen steps. Keys can
+ * then be drawn with equal chances, however unevenly slots are filled.
+ *
+ * Exact counts would make all lcores write the same cache lines. So each slot has a weight instead:
+ * at least its number of keys, at most 1.6 times that, and 0 if it is empty. It changes only when
+ * the count leaves that range. A draw that lands beyond a slot's keys is repeated.
  */
 #pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/limits.h"
+#include "proto/base/prng.h"
 
 #define TALLY_SLOTS  16u /* in a range */
 #define TALLY_RANGES 32u /* in a block */
 
-struct slot_tally {
-	uint64_t blocks[SLOT_COUNT / TALLY_SLOTS / TALLY_RANGES];
-	uint32_t ranges[SLOT_COUNT / TALLY_SLOTS];
+struct slot_tally { /* all zero: no keys */
+	_Atomic uint32_t weights[SLOT_COUNT];
+	_Atomic uint64_t ranges[SLOT_COUNT / TALLY_SLOTS];
+	_Atomic uint64_t blocks[SLOT_COUNT / TALLY_SLOTS / TALLY_RANGES];
+	_Atomic uint64_t total;
 };
 
-static inline void
-slot_tally_add(struct slot_tally *t, uint32_t slot, int64_t keys)
+static inline uint32_t
+slot_tally_weight(const struct slot_tally *t, uint32_t slot)
 {
-	t->blocks[slot / TALLY_SLOTS / TALLY_RANGES] += (uint64_t)keys;
-	t->ranges[slot / TALLY_SLOTS] += (uint32_t)keys;
+	return atomic_load_explicit(&t->weights[slot], memory_order_relaxed);
 }
 
-/* Returns the first slot of the range that has key number *nth, which must exist. *nth becomes the
- * key's number within that range. */
-static inline uint32_t
-slot_tally_find(const struct slot_tally *t, uint64_t *nth)
+void slot_tally_reweigh(struct slot_tally *t, uint32_t slot, uint32_t keys);
+
+/* Notes the slot's new number of keys. The caller holds the slot's lock. */
+static inline void
+slot_tally_note(struct slot_tally *t, uint32_t slot, uint32_t keys)
 {
-	uint32_t block = 0;
-	for (; *nth >= t->blocks[block]; block++)
-		*nth -= t->blocks[block];
-	uint32_t range = block * TALLY_RANGES;
-	for (; *nth >= t->ranges[range]; range++)
-		*nth -= t->ranges[range];
-	return range * TALLY_SLOTS;
+	uint64_t weight = slot_tally_weight(t, slot);
+	if (keys > weight || (uint64_t)keys * 8 < weight * 5)
+		slot_tally_reweigh(t, slot, keys);
 }
+
+/* The following functions need no lock. */
+
+static inline bool
+slot_tally_is_empty(const struct slot_tally *t)
+{
+	return atomic_load_explicit(&t->total, memory_order_relaxed) == 0;
+}
+
+/* Draws a slot, and sets *nth to a random number below its weight. Returns SLOT_COUNT if there is
+ * no key, or if another lcore is changing a weight. */
+uint32_t slot_tally_draw(const struct slot_tally *t, struct prng *prng, uint64_t *nth);
+/* Returns the first slot from this one on that has keys, or SLOT_COUNT. */
+uint32_t slot_tally_next(const struct slot_tally *t, uint32_t slot);

@@ -169,38 +169,6 @@ append_copy(struct allocator *a, struct stream_value *s, struct stream_id id, st
 	return append_node(a, s, id, blob);
 }
 
-/* Unlike tree_copy() it keeps short nodes as blobs, too. */
-static bool
-copy_nodes(struct allocator *a, const struct tree *from, struct stream_value *to)
-{
-	struct tree_cursor at;
-	for (tree_seek(from, 0, &at); !tree_at_end(&at); tree_next(&at)) {
-		struct item item = tree_item(&at);
-		if (!append_copy(a, to, stream_node_id(&item), item.value))
-			return false;
-	}
-	return true;
-}
-
-struct stream_value *
-stream_copy(struct allocator *a, const struct stream_value *s)
-{
-	struct stream_value *copy = stream_create(a);
-	if (copy == NULL)
-		return NULL;
-	copy->length = s->length;
-	copy->added = s->added;
-	copy->last = s->last;
-	copy->first = s->first;
-	copy->max_deleted = s->max_deleted;
-	copy->released = s->released;
-	idmp_copy_numbers(&s->idmp, &copy->idmp);
-	if (copy_nodes(a, &s->base.items, copy) && stream_groups_copy(a, s, copy))
-		return copy;
-	collection_destroy(a, &copy->base);
-	return NULL;
-}
-
 /* ---- walking ---- */
 
 struct stream_walk

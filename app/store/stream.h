@@ -62,7 +62,6 @@ stream_of(struct collection *c) /* NULL gives NULL */
 struct stream_value *stream_create(struct allocator *a);
 bool stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *steps);
 struct stream_value *stream_ref(struct allocator *a, const struct stream_value *s);
-struct stream_value *stream_copy(struct allocator *a, const struct stream_value *s);
 size_t stream_memory(const struct allocator *a, const struct stream_value *s);
 size_t stream_memory_about(const struct stream_value *s);
 void stream_check(const struct stream_value *s);

@@ -87,19 +87,6 @@ stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *ste
 	return true;
 }
 
-bool
-stream_groups_copy(struct allocator *a, const struct stream_value *s, struct stream_value *copy)
-{
-	struct tree *from[TREES], *to[TREES];
-	trees_of(s, from);
-	trees_of(copy, to);
-	copy->next_number = s->next_number;
-	for (unsigned i = 0; i < TREES; i++)
-		if (!tree_copy(a, from[i], to[i]))
-			return false;
-	return true;
-}
-
 size_t
 stream_groups_memory(const struct allocator *a, const struct stream_value *s)
 {

@@ -53,8 +53,6 @@ pending_is_released(const struct stream_group *g, const struct stream_pending *p
  * too. */
 void stream_groups_init(struct stream_value *s);
 void stream_groups_ref(const struct stream_value *s);
-bool stream_groups_copy(struct allocator *a, const struct stream_value *s,
-			struct stream_value *copy);
 size_t stream_groups_memory(const struct allocator *a, const struct stream_value *s);
 size_t stream_groups_memory_about(const struct stream_value *s);
 void stream_groups_check(const struct stream_value *s);

@@ -30,16 +30,6 @@ idmp_init(struct stream_idmp *d)
 				  .max_ids = IDMP_MAXSIZE_DEFAULT};
 }
 
-void
-idmp_copy_numbers(const struct stream_idmp *from, struct stream_idmp *to)
-{
-	to->duration_s = from->duration_s;
-	to->max_ids = from->max_ids;
-	to->added = from->added;
-	to->duplicates = from->duplicates;
-	to->serial = from->serial;
-}
-
 /* ---- reading ---- */
 
 uint64_t

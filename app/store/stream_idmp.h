@@ -22,7 +22,6 @@ struct idmp_record {
 
 /* stream.c calls these when it creates, copies and checks a stream. */
 void idmp_init(struct stream_idmp *d);
-void idmp_copy_numbers(const struct stream_idmp *from, struct stream_idmp *to);
 void idmp_check(const struct stream_idmp *d);
 
 /* Finds the entry ID of an iid. False: there is no such record, or it has expired. */

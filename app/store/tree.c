@@ -300,8 +300,18 @@ ref_content(const struct tree_node *n)
 	for (unsigned i = 0; n->level > 0 && i < n->count; i++) {
 		struct tree_node *child = children(n)[i].node;
 		ASSERT(child != NULL);
-		child->references++;
+		references_add(&child->references);
 	}
+}
+
+/* Reverses ref_content(). The copy has a reference to each, so nothing is freed. */
+static void
+unref_content(struct allocator *a, const struct tree_node *n)
+{
+	if (n->level == 0)
+		leaf_release_blobs(a, n);
+	for (unsigned i = 0; n->level > 0 && i < n->count; i++)
+		references_drop(&children(n)[i].node->references);
 }
 
 /* Releases a node whose content was copied. If others still refer to the node, it and the copy
@@ -309,11 +319,13 @@ ref_content(const struct tree_node *n)
 static void
 leave(struct allocator *a, struct tree_node *n)
 {
-	if (--n->references == 0) {
-		a->release(a, n, n->size);
-		return;
+	if (references_are_shared(&n->references)) {
+		ref_content(n);
+		if (references_drop(&n->references))
+			return;
+		unref_content(a, n); /* the others have released the node meanwhile */
 	}
-	ref_content(n);
+	a->release(a, n, n->size);
 }
 
 /* Puts another node in the place of the one at this level, which loses a reference. */
@@ -362,7 +374,7 @@ tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c)
 {
 	for (unsigned level = c->levels; level-- > 0;) {
 		struct tree_node *n = c->at[level].node;
-		if (n->references == 1)
+		if (!references_are_shared(&n->references))
 			continue;
 		if (level > 0 ? !resize_inner(a, t, c, level, children_room(n))
 			      : !resize_leaf(a, t, c, n->size))
@@ -739,8 +751,7 @@ cut_node(struct allocator *a, struct tree_node *n, uint64_t first, uint64_t coun
 		uint64_t here = child->items - first < count ? child->items - first : count;
 		count -= here;
 		bool whole = here == child->items;
-		if (whole && child->node->references > 1) {
-			child->node->references--;
+		if (whole && references_drop(&child->node->references)) {
 			remove_child(n, i);
 			continue;
 		}
@@ -824,25 +835,11 @@ tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob)
 
 /* ---- holding and releasing ---- */
 
-bool
-tree_copy(struct allocator *a, const struct tree *from, struct tree *to)
-{
-	struct tree_cursor at, end;
-	for (tree_seek(from, 0, &at); !tree_at_end(&at); tree_next(&at)) {
-		struct item item = tree_item(&at);
-		item.name_blob = item.value_blob = NULL; /* of the other allocator */
-		tree_seek(to, to->count, &end);
-		if (!tree_insert(a, to, &end, &item))
-			return false;
-	}
-	return true;
-}
-
 struct tree
 tree_ref(const struct tree *t)
 {
 	if (t->root != NULL)
-		t->root->references++;
+		references_add(&t->root->references);
 	return *t;
 }
 
@@ -852,11 +849,13 @@ tree_release_some(struct allocator *a, struct tree *t, unsigned *steps)
 	while (t->root != NULL && *steps > 0) {
 		struct tree_node *n = t->root, *parent = NULL;
 		--*steps;
-		while (n->level > 0 && n->count > 0 && n->references == 1) {
+		bool shared;
+		while (!(shared = references_drop(&n->references)) && n->level > 0 &&
+		       n->count > 0) {
 			parent = n;
 			n = children(n)[n->count - 1].node;
 		}
-		if (--n->references == 0) {
+		if (!shared) {
 			unsigned more =
 				n->level == 0 ? leaf_release_blobs(a, n) / BLOBS_PER_STEP : 0;
 			*steps -= more < *steps ? more : *steps;

@@ -97,9 +97,6 @@ bool tree_set_name(struct allocator *a, struct tree *t, struct tree_cursor *c, s
  * must be unshared (tree_own()). The old blob is not released. */
 void tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob);
 
-/* Appends copies of another tree's items, in memory of this allocator. Returns false if memory ran
- * out; some may have been appended. */
-bool tree_copy(struct allocator *a, const struct tree *from, struct tree *to);
 /* Returns another reference to the sequence as it is now (T2), to be released like any tree. */
 struct tree tree_ref(const struct tree *t);
 /* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts as

@@ -13,11 +13,21 @@ prefetch_to_read(const void *from, const void *end)
 		__builtin_prefetch((const void *)at);
 }
 
-/* This takes the lines from other cores at once. A shared copy would cost a second exchange. */
+/* This takes the line from other cores at once. A shared copy would cost a second exchange. */
+static inline void
+prefetch_line_to_write(const void *at)
+{
+#ifdef __x86_64__ /* the compiler emits PREFETCHW only for some values of -march */
+	__asm__("prefetchw %a0" : : "p"(at));
+#else
+	__builtin_prefetch(at, 1);
+#endif
+}
+
 static inline void
 prefetch_to_write(const void *from, const void *end)
 {
 	for (uintptr_t at = (uintptr_t)from & ~(CACHE_LINE - 1); at < (uintptr_t)end;
 	     at += CACHE_LINE)
-		__builtin_prefetch((const void *)at, 1);
+		prefetch_line_to_write((const void *)at);
 }

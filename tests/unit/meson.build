@@ -4,7 +4,7 @@ fs = import('fs')
 quick = ['optimization=0']
 folders = ['proto/base', 'proto/bus', 'proto/inet', 'proto/rdb', 'proto/resp', 'cluster', 'app/store', 'app/script', 'app/cmd', 'app/config', 'interop']
 if dpdk.found()
-  folders += ['app/env', 'app/ipc', 'app/net', 'app/control', 'app/client', 'app/repl', 'app/serve', 'app/lcore', 'app/bench']
+  folders += ['app/env', 'app/ipc', 'app/net', 'app/control', 'app/client', 'app/repl', 'app/lcore', 'app/bench']
 endif
 foreach folder : folders
   subdir(folder)

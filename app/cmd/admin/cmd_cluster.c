@@ -68,17 +68,9 @@ cluster_choose_route(const struct server *server, struct call *call)
 		call->route = ROUTE_CONTROL;
 	} else if (about != ABOUT_KEYSLOT && call->argc == about_keys[about].argc &&
 		   names_slot(call, &slot)) {
-		call->route = ROUTE_MEMBER;
-		call->member = (uint8_t)group_member_of(server->group, (unsigned)slot);
+		call->locks = LOCKS_SLOT;
+		call->key.slot = (uint16_t)slot;
 	}
-}
-
-/* Returns the slot's keyspace. It is another member's only in a transaction inside a barrier. */
-static const struct keyspace *
-keys_of_slot(const struct server *server, int64_t slot)
-{
-	const struct server_group *group = server->group;
-	return group->members[group_member_of(group, (unsigned)slot)]->keys;
 }
 
 struct key_list {
@@ -101,7 +93,7 @@ count_keys(struct server *server, struct call *call, struct resp_writer *w)
 	if (!take_integer(call->argv[2], &slot, w))
 		return;
 	if (slot_in_range(slot))
-		resp_integer(w, keyspace_slot_count(keys_of_slot(server, slot), (uint16_t)slot));
+		resp_integer(w, keyspace_slot_count(server->keys, (uint16_t)slot));
 	else
 		resp_error(w, "ERR Invalid slot");
 }
@@ -116,7 +108,7 @@ get_keys(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR Invalid slot or number of keys");
 		return;
 	}
-	const struct keyspace *keys = keys_of_slot(server, slot);
+	const struct keyspace *keys = server->keys;
 	int64_t have = keyspace_slot_count(keys, (uint16_t)slot);
 	struct key_list list = {.w = w, .left = max < have ? max : have};
 	resp_array(w, (size_t)list.left);

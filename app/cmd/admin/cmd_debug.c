@@ -136,14 +136,11 @@ static void
 debug_digest(struct server *server, struct resp_writer *w)
 {
 	static const uint8_t database[4] = {0};
-	const struct server_group *group = server->group;
 	uint8_t digest[SHA1_SIZE] = {0};
-	if (group_key_count(group) > 0)
+	if (keyspace_count(server->keys) > 0)
 		mix(digest, (struct span){database, sizeof(database)});
-	for (unsigned i = 0; i < group->count; i++)
-		for (uint64_t at = 0;
-		     (at = keyspace_scan(group->members[i]->keys, at, add_key, digest)) != 0;)
-			;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		keyspace_slot_visit(server->keys, (uint16_t)slot, add_key, digest);
 	reply_digest(digest, w);
 }
 
@@ -372,12 +369,10 @@ reload_slot(struct server *server, struct call *call, const struct keyspace *ks,
 static void
 debug_reload(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct server_group *group = server->group;
 	bool fed = server->feed.on, fine = true;
 	server->feed.on = false;
 	for (uint32_t slot = 0; slot < SLOT_COUNT && fine; slot++)
-		fine = reload_slot(server, call, group->members[group_member_of(group, slot)]->keys,
-				   (uint16_t)slot);
+		fine = reload_slot(server, call, server->keys, (uint16_t)slot);
 	server->feed.on = fed;
 	if (fine)
 		resp_simple(w, "OK");
@@ -411,7 +406,7 @@ populate(struct server *server, struct span prefix, int64_t count, size_t size, 
 			continue;
 		size_t len = (size_t)snprintf(value, POPULATE_TEXT_MAX, "value:%ld", i);
 		keyspace_key(server->keys, span_of(name), &key);
-		if (keyspace_put(keys_of(server, &key), &key,
+		if (keyspace_put(server->keys, &key,
 				 (struct span){(uint8_t *)value, size > 0 ? size : len},
 				 0) != KEY_OK)
 			return false;

@@ -92,15 +92,24 @@ info_cluster(struct server *s, const struct info_sums *sums, struct text *t)
 	text_add(t, "cluster_enabled:%d\r\n", s->config.cluster_enabled);
 }
 
+/* The members add their figures at different moments, so a sum may be slightly out of range. */
+static uint64_t
+at_most(uint64_t sum, uint64_t most)
+{
+	return (int64_t)sum < 0 ? 0 : sum < most ? sum : most;
+}
+
 static void
 info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	if (sums->memory.keys == 0)
 		return;
-	text_add(t, "db0:keys=%lu,expires=%lu,avg_ttl=%lu", sums->memory.keys, sums->expiry.keys,
-		 expiry_average_ttl(&sums->expiry, s->wall_ms));
-	if (sums->timed_hashes > 0) /* as Valkey 9 says it; Redis 7.0 has no such hashes */
-		text_add(t, ",keys_with_volatile_items=%lu", sums->timed_hashes);
+	text_add(t, "db0:keys=%lu,expires=%lu,avg_ttl=%lu", sums->memory.keys,
+		 at_most(sums->keys.expires, sums->memory.keys),
+		 expiry_average_ttl(&sums->keys, s->wall_ms));
+	if ((int64_t)sums->keys.timed_hashes >
+	    0) /* as Valkey 9 says it; Redis 7.0 has no such hashes */
+		text_add(t, ",keys_with_volatile_items=%lu", sums->keys.timed_hashes);
 	text_add(t, "\r\n");
 }
 

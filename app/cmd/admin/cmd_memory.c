@@ -155,15 +155,15 @@ static void
 memory_malloc_stats(struct server *server, struct call *call, struct resp_writer *w)
 {
 	char text[SERVER_GROUP_MAX * 128];
-	size_t len = 0;
+	size_t len = (size_t)snprintf(text, sizeof(text), "data %zu of %zu bytes\n",
+				      keyspace_used(server->keys), allocator_mapped(server->data));
 	const struct server_group *group = server->group;
 	(void)call;
 	for (unsigned i = 0; i < group->count && len < sizeof(text); i++) {
 		const struct server *m = group->members[i];
-		len += (size_t)snprintf(
-			text + len, sizeof(text) - len,
-			"lcore %u: data %zu of %zu bytes, buffers %zu of %zu bytes\n", i + 1,
-			m->data->used, m->data->mapped, m->allocator->used, m->allocator->mapped);
+		len += (size_t)snprintf(text + len, sizeof(text) - len,
+					"lcore %u: buffers %zu of %zu bytes\n", i + 1,
+					m->allocator->used, allocator_mapped(m->allocator));
 	}
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
 }

@@ -62,7 +62,7 @@ static void
 add_clients(struct info_sums *sums, const struct server *m)
 {
 	sums->replicas += m->replica_sessions;
-	sums->blocked += m->blocked;
+	sums->blocked += m->blocked + counter_read(&m->blocked_clients.count);
 	take_larger(&sums->largest, &m->largest);
 	for (unsigned i = 0; i < 2; i++)
 		if (m->now_us - m->samples[i].at_us < RECENTLY_US)
@@ -152,8 +152,7 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	server_count_traffic(m);
 	add_clients(sums, m);
 	memory_report_add(&sums->memory, m);
-	keyspace_add_expiry(m->keys, &sums->expiry);
-	sums->timed_hashes += keyspace_timed_hashes(m->keys);
+	keyspace_add_sums(m->keys, &sums->keys);
 	add_counters(sums, m);
 	add_rates(&sums->rates, m);
 	add_excess(sums, m);

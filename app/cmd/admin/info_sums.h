@@ -23,8 +23,7 @@ struct info_sums {
 	uint64_t replicas, blocked;
 	struct buffer_sizes largest; /* of any client, during the last seconds */
 	struct memory_report memory;
-	struct expiry_sum expiry;
-	uint64_t timed_hashes;
+	struct keyspace_sums keys;
 	struct server_counters counters;
 	uint64_t no_subcommand; /* calls of unknown subcommands */
 	struct info_rates rates;

@@ -20,7 +20,7 @@ static uint64_t
 active_of(const struct server *m, bool refresh)
 {
 	uint64_t active = m->allocator->active(m->allocator, refresh);
-	if (m->data != m->allocator)
+	if (m->data != m->allocator && m->member == 0) /* all members share it */
 		active += m->data->active(m->data, false);
 	return active;
 }
@@ -37,12 +37,10 @@ void
 memory_report_add(struct memory_report *r, const struct server *m)
 {
 	r->active += active_of(m, r->active == 0);
-	r->used += memory_used(m);
-	r->data += m->data->used;
+	r->used += m->data != m->allocator ? m->allocator->used : 0;
+	keyspace_publish(m->keys);
 	r->not_evicted += memory_not_counted(m);
-	r->moving += m->defrag.running;
 	r->startup += m->startup_bytes;
-	r->keys += keyspace_count(m->keys);
 	r->sessions += m->session_count;
 	r->vm_eval += interpreter_bytes(m, SCRIPT_TEXT);
 	r->vm_functions += interpreter_bytes(m, SCRIPT_FUNCTION);
@@ -52,6 +50,11 @@ void
 memory_report_end(struct memory_report *r, struct server_group *group)
 {
 	const struct server_hooks *hooks = &group->members[0]->hooks;
+	const struct keyspace *keys = group->members[0]->keys;
+	r->keys = keyspace_count(keys);
+	r->data = keyspace_used(keys);
+	r->used += r->data;
+	r->moving = defrag_is_running(keys);
 	r->clients = above(r->used - r->data, r->startup);
 	if (hooks->memory != NULL)
 		hooks->memory(hooks->owner, &r->node);

@@ -65,16 +65,36 @@ script_renew_time(struct scripting *s, uint64_t ticks)
 	s->run.renew_at = ticks + EVENTS_US * s->server->hooks.ticks_per_us;
 }
 
-void
-script_stop_others(struct scripting *s)
+/* Waits for the locks or the barrier that a command needs. */
+static bool
+await(struct scripting *s, const struct call *call)
 {
+	struct server *server = s->server;
+	if (call->route != ROUTE_BARRIER)
+		return call_lock_in_script(server, call);
+	if (!keyspace_holds(server->keys, LOCK_ANY_KEY))
+		return false;
+	server_stop_others(server);
+	return true;
+}
+
+bool
+script_reach(struct scripting *s, const struct call *call)
+{
+	const struct keyspace *keys = s->server->keys;
+	if (!keyspace_needs_locks(keys) ||
+	    (call->route != ROUTE_BARRIER &&
+	     (call->locks == 0 ||
+	      (call->locks == LOCKS_SLOT && keyspace_holds(keys, call->key.slot)))))
+		return true;
 	uint64_t before = server_ticks(s->server);
-	server_stop_others(s->server);
+	bool reached = await(s, call);
 	uint64_t now = server_ticks(s->server);
 	if ((state_of(s->server) & SCRIPT_IS_LONG) == 0) /* else other lcores read when it began */
 		s->run.began += now - before;
 	if (now > s->run.renew_at)
 		script_renew_time(s, now);
+	return reached;
 }
 
 /* What is in a struct script_note: the running call's words, as they are replied. */

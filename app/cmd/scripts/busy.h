@@ -35,9 +35,11 @@ enum script_verdict script_poll(void *scripting);
 /* Keys that a script has seen do not expire while it runs, but the times that it gives them count
  * from now, as in Redis: to be called from run.renew_at on. */
 void script_renew_time(struct scripting *s, uint64_t ticks);
-/* As server_stop_others(). The wait, which may be for another member's long script, does not count
- * towards busy-reply-threshold, and does not shorten the times that the script gives to keys. */
-void script_stop_others(struct scripting *s);
+/* Gets access to the keys of a command of the script (scripting.h X3). Returns false if the script
+ * lacks LOCK_ANY_KEY for that: the proof that it needs none was wrong. The wait, which may be for
+ * another member's long script, does not count towards busy-reply-threshold, and does not shorten
+ * the times that the script gives to keys. */
+bool script_reach(struct scripting *s, const struct call *call);
 
 /* Any lcore may call the following functions. */
 /* SCRIPT KILL, FUNCTION KILL: replies OK if one ends, else why none does. */

@@ -139,41 +139,6 @@ refusal_of_slot(struct scripting *s, const struct call *call)
 
 /* ---- the command ---- */
 
-/* Returns whether the call needs another member than that of the declared keys (X3). */
-static bool
-uses_other_members(const struct scripting *s, const struct call *call)
-{
-	return call->route == ROUTE_BARRIER ||
-	       (call->route != ROUTE_HERE && call->member != s->run.home);
-}
-
-/* Gets access to the call's keys (X3). Returns false if they are another member's, and the script
- * has begun without the upgrade lock (X4): the proof that it needs none was wrong. */
-static bool
-reach(struct scripting *s, const struct call *call)
-{
-	struct server *server = s->server;
-	if (server->group->count == 1 || call->route == ROUTE_HERE)
-		return true;
-	s->run.uses_other_members |= uses_other_members(s, call);
-	if (server->acting || (call->route != ROUTE_BARRIER && call->member == server->member))
-		return true;
-	if (s->has_upgrade_lock)
-		script_stop_others(s);
-	return s->has_upgrade_lock;
-}
-
-/* Returns whether the call would change a key that MIGRATE is moving, on whichever member. */
-static bool
-meets_key_lock(struct server *server, const struct call *call)
-{
-	if (!server->acting)
-		return call_writes_locked_key(server, call);
-	struct call anywhere = *call;
-	anywhere.route = ROUTE_BARRIER;
-	return call_writes_locked_key(server, &anywhere);
-}
-
 static const char *
 refusal_of(struct scripting *s, struct call *call)
 {
@@ -190,12 +155,12 @@ refusal_of(struct scripting *s, struct call *call)
 	if ((flags & COMMAND_WRITE) && !s->run.wrote && !script_may_write(server))
 		return refuse_in_script(s->server, REFUSAL_SCRIPT_KILLED, SCRIPT_KILLED_ERROR);
 	s->run.wrote |= (flags & COMMAND_WRITE) != 0;
-	if (!reach(s, call))
+	if (!script_reach(s, call))
 		return refuse_in_script(
 			s->server, REFUSAL_SCRIPT_NO_LOCK,
-			"ERR Script attempted to access a key of another lcore without the lock");
+			"ERR Script attempted to access a key that it has not locked");
 	why = refusal_of_slot(s, call);
-	if (why == NULL && meets_key_lock(server, call))
+	if (why == NULL && call_writes_moving_key(server, call))
 		why = refuse_in_script(s->server, REFUSAL_SCRIPT_KEY_MOVING,
 				       "TRYAGAIN The key is being moved to another node");
 	return why;

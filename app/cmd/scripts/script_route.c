@@ -1,10 +1,5 @@
-/* app/cmd/scripts/script_route.c - where a script runs if the node has several data lcores
+/* app/cmd/scripts/script_route.c - which locks a script needs if the node has several data lcores
  * (scripting.h X3, X4).
- *
- *     proven to use declared keys only    like any command about these keys
- *     has used other lcores' keys         inside a barrier
- *     neither                             ROUTE_SCRIPT: on the lcore of its keys, with the upgrade
- *                                         lock; inside a barrier if another lcore has that
  *
  * Rejected: letting all scripts begin at once and undoing one of two that wait for each other. That
  * needs a copy of every key that a script writes, and cannot take back what it has published.
@@ -51,63 +46,35 @@ find_reach(const struct server *server, const struct call *call, struct script_s
 	return atomic_load_explicit(start->reach, memory_order_relaxed);
 }
 
-/* A function can be replaced by one that is not proven while its call is queued in a transaction,
- * or is on its way to another lcore. */
+/* A function can be replaced by one that is not proven while its call is queued. */
 static bool
-may_be_replaced(const struct server *server, const struct call *call)
+may_be_replaced(const struct call *call)
 {
-	if (call->command->find_script != script_by_function)
-		return false;
-	return (call->session->flags & SESSION_MULTI) != 0 ||
-	       (call->key.at != NULL &&
-		group_member_of(server->group, call->key.slot) != server->member);
+	return call->command->find_script == script_by_function &&
+	       (call->session->flags & SESSION_MULTI) != 0;
 }
 
-enum command_scope
-script_choose_scope(const struct server *server, struct call *call)
+void
+script_identify(const struct server *server, struct call *call)
 {
 	struct script_start start = {.flags = SCRIPT_UNFLAGGED};
 	if ((call->session->flags & SESSION_DEBUGS) &&
 	    call->command->find_script != script_by_function) { /* no node is to run it */
 		call->key.at = NULL;
+		call->locks = 0;
 		call->script_flags = SCRIPT_UNFLAGGED;
-		return SCOPE_CONN;
+		return;
 	}
 	enum script_reach reach = find_reach(server, call, &start);
 	call->script_flags = (uint8_t)start.flags;
-	if (server->group->count == 1)
-		return SCOPE_SLOT;
-	if (reach == SCRIPT_REACH_DECLARED && !may_be_replaced(server, call))
-		return SCOPE_SLOT;
-	return reach == SCRIPT_REACH_ALL ? SCOPE_BARRIER : SCOPE_SCRIPT;
+	if (server->group->count > 1 && (reach != SCRIPT_REACH_DECLARED || may_be_replaced(call)))
+		call->locks |= LOCKS_ANY_KEY;
 }
 
 bool
 script_keys_are_declared(const struct server *server, const struct call *call)
 {
 	struct script_start start;
-	return find_reach(server, call, &start) == SCRIPT_REACH_DECLARED;
-}
-
-/* ---- the upgrade lock ---- */
-
-bool
-script_try_lock(struct server *server, const struct call *call)
-{
-	struct script_start start;
-	enum script_reach reach = find_reach(server, call, &start);
-	if (reach != SCRIPT_REACH_UNKNOWN)
-		return reach == SCRIPT_REACH_DECLARED;
-	server->scripting->has_upgrade_lock = !atomic_exchange(&server->group->upgrade_lock, true);
-	if (atomic_load(&server->group->migrations) > 0) /* only a barrier can see all key locks */
-		script_unlock(server);
-	return server->scripting->has_upgrade_lock;
-}
-
-void
-script_unlock(struct server *server)
-{
-	if (server->scripting->has_upgrade_lock)
-		atomic_store_explicit(&server->group->upgrade_lock, false, memory_order_release);
-	server->scripting->has_upgrade_lock = false;
+	return !(call->locks & LOCKS_ANY_KEY) &&
+	       find_reach(server, call, &start) == SCRIPT_REACH_DECLARED;
 }

@@ -236,9 +236,6 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 			(call->command->flags & COMMAND_READONLY) || (flags & SCRIPT_NO_WRITES),
 		.oom_at_start = !(flags & SCRIPT_ALLOW_OOM) && !memory_make_room(s->server, call),
 		.targets = SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS,
-		.home = call->key.at != NULL
-				? (int32_t)group_member_of(s->server->group, call->key.slot)
-				: -1,
 		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
 	};
 	open_session(s, call->session);
@@ -246,21 +243,10 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 	script_begins(s, start->kind);
 }
 
-/* Records whether this run needed other members (X3). */
-static void
-note_reach(const struct script_run *run)
-{
-	_Atomic uint8_t *reach = run->start->reach;
-	if (run->uses_other_members &&
-	    atomic_load_explicit(reach, memory_order_relaxed) == SCRIPT_REACH_UNKNOWN)
-		atomic_store_explicit(reach, SCRIPT_REACH_ALL, memory_order_relaxed);
-}
-
 static void
 end(struct scripting *s)
 {
 	struct allocator *a = s->server->allocator;
-	note_reach(&s->run);
 	script_ends(s);
 	s->server->in_script = false;
 	s->run.call = NULL;
@@ -277,7 +263,7 @@ prefetch_first_key(struct server *server, const struct call *call)
 {
 	const struct key *key = &call->key;
 	if (key->at != NULL)
-		keyspace_prefetch(keys_of(server, key), &key, 1);
+		keyspace_prefetch(server->keys, &key, 1, 0);
 }
 
 void

@@ -8,13 +8,12 @@
  *
  * X1  Replicas get what a script's commands did, as one MULTI ... EXEC if it is more than one.
  * X2  Once a command that writes has been called, none is refused for the state of the node.
- * X3  A script begins on the member of its declared keys alone, unless an earlier run has needed
- *     other members. If a command needs their keys, they are held still from then to the end of the
- *     script. What it did until then touched keys of this member only, which did nothing else
- *     meanwhile: it is as if all had stood still from the start.
- * X4  Two such scripts could each wait for a key that the other has changed, so only one runs at a
- *     time: that of the member which has the group's upgrade lock. Others run inside a barrier.
- *     A script that provably uses only its declared keys needs no lock: script/declared_keys.h.
+ * X3  A script begins with the locks of its declared keys. It locks further slots as it meets them,
+ *     and keeps all to its end. For a command that needs a barrier, it stops the other members from
+ *     then on. So it is as if it had run alone.
+ * X4  Two such scripts could each wait for a slot that the other holds, so only one runs at a time:
+ *     it holds LOCK_ANY_KEY. A script that provably uses only its declared keys does not need that
+ *     lock: script/declared_keys.h.
  * X5  Texts and libraries are known to all members at once. What a library keeps between two calls
  *     of its functions is each member's own.
  */
@@ -44,8 +43,6 @@ struct script_run {              /* the one that runs */
 	unsigned targets;             /* enum script_target */
 	uint64_t began, events_at_us; /* ticks; since then: when others are looked after */
 	uint64_t renew_at;            /* ticks: script_renew_time() */
-	bool uses_other_members;      /* it has used keys of others */
-	int32_t home;                 /* the member of its declared keys; -1: it has none */
 	int32_t slot; /* all its keys are to be of it; -1: of any, or none was used yet */
 };
 
@@ -65,7 +62,6 @@ struct scripting {
 	struct session session;                         /* the client of the script's commands */
 	uint8_t *reply;                                 /* of the last command */
 	size_t reply_size;
-	bool has_upgrade_lock; /* X4 */
 	struct script_note note;
 	uint64_t load_until; /* ticks: deadline of the library that loads; 0: none */
 	struct script_run run;

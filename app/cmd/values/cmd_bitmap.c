@@ -31,7 +31,7 @@ take_bit_offset(struct server *server, struct span word, unsigned width, uint64_
 static uint8_t *
 room_for_bit(struct server *server, struct call *call, uint64_t bit, struct resp_writer *w)
 {
-	struct keyspace *ks = keys_of(server, &call->key);
+	struct keyspace *ks = server->keys;
 	struct entry *e = keyspace_find(ks, &call->key, server->unix_ms);
 	if (!check_type(e, VALUE_STRING, w))
 		return NULL;
@@ -304,7 +304,7 @@ cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
 	enum bit_operation operation = bit_operation_of(call->argv[1]);
-	struct keyspace *ks = keys_of(server, &call->key);
+	struct keyspace *ks = server->keys;
 	bool feeds_result = operation > BITOP_NOT;
 	size_t len = 0;
 	if (!check_sources(operation, call->argc - 3, w))
@@ -525,5 +525,5 @@ cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 			changes += run_field(&o, value, at, grows, w);
 	}
 	if (changes > 0)
-		keyspace_count_changes(keys_of(server, &call->key), changes - 1);
+		keyspace_count_changes(server->keys, changes - 1);
 }

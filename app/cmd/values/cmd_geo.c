@@ -512,7 +512,7 @@ store_found(const struct search *s, uint64_t count, struct resp_writer *w)
 {
 	struct key key;
 	keyspace_key(s->server->keys, s->call->argv[s->stored_at], &key);
-	struct allocator *a = owner_of_key(s->server, &key)->data;
+	struct allocator *a = s->server->data;
 	struct collection *c = collection_create(a, VALUE_ZSET);
 	bool full = c == NULL;
 	for (const struct found *f = s->found; f < s->found + count && !full; f++)
@@ -524,7 +524,7 @@ store_found(const struct search *s, uint64_t count, struct resp_writer *w)
 		reply_out_of_memory(w);
 	} else if (members_store(s->server, &key, c, w)) {
 		if (count > 0)
-			keyspace_count_changes(keys_of(s->server, &key), (int64_t)count - 1);
+			keyspace_count_changes(s->server->keys, (int64_t)count - 1);
 		if (s->shape.vertices != NULL)
 			members_feed_zset(s->server, s->call->argv[s->stored_at]);
 		resp_integer(w, (int64_t)count);

@@ -81,8 +81,8 @@ report_expiry(struct members *m, struct field_names names, uint64_t at_ms, unsig
 	else
 		hash_feed_time(m, names, at_ms);
 	if (past)
-		m->key_owner->counters.expired_fields += m->changed;
-	notify_done(m->key_owner, (struct span){m->key.at, m->key.len},
+		m->server->counters.expired_fields += m->changed;
+	notify_done(m->server, (struct span){m->key.at, m->key.len},
 		    before | (past ? DONE_HEXPIRED : DONE_HEXPIRE));
 }
 
@@ -390,7 +390,7 @@ set_all(struct members *m, const struct set_options *o, struct field_names names
 	if (names.count > 0)
 		hash_feed_set(m, names);
 	if (names.count > 0 && at_ms != FIELD_FOREVER)
-		notify_done(m->key_owner, (struct span){m->key.at, m->key.len},
+		notify_done(m->server, (struct span){m->key.at, m->key.len},
 			    DONE_HSET | DONE_HEXPIRE);
 	if (names.count < all)
 		reply_out_of_memory(w);

@@ -32,7 +32,7 @@ store_hll(struct server *server, struct span name, const struct hll *h, struct r
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
-	uint8_t *to = keyspace_resize(keys_of(server, &key), &key, h->len, server->unix_ms);
+	uint8_t *to = keyspace_resize(server->keys, &key, h->len, server->unix_ms);
 	if (to == NULL)
 		reply_out_of_memory(w);
 	else
@@ -86,7 +86,7 @@ cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 	if (changes > 0 && !store_hll(server, call->argv[1], &h, w))
 		return;
 	if (changes > 0)
-		keyspace_count_changes(keys_of(server, &call->key), changes - 1);
+		keyspace_count_changes(server->keys, changes - 1);
 	resp_integer(w, changes > 0);
 }
 
@@ -117,7 +117,7 @@ merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL
 static void
 keep_count(struct server *server, const struct call *call, const struct entry *e, uint64_t count)
 {
-	struct keyspace *ks = keys_of(server, &call->key);
+	struct keyspace *ks = server->keys;
 	uint8_t *bytes = keyspace_resize(ks, &call->key, entry_value(e).len, server->unix_ms);
 	if (bytes == NULL)
 		return;

@@ -17,24 +17,19 @@
 
 /* ---- COPY, RENAME ---- */
 
-/* Within one lcore the copy shares a long string, or the nodes of a collection, with the original
- * until one of them changes. */
+/* The copy shares a long string, or the nodes of a collection, with the original until one of them
+ * changes. */
 static enum key_result
 put_value(struct server *server, const struct key *to, const struct entry *e)
 {
-	struct key from;
-	struct keyspace *keys = keys_of(server, to);
-	struct allocator *a = owner_of_key(server, to)->data;
 	const struct collection *c = entry_collection(e);
 	uint64_t expire_ms = entry_expire_ms(e);
-	keyspace_key(server->keys, entry_key(e), &from);
-	bool shares = owner_of_key(server, &from)->data == a;
-	if (c == NULL && shares && entry_blob(e) != NULL)
-		return keyspace_put_blob(keys, to, entry_blob(e), expire_ms);
+	if (entry_blob(e) != NULL)
+		return keyspace_put_blob(server->keys, to, entry_blob(e), expire_ms);
 	if (c == NULL)
-		return keyspace_put(keys, to, entry_value(e), expire_ms);
-	struct collection *copy = shares ? collection_ref(a, c) : collection_copy(a, c);
-	return copy != NULL ? keyspace_put_collection(keys, to, copy, expire_ms) : KEY_FULL;
+		return keyspace_put(server->keys, to, entry_value(e), expire_ms);
+	struct collection *copy = collection_ref(server->data, c);
+	return copy != NULL ? keyspace_put_collection(server->keys, to, copy, expire_ms) : KEY_FULL;
 }
 
 /* Copies e's value and expiry to another key, which must not be e's own. */
@@ -101,7 +96,7 @@ rename_key(struct server *server, struct call *call, const struct entry *from,
 {
 	if (!put_copy(server, call->argv[2], from, w))
 		return false;
-	struct keyspace *keys = keys_of(server, &call->key);
+	struct keyspace *keys = server->keys;
 	keyspace_delete(keys, &call->key, server->unix_ms);
 	keyspace_count_changes(keys, -1); /* Redis counts a move once */
 	return true;
@@ -363,7 +358,7 @@ decode(struct server *server, const struct rdb_dump *dump, struct rdb_reader *re
 static void
 restore_access(struct server *server, const struct call *call, const struct restore *r)
 {
-	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	uint64_t idle_s = (uint64_t)r->idle_s;
 	if (e != NULL && r->idle_given && !server->access.frequency)
 		e->access = access_with_idle(&server->access,
@@ -398,7 +393,7 @@ restore_string(struct server *server, struct call *call, const struct restore *r
 {
 	struct rdb_reader reader; /* a number's text lies in it */
 	struct span value, room = {NULL, 0};
-	struct keyspace *ks = keys_of(server, &call->key);
+	struct keyspace *ks = server->keys;
 	if (!decode(server, dump, &reader, &value, &room)) {
 		resp_error(w, "ERR Bad data format");
 	} else if (restores_to_nothing(server, r)) {
@@ -410,10 +405,9 @@ restore_string(struct server *server, struct call *call, const struct restore *r
 	server->allocator->release(server->allocator, (void *)(uintptr_t)room.at, room.len);
 }
 
-/* Decodes a payload's collection into key_owner's memory, or returns NULL and sets *status. */
+/* Decodes a payload's collection, or returns NULL and sets *status. */
 static struct collection *
-decode_collection(struct server *server, struct server *key_owner, const struct rdb_dump *dump,
-		  enum rdb_value_status *status)
+decode_collection(struct server *server, const struct rdb_dump *dump, enum rdb_value_status *status)
 {
 	struct allocator *a = server->allocator;
 	struct rdb_limits limits = {.string_max = server->config.proto_max_bulk_len,
@@ -424,7 +418,7 @@ decode_collection(struct server *server, struct server *key_owner, const struct 
 	struct span in = dump->body, room = {NULL, 0};
 	enum rdb_event event = RDB_COUNT;
 	*status = RDB_VALUE_NO_MEMORY;
-	if (!rdb_value_begin(&value, key_owner->data, &key_owner->rules, dump->type))
+	if (!rdb_value_begin(&value, server->data, &server->rules, dump->type))
 		return NULL;
 	*status = RDB_VALUE_OK;
 	rdb_reader_init_value(&reader, &limits, dump->type, dump->dialect, SPAN(""));
@@ -460,11 +454,10 @@ feed_restored(struct server *server, const struct call *call, const struct resto
 	char text[NUMBER_SIZE_MAX];
 	struct span at = {(uint8_t *)text, number_format_unsigned(r->expire_ms, text)};
 	struct span payload = call->argv[3];
-	struct server *key_owner = owner_of_key(server, &call->key);
 	const struct entry *e = find_key_as_left(server, call->argv[1]);
 	struct blob *older = NULL;
 	if (server->feed.on && dump->version > RDB_VERSION_WRITTEN)
-		older = rdb_value_dump(key_owner->data, e, &key_owner->rules, RDB_VERSION_WRITTEN);
+		older = rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_WRITTEN);
 	if (older != NULL)
 		payload = (struct span){older->bytes, older->len};
 	struct span argv[] = {SPAN("RESTORE"), call->argv[1],   at,
@@ -475,16 +468,15 @@ feed_restored(struct server *server, const struct call *call, const struct resto
 		feed_instead(server, argv, 6);
 	hash_feed_all_times(server, e);
 	if (older != NULL)
-		blob_release(key_owner->data, older);
+		blob_release(server->data, older);
 }
 
 static void
 restore_collection(struct server *server, struct call *call, const struct restore *r,
 		   const struct rdb_dump *dump, struct resp_writer *w)
 {
-	struct server *key_owner = owner_of_key(server, &call->key);
 	enum rdb_value_status status;
-	struct collection *c = decode_collection(server, key_owner, dump, &status);
+	struct collection *c = decode_collection(server, dump, &status);
 	if (status == RDB_VALUE_BAD) {
 		resp_error(w, "ERR Bad data format");
 		return;
@@ -494,12 +486,12 @@ restore_collection(struct server *server, struct call *call, const struct restor
 		return;
 	}
 	if (restores_to_nothing(server, r)) {
-		collection_destroy(key_owner->data, c);
-		keyspace_delete(key_owner->keys, &call->key, server->unix_ms);
+		collection_destroy(server->data, c);
+		keyspace_delete(server->keys, &call->key, server->unix_ms);
 		resp_simple(w, "OK");
 		return;
 	}
-	enum key_result put = keyspace_put_collection(key_owner->keys, &call->key, c, r->expire_ms);
+	enum key_result put = keyspace_put_collection(server->keys, &call->key, c, r->expire_ms);
 	if (put == KEY_OK)
 		feed_restored(server, call, r, dump);
 	restore_done(server, call, r, put, w);

@@ -446,7 +446,7 @@ cut_ends(struct members *m, uint64_t first, uint64_t stay)
 		*t = before->items;
 		before->items = partial;
 	}
-	lazyfree_add(keyspace_lazyfree(m->key_owner->keys), a, before);
+	lazyfree_add(keyspace_lazyfree(m->server->keys), a, before);
 	return cut;
 }
 
@@ -462,8 +462,8 @@ cmd_ltrim(struct server *server, struct call *call, struct resp_writer *w)
 	uint64_t stay = settle_range(start, end, length(m.c), &first);
 	bool full = false;
 	if (m.c != NULL && stay == 0) {
-		keyspace_count_changes(m.key_owner->keys, (int64_t)length(m.c) - 1);
-		keyspace_delete(m.key_owner->keys, &m.key, server->unix_ms);
+		keyspace_count_changes(m.server->keys, (int64_t)length(m.c) - 1);
+		keyspace_delete(m.server->keys, &m.key, server->unix_ms);
 		resp_simple(w, "OK");
 		return;
 	}
@@ -533,9 +533,9 @@ move(struct server *server, struct call *call, enum list_end from_end, enum list
 	moved = members_end(&to, w) && moved;
 	if (moved) {
 		remove_at(&from, same && to_end == LIST_HEAD_END ? rank + 1 : rank);
-		from.entry = keyspace_find(from.key_owner->keys, &from.key, server->unix_ms);
+		from.entry = keyspace_find(from.server->keys, &from.key, server->unix_ms);
 		members_end(&from, w);
-		keyspace_count_changes(from.key_owner->keys, -1); /* Redis counts a move once */
+		keyspace_count_changes(from.server->keys, -1); /* Redis counts a move once */
 		resp_bulk(w, item.name);
 	}
 	if (blob != NULL)

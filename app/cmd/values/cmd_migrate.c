@@ -2,7 +2,6 @@
  * moves the keys, and app/serve has the connection. */
 #include "app/cmd/command.h"
 #include "app/cmd/values/transfer.h"
-#include "proto/base/crc16.h"
 
 #define OPTIONS_FROM       6u
 #define TIMEOUT_DEFAULT_MS 1000
@@ -91,29 +90,12 @@ take_order(const struct call *call, struct transfer_order *o, struct resp_writer
 	return true;
 }
 
-/* Outside cluster mode the keys may be of several lcores, and a transfer belongs to one. */
-static bool
-keys_are_here(const struct server *server, const struct transfer_order *o)
-{
-	const struct server_group *group = server->group;
-	for (uint32_t i = 0; i < o->count && group->count > 1; i++)
-		if (group_member_of(group, key_slot(o->keys[i].at, o->keys[i].len)) !=
-		    server->member)
-			return false;
-	return true;
-}
-
 void
 cmd_migrate(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct transfer_order order;
 	if (!take_order(call, &order, w))
 		return;
-	if (!keys_are_here(server, &order)) {
-		resp_error(w, "ERR MIGRATE of keys that several lcores hold is not there yet: "
-			      "give them one hash tag, or move them one by one");
-		return;
-	}
 	struct transfer *t = transfer_create(server, &order);
 	if (t == NULL) {
 		reply_out_of_memory(w);

@@ -123,7 +123,7 @@ cmd_smove(struct server *server, struct call *call, struct resp_writer *w)
 	/* Adding the destination key may have moved entries, but not the source's collection. */
 	from.changed =
 		collection_remove(members_allocator(&from), members_rules(&from), from.c, &at);
-	from.entry = keyspace_find(from.key_owner->keys, &from.key, server->unix_ms);
+	from.entry = keyspace_find(from.server->keys, &from.key, server->unix_ms);
 	members_end(&from, w);
 	resp_integer(w, 1);
 }
@@ -178,8 +178,8 @@ pop_all(struct server *server, const struct members *m, struct resp_writer *w)
 			     SPAN("DEL"), {m->key.at, m->key.len}
         },
 		     2);
-	keyspace_count_changes(m->key_owner->keys, (int64_t)collection_count(m->c) - 1);
-	keyspace_delete(m->key_owner->keys, &m->key, 0); /* at time 0 it cannot count as expired */
+	keyspace_count_changes(m->server->keys, (int64_t)collection_count(m->c) - 1);
+	keyspace_delete(m->server->keys, &m->key, 0); /* at time 0 it cannot count as expired */
 }
 
 void
@@ -401,9 +401,7 @@ static void
 store_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)
 {
-	struct combine o = {.server = server,
-			    .operation = operation,
-			    .allocator = owner_of_key(server, &call->key)->data};
+	struct combine o = {.server = server, .operation = operation, .allocator = server->data};
 	if (!take_operands(&o, call, 2, call->argc, w))
 		return;
 	o.out = collection_create(o.allocator, VALUE_SET);

@@ -322,13 +322,13 @@ finish(struct sorting *s, struct resp_writer *w)
 	}
 	struct key key;
 	keyspace_key(s->server->keys, s->call->argv[s->order.stored_at], &key);
-	struct allocator *a = owner_of_key(s->server, &key)->data;
+	struct allocator *a = s->server->data;
 	struct collection *list = collection_create(a, VALUE_LIST);
 	if (list != NULL && put_results(s, a, list, w)) {
 		if (!members_store(s->server, &key, list, w))
 			return;
 		if (results > 0)
-			keyspace_count_changes(keys_of(s->server, &key), (int64_t)results - 1);
+			keyspace_count_changes(s->server->keys, (int64_t)results - 1);
 		resp_integer(w, (int64_t)results);
 		return;
 	}

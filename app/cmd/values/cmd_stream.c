@@ -127,7 +127,7 @@ cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 	uint64_t trimmed = trim_and_feed(&m, call, &o, &full);
 	if (o.idmp_at != 0)
 		idempotence_feed(&m, &once, o.id);
-	notify_done(m.key_owner, call->argv[1], trimmed > 0 ? DONE_XADD | DONE_XTRIM : DONE_XADD);
+	notify_done(m.server, call->argv[1], trimmed > 0 ? DONE_XADD | DONE_XTRIM : DONE_XADD);
 	reply_stream_id(o.id, w);
 }
 
@@ -149,7 +149,7 @@ cmd_xtrim(struct server *server, struct call *call, struct resp_writer *w)
 	m.changed = trim_and_feed(&m, call, &o, &full);
 	members_end(&m, w);
 	if (m.changed > 0)
-		notify_done(m.key_owner, call->argv[1], DONE_XTRIM);
+		notify_done(m.server, call->argv[1], DONE_XTRIM);
 	if (full)
 		reply_out_of_memory(w);
 	else
@@ -179,7 +179,7 @@ cmd_xdel(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	members_end(&m, w);
 	if (m.changed > 0)
-		notify_done(m.key_owner, call->argv[1], DONE_XDEL);
+		notify_done(m.server, call->argv[1], DONE_XDEL);
 	if (result == PUT_FULL)
 		reply_out_of_memory(w);
 	else
@@ -327,6 +327,6 @@ cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 	m.changed = 1;
 	m.quiet = true;
 	members_end(&m, w);
-	notify_done(m.key_owner, call->argv[1], DONE_XSETID);
+	notify_done(m.server, call->argv[1], DONE_XSETID);
 	resp_simple(w, "OK");
 }

@@ -60,7 +60,7 @@ static uint64_t
 trim_with_references(struct members *m, const struct stream_trim *trim, bool *full)
 {
 	struct allocator *a = members_allocator(m);
-	struct lazyfree *lazyfree = keyspace_lazyfree(m->key_owner->keys);
+	struct lazyfree *lazyfree = keyspace_lazyfree(m->server->keys);
 	struct stream_value *before = stream_ref(a, stream_of(m->c));
 	struct tree_cursor at;
 	*full = before == NULL;
@@ -157,7 +157,7 @@ stream_trim_as_told(struct members *m, const struct stream_options *o, bool *ful
 		return trim_acknowledged(m, &trim, full);
 	if (o->references == REFERENCES_DELETE && s->pending.count > 0)
 		return trim_with_references(m, &trim, full);
-	return stream_trim(members_allocator(m), keyspace_lazyfree(m->key_owner->keys), s, &trim,
+	return stream_trim(members_allocator(m), keyspace_lazyfree(m->server->keys), s, &trim,
 			   full);
 }
 
@@ -270,7 +270,7 @@ delete_all(struct deleter *d, struct resp_writer *w)
 	d->m.quiet = !d->deleted;
 	members_end(&d->m, w);
 	if (d->deleted)
-		notify_done(d->m.key_owner, key_of(&d->m), DONE_XDEL);
+		notify_done(d->m.server, key_of(&d->m), DONE_XDEL);
 }
 
 static void

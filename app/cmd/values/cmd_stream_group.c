@@ -82,7 +82,7 @@ end(struct members *m, unsigned done, struct resp_writer *w)
 	m->changed = 1;
 	if (!members_end(m, w))
 		return;
-	notify_done(m->key_owner, (struct span){m->key.at, m->key.len}, done);
+	notify_done(m->server, (struct span){m->key.at, m->key.len}, done);
 	resp_simple(w, "OK");
 }
 
@@ -149,7 +149,7 @@ destroy_group(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	struct stream_value *s = stream_of(m.c);
 	bool there = group_find(s, call->argv[3], &g);
-	if (there && !group_destroy(members_allocator(&m), keyspace_lazyfree(m.key_owner->keys), s,
+	if (there && !group_destroy(members_allocator(&m), keyspace_lazyfree(m.server->keys), s,
 				    call->argv[3])) {
 		reply_out_of_memory(w);
 		return;
@@ -159,8 +159,8 @@ destroy_group(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, there);
 	if (!there)
 		return;
-	notify_done(m.key_owner, call->argv[2], DONE_XGROUP_DESTROY);
-	watch_wake(m.key_owner, call->argv[2]); /* clients that wait for this group get an error */
+	notify_done(m.server, call->argv[2], DONE_XGROUP_DESTROY);
+	watch_wake(m.server, call->argv[2]); /* clients that wait for this group get an error */
 }
 
 static void
@@ -180,7 +180,7 @@ create_consumer(struct server *server, struct call *call, struct resp_writer *w)
 	m.changed = result == PUT_NEW;
 	members_end(&m, w);
 	if (result == PUT_NEW)
-		notify_done(m.key_owner, call->argv[2], DONE_XGROUP_CREATECONSUMER);
+		notify_done(m.server, call->argv[2], DONE_XGROUP_CREATECONSUMER);
 	resp_integer(w, result == PUT_NEW);
 }
 
@@ -198,14 +198,14 @@ delete_consumer(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	uint64_t pending = consumer_pending(s, c.number).left;
-	if (!consumer_delete(members_allocator(&m), keyspace_lazyfree(m.key_owner->keys), s, &g,
+	if (!consumer_delete(members_allocator(&m), keyspace_lazyfree(m.server->keys), s, &g,
 			     call->argv[4])) {
 		reply_out_of_memory(w);
 		return;
 	}
 	m.changed = 1;
 	members_end(&m, w);
-	notify_done(m.key_owner, call->argv[2], DONE_XGROUP_DELCONSUMER);
+	notify_done(m.server, call->argv[2], DONE_XGROUP_DELCONSUMER);
 	resp_integer(w, (int64_t)pending);
 }
 

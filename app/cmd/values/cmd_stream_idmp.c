@@ -224,7 +224,7 @@ cmd_xcfgset(struct server *server, struct call *call, struct resp_writer *w)
 	uint32_t max_ids = size.value != 0 ? size.value : s->idmp.max_ids;
 	m.changed = duration_s != s->idmp.duration_s || max_ids != s->idmp.max_ids;
 	if (m.changed > 0 &&
-	    !idmp_clear(members_allocator(&m), keyspace_lazyfree(m.key_owner->keys), s)) {
+	    !idmp_clear(members_allocator(&m), keyspace_lazyfree(m.server->keys), s)) {
 		reply_out_of_memory(w);
 		return;
 	}

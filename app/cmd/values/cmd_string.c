@@ -20,7 +20,7 @@ static bool
 put(struct server *server, const struct key *key, struct span value, uint64_t expire_ms,
     struct resp_writer *w)
 {
-	if (keyspace_put(keys_of(server, key), key, value, expire_ms) == KEY_OK)
+	if (keyspace_put(server->keys, key, value, expire_ms) == KEY_OK)
 		return true;
 	reply_out_of_memory(w);
 	return false;
@@ -39,17 +39,17 @@ cmd_get(struct server *server, struct call *call, struct resp_writer *w)
 /* This keeps the old value for the reply, which is written only once the new value is stored. */
 struct kept {
 	bool there;
-	struct server *key_owner;
+	struct allocator *data;
 	struct blob *blob; /* NULL: copied */
 	size_t len;
 	uint8_t bytes[ENTRY_INLINE_MAX];
 };
 
 static void
-keep(struct server *server, const struct key *key, const struct entry *e, struct kept *kept)
+keep(struct server *server, const struct entry *e, struct kept *kept)
 {
 	kept->there = e != NULL;
-	kept->key_owner = owner_of_key(server, key);
+	kept->data = server->data;
 	kept->blob = e != NULL ? entry_blob(e) : NULL;
 	if (kept->blob != NULL) {
 		blob_ref(kept->blob);
@@ -63,7 +63,7 @@ static void
 forget(struct kept *kept)
 {
 	if (kept->blob != NULL)
-		blob_release(kept->key_owner->data, kept->blob);
+		blob_release(kept->data, kept->blob);
 }
 
 static void
@@ -152,8 +152,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 	kept.there = false;
 	kept.blob = NULL;
 	if (o.flags & needs_old) {
-		struct entry *old =
-			keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+		struct entry *old = keyspace_find(server->keys, &call->key, server->unix_ms);
 		if (o.flags & SET_GET)
 			count_lookup(server, old, call->argv[1]);
 		if ((o.flags & (SET_GET | SET_IF)) &&
@@ -164,12 +163,11 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 			return;
 		}
 		if (o.flags & SET_GET)
-			keep(server, &call->key, old, &kept);
+			keep(server, old, &kept);
 		if ((o.flags & SET_KEEPTTL) && old != NULL)
 			expire_ms = entry_expire_ms(old);
 	}
-	if (keyspace_put(keys_of(server, &call->key), &call->key, call->argv[2], expire_ms) !=
-	    KEY_OK) {
+	if (keyspace_put(server->keys, &call->key, call->argv[2], expire_ms) != KEY_OK) {
 		forget(&kept);
 		reply_out_of_memory(w);
 		return;
@@ -183,7 +181,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_setnx(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms) != NULL)
+	if (keyspace_find(server->keys, &call->key, server->unix_ms) != NULL)
 		resp_integer(w, 0);
 	else if (put(server, &call->key, call->argv[2], 0, w))
 		resp_integer(w, 1);
@@ -219,7 +217,7 @@ cmd_getset(struct server *server, struct call *call, struct resp_writer *w)
 	const struct entry *old = find_first_key(server, call);
 	if (!check_type(old, VALUE_STRING, w))
 		return;
-	keep(server, &call->key, old, &kept);
+	keep(server, old, &kept);
 	if (put(server, &call->key, call->argv[2], 0, w))
 		reply_kept(server, &kept, w);
 	else
@@ -234,7 +232,7 @@ cmd_getdel(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	reply_value(server, e, w);
 	if (e != NULL)
-		keyspace_delete(keys_of(server, &call->key), &call->key, server->unix_ms);
+		keyspace_delete(server->keys, &call->key, server->unix_ms);
 }
 
 /* Replicas get the outcome, not the condition. */
@@ -242,7 +240,7 @@ static void
 delete_if(struct server *server, struct call *call, bool condition, struct resp_writer *w)
 {
 	if (condition) {
-		keyspace_delete(keys_of(server, &call->key), &call->key, server->unix_ms);
+		keyspace_delete(server->keys, &call->key, server->unix_ms);
 		feed_instead(server, (struct span[]){SPAN("DEL"), call->argv[1]}, 2);
 	}
 	resp_integer(w, condition);
@@ -296,7 +294,7 @@ cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!check_type(e, VALUE_STRING, w) || !set_take_expiry(server, call, &o, w))
 		return;
-	struct keyspace *ks = keys_of(server, &call->key);
+	struct keyspace *ks = server->keys;
 	if ((o.flags & SET_EXPIRE) && o.expire_ms <= server->unix_ms) {
 		reply_value(server, e, w);
 		keyspace_delete(ks, &call->key, server->unix_ms);
@@ -333,7 +331,7 @@ cmd_mget(struct server *server, struct call *call, struct resp_writer *w)
 		if (key == keys)
 			fetch_keys(server, &call->argv[i], keys,
 				   left < KEY_GROUP_MAX ? left : KEY_GROUP_MAX);
-		struct entry *e = keyspace_find(keys_of(server, key), key, server->unix_ms);
+		struct entry *e = keyspace_find(server->keys, key, server->unix_ms);
 		if (e != NULL)
 			keyspace_touch(server->keys, e);
 		count_lookup(server, e, call->argv[i]);
@@ -352,7 +350,7 @@ set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 			return false;
 		}
 		if (server->notices.classes != 0)
-			notify_count_write(owner_of_key(server, &key), call->argv[i]);
+			notify_count_write(server, call->argv[i]);
 	}
 	return true;
 }
@@ -449,15 +447,14 @@ length_allowed(struct server *server, uint64_t len, struct resp_writer *w)
 void
 cmd_append(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	size_t old = e != NULL ? entry_value(e).len : 0;
 	size_t len = old + call->argv[2].len;
 	if (!length_allowed(server, len, w))
 		return;
-	uint8_t *at =
-		keyspace_resize(keys_of(server, &call->key), &call->key, len, server->unix_ms);
+	uint8_t *at = keyspace_resize(server->keys, &call->key, len, server->unix_ms);
 	if (at == NULL) {
 		reply_out_of_memory(w);
 		return;
@@ -511,7 +508,7 @@ cmd_setrange(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR offset is out of range");
 		return;
 	}
-	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	size_t old = e != NULL ? entry_value(e).len : 0;
@@ -523,8 +520,7 @@ cmd_setrange(struct server *server, struct call *call, struct resp_writer *w)
 	if (!length_allowed(server, len, w))
 		return;
 	len = len < old ? old : len;
-	uint8_t *at =
-		keyspace_resize(keys_of(server, &call->key), &call->key, len, server->unix_ms);
+	uint8_t *at = keyspace_resize(server->keys, &call->key, len, server->unix_ms);
 	if (at == NULL) {
 		reply_out_of_memory(w);
 		return;
@@ -540,7 +536,7 @@ add(struct server *server, struct call *call, int64_t by, struct resp_writer *w)
 {
 	int64_t value = 0;
 	char text[NUMBER_SIZE_MAX];
-	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	struct span old = e != NULL ? entry_value(e) : SPAN("0");
@@ -594,7 +590,7 @@ cmd_incrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	char text[FLOAT_TEXT_MAX];
 	long double value, by;
-	struct entry *e = keyspace_find(keys_of(server, &call->key), &call->key, server->unix_ms);
+	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	struct span old = e != NULL ? entry_value(e) : SPAN("0");

@@ -534,7 +534,7 @@ cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 	if (!check_type(e, VALUE_ZSET, w))
 		return;
 	settle(&r, from);
-	struct allocator *a = owner_of_key(server, &call->key)->data;
+	struct allocator *a = server->data;
 	struct collection *to = collection_create(a, VALUE_ZSET);
 	bool full = to == NULL;
 	if (r.length > 0)

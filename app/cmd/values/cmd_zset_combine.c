@@ -329,7 +329,7 @@ combine(struct merge m, struct call *call, bool stored, struct resp_writer *w)
 	if (take_words(&m, call, at + 1 + m.count, stored, w)) {
 		if (m.operation != OPERATION_DIFF)
 			sort(m.sources, m.count, sizeof(*m.sources), compare_sizes, NULL);
-		m.allocator = stored ? owner_of_key(m.server, &call->key)->data : a;
+		m.allocator = stored ? m.server->data : a;
 		m.out = m.counts ? NULL : collection_create(m.allocator, VALUE_ZSET);
 		m.full = !m.counts && m.out == NULL;
 		if (!m.full && m.operation == OPERATION_UNION)

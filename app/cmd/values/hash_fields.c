@@ -19,7 +19,7 @@ hash_see(struct server *server, struct call *call, enum value_type type, struct 
 		return false;
 	if (!hash_has_times(v->c) || field_times_over(v->c, server->unix_ms) == 0)
 		return true;
-	v->owner = owner_of_key(server, &call->key)->data;
+	v->owner = server->data;
 	v->c = field_times_live(v->owner, &server->rules, v->c, server->unix_ms);
 	if (v->c == NULL)
 		reply_out_of_memory(w);
@@ -36,9 +36,9 @@ hash_see_end(struct hash_view *v)
 /* ---- expiring ---- */
 
 static void
-count_expired(struct server *key_owner, uint64_t fields)
+count_expired(struct server *server, uint64_t fields)
 {
-	key_owner->counters.expired_fields += fields;
+	server->counters.expired_fields += fields;
 }
 
 /* Deletes the field if it has expired. Returns false if there is no memory. */
@@ -57,7 +57,7 @@ expire_field(struct members *m, struct span name)
                               name
         },
 		     3);
-	count_expired(m->key_owner, 1);
+	count_expired(m->server, 1);
 	return true;
 }
 
@@ -68,16 +68,15 @@ end_expiring(struct members *m)
 	struct span key = {m->key.at, m->key.len};
 	bool gone = collection_count(m->c) == 0;
 	if (gone) {
-		keyspace_delete(m->key_owner->keys, &m->key, 0);
-		m->key_owner->ended_hashes++;
+		keyspace_delete(m->server->keys, &m->key, 0);
+		m->server->ended_hashes++;
 		m->entry = NULL;
 		m->c = NULL;
 	} else {
-		keyspace_edited(m->key_owner->keys, m->entry, 0);
-		keyspace_note_fields(m->key_owner->keys, &m->key, m->entry,
-				     field_times_first(m->c));
+		keyspace_edited(m->server->keys, &m->key, m->entry, 0);
+		keyspace_note_fields(m->server->keys, &m->key, m->entry, field_times_first(m->c));
 	}
-	notify_fields_expired(m->key_owner, NOTIFY_HASH, key, gone);
+	notify_fields_expired(m->server, NOTIFY_HASH, key, gone);
 }
 
 bool
@@ -120,7 +119,7 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 		removed += !full;
 	}
 	feed_words_end(server, &words);
-	keyspace_edited(server->keys, entry, removed);
+	keyspace_edited(server->keys, key, entry, removed);
 	count_expired(server, removed);
 	notify_fields_expired(server, NOTIFY_EXPIRED, name, collection_count(c) == 0);
 	if (collection_count(c) == 0)

@@ -30,14 +30,13 @@ members_begin(struct server *server, struct span name, enum value_type type, str
 {
 	*m = (struct members){.server = server};
 	keyspace_key(server->keys, name, &m->key);
-	m->key_owner = owner_of_key(server, &m->key);
-	m->entry = keyspace_find(m->key_owner->keys, &m->key, server->unix_ms);
+	m->entry = keyspace_find(m->server->keys, &m->key, server->unix_ms);
 	if (!check_type(m->entry, type, w))
 		return false;
 	if (m->entry == NULL)
 		return true;
 	m->c = entry_collection(m->entry);
-	keyspace_edit(m->key_owner->keys, &m->key);
+	keyspace_edit(m->server->keys, &m->key);
 	return true;
 }
 
@@ -54,7 +53,7 @@ members_make(struct members *m, enum value_type type, struct resp_writer *w)
 bool
 members_end(struct members *m, struct resp_writer *w)
 {
-	struct keyspace *ks = m->key_owner->keys;
+	struct keyspace *ks = m->server->keys;
 	if (m->c == NULL)
 		return true;
 	bool empty = collection_is_void(m->c);
@@ -67,7 +66,7 @@ members_end(struct members *m, struct resp_writer *w)
 	}
 	if (m->entry != NULL && !empty) {
 		if (m->changed > 0 || m->touched)
-			keyspace_edited(ks, m->entry, m->changed);
+			keyspace_edited(ks, &m->key, m->entry, m->changed);
 		if (m->c->timed)
 			keyspace_note_fields(ks, &m->key, m->entry, field_times_first(m->c));
 		return true;
@@ -89,13 +88,12 @@ bool
 members_store(struct server *server, const struct key *key, struct collection *c,
 	      struct resp_writer *w)
 {
-	struct server *key_owner = owner_of_key(server, key);
 	if (collection_is_void(c)) {
-		collection_destroy(key_owner->data, c);
-		keyspace_delete(key_owner->keys, key, server->unix_ms);
+		collection_destroy(server->data, c);
+		keyspace_delete(server->keys, key, server->unix_ms);
 		return true;
 	}
-	if (keyspace_put_collection(key_owner->keys, key, c, 0) == KEY_OK)
+	if (keyspace_put_collection(server->keys, key, c, 0) == KEY_OK)
 		return true;
 	reply_out_of_memory(w);
 	return false;

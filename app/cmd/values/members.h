@@ -13,7 +13,7 @@
 #include "app/store/collection.h"
 
 struct members {
-	struct server *server, *key_owner; /* the second has the key and its memory */
+	struct server *server;
 	struct key key;
 	struct entry *entry;  /* NULL: the key is new */
 	struct collection *c; /* NULL: there is none */
@@ -25,13 +25,13 @@ struct members {
 static inline struct allocator *
 members_allocator(const struct members *m)
 {
-	return m->key_owner->data;
+	return m->server->data;
 }
 
 static inline const struct collection_rules *
 members_rules(const struct members *m)
 {
-	return &m->key_owner->rules;
+	return &m->server->rules;
 }
 
 /* Sets *c to the first key's collection, or to NULL if there is no such key. If the key has another

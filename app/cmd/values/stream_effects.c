@@ -23,8 +23,8 @@ see_consumer(const struct members *m, const struct group_place *g, struct span n
 		return consumer_store(a, s, &g->group, name, c) ? PUT_OLD : PUT_FULL;
 	if (consumer_create(a, s, &g->group, name, c) != PUT_NEW)
 		return PUT_FULL;
-	keyspace_count_changes(m->key_owner->keys, 1);
-	notify_done(m->key_owner, g->key, DONE_XGROUP_CREATECONSUMER);
+	keyspace_count_changes(m->server->keys, 1);
+	notify_done(m->server, g->key, DONE_XGROUP_CREATECONSUMER);
 	return PUT_NEW;
 }
 

@@ -8,7 +8,6 @@
 #include "app/cmd/values/rdb_value.h"
 #include "app/store/blob.h"
 #include "app/store/field_times.h"
-#include "app/store/key_lock.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
@@ -37,7 +36,7 @@ enum stage { STAGE_AUTH, STAGE_SELECT, STAGE_KEYS, STAGE_END };
 struct transfer {
 	struct server *server;
 	struct transfer_order order;
-	struct key_lock *key_lock;
+	struct watch *watches; /* of the keys that were found */
 	uint32_t found;
 	/* sending */
 	enum stage stage; /* of the command that is laid out next */
@@ -109,21 +108,26 @@ is_unanswered(const struct transfer *t, uint32_t key)
 	return t->states[key] == KEY_SENT || t->states[key] == KEY_OFFERED;
 }
 
-/* Finds and locks the keys that exist here. */
-static void
+/* Finds the keys that exist here, and marks them as moving. Returns false without memory. */
+static bool
 find_keys(struct transfer *t)
 {
 	struct server *server = t->server;
-	for (uint32_t i = 0; i < t->order.count; i++) {
+	bool fine = true;
+	for (uint32_t i = 0; i < t->order.count && fine; i++) {
 		struct key key;
 		keyspace_key(server->keys, t->order.keys[i], &key);
 		bool here = keyspace_find(server->keys, &key, server->unix_ms) != NULL;
 		t->found += here;
 		if (here)
-			key_lock_add(t->key_lock, key.hash);
+			fine = watch_add(server, &t->watches, &key);
 		else
 			set_key(t, i, KEY_OVER);
 	}
+	for (const struct watch *w = t->watches; w != NULL; w = w->next)
+		atomic_fetch_add(&w->key->transfers, 1);
+	atomic_fetch_add(&server->group->transfers, 1);
+	return fine;
 }
 
 struct transfer *
@@ -132,19 +136,17 @@ transfer_create(struct server *server, const struct transfer_order *order)
 	struct allocator *a = server->allocator;
 	size_t payload_size = rdb_dump_string_size_max(TRANSFER_WHOLE_MAX);
 	size_t size = sizeof(struct transfer) + order->count + payload_size + TRANSFER_WHOLE_MAX;
-	struct key_lock *key_lock = key_lock_create(a, order->count);
-	struct transfer *t = key_lock != NULL ? a->alloc(a, size) : NULL;
-	if (t == NULL) {
-		key_lock_free(a, key_lock);
+	struct transfer *t = a->alloc(a, size);
+	if (t == NULL)
 		return NULL;
-	}
-	*t = (struct transfer){
-		.server = server, .order = *order, .key_lock = key_lock, .size = size};
+	*t = (struct transfer){.server = server, .order = *order, .size = size};
 	memset(t->states, KEY_WAITS, order->count);
 	t->payload = t->states + order->count;
 	t->scratch = t->payload + payload_size;
-	find_keys(t);
-	SLIST_INSERT_HEAD(&server->key_locks, key_lock, link);
+	if (!find_keys(t)) {
+		transfer_free(t);
+		return NULL;
+	}
 	transfer_begin(t, TRANSFER_DB_UNKNOWN);
 	return t;
 }
@@ -162,9 +164,11 @@ transfer_free(struct transfer *t)
 {
 	struct server *server = t->server;
 	release_blob(t);
-	SLIST_REMOVE(&server->key_locks, t->key_lock, key_lock, link);
-	server->released = true;
-	key_lock_free(server->allocator, t->key_lock);
+	for (const struct watch *w = t->watches; w != NULL; w = w->next)
+		atomic_fetch_sub(&w->key->transfers, 1);
+	watches_release(server, t->watches);
+	atomic_fetch_sub(&server->group->transfers, 1);
+	atomic_fetch_add(&server->group->transfers_ended, 1);
 	server->allocator->release(server->allocator, t, t->size);
 }
 
@@ -399,7 +403,8 @@ payload_version(const struct transfer *t, const struct entry *e)
 	return first == RDB_VERSION_VALKEY ? RDB_VERSION_FIELD_TTLS : RDB_VERSION_VALKEY;
 }
 
-/* Prepares the command for the next key that still exists. Returns false if there is none. */
+/* Prepares the command for the next key that still exists. Returns false if there is none, or if
+ * its slot is busy. */
 static bool
 lay_out_key(struct transfer *t)
 {
@@ -409,6 +414,8 @@ lay_out_key(struct transfer *t)
 		if (t->states[t->next_key] != KEY_WAITS)
 			continue;
 		keyspace_key(server->keys, t->order.keys[t->next_key], &key);
+		if (!server_lock(server, key.slot))
+			return false;
 		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
 		release_blob(t);
 		if (e != NULL && e->type != VALUE_STRING) {
@@ -446,7 +453,8 @@ lay_out(struct transfer *t)
 	case STAGE_KEYS:
 		if (lay_out_key(t))
 			return true;
-		set_stage(t, STAGE_END);
+		if (t->next_key == t->order.count)
+			set_stage(t, STAGE_END);
 		return false;
 	case STAGE_END:
 		return false;
@@ -603,14 +611,18 @@ transfer_result(const struct transfer *t)
 
 /* ---- afterwards ---- */
 
-static void
+/* Returns false if the key's slot is busy. */
+static bool
 delete_key(struct transfer *t, struct span name)
 {
 	struct server *server = t->server;
 	struct key key;
 	keyspace_key(server->keys, name, &key);
+	if (!server_lock(server, key.slot))
+		return false;
 	if (keyspace_delete(server->keys, &key, server->unix_ms))
 		feed_delete(server, name);
+	return true;
 }
 
 static void
@@ -631,10 +643,9 @@ transfer_settle(struct transfer *t, unsigned max)
 	for (; t->settled_key < t->answered_key; t->settled_key++) {
 		if (t->states[t->settled_key] != KEY_ACKNOWLEDGED)
 			continue;
-		if (deleted == max)
+		if (deleted == max ||
+		    (!t->order.copy && !delete_key(t, t->order.keys[t->settled_key])))
 			return false;
-		if (!t->order.copy)
-			delete_key(t, t->order.keys[t->settled_key]);
 		set_key(t, t->settled_key, KEY_OVER);
 		deleted++;
 	}

@@ -1,8 +1,8 @@
 /* app/cmd/values/transfer.h - the keys of one MIGRATE on their way: what is sent, what the
  * replies mean, what is deleted.
  *
- *     transfer_create()              finds which of the keys are here, and locks them
- *                                    (app/store/key_lock.h)
+ *     transfer_create()              finds which of the keys are here, and marks them as moving
+ *                                    (app/cmd/watch.h)
  *     transfer_write()  --> bytes    [AUTH] [SELECT] RESTORE key ttl payload ..., as far as there
  *                                    is room
  *     transfer_read()   <-- bytes    one reply for each, in order
@@ -17,7 +17,7 @@
  *     later -ASK brings back to life.
  * U3  A key that is deleted meanwhile (expired, evicted, FLUSHALL, slot lost) is passed over if it
  *     has not been sent yet. Otherwise the target has it, as if it had moved first.
- * U4  Key names are not copied. A transfer needs 17 to 33 bytes for each key, and a buffer for one
+ * U4  A transfer needs a watch for each key, and a buffer for one
  *     payload of TRANSFER_WHOLE_MAX. Longer strings are sent from where they are, piece by piece; a
  *     collection is written out whole before it is sent.
  * U5  When the connection breaks, keys without a reply are kept here. As with Redis, they may be at
@@ -26,7 +26,9 @@
  *     sent as rdb-field-ttl-format says. If the target refuses it, it is sent in the other format
  *     after all other keys have been settled, so transfer_is_sent() can become false again.
  *
- * Only the lcore that owns the keys uses a transfer. The caller has the connection and the timer.
+ * Only the client's lcore uses a transfer. The caller has the connection and the timer.
+ * transfer_write() and transfer_settle() lock slots as they need them, and stop at a busy one. The
+ * caller unlocks.
  */
 #pragma once
 #include <stdbool.h>
@@ -65,7 +67,8 @@ enum transfer_end {
 
 const char *transfer_end_name(enum transfer_end end);
 
-/* Locks those of the keys that exist, until transfer_free(). Returns NULL without memory. */
+/* Marks those of the keys that exist as moving, until transfer_free(). Returns NULL without
+ * memory. */
 struct transfer *transfer_create(struct server *server, const struct transfer_order *order);
 void transfer_free(struct transfer *t);
 const struct transfer_order *transfer_order(const struct transfer *t);
@@ -75,7 +78,8 @@ uint32_t transfer_found(const struct transfer *t);
 /* Starts sending on a new or reused connection, which has database db selected, or
  * TRANSFER_DB_UNKNOWN. Commands that were sent before and not answered are sent again. */
 void transfer_begin(struct transfer *t, int64_t db);
-/* Writes the next bytes to send, at most room, and returns their number; 0: all are sent. */
+/* Writes the next bytes to send, at most room, and returns their number. 0: all are sent, or a
+ * slot is busy. */
 size_t transfer_write(struct transfer *t, uint8_t *at, size_t room);
 /* Consumes the target's replies. Returns false if one is neither a status nor an error, or if they
  * are too many. */

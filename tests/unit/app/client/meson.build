@@ -4,11 +4,6 @@ test('unit/client_remote_call',
     include_directories: root, override_options: quick, dependencies: [cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
-test('unit/client_remote_batch',
-  executable('test_client_remote_batch', 'test_remote_batch.c', '../../../../app/client/remote_batch.c',
-    '../../../../app/client/remote_call.c', include_directories: root, override_options: quick, dependencies: [cmd_dep, check], c_args: march),
-  suite: 'unit', protocol: 'exitcode', timeout: 60)
-
 test('unit/client_messages',
   executable('test_client_messages', 'test_messages.c', '../../../../app/client/messages.c', '../../../../app/client/remote_call.c', include_directories: root,
     override_options: quick, dependencies: [cmd_dep, check], c_args: march),

@@ -1,0 +1,258 @@
+/* app/cmd/values/cmd_walk.c - commands about all keys: KEYS, SCAN, RANDOMKEY and DBSIZE. At an
+ * lcore's own port they see only the slots that are announced for that port. */
+#include "app/cmd/command.h"
+#include "proto/base/crc16.h"
+#include "proto/base/glob.h"
+#include "proto/base/number.h"
+
+#define SCAN_COUNT             10
+#define SCAN_BUCKETS_PER_COUNT 10  /* bounds a SCAN over empty buckets */
+#define RANDOM_TRIES           100 /* expired keys that RANDOMKEY draws, as on a replica of Redis */
+/* A scan deletes at most so many expired keys, and leaves the rest to active expiry. */
+#define GONE_MAX 64u
+/* A cursor of SCAN is a slot's own cursor * SLOT_COUNT + the slot. This bit above them stands for
+ * the start of slot 0, since 0 would end the scan. */
+#define CURSOR_AT_START (UINT64_C(1) << 46)
+
+static bool
+is_shown(const struct server *server, const struct call *call, uint32_t slot)
+{
+	return (call->session->flags & SESSION_ONE_LCORE) == 0 ||
+	       member_of_port(server->group, slot) == server->member;
+}
+
+/* Returns the first slot from this one on that has keys for the call, or SLOT_COUNT. */
+static uint32_t
+next_slot(const struct server *server, const struct call *call, uint32_t slot)
+{
+	while ((slot = keyspace_next_slot(server->keys, slot)) < SLOT_COUNT &&
+	       !is_shown(server, call, slot))
+		slot++;
+	return slot;
+}
+
+struct walk {
+	struct server *server;
+	struct span pattern;
+	bool all, typed;
+	struct span type;           /* the option TYPE, if typed */
+	uint64_t seen, found;       /* found: those that match pattern and type */
+	struct span gone[GONE_MAX]; /* expired keys that the walk has met */
+	size_t gone_count;
+	struct resp_writer *w; /* not NULL: write, else only count */
+};
+
+static void
+visit(void *owner, const struct entry *e)
+{
+	struct walk *walk = owner;
+	walk->seen++;
+	if (entry_has_expired(e, walk->server->unix_ms)) {
+		if (walk->gone_count < GONE_MAX)
+			walk->gone[walk->gone_count++] = entry_key(e);
+		return;
+	}
+	if (walk->typed && !span_is(walk->type, value_type_name(e->type)))
+		return;
+	if (!walk->all && !glob_match(walk->pattern, entry_key(e), false))
+		return;
+	if (walk->w != NULL)
+		resp_bulk(walk->w, entry_key(e));
+	walk->found++;
+}
+
+static void
+walk_all(struct walk *walk, const struct call *call)
+{
+	for (uint32_t slot = 0; (slot = next_slot(walk->server, call, slot)) < SLOT_COUNT; slot++)
+		keyspace_slot_visit(walk->server->keys, (uint16_t)slot, visit, walk);
+}
+
+/* The keys are walked twice, because the count precedes the names. */
+void
+cmd_keys(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct span pattern = call->argv[1];
+	struct walk walk = {.server = server,
+			    .pattern = pattern,
+			    .all = pattern.len == 1 && pattern.at[0] == '*'};
+	walk_all(&walk, call);
+	resp_array(w, walk.found);
+	walk.w = w;
+	walk_all(&walk, call);
+}
+
+static bool
+take_scan_options(struct call *call, struct walk *walk, int64_t *count, struct resp_writer *w)
+{
+	for (uint32_t i = 2; i < call->argc; i += 2) {
+		bool last = i + 1 == call->argc;
+		if (!last && span_is(call->argv[i], "count")) {
+			if (!take_integer(call->argv[i + 1], count, w))
+				return false;
+			if (*count >= 1)
+				continue;
+		} else if (!last && span_is(call->argv[i], "match")) {
+			walk->pattern = call->argv[i + 1];
+			walk->all = walk->pattern.len == 1 && walk->pattern.at[0] == '*';
+			continue;
+		} else if (!last && span_is(call->argv[i], "type")) {
+			walk->typed = true;
+			walk->type = call->argv[i + 1];
+			continue;
+		}
+		resp_error(w, ERROR_SYNTAX);
+		return false;
+	}
+	return true;
+}
+
+bool
+take_cursor(struct span word, uint64_t *cursor)
+{
+	size_t i = 0, end = 0;
+	*cursor = 0;
+	while (end < word.len && word.at[end] != '\0')
+		end++;
+	bool minus = end > 0 && word.at[0] == '-';
+	if (end > 0 && (minus || word.at[0] == '+'))
+		i = 1;
+	if (i == end)
+		return i == 0;
+	for (; i < end; i++) {
+		unsigned digit = word.at[i] - '0';
+		if (digit > 9 || __builtin_mul_overflow(*cursor, 10, cursor) ||
+		    __builtin_add_overflow(*cursor, digit, cursor))
+			return false;
+	}
+	*cursor = minus ? -*cursor : *cursor;
+	return true;
+}
+
+struct scan {
+	uint32_t slot, cursor; /* within the slot */
+};
+
+/* Moves the scan to a slot that has keys, unless it is in one. Returns false at the end. */
+static bool
+seek(const struct server *server, const struct call *call, struct scan *at)
+{
+	uint32_t slot = next_slot(server, call, at->slot);
+	if (slot != at->slot)
+		*at = (struct scan){slot, 0};
+	return slot < SLOT_COUNT;
+}
+
+/* Visits one bucket of a locked slot. */
+static void
+step(struct walk *walk, struct scan *at)
+{
+	at->cursor = keyspace_scan(walk->server->keys, (uint16_t)at->slot, at->cursor, visit, walk);
+	at->slot += at->cursor == 0;
+}
+
+/* Writes the keys that the first walk has counted. Its slots are still locked. Any other that has
+ * keys now was empty then. */
+static void
+write_found(struct walk *walk, const struct call *call, struct scan at, struct resp_writer *w)
+{
+	uint64_t seen = walk->seen;
+	resp_array(w, walk->found);
+	walk->w = w;
+	walk->seen = walk->gone_count = 0;
+	while (walk->seen < seen && seek(walk->server, call, &at)) {
+		if (keyspace_holds(walk->server->keys, at.slot))
+			step(walk, &at);
+		else
+			at = (struct scan){at.slot + 1, 0};
+	}
+}
+
+/* A scan ends early at a busy slot, and the client's next call goes on there. */
+void
+cmd_scan(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct walk walk = {.server = server, .all = true};
+	int64_t count = SCAN_COUNT, buckets;
+	uint64_t cursor;
+	char text[NUMBER_SIZE_MAX];
+	if (!take_cursor(call->argv[1], &cursor)) {
+		resp_error(w, "ERR invalid cursor");
+		return;
+	}
+	if (!take_scan_options(call, &walk, &count, w))
+		return;
+	if (__builtin_mul_overflow(count, SCAN_BUCKETS_PER_COUNT, &buckets))
+		buckets = INT64_MAX;
+	const struct scan from = {cursor % SLOT_COUNT, (uint32_t)(cursor / SLOT_COUNT)};
+	struct scan at = from;
+	while (seek(server, call, &at) && buckets-- > 0 && walk.seen < (uint64_t)count &&
+	       server_lock(server, at.slot))
+		step(&walk, &at);
+	cursor = (uint64_t)at.cursor * SLOT_COUNT + at.slot;
+	cursor = at.slot == SLOT_COUNT ? 0 : cursor == 0 ? CURSOR_AT_START : cursor;
+	resp_array(w, 2);
+	resp_bulk(w, (struct span){(const uint8_t *)text, number_format_unsigned(cursor, text)});
+	write_found(&walk, call, from, w);
+	for (size_t i = 0; i < walk.gone_count; i++)
+		find_key(server, walk.gone[i]); /* which deletes it */
+}
+
+/* Returns the first key from a random slot on that has not expired at now_ms, or NULL. */
+static const struct entry *
+first_live(struct server *server, const struct call *call, uint64_t now_ms)
+{
+	const struct entry *e = NULL;
+	uint32_t first = (uint32_t)prng_below(&server->prng, SLOT_COUNT);
+	for (uint32_t n = 0; n < SLOT_COUNT && e == NULL; n++) {
+		uint16_t slot = (first + n) % SLOT_COUNT;
+		if (is_shown(server, call, slot))
+			e = keyspace_any_live(server->keys, slot, &server->prng, now_ms);
+	}
+	return e;
+}
+
+/*
+ * Returns a random key, or NULL if all have expired. Only the first RANDOM_TRIES expired ones are
+ * deleted on the way: replicas and subscribers get a message for each. Where they are kept, on a
+ * replica and during a pause, one of them is returned if there is no other, as by a replica of
+ * Redis.
+ */
+static const struct entry *
+random_key(struct server *server, const struct call *call)
+{
+	const struct entry *e;
+	for (unsigned tries = 0; tries < RANDOM_TRIES; tries++) {
+		e = keyspace_sample(server->keys, false, &server->prng);
+		if (e == NULL)
+			return NULL;
+		if (entry_has_expired(e, server->unix_ms))
+			find_key(server, entry_key(e)); /* which deletes it */
+		else if (is_shown(server, call, key_slot(entry_key_at(e), e->key_len)))
+			return e;
+	}
+	e = first_live(server, call, server->unix_ms);
+	return e == NULL && keyspace_keeps_expired(server->keys) ? first_live(server, call, 0) : e;
+}
+
+void
+cmd_randomkey(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct entry *e = random_key(server, call);
+	if (e != NULL)
+		resp_bulk(w, entry_key(e));
+	else
+		resp_null(w);
+}
+
+void
+cmd_dbsize(struct server *server, struct call *call, struct resp_writer *w)
+{
+	uint64_t count = 0;
+	if ((call->session->flags & SESSION_ONE_LCORE) == 0)
+		count = keyspace_count(server->keys);
+	else
+		for (uint32_t slot = 0; (slot = next_slot(server, call, slot)) < SLOT_COUNT; slot++)
+			count += keyspace_slot_count(server->keys, (uint16_t)slot);
+	resp_integer(w, (int64_t)count);
+}

@@ -1,0 +1,123 @@
+/* app/store/keyspace_lock.c - a lock is its holder's number in the state word of the slot's table,
+ * so it costs no further cache line. Unlocking is a plain store. */
+#include "app/store/keyspace_lock.h"
+
+#include "app/store/keyspace_internal.h"
+#include "proto/base/compiler.h"
+
+#define SPINS_MAX 64u /* of about 30 ns each */
+
+static inline void
+pause_core(void)
+{
+#if defined(__x86_64__)
+	__builtin_ia32_pause();
+#elif defined(__aarch64__)
+	__asm__ volatile("isb");
+#endif
+}
+
+ALWAYS_INLINE bool
+keyspace_needs_locks(const struct keyspace *ks)
+{
+	return ks->needs_locks;
+}
+
+ALWAYS_INLINE void
+keyspace_interleave(const struct keyspace *ks, enum lock_moment moment)
+{
+	if (__builtin_expect(ks->watch != NULL && ks->watch->interleave != NULL, 0))
+		ks->watch->interleave(ks->watch->owner, moment);
+}
+
+ALWAYS_INLINE bool
+keyspace_holds(const struct keyspace *ks, uint32_t slot)
+{
+	return holds(ks, slot);
+}
+
+unsigned
+keyspace_holder(const struct keyspace *ks, uint32_t slot)
+{
+	return state_of(&ks->tables[slot]) & STATE_HOLDER;
+}
+
+static ALWAYS_INLINE bool
+take(struct keyspace *ks, uint32_t slot, uint32_t state, unsigned flags)
+{
+	uint32_t obstacles = flags & LOCK_YIELDS ? STATE_HOLDER | STATE_WANTED : STATE_HOLDER;
+	uint32_t taken = (flags & LOCK_URGENT ? state & ~STATE_WANTED : state) | (ks->index + 1);
+	if ((state & obstacles) != 0 ||
+	    !atomic_compare_exchange_strong_explicit(&ks->tables[slot].state, &state, taken,
+						     memory_order_acquire, memory_order_relaxed))
+		return false;
+	ks->held[ks->held_count++] = (uint16_t)slot;
+	keyspace_interleave(ks, AFTER_LOCK);
+	return true;
+}
+
+static NOINLINE bool
+spin(struct keyspace *ks, uint32_t slot, unsigned flags)
+{
+	for (unsigned spins = 0; spins < SPINS_MAX; spins++) {
+		pause_core();
+		uint32_t state = state_of(&ks->tables[slot]);
+		if (take(ks, slot, state, flags))
+			return true;
+		if ((state & STATE_WANTED) && (flags & LOCK_YIELDS))
+			break;
+	}
+	return false;
+}
+
+ALWAYS_INLINE bool
+keyspace_lock(struct keyspace *ks, uint32_t slot, unsigned flags)
+{
+	if (!ks->needs_locks)
+		return true;
+	uint32_t state = state_of(&ks->tables[slot]);
+	return (state & STATE_HOLDER) == ks->index + 1 || take(ks, slot, state, flags) ||
+	       ((flags & LOCK_SPINS) && spin(ks, slot, flags));
+}
+
+/* The holder's next store may overwrite the mark. It is then set again by the next call. */
+bool
+keyspace_may_lock(struct keyspace *ks, uint32_t slot, bool urgent)
+{
+	uint32_t state = state_of(&ks->tables[slot]);
+	if ((state & STATE_HOLDER) == 0)
+		return urgent || (state & STATE_WANTED) == 0;
+	if (urgent && (state & STATE_WANTED) == 0)
+		atomic_fetch_or_explicit(&ks->tables[slot].state, STATE_WANTED,
+					 memory_order_relaxed);
+	return false;
+}
+
+ALWAYS_INLINE uint32_t
+keyspace_locks_held(const struct keyspace *ks)
+{
+	return ks->held_count;
+}
+
+ALWAYS_INLINE void
+keyspace_unlock(struct keyspace *ks, uint32_t keep)
+{
+	if (ks->held_count <= keep)
+		return;
+	keyspace_interleave(ks, BEFORE_UNLOCK);
+	keyspace_publish(ks);
+	while (ks->held_count > keep) {
+		struct table *t = &ks->tables[ks->held[--ks->held_count]];
+		atomic_store_explicit(&t->state, state_of(t) & ~STATE_HOLDER, memory_order_release);
+	}
+}
+
+void
+keyspace_set_exclusive(struct keyspace *ks, bool exclusive)
+{
+	struct shared_keys *shared = ks->shared;
+	for (unsigned i = 0; i < shared->view_count; i++) {
+		keyspace_publish(shared->views[i]);
+		shared->views[i]->needs_locks = !exclusive && shared->view_count > 1;
+	}
+}
