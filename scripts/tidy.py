@@ -57,7 +57,7 @@ INCLUDES = {
     "app/env/": PROTO + ("app/store/", "app/config/"),
     "app/net/": PROTO + ("app/store/",),
     "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/"),
-    "app/ipc/": PROTO + ("app/env/",),
+    "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
     "app/client/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/ipc/"),
     "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/"),
     "app/serve/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/", "app/repl/"),

@@ -26,6 +26,7 @@
 #include "app/cmd/blocked_client.h"
 #include "app/cmd/gather.h"
 #include "app/cmd/server.h"
+#include "app/ipc/part.h"
 #include "app/store/allocator.h"
 #include "proto/resp/writer.h"
 
@@ -34,26 +35,6 @@
 #define REMOTE_PART          ((size_t)16 * 1024)
 
 struct client;
-
-struct remote_part { /* a piece of the replies */
-	struct remote_part *next;
-	struct span bytes;
-	unsigned lcore; /* the lcore that made the part, and frees it */
-	struct allocator *allocator;
-	void (*release)(void *owner, void *object); /* NULL: bytes follow the part */
-	void *owner, *object;
-	size_t size; /* of the part's memory */
-	/* Only snapshots use the rest (snapshot.c). These have the snapshot's number on that lcore,
-	 * and say whether the last record continues in the lcore's next part. */
-	uint32_t snapshot;
-	bool goes_on;
-	bool functions;   /* it contains function libraries, and no keys */
-	uint32_t sharers; /* how many replicas besides one still need its bytes */
-};
-
-struct remote_parts { /* in order */
-	struct remote_part *first, *last;
-};
 
 struct remote_call {
 	STAILQ_ENTRY(remote_call) link; /* in the list where it waits */
@@ -102,11 +83,3 @@ bool remote_call_add(struct remote_call *remote_call, const struct call *call);
  * into the remote call, and then into parts from allocator. */
 void remote_call_open(struct remote_call *remote_call, unsigned lcore, struct allocator *allocator);
 void remote_call_close(struct remote_call *remote_call);
-/* Returns an empty part that belongs to lcore and has room for so many bytes, or NULL without
- * memory. */
-struct remote_part *remote_part_create(struct allocator *allocator, unsigned lcore, size_t room);
-void remote_parts_add(struct remote_parts *parts, struct remote_part *part);
-/* Moves all parts of more to the end of parts. */
-void remote_parts_join(struct remote_parts *parts, struct remote_parts *more);
-/* Frees a part and releases the value that it refers to. Only part->lcore may call it (Q4). */
-void remote_part_free(struct remote_part *part);
