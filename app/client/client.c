@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/cmd/command.h"
+#include "app/store/blob.h"
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
@@ -91,7 +93,8 @@ client_moves(struct session *session)
 {
 	struct client *client = client_of_session(session);
 	uint64_t before = client->moved;
-	client->moved = (uint64_t)client->input_len << 32 | conn_queued(client->conn);
+	client->moved = (uint64_t)(client->input_len + client->blob_filled) << 32 |
+			conn_queued(client->conn);
 	return client->remote_call != NULL || client->parking == PARK_WAITS ||
 	       client->moved != before;
 }
@@ -227,6 +230,28 @@ client_source(struct client *client)
 }
 
 static void
+count_input(struct client *client)
+{
+	const struct blob *blob = client->session.long_argument;
+	size_t size = client->input_size + (blob != NULL ? blob->len : 0);
+	client->session.input_buffered = size;
+	if (size > client->largest->input)
+		client->largest->input = size;
+}
+
+static void
+long_argument_free(struct client *client)
+{
+	struct session *session = &client->session;
+	if (session->long_argument == NULL)
+		return;
+	blob_release(session->blob_allocator, session->long_argument);
+	session->long_argument = NULL;
+	client->blob_filled = 0;
+	count_input(client);
+}
+
+static void
 input_free(struct client *client)
 {
 	client->allocator->release(client->allocator, client->input, client->input_size);
@@ -246,6 +271,7 @@ client_take(struct client *client)
 		conn_consume(client->conn, (uint32_t)taken);
 		return;
 	}
+	long_argument_free(client); /* it was of the first command */
 	client->input_from += taken;
 	if (client->input_from == client->input_len)
 		input_free(client);
@@ -262,19 +288,15 @@ input_compact(struct client *client)
 }
 
 static bool
-input_reserve(struct client *client, size_t size)
+input_resize(struct client *client, size_t size)
 {
-	if (size <= client->input_size)
-		return true;
 	struct allocator *a = client->allocator;
-	uint8_t *larger = a->resize(a, client->input, client->input_size, size);
-	if (larger == NULL)
+	uint8_t *resized = a->resize(a, client->input, client->input_size, size);
+	if (resized == NULL)
 		return false;
-	client->input = larger;
+	client->input = resized;
 	client->input_size = size;
-	client->session.input_buffered = size;
-	if (size > client->largest->input)
-		client->largest->input = size;
+	count_input(client);
 	return true;
 }
 
@@ -283,25 +305,91 @@ input_reserve(struct client *client, size_t size)
 #define INPUT_TRUSTED ((size_t)1 << 20)
 #define INPUT_GROWTH  8u
 
-bool
-client_collect(struct client *client, size_t want, size_t limit)
+static size_t
+trusted_size(size_t arrived)
 {
-	input_compact(client);
-	size_t len = client->input_len + conn_unread(client->conn);
-	if (len == client->input_len)
+	return arrived < INPUT_TRUSTED / INPUT_GROWTH ? INPUT_TRUSTED : arrived * INPUT_GROWTH;
+}
+
+static bool
+input_append(struct client *client, size_t want)
+{
+	uint32_t unread = conn_unread(client->conn);
+	if (unread == 0)
 		return true;
-	size_t trusted = len < INPUT_TRUSTED / INPUT_GROWTH ? INPUT_TRUSTED : len * INPUT_GROWTH;
+	size_t len = client->input_len + unread, trusted = trusted_size(len);
 	size_t size = want > len ? want : len;
 	if (size > trusted)
 		size = len <= client->input_size ? len : trusted;
 	if (size > client->input_size && want < len)
 		size = len < CLIENT_INPUT_MIN ? CLIENT_INPUT_MIN : len + len / 2;
-	client->beyond_limit = len > limit;
-	if (client->beyond_limit || !input_reserve(client, size))
+	if (size > client->input_size && !input_resize(client, size))
 		return false;
-	conn_read_all(client->conn, client->input + client->input_len);
+	conn_read(client->conn, client->input + client->input_len, unread);
 	client->input_len = len;
 	return true;
+}
+
+/*
+ * Moves the argument that the parser waits for into a blob, if it is long. The source then ends
+ * with the header of an empty argument, which the real one's line end completes.
+ *
+ * Keys have no reserve of memory, as buffers do. So while memory is short the argument stays in the
+ * buffer, and its command can still be answered with -OOM.
+ */
+static bool
+long_argument_begin(struct client *client, size_t want)
+{
+	const struct span empty = SPAN("$0\r\n"), source = client_source(client);
+	struct allocator *a = client->session.blob_allocator;
+	size_t header_at = client->parser.position;
+	const uint8_t *cr = memchr(source.at + header_at, '\r', source.len - header_at);
+	size_t value_at = (size_t)(cr - source.at) + 2, len = want - 2 - value_at;
+	size_t arrived = source.len - value_at, size = header_at + CLIENT_INPUT_MIN;
+	if (len < CLIENT_BLOB_MIN || arrived >= len || allocator_lack(a) > 0)
+		return false;
+	struct blob *blob = blob_create(a, len);
+	if (blob == NULL)
+		return false;
+	memcpy(blob->bytes, source.at + value_at, arrived);
+	bool in_place = client->input == NULL;
+	if (!input_resize(client, size)) {
+		blob_release(a, blob);
+		return false;
+	}
+	if (in_place) {
+		memcpy(client->input, source.at, header_at);
+		conn_consume(client->conn, (uint32_t)source.len);
+	}
+	memcpy(client->input + header_at, empty.at, empty.len);
+	client->input_len = header_at + empty.len;
+	client->session.long_argument = blob;
+	client->session.bytes_in += value_at + len - client->input_len;
+	client->blob_index = client->parser.walked;
+	client->blob_filled = arrived;
+	client->parser = (struct resp_parser){0};
+	count_input(client);
+	return true;
+}
+
+bool
+client_collect(struct client *client, size_t want, size_t limit)
+{
+	input_compact(client);
+	if (conn_unread(client->conn) == 0)
+		return true;
+	size_t arrived = client->input_len + client->blob_filled + conn_unread(client->conn);
+	client->beyond_limit = arrived > limit;
+	if (client->beyond_limit)
+		return false;
+	if (client->session.long_argument == NULL && want >= CLIENT_BLOB_MIN &&
+	    want <= trusted_size(arrived) && long_argument_begin(client, want))
+		want = 0;
+	struct blob *blob = client->session.long_argument;
+	if (blob != NULL)
+		client->blob_filled += conn_read(client->conn, blob->bytes + client->blob_filled,
+						 blob->len - client->blob_filled);
+	return input_append(client, want);
 }
 
 /* ---- opening and closing ---- */
@@ -344,6 +432,7 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	endpoint_text(remote, head->remote_address, head->remote_port);
 	endpoint_text(local, local_address, head->local_port);
 	session_open(server, &client->session, remote, local, now_ms);
+	client->session.blob_allocator = server->data;
 	return client;
 }
 
@@ -353,6 +442,7 @@ client_free(struct server *server, struct client *client)
 	struct allocator *a = client->allocator;
 	if (client->block != NULL)
 		block_release(a, client->block);
+	long_argument_free(client);
 	if (client->input != NULL)
 		input_free(client);
 	session_close(server, &client->session);

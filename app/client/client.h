@@ -2,6 +2,8 @@
  *
  *     in place    A command that lies whole in one received mbuf is parsed there.
  *     input       Any other is copied to a buffer, which exists until the command is complete.
+ *     blob        The first long argument of a command is copied to a blob instead, which SET
+ *                 stores as it is. The buffer has an empty argument in its place.
  *     output      Replies are written straight into the connection's chunks. Beyond its share of
  *                 mbufs (conn_has_its_share()) they go to heap blocks, so that a client that does
  *                 not read costs memory, not mbufs.
@@ -24,6 +26,7 @@
 #define CLIENT_BLOCK_SIZE ((size_t)16 * 1024) /* heap blocks for replies */
 #define CLIENT_QUEUED_MAX (1u << 30)          /* limits queued output, whose offsets have 32 bits */
 #define CLIENT_INPUT_MIN  1024u
+#define CLIENT_BLOB_MIN   ((size_t)32 * 1024) /* bytes of a long argument, as in Redis */
 
 /* These say why a client ended. INFO counts all but CLIENT_OPEN, as client_end_NAME. */
 enum client_end {
@@ -85,6 +88,9 @@ struct client {
 	TAILQ_ENTRY(client) cork_link;
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
 	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
+	/* These are the position of session.long_argument in argv, and its bytes so far. */
+	uint32_t blob_index;
+	size_t blob_filled;
 	/* The rest is used only while parking is not PARK_NONE. */
 	TAILQ_ENTRY(client) park_link;
 	uint64_t parked_at_us;
@@ -113,12 +119,21 @@ void client_free(struct server *server, struct client *client);
 /* Returns the bytes to parse next: those in the input buffer, else those of the first unread mbuf.
  * The span is empty if there are none. */
 struct span client_source(struct client *client);
+/* Completes argv, which the parser has just filled from the source at offset taken. */
+static inline void
+client_place_argument(const struct client *client, struct span *argv)
+{
+	if (client->input == NULL || client->taken > 0 || client->session.long_argument == NULL)
+		return;
+	const struct blob *blob = client->session.long_argument;
+	argv[client->blob_index] = (struct span){blob->bytes, blob->len};
+}
 /* Drops the first taken bytes of the source, and sets taken to 0. What follows them stays where it
  * is until client_collect(), or until client_take() has dropped it too. */
 void client_take(struct client *client);
-/* Copies all that has arrived to the input buffer. want is the least that the command needs, or 0
- * if that is unknown. Returns false without memory, or if the input exceeds limit; in that case it
- * sets beyond_limit. */
+/* Copies all that has arrived to the input buffer. want is the least that the first command needs,
+ * as the parser has just returned it, or 0. Returns false without memory, or if the input exceeds
+ * limit; in that case it sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
 /* Returns whether the client has a command under way, or its buffers have changed since the last
  * call. This is server_hooks.moves. */

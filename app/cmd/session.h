@@ -94,6 +94,10 @@ struct session {
 	struct transaction *transaction; /* NULL: there was no MULTI yet */
 	/* If not NULL, this session only stands in for that one, which has the address and name. */
 	const struct session *origin;
+	/* An argument of the next command that was received into a blob, which a key may share
+	 * (app/client/client.h); NULL: none. The blob is of blob_allocator. */
+	struct blob *long_argument;
+	struct allocator *blob_allocator;
 	TAILQ_ENTRY(session) link;
 	uint64_t id;
 	uint64_t created_ms;

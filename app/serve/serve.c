@@ -241,6 +241,7 @@ serve_parse(struct serve *serve, struct client *client, struct span source, stru
 		source.len - client->taken, argv, SERVE_ARGS_MAX - serve->args_used, command);
 	if (status != RESP_OK || command->argc == 0)
 		return status;
+	client_place_argument(client, argv);
 	*call = (struct call){.session = &client->session, .argv = argv, .argc = command->argc};
 	identify(serve, call);
 	return RESP_OK;
@@ -368,6 +369,7 @@ run_wide(struct serve *serve, struct client *client, uint32_t argc)
 					     source.len - client->taken, argv, argc, &command);
 	if (status == RESP_OK) {
 		struct call *call = &serve->calls[serve->count];
+		client_place_argument(client, argv);
 		*call = (struct call){
 			.session = &client->session, .argv = argv, .argc = command.argc};
 		identify(serve, call);

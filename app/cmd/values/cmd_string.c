@@ -15,12 +15,23 @@
 
 #define DIGEST_LEN 16u /* hexadecimal digits */
 
+/* Sets the key. A value that was received into a blob is not copied. */
+static inline enum key_result
+store(struct server *server, const struct session *session, const struct key *key,
+      struct span value, uint64_t expire_ms)
+{
+	struct blob *blob = value.len > ENTRY_INLINE_MAX ? session->long_argument : NULL;
+	if (blob != NULL && value.at == blob->bytes)
+		return keyspace_put_blob(server->keys, key, blob, expire_ms);
+	return keyspace_put(server->keys, key, value, expire_ms);
+}
+
 /* Sets the key. Without memory it replies -OOM and returns false. */
 static bool
-put(struct server *server, const struct key *key, struct span value, uint64_t expire_ms,
-    struct resp_writer *w)
+put(struct server *server, const struct call *call, const struct key *key, struct span value,
+    uint64_t expire_ms, struct resp_writer *w)
 {
-	if (keyspace_put(server->keys, key, value, expire_ms) == KEY_OK)
+	if (store(server, call->session, key, value, expire_ms) == KEY_OK)
 		return true;
 	reply_out_of_memory(w);
 	return false;
@@ -167,7 +178,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 		if ((o.flags & SET_KEEPTTL) && old != NULL)
 			expire_ms = entry_expire_ms(old);
 	}
-	if (keyspace_put(server->keys, &call->key, call->argv[2], expire_ms) != KEY_OK) {
+	if (store(server, call->session, &call->key, call->argv[2], expire_ms) != KEY_OK) {
 		forget(&kept);
 		reply_out_of_memory(w);
 		return;
@@ -183,7 +194,7 @@ cmd_setnx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (keyspace_find(server->keys, &call->key, server->unix_ms) != NULL)
 		resp_integer(w, 0);
-	else if (put(server, &call->key, call->argv[2], 0, w))
+	else if (put(server, call, &call->key, call->argv[2], 0, w))
 		resp_integer(w, 1);
 }
 
@@ -194,7 +205,7 @@ set_with_expiry(struct server *server, struct call *call, const char *unit, stru
 	struct set_options o = {.flags = SET_EXPIRE, .unit = word, .time = call->argv[2]};
 	if (!set_take_expiry(server, call, &o, w))
 		return;
-	if (put(server, &call->key, call->argv[3], o.expire_ms, w))
+	if (put(server, call, &call->key, call->argv[3], o.expire_ms, w))
 		resp_ok(w);
 }
 
@@ -218,7 +229,7 @@ cmd_getset(struct server *server, struct call *call, struct resp_writer *w)
 	if (!check_type(old, VALUE_STRING, w))
 		return;
 	keep(server, old, &kept);
-	if (put(server, &call->key, call->argv[2], 0, w))
+	if (put(server, call, &call->key, call->argv[2], 0, w))
 		reply_kept(server, &kept, w);
 	else
 		forget(&kept);
@@ -345,7 +356,7 @@ set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 	for (uint32_t i = 1; i < call->argc; i += 2) {
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
-		if (!put(server, &key, call->argv[i + 1], 0, w)) {
+		if (!put(server, call, &key, call->argv[i + 1], 0, w)) {
 			server->feed.args = i; /* replicate only the pairs before it */
 			return false;
 		}
@@ -423,7 +434,7 @@ cmd_msetex(struct server *server, struct call *call, struct resp_writer *w)
 		keyspace_key(server->keys, call->argv[i], &key);
 		const struct entry *old =
 			o.flags & SET_KEEPTTL ? find_key(server, call->argv[i]) : NULL;
-		if (!put(server, &key, call->argv[i + 1],
+		if (!put(server, call, &key, call->argv[i + 1],
 			 old != NULL ? entry_expire_ms(old) : o.expire_ms, w))
 			break;
 	}
@@ -549,7 +560,7 @@ add(struct server *server, struct call *call, int64_t by, struct resp_writer *w)
 		return;
 	}
 	struct span now = {(const uint8_t *)text, number_format(value, text)};
-	if (put(server, &call->key, now, e != NULL ? entry_expire_ms(e) : 0, w))
+	if (put(server, call, &call->key, now, e != NULL ? entry_expire_ms(e) : 0, w))
 		resp_integer(w, value);
 }
 
@@ -604,6 +615,6 @@ cmd_incrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	struct span now = {(const uint8_t *)text, float_format(value, text, sizeof(text))};
-	if (put(server, &call->key, now, e != NULL ? entry_expire_ms(e) : 0, w))
+	if (put(server, call, &call->key, now, e != NULL ? entry_expire_ms(e) : 0, w))
 		resp_bulk(w, now);
 }
