@@ -306,8 +306,8 @@ log_shared_cores(const struct eal_lcores *lcores)
 {
 	unsigned cores = eal_data_cores(lcores);
 	if (share_cores(lcores))
-		log_warning("%u data lcores share %u core%s: commands that one passes to another "
-			    "wait for it to run. Give each a core of its own",
+		log_warning("%u data lcores share %u core%s: an lcore that is preempted while it "
+			    "holds a lock stalls the others. Give each lcore its own core",
 			    lcores->data_count, cores, cores == 1 ? "" : "s");
 }
 

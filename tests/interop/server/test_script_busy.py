@@ -8,8 +8,8 @@ import redis
 
 from lab import Node, RedisServer, check, say, wait_until
 
-KEYS = [f"{{a}}:{n}" for n in range(8)]  # of the lcore that is busy
-SPREAD = [f"item:{n}" for n in range(8)]  # of all lcores; the first is not of the lcore of the next three
+KEYS = [f"{{a}}:{n}" for n in range(8)]  # of the slot that the script holds
+SPREAD = [f"item:{n}" for n in range(8)]  # of other slots
 ROUNDS, READS = 15, 2000
 SECONDS = 10  # far less than the script would take
 
@@ -95,7 +95,7 @@ def kill_until_answered(killer, runs):
 
 
 def early_batches(open_client):
-    """What clients are told whose pipelines went to the script's lcore in batches, before it had run for long, and what became of their writes."""
+    """What clients are told whose pipelines reached the script's slot before it had run for long, and what became of their writes."""
     first, runner, *links = open_links(open_client, 18)
     first.config_set("busy-reply-threshold", 400)
     first.set(KEYS[2], 0)
