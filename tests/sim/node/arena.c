@@ -1,5 +1,5 @@
 /* tests/sim/node/arena.c - app/env/arena.h over malloc(). Blocks are chained, so that all memory of
- * an lcore can be freed with it. */
+ * an arena can be freed with it. */
 #include "app/env/arena.h"
 
 #include <stdint.h>
@@ -8,6 +8,7 @@
 #include <sys/queue.h>
 
 #include "proto/base/assert.h"
+#include "tests/sim/node/arena.h"
 
 #define POISON 0xdd
 
@@ -18,6 +19,49 @@ struct piece {
 };
 
 LIST_HEAD(pieces, piece);
+
+struct arena {
+	struct pieces pieces;
+	_Atomic size_t mapped;
+	unsigned users; /* allocators */
+};
+
+static struct {
+	unsigned readers;
+	struct pieces freed;
+} stale;
+
+static void
+free_all(struct pieces *pieces)
+{
+	for (struct piece *piece = LIST_FIRST(pieces), *next; piece != NULL; piece = next) {
+		next = LIST_NEXT(piece, link);
+		free(piece);
+	}
+	LIST_INIT(pieces);
+}
+
+void
+arena_begin_stale_reads(void)
+{
+	stale.readers++;
+}
+
+void
+arena_end_stale_reads(void)
+{
+	if (--stale.readers == 0)
+		free_all(&stale.freed);
+}
+
+/* bytes wraps if memory is released. */
+static void
+count(struct allocator *a, size_t bytes)
+{
+	struct arena *arena = a->state;
+	a->used += bytes;
+	arena->mapped += bytes;
+}
 
 static struct piece *
 piece_of(void *at)
@@ -39,8 +83,8 @@ piece_alloc(struct allocator *a, size_t size)
 	struct piece *piece = malloc(sizeof(*piece) + size);
 	ASSERT(piece != NULL);
 	piece->size = size;
-	LIST_INSERT_HEAD((struct pieces *)a->state, piece, link);
-	a->mapped = a->used += size;
+	LIST_INSERT_HEAD(&((struct arena *)a->state)->pieces, piece, link);
+	count(a, size);
 	return piece->bytes;
 }
 
@@ -53,9 +97,12 @@ piece_release(struct allocator *a, void *at, size_t size)
 	struct piece *piece = piece_of(at);
 	ASSERT(piece->size == size); /* a real arena does not check this */
 	LIST_REMOVE(piece, link);
-	a->mapped = a->used -= size;
+	count(a, -size);
 	memset(piece, POISON, sizeof(*piece) + size); /* shows later reads */
-	free(piece);
+	if (stale.readers > 0)
+		LIST_INSERT_HEAD(&stale.freed, piece, link);
+	else
+		free(piece);
 }
 
 static void *
@@ -66,12 +113,17 @@ piece_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 	struct piece *piece = piece_of(at);
 	ASSERT(a->may_use == NULL || a->may_use(a));
 	ASSERT(piece->size == old_size);
+	if (stale.readers > 0) {
+		void *moved = memcpy(piece_alloc(a, size), at, size < old_size ? size : old_size);
+		piece_release(a, at, old_size);
+		return moved;
+	}
 	LIST_REMOVE(piece, link);
 	piece = realloc(piece, sizeof(*piece) + size);
 	ASSERT(piece != NULL);
 	piece->size = size;
-	LIST_INSERT_HEAD((struct pieces *)a->state, piece, link);
-	a->mapped = a->used += size - old_size;
+	LIST_INSERT_HEAD(&((struct arena *)a->state)->pieces, piece, link);
+	count(a, size - old_size);
 	return piece->bytes;
 }
 
@@ -79,23 +131,36 @@ static size_t
 pieces_active(const struct allocator *a, bool refresh)
 {
 	(void)refresh;
-	return a->used;
+	return allocator_mapped(a);
 }
 
-int
-arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
+static int
+join(struct allocator *a, struct arena *arena)
 {
-	struct pieces *pieces = malloc(sizeof(*pieces));
-	(void)socket_id, (void)reserve;
-	ASSERT(pieces != NULL);
-	LIST_INIT(pieces);
+	arena->users++;
 	*a = (struct allocator){.alloc = piece_alloc,
 				.resize = piece_resize,
 				.release = piece_release,
 				.active = pieces_active,
 				.usable = piece_usable,
-				.state = pieces};
+				.mapped = &arena->mapped,
+				.state = arena};
 	return 0;
+}
+
+int
+arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
+{
+	struct arena *arena = calloc(1, sizeof(*arena));
+	(void)socket_id, (void)reserve;
+	ASSERT(arena != NULL);
+	return join(a, arena);
+}
+
+int
+arena_allocator_share(struct allocator *a, const struct allocator *first)
+{
+	return join(a, first->state);
 }
 
 void
@@ -106,14 +171,10 @@ arena_take_rest(void)
 void
 arena_allocator_close(struct allocator *a)
 {
-	struct pieces *pieces = a->state;
-	struct piece *piece;
-	if (pieces == NULL)
-		return;
-	while ((piece = LIST_FIRST(pieces)) != NULL) {
-		LIST_REMOVE(piece, link);
-		free(piece);
-	}
-	free(pieces);
+	struct arena *arena = a->state;
 	a->state = NULL;
+	if (arena == NULL || --arena->users > 0)
+		return;
+	free_all(&arena->pieces);
+	free(arena);
 }

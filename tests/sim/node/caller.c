@@ -182,6 +182,15 @@ encode(char *words, char *at, size_t size)
 }
 
 static void
+add_value(struct answer *out, int64_t value)
+{
+	if (out->count < ANSWER_VALUES_MAX)
+		out->values[out->count] = value;
+	out->count++;
+	out->scalar_at = strlen(out->text);
+}
+
+static void
 note(struct answer *out, const struct reply_token *token)
 {
 	static const enum answer_kind kinds[REPLY_KIND_COUNT] = {
@@ -200,6 +209,12 @@ note(struct answer *out, const struct reply_token *token)
 	if (more > 0)
 		memcpy(out->text + len, token->text.at, more);
 	out->text[len + more] = '\0';
+	if (kinds[token->kind] == ANSWER_TEXT || token->kind == REPLY_ERROR) {
+		if (token->last)
+			add_value(out, strtoll(out->text + out->scalar_at, NULL, 10));
+	} else {
+		add_value(out, token->kind == REPLY_INTEGER ? token->value : 0);
+	}
 }
 
 /* True: a whole reply was read. */

@@ -17,6 +17,7 @@
 #define CALLER_PATIENCE_US 3000000
 #define CALLER_VALUE_US    15000000 /* for large values */
 #define ANSWER_TEXT_MAX    256
+#define ANSWER_VALUES_MAX  8
 #define VALUE_MAX          (32u << 20)
 
 struct conn;
@@ -26,7 +27,10 @@ enum answer_kind { ANSWER_NONE, ANSWER_TEXT, ANSWER_ERROR, ANSWER_NUMBER, ANSWER
 struct answer {
 	enum answer_kind kind; /* of an aggregate: the kind of its first element */
 	int64_t number;
-	char text[ANSWER_TEXT_MAX]; /* its beginning */
+	char text[ANSWER_TEXT_MAX];        /* its beginning */
+	unsigned count;                    /* of the scalars in it */
+	int64_t values[ANSWER_VALUES_MAX]; /* the first of them as numbers; a null is 0 */
+	size_t scalar_at;                  /* where the latest one begins in text */
 };
 
 struct caller {

@@ -184,6 +184,7 @@ host_boot(struct host *host)
 		hooks->ticks = env_ticks;
 		hooks->ticks_per_us = ENV_TICKS_PER_US;
 	}
+	interleave_begin(host);
 	host->alive = true;
 	host->boots++;
 	host->tasks[0] = scheduler_start(run_control, &host->node);
@@ -194,6 +195,7 @@ host_boot(struct host *host)
 void
 host_kill(struct host *host)
 {
+	interleave_end(host);
 	for (unsigned i = 0; i <= host->shape.data_lcores; i++)
 		scheduler_stop(host->tasks[i]);
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)

@@ -15,6 +15,7 @@
 #include "app/config/config.h"
 #include "app/env/port.h"
 #include "app/lcore/node.h"
+#include "tests/sim/node/interleave.h"
 
 #define HOST_ADDRESS(id) (0x0a000001u + (id)) /* 10.0.0.1 + id */
 #define HOST_PORT        6379
@@ -24,7 +25,8 @@ struct host_shape {
 	unsigned data_lcores, queues;
 	bool cluster;
 	uint32_t node_timeout_ms;
-	uint32_t nodes_max; /* 0: 16 */
+	uint32_t nodes_max;  /* 0: 16 */
+	unsigned switch_one; /* an lcore stops at one in so many switch points; 0: at none */
 };
 
 struct host {
@@ -37,6 +39,9 @@ struct host {
 	struct config config;
 	struct port port;
 	int tasks[HOST_LCORES_MAX + 1];
+	struct lcore_stall stalls[HOST_LCORES_MAX];
+	unsigned switch_one; /* as in shape, from which it is set at each boot */
+	unsigned switched;   /* lcores that are stopped at a switch point */
 };
 
 /* Prepares a host with an empty folder below root. Once per simulation. */

@@ -33,10 +33,8 @@
 
 #define MESSAGES     300 /* each in a turn of its own */
 #define BUSY_CALLERS 90  /* nearly all that maxclients allows */
-#define BUSY_ITEMS   300
 #define BUSY_LOOKS   10
-#define ANSWER_TURNS 10 /* in which a busy lcore must have answered any client */
-#define PIPELINE     600u
+#define ANSWER_TURNS 10  /* in which a busy lcore must have answered any client */
 #define TURN_US      200 /* of a busy lcore; meanwhile clients send their next command */
 
 struct story {
@@ -97,16 +95,83 @@ dial(struct caller *c, struct host *host, unsigned lcore)
 }
 
 const char *
-key_of(unsigned lcore)
+key_name(unsigned number)
 {
-	static char names[LCORES][8];
-	char *name = names[lcore - 1];
-	for (unsigned i = 0; name[0] == '\0'; i++) {
-		int len = snprintf(name, sizeof(names[0]), "k%u", i);
-		if (key_slot((const uint8_t *)name, (size_t)len) % LCORES != lcore - 1)
-			name[0] = '\0';
-	}
-	return name;
+	static const char *const names[KEY_NAMES] = {"k1", "k2", "k3"};
+	return names[number - 1];
+}
+
+uint16_t
+slot_of(const char *key)
+{
+	return key_slot((const uint8_t *)key, strlen(key));
+}
+
+struct serve *
+serve_of(const struct host *host, unsigned lcore)
+{
+	return &host->node.data[lcore - 1]->serve;
+}
+
+void
+send_text(struct caller *c, const char *format, ...)
+{
+	char text[256];
+	va_list arguments;
+	va_start(arguments, format);
+	size_t len = (size_t)vsnprintf(text, sizeof(text), format, arguments);
+	va_end(arguments);
+	ASSERT(len < sizeof(text));
+	caller_send(c, text, len);
+}
+
+void
+expect_reply(struct caller *c, const char *text)
+{
+	struct answer answer;
+	caller_hear(c, &answer);
+	if (answer.kind == ANSWER_NUMBER)
+		snprintf(answer.text, sizeof(answer.text), "%ld", answer.number);
+	else if (answer.kind == ANSWER_NULL || answer.kind == ANSWER_NONE)
+		snprintf(answer.text, sizeof(answer.text), "%s",
+			 answer.kind == ANSWER_NULL ? "(null)" : "(missing)");
+	text = text != NULL ? text : "(null)";
+	size_t len = answer.kind == ANSWER_ERROR ? strlen(text) : sizeof(answer.text);
+	expect(strncmp(answer.text, text, len) == 0, "the reply is %s, not %s", answer.text, text);
+}
+
+void
+expect_value(struct caller *c, const char *key, const char *value)
+{
+	caller_say(c, "GET %s", key);
+	expect_reply(c, value);
+}
+
+void
+expect_silence(struct caller *c, const char *what)
+{
+	pass(QUICK_US);
+	expect(c->conn != NULL && conn_unread(c->conn) == 0 && !c->closing, "%s does not wait",
+	       what);
+}
+
+void
+hold_key(struct caller *c, struct host *host, const char *key)
+{
+	dial(c, host, HOLDER);
+	stall_arm(host, HOLDER, AFTER_LOCK, slot_of(key));
+	caller_say(c, "TYPE %s", key);
+	ASSERT(stall_await(host, HOLDER, SOON_US));
+}
+
+void
+release_key(struct caller *c, struct host *host)
+{
+	struct answer answer;
+	stall_release(host, HOLDER);
+	caller_hear(c, &answer);
+	expect(answer.kind == ANSWER_TEXT, "the holder of the slot is told %s", answer.text);
+	caller_hang_up(c);
 }
 
 void
@@ -121,14 +186,13 @@ says(const struct answer *answer, const char *text)
 	return answer->kind == ANSWER_TEXT && strcmp(answer->text, text) == 0;
 }
 
-static uint32_t
+uint32_t
 clients_of(const struct host *host)
 {
 	return atomic_load(&host->node.clients);
 }
 
-/* Barriers and remote calls so far. */
-static uint64_t
+uint64_t
 round_trips_of(const struct host *host)
 {
 	uint64_t sum = 0;
@@ -140,31 +204,27 @@ round_trips_of(const struct host *host)
 
 /* ---- the barrier ---- */
 
-/* The client leaves while its reply is on the way, after a barrier was asked for. The barrier is
- * not needed any more and must be free for other lcores. */
+/* The client leaves after its lcore has asked for the barrier, which must then be free for other
+ * lcores. */
 static void
 barrier_is_given_back(struct host *host)
 {
-	struct caller waits, pushes, asks;
-	struct answer answer;
-	dial(&waits, host, 1);
-	dial(&pushes, host, 2);
+	struct caller leaves, asks;
+	dial(&leaves, host, 1);
 	dial(&asks, host, 2);
-	caller_say(&waits, "BLPOP %s 0", key_of(2));
-	pass(SOON_US);
 	freeze(host, 3, true);
-	caller_hang_up(&waits);
+	caller_say(&leaves, "KEYS *");
 	pass(2000);
-	caller_say(&pushes, "RPUSH %s x", key_of(2));
-	pass(SOON_US);
+	caller_hang_up(&leaves);
+	pass(2 * QUICK_US);
 	freeze(host, 3, false);
 	pass(SOON_US);
-	caller_ask(&asks, &answer, "EXISTS %s %s", key_of(1), key_of(2));
-	expect(answer.kind == ANSWER_NUMBER, "a barrier of another lcore has no answer");
+	caller_say(&asks, "FLUSHALL");
+	expect_reply(&asks, "OK");
 	expect(atomic_load(&host->node.barrier.actor) == 0, "somebody still asks for the barrier");
 }
 
-/* A client that leaves while a pause delays its BLPOP costs one barrier, not one in each turn. */
+/* A client that leaves while a pause delays its BLPOP must not cost a barrier in each turn. */
 static void
 paused_client_leaves_in_peace(struct host *host)
 {
@@ -175,7 +235,7 @@ paused_client_leaves_in_peace(struct host *host)
 		dial(&waits, host, 1);
 		caller_ask(&pauses, &answer, "CLIENT PAUSE 1000 WRITE");
 		uint32_t before = clients_of(host);
-		caller_say(&waits, "BLPOP %s 0", key_of(lcore));
+		caller_say(&waits, "BLPOP %s 0", key_name(lcore));
 		pass(SOON_US);
 		uint64_t round_trips = round_trips_of(host);
 		caller_hang_up(&waits);
@@ -187,26 +247,23 @@ paused_client_leaves_in_peace(struct host *host)
 	}
 }
 
-/* CLIENT LIST runs after EXEC has released its watches but before the reply has come back. */
+/* CLIENT LIST comes while EXEC is about to unlock the keys that it has watched. */
 static void
 client_list_meets_exec(struct host *host)
 {
 	struct caller watches, lists;
 	struct answer answer;
-	dial(&watches, host, 1);
-	dial(&lists, host, 3);
-	caller_ask(&watches, &answer, "WATCH %s", key_of(2));
+	dial(&watches, host, HOLDER);
+	dial(&lists, host, HOME);
+	caller_ask(&watches, &answer, "WATCH %s", key_name(2));
 	caller_ask(&watches, &answer, "MULTI");
-	caller_ask(&watches, &answer, "SET %s 1", key_of(2));
-	freeze(host, 2, true);
+	caller_ask(&watches, &answer, "SET %s 1", key_name(2));
+	stall_arm(host, HOLDER, BEFORE_UNLOCK, slot_of(key_name(2)));
 	caller_say(&watches, "EXEC");
-	pass(1000);
-	freeze(host, 1, true);
-	freeze(host, 2, false);
-	pass(1000);
+	ASSERT(stall_await(host, HOLDER, SOON_US));
 	caller_say(&lists, "CLIENT LIST");
 	pass(2000);
-	freeze(host, 1, false);
+	stall_release(host, HOLDER);
 	caller_hear(&lists, &answer);
 	expect(answer.kind == ANSWER_TEXT, "no list");
 	caller_hear(&watches, &answer);
@@ -241,29 +298,29 @@ left_clients_are_freed(struct host *host)
 		}
 }
 
-/* A value that is pushed after a waiting client has left must stay in the list, even if a busy
- * lcore delays the barrier. */
+/* A value that is pushed after a waiting client has left must stay in the list, even if a busy slot
+ * keeps that client in the queue of its key. */
 static void
 who_has_left_is_served_nothing(struct host *host)
 {
 	struct caller waits, pushes;
 	struct answer answer;
-	dial(&pushes, host, 2);
+	dial(&pushes, host, HOLDER);
 	for (unsigned close = 0; close < 2; close++) {
-		dial(&waits, host, 1);
-		caller_say(&waits, "BLPOP %s 0", key_of(2));
+		dial(&waits, host, HOME);
+		caller_say(&waits, "BLPOP %s 0", key_name(2));
 		pass(SOON_US);
-		freeze(host, 3, true);
+		stall_arm(host, HOLDER, AFTER_LOCK, slot_of(key_name(2)));
+		caller_say(&pushes, "RPUSH %s x", key_name(2));
+		ASSERT(stall_await(host, HOLDER, SOON_US));
 		if (close)
 			caller_close(&waits);
 		else
 			caller_hang_up(&waits);
-		pass(2000);
-		caller_say(&pushes, "RPUSH %s x", key_of(2));
-		pass(SOON_US);
-		freeze(host, 3, false);
+		pass(QUICK_US);
+		stall_release(host, HOLDER);
 		caller_hear(&pushes, &answer);
-		caller_ask(&pushes, &answer, "LPOP %s", key_of(2));
+		caller_ask(&pushes, &answer, "LPOP %s", key_name(2));
 		expect(says(&answer, "x"), "after %s what was pushed is lost",
 		       close ? "FIN" : "RST");
 		caller_hang_up(&waits);
@@ -281,21 +338,20 @@ writes_of_the_gone_are_dropped(struct host *host)
 		for (unsigned lcore = 1; lcore <= LCORES; lcore++) {
 			dial(&writes, host, 1);
 			caller_ask(&pauses, &answer, "CLIENT PAUSE 500 WRITE");
-			caller_say(&writes, "SET %s old", key_of(lcore));
+			caller_say(&writes, "SET %s old", key_name(lcore));
 			pass(SOON_US);
 			if (close)
 				caller_close(&writes);
 			else
 				caller_hang_up(&writes);
 			pass(500000);
-			caller_ask(&pauses, &answer, "GET %s", key_of(lcore));
-			expect(answer.kind == ANSWER_NULL, "lcore %u's key is %s", lcore,
-			       answer.text);
+			caller_ask(&pauses, &answer, "GET %s", key_name(lcore));
+			expect(answer.kind == ANSWER_NULL, "key %u is %s", lcore, answer.text);
 			caller_hang_up(&writes);
 		}
 }
 
-/* Commands for every lcore and for the barrier, then FIN: all of them must be answered. */
+/* Commands for groups and for the barrier, then FIN: all of them must be answered. */
 static void
 half_closed_clients_are_answered(struct host *host)
 {
@@ -303,10 +359,10 @@ half_closed_clients_are_answered(struct host *host)
 	struct answer answer;
 	dial(&c, host, 1);
 	for (unsigned i = 0; i < 30; i++) {
-		caller_say(&c, "SET %s %u", key_of(1 + i % LCORES), i);
+		caller_say(&c, "SET %s %u", key_name(1 + i % LCORES), i);
 		if (i % 7 == 0)
-			caller_say(&c, "EXISTS %s %s", key_of(1), key_of(2));
-		caller_say(&c, "GET %s", key_of(1 + i % LCORES));
+			caller_say(&c, "KEYS *");
+		caller_say(&c, "GET %s", key_name(1 + i % LCORES));
 	}
 	caller_close(&c);
 	for (unsigned i = 0; i < 30; i++) {
@@ -474,27 +530,28 @@ who_listens_later_hears_nothing_older(struct host *host)
 /* A write that CLIENT PAUSE delays must run before writes that come after the pause, as in Redis,
  * even if the lcore of its client is late. */
 static void
-parked_writes_come_first(struct host *host)
+paused_writes_come_first(struct host *host)
 {
 	struct caller writes, pauses;
 	struct answer answer;
 	dial(&writes, host, 1);
 	dial(&pauses, host, 2);
 	caller_ask(&pauses, &answer, "CLIENT PAUSE 500 WRITE");
-	caller_say(&writes, "GET %s", key_of(2));
-	caller_say(&writes, "SET %s old", key_of(2));
+	caller_say(&writes, "GET %s", key_name(2));
+	caller_say(&writes, "SET %s old", key_name(2));
 	caller_hear(&writes, &answer);
 	expect(answer.kind == ANSWER_NULL, "a read waits, too");
 	pass(SOON_US);
 	expect(conn_unread(writes.conn) == 0, "the write was not held back");
 	freeze(host, 1, true);
 	pass(2 * SOON_US);
-	caller_ask(&pauses, &answer, "SET %s new", key_of(2));
-	expect(says(&answer, "OK"), "SET says %s", answer.text);
+	caller_say(&pauses, "SET %s new", key_name(2));
+	pass(QUICK_US);
 	freeze(host, 1, false);
+	expect_reply(&pauses, "OK");
 	caller_hear(&writes, &answer);
 	expect(says(&answer, "OK"), "the held write says %s", answer.text);
-	caller_ask(&pauses, &answer, "GET %s", key_of(2));
+	caller_ask(&pauses, &answer, "GET %s", key_name(2));
 	expect(says(&answer, "new"), "a write of before the pause's end has come later: %s",
 	       answer.text);
 }
@@ -520,7 +577,7 @@ one_turn(const struct host *host, unsigned lcore)
 	pass(TURN_US);
 }
 
-/* Each client that has its list asks for it again. */
+/* Each client that has its reply asks for it again. */
 static void
 ask_on(struct caller busy[BUSY_CALLERS])
 {
@@ -530,12 +587,12 @@ ask_on(struct caller busy[BUSY_CALLERS])
 			continue;
 		caller_hear(&busy[i], &answer);
 		expect(answer.kind == ANSWER_TEXT, "a busy client is not answered");
-		caller_say(&busy[i], "LRANGE {%s}list 0 -1", key_of(2));
+		caller_say(&busy[i], "INFO clients");
 	}
 }
 
-/* Clients of lcore 1 keep lcore 2 busy with long LRANGEs. Clients of lcores 1 and 3 that ask it for
- * a key must be answered all the same. */
+/* Clients of lcore 1 keep lcore 3 busy with INFO, which begins there. A client of lcore 2 that asks
+ * for INFO must be answered all the same. */
 static void
 busy_lcore_answers_everybody(struct host *host)
 {
@@ -543,70 +600,35 @@ busy_lcore_answers_everybody(struct host *host)
 	struct caller asks;
 	struct answer answer;
 	uint64_t most = 0;
-	/* Batches would leave too few mails to saturate an lcore. */
-	for (unsigned n = 0; n < LCORES; n++)
-		host->node.data[n]->serve.batching.under_way = SERVE_BATCHES_MAX;
-	dial(&asks, host, 2);
-	for (unsigned i = 0; i < BUSY_ITEMS; i++)
-		caller_ask(&asks, &answer, "RPUSH {%s}list item%u", key_of(2), i);
-	caller_hang_up(&asks);
 	for (unsigned i = 0; i < BUSY_CALLERS; i++) {
 		dial(&busy[i], host, 1);
-		caller_say(&busy[i], "LRANGE {%s}list 0 -1", key_of(2));
+		caller_say(&busy[i], "INFO clients");
 	}
 	for (unsigned look = 0; look < BUSY_LOOKS; look++) {
-		dial(&asks, host, 1 + 2 * (look % 2));
-		freeze(host, 2, true);
+		dial(&asks, host, 2);
+		freeze(host, 3, true);
 		pass(TURN_US);
 		ask_on(busy);
 		pass(TURN_US);
-		caller_say(&asks, "GET %s", key_of(2));
+		caller_say(&asks, "INFO clients");
 		pass(TURN_US);
-		uint64_t before = scheduler_of(host, 2);
+		uint64_t before = scheduler_of(host, 3);
 		while (conn_unread(asks.conn) == 0 &&
-		       scheduler_of(host, 2) < before + 5 * ANSWER_TURNS) {
-			one_turn(host, 2);
+		       scheduler_of(host, 3) < before + 5 * ANSWER_TURNS) {
+			one_turn(host, 3);
 			ask_on(busy);
 			pass(TURN_US);
 		}
-		uint64_t turns = scheduler_of(host, 2) - before;
+		uint64_t turns = scheduler_of(host, 3) - before;
 		most = turns > most ? turns : most;
-		freeze(host, 2, false);
+		freeze(host, 3, false);
 		caller_hear(&asks, &answer);
-		expect(answer.kind == ANSWER_NULL, "GET was not answered");
+		expect(answer.kind == ANSWER_TEXT, "INFO was not answered");
 		caller_hang_up(&asks);
 	}
 	expect(most <= ANSWER_TURNS, "a busy lcore took %lu turns to answer", most);
 	for (unsigned i = 0; i < BUSY_CALLERS; i++)
 		caller_hang_up(&busy[i]);
-}
-
-/* ---- pipelines ---- */
-
-/* Two in three of its commands are about other lcores' keys. */
-static void
-a_pipeline_needs_few_round_trips(struct host *host)
-{
-	static char bytes[PIPELINE * 64];
-	struct caller c;
-	struct answer answer;
-	size_t len = 0;
-	dial(&c, host, 2);
-	for (unsigned i = 0; i < PIPELINE; i++) {
-		const char *key = key_of(i % LCORES + 1);
-		len += (size_t)snprintf(bytes + len, sizeof(bytes) - len,
-					"*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n", strlen(key), key);
-	}
-	uint64_t round_trips = round_trips_of(host);
-	caller_lend(&c, bytes, len);
-	for (unsigned i = 0; i < PIPELINE; i++) {
-		caller_hear(&c, &answer);
-		expect(answer.kind == ANSWER_NUMBER && answer.number == i / LCORES + 1,
-		       "reply %u is %ld", i, answer.number);
-	}
-	round_trips = round_trips_of(host) - round_trips;
-	expect(round_trips <= PIPELINE / 20, "%lu round trips for %u commands", round_trips,
-	       PIPELINE);
 }
 
 /* ---- sleep ---- */
@@ -649,7 +671,7 @@ nobody_sleeps_beside_mail(struct host *host)
 	dial(&listens, host, 2);
 	caller_ask(&listens, &answer, "SUBSCRIBE news");
 	keep_up(host, 2);
-	caller_say(&there, "GET %s", key_of(2));
+	caller_say(&there, "INFO clients");
 	expect_prompt(&there, "another lcore's client");
 	keep_up(host, 2);
 	caller_say(&here, "PING");
@@ -658,7 +680,7 @@ nobody_sleeps_beside_mail(struct host *host)
 	caller_ask(&there, &answer, "PUBLISH news x");
 	expect_prompt(&listens, "a message");
 	keep_up(host, 2);
-	caller_say(&there, "EXISTS %s %s", key_of(1), key_of(2));
+	caller_say(&there, "FLUSHALL");
 	expect_prompt(&there, "a barrier");
 }
 
@@ -671,17 +693,17 @@ nobody_sleeps_beside_the_stream(struct host *host)
 	struct answer answer;
 	follow(&replica, host, 1);
 	dial(&writes, host, 2);
-	caller_ask(&writes, &answer, "SET %s 1", key_of(2));
+	caller_ask(&writes, &answer, "SET %s 1", key_name(2));
 	caller_say(&writes, "WAIT 1 0");
 	pass(SOON_US);
 	keep_up(host, 2);
 	caller_say(&replica, "REPLCONF ACK 1000000000");
 	expect_prompt(&writes, "an ACK that a WAIT waits for");
 	keep_up(host, 1);
-	caller_say(&writes, "SET %s 2", key_of(2));
+	caller_say(&writes, "SET %s 2", key_name(2));
 	expect_prompt(&writes, "bytes that a replica is to be sent");
 	freeze(host, 1, true);
-	caller_say(&writes, "SET %s 3", key_of(2));
+	caller_say(&writes, "SET %s 3", key_name(2));
 	pass(QUICK_US);
 	keep_up(host, 2);
 	freeze(host, 1, false);
@@ -705,7 +727,7 @@ expect_end(struct host *host, struct caller *clients, unsigned count)
 	expect(host_has_ended(host), "the node does not end");
 }
 
-/* Clients that wait for keys of other lcores are disconnected like any other, at once. */
+/* Clients that wait for keys are disconnected like any other, at once. */
 static void
 shutdown_ends_who_waits(struct host *host)
 {
@@ -713,8 +735,8 @@ shutdown_ends_who_waits(struct host *host)
 	dial(&c[0], host, 1);
 	dial(&c[1], host, 1);
 	dial(&c[2], host, 1);
-	caller_say(&c[0], "BLPOP %s 0", key_of(2));
-	caller_say(&c[1], "BLPOP %s 0", key_of(1));
+	caller_say(&c[0], "BLPOP %s 0", key_name(2));
+	caller_say(&c[1], "BLPOP %s 0", key_name(1));
 	pass(SOON_US);
 	uint64_t asked_us = scheduler_now_us();
 	caller_say(&c[2], "SHUTDOWN NOSAVE");
@@ -796,67 +818,57 @@ older_frames_come_first(struct host *host)
 	caller_hang_up(&c);
 }
 
+/* clang-format off */
+#define ALONE(tell)      {#tell, tell, false}
+#define IN_CLUSTER(tell) {#tell, tell, true}
+/* clang-format on */
+
 static const struct story stories[] = {
-	{"barrier_is_given_back",                         barrier_is_given_back,                     false},
-	{"paused_client_leaves_in_peace",                 paused_client_leaves_in_peace,             false},
-	{"client_list_meets_exec",                        client_list_meets_exec,                    false},
-	{"left_clients_are_freed",                        left_clients_are_freed,                    true },
-	{"left_clients_are_freed_alone",                  left_clients_are_freed,                    false},
-	{"writes_of_the_gone_are_dropped",                writes_of_the_gone_are_dropped,            false},
-	{"half_closed_clients_are_answered",              half_closed_clients_are_answered,          false},
-	{"many_messages_keep_their_order",                many_messages_keep_their_order,            false},
-	{"messages_keep_their_order",                     messages_keep_their_order,                 false},
-	{"who_listens_later_hears_nothing_older",         who_listens_later_hears_nothing_older,     false},
-	{"parked_writes_come_first",                      parked_writes_come_first,                  false},
-	{"busy_lcore_answers_everybody",                  busy_lcore_answers_everybody,              false},
-	{"a_pipeline_needs_few_round_trips",              a_pipeline_needs_few_round_trips,          false},
-	{"nobody_sleeps_beside_mail",                     nobody_sleeps_beside_mail,                 false},
-	{"nobody_sleeps_beside_the_stream",               nobody_sleeps_beside_the_stream,           true },
-	{"who_has_left_is_served_nothing",                who_has_left_is_served_nothing,            false},
-	{"last_configuration_wins",                       last_configuration_wins,                   false},
-	{"ok_follows_the_stream",                         ok_follows_the_stream,                     true },
-	{"ok_of_a_pipeline_follows_the_stream",           ok_of_a_pipeline_follows_the_stream,       true },
-	{"replicas_share_a_snapshot",                     replicas_share_a_snapshot,                 true },
-	{"link_ends_without_an_mbuf",                     link_ends_without_an_mbuf,                 false},
-	{"link_ends_without_memory_for_a_command",        link_ends_without_memory_for_a_command,    false},
-	{"link_ends_if_its_file_is_unreadable",           link_ends_if_its_file_is_unreadable,       false},
-	{"longest_auth_reaches_the_primary",              longest_auth_reaches_the_primary,          false},
-	{"link_ends_at_a_command_beyond_1_gb",            link_ends_at_a_command_beyond_1_gb,        false},
-	{"link_reads_a_part_at_a_time",                   link_reads_a_part_at_a_time,               false},
-	{"refused_syncs_wait_a_minute_at_most",           refused_syncs_wait_a_minute_at_most,       false},
-	{"longest_timeouts_do_not_wrap",                  longest_timeouts_do_not_wrap,              false},
-	{"migrate_writes_a_part_in_each_turn",            migrate_writes_a_part_in_each_turn,        false},
-	{"migrate_deletes_a_part_in_each_turn",           migrate_deletes_a_part_in_each_turn,       false},
-	{"an_event_takes_so_many_steps_at_most",          an_event_takes_so_many_steps_at_most,      true },
-	{"a_key_that_expires_is_no_change_to_save",       a_key_that_expires_is_no_change_to_save,   false},
-	{"who_asks_all_lcores_may_leave",                 who_asks_all_lcores_may_leave,             false},
-	{"keys_begins_anew_after_a_pause",                keys_begins_anew_after_a_pause,            false},
-	{"scatter_runs_on_all_lcores_at_once",            scatter_runs_on_all_lcores_at_once,        false},
-	{"node_alone_keeps_the_order_across_slots",       node_alone_keeps_the_order_across_slots,   false},
-	{"clients_share_a_batch_and_keep_their_sessions",
-	 clients_share_a_batch_and_keep_their_sessions,                                              false},
-	{"paused_write_does_not_stop_its_batch",          paused_write_does_not_stop_its_batch,      false},
-	{"batches_end_at_their_limit",                    batches_end_at_their_limit,                false},
-	{"batches_pass_full_rings",                       batches_pass_full_rings,                   false},
-	{"scatter_ends_at_its_limit_of_commands",         scatter_ends_at_its_limit_of_commands,     false},
-	{"scatter_ends_at_its_limit_of_remote_calls",     scatter_ends_at_its_limit_of_remote_calls,
-	 false											    },
-	{"reads_stay_behind_a_paused_write",              reads_stay_behind_a_paused_write,          false},
-	{"client_of_a_long_scatter_may_leave",            client_of_a_long_scatter_may_leave,        false},
-	{"late_batch_leaves_no_gap_in_a_slot",            late_batch_leaves_no_gap_in_a_slot,        false},
-	{"quiet_lcore_frees_its_spare_remote_calls",      quiet_lcore_frees_its_spare_remote_calls,
-	 false											    },
-	{"scatters_end_at_their_limit",                   scatters_end_at_their_limit,               false},
-	{"scatter_waits_for_a_paused_part",               scatter_waits_for_a_paused_part,           false},
-	{"client_of_a_scatter_may_leave",                 client_of_a_scatter_may_leave,             false},
-	{"client_of_a_slow_scatter_is_not_idle",          client_of_a_slow_scatter_is_not_idle,      false},
-	{"calls_behind_a_full_ring_all_arrive",           calls_behind_a_full_ring_all_arrive,       false},
-	{"effects_keep_the_strict_order",                 effects_keep_the_strict_order,             true },
-	{"silence_holds_for_late_answers",                silence_holds_for_late_answers,            false},
-	{"shutdown_ends_who_waits",                       shutdown_ends_who_waits,                   false},
-	{"full_rings_do_not_keep_it",                     full_rings_do_not_keep_it,                 false},
-	{"frames_come_from_all",                          frames_come_from_all,                      false},
-	{"older_frames_come_first",                       older_frames_come_first,                   false},
+	ALONE(barrier_is_given_back),
+	ALONE(paused_client_leaves_in_peace),
+	ALONE(client_list_meets_exec),
+	IN_CLUSTER(left_clients_are_freed),
+	{"left_clients_are_freed_alone", left_clients_are_freed, false},
+	ALONE(writes_of_the_gone_are_dropped),
+	ALONE(half_closed_clients_are_answered),
+	ALONE(many_messages_keep_their_order),
+	ALONE(messages_keep_their_order),
+	ALONE(who_listens_later_hears_nothing_older),
+	ALONE(paused_writes_come_first),
+	ALONE(busy_lcore_answers_everybody),
+	ALONE(nobody_sleeps_beside_mail),
+	IN_CLUSTER(nobody_sleeps_beside_the_stream),
+	ALONE(who_has_left_is_served_nothing),
+	ALONE(last_configuration_wins),
+	IN_CLUSTER(ok_follows_the_stream),
+	IN_CLUSTER(ok_of_a_pipeline_follows_the_stream),
+	IN_CLUSTER(replicas_share_a_snapshot),
+	ALONE(link_ends_without_an_mbuf),
+	ALONE(link_ends_without_memory_for_a_command),
+	ALONE(link_ends_if_its_file_is_unreadable),
+	ALONE(longest_auth_reaches_the_primary),
+	ALONE(link_ends_at_a_command_beyond_1_gb),
+	ALONE(link_reads_a_part_at_a_time),
+	ALONE(refused_syncs_wait_a_minute_at_most),
+	ALONE(longest_timeouts_do_not_wrap),
+	ALONE(migrate_writes_a_part_in_each_turn),
+	ALONE(migrate_deletes_a_part_in_each_turn),
+	IN_CLUSTER(an_event_takes_so_many_steps_at_most),
+	ALONE(a_key_that_expires_is_no_change_to_save),
+	ALONE(who_asks_all_lcores_may_leave),
+	ALONE(keys_sees_all_of_a_write_or_nothing),
+	ALONE(remote_calls_pass_full_rings),
+	ALONE(clients_share_a_group_and_keep_their_sessions),
+	ALONE(paused_write_does_not_stop_its_group),
+	ALONE(a_pipeline_needs_no_other_lcore),
+	ALONE(reads_stay_behind_a_paused_write),
+	ALONE(client_of_a_paused_pipeline_may_leave),
+	IN_CLUSTER(effects_keep_the_order_of_a_pipeline),
+	ALONE(silence_holds_for_late_answers),
+	ALONE(shutdown_ends_who_waits),
+	ALONE(full_rings_do_not_keep_it),
+	ALONE(frames_come_from_all),
+	ALONE(older_frames_come_first),
 };
 
 /* ---- life ---- */

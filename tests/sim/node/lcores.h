@@ -1,31 +1,53 @@
 /* tests/sim/node/lcores.h - cases of one node and its lcores: most are in lcores.c, those with a
  * replica in lcores_replica.c, those with a primary in lcores_primary.c, those of commands that ask
- * all lcores in lcores_gather.c, those of pipelines that run on all at once in lcores_scatter.c,
- * those of batches in lcores_batch.c, and those at limits in lcores_limits.c. */
+ * all lcores in lcores_gather.c, those of pipelines in lcores_pipeline.c, and those at limits in
+ * lcores_limits.c. */
 #pragma once
 #include <stdbool.h>
 
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/host.h"
 
-#define LCORES   3
-#define SOON_US  200000 /* enough for anything that does not have to wait */
-#define CLOSE_US 2000000
-#define QUICK_US 20000 /* although a stopped lcore has the NIC queue */
+#define LCORES    3
+#define HOME      2 /* the lcore of the client that a case is about */
+#define HOLDER    3 /* the lcore that stalls with a lock */
+#define KEY_NAMES 3
+#define SOON_US   200000 /* enough for anything that does not have to wait */
+#define CLOSE_US  2000000
+#define QUICK_US  20000 /* although a stopped lcore has the NIC queue */
 
 void expect(bool holds, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Sleeps for the full time, even if callers wake this task. */
 void pass(uint64_t us);
 /* Connects until this data lcore serves the connection. */
 void dial(struct caller *c, struct host *host, unsigned lcore);
-/* Returns a key that this data lcore owns. */
-const char *key_of(unsigned lcore);
+/* Returns one of KEY_NAMES keys in different slots, counted from 1. */
+const char *key_name(unsigned number);
+uint16_t slot_of(const char *key);
+struct serve *serve_of(const struct host *host, unsigned lcore);
+uint32_t clients_of(const struct host *host);
+/* Returns the number of barriers and remote calls so far. */
+uint64_t round_trips_of(const struct host *host);
+/* Sends raw bytes, such as inline commands. */
+void send_text(struct caller *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Reads the next reply and compares its text or number. NULL stands for a null reply, and an error
+ * must begin with the text. */
+void expect_reply(struct caller *c, const char *text);
+void expect_value(struct caller *c, const char *key, const char *value);
+/* Expects that the client receives nothing for QUICK_US. */
+void expect_silence(struct caller *c, const char *what);
+/* Reads all that arrives, and expects the word "first" before the word "second". */
+void expect_first_before_second(struct caller *c, const char *who);
+/* Sends INCR for each key_name() in turn, so many rounds. before is the keys' value until then. */
+void send_increments(struct caller *c, unsigned rounds);
+void hear_increments(struct caller *c, unsigned before, unsigned rounds);
+/* Stalls lcore HOLDER while its client c holds the key's slot. release_key() lets it go on. */
+void hold_key(struct caller *c, struct host *host, const char *key);
+void release_key(struct caller *c, struct host *host);
 void freeze(const struct host *host, unsigned lcore, bool frozen);
 /* Lets a stopped lcore run a single turn, and gives the others time for all that they have to
  * do. */
 void one_turn(const struct host *host, unsigned lcore);
-/* Fills a ring, whose receiver is frozen, with mail that has no effect. */
-void fill_ring(struct mailboxes *mailboxes, unsigned from, unsigned to);
 /* Connects a replica that this lcore serves, and lets it receive the snapshot. */
 void follow(struct caller *c, struct host *host, unsigned lcore);
 
@@ -52,24 +74,12 @@ void an_event_takes_so_many_steps_at_most(struct host *host);
 void a_key_that_expires_is_no_change_to_save(struct host *host);
 
 void who_asks_all_lcores_may_leave(struct host *host);
-void keys_begins_anew_after_a_pause(struct host *host);
+void keys_sees_all_of_a_write_or_nothing(struct host *host);
+void remote_calls_pass_full_rings(struct host *host);
 
-void scatter_runs_on_all_lcores_at_once(struct host *host);
-void node_alone_keeps_the_order_across_slots(struct host *host);
-void scatters_end_at_their_limit(struct host *host);
-void scatter_waits_for_a_paused_part(struct host *host);
-void client_of_a_scatter_may_leave(struct host *host);
-void client_of_a_slow_scatter_is_not_idle(struct host *host);
-void calls_behind_a_full_ring_all_arrive(struct host *host);
-void effects_keep_the_strict_order(struct host *host);
-
-void clients_share_a_batch_and_keep_their_sessions(struct host *host);
-void paused_write_does_not_stop_its_batch(struct host *host);
-void batches_end_at_their_limit(struct host *host);
-void batches_pass_full_rings(struct host *host);
-void scatter_ends_at_its_limit_of_commands(struct host *host);
-void scatter_ends_at_its_limit_of_remote_calls(struct host *host);
+void clients_share_a_group_and_keep_their_sessions(struct host *host);
+void paused_write_does_not_stop_its_group(struct host *host);
+void a_pipeline_needs_no_other_lcore(struct host *host);
 void reads_stay_behind_a_paused_write(struct host *host);
-void client_of_a_long_scatter_may_leave(struct host *host);
-void quiet_lcore_frees_its_spare_remote_calls(struct host *host);
-void late_batch_leaves_no_gap_in_a_slot(struct host *host);
+void client_of_a_paused_pipeline_may_leave(struct host *host);
+void effects_keep_the_order_of_a_pipeline(struct host *host);

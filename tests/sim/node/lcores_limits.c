@@ -11,7 +11,6 @@
 #include "app/serve/migrate.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
-#include "proto/base/crc16.h"
 #include "tests/sim/node/lcores.h"
 
 #define TARGET        "10.0.0.2 6379"     /* the callers' machine */
@@ -90,14 +89,14 @@ migrate_writes_a_part_in_each_turn(struct host *host)
 	uint32_t most = 0;
 	dial(&c, host, 2);
 	caller_ask(&c, &answer, "CONFIG SET rdbcompression no");
-	caller_ask(&c, &answer, "SET %s first", key_of(2)); /* it opens the connection */
-	caller_say(&c, "MIGRATE " TARGET " %s 0 5000", key_of(2));
+	caller_ask(&c, &answer, "SET %s first", key_name(2)); /* it opens the connection */
+	caller_say(&c, "MIGRATE " TARGET " %s 0 5000", key_name(2));
 	ASSERT(caller_accept(&target, SOON_US));
 	caller_send(&target, "+OK\r\n+OK\r\n", 10);
 	caller_hear(&c, &answer);
-	caller_put(&c, &answer, key_of(2), 3 * MIGRATE_TURN_MAX);
+	caller_put(&c, &answer, key_name(2), 3 * MIGRATE_TURN_MAX);
 	freeze(host, 2, true);
-	caller_say(&c, "MIGRATE " TARGET " %s 0 5000", key_of(2));
+	caller_say(&c, "MIGRATE " TARGET " %s 0 5000", key_name(2));
 	pass(QUICK_US);
 	for (unsigned turns = 0; turns < 10; turns++) {
 		uint32_t before = queued_for_target(host);
@@ -122,12 +121,8 @@ most_deleted_in_a_turn(struct host *host, unsigned count)
 	uint64_t most = 0;
 	dial(&c, host, 2);
 	for (unsigned name = 0; keyspace_count(keys) < count; name++) {
-		char key[8];
-		size_t len = (size_t)snprintf(key, sizeof(key), "%u", name);
-		if (key_slot((const uint8_t *)key, len) % LCORES != 1)
-			continue;
-		caller_ask(&c, &answer, "SET %s v", key);
-		end += snprintf(end, sizeof(key), " %s", key);
+		caller_ask(&c, &answer, "SET %u v", name);
+		end += snprintf(end, 8, " %u", name);
 	}
 	caller_say(&c, "MIGRATE " TARGET "  0 5000 KEYS%s", names);
 	ASSERT(caller_accept(&target, SOON_US));

@@ -250,19 +250,19 @@ link_ends_at_a_command_beyond_1_gb(struct host *host)
 	l->allocator->release = plenty.release;
 }
 
-/* While a stopped lcore keeps a full burst from being applied, the connection fills up. The next
+/* While a busy slot keeps a full burst from being applied, the connection fills up. The next
  * read ends with the segment that takes it past SYNC_READ_MAX. */
 void
 link_reads_a_part_at_a_time(struct host *host)
 {
 	static const char value[LONG_VALUE];
-	struct caller admin, link;
+	struct caller admin, link, holder;
 	struct repl_lcore *l = &host->node.data[0]->repl;
 	dial(&admin, host, 2);
 	make_replica(&admin, &link);
 	give_full_sync(&admin, &link);
 	l->sync->conn->tcp.rcv_room = 2 * SYNC_READ_MAX; /* as it grows on a long path */
-	freeze(host, 3, true);
+	hold_key(&holder, host, "n");
 	for (unsigned i = 0; i < BURST_CALLS_MAX; i++)
 		SEND(&link, "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
 	SEND(&link, "*3\r\n$3\r\nSET\r\n$4\r\nlong\r\n$2000000\r\n");
@@ -277,7 +277,7 @@ link_reads_a_part_at_a_time(struct host *host)
 	size_t taken = l->sync->len - before;
 	expect(taken > SYNC_READ_MAX && taken <= SYNC_READ_MAX + RTE_MBUF_DEFAULT_BUF_SIZE,
 	       "%zu bytes are read at once", taken);
-	freeze(host, 3, false);
+	release_key(&holder, host);
 	pass(CLOSE_US);
 	expect_key(&admin, "last");
 	caller_hang_up(&link);

@@ -41,19 +41,19 @@ ok_follows_the_stream(struct host *host)
 	dial(&writes, host, 2);
 	dial(&reads, host, 3);
 	for (unsigned lcore = 2; lcore <= LCORES; lcore++) {
-		uint64_t took_us = time_of(&writes, "SET", key_of(lcore));
+		uint64_t took_us = time_of(&writes, "SET", key_name(lcore));
 		expect(took_us < QUICK_US, "SET takes %lu us beside a good replica", took_us);
 		freeze(host, 1, true);
-		caller_say(&writes, "SET %s 2", key_of(lcore));
+		caller_say(&writes, "SET %s 2", key_name(lcore));
 		pass(10000);
 		expect(conn_unread(writes.conn) == 0, "OK came before the stream had left");
-		took_us = time_of(&reads, "GET", key_of(3));
+		took_us = time_of(&reads, "GET", key_name(3));
 		expect(took_us < QUICK_US, "a reader waits for %lu us", took_us);
 		pass(100000);
 		expect(conn_unread(writes.conn) > 0, "no OK after 110 ms");
 		struct answer answer;
 		caller_hear(&writes, &answer);
-		took_us = time_of(&writes, "SET", key_of(lcore));
+		took_us = time_of(&writes, "SET", key_name(lcore));
 		expect(took_us < QUICK_US, "the next SET waits again, for %lu us", took_us);
 		freeze(host, 1, false);
 		pass(CLOSE_US);
@@ -63,16 +63,16 @@ ok_follows_the_stream(struct host *host)
 	caller_hang_up(&reads);
 }
 
-/* A replica that does not read has most of the stream still to come. A pipeline's first write is
- * its lcore's own, and its reply waits; those behind it run in the barrier, and theirs wait for
+/* A replica that does not read has most of the stream still to come. A pipeline's first write runs
+ * at once, and its reply waits. The second runs later, in the barrier, and its reply waits for
  * more. */
 void
 ok_of_a_pipeline_follows_the_stream(struct host *host)
 {
-	static char bytes[32 * 64], large[1 << 20];
+	static char large[1 << 20];
 	struct caller replica, writes, fills;
 	const struct serve *serve = &host->node.data[1]->serve;
-	size_t len = 0, head;
+	size_t head;
 	follow(&replica, host, 1);
 	dial(&fills, host, 1);
 	dial(&writes, host, 2);
@@ -80,16 +80,12 @@ ok_of_a_pipeline_follows_the_stream(struct host *host)
 				1000000);
 	large[head + 1000000] = '\r';
 	large[head + 1000001] = '\n';
-	for (unsigned i = 0; i < 32; i++) {
-		const char *key = key_of(i == 0 ? 2 : 1 + i % 2 * 2);
-		len += (size_t)snprintf(bytes + len, sizeof(bytes) - len,
-					"*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n", strlen(key), key);
-	}
 	caller_lend(&fills, large, head + 1000002);
 	pass(QUICK_US);
 	uint64_t barriers = serve->counters.barriers;
 	freeze(host, 3, true);
-	caller_lend(&writes, bytes, len);
+	caller_say(&writes, "INCR %s", key_name(2));
+	caller_say(&writes, "FLUSHALL");
 	pass(2 * QUICK_US); /* longer than lcore 2 waits for the barrier in one turn */
 	freeze(host, 3, false);
 	pass(QUICK_US);
@@ -135,7 +131,7 @@ replicas_share_a_snapshot(struct host *host)
 	caller_ask(&writes, &answer, "CLUSTER ADDSLOTSRANGE 0 16383");
 	pass(CLOSE_US);
 	for (unsigned lcore = 1; lcore <= LCORES; lcore++)
-		caller_put(&writes, &answer, key_of(lcore), 100000 * lcore);
+		caller_put(&writes, &answer, key_name(lcore), 100000 * lcore);
 	caller_ask(&writes, &answer, "HSET hash field value");
 	caller_ask(&writes, &answer, "HEXPIRE hash 10000 FIELDS 1 field");
 	for (unsigned i = 0; i < 3; i++) {

@@ -1,14 +1,15 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
 sim_node = executable('sim_node',
-  files('arena.c', 'book.c', 'caller.c', 'client.c', 'disk.c', 'env.c', 'host.c', 'main.c', 'nemesis.c',
+  files('arena.c', 'book.c', 'caller.c', 'client.c', 'disk.c', 'env.c', 'host.c', 'interleave.c', 'main.c', 'nemesis.c',
     'net.c', 'operator.c', 'pauses.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c', 'world.c'),
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
   c_args: dpdk_args)
 # Single stories of one node and its lcores, told by hand.
 sim_lcores = executable('sim_lcores',
-  files('arena.c', 'caller.c', 'disk.c', 'env.c', 'host.c', 'lcores.c',
-    'lcores_batch.c', 'lcores_gather.c', 'lcores_limits.c', 'lcores_primary.c', 'lcores_replica.c', 'lcores_scatter.c', 'net.c', 'scheduler.c'),
+  files('arena.c', 'caller.c', 'disk.c', 'env.c', 'host.c', 'interleave.c', 'lcores.c',
+    'lcores_gather.c', 'lcores_limits.c', 'lcores_pipeline.c', 'lcores_primary.c', 'lcores_replica.c',
+    'net.c', 'scheduler.c'),
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
   c_args: dpdk_args)

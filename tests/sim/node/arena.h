@@ -1,0 +1,8 @@
+/* tests/sim/node/arena.h - functions of arena.c for the simulation itself; the others replace
+ * app/env/arena.h for the nodes. */
+#pragma once
+
+/* These enclose the time for which an lcore is stopped with pointers that it has read without a
+ * lock. Blocks that are freed meanwhile are overwritten but stay readable, as in a real arena. */
+void arena_begin_stale_reads(void);
+void arena_end_stale_reads(void);

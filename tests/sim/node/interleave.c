@@ -1,0 +1,101 @@
+/* tests/sim/node/interleave.c - keyspace_watch.interleave of every data lcore. */
+#include "tests/sim/node/interleave.h"
+
+#include "app/cmd/command.h"
+#include "tests/sim/node/arena.h"
+#include "tests/sim/node/host.h"
+#include "tests/sim/node/scheduler.h"
+
+#define SWITCH_US 40 /* at most; a few turns of another lcore */
+#define LOOK_US   20
+
+static struct host *
+host_of(const struct server *server)
+{
+	return (struct host *)(void *)((char *)server->group - offsetof(struct host, node.group));
+}
+
+static bool
+is_due(const struct lcore_stall *stall, const struct server *server, enum lock_moment moment)
+{
+	return stall->state == STALL_ARMED && stall->moment == moment &&
+	       (stall->slot == ANY_SLOT || keyspace_holds(server->keys, stall->slot));
+}
+
+static void
+at_switch_point(void *owner, enum lock_moment moment)
+{
+	const struct server *server = owner;
+	struct host *host = host_of(server);
+	struct lcore_stall *stall = &host->stalls[server->member];
+	if (scheduler_self() != host->tasks[server->member + 1])
+		return;
+	if (is_due(stall, server, moment))
+		stall->state = STALL_REACHED;
+	else if (host->switch_one == 0 || scheduler_random(host->switch_one) != 0)
+		return;
+	host->switched++;
+	if (moment == BETWEEN_PREFETCHES)
+		arena_begin_stale_reads();
+	if (stall->state != STALL_REACHED)
+		scheduler_sleep(1 + scheduler_random(SWITCH_US));
+	while (stall->state == STALL_REACHED)
+		scheduler_wait(NEVER);
+	if (moment == BETWEEN_PREFETCHES)
+		arena_end_stale_reads();
+	host->switched--;
+}
+
+void
+interleave_begin(struct host *host)
+{
+	host->switch_one = host->shape.switch_one;
+	for (unsigned i = 0; i < host->shape.data_lcores; i++)
+		host->node.data[i]->server->watch.interleave = at_switch_point;
+}
+
+static bool
+is_inside_command(const struct host *host)
+{
+	bool inside = host->switched > 0;
+	for (unsigned i = 0; i < host->shape.data_lcores; i++)
+		inside |= keyspace_locks_held(host->node.data[i]->server->keys) > 0;
+	return inside;
+}
+
+void
+interleave_end(struct host *host)
+{
+	host->switch_one = 0;
+	for (unsigned lcore = 1; lcore <= host->shape.data_lcores; lcore++)
+		stall_release(host, lcore);
+	while (is_inside_command(host)) {
+		host_freeze(host, false);
+		scheduler_sleep(1);
+	}
+}
+
+void
+stall_arm(struct host *host, unsigned lcore, enum lock_moment moment, uint32_t slot)
+{
+	host->stalls[lcore - 1] = (struct lcore_stall){STALL_ARMED, moment, slot};
+}
+
+bool
+stall_await(const struct host *host, unsigned lcore, uint64_t patience_us)
+{
+	const struct lcore_stall *stall = &host->stalls[lcore - 1];
+	uint64_t until_us = scheduler_now_us() + patience_us;
+	while (stall->state != STALL_REACHED && scheduler_now_us() < until_us)
+		scheduler_sleep(LOOK_US);
+	return stall->state == STALL_REACHED;
+}
+
+void
+stall_release(struct host *host, unsigned lcore)
+{
+	struct lcore_stall *stall = &host->stalls[lcore - 1];
+	if (stall->state == STALL_REACHED)
+		scheduler_wake(host->tasks[lcore], scheduler_now_us());
+	stall->state = STALL_NONE;
+}
