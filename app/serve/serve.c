@@ -1,4 +1,4 @@
-/* app/serve/serve.c - the request flow of ARCHITECTURE.md, from ready connections to queued
+/* app/serve/serve.c - the request path of app/doc/architecture.md, from ready connections to queued
  * replies.
  *
  * A source is one contiguous piece of input: an mbuf, or a client's collected bytes. Commands are
