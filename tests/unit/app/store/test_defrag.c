@@ -71,22 +71,23 @@ find(struct keyspace *ks, uint32_t n)
 
 /* Returns the bytes that were moved, if the allocator has this much waste. */
 static size_t
-run_pass(struct defrag *d, struct keyspace *ks, size_t waste, bool memory_is_short)
+run_pass(struct keyspace *ks, size_t waste, bool memory_is_short)
 {
+	static _Atomic size_t mapped;
 	moved_bytes = 0;
-	memory.table.mapped = memory.table.used + waste;
+	mapped = memory.table.used + waste;
+	memory.table.mapped = &mapped;
 	do
-		ck_assert_uint_le(defrag_step(d, ks, memory_is_short, 16).moved, 64);
-	while (d->running);
+		ck_assert_uint_le(defrag_step(ks, memory_is_short, 16).moved, 64);
+	while (defrag_is_running(ks));
 	return moved_bytes;
 }
 
 START_TEST(a_pass_moves_everything_and_changes_nothing)
 {
-	struct defrag d = {0};
 	struct keyspace *ks = filled();
 	size_t zset_bytes = collection_memory(&memory.table, entry_collection(find(ks, KEYS)));
-	ck_assert_uint_gt(run_pass(&d, ks, 100 * MB, false), zset_bytes + (size_t)KEYS * 100);
+	ck_assert_uint_gt(run_pass(ks, 100 * MB, false), zset_bytes + (size_t)KEYS * 100);
 	keyspace_check(ks);
 	for (uint32_t n = 0; n < KEYS; n++)
 		ck_assert(span_equal(entry_value(find(ks, n)), value_of(n)));
@@ -99,11 +100,10 @@ END_TEST
 
 START_TEST(what_a_snapshot_refers_to_stays)
 {
-	struct defrag d = {0};
 	struct keyspace *ks = filled();
 	struct entry *string = keyspace_ref(ks, find(ks, 100)),
 		     *zset = keyspace_ref(ks, find(ks, KEYS));
-	ck_assert_uint_gt(run_pass(&d, ks, 100 * MB, false), 0);
+	ck_assert_uint_gt(run_pass(ks, 100 * MB, false), 0);
 	ck_assert_ptr_eq(entry_blob(string), entry_blob(find(ks, 100)));
 	collection_check(entry_collection(zset));
 	keyspace_unref(ks, string);
@@ -114,13 +114,12 @@ END_TEST
 
 START_TEST(only_new_waste_begins_a_pass)
 {
-	struct defrag d = {0};
 	struct keyspace *ks = filled();
-	ck_assert_uint_eq(run_pass(&d, ks, 2 * MB, false), 0);
-	ck_assert_uint_gt(run_pass(&d, ks, 2 * MB, true), 0);
-	ck_assert_uint_eq(run_pass(&d, ks, 2 * MB, true), 0);
-	ck_assert_uint_gt(run_pass(&d, ks, 100 * MB, false), 0);
-	ck_assert_uint_eq(run_pass(&d, ks, 100 * MB, false), 0);
+	ck_assert_uint_eq(run_pass(ks, 2 * MB, false), 0);
+	ck_assert_uint_gt(run_pass(ks, 2 * MB, true), 0);
+	ck_assert_uint_eq(run_pass(ks, 2 * MB, true), 0);
+	ck_assert_uint_gt(run_pass(ks, 100 * MB, false), 0);
+	ck_assert_uint_eq(run_pass(ks, 100 * MB, false), 0);
 	keyspace_destroy(ks);
 }
 END_TEST

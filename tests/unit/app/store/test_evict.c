@@ -73,11 +73,8 @@ find(struct fixture *f, uint32_t n)
 static const struct entry *
 choose(struct fixture *f, enum evict_policy policy)
 {
-	uint64_t score;
 	const struct evict_rule rule = {policy, SAMPLES, &f->access};
-	const struct entry *e = evict_choose(&f->pool, f->keys, &rule, &score);
-	ck_assert_int_eq(e == NULL, score == EVICT_SCORE_NONE);
-	return e;
+	return evict_choose(&f->pool, f->keys, &rule);
 }
 
 /* Evicts so many; answers how many of them were of the first half. */
@@ -270,9 +267,9 @@ START_TEST(volatile_policies_never_touch_what_does_not_expire)
 			if (n % 97 == 50)
 				keyspace_expire(f->keys, &key, 2000000, 0);
 		}
-		expiring = (uint32_t)keyspace_expires_count(f->keys);
+		expiring = (uint32_t)keyspace_sums(f->keys).expires;
 		evict(f, (enum evict_policy)p, expiring); /* E2: all of them are found */
-		ck_assert_uint_eq(keyspace_expires_count(f->keys), 0);
+		ck_assert_uint_eq(keyspace_sums(f->keys).expires, 0);
 		ck_assert_ptr_null(choose(f, (enum evict_policy)p));
 		for (uint32_t n = 0; n < KEYS; n++)
 			ck_assert_int_eq(find(f, n) != NULL, n % 97 != 0 && n % 97 != 50);

@@ -135,14 +135,11 @@ ref_or_unref(void)
 	struct allocator *a = &f.memory.table;
 	struct lazyfree g = {0};
 	if (f.held == NULL) {
-		f.held = f.c->timed ? collection_ref(a, f.c) : collection_copy(a, f.c);
+		f.held = collection_ref(a, f.c);
 		memcpy(f.then, f.facts, sizeof(f.then));
 		return;
 	}
 	compare(f.held, f.then, NOW_MS);
-	struct collection *copy = collection_copy(a, f.held);
-	compare(copy, f.then, NOW_MS);
-	collection_destroy(a, copy);
 	lazyfree_add(&g, a, f.held);
 	while (!lazyfree_step(&g, a, 1 + (unsigned)prng_below(&f.prng, 3)))
 		;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "app/store/blob.h"
+#include "proto/base/crc16.h"
 #include "tests/unit/app/store/keys.h"
 #include "tests/unit/app/store/limited.h"
 #include "tests/unit/runner.h"
@@ -210,7 +211,7 @@ START_TEST(random_operations_agree_with_the_model)
 		expiring += f->facts[n].there && f->facts[n].expire_ms != 0;
 	}
 	ck_assert_uint_eq(keyspace_count(f->keys), there);
-	ck_assert_uint_eq(keyspace_expires_count(f->keys), expiring);
+	ck_assert_uint_eq(keyspace_sums(f->keys).expires, expiring);
 	ck_assert_uint_gt(keyspace_counters(f->keys)->expired, 0);
 	keyspace_clear(f->keys);
 	ck_assert_uint_eq(keyspace_count(f->keys), 0);
@@ -228,7 +229,7 @@ START_TEST(a_flush_is_over_at_once_and_released_in_steps)
 		uint64_t used = f->memory.table.used;
 		keyspace_flush(f->keys, 0);
 		ck_assert_uint_eq(keyspace_count(f->keys), 0);
-		ck_assert_uint_eq(keyspace_expires_count(f->keys), 0);
+		ck_assert_uint_eq(keyspace_sums(f->keys).expires, 0);
 		ck_assert_uint_ge(f->memory.table.used, used);
 		keyspace_check(f->keys);
 	}
@@ -320,7 +321,7 @@ static unsigned
 expire_all(struct fixture *f, uint64_t now_ms)
 {
 	unsigned steps = 0;
-	while (keyspace_expire_some(f->keys, 1, now_ms))
+	while (keyspace_expire_some(f->keys, 1, now_ms) != STEP_DONE)
 		ck_assert_uint_lt(steps++, EXPIRE_TURNS);
 	return steps;
 }
@@ -338,9 +339,9 @@ START_TEST(expired_keys_go_without_being_asked_for_from_chains_too)
 	}
 	expire_all(f, 500 + NAMES_MAX / 2);
 	keyspace_check(f->keys);
-	ck_assert_uint_eq(keyspace_expires_count(f->keys), NAMES_MAX / 3);
+	ck_assert_uint_eq(keyspace_sums(f->keys).expires, NAMES_MAX / 3);
 	expire_all(f, 500 + NAMES_MAX);
-	ck_assert_uint_eq(keyspace_expires_count(f->keys), 0);
+	ck_assert_uint_eq(keyspace_sums(f->keys).expires, 0);
 	ck_assert_uint_eq(keyspace_count(f->keys), NAMES_MAX / 3);
 	ck_assert_uint_eq(keyspace_next_due(f->keys), EXPIRY_NEVER);
 	teardown(f);
@@ -357,10 +358,10 @@ START_TEST(a_slot_is_visited_when_its_next_key_is_due_and_no_other_is)
 		ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("v"), n == 77 ? 500 : 0), KEY_OK);
 	}
 	ck_assert_uint_eq(keyspace_next_due(f->keys), 500);
-	ck_assert(!keyspace_expire_some(f->keys, NAMES_MAX, 499));
-	ck_assert_uint_eq(keyspace_expires_count(f->keys), 1);
+	ck_assert_int_eq(keyspace_expire_some(f->keys, NAMES_MAX, 499), STEP_DONE);
+	ck_assert_uint_eq(keyspace_sums(f->keys).expires, 1);
 	ck_assert_uint_lt(expire_all(f, 500), 10); /* its slot has a handful of keys */
-	ck_assert_uint_eq(keyspace_expires_count(f->keys), 0);
+	ck_assert_uint_eq(keyspace_sums(f->keys).expires, 0);
 	ck_assert_uint_eq(keyspace_next_due(f->keys), EXPIRY_NEVER);
 	teardown(f);
 }
@@ -377,7 +378,7 @@ START_TEST(a_time_noted_during_a_visit_counts)
 		key_for(f->keys, n, &key, name);
 		ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("v"), n == 0 ? 500 : 0), KEY_OK);
 	}
-	ck_assert(keyspace_expire_some(f->keys, NAMES_MAX / 20, 500));
+	ck_assert_int_eq(keyspace_expire_some(f->keys, NAMES_MAX / 20, 500), STEP_MORE);
 	for (uint32_t n = 2; n < NAMES_MAX; n += 2) {
 		key_for(f->keys, n, &key, name);
 		ck_assert_int_eq(keyspace_expire(f->keys, &key, 600 + n, 500), KEY_OK);
@@ -448,11 +449,13 @@ count_seen(void *owner, const struct entry *e)
 static void
 scan_under_change(struct fixture *f, uint32_t stable, unsigned changes)
 {
-	uint64_t cursor = 0;
+	uint32_t slot = keyspace_next_slot(f->keys, 0), cursor = 0;
 	unsigned calls = 0;
 	memset(f->seen, 0, sizeof(f->seen));
 	do {
-		cursor = keyspace_scan(f->keys, cursor, count_seen, f);
+		cursor = keyspace_scan(f->keys, (uint16_t)slot, cursor, count_seen, f);
+		if (cursor == 0)
+			slot = keyspace_next_slot(f->keys, slot + 1);
 		for (unsigned i = 0; i < changes; i++) {
 			uint32_t n = stable + (uint32_t)prng_below(&f->prng, NAMES_MAX - stable);
 			if (prng_below(&f->prng, 3) == 0)
@@ -461,7 +464,7 @@ scan_under_change(struct fixture *f, uint32_t stable, unsigned changes)
 				do_put(f, n);
 		}
 		ck_assert_uint_lt(++calls, SCAN_MAX);
-	} while (cursor != 0);
+	} while (slot < SLOT_COUNT);
 }
 
 START_TEST(a_scan_visits_what_stays_at_least_once)
@@ -491,11 +494,12 @@ START_TEST(a_scan_of_what_does_not_change_visits_everything_once)
 	scan_under_change(f, NAMES_MAX / 2, 0);
 	for (uint32_t n = 0; n < NAMES_MAX; n++)
 		ck_assert_uint_eq(f->seen[n], n < NAMES_MAX / 2);
+	uint16_t slot = (uint16_t)keyspace_next_slot(f->keys, 0);
 	keyspace_clear(f->keys);
-	ck_assert_uint_eq(keyspace_scan(f->keys, 0, count_seen, f), 0);
+	ck_assert_uint_eq(keyspace_next_slot(f->keys, 0), SLOT_COUNT);
 	/* A cursor from before the clearing ends, whatever it was. */
-	for (uint64_t cursor = 1; cursor < 1ull << 40; cursor *= 3)
-		ck_assert_uint_eq(keyspace_scan(f->keys, cursor, count_seen, f), 0);
+	for (uint32_t cursor = 1; cursor < 1u << 30; cursor *= 3)
+		ck_assert_uint_eq(keyspace_scan(f->keys, slot, cursor, count_seen, f), 0);
 	teardown(f);
 }
 END_TEST
@@ -505,9 +509,10 @@ START_TEST(any_cursor_is_taken)
 	struct fixture *f = setup();
 	for (uint32_t n = 0; n < NAMES_MAX; n += 5)
 		do_put(f, n);
+	uint16_t slot = key_slot((const uint8_t *)"one", 3);
 	for (unsigned i = 0; i < 10000; i++)
-		(void)keyspace_scan(f->keys, prng_next(&f->prng), count_seen, f);
-	(void)keyspace_scan(f->keys, UINT64_MAX, count_seen, f);
+		(void)keyspace_scan(f->keys, slot, (uint32_t)prng_next(&f->prng), count_seen, f);
+	ck_assert_uint_eq(keyspace_scan(f->keys, slot, UINT32_MAX, count_seen, f), 0);
 	teardown(f);
 }
 END_TEST
@@ -515,11 +520,11 @@ END_TEST
 START_TEST(a_random_entry_is_any_of_them)
 {
 	struct fixture *f = setup();
-	ck_assert_ptr_null(keyspace_random(f->keys, &f->prng));
+	ck_assert_ptr_null(keyspace_sample(f->keys, false, &f->prng));
 	for (uint32_t n = 0; n < 40; n += 2) /* of one slot */
 		do_put(f, n);
 	for (unsigned i = 0; i < 5000; i++)
-		count_seen(f, keyspace_random(f->keys, &f->prng));
+		count_seen(f, keyspace_sample(f->keys, false, &f->prng));
 	for (uint32_t n = 0; n < 40; n++)
 		ck_assert_int_eq(f->seen[n] > 0, n % 2 == 0);
 	teardown(f);
@@ -534,7 +539,7 @@ START_TEST(a_random_entry_may_lie_in_an_overflow_bucket)
 	for (uint32_t n = 0; n < 2000; n += 2) /* of one slot */
 		do_put(f, n);
 	for (unsigned i = 0; i < 60000; i++)
-		count_seen(f, keyspace_random(f->keys, &f->prng));
+		count_seen(f, keyspace_sample(f->keys, false, &f->prng));
 	for (uint32_t n = 0; n < 2000; n += 2)
 		missed += f->seen[n] == 0;
 	ck_assert_uint_eq(missed, 0);
@@ -610,7 +615,7 @@ START_TEST(a_group_is_prefetched_whatever_it_names)
 				key_for(f->keys, n + i, &keys[i], names[i]);
 				group[i] = &keys[i];
 			}
-			keyspace_prefetch(f->keys, group, n % (KEY_GROUP_MAX + 1));
+			keyspace_prefetch(f->keys, group, n % (KEY_GROUP_MAX + 1), n);
 		}
 	}
 	teardown(f);

@@ -180,7 +180,7 @@ static bool
 take_next(void)
 {
 	f.walks = true;
-	bool more = keyspace_take_next(f.keys);
+	bool more = keyspace_take_next(f.keys) != STEP_DONE;
 	f.walks = false;
 	return more;
 }
