@@ -96,7 +96,6 @@ apply(const struct span *argv, uint32_t argc)
 	call_identify(server, &call);
 	ck_assert_ptr_nonnull(call.command);
 	ck_assert_msg(is_known_to_replicas(call.command), "%s is fed", call.command->name);
-	call.route = ROUTE_BARRIER;
 	call_execute(server, &call, &replica.writer);
 	ck_assert_uint_eq(server_counters(server)->error_replies, errors);
 }
@@ -197,7 +196,9 @@ check_entry(void *owner, const struct entry *e)
 static inline void
 check_same(char *line)
 {
+	keyspace_set_exclusive(primary->keys, true);
 	ck_assert_msg(keyspace_count(primary->keys) == keyspace_count(replica.server->keys), "%s",
 		      line);
 	keyspace_slot_visit(primary->keys, key_slot((const uint8_t *)"{t}", 3), check_entry, line);
+	keyspace_set_exclusive(primary->keys, false);
 }

@@ -15,6 +15,7 @@
 #include "app/cmd/command.h"
 #include "app/cmd/feed.h"
 #include "app/cmd/scripts.h"
+#include "tests/unit/app/cmd/dispatch.h"
 
 #define SERVER_FIXTURE_REPLY_MAX ((size_t)256 * 1024)
 #define SERVER_FIXTURE_WORDS_MAX 64
@@ -89,17 +90,16 @@ static inline void
 server_fixture_close(struct server_fixture *d)
 {
 	session_close(d->group.members[0], &d->session);
-	for (unsigned i = 0; i < d->group.count; i++) {
-		keyspace_check(d->group.members[i]->keys);
+	keyspace_set_exclusive(d->group.members[0]->keys, true);
+	keyspace_check(d->group.members[0]->keys);
+	for (unsigned i = 0; i < d->group.count; i++)
 		server_destroy(d->group.members[i]);
-	}
 	config_free(&d->config);
 	ck_assert_uint_eq(d->allocator.used, 0);
 	free(d);
 }
 
-/* Runs the command on the server that its route names. Returns the reply, zero-terminated; its
- * length is d->reply_len. */
+/* Runs the command on member 0. Returns the reply, zero-terminated, with d->reply_len bytes. */
 static inline const char *
 say_words(struct server_fixture *d, const struct span *argv, uint32_t argc)
 {
@@ -114,12 +114,7 @@ say_words(struct server_fixture *d, const struct span *argv, uint32_t argc)
 	for (unsigned i = 0; i < d->group.count; i++)
 		server_set_time(d->group.members[i], d->unix_ms, d->now_us);
 	call_identify(d->group.members[0], &call);
-	bool has_member = call.route == ROUTE_MEMBER || call.route == ROUTE_SCRIPT;
-	struct server *server = d->group.members[has_member ? call.member : 0];
-	if (call.route == ROUTE_SCRIPT && !script_try_lock(server, &call))
-		call.route = ROUTE_BARRIER;
-	call_execute(server, &call, &out.w);
-	script_unlock(server);
+	dispatch(d->group.members[0], &call, &out.w);
 	server_fixture_room(&out.w, 0);
 	d->reply[d->reply_len] = '\0';
 	return d->reply;

@@ -11,6 +11,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/server.h"
+#include "tests/unit/app/cmd/dispatch.h"
 #include "tests/unit/app/store/limited.h"
 
 #define SESSION_FIXTURE_REPLY_MAX 131072
@@ -85,8 +86,14 @@ session_fixture_open_group(struct session_fixture *members, struct server_group 
 static inline void
 session_fixture_close_group(struct session_fixture *members, const struct server_group *group)
 {
+	size_t used = 0; /* a member may free what another has allocated */
 	for (unsigned i = 0; i < group->count; i++)
-		session_fixture_close(&members[i]);
+		session_close(members[i].server, &members[i].session);
+	for (unsigned i = 0; i < group->count; i++) {
+		server_destroy(members[i].server);
+		used += members[i].memory.table.used;
+	}
+	ck_assert_uint_eq(used, 0);
 }
 
 /* Splits words into t->call and identifies the command. Two spaces make an empty word. */
@@ -129,6 +136,6 @@ session_fixture_line(struct session_fixture *t, const char *words)
 {
 	session_fixture_identify(t, words);
 	session_fixture_writer(t);
-	call_execute(t->server, &t->call, &t->writer);
+	dispatch(t->server, &t->call, &t->writer);
 	return session_fixture_reply(t);
 }

@@ -1,15 +1,13 @@
 /* tests/unit/app/cmd/test_blocked_client.c - clients that wait for keys: who is served, when, with
  * what, and what replicas are told.
  *
- * The desk's client pushes, others wait: wait_for() says what an lcore would. Of two members foo is
- * the first's and bar the second's.
+ * The fixture's client pushes on member 0. The waiters belong to the last member.
  */
 #include "app/cmd/blocked_client.h"
 
 #include <stdio.h>
 
 #include "app/store/slot_table.h"
-#include "proto/base/crc16.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -29,6 +27,7 @@ struct waiter {
 };
 
 static struct server_fixture *d;
+static struct server *home; /* of the waiters */
 static struct waiter waiters[WAITERS];
 
 static bool
@@ -46,9 +45,10 @@ static void
 setup(unsigned members)
 {
 	d = server_fixture_open(members);
+	home = d->group.members[members - 1];
 	for (unsigned i = 0; i < WAITERS; i++) {
 		memset(&waiters[i], 0, sizeof(waiters[i]));
-		session_open(d->group.members[0], &waiters[i].session, "w", "l", 1000);
+		session_open(home, &waiters[i].session, "w", "l", 1000);
 	}
 }
 
@@ -56,7 +56,7 @@ static void
 teardown(void)
 {
 	for (unsigned i = 0; i < WAITERS; i++)
-		session_close(d->group.members[0], &waiters[i].session);
+		session_close(home, &waiters[i].session);
 	server_fixture_close(d);
 }
 
@@ -76,18 +76,15 @@ wait_for(unsigned i, const char *words)
 {
 	static const struct resp_sink sink = {waiter_room, NULL};
 	struct waiter *waiter = &waiters[i];
-	struct server *server = d->group.members[0];
 	waiter->call = (struct call){.session = &waiter->session, .argv = waiter->argv};
 	waiter->w = (struct resp_writer){.sink = &sink, .protocol = waiter->session.protocol};
 	snprintf(waiter->line, sizeof(waiter->line), "%s", words);
 	for (char *word = strtok(waiter->line, " "); word != NULL; word = strtok(NULL, " "))
 		waiter->argv[waiter->call.argc++] =
 			(struct span){(const uint8_t *)word, strlen(word)};
-	call_identify(server, &waiter->call);
+	call_identify(home, &waiter->call);
 	blocked_client_give(&waiter->blocked_client, &waiter->call, &waiter->w);
-	if (waiter->call.route == ROUTE_BLOCKING)
-		server = d->group.members[waiter->call.member];
-	call_execute(server, &waiter->call, &waiter->w);
+	dispatch(home, &waiter->call, &waiter->w);
 	return waiter->blocked_client.waits;
 }
 
@@ -102,12 +99,14 @@ pass_ms(uint64_t ms)
 	}
 }
 
+/* Returns how many clients the member has answered. They then leave their queues. */
 static unsigned
 answered(unsigned member)
 {
+	struct blocked_client *t;
 	unsigned count = 0;
-	while (blocked_clients_answered(d->group.members[member]) != NULL)
-		count++;
+	for (; (t = blocked_clients_answered(d->group.members[member])) != NULL; count++)
+		ck_assert(blocked_client_leave(t));
 	return count;
 }
 
@@ -174,14 +173,14 @@ START_TEST(who_came_first_is_served_first)
 	ck_assert(wait_for(0, "BLPOP l 0"));
 	ck_assert(wait_for(1, "BRPOP l 0"));
 	ck_assert(wait_for(2, "BLPOP l 0"));
-	ck_assert_uint_eq(d->group.members[0]->blocked, 3);
+	ck_assert_uint_eq(home->blocked_clients.count, 3);
 	SAY("RPUSH l a b c", ":3\r\n"); /* told before they are served */
 	HEARS(&waiters[0], "*2\r\n$1\r\nl\r\n$1\r\na\r\n");
 	HEARS(&waiters[1], "*2\r\n$1\r\nl\r\n$1\r\nc\r\n");
 	HEARS(&waiters[2], "*2\r\n$1\r\nl\r\n$1\r\nb\r\n");
 	SAY("EXISTS l", ":0\r\n");
 	ck_assert_uint_eq(answered(0), 3);
-	ck_assert_uint_eq(d->group.members[0]->blocked, 0);
+	ck_assert_uint_eq(home->blocked_clients.count, 0);
 	teardown();
 }
 END_TEST
@@ -240,7 +239,7 @@ START_TEST(a_key_becomes_ready_by_any_command)
 	ck_assert(wait_for(0, "BLPOP l 0"));
 	say(d, ways[3]);
 	ck_assert_uint_eq(answered(0), 0);
-	blocked_client_end(&waiters[0].blocked_client, UNBLOCK_GONE);
+	blocked_client_end(home, &waiters[0].blocked_client, UNBLOCK_GONE);
 	HEARS(&waiters[0], "");
 	teardown();
 }
@@ -316,8 +315,7 @@ START_TEST(client_unblock_ends_a_wait)
 	snprintf(words, sizeof(words), "CLIENT UNBLOCK %lu ERROR", waiters[1].session.id);
 	SAY(words, ":1\r\n");
 	HEARS(&waiters[1], "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
-	ck_assert_uint_eq(answered(0), 1);
-	ck_assert_uint_eq(answered(1), 1);
+	ck_assert_uint_eq(answered(0), 2);
 	teardown();
 }
 END_TEST
@@ -325,14 +323,11 @@ END_TEST
 /* Whose connection has ended, or was killed, leaves what is pushed later to the next one. */
 START_TEST(who_has_left_is_served_nothing)
 {
-	static _Atomic bool left;
 	char words[64];
 	setup(2);
-	atomic_store(&left, false);
 	for (unsigned i = 0; i < 3; i++)
 		ck_assert(wait_for(i, "BLPOP bar 0"));
-	waiters[0].blocked_client.left = &left;
-	atomic_store(&left, true);
+	ck_assert(blocked_client_end(home, &waiters[0].blocked_client, UNBLOCK_GONE));
 	snprintf(words, sizeof(words), "CLIENT KILL ID %lu", waiters[1].session.id);
 	SAY(words, ":1\r\n");
 	SAY("RPUSH bar a b", ":2\r\n");
@@ -342,7 +337,7 @@ START_TEST(who_has_left_is_served_nothing)
 	ck_assert(waiters[0].blocked_client.gone && waiters[1].blocked_client.gone &&
 		  !waiters[2].blocked_client.gone);
 	SAY("LRANGE bar 0 -1", "*1\r\n$1\r\nb\r\n");
-	ck_assert_uint_eq(answered(1), 3);
+	ck_assert_uint_eq(answered(0) + answered(1), 3);
 	teardown();
 }
 END_TEST
@@ -386,113 +381,110 @@ START_TEST(who_hears_no_replies_is_served_all_the_same)
 }
 END_TEST
 
-/* Outside cluster mode keys may be several members': the barrier is where they
- * are served (blocked_client.h B3). */
-START_TEST(keys_of_several_members_are_served_inside_a_barrier)
+/* B2 */
+START_TEST(the_writer_serves_clients_of_another_member_once)
 {
-	struct server *first, *second;
 	setup(2);
-	first = d->group.members[0];
-	second = d->group.members[1];
-	ck_assert(wait_for(0, "BLPOP foo bar 0"));
+	ck_assert(wait_for(0, "BLPOP foo bar 0.01"));
 	ck_assert(wait_for(1, "BLPOP bar 0"));
-	ck_assert_uint_eq(waiters[0].call.route, ROUTE_BARRIER);
-	ck_assert(!blocked_clients_want_barrier(first));
 	SAY("RPUSH bar a b", ":2\r\n");
-	ck_assert(blocked_clients_want_barrier(
-		second)); /* both wait for it: who came first is served first */
-	HEARS(&waiters[1], "");
-	uint64_t joint_writes = d->group.joint_writes;
-	blocked_clients_act(second);
-	ck_assert_uint_gt(d->group.joint_writes, joint_writes); /* gather.h Z3 */
 	HEARS(&waiters[0], "*2\r\n$3\r\nbar\r\n$1\r\na\r\n");
 	HEARS(&waiters[1], "*2\r\n$3\r\nbar\r\n$1\r\nb\r\n");
-	ck_assert_uint_eq(answered(0), 1);
-	ck_assert_uint_eq(answered(1), 1);
-	ck_assert(wait_for(0, "BLPOP foo bar 0.01"));
+	SAY("RPUSH foo c", ":1\r\n"); /* the first is still in that queue, and has a timeout */
 	pass_ms(11);
-	ck_assert(blocked_clients_want_barrier(first));
+	ck_assert(!blocked_client_end(home, &waiters[0].blocked_client, UNBLOCK_GONE));
 	HEARS(&waiters[0], "");
-	blocked_clients_act(first);
-	HEARS(&waiters[0], "*-1\r\n");
-	ck_assert(!blocked_clients_want_barrier(first) && !blocked_clients_want_barrier(second));
-	ck_assert_uint_eq(answered(0), 1);
+	SAY("LLEN foo", ":1\r\n");
+	ck_assert_uint_eq(home->blocked_clients.count, 0);
+	ck_assert_uint_eq(answered(1), 0);
+	ck_assert_uint_eq(answered(0), 2);
+	ck_assert(!keyspace_has_listeners(home->keys, slot_of("foo")));
 	teardown();
 }
 END_TEST
 
-/* Else it could pop inside a CLIENT PAUSE that the other member begins in its barrier. */
-START_TEST(a_ready_key_is_served_in_any_members_barrier)
+START_TEST(an_answered_client_leaves_when_its_slots_are_free)
 {
 	setup(2);
-	ck_assert(wait_for(0, "BLPOP foo bar 0"));
-	SAY("RPUSH bar a", ":1\r\n");
-	blocked_clients_act(d->group.members[0]);
-	HEARS(&waiters[0], "*2\r\n$3\r\nbar\r\n$1\r\na\r\n");
-	ck_assert(!blocked_clients_want_barrier(d->group.members[1]));
-	ck_assert_uint_eq(answered(0), 1);
-	teardown();
-}
-END_TEST
-
-/* Blocks a client on keys of two members and lets its timeout pass. Its reply needs a barrier. */
-static void
-time_out_before_the_barrier(void)
-{
-	setup(2);
+	struct server *other = d->group.members[0];
 	ck_assert(wait_for(0, "BLPOP foo bar 0.01"));
-	pass_ms(11);
-	ck_assert(blocked_clients_want_barrier(d->group.members[0]));
+	hold_slot(other, "foo");
+	server_set_time(home, d->unix_ms, d->now_us + 11000);
+	server_tick(home, 100);
+	HEARS(&waiters[0], "*-1\r\n");
+	struct blocked_client *t = blocked_clients_answered(home);
+	ck_assert(!blocked_client_leave(t) && t->waits);
+	server_unlock(other);
+	ck_assert(blocked_client_leave(t) && !t->waits);
+	ck_assert_uint_eq(keyspace_locks_held(home->keys), 0);
+	teardown();
+}
+END_TEST
+
+/* Leaves foo deferred on member 0, with two clients (B3). */
+static void
+push_while_the_destination_is_busy(void)
+{
+	setup(2);
+	ck_assert(wait_for(0, "BLMOVE foo bar LEFT LEFT 0"));
+	ck_assert(wait_for(1, "BLPOP foo 0"));
+	hold_slot(home, "bar");
+	SAY("RPUSH foo a b", ":2\r\n");
+	server_tick(d->group.members[0], 100);
+	server_unlock(home);
+	ck_assert_uint_eq(answered(0), 0);
 }
 
-/* Runs the barriers that are due, and expects that the one element of bar is still there. */
-static void
-expect_element_kept(void)
+START_TEST(a_client_with_a_busy_slot_is_served_later_and_keeps_its_place)
 {
-	blocked_clients_act(d->group.members[1]);
-	blocked_clients_act(d->group.members[0]);
+	push_while_the_destination_is_busy();
+	ck_assert_uint_lt(server_next_at(d->group.members[0]), d->now_us + 1000);
+	pass_ms(1);
+	HEARS(&waiters[0], "$1\r\na\r\n");
+	HEARS(&waiters[1], "*2\r\n$3\r\nfoo\r\n$1\r\nb\r\n");
 	SAY("LLEN bar", ":1\r\n");
-	ck_assert_uint_eq(answered(0), 1);
-	ck_assert_uint_eq(d->group.members[0]->blocked, 0);
-	ck_assert(!blocked_clients_want_barrier(d->group.members[0]));
-}
-
-START_TEST(a_timed_out_client_pops_nothing_after_client_kill)
-{
-	char words[64];
-	time_out_before_the_barrier();
-	snprintf(words, sizeof(words), "CLIENT KILL ID %lu", waiters[0].session.id);
-	SAY(words, ":1\r\n");
-	SAY("RPUSH bar a", ":1\r\n");
-	expect_element_kept();
-	HEARS(&waiters[0], "");
+	ck_assert_uint_eq(answered(0), 2);
 	teardown();
 }
 END_TEST
 
-START_TEST(a_timed_out_client_pops_nothing_on_a_new_replica)
+START_TEST(a_deferred_key_is_not_served_while_writes_are_paused)
 {
-	time_out_before_the_barrier();
-	blocked_clients_end_all(d->group.members[0], UNBLOCK_ROLE);
-	SAY("RPUSH bar a", ":1\r\n"); /* as the new primary would */
-	expect_element_kept();
-	HEARS(&waiters[0],
-	      "-UNBLOCKED force unblock from blocking operation, instance state changed "
-	      "(master -> replica?)\r\n");
+	push_while_the_destination_is_busy();
+	d->group.members[0]->writes_paused = true;
+	pass_ms(1);
+	ck_assert_uint_eq(answered(0), 0);
+	d->group.members[0]->writes_paused = false;
+	pass_ms(1);
+	ck_assert_uint_eq(answered(0), 2);
 	teardown();
 }
 END_TEST
 
-/* In Redis a client is blocked until it has its reply, and pops nothing after CLIENT UNBLOCK. */
-START_TEST(a_timed_out_client_pops_nothing_after_client_unblock)
+START_TEST(clients_of_a_deferred_key_pop_nothing_on_a_new_replica)
+{
+	push_while_the_destination_is_busy();
+	blocked_clients_end_all(home, UNBLOCK_ROLE);
+	ck_assert_uint_eq(answered(1), 2);
+	pass_ms(1);
+	SAY("LLEN foo", ":2\r\n");
+	ck_assert(!keyspace_has_listeners(home->keys, slot_of("foo")));
+	teardown();
+}
+END_TEST
+
+START_TEST(a_timed_out_client_that_is_still_queued_pops_nothing)
 {
 	char words[64];
-	time_out_before_the_barrier();
+	setup(2);
+	ck_assert(wait_for(0, "BLPOP foo bar 0.01"));
+	pass_ms(11);
 	snprintf(words, sizeof(words), "CLIENT UNBLOCK %lu", waiters[0].session.id);
-	SAY(words, ":1\r\n");
+	SAY(words, ":0\r\n");
 	SAY("RPUSH bar a", ":1\r\n");
-	expect_element_kept();
+	SAY("LLEN bar", ":1\r\n");
 	HEARS(&waiters[0], "*-1\r\n");
+	ck_assert_uint_eq(answered(0) + answered(1), 1);
 	teardown();
 }
 END_TEST
@@ -530,10 +522,10 @@ START_TEST(replicas_are_told_what_was_popped_after_what_was_pushed)
 	say(d, "ZADD z 1 m");
 	say(d, "EXEC");
 	fed("MULTI RPUSH l a b ZADD z 1 m EXEC LPOP l LMOVE l m LEFT RIGHT ZPOPMAX z ");
+	ck_assert_uint_eq(answered(0), 3);
 	ck_assert(!wait_for(0, "BRPOPLPUSH m l 0"));
 	ck_assert(!wait_for(0, "BRPOP l 0"));
 	fed("RPOPLPUSH m l RPOP l ");
-	ck_assert_uint_eq(answered(0), 3);
 	teardown();
 }
 END_TEST
@@ -579,13 +571,10 @@ START_TEST(a_server_can_end_while_clients_wait)
 	setup(2);
 	ck_assert(wait_for(0, "BLPOP foo 0"));
 	ck_assert(wait_for(1, "BLPOP bar 10"));
-	ck_assert(wait_for(2, "BLPOP foo bar 0")); /* of both members */
+	ck_assert(wait_for(2, "BLPOP foo bar 0"));
 	SAY("WATCH foo bar", "+OK\r\n");
 	teardown();
-	setup(2);
-	ck_assert(wait_for(2, "BLPOP foo bar 0"));
-	SAY("RPUSH bar a", ":1\r\n"); /* served by the next barrier, which does not come */
-	ck_assert(blocked_clients_want_barrier(d->group.members[1]));
+	push_while_the_destination_is_busy();
 	teardown();
 }
 END_TEST
@@ -601,11 +590,12 @@ main(void)
 			 counted_keys_are_waited_for, time_ends_a_wait, client_unblock_ends_a_wait,
 			 who_has_left_is_served_nothing, a_new_replica_sends_who_waits_away,
 			 in_a_transaction_nobody_waits, who_hears_no_replies_is_served_all_the_same,
-			 keys_of_several_members_are_served_inside_a_barrier,
-			 a_ready_key_is_served_in_any_members_barrier,
-			 a_timed_out_client_pops_nothing_after_client_kill,
-			 a_timed_out_client_pops_nothing_on_a_new_replica,
-			 a_timed_out_client_pops_nothing_after_client_unblock,
+			 the_writer_serves_clients_of_another_member_once,
+			 an_answered_client_leaves_when_its_slots_are_free,
+			 a_client_with_a_busy_slot_is_served_later_and_keeps_its_place,
+			 a_deferred_key_is_not_served_while_writes_are_paused,
+			 clients_of_a_deferred_key_pop_nothing_on_a_new_replica,
+			 a_timed_out_client_that_is_still_queued_pops_nothing,
 			 replicas_are_told_what_was_popped_after_what_was_pushed,
 			 who_waits_for_a_slot_that_left_is_sent_after_it,
 			 a_server_can_end_while_clients_wait);

@@ -1,10 +1,8 @@
-/* tests/unit/app/cmd/test_feed_group.c - feed.h F1 where calls run inside a barrier: on one
- * lcore, about another one's keys.
+/* tests/unit/app/cmd/test_feed_group.c - feed.h F1 for transactions on a group of members.
  *
- * Random transactions, most of whose commands fail or change nothing, come from a client of a lcore
- * that has none of their keys. A command that needs all lcores, like KEYS, brings the whole of it
- * into the barrier. A stock replica would end itself over a command that waits, and a replica of
- * ours would give up the link over one that fails: neither may be fed.
+ * Most commands of the random transactions fail or change nothing. Some transactions run under
+ * locks; KEYS brings the others into the barrier. A stock replica would exit on a command that
+ * blocks, and a replica of ours would give up the link on one that fails: neither may be fed.
  */
 #include "tests/unit/app/cmd/feeds.h"
 #include "tests/unit/runner.h"
@@ -16,18 +14,17 @@
 
 static struct session_fixture members[SERVER_GROUP_MAX];
 static struct server_group group;
-static struct session_fixture *client; /* of a member that has none of the keys */
+static struct session_fixture *client;
 
 static void
 setup(void)
 {
-	unsigned owner = key_slot((const uint8_t *)"{t}", 3) % MEMBERS;
 	session_fixture_open_group(members, &group, MEMBERS);
 	session_fixture_open(&replica, NULL, 0);
 	for (unsigned i = 0; i < MEMBERS; i++)
 		members[i].server->feed.on = true;
-	primary = members[owner].server;
-	client = &members[(owner + 1) % MEMBERS];
+	client = &members[1];
+	primary = client->server;
 	replica.session.flags |= SESSION_PRIMARY;
 	keyspace_keep_expired(replica.server->keys, true);
 	server_set_time(replica.server, 0, 0);
@@ -40,27 +37,10 @@ teardown(void)
 	session_fixture_close(&replica);
 }
 
-/* Where the call's route says. */
 static const char *
 say(const char *words)
 {
-	session_fixture_identify(client, words);
-	session_fixture_writer(client);
-	struct server *server = client->server;
-	if (client->call.route == ROUTE_MEMBER || client->call.route == ROUTE_BLOCKING)
-		server = group.members[client->call.member];
-	call_execute(server, &client->call, &client->writer);
-	return session_fixture_reply(client);
-}
-
-/* As repl_flush_all() does before a barrier, and repl_flush() at its end for the lcore that
- * acted. */
-static void
-apply_all(void)
-{
-	apply_feed(client->server);
-	for (unsigned i = 0; i < MEMBERS; i++)
-		apply_feed(members[i].server);
+	return session_fixture_line(client, words);
 }
 
 static void
@@ -92,7 +72,7 @@ START_TEST(transactions_are_fed_as_what_they_changed)
 			for (unsigned i = 0; i < MEMBERS; i++)
 				server_set_time(members[i].server, now_ms, now_ms * 1000);
 			run_one(&prng, line);
-			apply_all();
+			apply_feed(primary);
 			check_same(line);
 		}
 		teardown();
@@ -137,7 +117,7 @@ START_TEST(what_failed_or_changed_nothing_is_not_fed)
 END_TEST
 
 /* Its DEL would undo the write if it came behind it. */
-START_TEST(a_key_found_expired_in_a_barrier_is_deleted_before_the_write)
+START_TEST(a_key_found_expired_is_deleted_before_the_write)
 {
 	static const char expected[] =
 		"*2\r\n$3\r\nDEL\r\n$4\r\n{t}k\r\n"
@@ -150,9 +130,7 @@ START_TEST(a_key_found_expired_in_a_barrier_is_deleted_before_the_write)
 		server_set_time(members[i].server, SESSION_FIXTURE_UNIX_MS + 6, 0);
 	}
 	ck_assert_str_eq(say("COPY foo {t}k REPLACE"), ":1\r\n");
-	ck_assert_int_eq(client->call.route, ROUTE_BARRIER);
 	struct span fed = feed_take(client->server);
-	ck_assert_uint_eq(feed_take(primary).len, 0);
 	ck_assert_uint_eq(fed.len, sizeof(expected) - 1);
 	ck_assert_mem_eq(fed.at, expected, fed.len);
 	teardown();
@@ -163,6 +141,6 @@ int
 main(void)
 {
 	return RUN_CASES("feed_group", what_failed_or_changed_nothing_is_not_fed,
-			 a_key_found_expired_in_a_barrier_is_deleted_before_the_write,
+			 a_key_found_expired_is_deleted_before_the_write,
 			 transactions_are_fed_as_what_they_changed);
 }

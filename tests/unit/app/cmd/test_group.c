@@ -1,9 +1,5 @@
-/* tests/unit/app/cmd/test_group.c - several servers as one: which call goes where, and what
- * those see that meet all members.
- *
- * Calls are routed by hand as app/serve/serve.c does it: ROUTE_MEMBER on that
- * member, all others at home.
- */
+/* tests/unit/app/cmd/test_group.c - several servers as one: how each call is routed, and what the
+ * commands see that concern all members or all keys. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -56,10 +52,8 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 	static const struct resp_sink sink = {no_room, NULL};
 	struct resp_writer w = {.at = piece, .end = piece + sizeof(piece), .sink = &sink};
 	g->w = &w;
-	g->replaces = false;
 	call->command->gather->share(member, call, g);
 	size_t len = (size_t)(w.at - piece);
-	body_len = g->replaces ? 0 : body_len;
 	ck_assert(!w.failed && len + body_len < sizeof(body));
 	memmove(body + len, body, body_len);
 	memcpy(body, piece, len);
@@ -67,24 +61,20 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 	g->bytes = body_len;
 }
 
-/* Asks all members as app/serve/serve_gather.c does. False: in doubt. */
-static bool
+/* Asks all members as app/serve/serve_gather.c does. */
+static void
 gather(struct session_fixture *t)
 {
-	struct gathered g = {
-		.append = append_body, .joint_writes = group.joint_writes, .sums = sums};
+	struct gathered g = {.append = append_body, .sums = sums};
 	const struct gather *of = t->call.command->gather;
 	body_len = 0;
 	memset(sums, 0, sizeof(sums));
 	ck_assert(of->size == NULL || of->size(t->server, &t->call) <= sizeof(sums));
 	for (unsigned i = group.count; i-- > 0;)
 		add_share(group.members[i], &t->call, &g);
-	if (g.needs_barrier)
-		return false;
 	group.members[0]->gathered = &g;
 	call_execute(group.members[0], &t->call, &t->writer);
 	group.members[0]->gathered = NULL;
-	return true;
 }
 
 /* A client of member home. */
@@ -94,22 +84,11 @@ say(unsigned home, const char *words)
 	struct session_fixture *t = &members[home];
 	session_fixture_identify(t, words);
 	session_fixture_writer(t);
-	struct server *server =
-		t->call.route == ROUTE_MEMBER ? group.members[t->call.member] : t->server;
-	if (t->call.route == ROUTE_GATHER) {
-		if (gather(t))
-			return session_fixture_reply(t);
-		t->call.route = ROUTE_BARRIER;
-	}
-	call_execute(server, &t->call, &t->writer);
-	server_show_key_count(server);
+	if (t->call.route == ROUTE_GATHER)
+		gather(t);
+	else
+		dispatch(t->server, &t->call, &t->writer);
 	return session_fixture_reply(t);
-}
-
-static unsigned
-member_of(const char *key)
-{
-	return key_slot((const uint8_t *)key, strlen(key)) % group.count;
 }
 
 struct row {
@@ -124,52 +103,39 @@ check_routes(const struct row *rows, size_t count)
 		session_fixture_identify(&members[0], rows[i].words);
 		ck_assert_msg(members[0].call.route == rows[i].route, "%s: %d", rows[i].words,
 			      (int)members[0].call.route);
-		if (rows[i].route == ROUTE_MEMBER)
-			ck_assert_uint_eq(members[0].call.member,
-					  members[0].call.key.slot % group.count);
 	}
 }
 
 #define ROUTES(rows) check_routes(rows, sizeof(rows) / sizeof((rows)[0]))
 
-/* Of three members foo and hello are the third's, bar the first's (slots 12182, 866, 5061). */
 START_TEST(each_scope_has_its_route)
 {
 	static const struct row rows[] = {
-		{"GET foo",                  ROUTE_MEMBER },
-		{"SET bar v",                ROUTE_MEMBER },
-		{"get foo",                  ROUTE_MEMBER },
-		{"MGET foo hello",           ROUTE_MEMBER }, /* other slots, the same member */
-		{"MGET foo bar",             ROUTE_BARRIER},
-		{"DEL foo hello bar",        ROUTE_BARRIER},
-		{"MSET foo bar hello bar",   ROUTE_MEMBER }, /* values are no keys */
-		{"MSET foo 1 bar 2",         ROUTE_BARRIER},
-		{"LMPOP 2 foo hello LEFT",   ROUTE_MEMBER },
-		{"LMPOP 2 foo bar LEFT",     ROUTE_BARRIER},
-		{"LMPOP x foo bar LEFT",     ROUTE_HERE   },
-		{"ZUNIONSTORE foo 1 bar",    ROUTE_BARRIER},
-		{"SORT foo DESC",            ROUTE_MEMBER },
-		{"SORT foo STORE bar",       ROUTE_BARRIER},
-		{"SORT foo BY w* LIMIT 0 1", ROUTE_BARRIER}, /* reads keys that it does not name */
-		{"KEYS *",                   ROUTE_GATHER },
-		{"SCAN 0",                   ROUTE_BARRIER}, /* COUNT is not less than all keys */
-		{"SCAN x",                   ROUTE_HERE   },
-		{"DBSIZE",                   ROUTE_HERE   },
-		{"RANDOMKEY",                ROUTE_GATHER },
-		{"FLUSHALL",                 ROUTE_BARRIER},
-		{"CONFIG GET save",          ROUTE_HERE   },
-		{"CONFIG SET timeout 1",     ROUTE_BARRIER},
-		{"INFO",                     ROUTE_GATHER },
-		{"CLIENT LIST",              ROUTE_GATHER },
-		{"CLIENT KILL ID 1",         ROUTE_BARRIER},
-		{"CLIENT ID",                ROUTE_HERE   },
-		{"CLIENT",                   ROUTE_HERE   },
-		{"DEBUG SLEEP 0",            ROUTE_HERE   },
-		{"PING",                     ROUTE_HERE   },
-		{"ECHO foo",                 ROUTE_HERE   },
-		{"GET",                      ROUTE_HERE   }, /* refused wherever it runs */
-		{"GET foo bar",              ROUTE_HERE   },
-		{"NOSUCH foo",               ROUTE_HERE   },
+		{"GET foo",                  ROUTE_HERE    },
+		{"MGET foo bar",             ROUTE_HERE    },
+		{"LMPOP 2 foo bar LEFT",     ROUTE_HERE    },
+		{"LMPOP x foo bar LEFT",     ROUTE_HERE    },
+		{"BLPOP foo bar 0",          ROUTE_BLOCKING},
+		{"SORT foo STORE bar",       ROUTE_HERE    },
+		{"SORT foo BY w* LIMIT 0 1", ROUTE_BARRIER }, /* reads keys that it does not name */
+		{"KEYS *",                   ROUTE_BARRIER },
+		{"SCAN 0",                   ROUTE_HERE    },
+		{"DBSIZE",                   ROUTE_HERE    },
+		{"RANDOMKEY",                ROUTE_BARRIER },
+		{"FLUSHALL",                 ROUTE_BARRIER },
+		{"CONFIG GET save",          ROUTE_HERE    },
+		{"CONFIG SET timeout 1",     ROUTE_BARRIER },
+		{"INFO",                     ROUTE_GATHER  },
+		{"CLIENT LIST",              ROUTE_GATHER  },
+		{"CLIENT KILL ID 1",         ROUTE_BARRIER },
+		{"CLIENT ID",                ROUTE_HERE    },
+		{"CLIENT",                   ROUTE_HERE    },
+		{"DEBUG SLEEP 0",            ROUTE_HERE    },
+		{"PING",                     ROUTE_HERE    },
+		{"ECHO foo",                 ROUTE_HERE    },
+		{"GET",                      ROUTE_HERE    }, /* refused wherever it runs */
+		{"GET foo bar",              ROUTE_HERE    },
+		{"NOSUCH foo",               ROUTE_HERE    },
 	};
 	setup(MEMBERS);
 	ROUTES(rows);
@@ -191,14 +157,14 @@ START_TEST(each_scope_has_its_route)
 }
 END_TEST
 
-START_TEST(in_a_cluster_the_first_key_decides)
+START_TEST(in_a_cluster_keys_of_several_slots_are_refused)
 {
 	static const struct row rows[] = {
-		{"GET foo",      ROUTE_MEMBER },
-		{"MGET foo bar", ROUTE_MEMBER }, /* whose owner refuses it */
+		{"GET foo",      ROUTE_HERE   },
+                {"MGET foo bar", ROUTE_HERE   },
 		{"CLUSTER MYID", ROUTE_CONTROL},
-		{"DBSIZE",       ROUTE_HERE   },
-		{"KEYS *",       ROUTE_GATHER },
+                {"DBSIZE",       ROUTE_HERE   },
+		{"KEYS *",       ROUTE_BARRIER},
 	};
 	size_t size = (slot_table_size() + 63) / 64 * 64;
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
@@ -227,20 +193,9 @@ fill(void)
 		ck_assert_uint_gt(keyspace_count(members[i].server->keys), 0);
 }
 
-START_TEST(a_key_lies_with_its_member_alone)
+START_TEST(every_member_sees_every_key)
 {
-	char line[64];
 	setup(MEMBERS);
-	fill();
-	for (unsigned i = 0; i < KEYS; i++) {
-		struct key key;
-		snprintf(line, sizeof(line), "%s%u", i % 2 != 0 ? "{one}:" : "key:", i);
-		keyspace_key(members[0].server->keys,
-			     (struct span){(const uint8_t *)line, strlen(line)}, &key);
-		for (unsigned m = 0; m < group.count; m++)
-			ck_assert((keyspace_find(members[m].server->keys, &key, 0) != NULL) ==
-				  (m == member_of(line)));
-	}
 	ck_assert_str_eq(say(1, "MSET foo 1 bar 2 hello 3"), "+OK\r\n");
 	ck_assert_str_eq(say(2, "MGET hello bar foo none"),
 			 "*4\r\n$1\r\n3\r\n$1\r\n2\r\n$1\r\n1\r\n$-1\r\n");
@@ -254,7 +209,7 @@ END_TEST
 
 START_TEST(all_members_count_list_and_empty_as_one)
 {
-	unsigned drawn[MEMBERS] = {0};
+	unsigned tagged = 0;
 	setup(MEMBERS);
 	ck_assert_str_eq(say(0, "RANDOMKEY"), "$-1\r\n");
 	fill();
@@ -267,10 +222,9 @@ START_TEST(all_members_count_list_and_empty_as_one)
 		char name[64];
 		ck_assert_int_eq(sscanf(say(i % MEMBERS, "RANDOMKEY"), "$%*u\r\n%63s\r\n", name),
 				 1);
-		drawn[member_of(name)]++;
+		tagged += name[0] == '{';
 	}
-	for (unsigned m = 0; m < MEMBERS; m++)
-		ck_assert_uint_gt(drawn[m], 0);
+	ck_assert_msg(tagged > 110 && tagged < 190, "%u of 300 have the hash tag", tagged);
 	ck_assert_str_eq(say(2, "FLUSHALL"), "+OK\r\n");
 	for (unsigned m = 0; m < MEMBERS; m++)
 		ck_assert_uint_eq(keyspace_count(members[m].server->keys), 0);
@@ -286,18 +240,14 @@ say_in_barrier(unsigned home, const char *words)
 	struct session_fixture *t = &members[home];
 	session_fixture_identify(t, words);
 	ck_assert_int_eq(t->call.route, ROUTE_GATHER);
-	t->call.route = ROUTE_BARRIER;
 	session_fixture_writer(t);
-	call_execute(t->server, &t->call, &t->writer);
+	dispatch(t->server, &t->call, &t->writer);
 	return session_fixture_reply(t);
 }
 
 START_TEST(gathered_replies_are_those_of_a_barrier)
 {
 	static const char *const rows[] = {
-		"KEYS *",
-		"KEYS {one}*",
-		"KEYS none*",
 		"CLIENT LIST",
 		"CLIENT LIST TYPE normal",
 		"CLIENT LIST TYPE replica",
@@ -324,29 +274,6 @@ START_TEST(gathered_replies_are_those_of_a_barrier)
 					 say_in_barrier(home, rows[i]));
 				ck_assert_str_eq(say(home, rows[i]), expected);
 			}
-	teardown();
-}
-END_TEST
-
-/* Whoever has only one of its two names must be told that name. */
-START_TEST(a_rename_over_members_is_not_seen_by_halves)
-{
-	struct session_fixture *t = &members[0];
-	struct gathered g = {.append = append_body};
-	setup(MEMBERS);
-	say(0, "SET bar v"); /* the first member's; foo is the third's */
-	session_fixture_identify(t, "KEYS *");
-	const struct call keys = t->call;
-	g.joint_writes = group.joint_writes;
-	body_len = 0;
-	add_share(group.members[2], &keys, &g);
-	add_share(group.members[1], &keys, &g);
-	ck_assert(!g.needs_barrier);
-	ck_assert_str_eq(say(1, "RENAME bar foo"), "+OK\r\n");
-	session_fixture_identify(t, "KEYS *");
-	add_share(group.members[0], &t->call, &g);
-	ck_assert(g.needs_barrier && g.count == 0);
-	ck_assert_str_eq(say(0, "KEYS *"), "*1\r\n$3\r\nfoo\r\n");
 	teardown();
 }
 END_TEST
@@ -457,28 +384,30 @@ START_TEST(a_scan_sees_every_key_that_stays)
 }
 END_TEST
 
-START_TEST(a_scan_of_many_keys_holds_nobody)
+/* The empty key is in slot 0, where a cursor of 0 would end the scan. */
+START_TEST(a_scan_stops_at_a_busy_slot_and_goes_on_there)
 {
-	setup(MEMBERS);
-	fill();
-	for (unsigned member = 0; member < MEMBERS; member++) {
-		char line[32];
-		snprintf(line, sizeof(line), "SCAN %u", member);
-		session_fixture_identify(&members[1], line);
-		ck_assert_int_eq(members[1].call.route, ROUTE_MEMBER);
-		ck_assert_uint_eq(members[1].call.member, member);
+	static const char *const tags[] = {"", "one"};
+	char line[64];
+	for (unsigned n = 0; n < 2; n++) {
+		unsigned seen[KEYS] = {0};
+		setup(MEMBERS);
+		fill();
+		say(0, "SET  v");
+		hold_slot(members[1].server, tags[n]);
+		uint64_t cursor = note_scan(say(0, "SCAN 0 COUNT 10000"), seen);
+		ck_assert_uint_ne(cursor, 0);
+		ck_assert_uint_eq(seen[1], 0);
+		snprintf(line, sizeof(line), "SCAN %lu COUNT 10000", cursor);
+		ck_assert_uint_eq(note_scan(say(0, line), seen), cursor);
+		server_unlock(members[1].server);
+		const char *reply = say(2, line);
+		ck_assert_int_eq(strstr(reply, "\r\n$0\r\n") != NULL, n == 0);
+		ck_assert_uint_eq(note_scan(reply, seen), 0);
+		for (unsigned i = 0; i < KEYS; i++)
+			ck_assert_msg(seen[i] == 1, "key %u was seen %u times", i, seen[i]);
+		teardown();
 	}
-	/* Members without keys are passed over. */
-	say(0, "FLUSHALL");
-	for (unsigned i = 0; i < 20; i++) {
-		char line[32];
-		snprintf(line, sizeof(line), "SET {foo}%u v", i);
-		say(0, line);
-	}
-	session_fixture_identify(&members[0], "SCAN 0");
-	ck_assert_int_eq(members[0].call.route, ROUTE_MEMBER);
-	ck_assert_uint_eq(members[0].call.member, member_of("foo"));
-	teardown();
 }
 END_TEST
 
@@ -494,8 +423,8 @@ START_TEST(at_its_own_port_a_lcore_speaks_of_its_own_keys)
 		members[m].session.flags |= SESSION_ONE_LCORE;
 		keys += (unsigned)strtoul(say(m, "DBSIZE") + 1, NULL, 10);
 		listed += (unsigned)strtoul(say(m, "KEYS *") + 1, NULL, 10);
-		ck_assert_int_eq(members[m].call.route, ROUTE_HERE);
-		ck_assert_int_eq(say(m, "RANDOMKEY")[0], '$');
+		ck_assert_int_eq(sscanf(say(m, "RANDOMKEY"), "$%*u\r\n%31s", line), 1);
+		ck_assert_uint_eq(member_of_port(&group, slot_of(line)), m);
 		do {
 			snprintf(line, sizeof(line), "SCAN %lu", cursor);
 			cursor = note_scan(say(m, line), seen);
@@ -505,22 +434,18 @@ START_TEST(at_its_own_port_a_lcore_speaks_of_its_own_keys)
 	ck_assert_uint_eq(keys, KEYS);
 	ck_assert_uint_eq(listed, KEYS);
 	for (unsigned i = 0; i < KEYS; i++)
-		ck_assert_uint_ge(seen[i], 1);
+		ck_assert_uint_eq(seen[i], 1);
 	teardown();
 }
 END_TEST
 
-START_TEST(with_stripes_neighbouring_slots_are_together)
+START_TEST(neighbouring_slots_are_announced_for_one_port)
 {
 	setup(MEMBERS);
-	group.stripe_bits = LCORE_STRIPE_BITS;
-	ck_assert_uint_eq(group_member_of(&group, 0), 0);
-	ck_assert_uint_eq(group_member_of(&group, 63), 0);
-	ck_assert_uint_eq(group_member_of(&group, 64), 1);
-	ck_assert_uint_eq(group_member_of(&group, 16383), 255 % MEMBERS);
-	session_fixture_identify(&members[0], "GET foo"); /* slot 12182, the 190th stripe */
-	ck_assert_uint_eq(members[0].call.member, 190 % MEMBERS);
-	group.stripe_bits = 0;
+	ck_assert_uint_eq(member_of_port(&group, 0), 0);
+	ck_assert_uint_eq(member_of_port(&group, 63), 0);
+	ck_assert_uint_eq(member_of_port(&group, 64), 1);
+	ck_assert_uint_eq(member_of_port(&group, 16383), 255 % MEMBERS);
 	teardown();
 }
 END_TEST
@@ -586,14 +511,13 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("group", each_scope_has_its_route, in_a_cluster_the_first_key_decides,
-			 a_key_lies_with_its_member_alone, all_members_count_list_and_empty_as_one,
-			 a_scan_sees_every_key_that_stays, a_scan_of_many_keys_holds_nobody,
-			 at_its_own_port_a_lcore_speaks_of_its_own_keys,
-			 with_stripes_neighbouring_slots_are_together, settings_reach_all_members,
-			 clients_of_all_members_are_listed_and_killed,
-			 who_was_served_by_a_later_turn_is_not_idle,
-			 a_scan_gives_as_many_keys_as_count_says,
-			 gathered_replies_are_those_of_a_barrier,
-			 a_rename_over_members_is_not_seen_by_halves, sums_of_info_never_go_back);
+	return RUN_CASES(
+		"group", each_scope_has_its_route, in_a_cluster_keys_of_several_slots_are_refused,
+		every_member_sees_every_key, all_members_count_list_and_empty_as_one,
+		a_scan_sees_every_key_that_stays, a_scan_stops_at_a_busy_slot_and_goes_on_there,
+		at_its_own_port_a_lcore_speaks_of_its_own_keys,
+		neighbouring_slots_are_announced_for_one_port, settings_reach_all_members,
+		clients_of_all_members_are_listed_and_killed,
+		who_was_served_by_a_later_turn_is_not_idle, a_scan_gives_as_many_keys_as_count_says,
+		gathered_replies_are_those_of_a_barrier, sums_of_info_never_go_back);
 }

@@ -138,11 +138,11 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	t->server->watch.take = take_nothing;
 	ck_assert(keyspace_guard(t->server->keys));
 	ck_assert_str_eq(session_fixture_line(t, "FLUSHDB"), "+OK\r\n");
-	uint64_t kept = memory_for_snapshot(t->server);
+	uint64_t kept = keyspace_flushed_bytes_guarded(t->server->keys);
 	ck_assert_uint_gt(kept, keys_bytes / 2);
 	fill(t, 0, KEYS / 2, "");
 	ck_assert_uint_eq(server_counters(t->server)->evicted_keys, 0);
-	for (unsigned i = KEYS; i < 6 * KEYS; i++) {
+	for (unsigned i = KEYS; i < 8 * KEYS; i++) {
 		fill(t, i, i + 1, "");
 		next_turn(t);
 		server_tick(t->server, 1000);
@@ -154,7 +154,7 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 		next_turn(t);
 		server_tick(t->server, 1000);
 	}
-	ck_assert_uint_eq(memory_for_snapshot(t->server), 0);
+	ck_assert_uint_eq(keyspace_flushed_bytes_guarded(t->server->keys), 0);
 	session_fixture_close(t);
 }
 END_TEST
@@ -365,63 +365,52 @@ START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 }
 END_TEST
 
-/* V2. All is with one member; the other is not refused, and the first one's turns make up for
- * it. */
-START_TEST(a_lcore_without_keys_goes_on_while_another_has_some)
+/* Opens a group whose first member has written all keys, into one slot. Returns its memory. */
+static uint64_t
+open_filled_group(void)
 {
-	char line[128];
+	char line[256];
 	session_fixture_open_group(talks, &group, MEMBERS);
-	struct session_fixture *with_keys = NULL, *without_keys = NULL;
 	for (unsigned i = 0; i < KEYS; i++) {
-		snprintf(line, sizeof(line),
-			 "SET {a}%u 01234567890123456789012345678901234567890123", i);
-		session_fixture_identify(&talks[0], line);
-		with_keys = &talks[talks[0].call.member];
-		ck_assert_str_eq(session_fixture_line(with_keys, line), "+OK\r\n");
+		snprintf(line, sizeof(line), "SET {a}%u %0200u", i, i);
+		ck_assert_str_eq(session_fixture_line(&talks[0], line), "+OK\r\n");
 	}
-	without_keys = with_keys == &talks[0] ? &talks[1] : &talks[0];
-	ck_assert_str_eq(
-		session_fixture_line(without_keys,
-				     "CONFIG SET maxmemory-policy allkeys-lru maxmemory 1000000"),
-		"+OK\r\n");
-	ck_assert_uint_gt(memory_used_by_all(&group), 1000000);
-	for (unsigned m = 0; m < MEMBERS; m++)
-		ck_assert_uint_eq(group.members[m]->config.maxmemory, 1000000);
-	for (unsigned i = 0; i < TURNS_MAX && keyspace_count(with_keys->server->keys) > 0; i++) {
-		next_turn(with_keys);
-		server_tick(with_keys->server, 1000);
+	return memory_used(talks[0].server) + memory_used(talks[1].server);
+}
+
+/* V2 */
+START_TEST(a_lcore_evicts_any_key_whose_slot_is_not_busy)
+{
+	struct session_fixture *t = &talks[1];
+	open_filled_group();
+	session_fixture_line(t, "CONFIG SET maxmemory-policy allkeys-lru");
+	limit(t, 1000); /* the servers themselves take more */
+	hold_slot(talks[0].server, "a");
+	ck_assert_str_eq(session_fixture_line(t, "SET b c"), "+OK\r\n");
+	ck_assert_uint_eq(t->server->counters.evicted_keys, 0);
+	server_unlock(talks[0].server);
+	for (unsigned i = 0; i < TURNS_MAX && keyspace_count(t->server->keys) > 0; i++) {
+		next_turn(t);
+		server_tick(t->server, 1000);
 	}
-	next_turn(with_keys);
-	server_tick(with_keys->server, 1000);
-	/* The servers themselves take more than that: now neither can evict. */
-	server_tick(without_keys->server, 1000);
-	ck_assert_str_eq(session_fixture_line(without_keys, "SET b c"), OOM);
+	ck_assert_uint_eq(t->server->counters.evicted_keys, KEYS + 1);
+	ck_assert_str_eq(session_fixture_line(t, "SET b c"), OOM);
 	session_fixture_close_group(talks, &group);
 }
 END_TEST
 
-/* V2 with noeviction: else FLUSHALL freed nothing for the others until the one that had the keys
- * has released them. */
+/* V2 with noeviction: FLUSHALL makes room for all lcores at once. */
 START_TEST(what_another_lcore_still_releases_is_as_good_as_free)
 {
-	char line[128];
-	session_fixture_open_group(talks, &group, MEMBERS);
-	struct session_fixture *with_keys = NULL, *other = NULL;
-	for (unsigned i = 0; i < KEYS; i++) {
-		snprintf(line, sizeof(line), "SET {a}%u 0123456789", i);
-		session_fixture_identify(&talks[0], line);
-		with_keys = &talks[talks[0].call.member];
-		ck_assert_str_eq(session_fixture_line(with_keys, line), "+OK\r\n");
-	}
-	other = with_keys == &talks[0] ? &talks[1] : &talks[0];
-	limit(other, memory_used_by_all(&group) - BUDGET_CREDIT);
+	struct session_fixture *flusher = &talks[0], *other = &talks[1];
+	limit(other, open_filled_group() - BUDGET_CREDIT);
 	ck_assert_str_eq(session_fixture_line(other, "SET b c"), OOM);
-	ck_assert_str_eq(session_fixture_line(other, "FLUSHALL"), "+OK\r\n");
+	ck_assert_str_eq(session_fixture_line(flusher, "FLUSHALL"), "+OK\r\n");
 	ck_assert_str_eq(session_fixture_line(other, "SET b c"), "+OK\r\n");
 	limit(other, 1000); /* the servers themselves take more */
 	for (unsigned i = 0; i < TURNS_MAX; i++) {
-		next_turn(with_keys);
-		server_tick(with_keys->server, 1000);
+		next_turn(flusher);
+		server_tick(flusher->server, 1000);
 	}
 	ck_assert_str_eq(session_fixture_line(other, "SET b c"), OOM);
 	session_fixture_close_group(talks, &group);
@@ -432,13 +421,15 @@ START_TEST(the_budget_is_never_below_what_is_used)
 {
 	struct budget b = {0};
 	struct prng prng;
-	uint64_t used[3] = {0}, credit[3] = {0}, highest = 0;
+	int64_t used[3] = {0}, credit[3] = {0};
+	uint64_t highest = 0;
 	prng_seed(&prng, 5);
 	for (unsigned step = 0; step < 100000; step++) {
 		unsigned who = (unsigned)prng_below(&prng, 3);
-		uint64_t change = prng_below(&prng, 200000), sum = 0;
-		used[who] = prng_below(&prng, 2) || used[who] < change ? used[who] + change
-								       : used[who] - change;
+		int64_t change = (int64_t)prng_below(&prng, 200000);
+		uint64_t sum = 0; /* one lcore's figure may be negative, but not the sum */
+		used[who] += prng_below(&prng, 2) || used[0] + used[1] + used[2] < change ? change
+											  : -change;
 		uint64_t taken = budget_settle(&b, &credit[who], used[who]);
 		for (unsigned i = 0; i < 3; i++)
 			sum += used[i];
@@ -492,7 +483,7 @@ main(void)
 			 replicas_hear_of_an_eviction_before_its_cause,
 			 lowering_maxmemory_evicts_in_steps,
 			 nothing_is_evicted_while_the_offset_must_stand_still,
-			 a_lcore_without_keys_goes_on_while_another_has_some,
+			 a_lcore_evicts_any_key_whose_slot_is_not_busy,
 			 what_another_lcore_still_releases_is_as_good_as_free,
 			 the_budget_is_never_below_what_is_used,
 			 object_and_restore_speak_of_what_the_policy_keeps);

@@ -103,17 +103,15 @@ START_TEST(a_key_that_is_set_twice_has_two_events)
 }
 END_TEST
 
-/* bar is the first member's, foo the last's: inside the barrier one of them
- * acts, each tells of its own. */
-START_TEST(keys_of_all_members_are_told)
+START_TEST(events_follow_the_order_of_the_keys)
 {
 	struct session listener;
 	setup("E$g", &listener);
 	say(d, "MSET foo 1 bar 2");
 	say(d, "DEL foo bar none");
 	say(d, "FLUSHALL");
-	ck_assert_str_eq(events, "__keyevent@0__:set bar;__keyevent@0__:set foo;"
-				 "__keyevent@0__:del bar;__keyevent@0__:del foo;");
+	ck_assert_str_eq(events, "__keyevent@0__:set foo;__keyevent@0__:set bar;"
+				 "__keyevent@0__:del foo;__keyevent@0__:del bar;");
 	teardown(&listener);
 }
 END_TEST
@@ -199,7 +197,8 @@ main(void)
 {
 	return RUN_CASES("notify", letters_are_read_and_shown_as_redis_does,
 			 a_key_whose_time_is_over_is_expired_and_what_follows_is_told_too,
-			 a_key_that_is_set_twice_has_two_events, keys_of_all_members_are_told,
+			 a_key_that_is_set_twice_has_two_events,
+			 events_follow_the_order_of_the_keys,
 			 a_command_with_very_many_keys_is_told_of_each,
 			 what_happens_to_fields_with_times_is_told);
 }

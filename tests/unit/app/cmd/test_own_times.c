@@ -23,7 +23,6 @@ open_replica(void)
 static uint64_t
 pass(struct server_fixture *d, uint64_t ms)
 {
-	uint64_t count = 0;
 	for (uint64_t end_ms = d->unix_ms + ms; d->unix_ms < end_ms;) {
 		d->unix_ms += TICK_US / 1000;
 		d->now_us += TICK_US;
@@ -32,9 +31,7 @@ pass(struct server_fixture *d, uint64_t ms)
 			server_tick(d->group.members[i], 1000);
 		}
 	}
-	for (unsigned i = 0; i < MEMBERS; i++)
-		count += keyspace_count(d->group.members[i]->keys);
-	return count;
+	return keyspace_count(d->group.members[0]->keys);
 }
 
 START_TEST(a_replica_deletes_what_its_own_clients_gave_a_time)

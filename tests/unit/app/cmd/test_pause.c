@@ -99,15 +99,21 @@ START_TEST(replicas_and_strangers_are_not_paused)
 }
 END_TEST
 
-/* Every tick looks at some of the table. */
-static void
-ticks(struct server *server, uint64_t from_us, unsigned count)
+/* Lets all members tick so often. Returns how many keys they have expired so far. */
+static uint64_t
+ticks(uint64_t from_us, unsigned count)
 {
-	for (unsigned i = 0; i < count; i++) {
-		server_set_time(server, SESSION_FIXTURE_UNIX_MS + 100,
-				from_us + (uint64_t)i * 100000);
-		server_tick(server, 1000);
+	uint64_t expired = 0;
+	for (unsigned m = 0; m < MEMBERS; m++) {
+		struct server *server = members[m].server;
+		for (uint64_t i = 0; i < count; i++) {
+			server_set_time(server, SESSION_FIXTURE_UNIX_MS + 100,
+					from_us + i * 100000);
+			server_tick(server, 1000);
+		}
+		expired += server_counters(server)->expired_keys;
 	}
+	return expired;
 }
 
 START_TEST(keys_do_not_expire_by_themselves_while_paused)
@@ -115,13 +121,10 @@ START_TEST(keys_do_not_expire_by_themselves_while_paused)
 	setup();
 	at(NOW_US);
 	struct session_fixture *t = &members[0];
-	session_fixture_identify(t, "SET k v PX 5"); /* its own member's or not: it runs here */
 	session_fixture_line(t, "SET k v PX 5");
 	session_fixture_line(t, "CLIENT PAUSE 1000 WRITE");
-	ticks(t->server, NOW_US + 100000, 8);
-	ck_assert_uint_eq(server_counters(t->server)->expired_keys, 0);
-	ticks(t->server, NOW_US + 1000000, TICKS);
-	ck_assert_uint_eq(server_counters(t->server)->expired_keys, 1);
+	ck_assert_uint_eq(ticks(NOW_US + 100000, 8), 0);
+	ck_assert_uint_eq(ticks(NOW_US + 1000000, TICKS), 1);
 	teardown();
 }
 END_TEST

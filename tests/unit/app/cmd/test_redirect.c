@@ -39,12 +39,6 @@ teardown(void)
 	free(table);
 }
 
-static uint16_t
-slot_of(const char *name)
-{
-	return key_slot((const uint8_t *)name, strlen(name));
-}
-
 /* All slots have that state, but {x}'s, which is ours. */
 static void
 arrange(enum slot_state state, uint32_t mode, uint32_t flags)

@@ -1,15 +1,14 @@
-/* tests/unit/app/cmd/test_reply_memory.c - large values leave by reference: a reply may only refer
- * to memory of the lcore that sends it, since that one releases it later, at any time.
- */
+/* tests/unit/app/cmd/test_reply_memory.c - large values leave by reference. The lcore that sends
+ * a reply releases them later, with its own allocator, whichever lcore has stored them. */
 #include <stdio.h>
 
 #include "app/store/blob.h"
-#include "proto/base/crc16.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
-#define MEMBERS 2
-#define TEXT    20000 /* above RESP_REF_MIN */
+#define MEMBERS        2
+#define REFERENCES_MAX 32
+#define TEXT           20000 /* above RESP_REF_MIN */
 
 static struct session_fixture members[SERVER_GROUP_MAX];
 static struct server_group group;
@@ -23,7 +22,7 @@ struct reference {
 static struct {
 	struct resp_writer writer; /* first */
 	uint8_t window[RESP_ROOM_MAX];
-	struct reference references[8];
+	struct reference references[REFERENCES_MAX];
 	unsigned count;
 } out;
 
@@ -42,7 +41,7 @@ out_reference(struct resp_writer *w, struct span bytes, void (*release)(void *ow
 {
 	(void)w;
 	ck_assert_uint_eq(bytes.len, TEXT);
-	ck_assert_uint_lt(out.count, 8);
+	ck_assert_uint_lt(out.count, REFERENCES_MAX);
 	out.references[out.count++] = (struct reference){release, owner, object};
 	return true;
 }
@@ -60,38 +59,35 @@ teardown(void)
 	session_fixture_close_group(members, &group);
 }
 
-/* A client of member 0. An argument "T" is a long text. Returns on which member the call ran. */
-static const struct server *
-say(const char *words)
+/* Runs a command on that member. An argument "T" is a long text. */
+static void
+say(unsigned member, const char *words)
 {
 	static const struct resp_sink sink = {out_room, out_reference};
-	struct session_fixture *t = &members[0];
+	struct session_fixture *t = &members[member];
 	session_fixture_identify(t, words);
 	for (uint32_t i = 0; i < t->call.argc; i++)
 		if (span_is(t->argv[i], "t"))
 			t->argv[i] = (struct span){(const uint8_t *)text, TEXT};
 	out.writer = (struct resp_writer){.sink = &sink, .protocol = 2};
 	out.count = 0;
-	struct server *server =
-		t->call.route == ROUTE_MEMBER ? group.members[t->call.member] : t->server;
-	call_execute(server, &t->call, &out.writer);
+	dispatch(t->server, &t->call, &out.writer);
 	ck_assert(!out.writer.failed);
 	ck_assert_uint_eq(out.writer.errors, 0);
-	return server;
 }
 
 static void
-check_references(const struct server *ran, const char *words)
+check_references(const char *words)
 {
 	for (unsigned i = 0; i < out.count; i++) {
 		struct reference *r = &out.references[i];
-		ck_assert_msg(r->owner == ran->data, "%s: another lcore's memory", words);
+		ck_assert_msg(r->owner == members[0].server->data, "%s: another lcore's allocator",
+			      words);
 		r->release(r->owner, r->object);
 	}
 }
 
-/* Keys of the second member, popped or read inside a barrier by the first. */
-START_TEST(a_barrier_copies_what_another_lcore_owns)
+START_TEST(references_of_a_transaction_outlive_their_keys)
 {
 	static const char *const fills[] = {"RPUSH {a}l T T T T T T T T", "SADD {a}s T",
 					    "ZADD {a}z 1 T", "SET {a}v T", "HSET {a}h f T"};
@@ -102,28 +98,29 @@ START_TEST(a_barrier_copies_what_another_lcore_owns)
 	};
 	setup();
 	for (unsigned i = 0; i < sizeof(fills) / sizeof(fills[0]); i++)
-		say(fills[i]);
-	say("MULTI");
+		say(1, fills[i]);
+	say(0, "MULTI");
 	for (unsigned i = 0; i < sizeof(calls) / sizeof(calls[0]); i++)
-		say(calls[i]);
-	say("DBSIZE");
-	ck_assert_ptr_eq(say("EXEC"), members[0].server);
-	check_references(members[0].server, "EXEC");
+		say(0, calls[i]);
+	say(0, "FLUSHALL");
+	say(0, "EXEC");
+	ck_assert_uint_gt(out.count, 0);
+	check_references("EXEC");
 	teardown();
 }
 END_TEST
 
-START_TEST(its_own_lcore_sends_a_large_value_without_a_copy)
+START_TEST(any_lcore_sends_a_large_value_without_a_copy)
 {
 	setup();
-	say("RPUSH l T T");
-	say("SADD s T");
-	say("ZADD z 1 T");
+	say(1, "RPUSH l T T");
+	say(1, "SADD s T");
+	say(1, "ZADD z 1 T");
 	static const char *const calls[] = {"LPOP l", "LMPOP 1 l RIGHT", "SPOP s", "ZPOPMAX z"};
 	for (unsigned i = 0; i < sizeof(calls) / sizeof(calls[0]); i++) {
-		const struct server *ran = say(calls[i]);
+		say(0, calls[i]);
 		ck_assert_msg(out.count == 1, "%s", calls[i]);
-		check_references(ran, calls[i]);
+		check_references(calls[i]);
 	}
 	teardown();
 }
@@ -132,6 +129,6 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("reply_memory", a_barrier_copies_what_another_lcore_owns,
-			 its_own_lcore_sends_a_large_value_without_a_copy);
+	return RUN_CASES("reply_memory", references_of_a_transaction_outlive_their_keys,
+			 any_lcore_sends_a_large_value_without_a_copy);
 }

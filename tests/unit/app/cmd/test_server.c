@@ -383,7 +383,7 @@ START_TEST(a_timer_ends_in_time_among_many_lasting_keys)
 	}
 	say(d, "SET timer x PX 1000");
 	unsigned ms = 0;
-	for (; keyspace_expires_count(server->keys) > 0 && ms < 5000; ms += 10) {
+	for (; keyspace_sums(server->keys).expires > 0 && ms < 5000; ms += 10) {
 		d->unix_ms += 10;
 		d->now_us += 10000;
 		server_set_time(server, d->unix_ms, d->now_us);

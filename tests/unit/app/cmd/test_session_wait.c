@@ -10,9 +10,9 @@ static const struct {
 	bool blocked;     /* CLIENT LIST of redis-server 7.0.15 has b */
 } waits[] = {
 	{WAIT_NONE,            "NCBKPR..SD", false},
-        {WAIT_CALL,            "N.........", false},
-	{WAIT_BARRIER,         "NC..P...SD", false},
-        {WAIT_KEY,             "N...P.....", true },
+        {WAIT_CALL,            "NCBKPR....", false},
+	{WAIT_BARRIER,         "N...P...SD", false},
+        {WAIT_KEY,             "N.........", true },
 	{WAIT_PAUSE,           "NCBKPR....", true },
         {WAIT_REPLICAS,        "N.....UE..", true },
 	{WAIT_UNBLOCKED,       "N.........", true },

@@ -1,14 +1,10 @@
-/* tests/unit/app/cmd/test_transaction.c - MULTI, EXEC, WATCH on two members, routed by hand
- * (server_fixture.h), and what replicas are told of it.
- *
- * Of two members foo is the first's and bar the second's, x{bar} too.
- */
+/* tests/unit/app/cmd/test_transaction.c - MULTI, EXEC and WATCH on one or two members, and what
+ * replicas are told of them. */
 #include "app/cmd/transaction.h"
 
 #include <stdio.h>
 
 #include "app/store/slot_table.h"
-#include "proto/base/crc16.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -28,10 +24,10 @@ teardown(void)
 	server_fixture_close(d);
 }
 
-static unsigned
-member_of(const char *key)
+static bool
+is_watched(const char *key)
 {
-	return key_slot((const uint8_t *)key, strlen(key)) % d->group.count;
+	return keyspace_has_listeners(d->group.members[0]->keys, slot_of(key));
 }
 
 static enum call_route
@@ -134,36 +130,26 @@ START_TEST(exec_with_too_many_words_aborts_in_its_own_words)
 }
 END_TEST
 
-/* Words that make session state, and where EXEC then runs: home is member 0, foo's and
- * bar's members are what they are. */
-START_TEST(a_transaction_runs_where_its_keys_are)
+START_TEST(a_transaction_needs_the_barrier_if_one_of_its_commands_does)
 {
 	static const struct {
 		const char *first, *second;
-		int kind; /* 0: one member's keys; 1: the barrier; 2: here */
+		enum call_route route;
 	} rows[] = {
-		{"SET foo 1", "GET foo",    0},
-                {"SET bar 1", "GET x{bar}", 0},
-		{"SET foo 1", "SET bar 1",  1},
-                {"PING",      "ECHO hi",    2},
-		{"KEYS x",    "PING",       1},
-                {"SET foo 1", "FLUSHALL",   1},
+		{"SET foo 1", "SET bar 1", ROUTE_HERE   },
+                {"PING",      "DBSIZE",    ROUTE_HERE   },
+		{"KEYS x",    "PING",      ROUTE_BARRIER},
+                {"PING",      "SCAN 0",    ROUTE_BARRIER},
+		{"INFO",      "PING",      ROUTE_BARRIER},
+                {"SET foo 1", "FLUSHALL",  ROUTE_BARRIER},
 	};
 	setup(2);
-	ck_assert_uint_ne(member_of("foo"), member_of("bar"));
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		SAY("MULTI", "+OK\r\n");
 		SAY(rows[i].first, "+QUEUED\r\n");
 		SAY(rows[i].second, "+QUEUED\r\n");
-		enum call_route route = route_of("EXEC");
-		if (rows[i].kind == 0)
-			ck_assert(route == (member_of(rows[i].first[4] == 'f' ? "foo" : "bar") == 0
-						    ? ROUTE_HERE
-						    : ROUTE_MEMBER));
-		else
-			ck_assert(route == (rows[i].kind == 1 ? ROUTE_BARRIER : ROUTE_HERE));
-		say(d, "EXEC");
-		ck_assert_int_eq(d->reply[0], '*');
+		ck_assert_int_eq(route_of("EXEC"), rows[i].route);
+		ck_assert_int_eq(say(d, "EXEC")[0], '*');
 	}
 	teardown();
 }
@@ -225,13 +211,12 @@ START_TEST(exec_is_null_if_a_watched_key_has_changed)
 }
 END_TEST
 
-START_TEST(keys_of_all_members_can_be_watched)
+START_TEST(keys_of_several_slots_can_be_watched)
 {
 	setup(2);
 	SAY("WATCH foo bar foo", "+OK\r\n");
 	SAY("MULTI", "+OK\r\n");
 	SAY("SET foo 1", "+QUEUED\r\n");
-	ck_assert(route_of("EXEC") == ROUTE_BARRIER); /* bar's member is asked, too */
 	SAY("EXEC", "*1\r\n+OK\r\n");
 	SAY("WATCH foo bar", "+OK\r\n");
 	SAY("SET bar 1", "+OK\r\n");
@@ -253,8 +238,7 @@ START_TEST(unwatch_and_discard_forget_what_was_watched)
 		if (i == 1)
 			SAY("MULTI", "+OK\r\n");
 		say(d, words[i]);
-		ck_assert_uint_eq(d->group.members[0]->watched.count, 0);
-		ck_assert_uint_eq(d->group.members[1]->watched.count, 0);
+		ck_assert(!is_watched("foo") && !is_watched("bar"));
 		SAY("MULTI", "+OK\r\n");
 		SAY("EXEC", "*0\r\n");
 	}
@@ -304,18 +288,23 @@ START_TEST(on_a_replica_the_del_of_a_key_whose_time_was_over_is_no_change)
 }
 END_TEST
 
-START_TEST(a_session_that_ends_leaves_its_watches_for_the_next_barrier)
+/* watch.h O4 */
+START_TEST(a_watch_in_a_busy_slot_is_released_by_a_later_tick)
 {
 	setup(2);
+	struct server *home = d->group.members[0], *other = d->group.members[1];
+	server_tick(home, 100);
 	SAY("WATCH foo bar", "+OK\r\n");
-	session_close(d->group.members[0], &d->session);
-	ck_assert(server_has_left_watches(d->group.members[0]));
-	ck_assert_uint_eq(d->group.members[0]->watched.count + d->group.members[1]->watched.count,
-			  1);
-	server_release_left_watches(d->group.members[0]);
-	ck_assert(!server_has_left_watches(d->group.members[0]));
-	ck_assert_uint_eq(d->group.members[1]->watched.count, 0);
-	session_open(d->group.members[0], &d->session, "127.0.0.1:1", "127.0.0.1:2", 1000);
+	hold_slot(other, "bar");
+	session_close(home, &d->session);
+	server_tick(home, 100);
+	ck_assert(!is_watched("foo") && is_watched("bar"));
+	ck_assert_uint_lt(server_next_at(home), d->now_us + 1000);
+	server_unlock(other);
+	server_tick(home, 100);
+	ck_assert(!is_watched("bar"));
+	ck_assert_uint_eq(server_next_at(home), UINT64_MAX);
+	session_open(home, &d->session, "127.0.0.1:1", "127.0.0.1:2", 1000);
 	teardown();
 }
 END_TEST
@@ -353,30 +342,17 @@ START_TEST(replicas_get_one_transaction)
 }
 END_TEST
 
-START_TEST(inside_the_barrier_a_key_whose_time_is_over_goes_before_what_is_set)
+START_TEST(an_expired_key_is_deleted_before_it_is_set)
 {
 	setup(2);
-	for (unsigned i = 0; i < 2; i++)
-		d->group.members[i]->feed.on = true;
-	const char *far = member_of("foo") == 0 ? "bar" : "foo"; /* not home's */
-	char words[64];
-	snprintf(words, sizeof(words), "SET %s 1 PX 10", far);
-	say(d, words);
-	feed_take(d->group.members[1]);
+	say(d, "SET bar 1 PX 10");
+	d->group.members[0]->feed.on = true;
 	d->unix_ms += 10;
 	say(d, "MULTI");
-	snprintf(words, sizeof(words), "INCR %s", far);
-	say(d, words);
-	say(d, "DBSIZE");
+	say(d, "INCR bar");
 	say(d, "EXEC");
-	ck_assert_uint_eq(d->group.members[1]->feed.len, 0);
-	char expected[256];
-	snprintf(expected, sizeof(expected),
-		 "*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$3\r\n%s\r\n*2\r\n$4\r\nINCR\r\n$3\r\n%"
-		 "s\r\n*1\r\n"
-		 "$4\r\nEXEC\r\n",
-		 far, far);
-	check_fed(expected);
+	check_fed("*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$3\r\nbar\r\n"
+		  "*2\r\n$4\r\nINCR\r\n$3\r\nbar\r\n*1\r\n$4\r\nEXEC\r\n");
 	teardown();
 }
 END_TEST
@@ -420,7 +396,7 @@ START_TEST(a_transaction_whose_reply_finds_no_room_is_done_to_its_end)
 		struct resp_writer w = {.sink = &sink, .protocol = 2};
 		struct call call = {.session = &d->session, .argv = &exec, .argc = 1};
 		call_identify(d->group.members[0], &call);
-		call_execute(d->group.members[0], &call, &w);
+		dispatch(d->group.members[0], &call, &w);
 		ck_assert(w.failed);
 		static const char fed[] = "*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$3\r\nfoo\r\n"
 					  "*3\r\n$4\r\nLPOP\r\n$1\r\nl\r\n$1\r\n2\r\n"
@@ -482,13 +458,12 @@ main(void)
 		a_command_that_is_refused_when_it_is_queued_aborts_the_transaction,
 		what_may_not_stand_inside_does_not_abort_it,
 		exec_with_too_many_words_aborts_in_its_own_words,
-		a_transaction_runs_where_its_keys_are, exec_is_null_if_a_watched_key_has_changed,
-		keys_of_all_members_can_be_watched, unwatch_and_discard_forget_what_was_watched,
-		a_watched_key_that_expires_has_changed,
+		a_transaction_needs_the_barrier_if_one_of_its_commands_does,
+		exec_is_null_if_a_watched_key_has_changed, keys_of_several_slots_can_be_watched,
+		unwatch_and_discard_forget_what_was_watched, a_watched_key_that_expires_has_changed,
 		on_a_replica_the_del_of_a_key_whose_time_was_over_is_no_change,
-		a_session_that_ends_leaves_its_watches_for_the_next_barrier,
-		replicas_get_one_transaction,
-		inside_the_barrier_a_key_whose_time_is_over_goes_before_what_is_set,
+		a_watch_in_a_busy_slot_is_released_by_a_later_tick, replicas_get_one_transaction,
+		an_expired_key_is_deleted_before_it_is_set,
 		a_queue_beyond_the_query_buffers_limit_ends_its_client,
 		client_list_tells_how_many_are_queued, words_are_told_apart_from_what_stands_alone,
 		a_transaction_whose_reply_finds_no_room_is_done_to_its_end);

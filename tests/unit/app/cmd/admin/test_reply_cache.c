@@ -136,7 +136,7 @@ START_TEST(what_is_wrong_with_a_question_about_keys_is_told_here_as_redis_words_
 		ck_assert_str_eq(session_fixture_line(&session_fixture, cases[i].words),
 				 cases[i].reply);
 	}
-	ck_assert_uint_eq(route_of("CLUSTER GETKEYSINSLOT 1 -1"), ROUTE_MEMBER);
+	ck_assert_uint_eq(route_of("CLUSTER GETKEYSINSLOT 1 -1"), ROUTE_HERE);
 	ck_assert_str_eq(session_fixture_line(&session_fixture, "CLUSTER GETKEYSINSLOT 1 -1"),
 			 "-ERR Invalid slot or number of keys\r\n");
 	teardown();

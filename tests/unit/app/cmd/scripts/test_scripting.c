@@ -1,11 +1,12 @@
 /* tests/unit/app/cmd/scripts/test_scripting.c - promises X1 to X4 and Y1: what a script's
  * commands may do, what replicas get, and how a long one ends. Errors are redis-server 7.0.15's. */
 #include "app/cmd/scripts/busy.h"
+#include "app/cmd/values/transfer.h"
 #include "app/store/slot_table.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
-/* Keys of members 0, 1 and 2 of three. */
+/* Keys of three different slots. */
 #define KEY_0 "{a}"
 #define KEY_1 "{aa}"
 #define KEY_2 "{ad}"
@@ -37,19 +38,6 @@ fed(struct server_fixture *d)
 	text[len] = '\0';
 	return text;
 }
-
-START_TEST(key_names_belong_to_the_members_that_they_say)
-{
-	struct server_fixture *d = server_fixture_open(3);
-	static const char *const names[] = {KEY_0, KEY_1, KEY_2};
-	for (unsigned i = 0; i < 3; i++) {
-		struct key key;
-		keyspace_key(d->group.members[0]->keys, span_of(names[i]), &key);
-		ck_assert_uint_eq(key.slot % 3, i);
-	}
-	server_fixture_close(d);
-}
-END_TEST
 
 /* X1 */
 START_TEST(several_effects_are_one_transaction)
@@ -86,16 +74,15 @@ identified(struct server_fixture *d, const char *words)
 	return call;
 }
 
-/* X3: the third run is the first one that needs a key of another member. */
-START_TEST(undeclared_keys_of_other_members_are_reached)
+/* X3: the third run is the first one that needs another slot. */
+START_TEST(undeclared_keys_are_reached)
 {
 	struct server_fixture *d = server_fixture_open(3);
 	const char *words = "EVAL if(redis.call('incr',KEYS[1])<3)then\treturn(0)end;"
 			    "redis.call('set','" KEY_1 "','y');"
 			    "return(redis.call('exists','" KEY_1 "')) 1 " KEY_0;
 	for (unsigned run = 1; run < 6; run++) {
-		ck_assert_uint_eq(identified(d, words).route,
-				  run <= 3 ? ROUTE_SCRIPT : ROUTE_BARRIER);
+		ck_assert_uint_eq(identified(d, words).route, ROUTE_HERE);
 		ck_assert_str_eq(say(d, words), run < 3 ? ":0\r\n" : ":1\r\n");
 		ck_assert(!d->group.members[0]->acting);
 	}
@@ -112,12 +99,12 @@ note_fed(void *owner)
 	snprintf(fed_before, sizeof(fed_before), "%s", fed(owner));
 }
 
-START_TEST(what_came_before_a_script_is_fed_before_it_reaches_out)
+START_TEST(what_came_before_a_script_is_fed_before_it_stops_others)
 {
 	struct server_fixture *d = server_fixture_open(3);
 	static const char *const keys[] = {KEY_0, NULL};
 	const char *script = "if redis.call('incr', KEYS[1]) == 1 then "
-			     "redis.call('set', '" KEY_1 "', 'y') end";
+			     "redis.call('keys', 'x') redis.call('set', '" KEY_1 "', 'y') end";
 	struct server *server = d->group.members[0];
 	server->feed.on = true;
 	server->hooks.stop_others = note_fed;
@@ -134,7 +121,7 @@ START_TEST(what_came_before_a_script_is_fed_before_it_reaches_out)
 END_TEST
 
 /* X4. Where the keys of these commands are is what redis-server's COMMAND INFO says. */
-START_TEST(scripts_of_declared_keys_need_no_lock)
+START_TEST(scripts_of_declared_keys_lock_only_their_slots)
 {
 	static const struct {
 		const char *words;
@@ -170,9 +157,9 @@ START_TEST(scripts_of_declared_keys_need_no_lock)
 		snprintf(words, sizeof(words), "SCRIPT LOAD redis.call(%s)", rows[i].words);
 		snprintf(words, sizeof(words), "EVALSHA %.40s 1 " KEY_1, say(d, words) + 5);
 		struct call call = identified(d, words);
-		ck_assert_msg(call.route == (rows[i].proven ? ROUTE_MEMBER : ROUTE_SCRIPT), "%s",
-			      rows[i].words);
-		ck_assert_uint_eq(call.member, 1);
+		ck_assert_msg(call.locks ==
+				      (rows[i].proven ? LOCKS_SLOT : LOCKS_SLOT | LOCKS_ANY_KEY),
+			      "%s", rows[i].words);
 	}
 	server_fixture_close(d);
 }
@@ -181,43 +168,47 @@ END_TEST
 #define BY_ARGUMENT "EVAL return(redis.call('incr',ARGV[1])) 1 "
 
 /* X4 */
-START_TEST(one_script_at_a_time_may_need_other_members)
+START_TEST(one_script_at_a_time_may_use_undeclared_keys)
 {
 	struct server_fixture *d = server_fixture_open(3);
 	struct server **members = d->group.members;
 	struct call call = identified(d, BY_ARGUMENT KEY_1 " " KEY_2);
-	ck_assert(script_try_lock(members[1], &call));
+	ck_assert(call_lock(members[1], &call, false));
 	call = identified(d, BY_ARGUMENT KEY_2 " " KEY_1);
-	ck_assert(!script_try_lock(members[2], &call));
-	script_unlock(members[2]); /* it has nothing to release */
-	ck_assert(!script_try_lock(members[2], &call));
-	script_unlock(members[1]);
-	ck_assert(script_try_lock(members[2], &call));
-	script_unlock(members[2]);
+	ck_assert(!call_lock(members[2], &call, false));
+	ck_assert_uint_eq(members[2]->locks.busy_slot, LOCK_ANY_KEY);
+	server_unlock(members[1]);
+	ck_assert(call_lock(members[2], &call, false));
+	server_unlock(members[2]);
 
 	say(d, "MULTI");
 	say(d, BY_ARGUMENT KEY_1 " " KEY_2);
-	ck_assert_uint_eq(identified(d, "EXEC").route, ROUTE_BARRIER);
 	ck_assert_str_eq(say(d, "EXEC"), "*1\r\n:1\r\n");
 	server_fixture_close(d);
 }
 END_TEST
 
+/* Marks the key as moving, as MIGRATE does. */
+static struct transfer *
+begin_moving(struct server *server, const struct span *key)
+{
+	hold_slot(server, (const char *)key->at);
+	struct transfer *t =
+		transfer_create(server, &(struct transfer_order){.keys = key, .count = 1});
+	server_unlock(server);
+	ck_assert_uint_eq(transfer_found(t), 1);
+	return t;
+}
+
 /* MIGRATE has sent the old value, and will delete the key: the write would be lost. */
 START_TEST(key_that_is_being_moved_is_not_changed_from_another_member)
 {
 	struct server_fixture *d = server_fixture_open(3);
-	struct server *owner = d->group.members[2];
-	struct key_lock *lock = key_lock_create(&d->allocator, 1);
-	struct key key;
+	const struct span key = SPAN(KEY_2);
 	say(d, "SET " KEY_2 " 5");
-	keyspace_key(owner->keys, SPAN(KEY_2), &key);
-	key_lock_add(lock, key.hash);
-	SLIST_INSERT_HEAD(&owner->key_locks, lock, link);
-	for (unsigned run = 0; run < 2; run++) /* with the upgrade lock, then inside a barrier */
-		ck_assert_ptr_nonnull(strstr(say(d, BY_ARGUMENT KEY_1 " " KEY_2), "-TRYAGAIN "));
-	SLIST_REMOVE_HEAD(&owner->key_locks, link);
-	key_lock_free(&d->allocator, lock);
+	struct transfer *t = begin_moving(d->group.members[2], &key);
+	ck_assert_ptr_nonnull(strstr(say(d, BY_ARGUMENT KEY_1 " " KEY_2), "-TRYAGAIN "));
+	transfer_free(t);
 	ck_assert_str_eq(say(d, BY_ARGUMENT KEY_1 " " KEY_2), ":6\r\n");
 	server_fixture_close(d);
 }
@@ -228,18 +219,18 @@ END_TEST
 	"return(redis.call('incr'," key "))end)"
 
 /* X4 */
-START_TEST(function_that_is_replaced_on_its_way_needs_the_lock)
+START_TEST(queued_function_may_be_replaced_by_one_with_undeclared_keys)
 {
 	struct server_fixture *d = server_fixture_open(3);
-	struct server *owner = d->group.members[1];
 	ck_assert_str_eq(say(d, "FUNCTION LOAD " LIBRARY("keys[1]")), "$1\r\nl\r\n");
-	ck_assert_uint_eq(identified(d, "FCALL f 1 " KEY_0).route, ROUTE_MEMBER);
-	struct call call = identified(d, "FCALL f 1 " KEY_1);
-	ck_assert_uint_eq(call.route, ROUTE_SCRIPT);
-	atomic_store(&d->group.upgrade_lock, true); /* another member has it */
-	ck_assert(script_try_lock(owner, &call));
-	say(d, "FUNCTION LOAD REPLACE " LIBRARY("args[1]"));
-	ck_assert(!script_try_lock(owner, &call));
+	ck_assert_uint_eq(identified(d, "FCALL f 1 " KEY_0).locks, LOCKS_SLOT);
+	say(d, "MULTI");
+	say(d, "FCALL f 1 " KEY_0 " " KEY_1);
+	d->session.flags ^= SESSION_MULTI; /* as another client would */
+	ck_assert_str_eq(say(d, "FUNCTION LOAD REPLACE " LIBRARY("args[1]")), "$1\r\nl\r\n");
+	d->session.flags ^= SESSION_MULTI;
+	ck_assert_str_eq(say(d, "EXEC"), "*1\r\n:1\r\n");
+	ck_assert_str_eq(say(d, "GET " KEY_1), "$1\r\n1\r\n");
 	server_fixture_close(d);
 }
 END_TEST
@@ -307,14 +298,11 @@ START_TEST(each_refusal_of_a_call_has_its_counter)
 	expect_refusal(d, "#!lua flags=no-writes\nredis.call('set', 'a', 1)",
 		       REFUSAL_SCRIPT_READ_ONLY);
 
-	struct key key;
-	struct key_lock *lock = key_lock_create(server->allocator, 1);
-	keyspace_key(server->keys, SPAN("a"), &key);
-	key_lock_add(lock, key.hash);
-	SLIST_INSERT_HEAD(&server->key_locks, lock, link);
+	const struct span key = SPAN("a");
+	say(d, "SET a 0");
+	struct transfer *t = begin_moving(server, &key);
 	expect_refusal(d, "redis.call('set', 'a', 1)", REFUSAL_SCRIPT_KEY_MOVING);
-	SLIST_REMOVE_HEAD(&server->key_locks, link);
-	key_lock_free(server->allocator, lock);
+	transfer_free(t);
 
 	size_t size = (slot_table_size() + 63) / 64 * 64;
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
@@ -504,6 +492,7 @@ START_TEST(wait_for_other_members_is_not_the_scripts_own_time)
 	char wanted[32];
 	snprintf(wanted, sizeof(wanted), ":%lu\r\n", d->unix_ms + 7 + 5000);
 	ck_assert_str_eq(eval(d,
+			      "redis.call('keys', 'x')"
 			      "redis.call('set', '" KEY_1 "', 1, 'px', 5000)"
 			      "for _ = 1, 1000000 do end "
 			      "return redis.call('pexpiretime', '" KEY_1 "')",
@@ -627,16 +616,16 @@ START_TEST(script_that_was_killed_unawares_does_not_write)
 }
 END_TEST
 
-/* X4: the call is given the route that a wrong proof would give it. */
-START_TEST(script_without_the_lock_does_not_reach_another_member)
+/* X4: the call is given the locks that a wrong proof would give it. */
+START_TEST(script_without_the_lock_does_not_reach_another_slot)
 {
 	struct server_fixture *d = server_fixture_open(3);
 	struct server *server = d->group.members[0];
 	uint8_t reply[2 * RESP_ROOM_MAX];
 	struct resp_writer w = {.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere};
 	struct call call = identified(d, BY_ARGUMENT KEY_0 " " KEY_1);
-	call.route = ROUTE_MEMBER;
-	call_execute(server, &call, &w);
+	call.locks = LOCKS_SLOT;
+	dispatch(server, &call, &w);
 	ck_assert_uint_eq(reply[0], '-');
 	ck_assert_uint_eq(server->refusals.refused[REFUSAL_SCRIPT_NO_LOCK], 1);
 	ck_assert_str_eq(say(d, "EXISTS " KEY_1), ":0\r\n");
@@ -648,11 +637,11 @@ int
 main(void)
 {
 	return RUN_CASES(
-		"scripting", key_names_belong_to_the_members_that_they_say,
-		several_effects_are_one_transaction, undeclared_keys_of_other_members_are_reached,
-		what_came_before_a_script_is_fed_before_it_reaches_out,
-		scripts_of_declared_keys_need_no_lock, one_script_at_a_time_may_need_other_members,
-		function_that_is_replaced_on_its_way_needs_the_lock,
+		"scripting", several_effects_are_one_transaction, undeclared_keys_are_reached,
+		what_came_before_a_script_is_fed_before_it_stops_others,
+		scripts_of_declared_keys_lock_only_their_slots,
+		one_script_at_a_time_may_use_undeclared_keys,
+		queued_function_may_be_replaced_by_one_with_undeclared_keys,
 		numbers_reach_commands_as_printf_writes_them, commands_are_refused_as_in_redis,
 		each_refusal_of_a_call_has_its_counter, who_wants_to_debug_changes_no_data,
 		long_script_is_told_to_others_and_can_be_killed,
@@ -663,5 +652,5 @@ main(void)
 		call_that_would_wait_for_a_script_is_refused_as_any_other,
 		script_that_has_written_is_not_killed, flush_in_a_script_does_not_wait_for_the_file,
 		script_that_was_killed_unawares_does_not_write,
-		script_without_the_lock_does_not_reach_another_member);
+		script_without_the_lock_does_not_reach_another_slot);
 }

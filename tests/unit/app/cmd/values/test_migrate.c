@@ -1,7 +1,6 @@
 /* tests/unit/app/cmd/values/test_migrate.c - MIGRATE's arguments, its keys and its route; and U2:
  * who waits while a transfer is under way. */
 #include "app/cmd/values/transfer.h"
-#include "proto/base/crc16.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -21,7 +20,7 @@ take(void *owner, const struct call *call, struct transfer *t)
 	return takes;
 }
 
-/* A group whose servers all have the node around them; keys of tag {h} are the first member's. */
+/* A group whose servers all have the node around them. */
 static void
 setup(unsigned count)
 {
@@ -137,23 +136,18 @@ START_TEST(its_keys_are_found_behind_keys)
 }
 END_TEST
 
-START_TEST(it_goes_to_whose_keys_they_are)
+START_TEST(only_a_call_with_keys_gets_its_route)
 {
 	setup(MEMBERS);
 	struct session_fixture *t = &members[0];
-	unsigned member = key_slot((const uint8_t *)"k", 1) % MEMBERS;
 	session_fixture_identify(t, "MIGRATE h 1 k 0 1");
-	ck_assert(t->call.route == ROUTE_MIGRATE && t->call.member == member);
-	session_fixture_identify(t, "MIGRATE h 1  0 1 KEYS {k}1 {k}2 k");
-	ck_assert(t->call.route == ROUTE_MIGRATE && t->call.member == member);
-	session_fixture_identify(t, "MIGRATE h 1 k 0 1 KEYS a"); /* an error: told here */
-	ck_assert(t->call.route == ROUTE_HERE);
+	ck_assert_int_eq(t->call.route, ROUTE_MIGRATE);
+	session_fixture_identify(t, "MIGRATE h 1  0 1 KEYS a foo x1");
+	ck_assert_int_eq(t->call.route, ROUTE_MIGRATE);
+	session_fixture_identify(t, "MIGRATE h 1 k 0 1 KEYS a"); /* an error */
+	ck_assert_int_eq(t->call.route, ROUTE_HERE);
 	session_fixture_identify(t, "MIGRATE h 1");
-	ck_assert(t->call.route == ROUTE_HERE);
-	session_fixture_identify(t, "MIGRATE h 1  0 1 KEYS a foo x1"); /* of several members */
-	ck_assert(t->call.route == ROUTE_HERE);
-	ck_assert_ptr_nonnull(
-		strstr(session_fixture_line(t, "MIGRATE h 1  0 1 KEYS a foo x1"), "not there yet"));
+	ck_assert_int_eq(t->call.route, ROUTE_HERE);
 	teardown();
 }
 END_TEST
@@ -162,16 +156,20 @@ static bool
 is_locked_out(struct session_fixture *t, const char *words)
 {
 	session_fixture_identify(t, words);
-	return call_writes_locked_key(t->server, &t->call);
+	ck_assert(call_lock(t->server, &t->call, false));
+	bool waits = call_writes_moving_key(t->server, &t->call);
+	server_unlock(t->server);
+	ck_assert(!waits || call_may_write_moving_key(t->server, &t->call));
+	return waits;
 }
 
 START_TEST(writers_of_its_keys_wait_and_nobody_else)
 {
-	setup(1);
+	setup(MEMBERS);
 	struct session_fixture *t = &members[0];
 	session_fixture_line(t, "MSET a 1 b 2 c 3");
 	ck_assert(!is_locked_out(t, "SET a x"));
-	session_fixture_line(t, "MIGRATE h 1  0 1 KEYS a absent b");
+	session_fixture_line(&members[1], "MIGRATE h 1  0 1 KEYS a absent b");
 	ck_assert(is_locked_out(t, "SET a x") && is_locked_out(t, "DEL c b") &&
 		  is_locked_out(t, "MSET c 1 b 2"));
 	ck_assert(is_locked_out(t, "MIGRATE h 1 a 0 1") &&
@@ -187,26 +185,71 @@ START_TEST(writers_of_its_keys_wait_and_nobody_else)
 	t->session.flags |= SESSION_PRIMARY;
 	ck_assert(!is_locked_out(t, "SET a x"));
 	t->session.flags &= ~(uint32_t)SESSION_PRIMARY;
-	t->server->released = false;
 	transfer_free(taken);
 	taken = NULL;
-	ck_assert(t->server->released && !is_locked_out(t, "SET a x"));
+	ck_assert(group.transfers_ended == 1 && !is_locked_out(t, "SET a x"));
 	teardown();
 }
 END_TEST
 
-/* Outside cluster mode a command may have keys of several members. */
-START_TEST(inside_a_barrier_every_members_holds_count)
+/* Returns what the transfer sends now. The payloads of short strings are cut off at a zero byte. */
+static const char *
+sent(struct server *server)
+{
+	static uint8_t bytes[256];
+	bytes[transfer_write(taken, bytes, sizeof(bytes) - 1)] = '\0';
+	server_unlock(server);
+	return (const char *)bytes;
+}
+
+START_TEST(a_transfer_stops_at_a_busy_slot_and_goes_on_there)
 {
 	setup(MEMBERS);
-	unsigned member = key_slot((const uint8_t *)"k", 1) % MEMBERS;
-	struct session_fixture *t = &members[member], *other = &members[(member + 1) % MEMBERS];
+	struct session_fixture *t = &members[0];
+	struct server *other = members[1].server;
+	session_fixture_line(&members[2], "MSET a 1 b 2");
+	session_fixture_line(t, "MIGRATE h 1  0 1 KEYS a b");
+	transfer_begin(taken, 0);
+	hold_slot(other, "b");
+	ck_assert_ptr_nonnull(strstr(sent(t->server), "RESTORE\r\n$1\r\na\r\n"));
+	ck_assert_str_eq(sent(t->server), "");
+	ck_assert(transfer_read(taken, SPAN("+OK\r\n")));
+	ck_assert(!transfer_is_sent(taken) && !transfer_is_answered(taken));
+	server_unlock(other);
+	ck_assert_ptr_nonnull(strstr(sent(t->server), "RESTORE\r\n$1\r\nb\r\n"));
+	ck_assert(transfer_read(taken, SPAN("+OK\r\n")) && transfer_is_answered(taken));
+
+	hold_slot(other, "b");
+	ck_assert(!transfer_settle(taken, 10));
+	server_unlock(t->server);
+	server_unlock(other);
+	ck_assert_str_eq(session_fixture_line(t, "MGET a b"), "*2\r\n$-1\r\n$1\r\n2\r\n");
+	ck_assert(transfer_settle(taken, 10));
+	server_unlock(t->server);
+	ck_assert_str_eq(session_fixture_line(t, "DBSIZE"), ":0\r\n");
+
+	hold_slot(other, "b"); /* writers go on, although the watch cannot be released yet */
+	transfer_free(taken);
+	taken = NULL;
+	server_unlock(other);
+	ck_assert(!is_locked_out(&members[2], "SET b x"));
+	teardown();
+}
+END_TEST
+
+/* A script cannot wait halfway, so it waits before it begins if it might use a moving key. */
+START_TEST(transactions_and_scripts_wait_for_moving_keys)
+{
+	setup(MEMBERS);
+	struct session_fixture *t = &members[0];
 	session_fixture_line(t, "SET k v");
-	session_fixture_line(t, "MIGRATE h 1 k 0 1");
-	ck_assert_ptr_nonnull(taken);
-	ck_assert(is_locked_out(other, "MSET foo 1 x1 2 k 5"));
-	ck_assert(other->call.route == ROUTE_BARRIER);
-	ck_assert(!is_locked_out(other, "MSET foo 1 x1 2 a 5"));
+	session_fixture_line(&members[1], "MIGRATE h 1 k 0 1");
+	ck_assert(is_locked_out(t, "EVAL redis.call('set',ARGV[1],1) 0 k"));
+	session_fixture_line(t, "MULTI");
+	session_fixture_line(t, "SET a 1");
+	ck_assert(!is_locked_out(t, "EXEC") && !is_locked_out(t, "MSET b 1 k 2"));
+	session_fixture_line(t, "MSET b 1 k 2");
+	ck_assert(is_locked_out(t, "EXEC"));
 	teardown();
 }
 END_TEST
@@ -216,7 +259,8 @@ main(void)
 {
 	return RUN_CASES("migrate", arguments_are_judged_as_by_redis, options_reach_the_transfer,
 			 a_node_that_cannot_and_a_lack_of_memory_are_told,
-			 its_keys_are_found_behind_keys, it_goes_to_whose_keys_they_are,
+			 its_keys_are_found_behind_keys, only_a_call_with_keys_gets_its_route,
 			 writers_of_its_keys_wait_and_nobody_else,
-			 inside_a_barrier_every_members_holds_count);
+			 a_transfer_stops_at_a_busy_slot_and_goes_on_there,
+			 transactions_and_scripts_wait_for_moving_keys);
 }

@@ -88,20 +88,6 @@ for_each_story(void (*what)(struct server_fixture *, const char *story, bool by_
 	server_fixture_close(d);
 }
 
-/* As COPY does between lcores, each of which has an allocator of its own. */
-static void
-replace_by_copy(struct server_fixture *d)
-{
-	struct keyspace *keys = d->group.members[0]->keys;
-	struct key key;
-	keyspace_key(keys, SPAN("s"), &key);
-	const struct entry *e = keyspace_find(keys, &key, d->unix_ms);
-	struct collection *copy = collection_copy(&d->allocator, entry_collection(e));
-	ck_assert_ptr_nonnull(copy);
-	ck_assert_int_eq(keyspace_put_collection(keys, &key, copy, 0), KEY_OK);
-	keyspace_check(keys);
-}
-
 static void
 check_story(struct server_fixture *d, const char *story, bool by_commands, const struct payload *p)
 {
@@ -109,7 +95,8 @@ check_story(struct server_fixture *d, const char *story, bool by_commands, const
 		check_dump(d, p, story);
 	ck_assert_str_eq(restore(d, p), "+OK\r\n");
 	check_dump(d, p, story);
-	replace_by_copy(d);
+	say(d, "COPY s copy REPLACE");
+	ck_assert_str_eq(say(d, "RENAME copy s"), "+OK\r\n");
 	check_dump(d, p, story);
 }
 
