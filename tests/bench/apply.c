@@ -3,25 +3,19 @@
  *
  *     bench_apply [KEYS]            SETs of random keys of 16 bytes with values of 64
  *
- * Prints for as many data lcores as there are cores: nanoseconds per write of the primary and of
- * the replica, the fastest of SLICES slices each, their ratio, and how long the replica's lcores
- * stood still at once: the median, the longest of 99 in 100, and the longest. On a machine with
- * other processes the last one is the kernel's. With GLIBC_TUNABLES=glibc.malloc.hugetlb=1 memory
- * is as in the node.
+ * Prints the nanoseconds per write of the primary and of the replica, the fastest of SLICES slices
+ * each, and their ratio. One lcore applies the stream; if the replica has two, it takes slot locks.
+ * With GLIBC_TUNABLES=glibc.malloc.hugetlb=1 memory is as in the node.
  */
-#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include <rte_cycles.h>
 
 #include "app/cmd/command.h"
-#include "app/env/preempt.h"
-#include "app/ipc/barrier.h"
 #include "app/repl/sync_state.h"
 #include "proto/base/prng.h"
 
@@ -31,8 +25,7 @@
 #define COMMAND    120u
 #define SEGMENT    (1u << 20)
 #define SEGMENTS   32u
-#define LCORES_MAX 4u
-#define STILLS_MAX (SLICES * COMMANDS)
+#define LCORES_MAX 2u
 
 struct bench {
 	struct allocator allocators[LCORES_MAX];
@@ -40,15 +33,10 @@ struct bench {
 	struct server_group group;
 	struct repl repl;
 	struct repl_lcore lcore;
-	struct barrier barrier;
-	pthread_t threads[LCORES_MAX + 1];
-	_Atomic bool stops;
 	uint64_t ticks_per_us;
 	uint32_t keys;
 	uint8_t *text; /* COMMANDS of them */
 	size_t len;
-	uint32_t stills; /* nanoseconds that all stood still, each time */
-	float still_ns[STILLS_MAX];
 };
 
 /* Nobody is there to be told. */
@@ -56,6 +44,12 @@ void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
 	(void)l, (void)offset;
+}
+
+void
+repl_wake_senders(const struct repl_lcore *l)
+{
+	(void)l;
 }
 
 static double
@@ -105,20 +99,6 @@ write_text(struct bench *b, struct prng *prng, uint32_t first)
 	}
 }
 
-static void *
-other_lcore(void *bench)
-{
-	struct bench *b = bench;
-	static _Atomic unsigned last;
-	unsigned self = atomic_fetch_add(&last, 1) % (b->group.count - 1) + 2;
-	pin(self - 1);
-	while (!atomic_load_explicit(&b->stops, memory_order_relaxed)) {
-		preempt_watch();
-		barrier_visit(&b->barrier, self);
-	}
-	return NULL;
-}
-
 static bool
 open_node(struct bench *b, unsigned lcores)
 {
@@ -147,7 +127,6 @@ open_node(struct bench *b, unsigned lcores)
 		&(struct stream_memory){.own = memory, .own_count = SEGMENTS, .segment = SEGMENT},
 		SEGMENT);
 	b->repl.group = &b->group;
-	b->repl.barrier = &b->barrier;
 	b->repl.lcores = lcores;
 	b->lcore = (struct repl_lcore){.node = &b->repl,
 				       .self = 1,
@@ -155,20 +134,12 @@ open_node(struct bench *b, unsigned lcores)
 				       .allocator = &b->allocators[0],
 				       .sync = sync};
 	sync_burst_init(&sync->burst, 0, 0);
-	barrier_init(&b->barrier, lcores, false);
-	atomic_store(&b->stops, false);
-	for (unsigned i = 2; i <= lcores; i++)
-		if (pthread_create(&b->threads[i], NULL, other_lcore, b) != 0)
-			return false;
 	return true;
 }
 
 static void
 close_node(struct bench *b)
 {
-	atomic_store(&b->stops, true);
-	for (unsigned i = 2; i <= b->group.count; i++)
-		pthread_join(b->threads[i], NULL);
 	for (unsigned i = 0; i < b->group.count; i++)
 		server_destroy(b->group.members[i]);
 	free(b->lcore.sync);
@@ -181,7 +152,7 @@ write_as_primary(struct bench *b)
 {
 	static const struct resp_limits limits = {.bulk_max = 1u << 20};
 	struct server *server = b->lcore.server;
-	struct session *session = &b->lcore.sync->burst.shares[0].session;
+	struct session *session = &b->lcore.sync->burst.session;
 	struct resp_parser parser = {0};
 	uint8_t *at = b->text, *end = b->text + b->len;
 	server->feed.on = true;
@@ -219,15 +190,8 @@ apply_as_replica(struct bench *b)
 	s->from = s->parsed = 0;
 	s->len = b->len;
 	while (s->from < s->len) {
-		preempt_watch();
 		sync_burst_parse(&b->lcore);
-		while (!barrier_enter(&b->barrier, 1))
-			;
-		double begun = now_ns();
 		sync_apply(&b->lcore);
-		barrier_leave(&b->barrier, 1);
-		if (b->stills < STILLS_MAX)
-			b->still_ns[b->stills++] = (float)(now_ns() - begun);
 	}
 }
 
@@ -242,7 +206,6 @@ run(struct bench *b, void (*write_all)(struct bench *b))
 		write_text(b, NULL, key);
 		write_all(b);
 	}
-	b->stills = 0;
 	for (unsigned i = 0; i < SLICES; i++) {
 		write_text(b, &prng, 0);
 		double begun = now_ns();
@@ -253,18 +216,10 @@ run(struct bench *b, void (*write_all)(struct bench *b))
 	return best;
 }
 
-static int
-by_size(const void *a, const void *b)
-{
-	float x = *(const float *)a, y = *(const float *)b;
-	return (x > y) - (x < y);
-}
-
 int
 main(int argc, char **argv)
 {
 	static struct bench b;
-	long cores = sysconf(_SC_NPROCESSORS_ONLN);
 	b.ticks_per_us = ticks_per_us();
 	b.keys = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : KEYS;
 	b.text = malloc((size_t)COMMANDS * COMMAND);
@@ -274,16 +229,12 @@ main(int argc, char **argv)
 	double primary = run(&b, write_as_primary);
 	close_node(&b);
 	printf("primary, 1 lcore: %.0f ns a write\n", primary);
-	for (unsigned lcores = 1; lcores <= LCORES_MAX && lcores <= cores; lcores *= 2) {
+	for (unsigned lcores = 1; lcores <= LCORES_MAX; lcores++) {
 		if (!open_node(&b, lcores))
 			return EXIT_FAILURE;
 		double replica = run(&b, apply_as_replica);
-		qsort(b.still_ns, b.stills, sizeof(b.still_ns[0]), by_size);
-		printf("replica, %u lcores: %.0f ns a write, %.2f times the primary's rate; all "
-		       "stood "
-		       "still %u times for %.0f us, 99 in 100 at most %.0f us, all %.0f us\n",
-		       lcores, replica, primary / replica, b.stills, b.still_ns[b.stills / 2] / 1e3,
-		       b.still_ns[b.stills * 99 / 100] / 1e3, b.still_ns[b.stills - 1] / 1e3);
+		printf("replica, %u lcores: %.0f ns a write, %.2f times the primary's rate\n",
+		       lcores, replica, primary / replica);
 		close_node(&b);
 	}
 	config_free(&b.config);

@@ -19,7 +19,6 @@
 #define BULK_MAX    40000
 
 static struct limited home, server; /* memory of the two lcores */
-static struct remote_call_pool pool = {.allocator = &home.table};
 static uint8_t bytes[BULK_MAX], flat[FLAT_MAX], found[FLAT_MAX];
 static unsigned referenced, released;
 
@@ -114,7 +113,6 @@ setup(void)
 static void
 check_memory(void)
 {
-	remote_call_pool_trim(&pool);
 	ck_assert_uint_eq(home.table.used, 0);
 	ck_assert_uint_eq(server.table.used, 0);
 	ck_assert_uint_eq(released, referenced);
@@ -127,7 +125,7 @@ START_TEST(a_remote_call_carries_what_was_written)
 		unsigned parts;
 		size_t expected = flat_script(seed);
 		referenced = released = 0;
-		struct remote_call *p = remote_call_create(&pool, 1);
+		struct remote_call *p = remote_call_create(&home.table, 1);
 		ck_assert_ptr_nonnull(p);
 		p->session.protocol = 2;
 		remote_call_open(p, 3, &server.table);
@@ -136,7 +134,7 @@ START_TEST(a_remote_call_carries_what_was_written)
 		ck_assert(!p->writer.failed);
 		ck_assert_uint_eq(unpack(p, &parts), expected);
 		ck_assert(expected == 0 || memcmp(found, flat, expected) == 0);
-		remote_call_free(&pool, p);
+		remote_call_free(&home.table, p);
 		check_memory();
 	}
 }
@@ -150,7 +148,7 @@ START_TEST(a_remote_call_that_gets_no_memory_says_so_and_leaks_none)
 		for (uint64_t refused = 1;; refused++) {
 			unsigned parts;
 			referenced = released = 0;
-			struct remote_call *p = remote_call_create(&pool, 1);
+			struct remote_call *p = remote_call_create(&home.table, 1);
 			p->session.protocol = 2;
 			server.refuse_in = refused;
 			remote_call_open(p, 3, &server.table);
@@ -163,7 +161,7 @@ START_TEST(a_remote_call_that_gets_no_memory_says_so_and_leaks_none)
 			ck_assert(len == 0 || memcmp(found, flat, len) == 0);
 			ck_assert(failed == reached);
 			ck_assert(failed || len == expected);
-			remote_call_free(&pool, p);
+			remote_call_free(&home.table, p);
 			check_memory();
 			if (!reached)
 				break;
@@ -177,7 +175,7 @@ START_TEST(small_replies_need_no_part)
 	setup();
 	for (size_t len = 1; len <= 2 * REMOTE_CALL_INLINE; len++) {
 		unsigned parts;
-		struct remote_call *p = remote_call_create(&pool, 1);
+		struct remote_call *p = remote_call_create(&home.table, 1);
 		p->session.protocol = 2;
 		remote_call_open(p, 3, &server.table);
 		resp_raw(&p->writer, (struct span){bytes, len});
@@ -185,7 +183,7 @@ START_TEST(small_replies_need_no_part)
 		ck_assert_uint_eq(unpack(p, &parts), len);
 		ck_assert_msg(parts == (len > REMOTE_CALL_INLINE), "%zu bytes: %u parts", len,
 			      parts);
-		remote_call_free(&pool, p);
+		remote_call_free(&home.table, p);
 	}
 	check_memory();
 }
@@ -199,14 +197,14 @@ START_TEST(a_remote_call_is_full_at_its_limits)
 	setup();
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		words[i] = (struct span){bytes, i};
-	struct remote_call *p = remote_call_create(&pool, 1);
+	struct remote_call *p = remote_call_create(&home.table, 1);
 	for (unsigned i = 0; i < CALL_GROUP_MAX; i++)
 		ck_assert(remote_call_add(p, &call));
 	ck_assert(!remote_call_add(p, &call)); /* calls */
 	ck_assert_ptr_eq(p->calls[CALL_GROUP_MAX - 1].session, &p->session);
 	ck_assert_ptr_eq(p->calls[CALL_GROUP_MAX - 1].argv, &p->args[CALL_GROUP_MAX - 1]);
-	remote_call_free(&pool, p);
-	p = remote_call_create(&pool, 1);
+	remote_call_free(&home.table, p);
+	p = remote_call_create(&home.table, 1);
 	call.argc = REMOTE_CALL_ARGS_MAX - 1;
 	ck_assert(remote_call_add(p, &call));
 	call.argc = 2;
@@ -214,57 +212,16 @@ START_TEST(a_remote_call_is_full_at_its_limits)
 	call.argc = 1;
 	ck_assert(remote_call_add(p, &call));
 	ck_assert(!remote_call_add(p, &call));
-	remote_call_free(&pool, p);
+	remote_call_free(&home.table, p);
 	call.argc = REMOTE_CALL_ARGS_MAX + 2;
 	/* More than others hold: it travels alone. */
-	p = remote_call_create(&pool, call.argc);
+	p = remote_call_create(&home.table, call.argc);
 	ck_assert(remote_call_add(p, &call));
 	for (uint32_t i = 0; i < call.argc; i++)
 		ck_assert_uint_eq(p->calls[0].argv[i].len, i);
-	remote_call_free(&pool, p);
-	remote_call_pool_trim(&pool);
+	remote_call_free(&home.table, p);
 	home.refuse_all = true;
-	ck_assert_ptr_null(remote_call_create(&pool, 1));
-	check_memory();
-}
-END_TEST
-
-START_TEST(used_remote_calls_serve_again_up_to_the_limit)
-{
-	struct remote_call *calls[REMOTE_CALL_SPARES_MAX + 1];
-	setup();
-	for (unsigned i = 0; i <= REMOTE_CALL_SPARES_MAX; i++)
-		calls[i] = remote_call_create(&pool, 1);
-	for (unsigned i = 0; i <= REMOTE_CALL_SPARES_MAX; i++)
-		remote_call_free(&pool, calls[i]);
-	home.refuse_all = true;
-	ck_assert_ptr_null(remote_call_create(&pool, REMOTE_CALL_ARGS_MAX + 1)); /* none has room */
-	for (unsigned i = 0; i < REMOTE_CALL_SPARES_MAX; i++) {
-		calls[i] = remote_call_create(&pool, 1);
-		ck_assert_ptr_nonnull(calls[i]);
-	}
-	ck_assert_ptr_null(remote_call_create(&pool, 1));
-	for (unsigned i = 0; i < REMOTE_CALL_SPARES_MAX; i++)
-		remote_call_free(&pool, calls[i]);
-	check_memory();
-}
-END_TEST
-
-/* The remote calls in between have replies if they were refused during a long script. */
-START_TEST(a_dropped_remote_call_is_found_behind_answered_ones)
-{
-	struct remote_call *chain[3];
-	setup();
-	for (unsigned i = 0; i < 3; i++) {
-		chain[i] = remote_call_create(&pool, 1);
-		chain[i]->earlier = i > 0 ? chain[i - 1] : NULL;
-	}
-	ck_assert(!remote_call_follows_unanswered(chain[2]));
-	chain[0]->unanswered = true;
-	ck_assert(!remote_call_follows_unanswered(chain[0]));
-	ck_assert(remote_call_follows_unanswered(chain[2]));
-	for (unsigned i = 0; i < 3; i++)
-		remote_call_free(&pool, chain[i]);
+	ck_assert_ptr_null(remote_call_create(&home.table, 1));
 	check_memory();
 }
 END_TEST
@@ -273,8 +230,6 @@ int
 main(void)
 {
 	return RUN_CASES("remote_call", a_remote_call_carries_what_was_written,
-			 small_replies_need_no_part, used_remote_calls_serve_again_up_to_the_limit,
-			 a_remote_call_is_full_at_its_limits,
-			 a_dropped_remote_call_is_found_behind_answered_ones,
+			 small_replies_need_no_part, a_remote_call_is_full_at_its_limits,
 			 a_remote_call_that_gets_no_memory_says_so_and_leaks_none);
 }

@@ -34,10 +34,10 @@ sync_sources = []
 foreach name : ['stream', 'stream_refusal', 'sync_apply', 'sync_burst']
   sync_sources += files('../../../../app/repl/' + name + '.c')
 endforeach
-sync_sources += files('../../../../app/env/preempt.c', '../../../../app/ipc/barrier.c', '../../../../app/ipc/relax.c')
+sync_sources += files('../../../../app/ipc/relax.c')
 test('unit/repl_sync_apply',
   executable('test_repl_sync_apply', 'test_sync_apply.c', sync_sources, include_directories: root,
-    override_options: quick, dependencies: [dpdk, cmd_dep, check, dependency('threads')], c_args: dpdk_args),
+    override_options: quick, dependencies: [dpdk, cmd_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/repl_psync',

@@ -164,7 +164,7 @@ START_TEST(extended_streams_are_counted)
 	struct server_fixture *d = open_with("redis-8.8.0", FILE_MAX);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
 		ck_assert_int_ne(say(d, steps[i].command)[0], '-');
-		ck_assert_msg(keyspace_extended_streams(d->group.members[0]->keys) ==
+		ck_assert_msg(keyspace_sums(d->group.members[0]->keys).extended_streams ==
 				      steps[i].count,
 			      "%s", steps[i].command);
 	}

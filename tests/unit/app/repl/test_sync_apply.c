@@ -6,12 +6,9 @@
  * RPUSH, DEL, RENAME, COPY ... REPLACE).
  */
 #include <check.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/ipc/barrier.h"
-#include "app/ipc/relax.h"
 #include "app/repl/sync_state.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/cmd/server_fixture.h"
@@ -51,9 +48,7 @@ static struct server_fixture *fixture;
 static struct repl repl;
 static struct repl_lcore lcore;
 static struct allocator allocators[SERVER_GROUP_MAX];
-static struct barrier barrier;
-static pthread_t threads[SERVER_GROUP_MAX + 1];
-static _Atomic bool stops;
+static unsigned barriers;
 static _Alignas(64) uint8_t memory[SEGMENTS * SEGMENT];
 
 /* ---- the model ---- */
@@ -103,6 +98,13 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 	ck_assert_uint_eq(offset, step->begins);
 	check_keys();
 	story.asked++;
+}
+
+/* This replica has no replicas of its own. */
+void
+repl_wake_senders(const struct repl_lcore *l)
+{
+	(void)l;
 }
 
 /* ---- the stream ---- */
@@ -181,16 +183,6 @@ write_story(struct prng *prng, unsigned asks_one_in)
 
 /* ---- runs ---- */
 
-/* Another data lcore, which does nothing but meet the first one. */
-static void *
-other_lcore(void *index)
-{
-	while (!atomic_load(&stops))
-		if (!barrier_visit(&barrier, (unsigned)(uintptr_t)index))
-			relax_sleep_briefly();
-	return NULL;
-}
-
 static void
 begin(unsigned members)
 {
@@ -205,7 +197,6 @@ begin(unsigned members)
 		SEGMENT);
 	repl.group = &fixture->group;
 	repl.lcores = members;
-	repl.barrier = &barrier;
 	lcore = (struct repl_lcore){.node = &repl,
 				    .self = 1,
 				    .server = fixture->group.members[0],
@@ -214,35 +205,43 @@ begin(unsigned members)
 	ck_assert_ptr_nonnull(lcore.sync);
 	sync_burst_init(&lcore.sync->burst, 0, 0);
 	lcore.sync->buffer = story.text;
-	barrier_init(&barrier, members, true); /* the threads have no cores of their own */
-	atomic_store(&stops, false);
-	for (uintptr_t i = 2; i <= members; i++)
-		ck_assert_int_eq(pthread_create(&threads[i], NULL, other_lcore, (void *)i), 0);
+	barriers = 0;
 }
 
 static void
 end(void)
 {
-	atomic_store(&stops, true);
-	for (unsigned i = 2; i <= repl.lcores; i++)
-		pthread_join(threads[i], NULL);
+	size_t used = 0;
 	sync_burst_clear(&lcore);
 	free(lcore.sync);
 	server_fixture_close(fixture);
 	for (unsigned i = 0; i < repl.lcores; i++)
-		ck_assert_uint_eq(allocators[i].used, 0);
+		used += allocators[i].used;
+	ck_assert_uint_eq(used, 0);
 }
 
+/* Does one turn, as sync_turn() or sync_act() would. */
 static void
 apply(void)
 {
-	while (!barrier_enter(&barrier, 1))
-		;
+	bool in_barrier = lcore.sync->burst.needs_barrier;
+	barriers += in_barrier;
+	if (in_barrier)
+		server_begin_barrier(lcore.server);
 	ck_assert_int_eq(sync_apply(&lcore), SYNC_END_NONE);
-	barrier_leave(&barrier, 1);
+	if (in_barrier)
+		server_end_barrier(lcore.server);
+	ck_assert_uint_eq(keyspace_locks_held(lcore.server->keys), 0);
 }
 
-/* Pieces of up to so many bytes. Some turns pass without a barrier. */
+static void
+receive_all(void)
+{
+	lcore.sync->len = story.len;
+	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+}
+
+/* Pieces of up to so many bytes. Some turns apply nothing. */
 static void
 receive_story(struct prng *prng, size_t piece_max)
 {
@@ -303,13 +302,13 @@ START_TEST(transaction_is_applied_whole)
 	write_step((struct step){.action = BEGIN});
 	for (unsigned i = 0; i < 3 * BURST_CALLS_MAX; i++)
 		write_step((struct step){.action = PUSH, .from = (uint8_t)(i % KEYS), .number = i});
-	s->len = story.len;
-	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	receive_all();
 	apply();
 	ck_assert_uint_eq(s->from, first);
 	write_step((struct step){.action = END});
-	s->len = story.len;
-	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	receive_all();
+	apply();
+	ck_assert_uint_eq(s->from, first); /* it is too long to be locked as a whole */
 	apply();
 	ck_assert_uint_eq(s->from, story.len);
 	end();
@@ -353,33 +352,66 @@ START_TEST(buffer_doubles_until_1_gb_is_not_applied)
 }
 END_TEST
 
-/* A millisecond passes between any two looks at this clock. */
-static uint64_t
-slow_ticks(void)
+START_TEST(stream_waits_at_a_busy_slot_and_then_takes_the_barrier)
 {
-	static _Atomic uint64_t us;
-	return atomic_fetch_add(&us, 1000);
-}
-
-/* ALONE_MAX */
-START_TEST(late_sharing_is_tried_again_after_at_most_1023_barriers)
-{
-	static const uint32_t waits[] = {1, 3, 7, 15, 31, 63, 127, 255, 511, 1023, 1023};
 	begin(2);
-	struct sync *s = lcore.sync;
-	lcore.server->hooks.ticks = slow_ticks;
-	lcore.server->hooks.ticks_per_us = 1;
-	for (unsigned i = 0; i < sizeof(waits) / sizeof(waits[0]); i++) {
-		for (unsigned key = 0; key < KEYS; key++)
-			write_step((struct step){.action = PUSH, .from = (uint8_t)key});
-		s->len = story.len;
-		s->burst.alone = 0; /* the wait is over */
-		s->burst.shared_max = KEYS;
-		ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	struct server *reader = fixture->group.members[1];
+	write_words("RPUSH a 1");
+	size_t first = story.len;
+	write_words("RPUSH b 1");
+	write_words("RPUSH c 1");
+	receive_all();
+	hold_slot(reader, "b");
+	for (unsigned tries = 0; !lcore.sync->burst.needs_barrier; tries++) {
+		ck_assert_uint_le(tries, 3);
 		apply();
-		ck_assert_uint_eq(s->from, story.len);
-		ck_assert_uint_eq(s->burst.alone, waits[i]);
+		ck_assert_uint_eq(stream_end(&repl.stream), first);
+		ck_assert_str_eq(say(fixture, "EXISTS a c"), ":1\r\n");
 	}
+	server_unlock(reader);
+	apply();
+	ck_assert_str_eq(say(fixture, "EXISTS a b c"), ":3\r\n");
+	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+	end();
+}
+END_TEST
+
+START_TEST(transaction_does_not_begin_while_one_of_its_slots_is_busy)
+{
+	begin(2);
+	struct server *reader = fixture->group.members[1];
+	write_words("MULTI");
+	write_words("RPUSH a 1");
+	write_words("RENAME a b");
+	write_words("EXEC");
+	receive_all();
+	hold_slot(reader, "b");
+	apply();
+	ck_assert_uint_eq(stream_end(&repl.stream), 0);
+	ck_assert_str_eq(say(fixture, "DBSIZE"), ":0\r\n");
+	server_unlock(reader);
+	apply();
+	ck_assert_str_eq(say(fixture, "LLEN b"), ":1\r\n");
+	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+	ck_assert_uint_eq(barriers, 0);
+	end();
+}
+END_TEST
+
+START_TEST(transaction_with_a_flush_runs_whole_inside_a_barrier)
+{
+	begin(2);
+	write_words("MULTI");
+	write_words("SET a 1");
+	write_words("FLUSHALL");
+	write_words("SET b 1");
+	write_words("EXEC");
+	receive_all();
+	apply();
+	ck_assert_str_eq(say(fixture, "DBSIZE"), ":0\r\n");
+	apply();
+	ck_assert_uint_eq(barriers, 1);
+	ck_assert_str_eq(say(fixture, "KEYS *"), "*1\r\n$1\r\nb\r\n");
 	end();
 }
 END_TEST
@@ -391,5 +423,7 @@ main(void)
 			 offsets_are_told_rarely_or_all_the_time, transaction_is_applied_whole,
 			 command_with_many_arguments_is_applied,
 			 buffer_doubles_until_1_gb_is_not_applied,
-			 late_sharing_is_tried_again_after_at_most_1023_barriers);
+			 stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
+			 transaction_does_not_begin_while_one_of_its_slots_is_busy,
+			 transaction_with_a_flush_runs_whole_inside_a_barrier);
 }
