@@ -613,7 +613,10 @@ serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
 		client_drained(client);
 	if (events & CONN_READABLE)
 		serve_pump(serve, client);
-	if (events & CONN_END)
+	if ((events & CONN_END) && client->in_group)
+		serve_run_group(serve);
+	client->half_closed |= (events & CONN_END) != 0; /* a parked client's commands still run */
+	if ((events & CONN_END) && client->parking != PARK_WAITS)
 		serve_mark_end(serve, client, CLIENT_END_PEER);
 	else
 		serve_end_half_closed(serve, client);
