@@ -272,7 +272,23 @@ prospect_of(const struct server *server, const struct blocked_client_place *plac
 	return t->can_serve == NULL || t->can_serve(server, place, e) ? SERVED : STAYS;
 }
 
-/* Returns false if a client could be served, but one of its slots is busy (B3). */
+/* Returns whether serving the client uses only the key that is ready. The event "new" and the
+ * expiry times of a writable replica make every command look at all its keys. */
+static bool
+uses_one_key(const struct server *server, const struct blocked_client *t)
+{
+	return t->type != VALUE_STREAM && t->call->command->event_form != EVENT_MOVED &&
+	       (server->notices.classes & NOTIFY_NEW) == 0 && server->config.replica_read_only;
+}
+
+static bool
+can_run(struct server *server, const struct blocked_client *t)
+{
+	return uses_one_key(server, t) ||
+	       (call_lock_also(server, t->call) && !call_writes_moving_key(server, t->call));
+}
+
+/* Returns false if a client could be served, but has to wait for another of its keys (B3). */
 static bool
 serve_key(struct server *server, struct watched_key *k)
 {
@@ -284,7 +300,7 @@ serve_key(struct server *server, struct watched_key *k)
 		if (e == NULL && !k->needed) /* all the others stay */
 			break;
 		enum prospect prospect = prospect_of(server, place, e);
-		if (prospect == SERVED && !call_lock_also(server, place->blocked_client->call))
+		if (prospect == SERVED && !can_run(server, place->blocked_client))
 			return false;
 		if (prospect == SERVED)
 			serve_place(server, place);
@@ -334,6 +350,7 @@ serve_deferred(struct server *server)
 		}
 		pubsub_catch_up(server);
 		TAILQ_INSERT_TAIL(&server->blocked_clients.ready, k, ready_link);
+		blocked_clients_serve(server);
 		server_unlock(server);
 	}
 }

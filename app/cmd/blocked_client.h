@@ -12,9 +12,10 @@
  *     one that was written first counts. Nothing polls.
  * B2  The writer serves the client, before it unlocks the key. One atomic exchange decides between
  *     writers of different keys, the timeout, CLIENT UNBLOCK and a disconnect.
- * B3  Serving needs the locks of all the client's keys, which outside cluster mode may be in
- *     several slots. If one is busy, the key is served a little later. Until then others may take
- *     what was written, as if the client had come after them.
+ * B3  Serving BLMOVE or XREAD needs the locks of all the client's keys, which outside cluster mode
+ *     may be in several slots. If one is busy, or MIGRATE is moving a key, the client is served a
+ *     little later. Until then others may take what was written, as if the client had come after
+ *     them.
  * B4  A client that has disconnected gets nothing: the element goes to the next client, or stays in
  *     the key.
  *
