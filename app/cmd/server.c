@@ -273,6 +273,12 @@ server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us)
 	server->locks.busy_slot = LOCK_COUNT;
 }
 
+ALWAYS_INLINE void
+server_thaw_time(struct server *server)
+{
+	server->unix_ms = server->wall_ms;
+}
+
 struct config *
 server_config(struct server *server)
 {

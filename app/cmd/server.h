@@ -170,6 +170,8 @@ void server_destroy(struct server *server);
 
 /* Sets the wall clock (for expiry) and the monotonic clock. Call it once per loop turn. */
 void server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us);
+/* Keys do not expire during a script. Call this before commands that may have come during one. */
+void server_thaw_time(struct server *server);
 struct config *server_config(struct server *server);
 struct server_counters *server_counters(struct server *server);
 /* Returns the peak sizes of clients' buffers, which the connection layer keeps up to date. */

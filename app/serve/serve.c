@@ -154,6 +154,7 @@ void
 serve_run_group(struct serve *serve)
 {
 	bool locks = keyspace_needs_locks(serve->of.server->keys);
+	server_thaw_time(serve->of.server);
 	fetch(serve);
 	serve->fetched = false;
 	for (uint32_t i = 0; i < serve->count; i++) {

@@ -56,6 +56,7 @@ run_here(struct serve *serve, struct remote_call *p)
 	/* The group's calls were checked against moving keys, and must not wait for a script. */
 	if (call->route == ROUTE_MIGRATE || call_stands_alone(call))
 		serve_run_group(serve);
+	server_thaw_time(server);
 	bool locked = !keyspace_needs_locks(server->keys) || serve_lock(serve, p->client, call);
 	if (locked && call_writes_moving_key(server, call)) {
 		serve_pause(serve, p);
