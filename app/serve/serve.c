@@ -643,6 +643,7 @@ void
 serve_sweep(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;
+	serve_run_group(serve);
 	TAILQ_FOREACH (session, server_sessions(serve->of.server), link)
 		if (session->flags & SESSION_CLOSE_NOW)
 			serve_mark_end(serve, client_of_session(session), CLIENT_END_KILLED);
@@ -668,6 +669,7 @@ void
 serve_drain(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;
+	serve_run_group(serve);
 	serve->draining = true;
 	migrate_stop(serve, now_us);
 	TAILQ_FOREACH (session, server_sessions(serve->of.server), link)
