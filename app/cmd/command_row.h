@@ -50,6 +50,7 @@ enum command_trait {
 	TRAIT_CHECKS_WORDS = 4,
 	TRAIT_RUNS_QUEUE = 8,     /* EXEC */
 	TRAIT_AT_ONCE = 16,       /* inside MULTI it runs instead of being queued */
+	TRAIT_ALL_SLOTS = 32,     /* it reads slots that it does not lock beforehand */
 	TRAIT_RESETS = 64,        /* RESET: it ends the session's subscriptions */
 	TRAIT_READS = 128,        /* a write that reads: a missing key is "keymiss" */
 	TRAIT_READS_BY_GET = 256, /* the same, if GET is among its words */

@@ -5,7 +5,6 @@
 #include "app/cmd/command.h"
 #include "app/cmd/redirect.h"
 #include "app/cmd/refuse.h"
-#include "app/cmd/scope.h"
 #include "app/cmd/scripts.h"
 #include "app/cmd/subcommand.h"
 #include "app/cmd/transaction.h"
@@ -247,13 +246,6 @@ call_identify(struct server *server, struct call *call)
 		transaction_choose_route(server, call);
 }
 
-/* Returns whether the command reads slots that it does not lock beforehand. */
-static bool
-reads_all_slots(const struct command *c)
-{
-	return c->scope == SCOPE_SCAN || c->scope_of == dbsize_scope;
-}
-
 /* Identifies a call of a transaction or script, which can neither wait for a gather nor see the
  * writes of other clients, as a client's SCAN and DBSIZE do. */
 static void
@@ -261,7 +253,8 @@ identify_part(struct server *server, struct call *call, const struct key *known)
 {
 	identify(server, call, known);
 	if (call->route == ROUTE_GATHER ||
-	    (call->admitted && reads_all_slots(call->command) && server->group->count > 1))
+	    (call->admitted && (call->command->traits & TRAIT_ALL_SLOTS) != 0 &&
+	     server->group->count > 1))
 		call->route = ROUTE_BARRIER;
 }
 
