@@ -73,7 +73,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("rx-mbufs", FLAGS(FIXED), NUMBER(0, 1 << 24, "0"), READ(rx_mbufs)),
 	DIRECTIVE("queues", FLAGS(FIXED), NUMBER(0, 16, "0"), READ(queues)),
 	/* protocol */
-	DIRECTIVE("pipeline-order", WORD("auto, strict, slot", "auto"), READ(pipeline_order)),
+	DIRECTIVE("pipeline-order", WORD("auto, strict, slot", "auto"),
+		  ANY("a pipeline always runs in order")),
 	DIRECTIVE("proto-max-bulk-len", MEMORY(1 << 20, "536870912"), READ(proto_max_bulk_len)),
 	DIRECTIVE("client-query-buffer-limit", MEMORY(1 << 20, "1073741824"),
 		  READ(client_query_buffer_limit)),

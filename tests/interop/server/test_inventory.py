@@ -25,7 +25,7 @@ DIRECTIVES = {  # reason: directives that only we have
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan",
     "cluster clients reach the lcore of a slot": "lcore-ports",
-    "a pipeline may run on several lcores at once": "pipeline-order",
+    "released, and still accepted without effect": "pipeline-order",
     "the cluster, faster": "cluster-fast-election cluster-fast-suspicion cluster-nodes-max cluster-ping-interval cluster-self-fencing",
 }
 FIELDS = {  # reason: fields that only a redis-server has
