@@ -3,12 +3,14 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "app/cmd/command.h"
 #include "app/store/blob.h"
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
+#include "proto/base/copy.h"
 
 static struct client *
 client_of(struct resp_writer *w)
@@ -325,9 +327,26 @@ input_append(struct client *client, size_t want)
 		size = len < CLIENT_INPUT_MIN ? CLIENT_INPUT_MIN : len + len / 2;
 	if (size > client->input_size && !input_resize(client, size))
 		return false;
-	conn_read(client->conn, client->input + client->input_len, unread);
+	conn_read(client->conn, client->input + client->input_len, unread, false);
 	client->input_len = len;
 	return true;
+}
+
+/* Returns whether the command at the start of source will store its long argument without reading
+ * it. A blob is written past the caches, so any other command is faster with the buffer. */
+static bool
+only_stores(const struct client *client, struct span source)
+{
+	static const char *const names[] = {"$3\r\nset\r",   "$5\r\nsetex\r",  "$6\r\npsetex\r",
+					    "$5\r\nsetnx\r", "$6\r\ngetset\r", "$4\r\nmset\r"};
+	if (client->server->feed.on || (client->session.flags & SESSION_MULTI))
+		return false;
+	const char *name = memchr(source.at, '$', source.len);
+	size_t left = source.len - (size_t)(name - (const char *)source.at);
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (left >= strlen(names[i]) && strncasecmp(name, names[i], strlen(names[i])) == 0)
+			return true;
+	return false;
 }
 
 /*
@@ -346,7 +365,8 @@ long_argument_begin(struct client *client, size_t want)
 	const uint8_t *cr = memchr(source.at + header_at, '\r', source.len - header_at);
 	size_t value_at = (size_t)(cr - source.at) + 2, len = want - 2 - value_at;
 	size_t arrived = source.len - value_at, size = header_at + CLIENT_INPUT_MIN;
-	if (len < CLIENT_BLOB_MIN || arrived >= len || allocator_lack(a) > 0)
+	if (len < COPY_STREAMING_MIN || arrived >= len || allocator_lack(a) > 0 ||
+	    !only_stores(client, source))
 		return false;
 	struct blob *blob = blob_create(a, len);
 	if (blob == NULL)
@@ -382,13 +402,13 @@ client_collect(struct client *client, size_t want, size_t limit)
 	client->beyond_limit = arrived > limit;
 	if (client->beyond_limit)
 		return false;
-	if (client->session.long_argument == NULL && want >= CLIENT_BLOB_MIN &&
+	if (client->session.long_argument == NULL && want >= COPY_STREAMING_MIN &&
 	    want <= trusted_size(arrived) && long_argument_begin(client, want))
 		want = 0;
 	struct blob *blob = client->session.long_argument;
 	if (blob != NULL)
 		client->blob_filled += conn_read(client->conn, blob->bytes + client->blob_filled,
-						 blob->len - client->blob_filled);
+						 blob->len - client->blob_filled, true);
 	return input_append(client, want);
 }
 
@@ -428,6 +448,7 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	client->allocator = allocator;
 	client->writer.sink = &client_sink;
 	client->config = server_config(server);
+	client->server = server;
 	client->largest = server_largest(server);
 	endpoint_text(remote, head->remote_address, head->remote_port);
 	endpoint_text(local, local_address, head->local_port);

@@ -2,8 +2,8 @@
  *
  *     in place    A command that lies whole in one received mbuf is parsed there.
  *     input       Any other is copied to a buffer, which exists until the command is complete.
- *     blob        The first long argument of a command is copied to a blob instead, which SET
- *                 stores as it is. The buffer has an empty argument in its place.
+ *     blob        The long value of a SET is copied to a blob instead, which its key then
+ *                 shares. The buffer has an empty argument in its place.
  *     output      Replies are written straight into the connection's chunks. Beyond its share of
  *                 mbufs (conn_has_its_share()) they go to heap blocks, so that a client that does
  *                 not read costs memory, not mbufs.
@@ -26,7 +26,6 @@
 #define CLIENT_BLOCK_SIZE ((size_t)16 * 1024) /* heap blocks for replies */
 #define CLIENT_QUEUED_MAX (1u << 30)          /* limits queued output, whose offsets have 32 bits */
 #define CLIENT_INPUT_MIN  1024u
-#define CLIENT_BLOB_MIN   ((size_t)32 * 1024) /* bytes of a long argument, as in Redis */
 
 /* These say why a client ended. INFO counts all but CLIENT_OPEN, as client_end_NAME. */
 enum client_end {
@@ -88,6 +87,7 @@ struct client {
 	TAILQ_ENTRY(client) cork_link;
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
 	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
+	const struct server *server;
 	/* These are the position of session.long_argument in argv, and its bytes so far. */
 	uint32_t blob_index;
 	size_t blob_filled;

@@ -18,11 +18,11 @@
 #include "app/store/allocator.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
+#include "proto/base/copy.h"
 #include "proto/base/prefetch.h"
 #include "proto/resp/writer.h"
 
 #define SEGMENT_PREFETCH_MAX 2048 /* bytes; longer ones are jumbo frames */
-#define READ_AHEAD           4096 /* bytes; scripts/bench --only set-c16-p1-100000B */
 #define HEAP_ROOM            3072 /* bytes: two full segments */
 #define CHECK_MBUFS          32
 
@@ -254,10 +254,11 @@ conn_consume(struct conn *conn, uint32_t count)
 }
 
 /* The processor's own prefetcher does not find the next mbuf, whose bytes a device or another core
- * has written. A long target is usually in no cache, so it is prefetched too. */
+ * has written. */
 uint32_t
-conn_read(struct conn *conn, uint8_t *to, size_t room)
+conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 {
+	struct copy_stream stream = {.to = to};
 	uint32_t count = (uint32_t)RTE_MIN(room, conn->rx_bytes), done = 0;
 	for (struct rte_mbuf *m = conn->rx_first, *next; done < count; m = next) {
 		uint32_t len = RTE_MIN(count - done, m->data_len);
@@ -266,12 +267,14 @@ conn_read(struct conn *conn, uint8_t *to, size_t room)
 			const uint8_t *at = rte_pktmbuf_mtod(next, const uint8_t *);
 			prefetch_to_read(at, at + RTE_MIN(next->data_len, SEGMENT_PREFETCH_MAX));
 		}
-		size_t ahead = (size_t)done + READ_AHEAD, end = RTE_MIN(ahead + len, room);
-		for (; ahead < end; ahead += RTE_CACHE_LINE_SIZE)
-			rte_prefetch1(to + ahead);
-		rte_memcpy(to + done, rte_pktmbuf_mtod(m, const uint8_t *), len);
+		if (streaming)
+			copy_stream_add(&stream, rte_pktmbuf_mtod(m, const uint8_t *), len);
+		else
+			rte_memcpy(to + done, rte_pktmbuf_mtod(m, const uint8_t *), len);
 		done += len;
 	}
+	if (streaming)
+		copy_stream_end(&stream);
 	conn_consume(conn, count);
 	return count;
 }

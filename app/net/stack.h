@@ -152,8 +152,9 @@ conn_head(struct conn *conn)
 struct span conn_peek(struct conn *conn);
 uint32_t conn_unread(const struct conn *conn); /* all that conn_peek() would show, piece by piece */
 void conn_consume(struct conn *conn, uint32_t count);
-/* Copies as many unread bytes as there is room for, consumes them, and returns their number. */
-uint32_t conn_read(struct conn *conn, uint8_t *to, size_t room);
+/* Copies as many unread bytes as there is room for, consumes them, and returns their number.
+ * streaming writes them past the caches (proto/base/copy.h). */
+uint32_t conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming);
 /* How many received bytes the user keeps for this connection in buffers of its own: the window
  * shrinks by them. */
 void conn_set_buffered(struct conn *conn, uint32_t buffered);

@@ -1,39 +1,75 @@
 /* proto/base/copy.c - non-temporal stores of SSE2, which every x86-64 has. */
 #include "proto/base/copy.h"
 
-#include <stdint.h>
 #include <string.h>
-
-#include "proto/base/prefetch.h"
 
 #ifdef __SSE2__
 #include <emmintrin.h>
+#endif
+
+static inline void
+stream_line(uint8_t *to, const uint8_t *from)
+{
+#ifdef __SSE2__
+#pragma GCC unroll 4
+	for (size_t i = 0; i < CACHE_LINE; i += sizeof(__m128i))
+		_mm_stream_si128((void *)(to + i), _mm_loadu_si128((const void *)(from + i)));
+#else
+	memcpy(to, from, CACHE_LINE);
+#endif
+}
+
+static void
+write_pending(struct copy_stream *s)
+{
+	memcpy(s->to, s->seam + CACHE_LINE - s->pending, s->pending);
+	s->to += s->pending;
+	s->pending = 0;
+}
 
 /* Whole lines only: a part of one would have to be read first, too. */
-static void
-stream(uint8_t *to, const uint8_t *from, size_t len)
+void
+copy_stream_add(struct copy_stream *s, const uint8_t *from, size_t len)
 {
-	size_t at = -(uintptr_t)to % CACHE_LINE;
-	memcpy(to, from, at);
-	for (; len - at >= CACHE_LINE; at += CACHE_LINE)
-#pragma GCC unroll 4
-		for (size_t i = at; i < at + CACHE_LINE; i += sizeof(__m128i))
-			_mm_stream_si128((void *)(to + i),
-					 _mm_loadu_si128((const void *)(from + i)));
-	memcpy(to + at, from + at, len - at);
-	_mm_sfence(); /* later stores, which may hand the bytes to another thread, must not pass */
+	if (len < CACHE_LINE) {
+		write_pending(s);
+		memcpy(s->to, from, len);
+		s->to += len;
+		return;
+	}
+	uint8_t *to = s->to;
+	size_t at = -((uintptr_t)to + s->pending) % CACHE_LINE;
+	if (s->pending > 0) {
+		memcpy(s->seam + CACHE_LINE, from, CACHE_LINE);
+		stream_line(to, s->seam + at);
+	} else if (at > 0) {
+		memcpy(to, from, at);
+	}
+	for (to += s->pending + at; len - at >= CACHE_LINE; at += CACHE_LINE, to += CACHE_LINE)
+		stream_line(to, from + at);
+	s->to = to;
+	s->pending = len - at;
+	memcpy(s->seam, from + len - CACHE_LINE, CACHE_LINE);
 }
+
+void
+copy_stream_end(struct copy_stream *s)
+{
+	write_pending(s);
+#ifdef __SSE2__
+	_mm_sfence(); /* later stores, which may hand the bytes to another thread, must not pass */
 #endif
+}
 
 void
 copy_streaming(void *to, const void *from, size_t len)
 {
-#ifdef __SSE2__
 	uintptr_t gap = (uintptr_t)to - (uintptr_t)from;
-	if (len >= COPY_STREAMING_MIN && gap >= len && -gap >= len) {
-		stream(to, from, len);
+	if (len < COPY_STREAMING_MIN || gap < len || -gap < len) {
+		memmove(to, from, len);
 		return;
 	}
-#endif
-	memmove(to, from, len);
+	struct copy_stream s = {.to = to};
+	copy_stream_add(&s, from, len);
+	copy_stream_end(&s);
 }

@@ -1,6 +1,9 @@
 /* proto/base/copy.h - copies a long value to memory that is in no cache. */
 #pragma once
 #include <stddef.h>
+#include <stdint.h>
+
+#include "proto/base/prefetch.h"
 
 /* Shorter copies leave the cache as it is, and their bytes are likely to be read again soon. */
 #define COPY_STREAMING_MIN ((size_t)64 * 1024)
@@ -9,3 +12,14 @@
  * can. An ordinary store first reads the line that it overwrites, which takes as long again. The C
  * library does the same only for megabytes, since it cannot know that the target is cold. */
 void copy_streaming(void *to, const void *from, size_t len);
+
+/* This writes pieces one after the other past the caches. Begin with {.to = target}. */
+struct copy_stream {
+	uint8_t *to;                  /* the first byte that is not written yet */
+	size_t pending;               /* bytes that wait for the rest of their line */
+	uint8_t seam[2 * CACHE_LINE]; /* the end of the last piece, and the start of the next */
+};
+
+void copy_stream_add(struct copy_stream *s, const uint8_t *from, size_t len);
+/* Writes what is pending. Only then may the target be read. */
+void copy_stream_end(struct copy_stream *s);

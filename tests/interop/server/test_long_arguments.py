@@ -1,11 +1,11 @@
-"""A long argument is received into a blob, which SET shares. Every command must see its bytes."""
+"""The long value of a SET is received into a blob. Every command must see its bytes."""
 import random
 
 import pytest
 
 from lab import Node, stock
 
-SIZES = (32 * 1024 - 1, 32 * 1024, 100000, 3000000)
+SIZES = (64 * 1024 - 1, 64 * 1024, 100000, 3000000)
 WIDE_PAIRS = 2000  # more arguments than a group of calls has room for
 
 

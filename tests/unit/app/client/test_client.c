@@ -59,8 +59,9 @@ conn_unread(const struct conn *c)
 }
 
 uint32_t
-conn_read(struct conn *c, uint8_t *to, size_t room)
+conn_read(struct conn *c, uint8_t *to, size_t room, bool streaming)
 {
+	(void)streaming;
 	uint32_t count = (uint32_t)(room < conn.unread.len ? room : conn.unread.len);
 	memcpy(to, conn.unread.at, count);
 	conn_consume(c, count);
@@ -315,7 +316,7 @@ END_TEST
 
 START_TEST(a_long_argument_stays_in_the_buffer_if_keys_have_no_memory)
 {
-	size_t len = write_request("*2\r\n$4\r\nECHO\r\n", "");
+	size_t len = write_request("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n", "");
 	struct resp_command command;
 	struct limited keys;
 	open_client();
@@ -323,8 +324,32 @@ START_TEST(a_long_argument_stays_in_the_buffer_if_keys_have_no_memory)
 	keys.refuse_all = true;
 	client->session.blob_allocator = &keys.table;
 	ck_assert_int_eq(receive(len, 1448, 1448, &command), RESP_OK);
-	assert_is_long_value(argv[1]);
+	assert_is_long_value(argv[2]);
 	close_client();
+}
+END_TEST
+
+START_TEST(only_a_value_that_will_not_be_read_goes_to_a_blob)
+{
+	static const struct {
+		const char *head;
+		bool feeds, blob;
+	} rows[] = {
+		{"*3\r\n$4\r\nmSeT\r\n$1\r\nk\r\n",    false, true },
+		{"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n",     true,  false},
+		{"*3\r\n$5\r\nLPUSH\r\n$3\r\nSET\r\n", false, false},
+		{"*1\r\n",			     false, false},
+	};
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct resp_command command;
+		open_client();
+		fixture->group.members[0]->feed.on = rows[i].feeds;
+		ck_assert_int_eq(receive(write_request(rows[i].head, ""), 1448, 1448, &command),
+				 RESP_OK);
+		ck_assert((client->session.long_argument != NULL) == rows[i].blob);
+		assert_is_long_value(argv[command.argc - 1]);
+		close_client();
+	}
 }
 END_TEST
 
@@ -336,6 +361,7 @@ main(void)
 			 client_query_buffer_limit_is_the_last_size_that_is_taken,
 			 lack_of_memory_is_no_limit, set_stores_a_long_value_where_it_was_received,
 			 a_long_argument_may_be_cut_anywhere,
+			 only_a_value_that_will_not_be_read_goes_to_a_blob,
 			 a_long_argument_counts_for_the_limit_and_is_freed_with_its_client,
 			 a_long_argument_stays_in_the_buffer_if_keys_have_no_memory);
 }

@@ -75,9 +75,9 @@ read_all(void)
 	struct tcp_segment ack = {0};
 	uint32_t len = conn_unread(conn);
 	memset(bytes, 0, sizeof(bytes));
-	uint32_t part = conn_read(conn, bytes, len / 3);
+	uint32_t part = conn_read(conn, bytes, len / 3, false);
 	ck_assert_uint_eq(part, len / 3);
-	ck_assert_uint_eq(conn_read(conn, bytes + part, sizeof(bytes) - part), len - part);
+	ck_assert_uint_eq(conn_read(conn, bytes + part, sizeof(bytes) - part, true), len - part);
 	ck_assert(memcmp(bytes, stream, len) == 0 && bytes[len] == 0);
 	ck_assert_uint_eq(conn_unread(conn), 0);
 	collect(stack, 0, &ack, NOW);

@@ -46,9 +46,34 @@ START_TEST(source_and_target_may_overlap)
 }
 END_TEST
 
+START_TEST(pieces_may_have_any_length)
+{
+	static const size_t lens[] = {0, 1, 63, 64, 65, 127, 128, 1448, 64, 64, 5, 200};
+	const size_t count = sizeof(lens) / sizeof(lens[0]);
+	for (size_t to = 0; to < 64; to++)
+		for (size_t pieces = 1; pieces <= count; pieces++) {
+			struct copy_stream s = {.to = ours + to};
+			size_t done = 0;
+			memset(ours, 0, 4096);
+			memset(libc, 0, 4096);
+			for (size_t i = 0; i < pieces; i++) {
+				uint8_t piece[1448];
+				size_t len = lens[(to + i) % count];
+				for (size_t k = 0; k < len; k++)
+					piece[k] = (uint8_t)(1 + (done + k) % 251);
+				copy_stream_add(&s, piece, len);
+				memcpy(libc + to + done, piece, len);
+				done += len;
+			}
+			copy_stream_end(&s);
+			ck_assert_mem_eq(ours, libc, 4096);
+		}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("copy", both_ends_may_lie_anywhere_in_a_line,
-			 source_and_target_may_overlap);
+			 source_and_target_may_overlap, pieces_may_have_any_length);
 }
