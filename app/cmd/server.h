@@ -146,6 +146,7 @@ struct server_counters {
 	uint64_t over_us;               /* the time spent above maxmemory */
 	uint64_t cut_input, cut_output; /* clients closed for exceeding a buffer limit */
 	uint64_t events_dropped, own_times_dropped; /* without memory: notify.h, own_times.h */
+	uint64_t short_script_runs, short_script_fallbacks; /* enum script_engine */
 };
 
 struct server_options {
