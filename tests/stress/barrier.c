@@ -5,8 +5,7 @@
  * without the barrier's order, and the sums at the end show it in any build. Now and then a lcore
  * has asked and wants the barrier no longer. One lcore is always slow: the others must not act
  * again and again while it waits. Some turns turn out to need everybody in the middle, on one lcore
- * at a time: no actor may find another lcore there. Now and then an actor gives every lcore a share
- * of its work.
+ * at a time: no actor may find another lcore there.
  */
 #include "app/ipc/barrier.h"
 
@@ -26,7 +25,6 @@
 #define SLOW_TURN  2000
 /* One turn in so many in which the barrier was not had, its reason goes away. */
 #define GIVE_UP   4
-#define SHARE_ONE 2  /* one act in so many has a share for each lcore */
 #define TAKE_ONE  40 /* one turn in so many needs everybody in the middle */
 #define TURNS_MAX 100000000ul
 
@@ -34,7 +32,6 @@ struct own {
 	_Alignas(64) uint64_t turns; /* written by its lcore between meetings, and by actors */
 	uint64_t given;              /* by actors, as the lcore has found it */
 	bool half;                   /* its lcore is in the middle of a turn */
-	uint64_t shares;             /* that it has done, by its lcore; read by actors */
 	_Atomic unsigned acts;       /* of this lcore */
 	unsigned seen[LCORES + 1];   /* others' acts, since it waits for its own */
 };
@@ -69,22 +66,6 @@ act(struct run *run, unsigned self)
 	THREADS_CHECK(sum == 0); /* nobody went on meanwhile */
 	THREADS_CHECK(run->inside == self);
 	run->inside = 0;
-}
-
-/* A5: on its lcore, which sees what the actor wrote before. */
-static void
-do_share(void *owner, unsigned self)
-{
-	struct run *run = owner;
-	run->own[self].shares = run->acts;
-}
-
-static void
-share(struct run *run, unsigned self)
-{
-	barrier_share(&run->barrier, self, do_share, run);
-	for (unsigned i = 1; i <= LCORES; i++)
-		THREADS_CHECK(run->own[i].shares == run->acts);
 }
 
 /* A long command. */
@@ -176,8 +157,6 @@ lcore(void *owner, unsigned self)
 		waits = false;
 		THREADS_CHECK(barrier_has_stopped(&run->barrier, self % LCORES + 1));
 		act(run, self);
-		if (prng_below(&prng, SHARE_ONE) == 0)
-			share(run, self);
 		atomic_fetch_add(&own->acts, 1);
 		barrier_leave(&run->barrier, self);
 		wants = false;

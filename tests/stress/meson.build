@@ -14,6 +14,12 @@ foreach name, sources : stress
   test('stress/' + name, program, suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 60)
   stress_programs += program
 endforeach
+# This one needs the libraries of the commands and the store.
+program = executable('stress_commands', 'commands.c', 'commands_check.c', 'commands_forms.c',
+  stress['barrier'], include_directories: root,
+  dependencies: [cmd_dep, dependency('threads')], c_args: march)
+test('stress/commands', program, suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 200)
+stress_programs += program
 alias_target('stress', stress_programs)
 if dpdk.found() and get_option('b_sanitize') != 'thread'
   test('stress/mail',
