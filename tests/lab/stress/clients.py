@@ -17,9 +17,11 @@ ANSWER_S = 60  # a sanitizer makes a node ten times slower, and two cores are sh
 SIZES = (1, 20, 20, 20, 300, 4000, 17000, 100000)  # from 16 KB on a value is sent by reference
 KEYS = 60  # of each type
 TAGS = 40  # in a cluster: the keys of one command are of one slot
+HOT_TAGS, HOT_KEYS = 4, 4  # half of all commands are about so few slots, and keys of each type
+ACCOUNTS = 8
 EXPECTED = ("LOADING", "MASTERDOWN", "CLUSTERDOWN", "UNBLOCKED", "READONLY", "MOVED", "EXECABORT", "NOREPLICAS",  # roles change, and nodes start
             "ERR WAIT cannot be used", "ERR no such key", "ERR index out of range", "ERR Background save already", "ERR Can't BGSAVE",
-            "ERR No such client", "ERR Another child process")
+            "ERR No such client", "ERR Another child process", "OOM", "NOGROUP", "BUSYGROUP")
 
 
 class Unanswered(Exception):
@@ -92,7 +94,11 @@ class Client(threading.Thread):
         return [self.receive() for _ in commands]
 
     def keys(self, kind, count=1):
-        """Names of keys that one command may have: of any lcores, in a cluster of one slot."""
+        """Names of keys that one command may have: of any slots, in a cluster of one slot."""
+        if self.random.random() < 0.5:
+            tags = self.random.choices(range(HOT_TAGS), k=count)
+            return [f"{{{tags[0 if self.run_of.cluster else i]}}}{kind}{number}"
+                    for i, number in enumerate(self.random.sample(range(HOT_KEYS), count))]
         tag = f"{{{self.random.randrange(TAGS)}}}" if self.run_of.cluster else ""
         return [f"{tag}{kind}{number}" for number in self.random.sample(range(KEYS), count)]
 
@@ -127,7 +133,7 @@ def collections(c):
 
 
 def transactions(c):
-    """Over several lcores, watched or not, with members that leave by reference; some are given up."""
+    """Over several slots, watched or not, with members that leave by reference; some are given up."""
     one, two = c.keys("s", 2)
     t, = c.keys("t")
     if c.run_of.cluster:
@@ -144,6 +150,61 @@ def transactions(c):
         c.expect_whole((answer[1], answer[3], answer[4]))
     if c.random.random() < 0.3:
         c.calls(("WATCH", one), ("UNWATCH",))
+
+
+def copies(c):
+    """Copies share their nodes and long values, and then change in different slots."""
+    kind = c.random.choice("ltzhx")
+    one, two = c.keys(kind, 2)
+    members = [c.random.randrange(500) for _ in range(150)]
+    grow, change = {
+        "l": (("RPUSH", *members), ("LTRIM", 0, 200)), "t": (("SADD", *members), ("SPOP", 20)),
+        "z": (("ZADD", *members), ("ZPOPMAX", 20)), "h": (("HSET", *members), ("HDEL", *members[:20])),
+        "x": (("XADD", "MAXLEN", 50, "*", "f", c.text()), ("XTRIM", "MAXLEN", 20))}[kind]
+    if kind == "t":  # other clients expect whole values there
+        grow = ("SADD", *map(text, members))
+    c.calls((grow[0], one, *grow[1:]), ("COPY", one, two, "REPLACE"), (change[0], one, *change[1:]),
+            (change[0], two, *change[1:]), ("PEXPIRE", two, c.random.choice((5, 500, 60000))),
+            c.random.choice((("RENAME", one, two), ("UNLINK", one), ("DUMP", one))))
+    if kind == "h" and not c.run_of.cluster:  # the cluster's Redis 7.0 has no field TTLs
+        c.call("HPEXPIRE", two, c.random.choice((5, 500)), "FIELDS", 10, *members[20:40:2])
+
+
+DECLARED = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', KEYS[2], ARGV[1])"
+UNDECLARED = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', ARGV[2], ARGV[1])"
+STOPPING = "redis.call('decr', KEYS[1]) redis.call('keys', 'none') return redis.call('incr', KEYS[2])"
+
+
+def bankers(c):
+    """Transactions and scripts move money, and the balances always add up to 0."""
+    accounts = [f"{{{0 if c.run_of.cluster else n % HOT_TAGS}}}account{n}" for n in range(ACCOUNTS)]
+    for _ in range(10):
+        one, two = c.random.sample(accounts, 2)
+        n = c.random.randrange(100)
+        transfer = c.random.choices(
+            ([("MULTI",), ("DECRBY", one, n), ("INCRBY", two, n), ("EXEC",)],
+             [("EVAL", DECLARED, 2, one, two, n)], [("EVAL", UNDECLARED, 1, one, n, two)],
+             [("EVAL", STOPPING, 2, one, two)]), (30, 30, 30, 1))[0]
+        balances = c.calls(*transfer, ("MGET", *accounts))[-1]
+        if isinstance(balances, list):
+            check(sum(int(balance or 0) for balance in balances) == 0, f"balances: {balances}")
+
+
+def hammers(c):
+    """Long pipelines of short commands keep a few slots locked."""
+    forms = (("INCR",), ("GET",), ("PEXPIRE", 20), ("DEL",), ("INCRBY", 5))
+    c.calls(*((name, f"{{{c.random.randrange(HOT_TAGS)}}}count{c.random.randrange(3)}", *rest)
+              for name, *rest in c.random.choices(forms, k=200)))
+
+
+def movers(c):
+    """MIGRATE of keys that others use, to a redis-server that is no member of the cluster."""
+    keys = c.keys(c.random.choice("slz"), 2)
+    c.node.send(("MIGRATE", *c.run_of.target, "", 0, ANSWER_S * 1000, "REPLACE",
+                 *c.random.choice(((), ("COPY",))), "KEYS", *keys))
+    if c.random.random() < 0.1:
+        raise Down("while its keys move")
+    c.receive()
 
 
 # ---- waiting ----
@@ -184,7 +245,7 @@ def listeners(c):
     """A message that we publish ourselves arrives, between others'."""
     channel, mine = f"c{c.random.randrange(10)}", f"own.{c.name}.{c.random.randrange(1 << 30)}"
     with Connection(c.address, ANSWER_S) as listener:
-        listener.send(("SUBSCRIBE", channel, mine), ("PSUBSCRIBE", "c*"), ("SSUBSCRIBE", "shard"))
+        listener.send(("SUBSCRIBE", channel, mine), ("PSUBSCRIBE", c.random.choice(("c*", "*}s0"))), ("SSUBSCRIBE", "shard"))
         subscribed = 0
         while subscribed < 4:
             message = listener.receive()
@@ -241,8 +302,9 @@ def breakers(c):
 # ---- operators ----
 
 SETTINGS = (("notify-keyspace-events", "KEA"), ("notify-keyspace-events", ""), ("slowlog-log-slower-than", "0"), ("slowlog-log-slower-than", "10000"),
-            ("maxmemory-policy", "allkeys-lfu"), ("maxmemory-policy", "noeviction"), ("latency-monitor-threshold", "1"), ("hz", "50"),
-            ("latency-monitor-threshold", "0"), ("latency-tracking", "no"), ("latency-tracking", "yes"), ("timeout", "300"), ("timeout", "0"))
+            ("maxmemory-policy", "volatile-lfu"), ("maxmemory-policy", "noeviction"), ("latency-monitor-threshold", "1"), ("hz", "50"),
+            ("latency-monitor-threshold", "0"), ("latency-tracking", "no"), ("latency-tracking", "yes"), ("timeout", "300"), ("timeout", "0"),
+            ("maxmemory", "24mb"), ("maxmemory", "0"), ("maxmemory-policy", "volatile-lru"))
 
 
 def operators(c):
@@ -311,7 +373,8 @@ KINDS = {  # what it does, and how many there are
     "values": (values, 4), "collections": (collections, 3), "transactions": (transactions, 4), "waiters": (waiters, 5), "pushers": (pushers, 2),
     "acknowledged": (acknowledged, 2), "listeners": (listeners, 2), "publishers": (publishers, 1), "monitors": (monitors, 1),
     "breakers": (breakers, 2), "operators": (operators, 2), "replicas": (replicas, 1),
-    "observers": (observers, 1),
+    "observers": (observers, 1), "copies": (copies, 2), "bankers": (bankers, 4),
+    "hammers": (hammers, 3), "movers": (movers, 1),
 }
 
 

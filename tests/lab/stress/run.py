@@ -14,11 +14,12 @@ import os
 import re
 import shutil
 import signal
+import socket
 import time
 
 import redis
 
-from lab import ROOT, Cluster, Connection, Down, Refusal, became, check, wait_until
+from lab import ROOT, Cluster, Connection, Down, RedisServer, Refusal, became, check, wait_until
 from lab.stress.clients import ANSWER_S, all_clients
 
 QUIET_S = 30  # until all that was under way has ended
@@ -53,11 +54,22 @@ class Run:
         self.lab, self.seed, self.cluster = lab, seed, lab.stock > 0
         self.phase = self.answers = 0
         self.address = lab.address(1)
+        self.target = None  # of MIGRATE
         self.node = redis.Redis(*self.address, socket_timeout=ANSWER_S)
         self.stock = redis.Redis(*lab.address("r1"), socket_timeout=ANSWER_S) if self.cluster else None
 
     def load(self, seconds, act=None):
         """All clients for so long, or until act() is through; each is answered."""
+        with socket.create_connection(self.address, ANSWER_S) as probe:
+            host = probe.getsockname()[0]  # where the node reaches us
+        target = RedisServer(str(self.lab.folder), "--bind", f"127.0.0.1 {host}",
+                             "--protected-mode", "no", "--dbfilename", "target.rdb")
+        with target:
+            self.target = (host, target.port)
+            self.run_clients(seconds, act)
+        self.node.config_set("maxmemory", 0)
+
+    def run_clients(self, seconds, act):
         self.phase += 1
         clients = all_clients(self)
         until = time.monotonic() + seconds
