@@ -12,6 +12,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['options', 'proto_dep', '500'],
   ['config', 'cmd_dep', '100'],
   ['restore', 'cmd_dep', '500'],
+  ['command', 'checked_cmd_dep', '100'],
   ['nodes_file', 'cluster_dep', '200'],
   ['hll', 'cmd_dep', '200'],
   ['first_line', 'script_dep', '500'],

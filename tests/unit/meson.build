@@ -2,6 +2,11 @@
 fs = import('fs')
 # For the tests' own files, not for what they test: test_election.c compiles in 0.5 s instead of 4.
 quick = ['optimization=0']
+# app/cmd on a keyspace that asserts its locks in every build: these objects replace the library's.
+checked_keyspace = static_library('checked_keyspace',
+  files('../../app/store/keyspace.c', '../../app/store/keyspace_walk.c'),
+  include_directories: root, dependencies: [proto_dep, xxhash], c_args: march + ['-DPOLLIS_DEBUG'])
+checked_cmd_dep = declare_dependency(link_whole: checked_keyspace, dependencies: cmd_dep)
 folders = ['proto/base', 'proto/bus', 'proto/inet', 'proto/rdb', 'proto/resp', 'cluster', 'app/store', 'app/script', 'app/cmd', 'app/config', 'interop']
 if dpdk.found()
   folders += ['app/env', 'app/ipc', 'app/net', 'app/control', 'app/client', 'app/repl', 'app/lcore', 'app/bench']

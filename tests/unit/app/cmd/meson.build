@@ -4,7 +4,7 @@ golden_commands = '-DGOLDEN_COMMANDS="@0@"'.format(
 # One program for each, named without its folder.
 foreach path : [
   'admin/command', 'admin/info', 'admin/reply_cache', 'blocked_client', 'command_table', 'feed',
-  'feed_group', 'group', 'latency', 'limits', 'memory', 'newer_commands', 'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse',
+  'feed_group', 'group', 'latency', 'limits', 'locks', 'memory', 'newer_commands', 'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse',
   'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'server', 'session_wait', 'timing', 'transaction', 'values/bits', 'values/geo',
   'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate', 'values/rdb_value', 'values/stream',
   'values/transfer']
@@ -14,3 +14,7 @@ foreach path : [
       override_options: quick, dependencies: [cmd_dep, check], c_args: march + golden_rdb + [golden_commands]),
     suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach
+
+test('unit/locked_keys',
+  executable('test_locked_keys', 'test_locked_keys.c', dependencies: [checked_cmd_dep, check], c_args: march),
+  suite: 'unit', protocol: 'exitcode', timeout: 120)

@@ -1,0 +1,373 @@
+/* tests/unit/app/cmd/test_locked_keys.c - no handler uses a slot that call_lock() has not locked.
+ *
+ * Each key of a command is in a slot of its own, so the keyspace aborts the test if the command
+ * table and a handler disagree about which arguments are keys. The command is then printed.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "app/cmd/subcommand.h"
+#include "app/store/slot_table.h"
+#include "tests/unit/app/cmd/feed_forms.h"
+#include "tests/unit/app/cmd/locked_group.h"
+#include "tests/unit/runner.h"
+
+#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
+#define TEXT_MAX        128
+
+enum type { NONE, STRING, LIST, SET, ZSET, HASH, STREAM, HLL, TYPES };
+enum way { ALONE, IN_TRANSACTION, IN_SCRIPT, WAYS };
+
+/* K stands for a key of the form's type. Each of these succeeds. */
+static const struct form {
+	enum type type;
+	const char *line;
+} keyed[] = {
+	{STRING, "BITOP AND K K K"						   },
+	{STRING, "COPY K K DB 0 REPLACE"					     },
+	{STRING, "DEL K K K"							 },
+	{STRING, "EXISTS K K K"						      },
+	{STRING, "LCS K K IDX"						       },
+	{STRING, "MGET K K K"							},
+	{STRING, "MSET K v K w"						      },
+	{STRING, "MSETEX 2 K v K w XX PX 100"                                        },
+	{STRING, "RENAME K K"							},
+	{STRING, "RENAMENX K absent"						 },
+	{STRING, "TOUCH K K K"						       },
+	{STRING, "UNLINK K K K"						      },
+	{STRING, "WATCH K K K"						       },
+	{STRING, "MEMORY USAGE K SAMPLES 1"                                          },
+	{STRING, "OBJECT ENCODING K"						 },
+	{STRING, "EVAL return(redis.call('mget',unpack(KEYS))) 2 K K K"              },
+	{STRING, "EVAL_RO return(redis.call('mget',KEYS[1],ARGV[1])) 2 K K K"        },
+	{STRING, "EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 2 K K K"          },
+	{STRING, "EVALSHA_RO e0e1f9fabfc9d4800c877a703b823ac0578ff8db 2 K K K"       },
+	{STRING, "FCALL f 2 K K K"						   },
+	{STRING, "FCALL_RO f 2 K K K"						},
+	{NONE,   "MSETNX K v K w"						    },
+	{NONE,   "MIGRATE host 1 K 0 1 COPY"                                         },
+	{NONE,   "MIGRATE host 1  0 1 AUTH keys AUTH2 keys keys KEYS K K"            },
+	{NONE,   "SSUBSCRIBE K K"						    },
+	{NONE,   "SUNSUBSCRIBE K K"						  },
+	{LIST,   "BLMOVE K K LEFT RIGHT 0"					   },
+	{LIST,   "BLMPOP 0 2 absent K LEFT COUNT 1"                                  },
+	{LIST,   "BLPOP absent K K 0"						},
+	{LIST,   "BRPOP absent K K 0"						},
+	{LIST,   "BRPOPLPUSH K K 0"						  },
+	{LIST,   "LMOVE K K LEFT RIGHT"					      },
+	{LIST,   "LMPOP 2 absent K LEFT COUNT 1"                                     },
+	{LIST,   "RPOPLPUSH K K"						     },
+	{LIST,   "SORT K LIMIT 0 2 STORE K"					  },
+	{LIST,   "SORT K STORE K ALPHA STORE K STORE K"                              },
+	{LIST,   "SORT K BY store GET store GET # STORE K"                           },
+	{LIST,   "SORT K BY w* GET h*->f STORE K"                                    },
+	{LIST,   "SORT K BY nosort BY w* STORE by"                                   },
+	{LIST,   "SORT_RO K BY nosort GET K"                                         },
+	{LIST,   "SORT_RO K LIMIT 0 2 GET w*"                                        },
+	{SET,    "SDIFF K K K"						       },
+	{SET,    "SDIFFSTORE K K K"						  },
+	{SET,    "SINTER K K K"						      },
+	{SET,    "SINTERCARD 2 K K LIMIT 1"					  },
+	{SET,    "SINTERSTORE K K K"						 },
+	{SET,    "SMOVE K K m"						       },
+	{SET,    "SUNION K K K"						      },
+	{SET,    "SUNIONSTORE K K K"						 },
+	{ZSET,   "BZMPOP 0 2 absent K MIN COUNT 1"                                   },
+	{ZSET,   "BZPOPMAX absent K K 0"					     },
+	{ZSET,   "BZPOPMIN absent K K 0"					     },
+	{ZSET,   "GEORADIUS K 1 2 900 km COUNT 1 STORE K"                            },
+	{ZSET,   "GEORADIUS K 1 2 900 km STORE K STOREDIST K STORE K STOREDIST store"},
+	{ZSET,   "GEORADIUSBYMEMBER K m 900 km STOREDIST K ASC STORE K"              },
+	{ZSET,   "GEORADIUSBYMEMBER K store 900 km STORE storedist STORE K"          },
+	{ZSET,   "GEORADIUS_RO K 1 2 900 km"                                         },
+	{ZSET,   "GEORADIUSBYMEMBER_RO K m 900 km"                                   },
+	{ZSET,   "GEOSEARCH K FROMMEMBER m BYRADIUS 900 km"                          },
+	{ZSET,   "GEOSEARCHSTORE K K FROMMEMBER m BYRADIUS 900 km STOREDIST"         },
+	{ZSET,   "ZDIFF 2 K K WITHSCORES"					    },
+	{ZSET,   "ZDIFFSTORE K 2 K K"						},
+	{ZSET,   "ZINTER 2 K K WEIGHTS 1 2"					  },
+	{ZSET,   "ZINTERCARD 2 K K LIMIT 1"					  },
+	{ZSET,   "ZINTERSTORE K 2 K K AGGREGATE MAX"                                 },
+	{ZSET,   "ZMPOP 2 absent K MAX"					      },
+	{ZSET,   "ZRANGESTORE K K 0 -1"					      },
+	{ZSET,   "ZUNION 3 K K K"						    },
+	{ZSET,   "ZUNIONSTORE K 1 K"						 },
+	{STREAM, "XREAD COUNT 1 BLOCK 1 STREAMS K K 0 0"                             },
+	{STREAM, "XREAD STREAMS streams K $ 0"                                       },
+	{STREAM, "XREADGROUP GROUP g c COUNT 1 NOACK STREAMS K K > 0"                },
+	{STREAM, "XREADGROUP GROUP streams streams STREAMS K K > >"                  },
+	{STREAM, "XREADGROUP NOACK GROUP count group GROUP g streams STREAMS K >"    },
+	{STREAM, "XGROUP CREATE K new $"					     },
+	{STREAM, "XINFO STREAM K FULL"					       },
+	{HLL,    "PFCOUNT K K K"						     },
+	{HLL,    "PFDEBUG GETREG K"						  },
+	{HLL,    "PFMERGE K K K"						     },
+};
+
+/* These may move the keys, or change their number, for the table or for a handler. */
+static const char *const odd_words[] = {
+	"K",   "",   "STORE", "STOREDIST", "STREAMS", "GROUP", "COUNT",      "BY",
+	"GET", "w*", "LIMIT", "KEYS",      "AUTH",    "0",     "1",          "3",
+	"2x",  "+3", "03",    "\t3",       "-1",      "1.5",   "4294967297", "-4294967295",
+};
+
+static struct locked_group g;
+static const struct words *running;
+
+static void
+print_running(int number)
+{
+	(void)number;
+	for (uint32_t i = 0; running != NULL && i < running->count; i++)
+		dprintf(STDERR_FILENO, "%.*s%c", (int)running->at[i].len, running->at[i].at,
+			i + 1 < running->count ? ' ' : '\n');
+}
+
+static void
+setup(void)
+{
+	signal(SIGABRT, print_running);
+	locked_open(&g);
+	ck_assert(locked_run(&g, 0, (struct span[]){SPAN("SCRIPT"), SPAN("LOAD"), SPAN("return 1")},
+			     3));
+	ck_assert(
+		locked_say(&g, 0,
+			   "FUNCTION LOAD #!lua\tname=l\nredis.register_function{function_name='f',"
+			   "flags={'no-writes'},callback=function(keys)"
+			   "return(redis.call('mget',unpack(keys)))end}"));
+}
+
+static void
+fill(const char *key, enum type type)
+{
+	static const char *const fills[TYPES][4][2] = {
+		[STRING] = {{"SET", "12"}                 },
+		[LIST] = {{"RPUSH", "1 2 3"}            },
+		[SET] = {{"SADD", "m 1"}               },
+		[ZSET] = {{"GEOADD", "1 2 m 1 3 store"} },
+		[HASH] = {{"HSET", "1 2 f v"}           },
+		[STREAM] = {{"XADD", "1-1 f v"},
+			    {"XGROUP CREATE", "g 0"},
+			    {"XGROUP CREATE", "streams 0"}},
+		[HLL] = {{"PFADD", "m"}},
+	};
+	char line[TEXT_MAX];
+	snprintf(line, sizeof(line), "DEL %s", key);
+	locked_say(&g, 1, line);
+	for (unsigned i = 0; fills[type][i][0] != NULL; i++) {
+		snprintf(line, sizeof(line), "%s %s %s", fills[type][i][0], key, fills[type][i][1]);
+		locked_say(&g, 1, line);
+	}
+}
+
+/* Replaces K by new keys of that type, and the other placeholders of feed_forms.h by numbers. */
+static void
+substitute(struct words *words, enum type type)
+{
+	static char keys[LOCKED_WORDS_MAX][8];
+	for (uint32_t i = 1; i < words->count; i++) {
+		struct span *word = &words->at[i];
+		bool letter = word->len == 1 && word->at[0] >= 'A' && word->at[0] <= 'Z';
+		if (letter ? word->at[0] == 'K' || word->at[0] == 'L'
+			   : word->len > 0 && word->at[0] == '{') {
+			snprintf(keys[i], sizeof(keys[i]), "k%u", i);
+			*word = span_of(keys[i]);
+			fill(keys[i], type);
+		} else if (letter) {
+			*word = SPAN("1");
+		}
+	}
+}
+
+/* Returns false if the reply is an error. */
+static bool
+run(struct words words, enum type type, enum way way)
+{
+	fill("absent", NONE);
+	substitute(&words, type);
+	running = &words;
+	if (way == IN_TRANSACTION)
+		locked_say(&g, 0, "MULTI");
+	bool fine = way == IN_SCRIPT ? locked_run_in_script(&g, 0, &words)
+				     : locked_run(&g, 0, words.at, words.count);
+	if (way == IN_TRANSACTION)
+		locked_say(&g, 0, "EXEC");
+	running = NULL;
+	session_close(g.group.members[0], &g.sessions[0]);
+	session_open(g.group.members[0], &g.sessions[0], "127.0.0.1:1", "127.0.0.1:2", 0);
+	return fine;
+}
+
+static void
+run_all_ways(struct words words, enum type type)
+{
+	for (enum way way = ALONE; way < WAYS; way++)
+		run(words, type, way);
+}
+
+START_TEST(a_handler_without_its_lock_aborts_this_program)
+{
+	int status;
+	pid_t child = fork();
+	if (child == 0) {
+		struct span argv[] = {SPAN("MGET"), SPAN("a"), SPAN("b")};
+		struct call call = {.session = &g.sessions[0], .argv = argv, .argc = 3};
+		setrlimit(RLIMIT_CORE, &(struct rlimit){0});
+		close(STDERR_FILENO);
+		locked_open(&g);
+		call_identify(g.group.members[0], &call);
+		call.locks = LOCKS_SLOT; /* only that of a */
+		dispatch_try(g.group.members[0], &call,
+			     &(struct resp_writer){.sink = &call_nowhere});
+		_exit(0);
+	}
+	ck_assert_int_eq(waitpid(child, &status, 0), child);
+	ck_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+}
+END_TEST
+
+START_TEST(every_command_with_several_keys_has_a_form_that_succeeds)
+{
+	setup();
+	for (unsigned row = 0; row < command_count; row++) {
+		const struct command *c = &command_table[row];
+		bool found = c->find_keys == NULL && c->first_key == c->last_key;
+		for (size_t i = 0; i < COUNT_OF(keyed); i++) {
+			struct words words = words_of(span_of(keyed[i].line));
+			if (!span_is(words.at[0], c->name))
+				continue;
+			found = true;
+			ck_assert_msg(run(words, keyed[i].type, ALONE), "%s: %.80s", keyed[i].line,
+				      g.reply);
+		}
+		ck_assert_msg(found, "%s has no form", c->name);
+	}
+	locked_close(&g);
+}
+END_TEST
+
+/* Replaces so many words at one place by others. */
+static struct words
+spliced(struct words words, uint32_t at, uint32_t removed, const struct span *added, uint32_t count)
+{
+	memmove(words.at + at + count, words.at + at + removed,
+		(words.count - at - removed) * sizeof(*added));
+	memcpy(words.at + at, added, count * sizeof(*added));
+	words.count += count - removed;
+	return words;
+}
+
+static void
+run_changes_at(struct words words, uint32_t at, enum type type)
+{
+	for (size_t i = 0; i < COUNT_OF(odd_words); i++) {
+		const struct span added[] = {span_of(odd_words[i]), SPAN("K")};
+		run(spliced(words, at, 0, added, 1), type, ALONE);
+		run(spliced(words, at, 0, added, 2), type, ALONE);
+		if (at < words.count)
+			run(spliced(words, at, 1, added, 1), type, ALONE);
+	}
+	for (uint32_t count = 1; count <= 3 && at + count <= words.count; count++) {
+		run_all_ways(spliced(words, at, count, words.at, 0), type);
+		run_all_ways(spliced(words, at, 0, words.at + at, count), type);
+	}
+}
+
+START_TEST(forms_with_added_removed_and_repeated_words_use_only_locked_slots)
+{
+	setup();
+	for (size_t i = 0; i < COUNT_OF(keyed); i++) {
+		struct words words = words_of(span_of(keyed[i].line));
+		for (uint32_t at = 1; at <= words.count; at++)
+			run_changes_at(words, at, keyed[i].type);
+	}
+	locked_close(&g);
+}
+END_TEST
+
+/* Runs a command, or a "container|subcommand", with each beginning of some lists of arguments. */
+static void
+run_command(const char *name, bool has_keys)
+{
+	static const char *const tails[] = {"K K K K K K",  "K 1 2 3 4 5", "2 K K K K",
+					    "K FIELDS 1 f", "K g c 0 1-1", "K 1 2 900 km"};
+	char line[TEXT_MAX];
+	for (size_t i = 0; i < COUNT_OF(tails); i++) {
+		snprintf(line, sizeof(line), "%s %s", name, tails[i]);
+		line[strcspn(line, "| ")] = ' ';
+		for (struct words words = words_of(span_of(line)); words.count > (i > 0);
+		     words.count--)
+			for (enum type type = NONE; type < (has_keys ? TYPES : STRING); type++)
+				run_all_ways(words, type);
+	}
+}
+
+static void
+run_all_forms(void)
+{
+	for (size_t i = 0; i < COUNT_OF(keyed); i++)
+		run_all_ways(words_of(span_of(keyed[i].line)), keyed[i].type);
+	for (size_t i = 0; i < COUNT_OF(forms); i++)
+		for (enum type type = NONE; type < TYPES; type++)
+			run_all_ways(words_of(span_of(forms[i])), type);
+}
+
+START_TEST(every_command_uses_only_locked_slots)
+{
+	setup();
+	run_all_forms();
+	for (unsigned i = 0; i < command_count; i++)
+		if (command_table[i].run != cmd_pfselftest) /* it takes long, and has no argument */
+			run_command(command_table[i].name, command_has_keys(&command_table[i]));
+	for (unsigned i = 0; i < subcommand_count; i++)
+		run_command(subcommand_table[i].name, subcommand_table[i].key != 0);
+	locked_close(&g);
+}
+END_TEST
+
+/* It notes the keys that get a TTL. */
+START_TEST(a_writable_replica_uses_only_locked_slots)
+{
+	setup();
+	ck_assert(locked_say(&g, 0, "CONFIG SET replica-read-only no"));
+	g.group.mode = SLOT_MODE_REPLICA | SLOT_MODE_LINK_UP;
+	ck_assert(locked_say(&g, 0, "SET a 1"));
+	run_all_forms();
+	locked_close(&g);
+}
+END_TEST
+
+/* Only the first key's slot is locked, and -ASK depends on which keys are present (locks.h L5). */
+START_TEST(a_cluster_node_uses_only_locked_slots)
+{
+	static const enum slot_state states[] = {SLOT_LOCAL, SLOT_MIGRATING, SLOT_IMPORTING};
+	size_t size = (slot_table_size() + 63) / 64 * 64;
+	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
+	setup();
+	g.group.slots = table;
+	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE);
+	ck_assert(slot_table_set_endpoint(table, 2, "127.0.0.2:6379"));
+	for (size_t i = 0; i < COUNT_OF(states); i++) {
+		for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+			slot_table_set(table, (uint16_t)slot, slot_word(states[i], 2));
+		ck_assert_int_eq(locked_say(&g, 0, "GET absent"), states[i] == SLOT_LOCAL);
+		run_all_forms();
+	}
+	locked_close(&g);
+	free(table);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("locked_keys", a_handler_without_its_lock_aborts_this_program,
+			 every_command_with_several_keys_has_a_form_that_succeeds,
+			 forms_with_added_removed_and_repeated_words_use_only_locked_slots,
+			 every_command_uses_only_locked_slots,
+			 a_writable_replica_uses_only_locked_slots,
+			 a_cluster_node_uses_only_locked_slots);
+}
