@@ -2,6 +2,7 @@
 dpdk_args = march + ['-DALLOW_EXPERIMENTAL_API']
 
 subdir('env')
+subdir('port')
 subdir('net')
 subdir('control')
 subdir('ipc')

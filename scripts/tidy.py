@@ -55,6 +55,7 @@ INCLUDES = {
     "app/cmd/scripts/": PROTO + PURE + ("app/cmd/*",),
     "app/cmd/admin/": PROTO + PURE + ("app/cmd/*", "app/cmd/values/", "app/cmd/scripts/"),
     "app/env/": PROTO + ("app/store/", "app/config/"),
+    "app/port/": PROTO + ("app/env/",),
     "app/net/": PROTO + ("app/store/",),
     "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/"),
     "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
@@ -62,8 +63,8 @@ INCLUDES = {
     "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/"),
     "app/serve/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/", "app/repl/"),
     "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/", "app/repl/",
-                           "app/serve/"),
-    "app/bench/": PROTO + ("app/env/", "app/net/", "app/store/"),
+                           "app/serve/", "app/port/"),
+    "app/bench/": PROTO + ("app/env/", "app/port/", "app/net/", "app/store/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
@@ -144,7 +145,7 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "rdb_event": ("proto/rdb/reader.h", "RDB_", None),
     "packed_status": ("proto/rdb/packed.h", "PACKED_", None),
     "rdb_dump_status": ("proto/rdb/dump.h", "DUMP_", None),
-    "port_refusal": ("app/env/port_plan.h", "PORT_", None),
+    "port_refusal": ("app/port/port_plan.h", "PORT_", None),
     "bus_end": ("app/control/bus.h", "BUS_END_", "bus_end_{}"),
     "refusal": ("app/cmd/refusal.h", "REFUSAL_", None),
     "redirect": ("app/cmd/refusal.h", "REDIRECT_", None),
@@ -160,11 +161,11 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "rdb_value_status": ("app/cmd/values/rdb_value.h", "RDB_VALUE_", None),
     "first_line_result": ("app/script/first_line.h", "FIRST_LINE_", None),
     "hll_result": ("app/cmd/values/hll.h", "HLL_", None),
-    "rss_result": ("app/env/rss.h", "RSS_", None),
+    "rss_result": ("app/port/rss.h", "RSS_", None),
     "put_result": ("app/store/collection.h", "PUT_", None),
     "key_result": ("app/store/keyspace.h", "KEY_", None),
     "cookie_verdict": ("proto/inet/cookie.h", "COOKIE_", None),
-    "profile_result": ("app/env/profile.h", "PROFILE_", None),
+    "profile_result": ("app/port/profile.h", "PROFILE_", None),
 }
 ABSOLUTE_PATH = re.compile(r"""(?:^|[\s=(]|(?<![\w}])["'`])/([A-Za-z][\w.-]+)/[\w.-]""")
 # Every Linux machine has these, or none has. /pollis is the root of the telemetry commands.

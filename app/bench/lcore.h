@@ -10,8 +10,8 @@
 #include "app/bench/flood.h"
 #include "app/bench/load.h"
 #include "app/env/clock.h"
-#include "app/env/port.h"
 #include "app/net/stack.h"
+#include "app/port/port.h"
 
 struct bench_lcore {
 	struct load *load;

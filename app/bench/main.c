@@ -18,9 +18,9 @@
 #include "app/bench/progress.h"
 #include "app/bench/report.h"
 #include "app/env/eal.h"
-#include "app/env/port.h"
-#include "app/env/profile.h"
 #include "app/net/chunk.h"
+#include "app/port/port.h"
+#include "app/port/profile.h"
 
 #define MBUFS_BASE    8192
 #define MBUFS_MAX     ((1u << 18) - 1)

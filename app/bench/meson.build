@@ -9,7 +9,7 @@ bench_dep = declare_dependency(link_with: bench_lib, dependencies: [proto_dep, c
 bench_lcore_sources = files('flood.c', 'lcore.c')
 executable('pollis-bench', 'main.c', bench_lcore_sources,
   include_directories: root,
-  dependencies: [bench_dep, env_dep, net_dep],
+  dependencies: [bench_dep, env_dep, port_dep, net_dep],
   c_args: dpdk_args,
   install: true)
 executable('pollis-bench-sockets', files('sockets.c'),

@@ -14,7 +14,6 @@
 #include "app/env/clock.h"
 #include "app/env/eal.h"
 #include "app/env/idle.h"
-#include "app/env/port.h"
 #include "app/ipc/mail.h"
 #include "app/lcore/control_calls.h"
 #include "app/lcore/data.h"
@@ -24,6 +23,7 @@
 #include "app/lcore/rewrite.h"
 #include "app/lcore/watchdog.h"
 #include "app/lcore/wire.h"
+#include "app/port/port.h"
 
 #define NODE_ERROR_MAX 256
 

@@ -4,7 +4,7 @@
 #include <rte_mempool.h>
 
 #include "app/env/log.h"
-#include "app/env/port.h"
+#include "app/port/port.h"
 
 #define POLL_US     100000
 #define LOW_SHARE   4 /* of the most that was ever free */

@@ -27,10 +27,10 @@
 #include <stdint.h>
 
 #include "app/env/idle.h"
-#include "app/env/port.h"
 #include "app/ipc/mail.h"
 #include "app/lcore/congestion.h"
 #include "app/net/owner.h"
+#include "app/port/port.h"
 #include "proto/base/counter.h"
 
 #define WIRE_RING_SIZE 1024 /* a power of two: one frame fewer may be under way to an lcore */

@@ -11,8 +11,8 @@
  *     ARP                                                  OWNER_EVERYBODY: each lcore has a cache
  *     anything else, also malformed frames                 1, which counts and drops it
  *
- * NICs spread flows in the same way (RSS). One that accepts our key and table (app/env/rss.h) gives
- * each frame to its owner's queue; if not, software hands it on.
+ * NICs spread flows in the same way (RSS). One that accepts our key and table (app/port/rss.h)
+ * gives each frame to its owner's queue; if not, software hands it on.
  * Any lcore may call this; there is no state but the map.
  */
 #pragma once

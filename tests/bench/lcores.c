@@ -30,9 +30,9 @@
 
 #include "app/bench/lcore.h"
 #include "app/env/config_load.h"
-#include "app/env/profile.h"
 #include "app/lcore/node.h"
 #include "app/net/chunk.h"
+#include "app/port/profile.h"
 
 #define FIRST_PORT  7001
 #define RING_FRAMES 4096

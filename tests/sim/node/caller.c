@@ -10,8 +10,8 @@
 #include <rte_mbuf.h>
 
 #include "app/env/idle.h"
-#include "app/env/port.h"
 #include "app/net/stack.h"
+#include "app/port/port.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/host.h"
 #include "tests/sim/node/net.h"

@@ -13,8 +13,8 @@
 #include <stdint.h>
 
 #include "app/config/config.h"
-#include "app/env/port.h"
 #include "app/lcore/node.h"
+#include "app/port/port.h"
 #include "tests/sim/node/interleave.h"
 
 #define HOST_ADDRESS(id) (0x0a000001u + (id)) /* 10.0.0.1 + id */

@@ -8,7 +8,7 @@
 #include <rte_mbuf.h>
 
 #include "app/env/idle.h"
-#include "app/env/port.h"
+#include "app/port/port.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/scheduler.h"

@@ -1,8 +1,8 @@
-/* app/env/vlan.c - tags are inserted and stripped in software, since not every device can do it.
+/* app/port/vlan.c - tags are inserted and stripped in software, since not every device can do it.
  * rte_vlan_insert() is not used: it refuses mbufs that a connection keeps for retransmission.
  * Changing those is safe here, because their headers are written anew for each transmission.
  */
-#include "app/env/vlan.h"
+#include "app/port/vlan.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* app/env/port.h - a started port with its mbuf pools and queues, and functions to receive and send
- * bursts.
+/* app/port/port.h - a started port with its mbuf pools and queues, and functions to receive and
+ * send bursts.
  *
  * The main lcore calls port_start() and port_stop(); the lcore that uses a queue calls port_rx()
  * and port_tx().
@@ -10,10 +10,10 @@
 
 #include <rte_ethdev.h>
 
-#include "app/env/port_plan.h"
-#include "app/env/port_watch.h"
-#include "app/env/rss.h"
-#include "app/env/vlan.h"
+#include "app/port/port_plan.h"
+#include "app/port/port_watch.h"
+#include "app/port/rss.h"
+#include "app/port/vlan.h"
 
 #define PORT_QUEUES_MAX 16
 /* Frames that the driver could not take yet. More are dropped, as on a wire. */

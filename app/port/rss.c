@@ -1,13 +1,13 @@
-/* app/env/rss.c - some drivers take the key with the configuration only, others only later, so it
+/* app/port/rss.c - some drivers take the key with the configuration only, others only later, so it
  * is offered both times. */
-#include "app/env/rss.h"
+#include "app/port/rss.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include <rte_ethdev.h>
 
-#include "app/env/port_plan.h"
+#include "app/port/port_plan.h"
 #include "proto/inet/toeplitz.h"
 
 #define KEY_USED 16 /* bytes of the key that TCP over IPv4 needs */

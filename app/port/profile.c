@@ -1,6 +1,6 @@
-/* app/env/profile.c - a table of a profile's directives, each with the function that parses its
+/* app/port/profile.c - a table of a profile's directives, each with the function that parses its
  * words. */
-#include "app/env/profile.h"
+#include "app/port/profile.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,7 +20,7 @@
 #define RING_OF_CARD 2048 /* 2 ms at a million frames a second, for a long command or a barrier */
 
 /* Profiles belong to the program, <prefix>/bin/pollis, and are found relative to it, so the prefix
- * may be moved. Build folders have the same layout (app/meson.build). PROFILE_DIR, from
+ * may be moved. Build folders have the same layout (see meson.build). PROFILE_DIR, from
  * meson.build, is the folder of the installation. */
 #define PROFILES_BESIDE "share/pollis/drivers-config"
 

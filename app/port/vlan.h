@@ -1,4 +1,4 @@
-/* app/env/vlan.h - the 802.1Q tag of the node's VLAN: taken off when frames arrive, put on when
+/* app/port/vlan.h - the 802.1Q tag of the node's VLAN: taken off when frames arrive, put on when
  * they leave, so that nothing above the port knows of it.
  *
  * The lcore that uses a queue calls these, through port_rx() and port_tx().

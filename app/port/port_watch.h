@@ -1,4 +1,4 @@
-/* app/env/port_watch.h - what happens to a started port: its link goes and comes, the device drops
+/* app/port/port_watch.h - what happens to a started port: its link goes and comes, the device drops
  * frames, or is taken away.
  *
  * Drivers report a removal or a reset from EAL's interrupt thread. A helper thread polls link and

@@ -1,4 +1,4 @@
-/* app/env/profile.h - what is known of a driver beyond what its device reports: one file of
+/* app/port/profile.h - what is known of a driver beyond what its device reports: one file of
  * drivers-config/ as a struct.
  *
  *     <name>.conf --profile_find()--> text --profile_parse()--> struct profile --> port_plan()

@@ -1,14 +1,14 @@
-/* tests/unit/app/env/test_port_plan.c - every profile over what its devices
+/* tests/unit/app/port/test_port_plan.c - every profile over what its devices
  * report, and every refusal. */
-#include "app/env/port_plan.h"
+#include "app/port/port_plan.h"
 
 #include <string.h>
 
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
-#include "app/env/profile.h"
-#include "tests/unit/app/env/devices.h"
+#include "app/port/profile.h"
+#include "tests/unit/app/port/devices.h"
 #include "tests/unit/runner.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

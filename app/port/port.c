@@ -1,6 +1,6 @@
-/* app/env/port.c - configures and starts a port as planned by port_plan.c, and keeps frames that
+/* app/port/port.c - configures and starts a port as planned by port_plan.c, and keeps frames that
  * the driver cannot take yet. */
-#include "app/env/port.h"
+#include "app/port/port.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,9 +15,9 @@
 #include <rte_mbuf_pool_ops.h>
 #include <rte_ring.h>
 
-#include "app/env/isolate.h"
 #include "app/env/log.h"
 #include "app/env/tsan.h"
+#include "app/port/isolate.h"
 #include "proto/base/counter.h"
 
 #define POOL_CACHE 256

@@ -1,13 +1,13 @@
-/* app/env/port_plan.c - applies all limits of a device in this order: queues, MTU, rings, pools,
+/* app/port/port_plan.c - applies all limits of a device in this order: queues, MTU, rings, pools,
  * offloads. */
-#include "app/env/port_plan.h"
+#include "app/port/port_plan.h"
 
 #include <string.h>
 
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
-#include "app/env/profile.h"
+#include "app/port/profile.h"
 
 #define MTU_DEFAULT    1500
 #define MTU_MIN        576 /* every IPv4 host must accept this size (RFC 1122 3.3.3) */

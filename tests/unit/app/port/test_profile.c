@@ -1,6 +1,6 @@
-/* tests/unit/app/env/test_profile.c - profiles are read whole or refused in one line,
+/* tests/unit/app/port/test_profile.c - profiles are read whole or refused in one line,
  * and those that we ship are whole. */
-#include "app/env/profile.h"
+#include "app/port/profile.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 
 #include <rte_ethdev.h>
 
-#include "tests/unit/app/env/devices.h"
+#include "tests/unit/app/port/devices.h"
 #include "tests/unit/runner.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -1,6 +1,6 @@
-/* app/env/isolate.c - two rules: TCP is spread over the queues, everything else comes to the first.
- * With one queue the second is enough. */
-#include "app/env/isolate.h"
+/* app/port/isolate.c - two rules: TCP is spread over the queues, everything else comes to the
+ * first. With one queue the second is enough. */
+#include "app/port/isolate.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include <rte_flow.h>
 
 #include "app/env/log.h"
-#include "app/env/port.h"
+#include "app/port/port.h"
 #include "proto/inet/toeplitz.h"
 
 #define KEY_SIZE 40 /* mlx5 takes a key with a rule if it has this many bytes */

@@ -1,7 +1,7 @@
-/* tests/unit/app/env/test_vlan.c - tags are taken and given, also of frames that are kept for
+/* tests/unit/app/port/test_vlan.c - tags are taken and given, also of frames that are kept for
  * retransmission.
  */
-#include "app/env/vlan.h"
+#include "app/port/vlan.h"
 
 #include <string.h>
 

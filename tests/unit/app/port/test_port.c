@@ -1,11 +1,11 @@
-/* tests/unit/app/env/test_port.c - a port's pools and queues, a card that the kernel keeps, and one
- * that cannot be shared.
+/* tests/unit/app/port/test_port.c - a port's pools and queues, a card that the kernel keeps, and
+ * one that cannot be shared.
  *
  * The functions below stand between port.c and DPDK, and refuse what mlx5 refuses (its guide, and
  * "Flow isolated mode" of DPDK's programmer's guide): isolation once the port has started, rules
  * before.
  */
-#include "app/env/port.h"
+#include "app/port/port.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* tests/unit/app/env/test_rss.c - a device is told how to spread connections, and what it refuses
+/* tests/unit/app/port/test_rss.c - a device is told how to spread connections, and what it refuses
  * is noticed. The device is DPDK's net_null, which keeps key and table as real ones do; the linker
  * puts functions of this file between it and rss.c, so that it can refuse.
  */
-#include "app/env/rss.h"
+#include "app/port/rss.h"
 
 #include <errno.h>
 #include <string.h>
@@ -11,8 +11,8 @@
 #include <rte_ethdev.h>
 #include <rte_thash.h>
 
-#include "app/env/port_plan.h"
 #include "app/net/owner.h"
+#include "app/port/port_plan.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/net/eal.h"
 #include "tests/unit/runner.h"

@@ -1,4 +1,4 @@
-/* app/env/isolate.h - one card for the node and the kernel, by flow isolation (rte_flow): the
+/* app/port/isolate.h - one card for the node and the kernel, by flow isolation (rte_flow): the
  * device gives the node only what a rule names.
  *
  *     frame for the node's MAC address  --rule-->  the node's queues

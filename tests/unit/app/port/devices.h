@@ -1,4 +1,4 @@
-/* tests/unit/app/env/devices.h - what devices of each driver of drivers-config/ report.
+/* tests/unit/app/port/devices.h - what devices of each driver of drivers-config/ report.
  *
  * net_tap, net_vhost, net_af_packet, net_memif and net_af_xdp were recorded here (DPDK 22.11.11,
  * rte_eth_dev_info_get()); the others are put together from the drivers' sources.

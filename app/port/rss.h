@@ -1,4 +1,4 @@
-/* app/env/rss.h - programs a device so that it spreads connections over its queues as
+/* app/port/rss.h - programs a device so that it spreads connections over its queues as
  * app/net/owner.h does: each frame arrives at the lcore that owns its connection.
  *
  *     entry of the table     0  1  2  3  4  5  6  ...   chosen by the lowest bits of the hash

@@ -1,5 +1,5 @@
-/* app/env/port_watch.c - two callbacks, and a thread that polls link and counters. */
-#include "app/env/port_watch.h"
+/* app/port/port_watch.c - two callbacks, and a thread that polls link and counters. */
+#include "app/port/port_watch.h"
 
 #include <stdio.h>
 #include <string.h>

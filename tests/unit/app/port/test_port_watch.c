@@ -1,6 +1,6 @@
-/* tests/unit/app/env/test_port_watch.c - what a driver says of link and drops, second by second,
+/* tests/unit/app/port/test_port_watch.c - what a driver says of link and drops, second by second,
  * and what the log gets of it. */
-#include "app/env/port_watch.h"
+#include "app/port/port_watch.h"
 
 #include <rte_ethdev.h>
 

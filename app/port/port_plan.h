@@ -1,4 +1,4 @@
-/* app/env/port_plan.h - decides how to configure a port, from what the device reports. A pure
+/* app/port/port_plan.h - decides how to configure a port, from what the device reports. A pure
  * function without EAL calls.
  *
  *     rte_eth_dev_info + options + profile --> port_plan() --> struct port_plan | a refusal
@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 struct rte_eth_dev_info;
-struct profile; /* app/env/profile.h: one file of drivers-config/ */
+struct profile; /* app/port/profile.h: one file of drivers-config/ */
 
 enum port_refusal {
 	PORT_PLANNED,
