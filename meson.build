@@ -72,7 +72,6 @@ dpdk = dependency('libdpdk', include_type: 'system', required: get_option('dpdk'
 if dpdk.found()
   jemalloc = dependency('jemalloc')
   subdir('app')
-  subdir('packaging')
 endif
 if get_option('tests')
   subdir('tests')

@@ -11,6 +11,7 @@ subdir('repl')
 subdir('serve')
 subdir('lcore')
 subdir('bench')
+subdir('packaging')
 
 pollis = executable('pollis', files('main.c'),
   include_directories: root,

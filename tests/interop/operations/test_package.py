@@ -90,6 +90,9 @@ def install():
 
 def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
     package, manager = install()
+    contents = run("dpkg-deb", "--contents", package).stdout
+    for page in os.listdir(f"{ROOT}/app/doc"):
+        check(f"/usr/share/doc/pollis/{page}" in contents, f"the package lacks the manual's {page}")
     with Node(command=as_the_unit_says) as lab:
         while b"READY=1" not in manager.recv(4096):
             pass

@@ -1,14 +1,11 @@
 # What an operator needs beside the program. Nothing here is written over a configuration that is in use: pollis.conf goes to share/pollis.
 data = get_option('datadir')
-paths = configuration_data({
-  'bindir': get_option('prefix') / get_option('bindir'),
-  'docdir': get_option('prefix') / data / 'doc/pollis',
-})
+paths = configuration_data({'bindir': get_option('prefix') / get_option('bindir')})
 configure_file(input: 'pollis.service.in', output: 'pollis.service', configuration: paths,
   install_dir: get_option('unitdir') != '' ? get_option('unitdir') : get_option('prefix') / 'lib/systemd/system')
 install_data('pollis.conf', install_dir: data / 'pollis')
 install_man('pollis.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-slots.8')
 foreach tool : ['hugepages', 'capture', 'slots']
-  install_data('../scripts' / tool, rename: 'pollis-' + tool, install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
+  install_data('../../scripts' / tool, rename: 'pollis-' + tool, install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
 endforeach
-run_target('package', command: files('../scripts/package'))
+run_target('package', command: files('../../scripts/package'))
