@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import argparse
 import ast
+import graphlib
 import pathlib
 import re
 import subprocess
@@ -23,14 +24,11 @@ from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 
-Function = tuple[str, int, int, int, int]  # name, first and last line, parameters, levels
 Exceptions = dict[tuple[str, str], int]
 FILE_LINES_MAX = 1000
 COMMENT_COLUMNS_MAX = 100
 PROSE_COLUMNS_MAX = 100
-FUNCTION_LINES_MAX = 70
-PARAMETERS_MAX = 6
-LEVELS_MAX = 4
+FUNCTION_LINES_MAX = 70  # of Python; .clang-tidy has the limits for C
 SUBJECT_MAX = 60
 COMMITS_LOOKED_AT = 20
 
@@ -171,7 +169,8 @@ ABSOLUTE_PATH = re.compile(r"""(?:^|[\s=(]|(?<![\w}])["'`])/([A-Za-z][\w.-]+)/[\
 # Every Linux machine has these, or none has. /pollis is the root of the telemetry commands.
 SYSTEM_FOLDERS = {"bin", "dev", "etc", "lib", "mnt", "modules", "no-such-folder", "nonexistent",
                   "opt", "pollis", "proc", "run", "sbin", "sys", "tmp", "usr", "var"}
-WITHOUT_README = re.compile(r"^(\.ci|\.github|\.|tests/fuzz/corpus.*|tests/unit/.+|tests/golden/.+|tests/(interop|lab)/.+|scripts/.+|debian/source)$")
+TOP_LEVEL = {"app", "cluster", "drivers-config", "proto", "scripts", "tests",
+             "LICENSE", "README.md", "meson.build", "meson_options.txt"}  # and dot files
 
 
 class Finding:
@@ -186,19 +185,12 @@ class Finding:
 
 
 class Source:
-    """One C file: its text, the same without comments and literals (line for line), and its functions."""
+    """One C file: its text, and the same without comments and literals (line for line)."""
 
     def __init__(self, path: str, text: str) -> None:
         self.path, self.text = path, text
         self.lines = text.split("\n")
         self.bare = blank(text)
-        self._functions: list[Function] | None = None
-
-    @property
-    def functions(self) -> list[Function]:
-        if self._functions is None:
-            self._functions = list(functions(self.bare))
-        return self._functions
 
 
 def blank(text: str) -> str:
@@ -211,72 +203,6 @@ def blank(text: str) -> str:
         inner = "".join(c if c == "\n" else " " for c in word[1:-1])
         return kept + inner + (word[-1] if kept != " " else " ")
     return re.sub(pattern, spaces, text, flags=re.S)
-
-
-def functions(bare: str) -> Iterator[Function]:
-    """(name, first line, last line, parameters, deepest level) of every function in text without comments."""
-    text = re.sub(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", lambda m: re.sub(r"[^\n]", " ", m.group()), bare, flags=re.M)
-    depth, start, opened = 0, 0, None
-    for at, c in enumerate(text):
-        if c == "{":
-            if depth == 0:
-                opened = signature(text[start:at]), at
-            depth += 1
-        elif c == "}":
-            depth = max(0, depth - 1)
-            if depth == 0:
-                if opened is not None and opened[0] is not None:
-                    name, parameters = opened[0]
-                    begin = opened[1]
-                    yield (name, text.count("\n", 0, begin) + 1, text.count("\n", 0, at) + 1, parameters,
-                           levels(text[begin + 1:at]))
-                opened = None
-                start = at + 1
-        elif c == ";" and depth == 0:
-            start = at + 1
-
-
-def signature(head: str) -> tuple[str, int] | None:
-    """(name, number of parameters) if these words before a brace are a function's head, else None."""
-    head = head.rstrip()
-    if not head.endswith(")") or re.search(r"=\s*$|\b(?:enum|union)\s+\w+\s*$", head):
-        return None
-    depth, at = 0, len(head)
-    while at > 0:
-        at -= 1
-        depth += {")": 1, "(": -1}.get(head[at], 0)
-        if depth == 0:
-            break
-    name = re.search(r"(\w+)\s*$", head[:at])
-    if name is None:
-        return None
-    inside, depth, parameters = head[at + 1:-1], 0, 1
-    if name.group(1) == "START_TEST":
-        return inside.strip(), 0
-    if inside.strip() in ("", "void"):
-        return name.group(1), 0
-    for c in inside:
-        depth += {"(": 1, "[": 1, ")": -1, "]": -1}.get(c, 0)
-        parameters += c == "," and depth == 0
-    return name.group(1), parameters
-
-
-def levels(body: str) -> int:
-    """How deep blocks nest in a function's body; braces of initializers do not count."""
-    deepest, stack = 0, list[bool]()
-    for at, c in enumerate(body):
-        if c == "{":
-            before = body[:at].rstrip()
-            block = before[-1:] in (")", ";", "}", "{", ":", "") or re.search(r"\b(?:else|do)$", before) is not None
-            if before.endswith(")") and re.search(r"\((?:const )?(?:struct|union) \w+(?: *\[\w*\])?\)$|\(\w+\[\w*\]\)$", before):
-                block = False  # a compound literal
-            if before.endswith(("{", ",")) and stack and not stack[-1]:
-                block = False
-            stack.append(block)
-            deepest = max(deepest, sum(stack))
-        elif c == "}" and stack:
-            stack.pop()
-    return deepest
 
 
 class Tree:
@@ -303,17 +229,6 @@ def check_sizes(tree: Tree) -> Iterator[Finding]:
         count = len(s.lines) - (s.lines[-1] == "")
         if count > FILE_LINES_MAX:
             yield Finding("sizes", s.path, count, f"{count} lines, at most {FILE_LINES_MAX}: split the file by concern")
-        for name, first, last, parameters, deepest in s.functions:
-            what = []
-            if last - first - 1 > FUNCTION_LINES_MAX:
-                what.append(f"{last - first - 1} lines, at most {FUNCTION_LINES_MAX}")
-            if parameters > PARAMETERS_MAX:
-                what.append(f"{parameters} parameters, at most {PARAMETERS_MAX}")
-            if deepest > LEVELS_MAX:
-                what.append(f"{deepest} levels, at most {LEVELS_MAX}")
-            excused = any("NOLINT" in line and "readability-function-size" in line for line in s.lines[max(0, first - 6):first])
-            for w in () if excused else what:
-                yield Finding("sizes", s.path, first, f"{name}: {w}: take a part out under a name of its own", name)
 
 
 def check_comments(tree: Tree) -> Iterator[Finding]:
@@ -343,12 +258,10 @@ def check_prose(tree: Tree) -> Iterator[Finding]:
                 yield Finding("prose", p, number, f"prose beyond column {PROSE_COLUMNS_MAX}: break the line")
 
 
-def check_heads(tree: Tree) -> Iterator[Finding]:
+def check_headers(tree: Tree) -> Iterator[Finding]:
     for s in tree.sources:
-        if not s.lines[0].startswith(f"/* {s.path} - "):
-            yield Finding("heads", s.path, 1, f"the first line does not say what this is: begin with \"/* {s.path} - ...\"")
         if s.path.endswith(".h") and not re.search(r"^#pragma once$", s.text, re.M):
-            yield Finding("heads", s.path, 1, "a header without #pragma once: add it below the opening comment")
+            yield Finding("headers", s.path, 1, "a header without #pragma once: add it below the opening comment")
 
 
 def owner_of(path: str) -> str | None:
@@ -362,10 +275,29 @@ def may_include(owner: str, name: str) -> bool:
     return owner.endswith("/") and owner_of(name) == owner
 
 
+def include_cycle() -> list[str]:
+    """Returns a cycle of rows of INCLUDES that may include each other, or an empty list."""
+    graph: dict[str, set[str]] = {}
+    for owner, allowed in INCLUDES.items():
+        named = {owner_of(prefix) or owner for prefix in allowed}
+        below = {other for other in INCLUDES if other.startswith(allowed)}
+        graph[owner] = (named | below) - {owner}
+    try:
+        graphlib.TopologicalSorter(graph).prepare()
+    except graphlib.CycleError as error:
+        return list(reversed(error.args[1]))
+    return []
+
+
 def check_includes(tree: Tree) -> Iterator[Finding]:
     known = set(tree.paths)
+    if cycle := include_cycle():
+        yield Finding("includes", "scripts/tidy.py", 1,
+                      f"INCLUDES allows the cycle {' -> '.join(cycle)}: move what is shared down")
     for s in tree.sources:
         owner = owner_of(s.path)
+        if owner is None:
+            yield Finding("includes", s.path, 1, "its folder has no row in INCLUDES: add one")
         for number, line in enumerate(s.lines, 1):
             match = re.match(r'\s*#\s*include\s*([<"])([^">]+)[">]', line)
             if match is None:
@@ -426,15 +358,10 @@ def check_globals(tree: Tree) -> Iterator[Finding]:
                 start = at + 1
 
 
-def check_readmes(tree: Tree) -> Iterator[Finding]:
-    folders = {str(pathlib.PurePosixPath(p).parent) for p in tree.paths}
-    folders |= {str(parent) for f in list(folders) for parent in pathlib.PurePosixPath(f).parents}
-    for folder in sorted(folders):
-        if WITHOUT_README.match(folder):
-            continue
-        if f"{folder}/README.md" not in tree.paths:
-            yield Finding("readmes", f"{folder}/README.md", 1,
-                          "is missing: one screen: what it is, what it must never know, reading order, how it is tested")
+def check_layout(tree: Tree) -> Iterator[Finding]:
+    for name in sorted({p.split("/")[0] for p in tree.paths} - TOP_LEVEL):
+        if not name.startswith(".") and (tree.is_git or not name.startswith("build")):
+            yield Finding("layout", name, 1, "the top level is fixed: move this into a folder")
 
 
 def check_reasons(tree: Tree) -> Iterator[Finding]:

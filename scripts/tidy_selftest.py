@@ -5,14 +5,14 @@ import pathlib
 import tempfile
 from types import ModuleType
 from typing import Any
+from unittest import mock
 
-LONG_BODY = "".join(f"\tx += {i};\n" for i in range(71))
 PARAGRAPH = "/* proto/base/x.c - a file. */\n"
 FULL = "word " * 19 + "words"  # 100 columns
 
 CLEAN = {
     "README.md": f"{FULL}\n\n| {FULL} |\n\n    {FULL}\n    {FULL}\n\n```\n{FULL} x\n```\n{'x' * 101}\n",
-    "proto/README.md": "x\n", "proto/base/README.md": "x\n",
+    ".dotfile": "x\n",
     "proto/base/x.h": "/* proto/base/x.h - a header. */\n#pragma once\n#include <stdint.h>\n",
     "proto/base/x.c": PARAGRAPH + '#include "proto/base/x.h"\n'
                       'static const int table[] = {1, 2};\n'
@@ -26,20 +26,12 @@ CLEAN = {
 # (check, words of the finding, path:line, {file: text} on top of CLEAN)
 PLANTED = [
     ("sizes", "1001 lines", "proto/base/y.c:1001", {"proto/base/y.c": "/* proto/base/y.c - y */\n" + "\n" * 1000}),
-    ("sizes", "f: 71 lines", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "void f(int x)\n{\n" + LONG_BODY + "}\n"}),
-    ("sizes", "sentence: 71 lines", "proto/base/x.c:2",
-     {"proto/base/x.c": PARAGRAPH + "START_TEST(sentence) {\n" + LONG_BODY + "}\nEND_TEST\n"}),
-    ("sizes", "f: 7 parameters", "proto/base/x.c:2",
-     {"proto/base/x.c": PARAGRAPH + "void f(int a, int b, int (*c)(int, int), int d, int e, int f, int g) {\n}\n"}),
-    ("sizes", "f: 5 levels", "proto/base/x.c:2",
-     {"proto/base/x.c": PARAGRAPH + "void f(int a) {" + "\n\tif (a) {" * 4 + "\n\telse {" + "}" * 5 + "\n}\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* " + "wide " * 20 + "*/\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "/* a\n * " + "b" * 98 + " */\n"}),
     ("prose", "beyond column 100", "README.md:2", {"README.md": f"x\n{FULL}.\n"}),
     ("prose", "beyond column 100", "README.md:4", {"README.md": f"```\nx\n```\n{FULL}.\n"}),
     ("prose", "beyond column 100", "README.md:3", {"README.md": f"- x\n  - y\n    {FULL}\n"}),
-    ("heads", "does not say", "proto/base/x.c:1", {"proto/base/x.c": "#include <stdint.h>\n"}),
-    ("heads", "#pragma once", "proto/base/x.h:1", {"proto/base/x.h": "/* proto/base/x.h - x */\n"}),
+    ("headers", "#pragma once", "proto/base/x.h:1", {"proto/base/x.h": "/* proto/base/x.h - x */\n"}),
     ("includes", "knows no DPDK", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "#include <rte_mbuf.h>\n"}),
     ("includes", "clash", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "#include <netinet/tcp.h>\n"}),
     ("includes", "not a path from the root", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + '#include "x.h"\n'}),
@@ -73,7 +65,8 @@ PLANTED = [
     ("globals", "can change", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "static struct s b = {1};\n"}),
     ("globals", "of a function", "proto/base/x.c:4", {"proto/base/x.c": PARAGRAPH + "int f(void) {\n\tstatic int *const a;\n\tstatic const int *b;\n}\n"}),
     ("globals", "of a function", "proto/base/x.c:4", {"proto/base/x.c": PARAGRAPH + "int f(void) {\n\tstatic const int a[2] = {1};\n\tstatic int b;\n}\n"}),
-    ("readmes", "is missing", "app/net/README.md:1", {"app/net/n.c": "/* app/net/n.c - n */\n"}),
+    ("layout", "top level", "debian:1", {"debian/rules": "x\n"}),
+    ("includes", "no row", "app/new/n.c:1", {"app/new/n.c": PARAGRAPH}),
     ("reasons", "TCP_DROP_LATE", "proto/inet/tcp.h:5",
      {"proto/inet/tcp.h": "/* proto/inet/tcp.h - t */\n#pragma once\nenum tcp_drop {\n\tTCP_DROP_SOON,\n\tTCP_DROP_LATE, /* x */\n"
                           "\tTCP_DROP_COUNT,\n};\n",
@@ -116,6 +109,16 @@ def exceptions_faults(tidy: ModuleType) -> list[str]:
             if len(tidy.excuse(found, listed, earlier)) != expected]
 
 
+def cycle_faults(tidy: ModuleType) -> list[str]:
+    """A row that allows a higher folder, one of its files, or its parent folder makes a cycle."""
+    faults = []
+    for allowed in ("app/lcore/", "app/lcore/node.h", "app/lcore/*", "app/"):
+        with mock.patch.dict(tidy.INCLUDES, {"app/net/": (allowed,)}):
+            if not any("allows the cycle" in f.what for f in findings_in(tidy, {})):
+                faults.append(f"NOT FOUND: the cycle if app/net may include {allowed}")
+    return faults
+
+
 def run(tidy: ModuleType) -> int:
     faults = [f"clean tree: {finding}" for finding in findings_in(tidy, {})]
     for check, words, place, files in PLANTED:
@@ -123,7 +126,7 @@ def run(tidy: ModuleType) -> int:
         if not any(f.check == check and words in f.what and f"{f.path}:{f.line}" == place for f in found):
             faults.append(f"NOT FOUND: {check} \"{words}\" at {place}; found: {'; '.join(map(str, found)) or 'nothing'}")
     faults += [f"subject: {subject!r}" for subject, good in SUBJECTS if (tidy.subject_fault(subject) is None) != good]
-    faults += exceptions_faults(tidy)
+    faults += exceptions_faults(tidy) + cycle_faults(tidy)
     unplanted = set(tidy.CHECKS) - {check for check, *_ in PLANTED} - {"commits"}
     faults += [f"no violation is planted for {check}" for check in sorted(unplanted)]
     for fault in faults:
