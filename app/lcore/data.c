@@ -60,6 +60,11 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	barrier_visit(d->serve.of.barrier, d->index);
 	serve_resume(&d->serve, now_us);
 	work += serve_begin_corks(&d->serve);
+	if (unlikely(d->serve.time_is_old)) {
+		now_us = *turn_us = clock_now_us(d->clock);
+		set_time(d, now_us);
+		d->serve.time_is_old = false;
+	}
 	do {
 		uint16_t part = (uint16_t)RTE_MIN(left - done, DATA_PART);
 		stack_input(d->stack, frames + done, part, now_us);
@@ -287,6 +292,7 @@ process_events(struct data_lcore *d, bool busy)
 	uint64_t now_us = clock_now_us(d->clock);
 	uint16_t left, n = DATA_BURST;
 	receive(d, frames, &left, &now_us);
+	d->serve.time_is_old = true;
 	stack_input(d->stack, frames, left, now_us);
 	stack_tick(d->stack, now_us);
 	if (busy) {

@@ -627,7 +627,7 @@ void
 serve_ready(struct serve *serve, uint64_t now_us)
 {
 	struct conn *conn;
-	while ((conn = stack_next_ready(serve->of.stack)) != NULL)
+	while (!serve->time_is_old && (conn = stack_next_ready(serve->of.stack)) != NULL)
 		serve_conn(serve, conn, now_us);
 	fetch(serve);
 }

@@ -59,8 +59,9 @@ struct serve_options {
 
 struct serve {
 	struct serve_options of;
-	bool draining; /* shutting down: no new clients, no more commands */
-	bool fetched;  /* the group's keys have been prefetched */
+	bool time_is_old; /* a script has received frames since the turn read the clock */
+	bool draining;    /* shutting down: no new clients, no more commands */
+	bool fetched;     /* the group's keys have been prefetched */
 	uint32_t count, source_count, args_used;
 	struct call calls[CALL_GROUP_MAX];
 	struct client *owners[CALL_GROUP_MAX];
