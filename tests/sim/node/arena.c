@@ -10,8 +10,6 @@
 #include "proto/base/assert.h"
 #include "tests/sim/node/arena.h"
 
-#define POISON 0xdd
-
 struct piece {
 	LIST_ENTRY(piece) link;
 	size_t size;
@@ -98,7 +96,7 @@ piece_release(struct allocator *a, void *at, size_t size)
 	ASSERT(piece->size == size); /* a real arena does not check this */
 	LIST_REMOVE(piece, link);
 	count(a, -size);
-	memset(piece, POISON, sizeof(*piece) + size); /* shows later reads */
+	memset(piece, ARENA_POISON, sizeof(*piece) + size); /* shows later reads */
 	if (stale.readers > 0)
 		LIST_INSERT_HEAD(&stale.freed, piece, link);
 	else

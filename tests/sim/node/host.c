@@ -196,6 +196,7 @@ void
 host_kill(struct host *host)
 {
 	interleave_end(host);
+	host->calls_parked = host_calls_parked(host);
 	for (unsigned i = 0; i <= host->shape.data_lcores; i++)
 		scheduler_stop(host->tasks[i]);
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)
@@ -282,5 +283,14 @@ host_memory(const struct host *host)
 	uint64_t sum = 0;
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)
 		sum += host->node.allocators[i].buffers.used + host->node.allocators[i].data.used;
+	return sum;
+}
+
+uint64_t
+host_calls_parked(const struct host *host)
+{
+	uint64_t sum = host->calls_parked;
+	for (unsigned i = 0; host->alive && i < host->shape.data_lcores; i++)
+		sum += host->node.data[i]->serve.counters.calls_parked;
 	return sum;
 }

@@ -34,6 +34,7 @@ struct host {
 	struct host_shape shape;
 	bool alive, frozen;
 	unsigned boots;
+	uint64_t calls_parked; /* before the present boot */
 	char name[8], dir[128];
 	struct local_node node;
 	struct config config;
@@ -71,5 +72,7 @@ uint32_t host_full_syncs(const struct host *host);
 bool host_serves(const struct host *host, const char *key);
 /* Returns how many bytes its lcores use for keys and clients. */
 uint64_t host_memory(const struct host *host);
+/* Returns how often a call has found a slot busy, in all boots. */
+uint64_t host_calls_parked(const struct host *host);
 /* Returns where the least length of a turn is kept. It is 1 microsecond at first. */
 uint64_t *host_turn_us_min(void);

@@ -1,7 +1,7 @@
 /* tests/sim/node/lcores.h - cases of one node and its lcores: most are in lcores.c, those with a
  * replica in lcores_replica.c, those with a primary in lcores_primary.c, those of commands that ask
- * all lcores in lcores_gather.c, those of pipelines in lcores_pipeline.c, and those at limits in
- * lcores_limits.c. */
+ * all lcores in lcores_gather.c, those of pipelines in lcores_pipeline.c, those of busy slots in
+ * lcores_park.c and lcores_locks.c, and those at limits in lcores_limits.c. */
 #pragma once
 #include <stdbool.h>
 
@@ -19,7 +19,7 @@
 void expect(bool holds, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Sleeps for the full time, even if callers wake this task. */
 void pass(uint64_t us);
-/* Connects until this data lcore serves the connection. */
+/* Connects until this data lcore serves the connection. No lcore may be stopped meanwhile. */
 void dial(struct caller *c, struct host *host, unsigned lcore);
 /* Returns one of KEY_NAMES keys in different slots, counted from 1. */
 const char *key_name(unsigned number);
@@ -83,3 +83,28 @@ void a_pipeline_needs_no_other_lcore(struct host *host);
 void reads_stay_behind_a_paused_write(struct host *host);
 void client_of_a_paused_pipeline_may_leave(struct host *host);
 void effects_keep_the_order_of_a_pipeline(struct host *host);
+
+void pipeline_stops_at_a_busy_slot(struct host *host);
+void other_slots_are_served_meanwhile(struct host *host);
+void parked_inline_commands_keep_their_escapes(struct host *host);
+void protocol_error_waits_behind_a_parked_command(struct host *host);
+void incomplete_command_waits_behind_a_parked_one(struct host *host);
+void wide_command_is_parked(struct host *host);
+void parked_client_is_answered_after_its_fin(struct host *host);
+void parked_commands_run_after_a_reset(struct host *host);
+void parked_client_may_be_killed(struct host *host);
+void parked_client_is_not_idle(struct host *host);
+void pause_stops_a_parked_write(struct host *host);
+void parked_write_follows_its_slot(struct host *host);
+void busy_slot_is_counted(struct host *host);
+void busy_slot_is_dropped(struct host *host);
+void parked_clients_are_refused_as_busy(struct host *host);
+
+void command_waits_for_each_of_its_keys(struct host *host);
+void slot_stays_locked_until_the_append(struct host *host);
+void blocking_command_waits_for_a_busy_slot(struct host *host);
+void blocked_client_times_out_on_a_busy_slot(struct host *host);
+void blmove_is_served_when_its_destination_is_free(struct host *host);
+void blocked_client_is_answered_once(struct host *host);
+void migrate_waits_for_a_busy_slot(struct host *host);
+void prefetcher_skips_a_freed_bucket(struct host *host);

@@ -21,7 +21,7 @@ struct options {
 };
 
 struct totals {
-	uint64_t seeds, failed, virtual_us, written, acked, read, refused, lost, noise;
+	uint64_t seeds, failed, virtual_us, written, acked, read, refused, lost, noise, parked;
 };
 
 static struct world *
@@ -120,6 +120,8 @@ run_seed(uint64_t seed, const struct options *o, struct totals *t)
 	t->refused += c->refused;
 	t->lost += c->lost;
 	t->noise += c->noise;
+	for (unsigned i = 0; i < world->host_count; i++)
+		t->parked += host_calls_parked(&world->hosts[i]);
 }
 
 int
@@ -137,9 +139,9 @@ main(int argc, char **argv)
 	for (uint64_t seed = o.first; seed < o.first + o.seeds && (t.failed == 0 || o.all); seed++)
 		run_seed(seed, &o, &t);
 	printf("%lu seeds, %.0f virtual s in %.1f s of CPU; %lu writes, %lu acknowledged by WAIT, "
-	       "%lu reads, %lu other commands, %lu refused, %lu without an answer; %lu seeds "
-	       "failed\n",
+	       "%lu reads, %lu other commands, %lu refused, %lu without an answer, %lu parked; "
+	       "%lu seeds failed\n",
 	       t.seeds, (double)t.virtual_us / 1e6, (double)clock() / CLOCKS_PER_SEC, t.written,
-	       t.acked, t.read, t.noise, t.refused, t.lost, t.failed);
+	       t.acked, t.read, t.noise, t.refused, t.lost, t.parked, t.failed);
 	return t.failed != 0;
 }

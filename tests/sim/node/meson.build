@@ -1,6 +1,7 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
 sim_node = executable('sim_node',
-  files('arena.c', 'book.c', 'caller.c', 'client.c', 'disk.c', 'env.c', 'host.c', 'interleave.c', 'main.c', 'nemesis.c',
+  files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
+    'disk.c', 'env.c', 'host.c', 'interleave.c', 'main.c', 'nemesis.c',
     'net.c', 'operator.c', 'pauses.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c', 'world.c'),
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
@@ -8,8 +9,8 @@ sim_node = executable('sim_node',
 # Single stories of one node and its lcores, told by hand.
 sim_lcores = executable('sim_lcores',
   files('arena.c', 'caller.c', 'disk.c', 'env.c', 'host.c', 'interleave.c', 'lcores.c',
-    'lcores_gather.c', 'lcores_limits.c', 'lcores_pipeline.c', 'lcores_primary.c', 'lcores_replica.c',
-    'net.c', 'scheduler.c'),
+    'lcores_gather.c', 'lcores_limits.c', 'lcores_locks.c', 'lcores_park.c', 'lcores_pipeline.c',
+    'lcores_primary.c', 'lcores_replica.c', 'net.c', 'scheduler.c'),
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
   c_args: dpdk_args)

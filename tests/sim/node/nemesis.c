@@ -6,6 +6,7 @@
 
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"
+#include "tests/sim/node/contention.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/operator.h"
@@ -173,6 +174,7 @@ static const struct fault {
 	{"large values",			     syncs_large_values, 1},
 	{"a sync under writes",                      syncs_under_writes, 1},
 	{"keys ended in a pause",                    pauses_end_keys,    3},
+	{"lcores stalled with locks",                contention_strike,  6},
 };
 
 static const struct fault by_hand = {"CLUSTER FAILOVER", manual_failover, 1};

@@ -9,6 +9,7 @@
 
 #include "proto/base/assert.h"
 #include "tests/sim/node/caller.h"
+#include "tests/sim/node/contention.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/nemesis.h"
 #include "tests/sim/node/net.h"
@@ -22,6 +23,8 @@
 #define CALM_US    1000000 /* at most, between two faults */
 #define ALONE_US   5000000
 #define ALONE_ONE  10 /* one seed in so many runs a single node */
+#define PAIR_ONE   5  /* one in so many runs contention.h on a primary and its replica */
+#define SWITCH_ONE 32 /* see host_shape.switch_one */
 #define STRICT_ONE 5  /* one in so many has only manual failovers, which lose nothing */
 
 static struct world **
@@ -52,7 +55,10 @@ create_hosts(struct world *w, unsigned count, bool cluster)
 	for (unsigned i = 0; i < count; i++) {
 		struct host_shape shape = {.data_lcores = 1u << scheduler_random(3),
 					   .cluster = cluster,
-					   .node_timeout_ms = timeout_ms};
+					   .node_timeout_ms = timeout_ms,
+					   .switch_one = SWITCH_ONE};
+		if (count == 2 && shape.data_lcores == 1) /* one lcore takes no locks */
+			shape.data_lcores = 3;
 		if (w->options.lcores != 0)
 			shape.data_lcores = w->options.lcores;
 		shape.queues = 1 + (unsigned)scheduler_random(shape.data_lcores);
@@ -108,6 +114,17 @@ tell_of_cluster(struct world *w)
 	callers_end();
 }
 
+static void
+tell_of_pair(struct world *w)
+{
+	create_hosts(w, 2, false);
+	host_boot(&w->hosts[0]);
+	host_boot(&w->hosts[1]);
+	callers_begin(w->host_count);
+	contention_tell(w);
+	callers_end();
+}
+
 /* One node with a simulated redis-server as its primary. */
 static void
 tell_of_stock(struct world *w)
@@ -123,6 +140,8 @@ tell(void *owner)
 	const char *fault = w->options.fault;
 	if (fault != NULL ? strcmp(fault, "stock") == 0 : w->options.seed % ALONE_ONE == 5)
 		tell_of_stock(w);
+	else if (fault != NULL ? strcmp(fault, "pair") == 0 : w->options.seed % PAIR_ONE == 3)
+		tell_of_pair(w);
 	else if (fault == NULL && w->options.seed % ALONE_ONE == 0)
 		tell_of_one(w);
 	else
