@@ -1,5 +1,6 @@
-"""Commands that ask every data lcore while the others go on: INFO, KEYS, CLIENT LIST, RANDOMKEY. Beside redis-server the replies are the same; nobody
-stands still for them, also not while one lcore is busy for long; sums never go back, and whoever leaves in between harms nobody."""
+"""Commands about all lcores or all keys: INFO, CLIENT LIST, KEYS and RANDOMKEY. The replies are
+those of redis-server. The first two stop no lcore, and none stops other clients while one lcore is
+busy for long. Sums never go back, and a client that leaves in between harms nobody."""
 import re
 import select
 import socket
@@ -15,6 +16,7 @@ CLIENTS, KEYS = 12, 500
 BUSY_S = 3  # well above the 1 s for which an idle lcore may sleep
 NEWCOMERS = 48
 ASKED = ["INFO", "KEYS *", "CLIENT LIST", "RANDOMKEY", "KEYS key:1*", "INFO everything"]
+GATHERED = ["INFO", "CLIENT LIST", "INFO everything"]
 GROWS = ["total_commands_processed", "total_connections_received", "total_net_input_bytes", "total_net_output_bytes", "total_reads_processed",
          "total_writes_processed", "keyspace_hits", "keyspace_misses", "used_memory_peak", "calls", "busy_cycles", "rx_packets", "parcels_sent"]
 TALK = [  # replies that have one order, whatever a server's tables look like
@@ -84,7 +86,7 @@ def nobody_stands_still(lab, clients):
     before = lab.dpdk()
     for _ in range(5):
         for client in clients:
-            for words in ASKED:
+            for words in GATHERED:
                 check(say(client, words), words)
     after = lab.dpdk()
     moved = {name: int(after[name] - before[name]) for name in ("barriers", "standstill_cycles")}

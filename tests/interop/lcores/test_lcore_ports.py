@@ -1,17 +1,20 @@
-"""A port for each data lcore (lcore-ports): stock cluster clients learn them from CLUSTER SLOTS and reach the lcore that owns a slot; every key is
-counted and listed once; a stock node beside knows the main port only, and its clients are served, too."""
+"""A port for each data lcore (lcore-ports). Stock cluster clients learn the ports from CLUSTER
+SLOTS and use them. Every key is counted, listed and notified at one port. A stock node knows the
+main port only, and its clients are served too."""
+import contextlib
 import logging
 import os
 
 import redis
 from redis.cluster import RedisCluster
+from redis.crc import key_slot
 
-from lab import Cluster, check, say, wait_until
+from lab import Cluster, Connection, check, say, wait_until
 from lab.client_programs import NODE_CLIENTS, ClusterClient, node_program, tag_of
 
 LCORES, FIRST, STRIPE = 3, 7001, 64
 KEYS = 3000
-AWAY_MAX = 0.05  # the share of calls that may leave their lcore
+OWN_PORTS = set(range(FIRST, FIRST + LCORES))
 
 
 def cluster_with_ports(count, stock=0):
@@ -65,30 +68,24 @@ def redirections(lab):
     check(lab.cli(2, "-c", "SET", tag, "there").endswith("OK") and lab.cli("r1", "-c", "GET", tag).endswith("there"), "redis-cli -c")
 
 
-def calls(lab):
-    """Of our nodes: all commands, and those that left their lcore."""
-    total = {"calls": 0, "calls_away": 0, "barriers": 0}
+def ports_in_use(lab):
+    """Returns the ports of our nodes at which a client's last command was GET or SET."""
+    ports = set()
     for who in ours(lab):
-        info = dict(line.split(":", 1) for line in lab.cli(who, "INFO", "dpdk").splitlines() if ":" in line)
-        for name in total:
-            total[name] += int(info[name])
-    return total
-
-
-def share_away(lab, work):
-    before = calls(lab)
-    work()
-    after = calls(lab)
-    return (after["calls_away"] - before["calls_away"]) / (after["calls"] - before["calls"])
+        with redis.Redis(*lab.address(who)) as client:
+            ports |= {int(row["laddr"].rpartition(":")[2]) for row in client.client_list()
+                      if row["cmd"] in ("get", "set")}
+    return ports
 
 
 def by_python(lab, who):
-    """Through the map of that node."""
+    """Through the map of that node. Returns ports_in_use()."""
     ip, port = lab.address(who)
     with RedisCluster(host=ip, port=port) as cluster:
         for n in range(KEYS):
             check(cluster.set(f"key:{n}", n) is True, f"SET key:{n}")
         check(all(cluster.get(f"key:{n}") == str(n).encode() for n in range(KEYS)), "GET")
+        return ports_in_use(lab)
 
 
 def counts(lab):
@@ -106,9 +103,9 @@ def counts(lab):
 
 
 def by_node(lab, name, program):
-    enough = calls(lab)["calls"] + 2 * KEYS
     with ClusterClient(name, [*program, name], lab.address(1), tag_of(0, 100)) as client:
-        wait_until(lambda: client.ended() or calls(lab)["calls"] > enough, f"{name} makes {2 * KEYS} calls", 60, every=0.5)
+        wait_until(lambda: client.ended() or ports_in_use(lab) & OWN_PORTS,
+                   f"{name} uses an lcore's port", 60, every=0.1)
         client.stop()
 
 
@@ -118,8 +115,8 @@ def test_lcore_ports_are_announced_and_lead_to_the_lcore_of_a_slot():
         lab.create()
         maps(lab)
         redirections(lab)
-        share = share_away(lab, lambda: by_python(lab, 1))
-        check(share < AWAY_MAX, f"{share:.3f} of the calls left their lcore")
+        used = by_python(lab, 1)
+        check(used == OWN_PORTS, f"redis-py uses the ports {used}")
         by_python(lab, "r1")  # through the main ports
         counts(lab)
 
@@ -129,5 +126,43 @@ def test_node_js_clients_reach_the_lcore_of_a_slot():
     with cluster_with_ports(3) as lab:  # these ask any node for the map, and a stock one tells main ports
         lab.create()
         wait_for_ports(lab)
-        shares = {name: share_away(lab, lambda: by_node(lab, name, program)) for name in NODE_CLIENTS}
-        check(max(shares.values()) < AWAY_MAX, f"shares of calls that left their lcore: {shares}")
+        for name in NODE_CLIENTS:
+            by_node(lab, name, program)
+
+
+def events_of(listener):
+    """Reads events up to the message "end". Returns the keys of both kinds of channels."""
+    by_key, by_event = [], []
+    while (message := listener.receive())[3] != b"end":
+        if message[2].startswith(b"__keyspace"):
+            by_key.append(message[2].partition(b"__:")[2])
+        else:
+            by_event.append(message[3])
+    return by_key, by_event
+
+
+def test_each_port_shows_the_keys_and_events_of_its_slots():
+    """Whichever lcore has written a key. The main port shows all."""
+    keys, ports = [b"key:%d" % n for n in range(300)], [6379, *range(FIRST, FIRST + LCORES)]
+    with cluster_with_ports(1) as lab, contextlib.ExitStack() as stack:
+        ip = lab.address(1)[0]
+        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+        lab.cli(1, "CONFIG", "SET", "notify-keyspace-events", "KEA")
+        wait_until(lambda: lab.info(1)["cluster_state"] == "ok", "the cluster is up")
+        clients = [stack.enter_context(redis.Redis(ip, port)) for port in ports]
+        listeners = [stack.enter_context(Connection((ip, port), 30)) for port in ports]
+        for listener in listeners:
+            listener.call("PSUBSCRIBE", "*")
+        for n, key in enumerate(keys):
+            clients[n % len(ports)].set(key, n)
+        for client in clients:  # a listener gets this after the events of that client's writes
+            client.publish("marks", "end")
+        for port, client, listener in zip(ports, clients, listeners):
+            own = sorted(key for key in keys if port in (6379, expected_port(key_slot(key))))
+            check(client.dbsize() == len(own) > 0, f"DBSIZE at {port}")
+            check(sorted(client.keys()) == own, f"KEYS at {port}")
+            check(sorted(client.scan_iter(count=20)) == own, f"SCAN at {port}")
+            drawn = {client.randomkey() for _ in range(50)}
+            check(len(drawn) > 1 and drawn <= set(own), f"RANDOMKEY at {port}: {drawn}")
+            for parts in zip(*(events_of(listener) for _ in clients)):
+                check(sorted(sum(parts, [])) == own, f"events at {port}: {parts}")

@@ -1,4 +1,4 @@
-"""A client that sends many commands at once about keys of several lcores is answered as by redis-server, byte by byte, and others see its
+"""A client that sends many commands at once about keys of several slots is answered as by redis-server, byte by byte, and others see its
 commands take effect in their order."""
 import random
 import socket

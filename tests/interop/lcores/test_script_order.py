@@ -1,4 +1,4 @@
-"""Scripts move money between accounts of several lcores, whose keys they have not declared. No script fails, and MGET always finds all of it."""
+"""Scripts move money between accounts in several slots, whose keys they have not declared. No script fails, and MGET always finds all of it."""
 import random
 import threading
 import time
@@ -12,7 +12,7 @@ TEXT_SECONDS = 0.1  # then there is a new one
 MOVE = """local from, to, n = 'account:' .. ARGV[1], 'account:' .. ARGV[2], tonumber(ARGV[3])
 redis.call('decrby', from, n)
 return redis.call('incrby', to, n)"""
-# Its own key alone, until all clients at once need another lcore in the middle of its run.
+# Its own key alone, until all clients at once need another slot in the middle of its run.
 MOVE_LATER = """if ARGV[4] == 'early' then return redis.call('get', KEYS[1]) end
 redis.call('decrby', KEYS[1], ARGV[3])
 for _ = 1, 100000 do end -- others begin meanwhile

@@ -1,6 +1,6 @@
 """50 connections: every reply and the final digest must be explainable by some serial order (tests/diff/serial.py).
 
-Single-key commands are checked key by key. MSET, MGET and DEL of keys that live on several lcores meet at a barrier: two keys that are only
+Single-key commands are checked key by key. MSET, MGET and DEL of keys in several slots lock them all: two keys that are only
 ever written together must never be read apart. In the end a redis-server that is given the values we read has the same DEBUG DIGEST.
 """
 import random

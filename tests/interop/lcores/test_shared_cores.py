@@ -54,6 +54,7 @@ def work(lab, job, seed, errors):
     try:
         for _ in range(ROUNDS):
             job(client, draw)
+            check(client.keys("none") == [], "KEYS")  # needs the barrier
     except Exception as e:  # pylint: disable=broad-except
         errors.append(repr(e))
 

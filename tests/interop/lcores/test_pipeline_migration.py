@@ -1,10 +1,11 @@
-"""In a cluster, pipelines over all lcores count up random keys while slots move to a redis-server. A client sends again what was redirected.
+"""In a cluster, pipelines of several clients count up random keys while slots move to a redis-server. A client sends again what was redirected.
 Every count comes once and in its order, and a key is never served by the old node after it was sent to the new one."""
 import random
 import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 import redis
 from redis.crc import key_slot
 
@@ -59,8 +60,8 @@ def move(lab, slots):
             node.execute_command("CLUSTER", "SETSLOT", slot, "NODE", target_id)
 
 
-def test_scattered_counts_stay_in_order_while_slots_move(monkeypatch):
-    monkeypatch.setenv("POLLIS_SHAPE", "two")  # lcores that share cores would run long pipelines at the barrier
+def test_counts_stay_in_order_while_slots_move(monkeypatch):
+    monkeypatch.setenv("POLLIS_SHAPE", "two")
     counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
     with Cluster(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
         check(lab.cli(1, "CONFIG", "SET", "pipeline-order", "slot") == "OK", "pipeline-order")
@@ -77,17 +78,20 @@ def test_scattered_counts_stay_in_order_while_slots_move(monkeypatch):
             finally:
                 stop.set()
             redirected = sum(worker.result() for worker in workers)
-        moved, scatters = connect(lab, "r1").dbsize(), node.info("dpdk")["scatters"]
+        moved = connect(lab, "r1").dbsize()
         check(moved == MOVED_SLOTS * CLIENTS * KEYS and node.dbsize() == TAGS * CLIENTS * KEYS - moved, f"{moved} keys have moved")
-        check(redirected > 0 and scatters > MOVED_SLOTS, f"only {redirected} redirections and {scatters} scatters")
-    print(f"{sum(sum(own.values()) for own in counts)} counts in {scatters} scatters, {redirected} of them redirected")
+        check(redirected > 0, "no command was redirected")
+    print(f"{sum(sum(own.values()) for own in counts)} counts, {redirected} of them redirected")
 
 
-def test_a_cluster_node_keeps_the_order_of_a_pipeline_by_default(monkeypatch):
+@pytest.mark.parametrize("order", ["auto", "slot"])
+def test_every_pipeline_order_keeps_the_order_of_a_pipeline(monkeypatch, order):
     """As with redis-server, a replica gets the writes of a pipeline in the client's order."""
     monkeypatch.setenv("POLLIS_SHAPE", "two")
     keys = [f"key:{n}" for n in range(2000)]
     with Cluster(1, stock=1) as lab:
+        check(lab.cli(1, "CONFIG", "SET", "pipeline-order", order) == "OK", "CONFIG SET")
+        check(lab.cli(1, "CONFIG", "GET", "pipeline-order").split()[-1] == order, "CONFIG GET")
         lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
         primary = lab.cli(1, "CLUSTER", "MYID")
