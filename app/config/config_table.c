@@ -85,6 +85,7 @@ const struct directive config_table[] = {
 		  ANY("CLIENT TRACKING is refused")),
 	DIRECTIVE("busy-reply-threshold", ALIAS("lua-time-limit"), NUMBER(0, LONG_MAX, "5000"),
 		  READ(busy_reply_threshold_ms)),
+	DIRECTIVE("short-script-interpreter", YES_NO("yes"), READ(short_script_interpreter)),
 	/* security */
 	DIRECTIVE("requirepass", SPECIAL(KIND_SECRET, ""), READ(requirepass)),
 	DIRECTIVE("protected-mode", YES_NO("no"), READ(protected_mode)),

@@ -65,6 +65,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t rx_mbufs;       /* 0: computed by port_plan */
 	uint16_t queues;         /* 0: as many as data lcores, or what the device has */
 	/* protocol */
+	bool short_script_interpreter;
 	uint64_t proto_max_bulk_len;
 	uint64_t client_query_buffer_limit;
 	uint64_t busy_reply_threshold_ms; /* 0: clients never get -BUSY */

@@ -631,20 +631,23 @@ interpreter_forget(struct interpreter *in, uint32_t number)
 	lua_settop(in->L, 0);
 }
 
-void
+enum script_engine
 interpreter_run(struct interpreter *in, const struct script_call *call, struct resp_writer *w,
 		bool *counted)
 {
 	struct answers answers;
 	struct run r = {
 		.in = in, .call = call, .source = &call->source, .w = w, .counted = counted};
-	struct short_script *script = in->for_functions ? NULL : *short_place(&r);
+	struct short_script *script = in->for_functions || call->lua_only ? NULL : *short_place(&r);
+	enum script_engine engine = ENGINE_LUA;
 	*counted = false;
 	if (script != NULL && script->number == call->source.number && script->credit > 0) {
 		if (short_script_run(script, &in->host, call, &answers, w))
-			return;
+			return ENGINE_SHORT;
 		in->answers = &answers;
+		engine = ENGINE_FALLBACK;
 	}
 	run(&r);
 	in->answers = NULL;
+	return engine;
 }

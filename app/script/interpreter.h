@@ -94,6 +94,14 @@ struct script_call {
 	const char *name; /* for error messages: its SHA-1, or the function's name */
 	const struct span *keys, *args;
 	uint32_t key_count, arg_count;
+	bool lua_only; /* do not use the short-script interpreter */
+};
+
+/* The interpreter that ran a script. */
+enum script_engine {
+	ENGINE_LUA,
+	ENGINE_SHORT,    /* short_script.h, from start to end */
+	ENGINE_FALLBACK, /* short_script.h stopped, and Lua ran the script again */
 };
 
 /* Compiles a new script, and sets *reach. On error it replies and returns false. */
@@ -105,5 +113,5 @@ bool interpreter_load(struct interpreter *in, struct library *library, struct re
 void interpreter_forget(struct interpreter *in, uint32_t number);
 /* Runs a script or function, compiling or loading it first if needed. The result or error goes to
  * w. *counted is set if the reply is an error that host->call() has already returned. */
-void interpreter_run(struct interpreter *in, const struct script_call *call, struct resp_writer *w,
-		     bool *counted);
+enum script_engine interpreter_run(struct interpreter *in, const struct script_call *call,
+				   struct resp_writer *w, bool *counted);

@@ -10,6 +10,9 @@
  * H1  It does what Lua does, or stops. When Lua then runs the script, commands that have already
  *     run get their recorded replies: no command runs twice, and the errors are Lua's own.
  * H2  No instruction runs twice, so it needs no time limit.
+ *
+ * The scope of this interpreter is frozen: fix its bugs, but add no instruction, global or reply
+ * type. Each addition is another way to differ from Lua.
  */
 #pragma once
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 # Each target is fuzz_<name>.c with its seeds in corpus/<name>. Without -Dfuzz=true a driver replays the seeds and changes of them
-# (suite fuzz-smoke); with it (scripts/fuzz, clang) the targets are libFuzzer's. What is not there yet is passed over.
+# (suite fuzz-smoke); with it (scripts/fuzz, clang) the targets are libFuzzer's.
 
 fuzz_targets = [ # name, dependency by name of variable, changes of each seed in fuzz-smoke
   ['resp', 'proto_dep', '500'],
@@ -19,6 +19,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['cjson', 'script_dep', '500'],
   ['cmsgpack', 'script_dep', '500'],
   ['struct', 'script_dep', '500'],
+  ['short_script', 'script_dep', '200'],
   ['stack', 'net_dep', '50'],
 ]
 

@@ -74,6 +74,8 @@ info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 		 c->cut_input, c->cut_output);
 	text_add(t, "keyspace_events_dropped:%lu\r\nslave_expires_dropped:%lu\r\n",
 		 c->events_dropped, c->own_times_dropped);
+	text_add(t, "short_script_runs:%lu\r\nshort_script_fallbacks:%lu\r\n", c->short_script_runs,
+		 c->short_script_fallbacks);
 	add_keys(s, sums, t);
 	text_add(t, "total_error_replies:%lu\r\nunexpected_error_replies:%lu\r\n", c->error_replies,
 		 c->unexpected_errors);

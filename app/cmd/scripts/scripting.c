@@ -285,12 +285,15 @@ script_run(struct scripting *s, struct call *call, const struct script_start *st
 		.key_count = key_count,
 		.args = call->argv + 3 + key_count,
 		.arg_count = call->argc - 3 - key_count,
+		.lua_only = !s->server->config.short_script_interpreter,
 	};
 	bool counted;
 	begin(s, call, start);
 	struct feed_mark mark = feed_begin(s->server); /* X1 */
 	prefetch_first_key(s->server, call);
-	interpreter_run(in, &what, w, &counted);
+	enum script_engine engine = interpreter_run(in, &what, w, &counted);
+	s->server->counters.short_script_runs += engine != ENGINE_LUA;
+	s->server->counters.short_script_fallbacks += engine == ENGINE_FALLBACK;
 	if (script_is_undone(s->server)) /* Y1 */
 		feed_drop(s->server, mark);
 	feed_end(s->server, mark);

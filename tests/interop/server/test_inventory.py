@@ -22,6 +22,7 @@ DIRECTIVES = {  # reason: directives that only we have
         "cluster-message-gossip-perc cluster-slot-stats-enabled",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
+    "simple scripts can run without Lua": "short-script-interpreter",
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan",
     "cluster clients reach the lcore of a slot": "lcore-ports",
@@ -37,6 +38,7 @@ OUR_FIELDS = {
     "clients that were cut off, as Redis 7.4 counts them":
         "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections",
     "work that was dropped for lack of memory, where a stock node aborts": "keyspace_events_dropped slave_expires_dropped",
+    "simple scripts can run without Lua": "short_script_fallbacks short_script_runs",
     "the version that is ours": "pollis_version",
     "hash fields that expire, as Valkey 9 counts them": "expired_fields",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",

@@ -633,11 +633,48 @@ START_TEST(script_without_the_lock_does_not_reach_another_slot)
 }
 END_TEST
 
+static void
+assert_short_counts(struct server_fixture *d, unsigned runs, unsigned fallbacks)
+{
+	char lines[80];
+	snprintf(lines, sizeof(lines), "short_script_runs:%u\r\nshort_script_fallbacks:%u\r\n",
+		 runs, fallbacks);
+	ck_assert_ptr_nonnull(strstr(say(d, "INFO stats"), lines));
+}
+
+START_TEST(short_scripts_are_counted_and_can_be_turned_off)
+{
+	static const char counter[] = "return redis.call('incr', 'n')";
+	/* The short-script interpreter stops at an array reply. */
+	static const char falls_back[] = "redis.call('incr', 'n') return redis.call('mget', 'n')";
+	struct server_fixture *d = server_fixture_open(1);
+	ck_assert_str_eq(eval(d, counter, NULL), ":1\r\n");
+	assert_short_counts(d, 1, 0);
+	ck_assert_str_eq(eval(d, falls_back, NULL), "*1\r\n$1\r\n2\r\n");
+	assert_short_counts(d, 2, 1);
+	ck_assert_str_eq(eval(d, "for i = 1, 2 do end return 0", NULL), ":0\r\n");
+	assert_short_counts(d, 2, 1);
+
+	ck_assert_str_eq(say(d, "CONFIG SET short-script-interpreter no"), "+OK\r\n");
+	ck_assert_str_eq(eval(d, counter, NULL), ":3\r\n");
+	ck_assert_str_eq(eval(d, "return 7", NULL), ":7\r\n");
+	assert_short_counts(d, 2, 1);
+	ck_assert_str_eq(say(d, "CONFIG SET short-script-interpreter yes"), "+OK\r\n");
+	ck_assert_str_eq(eval(d, "return 7", NULL), ":7\r\n");
+	assert_short_counts(d, 3, 1);
+
+	say(d, "CONFIG RESETSTAT");
+	assert_short_counts(d, 0, 0);
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES(
-		"scripting", several_effects_are_one_transaction, undeclared_keys_are_reached,
+		"scripting", short_scripts_are_counted_and_can_be_turned_off,
+		several_effects_are_one_transaction, undeclared_keys_are_reached,
 		what_came_before_a_script_is_fed_before_it_stops_others,
 		scripts_of_declared_keys_lock_only_their_slots,
 		one_script_at_a_time_may_use_undeclared_keys,
