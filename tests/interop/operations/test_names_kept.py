@@ -1,4 +1,4 @@
-"""What the last release listed is there still: fields of INFO, directives, commands. Monitoring, files and scripts of users name them."""
+"""What release a8c1ccd listed is there still: fields of INFO, directives, commands. Monitoring, files and scripts of users name them."""
 from lab import ROOT, Node, check
 
 
@@ -10,5 +10,5 @@ def test_released_fields_directives_and_commands_still_exist():
         directives = lab.redis().config_get("*")
         commands = lab.cli("COMMAND", "LIST").decode().split()
     there = {(kind, name) for kind, names in (("info", fields), ("config", directives), ("commands", commands)) for name in names}
-    check(len(released) > 700 and released <= there, f"gone since the last release: {sorted(released - there)}")
-    print(f"names: all {len(released)} fields, directives and commands of the last release are there")
+    check(len(released) > 700 and released <= there, f"gone since a8c1ccd: {sorted(released - there)}")
+    print(f"names: all {len(released)} fields, directives and commands of a8c1ccd are there")
