@@ -14,3 +14,7 @@ endif
 foreach folder : folders
   subdir(folder)
 endforeach
+if dpdk.found()
+  test('unit/call_cycles', find_program('python3'),
+    args: [files('test_call_cycles.py'), meson.project_build_root()], depends: pollis, suite: 'unit')
+endif
