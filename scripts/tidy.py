@@ -28,7 +28,7 @@ Exceptions = dict[tuple[str, str], int]
 FILE_LINES_MAX = 1000
 COMMENT_COLUMNS_MAX = 100
 PROSE_COLUMNS_MAX = 100
-FUNCTION_LINES_MAX = 70  # of Python; .clang-tidy has the limits for C
+FUNCTION_LINES_MAX = 70  # of Python and of test cases; .clang-tidy has the other limits for C
 SUBJECT_MAX = 60
 COMMITS_LOOKED_AT = 20
 
@@ -229,6 +229,11 @@ def check_sizes(tree: Tree) -> Iterator[Finding]:
         count = len(s.lines) - (s.lines[-1] == "")
         if count > FILE_LINES_MAX:
             yield Finding("sizes", s.path, count, f"{count} lines, at most {FILE_LINES_MAX}: split the file by concern")
+        # clang-tidy is silent about functions that a macro of a system header defines.
+        for case in re.finditer(r"^START_TEST\((\w+)\)\s*\{\n(.*?)^\}", s.bare, re.M | re.S):
+            if (count := case.group(2).count("\n")) > FUNCTION_LINES_MAX:
+                yield Finding("sizes", s.path, line_of(s.bare, case.start()),
+                              f"{case.group(1)}: {count} lines, at most {FUNCTION_LINES_MAX}: split the case")
 
 
 def check_comments(tree: Tree) -> Iterator[Finding]:

@@ -26,6 +26,8 @@ CLEAN = {
 # (check, words of the finding, path:line, {file: text} on top of CLEAN)
 PLANTED = [
     ("sizes", "1001 lines", "proto/base/y.c:1001", {"proto/base/y.c": "/* proto/base/y.c - y */\n" + "\n" * 1000}),
+    ("sizes", "sentence: 71 lines", "tests/t.c:1",
+     {"tests/t.c": "START_TEST(sentence)\n{\n" + "\tx++;\n" * 71 + "}\nEND_TEST\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* " + "wide " * 20 + "*/\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "/* a\n * " + "b" * 98 + " */\n"}),
     ("prose", "beyond column 100", "README.md:2", {"README.md": f"x\n{FULL}.\n"}),
