@@ -114,7 +114,7 @@ static ALWAYS_INLINE void
 release_before(struct server *server, bool is_short)
 {
 	struct locks *locks = &server->locks;
-	if (server_effects(server) != locks->effects) {
+	if (server_effects(server) != locks->effects || server->published != locks->mailed) {
 		locks->effects = server_effects(server);
 		locks->kept = keyspace_locks_held(server->keys);
 	}
@@ -191,12 +191,14 @@ server_unlock(struct server *server)
 		return;
 	if (!TAILQ_EMPTY(&server->blocked_clients.ready))
 		blocked_clients_serve(server);
-	if ((server->locks.kept > 0 || server_effects(server) != server->locks.effects) &&
+	if ((server->locks.kept > 0 || server_effects(server) != server->locks.effects ||
+	     server->published != server->locks.mailed) &&
 	    server->hooks.reveal != NULL) {
 		keyspace_interleave(server->keys, BEFORE_APPEND);
 		server->hooks.reveal(server->hooks.publisher);
 	}
 	server->locks.effects = server_effects(server);
+	server->locks.mailed = server->published;
 	server->locks.kept = 0;
 	if (keyspace_locks_held(server->keys) > 0)
 		memory_settle(server);

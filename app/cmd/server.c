@@ -461,6 +461,7 @@ server_stop_others(struct server *server)
 		return;
 	if (server->hooks.stop_others != NULL)
 		server->hooks.stop_others(server->hooks.owner);
+	pubsub_catch_up(server);
 	server->stopped_others = true;
 	server_begin_barrier(server);
 }

@@ -190,6 +190,10 @@ serve_start_again(struct serve *serve, struct remote_call *p)
 	struct call *call = &p->calls[0];
 	p->bounced = false;
 	call_identify(serve->of.server, call);
+	if (p->client->parking == PARK_BARRIER && call->route == ROUTE_HERE) {
+		p->client->parking = PARK_NONE;
+		call->route = ROUTE_BARRIER;
+	}
 	if (is_killed(p) || serve->draining)
 		serve_return_unanswered(serve, p);
 	else if (call_is_paused(call, serve_pause_level(serve)))

@@ -109,6 +109,8 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 	bool full = false;
 	if (field_times_first(c) > now_ms)
 		return field_times_first(c);
+	if (server->expiring)
+		pubsub_catch_up(server);
 	keyspace_edit(server->keys, key);
 	struct feed_words words = feed_words_begin(server, (struct span[]){SPAN("HDEL"), name}, 2);
 	while (!full && removed < EXPIRED_PER_STEP &&
