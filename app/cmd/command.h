@@ -144,7 +144,7 @@ call_row(const struct call *call)
 }
 
 /*
- * Stops the other members in the middle of a command that turns out to need their keys. The rest of
+ * Stops the other members in the middle of a command that turns out to need a barrier. The rest of
  * the call runs as if inside a barrier.
  */
 void server_stop_others(struct server *server);

@@ -120,9 +120,8 @@ member_of_port(const struct server_group *group, unsigned slot)
 enum server_want {
 	SERVER_WANT_SHUTDOWN = 1,       /* SHUTDOWN: the node drains and exits */
 	SERVER_WANT_CONFIG_CHANGED = 2, /* CONFIG SET: tell the other lcores */
-	SERVER_WANT_CONFIG_REWRITE = 4,
-	SERVER_WANT_SWEEP = 8, /* some session has SESSION_CLOSE_NOW */
-	SERVER_WANT_WAKE = 16, /* other members have keys that expire sooner: wake them */
+	SERVER_WANT_SWEEP = 8,          /* some session has SESSION_CLOSE_NOW */
+	SERVER_WANT_WAKE = 16,          /* other members have keys that expire sooner: wake them */
 };
 
 struct traffic {                          /* bytes of clients and replication, without headers */

@@ -85,7 +85,7 @@ struct session {
 	uint8_t wait;             /* enum session_wait; written by session_set_wait() only */
 	const char *last_command; /* "config|get"; NULL: none */
 	uint64_t active_ms;
-	uint64_t commands, bytes_in, bytes_out;
+	uint64_t commands, bytes_in;
 	uint64_t input_buffered,
 		output_buffered;   /* bytes buffered for it, kept current by the connection layer */
 	struct watch *watches;     /* WATCH: a chain */

@@ -60,9 +60,6 @@ pause_writes(struct cluster_node *node, uint64_t until_ms)
 	hooks->pause(hooks->owner, until_ms);
 	if (until_ms == 0)
 		return;
-	/* The second fence makes sure that commands which one data lcore had mailed to another
-	 * before it paused have run, too. */
-	effects_ask_fence(node);
 	effects_ask_fence(node);
 	node->pause_fence = node->fence_asked;
 }

@@ -46,8 +46,8 @@ word_of(const struct cluster *c, uint16_t slot, uint32_t old)
 }
 
 /* True: the change needs no fence. Either the new word allows every write that the old one did, or,
- * from LOCAL to MIGRATING, only the lcore that serves the slot has to know: it answers ASK for
- * missing keys. */
+ * from LOCAL to MIGRATING, a command decides under the slot's lock whether its key is missing,
+ * and then answers ASK. */
 static bool
 keeps_all(uint32_t old, uint32_t new)
 {

@@ -247,7 +247,6 @@ ask_counts(struct control_calls *o, uint32_t slot)
 {
 	o->counting = true;
 	o->counts_known = false;
-	o->counts_missing = 1;
 	post(o, 1, MAIL_COUNT_KEYS, (uintptr_t)o->slot_keys, slot);
 }
 
@@ -532,8 +531,6 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 	} else if (mail->kind == MAIL_FENCED) {
 		take_fenced(control_calls, mail);
 	} else if (mail->kind == MAIL_COUNTED) {
-		if (--control_calls->counts_missing > 0)
-			return true;
 		control_calls->counting = false;
 		control_calls->counts_known = !control_calls->load_counts;
 		if (control_calls->load_counts)

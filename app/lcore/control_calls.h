@@ -89,7 +89,6 @@ struct control_calls {
 	uint64_t dropped_logged, dropped_logged_us;
 	uint64_t fence_seen[MAIL_LCORES_MAX]; /* the last fence that each data lcore answered */
 	bool counting;
-	unsigned counts_missing;
 	bool counts_known; /* slot_keys is valid for the call in front */
 	/* load_ended: the keys loaded at start must be counted; load_counts: that is under way */
 	bool load_ended, load_counts;
