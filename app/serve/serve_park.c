@@ -92,8 +92,9 @@ serve_retry_parked(struct serve *serve, uint64_t now_us)
 	     left > 0 && (client = TAILQ_FIRST(&serve->parked)) != NULL; left--) {
 		uint64_t waited_us = elapsed(client->parked_at_us, now_us);
 		bool urgent = waited_us >= URGENT_US;
+		bool killed = (client->session.flags & SESSION_CLOSE_NOW) != 0;
 		serve_unpark(serve, client);
-		if (all || client->parked_slot == LOCK_COUNT ||
+		if (all || killed || client->parked_slot == LOCK_COUNT ||
 		    keyspace_may_lock(server->keys, client->parked_slot, urgent)) {
 			retry(serve, client, urgent);
 			continue;

@@ -280,6 +280,7 @@ parked_client_may_be_killed(struct host *host)
 		leave(&c, &admin, IS_KILLED, park(&c, host, form, "SET " BUSY " late"));
 		expect_reply(&admin, "1");
 		pass(QUICK_US);
+		expect(c.closing || c.ended, "its connection stays while the slot is busy");
 		keep_busy(host, BUSY, false);
 		expect_parked(host, 0);
 		expect(clients_of(host) == 1, "it is still a client");
