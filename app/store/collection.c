@@ -96,9 +96,9 @@ collection_move_some(struct allocator *a, struct collection **moved, uint64_t *r
 		*moved = a->move(a, *moved, size_of(*moved));
 	struct collection *c = *moved;
 	uint64_t items = c->items.count, scores = c->type == VALUE_ZSET ? c->scores.count : 0;
-	for (; *rank<items + scores && * steps> 0; --*steps)
-		*rank = *rank < items ? tree_move_leaf(a, &c->items, *rank)
-				      : items + tree_move_leaf(a, &c->scores, *rank - items);
+	while (*steps > 0 && *rank < items + scores)
+		*rank = *rank < items ? tree_move_leaf(a, &c->items, *rank, steps)
+				      : items + tree_move_leaf(a, &c->scores, *rank - items, steps);
 	return *rank >= items + scores;
 }
 

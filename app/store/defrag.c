@@ -92,6 +92,17 @@ move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
 	end_change(t);
 }
 
+/* What was deleted during the pass may have left holes behind it, so that repeats it too. */
+static void
+end_pass(struct defrag *d, const struct keyspace *ks)
+{
+	size_t waste = waste_of(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
+	bool again = waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN);
+	*d = (struct defrag){.running = again,
+			     .waste = again || waste < d->waste ? waste : d->waste,
+			     .used = used};
+}
+
 static struct defrag_counters
 go_on(struct defrag *d, struct keyspace *ks, unsigned steps)
 {
@@ -103,8 +114,7 @@ go_on(struct defrag *d, struct keyspace *ks, unsigned steps)
 	}
 	struct defrag_counters step = d->step;
 	if (d->slot == SLOT_COUNT)
-		*d = (struct defrag){.running = waste_of(ks) < d->waste - d->waste / REPEAT_SHARE,
-				     .waste = waste_of(ks)};
+		end_pass(d, ks);
 	return step;
 }
 
@@ -117,7 +127,8 @@ defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
 		return step;
 	if (!d->running && is_due(d, ks, memory_is_short))
-		*d = (struct defrag){.running = true, .waste = waste_of(ks)};
+		*d = (struct defrag){
+			.running = true, .waste = waste_of(ks), .used = keyspace_used(ks)};
 	if (d->running)
 		step = go_on(d, ks, steps);
 	if (defrag_is_running(ks) != d->running)

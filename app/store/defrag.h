@@ -4,7 +4,7 @@
  * A pass visits all keys, in bounded steps. It begins when the waste, which is the allocator's
  * mapped less used bytes, has grown by a share of its memory since the last pass. So the work is in
  * proportion to what was deleted. Values that a snapshot, a reply or a copy refers to stay where
- * they are, and so do long elements of collections and the entries of streams.
+ * they are, and so do the long members of sorted sets and the consumer groups of streams.
  */
 #pragma once
 #include <stdbool.h>
@@ -21,6 +21,7 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
 	bool running;
 	struct defrag_counters step; /* of the last step */
 	size_t waste; /* at the start of the running pass, or the least since the last one */
+	size_t used;  /* at the start of the running pass */
 	/* The pass goes on here. If keys have changed meanwhile, it may miss some. */
 	uint32_t slot, bucket, entry;
 	uint64_t rank; /* in the entry's collection: collection_move_some() */

@@ -5,6 +5,8 @@
  *
  * E1  A volatile policy never chooses an entry that does not expire.
  * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.
+ * E3  The work of a choice is bounded. In a large slot where few keys have a TTL, a volatile policy
+ *     may therefore need several attempts.
  */
 #pragma once
 #include <stdbool.h>
@@ -52,7 +54,7 @@ struct evict_rule {
 };
 
 /* Returns the best victim without deleting it, and leaves its slot locked. Returns NULL if there is
- * none (E2). */
+ * none (E2, E3). */
 const struct entry *evict_choose(struct evict_pool *pool, struct keyspace *ks,
 				 const struct evict_rule *rule);
 /* Returns whether there is a key that the policy allows to be evicted. */

@@ -212,7 +212,8 @@ uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
 /* Returns whether there is a key, or one that expires. It needs no lock. */
 bool keyspace_has_keys(const struct keyspace *ks, bool expiring);
 /* Returns a random entry, or a random one that expires, and locks its slot. All have about the same
- * chance, and it may have expired. Returns NULL if there is none, or if the slots were busy. */
+ * chance, and it may have expired. Returns NULL if there is none, if the slots were busy, or if a
+ * bounded search has found none that expires. */
 const struct entry *keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng);
 /* Walks a slot from a random place, and returns the first key that has not expired at now_ms, or
  * NULL. It deletes nothing. */

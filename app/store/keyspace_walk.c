@@ -7,7 +7,8 @@
 
 /* Random buckets that are tried before a table is walked in order. */
 #define DRAWS_MAX    64u
-#define FAILURES_MAX 4u /* draws of busy slots before sampling gives up */
+#define WALK_MAX     256u /* buckets in which a key with a TTL is then looked for */
+#define FAILURES_MAX 4u   /* draws of busy slots before sampling gives up */
 
 static uint32_t
 reverse(uint32_t v)
@@ -110,12 +111,17 @@ random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 const struct entry *
 keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng)
 {
-	uint32_t slot = random_slot(ks, expiring, prng);
+	uint32_t held = ks->held_count, slot = random_slot(ks, expiring, prng);
 	if (slot == SLOT_COUNT)
 		return NULL;
 	const struct table *t = table_of(ks, slot);
 	const struct entry *e = NULL;
+	bool bounded = expiring && t->count - ks->shared->expires_in[slot] > WALK_MAX;
 	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
+		if (bounded && draws == DRAWS_MAX + WALK_MAX) {
+			keyspace_unlock(ks, held);
+			return NULL;
+		}
 		i = draws < DRAWS_MAX ? (uint32_t)prng_below(prng, used_buckets(t))
 				      : (i + 1) % used_buckets(t);
 		e = random_in_chain(bucket_at(t, i), expiring, prng);

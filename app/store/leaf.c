@@ -411,6 +411,31 @@ leaf_release_blobs(struct allocator *a, const struct tree_node *leaf)
 	return count;
 }
 
+/* at is where the leaf has the address of the blob, which may be NULL. */
+static bool
+move_blob(struct allocator *a, struct blob *blob, uint8_t *at)
+{
+	if (blob == NULL || references_are_shared(&blob->references))
+		return false;
+	void *moved = a->move(a, blob, blob_size(blob));
+	memcpy(at, &moved, sizeof(moved));
+	return true;
+}
+
+unsigned
+leaf_move_blobs(struct allocator *a, struct tree_node *leaf)
+{
+	unsigned count = 0;
+	struct leaf_walk w = {0};
+	for (size_t skip = 0; leaf->had_blobs && leaf_walk(leaf, &w); skip = w.skip) {
+		uint8_t *at = texts_at(leaf, leaf_lengths_at(leaf, w.next - 1), skip);
+		size_t name = w.item.name_blob != NULL ? sizeof(void *) : w.item.name.len;
+		count += move_blob(a, w.item.name_blob, at);
+		count += move_blob(a, w.item.value_blob, at + name);
+	}
+	return count;
+}
+
 void
 leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		 const struct blob **out)

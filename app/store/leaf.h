@@ -181,6 +181,8 @@ bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
 void leaf_ref_blobs(const struct tree_node *leaf);
 /* Drops a reference to each of them, and returns how many there were. */
 unsigned leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
+/* Offers the blobs that have no other reference to allocator.move, and returns their number. */
+unsigned leaf_move_blobs(struct allocator *a, struct tree_node *leaf);
 /* Writes the value blobs of count items to out, and prefetches them. All must be blobs. */
 void leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		      const struct blob **out);

@@ -881,18 +881,22 @@ tree_release(struct allocator *a, struct tree *t)
 }
 
 uint64_t
-tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank)
+tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *steps)
 {
 	struct child root = {.node = t->root, .items = t->count}, *at = &root;
 	uint64_t first = 0; /* the rank of the first item below at */
+	unsigned cost = 1;
 	while (at->node->references == 1) {
 		at->node = a->move(a, at->node, at->node->size);
-		if (at->node->level == 0)
+		if (at->node->level == 0) {
+			cost += leaf_move_blobs(a, at->node);
 			break;
+		}
 		for (at = children(at->node); first + at->items <= rank; at++)
 			first += at->items;
 	}
 	t->root = root.node;
+	*steps -= cost < *steps ? cost : *steps;
 	return first + at->items;
 }
 

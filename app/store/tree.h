@@ -103,9 +103,10 @@ struct tree tree_ref(const struct tree *t);
  * several nodes. Returns true if the tree is empty. */
 bool tree_release_some(struct allocator *a, struct tree *t, unsigned *steps);
 void tree_release(struct allocator *a, struct tree *t);
-/* Offers the leaf with this rank, and the nodes above it, to allocator.move, unless they have other
- * references. Returns the rank behind that leaf. The rank must be below t->count. */
-uint64_t tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank);
+/* Offers the leaf with this rank, its blobs and the nodes above it to allocator.move, unless they
+ * have other references. The leaf and each blob take one of *steps. Returns the rank behind that
+ * leaf. The rank must be below t->count. */
+uint64_t tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *steps);
 /* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. Visits
  * the whole tree. */
 size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs);
