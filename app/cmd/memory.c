@@ -280,7 +280,7 @@ make_room_below_limit(struct server *server, const struct call *call)
 
 /* Every write calls this. Usually there is no limit and memory has not run out, so that case is
  * tested first and costs no further call. */
-bool
+ALWAYS_INLINE bool
 memory_make_room(struct server *server, const struct call *call)
 {
 	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||

@@ -62,12 +62,15 @@ static ALWAYS_INLINE UNLOCKED bool
 find_bucket(const struct keyspace *ks, const struct key *key, struct wanted *w, bool shared)
 {
 	const struct table *t = &ks->tables[key->slot];
-	w->table = t;
-	w->version = shared ? version_of(t) : 0;
+	if (shared) {
+		w->table = t;
+		w->version = version_of(t);
+	}
 	w->tag = tag_of(key->hash);
 	const struct table seen = {.split = t->split, .level = t->level};
 	struct bucket *first = t->first, *const *segments = t->segments;
-	if (t->count == 0 || (w->version & STATE_CHANGING) != 0 || !is_current(w, shared))
+	if (t->count == 0 || (shared && (w->version & STATE_CHANGING) != 0) ||
+	    !is_current(w, shared))
 		return false;
 	uint32_t index = bucket_index(&seen, key->hash);
 	if (index < ARRAY_MAX) {
@@ -109,25 +112,25 @@ read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, 
 {
 	size_t left = 0;
 	for (size_t i = 0; i < count; i++) {
-		struct wanted w = wanted[i];
+		const struct wanted *w = &wanted[i];
 		struct bucket head; /* only its tags and count */
-		__builtin_memcpy(&head, w.bucket, offsetof(struct bucket, at));
-		if (!is_current(&w, shared))
+		__builtin_memcpy(&head, w->bucket, offsetof(struct bucket, at));
+		if (!is_current(w, shared))
 			continue;
-		uint64_t places = places_of_tag(&head, w.tag);
+		uint64_t places = places_of_tag(&head, w->tag);
 		if (places == 0 && head.count != BUCKET_CHAINED)
 			continue;
 		const void *next =
-			w.bucket->at[places != 0 ? first_place(places) : BUCKET_ENTRIES - 1];
-		if (!is_current(&w, shared))
+			w->bucket->at[places != 0 ? first_place(places) : BUCKET_ENTRIES - 1];
+		if (!is_current(w, shared))
 			continue;
 		if (places != 0) {
-			prefetch_entry(next, shared && w.writes);
+			prefetch_entry(next, shared && w->writes);
 			entries[(*found)++] = next;
 		} else {
 			__builtin_prefetch(next);
-			w.bucket = next;
-			wanted[left++] = w;
+			wanted[left] = *w;
+			wanted[left++].bucket = next;
 		}
 	}
 	return left;
@@ -155,7 +158,9 @@ prefetch_group(const struct keyspace *ks, const struct key *const *keys, size_t 
 		if (!find_bucket(ks, keys[i], &wanted[left], shared))
 			continue;
 		__builtin_prefetch(wanted[left].bucket);
-		wanted[left++].writes = (writes >> i & 1) != 0;
+		if (shared)
+			wanted[left].writes = (writes >> i & 1) != 0;
+		left++;
 	}
 	while (left > 0) {
 		if (shared)

@@ -82,14 +82,15 @@ static bool
 take_pair(struct span word, struct span value, unsigned allowed, struct set_options *o)
 {
 	struct value_condition before = o->condition;
-	if ((allowed & SET_IF) && value_condition_parse(word, value, &o->condition)) {
+	bool is_unit = is_expiry_unit(word);
+	if (!is_unit && (allowed & SET_IF) && value_condition_parse(word, value, &o->condition)) {
 		bool same = before.negated == o->condition.negated &&
 			    before.by_digest == o->condition.by_digest;
 		bool conflicts = (o->flags & (SET_NX | SET_XX)) || ((o->flags & SET_IF) && !same);
 		o->flags |= SET_IF;
 		return !conflicts;
 	}
-	if (!is_expiry_unit(word) || (o->flags & (SET_KEEPTTL | SET_PERSIST)) ||
+	if (!is_unit || (o->flags & (SET_KEEPTTL | SET_PERSIST)) ||
 	    ((o->flags & SET_EXPIRE) && !is_same_word(word, o->unit)))
 		return false;
 	o->flags |= SET_EXPIRE;
