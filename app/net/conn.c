@@ -259,10 +259,10 @@ uint32_t
 conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 {
 	struct copy_stream stream = {.to = to};
-	uint32_t count = (uint32_t)RTE_MIN(room, conn->rx_bytes), done = 0;
-	for (struct rte_mbuf *m = conn->rx_first, *next; done < count; m = next) {
-		uint32_t len = RTE_MIN(count - done, m->data_len);
-		next = chunk_of(m)->next;
+	uint32_t done = 0;
+	while (conn->rx_first != NULL && done < room) {
+		struct rte_mbuf *m = conn->rx_first, *next = chunk_of(m)->next;
+		uint32_t len = (uint32_t)RTE_MIN(room - done, m->data_len);
 		if (next != NULL) {
 			const uint8_t *at = rte_pktmbuf_mtod(next, const uint8_t *);
 			prefetch_to_read(at, at + RTE_MIN(next->data_len, SEGMENT_PREFETCH_MAX));
@@ -272,11 +272,11 @@ conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 		else
 			rte_memcpy(to + done, rte_pktmbuf_mtod(m, const uint8_t *), len);
 		done += len;
+		conn_consume(conn, len);
 	}
 	if (streaming)
 		copy_stream_end(&stream);
-	conn_consume(conn, count);
-	return count;
+	return done;
 }
 
 void
