@@ -108,8 +108,6 @@ struct server {
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
 	struct refusal_counters refusals;
 	struct evict_pool victims;
-	/* memory.h V8: the size that is needed, and the bytes that may still be evicted for it. */
-	size_t range_size, range_credit;
 };
 
 /* Works as call_identify_alone(), for a command of a running script. If its key is the script's

@@ -173,6 +173,8 @@ struct command {
 	/* Chooses the scope of a SCOPE_WORDS command from its arguments. */
 	enum command_scope (*scope_of)(const struct server *server, const struct call *call);
 	const struct gather *gather; /* of SCOPE_GATHER */
+	/* Returns the end of the bytes that it writes into a string of len bytes (room.h). */
+	uint64_t (*string_end)(const struct call *call, size_t len);
 
 	/* The remaining fields are read only by COMMAND, MONITOR and SLOWLOG. */
 	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: nothing is secret */

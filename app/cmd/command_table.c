@@ -10,6 +10,7 @@
  */
 #include "app/cmd/command.h"
 #include "app/cmd/private_words.h"
+#include "app/cmd/room.h"
 #include "app/cmd/scope.h"
 #include "app/cmd/scripts.h"
 
@@ -83,6 +84,7 @@ const struct command command_table[] = {
 	 .is_private = acl_word_is_private,
 	 ABOUT("6.0.0", "server", "@slow", "Shows users and what they may do")},
 	{"append", cmd_append, 3, W | M | F, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 .string_end = room_end_of_append,
 	 EVENT(NAMED, STRING, "append"),
 	 ABOUT("2.0.0", "string", "@write @string @fast", "Adds bytes to the end of a string")},
 	{"asking", cmd_asking, 1, F, SCOPE_CONN, .traits = TRAIT_KEEPS_ASKING,
@@ -100,6 +102,7 @@ const struct command command_table[] = {
 	{"bitcount", cmd_bitcount, -2, R, SCOPE_SLOT, KEY(RO | ACCESS),
 	 ABOUT("2.6.0", "bitmap", "@read @bitmap @slow", "Counts the one bits of a string")},
 	{"bitfield", cmd_bitfield, -2, W | M, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE | VARIABLE),
+	 .string_end = room_end_of_bitfield,
 	 .key_flags = bitfield_key_flags, FEED(SAME), EVENT(NAMED, STRING, "setbit"),
 	 ABOUT("3.2.0", "bitmap", "@write @bitmap @slow",
 	       "Reads, sets and adds integers of any width inside a string")},
@@ -632,6 +635,7 @@ const struct command command_table[] = {
 	 .traits = TRAIT_READS_BY_GET | TRAIT_BRIEF,
 	 ABOUT("1.0.0", "string", "@write @string @slow", "Sets a string, whatever was there")},
 	{"setbit", cmd_setbit, 4, W | M, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE), FEED(SAME),
+	 .string_end = room_end_of_setbit,
 	 EVENT(NAMED, STRING, "setbit"),
 	 ABOUT("2.2.0", "bitmap", "@write @bitmap @slow", "Sets one bit of a string")},
 	{"setex", cmd_setex, 4, W | M, SCOPE_SLOT, KEY(OW | UPDATE), FEED(STRING),
@@ -644,6 +648,7 @@ const struct command command_table[] = {
 	 ABOUT("1.0.0", "string", "@write @string @fast",
 	       "Sets a string if the key does not exist")},
 	{"setrange", cmd_setrange, 4, W | M, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 .string_end = room_end_of_setrange,
 	 EVENT(NAMED, STRING, "setrange"),
 	 ABOUT("2.2.0", "string", "@write @string @slow", "Overwrites a part of a string")},
 	{"shutdown", cmd_shutdown, -1, A | N | LS | B | X, SCOPE_STILL,

@@ -2,6 +2,7 @@
 #include "app/cmd/memory.h"
 
 #include "app/cmd/command.h"
+#include "app/cmd/room.h"
 #include "app/cmd/scripts.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -14,10 +15,13 @@
 #define CALL_MOVES_MAX      16384u
 #define PASS_SHARE          128u /* a pass ends before writes have brought 1/128 of the memory */
 #define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
-#define RANGE_SIZE_MIN      16384u
-#define RANGE_SIZE_SHARE    32u  /* no room is made for more than 1/32 of the memory at once */
-#define RANGE_CREDIT_SHARE  16u  /* one range may cost 1/16 of the memory */
-#define RANGE_STEP_COST     256u /* the least credit that a step takes, so that it ends */
+/* V8 */
+#define ROOM_UNCHECKED    (UINT64_C(1) << 20) /* the headroom has so much */
+#define ROOM_SHARE        4u   /* nothing is evicted for more than 1/4 of the keys' memory */
+#define ROOM_COST_FACTOR  64u  /* bytes that may be evicted for each that is needed */
+#define ROOM_STEP_COST    64u  /* the least that a step counts as */
+#define ROOM_STEP_MOVES   16u  /* steps of defrag_step() */
+#define ROOM_FAILURES_MAX 256u /* attempts in a row that find slots busy */
 
 uint64_t
 memory_used(const struct server *server)
@@ -202,10 +206,11 @@ release_for_call(struct server *server)
 }
 
 static void
-move_some(struct server *server, unsigned steps)
+move_some(struct server *server, bool memory_is_short, unsigned steps)
 {
-	struct defrag_counters keys =
-		defrag_step(server->keys, allocator_lack(server->data) > 0, steps);
+	if (server->in_script)
+		return;
+	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
 	server->counters.moved_keys += keys.moved;
 	server->counters.kept_keys += keys.kept;
 }
@@ -218,64 +223,145 @@ move_for_call(struct server *server, const struct call *call)
 	uint64_t pass_bytes = mapped_bytes(server) / PASS_SHARE + 1;
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
-	if (!server->in_script)
-		move_some(server, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
+	move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
 }
 
-/* Returns the allocation that the call's longest argument needs, or 0 if a slab can hold it. */
-static size_t
-range_for(const struct call *call)
+/* V8: the ranges of one call are all allocated, to see that they exist side by side. */
+struct room {
+	struct server *server;
+	struct allocator *allocator;
+	struct piece {
+		struct piece *next;
+		size_t size;
+	} * pieces;
+	uint64_t bytes, credit; /* that are needed; that may still be freed for them */
+	bool evicts;
+};
+
+static bool
+count_piece(void *owner, size_t size)
 {
-	size_t longest = 0;
-	for (uint32_t i = 1; i < call->argc; i++)
-		longest = call->argv[i].len > longest ? call->argv[i].len : longest;
-	return longest >= RANGE_SIZE_MIN ? sizeof(struct blob) + longest : 0;
+	((struct room *)owner)->bytes += size;
+	return true;
 }
 
-/* V8 */
-static void
-make_range(struct server *server, const struct call *call)
+/* Frees a little memory, at the cost of the room's credit. Returns false if it could not. */
+static bool
+free_for_room(struct room *room)
 {
-	struct allocator *a = server->data;
-	server->was_short |= a->refused > 0;
-	size_t size = server->was_short ? range_for(call) : 0;
-	size = a->refused > size ? a->refused : size;
-	if (size > 0 && size <= mapped_bytes(server) / RANGE_SIZE_SHARE) {
-		server->range_size = size;
-		server->range_credit = mapped_bytes(server) / RANGE_CREDIT_SHARE;
+	struct server *server = room->server;
+	size_t before = server->data->used;
+	bool freed = room->evicts ? evict_one(server)
+				  : !keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
+	int64_t bytes = (int64_t)(before - server->data->used);
+	uint64_t cost = bytes > ROOM_STEP_COST ? (uint64_t)bytes : ROOM_STEP_COST;
+	room->credit -= cost < room->credit ? cost : room->credit;
+	move_some(server, true, ROOM_STEP_MOVES);
+	memory_trim(server);
+	return freed;
+}
+
+static bool
+take_piece(void *owner, size_t size)
+{
+	struct room *room = owner;
+	struct allocator *a = room->allocator;
+	struct piece *piece;
+	for (unsigned failures = 0; (piece = a->alloc(a, size)) == NULL;) {
+		room->server->was_short = true;
+		if (room->credit == 0 || failures == ROOM_FAILURES_MAX)
+			return false;
+		failures = free_for_room(room) ? 0 : failures + 1;
 	}
-	if (server->config.maxmemory_policy == EVICT_NOTHING || is_exempt(server) ||
-	    server->writes_paused)
-		server->range_credit = 0;
-	bool more = true;
-	for (unsigned n = 0; more && n < EVICT_TURN_MAX && server->range_credit > 0; n++) {
-		size_t before = a->used;
-		void *at = a->alloc(a, server->range_size);
-		a->release(a, at, server->range_size);
-		more = at == NULL && evict_one(server);
-		size_t cost = RANGE_STEP_COST + (before > a->used ? before - a->used : 0);
-		server->range_credit -= cost < server->range_credit ? cost : server->range_credit;
+	*piece = (struct piece){room->pieces, size};
+	room->pieces = piece;
+	return true;
+}
+
+static void
+release_pieces(struct room *room)
+{
+	struct allocator *a = room->allocator;
+	while (room->pieces != NULL) {
+		struct piece *piece = room->pieces;
+		room->pieces = piece->next;
+		a->release(a, piece, piece->size);
 	}
 	a->refused = 0;
 }
 
-static NOINLINE bool
-make_room_below_limit(struct server *server, const struct call *call)
+static void
+grant_credit(struct room *room)
 {
-	make_range(server, call);
+	room->credit = room->bytes * ROOM_COST_FACTOR;
+	room->evicts = room->bytes <= mapped_bytes(room->server) / ROOM_SHARE;
+}
+
+/* Frees a range for the request that the allocator has last refused. Returns false if it cannot. */
+static bool
+make_room_for_refused(struct server *server, struct allocator *a)
+{
+	struct room room = {.server = server, .allocator = a, .bytes = a->refused};
+	server->was_short = true;
+	grant_credit(&room);
+	bool found = room.bytes >= sizeof(struct piece) && take_piece(&room, room.bytes);
+	release_pieces(&room);
+	return found;
+}
+
+bool
+memory_make_room_for_input(struct server *server)
+{
+	if (is_exempt(server) || server->writes_paused)
+		return false;
+	bool found = make_room_for_refused(server, server->allocator);
+	server_unlock(server);
+	return found;
+}
+
+static bool
+has_room(struct server *server, const struct call *call)
+{
+	struct room room = {.server = server, .allocator = server->data};
+	room_visit(server, call, count_piece, &room);
+	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED))
+		return true;
+	grant_credit(&room);
+	bool found = room_visit(server, call, take_piece, &room);
+	release_pieces(&room);
+	return found || room_may_grow_in_place(call);
+}
+
+/* Returns false for most calls that need no range, and costs less than has_room(). */
+static ALWAYS_INLINE bool
+may_need_room(const struct server *server, const struct call *call)
+{
+	if (call->command->traits & TRAIT_RUNS_QUEUE)
+		return true;
+	if (!server->was_short)
+		return argument_bytes(call) >= ROOM_UNCHECKED;
+	return argument_bytes(call) >= ROOM_PIECE_MIN || room_may_grow_in_place(call);
+}
+
+static NOINLINE bool
+make_room(struct server *server, const struct call *call)
+{
 	if (allocator_lack(server->data) > 0)
 		move_for_call(server, call);
-	if (!is_over(server))
+	bool over = is_over(server), refused = server->data->refused > 0;
+	bool needs_room = refused || may_need_room(server, call);
+	if ((!over && !needs_room) || is_exempt(server) || server->writes_paused) /* V5 */
 		return true;
-	bool from_primary = (call->session->flags & SESSION_PRIMARY) != 0;
-	if (is_exempt(server) || server->writes_paused) /* V5 */
-		return true;
-	if (server->config.maxmemory_policy == EVICT_NOTHING)
-		return release_for_call(server) || from_primary;
-	uint64_t started = server_ticks(server);
-	bool made = evict_for_call(server, call);
-	latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
-	return made || from_primary;
+	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
+	bool made = !over || (server->config.maxmemory_policy == EVICT_NOTHING
+				      ? release_for_call(server)
+				      : evict_for_call(server, call));
+	if (refused) /* room.h could not predict it, and its client is likely to try again */
+		make_room_for_refused(server, server->data);
+	made = made && (!needs_room || has_room(server, call));
+	if (server->counters.evicted_keys != evicted)
+		latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
+	return made || (call->session->flags & SESSION_PRIMARY) != 0;
 }
 
 /* Every write calls this. Usually there is no limit and memory has not run out, so that case is
@@ -285,7 +371,7 @@ memory_make_room(struct server *server, const struct call *call)
 {
 	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
 		       server->data->refused > 0 || server->was_short;
-	return !limited || make_room_below_limit(server, call);
+	return (!limited && !may_need_room(server, call)) || make_room(server, call);
 }
 
 void
@@ -323,7 +409,7 @@ memory_tick(struct server *server)
 {
 	bool evicts = server->config.maxmemory_policy != EVICT_NOTHING && !is_exempt(server) &&
 		      !server->writes_paused;
-	move_some(server, TURN_MOVES);
+	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	bool over = is_over(server); /* and settles the budget, for the peak */
 	note_excess(server, over);
 	server->over = over && evicts;

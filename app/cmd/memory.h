@@ -19,9 +19,9 @@
  *     Evicting to make room for it would only keep more. Lua's heap is not counted either.
  * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
  *     maxmemory, with the same policy. It ends when pages are free again.
- * V8  Free pages may be plenty, but all in ranges too short for today's values. So once memory has
- *     run out, a write evicts until there is a range for its longest argument, or for the
- *     allocation that was last refused.
+ * V8  Free pages may be too few for a call, or all in ranges too short. So a write, an EXEC or a
+ *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole. It
+ *     evicts at most 64 times those bytes. The ranges are not held while the call runs.
  */
 #pragma once
 #include <stdbool.h>
@@ -43,6 +43,9 @@ uint64_t memory_not_counted(const struct server *server);
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
+/* Evicts keys for a request whose buffer could not grow. Returns true if it is worth trying again.
+ * Call it between commands. */
+bool memory_make_room_for_input(struct server *server);
 /* Deletes all keys at once; their memory is freed in steps. Call it inside a barrier. */
 void memory_flush(struct server *server);
 /* Lets the allocators give back what they cache. Call it when deleted data has been freed. */

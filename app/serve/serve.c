@@ -12,6 +12,7 @@
 
 #include "app/client/places.h"
 #include "app/cmd/command.h"
+#include "app/cmd/memory.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
@@ -412,7 +413,8 @@ pump_step(struct serve *serve, struct client *client)
 		serve_run_group(serve);
 		if (conn_unread(client->conn) == 0 || client->parking == PARK_WAITS)
 			return false;
-		if (client_collect(client, command.want, config->client_query_buffer_limit))
+		if (client_collect(client, command.want, config->client_query_buffer_limit) ||
+		    (!client->beyond_limit && memory_make_room_for_input(serve->of.server)))
 			return true;
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return false;

@@ -1,9 +1,12 @@
 """A maxmemory beyond what EAL has: with a policy old keys go when memory runs out, and writes go on."""
+import contextlib
+
 import pytest
 import redis
 
-from lab import Node, check
+from lab import NODE_IP, PORT, Connection, Node, Refusal, check, fields, shape, wait_until
 
+MB = 1 << 20
 VALUE = b"x" * 1000
 BATCH, BATCHES = 1000, 300  # three times what fits
 REFUSED_MAX = 1000          # those that find the end of the memory
@@ -24,3 +27,92 @@ def test_keys_are_evicted_when_memory_ends_below_maxmemory():
         check(evicted > BATCH * BATCHES // 3, f"evicted_keys {evicted}, {refused} writes refused")
         check(refused <= REFUSED_MAX and last == 0, f"{refused} writes were refused, {last} of the last {BATCH}")
     print(f"memory ran out below maxmemory: {evicted} keys evicted, {refused} of {BATCH * BATCHES} writes refused")
+
+
+def fill(client, value):
+    """Write until a key is evicted or a write is refused, and return the number of writes."""
+    count = max(1, 500000 // len(value))
+    for batch in range(2000):
+        client.send(*(("SET", f"old:{batch}:{i}", value) for i in range(count)))
+        replies = {client.receive() for _ in range(count)}
+        if replies != {b"OK"} or fields(client.call("INFO", "stats"))["evicted_keys"] != "0":
+            return (batch + 1) * count
+    pytest.fail("memory did not end")
+
+
+@contextlib.contextmanager
+def small_node(policy):
+    with Node("--maxclients", "100", "--maxmemory-policy", policy,
+              memory=210 + 30 * shape().data_lcores), Connection((NODE_IP, PORT), 60) as client:
+        yield client
+
+
+def counted_write(client, *commands):
+    """Run the commands in a transaction that also counts itself. Return the reply to EXEC."""
+    client.send(("MULTI",), ("INCR", "count"), *commands, ("EXEC",))
+    return [client.receive() for _ in range(len(commands) + 3)][-1]
+
+
+def is_whole(reply):
+    return isinstance(reply, list) and not any(isinstance(part, Refusal) for part in reply)
+
+
+LONG_WRITES = (
+    lambda key: [("SETRANGE", key, 3 * MB, "x")],
+    lambda key: [("SETBIT", key, 8 * 3 * MB, 1)],
+    lambda key: [("BITFIELD", key, "GET", "u8", 0, "SET", "u32", f"#{3 * MB // 4}", 1)],
+    lambda key: [("APPEND", key, 1000 * VALUE)] * 2,
+    lambda key: [("SET", f"{key}:{i}", 700 * VALUE) for i in range(4)],
+    lambda key: [("RPUSH", key, *[VALUE] * 100)] * 20,
+    lambda key: [("EVAL", "return redis.call('set', KEYS[1], ARGV[1])", 1, key, 2000 * VALUE)],
+)
+
+
+@pytest.mark.shapes("three")
+def test_a_transaction_that_does_not_fit_is_refused_whole():
+    with small_node("noeviction") as client:
+        reply = counted_write(client, ("SETRANGE", "long", 400 * MB, "x"))
+        assert isinstance(reply, Refusal) and reply.kind == "EXECABORT" and "OOM" in str(reply)
+        assert client.call("DBSIZE") == 0
+        assert is_whole(counted_write(client, *[("SETBIT", "bits", 8 * 3 * MB, 1)] * 500))
+
+
+@pytest.mark.long
+@pytest.mark.shapes("three")
+def test_transactions_stay_whole_where_all_holes_are_too_short():
+    with small_node("noeviction") as client:
+        fill(client, 100 * VALUE)
+        client.call("DEL", *sorted(client.call("KEYS", "*"))[::2])
+        replies = [counted_write(client, *LONG_WRITES[i % len(LONG_WRITES)](f"new:{i}"))
+                   for i in range(35)]
+        refused = [reply for reply in replies if not is_whole(reply)]
+        assert refused and all(isinstance(reply, Refusal) for reply in refused), refused
+        assert int(client.call("GET", "count") or 0) == len(replies) - len(refused)
+
+
+@pytest.mark.long
+@pytest.mark.shapes("three")
+def test_a_full_cache_evicts_for_long_values_and_transactions():
+    with small_node("allkeys-lru") as client:
+        size = fill(client, 10 * VALUE) * 10 * len(VALUE)
+        for i in range(2 * len(LONG_WRITES)):
+            reply = counted_write(client, *LONG_WRITES[i % len(LONG_WRITES)](f"new:{i}"))
+            assert is_whole(reply), (i, reply)
+        for i in range(10):
+            assert client.call("SET", f"long:{i}", b"x" * (size // 16)) == b"OK"
+        keys = client.call("DBSIZE")
+        with pytest.raises(Refusal, match="OOM"):
+            client.call("SETRANGE", "too long", 400 * MB, "x")
+        assert client.call("SET", "short", 1) == b"OK" and client.call("DBSIZE") >= keys - 2
+
+
+@pytest.mark.shapes("three")
+def test_few_keys_with_a_ttl_are_found_in_a_large_slot():
+    with Node("--maxmemory-policy", "volatile-lru") as node:
+        r = node.redis()
+        r.eval("for i = 1, 50000 do redis.call('set', '{tag}' .. i, i) end", 0)
+        for i in range(5):
+            r.set(f"{{tag}}expires{i}", VALUE, ex=10000)
+        r.config_set("maxmemory", 1)
+        wait_until(lambda: r.info("stats")["evicted_keys"] == 5, "the keys with a TTL are evicted")
+        assert r.dbsize() == 50000
