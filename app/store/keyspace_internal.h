@@ -125,9 +125,9 @@ table_of(const struct keyspace *ks, uint32_t slot)
 /* Orders accesses to buckets against those to the version. ThreadSanitizer has no fences, and does
  * not see the prefetcher. */
 #ifdef __SANITIZE_THREAD__
-#define version_fence(order) atomic_signal_fence(order)
+#define VERSION_FENCE(order) atomic_signal_fence(order)
 #else
-#define version_fence(order) atomic_thread_fence(order)
+#define VERSION_FENCE(order) atomic_thread_fence(order)
 #endif
 
 /* These two enclose every change of a table's buckets, other than replacing an entry in its place.
@@ -136,7 +136,7 @@ static inline void
 begin_change(struct table *t)
 {
 	atomic_store_explicit(&t->state, state_of(t) + STATE_CHANGING, memory_order_relaxed);
-	version_fence(memory_order_release);
+	VERSION_FENCE(memory_order_release);
 }
 
 static inline void

@@ -53,7 +53,7 @@ is_current(const struct wanted *w, bool shared)
 {
 	if (!shared)
 		return true;
-	version_fence(memory_order_acquire);
+	VERSION_FENCE(memory_order_acquire);
 	return version_of(w->table) == w->version;
 }
 
