@@ -137,7 +137,7 @@ START_TEST(a_transaction_needs_the_barrier_if_one_of_its_commands_does)
 		enum call_route route;
 	} rows[] = {
 		{"SET foo 1", "SET bar 1", ROUTE_HERE   },
-                {"PING",      "DBSIZE",    ROUTE_HERE   },
+                {"PING",      "DBSIZE",    ROUTE_BARRIER},
 		{"KEYS x",    "PING",      ROUTE_BARRIER},
                 {"PING",      "SCAN 0",    ROUTE_BARRIER},
 		{"INFO",      "PING",      ROUTE_BARRIER},
