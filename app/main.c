@@ -241,7 +241,7 @@ run_node(struct process *process, struct config *config, struct service *service
 		node->service = service;
 		service_started(service);
 		status = node_run(node);
-		process->shutdown_words = node->repl->shutdown.words;
+		process->shutdown_words = node->persist->shutdown.words;
 		inspect_close();
 		telemetry_close();
 	}

@@ -104,13 +104,14 @@ struct server_hooks {
 	 * Starts a save, inside a barrier, or schedules it and sets *later. Returns NULL or the
 	 * error.
 	 */
-	const char *(*save)(void *replication, enum save_how how, bool *later);
+	const char *(*save)(void *persistence, enum save_how how, bool *later);
 	/* Starts or aborts a shutdown, inside a barrier; words has bits of enum shutdown_word.
 	 * Returns NULL or the error. If it has started, the client waits (WAIT_SHUTDOWN). */
-	const char *(*shutdown)(void *replication, unsigned words);
+	const char *(*shutdown)(void *persistence, unsigned words);
+	void *persistence; /* struct persist_lcore */
 	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);
-	uint64_t (*saved_at_s)(const void *replication); /* LASTSAVE: Unix time */
+	uint64_t (*saved_at_s)(const void *persistence); /* LASTSAVE: Unix time */
 	void (*forget_syncs)(void *replication);         /* CONFIG RESETSTAT, inside a barrier */
 	/* CLIENT KILL has hit a replica of this server. It no longer counts from here on. */
 	void (*replica_killed)(void *replication, struct session *session);

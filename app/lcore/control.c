@@ -105,7 +105,7 @@ read_signals(struct local_node *node, int fd)
 static void
 log_departure(struct local_node *node)
 {
-	uint64_t event = atomic_load_explicit(&node->repl->shutdown.event, memory_order_relaxed);
+	uint64_t event = atomic_load_explicit(&node->persist->shutdown.event, memory_order_relaxed);
 	if (event == node->shutdown_logged)
 		return;
 	node->shutdown_logged = event;
@@ -154,7 +154,7 @@ control_ready(const struct local_node *node)
 static void
 end_loading(struct local_node *node)
 {
-	const struct rdb_load *load = &node->repl->load;
+	const struct rdb_load *load = &node->persist->load;
 	if (load->error[0] != '\0') {
 		log_warning("%s", load->error);
 		node->failed = true;

@@ -166,7 +166,8 @@ hook_outages(void *owner, uint64_t now_ms, uint64_t stall_ms)
 			outages |= OUTAGE_STALLED;
 	if ((atomic_load(&o->repl->group->closed) & GROUP_LOADING) != 0)
 		outages |= OUTAGE_LOADING;
-	if (atomic_load(&o->repl->shutdown.event) % SHUTDOWN_EVENT_COUNT == SHUTDOWN_EVENT_SAVING)
+	if (atomic_load(&o->repl->persist->shutdown.event) % SHUTDOWN_EVENT_COUNT ==
+	    SHUTDOWN_EVENT_SAVING)
 		outages |= OUTAGE_LAST_SAVE;
 	return outages;
 }

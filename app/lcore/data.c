@@ -1,7 +1,6 @@
 /* app/lcore/data.c - the poll loop. Read data_turn() first: the functions above it are its
  * steps. */
 #include "app/lcore/data.h"
-#include "app/repl/snapshot.h"
 #include "app/repl/sync.h"
 
 #include <rte_cycles.h>
@@ -169,7 +168,7 @@ on_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
 		serve_mail(&d->serve, mail);
 	else if (control_requests_mail(d, mail, now_us))
 		return;
-	else if (d->repl.node != NULL)
+	else if (d->repl.node != NULL && !persist_mail(&d->persist, mail))
 		repl_mail(&d->repl, mail);
 }
 
@@ -425,10 +424,11 @@ static void
 wake_logger(struct data_lcore *d)
 {
 	uint32_t written = atomic_load_explicit(&d->notes.written, memory_order_relaxed);
-	if (likely(written == d->notes_announced && !d->repl.wakes_control))
+	if (likely(written == d->notes_announced && !d->repl.wakes_control &&
+		   !d->persist.wakes_control))
 		return;
 	d->notes_announced = written;
-	d->repl.wakes_control = false;
+	d->repl.wakes_control = d->persist.wakes_control = false;
 	if (d->repl.node != NULL && d->repl.node->control_idle != NULL)
 		idle_wake(d->repl.node->control_idle);
 }
@@ -513,6 +513,7 @@ next_at(const struct data_lcore *d, uint64_t now_us)
 			 d->tx_impair != NULL ? impair_next_at(d->tx_impair) : UINT64_MAX,
 			 drain_next_at(d, now_us),
 			 serve_next_at(&d->serve),
+			 d->persist.node != NULL ? persist_next_at(&d->persist) : UINT64_MAX,
 			 d->repl.node != NULL ? repl_next_at(&d->repl) : UINT64_MAX};
 	uint64_t first = UINT64_MAX;
 	for (unsigned i = 0; i < sizeof(at) / sizeof(at[0]); i++)
@@ -528,10 +529,8 @@ work_is_waiting(void *data_lcore)
 	return mail_waiting(d->mailboxes, d->index) || wire_waiting(d->wire, d->index) ||
 	       barrier_is_asked(d->serve.of.barrier) || serve_wait_is_over(&d->serve) ||
 	       serve_cork_is_over(&d->serve) || replica_can_send(&d->repl) ||
-	       control_requests_acked(d) || !snapshot_waits(&d->repl) ||
-	       server_next_at(d->server) < d->sleeps_until_us ||
-	       (d->index == 1 &&
-		(rdb_file_waiting(&d->repl.node->file) || disk_waiting(d->repl.node->pieces.disk)));
+	       control_requests_acked(d) || persist_has_work(&d->persist) ||
+	       server_next_at(d->server) < d->sleeps_until_us;
 }
 
 static void
@@ -559,7 +558,7 @@ account_snapshot(struct data_lcore *d, uint64_t cycles)
 	uint64_t own = cycles - (wire - d->wire_cycles), limit = rte_get_tsc_hz() * 16 / 1000000;
 	unsigned step = 0;
 	bool first = d->wire_cycles == 0;
-	d->wire_cycles = d->repl.share != NULL ? wire : 0;
+	d->wire_cycles = d->persist.share != NULL ? wire : 0;
 	if (first || (own >= d->long_cycles && !preempt_none()))
 		return;
 	for (; step + 1 < DATA_STEPS && own >= limit; limit *= 2)
@@ -588,7 +587,7 @@ account(struct data_lcore *d, uint64_t started, uint64_t in_driver, bool busy)
 {
 	uint64_t cycles = rte_rdtsc() - started;
 	counter_add(&d->counters.turns, 1);
-	if (unlikely(d->repl.share != NULL || d->wire_cycles != 0))
+	if (unlikely(d->persist.share != NULL || d->wire_cycles != 0))
 		account_snapshot(d, cycles);
 	counter_add(busy ? &d->counters.busy_cycles : &d->counters.idle_cycles, cycles);
 	if (unlikely(busy && cycles >= d->long_cycles))
@@ -611,8 +610,11 @@ data_turn(struct data_lcore *d)
 	work += serve_settle(&d->serve, now_us);
 	work += meet(d, now_us);
 	work += boundary(d);
-	if (d->repl.node != NULL)
-		work += repl_turn(&d->repl, now_us);
+	if (d->repl.node != NULL) {
+		repl_begin_turn(&d->repl, now_us);
+		work += persist_turn(&d->persist, now_us);
+		work += repl_turn(&d->repl);
+	}
 	serve_flush_listeners(&d->serve, now_us);
 	wake_logger(d);
 	if (work > 0) /* TCP's timestamps must not fall behind those sent during a long script */

@@ -26,6 +26,7 @@
 #include "app/lcore/wire.h"
 #include "app/net/impair.h"
 #include "app/net/stack.h"
+#include "app/repl/persist.h"
 #include "app/repl/repl.h"
 #include "app/serve/serve.h"
 #include "app/store/allocator.h"
@@ -87,6 +88,7 @@ struct data_lcore {
 	struct mail late_mails[DATA_LATE_MAILS]; /* mail that came during a long script */
 	unsigned late_count;
 	struct control_requests control_requests;
+	struct persist_lcore persist;
 	struct repl_lcore repl;
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */

@@ -122,23 +122,23 @@ call_replication(void *repl_lcore, struct call *call, struct resp_writer *w)
 
 /* Called inside a barrier, so the state of data lcore 1 may be used. */
 static const char *
-save_file(void *repl_lcore, enum save_how how, bool *later)
+save_file(void *persist_lcore, enum save_how how, bool *later)
 {
-	const struct repl_lcore *l = repl_lcore;
-	return rdb_file_save(repl_of(l->node, 0), how, later);
+	const struct persist_lcore *l = persist_lcore;
+	return rdb_file_save(l->node->members[0], how, later);
 }
 
 static const char *
-ask_shutdown(void *repl_lcore, unsigned words)
+ask_shutdown(void *persist_lcore, unsigned words)
 {
-	const struct repl_lcore *l = repl_lcore;
-	return shutdown_ask(repl_of(l->node, 0), words);
+	const struct persist_lcore *l = persist_lcore;
+	return shutdown_ask(l->node->members[0], words);
 }
 
 static uint64_t
-saved_at_s(const void *repl_lcore)
+saved_at_s(const void *persist_lcore)
 {
-	return rdb_file_saved_at_s(repl_lcore);
+	return rdb_file_saved_at_s(persist_lcore);
 }
 
 static void
@@ -146,9 +146,26 @@ forget_syncs(void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
 	repl_forget_syncs(l->node);
+	l->node->persist->file.saves = 0;
 }
 
-/* Snapshots and the replication stream. */
+static int
+create_persistence(struct local_node *node, char error[NODE_ERROR_MAX])
+{
+	node->persist = rte_zmalloc_socket("persist", sizeof(*node->persist), RTE_CACHE_LINE_SIZE,
+					   node->port->socket_id);
+	if (node->persist == NULL)
+		return -ENOMEM;
+	node->persist->hooks = &repl_persist_hooks;
+	node->persist->group = &node->group;
+	node->persist->idles = node->data_idles;
+	node->persist->lcores = node->data_count;
+	if (persist_open(node->persist))
+		return 0;
+	snprintf(error, NODE_ERROR_MAX, "no threads for RDB files: %s", rte_strerror(errno));
+	return -errno;
+}
+
 static int
 create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 {
@@ -180,15 +197,7 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->control_idle = &node->control_idle;
 	node->repl->lcores = node->data_count;
 	node->repl->port = node->config->port;
-	node->repl->file.disk = disk_create(&node->data_idles[0], true);
-	node->repl->file.fd = -1;
-	node->repl->pieces.disk = disk_create(&node->data_idles[0], true);
-	node->repl->pieces.fd = -1;
-	if (node->repl->file.disk == NULL || node->repl->pieces.disk == NULL) {
-		snprintf(error, NODE_ERROR_MAX, "no threads for RDB files: %s",
-			 rte_strerror(errno));
-		return -errno;
-	}
+	node->repl->persist = node->persist;
 	return 0;
 }
 
@@ -243,6 +252,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .primary_killed = data_primary_killed,
 			  .find_folder = config_find_folder,
 			  .replication = &d->repl,
+			  .persistence = &d->persist,
 			  .migrate = migrate_begin,
 			  .migration = &d->serve,
 			  .writer = client_writer,
@@ -338,14 +348,24 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 		.shares_cores = node->shares_cores,
 	};
 	serve_init(&d->serve, &serve);
+	d->persist = (struct persist_lcore){.node = node->persist,
+					    .self = d->index,
+					    .server = d->server,
+					    .allocator = d->allocator,
+					    .mailboxes = node->mailboxes,
+					    .notes = &d->notes,
+					    .replication = &d->repl,
+					    .now_us = clock_now_us(&node->clock)};
+	node->persist->members[d->index - 1] = &d->persist;
 	d->repl = (struct repl_lcore){.node = node->repl,
+				      .persist = &d->persist,
 				      .self = d->index,
 				      .server = d->server,
 				      .allocator = d->allocator,
 				      .stack = d->stack,
 				      .mailboxes = node->mailboxes,
 				      .notes = &d->notes,
-				      .now_us = clock_now_us(&node->clock)};
+				      .now_us = d->persist.now_us};
 	return 0;
 }
 
@@ -415,14 +435,17 @@ bus_port(const struct config *config)
 static int
 open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 {
-	struct repl *repl = node->repl;
-	struct repl_lcore *first = &node->data[0]->repl;
-	repl->file.saved_at_s = first->server->unix_ms / 1000;
+	struct persist *persist = node->persist;
+	struct persist_lcore *first = persist->members[0];
+	persist->file.saved_at_s = first->server->unix_ms / 1000;
 	sync_remove_stale_files(node->config->dir);
-	if (rdb_load_open(first))
-		return 0;
-	snprintf(error, NODE_ERROR_MAX, "%s", repl->load.error);
-	return -EINVAL;
+	if (!rdb_load_open(first)) {
+		snprintf(error, NODE_ERROR_MAX, "%s", persist->load.error);
+		return -EINVAL;
+	}
+	if (persist->load.under_way)
+		repl_prepare_load(&node->data[0]->repl);
+	return 0;
 }
 
 int
@@ -463,6 +486,8 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	barrier_init(&node->barrier, node->data_count, node->shares_cores);
 	node->group.count = node->data_count;
 	if (rc == 0)
+		rc = create_persistence(node, error);
+	if (rc == 0)
 		rc = create_replication(node, error);
 	if (rc == 0)
 		rc = secret_fill(node->hash_secret, sizeof(node->hash_secret));
@@ -481,7 +506,7 @@ int
 node_run(struct local_node *node)
 {
 	/* read before data lcore 1 runs, which changes it */
-	bool loads = node->repl->load.under_way;
+	bool loads = node->persist->load.under_way;
 	if (!control_open(node))
 		return 1;
 	arena_take_rest();
@@ -508,10 +533,8 @@ node_run(struct local_node *node)
 void
 node_destroy(struct local_node *node)
 {
-	if (node->repl != NULL) {
-		rdb_file_close(&node->repl->file);
-		file_pieces_close(&node->repl->pieces);
-	}
+	if (node->persist != NULL)
+		persist_close(node->persist);
 	if (node->data_count > 0 && node->data[0] != NULL && node->data[0]->phase == DATA_STOPPED)
 		sync_destroy(&node->data[0]->repl);
 	for (unsigned i = 0; i < node->data_count; i++) {
@@ -548,4 +571,5 @@ node_destroy(struct local_node *node)
 		rte_free(node->repl->link);
 	}
 	rte_free(node->repl);
+	rte_free(node->persist);
 }

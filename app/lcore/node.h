@@ -46,6 +46,7 @@ struct local_node {
 	struct wire wire;
 	struct barrier barrier;
 	struct server_group group;
+	struct persist *persist;
 	struct repl *repl;
 	/* key of the hash function, the same for every member of the group */
 	uint8_t hash_secret[16];
@@ -68,7 +69,7 @@ struct local_node {
 	uint32_t stop_pending; /* bit i: data lcore i + 1 has not been told to stop yet */
 	int signal_fd;
 	bool signal_pending;      /* data lcore 1 has not been told of a signal yet */
-	uint64_t shutdown_logged; /* the value of repl->shutdown.event that was logged last */
+	uint64_t shutdown_logged; /* the value of persist->shutdown.event that was logged last */
 	/* flags of SHUTDOWN that the directive for that signal has */
 	unsigned shutdown_words;
 	uint64_t started_us, clock_at_us; /* clock_at_us: next clock_sync() */

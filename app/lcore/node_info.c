@@ -336,7 +336,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 	const struct data_lcore *d = data_lcore;
 	if (strcmp(section, "server") == 0) {
 		machine_lines(t, d);
-		shutdown_info(&d->repl, t);
+		shutdown_info(&d->persist, t);
 	} else if (strcmp(section, "clients") == 0) {
 		text_add(t, "cluster_connections:%lu\r\n",
 			 d->cluster != NULL ? cluster_node_links(d->cluster) : 0);
@@ -345,7 +345,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 	} else if (strcmp(section, "replication") == 0) {
 		repl_info(&d->repl, t);
 	} else if (strcmp(section, "persistence") == 0) {
-		rdb_file_info(&d->repl, t);
+		rdb_file_info(&d->persist, t);
 	} else if (strcmp(section, "cpu") == 0) {
 		cpu_lines(t);
 	} else if (strcmp(section, "stats") == 0) {

@@ -1,5 +1,5 @@
 repl_lib = static_library('repl',
-  files('failover.c', 'file_pieces.c', 'shutdown.c',
+  files('failover.c', 'file_pieces.c', 'persist.c', 'repl_persist.c', 'shutdown.c', 'shutdown_wait.c',
     'psync.c', 'rdb_file.c', 'rdb_keys.c', 'rdb_load.c', 'repl.c',
     'repl_commands.c', 'repl_feed.c', 'repl_info.c', 'repl_role.c', 'replica.c',
     'replica_snapshot.c', 'replica_stream.c', 'snapshot.c', 'stream.c', 'stream_cluster.c',

@@ -11,7 +11,7 @@
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
 #include "app/env/log.h"
-#include "app/repl/repl.h"
+#include "app/repl/persist.h"
 #include "app/repl/snapshot.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
@@ -123,42 +123,25 @@ run_end(struct disk_job *job)
 /* ---- data lcore 1 ---- */
 
 uint64_t
-rdb_file_changes(const struct repl *repl)
+rdb_file_changes(const struct persist *node)
 {
 	uint64_t sum = 0;
-	for (unsigned i = 0; i < repl->lcores; i++)
-		sum += atomic_load_explicit(&repl_of(repl, i)->changes, memory_order_relaxed);
+	for (unsigned i = 0; i < node->lcores; i++)
+		sum += atomic_load_explicit(&node->members[i]->changes, memory_order_relaxed);
 	return sum;
 }
 
-/* Returns the offset that the file names, or UINT64_MAX for none. After a restart it decides which
- * node of a shard has the newer data, so keys of another shard get none. A cluster primary without
- * a backlog keeps its last one: with none, any replica from before that would seem to be ahead. */
-static uint64_t
-file_offset(const struct repl *repl)
-{
-	uint64_t end = stream_end(&repl->stream);
-	if (repl->role == REPL_REPLICA)
-		return repl->backlog && dataset_is_whole(&repl->dataset) ? end : UINT64_MAX;
-	return repl->backlog || (repl->slots != NULL && end > 0) ? end : UINT64_MAX;
-}
-
 static bool
-put_header(struct repl_lcore *first)
+put_header(struct persist_lcore *first, const struct snapshot_history *history)
 {
-	struct repl *repl = first->node;
 	/* The part is given lcore 0, so that it does not count among any share's parts under
 	 * way. */
 	struct remote_part *part = remote_part_create(first->allocator, 0, SNAPSHOT_HEADER_MAX);
 	if (part == NULL)
 		return false;
-	uint64_t offset = file_offset(repl);
 	part->bytes.len =
-		snapshot_header(first, offset, SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
-	/* Without a backlog, later keys have the same offset, so they need another history. */
-	if (offset != UINT64_MAX && !repl->backlog)
-		repl_new_id(repl, &first->server->prng);
-	remote_parts_add(&repl->file.parts, part);
+		snapshot_header(first, history, SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
+	remote_parts_add(&first->node->file.parts, part);
 	return true;
 }
 
@@ -175,10 +158,35 @@ rdb_file_is_saving(const struct rdb_file *file)
 }
 
 static void
-begin(struct repl_lcore *first)
+take_part(void *rdb_file, struct remote_part *part)
 {
-	struct repl *repl = first->node;
-	struct rdb_file *file = &repl->file;
+	struct rdb_file *file = rdb_file;
+	remote_parts_add(&file->parts, part);
+}
+
+static void
+note_failure(void *rdb_file)
+{
+	struct rdb_file *file = rdb_file;
+	file->failed = true;
+}
+
+static void
+note_end(void *rdb_file)
+{
+	struct rdb_file *file = rdb_file;
+	file->taking = false;
+	file->ending = true;
+}
+
+static const struct snapshot_sink to_file = {
+	.part = take_part, .fail = note_failure, .end = note_end};
+
+static void
+begin(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
 	const struct config *config = server_config(first->server);
 	rdb_file_path(file->path, config->dir, config->dbfilename);
 	char name[64];
@@ -193,19 +201,13 @@ begin(struct repl_lcore *first)
 	file->number++;
 	file->cut_at_us = first->now_us;
 	/* Writes that this barrier has made before are below the offset, too, and counted. */
-	repl_flush_all(repl);
-	file->changes_at_cut = rdb_file_changes(repl);
+	struct snapshot_history history;
+	bool has_history = node->hooks->save_begins(first->replication, &history);
+	file->changes_at_cut = rdb_file_changes(node);
 	file->taking = true;
 	file->given_up = NULL;
-	file->failed = !put_header(first);
-	repl->snapshot_sender = first->self;
-	repl->snapshot_shares = snapshot_begin(first, SNAPSHOT_AHEAD, SNAPSHOT_FOR_POLLIS);
-	file->failed |= repl->snapshot_shares < repl->lcores;
-	if (repl->snapshot_shares > 0)
-		return;
-	repl->snapshot_sender = 0;
-	file->taking = false;
-	file->ending = true;
+	file->failed = !put_header(first, has_history ? &history : NULL);
+	snapshot_begin(first, &to_file, file, SNAPSHOT_AHEAD, SNAPSHOT_FOR_POLLIS);
 }
 
 uint64_t
@@ -224,13 +226,13 @@ rdb_file_awaited(const struct rdb_file *file)
 }
 
 void
-rdb_file_give_up(struct repl *repl, const char *why)
+rdb_file_give_up(struct persist *node, const char *why)
 {
-	struct rdb_file *file = &repl->file;
+	struct rdb_file *file = &node->file;
 	if (!under_way(file))
 		return;
 	if (file->taking)
-		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
+		snapshot_cancel(&node->snapshot);
 	file->given_up = why;
 	file->failed = true;
 }
@@ -238,13 +240,13 @@ rdb_file_give_up(struct repl *repl, const char *why)
 /* Handles FLUSHALL like Redis's flushAllDataAndResetRDB(), which kills the child: a replica that is
  * being sent the keys has to sync anew, too. */
 static const char *
-save_flushed(struct repl_lcore *first)
+save_flushed(struct persist_lcore *first)
 {
-	struct repl *repl = first->node;
-	struct rdb_file *file = &repl->file;
-	if (repl->snapshot_sender != 0)
-		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
-	rdb_file_give_up(repl, FLUSHED);
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
+	if (snapshot_is_under_way(&node->snapshot))
+		snapshot_cancel(&node->snapshot);
+	rdb_file_give_up(node, FLUSHED);
 	if (server_config(first->server)->save_points.count == 0)
 		return "there are no save points";
 	/*
@@ -259,26 +261,26 @@ save_flushed(struct repl_lcore *first)
  * redis-server's child goes on, and leaves a file with them. As with redis-server, a replica that
  * is being sent the keys gets all of them, and then the flush. */
 static const char *
-save_anew(struct repl_lcore *first)
+save_anew(struct persist_lcore *first)
 {
-	struct repl *repl = first->node;
-	struct rdb_file *file = &repl->file;
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
 	if (!under_way(file))
 		return "no file is being saved";
-	rdb_file_give_up(repl, FLUSHED);
+	rdb_file_give_up(node, FLUSHED);
 	rdb_file_schedule(file, "All keys have been flushed. Saving...", true);
 	return NULL;
 }
 
 const char *
-rdb_file_save(struct repl_lcore *first, enum save_how how, bool *later)
+rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later)
 {
 	struct rdb_file *file = &first->node->file;
 	if (how == SAVE_FLUSHED)
 		return save_flushed(first);
 	if (how == SAVE_ANEW)
 		return save_anew(first);
-	*later = first->node->snapshot_sender != 0;
+	*later = snapshot_is_under_way(&first->node->snapshot);
 	if (under_way(file))
 		return "ERR Background save already in progress";
 	if (*later && how == SAVE_NOW)
@@ -296,25 +298,25 @@ rdb_file_save(struct repl_lcore *first, enum save_how how, bool *later)
 /* A part of a data set is not saved while it loads. After a load that broke off, the old file stays
  * unless a client asks for a new one. */
 bool
-rdb_file_wants_barrier(const struct repl_lcore *l)
+rdb_file_wants_barrier(const struct persist_lcore *l)
 {
-	const struct repl *repl = l->node;
-	const struct rdb_file *file = &repl->file;
-	return l->self == 1 && file->scheduled && repl->snapshot_sender == 0 && !under_way(file) &&
-	       !(group_mode(repl->group) & SLOT_MODE_LOADING) &&
-	       (file->urgent || repl->dataset.state != DATASET_PARTIAL);
+	const struct persist *node = l->node;
+	const struct rdb_file *file = &node->file;
+	return l->self == 1 && file->scheduled && !snapshot_is_under_way(&node->snapshot) &&
+	       !under_way(file) && !(group_mode(node->group) & SLOT_MODE_LOADING) &&
+	       (file->urgent || !node->hooks->dataset_is_partial(l->replication));
 }
 
 /* True: a MIGRATE is under way. Its keys are deleted when their target has them, and the last file
  * must not bring them back. */
 static bool
-moves_keys(const struct repl *repl)
+moves_keys(const struct persist *node)
 {
-	return atomic_load(&repl->group->transfers) > 0;
+	return atomic_load(&node->group->transfers) > 0;
 }
 
 void
-rdb_file_act(struct repl_lcore *l)
+rdb_file_act(struct persist_lcore *l)
 {
 	bool last = l->node->shutdown.state == SHUTDOWN_SAVING;
 	if (rdb_file_wants_barrier(l) && !(last && moves_keys(l->node)))
@@ -322,14 +324,14 @@ rdb_file_act(struct repl_lcore *l)
 }
 
 bool
-rdb_file_is_loading(const struct repl_lcore *l)
+rdb_file_is_loading(const struct persist_lcore *l)
 {
-	return l->node->load.under_way || l->node->dataset.state == DATASET_PARTIAL ||
+	return l->node->load.under_way || l->node->hooks->dataset_is_partial(l->replication) ||
 	       (group_mode(l->node->group) & SLOT_MODE_LOADING) != 0;
 }
 
 void
-rdb_file_watch(struct repl_lcore *first)
+rdb_file_watch(struct persist_lcore *first)
 {
 	struct rdb_file *file = &first->node->file;
 	char why[RDB_FILE_WHY_MAX];
@@ -347,24 +349,6 @@ rdb_file_watch(struct repl_lcore *first)
 	snprintf(why, sizeof(why), "%u changes in %u seconds. Saving...", point->changes,
 		 point->seconds);
 	rdb_file_schedule(file, why, false);
-}
-
-void
-rdb_file_part(struct repl_lcore *first, struct remote_part *part)
-{
-	remote_parts_add(&first->node->file.parts, part);
-}
-
-void
-rdb_file_share_end(struct repl_lcore *first, bool failed)
-{
-	struct repl *repl = first->node;
-	repl->file.failed |= failed;
-	if (--repl->snapshot_shares > 0)
-		return;
-	repl->snapshot_sender = 0;
-	repl->file.taking = false;
-	repl->file.ending = true;
 }
 
 static struct rdb_file_job *
@@ -398,7 +382,7 @@ submit(struct rdb_file *file, struct remote_part *part)
 }
 
 static void
-on_saved(struct repl_lcore *l, int result)
+on_saved(struct persist_lcore *l, int result)
 {
 	struct rdb_file *file = &l->node->file;
 	file->last_took_s = elapsed(file->cut_at_us, l->now_us) / 1000000;
@@ -415,7 +399,7 @@ on_saved(struct repl_lcore *l, int result)
 }
 
 bool
-rdb_file_turn(struct repl_lcore *l)
+rdb_file_turn(struct persist_lcore *l)
 {
 	struct rdb_file *file = &l->node->file;
 	struct rdb_file_job *j;
@@ -429,7 +413,7 @@ rdb_file_turn(struct repl_lcore *l)
 		if (j->part != NULL && j->part->lcore == 0)
 			remote_part_free(j->part);
 		else if (j->part != NULL)
-			replica_part_used(l, j->part);
+			snapshot_part_used(l, j->part);
 		else
 			on_saved(l, j->job.result);
 	}
@@ -453,19 +437,19 @@ rdb_file_waiting(const struct rdb_file *file)
 }
 
 uint64_t
-rdb_file_saved_at_s(const struct repl_lcore *l)
+rdb_file_saved_at_s(const struct persist_lcore *l)
 {
 	return l->node->file.saved_at_s;
 }
 
 void
-rdb_file_info(const struct repl_lcore *l, struct text *out)
+rdb_file_info(const struct persist_lcore *l, struct text *out)
 {
 	const struct rdb_file *file = &l->node->file;
 	bool failed = atomic_load(&l->node->group->save_failed), busy = under_way(file);
 	text_add(out, "rdb_changes_since_last_save:%lu\r\nrdb_bgsave_in_progress:%d\r\n",
 		 rdb_file_changes(l->node) - file->changes_saved,
-		 busy || l->node->snapshot_sender != 0);
+		 busy || snapshot_is_under_way(&l->node->snapshot));
 	text_add(out, "rdb_last_save_time:%lu\r\nrdb_last_bgsave_status:%s\r\n", file->saved_at_s,
 		 failed ? "err" : "ok");
 	text_add(out,

@@ -17,17 +17,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/client/remote_call.h"
 #include "app/cmd/server.h"
 #include "app/control/disk.h"
+#include "app/ipc/part.h"
 
 #define RDB_FILE_JOBS    32u
 #define RDB_FILE_WHY_MAX 64
 /* After a failed save, save points wait until this long after its start. */
 #define RDB_FILE_RETRY_US 5000000 /* Redis: CONFIG_BGSAVE_RETRY_DELAY */
 
-struct repl;
-struct repl_lcore;
+struct persist;
+struct persist_lcore;
 struct rdb_file;
 
 struct rdb_file_job { /* job must be first */
@@ -63,41 +63,37 @@ struct rdb_file {
 
 /* Begins a save; call it inside a barrier. Returns the error for the client, or NULL. *later is set
  * if it begins only when another snapshot has ended. first is data lcore 1. */
-const char *rdb_file_save(struct repl_lcore *first, enum save_how how, bool *later);
+const char *rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later);
 /* Schedules a save that begins as soon as it can; call it on data lcore 1, or inside a barrier. why
  * is for the log. An urgent save does not yield the disk to others. Returns its number: it has
  * ended when file->ended is no less. */
 uint64_t rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent);
 bool rdb_file_is_saving(const struct rdb_file *file);
 /* Stops the save in progress, if there is one. Call it on data lcore 1, or inside a barrier. */
-void rdb_file_give_up(struct repl *repl, const char *why);
+void rdb_file_give_up(struct persist *node, const char *why);
 /* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */
 uint64_t rdb_file_awaited(const struct rdb_file *file);
 /* Ten times a second, on data lcore 1: schedules a save if a save point is due. */
-void rdb_file_watch(struct repl_lcore *first);
-/* On data lcore 1: these take over a part of the snapshot, which goes back to its lcore once it is
- * written, and note the end of a share. */
-void rdb_file_part(struct repl_lcore *first, struct remote_part *part);
-void rdb_file_share_end(struct repl_lcore *first, bool failed);
+void rdb_file_watch(struct persist_lcore *first);
 /* Call this each turn of data lcore 1. Returns true if there was work. */
-bool rdb_file_turn(struct repl_lcore *first);
+bool rdb_file_turn(struct persist_lcore *first);
 /* True: a scheduled save can begin; rdb_file_act() begins it, inside the barrier. */
-bool rdb_file_wants_barrier(const struct repl_lcore *l);
-void rdb_file_act(struct repl_lcore *l);
+bool rdb_file_wants_barrier(const struct persist_lcore *l);
+void rdb_file_act(struct persist_lcore *l);
 /* True: the keyspaces hold only a part of a data set, which must not be saved. */
-bool rdb_file_is_loading(const struct repl_lcore *l);
+bool rdb_file_is_loading(const struct persist_lcore *l);
 /* True: the helper has finished a job. */
 bool rdb_file_waiting(const struct rdb_file *file);
 /* These give the Unix time for LASTSAVE, and the rdb_ fields of INFO. Call them inside a
  * barrier. */
-uint64_t rdb_file_saved_at_s(const struct repl_lcore *l);
-void rdb_file_info(const struct repl_lcore *l, struct text *out);
+uint64_t rdb_file_saved_at_s(const struct persist_lcore *l);
+void rdb_file_info(const struct persist_lcore *l, struct text *out);
 
 /* Waits for the helper, destroys file->disk, and removes a file that is half written. Call it when
  * the lcores have ended. */
 void rdb_file_close(struct rdb_file *file);
 /* Returns how many changes there were to all keys since the start; exact inside a barrier. */
-uint64_t rdb_file_changes(const struct repl *repl);
+uint64_t rdb_file_changes(const struct persist *node);
 
 /* Joins dir and the name of a file, unless that is absolute. A longer path is cut off. */
 void rdb_file_path(char path[DISK_PATH_MAX], const char *dir, const char *name);

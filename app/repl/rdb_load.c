@@ -11,30 +11,28 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
-#include "app/ipc/barrier.h"
+#include "app/repl/persist.h"
 #include "app/repl/rdb_keys.h"
-#include "app/repl/repl.h"
-#include "app/repl/repl_role.h"
 #include "proto/base/elapsed.h"
 
 #define REASON_MAX    104
 #define DELAYED_SLICE 64u /* bytes that are read at a time under key-load-delay */
 
 bool
-rdb_load_pauses(const struct repl_lcore *first)
+rdb_load_pauses(const struct persist_lcore *first)
 {
 	return server_config(first->server)->key_load_delay != 0 &&
 	       key_delay_waits(&first->node->load.delay, first->server->now_us);
 }
 
 uint64_t
-rdb_load_next_at(const struct repl_lcore *first)
+rdb_load_next_at(const struct persist_lcore *first)
 {
 	return rdb_load_pauses(first) ? first->node->load.delay.until_us : UINT64_MAX;
 }
 
 enum rdb_keys_refusal
-rdb_load_read(struct repl_lcore *first, struct rdb_keys *keys, struct span *in)
+rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
 {
 	int64_t setting = server_config(first->server)->key_load_delay;
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
@@ -62,7 +60,7 @@ refuse(struct rdb_load *load, const char *reason)
 /* Frees what was needed to read the file, some of it memory of other lcores. Inside a
  * barrier, or before the lcores run. */
 static void
-put_away(struct repl_lcore *first)
+put_away(struct persist_lcore *first)
 {
 	struct rdb_load *load = &first->node->load;
 	if (load->keys != NULL)
@@ -72,7 +70,7 @@ put_away(struct repl_lcore *first)
 }
 
 bool
-rdb_load_open(struct repl_lcore *first)
+rdb_load_open(struct persist_lcore *first)
 {
 	struct rdb_load *load = &first->node->load;
 	const struct config *config = server_config(first->server);
@@ -93,17 +91,8 @@ rdb_load_open(struct repl_lcore *first)
 	load->started_us = first->now_us;
 	load->started_s = first->server->unix_ms / 1000;
 	rdb_keys_init(load->keys, first->server, a, load->size);
-	load->keys->slot_import = stream_cluster_import;
-	load->keys->owner = &first->node->moving;
-	load->keys->in_steps = !first->node->barrier->shares_cores;
-	/* A replica waits for its primary's DEL, so expired keys are loaded unless this node is
-	 * known to be a primary. Redis: rdbLoadRioWithLoadingCtx(). */
-	load->keys->feeds_expired = true;
-	if (first->node->slots == NULL && config->replicaof_port == 0)
-		load->keys->dead_ms = first->server->unix_ms;
 	load->found = load->under_way = true;
 	atomic_fetch_or(&first->node->group->closed, GROUP_LOADING);
-	repl_settle_everywhere(first); /* D2 */
 	return true;
 }
 
@@ -149,7 +138,7 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 }
 
 static const char *
-take_in(struct repl_lcore *first, const struct file_piece *piece, struct span *in,
+take_in(struct persist_lcore *first, const struct file_piece *piece, struct span *in,
 	char text[REASON_MAX])
 {
 	struct rdb_keys *keys = first->node->load.keys;
@@ -161,10 +150,10 @@ take_in(struct repl_lcore *first, const struct file_piece *piece, struct span *i
 }
 
 static void
-end(struct repl_lcore *l)
+end(struct persist_lcore *l)
 {
-	struct repl *repl = l->node;
-	struct rdb_load *load = &repl->load;
+	struct persist *node = l->node;
+	struct rdb_load *load = &node->load;
 	const struct rdb_keys *keys = load->keys;
 	load->under_way = false;
 	load->took_us = l->now_us - load->started_us;
@@ -173,35 +162,30 @@ end(struct repl_lcore *l)
 	load->empty += keys->empty;
 	if (load->error[0] != '\0')
 		return; /* the node ends */
-	if (rdb_keys_have_history(keys))
-		repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
-	if (keys->count > 0 || rdb_keys_have_history(keys))
-		dataset_restore(&repl->dataset);
 	load->expired_names = keys->expired_names;
 	load->keys->expired_names = NULL;
-	repl_show_dataset(repl);
-	repl_flush_all(repl);
-	repl->file.changes_saved = rdb_file_changes(repl);
-	atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_LOADING);
+	node->hooks->loaded(l->replication, keys);
+	node->file.changes_saved = rdb_file_changes(node);
+	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
 }
 
-void
-rdb_load_feed_expired(struct repl_lcore *l)
+bool
+rdb_load_feed_expired(struct persist_lcore *l)
 {
 	struct collection *names = l->node->load.expired_names;
 	struct tree_cursor at;
 	if (names == NULL)
-		return;
+		return false;
 	for (tree_seek(&names->items, 0, &at); !tree_at_end(&at); tree_next(&at))
 		feed_delete(l->server, tree_item(&at).name);
-	collection_destroy(repl_of(l->node, 0)->allocator, names);
+	collection_destroy(l->node->members[0]->allocator, names);
 	l->node->load.expired_names = NULL;
-	repl_flush_all(l->node);
+	return true;
 }
 
 /* Logs which server made the file, once its first lines are read. */
 static void
-log_maker(struct repl_lcore *first)
+log_maker(struct persist_lcore *first)
 {
 	struct rdb_load *load = &first->node->load;
 	const struct rdb_keys *keys = load->keys;
@@ -215,15 +199,15 @@ log_maker(struct repl_lcore *first)
 }
 
 bool
-rdb_load_wants_barrier(const struct repl_lcore *l)
+rdb_load_wants_barrier(const struct persist_lcore *l)
 {
-	const struct repl *repl = l->node;
-	return l->self == 1 && repl->load.under_way && file_pieces_next(&repl->pieces) != NULL &&
+	const struct persist *node = l->node;
+	return l->self == 1 && node->load.under_way && file_pieces_next(&node->pieces) != NULL &&
 	       !rdb_load_pauses(l);
 }
 
 void
-rdb_load_act(struct repl_lcore *first)
+rdb_load_act(struct persist_lcore *first)
 {
 	struct rdb_load *load = &first->node->load;
 	if (!rdb_load_wants_barrier(first))
@@ -244,7 +228,7 @@ rdb_load_act(struct repl_lcore *first)
 }
 
 bool
-rdb_load_turn(struct repl_lcore *first)
+rdb_load_turn(struct persist_lcore *first)
 {
 	struct rdb_load *load = &first->node->load;
 	struct file_pieces *pieces = &first->node->pieces;

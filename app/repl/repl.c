@@ -2,7 +2,6 @@
  * its primary (sync.c). */
 #include "app/repl/repl.h"
 #include "app/repl/repl_role.h"
-#include "app/repl/snapshot.h"
 #include "app/repl/sync.h"
 
 #include <stdio.h>
@@ -15,7 +14,7 @@
 #include "app/store/slot_table.h"
 #include "proto/base/elapsed.h"
 
-#define SAVE_POLL_US    900000 /* a sleeping node checks save points and backlog once a second */
+#define BACKLOG_POLL_US 900000      /* a sleeping node checks repl-backlog-ttl once a second */
 #define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
 #define BACKLOG_LEAST   (16u << 10) /* as in Redis */
 
@@ -109,12 +108,12 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 bool
 repl_wants_barrier(const struct repl_lcore *l)
 {
-	if (l->node->load.under_way) /* rdb_load.h D2 */
-		return rdb_load_wants_barrier(l) || l->shutdown_asked;
+	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
+		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       l->server->feed.failed || replica_waits(l) || sync_waits(l) ||
-	       rdb_file_wants_barrier(l) || l->shutdown_asked || l->backlog_expired ||
-	       failover_wants_barrier(l) || shutdown_wants_barrier(l);
+	       rdb_file_wants_barrier(l->persist) || l->persist->shutdown_asked ||
+	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l);
 }
 
 /* repl-backlog-ttl: a primary that has had no replica for so long stops collecting its writes. Its
@@ -154,11 +153,9 @@ void
 repl_act(struct repl_lcore *l)
 {
 	repl_flush_all(l->node);
-	if (l->shutdown_asked)
-		shutdown_ask(l, l->shutdown_words);
-	l->shutdown_asked = false;
-	rdb_load_act(l);
-	if (l->node->load.under_way)
+	shutdown_obey_signal(l->persist);
+	rdb_load_act(l->persist);
+	if (l->node->persist->load.under_way)
 		return;
 	if (l->server->feed.failed) {
 		atomic_fetch_add(&l->node->broken_histories, 1);
@@ -166,7 +163,7 @@ repl_act(struct repl_lcore *l)
 	}
 	if (l->backlog_expired)
 		drop_backlog(l);
-	shutdown_act(l);
+	shutdown_wait_act(l);
 	failover_act(l);
 	if (l->emptied)
 		repl_drop_all(l);
@@ -180,7 +177,7 @@ repl_act(struct repl_lcore *l)
 	l->resume_us = 0;
 	l->new_history = l->role_changed = false;
 	replica_act(l);
-	rdb_file_act(l);
+	rdb_file_act(l->persist);
 	sync_act(l);
 }
 
@@ -243,27 +240,23 @@ watch(struct repl_lcore *l)
 		return;
 	l->watch_at_us = l->now_us + REPL_WATCH_US;
 	replica_watch(l);
-	if (l->self != 1)
-		return;
-	watch_backlog(l);
-	rdb_file_watch(l);
+	if (l->self == 1)
+		watch_backlog(l);
 }
 
-bool
-repl_turn(struct repl_lcore *l, uint64_t now_us)
+void
+repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 {
 	l->now_us = now_us;
 	repl_settle(l);
 	keep_alive(l);
 	watch(l);
-	bool busy = snapshot_turn(l);
-	if (l->self == 1) {
-		busy |= file_pieces_turn(&l->node->pieces);
-		busy |= rdb_file_turn(l);
-		busy |= rdb_load_turn(l);
-		shutdown_turn(l);
-	}
-	busy |= replica_turn(l);
+}
+
+bool
+repl_turn(struct repl_lcore *l)
+{
+	bool busy = replica_turn(l);
 	return sync_turn(l) || busy;
 }
 
@@ -273,22 +266,13 @@ repl_next_at(const struct repl_lcore *l)
 	uint64_t at = sync_next_at(l);
 	if (l->self == 1 && ping_at_us(l) < at)
 		at = ping_at_us(l);
-	const struct config *config = server_config(l->server);
-	bool polls = config->save_points.count > 0 || l->node->backlog;
-	if (l->self == 1 && polls && l->watch_at_us + SAVE_POLL_US < at)
-		at = l->watch_at_us + SAVE_POLL_US;
+	if (l->self == 1 && l->node->backlog && l->watch_at_us + BACKLOG_POLL_US < at)
+		at = l->watch_at_us + BACKLOG_POLL_US;
 	if (failover_next_at(l) < at)
 		at = failover_next_at(l);
-	if (l->self == 1 && rdb_load_next_at(l) < at)
-		at = rdb_load_next_at(l);
-	if (l->share != NULL && key_delay_waits(&l->snapshot_delay, l->now_us) &&
-	    l->snapshot_delay.until_us < at)
-		at = l->snapshot_delay.until_us;
-	if (l->self == 1 && shutdown_next_at(l) < at)
-		at = shutdown_next_at(l);
-	if ((l->replicas != NULL || l->share != NULL) && l->watch_at_us < at)
+	if (l->replicas != NULL && l->watch_at_us < at)
 		at = l->watch_at_us;
-	return !snapshot_waits(l) || l->used != NULL ? l->now_us : at;
+	return at;
 }
 
 static void
@@ -310,17 +294,7 @@ take_primary(struct repl *repl, const struct mail *mail)
 void
 repl_mail(struct repl_lcore *l, const struct mail *mail)
 {
-	struct remote_part *part = (struct remote_part *)(uintptr_t)mail->a;
 	switch (mail->kind) {
-	case MAIL_SNAPSHOT:
-		if (part != NULL)
-			snapshot_part(l, part);
-		else
-			snapshot_share_end(l, mail->b != 0);
-		break;
-	case MAIL_PART_DONE:
-		snapshot_part_done(l, part);
-		break;
 	case MAIL_ROLE:
 		take_primary(l->node, mail);
 		l->node->primary_port = (uint16_t)mail->b;
@@ -330,10 +304,6 @@ repl_mail(struct repl_lcore *l, const struct mail *mail)
 		break;
 	case MAIL_NEW_HISTORY:
 		l->new_history = true;
-		break;
-	case MAIL_SIGNAL:
-		l->shutdown_asked = true;
-		l->shutdown_words = (unsigned)mail->a;
 		break;
 	case MAIL_RESUME:
 		l->resume_us = mail->a;

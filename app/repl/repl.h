@@ -28,7 +28,8 @@ void repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t b
 uint64_t repl_backlog(const struct config *config);
 /* Call this after CONFIG SET, inside a barrier. */
 void repl_config_changed(struct repl_lcore *l);
-/* Returns whether this lcore has work for repl_act(), which runs inside a barrier. */
+/* Returns whether this lcore has work for repl_act(), which runs inside a barrier. That
+ * includes the steps of persistence, whose order among those of replication matters. */
 bool repl_wants_barrier(const struct repl_lcore *l);
 void repl_act(struct repl_lcore *l);
 /* Appends the effects that this lcore collected to the stream: at the end of a turn, before replies
@@ -42,12 +43,15 @@ void repl_flush_all(const struct repl *repl);
 uint64_t repl_sent(const struct repl *repl);
 /* Called when the stream has been sent: wakes lcores whose replies wait for that. */
 void repl_publish_sent(struct repl_lcore *l);
-/* Call this once a turn. It writes the snapshot, sends to replicas, and runs the link to our
+/* Call this once a turn, before persist_turn(). It sets the time, and handles timeouts and
+ * keepalives. */
+void repl_begin_turn(struct repl_lcore *l, uint64_t now_us);
+/* Call this once a turn, after persist_turn(). It sends to replicas, and runs the link to our
  * primary. Returns true if there was work. */
-bool repl_turn(struct repl_lcore *l, uint64_t now_us);
+bool repl_turn(struct repl_lcore *l);
 /* Returns when repl_turn() is due at the latest, in monotonic microseconds. */
 uint64_t repl_next_at(const struct repl_lcore *l);
-/* Takes a part of a snapshot, or a request of control: role, history, shutdown, end of a pause. */
+/* Takes a request of the control lcore: a new role, a new history, or the end of a pause. */
 void repl_mail(struct repl_lcore *l, const struct mail *mail);
 /* Returns true if conn is the link to our primary: its events go to repl_conn_event(). */
 bool repl_owns(const struct repl_lcore *l, const struct conn *conn);
@@ -81,13 +85,23 @@ repl_link_error(const struct repl *repl, char text[STREAM_FAILURE_TEXT])
 void repl_info(const struct repl_lcore *l, struct text *out);
 /* Like repl_info() for INFO replication, this appends sync_full and sync_partial_* for Stats. */
 void repl_syncs_info(const struct repl *repl, struct text *out);
-/* Resets these and the count of saves, for CONFIG RESETSTAT. Call it inside a barrier. */
+/* Resets these, for CONFIG RESETSTAT. Call it inside a barrier. */
 void repl_forget_syncs(struct repl *repl);
 /* As in Redis, backlog and replicas share one buffer: bytes beyond the backlog's size count as the
  * replicas'. */
 void repl_memory(const struct repl *repl, struct node_memory *out);
 
+/* ---- persistence ---- */
+
+/* The hooks for struct persist. persist_lcore.replication must be that lcore's repl_lcore. */
+extern const struct persist_hooks repl_persist_hooks;
+/* Sets the options of the load. Call it after rdb_load_open() has found a file. */
+void repl_prepare_load(struct repl_lcore *first);
+
 /* ---- between the files of replication ---- */
+
+/* Returns the current history at this offset, for the header of a snapshot. */
+struct snapshot_history repl_history(const struct repl *repl, uint64_t offset);
 
 /* repl_feed.c. Begins a new history, with which no replica of the old one can go on. Call it inside
  * a barrier. */

@@ -61,9 +61,7 @@ repl_feed_select(struct repl_lcore *l)
 void
 repl_flush(struct repl_lcore *l)
 {
-	const struct keyspace_counters *c = keyspace_counters(l->server->keys);
-	/* As in Redis, a key that expires is no reason to save: a file has its time. */
-	atomic_store_explicit(&l->changes, c->changes - c->expired, memory_order_relaxed);
+	persist_count_changes(l->persist, keyspace_counters(l->server->keys));
 	if (l->server->feed.len == 0)
 		return;
 	struct span bytes = feed_take(l->server);

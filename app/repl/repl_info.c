@@ -100,7 +100,6 @@ repl_forget_syncs(struct repl *repl)
 	atomic_store(&repl->full_syncs, 0);
 	atomic_store(&repl->partial_syncs, 0);
 	atomic_store(&repl->partial_refused, 0);
-	repl->file.saves = 0;
 }
 
 /* Counts the bytes that are kept. Spare segments are left out, like an allocator's free pages. */

@@ -154,7 +154,8 @@ repl_change_role(struct repl_lcore *l)
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, repl->role == REPL_PRIMARY && repl->backlog);
-	rdb_load_feed_expired(l);
+	if (rdb_load_feed_expired(l->persist))
+		repl_flush_all(repl);
 	if (repl->role == REPL_PRIMARY)
 		take_over_stream(l);
 	if (repl->role == REPL_REPLICA)

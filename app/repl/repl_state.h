@@ -9,7 +9,6 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/client/remote_call.h"
 #include "app/cmd/server.h"
 #include "app/control/repl_facts.h"
 #include "app/env/idle.h"
@@ -17,13 +16,10 @@
 #include "app/ipc/notes.h"
 #include "app/net/stack.h"
 #include "app/repl/failover.h"
-#include "app/repl/file_pieces.h"
-#include "app/repl/key_delay.h"
+#include "app/repl/persist.h"
 #include "app/repl/psync.h"
-#include "app/repl/rdb_file.h"
-#include "app/repl/rdb_load.h"
 #include "app/repl/replica.h"
-#include "app/repl/shutdown.h"
+#include "app/repl/shutdown_wait.h"
 #include "app/repl/stream.h"
 #include "app/repl/stream_cluster.h"
 #include "app/repl/stream_refusal.h"
@@ -37,7 +33,6 @@
 #define REPL_RETRY_US     200000 /* between two attempts to reach our primary */
 struct client;
 struct sync;
-struct snapshot_share;
 
 enum repl_role { REPL_PRIMARY, REPL_REPLICA };
 
@@ -56,22 +51,14 @@ struct repl {
 	char primary_host[CONFIG_TEXT_MAX]; /* a name or an address; empty: not known yet */
 	uint32_t primary_address;           /* what it was resolved to last; 0: it has not been */
 	uint16_t primary_port;
-	struct sync *link;                /* memory for the link to our primary: sync_size() */
-	_Atomic unsigned snapshot_sender; /* the lcore that sends it; 0: there is none */
-	unsigned snapshot_shares;         /* not complete yet; used by the sender */
-	_Atomic bool snapshot_unwanted;   /* its replicas have gone */
-	unsigned half_of; /* used by the sender: lcore whose last record is incomplete; 0: none */
-	struct remote_parts joining; /* other lcores' parts, kept until it is complete */
-	struct rdb_file file;        /* while file.taking, the snapshot is for it */
-	struct rdb_load load;
-	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
+	struct sync *link;                    /* memory for the link to our primary: sync_size() */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
 	struct stream_failure link_detail;    /* link_error with more details, if link_has_detail */
 	_Atomic bool link_has_detail;
 	struct moving_slots moving;
 	uint32_t primary_node; /* our last primary's number in the slot table */
 	struct failover failover;
-	struct shutdown shutdown;
+	struct shutdown_wait shutdown_wait;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
@@ -84,6 +71,7 @@ struct repl {
 	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */
 	_Atomic uint32_t cuts[CUT_COUNT], link_ends[SYNC_END_COUNT], psyncs[PSYNC_ANSWER_COUNT];
 	const char *_Atomic link_error; /* text of the last enum sync_end; NULL: none */
+	struct persist *persist;
 	struct server_group *group;
 	struct barrier *barrier; /* of its data lcores */
 	struct slot_table *slots;
@@ -103,28 +91,21 @@ struct repl_lcore {
 	struct stack *stack;
 	struct mailboxes *mailboxes;
 	struct notes *notes;
-	struct replica *replicas;     /* those that this lcore sends to */
-	struct snapshot_share *share; /* its part of the snapshot under way; NULL: none */
-	struct sync *sync;            /* link to our primary; data lcore 1 only */
-	uint32_t snapshots;           /* snapshots that this lcore had a share in */
-	struct remote_parts outgoing; /* parts of its share, to be mailed to the sender */
-	struct remote_part *used;     /* sent parts of other lcores, to be mailed back */
+	struct persist_lcore *persist;
+	struct replica *replicas; /* those that this lcore sends to */
+	struct sync *sync;        /* link to our primary; data lcore 1 only */
 	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
 	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
 	bool backlog_expired;
-	bool wakes_control;              /* there is something for the control lcore to log */
-	struct key_delay snapshot_delay; /* rdb-key-save-delay */
-	uint64_t watch_at_us;            /* next replica_watch() */
-	bool new_history, role_changed;  /* asked by control, done in the next barrier */
-	bool other_shard;                /* with role_changed: our keys are not from its history */
-	bool emptied;                    /* CLUSTER RESET of a replica */
-	uint32_t roles;                  /* changes of role that were asked so far */
-	uint64_t resume_us;              /* end time of a pause to lift; 0: none */
-	bool shutdown_asked;             /* SIGTERM or SIGINT has come */
-	unsigned shutdown_words;         /* its flags, as for SHUTDOWN */
-	_Atomic uint64_t changes;        /* changes that it has made, as of its last repl_flush() */
+	bool wakes_control;             /* there is something for the control lcore to log */
+	uint64_t watch_at_us;           /* next replica_watch() */
+	bool new_history, role_changed; /* asked by control, done in the next barrier */
+	bool other_shard;               /* with role_changed: our keys are not from its history */
+	bool emptied;                   /* CLUSTER RESET of a replica */
+	uint32_t roles;                 /* changes of role that were asked so far */
+	uint64_t resume_us;             /* end time of a pause to lift; 0: none */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;
-	uint64_t now_us; /* of the last repl_turn(): the lcore may have slept since */
+	uint64_t now_us; /* of the last repl_begin_turn(): the lcore may have slept since */
 };

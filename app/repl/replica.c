@@ -333,7 +333,8 @@ static bool
 can_begin_full(const struct repl_lcore *l, const struct replica *r)
 {
 	const struct repl *repl = l->node;
-	return repl->snapshot_sender == 0 && (repl->role == REPL_PRIMARY || repl->backlog) &&
+	return !snapshot_is_under_way(&repl->persist->snapshot) &&
+	       (repl->role == REPL_PRIMARY || repl->backlog) &&
 	       (!replica_can_share(r) || has_gathered(l, r));
 }
 
@@ -420,18 +421,6 @@ replica_watch(struct repl_lcore *l)
 	replica_end_unwanted_snapshot(l);
 }
 
-static void
-post_used(struct repl_lcore *l)
-{
-	while (l->used != NULL) {
-		struct remote_part *part = l->used, *next = part->next;
-		if (!mail_send(l->mailboxes, l->self, part->lcore, MAIL_PART_DONE, (uintptr_t)part,
-			       1))
-			return;
-		l->used = next;
-	}
-}
-
 /* rdb-only: hangs up once the snapshot has been sent, as redis-server does. */
 static bool
 end_if_served(struct repl_lcore *l, struct replica *r)
@@ -447,7 +436,6 @@ bool
 replica_turn(struct repl_lcore *l)
 {
 	bool busy = false;
-	post_used(l);
 	if (l->replicas == NULL)
 		return false;
 	uint64_t committed = stream_committed(&l->node->stream);
@@ -486,7 +474,7 @@ replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset)
 }
 
 const char *
-replica_successor(const struct repl *repl)
+replica_successor(const struct repl *repl, uint64_t offset)
 {
 	const char *id = NULL;
 	for (unsigned i = 0; i < repl->lcores; i++)
@@ -497,7 +485,7 @@ replica_successor(const struct repl *repl)
 			if (session->replica_version < VERSION_OF_HANDOVER)
 				return NULL;
 			if (state_of(r) == REPLICA_ONLINE && session->replica_node_id != NULL &&
-			    atomic_load(&r->entry->acked) >= repl->shutdown.offset)
+			    atomic_load(&r->entry->acked) >= offset)
 				id = session->replica_node_id;
 		}
 	return id;
@@ -513,7 +501,7 @@ repl_client_gone(struct repl_lcore *l, const struct client *client)
 		while (r->buffered.first != NULL) {
 			struct remote_part *part = r->buffered.first;
 			r->buffered.first = part->next;
-			replica_part_used(l, part);
+			snapshot_part_used(l->persist, part);
 		}
 		*p = r->next;
 		need_stream(l, r, STREAM_NEEDS_NOTHING);

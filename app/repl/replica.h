@@ -17,7 +17,6 @@
 #define REPLICA_NAME_MAX (REPLICA_HOST_MAX + 6) /* "10.0.0.2:6379" */
 
 struct client;
-struct remote_part;
 struct repl;
 struct repl_lcore;
 struct session;
@@ -93,9 +92,10 @@ bool replica_option(struct repl_lcore *l, struct client *client, struct span nam
 void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset);
 /* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
 void replica_killed(void *repl_lcore, struct session *session);
-/* Returns the cluster's id of a replica that has all of the stream. Returns NULL if there is none,
- * or if any replica would not understand CLUSTER FAILOVER in the stream. Call it in a barrier. */
-const char *replica_successor(const struct repl *repl);
+/* Returns the cluster's id of a replica that has acknowledged offset. Returns NULL if there is
+ * none, or if any replica would not understand CLUSTER FAILOVER in the stream. Call it in a
+ * barrier. */
+const char *replica_successor(const struct repl *repl, uint64_t offset);
 /* Updates this lcore's bits of server_group.good_replicas. */
 void replica_count_good(struct repl_lcore *l);
 /* Returns whether a replica waits for replica_act(), which begins its sync inside a barrier. */
@@ -109,10 +109,5 @@ bool replica_update_sent(struct repl_lcore *l);
 bool replica_can_send(const struct repl_lcore *l);
 /* Call this ten times a second, for timeouts and keepalives. */
 void replica_watch(struct repl_lcore *l);
-/* These take over a part of the snapshot, and note the end of one lcore's share. */
-void replica_part(struct repl_lcore *l, struct remote_part *part);
-void replica_share_end(struct repl_lcore *l, bool failed);
-/* Returns a part that has been sent to the lcore that made it (remote_call.h Q4). */
-void replica_part_used(void *repl_lcore, void *part);
 /* Returns NAME of the INFO field replica_cut_NAME. */
 const char *replica_cut_name(enum replica_cut why);

@@ -71,8 +71,9 @@ in_snapshot(struct replica *r)
 
 /* Cuts off all replicas of a snapshot that cannot be made. */
 static void
-cut_off_all(struct repl_lcore *l)
+cut_off_all(void *repl_lcore)
 {
+	struct repl_lcore *l = repl_lcore;
 	for (struct replica *r = in_snapshot(l->replicas); r != NULL; r = in_snapshot(r->next))
 		replica_cut_off(l, r, CUT_SNAPSHOT);
 }
@@ -80,94 +81,32 @@ cut_off_all(struct repl_lcore *l)
 void
 replica_end_unwanted_snapshot(struct repl_lcore *l)
 {
-	struct repl *repl = l->node;
-	if (repl->snapshot_sender == l->self && !repl->file.taking &&
-	    in_snapshot(l->replicas) == NULL)
-		atomic_store_explicit(&repl->snapshot_unwanted, true, memory_order_relaxed);
-}
-
-static bool
-get_the_same(const struct replica *a, const struct replica *b)
-{
-	return replica_can_share(a) && replica_can_share(b) && a->reader == b->reader;
-}
-
-void
-replica_begin_full(struct repl_lcore *l, struct replica *first)
-{
-	struct repl *repl = l->node;
-	uint8_t bytes[SNAPSHOT_HEADER_MAX];
-	bool begins_backlog = !repl->backlog;
-	if (begins_backlog)
-		repl_feed_everywhere(l, true);
-	uint64_t offset = stream_end(&repl->stream);
-	struct span header = {bytes, snapshot_header(l, offset, first->reader, bytes)};
-	begin_payload(l, first, offset, header);
-	if (!first->capa_eof)
-		(void)buffer_part(l, first, header);
-	for (struct replica *r = first->next; r != NULL; r = r->next)
-		if (state_of(r) == REPLICA_ASKED && get_the_same(first, r))
-			begin_payload(l, r, offset, header);
-	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
-	 * offset is 0, because that offset tells other nodes that a replica has no data; and with
-	 * a new backlog, because a file with older keys may have this offset. */
-	atomic_store(&repl->select_due, repl->role == REPL_PRIMARY);
-	if (repl->slots != NULL && (offset == 0 || begins_backlog) &&
-	    !repl_writes_paused(l)) /* shutdown.h L2 */
-		repl_feed_select(l);
-	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
-		  l->server->hooks.process_id);
-	repl->snapshot_sender = l->self;
-	repl->snapshot_shares =
-		snapshot_begin(l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX, first->reader);
-	if (repl->snapshot_shares == 0)
-		repl->snapshot_sender = 0;
-	if (repl->snapshot_shares < repl->lcores)
-		cut_off_all(l);
-}
-
-/* Called when a part has been sent: it goes back to its lcore (remote_call.h Q4). */
-void
-replica_part_used(void *repl_lcore, void *object)
-{
-	struct repl_lcore *l = repl_lcore;
-	struct remote_part *part = object;
-	if (part->sharers > 0) {
-		part->sharers--;
-		return;
-	}
-	if (part->lcore == l->self) {
-		snapshot_part_done(l, part);
-		return;
-	}
-	part->next = l->used;
-	l->used = part;
+	struct snapshot *snapshot = &l->node->persist->snapshot;
+	if (snapshot->sender == l->self && snapshot->owner == l && in_snapshot(l->replicas) == NULL)
+		snapshot_cancel(snapshot);
 }
 
 void
 replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *part)
 {
-	if (conn_reference(r->client->conn, part->bytes, replica_part_used, l, part))
+	if (conn_reference(r->client->conn, part->bytes, snapshot_part_used, l->persist, part))
 		return;
 	replica_cut_off(l, r, CUT_NO_ROOM);
-	replica_part_used(l, part);
+	snapshot_part_used(l->persist, part);
 }
 
-void
-replica_part(struct repl_lcore *l, struct remote_part *part)
+static void
+take_part(void *repl_lcore, struct remote_part *part)
 {
-	if (l->node->file.taking) {
-		rdb_file_part(l, part);
-		return;
-	}
+	struct repl_lcore *l = repl_lcore;
 	struct replica *first = in_snapshot(l->replicas), *r;
 	if (first == NULL) { /* its replicas have gone: it stops, so that another can begin */
 		replica_end_unwanted_snapshot(l);
-		replica_part_used(l, part);
+		snapshot_part_used(l->persist, part);
 		return;
 	}
 	if (first->without_keys && !part->functions) {
-		replica_part_used(l, part);
+		snapshot_part_used(l->persist, part);
 		return;
 	}
 	uint64_t crc = crc64(first->crc, part->bytes.at, part->bytes.len);
@@ -215,19 +154,49 @@ end_snapshot(struct repl_lcore *l, struct replica *r)
 		replica_cut_off(l, r, CUT_NO_ROOM);
 }
 
-void
-replica_share_end(struct repl_lcore *l, bool failed)
+static void
+end_all(void *repl_lcore)
 {
-	if (l->node->file.taking) {
-		rdb_file_share_end(l, failed);
-		return;
-	}
-	struct repl *repl = l->node;
-	if (failed)
-		cut_off_all(l);
-	if (--repl->snapshot_shares > 0)
-		return;
-	repl->snapshot_sender = 0;
+	struct repl_lcore *l = repl_lcore;
 	for (struct replica *r = in_snapshot(l->replicas); r != NULL; r = in_snapshot(r->next))
 		end_snapshot(l, r);
+}
+
+static const struct snapshot_sink to_replicas = {
+	.part = take_part, .fail = cut_off_all, .end = end_all};
+
+static bool
+get_the_same(const struct replica *a, const struct replica *b)
+{
+	return replica_can_share(a) && replica_can_share(b) && a->reader == b->reader;
+}
+
+void
+replica_begin_full(struct repl_lcore *l, struct replica *first)
+{
+	struct repl *repl = l->node;
+	uint8_t bytes[SNAPSHOT_HEADER_MAX];
+	bool begins_backlog = !repl->backlog;
+	if (begins_backlog)
+		repl_feed_everywhere(l, true);
+	uint64_t offset = stream_end(&repl->stream);
+	struct snapshot_history history = repl_history(repl, offset);
+	struct span header = {bytes, snapshot_header(l->persist, &history, first->reader, bytes)};
+	begin_payload(l, first, offset, header);
+	if (!first->capa_eof)
+		(void)buffer_part(l, first, header);
+	for (struct replica *r = first->next; r != NULL; r = r->next)
+		if (state_of(r) == REPLICA_ASKED && get_the_same(first, r))
+			begin_payload(l, r, offset, header);
+	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
+	 * offset is 0, because that offset tells other nodes that a replica has no data; and with
+	 * a new backlog, because a file with older keys may have this offset. */
+	atomic_store(&repl->select_due, repl->role == REPL_PRIMARY);
+	if (repl->slots != NULL && (offset == 0 || begins_backlog) &&
+	    !repl_writes_paused(l)) /* shutdown.h L2 */
+		repl_feed_select(l);
+	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
+		  l->server->hooks.process_id);
+	snapshot_begin(l->persist, &to_replicas, l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX,
+		       first->reader);
 }

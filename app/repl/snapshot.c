@@ -6,7 +6,7 @@
  *         small ones are written into parts of SNAPSHOT_PART bytes
  *         others are kept by reference, and written a part at a time
  *     a writer takes an entry into its own share, so shares end only when all have walked
- *     parts --mail--> snapshot_part(): whole records, one after another
+ *     parts --mail--> snapshot_part() --> the sink: whole records, one after another
  *
  * There is no fork, and keys that do not change are not copied. The walk stops while as many parts
  * are under way as may be, so memory is bounded by what the replica takes and by what changes
@@ -19,7 +19,7 @@
 #include "app/cmd/scripts/functions.h"
 #include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_value.h"
-#include "app/repl/repl.h"
+#include "app/repl/persist.h"
 #include "app/repl/snapshot.h"
 #include "proto/base/assert.h"
 #include "proto/rdb/writer.h"
@@ -37,7 +37,7 @@ struct deferred {
 };
 
 struct snapshot_share {
-	struct repl_lcore *lcore;
+	struct persist_lcore *lcore;
 	unsigned sender;
 	uint32_t number;           /* of the snapshots that this lcore had a share in */
 	uint32_t under_way, ahead; /* parts that are not back yet; how many may be */
@@ -55,7 +55,7 @@ struct snapshot_share {
 };
 
 static enum rdb_version
-version_for(const struct repl_lcore *l, enum snapshot_reader reader)
+version_for(const struct persist_lcore *l, enum snapshot_reader reader)
 {
 	struct keyspace_sums keys = keyspace_sums(l->server->keys);
 	enum rdb_version for_ttls = rdb_field_ttl_version(server_config(l->server));
@@ -71,7 +71,7 @@ version_for(const struct repl_lcore *l, enum snapshot_reader reader)
 }
 
 static void
-warn_of_streams(struct repl_lcore *l, enum rdb_version version)
+warn_of_streams(struct persist_lcore *l, enum rdb_version version)
 {
 	struct keyspace_sums keys = keyspace_sums(l->server->keys);
 	if (keys.extended_streams > 0 && version != RDB_VERSION_NEWEST)
@@ -82,10 +82,9 @@ warn_of_streams(struct repl_lcore *l, enum rdb_version version)
 }
 
 size_t
-snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_reader reader,
-		uint8_t at[SNAPSHOT_HEADER_MAX])
+snapshot_header(const struct persist_lcore *l, const struct snapshot_history *history,
+		enum snapshot_reader reader, uint8_t at[SNAPSHOT_HEADER_MAX])
 {
-	struct span id = {(const uint8_t *)l->node->id, REPL_ID_LEN};
 	struct rdb_writer w;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	bool whole = rdb_writer_window(&w, at, SNAPSHOT_HEADER_MAX) &&
@@ -93,11 +92,13 @@ snapshot_header(const struct repl_lcore *l, uint64_t offset, enum snapshot_reade
 		     rdb_write_aux(&w, SPAN("redis-ver"), SPAN("7.0.15")) &&
 		     rdb_write_aux_number(&w, SPAN("redis-bits"), 64) &&
 		     rdb_write_aux_number(&w, SPAN("ctime"), (int64_t)(l->server->unix_ms / 1000));
-	if (offset != UINT64_MAX)
+	if (history != NULL)
 		whole = whole &&
-			rdb_write_aux_number(&w, SPAN("repl-stream-db"), l->node->stream_db) &&
-			rdb_write_aux(&w, SPAN("repl-id"), id) &&
-			rdb_write_aux_number(&w, SPAN("repl-offset"), (int64_t)offset);
+			rdb_write_aux_number(&w, SPAN("repl-stream-db"), history->stream_db) &&
+			rdb_write_aux(
+				&w, SPAN("repl-id"),
+				(struct span){(const uint8_t *)history->id, sizeof(history->id)}) &&
+			rdb_write_aux_number(&w, SPAN("repl-offset"), (int64_t)history->offset);
 	whole = whole && rdb_write_select(&w, 0);
 	ASSERT(whole);
 	return rdb_writer_take(&w);
@@ -109,7 +110,7 @@ static void
 part_close(struct snapshot_share *s)
 {
 	struct remote_part *part = s->part;
-	struct repl_lcore *l = s->lcore;
+	struct persist_lcore *l = s->lcore;
 	if (part == NULL)
 		return;
 	part->bytes.len = rdb_writer_take(&s->writer);
@@ -128,7 +129,7 @@ part_close(struct snapshot_share *s)
 static bool
 part_open(struct snapshot_share *s)
 {
-	struct repl_lcore *l = s->lcore;
+	struct persist_lcore *l = s->lcore;
 	s->part = remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
 	s->failed |= s->part == NULL;
 	l->server->snapshot_bytes += s->part != NULL ? s->part->size : 0;
@@ -180,7 +181,7 @@ write_small(struct snapshot_share *s, const struct entry *e, size_t need)
 static void
 defer(struct snapshot_share *s, const struct entry *e)
 {
-	struct repl_lcore *l = s->lcore;
+	struct persist_lcore *l = s->lcore;
 	struct deferred *deferred = l->allocator->alloc(l->allocator, sizeof(*deferred));
 	if (deferred != NULL)
 		deferred->entry = keyspace_ref(l->server->keys, e);
@@ -198,7 +199,7 @@ defer(struct snapshot_share *s, const struct entry *e)
 /* Returns how many bytes of field TTLs one share may feed: together, 3/4 of the replicas' hard
  * output limit, so that the sync can still end. */
 static uint64_t
-ttl_budget(const struct repl_lcore *l)
+ttl_budget(const struct persist_lcore *l)
 {
 	uint64_t limit = server_config(l->server)->replica_output_limit;
 	return limit == 0 ? UINT64_MAX : limit / 4 * 3 / l->node->lcores;
@@ -214,7 +215,8 @@ feed_field_ttls(struct snapshot_share *s, struct server *server, const struct en
 	keyspace_key(server->keys, entry_key(e), &key);
 	if (keyspace_find(server->keys, &key, 0) != e)
 		return;
-	if (!server->feed.on || s->ttl_bytes_left == 0 || repl_writes_paused(s->lcore)) {
+	if (!server->feed.on || s->ttl_bytes_left == 0 ||
+	    s->lcore->node->hooks->writes_paused(s->lcore->replication)) {
 		s->ttls_omitted++;
 		return;
 	}
@@ -230,7 +232,7 @@ static void
 take(void *server_owner, const struct entry *e)
 {
 	struct server *server = server_owner;
-	struct snapshot_share *s = ((struct repl_lcore *)server->hooks.replication)->share;
+	struct snapshot_share *s = ((struct persist_lcore *)server->hooks.persistence)->share;
 	if (s == NULL || s->failed)
 		return;
 	/* The lcores work at the same time, so each waits as long as for the keys of all. */
@@ -285,7 +287,7 @@ write_deferred(struct snapshot_share *s)
 
 /* Function libraries go into the sender's share, in a part of their own. */
 static void
-take_functions(struct repl_lcore *l)
+take_functions(struct persist_lcore *l)
 {
 	struct snapshot_share *s = l->share;
 	size_t size = functions_records_max(l->node->group);
@@ -312,19 +314,19 @@ send_functions(struct snapshot_share *s)
 	snapshot_part(s->lcore, part);
 }
 
-unsigned
-snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader)
+/* Returns how many shares there was memory for. */
+static unsigned
+begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reader)
 {
-	struct repl *r = l->node;
+	struct persist *r = l->node;
 	enum rdb_version version = version_for(l, reader);
 	unsigned shares = 0;
 	warn_of_streams(l, version);
-	atomic_store_explicit(&r->snapshot_unwanted, false, memory_order_relaxed);
 	if (!keyspace_guard(l->server->keys))
 		return 0;
 	for (unsigned i = 0; i < r->lcores; i++) {
 		struct server *server = r->group->members[i];
-		struct repl_lcore *at = server->hooks.replication;
+		struct persist_lcore *at = r->members[i];
 		struct allocator *a = server->allocator;
 		struct snapshot_share *s = a->alloc(a, sizeof(*s));
 		server->watch.take = take;
@@ -351,7 +353,7 @@ snapshot_begin(struct repl_lcore *l, uint32_t ahead, enum snapshot_reader reader
 
 /* Ends the share when all its parts have been mailed, and tells the sender. */
 static void
-share_end(struct repl_lcore *l)
+share_end(struct persist_lcore *l)
 {
 	struct snapshot_share *s = l->share;
 	part_close(s);
@@ -381,7 +383,7 @@ share_end(struct repl_lcore *l)
 }
 
 static void
-post_parts(struct repl_lcore *l)
+post_parts(struct persist_lcore *l)
 {
 	struct remote_part *part;
 	while ((part = l->outgoing.first) != NULL) {
@@ -416,7 +418,7 @@ is_complete(const struct snapshot_share *s)
 static bool
 walk_on(struct snapshot_share *s)
 {
-	const struct repl_lcore *l = s->lcore;
+	const struct persist_lcore *l = s->lcore;
 	enum step_result result = keyspace_take_next(l->server->keys);
 	s->walked = result == STEP_DONE;
 	for (unsigned i = 0; s->walked && i < l->node->lcores; i++)
@@ -426,24 +428,24 @@ walk_on(struct snapshot_share *s)
 }
 
 bool
-snapshot_waits(const struct repl_lcore *l)
+snapshot_waits(const struct persist_lcore *l)
 {
 	const struct snapshot_share *s = l->share;
 	if (s == NULL)
 		return true;
 	return (s->under_way >= s->ahead || is_delayed(s) || has_nothing_to_write(s)) &&
 	       !is_complete(s) && l->outgoing.first == NULL &&
-	       !atomic_load_explicit(&l->node->snapshot_unwanted, memory_order_relaxed);
+	       !atomic_load_explicit(&l->node->snapshot.unwanted, memory_order_relaxed);
 }
 
 /* Writes about as many bytes as a part has. */
 bool
-snapshot_turn(struct repl_lcore *l)
+snapshot_turn(struct persist_lcore *l)
 {
 	struct snapshot_share *s = l->share;
 	if (snapshot_waits(l))
 		return false;
-	s->failed |= atomic_load_explicit(&l->node->snapshot_unwanted, memory_order_relaxed);
+	s->failed |= atomic_load_explicit(&l->node->snapshot.unwanted, memory_order_relaxed);
 	if (s->functions != NULL && !s->failed)
 		send_functions(s);
 	uint64_t until = s->writer.total + SNAPSHOT_PART;
@@ -463,7 +465,7 @@ snapshot_turn(struct repl_lcore *l)
 }
 
 void
-snapshot_part_done(struct repl_lcore *l, struct remote_part *part)
+snapshot_part_done(struct persist_lcore *l, struct remote_part *part)
 {
 	if (l->share != NULL && l->share->number == part->snapshot)
 		l->share->under_way--;
@@ -473,16 +475,70 @@ snapshot_part_done(struct repl_lcore *l, struct remote_part *part)
 
 /* ---- the sender ---- */
 
+static void
+end(struct snapshot *snapshot)
+{
+	const struct snapshot_sink *sink = snapshot->sink;
+	snapshot->sink = NULL;
+	snapshot->sender = 0;
+	sink->end(snapshot->owner);
+}
+
+void
+snapshot_begin(struct persist_lcore *l, const struct snapshot_sink *sink, void *owner,
+	       uint32_t ahead, enum snapshot_reader reader)
+{
+	struct snapshot *snapshot = &l->node->snapshot;
+	snapshot->sender = l->self;
+	snapshot->sink = sink;
+	snapshot->owner = owner;
+	atomic_store_explicit(&snapshot->unwanted, false, memory_order_relaxed);
+	snapshot->shares = begin_shares(l, ahead, reader);
+	if (snapshot->shares < l->node->lcores)
+		sink->fail(owner);
+	if (snapshot->shares == 0)
+		end(snapshot);
+}
+
+void
+snapshot_part_used(void *persist_lcore, void *object)
+{
+	struct persist_lcore *l = persist_lcore;
+	struct remote_part *part = object;
+	if (part->sharers > 0) {
+		part->sharers--;
+		return;
+	}
+	if (part->lcore == l->self) {
+		snapshot_part_done(l, part);
+		return;
+	}
+	part->next = l->used;
+	l->used = part;
+}
+
+void
+snapshot_return_parts(struct persist_lcore *l)
+{
+	while (l->used != NULL) {
+		struct remote_part *part = l->used, *next = part->next;
+		if (!mail_send(l->mailboxes, l->self, part->lcore, MAIL_PART_DONE, (uintptr_t)part,
+			       1))
+			return;
+		l->used = next;
+	}
+}
+
 /* Passes parts on in the order they came, but does not interrupt a record: parts of other lcores
  * wait until it is complete. */
 static void
-pass_on(struct repl_lcore *l)
+pass_on(struct persist_lcore *l)
 {
-	struct repl *repl = l->node;
-	struct remote_parts *parts = &repl->joining;
+	struct snapshot *snapshot = &l->node->snapshot;
+	struct remote_parts *parts = &snapshot->joining;
 	struct remote_part *before = NULL, *part = parts->first;
 	while (part != NULL) {
-		if (repl->half_of != 0 && repl->half_of != part->lcore) {
+		if (snapshot->half_of != 0 && snapshot->half_of != part->lcore) {
 			before = part;
 			part = part->next;
 			continue;
@@ -493,26 +549,33 @@ pass_on(struct repl_lcore *l)
 			before->next = part->next;
 		if (parts->last == part)
 			parts->last = before;
-		repl->half_of = part->goes_on ? part->lcore : 0;
-		replica_part(l, part);
+		snapshot->half_of = part->goes_on ? part->lcore : 0;
+		if (snapshot->sink != NULL)
+			snapshot->sink->part(snapshot->owner, part);
+		else
+			snapshot_part_used(l, part);
 		before = NULL;
 		part = parts->first;
 	}
 }
 
 void
-snapshot_part(struct repl_lcore *l, struct remote_part *part)
+snapshot_part(struct persist_lcore *l, struct remote_part *part)
 {
-	remote_parts_add(&l->node->joining, part);
+	remote_parts_add(&l->node->snapshot.joining, part);
 	pass_on(l);
 }
 
 void
-snapshot_share_end(struct repl_lcore *l, bool failed)
+snapshot_share_end(struct persist_lcore *l, bool failed)
 {
-	replica_share_end(l, failed);
+	struct snapshot *snapshot = &l->node->snapshot;
+	if (failed)
+		snapshot->sink->fail(snapshot->owner);
+	if (--snapshot->shares == 0)
+		end(snapshot);
 	if (!failed)
 		return;
-	l->node->half_of = 0; /* nobody gets this snapshot any more */
+	snapshot->half_of = 0; /* nobody gets this snapshot any more */
 	pass_on(l);
 }

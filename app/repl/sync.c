@@ -116,7 +116,7 @@ hang_up(struct repl_lcore *l, enum sync_end reason)
 	if (s->state == SYNC_LOADING) {
 		s->half_loaded |= s->payload == PAYLOAD_DIRECT || s->payload == PAYLOAD_FROM_FILE;
 		if (s->file_begun)
-			file_pieces_end(&l->node->pieces);
+			file_pieces_end(&l->node->persist->pieces);
 		if (!s->half_loaded)
 			repl_change_mode(l->node, 0, SLOT_MODE_LOADING);
 		atomic_store(&l->node->group->loads_async, false);
@@ -642,14 +642,14 @@ sync_waits(const struct repl_lcore *l)
 		return true;
 	if (s->conn == NULL)
 		return false;
-	if (s->state == SYNC_LOADING && rdb_load_pauses(l))
+	if (s->state == SYNC_LOADING && rdb_load_pauses(l->persist))
 		return false;
 	if (s->has_rest && sync_file_is_behind(l))
 		return false;
 	if (uses_file(s))
 		return s->payload == PAYLOAD_IN_FILE ||
 		       (s->payload == PAYLOAD_FROM_FILE &&
-			file_pieces_next(&l->node->pieces) != NULL);
+			file_pieces_next(&l->node->persist->pieces) != NULL);
 	if (s->state == SYNC_STREAMING)
 		return s->burst.needs_barrier;
 	return conn_unread(s->conn) > 0 || s->has_rest;
@@ -773,7 +773,7 @@ sync_turn(struct repl_lcore *l)
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
 		reason = sync_file_turn(l);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
-		file_pieces_read_ahead(&l->node->pieces);
+		file_pieces_read_ahead(&l->node->persist->pieces);
 	bool killed = (s->burst.session.flags & SESSION_CLOSE_NOW) != 0;
 	uint64_t before = s->applied;
 	if (s->state == SYNC_STREAMING && !killed && !s->burst.needs_barrier && has_commands(s))

@@ -128,7 +128,7 @@ open_file(struct repl_lcore *l)
 	snprintf(name, sizeof(name), FILE_NAME, (int)getpid());
 	if (l->sync->on_disk)
 		rdb_file_path(path, server_config(l->server)->dir, name);
-	l->sync->file_begun = file_pieces_begin(&l->node->pieces, l->allocator, -1, path);
+	l->sync->file_begun = file_pieces_begin(&l->node->persist->pieces, l->allocator, -1, path);
 	return l->sync->file_begun;
 }
 
@@ -136,7 +136,7 @@ static enum sync_end
 begin_file(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	if (l->node->pieces.open) /* the last attempt's file is still being closed */
+	if (l->node->persist->pieces.open) /* the last attempt's file is still being closed */
 		return SYNC_END_NONE;
 	memset(s->tail, 0, sizeof(s->tail));
 	rdb_keys_init(&s->keys, l->server, l->allocator,
@@ -168,7 +168,7 @@ enum sync_end
 sync_file_turn(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	struct file_pieces *file = &l->node->pieces;
+	struct file_pieces *file = &l->node->persist->pieces;
 	struct file_piece *piece;
 	if (!s->file_begun) {
 		enum sync_end reason = begin_file(l);
@@ -200,7 +200,7 @@ bool
 sync_file_is_behind(const struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
-	const struct file_pieces *file = &l->node->pieces;
+	const struct file_pieces *file = &l->node->persist->pieces;
 	return s->on_disk && (s->file_begun ? file_pieces_full(file) : file->open);
 }
 
@@ -208,7 +208,7 @@ size_t
 sync_file_room(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	struct file_pieces *file = &l->node->pieces;
+	struct file_pieces *file = &l->node->persist->pieces;
 	if (sync_file_is_behind(l))
 		return 0;
 	if (s->on_disk && (s->file_begun ? file->error != 0 : !open_file(l))) {
@@ -224,7 +224,7 @@ sync_file_room(struct repl_lcore *l)
 void
 sync_file_copy(struct repl_lcore *l, struct span bytes)
 {
-	struct file_pieces *file = &l->node->pieces;
+	struct file_pieces *file = &l->node->persist->pieces;
 	if (!l->sync->on_disk)
 		return;
 	struct file_piece *piece = file_pieces_room(file);
@@ -249,13 +249,15 @@ sync_file_end(struct repl_lcore *l)
 		return;
 	rdb_file_path(path, config->dir, config->dbfilename);
 	if (!s->on_disk) {
-		file_pieces_end(&repl->pieces);
-	} else if (rdb_file_is_saving(&repl->file)) { /* it would put the old keys over our file */
-		file_pieces_end(&repl->pieces);
-		rdb_file_give_up(repl, "a full sync has replaced the keys");
-		rdb_file_schedule(&repl->file, "Saving the keys of the full sync...", true);
+		file_pieces_end(&repl->persist->pieces);
+	} else if (rdb_file_is_saving(
+			   &repl->persist->file)) { /* it would put the old keys over our file */
+		file_pieces_end(&repl->persist->pieces);
+		rdb_file_give_up(repl->persist, "a full sync has replaced the keys");
+		rdb_file_schedule(&repl->persist->file, "Saving the keys of the full sync...",
+				  true);
 	} else {
 		bool removes = config->rdb_del_sync_files && config->save_points.count == 0;
-		file_pieces_keep(&repl->pieces, path, removes ? 0 : len);
+		file_pieces_keep(&repl->persist->pieces, path, removes ? 0 : len);
 	}
 }

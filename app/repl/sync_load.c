@@ -186,7 +186,7 @@ finish_loading(struct repl_lcore *l)
 	struct repl *repl = l->node;
 	sync_file_end(l);
 	repl->stream_db = s->keys.history.db > 0 ? s->keys.history.db : 0;
-	repl->load.empty += s->keys.empty;
+	repl->persist->load.empty += s->keys.empty;
 	memcpy(repl->id, s->id, sizeof(repl->id));
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
@@ -219,7 +219,7 @@ take_keys(struct repl_lcore *l, struct span *in)
 	unsigned release = rdb_keys_expected(&s->keys, in->len) + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
 		keyspace_release_some(l->node->group->members[i]->keys, release);
-	return sync_load_reason(rdb_load_read(l, &s->keys, in));
+	return sync_load_reason(rdb_load_read(l->persist, &s->keys, in));
 }
 
 static enum sync_end
@@ -227,7 +227,7 @@ load_direct(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	size_t room;
-	while (!s->keys.done && s->from < s->len && !rdb_load_pauses(l) &&
+	while (!s->keys.done && s->from < s->len && !rdb_load_pauses(l->persist) &&
 	       (room = sync_file_room(l)) > 0) {
 		struct span offered = {s->buffer + s->from, s->len - s->from};
 		offered.len = offered.len < room ? offered.len : room;
@@ -258,7 +258,7 @@ load_direct(struct repl_lcore *l)
 static enum sync_end
 load_from_file(struct repl_lcore *l)
 {
-	struct file_pieces *file = &l->node->pieces;
+	struct file_pieces *file = &l->node->persist->pieces;
 	const struct file_piece *piece = file_pieces_next(file);
 	if (piece == NULL)
 		return SYNC_END_NONE;
@@ -283,7 +283,7 @@ sync_load(struct repl_lcore *l)
 	if (s->payload == PAYLOAD_DIRECT)
 		return load_direct(l);
 	if (s->payload == PAYLOAD_IN_FILE) {
-		file_pieces_rewind(&l->node->pieces);
+		file_pieces_rewind(&l->node->persist->pieces);
 		replace_keys(l, PAYLOAD_FROM_FILE);
 		s->keys.in_steps = !l->node->barrier->shares_cores;
 	}

@@ -42,15 +42,3 @@ replica_may_become(enum replica_state from, enum replica_state to)
 	};
 	return to == REPLICA_FREE || (next[from] & TO(to)) != 0;
 }
-
-bool
-shutdown_may_become(enum shutdown_state from, enum shutdown_state to)
-{
-	static const uint8_t next[] = {
-		[SHUTDOWN_IDLE] = TO(SHUTDOWN_WAITING),
-		[SHUTDOWN_WAITING] = TO(SHUTDOWN_IDLE) | TO(SHUTDOWN_SAVING) | TO(SHUTDOWN_DONE),
-		[SHUTDOWN_SAVING] = TO(SHUTDOWN_IDLE) | TO(SHUTDOWN_DONE),
-		[SHUTDOWN_DONE] = 0,
-	};
-	return (next[from] & TO(to)) != 0;
-}

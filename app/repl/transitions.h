@@ -1,5 +1,5 @@
-/* app/repl/transitions.h - the states of replication links and of a shutdown, and which may follow
- * which. Each state variable has one function that writes it, and that function checks here first.
+/* app/repl/transitions.h - the states of replication links, and which may follow which.
+ * Each state variable has one function that writes it, and that function checks here first.
  *
  *     our link      IDLE --> CONNECTING --> GREETING --> ASKING --> LOADING --> STREAMING
  *                   ASKING --> STREAMING: +CONTINUE
@@ -10,15 +10,11 @@
  *                   ASKED --> ONLINE: +CONTINUE
  *                   SNAPSHOT --> ONLINE: it does not know the $EOF form
  *                   any --> FREE: it has gone, or was cut off
- *     a shutdown    IDLE --> WAITING --> SAVING --> DONE
- *                   WAITING --> DONE: there is nothing to save
- *                   WAITING, SAVING --> IDLE: it was aborted, or has failed
  */
 #pragma once
 #include <stdbool.h>
 
 #include "app/repl/replica.h"
-#include "app/repl/shutdown.h"
 
 /* The states of the link to our primary. */
 enum sync_state {
@@ -42,4 +38,3 @@ enum payload {
 bool sync_may_become(enum sync_state from, enum sync_state to);
 bool payload_may_become(enum payload from, enum payload to);
 bool replica_may_become(enum replica_state from, enum replica_state to);
-bool shutdown_may_become(enum shutdown_state from, enum shutdown_state to);

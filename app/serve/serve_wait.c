@@ -127,12 +127,12 @@ serve_answer_waits(struct serve *serve, uint64_t now_us)
 bool
 serve_await_save(struct serve *serve, struct remote_call *p)
 {
-	const struct repl_lcore *repl = serve->of.server->hooks.replication;
+	const struct persist_lcore *l = serve->of.server->hooks.persistence;
 	enum session_wait wait = p->client->session.wait;
 	if (wait != WAIT_SAVE && wait != WAIT_SHUTDOWN)
 		return false;
-	p->wait_offset = wait == WAIT_SAVE ? rdb_file_awaited(&repl->node->file)
-					   : repl->node->shutdown.asked;
+	p->wait_offset =
+		wait == WAIT_SAVE ? rdb_file_awaited(&l->node->file) : l->node->shutdown.asked;
 	serve->of.server->blocked += wait == WAIT_SHUTDOWN;
 	STAILQ_INSERT_TAIL(&serve->saving, p, link);
 	return true;
@@ -149,11 +149,11 @@ serve_await_config(struct serve *serve, struct remote_call *p, uint64_t version)
 }
 
 static void
-reply_outcome(const struct repl *repl, bool saves, struct resp_writer *w)
+reply_outcome(const struct persist *persist, bool saves, struct resp_writer *w)
 {
 	if (!saves)
 		resp_error(w, "ERR Errors trying to SHUTDOWN. Check logs.");
-	else if (atomic_load(&repl->group->save_failed))
+	else if (atomic_load(&persist->group->save_failed))
 		resp_error(w, "ERR the file could not be written: see the log");
 	else
 		resp_simple(w, "OK");
@@ -164,13 +164,13 @@ reply_outcome(const struct repl *repl, bool saves, struct resp_writer *w)
 static bool
 answer_save(const struct serve *serve, struct remote_call *p)
 {
-	const struct repl_lcore *l = serve->of.server->hooks.replication;
-	const struct repl *repl = l->node;
+	const struct persist_lcore *l = serve->of.server->hooks.persistence;
+	const struct persist *persist = l->node;
 	if (p->client->session.wait == WAIT_BARRIER) /* CONFIG SET has its reply already */
 		return config_is_applied(serve, p) || serve->draining;
 	bool saves = p->client->session.wait == WAIT_SAVE;
-	bool known =
-		p->wait_offset <= atomic_load(saves ? &repl->file.ended : &repl->shutdown.given_up);
+	bool known = p->wait_offset <=
+		     atomic_load(saves ? &persist->file.ended : &persist->shutdown.given_up);
 	if (!known && !serve->draining)
 		return false;
 	serve->of.server->blocked -= !saves;
@@ -179,7 +179,7 @@ answer_save(const struct serve *serve, struct remote_call *p)
 	if (known && (p->calls[0].command->flags & COMMAND_WRITE))
 		resp_simple(&p->writer, "OK"); /* FLUSHALL, whatever became of the file: as Redis */
 	else if (known)
-		reply_outcome(repl, saves, &p->writer);
+		reply_outcome(persist, saves, &p->writer);
 	remote_call_close(p);
 	return true;
 }

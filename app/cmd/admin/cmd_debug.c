@@ -487,7 +487,7 @@ debug_restart(struct server *server, struct call *call, struct resp_writer *w)
 	bool rewrites = graceful && server->config.file[0] != '\0' && server->hooks.rewrite != NULL;
 	if (server->in_script || server->hooks.shutdown == NULL ||
 	    (rewrites && server->hooks.rewrite(&server->config) != NULL) ||
-	    server->hooks.shutdown(server->hooks.replication, words) != NULL)
+	    server->hooks.shutdown(server->hooks.persistence, words) != NULL)
 		resp_error(w, "ERR failed to restart the server. Check server logs.");
 	else
 		session_set_wait(call->session, WAIT_SHUTDOWN);

@@ -292,7 +292,7 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 	if (!take_shutdown_words(call, &words))
 		error = ERROR_SYNTAX;
 	else if (server->hooks.shutdown != NULL)
-		error = server->hooks.shutdown(server->hooks.replication, words);
+		error = server->hooks.shutdown(server->hooks.persistence, words);
 	else if (words & SHUTDOWN_ABORT)
 		error = "ERR No shutdown in progress.";
 	else
@@ -313,7 +313,7 @@ save_file(struct server *server, enum save_how how, bool *later, struct resp_wri
 		resp_error(w, "ERR there is no disk here");
 		return false;
 	}
-	const char *error = server->hooks.save(server->hooks.replication, how, later);
+	const char *error = server->hooks.save(server->hooks.persistence, how, later);
 	if (error != NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_SAVING, w), error);
 	return error == NULL;
@@ -353,7 +353,7 @@ cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
 	(void)call;
 	uint64_t at_s =
 		server->hooks.saved_at_s != NULL
-			? server->hooks.saved_at_s(server->hooks.replication)
+			? server->hooks.saved_at_s(server->hooks.persistence)
 			: (server->unix_ms - (server->now_us - server->started_us) / 1000) / 1000;
 	resp_integer(w, (int64_t)at_s);
 }

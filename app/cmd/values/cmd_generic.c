@@ -183,7 +183,7 @@ flush_and_save(struct server *server, struct call *call, enum save_how how, stru
 	if (!flush(server, call, w))
 		return;
 	bool saves = server->hooks.save != NULL &&
-		     server->hooks.save(server->hooks.replication, how, &later) == NULL;
+		     server->hooks.save(server->hooks.persistence, how, &later) == NULL;
 	if (saves && (call->session->flags & nobody_waits) == 0)
 		/* The lcore of the connection replies when the file is saved. */
 		session_set_wait(call->session, WAIT_SAVE);

@@ -220,6 +220,6 @@ a_key_that_expires_is_no_change_to_save(struct host *host)
 	pass(SOON_US);
 	caller_ask(&c, &answer, "GET expires");
 	pass(SOON_US);
-	uint64_t changes = rdb_file_changes(host->node.repl);
+	uint64_t changes = rdb_file_changes(host->node.persist);
 	expect(answer.kind == ANSWER_NULL && changes == 3, "%lu changes", changes);
 }

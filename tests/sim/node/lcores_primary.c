@@ -158,7 +158,7 @@ link_ends_if_its_file_is_unreadable(struct host *host)
 	static const char value[LONG_VALUE];
 	struct caller admin, link;
 	struct answer answer;
-	const struct file_pieces *file = &host->node.repl->pieces;
+	const struct file_pieces *file = &host->node.persist->pieces;
 	dial(&admin, host, 2);
 	caller_ask(&admin, &answer, "SET k old");
 	make_replica(&admin, &link);

@@ -148,8 +148,8 @@ replicas_share_a_snapshot(struct host *host)
 	       "the second one has %zu other bytes", got[1].len);
 	expect(memcmp(got[0].at, "REDIS", 5) == 0, "Valkey 8.1 cannot read it");
 	expect(memcmp(got[2].at, "VALKEY", 6) == 0, "the times of fields are missing");
-	expect(host->node.data[0]->repl.snapshots == 2, "%u snapshots were made",
-	       host->node.data[0]->repl.snapshots);
+	expect(host->node.data[0]->persist.snapshots == 2, "%u snapshots were made",
+	       host->node.data[0]->persist.snapshots);
 	for (unsigned i = 0; i < 3; i++)
 		caller_hang_up(&replicas[i]);
 	caller_hang_up(&writes);

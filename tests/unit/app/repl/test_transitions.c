@@ -1,9 +1,10 @@
 /* tests/unit/app/repl/test_transitions.c - every pair of states, against the arrows that are drawn
- * at the top of transitions.h. */
+ * at the top of transitions.h and shutdown.h. */
 #include "app/repl/transitions.h"
 
 #include <string.h>
 
+#include "app/repl/shutdown.h"
 #include "tests/unit/runner.h"
 
 /* arrows: "from>to" as digits, between spaces. */
