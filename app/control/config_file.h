@@ -1,7 +1,7 @@
 /* app/control/config_file.h - CONFIG REWRITE's work on the helper thread: reads the file, changes
  * its lines, and replaces it atomically. */
 #pragma once
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 
 struct config;
 

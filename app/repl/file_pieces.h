@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 #include "proto/base/span.h"
 
 #define FILE_PIECE_SIZE ((size_t)256 * 1024)

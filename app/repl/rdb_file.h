@@ -18,7 +18,7 @@
 #include <stdint.h>
 
 #include "app/cmd/server.h"
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 #include "app/ipc/part.h"
 
 #define RDB_FILE_JOBS    32u

@@ -17,7 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 #include "app/repl/key_delay.h"
 #include "app/repl/rdb_keys.h"
 

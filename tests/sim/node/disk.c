@@ -1,11 +1,11 @@
-/* tests/sim/node/disk.c - replaces the helper thread of app/control/disk.h by a task. Jobs take
+/* tests/sim/node/disk.c - replaces the helper thread of app/env/disk.h by a task. Jobs take
  * time, and a crash loses those not done. */
 #include "tests/sim/node/disk.h"
 
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 
 #include "app/env/idle.h"
 #include "proto/base/assert.h"

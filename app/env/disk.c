@@ -1,5 +1,5 @@
-/* app/control/disk.c - two rings of pointers and a thread between them. */
-#include "app/control/disk.h"
+/* app/env/disk.c - two rings of pointers and a thread between them. */
+#include "app/env/disk.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* app/control/disk.h - a helper thread that waits for the disk, so that no lcore has to.
+/* app/env/disk.h - a helper thread that waits for the disk, so that no lcore has to.
  *
  *     disk_submit(job) --ring--> helper: job->run(job) --ring, wake-up--> disk_done()
  *

@@ -1,4 +1,4 @@
-/* app/control/disk_file.c - files that are there whole or not at all, and locked.
+/* app/env/disk_file.c - files that are there whole or not at all, and locked.
  *
  * The lock is the one that redis-server takes on its nodes.conf (flock; Redis: clusterLockConfig();
  * RULES.md A38), so that neither starts on the other's file. As a file that is replaced takes its
@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 
 /* Tests set this variable to make every fsync take so many ms longer. */
 #define DELAY_VARIABLE       "POLLIS_TEST_FSYNC_DELAY_MS"

@@ -1,4 +1,4 @@
-/* tests/unit/app/control/test_disk.c - jobs, their results and their order (disk.h K1 to K3);
+/* tests/unit/app/env/test_disk.c - jobs, their results and their order (disk.h K1 to K3);
  * the lock of a configuration file. */
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "app/control/disk.h"
+#include "app/env/disk.h"
 #include "app/env/idle.h"
 #include "tests/unit/runner.h"
 
