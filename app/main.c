@@ -29,9 +29,9 @@
 #include "app/lcore/control.h"
 #include "app/lcore/node.h"
 #include "app/net/chunk.h"
+#include "app/persist/rdb_file.h"
 #include "app/port/port.h"
 #include "app/port/profile.h"
-#include "app/repl/rdb_file.h"
 #include "proto/base/address.h"
 
 #define ERROR_MAX 256

@@ -26,7 +26,7 @@
 #include "app/lcore/wire.h"
 #include "app/net/impair.h"
 #include "app/net/stack.h"
-#include "app/repl/persist.h"
+#include "app/persist/persist.h"
 #include "app/repl/repl.h"
 #include "app/serve/serve.h"
 #include "app/store/allocator.h"

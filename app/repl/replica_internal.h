@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "app/client/client.h"
+#include "app/persist/snapshot.h"
 #include "app/repl/repl.h"
-#include "app/repl/snapshot.h"
 #include "app/repl/transitions.h"
 #include "proto/base/assert.h"
 

@@ -2,7 +2,7 @@
  * handshake), sync_load.c and sync_file.c (full sync), sync_burst.c and sync_apply.c (the stream of
  * commands). Only data lcore 1 has one. */
 #pragma once
-#include "app/repl/rdb_keys.h"
+#include "app/persist/rdb_keys.h"
 #include "app/repl/repl.h"
 #include "app/repl/sync.h"
 #include "app/repl/sync_burst.h"

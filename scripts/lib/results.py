@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 Verdict = Literal["passed", "failed", "skipped", "flaky"]
 
 # Reads other projects' RDB files, which exist only beside some checkouts: CI may skip it too.
-OPTIONAL = {"unit/repl_rdb_external"}
+OPTIONAL = {"unit/persist_rdb_external"}
 NO_TESTS_SELECTED = 5  # pytest's exit status
 
 

@@ -21,8 +21,8 @@
 
 #include "app/cmd/command.h"
 #include "app/env/arena.h"
-#include "app/repl/file_pieces.h"
-#include "app/repl/rdb_keys.h"
+#include "app/persist/file_pieces.h"
+#include "app/persist/rdb_keys.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"
 

@@ -7,7 +7,7 @@
 #include "app/cmd/command.h"
 #include "app/control/cluster_node_state.h"
 #include "app/net/stack_internal.h"
-#include "app/repl/rdb_file.h"
+#include "app/persist/rdb_file.h"
 #include "app/serve/migrate.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "app/repl/shutdown.h"
+#include "app/persist/shutdown.h"
 #include "tests/unit/runner.h"
 
 /* arrows: "from>to" as digits, between spaces. */

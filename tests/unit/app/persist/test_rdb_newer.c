@@ -1,9 +1,9 @@
-/* tests/unit/app/repl/test_rdb_newer.c - files and payloads of Redis 7.4 to 8.8 and Valkey 9. The
- * expected replies are those of the servers that wrote them. */
+/* tests/unit/app/persist/test_rdb_newer.c - files and payloads of Redis 7.4 to 8.8 and Valkey 9.
+ * The expected replies are those of the servers that wrote them. */
 #include "app/store/blob.h"
 #include "proto/rdb/dump.h"
 #include "tests/unit/app/cmd/recorded.h"
-#include "tests/unit/app/repl/rdb_files.h"
+#include "tests/unit/app/persist/rdb_files.h"
 #include "tests/unit/app/store/limited.h"
 
 #define PAYLOAD_MAX 1024u

@@ -1,4 +1,4 @@
-/* app/repl/shutdown.h - a shutdown that may still fail or be aborted: SHUTDOWN, SIGTERM, SIGINT.
+/* app/persist/shutdown.h - a shutdown that may still fail or be aborted: SHUTDOWN, SIGTERM, SIGINT.
  *
  *     IDLE --asked, in a barrier: writes wait--> WAITING --replicas have caught up, or
  *     shutdown-timeout--> SAVING --on disk--> DONE: control ends the node

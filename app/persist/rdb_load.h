@@ -1,5 +1,5 @@
-/* app/repl/rdb_load.h - loads the RDB file at start: a helper reads it, data lcore 1 puts its keys
- * into the keyspaces. Meanwhile clients get -LOADING, and the cluster bus is served.
+/* app/persist/rdb_load.h - loads the RDB file at start: a helper reads it, data lcore 1 puts its
+ * keys into the keyspaces. Meanwhile clients get -LOADING, and the cluster bus is served.
  *
  *     helper: pieces of the file, some ahead --> data lcore 1: a piece in each barrier, each key
  *                                                to the lcore that owns its slot
@@ -18,8 +18,8 @@
 #include <stdint.h>
 
 #include "app/env/disk.h"
-#include "app/repl/key_delay.h"
-#include "app/repl/rdb_keys.h"
+#include "app/persist/key_delay.h"
+#include "app/persist/rdb_keys.h"
 
 #define RDB_LOAD_ERROR_MAX 256
 

@@ -1,8 +1,8 @@
-/* tests/unit/app/repl/test_rdb_external.c - loads the test files of other RDB parsers. They are not
- * part of the project, so the program is skipped where their folder does not exist. */
+/* tests/unit/app/persist/test_rdb_external.c - loads the test files of other RDB parsers. They are
+ * not part of the project, so the program is skipped where their folder does not exist. */
 #include <unistd.h>
 
-#include "tests/unit/app/repl/rdb_files.h"
+#include "tests/unit/app/persist/rdb_files.h"
 
 #define FILES_MIN    40u
 #define EXIT_SKIPPED 77

@@ -1,4 +1,4 @@
-/* app/repl/persist.h - persistence: the state of snapshots, RDB files and the shutdown.
+/* app/persist/persist.h - persistence: the state of snapshots, RDB files and the shutdown.
  *
  * All data lcores share struct persist. Its fields are atomic, or are written by data lcore 1 or
  * inside a barrier. Each data lcore also has its own struct persist_lcore. A parameter named first
@@ -16,12 +16,12 @@
 #include "app/ipc/mail.h"
 #include "app/ipc/notes.h"
 #include "app/ipc/part.h"
-#include "app/repl/file_pieces.h"
-#include "app/repl/key_delay.h"
-#include "app/repl/rdb_file.h"
-#include "app/repl/rdb_load.h"
-#include "app/repl/shutdown.h"
-#include "app/repl/snapshot.h"
+#include "app/persist/file_pieces.h"
+#include "app/persist/key_delay.h"
+#include "app/persist/rdb_file.h"
+#include "app/persist/rdb_load.h"
+#include "app/persist/shutdown.h"
+#include "app/persist/snapshot.h"
 
 /* Calls into replication. The first argument is persist_lcore.replication of the caller. */
 struct persist_hooks {

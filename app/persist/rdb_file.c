@@ -1,6 +1,6 @@
-/* app/repl/rdb_file.c - saving: parts of a snapshot become jobs of a helper thread, in the order
+/* app/persist/rdb_file.c - saving: parts of a snapshot become jobs of a helper thread, in the order
  * they come. */
-#include "app/repl/rdb_file.h"
+#include "app/persist/rdb_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
 #include "app/env/log.h"
-#include "app/repl/persist.h"
-#include "app/repl/snapshot.h"
+#include "app/persist/persist.h"
+#include "app/persist/snapshot.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"

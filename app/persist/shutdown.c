@@ -1,9 +1,9 @@
-/* app/repl/shutdown.c - the steps of a shutdown, each checked once a turn. */
-#include "app/repl/shutdown.h"
+/* app/persist/shutdown.c - the steps of a shutdown, each checked once a turn. */
+#include "app/persist/shutdown.h"
 
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
-#include "app/repl/persist.h"
+#include "app/persist/persist.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"

@@ -1,5 +1,5 @@
-/* app/repl/rdb_keys.h - loads an RDB file into the keyspaces: for a full sync, and for the file at
- * start.
+/* app/persist/rdb_keys.h - loads an RDB file into the keyspaces: for a full sync, and for the file
+ * at start.
  *
  *     bytes, in any pieces --> rdb_keys_read() --> keyspace of the lcore that owns the slot
  *

@@ -1,5 +1,5 @@
-/* app/repl/persist.c - runs snapshots, RDB files and the shutdown from a data lcore's loop. */
-#include "app/repl/persist.h"
+/* app/persist/persist.c - runs snapshots, RDB files and the shutdown from a data lcore's loop. */
+#include "app/persist/persist.h"
 
 #define WATCH_US     100000 /* between two checks of the save points */
 #define SAVE_POLL_US 900000 /* added while the lcore sleeps, so that it wakes once a second */

@@ -1,6 +1,6 @@
-/* app/repl/rdb_keys.c - puts values into the keyspaces, with their expiry, and refuses what this
+/* app/persist/rdb_keys.c - puts values into the keyspaces, with their expiry, and refuses what this
  * node does not support. */
-#include "app/repl/rdb_keys.h"
+#include "app/persist/rdb_keys.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
-/* app/repl/snapshot.c - writes all keys as of one point in time while the node serves: a share for
- * each lcore, and one snapshot out of all shares.
+/* app/persist/snapshot.c - writes all keys as of one point in time while the node serves: a share
+ * for each lcore, and one snapshot out of all shares.
  *
  *     cut (all stand still): every entry is guarded (keyspace.h K5)
  *     then entries come, piece by piece, or because they are about to change
@@ -19,8 +19,8 @@
 #include "app/cmd/scripts/functions.h"
 #include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_value.h"
-#include "app/repl/persist.h"
-#include "app/repl/snapshot.h"
+#include "app/persist/persist.h"
+#include "app/persist/snapshot.h"
 #include "proto/base/assert.h"
 #include "proto/rdb/writer.h"
 

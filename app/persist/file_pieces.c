@@ -1,5 +1,5 @@
-/* app/repl/file_pieces.c - jobs of a helper thread, in the order of the file. */
-#include "app/repl/file_pieces.h"
+/* app/persist/file_pieces.c - jobs of a helper thread, in the order of the file. */
+#include "app/persist/file_pieces.h"
 
 #include <errno.h>
 #include <fcntl.h>

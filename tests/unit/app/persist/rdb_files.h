@@ -1,9 +1,9 @@
-/* tests/unit/app/repl/rdb_files.h - loads RDB files into a server fixture, and compares the keys
+/* tests/unit/app/persist/rdb_files.h - loads RDB files into a server fixture, and compares the keys
  * with what redis-server found in them. */
 #pragma once
 #include <stdio.h>
 
-#include "app/repl/rdb_keys.h"
+#include "app/persist/rdb_keys.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 

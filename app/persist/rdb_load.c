@@ -1,6 +1,6 @@
-/* app/repl/rdb_load.c - loads the pieces of the file in order, and tells an operator what a refusal
- * means. */
-#include "app/repl/rdb_load.h"
+/* app/persist/rdb_load.c - loads the pieces of the file in order, and tells an operator what a
+ * refusal means. */
+#include "app/persist/rdb_load.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/text.h"
-#include "app/repl/persist.h"
-#include "app/repl/rdb_keys.h"
+#include "app/persist/persist.h"
+#include "app/persist/rdb_keys.h"
 #include "proto/base/elapsed.h"
 
 #define REASON_MAX    104

@@ -1,9 +1,9 @@
-/* tests/unit/app/repl/test_rdb_keys.c - RDB files of all versions load with the keys that a stock
- * server finds in them. */
-#include "app/repl/rdb_keys.h"
+/* tests/unit/app/persist/test_rdb_keys.c - RDB files of all versions load with the keys that a
+ * stock server finds in them. */
+#include "app/persist/rdb_keys.h"
 
 #include "proto/base/bytes.h"
-#include "tests/unit/app/repl/rdb_files.h"
+#include "tests/unit/app/persist/rdb_files.h"
 
 #define FILES_MIN 14u
 

@@ -1,4 +1,4 @@
-/* app/repl/key_delay.h - slows down a load or a snapshot, for tests: key-load-delay and
+/* app/persist/key_delay.h - slows down a load or a snapshot, for tests: key-load-delay and
  * rdb-key-save-delay.
  *
  * Redis sleeps after each key. A data lcore must not sleep, so each key moves a deadline instead,

@@ -1,5 +1,5 @@
-/* app/repl/file_pieces.h - a file that data lcore 1 reads or writes through a helper thread, some
- * pieces ahead.
+/* app/persist/file_pieces.h - a file that data lcore 1 reads or writes through a helper thread,
+ * some pieces ahead.
  *
  *     write   file_pieces_room() -> fill it -> file_pieces_write() --job--> helper: open, write
  *     read    file_pieces_read_ahead() --job--> helper: read --> file_pieces_next() -> use it ->

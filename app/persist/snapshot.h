@@ -1,5 +1,5 @@
-/* app/repl/snapshot.h - all keys at one point in time, for a replica or a file. snapshot.c explains
- * how it is made. */
+/* app/persist/snapshot.h - all keys at one point in time, for a replica or a file. snapshot.c
+ * explains how it is made. */
 #pragma once
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "app/ipc/part.h"
-#include "app/repl/rdb_keys.h"
+#include "app/persist/rdb_keys.h"
 
 #define SNAPSHOT_HEADER_MAX 512
 #define SNAPSHOT_AHEAD      64u /* parts under way, for a sender that sends them one by one */

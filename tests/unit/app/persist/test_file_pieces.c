@@ -1,4 +1,4 @@
-/* tests/unit/app/repl/test_file_pieces.c - a file written and read back by a helper thread:
+/* tests/unit/app/persist/test_file_pieces.c - a file written and read back by a helper thread:
  * whole, bounded, and gone afterwards. */
 #include <errno.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "app/env/idle.h"
-#include "app/repl/file_pieces.h"
+#include "app/persist/file_pieces.h"
 #include "app/store/allocator.h"
 #include "tests/unit/runner.h"
 
