@@ -1,7 +1,7 @@
 /* app/lcore/data.c - the poll loop. Read data_turn() first: the functions above it are its
  * steps. */
 #include "app/lcore/data.h"
-#include "app/repl/sync.h"
+#include "app/repl/replica/sync.h"
 
 #include <rte_cycles.h>
 #include <rte_malloc.h>

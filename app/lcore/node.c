@@ -21,8 +21,8 @@
 #include "app/env/tsan.h"
 #include "app/lcore/control.h"
 #include "app/repl/repl_role.h"
+#include "app/repl/replica/sync.h"
 #include "app/repl/stream_memory.h"
-#include "app/repl/sync.h"
 #include "app/store/slot_table.h"
 
 /* Memory of each data lcore that keys cannot take, so that there is always some for buffers. */

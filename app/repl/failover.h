@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/repl/replica.h"
+#include "app/repl/primary/replicas.h"
 
 struct call;
 struct resp_writer;

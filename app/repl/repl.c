@@ -1,8 +1,8 @@
-/* app/repl/repl.c - a node's replication state, besides single replicas (replica.c) and the link to
- * its primary (sync.c). */
+/* app/repl/repl.c - a node's replication state, besides single replicas (replicas.c) and the link
+ * to its primary (sync.c). */
 #include "app/repl/repl.h"
 #include "app/repl/repl_role.h"
-#include "app/repl/sync.h"
+#include "app/repl/replica/sync.h"
 
 #include <stdio.h>
 #include <string.h>

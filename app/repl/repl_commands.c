@@ -1,7 +1,7 @@
 /* app/repl/repl_commands.c - PSYNC, SYNC, REPLCONF, REPLICAOF, WAIT and ROLE. */
 #include "app/repl/repl.h"
 #include "app/repl/repl_role.h"
-#include "app/repl/sync.h"
+#include "app/repl/replica/sync.h"
 
 #include <stdio.h>
 #include <string.h>

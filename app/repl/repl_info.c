@@ -1,7 +1,7 @@
 /* app/repl/repl_info.c - INFO replication. */
 #include "app/repl/repl.h"
 #include "app/repl/repl_role.h"
-#include "app/repl/sync.h"
+#include "app/repl/replica/sync.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* app/repl/repl_role.c - the node becomes a primary or a replica, and what that does to its
  * replication history. Control asks, a barrier does it. */
 #include "app/repl/repl_role.h"
-#include "app/repl/sync.h"
+#include "app/repl/replica/sync.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -17,12 +17,12 @@
 #include "app/net/stack.h"
 #include "app/persist/persist.h"
 #include "app/repl/failover.h"
-#include "app/repl/psync.h"
-#include "app/repl/replica.h"
-#include "app/repl/shutdown_wait.h"
+#include "app/repl/primary/psync.h"
+#include "app/repl/primary/replicas.h"
+#include "app/repl/primary/shutdown_wait.h"
+#include "app/repl/replica/stream_refusal.h"
 #include "app/repl/stream.h"
 #include "app/repl/stream_cluster.h"
-#include "app/repl/stream_refusal.h"
 
 #define REPL_ID_LEN       40
 #define REPL_REPLICAS_MAX STREAM_READERS_MAX /* of the node */

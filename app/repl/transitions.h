@@ -14,7 +14,7 @@
 #pragma once
 #include <stdbool.h>
 
-#include "app/repl/replica.h"
+#include "app/repl/primary/replicas.h"
 
 /* The states of the link to our primary. */
 enum sync_state {

@@ -16,7 +16,7 @@
 #include <rte_cycles.h>
 
 #include "app/cmd/command.h"
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_state.h"
 #include "proto/base/prng.h"
 
 #define KEYS       1000000u

@@ -13,7 +13,7 @@
 #include "app/cmd/command.h"
 #include "app/lcore/control.h"
 #include "app/net/chunk.h"
-#include "app/repl/sync.h"
+#include "app/repl/replica/sync.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"

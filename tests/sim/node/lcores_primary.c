@@ -10,8 +10,8 @@
 #include <rte_mbuf.h>
 
 #include "app/net/stack_internal.h"
-#include "app/repl/sync_end.h"
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_end.h"
+#include "app/repl/replica/sync_state.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/lcores.h"
 #include "tests/sim/node/scheduler.h"

@@ -85,7 +85,7 @@ is_known_to_replicas(const struct command *command)
 	return strcmp(command->since, "7.1") < 0;
 }
 
-/* Applies a command of the stream as app/repl/sync.c does. */
+/* Applies a command of the stream as app/repl/replica/sync.c does. */
 static inline void
 apply(const struct span *argv, uint32_t argc)
 {

@@ -2,9 +2,9 @@
  * another, makes the same keys of it.
  *
  * Random commands run on one server while its time goes on; what it feeds is parsed and run on a
- * second one as app/repl/sync.c does it: as the primary's session, and at time 0, so that nothing
- * expires there that was not fed. After every few commands both hold the same keys, values and
- * expiry times, those that are over but not yet deleted included.
+ * second one as app/repl/replica/sync.c does it: as the primary's session, and at time 0, so that
+ * nothing expires there that was not fed. After every few commands both hold the same keys, values
+ * and expiry times, those that are over but not yet deleted included.
  */
 #include <strings.h>
 

@@ -75,7 +75,7 @@ begin(void)
 	look();
 }
 
-/* What replica.c does, in its order. */
+/* What replicas.c does, in its order. */
 static void
 take(void)
 {

@@ -1,6 +1,6 @@
 # Parts of app/repl that need no EAL, compiled into their tests.
 test('unit/repl_stream_refusal',
-  executable('test_repl_stream_refusal', 'test_stream_refusal.c', '../../../../app/repl/stream_refusal.c',
+  executable('test_repl_stream_refusal', 'test_stream_refusal.c', '../../../../app/repl/replica/stream_refusal.c',
     include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
     c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
@@ -11,7 +11,7 @@ test('unit/repl_stream',
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 sync_sources = []
-foreach name : ['stream', 'stream_refusal', 'sync_apply', 'sync_burst']
+foreach name : ['stream', 'replica/stream_refusal', 'replica/sync_apply', 'replica/sync_burst']
   sync_sources += files('../../../../app/repl/' + name + '.c')
 endforeach
 sync_sources += files('../../../../app/ipc/relax.c')
@@ -21,7 +21,7 @@ test('unit/repl_sync_apply',
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/repl_psync',
-  executable('test_repl_psync', 'test_psync.c', '../../../../app/repl/psync.c', '../../../../app/repl/stream.c', '../../../../app/ipc/relax.c',
+  executable('test_repl_psync', 'test_psync.c', '../../../../app/repl/primary/psync.c', '../../../../app/repl/stream.c', '../../../../app/ipc/relax.c',
     include_directories: root, override_options: quick, dependencies: [dpdk, cmd_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

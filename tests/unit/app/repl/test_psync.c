@@ -1,6 +1,6 @@
 /* tests/unit/app/repl/test_psync.c - who can go on, and who needs a whole sync. Expectations:
  * masterTryPartialResynchronization() of redis-server, which answers likewise. */
-#include "app/repl/psync.h"
+#include "app/repl/primary/psync.h"
 
 #include <string.h>
 

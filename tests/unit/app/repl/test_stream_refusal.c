@@ -1,6 +1,6 @@
 /* tests/unit/app/repl/test_stream_refusal.c - which failures of a primary's commands are
  * passed, and which cost a whole sync. */
-#include "app/repl/stream_refusal.h"
+#include "app/repl/replica/stream_refusal.h"
 
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"

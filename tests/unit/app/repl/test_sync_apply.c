@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_state.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"

@@ -1,4 +1,5 @@
-/* app/repl/replica.c - a primary's side of one replica: PSYNC, ACKs, and whether it still follows.
+/* app/repl/primary/replicas.c - a primary's side of one replica: PSYNC, ACKs, and whether it still
+ * follows.
  *
  *     ASKED --barrier--> ONLINE                      it can go on where it was: +CONTINUE
  *                    --> SNAPSHOT --> LOADING --ACK--> ONLINE
@@ -6,9 +7,9 @@
 #include <stdio.h>
 
 #include "app/cmd/command.h"
-#include "app/repl/psync.h"
+#include "app/repl/primary/psync.h"
+#include "app/repl/primary/replicas_internal.h"
 #include "app/repl/repl_role.h"
-#include "app/repl/replica_internal.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"

@@ -1,5 +1,5 @@
-/* app/repl/replica_snapshot.c - full sync of a replica: all lcores' parts of a snapshot, in the
- * form that the replica knows.
+/* app/repl/primary/send_snapshot.c - full sync of a replica: all lcores' parts of a snapshot, in
+ * the form that the replica knows.
  *
  * The snapshot goes out in the $EOF form where the replica knows it. A Redis replica then finds the
  * end by the last forty bytes (readSyncBulkPayload()), so nothing may follow them before its first
@@ -8,7 +8,7 @@
  * those that ask later wait for the next one.
  */
 #include "app/cmd/command.h"
-#include "app/repl/replica_internal.h"
+#include "app/repl/primary/replicas_internal.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/base/number.h"

@@ -1,5 +1,5 @@
-/* app/repl/stream_refusal.h - a command of our primary's stream that failed here: what follows from
- * it, and what operators are told.
+/* app/repl/replica/stream_refusal.h - a command of our primary's stream that failed here: what
+ * follows from it, and what operators are told.
  *
  *     failed --> stream_refusal_of() --> STREAM_PASSED     counted and logged, and the stream goes
  *                                                          on, as at stock replicas
@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/repl/sync_end.h"
+#include "app/repl/replica/sync_end.h"
 #include "proto/base/span.h"
 
 struct command;

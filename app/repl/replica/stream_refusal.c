@@ -1,6 +1,6 @@
-/* app/repl/stream_refusal.c - errors by their first words, and a text that
+/* app/repl/replica/stream_refusal.c - errors by their first words, and a text that
  * lcores share without a lock. */
-#include "app/repl/stream_refusal.h"
+#include "app/repl/replica/stream_refusal.h"
 
 #include <string.h>
 

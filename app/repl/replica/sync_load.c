@@ -1,4 +1,4 @@
-/* app/repl/sync_load.c - full sync: the primary's RDB payload replaces our keys.
+/* app/repl/replica/sync_load.c - full sync: the primary's RDB payload replaces our keys.
  *
  *     AWAITED --$length or $EOF:mark--> TO_FILE --> IN_FILE --> FROM_FILE --> the stream
  *                                   '--> DIRECT, if we hold nothing that could be lost --^
@@ -6,7 +6,7 @@
  * repl-diskless-load changes the choice: see begin_payload().
  */
 #include "app/repl/repl_role.h"
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_state.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* app/repl/replica_internal.h - what the files of replica.h need of each other.
+/* app/repl/primary/replicas_internal.h - what the files of replicas.h need of each other.
  *
- *     replica.c           who follows us, and whether it still does
- *     replica_snapshot.c  full sync
- *     replica_stream.c    the stream that comes after it
+ *     replicas.c       who follows us, and whether it still does
+ *     send_snapshot.c  full sync
+ *     send_stream.c    the stream that comes after it
  */
 #pragma once
 #include <string.h>
@@ -96,7 +96,7 @@ void replica_cut_off(struct repl_lcore *l, struct replica *r, enum replica_cut w
 /* Counts why the replica needs a full sync, and logs it in redis-server's words. */
 void replica_log_full_sync(const struct repl_lcore *l, const struct replica *r);
 
-/* replica_snapshot.c. Inside a barrier: begins a snapshot for a replica that cannot go on where it
+/* send_snapshot.c. Inside a barrier: begins a snapshot for a replica that cannot go on where it
  * was, and for those behind it that can share it. */
 void replica_begin_full(struct repl_lcore *l, struct replica *first);
 /* Stops the snapshot that this lcore sends, if its replicas have all gone. */
@@ -105,7 +105,7 @@ void replica_end_unwanted_snapshot(struct repl_lcore *l);
  * the replica is cut off, and the part goes back at once. */
 void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *part);
 
-/* replica_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
+/* send_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);
 /* Disconnects the replica if it exceeds client-output-buffer-limit replica. */
 void replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed);

@@ -1,7 +1,7 @@
-/* app/repl/sync_file.c - writes a primary's payload to a temporary file, while our old keys stay:
- * they are served, this node can be elected with them, and if the payload breaks off it goes on
- * with their history. As Redis with repl-diskless-load disabled. A payload that is damaged, or has
- * something that this node does not support, is refused while it arrives, and replaces nothing
+/* app/repl/replica/sync_file.c - writes a primary's payload to a temporary file, while our old keys
+ * stay: they are served, this node can be elected with them, and if the payload breaks off it goes
+ * on with their history. As Redis with repl-diskless-load disabled. A payload that is damaged, or
+ * has something that this node does not support, is refused while it arrives, and replaces nothing
  * either.
  *
  * This needs no barrier, since no key is touched. If the disk is slower, bytes wait in the
@@ -10,7 +10,7 @@
  * With repl-diskless-load swapdb the file is in memory. A file on disk replaces the RDB file once
  * it has been loaded; a node without keys writes it while it loads.
  */
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_state.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,4 +1,5 @@
-/* app/repl/psync.h - whether a replica that names a history and an offset can go on from there. */
+/* app/repl/primary/psync.h - whether a replica that names a history and an offset can go on from
+ * there. */
 #pragma once
 #include <stdint.h>
 

@@ -1,5 +1,6 @@
-/* app/repl/shutdown_wait.c - waits for replicas during a shutdown, and hands over to one. */
-#include "app/repl/shutdown_wait.h"
+/* app/repl/primary/shutdown_wait.c - waits for replicas during a shutdown, and hands over to
+ * one. */
+#include "app/repl/primary/shutdown_wait.h"
 
 #include "app/cmd/command.h"
 #include "app/repl/repl.h"

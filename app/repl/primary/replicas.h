@@ -1,4 +1,4 @@
-/* app/repl/replica.h - a replica of ours: what all lcores may know of it, and what
+/* app/repl/primary/replicas.h - a replica of ours: what all lcores may know of it, and what
  * the lcore does that sends to it.
  *
  *     ASKED --barrier--> ONLINE                         it can go on where it was

@@ -1,5 +1,5 @@
-/* app/repl/sync_end.c - the name and the text of each reason. */
-#include "app/repl/sync_end.h"
+/* app/repl/replica/sync_end.c - the name and the text of each reason. */
+#include "app/repl/replica/sync_end.h"
 
 #include <stddef.h>
 

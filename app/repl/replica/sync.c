@@ -1,4 +1,4 @@
-/* app/repl/sync.c - the link to our primary: handshake, full or partial sync, stream, ACKs
+/* app/repl/replica/sync.c - the link to our primary: handshake, full or partial sync, stream, ACKs
  * (cluster/RULES.md C1).
  *
  *     IDLE --> CONNECTING --> GREETING --> ASKING --> LOADING --> STREAMING
@@ -9,7 +9,7 @@
  * (sync_apply.c).
  */
 #include "app/repl/repl_role.h"
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_state.h"
 
 #include <stdio.h>
 #include <string.h>

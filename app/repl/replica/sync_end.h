@@ -1,4 +1,4 @@
-/* app/repl/sync_end.h - why the link to our primary ended.
+/* app/repl/replica/sync_end.h - why the link to our primary ended.
  *
  * INFO replication counts each reason as master_link_end_NAME, and shows the last one's text as
  * master_link_error; the log has the same text. The replica connects again after any of them.

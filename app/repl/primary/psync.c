@@ -1,5 +1,5 @@
-/* app/repl/psync.c - the checks of Redis's masterTryPartialResynchronization(). */
-#include "app/repl/psync.h"
+/* app/repl/primary/psync.c - the checks of Redis's masterTryPartialResynchronization(). */
+#include "app/repl/primary/psync.h"
 
 #include <string.h>
 

@@ -1,6 +1,7 @@
-/* app/repl/sync_apply.c - applies our primary's commands on data lcore 1, under the locks of their
- * slots, while the other lcores serve readers. A transaction's slots are locked together. */
-#include "app/repl/sync_state.h"
+/* app/repl/replica/sync_apply.c - applies our primary's commands on data lcore 1, under the locks
+ * of their slots, while the other lcores serve readers. A transaction's slots are locked
+ * together. */
+#include "app/repl/replica/sync_state.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,12 +1,12 @@
-/* app/repl/sync_burst.c - received bytes become calls. */
-#include "app/repl/sync_burst.h"
+/* app/repl/replica/sync_burst.c - received bytes become calls. */
+#include "app/repl/replica/sync_burst.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "app/cmd/command.h"
-#include "app/repl/sync_state.h"
+#include "app/repl/replica/sync_state.h"
 #include "proto/base/address.h"
 
 static const struct resp_limits limits = {.bulk_max = RDB_STRING_MAX_DEFAULT};

@@ -1,4 +1,4 @@
-/* app/repl/sync_burst.h - commands of our primary's stream that are parsed ahead, in order.
+/* app/repl/replica/sync_burst.h - commands of our primary's stream that are parsed ahead, in order.
  *
  *     sync_event(), sync_turn()     received bytes --> sync_burst_parse() --> calls
  *     sync_turn(), sync_act()       calls --> sync_apply()
@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "app/cmd/server.h"
-#include "app/repl/stream_refusal.h"
+#include "app/repl/replica/stream_refusal.h"
 #include "proto/base/span.h"
 
 /* These bound the parsed commands that wait, and so the size of struct burst. */

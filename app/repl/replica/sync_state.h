@@ -1,11 +1,11 @@
-/* app/repl/sync_state.h - the state of the link to our primary, shared by sync.c (connection and
- * handshake), sync_load.c and sync_file.c (full sync), sync_burst.c and sync_apply.c (the stream of
- * commands). Only data lcore 1 has one. */
+/* app/repl/replica/sync_state.h - the state of the link to our primary, shared by sync.c
+ * (connection and handshake), sync_load.c and sync_file.c (full sync), sync_burst.c and
+ * sync_apply.c (the stream of commands). Only data lcore 1 has one. */
 #pragma once
 #include "app/persist/rdb_keys.h"
 #include "app/repl/repl.h"
-#include "app/repl/sync.h"
-#include "app/repl/sync_burst.h"
+#include "app/repl/replica/sync.h"
+#include "app/repl/replica/sync_burst.h"
 #include "app/repl/transitions.h"
 #include "proto/base/assert.h"
 #include "proto/resp/parser.h"

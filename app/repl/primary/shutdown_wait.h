@@ -1,5 +1,5 @@
-/* app/repl/shutdown_wait.h - the first step of a shutdown (shutdown.h): the node waits for its
- * replicas to catch up. With SHUTDOWN FAILOVER it then asks one of them to take over.
+/* app/repl/primary/shutdown_wait.h - the first step of a shutdown (shutdown.h): the node waits for
+ * its replicas to catch up. With SHUTDOWN FAILOVER it then asks one of them to take over.
  *
  * The state is written by data lcore 1, or inside a barrier.
  */
