@@ -10,7 +10,7 @@
 #define LINES_MAX 64u
 
 static bool
-take_prefix(struct span *line, char prefix)
+take_prefix(struct span *line, uint8_t prefix)
 {
 	if (line->len == 0 || line->at[0] != prefix)
 		return false;

@@ -122,8 +122,9 @@ print_running(int number)
 {
 	(void)number;
 	for (uint32_t i = 0; running != NULL && i < running->count; i++)
-		dprintf(STDERR_FILENO, "%.*s%c", (int)running->at[i].len, running->at[i].at,
-			i + 1 < running->count ? ' ' : '\n');
+		if (write(STDERR_FILENO, running->at[i].at, running->at[i].len) < 0 ||
+		    write(STDERR_FILENO, i + 1 < running->count ? " " : "\n", 1) < 0)
+			return;
 }
 
 static void
