@@ -118,7 +118,7 @@ begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
 	struct blocked_clients *all = &server->blocked_clients;
 	t->waits = true;
 	t->silent = (t->call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
-	server->stats[t->call->command - command_table].calls--; /* counted when answered */
+	server->stats[t->call->command - server->commands.rows].calls--; /* counted when answered */
 	atomic_fetch_add_explicit(&all->count, 1, memory_order_relaxed);
 	if (LIST_EMPTY(&all->waiting)) /* the wheel was not advanced while it was empty */
 		wheel_advance(&all->alarms, server->now_us);
@@ -224,7 +224,7 @@ blocked_client_end(struct server *server, struct blocked_client *t, enum unblock
 	if (!claim(server, t))
 		return false;
 	t->gone = reason == UNBLOCK_GONE;
-	server->stats[t->call->command - command_table].calls++;
+	server->stats[t->call->command - server->commands.rows].calls++;
 	if (reason == UNBLOCK_ROLE) {
 		resp_error(w, UNBLOCKED_ROLE_ERROR);
 		t->call->session->flags |= SESSION_CLOSE_AFTER_REPLY;

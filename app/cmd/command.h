@@ -10,6 +10,7 @@
 #include "app/cmd/blocked_client.h"
 #include "app/cmd/command_keys.h"
 #include "app/cmd/command_row.h"
+#include "app/cmd/command_set.h"
 #include "app/cmd/counts.h"
 #include "app/cmd/feed.h"
 #include "app/cmd/gather.h"
@@ -27,9 +28,6 @@
 #include "app/store/defrag.h"
 #include "app/store/evict.h"
 #include "app/store/keyspace.h"
-
-/* Looks a command up by name, ignoring case. Returns NULL if it is unknown. */
-const struct command *command_lookup(const struct server *server, struct span name);
 
 /* This is an entry of the hash table in which command_lookup() finds names. */
 struct command_name {
@@ -103,6 +101,7 @@ struct server {
 	uint64_t pause_until_us;
 	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
 	uint64_t blocked;       /* clients that wait, other than for keys */
+	struct command_set commands;
 	struct command_name *index;
 	struct scripting *scripting; /* app/cmd/scripts */
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
@@ -126,19 +125,6 @@ command_replies_by_push(const struct command *c)
 {
 	const unsigned both = COMMAND_PUBSUB | COMMAND_NOSCRIPT;
 	return (c->flags & both) == both;
-}
-/* Calls are counted by rows: the table's, then one for each subcommand ("config|get"), and a last
- * one for unknown subcommands, which is never shown. */
-unsigned call_rows(void);
-const char *call_row_name(unsigned row); /* NULL for the last row */
-unsigned call_row_by_words(const struct call *call);
-
-static inline unsigned
-call_row(const struct call *call)
-{
-	if (__builtin_expect((call->command->traits & TRAIT_CONTAINER) != 0, false))
-		return call_row_by_words(call);
-	return (unsigned)(call->command - command_table);
 }
 
 /*
@@ -169,3 +155,23 @@ void server_note_call(struct server *server, const struct call *call, const char
 /* Counts the failure of a command that ran earlier, as if it had failed at once. text begins with
  * the error's code. */
 void server_note_failure(struct server *server, const char *command, const char *text);
+
+extern const struct command command_table[];
+extern const unsigned command_count;
+extern const struct subcommand_facts subcommand_table[];
+extern const unsigned subcommand_count;
+extern const struct gather gather_info, gather_clients;
+
+/* Looks up a call's second word, ignoring case. Returns NULL if there is no such subcommand. */
+const struct subcommand_facts *subcommand_facts_of(const char *container, struct span word);
+/* command_set.route_cluster and cluster_is_about_keys */
+void cluster_choose_route(const struct server *server, struct call *call);
+bool cluster_is_about_keys(const struct call *call);
+/* Returns whether a SORT has patterns, and so reads keys that its arguments do not name. */
+bool sort_has_key_patterns(const struct call *call);
+/*
+ * Parses a cursor with strtoul(), as Redis does: a sign is accepted, an empty word is 0, and a zero
+ * byte ends it. For any other word it returns false, without a reply.
+ */
+bool take_cursor(struct span word, uint64_t *cursor);
+const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */

@@ -46,8 +46,6 @@ bool georadius_keys(const struct span *argv, uint32_t argc, struct call_keys *ou
 bool sort_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
 /* Finds the sorted key only: patterns may lead to other keys, which no argument names. */
 bool sort_ro_keys(const struct span *argv, uint32_t argc, struct call_keys *out);
-/* Returns whether a SORT has patterns, and so reads keys that its arguments do not name. */
-bool sort_has_key_patterns(const struct call *call);
 
 /* These are values of a row's key_flags. They return bits of enum key_flag. */
 unsigned set_key_flags(const struct span *argv, uint32_t argc);

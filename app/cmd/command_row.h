@@ -17,6 +17,7 @@ struct gather;
 struct resp_writer;
 struct script_start; /* app/cmd/scripts/scripting.h */
 struct server;
+struct subcommand_facts;
 
 /* These are Redis's command flags, which COMMAND shows. */
 enum command_flag {
@@ -173,6 +174,8 @@ struct command {
 	/* Chooses the scope of a SCOPE_WORDS command from its arguments. */
 	enum command_scope (*scope_of)(const struct server *server, const struct call *call);
 	const struct gather *gather; /* of SCOPE_GATHER */
+	/* Finds a subcommand, for TRAIT_CONTAINER. Returns NULL for an unknown one. */
+	const struct subcommand_facts *(*find_subcommand)(const char *container, struct span word);
 	/* Returns the end of the bytes that it writes into a string of len bytes (room.h). */
 	uint64_t (*string_end)(const struct call *call, size_t len);
 
@@ -185,9 +188,6 @@ struct command {
 	const char *tips;       /* "request_policy:all_shards ..."; NULL: none */
 	const char *summary;
 };
-
-extern const struct command command_table[];
-extern const unsigned command_count;
 
 /* Returns whether it takes only microseconds for any value, so that others can wait for it. */
 static inline bool

@@ -36,5 +36,3 @@ struct gather {
 	size_t (*size)(const struct server *server, const struct call *call);
 	void (*share)(struct server *member, const struct call *call, struct gathered *g);
 };
-
-extern const struct gather gather_info, gather_clients;

@@ -21,11 +21,6 @@ struct server;
 #define ERROR_OOM         "OOM command not allowed when used memory > 'maxmemory'."
 #define ERROR_TOO_LONG    "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
-/*
- * Parses a cursor with strtoul(), as Redis does: a sign is accepted, an empty word is 0, and a zero
- * byte ends it. For any other word it returns false, without a reply.
- */
-bool take_cursor(struct span word, uint64_t *cursor);
 bool span_is(struct span word, const char *text); /* ignores case; text must be lower case */
 /* Parses a 64-bit integer. On error it replies and returns false. */
 bool take_integer(struct span word, int64_t *value, struct resp_writer *w);
@@ -48,7 +43,6 @@ void reply_value(struct server *server, const struct entry *e, struct resp_write
 /* Replies with a blob of this server or, inside a barrier, of any member. The writer copies it or
  * takes a reference of its own. */
 void reply_blob(struct server *server, struct blob *blob, struct resp_writer *w);
-const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */
 void reply_out_of_memory(struct resp_writer *w);
 /* These write Redis 7.0's errors for a wrong arity and for bad subcommands. */
 void reply_wrong_arity(struct resp_writer *w, const char *name);

@@ -5,7 +5,6 @@
 #include "app/cmd/command.h"
 #include "app/cmd/redirect.h"
 #include "app/cmd/refuse.h"
-#include "app/cmd/scripts.h"
 #include "app/cmd/subcommand.h"
 #include "app/cmd/transaction.h"
 #include "proto/base/compiler.h"
@@ -15,8 +14,7 @@
 static NOINLINE int64_t
 arity_by_words(const struct call *call)
 {
-	const struct subcommand_facts *sub =
-		call->argc > 1 ? subcommand_facts_of(call->command->name, call->argv[1]) : NULL;
+	const struct subcommand_facts *sub = call_subcommand(call);
 	return sub != NULL ? sub->arity : call->command->arity;
 }
 
@@ -93,13 +91,13 @@ choose_route(const struct server *server, struct call *call)
 		call->route = call->key.at != NULL ? ROUTE_MIGRATE : ROUTE_HERE;
 		return;
 	case SCOPE_CLUSTER:
-		cluster_choose_route(server, call);
+		server->commands.route_cluster(server, call);
 		return;
 	case SCOPE_FILE:
 		call->route = ROUTE_REWRITE;
 		return;
 	case SCOPE_SCRIPT:
-		script_identify(server, call);
+		server->commands.scripts.identify(server, call);
 		return;
 	default:
 		return;
@@ -151,7 +149,8 @@ names_moving_key(struct server *server, const struct call *call, bool locked)
 	struct call_keys k;
 	if (!(call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)))
 		return false;
-	if ((call->command->traits & TRAIT_RUNS_SCRIPT) && !script_keys_are_declared(server, call))
+	if ((call->command->traits & TRAIT_RUNS_SCRIPT) &&
+	    !server->commands.scripts.keys_are_declared(server, call))
 		return true;
 	if (!command_keys(call->command, call->argv, call->argc, &k))
 		return false;

@@ -448,14 +448,14 @@ latency_histogram(struct server *server, struct call *call, struct resp_writer *
 	for (int pass = 0; pass < 2; pass++) { /* the count comes first */
 		if (pass == 1)
 			resp_map(w, shown);
-		for (unsigned row = 0; row + 1 < call_rows(); row++) {
+		for (unsigned row = 0; row + 1 < call_rows(server); row++) {
 			struct latency_histogram h = histogram_of(server, row);
-			if (!is_asked(call, call_row_name(row)) || count_of(&h) == 0)
+			if (!is_asked(call, call_row_name(server, row)) || count_of(&h) == 0)
 				continue;
 			shown += pass == 0;
 			if (pass == 0)
 				continue;
-			resp_bulk_text(w, call_row_name(row));
+			resp_bulk_text(w, call_row_name(server, row));
 			reply_histogram(server, &h, w);
 		}
 	}

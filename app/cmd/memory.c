@@ -3,7 +3,6 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/room.h"
-#include "app/cmd/scripts.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
@@ -34,7 +33,7 @@ uint64_t
 memory_not_counted(const struct server *server)
 {
 	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys) +
-	       scripting_memory(server);
+	       server->commands.scripts.memory(server);
 }
 
 /* Estimates the node's memory from the budget. With one member the figure is exact. */

@@ -1,5 +1,5 @@
 cmd_lib = static_library('cmd',
-  files('acl_log.c', 'blocked_client.c', 'command_keys.c', 'command_table.c', 'feed.c',
+  files('acl_log.c', 'blocked_client.c', 'command_keys.c', 'command_table.c', 'commands.c', 'feed.c',
     'identify.c', 'latency.c', 'locks.c', 'memory.c', 'monitor.c', 'notify.c', 'own_times.c', 'private_words.c', 'pubsub.c',
     'redirect.c', 'refuse.c', 'room.c', 'scope.c', 'server.c', 'session_wait.c', 'slowlog.c', 'subcommand.c', 'subcommand_table.c',
     'text.c', 'timing.c', 'transaction.c', 'watch.c'),

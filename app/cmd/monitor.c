@@ -40,8 +40,7 @@ put_word(char *at, struct span word)
 static bool
 is_shown(const struct call *call)
 {
-	const struct subcommand_facts *sub =
-		call->argc > 1 ? subcommand_facts_of(call->command->name, call->argv[1]) : NULL;
+	const struct subcommand_facts *sub = call_subcommand(call);
 	bool again = call->blocked_client != NULL &&
 		     call->blocked_client->ready != 0; /* it was shown before it blocked */
 	return !again &&

@@ -23,8 +23,3 @@ bool redirect_waiting(struct server *server, const struct call *call, struct res
 bool redirect_slot_is_here(const struct server *server, uint16_t slot);
 
 /* The next two are in admin/cmd_cluster.c. */
-
-/* Sets call->route and call->locks for a subcommand of CLUSTER. */
-void cluster_choose_route(const struct server *server, struct call *call);
-/* Returns true for KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT, which need no cluster view. */
-bool cluster_is_about_keys(const struct call *call);

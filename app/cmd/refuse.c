@@ -7,7 +7,6 @@
 #include "app/cmd/command.h"
 #include "app/cmd/memory.h"
 #include "app/cmd/redirect.h"
-#include "app/cmd/scripts.h"
 #include "app/cmd/subcommand.h"
 #include "app/cmd/transaction.h"
 #include "app/config/admission.h"
@@ -306,8 +305,7 @@ reply_denied(const struct server *server, const struct call *call, struct resp_w
 static void
 reply_subscribed(const struct call *call, struct resp_writer *w)
 {
-	const struct subcommand_facts *sub =
-		call->argc > 1 ? subcommand_facts_of(call->command->name, call->argv[1]) : NULL;
+	const struct subcommand_facts *sub = call_subcommand(call);
 	resp_errorf(w,
 		    "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
 		    "PING / QUIT / RESET are allowed in this context",
@@ -319,7 +317,7 @@ static void
 close_replica_link(struct server *server, const struct call *call)
 {
 	char text[REPLICA_LOG_MAX];
-	const char *name = call->command != NULL ? call_row_name(call_row(call)) : NULL;
+	const char *name = call->command != NULL ? call_name(call) : NULL;
 	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
 	if (server->hooks.log == NULL)
 		return;
@@ -353,11 +351,11 @@ reply_refusal(struct server *server, struct call *call, enum refusal refusal, st
 	else if (refusal == REFUSAL_UNKNOWN_COMMAND)
 		reply_unknown(call, w);
 	else if (refusal == REFUSAL_ARITY)
-		reply_wrong_arity(w, call_row_name(call_row(call)));
+		reply_wrong_arity(w, call_name(call));
 	else if (refusal == REFUSAL_DENIED)
 		reply_denied(server, call, w);
 	else if (refusal == REFUSAL_BUSY)
-		resp_error(w, scripts_busy_error(server->group));
+		resp_error(w, server->commands.scripts.busy_error(server->group));
 	else if (refusal == REFUSAL_SUBSCRIBED)
 		reply_subscribed(call, w);
 	else if (refusal == REFUSAL_REPLICA_LINK)
@@ -439,7 +437,7 @@ server_refuses_as_busy(const struct server *server, const struct call *call)
 	if (!may_run_while_busy(call, call_flags(call)))
 		return true;
 	if (call->command->traits & TRAIT_ENDS_SCRIPTS)
-		scripts_end_all(server->group);
+		server->commands.scripts.end_all(server->group);
 	return false;
 }
 

@@ -9,7 +9,6 @@
 #include "app/cmd/monitor.h"
 #include "app/cmd/own_times.h"
 #include "app/cmd/refuse.h"
-#include "app/cmd/scripts.h"
 #include "app/cmd/transaction.h"
 #include "app/config/admission.h"
 #include "app/store/blob.h"
@@ -18,7 +17,7 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define INDEX_BITS        10 /* several times command_count */
+#define INDEX_BITS        10 /* several times the number of commands */
 #define INDEX_SIZE        (1u << INDEX_BITS)
 #define EXPIRE_US         100000  /* active expiry, as Redis's hz 10 */
 #define SAMPLE_US         1000000 /* rates are told over one to two of it */
@@ -75,7 +74,7 @@ lookup_long(const struct server *server, struct span name)
 	for (uint32_t i = name_hash(head, name.len); server->index[i].len != 0;
 	     i = (i + 1) % INDEX_SIZE) {
 		const struct command_name *known = &server->index[i];
-		const struct command *row = &command_table[known->row];
+		const struct command *row = &server->commands.rows[known->row];
 		if (known->head == head && known->len == name.len &&
 		    strncasecmp(row->name + 8, (const char *)name.at + 8, name.len - 8) == 0)
 			return row;
@@ -92,16 +91,16 @@ command_lookup(const struct server *server, struct span name)
 	for (uint32_t i = name_hash(head, name.len); server->index[i].len != 0;
 	     i = (i + 1) % INDEX_SIZE)
 		if (server->index[i].head == head && server->index[i].len == name.len)
-			return &command_table[server->index[i].row];
+			return &server->commands.rows[server->index[i].row];
 	return NULL;
 }
 
 static void
 index_build(struct server *server)
 {
-	for (unsigned row = 0; row < command_count; row++) {
-		const uint8_t *name = (const uint8_t *)command_table[row].name;
-		uint8_t len = (uint8_t)strlen(command_table[row].name);
+	for (unsigned row = 0; row < server->commands.row_count; row++) {
+		const uint8_t *name = (const uint8_t *)server->commands.rows[row].name;
+		uint8_t len = (uint8_t)strlen(server->commands.rows[row].name);
 		uint64_t head = name_head(name, len);
 		uint32_t i = name_hash(head, len);
 		while (server->index[i].len != 0)
@@ -179,7 +178,7 @@ open_keys(struct server *server, const struct server_options *options)
 		return false;
 	server->watch = (struct keyspace_watch){.owner = server,
 						.expired = feed_expired,
-						.fields_due = hash_fields_due,
+						.fields_due = server->commands.fields_due,
 						.changed = watch_note_change};
 	keyspace_set_watch(server->keys, &server->watch);
 	server->access.prng = &server->prng;
@@ -200,10 +199,11 @@ server_create(const struct server_options *options)
 	server->allocator = a;
 	server->data = options->data != NULL ? options->data : a;
 	server->member = options->member;
-	server->stats = a->alloc(a, call_rows() * sizeof(server->stats[0]));
+	server->commands = options->commands;
+	server->stats = a->alloc(a, call_rows(server) * sizeof(server->stats[0]));
 	server->index = a->alloc(a, INDEX_SIZE * sizeof(server->index[0]));
-	server->histograms = a->alloc(a, call_rows() * sizeof(server->histograms[0]));
-	server->scripting = scripting_create(server);
+	server->histograms = a->alloc(a, call_rows(server) * sizeof(server->histograms[0]));
+	server->scripting = server->commands.scripts.create(server);
 	TAILQ_INIT(&server->sessions);
 	slowlog_init(&server->slowlog);
 	acl_log_init(&server->acl_log);
@@ -213,8 +213,8 @@ server_create(const struct server_options *options)
 		server_destroy(server);
 		return NULL;
 	}
-	memset(server->stats, 0, call_rows() * sizeof(server->stats[0]));
-	memset(server->histograms, 0, call_rows() * sizeof(server->histograms[0]));
+	memset(server->stats, 0, call_rows(server) * sizeof(server->stats[0]));
+	memset(server->histograms, 0, call_rows(server) * sizeof(server->histograms[0]));
 	memset(server->index, 0, INDEX_SIZE * sizeof(server->index[0]));
 	server->group = options->group != NULL ? options->group : &server->alone;
 	server->alone = (struct server_group){.count = 1, .members = {server}};
@@ -244,7 +244,7 @@ server_destroy(struct server *server)
 {
 	struct allocator *a = server->allocator;
 	own_times_free(server);
-	scripting_free(server);
+	server->commands.scripts.destroy(server);
 	if (server->group != NULL && server->member == 0) { /* for all members */
 		keyspace_set_exclusive(server->keys, true);
 		watch_tables_free(server);
@@ -257,8 +257,8 @@ server_destroy(struct server *server)
 	feed_free(server);
 	slowlog_clear(server);
 	acl_log_clear(server);
-	a->release(a, server->stats, call_rows() * sizeof(server->stats[0]));
-	a->release(a, server->histograms, call_rows() * sizeof(server->histograms[0]));
+	a->release(a, server->stats, call_rows(server) * sizeof(server->stats[0]));
+	a->release(a, server->histograms, call_rows(server) * sizeof(server->histograms[0]));
 	a->release(a, server->index, INDEX_SIZE * sizeof(server->index[0]));
 	a->release(a, server, sizeof(*server));
 }
@@ -413,7 +413,7 @@ void
 server_note_failure(struct server *server, const char *command, const char *text)
 {
 	struct span name = {(const uint8_t *)command, strlen(command)};
-	server->stats[command_lookup(server, name) - command_table].failed++;
+	server->stats[command_lookup(server, name) - server->commands.rows].failed++;
 	server_count_error(server, text);
 }
 
@@ -500,13 +500,14 @@ static ALWAYS_INLINE void
 run(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *session = call->session;
-	unsigned row = call_row(call);
+	unsigned row = call_row(server, call);
 	bool writes = call->command->effect > EFFECT_INNER, feeds = writes && server->feed.on;
 	uint64_t before = feeds ? changes_so_far(server) : 0;
 	uint64_t begun = timing_begin(server, call);
 	uint32_t errors = w->errors;
-	session->last_command = __builtin_expect(row < command_count, true) ? call->command->name
-									    : call_row_name(row);
+	session->last_command = __builtin_expect(row < server->commands.row_count, true)
+					? call->command->name
+					: call_row_name(server, row);
 	server->feed.args = 0;
 	server->feed.by_handler = false;
 	bool notifies = __builtin_expect(server->notices.classes != 0, false);
@@ -540,7 +541,7 @@ void
 server_note_call(struct server *server, const struct call *call, const char *error, uint64_t ticks)
 {
 	timing_note(server, call, 1, ticks);
-	server->stats[call_row(call)].failed += error != NULL;
+	server->stats[call_row(server, call)].failed += error != NULL;
 	if (error != NULL)
 		server_count_error(server, error);
 }
@@ -609,7 +610,7 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 	uint32_t errors = to->errors;
 	if (is_refused(server, call, to)) {
 		if (call->command != NULL)
-			server->stats[call_row(call)].rejected++;
+			server->stats[call_row(server, call)].rejected++;
 	} else if (__builtin_expect(call->queues, false)) {
 		transaction_queue(server, call, to);
 	} else {

@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/cmd/command_set.h"
 #include "app/cmd/hooks.h"
 #include "app/cmd/session.h"
 #include "app/config/config.h"
@@ -30,7 +31,6 @@
 #define CALL_GROUP_MAX KEY_GROUP_MAX
 
 struct call_keys;
-struct command; /* one row of the command table: app/cmd/command.h */
 
 /* These say where and when a call runs. */
 enum call_route {
@@ -154,6 +154,7 @@ struct server_options {
 	/* For keys and values; NULL: allocator is used. Those of a group share their memory. */
 	struct allocator *data;
 	bool shares_cores; /* the holder of a lock may need this core, so it is not spun on */
+	struct command_set commands; /* redis_commands() */
 	struct server_hooks hooks;
 	uint64_t seed;
 	uint8_t hash_secret[16];

@@ -5,31 +5,57 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/subcommand.h"
+#include "proto/base/compiler.h"
+
+const struct subcommand_facts *
+call_subcommand(const struct call *call)
+{
+	const struct command *c = call->command;
+	if (call->argc == 1 || c->find_subcommand == NULL)
+		return NULL;
+	return c->find_subcommand(c->name, call->argv[1]);
+}
 
 unsigned
-call_rows(void)
+call_rows(const struct server *server)
 {
-	return command_count + subcommand_count + 1;
+	return server->commands.row_count + server->commands.subcommand_count + 1;
 }
 
 const char *
-call_row_name(unsigned row)
+call_row_name(const struct server *server, unsigned row)
 {
-	if (row < command_count)
-		return command_table[row].name;
-	row -= command_count;
-	return row < subcommand_count ? subcommand_table[row].name : NULL;
+	const struct command_set *set = &server->commands;
+	if (row < set->row_count)
+		return set->rows[row].name;
+	row -= set->row_count;
+	return row < set->subcommand_count ? set->subcommands[row].name : NULL;
 }
 
-unsigned
-call_row_by_words(const struct call *call)
+static NOINLINE unsigned
+subcommand_row(const struct command_set *set, const struct call *call)
 {
-	if (call->argc == 1)
-		return (unsigned)(call->command - command_table);
-	const struct subcommand_facts *sub =
-		subcommand_facts_of(call->command->name, call->argv[1]);
-	return command_count +
-	       (sub != NULL ? (unsigned)(sub - subcommand_table) : subcommand_count);
+	const struct subcommand_facts *sub = call_subcommand(call);
+	return set->row_count +
+	       (sub != NULL ? (unsigned)(sub - set->subcommands) : set->subcommand_count);
+}
+
+ALWAYS_INLINE unsigned
+call_row(const struct server *server, const struct call *call)
+{
+	if (__builtin_expect((call->command->traits & TRAIT_CONTAINER) != 0, false) &&
+	    call->argc > 1)
+		return subcommand_row(&server->commands, call);
+	return (unsigned)(call->command - server->commands.rows);
+}
+
+const char *
+call_name(const struct call *call)
+{
+	if (call->argc == 1 || call->command->find_subcommand == NULL)
+		return call->command->name;
+	const struct subcommand_facts *sub = call_subcommand(call);
+	return sub != NULL ? sub->name : NULL;
 }
 
 /* Writes an error such as "unknown subcommand 'x'. Try COMMAND HELP.", beginning with what. */

@@ -15,9 +15,3 @@ struct subcommand_facts {
 	uint16_t does;    /* enum key_flag: what it does to that key */
 	const char *tips; /* NULL: none */
 };
-
-extern const struct subcommand_facts subcommand_table[];
-extern const unsigned subcommand_count;
-
-/* Looks up a call's second word, ignoring case. Returns NULL if there is no such subcommand. */
-const struct subcommand_facts *subcommand_facts_of(const char *container, struct span word);

@@ -16,7 +16,7 @@ timing_config_changed(struct server *server)
 void
 timing_note(struct server *server, const struct call *call, uint32_t count, uint64_t ticks)
 {
-	unsigned row = call_row(call), flags = call->command->flags;
+	unsigned row = call_row(server, call), flags = call->command->flags;
 	int64_t limit_us = server->config.slowlog_log_slower_than;
 	server->counters.commands += count;
 	server->stats[row].calls += count;

@@ -101,8 +101,7 @@ call_flags_by_words(const struct call *call)
 		return exec_flags(call);
 	if (c->traits & TRAIT_RUNS_SCRIPT)
 		return script_call_flags(call);
-	const struct subcommand_facts *sub =
-		call->argc > 1 ? subcommand_facts_of(c->name, call->argv[1]) : NULL;
+	const struct subcommand_facts *sub = call_subcommand(call);
 	return c->flags | (sub != NULL ? sub->flags : 0);
 }
 
@@ -187,7 +186,7 @@ static bool
 is_for_control(const struct server *server, const struct call *call)
 {
 	return server->group->slots != NULL && call->command->scope == SCOPE_CLUSTER &&
-	       !cluster_is_about_keys(call);
+	       !server->commands.cluster_is_about_keys(call);
 }
 
 /* The route that each call would have alone decides where the transaction runs. */
@@ -261,7 +260,7 @@ transaction_queue(struct server *server, struct call *call, struct resp_writer *
 		return;
 	}
 	add_call(server, t, q);
-	s->last_command = call_row_name(call_row(call));
+	s->last_command = call_name(call);
 	check_size(server, s);
 	resp_simple(w, "QUEUED");
 }

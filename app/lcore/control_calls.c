@@ -215,7 +215,7 @@ begin_call(struct control_call *control_call, const struct call *call)
 	struct session *session = call->session;
 	const struct transaction *t = call_transaction(call);
 	session->commands++;
-	session->last_command = call_row_name(call_row(call));
+	session->last_command = call_name(call);
 	if (session->flags & SESSION_REPLY_SKIP_NEXT) {
 		session->flags &= ~(uint32_t)SESSION_REPLY_SKIP_NEXT;
 		session->flags |= SESSION_REPLY_SKIP;

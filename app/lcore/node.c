@@ -13,6 +13,7 @@
 #include <rte_malloc.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "app/env/arena.h"
 #include "app/env/config_load.h"
 #include "app/env/log.h"
@@ -227,6 +228,7 @@ static int
 create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERROR_MAX])
 {
 	struct server_options options = {
+		.commands = redis_commands(),
 		.config = node->config,
 		.allocator = d->allocator,
 		.data = d->data_allocator,

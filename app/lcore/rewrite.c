@@ -20,7 +20,7 @@ answer(struct rewrite *r, struct remote_call *p, int result)
 	remote_call_open(p, 0, &r->allocator);
 	struct resp_writer *w = silent ? &bin : &p->writer;
 	session->commands++;
-	session->last_command = call_row_name(call_row(&p->calls[0]));
+	session->last_command = call_name(&p->calls[0]);
 	session->flags &= ~(uint32_t)(SESSION_REPLY_SKIP_NEXT | SESSION_ASKING);
 	if (result == 0)
 		resp_simple(w, "OK");

@@ -44,7 +44,7 @@ serve_begin_gather(struct serve *serve, struct remote_call *p)
 	p->to = server->group->count;
 	session_set_wait(session, WAIT_CALL);
 	/* CLIENT LIST shows its own client, too. */
-	session->last_command = call_row_name(call_row(call));
+	session->last_command = call_name(call);
 	session->active_ms = server->now_us / 1000;
 	if (p->to == serve->of.self)
 		serve_gather(serve, p);

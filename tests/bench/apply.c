@@ -16,6 +16,7 @@
 #include <rte_cycles.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "app/repl/replica/sync_state.h"
 #include "proto/base/prng.h"
 
@@ -108,6 +109,7 @@ open_node(struct bench *b, unsigned lcores)
 	for (unsigned i = 0; i < lcores; i++) {
 		allocator_init_libc(&b->allocators[i]);
 		struct server_options options = {
+			.commands = redis_commands(),
 			.config = &b->config,
 			.allocator = &b->allocators[i],
 			.hooks = {.ticks = ticks, .ticks_per_us = b->ticks_per_us},

@@ -17,6 +17,7 @@
 #include <time.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "proto/base/prng.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"
@@ -213,6 +214,7 @@ main(int argc, char **argv)
 	if (b.requests == NULL || !config_init(&config))
 		return EXIT_FAILURE;
 	struct server_options options = {
+		.commands = redis_commands(),
 		.config = &config,
 		.allocator = &allocator,
 		.unix_ms = 1700000000000,

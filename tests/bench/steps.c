@@ -20,6 +20,7 @@
 #include <rte_eal.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "app/env/arena.h"
 #include "app/persist/file_pieces.h"
 #include "app/persist/rdb_keys.h"
@@ -300,7 +301,8 @@ run_load(struct bench *b, unsigned phase)
 static bool
 open_server(struct bench *b)
 {
-	struct server_options options = {.config = &b->config,
+	struct server_options options = {.commands = redis_commands(),
+					 .config = &b->config,
 					 .allocator = &b->arena,
 					 .unix_ms = FIRST_MS,
 					 .now_us = 1000000,

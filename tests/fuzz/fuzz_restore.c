@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
@@ -63,7 +64,8 @@ open_desk(void)
 	ASSERT(desk != NULL && config_init(&config));
 	snprintf(config.enable_debug_command, CONFIG_WORD_MAX, "yes");
 	allocator_init_libc(&desk->allocator);
-	struct server_options options = {.config = &config,
+	struct server_options options = {.commands = redis_commands(),
+					 .config = &config,
 					 .allocator = &desk->allocator,
 					 .unix_ms = 1700000000000,
 					 .version = "fuzz"};

@@ -14,6 +14,7 @@
 #include <time.h>
 #include <xxhash.h>
 
+#include "app/cmd/commands.h"
 #include "app/cmd/memory.h"
 #include "tests/stress/threads.h"
 
@@ -404,8 +405,11 @@ static void
 open_servers(struct run *run, const struct setting *setting, uint64_t seed)
 {
 	struct config config;
-	struct server_options options = {
-		.config = &config, .seed = seed, .unix_ms = START_MS, .version = "0"};
+	struct server_options options = {.commands = redis_commands(),
+					 .config = &config,
+					 .seed = seed,
+					 .unix_ms = START_MS,
+					 .version = "0"};
 	memcpy(options.hash_secret, &seed, sizeof(seed));
 	THREADS_CHECK(config_init(&config));
 	configure(&config, "enable-debug-command", "yes");

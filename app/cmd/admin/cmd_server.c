@@ -205,8 +205,8 @@ forget_statistics(struct server *member)
 {
 	server_count_traffic(member); /* so that earlier traffic is not counted later */
 	memset(&member->counters, 0, sizeof(member->counters));
-	memset(member->stats, 0, call_rows() * sizeof(member->stats[0]));
-	memset(member->histograms, 0, call_rows() * sizeof(member->histograms[0]));
+	memset(member->stats, 0, call_rows(member) * sizeof(member->stats[0]));
+	memset(member->histograms, 0, call_rows(member) * sizeof(member->histograms[0]));
 	memset(member->errors, 0, sizeof(member->errors));
 	member->over_since_us = 0;
 	member->stale_share = 0;

@@ -89,7 +89,7 @@ void
 info_commandstats(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	uint64_t per_us = s->hooks.ticks_per_us > 0 ? s->hooks.ticks_per_us : 1;
-	for (unsigned i = 0; i + 1 < call_rows(); i++) {
+	for (unsigned i = 0; i + 1 < call_rows(s); i++) {
 		const struct command_stats *sum = &sums->commands[i];
 		if (sum->calls + sum->rejected == 0)
 			continue;
@@ -97,7 +97,7 @@ info_commandstats(struct server *s, const struct info_sums *sums, struct text *t
 		text_add(t,
 			 "cmdstat_%s:calls=%lu,usec=%.0f,usec_per_call=%.2f,rejected_calls=%lu,"
 			 "failed_calls=%lu\r\n",
-			 call_row_name(i), sum->calls, us,
+			 call_row_name(s, i), sum->calls, us,
 			 sum->calls > 0 ? us / (double)sum->calls : 0, sum->rejected, sum->failed);
 	}
 }
@@ -123,11 +123,11 @@ add_percentiles(struct server *s, const struct latency_histogram *h, struct text
 void
 info_latencystats(struct server *s, const struct info_sums *sums, struct text *t)
 {
-	for (unsigned i = 0; i + 1 < call_rows(); i++) {
+	for (unsigned i = 0; i + 1 < call_rows(s); i++) {
 		const struct latency_histogram *sum = &sums->latencies[i];
 		if (latency_percentile(sum, 100) == 0)
 			continue;
-		text_add(t, "latency_percentiles_usec_%s:", call_row_name(i));
+		text_add(t, "latency_percentiles_usec_%s:", call_row_name(s, i));
 		add_percentiles(s, sum, t);
 		text_add(t, "\r\n");
 	}

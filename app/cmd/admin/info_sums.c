@@ -17,25 +17,26 @@ errors_size(const struct server *server)
 }
 
 static size_t
-commands_size(const struct call *call)
+commands_size(const struct server *server, const struct call *call)
 {
-	return info_wants(call, "commandstats", true) ? call_rows() * sizeof(struct command_stats)
-						      : 0;
+	return info_wants(call, "commandstats", true)
+		       ? call_rows(server) * sizeof(struct command_stats)
+		       : 0;
 }
 
 static size_t
-latencies_size(const struct call *call)
+latencies_size(const struct server *server, const struct call *call)
 {
 	return info_wants(call, "latencystats", true)
-		       ? call_rows() * sizeof(struct latency_histogram)
+		       ? call_rows(server) * sizeof(struct latency_histogram)
 		       : 0;
 }
 
 size_t
 info_sums_size(const struct server *server, const struct call *call)
 {
-	return sizeof(struct info_sums) + errors_size(server) + commands_size(call) +
-	       latencies_size(call);
+	return sizeof(struct info_sums) + errors_size(server) + commands_size(server, call) +
+	       latencies_size(server, call);
 }
 
 static void
@@ -44,9 +45,9 @@ lay_out(const struct server *server, const struct call *call, struct info_sums *
 	uint8_t *at = (uint8_t *)(sums + 1);
 	sums->errors = (struct error_stats *)at;
 	at += errors_size(server);
-	sums->commands = commands_size(call) > 0 ? (struct command_stats *)at : NULL;
-	at += commands_size(call);
-	sums->latencies = latencies_size(call) > 0 ? (struct latency_histogram *)at : NULL;
+	sums->commands = commands_size(server, call) > 0 ? (struct command_stats *)at : NULL;
+	at += commands_size(server, call);
+	sums->latencies = latencies_size(server, call) > 0 ? (struct latency_histogram *)at : NULL;
 }
 
 /* ---- the shares ---- */
@@ -77,7 +78,7 @@ add_counters(struct info_sums *sums, const struct server *m)
 	uint64_t *to = (uint64_t *)&sums->counters;
 	for (size_t i = 0; i < sizeof(sums->counters) / sizeof(*to); i++)
 		to[i] += from[i];
-	sums->no_subcommand += m->stats[call_rows() - 1].calls;
+	sums->no_subcommand += m->stats[call_rows(m) - 1].calls;
 }
 
 static void
@@ -132,7 +133,7 @@ add_errors(struct info_sums *sums, const struct server *m)
 static void
 add_rows(struct info_sums *sums, const struct server *m)
 {
-	for (unsigned i = 0; sums->commands != NULL && i < call_rows(); i++) {
+	for (unsigned i = 0; sums->commands != NULL && i < call_rows(m); i++) {
 		const struct command_stats *of = &m->stats[i];
 		struct command_stats *sum = &sums->commands[i];
 		sum->calls += of->calls;
@@ -140,7 +141,7 @@ add_rows(struct info_sums *sums, const struct server *m)
 		sum->failed += of->failed;
 		sum->rejected += of->rejected;
 	}
-	for (unsigned i = 0; sums->latencies != NULL && i < call_rows(); i++)
+	for (unsigned i = 0; sums->latencies != NULL && i < call_rows(m); i++)
 		latency_add(&sums->latencies[i], &m->histograms[i]);
 }
 

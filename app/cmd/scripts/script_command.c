@@ -41,19 +41,11 @@ static const struct resp_sink reply_sink = {reply_room, NULL};
 
 /* ---- questions ---- */
 
-static const struct subcommand_facts *
-subcommand_of(const struct call *call)
-{
-	return call->argc > 1 && (call->command->traits & TRAIT_CONTAINER)
-		       ? subcommand_facts_of(call->command->name, call->argv[1])
-		       : NULL;
-}
-
 static bool
 is_known(const struct call *call)
 {
 	return call->command != NULL && (!(call->command->traits & TRAIT_CONTAINER) ||
-					 call->argc == 1 || subcommand_of(call) != NULL);
+					 call->argc == 1 || call_subcommand(call) != NULL);
 }
 
 bool
@@ -199,7 +191,7 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 	else
 		run_command(s, &call, &to.w);
 	if (why != NULL && call.command != NULL)
-		server->stats[call_row(&call)].rejected++;
+		server->stats[call_row(server, &call)].rejected++;
 	if (to.w.errors > 0)
 		server_count_error(server, to.w.error);
 	if (to.w.failed)

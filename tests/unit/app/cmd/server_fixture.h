@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "app/cmd/feed.h"
 #include "app/cmd/scripts.h"
 #include "tests/unit/app/cmd/dispatch.h"
@@ -65,7 +66,8 @@ server_fixture_open_with(unsigned members, struct allocator *allocators)
 	d->unix_ms = 1700000000000;
 	d->now_us = 1000000;
 	for (unsigned i = 0; i < members; i++) {
-		struct server_options o = {.config = &d->config,
+		struct server_options o = {.commands = redis_commands(),
+					   .config = &d->config,
 					   .allocator = allocators != NULL ? &allocators[i]
 									   : &d->allocator,
 					   .seed = i,

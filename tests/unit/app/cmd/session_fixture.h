@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/commands.h"
 #include "app/cmd/server.h"
 #include "tests/unit/app/cmd/dispatch.h"
 #include "tests/unit/app/store/limited.h"
@@ -47,6 +48,7 @@ session_fixture_open(struct session_fixture *t, struct server_group *group, unsi
 {
 	static struct config config;
 	struct server_options options = {
+		.commands = redis_commands(),
 		.config = &config,
 		.allocator = &t->memory.table,
 		.unix_ms = SESSION_FIXTURE_UNIX_MS,
