@@ -117,7 +117,7 @@ STATICS = {
     "app/env/log.c": "state",  # a process has one log
     "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
-    "app/cmd/server.c": "bin",  # written by each thread, read by nobody
+    "app/cmd/execute.c": "bin",  # written by each thread, read by nobody
 }
 NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {} for the lowercase rest)
     "packet_kind": ("proto/inet/packet.h", "PACKET_DROP_", "drop_{}"),

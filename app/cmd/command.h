@@ -29,13 +29,6 @@
 #include "app/store/evict.h"
 #include "app/store/keyspace.h"
 
-/* This is an entry of the hash table in which command_lookup() finds names. */
-struct command_name {
-	uint64_t head; /* the name's first eight bytes, as a number */
-	uint16_t row;
-	uint8_t len; /* 0: the entry is free */
-};
-
 /* This is the state of one member (server.h). */
 struct server {
 	struct config config;
@@ -108,6 +101,10 @@ struct server {
 	struct refusal_counters refusals;
 	struct evict_pool victims;
 };
+
+/* Builds the hash table for command_lookup(). Returns false without memory. */
+bool command_index_create(struct server *server);
+void command_index_free(struct server *server);
 
 /* Works as call_identify_alone(), for a command of a running script. If its key is the script's
  * first key, the slot and hash are not computed again. */

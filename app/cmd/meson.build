@@ -1,7 +1,7 @@
 cmd_lib = static_library('cmd',
   files('acl_log.c', 'blocked_client.c', 'command_keys.c', 'command_table.c', 'commands.c', 'feed.c',
     'identify.c', 'latency.c', 'locks.c', 'memory.c', 'monitor.c', 'notify.c', 'own_times.c', 'private_words.c', 'pubsub.c',
-    'redirect.c', 'refuse.c', 'room.c', 'scope.c', 'server.c', 'session_wait.c', 'slowlog.c', 'subcommand.c', 'subcommand_table.c',
+    'redirect.c', 'refuse.c', 'room.c', 'scope.c', 'command_index.c', 'execute.c', 'handler.c', 'server.c', 'session.c', 'tick.c', 'session_wait.c', 'slowlog.c', 'subcommand.c', 'subcommand_table.c',
     'text.c', 'timing.c', 'transaction.c', 'watch.c'),
   files('values/bits.c', 'values/cmd_bitmap.c', 'values/cmd_generic.c', 'values/cmd_geo.c',
     'values/cmd_hash.c', 'values/cmd_hash_times.c', 'values/cmd_hll.c', 'values/cmd_key.c', 'values/cmd_walk.c',
