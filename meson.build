@@ -66,6 +66,7 @@ subdir('cluster')
 subdir('app/store')
 subdir('app/config')
 subdir('app/script')
+subdir('app/server')
 subdir('app/cmd')
 
 dpdk = dependency('libdpdk', include_type: 'system', required: get_option('dpdk'))

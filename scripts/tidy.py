@@ -47,29 +47,30 @@ INCLUDES = {
     "app/store/": PROTO + ("cluster/",),
     "app/config/": PROTO + ("app/store/",),
     "app/script/": PROTO + ("app/store/",),
-    "app/cmd/": PROTO + PURE,
-    "app/cmd/values/": PROTO + PURE + ("app/cmd/*",),
-    "app/cmd/clients/": PROTO + PURE + ("app/cmd/*",),
-    "app/cmd/scripts/": PROTO + PURE + ("app/cmd/*",),
-    "app/cmd/admin/": PROTO + PURE + ("app/cmd/*", "app/cmd/values/", "app/cmd/scripts/"),
+    "app/server/": PROTO + PURE,
+    "app/cmd/": PROTO + PURE + ("app/server/",),
+    "app/cmd/values/": PROTO + PURE + ("app/server/", "app/cmd/*",),
+    "app/cmd/clients/": PROTO + PURE + ("app/server/", "app/cmd/*",),
+    "app/cmd/scripts/": PROTO + PURE + ("app/server/", "app/cmd/*",),
+    "app/cmd/admin/": PROTO + PURE + ("app/server/", "app/cmd/*", "app/cmd/values/", "app/cmd/scripts/"),
     "app/env/": PROTO + ("app/store/", "app/config/"),
     "app/port/": PROTO + ("app/env/",),
     "app/net/": PROTO + ("app/store/",),
-    "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/"),
+    "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/"),
     "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
-    "app/client/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/ipc/"),
-    "app/persist/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/env/", "app/ipc/"),
-    "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
+    "app/client/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/ipc/"),
+    "app/persist/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/env/", "app/ipc/"),
+    "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
                           "app/persist/"),
-    "app/serve/": PROTO + ("app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/",
+    "app/serve/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/",
                            "app/persist/", "app/repl/"),
-    "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
+    "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
                            "app/persist/", "app/repl/", "app/serve/", "app/port/"),
     "app/bench/": PROTO + ("app/env/", "app/port/", "app/net/", "app/store/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
-WITHOUT_DPDK = PROTO + PURE + ("app/cmd/",)
+WITHOUT_DPDK = PROTO + PURE + ("app/server/", "app/cmd/")
 
 CLOCK = "the clock is an argument: take now_us or now_ms"
 CHANCE = "chance is an argument: take struct prng *"
@@ -101,7 +102,7 @@ BANNED_PATTERNS = [
      "memcpy of a whole struct to or from the wire: encode field by field"),
     (("proto/", "cluster/", "app/", "tests/"), r"\btypedef\s+(?:struct|enum|union)\b", "typedef of a struct or enum: write its name out"),
     (("proto/", "cluster/", "app/", "tests/"), r"\b(?:volatile)\b(?!\s*\()", "volatile orders nothing: use <stdatomic.h>"),
-    (("app/",), r"[!=]=\s*&?cmd_\w+|\bcmd_\w+\s*[!=]=", "a handler is compared: ask the command's row (app/cmd/command_row.h), or give it a trait"),
+    (("app/",), r"[!=]=\s*&?cmd_\w+|\bcmd_\w+\s*[!=]=", "a handler is compared: ask the command's row (app/server/command_row.h), or give it a trait"),
 ]
 # Calls that are what the file is for.
 HOMES = {
@@ -117,7 +118,7 @@ STATICS = {
     "app/env/log.c": "state",  # a process has one log
     "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
-    "app/cmd/execute.c": "bin",  # written by each thread, read by nobody
+    "app/server/execute.c": "bin",  # written by each thread, read by nobody
 }
 NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {} for the lowercase rest)
     "packet_kind": ("proto/inet/packet.h", "PACKET_DROP_", "drop_{}"),
@@ -148,8 +149,8 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "rdb_dump_status": ("proto/rdb/dump.h", "DUMP_", None),
     "port_refusal": ("app/port/port_plan.h", "PORT_", None),
     "bus_end": ("app/control/bus.h", "BUS_END_", "bus_end_{}"),
-    "refusal": ("app/cmd/refusal.h", "REFUSAL_", None),
-    "redirect": ("app/cmd/refusal.h", "REDIRECT_", None),
+    "refusal": ("app/server/refusal.h", "REFUSAL_", None),
+    "redirect": ("app/server/refusal.h", "REDIRECT_", None),
     "client_end": ("app/client/client.h", "CLIENT_END_", "client_end_{}"),
     "replica_cut": ("app/repl/primary/replicas.h", "CUT_", "replica_cut_{}"),
     "rdb_keys_refusal": ("app/persist/rdb_keys.h", "RDB_KEYS_", None),

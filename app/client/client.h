@@ -17,8 +17,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/cmd/server.h"
 #include "app/net/stack.h"
+#include "app/server/server.h"
 #include "app/store/allocator.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"

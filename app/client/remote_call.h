@@ -23,10 +23,10 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/cmd/blocked_client.h"
-#include "app/cmd/gather.h"
-#include "app/cmd/server.h"
 #include "app/ipc/part.h"
+#include "app/server/blocked_client.h"
+#include "app/server/gather.h"
+#include "app/server/server.h"
 #include "app/store/allocator.h"
 #include "proto/resp/writer.h"
 

@@ -1,5 +1,5 @@
-/* app/cmd/command_table.c - the commands, a row each; app/cmd/command_row.h says what the columns
- * mean.
+/* app/cmd/command_table.c - the commands, a row each; app/server/command_row.h says what the
+ * columns mean.
  *
  *     {name, handler, arity, flags, which lcores take part, where its keys are and what it does to
  *      them, what replicas get, which events it makes, what else is special,
@@ -9,10 +9,14 @@
  * newer commands; the summaries are ours.
  */
 #include "app/cmd/command.h"
-#include "app/cmd/private_words.h"
-#include "app/cmd/room.h"
 #include "app/cmd/scope.h"
 #include "app/cmd/scripts.h"
+#include "app/server/room.h"
+#include "app/server/stats/latency.h"
+#include "app/server/stats/monitor.h"
+#include "app/server/stats/private_words.h"
+#include "app/server/stats/slowlog.h"
+#include "app/server/transaction.h"
 
 #define W  COMMAND_WRITE
 #define R  COMMAND_READONLY

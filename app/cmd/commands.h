@@ -1,6 +1,6 @@
 /* app/cmd/commands.h - the commands of Pollis, as a server's owner passes them to it. */
 #pragma once
-#include "app/cmd/command_set.h"
+#include "app/server/command_set.h"
 
 /* Returns the value for server_options.commands. */
 struct command_set redis_commands(void);

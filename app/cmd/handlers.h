@@ -13,14 +13,6 @@ HANDLER(reset);
 HANDLER(auth);
 HANDLER(hello);
 HANDLER(client);
-/* transaction.c */
-HANDLER(multi);
-HANDLER(exec);
-HANDLER(discard);
-HANDLER(watch);
-HANDLER(unwatch);
-/* monitor.c */
-HANDLER(monitor);
 /* cmd_pubsub.c */
 HANDLER(subscribe);
 HANDLER(unsubscribe);
@@ -93,6 +85,3 @@ HANDLER(eval);
 HANDLER(evalsha);
 HANDLER(fcall);
 HANDLER(script);
-/* slowlog.c, latency.c */
-HANDLER(slowlog);
-HANDLER(latency);

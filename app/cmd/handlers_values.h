@@ -3,6 +3,8 @@
 #pragma once
 #include <stdint.h>
 
+#include "app/server/handler.h"
+
 struct call;
 struct entry;
 struct key;
@@ -10,8 +12,6 @@ struct resp_writer;
 struct server;
 struct span;
 
-#define HANDLER(name)                                                                              \
-	void cmd_##name(struct server *server, struct call *call, struct resp_writer *w)
 /* cmd_string.c */
 HANDLER(get);
 HANDLER(set);

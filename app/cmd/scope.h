@@ -2,7 +2,7 @@
  * arguments which lcores take part.
  */
 #pragma once
-#include "app/cmd/command_row.h"
+#include "app/server/command_row.h"
 
 enum command_scope client_scope(const struct server *server, const struct call *call);
 enum command_scope config_scope(const struct server *server, const struct call *call);

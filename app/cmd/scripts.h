@@ -2,7 +2,7 @@
  * script_support name.
  */
 #pragma once
-#include "app/cmd/command_row.h"
+#include "app/server/command_row.h"
 
 struct scripting;
 struct server_group;

@@ -4,7 +4,7 @@
  *
  * .key is where its one key is, and .does what it does to it. All of it is Redis 7.0's. */
 #include "app/cmd/command.h"
-#include "app/cmd/subcommand.h"
+#include "app/server/subcommand.h"
 
 #include <string.h>
 #include <strings.h>

@@ -17,11 +17,11 @@
 #include <rte_malloc.h>
 #include <rte_memzone.h>
 
-#include "app/cmd/text.h"
 #include "app/control/cluster_node_state.h"
 #include "app/control/publish.h"
 #include "app/env/clock.h"
 #include "app/env/log.h"
+#include "app/server/text.h"
 #include "cluster/persist.h"
 #include "proto/base/assert.h"
 #include "proto/base/number.h"

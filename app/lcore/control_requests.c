@@ -4,11 +4,11 @@
 #include <rte_malloc.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
 #include "app/control/cluster_node.h"
 #include "app/ipc/cluster_words.h"
 #include "app/lcore/data.h"
 #include "app/repl/stream_cluster.h"
+#include "app/server/memory.h"
 
 /* Goes on counting, and stops at a busy slot. */
 static void

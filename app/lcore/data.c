@@ -8,10 +8,10 @@
 #include <rte_mbuf.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
 #include "app/env/preempt.h"
 #include "app/env/tsan.h"
 #include "app/ipc/relax.h"
+#include "app/server/memory.h"
 #include "proto/base/assert.h"
 
 static void

@@ -16,7 +16,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/cmd/server.h"
 #include "app/env/clock.h"
 #include "app/env/idle.h"
 #include "app/env/machine.h"
@@ -29,6 +28,7 @@
 #include "app/persist/persist.h"
 #include "app/repl/repl.h"
 #include "app/serve/serve.h"
+#include "app/server/server.h"
 #include "app/store/allocator.h"
 #include "proto/base/counter.h"
 
@@ -119,7 +119,7 @@ void data_resume_others(void *data_lcore);
 /* These are server_hooks.await_slot and primary_killed. */
 void data_await_slot(void *data_lcore, unsigned polls);
 void data_primary_killed(void *data_lcore);
-/* Keeps connections going during a long script of this lcore (app/cmd/hooks.h). */
+/* Keeps connections going during a long script of this lcore (app/server/hooks.h). */
 void data_process_events(void *data_lcore, bool busy);
 /* Tells the data lcores that this configuration is in effect on the control lcore, which calls this
  * each turn. The reply to CONFIG SET waits for it. */

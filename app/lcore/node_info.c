@@ -8,8 +8,8 @@
 #include <rte_mempool.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
 #include "app/lcore/node.h"
+#include "app/server/text.h"
 #include "proto/inet/icmp.h"
 
 /* What the lcores did, added up; the longest turn is the longest of any. */

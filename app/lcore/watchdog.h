@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/cmd/hooks.h"
+#include "app/server/hooks.h"
 
 struct data_lcore;
 

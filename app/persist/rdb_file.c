@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
 #include "app/env/log.h"
 #include "app/persist/persist.h"
 #include "app/persist/snapshot.h"
+#include "app/server/text.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"

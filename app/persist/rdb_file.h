@@ -17,9 +17,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/cmd/server.h"
 #include "app/env/disk.h"
 #include "app/ipc/part.h"
+#include "app/server/server.h"
 
 #define RDB_FILE_JOBS    32u
 #define RDB_FILE_WHY_MAX 64

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
 #include "app/persist/persist.h"
 #include "app/persist/rdb_keys.h"
+#include "app/server/text.h"
 #include "proto/base/elapsed.h"
 
 #define REASON_MAX    104

@@ -2,8 +2,8 @@
 #include "app/persist/shutdown.h"
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
 #include "app/persist/persist.h"
+#include "app/server/text.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"

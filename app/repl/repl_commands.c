@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "app/client/client.h"
+#include "app/cmd/clients/session_text.h"
 #include "app/cmd/command.h"
 #include "proto/base/number.h"
 

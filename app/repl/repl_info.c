@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
+#include "app/server/text.h"
 #include "proto/base/elapsed.h"
 
 /* The stream's memory is reported in Redis's steps, so that a keepalive does not change it. */

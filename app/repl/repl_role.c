@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
 #include "app/cmd/scripts/functions.h"
+#include "app/server/memory.h"
 #include "app/store/slot_table.h"
 
 /* PSYNC2: replicas that have the old history up to here can go on with the new one (Redis:

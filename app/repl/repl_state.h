@@ -9,7 +9,6 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/cmd/server.h"
 #include "app/control/repl_facts.h"
 #include "app/env/idle.h"
 #include "app/ipc/mail.h"
@@ -23,6 +22,7 @@
 #include "app/repl/replica/stream_refusal.h"
 #include "app/repl/stream.h"
 #include "app/repl/stream_cluster.h"
+#include "app/server/server.h"
 
 #define REPL_ID_LEN       40
 #define REPL_REPLICAS_MAX STREAM_READERS_MAX /* of the node */

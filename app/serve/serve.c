@@ -11,8 +11,9 @@
 #include <string.h>
 
 #include "app/client/places.h"
+#include "app/cmd/clients/session_text.h"
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
+#include "app/server/memory.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"

@@ -22,13 +22,13 @@
 #include "app/client/client.h"
 #include "app/client/messages.h"
 #include "app/client/remote_call.h"
-#include "app/cmd/server.h"
 #include "app/ipc/barrier.h"
 #include "app/ipc/mail.h"
 #include "app/ipc/notes.h"
 #include "app/net/stack.h"
 #include "app/repl/repl.h"
 #include "app/serve/migrate.h"
+#include "app/server/server.h"
 #include "proto/base/counter.h"
 
 /* A group has room for so many arguments. A command with more runs alone, from the heap. */

@@ -11,8 +11,8 @@
  * call_execute() gets no command that it would have to refuse as BUSY.
  */
 #include "app/cmd/command.h"
-#include "app/cmd/transaction.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/transaction.h"
 
 /* Returns whether the client's input can be handled now. */
 static bool

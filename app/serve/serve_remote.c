@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/transaction.h"
+#include "app/server/transaction.h"
 
 /* ---- mail ---- */
 

@@ -1,8 +1,8 @@
 /* app/serve/serve_wait.c - clients that wait for replicas (WAIT), for the disk (SAVE, SHUTDOWN)
  * or for the control lcore (CONFIG SET): each is looked at once a turn. */
-#include "app/cmd/blocked_client.h"
 #include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/blocked_client.h"
 #include "proto/base/number.h"
 
 #define WAIT_MS_MAX (INT64_MAX / 2000)

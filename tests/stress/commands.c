@@ -1,5 +1,5 @@
 /* tests/stress/commands.c - four threads run random commands on app/cmd, over eight slots of one
- * keyspace (app/cmd/locks.h).
+ * keyspace (app/server/locks.h).
  *
  *     stress_commands [SECONDS [SEED]]
  *
@@ -15,7 +15,7 @@
 #include <xxhash.h>
 
 #include "app/cmd/commands.h"
-#include "app/cmd/memory.h"
+#include "app/server/memory.h"
 #include "tests/stress/threads.h"
 
 #define FORMS        800 /* of each lcore in a round */

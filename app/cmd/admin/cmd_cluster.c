@@ -8,8 +8,8 @@
 
 #include "app/cmd/admin/reply_cache.h"
 #include "app/cmd/command.h"
-#include "app/cmd/redirect.h"
-#include "app/cmd/refuse.h"
+#include "app/server/redirect.h"
+#include "app/server/refuse.h"
 #include "proto/base/crc16.h"
 #include "proto/base/number.h"
 

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/subcommand.h"
+#include "app/server/subcommand.h"
 #include "proto/base/glob.h"
 
 static void

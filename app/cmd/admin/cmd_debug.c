@@ -15,11 +15,11 @@
 
 #include "app/cmd/admin/debug_restart.h"
 #include "app/cmd/command.h"
-#include "app/cmd/refuse.h"
 #include "app/cmd/scope.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/cmd/values/stream_words.h"
 #include "app/script/interpreter.h"
+#include "app/server/refuse.h"
 #include "app/store/slot_table.h"
 #include "proto/base/number.h"
 #include "proto/base/sha1.h"

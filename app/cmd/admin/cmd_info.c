@@ -9,7 +9,7 @@
 #include "app/cmd/admin/info_stats.h"
 #include "app/cmd/admin/info_sums.h"
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
+#include "app/server/text.h"
 #include "app/store/slot_table.h"
 #include "proto/base/crc64.h"
 

@@ -4,7 +4,7 @@
 
 #include "app/cmd/admin/memory_report.h"
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
+#include "app/server/memory.h"
 
 #define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
 #define HIGH_FRAGMENTATION 1.4

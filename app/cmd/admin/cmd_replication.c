@@ -1,7 +1,7 @@
 /* app/cmd/admin/cmd_replication.c - the commands of replication, and WAIT. app/repl answers them,
  * through struct server_hooks. */
 #include "app/cmd/command.h"
-#include "app/cmd/refuse.h"
+#include "app/server/refuse.h"
 
 /* A server without a node around it has no history that anybody could follow. */
 void

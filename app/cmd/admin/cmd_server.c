@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/refuse.h"
+#include "app/server/refuse.h"
 #include "app/store/slot_table.h"
 #include "proto/base/number.h"
 

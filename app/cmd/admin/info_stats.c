@@ -6,7 +6,7 @@
 
 #include "app/cmd/admin/info_sums.h"
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
+#include "app/server/text.h"
 
 static void
 add_traffic(const struct info_sums *sums, struct text *t)

@@ -8,10 +8,10 @@
 #include <stdint.h>
 
 #include "app/cmd/admin/memory_report.h"
-#include "app/cmd/counts.h"
-#include "app/cmd/hooks.h"
-#include "app/cmd/latency.h"
-#include "app/cmd/server.h"
+#include "app/server/hooks.h"
+#include "app/server/server.h"
+#include "app/server/stats/counts.h"
+#include "app/server/stats/latency.h"
 
 /* Rates per second, over the last one to two seconds, or since the last activity before that.
  * Traffic is in KiB. */

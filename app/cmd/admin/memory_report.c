@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
 #include "app/cmd/scripts/scripting.h"
-#include "app/cmd/text.h"
+#include "app/server/memory.h"
+#include "app/server/text.h"
 
 static uint64_t
 above(uint64_t a, uint64_t b)

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/cmd/hooks.h"
+#include "app/server/hooks.h"
 
 struct server;
 struct server_group;

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/transaction.h"
+#include "app/cmd/clients/session_text.h"
+#include "app/cmd/command.h"
+#include "app/server/transaction.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 

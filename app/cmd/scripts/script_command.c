@@ -1,11 +1,12 @@
 /* app/cmd/scripts/script_command.c - one redis.call: the questions of Redis 7.0 in its order, then
  * the command as any client's. */
-#include "app/cmd/memory.h"
-#include "app/cmd/redirect.h"
-#include "app/cmd/refuse.h"
+#include "app/cmd/command.h"
 #include "app/cmd/scripts/busy.h"
-#include "app/cmd/subcommand.h"
-#include "app/cmd/transaction.h"
+#include "app/server/memory.h"
+#include "app/server/redirect.h"
+#include "app/server/refuse.h"
+#include "app/server/subcommand.h"
+#include "app/server/transaction.h"
 #include "app/store/slot_table.h"
 
 #define FIRST_REPLY_SIZE 4096u

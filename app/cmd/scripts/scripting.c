@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/memory.h"
 #include "app/cmd/scripts/busy.h"
 #include "app/cmd/scripts/functions.h"
+#include "app/server/memory.h"
 #include "proto/base/bytes.h"
 
 #define REPLY_KEPT ((size_t)64 * 1024) /* a larger buffer is given back behind the script */

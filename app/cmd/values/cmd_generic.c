@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/memory.h"
 #include "app/cmd/values/set_options.h"
+#include "app/server/memory.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 

@@ -3,9 +3,9 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "app/cmd/text.h"
 #include "app/cmd/values/geo.h"
 #include "app/cmd/values/members.h"
+#include "app/server/text.h"
 #include "proto/base/number.h"
 #include "proto/base/sort.h"
 

@@ -1,8 +1,8 @@
 /* app/cmd/values/cmd_hash.c - hashes. */
 #include <math.h>
 
-#include "app/cmd/text.h"
 #include "app/cmd/values/hash_fields.h"
+#include "app/server/text.h"
 #include "proto/base/number.h"
 
 /* ---- reading ---- */

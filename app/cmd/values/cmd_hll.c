@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
 #include "app/cmd/values/hll.h"
+#include "app/server/text.h"
 
 #define ERROR_NOT_ONE "WRONGTYPE Key is not a valid HyperLogLog string value."
 #define ERROR_CORRUPT "INVALIDOBJ Corrupted HLL object detected"

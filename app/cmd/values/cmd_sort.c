@@ -11,8 +11,8 @@
  */
 #include <string.h>
 
-#include "app/cmd/text.h"
 #include "app/cmd/values/hash_fields.h"
+#include "app/server/text.h"
 #include "proto/base/sort.h"
 
 struct sort_order {

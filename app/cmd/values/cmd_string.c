@@ -8,8 +8,8 @@
 #include <xxhash.h>
 
 #include "app/cmd/command.h"
-#include "app/cmd/text.h"
 #include "app/cmd/values/set_options.h"
+#include "app/server/text.h"
 #include "app/store/blob.h"
 #include "proto/base/number.h"
 

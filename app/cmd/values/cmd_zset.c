@@ -6,8 +6,8 @@
 #include <math.h>
 #include <string.h>
 
-#include "app/cmd/text.h"
 #include "app/cmd/values/members.h"
+#include "app/server/text.h"
 #include "proto/base/number.h"
 #include "proto/resp/double.h"
 

@@ -6,8 +6,8 @@
  */
 #include <math.h>
 
-#include "app/cmd/text.h"
 #include "app/cmd/values/members.h"
+#include "app/server/text.h"
 #include "proto/base/sort.h"
 
 enum operation { OPERATION_UNION, OPERATION_INTER, OPERATION_DIFF };

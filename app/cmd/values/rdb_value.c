@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/cmd/text.h"
 #include "app/config/config.h"
+#include "app/server/text.h"
 #include "app/store/blob.h"
 #include "app/store/field_times.h"
 #include "proto/base/assert.h"

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/cmd/server.h"
 #include "app/repl/replica/stream_refusal.h"
+#include "app/server/server.h"
 #include "proto/base/span.h"
 
 /* These bound the parsed commands that wait, and so the size of struct burst. */

@@ -1,5 +1,5 @@
-/* tests/sim/node/lcores_locks.c - cases of what the locks of slots protect (app/cmd/locks.h): all
- * keys of a command, the order of the stream, blocked clients, MIGRATE and the prefetcher. */
+/* tests/sim/node/lcores_locks.c - cases of what the locks of slots protect (app/server/locks.h):
+ * all keys of a command, the order of the stream, blocked clients, MIGRATE and the prefetcher. */
 #include <stdio.h>
 #include <string.h>
 

@@ -3,11 +3,10 @@ golden_commands = '-DGOLDEN_COMMANDS="@0@"'.format(
 
 # One program for each, named without its folder.
 foreach path : [
-  'admin/command', 'admin/info', 'admin/reply_cache', 'blocked_client', 'command_table', 'feed',
-  'feed_group', 'group', 'latency', 'limits', 'locks', 'memory', 'newer_commands', 'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse',
-  'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'server', 'session_wait', 'timing', 'transaction', 'values/bits', 'values/geo',
-  'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate', 'values/rdb_value', 'values/stream',
-  'values/transfer']
+  'admin/command', 'admin/info', 'admin/reply_cache', 'command_table', 'limits', 'newer_commands',
+  'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'values/bits', 'values/geo',
+  'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate',
+  'values/rdb_value', 'values/stream', 'values/transfer']
   name = fs.name(path)
   test('unit/' + name,
     executable('test_' + name, fs.parent(path) / 'test_' + name + '.c',

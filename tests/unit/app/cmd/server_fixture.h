@@ -14,8 +14,8 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/commands.h"
-#include "app/cmd/feed.h"
 #include "app/cmd/scripts.h"
+#include "app/server/feed.h"
 #include "tests/unit/app/cmd/dispatch.h"
 
 #define SERVER_FIXTURE_REPLY_MAX ((size_t)256 * 1024)

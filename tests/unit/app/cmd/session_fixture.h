@@ -11,7 +11,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/commands.h"
-#include "app/cmd/server.h"
+#include "app/server/server.h"
 #include "tests/unit/app/cmd/dispatch.h"
 #include "tests/unit/app/store/limited.h"
 

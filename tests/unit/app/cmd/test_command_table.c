@@ -2,7 +2,7 @@
  * redis-server 7.0 does: tests/golden/commands. */
 #include <stdio.h>
 
-#include "app/cmd/subcommand.h"
+#include "app/server/subcommand.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "app/cmd/subcommand.h"
+#include "app/server/subcommand.h"
 #include "app/store/slot_table.h"
 #include "tests/unit/app/cmd/feed_forms.h"
 #include "tests/unit/app/cmd/locked_group.h"

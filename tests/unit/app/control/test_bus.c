@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/cmd/text.h"
 #include "app/control/cluster_node_state.h"
 #include "app/control/outbox.h"
+#include "app/server/text.h"
 #include "app/store/allocator.h"
 #include "tests/unit/app/net/eal.h"
 #include "tests/unit/runner.h"

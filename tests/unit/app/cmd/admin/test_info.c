@@ -1,7 +1,7 @@
 /* tests/unit/app/cmd/admin/test_info.c - INFO is whole however long it is; subcommands are counted
  * by name. Expected texts are redis-server 7.0.15's. */
 #include "app/cmd/admin/memory_report.h"
-#include "app/cmd/text.h"
+#include "app/server/text.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 

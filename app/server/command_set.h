@@ -1,0 +1,60 @@
+/* app/server/command_set.h - the commands that a server runs.
+ *
+ * A server knows no handler by name. Its owner passes the tables, and the few functions that the
+ * server needs from the handlers' side, in server_options.commands.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/server/command_row.h"
+#include "app/server/subcommand.h"
+#include "proto/base/span.h"
+
+struct entry;
+struct key;
+struct scripting;
+struct server_group;
+
+struct script_support {
+	/* A server's scripting state. create() returns NULL without memory. */
+	struct scripting *(*create)(struct server *server);
+	void (*destroy)(struct server *server);
+	uint64_t (*memory)(const struct server *server); /* bytes in its Lua heaps */
+	/* Sets call->script_flags and call->locks of an admitted call that runs a script. */
+	void (*identify)(const struct server *server, struct call *call);
+	/* Returns whether the call's script is proven to use only the keys that it declares. */
+	bool (*keys_are_declared)(const struct server *server, const struct call *call);
+	/* Returns the error for commands refused while a script exceeds busy-reply-threshold. */
+	const char *(*busy_error)(const struct server_group *group);
+	/* Ends all such scripts, even those that have written, because the node shuts down. */
+	void (*end_all)(const struct server_group *group);
+};
+
+struct command_set {
+	const struct command *rows;
+	const struct subcommand_facts *subcommands;
+	unsigned row_count, subcommand_count;
+	struct script_support scripts;
+	/* Sets call->route and call->locks for a subcommand of CLUSTER. */
+	void (*route_cluster)(const struct server *server, struct call *call);
+	/* Returns true for KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT, which need no cluster
+	 * view. */
+	bool (*cluster_is_about_keys)(const struct call *call);
+	/* keyspace_watch.fields_due */
+	uint64_t (*fields_due)(void *server, const struct key *key, struct entry *entry,
+			       uint64_t now_ms);
+};
+
+/* Looks a command up by name, ignoring case. Returns NULL if it is unknown. */
+const struct command *command_lookup(const struct server *server, struct span name);
+/* Returns the row of a call's subcommand, or NULL if it has none or an unknown one. */
+const struct subcommand_facts *call_subcommand(const struct call *call);
+
+/* Calls are counted by rows: the commands, then one for each subcommand ("config|get"), and a last
+ * one for unknown subcommands, which is never shown. */
+unsigned call_rows(const struct server *server);
+unsigned call_row(const struct server *server, const struct call *call);
+const char *call_row_name(const struct server *server, unsigned row); /* NULL for the last row */
+/* Returns the name of the row of a call whose command is known. */
+const char *call_name(const struct call *call);

@@ -1,0 +1,256 @@
+/* app/server/execute.c - runs an identified call: refusals, the handler, and what follows a
+ * write. */
+#include <string.h>
+
+#include "app/server/memory.h"
+#include "app/server/own_times.h"
+#include "app/server/refuse.h"
+#include "app/server/server_internal.h"
+#include "app/server/stats/monitor.h"
+#include "app/server/transaction.h"
+#include "proto/base/compiler.h"
+
+/* CLIENT REPLY OFF and SKIP: what the command writes goes nowhere. */
+static bool
+nowhere_room(struct resp_writer *w, size_t need)
+{
+	static _Thread_local uint8_t bin[RESP_ROOM_MAX];
+	(void)need;
+	w->at = bin;
+	w->end = bin + sizeof(bin);
+	return true;
+}
+
+const struct resp_sink call_nowhere = {nowhere_room, NULL};
+
+/* text is NULL for an error that was already counted when it happened. */
+void
+server_count_error(struct server *server, const char *text)
+{
+	if (text == NULL)
+		return;
+	size_t len = strcspn(text, " ");
+	server->counters.error_replies++;
+	for (unsigned i = 0; i < ERROR_CODES_MAX && len < ERROR_CODE_MAX; i++) {
+		struct error_stats *e = &server->errors[i];
+		if (e->count == 0)
+			memcpy(e->code, text, len); /* the rest is zero */
+		if (strncmp(e->code, text, len) == 0 && e->code[len] == '\0') {
+			e->count++;
+			return;
+		}
+	}
+}
+
+void
+server_note_failure(struct server *server, const char *command, const char *text)
+{
+	struct span name = {(const uint8_t *)command, strlen(command)};
+	server->stats[command_lookup(server, name) - server->commands.rows].failed++;
+	server_count_error(server, text);
+}
+
+void
+server_begin_barrier(struct server *server)
+{
+	server->acting = true;
+	server->group->actor = server;
+	keyspace_set_exclusive(server->keys, true);
+}
+
+void
+server_end_barrier(struct server *server)
+{
+	for (unsigned i = 0; i < server->group->count; i++) { /* the actor may have used any view */
+		struct server *member = server->group->members[i];
+		if (member != server)
+			TAILQ_CONCAT(&server->blocked_clients.ready, &member->blocked_clients.ready,
+				     ready_link);
+	}
+	blocked_clients_serve(server);
+	memory_settle(server);
+	keyspace_set_exclusive(server->keys, false);
+	server->group->actor = NULL;
+	server->acting = false;
+}
+
+void
+server_stop_others(struct server *server)
+{
+	if (server->acting || server->group->count == 1)
+		return;
+	if (server->hooks.stop_others != NULL)
+		server->hooks.stop_others(server->hooks.owner);
+	pubsub_catch_up(server);
+	server->stopped_others = true;
+	server_begin_barrier(server);
+}
+
+static void
+resume_others(struct server *server)
+{
+	server_end_barrier(server);
+	server->stopped_others = false;
+	if (server->hooks.resume_others != NULL)
+		server->hooks.resume_others(server->hooks.owner);
+}
+
+/* Counts the changes that our commands have made. Expired keys are left out, since their deletion
+ * has been fed already. */
+static uint64_t
+changes_so_far(const struct server *server)
+{
+	const struct keyspace_counters *c = keyspace_counters(server->keys);
+	return c->changes - c->expired - server->ended_hashes;
+}
+
+static bool
+runs_queue(const struct call *call)
+{
+	return (call->command->traits & TRAIT_RUNS_QUEUE) != 0;
+}
+
+static bool
+runs_script(const struct call *call)
+{
+	return (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
+}
+
+static ALWAYS_INLINE void
+run(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct session *session = call->session;
+	unsigned row = call_row(server, call);
+	bool writes = call->command->effect > EFFECT_INNER, feeds = writes && server->feed.on;
+	uint64_t before = feeds ? changes_so_far(server) : 0;
+	uint64_t begun = timing_begin(server, call);
+	uint32_t errors = w->errors;
+	session->last_command = __builtin_expect(row < server->commands.row_count, true)
+					? call->command->name
+					: call_row_name(server, row);
+	server->feed.args = 0;
+	server->feed.by_handler = false;
+	bool notifies = __builtin_expect(server->notices.classes != 0, false);
+	if (notifies)
+		notify_begin(server, call);
+	if (__builtin_expect(server->monitored, false) && runs_script(call))
+		monitor_send(server, call); /* in front of what it runs */
+	call->command->run(server, call, w);
+	if (feeds && !server->feed.by_handler && before != changes_so_far(server))
+		feed_call(server, call);
+	if (writes && __builtin_expect(!server->config.replica_read_only, false) &&
+	    server_is_replica(server) && (session->flags & SESSION_PRIMARY) == 0)
+		own_times_note(server, call);
+	if (notifies)
+		notify_end(server, call);
+	if (__builtin_expect(server->monitored, false) && !runs_script(call))
+		monitor_send(server, call);
+	timing_end(server, call,
+		   begun); /* INFO and RESETSTAT do not count themselves, as in Redis */
+	if (w->errors != errors)
+		server->stats[row].failed++;
+}
+
+void
+call_run(struct server *server, struct call *call, struct resp_writer *w)
+{
+	run(server, call, w);
+}
+
+void
+server_note_call(struct server *server, const struct call *call, const char *error, uint64_t ticks)
+{
+	timing_note(server, call, 1, ticks);
+	server->stats[call_row(server, call)].failed += error != NULL;
+	if (error != NULL)
+		server_count_error(server, error);
+}
+
+/* A refusal of EXEC itself ends the transaction, and has an error text of its own. */
+static NOINLINE bool
+refuse_exec(struct server *server, struct call *call, struct resp_writer *w)
+{
+	uint8_t text[RESP_ROOM_MAX];
+	struct resp_writer own = {.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
+	enum refusal refusal = call_refuse(server, call, &own);
+	if (refusal == REFUSAL_NONE)
+		return false;
+	struct span bytes = {text, (size_t)(own.at - text)};
+	if (refusal == REFUSAL_REDIRECTED)
+		transaction_redirected(server, call, bytes, own.error, w);
+	else
+		transaction_aborted(server, call, bytes, w);
+	return true;
+}
+
+static bool
+is_refused(struct server *server, struct call *call, struct resp_writer *w)
+{
+	if (call->command != NULL && runs_queue(call))
+		return refuse_exec(server, call, w);
+	if (call_refuse(server, call, w) == REFUSAL_NONE)
+		return false;
+	if (call->session->flags & SESSION_MULTI)
+		call->session->flags |= SESSION_DIRTY_EXEC;
+	return true;
+}
+
+/* Returns whether a script is running, in the middle of which this client is served. */
+static bool
+is_inside_script(const struct server *server)
+{
+	const struct server *actor = server->group->actor;
+	return server->in_script || (actor != NULL && actor->in_script);
+}
+
+/* Only CLIENT REPLY does; other subcommands stay silent like any command. */
+static bool
+ends_silence(const struct call *call)
+{
+	return (call->command->traits & TRAIT_ENDS_SILENCE) != 0 && span_is(call->argv[1], "reply");
+}
+
+void
+call_execute(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct session *session = call->session;
+	session->commands++;
+	session->active_ms = server->now_us / 1000;
+	w->protocol = session->protocol;
+	if (session->flags & SESSION_REPLY_SKIP_NEXT) {
+		session->flags &= ~(uint32_t)SESSION_REPLY_SKIP_NEXT;
+		session->flags |= SESSION_REPLY_SKIP;
+	}
+	bool silent = (session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
+	struct resp_writer bin, *to = w;
+	if (__builtin_expect(silent, false)) {
+		bin = (struct resp_writer){.sink = &call_nowhere, .protocol = session->protocol};
+		to = &bin;
+	}
+	uint32_t errors = to->errors;
+	if (is_refused(server, call, to)) {
+		if (call->command != NULL)
+			server->stats[call_row(server, call)].rejected++;
+	} else if (__builtin_expect(call->queues, false)) {
+		transaction_queue(server, call, to);
+	} else {
+		if (silent && (ends_silence(call) || command_replies_by_push(call->command)))
+			to = w;
+		errors = to->errors;
+		run(server, call, to);
+	}
+	if (to->errors != errors)
+		server_count_error(server, to->error);
+	session->flags &= ~(uint32_t)SESSION_REPLY_SKIP;
+	if ((session->flags & SESSION_MULTI) == 0 &&
+	    (call->command == NULL || (call->command->traits & TRAIT_KEEPS_ASKING) == 0))
+		session->flags &= ~(uint32_t)SESSION_ASKING; /* of one command, or transaction */
+	if (__builtin_expect(server->stopped_others || !TAILQ_EMPTY(&server->blocked_clients.ready),
+			     false) &&
+	    !is_inside_script(server)) {
+		if (server->stopped_others)
+			resume_others(server);
+		else if (!call->mid_transaction)
+			blocked_clients_serve(server);
+	}
+}

@@ -1,0 +1,292 @@
+/* app/server/feed.c - commands and their effects as RESP arrays.
+ *
+ * Effects are derived from the key after the command has run: DEL if it is gone, PEXPIREAT or
+ * PERSIST if its expiry changed, SET with the expiry for a string. So a handler cannot forget an
+ * option.
+ */
+#include "app/server/feed.h"
+
+#include <string.h>
+
+#include "app/server/server_internal.h"
+#include "proto/base/assert.h"
+#include "proto/base/number.h"
+
+#define FEED_MIN    4096u
+#define FEED_KEPT   ((size_t)256 * 1024) /* a larger buffer is given back when it is empty */
+#define FED_MULTI   "*1\r\n$5\r\nMULTI\r\n"
+#define HEADER_SIZE (NUMBER_SIZE_MAX + 3)
+
+/* ---- bytes ---- */
+
+static bool
+reserve(struct server *server, size_t more)
+{
+	struct feed *f = &server->feed;
+	struct allocator *a = server->allocator;
+	if (f->len + more <= f->size)
+		return true;
+	size_t size = f->size * 2 > f->len + more ? f->size * 2 : f->len + more;
+	uint8_t *larger = a->resize(a, f->at, f->size, size < FEED_MIN ? FEED_MIN : size);
+	if (larger == NULL) {
+		f->failed = true;
+		return false;
+	}
+	f->at = larger;
+	f->size = size < FEED_MIN ? FEED_MIN : size;
+	return true;
+}
+
+static void
+put(struct feed *f, const void *bytes, size_t len)
+{
+	memcpy(f->at + f->len, bytes, len);
+	f->len += len;
+}
+
+static void
+put_header(struct feed *f, char mark, size_t value)
+{
+	char text[NUMBER_SIZE_MAX];
+	size_t len = number_format_unsigned(value, text);
+	f->at[f->len++] = (uint8_t)mark;
+	put(f, text, len);
+	put(f, "\r\n", 2);
+}
+
+static size_t
+size_of(const struct span *argv, uint32_t argc)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < argc; i++)
+		size += argv[i].len + HEADER_SIZE + 2;
+	return size;
+}
+
+static void
+put_words(struct feed *f, const struct span *argv, uint32_t argc)
+{
+	for (uint32_t i = 0; i < argc; i++) {
+		put_header(f, '$', argv[i].len);
+		if (argv[i].len > 0)
+			put(f, argv[i].at, argv[i].len);
+		put(f, "\r\n", 2);
+	}
+}
+
+void
+feed_command(struct server *server, const struct span *argv, uint32_t argc)
+{
+	struct feed *f = &server->feed;
+	if (!f->on || !reserve(server, HEADER_SIZE + size_of(argv, argc)))
+		return;
+	f->commands++;
+	put_header(f, '*', argc);
+	put_words(f, argv, argc);
+}
+
+void
+feed_joined(struct server *server, const struct span *head, uint32_t head_count,
+	    const struct span *tail, uint32_t tail_count)
+{
+	struct feed *f = &server->feed;
+	size_t size = size_of(head, head_count) + size_of(tail, tail_count);
+	f->by_handler = true;
+	if (!f->on || !reserve(server, HEADER_SIZE + size))
+		return;
+	f->commands++;
+	put_header(f, '*', head_count + tail_count);
+	put_words(f, head, head_count);
+	put_words(f, tail, tail_count);
+}
+
+/* ---- a command word by word ---- */
+
+struct feed_words
+feed_words_begin(struct server *server, const struct span *argv, uint32_t argc)
+{
+	struct feed_words words = {.at = server->feed.len, .first = argc};
+	server->feed.by_handler = true;
+	for (uint32_t i = 0; i < argc; i++)
+		feed_words_add(server, &words, argv[i]);
+	return words;
+}
+
+void
+feed_words_add(struct server *server, struct feed_words *words, struct span word)
+{
+	struct feed *f = &server->feed;
+	if (f->on && reserve(server, size_of(&word, 1))) {
+		put_words(f, &word, 1);
+		words->count++;
+	}
+}
+
+/* The number of words is known only now, so the header is inserted in front of them. */
+void
+feed_words_end(struct server *server, const struct feed_words *words)
+{
+	struct feed *f = &server->feed;
+	size_t size = f->len - words->at;
+	if (words->count <= words->first || !reserve(server, HEADER_SIZE)) {
+		f->len = words->at;
+		return;
+	}
+	f->commands++;
+	put_header(f, '*', words->count);
+	size_t header_len = f->len - words->at - size;
+	uint8_t header[HEADER_SIZE];
+	memcpy(header, f->at + f->len - header_len, header_len);
+	memmove(f->at + words->at + header_len, f->at + words->at, size);
+	memcpy(f->at + words->at, header, header_len);
+}
+
+void
+feed_instead(struct server *server, const struct span *argv, uint32_t argc)
+{
+	server->feed.by_handler = true;
+	feed_command(server, argv, argc);
+}
+
+void
+feed_delete(struct server *server, struct span key)
+{
+	struct span argv[2] = {SPAN("DEL"), key};
+	feed_command(server, argv, 2);
+}
+
+/* ---- transactions ---- */
+
+struct feed_mark
+feed_begin(struct server *server)
+{
+	struct feed *f = &server->feed;
+	struct feed_mark mark = {f->len, f->commands};
+	if (f->nested++ == 0) {
+		f->begun = f->len;
+		feed_command(server, (struct span[]){SPAN("MULTI")}, 1);
+	}
+	return mark;
+}
+
+void
+feed_end(struct server *server, struct feed_mark mark)
+{
+	struct feed *f = &server->feed;
+	size_t begin = mark.len + sizeof(FED_MULTI) - 1;
+	if (--f->nested > 0)
+		return;
+	if (f->commands == mark.commands) /* the feed is off, or had no memory */
+		return;
+	uint64_t inside = f->commands - mark.commands - 1;
+	if (inside > 1) {
+		feed_command(server, (struct span[]){SPAN("EXEC")}, 1);
+		return;
+	}
+	memmove(f->at + mark.len, f->at + begin, f->len - begin);
+	f->len -= sizeof(FED_MULTI) - 1;
+}
+
+void
+feed_drop(struct server *server, struct feed_mark mark)
+{
+	struct feed *f = &server->feed;
+	if (f->commands == mark.commands)
+		return;
+	bool outer = f->nested == 1; /* its MULTI stays, for feed_end() */
+	f->len = mark.len + (outer ? sizeof(FED_MULTI) - 1 : 0);
+	f->commands = mark.commands + outer;
+}
+
+void
+feed_leave_transaction(struct server *server)
+{
+	if (server->feed.nested > 0)
+		feed_command(server, (struct span[]){SPAN("EXEC")}, 1);
+}
+
+void
+feed_enter_transaction(struct server *server)
+{
+	if (server->feed.nested > 0)
+		feed_command(server, (struct span[]){SPAN("MULTI")}, 1);
+}
+
+/* ---- effects ---- */
+
+static void
+feed_time(struct server *server, struct span key, uint64_t expire_ms)
+{
+	char text[NUMBER_SIZE_MAX];
+	struct span at = {(const uint8_t *)text, number_format_unsigned(expire_ms, text)};
+	struct span argv[3] = {SPAN("PEXPIREAT"), key, at};
+	if (expire_ms == 0)
+		argv[0] = SPAN("PERSIST");
+	feed_command(server, argv, expire_ms == 0 ? 2 : 3);
+}
+
+static void
+feed_string(struct server *server, struct span key, const struct entry *e)
+{
+	char text[NUMBER_SIZE_MAX];
+	uint64_t expire_ms = entry_expire_ms(e);
+	ASSERT(e->type == VALUE_STRING);
+	struct span at = {(const uint8_t *)text, number_format_unsigned(expire_ms, text)};
+	struct span argv[5] = {SPAN("SET"), key, entry_value(e), SPAN("PXAT"), at};
+	feed_command(server, argv, expire_ms == 0 ? 3 : 5);
+}
+
+void
+feed_call(struct server *server, const struct call *call)
+{
+	enum command_effect effect = call->command->effect;
+	bool by_key = effect == EFFECT_TIME || effect == EFFECT_STRING ||
+		      (effect == EFFECT_SET && call->argc > 3);
+	if (!server->feed.on || effect == EFFECT_LATER)
+		return;
+	if (!by_key) {
+		feed_command(server, call->argv,
+			     server->feed.args != 0 ? server->feed.args : call->argc);
+		return;
+	}
+	struct span key = call->argv[call->command->first_key];
+	/* A key that was found expired has been fed as deleted by the
+	 * keyspace, and a second DEL is harmless. */
+	const struct entry *e = find_key_as_left(server, key);
+	if (e == NULL)
+		feed_delete(server, key);
+	else if (effect == EFFECT_TIME)
+		feed_time(server, key, entry_expire_ms(e));
+	else
+		feed_string(server, key, e);
+}
+
+struct span
+feed_take(struct server *server)
+{
+	struct feed *f = &server->feed;
+	size_t from = f->taken, end = f->nested > 0 ? f->begun : f->len;
+	f->appended += end - from;
+	/* An open transaction must not move, because its start is kept as an offset. */
+	f->taken = f->nested > 0 ? end : 0;
+	f->len = f->nested > 0 ? f->len : 0;
+	return end > from ? (struct span){f->at + from, end - from} : (struct span){NULL, 0};
+}
+
+void
+feed_shrink(struct server *server)
+{
+	struct feed *f = &server->feed;
+	if (f->len > 0 || f->size <= FEED_KEPT)
+		return;
+	server->allocator->release(server->allocator, f->at, f->size);
+	f->at = NULL;
+	f->size = 0;
+}
+
+void
+feed_free(struct server *server)
+{
+	server->allocator->release(server->allocator, server->feed.at, server->feed.size);
+	server->feed = (struct feed){0};
+}

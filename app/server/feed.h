@@ -1,0 +1,95 @@
+/* app/server/feed.h - collects the commands that replicas must apply for one lcore's writes. They
+ * go into the replication stream before their slots are unlocked, at the latest when the turn ends.
+ *
+ *     a call changed a key --> feed_call()    the command, or its outcome if that depends on
+ *                                             time or chance
+ *     a key expired        --> feed_delete()  DEL, before the command that found it expired
+ *     the group ends       --> feed_take()    all of it, in order
+ *
+ * F1  Applying the feed in order to the previous data gives the present data, at any later time and
+ *     on any node.
+ *
+ * The feed is off on a primary that has never had a replica, and on any replica, which passes on
+ * its primary's stream byte for byte.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/store/allocator.h"
+#include "proto/base/span.h"
+
+struct server;
+struct call;
+
+struct feed {
+	bool on;
+	bool failed;     /* memory ran out and a write was lost: replicas need a full sync */
+	bool by_handler; /* the running command's handler has fed its own effect */
+	/*
+	 * How many arguments of the running command took effect; 0: all. MSET may run out of memory
+	 * halfway.
+	 */
+	uint32_t args;
+	uint8_t *at;
+	size_t len, size;
+	uint64_t commands; /* ever fed */
+	uint64_t appended; /* bytes that feed_take() has ever given out */
+	unsigned nested;   /* feed_begin() without its feed_end() */
+	size_t begun;      /* where the transaction under way begins */
+	size_t taken;      /* bytes that feed_take() has given out in the middle of one */
+};
+
+/* This records where a transaction began in the feed. */
+struct feed_mark {
+	size_t len;
+	uint64_t commands;
+};
+
+/* Feeds the effect of a call that has run and changed a key. */
+void feed_call(struct server *server, const struct call *call);
+/* Feeds the deletion of a key that expired or was evicted, before the effect of the running
+ * call. */
+void feed_delete(struct server *server, struct span key);
+/*
+ * Appends a copy of a command to the feed, unless the feed is off. If there is no memory,
+ * feed.failed is set.
+ */
+void feed_command(struct server *server, const struct span *argv, uint32_t argc);
+/*
+ * Feeds argv in place of the running command, for example the outcome of a random choice. Each
+ * further call adds a command.
+ */
+void feed_instead(struct server *server, const struct span *argv, uint32_t argc);
+/* As feed_instead(), for a command made of the words of head followed by those of tail. */
+void feed_joined(struct server *server, const struct span *head, uint32_t head_count,
+		 const struct span *tail, uint32_t tail_count);
+/* As feed_instead(), for a command built word by word. Nothing is fed if no word is added. */
+struct feed_words {
+	size_t at;      /* where the command begins; its header is inserted at the end */
+	uint32_t count; /* words so far */
+	uint32_t first; /* how many of them feed_words_begin() was given */
+};
+struct feed_words feed_words_begin(struct server *server, const struct span *argv, uint32_t argc);
+void feed_words_add(struct server *server, struct feed_words *words, struct span word);
+void feed_words_end(struct server *server, const struct feed_words *words);
+/* Frees the memory that a large write left in the feed. It is called periodically. */
+void feed_shrink(struct server *server);
+/* Several commands fed between these two are wrapped in MULTI and EXEC. The pairs may nest; only
+ * the outermost counts. */
+struct feed_mark feed_begin(struct server *server);
+void feed_end(struct server *server, struct feed_mark mark);
+/* Discards what was fed since mark. Call it between feed_begin() and feed_end(). */
+void feed_drop(struct server *server, struct feed_mark mark);
+/*
+ * Call these before and after feeding a command that Redis 7.0 does not know. They keep it out of
+ * any transaction, which a replica of that version would discard whole.
+ */
+void feed_leave_transaction(struct server *server);
+void feed_enter_transaction(struct server *server);
+/*
+ * Empties the feed and returns its bytes, valid until the next command runs. During a transaction
+ * it returns only what came before the transaction.
+ */
+struct span feed_take(struct server *server);
+void feed_free(struct server *server);

@@ -1,0 +1,426 @@
+/* app/server/memory.c - counts memory, and evicts until it is below the limit. */
+#include "app/server/memory.h"
+
+#include "app/server/room.h"
+#include "app/server/server_internal.h"
+#include "proto/base/compiler.h"
+#include "proto/base/elapsed.h"
+
+#define BYTES_PER_VICTIM    128u /* V3: a command may evict one more key per so many bytes */
+#define CALL_VICTIMS_MIN    2u
+#define EXCESS_SHARE        16u  /* V2 */
+#define SHORT_EXCESS_SHARE  256u /* the same while memory is short (V7) */
+#define TURN_MOVES          128u /* steps of defrag_step() */
+#define CALL_MOVES_MAX      16384u
+#define PASS_SHARE          128u /* a pass ends before writes have brought 1/128 of the memory */
+#define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
+/* V8 */
+#define ROOM_UNCHECKED    (UINT64_C(1) << 20) /* the headroom has so much */
+#define ROOM_SHARE        4u   /* nothing is evicted for more than 1/4 of the keys' memory */
+#define ROOM_COST_FACTOR  64u  /* bytes that may be evicted for each that is needed */
+#define ROOM_STEP_COST    64u  /* the least that a step counts as */
+#define ROOM_STEP_MOVES   16u  /* steps of defrag_step() */
+#define ROOM_FAILURES_MAX 256u /* attempts in a row that find slots busy */
+
+uint64_t
+memory_used(const struct server *server)
+{
+	uint64_t used = server->allocator->used;
+	return server->data == server->allocator ? used : used + server->data->used;
+}
+
+uint64_t
+memory_not_counted(const struct server *server)
+{
+	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys) +
+	       server->commands.scripts.memory(server);
+}
+
+/* Estimates the node's memory from the budget. With one member the figure is exact. */
+static uint64_t
+used_by_all_about(struct server *server)
+{
+	int64_t used = (int64_t)(memory_used(server) - memory_not_counted(server));
+	uint64_t taken = budget_settle(&server->group->budget, &server->credit, used);
+	return server->group->count == 1 && used > 0 ? (uint64_t)used : taken;
+}
+
+void
+memory_settle(struct server *server)
+{
+	if (server->config.maxmemory > 0 || server->was_short)
+		used_by_all_about(server);
+}
+
+/* Returns the bytes of the pages that keys and values have. */
+static size_t
+mapped_bytes(const struct server *server)
+{
+	return server->data->mapped != NULL ? allocator_mapped(server->data)
+					    : keyspace_used(server->keys);
+}
+
+/* V7. Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
+ * It is what was used when memory became short, less what is lacking now. */
+static uint64_t
+limit_of_pages(struct server *server)
+{
+	_Atomic uint64_t *full_at = &server->group->budget.full_at;
+	uint64_t lack = allocator_lack(server->data);
+	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
+	server->was_short |= lack > 0;
+	if ((lack > 0) != (at > 0)) {
+		at = lack > 0 ? used_by_all_about(server) : 0;
+		atomic_store_explicit(full_at, at, memory_order_relaxed);
+	}
+	return lack == 0 ? UINT64_MAX : at - (lack < at ? lack : at);
+}
+
+uint64_t
+memory_limit(struct server *server)
+{
+	uint64_t most = server->config.maxmemory, pages = limit_of_pages(server);
+	return most > 0 && most < pages ? most : pages;
+}
+
+static bool
+is_over(struct server *server)
+{
+	uint64_t limit = memory_limit(server);
+	return limit != UINT64_MAX && used_by_all_about(server) > limit;
+}
+
+static bool
+is_exempt(const struct server *server) /* V4 */
+{
+	return server->config.replica_ignore_maxmemory && server_is_replica(server);
+}
+
+/* Returns whether to spare live keys, because another lcore is freeing deleted ones (V2). */
+static bool
+waits_for_others(struct server *server)
+{
+	if (!keyspace_others_release(server->keys))
+		return false;
+	uint64_t limit = memory_limit(server), used = used_by_all_about(server);
+	uint64_t excess =
+		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
+	return used > limit && used - limit < excess;
+}
+
+static void
+evict(struct server *server, const struct entry *e)
+{
+	struct key key;
+	pubsub_catch_up(server);
+	feed_delete(server, entry_key(e));
+	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
+	keyspace_key(server->keys, entry_key(e), &key);
+	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
+	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
+	server->counters.evicted_keys++;
+}
+
+/* Frees some deleted data or evicts one key. Returns false if it could do neither. */
+static bool
+evict_one(struct server *server)
+{
+	/* Free the memory of deleted keys before evicting live ones. */
+	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
+		return true;
+	const struct config *config = &server->config;
+	struct evict_rule rule = {config->maxmemory_policy, config->maxmemory_samples,
+				  &server->access};
+	uint32_t held = keyspace_locks_held(server->keys);
+	uint64_t effects = server_effects(server);
+	const struct entry *e = waits_for_others(server)
+					? NULL
+					: evict_choose(&server->victims, server->keys, &rule);
+	if (e == NULL)
+		return false;
+	evict(server, e);
+	if (server_effects(server) == effects && TAILQ_EMPTY(&server->blocked_clients.ready))
+		keyspace_unlock(server->keys, held); /* locks.h L6 does not apply */
+	return true;
+}
+
+/* Returns whether memory can still be freed, although evict_one() has just failed (V2). */
+static bool
+can_evict_later(struct server *server)
+{
+	bool can = evict_is_possible(server->keys, server->config.maxmemory_policy) ||
+		   keyspace_others_release(server->keys);
+	if (can)
+		server_retry_soon(server);
+	return can;
+}
+
+/* Tracks the time spent above maxmemory, as far as writes and ticks observe it. */
+static void
+note_excess(struct server *server, bool over)
+{
+	if (over && server->over_since_us == 0) {
+		server->over_since_us = server->now_us;
+	} else if (!over && server->over_since_us != 0) {
+		server->counters.over_us += elapsed(server->over_since_us, server->now_us);
+		server->over_since_us = 0;
+	}
+}
+
+static uint64_t
+argument_bytes(const struct call *call)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 1; i < call->argc; i++)
+		bytes += call->argv[i].len;
+	return bytes;
+}
+
+/* Evicts a bounded number of keys; memory_tick() does the rest. */
+static bool
+evict_for_call(struct server *server, const struct call *call)
+{
+	uint64_t most = CALL_VICTIMS_MIN + argument_bytes(call) / BYTES_PER_VICTIM;
+	while (is_over(server)) {
+		if (server->evicted_in_turn < EVICT_TURN_MAX)
+			server->evicted_in_turn++;
+		else if (most-- == 0)
+			break;
+		if (!evict_one(server))
+			return can_evict_later(server) || !is_over(server);
+	}
+	server->over = is_over(server);
+	return true;
+}
+
+/*
+ * Deleted data counts as free, whichever member still holds it: this releases more of it than most
+ * calls allocate.
+ */
+static bool
+release_for_call(struct server *server)
+{
+	return !keyspace_release_some(server->keys, RELEASED_PER_VICTIM) ||
+	       keyspace_others_release(server->keys) || !is_over(server);
+}
+
+static void
+move_some(struct server *server, bool memory_is_short, unsigned steps)
+{
+	if (server->in_script)
+		return;
+	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
+	server->counters.moved_keys += keys.moved;
+	server->counters.kept_keys += keys.kept;
+}
+
+/* While memory is short, writes do a part of the moving, so that a pass ends before they have used
+ * up what is left. */
+static void
+move_for_call(struct server *server, const struct call *call)
+{
+	uint64_t pass_bytes = mapped_bytes(server) / PASS_SHARE + 1;
+	uint64_t steps =
+		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
+	move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
+}
+
+/* V8: the ranges of one call are all allocated, to see that they exist side by side. */
+struct room {
+	struct server *server;
+	struct allocator *allocator;
+	struct piece {
+		struct piece *next;
+		size_t size;
+	} * pieces;
+	uint64_t bytes, credit; /* that are needed; that may still be freed for them */
+	bool evicts;
+};
+
+static bool
+count_piece(void *owner, size_t size)
+{
+	((struct room *)owner)->bytes += size;
+	return true;
+}
+
+/* Frees a little memory, at the cost of the room's credit. Returns false if it could not. */
+static bool
+free_for_room(struct room *room)
+{
+	struct server *server = room->server;
+	size_t before = server->data->used;
+	bool freed = room->evicts ? evict_one(server)
+				  : !keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
+	int64_t bytes = (int64_t)(before - server->data->used);
+	uint64_t cost = bytes > ROOM_STEP_COST ? (uint64_t)bytes : ROOM_STEP_COST;
+	room->credit -= cost < room->credit ? cost : room->credit;
+	move_some(server, true, ROOM_STEP_MOVES);
+	memory_trim(server);
+	return freed;
+}
+
+static bool
+take_piece(void *owner, size_t size)
+{
+	struct room *room = owner;
+	struct allocator *a = room->allocator;
+	struct piece *piece;
+	for (unsigned failures = 0; (piece = a->alloc(a, size)) == NULL;) {
+		room->server->was_short = true;
+		if (room->credit == 0 || failures == ROOM_FAILURES_MAX)
+			return false;
+		failures = free_for_room(room) ? 0 : failures + 1;
+	}
+	*piece = (struct piece){room->pieces, size};
+	room->pieces = piece;
+	return true;
+}
+
+static void
+release_pieces(struct room *room)
+{
+	struct allocator *a = room->allocator;
+	while (room->pieces != NULL) {
+		struct piece *piece = room->pieces;
+		room->pieces = piece->next;
+		a->release(a, piece, piece->size);
+	}
+	a->refused = 0;
+}
+
+static void
+grant_credit(struct room *room)
+{
+	room->credit = room->bytes * ROOM_COST_FACTOR;
+	room->evicts = room->bytes <= mapped_bytes(room->server) / ROOM_SHARE;
+}
+
+/* Frees a range for the request that the allocator has last refused. Returns false if it cannot. */
+static bool
+make_room_for_refused(struct server *server, struct allocator *a)
+{
+	struct room room = {.server = server, .allocator = a, .bytes = a->refused};
+	server->was_short = true;
+	grant_credit(&room);
+	bool found = room.bytes >= sizeof(struct piece) && take_piece(&room, room.bytes);
+	release_pieces(&room);
+	return found;
+}
+
+bool
+memory_make_room_for_input(struct server *server)
+{
+	if (is_exempt(server) || server->writes_paused)
+		return false;
+	bool found = make_room_for_refused(server, server->allocator);
+	server_unlock(server);
+	return found;
+}
+
+static bool
+has_room(struct server *server, const struct call *call)
+{
+	struct room room = {.server = server, .allocator = server->data};
+	room_visit(server, call, count_piece, &room);
+	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED))
+		return true;
+	grant_credit(&room);
+	bool found = room_visit(server, call, take_piece, &room);
+	release_pieces(&room);
+	return found || room_may_grow_in_place(call);
+}
+
+/* Returns false for most calls that need no range, and costs less than has_room(). */
+static ALWAYS_INLINE bool
+may_need_room(const struct server *server, const struct call *call)
+{
+	if (call->command->traits & TRAIT_RUNS_QUEUE)
+		return true;
+	if (!server->was_short)
+		return argument_bytes(call) >= ROOM_UNCHECKED;
+	return argument_bytes(call) >= ROOM_PIECE_MIN || room_may_grow_in_place(call);
+}
+
+static NOINLINE bool
+make_room(struct server *server, const struct call *call)
+{
+	if (allocator_lack(server->data) > 0)
+		move_for_call(server, call);
+	bool over = is_over(server), refused = server->data->refused > 0;
+	bool needs_room = refused || may_need_room(server, call);
+	if ((!over && !needs_room) || is_exempt(server) || server->writes_paused) /* V5 */
+		return true;
+	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
+	bool made = !over || (server->config.maxmemory_policy == EVICT_NOTHING
+				      ? release_for_call(server)
+				      : evict_for_call(server, call));
+	if (refused) /* room.h could not predict it, and its client is likely to try again */
+		make_room_for_refused(server, server->data);
+	made = made && (!needs_room || has_room(server, call));
+	if (server->counters.evicted_keys != evicted)
+		latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
+	return made || (call->session->flags & SESSION_PRIMARY) != 0;
+}
+
+/* Every write calls this. Usually there is no limit and memory has not run out, so that case is
+ * tested first and costs no further call. */
+ALWAYS_INLINE bool
+memory_make_room(struct server *server, const struct call *call)
+{
+	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
+		       server->data->refused > 0 || server->was_short;
+	return (!limited && !may_need_room(server, call)) || make_room(server, call);
+}
+
+void
+memory_flush(struct server *server)
+{
+	uint64_t snapshot_bytes = 0;
+	for (unsigned i = 0; i < server->group->count; i++)
+		snapshot_bytes += server->group->members[i]->snapshot_bytes;
+	keyspace_flush(server->keys, snapshot_bytes);
+	server->lazyfree_pending = true;
+}
+
+void
+memory_trim(struct server *server)
+{
+	if (server->data->trim != NULL)
+		server->data->trim(server->data);
+	if (server->allocator->trim != NULL)
+		server->allocator->trim(server->allocator);
+}
+
+void
+memory_config_changed(struct server *server)
+{
+	const struct config *config = &server->config;
+	server->access.frequency = evict_by_frequency(config->maxmemory_policy);
+	server->access.log_factor = config->lfu_log_factor;
+	server->access.decay_min = config->lfu_decay_time;
+	server->over = true;       /* looked at in the next turn */
+	used_by_all_about(server); /* publishes our use in the budget */
+}
+
+void
+memory_tick(struct server *server)
+{
+	bool evicts = server->config.maxmemory_policy != EVICT_NOTHING && !is_exempt(server) &&
+		      !server->writes_paused;
+	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+	bool over = is_over(server); /* and settles the budget, for the peak */
+	note_excess(server, over);
+	server->over = over && evicts;
+	if (!server->over)
+		return;
+	uint64_t started = server_ticks(server);
+	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX) {
+		bool evicted = evict_one(server);
+		server_unlock(server);
+		server->over = evicted && is_over(server);
+		if (!evicted)
+			can_evict_later(server);
+	}
+	latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
+}

@@ -1,0 +1,56 @@
+/* app/server/memory.h - memory accounting and eviction: maxmemory and its policies.
+ *
+ *     call_execute(DENYOOM) --> memory_make_room()  evicts keys, and feeds a DEL for each
+ *     once per turn         --> memory_tick()       evicts what is still too much, as after
+ *                                                   CONFIG SET
+ *
+ * V1  Keys are evicted before the command that needs the room runs, and replicas get both in that
+ *     order.
+ * V2  An lcore evicts from any slot that it can lock at once. If all are busy, it accepts the write
+ *     and evicts later. Deleted data that another lcore has yet to free counts as free: with
+ *     noeviction always, otherwise while maxmemory is exceeded by less than 1/16.
+ * V3  A turn evicts at most EVICT_TURN_MAX entries, plus a number in proportion to the bytes that
+ *     its commands bring. So it stays short.
+ * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
+ *     never refused.
+ * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
+ *     manual failover needs our offset to stand still.
+ * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
+ *     Evicting to make room for it would only keep more. Lua's heap is not counted either.
+ * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
+ *     maxmemory, with the same policy. It ends when pages are free again.
+ * V8  Free pages may be too few for a call, or all in ranges too short. So a write, an EXEC or a
+ *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole. It
+ *     evicts at most 64 times those bytes. The ranges are not held while the call runs.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct server;
+struct call;
+
+#define EVICT_TURN_MAX 256u /* V3: other clients wait for no longer than so many evictions */
+
+/* Returns the bytes of keys, values and buffers that this lcore has allocated, less those that it
+ * has freed. Only the sum over all lcores has a meaning, and the figure may wrap. */
+uint64_t memory_used(const struct server *server);
+/* Tells the other lcores of that figure, if there is a limit. */
+void memory_settle(struct server *server);
+/* Returns how many of this lcore's bytes maxmemory does not count (V6). */
+uint64_t memory_not_counted(const struct server *server);
+/* Returns the node's present limit (V7), or UINT64_MAX if there is none. */
+uint64_t memory_limit(struct server *server);
+/* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
+bool memory_make_room(struct server *server, const struct call *call);
+/* Evicts keys for a request whose buffer could not grow. Returns true if it is worth trying again.
+ * Call it between commands. */
+bool memory_make_room_for_input(struct server *server);
+/* Deletes all keys at once; their memory is freed in steps. Call it inside a barrier. */
+void memory_flush(struct server *server);
+/* Lets the allocators give back what they cache. Call it when deleted data has been freed. */
+void memory_trim(struct server *server);
+/* Call this when maxmemory, its policy or the policy's settings may have changed. */
+void memory_config_changed(struct server *server);
+/* Continues the eviction that calls have left over, and moves values. Call it once per turn. */
+void memory_tick(struct server *server);

@@ -1,0 +1,25 @@
+/* app/server/redirect.h - decides whether this node serves a command's keys, or where the client
+ * has to go (cluster/RULES.md D2).
+ *
+ * Call it under the lock of the first key's slot, right before the command runs: whether a key
+ * is here decides between serving, -ASK and -TRYAGAIN. The server's group must have a slot table.
+ */
+#pragma once
+#include <stdbool.h>
+
+#include "app/server/refusal.h"
+#include "app/server/server.h"
+
+/* Counts the reason and writes the error, unless it returns REDIRECT_NONE. The call must have a
+ * command and a key. */
+enum redirect redirect_check(struct server *server, const struct call *call, struct resp_writer *w);
+/*
+ * Checks a blocked call again: the cluster may be down by now, or the slot another node's. Returns
+ * true if an error was written.
+ */
+bool redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w);
+
+/* Returns whether the slot is ours or our primary's, so that we serve its shard channels. */
+bool redirect_slot_is_here(const struct server *server, uint16_t slot);
+
+/* The next two are in admin/cmd_cluster.c. */

@@ -1,0 +1,27 @@
+/* app/server/refuse.h - decides whether an identified call runs here and now. Errors are static
+ * strings in the words of Redis, and are checked in its order. Call these on the lcore of the
+ * server. */
+#pragma once
+#include <stdbool.h>
+
+#include "app/server/refusal.h"
+#include "app/server/server.h"
+
+/*
+ * Returns REFUSAL_NONE, and writes nothing, if the call may run. Otherwise the reason is counted
+ * and w has the error or the redirection. It may evict keys to make room for the call.
+ */
+enum refusal call_refuse(struct server *server, struct call *call, struct resp_writer *w);
+/* Counts a handler's refusal, and returns w, to which the handler writes the error. */
+struct resp_writer *refuse_in_handler(struct server *server, enum refusal refusal,
+				      struct resp_writer *w);
+/* Counts the refusal of a redis.call(), and returns error, which is its text for scripts. */
+const char *refuse_in_script(struct server *server, enum refusal refusal, const char *error);
+/* Both count and return the error for a command of a script, or NULL if it may run: on a replica
+ * whose link to the primary is down; and for the script's first write. */
+const char *refusal_when_stale(struct server *server, unsigned flags);
+const char *refusal_of_script_write(struct server *server, const struct call *call);
+/* Returns whether a known command, or subcommand, has a number of arguments that it takes. */
+bool call_arity_is_valid(const struct call *call);
+/* Checks a queued call again when EXEC runs it. Returns true if its error has been written. */
+bool refuse_in_transaction(struct server *server, const struct call *call, struct resp_writer *w);

@@ -1,0 +1,235 @@
+/* app/server/server.c - creates and destroys a server, and gives access to its parts. */
+#include "app/server/server.h"
+
+#include <string.h>
+
+#include "app/server/memory.h"
+#include "app/server/own_times.h"
+#include "app/server/server_internal.h"
+#include "app/store/slot_table.h"
+#include "proto/base/compiler.h"
+
+static void
+feed_expired(void *owner, const struct entry *e)
+{
+	struct server *server = owner;
+	server->counters.expired_keys++;
+	if (server->expiring)
+		pubsub_catch_up(server);
+	feed_delete(server, entry_key(e));
+	notify_expired(server, entry_key(e));
+}
+
+static void
+make_run_id(struct server *server)
+{
+	for (unsigned i = 0; i < 40; i++)
+		server->run_id[i] = "0123456789abcdef"[prng_below(&server->prng, 16)];
+	server->run_id[40] = '\0';
+}
+
+/*
+ * As in Redis, removing the password admits clients that are already connected, and a new password
+ * applies to those again.
+ */
+static void
+password_changed(struct server *server)
+{
+	const uint32_t let_in = SESSION_AUTHENTICATED | SESSION_NO_PASSWORD;
+	bool open = server->config.requirepass.len == 0;
+	struct session *session;
+	TAILQ_FOREACH (session, &server->sessions, link) {
+		if (open && (session->flags & (SESSION_AUTHENTICATED | SESSION_NOT_BOUND)) == 0)
+			session->flags |= let_in;
+		else if (!open && (session->flags & SESSION_NO_PASSWORD) != 0)
+			session->flags &= ~let_in;
+	}
+}
+
+void
+server_config_changed(struct server *server)
+{
+	const struct config *config = &server->config;
+	password_changed(server);
+	server->rules = (struct collection_rules){
+		.seed = server->rules.seed,
+		.hash_entries_max = config->hash_max_listpack_entries,
+		.hash_value_max = config->hash_max_listpack_value,
+		.zset_entries_max = config->zset_max_listpack_entries,
+		.zset_value_max = config->zset_max_listpack_value,
+		.intset_entries_max = config->set_max_intset_entries,
+		.stream_node_bytes = config->stream_node_max_bytes,
+		.stream_node_entries = config->stream_node_max_entries,
+	};
+	notify_config_changed(server);
+	memory_config_changed(server);
+	timing_config_changed(server);
+}
+
+static bool
+open_keys(struct server *server, const struct server_options *options)
+{
+	server->keys = options->member == 0
+			       ? keyspace_create(server->data, options->hash_secret)
+			       : keyspace_join(options->group->members[0]->keys, server->data);
+	if (server->keys == NULL)
+		return false;
+	server->watch = (struct keyspace_watch){.owner = server,
+						.expired = feed_expired,
+						.fields_due = server->commands.fields_due,
+						.changed = watch_note_change};
+	keyspace_set_watch(server->keys, &server->watch);
+	server->access.prng = &server->prng;
+	keyspace_set_access(server->keys, &server->access);
+	server->locks.spins = !options->shares_cores;
+	server->retry_at_us = UINT64_MAX;
+	return true;
+}
+
+struct server *
+server_create(const struct server_options *options)
+{
+	struct allocator *a = options->allocator;
+	struct server *server = a->alloc(a, sizeof(*server));
+	if (server == NULL)
+		return NULL;
+	memset(server, 0, sizeof(*server));
+	server->allocator = a;
+	server->data = options->data != NULL ? options->data : a;
+	server->member = options->member;
+	server->commands = options->commands;
+	server->stats = a->alloc(a, call_rows(server) * sizeof(server->stats[0]));
+	server->histograms = a->alloc(a, call_rows(server) * sizeof(server->histograms[0]));
+	server->scripting = server->commands.scripts.create(server);
+	TAILQ_INIT(&server->sessions);
+	slowlog_init(&server->slowlog);
+	acl_log_init(&server->acl_log);
+	if (server->stats == NULL || !command_index_create(server) || server->histograms == NULL ||
+	    server->scripting == NULL || !config_copy(&server->config, options->config) ||
+	    !open_keys(server, options)) {
+		server_destroy(server);
+		return NULL;
+	}
+	memset(server->stats, 0, call_rows(server) * sizeof(server->stats[0]));
+	memset(server->histograms, 0, call_rows(server) * sizeof(server->histograms[0]));
+	server->group = options->group != NULL ? options->group : &server->alone;
+	server->alone = (struct server_group){.count = 1, .members = {server}};
+	if (options->group != NULL)
+		options->group->members[options->member] = server;
+	server->hooks = options->hooks;
+	server->version = options->version;
+	server->active_expire = true;
+	server->started_us = options->now_us;
+	server->samples[0].at_us = server->samples[1].at_us = options->now_us;
+	server->next_session_id = options->member + 1;
+	prng_seed(&server->prng, options->seed);
+	make_run_id(server);
+	memcpy(&server->rules.seed, options->hash_secret, sizeof(server->rules.seed));
+	server_config_changed(server);
+	server_set_time(server, options->unix_ms, options->now_us);
+	blocked_clients_init(server);
+	STAILQ_INIT(&server->to_flush);
+	STAILQ_INIT(&server->left_listeners);
+	server->startup_bytes = memory_used(server);
+	return server;
+}
+
+void
+server_destroy(struct server *server)
+{
+	struct allocator *a = server->allocator;
+	own_times_free(server);
+	server->commands.scripts.destroy(server);
+	if (server->group != NULL && server->member == 0) { /* for all members */
+		keyspace_set_exclusive(server->keys, true);
+		watch_tables_free(server);
+		pubsub_free(server);
+	}
+	blocked_clients_free(server);
+	if (server->keys != NULL)
+		keyspace_destroy(server->keys);
+	config_free(&server->config);
+	feed_free(server);
+	slowlog_clear(server);
+	acl_log_clear(server);
+	a->release(a, server->stats, call_rows(server) * sizeof(server->stats[0]));
+	a->release(a, server->histograms, call_rows(server) * sizeof(server->histograms[0]));
+	command_index_free(server);
+	a->release(a, server, sizeof(*server));
+}
+
+void
+server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us)
+{
+	server->unix_ms = server->wall_ms = unix_ms;
+	server->now_us = now_us;
+	server->access.now_ms = unix_ms;
+	server->evicted_in_turn = 0;
+	server->locks.busy_slot = LOCK_COUNT;
+}
+
+ALWAYS_INLINE void
+server_thaw_time(struct server *server)
+{
+	server->unix_ms = server->wall_ms;
+}
+
+struct config *
+server_config(struct server *server)
+{
+	return &server->config;
+}
+
+struct server_counters *
+server_counters(struct server *server)
+{
+	return &server->counters;
+}
+
+struct buffer_sizes *
+server_largest(struct server *server)
+{
+	return &server->largest;
+}
+
+struct session_list *
+server_sessions(struct server *server)
+{
+	return &server->sessions;
+}
+
+uint32_t
+server_take_wants(struct server *server)
+{
+	uint32_t wants = server->wants;
+	if (keyspace_advanced_expiry(server->keys))
+		wants |= SERVER_WANT_WAKE;
+	server->wants = 0;
+	return wants;
+}
+
+uint64_t
+server_ticks(const struct server *server)
+{
+	return server->hooks.ticks != NULL ? server->hooks.ticks() : 0;
+}
+
+uint64_t
+server_wall_us(const struct server *server)
+{
+	const struct server_hooks *hooks = &server->hooks;
+	return hooks->wall_us != NULL ? hooks->wall_us(hooks->owner) : server->wall_ms * 1000;
+}
+
+bool
+server_is_replica(const struct server *server)
+{
+	return (group_mode(server->group) & (SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS)) != 0;
+}
+
+uint32_t
+group_mode(const struct server_group *group)
+{
+	return group->slots != NULL ? slot_table_mode(group->slots)
+				    : atomic_load_explicit(&group->mode, memory_order_relaxed);
+}

@@ -1,0 +1,152 @@
+/* app/server/server_internal.h - struct server, for this folder and for the command handlers. Other
+ * folders use the functions of server.h. Unless a comment says otherwise, only a server's own
+ * lcore uses it, or the actor of a barrier. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/server/blocked_client.h"
+#include "app/server/command_keys.h"
+#include "app/server/command_row.h"
+#include "app/server/command_set.h"
+#include "app/server/feed.h"
+#include "app/server/gather.h"
+#include "app/server/handler.h"
+#include "app/server/locks.h"
+#include "app/server/notify.h"
+#include "app/server/pubsub.h"
+#include "app/server/refusal.h"
+#include "app/server/server.h"
+#include "app/server/stats/acl_log.h"
+#include "app/server/stats/counts.h"
+#include "app/server/stats/latency.h"
+#include "app/server/stats/slowlog.h"
+#include "app/server/stats/timing.h"
+#include "app/server/watch.h"
+#include "app/store/defrag.h"
+#include "app/store/evict.h"
+#include "app/store/keyspace.h"
+
+/* This is the state of one member (server.h). */
+struct server {
+	struct config config;
+	struct allocator *allocator, *data; /* for buffers; for keys and values */
+	struct keyspace *keys;              /* our view of the node's keys */
+	struct server_group *group, alone;  /* alone: the group of a server that was given none */
+	struct session_list sessions;
+	uint64_t session_count, next_session_id;
+	uint64_t replica_sessions; /* how many sessions have SESSION_REPLICA */
+	unsigned member;           /* our index in group->members */
+	struct access access;
+	struct collection_rules rules; /* when collections change their encoding */
+	int64_t credit;                /* the bytes taken from the group's budget */
+	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
+	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
+	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
+	bool was_short;                /* memory has run out at some time */
+	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
+	bool lazyfree_pending; /* deleted data is still being freed in steps */
+	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
+	struct server_counters counters;
+	struct feed feed;
+	struct keyspace_watch watch;
+	struct locks locks;
+	uint64_t published;         /* messages that were handed to hooks.publish */
+	uint64_t watch_chains;      /* that were begun here */
+	struct watch *left_watches; /* ended watches whose slots were busy */
+	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */
+	struct blocked_clients blocked_clients;        /* our sessions that wait for keys */
+	struct listener_list to_flush, left_listeners; /* pubsub.h */
+	struct notices notices;
+	bool monitored;     /* there are MONITOR clients: monitor.h */
+	bool channels_left; /* we have lost a slot whose shard channels have subscribers here */
+	struct collection *own_times; /* own_times.h; NULL: none */
+	struct server_hooks hooks;
+	struct timing timing;
+	struct prng prng;
+	uint64_t unix_ms, now_us, started_us, active_expire_at_us;
+	/* This equals unix_ms, but stays valid while our primary's commands run. For those unix_ms
+	 * is 0, so that no key expires. */
+	uint64_t wall_ms;
+	uint32_t wants;            /* enum server_want */
+	uint64_t wait_offset;      /* the stream offset of the WAIT that is being answered */
+	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
+	bool active_expire;
+	bool expiring;       /* active expiry is running */
+	bool acting;         /* the other members stand still for this one */
+	bool stopped_others; /* the running call has used server_stop_others() */
+	bool in_script;      /* a script runs, and its changes must not be seen yet */
+	const char *version;
+	char run_id[41];
+	struct command_stats *stats; /* call_rows() of them */
+	struct error_stats errors[ERROR_CODES_MAX];
+	struct rate_sample samples[2]; /* older, newer */
+	struct buffer_sizes largest;   /* the peaks since the newer sample */
+	uint64_t startup_bytes;        /* the memory in use before any client came */
+	uint64_t over_since_us;        /* when maxmemory was exceeded; 0: it is not */
+	double stale_share;            /* share of the sampled keys that had expired */
+	struct slowlog slowlog;
+	struct acl_log acl_log;
+	struct latency latency;
+	struct latency_histogram *histograms; /* call_rows() of them */
+	uint64_t pause_until_us;
+	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
+	uint64_t blocked;       /* clients that wait, other than for keys */
+	struct command_set commands;
+	struct command_name *index;
+	struct scripting *scripting; /* app/cmd/scripts */
+	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
+	struct refusal_counters refusals;
+	struct evict_pool victims;
+};
+
+/* Builds the hash table for command_lookup(). Returns false without memory. */
+bool command_index_create(struct server *server);
+void command_index_free(struct server *server);
+
+/* Works as call_identify_alone(), for a command of a running script. If its key is the script's
+ * first key, the slot and hash are not computed again. */
+void call_identify_inside(struct server *server, struct call *call, const struct call *script);
+
+/* Prefetches up to KEY_GROUP_MAX keys that a command is about to read. */
+void server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count);
+
+/*
+ * Returns whether the command confirms subscriptions by pushes. Those are not replies, so CLIENT
+ * REPLY does not silence them.
+ */
+static inline bool
+command_replies_by_push(const struct command *c)
+{
+	const unsigned both = COMMAND_PUBSUB | COMMAND_NOSCRIPT;
+	return (c->flags & both) == both;
+}
+
+/*
+ * Stops the other members in the middle of a command that turns out to need a barrier. The rest of
+ * the call runs as if inside a barrier.
+ */
+void server_stop_others(struct server *server);
+/* Makes server_tick() due shortly, because a slot that it needs was busy. */
+void server_retry_soon(struct server *server);
+/* Recomputes the settings that are derived from directives. */
+void server_config_changed(struct server *server);
+bool server_is_replica(const struct server *server);
+/* Brings counters.traffic up to date. Call it on the server's lcore or inside a barrier. */
+void server_count_traffic(struct server *server);
+uint64_t server_ticks(const struct server *server); /* 0: there is no such clock */
+/* Returns the current time, not that of the turn's start, because a script may poll it. */
+uint64_t server_wall_us(const struct server *server);
+/* Returns the bits of enum slot_mode, in cluster mode and outside it. */
+uint32_t group_mode(const struct server_group *group);
+/* Counts an error reply under its code, the first word of text. */
+void server_count_error(struct server *server, const char *text);
+/*
+ * Counts a call that ran outside any server and whose reply came after so many ticks. error begins
+ * with its code, or is NULL.
+ */
+void server_note_call(struct server *server, const struct call *call, const char *error,
+		      uint64_t ticks);
+/* Counts the failure of a command that ran earlier, as if it had failed at once. text begins with
+ * the error's code. */
+void server_note_failure(struct server *server, const char *command, const char *text);

@@ -1,0 +1,69 @@
+/* app/server/session.c - opens, names and closes the sessions of a server. */
+#include "app/server/session.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "app/config/admission.h"
+#include "app/server/server_internal.h"
+#include "app/server/transaction.h"
+
+void
+session_open(struct server *server, struct session *session, const char *address,
+	     const char *local_address, uint64_t now_ms)
+{
+	memset(session, 0, sizeof(*session));
+	session->id = server->next_session_id;
+	server->next_session_id += server->group->count;
+	session->created_ms = session->active_ms = now_ms;
+	session->protocol = 2;
+	if (admission_of(&server->config) != ADMISSION_ALL)
+		session->flags |= SESSION_NOT_BOUND;
+	else if (server->config.requirepass.len == 0)
+		session->flags |= SESSION_AUTHENTICATED;
+	snprintf(session->address, sizeof(session->address), "%s", address);
+	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
+	TAILQ_INSERT_TAIL(&server->sessions, session, link);
+	server->session_count++;
+	server->counters.connections++;
+}
+
+bool
+session_rename(struct server *server, char **name, struct span to)
+{
+	struct allocator *a = server->allocator;
+	char *copy = NULL;
+	if (to.len > 0) {
+		copy = a->alloc(a, to.len + 1);
+		if (copy == NULL)
+			return false;
+		memcpy(copy, to.at, to.len);
+		copy[to.len] = '\0';
+	}
+	if (*name != NULL)
+		a->release(a, *name, strlen(*name) + 1);
+	*name = copy;
+	return true;
+}
+
+void
+session_replicates(struct server *server, struct session *session)
+{
+	server->replica_sessions += (session->flags & SESSION_REPLICA) == 0;
+	session->flags |= SESSION_REPLICA;
+}
+
+void
+session_close(struct server *server, struct session *session)
+{
+	session_rename(server, &session->name, SPAN(""));
+	session_rename(server, &session->lib_name, SPAN(""));
+	session_rename(server, &session->lib_version, SPAN(""));
+	session_rename(server, &session->replica_host, SPAN(""));
+	session_rename(server, &session->replica_node_id, SPAN(""));
+	transaction_close(server, session);
+	pubsub_close(server, session);
+	TAILQ_REMOVE(&server->sessions, session, link);
+	server->session_count--;
+	server->replica_sessions -= (session->flags & SESSION_REPLICA) != 0;
+}

@@ -1,0 +1,187 @@
+/* app/server/stats/acl_log.c - keeps each member's entries, and merges them for ACL LOG. */
+#include "app/server/stats/acl_log.h"
+
+#include <string.h>
+
+#include "app/server/server_internal.h"
+#include "proto/base/elapsed.h"
+
+#define SHOWN_DEFAULT 10
+#define SAME_US       60000000u
+#define SEARCHED_MAX  10u /* entries that are compared with a new one, as in Redis */
+
+void
+acl_log_init(struct acl_log *log)
+{
+	*log = (struct acl_log){0};
+	TAILQ_INIT(&log->entries);
+}
+
+static void
+drop(struct server *server, struct acl_entry *e)
+{
+	TAILQ_REMOVE(&server->acl_log.entries, e, link);
+	server->acl_log.count--;
+	server->allocator->release(server->allocator, e, e->size);
+}
+
+void
+acl_log_clear(struct server *server)
+{
+	while (server->acl_log.count > 0)
+		drop(server, TAILQ_FIRST(&server->acl_log.entries));
+}
+
+/* Returns whether the newer entry repeats the older one within a minute. */
+static bool
+is_repeat(const struct acl_entry *newer, const struct acl_entry *older)
+{
+	return older->wall_us + SAME_US >= newer->wall_us && older->multi == newer->multi &&
+	       span_equal(older->command, newer->command) && span_equal(older->user, newer->user);
+}
+
+/* Adds the count of an older entry that says the same, and removes that entry. */
+static void
+take_count(struct server *server, struct acl_entry *newer)
+{
+	struct acl_entry *e = TAILQ_FIRST(&server->acl_log.entries);
+	for (unsigned i = 0; e != NULL && i < SEARCHED_MAX; i++, e = TAILQ_NEXT(e, link)) {
+		if (is_repeat(newer, e)) {
+			newer->count += e->count;
+			drop(server, e);
+			return;
+		}
+	}
+}
+
+static struct span
+keep(uint8_t **to, struct span bytes)
+{
+	struct span kept = {*to, bytes.len};
+	if (bytes.len > 0)
+		memcpy(*to, bytes.at, bytes.len);
+	*to += bytes.len;
+	return kept;
+}
+
+void
+acl_log_note(struct server *server, const struct call *call, struct span user, struct span client)
+{
+	struct span command = call->argv[0];
+	struct acl_log *log = &server->acl_log;
+	struct allocator *a = server->allocator;
+	size_t size = sizeof(struct acl_entry) + command.len + user.len + client.len;
+	struct acl_entry *e = a->alloc(a, size);
+	if (e == NULL)
+		return;
+	uint8_t *to = e->bytes;
+	e->size = size;
+	e->wall_us = server_wall_us(server);
+	e->multi = (call->session->flags & SESSION_MULTI) != 0;
+	e->count = 1;
+	e->command = keep(&to, command);
+	e->user = keep(&to, user);
+	e->client = keep(&to, client);
+	take_count(server, e);
+	TAILQ_INSERT_HEAD(&log->entries, e, link);
+	log->count++;
+	while (log->count > (uint64_t)server->config.acllog_max_len)
+		drop(server, TAILQ_LAST(&log->entries, acl_entries));
+}
+
+static void
+reply_entry(const struct server *server, const struct acl_entry *e, struct resp_writer *w)
+{
+	uint64_t age_ms = elapsed(e->wall_us, server_wall_us(server)) / 1000;
+
+	resp_map(w, 7);
+	resp_bulk_text(w, "count");
+	resp_integer(w, (int64_t)e->count);
+	resp_bulk_text(w, "reason");
+	resp_bulk_text(w, "auth");
+	resp_bulk_text(w, "context");
+	resp_bulk_text(w, e->multi ? "multi" : "toplevel");
+	resp_bulk_text(w, "object");
+	resp_bulk(w, e->command);
+	resp_bulk_text(w, "username");
+	resp_bulk(w, e->user);
+	resp_bulk_text(w, "age-seconds");
+	resp_double(w, (double)age_ms / 1000);
+	resp_bulk_text(w, "client-info");
+	resp_bulk(w, e->client);
+}
+
+/* Takes the newest remaining entry of any member. Returns that member, or NULL at the end. */
+static struct server *
+take_newest(const struct server_group *group, struct acl_entry **next, struct acl_entry **entry)
+{
+	unsigned best = group->count;
+	for (unsigned i = 0; i < group->count; i++)
+		if (next[i] != NULL &&
+		    (best == group->count || next[i]->wall_us > next[best]->wall_us))
+			best = i;
+	if (best == group->count)
+		return NULL;
+	*entry = next[best];
+	next[best] = TAILQ_NEXT(*entry, link);
+	return group->members[best];
+}
+
+static void
+start_newest(const struct server_group *group, struct acl_entry **next)
+{
+	for (unsigned i = 0; i < group->count; i++)
+		next[i] = TAILQ_FIRST(&group->members[i]->acl_log.entries);
+}
+
+/* Merges failures that two lcores have logged: the newer entry takes the older one's count. Entries
+ * beyond acllog-max-len are dropped. Returns how many are left. */
+static size_t
+merge_repeats(const struct server_group *group)
+{
+	const size_t most = (size_t)group->members[0]->config.acllog_max_len;
+	struct acl_entry *next[SERVER_GROUP_MAX], *seen[SEARCHED_MAX], *e;
+	struct server *member;
+	size_t count = 0;
+	start_newest(group, next);
+	while ((member = take_newest(group, next, &e)) != NULL) {
+		struct acl_entry *same = NULL;
+		for (size_t i = 0; i < count && i < SEARCHED_MAX && same == NULL; i++)
+			same = is_repeat(seen[i], e) ? seen[i] : NULL;
+		if (same != NULL) {
+			same->count += e->count;
+			drop(member, e);
+		} else if (count == most) {
+			drop(member, e);
+		} else {
+			seen[count++ % SEARCHED_MAX] = e;
+		}
+	}
+	return count;
+}
+
+void
+acl_log(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct server_group *group = server->group;
+	struct acl_entry *next[SERVER_GROUP_MAX], *e;
+	int64_t wanted = SHOWN_DEFAULT;
+	if (call->argc > 3) {
+		reply_subcommand_syntax(w, call);
+		return;
+	}
+	if (call->argc == 3 && span_is(call->argv[2], "reset")) {
+		for (unsigned i = 0; i < group->count; i++)
+			acl_log_clear(group->members[i]);
+		resp_simple(w, "OK");
+		return;
+	}
+	if (call->argc == 3 && !take_integer(call->argv[2], &wanted, w))
+		return;
+	int64_t have = (int64_t)merge_repeats(group);
+	start_newest(group, next);
+	wanted = wanted < 0 ? 0 : wanted < have ? wanted : have;
+	resp_array(w, (size_t)wanted);
+	for (; wanted > 0 && take_newest(group, next, &e) != NULL; wanted--)
+		reply_entry(server, e, w);
+}

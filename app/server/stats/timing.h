@@ -1,0 +1,37 @@
+/* app/server/stats/timing.h - how long calls take, for INFO commandstats and latencystats, SLOWLOG
+ * and LATENCY.
+ *
+ *     timing_begin() --> the call runs --> timing_end() ... call_end_group()
+ *
+ * T1  In a group a call begins where the one before it ended: the clock is read between them.
+ * T2  Brief calls of one command that follow one another in a group are timed together, since
+ *     reading the clock takes a good part of a GET's time. Each counts with an equal share.
+ * T3  A call that may be slow is timed alone. Brief calls are too while slowlog-log-slower-than is
+ *     below TIMING_TOGETHER_US, since several together take some microseconds.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#define TIMING_TOGETHER_US 1000
+#define TIMING_BRIEF_BYTES 4096u /* the longest last argument of a brief call */
+#define TIMING_BRIEF_WORDS 3u    /* SET with options is timed alone */
+
+struct call;
+struct server;
+
+struct timing {
+	uint64_t ticks;          /* when the clock was last read in this group; 0: no group runs */
+	uint64_t read;           /* the clock at the end of the last call that was timed alone */
+	const struct call *last; /* the last of the calls that are being timed together */
+	uint32_t count;          /* how many those are */
+	bool times_each_call;    /* T3: slowlog-log-slower-than is small */
+};
+
+void timing_config_changed(struct server *server);
+/* Call this before a call runs, and pass its result to timing_end() afterwards. */
+uint64_t timing_begin(struct server *server, const struct call *call);
+void timing_end(struct server *server, const struct call *call, uint64_t begun);
+/* Records that count calls like this one took so many ticks in all, in the statistics, SLOWLOG and
+ * LATENCY. */
+void timing_note(struct server *server, const struct call *call, uint32_t count, uint64_t ticks);

@@ -1,0 +1,129 @@
+/* app/server/text.c - appends with vsnprintf(), and parses and formats floating-point numbers as
+ * Redis does. */
+#include "app/server/text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "app/store/allocator.h"
+
+bool
+text_open(struct text *t, struct allocator *allocator, size_t size)
+{
+	*t = (struct text){
+		.at = allocator->alloc(allocator, size), .size = size, .allocator = allocator};
+	return t->at != NULL;
+}
+
+void
+text_close(struct text *t)
+{
+	t->allocator->release(t->allocator, t->at, t->size);
+	t->at = NULL;
+}
+
+/* Returns false if the text cannot grow; the piece is then left out. */
+static bool
+grow(struct text *t, size_t more)
+{
+	size_t size = 2 * t->size + more;
+	if (t->allocator == NULL)
+		return false;
+	char *larger = t->allocator->resize(t->allocator, t->at, t->size, size);
+	t->failed |= larger == NULL;
+	if (larger == NULL)
+		return false;
+	t->at = larger;
+	t->size = size;
+	return true;
+}
+
+void
+text_add(struct text *t, const char *format, ...)
+{
+	va_list args;
+	int n;
+	do {
+		va_start(args, format);
+		n = vsnprintf(t->at + t->len, t->size - t->len, format, args);
+		va_end(args);
+	} while (n > 0 && (size_t)n >= t->size - t->len && grow(t, (size_t)n));
+	if (n > 0 && (size_t)n < t->size - t->len)
+		t->len += (size_t)n;
+}
+
+static bool
+copy_word(struct span word, char text[FLOAT_TEXT_MAX])
+{
+	if (word.len >= FLOAT_TEXT_MAX)
+		return false;
+	if (word.len > 0)
+		memcpy(text, word.at, word.len);
+	text[word.len] = '\0';
+	return true;
+}
+
+bool
+double_parse(struct span word, double *value)
+{
+	char text[FLOAT_TEXT_MAX], *end;
+	if (word.len == 0 || isspace(word.at[0]) || !copy_word(word, text))
+		return false;
+	errno = 0;
+	*value = strtod(text, &end);
+	if (errno == ERANGE && (isinf(*value) || *value == 0))
+		return false;
+	return end == text + word.len && !isnan(*value);
+}
+
+bool
+double_parse_edge(struct span word, double *value)
+{
+	char text[FLOAT_TEXT_MAX], *end;
+	if (!copy_word(word, text))
+		return false;
+	*value = strtod(text, &end);
+	return *end == '\0' && !isnan(*value);
+}
+
+bool
+double_parse_weight(struct span word, double *value)
+{
+	errno = 0;
+	return double_parse_edge(word, value) && errno != ERANGE;
+}
+
+bool
+float_parse(struct span word, long double *value)
+{
+	char text[FLOAT_TEXT_MAX], *end;
+	if (word.len == 0 || word.at[0] == ' ' || !copy_word(word, text))
+		return false;
+	errno = 0;
+	*value = strtold(text, &end);
+	if (errno == ERANGE && (isinf(*value) || *value == 0))
+		return false;
+	return *end == '\0' && strlen(text) == word.len && !isnan(*value);
+}
+
+size_t
+float_format(long double value, char *at, size_t size)
+{
+	int n = snprintf(at, size, "%.17Lf", value);
+	if (n < 0 || (size_t)n >= size)
+		return 0;
+	size_t len = (size_t)n;
+	if (memchr(at, '.', len) != NULL) {
+		while (at[len - 1] == '0')
+			len--;
+		len -= at[len - 1] == '.';
+	}
+	if (len == 2 && at[0] == '-' && at[1] == '0')
+		at[0] = '0', len = 1;
+	return len;
+}

@@ -1,0 +1,151 @@
+/* app/server/tick.c - the periodic work of a server: active expiry, idle timeouts and rate
+ * samples. */
+#include "app/server/memory.h"
+#include "app/server/own_times.h"
+#include "app/server/server_internal.h"
+#include "proto/base/elapsed.h"
+
+#define EXPIRE_US         100000  /* active expiry, as Redis's hz 10 */
+#define SAMPLE_US         1000000 /* rates are told over one to two of it */
+#define EXPIRE_POLL_US    1000000 /* the wall clock, which keys expire by, may be set */
+#define EXPIRE_BUSY_US    1000    /* the same while more is due than a tick's budget allows */
+#define RETRY_US          100     /* for work that has found a slot busy */
+#define EXPIRE_LAZY_US    10000   /* ... and few of the keys that were looked at are over */
+#define EXPIRE_WORTH      32u     /* keys with a time that may be looked at for each that is over */
+#define EXPIRE_BUCKETS    32u     /* looked at between two looks at the clock */
+#define RELEASED_PER_TICK 128u    /* nodes of deleted collections; tests/bench/steps.c times it */
+
+/* As in Redis, clients that wait or only listen never count as idle. */
+#define NEVER_IDLE (SESSION_SUBSCRIBED | SESSION_MONITOR | SESSION_REPLICA | SESSION_PRIMARY)
+
+static void
+sweep_idle_sessions(struct server *server)
+{
+	uint64_t limit_ms = (uint64_t)server->config.timeout_s * 1000;
+	uint64_t now_ms = server->now_us / 1000;
+	struct session *session;
+	if (limit_ms == 0)
+		return;
+	TAILQ_FOREACH (session, &server->sessions, link) {
+		if (session->wait >= WAIT_KEY || (session->flags & NEVER_IDLE) != 0 ||
+		    elapsed(session->active_ms, now_ms) <= limit_ms)
+			continue;
+		if (server->hooks.moves != NULL && server->hooks.moves(session)) {
+			session->active_ms = now_ms;
+			continue;
+		}
+		session->flags |= SESSION_CLOSE_NOW;
+		server->wants |= SERVER_WANT_SWEEP;
+	}
+}
+
+void
+server_count_traffic(struct server *server)
+{
+	if (server->hooks.count_traffic != NULL)
+		server->hooks.count_traffic(server->hooks.owner);
+}
+
+static void
+take_sample(struct server *server)
+{
+	const struct server_counters *c = &server->counters;
+	if (server->now_us - server->samples[1].at_us < SAMPLE_US)
+		return;
+	server_count_traffic(server);
+	server->samples[0] = server->samples[1];
+	server->samples[1] = (struct rate_sample){.at_us = server->now_us,
+						  .commands = c->commands,
+						  .traffic = c->traffic,
+						  .largest = server->largest};
+	server->largest = (struct buffer_sizes){0};
+}
+
+/*
+ * Work that exceeds the budget is resumed soon if this round found enough. When millions of keys
+ * expire one by one, a visit of a slot would find one in hundreds, so the cycle waits until more
+ * have expired, as Redis's does.
+ */
+static void
+expire_some(struct server *server, uint64_t budget_us)
+{
+	const struct keyspace_counters *now = keyspace_counters(server->keys), before = *now;
+	uint64_t start = server_ticks(server), ticks;
+	enum step_result result;
+	do {
+		server->expiring = true;
+		result = keyspace_expire_some(server->keys, EXPIRE_BUCKETS, server->unix_ms);
+		server->expiring = false;
+		server_unlock(server);
+		ticks = server_ticks(server) - start;
+	} while (result == STEP_MORE && ticks < budget_us * server->hooks.ticks_per_us);
+	bool more = result != STEP_DONE;
+	bool worth =
+		(now->expired - before.expired) * EXPIRE_WORTH >= now->not_yet - before.not_yet;
+	if (more)
+		server->active_expire_at_us =
+			server->now_us + (worth ? EXPIRE_BUSY_US : EXPIRE_LAZY_US);
+	latency_note_ticks(server, LATENCY_EXPIRE, ticks);
+	server->counters.expire_ticks += ticks;
+	server->counters.expire_capped += more;
+	uint64_t over = now->expired - before.expired, seen = over + now->not_yet - before.not_yet;
+	if (seen > 0) /* a running average, as Redis's */
+		server->stale_share =
+			0.05 * (double)over / (double)seen + 0.95 * server->stale_share;
+}
+
+void
+server_tick(struct server *server, uint64_t budget_us)
+{
+	server->retry_at_us = UINT64_MAX;
+	watches_release_left(server);
+	memory_tick(server);
+	feed_shrink(server);
+	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
+	if (!server->lazyfree_pending)
+		memory_trim(server);
+	bool rounds = server->now_us >= server->active_expire_at_us;
+	blocked_clients_tick(server, rounds);
+	if (!rounds)
+		return;
+	server->active_expire_at_us = server->now_us + EXPIRE_US;
+	if (server->active_expire && server_pause_level(server) == PAUSE_NONE)
+		expire_some(server, budget_us);
+	own_times_tick(server);
+	sweep_idle_sessions(server);
+	pubsub_tick(server);
+	take_sample(server);
+}
+
+void
+server_retry_soon(struct server *server)
+{
+	server->retry_at_us = server->now_us + RETRY_US;
+}
+
+static uint64_t
+expire_next_at(const struct server *server)
+{
+	uint64_t due_ms = keyspace_next_due(server->keys), at = server->now_us;
+	if (due_ms == EXPIRY_NEVER)
+		return UINT64_MAX;
+	if (due_ms > server->unix_ms + EXPIRE_POLL_US / 1000)
+		at += EXPIRE_POLL_US;
+	else if (due_ms > server->unix_ms)
+		at += (due_ms - server->unix_ms) * 1000;
+	return at > server->active_expire_at_us ? at : server->active_expire_at_us;
+}
+
+uint64_t
+server_next_at(const struct server *server)
+{
+	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys))
+		return server->now_us;
+	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
+	bool rounds = server->config.timeout_s > 0 ||
+		      !LIST_EMPTY(&server->blocked_clients.waiting) || server->own_times != NULL;
+	if (rounds && server->active_expire_at_us < at)
+		at = server->active_expire_at_us;
+	at = server->retry_at_us < at ? server->retry_at_us : at;
+	return expire_at < at ? expire_at : at;
+}
