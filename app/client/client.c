@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "app/cmd/command.h"
+#include "app/server/feed.h"
 #include "app/store/blob.h"
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
@@ -339,7 +339,7 @@ only_stores(const struct client *client, struct span source)
 {
 	static const char *const names[] = {"$3\r\nset\r",   "$5\r\nsetex\r",  "$6\r\npsetex\r",
 					    "$5\r\nsetnx\r", "$6\r\ngetset\r", "$4\r\nmset\r"};
-	if (client->server->feed.on || (client->session.flags & SESSION_MULTI))
+	if (server_feed(client->server)->on || (client->session.flags & SESSION_MULTI))
 		return false;
 	const char *name = memchr(source.at, '$', source.len);
 	size_t left = source.len - (size_t)(name - (const char *)source.at);
@@ -453,7 +453,7 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	endpoint_text(remote, head->remote_address, head->remote_port);
 	endpoint_text(local, local_address, head->local_port);
 	session_open(server, &client->session, remote, local, now_ms);
-	client->session.blob_allocator = server->data;
+	client->session.blob_allocator = server_data_allocator(server);
 	return client;
 }
 

@@ -87,7 +87,7 @@ struct client {
 	TAILQ_ENTRY(client) cork_link;
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
 	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
-	const struct server *server;
+	struct server *server;
 	/* These are the position of session.long_argument in argv, and its bytes so far. */
 	uint32_t blob_index;
 	size_t blob_filled;

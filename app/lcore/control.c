@@ -20,7 +20,6 @@
 #include <rte_lcore.h>
 #include <rte_malloc.h>
 
-#include "app/cmd/command.h"
 #include "app/config/proc_title.h"
 #include "app/env/log.h"
 #include "app/env/service.h"

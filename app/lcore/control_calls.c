@@ -7,13 +7,13 @@
 
 #include <rte_malloc.h>
 
-#include "app/cmd/command.h"
 #include "app/control/cluster_node.h"
 #include "app/env/log.h"
 #include "app/ipc/cluster_words.h"
 #include "app/ipc/relax.h"
 #include "app/lcore/data.h"
 #include "app/repl/stream_cluster.h"
+#include "app/server/pubsub.h"
 #include "app/server/transaction.h"
 #include "proto/base/address.h"
 

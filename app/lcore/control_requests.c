@@ -3,11 +3,12 @@
 
 #include <rte_malloc.h>
 
-#include "app/cmd/command.h"
 #include "app/control/cluster_node.h"
 #include "app/ipc/cluster_words.h"
 #include "app/lcore/data.h"
 #include "app/repl/stream_cluster.h"
+#include "app/server/feed.h"
+#include "app/server/locks.h"
 #include "app/server/memory.h"
 
 /* Goes on counting, and stops at a busy slot. */
@@ -18,7 +19,7 @@ count_keys(struct data_lcore *d)
 	for (; r->count_slot < r->count_end && server_lock(d->server, r->count_slot);
 	     r->count_slot++) {
 		r->slot_keys[r->count_slot] =
-			keyspace_slot_count(d->server->keys, (uint16_t)r->count_slot);
+			keyspace_slot_count(server_keys(d->server), (uint16_t)r->count_slot);
 		server_unlock(d->server);
 	}
 }
@@ -36,12 +37,12 @@ static void
 drop_slot(struct data_lcore *d, uint16_t slot)
 {
 	struct server *server = d->server;
-	if (keyspace_slot_count(server->keys, slot) > 0)
+	if (keyspace_slot_count(server_keys(server), slot) > 0)
 		notes_add(&d->notes, NOTE_NOTICE,
 			  "Deleting keys in dirty slot %u, which another node has taken", slot);
-	if (server->feed.on)
-		keyspace_slot_visit(server->keys, slot, feed_key, server);
-	keyspace_slot_clear(server->keys, slot);
+	if (server_feed(server)->on)
+		keyspace_slot_visit(server_keys(server), slot, feed_key, server);
+	keyspace_slot_clear(server_keys(server), slot);
 }
 
 /* Drops a slot if it is not busy. */

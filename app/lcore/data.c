@@ -7,7 +7,6 @@
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
 
-#include "app/cmd/command.h"
 #include "app/env/preempt.h"
 #include "app/env/tsan.h"
 #include "app/ipc/relax.h"
@@ -131,7 +130,7 @@ void
 data_primary_killed(void *data_lcore)
 {
 	const struct data_lcore *d = data_lcore;
-	struct data_lcore *first = d->repl.node->group->members[0]->hooks.owner;
+	struct data_lcore *first = server_hooks(d->repl.node->group->members[0])->owner;
 	struct rte_mbuf *frames[DATA_BURST];
 	uint64_t now_us = clock_now_us(d->clock);
 	sync_kill(&first->repl);
@@ -247,11 +246,11 @@ meet(struct data_lcore *d, uint64_t now_us)
 		repl_act(&d->repl);
 		repl_settle_everywhere(&d->repl); /* a pause may be over */
 	}
-	uint64_t config_version = d->server->config.version;
+	uint64_t config_version = server_config(d->server)->version;
 	serve_act(&d->serve);
 	server_end_barrier(d->server);
 	serve_post_messages(&d->serve); /* before another lcore can see the effects, and publish */
-	if (replicates && d->server->config.version != config_version)
+	if (replicates && server_config(d->server)->version != config_version)
 		repl_config_changed(&d->repl);
 	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
 		repl_flush_all(d->repl.node);
@@ -311,10 +310,10 @@ void
 data_process_events(void *data_lcore, bool busy)
 {
 	struct data_lcore *d = data_lcore;
-	const struct server_group *group = d->server->group;
+	const struct server_group *group = server_group(d->server);
 	for (unsigned i = 0; i < group->count; i++)
-		if (i == d->server->member || d->server->acting)
-			process_events(group->members[i]->hooks.owner, busy);
+		if (i == server_member(d->server) || server_is_actor(d->server))
+			process_events(server_hooks(group->members[i])->owner, busy);
 }
 
 /* Another lcore may be in a long script. Packets flow meanwhile, so that it can be killed. */
@@ -443,7 +442,7 @@ log_memory_full(struct data_lcore *d)
 		  "Out Of Memory: EAL's memory is used up, keys have %zu "
 		  "bytes. Until some is freed, keys are evicted or, with maxmemory-policy "
 		  "noeviction, writes refused. Give EAL more (-m)",
-		  keyspace_used(d->server->keys));
+		  keyspace_used(server_keys(d->server)));
 }
 
 /* Returns this lcore's share of the memory that keys may take, or SIZE_MAX while no limit is

@@ -12,7 +12,6 @@
 #include <rte_lcore.h>
 #include <rte_malloc.h>
 
-#include "app/cmd/command.h"
 #include "app/cmd/commands.h"
 #include "app/env/arena.h"
 #include "app/env/config_load.h"
@@ -439,7 +438,7 @@ open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	struct persist *persist = node->persist;
 	struct persist_lcore *first = persist->members[0];
-	persist->file.saved_at_s = first->server->unix_ms / 1000;
+	persist->file.saved_at_s = server_unix_ms(first->server) / 1000;
 	sync_remove_stale_files(node->config->dir);
 	if (!rdb_load_open(first)) {
 		snprintf(error, NODE_ERROR_MAX, "%s", persist->load.error);
@@ -513,7 +512,7 @@ node_run(struct local_node *node)
 		return 1;
 	arena_take_rest();
 	for (unsigned i = 0; i < node->data_count; i++) {
-		node->data[i]->server->hooks.supervised =
+		server_hooks(node->data[i]->server)->supervised =
 			node->service != NULL && node->service->fd >= 0;
 		rte_eal_remote_launch(data_main, node->data[i], node->data_lcore_ids[i]);
 	}

@@ -7,8 +7,8 @@
 #include <rte_cycles.h>
 #include <rte_mempool.h>
 
-#include "app/cmd/command.h"
 #include "app/lcore/node.h"
+#include "app/server/refusal.h"
 #include "app/server/text.h"
 #include "proto/inet/icmp.h"
 
@@ -29,7 +29,7 @@ share(uint64_t busy, uint64_t idle)
 static const struct data_lcore *
 member_of(const struct data_lcore *d, unsigned i)
 {
-	return d->server->group->members[i]->hooks.owner;
+	return server_hooks(server_group(d->server)->members[i])->owner;
 }
 
 static void
@@ -231,13 +231,13 @@ refusal_lines(struct text *l, const struct server_group *group)
 	for (unsigned k = REFUSAL_NONE + 1; k < REFUSAL_COUNT; k++) {
 		uint64_t sum = 0;
 		for (unsigned i = 0; i < group->count; i++)
-			sum += counter_read(&group->members[i]->refusals.refused[k]);
+			sum += counter_read(&server_refusals(group->members[i])->refused[k]);
 		text_add(l, "command_refused_%s:%lu\r\n", refusal_name((enum refusal)k), sum);
 	}
 	for (unsigned k = REDIRECT_NONE + 1; k < REDIRECT_COUNT; k++) {
 		uint64_t sum = 0;
 		for (unsigned i = 0; i < group->count; i++)
-			sum += counter_read(&group->members[i]->refusals.redirected[k]);
+			sum += counter_read(&server_refusals(group->members[i])->redirected[k]);
 		text_add(l, "command_redirected_%s:%lu\r\n", redirect_name((enum redirect)k), sum);
 	}
 }
@@ -357,7 +357,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		if (d->bus_counters != NULL)
 			bus_stack_lines(t, d->bus_counters);
 		client_lines(t, d);
-		refusal_lines(t, d->server->group);
+		refusal_lines(t, server_group(d->server));
 		ring_lines(t, d);
 		pool_lines(t, d->wire->port);
 		if (d->rx_impair != NULL) {

@@ -6,7 +6,6 @@
 
 #include <rte_errno.h>
 
-#include "app/cmd/command.h"
 #include "app/env/log.h"
 
 /* CONFIG REWRITE does not pass through call_execute() here, so this does what it does around a

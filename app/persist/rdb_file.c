@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "app/cmd/command.h"
 #include "app/env/log.h"
 #include "app/persist/persist.h"
 #include "app/persist/snapshot.h"
@@ -335,7 +334,7 @@ rdb_file_watch(struct persist_lcore *first)
 {
 	struct rdb_file *file = &first->node->file;
 	char why[RDB_FILE_WHY_MAX];
-	uint64_t now_s = first->server->unix_ms / 1000;
+	uint64_t now_s = server_unix_ms(first->server) / 1000;
 	bool failed = atomic_load_explicit(&first->node->group->save_failed, memory_order_relaxed);
 	if (under_way(file) || file->scheduled || rdb_file_is_loading(first) ||
 	    (failed && first->now_us < file->cut_at_us + RDB_FILE_RETRY_US))
@@ -388,7 +387,7 @@ on_saved(struct persist_lcore *l, int result)
 	file->last_took_s = elapsed(file->cut_at_us, l->now_us) / 1000000;
 	if (result == 0) {
 		file->saves++;
-		file->saved_at_s = l->server->unix_ms / 1000;
+		file->saved_at_s = server_unix_ms(l->server) / 1000;
 		file->changes_saved = file->changes_at_cut;
 	}
 	if (result != -ECANCELED)

@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/cmd/scripts/functions.h"
 #include "app/cmd/values/rdb_names.h"
+#include "app/server/handler.h"
+#include "app/server/server.h"
 #include "app/store/field_times.h"
 #include "proto/base/number.h"
 
@@ -117,10 +118,10 @@ restore_access(struct rdb_keys *keys, const struct key *key)
 {
 	const struct rdb_item *item = &keys->reader.item;
 	struct server *server = keys->server;
-	const struct access *rule = &server->access;
+	const struct access *rule = server_access(server);
 	if (rule->frequency ? item->freq == RDB_NO_FREQ : item->idle_s == RDB_NO_IDLE)
 		return;
-	struct entry *e = keyspace_find(server->keys, key, 0);
+	struct entry *e = keyspace_find(server_keys(server), key, 0);
 	uint64_t idle_ms = item->idle_s < UINT32_MAX ? item->idle_s * 1000 : UINT64_MAX;
 	if (e != NULL)
 		e->access = rule->frequency ? access_with_frequency(rule, (unsigned)item->freq)
@@ -135,9 +136,9 @@ put_string(struct rdb_keys *keys)
 	struct key key;
 	if (expire_ms != 0 && expire_ms <= keys->dead_ms)
 		return drop_expired(keys);
-	keyspace_key(keys->server->keys, item->key, &key);
+	keyspace_key(server_keys(keys->server), item->key, &key);
 	keys->count++;
-	if (keyspace_put(keys->server->keys, &key, item->bytes, expire_ms) != KEY_OK)
+	if (keyspace_put(server_keys(keys->server), &key, item->bytes, expire_ms) != KEY_OK)
 		return false;
 	restore_access(keys, &key);
 	return true;
@@ -155,7 +156,8 @@ begin_collection(struct rdb_keys *keys)
 	if (is_string || keys->only_reads)
 		return RDB_KEYS_TAKEN;
 	const struct server *server = keys->server;
-	keys->building = rdb_value_begin(&keys->value, server->data, &server->rules, item->type);
+	keys->building = rdb_value_begin(&keys->value, server_data_allocator(server),
+					 server_rules(server), item->type);
 	return keys->building ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 }
 
@@ -186,9 +188,9 @@ end_collection(struct rdb_keys *keys)
 		collection_destroy(allocator, c);
 		return drop_expired(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 	}
-	keyspace_key(keys->server->keys, item->key, &key);
+	keyspace_key(server_keys(keys->server), item->key, &key);
 	keys->count++;
-	if (keyspace_put_collection(keys->server->keys, &key, c, expire_ms) != KEY_OK)
+	if (keyspace_put_collection(server_keys(keys->server), &key, c, expire_ms) != KEY_OK)
 		return RDB_KEYS_NO_MEMORY;
 	restore_access(keys, &key);
 	return RDB_KEYS_TAKEN;

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/cmd/command.h"
 #include "app/persist/persist.h"
 #include "app/persist/rdb_keys.h"
+#include "app/server/feed.h"
 #include "app/server/text.h"
 #include "proto/base/elapsed.h"
 
@@ -22,7 +22,7 @@ bool
 rdb_load_pauses(const struct persist_lcore *first)
 {
 	return server_config(first->server)->key_load_delay != 0 &&
-	       key_delay_waits(&first->node->load.delay, first->server->now_us);
+	       key_delay_waits(&first->node->load.delay, server_now_us(first->server));
 }
 
 uint64_t
@@ -45,7 +45,7 @@ rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *i
 		refusal = rdb_keys_read(keys, &slice);
 		*in = (struct span){in->at + offered - slice.len, in->len - offered + slice.len};
 		key_delay_add(&first->node->load.delay, setting, keys->count - count,
-			      first->server->now_us);
+			      server_now_us(first->server));
 	}
 	return refusal;
 }
@@ -89,7 +89,7 @@ rdb_load_open(struct persist_lcore *first)
 		return false;
 	load->size = (uint64_t)stat.st_size;
 	load->started_us = first->now_us;
-	load->started_s = first->server->unix_ms / 1000;
+	load->started_s = server_unix_ms(first->server) / 1000;
 	rdb_keys_init(load->keys, first->server, a, load->size);
 	load->found = load->under_way = true;
 	atomic_fetch_or(&first->node->group->closed, GROUP_LOADING);

@@ -1,7 +1,6 @@
 /* app/persist/shutdown.c - the steps of a shutdown, each checked once a turn. */
 #include "app/persist/shutdown.h"
 
-#include "app/cmd/command.h"
 #include "app/persist/persist.h"
 #include "app/server/text.h"
 #include "app/store/slot_table.h"
@@ -72,7 +71,7 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	uint64_t timeout_us = (uint64_t)server_config(first->server)->shutdown_timeout_s * 1000000;
 	shutdown->asked++;
 	set_state(shutdown, SHUTDOWN_WAITING);
-	shutdown->until_us = words & SHUTDOWN_NOW ? 0 : first->server->now_us + timeout_us;
+	shutdown->until_us = words & SHUTDOWN_NOW ? 0 : server_now_us(first->server) + timeout_us;
 	node->hooks->shutdown_begins(first->replication);
 	atomic_store(&node->group->shutting_down, true);
 	node->hooks->shutdown_paused_writes(first->replication);
@@ -104,7 +103,7 @@ static void
 go(struct persist_lcore *l)
 {
 	set_state(&l->node->shutdown, SHUTDOWN_DONE);
-	l->server->wants |= SERVER_WANT_SHUTDOWN;
+	server_add_wants(l->server, SERVER_WANT_SHUTDOWN);
 }
 
 /* There is one snapshot at a time, and one for replicas goes at their speed. They have had their
@@ -169,5 +168,5 @@ shutdown_info(const struct persist_lcore *l, struct text *out)
 	const struct shutdown *shutdown = &l->node->shutdown;
 	if (shutdown->state != SHUTDOWN_IDLE)
 		text_add(out, "shutdown_in_milliseconds:%lu\r\n",
-			 elapsed(l->server->now_us, shutdown->until_us) / 1000);
+			 elapsed(server_now_us(l->server), shutdown->until_us) / 1000);
 }

@@ -15,12 +15,14 @@
  */
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/cmd/scripts/functions.h"
 #include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/persist/persist.h"
 #include "app/persist/snapshot.h"
+#include "app/server/feed.h"
+#include "app/server/locks.h"
+#include "app/store/evict.h"
 #include "proto/base/assert.h"
 #include "proto/rdb/writer.h"
 
@@ -57,7 +59,7 @@ struct snapshot_share {
 static enum rdb_version
 version_for(const struct persist_lcore *l, enum snapshot_reader reader)
 {
-	struct keyspace_sums keys = keyspace_sums(l->server->keys);
+	struct keyspace_sums keys = keyspace_sums(server_keys(l->server));
 	enum rdb_version for_ttls = rdb_field_ttl_version(server_config(l->server));
 	if (reader == SNAPSHOT_FOR_UNKNOWN && for_ttls == RDB_VERSION_VALKEY)
 		return RDB_VERSION_WRITTEN;
@@ -73,7 +75,7 @@ version_for(const struct persist_lcore *l, enum snapshot_reader reader)
 static void
 warn_of_streams(struct persist_lcore *l, enum rdb_version version)
 {
-	struct keyspace_sums keys = keyspace_sums(l->server->keys);
+	struct keyspace_sums keys = keyspace_sums(server_keys(l->server));
 	if (keys.extended_streams > 0 && version != RDB_VERSION_NEWEST)
 		notes_add(l->notes, NOTE_WARNING,
 			  "Full sync omits the XNACK and IDMP state of %lu streams: the replica "
@@ -91,7 +93,8 @@ snapshot_header(const struct persist_lcore *l, const struct snapshot_history *hi
 		     rdb_write_magic(&w, version_for(l, reader)) &&
 		     rdb_write_aux(&w, SPAN("redis-ver"), SPAN("7.0.15")) &&
 		     rdb_write_aux_number(&w, SPAN("redis-bits"), 64) &&
-		     rdb_write_aux_number(&w, SPAN("ctime"), (int64_t)(l->server->unix_ms / 1000));
+		     rdb_write_aux_number(&w, SPAN("ctime"),
+					  (int64_t)(server_unix_ms(l->server) / 1000));
 	if (history != NULL)
 		whole = whole &&
 			rdb_write_aux_number(&w, SPAN("repl-stream-db"), history->stream_db) &&
@@ -132,7 +135,7 @@ part_open(struct snapshot_share *s)
 	struct persist_lcore *l = s->lcore;
 	s->part = remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
 	s->failed |= s->part == NULL;
-	l->server->snapshot_bytes += s->part != NULL ? s->part->size : 0;
+	server_add_snapshot_bytes(l->server, s->part != NULL ? s->part->size : 0);
 	return s->part != NULL &&
 	       rdb_writer_window(&s->writer, (uint8_t *)(s->part + 1), SNAPSHOT_PART);
 }
@@ -142,16 +145,16 @@ part_open(struct snapshot_share *s)
 static struct rdb_value_out
 value_out(const struct snapshot_share *s, const struct entry *e)
 {
-	return rdb_value_out(e, &s->lcore->server->rules, s->version);
+	return rdb_value_out(e, server_rules(s->lcore->server), s->version);
 }
 
 /* As in Redis, the idle time or the LFU counter is written only if the eviction policy uses it. */
 static bool
 write_key(struct snapshot_share *s, const struct rdb_value_out *out)
 {
-	const struct server *server = s->lcore->server;
+	struct server *server = s->lcore->server;
 	const struct entry *e = out->entry;
-	enum evict_policy policy = server->config.maxmemory_policy;
+	enum evict_policy policy = server_config(server)->maxmemory_policy;
 	uint64_t expire_ms = entry_expire_ms(e);
 	struct rdb_write_key key = {.key = entry_key(e),
 				    .type = out->type,
@@ -159,10 +162,10 @@ write_key(struct snapshot_share *s, const struct rdb_value_out *out)
 					    expire_ms != 0 ? (int64_t)expire_ms : RDB_NO_EXPIRE,
 				    .idle_s = RDB_NO_IDLE,
 				    .freq = RDB_NO_FREQ};
-	if (server->access.frequency)
-		key.freq = (int16_t)access_frequency(&server->access, e->access);
+	if (server_access(server)->frequency)
+		key.freq = (int16_t)access_frequency(server_access(server), e->access);
 	else if (policy == EVICT_ALL_LRU || policy == EVICT_VOLATILE_LRU)
-		key.idle_s = access_idle_ms(&server->access, e->access) / 1000;
+		key.idle_s = access_idle_ms(server_access(server), e->access) / 1000;
 	return rdb_write_key(&s->writer, &key);
 }
 
@@ -184,14 +187,14 @@ defer(struct snapshot_share *s, const struct entry *e)
 	struct persist_lcore *l = s->lcore;
 	struct deferred *deferred = l->allocator->alloc(l->allocator, sizeof(*deferred));
 	if (deferred != NULL)
-		deferred->entry = keyspace_ref(l->server->keys, e);
+		deferred->entry = keyspace_ref(server_keys(l->server), e);
 	if (deferred == NULL || deferred->entry == NULL) {
 		l->allocator->release(l->allocator, deferred, sizeof(*deferred));
 		s->failed = true;
 		return;
 	}
-	deferred->bytes = keyspace_ref_bytes(l->server->keys, deferred->entry);
-	l->server->snapshot_bytes += deferred->bytes;
+	deferred->bytes = keyspace_ref_bytes(server_keys(l->server), deferred->entry);
+	server_add_snapshot_bytes(l->server, deferred->bytes);
 	deferred->next = s->deferred;
 	s->deferred = deferred;
 }
@@ -212,17 +215,17 @@ static void
 feed_field_ttls(struct snapshot_share *s, struct server *server, const struct entry *e)
 {
 	struct key key;
-	keyspace_key(server->keys, entry_key(e), &key);
-	if (keyspace_find(server->keys, &key, 0) != e)
+	keyspace_key(server_keys(server), entry_key(e), &key);
+	if (keyspace_find(server_keys(server), &key, 0) != e)
 		return;
-	if (!server->feed.on || s->ttl_bytes_left == 0 ||
+	if (!server_feed(server)->on || s->ttl_bytes_left == 0 ||
 	    s->lcore->node->hooks->writes_paused(s->lcore->replication)) {
 		s->ttls_omitted++;
 		return;
 	}
-	size_t before = server->feed.len;
+	size_t before = server_feed(server)->len;
 	hash_feed_all_times(server, e);
-	size_t fed = server->feed.len - before;
+	size_t fed = server_feed(server)->len - before;
 	s->ttl_bytes_left -= fed < s->ttl_bytes_left ? fed : s->ttl_bytes_left;
 }
 
@@ -232,12 +235,13 @@ static void
 take(void *server_owner, const struct entry *e)
 {
 	struct server *server = server_owner;
-	struct snapshot_share *s = ((struct persist_lcore *)server->hooks.persistence)->share;
+	struct snapshot_share *s =
+		((struct persist_lcore *)server_hooks(server)->persistence)->share;
 	if (s == NULL || s->failed)
 		return;
 	/* The lcores work at the same time, so each waits as long as for the keys of all. */
-	key_delay_add(&s->lcore->snapshot_delay, s->key_delay, server->group->count,
-		      server->now_us);
+	key_delay_add(&s->lcore->snapshot_delay, s->key_delay, server_group(server)->count,
+		      server_now_us(server));
 	if (s->version == RDB_VERSION_WRITTEN && hash_has_times(entry_collection(e)))
 		feed_field_ttls(s, server, e);
 	size_t need = e->key_len + rdb_value_size_max(e, SNAPSHOT_SMALL) + SNAPSHOT_AROUND;
@@ -261,8 +265,8 @@ begin_deferred(struct snapshot_share *s)
 static void
 release_entry(struct snapshot_share *s)
 {
-	s->lcore->server->snapshot_bytes -= s->half_bytes;
-	keyspace_unref(s->lcore->server->keys, (struct entry *)(uintptr_t)s->half.entry);
+	server_drop_snapshot_bytes(s->lcore->server, s->half_bytes);
+	keyspace_unref(server_keys(s->lcore->server), (struct entry *)(uintptr_t)s->half.entry);
 	s->half.entry = NULL;
 }
 
@@ -301,7 +305,7 @@ take_functions(struct persist_lcore *l)
 	part->bytes.len = functions_write(l->node->group, (uint8_t *)(part + 1), size);
 	part->snapshot = s->number;
 	part->functions = true;
-	l->server->snapshot_bytes += part->size;
+	server_add_snapshot_bytes(l->server, part->size);
 	s->functions = part;
 }
 
@@ -322,23 +326,23 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 	enum rdb_version version = version_for(l, reader);
 	unsigned shares = 0;
 	warn_of_streams(l, version);
-	if (!keyspace_guard(l->server->keys))
+	if (!keyspace_guard(server_keys(l->server)))
 		return 0;
 	for (unsigned i = 0; i < r->lcores; i++) {
 		struct server *server = r->group->members[i];
 		struct persist_lcore *at = r->members[i];
-		struct allocator *a = server->allocator;
+		struct allocator *a = server_buffer_allocator(server);
 		struct snapshot_share *s = a->alloc(a, sizeof(*s));
-		server->watch.take = take;
+		server_keyspace_watch(server)->take = take;
 		if (s == NULL) {
-			keyspace_unguard(server->keys);
+			keyspace_unguard(server_keys(server));
 			continue; /* the caller sees it by the count */
 		}
 		memset(s, 0, sizeof(*s));
 		s->lcore = at;
 		s->sender = l->self;
 		s->ahead = ahead;
-		s->key_delay = server->config.rdb_key_save_delay;
+		s->key_delay = server_config(server)->rdb_key_save_delay;
 		at->snapshot_delay = (struct key_delay){0};
 		s->version = version;
 		s->ttl_bytes_left = ttl_budget(l);
@@ -368,8 +372,8 @@ share_end(struct persist_lcore *l)
 			  "Full sync omits the field TTLs of %lu hashes. If all replicas run Redis "
 			  "7.4 or later, set rdb-field-ttl-format to redis",
 			  s->ttls_omitted);
-	keyspace_unguard(l->server->keys);
-	l->server->lazyfree_pending = true; /* what was flushed meanwhile can be released */
+	keyspace_unguard(server_keys(l->server));
+	server_release_soon(l->server); /* what was flushed meanwhile can be released */
 	if (s->functions != NULL)
 		snapshot_part_done(l, s->functions);
 	if (s->half.entry != NULL)
@@ -411,7 +415,7 @@ static bool
 is_complete(const struct snapshot_share *s)
 {
 	return s->failed || (has_nothing_to_write(s) && !is_delayed(s) &&
-			     keyspace_is_taken(s->lcore->server->keys));
+			     keyspace_is_taken(server_keys(s->lcore->server)));
 }
 
 /* Takes the next piece. Returns false if its slot is busy. */
@@ -419,7 +423,7 @@ static bool
 walk_on(struct snapshot_share *s)
 {
 	const struct persist_lcore *l = s->lcore;
-	enum step_result result = keyspace_take_next(l->server->keys);
+	enum step_result result = keyspace_take_next(server_keys(l->server));
 	s->walked = result == STEP_DONE;
 	for (unsigned i = 0; s->walked && i < l->node->lcores; i++)
 		if (i + 1 != l->self)
@@ -469,7 +473,7 @@ snapshot_part_done(struct persist_lcore *l, struct remote_part *part)
 {
 	if (l->share != NULL && l->share->number == part->snapshot)
 		l->share->under_way--;
-	l->server->snapshot_bytes -= part->snapshot != 0 ? part->size : 0;
+	server_drop_snapshot_bytes(l->server, part->snapshot != 0 ? part->size : 0);
 	remote_part_free(part);
 }
 

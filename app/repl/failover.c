@@ -6,8 +6,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "app/cmd/command.h"
 #include "app/repl/repl_role.h"
+#include "app/server/blocked_client.h"
+#include "app/server/handler.h"
 
 struct request {
 	int64_t timeout_ms; /* 0: none */
@@ -151,7 +152,8 @@ begin(struct repl_lcore *l, const struct request *r, const struct replica_entry 
 	*f = (struct failover){
 		.state = FAILOVER_WAITING,
 		.number = f->number + 1,
-		.until_us = ends ? l->server->now_us + (uint64_t)r->timeout_ms * 1000 : UINT64_MAX,
+		.until_us = ends ? server_now_us(l->server) + (uint64_t)r->timeout_ms * 1000
+				 : UINT64_MAX,
 		.force = r->force,
 	};
 	if (target != NULL) {
@@ -202,7 +204,7 @@ failover_wants_barrier(const struct repl_lcore *l)
 {
 	const struct failover *f = &l->node->failover;
 	return l->self == 1 && f->state == FAILOVER_WAITING &&
-	       (l->server->now_us >= f->until_us || find_synced(l->node) != NULL);
+	       (server_now_us(l->server) >= f->until_us || find_synced(l->node) != NULL);
 }
 
 void

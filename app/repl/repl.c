@@ -9,8 +9,8 @@
 
 #include <rte_malloc.h>
 
-#include "app/cmd/command.h"
 #include "app/ipc/cluster_words.h"
+#include "app/server/feed.h"
 #include "app/store/slot_table.h"
 #include "proto/base/elapsed.h"
 
@@ -46,7 +46,7 @@ repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlo
 struct repl_lcore *
 repl_of(const struct repl *repl, unsigned member)
 {
-	return repl->group->members[member]->hooks.replication;
+	return server_hooks(repl->group->members[member])->replication;
 }
 
 /* True during a manual failover and a shutdown, because replicas wait for an offset that does not
@@ -70,8 +70,8 @@ repl_writes_paused(const struct repl_lcore *l)
 static void
 settle_keys(const struct repl_lcore *l, struct server *server, bool writes_paused)
 {
-	server->writes_paused = writes_paused;
-	keyspace_keep_expired(server->keys, l->node->role == REPL_REPLICA || writes_paused);
+	server_set_writes_paused(server, writes_paused);
+	keyspace_keep_expired(server_keys(server), l->node->role == REPL_REPLICA || writes_paused);
 }
 
 static bool
@@ -101,7 +101,7 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 	if (on)
 		repl->backlog = true;
 	for (unsigned i = 0; i < repl->lcores; i++)
-		repl->group->members[i]->feed.on = on;
+		server_feed(repl->group->members[i])->on = on;
 	repl_settle_everywhere(l);
 }
 
@@ -111,7 +111,7 @@ repl_wants_barrier(const struct repl_lcore *l)
 	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
 		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
-	       l->server->feed.failed || replica_waits(l) || sync_waits(l) ||
+	       server_feed(l->server)->failed || replica_waits(l) || sync_waits(l) ||
 	       rdb_file_wants_barrier(l->persist) || l->persist->shutdown_asked ||
 	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l);
 }
@@ -157,7 +157,7 @@ repl_act(struct repl_lcore *l)
 	rdb_load_act(l->persist);
 	if (l->node->persist->load.under_way)
 		return;
-	if (l->server->feed.failed) {
+	if (server_feed(l->server)->failed) {
 		atomic_fetch_add(&l->node->broken_histories, 1);
 		repl_break_history(l);
 	}

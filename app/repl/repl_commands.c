@@ -9,7 +9,7 @@
 
 #include "app/client/client.h"
 #include "app/cmd/clients/session_text.h"
-#include "app/cmd/command.h"
+#include "app/server/handler.h"
 #include "proto/base/number.h"
 
 #define CLIENT_TEXT_MAX 512
@@ -165,7 +165,7 @@ call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
 	/* In a transaction it does not wait, but counts who has all that was written before it. */
 	uint64_t offset = call->session->flags & SESSION_MULTI ? stream_end(&l->node->stream)
-							       : l->server->wait_offset;
+							       : l->wait_offset;
 	if (repl_role_shown(l->node) == REPL_REPLICA)
 		resp_error(w, "ERR WAIT cannot be used with replica instances. Please also note "
 			      "that since Redis 4.0 if a replica is configured to be writable "

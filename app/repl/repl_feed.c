@@ -3,20 +3,20 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
+#include "app/server/feed.h"
 
 void
 repl_break_history(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	repl_new_id(repl, &l->server->prng);
+	repl_new_id(repl, server_prng(l->server));
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
 	stream_restart(&repl->stream, stream_end(&repl->stream));
 	for (unsigned i = 0; i < repl->lcores; i++) {
 		struct server *member = repl->group->members[i];
-		member->feed.failed = false;
-		repl_drop_replicas(member->hooks.replication, CUT_HISTORY);
+		server_feed(member)->failed = false;
+		repl_drop_replicas(server_hooks(member)->replication, CUT_HISTORY);
 	}
 }
 
@@ -61,8 +61,8 @@ repl_feed_select(struct repl_lcore *l)
 void
 repl_flush(struct repl_lcore *l)
 {
-	persist_count_changes(l->persist, keyspace_counters(l->server->keys));
-	if (l->server->feed.len == 0)
+	persist_count_changes(l->persist, keyspace_counters(server_keys(l->server)));
+	if (server_feed(l->server)->len == 0)
 		return;
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)

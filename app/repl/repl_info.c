@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/server/text.h"
 #include "proto/base/elapsed.h"
 

@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/ipc/barrier.h"
 
 _Static_assert(RDB_KEYS_ID_LEN == REPL_ID_LEN, "ids are copied to and from RDB files");
@@ -41,7 +40,7 @@ save_begins(void *repl_lcore, struct snapshot_history *history)
 	*history = repl_history(repl, offset);
 	/* Without a backlog, later keys have the same offset, so they need another history. */
 	if (!repl->backlog)
-		repl_new_id(repl, &first->server->prng);
+		repl_new_id(repl, server_prng(first->server));
 	return true;
 }
 
@@ -57,7 +56,7 @@ repl_prepare_load(struct repl_lcore *first)
 	 * known to be a primary. Redis: rdbLoadRioWithLoadingCtx(). */
 	keys->feeds_expired = true;
 	if (repl->slots == NULL && server_config(first->server)->replicaof_port == 0)
-		keys->dead_ms = first->server->unix_ms;
+		keys->dead_ms = server_unix_ms(first->server);
 	repl_settle_everywhere(first); /* rdb_load.h D2 */
 }
 

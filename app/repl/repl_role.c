@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/cmd/scripts/functions.h"
+#include "app/server/blocked_client.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
 
@@ -23,14 +23,14 @@ repl_shift_history(struct repl_lcore *l)
 	}
 	memcpy(repl->id2, repl->id, sizeof(repl->id2));
 	repl->second_offset = stream_end(&repl->stream) + 1;
-	repl_new_id(repl, &l->server->prng);
+	repl_new_id(repl, server_prng(l->server));
 	if (!repl->restored) /* at start this happens every time */
 		notes_add(l->notes, NOTE_WARNING,
 			  "Setting secondary replication ID to %s, valid up to offset: %lu. New "
 			  "replication ID is %s",
 			  repl->id2, repl->second_offset, repl->id);
 	for (unsigned i = 0; i < repl->lcores; i++)
-		repl_drop_replicas(repl->group->members[i]->hooks.replication, CUT_HISTORY);
+		repl_drop_replicas(server_hooks(repl->group->members[i])->replication, CUT_HISTORY);
 }
 
 void
@@ -107,7 +107,7 @@ repl_set_primary(struct repl_lcore *l, struct span host, uint16_t port)
 			 (int)host.len, (const char *)host.at);
 		config->replicaof_port = port;
 	}
-	l->server->wants |= SERVER_WANT_CONFIG_CHANGED;
+	server_add_wants(l->server, SERVER_WANT_CONFIG_CHANGED);
 	repl_follow(repl);
 	repl_settle_everywhere(l);
 }

@@ -107,5 +107,6 @@ struct repl_lcore {
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;
-	uint64_t now_us; /* of the last repl_begin_turn(): the lcore may have slept since */
+	uint64_t now_us;      /* of the last repl_begin_turn(): the lcore may have slept since */
+	uint64_t wait_offset; /* the stream offset of the WAIT that is being answered */
 };

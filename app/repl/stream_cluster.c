@@ -3,9 +3,10 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/ipc/cluster_words.h"
 #include "app/repl/repl.h"
+#include "app/server/feed.h"
+#include "app/server/handler.h"
 #include "app/store/slot_table.h"
 #include "proto/base/number.h"
 
@@ -48,7 +49,7 @@ flush_slot(struct repl_lcore *l, const struct call *call)
 	unsigned slot;
 	if (call->argc < 3 || call->argc > 4 || !parse_slot(call->argv[2], &slot))
 		return false;
-	keyspace_slot_clear(l->server->keys, (uint16_t)slot);
+	keyspace_slot_clear(server_keys(l->server), (uint16_t)slot);
 	return true;
 }
 
@@ -66,7 +67,7 @@ trim_slots(struct repl_lcore *l, const struct call *call)
 		if (!parse_range(call->argv[i], call->argv[i + 1], &first, &last))
 			return false;
 		for (unsigned slot = first; slot <= last; slot++) {
-			keyspace_slot_clear(l->server->keys, (uint16_t)slot);
+			keyspace_slot_clear(server_keys(l->server), (uint16_t)slot);
 			l->node->moving.job_of[slot] = 0;
 		}
 	}
@@ -245,7 +246,7 @@ stream_cluster_promoted(struct repl_lcore *l)
 	uint64_t deleted = 0;
 	stream_cluster_note_primary(repl);
 	for (unsigned slot = 0; repl->slots != NULL && slot < SLOT_COUNT; slot++) {
-		struct keyspace *keys = l->server->keys;
+		struct keyspace *keys = server_keys(l->server);
 		if (moving->job_of[slot] == 0 || !is_of_another_shard(repl, slot))
 			continue;
 		failed[moving->job_of[slot]] = true;

@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/env/resolver.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/locks.h"
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
 
@@ -181,10 +181,10 @@ migrate_begin(void *migration, const struct call *call, struct transfer *t)
 		.transfer = t,
 		.port = port_of(order->port),
 		.silent = (call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0,
-		.moved_us = serve->of.server->now_us,
+		.moved_us = server_now_us(serve->of.server),
 	};
 	m->taking = NULL;
-	serve->of.server->blocked++;
+	server_count_blocked(serve->of.server, 1);
 	TAILQ_INSERT_TAIL(&m->jobs, job, next);
 	return true;
 }
@@ -224,7 +224,7 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 	transfer_free(job->transfer);
 	TAILQ_REMOVE(&m->jobs, job, next);
 	a->release(a, job, sizeof(*job));
-	serve->of.server->blocked--;
+	server_count_blocked(serve->of.server, -1);
 	remote_call_close(p);
 	serve_answer(serve, p);
 }
@@ -404,7 +404,7 @@ migrate_next_at(const struct serve *serve)
 	TAILQ_FOREACH (job, &serve->migration.jobs, next) {
 		uint64_t until_us =
 			job->moved_us + transfer_order(job->transfer)->timeout_ms * 1000;
-		uint64_t poll_at_us = serve->of.server->now_us + POLL_US;
+		uint64_t poll_at_us = server_now_us(serve->of.server) + POLL_US;
 		bool polls = paused || job->link == NULL;
 		until_us = polls && poll_at_us < until_us ? poll_at_us : until_us;
 		at = until_us < at ? until_us : at;

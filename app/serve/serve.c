@@ -12,7 +12,7 @@
 
 #include "app/client/places.h"
 #include "app/cmd/clients/session_text.h"
-#include "app/cmd/command.h"
+#include "app/server/locks.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
@@ -56,7 +56,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 static NOINLINE void
 end_pause(const struct serve *serve)
 {
-	if (serve->of.server->acting)
+	if (server_is_actor(serve->of.server))
 		repl_settle_everywhere(serve->of.repl);
 	else
 		repl_settle(serve->of.repl);
@@ -71,7 +71,7 @@ serve_pause_level(const struct serve *serve)
 	    (repl_facts_paused(repl->node->facts, repl->now_us) ||
 	     slot_mode_takes_over(group_mode(repl->node->group))))
 		level = PAUSE_WRITES;
-	if (serve->of.server->writes_paused && level == PAUSE_NONE && repl != NULL)
+	if (server_writes_are_paused(serve->of.server) && level == PAUSE_NONE && repl != NULL)
 		end_pause(serve);
 	return level;
 }
@@ -155,7 +155,7 @@ lock_call(struct serve *serve, uint32_t i)
 void
 serve_run_group(struct serve *serve)
 {
-	bool locks = keyspace_needs_locks(serve->of.server->keys);
+	bool locks = keyspace_needs_locks(server_keys(serve->of.server));
 	server_thaw_time(serve->of.server);
 	fetch(serve);
 	serve->fetched = false;
@@ -294,7 +294,7 @@ static ALWAYS_INLINE bool
 is_parsed_once(const struct serve *serve, const struct client *client, struct span source)
 {
 	return __builtin_expect(source.at[client->taken] != '*', false) &&
-	       keyspace_needs_locks(serve->of.server->keys);
+	       keyspace_needs_locks(server_keys(serve->of.server));
 }
 
 static ALWAYS_INLINE bool

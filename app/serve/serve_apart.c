@@ -1,7 +1,9 @@
 /* app/serve/serve_apart.c - commands that do not run in a group: each becomes a remote call, and
  * runs here, inside the barrier or on another lcore. serve_remote.c brings the replies back. */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/blocked_client.h"
+#include "app/server/locks.h"
+#include "app/server/pubsub.h"
 #include "proto/base/assert.h"
 
 bool
@@ -57,7 +59,8 @@ run_here(struct serve *serve, struct remote_call *p)
 	if (call->route == ROUTE_MIGRATE || call_stands_alone(call))
 		serve_run_group(serve);
 	server_thaw_time(server);
-	bool locked = !keyspace_needs_locks(server->keys) || serve_lock(serve, p->client, call);
+	bool locked =
+		!keyspace_needs_locks(server_keys(server)) || serve_lock(serve, p->client, call);
 	if (locked && call_writes_moving_key(server, call)) {
 		serve_pause(serve, p);
 	} else if (locked) {
@@ -83,7 +86,7 @@ act_for(struct serve *serve, struct remote_call *p)
 {
 	struct server *server = serve->of.server;
 	struct call *call = &p->calls[0];
-	uint64_t config_version = server->config.version;
+	uint64_t config_version = server_config(server)->version;
 	if (is_killed(p)) {
 		serve_return_unanswered(serve, p);
 		return;
@@ -160,7 +163,7 @@ send_to_control(struct serve *serve, struct remote_call *p)
 		p->config = copy_config(serve);
 	session_set_wait(&p->client->session, WAIT_CALL);
 	p->to = 0;
-	p->sent_ticks = serve->of.server->hooks.ticks();
+	p->sent_ticks = server_hooks(serve->of.server)->ticks();
 	serve_post(serve, p);
 }
 

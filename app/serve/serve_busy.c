@@ -10,8 +10,8 @@
  * long one. That one can end at any moment, so each command's fate is decided once, and
  * call_execute() gets no command that it would have to refuse as BUSY.
  */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/locks.h"
 #include "app/server/transaction.h"
 
 /* Returns whether the client's input can be handled now. */
@@ -132,11 +132,11 @@ bool
 serve_lend_watch(struct serve *serve, struct remote_call *p)
 {
 	const struct server *server = serve->of.server;
-	uint32_t slot = server->locks.busy_slot;
+	uint32_t slot = server_busy_slot(server);
 	if (!server_is_busy(server) || slot == LOCK_COUNT ||
 	    (call_flags(&p->calls[0]) & COMMAND_ALLOW_BUSY) == 0)
 		return false;
-	unsigned holder = keyspace_holder(server->keys, slot);
+	unsigned holder = keyspace_holder(server_keys(server), slot);
 	if (holder == 0)
 		return false;
 	p->to = holder;

@@ -19,8 +19,8 @@
  * K3  The replica that has most of the stream counts: it is the one that wins the election.
  * A client that ends its connection, or breaks the protocol, does not wait.
  */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/feed.h"
 
 #define SERVE_CORK_US     100000
 #define SERVE_UNCORKED_US 1000000
@@ -50,7 +50,7 @@ serve_cork(struct serve *serve, struct client *client, const struct call *call)
 	/* The command has run, and its effects are in the stream. */
 	if (client->cork == CORK_OVER) {
 		conn_cork(client->conn);
-		client->corked_at_us = serve->of.server->now_us;
+		client->corked_at_us = server_now_us(serve->of.server);
 	}
 	client->cork_offset = stream_end(&serve->of.repl->node->stream);
 	move(serve, client, CORK_WAITS);
@@ -59,7 +59,7 @@ serve_cork(struct serve *serve, struct client *client, const struct call *call)
 bool
 serve_cork_ends_turn(struct serve *serve, const struct client *client)
 {
-	const struct feed *feed = &serve->of.server->feed;
+	const struct feed *feed = server_feed(serve->of.server);
 	bool ends = client->cork == CORK_TURN &&
 		    feed->appended + feed->len - serve->fed_before_turn >= SERVE_CORK_BYTES;
 	serve->cut_short |= ends;
@@ -77,7 +77,7 @@ serve_begin_corks(struct serve *serve)
 {
 	struct client *client;
 	unsigned count = 0;
-	serve->fed_before_turn = serve->of.server->feed.appended;
+	serve->fed_before_turn = server_feed(serve->of.server)->appended;
 	serve->corks = serve->of.repl != NULL && !serve->draining &&
 		       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_OVER])) != NULL) {

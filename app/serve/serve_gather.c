@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
+#include "app/server/gather.h"
 
 /* This is gathered.append. With CLIENT REPLY OFF the handler has another writer, and the shares are
  * not sent. */
@@ -42,11 +42,11 @@ serve_begin_gather(struct serve *serve, struct remote_call *p)
 		memset(sums, 0, size);
 	p->gathered = (struct gathered){.sums = sums, .sums_size = size, .append = append};
 	p->gathers = true;
-	p->to = server->group->count;
+	p->to = server_group(server)->count;
 	session_set_wait(session, WAIT_CALL);
 	/* CLIENT LIST shows its own client, too. */
 	session->last_command = call_name(call);
-	session->active_ms = server->now_us / 1000;
+	session->active_ms = server_now_us(server) / 1000;
 	if (p->to == serve->of.self)
 		serve_gather(serve, p);
 	else
@@ -96,9 +96,9 @@ reply(struct serve *serve, struct remote_call *p)
 {
 	struct server *server = serve->of.server;
 	p->gathers = false;
-	server->gathered = &p->gathered;
+	server_set_gathered(server, &p->gathered);
 	serve_remote_call(serve, p);
-	server->gathered = NULL;
+	server_set_gathered(server, NULL);
 	p->writer.failed |= p->gathered.failed;
 	serve_drop_gathered(serve, p); /* if the command was refused */
 	serve_answer(serve, p);

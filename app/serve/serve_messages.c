@@ -1,7 +1,7 @@
 /* app/serve/serve_messages.c - mails published messages to the lcores that have subscribers, and
  * delivers those from other lcores and from the cluster bus. */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/pubsub.h"
 
 #define PUBSUB_BURST 8 /* mails of messages that are taken from the rings at once */
 
@@ -77,7 +77,7 @@ serve_flush_listeners(struct serve *serve, uint64_t now_us)
 	while ((session = pubsub_next_to_flush(serve->of.server)) != NULL) {
 		struct client *client = client_of_session(session);
 		if (!client_flush(client) ||
-		    client_exceeds_limits(client, serve->of.server->now_us))
+		    client_exceeds_limits(client, server_now_us(serve->of.server)))
 			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
 	}
 	serve_end_marked(serve, now_us);

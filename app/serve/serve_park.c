@@ -9,8 +9,8 @@
  * Nobody wakes an lcore when a slot is unlocked, so that unlocking stays a plain store. An lcore
  * with parked clients sleeps for a part of the time that they have waited.
  */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/locks.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
@@ -24,7 +24,7 @@ serve_lock(struct serve *serve, struct client *client, const struct call *call)
 {
 	struct server *server = serve->of.server;
 	if (call->locks != 0 && serve_others_resume(serve)) {
-		server->locks.busy_slot = LOCK_COUNT;
+		server_forget_busy_slot(server);
 		return false;
 	}
 	if (!call_lock(server, call, client->parking >= PARK_URGENT))
@@ -46,11 +46,11 @@ serve_park(struct serve *serve, struct client *client)
 {
 	struct server *server = serve->of.server;
 	if (client->parking == PARK_NONE) {
-		client->parked_at_us = server->now_us;
+		client->parked_at_us = server_now_us(server);
 		client->urgent_tries = 0;
 	}
-	client->parked_slot = server->locks.busy_slot;
-	serve->parked_due_us = server->now_us + SERVE_RETRY_US;
+	client->parked_slot = server_busy_slot(server);
+	serve->parked_due_us = server_now_us(server) + SERVE_RETRY_US;
 	counter_add(&serve->counters.calls_parked, 1);
 	enqueue(serve, client);
 }
@@ -86,7 +86,7 @@ serve_retry_parked(struct serve *serve, uint64_t now_us)
 	bool all = server_is_busy(server) || serve->draining;
 	uint64_t sleep_us = SLEEP_MAX_US;
 	struct client *client;
-	server->locks.busy_slot = LOCK_COUNT;
+	server_forget_busy_slot(server);
 	serve->parked_due_us = UINT64_MAX;
 	for (uint32_t left = serve->parked_count;
 	     left > 0 && (client = TAILQ_FIRST(&serve->parked)) != NULL; left--) {
@@ -95,7 +95,7 @@ serve_retry_parked(struct serve *serve, uint64_t now_us)
 		bool killed = (client->session.flags & SESSION_CLOSE_NOW) != 0;
 		serve_unpark(serve, client);
 		if (all || killed || client->parked_slot == LOCK_COUNT ||
-		    keyspace_may_lock(server->keys, client->parked_slot, urgent)) {
+		    keyspace_may_lock(server_keys(server), client->parked_slot, urgent)) {
 			retry(serve, client, urgent);
 			continue;
 		}

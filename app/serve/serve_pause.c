@@ -5,8 +5,8 @@
  * later, on any lcore: the others hold their calls back meanwhile. As in Redis, a command that a
  * pause has stopped is dropped if its client disconnects.
  */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
+#include "app/server/blocked_client.h"
 #include "proto/base/compiler.h"
 
 #define TRANSFER_POLL_US 1000 /* another lcore does not wake us when its MIGRATE ends */
@@ -14,13 +14,13 @@
 static uint32_t
 own_bit(const struct serve *serve)
 {
-	return UINT32_C(1) << serve->of.server->member;
+	return UINT32_C(1) << server_member(serve->of.server);
 }
 
 ALWAYS_INLINE bool
 serve_others_resume(const struct serve *serve)
 {
-	uint32_t members = atomic_load_explicit(&serve->of.server->group->paused_members,
+	uint32_t members = atomic_load_explicit(&server_group(serve->of.server)->paused_members,
 						memory_order_relaxed);
 	return __builtin_expect(members != 0, false) && (members & own_bit(serve)) == 0 &&
 	       serve_pause_level(serve) == PAUSE_NONE;
@@ -33,12 +33,12 @@ serve_pause(struct serve *serve, struct remote_call *p)
 	enum pause_level level = serve_pause_level(serve);
 	p->paused = call_is_paused(&p->calls[0], level);
 	if (p->paused)
-		atomic_fetch_or(&server->group->paused_members, own_bit(serve));
+		atomic_fetch_or(&server_group(server)->paused_members, own_bit(serve));
 	else
-		serve->retry_at_us = server->now_us + TRANSFER_POLL_US;
+		serve->retry_at_us = server_now_us(server) + TRANSFER_POLL_US;
 	serve->paused_at = level > serve->paused_at ? level : serve->paused_at;
 	STAILQ_INSERT_TAIL(&serve->paused, p, link);
-	server->blocked++;
+	server_count_blocked(server, 1);
 	session_set_wait(&p->client->session, WAIT_PAUSE);
 }
 
@@ -50,7 +50,7 @@ note_end_of_pause(const struct serve *serve)
 	STAILQ_FOREACH(p, &serve->paused, link)
 	if (p->paused)
 		return;
-	atomic_fetch_and(&serve->of.server->group->paused_members, ~own_bit(serve));
+	atomic_fetch_and(&server_group(serve->of.server)->paused_members, ~own_bit(serve));
 }
 
 void
@@ -69,7 +69,7 @@ serve_drop_left(struct serve *serve)
 			STAILQ_INSERT_TAIL(&serve->paused, p, link);
 			continue;
 		}
-		serve->of.server->blocked--;
+		server_count_blocked(serve->of.server, -1);
 		serve_return_unanswered(serve, p);
 	}
 	note_end_of_pause(serve);
@@ -78,7 +78,7 @@ serve_drop_left(struct serve *serve)
 static uint32_t
 transfers_ended(const struct serve *serve)
 {
-	return atomic_load_explicit(&serve->of.server->group->transfers_ended,
+	return atomic_load_explicit(&server_group(serve->of.server)->transfers_ended,
 				    memory_order_relaxed);
 }
 
@@ -106,7 +106,7 @@ serve_resume(struct serve *serve, uint64_t now_us)
 	serve->retry_at_us = UINT64_MAX;
 	while ((p = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, link);
-		serve->of.server->blocked--;
+		server_count_blocked(serve->of.server, -1);
 		serve_start_again(serve, p);
 	}
 	note_end_of_pause(serve);
@@ -120,8 +120,8 @@ pause_ends_at(const struct serve *serve)
 	uint64_t at = UINT64_MAX;
 	if (serve_pause_level(serve) == PAUSE_NONE)
 		return 0; /* it has ended */
-	if (serve->of.server->now_us < serve->of.server->pause_until_us)
-		at = serve->of.server->pause_until_us;
+	if (server_now_us(serve->of.server) < server_paused_until_us(serve->of.server))
+		at = server_paused_until_us(serve->of.server);
 	if (serve->of.repl != NULL) {
 		uint64_t failover = atomic_load_explicit(
 			&serve->of.repl->node->facts->paused_until_us, memory_order_relaxed);
@@ -136,10 +136,10 @@ static uint64_t
 slots_next_at(const struct serve *serve)
 {
 	const struct server *server = serve->of.server;
-	if (!STAILQ_EMPTY(&server->blocked_clients.answered) || !STAILQ_EMPTY(&serve->acted))
+	if (blocked_clients_have_answers(server) || !STAILQ_EMPTY(&serve->acted))
 		return 0;
 	if (!STAILQ_EMPTY(&serve->leaving))
-		return server->now_us + SERVE_RETRY_US;
+		return server_now_us(server) + SERVE_RETRY_US;
 	return serve->parked_count > 0 ? serve->parked_due_us : UINT64_MAX;
 }
 
@@ -148,17 +148,17 @@ serve_next_at(const struct serve *serve)
 {
 	const struct remote_call *p;
 	/* No mail tells how a save or a shutdown ends. */
-	bool polls =
-		!STAILQ_EMPTY(&serve->saving) ||
-		atomic_load_explicit(&serve->of.server->group->shutting_down, memory_order_relaxed);
-	uint64_t at = polls ? serve->of.server->now_us + SERVE_POLL_US : UINT64_MAX;
+	bool polls = !STAILQ_EMPTY(&serve->saving) ||
+		     atomic_load_explicit(&server_group(serve->of.server)->shutting_down,
+					  memory_order_relaxed);
+	uint64_t at = polls ? server_now_us(serve->of.server) + SERVE_POLL_US : UINT64_MAX;
 	STAILQ_FOREACH(p, &serve->waiting, link)
 	at = p->wait_until_us < at ? p->wait_until_us : at;
 	if (serve->paused_at != PAUSE_NONE && !STAILQ_EMPTY(&serve->paused)) {
 		uint64_t ends = pause_ends_at(serve);
 		at = ends < at ? ends : at;
 	}
-	if (serve->of.server->config.client_output_soft != 0 && serve->limits_at_us < at)
+	if (server_config(serve->of.server)->client_output_soft != 0 && serve->limits_at_us < at)
 		at = serve->limits_at_us;
 	uint64_t corks = serve_cork_next_at(serve);
 	at = corks < at ? corks : at;

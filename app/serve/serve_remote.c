@@ -7,7 +7,7 @@
 
 #include <stddef.h>
 
-#include "app/cmd/command.h"
+#include "app/server/blocked_client.h"
 #include "app/server/transaction.h"
 
 /* ---- mail ---- */
@@ -143,14 +143,6 @@ free_config(struct serve *serve, struct config *config)
 	serve->of.allocator->release(serve->of.allocator, config, sizeof(*config));
 }
 
-/* Returns whether a command is half done, here or on the lcore for which this one stands still.
- * That is so during a long script. */
-static bool
-is_inside_command(const struct server *server)
-{
-	return server->in_script || server->group->actor != NULL;
-}
-
 /* Takes over what commands have changed in the session's copy. */
 static void
 session_merge(struct session *session, const struct session *travelled)
@@ -195,7 +187,7 @@ write_replies(struct serve *serve, struct remote_call *p)
 static void
 note_calls_of_control(const struct serve *serve, const struct remote_call *p)
 {
-	uint64_t ticks = serve->of.server->hooks.ticks() - p->sent_ticks;
+	uint64_t ticks = server_hooks(serve->of.server)->ticks() - p->sent_ticks;
 	for (uint32_t i = 0; i < p->count; i++)
 		server_note_call(serve->of.server, &p->calls[i],
 				 p->failed >> i & 1 ? p->writer.error : NULL, ticks);
@@ -209,7 +201,7 @@ cork_calls(struct serve *serve, const struct remote_call *p)
 	struct client *client = p->client;
 	if (!serve->corks)
 		return;
-	if (client->cork >= CORK_WAITS && !is_inside_command(serve->of.server))
+	if (client->cork >= CORK_WAITS && !server_is_inside_command(serve->of.server))
 		repl_flush(serve->of.repl);
 	for (uint32_t i = 0; i < p->count; i++)
 		serve_cork(serve, client, &p->calls[i]);
@@ -233,7 +225,8 @@ resume_client(struct serve *serve, struct client *client, bool answered)
 		serve_mark_end(serve, client, CLIENT_END_QUIT);
 	else if (!answered)
 		serve_mark_end(serve, client, CLIENT_END_PEER);
-	else if (is_inside_command(serve->of.server)) /* serve_while_busy() goes on with it */
+	/* serve_while_busy() goes on with it */
+	else if (server_is_inside_command(serve->of.server))
 		serve_put_off(client);
 	else
 		serve_pump(serve, client);

@@ -1,6 +1,5 @@
 /* app/serve/serve_wait.c - clients that wait for replicas (WAIT), for the disk (SAVE, SHUTDOWN)
  * or for the control lcore (CONFIG SET): each is looked at once a turn. */
-#include "app/cmd/command.h"
 #include "app/serve/serve_internal.h"
 #include "app/server/blocked_client.h"
 #include "proto/base/number.h"
@@ -28,7 +27,7 @@ serve_begin_wait(struct serve *serve, struct remote_call *p)
 {
 	struct repl_lcore *repl = serve->of.repl;
 	const struct span *argv = p->calls[0].argv;
-	uint64_t now_us = serve->of.server->now_us;
+	uint64_t now_us = server_now_us(serve->of.server);
 	int64_t timeout_ms;
 	repl_flush(repl);
 	p->wait_offset = p->client->session.commands > 0 ? stream_end(&repl->node->stream) : 0;
@@ -40,7 +39,7 @@ serve_begin_wait(struct serve *serve, struct remote_call *p)
 					   ? UINT64_MAX
 					   : now_us + (uint64_t)timeout_ms * 1000;
 	session_set_wait(&p->client->session, WAIT_REPLICAS);
-	serve->of.server->blocked++;
+	server_count_blocked(serve->of.server, 1);
 	STAILQ_INSERT_TAIL(&serve->waiting, p, link);
 	if ((int64_t)repl_acked(repl->node, p->wait_offset) < p->wait_count)
 		repl_ask_acks(repl);
@@ -83,8 +82,8 @@ static void
 end_wait(struct serve *serve, struct remote_call *p)
 {
 	const char *error = wait_error(serve, p);
-	serve->of.server->blocked--;
-	serve->of.server->wait_offset = p->wait_offset;
+	server_count_blocked(serve->of.server, -1);
+	serve->of.repl->wait_offset = p->wait_offset;
 	if (p->unanswered) {
 		serve_return_unanswered(serve, p);
 		return;
@@ -127,13 +126,13 @@ serve_answer_waits(struct serve *serve, uint64_t now_us)
 bool
 serve_await_save(struct serve *serve, struct remote_call *p)
 {
-	const struct persist_lcore *l = serve->of.server->hooks.persistence;
+	const struct persist_lcore *l = server_hooks(serve->of.server)->persistence;
 	enum session_wait wait = p->client->session.wait;
 	if (wait != WAIT_SAVE && wait != WAIT_SHUTDOWN)
 		return false;
 	p->wait_offset =
 		wait == WAIT_SAVE ? rdb_file_awaited(&l->node->file) : l->node->shutdown.asked;
-	serve->of.server->blocked += wait == WAIT_SHUTDOWN;
+	server_count_blocked(serve->of.server, wait == WAIT_SHUTDOWN);
 	STAILQ_INSERT_TAIL(&serve->saving, p, link);
 	return true;
 }
@@ -141,9 +140,9 @@ serve_await_save(struct serve *serve, struct remote_call *p)
 bool
 serve_await_config(struct serve *serve, struct remote_call *p, uint64_t version)
 {
-	if (serve->of.server->config.version == version || serve->of.repl == NULL)
+	if (server_config(serve->of.server)->version == version || serve->of.repl == NULL)
 		return false;
-	p->wait_offset = serve->of.server->config.version;
+	p->wait_offset = server_config(serve->of.server)->version;
 	STAILQ_INSERT_TAIL(&serve->saving, p, link);
 	return true;
 }
@@ -164,7 +163,7 @@ reply_outcome(const struct persist *persist, bool saves, struct resp_writer *w)
 static bool
 answer_save(const struct serve *serve, struct remote_call *p)
 {
-	const struct persist_lcore *l = serve->of.server->hooks.persistence;
+	const struct persist_lcore *l = server_hooks(serve->of.server)->persistence;
 	const struct persist *persist = l->node;
 	if (p->client->session.wait == WAIT_BARRIER) /* CONFIG SET has its reply already */
 		return config_is_applied(serve, p) || serve->draining;
@@ -173,7 +172,7 @@ answer_save(const struct serve *serve, struct remote_call *p)
 		     atomic_load(saves ? &persist->file.ended : &persist->shutdown.given_up);
 	if (!known && !serve->draining)
 		return false;
-	serve->of.server->blocked -= !saves;
+	server_count_blocked(serve->of.server, -!saves);
 	remote_call_open(p, serve->of.self, serve->of.allocator);
 	known &= !is_silent(p);
 	if (known && (p->calls[0].command->flags & COMMAND_WRITE))

@@ -425,3 +425,9 @@ blocked_clients_end_all(struct server *server, enum unblock_reason reason)
 		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
 			blocked_client_end(server, t, reason);
 }
+
+bool
+blocked_clients_have_answers(const struct server *server)
+{
+	return !STAILQ_EMPTY(&server->blocked_clients.answered);
+}

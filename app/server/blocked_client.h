@@ -155,3 +155,5 @@ struct blocked_client *blocked_clients_answered(struct server *server);
 /* Takes an answered client out of the queues of its keys. Call it at home, and again later if it
  * returns false because a slot is busy. */
 bool blocked_client_leave(struct blocked_client *blocked_client);
+/* Returns whether blocked_clients_answered() would return a client. */
+bool blocked_clients_have_answers(const struct server *server);

@@ -204,3 +204,15 @@ server_unlock(struct server *server)
 		memory_settle(server);
 	keyspace_unlock(server->keys, 0);
 }
+
+uint32_t
+server_busy_slot(const struct server *server)
+{
+	return server->locks.busy_slot;
+}
+
+void
+server_forget_busy_slot(struct server *server)
+{
+	server->locks.busy_slot = LOCK_COUNT;
+}

@@ -32,13 +32,16 @@ struct locks {
 };
 
 /* Locks the slots of an identified call. urgent: it has waited for long (L3). Returns false, with
- * no lock held, if one is busy; locks.busy_slot then says which. */
+ * no lock held, if one is busy; server_busy_slot() then says which. */
 bool call_lock(struct server *server, const struct call *call, bool urgent);
 /* Adds the call's locks to those that are held, and releases none. Returns false if one is busy. */
 bool call_lock_also(struct server *server, const struct call *call);
 /* Gets the locks for a command of the running script, and waits for them if the script holds
  * LOCK_ANY_KEY (L9). Returns false if it does not, and lacks one of them. */
 bool call_lock_in_script(struct server *server, const struct call *call);
+/* Returns the lock that was last found busy in this turn, or LOCK_COUNT. */
+uint32_t server_busy_slot(const struct server *server);
+void server_forget_busy_slot(struct server *server);
 /* Locks a slot for work that is not a call. Returns false if it is busy. */
 bool server_lock(struct server *server, uint32_t slot);
 /* Returns a number that rises with each write that is fed, and each message that is sent. */

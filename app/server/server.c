@@ -1,4 +1,4 @@
-/* app/server/server.c - creates and destroys a server, and gives access to its parts. */
+/* app/server/server.c - creates, configures and destroys a server. */
 #include "app/server/server.h"
 
 #include <string.h>
@@ -172,30 +172,6 @@ ALWAYS_INLINE void
 server_thaw_time(struct server *server)
 {
 	server->unix_ms = server->wall_ms;
-}
-
-struct config *
-server_config(struct server *server)
-{
-	return &server->config;
-}
-
-struct server_counters *
-server_counters(struct server *server)
-{
-	return &server->counters;
-}
-
-struct buffer_sizes *
-server_largest(struct server *server)
-{
-	return &server->largest;
-}
-
-struct session_list *
-server_sessions(struct server *server)
-{
-	return &server->sessions;
 }
 
 uint32_t

@@ -20,6 +20,7 @@
 #include "app/config/config.h"
 #include "app/server/command_set.h"
 #include "app/server/hooks.h"
+#include "app/server/parts.h"
 #include "app/server/session.h"
 #include "app/store/budget.h"
 #include "app/store/keyspace.h"
@@ -173,11 +174,6 @@ void server_destroy(struct server *server);
 void server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us);
 /* Keys do not expire during a script. Call this before commands that may have come during one. */
 void server_thaw_time(struct server *server);
-struct config *server_config(struct server *server);
-struct server_counters *server_counters(struct server *server);
-/* Returns the peak sizes of clients' buffers, which the connection layer keeps up to date. */
-struct buffer_sizes *server_largest(struct server *server);
-struct session_list *server_sessions(struct server *server);
 uint32_t server_take_wants(struct server *server); /* enum server_want, cleared by the call */
 
 /* Fills in a call whose session, argv and argc (> 0) are set, and starts its prefetch. */

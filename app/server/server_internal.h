@@ -69,7 +69,6 @@ struct server {
 	 * is 0, so that no key expires. */
 	uint64_t wall_ms;
 	uint32_t wants;            /* enum server_want */
-	uint64_t wait_offset;      /* the stream offset of the WAIT that is being answered */
 	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
 	bool active_expire;
 	bool expiring;       /* active expiry is running */
@@ -131,22 +130,12 @@ void server_stop_others(struct server *server);
 void server_retry_soon(struct server *server);
 /* Recomputes the settings that are derived from directives. */
 void server_config_changed(struct server *server);
-bool server_is_replica(const struct server *server);
 /* Brings counters.traffic up to date. Call it on the server's lcore or inside a barrier. */
 void server_count_traffic(struct server *server);
-uint64_t server_ticks(const struct server *server); /* 0: there is no such clock */
 /* Returns the current time, not that of the turn's start, because a script may poll it. */
 uint64_t server_wall_us(const struct server *server);
-/* Returns the bits of enum slot_mode, in cluster mode and outside it. */
-uint32_t group_mode(const struct server_group *group);
 /* Counts an error reply under its code, the first word of text. */
 void server_count_error(struct server *server, const char *text);
-/*
- * Counts a call that ran outside any server and whose reply came after so many ticks. error begins
- * with its code, or is NULL.
- */
-void server_note_call(struct server *server, const struct call *call, const char *error,
-		      uint64_t ticks);
 /* Counts the failure of a command that ran earlier, as if it had failed at once. text begins with
  * the error's code. */
 void server_note_failure(struct server *server, const char *command, const char *text);

@@ -13,8 +13,7 @@ session_open(struct server *server, struct session *session, const char *address
 	     const char *local_address, uint64_t now_ms)
 {
 	memset(session, 0, sizeof(*session));
-	session->id = server->next_session_id;
-	server->next_session_id += server->group->count;
+	session->id = server_new_session_id(server);
 	session->created_ms = session->active_ms = now_ms;
 	session->protocol = 2;
 	if (admission_of(&server->config) != ADMISSION_ALL)

@@ -17,7 +17,7 @@
  */
 #pragma once
 #include "app/server/handler.h"
-#include "app/server/server_internal.h"
+#include "app/server/server.h"
 
 struct queued_call {
 	struct queued_call *next;

@@ -6,10 +6,10 @@
  */
 #include <stdio.h>
 
-#include "app/cmd/command.h"
 #include "app/repl/primary/psync.h"
 #include "app/repl/primary/replicas_internal.h"
 #include "app/repl/repl_role.h"
+#include "app/server/handler.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
@@ -80,7 +80,7 @@ void
 replica_end(struct repl_lcore *l, struct replica *r)
 {
 	r->client->session.flags |= SESSION_CLOSE_NOW;
-	l->server->wants |= SERVER_WANT_SWEEP;
+	server_add_wants(l->server, SERVER_WANT_SWEEP);
 	need_stream(l, r, STREAM_NEEDS_NOTHING);
 	set_state(r, REPLICA_FREE);
 }
@@ -230,7 +230,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 		r->id = (struct span){(const uint8_t *)r->id_text, REPL_ID_LEN};
 	}
 	r->moved_at_us = l->now_us;
-	r->asked_at_us = l->server->now_us;
+	r->asked_at_us = server_now_us(l->server);
 	session_replicates(l->server, &client->session);
 	conn_set_replicates(client->conn);
 	entry_publish(r);
@@ -304,7 +304,8 @@ begin_partial(struct repl_lcore *l, struct replica *r)
 	atomic_fetch_add(&l->node->partial_syncs, 1);
 	r->heard = true;
 	atomic_store_explicit(&r->entry->acked, r->sent, memory_order_relaxed);
-	atomic_store_explicit(&r->entry->acked_at_us, l->server->now_us, memory_order_relaxed);
+	atomic_store_explicit(&r->entry->acked_at_us, server_now_us(l->server),
+			      memory_order_relaxed);
 	set_state(r, REPLICA_ONLINE);
 	if (!replica_send(r, line, len))
 		replica_cut_off(l, r, CUT_NO_ROOM);
@@ -318,7 +319,7 @@ static bool
 has_gathered(const struct repl_lcore *l, const struct replica *r)
 {
 	const struct config *config = server_config(l->server);
-	uint64_t waited_us = elapsed(r->asked_at_us, l->server->now_us);
+	uint64_t waited_us = elapsed(r->asked_at_us, server_now_us(l->server));
 	uint32_t delay_s = config->repl_diskless_sync_delay_s, waiting = 0;
 	for (unsigned i = 0; config->repl_diskless_sync_max_replicas > 0 && i < REPL_REPLICAS_MAX;
 	     i++)
@@ -463,7 +464,8 @@ replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset)
 	if (r == NULL)
 		return;
 	r->heard = true;
-	atomic_store_explicit(&r->entry->acked_at_us, l->server->now_us, memory_order_relaxed);
+	atomic_store_explicit(&r->entry->acked_at_us, server_now_us(l->server),
+			      memory_order_relaxed);
 	if (state_of(r) == REPLICA_LOADING)
 		set_state(r, REPLICA_ONLINE);
 	else

@@ -7,7 +7,6 @@
  * time. Replicas of one lcore that wait when it begins share it, if they are to get the same bytes;
  * those that ask later wait for the next one.
  */
-#include "app/cmd/command.h"
 #include "app/repl/primary/replicas_internal.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
@@ -33,7 +32,7 @@ begin_payload(struct repl_lcore *l, struct replica *r, uint64_t offset, struct s
 	len = add(line, len, "\r\n", 2);
 	bool sent = r->plain || replica_send(r, line, len);
 	for (unsigned i = 0; i < REPL_ID_LEN; i++)
-		r->mark[i] = "0123456789abcdef"[prng_below(&l->server->prng, 16)];
+		r->mark[i] = "0123456789abcdef"[prng_below(server_prng(l->server), 16)];
 	if (r->capa_eof)
 		sent = sent && replica_send(r, "$EOF:", 5) &&
 		       replica_send(r, r->mark, REPL_ID_LEN) && replica_send(r, "\r\n", 2) &&
@@ -196,7 +195,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	    !repl_writes_paused(l)) /* shutdown.h L2 */
 		repl_feed_select(l);
 	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
-		  l->server->hooks.process_id);
+		  server_hooks(l->server)->process_id);
 	snapshot_begin(l->persist, &to_replicas, l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX,
 		       first->reader);
 }

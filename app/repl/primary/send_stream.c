@@ -1,6 +1,5 @@
 /* app/repl/primary/send_stream.c - sends the stream to a replica as fast as its connection takes
  * it. */
-#include "app/cmd/command.h"
 #include "app/repl/primary/replicas_internal.h"
 
 #define SEND_AHEAD (1u << 20) /* unacknowledged TCP bytes of one replica's stream */

@@ -2,8 +2,8 @@
  * one. */
 #include "app/repl/primary/shutdown_wait.h"
 
-#include "app/cmd/command.h"
 #include "app/repl/repl.h"
+#include "app/server/feed.h"
 
 #define HANDOVER_US 100000 /* how long replicas have to acknowledge SHUTDOWN FAILOVER */
 
@@ -21,7 +21,7 @@ shutdown_wait_begin(void *repl_lcore)
 	struct repl *repl = first->node;
 	repl_flush_all(repl);
 	repl->shutdown_wait = (struct shutdown_wait){.offset = stream_end(&repl->stream)};
-	if (must_wait(repl, first->server->now_us)) {
+	if (must_wait(repl, server_now_us(first->server))) {
 		notes_add(first->notes, NOTE_NOTICE, "Waiting for replicas before shutting down.");
 		repl_ask_acks(first);
 	}
@@ -56,7 +56,7 @@ shutdown_wait_act(struct repl_lcore *l)
 	feed_command(l->server, ask, sizeof(ask) / sizeof(ask[0]));
 	repl_flush(l);
 	wait->offset = stream_end(&repl->stream);
-	repl->persist->shutdown.until_us = l->server->now_us + HANDOVER_US;
+	repl->persist->shutdown.until_us = server_now_us(l->server) + HANDOVER_US;
 	feed_command(l->server, (struct span[]){SPAN("REPLCONF"), SPAN("GETACK"), SPAN("*")}, 3);
 	repl_flush(l);
 	notes_add(l->notes, NOTE_NOTICE, "Perform auto failover to replica %s on shutdown.", id);

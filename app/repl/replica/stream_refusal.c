@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
+#include "app/server/server.h"
 #include "proto/base/shared_words.h"
 
 /* Returns true for errors that a key's value or absence causes in any version of Redis. */

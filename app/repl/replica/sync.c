@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/env/resolver.h"
 #include "app/store/slot_table.h"
 #include "proto/base/address.h"
@@ -452,8 +451,7 @@ sync_introduce(struct repl_lcore *l)
 	struct server *server = l->server;
 	struct session *session = &l->sync->burst.session;
 	char ip[ADDRESS_TEXT_MAX];
-	session->id = server->next_session_id;
-	server->next_session_id += l->node->group->count;
+	session->id = server_new_session_id(server);
 	l->sync->streams_since_us = l->now_us;
 	session->created_ms = session->active_ms = l->now_us / 1000;
 	snprintf(session->local_address, sizeof(session->local_address), "%s:%u",
@@ -475,7 +473,8 @@ continue_history(struct repl_lcore *l, struct span id)
 		repl->second_offset = stream_end(&repl->stream) + 1;
 		memcpy(repl->id, id.at, REPL_ID_LEN);
 		for (unsigned i = 0; i < repl->lcores; i++)
-			repl_drop_replicas(repl->group->members[i]->hooks.replication, CUT_HISTORY);
+			repl_drop_replicas(server_hooks(repl->group->members[i])->replication,
+					   CUT_HISTORY);
 	}
 	sync_set_state(s, SYNC_STREAMING);
 	sync_introduce(l);

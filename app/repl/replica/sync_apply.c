@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
+#include "app/server/blocked_client.h"
+#include "app/server/handler.h"
+#include "app/server/locks.h"
 #include "proto/base/number.h"
 
 #define APPLY_US  40 /* a turn begins no more commands after this time */
@@ -88,8 +90,8 @@ run_cluster(struct repl_lcore *l, struct call *call)
 	uint8_t reply[RESP_ROOM_MAX];
 	struct resp_writer w = {
 		.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere, .protocol = 2};
-	if (l->server->hooks.replicate != NULL)
-		l->server->hooks.replicate(l, call, &w);
+	if (server_hooks(l->server)->replicate != NULL)
+		server_hooks(l->server)->replicate(l, call, &w);
 	if (w.errors == 0)
 		return SYNC_END_NONE;
 	return note_failure(l, call,
@@ -160,7 +162,7 @@ lock_next(struct server *server, struct burst *b)
 	} else {
 		b->needs_barrier = needs_barrier(b, b->next);
 		locked = !b->needs_barrier && (b->places[b->next].kind != BURST_RUNS ||
-					       !keyspace_needs_locks(server->keys) ||
+					       !keyspace_needs_locks(server_keys(server)) ||
 					       call_lock(server, &b->calls[b->next], true));
 	}
 	b->tries = locked ? 0 : b->tries + 1;
@@ -189,8 +191,8 @@ run_group(struct repl_lcore *l, bool *stalled)
 	call_prefetch(l->server, b->calls + b->next, end - b->next);
 	for (; b->next < end; b->next++) {
 		size_t size = b->places[b->next].size;
-		*stalled =
-			!l->server->acting && !is_inside_transaction(b) && !lock_next(l->server, b);
+		*stalled = !server_is_actor(l->server) && !is_inside_transaction(b) &&
+			   !lock_next(l->server, b);
 		if (*stalled || (reason = run_next(l)) != SYNC_END_NONE)
 			break;
 		s->from += size;
@@ -208,13 +210,13 @@ sync_apply(struct repl_lcore *l)
 	struct sync *s = l->sync;
 	struct burst *b = &s->burst;
 	size_t begin = s->from;
-	uint64_t start = server_ticks(server), most = APPLY_US * server->hooks.ticks_per_us;
-	uint64_t unix_ms = server->unix_ms;
+	uint64_t start = server_ticks(server), most = APPLY_US * server_hooks(server)->ticks_per_us;
+	uint64_t unix_ms = server_unix_ms(server);
 	enum sync_end reason = SYNC_END_NONE;
 	bool more, stalled = false;
 	s->applied = stream_end(&l->node->stream);
 	b->needs_barrier = false;
-	server->unix_ms = 0; /* a key expires when the primary says so */
+	server_set_expiry_clock(server, 0); /* a key expires when the primary says so */
 	do {
 		if (!burst_waits(b) && is_inside_transaction(b))
 			s->broken = sync_burst_parse(l);
@@ -223,7 +225,7 @@ sync_apply(struct repl_lcore *l)
 		       (burst_waits(b) && !stalled && server_ticks(server) - start <= most);
 	} while (reason == SYNC_END_NONE && more);
 	server_unlock(server);
-	server->unix_ms = unix_ms;
+	server_set_expiry_clock(server, unix_ms);
 	/* P1: our own stream gets the primary's bytes (Redis:
 	 * replicationFeedStreamFromMasterStream()). This holds also if the link ends now: what was
 	 * applied must not come again. */

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "app/cmd/command.h"
 #include "app/repl/replica/sync_state.h"
+#include "app/server/handler.h"
 #include "proto/base/address.h"
 
 static const struct resp_limits limits = {.bulk_max = RDB_STRING_MAX_DEFAULT};

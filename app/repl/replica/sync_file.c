@@ -22,7 +22,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/cmd/command.h"
 #include "app/env/log.h"
 
 #define FILE_PREFIX    "temp-sync-"

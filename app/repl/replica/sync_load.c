@@ -10,7 +10,6 @@
 
 #include <string.h>
 
-#include "app/cmd/command.h"
 #include "app/ipc/barrier.h"
 #include "app/ipc/cluster_words.h"
 #include "app/store/slot_table.h"
@@ -113,7 +112,7 @@ begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 		memcpy(s->mark, announced->id.at, REPL_ID_LEN);
 	s->payload_size = announced->number;
 	const char *way = server_config(l->server)->repl_diskless_load;
-	bool has_keys = keyspace_count(l->server->keys) > 0;
+	bool has_keys = keyspace_count(server_keys(l->server)) > 0;
 	bool swaps = strcmp(way, "swapdb") == 0;
 	s->on_disk = strcmp(way, "disabled") == 0 || (has_keys && strcmp(way, "on-empty-db") == 0);
 	bool keeps_old = (s->on_disk || swaps) && (has_keys || dataset_is_whole(&l->node->dataset));
@@ -205,7 +204,7 @@ finish_loading(struct repl_lcore *l)
 	repl_show_dataset(repl);
 	repl->link_error = NULL;
 	for (unsigned i = 0; i < repl->lcores; i++)
-		repl_drop_replicas(repl->group->members[i]->hooks.replication, CUT_HISTORY);
+		repl_drop_replicas(server_hooks(repl->group->members[i])->replication, CUT_HISTORY);
 	s->ack_again_until_us = l->now_us + REPL_ACK_US;
 	sync_acknowledge(l, s->offset); /* a diskless primary waits for it (RULES.md C1) */
 }
@@ -218,7 +217,7 @@ take_keys(struct repl_lcore *l, struct span *in)
 	 * both. */
 	unsigned release = rdb_keys_expected(&s->keys, in->len) + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
-		keyspace_release_some(l->node->group->members[i]->keys, release);
+		keyspace_release_some(server_keys(l->node->group->members[i]), release);
 	return sync_load_reason(rdb_load_read(l->persist, &s->keys, in));
 }
 
