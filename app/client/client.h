@@ -40,7 +40,7 @@ enum client_end {
 	CLIENT_END_COUNT,
 };
 
-/* These say whether a client's replies wait for the replication stream (serve_cork.c). */
+/* These say whether a client's replies wait for the replication stream (cork.c). */
 enum client_cork {
 	CORK_NONE,
 	CORK_TURN,  /* until the end of this turn, which shows whether they have to wait */
@@ -48,7 +48,7 @@ enum client_cork {
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
-/* These say whether a client's next command has found a slot busy (serve_park.c). */
+/* These say whether a client's next command has found a slot busy (park.c). */
 enum client_parking {
 	PARK_NONE,
 	PARK_WAITS,   /* it is linked in serve->parked, and nothing is parsed */

@@ -1,5 +1,5 @@
 ipc_lib = static_library('ipc',
-  files('barrier.c', 'cluster_words.c', 'mail.c', 'notes.c', 'part.c', 'relax.c'),
+  files('barrier.c', 'cluster_words.c', 'mail.c', 'messages.c', 'notes.c', 'part.c', 'relax.c'),
   include_directories: root,
   dependencies: [dpdk, proto_dep, store_dep, env_dep],
   c_args: dpdk_args + whole)

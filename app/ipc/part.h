@@ -11,6 +11,8 @@
 #include "app/store/allocator.h"
 #include "proto/base/span.h"
 
+#define REMOTE_PART ((size_t)16 * 1024) /* the usual size */
+
 struct remote_part {
 	struct remote_part *next;
 	struct span bytes;

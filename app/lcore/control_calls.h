@@ -25,10 +25,10 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/client/messages.h"
-#include "app/client/remote_call.h"
 #include "app/control/cluster_node.h"
 #include "app/ipc/mail.h"
+#include "app/ipc/messages.h"
+#include "app/serve/waiter.h"
 #include "app/store/allocator.h"
 
 #define CONTROL_UNSENT_MAX (16u * SLOT_COUNT) /* J4; they take 12 MB */

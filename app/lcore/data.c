@@ -87,7 +87,7 @@ send_frames(struct data_lcore *d, struct rte_mbuf **frames, uint16_t n, uint64_t
 		counter_add(&d->counters.tx_cycles, rte_rdtsc() - before);
 }
 
-/* Sends the replication stream first: replies to writes may leave only after it (serve_cork.c). */
+/* Sends the replication stream first: replies to writes may leave only after it (cork.c). */
 static unsigned
 transmit_stream(struct data_lcore *d, uint64_t now_us)
 {

@@ -16,9 +16,9 @@
 #pragma once
 #include <stdbool.h>
 
-#include "app/client/remote_call.h"
 #include "app/control/config_file.h"
 #include "app/ipc/mail.h"
+#include "app/serve/waiter.h"
 
 struct rewrite {
 	struct disk *disk; /* NULL: the node has no file */

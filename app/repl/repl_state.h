@@ -63,7 +63,7 @@ struct repl {
 	_Atomic uint32_t replicas_taken;   /* replicas so far */
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
 	_Atomic uint32_t senders;          /* lcores that send to replicas: a bit for each */
-	/* Lcores with replies that wait for the stream to be sent (serve_cork.c): a bit for
+	/* Lcores with replies that wait for the stream to be sent (cork.c): a bit for
 	 * each. */
 	_Atomic uint32_t corked;
 	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;

@@ -10,8 +10,8 @@
 
 #include <string.h>
 
-#include "app/client/places.h"
 #include "app/cmd/clients/session_text.h"
+#include "app/serve/places.h"
 #include "app/server/locks.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"

@@ -4,8 +4,8 @@
  *         most commands           a group of <= CALL_GROUP_MAX calls, across connections:
  *                                 call_prefetch() for all, then call_lock() and call_execute() for
  *                                 each, in order
- *         its slot is busy        the client is parked, and parsed again later (serve_park.c)
- *         it may have to wait     a remote call (serve_apart.c): for a key, the barrier, a pause,
+ *         its slot is busy        the client is parked, and parsed again later (park.c)
+ *         it may have to wait     a remote call (route.c): for a key, the barrier, a pause,
  *                                 replicas, the control lcore, or a gather
  *
  * R1  A connection's commands run in the order they came, and its replies leave in that order.
@@ -20,14 +20,14 @@
 #include <stdint.h>
 
 #include "app/client/client.h"
-#include "app/client/messages.h"
-#include "app/client/remote_call.h"
 #include "app/ipc/barrier.h"
 #include "app/ipc/mail.h"
+#include "app/ipc/messages.h"
 #include "app/ipc/notes.h"
 #include "app/net/stack.h"
 #include "app/repl/repl.h"
 #include "app/serve/migrate.h"
+#include "app/serve/waiter.h"
 #include "app/server/server.h"
 #include "proto/base/counter.h"
 
@@ -137,7 +137,7 @@ void serve_acted(struct serve *serve, uint64_t now_us);
 /* Flushes the messages that were written for our subscribers, and mails those for other lcores.
  * Call it last before stack_output(). */
 void serve_flush_listeners(struct serve *serve, uint64_t now_us);
-/* Finds out whether replies have a replica to wait for (serve_cork.c), and resumes the clients
+/* Finds out whether replies have a replica to wait for (cork.c), and resumes the clients
  * whose wait is over. Call it before a turn's frames. Returns the number of those clients. */
 unsigned serve_begin_corks(struct serve *serve);
 /* Releases the replies whose writes have left for a replica. Call it after the stream was sent.

@@ -32,7 +32,7 @@ void serve_put_off(struct client *client);
  * serve_pump(). */
 void serve_end_half_closed(struct serve *serve, struct client *client);
 
-/* serve_apart.c. Runs the call of p on this lcore, which holds its locks. Returns false if it has
+/* route.c. Runs the call of p on this lcore, which holds its locks. Returns false if it has
  * blocked on a key; then it is answered later. */
 bool serve_remote_call(struct serve *serve, struct remote_call *p);
 /* Takes a command out of the client's input as a remote call, and starts that. Nothing of the
@@ -44,7 +44,7 @@ void serve_start_again(struct serve *serve, struct remote_call *p);
 /* Records that the remote call's client has left (remote_call.h Q3). */
 void serve_leave(struct serve *serve, struct remote_call *p);
 
-/* serve_remote.c. Mails a remote call to p->to, now or when there is room (R3). */
+/* deliver.c. Mails a remote call to p->to, now or when there is room (R3). */
 void serve_post(struct serve *serve, struct remote_call *p);
 /* Sends a remote call on to a lcore, after all that its commands have done here. */
 void serve_pass_on(struct serve *serve, struct remote_call *p, unsigned to);
@@ -62,7 +62,7 @@ void serve_part_done(void *serve, void *part);
 /* Does the same for all parts of a list that will not be sent. */
 void serve_drop_parts(struct serve *serve, struct remote_parts *parts);
 
-/* serve_park.c. Takes the locks of a client's call. Returns false if the call cannot run now; then
+/* park.c. Takes the locks of a client's call. Returns false if the call cannot run now; then
  * the caller either refuses it as BUSY, or parks its client. */
 bool serve_lock(struct serve *serve, struct client *client, const struct call *call);
 void serve_park(struct serve *serve, struct client *client);
@@ -71,7 +71,7 @@ void serve_unpark(struct serve *serve, struct client *client);
 /* Lets the parked clients whose slots are free try again. Call it once a turn. */
 void serve_retry_parked(struct serve *serve, uint64_t now_us);
 
-/* serve_gather.c. Starts a call of ROUTE_GATHER, at home. Returns false without memory. */
+/* gather.c. Starts a call of ROUTE_GATHER, at home. Returns false without memory. */
 bool serve_begin_gather(struct serve *serve, struct remote_call *p);
 /* Adds this lcore's share to the call, and sends it on. */
 void serve_gather(struct serve *serve, struct remote_call *p);
@@ -79,7 +79,7 @@ void serve_gather(struct serve *serve, struct remote_call *p);
 void serve_drop_gathered(struct serve *serve, struct remote_call *p);
 void serve_end_gather(struct serve *serve, struct remote_call *p); /* at home */
 
-/* serve_wait.c. All writes of the client lie below the stream's current end, so WAIT waits for that
+/* wait.c. All writes of the client lie below the stream's current end, so WAIT waits for that
  * offset. A client that has sent no command before waits for offset 0, as in Redis. Wrong arguments
  * are answered at once, by the handler. */
 void serve_begin_wait(struct serve *serve, struct remote_call *p);
@@ -95,7 +95,7 @@ void serve_answer_saves(struct serve *serve);
 /* serve.c. Creates the client of a new connection, or refuses it. */
 void serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 
-/* serve_busy.c. Refuses the calls that wait for the barrier while a long script keeps it. Call it
+/* busy.c. Refuses the calls that wait for the barrier while a long script keeps it. Call it
  * once a turn. */
 void serve_refuse_acting(struct serve *serve);
 /* Mails a WATCH to the lcore whose BUSY script holds its slot, and returns whether it did. That
@@ -105,14 +105,14 @@ void serve_run_lent(struct serve *serve, struct remote_call *p);
 /* Answers a remote call with -BUSY if that is due, and returns whether it did. */
 bool serve_refuse_as_busy(struct serve *serve, struct remote_call *p);
 
-/* serve_pause.c. Lets a call wait for the end of a pause, or of a MIGRATE of its keys. */
+/* pause.c. Lets a call wait for the end of a pause, or of a MIGRATE of its keys. */
 void serve_pause(struct serve *serve, struct remote_call *p);
 /* Ends paused calls whose clients have left. Call it once a turn. */
 void serve_drop_left(struct serve *serve);
 /* Returns whether a pause is over, and another lcore has yet to run the calls that it stopped. */
 bool serve_others_resume(const struct serve *serve);
 
-/* serve_cork.c. Makes the client's replies wait for the stream if the call may write. Call it
+/* cork.c. Makes the client's replies wait for the stream if the call may write. Call it
  * before the call runs, or before its reply from another lcore is queued. */
 void serve_cork(struct serve *serve, struct client *client, const struct call *call);
 /* Returns whether the client's next commands have to wait for another turn. */

@@ -1,6 +1,6 @@
-/* tests/stress/places.c - lcores that accept clients at the same time (app/client/places.h): there
+/* tests/stress/places.c - lcores that accept clients at the same time (app/serve/places.h): there
  * are never more than maxclients, and every place that is given back can be used again. */
-#include "app/client/places.h"
+#include "app/serve/places.h"
 
 #include "proto/base/prng.h"
 #include "tests/stress/threads.h"

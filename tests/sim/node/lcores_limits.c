@@ -28,7 +28,7 @@ expect_waiting(struct caller *c, const char *command, uint64_t ms)
 }
 
 /* Timeouts are cut where they would overflow as microseconds: TIMEOUT_MS_MAX, WAIT_MS_MAX of
- * serve_wait.c, TIMEOUT_MAX_MS of cmd_migrate.c and PAUSE_MS_MAX of cmd_connection.c. In Redis they
+ * wait.c, TIMEOUT_MAX_MS of cmd_migrate.c and PAUSE_MS_MAX of cmd_connection.c. In Redis they
  * all outlast the server. */
 void
 longest_timeouts_do_not_wrap(struct host *host)

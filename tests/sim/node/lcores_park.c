@@ -1,5 +1,5 @@
 /* tests/sim/node/lcores_park.c - cases of clients whose next command finds its slot busy
- * (app/serve/serve_park.c). They must get the replies that redis-server would give a little later.
+ * (app/serve/park.c). They must get the replies that redis-server would give a little later.
  *
  * A client is parked in two ways: an array stays in its input, and an inline command becomes a
  * remote call. Many cases run with both. */

@@ -61,7 +61,7 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 	g->bytes = body_len;
 }
 
-/* Asks all members as app/serve/serve_gather.c does. */
+/* Asks all members as app/serve/gather.c does. */
 static void
 gather(struct session_fixture *t)
 {

@@ -1,6 +1,6 @@
-/* app/client/remote_call.c - a sink for replies on the serving lcore: first into the remote call,
+/* app/serve/waiter.c - a sink for replies on the serving lcore: first into the remote call,
  * then into parts. */
-#include "app/client/remote_call.h"
+#include "app/serve/waiter.h"
 
 #include <string.h>
 

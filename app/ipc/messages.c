@@ -1,6 +1,6 @@
-/* app/client/messages.c - packs messages into parts, as many as fit. Each is a struct head followed
+/* app/ipc/messages.c - packs messages into parts, as many as fit. Each is a struct head followed
  * by the channel and the text. */
-#include "app/client/messages.h"
+#include "app/ipc/messages.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* app/client/messages.h - published messages on their way to other lcores. They are collected
+/* app/ipc/messages.h - published messages on their way to other lcores. They are collected
  * during a turn, and then each lcore that has subscribers gets one mail.
  *
  *     messages_add(to 2) messages_add(to 3) messages_add(to 2) --messages_post()-->
- *         MAIL_MESSAGES: a list of parts (remote_call.h)
+ *         MAIL_MESSAGES: a list of parts (part.h)
  *     The receiver calls messages_read() on each part, and returns it with MAIL_PART_DONE.
  *
  * L1  Messages to one lcore arrive in the order they were added.
@@ -16,8 +16,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/client/remote_call.h"
 #include "app/ipc/mail.h"
+#include "app/ipc/part.h"
 
 #define MESSAGES_QUEUED_MAX ((size_t)64 << 20)
 

@@ -1,4 +1,4 @@
-/* app/serve/serve_park.c - clients whose next command has found a slot busy.
+/* app/serve/park.c - clients whose next command has found a slot busy.
  *
  * The lcore does not wait for the slot: it parks the client and serves the others. The command
  * stays in the client's input, or in its remote call, and is identified again when the slot is

@@ -1,5 +1,5 @@
-/* app/serve/serve_apart.c - commands that do not run in a group: each becomes a remote call, and
- * runs here, inside the barrier or on another lcore. serve_remote.c brings the replies back. */
+/* app/serve/route.c - commands that do not run in a group: each becomes a remote call, and
+ * runs here, inside the barrier or on another lcore. deliver.c brings the replies back. */
 #include "app/serve/serve_internal.h"
 #include "app/server/blocked_client.h"
 #include "app/server/locks.h"

@@ -1,4 +1,4 @@
-/* app/serve/serve_busy.c - clients while a script runs for longer than busy-reply-threshold.
+/* app/serve/busy.c - clients while a script runs for longer than busy-reply-threshold.
  *
  * The lcore whose script it is calls serve_while_busy() and serve_refuse_mail() from within the
  * script, so only what cannot disturb a command that is half done happens there: a client whose

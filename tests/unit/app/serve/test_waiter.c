@@ -1,10 +1,10 @@
-/* tests/unit/app/client/test_remote_call.c - replies inline, in parts and by reference: the same
+/* tests/unit/app/serve/test_waiter.c - replies inline, in parts and by reference: the same
  * bytes as into one buffer, and all memory back.
  *
  * A script of random replies is written twice: into a remote call, and into a flat buffer. Then
  * again with every single allocation refused.
  */
-#include "app/client/remote_call.h"
+#include "app/serve/waiter.h"
 
 #include <stdlib.h>
 #include <string.h>

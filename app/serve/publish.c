@@ -1,4 +1,4 @@
-/* app/serve/serve_messages.c - mails published messages to the lcores that have subscribers, and
+/* app/serve/publish.c - mails published messages to the lcores that have subscribers, and
  * delivers those from other lcores and from the cluster bus. */
 #include "app/serve/serve_internal.h"
 #include "app/server/pubsub.h"

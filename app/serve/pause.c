@@ -1,4 +1,4 @@
-/* app/serve/serve_pause.c - commands that wait for the end of a pause (CLIENT PAUSE, a manual
+/* app/serve/pause.c - commands that wait for the end of a pause (CLIENT PAUSE, a manual
  * failover, SHUTDOWN) or of a MIGRATE of their keys.
  *
  * They run in the order in which they came. After a pause they also run before all that comes

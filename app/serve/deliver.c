@@ -1,4 +1,4 @@
-/* app/serve/serve_remote.c - mails remote calls, and gives their replies to the clients.
+/* app/serve/deliver.c - mails remote calls, and gives their replies to the clients.
  *
  * The mail that carries a remote call is the only thing that moves: arguments are read where they
  * arrived, replies are sent from where they were written.

@@ -1,4 +1,4 @@
-/* app/serve/serve_wait.c - clients that wait for replicas (WAIT), for the disk (SAVE, SHUTDOWN)
+/* app/serve/wait.c - clients that wait for replicas (WAIT), for the disk (SAVE, SHUTDOWN)
  * or for the control lcore (CONFIG SET): each is looked at once a turn. */
 #include "app/serve/serve_internal.h"
 #include "app/server/blocked_client.h"

@@ -1,4 +1,4 @@
-/* app/serve/serve_cork.c - replies to writes leave after the replication stream that has those
+/* app/serve/cork.c - replies to writes leave after the replication stream that has those
  * writes.
  *
  * What connections have queued is lost when the process dies. So a client must not read OK

@@ -1,4 +1,4 @@
-/* app/client/remote_call.h - a command that is not answered in its group, and its reply.
+/* app/serve/waiter.h - a command that is not answered in its group, and its reply.
  *
  *     home lcore                                    another lcore
  *     remote_call_create, remote_call_add --MAIL_CALLS--> CLUSTER, INFO: runs it, or adds its share
@@ -32,7 +32,6 @@
 
 #define REMOTE_CALL_ARGS_MAX 64   /* of all its calls; a command with more travels alone */
 #define REMOTE_CALL_INLINE   1536 /* bytes of replies */
-#define REMOTE_PART          ((size_t)16 * 1024)
 
 struct client;
 

@@ -1,6 +1,6 @@
-/* tests/unit/app/client/test_messages.c - what goes in comes out in order, over parts, full rings
+/* tests/unit/app/ipc/test_messages.c - what goes in comes out in order, over parts, full rings
  * and refused memory; and all of it is given back. */
-#include "app/client/messages.h"
+#include "app/ipc/messages.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* app/client/places.h - counts the clients of all lcores, so that there are never more than
+/* app/serve/places.h - counts the clients of all lcores, so that there are never more than
  * maxclients. */
 #pragma once
 #include <stdatomic.h>

@@ -1,4 +1,4 @@
-/* app/serve/serve_gather.c - passes a command from one data lcore to the next
+/* app/serve/gather.c - passes a command from one data lcore to the next
  * (app/server/gather.h).
  *
  *     home: serve_begin_gather() --> lcore N --> ... --> lcore 1: replies --> home: serve_deliver()
