@@ -88,7 +88,7 @@ BANNED_CALLS = [
     (WITHOUT_DPDK,
      "printf fprintf puts fputs putchar perror fopen fread fwrite open read write close socket send recv", OUTPUT),
     (("proto/", "cluster/"), "snprintf sprintf vsnprintf vsprintf sscanf", FORMAT),
-    (("app/net/", "app/lcore/data.c", "app/serve/serve.c", "app/client/client.c"),
+    (("app/net/", "app/lcore/data.c", "app/serve/", "app/client/client.c"),
      "printf fprintf puts perror pthread_mutex_lock pthread_mutex_unlock usleep nanosleep rte_panic rte_exit",
      "the packet path neither logs, locks, sleeps nor exits: count it"),
     (("app/net/conn.c", "app/net/stack_", "app/net/neighbour.c", "app/net/pressure.c", "app/client/", "app/serve/"),

@@ -97,8 +97,7 @@ client_moves(struct session *session)
 	uint64_t before = client->moved;
 	client->moved = (uint64_t)(client->input_len + client->blob_filled) << 32 |
 			conn_queued(client->conn);
-	return client->remote_call != NULL || client->parking == PARK_WAITS ||
-	       client->moved != before;
+	return client->waiter != NULL || client->parking == PARK_WAITS || client->moved != before;
 }
 
 static bool

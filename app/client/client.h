@@ -54,7 +54,7 @@ enum client_parking {
 	PARK_WAITS,   /* it is linked in serve->parked, and nothing is parsed */
 	PARK_RETRIES, /* the command is tried again */
 	PARK_URGENT,  /* likewise, after a long wait */
-	PARK_APART,   /* a script is BUSY: the command is refused, or runs as a remote call */
+	PARK_APART,   /* a script is BUSY: the command is refused, or runs as a waiter */
 	PARK_BARRIER, /* it has failed too often, and runs inside a barrier */
 };
 
@@ -75,7 +75,7 @@ struct client {
 	 * them would have to wait. */
 	bool half_closed;
 	/* This has its command that runs apart, or is NULL. Nothing is parsed meanwhile. */
-	struct remote_call *remote_call;
+	struct waiter *waiter;
 	uint64_t moved;         /* what client_moves() saw last */
 	uint8_t protocol_error; /* enum resp_status; RESP_OK: none */
 	uint8_t end;            /* enum client_end; not CLIENT_OPEN: linked in serve->closing */

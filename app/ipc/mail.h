@@ -37,8 +37,8 @@ enum mail_kind {
 	/* Data -> control: CONFIG SET has run. a is a copy of struct config from rte_malloc(),
 	 * which the receiver frees. */
 	MAIL_CONFIG_CHANGED,
-	MAIL_CALLS,   /* data -> data: a: struct remote_call *, to be served and sent back */
-	MAIL_REPLIES, /* data -> data: a: struct remote_call *, served */
+	MAIL_CALLS,   /* data -> data: a: struct waiter *, to be served and sent back */
+	MAIL_REPLIES, /* data -> data: a: struct waiter *, served */
 	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
 	 * it belongs to a snapshot. */
 	MAIL_PART_DONE,

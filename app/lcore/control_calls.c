@@ -1,4 +1,4 @@
-/* app/lcore/control_calls.c - queues: remote calls that wait for key counts or for the disk, and
+/* app/lcore/control_calls.c - queues: waiters that wait for key counts or for the disk, and
  * mail that waits for room in a ring. */
 #include "app/lcore/control_calls.h"
 
@@ -224,7 +224,7 @@ begin_call(struct control_call *control_call, const struct call *call)
 	control_call->begun = true;
 	control_call->queued = t != NULL ? t->first : NULL;
 	if (t != NULL && !control_call->silent)
-		resp_array(&control_call->remote_call->writer, t->count);
+		resp_array(&control_call->waiter->writer, t->count);
 }
 
 /* After a command: goes on to the next one of its transaction, or ends the call. */
@@ -272,7 +272,7 @@ static bool
 has_more(const struct control_call *control_call)
 {
 	return (control_call->queued != NULL && control_call->queued->next != NULL) ||
-	       control_call->done + 1 < control_call->remote_call->count;
+	       control_call->done + 1 < control_call->waiter->count;
 }
 
 enum progress { PROGRESS_DONE, PROGRESS_NEEDS_COUNTS, PROGRESS_NEEDS_REPLICAS };
@@ -343,11 +343,11 @@ end_setslot(struct control_calls *o, struct setslot_wait *wait, bool failed)
 	*wait = (struct setslot_wait){0};
 }
 
-/* Runs the commands of a remote call, until one has to wait. */
+/* Runs the commands of a waiter, until one has to wait. */
 static enum progress
 run_order(struct control_calls *o, struct control_call *control_call, uint64_t now_us)
 {
-	struct remote_call *p = control_call->remote_call;
+	struct waiter *p = control_call->waiter;
 	struct resp_writer bin = {.sink = &call_nowhere, .protocol = p->session.protocol};
 	while (control_call->done < p->count && !p->writer.failed) {
 		const struct call *call = &p->calls[control_call->done];
@@ -366,7 +366,7 @@ run_order(struct control_calls *o, struct control_call *control_call, uint64_t n
 		end_setslot(o, &control_call->setslot, failed);
 		end_call(control_call, call);
 	}
-	remote_call_close(p);
+	waiter_close(p);
 	return PROGRESS_DONE;
 }
 
@@ -408,7 +408,7 @@ resume_replicated(struct control_calls *o, uint64_t now_us)
 }
 
 static void
-send_home(struct control_calls *o, struct remote_call *p)
+send_home(struct control_calls *o, struct waiter *p)
 {
 	p->to = p->home;
 	post(o, p->home, MAIL_REPLIES, (uintptr_t)p, 0);
@@ -429,25 +429,25 @@ reply_settled(struct control_calls *o)
 			STAILQ_INSERT_TAIL(&o->settling, control_call, next);
 			continue;
 		}
-		send_home(o, control_call->remote_call);
+		send_home(o, control_call->waiter);
 		o->allocator.release(&o->allocator, control_call, sizeof(*control_call));
 	}
 }
 
 static void
-take_remote_call(struct control_calls *o, struct remote_call *p)
+take_waiter(struct control_calls *o, struct waiter *p)
 {
 	struct control_call *control_call =
 		o->allocator.alloc(&o->allocator, sizeof(*control_call));
-	remote_call_open(p, 0, &o->allocator);
+	waiter_open(p, 0, &o->allocator);
 	if (control_call == NULL) {
 		/* The client is disconnected, as when there is no memory for its reply. */
 		p->writer.failed = true;
-		remote_call_close(p);
+		waiter_close(p);
 		send_home(o, p);
 		return;
 	}
-	*control_call = (struct control_call){.remote_call = p};
+	*control_call = (struct control_call){.waiter = p};
 	STAILQ_INSERT_TAIL(&o->waiting, control_call, next);
 }
 
@@ -520,7 +520,7 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 {
 	void *object = (void *)(uintptr_t)mail->a;
 	if (mail->kind == MAIL_CALLS) {
-		take_remote_call(control_calls, object);
+		take_waiter(control_calls, object);
 	} else if (mail->kind == MAIL_PART_DONE) {
 		remote_part_free(object);
 	} else if (mail->kind == MAIL_MESSAGES) {

@@ -44,9 +44,9 @@ struct setslot_wait {    /* J5 */
 	enum setslot_stage stage; /* when the wait is over */
 };
 
-struct control_call { /* a remote call of CLUSTER commands */
+struct control_call { /* a waiter of CLUSTER commands */
 	STAILQ_ENTRY(control_call) next;
-	struct remote_call *remote_call;
+	struct waiter *waiter;
 	uint32_t done;                    /* how many of its calls have run */
 	const struct queued_call *queued; /* the next command of an EXEC that runs */
 	/* begun: the call at done has been prepared; silent: CLIENT REPLY suppresses its reply */

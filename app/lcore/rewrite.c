@@ -1,4 +1,4 @@
-/* app/lcore/rewrite.c - a queue of remote calls, which rewrite the file one after the other. */
+/* app/lcore/rewrite.c - a queue of waiters, which rewrite the file one after the other. */
 #include "app/lcore/rewrite.h"
 
 #include <errno.h>
@@ -11,12 +11,12 @@
 /* CONFIG REWRITE does not pass through call_execute() here, so this does what it does around a
  * command. */
 static void
-answer(struct rewrite *r, struct remote_call *p, int result)
+answer(struct rewrite *r, struct waiter *p, int result)
 {
 	struct session *session = p->calls[0].session;
 	bool silent = (session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP_NEXT)) != 0;
 	struct resp_writer bin = {.sink = &call_nowhere, .protocol = session->protocol};
-	remote_call_open(p, 0, &r->allocator);
+	waiter_open(p, 0, &r->allocator);
 	struct resp_writer *w = silent ? &bin : &p->writer;
 	session->commands++;
 	session->last_command = call_name(&p->calls[0]);
@@ -26,7 +26,7 @@ answer(struct rewrite *r, struct remote_call *p, int result)
 	else
 		resp_errorf(w, "ERR Rewriting config file: %s", rte_strerror(-result));
 	p->failed = result != 0;
-	remote_call_close(p);
+	waiter_close(p);
 	p->to = p->home;
 	STAILQ_INSERT_TAIL(&r->answered, p, link);
 }
@@ -52,7 +52,7 @@ rewrite_now(const struct config *config)
 static void
 finish(struct rewrite *r, int result)
 {
-	struct remote_call *p = STAILQ_FIRST(&r->waiting);
+	struct waiter *p = STAILQ_FIRST(&r->waiting);
 	STAILQ_REMOVE_HEAD(&r->waiting, link);
 	r->under_way = false;
 	log_result(result);
@@ -62,7 +62,7 @@ finish(struct rewrite *r, int result)
 static void
 begin(struct rewrite *r)
 {
-	struct remote_call *p = STAILQ_FIRST(&r->waiting);
+	struct waiter *p = STAILQ_FIRST(&r->waiting);
 	if (r->under_way || p == NULL)
 		return;
 	r->job = (struct config_file_job){.job.run = config_file_run, .config = p->config};
@@ -74,7 +74,7 @@ begin(struct rewrite *r)
 bool
 rewrite_mail(struct rewrite *rewrite, const struct mail *mail)
 {
-	struct remote_call *p = (struct remote_call *)(uintptr_t)mail->a;
+	struct waiter *p = (struct waiter *)(uintptr_t)mail->a;
 	if (mail->kind != MAIL_CALLS || p->calls[0].route != ROUTE_REWRITE)
 		return false;
 	STAILQ_INSERT_TAIL(&rewrite->waiting, p, link);
@@ -85,7 +85,7 @@ void
 rewrite_turn(struct rewrite *rewrite)
 {
 	struct disk_job *done;
-	struct remote_call *p;
+	struct waiter *p;
 	if (rewrite->disk == NULL)
 		return;
 	while ((done = disk_done(rewrite->disk)) != NULL)

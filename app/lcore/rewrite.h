@@ -1,14 +1,14 @@
 /* app/lcore/rewrite.h - CONFIG REWRITE: a helper thread reads, changes and replaces the
  * file; no lcore waits for the disk.
  *
- *     data lcore --MAIL_CALLS: remote call with a copy of its configuration--> rewrite_mail()
+ *     data lcore --MAIL_CALLS: waiter with a copy of its configuration--> rewrite_mail()
  *         --job--> helper: read, config_rewrite(), temporary file, fsync, rename
  *         --done--> rewrite_turn() --MAIL_REPLIES--> data lcore
  *
  * R1  One rewrite at a time, in the order the commands came; the answer leaves
  *     when the file is on disk.
  * R2  The file gets what CONFIG GET said on the asking lcore at that moment: the copy is
- *     its own (remote_call.config).
+ *     its own (waiter.config).
  * R3  Inside EXEC the file is written at once, and everybody waits for the disk, as in Redis: the
  *     answer is one of several. If two overlap, the last to finish counts.
  * Control lcore only, but for rewrite_now().
@@ -24,8 +24,8 @@ struct rewrite {
 	struct disk *disk; /* NULL: the node has no file */
 	struct mailboxes *mailboxes;
 	struct allocator allocator;
-	struct remote_call_list waiting; /* the first one is under way, if any is */
-	struct remote_call_list answered;
+	struct waiter_list waiting; /* the first one is under way, if any is */
+	struct waiter_list answered;
 	bool under_way;
 	struct config_file_job job;
 };

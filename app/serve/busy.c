@@ -10,7 +10,12 @@
  * long one. That one can end at any moment, so each command's fate is decided once, and
  * call_execute() gets no command that it would have to refuse as BUSY.
  */
-#include "app/serve/serve_internal.h"
+#include "app/serve/busy_waiters.h"
+#include "app/serve/connections.h"
+#include "app/serve/deliver.h"
+#include "app/serve/group.h"
+#include "app/serve/park.h"
+#include "app/serve/serve.h"
 #include "app/server/locks.h"
 #include "app/server/transaction.h"
 
@@ -18,7 +23,7 @@
 static bool
 can_talk(const struct serve *serve, const struct client *client)
 {
-	return client->end == CLIENT_OPEN && !client->in_group && client->remote_call == NULL &&
+	return client->end == CLIENT_OPEN && !client->in_group && client->waiter == NULL &&
 	       client->parking != PARK_WAITS && client->cork == CORK_NONE &&
 	       !serve_client_stopped(client) && !serve->draining;
 }
@@ -110,89 +115,29 @@ talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 }
 
 bool
-serve_refuse_as_busy(struct serve *serve, struct remote_call *p)
-{
-	if (!server_refuses_as_busy(serve->of.server, &p->calls[0]))
-		return false;
-	serve_drop_gathered(serve, p);
-	p->bounced = false;
-	if (p->gathers)
-		p->gathers = false;
-	else
-		p->calls[0].session = &p->client->session;
-	remote_call_open(p, serve->of.self, serve->of.allocator);
-	server_reply_busy(serve->of.server, &p->calls[0], &p->writer);
-	remote_call_close(p);
-	serve_answer(serve, p);
-	return true;
-}
-
-/* WATCH is the only command with keys that Redis allows during a long script. */
-bool
-serve_lend_watch(struct serve *serve, struct remote_call *p)
-{
-	const struct server *server = serve->of.server;
-	uint32_t slot = server_busy_slot(server);
-	if (!server_is_busy(server) || slot == LOCK_COUNT ||
-	    (call_flags(&p->calls[0]) & COMMAND_ALLOW_BUSY) == 0)
-		return false;
-	unsigned holder = keyspace_holder(server_keys(server), slot);
-	if (holder == 0)
-		return false;
-	p->to = holder;
-	serve_post(serve, p);
-	return true;
-}
-
-void
-serve_run_lent(struct serve *serve, struct remote_call *p)
-{
-	p->bounced = !call_lock_also(serve->of.server, &p->calls[0]);
-	if (!p->bounced)
-		serve_remote_call(serve, p);
-	server_unlock(serve->of.server);
-	serve_answer(serve, p);
-}
-
-bool
 serve_refuse_mail(struct serve *serve, const struct mail *mail)
 {
-	struct remote_call *p = (struct remote_call *)(uintptr_t)mail->a;
+	struct waiter *waiter = (struct waiter *)(uintptr_t)mail->a;
 	if (mail->kind != MAIL_CALLS && mail->kind != MAIL_REPLIES)
 		return false;
-	if (p->gathers)
-		return serve_refuse_as_busy(serve, p);
+	if (waiter->gathers)
+		return serve_refuse_as_busy(serve, waiter);
 	serve_mail(serve, mail);
 	return true;
 }
 
-void
-serve_refuse_acting(struct serve *serve)
-{
-	struct remote_call_list all = STAILQ_HEAD_INITIALIZER(all);
-	struct remote_call *p;
-	if (!server_is_busy(serve->of.server))
-		return;
-	STAILQ_CONCAT(&all, &serve->acting);
-	while ((p = STAILQ_FIRST(&all)) != NULL) {
-		STAILQ_REMOVE_HEAD(&all, link);
-		if (!serve_refuse_as_busy(serve, p))
-			STAILQ_INSERT_TAIL(&serve->acting, p, link);
-	}
-}
-
-/* Refuses the remote calls of parked clients, and leaves the others' commands to talk(). */
+/* Refuses the waiters of parked clients, and leaves the others' commands to talk(). */
 static void
 refuse_parked(struct serve *serve)
 {
 	for (struct client *client = TAILQ_FIRST(&serve->parked), *next; client != NULL;
 	     client = next) {
 		next = TAILQ_NEXT(client, park_link);
-		struct remote_call *p = client->remote_call;
-		if (client->in_group || (p != NULL && !serve_refuse_as_busy(serve, p)))
+		struct waiter *waiter = client->waiter;
+		if (client->in_group || (waiter != NULL && !serve_refuse_as_busy(serve, waiter)))
 			continue;
 		serve_unpark(serve, client);
-		if (p == NULL)
+		if (waiter == NULL)
 			serve_put_off(client);
 	}
 }

@@ -19,7 +19,8 @@
  * K3  The replica that has most of the stream counts: it is the one that wins the election.
  * A client that ends its connection, or breaks the protocol, does not wait.
  */
-#include "app/serve/serve_internal.h"
+#include "app/serve/cork.h"
+
 #include "app/server/feed.h"
 
 #define SERVE_CORK_US     100000
@@ -73,7 +74,7 @@ serve_forget_cork(struct serve *serve, struct client *client)
 }
 
 unsigned
-serve_begin_corks(struct serve *serve)
+serve_start_cork_turn(struct serve *serve, void (*resume)(struct serve *, struct client *))
 {
 	struct client *client;
 	unsigned count = 0;
@@ -82,8 +83,7 @@ serve_begin_corks(struct serve *serve)
 		       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_OVER])) != NULL) {
 		move(serve, client, CORK_NONE);
-		serve_pump(serve, client);
-		serve_end_half_closed(serve, client);
+		resume(serve, client);
 		count++;
 	}
 	return count;

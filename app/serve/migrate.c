@@ -6,12 +6,10 @@
  */
 #include "app/serve/migrate.h"
 
-#include <string.h>
-
 #include "app/env/resolver.h"
-#include "app/serve/serve_internal.h"
+#include "app/serve/pause.h"
+#include "app/serve/queues.h"
 #include "app/server/locks.h"
-#include "proto/base/assert.h"
 #include "proto/base/number.h"
 
 #define POLL_US 10000 /* how often to look for the end of a pause, or for a free link */
@@ -31,7 +29,7 @@ struct migrate_link {
 
 struct migrate_job {
 	TAILQ_ENTRY(migrate_job) next;
-	struct remote_call *remote_call;
+	struct waiter *waiter;
 	struct transfer *transfer;
 	struct migrate_link *link; /* NULL: none yet */
 	uint32_t address;
@@ -177,28 +175,28 @@ migrate_begin(void *migration, const struct call *call, struct transfer *t)
 		return false;
 	const struct transfer_order *order = transfer_order(t);
 	*job = (struct migrate_job){
-		.remote_call = m->taking,
+		.waiter = m->taking,
 		.transfer = t,
 		.port = port_of(order->port),
 		.silent = (call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0,
 		.moved_us = server_now_us(serve->of.server),
 	};
 	m->taking = NULL;
-	server_count_blocked(serve->of.server, 1);
+	serve_set_blocked(serve, job->waiter, true);
 	TAILQ_INSERT_TAIL(&m->jobs, job, next);
 	return true;
 }
 
 void
-migrate_take(struct serve *serve, struct remote_call *p)
+migrate_take(struct serve *serve, struct waiter *waiter)
 {
 	struct migration *m = &serve->migration;
-	m->taking = p;
-	serve_remote_call(serve, p);
+	m->taking = waiter;
+	serve_run_waiter(serve, waiter);
 	if (m->taking == NULL)
 		return; /* a job has it */
 	m->taking = NULL;
-	serve_answer(serve, p);
+	serve_answer(serve, waiter);
 }
 
 static void
@@ -207,7 +205,7 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 	struct migration *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
 	struct migrate_link *link = job->link;
-	struct remote_call *p = job->remote_call;
+	struct waiter *waiter = job->waiter;
 	bool whole = end == TRANSFER_MOVED || end == TRANSFER_TARGET_REFUSED;
 	if (link != NULL && (!whole || link->closing || link->gone)) {
 		close_link(serve, link, now_us);
@@ -220,13 +218,12 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 		TAILQ_INSERT_TAIL(&m->links, link, next);
 	}
 	m->ended[end]++;
-	transfer_finish(job->transfer, end, job->silent ? NULL : &p->writer);
+	transfer_finish(job->transfer, end, job->silent ? NULL : &waiter->writer);
 	transfer_free(job->transfer);
 	TAILQ_REMOVE(&m->jobs, job, next);
 	a->release(a, job, sizeof(*job));
-	server_count_blocked(serve->of.server, -1);
-	remote_call_close(p);
-	serve_answer(serve, p);
+	waiter_close(waiter);
+	serve_answer(serve, waiter);
 }
 
 /* ---- a step ---- */

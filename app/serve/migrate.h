@@ -1,8 +1,8 @@
 /* app/serve/migrate.h - MIGRATE as source: connections to targets over our own stack,
  * and the transfers that use them.
  *
- *     remote call --migrate_take()--> refused, +NOKEY, or a job --answers-->
- *         reply: the remote call goes home, its client goes on
+ *     waiter --migrate_take()--> refused, +NOKEY, or a job --answers-->
+ *         reply: the waiter goes home, its client goes on
  *
  *     job     without a link --> connecting --> sending, reading --> deleting --> over
  *     link    connecting --> busy <--> idle --LINK_IDLE_US--> closed
@@ -36,7 +36,7 @@
 
 struct call;
 struct conn;
-struct remote_call;
+struct waiter;
 struct serve;
 struct migrate_job;
 struct migrate_link;
@@ -45,13 +45,13 @@ struct migration {
 	TAILQ_HEAD(, migrate_job) jobs;
 	TAILQ_HEAD(, migrate_link) links; /* the last used one comes last */
 	unsigned link_count;
-	struct remote_call *taking; /* the remote call whose MIGRATE is being executed */
+	struct waiter *taking; /* the waiter whose MIGRATE is being executed */
 	uint64_t ended[TRANSFER_END_COUNT];
 };
 
 void migrate_init(struct migration *m);
 /* Runs a MIGRATE whose locks are held, after all commands that came before it. */
-void migrate_take(struct serve *serve, struct remote_call *p);
+void migrate_take(struct serve *serve, struct waiter *waiter);
 /* Starts a job for the transfer; migration is the struct serve. This is server_hooks.migrate.
  * Returns false without memory or outside of migrate_take(); then the caller still owns t. */
 bool migrate_begin(void *migration, const struct call *call, struct transfer *t);

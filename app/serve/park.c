@@ -1,7 +1,7 @@
 /* app/serve/park.c - clients whose next command has found a slot busy.
  *
  * The lcore does not wait for the slot: it parks the client and serves the others. The command
- * stays in the client's input, or in its remote call, and is identified again when the slot is
+ * stays in the client's input, or in its waiter, and is identified again when the slot is
  * free, so slots, pauses and roles that have changed meanwhile count. The parked clients are
  * retried together at the end of a turn, and one acquisition of a lock serves all of a group that
  * wait for it. Only the order among different connections changes, which Redis does not promise.
@@ -9,7 +9,9 @@
  * Nobody wakes an lcore when a slot is unlocked, so that unlocking stays a plain store. An lcore
  * with parked clients sleeps for a part of the time that they have waited.
  */
-#include "app/serve/serve_internal.h"
+#include "app/serve/park.h"
+
+#include "app/serve/pause.h"
 #include "app/server/locks.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -64,23 +66,18 @@ serve_unpark(struct serve *serve, struct client *client)
 }
 
 static void
-retry(struct serve *serve, struct client *client, bool urgent)
+choose_retry(struct serve *serve, struct client *client, bool urgent)
 {
 	if (server_is_busy(serve->of.server))
 		client->parking = PARK_APART;
 	else if (urgent && client->parked_slot != LOCK_COUNT)
 		client->parking =
 			client->urgent_tries++ < URGENT_TRIES_MAX ? PARK_URGENT : PARK_BARRIER;
-	if (client->remote_call != NULL) {
-		serve_start_again(serve, client->remote_call);
-		return;
-	}
-	serve_pump(serve, client);
-	serve_end_half_closed(serve, client);
 }
 
 void
-serve_retry_parked(struct serve *serve, uint64_t now_us)
+serve_retry_parked(struct serve *serve, uint64_t now_us,
+		   void (*retry)(struct serve *, struct client *))
 {
 	struct server *server = serve->of.server;
 	bool all = server_is_busy(server) || serve->draining;
@@ -96,7 +93,8 @@ serve_retry_parked(struct serve *serve, uint64_t now_us)
 		serve_unpark(serve, client);
 		if (all || killed || client->parked_slot == LOCK_COUNT ||
 		    keyspace_may_lock(server_keys(server), client->parked_slot, urgent)) {
-			retry(serve, client, urgent);
+			choose_retry(serve, client, urgent);
+			retry(serve, client);
 			continue;
 		}
 		enqueue(serve, client);
@@ -105,5 +103,4 @@ serve_retry_parked(struct serve *serve, uint64_t now_us)
 	if (serve->parked_due_us == UINT64_MAX)
 		serve->parked_due_us =
 			now_us + (sleep_us > SERVE_RETRY_US ? sleep_us : SERVE_RETRY_US);
-	serve_run_group(serve);
 }

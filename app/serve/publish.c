@@ -1,22 +1,11 @@
-/* app/serve/publish.c - mails published messages to the lcores that have subscribers, and
- * delivers those from other lcores and from the cluster bus. */
-#include "app/serve/serve_internal.h"
+/* app/serve/publish.c - delivers the messages that other lcores and the cluster bus have sent to
+ * our subscribers. */
+#include "app/serve/connections.h"
+#include "app/serve/post.h"
+#include "app/serve/serve.h"
 #include "app/server/pubsub.h"
 
 #define PUBSUB_BURST 8 /* mails of messages that are taken from the rings at once */
-
-void
-serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,
-	      struct span text)
-{
-	struct serve *serve = publisher;
-	const struct message message = {.kind = kind, .channel = channel, .text = text};
-	if (targets & PUBSUB_NODES)
-		messages_add(&serve->messages, 0, &message);
-	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++)
-		if (targets & UINT32_C(1) << i)
-			messages_add(&serve->messages, i + 1, &message);
-}
 
 /* Messages from the bus (from is 0) come to this lcore alone, which passes them on, so that they
  * keep their order. */
@@ -55,13 +44,6 @@ serve_receive_messages(struct serve *serve)
 					 mails[i].from);
 	}
 	return count;
-}
-
-void
-serve_post_messages(struct serve *serve)
-{
-	if (serve->messages.waiting != 0)
-		messages_post(&serve->messages, serve->of.mailboxes);
 }
 
 void

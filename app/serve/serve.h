@@ -5,13 +5,13 @@
  *                                 call_prefetch() for all, then call_lock() and call_execute() for
  *                                 each, in order
  *         its slot is busy        the client is parked, and parsed again later (park.c)
- *         it may have to wait     a remote call (route.c): for a key, the barrier, a pause,
+ *         it may have to wait     a waiter (route.c): for a key, the barrier, a pause,
  *                                 replicas, the control lcore, or a gather
  *
  * R1  A connection's commands run in the order they came, and its replies leave in that order.
  * R2  Arguments point into received bytes; those are released only after the group has run, or
- *     the remote call is back.
- * R3  Mail that finds its ring full waits in outgoing, in order; its clients go on waiting.
+ *     the waiter is back.
+ * R3  Mail that finds its ring full waits in QUEUE_MAIL, in order; its clients go on waiting.
  * One instance per data lcore.
  */
 #pragma once
@@ -43,6 +43,18 @@ struct serve_counters {
 
 TAILQ_HEAD(client_list, client);
 
+/* What the waiters in a queue wait for. */
+enum queue {
+	QUEUE_BARRIER,
+	QUEUE_PAUSE,    /* the end of a pause, or of a MIGRATE of their keys */
+	QUEUE_REPLICAS, /* WAIT */
+	QUEUE_OUTCOME,  /* of SAVE, SHUTDOWN or CONFIG SET */
+	QUEUE_SLOT,     /* they were blocked on keys, and need a busy slot to leave them */
+	QUEUE_MAIL,     /* room in a ring (R3) */
+	QUEUE_ANSWERED, /* the delivery of their replies */
+	QUEUE_COUNT
+};
+
 struct serve_options {
 	struct stack *stack;
 	struct server *server;
@@ -68,19 +80,11 @@ struct serve {
 	size_t starts[CALL_GROUP_MAX]; /* where each call begins in its client's source */
 	struct client *sources[CALL_GROUP_MAX];
 	struct span args[SERVE_ARGS_MAX];
-	STAILQ_HEAD(, client) closing;    /* clients that end when this turn's groups have run */
-	struct remote_call_list outgoing; /* R3 */
-	struct remote_call_list acting;   /* wait for the barrier */
-	struct remote_call_list acted;    /* have their replies */
-	struct remote_call_list leaving;  /* were blocked, and a slot of their keys is busy */
-	struct remote_call_list waiting;  /* WAIT */
-	struct remote_call_list saving;   /* SAVE, SHUTDOWN, CONFIG SET */
-	struct client_list parked;        /* the longest waiting first */
+	STAILQ_HEAD(, client) closing; /* clients that end when this turn's groups have run */
+	struct waiter_list queues[QUEUE_COUNT];
+	struct client_list parked; /* the longest waiting first */
 	uint32_t parked_count;
-	uint64_t parked_due_us; /* when they are looked at again, at the latest */
-	/* These calls wait for the end of a pause (CLIENT PAUSE, manual failover), or of a MIGRATE
-	 * of their keys. */
-	struct remote_call_list paused;
+	uint64_t parked_due_us;     /* when they are looked at again, at the latest */
 	bool some_left;             /* the client of a paused call may have left */
 	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */
 	uint64_t retry_at_us;       /* when to try those that wait for a MIGRATE; or UINT64_MAX */
@@ -114,7 +118,7 @@ void serve_resume(struct serve *serve, uint64_t now_us);
 /* Mails what was published here to the lcores that have subscribers. Call it before the publisher's
  * reply leaves, and before another lcore acts in the barrier. */
 void serve_post_messages(struct serve *serve);
-/* Returns whether a mail is for serve_mail(): remote calls, and parts of their replies. */
+/* Returns whether a mail is for serve_mail(): waiters, and parts of their replies. */
 bool serve_takes_mail(const struct mail *mail);
 /* Handles such a mail. Call serve_settle() after a turn's last one. */
 void serve_mail(struct serve *serve, const struct mail *mail);

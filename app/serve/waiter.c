@@ -1,52 +1,53 @@
-/* app/serve/waiter.c - a sink for replies on the serving lcore: first into the remote call,
+/* app/serve/waiter.c - a sink for replies on the serving lcore: first into the waiter,
  * then into parts. */
 #include "app/serve/waiter.h"
 
 #include <string.h>
 
-static struct remote_call *
-remote_call_of(struct resp_writer *w)
+static struct waiter *
+waiter_of(struct resp_writer *w)
 {
-	return (struct remote_call *)((char *)w - offsetof(struct remote_call, writer));
+	return (struct waiter *)((char *)w - offsetof(struct waiter, writer));
 }
 
 static size_t
 size_of(uint32_t args)
 {
-	return sizeof(struct remote_call) + args * sizeof(struct span);
+	return sizeof(struct waiter) + args * sizeof(struct span);
 }
 
-struct remote_call *
-remote_call_create(struct allocator *allocator, uint32_t args)
+struct waiter *
+waiter_create(struct allocator *allocator, uint32_t args)
 {
-	uint32_t room = args > REMOTE_CALL_ARGS_MAX ? args : REMOTE_CALL_ARGS_MAX;
-	struct remote_call *p = allocator->alloc(allocator, size_of(room));
-	if (p == NULL)
+	uint32_t room = args > WAITER_ARGS_MAX ? args : WAITER_ARGS_MAX;
+	struct waiter *waiter = allocator->alloc(allocator, size_of(room));
+	if (waiter == NULL)
 		return NULL;
-	memset(p, 0, offsetof(struct remote_call, calls));
-	p->args_size = room;
-	return p;
+	memset(waiter, 0, offsetof(struct waiter, calls));
+	waiter->args_size = room;
+	waiter->until_us = UINT64_MAX;
+	return waiter;
 }
 
 void
-remote_call_free(struct allocator *allocator, struct remote_call *p)
+waiter_free(struct allocator *allocator, struct waiter *waiter)
 {
-	allocator->release(allocator, p, size_of(p->args_size));
+	allocator->release(allocator, waiter, size_of(waiter->args_size));
 }
 
 bool
-remote_call_add(struct remote_call *p, const struct call *call)
+waiter_add(struct waiter *waiter, const struct call *call)
 {
-	if (p->count == CALL_GROUP_MAX || call->argc > p->args_size - p->args_used)
+	if (waiter->count == CALL_GROUP_MAX || call->argc > waiter->args_size - waiter->args_used)
 		return false;
-	struct span *argv = &p->args[p->args_used];
+	struct span *argv = &waiter->args[waiter->args_used];
 	for (uint32_t i = 0; i < call->argc; i++) /* too few for a call of memcpy() */
 		argv[i] = call->argv[i];
-	p->args_used += call->argc;
-	p->calls[p->count] = *call;
-	p->calls[p->count].argv = argv;
-	p->calls[p->count].session = &p->session;
-	p->count++;
+	waiter->args_used += call->argc;
+	waiter->calls[waiter->count] = *call;
+	waiter->calls[waiter->count].argv = argv;
+	waiter->calls[waiter->count].session = &waiter->session;
+	waiter->count++;
 	return true;
 }
 
@@ -55,38 +56,40 @@ remote_call_add(struct remote_call *p, const struct call *call)
 /* Counts what was written so far as inline bytes, or as bytes of the last part, and makes the
  * writer ask for new room. */
 static void
-settle(struct remote_call *p)
+settle(struct waiter *waiter)
 {
-	struct resp_writer *w = &p->writer;
-	if (w->at != NULL && p->parts.last == NULL)
-		p->inline_len = (uint32_t)(w->at - p->bytes);
+	struct resp_writer *w = &waiter->writer;
+	if (w->at != NULL && waiter->parts.last == NULL)
+		waiter->inline_len = (uint32_t)(w->at - waiter->bytes);
 	else if (w->at != NULL)
-		p->parts.last->bytes.len = (size_t)(w->at - p->parts.last->bytes.at);
+		waiter->parts.last->bytes.len = (size_t)(w->at - waiter->parts.last->bytes.at);
 	w->at = w->end = NULL;
 }
 
 static struct remote_part *
-part_add(struct remote_call *p, size_t room)
+part_add(struct waiter *waiter, size_t room)
 {
-	struct remote_part *part = remote_part_create(p->allocator, p->lcore, room);
+	struct remote_part *part = remote_part_create(waiter->allocator, waiter->lcore, room);
 	if (part != NULL)
-		remote_parts_add(&p->parts, part);
+		remote_parts_add(&waiter->parts, part);
 	return part;
 }
 
 static bool
 sink_room(struct resp_writer *w, size_t need)
 {
-	struct remote_call *p = remote_call_of(w);
-	settle(p);
-	if (p->parts.first == NULL && p->inline_len + need <= REMOTE_CALL_INLINE) {
-		w->at = p->bytes + p->inline_len;
-		w->end = p->bytes + REMOTE_CALL_INLINE;
+	struct waiter *waiter = waiter_of(w);
+	settle(waiter);
+	if (waiter->parts.first == NULL && waiter->inline_len + need <= WAITER_INLINE) {
+		w->at = waiter->bytes + waiter->inline_len;
+		w->end = waiter->bytes + WAITER_INLINE;
 		return true;
 	}
 	/* Between two referenced values there are only a few bytes of protocol. */
-	size_t room = p->parts.last != NULL && p->parts.last->release != NULL ? need : REMOTE_PART;
-	struct remote_part *part = part_add(p, room);
+	size_t room = waiter->parts.last != NULL && waiter->parts.last->release != NULL
+			      ? need
+			      : REMOTE_PART;
+	struct remote_part *part = part_add(waiter, room);
 	if (part == NULL)
 		return false;
 	w->at = (uint8_t *)(part + 1);
@@ -98,9 +101,9 @@ static bool
 sink_reference(struct resp_writer *w, struct span bytes, void (*release)(void *owner, void *object),
 	       void *owner, void *object)
 {
-	struct remote_call *p = remote_call_of(w);
-	settle(p);
-	struct remote_part *part = part_add(p, 0);
+	struct waiter *waiter = waiter_of(w);
+	settle(waiter);
+	struct remote_part *part = part_add(waiter, 0);
 	if (part == NULL)
 		return false;
 	part->bytes = bytes;
@@ -110,19 +113,19 @@ sink_reference(struct resp_writer *w, struct span bytes, void (*release)(void *o
 	return true;
 }
 
-static const struct resp_sink remote_call_sink = {sink_room, sink_reference};
+static const struct resp_sink waiter_sink = {sink_room, sink_reference};
 
 void
-remote_call_open(struct remote_call *p, unsigned lcore, struct allocator *allocator)
+waiter_open(struct waiter *waiter, unsigned lcore, struct allocator *allocator)
 {
-	p->lcore = lcore;
-	p->allocator = allocator;
-	p->writer =
-		(struct resp_writer){.sink = &remote_call_sink, .protocol = p->session.protocol};
+	waiter->lcore = lcore;
+	waiter->allocator = allocator;
+	waiter->writer =
+		(struct resp_writer){.sink = &waiter_sink, .protocol = waiter->session.protocol};
 }
 
 void
-remote_call_close(struct remote_call *p)
+waiter_close(struct waiter *waiter)
 {
-	settle(p);
+	settle(waiter);
 }

@@ -1,5 +1,5 @@
 /* app/store/leaf.h - a number of items of a collection, stored in order in one piece of memory.
- * 
+ *
  *
  *     +--------+---------------------+- - - - - -+------------------------------+
  *     | header | place 0, place 1 .. |   free    | .. texts 2, texts 1, texts 0 |

@@ -857,7 +857,7 @@ static const struct story stories[] = {
 	ALONE(a_key_that_expires_is_no_change_to_save),
 	ALONE(who_asks_all_lcores_may_leave),
 	ALONE(keys_sees_all_of_a_write_or_nothing),
-	ALONE(remote_calls_pass_full_rings),
+	ALONE(waiters_pass_full_rings),
 	ALONE(clients_share_a_group_and_keep_their_sessions),
 	ALONE(paused_write_does_not_stop_its_group),
 	ALONE(a_pipeline_needs_no_other_lcore),

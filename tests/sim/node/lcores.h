@@ -26,7 +26,7 @@ const char *key_name(unsigned number);
 uint16_t slot_of(const char *key);
 struct serve *serve_of(const struct host *host, unsigned lcore);
 uint32_t clients_of(const struct host *host);
-/* Returns the number of barriers and remote calls so far. */
+/* Returns the number of barriers and waiters so far. */
 uint64_t round_trips_of(const struct host *host);
 /* Sends raw bytes, such as inline commands. */
 void send_text(struct caller *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -75,7 +75,7 @@ void a_key_that_expires_is_no_change_to_save(struct host *host);
 
 void who_asks_all_lcores_may_leave(struct host *host);
 void keys_sees_all_of_a_write_or_nothing(struct host *host);
-void remote_calls_pass_full_rings(struct host *host);
+void waiters_pass_full_rings(struct host *host);
 
 void clients_share_a_group_and_keep_their_sessions(struct host *host);
 void paused_write_does_not_stop_its_group(struct host *host);

@@ -129,7 +129,7 @@ fill_ring(struct host *host, unsigned from, unsigned to)
 /* Each ring on the way of two INFOs is full in turn. The receiver then acts on the first while the
  * sender still has the second to send. */
 void
-remote_calls_pass_full_rings(struct host *host)
+waiters_pass_full_rings(struct host *host)
 {
 	static const unsigned way[] = {1, 3, 2, 1};
 	struct caller c[2];

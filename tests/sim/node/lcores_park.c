@@ -2,7 +2,7 @@
  * (app/serve/park.c). They must get the replies that redis-server would give a little later.
  *
  * A client is parked in two ways: an array stays in its input, and an inline command becomes a
- * remote call. Many cases run with both. */
+ * waiter. Many cases run with both. */
 #include <stdio.h>
 #include <string.h>
 

@@ -79,7 +79,7 @@ END_TEST
 
 START_TEST(a_call_returns_as_failed_without_memory)
 {
-	static struct remote_call call = {.home = 1};
+	static struct waiter call = {.home = 1};
 	begin(0);
 	calls.allocator.alloc = no_memory;
 	control_calls_mail(&calls, &(struct mail){.kind = MAIL_CALLS, .a = (uintptr_t)&call});

@@ -1,7 +1,7 @@
 /* tests/unit/app/serve/test_waiter.c - replies inline, in parts and by reference: the same
  * bytes as into one buffer, and all memory back.
  *
- * A script of random replies is written twice: into a remote call, and into a flat buffer. Then
+ * A script of random replies is written twice: into a waiter, and into a flat buffer. Then
  * again with every single allocation refused.
  */
 #include "app/serve/waiter.h"
@@ -77,12 +77,12 @@ flat_script(uint64_t seed)
 	return w.at == NULL ? 0 : (size_t)(w.at - flat);
 }
 
-/* What the remote call carries, in order; gives its parts back. */
+/* What the waiter carries, in order; gives its parts back. */
 static size_t
-unpack(struct remote_call *p, unsigned *parts)
+unpack(struct waiter *p, unsigned *parts)
 {
 	size_t len = p->inline_len;
-	ck_assert_uint_le(len, REMOTE_CALL_INLINE);
+	ck_assert_uint_le(len, WAITER_INLINE);
 	memcpy(found, p->bytes, len);
 	*parts = 0;
 	for (struct remote_part *part = p->parts.first; part != NULL;) {
@@ -118,29 +118,29 @@ check_memory(void)
 	ck_assert_uint_eq(released, referenced);
 }
 
-START_TEST(a_remote_call_carries_what_was_written)
+START_TEST(a_waiter_carries_what_was_written)
 {
 	setup();
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
 		unsigned parts;
 		size_t expected = flat_script(seed);
 		referenced = released = 0;
-		struct remote_call *p = remote_call_create(&home.table, 1);
+		struct waiter *p = waiter_create(&home.table, 1);
 		ck_assert_ptr_nonnull(p);
 		p->session.protocol = 2;
-		remote_call_open(p, 3, &server.table);
+		waiter_open(p, 3, &server.table);
 		write_script(&p->writer, seed, true);
-		remote_call_close(p);
+		waiter_close(p);
 		ck_assert(!p->writer.failed);
 		ck_assert_uint_eq(unpack(p, &parts), expected);
 		ck_assert(expected == 0 || memcmp(found, flat, expected) == 0);
-		remote_call_free(&home.table, p);
+		waiter_free(&home.table, p);
 		check_memory();
 	}
 }
 END_TEST
 
-START_TEST(a_remote_call_that_gets_no_memory_says_so_and_leaks_none)
+START_TEST(a_waiter_that_gets_no_memory_says_so_and_leaks_none)
 {
 	setup();
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -148,12 +148,12 @@ START_TEST(a_remote_call_that_gets_no_memory_says_so_and_leaks_none)
 		for (uint64_t refused = 1;; refused++) {
 			unsigned parts;
 			referenced = released = 0;
-			struct remote_call *p = remote_call_create(&home.table, 1);
+			struct waiter *p = waiter_create(&home.table, 1);
 			p->session.protocol = 2;
 			server.refuse_in = refused;
-			remote_call_open(p, 3, &server.table);
+			waiter_open(p, 3, &server.table);
 			write_script(&p->writer, seed, true);
-			remote_call_close(p);
+			waiter_close(p);
 			bool failed = p->writer.failed, reached = server.refuse_in == 0;
 			server.refuse_in = 0;
 			size_t len = unpack(p, &parts);
@@ -161,7 +161,7 @@ START_TEST(a_remote_call_that_gets_no_memory_says_so_and_leaks_none)
 			ck_assert(len == 0 || memcmp(found, flat, len) == 0);
 			ck_assert(failed == reached);
 			ck_assert(failed || len == expected);
-			remote_call_free(&home.table, p);
+			waiter_free(&home.table, p);
 			check_memory();
 			if (!reached)
 				break;
@@ -173,55 +173,54 @@ END_TEST
 START_TEST(small_replies_need_no_part)
 {
 	setup();
-	for (size_t len = 1; len <= 2 * REMOTE_CALL_INLINE; len++) {
+	for (size_t len = 1; len <= 2 * WAITER_INLINE; len++) {
 		unsigned parts;
-		struct remote_call *p = remote_call_create(&home.table, 1);
+		struct waiter *p = waiter_create(&home.table, 1);
 		p->session.protocol = 2;
-		remote_call_open(p, 3, &server.table);
+		waiter_open(p, 3, &server.table);
 		resp_raw(&p->writer, (struct span){bytes, len});
-		remote_call_close(p);
+		waiter_close(p);
 		ck_assert_uint_eq(unpack(p, &parts), len);
-		ck_assert_msg(parts == (len > REMOTE_CALL_INLINE), "%zu bytes: %u parts", len,
-			      parts);
-		remote_call_free(&home.table, p);
+		ck_assert_msg(parts == (len > WAITER_INLINE), "%zu bytes: %u parts", len, parts);
+		waiter_free(&home.table, p);
 	}
 	check_memory();
 }
 END_TEST
 
-START_TEST(a_remote_call_is_full_at_its_limits)
+START_TEST(a_waiter_is_full_at_its_limits)
 {
-	struct span words[REMOTE_CALL_ARGS_MAX + 2];
+	struct span words[WAITER_ARGS_MAX + 2];
 	struct session session = {.id = 1};
 	struct call call = {.session = &session, .argv = words, .argc = 1};
 	setup();
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		words[i] = (struct span){bytes, i};
-	struct remote_call *p = remote_call_create(&home.table, 1);
+	struct waiter *p = waiter_create(&home.table, 1);
 	for (unsigned i = 0; i < CALL_GROUP_MAX; i++)
-		ck_assert(remote_call_add(p, &call));
-	ck_assert(!remote_call_add(p, &call)); /* calls */
+		ck_assert(waiter_add(p, &call));
+	ck_assert(!waiter_add(p, &call)); /* calls */
 	ck_assert_ptr_eq(p->calls[CALL_GROUP_MAX - 1].session, &p->session);
 	ck_assert_ptr_eq(p->calls[CALL_GROUP_MAX - 1].argv, &p->args[CALL_GROUP_MAX - 1]);
-	remote_call_free(&home.table, p);
-	p = remote_call_create(&home.table, 1);
-	call.argc = REMOTE_CALL_ARGS_MAX - 1;
-	ck_assert(remote_call_add(p, &call));
+	waiter_free(&home.table, p);
+	p = waiter_create(&home.table, 1);
+	call.argc = WAITER_ARGS_MAX - 1;
+	ck_assert(waiter_add(p, &call));
 	call.argc = 2;
-	ck_assert(!remote_call_add(p, &call)); /* arguments */
+	ck_assert(!waiter_add(p, &call)); /* arguments */
 	call.argc = 1;
-	ck_assert(remote_call_add(p, &call));
-	ck_assert(!remote_call_add(p, &call));
-	remote_call_free(&home.table, p);
-	call.argc = REMOTE_CALL_ARGS_MAX + 2;
+	ck_assert(waiter_add(p, &call));
+	ck_assert(!waiter_add(p, &call));
+	waiter_free(&home.table, p);
+	call.argc = WAITER_ARGS_MAX + 2;
 	/* More than others hold: it travels alone. */
-	p = remote_call_create(&home.table, call.argc);
-	ck_assert(remote_call_add(p, &call));
+	p = waiter_create(&home.table, call.argc);
+	ck_assert(waiter_add(p, &call));
 	for (uint32_t i = 0; i < call.argc; i++)
 		ck_assert_uint_eq(p->calls[0].argv[i].len, i);
-	remote_call_free(&home.table, p);
+	waiter_free(&home.table, p);
 	home.refuse_all = true;
-	ck_assert_ptr_null(remote_call_create(&home.table, 1));
+	ck_assert_ptr_null(waiter_create(&home.table, 1));
 	check_memory();
 }
 END_TEST
@@ -229,7 +228,7 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("remote_call", a_remote_call_carries_what_was_written,
-			 small_replies_need_no_part, a_remote_call_is_full_at_its_limits,
-			 a_remote_call_that_gets_no_memory_says_so_and_leaks_none);
+	return RUN_CASES("waiter", a_waiter_carries_what_was_written, small_replies_need_no_part,
+			 a_waiter_is_full_at_its_limits,
+			 a_waiter_that_gets_no_memory_says_so_and_leaks_none);
 }

@@ -1,0 +1,193 @@
+/* app/serve/connections.c - accepts and closes client connections. */
+#include "app/serve/connections.h"
+
+#include <string.h>
+
+#include "app/cmd/clients/session_text.h"
+#include "app/serve/cork.h"
+#include "app/serve/park.h"
+#include "app/serve/places.h"
+#include "app/serve/queues.h"
+
+#define CLIENT_TEXT_MAX 512
+#define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
+#define SERVE_LIMITS_US 250000   /* how often clients are checked against the soft output limit */
+
+bool
+serve_client_stopped(const struct client *client)
+{
+	return client->writer.failed ||
+	       (client->session.flags & (SESSION_CLOSE_NOW | SESSION_CLOSE_AFTER_REPLY)) != 0;
+}
+
+/* Refines the caller's reason for closing a client by the client's own flags. */
+static enum client_end
+true_reason(const struct client *client, enum client_end end)
+{
+	if (end == CLIENT_END_QUIT && (client->session.flags & SESSION_CLOSE_NOW))
+		return CLIENT_END_KILLED;
+	if ((end == CLIENT_END_OUTPUT || end == CLIENT_END_INPUT) && !client->beyond_limit)
+		return CLIENT_END_NO_MEMORY;
+	return end;
+}
+
+void
+serve_mark_end(struct serve *serve, struct client *client, enum client_end end)
+{
+	if (client->end != CLIENT_OPEN)
+		return;
+	client->end = (uint8_t)true_reason(client, end);
+	if (client->waiter != NULL) { /* it ends when that is back */
+		serve_leave(serve, client->waiter);
+		return;
+	}
+	STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
+}
+
+void
+serve_end_broken(struct serve *serve, struct client *client)
+{
+	char text[64];
+	resp_status_text(&client->parser, (enum resp_status)client->protocol_error, text);
+	resp_errorf(&client->writer, "ERR %s", text);
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
+	client_flush(client);
+	serve_mark_end(serve, client, CLIENT_END_PROTOCOL);
+}
+
+void
+serve_put_off(struct client *client)
+{
+	conn_head(client->conn)->events |= CONN_READABLE;
+	conn_remind(client->conn);
+}
+
+void
+serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	const struct span too_many = SPAN("-ERR max number of clients reached\r\n");
+	uint8_t *at, *end;
+	struct client *client = NULL;
+	conn_head(conn)->user = NULL;
+	bool place = !serve->draining &&
+		     places_take(serve->of.clients, server_config(server)->maxclients);
+	if (place)
+		client = client_open(server, serve->of.allocator, conn, serve->of.local_address,
+				     now_us / 1000);
+	if (client != NULL) {
+		conn_head(conn)->user = client;
+		if (conn_head(conn)->local_port != server_config(server)->port)
+			client->session.flags |= SESSION_ONE_LCORE;
+		return;
+	}
+	if (place)
+		places_give(serve->of.clients);
+	if (serve->draining) { /* RST, as if the port were closed */
+		conn_abort(conn);
+		conn_release(conn, now_us);
+		return;
+	}
+	server_counters(server)->rejected_connections++;
+	if (conn_room(conn, (uint32_t)too_many.len, &at, &end)) {
+		memcpy(at, too_many.at, too_many.len);
+		conn_commit(conn, at + too_many.len);
+	}
+	conn_consume(conn, conn_unread(conn)); /* as in end_client() */
+	conn_release(conn, now_us);
+}
+
+/* Returns whether the client is closed before it has all its replies. */
+static bool
+is_cut_off(const struct client *client)
+{
+	return client->end == CLIENT_END_OUTPUT || client->end == CLIENT_END_INPUT ||
+	       client->end == CLIENT_END_NO_MEMORY;
+}
+
+/* Logs why a client was closed, in redis-server's words, since monitoring looks for them. */
+static void
+log_end(struct serve *serve, const struct client *client, uint64_t now_us)
+{
+	char text[CLIENT_TEXT_MAX];
+	struct server_counters *counters = server_counters(serve->of.server);
+	if ((client->session.flags & SESSION_ATTACK) &&
+	    (serve->attack_logged_us == 0 || now_us > serve->attack_logged_us + ATTACK_LOG_US)) {
+		serve->attack_logged_us = now_us;
+		notes_add(serve->of.notes, NOTE_WARNING,
+			  "Possible SECURITY ATTACK detected. It looks like somebody is sending "
+			  "POST or Host: commands to Redis: a browser may have been made to. "
+			  "Connection aborted: %s",
+			  client->session.address);
+	}
+	if (!is_cut_off(client))
+		return;
+	session_text(serve->of.server, &client->session, text, sizeof(text));
+	if (client->end == CLIENT_END_NO_MEMORY) {
+		notes_add(serve->of.notes, NOTE_WARNING, "Closing client for lack of memory: %s",
+			  text);
+	} else if (client->end == CLIENT_END_INPUT) {
+		counters->cut_input++;
+		notes_add(serve->of.notes, NOTE_WARNING,
+			  "Closing client that reached max query buffer length: %s", text);
+	} else {
+		counters->cut_output++;
+		notes_add(serve->of.notes, NOTE_WARNING,
+			  "Client %s scheduled to be closed ASAP for overcoming of output buffer "
+			  "limits.",
+			  text);
+	}
+}
+
+static void
+end_client(struct serve *serve, struct client *client, uint64_t now_us)
+{
+	struct conn *conn = client->conn;
+	log_end(serve, client, now_us);
+	counter_add(&serve->counters.ended[client->end], 1);
+	places_give(serve->of.clients);
+	/* Bytes after the last command are dropped. If they were left, closing would send a RST,
+	 * which could overtake the reply. */
+	conn_consume(conn, conn_unread(conn));
+	if (is_cut_off(client))
+		conn_abort(conn);
+	if (client->session.flags & SESSION_REPLICA)
+		repl_client_gone(serve->of.repl, client);
+	serve_forget_cork(serve, client);
+	if (client->parking == PARK_WAITS)
+		serve_unpark(serve, client);
+	client_free(serve->of.server, client);
+	conn_release(conn, now_us);
+}
+
+void
+serve_end_now(struct serve *serve, struct client *client, enum client_end end, uint64_t now_us)
+{
+	client->end = (uint8_t)true_reason(client, end);
+	end_client(serve, client, now_us);
+}
+
+void
+serve_end_marked(struct serve *serve, uint64_t now_us)
+{
+	struct client *client;
+	while ((client = STAILQ_FIRST(&serve->closing)) != NULL) {
+		STAILQ_REMOVE_HEAD(&serve->closing, closing_link);
+		end_client(serve, client, now_us);
+	}
+}
+
+void
+serve_check_limits(struct serve *serve, uint64_t now_us)
+{
+	struct session *session;
+	serve->limits_at_us = now_us + SERVE_LIMITS_US;
+	if (server_config(serve->of.server)->client_output_soft == 0)
+		return;
+	TAILQ_FOREACH (session, server_sessions(serve->of.server), link) {
+		struct client *client = client_of_session(session);
+		if (!(session->flags & SESSION_REPLICA) && session->output_buffered > 0 &&
+		    client_exceeds_limits(client, now_us))
+			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	}
+}

@@ -1,0 +1,10 @@
+/* app/serve/input.h - takes a client's commands from its input, and adds them to the group or
+ * starts them as waiters. */
+#pragma once
+#include "app/serve/serve.h"
+
+/* Does everything that can be done for the client now. */
+void serve_pump(struct serve *serve, struct client *client);
+/* Ends a client whose peer has sent a FIN: now, or when its commands have run. Call it after
+ * serve_pump(). */
+void serve_end_half_closed(struct serve *serve, struct client *client);

@@ -1,0 +1,101 @@
+/* app/serve/post.c - mails waiters, parts of replies and published messages to other lcores. */
+#include "app/serve/post.h"
+
+#include "app/serve/queues.h"
+#include "app/server/pubsub.h"
+
+void
+serve_post(struct serve *serve, struct waiter *waiter)
+{
+	enum mail_kind kind = waiter->to == waiter->home ? MAIL_REPLIES : MAIL_CALLS;
+	counter_add(&serve->counters.remote_calls_sent, kind == MAIL_CALLS);
+	if (queue_is_empty(serve, QUEUE_MAIL) &&
+	    mail_send(serve->of.mailboxes, serve->of.self, waiter->to, kind, (uintptr_t)waiter, 0))
+		return;
+	counter_add(&serve->counters.mail_full, 1);
+	queue_add(serve, QUEUE_MAIL, waiter);
+}
+
+void
+serve_part_done(void *serve_owner, void *object)
+{
+	struct serve *serve = serve_owner;
+	struct remote_part *part = object;
+	if (part->lcore == serve->of.self) {
+		remote_part_free(part);
+		return;
+	}
+	part->next = serve->used_parts;
+	serve->used_parts = part;
+}
+
+void
+serve_drop_parts(struct serve *serve, struct remote_parts *parts)
+{
+	struct remote_part *part;
+	while ((part = parts->first) != NULL) {
+		parts->first = part->next;
+		serve_part_done(serve, part);
+	}
+	parts->last = NULL;
+}
+
+void
+serve_post_waiting(struct serve *serve)
+{
+	struct waiter *waiter;
+	while (serve->used_parts != NULL) {
+		struct remote_part *part = serve->used_parts, *next = part->next;
+		if (!mail_send(serve->of.mailboxes, serve->of.self, part->lcore, MAIL_PART_DONE,
+			       (uintptr_t)part, 0))
+			break;
+		serve->used_parts = next; /* its memory may be free by now */
+	}
+	while ((waiter = STAILQ_FIRST(&serve->queues[QUEUE_MAIL])) != NULL) {
+		enum mail_kind kind = waiter->to == waiter->home ? MAIL_REPLIES : MAIL_CALLS;
+		/* once sent, link is the receiver's */
+		STAILQ_REMOVE_HEAD(&serve->queues[QUEUE_MAIL], link);
+		if (!mail_send(serve->of.mailboxes, serve->of.self, waiter->to, kind,
+			       (uintptr_t)waiter, 0)) {
+			STAILQ_INSERT_HEAD(&serve->queues[QUEUE_MAIL], waiter, link);
+			break;
+		}
+	}
+}
+
+void
+serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,
+	      struct span text)
+{
+	struct serve *serve = publisher;
+	const struct message message = {.kind = kind, .channel = channel, .text = text};
+	if (targets & PUBSUB_NODES)
+		messages_add(&serve->messages, 0, &message);
+	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++)
+		if (targets & UINT32_C(1) << i)
+			messages_add(&serve->messages, i + 1, &message);
+}
+
+void
+serve_post_messages(struct serve *serve)
+{
+	if (serve->messages.waiting != 0)
+		messages_post(&serve->messages, serve->of.mailboxes);
+}
+
+void
+serve_reveal(void *publisher)
+{
+	struct serve *serve = publisher;
+	if (serve->of.repl != NULL)
+		repl_flush(serve->of.repl);
+	serve_post_messages(serve);
+}
+
+void
+serve_pass_on(struct serve *serve, struct waiter *waiter, unsigned to)
+{
+	waiter->to = to;
+	serve_reveal(serve);
+	serve_post(serve, waiter);
+}

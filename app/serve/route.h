@@ -1,0 +1,11 @@
+/* app/serve/route.h - starts a command that does not run in a group. It becomes a waiter, and
+ * runs here, inside the barrier or on another lcore. */
+#pragma once
+#include "app/serve/serve.h"
+
+/* Identifies a waiter again, after it has waited, and starts it. */
+void serve_start_again(struct serve *serve, struct waiter *waiter);
+/* Takes a command out of the client's input as a waiter, and starts that. Nothing of the
+ * client is parsed until it is back, and the arguments stay where they are (R2). */
+void serve_set_apart(struct serve *serve, struct client *client, const struct call *call,
+		     const struct resp_command *command);
