@@ -15,8 +15,8 @@
  * arena; 0: none. Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call
  * before the lcore starts; one lcore at a time may use the allocator, which must not move. */
 int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve);
-/* Makes a an allocator for another lcore that shares the memory of first, which has no reserve and
- * must be closed last. Returns 0 or negative errno. */
+/* Makes a an allocator for another lcore that shares the memory of first, which must be closed
+ * last. Returns 0 or negative errno. */
 int arena_allocator_share(struct allocator *a, const struct allocator *first);
 /* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated. */
 void arena_take_rest(void);

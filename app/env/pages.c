@@ -139,6 +139,7 @@ bool
 pages_open(struct page_user *user, int socket_id, size_t reserve)
 {
 	*user = (struct page_user){.socket_id = socket_id, .reserve_size = reserve};
+	pthread_mutex_init(&user->reserve_lock, NULL);
 	if (reserve == 0)
 		return true;
 	user->reserve = take_near(reserve, socket_id);
@@ -150,7 +151,12 @@ pages_open(struct page_user *user, int socket_id, size_t reserve)
 void *
 pages_take(struct page_user *user, void *at, size_t size, size_t alignment)
 {
-	void *taken = take_from(&user->reserve_free, at, size, alignment);
+	void *taken = NULL;
+	if (user->reserve != NULL) {
+		pthread_mutex_lock(&user->reserve_lock);
+		taken = take_from(&user->reserve_free, at, size, alignment);
+		pthread_mutex_unlock(&user->reserve_lock);
+	}
 	if (taken == NULL)
 		taken = take_shared(user->socket_id, at, size, alignment);
 	user->taken += taken != NULL ? size : 0;
@@ -162,7 +168,9 @@ pages_give(struct page_user *user, void *at, size_t size)
 {
 	user->taken -= size;
 	if ((uintptr_t)at - (uintptr_t)user->reserve < user->reserve_size) {
+		pthread_mutex_lock(&user->reserve_lock);
 		extents_give(&user->reserve_free, at, size);
+		pthread_mutex_unlock(&user->reserve_lock);
 		return;
 	}
 	pthread_mutex_lock(&pool.lock);

@@ -3,10 +3,11 @@
  *
  *     EAL's heap --large blocks--> pool <--pages--> jemalloc arenas --> keys, buffers
  *
- * Blocks never go back to EAL. The pool has one mutex; a user without a reserve may be
- * shared by lcores.
+ * Blocks never go back to EAL. The pool has a mutex, and so has each reserve: lcores may share a
+ * user.
  */
 #pragma once
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -21,6 +22,7 @@ struct page_user {
 	void *reserve;
 	size_t reserve_size;
 	struct extents reserve_free;
+	pthread_mutex_t reserve_lock;
 };
 
 /* Initializes a user, with a reserve of so many bytes. Returns false if EAL does not have them. */

@@ -231,6 +231,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 		.config = node->config,
 		.allocator = d->allocator,
 		.data = d->data_allocator,
+		.watches = &node->allocators[d->index - 1].watches,
 		.shares_cores = node->shares_cores,
 		.hooks = {.figures = node_figures,
 			  .info = node_info,
@@ -327,6 +328,9 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	if (rc == 0)
 		rc = i == 0 ? arena_allocator_init(d->data_allocator, socket_id, 0)
 			    : arena_allocator_share(d->data_allocator, &node->allocators[0].data);
+	if (rc == 0) /* watches can use a reserve this way */
+		rc = arena_allocator_share(&node->allocators[i].watches,
+					   &node->allocators[0].buffers);
 	if (rc == 0)
 		rc = create_stack(node, d->index, &d->stack, error);
 	if (rc == 0)
@@ -554,6 +558,7 @@ node_destroy(struct local_node *node)
 		struct data_lcore *d = node->data[i];
 		if (d == NULL)
 			continue;
+		arena_allocator_close(&node->allocators[i].watches);
 		arena_allocator_close(d->allocator);
 		arena_allocator_close(d->data_allocator);
 		rte_free(d);

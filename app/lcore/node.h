@@ -40,7 +40,7 @@ struct local_node {
 	struct idle data_idles[MAIL_LCORES_MAX];
 	struct { /* each lcore counts in cache lines of its own */
 		_Alignas(64) struct allocator buffers;
-		struct allocator data;
+		struct allocator data, watches;
 	} allocators[MAIL_LCORES_MAX];
 	struct mailboxes *mailboxes;
 	struct wire wire;

@@ -25,8 +25,9 @@
 uint64_t
 memory_used(const struct server *server)
 {
-	uint64_t used = server->allocator->used;
-	return server->data == server->allocator ? used : used + server->data->used;
+	const struct allocator *data = server->data, *watches = server->watch_allocator;
+	return data->used + (server->allocator != data ? server->allocator->used : 0) +
+	       (watches != data ? watches->used : 0);
 }
 
 uint64_t

@@ -96,6 +96,7 @@ server_create(const struct server_options *options)
 	memset(server, 0, sizeof(*server));
 	server->allocator = a;
 	server->data = options->data != NULL ? options->data : a;
+	server->watch_allocator = options->watches != NULL ? options->watches : server->data;
 	server->member = options->member;
 	server->commands = options->commands;
 	server->stats = a->alloc(a, call_rows(server) * sizeof(server->stats[0]));

@@ -154,6 +154,9 @@ struct server_options {
 	struct allocator *allocator; /* app/store/allocator.h */
 	/* For keys and values; NULL: allocator is used. Those of a group share their memory. */
 	struct allocator *data;
+	/* For watch.h, which has to work when keys fill the memory. Those of a group share their
+	 * memory too. NULL: data is used. */
+	struct allocator *watches;
 	bool shares_cores; /* the holder of a lock may need this core, so it is not spun on */
 	struct command_set commands; /* redis_commands() */
 	struct server_hooks hooks;

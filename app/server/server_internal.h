@@ -31,6 +31,7 @@
 struct server {
 	struct config config;
 	struct allocator *allocator, *data; /* for buffers; for keys and values */
+	struct allocator *watch_allocator;  /* server_options.watches */
 	struct keyspace *keys;              /* our view of the node's keys */
 	struct server_group *group, alone;  /* alone: the group of a server that was given none */
 	struct session_list sessions;

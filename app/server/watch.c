@@ -39,7 +39,7 @@ open_table(struct server *server, uint16_t slot)
 	struct chain_table *t = keyspace_listeners(server->keys, slot);
 	if (t != NULL)
 		return t;
-	t = server->data->alloc(server->data, sizeof(*t));
+	t = server->watch_allocator->alloc(server->watch_allocator, sizeof(*t));
 	if (t != NULL)
 		chain_table_init(t);
 	keyspace_set_listeners(server->keys, slot, t);
@@ -49,7 +49,7 @@ open_table(struct server *server, uint16_t slot)
 static void
 free_table(struct server *server, uint16_t slot, struct chain_table *t)
 {
-	struct allocator *a = server->data;
+	struct allocator *a = server->watch_allocator;
 	if (t->buckets != t->first)
 		a->release(a, t->buckets, t->size * sizeof(t->buckets[0]));
 	a->release(a, t, sizeof(*t));
@@ -59,7 +59,7 @@ free_table(struct server *server, uint16_t slot, struct chain_table *t)
 struct watched_key *
 watched_key_open(struct server *server, const struct key *key)
 {
-	struct allocator *a = server->data;
+	struct allocator *a = server->watch_allocator;
 	struct watched_key *k = find(server, key);
 	if (k != NULL)
 		return k;
@@ -84,10 +84,10 @@ watched_key_close(struct server *server, struct watched_key *k)
 	if (!LIST_EMPTY(&k->watches) || !TAILQ_EMPTY(&k->places) || k->ready)
 		return;
 	struct chain_table *t = keyspace_listeners(server->keys, k->slot);
-	chain_table_remove(t, server->data, &k->node);
+	chain_table_remove(t, server->watch_allocator, &k->node);
 	if (t->count == 0)
 		free_table(server, k->slot, t);
-	server->data->release(server->data, k, size_of(k));
+	server->watch_allocator->release(server->watch_allocator, k, size_of(k));
 }
 
 bool
@@ -118,7 +118,7 @@ watch_add(struct server *server, struct watch **chain, const struct key *key)
 		return false;
 	if (is_in_chain(*chain, k))
 		return true;
-	struct watch *w = server->data->alloc(server->data, sizeof(*w));
+	struct watch *w = server->watch_allocator->alloc(server->watch_allocator, sizeof(*w));
 	if (w == NULL) {
 		watched_key_close(server, k);
 		return false;
@@ -179,7 +179,7 @@ watches_release(struct server *server, struct watch *chain)
 			continue;
 		}
 		LIST_REMOVE(w, link);
-		server->data->release(server->data, w, sizeof(*w));
+		server->watch_allocator->release(server->watch_allocator, w, sizeof(*w));
 		watched_key_close(server, k);
 		keyspace_unlock(server->keys, held);
 	}
@@ -247,7 +247,7 @@ watch_tables_free(struct server *server)
 			for (struct chain_node *n = LIST_FIRST(&t->buckets[i]), *next; n != NULL;
 			     n = next) {
 				next = LIST_NEXT(n, link);
-				free_key(server->data, (struct watched_key *)n);
+				free_key(server->watch_allocator, (struct watched_key *)n);
 			}
 		free_table(server, (uint16_t)slot, t);
 	}

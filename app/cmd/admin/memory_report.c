@@ -37,7 +37,7 @@ void
 memory_report_add(struct memory_report *r, const struct server *m)
 {
 	r->active += active_of(m, r->active == 0);
-	r->used += m->data != m->allocator ? m->allocator->used : 0;
+	r->used += memory_used(m) - m->data->used;
 	keyspace_publish(m->keys);
 	r->not_evicted += memory_not_counted(m);
 	r->startup += m->startup_bytes;

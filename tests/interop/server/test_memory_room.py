@@ -4,7 +4,8 @@ import contextlib
 import pytest
 import redis
 
-from lab import NODE_IP, PORT, Connection, Node, Refusal, check, fields, shape, wait_until
+from lab import (KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, fields,
+                 shape, wait_until)
 
 MB = 1 << 20
 VALUE = b"x" * 1000
@@ -116,3 +117,23 @@ def test_few_keys_with_a_ttl_are_found_in_a_large_slot():
         r.config_set("maxmemory", 1)
         wait_until(lambda: r.info("stats")["evicted_keys"] == 5, "the keys with a TTL are evicted")
         assert r.dbsize() == 50000
+
+
+@pytest.mark.shapes("three")
+def test_a_full_node_still_watches_blocks_and_migrates(tmp_path):
+    """One script uses up the memory, since only its first write can be refused in advance."""
+    script = """for _, size in ipairs({100000, 4000, 500, 200, 100, 80, 64, 48, 32, 16, 1}) do
+                    local value, i = string.rep('x', size), 0
+                    repeat i = i + 1 until redis.pcall('set', size .. ':' .. i, value).err
+                end"""
+    with small_node("noeviction") as client, \
+            RedisServer(str(tmp_path), "--bind", "127.0.0.1", KERNEL_IP,
+                        "--protected-mode", "no") as stock:
+        client.call("EVAL", script, 0)
+        with pytest.raises(Refusal, match="OOM"):
+            client.call("SET", "one", "more")
+        assert client.call("WATCH", *range(2000)) == b"OK"
+        assert client.call("BLPOP", "queue", 0.01) == []
+        port = stock.config_get("port")["port"]
+        assert client.call("MIGRATE", KERNEL_IP, port, "100000:1", 0, 20000) == b"OK"
+        assert stock.strlen("100000:1") == 100000
