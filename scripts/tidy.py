@@ -64,13 +64,18 @@ INCLUDES = {
                           "app/persist/"),
     "app/serve/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/",
                            "app/persist/", "app/repl/"),
-    "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
-                           "app/persist/", "app/repl/", "app/serve/", "app/port/"),
+    "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/",
+                           "app/client/", "app/persist/", "app/repl/", "app/serve/", "app/port/"),
     "app/bench/": PROTO + ("app/env/", "app/port/", "app/net/", "app/store/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
 WITHOUT_DPDK = PROTO + PURE + ("app/server/", "app/cmd/")
+# Headers that only these folders may include, directly or through another header.
+PRIVATE = {
+    "app/server/server_internal.h": ("app/server/", "app/cmd/", "tests/"),
+    "app/cmd/command.h": ("app/server/", "app/cmd/", "tests/"),
+}
 
 CLOCK = "the clock is an argument: take now_us or now_ms"
 CHANCE = "chance is an argument: take struct prng *"
@@ -321,6 +326,20 @@ def check_includes(tree: Tree) -> Iterator[Finding]:
             elif quoted and owner is not None and not may_include(owner, name):
                 yield Finding("includes", s.path, number,
                               f'"{name}": {owner} must not know that: move what is shared down, or pass a value', name)
+
+
+def check_private(tree: Tree) -> Iterator[Finding]:
+    includes = {s.path: {match.group(1): line_of(s.text, match.start())
+                         for match in re.finditer(r'^[ \t]*#\s*include\s*"([^"]+)"', s.text, re.M)}
+                for s in tree.sources}
+    for header, folders in PRIVATE.items():
+        exposing = {header}
+        while more := {p for p, names in includes.items() if exposing & names.keys()} - exposing:
+            exposing |= more
+        for path in sorted(p for p in exposing if not p.startswith(folders)):
+            for name in sorted(exposing & includes[path].keys()):
+                yield Finding("private", path, includes[path][name],
+                              f'"{name}" exposes the private {header}: use a public header', name)
 
 
 def check_calls(tree: Tree) -> Iterator[Finding]:

@@ -16,13 +16,13 @@
 #include <string.h>
 
 #include "app/cmd/scripts/functions.h"
-#include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/persist/persist.h"
 #include "app/persist/snapshot.h"
 #include "app/server/feed.h"
 #include "app/server/locks.h"
 #include "app/store/evict.h"
+#include "app/store/field_times.h"
 #include "proto/base/assert.h"
 #include "proto/rdb/writer.h"
 

@@ -2,6 +2,7 @@
  * replicas. */
 #include "app/cmd/values/hash_fields.h"
 
+#include "app/cmd/values/rdb_value.h"
 #include "proto/base/number.h"
 
 #define EXPIRED_PER_STEP 64u  /* fields, between two checks of the tick's time budget */

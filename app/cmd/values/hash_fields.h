@@ -55,8 +55,6 @@ void hash_feed_set(struct members *m, struct field_names pairs);
  * an expiry or do not exist.
  */
 void hash_feed_persist(struct members *m, struct field_names names);
-/* Feeds the expiries of all fields of a hash. Does nothing for NULL or another type. */
-void hash_feed_all_times(struct server *server, const struct entry *e);
 
 /* Parses "count field ..." in argv[at ... end - 1]. The caller sets names->step. On error it
  * replies, with the text mismatch for a wrong count, and returns false. */

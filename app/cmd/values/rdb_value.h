@@ -23,6 +23,7 @@
 #include "proto/rdb/writer.h"
 
 struct config;
+struct server;
 
 /* Returns the version that rdb-field-ttl-format chooses for hash fields with a TTL. */
 enum rdb_version rdb_field_ttl_version(const struct config *config);
@@ -32,6 +33,8 @@ enum rdb_version rdb_payload_version(const struct entry *e, const struct config 
 uint8_t rdb_value_type(const struct entry *e, enum rdb_version version);
 /* Returns an upper bound of the written size. Counting may stop once it exceeds limit. */
 size_t rdb_value_size_max(const struct entry *e, size_t limit);
+/* Feeds the expiries of all fields of a hash. Does nothing for NULL or another type. */
+void hash_feed_all_times(struct server *server, const struct entry *e);
 
 struct rdb_value_out {
 	const struct entry *entry; /* must not change until all is written: see keyspace_ref() */
