@@ -1,9 +1,10 @@
 """Memory that was freed can be used again, and eviction keeps the keys that redis-server keeps."""
 import random
+import shutil
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Node, RedisServer, wait_until
+from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, wait_until
 
 pytestmark = pytest.mark.shapes("three")
 
@@ -49,13 +50,35 @@ def long_reply(r, size):
     assert set(pipe.execute()) == {LARGE}
 
 
+def reply_beyond_the_limit(r, size):
+    r.config_set("client-output-buffer-limit", "normal 4mb 0 0")
+    r.hset("hash", "field", LARGE)
+    with Connection((NODE_IP, PORT), 60) as client, pytest.raises(Down, match="closed|reset"):
+        client.call("HRANDFIELD", "hash", -2 * size // len(LARGE), "WITHVALUES")
+    r.config_set("client-output-buffer-limit", "normal 0 0 0")
+
+
+def lists_in_turn(r, size):
+    for name in "abc":
+        for _ in range(size * 8 // 10 // (100 * len(LARGE))):
+            r.rpush(name, *[LARGE] * 100)
+        flush(r)
+
+
+def sizes_change(r, size):
+    keys = size // 2 // len(SMALL)
+    r.eval("for i = 1, ARGV[1] do redis.call('set', i, ARGV[2]) end", 0, keys, SMALL)
+    r.eval("for i = 1, ARGV[1] do if i % 10 > 0 then redis.call('del', i) end end", 0, keys)
+    capacity(r, "key")
+
+
 def large_script(r, size):
     script = "local t = {} for i = 1, ARGV[1] do t[i] = i .. string.rep('x', 10000) end return #t"
     assert r.eval(script, 0, size // 20000) == size // 20000
 
 
 def large_value(r, size):
-    assert r.setrange("value", size // 20, "x") == size // 20 + 1
+    assert r.set("value", b"v" * (size // 4))
 
 
 def abandoned_request(r, size):
@@ -65,16 +88,23 @@ def abandoned_request(r, size):
     return client
 
 
+HISTORIES = (large_value, hash_tags_in_turn, lists_in_turn, long_reply, reply_beyond_the_limit,
+             large_script, sizes_change, abandoned_request)
+
+
 @pytest.mark.long
 def test_a_used_node_takes_as_much_as_a_fresh_one():
     with Node("--maxclients", "100", memory=360) as node:
         r = node.redis()
         fresh = capacity(r, "key")
-        for history in (hash_tags_in_turn, long_reply, large_script, large_value, abandoned_request):
+        for history in HISTORIES:
             flush(r)
             kept = history(r, fresh * len(LARGE))
             flush(r)
-            assert capacity(r, "key") >= 0.95 * fresh, (history.__name__, kept)
+            assert r.set("long", b"v" * 20 * MB) and r.delete("long")
+            share = capacity(r, "key") / fresh
+            print(f"after {history.__name__}: {share:.1%} of {fresh * len(LARGE) // MB} MB")
+            assert share >= 0.95, (history.__name__, kept)
 
 
 def test_a_growing_bitmap_leaves_no_earlier_sizes_behind():
@@ -97,6 +127,26 @@ def test_pages_of_deleted_small_values_are_used_for_large_ones():
         assert capacity(r, "key") * len(LARGE) >= 0.95 * fresh * len(LARGE) - keys // 10 * 512
         left = range(10, keys + 1, 10)
         assert r.mget(left) == [b"%d" % i + SMALL * 2 for i in left]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("add", ["'xadd', name, i .. '-1', 'f'", "'rpush', name", "'hset', name, i"])
+def test_long_elements_and_stream_entries_are_moved_together(add):
+    """The elements of ten keys share their pages, and nine of the keys are deleted."""
+    count, element = 10000, b"e" * 400
+    with Node("--maxclients", "100", "--stream-node-max-entries", "1", memory=300) as node:
+        r = node.redis()
+        fresh = capacity(r, "key")
+        flush(r)
+        r.eval("for i = 1, ARGV[1] do for name = 0, 9 do "
+               f"redis.call({add}, ARGV[2]) end end", 0, count, element)
+        before = r.dump(0)
+        r.delete(*range(1, 10))
+        wait_until(lambda: r.info("stats")["active_defrag_key_misses"] > 0
+                   or r.info("stats")["active_defrag_key_hits"] > 0, "a pass has begun")
+        wait_until(lambda: r.info("memory")["active_defrag_running"] == 0, "elements are moved")
+        assert capacity(r, "key") * len(LARGE) >= 0.95 * fresh * len(LARGE) - count * 512
+        assert r.dump(0) == before
 
 
 @pytest.mark.long
@@ -127,22 +177,48 @@ def test_a_full_cache_makes_room_where_all_holes_are_too_short():
             assert write(r, (f"new:{batch}:{i}" for i in range(25)), 10 * LARGE) == 25
 
 
-def new_keys_kept(r):
-    """Fill a cache with idle keys, then write a third of it under one hash tag."""
-    r.config_set("maxmemory-policy", "allkeys-lru")
-    write(r, (f"{{old}}{i}" if i % 2 else f"old{i}" for i in range(1500)), LARGE)
-    wait_until(lambda: r.object("idletime", "{old}1499") >= 2, "the keys are idle")
-    r.config_set("maxmemory", r.info("memory")["used_memory"])
-    new = [f"{{new}}{i}" for i in range(500)]
-    for at in range(0, len(new), 10):
-        assert write(r, new[at:at + 10], LARGE) == 10
-    assert r.info("stats")["evicted_keys"] > 0
+def write_slowly(r, names):
+    for at in range(0, len(names), 10):
+        assert write(r, names[at:at + 10], LARGE) == 10
+
+
+def new_keys_of_a_hash_tag(r, old):
+    new = [f"{{new}}{i}" for i in range(len(old) // 3)]
+    write_slowly(r, new)
     return r.exists(*new)
 
 
-def test_eviction_keeps_the_new_keys_of_a_hash_tag(tmp_path):
+def a_busy_queue(r, old):
+    for _ in range(len(old) // 20):
+        r.rpush("queue", *[LARGE] * 10)
+    return r.llen("queue")
+
+
+def keys_that_were_read(r, old):
+    hot = old[::4]
+    r.touch(*hot)
+    write_slowly(r, [f"new{i}" for i in range(len(old) // 2)])
+    return r.exists(*hot)
+
+
+@pytest.mark.parametrize("scenario", [
+    new_keys_of_a_hash_tag, pytest.param(a_busy_queue, marks=pytest.mark.long),
+    pytest.param(keys_that_were_read, marks=pytest.mark.long)])
+def test_eviction_keeps_what_redis_server_keeps(scenario, tmp_path):
+    """Both caches are full of idle keys, two thirds of which have one hash tag."""
+    old = [f"{{old}}{i}" if i % 3 else f"old{i}" for i in range(3000)]
     with Node() as node, RedisServer(str(tmp_path)) as stock:
-        assert new_keys_kept(node.redis()) >= 0.98 * new_keys_kept(stock)
+        servers, kept = (node.redis(), stock), []
+        for r in servers:
+            r.config_set("maxmemory-policy", "allkeys-lru")
+            write_slowly(r, old)
+        for r in servers:
+            wait_until(lambda: r.object("idletime", old[-1]) >= 2, "the keys are idle")
+            r.config_set("maxmemory", r.info("memory")["used_memory"])
+            kept.append(scenario(r, old))
+            assert r.info("stats")["evicted_keys"] > 0
+        print(f"{scenario.__name__}: {kept[0]} kept, by redis-server {kept[1]}")
+        assert kept[0] >= 0.99 * kept[1]
 
 
 def test_the_heap_of_a_script_evicts_no_key():
@@ -151,3 +227,28 @@ def test_the_heap_of_a_script_evicts_no_key():
         write(r, (f"key:{i}" for i in range(2000)), LARGE)
         large_script(r, 80 * MB)
         assert r.set("one", "more") and r.dbsize() == 2001
+
+
+@pytest.mark.long
+def test_a_snapshot_under_writes_keeps_only_what_has_changed(tmp_path):
+    """The keys take two thirds of the memory, and a fifth of them is overwritten during the save."""
+    old, new = b"o" * 2000, b"n" * 2000
+    with Node("--maxclients", "100", "--save", "3600 1", memory=360) as node:
+        r = node.redis()
+        keys = capacity(r, "key") * len(LARGE) * 2 // 3 // 2560
+        flush(r)
+        r.eval("for i = 1, ARGV[1] do redis.call('set', i, ARGV[2]) end", 0, keys, old)
+        r.config_set("rdb-key-save-delay", 300)
+        r.bgsave()
+        changed = random.Random(1).sample(range(1, keys + 1), keys // 5)
+        for at in range(0, len(changed), 100):
+            assert write(r, changed[at:at + 100], new) == len(changed[at:at + 100])
+        kept = r.info("memory")["mem_not_counted_for_evict"]
+        assert r.info("persistence")["rdb_bgsave_in_progress"] == 1
+        print(f"{kept // MB} MB kept for {len(changed) * len(old) // MB} MB that have changed")
+        assert kept < 2 * len(changed) * len(old)
+        wait_until(lambda: r.info("persistence")["rdb_bgsave_in_progress"] == 0, "the save ends", 99)
+        assert r.info("persistence")["rdb_last_bgsave_status"] == "ok" and r.set("one", "more")
+        shutil.copy(f"{node.folder}/dump.rdb", tmp_path)
+        with RedisServer(str(tmp_path)) as stock:
+            assert stock.dbsize() == keys and set(stock.mget(changed)) == {old}
