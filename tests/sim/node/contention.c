@@ -21,6 +21,7 @@
 #define STALL_US       3000  /* at most; a parked call becomes urgent after 1 ms */
 #define LONG_STALL_US  30000 /* longer than an lcore waits for a barrier in one turn */
 #define LONG_STALL_ONE 20
+#define KEY_DELAY_US   200 /* at most, for each key of a snapshot */
 #define LOOK_US        5000
 #define EQUAL_US       15000000
 
@@ -120,7 +121,10 @@ contention_tell(struct world *w)
 	static const char follow[] = "REPLICAOF 10.0.0.1 6379";
 	struct host *primary = &w->hosts[0], *replica = &w->hosts[1];
 	struct answer answer;
-	operator_ask(primary->id, &answer, "CONFIG SET repl-diskless-sync-delay 0");
+	/* A snapshot must begin at once, and last for a part of the round. */
+	operator_ask(primary->id, &answer, "CONFIG SET repl-diskless-sync-max-replicas 1");
+	operator_ask(primary->id, &answer, "CONFIG SET rdb-key-save-delay %lu",
+		     scheduler_random(KEY_DELAY_US));
 	operator_ask(primary->id, &answer, "DEBUG POPULATE %u", ROUND_FILLERS);
 	run_round(primary, replica, follow);
 	for (unsigned i = 1; i < ROUNDS && !violated(); i++) {

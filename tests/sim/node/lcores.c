@@ -534,7 +534,7 @@ paused_writes_come_first(struct host *host)
 {
 	struct caller writes, pauses;
 	struct answer answer;
-	dial(&writes, host, 1);
+	dial(&writes, host, 3);
 	dial(&pauses, host, 2);
 	caller_ask(&pauses, &answer, "CLIENT PAUSE 500 WRITE");
 	caller_say(&writes, "GET %s", key_name(2));
@@ -543,11 +543,11 @@ paused_writes_come_first(struct host *host)
 	expect(answer.kind == ANSWER_NULL, "a read waits, too");
 	pass(SOON_US);
 	expect(conn_unread(writes.conn) == 0, "the write was not held back");
-	freeze(host, 1, true);
+	freeze(host, 3, true);
 	pass(2 * SOON_US);
 	caller_say(&pauses, "SET %s new", key_name(2));
 	pass(QUICK_US);
-	freeze(host, 1, false);
+	freeze(host, 3, false);
 	expect_reply(&pauses, "OK");
 	caller_hear(&writes, &answer);
 	expect(says(&answer, "OK"), "the held write says %s", answer.text);
