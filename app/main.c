@@ -41,31 +41,32 @@ static const char help[] =
 	"usage: pollis FILE [OPTIONS]\n"
 	"       pollis EAL-ARGS -- --ip ADDRESS/BITS [OPTIONS]\n"
 	"\n"
-	"A Redis node that owns its NIC. EAL-ARGS are DPDK's; two lcores are needed, control and "
-	"data:\n"
-	"  -l 0,1  or  --lcores 0@0,1@0 on one core      --vdev net_tap0,iface=dtap0  or a bound "
-	"device\n"
-	"  hugepages (pollis-hugepages, scripts/hugepages), or --no-huge -m 512\n"
-	"FILE is a redis.conf that has them as well: eal-args -l 0,1 ...\n"
+	"A Redis Cluster node that runs on DPDK. EAL-ARGS are passed to DPDK, and must provide:\n"
+	"  two lcores (control and data)   -l 0,1, or --lcores 0@0,1@0 to share one core\n"
+	"  a port                          a bound NIC, or --vdev net_tap0,iface=dtap0\n"
+	"  memory                          hugepages (see pollis-hugepages), or --no-huge -m 512\n"
+	"FILE is a redis.conf that sets the EAL arguments with a directive: eal-args -l 0,1 ...\n"
 	"\n"
-	"OPTIONS have redis.conf's names: --port 6379 --requirepass x --maxmemory 1gb ...  Ours:\n"
+	"OPTIONS are redis.conf directives, such as --port 6379 or --maxmemory 1gb. Pollis adds:\n"
 	"  --ip 10.77.0.2/24        the node's address (required)\n"
-	"  --gateway 10.77.0.1      for peers outside that network\n"
-	"  --device 0000:18:00.0    the port, if EAL has several\n"
-	"  --vlan N                 the 802.1Q tag of its frames; default: none\n"
-	"  --mtu 1500               bytes of an IP packet; default: the port's\n"
-	"  --queues N               of the port; default: one for each data lcore\n"
-	"  --idle-mode adaptive     sleep when idle; busy: poll always; default: the profile's\n"
-	"  --profile NAME           drivers-config/NAME.conf; default: the driver's own\n"
-	"  --profile-dir DIR        where profiles are, if not where Pollis was installed\n"
-	"  --rx-mbufs N             data mbufs; default: from maxclients and the rings\n"
-	"  --net-source-max N       connections of one address at each data lcore; default: any "
-	"number\n"
-	"  --net-impair loss=5,...  lose, duplicate, reorder, corrupt (percent), delay (us): "
-	"tests\n"
-	"  --config FILE            a redis.conf; options behind it win\n"
+	"  --gateway 10.77.0.1      router for peers in other subnets\n"
+	"  --device 0000:18:00.0    port to use if EAL has several\n"
+	"  --vlan N                 802.1Q VLAN ID; default: none\n"
+	"  --mtu 1500               maximum IP packet size in bytes; default: the port's MTU\n"
+	"  --queues N               number of NIC queues; default: one per data lcore\n"
+	"  --idle-mode adaptive     adaptive sleeps when idle, busy always polls; default: from "
+	"the profile\n"
+	"  --profile NAME           use drivers-config/NAME.conf; default: the driver's profile\n"
+	"  --profile-dir DIR        profile directory; default: the installed profiles\n"
+	"  --rx-mbufs N             number of data mbufs; default: based on maxclients and ring "
+	"sizes\n"
+	"  --net-source-max N       connection limit per source address and data lcore; default: "
+	"none\n"
+	"  --net-impair loss=5,...  for tests: loss, duplicate, reorder, corrupt (percent), delay "
+	"(us)\n"
+	"  --config FILE            configuration file; later options override it\n"
 	"\n"
-	"pollis --check FILE [OPTIONS] says what they would do, and starts nothing.\n"
+	"pollis --check FILE [OPTIONS] validates the configuration without starting the node.\n"
 	"\n"
 	"Example: pollis --no-huge -m 512 --no-pci -l 0,1 --vdev net_tap0,iface=dtap0 -- --ip "
 	"10.77.0.2/24\n";
@@ -176,7 +177,8 @@ open_to_inspection(struct local_node *node)
 {
 	int rc = telemetry_open(node);
 	if (rc < 0)
-		log_warning("telemetry has no /pollis commands: %s", rte_strerror(-rc));
+		log_warning("cannot register the /pollis telemetry commands: %s",
+			    rte_strerror(-rc));
 	switch (inspect_open()) {
 	case INSPECT_OPEN:
 		log_notice("packets can be captured: pollis-capture (scripts/capture)");
@@ -207,8 +209,8 @@ log_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 	int socket_id = rte_eth_dev_socket_id(port->id);
 	unsigned far = socket_id < 0 ? 0 : eal_far_lcores(lcores, socket_id);
 	if (far > 0)
-		log_warning("%u of %u data lcores are on another NUMA node than the port: give -l "
-			    "cores of node %d (lscpu shows them)",
+		log_warning("%u of %u data lcores are on another NUMA node than the port: use "
+			    "cores of NUMA node %d in -l (see lscpu)",
 			    far, lcores->data_count, socket_id);
 }
 
@@ -227,7 +229,8 @@ run_node(struct process *process, struct config *config, struct service *service
 	int status = EXIT_FAILURE;
 	if (resolver_start() < 0)
 		return fail_in_log(
-			config, "no thread for resolving host names: raise the limit of processes");
+			config,
+			"cannot start the host name resolver thread: raise the process limit");
 	if (!start_port(config, lcores, &process->port, error))
 		return fail_in_log(config, error);
 	log_far_lcores(lcores, &process->port);
@@ -257,7 +260,7 @@ serve(struct config *config, struct service *service, const struct eal_lcores *l
 {
 	struct process *process = rte_zmalloc("process", sizeof(*process), RTE_CACHE_LINE_SIZE);
 	if (process == NULL)
-		return fail_in_log(config, "no memory for the node");
+		return fail_in_log(config, "out of memory for the node");
 	int status = run_node(process, config, service, lcores);
 	*shutdown_words = process->shutdown_words;
 	rte_free(process);
@@ -298,7 +301,7 @@ log_start(const struct config *config, enum supervision supervision)
 	if (supervision == SUPERVISION_NO_SOCKET)
 		log_warning("systemd supervision error: NOTIFY_SOCKET not found!");
 	if (supervision == SUPERVISION_NO_ANSWER)
-		log_warning("systemd supervision error: nobody reads the socket of NOTIFY_SOCKET");
+		log_warning("systemd supervision error: no process listens on NOTIFY_SOCKET");
 }
 
 static void
@@ -321,7 +324,7 @@ write_pid(const struct config *config, struct service *service)
 	rdb_file_path(path, config->dir, name[0] != '\0' ? name : PID_FILE);
 	int rc = service_write_pid(service, path);
 	if (rc < 0)
-		log_warning("The pid file %s is not written: %s", path, rte_strerror(-rc));
+		log_warning("Failed to write the pid file %s: %s", path, rte_strerror(-rc));
 }
 
 static int
@@ -335,9 +338,9 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	 * threads. */
 	enum supervision supervision = service_supervise(&service, config->supervised);
 	if (config->daemonize && supervision != SUPERVISION_SYSTEMD && service_detach(&service) < 0)
-		return fail("daemonize: no process can be started");
+		return fail("daemonize: cannot fork");
 	if (control_signals_install() < 0)
-		return fail("signals cannot be blocked");
+		return fail("cannot block signals");
 	if (eal_start(launch->eal_count, launch->eal, &lcores, error) < 0)
 		return fail(error);
 	int status = EXIT_FAILURE;

@@ -93,7 +93,8 @@ command_meet(struct request *r)
 			    (const char *)r->argv[2].at, (int)r->argv[3].len,
 			    (const char *)r->argv[3].at);
 	else if (result == MEET_FULL) /* Redis has no limit */
-		resp_error(request_refuse(r, REQUEST_NODES_FULL), "ERR No place for one more node");
+		resp_error(request_refuse(r, REQUEST_NODES_FULL),
+			   "ERR The node table is full: raise cluster-nodes-max");
 	else
 		reply_ok(r);
 }

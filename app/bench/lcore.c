@@ -57,7 +57,7 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 	tcp_config_defaults(&config.tcp, config.mtu);
 	if (secret_fill(config.secret, sizeof(config.secret)) < 0 ||
 	    secret_fill(&config.seed, sizeof(config.seed)) < 0) {
-		snprintf(error, BENCH_ERROR_MAX, "no randomness: getrandom: %s",
+		snprintf(error, BENCH_ERROR_MAX, "cannot read random bytes: getrandom: %s",
 			 rte_strerror(errno));
 		return false;
 	}
@@ -76,8 +76,8 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 		memcpy(b->pattern, b->load->workload.pattern, o->value_max);
 		return true;
 	}
-	snprintf(error, BENCH_ERROR_MAX, "no memory for %u connections: give EAL more (-m)",
-		 o->connections);
+	snprintf(error, BENCH_ERROR_MAX,
+		 "out of memory for %u connections: increase EAL memory (-m)", o->connections);
 	return false;
 }
 
@@ -201,7 +201,7 @@ open_some(struct bench_lcore *b, uint64_t now_us)
 		struct stack *stack = b->stacks[b->opened % o->addresses];
 		b->conns[b->opened] = stack_connect(stack, o->server, o->port, number, now_us);
 		if (b->conns[b->opened] == NULL) {
-			load_lost(b->load, "no memory or no port for another connection");
+			load_lost(b->load, "out of memory or local ports for another connection");
 			return;
 		}
 		b->opened++;
@@ -280,8 +280,8 @@ send_due(struct bench_lcore *b, uint64_t now)
 	uint32_t c, count;
 	while ((count = load_next(b->load, now, &c)) > 0)
 		if (!send_requests(b, c, count, now)) {
-			load_lost(b->load,
-				  "out of mbufs: give EAL more memory, or ask for less at once");
+			load_lost(b->load, "out of mbufs: increase EAL memory (-m), or lower "
+					   "--connections or --pipeline");
 			return;
 		}
 }
@@ -308,8 +308,8 @@ on_conn_events(struct bench_lcore *b, struct conn *conn, uint64_t now)
 		load_lost(b->load, "the server closed a connection");
 	if (events & CONN_END) {
 		load_lost(b->load, head->end & (TCP_EVENT_RESET | TCP_EVENT_REFUSED)
-					   ? "the server reset or refused a connection: does it "
-					     "listen on this port?"
+					   ? "the server reset or refused a connection: check that "
+					     "it listens on this port"
 					   : "a connection ended");
 		b->conns[c] = NULL;
 		conn_release(conn, (uint64_t)clock_now_us(&b->clock));

@@ -235,8 +235,8 @@ load_tick(struct load *load, uint64_t now)
 		fail(load, "no reply for 20 seconds");
 	else if (load->phase == LOAD_CONNECT &&
 		 now > load->phase_at + LOAD_CONNECT_SECONDS * load->hz)
-		fail(load, "not connected after 5 seconds: is the server there, in the same "
-			   "network, and under its connection limit?");
+		fail(load, "not connected after 5 seconds: check the server's address, its network "
+			   "and its connection limit");
 }
 
 void
@@ -509,7 +509,7 @@ reply_done(struct load *load, uint32_t conn, const struct load_pending *p, uint6
 		histogram_add(&load->latency, now > p->at ? now - p->at : 0);
 	if (c->wrong) {
 		load->counters.wrong++;
-		fail(load, "a reply is not the one to its request");
+		fail(load, "a reply does not match its request");
 	}
 	c->wrong = false;
 	c->first++;
@@ -526,7 +526,7 @@ load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now)
 	enum reply_status status;
 	while ((status = reply_next(&c->reader, &reply_limits, &bytes, &token)) == REPLY_TOKEN) {
 		if (c->count == 0) {
-			fail(load, "a reply came that nothing asked for");
+			fail(load, "received a reply without a request");
 			return;
 		}
 		const struct load_pending *p = &c->pending[c->first & (load->pending_max - 1)];
@@ -538,7 +538,8 @@ load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now)
 	}
 	if (status != REPLY_MORE) {
 		char text[LOAD_TEXT_MAX];
-		snprintf(text, sizeof(text), "what came is no RESP: %s", reply_status_name(status));
+		snprintf(text, sizeof(text), "the reply is not valid RESP: %s",
+			 reply_status_name(status));
 		fail(load, text);
 	}
 }

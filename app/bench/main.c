@@ -29,16 +29,18 @@
 static const char help[] =
 	"usage: pollis-bench EAL-ARGS -- --ip ADDRESS/BITS --server ADDRESS[:PORT] [OPTIONS]\n"
 	"\n"
-	"A load generator for Redis protocol servers on Pollis's own TCP/IP stack. EAL-ARGS are "
-	"DPDK's; two\n"
-	"lcores are needed, the main one only shows progress:\n"
+	"A load generator for Redis protocol servers that uses the TCP/IP stack of Pollis. "
+	"EAL-ARGS are\n"
+	"passed to DPDK. Two lcores are required; the main lcore only prints progress. For "
+	"example:\n"
 	"  --lcores 0@0,1@0  --vdev net_virtio_user0,path=/tmp/pollis.sock --single-file-segments\n"
 	"\n"
 	"OPTIONS\n"
-	"  --ip 10.77.0.1/24          our address (required)\n"
-	"  --gateway 10.77.0.254      for a server outside that network\n"
-	"  --mtu 1500                 bytes of an IP packet\n"
-	"  --long-frames              on net_vhost: the other end takes frames of many segments\n";
+	"  --ip 10.77.0.1/24          local address (required)\n"
+	"  --gateway 10.77.0.254      router, for a server in another subnet\n"
+	"  --mtu 1500                 maximum IP packet size in bytes\n"
+	"  --long-frames              net_vhost only: the peer accepts frames that hold several "
+	"segments\n";
 
 static int
 fail(const char *error)
@@ -90,7 +92,8 @@ start_port(const struct load *load, struct port *port, char error[BENCH_ERROR_MA
 	}
 	/* net_vhost passes such frames on, but does not offer it: that depends on its client. */
 	if (o->long_frames && strcmp(info.driver_name, "net_vhost") != 0) {
-		snprintf(error, BENCH_ERROR_MAX, "--long-frames is for net_vhost, not for %s",
+		snprintf(error, BENCH_ERROR_MAX,
+			 "--long-frames requires net_vhost, but the driver is %s",
 			 info.driver_name);
 		return false;
 	}
@@ -128,7 +131,7 @@ run_load(struct process *process, const struct bench_options *options,
 	int status = EXIT_FAILURE;
 	b->load = load_create(options, rte_get_tsc_hz());
 	if (b->load == NULL)
-		return fail("no memory for the ledger of requests: ask for fewer connections");
+		return fail("out of memory for tracking requests: lower --connections");
 	if (!start_port(b->load, port, error)) {
 		load_destroy(b->load);
 		return fail(error);
@@ -153,7 +156,7 @@ run(const struct bench_options *options, const struct eal_lcores *lcores)
 {
 	struct process *process = rte_zmalloc("process", sizeof(*process), RTE_CACHE_LINE_SIZE);
 	if (process == NULL)
-		return fail("no memory for a load");
+		return fail("out of memory for the load generator");
 	int status = run_load(process, options, lcores);
 	rte_free(process);
 	return status;

@@ -12,53 +12,54 @@
 #include "app/bench/template.h"
 
 const char bench_options_help[] =
-	"  --server 10.77.0.2[:6379]  whom to ask (required)\n"
-	"  --connections 64           connections\n"
-	"  --active N                 only N of them send, drawn anew each second\n"
-	"  --addresses 1              of ours, from --ip on; one has about 28 000 ports\n"
-	"  --flood R                  beside it, R SYNs per second from addresses in "
-	"198.18.0.0/15 that never\n"
-	"                             go on; the server needs --gateway, to have a way back\n"
-	"  --flood-frames N           so many in all; of SYNs, that many half-open connections\n"
-	"  --hostile                  frames of any kind, most of them damaged, instead of SYNs\n"
-	"  --pipeline 1               requests sent together on each; the next ones go when all "
-	"are answered\n"
-	"  --rate R                   open loop: R requests per second are due, evenly; at most "
+	"  --server 10.77.0.2[:6379]  server address (required)\n"
+	"  --connections 64           number of connections\n"
+	"  --active N                 only N connections send; they are chosen at random each "
+	"second\n"
+	"  --addresses 1              local addresses, starting at --ip; each has about 28,000 "
+	"ports\n"
+	"  --flood R                  also send R SYNs per second from 198.18.0.0/15, without "
+	"completing\n"
+	"                             the handshakes; the server needs --gateway as a return "
+	"route\n"
+	"  --flood-frames N           stop the flood after N frames (N half-open connections)\n"
+	"  --hostile                  flood with random, mostly malformed frames instead of SYNs\n"
+	"  --pipeline 1               requests per batch; a connection waits for all replies to a "
+	"batch\n"
+	"  --rate R                   open loop: schedule R requests per second, with at most "
 	"--pipeline\n"
-	"                             unanswered per connection; latency counts from when one was "
-	"due\n"
-	"  --seconds 5                measured time; or --requests N\n"
-	"  --warm-up 0.2              seconds of the same before it\n"
-	"  --load                     first SET every key once; --load-only: nothing else\n"
-	"  --keys 1000000             size of the key range, random keys of it\n"
+	"                             outstanding per connection; latency counts from the "
+	"scheduled time\n"
+	"  --seconds 5                duration of the measurement; or use --requests N\n"
+	"  --warm-up 0.2              seconds of load before the measurement\n"
+	"  --load                     SET every key once first; --load-only exits after that\n"
+	"  --keys 1000000             number of keys; each request picks one at random\n"
 	"  --zipf 0.99                the n-th key is chosen in proportion to 1 / n^0.99; default: "
 	"uniform\n"
-	"  --key-size 16              bytes\n"
-	"  --value-size 64            bytes, or a range, e.g. 16-1024: each key has its own size\n"
-	"  --mix 100:0                GET:SET\n"
-	"  --command 'LPUSH list {value}'  that instead; {key}: a random key's name, each further "
-	"one "
-	"the next\n"
-	"                             key's; {number}, {value}: made from that key\n"
-	"  --inline                   it is sent as one line\n"
-	"  --transaction N            it is sent N times between MULTI and EXEC, which is one "
+	"  --key-size 16              key size in bytes\n"
+	"  --value-size 64            value size in bytes, or a range such as 16-1024 (fixed per "
+	"key)\n"
+	"  --mix 100:0                ratio of GET to SET\n"
+	"  --command 'LPUSH list {value}'  send this command instead; {key} is a random key, and "
+	"each\n"
+	"                             further {key} is the next key; {number} and {value} derive "
+	"from it\n"
+	"  --inline                   send --command as an inline command\n"
+	"  --transaction N            send --command N times in MULTI/EXEC, counted as one "
 	"request\n"
-	"  --reply KIND[:SIZE]        what each reply to it is to be: simple, integer, bulk:BYTES, "
-	"array:ELEMENTS\n"
-	"  --fill 'RPUSH list {value}'  what --load sends for every key, instead of SET\n"
-	"  --aside 'DEL list'         one of the connections sends this meanwhile, for key after "
-	"key; "
-	"not measured\n"
-	"  --aside-requests N         so many, however long it takes\n"
-	"  --seed 1                   the same seed asks for the same keys\n"
-	"  --json                     one JSON object instead of text\n"
-	"  --counters                 what moved of the server's counters (INFO dpdk), in the "
-	"text\n"
-	"  --quiet                    no line per second on standard error\n"
+	"  --reply KIND[:SIZE]        expected reply: simple, integer, bulk:BYTES, array:ELEMENTS\n"
+	"  --fill 'RPUSH list {value}'  command that --load sends for every key instead of SET\n"
+	"  --aside 'DEL list'         background command, sent by one connection for each key; not "
+	"measured\n"
+	"  --aside-requests N         send exactly N background commands\n"
+	"  --seed 1                   random seed; the same seed selects the same keys\n"
+	"  --json                     print one JSON object instead of text\n"
+	"  --counters                 print the server counters (INFO dpdk) that changed\n"
+	"  --quiet                    do not print progress to standard error\n"
 	"\n"
-	"Error replies, -MOVED among them, and missing keys are counted. A wrong, broken or "
-	"missing reply\n"
-	"fails the run: exit status 1.\n";
+	"Error replies (including -MOVED) and missing keys are counted. The exit status is 1 if a "
+	"reply\n"
+	"is wrong, malformed or missing.\n";
 
 enum kind { FLAG, U16, U32, U64, REAL, ADDRESS, CIDR, SERVER, SIZES, MIX, TEXT, REPLY };
 
@@ -297,21 +298,22 @@ check(const struct bench_options *o, bool stack, char error[BENCH_ERROR_MAX])
 	if (o->server == 0)
 		what = "--server is missing, e.g. --server 10.77.0.2:6379";
 	else if (stack && o->ip == 0)
-		what = "--ip is missing: our own address, e.g. --ip 10.77.0.1/24";
+		what = "--ip is missing: set the local address, e.g. --ip 10.77.0.1/24";
 	else if (stack && o->server - o->ip < o->addresses)
 		what = "--ip and --server are the same address";
 	else if (o->active > o->connections)
-		what = "--active is more than --connections";
+		what = "--active must not exceed --connections";
 	else if (!is_template(o, o->command, o->inlined) || !is_template(o, o->fill, false) ||
 		 !is_template(o, o->aside, false))
-		what = "--command, --fill, --aside: words with {key}, {number} or {value} (a whole "
-		       "word) in them, 1 KB at most";
+		what = "--command, --fill and --aside take at most 1 KB, with the placeholders "
+		       "{key}, {number} and {value}; {value} must be a whole argument";
 	else if (o->transaction > 0 && !is_transaction(o))
 		what = "--transaction needs a --command, and all its copies must fit into 1 KB";
 	else if (o->aside != NULL && (o->active > 0 || o->connections < 2))
-		what = "--aside takes one of two --connections or more, and no --active";
+		what = "--aside needs at least 2 --connections, and cannot be combined with "
+		       "--active";
 	else if (stack && ((o->ip ^ o->server) & o->netmask) != 0 && o->gateway == 0)
-		what = "--server is outside the network of --ip: give --gateway";
+		what = "--server is outside the network of --ip: set --gateway";
 	if (what != NULL)
 		snprintf(error, BENCH_ERROR_MAX, "%s", what);
 	return what == NULL;
@@ -347,9 +349,8 @@ bench_options_read(struct bench_options *o, int argc, char **argv, bool stack,
 			continue;
 		}
 		if (++i == argc || !read_value(o, option, argv[i])) {
-			snprintf(error, BENCH_ERROR_MAX,
-				 "%s: '%.60s' is no value for it: see --help", option->name,
-				 i < argc ? argv[i] : "");
+			snprintf(error, BENCH_ERROR_MAX, "%s: invalid value '%.60s': see --help",
+				 option->name, i < argc ? argv[i] : "");
 			return false;
 		}
 	}

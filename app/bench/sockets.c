@@ -227,7 +227,7 @@ run(const struct bench_options *options)
 	pthread_t thread;
 	client.load = load_create(options, NANOSECONDS);
 	if (client.load == NULL || !prepare(&client))
-		return fail("no memory: ask for fewer connections or less pipelining");
+		return fail("out of memory: lower --connections or --pipeline");
 	if (pthread_create(&thread, NULL, client_main, &client) != 0) {
 		free(client.conns[0].out);
 		free(client.conns);
@@ -257,9 +257,11 @@ main(int argc, char **argv)
 	if (!bench_options_read(&options, argc - 1, argv + 1, false, error))
 		return fail(error);
 	if (options.help) {
-		puts("usage: pollis-bench-sockets --server ADDRESS[:PORT] [OPTIONS]\n\n"
-		     "pollis-bench over the kernel's TCP, to measure other servers with the same "
-		     "ruler.\n\n"
+		puts("usage: pollis-bench-sockets --server ADDRESS[:PORT] [OPTIONS]\n"
+		     "\n"
+		     "Runs the load of pollis-bench over kernel TCP sockets, to measure other "
+		     "servers in the same way.\n"
+		     "\n"
 		     "OPTIONS");
 		fputs(bench_options_help, stdout);
 		return EXIT_SUCCESS;

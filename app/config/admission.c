@@ -44,14 +44,14 @@ admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX])
 		snprintf(text, ADMISSION_TEXT_MAX,
 			 "DENIED Redis is running in protected mode because protected mode is "
 			 "enabled and no password is set for the default user. This node has no "
-			 "loopback interface, so that every client comes from outside: set "
-			 "'requirepass', or 'protected-mode no', in its configuration and start it "
-			 "again.");
+			 "loopback interface, so every client is external. Set 'requirepass' or "
+			 "'protected-mode no' in the configuration and restart the node.");
 		break;
 	case ADMISSION_NOT_BOUND:
 		snprintf(text, ADMISSION_TEXT_MAX,
-			 "DENIED The directive bind has no address of this node, so that no client "
-			 "is served: set 'bind %s' in its configuration and start it again.",
+			 "DENIED The bind directive does not list this node's address, so all "
+			 "clients are refused. Set 'bind %s' in the configuration and restart the "
+			 "node.",
 			 address_text(config->ip, own));
 		break;
 	}

@@ -264,12 +264,14 @@ refuse_lcore_ports(const struct config *config, char *error)
 	if (first == 0)
 		return CONFIG_OK;
 	if (!config->cluster_enabled)
-		return config_bad(error, "lcore-ports are for clients of a cluster: leave it out, "
-					 "or set cluster-enabled yes");
+		return config_bad(
+			error,
+			"lcore-ports requires cluster mode: remove it, or set cluster-enabled yes");
 	if (first > LCORE_PORT_MAX || (config->port >= first && config->port <= last) ||
 	    (bus >= first && bus <= last))
-		return config_bad(error, "lcore-ports takes 15 ports up to 57343, without port and "
-					 "cluster-port: choose another first one");
+		return config_bad(error,
+				  "lcore-ports needs 15 consecutive ports up to 57343 that exclude "
+				  "port and cluster-port: choose another first port");
 	return CONFIG_OK;
 }
 
@@ -277,25 +279,23 @@ static enum config_result
 refuse_combination(const struct config *config, char *error)
 {
 	if (config->ip == 0)
-		return config_bad(error, "ip is missing: give the node an address of its own, e.g. "
-					 "--ip 10.77.0.2/24");
+		return config_bad(
+			error, "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24");
 	/* A /32 has no neighbours: everything goes to a router that is on the link all the same. */
 	bool alone = config->netmask == UINT32_MAX;
 	if (alone && (config->gateway == 0 || config->gateway == config->ip))
-		return config_bad(error, "an ip with /32 reaches others only through a router: "
-					 "set gateway to the router's address");
+		return config_bad(error, "an ip with prefix /32 needs a router: set gateway to the "
+					 "router's address");
 	if (!alone && config->gateway != 0 &&
 	    ((config->gateway ^ config->ip) & config->netmask) != 0)
 		return config_bad(error,
 				  "gateway is not in the network of ip: see --ip and --gateway");
 	if (config->cluster_enabled && config->cluster_port == 0 && config->port > PORT_OF_BUS_MAX)
-		return config_bad(error,
-				  "the cluster bus has port + 10000: use a port up to 55535, "
-				  "or set cluster-port");
+		return config_bad(error, "the cluster bus uses port + 10000: use a port up to "
+					 "55535, or set cluster-port");
 	if (config->cluster_enabled && config->replicaof_port != 0)
-		return config_bad(error,
-				  "replicaof directive not allowed in cluster mode: leave it "
-				  "out, and use CLUSTER REPLICATE");
+		return config_bad(error, "replicaof directive not allowed in cluster mode: remove "
+					 "it, and use CLUSTER REPLICATE");
 	return refuse_lcore_ports(config, error);
 }
 
@@ -335,20 +335,20 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 	char own[ADDRESS_TEXT_MAX];
 	if (which == WARN_PROTECTED) {
 		snprintf(text, size,
-			 "protected-mode is on and there is no password: all clients are refused. "
-			 "Set requirepass, or write 'protected-mode no'");
+			 "protected-mode is on and no password is set, so all clients are refused. "
+			 "Set requirepass or 'protected-mode no'");
 		return admission == ADMISSION_PROTECTED;
 	}
 	if (which == WARN_NOT_BOUND) {
 		snprintf(text, size,
-			 "bind has no address of this node: all clients are refused. Write 'bind "
-			 "%s', or 'bind *'",
+			 "bind does not list this node's address, so all clients are refused. Set "
+			 "'bind %s' or 'bind *'",
 			 address_text(config->ip, own));
 		return !admission_is_bound(config);
 	}
 	snprintf(text, size,
-		 "there is no password: everybody who reaches this node is served. Set "
-		 "requirepass, or write 'protected-mode no' if that is meant");
+		 "no password is set, so any client that can reach this node is accepted. Set "
+		 "requirepass, or set 'protected-mode no' if this is intended");
 	return admission == ADMISSION_ALL && config->requirepass.len == 0 &&
 	       !config->entries[mode - config_table].written;
 }

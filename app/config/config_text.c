@@ -119,7 +119,7 @@ set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR
 		snprintf(error, CONFIG_ERROR_MAX, "wrong number of arguments: %s takes %s",
 			 row->name,
 			 row->flags & WORDS ? "at least one value, \"\" for none"
-					    : "one value, with quotes around blanks");
+					    : "one value, quoted if it contains spaces");
 		return CONFIG_BAD_VALUE;
 	}
 	return config_set_bytes(config, name, value, true, error);

@@ -76,8 +76,8 @@ config_take_user(struct config *config, struct span value, char error[CONFIG_ERR
 			known = false;
 	}
 	if (!known || password[0] == '\0') {
-		config_bad(error, "there is one user, default, with all rights and one password: "
-				  "remove user, and use requirepass");
+		config_bad(error, "only the default user is supported, with all permissions and "
+				  "one password: remove user, and use requirepass");
 		return CONFIG_OTHER_USER;
 	}
 	memcpy(config->default_user, password, sizeof(password));
@@ -93,8 +93,7 @@ config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX])
 		hash_text(config_secret_bytes(&config->requirepass), password);
 	if (config->default_user[0] == '\0' || strcasecmp(config->default_user, password) == 0)
 		return true;
-	config_bad(error,
-		   "user default has another password than requirepass: remove the line, and "
-		   "write the password to requirepass");
+	config_bad(error, "the password of user default differs from requirepass: remove the line, "
+			  "and set the password with requirepass");
 	return false;
 }

@@ -113,8 +113,8 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 		break;
 	case TRACE_ELECTION_ASKING:
 		if (c->election.best)
-			log_notice("As the best ranked replica, this node does not wait for its "
-				   "siblings.");
+			log_notice("This is the best ranked replica, so the election starts "
+				   "without delay.");
 		log_warning("Starting a failover election for epoch %lu.", e->number);
 		break;
 	case TRACE_ELECTION_EXPIRED:
@@ -125,8 +125,8 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 		break;
 	case TRACE_ELECTION_RESET:
 		if (e->node == 0)
-			log_warning("Failover election in progress or waiting for its retry, but a "
-				    "manual failover has begun. Resetting the election.");
+			log_warning("Failover election in progress or waiting to retry, but a "
+				    "manual failover has started. Resetting the election.");
 		else
 			log_warning("Failover election in progress for epoch %lu, but another node "
 				    "has claimed an equal or higher epoch. Resetting the election.",
@@ -215,10 +215,9 @@ log_state(const struct cluster *c, const struct effect *e)
 		break;
 	case TRACE_HANDOVER_EXPIRED:
 		if (e->node != NODE_NONE)
-			log_warning(
-				"Replica %.*s has not answered since the restart. This node stays "
-				"the primary, with the data that it has loaded.",
-				ID(c, e->node));
+			log_warning("Replica %.*s has not answered since the restart. This node "
+				    "stays the primary and serves the data that it loaded.",
+				    ID(c, e->node));
 		else
 			log_warning(
 				"No replica has taken over in time. This node stays the primary, "
@@ -232,8 +231,8 @@ log_state(const struct cluster *c, const struct effect *e)
 		log_manual(c, e);
 		break;
 	case TRACE_SLOTS_LOADED:
-		log_warning("The file has keys of %lu slots that are not ours: those that nobody "
-			    "has are ours now, the others are set to importing state",
+		log_warning("RDB file has keys in %lu slots not owned by this node. Claiming the "
+			    "unassigned slots and setting the others to importing state",
 			    e->number);
 		break;
 	case TRACE_STATE_OK:
@@ -253,17 +252,17 @@ log_members(const struct cluster *c, const struct effect *e)
 {
 	switch (e->trace) {
 	case TRACE_NODE_ADDED:
-		log_verbose("Node %.*s is known from now on.", ID(c, e->node));
+		log_verbose("Node %.*s added to the cluster.", ID(c, e->node));
 		break;
 	case TRACE_NODE_REMOVED:
-		log_verbose("A node was removed from the view.");
+		log_verbose("A node was removed from the cluster.");
 		break;
 	case TRACE_UPDATE_SENT:
 		log_verbose("Node %.*s has old slots configuration, sending an UPDATE message.",
 			    ID(c, e->node));
 		break;
 	case TRACE_UPDATE_TAKEN:
-		log_verbose("UPDATE message taken about %.*s, epoch %lu.", ID(c, e->node),
+		log_verbose("UPDATE message applied for node %.*s, epoch %lu.", ID(c, e->node),
 			    e->number);
 		break;
 	case TRACE_ADDRESS_CHANGED:
@@ -272,8 +271,8 @@ log_members(const struct cluster *c, const struct effect *e)
 			    view_has(c, e->node) ? c->nodes[e->node].port : 0);
 		break;
 	case TRACE_LINK_OVERFLOW:
-		log_warning("Freeing cluster link with node %.*s: %lu bytes wait to be sent, "
-			    "exceeding send buffer memory limit.",
+		log_warning("Freeing cluster link with node %.*s: %lu bytes are queued, exceeding "
+			    "send buffer memory limit.",
 			    ID(c, e->node), e->number);
 		break;
 	case TRACE_MESSAGE_REFUSED:

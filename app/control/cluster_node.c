@@ -216,7 +216,7 @@ log_stall(struct cluster_node *node)
 {
 	if ((node->outages & OUTAGE_STALLED) == 0) {
 		if (node->stall_logged)
-			log_warning("The data lcores turn again: heartbeats go on");
+			log_warning("The data lcores are responsive again. Resuming heartbeats");
 		node->stalled_ms = 0;
 		node->stall_logged = false;
 		return;
@@ -228,8 +228,9 @@ log_stall(struct cluster_node *node)
 		return;
 	node->stall_logged = true;
 	counter_add(&node->counters.stopped_data, 1);
-	log_warning("A data lcore has not turned for longer than cluster-node-timeout. This node "
-		    "sends no heartbeats meanwhile, so that a replica can take over");
+	log_warning("A data lcore has been unresponsive for %lu ms, longer than "
+		    "cluster-node-timeout. Suspending heartbeats so that a replica can take over",
+		    node->now_ms - node->stalled_ms);
 }
 
 /* Returns true if an outage has begun or ended. */
@@ -515,7 +516,7 @@ create_slots(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	if (node->slots_zone != NULL)
 		node->slots = slot_table_format(node->slots_zone->addr, slot_table_size());
 	if (node->slots == NULL)
-		snprintf(error, CLUSTER_NODE_ERROR_MAX, "no memory for the slot table: %s",
+		snprintf(error, CLUSTER_NODE_ERROR_MAX, "out of memory for the slot table: %s",
 			 rte_strerror(rte_errno));
 	return node->slots != NULL;
 }
@@ -538,7 +539,7 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		.owner = node,
 	};
 	snprintf(error, CLUSTER_NODE_ERROR_MAX,
-		 "no memory for %u nodes: lower cluster-nodes-max or give EAL more (-m)",
+		 "out of memory for %u nodes: lower cluster-nodes-max or increase EAL memory (-m)",
 		 nodes_max);
 	void *mem = rte_zmalloc("cluster", cluster_size(nodes_max), RTE_CACHE_LINE_SIZE);
 	node->effects = rte_zmalloc("effects", sizeof(*node->effects), RTE_CACHE_LINE_SIZE);
@@ -557,7 +558,7 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 {
 	struct cluster_node *node = rte_zmalloc("cluster node", sizeof(*node), RTE_CACHE_LINE_SIZE);
 	if (node == NULL) {
-		snprintf(error, CLUSTER_NODE_ERROR_MAX, "no memory: give EAL more (-m)");
+		snprintf(error, CLUSTER_NODE_ERROR_MAX, "out of memory: increase EAL memory (-m)");
 		return NULL;
 	}
 	node->of = *options;

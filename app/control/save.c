@@ -100,14 +100,14 @@ save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	node->save.text = malloc(node->save.size);
 	if (node->save.text == NULL) {
 		snprintf(error, CLUSTER_NODE_ERROR_MAX,
-			 "no memory for the text of nodes.conf: lower cluster-nodes-max");
+			 "out of memory for nodes.conf: lower cluster-nodes-max");
 		return false;
 	}
 	if (!lock(node, error) || !load(node, error))
 		return false;
 	node->disk = disk_create(node->of.idle, false);
 	if (node->disk == NULL)
-		snprintf(error, CLUSTER_NODE_ERROR_MAX, "no thread for the disk: %s",
+		snprintf(error, CLUSTER_NODE_ERROR_MAX, "cannot start the disk thread: %s",
 			 rte_strerror(errno));
 	return node->disk != NULL;
 }
@@ -227,8 +227,8 @@ landed(struct cluster_node *node)
 		s->fatal = true;
 		return;
 	}
-	log_warning("%s cannot be written (%s): trying again; until then this node changes nothing "
-		    "that others rely on",
+	log_warning("%s cannot be written (%s). Retrying; votes and configuration changes are "
+		    "delayed until the file is saved",
 		    s->job.path, rte_strerror(-result));
 	s->retry_at_ms = node->now_ms + DISK_RETRY_MS;
 }

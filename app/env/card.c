@@ -215,8 +215,8 @@ cards_lock(struct cards *cards, const char *folder, char error[CARD_TEXT_MAX])
 		if (!cards->named)
 			continue;
 		snprintf(error, CARD_TEXT_MAX,
-			 "another node uses %s: stop it, or name another card with -a (fuser %s "
-			 "tells which process it is)",
+			 "another node uses %s: stop it, or select another NIC with -a (fuser %s "
+			 "shows the process)",
 			 card->address, path);
 		return false;
 	}
@@ -227,14 +227,13 @@ static bool
 describe_bound(const struct cards *cards, const struct card *card, char text[CARD_TEXT_MAX])
 {
 	if (card->taken)
-		snprintf(text, CARD_TEXT_MAX, "another node uses %s: stop it, or bind another card",
+		snprintf(text, CARD_TEXT_MAX, "another node uses %s: stop it, or bind another NIC",
 			 card->address);
 	else if (!cards->huge && strcmp(card->driver, "vfio-pci") != 0)
-		snprintf(
-			text, CARD_TEXT_MAX,
-			"%s is bound to %s, which needs hugepages: leave --no-huge out, or bind it "
-			"to vfio-pci",
-			card->address, card->driver);
+		snprintf(text, CARD_TEXT_MAX,
+			 "%s is bound to %s, which needs hugepages: remove --no-huge, or bind it "
+			 "to vfio-pci",
+			 card->address, card->driver);
 	else
 		return false;
 	return true;
@@ -269,7 +268,7 @@ cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX])
 		switch (card->state) {
 		case CARD_ABSENT:
 			snprintf(text, CARD_TEXT_MAX,
-				 "no PCI card has the address %s: dpdk-devbind.py -s lists them",
+				 "no PCI device has the address %s: dpdk-devbind.py -s lists them",
 				 card->address);
 			return true;
 		case CARD_UNBOUND:
@@ -278,12 +277,13 @@ cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX])
 			return true;
 		case CARD_KERNEL:
 			snprintf(text, CARD_TEXT_MAX,
-				 "the kernel has %s (%s). Unless your ssh session needs it: %s",
+				 "%s is bound to the kernel driver %s. If your ssh session does "
+				 "not use it, run: %s",
 				 card->address, card->driver, binding);
 			return true;
 		case CARD_SHARED:
 			snprintf(text, CARD_TEXT_MAX,
-				 "%s needs no other driver than %s, but rdma-core and modules: "
+				 "%s can stay bound to %s, but needs rdma-core and kernel modules: "
 				 "modprobe -a ib_uverbs mlx5_ib",
 				 card->address, card->driver);
 			return true;

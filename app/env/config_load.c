@@ -103,7 +103,7 @@ read_file(struct config *config, struct config_files *files, const char *path, c
 	size_t len;
 	if (files->depth == DEPTH_MAX || files->count == CONFIG_FILES_MAX) {
 		snprintf(error, CONFIG_LOAD_ERROR_MAX,
-			 "%.100s: more than %d files, or one that includes itself", path,
+			 "%.100s: more than %d files, or a file includes itself", path,
 			 files->depth == DEPTH_MAX ? DEPTH_MAX : CONFIG_FILES_MAX);
 		return false;
 	}
@@ -253,7 +253,7 @@ check_access(const struct config *config, struct config_files *files)
 		files->errors++;
 	}
 	if (access(config->dir, W_OK | X_OK) != 0)
-		printf("warning: nothing can be saved in dir %s: %s\n", config->dir,
+		printf("warning: cannot save files in dir %s: %s\n", config->dir,
 		       rte_strerror(errno));
 }
 

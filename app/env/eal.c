@@ -49,7 +49,7 @@ refuse_older_processor(void)
 	if (lacks != NULL)
 		errx(EXIT_FAILURE,
 		     "this build needs %s, which the processor lacks: build it on this machine, or "
-		     "take the package (scripts/package)",
+		     "use the package (scripts/package)",
 		     lacks);
 }
 #endif
@@ -62,7 +62,8 @@ find_lcores(struct eal_lcores *lcores, char error[EAL_ERROR_MAX])
 	lcores->data_count = 0;
 	RTE_LCORE_FOREACH_WORKER (id) {
 		if (lcores->data_count == EAL_DATA_LCORES_MAX) {
-			snprintf(error, EAL_ERROR_MAX, "at most %d data lcores: give fewer to -l",
+			snprintf(error, EAL_ERROR_MAX,
+				 "at most %d data lcores are supported: list fewer cores in -l",
 				 EAL_DATA_LCORES_MAX);
 			return -E2BIG;
 		}
@@ -70,9 +71,9 @@ find_lcores(struct eal_lcores *lcores, char error[EAL_ERROR_MAX])
 	}
 	if (lcores->data_count > 0)
 		return 0;
-	snprintf(
-		error, EAL_ERROR_MAX,
-		"two lcores are needed, control and data: -l 0,1, or --lcores 0@0,1@0 on one core");
+	snprintf(error, EAL_ERROR_MAX,
+		 "two lcores are needed (control and data): use -l 0,1, or --lcores 0@0,1@0 on one "
+		 "core");
 	return -EINVAL;
 }
 
@@ -128,7 +129,7 @@ say(const char *text, size_t len)
 static void
 on_abort(int signal)
 {
-	static const char begins[] = "pollis: EAL does not start: ", panic[] = "PANIC in ";
+	static const char begins[] = "pollis: EAL initialization failed: ", panic[] = "PANIC in ";
 	char noise[EAL_NOISE_MAX];
 	ssize_t n = lseek(capture()->output.fd, 0, SEEK_SET) < 0
 			    ? 0
@@ -256,7 +257,7 @@ eal_log_warnings(void)
 	for (const char *at = capture()->output.warnings; *at != '\0';) {
 		size_t len = strcspn(at, "\n");
 		if (len > 0)
-			log_warning("A driver said at start: %.*s", (int)len, at);
+			log_warning("Driver message during startup: %.*s", (int)len, at);
 		at += len + (at[len] != '\0');
 	}
 }

@@ -38,50 +38,51 @@ static const struct {
 	const char *means;
 } causes[] = {
 	{.said = "Cannot get hugepage information",
-	 .means = "no hugepages: pollis-hugepages reserve 1024 (scripts/hugepages), or start with "
-		  "--no-huge -m 512"										},
+	 .means = "no hugepages: run pollis-hugepages reserve 1024 (scripts/hugepages), or start "
+		  "with --no-huge -m 512"									 },
 	{.said = "No free hugepages",
-	 .means = "no free hugepages: pollis-hugepages reserve 1024 (scripts/hugepages), or start "
-		  "with --no-huge -m 512"									   },
+	 .means = "no free hugepages: run pollis-hugepages reserve 1024 (scripts/hugepages), or "
+		  "start with --no-huge -m 512"								   },
 	{.said = "fd on hugepage file",
-	 .means = "this user may not write to the mounted hugetlbfs: add --in-memory, which needs "
-		  "none, or chown its folder"								       },
+	 .means = "no write permission on the hugetlbfs mount: add --in-memory, which needs no "
+		  "mount, or chown the mount point"							       },
 	{.said = "Cannot init memory",
-	 .means = "EAL cannot get its memory: pollis-hugepages reserve 1024 (scripts/hugepages), "
-		  "or start with --no-huge -m 512"								  },
+	 .means = "cannot allocate memory: run pollis-hugepages reserve 1024 (scripts/hugepages), "
+		  "or start with --no-huge -m 512"								},
 	{.said = "Cannot create lock on",
 	 .means = "another process uses this --file-prefix: stop it, or choose another "
-		  "--file-prefix"										   },
+		  "--file-prefix"										 },
 	{.said = "Cannot open /dev/net/tun",
-	 .means = "/dev/net/tun is missing or not allowed: modprobe tun, and run as root or with "
-		  "CAP_NET_ADMIN"										   },
+	 .means = "/dev/net/tun is missing or not accessible: modprobe tun, and run as root or "
+		  "with CAP_NET_ADMIN"									    },
 	{.said = "Unable to create TAP interface",
-	 .means = "the tap cannot be created: is its iface= taken? run as root or with "
-		  "CAP_NET_ADMIN"										   },
+	 .means = "cannot create the tap interface: check that its iface= name is unused, and run "
+		  "as root or with CAP_NET_ADMIN"								 },
 	{.said = "Could not open AF_PACKET",
-	 .means = "packet sockets are not allowed: run as root or with CAP_NET_RAW"                                 },
-	{.said = "SIOCGIFINDEX",                    .means = "the interface in --vdev is not there: see ip link"    },
+	 .means = "packet sockets are not permitted: run as root or with CAP_NET_RAW"                             },
+	{.said = "SIOCGIFINDEX",                    .means = "the interface in --vdev does not exist: see ip link"},
 	{.said = "backend set up fails",
-	 .means = "nobody serves the vhost-user socket in --vdev: start the other end first"                        },
+	 .means = "no process listens on the vhost-user socket in --vdev: start the vhost backend "
+		  "first"											 },
 	{.said = "Unable to parse device",
-	 .means = "EAL does not know the driver in --vdev: drivers-config/ has the names"                           },
+	 .means = "unknown driver in --vdev: see drivers-config/ for the driver names"                            },
 	{.said = "failed to initialize",
-	 .means = "a --vdev cannot be used: see its arguments in drivers-config/"                                   },
+	 .means = "a --vdev cannot be used: see its arguments in drivers-config/"                                 },
 	{.said = "failed to create",
-	 .means = "a --vdev cannot be created: see its arguments in drivers-config/"                                },
+	 .means = "a --vdev cannot be created: see its arguments in drivers-config/"                              },
 	{.said = "is not viable",
-	 .means = "vfio-pci must have all cards of its IOMMU group: ls "
-		  "/sys/bus/pci/devices/ADDRESS/iommu_group/devices"                                                },
+	 .means = "all devices in the IOMMU group must be bound to vfio-pci: ls "
+		  "/sys/bus/pci/devices/ADDRESS/iommu_group/devices"                                              },
 	{.said = "Device or resource busy",
-	 .means = "another process uses the card: stop it, or name another one with -a"                             },
+	 .means = "another process uses the NIC: stop it, or select another NIC with -a"                          },
 	{.said = "Failed to load the DDP package",
 	 .means = "net_ice needs its DDP package in /lib/firmware/intel/ice/ddp: see "
-		  "drivers-config/"										 },
-	{.said = "invalid core",                    .means = "-l or --lcores names a core that this machine has not"},
-	{.said = "unrecognized option",
-	 .means = "EAL does not know an option of eal-args or before \"--\""                                        },
+		  "drivers-config/"									       },
+	{.said = "invalid core",
+	 .means = "-l or --lcores names a core that does not exist on this machine"                               },
+	{.said = "unrecognized option",             .means = "unknown EAL option in eal-args or before \"--\""    },
 	{.said = "Permission denied",
-	 .means = "permission denied: run as root, or see drivers-config/README.md"                                 },
+	 .means = "permission denied: run as root, or see drivers-config/README.md"                               },
 };
 
 /* Returns the remedy for a known cause in EAL's output; NULL if there is none. */
@@ -123,10 +124,10 @@ eal_explain_failure(const char *noise, int code, char error[EAL_ERROR_MAX])
 	const char *cause = known_cause(noise);
 	last_words(noise, noise + strlen(noise), words);
 	if (cause != NULL)
-		snprintf(error, EAL_ERROR_MAX, "EAL does not start: %s", cause);
+		snprintf(error, EAL_ERROR_MAX, "EAL initialization failed: %s", cause);
 	else
-		snprintf(error, EAL_ERROR_MAX, "EAL does not start: %.24s (%s)", rte_strerror(code),
-			 words);
+		snprintf(error, EAL_ERROR_MAX, "EAL initialization failed: %.24s (%s)",
+			 rte_strerror(code), words);
 }
 
 void
@@ -143,17 +144,17 @@ eal_explain_no_port(const struct cards *cards, const char *noise, char error[EAL
 		cause = text;
 	} else if (cause == NULL && refused != NULL) {
 		last_words(noise, refused + strcspn(refused, "\n"), words);
-		snprintf(text, sizeof(text), "the card's driver fails (%s)", words);
+		snprintf(text, sizeof(text), "the NIC driver failed (%s)", words);
 		cause = text;
 	} else if (cause == NULL && cards->count > 0) {
 		snprintf(text, sizeof(text),
-			 "%s is bound to %s, but no driver of DPDK knows the card: install its "
-			 "librte-net-* package, or bind another card",
+			 "%s is bound to %s, but no DPDK driver supports it: install its "
+			 "librte-net-* package, or bind another NIC",
 			 cards->at[0].address, cards->at[0].driver);
 		cause = text;
 	} else if (cause == NULL) {
-		cause = "give EAL one that is there: -a for a card that dpdk-devbind.py -s "
-			"shows as bound, or e.g. --vdev net_tap0,iface=dtap0 (drivers-config/)";
+		cause = "use -a with a NIC that dpdk-devbind.py -s shows as bound, or a virtual "
+			"device such as --vdev net_tap0,iface=dtap0 (drivers-config/)";
 	}
 	snprintf(error, EAL_ERROR_MAX, "no port: %.240s", cause);
 }

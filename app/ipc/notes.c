@@ -89,6 +89,6 @@ notes_log(struct notes *notes)
 		write_note(&note);
 	uint32_t lost = atomic_load_explicit(&notes->lost, memory_order_relaxed);
 	if (lost != notes->lost_logged)
-		log_warning("%u more lines of this kind were left out", lost - notes->lost_logged);
+		log_warning("%u similar log messages were suppressed", lost - notes->lost_logged);
 	notes->lost_logged = lost;
 }

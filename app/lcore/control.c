@@ -165,7 +165,7 @@ end_loading(struct local_node *node)
 	log_notice("DB loaded from disk: %s, %lu keys, %.3f seconds", load->path, load->loaded,
 		   (double)load->took_us / 1e6);
 	if (load->empty > 0)
-		log_warning("%lu keys without any item were skipped", load->empty);
+		log_warning("%lu empty keys were skipped", load->empty);
 	control_ready(node);
 	if (node->cluster != NULL)
 		control_calls_loaded(&node->control_calls);
@@ -363,7 +363,7 @@ control_open(struct local_node *node)
 	int rc = node->signal_fd < 0 ? -errno : idle_add_fd(&node->control_idle, node->signal_fd);
 	if (rc == 0)
 		return true;
-	log_warning("signals cannot be read: %s: raise the limit of open files", rte_strerror(-rc));
+	log_warning("cannot receive signals: %s: raise the open file limit", rte_strerror(-rc));
 	return false;
 }
 

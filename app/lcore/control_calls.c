@@ -561,7 +561,7 @@ log_dropped(struct control_calls *o, uint64_t now_us)
 		return;
 	o->dropped_logged = dropped;
 	o->dropped_logged_us = now_us;
-	log_warning("%" PRIu64 " published messages were dropped so far: a lcore does not keep up",
+	log_warning("%" PRIu64 " Pub/Sub messages dropped in total because an lcore cannot keep up",
 		    dropped);
 }
 

@@ -39,7 +39,8 @@ drop_slot(struct data_lcore *d, uint16_t slot)
 	struct server *server = d->server;
 	if (keyspace_slot_count(server_keys(server), slot) > 0)
 		notes_add(&d->notes, NOTE_NOTICE,
-			  "Deleting keys in dirty slot %u, which another node has taken", slot);
+			  "Deleting keys in dirty slot %u, which is now owned by another node",
+			  slot);
 	if (server_feed(server)->on)
 		keyspace_slot_visit(server_keys(server), slot, feed_key, server);
 	keyspace_slot_clear(server_keys(server), slot);

@@ -439,9 +439,9 @@ log_memory_full(struct data_lcore *d)
 		return;
 	d->full_logged = true;
 	notes_add(&d->notes, NOTE_WARNING,
-		  "Out Of Memory: EAL's memory is used up, keys have %zu "
-		  "bytes. Until some is freed, keys are evicted or, with maxmemory-policy "
-		  "noeviction, writes refused. Give EAL more (-m)",
+		  "Out Of Memory: EAL memory is exhausted, with %zu bytes used by keys. Keys are "
+		  "evicted, or writes are refused under maxmemory-policy noeviction, until memory "
+		  "is freed. Increase EAL memory (-m)",
 		  keyspace_used(server_keys(d->server)));
 }
 

@@ -91,7 +91,7 @@ create_stack(struct local_node *node, unsigned lcore, struct stack **out,
 	stack_settings(node, lcore, &config);
 	if (secret_fill(config.secret, sizeof(config.secret)) < 0 ||
 	    secret_fill(&config.seed, sizeof(config.seed)) < 0) {
-		snprintf(error, NODE_ERROR_MAX, "no randomness: getrandom: %s",
+		snprintf(error, NODE_ERROR_MAX, "cannot read random bytes: getrandom: %s",
 			 rte_strerror(errno));
 		return -errno;
 	}
@@ -100,7 +100,8 @@ create_stack(struct local_node *node, unsigned lcore, struct stack **out,
 	if (*out == NULL || !stack_listen(*out, port, NULL) ||
 	    (own_port != 0 && !stack_listen(*out, own_port, NULL))) {
 		snprintf(error, NODE_ERROR_MAX,
-			 "no memory for %u connections: lower maxclients or give EAL more (-m)",
+			 "out of memory for %u connections: lower maxclients or increase EAL "
+			 "memory (-m)",
 			 config.conn_max);
 		return -ENOMEM;
 	}
@@ -162,7 +163,8 @@ create_persistence(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->persist->lcores = node->data_count;
 	if (persist_open(node->persist))
 		return 0;
-	snprintf(error, NODE_ERROR_MAX, "no threads for RDB files: %s", rte_strerror(errno));
+	snprintf(error, NODE_ERROR_MAX, "cannot start the RDB file threads: %s",
+		 rte_strerror(errno));
 	return -errno;
 }
 
@@ -182,8 +184,8 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	    !stream_memory_create(&memory, backlog, cluster, socket) ||
 	    secret_fill(&seed, sizeof(seed)) < 0) {
 		snprintf(error, NODE_ERROR_MAX,
-			 "no memory for the replication stream (%lu MB): give EAL more (-m), or "
-			 "lower repl-backlog-size",
+			 "out of memory for the replication stream (%lu MB): increase EAL memory "
+			 "(-m), or lower repl-backlog-size",
 			 backlog >> 20);
 		stream_memory_free(&memory);
 		return -ENOMEM;
@@ -280,7 +282,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 		return -errno;
 	d->server = server_create(&options);
 	if (d->server == NULL) {
-		snprintf(error, NODE_ERROR_MAX, "no memory for the keyspace");
+		snprintf(error, NODE_ERROR_MAX, "out of memory for the keyspace");
 		return -ENOMEM;
 	}
 	return 0;
@@ -423,8 +425,8 @@ create_idles(struct local_node *node, char error[NODE_ERROR_MAX])
 			rc = idle_add_fd(&node->data_idles[i], fd);
 	}
 	if (rc < 0)
-		snprintf(error, NODE_ERROR_MAX,
-			 "epoll or eventfd: %s: raise the limit of open files", rte_strerror(-rc));
+		snprintf(error, NODE_ERROR_MAX, "epoll or eventfd: %s: raise the open file limit",
+			 rte_strerror(-rc));
 	return rc;
 }
 
@@ -458,7 +460,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	    const struct eal_lcores *lcores, char error[NODE_ERROR_MAX])
 {
 	memset(node, 0, sizeof(*node));
-	snprintf(error, NODE_ERROR_MAX, "no memory: give EAL more (-m)");
+	snprintf(error, NODE_ERROR_MAX, "out of memory: increase EAL memory (-m)");
 	node->config = config;
 	node->port = port;
 	node->data_count = lcores->data_count;
@@ -520,10 +522,9 @@ node_run(struct local_node *node)
 			node->service != NULL && node->service->fd >= 0;
 		rte_eal_remote_launch(data_main, node->data[i], node->data_lcore_ids[i]);
 	}
-	log_notice(
-		"memory: %u MB of each data lcore are kept for replies and replication, keys may "
-		"take the rest: maxmemory %lu",
-		NODE_RESERVE >> 20, node->config->maxmemory);
+	log_notice("memory: %u MB per data lcore are reserved for replies and replication, the "
+		   "rest is available for keys: maxmemory %lu",
+		   NODE_RESERVE >> 20, node->config->maxmemory);
 	if (!loads)
 		control_ready(node);
 	int status = control_run(node);

@@ -18,7 +18,7 @@ check_pool(const struct rte_mempool *pool, const char *name, const char *remedy,
 	*most_free = left > *most_free ? left : *most_free;
 	if (!*low && left < *most_free / LOW_SHARE) {
 		*low = true;
-		log_warning("Packet buffers run short: %u of %u %s mbufs are free. %s", left,
+		log_warning("Packet buffers are running low: %u of %u %s mbufs are free. %s", left,
 			    pool->size, name, remedy);
 	} else if (*low && left > *most_free / AGAIN_SHARE) {
 		*low = false;
@@ -33,11 +33,10 @@ pool_watch_turn(struct pool_watch *watch, const struct port *port, uint64_t now_
 	if (now_us < watch->at_us)
 		return;
 	watch->at_us = now_us + POLL_US;
-	check_pool(
-		port->data_pool, "data",
-		"Clients that do not read their replies hold them: CLIENT LIST shows omem. Raise "
-		"rx-mbufs if there are many",
-		&watch->data.most_free, &watch->data.low);
-	check_pool(port->control_pool, "control", "The port does not send what it is given",
+	check_pool(port->data_pool, "data",
+		   "They are held by clients that do not read their replies (see omem in CLIENT "
+		   "LIST). Raise rx-mbufs if there are many such clients",
+		   &watch->data.most_free, &watch->data.low);
+	check_pool(port->control_pool, "control", "The port is not transmitting its queued frames",
 		   &watch->control.most_free, &watch->control.low);
 }

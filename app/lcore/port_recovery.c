@@ -28,8 +28,8 @@ check_queues(struct port_recovery *recovery, struct port *port)
 static enum port_health
 give_up(const struct port *port, const char *why)
 {
-	log_warning("Port %u %s: the node saves its keys and ends, so that a replica can take "
-		    "over. Start it again when the card is back",
+	log_warning("Port %u %s. Saving and shutting down so that a replica can take over. Restart "
+		    "the node when the NIC is available",
 		    port->id, why);
 	return PORT_GONE;
 }
@@ -65,7 +65,7 @@ restart(struct port_recovery *recovery, struct wire *wire, uint64_t now_us)
 	}
 	watch_descriptors(wire);
 	wire_release(wire);
-	log_notice("Port %u is restarted. Keys and connections were kept", port->id);
+	log_notice("Port %u was restarted. Keys and connections were kept", port->id);
 	*recovery = (struct port_recovery){.next_at_us = now_us + CHECK_US};
 	return PORT_WORKS;
 }
@@ -83,13 +83,13 @@ port_recovery_turn(struct port_recovery *recovery, struct wire *wire, uint64_t n
 	}
 	enum port_loss loss = atomic_load_explicit(&port->watch.loss, memory_order_relaxed);
 	if (loss == PORT_REMOVED) {
-		recovery->health = give_up(port, "was taken away");
+		recovery->health = give_up(port, "was removed");
 	} else if (recovery->health == PORT_DOWN) {
 		recovery->health = restart(recovery, wire, now_us);
 	} else if (loss != PORT_HERE) {
 		log_warning("Port %u %s: restarting it", port->id,
 			    loss == PORT_RESET ? "was reset by its host"
-					       : "has a transmit queue that takes no frames");
+					       : "has a stalled transmit queue");
 		*recovery = (struct port_recovery){.health = PORT_DOWN,
 						   .give_up_at_us = now_us + PORT_RECOVERY_US};
 	}

@@ -39,7 +39,8 @@ log_failures(struct repl_log *log, struct repl *repl, uint64_t now_us)
 	    !stream_failure_read(&repl->stream_failure, &count, text) ||
 	    count == log->stream_failures)
 		return;
-	log_warning("== CRITICAL == %u commands of our master failed here, the last one: %s",
+	log_warning("== CRITICAL == %u commands from the master failed on this replica. Last "
+		    "failure: %s",
 		    count - log->stream_failures, text);
 	log->stream_failures = count;
 	log->failures_at_us = now_us + REPL_LOG_US;
@@ -51,8 +52,8 @@ panic(struct repl_log *log, struct repl *repl, uint64_t now_us)
 {
 	log->failures_at_us = 0;
 	log_failures(log, repl, now_us);
-	log_warning("A command of the master failed here, and propagation-error-behavior says to "
-		    "panic. Exiting");
+	log_warning("A command from the master failed on this replica, and "
+		    "propagation-error-behavior is set to panic. Exiting");
 	_exit(EXIT_FAILURE);
 }
 
@@ -61,7 +62,7 @@ log_refused(struct repl_log *log, const struct repl *repl)
 {
 	uint32_t refused = atomic_load(&repl->replicas_refused);
 	if (refused != log->refused)
-		log_warning("A replica was refused: %u of them are here already",
+		log_warning("A replica was refused: the limit of %u replicas is reached",
 			    REPL_REPLICAS_MAX);
 	log->refused = refused;
 }
@@ -71,9 +72,8 @@ log_broken(struct repl_log *log, const struct repl *repl)
 {
 	uint32_t broken = atomic_load(&repl->broken_histories);
 	if (broken != log->broken)
-		log_warning("No memory to collect what a command changed: a new replication "
-			    "history begins, all replicas sync anew. Lower maxmemory, or give EAL "
-			    "more (-m)");
+		log_warning("Out of memory for the replication buffer. All replicas need a full "
+			    "resync. Lower maxmemory, or increase EAL memory (-m)");
 	log->broken = broken;
 }
 
@@ -92,7 +92,7 @@ log_replica(const struct replica_glance *now, uint8_t before)
 			    "output buffer limits.",
 			    name);
 	if (now->state == REPLICA_FREE && now->why < CUT_COUNT)
-		log_warning("Replica %s was cut off: %s", name,
+		log_warning("Replica %s was disconnected: %s", name,
 			    replica_cut_name((enum replica_cut)now->why));
 	if (now->state == REPLICA_FREE)
 		log_warning("Connection with replica %s lost.", name);

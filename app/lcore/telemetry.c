@@ -251,15 +251,16 @@ static const struct {
 	telemetry_cb report;
 	const char *help;
 } commands[] = {
-	{"/pollis/info",        report_info,        "The node: version, mode, clients, pools. No parameters"},
+	{"/pollis/info",        report_info,
+	 "Returns the node's version, mode, clients and pools. No parameters"       },
 	{"/pollis/lcores",      report_lcores,
-	 "Each data lcore: busy share, turns, calls, mail. No parameters"                                   },
+	 "Returns load and call counters for each data lcore. No parameters"        },
 	{"/pollis/connections", report_connections,
-	 "Each data lcore's connections, packets, retransmits. No parameters"                               },
+	 "Returns connection and packet counters for each data lcore. No parameters"},
 	{"/pollis/drops",       report_drops,
-	 "Packets dropped, by reason, over all lcores. No parameters"                                       },
+	 "Returns dropped packets by reason, summed over all lcores. No parameters" },
 	{"/pollis/slots",       report_slots,
-	 "Slot ownership: first last state endpoint. Parameters: int first"                                 },
+	 "Slot ownership: first last state endpoint. Parameters: int first"         },
 };
 
 int

@@ -81,7 +81,7 @@ close_file(struct file_pieces *f)
 {
 	int rc = f->kept_as[0] != '\0' && !f->closed ? replace_file(f) : 0;
 	if (rc < 0)
-		log_warning("Failed to replace %s by the master's snapshot: %s", f->kept_as,
+		log_warning("Failed to replace %s with the master's snapshot: %s", f->kept_as,
 			    strerrordesc_np(-rc));
 	f->closed = true;
 	if (f->fd < 0)

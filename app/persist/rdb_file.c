@@ -109,7 +109,7 @@ run_end(struct disk_job *job)
 	if (rc < 0)
 		unlink(file->temporary);
 	if (rc == -ECANCELED) {
-		log_notice("Background saving was given up: %s", j->given_up);
+		log_notice("Background saving was cancelled: %s", j->given_up);
 	} else if (rc < 0) {
 		log_warning("Background saving error: %s: %s", file->path, strerrordesc_np(-rc));
 	} else {
@@ -247,7 +247,7 @@ save_flushed(struct persist_lcore *first)
 		snapshot_cancel(&node->snapshot);
 	rdb_file_give_up(node, FLUSHED);
 	if (server_config(first->server)->save_points.count == 0)
-		return "there are no save points";
+		return "no save points are configured";
 	/*
 	 * Save later: our primary's stream may be half applied in this barrier, and the file names
 	 * an offset.
@@ -265,7 +265,7 @@ save_anew(struct persist_lcore *first)
 	struct persist *node = first->node;
 	struct rdb_file *file = &node->file;
 	if (!under_way(file))
-		return "no file is being saved";
+		return "no save is in progress";
 	rdb_file_give_up(node, FLUSHED);
 	rdb_file_schedule(file, "All keys have been flushed. Saving...", true);
 	return NULL;

@@ -54,7 +54,7 @@ static void
 refuse(struct rdb_load *load, const char *reason)
 {
 	snprintf(load->error, sizeof(load->error),
-		 "%.110s is not loaded: %.103s: move it away, or mend it", load->path, reason);
+		 "%.110s is not loaded: %.103s: repair or remove it", load->path, reason);
 }
 
 /* Frees what was needed to read the file, some of it memory of other lcores. Inside a
@@ -84,7 +84,7 @@ rdb_load_open(struct persist_lcore *first)
 	if (fd < 0 || fstat(fd, &stat) < 0)
 		refuse(load, strerrordesc_np(errno));
 	else if (load->keys == NULL || !file_pieces_begin(&first->node->pieces, a, fd, load->path))
-		refuse(load, "out of memory: give EAL more (-m)");
+		refuse(load, "out of memory: increase EAL memory (-m)");
 	if (load->error[0] != '\0')
 		return false;
 	load->size = (uint64_t)stat.st_size;
@@ -107,31 +107,30 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 	case RDB_KEYS_NO_ROOM:
 		return "out of memory";
 	case RDB_KEYS_NO_MEMORY:
-		return "out of memory: give EAL more (-m)";
+		return "out of memory: increase EAL memory (-m)";
 	case RDB_KEYS_OTHER_TYPE:
-		snprintf(text, REASON_MAX, "it holds a type that is not there yet%s%s",
+		snprintf(text, REASON_MAX, "unsupported value type%s%s",
 			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail);
 		return text;
 	case RDB_KEYS_BAD_VALUE:
-		return "it holds a collection that is none: damaged?";
+		return "malformed collection, the file may be damaged";
 	case RDB_KEYS_OTHER_DATABASE:
-		return "it holds keys outside of database 0";
+		return "it contains keys outside database 0";
 	case RDB_KEYS_FUNCTIONS:
-		return "it holds a library of functions that does not load here";
+		return "a function library failed to load";
 	case RDB_KEYS_BAD:
 		break;
 	}
 	switch ((unsigned)keys->bad) {
 	case RDB_BAD_MAGIC:
-		return "it is no RDB file";
+		return "not an RDB file";
 	case RDB_BAD_VERSION:
-		snprintf(text, REASON_MAX, "it is of RDB version %u, which is not known",
-			 keys->reader.version);
+		snprintf(text, REASON_MAX, "unsupported RDB version %u", keys->reader.version);
 		return text;
 	case RDB_BAD_SHORT:
-		return "it ends too early: truncated";
+		return "the file is truncated";
 	case RDB_BAD_CHECKSUM:
-		return "its checksum is wrong: damaged";
+		return "wrong checksum, the file is damaged";
 	default:
 		return rdb_event_name(keys->bad);
 	}
@@ -145,7 +144,7 @@ take_in(struct persist_lcore *first, const struct file_piece *piece, struct span
 	if (piece->job.result < 0)
 		return strerrordesc_np(-piece->job.result);
 	if (piece->len == 0)
-		return "it ends too early: truncated";
+		return "the file is truncated";
 	return reason_of(keys, rdb_load_read(first, keys, in), text);
 }
 

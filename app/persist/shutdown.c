@@ -131,7 +131,7 @@ shutdown_turn(struct persist_lcore *first)
 			go(first);
 			break;
 		}
-		rdb_file_give_up(node, "the node shuts down");
+		rdb_file_give_up(node, "the node is shutting down");
 		shutdown->save = rdb_file_schedule(
 			&node->file, "Saving the final RDB snapshot before exiting.", true);
 		set_state(shutdown, SHUTDOWN_SAVING);

@@ -25,8 +25,8 @@ isolate_port(uint16_t port_id, char error[ISOLATE_ERROR_MAX])
 	int rc = rte_flow_isolate(port_id, 1, &why);
 	if (rc < 0)
 		snprintf(error, ISOLATE_ERROR_MAX,
-			 "port %u cannot leave frames to the kernel (%.80s): take a profile "
-			 "without mac-apart isolated, or see drivers-config/README.md",
+			 "port %u does not support flow isolation (%.80s): use a profile without "
+			 "mac-apart isolated, or see drivers-config/README.md",
 			 port_id, why.message != NULL ? why.message : rte_strerror(-rc));
 	return rc;
 }
@@ -42,11 +42,10 @@ add_rule(uint16_t port_id, uint32_t priority, const struct rte_flow_item *patter
 	if (rte_flow_create(port_id, &attr, pattern, actions, &why) != NULL)
 		return 0;
 	int rc = rte_errno != 0 ? rte_errno : ENOTSUP;
-	snprintf(
-		error, ISOLATE_ERROR_MAX,
-		"port %u refuses the rule for our frames (%.80s): take a profile without mac-apart "
-		"isolated, or see drivers-config/README.md",
-		port_id, why.message != NULL ? why.message : rte_strerror(rc));
+	snprintf(error, ISOLATE_ERROR_MAX,
+		 "port %u rejected the node's flow rule (%.80s): use a profile without mac-apart "
+		 "isolated, or see drivers-config/README.md",
+		 port_id, why.message != NULL ? why.message : rte_strerror(rc));
 	return -rc;
 }
 
@@ -80,8 +79,8 @@ isolate_take(uint16_t port_id, const struct port_plan *plan, const uint8_t mac[6
 	if (rc == 0)
 		rc = add_rule(port_id, RULE_REST, any, &first, error);
 	if (rc == 0)
-		log_notice("port %u: takes frames for " RTE_ETHER_ADDR_PRT_FMT
-			   ", the kernel keeps all others",
+		log_notice("port %u: receives frames for " RTE_ETHER_ADDR_PRT_FMT
+			   ", other frames go to the kernel",
 			   port_id, RTE_ETHER_ADDR_BYTES(&ours.dst));
 	return rc;
 }

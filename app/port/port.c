@@ -51,21 +51,20 @@ port_find(const char *name, uint16_t *port_id, char error[PORT_ERROR_MAX])
 		return 0;
 	list_ports(names);
 	if (name[0] != '\0') {
-		snprintf(error, PORT_ERROR_MAX, "no port is named %.60s: EAL has%.160s", name,
-			 names);
+		snprintf(error, PORT_ERROR_MAX, "no port is named %.60s: available ports:%.160s",
+			 name, names);
 		return -ENODEV;
 	}
 	*port_id = (uint16_t)rte_eth_find_next_owned_by(0, RTE_ETH_DEV_NO_OWNER);
 	if (rte_eth_dev_count_avail() > 1)
-		log_warning(
-			"EAL has several ports:%s. The node takes port %u: choose with --device",
-			names, *port_id);
+		log_warning("EAL has several ports:%s. Using port %u; select another with --device",
+			    names, *port_id);
 	if (*port_id < RTE_MAX_ETHPORTS)
 		return 0;
 	/* eal_start() has seen a port, so it was taken away since. */
 	snprintf(error, PORT_ERROR_MAX,
-		 "the port went away: another process uses this --file-prefix: stop it, or choose "
-		 "another");
+		 "the port disappeared because another process uses this --file-prefix: stop it, "
+		 "or choose another prefix");
 	return -ENODEV;
 }
 
@@ -124,8 +123,8 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 		return 0;
 	}
 	snprintf(error, PORT_ERROR_MAX,
-		 "no memory for %u mbufs of %u bytes: give EAL more (-m or hugepages), or lower "
-		 "rx-mbufs",
+		 "out of memory for %u mbufs of %u bytes: increase EAL memory (-m or hugepages), "
+		 "or lower rx-mbufs",
 		 plan->data_mbufs, plan->mbuf_data_size);
 	return -ENOMEM;
 }
@@ -210,8 +209,8 @@ configure_what_it_takes(struct port *port)
 		rc = configure(port, card_mtu, &port->rss);
 	}
 	if (rc == 0 && first < 0)
-		log_notice("port %u: the device refuses %u queues (%s) and takes %u: lcores hand "
-			   "frames on",
+		log_notice("port %u: the device rejected %u queues (%s). Using %u, and "
+			   "distributing frames to lcores in software",
 			   port->id, wanted, rte_strerror(-first), port->plan.queues);
 	return rc < 0 ? first : rc;
 }
@@ -274,7 +273,7 @@ finish_start(struct port *port, int rc, char error[PORT_ERROR_MAX])
 	if (rc == 0)
 		rc = rte_eth_macaddr_get(port->id, &mac);
 	if (rc < 0) {
-		snprintf(error, PORT_ERROR_MAX, "port %u does not start: %s: see drivers-config/",
+		snprintf(error, PORT_ERROR_MAX, "port %u failed to start: %s: see drivers-config/",
 			 port->id, rte_strerror(-rc));
 		return rc;
 	}

@@ -232,14 +232,15 @@ port_refusal_text(enum port_refusal refusal)
 	static const char *const texts[PORT_REFUSAL_COUNT] = {
 		[PORT_PLANNED] = "planned",
 		[PORT_REFUSED_NO_QUEUE] =
-			"the device has no receive or no transmit queue: bind another",
-		[PORT_REFUSED_MTU] = "device or profile cannot take this mtu: leave --mtu out",
-		[PORT_REFUSED_DESCRIPTORS] = "the device allows no ring size that we can use",
+			"the device has no receive or no transmit queue: bind another device",
+		[PORT_REFUSED_MTU] =
+			"the device or profile does not support this MTU: remove --mtu",
+		[PORT_REFUSED_DESCRIPTORS] = "the device supports no usable ring size",
 		[PORT_REFUSED_MBUF_SIZE] = "a frame does not fit one mbuf: lower --mtu",
 		[PORT_REFUSED_MBUF_COUNT] =
-			"rx-mbufs is less than the rings need: raise or omit it",
-		[PORT_REFUSED_INTERRUPTS] =
-			"cards wake no lcore: set rx-interrupts no in the profile",
+			"rx-mbufs is too low for the ring sizes: raise or remove it",
+		[PORT_REFUSED_INTERRUPTS] = "receive interrupts are not supported on PCI devices: "
+					    "set rx-interrupts no in the profile",
 	};
 	return refusal < PORT_REFUSAL_COUNT ? texts[refusal] : "unknown";
 }

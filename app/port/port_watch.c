@@ -88,14 +88,15 @@ log_news(struct port_watch *watch, unsigned news)
 {
 	uint64_t drops = watch->ring_full + watch->no_mbuf;
 	if (news & PORT_LINK_DOWN)
-		log_warning("The link of port %u is down: look at the cable, and at the other end",
+		log_warning("The link of port %u is down: check the cable and the link partner",
 			    watch->id);
 	if (news & PORT_LINK_UP)
 		log_notice("The link of port %u is up: %u Mbit/s", watch->id, watch->mbps);
 	if (news & PORT_DROPS) {
-		log_warning("Port %u has dropped %lu frames since it was last said: lcores did not "
-			    "fetch them in time. See busy_share, and rx-ring in drivers-config/",
-			    watch->id, drops - watch->logged);
+		log_warning(
+			"Port %u dropped %lu frames since the last report because the receive ring "
+			"was full. Check busy_share in INFO, and rx-ring in drivers-config/",
+			watch->id, drops - watch->logged);
 		watch->logged = drops;
 	}
 }

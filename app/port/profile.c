@@ -194,8 +194,8 @@ static const struct row rows[] = {
 	{"rss",           "yes or no",                          take_yes,         AT(rss)          },
 	{"rx-ring",       "32 to 32768",                        take_ring,        AT(rx_ring)      },
 	{"tx-ring",       "32 to 32768",                        take_ring,        AT(tx_ring)      },
-	{"queues-max",    "0 (the device's) or more",           take_queues,      AT(queues_max)   },
-	{"mtu-max",       "0 (the device's) to 9600",           take_mtu,         AT(mtu_max)      },
+	{"queues-max",    "0 (device default) or more",         take_queues,      AT(queues_max)   },
+	{"mtu-max",       "0 (device default) to 9600",         take_mtu,         AT(mtu_max)      },
 	{"rx-offloads",   RX_OFFLOADS,                          take_rx_offloads, AT(rx_offloads)  },
 	{"tx-offloads",   TX_OFFLOADS,                          take_tx_offloads, AT(tx_offloads)  },
 };
@@ -235,7 +235,7 @@ parse_line(struct profile *profile, struct span line, uint32_t *stated,
 		if (!span_equals(name, rows[i].name))
 			continue;
 		if (*stated & 1u << i) {
-			snprintf(error, PROFILE_ERROR_MAX, "%s is stated twice", rows[i].name);
+			snprintf(error, PROFILE_ERROR_MAX, "%s is set twice", rows[i].name);
 			return PROFILE_TWICE;
 		}
 		*stated |= 1u << i;
@@ -357,7 +357,7 @@ profile_find(struct profile *profile, const char *dir, const char *name, const c
 	if (strcmp(profile->driver, driver) == 0 || strcmp(profile->driver, "any") == 0)
 		return PROFILE_OK;
 	snprintf(error, PROFILE_ERROR_MAX,
-		 "profile %.40s is for driver %s, the port has %.40s: leave --profile out", wanted,
-		 profile->driver, driver);
+		 "profile %.40s is for driver %s, but the port uses %.40s: remove --profile",
+		 wanted, profile->driver, driver);
 	return PROFILE_MISMATCH;
 }

@@ -121,11 +121,14 @@ rss_result_text(enum rss_result result)
 {
 	static const char *const texts[RSS_RESULT_COUNT] = {
 		[RSS_OFF] = "off",
-		[RSS_PROGRAMMED] = "on, frames come to the lcore of their connection",
-		[RSS_UNREAD] = "on, but the device does not show its key and table",
-		[RSS_NO_TABLE] = "on, but the device has no table: lcores hand frames on",
-		[RSS_OTHER_KEY] = "on, but the device refuses our key: lcores hand frames on",
-		[RSS_OTHER_TABLE] = "on, but the device refuses our table: lcores hand frames on",
+		[RSS_PROGRAMMED] = "on, frames arrive at the lcore that owns their connection",
+		[RSS_UNREAD] = "on, but the device does not report its key and table",
+		[RSS_NO_TABLE] =
+			"on, but the device has no table: frames are distributed in software",
+		[RSS_OTHER_KEY] =
+			"on, but the device rejected the key: frames are distributed in software",
+		[RSS_OTHER_TABLE] =
+			"on, but the device rejected the table: frames are distributed in software",
 	};
 	return result < RSS_RESULT_COUNT ? texts[result] : "unknown";
 }

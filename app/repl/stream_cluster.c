@@ -267,9 +267,10 @@ stream_cluster_promoted(struct repl_lcore *l)
 			feed_command(l->server, argv, sizeof(argv) / sizeof(argv[0]));
 	}
 	if (deleted > 0)
-		notes_add(l->notes, NOTE_NOTICE,
-			  "Deleted %lu keys of a slot migration that the failover has ended",
-			  deleted);
+		notes_add(
+			l->notes, NOTE_NOTICE,
+			"Deleted %lu keys of a slot migration that was interrupted by the failover",
+			deleted);
 	memset(moving, 0, sizeof(*moving));
 	repl_flush(l);
 }

@@ -9,7 +9,7 @@
 void
 lua_bytes_begin(struct lua_bytes *b, lua_State *L)
 {
-	luaL_checkstack(L, 2, "no room for a text");
+	luaL_checkstack(L, 2, "out of memory for a string");
 	*b = (struct lua_bytes){.L = L, .size = FIRST_SIZE};
 	b->at = lua_newuserdata(L, FIRST_SIZE);
 	b->slot = lua_gettop(L);
@@ -20,10 +20,10 @@ lua_bytes_grow(struct lua_bytes *b, size_t more)
 {
 	size_t size = b->size * 2;
 	if (more > SIZE_MAX / 4 || b->len + more > SIZE_MAX / 4)
-		luaL_error(b->L, "text too long");
+		luaL_error(b->L, "string too long");
 	if (size < b->len + more)
 		size = b->len + more;
-	luaL_checkstack(b->L, 1, "no room for a text");
+	luaL_checkstack(b->L, 1, "out of memory for a string");
 	char *larger = lua_newuserdata(b->L, size);
 	memcpy(larger, b->at, b->len);
 	lua_replace(b->L, b->slot);

@@ -149,7 +149,7 @@ reply_outcome(const struct persist *persist, bool saves, struct resp_writer *w)
 	if (!saves)
 		resp_error(w, "ERR Errors trying to SHUTDOWN. Check logs.");
 	else if (atomic_load(&persist->group->save_failed))
-		resp_error(w, "ERR the file could not be written: see the log");
+		resp_error(w, "ERR the RDB file could not be written: see the log");
 	else
 		resp_simple(w, "OK");
 }

@@ -51,8 +51,7 @@ static const struct {
 	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
 	[REFUSAL_REPLICA_LINK] = {"replica_link", NULL},
 	[REFUSAL_NO_DATABASE] = {"no_database",
-		"ERR This connection's SELECT was refused, because there is only database 0. Send "
-		"SELECT 0 to use that one"},
+		"ERR This connection's SELECT was refused, because only database 0 is supported. Send SELECT 0 to continue"},
 	[REFUSAL_CLUSTER_MODE] = {"cluster_mode", NULL},
 	[REFUSAL_NO_CLUSTER_MODE] = {"no_cluster_mode", NULL},
 	[REFUSAL_NO_FEATURE] = {"no_feature", NULL},

@@ -255,7 +255,7 @@ transaction_queue(struct server *server, struct call *call, struct resp_writer *
 	}
 	call_identify_alone(server, &q->call);
 	if (is_refused_in_queue(server, t, &q->call)) {
-		resp_errorf(w, "ERR %s is not there yet inside a transaction", call->command->name);
+		resp_errorf(w, "ERR %s is not supported inside a transaction", call->command->name);
 		s->flags |= SESSION_DIRTY_EXEC;
 		t->home->allocator->release(t->home->allocator, q, q->size);
 		return;

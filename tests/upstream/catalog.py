@@ -180,7 +180,7 @@ VALKEY_CLUSTER = [
         wording("orphaned primary", "orphaned master"),)),
     TestFile("unit/cluster/faster-failover", 60, stand_ins=(
         wording("This is the best ranked replica and can initiate the election immediately\\*",
-                "As the best ranked replica*"),
+                "This is the best ranked replica*"),
         wording("primary rank #0, offset", "offset"))),
     TestFile("unit/cluster/slot-ownership", 30, stand_ins=(
         wording("Valkey is now ready", "Pollis is now ready"),)),

@@ -320,7 +320,7 @@ command_getkeysandflags(struct server *server, struct call *call, struct resp_wr
 	if (c == NULL)
 		return;
 	if (spec_count(c) == 0) {
-		resp_error(w, "ERR the key specifications of this command are not there yet");
+		resp_error(w, "ERR the key specifications of this command are not supported");
 		return;
 	}
 	if (c->find_keys != NULL) {

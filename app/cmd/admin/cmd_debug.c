@@ -184,7 +184,7 @@ static void
 debug_sleep(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (server->hooks.sleep_us == NULL) {
-		resp_error(w, "ERR there is nobody to sleep");
+		resp_error(w, "ERR DEBUG SLEEP is not available in this context");
 		return;
 	}
 	server->hooks.sleep_us(sleep_time_us(call->argv[2]));

@@ -131,23 +131,22 @@ memory_doctor(struct server *server, struct call *call, struct resp_writer *w)
 	memory_report(server->group, &r);
 	if (r.used < SMALL_INSTANCE)
 		len = (size_t)snprintf(text, sizeof(text),
-				       "Little is stored: too little to judge by.\n");
+				       "The dataset is too small for a memory analysis.\n");
 	else if (memory_ratio(r.peak, r.used) > PEAK_FACTOR)
-		len = (size_t)snprintf(
-			text, sizeof(text),
-			"Peak memory was %.2f times what is used now: hugepages stay "
-			"with the node and are used again.\n",
-			memory_ratio(r.peak, r.used));
+		len = (size_t)snprintf(text, sizeof(text),
+				       "Peak memory was %.2f times the current usage. The node "
+				       "keeps its hugepages and reuses them.\n",
+				       memory_ratio(r.peak, r.used));
 	if (r.used >= SMALL_INSTANCE && memory_ratio(r.active, r.used) > HIGH_FRAGMENTATION)
-		len += (size_t)snprintf(text + len, sizeof(text) - len,
-					"Fragmentation: %.2f bytes were taken for each that is "
-					"used.\n",
-					memory_ratio(r.active, r.used));
+		len += (size_t)snprintf(
+			text + len, sizeof(text) - len,
+			"Fragmentation: %.2f bytes are allocated for each byte in use.\n",
+			memory_ratio(r.active, r.used));
 	if (max > 0 && r.used - r.not_evicted > max)
 		len += (size_t)snprintf(text + len, sizeof(text) - len,
-					"More is used than maxmemory allows.\n");
+					"Memory usage exceeds maxmemory.\n");
 	if (len == 0)
-		snprintf(text, sizeof(text), "Nothing stands out.\n");
+		snprintf(text, sizeof(text), "No memory problems were found.\n");
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
 }
 

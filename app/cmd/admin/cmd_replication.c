@@ -10,7 +10,7 @@ cmd_replication(struct server *server, struct call *call, struct resp_writer *w)
 	if (server->hooks.replicate != NULL)
 		server->hooks.replicate(server->hooks.replication, call, w);
 	else
-		resp_error(w, "ERR there is no replication here");
+		resp_error(w, "ERR replication is not available in this context");
 }
 
 void

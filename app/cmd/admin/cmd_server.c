@@ -310,7 +310,7 @@ static bool
 save_file(struct server *server, enum save_how how, bool *later, struct resp_writer *w)
 {
 	if (server->hooks.save == NULL) {
-		resp_error(w, "ERR there is no disk here");
+		resp_error(w, "ERR persistence is not available in this context");
 		return false;
 	}
 	const char *error = server->hooks.save(server->hooks.persistence, how, later);
@@ -336,7 +336,7 @@ cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w
 {
 	(void)call;
 	resp_error(refuse_in_handler(server, REFUSAL_NO_FEATURE, w),
-		   "ERR This node has no append only file. BGSAVE writes its keys to a file");
+		   "ERR The append only file is not supported. Use BGSAVE to write an RDB file");
 }
 
 void
@@ -381,7 +381,7 @@ module_refuse(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
 	resp_error(refuse_in_handler(server, REFUSAL_NO_FEATURE, w),
-		   "ERR this node loads no modules");
+		   "ERR modules are not supported");
 }
 
 void

@@ -169,10 +169,9 @@ static void
 acl_not_yet(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
-	resp_errorf(
-		w,
-		"ERR ACL %.*s is not there yet: there is the default user alone, see requirepass",
-		(int)call->argv[1].len, (const char *)call->argv[1].at);
+	resp_errorf(w,
+		    "ERR ACL %.*s is not supported: only the default user exists, see requirepass",
+		    (int)call->argv[1].len, (const char *)call->argv[1].at);
 }
 
 void

@@ -803,7 +803,7 @@ client_tracking(struct server *server, struct call *call, struct resp_writer *w)
 	if (span_is(call->argv[2], "off") && call->argc == 3)
 		resp_simple(w, "OK");
 	else if (span_is(call->argv[2], "on"))
-		resp_error(w, "ERR CLIENT TRACKING is not there yet");
+		resp_error(w, "ERR CLIENT TRACKING is not supported");
 	else
 		resp_error(w, ERROR_SYNTAX);
 }

@@ -92,7 +92,7 @@ refuse_debugging(const struct call *call, struct resp_writer *w)
 		resp_simple(w, "<endsession>");
 		client->flags |= SESSION_CLOSE_AFTER_REPLY;
 	}
-	resp_error(w, "ERR This node has no debugger for scripts: the script was not run");
+	resp_error(w, "ERR The script debugger is not supported: the script was not run");
 	return true;
 }
 
@@ -228,8 +228,8 @@ script_debug(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "OK");
 	} else if (span_is(call->argv[2], "yes") || span_is(call->argv[2], "sync")) {
 		client->flags |= SESSION_DEBUGS;
-		resp_error(w, "ERR This node has no debugger for scripts: EVAL is refused "
-			      "on this connection until SCRIPT DEBUG NO");
+		resp_error(w, "ERR The script debugger is not supported: EVAL is refused on this "
+			      "connection until SCRIPT DEBUG NO");
 	} else {
 		resp_error(w, "ERR Use SCRIPT DEBUG YES/SYNC/NO");
 	}

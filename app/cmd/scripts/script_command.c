@@ -71,7 +71,7 @@ refusal_of_words(const struct scripting *s, const struct call *call, unsigned fl
 	if (call->route == ROUTE_CONTROL || call->route == ROUTE_REWRITE ||
 	    call->route == ROUTE_WAIT || call->route == ROUTE_MIGRATE)
 		return refuse_in_script(s->server, REFUSAL_SCRIPT_UNSUPPORTED,
-					"ERR This Redis command is not there yet inside a script");
+					"ERR This Redis command is not supported inside a script");
 	return NULL;
 }
 

@@ -105,7 +105,7 @@ cmd_migrate(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "NOKEY");
 	} else if (server->hooks.migrate == NULL ||
 		   !server->hooks.migrate(server->hooks.migration, call, t)) {
-		resp_error(w, "ERR MIGRATE cannot run here");
+		resp_error(w, "ERR MIGRATE is not available in this context");
 	} else {
 		return; /* it is answered later */
 	}

@@ -206,7 +206,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	struct allocator *a = l->allocator;
 	struct replica *r = a->alloc(a, sizeof(*r));
 	if (r == NULL)
-		return "ERR no memory for another replica";
+		return "ERR out of memory for another replica";
 	struct replica_entry *entry = entry_take(l->node);
 	if (entry == NULL) {
 		a->release(a, r, sizeof(*r));

@@ -253,8 +253,8 @@ sync_file_end(struct repl_lcore *l)
 			   &repl->persist->file)) { /* it would put the old keys over our file */
 		file_pieces_end(&repl->persist->pieces);
 		rdb_file_give_up(repl->persist, "a full sync has replaced the keys");
-		rdb_file_schedule(&repl->persist->file, "Saving the keys of the full sync...",
-				  true);
+		rdb_file_schedule(&repl->persist->file,
+				  "Saving the dataset received in the full sync...", true);
 	} else {
 		bool removes = config->rdb_del_sync_files && config->save_points.count == 0;
 		file_pieces_keep(&repl->persist->pieces, path, removes ? 0 : len);

@@ -352,8 +352,9 @@ latency_doctor(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	if (server->config.latency_monitor_threshold == 0)
-		text_add(&t, "Nothing is monitored: latency-monitor-threshold is 0. CONFIG SET "
-			     "latency-monitor-threshold <milliseconds> turns it on.\n");
+		text_add(&t,
+			 "Latency monitoring is disabled because latency-monitor-threshold is 0. "
+			 "Enable it with CONFIG SET latency-monitor-threshold <milliseconds>.\n");
 	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++) {
 		uint64_t sum = 0;
 		merge(server, e, m);
@@ -369,14 +370,14 @@ latency_doctor(struct server *server, struct call *call, struct resp_writer *w)
 			elapsed(m->samples[m->count - 1].unix_s, server->unix_ms / 1000),
 			m->max_ms);
 		text_add(&t, e == LATENCY_EXPIRE
-				     ? "   Many keys expire at once: spread their times.\n"
+				     ? "   Many keys expire at once: spread out their TTLs.\n"
 			     : e == LATENCY_EVICTION
-				     ? "   Memory is used up: raise maxmemory, or write less.\n"
-				     : "   SLOWLOG GET names the commands; INFO dpdk has "
-				       "longest_turn_cycles.\n");
+				     ? "   Memory is exhausted: raise maxmemory, or write less.\n"
+				     : "   SLOWLOG GET lists the slow commands. See also "
+				       "longest_turn_cycles in INFO dpdk.\n");
 	}
 	if (known == 0 && server->config.latency_monitor_threshold > 0)
-		text_add(&t, "No spike of %ld ms or more so far.\n",
+		text_add(&t, "No latency spike of %ld ms or more was recorded.\n",
 			 server->config.latency_monitor_threshold);
 	reply_report(server, &t, w);
 	merged_close(server, m);

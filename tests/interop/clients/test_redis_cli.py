@@ -85,7 +85,7 @@ def scripts(lab):
         script.flush()
         for mode in ("--ldb", "--ldb-sync-mode"):
             said = lab.cli(mode, "--eval", script.name, "untouched")
-            check(b"session can't start:\n(error) ERR This node has no debugger" in said, f"{mode}: {said}")
+            check(b"session can't start:\n(error) ERR The script debugger is not supported" in said, f"{mode}: {said}")
         check(lab.cli("EXISTS", "untouched") == b"0\n", "--ldb has changed a key")
 
 

@@ -47,7 +47,7 @@ def a_lcore_that_stands_still(lab):
         wait_until(lambda: "fail" in lab.flags(1, 2) and "fail" in lab.flags(3, 2), "a node whose data plane stands still is called failed", 12)
     wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "it returns", 12)
     check(lab.counters(2)["cluster_data_stopped"] == 1, "the watchdog counted one stop")
-    check("A data lcore has not turned" in lab.log(2), "and said so")
+    check("A data lcore has been unresponsive" in lab.log(2), "and said so")
 
 
 def a_command_that_sleeps(lab):

@@ -92,7 +92,7 @@ def test_a_hung_transmit_queue_is_restarted(card):
         wait_until(lambda: b"blocked_clients:1" in node.cli("INFO", "clients"), "the client waits")
         card.strike("hang")
         check(client.receive() == [] and client.call("PING") == b"PONG", "the client goes on")
-        check("has a transmit queue that takes no frames" in node.log(), node.log)
+        check("has a stalled transmit queue" in node.log(), node.log)
 
 
 class OneFaultyCard(Cluster):
@@ -116,7 +116,7 @@ def test_a_reset_of_a_primary_leaves_its_replica_whole(card, replica, resets):
             card.strike("reset")
             check(lab.ask(1, "SET", f"{{b}}after{n}", 1) == b"OK", "the primary takes writes")
             wait_until(lambda: lab.ask(replica, "DBSIZE") == KEYS + n, "the replica has every key")
-        check(lab.log(1).count("Port 0 is restarted") == resets, lab.log(1))
+        check(lab.log(1).count("Port 0 was restarted") == resets, lab.log(1))
         check("sync_full:1\n" in lab.cli(1, "INFO", "stats"), "there was no second full sync")
 
 
@@ -127,7 +127,7 @@ def test_a_port_that_stays_down_is_replaced_and_comes_back(card):
         card.strike("reset")
         wait_until(lambda: lab.ask("r3", "ROLE")[0] == b"master", "the replica takes over")
         card.clear("broken")
-        wait_until(lambda: "Port 0 is restarted" in lab.log(1), "the port is restarted")
+        wait_until(lambda: "Port 0 was restarted" in lab.log(1), "the port is restarted")
         wait_until(lambda: "master_link_status:up" in lab.cli(1, "INFO"), "the node follows")
         check(lab.ask(1, "DBSIZE") == lab.ask("r3", "DBSIZE") == KEYS, "no key is lost")
 

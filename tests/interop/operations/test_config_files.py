@@ -103,7 +103,7 @@ def test_debians_file_serves_after_the_changes_that_the_log_names(folder):
     with Node("--config", write(folder, "debian.conf", text), *options, memory=512) as lab:
         said = lab.cli("PING").decode()
         check(said.startswith("DENIED Redis is running in protected mode"), said)
-        check(f"Write 'bind {NODE_IP}'" in lab.log() and "Set requirepass" in lab.log(), lab.log())
+        check(f"Set 'bind {NODE_IP}'" in lab.log() and "Set requirepass" in lab.log(), lab.log())
     with Node("--config", write(folder, "mended.conf", text + f"bind {NODE_IP}\nrequirepass secret\n"), *options, memory=512) as lab:
         check(lab.cli("-a", "secret", "PING") == b"PONG\n", "served with the password")
         check(lab.cli("-a", "secret", "CONFIG", "GET", "dir").decode().split()[1] == os.path.realpath(folder), "its folder")
@@ -112,7 +112,7 @@ def test_debians_file_serves_after_the_changes_that_the_log_names(folder):
 def check_served(options, warned):
     with Node(*options, memory=512) as lab:
         check(lab.cli("PING") == b"PONG\n", f"{options}: served")
-        check(("there is no password" in lab.log()) == warned, f"{options}: {lab.log()}")
+        check(("no password is set" in lab.log()) == warned, f"{options}: {lab.log()}")
         check(b"protected-mode\nno\n" in lab.cli("CONFIG", "GET", "protected-mode"), "what is done is shown")
 
 

@@ -221,10 +221,10 @@ def test_the_log_warns_before_the_packet_buffers_are_used_up():
             one.connect((NODE_IP, PORT))
             one.sendall(b"GET v\r\n" * 400)
             deaf.append(one)
-            if "Packet buffers run short" in lab.log():
+            if "Packet buffers are running low" in lab.log():
                 break
             time.sleep(0.05)
-        wait_until(lambda: "# Packet buffers run short: " in lab.log(),
+        wait_until(lambda: "# Packet buffers are running low: " in lab.log(),
                    lambda: f"{lab.dpdk()['data_mbufs_in_use']} of {total} in use: {lab.log()[-1000:]}")
         check(client.get("v") is not None, "clients are still served")
         for one in deaf:

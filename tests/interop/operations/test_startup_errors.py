@@ -20,32 +20,32 @@ CASES = [
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/32"], "set gateway"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--nosuch", "1"], "unknown directive 'nosuch'"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--port", "x"], "integer"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--appendonly", "yes"], "appendonly is not there yet"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--tls-port", "7000"], "TLS is not there yet"),
+    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--appendonly", "yes"], "appendonly is not supported"),
+    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--tls-port", "7000"], "TLS is not supported"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--config", "/nonexistent"], "No such file"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24"], "no port"),
     (EAL + ["-l", "0", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24"], "two lcores"),
     # EAL_DATA_LCORES_MAX: with fifteen data lcores the start goes on to the next step.
     (EAL + ["--lcores", "(0-15)@0", "--", "--ip", "10.0.0.1/24"], "no port"),
     (EAL + ["--lcores", "(0-16)@0", "--", "--ip", "10.0.0.1/24"], "at most 15 data lcores"),
-    (EAL + CLUSTER + [BROKEN], "broken.conf: the file is cut short"),
+    (EAL + CLUSTER + [BROKEN], "broken.conf: the file is truncated"),
     (EAL + CLUSTER + [HELD], "held.conf is used by another node"),
     (EAL + CLUSTER + ["no/nodes.conf"], "No such file"),
     (EAL + ["-l", "0,77", "--", "--ip", "10.0.0.1/24"], "core"),
-    (EAL + ["-l", "0,1", "--vdev", "net_nosuch0", "--", "--ip", "10.0.0.1/24"], "does not know the driver"),
-    (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=nosuch", "--", "--ip", "10.0.0.1/24"], "interface in --vdev is not there"),
-    (EAL + ["-l", "0,1", "--vdev", "net_virtio_user0,path=/nonexistent/s", "--", "--ip", "10.0.0.1/24"], "start the other end first"),
-    (EAL + ["-l", "0,1", "--vdev", "net_vhost0,iface=/nonexistent/s", "--", "--ip", "10.0.0.1/24"], "does not start"),
-    (EAL + ["-l", "0,1", "-a", "0000:99:00.0", "--", "--ip", "10.0.0.1/24"], "no port: no PCI card has the address 0000:99:00.0"),
+    (EAL + ["-l", "0,1", "--vdev", "net_nosuch0", "--", "--ip", "10.0.0.1/24"], "unknown driver in --vdev"),
+    (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=nosuch", "--", "--ip", "10.0.0.1/24"], "interface in --vdev does not exist"),
+    (EAL + ["-l", "0,1", "--vdev", "net_virtio_user0,path=/nonexistent/s", "--", "--ip", "10.0.0.1/24"], "start the vhost backend first"),
+    (EAL + ["-l", "0,1", "--vdev", "net_vhost0,iface=/nonexistent/s", "--", "--ip", "10.0.0.1/24"], "failed to start"),
+    (EAL + ["-l", "0,1", "-a", "0000:99:00.0", "--", "--ip", "10.0.0.1/24"], "no port: no PCI device has the address 0000:99:00.0"),
     (EAL + ["-l", "0,1", "-d", "/nonexistent.so", "--", "--ip", "10.0.0.1/24"], "/nonexistent.so: cannot open shared object file"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--device", "net_tap7"], "no port is named net_tap7: EAL has net_null0"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--device", "net_tap7"], "no port is named net_tap7: available ports: net_null0"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--profile", "nosuch"], "no profile nosuch.conf"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--profile", "net_tap"], "is for driver net_tap"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--profile-dir", "/nonexistent"], "/nonexistent"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--mtu", "100"], "mtu"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--rx-mbufs", "1000"], "rx-mbufs"),
     (["-l", "0,1", "-m", "4000000", "--no-pci", "--in-memory", "--", "--ip", "10.0.0.1/24"], "pollis-hugepages reserve"),
-    (EAL + ["-l", "0,1", "--nosuch", "--", "--ip", "10.0.0.1/24"], "does not know an option"),
+    (EAL + ["-l", "0,1", "--nosuch", "--", "--ip", "10.0.0.1/24"], "unknown EAL option"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--net-impair", "lots"], "net-impair"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--maxclients", "900000"], "memory"),
 ]
@@ -127,7 +127,7 @@ def test_a_node_that_is_short_of_files_ends_or_obeys_signals():
         said, status, _ = start_and_end(files)
         check(status in (0, 1), f"with {files} files: status {status}: {said[-1500:]}")
         refusals += [said] if status else []
-    check(any("signals cannot be read" in said for said in refusals), f"no node was without signals: {[said[-200:] for said in refusals]}")
+    check(any("cannot receive signals" in said for said in refusals), f"no node was without signals: {[said[-200:] for said in refusals]}")
 
 
 @pytest.mark.core
@@ -157,7 +157,7 @@ def test_the_log_names_all_ports_if_there_are_several():
     """The first port may be the wrong one: the log names them all, if there is a choice."""
     for more in ((), ("--vdev", "net_null1")):
         said, status, _ = start_and_end(1024, more=more)
-        check(status == 0 and ("several ports: net_null0 net_null1. The node takes port 0" in said) == bool(more), f"{more}: status {status}: {said}")
+        check(status == 0 and ("several ports: net_null0 net_null1. Using port 0" in said) == bool(more), f"{more}: status {status}: {said}")
 
 
 @pytest.mark.alone
@@ -171,7 +171,7 @@ def test_a_hugetlbfs_that_may_not_be_written_is_named():
         run("mount", "-t", "hugetlbfs", "-o", "mode=755", "none", point)
         try:
             check_case(as_nobody(), ["-l", "0,1", "-m", "128", "--no-pci", "--file-prefix", EAL[-1], "--huge-dir", point, "--",
-                                     "--ip", "10.0.0.1/24"], "may not write to the mounted hugetlbfs")
+                                     "--ip", "10.0.0.1/24"], "no write permission on the hugetlbfs mount")
         finally:
             run("umount", point)
 

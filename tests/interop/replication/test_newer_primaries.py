@@ -99,7 +99,7 @@ def failing_words(node, client, primary):
     info = client.info()
     check((info["unexpected_error_replies"], info["master_link_status"]) == (4, "up"), f"{info['unexpected_error_replies']} errors")
     check(info["master_last_failed_command"].startswith("PUBLISH: ERR wrong number"), info["master_last_failed_command"])
-    wait_until(lambda: "failed here, the last one: PUBLISH: ERR wrong" in node.log(), "it is logged")
+    wait_until(lambda: "failed on this replica. Last failure: PUBLISH: ERR wrong" in node.log(), "it is logged")
 
 
 def unknown_words(client, primary):

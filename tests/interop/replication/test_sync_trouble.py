@@ -32,7 +32,7 @@ def test_packet_loss_and_a_partition_need_no_full_sync():
         shard.equal()
         shard.writer.stop()
         check(grown < RING_MB, f"{grown:.1f} MB more memory after the partition")
-        check("was cut off: silent" in lab.log(1) and "repl-timeout: the primary is silent" in lab.log(2), "the logs say why")
+        check("was disconnected: silent" in lab.log(1) and "repl-timeout: no data received from the primary" in lab.log(2), "the logs say why")
         lost = sum(float(shard.nodes[who].info("dpdk")[f"impair_{way}_lost"]) for who in (1, 2) for way in ("rx", "tx"))
         check(lost > 20, f"only {lost} frames were lost")
         print(f"1 % loss, {lost:.0f} frames, and {seconds:.0f} s of partition: one whole sync, then +CONTINUE; equal; {grown:+.1f} MB "

@@ -573,7 +573,8 @@ START_TEST(meet_begins_a_handshake_once)
 		snprintf(line, sizeof(line), "CLUSTER MEET 1.2.3.4 %u", port);
 		ck_assert_str_eq(run(c, line), OK);
 	}
-	ck_assert_str_eq(run(c, "CLUSTER MEET 1.2.3.4 4"), "-ERR No place for one more node\r\n");
+	ck_assert_str_eq(run(c, "CLUSTER MEET 1.2.3.4 4"),
+			 "-ERR The node table is full: raise cluster-nodes-max\r\n");
 	ck_assert_int_eq(refusal, REQUEST_NODES_FULL);
 	free(c);
 }

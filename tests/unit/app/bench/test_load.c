@@ -271,9 +271,9 @@ START_TEST(a_wrong_reply_fails_the_run)
 	static const char *const to_set[] = {"+OKAY\r\n", "+O\r\n",       "+NO\r\n",
 					     "$-1\r\n",   "$2\r\nOK\r\n", "+QUEUED\r\n"};
 	for (size_t i = 0; i < sizeof(to_get) / sizeof(to_get[0]); i++)
-		expect_failure(to_get[i], 1, "not the one");
+		expect_failure(to_get[i], 1, "does not match");
 	for (size_t i = 0; i < sizeof(to_set) / sizeof(to_set[0]); i++)
-		expect_failure(to_set[i], 0, "not the one");
+		expect_failure(to_set[i], 0, "does not match");
 }
 END_TEST
 
@@ -391,17 +391,17 @@ START_TEST(replies_to_a_command_are_of_the_kind_and_size_that_was_said)
 		struct bench_reply wanted;
 		unsigned misses, errors;
 	} rows[] = {
-		{"$3\r\nabc\r\n",           NULL,      {true, REPLY_BULK, 3},     0, 0},
-		{"$3\r\nabc\r\n",           NULL,      {true, REPLY_BULK, -1},    0, 0},
-		{"$3\r\nabc\r\n",           NULL,      {0},                       0, 0},
-		{"$3\r\nabc\r\n",           "not the", {true, REPLY_BULK, 4},     0, 0},
-		{"$3\r\nabc\r\n",           "not the", {true, REPLY_SIMPLE, -1},  0, 0},
-		{"*2\r\n$1\r\na\r\n:1\r\n", NULL,      {true, REPLY_ARRAY, 2},    0, 0},
-		{"*2\r\n$1\r\na\r\n:1\r\n", "not the", {true, REPLY_ARRAY, 1},    0, 0},
-		{"*0\r\n",                  "not the", {true, REPLY_ARRAY, 1},    0, 0},
-		{"$-1\r\n",                 NULL,      {true, REPLY_BULK, 3},     1, 0},
-		{"*1\r\n-ERR x\r\n",        NULL,      {true, REPLY_ARRAY, 1},    0, 1},
-		{"-ERR x\r\n",              NULL,      {true, REPLY_INTEGER, -1}, 0, 1},
+		{"$3\r\nabc\r\n",           NULL,        {true, REPLY_BULK, 3},     0, 0},
+		{"$3\r\nabc\r\n",           NULL,        {true, REPLY_BULK, -1},    0, 0},
+		{"$3\r\nabc\r\n",           NULL,        {0},                       0, 0},
+		{"$3\r\nabc\r\n",           "not match", {true, REPLY_BULK, 4},     0, 0},
+		{"$3\r\nabc\r\n",           "not match", {true, REPLY_SIMPLE, -1},  0, 0},
+		{"*2\r\n$1\r\na\r\n:1\r\n", NULL,        {true, REPLY_ARRAY, 2},    0, 0},
+		{"*2\r\n$1\r\na\r\n:1\r\n", "not match", {true, REPLY_ARRAY, 1},    0, 0},
+		{"*0\r\n",                  "not match", {true, REPLY_ARRAY, 1},    0, 0},
+		{"$-1\r\n",                 NULL,        {true, REPLY_BULK, 3},     1, 0},
+		{"*1\r\n-ERR x\r\n",        NULL,        {true, REPLY_ARRAY, 1},    0, 1},
+		{"-ERR x\r\n",              NULL,        {true, REPLY_INTEGER, -1}, 0, 1},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		start((struct bench_options){

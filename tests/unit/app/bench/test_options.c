@@ -148,7 +148,7 @@ START_TEST(what_is_wrong_is_refused_with_its_name)
 		{"--ip 10.0.0.1/8 --server 10.0.0.2 --command {kee}",              "--command"          },
 		{"--ip 10.0.0.1/8 --server 10.0.0.2 --fill x{value}",              "--command"          },
 		{"--ip 10.0.0.1/8 --server 10.0.0.2 --aside {value}x",             "--command"          },
-		{"--ip 10.0.0.1/8 --server 10.0.0.2 --connections 1 --aside PING", "--aside takes"      },
+		{"--ip 10.0.0.1/8 --server 10.0.0.2 --connections 1 --aside PING", "--aside needs"      },
 		{"--server 10.0.0.2 --seconds 0",                                  "--seconds"          },
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

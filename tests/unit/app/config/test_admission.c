@@ -54,7 +54,7 @@ START_TEST(where_bind_has_no_address_of_ours_only_replicas_with_the_password_are
 	come_again(d);
 	ck_assert(begins(say(d, "PING"),
 			 "-NOAUTH")); /* a replica's first word: after DENIED it would give up */
-	ck_assert(begins(say(d, "GET a"), "-DENIED The directive bind"));
+	ck_assert(begins(say(d, "GET a"), "-DENIED The bind directive"));
 	ck_assert(d->session.flags & SESSION_CLOSE_AFTER_REPLY);
 	come_again(d);
 	ck_assert_str_eq(say(d, "AUTH secret"), "+OK\r\n");

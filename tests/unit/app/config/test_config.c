@@ -262,12 +262,12 @@ END_TEST
 START_TEST(config_set_refuses_at_once_what_would_not_happen)
 {
 	static const struct set_case cases[] = {
-		{"appendonly",           "yes",      CONFIG_REFUSED, "appendonly is not there yet"      },
+		{"appendonly",           "yes",      CONFIG_REFUSED, "appendonly is not supported"      },
 		{"appendonly",           "no",       CONFIG_OK,      "no"                               },
-		{"tls-port",             "7000",     CONFIG_REFUSED, "TLS is not there yet"             },
+		{"tls-port",             "7000",     CONFIG_REFUSED, "TLS is not supported"             },
 		{"tls-port",             "0",        CONFIG_OK,      "0"                                },
-		{"tls-replication",      "yes",      CONFIG_REFUSED, "plain text"                       },
-		{"tls-cluster",          "yes",      CONFIG_REFUSED, "plain text"                       },
+		{"tls-replication",      "yes",      CONFIG_REFUSED, "unencrypted"                      },
+		{"tls-cluster",          "yes",      CONFIG_REFUSED, "unencrypted"                      },
 		{"maxmemory-clients",    "5%",       CONFIG_REFUSED, "use maxmemory-clients 0"          },
 		{"maxmemory-clients",    "0%",       CONFIG_OK,      "0"                                },
 		{"list-compress-depth",  "1",        CONFIG_REFUSED, "use list-compress-depth 0"        },
@@ -297,8 +297,8 @@ START_TEST(a_start_is_judged_on_the_final_values)
 		{"appendonly yes",										 CONFIG_REFUSED,       2, "use appendonly no"     },
 		{"appendonly yes\nappendonly no",								  CONFIG_OK,            0, ""                      },
 		{"appendonly no\n\nappendonly yes",								CONFIG_REFUSED,       4, "appendonly"            },
-		{"tls-port 7000",										  CONFIG_REFUSED,       2, "TLS is not there yet"  },
-		{"unixsocket /tmp/s",									      CONFIG_REFUSED,       2, "no kernel socket"      },
+		{"tls-port 7000",										  CONFIG_REFUSED,       2, "TLS is not supported"  },
+		{"unixsocket /tmp/s",									      CONFIG_REFUSED,       2, "Unix sockets"          },
 		{"unixsocket /tmp/s\nunixsocket \"\"",							     CONFIG_OK,            0, ""                      },
 		{"aclfile users",										  CONFIG_REFUSED,       2, "ACL files"             },
 		{"replicaof 10.0.0.3 6379",									CONFIG_OK,            0, ""                      },
@@ -313,10 +313,10 @@ START_TEST(a_start_is_judged_on_the_final_values)
 		{"port 60000\ncluster-enabled yes",								CONFIG_BAD_VALUE,     0, "up to 55535"           },
 		{"port 55535\ncluster-enabled yes",								CONFIG_OK,            0, ""                      },
 		{"port 60000\ncluster-enabled yes\ncluster-port 7000",                                             CONFIG_OK,            0, ""                      },
-		{"lcore-ports 7001",									       CONFIG_BAD_VALUE,     0, "clients of a cluster"  },
+		{"lcore-ports 7001",									       CONFIG_BAD_VALUE,     0, "requires cluster mode" },
 		{"lcore-ports 7001\ncluster-enabled yes",							  CONFIG_OK,            0, ""                      },
 		{"lcore-ports 6365\ncluster-enabled yes",							  CONFIG_BAD_VALUE,     0,
-		 "without port"																     }, /* to 6379 */
+		 "exclude port"																     }, /* to 6379 */
 		{"lcore-ports 6364\ncluster-enabled yes",							  CONFIG_OK,            0, ""                      },
 		{"lcore-ports 16379\ncluster-enabled yes",                                                         CONFIG_BAD_VALUE,     0, "cluster-port"          },
 		{"lcore-ports 57329\ncluster-enabled yes",                                                         CONFIG_OK,            0, ""                      },
@@ -332,15 +332,15 @@ START_TEST(a_start_is_judged_on_the_final_values)
  /* 2bb8... is the SHA-256 of "secret" */
 		{"user default on nopass ~* &* +@all",							     CONFIG_OK,            0, ""                      },
 		{"user default on nopass ~* &* +@all\nrequirepass secret",                                         CONFIG_TWO_PASSWORDS, 2,
-		 "another password"																 },
+		 "differs from"																     },
 		{"user default on "
 		 "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b ~* &* "
 		 "+@all\nrequirepass secret",						     CONFIG_OK,            0, ""                      },
 		{"user default on "
 		 "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b ~* &* "
-		 "+@all\nrequirepass other",						      CONFIG_TWO_PASSWORDS, 2, "another password"      },
+		 "+@all\nrequirepass other",						      CONFIG_TWO_PASSWORDS, 2, "differs from"          },
 		{"user default on "
-		 "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b ~* &* +@all", CONFIG_TWO_PASSWORDS, 2, "another password"      },
+		 "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b ~* &* +@all", CONFIG_TWO_PASSWORDS, 2, "differs from"          },
 		{"user default on >secret ~* &* +@all\nrequirepass secret",                                        CONFIG_OK,            0, ""                      },
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
@@ -477,20 +477,20 @@ START_TEST(who_is_served_follows_from_bind_and_protected_mode)
 		enum admission admission;
 		const char *warning; /* NULL: none */
 	} cases[] = {
-		{"",				       ADMISSION_ALL,       "there is no password"},
-		{"protected-mode no",                      ADMISSION_ALL,       NULL                  },
-		{"requirepass x",                          ADMISSION_ALL,       NULL                  },
-		{"protected-mode yes",                     ADMISSION_PROTECTED, "Set requirepass"     },
-		{"protected-mode yes\nrequirepass x",      ADMISSION_ALL,       NULL                  },
-		{"requirepass x\nbind *",                  ADMISSION_ALL,       NULL                  },
-		{"requirepass x\nbind * -::*",             ADMISSION_ALL,       NULL                  },
-		{"requirepass x\nbind 0.0.0.0",            ADMISSION_ALL,       NULL                  },
-		{"requirepass x\nbind 127.0.0.1 10.0.0.2", ADMISSION_ALL,       NULL                  },
-		{"requirepass x\nbind -10.0.0.2",          ADMISSION_ALL,       NULL                  },
-		{"requirepass x\nbind 127.0.0.1 -::1",     ADMISSION_NOT_BOUND, "'bind 10.0.0.2'"     },
-		{"requirepass x\nbind 10.0.0.20",          ADMISSION_NOT_BOUND, "bind"                },
-		{"requirepass x\nbind localhost",          ADMISSION_NOT_BOUND, "bind"                },
-		{"requirepass x\nbind \"\"",               ADMISSION_NOT_BOUND, "bind"                },
+		{"",				       ADMISSION_ALL,       "no password is set"},
+		{"protected-mode no",                      ADMISSION_ALL,       NULL                },
+		{"requirepass x",                          ADMISSION_ALL,       NULL                },
+		{"protected-mode yes",                     ADMISSION_PROTECTED, "Set requirepass"   },
+		{"protected-mode yes\nrequirepass x",      ADMISSION_ALL,       NULL                },
+		{"requirepass x\nbind *",                  ADMISSION_ALL,       NULL                },
+		{"requirepass x\nbind * -::*",             ADMISSION_ALL,       NULL                },
+		{"requirepass x\nbind 0.0.0.0",            ADMISSION_ALL,       NULL                },
+		{"requirepass x\nbind 127.0.0.1 10.0.0.2", ADMISSION_ALL,       NULL                },
+		{"requirepass x\nbind -10.0.0.2",          ADMISSION_ALL,       NULL                },
+		{"requirepass x\nbind 127.0.0.1 -::1",     ADMISSION_NOT_BOUND, "'bind 10.0.0.2'"   },
+		{"requirepass x\nbind 10.0.0.20",          ADMISSION_NOT_BOUND, "bind"              },
+		{"requirepass x\nbind localhost",          ADMISSION_NOT_BOUND, "bind"              },
+		{"requirepass x\nbind \"\"",               ADMISSION_NOT_BOUND, "bind"              },
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct config config = fresh();
@@ -760,7 +760,9 @@ START_TEST(arguments_are_names_and_the_words_behind_them)
 		{{"port", "7000"},                                  2, CONFIG_UNKNOWN,    NULL,          "'port': options are --name value"},
 		{{"--port"},					1, CONFIG_BAD_VALUE,  NULL,          "--port: "                        },
 		{{"--nothing", "1"},                                2, CONFIG_UNKNOWN,    NULL,          "unknown directive 'nothing'"     },
-		{{"--include", "a"},                                2, CONFIG_NO_FEATURE, NULL,          "--include: include belongs"      },
+		{{"--include", "a"},
+		 2,						    CONFIG_NO_FEATURE,
+		 NULL,										   "--include: include is valid only"},
 		{{"--requirepass", "--x"},                          2, CONFIG_OK,         "requirepass", "--x"                             },
 		{{"--port 7000", "--hz", "7"},                      3, CONFIG_OK,         "port",        "7000"                            },
 		{{"--save", "--port", "7000"},                      3, CONFIG_OK,         "save",        ""                                },

@@ -206,7 +206,7 @@ START_TEST(a_card_that_cannot_be_shared_is_refused_in_one_line)
 	card.can_isolate = false;
 	ck_assert_int_lt(start(1, true, error), 0);
 	ck_assert(!card.started);
-	ck_assert_msg(strstr(error, "port 0 cannot leave frames to the kernel") != NULL &&
+	ck_assert_msg(strstr(error, "port 0 does not support flow isolation") != NULL &&
 			      strstr(error, "without mac-apart isolated") != NULL,
 		      "%s", error);
 	free_pools();
@@ -221,7 +221,7 @@ START_TEST(a_refused_rule_is_told_in_the_drivers_words)
 	card.refuse_at = 1;
 	ck_assert_int_eq(start(1, true, error), -ENODEV);
 	card.refuse_at = 0;
-	ck_assert_msg(strstr(error, "refuses the rule for our frames (no such rule)") != NULL, "%s",
+	ck_assert_msg(strstr(error, "rejected the node's flow rule (no such rule)") != NULL, "%s",
 		      error);
 	free_pools();
 }

@@ -94,7 +94,7 @@ START_TEST(what_does_not_fit_is_refused_with_its_line)
 	} cases[] = {
 		{"driver",      "",					 PROFILE_INCOMPLETE, 0,  "driver is missing"        },
 		{"tx-offloads", "",					 PROFILE_INCOMPLETE, 0,  "tx-offloads is missing"   },
-		{"driver",      "driver a\ndriver a",                       PROFILE_TWICE,      4,  "driver is stated twice"   },
+		{"driver",      "driver a\ndriver a",                       PROFILE_TWICE,      4,  "driver is set twice"      },
 		{"driver",      "speed 10",                                 PROFILE_UNKNOWN,    3,  "unknown directive 'speed'"},
 		{"driver",      "Driver net_x",                             PROFILE_UNKNOWN,    3,  "'Driver'"                 },
 		{"driver",      "driver",                                   PROFILE_BAD_VALUE,  3,  "driver: expected"         },
@@ -174,7 +174,8 @@ START_TEST(a_file_is_found_by_driver_or_by_name)
 	put_file(&folder, "large.conf", large, sizeof(large));
 	check_find(&folder, "", "net_x", PROFILE_OK, "");
 	check_find(&folder, "mine", "net_x", PROFILE_OK, "");
-	check_find(&folder, "mine", "net_y", PROFILE_MISMATCH, "is for driver net_x, the port has");
+	check_find(&folder, "mine", "net_y", PROFILE_MISMATCH,
+		   "is for driver net_x, but the port uses");
 	check_find(&folder, "", "net_y", PROFILE_ABSENT, "no profile net_y.conf");
 	check_find(&folder, "none", "net_x", PROFILE_ABSENT, "no profile none.conf");
 	check_find(&folder, "../x", "net_x", PROFILE_ABSENT, "no profile ../x.conf");

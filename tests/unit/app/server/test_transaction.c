@@ -94,7 +94,7 @@ START_TEST(a_command_that_is_refused_when_it_is_queued_aborts_the_transaction)
 		{"SAVE",                 "-ERR Command not allowed inside a transaction\r\n"                },
 		{"CLIENT NONE",          "-ERR unknown subcommand 'NONE'. Try CLIENT HELP.\r\n"             },
 		{"CONFIG GET",           "-ERR wrong number of arguments for 'config|get' command\r\n"      },
-		{"MIGRATE h 1 foo 0 10", "-ERR migrate is not there yet inside a transaction\r\n"           },
+		{"MIGRATE h 1 foo 0 10", "-ERR migrate is not supported inside a transaction\r\n"           },
 	};
 	setup(2);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

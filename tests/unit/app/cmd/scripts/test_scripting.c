@@ -322,7 +322,7 @@ END_TEST
  * is what it takes for the end of a session (redis-cli.c, cliFormatReplyRaw()); a reply follows. */
 START_TEST(who_wants_to_debug_changes_no_data)
 {
-	static const char refused[] = "-ERR This node has no debugger for scripts: the script was "
+	static const char refused[] = "-ERR The script debugger is not supported: the script was "
 				      "not run\r\n";
 	static const char *const keys[] = {KEY_1, NULL};
 	struct server_fixture *d = server_fixture_open(3);
@@ -331,7 +331,8 @@ START_TEST(who_wants_to_debug_changes_no_data)
 	snprintf(ended, sizeof(ended), "*1\r\n+<endsession>\r\n%s", refused);
 	static const char *const asks[] = {"SCRIPT DEBUG yes", "SCRIPT DEBUG sync"};
 	for (size_t i = 0; i < sizeof(asks) / sizeof(asks[0]); i++) {
-		ck_assert_ptr_nonnull(strstr(say(d, asks[i]), "-ERR This node has no debugger"));
+		ck_assert_ptr_nonnull(
+			strstr(say(d, asks[i]), "-ERR The script debugger is not supported"));
 		ck_assert_str_eq(eval(d, script, keys), ended);
 		ck_assert(d->session.flags & SESSION_CLOSE_AFTER_REPLY);
 		ck_assert_str_eq(say(d, "EVALSHA ffffffffffffffffffffffffffffffffffffffff 0"),

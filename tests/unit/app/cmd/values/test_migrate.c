@@ -95,7 +95,7 @@ START_TEST(a_node_that_cannot_and_a_lack_of_memory_are_told)
 	session_fixture_line(&members[0], "SET k v");
 	takes = false;
 	ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
-			 "-ERR MIGRATE cannot run here\r\n");
+			 "-ERR MIGRATE is not available in this context\r\n");
 	for (unsigned call = 1; call <= 2; call++) {
 		members[0].memory.refuse_in = call;
 		ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
@@ -103,7 +103,7 @@ START_TEST(a_node_that_cannot_and_a_lack_of_memory_are_told)
 	}
 	members[0].server->hooks.migrate = NULL;
 	ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
-			 "-ERR MIGRATE cannot run here\r\n");
+			 "-ERR MIGRATE is not available in this context\r\n");
 	teardown();
 }
 END_TEST
