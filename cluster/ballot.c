@@ -72,7 +72,13 @@ ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *reque
 		restart_on_request(c);
 	enum ballot ballot = ballot_decide(c, node, request, &stale_slot);
 	if (ballot != BALLOT_GRANTED) {
+		unsigned at = out->count;
 		emit_trace(c, out, TRACE_BALLOT_REFUSED, node, ballot);
+		if (out->count > at) { /* a long list takes no more traces */
+			out->list[at].slot = stale_slot;
+			out->list[at].epoch = ballot == BALLOT_STALE_SLOTS ? request->config_epoch
+									   : request->current_epoch;
+		}
 		if (ballot == BALLOT_STALE_SLOTS && c->owner[stale_slot] != node)
 			emit_update(c, out, node, c->owner[stale_slot]);
 		return;

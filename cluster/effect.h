@@ -65,7 +65,7 @@ enum cluster_trace {
 	TRACE_VOTE_RECEIVED,    /* node voted for us; number: epoch */
 	TRACE_VOTE_IGNORED,     /* number: enum vote_ignored */
 	TRACE_VOTE,             /* we vote for node; number: epoch */
-	TRACE_BALLOT_REFUSED,   /* number: enum ballot */
+	TRACE_BALLOT_REFUSED,   /* number: enum ballot; epoch; slot if BALLOT_STALE_SLOTS */
 	TRACE_WON,              /* number: epoch */
 	TRACE_TAKEOVER,
 	TRACE_EPOCH_COLLISION, /* number: our new config epoch */
@@ -110,6 +110,9 @@ struct effect {
 	uint64_t after; /* the save to wait for (cluster.h C2); 0: none */
 	bus_link link;
 	uint64_t number;
+	/* The epoch of a refused vote request: its config epoch for BALLOT_STALE_SLOTS, otherwise
+	 * its current epoch. */
+	uint64_t epoch;
 	/* This is in effects->messages, where several effects may share one. For EFFECT_PUBLISHED
 	 * it is the event's own message. */
 	const struct bus_msg *msg;

@@ -84,22 +84,33 @@ log_no_bid(enum election_refusal refusal)
 }
 
 static void
-log_no_vote(const struct cluster *c, uint32_t node, enum ballot ballot)
+log_no_vote(const struct cluster *c, const struct effect *e)
 {
 	static const char *const reasons[BALLOT_COUNT] = {
-		[BALLOT_OLD_EPOCH] = "reqEpoch < curEpoch",
-		[BALLOT_ALREADY_VOTED] = "already voted for epoch",
+		[BALLOT_RESTARTING] = "this node has just started",
 		[BALLOT_NOT_A_REPLICA] = "it is a master node",
 		[BALLOT_PRIMARY_UNKNOWN] = "I don't know its master",
 		[BALLOT_PRIMARY_ALIVE] = "its master is up",
 		[BALLOT_TOO_SOON] = "can't vote about this master before two node timeouts",
-		[BALLOT_STALE_SLOTS] = "slot epoch > reqEpoch",
+		[BALLOT_NO_LINK] = "no cluster bus link to it",
 	};
+	enum ballot ballot = (enum ballot)e->number;
+	uint32_t owner = c->owner[e->slot];
 	if (ballot == BALLOT_NOT_A_VOTER) /* replicas are asked for votes, too, but never vote */
 		return;
-	log_warning("Failover auth denied to %.*s: %s (epoch %lu)", ID(c, node),
-		    reasons[ballot] != NULL ? reasons[ballot] : ballot_name(ballot),
-		    c->live.current_epoch);
+	if (ballot == BALLOT_STALE_SLOTS && owner != NODE_NONE)
+		log_warning("Failover auth denied to %.*s: slot %u epoch (%lu) > reqEpoch (%lu)",
+			    ID(c, e->node), e->slot, c->nodes[owner].config_epoch, e->epoch);
+	else if (ballot == BALLOT_OLD_EPOCH)
+		log_warning("Failover auth denied to %.*s: reqEpoch (%lu) < curEpoch(%lu)",
+			    ID(c, e->node), e->epoch, c->live.current_epoch);
+	else if (ballot == BALLOT_ALREADY_VOTED)
+		log_warning("Failover auth denied to %.*s: already voted for epoch %lu",
+			    ID(c, e->node), c->live.current_epoch);
+	else
+		log_warning("Failover auth denied to %.*s: %s (epoch %lu)", ID(c, e->node),
+			    reasons[ballot] != NULL ? reasons[ballot] : ballot_name(ballot),
+			    e->epoch);
 }
 
 static void
@@ -148,7 +159,7 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 			    e->number);
 		break;
 	case TRACE_BALLOT_REFUSED:
-		log_no_vote(c, e->node, (enum ballot)e->number);
+		log_no_vote(c, e);
 		break;
 	case TRACE_WON:
 		log_warning("Failover election won: I'm the new master.");

@@ -171,7 +171,7 @@ VALKEY_CLUSTER = [
         Edit(r"^ *R 3 DEBUG DROP-CLUSTER-PACKET-FILTER \$CLUSTER_PACKET_TYPE_ALL",
              r"R 3 CONFIG SET cluster-fast-election no; \g<0>",
              "cluster-fast-election no, where a test needs the first election to fail"),
-        wording(r"epoch \* > reqConfigEpoch", "slot epoch > reqEpoch"),
+        wording(r"epoch \* > reqConfigEpoch", "epoch * > reqEpoch"),
         wording("sending an UPDATE message about", "sending an UPDATE message"))),
     TestFile("unit/cluster/manual-failover", 240, stand_ins=(
         Edit(r"^ *verify_log_message -[124] \$pattern .*", "",

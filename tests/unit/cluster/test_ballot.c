@@ -194,8 +194,13 @@ END_TEST
 START_TEST(a_stale_claim_is_refused_and_corrected)
 {
 	struct polling p = polling_new();
-	slot_bitmap_set(&polling_request(&p)->slots, 25, true); /* of c, whose epoch is greater */
+	struct bus_head *stale = polling_request(&p);
+	uint64_t claimed_epoch = stale->config_epoch;
+	slot_bitmap_set(&stale->slots, 25, true); /* of c, whose epoch is greater */
 	ck_assert_int_eq(polling_answer(&p), BALLOT_STALE_SLOTS);
+	const struct effect *refused = node_fixture_traced(p.h, TRACE_BALLOT_REFUSED);
+	ck_assert_uint_eq(refused->slot, 25);
+	ck_assert_uint_eq(refused->epoch, claimed_epoch);
 	const struct effect *update = node_fixture_sent(p.h, BUS_UPDATE);
 	ck_assert_ptr_nonnull(update);
 	ck_assert_mem_eq(update->msg->update.id.bytes, p.h->c->nodes[p.c].id.bytes, NODE_ID_LEN);
