@@ -671,6 +671,9 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 	line(t, "", "cluster_steps", &c->steps);
 	line(t, "", "cluster_longest_step_us", &c->longest_step_us);
 	line(t, "", "control_longest_turn_us", &c->longest_turn_us);
+	line(t, "", "control_stalls", &c->stalls);
+	line(t, "", "control_longest_stall_us", &c->longest_stall_us);
+	/* Earlier names of the two fields above. */
 	line(t, "", "control_naps", &c->stalls);
 	line(t, "", "control_longest_nap_us", &c->longest_stall_us);
 	line(t, "", "cluster_saves", &c->saves);

@@ -158,6 +158,7 @@ stack_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 	text_add(l, "path_mtu:%lu\r\nresets_limited:%lu\r\n", s->path_mtu, s->resets_limited);
 	text_add(l, "cookies_sent:%lu\r\ncookies_good:%lu\r\ncookies_bad:%lu\r\nsyns_shed:%lu\r\n",
 		 s->cookies_sent, s->cookies_good, s->cookies_bad, s->syns_shed);
+	text_add(l, "evicted_half_open:%lu\r\n", s->evicted_strangers);
 	text_add(l,
 		 "evicted_strangers:%lu\r\nevicted_orphans:%lu\r\nevicted_stalled:%lu\r\n"
 		 "dropped_ahead:%lu\r\nsource_full:%lu\r\n",
@@ -209,6 +210,7 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 	text_add(l, "drop_tx_full:%lu\r\ntx_held_turns:%lu\r\ndrop_vlan:%lu\r\n", tx_lost,
 		 sum.congested_turns,
 		 atomic_load_explicit(&asked->wire->port->alien, memory_order_relaxed));
+	text_add(l, "remote_calls_sent:%lu\r\n", remote_calls);
 	text_add(l, "parcels_sent:%lu\r\nmail_full:%lu\r\nbarriers:%lu\r\n", remote_calls,
 		 mail_full, barriers);
 	text_add(l, "scatters:0\r\nremote_batches:0\r\n"); /* kept for programs that read them */

@@ -121,6 +121,7 @@ lcore_dict(const struct local_node *node, unsigned i, struct rte_tel_data *out)
 					  rte_get_tsc_hz());
 	rte_tel_data_add_dict_u64(out, "calls", d->serve.counters.calls);
 	rte_tel_data_add_dict_u64(out, "batches", d->serve.counters.batches);
+	rte_tel_data_add_dict_u64(out, "remote_calls_sent", d->serve.counters.remote_calls_sent);
 	rte_tel_data_add_dict_u64(out, "parcels_sent", d->serve.counters.remote_calls_sent);
 	rte_tel_data_add_dict_u64(out, "barriers", d->serve.counters.barriers);
 	rte_tel_data_add_dict_u64(out, "mail_full", d->serve.counters.mail_full);

@@ -88,6 +88,18 @@ def compare(ours, theirs):
         yield from (f"{what} {name}: no such difference" for name in sorted((missing - stock) | (extra - mine)))
 
 
+def test_renamed_fields_keep_their_earlier_names():
+    aliases = {"remote_calls_sent": "parcels_sent", "evicted_half_open": "evicted_strangers",
+               "control_stalls": "control_naps",
+               "control_longest_stall_us": "control_longest_nap_us"}
+    with Cluster(1) as lab:
+        lines = lab.cli(1, "INFO", "cluster", "dpdk").splitlines()
+    fields = dict(line.split(":", 1) for line in lines if ":" in line)
+    for name, alias in aliases.items():
+        check(name in fields and alias in fields, f"{name} or {alias} is missing")
+    check(fields["remote_calls_sent"] == fields["parcels_sent"], fields)
+
+
 def test_every_difference_from_redis_server_has_a_reason():
     with Cluster(1, stock=1) as lab:
         ours, theirs = inventory(lab, 1), inventory(lab, "r1")
