@@ -596,7 +596,7 @@ const struct command command_table[] = {
 	       "Runs RESTORE in a slot that is being imported")},
 	{"role", cmd_replication, 1, N | LS | F, SCOPE_BARRIER,
 	 ABOUT("2.8.12", "server", "@admin @fast @dangerous",
-	       "Tells whether this is a primary or a replica")},
+	       "Reports the replication role")},
 	{"rpop", cmd_rpop, -2, W | F, SCOPE_SLOT, KEY(RW | ACCESS | DELETE), FEED(HANDLER),
 	 EVENT(NAMED, LIST, "rpop"),
 	 ABOUT("1.0.0", "list", "@write @list @fast", "Pops elements from the end of a list")},
