@@ -1,14 +1,13 @@
 #!/usr/bin/python3
-"""tidy - the house rules that no compiler knows.
+"""tidy - checks the project rules that compilers do not enforce.
 
 usage: scripts/tidy.py [--list] [--only CHECK] [--self-test]
 
-Prints one line per finding, "file:line: what, remedy", and exits 1 if there is any. --self-test
-plants at least one violation of every check in a temporary tree and fails unless each is found: a
-checker counts once it has found what was put there on purpose.
+Prints one line per finding, "file:line: problem, fix", and exits 1 if there is any. --self-test
+plants at least one violation of every check in a temporary tree and fails unless each is found.
 
-scripts/tidy-exceptions holds what is let pass, one "CHECK FILE[:NAME] reason" a line. It may only
-shrink: an entry that excuses nothing, or that an earlier version of the list did not have, is
+scripts/tidy-exceptions lists the allowed findings, one "CHECK FILE[:NAME] reason" a line. It may
+only shrink: an entry that excuses nothing, or that an earlier version of the list did not have, is
 itself a finding.
 """
 from __future__ import annotations
@@ -511,7 +510,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--list", action="store_true", help="name the checks")
     parser.add_argument("--only", choices=CHECKS, metavar="CHECK", help="run one check")
-    parser.add_argument("--self-test", action="store_true", help="plant violations and see them found")
+    parser.add_argument("--self-test", action="store_true", help="check that planted violations are found")
     arguments = parser.parse_args()
     if arguments.list:
         print(" ".join(CHECKS))

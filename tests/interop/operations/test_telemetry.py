@@ -92,7 +92,7 @@ def test_a_node_without_shared_memory_says_that_it_cannot_be_captured():
         check("packets cannot be captured: EAL shares no memory" in lab.log(), lab.log())
         capture = subprocess.run([f"{ROOT}/scripts/capture", "--file-prefix", "nosuch", "/dev/null"], capture_output=True, text=True,
                                  check=False, timeout=20)
-        check(capture.returncode == 1 and "can be attached to" in capture.stderr, capture.stderr)
+        check(capture.returncode == 1 and "cannot attach to a node" in capture.stderr, capture.stderr)
 
 
 @pytest.mark.alone
