@@ -277,8 +277,8 @@ cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX])
 			return true;
 		case CARD_KERNEL:
 			snprintf(text, CARD_TEXT_MAX,
-				 "%s is bound to the kernel driver %s. If your ssh session does "
-				 "not use it, run: %s",
+				 "%s is bound to the kernel driver %s. Unless your ssh session "
+				 "uses it, run: %s",
 				 card->address, card->driver, binding);
 			return true;
 		case CARD_SHARED:

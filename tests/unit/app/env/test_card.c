@@ -115,7 +115,7 @@ START_TEST(a_card_that_gives_no_port_is_told_with_its_remedy)
 		 "0000:00:01.0"									 },
 		{"-a 00:02.0",                CARD_UNBOUND, "dpdk-devbind.py -b vfio-pci 0000:00:02.0"  },
 		{"-a00:03.0,x=1",             CARD_KERNEL,
-		 "0000:00:03.0 is bound to the kernel driver e1000e. If your ssh"                       },
+		 "0000:00:03.0 is bound to the kernel driver e1000e. Unless your ssh"                   },
 		{"--allow=pci:0000:00:04.0",  CARD_KERNEL,
 		 "-b uio_pci_generic 0000:00:04.0 (there is no IOMMU"                                   },
 		{"-a 0000:00:09.0",           CARD_KERNEL,
