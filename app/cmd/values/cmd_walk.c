@@ -213,16 +213,16 @@ first_live(struct server *server, const struct call *call, uint64_t now_ms)
 }
 
 /*
- * Returns a random key, or NULL if all have expired. Only the first RANDOM_TRIES expired ones are
- * deleted on the way: replicas and subscribers get a message for each. Where they are kept, on a
- * replica and during a pause, one of them is returned if there is no other, as by a replica of
- * Redis.
+ * Returns a random key, or NULL if all have expired. Expired keys that it draws are deleted, as in
+ * Redis. A replica keeps them, and so does a primary during a pause. Then one of them is returned
+ * if there is no other key.
  */
 static const struct entry *
 random_key(struct server *server, const struct call *call)
 {
 	const struct entry *e;
-	for (unsigned tries = 0; tries < RANDOM_TRIES; tries++) {
+	for (unsigned tries = 0; tries < RANDOM_TRIES;) {
+		uint64_t deleted = server->counters.expired_keys;
 		e = keyspace_sample(server->keys, false, &server->prng);
 		if (e == NULL)
 			return NULL;
@@ -230,6 +230,7 @@ random_key(struct server *server, const struct call *call)
 			find_key(server, entry_key(e)); /* which deletes it */
 		else if (is_shown(server, call, key_slot(entry_key_at(e), e->key_len)))
 			return e;
+		tries += server->counters.expired_keys == deleted;
 	}
 	e = first_live(server, call, server->unix_ms);
 	return e == NULL && keyspace_keeps_expired(server->keys) ? first_live(server, call, 0) : e;

@@ -352,7 +352,7 @@ open_with_expired_keys(unsigned members, bool kept)
 	return d;
 }
 
-/* RANDOM_TRIES limits deletions, not the search. The replies are those of Redis: dbRandomKey(). */
+/* The replies are those of Redis: dbRandomKey(). */
 START_TEST(randomkey_passes_any_number_of_expired_keys)
 {
 	for (unsigned members = 1; members <= 2; members++) {
