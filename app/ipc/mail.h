@@ -42,7 +42,8 @@ enum mail_kind {
 	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
 	 * it belongs to a snapshot. */
 	MAIL_PART_DONE,
-	MAIL_MESSAGES, /* any -> any: a: first of a list of struct remote_part (messages.h) */
+	/* any -> any: a: first of a list of struct remote_part; b: some were lost (messages.h) */
+	MAIL_MESSAGES,
 	/* Data -> data: a is a struct remote_part of a snapshot, or NULL when the sender's share
 	 * has ended; then b is 1 if it failed. */
 	MAIL_SNAPSHOT,

@@ -44,16 +44,26 @@ put(struct remote_part *part, const void *at, size_t len)
 }
 
 void
+messages_lose(struct messages *m, unsigned to)
+{
+	m->to[to].lost = true;
+	m->waiting |= UINT32_C(1) << to;
+}
+
+void
 messages_add(struct messages *m, unsigned to, const struct message *message)
 {
 	const struct head head = {message->kind, (uint32_t)message->channel.len,
 				  (uint32_t)message->text.len};
 	size_t size = sizeof(head) + message->channel.len + message->text.len;
 	struct remote_part *part = NULL;
-	if (m->to[to].queued == 0 || m->to[to].queued + size <= MESSAGES_QUEUED_MAX)
+	if (!m->to[to].lost &&
+	    (m->to[to].queued == 0 || m->to[to].queued + size <= MESSAGES_QUEUED_MAX))
 		part = part_for(m, &m->to[to].parts, size);
 	if (part == NULL) {
 		atomic_fetch_add_explicit(&m->dropped, 1, memory_order_relaxed);
+		if (to != 0)
+			messages_lose(m, to);
 		return;
 	}
 	m->waiting |= UINT32_C(1) << to;
@@ -68,11 +78,12 @@ messages_post(struct messages *m, struct mailboxes *mailboxes)
 {
 	for (unsigned to = 0; m->waiting >> to != 0; to++) {
 		struct remote_part *first = m->to[to].parts.first;
-		if (first == NULL ||
-		    !mail_send(mailboxes, m->self, to, MAIL_MESSAGES, (uintptr_t)first, 0))
+		if ((m->waiting >> to & 1) == 0 || !mail_send(mailboxes, m->self, to, MAIL_MESSAGES,
+							      (uintptr_t)first, m->to[to].lost))
 			continue;
 		m->to[to].parts = (struct remote_parts){NULL, NULL};
 		m->to[to].queued = 0;
+		m->to[to].lost = false;
 		m->waiting &= ~(UINT32_C(1) << to);
 	}
 	return m->waiting != 0;

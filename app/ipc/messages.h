@@ -8,7 +8,9 @@
  * L1  Messages to one lcore arrive in the order they were added.
  * L2  If more than MESSAGES_QUEUED_MAX bytes wait for one lcore, because it does not read its mail
  *     or one command has published them all, further messages are dropped and counted; a single
- *     message may be longer.
+ *     message may be longer. So are messages for which there is no memory.
+ * L3  A subscriber never misses a message and stays connected. After a message for a data lcore
+ *     was dropped, the next mail has b = 1, and that lcore closes all its subscribers.
  * Each lcore has one struct messages, the control lcore too.
  */
 #pragma once
@@ -29,6 +31,7 @@ struct messages {
 	struct {
 		struct remote_parts parts;
 		size_t queued;
+		bool lost; /* L3 */
 	} to[MAIL_LCORES_MAX];
 };
 
@@ -41,6 +44,8 @@ struct message {
 void messages_init(struct messages *m, struct allocator *allocator, unsigned self);
 /* Queues a copy of the message for lcore to. It is dropped and counted without memory, or by L2. */
 void messages_add(struct messages *m, unsigned to, const struct message *message);
+/* Records that a message for data lcore to is lost (L3). */
+void messages_lose(struct messages *m, unsigned to);
 /* Mails the queued messages. Call it at the end of a turn. Returns true if some are left because a
  * ring is full. */
 bool messages_post(struct messages *m, struct mailboxes *mailboxes);

@@ -27,6 +27,22 @@ deliver_messages(struct serve *serve, struct remote_part *part, unsigned from)
 	}
 }
 
+/* messages.h L3. A message from the bus would have gone to the other lcores too. */
+static void
+close_subscribers(struct serve *serve, unsigned from)
+{
+	struct session *session;
+	TAILQ_FOREACH (session, server_sessions(serve->of.server), link) {
+		if ((session->flags & (SESSION_SUBSCRIBED | SESSION_MONITOR)) == 0)
+			continue;
+		client_of_session(session)->beyond_limit = true;
+		serve_mark_end(serve, client_of_session(session), CLIENT_END_OUTPUT);
+	}
+	for (unsigned to = 1; from == 0 && to <= server_group(serve->of.server)->count; to++)
+		if (to != serve->of.self)
+			messages_lose(&serve->messages, to);
+}
+
 unsigned
 serve_receive_messages(struct serve *serve)
 {
@@ -39,9 +55,12 @@ serve_receive_messages(struct serve *serve)
 					left < PUBSUB_BURST ? left : PUBSUB_BURST);
 		if (n == 0)
 			break;
-		for (unsigned i = 0; i < n; i++)
+		for (unsigned i = 0; i < n; i++) {
 			deliver_messages(serve, (struct remote_part *)(uintptr_t)mails[i].a,
 					 mails[i].from);
+			if (mails[i].b != 0)
+				close_subscribers(serve, mails[i].from);
+		}
 	}
 	return count;
 }

@@ -120,3 +120,16 @@ def test_blmove_loses_nothing_while_its_destination_is_migrated(connect):
     check(replies == [b"OK", 1, b"new"], f"MIGRATE, RPUSH and BLMOVE: {replies}")
     left = mover.call("LRANGE", "to", 0, -1)
     check(left == [b"new"], f"the destination has {left}")
+
+
+def test_a_subscriber_gets_every_message_or_is_closed(connect):
+    count, publisher, subscriber = 80, connect(0), connect(1)
+    publisher.call("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0")
+    subscriber.call("SUBSCRIBE", "news")
+    publisher.call("EVAL", f"""local text = string.rep('x', 2^20)
+for _ = 1, {count} do redis.call('publish', 'news', text) end""", 0)
+    try:
+        for _ in range(count):
+            assert subscriber.read()[0] == b"message"
+    except (ConnectionError, EOFError):
+        assert publisher.call("PUBLISH", "news", "later") == 0

@@ -14,6 +14,7 @@
 static struct limited memory;
 static struct remote_part *mailed[MAIL_LCORES_MAX];
 static unsigned refusals;
+static bool told_of_loss;
 
 /* In place of app/ipc/mail.c: one mail for each lcore, and a ring that is full for a while. */
 bool
@@ -21,7 +22,8 @@ mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 	  uint64_t b)
 {
 	(void)mailboxes;
-	ck_assert(from == 1 && kind == MAIL_MESSAGES && b == 0 && mailed[to] == NULL);
+	ck_assert(from == 1 && kind == MAIL_MESSAGES && mailed[to] == NULL);
+	told_of_loss = b != 0;
 	if (refusals > 0) {
 		refusals--;
 		return false;
@@ -83,6 +85,7 @@ START_TEST(messages_arrive_whole_and_in_order)
 	ck_assert_uint_eq(take(0), COUNT);
 	ck_assert_uint_eq(take(15), 7);
 	ck_assert_uint_eq(m.dropped, 0);
+	ck_assert(!told_of_loss);
 	ck_assert_uint_eq(memory.table.used, 0);
 }
 END_TEST
@@ -102,6 +105,7 @@ START_TEST(what_finds_no_room_is_dropped_and_counted)
 	ck_assert_uint_gt(m.dropped, 10);
 	ck_assert_uint_lt(m.dropped, 20);
 	ck_assert(!messages_post(&m, NULL));
+	ck_assert(told_of_loss);
 	for (struct remote_part *part = mailed[2], *next; part != NULL; part = next) {
 		next = part->next;
 		remote_part_free(part);
