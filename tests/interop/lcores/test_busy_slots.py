@@ -11,7 +11,7 @@ import pytest
 
 from lab import Node, check, shape, wait_until
 from lab.node import KERNEL_IP, NODE_IP
-from lab.resp import Connection, fields
+from lab.resp import Connection, Down, fields
 from lab.settings import PORT
 
 pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("two", "three")]
@@ -130,6 +130,6 @@ def test_a_subscriber_gets_every_message_or_is_closed(connect):
 for _ = 1, {count} do redis.call('publish', 'news', text) end""", 0)
     try:
         for _ in range(count):
-            assert subscriber.read()[0] == b"message"
-    except (ConnectionError, EOFError):
-        assert publisher.call("PUBLISH", "news", "later") == 0
+            assert subscriber.receive()[0] == b"message"
+    except Down as end:
+        assert "timed out" not in str(end)

@@ -363,7 +363,7 @@ START_TEST(randomkey_passes_any_number_of_expired_keys)
 
 		d = open_with_expired_keys(members, false);
 		ck_assert_str_eq(say(d, "RANDOMKEY"), "$-1\r\n");
-		ck_assert_ptr_nonnull(strstr(say(d, "INFO stats"), "expired_keys:100\r\n"));
+		ck_assert_str_eq(say(d, "DBSIZE"), ":0\r\n");
 		server_fixture_close(d);
 
 		d = open_with_expired_keys(members, true);
