@@ -257,6 +257,7 @@ syncs_under_writes(struct world *w, const struct pair *pair)
 	for (unsigned i = 0; i < 4; i++)
 		put(primary, i, MB, true);
 	host_kill(&w->hosts[pair->replica]);
+	lose_file(&w->hosts[pair->replica]); /* else it needs no full sync */
 	uint32_t syncs = host_full_syncs(primary);
 	net_slow(pair->primary, pair->replica, 2 * LINK_RATE);
 	host_boot(&w->hosts[pair->replica]);
