@@ -20,7 +20,7 @@ bool room_visit(struct server *server, const struct call *call,
 /* Returns whether the call lengthens a string, which may succeed without a new range. */
 bool room_may_grow_in_place(const struct call *call);
 
-/* These are command.string_end of the four commands. */
+/* Values of command.string_end. */
 uint64_t room_end_of_append(const struct call *call, size_t len);
 uint64_t room_end_of_bitfield(const struct call *call, size_t len);
 uint64_t room_end_of_setbit(const struct call *call, size_t len);
