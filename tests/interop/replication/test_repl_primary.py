@@ -207,7 +207,7 @@ def play_ours(folder):
         replica = RedisServer(folder, "--dbfilename", "a.rdb")
         with replica:
             fields = Story(lab.redis(), (NODE_IP, PORT), replica).play(True)
-        for told in ("succeeded", "was disconnected: silent", "was cut off: output_limit"):
+        for told in ("succeeded", "was disconnected: silent", "was disconnected: output_limit"):
             wait_until(lambda told=told: told in lab.log(), f"the log says '{told}'")
         follow_by_tool(lab, folder)
         fill_places(lab.redis())

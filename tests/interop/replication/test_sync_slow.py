@@ -16,7 +16,7 @@ VALUE = "x" * 2000
 LIMIT_MB = 16  # client-output-buffer-limit: what a slow replica can cost, whatever is written
 BACKLOG_MB = 16
 PATIENCE_SECONDS = 30  # for a busy machine
-REASONS = ("was cut off: output_limit", "was disconnected: silent")
+REASONS = ("was disconnected: output_limit", "was disconnected: silent")
 
 
 def slow_down(lab, who, over):
