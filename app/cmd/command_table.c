@@ -303,7 +303,7 @@ const struct command command_table[] = {
 	{"getset", cmd_getset, 3, W | M | F, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE), FEED(STRING),
 	 EVENT(NAMED, STRING, "set"), .traits = TRAIT_READS,
 	 ABOUT("1.0.0", "string", "@write @string @fast",
-	       "Sets a string and answers with the old one")},
+	       "Sets a string and returns the old value")},
 	{"hdel", cmd_hdel, -3, W | F, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
 	 EVENT(NAMED, HASH, "hdel"),
 	 ABOUT("2.0.0", "hash", "@write @hash @fast", "Deletes fields of a hash")},
