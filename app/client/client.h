@@ -74,7 +74,7 @@ struct client {
 	/* The peer has sent a FIN: the client ends when its commands are answered, or when one of
 	 * them would have to wait. */
 	bool half_closed;
-	/* This has its command that runs apart, or is NULL. Nothing is parsed meanwhile. */
+	/* Its command that waits or runs elsewhere, or NULL. Nothing is parsed meanwhile. */
 	struct waiter *waiter;
 	uint64_t moved;         /* what client_moves() saw last */
 	uint8_t protocol_error; /* enum resp_status; RESP_OK: none */

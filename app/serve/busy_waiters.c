@@ -1,5 +1,5 @@
-/* app/serve/busy_waiters.c - what waiters get while a script runs for longer than busy-reply-
- * threshold. */
+/* app/serve/busy_waiters.c - what waiters get while a script runs for longer than
+ * busy-reply-threshold. */
 #include "app/serve/busy_waiters.h"
 
 #include "app/serve/gather.h"

@@ -1,5 +1,5 @@
-/* app/serve/busy_waiters.h - what waiters get while a script runs for longer than busy-reply-
- * threshold. */
+/* app/serve/busy_waiters.h - what waiters get while a script runs for longer than
+ * busy-reply-threshold. */
 #pragma once
 #include "app/serve/serve.h"
 

@@ -2,8 +2,7 @@
 #pragma once
 #include "app/serve/serve.h"
 
-/* Gives the replies to the client, frees the waiter, and resumes the client. Call it at
- * home. */
+/* Gives the replies to the client, frees the waiter, and resumes the client. Call it at home. */
 void serve_deliver(struct serve *serve, struct waiter *waiter);
-/* Delivers the replies in serve->acted. */
+/* Delivers the replies of the waiters in QUEUE_ANSWERED. */
 void serve_return_acted(struct serve *serve);

@@ -205,8 +205,6 @@ pump_step(struct serve *serve, struct client *client)
 	return false;
 }
 
-/* Runs the client's commands. It goes on later if it has a waiter, if it is parked, or if its
- * replies wait for the stream. */
 void
 serve_pump(struct serve *serve, struct client *client)
 {

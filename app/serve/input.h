@@ -3,7 +3,8 @@
 #pragma once
 #include "app/serve/serve.h"
 
-/* Does everything that can be done for the client now. */
+/* Runs the client's commands. The client goes on later if it has a waiter, if it is parked, or if
+ * its replies wait for the stream. */
 void serve_pump(struct serve *serve, struct client *client);
 /* Ends a client whose peer has sent a FIN: now, or when its commands have run. Call it after
  * serve_pump(). */

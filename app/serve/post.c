@@ -1,7 +1,6 @@
 /* app/serve/post.c - mails waiters, parts of replies and published messages to other lcores. */
 #include "app/serve/post.h"
 
-#include "app/serve/queues.h"
 #include "app/server/pubsub.h"
 
 void
@@ -9,11 +8,11 @@ serve_post(struct serve *serve, struct waiter *waiter)
 {
 	enum mail_kind kind = waiter->to == waiter->home ? MAIL_REPLIES : MAIL_CALLS;
 	counter_add(&serve->counters.remote_calls_sent, kind == MAIL_CALLS);
-	if (queue_is_empty(serve, QUEUE_MAIL) &&
+	if (STAILQ_EMPTY(&serve->queues[QUEUE_MAIL]) &&
 	    mail_send(serve->of.mailboxes, serve->of.self, waiter->to, kind, (uintptr_t)waiter, 0))
 		return;
 	counter_add(&serve->counters.mail_full, 1);
-	queue_add(serve, QUEUE_MAIL, waiter);
+	STAILQ_INSERT_TAIL(&serve->queues[QUEUE_MAIL], waiter, link);
 }
 
 void

@@ -10,5 +10,5 @@ void serve_part_done(void *serve_owner, void *object);
 void serve_drop_parts(struct serve *serve, struct remote_parts *parts);
 /* Sends the mail that had found a ring full. */
 void serve_post_waiting(struct serve *serve);
-/* Sends a waiter on to a lcore, after all that its commands have done here. */
+/* Sends a waiter on to another lcore, after all that its commands have done here. */
 void serve_pass_on(struct serve *serve, struct waiter *waiter, unsigned to);

@@ -121,7 +121,6 @@ serve_open_reply(void *publisher, struct blocked_client *blocked_client)
 	waiter_open(waiter_of(blocked_client), serve->of.self, serve->of.allocator);
 }
 
-/* Returns the calls of the blocked clients that this lcore has answered. */
 void
 serve_collect_unblocked(struct serve *serve)
 {

@@ -23,5 +23,5 @@ void serve_return_unanswered(struct serve *serve, struct waiter *waiter);
 bool serve_run_waiter(struct serve *serve, struct waiter *waiter);
 /* Records that the waiter's client has left (waiter.h Q3). */
 void serve_leave(struct serve *serve, struct waiter *waiter);
-/* Answers the waiters whose keys have become ready, or whose timeouts have passed. */
+/* Returns the blocked clients that this lcore has answered to their home lcores. */
 void serve_collect_unblocked(struct serve *serve);

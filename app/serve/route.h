@@ -3,9 +3,9 @@
 #pragma once
 #include "app/serve/serve.h"
 
-/* Identifies a waiter again, after it has waited, and starts it. */
+/* Identifies the call of a waiter again, after it has waited, and starts it. */
 void serve_start_again(struct serve *serve, struct waiter *waiter);
-/* Takes a command out of the client's input as a waiter, and starts that. Nothing of the
- * client is parsed until it is back, and the arguments stay where they are (R2). */
+/* Takes a command out of the client's input as a waiter, and starts it. No more input is
+ * parsed until the reply is delivered, and the arguments stay where they are (R2). */
 void serve_set_apart(struct serve *serve, struct client *client, const struct call *call,
 		     const struct resp_command *command);

@@ -1,5 +1,4 @@
-/* app/serve/serve.c - the steps of a data lcore's turn, in terms of the other files of this
- * folder. */
+/* app/serve/serve.c - the steps of a data lcore's turn. */
 #include "app/serve/serve.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* app/serve/waiter.c - a sink for replies on the serving lcore: first into the waiter,
- * then into parts. */
+/* app/serve/waiter.c - creates waiters, and stores their replies: first in the waiter, then in
+ * parts. */
 #include "app/serve/waiter.h"
 
 #include <string.h>

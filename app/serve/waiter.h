@@ -5,7 +5,7 @@
  * on keys, in a MIGRATE job, or in the mail:
  *
  *     home lcore                              another lcore
- *     waiter_create, waiter_add --MAIL_CALLS--> CLUSTER, INFO: runs it, or adds its share
+ *     waiter_create, waiter_add --MAIL_CALLS--> runs CLUSTER, or adds its share to INFO
  *     serve_deliver             <--MAIL_REPLIES--
  *       parts sent by reference --MAIL_PART_DONE--> frees them
  *

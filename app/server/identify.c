@@ -2,7 +2,6 @@
  * wait for. */
 #include <string.h>
 
-#include "app/server/redirect.h"
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"

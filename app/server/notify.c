@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "app/server/server_internal.h"
-#include "proto/base/assert.h"
 
 #define FEW 16u /* up to so many notices are searched linearly */
 

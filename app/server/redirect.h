@@ -21,5 +21,3 @@ bool redirect_waiting(struct server *server, const struct call *call, struct res
 
 /* Returns whether the slot is ours or our primary's, so that we serve its shard channels. */
 bool redirect_slot_is_here(const struct server *server, uint16_t slot);
-
-/* The next two are in admin/cmd_cluster.c. */

@@ -1,7 +1,6 @@
 /* app/server/subcommand.c - runs the subcommand that a call names, and writes HELP and the errors
  * for bad ones. */
 #include <stdio.h>
-#include <string.h>
 
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "app/script/script_cache.h"
-#include "app/server/redirect.h"
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"
