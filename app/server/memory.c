@@ -16,11 +16,11 @@
 #define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
 /* V8 */
 #define ROOM_UNCHECKED    (UINT64_C(1) << 20) /* the headroom has so much */
-#define ROOM_SHARE        4u   /* nothing is evicted for more than 1/4 of the keys' memory */
-#define ROOM_COST_FACTOR  64u  /* bytes that may be evicted for each that is needed */
-#define ROOM_STEP_COST    64u  /* the least that a step counts as */
-#define ROOM_STEP_MOVES   16u  /* steps of defrag_step() */
-#define ROOM_FAILURES_MAX 256u /* attempts in a row that find slots busy */
+#define ROOM_SHARE        4u /* nothing is evicted for more than 1/4 of the keys' memory */
+#define ROOM_SPARE        ((size_t)256 << 10) /* V9 */
+#define LACK_CRITICAL     ((size_t)8 << 20)   /* V9: half of the smallest headroom is missing */
+#define ROOM_STEP_MOVES   16u                 /* steps of defrag_step() */
+#define ROOM_FAILURES_MAX 256u                /* attempts in a row that find slots busy */
 
 uint64_t
 memory_used(const struct server *server)
@@ -234,7 +234,7 @@ struct room {
 		struct piece *next;
 		size_t size;
 	} * pieces;
-	uint64_t bytes, credit; /* that are needed; that may still be freed for them */
+	uint64_t bytes; /* that are needed */
 	bool evicts;
 };
 
@@ -245,17 +245,13 @@ count_piece(void *owner, size_t size)
 	return true;
 }
 
-/* Frees a little memory, at the cost of the room's credit. Returns false if it could not. */
+/* Frees a little memory. Returns false if it could not. */
 static bool
 free_for_room(struct room *room)
 {
 	struct server *server = room->server;
-	size_t before = server->data->used;
 	bool freed = room->evicts ? evict_one(server)
 				  : !keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
-	int64_t bytes = (int64_t)(before - server->data->used);
-	uint64_t cost = bytes > ROOM_STEP_COST ? (uint64_t)bytes : ROOM_STEP_COST;
-	room->credit -= cost < room->credit ? cost : room->credit;
 	move_some(server, true, ROOM_STEP_MOVES);
 	memory_trim(server);
 	return freed;
@@ -269,7 +265,7 @@ take_piece(void *owner, size_t size)
 	struct piece *piece;
 	for (unsigned failures = 0; (piece = a->alloc(a, size)) == NULL;) {
 		room->server->was_short = true;
-		if (room->credit == 0 || failures == ROOM_FAILURES_MAX)
+		if (failures == ROOM_FAILURES_MAX)
 			return false;
 		failures = free_for_room(room) ? 0 : failures + 1;
 	}
@@ -291,9 +287,8 @@ release_pieces(struct room *room)
 }
 
 static void
-grant_credit(struct room *room)
+decide_eviction(struct room *room)
 {
-	room->credit = room->bytes * ROOM_COST_FACTOR;
 	room->evicts = room->bytes <= mapped_bytes(room->server) / ROOM_SHARE;
 }
 
@@ -303,7 +298,7 @@ make_room_for_refused(struct server *server, struct allocator *a)
 {
 	struct room room = {.server = server, .allocator = a, .bytes = a->refused};
 	server->was_short = true;
-	grant_credit(&room);
+	decide_eviction(&room);
 	bool found = room.bytes >= sizeof(struct piece) && take_piece(&room, room.bytes);
 	release_pieces(&room);
 	return found;
@@ -319,15 +314,26 @@ memory_make_room_for_input(struct server *server)
 	return found;
 }
 
+/* V9 */
+static bool
+needs_spare(const struct server *server)
+{
+	return allocator_lack(server->data) >= LACK_CRITICAL &&
+	       server->config.maxmemory_policy != EVICT_NOTHING;
+}
+
 static bool
 has_room(struct server *server, const struct call *call)
 {
 	struct room room = {.server = server, .allocator = server->data};
 	room_visit(server, call, count_piece, &room);
-	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED))
+	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED) &&
+	    !needs_spare(server))
 		return true;
-	grant_credit(&room);
+	decide_eviction(&room);
 	bool found = room_visit(server, call, take_piece, &room);
+	if (found && needs_spare(server))
+		take_piece(&room, ROOM_SPARE);
 	release_pieces(&room);
 	return found || room_may_grow_in_place(call);
 }
@@ -349,7 +355,7 @@ make_room(struct server *server, const struct call *call)
 	if (allocator_lack(server->data) > 0)
 		move_for_call(server, call);
 	bool over = is_over(server), refused = server->data->refused > 0;
-	bool needs_room = refused || may_need_room(server, call);
+	bool needs_room = refused || may_need_room(server, call) || needs_spare(server);
 	if ((!over && !needs_room) || is_exempt(server) || server->writes_paused) /* V5 */
 		return true;
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;

@@ -20,8 +20,10 @@
  * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
  *     maxmemory, with the same policy. It ends when pages are free again.
  * V8  Free pages may be too few for a call, or all in ranges too short. So a write, an EXEC or a
- *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole. It
- *     evicts at most 64 times those bytes. The ranges are not held while the call runs.
+ *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole.
+ *     The ranges are not held while the call runs.
+ * V9  Writes can use up the free pages before defragmentation has freed others, as when its lcore
+ *     is preempted. When few are left, each write also evicts until a spare range is free.
  */
 #pragma once
 #include <stdbool.h>
