@@ -1,6 +1,6 @@
 """An allkeys-lru cache whose value sizes keep changing refuses no write.
 
-The first half of the run has a maxmemory, and in the second the cache fills EAL's memory.
+In the first half of the run the cache fills EAL's memory, and the second has a maxmemory.
 POLLIS_CACHE_SECONDS sets the duration. Client and node together use about a fifth of one core.
 """
 import contextlib
@@ -89,7 +89,7 @@ def test_a_cache_with_changing_value_sizes_refuses_no_write():
             contextlib.ExitStack() as stack:
         clients = [stack.enter_context(Connection((NODE_IP, PORT), 60)) for _ in range(3)]
         cache = Cache(node, clients)
-        for maxmemory in (MAXMEMORY, 0):
+        for maxmemory in (0, MAXMEMORY):
             clients[0].call("CONFIG", "SET", "maxmemory", maxmemory)
             end = time.monotonic() + SECONDS / 2
             while time.monotonic() < end:
