@@ -1,11 +1,10 @@
-"""scripts/planted: every planted bug is found by the tests that its patch names."""
+"""scripts/planted: every planted bug is found by the tests that its file names."""
 import pytest
 
-from lab import require, run_script
+from lab import run_script
 
 
-def test_planted_patches_apply():
-    require("patch")
+def test_planted_bugs_apply():
     run_script("planted", "--check")
 
 

@@ -396,7 +396,7 @@ START_TEST(every_drop_has_a_line_in_the_table_and_a_name)
 }
 END_TEST
 
-/* tests/planted/checksum_not_verified.patch must make this fail. */
+/* tests/planted/checksum_not_verified.bug must make this fail. */
 START_TEST(tcp_segment_with_a_wrong_checksum_is_dropped)
 {
 	for (unsigned bit = 34 * 8; bit < frame_tcp.len * 8u; bit++) {
