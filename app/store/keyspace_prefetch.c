@@ -41,14 +41,14 @@ keyspace_prefetch_table(struct keyspace *ks, uint16_t slot)
 	}
 }
 
-static ALWAYS_INLINE uint32_t
+static ALWAYS_INLINE UNLOCKED uint32_t
 version_of(const struct table *t)
 {
 	return atomic_load_explicit(&t->state, memory_order_acquire) & ~(STATE_CHANGING - 1);
 }
 
 /* Returns whether what has been read since the version was taken is still true. */
-static ALWAYS_INLINE bool
+static ALWAYS_INLINE UNLOCKED bool
 is_current(const struct wanted *w, bool shared)
 {
 	if (!shared)
