@@ -72,8 +72,7 @@ static struct deferred_effect *
 take_superseded(struct deferred *deferred)
 {
 	struct deferred_effect *item, *later = NULL;
-	STAILQ_FOREACH(item, &deferred->items, next)
-	{
+	STAILQ_FOREACH (item, &deferred->items, next) {
 		if (item->frame != NULL)
 			continue;
 		later = STAILQ_NEXT(item, next);

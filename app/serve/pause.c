@@ -74,9 +74,9 @@ static void
 note_end_of_pause(const struct serve *serve)
 {
 	const struct waiter *waiter;
-	STAILQ_FOREACH(waiter, &serve->queues[QUEUE_PAUSE], link)
-	if (waiter->paused)
-		return;
+	STAILQ_FOREACH (waiter, &serve->queues[QUEUE_PAUSE], link)
+		if (waiter->paused)
+			return;
 	atomic_fetch_and(&server_group(serve->of.server)->paused_members, ~own_bit(serve));
 }
 

@@ -58,12 +58,13 @@ bool
 serve_wait_is_over(const struct serve *serve)
 {
 	const struct waiter *waiter;
-	STAILQ_FOREACH(waiter, &serve->queues[QUEUE_REPLICAS], link)
-	if (wait_is_over(serve, waiter, 0))
-		return true;
-	STAILQ_FOREACH(waiter, &serve->queues[QUEUE_OUTCOME], link)
-	if (waiter->client->session.wait == WAIT_BARRIER && config_is_applied(serve, waiter))
-		return true;
+	STAILQ_FOREACH (waiter, &serve->queues[QUEUE_REPLICAS], link)
+		if (wait_is_over(serve, waiter, 0))
+			return true;
+	STAILQ_FOREACH (waiter, &serve->queues[QUEUE_OUTCOME], link)
+		if (waiter->client->session.wait == WAIT_BARRIER &&
+		    config_is_applied(serve, waiter))
+			return true;
 	return false;
 }
 
