@@ -255,7 +255,7 @@ is_expected_error(const char *reply)
 static bool
 is_right(struct lcore *lcore, struct client *client, const char *reply)
 {
-	int64_t numbers[SLOTS], sum = 0;
+	int64_t numbers[SLOTS] = {0}, sum = 0;
 	if (reply[0] == '-')
 		return is_expected_error(reply);
 	if (client->expects == '\0')
