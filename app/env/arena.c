@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include <jemalloc/jemalloc.h>
 #include <rte_malloc.h>
@@ -26,6 +27,7 @@ struct arena {
 	extent_hooks_t hooks; /* must be first: jemalloc passes its address to the hooks */
 	struct page_user pages;
 	unsigned index;
+	bool has_mapped; /* some metadata is not from the pool, so the arena is never destroyed */
 	size_t query[3]; /* the MIB of experimental.utilization.query */
 };
 
@@ -40,6 +42,19 @@ struct cache {
 
 /* ---- extents ---- */
 
+/* jemalloc asks for its own metadata in blocks of 2 MB or more, with that alignment. A full pool
+ * has none, and no key could be stored although pages are free. Then the kernel provides one. */
+#define METADATA_ALIGNMENT ((size_t)2 << 20)
+
+static void *
+map_metadata(struct arena *arena, size_t size)
+{
+	arena->has_mapped = true;
+	uint8_t *at = mmap(NULL, size + METADATA_ALIGNMENT, PROT_READ | PROT_WRITE,
+			   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	return at != MAP_FAILED ? RTE_PTR_ALIGN_CEIL(at, METADATA_ALIGNMENT) : NULL;
+}
+
 /* The signatures are jemalloc's.
  * NOLINTBEGIN(readability-function-size,readability-non-const-parameter) */
 
@@ -50,6 +65,8 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 	struct arena *arena = (struct arena *)hooks;
 	(void)arena_index;
 	void *at = pages_take(&arena->pages, new_addr, size, alignment);
+	if (at == NULL && alignment == METADATA_ALIGNMENT)
+		at = map_metadata(arena, size);
 	if (at == NULL)
 		return NULL;
 	if (*zero)
@@ -252,6 +269,7 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 				.trim = arena_trim,
 				.mapped = &arena->pages.taken,
 				.lack = pages_lack(),
+				.exhausted = pages_exhausted(),
 				.state = cache};
 	return 0;
 }
@@ -303,7 +321,8 @@ arena_allocator_close(struct allocator *a)
 	if (cache == NULL)
 		return;
 	mallctl("tcache.destroy", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
-	if (cache->owns_arena && mallctlnametomib("arena.0.destroy", mib, &count) == 0) {
+	if (cache->owns_arena && !cache->arena->has_mapped &&
+	    mallctlnametomib("arena.0.destroy", mib, &count) == 0) {
 		mib[1] = cache->arena->index;
 		mallctlbymib(mib, count, NULL, NULL, NULL, 0);
 	}

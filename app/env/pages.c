@@ -16,6 +16,8 @@
  * that maxmemory does not refuse, and the writes that come while keys are evicted or moved. */
 #define HEADROOM_SHARE 32u
 #define HEADROOM_MIN   ((size_t)4 << 20)
+/* Enough for the transactions that other lcores have begun. */
+#define EXHAUSTED_BELOW (HEADROOM_MIN / 2)
 /* Deleted keys leave scattered holes, so several times the missing bytes have to be freed. */
 #define LACK_FACTOR 4u
 /* pages_take_rest() leaves so much to the control lcore and the drivers, until the pool is full. */
@@ -34,6 +36,7 @@ static struct {
 
 static struct {
 	_Atomic size_t bytes;
+	_Atomic bool exhausted;
 } __rte_cache_aligned lack; /* every write reads it */
 /* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
@@ -87,21 +90,29 @@ grow(size_t least, int socket_id)
 	return false;
 }
 
+/* Returns by how much the long free ranges fall short of wanted bytes. */
 static size_t
-missing_headroom(void)
+missing(size_t wanted)
 {
-	size_t wanted = RTE_MAX(HEADROOM_MIN, pool.total / HEADROOM_SHARE);
 	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES; i++)
 		wanted -= RTE_MIN(wanted, pool.sockets[i].long_bytes);
 	return wanted;
+}
+
+static size_t
+missing_headroom(void)
+{
+	return missing(RTE_MAX(HEADROOM_MIN, pool.total / HEADROOM_SHARE));
 }
 
 static void
 publish_lack(void)
 {
 	size_t bytes = LACK_FACTOR * missing_headroom();
-	if (atomic_load_explicit(&lack.bytes, memory_order_relaxed) != bytes)
-		atomic_store_explicit(&lack.bytes, bytes, memory_order_relaxed);
+	if (atomic_load_explicit(&lack.bytes, memory_order_relaxed) == bytes)
+		return;
+	atomic_store_explicit(&lack.bytes, bytes, memory_order_relaxed);
+	atomic_store_explicit(&lack.exhausted, missing(EXHAUSTED_BELOW) > 0, memory_order_relaxed);
 }
 
 static void *
@@ -201,4 +212,10 @@ const _Atomic size_t *
 pages_lack(void)
 {
 	return &lack.bytes;
+}
+
+const _Atomic bool *
+pages_exhausted(void)
+{
+	return &lack.exhausted;
 }

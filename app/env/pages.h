@@ -33,5 +33,6 @@ void pages_give(struct page_user *user, void *at, size_t size);
 /* Takes most of what EAL has left as one block, because only pages of the same block can merge.
  * Call it when all fixed structures have been allocated. */
 void pages_take_rest(void);
-/* Returns the word for allocator.lack. */
+/* Return the words for allocator.lack and allocator.exhausted. */
 const _Atomic size_t *pages_lack(void);
+const _Atomic bool *pages_exhausted(void);

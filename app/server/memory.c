@@ -16,11 +16,9 @@
 #define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
 /* V8 */
 #define ROOM_UNCHECKED    (UINT64_C(1) << 20) /* the headroom has so much */
-#define ROOM_SHARE        4u /* nothing is evicted for more than 1/4 of the keys' memory */
-#define ROOM_SPARE        ((size_t)256 << 10) /* V9 */
-#define LACK_CRITICAL     ((size_t)8 << 20)   /* V9: half of the smallest headroom is missing */
-#define ROOM_STEP_MOVES   16u                 /* steps of defrag_step() */
-#define ROOM_FAILURES_MAX 256u                /* attempts in a row that find slots busy */
+#define ROOM_SHARE        4u   /* nothing is evicted for more than 1/4 of the keys' memory */
+#define ROOM_STEP_MOVES   16u  /* steps of defrag_step() */
+#define ROOM_FAILURES_MAX 256u /* attempts in a row that find slots busy */
 
 uint64_t
 memory_used(const struct server *server)
@@ -315,11 +313,13 @@ memory_make_room_for_input(struct server *server)
 }
 
 /* V9 */
-static bool
-needs_spare(const struct server *server)
+static void
+evict_while_exhausted(struct server *server)
 {
-	return allocator_lack(server->data) >= LACK_CRITICAL &&
-	       server->config.maxmemory_policy != EVICT_NOTHING;
+	struct room room = {.server = server, .evicts = true};
+	unsigned failures = 0;
+	while (allocator_is_exhausted(server->data) && failures < ROOM_FAILURES_MAX)
+		failures = free_for_room(&room) ? 0 : failures + 1;
 }
 
 static bool
@@ -327,13 +327,10 @@ has_room(struct server *server, const struct call *call)
 {
 	struct room room = {.server = server, .allocator = server->data};
 	room_visit(server, call, count_piece, &room);
-	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED) &&
-	    !needs_spare(server))
+	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED))
 		return true;
 	decide_eviction(&room);
 	bool found = room_visit(server, call, take_piece, &room);
-	if (found && needs_spare(server))
-		take_piece(&room, ROOM_SPARE);
 	release_pieces(&room);
 	return found || room_may_grow_in_place(call);
 }
@@ -355,13 +352,16 @@ make_room(struct server *server, const struct call *call)
 	if (allocator_lack(server->data) > 0)
 		move_for_call(server, call);
 	bool over = is_over(server), refused = server->data->refused > 0;
-	bool needs_room = refused || may_need_room(server, call) || needs_spare(server);
+	bool needs_room =
+		refused || may_need_room(server, call) || allocator_is_exhausted(server->data);
 	if ((!over && !needs_room) || is_exempt(server) || server->writes_paused) /* V5 */
 		return true;
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
 	bool made = !over || (server->config.maxmemory_policy == EVICT_NOTHING
 				      ? release_for_call(server)
 				      : evict_for_call(server, call));
+	if (made && server->config.maxmemory_policy != EVICT_NOTHING)
+		evict_while_exhausted(server);
 	if (refused) /* room.h could not predict it, and its client is likely to try again */
 		make_room_for_refused(server, server->data);
 	made = made && (!needs_room || has_room(server, call));

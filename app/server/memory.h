@@ -23,7 +23,7 @@
  *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole.
  *     The ranges are not held while the call runs.
  * V9  Writes can use up the free pages before defragmentation has freed others, as when its lcore
- *     is preempted. When few are left, each write also evicts until a spare range is free.
+ *     is preempted. When few are left, a write first evicts until there are more.
  */
 #pragma once
 #include <stdbool.h>

@@ -38,12 +38,19 @@ struct allocator {
 	/* This is 0 until the node's memory is about to run out, and then the bytes that should be
 	 * freed. NULL: there is no such limit. */
 	const _Atomic size_t *lack;
+	const _Atomic bool *exhausted; /* only the last few pages are free; NULL: never */
 	void *state;
 	/* Returns whether the calling lcore may use the allocator: it is the owner, or inside a
 	 * barrier. Sanitizer builds and tests/sim/node assert it at each use. It may be NULL. */
 	bool (*may_use)(const struct allocator *a);
 	const void *lcore; /* the owner, for may_use */
 };
+
+static inline bool
+allocator_is_exhausted(const struct allocator *a)
+{
+	return a->exhausted != NULL && atomic_load_explicit(a->exhausted, memory_order_relaxed);
+}
 
 static inline size_t
 allocator_lack(const struct allocator *a)
