@@ -80,9 +80,9 @@ find_in_store(struct bench *b, const struct name *names)
 	for (unsigned i = 0; i < GROUP; i++) {
 		group[i] = &keys[i];
 		keyspace_key(b->store, (struct span){names[i].bytes, KEY_LEN}, &keys[i]);
-		keyspace_prefetch_table(b->store, &keys[i]);
+		keyspace_prefetch_table(b->store, keys[i].slot);
 	}
-	keyspace_prefetch(b->store, group, GROUP);
+	keyspace_prefetch(b->store, group, GROUP, 0);
 	for (unsigned i = 0; i < GROUP; i++) {
 		const struct entry *e = keyspace_find(b->store, &keys[i], NOW_MS);
 		b->seen += e != NULL ? entry_value(e).at[0] : 0;
