@@ -12,6 +12,7 @@
 #include <rte_malloc.h>
 
 #include "app/env/pages.h"
+#include "proto/base/compiler.h"
 
 #define PAGE_SIZE 4096u
 /* A page that is up to 1/8 fuller than the average of its size class is emptied too, so that
@@ -31,12 +32,19 @@ struct arena {
 	size_t query[3]; /* the MIB of experimental.utilization.query */
 };
 
+/* An allocation that allocator.set_aside has taken back. */
+struct spare {
+	struct spare *next;
+	size_t size;
+};
+
 /* The state of one allocator: an lcore's cache in front of an arena. */
 struct cache {
 	struct arena *arena;
 	bool owns_arena;
 	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
 	unsigned tcache;
+	struct spare *spares;
 	size_t peak; /* of pages.taken, since the cache was last emptied */
 };
 
@@ -139,11 +147,55 @@ arena_usable(const struct allocator *a, size_t size)
 	return nallocx(size, ((const struct cache *)a->state)->flags);
 }
 
+static void
+arena_set_aside(struct allocator *a, void *at, size_t size)
+{
+	struct cache *cache = a->state;
+	struct spare *spare = at;
+	*spare = (struct spare){cache->spares, size};
+	cache->spares = spare;
+	a->used -= nallocx(size, cache->flags);
+}
+
+static void
+free_spares(struct cache *cache)
+{
+	while (cache->spares != NULL) {
+		struct spare *spare = cache->spares;
+		cache->spares = spare->next;
+		sdallocx(spare, spare->size, cache->flags);
+	}
+}
+
+/* Returns a spare of this size class. Failing that, it frees spares until there is room. */
+static NOINLINE void *
+alloc_from_spares(struct cache *cache, size_t size)
+{
+	size_t usable = nallocx(size, cache->flags);
+	for (struct spare **link = &cache->spares; *link != NULL; link = &(*link)->next) {
+		struct spare *spare = *link;
+		if (nallocx(spare->size, cache->flags) == usable) {
+			*link = spare->next;
+			return spare;
+		}
+	}
+	void *at = NULL;
+	while (at == NULL && cache->spares != NULL) {
+		struct spare *spare = cache->spares;
+		cache->spares = spare->next;
+		sdallocx(spare, spare->size, cache->flags);
+		at = mallocx(size, cache->flags);
+	}
+	return at;
+}
+
 static void *
 arena_alloc(struct allocator *a, size_t size)
 {
-	const struct cache *cache = a->state;
+	struct cache *cache = a->state;
 	void *at = mallocx(size, cache->flags);
+	if (at == NULL)
+		at = alloc_from_spares(cache, size);
 	if (at != NULL)
 		a->used += nallocx(size, cache->flags);
 	else
@@ -164,10 +216,14 @@ arena_release(struct allocator *a, void *at, size_t size)
 static void *
 arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 {
-	const struct cache *cache = a->state;
+	struct cache *cache = a->state;
 	if (at == NULL)
 		return arena_alloc(a, size);
 	void *moved = rallocx(at, size, cache->flags);
+	if (moved == NULL && cache->spares != NULL) {
+		free_spares(cache);
+		moved = rallocx(at, size, cache->flags);
+	}
 	if (moved != NULL)
 		a->used += nallocx(size, cache->flags) - nallocx(old_size, cache->flags);
 	else
@@ -212,6 +268,7 @@ static void
 arena_trim(struct allocator *a)
 {
 	struct cache *cache = a->state;
+	free_spares(cache);
 	size_t mapped = allocator_mapped(a);
 	cache->peak = RTE_MAX(cache->peak, mapped);
 	if (cache->peak - mapped < TRIM_BYTES)
@@ -267,6 +324,7 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 				.active = arena_active,
 				.move = moves ? arena_move : NULL,
 				.trim = arena_trim,
+				.set_aside = arena_set_aside,
 				.mapped = &arena->pages.taken,
 				.lack = pages_lack(),
 				.exhausted = pages_exhausted(),
@@ -320,6 +378,7 @@ arena_allocator_close(struct allocator *a)
 	size_t mib[3], count = 3;
 	if (cache == NULL)
 		return;
+	free_spares(cache);
 	mallctl("tcache.destroy", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
 	if (cache->owns_arena && !cache->arena->has_mapped &&
 	    mallctlnametomib("arena.0.destroy", mib, &count) == 0) {

@@ -273,13 +273,16 @@ take_piece(void *owner, size_t size)
 }
 
 static void
-release_pieces(struct room *room)
+release_pieces(struct room *room, bool for_call)
 {
 	struct allocator *a = room->allocator;
 	while (room->pieces != NULL) {
 		struct piece *piece = room->pieces;
 		room->pieces = piece->next;
-		a->release(a, piece, piece->size);
+		if (for_call && a->set_aside != NULL)
+			a->set_aside(a, piece, piece->size);
+		else
+			a->release(a, piece, piece->size);
 	}
 	a->refused = 0;
 }
@@ -298,7 +301,7 @@ make_room_for_refused(struct server *server, struct allocator *a)
 	server->was_short = true;
 	decide_eviction(&room);
 	bool found = room.bytes >= sizeof(struct piece) && take_piece(&room, room.bytes);
-	release_pieces(&room);
+	release_pieces(&room, false);
 	return found;
 }
 
@@ -331,7 +334,7 @@ has_room(struct server *server, const struct call *call)
 		return true;
 	decide_eviction(&room);
 	bool found = room_visit(server, call, take_piece, &room);
-	release_pieces(&room);
+	release_pieces(&room, found && server->was_short && !call->queues);
 	return found || room_may_grow_in_place(call);
 }
 
@@ -349,6 +352,8 @@ may_need_room(const struct server *server, const struct call *call)
 static NOINLINE bool
 make_room(struct server *server, const struct call *call)
 {
+	if (server->was_short)
+		memory_trim(server); /* what was set aside for the last call */
 	if (allocator_lack(server->data) > 0)
 		move_for_call(server, call);
 	bool over = is_over(server), refused = server->data->refused > 0;

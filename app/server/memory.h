@@ -21,7 +21,7 @@
  *     maxmemory, with the same policy. It ends when pages are free again.
  * V8  Free pages may be too few for a call, or all in ranges too short. So a write, an EXEC or a
  *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole.
- *     The ranges are not held while the call runs.
+ *     Once memory has been short, the ranges are set aside, so that no other lcore takes them.
  * V9  Writes can use up the free pages before defragmentation has freed others, as when its lcore
  *     is preempted. When few are left, a write first evicts until there are more.
  */

@@ -30,6 +30,9 @@ struct allocator {
 	/* Empties the allocator's cache if much has been freed, since each place that it keeps
 	 * holds a page. It may be NULL. */
 	void (*trim)(struct allocator *a);
+	/* Works as release, but keeps the memory for this allocator's own requests until the next
+	 * trim. size must be at least 16. May be NULL. */
+	void (*set_aside)(struct allocator *a, void *at, size_t size);
 	size_t used; /* bytes allocated less bytes released, as usable() counts them; it may wrap */
 	/* The bytes of the pages from which they come, for all that share them. NULL: unknown. */
 	const _Atomic size_t *mapped;
