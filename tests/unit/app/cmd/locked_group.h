@@ -7,6 +7,7 @@
 #pragma once
 #include <stdlib.h>
 
+#include "app/cmd/commands.h"
 #include "tests/unit/app/cmd/dispatch.h"
 
 #define LOCKED_MEMBERS        2u
@@ -105,6 +106,7 @@ locked_open(struct locked_group *g)
 	g->group = (struct server_group){.count = LOCKED_MEMBERS};
 	for (unsigned i = 0; i < LOCKED_MEMBERS; i++) {
 		struct server *server = server_create(&(struct server_options){
+			.commands = redis_commands(),
 			.config = &config,
 			.allocator = &g->allocator,
 			.unix_ms = 1700000000000,
