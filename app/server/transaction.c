@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/script/script_cache.h"
+#include "app/server/memory.h"
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"
@@ -205,6 +206,7 @@ add_call(struct server *server, struct transaction *t, struct queued_call *q)
 	t->in_common &= call_flags(call);
 	t->needs_barrier |= call->route == ROUTE_BARRIER || call->route == ROUTE_REWRITE;
 	t->for_control = is_for_control(server, call);
+	t->has_script |= (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
 	if (t->key.at == NULL)
 		t->key = call->key;
 }
@@ -374,6 +376,11 @@ cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR EXEC without MULTI");
 		return;
 	}
+	/* Scripts get their room now, because eviction between two commands would break T2. A
+	 * transaction with DENYOOM has got it already. */
+	if (s->transaction->has_script && !(s->flags & SESSION_DIRTY_EXEC) &&
+	    !(call_flags(call) & COMMAND_DENYOOM))
+		s->transaction->out_of_memory = !memory_make_room(server, call);
 	if (s->flags & SESSION_DIRTY_EXEC) {
 		resp_error(w, "EXECABORT Transaction discarded because of previous errors.");
 	} else if (!watches_are_clean(server, s->watches)) {

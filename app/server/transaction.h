@@ -31,6 +31,8 @@ struct transaction {
 	uint64_t count, bytes;
 	bool needs_barrier; /* some command needs the barrier */
 	bool for_control;   /* all of them are the control lcore's (T5) */
+	bool has_script;
+	bool out_of_memory; /* when EXEC began; only set if it has a script */
 	uint32_t flags;     /* enum command_flag: of any of them */
 	uint32_t in_common; /* of all of them */
 	struct key key;     /* the first key; at NULL: there is none */

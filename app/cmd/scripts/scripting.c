@@ -7,6 +7,7 @@
 #include "app/cmd/scripts/busy.h"
 #include "app/cmd/scripts/functions.h"
 #include "app/server/memory.h"
+#include "app/server/transaction.h"
 #include "proto/base/bytes.h"
 
 #define REPLY_KEPT ((size_t)64 * 1024) /* a larger buffer is given back behind the script */
@@ -224,6 +225,15 @@ open_session(struct scripting *s, const struct session *client)
 	s->session.id = client->id;
 }
 
+/* As in Redis, a script in a transaction evicts nothing, and sees the state before EXEC. */
+static bool
+lacks_memory(struct server *server, const struct call *call)
+{
+	if (call->session->flags & SESSION_MULTI)
+		return call->session->transaction->out_of_memory;
+	return !memory_make_room(server, call);
+}
+
 static void
 begin(struct scripting *s, const struct call *call, const struct script_start *start)
 {
@@ -234,7 +244,7 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 		.start = start,
 		.read_only =
 			(call->command->flags & COMMAND_READONLY) || (flags & SCRIPT_NO_WRITES),
-		.oom_at_start = !(flags & SCRIPT_ALLOW_OOM) && !memory_make_room(s->server, call),
+		.oom_at_start = !(flags & SCRIPT_ALLOW_OOM) && lacks_memory(s->server, call),
 		.targets = SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS,
 		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
 	};
