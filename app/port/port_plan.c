@@ -239,8 +239,7 @@ port_refusal_text(enum port_refusal refusal)
 		[PORT_REFUSED_MBUF_SIZE] = "a frame does not fit one mbuf: lower --mtu",
 		[PORT_REFUSED_MBUF_COUNT] =
 			"rx-mbufs is too low for the ring sizes: raise or remove it",
-		[PORT_REFUSED_INTERRUPTS] = "receive interrupts are not supported on PCI devices: "
-					    "set rx-interrupts no in the profile",
+		[PORT_REFUSED_INTERRUPTS] = "PCI devices need rx-interrupts no in the profile",
 	};
 	return refusal < PORT_REFUSAL_COUNT ? texts[refusal] : "unknown";
 }

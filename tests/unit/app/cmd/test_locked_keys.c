@@ -168,7 +168,7 @@ fill(const char *key, enum type type)
 static void
 substitute(struct words *words, enum type type)
 {
-	static char keys[LOCKED_WORDS_MAX][8];
+	static char keys[LOCKED_WORDS_MAX][16];
 	for (uint32_t i = 1; i < words->count; i++) {
 		struct span *word = &words->at[i];
 		bool letter = word->len == 1 && word->at[0] >= 'A' && word->at[0] <= 'Z';
