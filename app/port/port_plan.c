@@ -239,7 +239,8 @@ port_refusal_text(enum port_refusal refusal)
 		[PORT_REFUSED_MBUF_SIZE] = "a frame does not fit one mbuf: lower --mtu",
 		[PORT_REFUSED_MBUF_COUNT] =
 			"rx-mbufs is too low for the ring sizes: raise or remove it",
-		[PORT_REFUSED_INTERRUPTS] = "PCI devices need rx-interrupts no in the profile",
+		[PORT_REFUSED_INTERRUPTS] =
+			"this is a PCI device: set rx-interrupts no in the profile",
 	};
 	return refusal < PORT_REFUSAL_COUNT ? texts[refusal] : "unknown";
 }
