@@ -63,9 +63,10 @@ server_end_barrier(struct server *server)
 {
 	for (unsigned i = 0; i < server->group->count; i++) { /* the actor may have used any view */
 		struct server *member = server->group->members[i];
-		if (member != server)
-			TAILQ_CONCAT(&server->blocked_clients.ready, &member->blocked_clients.ready,
-				     ready_link);
+		if (member == server)
+			continue;
+		TAILQ_CONCAT(&server->blocked_clients.ready, &member->blocked_clients.ready,
+			     ready_link);
 	}
 	blocked_clients_serve(server);
 	memory_settle(server);
