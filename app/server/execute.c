@@ -58,16 +58,18 @@ server_begin_barrier(struct server *server)
 	keyspace_set_exclusive(server->keys, true);
 }
 
+static void
+take_ready_keys(struct server *server, struct server *from)
+{
+	TAILQ_CONCAT(&server->blocked_clients.ready, &from->blocked_clients.ready, ready_link);
+}
+
 void
 server_end_barrier(struct server *server)
 {
-	for (unsigned i = 0; i < server->group->count; i++) { /* the actor may have used any view */
-		struct server *member = server->group->members[i];
-		if (member == server)
-			continue;
-		TAILQ_CONCAT(&server->blocked_clients.ready, &member->blocked_clients.ready,
-			     ready_link);
-	}
+	for (unsigned i = 0; i < server->group->count; i++) /* the actor may have used any view */
+		if (i != server->member)
+			take_ready_keys(server, server->group->members[i]);
 	blocked_clients_serve(server);
 	memory_settle(server);
 	keyspace_set_exclusive(server->keys, false);
