@@ -42,7 +42,7 @@ name_key(const struct host *host, unsigned number, char key[KEY_MAX])
 static bool
 is_paused(const struct host *host)
 {
-	return atomic_load(&host->node.repl->facts->paused_until_us) > scheduler_now_us();
+	return atomic_load(&host->node.repl->facts->paused_until_us) != 0;
 }
 
 /* Returns when the pause ends; 0: there is none. The replica does not hear from its primary, so it
@@ -124,7 +124,9 @@ pauses_end_keys(struct world *w, const struct pair *pair)
 		count(counters, &counters[i]);
 	}
 	for (unsigned i = 0; i < COUNTERS; i++) {
-		caller_hear(&counters[i].caller, &answer);
+		answer.kind = ANSWER_NONE;
+		if (until_us != 0) /* else nothing was sent */
+			caller_hear(&counters[i].caller, &answer);
 		counters[i].counted = answer.kind == ANSWER_NUMBER;
 		if (counters[i].counted && answer.number != 1)
 			violate("H6: %s counts %s on, to %ld", primary->name, counters[i].key,
