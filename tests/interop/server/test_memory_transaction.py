@@ -14,7 +14,7 @@ def test_a_script_in_a_transaction_neither_evicts_nor_is_refused(policy):
     keys = [f"k{i}" for i in range(8)]
     commands = [("MULTI",), *(("SETRANGE", key, MB, "x") for key in keys),
                 ("EVAL", "return redis.call('set', 'b', 1)", 0), ("EXISTS", *keys), ("EXEC",)]
-    with Node("--maxmemory-policy", policy) as node, Connection((NODE_IP, PORT), 60) as client:
+    with Node("--maxmemory-policy", policy), Connection((NODE_IP, PORT), 60) as client:
         used = int(fields(client.call("INFO"))["used_memory"])
         client.call("CONFIG", "SET", "maxmemory", used + 3 * MB)
         client.send(*commands)
