@@ -462,6 +462,9 @@ snapshot_turn(struct persist_lcore *l)
 			break;
 	}
 	server_unlock(l->server);
+	/* The open part may end a record, for which the other lcores' parts wait (pass_on()). */
+	if (has_nothing_to_write(s))
+		part_close(s);
 	post_parts(l);
 	if (is_complete(s))
 		share_end(l);

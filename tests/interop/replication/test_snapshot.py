@@ -188,3 +188,18 @@ def test_a_snapshot_and_its_stream_lead_to_the_digest_of_the_primary():
         check(0 < evicted < NEW, f"{evicted} keys were evicted for {NEW} new ones beside a snapshot")
         print(f"three snapshots, {size >> 20} MB, each as at its cut under {wrote.count} writes (20 took {wrote.longest * 1000:.0f} ms at most), and the "
               f"stream leads to the node's digest; {evicted} evictions for {NEW} keys ({time.monotonic() - begun:.1f} s)")
+
+
+@pytest.mark.shapes("two", "three")
+def test_a_snapshot_ends_if_one_lcore_has_long_values_and_another_a_large_slot(tmp_path):
+    """The lcore that is done first must not keep the end of its last record to itself."""
+    with Node("--dir", tmp_path), Connection((NODE_IP, PORT), 30) as node:
+        for first in range(0, 12000, 200):
+            node.call("MSET", *(word for i in range(first, first + 200)
+                                for word in (f"{{06S}}{i}", "v" * 1000)))  # slot 0
+        for i in range(20):
+            node.call("SET", f"long:{i}", "v" * 100000)
+        for _ in range(3):
+            replica = Replica("eof")
+            assert len(replica.whole()[1]) > 14000000
+            replica.link.close()
