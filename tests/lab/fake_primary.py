@@ -8,6 +8,7 @@
             primary.whole(rdb(b"REDIS0010", string(b"key", b"value")), offset=1000)
             primary.say("SET", "k", "v")
 """
+import contextlib
 import re
 import socket
 
@@ -58,10 +59,19 @@ class Primary:
             check(more, "our replica closed the link")
             self.buffer += more
 
+    def hang_up(self):
+        """Ends the link with a FIN. A close() with unread ACKs would send a reset instead, and the
+        replica could then lose the last commands."""
+        with contextlib.suppress(OSError):
+            self.link.shutdown(socket.SHUT_WR)
+            while self.link.recv(65536):
+                pass
+        self.link.close()
+
     def asked(self):
         """Its PSYNC: id and offset. What it said before is in self.greeting."""
         if self.link is not None:
-            self.link.close()
+            self.hang_up()
         self.link, _ = self.listener.accept()
         self.link.settimeout(SECONDS)
         self.buffer, self.greeting = b"", []
