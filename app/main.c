@@ -227,7 +227,7 @@ run_node(struct process *process, struct config *config, struct service *service
 	struct local_node *node = &process->node;
 	char error[ERROR_MAX];
 	int status = EXIT_FAILURE;
-	if (resolver_start() < 0)
+	if (resolver_start(&config->networks) < 0)
 		return fail_in_log(
 			config,
 			"cannot start the host name resolver thread: raise the process limit");
@@ -294,7 +294,7 @@ log_start(const struct config *config, enum supervision supervision)
 	log_warning("Configuration loaded%s%s", config->file[0] != '\0' ? ": " : "", config->file);
 	log_notice("Running mode=%s, port=%u, address=%s.",
 		   config->cluster_enabled ? "cluster" : "standalone", config->port,
-		   address_text(config->ip, address));
+		   address_text(networks_main(&config->networks), address));
 	if (supervision == SUPERVISION_SYSTEMD)
 		log_notice("Supervised by systemd. Please make sure you set appropriate values for "
 			   "TimeoutStartSec and TimeoutStopSec in your service unit.");

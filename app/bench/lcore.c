@@ -199,7 +199,8 @@ open_some(struct bench_lcore *b, uint64_t now_us)
 			return;
 		void *number = (void *)(uintptr_t)b->opened;
 		struct stack *stack = b->stacks[b->opened % o->addresses];
-		b->conns[b->opened] = stack_connect(stack, o->server, o->port, number, now_us);
+		b->conns[b->opened] =
+			stack_connect(stack, address_from_ipv4(o->server), o->port, number, now_us);
 		if (b->conns[b->opened] == NULL) {
 			load_lost(b->load, "out of memory or local ports for another connection");
 			return;

@@ -426,16 +426,8 @@ client_end_name(enum client_end end)
 	return names[end];
 }
 
-static void
-endpoint_text(char text[SESSION_ADDRESS_MAX], uint32_t address, uint16_t port)
-{
-	char ip[ADDRESS_TEXT_MAX];
-	snprintf(text, SESSION_ADDRESS_MAX, "%s:%u", address_text(address, ip), port);
-}
-
 struct client *
-client_open(struct server *server, struct allocator *allocator, struct conn *conn,
-	    uint32_t local_address, uint64_t now_ms)
+client_open(struct server *server, struct allocator *allocator, struct conn *conn, uint64_t now_ms)
 {
 	struct client *client = allocator->alloc(allocator, sizeof(*client));
 	const struct conn_head *head = conn_head(conn);
@@ -449,8 +441,9 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	client->config = server_config(server);
 	client->server = server;
 	client->largest = server_largest(server);
-	endpoint_text(remote, head->remote_address, head->remote_port);
-	endpoint_text(local, local_address, head->local_port);
+	address_endpoint_text(head->remote_address, head->remote_port, remote);
+	address_endpoint_text(networks_own(&client->config->networks, head->remote_address),
+			      head->local_port, local);
 	session_open(server, &client->session, remote, local, now_ms);
 	client->session.blob_allocator = server_data_allocator(server);
 	return client;

@@ -112,7 +112,7 @@ client_of_session(const struct session *session)
 const char *client_end_name(enum client_end end);
 /* Creates the client of a connection, with its session. Returns NULL without memory. */
 struct client *client_open(struct server *server, struct allocator *allocator, struct conn *conn,
-			   uint32_t local_address, uint64_t now_ms);
+			   uint64_t now_ms);
 /* Frees the client, but not its connection. */
 void client_free(struct server *server, struct client *client);
 

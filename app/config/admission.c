@@ -11,7 +11,7 @@ bool
 admission_is_bound(const struct config *config)
 {
 	char own[ADDRESS_TEXT_MAX];
-	address_text(config->ip, own);
+	address_text(networks_main(&config->networks), own);
 	const char *const names[] = {"*", "0.0.0.0", own};
 	for (const char *at = config->bind; *at != '\0'; at += strspn(at, " ")) {
 		at += *at == '-';
@@ -52,7 +52,7 @@ admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX])
 			 "DENIED The bind directive does not list this node's address, so all "
 			 "clients are refused. Set 'bind %s' in the configuration and restart the "
 			 "node.",
-			 address_text(config->ip, own));
+			 address_text(networks_main(&config->networks), own));
 		break;
 	}
 }

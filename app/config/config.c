@@ -278,16 +278,17 @@ refuse_lcore_ports(const struct config *config, char *error)
 static enum config_result
 refuse_combination(const struct config *config, char *error)
 {
-	if (config->ip == 0)
+	const struct network *net = &config->networks.of[ADDRESS_IPV4];
+	bool routed = !address_is_none(net->gateway);
+	if (address_to_ipv4(net->own) == 0)
 		return config_bad(
 			error, "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24");
 	/* A /32 has no neighbours: everything goes to a router that is on the link all the same. */
-	bool alone = config->netmask == UINT32_MAX;
-	if (alone && (config->gateway == 0 || config->gateway == config->ip))
+	bool alone = net->prefix == 32;
+	if (alone && (!routed || address_equal(net->gateway, net->own)))
 		return config_bad(error, "an ip with prefix /32 needs a router: set gateway to the "
 					 "router's address");
-	if (!alone && config->gateway != 0 &&
-	    ((config->gateway ^ config->ip) & config->netmask) != 0)
+	if (!alone && routed && !address_same_prefix(net->gateway, net->own, net->prefix))
 		return config_bad(error,
 				  "gateway is not in the network of ip: see --ip and --gateway");
 	if (config->cluster_enabled && config->cluster_port == 0 && config->port > PORT_OF_BUS_MAX)
@@ -343,7 +344,7 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 		snprintf(text, size,
 			 "bind does not list this node's address, so all clients are refused. Set "
 			 "'bind %s' or 'bind *'",
-			 address_text(config->ip, own));
+			 address_text(networks_main(&config->networks), own));
 		return !admission_is_bound(config);
 	}
 	snprintf(text, size,

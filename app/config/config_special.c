@@ -19,22 +19,26 @@ static enum config_result
 take_network(struct config *config, const char *value, char *error)
 {
 	const char *slash = strchr(value, '/');
+	struct network *net = &config->networks.of[ADDRESS_IPV4];
 	int64_t bits;
 	if (*value == '\0')
 		return CONFIG_OK;
 	if (slash == NULL || !number_parse((const uint8_t *)slash + 1, strlen(slash + 1), &bits) ||
 	    bits < 1 || bits > 32 ||
 	    !address_parse((struct span){(const uint8_t *)value, (size_t)(slash - value)},
-			   &config->ip))
+			   &net->own) ||
+	    !address_is_ipv4(net->own))
 		return config_bad(error, "expected an address with its prefix, e.g. 10.77.0.2/24");
-	config->netmask = UINT32_MAX << (32 - bits);
+	net->prefix = (uint8_t)bits;
 	return CONFIG_OK;
 }
 
 static enum config_result
 take_gateway(struct config *config, const char *value, char *error)
 {
-	if (*value == '\0' || address_parse(span_of(value), &config->gateway))
+	struct address *gateway = &config->networks.of[ADDRESS_IPV4].gateway;
+	if (*value == '\0' || strcmp(value, "0.0.0.0") == 0 ||
+	    (address_parse(span_of(value), gateway) && address_is_ipv4(*gateway)))
 		return CONFIG_OK;
 	return config_bad(error, "expected an address, e.g. 10.77.0.1");
 }
@@ -243,13 +247,14 @@ void
 config_show_special(const struct config *config, const struct directive *row,
 		    char value[CONFIG_VALUE_MAX])
 {
+	const struct network *net = &config->networks.of[ADDRESS_IPV4];
 	char address[ADDRESS_TEXT_MAX];
 	value[0] = '\0';
-	if (row->kind == KIND_NETWORK && config->ip != 0) {
-		snprintf(value, CONFIG_VALUE_MAX, "%s/%d", address_text(config->ip, address),
-			 __builtin_popcount(config->netmask));
-	} else if (row->kind == KIND_ADDRESS && config->gateway != 0) {
-		address_text(config->gateway, value);
+	if (row->kind == KIND_NETWORK && !address_is_none(net->own)) {
+		snprintf(value, CONFIG_VALUE_MAX, "%s/%d", address_text(net->own, address),
+			 net->prefix);
+	} else if (row->kind == KIND_ADDRESS && !address_is_none(net->gateway)) {
+		address_text(net->gateway, value);
 	} else if (row->kind == KIND_PRIMARY && config->replicaof_port != 0) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s %u", config->replicaof_host,
 			 config->replicaof_port);

@@ -44,8 +44,8 @@
 
 const struct directive config_table[] = {
 	/* network */
-	DIRECTIVE("ip", FLAGS(FIXED), SPECIAL(KIND_NETWORK, ""), READ(ip)),
-	DIRECTIVE("gateway", FLAGS(FIXED), SPECIAL(KIND_ADDRESS, ""), READ(gateway)),
+	DIRECTIVE("ip", FLAGS(FIXED), SPECIAL(KIND_NETWORK, ""), READ(networks)),
+	DIRECTIVE("gateway", FLAGS(FIXED), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
 	DIRECTIVE("bind", FLAGS(WORDS), TEXT("*"), READ(bind)),
 	DIRECTIVE("bind-source-addr", TEXT(""),
 		  ONLY("", "the node always uses the address in ip: remove bind-source-addr")),

@@ -6,6 +6,7 @@
 
 #include "app/config/save_points.h"
 #include "app/store/evict.h"
+#include "proto/base/networks.h"
 #include "proto/base/span.h"
 
 /* These are buffer sizes, including the terminating zero. */
@@ -50,7 +51,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	char bind[CONFIG_TEXT_MAX];
 	uint16_t port;
 	uint16_t lcore_port; /* of the first data lcore, the others follow; 0: they have none */
-	uint32_t ip, netmask, gateway; /* host order; "ip 10.0.0.2/24", "gateway 10.0.0.1" */
+	struct networks networks; /* the directives ip and gateway */
 	uint32_t maxclients;
 	uint32_t timeout_s, tcp_keepalive_s;
 	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */

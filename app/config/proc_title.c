@@ -17,8 +17,8 @@ variable(const struct config *config, const char *program, const char *name, cha
 	if (strcmp(name, "title") == 0)
 		snprintf(value, VARIABLE_MAX, "%s", program);
 	else if (strcmp(name, "listen-addr") == 0)
-		snprintf(value, VARIABLE_MAX, "%s:%u", address_text(config->ip, address),
-			 config->port);
+		snprintf(value, VARIABLE_MAX, "%s:%u",
+			 address_text(networks_main(&config->networks), address), config->port);
 	else if (strcmp(name, "server-mode") == 0)
 		snprintf(value, VARIABLE_MAX, "%s", config->cluster_enabled ? "[cluster]" : "");
 	else if (strcmp(name, "config-file") == 0)

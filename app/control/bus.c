@@ -31,6 +31,7 @@ struct link {
 	uint16_t port;
 	bool resolves; /* it is in bus->resolving */
 	char ip[ADDRESS_TEXT_MAX];
+	enum address_family family;
 	uint64_t created_us;
 	uint8_t *partial; /* the incomplete frame */
 	uint32_t partial_len, partial_size;
@@ -58,7 +59,7 @@ struct bus {
 	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
 	struct link_list resolving;
 	uint64_t resolve_at_us, unresolved_log_at_us;
-	char own_ip[ADDRESS_TEXT_MAX];
+	char own_ip[ADDRESS_FAMILIES][ADDRESS_TEXT_MAX];
 	struct frames frames;
 	const struct bus_msg *encoded; /* the message whose encoding is in frame */
 	struct frame *frame;
@@ -101,7 +102,8 @@ bus_create(const struct bus_options *options)
 	bus->of = *options;
 	bus->places = places;
 	bus->next_accepted = 1;
-	address_text(options->address, bus->own_ip);
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		address_text(options->networks.of[family].own, bus->own_ip[family]);
 	STAILQ_INIT(&bus->free);
 	STAILQ_INIT(&bus->failed);
 	STAILQ_INIT(&bus->closed);
@@ -156,8 +158,15 @@ set_state(struct link *link, enum link_state state)
 	link->state = state;
 }
 
+static void
+set_peer(struct link *link, struct address address)
+{
+	address_text(address, link->ip);
+	link->family = address_family(address);
+}
+
 static struct link *
-link_new(struct bus *bus, bus_link id, uint32_t address)
+link_new(struct bus *bus, bus_link id, struct address address)
 {
 	struct link *link = STAILQ_FIRST(&bus->free);
 	if (link == NULL)
@@ -166,7 +175,7 @@ link_new(struct bus *bus, bus_link id, uint32_t address)
 		return NULL;
 	STAILQ_REMOVE_HEAD(&bus->free, next);
 	*link = (struct link){.id = id, .created_us = bus->now_us};
-	address_text(address, link->ip);
+	set_peer(link, address);
 	outbox_init(&link->messages);
 	counter_add(&bus->counters.links, 1);
 	return link;
@@ -225,10 +234,12 @@ link_free(struct bus *bus, struct link *link)
 static void
 report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
 {
-	struct cluster_event event = {
-		.kind = kind, .link = link->id, .ip = link->ip, .own_ip = bus->own_ip};
+	struct cluster_event event = {.kind = kind,
+				      .link = link->id,
+				      .ip = link->ip,
+				      .own_ip = bus->own_ip[link->family]};
 	if (kind == CLUSTER_LINK_UP)
-		event.ip = bus->own_ip;
+		event.ip = event.own_ip;
 	if (kind == CLUSTER_MESSAGE)
 		event.msg = &bus->msg;
 	bus->of.on_event(bus->of.owner, &event);
@@ -491,7 +502,8 @@ log_unresolved(struct bus *bus, const struct link *link)
 	if (bus->now_us < bus->unresolved_log_at_us)
 		return;
 	bus->unresolved_log_at_us = bus->now_us + UNRESOLVED_LOG_US;
-	log_warning("Unable to connect to Cluster Node [%s]:%u: the host has no IPv4 address",
+	log_warning("Unable to connect to Cluster Node [%s]:%u: the host has no address of this "
+		    "node's IP version",
 		    link->host, link->port);
 }
 
@@ -499,14 +511,14 @@ log_unresolved(struct bus *bus, const struct link *link)
 static void
 dial(struct bus *bus, struct link *link)
 {
-	uint32_t address = 0;
+	struct address address = ADDRESS_NONE;
 	enum resolve_result result = resolver_lookup(span_of(link->host), &address);
 	link->resolves = result == RESOLVE_PENDING;
 	if (link->resolves) {
 		STAILQ_INSERT_TAIL(&bus->resolving, link, next_resolving);
 		return;
 	}
-	address_text(address, link->ip);
+	set_peer(link, address);
 	if (result == RESOLVE_DONE)
 		link->conn = stack_connect(bus->of.stack, address, link->port, link, bus->now_us);
 	else
@@ -566,7 +578,7 @@ void
 bus_connect(struct bus *bus, bus_link id, const char *ip, uint16_t port, uint64_t now_us)
 {
 	bus->now_us = now_us;
-	struct link *link = link_new(bus, id, 0);
+	struct link *link = link_new(bus, id, ADDRESS_NONE);
 	ASSERT((id & 1) == 0);
 	if (link == NULL) {
 		counter_add(&bus->counters.ended[BUS_END_NO_ROUTE], 1);

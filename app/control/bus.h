@@ -24,6 +24,7 @@
 
 #include "app/net/stack.h"
 #include "cluster/cluster.h"
+#include "proto/base/networks.h"
 #include "proto/bus/codec.h"
 
 struct allocator;
@@ -72,7 +73,7 @@ struct bus_options {
 	unsigned number; /* number of the node in this process */
 	struct stack *stack;
 	struct allocator *allocator;
-	uint32_t address;   /* our own, host order */
+	struct networks networks;
 	uint32_t nodes_max; /* there is room for twice as many links in each direction */
 	void (*on_event)(void *owner, const struct cluster_event *event);
 	void (*on_malformed)(void *owner, uint16_t type); /* may be NULL */

@@ -531,7 +531,7 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		.number = of->number,
 		.stack = of->stack,
 		.allocator = &node->allocator,
-		.address = of->config->ip,
+		.networks = of->config->networks,
 		.nodes_max = nodes_max,
 		.on_event = on_link_event,
 		.on_malformed = on_malformed,

@@ -29,8 +29,8 @@ announce(const struct config *config, struct cluster_config *out)
 	if (config->cluster_announce_ip[0] != '\0')
 		snprintf(out->ip, sizeof(out->ip), "%.*s", BUS_IP_LEN - 1,
 			 config->cluster_announce_ip);
-	else
-		address_text(config->ip, out->ip);
+	else if (!networks_have_both(&config->networks)) /* with two, the bus shows which is used */
+		address_text(networks_main(&config->networks), out->ip);
 	snprintf(out->hostname, sizeof(out->hostname), "%s", config->cluster_announce_hostname);
 	snprintf(out->nodename, sizeof(out->nodename), "%s",
 		 config->cluster_announce_human_nodename);

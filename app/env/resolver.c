@@ -8,16 +8,14 @@
 #include <string.h>
 #include <time.h>
 
-#include "proto/base/address.h"
-
 #define THREADS 4 /* a name whose server does not answer occupies one for many seconds */
 
 enum query_state { QUERY_UNUSED, QUERY_WAITING, QUERY_RUNNING, QUERY_ANSWERED };
 
 struct query {
 	enum query_state state;
-	uint32_t address; /* 0: none was found */
-	uint64_t at_ms;   /* when it began to wait, or was answered */
+	struct address address; /* ADDRESS_NONE: none was found */
+	uint64_t at_ms;         /* when it began to wait, or was answered */
 	char name[RESOLVER_NAME_MAX];
 };
 
@@ -25,7 +23,8 @@ struct resolver {
 	pthread_mutex_t lock;
 	pthread_cond_t work;
 	bool running;
-	unsigned count; /* of queries that were ever used */
+	bool lacks[ADDRESS_FAMILIES]; /* the node has no address of this family */
+	unsigned count;               /* of queries that were ever used */
 	struct query queries[RESOLVER_NAMES_MAX];
 };
 
@@ -46,16 +45,37 @@ monotonic_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-static uint32_t
-ask_system(const char *name)
+static struct address
+address_of_socket(const struct sockaddr *socket)
 {
-	struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM}, *found;
-	struct sockaddr_in first;
-	if (getaddrinfo(name, NULL, &hints, &found) != 0)
-		return 0;
-	memcpy(&first, found->ai_addr, sizeof(first));
-	freeaddrinfo(found);
-	return ntohl(first.sin_addr.s_addr);
+	struct sockaddr_in in;
+	struct sockaddr_in6 in6;
+	struct address address;
+	if (socket->sa_family == AF_INET) {
+		memcpy(&in, socket, sizeof(in));
+		return address_from_ipv4(ntohl(in.sin_addr.s_addr));
+	}
+	memcpy(&in6, socket, sizeof(in6));
+	memcpy(address.bytes, &in6.sin6_addr, sizeof(address.bytes));
+	return address;
+}
+
+/* Asks for one family at a time. With AF_UNSPEC, getaddrinfo() would choose between them by the
+ * kernel's routes, which say nothing about the node's port. */
+static struct address
+ask_system(const struct resolver *r, const char *name)
+{
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
+		struct addrinfo hints = {.ai_family = family == ADDRESS_IPV4 ? AF_INET : AF_INET6,
+					 .ai_socktype = SOCK_STREAM};
+		struct addrinfo *found;
+		if (r->lacks[family] || getaddrinfo(name, NULL, &hints, &found) != 0)
+			continue;
+		struct address address = address_of_socket(found->ai_addr);
+		freeaddrinfo(found);
+		return address;
+	}
+	return ADDRESS_NONE;
 }
 
 static struct query *
@@ -81,7 +101,7 @@ answer_queries(void *unused)
 		}
 		q->state = QUERY_RUNNING; /* nobody changes its name now */
 		pthread_mutex_unlock(&r->lock);
-		uint32_t address = ask_system(q->name);
+		struct address address = ask_system(r, q->name);
 		pthread_mutex_lock(&r->lock);
 		q->state = QUERY_ANSWERED;
 		q->address = address;
@@ -91,8 +111,10 @@ answer_queries(void *unused)
 }
 
 int
-resolver_start(void)
+resolver_start(const struct networks *networks)
 {
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		resolver()->lacks[family] = !networks_have(networks, family);
 	resolver()->running = true;
 	for (unsigned i = 0; i < THREADS; i++) {
 		pthread_t thread;
@@ -122,11 +144,11 @@ find_query(struct resolver *r, struct span host, uint64_t now_ms)
 }
 
 enum resolve_result
-resolver_lookup(struct span host, uint32_t *address)
+resolver_lookup(struct span host, struct address *address)
 {
 	struct resolver *r = resolver();
 	if (address_parse(host, address))
-		return RESOLVE_DONE;
+		return r->lacks[address_family(*address)] ? RESOLVE_FAILED : RESOLVE_DONE;
 	if (!r->running || host.len == 0 || host.len >= RESOLVER_NAME_MAX ||
 	    memchr(host.at, '\0', host.len) != NULL)
 		return RESOLVE_FAILED;
@@ -141,7 +163,7 @@ resolver_lookup(struct span host, uint32_t *address)
 		pthread_cond_signal(&r->work);
 	} else if (q != NULL && q->state == QUERY_ANSWERED) {
 		*address = q->address;
-		result = q->address != 0 ? RESOLVE_DONE : RESOLVE_FAILED;
+		result = address_is_none(q->address) ? RESOLVE_FAILED : RESOLVE_DONE;
 	}
 	pthread_mutex_unlock(&r->lock);
 	return result;

@@ -1,4 +1,4 @@
-/* app/env/resolver.h - host names to IPv4 addresses, without blocking the caller.
+/* app/env/resolver.h - host names to addresses, without blocking the caller.
  *
  * Helper threads call getaddrinfo(), so names are resolved as for any program of the machine: by
  * /etc/hosts, and by DNS over the kernel's network, not over the node's port. A caller asks again
@@ -8,6 +8,7 @@
 #pragma once
 #include <stdint.h>
 
+#include "proto/base/networks.h"
 #include "proto/base/span.h"
 
 #define RESOLVER_NAME_MAX  256  /* with its zero; DNS allows 253 characters */
@@ -18,11 +19,12 @@
 enum resolve_result {
 	RESOLVE_DONE,
 	RESOLVE_PENDING,
-	RESOLVE_FAILED, /* the name has no IPv4 address, or the resolver does not run */
+	RESOLVE_FAILED, /* no address of the node's families, or the resolver does not run */
 };
 
-/* Starts the threads, which run until the process ends. Main thread. 0 or negative errno. */
-int resolver_start(void);
-/* host: a name or a dotted address; the latter is always RESOLVE_DONE. For any thread. It never
+/* Starts the threads, which run until the process ends. Only addresses of the families in networks
+ * are found; of both, IPv4 is preferred. Main thread. 0 or negative errno. */
+int resolver_start(const struct networks *networks);
+/* host: a name or an address; the latter is never RESOLVE_PENDING. For any thread. It never
  * waits, but wakes a helper by a system call: call it when connecting, not for each request. */
-enum resolve_result resolver_lookup(struct span host, uint32_t *address);
+enum resolve_result resolver_lookup(struct span host, struct address *address);

@@ -81,14 +81,14 @@ hook_fence(void *owner, uint64_t number)
 static void
 hook_role(void *owner, const struct cluster_role *role)
 {
-	uint32_t address;
+	struct address address;
 	struct span host = span_of(role->ip);
 	struct cluster_words *name;
 	uint64_t shard = role->same_shard ? 0 : MAIL_ROLE_OTHER_SHARD;
 	if (!role->replica)
 		post(owner, 1, MAIL_ROLE, 0, 0);
-	else if (address_parse(host, &address))
-		post(owner, 1, MAIL_ROLE, address, role->port | shard);
+	else if (address_parse(host, &address) && address_is_ipv4(address))
+		post(owner, 1, MAIL_ROLE, address_to_ipv4(address), role->port | shard);
 	else if (host.len > 0 && (name = cluster_words_copy(&host, 1)) != NULL)
 		post(owner, 1, MAIL_ROLE, (uintptr_t)name, role->port | shard | MAIL_ROLE_NAMED);
 	else

@@ -44,18 +44,16 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 	/* As many as the bus has places for links (bus.h). */
 	uint32_t bus_conns = RTE_MAX(NODE_BUS_CONN_MIN, 4 * config->cluster_nodes_max);
 	*out = (struct stack_config){
-		.host = {.address = config->ip,        .netmask = config->netmask},
-		.gateway = config->gateway,
 		.mtu = port->plan.mtu,
 		.pool = port->data_pool,
 		.control = port->control_pool,
  /* The device would compute a correct checksum for a frame that was corrupted on purpose. */
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum && !impaired,
 		.rx_checksums_ignored = port->plan.rx_checksums_ignored,
-		.segmentation = { .mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
-                         .zero_copy = zero_copy,
-                         .prepare = port_prepare_long,
-                         .device = node->port},
+		.segmentation = {.mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
+				 .zero_copy = zero_copy,
+				 .prepare = port_prepare_long,
+				 .device = node->port},
 		.allocator = lcore == 0 ? NULL : node->data[lcore - 1]->allocator,
 		.conn_max = lcore == 0 ? bus_conns : config->maxclients + NODE_CONN_SPARE,
 		.time_wait_max = NODE_TIME_WAIT_MAX / (lcore == 0 ? 16 : node->data_count),
@@ -66,7 +64,7 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 		.quiet = lcore != node->wire.first,
 		.user_size = lcore == 0 ? 0 : CLIENT_HOT_SIZE,
 	};
-	memcpy(out->host.mac.bytes, port->mac, sizeof(out->host.mac.bytes));
+	stack_config_addresses(out, port->mac, &config->networks);
 	tcp_config_defaults(&out->tcp, out->mtu);
 	out->tcp.keepalive_us = (uint64_t)config->tcp_keepalive_s * 1000000;
 	out->tcp.keepalive_interval_us = out->tcp.keepalive_us / 3;
@@ -351,7 +349,6 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 		.repl = &d->repl,
 		.notes = &d->notes,
 		.self = d->index,
-		.local_address = node->config->ip,
 		.shares_cores = node->shares_cores,
 	};
 	serve_init(&d->serve, &serve);

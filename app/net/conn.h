@@ -52,9 +52,9 @@ struct conn {
 	TAILQ_ENTRY(conn) ready_link;  /* also links half-open ones and orphans */
 	STAILQ_ENTRY(conn) dirty_link; /* also links the free list */
 	struct wheel_node timer;
-	uint64_t timer_at_us; /* when the node is due; TCP_NEVER: not armed */
-	struct packet_flow flow;
-	uint32_t arp_generation;
+	uint64_t timer_at_us;          /* when the node is due; TCP_NEVER: not armed */
+	struct ether_address next_hop; /* all zero: not known yet */
+	uint32_t neighbour_generation;
 	uint64_t mac_until_us; /* the resolved MAC is used without asking the cache until then */
 	struct tcp tcp;
 };

@@ -47,14 +47,8 @@ stack_announce(struct stack *stack)
 void
 stack_link_came_up(struct stack *stack, const uint8_t mac[6])
 {
-	struct ether_address *own = &stack->config.host.mac;
-	if (memcmp(own->bytes, mac, sizeof(own->bytes)) != 0) {
-		memcpy(own->bytes, mac, sizeof(own->bytes));
-		memcpy(stack->arp.config.mac, mac, sizeof(own->bytes));
-		for (uint32_t i = 0; i < stack->config.conn_max; i++)
-			if (stack->conns[i].flags & CONN_IN_USE)
-				stack->conns[i].flow.source_mac = *own;
-	}
+	memcpy(stack->config.host.mac.bytes, mac, RTE_ETHER_ADDR_LEN);
+	memcpy(stack->arp.config.mac, mac, RTE_ETHER_ADDR_LEN);
 	stack->config.segmentation.mbufs_max = stack->long_mbufs_max;
 	stack_announce(stack); /* the switch may have forgotten us */
 }
@@ -159,15 +153,15 @@ neighbour_resolve_conn(struct conn *conn, struct rte_mbuf *m)
 {
 	static const uint8_t unknown[6];
 	struct stack *stack = conn->stack;
-	uint8_t *mac = conn->flow.destination_mac.bytes;
-	if (likely(conn->arp_generation == stack->arp.generation &&
+	uint8_t *mac = conn->next_hop.bytes;
+	if (likely(conn->neighbour_generation == stack->arp.generation &&
 		   stack->now_us < conn->mac_until_us))
 		return true;
 	bool known = memcmp(mac, unknown, 6) != 0;
-	if (!resolve(stack, m, conn->head.remote_address, known ? mac : NULL))
+	if (!resolve(stack, m, address_to_ipv4(conn->head.remote_address), known ? mac : NULL))
 		return false;
 	memcpy(mac, rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, 6);
-	conn->arp_generation = stack->arp.generation;
+	conn->neighbour_generation = stack->arp.generation;
 	conn->mac_until_us = stack->now_us + STACK_MAC_TRUST_US;
 	return true;
 }
@@ -176,7 +170,8 @@ void
 neighbour_doubt(struct conn *conn)
 {
 	struct stack *stack = conn->stack;
-	arp_doubt(&stack->arp, next_hop(stack, conn->head.remote_address), stack->now_us);
+	arp_doubt(&stack->arp, next_hop(stack, address_to_ipv4(conn->head.remote_address)),
+		  stack->now_us);
 	conn->mac_until_us = 0;
 }
 

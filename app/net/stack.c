@@ -71,6 +71,17 @@ stack_set_keepalive(struct stack *stack, uint32_t seconds)
 	tcp->keepalive_probes = 3;
 }
 
+void
+stack_config_addresses(struct stack_config *config, const uint8_t mac[6],
+		       const struct networks *networks)
+{
+	const struct network *ipv4 = &networks->of[ADDRESS_IPV4];
+	memcpy(config->host.mac.bytes, mac, sizeof(config->host.mac.bytes));
+	config->host.address = address_to_ipv4(ipv4->own);
+	config->host.netmask = (uint32_t)(UINT64_MAX << (32 - ipv4->prefix));
+	config->gateway = address_to_ipv4(ipv4->gateway);
+}
+
 struct stack *
 stack_create(const char *name, const struct stack_config *config)
 {
@@ -248,7 +259,7 @@ count_conns(struct stack *stack, int change)
 void
 stack_flow_key(const struct conn *conn, struct flow_key *key)
 {
-	*key = (struct flow_key){.remote = conn->head.remote_address,
+	*key = (struct flow_key){.remote = address_to_ipv4(conn->head.remote_address),
 				 .local = conn->stack->config.host.address,
 				 .remote_port = conn->head.remote_port,
 				 .local_port = conn->head.local_port};
@@ -268,17 +279,11 @@ stack_conn_new(struct stack *stack, const struct flow_key *key, void *user)
 	conn->stack = stack;
 	conn->flags = CONN_IN_USE;
 	conn->timer_at_us = TCP_NEVER;
-	conn->arp_generation = stack->arp.generation - 1;
+	conn->neighbour_generation = stack->arp.generation - 1;
 	conn->head = (struct conn_head){.user = user,
-					.remote_address = key->remote,
+					.remote_address = address_from_ipv4(key->remote),
 					.remote_port = key->remote_port,
 					.local_port = key->local_port};
-	conn->flow = (struct packet_flow){.source_mac = stack->config.host.mac,
-					  .source = key->local,
-					  .destination = key->remote,
-					  .source_port = key->local_port,
-					  .destination_port = key->remote_port,
-					  .ttl = 64};
 	count_conns(stack, 1);
 	stack_keep_room(stack);
 	return conn;
@@ -369,8 +374,9 @@ port_choose(struct stack *stack, struct flow_key *key)
 }
 
 struct conn *
-stack_connect(struct stack *stack, uint32_t address, uint16_t port, void *user, uint64_t now_us)
+stack_connect(struct stack *stack, struct address peer, uint16_t port, void *user, uint64_t now_us)
 {
+	uint32_t address = address_is_ipv4(peer) ? address_to_ipv4(peer) : 0;
 	struct flow_key key = {
 		.remote = address, .local = stack->config.host.address, .remote_port = port};
 	if (address == 0 || address >= 0xe0000000u || port_choose(stack, &key) == 0)

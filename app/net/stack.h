@@ -24,6 +24,7 @@
 #include "app/net/owner.h"
 #include "app/net/payload.h"
 #include "app/net/segmentation.h"
+#include "proto/base/networks.h"
 #include "proto/base/span.h"
 #include "proto/inet/packet.h"
 #include "proto/inet/tcp.h"
@@ -66,6 +67,9 @@ struct stack_config {
 	bool quiet; /* another lcore answers ARP requests for our address */
 };
 
+/* Sets host and gateway. */
+void stack_config_addresses(struct stack_config *config, const uint8_t mac[6],
+			    const struct networks *networks);
 /* Copies config, whose pools and allocator must outlive the stack. name makes the flow table's name
  * unique in the process. Returns NULL and sets rte_errno without memory. */
 struct stack *stack_create(const char *name, const struct stack_config *config);
@@ -77,7 +81,7 @@ void stack_destroy(struct stack *stack);
 bool stack_listen(struct stack *stack, uint16_t port, void *user);
 void stack_unlisten(struct stack *stack, uint16_t port);
 /* Active open. NULL: no connection or no port left. Success or failure shows as an event. */
-struct conn *stack_connect(struct stack *stack, uint32_t address, uint16_t port, void *user,
+struct conn *stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
 			   uint64_t now_us);
 
 /* Ends every connection with a RST, at the deadline of a shutdown. */
@@ -135,7 +139,7 @@ enum conn_event {
 /* The head of struct conn (conn.h); the user reads it and writes user, nothing else. */
 struct conn_head {
 	void *user;
-	uint32_t remote_address; /* host order */
+	struct address remote_address;
 	uint16_t remote_port, local_port;
 	uint8_t events; /* enum conn_event; cleared when stack_next_ready() hands it out again */
 	uint8_t end;    /* enum tcp_event that ended it */

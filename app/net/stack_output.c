@@ -83,6 +83,19 @@ stack_reply_segment(struct stack *stack, const struct packet *packet,
 	stack_control_push(stack, m);
 }
 
+static inline struct packet_flow
+flow_of(const struct conn *conn)
+{
+	const struct packet_host *host = &conn->stack->config.host;
+	return (struct packet_flow){.source_mac = host->mac,
+				    .destination_mac = conn->next_hop,
+				    .source = host->address,
+				    .destination = address_to_ipv4(conn->head.remote_address),
+				    .source_port = conn->head.local_port,
+				    .destination_port = conn->head.remote_port,
+				    .ttl = 64};
+}
+
 enum built {
 	BUILT_NOTHING = 0, /* it waits for an ARP reply, or was dropped */
 	BUILT_FRAME = 1,
@@ -106,7 +119,8 @@ finish(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m, struc
 	counter_add(&stack->counters.retransmits, emit->retransmit);
 	counter_add(&stack->counters.resets_sent, (emit->head.flags & TCP_RST) != 0);
 	stack->payload.writes += emit->head.payload_len > 0;
-	write_headers(stack, m, &conn->flow, &emit->head);
+	const struct packet_flow flow = flow_of(conn);
+	write_headers(stack, m, &flow, &emit->head);
 	if (!neighbour_resolve_conn(conn, m))
 		return BUILT_NOTHING;
 	*out = m;
@@ -132,7 +146,7 @@ finish_long(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m,
 {
 	struct stack *stack = conn->stack;
 	struct stack_segmentation *device = &stack->config.segmentation;
-	const struct packet_flow *flow = &conn->flow;
+	const struct packet_flow flow = flow_of(conn);
 	const uint16_t l3_end = RTE_ETHER_HDR_LEN + sizeof(struct rte_ipv4_hdr);
 	uint16_t size = packet_tcp_headers_size(&emit->head.options), mss = conn->tcp.snd_mss;
 	m->data_off = (uint16_t)(CHUNK_PAYLOAD_OFFSET - size);
@@ -140,8 +154,8 @@ finish_long(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m,
 	m->pkt_len = (uint32_t)size + emit->head.payload_len;
 	m->tso_segsz = mss;
 	uint8_t *at = rte_pktmbuf_mtod(m, uint8_t *);
-	packet_tcp_headers(at, flow, &emit->head, true);
-	packet_tcp_sum_without_length(at + l3_end, flow->source, flow->destination);
+	packet_tcp_headers(at, &flow, &emit->head, true);
+	packet_tcp_sum_without_length(at + l3_end, flow.source, flow.destination);
 	offload_flags(m, (uint8_t)(size - l3_end), true);
 	stack->payload.writes++;
 	if (unlikely(!device->prepare(device->device, m))) {

@@ -279,14 +279,14 @@ static void
 take_primary(struct repl *repl, const struct mail *mail)
 {
 	repl->primary_host[0] = '\0';
-	repl->primary_address = 0;
+	repl->primary_address = ADDRESS_NONE;
 	if (mail->b & MAIL_ROLE_NAMED) {
 		struct cluster_words *name = (struct cluster_words *)(uintptr_t)mail->a;
 		snprintf(repl->primary_host, sizeof(repl->primary_host), "%.*s",
 			 (int)name->argv[0].len, (const char *)name->argv[0].at);
 		rte_free(name);
 	} else if (mail->a != 0) {
-		repl->primary_address = (uint32_t)mail->a;
+		repl->primary_address = address_from_ipv4((uint32_t)mail->a);
 		address_text(repl->primary_address, repl->primary_host);
 	}
 }

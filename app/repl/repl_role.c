@@ -87,7 +87,7 @@ repl_follow(struct repl *repl)
 	const struct config *config = server_config(first->server);
 	uint16_t port = config->replicaof_port;
 	memcpy(repl->primary_host, config->replicaof_host, sizeof(repl->primary_host));
-	repl->primary_address = 0;
+	repl->primary_address = ADDRESS_NONE;
 	repl->primary_port = port;
 	first->new_history |= repl->role == REPL_REPLICA && port == 0;
 	first->role_changed = true;

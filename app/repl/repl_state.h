@@ -23,6 +23,7 @@
 #include "app/repl/stream.h"
 #include "app/repl/stream_cluster.h"
 #include "app/server/server.h"
+#include "proto/base/address.h"
 
 #define REPL_ID_LEN       40
 #define REPL_REPLICAS_MAX STREAM_READERS_MAX /* of the node */
@@ -49,7 +50,7 @@ struct repl {
 	int64_t stream_db;
 	_Atomic bool select_due;            /* SELECT 0 is to come before the next write */
 	char primary_host[CONFIG_TEXT_MAX]; /* a name or an address; empty: not known yet */
-	uint32_t primary_address;           /* what it was resolved to last; 0: it has not been */
+	struct address primary_address;     /* what it was resolved to last, or ADDRESS_NONE */
 	uint16_t primary_port;
 	struct sync *link;                    /* memory for the link to our primary: sync_size() */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */

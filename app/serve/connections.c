@@ -73,8 +73,7 @@ serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 	bool place = !serve->draining &&
 		     places_take(serve->of.clients, server_config(server)->maxclients);
 	if (place)
-		client = client_open(server, serve->of.allocator, conn, serve->of.local_address,
-				     now_us / 1000);
+		client = client_open(server, serve->of.allocator, conn, now_us / 1000);
 	if (client != NULL) {
 		conn_head(conn)->user = client;
 		if (conn_head(conn)->local_port != server_config(server)->port)

@@ -17,7 +17,7 @@
 struct migrate_link {
 	TAILQ_ENTRY(migrate_link) next;
 	struct conn *conn;
-	uint32_t address;
+	struct address address;
 	uint16_t port;
 	bool connected;
 	bool closing; /* the target has sent a FIN */
@@ -32,7 +32,7 @@ struct migrate_job {
 	struct waiter *waiter;
 	struct transfer *transfer;
 	struct migrate_link *link; /* NULL: none yet */
-	uint32_t address;
+	struct address address;
 	uint16_t port;
 	bool silent;        /* CLIENT REPLY OFF */
 	bool retried;       /* G4 */
@@ -70,7 +70,8 @@ find_idle(const struct migration *m, const struct migrate_job *job)
 {
 	struct migrate_link *link;
 	TAILQ_FOREACH (link, &m->links, next)
-		if (link->job == NULL && link->address == job->address && link->port == job->port)
+		if (link->job == NULL && address_equal(link->address, job->address) &&
+		    link->port == job->port)
 			return link;
 	return NULL;
 }
@@ -346,13 +347,14 @@ step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		finish(serve, job, TRANSFER_ROLE_CHANGED, now_us);
 		return false;
 	}
-	if (job->address == 0 && job->port != 0 &&
+	if (address_is_none(job->address) && job->port != 0 &&
 	    resolver_lookup(transfer_order(job->transfer)->host, &job->address) ==
 		    RESOLVE_PENDING &&
 	    !is_overdue(job, now_us))
 		return false;
 	/* A node cannot reach its own address. */
-	if (job->address == 0 || job->address == serve->of.local_address || job->port == 0) {
+	struct address own = networks_own(&server_config(serve->of.server)->networks, job->address);
+	if (address_is_none(job->address) || address_equal(job->address, own) || job->port == 0) {
 		finish(serve, job, job->port == 0 ? TRANSFER_NOT_WRITTEN : TRANSFER_NOT_CONNECTED,
 		       now_us);
 		return false;

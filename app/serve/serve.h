@@ -64,8 +64,7 @@ struct serve_options {
 	_Atomic uint32_t *clients; /* the number of clients of the whole node */
 	struct repl_lcore *repl;
 	struct notes *notes;
-	unsigned self; /* lcore, from 1; serves the group's member self - 1 */
-	uint32_t local_address;
+	unsigned self;     /* lcore, from 1; serves the group's member self - 1 */
 	bool shares_cores; /* there are more data lcores than cores for them */
 };
 

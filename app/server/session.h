@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "proto/base/address.h"
 #include "proto/base/span.h"
 
 struct server;
@@ -16,9 +17,8 @@ struct transaction;
 struct watch;
 struct listener;
 
-#define SESSION_NAME_MAX 64
-/* Fits "255.255.255.255:65535". It is kept small because every idle client has two. */
-#define SESSION_ADDRESS_MAX 24
+#define SESSION_NAME_MAX    64
+#define SESSION_ADDRESS_MAX ADDRESS_ENDPOINT_MAX
 
 enum session_flag {
 	SESSION_AUTHENTICATED = 1,

@@ -135,7 +135,7 @@ open_node(struct bench *b, unsigned lcores)
 				       .server = b->group.members[0],
 				       .allocator = &b->allocators[0],
 				       .sync = sync};
-	sync_burst_init(&sync->burst, 0, 0);
+	sync_burst_init(&sync->burst, ADDRESS_NONE, 0);
 	return true;
 }
 

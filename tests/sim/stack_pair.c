@@ -272,8 +272,8 @@ open_streams(struct sim *sim)
 {
 	struct host *client = &sim->hosts[0];
 	while (client->end_count < STREAMS_MAX) {
-		struct conn *conn =
-			stack_connect(client->stack, SERVER_ADDRESS, PORT, NULL, sim->now_us);
+		struct conn *conn = stack_connect(client->stack, address_from_ipv4(SERVER_ADDRESS),
+						  PORT, NULL, sim->now_us);
 		if (conn == NULL)
 			return;
 		ids_by_port[conn_head(conn)->local_port] = ++sim->opened;

@@ -50,4 +50,4 @@ def a_name_without_an_address_is_reported(x):
     x.ask("REPLICAOF", "nobody.invalid", 6379)
     wait_until(lambda: "nobody.invalid" in x.info("master_link_error"), "INFO names it")
     check(int(x.info("master_link_end_no_address")) > 0, "it is counted")
-    wait_until(lambda: "no IPv4 address: nobody.invalid" in x.log(), "the log names it")
+    wait_until(lambda: "IP version: nobody.invalid" in x.log(), "the log names it")

@@ -181,9 +181,10 @@ entry_publish(struct replica *r)
 	atomic_store(&e->why, CUT_COUNT);
 	atomic_store(&e->version, client->session.replica_version);
 	atomic_store(&e->port, client->session.replica_port);
-	atomic_store(&e->address, conn_head(client->conn)->remote_address);
 	if (client->session.replica_host != NULL)
 		snprintf(host, sizeof(host), "%s", client->session.replica_host);
+	else
+		address_text(conn_head(client->conn)->remote_address, host);
 	shared_words_write(&e->host_version, e->host, host, sizeof(host) / sizeof(uint64_t));
 	set_state(r, REPLICA_ASKED);
 }

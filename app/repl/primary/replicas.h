@@ -9,7 +9,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "proto/base/address.h"
 #include "proto/base/shared_words.h"
 #include "proto/base/span.h"
 
@@ -48,12 +47,11 @@ struct replica_entry {
 	_Atomic bool taken; /* some lcore has this place, though the state may be free already */
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;
-	_Atomic uint8_t version;  /* REPLCONF version: its major number; 0: not sent */
-	_Atomic uint16_t port;    /* REPLCONF listening-port */
-	_Atomic uint32_t address; /* of its connection */
-	_Atomic uint32_t number;  /* how many replicas have had this entry */
+	_Atomic uint8_t version; /* REPLCONF version: its major number; 0: not sent */
+	_Atomic uint16_t port;   /* REPLCONF listening-port */
+	_Atomic uint32_t number; /* how many replicas have had this entry */
 	_Atomic uint64_t acked, acked_at_us;
-	/* REPLCONF ip-address, as text; empty if it has sent none. See shared_words.h. */
+	/* REPLCONF ip-address, or else the address of its connection. See shared_words.h. */
 	_Atomic uint32_t host_version;
 	_Atomic uint64_t host[REPLICA_HOST_MAX / sizeof(uint64_t)];
 };
@@ -63,11 +61,10 @@ static inline const char *
 replica_entry_host(const struct replica_entry *e, char text[REPLICA_HOST_MAX])
 {
 	uint32_t version;
-	if (shared_words_read(&e->host_version, e->host, text, REPLICA_HOST_MAX / sizeof(uint64_t),
-			      &version) &&
-	    text[0] != '\0')
-		return text;
-	return address_text(atomic_load(&e->address), text);
+	if (!shared_words_read(&e->host_version, e->host, text, REPLICA_HOST_MAX / sizeof(uint64_t),
+			       &version))
+		memcpy(text, "?", 2); /* another replica is just taking the entry */
+	return text;
 }
 
 /* Returns the replica's state in INFO's words. */

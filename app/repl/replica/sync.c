@@ -450,12 +450,12 @@ sync_introduce(struct repl_lcore *l)
 {
 	struct server *server = l->server;
 	struct session *session = &l->sync->burst.session;
-	char ip[ADDRESS_TEXT_MAX];
+	const struct conn_head *head = conn_head(l->sync->conn);
 	session->id = server_new_session_id(server);
 	l->sync->streams_since_us = l->now_us;
 	session->created_ms = session->active_ms = l->now_us / 1000;
-	snprintf(session->local_address, sizeof(session->local_address), "%s:%u",
-		 address_text(server_config(server)->ip, ip), conn_head(l->sync->conn)->local_port);
+	address_endpoint_text(networks_own(&server_config(server)->networks, head->remote_address),
+			      head->local_port, session->local_address);
 	l->node->group->primary = session;
 }
 

@@ -150,14 +150,12 @@ sync_buffer_size(size_t size, size_t pending, size_t need)
 }
 
 void
-sync_burst_init(struct burst *burst, uint32_t address, uint16_t port)
+sync_burst_init(struct burst *burst, struct address address, uint16_t port)
 {
-	char ip[ADDRESS_TEXT_MAX];
 	struct session *session = &burst->session;
 	session->flags = SESSION_PRIMARY | SESSION_AUTHENTICATED;
 	session->protocol = 2;
-	snprintf(session->address, sizeof(session->address), "%s:%u", address_text(address, ip),
-		 port);
+	address_endpoint_text(address, port, session->address);
 }
 
 void

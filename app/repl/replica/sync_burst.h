@@ -65,7 +65,7 @@ burst_waits(const struct burst *burst)
  * are not applied. 0: these exceed SYNC_PENDING_MAX. */
 size_t sync_buffer_size(size_t size, size_t pending, size_t need);
 /* address and port are those of our primary. */
-void sync_burst_init(struct burst *burst, uint32_t address, uint16_t port);
+void sync_burst_init(struct burst *burst, struct address address, uint16_t port);
 /* Parses what has been received and adds it to the calls that wait. Returns why the link must end
  * when these have run, or SYNC_END_NONE. */
 enum sync_end sync_burst_parse(struct repl_lcore *l);

@@ -154,8 +154,8 @@ caller_call(struct caller *c, unsigned host)
 	uint64_t until_us = scheduler_now_us() + CALLER_PATIENCE_US;
 	caller_hang_up(c);
 	*c = (struct caller){.task = scheduler_self(), .host = host};
-	c->conn =
-		stack_connect(machine.stack, HOST_ADDRESS(host), HOST_PORT, c, scheduler_now_us());
+	c->conn = stack_connect(machine.stack, address_from_ipv4(HOST_ADDRESS(host)), HOST_PORT, c,
+				scheduler_now_us());
 	ASSERT(c->conn != NULL);
 	idle_wake(&machine.idle);
 	while (!c->connected && !c->ended && scheduler_now_us() < until_us)

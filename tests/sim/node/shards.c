@@ -66,7 +66,7 @@ shards_write_files(struct world *w)
 static unsigned
 follows(const struct host *host)
 {
-	return host->node.repl->primary_address - HOST_ADDRESS(0);
+	return address_to_ipv4(host->node.repl->primary_address) - HOST_ADDRESS(0);
 }
 
 static unsigned

@@ -115,7 +115,7 @@ open_client(void)
 {
 	fixture = server_fixture_open(1);
 	limited_init(&memory);
-	client = client_open(fixture->group.members[0], &memory.table, (struct conn *)&conn, 0, 0);
+	client = client_open(fixture->group.members[0], &memory.table, (struct conn *)&conn, 0);
 	ck_assert_ptr_nonnull(client);
 }
 

@@ -150,7 +150,7 @@ connected(void)
 	ck_assert(stack_listen(t.ours, PORT, NULL) && stack_listen(t.peers, PORT, NULL));
 	struct bus_options options = {.stack = t.ours,
 				      .allocator = &allocator,
-				      .address = OURS,
+				      .networks.of[ADDRESS_IPV4].own = address_from_ipv4(OURS),
 				      .nodes_max = NODES,
 				      .on_event = on_event,
 				      .is_known = is_known};
@@ -360,7 +360,8 @@ static void
 called(unsigned times)
 {
 	for (unsigned i = 0; i < times; i++)
-		ck_assert_ptr_nonnull(stack_connect(t.peers, OURS, PORT, NULL, t.now_us));
+		ck_assert_ptr_nonnull(
+			stack_connect(t.peers, address_from_ipv4(OURS), PORT, NULL, t.now_us));
 	turn(10, true);
 }
 

@@ -86,9 +86,12 @@ take(void)
 static void
 publish(unsigned host, enum replica_state state)
 {
+	char text[REPLICA_HOST_MAX] = "";
+	snprintf(text, sizeof(text), "10.0.0.%u", host);
 	repl.replicas[0].why = CUT_COUNT;
 	repl.replicas[0].port = 6379;
-	repl.replicas[0].address = 0x0a000000 + host;
+	shared_words_write(&repl.replicas[0].host_version, repl.replicas[0].host, text,
+			   sizeof(text) / sizeof(uint64_t));
 	repl.replicas[0].state = (uint8_t)state;
 }
 

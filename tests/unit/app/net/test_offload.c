@@ -70,7 +70,7 @@ pair_open(struct pair *p)
                   .told = RTE_MBUF_F_RX_L4_CKSUM_NONE
         };
 	ck_assert(stack_listen(p->ends[1], PORT, NULL));
-	p->client = stack_connect(p->ends[0], ADDRESS(1), PORT, NULL, NOW);
+	p->client = stack_connect(p->ends[0], address_from_ipv4(ADDRESS(1)), PORT, NULL, NOW);
 	ck_assert_ptr_nonnull(p->client);
 	for (unsigned i = 0; i < TURNS; i++)
 		carry(p, i % 2);

@@ -14,7 +14,7 @@ START_TEST(frames_that_wait_for_one_neighbour_never_go_to_another)
 	struct arp_packet answer = {
 		.operation = ARP_REPLY, .sender = address_of(1), .target = OURS};
 	struct tcp_segment sent;
-	memcpy(answer.sender_mac, conn->flow.destination_mac.bytes, 6);
+	memcpy(answer.sender_mac, conn->next_hop.bytes, 6);
 	arp_cache_init(&stack->arp, config.host.mac.bytes, config.host.address);
 	for (uint32_t i = 1; i < ARP_CACHE_MAX; i++)
 		ck_assert(arp_add_static(&stack->arp, PEERS + 256 + i, answer.sender_mac));
@@ -155,7 +155,8 @@ START_TEST(and_when_no_connection_opens)
 	struct stack_config config = ordinary_config();
 	struct stack *stack = stack_with(&config);
 	connect_from(stack, 1, NOW);
-	ck_assert_ptr_nonnull(stack_connect(stack, address_of(1), PORT, NULL, NOW));
+	ck_assert_ptr_nonnull(
+		stack_connect(stack, address_from_ipv4(address_of(1)), PORT, NULL, NOW));
 	ck_assert_uint_gt(segments_until_asked(stack, 20, &asked), config.tcp.trouble_retries);
 	ck_assert(asked);
 	stack_destroy(stack);

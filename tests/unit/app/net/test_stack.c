@@ -122,13 +122,13 @@ START_TEST(a_connection_tries_so_many_ports_and_no_more)
 	struct stack *stack = stack_with(&config);
 	const struct prng first = stack->prng;
 	unsigned tries = 0;
-	while (stack_connect(stack, PEERS, PORT, NULL, NOW) != NULL) {
+	while (stack_connect(stack, address_from_ipv4(PEERS), PORT, NULL, NOW) != NULL) {
 		tries = draws_between(first, &stack->prng);
 		stack->prng = first;
 	}
 	ck_assert_uint_eq(tries, STACK_PORT_TRIES_MAX);
 	ck_assert_uint_eq(draws_between(first, &stack->prng), STACK_PORT_TRIES_MAX);
-	ck_assert_ptr_nonnull(stack_connect(stack, PEERS, PORT, NULL, NOW));
+	ck_assert_ptr_nonnull(stack_connect(stack, address_from_ipv4(PEERS), PORT, NULL, NOW));
 	stack_destroy(stack);
 }
 END_TEST

@@ -203,7 +203,7 @@ begin(unsigned members)
 				    .allocator = &allocators[0]};
 	lcore.sync = calloc(1, sizeof(*lcore.sync));
 	ck_assert_ptr_nonnull(lcore.sync);
-	sync_burst_init(&lcore.sync->burst, 0, 0);
+	sync_burst_init(&lcore.sync->burst, ADDRESS_NONE, 0);
 	lcore.sync->buffer = story.text;
 	barriers = 0;
 }

@@ -107,7 +107,7 @@ peer_connect(struct stack *stack)
 {
 	const struct conn *last = SLIST_FIRST(&stack->all);
 	struct conn *conn = must_have(calloc(1, sizeof(*conn)));
-	conn->head.remote_address = PEER_ADDRESS;
+	conn->head.remote_address = address_from_ipv4(PEER_ADDRESS);
 	conn->head.remote_port = (uint16_t)(last != NULL ? last->head.remote_port + 1 : 40000);
 	conn->head.local_port = FAKE_PORT;
 	conn->stack = stack;
@@ -175,7 +175,8 @@ stack_next_ready(struct stack *stack)
 
 /* No MIGRATE target can be reached. */
 struct conn *
-stack_connect(struct stack *stack, uint32_t address, uint16_t port, void *user, uint64_t now_us)
+stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
+	      uint64_t now_us)
 {
 	(void)stack, (void)address, (void)port, (void)user, (void)now_us;
 	return NULL;

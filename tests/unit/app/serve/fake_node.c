@@ -156,8 +156,8 @@ rdb_file_awaited(const struct rdb_file *file)
 	abort();
 }
 
-enum resolve_result /* NOLINTNEXTLINE(readability-non-const-parameter): as in resolver.h */
-resolver_lookup(struct span host, uint32_t *address)
+enum resolve_result
+resolver_lookup(struct span host, struct address *address)
 {
 	(void)host, (void)address;
 	abort();

@@ -1,0 +1,43 @@
+/* proto/base/networks.h - the addresses of a node: one IPv4 address, one IPv6 address, or both. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/base/address.h"
+
+struct network {
+	struct address own;     /* ADDRESS_NONE: the node does not use this family */
+	struct address gateway; /* ADDRESS_NONE: there is no router */
+	uint8_t prefix;         /* its length in bits */
+};
+
+struct networks {
+	struct network of[ADDRESS_FAMILIES];
+};
+
+static inline bool
+networks_have(const struct networks *networks, enum address_family family)
+{
+	return !address_is_none(networks->of[family].own);
+}
+
+static inline bool
+networks_have_both(const struct networks *networks)
+{
+	return networks_have(networks, ADDRESS_IPV4) && networks_have(networks, ADDRESS_IPV6);
+}
+
+/* Returns the node's address in connections with this peer, or ADDRESS_NONE. */
+static inline struct address
+networks_own(const struct networks *networks, struct address peer)
+{
+	return networks->of[address_family(peer)].own;
+}
+
+/* Returns the address that names the node where there is room for only one. */
+static inline struct address
+networks_main(const struct networks *networks)
+{
+	bool ipv4 = networks_have(networks, ADDRESS_IPV4);
+	return networks->of[ipv4 ? ADDRESS_IPV4 : ADDRESS_IPV6].own;
+}
