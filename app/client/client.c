@@ -417,10 +417,15 @@ const char *
 client_end_name(enum client_end end)
 {
 	static const char *const names[CLIENT_END_COUNT] = {
-		[CLIENT_OPEN] = "open",         [CLIENT_END_PEER] = "peer",
-		[CLIENT_END_QUIT] = "quit",     [CLIENT_END_PROTOCOL] = "protocol",
-		[CLIENT_END_KILLED] = "killed", [CLIENT_END_OUTPUT] = "output",
-		[CLIENT_END_INPUT] = "input",   [CLIENT_END_NO_MEMORY] = "no_memory",
+		[CLIENT_OPEN] = "open",
+		[CLIENT_END_PEER] = "peer",
+		[CLIENT_END_QUIT] = "quit",
+		[CLIENT_END_PROTOCOL] = "protocol",
+		[CLIENT_END_KILLED] = "killed",
+		[CLIENT_END_OUTPUT] = "output",
+		[CLIENT_END_INPUT] = "input",
+		[CLIENT_END_NO_MEMORY] = "no_memory",
+		[CLIENT_END_UNCONFIRMED] = "unconfirmed",
 	};
 	ASSERT(end < CLIENT_END_COUNT);
 	return names[end];

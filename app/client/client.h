@@ -30,13 +30,14 @@
 /* These say why a client ended. INFO counts all but CLIENT_OPEN, as client_end_NAME. */
 enum client_end {
 	CLIENT_OPEN,
-	CLIENT_END_PEER,      /* FIN, reset or timeout */
-	CLIENT_END_QUIT,      /* after a reply: QUIT, shutdown */
-	CLIENT_END_PROTOCOL,  /* after the reply to a protocol error */
-	CLIENT_END_KILLED,    /* CLIENT KILL, timeout of idle clients */
-	CLIENT_END_OUTPUT,    /* client-output-buffer-limit */
-	CLIENT_END_INPUT,     /* client-query-buffer-limit */
-	CLIENT_END_NO_MEMORY, /* for its replies, or for a command */
+	CLIENT_END_PEER,        /* FIN, reset or timeout */
+	CLIENT_END_QUIT,        /* after a reply: QUIT, shutdown */
+	CLIENT_END_PROTOCOL,    /* after the reply to a protocol error */
+	CLIENT_END_KILLED,      /* CLIENT KILL, timeout of idle clients */
+	CLIENT_END_OUTPUT,      /* client-output-buffer-limit */
+	CLIENT_END_INPUT,       /* client-query-buffer-limit */
+	CLIENT_END_NO_MEMORY,   /* for its replies, or for a command */
+	CLIENT_END_UNCONFIRMED, /* its output could not be made safe (app/serve/cork.c) */
 	CLIENT_END_COUNT,
 };
 
@@ -44,7 +45,7 @@ enum client_end {
 enum client_cork {
 	CORK_NONE,
 	CORK_TURN,  /* until the end of this turn, which shows whether they have to wait */
-	CORK_WAITS, /* until the stream has left; no further command of the client is read */
+	CORK_WAITS, /* until the stream is safe; no further command of the client is read */
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
@@ -83,8 +84,11 @@ struct client {
 	uint8_t parking;        /* enum client_parking */
 	STAILQ_ENTRY(client) closing_link;
 	struct session session;
-	/* cork_link and the next two fields are used only while cork is not CORK_NONE. */
+	/* cork_link and the next five fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
+	uint32_t cork_position;             /* CORK_WAITS: the end of the output that has a fence */
+	bool cork_again;                    /* later output needs a fence of its own */
+	bool lingers;                       /* it has ended, and stays until its output is safe */
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
 	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
 	struct server *server;

@@ -73,6 +73,33 @@ messages_add(struct messages *m, unsigned to, const struct message *message)
 	put(part, message->text.at, message->text.len);
 }
 
+static void
+forget(struct messages *m, unsigned to)
+{
+	m->to[to].parts = (struct remote_parts){NULL, NULL};
+	m->to[to].queued = 0;
+	m->to[to].lost = false;
+	m->waiting &= ~(UINT32_C(1) << to);
+}
+
+void
+messages_move(struct messages *m, struct messages *from, unsigned to)
+{
+	m->to[to] = from->to[to];
+	m->waiting |= from->waiting & UINT32_C(1) << to;
+	forget(from, to);
+}
+
+void
+messages_drop(struct messages *m, unsigned to)
+{
+	for (struct remote_part *part = m->to[to].parts.first, *next; part != NULL; part = next) {
+		next = part->next;
+		remote_part_free(part);
+	}
+	forget(m, to);
+}
+
 bool
 messages_post(struct messages *m, struct mailboxes *mailboxes)
 {
@@ -81,10 +108,7 @@ messages_post(struct messages *m, struct mailboxes *mailboxes)
 		if ((m->waiting >> to & 1) == 0 || !mail_send(mailboxes, m->self, to, MAIL_MESSAGES,
 							      (uintptr_t)first, m->to[to].lost))
 			continue;
-		m->to[to].parts = (struct remote_parts){NULL, NULL};
-		m->to[to].queued = 0;
-		m->to[to].lost = false;
-		m->waiting &= ~(UINT32_C(1) << to);
+		forget(m, to);
 	}
 	return m->waiting != 0;
 }

@@ -46,6 +46,10 @@ void messages_init(struct messages *m, struct allocator *allocator, unsigned sel
 void messages_add(struct messages *m, unsigned to, const struct message *message);
 /* Records that a message for data lcore to is lost (L3). */
 void messages_lose(struct messages *m, unsigned to);
+/* Moves the messages for lcore to from one queue of this lcore to another, which has none. */
+void messages_move(struct messages *m, struct messages *from, unsigned to);
+/* Frees the messages for lcore to. */
+void messages_drop(struct messages *m, unsigned to);
 /* Mails the queued messages. Call it at the end of a turn. Returns true if some are left because a
  * ring is full. */
 bool messages_post(struct messages *m, struct mailboxes *mailboxes);

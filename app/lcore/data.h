@@ -7,7 +7,7 @@
  * D1  In busy mode a turn makes no system call, waits for no lock (its queue's is only tried),
  *     allocates nothing from libc and logs nothing.
  * D2  What a turn received is answered in that turn: output is never held back by a timer,
- *     but for replies to writes that no replica has been sent yet (cork.c).
+ *     but for output that waits for the replication stream to be safe (cork.c).
  * D3  Everything here belongs to its lcore. Others reach it by mail, and read the
  *     counters, which only it writes.
  */

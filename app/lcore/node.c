@@ -194,6 +194,7 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->barrier = &node->barrier;
 	node->repl->facts = &node->repl_facts;
 	node->repl->idles = node->data_idles;
+	node->repl->fences.idles = node->data_idles;
 	node->repl->control_idle = &node->control_idle;
 	node->repl->lcores = node->data_count;
 	node->repl->port = node->config->port;
@@ -257,7 +258,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .persistence = &d->persist,
 			  .migrate = migrate_begin,
 			  .migration = &d->serve,
-			  .writer = client_writer,
+			  .writer = serve_push_writer,
 			  .moves = client_moves,
 			  .publish = serve_publish,
 			  .reveal = serve_reveal,

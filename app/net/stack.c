@@ -419,6 +419,19 @@ conn_uncork(struct conn *conn)
 	stack_conn_dirty(conn);
 }
 
+uint32_t
+conn_position(const struct conn *conn)
+{
+	return conn->tx_front + conn->tx_bytes;
+}
+
+void
+conn_uncork_to(struct conn *conn, uint32_t position)
+{
+	conn->tx_cork = position;
+	stack_conn_dirty(conn);
+}
+
 void
 conn_close(struct conn *conn, uint64_t now_us)
 {

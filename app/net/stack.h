@@ -210,6 +210,10 @@ void conn_set_replicates(struct conn *conn);
  * ACKs and earlier bytes leave. */
 void conn_cork(struct conn *conn);
 void conn_uncork(struct conn *conn);
+/* conn_position() returns a mark for the end of all that has been queued. conn_uncork_to() lets a
+ * corked connection send the bytes before such a mark. */
+uint32_t conn_position(const struct conn *conn);
+void conn_uncork_to(struct conn *conn, uint32_t position);
 
 void conn_close(struct conn *conn, uint64_t now_us); /* FIN after what is queued; reading goes on */
 void conn_abort(struct conn *conn);                  /* RST, then CONN_END */

@@ -159,6 +159,8 @@ repl_act(struct repl_lcore *l)
 		return;
 	if (server_feed(l->server)->failed) {
 		atomic_fetch_add(&l->node->broken_histories, 1);
+		if (atomic_load(&l->node->fences.needs) != 0)
+			reply_fences_abandon(&l->node->fences);
 		repl_break_history(l);
 	}
 	if (l->backlog_expired)

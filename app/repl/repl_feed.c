@@ -44,11 +44,8 @@ repl_sent(const struct repl *repl)
 void
 repl_publish_sent(struct repl_lcore *l)
 {
-	if (l->replicas == NULL || !replica_update_sent(l))
-		return;
-	uint32_t corked = atomic_load(&l->node->corked) & ~(1u << l->self);
-	for (; corked != 0; corked &= corked - 1)
-		idle_wake(&l->node->idles[__builtin_ctz(corked) - 1]);
+	if (l->replicas != NULL && replica_update_sent(l))
+		reply_fences_wake(&l->node->fences);
 }
 
 void

@@ -13,6 +13,7 @@
 #include "app/env/idle.h"
 #include "app/ipc/mail.h"
 #include "app/ipc/notes.h"
+#include "app/ipc/reply_fences.h"
 #include "app/net/stack.h"
 #include "app/persist/persist.h"
 #include "app/repl/failover.h"
@@ -39,6 +40,7 @@ enum repl_role { REPL_PRIMARY, REPL_REPLICA };
 
 struct repl {
 	struct stream stream;
+	struct reply_fences fences;
 	struct repl_facts *facts;
 	struct dataset dataset; /* data lcore 1's; others read the copy in facts */
 	enum repl_role role;
@@ -64,9 +66,6 @@ struct repl {
 	_Atomic uint32_t replicas_taken;   /* replicas so far */
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
 	_Atomic uint32_t senders;          /* lcores that send to replicas: a bit for each */
-	/* Lcores with replies that wait for the stream to be sent (cork.c): a bit for
-	 * each. */
-	_Atomic uint32_t corked;
 	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;
 	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
 	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */

@@ -56,6 +56,18 @@ serve_end_broken(struct serve *serve, struct client *client)
 }
 
 void
+serve_abandon(struct serve *serve, struct client *client)
+{
+	conn_abort(client->conn);
+	cork_forget(serve, client);
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
+	if (client->lingers)
+		STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
+	serve_mark_end(serve, client, CLIENT_END_UNCONFIRMED);
+	client->end = CLIENT_END_UNCONFIRMED;
+}
+
+void
 serve_put_off(struct client *client)
 {
 	conn_head(client->conn)->events |= CONN_READABLE;
@@ -142,6 +154,12 @@ static void
 end_client(struct serve *serve, struct client *client, uint64_t now_us)
 {
 	struct conn *conn = client->conn;
+	if (client->parking == PARK_WAITS)
+		serve_unpark(serve, client);
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY; /* if it lingers, it runs nothing */
+	if (!is_cut_off(client) && client->end != CLIENT_END_UNCONFIRMED &&
+	    cork_lingers(serve, client))
+		return;
 	log_end(serve, client, now_us);
 	counter_add(&serve->counters.ended[client->end], 1);
 	places_give(serve->of.clients);
@@ -152,9 +170,7 @@ end_client(struct serve *serve, struct client *client, uint64_t now_us)
 		conn_abort(conn);
 	if (client->session.flags & SESSION_REPLICA)
 		repl_client_gone(serve->of.repl, client);
-	serve_forget_cork(serve, client);
-	if (client->parking == PARK_WAITS)
-		serve_unpark(serve, client);
+	cork_forget(serve, client);
 	client_free(serve->of.server, client);
 	conn_release(conn, now_us);
 }

@@ -17,3 +17,5 @@ void serve_end_now(struct serve *serve, struct client *client, enum client_end e
 void serve_end_marked(struct serve *serve, uint64_t now_us);
 /* Marks clients of class normal to end whose output has exceeded the soft limit for too long. */
 void serve_check_limits(struct serve *serve, uint64_t now_us);
+/* Resets a client whose output must never leave. Its commands may have run, so no error is sent. */
+void serve_abandon(struct serve *serve, struct client *client);

@@ -1,31 +1,34 @@
-/* app/serve/cork.c - replies to writes leave after the replication stream that has those
- * writes.
+/* app/serve/cork.c - output leaves after the replication stream that it depends on is safe.
  *
- * What connections have queued is lost when the process dies. So a client must not read OK
- * before the write has left for a replica, or the write is lost in the failover. Usually both leave
- * in the same turn, stream first. Where the replica's connection cannot send all of it yet (its
- * congestion window, its peer's window), or another lcore sends it, the replies wait:
+ * What connections have queued is lost when the process dies. So a client must not read OK before
+ * the write has left for a replica, or the write is lost in the failover. Usually both leave in the
+ * same turn, stream first. With appendfsync always or sync-replication more is needed (fence.h):
+ * the stream must be durable or committed, and reads and pushes wait as well.
  *
- *     CORK_NONE --a write runs--> CORK_TURN --the stream has left--> CORK_NONE
- *                                           --not yet--> CORK_WAITS --it has, or too late-->
- *                                           CORK_OVER --next turn--> CORK_NONE
+ *     CORK_NONE --a call runs--> CORK_TURN --safe at the end of the turn--> CORK_NONE
+ *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
+ *                                          CORK_OVER --next turn--> CORK_NONE
  *
- * K1  No reply waits longer than SERVE_CORK_US for a slow or dead replica. After such a timeout
- *     replies do not wait for SERVE_UNCORKED_US, nor until the stream has been sent up to where it
- *     ended then.
+ * K1  No reply waits longer than SEND_WAIT_US for the stream to be sent. After such a timeout
+ *     replies do not wait for that for UNCORKED_US, nor until the stream has been sent up to where
+ *     it ended then.
  * K2  While a client's replies wait, so do its next commands: else they would run ahead of the
- *     replica without a bound. For the same reason a client's turn ends when SERVE_CORK_BYTES were
+ *     replica without a bound. For the same reason a client's turn ends when TURN_BYTES were
  *     written in it: the effects of a whole pipeline would take the replica longer than K1 allows.
- * K3  The replica that has most of the stream counts: it is the one that wins the election.
- * A client that ends its connection, or breaks the protocol, does not wait.
+ * K3  The replica that has been sent most of the stream counts: it wins the election.
+ * K4  A client has one fence at a time. Output that comes while it waits gets the next one, so a
+ *     steady flow of pushes cannot hold earlier output back.
+ * K5  Output that is not durable or not committed never leaves. A client that ends stays until it
+ *     is. It is reset after cluster-node-timeout without a commit.
  */
 #include "app/serve/cork.h"
 
+#include "app/serve/fence.h"
 #include "app/server/feed.h"
 
-#define SERVE_CORK_US     100000
-#define SERVE_UNCORKED_US 1000000
-#define SERVE_CORK_BYTES  65536
+#define SEND_WAIT_US 100000
+#define UNCORKED_US  1000000
+#define TURN_BYTES   65536
 
 static void
 move(struct serve *serve, struct client *client, enum client_cork to)
@@ -37,131 +40,266 @@ move(struct serve *serve, struct client *client, enum client_cork to)
 		TAILQ_INSERT_TAIL(&serve->corked[to], client, cork_link);
 }
 
-void
-serve_cork(struct serve *serve, struct client *client, const struct call *call)
+static bool
+is_held(const struct client *client)
 {
-	const struct command *command = call->command;
-	if (client->cork == CORK_TURN || command == NULL || command->effect == EFFECT_NONE)
-		return;
-	if (client->cork == CORK_NONE) {
+	return client->cork == CORK_OVER ? client->cork_again : client->cork != CORK_NONE;
+}
+
+/* Holds the output that the client gets from now on. */
+static void
+hold(struct serve *serve, struct client *client)
+{
+	if (!is_held(client))
 		conn_cork(client->conn);
+	if (client->cork == CORK_NONE)
 		move(serve, client, CORK_TURN);
-		return;
+	client->cork_again = client->cork != CORK_TURN;
+}
+
+/* ---- what is held ---- */
+
+void
+cork_choose(struct serve *serve)
+{
+	if (fence_is_needed(serve))
+		serve->corks = CORKS_ALL;
+	else if (serve->of.repl != NULL && !serve->draining &&
+		 repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS)
+		serve->corks = CORKS_WRITES;
+	else
+		serve->corks = CORKS_NOTHING;
+}
+
+static bool
+reply_waits(const struct serve *serve, const struct call *call)
+{
+	if (serve->corks == CORKS_ALL)
+		return fence_applies_to(call);
+	return serve->corks == CORKS_WRITES && call->command != NULL &&
+	       call->command->effect != EFFECT_NONE;
+}
+
+/* The cork comes first, because a long script transmits in the middle of its call. */
+void
+cork_execute(struct serve *serve, struct client *client, struct call *call)
+{
+	bool waits = reply_waits(serve, call), first = client->cork == CORK_NONE;
+	uint32_t pushes = serve->pushes_held;
+	if (waits)
+		hold(serve, client);
+	serve->plain_messages = !waits;
+	call_execute(serve->of.server, call, &client->writer);
+	serve->plain_messages = false;
+	if (first && waits && fence_is_waived(call, &client->writer) &&
+	    pushes == serve->pushes_held) {
+		conn_uncork(client->conn);
+		move(serve, client, CORK_NONE);
 	}
-	/* The command has run, and its effects are in the stream. */
-	if (client->cork == CORK_OVER) {
-		conn_cork(client->conn);
-		client->corked_at_us = server_now_us(serve->of.server);
-	}
-	client->cork_offset = stream_end(&serve->of.repl->node->stream);
-	move(serve, client, CORK_WAITS);
 }
 
 bool
-serve_cork_ends_turn(struct serve *serve, const struct client *client)
+cork_waiter(struct serve *serve, const struct waiter *waiter)
+{
+	const struct call *call = &waiter->calls[0]; /* several are the control lcore's */
+	if (waiter->unanswered || !reply_waits(serve, call) ||
+	    fence_is_waived(call, &waiter->writer))
+		return true;
+	hold(serve, waiter->client);
+	return waiter->generation == fence_generation(serve);
+}
+
+struct resp_writer *
+serve_push_writer(struct session *session)
+{
+	struct client *client = client_of_session(session);
+	struct serve *serve = server_hooks(client->server)->publisher;
+	if (client->lingers) { /* pushes would keep it for ever */
+		serve->discarded = (struct resp_writer){.sink = &call_nowhere};
+		return &serve->discarded;
+	}
+	if (serve->corks == CORKS_ALL && !serve->plain_messages) {
+		hold(serve, client);
+		serve->pushes_held++;
+	}
+	return client_writer(session);
+}
+
+bool
+cork_ends_turn(struct serve *serve, const struct client *client)
 {
 	const struct feed *feed = server_feed(serve->of.server);
 	bool ends = client->cork == CORK_TURN &&
-		    feed->appended + feed->len - serve->fed_before_turn >= SERVE_CORK_BYTES;
+		    feed->appended + feed->len - serve->fed_before_turn >= TURN_BYTES;
 	serve->cut_short |= ends;
 	return ends || client->cork >= CORK_WAITS;
 }
 
+/* ---- clients that end ---- */
+
+bool
+cork_lingers(struct serve *serve, struct client *client)
+{
+	client->lingers = is_held(client) && fence_is_needed(serve);
+	return client->lingers;
+}
+
 void
-serve_forget_cork(struct serve *serve, struct client *client)
+cork_forget(struct serve *serve, struct client *client)
 {
 	move(serve, client, CORK_NONE);
 }
 
+struct client *
+cork_any_held(const struct serve *serve)
+{
+	struct client *client;
+	for (unsigned cork = CORK_TURN; cork <= CORK_OVER; cork++)
+		TAILQ_FOREACH (client, &serve->corked[cork], cork_link)
+			if (is_held(client))
+				return client;
+	return NULL;
+}
+
+/* Returns when a waiting client is given up (K5), or UINT64_MAX. */
+static uint64_t
+overdue_at(const struct serve *serve, const struct client *client)
+{
+	uint64_t timeout_us = server_config(serve->of.server)->cluster_node_timeout_ms * 1000ull;
+	if (serve->draining)
+		return serve->abandon_at_us;
+	return fence_is_committed(serve, client->cork_offset) ? UINT64_MAX
+							      : client->corked_at_us + timeout_us;
+}
+
+struct client *
+cork_overdue(const struct serve *serve, uint64_t now_us)
+{
+	struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	return first != NULL && now_us >= overdue_at(serve, first) ? first : NULL;
+}
+
+/* ---- turns ---- */
+
 unsigned
-serve_start_cork_turn(struct serve *serve, void (*resume)(struct serve *, struct client *))
+cork_begin_turn(struct serve *serve, void (*resume)(struct serve *, struct client *))
 {
 	struct client *client;
 	unsigned count = 0;
 	serve->fed_before_turn = server_feed(serve->of.server)->appended;
-	serve->corks = serve->of.repl != NULL && !serve->draining &&
-		       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
+	cork_choose(serve);
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_OVER])) != NULL) {
-		move(serve, client, CORK_NONE);
-		resume(serve, client);
+		move(serve, client, client->cork_again ? CORK_TURN : CORK_NONE);
+		client->cork_again = false;
+		if (!client->lingers)
+			resume(serve, client);
+		else if (client->cork == CORK_NONE)
+			STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
 		count++;
 	}
 	return count;
 }
 
-/* Suspends all waiting for a while if the oldest wait has timed out (K1). */
-static void
-check_timeout(struct serve *serve, uint64_t now_us)
+/* Returns the offset up to which the stream counts as sent: all of it while replies do not wait for
+ * that (K1), or wait for a commit anyway. */
+static uint64_t
+counts_as_sent(const struct serve *serve)
 {
+	const struct repl *repl = serve->of.repl->node;
+	if (serve->uncorked || (atomic_load(&repl->fences.needs) & FENCE_COMMITTED))
+		return UINT64_MAX;
+	return repl_sent(repl);
+}
+
+/* K1. A new history may have put the stream's end below uncorked_offset. */
+static void
+watch_sending(struct serve *serve, uint64_t now_us)
+{
+	const struct repl *repl = serve->of.repl->node;
 	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
-	if (first == NULL || now_us < first->corked_at_us + SERVE_CORK_US)
-		return;
-	serve->uncorked_until_us = now_us + SERVE_UNCORKED_US;
-	serve->uncorked_offset = stream_end(&serve->of.repl->node->stream);
+	uint64_t end = stream_end(&repl->stream);
+	if (first != NULL && now_us >= first->corked_at_us + SEND_WAIT_US &&
+	    counts_as_sent(serve) < first->cork_offset) {
+		serve->uncorked_until_us = now_us + UNCORKED_US;
+		serve->uncorked_offset = end;
+	}
+	serve->uncorked =
+		now_us < serve->uncorked_until_us ||
+		(repl_sent(repl) < serve->uncorked_offset && end >= serve->uncorked_offset);
 }
 
-/* Returns whether replies wait for the stream at present (K1). end is the stream's end, which a new
- * history may have put below uncorked_offset. */
 static bool
-corking_is_on(const struct serve *serve, uint64_t sent, uint64_t end, uint64_t now_us)
+may_leave(const struct serve *serve, uint64_t fence)
 {
-	return now_us >= serve->uncorked_until_us &&
-	       (sent >= serve->uncorked_offset || end < serve->uncorked_offset);
+	return fence <= counts_as_sent(serve) && fence_is_safe(serve, fence);
 }
 
-/* Tells the lcore that sends to replicas whether to wake this one. */
-static void
-announce(const struct serve *serve)
-{
-	_Atomic uint32_t *corked = &serve->of.repl->node->corked;
-	uint32_t self = 1u << serve->of.self;
-	bool waits = !TAILQ_EMPTY(&serve->corked[CORK_WAITS]);
-	if (waits == ((atomic_load_explicit(corked, memory_order_relaxed) & self) != 0))
-		return;
-	if (waits)
-		atomic_fetch_or(corked, self);
-	else
-		atomic_fetch_and(corked, ~self);
-}
-
-/* Ends the turn of clients with replies to writes. If leaves is true, the stream has been sent, and
- * so the replies may leave. */
-static void
-end_turn(struct serve *serve, bool leaves, uint64_t end, uint64_t now_us)
+static unsigned
+release_waiting(struct serve *serve)
 {
 	struct client *client;
+	uint64_t safe = 0; /* the clients of one turn have the same fence */
+	unsigned count = 0;
+	while ((client = TAILQ_FIRST(&serve->corked[CORK_WAITS])) != NULL &&
+	       (client->cork_offset == safe || may_leave(serve, client->cork_offset))) {
+		safe = client->cork_offset;
+		if (client->cork_again)
+			conn_uncork_to(client->conn, client->cork_position);
+		else
+			conn_uncork(client->conn);
+		move(serve, client, CORK_OVER);
+		count++;
+	}
+	return count;
+}
+
+/* Gives this turn's output its fence, or releases it if that is safe already. */
+static void
+fence_turn(struct serve *serve, uint64_t now_us)
+{
+	struct client *client;
+	uint64_t fence = fence_take(serve, now_us);
+	bool leaves = may_leave(serve, fence);
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_TURN])) != NULL) {
-		client->cork_offset = end;
-		client->corked_at_us = now_us;
-		if (!leaves) {
-			move(serve, client, CORK_WAITS);
+		if (leaves) {
+			bool goes_on = client->half_closed || client->lingers || serve->cut_short;
+			conn_uncork(client->conn);
+			move(serve, client, goes_on ? CORK_OVER : CORK_NONE);
 			continue;
 		}
-		conn_uncork(client->conn);
-		move(serve, client,
-		     client->half_closed || serve->cut_short ? CORK_OVER : CORK_NONE);
+		client->cork_offset = fence;
+		client->cork_position = conn_position(client->conn);
+		client->corked_at_us = now_us;
+		move(serve, client, CORK_WAITS);
 	}
 	serve->cut_short = false;
 }
 
-unsigned
-serve_uncork(struct serve *serve, uint64_t now_us)
+/* Tells those who make the stream safe whether to wake this lcore. */
+static void
+announce(const struct serve *serve)
 {
-	struct client_list *waits = &serve->corked[CORK_WAITS];
-	struct client *client;
-	unsigned count = 0;
-	if (TAILQ_EMPTY(waits) && TAILQ_EMPTY(&serve->corked[CORK_TURN]))
+	_Atomic uint32_t *waiting = &serve->of.repl->node->fences.waiting;
+	uint32_t self = 1u << serve->of.self;
+	bool waits = !TAILQ_EMPTY(&serve->corked[CORK_WAITS]);
+	if (waits == ((atomic_load_explicit(waiting, memory_order_relaxed) & self) != 0))
+		return;
+	if (waits)
+		atomic_fetch_or(waiting, self);
+	else
+		atomic_fetch_and(waiting, ~self);
+}
+
+unsigned
+cork_end_turn(struct serve *serve, uint64_t now_us)
+{
+	bool has_new = !TAILQ_EMPTY(&serve->corked[CORK_TURN]);
+	if (!has_new && TAILQ_EMPTY(&serve->corked[CORK_WAITS]))
 		return 0;
-	struct repl *repl = serve->of.repl->node;
-	uint64_t sent = repl_sent(repl), end = stream_end(&repl->stream);
-	check_timeout(serve, now_us);
-	bool corking = corking_is_on(serve, sent, end, now_us);
-	while ((client = TAILQ_FIRST(waits)) != NULL && (!corking || sent >= client->cork_offset)) {
-		conn_uncork(client->conn);
-		move(serve, client, CORK_OVER);
-		count++;
-	}
-	end_turn(serve, !corking || sent >= end, end, now_us);
+	watch_sending(serve, now_us);
+	unsigned count = release_waiting(serve);
+	if (has_new)
+		fence_turn(serve, now_us);
 	announce(serve);
 	return count;
 }
@@ -170,14 +308,19 @@ bool
 serve_cork_is_over(const struct serve *serve)
 {
 	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
-	return first != NULL && repl_sent(serve->of.repl->node) >= first->cork_offset;
+	return first != NULL && (may_leave(serve, first->cork_offset) ||
+				 serve->generation != fence_generation(serve));
 }
 
 uint64_t
-serve_cork_next_at(const struct serve *serve)
+cork_next_at(const struct serve *serve)
 {
 	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
 	if (!TAILQ_EMPTY(&serve->corked[CORK_OVER]))
 		return 0;
-	return first != NULL ? first->corked_at_us + SERVE_CORK_US : UINT64_MAX;
+	if (first == NULL)
+		return UINT64_MAX;
+	if (counts_as_sent(serve) < first->cork_offset)
+		return first->corked_at_us + SEND_WAIT_US;
+	return overdue_at(serve, first);
 }

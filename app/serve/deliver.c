@@ -1,8 +1,10 @@
 /* app/serve/deliver.c - copies a waiter's reply to its client, and resumes the client. */
 #include "app/serve/deliver.h"
 
+#include "app/serve/bus_messages.h"
 #include "app/serve/connections.h"
 #include "app/serve/cork.h"
+#include "app/serve/fence.h"
 #include "app/serve/gather.h"
 #include "app/serve/group.h"
 #include "app/serve/input.h"
@@ -70,20 +72,6 @@ note_calls_of_control(const struct serve *serve, const struct waiter *waiter)
 				 waiter->failed >> i & 1 ? waiter->writer.error : NULL, ticks);
 }
 
-/* Corks the replies of a waiter. If the client's replies wait already, these must wait for
- * their own effects too. Those may still be in this lcore's feed, so that is flushed first. */
-static void
-cork_calls(struct serve *serve, const struct waiter *waiter)
-{
-	struct client *client = waiter->client;
-	if (!serve->corks)
-		return;
-	if (client->cork >= CORK_WAITS && !server_is_inside_command(serve->of.server))
-		repl_flush(serve->of.repl);
-	for (uint32_t i = 0; i < waiter->count; i++)
-		serve_cork(serve, client, &waiter->calls[i]);
-}
-
 /* Lets the client go on, or ends it if its command was not answered. */
 static void
 resume_client(struct serve *serve, struct client *client, bool answered)
@@ -123,8 +111,10 @@ serve_deliver(struct serve *serve, struct waiter *waiter)
 		session_merge(&client->session, &waiter->session);
 	if (waiter->sent_ticks != 0)
 		note_calls_of_control(serve, waiter);
-	cork_calls(serve, waiter);
+	bool may_leave = cork_waiter(serve, waiter);
 	write_replies(serve, waiter);
+	if (!may_leave)
+		serve_abandon(serve, client);
 	free_config(serve, waiter->config);
 	serve_end_gather(serve, waiter);
 	waiter_free(serve->of.allocator, waiter);
@@ -139,9 +129,26 @@ serve_return_acted(struct serve *serve)
 		serve_deliver(serve, waiter);
 }
 
+/* Messages that are still in the mail may tell of the same writes, so they are held first. */
+bool
+serve_follow_fences(struct serve *serve)
+{
+	struct client *client;
+	uint32_t generation = fence_generation(serve);
+	if (serve->generation == generation)
+		return false;
+	serve->generation = generation;
+	serve_receive_messages(serve);
+	while ((client = cork_any_held(serve)) != NULL)
+		serve_abandon(serve, client);
+	bus_messages_abandon(serve);
+	return true;
+}
+
 void
 serve_acted(struct serve *serve, uint64_t now_us)
 {
+	serve_follow_fences(serve);
 	serve_return_acted(serve);
 	serve_run_group(serve);
 	serve_end_marked(serve, now_us);

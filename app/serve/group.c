@@ -62,9 +62,10 @@ serve_run_group(struct serve *serve)
 		struct client *client = serve->owners[i];
 		if (serve_client_stopped(client) || (locks && !lock_call(serve, i)))
 			continue;
-		if (__builtin_expect(serve->corks, false))
-			serve_cork(serve, client, &serve->calls[i]);
-		call_execute(serve->of.server, &serve->calls[i], &client->writer);
+		if (__builtin_expect(serve->corks != CORKS_NOTHING, false))
+			cork_execute(serve, client, &serve->calls[i]);
+		else
+			call_execute(serve->of.server, &serve->calls[i], &client->writer);
 	}
 	call_end_group(serve->of.server);
 	server_unlock(serve->of.server);

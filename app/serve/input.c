@@ -209,8 +209,8 @@ void
 serve_pump(struct serve *serve, struct client *client)
 {
 	while (client->waiter == NULL &&
-	       (client->cork == CORK_NONE || !serve_cork_ends_turn(serve, client)) &&
-	       can_go_on(client) && !serve->draining && pump_step(serve, client))
+	       (client->cork == CORK_NONE || !cork_ends_turn(serve, client)) && can_go_on(client) &&
+	       !serve->draining && pump_step(serve, client))
 		;
 }
 

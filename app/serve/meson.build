@@ -1,7 +1,7 @@
 serve_lib = static_library('serve',
-  files('busy.c', 'busy_waiters.c', 'connections.c', 'cork.c', 'deliver.c', 'gather.c', 'group.c',
-    'input.c', 'migrate.c', 'park.c', 'pause.c', 'post.c', 'publish.c', 'queues.c', 'route.c',
-    'serve.c', 'wait.c', 'waiter.c'),
+  files('bus_messages.c', 'busy.c', 'busy_waiters.c', 'connections.c', 'cork.c', 'deliver.c',
+    'fence.c', 'gather.c', 'group.c', 'input.c', 'migrate.c', 'park.c', 'pause.c', 'post.c',
+    'publish.c', 'queues.c', 'route.c', 'serve.c', 'wait.c', 'waiter.c'),
   include_directories: root,
   dependencies: [dpdk, proto_dep, store_dep, cmd_dep, env_dep, net_dep, client_dep, repl_dep],
   c_args: dpdk_args + whole)

@@ -7,6 +7,7 @@
 #include "app/serve/migrate.h"
 
 #include "app/env/resolver.h"
+#include "app/serve/fence.h"
 #include "app/serve/pause.h"
 #include "app/serve/queues.h"
 #include "app/server/locks.h"
@@ -36,6 +37,8 @@ struct migrate_job {
 	uint16_t port;
 	bool silent;        /* CLIENT REPLY OFF */
 	bool retried;       /* G4 */
+	bool may_send;      /* G6 */
+	uint64_t fence;     /* 0: it has none yet */
 	uint64_t moved_us;  /* when it last made progress */
 	uint32_t in_flight; /* the unacknowledged bytes at that time */
 };
@@ -339,6 +342,17 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	return more || (!settled && !paused);
 }
 
+/* G6. The keys do not change during the job, so one fence covers them. */
+static bool
+keys_are_safe(struct serve *serve, struct migrate_job *job, uint64_t now_us)
+{
+	if (job->may_send || !fence_is_needed(serve))
+		return job->may_send = true;
+	if (job->fence == 0)
+		job->fence = fence_take(serve, now_us);
+	return job->may_send = fence_is_safe(serve, job->fence);
+}
+
 /* Advances a job. Returns true if there is more to do at once. */
 static bool
 step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
@@ -359,7 +373,7 @@ step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		       now_us);
 		return false;
 	}
-	if (job->link == NULL)
+	if (job->link == NULL && keys_are_safe(serve, job, now_us))
 		give_link(serve, job, now_us);
 	if (job->link != NULL)
 		return step_linked(serve, job, now_us);
@@ -403,7 +417,8 @@ migrate_next_at(const struct serve *serve)
 	TAILQ_FOREACH (job, &serve->migration.jobs, next) {
 		uint64_t until_us =
 			job->moved_us + transfer_order(job->transfer)->timeout_ms * 1000;
-		uint64_t poll_at_us = server_now_us(serve->of.server) + POLL_US;
+		uint64_t poll_at_us = server_now_us(serve->of.server) +
+				      (job->may_send ? POLL_US : SERVE_FENCE_POLL_US);
 		bool polls = paused || job->link == NULL;
 		until_us = polls && poll_at_us < until_us ? poll_at_us : until_us;
 		at = until_us < at ? until_us : at;

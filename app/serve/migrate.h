@@ -19,6 +19,7 @@
  *     closed an idle one. After that, -IOERR.
  * G5  At most LINKS_MAX connections; idle ones make room, and a job that finds none waits
  *     for one, at most its timeout.
+ * G6  Keys are sent only when their values are as safe as a reply to a read must be (fence.h).
  * Runs on the client's lcore, as a part of its struct serve.
  */
 #pragma once

@@ -1,6 +1,7 @@
 /* app/serve/post.c - mails waiters, parts of replies and published messages to other lcores. */
 #include "app/serve/post.h"
 
+#include "app/serve/bus_messages.h"
 #include "app/server/pubsub.h"
 
 void
@@ -67,9 +68,10 @@ serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span chan
 	      struct span text)
 {
 	struct serve *serve = publisher;
-	const struct message message = {.kind = kind, .channel = channel, .text = text};
+	struct message message = {.kind = kind, .channel = channel, .text = text};
 	if (targets & PUBSUB_NODES)
-		messages_add(&serve->messages, 0, &message);
+		bus_messages_add(serve, &message);
+	message.kind |= serve->plain_messages ? SERVE_MESSAGE_PLAIN : 0;
 	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++)
 		if (targets & UINT32_C(1) << i)
 			messages_add(&serve->messages, i + 1, &message);

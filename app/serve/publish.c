@@ -12,19 +12,24 @@
 static void
 deliver_messages(struct serve *serve, struct remote_part *part, unsigned from)
 {
+	bool was_plain = serve->plain_messages; /* a command may be running */
 	while (part != NULL) {
 		struct remote_part *next = part->next;
 		struct message m;
-		for (size_t at = 0; messages_read(part, &at, &m);)
+		for (size_t at = 0; messages_read(part, &at, &m);) {
+			serve->plain_messages = from == 0 || (m.kind & SERVE_MESSAGE_PLAIN) != 0;
+			m.kind &= ~SERVE_MESSAGE_PLAIN;
 			if (from == 0)
 				pubsub_send(serve->of.server, (enum channel_kind)m.kind, m.channel,
 					    m.text, false);
 			else
 				pubsub_deliver(serve->of.server, (enum channel_kind)m.kind,
 					       m.channel, m.text);
+		}
 		serve_part_done(serve, part);
 		part = next;
 	}
+	serve->plain_messages = was_plain;
 }
 
 /* messages.h L3. A message from the bus would have gone to the other lcores too. */

@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 
+#include "app/serve/fence.h"
 #include "app/serve/post.h"
 #include "app/server/blocked_client.h"
 #include "proto/base/compiler.h"
@@ -88,6 +89,7 @@ serve_run_waiter(struct serve *serve, struct waiter *waiter)
 	if (call_may_wait(call))
 		blocked_client_give(&waiter->blocked_client, call, &waiter->writer);
 	call->grouped = false;
+	waiter->generation = fence_generation(serve);
 	call_execute(server, call, &waiter->writer);
 	counter_add(&serve->counters.calls, 1);
 	if (!waiter->blocked_client.waits) {
@@ -118,6 +120,7 @@ void
 serve_open_reply(void *publisher, struct blocked_client *blocked_client)
 {
 	struct serve *serve = publisher;
+	waiter_of(blocked_client)->generation = fence_generation(serve);
 	waiter_open(waiter_of(blocked_client), serve->of.self, serve->of.allocator);
 }
 

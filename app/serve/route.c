@@ -4,6 +4,7 @@
 
 #include "app/serve/busy_waiters.h"
 #include "app/serve/connections.h"
+#include "app/serve/cork.h"
 #include "app/serve/gather.h"
 #include "app/serve/group.h"
 #include "app/serve/park.h"
@@ -95,6 +96,7 @@ serve_act(struct serve *serve)
 		pubsub_act(serve->of.server);
 	while ((waiter = queue_take(serve, QUEUE_BARRIER)) != NULL)
 		act_for(serve, waiter);
+	cork_choose(serve); /* CONFIG SET may have changed appendfsync */
 }
 
 /* Adds the client's next commands if they are the control lcore's too. Those that are not are
@@ -189,6 +191,7 @@ serve_set_apart(struct serve *serve, struct client *client, const struct call *c
 	}
 	waiter->client = client;
 	waiter->home = serve->of.self;
+	waiter->generation = serve->generation;
 	waiter->session = client->session;
 	atomic_init(&waiter->left, client->half_closed);
 	client->waiter = waiter;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "app/serve/bus_messages.h"
 #include "app/serve/busy_waiters.h"
 #include "app/serve/connections.h"
 #include "app/serve/cork.h"
@@ -18,7 +19,8 @@
 #include "app/serve/wait.h"
 #include "app/server/blocked_client.h"
 
-#define SERVE_POLL_US 5000 /* how often to poll what no mail announces */
+#define SERVE_POLL_US    5000   /* how often to poll what no mail announces */
+#define SERVE_ABANDON_US 500000 /* how long held output may take to become safe at shutdown */
 
 void
 serve_init(struct serve *serve, const struct serve_options *options)
@@ -34,6 +36,8 @@ serve_init(struct serve *serve, const struct serve_options *options)
 		TAILQ_INIT(&serve->corked[i]);
 	migrate_init(&serve->migration);
 	messages_init(&serve->messages, options->allocator, options->self);
+	messages_init(&serve->bus_fenced, options->allocator, options->self);
+	messages_init(&serve->bus_unfenced, options->allocator, options->self);
 }
 
 static void
@@ -105,12 +109,29 @@ try_again(struct serve *serve, struct client *client)
 unsigned
 serve_begin_corks(struct serve *serve)
 {
-	return serve_start_cork_turn(serve, go_on);
+	return cork_begin_turn(serve, go_on);
+}
+
+unsigned
+serve_uncork(struct serve *serve, uint64_t now_us)
+{
+	struct client *client;
+	unsigned count = serve->corks == CORKS_ALL && serve_follow_fences(serve);
+	count += cork_end_turn(serve, now_us);
+	if (bus_messages_wait(serve))
+		bus_messages_release(serve, now_us);
+	for (; (client = cork_overdue(serve, now_us)) != NULL; count++)
+		serve_abandon(serve, client);
+	return count;
 }
 
 void
 serve_resume(struct serve *serve, uint64_t now_us)
 {
+	serve_follow_fences(serve);
+	if (queue_is_empty(serve, QUEUE_PAUSE))
+		return;
+	cork_choose(serve);
 	if (serve_end_pause(serve, now_us, serve_start_again))
 		serve_acted(serve, now_us);
 }
@@ -196,8 +217,10 @@ serve_next_at(const struct serve *serve)
 	}
 	if (server_config(serve->of.server)->client_output_soft != 0 && serve->limits_at_us < at)
 		at = serve->limits_at_us;
-	uint64_t corks = serve_cork_next_at(serve);
+	uint64_t corks = cork_next_at(serve);
 	at = corks < at ? corks : at;
+	if (bus_messages_wait(serve) && server_now_us(serve->of.server) + SERVE_FENCE_POLL_US < at)
+		at = server_now_us(serve->of.server) + SERVE_FENCE_POLL_US;
 	at = serve->retry_at_us < at ? serve->retry_at_us : at;
 	uint64_t slots = slots_next_at(serve);
 	at = slots < at ? slots : at;
@@ -222,6 +245,8 @@ serve_drain(struct serve *serve, uint64_t now_us)
 	struct session *session;
 	serve_run_group(serve);
 	serve->draining = true;
+	serve->abandon_at_us = now_us + SERVE_ABANDON_US;
+	bus_messages_abandon(serve);
 	migrate_stop(serve, now_us);
 	TAILQ_FOREACH (session, server_sessions(serve->of.server), link)
 		serve_mark_end(serve, client_of_session(session), CLIENT_END_QUIT);

@@ -33,6 +33,9 @@
 
 /* A group has room for so many arguments. A command with more runs alone, from the heap. */
 #define SERVE_ARGS_MAX 1024
+/* This bit of message.kind tells another data lcore that the message needs no fence. */
+#define SERVE_MESSAGE_PLAIN 0x100u
+#define SERVE_FENCE_POLL_US 200 /* how often MIGRATE and messages for the bus check their fence */
 
 struct serve_counters {
 	_Atomic uint64_t batches, calls;
@@ -53,6 +56,13 @@ enum queue {
 	QUEUE_MAIL,     /* room in a ring (R3) */
 	QUEUE_ANSWERED, /* the delivery of their replies */
 	QUEUE_COUNT
+};
+
+/* Which output waits for the replication stream (cork.c). */
+enum corks {
+	CORKS_NOTHING,
+	CORKS_WRITES, /* a replica follows: replies to writes */
+	CORKS_ALL,    /* fences are needed: all that depends on the keys */
 };
 
 struct serve_options {
@@ -91,13 +101,22 @@ struct serve {
 	enum pause_level paused_at; /* the strictest pause that stopped one of them */
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
-	bool corks; /* a replica follows: replies to writes leave after the stream */
+	uint8_t corks;                  /* enum corks */
+	bool plain_messages;            /* what is being published does not depend on the keys */
+	uint32_t pushes_held;           /* counts the pushes that were corked, and wraps */
+	uint32_t generation; /* of the fences that output waits for (reply_fences.h F3) */
 	struct client_list
 		corked[CORK_OVER + 1]; /* by enum client_cork; the longest waiting first */
 	uint64_t fed_before_turn;      /* feed.appended when the turn began */
-	bool cut_short;                /* a client's turn ended at SERVE_CORK_BYTES */
-	uint64_t uncorked_until_us;    /* the replicas were too slow: no reply waits until then */
-	uint64_t uncorked_offset;      /* nor until the stream has been sent up to here */
+	bool cut_short;                /* a client's turn ended at TURN_BYTES */
+	/* The replicas were too slow. No reply waits for the stream to be sent until that time has
+	 * come, and the stream has been sent up to that offset. */
+	bool uncorked;
+	uint64_t uncorked_until_us, uncorked_offset;
+	uint64_t abandon_at_us;       /* at shutdown: when output that is still held is given up */
+	struct resp_writer discarded; /* takes the pushes for a client that has ended */
+	struct messages bus_fenced, bus_unfenced; /* bus_messages.h */
+	uint64_t bus_fence;
 	struct migration migration;
 	uint64_t attack_logged_us; /* when SESSION_ATTACK was logged last; 0: never */
 	struct serve_counters counters;
@@ -132,6 +151,8 @@ void serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span
 void serve_reveal(void *publisher);
 void serve_catch_up(void *publisher);
 void serve_open_reply(void *publisher, struct blocked_client *blocked_client);
+/* Returns the writer for a push, which is held like a reply. This is server_hooks.writer. */
+struct resp_writer *serve_push_writer(struct session *session);
 /* serve_wants_barrier() returns whether any call needs the barrier. serve_act() runs those calls
  * inside it, and serve_acted() gives their replies to the clients afterwards. */
 bool serve_wants_barrier(const struct serve *serve);
@@ -140,10 +161,10 @@ void serve_acted(struct serve *serve, uint64_t now_us);
 /* Flushes the messages that were written for our subscribers, and mails those for other lcores.
  * Call it last before stack_output(). */
 void serve_flush_listeners(struct serve *serve, uint64_t now_us);
-/* Finds out whether replies have a replica to wait for (cork.c), and resumes the clients
- * whose wait is over. Call it before a turn's frames. Returns the number of those clients. */
+/* Finds out which output has to wait (cork.c), and resumes the clients whose wait is over.
+ * Call it before a turn's frames. Returns the number of those clients. */
 unsigned serve_begin_corks(struct serve *serve);
-/* Releases the replies whose writes have left for a replica. Call it after the stream was sent.
+/* Releases the output whose part of the stream is safe. Call it after the stream was sent.
  * Returns how many clients go on in the next turn. */
 unsigned serve_uncork(struct serve *serve, uint64_t now_us);
 /* Returns whether a waiting reply may leave now. The lcore asks before it sleeps. */

@@ -46,6 +46,7 @@ struct waiter {
 	 * call that got an error, and sent_ticks says when they were mailed. */
 	uint32_t failed;
 	uint64_t sent_ticks;
+	uint32_t generation;   /* of the fences, when its reply was written (reply_fences.h F3) */
 	_Atomic bool left;     /* Q3; read by the lcore that has the call */
 	bool paused;           /* it waits for the end of a pause, not for a MIGRATE */
 	bool blocked;          /* it counts in blocked_clients of INFO */

@@ -343,6 +343,7 @@ static NOINLINE void
 reply_refusal(struct server *server, struct call *call, enum refusal refusal, struct resp_writer *w)
 {
 	const char *error = count(server, refusal);
+	call->refused = true;
 	if (error != NULL)
 		resp_error(w, error);
 	else if (refusal == REFUSAL_HTTP)

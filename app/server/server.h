@@ -64,6 +64,7 @@ struct call {
 	bool queues;   /* it is put into the session's transaction, not run */
 	uint8_t script_flags;          /* enum script_flag, if it runs a script */
 	bool refused_as_busy;          /* set by server_reply_busy() */
+	bool refused;                  /* set by call_execute(): it has not run */
 	bool grouped;                  /* it runs in a group that call_end_group() ends */
 	bool mid_transaction;          /* more of its transaction follows: nobody is served yet */
 	const struct command *command; /* NULL: unknown */

@@ -92,8 +92,7 @@ ok_of_a_pipeline_follows_the_stream(struct host *host)
 	const struct client *waits = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
 	expect(serve->counters.barriers > barriers, "it needed no barrier");
 	expect(waits != NULL, "the replies do not wait for the stream");
-	expect(waits == NULL || waits->cork_offset == stream_end(&host->node.repl->stream),
-	       "the replies wait for a part of the stream");
+	expect(waits == NULL || waits->cork_again, "the replies wait for a part of the stream");
 	caller_hang_up(&replica);
 	pass(CLOSE_US);
 	caller_hang_up(&fills);

@@ -45,6 +45,26 @@ START_TEST(corked_bytes_stay_while_earlier_ones_and_acks_leave)
 }
 END_TEST
 
+START_TEST(a_corked_connection_sends_up_to_a_position)
+{
+	struct stack_config config = ordinary_config();
+	struct stack *stack = stack_with(&config);
+	struct conn *conn = connect_from(stack, 1, NOW);
+	struct tcp_segment sent = {0};
+	conn_cork(conn);
+	queue(conn, EARLIER);
+	uint32_t position = conn_position(conn);
+	queue(conn, CORKED);
+	ck_assert_uint_eq(collect(stack, 1, &sent, NOW), 0);
+	conn_uncork_to(conn, position);
+	ck_assert_uint_eq(collect(stack, 1, &sent, NOW), 1);
+	ck_assert_uint_eq(sent.payload_len, EARLIER);
+	ck_assert_uint_eq(conn_unsent(conn), CORKED);
+	stack_check(stack);
+	stack_destroy(stack);
+}
+END_TEST
+
 START_TEST(a_connection_that_closes_sends_all_of_its_bytes_before_the_fin)
 {
 	for (unsigned releases = 0; releases < 2; releases++) {
@@ -94,6 +114,7 @@ main(void)
 	if (pool == NULL)
 		return 1;
 	return RUN_CASES("cork", corked_bytes_stay_while_earlier_ones_and_acks_leave,
+			 a_corked_connection_sends_up_to_a_position,
 			 a_connection_that_closes_sends_all_of_its_bytes_before_the_fin,
 			 an_urgent_connection_is_served_before_those_that_were_first);
 }

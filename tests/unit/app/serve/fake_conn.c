@@ -307,6 +307,20 @@ conn_uncork(struct conn *conn)
 	conn->corked = false;
 }
 
+uint32_t
+conn_position(const struct conn *conn)
+{
+	check_open(conn);
+	return (uint32_t)conn->queued;
+}
+
+void
+conn_uncork_to(struct conn *conn, uint32_t position)
+{
+	check_open(conn);
+	conn->corked_at = position;
+}
+
 void
 conn_abort(struct conn *conn)
 {

@@ -192,7 +192,7 @@ open_lcore(unsigned self)
 		.replicate = reply_to_wait,
 		.replication = &l->repl,
 		.persistence = &shared.persist,
-		.writer = client_writer,
+		.writer = serve_push_writer,
 		.moves = client_moves,
 		.publish = serve_publish,
 		.reveal = serve_reveal,
@@ -236,6 +236,7 @@ node_open(unsigned lcores)
 	allocator_init_libc(&shared.data);
 	shared.group.count = lcores;
 	shared.repl.facts = &shared.facts;
+	node.fences = &shared.repl.fences;
 	shared.repl.group = &shared.group;
 	for (unsigned i = 1; i <= lcores; i++)
 		open_lcore(i);

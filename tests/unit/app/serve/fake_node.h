@@ -36,6 +36,7 @@ struct fake_node {
 	 * and what that has acknowledged. */
 	bool has_replica;
 	uint64_t stream_end, replica_sent, replica_acked;
+	struct reply_fences *fences;
 	unsigned acks_asked;                           /* REPLCONF GETACK */
 	unsigned warnings;                             /* lines for the log */
 	struct fake_lcore lcores[FAKE_LCORES_MAX + 1]; /* from 1, as in the node */
