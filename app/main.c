@@ -271,7 +271,7 @@ static bool
 open_log(const struct config *config, char error[ERROR_MAX])
 {
 	char path[DISK_PATH_MAX];
-	log_set_level(config->loglevel);
+	log_configure(config->loglevel, config->log_format, config->log_timestamp_format);
 	if (config->syslog_enabled)
 		log_to_syslog(config->syslog_ident, config->syslog_facility);
 	if (config->logfile[0] == '\0')
@@ -367,7 +367,7 @@ main(int argc, char **argv)
 	struct launch launch;
 	struct relaunch relaunch;
 	unsigned words = 0;
-	char error[ERROR_MAX] = "out of memory", title[SERVICE_TITLE_MAX];
+	char error[CONFIG_LOAD_ERROR_MAX] = "out of memory", title[SERVICE_TITLE_MAX];
 	if (wants_help(argc, argv)) {
 		fputs(help, stdout);
 		return argc == 1 ? EXIT_FAILURE : EXIT_SUCCESS;

@@ -208,6 +208,36 @@ take_bytes(struct config *config, const struct directive *row, struct span value
 	return config_take(config, row, text, error);
 }
 
+/* Sets a value at run time, unless the running node cannot follow it. */
+static enum config_result
+change(struct config *config, const struct directive *row, struct span value,
+       char error[CONFIG_ERROR_MAX])
+{
+	char before[CONFIG_VALUE_MAX], after[CONFIG_VALUE_MAX];
+	if (config->maxclients_at_start == 0)
+		config->maxclients_at_start = config->maxclients;
+	config_show(config, row, before);
+	enum config_result result = take_bytes(config, row, value, error);
+	if (result != CONFIG_OK)
+		return result;
+	config_show(config, row, after);
+	if (!config_is_harmless(row, after))
+		config_bad(error, row->note);
+	else if ((row->flags & NEEDS_RESTART) && strcmp(before, after) != 0)
+		config_bad(error,
+			   "a new value needs a restart: change it in the configuration file");
+	else if (config->maxclients > config->maxclients_at_start)
+		snprintf(error, CONFIG_ERROR_MAX,
+			 "the node has reserved memory for %u clients: raise maxclients in the "
+			 "configuration file and restart it",
+			 config->maxclients_at_start);
+	else
+		return CONFIG_OK;
+	char ignored[CONFIG_ERROR_MAX];
+	config_take(config, row, before, ignored);
+	return CONFIG_REFUSED;
+}
+
 enum config_result
 config_set(struct config *config, const char *name, const char *value, bool starting,
 	   char error[CONFIG_ERROR_MAX])
@@ -228,16 +258,12 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 		config_bad(error, "can't set immutable config");
 		return CONFIG_IMMUTABLE;
 	}
-	struct config_entry *entry = &config->entries[row - config_table], before = *entry;
+	struct config_entry *entry = &config->entries[row - config_table];
 	config->save_points.given &= starting;
-	enum config_result result = take_bytes(config, row, value, error);
+	enum config_result result = starting ? take_bytes(config, row, value, error)
+					     : change(config, row, value, error);
 	if (result != CONFIG_OK)
 		return result;
-	if (!starting && !config_is_harmless(row, entry->text)) {
-		*entry = before;
-		config_bad(error, row->note);
-		return CONFIG_REFUSED;
-	}
 	entry->written = true;
 	entry->place = config->place;
 	return CONFIG_OK;
@@ -291,37 +317,75 @@ refuse_combination(const struct config *config, char *error)
 	if (!alone && routed && !address_same_prefix(net->gateway, net->own, net->prefix))
 		return config_bad(error,
 				  "gateway is not in the network of ip: see --ip and --gateway");
+	return CONFIG_OK;
+}
+
+static enum config_result
+refuse_bus_port(const struct config *config, char *error)
+{
 	if (config->cluster_enabled && config->cluster_port == 0 && config->port > PORT_OF_BUS_MAX)
 		return config_bad(error, "the cluster bus uses port + 10000: use a port up to "
 					 "55535, or set cluster-port");
+	return CONFIG_OK;
+}
+
+static enum config_result
+refuse_replicaof(const struct config *config, char *error)
+{
 	if (config->cluster_enabled && config->replicaof_port != 0)
 		return config_bad(error, "replicaof directive not allowed in cluster mode: remove "
 					 "it, and use CLUSTER REPLICATE");
-	return refuse_lcore_ports(config, error);
+	return CONFIG_OK;
+}
+
+static enum config_result
+refuse_value(const struct config *config, const struct directive *row, char *error)
+{
+	char value[CONFIG_VALUE_MAX];
+	config_show(config, row, value);
+	if ((row->flags & WARN_ONLY) || config_is_harmless(row, value))
+		return CONFIG_OK;
+	config_bad(error, row->note);
+	return CONFIG_REFUSED;
+}
+
+bool
+config_next_problem(const struct config *config, struct config_problem *problem)
+{
+	static enum config_result (*const checks[])(const struct config *, char *) = {
+		refuse_combination, refuse_bus_port, refuse_replicaof, refuse_lcore_ports};
+	problem->result = CONFIG_OK;
+	while (problem->result == CONFIG_OK && problem->next < config_table_count) {
+		size_t i = problem->next++;
+		problem->directive = config_table[i].name;
+		problem->place = config->entries[i].place;
+		problem->result = refuse_value(config, &config_table[i], problem->reason);
+	}
+	if (problem->result != CONFIG_OK)
+		return true;
+	problem->directive = NULL;
+	problem->place = (struct config_place){0, 0};
+	if (problem->next == config_table_count && problem->next++ > 0 &&
+	    !config_user_is_valid(config, problem->reason)) {
+		problem->place = config->default_user_place;
+		problem->result = CONFIG_TWO_PASSWORDS;
+	}
+	while (problem->result == CONFIG_OK &&
+	       problem->next <= config_table_count + sizeof(checks) / sizeof(checks[0]))
+		problem->result =
+			checks[problem->next++ - config_table_count - 1](config, problem->reason);
+	return problem->result != CONFIG_OK;
 }
 
 enum config_result
 config_check_start(const struct config *config, struct config_place *place,
 		   char error[CONFIG_ERROR_MAX])
 {
-	char value[CONFIG_VALUE_MAX];
-	*place = (struct config_place){0, 0};
-	for (size_t i = 0; i < config_table_count; i++) {
-		const struct directive *row = &config_table[i];
-		if (row->harmless == NULL || (row->flags & WARN_ONLY))
-			continue;
-		config_show(config, row, value);
-		if (config_is_harmless(row, value))
-			continue;
-		*place = config->entries[i].place;
-		config_bad(error, row->note);
-		return CONFIG_REFUSED;
-	}
-	if (!config_user_is_valid(config, error)) {
-		*place = config->default_user_place;
-		return CONFIG_TWO_PASSWORDS;
-	}
-	return refuse_combination(config, error);
+	struct config_problem problem = {0};
+	if (config_next_problem(config, &problem))
+		config_bad(error, problem.reason);
+	*place = problem.place;
+	return problem.result;
 }
 
 /* These warnings say which clients the configuration as a whole admits. */

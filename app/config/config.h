@@ -67,6 +67,7 @@ int64_t config_databases_expected(const struct config *config);
 struct config_text { /* a file's text, being read */
 	const char *at, *end;
 	struct config_place place;
+	const char *directive; /* of the line at place; NULL: it has no known one */
 	/* With CONFIG_INCLUDE: the file, or pattern of files, to be read first. */
 	char include[CONFIG_FILE_PATH_MAX];
 };
@@ -80,7 +81,21 @@ enum config_result config_read(struct config *config, struct config_text *text,
 /* Applies the options after EAL's "--", such as --port 6379. The caller handles --config. */
 enum config_result config_parse_args(struct config *config, int argc, char *const *argv,
 				     char error[CONFIG_ERROR_MAX]);
-/* Checks that the node can start. If not, error says why and place where it was written. */
+/* Returns how many of the arguments belong to the first option. */
+int config_option_length(int argc, char *const *argv);
+
+/* A reason why the node cannot start. */
+struct config_problem {
+	size_t next; /* begin with 0 */
+	enum config_result result;
+	struct config_place place;
+	const char *directive; /* NULL: the reason names the directives */
+	char reason[CONFIG_ERROR_MAX];
+};
+
+/* Finds the next problem. Returns false if there is none. */
+bool config_next_problem(const struct config *config, struct config_problem *problem);
+/* Returns the result of the first problem, with its reason and place, or CONFIG_OK. */
 enum config_result config_check_start(const struct config *config, struct config_place *place,
 				      char error[CONFIG_ERROR_MAX]);
 /* Gets the next warning. Begin with index 0; it returns the next index, or 0 at the end. */

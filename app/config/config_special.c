@@ -13,6 +13,13 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
+static enum config_result
+refuse(char *error, const char *remedy)
+{
+	config_bad(error, remedy);
+	return CONFIG_REFUSED;
+}
+
 /* ---- addresses ---- */
 
 static enum config_result
@@ -139,12 +146,25 @@ static enum config_result
 take_eviction(struct config *config, const char *value, char *error)
 {
 	enum evict_policy policy = evict_policy_of(value);
+	if (strcasecmp(value, "allkeys-lrm") == 0 || strcasecmp(value, "volatile-lrm") == 0)
+		return refuse(error, "LRM is not supported: use allkeys-lru or volatile-lru");
 	if (policy == EVICT_POLICIES)
 		return config_bad(error, "argument(s) must be one of the following: volatile-lru, "
 					 "volatile-lfu, volatile-random, volatile-ttl, "
 					 "allkeys-lru, allkeys-lfu, allkeys-random, noeviction");
 	config->maxmemory_policy = policy;
 	return CONFIG_OK;
+}
+
+static enum config_result
+take_events(struct config *config, const char *value, char *error)
+{
+	if (notify_parse(value, &config->notify_classes))
+		return CONFIG_OK;
+	if (value[strspn(value, "Ag$lshzxeKEtmdnocaSTIV")] == '\0')
+		return refuse(error, "the event classes of Redis 8 are not supported: remove the "
+				     "letters o, c, a, S, T, I and V");
+	return config_bad(error, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
 }
 
 static enum config_result
@@ -237,10 +257,7 @@ config_take_special(struct config *config, const struct directive *row, const ch
 		return save_points_set(&config->save_points, value)
 			       ? CONFIG_OK
 			       : config_bad(error, "Invalid save parameters");
-	return notify_parse(value, &config->notify_classes)
-		       ? CONFIG_OK
-		       : config_bad(error, "Invalid event class character. Use "
-					   "'Ag$lshzxeKEtmdn'.");
+	return take_events(config, value, error);
 }
 
 void

@@ -1,5 +1,5 @@
 /* app/config/config_table.c - a row for each directive. Names, kinds and ranges are those of Redis
- * 7.0. */
+ * 7.0 to 8.8 and Valkey 9.1. */
 #include "app/config/config_table.h"
 
 #include <limits.h>
@@ -38,6 +38,13 @@
 #define OWN_ENCODING "the encoding of small collections is not configurable"
 #define USE_LCORES   "threads are EAL lcores: choose their cores with EAL's --lcores option"
 #define ONE_DATABASE "only database 0 exists, and SELECT of another database is refused"
+#define NO_RDMA      "RDMA is not supported"
+#define NO_ARRAYS    "arrays are not supported"
+#define NO_IDMP      "XADD IDMP is not supported"
+#define NO_MIGRATION "atomic slot migration is not supported"
+#define IN_BURSTS    "new connections are accepted as their packets arrive"
+#define IN_GROUPS    "the keys of up to 16 commands are always prefetched together"
+#define BY_REFERENCE "long values are always sent without an extra copy"
 #define YES_NO_LOCAL "no, yes, local"
 
 #define OUTPUT_LIMITS "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"
@@ -49,9 +56,9 @@ const struct directive config_table[] = {
 	DIRECTIVE("bind", FLAGS(WORDS), TEXT("*"), READ(bind)),
 	DIRECTIVE("bind-source-addr", TEXT(""),
 		  ONLY("", "the node always uses the address in ip: remove bind-source-addr")),
-	DIRECTIVE("port", FLAGS(FIXED), NUMBER(1, 65535, "6379"), READ(port)),
+	DIRECTIVE("port", FLAGS(NEEDS_RESTART), NUMBER(1, 65535, "6379"), READ(port)),
 	DIRECTIVE("lcore-ports", FLAGS(FIXED), NUMBER(0, 65535, "0"), READ(lcore_port)),
-	DIRECTIVE("maxclients", FLAGS(FIXED), NUMBER(1, 1000000, "10000"), READ(maxclients)),
+	DIRECTIVE("maxclients", NUMBER(1, 1000000, "10000"), READ(maxclients)),
 	DIRECTIVE("timeout", NUMBER(0, INT_MAX, "0"), READ(timeout_s)),
 	DIRECTIVE("tcp-keepalive", NUMBER(0, INT_MAX, "300"), READ(tcp_keepalive_s)),
 	DIRECTIVE("tcp-backlog", FLAGS(FIXED), NUMBER(0, INT_MAX, "511"),
@@ -60,8 +67,20 @@ const struct directive config_table[] = {
 		  ONLY("0", "the node uses no kernel sockets: use socket-mark-id 0")),
 	DIRECTIVE("unixsocket", FLAGS(FIXED), TEXT(""),
 		  ONLY("", "Unix sockets are not supported: remove unixsocket")),
+	DIRECTIVE("unixsocketgroup", FLAGS(FIXED), TEXT(""), ANY("Unix sockets are not supported")),
 	DIRECTIVE("unixsocketperm", FLAGS(FIXED), NUMBER(0, 777, "0"),
 		  ANY("Unix sockets are not supported")),
+	DIRECTIVE("mptcp", FLAGS(FIXED), YES_NO("no"),
+		  ONLY("no", "Multipath TCP is not supported: use mptcp no")),
+	DIRECTIVE("repl-mptcp", FLAGS(FIXED), YES_NO("no"),
+		  ONLY("no", "Multipath TCP is not supported: use repl-mptcp no")),
+	DIRECTIVE("rdma-port", NUMBER(0, 65535, "0"),
+		  ONLY("0", "RDMA is not supported: use rdma-port 0")),
+	DIRECTIVE("rdma-bind", FLAGS(WORDS), TEXT(""), ANY(NO_RDMA)),
+	DIRECTIVE("rdma-rx-size", FLAGS(FIXED), NUMBER(1 << 16, 1 << 24, "1048576"), ANY(NO_RDMA)),
+	DIRECTIVE("rdma-completion-vector", FLAGS(FIXED), NUMBER(-1, 1024, "-1"), ANY(NO_RDMA)),
+	DIRECTIVE("max-new-connections-per-cycle", NUMBER(1, 1000, "10"), ANY(IN_BURSTS)),
+	DIRECTIVE("max-new-tls-connections-per-cycle", NUMBER(1, 1000, "1"), ANY(IN_BURSTS)),
 	DIRECTIVE("device", FLAGS(FIXED), TEXT(""), READ(device)),
 	DIRECTIVE("vlan", FLAGS(FIXED), NUMBER(0, 4094, "0"), READ(vlan)),
 	DIRECTIVE("mtu", FLAGS(FIXED), NUMBER(0, 9600, "0"), READ(mtu)),
@@ -86,6 +105,21 @@ const struct directive config_table[] = {
 	DIRECTIVE("busy-reply-threshold", ALIAS("lua-time-limit"), NUMBER(0, LONG_MAX, "5000"),
 		  READ(busy_reply_threshold_ms)),
 	DIRECTIVE("short-script-interpreter", YES_NO("yes"), READ(short_script_interpreter)),
+	DIRECTIVE("lookahead", NUMBER(1, INT_MAX, "16"), ANY(IN_GROUPS)),
+	DIRECTIVE("prefetch-batch-max-size", NUMBER(0, 128, "16"), ANY(IN_GROUPS)),
+	DIRECTIVE("min-io-threads-avoid-copy-reply", FLAGS(HIDDEN), NUMBER(0, INT_MAX, "7"),
+		  ANY(BY_REFERENCE)),
+	DIRECTIVE("min-string-size-avoid-copy-reply", FLAGS(HIDDEN), NUMBER(0, INT_MAX, "16384"),
+		  ANY(BY_REFERENCE)),
+	DIRECTIVE("min-string-size-avoid-copy-reply-threaded", FLAGS(HIDDEN),
+		  NUMBER(0, INT_MAX, "65536"), ANY(BY_REFERENCE)),
+	DIRECTIVE("extended-redis-compatibility", YES_NO("no"),
+		  ANY("the node always calls itself Redis in replies")),
+	DIRECTIVE("availability-zone", SPECIAL(KIND_LINE, ""), READ(availability_zone)),
+	DIRECTIVE("lua-enable-deprecated-api", ALIAS("lua-enable-insecure-api"), FLAGS(HIDDEN),
+		  YES_NO("no"),
+		  ONLY("no", "scripts cannot use getfenv, setfenv and newproxy: use "
+			     "lua-enable-deprecated-api no")),
 	/* security */
 	DIRECTIVE("requirepass", SPECIAL(KIND_SECRET, ""), READ(requirepass)),
 	DIRECTIVE("protected-mode", YES_NO("no"), READ(protected_mode)),
@@ -109,6 +143,8 @@ const struct directive config_table[] = {
 		  ONLY("no", "TLS is not supported, so the cluster bus is unencrypted: use "
 			     "tls-cluster no")),
 	DIRECTIVE("tls-auth-clients", WORD("no, yes, optional", "yes"), ANY(NO_TLS)),
+	DIRECTIVE("tls-auth-clients-user", WORD("CN, URI, off", "off"), ANY(NO_TLS)),
+	DIRECTIVE("tls-auto-reload-interval", NUMBER(0, INT_MAX, "0"), ANY(NO_TLS)),
 	DIRECTIVE("tls-ca-cert-dir", TEXT(""), ANY(NO_TLS)),
 	DIRECTIVE("tls-ca-cert-file", TEXT(""), ANY(NO_TLS)),
 	DIRECTIVE("tls-cert-file", TEXT(""), ANY(NO_TLS)),
@@ -144,10 +180,12 @@ const struct directive config_table[] = {
 		  ANY("oom-score-adj is always no")),
 	DIRECTIVE("disable-thp", FLAGS(FIXED), YES_NO("yes"),
 		  ANY("keys are stored in EAL's hugepages")),
-	DIRECTIVE("io-threads", FLAGS(FIXED), NUMBER(1, 128, "1"),
+	DIRECTIVE("io-threads", NUMBER(1, 256, "1"),
 		  ANY("EAL's --lcores option sets the number of threads")),
 	DIRECTIVE("io-threads-do-reads", FLAGS(FIXED), YES_NO("no"),
 		  ANY("every data lcore does its own network I/O")),
+	DIRECTIVE("io-threads-always-active", FLAGS(HIDDEN), YES_NO("no"),
+		  ANY("idle-mode decides whether idle lcores sleep")),
 	DIRECTIVE("server_cpulist", ALIAS("server-cpulist"), FLAGS(FIXED), TEXT(""),
 		  ONLY("", USE_LCORES)),
 	DIRECTIVE("bio_cpulist", ALIAS("bio-cpulist"), FLAGS(FIXED), TEXT(""),
@@ -159,7 +197,11 @@ const struct directive config_table[] = {
 	DIRECTIVE("hz", NUMBER(0, INT_MAX, "10"), READ(hz)),
 	DIRECTIVE("dynamic-hz", YES_NO("yes"), ANY("lcores poll for work continuously")),
 	/* log and monitoring */
-	DIRECTIVE("loglevel", WORD("debug, verbose, notice, warning", "notice"), READ(loglevel)),
+	DIRECTIVE("loglevel", WORD("debug, verbose, notice, warning, nothing", "notice"),
+		  READ(loglevel)),
+	DIRECTIVE("log-format", WORD("legacy, logfmt, json", "legacy"), READ(log_format)),
+	DIRECTIVE("log-timestamp-format", WORD("legacy, iso8601, milliseconds", "legacy"),
+		  READ(log_timestamp_format)),
 	DIRECTIVE("logfile", FLAGS(FIXED), TEXT(""), READ(logfile)),
 	DIRECTIVE("syslog-enabled", FLAGS(FIXED), YES_NO("no"), READ(syslog_enabled)),
 	DIRECTIVE("syslog-ident", FLAGS(FIXED), TEXT("redis"), READ(syslog_ident)),
@@ -174,6 +216,9 @@ const struct directive config_table[] = {
 	DIRECTIVE("enable-debug-assert", FLAGS(FIXED | HIDDEN), YES_NO("no"),
 		  ANY("expensive assertions are a build option")),
 	DIRECTIVE("crash-memcheck-enabled", YES_NO("yes"), ANY("crash reports are not supported")),
+	DIRECTIVE("use-exit-on-panic", FLAGS(HIDDEN), YES_NO("no"),
+		  ANY("a failed assertion always aborts the process")),
+	DIRECTIVE("debug-context", FLAGS(HIDDEN), TEXT(""), ANY("crash reports are not supported")),
 	DIRECTIVE("always-show-logo", FLAGS(FIXED), YES_NO("no"), ANY("no logo is printed")),
 	DIRECTIVE("ignore-warnings", TEXT(""),
 		  ANY("the node does not check for the ARM64 kernel bug")),
@@ -183,6 +228,13 @@ const struct directive config_table[] = {
 		  NUMBER(-1, INT64_MAX, "10000"), READ(slowlog_log_slower_than)),
 	DIRECTIVE("slowlog-max-len", ALIAS("commandlog-slow-execution-max-len"),
 		  NUMBER(0, INT64_MAX, "128"), READ(slowlog_max_len)),
+	DIRECTIVE("slowlog-entry-max-argc", FLAGS(WARN_ONLY), NUMBER(2, INT_MAX, "32"),
+		  ONLY("32", "an entry has at most 32 arguments: use slowlog-entry-max-argc 32")),
+	DIRECTIVE("slowlog-entry-max-string-len", FLAGS(WARN_ONLY), MEMORY(1, "128"),
+		  ONLY("128", "an entry has at most 128 bytes of each argument: use "
+			      "slowlog-entry-max-string-len 128")),
+	DIRECTIVE("key-memory-histograms", YES_NO("no"),
+		  ANY("INFO has no histograms of key sizes")),
 	DIRECTIVE("commandlog-request-larger-than", NUMBER(-1, INT64_MAX, "1048576"),
 		  ANY("COMMANDLOG is not supported")),
 	DIRECTIVE("commandlog-large-request-max-len", NUMBER(0, LONG_MAX, "128"),
@@ -239,6 +291,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("auto-aof-rewrite-percentage", NUMBER(0, INT_MAX, "100"), ANY(NO_AOF)),
 	DIRECTIVE("auto-aof-rewrite-min-size", MEMORY(0, "67108864"), ANY(NO_AOF)),
 	DIRECTIVE("aof-load-truncated", YES_NO("yes"), ANY(NO_AOF)),
+	DIRECTIVE("aof-load-corrupt-tail-max-size", NUMBER(0, INT64_MAX, "0"), ANY(NO_AOF)),
 	DIRECTIVE("aof-use-rdb-preamble", YES_NO("yes"), ANY(NO_AOF)),
 	DIRECTIVE("aof-timestamp-enabled", YES_NO("no"), ANY(NO_AOF)),
 	DIRECTIVE("aof-rewrite-incremental-fsync", YES_NO("yes"), ANY(NO_AOF)),
@@ -272,6 +325,7 @@ const struct directive config_table[] = {
 		  ANY("the node releases free memory automatically")),
 	DIRECTIVE("activedefrag", YES_NO("no"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-cycle-max", NUMBER(1, 99, "25"), ANY(NO_DEFRAG)),
+	DIRECTIVE("active-defrag-cycle-us", NUMBER(0, 100000, "500"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-cycle-min", NUMBER(1, 99, "1"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-ignore-bytes", MEMORY(1, "104857600"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-max-scan-fields", NUMBER(1, LONG_MAX, "1000"), ANY(NO_DEFRAG)),
@@ -297,6 +351,21 @@ const struct directive config_table[] = {
 	DIRECTIVE("stream-node-max-bytes", MEMORY(0, "4096"), READ(stream_node_max_bytes)),
 	DIRECTIVE("stream-node-max-entries", NUMBER(0, INT64_MAX, "100"),
 		  READ(stream_node_max_entries)),
+	DIRECTIVE("stream-idmp-duration", NUMBER(1, 86400, "100"), ANY(NO_IDMP)),
+	DIRECTIVE("stream-idmp-maxsize", NUMBER(1, 10000, "100"), ANY(NO_IDMP)),
+	DIRECTIVE("array-slice-size", NUMBER(256, 65536, "4096"), ANY(NO_ARRAYS)),
+	DIRECTIVE("array-sparse-kmax", NUMBER(0, 256, "10"), ANY(NO_ARRAYS)),
+	DIRECTIVE("array-sparse-kmin", NUMBER(0, 256, "5"), ANY(NO_ARRAYS)),
+	DIRECTIVE("vset-force-single-threaded-execution", YES_NO("no"),
+		  ANY("vector sets are not supported")),
+	DIRECTIVE("lazyexpire-nested-arbitrary-keys", FLAGS(HIDDEN), YES_NO("yes"),
+		  ANY("expired keys are never returned, and are deleted when they are found")),
+	DIRECTIVE(
+		"hash-seed", FLAGS(FIXED), TEXT(""),
+		ONLY("",
+		     "a SCAN cursor is valid only on the node that returned it: remove hash-seed")),
+	DIRECTIVE("import-mode", YES_NO("no"),
+		  ONLY("no", "expiry and eviction cannot be suspended: use import-mode no")),
 	DIRECTIVE("locale-collate", TEXT(""),
 		  ONLY("|C", "SORT ALPHA compares bytes: use locale-collate C")),
 	/* replication */
@@ -318,10 +387,14 @@ const struct directive config_table[] = {
 	DIRECTIVE("repl-diskless-sync-max-replicas", NUMBER(0, INT_MAX, "0"),
 		  READ(repl_diskless_sync_max_replicas)),
 	DIRECTIVE("repl-diskless-load", FLAGS(NOT_LOADING),
-		  WORD("disabled, on-empty-db, swapdb, flush-before-load", "disabled"),
+		  WORD("disabled, on-empty-db, swapdb, flush-before-load, flushdb", "disabled"),
 		  READ(repl_diskless_load)),
 	DIRECTIVE("dual-channel-replication-enabled", YES_NO("no"),
 		  ANY("a replica uses this feature only if its primary offers it")),
+	DIRECTIVE("repl-rdb-channel", FLAGS(HIDDEN), YES_NO("yes"),
+		  ANY("snapshot and stream use one connection")),
+	DIRECTIVE("replica-full-sync-buffer-limit", MEMORY(0, "0"),
+		  ANY("snapshot and stream use one connection")),
 	DIRECTIVE("replica-announce-ip", ALIAS("slave-announce-ip"), SPECIAL(KIND_HOST, ""),
 		  READ(replica_announce_ip)),
 	DIRECTIVE("replica-announce-port", ALIAS("slave-announce-port"), NUMBER(0, 65535, "0"),
@@ -357,6 +430,18 @@ const struct directive config_table[] = {
 		  READ(cluster_announce_bus_port)),
 	DIRECTIVE("cluster-announce-hostname", SPECIAL(KIND_HOST_NAME, ""),
 		  READ(cluster_announce_hostname)),
+	DIRECTIVE("cluster-announce-client-ipv4", TEXT(""),
+		  ONLY("", "clients and nodes are given the same endpoint: use "
+			   "cluster-announce-hostname")),
+	DIRECTIVE("cluster-announce-client-ipv6", TEXT(""),
+		  ONLY("", "clients and nodes are given the same endpoint: use "
+			   "cluster-announce-hostname")),
+	DIRECTIVE("cluster-announce-client-port", NUMBER(0, 65535, "0"),
+		  ONLY("0",
+		       "clients and nodes are given the same endpoint: use cluster-announce-port")),
+	DIRECTIVE("cluster-announce-client-tls-port", NUMBER(0, 65535, "0"),
+		  ONLY("0", "clients and nodes are given the same endpoint: use "
+			    "cluster-announce-tls-port")),
 	DIRECTIVE("cluster-preferred-endpoint-type", WORD("ip, hostname, unknown-endpoint", "ip"),
 		  READ(cluster_preferred_endpoint_type)),
 	DIRECTIVE("cluster-replica-validity-factor", ALIAS("cluster-slave-validity-factor"),
@@ -378,8 +463,28 @@ const struct directive config_table[] = {
 		  READ(cluster_announce_human_nodename)),
 	DIRECTIVE("cluster-databases", FLAGS(FIXED | WARN_ONLY), NUMBER(1, INT_MAX, "1"),
 		  ONLY("1", ONE_DATABASE)),
-	DIRECTIVE("cluster-slot-stats-enabled", YES_NO("no"),
+	DIRECTIVE("cluster-slot-stats-enabled", FLAGS(WORDS), TEXT("no"),
 		  ANY("CLUSTER SLOT-STATS is not supported")),
+	DIRECTIVE("cluster-blacklist-ttl", NUMBER(0, INT64_MAX, "60"),
+		  ONLY("60",
+		       "CLUSTER FORGET bans a node for 60 seconds: use cluster-blacklist-ttl 60")),
+	DIRECTIVE("cluster-manual-failover-timeout", NUMBER(1, INT_MAX, "5000"),
+		  ONLY("5000", "a manual failover times out after 5 seconds: use "
+			       "cluster-manual-failover-timeout 5000")),
+	DIRECTIVE("cluster-compatibility-sample-ratio", NUMBER(0, 100, "0"),
+		  ANY("commands are not sampled for cluster compatibility")),
+	DIRECTIVE("cluster-slot-migration-handoff-max-lag-bytes", MEMORY(0, "1048576"),
+		  ANY(NO_MIGRATION)),
+	DIRECTIVE("cluster-slot-migration-write-pause-timeout", NUMBER(0, INT64_MAX, "10000"),
+		  ANY(NO_MIGRATION)),
+	DIRECTIVE("cluster-slot-migration-sync-buffer-drain-timeout", FLAGS(HIDDEN),
+		  NUMBER(0, INT64_MAX, "60000"), ANY(NO_MIGRATION)),
+	DIRECTIVE("cluster-slot-migration-max-archived-tasks", FLAGS(HIDDEN),
+		  NUMBER(1, INT_MAX, "32"), ANY(NO_MIGRATION)),
+	DIRECTIVE("cluster-slot-migration-log-max-len", NUMBER(0, INT64_MAX, "1000"),
+		  ANY(NO_MIGRATION)),
+	DIRECTIVE("slot-migration-max-failover-repl-bytes", NUMBER(-1, INT64_MAX, "0"),
+		  ANY(NO_MIGRATION)),
 	DIRECTIVE("cluster-config-save-behavior", WORD("sync, best-effort", "best-effort"),
 		  READ(cluster_config_save_behavior)),
 	DIRECTIVE("cluster-message-gossip-perc", NUMBER(1, 100, "10"),
@@ -394,14 +499,15 @@ const struct directive config_table[] = {
 const size_t config_table_count = sizeof(config_table) / sizeof(config_table[0]);
 
 const struct config_absent config_absent[] = {
-	{"list-max-ziplist-entries", NULL								    },
-	{"list-max-ziplist-value",   NULL								    },
-	{"lua-replicate-commands",   NULL								    },
-	{"include",                  "include is valid only in a file: use --config FILE on the command line"},
+	{"list-max-ziplist-entries", NULL						      },
+	{"list-max-ziplist-value",   NULL						      },
+	{"lua-replicate-commands",   NULL						      },
+	{"events-per-io-thread",     NULL						      },
+	{"include",                  "include takes one file name, or one pattern"             },
 	{"rename-command",
-	 "commands cannot be renamed: remove rename-command, and use requirepass"                            },
-	{"loadmodule",               "modules are not supported: remove loadmodule"                          },
-	{"sentinel",                 "Sentinel mode is not supported: remove the sentinel line"              },
+	 "commands cannot be renamed: remove rename-command, and use requirepass"              },
+	{"loadmodule",               "modules are not supported: remove loadmodule"            },
+	{"sentinel",                 "Sentinel mode is not supported: remove the sentinel line"},
 };
 
 const size_t config_absent_count = sizeof(config_absent) / sizeof(config_absent[0]);

@@ -24,6 +24,7 @@ enum config_kind {
 	KIND_HOST,        /* an address or a host name that we announce to our primary */
 	KIND_PERCENTILES, /* numbers from 0 to 100 */
 	KIND_OOM_SCORES,  /* three numbers */
+	KIND_LINE,        /* no control character, since INFO shows it */
 	KIND_PROC_TITLE,  /* text and {variables} */
 	/* read by functions of their own, in config_special.c */
 	KIND_NETWORK,
@@ -46,6 +47,8 @@ enum config_flag {
 	WARN_ONLY = 8,
 	HIDDEN = 16,      /* CONFIG GET shows it only when asked for its exact name */
 	NOT_LOADING = 32, /* CONFIG SET cannot change it while a data set is loaded */
+	/* Stock can change it at run time. Here CONFIG SET accepts only the value in force. */
+	NEEDS_RESTART = 64,
 };
 
 #define ALIASES_MAX 2

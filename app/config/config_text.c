@@ -131,10 +131,7 @@ void
 config_text_open(struct config_text *text, const char *bytes, size_t len, uint16_t file)
 {
 	static const char mark[] = "\xef\xbb\xbf";
-	*text = (struct config_text){
-		bytes, bytes + len, {file, 0},
-                    ""
-        };
+	*text = (struct config_text){.at = bytes, .end = bytes + len, .place.file = file};
 	if (len >= sizeof(mark) - 1 && memcmp(bytes, mark, sizeof(mark) - 1) == 0)
 		text->at += sizeof(mark) - 1;
 }
@@ -174,6 +171,7 @@ read_lines(struct config *config, struct config_text *text, struct line *line,
 		const char *stop = end_of_line(text->at, text->end);
 		const char *flaw = split_line(text->at, stop, line);
 		text->place.line++;
+		text->directive = NULL;
 		text->at = stop + (text->end - stop > 1 && stop[0] == '\r' && stop[1] == '\n') +
 			   (stop < text->end);
 		if (flaw != NULL)
@@ -183,6 +181,7 @@ read_lines(struct config *config, struct config_text *text, struct line *line,
 		if (strcasecmp(line->words, "include") == 0 && line->count == 2)
 			return take_include(text, line, error);
 		config->place = text->place;
+		config_find(config, span_of(line->words), &text->directive);
 		enum config_result result = set_line(config, line, error);
 		if (result != CONFIG_OK)
 			return result;
@@ -224,13 +223,25 @@ add_argument(struct line *line, const char *argument)
 }
 
 /* As in redis-server, the word after a name is its value whatever it looks like, except that --save
- * may stand alone. */
+ * may stand alone. A name and its value may also be one argument. */
+int
+config_option_length(int argc, char *const *argv)
+{
+	bool needs_value = is_option(argv[0]) && strcasecmp(argv[0], "--save") != 0 &&
+			   strpbrk(argv[0], BLANKS) == NULL;
+	int len = needs_value && argc > 1 ? 2 : 1;
+	while (len < argc && !is_option(argv[len]))
+		len++;
+	return len;
+}
+
 static enum config_result
 read_arguments(struct config *config, int argc, char *const *argv, struct line *line,
 	       char error[CONFIG_ERROR_MAX])
 {
 	for (int i = 0; i < argc;) {
 		char reason[CONFIG_ERROR_MAX];
+		int end = i + config_option_length(argc - i, argv + i);
 		const char *name = argv[i++];
 		if (!is_option(name)) {
 			snprintf(error, CONFIG_ERROR_MAX,
@@ -239,12 +250,9 @@ read_arguments(struct config *config, int argc, char *const *argv, struct line *
 		}
 		name += 2;
 		const char *flaw = split_line(name, name + strlen(name), line);
-		bool alone = strcasecmp(name, "save") == 0 && (i == argc || is_option(argv[i]));
-		if (alone)
+		if (i == end && strcasecmp(name, "save") == 0)
 			add_argument(line, "");
-		else if (line->count == 1 && i < argc && flaw == NULL)
-			add_argument(line, argv[i++]);
-		for (; i < argc && flaw == NULL && !is_option(argv[i]); i++)
+		for (; i < end && flaw == NULL; i++)
 			add_argument(line, argv[i]);
 		enum config_result result =
 			flaw != NULL ? config_bad(reason, flaw) : set_line(config, line, reason);

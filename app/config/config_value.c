@@ -235,6 +235,17 @@ oom_scores_are_valid(const char *value, char *error)
 }
 
 static bool
+line_is_valid(const char *value, char *error)
+{
+	for (; *value != '\0'; value++)
+		if ((unsigned char)*value < ' ') {
+			config_bad(error, "argument must not contain a control character");
+			return false;
+		}
+	return true;
+}
+
+static bool
 text_is_valid(const struct directive *row, const char *value, char *error)
 {
 	if (row->kind == KIND_FILE_NAME)
@@ -246,6 +257,8 @@ text_is_valid(const struct directive *row, const char *value, char *error)
 	if (row->kind == KIND_ENDPOINT || row->kind == KIND_HOST)
 		return endpoint_is_valid(value, row->kind == KIND_HOST ? row->size : ENDPOINT_MAX,
 					 error);
+	if (row->kind == KIND_LINE)
+		return line_is_valid(value, error);
 	if (row->kind == KIND_PERCENTILES)
 		return percentiles_are_valid(value, error);
 	if (row->kind == KIND_PROC_TITLE && !proc_title_is_valid(value)) {

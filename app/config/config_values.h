@@ -53,6 +53,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint16_t lcore_port; /* of the first data lcore, the others follow; 0: they have none */
 	struct networks networks; /* the directives ip and gateway */
 	uint32_t maxclients;
+	uint32_t maxclients_at_start; /* the node has memory for so many; 0 until CONFIG SET */
 	uint32_t timeout_s, tcp_keepalive_s;
 	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */
 	uint16_t vlan;                /* 0: frames have no tag */
@@ -149,7 +150,9 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t watchdog_period_ms; /* 0: stalled data lcores are not logged */
 	uint32_t shutdown_timeout_s;
 	unsigned shutdown_on_sigint, shutdown_on_sigterm; /* enum shutdown_word; 0: default */
-	char loglevel[CONFIG_WORD_MAX];
+	char loglevel[CONFIG_WORD_MAX], log_format[CONFIG_WORD_MAX];
+	char log_timestamp_format[CONFIG_WORD_MAX];
+	char availability_zone[CONFIG_TEXT_MAX];
 	int64_t slowlog_log_slower_than;
 	int64_t slowlog_max_len, acllog_max_len;
 	int64_t latency_monitor_threshold; /* ms; 0: off */

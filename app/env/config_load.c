@@ -13,6 +13,7 @@
 #include "app/env/log.h"
 
 #define FILE_SIZE_MAX (1u << 20)
+#define PLACE_MAX     128
 #define DEPTH_MAX     16 /* stops a file that includes itself */
 
 static bool read_file(struct config *config, struct config_files *files, const char *path,
@@ -30,12 +31,14 @@ place_text(const struct config_files *files, const struct config_place *place, c
 
 /* Reports an error. True: it was printed (--check), and reading continues. */
 static bool
-report(struct config_files *files, const struct config_place *place, const char *reason,
-       char *error)
+report(struct config_files *files, const struct config_place *place, const char *directive,
+       const char *reason, char *error)
 {
-	char where[CONFIG_LOAD_ERROR_MAX / 2];
+	char where[PLACE_MAX];
+	bool named = directive == NULL || strncmp(reason, directive, strlen(directive)) == 0;
 	place_text(files, place, where, sizeof(where));
-	snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s%.*s", where, CONFIG_ERROR_MAX, reason);
+	snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s%.60s%s%.*s", where, named ? "" : directive,
+		 named ? "" : ": ", CONFIG_ERROR_MAX, reason);
 	if (!files->check)
 		return false;
 	printf("%s\n", error);
@@ -44,15 +47,14 @@ report(struct config_files *files, const struct config_place *place, const char 
 }
 
 static bool
-include(struct config *config, struct config_files *files, const struct config_text *text,
-	char *error)
+include(struct config *config, struct config_files *files, const char *pattern, char *error)
 {
 	glob_t found;
 	bool done = true;
-	if (strpbrk(text->include, "*?[") == NULL)
-		return read_file(config, files, text->include, error);
+	if (strpbrk(pattern, "*?[") == NULL)
+		return read_file(config, files, pattern, error);
 	/* Before EAL starts threads. NOLINTNEXTLINE(concurrency-mt-unsafe) */
-	if (glob(text->include, 0, NULL, &found) != 0)
+	if (glob(pattern, 0, NULL, &found) != 0)
 		return true;
 	for (size_t i = 0; i < found.gl_pathc && done; i++)
 		done = read_file(config, files, found.gl_pathv[i], error);
@@ -69,8 +71,9 @@ read_text(struct config *config, struct config_files *files, const char *bytes, 
 	enum config_result result;
 	config_text_open(&text, bytes, len, (uint16_t)files->count);
 	while ((result = config_read(config, &text, reason)) != CONFIG_OK)
-		if (result == CONFIG_INCLUDE ? !include(config, files, &text, error)
-					     : !report(files, &text.place, reason, error))
+		if (result == CONFIG_INCLUDE
+			    ? !include(config, files, text.include, error)
+			    : !report(files, &text.place, text.directive, reason, error))
 			return false;
 	return true;
 }
@@ -133,31 +136,42 @@ keep_path(struct config *config, const char *path)
 	free(absolute);
 }
 
-/* Reads FILE and each --config FILE, and passes the options between them to config_parse_args(), in
- * order. */
+static bool
+read_main_file(struct config *config, struct config_files *files, const char *path, char *error)
+{
+	bool done = read_file(config, files, path, error);
+	if (done)
+		keep_path(config, path);
+	return done;
+}
+
+/* Applies one option, which has count words. */
+static bool
+read_option(struct config *config, struct config_files *files, int count, char **words, char *error)
+{
+	char reason[CONFIG_ERROR_MAX] = "--config needs a file";
+	if (count == 2 && strcasecmp(words[0], "--include") == 0)
+		return include(config, files, words[1], error);
+	if (strcmp(words[0], "--config") != 0) {
+		if (config_parse_args(config, count, words, reason) == CONFIG_OK)
+			return true;
+	} else if (count == 2) {
+		return read_main_file(config, files, words[1], error);
+	}
+	return report(files, &(struct config_place){0, 0}, NULL, reason, error);
+}
+
+/* Reads FILE, and then the options in their order. */
 static bool
 read_options(struct config *config, struct config_files *files, int argc, char **argv, char *error)
 {
-	char reason[CONFIG_ERROR_MAX];
-	int from = 0;
-	for (int i = 0; i <= argc; i++) {
-		bool named = i < argc && strcmp(argv[i], "--config") == 0;
-		bool first = i == 0 && argc > 0 && argv[0][0] != '-';
-		if (!named && !first && i < argc)
-			continue;
-		if (config_parse_args(config, i - from, argv + from, reason) != CONFIG_OK &&
-		    !report(files, &(struct config_place){0, 0}, reason, error))
+	int i = argc > 0 && argv[0][0] != '-';
+	if (i == 1 && !read_main_file(config, files, argv[0], error))
+		return false;
+	for (int count; i < argc; i += count) {
+		count = config_option_length(argc - i, argv + i);
+		if (!read_option(config, files, count, argv + i, error))
 			return false;
-		if (i == argc)
-			break;
-		if (named && ++i == argc) {
-			snprintf(error, CONFIG_LOAD_ERROR_MAX, "--config needs a file");
-			return false;
-		}
-		if (!read_file(config, files, argv[i], error))
-			return false;
-		keep_path(config, argv[i]);
-		from = i + 1;
 	}
 	return true;
 }
@@ -179,24 +193,23 @@ bool
 config_load(struct config *config, struct config_files *files, int argc, char **argv,
 	    char error[CONFIG_LOAD_ERROR_MAX])
 {
-	char reason[CONFIG_ERROR_MAX];
-	struct config_place place;
+	struct config_problem problem = {0};
 	if (!read_options(config, files, argc, argv, error))
 		return false;
-	if (config_check_start(config, &place, reason) != CONFIG_OK) {
-		report(files, &place, reason, error);
-		return false;
-	}
+	while (config_next_problem(config, &problem))
+		if (!report(files, &problem.place, problem.directive, problem.reason, error))
+			return false;
 	const char *why = config_find_folder(config->dir);
-	if (why != NULL)
-		snprintf(error, CONFIG_LOAD_ERROR_MAX, "dir %.150s: %s", config->dir, why);
-	return why == NULL;
+	if (why == NULL)
+		return true;
+	snprintf(error, CONFIG_LOAD_ERROR_MAX, "dir %.150s: %s", config->dir, why);
+	return false;
 }
 
 void
 config_log_warnings(const struct config *config, const struct config_files *files)
 {
-	char where[CONFIG_LOAD_ERROR_MAX / 2], text[CONFIG_WARNING_MAX];
+	char where[PLACE_MAX], text[CONFIG_WARNING_MAX];
 	struct config_place place;
 	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;) {
 		place_text(files, &place, where, sizeof(where));
@@ -266,7 +279,7 @@ config_check_print(int argc, char **argv)
 	if (!config_init(&config))
 		return EXIT_FAILURE;
 	bool loaded = config_load(&config, &files, argc, argv, error);
-	if (!loaded && files.errors == 0)
+	if (!loaded)
 		printf("%s\n", error);
 	if (loaded) {
 		config_log_warnings(&config, &files);

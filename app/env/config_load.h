@@ -12,7 +12,7 @@
 #include "app/config/config.h"
 
 #define CONFIG_FILES_MAX      64  /* including included files */
-#define CONFIG_LOAD_ERROR_MAX 256 /* one line with file, line number and cause */
+#define CONFIG_LOAD_ERROR_MAX 384 /* one line with file, line number, directive and cause */
 
 struct config_files {
 	char *names[CONFIG_FILES_MAX]; /* struct config_place's file n is names[n - 1] */
@@ -23,7 +23,8 @@ struct config_files {
 
 /* Reads all options, before EAL starts. config comes from config_init(), and files is zeroed;
  * config_files_free() frees its names in either case. False: error is one line that names the
- * cause, and the file and line if there are any. */
+ * cause, and the file and line if there are any. With files->check, errors that do not prevent
+ * further reading are only printed and counted. */
 bool config_load(struct config *config, struct config_files *files, int argc, char **argv,
 		 char error[CONFIG_LOAD_ERROR_MAX]);
 /* Replaces path, the name of a folder, by its absolute path. Returns NULL, or the reason of a

@@ -15,25 +15,26 @@
 
 #include <rte_log.h>
 
-#define LOG_LINE_MAX  768
-#define LOG_IDENT_MAX 64
+#include "app/env/log_line.h"
 
-enum level { LEVEL_DEBUG, LEVEL_VERBOSE, LEVEL_NOTICE, LEVEL_WARNING };
+#define LOG_IDENT_MAX 64
 
 static const struct {
 	const char *word;
-	char mark;
 	uint32_t rte_level;
 	int priority; /* syslog's */
 } levels[] = {
-	{"debug",   '.', RTE_LOG_DEBUG,   LOG_DEBUG  },
-	{"verbose", '-', RTE_LOG_INFO,    LOG_INFO   },
-	{"notice",  '*', RTE_LOG_NOTICE,  LOG_NOTICE },
-	{"warning", '#', RTE_LOG_WARNING, LOG_WARNING},
+	{"debug",   RTE_LOG_DEBUG,   LOG_DEBUG  },
+        {"verbose", RTE_LOG_INFO,    LOG_INFO   },
+	{"notice",  RTE_LOG_NOTICE,  LOG_NOTICE },
+        {"warning", RTE_LOG_WARNING, LOG_WARNING},
+	{"nothing", RTE_LOG_EMERG,   LOG_EMERG  },
 };
 
 struct log_state {
 	atomic_bool replica, syslog;
+	_Atomic enum log_format format;
+	_Atomic enum log_time time;
 	char ident[LOG_IDENT_MAX]; /* syslog(3) keeps a pointer to it */
 	char path[PATH_MAX];       /* of logfile */
 };
@@ -47,8 +48,15 @@ log_state(void)
 }
 
 void
-log_set_level(const char *level)
+log_configure(const char *level, const char *format, const char *time)
 {
+	struct log_state *state = log_state();
+	state->format = strcmp(format, "json") == 0     ? LOG_JSON
+			: strcmp(format, "logfmt") == 0 ? LOG_LOGFMT
+							: LOG_LEGACY;
+	state->time = strcmp(time, "iso8601") == 0        ? LOG_TIME_ISO8601
+		      : strcmp(time, "milliseconds") == 0 ? LOG_TIME_MILLISECONDS
+							  : LOG_TIME_LEGACY;
 	for (unsigned i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
 		if (strcasecmp(level, levels[i].word) == 0)
 			rte_log_set_level(RTE_LOGTYPE_USER1, levels[i].rte_level);
@@ -98,19 +106,16 @@ log_to_syslog(const char *ident, const char *facility)
 }
 
 static void
-log_line(enum level level, const char *format, va_list args)
+log_line(enum log_level level, const char *format, va_list args)
 {
-	char text[LOG_LINE_MAX], when[40];
-	struct timespec now;
-	struct tm tm;
-	vsnprintf(text, sizeof(text), format, args);
-	clock_gettime(CLOCK_REALTIME, &now);
-	localtime_r(&now.tv_sec, &tm);
-	strftime(when, sizeof(when), "%d %b %Y %H:%M:%S", &tm);
+	char text[LOG_TEXT_MAX], line[LOG_LINE_MAX];
 	struct log_state *state = log_state();
-	rte_log(levels[level].rte_level, RTE_LOGTYPE_USER1, "%d:%c %s.%03ld %c %s\n", (int)getpid(),
-		atomic_load_explicit(&state->replica, memory_order_relaxed) ? 'S' : 'M', when,
-		now.tv_nsec / 1000000, levels[level].mark, text);
+	struct log_event event = {
+		.pid = getpid(), .replica = state->replica, .level = level, .text = text};
+	vsnprintf(text, sizeof(text), format, args);
+	clock_gettime(CLOCK_REALTIME, &event.time);
+	log_line_format(line, &event, state->format, state->time);
+	rte_log(levels[level].rte_level, RTE_LOGTYPE_USER1, "%s\n", line);
 	if (atomic_load_explicit(&state->syslog, memory_order_relaxed) &&
 	    rte_log_can_log(RTE_LOGTYPE_USER1, levels[level].rte_level))
 		syslog(levels[level].priority, "%s", text);

@@ -1,4 +1,4 @@
-/* app/env/log.h - the server's log, one line each in Redis's format: "pid:role date level message".
+/* app/env/log.h - the server's log, one line for each event (log_line.h).
  *
  * Only the control lcore, helper threads and the main thread during start-up may call these
  * functions, because writing may block. Lines go through rte_log, so --log-level applies, and
@@ -8,9 +8,8 @@
 #pragma once
 #include <stdbool.h>
 
-/* level: a word of redis.conf. Less important lines are not written. An unknown word changes
- * nothing. */
-void log_set_level(const char *level);
+/* Takes the values of loglevel, log-format and log-timestamp-format. */
+void log_configure(const char *level, const char *format, const char *time);
 /* Sets the letter after the process id: S for a replica, else M. */
 void log_set_role(bool replica);
 /* Appends to this file instead of standard output. The file is opened for each line, as

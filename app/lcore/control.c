@@ -135,7 +135,8 @@ take_config(struct local_node *node, struct config *changed)
 	config_free(node->config);
 	*node->config = *changed;
 	rte_free(changed);
-	log_set_level(node->config->loglevel);
+	log_configure(node->config->loglevel, node->config->log_format,
+		      node->config->log_timestamp_format);
 	if (node->service != NULL && node->config->set_proc_title &&
 	    proc_title(node->config, program_invocation_name, title, sizeof(title)))
 		service_title_set(title);

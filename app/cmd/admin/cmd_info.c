@@ -35,7 +35,7 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 		 s->unix_ms * 1000, uptime, uptime / 86400, s->config.hz);
 	text_add(t, "configured_hz:%u\r\nlru_clock:%lu\r\nconfig_file:%s\r\n", s->config.hz,
 		 s->unix_ms / 1000 & 0xffffff, s->config.file);
-	text_add(t, "io_threads_active:0\r\n");
+	text_add(t, "io_threads_active:0\r\navailability_zone:%s\r\n", s->config.availability_zone);
 }
 
 /* The node adds cluster_connections. */

@@ -175,7 +175,8 @@ static void
 reply_hello(struct server *server, struct session *session, struct resp_writer *w)
 {
 	w->protocol = session->protocol;
-	resp_map(w, 7);
+	const char *zone = server->config.availability_zone;
+	resp_map(w, 7 + (*zone != '\0'));
 	resp_bulk_text(w, "server");
 	resp_bulk_text(w, "redis");
 	resp_bulk_text(w, "version");
@@ -190,6 +191,10 @@ reply_hello(struct server *server, struct session *session, struct resp_writer *
 	resp_bulk_text(w, server_is_replica(server) ? "replica" : "master");
 	resp_bulk_text(w, "modules");
 	resp_array(w, 0);
+	if (*zone != '\0') {
+		resp_bulk_text(w, "availability_zone");
+		resp_bulk_text(w, zone);
+	}
 }
 
 void

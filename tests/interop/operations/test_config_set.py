@@ -38,7 +38,7 @@ def reply(client, words):
         said = client.execute_command(*words.split())
         return sorted(zip(said[::2], said[1::2])) if words.startswith("CONFIG GET") else said
     except redis.ResponseError as error:
-        return f"error: {error}".removesuffix(", safe, failover")  # Valkey's further ways to shut down
+        return f"error: {error}".removesuffix(", safe, failover").removesuffix(", nothing")  # of newer servers
 
 
 def check_same(ours, stock):

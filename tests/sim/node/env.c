@@ -259,9 +259,9 @@ LOG_FUNCTION(log_warning)
 LOG_FUNCTION(env_say)
 
 void
-log_set_level(const char *level)
+log_configure(const char *level, const char *format, const char *time)
 {
-	(void)level;
+	(void)level, (void)format, (void)time;
 }
 
 void

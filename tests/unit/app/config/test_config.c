@@ -438,7 +438,7 @@ START_TEST(texts_with_a_form_are_checked)
 		 "default, save, nosave, now, force"												     },
 		{"appendfsync",                       "sometimes",                                      CONFIG_BAD_VALUE, "everysec, always, no"         },
 		{"databases",                         "foo",					    CONFIG_BAD_VALUE, "parsed into an integer"       },
-		{"io-threads",                        "-3",					     CONFIG_BAD_VALUE, "between 1 and 128"            },
+		{"io-threads",                        "-3",					     CONFIG_BAD_VALUE, "between 1 and 256"            },
 		{"supervised",                        "foo",					    CONFIG_BAD_VALUE, "upstart, systemd, auto, no"   },
 	};
 	check_sets(cases, COUNT(cases), true);
@@ -534,15 +534,15 @@ END_TEST
 START_TEST(what_is_fixed_at_start_cannot_be_set_later)
 {
 	static const struct set_case cases[] = {
-		{"port",           "7000",        CONFIG_IMMUTABLE, "can't set immutable config"},
-		{"ip",             "10.0.0.1/24", CONFIG_IMMUTABLE, "immutable"                 },
-		{"idle-mode",      "busy",        CONFIG_IMMUTABLE, "immutable"                 },
-		{"profile",        "ice",         CONFIG_IMMUTABLE, "immutable"                 },
+		{"port",           "7000",        CONFIG_REFUSED,   "needs a restart"},
+		{"ip",             "10.0.0.1/24", CONFIG_IMMUTABLE, "immutable"      },
+		{"idle-mode",      "busy",        CONFIG_IMMUTABLE, "immutable"      },
+		{"profile",        "ice",         CONFIG_IMMUTABLE, "immutable"      },
  /* One that is only stored. */
-		{"tcp-backlog",    "5",           CONFIG_IMMUTABLE, "immutable"                 },
-		{"maxmemory",      "1mb",         CONFIG_OK,        "1048576"                   },
+		{"tcp-backlog",    "5",           CONFIG_IMMUTABLE, "immutable"      },
+		{"maxmemory",      "1mb",         CONFIG_OK,        "1048576"        },
  /* One that is only stored. */
-		{"lfu-log-factor", "7",           CONFIG_OK,        "7"                         },
+		{"lfu-log-factor", "7",           CONFIG_OK,        "7"              },
 	};
 	check_sets(cases, COUNT(cases), false);
 }
@@ -762,7 +762,7 @@ START_TEST(arguments_are_names_and_the_words_behind_them)
 		{{"--nothing", "1"},                                2, CONFIG_UNKNOWN,    NULL,          "unknown directive 'nothing'"     },
 		{{"--include", "a"},
 		 2,						    CONFIG_NO_FEATURE,
-		 NULL,										   "--include: include is valid only"},
+		 NULL,										   "--include: include takes one file"},
 		{{"--requirepass", "--x"},                          2, CONFIG_OK,         "requirepass", "--x"                             },
 		{{"--port 7000", "--hz", "7"},                      3, CONFIG_OK,         "port",        "7000"                            },
 		{{"--save", "--port", "7000"},                      3, CONFIG_OK,         "save",        ""                                },

@@ -68,6 +68,9 @@ START_TEST(what_no_code_reads_says_why)
 {
 	for (size_t i = 0; i < config_table_count; i++) {
 		const struct directive *row = &config_table[i];
+		unsigned alias;
+		ck_assert_msg(config_row_of(span_of(row->name), &alias) == row, "%s has two rows",
+			      row->name);
 		if (row->field == NULL)
 			ck_assert_msg(row->note != NULL, "%s: nobody reads it, and no note",
 				      row->name);

@@ -1,0 +1,25 @@
+/* app/env/log_line.h - formats one line of the log, as log-format and log-timestamp-format ask. */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <time.h>
+
+#define LOG_TEXT_MAX 768
+/* JSON writes a control character as 6 bytes. */
+#define LOG_LINE_MAX (6 * LOG_TEXT_MAX + 160)
+
+enum log_level { LEVEL_DEBUG, LEVEL_VERBOSE, LEVEL_NOTICE, LEVEL_WARNING };
+enum log_format { LOG_LEGACY, LOG_LOGFMT, LOG_JSON };
+enum log_time { LOG_TIME_LEGACY, LOG_TIME_ISO8601, LOG_TIME_MILLISECONDS };
+
+struct log_event {
+	int pid;
+	bool replica;
+	struct timespec time;
+	enum log_level level;
+	const char *text; /* shorter than LOG_TEXT_MAX */
+};
+
+/* Writes the line without a line end. */
+void log_line_format(char line[LOG_LINE_MAX], const struct log_event *event, enum log_format format,
+		     enum log_time time);
