@@ -2,6 +2,7 @@
 # The live tests are run by pytest.
 subdir('unit')
 subdir('pkt')
+subdir('history')
 subdir('sim')
 subdir('stress')
 subdir('scenario')
