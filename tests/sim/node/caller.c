@@ -151,7 +151,13 @@ caller_hang_up(struct caller *c)
 bool
 caller_call(struct caller *c, unsigned host)
 {
-	uint64_t until_us = scheduler_now_us() + CALLER_PATIENCE_US;
+	return caller_call_within(c, host, CALLER_PATIENCE_US);
+}
+
+bool
+caller_call_within(struct caller *c, unsigned host, uint64_t patience_us)
+{
+	uint64_t until_us = scheduler_now_us() + patience_us;
 	caller_hang_up(c);
 	*c = (struct caller){.task = scheduler_self(), .host = host};
 	c->conn = stack_connect(machine.stack, address_from_ipv4(HOST_ADDRESS(host)), HOST_PORT, c,
@@ -281,8 +287,8 @@ caller_close(struct caller *c)
 	idle_wake(&machine.idle);
 }
 
-static void
-hear(struct caller *c, struct answer *out, uint64_t patience_us)
+void
+caller_hear_within(struct caller *c, struct answer *out, uint64_t patience_us)
 {
 	uint64_t until_us = scheduler_now_us() + patience_us;
 	*out = (struct answer){.kind = ANSWER_NONE};
@@ -301,7 +307,7 @@ hear(struct caller *c, struct answer *out, uint64_t patience_us)
 void
 caller_hear(struct caller *c, struct answer *out)
 {
-	hear(c, out, CALLER_PATIENCE_US);
+	caller_hear_within(c, out, CALLER_PATIENCE_US);
 }
 
 void
@@ -362,7 +368,7 @@ caller_put(struct caller *c, struct answer *out, const char *key, uint32_t size)
 	caller_send(c, head, (size_t)len);
 	caller_lend(c, value_bytes(), size);
 	caller_send(c, "\r\n", 2);
-	hear(c, out, CALLER_VALUE_US);
+	caller_hear_within(c, out, CALLER_VALUE_US);
 }
 
 /* ---- as a server ---- */

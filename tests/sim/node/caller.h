@@ -16,7 +16,7 @@
 
 #define CALLER_PATIENCE_US 3000000
 #define CALLER_VALUE_US    15000000 /* for large values */
-#define ANSWER_TEXT_MAX    256
+#define ANSWER_TEXT_MAX    2048
 #define ANSWER_VALUES_MAX  8
 #define VALUE_MAX          (32u << 20)
 
@@ -48,6 +48,7 @@ void callers_end(void);
 
 /* Connects to a host. False: it did not accept. */
 bool caller_call(struct caller *c, unsigned host);
+bool caller_call_within(struct caller *c, unsigned host, uint64_t patience_us);
 void caller_hang_up(struct caller *c);
 /* Sends a command and waits for the reply. The words are separated by spaces, so no word may
  * contain one. */
@@ -57,6 +58,7 @@ void caller_ask(struct caller *c, struct answer *out, const char *format, ...)
  * reply or message. */
 void caller_say(struct caller *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void caller_hear(struct caller *c, struct answer *out);
+void caller_hear_within(struct caller *c, struct answer *out, uint64_t patience_us);
 /* Sends FIN. Replies can still be received. */
 void caller_close(struct caller *c);
 /* Sends SET key with a value of size <= VALUE_MAX bytes, which differs each time. */

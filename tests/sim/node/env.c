@@ -32,11 +32,12 @@ static struct {
 	bool verbose;
 	struct clock *clocks[CLOCKS_MAX];
 	uint64_t started_us[CLOCKS_MAX];
+	int clock_errors[CLOCKS_MAX];
 	unsigned clock_count;
 	uint64_t ticks;
 	const struct idle *kept_up;
 	bool is_up;
-	int preempted; /* a task, or TASK_NONE */
+	int preempted, log_reader; /* tasks, or TASK_NONE */
 } env;
 
 void
@@ -45,7 +46,7 @@ env_begin(bool verbose)
 	env.verbose = verbose;
 	env.clock_count = 0;
 	env.ticks = 0;
-	env.preempted = TASK_NONE;
+	env.preempted = env.log_reader = TASK_NONE;
 	env_let_sleep();
 }
 
@@ -54,8 +55,20 @@ env_begin(bool verbose)
 void
 env_tell_time(void)
 {
+	uint64_t now_us = scheduler_now_us();
+	for (unsigned i = 0; i < env.clock_count; i++) {
+		uint64_t passed_us = now_us - env.started_us[i];
+		env.clocks[i]->start_us =
+			CLOCK_START_US + passed_us * (uint64_t)(1000 + env.clock_errors[i]) / 1000;
+	}
+}
+
+void
+env_set_clock_error(const struct clock *clock, int error)
+{
 	for (unsigned i = 0; i < env.clock_count; i++)
-		env.clocks[i]->start_us = CLOCK_START_US + scheduler_now_us() - env.started_us[i];
+		if (env.clocks[i] == clock)
+			env.clock_errors[i] = error;
 }
 
 void
@@ -68,6 +81,7 @@ clock_init(struct clock *clock)
 	env.clock_count = i < env.clock_count ? env.clock_count : i + 1;
 	env.clocks[i] = clock;
 	env.started_us[i] = scheduler_now_us();
+	env.clock_errors[i] = 0;
 	*clock = (struct clock){.start_us = CLOCK_START_US};
 	clock_sync(clock);
 }
@@ -233,9 +247,18 @@ secret_fill(void *at, size_t size)
 
 /* ---- the log, as part of the story ---- */
 
+void
+env_await_log(uint64_t until_us)
+{
+	env.log_reader = scheduler_self();
+	scheduler_wait(until_us);
+	env.log_reader = TASK_NONE;
+}
+
 static void
 say(const char *format, va_list arguments)
 {
+	scheduler_wake(env.log_reader, scheduler_now_us());
 	if (!env.verbose)
 		return;
 	printf("%11.6f  %-6s ", (double)scheduler_now_us() / 1e6, env_speaker());

@@ -4,11 +4,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct clock;
 struct idle;
 
 void env_begin(bool verbose);
 /* Sets the clocks of all nodes to the virtual time. Called before a task runs. */
 void env_tell_time(void);
+/* Lets a clock that has just been started gain so many microseconds in each millisecond. */
+void env_set_clock_error(const struct clock *clock, int error);
 /* For server_hooks.ticks: the virtual time, and each reading takes a tick, so that what has a limit
  * of time reaches it within a task's turn, too. */
 #define ENV_TICKS_PER_US 10
@@ -23,6 +26,8 @@ void env_let_sleep(void);
 /* From now on this task stops for a millisecond whenever it has sent mail, so the receiver acts on
  * it before the sender's next instruction. */
 void env_preempt_after_mail(int task);
+/* Returns at the next line that any node logs, or at that time. */
+void env_await_log(uint64_t until_us);
 /* Prints a line if the run is verbose. */
 void env_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Returns the name of the host whose task is running, for that line. */

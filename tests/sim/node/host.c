@@ -163,6 +163,9 @@ configure(struct host *host)
 		if (config_set(&host->config, options[i][0], options[i][1], true, error) !=
 		    CONFIG_OK)
 			cannot(host, error);
+	for (const char *const *at = host->shape.directives; at != NULL && *at != NULL; at += 2)
+		if (config_set(&host->config, at[0], at[1], true, error) != CONFIG_OK)
+			cannot(host, error);
 	struct config_place place;
 	if (config_check_start(&host->config, &place, error) != CONFIG_OK)
 		cannot(host, error);
@@ -184,6 +187,7 @@ host_boot(struct host *host)
 		hooks->ticks = env_ticks;
 		hooks->ticks_per_us = ENV_TICKS_PER_US;
 	}
+	env_set_clock_error(&host->node.clock, host->shape.clock_error);
 	interleave_begin(host);
 	host->alive = true;
 	host->boots++;

@@ -16,9 +16,10 @@
 #include "app/lcore/node.h"
 #include "app/port/port.h"
 #include "tests/sim/node/interleave.h"
+#include "tests/sim/node/net.h"
 
 #define HOST_ADDRESS(id) (0x0a000001u + (id)) /* 10.0.0.1 + id */
-#define HOST_PORT        6379
+#define HOST_PORT        NET_DATA_PORT
 #define HOST_LCORES_MAX  4
 
 struct host_shape {
@@ -27,6 +28,8 @@ struct host_shape {
 	uint32_t node_timeout_ms;
 	uint32_t nodes_max;  /* 0: 16 */
 	unsigned switch_one; /* an lcore stops at one in so many switch points; 0: at none */
+	const char *const *directives; /* further names and values, then NULL; may be NULL */
+	int clock_error;               /* its clock gains so many microseconds in a millisecond */
 };
 
 struct host {

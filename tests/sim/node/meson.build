@@ -14,10 +14,19 @@ sim_lcores = executable('sim_lcores',
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
   c_args: dpdk_args)
+# One shard with sync-replication.
+sim_lossless = executable('sim_lossless',
+  files('lossless/faults.c', 'lossless/main.c', 'lossless/shard.c', 'lossless/workload.c'),
+  objects: sim_node.extract_objects('arena.c', 'book.c', 'caller.c', 'disk.c', 'env.c', 'host.c',
+    'interleave.c', 'net.c', 'scheduler.c'),
+  include_directories: root,
+  dependencies: [lcore_dep, history_dep, jemalloc],
+  c_args: dpdk_args)
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
   seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
   test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: 'sim', timeout: 300)
+  test('sim/lossless_off', sim_lossless, args: ['--off', '--seeds', '5'], suite: 'sim', timeout: 300)
   test('sim/lcores', sim_lcores, suite: 'sim', timeout: 120)
 endif
 if get_option('b_sanitize') == 'none'

@@ -10,12 +10,21 @@
 #include "app/env/idle.h"
 #include "app/port/port.h"
 #include "proto/base/assert.h"
+#include "proto/base/bytes.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/scheduler.h"
 
 #define FRAMES_MAX 4096 /* frames at one queue; more are dropped, as by a NIC */
 #define IN_ALL     10000
 #define LATE_US    2000 /* by which a reordered frame is late, at most */
+
+/* Offsets in a frame. No host sends IP options. */
+#define ETHER_TYPE  12
+#define IP_AT       14
+#define IP_LENGTH   16
+#define IP_PROTOCOL 23
+#define TCP_AT      34
+#define TCP_OFFSET  46
 
 struct frame {
 	struct frame *next;
@@ -39,6 +48,10 @@ struct place { /* the port of one host */
 	uint64_t rate[NET_HOSTS_MAX];    /* bytes per second to that host; 0: no limit */
 	/* When the last frame to that host was sent, if the rate is limited. */
 	uint64_t sent_us[NET_HOSTS_MAX];
+	enum net_traffic holds[NET_HOSTS_MAX]; /* to that host */
+	struct queue held[NET_HOSTS_MAX];
+	net_watcher *watch; /* of the frames to this host */
+	void *watch_owner;
 	void *queue_data[NET_QUEUES_MAX], *no_callbacks[NET_QUEUES_MAX];
 };
 
@@ -111,6 +124,34 @@ leaves_us(struct place *sender, unsigned to, uint32_t len)
 	return sender->sent_us[to] += len * 1000000ull / rate + 1;
 }
 
+static struct frame *
+new_frame(const uint8_t *bytes, uint32_t len, uint64_t at_us)
+{
+	struct frame *frame = malloc(sizeof(*frame) + len);
+	ASSERT(frame != NULL);
+	frame->at_us = at_us;
+	frame->len = len;
+	memcpy(frame->bytes, bytes, len);
+	return frame;
+}
+
+static enum net_traffic
+traffic_of(const uint8_t *frame)
+{
+	if (load_be16(frame + ETHER_TYPE) != RTE_ETHER_TYPE_IPV4 || frame[IP_PROTOCOL] != 6)
+		return NET_NOTHING;
+	bool is_data = load_be16(frame + TCP_AT) == NET_DATA_PORT ||
+		       load_be16(frame + TCP_AT + 2) == NET_DATA_PORT;
+	return is_data ? NET_DATA : NET_BUS;
+}
+
+static struct span
+payload_of(const uint8_t *frame)
+{
+	size_t from = TCP_AT + (size_t)(frame[TCP_OFFSET] >> 4) * 4;
+	return (struct span){frame + from, IP_AT + load_be16(frame + IP_LENGTH) - from};
+}
+
 static void
 carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 {
@@ -119,6 +160,13 @@ carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 	net.sent++;
 	if (receiver->port == NULL || sender->cut[to])
 		return;
+	if (receiver->watch != NULL && traffic_of(bytes) != NET_NOTHING)
+		receiver->watch(receiver->watch_owner, from, payload_of(bytes));
+	if ((sender->holds[to] & traffic_of(bytes)) != 0) {
+		if (sender->held[to].count < FRAMES_MAX)
+			insert(&sender->held[to], new_frame(bytes, len, 0));
+		return;
+	}
 	struct queue *queue = queue_of(receiver, bytes, len);
 	if (chance(f->loss) || queue->count >= FRAMES_MAX) {
 		net.lost++;
@@ -126,18 +174,13 @@ carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 	}
 	uint64_t left_us = leaves_us(sender, to, len);
 	for (unsigned copies = 1 + chance(f->duplicate); copies > 0; copies--) {
-		struct frame *frame = malloc(sizeof(*frame) + len);
-		ASSERT(frame != NULL);
 		uint64_t at_us = left_us + f->delay_us + scheduler_random(f->jitter_us + 1);
 		if (chance(f->reorder))
 			at_us += scheduler_random(LATE_US);
 		else
 			sender->last_us[to] = at_us =
 				at_us > sender->last_us[to] ? at_us : sender->last_us[to];
-		frame->at_us = at_us;
-		frame->len = len;
-		memcpy(frame->bytes, bytes, len);
-		insert(queue, frame);
+		insert(queue, new_frame(bytes, len, at_us));
 	}
 }
 
@@ -215,6 +258,7 @@ net_begin(const struct net_faults *faults)
 {
 	for (unsigned i = 0; i < NET_HOSTS_MAX; i++)
 		net_unplug(i);
+	net_heal(); /* frees the frames that are held */
 	memset(&net, 0, sizeof(net));
 	net.faults = *faults;
 }
@@ -226,11 +270,34 @@ net_cut(unsigned from, unsigned to, bool cut)
 }
 
 void
+net_hold(unsigned from, unsigned to, enum net_traffic traffic)
+{
+	struct place *sender = &net.places[from];
+	struct queue held = sender->held[to];
+	sender->held[to] = (struct queue){.first = NULL};
+	sender->holds[to] = traffic;
+	while (held.first != NULL) {
+		struct frame *frame = take(&held);
+		carry(from, to, frame->bytes, frame->len);
+		free(frame);
+	}
+}
+
+void
+net_watch(unsigned to, net_watcher *watch, void *owner)
+{
+	net.places[to].watch = watch;
+	net.places[to].watch_owner = owner;
+}
+
+void
 net_heal(void)
 {
 	for (unsigned i = 0; i < NET_HOSTS_MAX; i++) {
 		memset(net.places[i].cut, 0, sizeof(net.places[i].cut));
 		memset(net.places[i].rate, 0, sizeof(net.places[i].rate));
+		for (unsigned to = 0; to < NET_HOSTS_MAX; to++)
+			net_hold(i, to, NET_NOTHING);
 	}
 }
 

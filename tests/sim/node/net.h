@@ -11,8 +11,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/span.h"
+
 #define NET_HOSTS_MAX  10
 #define NET_QUEUES_MAX 4
+#define NET_DATA_PORT  6379
 
 struct idle;
 struct port;
@@ -21,6 +24,15 @@ struct net_faults { /* chances per frame, in 10 000 */
 	uint32_t loss, duplicate, reorder;
 	uint32_t delay_us, jitter_us;
 };
+
+enum net_traffic {
+	NET_NOTHING,
+	NET_DATA, /* TCP to or from the client port, which includes replication */
+	NET_BUS,  /* all other TCP */
+	NET_BOTH,
+};
+
+typedef void net_watcher(void *owner, unsigned from, struct span payload);
 
 void net_begin(const struct net_faults *faults);
 /* Connects a port whose id is the host's number. plan.queues and the pools must be set. */
@@ -31,8 +43,13 @@ void net_unplug(unsigned host);
 void net_cut(unsigned from, unsigned to, bool cut);
 /* Limits one direction to so many bytes per second; 0: no limit. */
 void net_slow(unsigned from, unsigned to, uint64_t bytes_per_s);
-/* Removes all cuts and limits. */
+/* Keeps back these kinds of traffic in one direction, and delivers the frames of the other kinds
+ * that were kept back. Unlike after a cut, the peers need not wait for a retransmission. */
+void net_hold(unsigned from, unsigned to, enum net_traffic traffic);
+/* Removes all cuts, holds and limits. */
 void net_heal(void);
+/* Calls watch with the payload of each TCP segment that is sent to this host. */
+void net_watch(unsigned to, net_watcher *watch, void *owner);
 
 /* Ethernet address of a host, whose last byte is its number. */
 void net_mac(unsigned host, uint8_t mac[6]);

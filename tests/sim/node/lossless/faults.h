@@ -1,0 +1,20 @@
+/* tests/sim/node/lossless/faults.h - the episodes of which a seed consists. Each begins with a
+ * settled shard. The caller ends the faults that an episode leaves behind. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "tests/sim/node/lossless/shard.h"
+#include "tests/sim/node/lossless/workload.h"
+
+struct episode {
+	struct shard *shard;
+	struct workload *workload;
+	unsigned p, r, q;   /* the primary, and the two replicas of its set in random order */
+	uint64_t outage_us; /* set by faults_single(): until a write was acknowledged again */
+};
+
+/* Strikes one member, and checks that writes go on while the fault lasts. */
+void faults_single(struct episode *e);
+/* Injects several faults that overlap, often right after a node has logged a step. */
+void faults_storm(struct episode *e);

@@ -1,0 +1,62 @@
+/* tests/sim/node/lossless/shard.h - the cluster of one seed: a shard under test, and two voters.
+ *
+ *     hosts 0 to 2   the members: at first, host 0 is the primary
+ *     host 3         a fourth member, in some seeds
+ *     hosts 4, 5     primaries with one slot each, outside the mode
+ *
+ * Groups of hosts are bit masks. The voters are a quorum without the shard, so any replica that
+ * reaches both can win an election.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "tests/sim/node/host.h"
+#include "tests/sim/node/net.h"
+
+#define MEMBERS_MAX  4
+#define SHARD_HOSTS  6
+#define CLIENT_HOST  SHARD_HOSTS
+#define NOBODY       SHARD_HOSTS
+#define BIT(host)    (1u << (host))
+#define VOTERS       (BIT(4) | BIT(5))
+#define EVERYBODY    (BIT(SHARD_HOSTS) - 1)
+#define SHARD_ID_LEN 40
+
+enum fourth_member { FOURTH_NONE, FOURTH_ELIGIBLE, FOURTH_INELIGIBLE };
+enum restart_data { DATA_NONE, DATA_LAST_FILE, DATA_OLD_FILE, DATA_KIND_COUNT };
+
+struct shard {
+	bool mode; /* sync-replication */
+	enum fourth_member fourth;
+	unsigned members;
+	uint64_t timeout_us, lease_us;
+	char root[64], ids[SHARD_HOSTS][SHARD_ID_LEN + 1];
+	struct host hosts[SHARD_HOSTS];
+	uint64_t reached[MEMBERS_MAX]; /* the greatest offset that was seen there, in any boot */
+};
+
+/* Starts all hosts and the clients' machine. The fields mode and fourth must be set. */
+void shard_begin(struct shard *s);
+void shard_end(struct shard *s);
+
+/* Returns the member that all others follow, with their links up and a full set; else NOBODY. */
+unsigned shard_settled_primary(const struct shard *s);
+bool shard_is_primary(const struct shard *s, unsigned member);
+/* Returns the greatest offset that a member has reached so far. */
+uint64_t shard_reached(struct shard *s, unsigned member);
+
+/* Sends a command to a member without waiting long, since it may be unable to answer. Returns
+ * whether the reply came and was no error. */
+bool shard_tell(struct shard *s, unsigned member, const char *command);
+/* Keeps the member's present RDB file, if it has one, for DATA_OLD_FILE. */
+void shard_keep_file(const struct shard *s, unsigned member);
+void shard_kill(struct shard *s, unsigned member);
+/* SHUTDOWN SAVE. The member is killed if that takes long. */
+void shard_shut_down(struct shard *s, unsigned member);
+void shard_restart(struct shard *s, unsigned member, enum restart_data data);
+/* Calls net_hold() for each direction from one group of hosts to another. */
+void shard_hold(unsigned from, unsigned to, enum net_traffic traffic);
+void shard_hold_both_ways(unsigned a, unsigned b, enum net_traffic traffic);
+/* Ends all faults of the network, thaws all lcores, and restarts the dead from their last files. */
+void shard_heal(struct shard *s);
