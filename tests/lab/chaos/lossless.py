@@ -1,0 +1,224 @@
+"""A shard of three Pollis nodes with two stock voters, and the faults of scripts/chaos-lossless.
+
+The voters are a quorum only together, so an election without the primary needs the votes of both.
+An episode begins with a settled shard. It kills at most one member, since the shard would have to
+stop if two memories were lost.
+"""
+from __future__ import annotations
+
+import collections
+import contextlib
+import pathlib
+import random
+import signal
+import time
+from collections.abc import Iterable
+
+from lab import SLOTS, Cluster, Down, Refusal, Routers, Who, check, fields, stock, wait_until
+from lab.chaos.members import heal
+from lab.chaos.workload import VOTER_SLOTS, Workload
+
+MEMBERS = (1, 2, 3)
+VOTERS = {"r1": stock.DEBIAN, "r2": "valkey-9.1"}
+TIMEOUT_S = 1.0
+ASK_S = 0.5
+PROGRESS_S = 60
+LOOK_S = 0.2
+
+
+def create_cluster(mode: bool) -> Cluster:
+    own = ["--idle-mode", "adaptive", *(["--sync-replication", "yes"] if mode else [])]
+    options = ["--cluster-node-timeout", str(int(TIMEOUT_S * 1000)),
+               "--cluster-migration-barrier", "9"]
+    return Cluster(len(MEMBERS), len(VOTERS), options, network=Routers, version=VOTERS,
+                   own_options=lambda who: own if who in MEMBERS else [])
+
+
+class Shard:
+    def __init__(self, lab: Cluster, mode: bool, workload: Workload, seed: int) -> None:
+        self.lab, self.mode, self.workload = lab, mode, workload
+        self.random = random.Random(seed)
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.primary = MEMBERS[0]
+        self.longest_outage = 0.0
+
+    def form(self) -> None:
+        lab = self.lab
+        ranges: dict[Who, tuple[int, int]] = {
+            "r1": (0, 0), "r2": (1, 1), self.primary: (VOTER_SLOTS, SLOTS - 1)}
+        for epoch, (who, slots) in enumerate(ranges.items(), 1):
+            lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", *slots)
+            lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+        for who in lab.everybody()[1:]:
+            lab.ask(who, "CLUSTER", "MEET", *lab.address(self.primary))
+        wait_until(lambda: all(self.knows_all(who) for who in lab.everybody()),
+                   "all nodes know each other", PROGRESS_S, every=LOOK_S)
+        for who in MEMBERS[1:]:
+            lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(self.primary, "CLUSTER", "MYID"))
+
+    def knows_all(self, who: Who) -> bool:
+        lines = self.lab.ask(who, "CLUSTER", "NODES").splitlines()
+        return sum(b"handshake" not in line for line in lines) == len(self.lab.everybody())
+
+    # ---- state ----
+
+    def replication(self, who: int) -> dict[str, str]:
+        """INFO replication, or nothing if the node does not answer."""
+        with contextlib.suppress(Down):
+            return fields(self.lab.ask(who, "INFO", "replication", seconds=ASK_S))
+        return {}
+
+    def settled_primary(self) -> int | None:
+        infos = {who: self.replication(who) for who in MEMBERS}
+        for primary, info in infos.items():
+            followers = [who for who in MEMBERS if infos[who].get("master_link_status") == "up"
+                         and infos[who]["master_host"] == self.lab.address(primary)[0]]
+            if info.get("role") == "master" and len(followers) == len(MEMBERS) - 1:
+                return primary
+        return None
+
+    def settle(self) -> None:
+        """Waits until one primary has been settled for a node timeout, and acknowledges writes."""
+        primary, since = None, 0.0
+
+        def is_settled() -> bool:
+            nonlocal primary, since
+            check(not self.workload.errors, lambda: f"a client failed: {self.workload.errors[0]!r}")
+            present = self.settled_primary()
+            if present is None or present != primary:
+                primary, since = present, time.monotonic()
+            return self.workload.acked_at > since + TIMEOUT_S
+
+        wait_until(is_settled, "the shard recovers", PROGRESS_S, every=LOOK_S)
+        assert primary is not None
+        self.counts["changes of the primary"] += primary != self.primary
+        self.primary = primary
+
+    def final_values(self, groups: Iterable[int]) -> list[str]:
+        def read() -> list[str] | None:
+            primary = self.settled_primary()
+            return self.workload.read_finals(primary, groups) if primary else None
+
+        finals = wait_until(read, "the final values are read", PROGRESS_S, tolerate=(Down,))
+        assert finals is not None
+        return finals
+
+    # ---- faults ----
+
+    def note(self, kind: str, detail: object) -> None:
+        self.counts[kind] += 1
+        with open(self.lab.path("faults", "log"), "a", encoding="utf-8") as log:
+            print(f"{time.strftime('%T')}.{int(time.time() % 1 * 1000):03} {kind}: {detail}", file=log)
+
+    def tell(self, who: Who, *command: str) -> bool:
+        with contextlib.suppress(Down, Refusal):
+            self.lab.ask(who, *command, seconds=ASK_S)
+            return True
+        return False
+
+    def file(self, who: int, name: str = "rdb") -> pathlib.Path:
+        return pathlib.Path(self.lab.path(who, name))
+
+    def kill(self, who: int) -> None:
+        orderly = who not in self.lab.frozen and self.random.random() < 0.2
+        self.note("shutdowns" if orderly else "kills", who)
+        if orderly:
+            self.tell(who, "SHUTDOWN", "SAVE")
+            time.sleep(ASK_S)
+        self.lab.kill(who, signal.SIGKILL)
+
+    def restart(self, who: int) -> None:
+        data = self.random.choice(("empty", "from the last file", "from an old file"))
+        if data == "from an old file" and self.file(who, "old").exists():
+            self.file(who, "old").replace(self.file(who))
+        elif data != "from the last file":
+            self.file(who).unlink(missing_ok=True)
+        self.note(f"restarts {data if self.file(who).exists() else 'empty'}", who)
+        self.lab.start(who)
+
+    def cut(self, who: int, others: Iterable[Who]) -> None:
+        ways = self.random.choice(("in", "out", "in and out"))
+        pairs = [(who, other) for other in others if other != who]
+        if pairs:
+            self.note("two-way cuts" if "and" in ways else "one-way cuts", f"{ways}, {pairs}")
+        self.lab.network.cut(pairs if "out" in ways else [])
+        self.lab.network.cut([(b, a) for a, b in pairs] if "in" in ways else [])
+
+    def freeze(self, who: int) -> None:
+        if self.lab.alive(who):
+            self.note("freezes", who)
+            self.lab.strike("stop", who)
+
+    def command(self, who: int) -> None:
+        if self.replication(who).get("role") == "master":
+            # BUMPEPOCH does nothing at the node with the greatest epoch.
+            self.tell("r1", "CLUSTER", "BUMPEPOCH")
+            time.sleep(self.random.uniform(0, TIMEOUT_S))
+            words = "BUMPEPOCH"
+        else:
+            words = self.random.choice(("FAILOVER", *3 * ["FAILOVER FORCE"]))
+        if self.tell(who, "CLUSTER", *words.split()):
+            self.note(words, who)
+
+    def single_fault(self) -> None:
+        """Writes must go on while the fault lasts."""
+        who = self.random.choice((self.primary, *MEMBERS))
+        kind, begun = self.random.choice(("kill", "restart", "freeze", "cut")), time.monotonic()
+        if kind == "freeze":
+            self.freeze(who)
+        elif kind == "cut":
+            self.cut(who, self.lab.everybody())
+        else:
+            self.kill(who)
+        if kind == "restart":
+            self.restart(who)
+        since = time.monotonic()
+        wait_until(lambda: self.workload.acked_at > since, f"writes go on after a {kind} of {who}",
+                   PROGRESS_S)
+        self.longest_outage = max(self.longest_outage, time.monotonic() - begun)
+        time.sleep(self.random.uniform(0, 2 * TIMEOUT_S))
+
+    def split_brain(self) -> None:
+        """A replica is forced to take over from a primary that is cut off from some nodes."""
+        replica, other = self.random.sample([who for who in MEMBERS if who != self.primary], 2)
+        groups: list[list[Who]] = [[replica], [replica, other], [replica, *VOTERS],
+                                   self.lab.everybody()]
+        self.cut(self.primary, self.random.choice(groups))
+        time.sleep(self.random.uniform(0, TIMEOUT_S / 2))
+        self.command(replica)
+        time.sleep(self.random.uniform(TIMEOUT_S, 3 * TIMEOUT_S))
+
+    def storm(self) -> None:
+        victim = self.random.choice(MEMBERS)
+        for _ in range(self.random.randint(3, 8)):
+            who, drawn = self.random.choice(MEMBERS), self.random.randrange(10)
+            if drawn < 3:
+                self.cut(who, self.random.sample(self.lab.everybody(), self.random.randint(1, 5)))
+            elif drawn < 6:
+                self.command(who)
+            elif drawn < 8:
+                (self.kill if self.lab.alive(victim) else self.restart)(victim)
+            elif drawn < 9:
+                self.freeze(who)
+            else:
+                self.heal()
+            time.sleep(self.random.choice((0.02, 0.3, 2)) * self.random.uniform(0, TIMEOUT_S))
+
+    def heal(self) -> None:
+        self.note("heals", "all")
+        for who in MEMBERS:
+            if not self.lab.alive(who):
+                status = self.lab.processes[who].returncode
+                check(status in (0, -signal.SIGKILL), f"node {who} ended with status {status}")
+                self.restart(who)
+        heal(self.lab)
+
+    def episode(self) -> None:
+        who = self.random.choice(MEMBERS)
+        if self.file(who).exists() and not self.file(who, "old").exists():
+            self.file(who, "old").write_bytes(self.file(who).read_bytes())
+        self.tell(who, "BGSAVE")
+        self.random.choice((self.single_fault, self.split_brain, self.storm, self.storm))()
+        self.heal()
+        self.settle()
+        self.counts["episodes"] += 1

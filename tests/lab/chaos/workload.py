@@ -1,0 +1,185 @@
+"""Clients that run the operations of tests/history on a live shard, and record them.
+
+Each member has clients of its own, which never follow -MOVED. A deposed primary therefore gets
+requests for as long as it considers itself a primary.
+"""
+from __future__ import annotations
+
+import binascii
+import random
+import subprocess
+import threading
+import time
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+from lab import BUILD, SLOTS, Cluster, Connection, Down, Refusal, check
+
+VOTER_SLOTS = 2  # the first slots belong to the voters
+GROUP_TOKENS = 40
+ANSWER_S = 3.0
+RETRY_S = 0.1
+REFUSALS = {"MOVED", "CLUSTERDOWN", "NOSYNCREPLICAS", "EXECABORT", "LOADING", "UNBLOCKED"}
+WRITER_KINDS = ("append", "append", "append", "transfer", "transfer", "push", "push", "pop")
+READER_KINDS = ("read", "audit")
+TRANSFER = """return {redis.call('APPEND', KEYS[1], ARGV[1]), redis.call('DECRBY', KEYS[2], ARGV[2]),
+                      redis.call('INCRBY', KEYS[3], ARGV[2])}"""
+
+Command = Sequence[object]
+
+
+class Request(NamedTuple):
+    kind: str
+    group: int
+    token: str = ""
+    amount: int = 0
+
+    def commands(self) -> list[Command]:
+        log, debit, credit, queue = (f"{name}{{{self.group}}}"
+                                     for name in ("log", "debit", "credit", "queue"))
+        append, audit = ("APPEND", log, self.token), ("MGET", log, debit, credit)
+        if self.kind == "transfer" and self.amount % 2:
+            return [("EVAL", TRANSFER, 3, log, debit, credit, self.token, self.amount)]
+        by_kind: dict[str, list[Command]] = {
+            "append": [append],
+            "transfer": [append, ("DECRBY", debit, self.amount), ("INCRBY", credit, self.amount)],
+            "push": [append, ("RPUSH", queue, self.token)],
+            "pop": [("BLPOP", queue, 0.05)],
+            "read": [("GET", log)],
+            "audit": [audit],
+            "final": [audit, ("LRANGE", queue, 0, -1)],
+        }
+        commands = by_kind[self.kind]
+        return commands if len(commands) == 1 else [("MULTI",), *commands, ("EXEC",)]
+
+    def reply_fields(self, reply: Any) -> str:
+        def text(value: bytes | None) -> str:
+            return (value or b"").decode()
+
+        if self.kind in ("append", "push"):
+            return f"length={reply if self.kind == 'append' else reply[0]}"
+        if self.kind == "transfer":
+            return "length={} debit={} credit={}".format(*reply)
+        if self.kind == "pop":
+            return f"token={text(reply[1] if reply else None)}"
+        if self.kind == "read":
+            return f"log={text(reply)}"
+        log, debit, credit = reply if self.kind == "audit" else reply[0]
+        audit = f"log={text(log)} debit={int(debit or 0)} credit={int(credit or 0)}"
+        return audit if self.kind == "audit" else f"{audit} queue={text(b''.join(reply[1]))}"
+
+
+def perform(connection: Connection, node: int, request: Request) -> tuple[str, str]:
+    """Returns the outcome, and the line for the history."""
+    commands, begin = request.commands(), time.monotonic_ns()
+    words = [f"node={node}"]
+    words += [f"token={request.token}"] if request.token else []
+    words += [f"amount={request.amount}"] if request.amount else []
+    try:
+        connection.send(*commands)
+        reply = [connection.receive() for _ in commands][-1]
+        if isinstance(reply, Refusal):
+            check(reply.kind in REFUSALS, f"node {node} answers {request} with {reply}")
+            outcome = "refused"
+        else:
+            outcome = "ok"
+            words.append(request.reply_fields(reply))
+    except Down:
+        outcome = "unanswered"
+    times = f"{begin} {time.monotonic_ns()}"
+    return outcome, f"{request.group} {times} {request.kind} {outcome} {' '.join(words)}\n"
+
+
+class Workload:
+    """pause: the mean time between two operations of a client, in seconds."""
+
+    def __init__(self, lab: Cluster, members: Iterable[int], pause: float) -> None:
+        self.lab, self.members, self.pause = lab, list(members), pause
+        self.lock = threading.Lock()
+        self.history: dict[int, list[str]] = {}  # by group
+        self.groups: list[int] = []  # those that were opened since start()
+        self.tokens = self.group_tokens = 0
+        self.acked_at = 0.0  # when the last acknowledged write was sent
+        self.errors: list[Exception] = []
+        self.stopping = threading.Event()
+        self.threads: list[threading.Thread] = []
+
+    def open_group(self) -> None:
+        group = next(reversed(self.history), 0) + 1
+        while binascii.crc_hqx(str(group).encode(), 0) % SLOTS < VOTER_SLOTS:
+            group += 1
+        self.history[group], self.group_tokens = [], 0
+        self.groups.append(group)
+
+    def draw(self, kinds: Sequence[str]) -> Request:
+        kind = random.choice(kinds)
+        with self.lock:
+            if kind in READER_KINDS and random.random() < 0.2:
+                return Request(kind, random.choice(self.groups))
+            if kind in (*READER_KINDS, "pop"):
+                return Request(kind, self.groups[-1])
+            if self.group_tokens >= GROUP_TOKENS:
+                self.open_group()
+            self.tokens += 1
+            self.group_tokens += 1
+            amount = random.randint(1, 99) if kind == "transfer" else 0
+            return Request(kind, self.groups[-1], f"{self.tokens % 16**6:06x}", amount)
+
+    def use(self, connection: Connection, node: int, kinds: Sequence[str]) -> None:
+        outcome = "ok"
+        while outcome != "unanswered":
+            if self.stopping.wait(random.uniform(0, 2 * self.pause) if outcome == "ok" else RETRY_S):
+                return
+            request, sent_at = self.draw(kinds), time.monotonic()
+            outcome, line = perform(connection, node, request)
+            with self.lock:
+                if outcome == "ok" or kinds is WRITER_KINDS:
+                    self.history[request.group].append(line)
+                if request.token and outcome == "ok":
+                    self.acked_at = max(self.acked_at, sent_at)
+                if request.token and outcome == "refused" and request.group == self.groups[-1]:
+                    self.group_tokens -= 1
+
+    def run_client(self, node: int, kinds: Sequence[str]) -> None:
+        while not self.stopping.wait(RETRY_S):
+            try:
+                with Connection(self.lab.address(node), ANSWER_S) as connection:
+                    self.use(connection, node, kinds)
+            except Down:
+                continue
+            except Exception as error:  # the main thread reports it
+                self.errors.append(error)
+                return
+
+    def start(self) -> None:
+        self.groups = []
+        self.open_group()
+        self.stopping.clear()
+        self.threads = [threading.Thread(target=self.run_client, args=(node, kinds), daemon=True)
+                        for node in self.members
+                        for kinds in (WRITER_KINDS, WRITER_KINDS, READER_KINDS)]
+        for thread in self.threads:
+            thread.start()
+
+    def stop(self) -> None:
+        self.stopping.set()
+        for thread in self.threads:
+            thread.join()
+        check(not self.errors, lambda: f"a client failed: {self.errors[0]!r}")
+
+    def read_finals(self, primary: int, groups: Iterable[int]) -> list[str] | None:
+        """Returns None if the node did not answer every read."""
+        with Connection(self.lab.address(primary), ANSWER_S) as connection:
+            reads = [perform(connection, primary, Request("final", group)) for group in groups]
+        return [line for _, line in reads] if all(ok == "ok" for ok, _ in reads) else None
+
+    def judge(self, groups: Iterable[int], finals: list[str], path: str) -> tuple[bool, str]:
+        """Writes a history. Returns whether it is linearizable, and the checker's output."""
+        with open(path, "w", encoding="ascii") as file:
+            for group in groups:
+                file.writelines(self.history[group])
+            file.writelines(finals)
+        done = subprocess.run([f"{BUILD}/tests/history/check_history", path], check=False,
+                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        check(done.returncode in (0, 1), f"the history cannot be checked: {done.stdout}")
+        return done.returncode == 0, done.stdout.strip()
