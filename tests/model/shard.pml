@@ -47,6 +47,8 @@
 #define ROOM        (entries < entries_max)
 #define ONE_OF(who, s) ((s) == 0 || ((who) & (s)) != 0)
 #define AHEAD(a, b) (RULE(EPOCH_FIRST) && epoch[a] != epoch[b] -> epoch[a] > epoch[b] : offset[a] > offset[b])
+/* A primary that asks has all of its own epoch, including what it appends later. */
+#define OUTRUNS(n, m) (RULE(EPOCH_FIRST) && leads[m] -> epoch[last[n]] > leads[m] : AHEAD(last[n], asked_at[m]))
 
 hidden byte off, nodes, entries_max, epoch_max, start_set;
 hidden byte i, k, x;
@@ -114,7 +116,7 @@ inline write(n) { d_step { SERVES(n) && ROOM && SET(n) != 0 -> x = SET(n); appen
 
 inline change_set(n, m) { /* S3: m joins or leaves */
 	d_step {
-		SERVES(n) && ROOM && m < nodes && (!change[n] || !RULE(ONE_CHANGE)) &&
+		SERVES(n) && ROOM && m < nodes && !asks[n] && (!change[n] || !RULE(ONE_CHANGE)) &&
 		(IN(m, SET(n)) -> !SINGLE(SET(n)) : SINGLE(SET(n))) ->
 		x = SET(n) ^ BIT(m);
 		counts[n] = (SET(n) == 0 || !RULE(OLD_SET) -> x : (RULE(NEW_SET) -> x & SET(n) : SET(n)));
@@ -191,10 +193,10 @@ inline ask(n, step) { /* S4: it has the votes for an epoch, or wants one by A24 
 inline consent(n, m) { /* S5; an ASK goes to the asker's set only */
 	d_step {
 		asks[m] > promise[n] && !leads[n] && IN(n, whole) && IN(n, set[asked_at[m]]) &&
-		(!AHEAD(last[n], asked_at[m]) || !RULE(POSITION)) ->
+		(!OUTRUNS(n, m) || !RULE(POSITION)) ->
 		printf("node %d consents to node %d for epoch %d\n", n, m, asks[m]);
 		if
-		:: !(leads[m] && link[n] == leads[m]) -> wait_for_lease(n) /* S9 */
+		:: !(leads[m] && epoch[last[n]] == leads[m]) -> wait_for_lease(n) /* S9 */
 		:: else
 		fi;
 		promise[n] = asks[m];
@@ -204,6 +206,16 @@ inline consent(n, m) { /* S5; an ASK goes to the asker's set only */
 		:: else
 		fi;
 		consents[m] = consents[m] | BIT(n)
+	}
+}
+
+inline promise_in_vain(n) { /* S5, S6: it cuts its link, and then neither consents nor follows */
+	d_step {
+		!leads[n] && n < nodes && ROOM && promise[n] < epoch_max ->
+		promise[n]++;
+		link[n] = 0;
+		end_attempt(n);
+		printf("node %d promises epoch %d in vain\n", n, promise[n])
 	}
 }
 
@@ -247,7 +259,8 @@ inline restart(n, file) { /* S8: empty, or from a file that lacks its last entry
 
 #define PAIR(n, m) :: change_set(n, m) :: follow(n, m) :: consent(n, m)
 #define NODE(n, a, b, c) :: write(n) :: apply(n) :: step_down(n) :: ask(n, 1) :: ask(n, 2) \
-	:: claim(n, 0) :: claim(n, 1) :: restart(n, 0) :: restart(n, 1) PAIR(n, a) PAIR(n, b) PAIR(n, c)
+	:: promise_in_vain(n) :: claim(n, 0) :: claim(n, 1) \
+	:: restart(n, 0) :: restart(n, 1) PAIR(n, a) PAIR(n, b) PAIR(n, c)
 
 active proctype shard()
 {
