@@ -7,6 +7,9 @@
 
 #include "proto/base/assert.h"
 
+#define WAIT_REQUEST "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
+#define WAIT_LEN     ((uint32_t)sizeof(WAIT_REQUEST) - 1)
+
 static const struct reply_limits reply_limits = {
 	.bulk_max = 512u << 20, .line_max = 65536, .count_max = 1u << 20};
 
@@ -46,6 +49,7 @@ load_create(const struct bench_options *options, uint64_t hz)
 	load->conns = calloc(n, sizeof(*load->conns));
 	load->senders = calloc(n, sizeof(*load->senders));
 	bool inited = workload_init(&load->workload, options);
+	load->workload.request_max += options->wait ? WAIT_LEN : 0;
 	load->fill_depth = fill_depth(&load->workload);
 	load->pending_max = power_of_two(options->load && options->pipeline < load->fill_depth
 						 ? load->fill_depth
@@ -348,6 +352,8 @@ load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at, struct 
 		uint64_t number = load->counters.requests++;
 		p = draw_request(load, number);
 		p.at = now;
+		p.waits = load->options->wait && p.op != WORKLOAD_INFO &&
+			  (c->count + 1 == load->depth || number + 1 == load->due_max);
 		if (is_open_loop(load))
 			p.at = load->phase_at + (uint64_t)((double)(number + 1) * (double)load->hz /
 							   load->options->rate);
@@ -355,7 +361,11 @@ load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at, struct 
 	DASSERT(c->count < load->pending_max);
 	c->pending[(c->first + c->count++) & (load->pending_max - 1)] = p;
 	load->pending++;
-	return workload_request(&load->workload, (enum workload_op)p.op, p.key, at, gap);
+	size_t len = workload_request(&load->workload, (enum workload_op)p.op, p.key, at, gap);
+	if (!p.waits)
+		return len;
+	memcpy(at + len, WAIT_REQUEST, WAIT_LEN);
+	return len + WAIT_LEN;
 }
 
 /* ---- replies ---- */
@@ -453,6 +463,10 @@ static void
 check_token(struct load *load, struct load_conn *c, const struct load_pending *p,
 	    const struct reply_token *t)
 {
+	if (p->waits && c->queued > 0) {
+		c->wrong |= t->kind != REPLY_INTEGER || t->value < 1;
+		return;
+	}
 	if (p->op < WORKLOAD_FILL && (t->depth > 0 || t->kind >= REPLY_ARRAY)) {
 		c->wrong = true;
 		return;
@@ -494,7 +508,7 @@ static void
 reply_done(struct load *load, uint32_t conn, const struct load_pending *p, uint64_t now)
 {
 	struct load_conn *c = &load->conns[conn];
-	if (is_before_exec(load, c, p) && !c->wrong) {
+	if ((is_before_exec(load, c, p) || (p->waits && c->queued == 0)) && !c->wrong) {
 		c->queued++;
 		return;
 	}

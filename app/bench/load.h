@@ -20,6 +20,8 @@
  * B6  With --aside the last connection sends only that command, in a closed loop, while the others
  *     are measured. It is not part of their figures. With --aside-requests the phase lasts until so
  *     many are answered.
+ * B7  With --wait the last request of each pipeline is followed by WAIT 1 0. It is answered when WAIT
+ *     is, which must count a replica.
  * Times are ticks of the caller's clock.
  */
 #pragma once
@@ -59,13 +61,14 @@ struct load_pending {
 	uint64_t at; /* when the request was due */
 	uint32_t key;
 	uint8_t op; /* enum workload_op */
+	bool waits; /* B7: WAIT follows it */
 };
 
 struct load_conn {
 	struct load_pending *pending; /* a ring with load->pending_max places */
 	uint32_t first, count;
 	uint32_t offset; /* in the value that is being received */
-	uint32_t queued; /* replies so far to the transaction's MULTI and commands */
+	uint32_t queued; /* replies so far to the request, which has more (EXEC, WAIT) */
 	bool listed;     /* it is in load->senders */
 	uint32_t round;  /* equal to load->round: it may send */
 	bool wrong;      /* the reply that is being received is wrong */

@@ -47,6 +47,7 @@ const char bench_options_help[] =
 	"  --inline                   send --command as an inline command\n"
 	"  --transaction N            send --command N times in MULTI/EXEC, counted as one "
 	"request\n"
+	"  --wait                     end each batch with WAIT 1 0, as part of its last request\n"
 	"  --reply KIND[:SIZE]        expected reply: simple, integer, bulk:BYTES, array:ELEMENTS\n"
 	"  --fill 'RPUSH list {value}'  command that --load sends for every key instead of SET\n"
 	"  --aside 'DEL list'         background command, sent by one connection for each key; not "
@@ -94,6 +95,7 @@ static const struct option options[] = {
 	{"--command",        AT(command),         0,                  0,                     TEXT,    false},
 	{"--inline",         AT(inlined),         0,                  0,                     FLAG,    false},
 	{"--transaction",    AT(transaction),     1,                  BENCH_TRANSACTION_MAX, U32,     false},
+	{"--wait",           AT(wait),            0,                  0,                     FLAG,    false},
 	{"--reply",          AT(reply),           0,                  0,                     REPLY,   false},
 	{"--fill",           AT(fill),            0,                  0,                     TEXT,    false},
 	{"--aside",          AT(aside),           0,                  0,                     TEXT,    false},
@@ -309,6 +311,8 @@ check(const struct bench_options *o, bool stack, char error[BENCH_ERROR_MAX])
 		       "{key}, {number} and {value}; {value} must be a whole argument";
 	else if (o->transaction > 0 && !is_transaction(o))
 		what = "--transaction needs a --command, and all its copies must fit into 1 KB";
+	else if (o->wait && (o->command != NULL || o->rate > 0))
+		what = "--wait cannot be combined with --command or --rate";
 	else if (o->aside != NULL && (o->active > 0 || o->connections < 2))
 		what = "--aside needs at least 2 --connections, and cannot be combined with "
 		       "--active";

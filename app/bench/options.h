@@ -42,6 +42,7 @@ struct bench_options {
 	const char *command;  /* a template (template.h) instead of GET and SET; NULL: none */
 	bool inlined;         /* sent as one line, not as an array */
 	uint32_t transaction; /* command is sent so many times between MULTI and EXEC; 0: alone */
+	bool wait;            /* WAIT 1 0 follows the last request of each batch */
 	struct bench_reply reply;
 	const char *fill;  /* a template for loading, instead of SET */
 	const char *aside; /* a template that one connection sends while the others are measured */

@@ -28,6 +28,7 @@ struct fake { /* answers everything one turn later */
 	uint32_t most;     /* requests in one send */
 	uint32_t together; /* connections that sent in one turn, at most */
 	bool silent;
+	unsigned waits, replicas;     /* how many WAITs came, and their reply */
 	unsigned asides, aside_conns; /* how many "ASIDE key" came, and from which connections */
 };
 
@@ -81,6 +82,11 @@ answer(uint32_t c, const struct span *argv)
 	const size_t piece = 1 + fake.served % 7;
 	if (fake.instead != NULL && fake.served++ == fake.instead_at) {
 		reply(fake.load, c, fake.instead, strlen(fake.instead), piece);
+		return;
+	}
+	if (span_equal(argv[0], SPAN("WAIT"))) {
+		fake.waits++;
+		reply(fake.load, c, fake.replicas > 0 ? ":1\r\n" : ":0\r\n", 4, piece);
 		return;
 	}
 	if (span_equal(argv[0], SPAN("ASIDE"))) {
@@ -506,6 +512,22 @@ START_TEST(without_a_number_what_is_aside_ends_with_the_others)
 }
 END_TEST
 
+START_TEST(each_batch_ends_with_a_wait_that_must_count_a_replica)
+{
+	for (unsigned replicas = 0; replicas <= 1; replicas++) {
+		start((struct bench_options){.wait = true, .pipeline = 4, .requests = 42});
+		fake.replicas = replicas;
+		run();
+		ck_assert_int_eq(fake.load->phase, replicas > 0 ? LOAD_DONE : LOAD_FAILED);
+		if (replicas > 0) {
+			ck_assert_uint_eq(fake.load->measured.replies, 42);
+			ck_assert_uint_eq(fake.waits, 11);
+		}
+		load_destroy(fake.load);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -521,6 +543,7 @@ main(void)
 			 error_replies_are_counted_and_moved_apart,
 			 replies_to_a_command_are_of_the_kind_and_size_that_was_said,
 			 a_transaction_is_one_request_and_its_last_reply_is_checked,
+			 each_batch_ends_with_a_wait_that_must_count_a_replica,
 			 skewed_keys_follow_zipfs_law, one_connection_sends_its_own_command_aside,
 			 without_a_number_what_is_aside_ends_with_the_others);
 }
