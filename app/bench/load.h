@@ -20,8 +20,8 @@
  * B6  With --aside the last connection sends only that command, in a closed loop, while the others
  *     are measured. It is not part of their figures. With --aside-requests the phase lasts until so
  *     many are answered.
- * B7  With --wait the last request of each pipeline is followed by WAIT 1 0. It is answered when WAIT
- *     is, which must count a replica.
+ * B7  With --wait the last request of each pipeline is followed by WAIT 1 0. It is answered when
+ *     WAIT is, which must count a replica.
  * Times are ticks of the caller's clock.
  */
 #pragma once
