@@ -48,7 +48,7 @@ static const char help[] =
 	"FILE is a redis.conf that sets the EAL arguments with a directive: eal-args -l 0,1 ...\n"
 	"\n"
 	"OPTIONS are redis.conf directives, such as --port 6379 or --maxmemory 1gb. Pollis adds:\n"
-	"  --ip 10.77.0.2/24        the node's address (required)\n"
+	"  --ip 10.77.0.2/24        the node's IPv4 or IPv6 address, or both (required)\n"
 	"  --gateway 10.77.0.1      router for peers in other subnets\n"
 	"  --device 0000:18:00.0    port to use if EAL has several\n"
 	"  --vlan N                 802.1Q VLAN ID; default: none\n"
@@ -117,6 +117,7 @@ start_port(struct config *config, const struct eal_lcores *lcores, struct port *
 	struct profile profile;
 	struct port_plan plan;
 	struct port_options options = {
+		.ipv6 = config->networks.of[ADDRESS_IPV6].own,
 		.data_lcores = (uint16_t)lcores->data_count,
 		.queues = config->queues,
 		.mtu = (uint16_t)config->mtu,

@@ -6,38 +6,58 @@
 
 #include "proto/base/address.h"
 
-/* A leading '-' marks an address as optional in Redis. */
-bool
-admission_is_bound(const struct config *config)
+/* As in Redis, "*" and 0.0.0.0 stand for any IPv4 address, and "::*" and "::" for any IPv6 one. */
+static bool
+names_us(struct span word, enum address_family family, struct address own)
 {
-	char own[ADDRESS_TEXT_MAX];
-	address_text(networks_main(&config->networks), own);
-	const char *const names[] = {"*", "0.0.0.0", own};
+	struct span any = family == ADDRESS_IPV4 ? SPAN("*") : SPAN("::*");
+	struct address named,
+		unspecified = family == ADDRESS_IPV4 ? address_from_ipv4(0) : ADDRESS_NONE;
+	if (word.len == any.len && memcmp(word.at, any.at, any.len) == 0)
+		return true;
+	return address_parse(word, &named) && address_family(named) == family &&
+	       (address_equal(named, own) || address_equal(named, unspecified));
+}
+
+/* A leading '-' marks an address as optional in Redis. */
+static bool
+is_bound(const struct config *config, enum address_family family)
+{
 	for (const char *at = config->bind; *at != '\0'; at += strspn(at, " ")) {
 		at += *at == '-';
 		size_t len = strcspn(at, " ");
-		for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-			if (strlen(names[i]) == len && memcmp(names[i], at, len) == 0)
-				return true;
+		if (names_us((struct span){(const uint8_t *)at, len}, family,
+			     config->networks.of[family].own))
+			return true;
 		at += len;
 	}
 	return false;
 }
 
+struct address
+admission_unbound(const struct config *config)
+{
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		if (networks_have(&config->networks, family) && !is_bound(config, family))
+			return config->networks.of[family].own;
+	return ADDRESS_NONE;
+}
+
 enum admission
-admission_of(const struct config *config)
+admission_of(const struct config *config, enum address_family family)
 {
 	if (config->protected_mode && config->requirepass.len == 0)
 		return ADMISSION_PROTECTED;
-	return admission_is_bound(config) ? ADMISSION_ALL : ADMISSION_NOT_BOUND;
+	return is_bound(config, family) ? ADMISSION_ALL : ADMISSION_NOT_BOUND;
 }
 
 void
-admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX])
+admission_refusal(const struct config *config, enum address_family family,
+		  char text[ADMISSION_TEXT_MAX])
 {
 	char own[ADDRESS_TEXT_MAX];
 	text[0] = '\0';
-	switch (admission_of(config)) {
+	switch (admission_of(config, family)) {
 	case ADMISSION_ALL:
 		break;
 	case ADMISSION_PROTECTED: /* clients recognize Redis's first words */
@@ -52,7 +72,7 @@ admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX])
 			 "DENIED The bind directive does not list this node's address, so all "
 			 "clients are refused. Set 'bind %s' in the configuration and restart the "
 			 "node.",
-			 address_text(networks_main(&config->networks), own));
+			 address_text(config->networks.of[family].own, own));
 		break;
 	}
 }

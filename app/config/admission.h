@@ -16,15 +16,17 @@
 enum admission {
 	ADMISSION_ALL,
 	ADMISSION_PROTECTED, /* protected-mode is on, and there is no password */
-	ADMISSION_NOT_BOUND, /* bind has addresses, and none is ours */
+	ADMISSION_NOT_BOUND, /* bind has addresses, and ours is not among them */
 };
 
 #define ADMISSION_TEXT_MAX 512
 
-/* Returns whether bind lists our address or a wildcard. */
-bool admission_is_bound(const struct config *config);
-enum admission admission_of(const struct config *config);
+/* Returns an address of ours that bind does not list, or ADDRESS_NONE. */
+struct address admission_unbound(const struct config *config);
+/* family is that of the connection: bind may list one of our addresses and not the other. */
+enum admission admission_of(const struct config *config, enum address_family family);
 /* Writes the error for a refused client, or an empty text if clients are served. Send it in reply
  * to the first command, then close. If it were sent earlier, the RST caused by that command could
  * overtake it. */
-void admission_refusal(const struct config *config, char text[ADMISSION_TEXT_MAX]);
+void admission_refusal(const struct config *config, enum address_family family,
+		       char text[ADMISSION_TEXT_MAX]);

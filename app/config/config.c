@@ -302,25 +302,6 @@ refuse_lcore_ports(const struct config *config, char *error)
 }
 
 static enum config_result
-refuse_combination(const struct config *config, char *error)
-{
-	const struct network *net = &config->networks.of[ADDRESS_IPV4];
-	bool routed = !address_is_none(net->gateway);
-	if (address_to_ipv4(net->own) == 0)
-		return config_bad(
-			error, "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24");
-	/* A /32 has no neighbours: everything goes to a router that is on the link all the same. */
-	bool alone = net->prefix == 32;
-	if (alone && (!routed || address_equal(net->gateway, net->own)))
-		return config_bad(error, "an ip with prefix /32 needs a router: set gateway to the "
-					 "router's address");
-	if (!alone && routed && !address_same_prefix(net->gateway, net->own, net->prefix))
-		return config_bad(error,
-				  "gateway is not in the network of ip: see --ip and --gateway");
-	return CONFIG_OK;
-}
-
-static enum config_result
 refuse_bus_port(const struct config *config, char *error)
 {
 	if (config->cluster_enabled && config->cluster_port == 0 && config->port > PORT_OF_BUS_MAX)
@@ -353,7 +334,7 @@ bool
 config_next_problem(const struct config *config, struct config_problem *problem)
 {
 	static enum config_result (*const checks[])(const struct config *, char *) = {
-		refuse_combination, refuse_bus_port, refuse_replicaof, refuse_lcore_ports};
+		config_check_networks, refuse_bus_port, refuse_replicaof, refuse_lcore_ports};
 	problem->result = CONFIG_OK;
 	while (problem->result == CONFIG_OK && problem->next < config_table_count) {
 		size_t i = problem->next++;
@@ -394,7 +375,9 @@ enum { WARN_PROTECTED, WARN_NOT_BOUND, WARN_OPEN, WARNINGS };
 static bool
 warn_of_clients(const struct config *config, size_t which, char *text, size_t size)
 {
-	enum admission admission = admission_of(config);
+	enum admission admission =
+		admission_of(config, address_family(networks_main(&config->networks)));
+	struct address unbound = admission_unbound(config);
 	unsigned alias;
 	const struct directive *mode = config_row_of(SPAN("protected-mode"), &alias);
 	char own[ADDRESS_TEXT_MAX];
@@ -406,10 +389,10 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 	}
 	if (which == WARN_NOT_BOUND) {
 		snprintf(text, size,
-			 "bind does not list this node's address, so all clients are refused. Set "
-			 "'bind %s' or 'bind *'",
-			 address_text(networks_main(&config->networks), own));
-		return !admission_is_bound(config);
+			 "bind does not list this node's address, so its clients are refused. Set "
+			 "'bind %s' or 'bind * -::*'",
+			 address_text(unbound, own));
+		return !address_is_none(unbound);
 	}
 	snprintf(text, size,
 		 "no password is set, so any client that can reach this node is accepted. Set "

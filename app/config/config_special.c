@@ -8,7 +8,6 @@
 
 #include "app/config/config_table.h"
 #include "app/config/notify_classes.h"
-#include "proto/base/address.h"
 #include "proto/base/number.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -21,34 +20,6 @@ refuse(char *error, const char *remedy)
 }
 
 /* ---- addresses ---- */
-
-static enum config_result
-take_network(struct config *config, const char *value, char *error)
-{
-	const char *slash = strchr(value, '/');
-	struct network *net = &config->networks.of[ADDRESS_IPV4];
-	int64_t bits;
-	if (*value == '\0')
-		return CONFIG_OK;
-	if (slash == NULL || !number_parse((const uint8_t *)slash + 1, strlen(slash + 1), &bits) ||
-	    bits < 1 || bits > 32 ||
-	    !address_parse((struct span){(const uint8_t *)value, (size_t)(slash - value)},
-			   &net->own) ||
-	    !address_is_ipv4(net->own))
-		return config_bad(error, "expected an address with its prefix, e.g. 10.77.0.2/24");
-	net->prefix = (uint8_t)bits;
-	return CONFIG_OK;
-}
-
-static enum config_result
-take_gateway(struct config *config, const char *value, char *error)
-{
-	struct address *gateway = &config->networks.of[ADDRESS_IPV4].gateway;
-	if (*value == '\0' || strcmp(value, "0.0.0.0") == 0 ||
-	    (address_parse(span_of(value), gateway) && address_is_ipv4(*gateway)))
-		return CONFIG_OK;
-	return config_bad(error, "expected an address, e.g. 10.77.0.1");
-}
 
 bool
 config_is_host(struct span text)
@@ -239,9 +210,9 @@ config_take_special(struct config *config, const struct directive *row, const ch
 		    char error[CONFIG_ERROR_MAX])
 {
 	if (row->kind == KIND_NETWORK)
-		return take_network(config, value, error);
+		return config_take_ip(config, value, error);
 	if (row->kind == KIND_ADDRESS)
-		return take_gateway(config, value, error);
+		return config_take_gateway(config, value, error);
 	if (row->kind == KIND_PRIMARY)
 		return take_primary(config, value, error);
 	if (row->kind == KIND_IDLE_MODE)
@@ -264,14 +235,9 @@ void
 config_show_special(const struct config *config, const struct directive *row,
 		    char value[CONFIG_VALUE_MAX])
 {
-	const struct network *net = &config->networks.of[ADDRESS_IPV4];
-	char address[ADDRESS_TEXT_MAX];
 	value[0] = '\0';
-	if (row->kind == KIND_NETWORK && !address_is_none(net->own)) {
-		snprintf(value, CONFIG_VALUE_MAX, "%s/%d", address_text(net->own, address),
-			 net->prefix);
-	} else if (row->kind == KIND_ADDRESS && !address_is_none(net->gateway)) {
-		address_text(net->gateway, value);
+	if (row->kind == KIND_NETWORK || row->kind == KIND_ADDRESS) {
+		config_show_networks(config, row->kind == KIND_ADDRESS, value);
 	} else if (row->kind == KIND_PRIMARY && config->replicaof_port != 0) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s %u", config->replicaof_host,
 			 config->replicaof_port);

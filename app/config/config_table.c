@@ -51,9 +51,9 @@
 
 const struct directive config_table[] = {
 	/* network */
-	DIRECTIVE("ip", FLAGS(FIXED), SPECIAL(KIND_NETWORK, ""), READ(networks)),
-	DIRECTIVE("gateway", FLAGS(FIXED), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
-	DIRECTIVE("bind", FLAGS(WORDS), TEXT("*"), READ(bind)),
+	DIRECTIVE("ip", FLAGS(FIXED | WORDS), SPECIAL(KIND_NETWORK, ""), READ(networks)),
+	DIRECTIVE("gateway", FLAGS(FIXED | WORDS), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
+	DIRECTIVE("bind", FLAGS(WORDS), TEXT("* -::*"), READ(bind)),
 	DIRECTIVE("bind-source-addr", TEXT(""),
 		  ONLY("", "the node always uses the address in ip: remove bind-source-addr")),
 	DIRECTIVE("port", FLAGS(NEEDS_RESTART), NUMBER(1, 65535, "6379"), READ(port)),

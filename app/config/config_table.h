@@ -115,3 +115,9 @@ enum config_result config_take_user(struct config *config, struct span value,
 bool config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX]);
 /* Returns whether the value is one of the row's harmless ones. */
 bool config_is_harmless(const struct directive *row, const char *value);
+
+/* config_networks.c: the directives ip and gateway, and whether they fit each other. */
+enum config_result config_take_ip(struct config *config, const char *value, char *error);
+enum config_result config_take_gateway(struct config *config, const char *value, char *error);
+void config_show_networks(const struct config *config, bool gateways, char value[CONFIG_VALUE_MAX]);
+enum config_result config_check_networks(const struct config *config, char *error);

@@ -204,12 +204,32 @@ read_mail(struct local_node *node)
 		post_stops(node);
 }
 
+/* Logs the outcome of duplicate address detection. A duplicate is logged once, not at each try. */
+static void
+log_ipv6(struct local_node *node)
+{
+	char text[ADDRESS_TEXT_MAX];
+	enum nd_state state = stack_ipv6_state(node->data[0]->stack);
+	if (state == node->ipv6_logged || state == ND_TENTATIVE)
+		return;
+	node->ipv6_logged = state;
+	address_text(node->config->networks.of[ADDRESS_IPV6].own, text);
+	if (state == ND_ASSIGNED)
+		log_notice("IPv6 address is ready: %s", text);
+	else
+		log_warning("Another host uses the IPv6 address %s or this node's MAC address. "
+			    "IPv6 stays off until that ends: change ip, or remove the address from "
+			    "the other host",
+			    text);
+}
+
 /* Writes the log lines of data lcores, and looks whether packet buffers run short. */
 static void
 write_logs(struct local_node *node, uint64_t now_us)
 {
 	for (unsigned i = 0; i < node->data_count; i++)
 		notes_log(&node->data[i]->notes);
+	log_ipv6(node);
 	pool_watch_turn(&node->pools, node->port, now_us);
 }
 

@@ -34,7 +34,7 @@
 #define NODE_BUS_CONN_MIN  4096u
 
 static void
-stack_settings(const struct local_node *node, unsigned lcore, struct stack_config *out)
+stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out)
 {
 	const struct config *config = node->config;
 	const struct port *port = node->port;
@@ -61,6 +61,8 @@ stack_settings(const struct local_node *node, unsigned lcore, struct stack_confi
 		.socket_id = port->socket_id,
 		.owners = &node->wire.owners,
 		.self = lcore,
+		.hand_on = wire_hand_on,
+		.wire = &node->wire,
 		.quiet = lcore != node->wire.first,
 		.user_size = lcore == 0 ? 0 : CLIENT_HOT_SIZE,
 	};

@@ -34,7 +34,8 @@ struct local_node {
 	const struct service *service; /* told when the node is ready; NULL: there is none */
 	struct port *port;
 	struct port_recovery recovery;
-	uint32_t link_came_up; /* as the bus last saw it */
+	uint32_t link_came_up;     /* as the bus last saw it */
+	enum nd_state ipv6_logged; /* the state that the log has shown last */
 	struct clock clock;
 	struct idle control_idle;
 	struct idle data_idles[MAIL_LCORES_MAX];

@@ -155,6 +155,8 @@ stack_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		 s->retransmits, s->resets_sent, s->no_listener, s->conn_full);
 	text_add(l, "no_mbuf:%lu\r\narp_failed:%lu\r\narp_conflicts:%lu\r\n", s->no_mbuf,
 		 s->arp_failed, s->arp_conflicts);
+	text_add(l, "ipv6_assigned:%d\r\nipv6_conflicts:%lu\r\nreassembled:%lu\r\n",
+		 stack_ipv6_state(asked->stack) == ND_ASSIGNED, s->ipv6_conflicts, s->reassembled);
 	text_add(l, "path_mtu:%lu\r\nresets_limited:%lu\r\n", s->path_mtu, s->resets_limited);
 	text_add(l, "cookies_sent:%lu\r\ncookies_good:%lu\r\ncookies_bad:%lu\r\nsyns_shed:%lu\r\n",
 		 s->cookies_sent, s->cookies_good, s->cookies_bad, s->syns_shed);

@@ -124,6 +124,12 @@ hand_on(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
 	idle_wake(wire->idles[to]);
 }
 
+void
+wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame)
+{
+	hand_on(wire, self, to, frame);
+}
+
 /* Lcores modify what they receive, so every other lcore gets a copy. */
 static void
 hand_to_others(struct wire *wire, unsigned self, const struct rte_mbuf *m)

@@ -4,7 +4,7 @@
  *     queue 0..Q-1 --try-lock--> rx_burst --owner_of_frame()--> its own: to the caller
  *                                                               another's: to that lcore's ring
  *                                                               (SPSC, one per ordered pair)
- *                                                               ARP: a copy to each lcore
+ *                                                               ARP, ND: a copy to each lcore
  *
  * W1  An lcore polls the queue it is assigned; it also polls any queue that has not been
  *     polled for WIRE_STALE_US while its lcore is awake, or for WIRE_ASLEEP_US: an lcore
@@ -91,6 +91,8 @@ void wire_close(struct wire *wire);
  * caller owns them. Only lcore self, or an actor while it stands still, calls this and the rest. */
 uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t max,
 		      uint64_t now_us);
+/* Gives a frame to another lcore, for stack_config.hand_on. wire: struct wire *. */
+void wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame);
 /* Takes ownership of all frames. count 0: only tries to empty the outbox. */
 void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count);
 /* W4, W5. Asked before each round of output; if true, the caller skips the round, and does not

@@ -36,9 +36,9 @@ struct chunk {
 #define CHUNK_PRIVATE_SIZE 64
 _Static_assert(sizeof(struct chunk) <= CHUNK_PRIVATE_SIZE, "a chunk fits the private area");
 
-/* Ethernet 14, IPv4 20, TCP 60, 4 for the tag of a VLAN, and the rest so that IP header and payload
+/* Ethernet 14, IPv6 40, TCP 60, 4 for the tag of a VLAN, and the rest so that IP header and payload
  * are aligned; RTE_PKTMBUF_HEADROOM is 128. */
-#define CHUNK_PAYLOAD_OFFSET 112
+#define CHUNK_PAYLOAD_OFFSET 120
 _Static_assert(CHUNK_PAYLOAD_OFFSET <= RTE_PKTMBUF_HEADROOM, "headers fit in front of a chunk");
 
 static inline struct chunk *

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "proto/inet/icmp.h"
 #include "proto/inet/packet.h"
 #include "proto/inet/tcp.h"
 
@@ -10,8 +11,10 @@ struct stack_counters { /* written by the stack's lcore, read by anybody (counte
 	_Atomic uint64_t rx_packets, rx_bytes, tx_packets, tx_bytes;
 	_Atomic uint64_t packet[PACKET_KIND_COUNT]; /* by packet_kind_name() */
 	_Atomic uint64_t tcp[TCP_DROP_COUNT];       /* by tcp_drop_name() */
-	_Atomic uint64_t icmp[16];                  /* by icmp_kind_name() */
+	_Atomic uint64_t icmp[ICMP_KIND_COUNT];     /* by icmp_kind_name() */
 	_Atomic uint64_t resets_sent, no_listener, conn_full, no_mbuf, arp_failed, arp_conflicts;
+	_Atomic uint64_t ipv6_conflicts; /* messages from another host with our IPv6 address */
+	_Atomic uint64_t reassembled;    /* packets that arrived in fragments */
 	_Atomic uint64_t retransmits, accepted, connected, timeouts;
 	_Atomic uint64_t tx_segmented; /* frames; tx_packets counts what the device made of them */
 	_Atomic uint64_t tx_zero_copy; /* of those: with external buffers */

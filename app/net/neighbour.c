@@ -1,10 +1,9 @@
-/* app/net/neighbour.c - Ethernet addresses for frames that leave, and ARP that
- * arrives (RFC 826, 1122 2.3.2).
+/* app/net/neighbour.c - Ethernet addresses for frames that leave (RFC 1122 2.3.2, RFC 4861 7.2).
  *
- * The cache itself is a machine without packets (proto/inet/arp_cache.h); here are the frames that
- * wait for it. A connection remembers its MAC for STACK_MAC_TRUST_US, so that the cache is asked
- * once a second and not once a segment. If the cache has forgotten the neighbour, that MAC is used
- * while it is asked for.
+ * The cache itself is a machine without packets (proto/inet/neighbour_cache.h); here are the frames
+ * that wait for it. A connection remembers its MAC for STACK_MAC_TRUST_US, so that the cache is
+ * asked once a second and not once a segment. If the cache has forgotten the neighbour, that MAC is
+ * used while it is asked for.
  */
 #include <string.h>
 
@@ -12,85 +11,71 @@
 #include <rte_mbuf.h>
 
 #include "app/net/stack_internal.h"
+#include "proto/base/compiler.h"
+
+/* A packet is broadcast unless it has a target MAC (RFC 1122 2.3.2.1). */
+void
+neighbour_send_arp(struct stack *stack, const struct arp_packet *arp)
+{
+	static const uint8_t unknown[MAC_SIZE];
+	static const uint8_t broadcast[MAC_SIZE] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
+	uint8_t frame[ARP_FRAME_SIZE];
+	bool known = memcmp(arp->target_mac, unknown, MAC_SIZE) != 0;
+	arp_encode_frame(frame, known ? arp->target_mac : broadcast, arp);
+	stack_control_send(stack, frame, sizeof(frame));
+}
 
 static void
-send_arp(struct stack *stack, const struct arp_packet *arp, const uint8_t destination[6])
+send_request(struct stack *stack, const struct neighbour_request *request)
 {
-	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.control);
-	if (m == NULL) {
-		counter_add(&stack->counters.no_mbuf, 1);
-		return;
+	const struct packet_host *host = &stack->config.host;
+	if (address_is_ipv4(request->target)) {
+		struct arp_packet arp = arp_request(host, request);
+		neighbour_send_arp(stack, &arp);
+	} else if (host->ipv6_assigned) {
+		uint8_t frame[ND_FRAME_MAX];
+		stack_control_send(stack, frame, nd_solicit(host, request, frame));
 	}
-	rte_pktmbuf_append(m, ARP_FRAME_SIZE);
-	arp_encode_frame(rte_pktmbuf_mtod(m, uint8_t *), destination, arp);
-	stack_control_push(stack, m);
-}
-
-static const uint8_t broadcast[6] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
-
-/* A request is broadcast until a MAC is known, then unicast to it (RFC 1122 2.3.2.1). */
-static void
-send_request(struct stack *stack, const struct arp_packet *request)
-{
-	static const uint8_t zero[6];
-	bool known = memcmp(request->target_mac, zero, 6) != 0;
-	send_arp(stack, request, known ? request->target_mac : broadcast);
-}
-
-void
-stack_announce(struct stack *stack)
-{
-	if (!stack->config.quiet)
-		arp_announce(&stack->arp, stack->now_us);
-}
-
-void
-stack_link_came_up(struct stack *stack, const uint8_t mac[6])
-{
-	memcpy(stack->config.host.mac.bytes, mac, RTE_ETHER_ADDR_LEN);
-	memcpy(stack->arp.config.mac, mac, RTE_ETHER_ADDR_LEN);
-	stack->config.segmentation.mbufs_max = stack->long_mbufs_max;
-	stack_announce(stack); /* the switch may have forgotten us */
 }
 
 /* A frame that is to be sent has no use for its receive hash, so the link to the next is there. */
 _Static_assert(sizeof(((struct rte_mbuf *)NULL)->hash) >= sizeof(void *), "room for a link");
 
 static void
-queue_push(struct stack *stack, struct arp_queue *q, struct rte_mbuf *m)
+queue_push(struct stack *stack, struct neighbour_queue *q, struct rte_mbuf *m)
 {
 	if (q->count == 0)
 		q->first = m;
 	else
 		memcpy(&q->last->hash, &m, sizeof(void *));
 	q->last = m;
-	stack->arp_shared += ++q->count > ARP_QUEUE_OWN;
+	stack->queued_shared += ++q->count > NEIGHBOUR_QUEUE_OWN;
 }
 
 static struct rte_mbuf *
-queue_pop(struct stack *stack, struct arp_queue *q)
+queue_pop(struct stack *stack, struct neighbour_queue *q)
 {
 	struct rte_mbuf *m = q->first;
 	memcpy(&q->first, &m->hash, sizeof(void *)); /* meaningless after the last one */
-	stack->arp_shared -= q->count-- > ARP_QUEUE_OWN;
+	stack->queued_shared -= q->count-- > NEIGHBOUR_QUEUE_OWN;
 	return m;
 }
 
 static void
 queue_drop(struct stack *stack, uint32_t index)
 {
-	struct arp_queue *q = &stack->arp_queues[index];
+	struct neighbour_queue *q = &stack->neighbour_queues[index];
 	counter_add(&stack->counters.arp_failed, q->count);
 	while (q->count > 0)
 		rte_pktmbuf_free(queue_pop(stack, q));
 }
 
-static struct arp_queue *
+static struct neighbour_queue *
 queue_of(struct stack *stack, uint32_t index)
 {
-	struct arp_queue *q = &stack->arp_queues[index];
-	uint32_t address = stack->arp.entries[index].address;
-	if (q->address != address) { /* the cache gave the entry to another address */
+	struct neighbour_queue *q = &stack->neighbour_queues[index];
+	struct address address = stack->neighbours.entries[index].address;
+	if (!address_equal(q->address, address)) { /* the cache gave the entry to another address */
 		queue_drop(stack, index);
 		q->address = address;
 	}
@@ -100,94 +85,102 @@ queue_of(struct stack *stack, uint32_t index)
 static void
 wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
 {
-	struct arp_queue *q = queue_of(stack, index);
-	if (q->count >= ARP_QUEUE_OWN && stack->arp_shared == ARP_QUEUE_SHARED) {
+	struct neighbour_queue *q = queue_of(stack, index);
+	if (q->count >= NEIGHBOUR_QUEUE_OWN && stack->queued_shared == NEIGHBOUR_QUEUE_SHARED) {
 		rte_pktmbuf_free(queue_pop(stack, q)); /* the newest are kept (RFC 1122 2.3.2.2) */
 		counter_add(&stack->counters.arp_failed, 1);
 	}
 	queue_push(stack, q, m);
 }
 
-static uint32_t
-next_hop(const struct stack *stack, uint32_t destination)
+static struct address
+next_hop(const struct stack *stack, struct address destination)
 {
-	const struct packet_host *host = &stack->config.host;
-	bool on_link = ((destination ^ host->address) & host->netmask) == 0;
-	return on_link || stack->config.gateway == 0 ? destination : stack->config.gateway;
+	const struct stack_config *config = &stack->config;
+	if (host_is_on_link(&config->host, destination))
+		return destination;
+	if (address_is_ipv4(destination))
+		return config->gateway != 0 ? address_from_ipv4(config->gateway) : destination;
+	return address_is_none(config->ipv6_gateway) ? destination : config->ipv6_gateway;
+}
+
+/* Returns false, as resolve() does for a frame that it has dropped. */
+static bool
+drop(struct rte_mbuf *m, _Atomic uint64_t *counter)
+{
+	counter_add(counter, 1);
+	rte_pktmbuf_free(m);
+	return false;
 }
 
 /* last: the MAC that was used before; NULL: none. */
 static bool
-resolve(struct stack *stack, struct rte_mbuf *m, uint32_t destination, const uint8_t *last)
+resolve(struct stack *stack, struct rte_mbuf *m, struct address destination, const uint8_t *last)
 {
-	uint8_t mac[6];
-	uint32_t index;
-	struct arp_packet request;
-	bool refresh = false;
-	enum arp_answer answer = arp_resolve(&stack->arp, next_hop(stack, destination),
-					     stack->now_us, mac, &index, &request, &refresh);
-	if (answer == ARP_ASK || refresh)
-		send_request(stack, &request);
-	if (answer == ARP_NOBODY) {
-		counter_add(&stack->counters.arp_failed, 1);
-		rte_pktmbuf_free(m);
-		return false;
+	if (!address_is_ipv4(destination) && !stack->config.host.ipv6_assigned)
+		return drop(m, &stack->counters.packet[PACKET_DROP_IPV6_TENTATIVE]);
+	struct neighbour_lookup found =
+		neighbour_look_up(&stack->neighbours, next_hop(stack, destination), stack->now_us);
+	if (found.answer == NEIGHBOUR_ASK || found.refresh) {
+		send_request(stack, &found.request);
+		link_rearm(stack);
 	}
-	if (answer != ARP_KNOWN && last == NULL) {
-		wait_for(stack, index, m);
+	if (found.answer == NEIGHBOUR_NOBODY)
+		return drop(m, &stack->counters.arp_failed);
+	if (found.answer != NEIGHBOUR_KNOWN && last == NULL) {
+		wait_for(stack, found.index, m);
 		return false;
 	}
 	memcpy(rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes,
-	       answer == ARP_KNOWN ? mac : last, 6);
+	       found.answer == NEIGHBOUR_KNOWN ? found.mac : last, MAC_SIZE);
 	return true;
 }
 
 bool
-neighbour_resolve(struct stack *stack, struct rte_mbuf *m, uint32_t destination)
+neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination)
 {
 	return resolve(stack, m, destination, NULL);
+}
+
+static NOINLINE bool
+resolve_and_remember(struct conn *conn, struct rte_mbuf *m)
+{
+	static const uint8_t unknown[6];
+	struct stack *stack = conn->stack;
+	uint8_t *mac = conn->next_hop.bytes;
+	bool known = memcmp(mac, unknown, 6) != 0;
+	if (!resolve(stack, m, conn->head.remote_address, known ? mac : NULL))
+		return false;
+	memcpy(mac, rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, 6);
+	conn->neighbour_generation = stack->neighbours.generation;
+	conn->mac_until_us = stack->now_us + STACK_MAC_TRUST_US;
+	return true;
 }
 
 bool
 neighbour_resolve_conn(struct conn *conn, struct rte_mbuf *m)
 {
-	static const uint8_t unknown[6];
-	struct stack *stack = conn->stack;
-	uint8_t *mac = conn->next_hop.bytes;
-	if (likely(conn->neighbour_generation == stack->arp.generation &&
+	const struct stack *stack = conn->stack;
+	if (likely(conn->neighbour_generation == stack->neighbours.generation &&
 		   stack->now_us < conn->mac_until_us))
 		return true;
-	bool known = memcmp(mac, unknown, 6) != 0;
-	if (!resolve(stack, m, address_to_ipv4(conn->head.remote_address), known ? mac : NULL))
-		return false;
-	memcpy(mac, rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, 6);
-	conn->neighbour_generation = stack->arp.generation;
-	conn->mac_until_us = stack->now_us + STACK_MAC_TRUST_US;
-	return true;
+	return resolve_and_remember(conn, m);
 }
 
 void
 neighbour_doubt(struct conn *conn)
 {
 	struct stack *stack = conn->stack;
-	arp_doubt(&stack->arp, next_hop(stack, address_to_ipv4(conn->head.remote_address)),
-		  stack->now_us);
+	neighbour_distrust(&stack->neighbours, next_hop(stack, conn->head.remote_address),
+			   stack->now_us);
 	conn->mac_until_us = 0;
 }
 
 void
-neighbour_input(struct stack *stack, const struct arp_packet *arp)
+neighbour_release(struct stack *stack, uint32_t index)
 {
-	struct arp_outcome outcome;
-	arp_input(&stack->arp, arp, stack->now_us, &outcome);
-	if (outcome.conflict && !stack->config.quiet)
-		counter_add(&stack->counters.arp_conflicts, 1);
-	if (outcome.reply && !stack->config.quiet)
-		send_arp(stack, &outcome.packet, outcome.packet.target_mac);
-	if (!outcome.resolved)
-		return;
-	struct arp_queue *q = queue_of(stack, outcome.index);
-	const uint8_t *mac = stack->arp.entries[outcome.index].mac;
+	struct neighbour_queue *q = queue_of(stack, index);
+	const uint8_t *mac = stack->neighbours.entries[index].mac;
 	while (q->count > 0) {
 		struct rte_mbuf *m = queue_pop(stack, q);
 		memcpy(rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, mac, 6);
@@ -198,12 +191,10 @@ neighbour_input(struct stack *stack, const struct arp_packet *arp)
 void
 neighbour_tick(struct stack *stack)
 {
-	struct arp_packet request;
+	struct neighbour_request request;
 	uint32_t index;
 	bool failed;
-	if (likely(arp_next_at(&stack->arp) > stack->now_us))
-		return;
-	while (arp_tick(&stack->arp, stack->now_us, &request, &index, &failed)) {
+	while (neighbour_cache_tick(&stack->neighbours, stack->now_us, &request, &index, &failed)) {
 		if (failed)
 			queue_drop(stack, index);
 		else
@@ -214,6 +205,6 @@ neighbour_tick(struct stack *stack)
 void
 neighbour_drop_all(struct stack *stack)
 {
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
 		queue_drop(stack, i);
 }

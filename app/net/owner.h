@@ -8,7 +8,8 @@
  *                                                          of the hash as many bits as choose
  *                                                          an entry of the port's RSS table
  *     ICMP error                                           the owner of the flow that it quotes
- *     ARP                                                  OWNER_EVERYBODY: each lcore has a cache
+ *     ARP, neighbour discovery, MLD queries                OWNER_EVERYBODY: each lcore has a cache
+ *     fragments                                            1, which hands the whole packet on
  *     anything else, also malformed frames                 1, which counts and drops it
  *
  * NICs spread flows in the same way (RSS). One that accepts our key and table (app/port/rss.h)
@@ -18,6 +19,8 @@
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "proto/inet/flow.h"
 
 #define OWNER_EVERYBODY UINT32_MAX
 /* Source ports from here on are the control lcore's, if there is a bus. */
@@ -31,14 +34,8 @@ struct owner_map {
 	uint16_t bus_port;   /* 0: no cluster, nothing is control's */
 };
 
-/* The address and ports in host order, local ones being this node's. */
-struct owner_flow {
-	uint32_t remote, local;
-	uint16_t remote_port, local_port;
-};
-
-/* Returns the lcore: 0 is control, and data lcores count from 1. */
-unsigned owner_of_flow(const struct owner_map *map, const struct owner_flow *flow);
+/* Returns the lcore: 0 is control, and data lcores count from 1. local is our address. */
+unsigned owner_of_flow(const struct owner_map *map, const struct flow *flow, struct address local);
 /* frame: Ethernet header onwards, len contiguous bytes; nothing is checked that packet_parse() will
  * check. The result may be OWNER_EVERYBODY. */
 unsigned owner_of_frame(const struct owner_map *map, const uint8_t *frame, uint16_t len);

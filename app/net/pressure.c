@@ -86,7 +86,7 @@ stack_source_allows(struct conn *conn)
 	struct stack *stack = conn->stack;
 	if (stack->sources.at == NULL)
 		return true;
-	if (sources_add(&stack->sources, address_to_ipv4(conn->head.remote_address))) {
+	if (sources_add(&stack->sources, conn->head.remote_address)) {
 		conn->flags |= CONN_COUNTED;
 		return true;
 	}
@@ -100,7 +100,7 @@ void
 stack_source_gone(struct conn *conn)
 {
 	if (conn->flags & CONN_COUNTED)
-		sources_remove(&conn->stack->sources, address_to_ipv4(conn->head.remote_address));
+		sources_remove(&conn->stack->sources, conn->head.remote_address);
 }
 
 /* ---- mbufs ---- */

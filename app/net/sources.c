@@ -26,23 +26,26 @@ sources_init(struct sources *s, void *memory, uint32_t conn_max, uint32_t most, 
 }
 
 static uint32_t
-home_of(const struct sources *s, uint32_t address)
+home_of(const struct sources *s, struct address address)
 {
-	return (uint32_t)((address + 1) * s->key >> 32) & s->mask;
+	uint64_t hash = 1;
+	for (size_t at = 0; at < sizeof(address.bytes); at += sizeof(uint32_t))
+		hash = (hash + load_be32(address.bytes + at)) * s->key;
+	return (uint32_t)(hash >> 32) & s->mask;
 }
 
 /* Returns the place of an address, or the free one where it belongs. */
 static uint32_t
-find(const struct sources *s, uint32_t address)
+find(const struct sources *s, struct address address)
 {
 	uint32_t i = home_of(s, address);
-	while (s->at[i].count > 0 && s->at[i].address != address)
+	while (s->at[i].count > 0 && !address_equal(s->at[i].address, address))
 		i = (i + 1) & s->mask;
 	return i;
 }
 
 bool
-sources_add(struct sources *s, uint32_t address)
+sources_add(struct sources *s, struct address address)
 {
 	struct source *source = &s->at[find(s, address)];
 	if (source->count >= s->most)
@@ -53,7 +56,7 @@ sources_add(struct sources *s, uint32_t address)
 }
 
 void
-sources_remove(struct sources *s, uint32_t address)
+sources_remove(struct sources *s, struct address address)
 {
 	uint32_t hole = find(s, address);
 	ASSERT(s->at[hole].count > 0);

@@ -8,8 +8,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/base/address.h"
+
 struct source {
-	uint32_t address, count; /* count 0: free */
+	struct address address;
+	uint32_t count; /* count 0: free */
 };
 
 struct sources {
@@ -25,6 +28,6 @@ size_t sources_size(uint32_t conn_max);
  * limit for one address. At most conn_max connections may be counted at a time. */
 void sources_init(struct sources *s, void *memory, uint32_t conn_max, uint32_t most, uint64_t key);
 /* Counts one more connection of this address. False: it has the most already. */
-bool sources_add(struct sources *s, uint32_t address);
+bool sources_add(struct sources *s, struct address address);
 /* Counts one less, of those that were added. */
-void sources_remove(struct sources *s, uint32_t address);
+void sources_remove(struct sources *s, struct address address);

@@ -20,13 +20,14 @@
  * it takes a handful of instructions. Rejected: CRC32C, whose collisions do not depend on the key;
  * siphash, whose rounds would be the larger part of a lookup. */
 uint32_t
-flow_hash(const struct stack *stack, const struct flow_key *key)
+flow_hash(const struct stack *stack, const struct flow *key)
 {
-	uint64_t addresses, ports;
-	memcpy(&addresses, key, sizeof(addresses));
-	ports = (uint64_t)key->remote_port << 16 | key->local_port;
-	unsigned __int128 product = (unsigned __int128)(addresses ^ stack->config.secret[0]) *
-				    ((ports * 0x9e3779b97f4a7c15ull) ^ stack->config.secret[1]);
+	const uint64_t *secret = stack->config.secret;
+	uint64_t network = load_le64(key->remote.bytes), host = load_le64(key->remote.bytes + 8);
+	uint64_t ports = (uint64_t)key->local_port << 16 | key->remote_port;
+	unsigned __int128 product =
+		(unsigned __int128)(host ^ secret[0]) *
+		(((ports * 0x9e3779b97f4a7c15ull) ^ secret[1]) + network * secret[0]);
 	return (uint32_t)((uint64_t)product ^ (uint64_t)(product >> 64));
 }
 
@@ -55,7 +56,7 @@ flows_create(const char *name, const struct stack_config *config)
 	struct rte_hash_parameters parameters = {
 		.name = name,
 		.entries = flows_wanted(config),
-		.key_len = sizeof(struct flow_key),
+		.key_len = sizeof(struct flow),
 		.socket_id = config->socket_id,
 		.extra_flag = RTE_HASH_EXTRA_FLAGS_EXT_TABLE,
 	};
@@ -69,6 +70,7 @@ stack_set_keepalive(struct stack *stack, uint32_t seconds)
 	tcp->keepalive_us = (uint64_t)seconds * 1000000;
 	tcp->keepalive_interval_us = tcp->keepalive_us / 3;
 	tcp->keepalive_probes = 3;
+	stack->ipv6_tcp = tcp_config_for_ipv6(tcp);
 }
 
 void
@@ -76,10 +78,14 @@ stack_config_addresses(struct stack_config *config, const uint8_t mac[6],
 		       const struct networks *networks)
 {
 	const struct network *ipv4 = &networks->of[ADDRESS_IPV4];
+	const struct network *ipv6 = &networks->of[ADDRESS_IPV6];
 	memcpy(config->host.mac.bytes, mac, sizeof(config->host.mac.bytes));
 	config->host.address = address_to_ipv4(ipv4->own);
 	config->host.netmask = (uint32_t)(UINT64_MAX << (32 - ipv4->prefix));
 	config->gateway = address_to_ipv4(ipv4->gateway);
+	config->host.ipv6 = ipv6->own;
+	config->host.ipv6_prefix = ipv6->prefix;
+	config->ipv6_gateway = ipv6->gateway;
 }
 
 struct stack *
@@ -106,13 +112,15 @@ stack_create(const char *name, const struct stack_config *config)
 		rte_malloc_socket("tcp_recoveries", sizeof(struct tcp_recovery) * recoveries,
 				  RTE_CACHE_LINE_SIZE, config->socket_id);
 	if (stack->flows == NULL || stack->conns == NULL || stack->time_waits == NULL ||
-	    stack->recovery_memory == NULL) {
+	    stack->recovery_memory == NULL ||
+	    !reassembly_init(&stack->reassembly, &stack->counters, config->socket_id)) {
 		stack_destroy(stack);
 		rte_errno = ENOMEM;
 		return NULL;
 	}
 	tcp_recovery_pool_init(&stack->recovery_pool, stack->recovery_memory, recoveries);
 	stack->config.tcp.recovery_pool = &stack->recovery_pool;
+	stack->ipv6_tcp = tcp_config_for_ipv6(&stack->config.tcp);
 	if (config->source_max > 0) {
 		void *counts = rte_zmalloc_socket("sources", sources_size(config->conn_max), 0,
 						  config->socket_id);
@@ -136,7 +144,7 @@ stack_create(const char *name, const struct stack_config *config)
 	wheel_init(&stack->wheel, 0);
 	prng_seed(&stack->prng, config->seed);
 	stack->long_mbufs_max = config->segmentation.mbufs_max;
-	arp_cache_init(&stack->arp, config->host.mac.bytes, config->host.address);
+	link_init(stack);
 	return stack;
 }
 
@@ -152,6 +160,7 @@ stack_destroy(struct stack *stack)
 		stack->control_count--;
 	}
 	neighbour_drop_all(stack);
+	reassembly_close(&stack->reassembly);
 	pins_drop(&stack->pins);
 	rte_hash_free(stack->flows);
 	rte_free(stack->conns);
@@ -247,6 +256,18 @@ stack_control_push(struct stack *stack, struct rte_mbuf *m)
 	stack->control[last] = m;
 }
 
+void
+stack_control_send(struct stack *stack, const uint8_t *frame, uint16_t len)
+{
+	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.control);
+	if (m == NULL) {
+		counter_add(&stack->counters.no_mbuf, 1);
+		return;
+	}
+	memcpy(rte_pktmbuf_append(m, len), frame, len);
+	stack_control_push(stack, m);
+}
+
 /* ---- connections ---- */
 
 static void
@@ -257,16 +278,15 @@ count_conns(struct stack *stack, int change)
 }
 
 void
-stack_flow_key(const struct conn *conn, struct flow_key *key)
+stack_flow_key(const struct conn *conn, struct flow *key)
 {
-	*key = (struct flow_key){.remote = address_to_ipv4(conn->head.remote_address),
-				 .local = conn->stack->config.host.address,
-				 .remote_port = conn->head.remote_port,
-				 .local_port = conn->head.local_port};
+	*key = (struct flow){.remote = conn->head.remote_address,
+			     .remote_port = conn->head.remote_port,
+			     .local_port = conn->head.local_port};
 }
 
 struct conn *
-stack_conn_new(struct stack *stack, const struct flow_key *key, void *user)
+stack_conn_new(struct stack *stack, const struct flow *key, void *user)
 {
 	struct conn *conn = STAILQ_FIRST(&stack->free);
 	if (conn == NULL ||
@@ -279,9 +299,9 @@ stack_conn_new(struct stack *stack, const struct flow_key *key, void *user)
 	conn->stack = stack;
 	conn->flags = CONN_IN_USE;
 	conn->timer_at_us = TCP_NEVER;
-	conn->neighbour_generation = stack->arp.generation - 1;
+	conn->neighbour_generation = stack->neighbours.generation - 1;
 	conn->head = (struct conn_head){.user = user,
-					.remote_address = address_from_ipv4(key->remote),
+					.remote_address = key->remote,
 					.remote_port = key->remote_port,
 					.local_port = key->local_port};
 	count_conns(stack, 1);
@@ -309,7 +329,7 @@ void
 stack_conn_end(struct conn *conn, uint8_t reason)
 {
 	struct stack *stack = conn->stack;
-	struct flow_key key;
+	struct flow key;
 	if (conn->flags & CONN_ENDED)
 		return;
 	conn->flags |= CONN_ENDED;
@@ -349,15 +369,15 @@ stack_conn_rearm(struct conn *conn)
 
 /* True: replies to this port reach this lcore. */
 static bool
-port_is_ours(const struct stack *stack, const struct flow_key *key)
+port_is_ours(const struct stack *stack, const struct flow *key)
 {
-	struct owner_flow flow = {key->remote, key->local, key->remote_port, key->local_port};
+	struct address local = host_address_for(&stack->config.host, key->remote);
 	const struct owner_map *owners = stack->config.owners;
-	return owners == NULL || owner_of_flow(owners, &flow) == stack->config.self;
+	return owners == NULL || owner_of_flow(owners, key, local) == stack->config.self;
 }
 
 static uint16_t
-port_choose(struct stack *stack, struct flow_key *key)
+port_choose(struct stack *stack, struct flow *key)
 {
 	const struct owner_map *owners = stack->config.owners;
 	bool control = owners != NULL && stack->config.self == 0;
@@ -376,19 +396,17 @@ port_choose(struct stack *stack, struct flow_key *key)
 struct conn *
 stack_connect(struct stack *stack, struct address peer, uint16_t port, void *user, uint64_t now_us)
 {
-	uint32_t address = address_is_ipv4(peer) ? address_to_ipv4(peer) : 0;
-	struct flow_key key = {
-		.remote = address, .local = stack->config.host.address, .remote_port = port};
-	if (address == 0 || address >= 0xe0000000u || port_choose(stack, &key) == 0)
+	struct flow key = {.remote = peer, .remote_port = port};
+	if (!address_is_unicast(peer) ||
+	    address_is_none(host_address_for(&stack->config.host, peer)) ||
+	    port_choose(stack, &key) == 0)
 		return NULL; /* MUST-46: no group or reserved address */
 	struct conn *conn = stack_conn_new(stack, &key, user);
 	if (conn == NULL)
 		return NULL;
-	tcp_seq iss = isn_generate(stack->config.secret, key.local, key.local_port, address, port,
-				   now_us);
-	tcp_open_active(&conn->tcp, &stack->config.tcp, iss, now_us);
-	tcp_set_ts_offset(&conn->tcp, isn_ts_offset(stack->config.secret, key.local, key.local_port,
-						    address, port));
+	tcp_seq iss = isn_generate(stack->config.secret, &key, now_us);
+	tcp_open_active(&conn->tcp, stack_tcp_config(stack, &key), iss, now_us);
+	tcp_set_ts_offset(&conn->tcp, isn_ts_offset(stack->config.secret, &key));
 	stack_conn_dirty(conn);
 	return conn;
 }
@@ -537,6 +555,15 @@ time_wait_next_at(const struct stack *stack)
 
 /* ---- time ---- */
 
+static NOINLINE void
+upkeep(struct stack *stack)
+{
+	link_tick(stack);
+	neighbour_tick(stack);
+	reassembly_expire(&stack->reassembly, stack->now_us);
+	link_rearm(stack);
+}
+
 void
 stack_tick(struct stack *stack, uint64_t now_us)
 {
@@ -548,7 +575,8 @@ stack_tick(struct stack *stack, uint64_t now_us)
 		stack_conn_dirty(conn);
 	}
 	time_wait_tick(stack);
-	neighbour_tick(stack);
+	if (unlikely(stack->upkeep_at_us <= now_us))
+		upkeep(stack);
 	pins_tick(&stack->pins);
 	stack_relieve(stack);
 }
@@ -559,7 +587,7 @@ stack_next_at(const struct stack *stack)
 	if (!TAILQ_EMPTY(&stack->ready) || !STAILQ_EMPTY(&stack->dirty) || stack->control_count > 0)
 		return stack->now_us;
 	uint64_t at = wheel_next_at(&stack->wheel);
-	uint64_t others[] = {time_wait_next_at(stack), arp_next_at(&stack->arp)};
+	uint64_t others[] = {time_wait_next_at(stack), stack->upkeep_at_us};
 	for (unsigned i = 0; i < 2; i++)
 		if (others[i] < at)
 			at = others[i];
@@ -618,26 +646,21 @@ list_bytes(struct rte_mbuf *m, bool send)
 	return bytes;
 }
 
-/* The simulators ask after every step, so two entries are looked at as one vector. */
 static uint32_t
 recent_count(const struct stack *stack)
 {
-	_Static_assert(sizeof(struct recent_flow) == 16 && offsetof(struct recent_flow, conn) == 12,
-		       "conn is the last of four words");
-	int32_t __attribute__((vector_size(32))) two, counts = {0};
-#pragma GCC unroll 8
-	for (unsigned i = 0; i < STACK_RECENT_MAX; i += 2) {
-		memcpy(&two, &stack->recent[i], sizeof(two));
-		counts -= two == 0; /* true is -1 */
-	}
-	return STACK_RECENT_MAX - (uint32_t)(counts[3] + counts[7]);
+	uint32_t count = 0;
+#pragma GCC unroll 8 /* the simulators ask after every step */
+	for (unsigned i = 0; i < STACK_RECENT_MAX; i++)
+		count += stack->recent[i].conn != 0;
+	return count;
 }
 
 /* True: conn has the place of its flow in stack->recent. */
 static bool
 is_recent(const struct stack *stack, const struct conn *conn)
 {
-	struct flow_key key;
+	struct flow key;
 	stack_flow_key(conn, &key);
 	const struct recent_flow *r = &stack->recent[flow_hash(stack, &key) % STACK_RECENT_MAX];
 	return r->conn == conn - stack->conns + 1 && memcmp(&key, &r->key, sizeof(key)) == 0;

@@ -26,6 +26,7 @@
 #include "app/net/segmentation.h"
 #include "proto/base/networks.h"
 #include "proto/base/span.h"
+#include "proto/inet/nd.h"
 #include "proto/inet/packet.h"
 #include "proto/inet/tcp.h"
 
@@ -39,7 +40,8 @@ struct conn;
 
 struct stack_config {
 	struct packet_host host;
-	uint32_t gateway; /* host order; 0: only the own network */
+	uint32_t gateway;            /* host order; 0: only the own network */
+	struct address ipv6_gateway; /* ADDRESS_NONE: only the own network */
 	uint16_t mtu;
 	/* Data; needs CHUNK_PRIVATE_SIZE bytes of private area (chunk.h). */
 	struct rte_mempool *pool;
@@ -55,19 +57,22 @@ struct stack_config {
 	 * 4. */
 	uint32_t half_open_max;
 	uint32_t source_max; /* connections that one remote address may open to us; 0: any number */
-	struct tcp_config tcp;
-	uint64_t secret[2]; /* key of initial sequence numbers and of the flow hash */
-	uint64_t seed;      /* ports, jitter */
+	struct tcp_config tcp; /* for IPv4; that for IPv6 is derived from it */
+	uint64_t secret[2];    /* key of initial sequence numbers and of the flow hash */
+	uint64_t seed;         /* ports, jitter */
 	int socket_id;
 	/* Outgoing connections take a source port whose flow belongs to self; NULL: any. */
 	const struct owner_map *owners;
 	unsigned self; /* the lcore, as owner.h counts */
+	/* Takes a reassembled frame that belongs to another lcore; NULL: there are no others. */
+	void (*hand_on)(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame);
+	void *wire;
 	/* Bytes at conn_head.user that are prefetched. 0: it is no pointer. */
 	uint32_t user_size;
-	bool quiet; /* another lcore answers ARP requests for our address */
+	bool quiet; /* another lcore answers ARP and neighbour discovery for us */
 };
 
-/* Sets host and gateway. */
+/* Sets host and the gateways. */
 void stack_config_addresses(struct stack_config *config, const uint8_t mac[6],
 			    const struct networks *networks);
 /* Copies config, whose pools and allocator must outlive the stack. name makes the flow table's name
@@ -80,13 +85,17 @@ void stack_destroy(struct stack *stack);
  * Returns false if the port is 0 or has a listener, or if there are too many. */
 bool stack_listen(struct stack *stack, uint16_t port, void *user);
 void stack_unlisten(struct stack *stack, uint16_t port);
-/* Active open. NULL: no connection or no port left. Success or failure shows as an event. */
+/* Active open. NULL: no connection or no port left, or no address of that family. Success or
+ * failure shows as an event. */
 struct conn *stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
 			   uint64_t now_us);
 
 /* Ends every connection with a RST, at the deadline of a shutdown. */
 void stack_abort_all(struct stack *stack);
-void stack_announce(struct stack *stack); /* gratuitous ARP, sent by the next turns */
+/* Has the next turns send gratuitous ARP, and begin duplicate address detection. IPv6 works only
+ * after that has succeeded, which takes 1 s. */
+void stack_announce(struct stack *stack);
+enum nd_state stack_ipv6_state(const struct stack *stack); /* for any thread */
 /* The link is back, or the port was restarted: takes its address, which may be a new one, announces
  * it, and offers the device long frames again. Connections go on. */
 void stack_link_came_up(struct stack *stack, const uint8_t mac[6]);

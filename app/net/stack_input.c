@@ -9,7 +9,6 @@
  */
 #include <string.h>
 
-#include <rte_ether.h>
 #include <rte_prefetch.h>
 
 #include "app/net/chunk.h"
@@ -24,92 +23,10 @@ struct burst {
 	uint16_t count; /* TCP segments */
 	struct rte_mbuf *mbufs[STACK_BURST_MAX];
 	struct packet packets[STACK_BURST_MAX];
-	struct flow_key keys[STACK_BURST_MAX];
+	struct flow keys[STACK_BURST_MAX];
 	hash_sig_t hashes[STACK_BURST_MAX];
 	void *found[STACK_BURST_MAX];
 };
-
-/* NONE is good, too: virtio says so of packets that never left this machine's memory, whose
- * checksum was never filled in. */
-static struct packet_vouched
-vouched_by_device(const struct rte_mbuf *m)
-{
-	uint64_t ip = m->ol_flags & RTE_MBUF_F_RX_IP_CKSUM_MASK;
-	uint64_t l4 = m->ol_flags & RTE_MBUF_F_RX_L4_CKSUM_MASK;
-	return (struct packet_vouched){
-		.ip_checksum = ip == RTE_MBUF_F_RX_IP_CKSUM_GOOD,
-		.l4_checksum =
-			l4 == RTE_MBUF_F_RX_L4_CKSUM_GOOD || l4 == RTE_MBUF_F_RX_L4_CKSUM_NONE,
-	};
-}
-
-/* ---- frames that are not TCP ---- */
-
-/* Returns the connection that an ICMP error is about; NULL: none. */
-static struct conn *
-icmp_conn(const struct stack *stack, const struct icmp_error *error)
-{
-	struct flow_key key = {.remote = error->remote,
-			       .local = error->local,
-			       .remote_port = error->remote_port,
-			       .local_port = error->local_port};
-	void *data;
-	if (rte_hash_lookup_with_hash_data(stack->flows, &key, flow_hash(stack, &key), &data) < 0 ||
-	    flow_is_time_wait(data))
-		return NULL;
-	return data;
-}
-
-static void
-icmp_unreachable(struct stack *stack, const struct icmp_error *error)
-{
-	struct conn *conn = icmp_conn(stack, error);
-	/* RFC 5927 6: a hard error ends an attempt to connect, never an established connection. */
-	if (conn == NULL || conn->tcp.state != TCP_SYN_SENT || error->seq != conn->tcp.snd_una)
-		return;
-	tcp_abort(&conn->tcp);
-	conn->head.end = TCP_EVENT_REFUSED;
-	stack_conn_dirty(conn);
-}
-
-static void
-icmp_too_big(struct stack *stack, const struct icmp_error *error)
-{
-	struct conn *conn = icmp_conn(stack, error);
-	if (conn == NULL || !tcp_path_mtu(&conn->tcp, error->mtu, error->seq, stack->now_us))
-		return;
-	counter_add(&stack->counters.path_mtu, 1);
-	stack_conn_dirty(conn);
-}
-
-/* Takes ownership of m. */
-static void
-icmp_in(struct stack *stack, struct rte_mbuf *m, const struct packet *packet)
-{
-	struct icmp_error error;
-	uint8_t *frame = rte_pktmbuf_mtod(m, uint8_t *);
-	const struct packet_host *host = &stack->config.host;
-	enum icmp_kind kind = icmp_parse(frame + packet->payload_offset, packet->payload_len,
-					 host->address, &error);
-	uint16_t len = (uint16_t)(packet->payload_offset + packet->payload_len);
-	if (kind == ICMP_ECHO_REQUEST &&
-	    !icmp_allow(&stack->icmp_bucket, &stack->prng, stack->now_us))
-		kind = ICMP_DROP_RATE;
-	counter_add(&stack->counters.icmp[kind], 1);
-	if (kind == ICMP_TCP_UNREACHABLE)
-		icmp_unreachable(stack, &error);
-	if (kind == ICMP_TCP_TOO_BIG)
-		icmp_too_big(stack, &error);
-	if (kind != ICMP_ECHO_REQUEST || m->nb_segs > 1 ||
-	    !icmp_echo_reply(frame, len, host->mac.bytes, host->address)) {
-		rte_pktmbuf_free(m);
-		return;
-	}
-	rte_pktmbuf_trim(m, (uint16_t)(m->data_len - len));
-	m->ol_flags = 0;
-	if (neighbour_resolve(stack, m, packet->source))
-		stack_control_push(stack, m);
-}
 
 /* ---- segments without a connection ---- */
 
@@ -137,30 +54,25 @@ refuse(struct stack *stack, const struct packet *packet)
 }
 
 /* timed: the peer sends timestamps; else our timestamp offset is not needed. */
-static void
-cookie_names(const struct stack *stack, const struct flow_key *key, bool timed,
-	     struct cookie_secret *secret, struct cookie_flow *flow)
+static struct cookie_secret
+secret_for(const struct stack *stack, const struct flow *key, bool timed)
 {
 	const uint64_t *s = stack->config.secret;
-	*secret = (struct cookie_secret){
-		.key = {s[0], s[1]}
+	return (struct cookie_secret){
+		.key = {s[0], s[1]},
+                  .ts_offset = timed ? isn_ts_offset(s, key) : 0
         };
-	if (timed)
-		secret->ts_offset = isn_ts_offset(s, key->local, key->local_port, key->remote,
-						  key->remote_port);
-	*flow = (struct cookie_flow){key->local, key->remote, key->local_port, key->remote_port};
 }
 
 /* Too many connections are half open: the SYN gets a cookie, and no state is kept (ATTACKS.md
  * 1). */
 static void
-answer_with_cookie(struct stack *stack, const struct packet *packet, const struct flow_key *key)
+answer_with_cookie(struct stack *stack, const struct packet *packet, const struct flow *key)
 {
-	struct cookie_secret secret;
-	struct cookie_flow flow;
 	struct tcp_segment answer;
-	cookie_names(stack, key, packet->segment.options.has_timestamp, &secret, &flow);
-	cookie_answer(&secret, &flow, &stack->config.tcp, &packet->segment, stack->now_us, &answer);
+	struct cookie_secret secret = secret_for(stack, key, packet->segment.options.has_timestamp);
+	cookie_answer(&secret, key, stack_tcp_config(stack, key), &packet->segment, stack->now_us,
+		      &answer);
 	counter_add(&stack->counters.cookies_sent, 1);
 	stack->cookies_until_us = stack->now_us + 2 * COOKIE_TICK_US;
 	stack_reply_segment(stack, packet, &answer);
@@ -169,18 +81,16 @@ answer_with_cookie(struct stack *stack, const struct packet *packet, const struc
 /* An ACK without a connection may complete a SYN-cookie handshake, if a cookie was sent recently
  * (ATTACKS.md 2). NULL: it does not, or there is no room. */
 static struct conn *
-open_from_cookie(struct stack *stack, const struct packet *packet, const struct flow_key *key,
+open_from_cookie(struct stack *stack, const struct packet *packet, const struct flow *key,
 		 void *user)
 {
 	const struct tcp_segment *s = &packet->segment;
-	struct cookie_secret secret;
-	struct cookie_flow flow;
 	struct tcp_segment syn;
 	if (stack->now_us >= stack->cookies_until_us ||
 	    (s->flags & (TCP_ACK | TCP_SYN | TCP_RST)) != TCP_ACK)
 		return NULL;
-	cookie_names(stack, key, s->options.has_timestamp, &secret, &flow);
-	if (cookie_check(&secret, &flow, s, stack->now_us, &syn) != COOKIE_GOOD) {
+	struct cookie_secret secret = secret_for(stack, key, s->options.has_timestamp);
+	if (cookie_check(&secret, key, s, stack->now_us, &syn) != COOKIE_GOOD) {
 		counter_add(&stack->counters.cookies_bad, 1);
 		return NULL;
 	}
@@ -189,14 +99,14 @@ open_from_cookie(struct stack *stack, const struct packet *packet, const struct 
 		return NULL;
 	counter_add(&stack->counters.cookies_good, 1);
 	conn->flags |= CONN_PASSIVE;
-	tcp_open_passive(&conn->tcp, &stack->config.tcp, &syn, s->ack - 1, stack->now_us);
+	tcp_open_passive(&conn->tcp, stack_tcp_config(stack, key), &syn, s->ack - 1, stack->now_us);
 	tcp_set_ts_offset(&conn->tcp, secret.ts_offset);
 	return conn;
 }
 
 /* RFC 9293 3.10.7.2 (LISTEN) and 3.10.7.1 (CLOSED). iss_floor: not 0 when TIME-WAIT is reopened. */
 static void
-input_unknown(struct stack *stack, const struct packet *packet, const struct flow_key *key,
+input_unknown(struct stack *stack, const struct packet *packet, const struct flow *key,
 	      tcp_seq iss_floor)
 {
 	const struct tcp_segment *s = &packet->segment;
@@ -220,17 +130,20 @@ input_unknown(struct stack *stack, const struct packet *packet, const struct flo
 	struct conn *conn = stack_conn_new(stack, key, l->user);
 	if (conn == NULL)
 		return; /* the peer tries again (ATTACKS.md 1) */
-	tcp_seq iss = isn_generate(stack->config.secret, key->local, key->local_port, key->remote,
-				   key->remote_port, stack->now_us);
+	tcp_seq iss = isn_generate(stack->config.secret, key, stack->now_us);
 	if (iss_floor != 0 && seq_lt(iss, iss_floor))
 		iss = iss_floor;
 	conn->flags |= CONN_PASSIVE;
 	stack_conn_half_open(conn);
-	tcp_open_passive(&conn->tcp, &stack->config.tcp, s, iss, stack->now_us);
-	tcp_set_ts_offset(&conn->tcp,
-			  isn_ts_offset(stack->config.secret, key->local, key->local_port,
-					key->remote, key->remote_port));
+	tcp_open_passive(&conn->tcp, stack_tcp_config(stack, key), s, iss, stack->now_us);
+	tcp_set_ts_offset(&conn->tcp, isn_ts_offset(stack->config.secret, key));
 	stack_conn_dirty(conn);
+}
+
+static unsigned
+shared_index(struct address remote)
+{
+	return remote.bytes[sizeof(remote.bytes) - 1] % STACK_SHARED_MAX;
 }
 
 /* Behind a NAT a port soon belongs to another connection, whose numbers and timestamps may be lower
@@ -244,11 +157,11 @@ input_unknown(struct stack *stack, const struct packet *packet, const struct flo
  * largest window, so that no old segment has an ACK that counts (RFC 5961 5). */
 static bool
 is_of_shared_address(const struct stack *stack, const struct tcp_segment *s,
-		     const struct tcp_time_wait *w, uint32_t remote)
+		     const struct tcp_time_wait *w, struct address remote)
 {
-	const struct shared_address *a = &stack->shared[remote % STACK_SHARED_MAX];
-	if ((s->flags & (TCP_SYN | TCP_ACK | TCP_RST)) != TCP_SYN || a->address != remote ||
-	    stack->now_us >= a->until_us)
+	const struct shared_address *a = &stack->shared[shared_index(remote)];
+	if ((s->flags & (TCP_SYN | TCP_ACK | TCP_RST)) != TCP_SYN ||
+	    !address_equal(a->address, remote) || stack->now_us >= a->until_us)
 		return false;
 	return w->timestamps && s->options.has_timestamp &&
 	       w->ts_recent - s->options.ts_value > STACK_DUPLICATE_MS;
@@ -257,7 +170,7 @@ is_of_shared_address(const struct stack *stack, const struct tcp_segment *s,
 /* A SYN takes the place of a connection in TIME-WAIT. Our numbers begin above its: by ahead, or
  * more. */
 static void
-reopen(struct stack *stack, const struct packet *packet, const struct flow_key *key,
+reopen(struct stack *stack, const struct packet *packet, const struct flow *key,
        struct time_wait *w, uint32_t ahead)
 {
 	tcp_seq floor = w->tcp.snd_nxt + ahead;
@@ -266,7 +179,7 @@ reopen(struct stack *stack, const struct packet *packet, const struct flow_key *
 }
 
 static void
-input_time_wait(struct stack *stack, const struct packet *packet, const struct flow_key *key,
+input_time_wait(struct stack *stack, const struct packet *packet, const struct flow *key,
 		struct time_wait *w)
 {
 	struct tcp_segment reply;
@@ -274,8 +187,8 @@ input_time_wait(struct stack *stack, const struct packet *packet, const struct f
 		reopen(stack, packet, key, w, (TCP_WINDOW_UNSCALED << TCP_WSCALE_MAX) + 1);
 		return;
 	}
-	switch (tcp_time_wait_input(&w->tcp, &stack->config.tcp, &packet->segment, stack->now_us,
-				    &reply)) {
+	switch (tcp_time_wait_input(&w->tcp, stack_tcp_config(stack, key), &packet->segment,
+				    stack->now_us, &reply)) {
 	case TCP_TIME_WAIT_ACK:
 		stack_reply_segment(stack, packet, &reply);
 		break;
@@ -284,7 +197,7 @@ input_time_wait(struct stack *stack, const struct packet *packet, const struct f
 		break;
 	case TCP_TIME_WAIT_END:
 		if ((packet->segment.flags & TCP_RST) && w->tcp.syn_answered)
-			stack->shared[key->remote % STACK_SHARED_MAX] = (struct shared_address){
+			stack->shared[shared_index(key->remote)] = (struct shared_address){
 				key->remote, stack->now_us + STACK_SHARED_US};
 		stack_time_wait_remove(stack, w);
 		break;
@@ -393,7 +306,7 @@ input_conn(struct conn *conn, struct rte_mbuf *m, struct packet *packet)
 /* Takes ownership of m. */
 static void
 input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
-	      const struct flow_key *key, void *found)
+	      const struct flow *key, void *found)
 {
 	if (unlikely(found == NULL || flow_is_time_wait(found))) {
 		found = NULL;
@@ -414,27 +327,6 @@ input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 		m = input_conn(found, m, packet);
 }
 
-static inline enum packet_kind
-parse(const struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
-{
-	return packet_parse(&stack->config.host, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len,
-			    m->pkt_len, vouched_by_device(m), packet);
-}
-
-/* A frame of unknown type may only have a priority tag: it is taken out, and the frame is parsed
- * again. */
-static enum packet_kind
-parse_untagged(const struct stack *stack, struct rte_mbuf *m, struct packet *packet)
-{
-	uint8_t *frame = rte_pktmbuf_mtod(m, uint8_t *);
-	uint16_t tags = packet_priority_tags(frame, m->data_len);
-	if (tags == 0)
-		return PACKET_DROP_ETHERTYPE;
-	memmove(frame + tags, frame, (size_t)2 * RTE_ETHER_ADDR_LEN);
-	rte_pktmbuf_adj(m, tags);
-	return parse(stack, m, packet);
-}
-
 /* Handles everything but TCP at once; TCP segments are collected. */
 static void
 burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
@@ -445,19 +337,12 @@ burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 	 * longer one has several TCP segments (segmentation.h), and stays as it is. */
 	if (unlikely(m->nb_segs > 1) && rte_pktmbuf_linearize(m) < 0)
 		counter_add(&stack->counters.rx_coalesced, 1);
-	enum packet_kind kind = parse(stack, m, packet);
-	if (unlikely(kind == PACKET_DROP_ETHERTYPE))
-		kind = parse_untagged(stack, m, packet);
-	counter_add(&stack->counters.packet[kind], 1);
-	if (likely(kind == PACKET_TCP)) {
-		b->mbufs[b->count++] = m;
-	} else if (kind == PACKET_ICMP) {
-		icmp_in(stack, m, packet);
-	} else {
-		if (kind == PACKET_ARP)
-			neighbour_input(stack, &packet->arp);
-		rte_pktmbuf_free(m);
-	}
+	enum packet_kind kind = stack_parse(stack, m, packet);
+	if (likely(kind == PACKET_TCP))
+		counter_add(&stack->counters.packet[PACKET_TCP], 1);
+	else if ((m = stack_input_other(stack, m, packet, kind)) == NULL)
+		return;
+	b->mbufs[b->count++] = m;
 }
 
 static inline void
@@ -498,10 +383,9 @@ burst_hash(const struct stack *stack, struct burst *b)
 {
 	for (uint16_t i = 0; i < b->count; i++) {
 		const struct packet *packet = &b->packets[i];
-		b->keys[i] = (struct flow_key){.remote = packet->source,
-					       .local = packet->destination,
-					       .remote_port = packet->source_port,
-					       .local_port = packet->destination_port};
+		b->keys[i] = (struct flow){.remote = packet->source,
+					   .remote_port = packet->source_port,
+					   .local_port = packet->destination_port};
 		b->hashes[i] = flow_hash(stack, &b->keys[i]);
 	}
 }

@@ -1,6 +1,6 @@
 /* app/net/stack_internal.h - what the stack's own files share: stack.c (life,
- * lists, timers), stack_input.c, stack_output.c, neighbour.c. Only they and the tests of app/net
- * include it.
+ * lists, timers), stack_input.c, stack_other.c, stack_output.c, neighbour.c, link.c. Only they and
+ * the tests of app/net include it.
  */
 #pragma once
 #include <rte_hash.h>
@@ -8,13 +8,14 @@
 
 #include "app/net/conn.h"
 #include "app/net/pin.h"
+#include "app/net/reassembly.h"
 #include "app/net/sources.h"
 #include "app/net/stack.h"
 #include "proto/base/counter.h"
 #include "proto/base/prng.h"
 #include "proto/base/wheel.h"
-#include "proto/inet/arp_cache.h"
 #include "proto/inet/icmp.h"
+#include "proto/inet/mld.h"
 #include "proto/inet/tcp_time_wait.h"
 
 #define STACK_BURST_MAX     64 /* frames looked at together by stack_input() */
@@ -24,23 +25,17 @@
 /* ARP, ICMP, RST and released frames that wait for stack_output(). */
 #define STACK_CONTROL_MAX    512
 #define STACK_PORT_TRIES_MAX 256
-#define STACK_RECENT_MAX     1024 /* struct recent_flow: 16 KB, which the cache keeps */
+#define STACK_RECENT_MAX     1024 /* struct recent_flow: 24 KB, which the cache keeps */
 /* Connections that can recover from lost segments at the same time (tcp_recovery.h). */
 #define STACK_RECOVERIES_MIN   64
 #define STACK_RECOVERIES_SHARE 4 /* and 1/4 of conn_max */
-/* How long a connection uses a MAC before it asks the ARP cache again. */
+/* How long a connection uses a MAC before it asks the neighbour cache again. */
 #define STACK_MAC_TRUST_US 1000000
-
-struct flow_key { /* 12 bytes, no padding: rte_hash compares memory */
-	uint32_t remote, local;
-	uint16_t remote_port, local_port;
-};
-_Static_assert(sizeof(struct flow_key) == 12, "compared as memory");
 
 /* A connection that has had a segment lately is found here, without the flow table. Others share
  * its place, and it goes when the connection ends. */
 struct recent_flow {
-	struct flow_key key;
+	struct flow key;
 	uint32_t conn; /* of stack->conns, counted from 1; 0: none */
 };
 
@@ -49,8 +44,8 @@ struct listener {
 	void *user;
 };
 
-struct time_wait { /* 48 bytes: a connection in TIME-WAIT keeps no more */
-	struct flow_key key;
+struct time_wait { /* 56 bytes: a connection in TIME-WAIT keeps no more */
+	struct flow key;
 	bool used;
 	struct tcp_time_wait tcp;
 };
@@ -61,18 +56,19 @@ struct time_wait { /* 48 bytes: a connection in TIME-WAIT keeps no more */
 #define STACK_DUPLICATE_MS 120000
 
 struct shared_address { /* of hosts behind a NAT: input_time_wait() */
-	uint32_t address;
+	struct address address;
 	uint64_t until_us;
 };
 
-/* Packets that wait for an address. Each address may keep its newest ARP_QUEUE_OWN; beyond that,
- * all share ARP_QUEUE_SHARED, so that many connections can open through one gateway at once. */
-#define ARP_QUEUE_OWN    4
-#define ARP_QUEUE_SHARED (STACK_CONTROL_MAX / 2) /* they all leave by the control queue */
+/* Packets that wait for an address. Each address may keep its newest NEIGHBOUR_QUEUE_OWN; beyond
+ * that, all share NEIGHBOUR_QUEUE_SHARED, so that many connections can open through one gateway at
+ * once. */
+#define NEIGHBOUR_QUEUE_OWN    4
+#define NEIGHBOUR_QUEUE_SHARED (STACK_CONTROL_MAX / 2) /* they all leave by the control queue */
 
-struct arp_queue {
+struct neighbour_queue {
 	struct rte_mbuf *first, *last; /* linked by neighbour.c */
-	uint32_t address;              /* whose MAC they wait for */
+	struct address address;        /* whose MAC they wait for */
 	uint32_t count;
 };
 
@@ -84,6 +80,7 @@ struct stack {
 	struct rte_hash *flows;
 	struct recent_flow recent[STACK_RECENT_MAX]; /* by flow_hash() */
 	uint64_t now_us;
+	uint64_t upkeep_at_us; /* when link.c, neighbour.c or the reassembly has a timer due */
 	struct conn_ready_list ready;
 	struct conn_ready_list half_open_conns; /* passive; the oldest first */
 	struct conn_ready_list orphans;         /* released and not ended; the oldest first */
@@ -104,9 +101,9 @@ struct stack {
 	uint64_t cookies_until_us; /* until then an ACK may answer a SYN cookie */
 	struct tcp_recovery *recovery_memory;
 	struct tcp_recovery_pool recovery_pool;
-	struct arp_cache arp;
-	struct arp_queue arp_queues[ARP_CACHE_MAX];
-	uint32_t arp_shared; /* packets in them beyond ARP_QUEUE_OWN of each */
+	struct neighbour_cache neighbours;
+	struct neighbour_queue neighbour_queues[NEIGHBOURS_MAX];
+	uint32_t queued_shared; /* packets in them beyond NEIGHBOUR_QUEUE_OWN of each */
 	struct icmp_bucket icmp_bucket, reset_bucket;
 	struct prng prng;
 	struct pins pins;
@@ -119,10 +116,25 @@ struct stack {
 	uint32_t hand;         /* the connection looked at next */
 	uint32_t share;        /* bytes in mbufs, each way, that a client may have */
 	bool scarce_mbufs, short_of_mbufs;
+	struct tcp_config ipv6_tcp;
+	/* link.c */
+	struct arp_announcer arp;
+	struct nd nd;
+	struct mld mld;
+	_Atomic enum nd_state ipv6_state; /* of nd, for other threads */
+	/* stack_other.c */
+	struct reassembly reassembly;
+	uint8_t whole_frame[UINT16_MAX]; /* a copy of the frame of several mbufs that is parsed */
 };
 
+static inline const struct tcp_config *
+stack_tcp_config(const struct stack *stack, const struct flow *flow)
+{
+	return address_is_ipv4(flow->remote) ? &stack->config.tcp : &stack->ipv6_tcp;
+}
+
 /* Flow table. */
-uint32_t flow_hash(const struct stack *stack, const struct flow_key *key);
+uint32_t flow_hash(const struct stack *stack, const struct flow *key);
 static inline bool
 flow_is_time_wait(const void *data)
 {
@@ -145,7 +157,7 @@ void stack_relieve(struct stack *stack); /* frees mbufs, if they run short */
 uint32_t stack_set_shares(struct stack *stack);
 
 /* Connections: stack.c. */
-struct conn *stack_conn_new(struct stack *stack, const struct flow_key *key,
+struct conn *stack_conn_new(struct stack *stack, const struct flow *key,
 			    void *user); /* NULL: full */
 void stack_conn_end(struct conn *conn,
 		    uint8_t reason); /* out of the flow table; END to the user, or freed */
@@ -154,22 +166,55 @@ void stack_conn_dirty(struct conn *conn);                 /* stack_output() will
 void stack_conn_rearm(struct conn *conn); /* put its timer where tcp_next_at() says */
 void stack_time_wait_add(struct stack *stack, const struct conn *conn);
 void stack_time_wait_remove(struct stack *stack, struct time_wait *w);
-void stack_flow_key(const struct conn *conn, struct flow_key *key);
+void stack_flow_key(const struct conn *conn, struct flow *key);
 
 /* Frames that wait for stack_output(); frees m and counts when there is no room. */
 void stack_control_push(struct stack *stack, struct rte_mbuf *m);
+/* The same for a copy of a short frame. */
+void stack_control_send(struct stack *stack, const uint8_t *frame, uint16_t len);
 
 /* neighbour.c: Ethernet addresses. */
-/* True: m (a whole frame) has its destination MAC. False: it waits for an ARP reply, or was
- * dropped. */
-bool neighbour_resolve(struct stack *stack, struct rte_mbuf *m, uint32_t destination);
+/* True: m (a whole frame) has its destination MAC. False: it waits for its neighbour's reply,
+ * or was dropped. */
+bool neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination);
 /* As neighbour_resolve(), for a connection: remembers the answer for a while. */
 bool neighbour_resolve_conn(struct conn *conn, struct rte_mbuf *m);
-/* The peer does not answer: the ARP cache has to check the MAC of the next hop. */
+/* The peer does not answer: the neighbour cache has to check the MAC of the next hop. */
 void neighbour_doubt(struct conn *conn);
-void neighbour_input(struct stack *stack, const struct arp_packet *arp);
+/* The cache entry at index has got its MAC: sends the frames that wait for it. */
+void neighbour_release(struct stack *stack, uint32_t index);
+void neighbour_send_arp(struct stack *stack, const struct arp_packet *arp);
 void neighbour_tick(struct stack *stack);
 void neighbour_drop_all(struct stack *stack);
+
+/* link.c: our own addresses. The functions for ICMPv6 return false if the message is invalid. */
+void link_init(struct stack *stack);
+void link_input_arp(struct stack *stack, const struct arp_packet *arp);
+bool link_input_nd(struct stack *stack, const uint8_t *frame, const struct packet *packet);
+bool link_input_mld(struct stack *stack, const uint8_t *frame, const struct packet *packet);
+void link_tick(struct stack *stack);
+void link_rearm(struct stack *stack); /* sets upkeep_at_us */
+
+/* A checksum of state NONE is good, too: virtio says so of packets that never left this machine's
+ * memory, whose checksum was never filled in. */
+static inline enum packet_kind
+stack_parse(const struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
+{
+	uint64_t ip = m->ol_flags & RTE_MBUF_F_RX_IP_CKSUM_MASK;
+	uint64_t l4 = m->ol_flags & RTE_MBUF_F_RX_L4_CKSUM_MASK;
+	struct packet_vouched vouched = {
+		.ip_checksum = ip == RTE_MBUF_F_RX_IP_CKSUM_GOOD,
+		.l4_checksum =
+			l4 == RTE_MBUF_F_RX_L4_CKSUM_GOOD || l4 == RTE_MBUF_F_RX_L4_CKSUM_NONE,
+	};
+	return packet_parse(&stack->config.host, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len,
+			    m->pkt_len, vouched, packet);
+}
+
+/* stack_other.c: counts and handles a frame whose kind is not PACKET_TCP, and takes ownership of m.
+ * If that yields a TCP segment after all, it returns its mbuf, and *packet describes it. */
+__rte_cold struct rte_mbuf *stack_input_other(struct stack *stack, struct rte_mbuf *m,
+					      struct packet *packet, enum packet_kind kind);
 
 /* stack_output.c: one segment without a connection (RST, TIME-WAIT's ACK) in answer to packet. */
 void stack_reply_segment(struct stack *stack, const struct packet *packet,

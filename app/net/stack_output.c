@@ -7,10 +7,6 @@
  * an mbuf of its own. If the device cuts segments, those behind it leave in the same frame:
  * copied, too, or attached where they lie (pin.h).
  */
-#include <rte_ether.h>
-#include <rte_ip.h>
-#include <rte_tcp.h>
-
 #include "app/net/chunk.h"
 #include "app/net/stack_internal.h"
 #include "proto/base/assert.h"
@@ -26,78 +22,112 @@
 
 /* Segments that a device cuts: the IP header has 16 bits for the length of all, and some devices
  * refuse shorter ones than this. */
-#define LONG_PAYLOAD_MAX (UINT16_MAX - 20 - 60)
+#define LONG_PAYLOAD_MAX (UINT16_MAX - IPV6_SIZE - 60)
 #define LONG_MSS_MIN     500
 #define ATTACHED_MAX     (15u * 1024) /* in one mbuf: descriptors of some cards end below 16 KB */
 
-static void
-offload_flags(struct rte_mbuf *m, uint8_t l4_size, bool offload)
+/* To whom a segment goes. The fields point into a connection or into a received packet. */
+struct peer {
+	const struct address *address;
+	const struct ether_address *mac;
+	uint16_t remote_port, local_port;
+};
+
+static inline struct peer
+peer_of(const struct conn *conn)
 {
-	m->l2_len = RTE_ETHER_HDR_LEN;
-	m->l3_len = sizeof(struct rte_ipv4_hdr);
-	m->l4_len = l4_size;
-	m->ol_flags = offload ? RTE_MBUF_F_TX_IPV4 | RTE_MBUF_F_TX_TCP_CKSUM : 0;
-	m->packet_type = RTE_PTYPE_L4_NONFRAG; /* without, net_ena's device is slow to offload */
+	const struct conn_head *head = &conn->head;
+	return (struct peer){&head->remote_address, &conn->next_hop, head->remote_port,
+			     head->local_port};
 }
 
-/* m holds payload bytes at CHUNK_PAYLOAD_OFFSET: puts the headers before them. */
-static ALWAYS_INLINE void
-write_headers(struct stack *stack, struct rte_mbuf *m, const struct packet_flow *flow,
-	      const struct tcp_segment *s)
+/* m has payload at CHUNK_PAYLOAD_OFFSET, all that there is unless the frame is a long one. Makes
+ * room for the headers in front of it, tells the device of them, and returns their start. */
+static ALWAYS_INLINE uint8_t *
+prepend_headers(struct rte_mbuf *m, uint16_t size, bool ipv6, uint16_t payload_len,
+		enum packet_sum sum)
 {
-	bool offload = stack->config.tx_tcp_checksum && s->payload_len >= OFFLOAD_PAYLOAD_MIN;
-	uint16_t size = packet_tcp_headers_size(&s->options);
+	const uint8_t l3_size = ipv6 ? IPV6_SIZE : IP_SIZE;
+	const uint64_t offload =
+		(ipv6 ? RTE_MBUF_F_TX_IPV6 : RTE_MBUF_F_TX_IPV4) | RTE_MBUF_F_TX_TCP_CKSUM;
 	m->data_off = (uint16_t)(CHUNK_PAYLOAD_OFFSET - size);
-	m->data_len = (uint16_t)(size + s->payload_len);
-	m->pkt_len = m->data_len;
-	uint8_t *at = rte_pktmbuf_mtod(m, uint8_t *);
-	packet_tcp_headers(at, flow, s, offload);
-	const uint16_t l3_end = RTE_ETHER_HDR_LEN + sizeof(struct rte_ipv4_hdr);
-	if (!offload)
-		packet_tcp_checksum(at + l3_end, (uint16_t)(m->data_len - l3_end), flow->source,
-				    flow->destination);
-	offload_flags(m, (uint8_t)(size - l3_end), offload);
+	m->data_len = (uint16_t)(size + (sum == PACKET_SUM_SEGMENTED ? m->data_len : payload_len));
+	m->pkt_len = (uint32_t)size + payload_len;
+	m->l2_len = ETHER_SIZE;
+	m->l3_len = l3_size;
+	m->l4_len = (uint8_t)(size - ETHER_SIZE - l3_size);
+	m->ol_flags = sum != PACKET_SUM_COMPLETE ? offload : 0;
+	m->packet_type = RTE_PTYPE_L4_NONFRAG; /* without, net_ena's device is slow to offload */
+	return rte_pktmbuf_mtod(m, uint8_t *);
+}
+
+static ALWAYS_INLINE void
+write_ipv4(const struct packet_host *host, struct rte_mbuf *m, struct peer peer,
+	   const struct tcp_segment *s, enum packet_sum sum)
+{
+	const struct packet_flow flow = {.source_mac = host->mac,
+					 .destination_mac = *peer.mac,
+					 .source = host->address,
+					 .destination = address_to_ipv4(*peer.address),
+					 .source_port = peer.local_port,
+					 .destination_port = peer.remote_port,
+					 .ttl = IP_HOP_LIMIT};
+	const uint16_t l3_end = ETHER_SIZE + IP_SIZE;
+	uint8_t *at = prepend_headers(m, packet_tcp_headers_size(&s->options), false,
+				      s->payload_len, sum);
+	packet_tcp_headers(at, &flow, s, sum != PACKET_SUM_COMPLETE);
+	if (sum == PACKET_SUM_COMPLETE)
+		packet_tcp_checksum(at + l3_end, (uint16_t)(m->data_len - l3_end), flow.source,
+				    flow.destination);
+	else if (sum == PACKET_SUM_SEGMENTED)
+		packet_tcp_sum_without_length(at + l3_end, flow.source, flow.destination);
+}
+
+static NOINLINE void
+write_ipv6(const struct packet_host *host, struct rte_mbuf *m, struct peer peer,
+	   const struct tcp_segment *s, enum packet_sum sum)
+{
+	const struct packet_flow6 flow = {.source_mac = host->mac,
+					  .destination_mac = *peer.mac,
+					  .source = host->ipv6,
+					  .destination = *peer.address,
+					  .source_port = peer.local_port,
+					  .destination_port = peer.remote_port};
+	uint8_t *at = prepend_headers(m, packet_tcp6_headers_size(&s->options), true,
+				      s->payload_len, sum);
+	packet_tcp6_headers(at, &flow, s, sum);
+}
+
+static ALWAYS_INLINE void
+write_headers(const struct stack *stack, struct rte_mbuf *m, struct peer peer,
+	      const struct tcp_segment *s, enum packet_sum sum)
+{
+	/* A peer's address is unicast, so only that of an IPv4 peer begins with 64 zero bits. */
+	if (likely(load_le64(peer.address->bytes) == 0))
+		write_ipv4(&stack->config.host, m, peer, s, sum);
+	else
+		write_ipv6(&stack->config.host, m, peer, s, sum);
 }
 
 void
 stack_reply_segment(struct stack *stack, const struct packet *packet,
 		    const struct tcp_segment *segment)
 {
-	struct packet_flow flow = {
-		.source_mac = stack->config.host.mac,
-		.destination_mac = packet->source_mac,
-		.source = packet->destination,
-		.destination = packet->source,
-		.source_port = packet->destination_port,
-		.destination_port = packet->source_port,
-		.ttl = 64,
-	};
+	/* The reply goes to the MAC that the packet came from: a host without a connection must not
+	 * make us ask for neighbours. */
+	struct peer peer = {&packet->source, &packet->source_mac, packet->source_port,
+			    packet->destination_port};
 	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.control);
 	if (m == NULL) {
 		counter_add(&stack->counters.no_mbuf, 1);
 		return;
 	}
-	write_headers(stack, m, &flow, segment);
-	/* The reply goes to the MAC that the packet came from: a host without a connection must not
-	 * make us send ARP requests. */
+	write_headers(stack, m, peer, segment, PACKET_SUM_COMPLETE);
 	stack_control_push(stack, m);
 }
 
-static inline struct packet_flow
-flow_of(const struct conn *conn)
-{
-	const struct packet_host *host = &conn->stack->config.host;
-	return (struct packet_flow){.source_mac = host->mac,
-				    .destination_mac = conn->next_hop,
-				    .source = host->address,
-				    .destination = address_to_ipv4(conn->head.remote_address),
-				    .source_port = conn->head.local_port,
-				    .destination_port = conn->head.remote_port,
-				    .ttl = 64};
-}
-
 enum built {
-	BUILT_NOTHING = 0, /* it waits for an ARP reply, or was dropped */
+	BUILT_NOTHING = 0, /* it waits for its neighbour's MAC, or was dropped */
 	BUILT_FRAME = 1,
 	BUILT_LONG, /* a frame that the device cuts into segments */
 	BUILT_NO_MBUF,
@@ -112,15 +142,17 @@ refuse(struct conn *conn, const struct tcp_emit *emit)
 }
 
 /* m has the segment's payload. */
-static inline enum built
+static ALWAYS_INLINE enum built
 finish(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m, struct rte_mbuf **out)
 {
 	struct stack *stack = conn->stack;
 	counter_add(&stack->counters.retransmits, emit->retransmit);
 	counter_add(&stack->counters.resets_sent, (emit->head.flags & TCP_RST) != 0);
 	stack->payload.writes += emit->head.payload_len > 0;
-	const struct packet_flow flow = flow_of(conn);
-	write_headers(stack, m, &flow, &emit->head);
+	bool offload =
+		stack->config.tx_tcp_checksum && emit->head.payload_len >= OFFLOAD_PAYLOAD_MIN;
+	write_headers(stack, m, peer_of(conn), &emit->head,
+		      offload ? PACKET_SUM_OFFLOADED : PACKET_SUM_COMPLETE);
 	if (!neighbour_resolve_conn(conn, m))
 		return BUILT_NOTHING;
 	*out = m;
@@ -146,17 +178,9 @@ finish_long(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m,
 {
 	struct stack *stack = conn->stack;
 	struct stack_segmentation *device = &stack->config.segmentation;
-	const struct packet_flow flow = flow_of(conn);
-	const uint16_t l3_end = RTE_ETHER_HDR_LEN + sizeof(struct rte_ipv4_hdr);
-	uint16_t size = packet_tcp_headers_size(&emit->head.options), mss = conn->tcp.snd_mss;
-	m->data_off = (uint16_t)(CHUNK_PAYLOAD_OFFSET - size);
-	m->data_len = (uint16_t)(m->data_len + size);
-	m->pkt_len = (uint32_t)size + emit->head.payload_len;
+	uint16_t mss = conn->tcp.snd_mss;
+	write_headers(stack, m, peer_of(conn), &emit->head, PACKET_SUM_SEGMENTED);
 	m->tso_segsz = mss;
-	uint8_t *at = rte_pktmbuf_mtod(m, uint8_t *);
-	packet_tcp_headers(at, &flow, &emit->head, true);
-	packet_tcp_sum_without_length(at + l3_end, flow.source, flow.destination);
-	offload_flags(m, (uint8_t)(size - l3_end), true);
 	stack->payload.writes++;
 	if (unlikely(!device->prepare(device->device, m))) {
 		device->mbufs_max = 0;
@@ -423,7 +447,7 @@ stack_output(struct stack *stack, struct rte_mbuf **out, uint16_t max, uint64_t 
 	stack->now_us = now_us;
 	uint16_t count = output_control(stack, out, max);
 	count = output_conns(stack, out, count, max, 0);
-	if (count < max) /* ARP requests of the last connections */
+	if (count < max) /* neighbour requests of the last connections */
 		count = (uint16_t)(count +
 				   output_control(stack, out + count, (uint16_t)(max - count)));
 	count_sent(stack, out, count);

@@ -1,5 +1,5 @@
-/* app/port/isolate.c - two rules: TCP is spread over the queues, everything else comes to the
- * first. With one queue the second is enough. */
+/* app/port/isolate.c - a rule for each IP version spreads TCP over the queues, and a last one
+ * gives everything else to the first queue. With one queue that rule is enough. */
 #include "app/port/isolate.h"
 
 #include <errno.h>
@@ -58,23 +58,27 @@ isolate_take(uint16_t port_id, const struct port_plan *plan, const uint8_t mac[6
 	memset(whole.dst.addr_bytes, 0xff, sizeof(whole.dst.addr_bytes));
 	const struct rte_flow_item eth = {RTE_FLOW_ITEM_TYPE_ETH, &ours, NULL, &whole};
 	const struct rte_flow_item any[] = {eth, {.type = RTE_FLOW_ITEM_TYPE_END}};
-	const struct rte_flow_item tcp[] = {eth,
-					    {.type = RTE_FLOW_ITEM_TYPE_IPV4},
-					    {.type = RTE_FLOW_ITEM_TYPE_TCP},
-					    {.type = RTE_FLOW_ITEM_TYPE_END}};
+	struct rte_flow_item tcp[] = {eth,
+				      {.type = RTE_FLOW_ITEM_TYPE_IPV4},
+				      {.type = RTE_FLOW_ITEM_TYPE_TCP},
+				      {.type = RTE_FLOW_ITEM_TYPE_END}};
 	uint16_t queues[PORT_QUEUES_MAX];
 	for (uint16_t i = 0; i < PORT_QUEUES_MAX; i++)
 		queues[i] = i;
-	const struct rte_flow_action_rss rss = {.types = plan->rss_hf,
-						.key_len = KEY_SIZE,
-						.key = toeplitz_key,
-						.queue_num = plan->queues,
-						.queue = queues};
+	struct rte_flow_action_rss rss = {.types = plan->rss_hf & RTE_ETH_RSS_NONFRAG_IPV4_TCP,
+					  .key_len = KEY_SIZE,
+					  .key = toeplitz_key,
+					  .queue_num = plan->queues,
+					  .queue = queues};
 	const struct rte_flow_action_queue queue = {.index = 0};
 	const struct rte_flow_action spread = {RTE_FLOW_ACTION_TYPE_RSS, &rss};
 	const struct rte_flow_action first = {RTE_FLOW_ACTION_TYPE_QUEUE, &queue};
 	int rc = 0;
-	if (plan->rss_hf != 0)
+	if (rss.types != 0)
+		rc = add_rule(port_id, RULE_SPREAD, tcp, &spread, error);
+	tcp[1].type = RTE_FLOW_ITEM_TYPE_IPV6;
+	rss.types = plan->rss_hf & RTE_ETH_RSS_NONFRAG_IPV6_TCP;
+	if (rc == 0 && rss.types != 0)
 		rc = add_rule(port_id, RULE_SPREAD, tcp, &spread, error);
 	if (rc == 0)
 		rc = add_rule(port_id, RULE_REST, any, &first, error);

@@ -5,7 +5,8 @@
  *     any other one, broadcasts as well  ------->  the kernel's interface of that card
  *
  * A rule for ARP or other broadcasts would take them from the kernel, whose neighbours would then
- * lose it. So the kernel answers ARP requests for the node: drivers-config/README.md says how.
+ * lose it. So the kernel answers ARP requests and neighbour solicitations for the node:
+ * drivers-config/README.md says how.
  */
 #pragma once
 #include <stdint.h>

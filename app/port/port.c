@@ -19,6 +19,7 @@
 #include "app/env/tsan.h"
 #include "app/port/isolate.h"
 #include "proto/base/counter.h"
+#include "proto/inet/ipv6.h"
 
 #define POOL_CACHE 256
 /* All caches together hold at most this share of a pool. It is less than what lies between "low"
@@ -248,6 +249,26 @@ wait_for_link(uint16_t port_id)
 	}
 }
 
+/* Neighbour discovery uses three multicast groups. A device whose filter does not take them is
+ * asked for all groups. One that has neither function usually has no filter. */
+static void
+join_groups(const struct port *port)
+{
+	const struct address groups[] = {ipv6_all_nodes, ipv6_solicited_node(port->plan.ipv6),
+					 ipv6_solicited_node(ipv6_link_local(port->mac))};
+	struct rte_ether_addr macs[RTE_DIM(groups)];
+	for (size_t i = 0; i < RTE_DIM(groups); i++)
+		memcpy(macs[i].addr_bytes, ipv6_group_mac(groups[i]).bytes, MAC_SIZE);
+	uint32_t count = RTE_DIM(groups) - address_equal(groups[1], groups[2]);
+	int rc = rte_eth_dev_set_mc_addr_list(port->id, macs, count);
+	if (rc < 0)
+		rc = rte_eth_allmulticast_enable(port->id);
+	if (rc < 0 && rc != -ENOTSUP)
+		log_warning("port %u refuses to receive multicast (%s), so IPv6 neighbours may not "
+			    "find this node. For a virtual function, set 'trust on' at its host",
+			    port->id, rte_strerror(-rc));
+}
+
 /* Chooses the node's address, and takes its frames if others are to stay with the kernel. */
 static int
 take_address(struct port *port, struct rte_ether_addr mac, char error[PORT_ERROR_MAX])
@@ -260,7 +281,11 @@ take_address(struct port *port, struct rte_ether_addr mac, char error[PORT_ERROR
 		mac.addr_bytes[5] ^= port->plan.mac_apart;
 	if (memcmp(port->mac, mac.addr_bytes, sizeof(port->mac)) != 0)
 		memcpy(port->mac, mac.addr_bytes, sizeof(port->mac));
-	return port->plan.isolated ? isolate_take(port->id, &port->plan, port->mac, error) : 0;
+	if (port->plan.isolated)
+		return isolate_take(port->id, &port->plan, port->mac, error);
+	if (!address_is_none(port->plan.ipv6))
+		join_groups(port);
+	return 0;
 }
 
 /* The steps after the device was configured and started, which gave rc. */
@@ -382,8 +407,10 @@ bool
 port_prepare_long(void *port, struct rte_mbuf *frame)
 {
 	struct port *p = port;
-	frame->ol_flags = RTE_MBUF_F_TX_TCP_SEG | RTE_MBUF_F_TX_TCP_CKSUM | RTE_MBUF_F_TX_IPV4;
-	if (p->plan.tx_offloads & RTE_ETH_TX_OFFLOAD_IPV4_CKSUM)
+	bool ipv6 = (frame->ol_flags & RTE_MBUF_F_TX_IPV6) != 0;
+	frame->ol_flags = RTE_MBUF_F_TX_TCP_SEG | RTE_MBUF_F_TX_TCP_CKSUM |
+			  (ipv6 ? RTE_MBUF_F_TX_IPV6 : RTE_MBUF_F_TX_IPV4);
+	if (!ipv6 && (p->plan.tx_offloads & RTE_ETH_TX_OFFLOAD_IPV4_CKSUM))
 		frame->ol_flags |= RTE_MBUF_F_TX_IP_CKSUM;
 	/* Drivers read their queue here, and the caller holds no queue's lock. Sequentially
 	 * consistent, as in port_halt(): one of the two sees the other. */

@@ -8,6 +8,7 @@
 #include <rte_mbuf.h>
 
 #include "app/port/profile.h"
+#include "proto/inet/headers.h"
 
 #define MTU_DEFAULT    1500
 #define MTU_MIN        576 /* every IPv4 host must accept this size (RFC 1122 3.3.3) */
@@ -83,7 +84,7 @@ mtu_limit(const struct rte_eth_dev_info *info, const struct profile *profile)
 }
 
 /* Makes mbufs large enough for a whole frame, even if a device rounds the buffer size down: the
- * stack cannot verify the checksum of a frame in several mbufs. */
+ * stack has to copy a frame in several mbufs to verify its checksum. */
 static enum port_refusal
 plan_mtu(const struct rte_eth_dev_info *info, const struct profile *profile,
 	 const struct port_options *options, struct port_plan *out)
@@ -96,6 +97,8 @@ plan_mtu(const struct rte_eth_dev_info *info, const struct profile *profile,
 		mtu = limit;
 	if (mtu > limit || mtu < info->min_mtu || mtu < MTU_MIN)
 		return PORT_REFUSED_MTU;
+	if (mtu < IPV6_MTU_MIN && !address_is_none(options->ipv6))
+		return PORT_REFUSED_MTU_IPV6;
 	uint32_t data = RTE_MBUF_DEFAULT_DATAROOM;
 	if (data < mtu + FRAME_OVERHEAD)
 		data = mtu + FRAME_OVERHEAD;
@@ -183,8 +186,11 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 		out->tx_mbufs_max > 0 && (profile->tx_offloads & PROFILE_TX_ZERO_COPY) != 0 &&
 		(options->iova_is_va || strcmp(profile->driver, "net_virtio_user") == 0);
 	plan_coalescing(info, rx, out);
+	uint64_t spread = RTE_ETH_RSS_NONFRAG_IPV4_TCP |
+			  (address_is_none(options->ipv6) ? 0 : RTE_ETH_RSS_NONFRAG_IPV6_TCP);
 	if (out->queues > 1 && profile->rss && options->rss_allowed)
-		out->rss_hf = info->flow_type_rss_offloads & RTE_ETH_RSS_NONFRAG_IPV4_TCP;
+		out->rss_hf = info->flow_type_rss_offloads & spread;
+	out->ipv6 = options->ipv6;
 	out->rx_interrupts = profile->rx_interrupts && options->interrupts;
 	out->mac_apart = profile->mac_apart;
 	out->isolated = profile->isolated;
@@ -235,6 +241,7 @@ port_refusal_text(enum port_refusal refusal)
 			"the device has no receive or no transmit queue: bind another device",
 		[PORT_REFUSED_MTU] =
 			"the device or profile does not support this MTU: remove --mtu",
+		[PORT_REFUSED_MTU_IPV6] = "IPv6 needs an MTU of at least 1280: raise --mtu",
 		[PORT_REFUSED_DESCRIPTORS] = "the device supports no usable ring size",
 		[PORT_REFUSED_MBUF_SIZE] = "a frame does not fit one mbuf: lower --mtu",
 		[PORT_REFUSED_MBUF_COUNT] =

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/address.h"
+
 struct rte_eth_dev_info;
 struct profile; /* app/port/profile.h: one file of drivers-config/ */
 
@@ -16,6 +18,7 @@ enum port_refusal {
 	PORT_PLANNED,
 	PORT_REFUSED_NO_QUEUE,    /* the device has no rx or no tx queue */
 	PORT_REFUSED_MTU,         /* the requested MTU is outside the device's range */
+	PORT_REFUSED_MTU_IPV6,    /* the MTU is below the minimum of IPv6 */
 	PORT_REFUSED_DESCRIPTORS, /* the device allows no ring size that we can use */
 	PORT_REFUSED_MBUF_SIZE,   /* the device wants buffers longer than an mbuf can be */
 	PORT_REFUSED_MBUF_COUNT,  /* the pool asked for is smaller than the rings need */
@@ -31,6 +34,7 @@ struct port_options {
 	uint32_t conn_max; /* for pool sizes */
 	uint32_t mbufs;    /* 0: computed */
 	uint64_t rx_offload_mask, tx_offload_mask; /* offloads that tests allow */
+	struct address ipv6;                       /* the node's; ADDRESS_NONE: it has none */
 	bool rss_allowed;
 	/* Use rx interrupts for adaptive mode, if the profile says that they work. */
 	bool interrupts;
@@ -43,7 +47,8 @@ struct port_plan {
 	uint16_t rx_descriptors, tx_descriptors;
 	uint16_t mtu;
 	uint64_t rx_offloads, tx_offloads;
-	uint64_t rss_hf; /* 0: no RSS; software passes packets to the right lcore */
+	uint64_t rss_hf;     /* 0: no RSS; software passes packets to the right lcore */
+	struct address ipv6; /* as in the options */
 	bool pci;
 	bool rx_interrupts;        /* lcores may sleep on the queues' descriptors */
 	bool mac_apart;            /* the node takes another MAC address than the port's */

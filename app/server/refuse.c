@@ -296,7 +296,8 @@ static void
 reply_denied(const struct server *server, const struct call *call, struct resp_writer *w)
 {
 	char denied[ADMISSION_TEXT_MAX];
-	admission_refusal(&server->config, denied);
+	admission_refusal(&server->config, address_endpoint_family(call->session->local_address),
+			  denied);
 	resp_error(w, denied[0] != '\0' ? denied : NO_AUTH);
 	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
 }

@@ -16,7 +16,7 @@ session_open(struct server *server, struct session *session, const char *address
 	session->id = server_new_session_id(server);
 	session->created_ms = session->active_ms = now_ms;
 	session->protocol = 2;
-	if (admission_of(&server->config) != ADMISSION_ALL)
+	if (admission_of(&server->config, address_endpoint_family(local_address)) != ADMISSION_ALL)
 		session->flags |= SESSION_NOT_BOUND;
 	else if (server->config.requirepass.len == 0)
 		session->flags |= SESSION_AUTHENTICATED;

@@ -1,30 +1,18 @@
-/* proto/inet/arp.h - ARP (RFC 826) for Ethernet and IPv4: the packet, and the cache as a machine.
- *
- *     (no entry) --wanted--> PENDING --reply, or it asked for us--> REACHABLE
- *     PENDING    --retry_us, up to requests_max broadcast requests, then--> FAILED
- *     FAILED     --failed_us over and wanted--> PENDING      until then: no flood
- *     REACHABLE  --reachable_us over and wanted, or another MAC claims it, or it does not
- *                answer--> STALE
- *     STALE      --wanted: used as it is, and a request at most every retry_us, the first one
- *                unicast--> REACHABLE by a reply
- *     STALE      --requests_max of them unanswered and wanted--> PENDING
+/* proto/inet/arp.h - ARP (RFC 826) for Ethernet and IPv4: the packet, and what it tells the
+ * neighbour cache.
  *
  * A1  Learns only from frames that answer a pending request or speak to our own address: what
  *     others tell each other, or shout, changes no MAC in use (at most an entry becomes STALE). An
  *     announcement counts as the answer for a PENDING or FAILED entry.
- * A2  At most one request per destination and second (RFC 1122 2.3.2.1), and one for each claim of
- *     another MAC.
- * The cache knows addresses, not packets: the caller keeps the packets that wait for an entry, in
- * a list for each entry index.
  */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-struct ether_address;
+#include "proto/inet/host.h"
+#include "proto/inet/neighbour_cache.h"
 
-#define ARP_CACHE_MAX  4096 /* entries, a power of two; the longest unused one makes room */
-#define ARP_FRAME_SIZE 42   /* 14 Ethernet + 28 ARP; the driver pads */
+#define ARP_FRAME_SIZE 42 /* 14 Ethernet + 28 ARP; the driver pads */
 
 enum arp_operation { ARP_REQUEST = 1, ARP_REPLY = 2 };
 
@@ -41,4 +29,31 @@ bool arp_decode(const uint8_t *at, uint16_t len, struct arp_packet *out);
 void arp_encode_frame(uint8_t at[ARP_FRAME_SIZE], const uint8_t destination_mac[6],
 		      const struct arp_packet *arp);
 
-struct arp_cache; /* laid out in proto/inet/arp_cache.h */
+struct arp_outcome {
+	bool reply;    /* send *packet to packet.target_mac */
+	bool resolved; /* entry index became REACHABLE: send what waits there */
+	bool conflict; /* another host claims our address (RFC 5227): count and log */
+	uint32_t index;
+	struct arp_packet packet;
+};
+
+/* Handles a received ARP packet, and fills *out in every case. */
+void arp_input(const struct packet_host *host, struct neighbour_cache *cache,
+	       const struct arp_packet *in, uint64_t now_us, struct arp_outcome *out);
+/* Returns the packet for a request of the cache. */
+struct arp_packet arp_request(const struct packet_host *host,
+			      const struct neighbour_request *request);
+
+struct arp_announcer { /* all zero at first */
+	unsigned left;
+	uint64_t at_us;
+};
+
+/* Announces our address twice, 2 s apart (RFC 5227 2.3): arp_tick() gives the packets. If there
+ * were only one and it were lost, hosts that know the address by another MAC could not reach us for
+ * a minute. */
+void arp_announce(struct arp_announcer *announcer, uint64_t now_us);
+/* Returns whether an announcement is due, which *out then has. */
+bool arp_tick(struct arp_announcer *announcer, const struct packet_host *host, uint64_t now_us,
+	      struct arp_packet *out);
+uint64_t arp_next_at(const struct arp_announcer *announcer); /* UINT64_MAX: never */

@@ -20,30 +20,34 @@
 #define COOKIE_TICKS 2 /* this one and the one before */
 
 /* MSS values that a cookie can have: the greatest one that is not above the peer's is used. */
-static const uint16_t sizes[MSS_MASK + 1] = {TCP_MSS_FLOOR, 536,  1200, 1360,
-					     1440,          1460, 4312, 8960};
+static const uint16_t *
+sizes_of(const struct flow *flow)
+{
+	static const uint16_t sizes[ADDRESS_FAMILIES][MSS_MASK + 1] = {
+		[ADDRESS_IPV4] = {TCP_MSS_FLOOR, 536, 1200, 1360, 1440, 1460, 4312, 8960},
+		[ADDRESS_IPV6] = {TCP_MSS_FLOOR, 536, 1220, 1340, 1420, 1440, 4292, 8940},
+	};
+	return sizes[address_family(flow->remote)];
+}
 
 /* tick: whole, not only the two bits of it that travel. timed: the peer sends timestamps. */
 static uint32_t
-hash(const struct cookie_secret *secret, const struct cookie_flow *flow, uint64_t tick, tcp_seq irs,
+hash(const struct cookie_secret *secret, const struct flow *flow, uint64_t tick, tcp_seq irs,
      uint8_t size_and_timed)
 {
-	uint8_t key[SIPHASH_KEY_SIZE], text[22];
+	uint8_t key[SIPHASH_KEY_SIZE], text[FLOW_SIZE + 10];
 	store_le64(key, secret->key[0]);
 	store_le64(key + 8, secret->key[1]);
-	store_le32(text, flow->local);
-	store_le32(text + 4, flow->remote);
-	store_le16(text + 8, flow->local_port);
-	store_le16(text + 10, flow->remote_port);
-	store_le32(text + 12, irs);
-	store_le32(text + 16, (uint32_t)tick);
-	text[20] = size_and_timed;
-	text[21] = 'c';
+	memcpy(text, flow, FLOW_SIZE);
+	store_le32(text + FLOW_SIZE, irs);
+	store_le32(text + FLOW_SIZE + 4, (uint32_t)tick);
+	text[FLOW_SIZE + 8] = size_and_timed;
+	text[FLOW_SIZE + 9] = 'c';
 	return (uint32_t)siphash24(key, text, sizeof(text)) & HASH_MASK;
 }
 
 static uint8_t
-size_index(uint16_t mss)
+size_index(const uint16_t *sizes, uint16_t mss)
 {
 	uint8_t index = 0;
 	while (index < MSS_MASK && sizes[index + 1] <= mss)
@@ -66,14 +70,15 @@ ts_with(uint32_t now, uint32_t bits)
 }
 
 void
-cookie_answer(const struct cookie_secret *secret, const struct cookie_flow *flow,
+cookie_answer(const struct cookie_secret *secret, const struct flow *flow,
 	      const struct tcp_config *config, const struct tcp_segment *syn, uint64_t now_us,
 	      struct tcp_segment *answer)
 {
 	const struct tcp_options *offered = &syn->options;
 	uint64_t tick = now_us / COOKIE_TICK_US;
 	bool timed = config->timestamps && offered->has_timestamp;
-	uint8_t index = size_index(offered->mss != 0 ? offered->mss : TCP_MSS_DEFAULT);
+	uint8_t index = size_index(sizes_of(flow),
+				   offered->mss != 0 ? offered->mss : tcp_default_mss(config));
 	*answer = (struct tcp_segment){.flags = TCP_SYN | TCP_ACK, .ack = syn->seq + 1};
 	answer->seq = ((uint32_t)tick & COUNT_MASK) << COUNT_SHIFT | (uint32_t)index << MSS_SHIFT |
 		      hash(secret, flow, tick, syn->seq, mixed(index, timed));
@@ -103,7 +108,7 @@ tick_of(tcp_seq cookie, uint64_t now_tick)
 }
 
 enum cookie_verdict
-cookie_check(const struct cookie_secret *secret, const struct cookie_flow *flow,
+cookie_check(const struct cookie_secret *secret, const struct flow *flow,
 	     const struct tcp_segment *ack, uint64_t now_us, struct tcp_segment *syn)
 {
 	tcp_seq cookie = ack->ack - 1, irs = ack->seq - 1;
@@ -116,7 +121,7 @@ cookie_check(const struct cookie_secret *secret, const struct cookie_flow *flow,
 	if (now_tick - tick >= COOKIE_TICKS)
 		return COOKIE_STALE;
 	*syn = (struct tcp_segment){.flags = TCP_SYN, .seq = irs, .window = ack->window};
-	syn->options.mss = sizes[index];
+	syn->options.mss = sizes_of(flow)[index];
 	syn->options.wscale = TCP_WSCALE_ABSENT;
 	if (!timed)
 		return COOKIE_GOOD;

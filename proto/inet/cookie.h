@@ -20,14 +20,10 @@
 #pragma once
 #include <stdint.h>
 
+#include "proto/inet/flow.h"
 #include "proto/inet/tcp.h"
 
 #define COOKIE_TICK_US 64000000ull
-
-struct cookie_flow { /* host order */
-	uint32_t local, remote;
-	uint16_t local_port, remote_port;
-};
 
 struct cookie_secret {
 	uint64_t key[2];    /* drawn at start */
@@ -42,11 +38,11 @@ enum cookie_verdict {
 };
 
 /* Fills *answer with the SYN-ACK for syn. */
-void cookie_answer(const struct cookie_secret *secret, const struct cookie_flow *flow,
+void cookie_answer(const struct cookie_secret *secret, const struct flow *flow,
 		   const struct tcp_config *config, const struct tcp_segment *syn, uint64_t now_us,
 		   struct tcp_segment *answer);
 /* COOKIE_GOOD: *syn and the initial sequence number ack->ack - 1 open the connection
  * (tcp_open_passive()); then ack is its first segment. With another verdict *syn is unchanged. */
-enum cookie_verdict cookie_check(const struct cookie_secret *secret, const struct cookie_flow *flow,
+enum cookie_verdict cookie_check(const struct cookie_secret *secret, const struct flow *flow,
 				 const struct tcp_segment *ack, uint64_t now_us,
 				 struct tcp_segment *syn);

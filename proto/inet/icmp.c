@@ -7,13 +7,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/inet/checksum.h"
-
-enum {
-	ETHER_SIZE = 14,
-	IP_SIZE = 20,
-	ICMP_SIZE = 8,
-	EMBEDDED_TCP_SIZE = 8, /* what RFC 792 promises of the segment: ports and sequence number */
-};
+#include "proto/inet/headers.h"
 
 enum icmp_type {
 	ICMP_TYPE_ECHO_REPLY = 0,
@@ -25,12 +19,8 @@ enum icmp_type {
 
 enum icmp_code { ICMP_CODE_PROTOCOL = 2, ICMP_CODE_PORT = 3, ICMP_CODE_TOO_BIG = 4 };
 
-#define ICMP_CODE_MAX    15 /* of destination unreachable */
-#define PROTOCOL_TCP     6
-#define IP_VERSION_4     4
-#define IP_DONT_FRAGMENT 0x4000u
-#define IP_OFFSET        0x1fffu
-#define REPLY_TTL        64
+#define ICMP_CODE_MAX 15 /* of destination unreachable */
+#define IP_VERSION_4  4
 
 /* About 1,000 replies a second: 8 to 12 of them in 7.5 to 12.5 ms. Without the jitter an attacker
  * could count the replies to his own echo requests, and learn how many were sent to others
@@ -73,21 +63,20 @@ kind_of(uint8_t type, uint8_t code)
 static enum icmp_kind
 parse_embedded(const uint8_t *ip, uint16_t len, uint32_t our_address, struct icmp_error *out)
 {
-	if (len < IP_SIZE + EMBEDDED_TCP_SIZE)
+	if (len < IP_SIZE + ICMP_QUOTED_TCP_SIZE)
 		return ICMP_DROP_SHORT;
 	unsigned header = (ip[0] & 15u) * 4;
 	if (ip[0] >> 4 != IP_VERSION_4 || header < IP_SIZE)
 		return ICMP_DROP_EMBEDDED;
-	if (header + EMBEDDED_TCP_SIZE > len)
+	if (header + ICMP_QUOTED_TCP_SIZE > len)
 		return ICMP_DROP_SHORT;
-	out->local = load_be32(ip + 12);
-	out->remote = load_be32(ip + 16);
+	out->flow.remote = address_from_ipv4(load_be32(ip + 16));
 	if (ip[9] != PROTOCOL_TCP || (load_be16(ip + 6) & IP_OFFSET) != 0 ||
-	    out->local != our_address)
+	    load_be32(ip + 12) != our_address)
 		return ICMP_DROP_EMBEDDED;
 	const uint8_t *tcp = ip + header;
-	out->local_port = load_be16(tcp);
-	out->remote_port = load_be16(tcp + 2);
+	out->flow.local_port = load_be16(tcp);
+	out->flow.remote_port = load_be16(tcp + 2);
 	out->seq = load_be32(tcp + 4);
 	return ICMP_TCP_SOFT;
 }
@@ -136,7 +125,7 @@ icmp_echo_reply(uint8_t *frame, uint16_t len, const uint8_t our_mac[6], uint32_t
 	store_be16(ip + 2, (uint16_t)(len - ETHER_SIZE));
 	store_be16(ip + 4, 0);
 	store_be16(ip + 6, IP_DONT_FRAGMENT);
-	ip[8] = REPLY_TTL;
+	ip[8] = IP_HOP_LIMIT;
 	store_be16(ip + 10, 0);
 	store_be32(ip + 12, our_address);
 	store_be32(ip + 16, asker);
@@ -157,10 +146,14 @@ icmp_kind_name(enum icmp_kind kind)
 		[ICMP_TCP_UNREACHABLE] = "tcp_unreachable",
 		[ICMP_TCP_SOFT] = "tcp_soft",
 		[ICMP_TCP_TOO_BIG] = "tcp_too_big",
+		[ICMP_NEIGHBOUR] = "neighbour",
+		[ICMP_MLD_QUERY] = "mld_query",
 		[ICMP_DROP_TYPE] = "type",
 		[ICMP_DROP_SHORT] = "short",
 		[ICMP_DROP_EMBEDDED] = "embedded",
 		[ICMP_DROP_RATE] = "rate",
+		[ICMP_DROP_MTU] = "mtu",
+		[ICMP_DROP_INVALID] = "invalid",
 	};
 	return (unsigned)kind < ICMP_KIND_COUNT ? names[kind] : "unknown";
 }

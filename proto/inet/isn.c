@@ -9,31 +9,24 @@
 
 /* use: makes the two hashes independent, so that one number says nothing about the other. */
 static uint64_t
-keyed(const uint64_t secret[2], uint32_t local, uint16_t local_port, uint32_t remote,
-      uint16_t remote_port, uint8_t use)
+keyed(const uint64_t secret[2], const struct flow *flow, uint8_t use)
 {
-	uint8_t key[SIPHASH_KEY_SIZE], flow[13];
+	uint8_t key[SIPHASH_KEY_SIZE], text[FLOW_SIZE + 1];
 	store_le64(key, secret[0]);
 	store_le64(key + 8, secret[1]);
-	store_le32(flow, local);
-	store_le16(flow + 4, local_port);
-	store_le32(flow + 6, remote);
-	store_le16(flow + 10, remote_port);
-	flow[12] = use;
-	return siphash24(key, flow, sizeof(flow));
+	memcpy(text, flow, FLOW_SIZE);
+	text[FLOW_SIZE] = use;
+	return siphash24(key, text, sizeof(text));
 }
 
 tcp_seq
-isn_generate(const uint64_t secret[2], uint32_t local, uint16_t local_port, uint32_t remote,
-	     uint16_t remote_port, uint64_t now_us)
+isn_generate(const uint64_t secret[2], const struct flow *flow, uint64_t now_us)
 {
-	return (tcp_seq)(now_us / ISN_TICK_US) +
-	       (tcp_seq)keyed(secret, local, local_port, remote, remote_port, 'n');
+	return (tcp_seq)(now_us / ISN_TICK_US) + (tcp_seq)keyed(secret, flow, 'n');
 }
 
 uint32_t
-isn_ts_offset(const uint64_t secret[2], uint32_t local, uint16_t local_port, uint32_t remote,
-	      uint16_t remote_port)
+isn_ts_offset(const uint64_t secret[2], const struct flow *flow)
 {
-	return (uint32_t)keyed(secret, local, local_port, remote, remote_port, 't');
+	return (uint32_t)keyed(secret, flow, 't');
 }

@@ -6,12 +6,12 @@
 #pragma once
 #include <stdint.h>
 
+#include "proto/inet/flow.h"
 #include "proto/inet/tcp.h"
 
-/* Addresses and ports in host order. secret: 128 bits from the operating system, drawn at start. */
-tcp_seq isn_generate(const uint64_t secret[2], uint32_t local, uint16_t local_port, uint32_t remote,
-		     uint16_t remote_port, uint64_t now_us);
+/* secret: 128 bits from the operating system, drawn at start. Each host has its own, so it also
+ * stands for the local address. */
+tcp_seq isn_generate(const uint64_t secret[2], const struct flow *flow, uint64_t now_us);
 /* Where this connection's timestamps begin (RFC 7323 5.4): always the same for these addresses and
  * ports, and no clue to those of others. */
-uint32_t isn_ts_offset(const uint64_t secret[2], uint32_t local, uint16_t local_port,
-		       uint32_t remote, uint16_t remote_port);
+uint32_t isn_ts_offset(const uint64_t secret[2], const struct flow *flow);

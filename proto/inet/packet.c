@@ -12,27 +12,19 @@
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
 #include "proto/inet/checksum.h"
+#include "proto/inet/ipv6.h"
 #include "proto/inet/options.h"
 
-enum {
-	ETHER_SIZE = 14,
-	IP_SIZE = 20, /* without options */
-	TCP_SIZE = 20,
-	ICMP_SIZE = 8,
-	ARP_SIZE = ARP_FRAME_SIZE - ETHER_SIZE,
-};
-_Static_assert(PACKET_TCP_HEADERS_MAX == ETHER_SIZE + IP_SIZE + TCP_SIZE + OPTIONS_SIZE_MAX,
+enum { ARP_SIZE = ARP_FRAME_SIZE - ETHER_SIZE };
+_Static_assert(PACKET_TCP_HEADERS_MAX == ETHER_SIZE + IPV6_SIZE + TCP_SIZE + OPTIONS_SIZE_MAX,
 	       "room for the longest headers");
 
-enum { ETHERTYPE_LEAST = 0x600, ETHERTYPE_IPV4 = 0x800, ETHERTYPE_ARP = 0x806 };
+enum { ETHERTYPE_LEAST = 0x600 };
 enum { ETHERTYPE_8021Q = 0x8100, ETHERTYPE_8021AD = 0x88a8, TAG_SIZE = 4, TAGS_MAX = 2 };
-enum { PROTOCOL_ICMP = 1, PROTOCOL_TCP = 6 };
 enum { IP_OPTION_LOOSE_ROUTE = 131, IP_OPTION_STRICT_ROUTE = 137 }; /* RFC 791 3.1 */
 
-#define IP_DONT_FRAGMENT 0x4000u
-#define IP_FRAGMENT      0x3fffu /* more fragments, or an offset */
-#define IP_VERSION_4     4u
-#define TAG_VLAN         0xfffu /* of a tag's first two bytes; the others are its priority */
+#define IP_VERSION_4 4u
+#define TAG_VLAN     0xfffu /* of a tag's first two bytes; the others are its priority */
 
 struct input { /* the arguments of packet_parse(), in one piece */
 	const struct packet_host *host;
@@ -74,9 +66,9 @@ parse_ip_options(const uint8_t *at, uint32_t size)
 	return step == OPTION_BAD ? PACKET_DROP_IP_OPTIONS : PACKET_TCP;
 }
 
-/* l4_len: header and data together, as the IP header says. */
-static enum packet_kind
-parse_tcp(const struct input *in, uint32_t l4_len, struct packet *out)
+/* l4_len: header and data together, as the IP header says. pseudo: the pseudo-header's sum. */
+static ALWAYS_INLINE enum packet_kind
+parse_tcp(const struct input *in, uint32_t l4_len, uint64_t pseudo, struct packet *out)
 {
 	uint32_t at = out->l4_offset;
 	const uint8_t *tcp = in->frame + at;
@@ -90,9 +82,7 @@ parse_tcp(const struct input *in, uint32_t l4_len, struct packet *out)
 	if (!in->vouched.l4_checksum) {
 		if (at + l4_len > in->len) /* the rest is elsewhere, and cannot be summed */
 			return PACKET_DROP_SHORT;
-		uint64_t sum = checksum_pseudo(out->source, out->destination, PROTOCOL_TCP,
-					       (uint16_t)l4_len);
-		if (!checksum_is_valid(checksum_add(sum, tcp, l4_len)))
+		if (!checksum_is_valid(checksum_add(pseudo, tcp, l4_len)))
 			return PACKET_DROP_TCP_CHECKSUM;
 	}
 	out->source_port = load_be16(tcp);
@@ -116,11 +106,11 @@ parse_tcp(const struct input *in, uint32_t l4_len, struct packet *out)
 
 /* Devices verify TCP and UDP only: ICMP is always summed here, and must be in one piece. */
 static enum packet_kind
-parse_icmp(const struct input *in, uint32_t l4_len, struct packet *out)
+parse_icmp(const struct input *in, uint32_t l4_len, uint64_t pseudo, struct packet *out)
 {
 	if (l4_len < ICMP_SIZE || out->l4_offset + l4_len > in->len)
 		return PACKET_DROP_ICMP_SHORT;
-	if (!checksum_is_valid(checksum_add(0, in->frame + out->l4_offset, l4_len)))
+	if (!checksum_is_valid(checksum_add(pseudo, in->frame + out->l4_offset, l4_len)))
 		return PACKET_DROP_ICMP_CHECKSUM;
 	out->payload_offset = out->l4_offset;
 	out->payload_len = (uint16_t)l4_len;
@@ -129,19 +119,33 @@ parse_icmp(const struct input *in, uint32_t l4_len, struct packet *out)
 
 /* Checks source and destination. PACKET_TCP: they are valid. */
 static enum packet_kind
-check_addresses(const struct input *in, const struct packet *out, uint8_t protocol)
+check_addresses(const struct input *in, const struct packet *out, uint32_t source,
+		uint32_t destination, uint8_t protocol)
 {
 	const struct packet_host *host = in->host;
-	if (out->source == host->address)
+	if (source == host->address)
 		return PACKET_DROP_IP_LAND;
-	if (is_martian(host, out->source))
+	if (is_martian(host, source))
 		return PACKET_DROP_IP_SOURCE;
-	bool to_us = out->destination == host->address;
-	if (!to_us && !is_multicast(out->destination) && !is_broadcast(host, out->destination))
+	bool to_us = destination == host->address;
+	if (!to_us && !is_multicast(destination) && !is_broadcast(host, destination))
 		return PACKET_DROP_IP_DEST;
 	if (protocol != PROTOCOL_TCP && protocol != PROTOCOL_ICMP)
 		return PACKET_DROP_IP_PROTOCOL;
 	return to_us && !out->link_broadcast ? PACKET_TCP : PACKET_DROP_BROADCAST;
+}
+
+/* field: the flags and the offset. RFC 791 3.2. */
+static enum packet_kind
+parse_fragment(uint16_t field, uint32_t header, uint32_t len, struct packet *out)
+{
+	out->fragment.offset = (uint16_t)((field & IP_OFFSET) * 8);
+	out->fragment.more = (field & IP_MORE_FRAGMENTS) != 0;
+	out->payload_offset = out->l4_offset;
+	out->payload_len = (uint16_t)len;
+	bool legal = len > 0 && !(out->fragment.more && len % 8 != 0) &&
+		     header + out->fragment.offset + len <= UINT16_MAX;
+	return legal ? PACKET_FRAGMENT : PACKET_DROP_IP_FRAGMENT;
 }
 
 static ALWAYS_INLINE enum packet_kind
@@ -161,10 +165,9 @@ parse_ipv4(const struct input *in, struct packet *out)
 	uint64_t more = header > IP_SIZE ? checksum_add(0, ip + IP_SIZE, header - IP_SIZE) : 0;
 	if (!in->vouched.ip_checksum && !checksum_is_valid(checksum_ipv4_header(ip) + more))
 		return PACKET_DROP_IP_CHECKSUM;
-	out->source = load_be32(ip + 12);
-	out->destination = load_be32(ip + 16);
+	uint32_t source = load_be32(ip + 12), destination = load_be32(ip + 16);
 	uint8_t protocol = ip[9];
-	enum packet_kind kind = check_addresses(in, out, protocol);
+	enum packet_kind kind = check_addresses(in, out, source, destination, protocol);
 	if (kind != PACKET_TCP)
 		return kind;
 	if (header > IP_SIZE) {
@@ -172,13 +175,35 @@ parse_ipv4(const struct input *in, struct packet *out)
 		if (kind != PACKET_TCP)
 			return kind;
 	}
-	if ((load_be16(ip + 6) & IP_FRAGMENT) != 0)
-		return PACKET_DROP_IP_FRAGMENT;
+	out->source = address_from_ipv4(source);
 	out->segment.ecn = ip[1] & 3u;
 	out->l3_offset = ETHER_SIZE;
 	out->l4_offset = (uint16_t)(ETHER_SIZE + header);
-	return protocol == PROTOCOL_TCP ? parse_tcp(in, length - header, out)
-					: parse_icmp(in, length - header, out);
+	uint32_t l4_len = length - header;
+	if ((load_be16(ip + 6) & (IP_MORE_FRAGMENTS | IP_OFFSET)) != 0)
+		return parse_fragment(load_be16(ip + 6), header, l4_len, out);
+	if (protocol != PROTOCOL_TCP)
+		return parse_icmp(in, l4_len, 0, out);
+	return parse_tcp(in, l4_len,
+			 checksum_pseudo(source, destination, PROTOCOL_TCP, (uint16_t)l4_len), out);
+}
+
+/* It is a call of its own, so that IPv4 keeps its struct input in registers. */
+static NOINLINE enum packet_kind
+parse_ipv6(const struct packet_host *host, const uint8_t *frame, uint16_t len, uint32_t total,
+	   struct packet_vouched vouched, struct packet *out)
+{
+	const struct input in = {
+		.host = host, .frame = frame, .len = len, .total = total, .vouched = vouched};
+	const uint8_t *ip = frame + ETHER_SIZE;
+	enum packet_kind kind = ipv6_parse(host, frame, len, total, out);
+	if (kind != PACKET_TCP && kind != PACKET_ICMPV6)
+		return kind;
+	uint16_t l4_len = out->payload_len;
+	if (kind == PACKET_TCP)
+		return parse_tcp(&in, l4_len, ipv6_pseudo_sum(ip, PROTOCOL_TCP, l4_len), out);
+	kind = parse_icmp(&in, l4_len, ipv6_pseudo_sum(ip, PROTOCOL_ICMPV6, l4_len), out);
+	return kind == PACKET_ICMP ? PACKET_ICMPV6 : kind;
 }
 
 static enum packet_kind
@@ -215,10 +240,14 @@ bool
 packet_looks_like_syn(const uint8_t *frame, uint16_t len)
 {
 	uint16_t tags = packet_priority_tags(frame, len);
-	const uint8_t *ip = frame + tags + ETHER_SIZE, *tcp = ip + IP_SIZE;
-	return len >= tags + ETHER_SIZE + IP_SIZE + TCP_SIZE &&
-	       ip[0] == (IP_VERSION_4 << 4 | IP_SIZE / 4) && ip[9] == PROTOCOL_TCP &&
-	       (tcp[13] & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+	const uint8_t *ip = frame + tags + ETHER_SIZE;
+	if (len < tags + ETHER_SIZE + IP_SIZE + TCP_SIZE)
+		return false;
+	bool ipv6 = load_be16(ip - 2) == ETHERTYPE_IPV6;
+	bool tcp = ipv6 ? len >= tags + ETHER_SIZE + IPV6_SIZE + TCP_SIZE &&
+				   ip[IPV6_NEXT_AT] == PROTOCOL_TCP
+			: ip[0] == (IP_VERSION_4 << 4 | IP_SIZE / 4) && ip[9] == PROTOCOL_TCP;
+	return tcp && (ip[(ipv6 ? IPV6_SIZE : IP_SIZE) + 13] & (TCP_SYN | TCP_ACK)) == TCP_SYN;
 }
 
 enum packet_kind
@@ -235,9 +264,11 @@ packet_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len,
 	const struct input in = {
 		.host = host, .frame = frame, .len = len, .total = total, .vouched = vouched};
 	uint16_t type = load_be16(frame + 12);
-	if (type == ETHERTYPE_IPV4)
+	if (type == ETHERTYPE_IPV4 && host->address != 0)
 		return parse_ipv4(&in, out);
-	if (type == ETHERTYPE_ARP)
+	if (type == ETHERTYPE_IPV6 && !address_is_none(host->ipv6))
+		return parse_ipv6(host, frame, len, total, vouched, out);
+	if (type == ETHERTYPE_ARP && host->address != 0)
 		return parse_arp(&in, out);
 	return type < ETHERTYPE_LEAST ? PACKET_DROP_LLC : PACKET_DROP_ETHERTYPE;
 }
@@ -248,7 +279,9 @@ packet_kind_name(enum packet_kind kind)
 	static const char *const names[PACKET_KIND_COUNT] = {
 		[PACKET_ARP] = "arp",
 		[PACKET_ICMP] = "icmp",
+		[PACKET_ICMPV6] = "icmpv6",
 		[PACKET_TCP] = "tcp",
+		[PACKET_FRAGMENT] = "fragment",
 		[PACKET_DROP_SHORT] = "short",
 		[PACKET_DROP_LLC] = "llc",
 		[PACKET_DROP_ETHERTYPE] = "ethertype",
@@ -270,6 +303,11 @@ packet_kind_name(enum packet_kind kind)
 		[PACKET_DROP_TCP_CHECKSUM] = "tcp_checksum",
 		[PACKET_DROP_TCP_OPTIONS] = "tcp_options",
 		[PACKET_DROP_TCP_PORT] = "tcp_port",
+		[PACKET_DROP_IPV6_EXTENSION] = "ipv6_extension",
+		[PACKET_DROP_IPV6_PROBLEM] = "ipv6_problem",
+		[PACKET_DROP_IPV6_TENTATIVE] = "ipv6_tentative",
+		[PACKET_DROP_REASSEMBLY_FAILED] = "reassembly_failed",
+		[PACKET_DROP_REASSEMBLY_TIMEOUT] = "reassembly_timeout",
 	};
 	return (unsigned)kind < PACKET_KIND_COUNT ? names[kind] : "unknown";
 }
@@ -297,6 +335,21 @@ put_ip_header(uint8_t *ip, const struct packet_flow *flow, uint8_t ecn, uint16_t
 	store_be32(ip + 16, flow->destination);
 }
 
+/* Returns the length of the header and its payload. The checksum field is 0. */
+static ALWAYS_INLINE uint16_t
+put_tcp_header(uint8_t *tcp, uint16_t source_port, uint16_t destination_port,
+	       const struct tcp_segment *s)
+{
+	store_be32(tcp, (uint32_t)source_port << 16 | destination_port);
+	store_be32(tcp + 4, s->seq);
+	store_be32(tcp + 8, s->ack);
+	unsigned header = TCP_SIZE + tcp_options_encode(tcp + TCP_SIZE, &s->options);
+	DASSERT(IP_SIZE + header + s->payload_len <= UINT16_MAX);
+	store_be32(tcp + 12, header / 4 << 28 | (uint32_t)s->flags << 16 | s->window);
+	store_be32(tcp + 16, 0); /* checksum, and the urgent pointer that we never use */
+	return (uint16_t)(header + s->payload_len);
+}
+
 ALWAYS_INLINE void
 packet_tcp_headers(uint8_t *at, const struct packet_flow *flow, const struct tcp_segment *s,
 		   bool offload)
@@ -305,17 +358,10 @@ packet_tcp_headers(uint8_t *at, const struct packet_flow *flow, const struct tcp
 	memcpy(at + 6, flow->source_mac.bytes, sizeof(flow->source_mac.bytes));
 	store_be16(at + 12, ETHERTYPE_IPV4);
 	uint8_t *tcp = at + ETHER_SIZE + IP_SIZE;
-	store_be32(tcp, (uint32_t)flow->source_port << 16 | flow->destination_port);
-	store_be32(tcp + 4, s->seq);
-	store_be32(tcp + 8, s->ack);
-	unsigned header = TCP_SIZE + tcp_options_encode(tcp + TCP_SIZE, &s->options);
-	unsigned l4_len = header + s->payload_len;
-	DASSERT(IP_SIZE + l4_len <= UINT16_MAX);
-	store_be32(tcp + 12, header / 4 << 28 | (uint32_t)s->flags << 16 | s->window);
-	store_be32(tcp + 16, 0); /* checksum, and the urgent pointer that we never use */
+	uint16_t l4_len = put_tcp_header(tcp, flow->source_port, flow->destination_port, s);
 	if (offload) {
-		uint64_t sum = checksum_pseudo(flow->source, flow->destination, PROTOCOL_TCP,
-					       (uint16_t)l4_len);
+		uint64_t sum =
+			checksum_pseudo(flow->source, flow->destination, PROTOCOL_TCP, l4_len);
 		checksum_store_raw(tcp + 16, sum);
 	}
 	put_ip_header(at + ETHER_SIZE, flow, s->ecn, (uint16_t)(IP_SIZE + l4_len));
@@ -333,4 +379,27 @@ packet_tcp_checksum(uint8_t *l4, uint16_t l4_len, uint32_t source, uint32_t dest
 	uint64_t sum = checksum_pseudo(source, destination, PROTOCOL_TCP, l4_len);
 	store_be16(l4 + 16, 0);
 	checksum_store(l4 + 16, checksum_add(sum, l4, l4_len));
+}
+
+void
+packet_tcp6_headers(uint8_t *at, const struct packet_flow6 *flow, const struct tcp_segment *s,
+		    enum packet_sum sum)
+{
+	uint8_t *tcp = at + ETHER_SIZE + IPV6_SIZE;
+	uint16_t l4_len = put_tcp_header(tcp, flow->source_port, flow->destination_port, s);
+	struct ipv6_head head = {.source_mac = flow->source_mac,
+				 .destination_mac = flow->destination_mac,
+				 .source = flow->source,
+				 .destination = flow->destination,
+				 .payload_len = l4_len,
+				 .protocol = PROTOCOL_TCP,
+				 .hop_limit = IP_HOP_LIMIT,
+				 .traffic_class = s->ecn};
+	ipv6_put_headers(at, &head);
+	uint64_t pseudo = ipv6_pseudo_sum(at + ETHER_SIZE, PROTOCOL_TCP,
+					  sum == PACKET_SUM_SEGMENTED ? 0 : l4_len);
+	if (sum == PACKET_SUM_COMPLETE)
+		checksum_store(tcp + 16, checksum_add(pseudo, tcp, l4_len));
+	else
+		checksum_store_raw(tcp + 16, pseudo);
 }

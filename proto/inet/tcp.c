@@ -97,7 +97,8 @@ set_up(struct tcp *t, const struct tcp_config *config, tcp_seq iss, uint64_t now
 		.user_timeout_at_us = TCP_NEVER,
 		.heard_at_us = now_us,
 		.tune_at_us = now_us,
-		.snd_mss = (uint16_t)most(least(config->mss, TCP_MSS_DEFAULT), TCP_MSS_FLOOR),
+		.snd_mss =
+			(uint16_t)most(least(config->mss, tcp_default_mss(config)), TCP_MSS_FLOOR),
 		.rcv_room = least(config->rcv_buffer_initial, config->rcv_buffer),
 	};
 	cc_init(&t->cc, t->snd_mss, iss, false);
@@ -108,7 +109,7 @@ void
 tcp_learn_syn(struct tcp *t, const struct tcp_segment *syn)
 {
 	const struct tcp_config *config = t->config;
-	uint32_t mss = syn->options.mss != 0 ? syn->options.mss : TCP_MSS_DEFAULT;
+	uint32_t mss = syn->options.mss != 0 ? syn->options.mss : tcp_default_mss(config);
 	mss = least(mss, config->mss); /* MUST-16: nor more than our own link takes */
 	if (config->timestamps && syn->options.has_timestamp) {
 		t->marks |= TCP_MARK_TIMESTAMPS;

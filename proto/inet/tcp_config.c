@@ -42,3 +42,12 @@ tcp_config_defaults(struct tcp_config *config, uint16_t mtu)
 		.nagle = false,
 	};
 }
+
+struct tcp_config
+tcp_config_for_ipv6(const struct tcp_config *ipv4)
+{
+	struct tcp_config config = *ipv4;
+	config.ipv6 = true;
+	config.mss -= IPV6_TCP_HEADERS - IP_TCP_HEADERS;
+	return config;
+}

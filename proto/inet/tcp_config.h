@@ -3,13 +3,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define IP_TCP_HEADERS 40 /* without options */
+#define IP_TCP_HEADERS   40 /* without options */
+#define IPV6_TCP_HEADERS 60
 
 struct tcp_recovery_pool; /* tcp_recovery.h */
 
 /* What the peers of one stack have in common. Times in microseconds. */
 struct tcp_config {
-	uint16_t mss;        /* what we can receive: MTU - 40 */
+	uint16_t mss; /* what we can receive: the MTU less the headers */
+	bool ipv6;
 	uint8_t wscale;      /* what we offer, 0..14 */
 	uint32_t rcv_buffer; /* bytes a connection may hold unread, out-of-order ones included */
 	/* The same at first; it grows where the window slows the peer down. */
@@ -46,3 +48,5 @@ struct tcp_config {
 
 /* Sets the defaults for a link of this MTU, which must be at least 128. recovery_pool is NULL. */
 void tcp_config_defaults(struct tcp_config *config, uint16_t mtu);
+/* Returns the same options for IPv6 on the same link. */
+struct tcp_config tcp_config_for_ipv6(const struct tcp_config *ipv4);

@@ -129,7 +129,8 @@ tcp_advance(struct tcp *t, tcp_seq ack, struct tcp_accept *out)
 static inline uint32_t
 tcp_headers_size(const struct tcp *t)
 {
-	return IP_TCP_HEADERS + (t->marks & TCP_MARK_TIMESTAMPS ? TCP_TS_SIZE : 0);
+	return (t->config->ipv6 ? IPV6_TCP_HEADERS : IP_TCP_HEADERS) +
+	       (t->marks & TCP_MARK_TIMESTAMPS ? TCP_TS_SIZE : 0);
 }
 
 static inline void

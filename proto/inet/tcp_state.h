@@ -32,12 +32,13 @@
 #include "proto/inet/tcp.h"
 #include "proto/inet/tcp_recovery.h"
 
-#define TCP_MSS_FLOOR       88  /* CVE-2019-11479: a peer may not make us send tiny segments */
-#define TCP_MTU_FLOOR       552 /* a forged "too big" cannot ask for less; as Linux's min_pmtu */
-#define TCP_MSS_DEFAULT     536 /* RFC 9293 MUST-15 */
-#define TCP_WSCALE_MAX      14
-#define TCP_BACKOFF_MAX     16 /* doublings; rto_max_us ends them earlier */
-#define TCP_BACKOFF_DOUBTED 2  /* doublings that a slow path may explain */
+#define TCP_MSS_FLOOR        88  /* CVE-2019-11479: a peer may not make us send tiny segments */
+#define TCP_MTU_FLOOR        552 /* a forged "too big" cannot ask for less; as Linux's min_pmtu */
+#define TCP_MSS_DEFAULT      536 /* RFC 9293 MUST-15 */
+#define TCP_MSS_DEFAULT_IPV6 1220
+#define TCP_WSCALE_MAX       14
+#define TCP_BACKOFF_MAX      16 /* doublings; rto_max_us ends them earlier */
+#define TCP_BACKOFF_DOUBTED  2  /* doublings that a slow path may explain */
 /* One challenge or out-of-window ACK in about this time. */
 #define TCP_CHALLENGE_US 500000
 #define TCP_TS_AGE_US    (24ull * 86400 * 1000000) /* RFC 7323 5.5 */
@@ -148,6 +149,13 @@ struct tcp {
 	uint64_t challenge_at_us; /* the next challenge ACK is not allowed before */
 };
 _Static_assert(sizeof(struct tcp) <= 256, "a connection is to fit in 512 bytes");
+
+/* Returns the MSS of a peer that has sent none. */
+static inline uint16_t
+tcp_default_mss(const struct tcp_config *config)
+{
+	return config->ipv6 ? TCP_MSS_DEFAULT_IPV6 : TCP_MSS_DEFAULT;
+}
 
 /* Called after a segment. False: another call of tcp_output() would return false, too. It saves
  * that call, since most connections have one segment to send in a turn. */

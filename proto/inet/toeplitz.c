@@ -1,5 +1,6 @@
-/* proto/inet/toeplitz.c - four bits of the input at a time, by a table of 1.5 KB that the compiler
- * works out. Bit by bit it takes some fifty steps for each frame. */
+/* proto/inet/toeplitz.c - four bits of the input at a time, by a table that the compiler works
+ * out. IPv4 uses 1.5 KB of it, and IPv6 4.5 KB. Bit by bit it takes some fifty steps for each IPv4
+ * frame. */
 #include "proto/inet/toeplitz.h"
 
 /* The key, 32 bits each. */
@@ -7,14 +8,19 @@
 #define KEY_1 0x255b0ec2u
 #define KEY_2 0x4167253du
 #define KEY_3 0x43a38fb0u
+#define KEY_4 0xd0ca2bcbu
+#define KEY_5 0xae7b30b4u
+#define KEY_6 0x77cb2da3u
+#define KEY_7 0x8030f20cu
+#define KEY_8 0x6a42b73bu
+#define KEY_9 0xbeac01fau
 
 #define BYTES(word)                                                                                \
 	(uint8_t)((word) >> 24), (uint8_t)((word) >> 16), (uint8_t)((word) >> 8), (uint8_t)(word)
 
 const uint8_t toeplitz_key[TOEPLITZ_KEY_MAX] = {
-	BYTES(KEY_0),       BYTES(KEY_1),       BYTES(KEY_2),       BYTES(KEY_3),
-	BYTES(0xd0ca2bcbu), BYTES(0xae7b30b4u), BYTES(0x77cb2da3u), BYTES(0x8030f20cu),
-	BYTES(0x6a42b73bu), BYTES(0xbeac01fau),
+	BYTES(KEY_0), BYTES(KEY_1), BYTES(KEY_2), BYTES(KEY_3), BYTES(KEY_4),
+	BYTES(KEY_5), BYTES(KEY_6), BYTES(KEY_7), BYTES(KEY_8), BYTES(KEY_9),
 };
 
 /* 32 bits of the key, from that bit of a word on. */
@@ -40,7 +46,11 @@ const uint8_t toeplitz_key[TOEPLITZ_KEY_MAX] = {
 			ROW(word, next, 28)                                                        \
 	}
 
-static const uint32_t sums[3][8][16] = {WORD(KEY_0, KEY_1), WORD(KEY_1, KEY_2), WORD(KEY_2, KEY_3)};
+static const uint32_t sums[9][8][16] = {
+	WORD(KEY_0, KEY_1), WORD(KEY_1, KEY_2), WORD(KEY_2, KEY_3),
+	WORD(KEY_3, KEY_4), WORD(KEY_4, KEY_5), WORD(KEY_5, KEY_6),
+	WORD(KEY_6, KEY_7), WORD(KEY_7, KEY_8), WORD(KEY_8, KEY_9),
+};
 
 static inline uint32_t
 add_word(uint32_t hash, const uint32_t rows[8][16], uint32_t input)
@@ -57,4 +67,16 @@ toeplitz_tcp4(uint32_t source, uint32_t destination, uint16_t source_port,
 	uint32_t hash = add_word(0, sums[0], source);
 	hash = add_word(hash, sums[1], destination);
 	return add_word(hash, sums[2], (uint32_t)source_port << 16 | destination_port);
+}
+
+uint32_t
+toeplitz_tcp6(struct address source, struct address destination, uint16_t source_port,
+	      uint16_t destination_port)
+{
+	uint32_t hash = 0;
+	for (size_t i = 0; i < 4; i++) {
+		hash = add_word(hash, sums[i], load_be32(source.bytes + 4 * i));
+		hash = add_word(hash, sums[4 + i], load_be32(destination.bytes + 4 * i));
+	}
+	return add_word(hash, sums[8], (uint32_t)source_port << 16 | destination_port);
 }

@@ -8,11 +8,15 @@
 #pragma once
 #include <stdint.h>
 
-/* Devices take a key of 40 or 52 bytes. Ours has 40, padded with zeros; TCP over IPv4 uses 16. */
+#include "proto/base/address.h"
+
+/* Devices take a key of 40 or 52 bytes. Ours has 40, padded with zeros. IPv4 uses 16 of them. */
 #define TOEPLITZ_KEY_MAX 64
 
 extern const uint8_t toeplitz_key[TOEPLITZ_KEY_MAX];
 
 /* Hashes the addresses and ports of an incoming segment, given in host order. */
 uint32_t toeplitz_tcp4(uint32_t source, uint32_t destination, uint16_t source_port,
+		       uint16_t destination_port);
+uint32_t toeplitz_tcp6(struct address source, struct address destination, uint16_t source_port,
 		       uint16_t destination_port);

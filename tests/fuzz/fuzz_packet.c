@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
-#include "proto/inet/arp_cache.h"
 #include "proto/inet/checksum.h"
 #include "proto/inet/icmp.h"
 #include "proto/inet/packet.h"
@@ -29,7 +28,7 @@ check_tcp(const struct packet *p, uint32_t total)
 	ASSERT((uint32_t)p->payload_offset + p->payload_len <= total);
 	ASSERT(p->payload_len == p->segment.payload_len);
 	ASSERT(p->segment.options.sack_count <= TCP_SACK_BLOCKS_MAX);
-	ASSERT(p->source != host.address && p->destination == host.address);
+	ASSERT(address_is_unicast(p->source) && address_to_ipv4(p->source) != host.address);
 }
 
 static void
@@ -50,12 +49,12 @@ check_icmp(uint8_t *frame, const struct packet *p, uint32_t len)
 static void
 check_arp(const struct packet *p)
 {
-	struct arp_cache *cache = malloc(sizeof(*cache));
+	struct neighbour_cache *cache = malloc(sizeof(*cache));
 	struct arp_outcome outcome;
 	ASSERT(cache != NULL);
-	arp_cache_init(cache, host.mac.bytes, host.address);
+	neighbour_cache_init(cache);
 	for (uint64_t now = 1; now < 200000000; now += 50000000)
-		arp_input(cache, &p->arp, now, &outcome);
+		arp_input(&host, cache, &p->arp, now, &outcome);
 	free(cache);
 }
 

@@ -202,7 +202,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint64_t now_us = 1000000;
 	unsigned baseline = rte_mempool_avail_count(pool);
 	struct stack *stack = open_stack();
-	arp_add_static(&stack->arp, PEER_ADDRESS, peer_mac);
+	neighbour_add_static(&stack->neighbours, address_from_ipv4(PEER_ADDRESS), peer_mac);
 	for (unsigned step = 0; in.len > 0 && step < STEPS_MAX; step++) {
 		uint32_t what = take(&in, 1) % 8;
 		switch (what) {

@@ -21,17 +21,18 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['struct', 'script_dep', '500'],
   ['short_script', 'script_dep', '200'],
   ['stack', 'net_dep', '50'],
+  ['ipv6', 'net_dep', '100'],
 ]
 
 foreach target : fuzz_targets
   name = target[0]
-  if name == 'stack' and not dpdk.found()
+  if target[1] == 'net_dep' and not dpdk.found()
     continue
   endif
   sources = files('fuzz_' + name + '.c')
   deps = [get_variable(target[1])]
   args = march
-  if name == 'stack'
+  if target[1] == 'net_dep'
     deps += dpdk
     args = dpdk_args
   endif

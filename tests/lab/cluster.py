@@ -33,7 +33,7 @@ LAST_LINES = 8
 class Cluster:
     """count Pollis nodes and stock stock servers, all with the directives in options.
 
-    network: Bridge, or Wires or Routers of faults.py.
+    network: Bridge, Bridge6 for IPv6, or Wires or Routers of faults.py.
     version: of all stock servers, or a dict by name; Debian's where it has no entry.
     own_options: returns further directives for one node, at each of its starts.
     lcores: returns a Pollis node's argument of --lcores instead of the shape's.
@@ -139,6 +139,10 @@ class Cluster:
             self.network.plug(who)
             if logged[who]:  # a new tap has a new MAC, which a slow start announced unplugged
                 self.space.ip("neighbour", "flush", "to", self.address(who)[0])
+        for who in nodes:
+            if isinstance(who, int) and self.network.reachable:
+                process.await_line(self.processes[who], self.path(who, "log"),
+                                   self.network.reachable, logged[who])
 
     def alive(self, who: Who) -> bool:
         return self.processes[who].poll() is None

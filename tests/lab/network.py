@@ -14,8 +14,10 @@ from lab.settings import PORT
 Who = int | str  # 1: the first Pollis node; "r1": the first stock server
 
 NET = "10.78.0"
+NET6 = "fd00:78::"
 STOCK_PORT = 7000
 SLOTS = 16384
+IPV6_READY = "IPv6 address is ready"  # a node logs this after duplicate address detection
 CLONE_NEWNET = 0x40000000
 CLONE_NEWNS = 0x20000
 
@@ -91,6 +93,8 @@ class Namespace:
 class Bridge:
     """Node i is at 10.78.0.(10 + i) on a bridge. Stock servers share the bridge's own address."""
 
+    reachable = ""  # what a Pollis node logs when its address works, if that takes time
+
     def __init__(self, space: Namespace, count: int) -> None:
         self.space = space
         self.count = count  # of Pollis nodes
@@ -133,3 +137,21 @@ class Bridge:
     def remove(self) -> None:
         for host in self.hosts.values():
             host.remove()
+
+
+class Bridge6(Bridge):
+    """The same with IPv6 alone. Node i is at fd00:78::(10 + i), and the bridge at fd00:78::1."""
+
+    reachable = IPV6_READY
+
+    def lay_out(self) -> None:
+        self.space.ip("link", "add", "br0", "address", "02:00:0a:4e:00:01", "type", "bridge")
+        self.space.ip("link", "set", "br0", "up")
+        self.space.ip("addr", "add", f"{NET6}1/64", "dev", "br0", "nodad")
+
+    def address(self, who: Who) -> tuple[str, int]:
+        ipv4, port = super().address(who)
+        return NET6 + ipv4.rpartition(".")[2], port
+
+    def options(self, who: int) -> list[str]:
+        return ["--ip", f"{self.address(who)[0]}/64", "--port", str(PORT)]

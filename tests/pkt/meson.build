@@ -4,3 +4,12 @@ foreach name : ['ack', 'attacks', 'close', 'ecn', 'frto', 'keepalive', 'open', '
   test('pkt/' + name, pkt, args: files('states.inc', name + '.pkt'), suite: 'pkt', timeout: 60)
 endforeach
 test('pkt/requirements', find_program('python3'), args: files('requirements.py'), suite: 'pkt')
+
+# Scripts of frames, against a whole stack. hosts.inc names its addresses and the common headers.
+if dpdk.found()
+  pkt_host = executable('pkt_host', files('host.c'), include_directories: root,
+    dependencies: [dpdk, proto_dep, net_dep], c_args: dpdk_args)
+  foreach name : ['fragments', 'ipv6', 'nd']
+    test('pkt/' + name, pkt_host, args: files('hosts.inc', name + '.pkt'), suite: 'pkt', timeout: 60)
+  endforeach
+endif

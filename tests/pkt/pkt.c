@@ -17,9 +17,8 @@
 
 #include "proto/inet/tcp_state.h"
 #include "proto/inet/tcp_time_wait.h"
+#include "tests/pkt/script.h"
 
-#define LINES_MAX      6000
-#define LINE_MAX       200
 #define FLAGS_MAX      12
 #define OUTBOX_MAX     256
 #define RECOVERIES_MAX 4
@@ -27,17 +26,6 @@
 #define STREAM_MAX     (1u << 20)
 #define TOLERANCE_US   200 /* difference allowed between a timer and the script's clock */
 #define STEPS_MAX      100000
-
-struct line {
-	const char *file;
-	int number;
-	char text[LINE_MAX];
-};
-
-struct script {
-	struct line lines[LINES_MAX];
-	int count;
-};
 
 struct sent {
 	struct tcp_segment s;
@@ -69,7 +57,7 @@ struct player {
 	enum tcp_drop drop;
 	enum tcp_time_wait_answer answer;
 	bool failed;
-	char why[LINE_MAX * 2];
+	char why[TEXT_MAX * 2];
 };
 
 static const tcp_seq origins[][2] = {
@@ -241,23 +229,23 @@ segment_parse(const char *text, struct told *out)
 }
 
 static const char *
-sent_text(const struct player *p, const struct sent *e, char out[LINE_MAX])
+sent_text(const struct player *p, const struct sent *e, char out[TEXT_MAX])
 {
 	char flags[FLAGS_MAX];
 	tcp_seq base = e->s.seq == 0 && (e->s.flags & TCP_RST) ? 0 : p->iss;
 	uint32_t seq = e->s.seq - base;
 	const struct tcp_options *o = &e->s.options;
-	int used = snprintf(out, LINE_MAX, "%s %u:%u(%u) ack %u win %u ecn %u <mss %u,wscale %u",
+	int used = snprintf(out, TEXT_MAX, "%s %u:%u(%u) ack %u win %u ecn %u <mss %u,wscale %u",
 			    flags_text(e->s.flags, flags), seq, seq + e->s.payload_len,
 			    e->s.payload_len, e->s.flags & TCP_ACK ? e->s.ack - p->irs : 0,
 			    e->s.window, e->s.ecn, o->mss, o->wscale);
 	if (o->has_timestamp)
-		used += snprintf(out + used, LINE_MAX - (size_t)used, ",TS val %u ecr %u",
+		used += snprintf(out + used, TEXT_MAX - (size_t)used, ",TS val %u ecr %u",
 				 o->ts_value - p->ts_base, o->ts_echo - p->peer_ts_base);
 	for (unsigned i = 0; i < o->sack_count; i++)
-		used += snprintf(out + used, LINE_MAX - (size_t)used, " sack %u:%u",
+		used += snprintf(out + used, TEXT_MAX - (size_t)used, " sack %u:%u",
 				 o->sack[i].left - p->irs, o->sack[i].right - p->irs);
-	snprintf(out + used, LINE_MAX - (size_t)used, "> at %+.6f", (double)e->at_us / 1e6);
+	snprintf(out + used, TEXT_MAX - (size_t)used, "> at %+.6f", (double)e->at_us / 1e6);
 	return out;
 }
 
@@ -432,7 +420,7 @@ static void
 compare(struct player *p, const struct sent *e, const struct told *told)
 {
 	const struct tcp_segment *s = &e->s;
-	char text[LINE_MAX];
+	char text[TEXT_MAX];
 	bool from_zero = s->seq == 0 && (s->flags & TCP_RST) && p->mode == MODE_NOTHING;
 	bool same = s->flags == told->s.flags && s->payload_len == told->s.payload_len &&
 		    s->seq - (from_zero ? 0 : p->iss) == told->s.seq;
@@ -680,7 +668,7 @@ play_line(struct player *p, const struct line *line, int depth)
 	}
 	run_until(p, due_us, false);
 	if (p->outbox_count > 0) {
-		char sent[LINE_MAX];
+		char sent[TEXT_MAX];
 		fail(p, "before this line was sent: %s",
 		     sent_text(p, &p->outbox[p->outbox_first], sent));
 	} else if (strcmp(word, "<") == 0 || strcmp(word, "<&") == 0) {
@@ -742,45 +730,13 @@ play_case(const struct script *script, int at, struct player *p, size_t origin)
 	tcp_recovery_pool_init(&p->pool, p->recoveries, RECOVERIES_MAX);
 	play_block(p, at, 0);
 	if (!p->failed && p->outbox_count > 0) {
-		char text[LINE_MAX];
+		char text[TEXT_MAX];
 		fail(p, "sent at the end: %s", sent_text(p, &p->outbox[p->outbox_first], text));
 	}
 	if (p->failed)
 		printf("FAIL %s (iss %#x, irs %#x)\n    %s\n", script->lines[at].text + 5, p->iss,
 		       p->irs, p->why);
 	return !p->failed;
-}
-
-static bool
-script_load(struct script *script, const char *path)
-{
-	FILE *file = fopen(path, "r");
-	char text[LINE_MAX];
-	if (file == NULL) {
-		perror(path);
-		return false;
-	}
-	for (int number = 1; fgets(text, sizeof(text), file) != NULL; number++) {
-		char *comment = strchr(text, '#');
-		if (comment != NULL)
-			*comment = '\0';
-		size_t len = strlen(text), from = strspn(text, " \t");
-		while (len > from && isspace((unsigned char)text[len - 1]))
-			text[--len] = '\0';
-		if (len <= from)
-			continue;
-		if (script->count == LINES_MAX) {
-			fprintf(stderr, "%s: too many lines\n", path);
-			fclose(file);
-			return false;
-		}
-		struct line *line = &script->lines[script->count++];
-		line->file = path;
-		line->number = number;
-		memcpy(line->text, text + from, len - from + 1);
-	}
-	fclose(file);
-	return true;
 }
 
 static int

@@ -554,7 +554,8 @@ connection(struct sim *sim, const struct faults *faults)
 	uint64_t secret[2] = {sim->seed, 1};
 	tcp_seq iss = prng_below(&sim->prng, 2) == 0
 			      ? 0xfffffff0u - (uint32_t)prng_below(&sim->prng, 100000)
-			      : isn_generate(secret, 1, 1, 2, 2, sim->now_us);
+			      : isn_generate(secret, &(struct flow){address_from_ipv4(2), 2, 1},
+					     sim->now_us);
 	uint32_t ts_offset = (uint32_t)prng_next(&sim->prng) | 0xffff0000u;
 	tcp_open_active(&sim->ends[0].tcp, &sim->ends[0].config, iss, sim->now_us);
 	tcp_set_ts_offset(&sim->ends[0].tcp, ts_offset);

@@ -161,7 +161,7 @@ def ip_headers(a):
     # Loose and strict source route; an option of length 0, 1, and one that runs past the header.
     a.expect("drop_ip_options", *(a.ip(good, options=o) for o in (b"\x83\x07\x04\x01\x02\x03\x04\x00", b"\x89\x03\x04\x00",
                                                                   b"\x07\x00\x00\x00", b"\x07\x01\x00\x00", b"\x07\x28\x00\x00", b"\x01\x01\x01\x07")))
-    a.expect("drop_ip_fragment", a.ip(good, fragment=0x2000), a.ip(good, fragment=1), a.ip(icmp(8, 0, data=b"x" * 100), ICMP, fragment=0x2005))
+    a.expect("drop_ip_fragment", a.ip(b"x" * 21, fragment=0x2000), a.ip(good, fragment=0x1fff), a.ip(icmp(8, 0, data=b"x" * 100), ICMP, fragment=0x2005))
     a.expect("drop_ip_protocol", a.ip(b"x" * 20, UDP), a.ip(b"x" * 20, 255), a.ip(b"x" * 20, 0), a.ip(b"x" * 20, 41))
     a.expect("drop_broadcast", a.segment(destination="10.77.0.255"), a.segment(destination="224.0.0.1"), a.segment(destination="255.255.255.255"),
              a.segment(to=EVERYBODY), a.segment(to=mac("01:00:5e:00:00:01")))

@@ -136,7 +136,7 @@ START_TEST(hostile_frames_are_refused_for_many_reasons_and_leave_nothing)
 	uint64_t now_us = run(&flood, stack, HOSTILE, 1, &answered);
 	stack_check(stack);
 	ck_assert_uint_le(answered, 2 * (uint64_t)HOSTILE);
-	for (unsigned k = PACKET_DROP_SHORT; k < PACKET_KIND_COUNT; k++)
+	for (unsigned k = PACKET_FRAGMENT; k < PACKET_KIND_COUNT; k++) /* fragments expire */
 		reasons += c->packet[k] > 0;
 	reasons += (c->no_listener > 0) + (c->resets_sent > 0) + (c->resets_limited > 0) +
 		   (c->cookies_sent > 0) + (c->cookies_bad > 0) + (c->tcp[TCP_DROP_CLOSED] > 0);

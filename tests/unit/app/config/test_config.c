@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "app/config/admission.h"
+#include "app/config/config_table.h"
 #include "tests/unit/runner.h"
 
 #define ERROR_SIZE      CONFIG_ERROR_MAX
@@ -206,26 +207,33 @@ END_TEST
 START_TEST(addresses_are_four_octets_and_a_prefix)
 {
 	static const struct set_case cases[] = {
-		{"ip",      "10.77.0.2/24",     CONFIG_OK,        "10.77.0.2/24"    },
-		{"ip",      "192.168.255.1/1",  CONFIG_OK,        "192.168.255.1/1" },
-		{"ip",      "192.168.255.1/30", CONFIG_OK,        "192.168.255.1/30"},
-		{"ip",      "192.168.255.1/31", CONFIG_OK,        "192.168.255.1/31"},
-		{"ip",      "192.168.255.1/32", CONFIG_OK,        "192.168.255.1/32"},
-		{"ip",      "192.168.255.1/33", CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "192.168.255.1/0",  CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77.0.2",        CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77.0/24",       CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77.0.256/24",   CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77.0.2.3/24",   CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77..2/24",      CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77.0.-2/24",    CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "10.77.0.2/x",      CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "/24",              CONFIG_BAD_VALUE, "prefix"          },
-		{"ip",      "fe80::1/64",       CONFIG_BAD_VALUE, "prefix"          },
-		{"gateway", "10.77.0.1",        CONFIG_OK,        "10.77.0.1"       },
-		{"gateway", "",                 CONFIG_OK,        ""                },
-		{"gateway", "10.77.0.1/24",     CONFIG_BAD_VALUE, "address"         },
-		{"gateway", "router",           CONFIG_BAD_VALUE, "address"         },
+		{"ip",      "10.77.0.2/24",         CONFIG_OK,        "10.77.0.2/24"        },
+		{"ip",      "192.168.255.1/1",      CONFIG_OK,        "192.168.255.1/1"     },
+		{"ip",      "192.168.255.1/30",     CONFIG_OK,        "192.168.255.1/30"    },
+		{"ip",      "192.168.255.1/31",     CONFIG_OK,        "192.168.255.1/31"    },
+		{"ip",      "192.168.255.1/32",     CONFIG_OK,        "192.168.255.1/32"    },
+		{"ip",      "192.168.255.1/33",     CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "192.168.255.1/0",      CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77.0.2",            CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77.0/24",           CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77.0.256/24",       CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77.0.2.3/24",       CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77..2/24",          CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77.0.-2/24",        CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "10.77.0.2/x",          CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "/24",                  CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "fe80::1/64",           CONFIG_BAD_VALUE, "link-local"          },
+		{"ip",      "ff02::1/64",           CONFIG_BAD_VALUE, "multicast"           },
+		{"ip",      "2001:DB8:0::2/64",     CONFIG_OK,        "2001:db8::2/64"      },
+		{"ip",      "fd00::2/129",          CONFIG_BAD_VALUE, "prefix"              },
+		{"ip",      "fd00::2/8 10.0.0.2/8", CONFIG_OK,        "10.0.0.2/8 fd00::2/8"},
+		{"ip",      "fd00::2/8 fd00::3/8",  CONFIG_BAD_VALUE, "at most one"         },
+		{"gateway", "fe80::1 10.0.0.1",     CONFIG_OK,        "10.0.0.1 fe80::1"    },
+		{"gateway", "fe80::1 fe80::2",      CONFIG_BAD_VALUE, "at most one"         },
+		{"gateway", "10.77.0.1",            CONFIG_OK,        "10.77.0.1"           },
+		{"gateway", "",                     CONFIG_OK,        ""                    },
+		{"gateway", "10.77.0.1/24",         CONFIG_BAD_VALUE, "address"             },
+		{"gateway", "router",               CONFIG_BAD_VALUE, "address"             },
 	};
 	check_sets(cases, COUNT(cases), true);
 }
@@ -499,13 +507,38 @@ START_TEST(who_is_served_follows_from_bind_and_protected_mode)
 		int line;
 		snprintf(text, sizeof(text), "ip 10.0.0.2/24\n%s", cases[i].text);
 		ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
-		ck_assert_msg(admission_of(&config) == cases[i].admission, "%s", text);
+		ck_assert_msg(admission_of(&config, ADDRESS_IPV4) == cases[i].admission, "%s",
+			      text);
 		size_t next = config_warning(&config, 0, &place, warning);
 		ck_assert_msg((next != 0) == (cases[i].warning != NULL), "%s", text);
 		if (next != 0) {
 			check_error(CONFIG_REFUSED, warning, cases[i].warning);
 			ck_assert_uint_eq(config_warning(&config, next, &place, warning), 0);
 		}
+		config_free(&config);
+	}
+}
+END_TEST
+
+START_TEST(an_ipv6_gateway_is_link_local_or_in_the_prefix)
+{
+	static const char *const cases[][2] = {
+		{"ip fd00::2/64\ngateway fe80::1",  NULL               },
+		{"ip fd00::2/128\ngateway fd01::1", NULL               },
+		{"ip fd00::2/64\ngateway fd01::1",  "gateway is not in"},
+		{"ip fd00::2/128",                  "set gateway"      },
+		{"ip 10.0.0.2/24\ngateway fe80::1", "that ip lacks"    },
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct config config = fresh();
+		char error[ERROR_SIZE];
+		int line;
+		ck_assert_int_eq(parse(&config, cases[i][0], strlen(cases[i][0]), &line, error),
+				 CONFIG_OK);
+		enum config_result result = config_check_networks(&config, error);
+		ck_assert_int_eq(result, cases[i][1] != NULL ? CONFIG_BAD_VALUE : CONFIG_OK);
+		if (cases[i][1] != NULL)
+			check_error(result, error, cases[i][1]);
 		config_free(&config);
 	}
 }
@@ -748,25 +781,25 @@ START_TEST(arguments_are_names_and_the_words_behind_them)
 		enum config_result result;
 		const char *name, *expected;
 	} cases[] = {
-		{{"--port", "7000"},                                2, CONFIG_OK,         "port",        "7000"                            },
-		{{"--port", "1", "--port", "2"},                    4, CONFIG_OK,         "port",        "2"                               },
-		{{"--save", "", "--port", "7000"},                  4, CONFIG_OK,         "port",        "7000"                            },
+		{{"--port", "7000"},                                2, CONFIG_OK,         "port",        "7000"                             },
+		{{"--port", "1", "--port", "2"},                    4, CONFIG_OK,         "port",        "2"                                },
+		{{"--save", "", "--port", "7000"},                  4, CONFIG_OK,         "port",        "7000"                             },
 		{{"--slowlog-log-slower-than", "-1"},
 		 2,						    CONFIG_OK,
-		 "slowlog-log-slower-than",							      "-1"			      },
+		 "slowlog-log-slower-than",							      "-1"			       },
 		{{"--latency-tracking-info-percentiles", "1", "2"},
 		 3,						    CONFIG_OK,
-		 "latency-tracking-info-percentiles",						    "1 2"			     },
-		{{"port", "7000"},                                  2, CONFIG_UNKNOWN,    NULL,          "'port': options are --name value"},
-		{{"--port"},					1, CONFIG_BAD_VALUE,  NULL,          "--port: "                        },
-		{{"--nothing", "1"},                                2, CONFIG_UNKNOWN,    NULL,          "unknown directive 'nothing'"     },
+		 "latency-tracking-info-percentiles",						    "1 2"			      },
+		{{"port", "7000"},                                  2, CONFIG_UNKNOWN,    NULL,          "'port': options are --name value" },
+		{{"--port"},					1, CONFIG_BAD_VALUE,  NULL,          "--port: "                         },
+		{{"--nothing", "1"},                                2, CONFIG_UNKNOWN,    NULL,          "unknown directive 'nothing'"      },
 		{{"--include", "a"},
 		 2,						    CONFIG_NO_FEATURE,
 		 NULL,										   "--include: include takes one file"},
-		{{"--requirepass", "--x"},                          2, CONFIG_OK,         "requirepass", "--x"                             },
-		{{"--port 7000", "--hz", "7"},                      3, CONFIG_OK,         "port",        "7000"                            },
-		{{"--save", "--port", "7000"},                      3, CONFIG_OK,         "save",        ""                                },
-		{{"--port", "1", "2"},                              3, CONFIG_BAD_VALUE,  NULL,          "wrong number of arguments"       },
+		{{"--requirepass", "--x"},                          2, CONFIG_OK,         "requirepass", "--x"                              },
+		{{"--port 7000", "--hz", "7"},                      3, CONFIG_OK,         "port",        "7000"                             },
+		{{"--save", "--port", "7000"},                      3, CONFIG_OK,         "save",        ""                                 },
+		{{"--port", "1", "2"},                              3, CONFIG_BAD_VALUE,  NULL,          "wrong number of arguments"        },
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct config config = fresh();
@@ -794,6 +827,7 @@ main(void)
 			 a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
 			 texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
 			 who_is_served_follows_from_bind_and_protected_mode,
+			 an_ipv6_gateway_is_link_local_or_in_the_prefix,
 			 a_default_of_redis_that_has_no_effect_is_warned_of,
 			 what_is_fixed_at_start_cannot_be_set_later,
 			 texts_are_taken_up_to_their_limit, every_directive_takes_what_it_shows,

@@ -143,7 +143,7 @@ connect_from(struct stack *stack, unsigned index, uint64_t now_us)
 		.target = OURS
         };
 	struct arp_outcome outcome;
-	arp_input(&stack->arp, &hello, now_us, &outcome);
+	arp_input(&stack->config.host, &stack->neighbours, &hello, now_us, &outcome);
 	send_segment(stack, index, syn(index), "", now_us);
 	collect(stack, index, &answer, now_us);
 	if (answer.flags != (TCP_SYN | TCP_ACK))

@@ -165,14 +165,14 @@ START_TEST(what_lies_beyond_the_window_is_cut_off)
 END_TEST
 
 /* RFC 9293 3.1, MUST-3: the receiver must check the checksum. */
-START_TEST(a_long_frame_that_no_device_vouches_for_is_dropped)
+START_TEST(a_long_frame_that_no_device_vouches_for_is_verified)
 {
 	open_conn();
 	struct rte_mbuf *m = long_frame(0, 20000, 2048, 0);
 	m->ol_flags = 0;
 	arrive(m);
 	ck_assert_uint_eq(conn_unread(conn), 0);
-	ck_assert_uint_eq(stack_counters(stack)->packet[PACKET_DROP_SHORT], 1);
+	ck_assert_uint_eq(stack_counters(stack)->packet[PACKET_DROP_TCP_CHECKSUM], 1);
 	close_conn();
 }
 END_TEST
@@ -191,5 +191,5 @@ main(void)
 			 a_long_frame_ahead_of_its_turn_waits_for_the_gap,
 			 a_long_frame_fills_all_gaps_between_bytes_that_are_here,
 			 what_lies_beyond_the_window_is_cut_off,
-			 a_long_frame_that_no_device_vouches_for_is_dropped);
+			 a_long_frame_that_no_device_vouches_for_is_verified);
 }

@@ -423,10 +423,9 @@ START_TEST(flows_chosen_to_collide_do_so_under_their_own_secret_only)
 	unsigned chosen = 0, most = 0;
 	memset(load, 0, sizeof(load));
 	for (uint32_t i = 0; chosen < CHOSEN; i++) {
-		struct flow_key key = {.remote = PEERS + (i >> 16),
-				       .local = OURS,
-				       .remote_port = (uint16_t)i,
-				       .local_port = PORT};
+		struct flow key = {.remote = address_from_ipv4(PEERS + (i >> 16)),
+				   .remote_port = (uint16_t)i,
+				   .local_port = PORT};
 		if (flow_hash(known, &key) % BUCKETS != 0)
 			continue;
 		chosen++;

@@ -16,10 +16,9 @@ data_after(const struct conn *conn)
 static uint32_t
 place_of(const struct stack *stack, unsigned index)
 {
-	struct flow_key key = {.remote = address_of(index),
-			       .local = OURS,
-			       .remote_port = (uint16_t)(40000 + (index >> 8)),
-			       .local_port = PORT};
+	struct flow key = {.remote = address_from_ipv4(address_of(index)),
+			   .remote_port = (uint16_t)(40000 + (index >> 8)),
+			   .local_port = PORT};
 	return flow_hash(stack, &key) % STACK_RECENT_MAX;
 }
 

@@ -15,14 +15,15 @@ START_TEST(frames_that_wait_for_one_neighbour_never_go_to_another)
 		.operation = ARP_REPLY, .sender = address_of(1), .target = OURS};
 	struct tcp_segment sent;
 	memcpy(answer.sender_mac, conn->next_hop.bytes, 6);
-	arp_cache_init(&stack->arp, config.host.mac.bytes, config.host.address);
-	for (uint32_t i = 1; i < ARP_CACHE_MAX; i++)
-		ck_assert(arp_add_static(&stack->arp, PEERS + 256 + i, answer.sender_mac));
+	neighbour_cache_init(&stack->neighbours);
+	for (uint32_t i = 1; i < NEIGHBOURS_MAX; i++)
+		ck_assert(neighbour_add_static(
+			&stack->neighbours, address_from_ipv4(PEERS + 256 + i), answer.sender_mac));
 	send_segment(stack, 2, syn(2), "", NOW);
 	ck_assert_uint_eq(collect(stack, 2, &sent, NOW), 0);
 	queue(conn, BYTES);
 	ck_assert_uint_eq(collect(stack, 1, &sent, NOW), 1);
-	neighbour_input(stack, &answer);
+	link_input_arp(stack, &answer);
 	ck_assert_uint_eq(collect(stack, 2, &sent, NOW), 0);
 	stack_destroy(stack);
 }
@@ -140,7 +141,7 @@ START_TEST(a_reply_does_not_wait_for_a_neighbour_that_the_cache_has_forgotten)
 	struct stack_config config = ordinary_config();
 	struct stack *stack = stack_with(&config);
 	struct conn *conn = connect_from(stack, 1, NOW - 2 * STACK_MAC_TRUST_US);
-	arp_cache_init(&stack->arp, config.host.mac.bytes, config.host.address);
+	neighbour_cache_init(&stack->neighbours);
 	queue(conn, BYTES);
 	ck_assert_uint_eq(segments_until_asked(stack, 1, &asked), 1);
 	ck_assert(asked);

@@ -23,19 +23,19 @@ START_TEST(counts_are_those_of_an_array_whoever_comes_and_goes)
 		uint32_t i = (uint32_t)prng_below(&prng, ADDRESSES);
 		uint32_t address = i * 0x01000193u;
 		if (prng_below(&prng, 2) == 0 && total < CONNS) {
-			bool allowed = sources_add(&s, address);
+			bool allowed = sources_add(&s, address_from_ipv4(address));
 			ck_assert(allowed == (counts[i] < MOST));
 			counts[i] += allowed;
 			total += allowed;
 		} else if (counts[i] > 0) {
-			sources_remove(&s, address);
+			sources_remove(&s, address_from_ipv4(address));
 			counts[i]--;
 			total--;
 		}
 	}
 	for (uint32_t i = 0; i < ADDRESSES; i++)
 		for (; counts[i] > 0; counts[i]--)
-			sources_remove(&s, i * 0x01000193u);
+			sources_remove(&s, address_from_ipv4(i * 0x01000193u));
 	for (size_t i = 0; i < sources_size(CONNS) / sizeof(struct source); i++)
 		ck_assert_uint_eq(s.at[i].count, 0);
 	free(memory);

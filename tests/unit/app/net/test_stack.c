@@ -63,16 +63,18 @@ START_TEST(the_newest_packets_wait_for_an_address)
 		.target = OURS
         };
 	struct rte_mbuf *m;
-	const unsigned most = ARP_QUEUE_OWN + ARP_QUEUE_SHARED;
+	const unsigned most = NEIGHBOUR_QUEUE_OWN + NEIGHBOUR_QUEUE_SHARED;
 	unsigned next = 1, baseline = rte_mempool_avail_count(pool);
 	for (unsigned i = 0; i < most; i++)
-		ck_assert(!neighbour_resolve(stack, frame_of((uint8_t)i), PEERS));
-	for (unsigned i = 0; i < ARP_QUEUE_OWN; i++) /* another address still has its own places */
-		ck_assert(!neighbour_resolve(stack, frame_of(0), PEERS + 1));
+		ck_assert(
+			!neighbour_resolve(stack, frame_of((uint8_t)i), address_from_ipv4(PEERS)));
+	for (unsigned i = 0; i < NEIGHBOUR_QUEUE_OWN;
+	     i++) /* another address still has its own places */
+		ck_assert(!neighbour_resolve(stack, frame_of(0), address_from_ipv4(PEERS + 1)));
 	ck_assert_uint_eq(stack->counters.arp_failed, 0);
-	ck_assert(!neighbour_resolve(stack, frame_of((uint8_t)most), PEERS));
+	ck_assert(!neighbour_resolve(stack, frame_of((uint8_t)most), address_from_ipv4(PEERS)));
 	ck_assert_uint_eq(stack->counters.arp_failed, 1);
-	neighbour_input(stack, &answer);
+	link_input_arp(stack, &answer);
 	while (stack_output(stack, &m, 1, NOW) == 1) {
 		const uint8_t *at = rte_pktmbuf_mtod(m, const uint8_t *);
 		if (m->data_len == 60) /* not the request */
@@ -80,7 +82,7 @@ START_TEST(the_newest_packets_wait_for_an_address)
 		rte_pktmbuf_free(m);
 	}
 	ck_assert_uint_eq(next, most + 1);
-	ck_assert_uint_eq(stack->arp_shared, 0);
+	ck_assert_uint_eq(stack->queued_shared, 0);
 	stack_destroy(stack);
 	ck_assert_uint_eq(rte_mempool_avail_count(pool), baseline);
 }

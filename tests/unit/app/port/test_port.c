@@ -24,7 +24,7 @@
 struct rule {
 	uint32_t priority;
 	struct rte_ether_addr mac;
-	bool tcp, spread;
+	bool ipv6, tcp, spread;
 	struct rte_flow_action_rss rss;
 };
 
@@ -97,7 +97,8 @@ __wrap_rte_flow_create(uint16_t port, const struct rte_flow_attr *attr,
 	ck_assert_uint_eq(mask->type, 0);
 	rule->priority = attr->priority;
 	rule->mac = spec->dst;
-	rule->tcp = pattern[1].type == RTE_FLOW_ITEM_TYPE_IPV4 &&
+	rule->ipv6 = pattern[1].type == RTE_FLOW_ITEM_TYPE_IPV6;
+	rule->tcp = (rule->ipv6 || pattern[1].type == RTE_FLOW_ITEM_TYPE_IPV4) &&
 		    pattern[2].type == RTE_FLOW_ITEM_TYPE_TCP;
 	ck_assert_int_eq(pattern[rule->tcp ? 3 : 1].type, RTE_FLOW_ITEM_TYPE_END);
 	rule->spread = actions[0].type == RTE_FLOW_ACTION_TYPE_RSS;
@@ -124,6 +125,7 @@ __wrap_rte_eth_dev_start(uint16_t port)
 /* NOLINTEND(clang-diagnostic-reserved-identifier,readability-identifier-naming) */
 
 static struct port port;
+static struct address ipv6; /* the node's */
 
 static int
 start(uint16_t queues, bool isolated, char error[PORT_ERROR_MAX])
@@ -139,6 +141,9 @@ start(uint16_t queues, bool isolated, char error[PORT_ERROR_MAX])
 				 .data_mbufs = 1023,
 				 .control_mbufs = 1023,
 				 .mbuf_data_size = 2176};
+	plan.ipv6 = ipv6;
+	if (!address_is_none(ipv6) && queues > 1)
+		plan.rss_hf |= RTE_ETH_RSS_NONFRAG_IPV6_TCP;
 	card.started = card.isolated = false;
 	card.count = 0;
 	error[0] = '\0';
@@ -252,6 +257,47 @@ START_TEST(frames_for_our_own_address_are_taken_and_no_others)
 }
 END_TEST
 
+START_TEST(an_isolated_port_spreads_ipv6_by_a_rule_of_its_own)
+{
+	char error[PORT_ERROR_MAX];
+	card.can_isolate = true;
+	ck_assert(address_parse(SPAN("2001:db8::2"), &ipv6));
+	ck_assert_msg(start(2, true, error) == 0, "%s", error);
+	ipv6 = ADDRESS_NONE;
+	ck_assert_uint_eq(card.count, 3);
+	ck_assert(card.rules[1].ipv6 && card.rules[1].tcp && card.rules[1].spread);
+	ck_assert_uint_eq(card.rules[0].rss.types, RTE_ETH_RSS_NONFRAG_IPV4_TCP);
+	ck_assert_uint_eq(card.rules[1].rss.types, RTE_ETH_RSS_NONFRAG_IPV6_TCP);
+	free_pools();
+}
+END_TEST
+
+static struct rte_ether_addr groups[4];
+
+/* The linker prefers this to DPDK's function. */
+int
+rte_eth_dev_set_mc_addr_list(uint16_t port_id, struct rte_ether_addr *list, uint32_t count)
+{
+	ck_assert(port_id == PORT && count < RTE_DIM(groups));
+	memcpy(groups, list, count * sizeof(*list));
+	return 0;
+}
+
+/* RFC 4291 2.8 and RFC 2464 7 */
+START_TEST(the_multicast_filter_has_all_nodes_and_both_solicited_node_groups)
+{
+	char error[PORT_ERROR_MAX];
+	ck_assert(address_parse(SPAN("2001:db8::1234:5678"), &ipv6));
+	ck_assert_msg(start(1, false, error) == 0, "%s", error);
+	ipv6 = ADDRESS_NONE;
+	ck_assert_mem_eq(&groups[0], "\x33\x33\0\0\0\1", 6);
+	ck_assert_mem_eq(&groups[1], "\x33\x33\xff\x34\x56\x78", 6);
+	ck_assert_mem_eq(&groups[2], "\x33\x33\xff", 3);
+	ck_assert_mem_eq(groups[2].addr_bytes + 3, port.mac + 3, 3);
+	free_pools();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -259,6 +305,8 @@ main(void)
 	if (!eal_begin(device))
 		return 1;
 	return RUN_CASES("port", no_lcore_spins_for_one_that_was_preempted_with_a_pools_ring,
+			 an_isolated_port_spreads_ipv6_by_a_rule_of_its_own,
+			 the_multicast_filter_has_all_nodes_and_both_solicited_node_groups,
 			 a_full_queue_drops_its_frames_if_there_are_other_queues,
 			 a_card_that_refuses_three_queues_gets_two,
 			 a_card_that_cannot_be_shared_is_refused_in_one_line,

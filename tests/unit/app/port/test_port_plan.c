@@ -466,6 +466,14 @@ just_enough_mbufs(struct rte_eth_dev_info *info, struct port_options *options)
 	options->mbufs = 4 * (2048 + 1024) + 1024;
 }
 
+static void
+short_mtu_for_ipv6(struct rte_eth_dev_info *info, struct port_options *options)
+{
+	(void)info;
+	options->ipv6.bytes[0] = 0xfd;
+	options->mtu = 1279;
+}
+
 START_TEST(what_cannot_be_planned_is_refused_by_name)
 {
 	static const struct {
@@ -477,6 +485,7 @@ START_TEST(what_cannot_be_planned_is_refused_by_name)
 		{no_tx_queue,          PORT_REFUSED_NO_QUEUE,    "bind another"                   },
 		{long_least_mtu,       PORT_REFUSED_MTU,         "mtu"                            },
 		{short_frames,         PORT_REFUSED_MTU,         "mtu"                            },
+		{short_mtu_for_ipv6,   PORT_REFUSED_MTU_IPV6,    "1280"                           },
 		{rings_of_nothing,     PORT_REFUSED_DESCRIPTORS, "ring size"                      },
 		{rings_between_steps,  PORT_REFUSED_DESCRIPTORS, "ring size"                      },
 		{huge_rings,           PORT_REFUSED_DESCRIPTORS, "ring size"                      },

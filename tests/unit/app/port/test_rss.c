@@ -104,16 +104,21 @@ program(const struct port_plan *plan, struct refusals refusals)
 
 /* Where a device would put a segment, by what it shows of itself. */
 static unsigned
-queue_of(const struct owner_flow *flow)
+queue_of(const struct flow *flow, struct address local)
 {
 	uint8_t key[40];
 	struct rte_eth_rss_conf conf = {.rss_key = key, .rss_key_len = sizeof(key)};
 	struct rte_eth_rss_reta_entry64 table[2] = {{.mask = UINT64_MAX}, {.mask = UINT64_MAX}};
-	uint32_t tuple[3] = {flow->remote, flow->local,
-			     (uint32_t)flow->remote_port << 16 | flow->local_port};
+	uint32_t tuple[9], words = 0;
+	size_t first = address_is_ipv4(local) ? 12 : 0;
+	for (size_t at = first; at < 16; at += 4)
+		tuple[words++] = load_be32(flow->remote.bytes + at);
+	for (size_t at = first; at < 16; at += 4)
+		tuple[words++] = load_be32(local.bytes + at);
+	tuple[words++] = (uint32_t)flow->remote_port << 16 | flow->local_port;
 	ck_assert_int_eq(rte_eth_dev_rss_hash_conf_get(PORT, &conf), 0);
 	ck_assert_int_eq(rte_eth_dev_rss_reta_query(PORT, table, TABLE), 0);
-	uint32_t entry = rte_softrss(tuple, 3, key) % TABLE;
+	uint32_t entry = rte_softrss(tuple, words, key) % TABLE;
 	return table[entry / 64].reta[entry % 64];
 }
 
@@ -130,10 +135,15 @@ START_TEST(a_connections_frames_come_to_the_queue_of_its_lcore)
 			struct owner_map owners = {
 				.data_count = lcores, .rss_table = rss.table, .client_port = 6379};
 			for (unsigned i = 0; i < 100; i++) {
-				struct owner_flow flow = {(uint32_t)prng_next(&prng), 0x0a4d0002,
-							  (uint16_t)prng_next(&prng), 6379};
-				unsigned owner = owner_of_flow(&owners, &flow);
-				ck_assert_uint_eq(queue_of(&flow), (owner - 1) % queues);
+				struct address local = address_from_ipv4(0x0a4d0002);
+				struct flow flow = {address_from_ipv4((uint32_t)prng_next(&prng)),
+						    (uint16_t)prng_next(&prng), 6379};
+				if (i % 2 == 1) { /* IPv6 */
+					store_le64(local.bytes, prng_next(&prng));
+					store_le64(flow.remote.bytes, prng_next(&prng));
+				}
+				unsigned owner = owner_of_flow(&owners, &flow, local);
+				ck_assert_uint_eq(queue_of(&flow, local), (owner - 1) % queues);
 			}
 		}
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base/prng.h"
-#include "proto/inet/arp_cache.h"
+#include "proto/inet/arp.h"
 #include "tests/unit/proto/inet/frames.h"
 
 #define OURS   0x0a000001u
@@ -17,28 +17,18 @@ static const uint8_t peer_mac[6] = {2, 0, 0, 0, 0, 2};
 static const uint8_t other_mac[6] = {2, 0, 0, 0, 0, 3};
 static const uint8_t no_mac[6];
 
-static struct arp_cache cache; /* too large for some stacks; every test starts it anew */
+static struct neighbour_cache cache; /* too large for some stacks; every test starts it anew */
 
 static void
 start(void)
 {
-	arp_cache_init(&cache, our_mac, OURS);
+	neighbour_cache_init(&cache);
 }
 
-struct resolved {
-	enum arp_answer answer;
-	uint8_t mac[6];
-	uint32_t index;
-	struct arp_packet request;
-	bool refresh;
-};
-
-static struct resolved
+static struct neighbour_lookup
 resolve(uint32_t address, uint64_t now_us)
 {
-	struct resolved r = {.index = UINT32_MAX};
-	r.answer = arp_resolve(&cache, address, now_us, r.mac, &r.index, &r.request, &r.refresh);
-	return r;
+	return neighbour_look_up(&cache, address_from_ipv4(address), now_us);
 }
 
 static struct arp_outcome
@@ -47,7 +37,7 @@ hear(uint16_t operation, uint32_t sender, const uint8_t *mac, uint32_t target, u
 	struct arp_packet in = {.operation = operation, .sender = sender, .target = target};
 	struct arp_outcome out;
 	memcpy(in.sender_mac, mac, 6);
-	arp_input(&cache, &in, now_us, &out);
+	arp_input(&frames_host, &cache, &in, now_us, &out);
 	return out;
 }
 
@@ -55,7 +45,7 @@ hear(uint16_t operation, uint32_t sender, const uint8_t *mac, uint32_t target, u
 static void
 make_reachable(uint64_t now_us)
 {
-	ck_assert_int_eq(resolve(PEER, now_us).answer, ARP_ASK);
+	ck_assert_int_eq(resolve(PEER, now_us).answer, NEIGHBOUR_ASK);
 	ck_assert(hear(ARP_REPLY, PEER, peer_mac, OURS, now_us).resolved);
 }
 
@@ -103,38 +93,39 @@ END_TEST
 START_TEST(an_unknown_address_is_asked_for_once)
 {
 	start();
-	ck_assert_uint_eq(arp_next_at(&cache), UINT64_MAX);
-	struct resolved r = resolve(PEER, START);
-	ck_assert_int_eq(r.answer, ARP_ASK);
-	ck_assert_uint_eq(r.request.operation, ARP_REQUEST);
-	ck_assert_uint_eq(r.request.sender, OURS);
-	ck_assert_uint_eq(r.request.target, PEER);
-	ck_assert_mem_eq(r.request.sender_mac, our_mac, 6);
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), UINT64_MAX);
+	struct neighbour_lookup r = resolve(PEER, START);
+	ck_assert_int_eq(r.answer, NEIGHBOUR_ASK);
+	struct arp_packet sent = arp_request(&frames_host, &r.request);
+	ck_assert_uint_eq(sent.operation, ARP_REQUEST);
+	ck_assert_uint_eq(sent.sender, OURS);
+	ck_assert_uint_eq(sent.target, PEER);
+	ck_assert_mem_eq(sent.sender_mac, our_mac, 6);
 	ck_assert_mem_eq(r.request.target_mac, no_mac, 6);
-	struct resolved again = resolve(PEER, START + 5);
-	ck_assert_int_eq(again.answer, ARP_WAIT);
+	struct neighbour_lookup again = resolve(PEER, START + 5);
+	ck_assert_int_eq(again.answer, NEIGHBOUR_WAIT);
 	ck_assert_uint_eq(again.index, r.index);
-	ck_assert_uint_eq(arp_next_at(&cache), START + SECOND);
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), START + SECOND);
 }
 END_TEST
 
 START_TEST(a_reply_makes_it_known)
 {
 	start();
-	struct resolved r = resolve(PEER, START);
+	struct neighbour_lookup r = resolve(PEER, START);
 	struct arp_outcome out = hear(ARP_REPLY, PEER, peer_mac, OURS, START + 100);
 	ck_assert(out.resolved && !out.reply && !out.conflict);
 	ck_assert_uint_eq(out.index, r.index);
-	struct resolved known = resolve(PEER, START + 200);
-	ck_assert_int_eq(known.answer, ARP_KNOWN);
+	struct neighbour_lookup known = resolve(PEER, START + 200);
+	ck_assert_int_eq(known.answer, NEIGHBOUR_KNOWN);
 	ck_assert_mem_eq(known.mac, peer_mac, 6);
 	ck_assert(!known.refresh);
 	ck_assert_uint_eq(cache.generation, 0);
-	struct arp_packet request;
+	struct neighbour_request request;
 	uint32_t index;
 	bool failed;
-	ck_assert(!arp_tick(&cache, START + 10 * SECOND, &request, &index, &failed));
-	ck_assert_uint_eq(arp_next_at(&cache), UINT64_MAX);
+	ck_assert(!neighbour_cache_tick(&cache, START + 10 * SECOND, &request, &index, &failed));
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), UINT64_MAX);
 }
 END_TEST
 
@@ -142,37 +133,39 @@ END_TEST
 START_TEST(three_requests_a_second_apart_then_nobody)
 {
 	start();
-	struct resolved r = resolve(PEER, START);
+	struct neighbour_lookup r = resolve(PEER, START);
 	unsigned requests = 1;
 	uint64_t last = START, failed_at = 0;
 	for (uint64_t now = START; now < START + 10 * SECOND && failed_at == 0; now += 1000) {
-		struct arp_packet request;
+		struct neighbour_request request;
 		uint32_t index;
 		bool failed;
-		ck_assert(now < arp_next_at(&cache) || now == arp_next_at(&cache));
-		while (arp_tick(&cache, now, &request, &index, &failed)) {
+		ck_assert(now < neighbour_cache_next_at(&cache) ||
+			  now == neighbour_cache_next_at(&cache));
+		while (neighbour_cache_tick(&cache, now, &request, &index, &failed)) {
 			ck_assert_uint_eq(index, r.index);
 			if (failed) {
 				failed_at = now;
 				continue;
 			}
 			ck_assert_uint_ge(now - last, SECOND);
-			ck_assert_uint_eq(request.target, PEER);
+			ck_assert_uint_eq(address_to_ipv4(request.target), PEER);
 			last = now;
 			requests++;
 		}
 	}
 	ck_assert_uint_eq(requests, 3);
 	ck_assert_uint_eq(failed_at, START + 3 * SECOND);
-	ck_assert_uint_eq(arp_next_at(&cache), UINT64_MAX);
-	ck_assert_int_eq(resolve(PEER, failed_at).answer, ARP_NOBODY);
-	ck_assert_int_eq(resolve(PEER, failed_at + 3 * SECOND - 1).answer, ARP_NOBODY);
-	ck_assert_int_eq(resolve(PEER, failed_at + 3 * SECOND).answer, ARP_ASK);
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), UINT64_MAX);
+	ck_assert_int_eq(resolve(PEER, failed_at).answer, NEIGHBOUR_NOBODY);
+	ck_assert_int_eq(resolve(PEER, failed_at + 3 * SECOND - 1).answer, NEIGHBOUR_NOBODY);
+	ck_assert_int_eq(resolve(PEER, failed_at + 3 * SECOND).answer, NEIGHBOUR_ASK);
 	for (unsigned i = 4; i < 7; i++) { /* and all of it again */
-		struct arp_packet request;
+		struct neighbour_request request;
 		uint32_t index;
 		bool failed;
-		ck_assert(arp_tick(&cache, failed_at + i * SECOND, &request, &index, &failed));
+		ck_assert(neighbour_cache_tick(&cache, failed_at + i * SECOND, &request, &index,
+					       &failed));
 		ck_assert_int_eq(failed, i == 6);
 	}
 }
@@ -182,15 +175,15 @@ START_TEST(the_next_request_is_that_of_whoever_waits_longest)
 {
 	start();
 	resolve(PEER, START);
-	ck_assert_uint_eq(arp_next_at(&cache), START + SECOND);
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), START + SECOND);
 	resolve(PEER + 1, START + SECOND / 2);
-	ck_assert_uint_eq(arp_next_at(&cache), START + SECOND);
-	struct arp_packet request;
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), START + SECOND);
+	struct neighbour_request request;
 	uint32_t index;
 	bool failed;
-	ck_assert(arp_tick(&cache, START + SECOND, &request, &index, &failed));
-	ck_assert(!arp_tick(&cache, START + SECOND, &request, &index, &failed));
-	ck_assert_uint_eq(arp_next_at(&cache), START + SECOND + SECOND / 2);
+	ck_assert(neighbour_cache_tick(&cache, START + SECOND, &request, &index, &failed));
+	ck_assert(!neighbour_cache_tick(&cache, START + SECOND, &request, &index, &failed));
+	ck_assert_uint_eq(neighbour_cache_next_at(&cache), START + SECOND + SECOND / 2);
 }
 END_TEST
 
@@ -199,13 +192,13 @@ START_TEST(an_old_entry_is_used_and_asked_about_by_unicast)
 	start();
 	make_reachable(START);
 	ck_assert(!resolve(PEER, START + 60 * SECOND - 1).refresh);
-	struct resolved r = resolve(PEER, START + 60 * SECOND);
-	ck_assert_int_eq(r.answer, ARP_KNOWN);
+	struct neighbour_lookup r = resolve(PEER, START + 60 * SECOND);
+	ck_assert_int_eq(r.answer, NEIGHBOUR_KNOWN);
 	ck_assert(r.refresh);
 	ck_assert_mem_eq(r.mac, peer_mac, 6);
 	ck_assert_mem_eq(r.request.target_mac, peer_mac, 6);
 	r = resolve(PEER, START + 61 * SECOND - 1);
-	ck_assert(r.answer == ARP_KNOWN && !r.refresh);
+	ck_assert(r.answer == NEIGHBOUR_KNOWN && !r.refresh);
 	ck_assert(!hear(ARP_REPLY, PEER, peer_mac, OURS, START + 61 * SECOND).resolved);
 	ck_assert(!resolve(PEER, START + 120 * SECOND).refresh);
 	ck_assert(resolve(PEER, START + 121 * SECOND).refresh);
@@ -219,8 +212,8 @@ START_TEST(an_old_entry_that_nobody_confirms_is_asked_for_by_broadcast)
 	uint64_t now = START + 60 * SECOND;
 	for (int i = 0; i < 3; i++, now += SECOND)
 		ck_assert(resolve(PEER, now).refresh);
-	struct resolved r = resolve(PEER, now);
-	ck_assert_int_eq(r.answer, ARP_ASK);
+	struct neighbour_lookup r = resolve(PEER, now);
+	ck_assert_int_eq(r.answer, NEIGHBOUR_ASK);
 	ck_assert_mem_eq(r.request.target_mac, no_mac, 6);
 	/* It moved: connections that remember the old MAC must hear of it. */
 	ck_assert(hear(ARP_REPLY, PEER, other_mac, OURS, now + 1).resolved);
@@ -234,10 +227,10 @@ START_TEST(a_doubted_neighbour_is_used_and_asked_by_unicast)
 	start();
 	make_reachable(START);
 	ck_assert(!resolve(PEER, START + 1).refresh);
-	arp_doubt(&cache, PEER + 1, START + 2); /* unknown */
-	arp_doubt(&cache, PEER, START + 2);
-	struct resolved r = resolve(PEER, START + 2);
-	ck_assert_int_eq(r.answer, ARP_KNOWN);
+	neighbour_distrust(&cache, address_from_ipv4(PEER + 1), START + 2); /* unknown */
+	neighbour_distrust(&cache, address_from_ipv4(PEER), START + 2);
+	struct neighbour_lookup r = resolve(PEER, START + 2);
+	ck_assert_int_eq(r.answer, NEIGHBOUR_KNOWN);
 	ck_assert(r.refresh);
 }
 END_TEST
@@ -252,14 +245,14 @@ START_TEST(a_request_for_us_is_answered_and_its_sender_learnt)
 	ck_assert_uint_eq(out.packet.target, PEER);
 	ck_assert_mem_eq(out.packet.sender_mac, our_mac, 6);
 	ck_assert_mem_eq(out.packet.target_mac, peer_mac, 6);
-	ck_assert_int_eq(resolve(PEER, START + 1).answer, ARP_KNOWN);
+	ck_assert_int_eq(resolve(PEER, START + 1).answer, NEIGHBOUR_KNOWN);
 }
 END_TEST
 
 START_TEST(a_request_for_us_answers_our_own_question_too)
 {
 	start();
-	struct resolved r = resolve(PEER, START);
+	struct neighbour_lookup r = resolve(PEER, START);
 	struct arp_outcome out = hear(ARP_REQUEST, PEER, peer_mac, OURS, START + 1);
 	ck_assert(out.reply && out.resolved);
 	ck_assert_uint_eq(out.index, r.index);
@@ -273,7 +266,7 @@ START_TEST(what_others_say_to_others_teaches_nothing)
 	hear(ARP_REPLY, PEER, peer_mac, 0x0a000009, START);
 	hear(ARP_REQUEST, PEER, peer_mac, 0x0a000009, START);
 	hear(ARP_REPLY, PEER, peer_mac, OURS, START); /* unasked for */
-	ck_assert_int_eq(resolve(PEER, START + 1).answer, ARP_ASK);
+	ck_assert_int_eq(resolve(PEER, START + 1).answer, NEIGHBOUR_ASK);
 }
 END_TEST
 
@@ -282,8 +275,8 @@ START_TEST(a_shout_changes_no_mac_but_makes_us_ask)
 	start();
 	make_reachable(START);
 	ck_assert(!hear(ARP_REPLY, PEER, other_mac, PEER, START + 1).resolved);
-	struct resolved r = resolve(PEER, START + 2);
-	ck_assert_int_eq(r.answer, ARP_KNOWN);
+	struct neighbour_lookup r = resolve(PEER, START + 2);
+	ck_assert_int_eq(r.answer, NEIGHBOUR_KNOWN);
 	ck_assert_mem_eq(r.mac, peer_mac, 6);
 	ck_assert(r.refresh);
 	/* Whoever has the address now may not answer to the old MAC; and connections ask at
@@ -302,13 +295,13 @@ START_TEST(a_doubted_gateway_is_asked_for_at_once_when_its_standby_announces)
 {
 	start();
 	make_reachable(START);
-	arp_doubt(&cache, PEER, START + 1);
+	neighbour_distrust(&cache, address_from_ipv4(PEER), START + 1);
 	ck_assert(resolve(PEER, START + 2).refresh);
 	hear(ARP_REQUEST, PEER, other_mac, 0x0a000009, START + 3);
 	ck_assert(!resolve(PEER, START + 4).refresh);
 	hear(ARP_REQUEST, PEER, other_mac, PEER, START + 5);
 	ck_assert_uint_eq(cache.generation, 1);
-	struct resolved r = resolve(PEER, START + 6);
+	struct neighbour_lookup r = resolve(PEER, START + 6);
 	ck_assert(r.refresh);
 	ck_assert_mem_eq(r.request.target_mac, no_mac, 6);
 	ck_assert_mem_eq(r.mac, peer_mac, 6);
@@ -319,18 +312,18 @@ END_TEST
 START_TEST(an_announcement_answers_requests_that_nobody_answered)
 {
 	for (uint64_t end = START; end <= START + 4 * SECOND; end += SECOND) {
-		struct arp_packet request;
+		struct neighbour_request request;
 		uint32_t index;
 		bool failed;
 		start();
 		resolve(PEER, START);
 		for (uint64_t now = START; now <= end; now += SECOND)
-			arp_tick(&cache, now, &request, &index, &failed);
+			neighbour_cache_tick(&cache, now, &request, &index, &failed);
 		hear(ARP_REQUEST, PEER, peer_mac, 0x0a000009, end);
-		ck_assert_int_ne(resolve(PEER, end).answer, ARP_KNOWN);
+		ck_assert_int_ne(resolve(PEER, end).answer, NEIGHBOUR_KNOWN);
 		hear(ARP_REQUEST, PEER, other_mac, PEER, end);
-		struct resolved r = resolve(PEER, end);
-		ck_assert_int_eq(r.answer, ARP_KNOWN);
+		struct neighbour_lookup r = resolve(PEER, end);
+		ck_assert_int_eq(r.answer, NEIGHBOUR_KNOWN);
 		ck_assert_mem_eq(r.mac, other_mac, 6);
 	}
 }
@@ -367,8 +360,8 @@ START_TEST(a_probe_for_our_address_is_answered_and_teaches_nothing)
 	ck_assert(out.reply && !out.conflict);
 	ck_assert_uint_eq(out.packet.target, 0);
 	ck_assert_mem_eq(out.packet.target_mac, other_mac, 6);
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
-		ck_assert_int_eq(cache.entries[i].state, ARP_FREE);
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
+		ck_assert_int_eq(cache.entries[i].state, NEIGHBOUR_FREE);
 }
 END_TEST
 
@@ -380,7 +373,7 @@ START_TEST(senders_that_are_no_hosts_are_ignored)
 	for (size_t i = 0; i < sizeof(senders) / sizeof(senders[0]); i++) {
 		struct arp_outcome out = hear(ARP_REQUEST, senders[i], other_mac, OURS, START);
 		ck_assert(!out.reply && !out.resolved && !out.conflict);
-		ck_assert_int_eq(cache.entries[0].state, ARP_FREE);
+		ck_assert_int_eq(cache.entries[0].state, NEIGHBOUR_FREE);
 	}
 }
 END_TEST
@@ -388,18 +381,19 @@ END_TEST
 START_TEST(the_longest_unused_entry_makes_room)
 {
 	start();
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
 		hear(ARP_REQUEST, 0x0a000100 + i, peer_mac, OURS, START + i);
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++) /* all are there; 7 is not used */
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++) /* all are there; 7 is not used */
 		if (i != 7)
 			ck_assert_int_eq(resolve(0x0a000100 + i, START + 10000 + i).answer,
-					 ARP_KNOWN);
+					 NEIGHBOUR_KNOWN);
 	hear(ARP_REQUEST, 0x0a020000, peer_mac, OURS, START + 50000);
-	ck_assert_int_eq(resolve(0x0a020000, START + 50001).answer, ARP_KNOWN);
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
+	ck_assert_int_eq(resolve(0x0a020000, START + 50001).answer, NEIGHBOUR_KNOWN);
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
 		if (i != 7)
-			ck_assert_int_eq(resolve(0x0a000100 + i, START + 60000).answer, ARP_KNOWN);
-	ck_assert_int_eq(resolve(0x0a000107, START + 60001).answer, ARP_ASK);
+			ck_assert_int_eq(resolve(0x0a000100 + i, START + 60000).answer,
+					 NEIGHBOUR_KNOWN);
+	ck_assert_int_eq(resolve(0x0a000107, START + 60001).answer, NEIGHBOUR_ASK);
 }
 END_TEST
 
@@ -407,40 +401,40 @@ START_TEST(a_thousand_unanswered_addresses_do_not_drive_out_a_neighbour)
 {
 	start();
 	make_reachable(START);
-	for (uint32_t i = 0; i < ARP_CACHE_MAX + 1000; i++)
-		ck_assert_int_eq(resolve(0x0a010000 + i, START + 1000 + i).answer, ARP_ASK);
-	ck_assert_int_eq(resolve(PEER, START + 9 * SECOND).answer, ARP_KNOWN);
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX + 1000; i++)
+		ck_assert_int_eq(resolve(0x0a010000 + i, START + 1000 + i).answer, NEIGHBOUR_ASK);
+	ck_assert_int_eq(resolve(PEER, START + 9 * SECOND).answer, NEIGHBOUR_KNOWN);
 }
 END_TEST
 
 START_TEST(an_entry_that_packets_wait_for_is_not_given_to_a_stranger)
 {
 	start();
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
-		ck_assert_int_eq(resolve(0x0a000100 + i, START + i).answer, ARP_ASK);
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
+		ck_assert_int_eq(resolve(0x0a000100 + i, START + i).answer, NEIGHBOUR_ASK);
 	ck_assert(hear(ARP_REQUEST, PEER, peer_mac, OURS, START + 50000).reply);
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
-		ck_assert_int_eq(resolve(0x0a000100 + i, START + 60000).answer, ARP_WAIT);
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
+		ck_assert_int_eq(resolve(0x0a000100 + i, START + 60000).answer, NEIGHBOUR_WAIT);
 	unsigned requests = 0; /* each is asked for again */
-	struct arp_packet request;
+	struct neighbour_request request;
 	uint32_t index;
 	bool failed;
-	while (arp_tick(&cache, START + 2 * SECOND, &request, &index, &failed))
+	while (neighbour_cache_tick(&cache, START + 2 * SECOND, &request, &index, &failed))
 		requests += !failed;
-	ck_assert_uint_eq(requests, ARP_CACHE_MAX);
+	ck_assert_uint_eq(requests, NEIGHBOURS_MAX);
 }
 END_TEST
 
 START_TEST(a_static_entry_never_ages_learns_or_makes_room)
 {
 	start();
-	ck_assert(arp_add_static(&cache, PEER, peer_mac));
+	ck_assert(neighbour_add_static(&cache, address_from_ipv4(PEER), peer_mac));
 	hear(ARP_REQUEST, PEER, other_mac, OURS, START);
 	hear(ARP_REPLY, PEER, other_mac, OURS, START);
-	for (uint32_t i = 0; i < ARP_CACHE_MAX + 1000; i++)
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX + 1000; i++)
 		hear(ARP_REQUEST, 0x0a010000 + i, other_mac, OURS, START + i);
-	struct resolved r = resolve(PEER, START + 100000 * SECOND);
-	ck_assert(r.answer == ARP_KNOWN && !r.refresh);
+	struct neighbour_lookup r = resolve(PEER, START + 100000 * SECOND);
+	ck_assert(r.answer == NEIGHBOUR_KNOWN && !r.refresh);
 	ck_assert_mem_eq(r.mac, peer_mac, 6);
 }
 END_TEST
@@ -448,11 +442,13 @@ END_TEST
 START_TEST(a_cache_full_of_static_entries_takes_no_more)
 {
 	start();
-	for (uint32_t i = 0; i < ARP_CACHE_MAX; i++)
-		ck_assert(arp_add_static(&cache, 0x0a000100 + i, peer_mac));
-	ck_assert(arp_add_static(&cache, 0x0a000100, other_mac)); /* changed, not added */
-	ck_assert(!arp_add_static(&cache, 0x0a020000, peer_mac));
-	ck_assert_int_eq(resolve(0x0a020000, START).answer, ARP_NOBODY);
+	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
+		ck_assert(
+			neighbour_add_static(&cache, address_from_ipv4(0x0a000100 + i), peer_mac));
+	ck_assert(neighbour_add_static(&cache, address_from_ipv4(0x0a000100),
+				       other_mac)); /* changed, not added */
+	ck_assert(!neighbour_add_static(&cache, address_from_ipv4(0x0a020000), peer_mac));
+	ck_assert_int_eq(resolve(0x0a020000, START).answer, NEIGHBOUR_NOBODY);
 	ck_assert(hear(ARP_REQUEST, 0x0a020000, peer_mac, OURS, START).reply);
 }
 END_TEST
@@ -462,23 +458,20 @@ END_TEST
 START_TEST(our_address_is_announced_twice)
 {
 	struct arp_packet out;
-	uint32_t index;
-	bool failed;
-	start();
-	arp_announce(&cache, START);
+	struct arp_announcer announcer = {0};
+	arp_announce(&announcer, START);
 	for (uint64_t at = START; at <= START + 2 * SECOND; at += 2 * SECOND) {
-		ck_assert_uint_eq(arp_next_at(&cache), at);
-		ck_assert(!arp_tick(&cache, at - 1, &out, &index, &failed));
-		ck_assert(arp_tick(&cache, at, &out, &index, &failed));
-		ck_assert(!failed);
+		ck_assert_uint_eq(arp_next_at(&announcer), at);
+		ck_assert(!arp_tick(&announcer, &frames_host, at - 1, &out));
+		ck_assert(arp_tick(&announcer, &frames_host, at, &out));
 		ck_assert_uint_eq(out.operation, ARP_REQUEST);
 		ck_assert_uint_eq(out.sender, OURS);
 		ck_assert_uint_eq(out.target, OURS);
 		ck_assert_mem_eq(out.sender_mac, our_mac, 6);
 		ck_assert_mem_eq(out.target_mac, "\0\0\0\0\0", 6); /* to everybody */
-		ck_assert(!arp_tick(&cache, at, &out, &index, &failed));
+		ck_assert(!arp_tick(&announcer, &frames_host, at, &out));
 	}
-	ck_assert_uint_eq(arp_next_at(&cache), UINT64_MAX);
+	ck_assert_uint_eq(arp_next_at(&announcer), UINT64_MAX);
 }
 END_TEST
 
@@ -491,7 +484,7 @@ START_TEST(random_events_keep_one_entry_per_address)
 	start();
 	uint64_t now = START;
 	for (int i = 0; i < 50000; i++) {
-		uint32_t address = 0x0a000000 + (uint32_t)prng_below(&prng, ARP_CACHE_MAX + 400);
+		uint32_t address = 0x0a000000 + (uint32_t)prng_below(&prng, NEIGHBOURS_MAX + 400);
 		uint8_t mac[6] = {2, 0, 0, 0, 1, (uint8_t)prng_below(&prng, 3)};
 		now += prng_below(&prng, 100) == 0 ? prng_below(&prng, 90 * SECOND)
 						   : prng_below(&prng, 10000);
@@ -500,20 +493,20 @@ START_TEST(random_events_keep_one_entry_per_address)
 		else
 			hear((uint16_t)(1 + prng_below(&prng, 2)), address, mac,
 			     prng_below(&prng, 2) ? OURS : address, now);
-		struct arp_packet request;
+		struct neighbour_request request;
 		uint32_t index;
 		bool failed;
 		unsigned ticks = 0;
-		while (arp_tick(&cache, now, &request, &index, &failed))
-			ck_assert_uint_lt(++ticks, ARP_CACHE_MAX + 1);
-		ck_assert_uint_gt(arp_next_at(&cache), now);
+		while (neighbour_cache_tick(&cache, now, &request, &index, &failed))
+			ck_assert_uint_lt(++ticks, NEIGHBOURS_MAX + 1);
+		ck_assert_uint_gt(neighbour_cache_next_at(&cache), now);
 	}
 	unsigned twice = 0;
-	for (uint32_t a = 0; a < ARP_CACHE_MAX; a++)
+	for (uint32_t a = 0; a < NEIGHBOURS_MAX; a++)
 		for (uint32_t b = 0; b < a; b++)
-			twice += cache.entries[a].state != ARP_FREE &&
-				 cache.entries[b].state != ARP_FREE &&
-				 cache.entries[a].address == cache.entries[b].address;
+			twice += cache.entries[a].state != NEIGHBOUR_FREE &&
+				 cache.entries[b].state != NEIGHBOUR_FREE &&
+				 address_equal(cache.entries[a].address, cache.entries[b].address);
 	ck_assert_uint_eq(twice, 0);
 }
 END_TEST

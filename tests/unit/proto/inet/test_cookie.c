@@ -10,7 +10,11 @@ static const struct cookie_secret secret = {
 	{11, 22},
         0xfffffff0u
 };
-static const struct cookie_flow flow = {0x0a4d0002u, 0x0a4d0001u, 6379, 40000};
+static const struct flow flow = {
+	.remote.bytes = {[10] = 0xff, 0xff, 10, 77, 0, 1},
+	.remote_port = 40000,
+	.local_port = 6379
+};
 
 static struct tcp_segment
 syn_with(uint16_t mss, uint8_t wscale, bool sack, bool timed)
@@ -137,14 +141,10 @@ START_TEST(anything_else_is_forged)
 		bad.seq ^= 1u << bit;
 		ck_assert_int_eq(cookie_check(&secret, &flow, &bad, NOW, &again), COOKIE_FORGED);
 	}
-	for (unsigned bit = 0; bit < 32; bit++) {
-		struct cookie_flow others[4] = {flow, flow, flow, flow};
-		others[0].local ^= 1u << bit, others[1].remote ^= 1u << bit;
-		others[2].local_port ^= (uint16_t)(1u << bit % 16);
-		others[3].remote_port ^= (uint16_t)(1u << bit % 16);
-		for (unsigned i = 0; i < 4; i++)
-			ck_assert_int_eq(cookie_check(&secret, &others[i], &good, NOW, &again),
-					 COOKIE_FORGED);
+	for (unsigned bit = 0; bit < 8 * FLOW_SIZE; bit++) {
+		struct flow other = flow;
+		((uint8_t *)&other)[bit / 8] ^= (uint8_t)(1u << bit % 8);
+		ck_assert_int_eq(cookie_check(&secret, &other, &good, NOW, &again), COOKIE_FORGED);
 	}
 	for (unsigned bit = 0; bit < 128; bit++) {
 		struct cookie_secret other = secret;

@@ -31,10 +31,9 @@ START_TEST(an_error_names_the_flow_from_our_point_of_view)
 {
 	struct icmp_error error;
 	ck_assert_int_eq(parse(too_big, sizeof(too_big), &error), ICMP_TCP_TOO_BIG);
-	ck_assert_uint_eq(error.local, OUR_ADDRESS);
-	ck_assert_uint_eq(error.remote, 0x0a000002);
-	ck_assert_uint_eq(error.local_port, 6379);
-	ck_assert_uint_eq(error.remote_port, 51000);
+	ck_assert_uint_eq(address_to_ipv4(error.flow.remote), 0x0a000002);
+	ck_assert_uint_eq(error.flow.local_port, 6379);
+	ck_assert_uint_eq(error.flow.remote_port, 51000);
 	ck_assert_uint_eq(error.seq, 0x01020304);
 	ck_assert_uint_eq(error.mtu, 1400);
 }
@@ -117,7 +116,7 @@ START_TEST(embedded_ip_options_are_passed_over)
 	memcpy(message + 32, too_big + 28, 8);
 	message[8] = 0x46;
 	ck_assert_int_eq(parse(message, sizeof(message), &error), ICMP_TCP_TOO_BIG);
-	ck_assert_uint_eq(error.local_port, 6379);
+	ck_assert_uint_eq(error.flow.local_port, 6379);
 	ck_assert_uint_eq(error.seq, 0x01020304);
 }
 END_TEST
@@ -145,7 +144,7 @@ START_TEST(an_echo_reply_is_the_request_with_its_addresses_swapped)
 	ck_assert_int_eq(packet_parse(&asker, f.bytes, f.len, f.len,
 				      (struct packet_vouched){false, false}, &p),
 			 PACKET_ICMP);
-	ck_assert_uint_eq(p.source, OUR_ADDRESS);
+	ck_assert_uint_eq(address_to_ipv4(p.source), OUR_ADDRESS);
 	ck_assert_uint_eq(p.payload_len, 15);
 	ck_assert_uint_eq(f.bytes[18] | f.bytes[19], 0); /* RFC 6864: with DF no identification */
 	ck_assert_uint_eq(f.bytes[20], 0x40);
@@ -241,6 +240,7 @@ START_TEST(every_kind_has_a_name_of_its_own)
 	static const enum icmp_kind kinds[] = {
 		ICMP_ECHO_REQUEST, ICMP_TCP_UNREACHABLE, ICMP_TCP_SOFT,      ICMP_TCP_TOO_BIG,
 		ICMP_DROP_TYPE,    ICMP_DROP_SHORT,      ICMP_DROP_EMBEDDED, ICMP_DROP_RATE,
+		ICMP_NEIGHBOUR,    ICMP_MLD_QUERY,       ICMP_DROP_MTU,      ICMP_DROP_INVALID,
 	};
 	ck_assert_uint_eq(sizeof(kinds) / sizeof(kinds[0]), ICMP_KIND_COUNT);
 	for (unsigned a = 0; a < ICMP_KIND_COUNT; a++)

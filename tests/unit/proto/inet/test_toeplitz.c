@@ -26,6 +26,29 @@ START_TEST(the_verification_suite_gives_its_hashes)
 }
 END_TEST
 
+START_TEST(the_verification_suite_gives_its_ipv6_hashes)
+{
+	static const struct {
+		const char *destination, *source;
+		uint16_t destination_port, source_port;
+		uint32_t hash;
+	} rows[] = {
+		{"3ffe:2501:200:3::1",       "3ffe:2501:200:1fff::7",               1766,  2794,  0x40207d3d},
+		{"ff02::1",                  "3ffe:501:8::260:97ff:fe40:efab",      4739,  14230, 0xdde51bbf},
+		{"fe80::200:f8ff:fe21:67cf", "3ffe:1900:4545:3:200:f8ff:fe21:67cf", 38024, 44251,
+		 0x02d1feef										 },
+	};
+	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct address source, destination;
+		ck_assert(address_parse(span_of(rows[i].source), &source));
+		ck_assert(address_parse(span_of(rows[i].destination), &destination));
+		ck_assert_uint_eq(toeplitz_tcp6(source, destination, rows[i].source_port,
+						rows[i].destination_port),
+				  rows[i].hash);
+	}
+}
+END_TEST
+
 START_TEST(the_key_is_the_specifications)
 {
 	static const uint8_t key[40] = {
@@ -41,5 +64,6 @@ int
 main(void)
 {
 	return RUN_CASES("toeplitz", the_verification_suite_gives_its_hashes,
+			 the_verification_suite_gives_its_ipv6_hashes,
 			 the_key_is_the_specifications);
 }
