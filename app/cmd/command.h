@@ -22,4 +22,17 @@ bool sort_has_key_patterns(const struct call *call);
  * byte ends it. For any other word it returns false, without a reply.
  */
 bool take_cursor(struct span word, uint64_t *cursor);
+/* The options of SCAN, HSCAN, SSCAN and ZSCAN. */
+struct scan_options {
+	struct span pattern, type; /* at NULL: any name, or type, will do */
+	int64_t count;
+};
+/* Parses them from argv[first] on. Only SCAN may give a type. On error it replies and returns
+ * false. */
+bool take_scan_options(const struct call *call, uint32_t first, struct scan_options *out,
+		       struct resp_writer *w);
+/* Sets a key of the selected database to the value and expiry of e, which must be another key's
+ * entry. Without memory it replies and returns false. */
+bool put_copy(struct server *server, struct span name, const struct entry *e,
+	      struct resp_writer *w);
 const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */

@@ -7,7 +7,6 @@ HANDLER(acl);
 /* cmd_connection.c */
 HANDLER(ping);
 HANDLER(echo);
-HANDLER(select);
 HANDLER(quit);
 HANDLER(reset);
 HANDLER(auth);
@@ -31,8 +30,15 @@ HANDLER(cluster);
 HANDLER(asking);
 HANDLER(readonly);
 HANDLER(readwrite);
-/* cmd_key.c */
+/* cmd_database.c */
+HANDLER(select);
+HANDLER(swapdb);
+HANDLER(move);
 HANDLER(copy);
+uint32_t select_database_at(const struct span *argv, uint32_t argc);
+uint32_t move_database_at(const struct span *argv, uint32_t argc);
+uint32_t copy_database_at(const struct span *argv, uint32_t argc);
+/* cmd_key.c */
 HANDLER(rename);
 HANDLER(renamenx);
 HANDLER(object);
@@ -73,8 +79,6 @@ HANDLER(bgrewriteaof);
 HANDLER(failover);
 HANDLER(save);
 HANDLER(lastsave);
-HANDLER(move);
-HANDLER(swapdb);
 /* cmd_command.c, cmd_info.c, cmd_debug.c, cmd_function.c */
 HANDLER(command);
 HANDLER(info);

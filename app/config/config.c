@@ -13,7 +13,7 @@
 
 #define PORT_OF_BUS     10000 /* the default distance of the bus port from the client port */
 #define PORT_OF_BUS_MAX (65535 - PORT_OF_BUS)
-#define STOCK_DATABASES 16
+#define DATABASES_MAX   65536u /* a session has its database's number in 16 bits */
 #define LCORES_MAX      15
 #define LCORE_PORT_MAX  (57343 - LCORES_MAX + 1)
 
@@ -269,13 +269,11 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 	return CONFIG_OK;
 }
 
-int64_t
-config_databases_expected(const struct config *config)
+uint32_t
+config_databases(const struct config *config)
 {
-	unsigned alias;
-	const struct config_entry *entry =
-		&config->entries[config_row_of(SPAN("databases"), &alias) - config_table];
-	return entry->written ? strtoll(entry->text, NULL, 10) : STOCK_DATABASES;
+	uint32_t count = config->cluster_enabled ? config->cluster_databases : config->databases;
+	return count < DATABASES_MAX ? count : DATABASES_MAX;
 }
 
 /* ---- errors and warnings at start ---- */

@@ -58,9 +58,8 @@ enum config_result config_set_bytes(struct config *config, const char *name, str
 				    bool starting, char error[CONFIG_ERROR_MAX]);
 /* Returns whether text can be a host name or an address. */
 bool config_is_host(struct span text);
-/* Returns how many databases clients expect: what the directive databases asks for, or else
- * Redis's default of 16. */
-int64_t config_databases_expected(const struct config *config);
+/* Returns how many databases the node has in its mode. */
+uint32_t config_databases(const struct config *config);
 
 /* ---- files and arguments ---- */
 

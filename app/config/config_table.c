@@ -37,7 +37,6 @@
 #define IN_STEPS     "deleted values are always freed incrementally"
 #define OWN_ENCODING "the encoding of small collections is not configurable"
 #define USE_LCORES   "threads are EAL lcores: choose their cores with EAL's --lcores option"
-#define ONE_DATABASE "only database 0 exists, and SELECT of another database is refused"
 #define NO_RDMA      "RDMA is not supported"
 #define NO_ARRAYS    "arrays are not supported"
 #define NO_IDMP      "XADD IDMP is not supported"
@@ -297,8 +296,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("aof-rewrite-incremental-fsync", YES_NO("yes"), ANY(NO_AOF)),
 	DIRECTIVE("aof-disable-auto-gc", YES_NO("no"), ANY(NO_AOF)),
 	/* keys and memory */
-	DIRECTIVE("databases", FLAGS(FIXED | WARN_ONLY), NUMBER(1, INT_MAX, "1"),
-		  ONLY("1", ONE_DATABASE)),
+	DIRECTIVE("databases", FLAGS(FIXED), NUMBER(1, INT_MAX, "16"), READ(databases)),
 	DIRECTIVE("maxmemory", MEMORY(0, "0"), READ(maxmemory)),
 	DIRECTIVE("maxmemory-policy", SPECIAL(KIND_EVICTION, "noeviction"), READ(maxmemory_policy)),
 	DIRECTIVE("maxmemory-samples", NUMBER(1, INT_MAX, "5"), READ(maxmemory_samples)),
@@ -461,8 +459,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-link-sendbuf-limit", MEMORY(0, "0"), READ(cluster_link_sendbuf_limit)),
 	DIRECTIVE("cluster-announce-human-nodename", SPECIAL(KIND_NODE_NAME, ""),
 		  READ(cluster_announce_human_nodename)),
-	DIRECTIVE("cluster-databases", FLAGS(FIXED | WARN_ONLY), NUMBER(1, INT_MAX, "1"),
-		  ONLY("1", ONE_DATABASE)),
+	DIRECTIVE("cluster-databases", FLAGS(FIXED), NUMBER(1, INT_MAX, "1"),
+		  READ(cluster_databases)),
 	DIRECTIVE("cluster-slot-stats-enabled", FLAGS(WORDS), TEXT("no"),
 		  ANY("CLUSTER SLOT-STATS is not supported")),
 	DIRECTIVE("cluster-blacklist-ttl", NUMBER(0, INT64_MAX, "60"),

@@ -7,7 +7,7 @@
 #include "app/ipc/cluster_words.h"
 #include "app/lcore/data.h"
 #include "app/repl/stream_cluster.h"
-#include "app/server/feed.h"
+#include "app/server/databases.h"
 #include "app/server/locks.h"
 #include "app/server/memory.h"
 
@@ -19,15 +19,9 @@ count_keys(struct data_lcore *d)
 	for (; r->count_slot < r->count_end && server_lock(d->server, r->count_slot);
 	     r->count_slot++) {
 		r->slot_keys[r->count_slot] =
-			keyspace_slot_count(server_keys(d->server), (uint16_t)r->count_slot);
+			(uint32_t)server_slot_count(d->server, (uint16_t)r->count_slot);
 		server_unlock(d->server);
 	}
-}
-
-static void
-feed_key(void *server, const struct entry *e)
-{
-	feed_delete(server, entry_key(e));
 }
 
 /* Deletes the keys of a slot that this node has lost. Replicas get a DEL for each, as from Redis
@@ -36,14 +30,10 @@ feed_key(void *server, const struct entry *e)
 static void
 drop_slot(struct data_lcore *d, uint16_t slot)
 {
-	struct server *server = d->server;
-	if (keyspace_slot_count(server_keys(server), slot) > 0)
+	if (server_slot_drop(d->server, slot) > 0)
 		notes_add(&d->notes, NOTE_NOTICE,
 			  "Deleting keys in dirty slot %u, which is now owned by another node",
 			  slot);
-	if (server_feed(server)->on)
-		keyspace_slot_visit(server_keys(server), slot, feed_key, server);
-	keyspace_slot_clear(server_keys(server), slot);
 }
 
 /* Drops a slot if it is not busy. */

@@ -93,12 +93,19 @@ expiry_of(const struct rdb_item *item)
 	return item->expire_ms > 0 ? (uint64_t)item->expire_ms : 1;
 }
 
+static bool
+add_expired_word(struct rdb_keys *keys, struct span word)
+{
+	struct tree *names = &keys->expired_names->items;
+	struct tree_cursor at;
+	tree_seek(names, names->count, &at);
+	return tree_insert(keys->allocator, names, &at, &(struct item){.name = word});
+}
+
 /* Leaves the current key out as expired. False: no memory for its name. */
 static bool
 drop_expired(struct rdb_keys *keys)
 {
-	struct item name = {.name = keys->reader.item.key};
-	struct tree_cursor at;
 	keys->expired++;
 	if (!rdb_keys_have_history(keys))
 		return true;
@@ -106,9 +113,9 @@ drop_expired(struct rdb_keys *keys)
 		keys->expired_names = collection_create(keys->allocator, VALUE_LIST);
 	if (keys->expired_names == NULL)
 		return false;
-	struct tree *names = &keys->expired_names->items;
-	tree_seek(names, names->count, &at);
-	return tree_insert(keys->allocator, names, &at, &name);
+	return add_expired_word(keys,
+				(struct span){(const uint8_t *)&keys->db, sizeof(keys->db)}) &&
+	       add_expired_word(keys, keys->reader.item.key);
 }
 
 /* Gives a key that has just been stored the idle time or LFU counter of the file, if it has the one
@@ -136,6 +143,7 @@ put_string(struct rdb_keys *keys)
 	struct key key;
 	if (expire_ms != 0 && expire_ms <= keys->dead_ms)
 		return drop_expired(keys);
+	keyspace_select(server_keys(keys->server), keys->db);
 	keyspace_key(server_keys(keys->server), item->key, &key);
 	keys->count++;
 	if (keyspace_put(server_keys(keys->server), &key, item->bytes, expire_ms) != KEY_OK)
@@ -188,6 +196,7 @@ end_collection(struct rdb_keys *keys)
 		collection_destroy(allocator, c);
 		return drop_expired(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 	}
+	keyspace_select(server_keys(keys->server), keys->db);
 	keyspace_key(server_keys(keys->server), item->key, &key);
 	keys->count++;
 	if (keyspace_put_collection(server_keys(keys->server), &key, c, expire_ms) != KEY_OK)
@@ -245,7 +254,7 @@ note_history(struct rdb_keys *keys, struct span name, struct span value)
 bool
 rdb_keys_have_history(const struct rdb_keys *keys)
 {
-	return keys->history.id[0] != '\0' && keys->history.offset >= 0 && keys->history.db == 0;
+	return keys->history.id[0] != '\0' && keys->history.offset >= 0 && keys->history.db >= 0;
 }
 
 /* The server that wrote the file has run this library, so it may take its time to load. */
@@ -322,8 +331,10 @@ take(struct rdb_keys *keys, enum rdb_event event)
 		return RDB_KEYS_OTHER_TYPE;
 	if (item->type == RDB_OP_SLOT_IMPORT && !take_import(keys, event))
 		return RDB_KEYS_BAD_VALUE;
-	if (event == RDB_SELECT && item->number != 0)
+	if (event == RDB_SELECT && item->number >= keyspace_databases(server_keys(keys->server)))
 		return RDB_KEYS_OTHER_DATABASE;
+	if (event == RDB_SELECT)
+		keys->db = (uint32_t)item->number;
 	if (event == RDB_FUNCTION && !keys->only_reads && !take_library(keys))
 		return RDB_KEYS_FUNCTIONS;
 	keys->done = event == RDB_FILE_END;

@@ -28,7 +28,7 @@ enum rdb_keys_refusal {
 	RDB_KEYS_OTHER_TYPE, /* an array, or data of a module */
 	/* A malformed collection: an item twice, a packed blob that is broken. */
 	RDB_KEYS_BAD_VALUE,
-	RDB_KEYS_OTHER_DATABASE,
+	RDB_KEYS_OTHER_DATABASE, /* a database that the configuration does not have */
 	RDB_KEYS_FUNCTIONS,
 	RDB_KEYS_BAD, /* keys.bad says how */
 };
@@ -37,6 +37,7 @@ struct rdb_keys {
 	struct rdb_reader reader;
 	struct server *server; /* any member of the group */
 	struct allocator *allocator;
+	uint32_t db;             /* that the file has selected */
 	uint64_t dead_ms;        /* keys and fields that expired until then are left out; 0: none */
 	uint64_t count, expired; /* keys that were loaded, and left out as expired */
 	uint64_t empty;          /* collections without items, which are left out too */
@@ -49,7 +50,7 @@ struct rdb_keys {
 	/* For a primary: expired keys are left out of a file with a history, too, and their names
 	 * are kept, so that the caller can tell the replicas. It may take the list over. */
 	bool feeds_expired;
-	struct collection *expired_names; /* a list; NULL: none */
+	struct collection *expired_names; /* a list: database, key, and so on; NULL: none */
 	size_t room_len, key_room_len;
 	uint8_t *room;          /* a string that the reader fills */
 	uint8_t *key_room;      /* an earlier one that has the current key */

@@ -115,7 +115,11 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 	case RDB_KEYS_BAD_VALUE:
 		return "malformed collection, the file may be damaged";
 	case RDB_KEYS_OTHER_DATABASE:
-		return "it contains keys outside database 0";
+		snprintf(text, REASON_MAX,
+			 "it has keys in database %lu: increase databases (cluster-databases in a "
+			 "cluster)",
+			 keys->reader.item.number);
+		return text;
 	case RDB_KEYS_FUNCTIONS:
 		return "a function library failed to load";
 	case RDB_KEYS_BAD:
@@ -175,8 +179,13 @@ rdb_load_feed_expired(struct persist_lcore *l)
 	struct tree_cursor at;
 	if (names == NULL)
 		return false;
-	for (tree_seek(&names->items, 0, &at); !tree_at_end(&at); tree_next(&at))
+	for (tree_seek(&names->items, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+		uint32_t db;
+		memcpy(&db, tree_item(&at).name.at, sizeof(db));
+		keyspace_select(server_keys(l->server), db);
+		tree_next(&at);
 		feed_delete(l->server, tree_item(&at).name);
+	}
 	collection_destroy(l->node->members[0]->allocator, names);
 	l->node->load.expired_names = NULL;
 	return true;

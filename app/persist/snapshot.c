@@ -8,6 +8,9 @@
  *     a writer takes an entry into its own share, so shares end only when all have walked
  *     parts --mail--> snapshot_part() --> the sink: whole records, one after another
  *
+ * Parts of different shares alternate, so the first record that begins in a part selects its
+ * database. That is left out while only database 0 has keys.
+ *
  * There is no fork, and keys that do not change are not copied. The walk stops while as many parts
  * are under way as may be, so memory is bounded by what the replica takes and by what changes
  * meanwhile. When no memory is left the snapshot fails, not the write; maxmemory does not count it
@@ -35,6 +38,7 @@
 struct deferred {
 	struct deferred *next;
 	struct entry *entry;
+	uint32_t db;
 	size_t bytes;
 };
 
@@ -44,6 +48,8 @@ struct snapshot_share {
 	uint32_t number;           /* of the snapshots that this lcore had a share in */
 	uint32_t under_way, ahead; /* parts that are not back yet; how many may be */
 	bool failed, walked;
+	bool selects;      /* databases other than 0 had keys at the cut */
+	uint32_t db;       /* of the part's last record; DATABASE_NONE: it has to be selected */
 	int64_t key_delay; /* rdb-key-save-delay at the cut */
 	enum rdb_version version;
 	uint64_t ttl_bytes_left, ttls_omitted; /* see feed_field_ttls() */
@@ -135,6 +141,7 @@ part_open(struct snapshot_share *s)
 	struct persist_lcore *l = s->lcore;
 	s->part = remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
 	s->failed |= s->part == NULL;
+	s->db = s->selects ? DATABASE_NONE : 0;
 	server_add_snapshot_bytes(l->server, s->part != NULL ? s->part->size : 0);
 	return s->part != NULL &&
 	       rdb_writer_window(&s->writer, (uint8_t *)(s->part + 1), SNAPSHOT_PART);
@@ -169,20 +176,32 @@ write_key(struct snapshot_share *s, const struct rdb_value_out *out)
 	return rdb_write_key(&s->writer, &key);
 }
 
-static void
-write_small(struct snapshot_share *s, const struct entry *e, size_t need)
+/* Makes room for need bytes, and selects the database of the next record. False: no memory. */
+static bool
+begin_record(struct snapshot_share *s, uint32_t db, size_t need)
 {
-	struct rdb_value_out out = value_out(s, e);
 	if (s->part != NULL && SNAPSHOT_PART - (s->writer.total - s->taken) < need)
 		part_close(s);
 	if (s->part == NULL && !part_open(s))
+		return false;
+	bool whole = s->db == db || rdb_write_select(&s->writer, db);
+	ASSERT(whole);
+	s->db = db;
+	return true;
+}
+
+static void
+write_small(struct snapshot_share *s, uint32_t db, const struct entry *e, size_t need)
+{
+	struct rdb_value_out out = value_out(s, e);
+	if (!begin_record(s, db, need))
 		return;
 	bool whole = write_key(s, &out) && rdb_value_write(&s->writer, &out);
 	ASSERT(whole);
 }
 
 static void
-defer(struct snapshot_share *s, const struct entry *e)
+defer(struct snapshot_share *s, uint32_t db, const struct entry *e)
 {
 	struct persist_lcore *l = s->lcore;
 	struct deferred *deferred = l->allocator->alloc(l->allocator, sizeof(*deferred));
@@ -195,6 +214,7 @@ defer(struct snapshot_share *s, const struct entry *e)
 	}
 	deferred->bytes = keyspace_ref_bytes(server_keys(l->server), deferred->entry);
 	server_add_snapshot_bytes(l->server, deferred->bytes);
+	deferred->db = db;
 	deferred->next = s->deferred;
 	s->deferred = deferred;
 }
@@ -232,7 +252,7 @@ feed_field_ttls(struct snapshot_share *s, struct server *server, const struct en
 /* Writes an entry, or keeps it by reference. If there is no memory the share has failed, and the
  * replica is cut off: it never misses a key. */
 static void
-take(void *server_owner, const struct entry *e)
+take(void *server_owner, uint32_t db, const struct entry *e)
 {
 	struct server *server = server_owner;
 	struct snapshot_share *s =
@@ -246,9 +266,9 @@ take(void *server_owner, const struct entry *e)
 		feed_field_ttls(s, server, e);
 	size_t need = e->key_len + rdb_value_size_max(e, SNAPSHOT_SMALL) + SNAPSHOT_AROUND;
 	if (s->half.entry == NULL && need <= SNAPSHOT_SMALL)
-		write_small(s, e, need);
+		write_small(s, db, e, need);
 	else
-		defer(s, e);
+		defer(s, db, e);
 }
 
 /* Begins the next record of those that were kept. */
@@ -274,7 +294,8 @@ release_entry(struct snapshot_share *s)
 static void
 write_deferred(struct snapshot_share *s)
 {
-	bool fits = s->part != NULL || part_open(s);
+	bool fits = s->half.entry == NULL ? begin_record(s, s->deferred->db, SNAPSHOT_AROUND)
+					  : s->part != NULL || part_open(s);
 	if (s->failed)
 		return;
 	if (s->half.entry == NULL) {
@@ -345,6 +366,8 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 		s->key_delay = server_config(server)->rdb_key_save_delay;
 		at->snapshot_delay = (struct key_delay){0};
 		s->version = version;
+		s->selects = keyspace_count(server_keys(server)) >
+			     keyspace_count_of(server_keys(server), 0);
 		s->ttl_bytes_left = ttl_budget(l);
 		s->number = ++at->snapshots;
 		rdb_writer_init(&s->writer, &(struct rdb_writer_options){.unsummed = true});

@@ -106,6 +106,8 @@ struct snapshot_history repl_history(const struct repl *repl, uint64_t offset);
 /* repl_feed.c. Begins a new history, with which no replica of the old one can go on. Call it inside
  * a barrier. */
 void repl_break_history(struct repl_lcore *l);
+/* Makes a SELECT come before the next write. Call it inside a barrier, with all feeds flushed. */
+void repl_owe_select(struct repl *repl);
 /* Appends SELECT 0 if it is due. */
 void repl_feed_select(struct repl_lcore *l);
 void repl_wake_senders(const struct repl_lcore *l);

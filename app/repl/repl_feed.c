@@ -49,10 +49,31 @@ repl_publish_sent(struct repl_lcore *l)
 }
 
 void
+repl_owe_select(struct repl *repl)
+{
+	atomic_store(&repl->select_due, true);
+	if (repl->lcores == 1) /* the feeds of several lcores return there anyway (feed.h F2) */
+		server_feed(repl->group->members[0])->db = 0;
+}
+
+void
 repl_feed_select(struct repl_lcore *l)
 {
-	if (atomic_exchange(&l->node->select_due, false))
-		stream_append(&l->node->stream, l->self, SPAN("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"));
+	if (!atomic_exchange(&l->node->select_due, false))
+		return;
+	stream_append(&l->node->stream, l->self, SPAN(FED_SELECT "$1\r\n0\r\n"));
+	if (l->node->stream_db != 0)
+		l->node->stream_db = 0;
+}
+
+/* Appends the SELECT that is due, unless the next bytes begin with their own. */
+static void
+pay_select(struct repl_lcore *l, struct span next)
+{
+	if (span_begins(next, SPAN(FED_SELECT)))
+		atomic_store(&l->node->select_due, false);
+	else
+		repl_feed_select(l);
 }
 
 void
@@ -65,8 +86,10 @@ repl_flush(struct repl_lcore *l)
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
 	if (atomic_load_explicit(&l->node->select_due, memory_order_relaxed))
-		repl_feed_select(l);
+		pay_select(l, bytes);
 	stream_append(&l->node->stream, l->self, bytes);
+	if (l->node->lcores == 1)
+		l->node->stream_db = server_feed(l->server)->db;
 	repl_wake_senders(l);
 }
 

@@ -65,8 +65,10 @@ loaded(void *repl_lcore, const struct rdb_keys *keys)
 {
 	const struct repl_lcore *first = repl_lcore;
 	struct repl *repl = first->node;
-	if (rdb_keys_have_history(keys))
+	if (rdb_keys_have_history(keys)) {
 		repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
+		repl->stream_db = keys->history.db;
+	}
 	if (keys->count > 0 || rdb_keys_have_history(keys))
 		dataset_restore(&repl->dataset);
 	repl_show_dataset(repl);

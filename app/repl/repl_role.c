@@ -8,6 +8,7 @@
 
 #include "app/cmd/scripts/functions.h"
 #include "app/server/blocked_client.h"
+#include "app/server/feed.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
 
@@ -131,12 +132,11 @@ static void
 take_over_stream(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	if (repl->stream_db != 0) {
-		atomic_store(&repl->select_due, true);
-		repl_feed_select(l);
-	}
-	repl->stream_db = 0;
-	stream_cluster_promoted(l);
+	repl_flush_all(repl);
+	if (repl->stream_db == 0 && server_feed(repl->group->members[0])->db == 0)
+		return;
+	repl_owe_select(repl);
+	repl_feed_select(l);
 }
 
 void
@@ -154,10 +154,12 @@ repl_change_role(struct repl_lcore *l)
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, repl->role == REPL_PRIMARY && repl->backlog);
+	if (repl->role == REPL_PRIMARY)
+		take_over_stream(l);
 	if (rdb_load_feed_expired(l->persist))
 		repl_flush_all(repl);
 	if (repl->role == REPL_PRIMARY)
-		take_over_stream(l);
+		stream_cluster_promoted(l);
 	if (repl->role == REPL_REPLICA)
 		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
 	if (repl->role == REPL_REPLICA && repl->primary_host[0] != '\0')

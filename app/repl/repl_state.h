@@ -48,7 +48,7 @@ struct repl {
 	uint64_t second_offset; /* PSYNC offsets of id2 are valid up to here; 0: none */
 	_Atomic bool backlog;   /* the stream has a backlog for partial syncs */
 	bool restored;          /* the history is the file's; no role is known yet */
-	/* The database that our primary's stream has selected last; 0 on a primary. */
+	/* The database that the stream has selected at its end. */
 	int64_t stream_db;
 	_Atomic bool select_due;            /* SELECT 0 is to come before the next write */
 	char primary_host[CONFIG_TEXT_MAX]; /* a name or an address; empty: not known yet */

@@ -5,6 +5,7 @@
 
 #include "app/ipc/cluster_words.h"
 #include "app/repl/repl.h"
+#include "app/server/databases.h"
 #include "app/server/feed.h"
 #include "app/server/handler.h"
 #include "app/store/slot_table.h"
@@ -49,7 +50,7 @@ flush_slot(struct repl_lcore *l, const struct call *call)
 	unsigned slot;
 	if (call->argc < 3 || call->argc > 4 || !parse_slot(call->argv[2], &slot))
 		return false;
-	keyspace_slot_clear(server_keys(l->server), (uint16_t)slot);
+	server_slot_drop(l->server, (uint16_t)slot);
 	return true;
 }
 
@@ -67,7 +68,7 @@ trim_slots(struct repl_lcore *l, const struct call *call)
 		if (!parse_range(call->argv[i], call->argv[i + 1], &first, &last))
 			return false;
 		for (unsigned slot = first; slot <= last; slot++) {
-			keyspace_slot_clear(server_keys(l->server), (uint16_t)slot);
+			server_slot_drop(l->server, (uint16_t)slot);
 			l->node->moving.job_of[slot] = 0;
 		}
 	}
@@ -212,12 +213,6 @@ stream_cluster_call(struct repl_lcore *l, const struct call *call, struct resp_w
 			    (const char *)subcommand.at);
 }
 
-static void
-feed_deletion(void *server, const struct entry *e)
-{
-	feed_command(server, (struct span[]){SPAN("DEL"), entry_key(e)}, 2);
-}
-
 void
 stream_cluster_note_primary(struct repl *repl)
 {
@@ -246,12 +241,10 @@ stream_cluster_promoted(struct repl_lcore *l)
 	uint64_t deleted = 0;
 	stream_cluster_note_primary(repl);
 	for (unsigned slot = 0; repl->slots != NULL && slot < SLOT_COUNT; slot++) {
-		struct keyspace *keys = server_keys(l->server);
 		if (moving->job_of[slot] == 0 || !is_of_another_shard(repl, slot))
 			continue;
 		failed[moving->job_of[slot]] = true;
-		keyspace_slot_visit(keys, (uint16_t)slot, feed_deletion, l->server);
-		deleted += keyspace_slot_clear(keys, (uint16_t)slot);
+		deleted += server_slot_drop(l->server, (uint16_t)slot);
 	}
 	for (unsigned i = 0; repl->slots != NULL && i < MOVING_JOBS_MAX; i++) {
 		struct span name = {(const uint8_t *)moving->names[i], MOVING_JOB_NAME_LEN};

@@ -293,9 +293,9 @@ static bool
 serve_key(struct server *server, struct watched_key *k)
 {
 	struct blocked_client_place *place = TAILQ_FIRST(&k->places), *next;
-	const struct key key = {k->name, k->len, k->slot, k->node.hash};
 	for (; place != NULL; place = next) {
 		next = TAILQ_NEXT(place, link);
+		const struct key key = watched_key_select(server, k);
 		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
 		if (e == NULL && !k->needed) /* all the others stay */
 			break;

@@ -63,12 +63,12 @@ enum command_trait {
 	TRAIT_PROBES = 2048,           /* PING: it tells whether the node can be used */
 	TRAIT_WHILE_SUBSCRIBED = 4096, /* allowed to a subscribed RESP2 client */
 	TRAIT_KEEPS_ASKING = 8192,
-	TRAIT_ENDS_SILENCE = 16384, /* it is answered after CLIENT REPLY OFF */
-	TRAIT_PICKS_DATABASE = 32768,
-	TRAIT_HAS_LIBRARIES = 65536, /* it changes data that is not under a key */
-	TRAIT_ENDS_SCRIPTS = 262144, /* SHUTDOWN: only NOSAVE ends a busy script */
-	TRAIT_RUNS_SCRIPT = 131072,  /* its flags are also the script's: call->script_flags */
-	TRAIT_BRIEF = 524288,        /* fast whatever its key holds: timing.h T2 */
+	TRAIT_ENDS_SILENCE = 16384,   /* it is answered after CLIENT REPLY OFF */
+	TRAIT_PICKS_DATABASE = 32768, /* SELECT and SWAPDB */
+	TRAIT_HAS_LIBRARIES = 65536,  /* it changes data that is not under a key */
+	TRAIT_ENDS_SCRIPTS = 262144,  /* SHUTDOWN: only NOSAVE ends a busy script */
+	TRAIT_RUNS_SCRIPT = 131072,   /* its flags are also the script's: call->script_flags */
+	TRAIT_BRIEF = 524288,         /* fast whatever its key holds: timing.h T2 */
 	/* Its arguments bound its work, though it is not fast or brief: command_is_short(). */
 	TRAIT_SHORT = 1048576,
 };
@@ -107,7 +107,7 @@ enum command_effect {
 /* This says which keyspace events a changed key gets (notify.c). */
 enum event_form {
 	EVENT_NONE,    /* it writes nothing */
-	EVENT_SILENT,  /* it writes, but Redis has no event for it */
+	EVENT_SILENT,  /* it writes, but has no event that follows from its row */
 	EVENT_HANDLER, /* those that its handler names by notify_done(), and "del" */
 	EVENT_NAMED,   /* the row's event, and "del" if the key has gone */
 	EVENT_STORED,  /* the same, but an empty result is "del" alone */
@@ -177,6 +177,8 @@ struct command {
 	const struct gather *gather; /* of SCOPE_GATHER */
 	/* Finds a subcommand, for TRAIT_CONTAINER. Returns NULL for an unknown one. */
 	const struct subcommand_facts *(*find_subcommand)(const char *container, struct span word);
+	/* Returns the index of the argument that names a database, or 0 if there is none. */
+	uint32_t (*database_at)(const struct span *argv, uint32_t argc);
 	/* Returns the end of the bytes that it writes into a string of len bytes (room.h). */
 	uint64_t (*string_end)(const struct call *call, size_t len);
 

@@ -128,6 +128,7 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 	uint64_t before = feeds ? changes_so_far(server) : 0;
 	uint64_t begun = timing_begin(server, call);
 	uint32_t errors = w->errors;
+	keyspace_select(server->keys, session->db);
 	session->last_command = __builtin_expect(row < server->commands.row_count, true)
 					? call->command->name
 					: call_row_name(server, row);
@@ -220,13 +221,12 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 	session->commands++;
 	session->active_ms = server->now_us / 1000;
 	w->protocol = session->protocol;
-	if (session->flags & SESSION_REPLY_SKIP_NEXT) {
-		session->flags &= ~(uint32_t)SESSION_REPLY_SKIP_NEXT;
-		session->flags |= SESSION_REPLY_SKIP;
-	}
-	bool silent = (session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
+	bool silent = (session->flags &
+		       (SESSION_REPLY_OFF | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT)) != 0;
 	struct resp_writer bin, *to = w;
 	if (__builtin_expect(silent, false)) {
+		session->flags &= ~(uint32_t)SESSION_REPLY_SKIP_NEXT;
+		session->flags |= session->flags & SESSION_REPLY_OFF ? 0 : SESSION_REPLY_SKIP;
 		bin = (struct resp_writer){.sink = &call_nowhere, .protocol = session->protocol};
 		to = &bin;
 	}

@@ -10,20 +10,25 @@
 
 #include "app/server/server_internal.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/base/number.h"
 
 #define FEED_MIN    4096u
 #define FEED_KEPT   ((size_t)256 * 1024) /* a larger buffer is given back when it is empty */
 #define FED_MULTI   "*1\r\n$5\r\nMULTI\r\n"
+#define FED_EXEC    "*1\r\n$4\r\nEXEC\r\n"
 #define HEADER_SIZE (NUMBER_SIZE_MAX + 3)
+#define SELECT_SIZE ((size_t)32) /* at most */
 
 /* ---- bytes ---- */
 
+/* Also leaves room for a SELECT before those bytes and one after them, which must not fail. */
 static bool
 reserve(struct server *server, size_t more)
 {
 	struct feed *f = &server->feed;
 	struct allocator *a = server->allocator;
+	more += 2 * SELECT_SIZE;
 	if (f->len + more <= f->size)
 		return true;
 	size_t size = f->size * 2 > f->len + more ? f->size * 2 : f->len + more;
@@ -74,11 +79,42 @@ put_words(struct feed *f, const struct span *argv, uint32_t argc)
 	}
 }
 
+static NOINLINE void
+put_select(struct feed *f, uint32_t db)
+{
+	char text[NUMBER_SIZE_MAX];
+	struct span number = {(const uint8_t *)text, number_format_unsigned(db, text)};
+	put(f, FED_SELECT, sizeof(FED_SELECT) - 1);
+	put_words(f, &number, 1);
+	f->db = db;
+}
+
+/* Prepares the feed for so many bytes in the selected database. Returns false if the feed is off,
+ * or if there is no memory. */
+static bool
+prepare(struct server *server, size_t size)
+{
+	struct feed *f = &server->feed;
+	if (!f->on || !reserve(server, size))
+		return false;
+	if (f->db != keyspace_selected(server->keys))
+		put_select(f, keyspace_selected(server->keys));
+	return true;
+}
+
+/* F2 */
+static void
+return_to_first_database(struct server *server)
+{
+	if (server->feed.db != 0 && server->group->count > 1)
+		put_select(&server->feed, 0);
+}
+
 void
 feed_command(struct server *server, const struct span *argv, uint32_t argc)
 {
 	struct feed *f = &server->feed;
-	if (!f->on || !reserve(server, HEADER_SIZE + size_of(argv, argc)))
+	if (!prepare(server, HEADER_SIZE + size_of(argv, argc)))
 		return;
 	f->commands++;
 	put_header(f, '*', argc);
@@ -92,7 +128,7 @@ feed_joined(struct server *server, const struct span *head, uint32_t head_count,
 	struct feed *f = &server->feed;
 	size_t size = size_of(head, head_count) + size_of(tail, tail_count);
 	f->by_handler = true;
-	if (!f->on || !reserve(server, HEADER_SIZE + size))
+	if (!prepare(server, HEADER_SIZE + size))
 		return;
 	f->commands++;
 	put_header(f, '*', head_count + tail_count);
@@ -105,7 +141,10 @@ feed_joined(struct server *server, const struct span *head, uint32_t head_count,
 struct feed_words
 feed_words_begin(struct server *server, const struct span *argv, uint32_t argc)
 {
-	struct feed_words words = {.at = server->feed.len, .first = argc};
+	struct feed_words words = {
+		.before = server->feed.len, .db = server->feed.db, .first = argc};
+	prepare(server, 0);
+	words.at = server->feed.len;
 	server->feed.by_handler = true;
 	for (uint32_t i = 0; i < argc; i++)
 		feed_words_add(server, &words, argv[i]);
@@ -129,7 +168,8 @@ feed_words_end(struct server *server, const struct feed_words *words)
 	struct feed *f = &server->feed;
 	size_t size = f->len - words->at;
 	if (words->count <= words->first || !reserve(server, HEADER_SIZE)) {
-		f->len = words->at;
+		f->len = words->before;
+		f->db = words->db;
 		return;
 	}
 	f->commands++;
@@ -157,15 +197,32 @@ feed_delete(struct server *server, struct span key)
 
 /* ---- transactions ---- */
 
+/* Feeds MULTI or EXEC, which belong to no database. */
+static void
+feed_bracket(struct server *server, struct span command)
+{
+	struct feed *f = &server->feed;
+	if (!f->on || !reserve(server, command.len))
+		return;
+	f->commands++;
+	put(f, command.at, command.len);
+}
+
 struct feed_mark
 feed_begin(struct server *server)
 {
 	struct feed *f = &server->feed;
-	struct feed_mark mark = {f->len, f->commands};
-	if (f->nested++ == 0) {
-		f->begun = f->len;
-		feed_command(server, (struct span[]){SPAN("MULTI")}, 1);
+	bool outer = f->nested++ == 0;
+	if (outer)
+		return_to_first_database(server);
+	struct feed_mark mark = {.len = f->len, .db = f->db, .commands = f->commands};
+	f->begun = outer ? f->len : f->begun;
+	if (outer && prepare(server, sizeof(FED_MULTI))) {
+		f->commands++;
+		put(f, FED_MULTI, sizeof(FED_MULTI) - 1);
 	}
+	mark.inside = f->len;
+	mark.db_inside = f->db;
 	return mark;
 }
 
@@ -173,43 +230,44 @@ void
 feed_end(struct server *server, struct feed_mark mark)
 {
 	struct feed *f = &server->feed;
-	size_t begin = mark.len + sizeof(FED_MULTI) - 1;
+	const size_t multi_len = sizeof(FED_MULTI) - 1;
 	if (--f->nested > 0)
 		return;
-	if (f->commands == mark.commands) /* the feed is off, or had no memory */
+	if (mark.inside == mark.len) /* the feed was off, or had no memory */
 		return;
 	uint64_t inside = f->commands - mark.commands - 1;
 	if (inside > 1) {
-		feed_command(server, (struct span[]){SPAN("EXEC")}, 1);
-		return;
+		feed_bracket(server, SPAN(FED_EXEC));
+	} else if (inside == 1) {
+		memmove(f->at + mark.inside - multi_len, f->at + mark.inside, f->len - mark.inside);
+		f->len -= multi_len;
+	} else {
+		f->len = mark.len;
+		f->db = mark.db;
 	}
-	memmove(f->at + mark.len, f->at + begin, f->len - begin);
-	f->len -= sizeof(FED_MULTI) - 1;
 }
 
 void
 feed_drop(struct server *server, struct feed_mark mark)
 {
 	struct feed *f = &server->feed;
-	if (f->commands == mark.commands)
-		return;
-	bool outer = f->nested == 1; /* its MULTI stays, for feed_end() */
-	f->len = mark.len + (outer ? sizeof(FED_MULTI) - 1 : 0);
-	f->commands = mark.commands + outer;
+	f->len = mark.inside; /* a MULTI stays, for feed_end() */
+	f->db = mark.db_inside;
+	f->commands = mark.commands + (mark.inside != mark.len);
 }
 
 void
 feed_leave_transaction(struct server *server)
 {
 	if (server->feed.nested > 0)
-		feed_command(server, (struct span[]){SPAN("EXEC")}, 1);
+		feed_bracket(server, SPAN(FED_EXEC));
 }
 
 void
 feed_enter_transaction(struct server *server)
 {
 	if (server->feed.nested > 0)
-		feed_command(server, (struct span[]){SPAN("MULTI")}, 1);
+		feed_bracket(server, SPAN(FED_MULTI));
 }
 
 /* ---- effects ---- */
@@ -265,6 +323,8 @@ struct span
 feed_take(struct server *server)
 {
 	struct feed *f = &server->feed;
+	if (f->nested == 0)
+		return_to_first_database(server);
 	size_t from = f->taken, end = f->nested > 0 ? f->begun : f->len;
 	f->appended += end - from;
 	/* An open transaction must not move, because its start is kept as an offset. */

@@ -8,6 +8,9 @@
  *
  * F1  Applying the feed in order to the previous data gives the present data, at any later time and
  *     on any node.
+ * F2  A command is fed for the selected database, after a SELECT if that is not the feed's. With
+ *     several members, whose bytes alternate in the stream, all that feed_take() returns begins
+ *     and ends in database 0. A node that uses only database 0 feeds no SELECT.
  *
  * The feed is off on a primary that has never had a replica, and on any replica, which passes on
  * its primary's stream byte for byte.
@@ -22,6 +25,8 @@
 struct server;
 struct call;
 
+#define FED_SELECT "*2\r\n$6\r\nSELECT\r\n" /* the number follows */
+
 struct feed {
 	bool on;
 	bool failed;     /* memory ran out and a write was lost: replicas need a full sync */
@@ -31,6 +36,7 @@ struct feed {
 	 * halfway.
 	 */
 	uint32_t args;
+	uint32_t db; /* the database that the bytes so far leave selected */
 	uint8_t *at;
 	size_t len, size;
 	uint64_t commands; /* ever fed */
@@ -42,7 +48,10 @@ struct feed {
 
 /* This records where a transaction began in the feed. */
 struct feed_mark {
-	size_t len;
+	size_t len;    /* before the transaction, and before the SELECT that may precede it */
+	uint32_t db;   /* feed.db at len */
+	size_t inside; /* after its MULTI */
+	uint32_t db_inside;
 	uint64_t commands;
 };
 
@@ -66,6 +75,8 @@ void feed_joined(struct server *server, const struct span *head, uint32_t head_c
 		 const struct span *tail, uint32_t tail_count);
 /* As feed_instead(), for a command built word by word. Nothing is fed if no word is added. */
 struct feed_words {
+	size_t before;  /* the feed's length, without the SELECT that may precede the command */
+	uint32_t db;    /* feed.db at that length */
 	size_t at;      /* where the command begins; its header is inserted at the end */
 	uint32_t count; /* words so far */
 	uint32_t first; /* how many of them feed_words_begin() was given */

@@ -148,6 +148,8 @@ names_moving_key(struct server *server, const struct call *call, bool locked)
 	struct call_keys k;
 	if (!(call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)))
 		return false;
+	if (call->command->traits & TRAIT_PICKS_DATABASE) /* SWAPDB */
+		return true;
 	if ((call->command->traits & TRAIT_RUNS_SCRIPT) &&
 	    !server->commands.scripts.keys_are_declared(server, call))
 		return true;
@@ -281,6 +283,7 @@ call_prefetch(struct server *server, const struct call *calls, size_t count)
 {
 	const struct key *keys[KEY_GROUP_MAX];
 	uint32_t n = 0, writes = 0;
+	keyspace_select(server->keys, calls->session->db); /* most groups use one database */
 	if (count == 1 && calls->key.at != NULL && (calls->command->traits & TRAIT_RUNS_SCRIPT)) {
 		keyspace_prefetch_bucket(server->keys, &calls->key); /* script_run() goes on */
 		return;

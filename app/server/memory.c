@@ -385,14 +385,26 @@ memory_make_room(struct server *server, const struct call *call)
 	return (!limited && !may_need_room(server, call)) || make_room(server, call);
 }
 
-void
-memory_flush(struct server *server)
+static void
+flush(struct server *server, void (*flush_keys)(struct keyspace *ks, size_t other_bytes))
 {
 	uint64_t snapshot_bytes = 0;
 	for (unsigned i = 0; i < server->group->count; i++)
 		snapshot_bytes += server->group->members[i]->snapshot_bytes;
-	keyspace_flush(server->keys, snapshot_bytes);
+	flush_keys(server->keys, snapshot_bytes);
 	server->lazyfree_pending = true;
+}
+
+void
+memory_flush(struct server *server)
+{
+	flush(server, keyspace_flush);
+}
+
+void
+memory_flush_selected(struct server *server)
+{
+	flush(server, keyspace_flush_selected);
 }
 
 void

@@ -48,8 +48,10 @@ bool memory_make_room(struct server *server, const struct call *call);
 /* Evicts keys for a request whose buffer could not grow. Returns true if it is worth trying again.
  * Call it between commands. */
 bool memory_make_room_for_input(struct server *server);
-/* Deletes all keys at once; their memory is freed in steps. Call it inside a barrier. */
+/* These delete the keys of all databases, or of the selected one, at once; their memory is freed in
+ * steps. Call them inside a barrier. */
 void memory_flush(struct server *server);
+void memory_flush_selected(struct server *server);
 /* Lets the allocators give back what they cache. Call it when deleted data has been freed. */
 void memory_trim(struct server *server);
 /* Call this when maxmemory, its policy or the policy's settings may have changed. */

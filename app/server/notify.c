@@ -4,8 +4,12 @@
 #include <string.h>
 
 #include "app/server/server_internal.h"
+#include "proto/base/number.h"
 
 #define FEW 16u /* up to so many notices are searched linearly */
+
+#define BY_KEY   "__keyspace@"
+#define BY_EVENT "__keyevent@"
 
 struct notice {
 	struct notice *next;
@@ -21,21 +25,37 @@ struct notice {
 
 /* ---- publishing ---- */
 
+/* Publishes text on the channel that consists of head, the database, "__:" and tail. */
 static void
 publish(struct server *server, struct span head, struct span tail, struct span text)
 {
 	struct allocator *a = server->allocator;
-	size_t size = head.len + tail.len;
+	char digits[NUMBER_SIZE_MAX];
+	struct span db = {(const uint8_t *)digits,
+			  number_format_unsigned(keyspace_selected(server->keys), digits)};
+	const struct span parts[] = {head, db, SPAN("__:"), tail};
+	size_t size = head.len + db.len + strlen("__:") + tail.len, len = 0;
 	uint8_t *channel = a->alloc(a, size);
 	if (channel == NULL) {
 		server->counters.events_dropped++;
 		return;
 	}
-	memcpy(channel, head.at, head.len);
-	if (tail.len > 0)
-		memcpy(channel + head.len, tail.at, tail.len);
+	for (size_t i = 0; len < size; len += parts[i++].len)
+		memcpy(channel + len, parts[i].at, parts[i].len);
 	pubsub_send(server, CHANNEL_PLAIN, (struct span){channel, size}, text, false);
 	a->release(a, channel, size);
+}
+
+bool
+notify_key_of_message(struct span channel, struct span text, struct span *key)
+{
+	const uint8_t *colon = channel.len > 0 ? memchr(channel.at, ':', channel.len) : NULL;
+	if (colon == NULL)
+		return false;
+	bool by_key = span_begins(channel, SPAN(BY_KEY));
+	*key = by_key ? (struct span){colon + 1, (size_t)(channel.at + channel.len - colon - 1)}
+		      : text;
+	return by_key || span_begins(channel, SPAN(BY_EVENT));
 }
 
 void
@@ -46,9 +66,9 @@ notify_key(struct server *server, enum notify_class class, const char *event, st
 	if ((classes & class) == 0)
 		return;
 	if (classes & NOTIFY_KEYSPACE)
-		publish(server, SPAN("__keyspace@0__:"), key, name);
+		publish(server, SPAN(BY_KEY), key, name);
 	if (classes & NOTIFY_KEYEVENT)
-		publish(server, SPAN("__keyevent@0__:"), name, key);
+		publish(server, SPAN(BY_EVENT), name, key);
 }
 
 void
@@ -290,7 +310,7 @@ add_notice(struct server *server, struct span name)
 void
 notify_note(struct server *server, struct span name)
 {
-	if (!server->notices.open)
+	if (!server->notices.open || server->notices.db != keyspace_selected(server->keys))
 		return;
 	struct notice *notice = find_notice(server, name);
 	if (notice != NULL)
@@ -328,6 +348,7 @@ notify_begin(struct server *server, const struct call *call)
 	const struct command *c = call->command;
 	bool open = c->event_form > EVENT_SILENT;
 	server->notices.open = open;
+	server->notices.db = keyspace_selected(server->keys);
 	server->notices.reads = c->event_form == EVENT_NONE || (c->traits & TRAIT_READS) ||
 				((c->traits & TRAIT_READS_BY_GET) && has_word(call, "get"));
 	if (open && (server->notices.classes & NOTIFY_NEW))

@@ -1,12 +1,13 @@
 /* app/server/notify.h - keyspace notifications: what happened to a key, as messages to
- * __keyspace@0__:KEY and __keyevent@0__:EVENT.
+ * __keyspace@DB__:KEY and __keyevent@DB__:EVENT, where DB is the selected database.
  *
  *     call_run() --notify_begin()--> the handler runs; the keyspace says which keys it changes
  *         --notify_end()--> events
  *     a key whose time is over, or that is evicted --notify_key()--> its event, at once
  *
  * Y1  Events follow from the command and from what became of its keys, by its row in the command
- *     table: handlers send none, except for times of hash fields and for streams (notify_done()).
+ *     table: handlers send none, except for times of hash fields and for streams (notify_done()),
+ *     and for a key that MOVE or COPY takes to another database.
  * Y2  They stay on this node, as in Redis.
  * Y3  "keymiss" is sent for commands that read their own keys, not for the sources of SUNIONSTORE
  *     and its like.
@@ -29,6 +30,7 @@ struct notices {          /* the keys that the running command has changed */
 	uint32_t classes; /* enum notify_class; 0: off */
 	bool open;        /* a command runs that may have events */
 	bool reads;       /* it reads its key: a miss is an event */
+	uint32_t db;      /* the command's; changes in other databases are not noted */
 	struct notice *first, *last;
 	uint32_t count;
 	/* A hash table of the notices, for a command with many keys. */
@@ -72,5 +74,8 @@ void notify_count_write(struct server *server, struct span key);
 void notify_note(struct server *server, struct span name);
 /* Publishes "keymiss" if the running command is one that reads its key (Y3). */
 void notify_miss(struct server *server, struct span key);
+/* Sets *key to the key that a message of such a channel is about. Returns false for any other
+ * channel. */
+bool notify_key_of_message(struct span channel, struct span text, struct span *key);
 /* Publishes an event that is not a command's own, such as "expired" or "evicted". */
 void notify_key(struct server *server, enum notify_class class, const char *event, struct span key);

@@ -1,20 +1,33 @@
-/* app/server/own_times.c - a sorted set with the keys' times as scores. */
+/* app/server/own_times.c - a sorted set with the keys' times as scores. Each member is the number
+ * of a database, followed by the key. */
 #include "app/server/own_times.h"
 
+#include <string.h>
+
 #include "app/server/server_internal.h"
+#include "proto/base/bytes.h"
 
 #define PER_TICK 64u /* keys that a tick looks at */
+#define DB_SIZE  2u
 
 static void
 remember(struct server *server, struct span name, uint64_t expire_ms)
 {
 	struct allocator *a = server->allocator;
+	size_t size = DB_SIZE + name.len;
+	uint8_t *member = a->alloc(a, size);
+	if (member != NULL) {
+		store_le16(member, (uint16_t)keyspace_selected(server->keys));
+		memcpy(member + DB_SIZE, name.at, name.len);
+	}
 	if (server->own_times == NULL)
 		server->own_times = collection_create(a, VALUE_ZSET);
 	/* Without memory the key stays until this node becomes a primary. */
-	if (server->own_times == NULL ||
-	    zset_put(a, &server->rules, server->own_times, name, (double)expire_ms) == PUT_FULL)
+	if (member == NULL || server->own_times == NULL ||
+	    zset_put(a, &server->rules, server->own_times, (struct span){member, size},
+		     (double)expire_ms) == PUT_FULL)
 		server->counters.own_times_dropped++;
+	a->release(a, member, size);
 }
 
 void
@@ -50,9 +63,11 @@ static bool
 expire_key(struct server *server, struct tree_cursor *at)
 {
 	struct key key;
-	keyspace_key(server->keys, tree_item(at).name, &key);
+	struct span member = tree_item(at).name;
+	keyspace_key(server->keys, (struct span){member.at + DB_SIZE, member.len - DB_SIZE}, &key);
 	if (!server_lock(server, key.slot))
 		return false;
+	keyspace_select(server->keys, load_le16(member.at));
 	const struct entry *e = keyspace_find(server->keys, &key, 0);
 	bool later = e != NULL && entry_expire_ms(e) > server->unix_ms;
 	if (!later) {

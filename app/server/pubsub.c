@@ -353,14 +353,9 @@ static bool
 should_deliver(const struct server *server, const struct listener *l, struct span channel,
 	       struct span text)
 {
-	const struct span by_key = SPAN("__keyspace@0__:"), by_event = SPAN("__keyevent@0__:");
+	struct span key;
 	if (l->session == NULL || (l->session->flags & SESSION_ONE_LCORE) == 0 ||
-	    channel.len < by_key.len)
-		return true;
-	struct span head = {channel.at, by_key.len}, key = text;
-	if (span_equal(head, by_key))
-		key = (struct span){channel.at + head.len, channel.len - head.len};
-	else if (!span_equal(head, by_event))
+	    !notify_key_of_message(channel, text, &key))
 		return true;
 	return member_of_port(server->group, key_slot(key.at, key.len)) == server->member;
 }

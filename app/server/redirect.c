@@ -2,8 +2,6 @@
  * owner, keys of several slots, cluster down, migrating or importing slot, another owner. */
 #include "app/server/redirect.h"
 
-#include <string.h>
-
 #include "app/server/server_internal.h"
 #include "app/server/transaction.h"
 #include "app/store/slot_table.h"
@@ -78,23 +76,42 @@ names_only_channels(const struct call *call)
 struct key_count {
 	uint32_t all, missing;
 	bool different; /* not all of them are the same */
+	bool crosses;   /* a key is taken to another database, where it may have moved already */
 };
+
+/* Counts the keys of one command. first is the first key of the command or its transaction, and *db
+ * the database that the commands before it have selected. */
+static void
+count_keys_of(struct server *server, const struct call *call, const struct key *first, uint32_t *db,
+	      struct key_count *n)
+{
+	struct call_keys k;
+	uint32_t named = call_named_database(server, call, *db);
+	if (!command_keys(call->command, call->argv, call->argc, &k)) {
+		*db = named;
+		return;
+	}
+	if (call->command->flags & COMMAND_PUBSUB)
+		return;
+	n->crosses |= named != *db;
+	keyspace_select(server->keys, *db);
+	for (uint32_t i = 0; i < call_keys_count(&k); i++) {
+		struct span name = call->argv[call_keys_at(&k, i)];
+		n->all++;
+		n->missing += find_key(server, name) == NULL;
+		n->different |= !span_equal(name, (struct span){first->at, first->len});
+	}
+}
 
 static struct key_count
 count_keys(struct server *server, const struct call *call)
 {
+	const struct transaction *t = call_transaction(call);
 	struct key_count n = {0};
-	struct key_walk walk;
-	struct span name;
-	walk_begin(&walk, call);
-	while (walk_next(&walk, &name)) {
-		if (walk.call->command->flags & COMMAND_PUBSUB)
-			continue;
-		n.all++;
-		n.missing += find_key(server, name) == NULL;
-		n.different |= name.len != call->key.len ||
-			       (name.len > 0 && memcmp(name.at, call->key.at, name.len) != 0);
-	}
+	uint32_t db = call->queues ? call->session->transaction->db : call->session->db;
+	count_keys_of(server, call, &call->key, &db, &n);
+	for (const struct queued_call *q = t != NULL ? t->first : NULL; q != NULL; q = q->next)
+		count_keys_of(server, &q->call, &call->key, &db, &n);
 	return n;
 }
 
@@ -183,6 +200,8 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 		if (keys_are_unknown(server, call))
 			return REDIRECT_NONE;
 		n = count_keys(server, call);
+		if (n.crosses)
+			return REDIRECT_TRY_AGAIN;
 		if (n.missing == 0)
 			return REDIRECT_NONE;
 		return n.missing == n.all ? REDIRECT_ASK : REDIRECT_TRY_AGAIN;
@@ -192,7 +211,8 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 		if (keys_are_unknown(server, call))
 			return REDIRECT_NONE;
 		n = count_keys(server, call);
-		return n.different && n.missing > 0 ? REDIRECT_TRY_AGAIN : REDIRECT_NONE;
+		return n.crosses || (n.different && n.missing > 0) ? REDIRECT_TRY_AGAIN
+								   : REDIRECT_NONE;
 	case SLOT_REMOTE:
 		return replica_may_read(server, call, word) ? REDIRECT_NONE : REDIRECT_MOVED;
 	case SLOT_UNOWNED:

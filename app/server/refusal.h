@@ -26,9 +26,9 @@ enum refusal {
 	REFUSAL_MONITOR,      /* a MONITOR client used the keyspace */
 	REFUSAL_SUBSCRIBED,   /* a RESP2 subscriber sent a command that it may not run */
 	REFUSAL_REPLICA_LINK, /* a replica sent a command whose reply would enter its stream */
-	REFUSAL_NO_DATABASE,  /* the client's SELECT was refused, and it went on to use keys */
+	REFUSAL_NO_DATABASE,  /* a command named a database that does not exist */
 	/* Handlers of operators' commands refuse for these reasons. */
-	REFUSAL_CLUSTER_MODE,    /* REPLICAOF, FAILOVER, MOVE or SWAPDB on a cluster node */
+	REFUSAL_CLUSTER_MODE,    /* such as REPLICAOF or SWAPDB on a cluster node */
 	REFUSAL_NO_CLUSTER_MODE, /* CLUSTER, ASKING, READONLY or READWRITE on any other node */
 	REFUSAL_NO_FEATURE,      /* BGREWRITEAOF, MODULE LOAD */
 	REFUSAL_DEBUG_DISABLED,  /* enable-debug-command */

@@ -50,8 +50,7 @@ static const struct {
 	[REFUSAL_MONITOR] = {"monitor", "ERR Replica can't interact with the keyspace"},
 	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
 	[REFUSAL_REPLICA_LINK] = {"replica_link", NULL},
-	[REFUSAL_NO_DATABASE] = {"no_database",
-		"ERR This connection's SELECT was refused, because only database 0 is supported. Send SELECT 0 to continue"},
+	[REFUSAL_NO_DATABASE] = {"no_database", NULL},
 	[REFUSAL_CLUSTER_MODE] = {"cluster_mode", NULL},
 	[REFUSAL_NO_CLUSTER_MODE] = {"no_cluster_mode", NULL},
 	[REFUSAL_NO_FEATURE] = {"no_feature", NULL},
@@ -199,24 +198,9 @@ only_listens(const struct call *call)
 	       !command_replies_by_push(c) && (c->traits & TRAIT_WHILE_SUBSCRIBED) == 0;
 }
 
-/* Returns whether the call would use keys after its session's SELECT was refused. The commands of a
- * transaction are checked when they run, since one of them may be a SELECT. */
-static bool
-lacks_database(const struct call *call)
-{
-	const struct command *c = call->command;
-	return (call->session->flags & SESSION_NO_DATABASE) && !call->queues &&
-	       ((c->flags & (COMMAND_WRITE | COMMAND_READONLY)) ||
-		(c->traits & TRAIT_RUNS_SCRIPT) ||
-		(call->key.at != NULL && !(c->flags & COMMAND_PUBSUB) &&
-		 !(c->traits & TRAIT_RUNS_QUEUE)));
-}
-
 static enum refusal
 refusal_of_session(const struct call *call, unsigned flags)
 {
-	if (lacks_database(call))
-		return REFUSAL_NO_DATABASE;
 	if ((call->session->flags & SESSION_MONITOR) &&
 	    (flags & (COMMAND_WRITE | COMMAND_READONLY)))
 		return REFUSAL_MONITOR;
@@ -267,8 +251,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		refusal = refusal_when_closed(call, closed, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
-	if (refusal == REFUSAL_NONE &&
-	    (session & (SESSION_MONITOR | SESSION_SUBSCRIBED | SESSION_NO_DATABASE)))
+	if (refusal == REFUSAL_NONE && (session & (SESSION_MONITOR | SESSION_SUBSCRIBED)))
 		refusal = refusal_of_session(call, flags);
 	return refusal;
 }
@@ -370,15 +353,6 @@ call_refuse(struct server *server, struct call *call, struct resp_writer *w)
 	if (__builtin_expect(refusal != REFUSAL_NONE, false))
 		reply_refusal(server, call, refusal, w);
 	return refusal;
-}
-
-bool
-refuse_in_transaction(struct server *server, const struct call *call, struct resp_writer *w)
-{
-	if (!lacks_database(call))
-		return false;
-	resp_error(w, count(server, REFUSAL_NO_DATABASE));
-	return true;
 }
 
 struct resp_writer *

@@ -23,5 +23,3 @@ const char *refusal_when_stale(struct server *server, unsigned flags);
 const char *refusal_of_script_write(struct server *server, const struct call *call);
 /* Returns whether a known command, or subcommand, has a number of arguments that it takes. */
 bool call_arity_is_valid(const struct call *call);
-/* Checks a queued call again when EXEC runs it. Returns true if its error has been written. */
-bool refuse_in_transaction(struct server *server, const struct call *call, struct resp_writer *w);

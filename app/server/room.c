@@ -83,6 +83,7 @@ room_may_grow_in_place(const struct call *call)
 static void
 add_string(struct need *need, struct server *server, const struct call *call)
 {
+	keyspace_select(server->keys, call->session->db);
 	const struct entry *e = find_key_as_left(server, call->argv[1]);
 	if (e != NULL && e->type != VALUE_STRING)
 		return;

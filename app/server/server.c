@@ -70,7 +70,8 @@ static bool
 open_keys(struct server *server, const struct server_options *options)
 {
 	server->keys = options->member == 0
-			       ? keyspace_create(server->data, options->hash_secret)
+			       ? keyspace_create(server->data, options->hash_secret,
+						 config_databases(options->config))
 			       : keyspace_join(options->group->members[0]->keys, server->data);
 	if (server->keys == NULL)
 		return false;

@@ -9,6 +9,7 @@
 #include "app/server/command_keys.h"
 #include "app/server/command_row.h"
 #include "app/server/command_set.h"
+#include "app/server/databases.h"
 #include "app/server/feed.h"
 #include "app/server/gather.h"
 #include "app/server/handler.h"

@@ -48,8 +48,6 @@ enum session_flag {
 	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only the
 	 * slots announced for that port. Cluster clients ask every port, and add up. */
 	SESSION_ONE_LCORE = 1 << 28,
-	/* Its SELECT was refused, so it must not use the keys of database 0 by mistake. */
-	SESSION_NO_DATABASE = 1 << 29,
 	SESSION_PRIMARY = 1024, /* our primary's stream: no slot or role check applies */
 };
 
@@ -84,6 +82,7 @@ struct session {
 	uint32_t flags;           /* enum session_flag */
 	uint8_t protocol;         /* 2 or 3 */
 	uint8_t wait;             /* enum session_wait; written by session_set_wait() only */
+	uint16_t db;              /* SELECT */
 	const char *last_command; /* "config|get"; NULL: none */
 	uint64_t active_ms;
 	uint64_t commands, bytes_in;
@@ -102,7 +101,6 @@ struct session {
 	TAILQ_ENTRY(session) link;
 	uint64_t id;
 	uint64_t created_ms;
-	uint32_t db;
 	uint16_t replica_port;   /* REPLCONF listening-port */
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */

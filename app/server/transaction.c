@@ -209,6 +209,8 @@ add_call(struct server *server, struct transaction *t, struct queued_call *q)
 	t->has_script |= (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
 	if (t->key.at == NULL)
 		t->key = call->key;
+	if (call->key.at == NULL)
+		t->db = call_named_database(server, call, t->db);
 }
 
 /* Returns whether the call cannot be part of this transaction (T5). */
@@ -307,6 +309,7 @@ cmd_multi(struct server *server, struct call *call, struct resp_writer *w)
 		}
 		*s->transaction = (struct transaction){.home = server, .in_common = UINT32_MAX};
 	}
+	s->transaction->db = s->db;
 	s->flags |= SESSION_MULTI;
 	resp_simple(w, "OK");
 }
@@ -360,8 +363,7 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
 		q->call.session = call->session;
 		q->call.grouped = true;
-		if (!refuse_in_transaction(server, &q->call, w))
-			call_run(server, &q->call, w);
+		call_run(server, &q->call, w);
 	}
 	call_end_group(server);
 	feed_end(server, mark);

@@ -16,6 +16,13 @@ size_of(const struct watched_key *k)
 	return sizeof(*k) + k->len;
 }
 
+static bool
+is_named(const struct watched_key *k, const struct key *key)
+{
+	return k->node.hash == key->hash &&
+	       span_equal((struct span){k->name, k->len}, (struct span){key->at, key->len});
+}
+
 static struct watched_key *
 find(const struct server *server, const struct key *key)
 {
@@ -25,8 +32,7 @@ find(const struct server *server, const struct key *key)
 		return NULL;
 	LIST_FOREACH (node, chain_table_bucket(t, key->hash), link) {
 		struct watched_key *k = (struct watched_key *)node;
-		if (node->hash == key->hash &&
-		    span_equal((struct span){k->name, k->len}, (struct span){key->at, key->len}))
+		if (is_named(k, key) && k->db == keyspace_selected(server->keys))
 			return k;
 	}
 	return NULL;
@@ -69,7 +75,10 @@ watched_key_open(struct server *server, const struct key *key)
 		a->release(a, k, sizeof(*k) + key->len);
 		return NULL;
 	}
-	*k = (struct watched_key){.node.hash = key->hash, .slot = key->slot, .len = key->len};
+	*k = (struct watched_key){.node.hash = key->hash,
+				  .db = (uint16_t)keyspace_selected(server->keys),
+				  .slot = key->slot,
+				  .len = key->len};
 	LIST_INIT(&k->watches);
 	TAILQ_INIT(&k->places);
 	if (key->len > 0)
@@ -93,8 +102,24 @@ watched_key_close(struct server *server, struct watched_key *k)
 bool
 watched_key_is_moving(const struct server *server, const struct key *key)
 {
-	const struct watched_key *k = find(server, key);
-	return k != NULL && atomic_load_explicit(&k->transfers, memory_order_relaxed) > 0;
+	const struct chain_table *t = keyspace_listeners(server->keys, key->slot);
+	const struct chain_node *node;
+	if (t == NULL)
+		return false;
+	LIST_FOREACH (node, chain_table_bucket(t, key->hash), link) {
+		const struct watched_key *k = (const struct watched_key *)node;
+		if (is_named(k, key) &&
+		    atomic_load_explicit(&k->transfers, memory_order_relaxed) > 0)
+			return true;
+	}
+	return false;
+}
+
+struct key
+watched_key_select(struct server *server, const struct watched_key *k)
+{
+	keyspace_select(server->keys, k->db);
+	return (struct key){.at = k->name, .len = k->len, .slot = k->slot, .hash = k->node.hash};
 }
 
 /* Searches the chain and the key's watches side by side, so the shorter list decides the cost. */
@@ -144,8 +169,7 @@ watches_are_clean(struct server *server, const struct watch *chain)
 {
 	for (const struct watch *w = chain; w != NULL; w = w->next) {
 		const struct watched_key *k = w->key;
-		struct key key = {
-			.at = k->name, .len = k->len, .slot = k->slot, .hash = k->node.hash};
+		struct key key = watched_key_select(server, k);
 		bool there = keyspace_find(server->keys, &key, server->unix_ms) != NULL;
 		uint64_t changes = counter_read(&k->changes) - w->seen;
 		bool hidden = !there && keyspace_find(server->keys, &key, 0) != NULL;
@@ -213,16 +237,53 @@ watch_wake(struct server *server, struct span name)
 }
 
 void
-watch_note_change(void *owner, const struct key *key)
+watch_note_change(void *owner, const struct key *key, bool expired)
 {
 	struct server *server = owner;
 	struct watched_key *k = find(server, key);
+	(void)expired;
 	if (server->notices.classes != 0)
 		notify_note(server, (struct span){key->at, key->len});
 	if (k == NULL)
 		return;
 	counter_add(&k->changes, 1);
 	make_ready(server, k);
+}
+
+/* A key that has expired counts as absent, and is deleted here so that it does not arrive. */
+static void
+note_swap(struct server *server, struct watched_key *k, uint32_t other)
+{
+	struct key key = watched_key_select(server, k);
+	bool leaves = keyspace_find(server->keys, &key, server->unix_ms) != NULL;
+	keyspace_select(server->keys, other);
+	bool arrives = keyspace_find(server->keys, &key, server->unix_ms) != NULL;
+	if (!leaves && !arrives)
+		return;
+	counter_add(&k->changes, 1);
+	make_ready(server, k);
+}
+
+static void
+note_swap_in(struct server *server, const struct chain_table *t, uint32_t first, uint32_t second)
+{
+	struct chain_node *node;
+	for (size_t i = 0; i < t->size; i++)
+		LIST_FOREACH (node, &t->buckets[i], link) {
+			struct watched_key *k = (struct watched_key *)node;
+			if (k->db == first || k->db == second)
+				note_swap(server, k, k->db == first ? second : first);
+		}
+}
+
+void
+watch_note_swap(struct server *server, uint32_t first, uint32_t second)
+{
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+		const struct chain_table *t = keyspace_listeners(server->keys, (uint16_t)slot);
+		if (t != NULL)
+			note_swap_in(server, t, first, second);
+	}
 }
 
 static void

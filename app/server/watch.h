@@ -15,6 +15,7 @@
  *     Clients that wait for a key (blocked_client.h) queue at the same watched_key, and hear of it
  *     by the same change.
  * O4  Ending a watch never waits. If its slot is busy, it is released in a later tick.
+ * O5  Functions that take a key mean that of the selected database.
  */
 #pragma once
 #include <stdbool.h>
@@ -51,7 +52,7 @@ struct watched_key {
 	/* These two are also used without the lock, by the holder of a watch. */
 	_Atomic uint64_t changes;
 	_Atomic uint32_t transfers; /* that are moving the key: its writers wait */
-	uint16_t slot;
+	uint16_t db, slot;
 	uint32_t len;
 	uint8_t name[];
 };
@@ -62,7 +63,10 @@ struct watched_key {
 struct watched_key *watched_key_open(struct server *server, const struct key *key);
 /* Frees a watched_key if it has no watch and no client is blocked on it. */
 void watched_key_close(struct server *server, struct watched_key *k);
+/* Returns whether MIGRATE is moving a key of that name in any database. */
 bool watched_key_is_moving(const struct server *server, const struct key *key);
+/* Selects the key's database, and returns the key. */
+struct key watched_key_select(struct server *server, const struct watched_key *k);
 
 /* Adds a watch to the chain, unless the key is in it already. Returns false without memory. */
 bool watch_add(struct server *server, struct watch **chain, const struct key *key);
@@ -76,7 +80,10 @@ void watches_release(struct server *server, struct watch *chain);
 /* Frees the watches whose slots were busy. */
 void watches_release_left(struct server *server);
 /* This is keyspace_watch.changed; owner is the server. */
-void watch_note_change(void *owner, const struct key *key);
+void watch_note_change(void *owner, const struct key *key, bool expired);
+/* Notes a change of each watched key of two databases that exists in either. Call it inside a
+ * barrier, before they are swapped. */
+void watch_note_swap(struct server *server, uint32_t first, uint32_t second);
 /* Serves clients that are blocked on the key, though for WATCH it has not changed. */
 void watch_wake(struct server *server, struct span name);
 /* Frees the tables of all slots with their watches, whichever session they belong to. */

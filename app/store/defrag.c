@@ -73,7 +73,7 @@ static void
 move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
 {
 	struct allocator *a = ks->allocator;
-	struct table *t = table_of(ks, d->slot);
+	struct table *t = &database_of(ks, d->db)->tables[d->slot];
 	begin_change(t);
 	while (*steps > 0 && d->bucket < used_buckets(t)) {
 		--*steps;
@@ -113,7 +113,11 @@ go_on(struct defrag *d, struct keyspace *ks, unsigned steps)
 		keyspace_unlock(ks, held);
 	}
 	struct defrag_counters step = d->step;
-	if (d->slot == SLOT_COUNT)
+	if (d->slot < SLOT_COUNT)
+		return step;
+	d->slot = 0;
+	d->db = keyspace_next_database(ks, d->db);
+	if (d->db == DATABASE_NONE)
 		end_pass(d, ks);
 	return step;
 }

@@ -23,7 +23,7 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
 	size_t waste; /* at the start of the running pass, or the least since the last one */
 	size_t used;  /* at the start of the running pass */
 	/* The pass goes on here. If keys have changed meanwhile, it may miss some. */
-	uint32_t slot, bucket, entry;
+	uint32_t db, slot, bucket, entry;
 	uint64_t rank; /* in the entry's collection: collection_move_some() */
 };
 

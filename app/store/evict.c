@@ -77,14 +77,14 @@ offer(struct evict_pool *pool, const struct keyspace *ks, const struct entry *e,
 		return;
 	keyspace_key(ks, entry_key(e), &key);
 	for (unsigned i = 0; i < pool->count; i++)
-		if (pool->at[i].hash == key.hash)
+		if (pool->at[i].hash == key.hash && pool->at[i].db == keyspace_selected(ks))
 			return;
 	if (pool->count == EVICT_POOL_SIZE)
 		memmove(pool->at, pool->at + 1, --pool->count * sizeof(pool->at[0]));
 	unsigned i = pool->count++;
 	for (; i > 0 && pool->at[i - 1].score > score; i--)
 		pool->at[i] = pool->at[i - 1];
-	pool->at[i] = (struct evict_candidate){score, key.hash, key.slot};
+	pool->at[i] = (struct evict_candidate){score, key.hash, keyspace_selected(ks), key.slot};
 }
 
 /* Returns the best candidate with its slot locked, or NULL. It drops those whose keys were deleted
@@ -97,6 +97,7 @@ best_of(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *r
 		const struct evict_candidate *best = &pool->at[pool->count - 1];
 		if (!keyspace_lock(ks, best->slot, 0))
 			continue;
+		keyspace_select(ks, best->db);
 		const struct entry *e = keyspace_find_hash(ks, best->slot, best->hash);
 		if (score_of(rule, e) >= best->score)
 			return e;
@@ -105,13 +106,19 @@ best_of(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *r
 	return NULL;
 }
 
+static const struct entry *
+sample(struct keyspace *ks, const struct evict_rule *rule)
+{
+	keyspace_select_random(ks, is_volatile(rule->policy), rule->access->prng);
+	return keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+}
+
 static void
 add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {
 	uint32_t held = keyspace_locks_held(ks);
 	for (unsigned i = 0; i < rule->samples; i++) {
-		const struct entry *e =
-			keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+		const struct entry *e = sample(ks, rule);
 		if (e == NULL)
 			return;
 		offer(pool, ks, e, score_of(rule, e));
@@ -126,7 +133,7 @@ evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_ru
 	if (!evict_is_possible(ks, rule->policy))
 		return NULL;
 	if (is_random(rule->policy))
-		return keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+		return sample(ks, rule);
 	if (pool->policy != rule->policy)
 		*pool = (struct evict_pool){.policy = rule->policy};
 	/* The second round begins with an empty pool. */

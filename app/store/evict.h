@@ -1,7 +1,7 @@
 /* app/store/evict.h - chooses the entry to evict (maxmemory-policy, maxmemory-samples).
  *
- * Each choice draws its samples from all slots, and adds them to a pool that keeps the best
- * candidates for later choices, as in Redis.
+ * Each choice draws its samples from all databases and slots, and adds them to a pool that keeps
+ * the best candidates for later choices, as in Redis.
  *
  * E1  A volatile policy never chooses an entry that does not expire.
  * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.
@@ -37,6 +37,7 @@ bool evict_by_frequency(enum evict_policy policy);
 /* A score says how well an entry suits the policy: the highest is evicted first. */
 struct evict_candidate {
 	uint64_t score, hash;
+	uint32_t db;
 	uint16_t slot;
 };
 
@@ -53,8 +54,8 @@ struct evict_rule {
 	const struct access *access;
 };
 
-/* Returns the best victim without deleting it, and leaves its slot locked. Returns NULL if there is
- * none (E2, E3). */
+/* Returns the best victim without deleting it, and leaves its database selected and its slot
+ * locked. Returns NULL if there is none (E2, E3). */
 const struct entry *evict_choose(struct evict_pool *pool, struct keyspace *ks,
 				 const struct evict_rule *rule);
 /* Returns whether there is a key that the policy allows to be evicted. */

@@ -306,7 +306,7 @@ entry_for(struct keyspace *ks, struct span key, size_t len, uint64_t expire_ms)
 static void
 change_expiry(struct keyspace *ks, uint16_t slot, struct entry *e, uint64_t expire_ms)
 {
-	ks->sums.expire_ms = ks->sums.expire_ms - entry_expire_ms(e) + expire_ms;
+	ks->figures->sums.expire_ms = ks->figures->sums.expire_ms - entry_expire_ms(e) + expire_ms;
 	memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
 	note_due(ks, slot, expire_ms);
 }
@@ -333,8 +333,8 @@ delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct plac
 	struct table *t = table_of(ks, slot);
 	begin_change(t);
 	remove_at(ks, place);
-	ks->count--;
-	slot_tally_note(&ks->shared->all, slot, --t->count);
+	count_keys(ks, -1);
+	slot_tally_note(&ks->database->all, slot, --t->count);
 	uncount_entry(ks, slot, e);
 	entry_free(ks, e);
 	if (t->count == 0 && ks->guard != NULL)
@@ -358,8 +358,8 @@ add(struct keyspace *ks, struct table *t, const struct key *key, struct entry *e
 	struct bucket *b = bucket_at(t, bucket_index(t, key->hash));
 	if (!bucket_add(ks, b, e, tag_of(key->hash), &none))
 		return false;
-	ks->count++;
-	slot_tally_note(&ks->shared->all, key->slot, ++t->count);
+	count_keys(ks, 1);
+	slot_tally_note(&ks->database->all, key->slot, ++t->count);
 	if (e->flags & ENTRY_HAS_EXPIRE)
 		count_expiry(ks, key->slot, entry_expire_ms(e));
 	if (t->count > used_buckets(t) * LOAD)
@@ -371,7 +371,6 @@ add(struct keyspace *ks, struct table *t, const struct key *key, struct entry *e
 static bool
 install(struct keyspace *ks, const struct key *key, struct entry *e)
 {
-	struct table *t = table_of(ks, key->slot);
 	struct place place;
 	struct entry *old = find(ks, key, &place);
 	if (old != NULL) {
@@ -382,6 +381,9 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 		entry_free(ks, old);
 		return true;
 	}
+	if (ks->selected != 0 && !database_open(ks))
+		return false;
+	struct table *t = table_of(ks, key->slot);
 	begin_change(t);
 	bool added = add(ks, t, key, e);
 	end_change(t);
@@ -433,8 +435,9 @@ keyspace_listen(struct keyspace *ks, bool listen)
 void
 keyspace_set_listeners(struct keyspace *ks, uint16_t slot, void *listeners)
 {
-	struct table *t = table_of(ks, slot);
+	struct table *t = lock_of(ks, slot);
 	uint32_t state = state_of(t) & ~STATE_LISTENED;
+	DASSERT(holds(ks, slot));
 	ks->shared->listeners[slot] = listeners;
 	atomic_store_explicit(&t->state, listeners != NULL ? state | STATE_LISTENED : state,
 			      memory_order_relaxed);
@@ -443,13 +446,14 @@ keyspace_set_listeners(struct keyspace *ks, uint16_t slot, void *listeners)
 void *
 keyspace_listeners(const struct keyspace *ks, uint16_t slot)
 {
-	return state_of(table_of(ks, slot)) & STATE_LISTENED ? ks->shared->listeners[slot] : NULL;
+	DASSERT(holds(ks, slot));
+	return keyspace_has_listeners(ks, slot) ? ks->shared->listeners[slot] : NULL;
 }
 
 bool
 keyspace_has_listeners(const struct keyspace *ks, uint16_t slot)
 {
-	return (state_of(&ks->tables[slot]) & STATE_LISTENED) != 0;
+	return (state_of(lock_of(ks, slot)) & STATE_LISTENED) != 0;
 }
 
 void
@@ -464,13 +468,19 @@ keyspace_keeps_expired(const struct keyspace *ks)
 	return ks->keep_expired;
 }
 
-void
-about_to_change(struct keyspace *ks, const struct key *key)
+static ALWAYS_INLINE void
+announce_change(struct keyspace *ks, const struct key *key, bool expired)
 {
 	ks->counters.changes++;
 	if (__builtin_expect(ks->guard != NULL, 0))
 		guard_end_key(ks, key->slot, key->hash);
-	report_change(ks, key);
+	report_change(ks, key, expired);
+}
+
+void
+about_to_change(struct keyspace *ks, const struct key *key)
+{
+	announce_change(ks, key, false);
 }
 
 /* K3: takes back a counted change that did not happen. */
@@ -485,7 +495,7 @@ void
 delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place)
 {
 	struct key key = key_of(ks, slot, e);
-	about_to_change(ks, &key);
+	announce_change(ks, &key, true);
 	if (ks->watch != NULL && ks->watch->expired != NULL)
 		ks->watch->expired(ks->watch->owner, e);
 	delete_at(ks, slot, e, place);
@@ -604,7 +614,7 @@ void
 keyspace_edited(struct keyspace *ks, const struct key *key, struct entry *entry, uint64_t elements)
 {
 	ks->counters.changes += elements;
-	report_change(ks, key);
+	report_change(ks, key, false);
 	keyspace_touch(ks, entry);
 }
 
@@ -711,8 +721,8 @@ void
 keyspace_note_stream(struct keyspace *ks, struct entry *entry)
 {
 	bool extended = stream_is_extended(stream_of(entry_collection(entry)));
-	ks->sums.extended_streams += extended;
-	ks->sums.extended_streams -= (entry->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+	ks->figures->sums.extended_streams += extended;
+	ks->figures->sums.extended_streams -= (entry->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
 	entry->flags &= (uint8_t)~ENTRY_IS_EXTENDED_STREAM;
 	entry->flags |= extended ? ENTRY_IS_EXTENDED_STREAM : 0;
 }

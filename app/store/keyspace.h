@@ -1,4 +1,4 @@
-/* app/store/keyspace.h - the keys of a node, a table per slot.
+/* app/store/keyspace.h - the keys of a node, a table per database and slot.
  *
  * K1  All data lcores share the tables. A struct keyspace is one lcore's view of them: it has that
  *     lcore's allocator, counters and callbacks. The caller of a function about a key or a slot
@@ -12,6 +12,8 @@
  *     copying them.
  * K6  Callers change a collection between keyspace_edit() and keyspace_edited(). Large ones are
  *     released in steps.
+ * K7  Functions about keys and slots work in the view's selected database (keyspace_database.h),
+ *     unless they say otherwise.
  * Times are Unix times in ms.
  */
 #pragma once
@@ -23,6 +25,7 @@
 #include "app/store/allocator.h"
 #include "app/store/collection.h"
 #include "app/store/entry.h"
+#include "app/store/keyspace_database.h"
 #include "app/store/keyspace_lock.h"
 #include "app/store/slot_expiry.h"
 #include "proto/base/limits.h"
@@ -57,14 +60,15 @@ struct keyspace_counters {
 
 #define FIELDS_GONE 0u /* what fields_due returns for a hash without fields */
 
-/* Each callback may be NULL. Unless noted, they may read the keyspace but not write it. */
+/* Each callback may be NULL. Unless noted, they may read the keyspace but not write it. The key's
+ * database is selected during a callback, and must be afterwards. */
 struct keyspace_watch {
 	void *owner;
 	void (*expired)(void *owner,
 			const struct entry *entry); /* has expired, about to be deleted */
-	void (*take)(void *owner,
-		     const struct entry *entry); /* of a guarded piece, see keyspace_guard() */
-	void (*changed)(void *owner, const struct key *key); /* see keyspace_listen() */
+	/* Gets an entry of a guarded piece. db is the database that had it at keyspace_guard(). */
+	void (*take)(void *owner, uint32_t db, const struct entry *entry);
+	void (*changed)(void *owner, const struct key *key, bool expired); /* keyspace_listen() */
 	/* Deletes a bounded number of expired fields of a hash (see keyspace_note_fields()).
 	 * Returns when the next one is due, which may be at once; EXPIRY_NEVER if none has a time;
 	 * or FIELDS_GONE if the hash is empty, and the keyspace then deletes its key. It may change
@@ -76,7 +80,8 @@ struct keyspace_watch {
 };
 
 /* Returns an empty keyspace, or NULL if there is no memory. secret keys the hash function. */
-struct keyspace *keyspace_create(struct allocator *allocator, const uint8_t secret[16]);
+struct keyspace *keyspace_create(struct allocator *allocator, const uint8_t secret[16],
+				 uint32_t databases);
 /* Returns another view of an empty keyspace, or NULL. The allocators must share their memory. */
 struct keyspace *keyspace_join(struct keyspace *first, struct allocator *allocator);
 /* Deletes all keys and frees the view. No lcore may use any view from then on, but to destroy
@@ -161,20 +166,23 @@ enum key_result keyspace_expire(struct keyspace *ks, const struct key *key, uint
 				uint64_t now_ms);
 /* Returns false if the key was absent or had expired. */
 bool keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms);
-/* Deletes all keys, in a time that grows with their number. This and the next function need an
- * exclusive keyspace. */
+/* Deletes the keys of all databases, in a time that grows with their number. This and the next two
+ * functions need an exclusive keyspace. */
 void keyspace_clear(struct keyspace *ks);
-/* Deletes all keys quickly; keyspace_release_some() of this view frees them later. other_bytes of
- * the allocators' bytes are not these keys', for keyspace_flushed_bytes_guarded(). */
+/* These delete the keys of all databases, or of the selected one, quickly; keyspace_release_some()
+ * of this view frees them later. Only keys of slots with listeners are reported as changed.
+ * other_bytes of the allocators' bytes are not keys', for keyspace_flushed_bytes_guarded(). */
 void keyspace_flush(struct keyspace *ks, size_t other_bytes);
+void keyspace_flush_selected(struct keyspace *ks, size_t other_bytes);
 /* Estimates the bytes that this view has flushed, and cannot free until a snapshot has them. */
 size_t keyspace_flushed_bytes_guarded(const struct keyspace *ks);
 
 /* Lets other views see this one's share of the next three figures. Unlocking does so, too. */
 void keyspace_publish(struct keyspace *ks);
-/* These return the number of keys, and the bytes that the allocators have handed out. They need no
- * lock. */
+/* These return the number of keys in all databases or in one, and the bytes that the allocators
+ * have handed out. They need no lock. */
 uint64_t keyspace_count(const struct keyspace *ks);
+uint64_t keyspace_count_of(const struct keyspace *ks, uint32_t db);
 size_t keyspace_used(const struct keyspace *ks);
 /* Returns whether another view has deleted data that it has yet to free. */
 bool keyspace_others_release(const struct keyspace *ks);
@@ -186,9 +194,9 @@ struct keyspace_sums {
 	uint64_t timed_hashes;       /* hashes that have fields with an expire time */
 	uint64_t extended_streams;   /* streams that need RDB version 14 (stream_is_extended()) */
 };
-/* Adds this view's figures to sums. */
-void keyspace_add_sums(const struct keyspace *ks, struct keyspace_sums *sums);
-/* Returns the figures of all views. The keyspace must be exclusive. */
+/* Adds this view's figures of a database to sums. */
+void keyspace_add_sums(const struct keyspace *ks, uint32_t db, struct keyspace_sums *sums);
+/* Returns the figures of all views and databases. The keyspace must be exclusive. */
 struct keyspace_sums keyspace_sums(const struct keyspace *ks);
 /* Keeps extended_streams up to date. Call it after each change to a stream. */
 void keyspace_note_stream(struct keyspace *ks, struct entry *entry);
@@ -209,7 +217,7 @@ void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 			 void (*visit)(void *owner, const struct entry *entry), void *owner);
 /* Deletes the keys of one slot, and returns how many there were. */
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
-/* Returns whether there is a key, or one that expires. It needs no lock. */
+/* Returns whether any database has a key, or one that expires. It needs no lock. */
 bool keyspace_has_keys(const struct keyspace *ks, bool expiring);
 /* Returns a random entry, or a random one that expires, and locks its slot. All have about the same
  * chance, and it may have expired. Returns NULL if there is none, if the slots were busy, or if a
@@ -222,8 +230,8 @@ const struct entry *keyspace_any_live(const struct keyspace *ks, uint16_t slot, 
 /* Returns an entry whose key has this slot and hash, or NULL. It may have expired. */
 const struct entry *keyspace_find_hash(const struct keyspace *ks, uint16_t slot, uint64_t hash);
 /* Does a step of active expiry in this view's share of the slots: deletes expired keys and fields
- * in at most so many buckets. Slots in which something was deleted stay locked. Returns STEP_MORE
- * or STEP_BUSY if more is due. */
+ * in at most so many buckets, of any database. Slots in which something was deleted stay locked.
+ * Returns STEP_MORE or STEP_BUSY if more is due. */
 enum step_result keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms);
 /* Returns the Unix time at which keyspace_expire_some() may have work next; EXPIRY_NEVER if nothing
  * has a time, or if expired keys are kept. */

@@ -29,8 +29,8 @@ keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *e
 		     uint64_t due_ms)
 {
 	bool timed = due_ms != EXPIRY_NEVER;
-	ks->sums.timed_hashes += timed;
-	ks->sums.timed_hashes -= (entry->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	ks->figures->sums.timed_hashes += timed;
+	ks->figures->sums.timed_hashes -= (entry->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
 	entry->flags &= (uint8_t)~ENTRY_HAS_TIMED_FIELDS;
 	entry->flags |= timed ? ENTRY_HAS_TIMED_FIELDS : 0;
 	note_due(ks, key->slot, due_ms);
@@ -85,21 +85,32 @@ prefetch_entries(const struct table *t, uint32_t bucket)
 		__builtin_prefetch(b->at[i]);
 }
 
-/* Visits up to *buckets buckets of the slot, which is locked. */
+/* Moves the visit on to the next database, or ends it after the last one. */
+static void
+leave_table(struct keyspace *ks)
+{
+	ks->visit_db = keyspace_next_database(ks, ks->visit_db);
+	ks->visit_bucket = 0;
+	ks->visiting = ks->visit_db != DATABASE_NONE;
+}
+
+/* Visits up to *buckets buckets of the slot, which is locked, in one database after another. */
 static void
 visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_t now_ms)
 {
-	const struct table *t = table_of(ks, ks->visit_slot);
 	if (!ks->visiting) {
 		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot);
 		ks->visiting = true;
-		ks->visit_bucket = 0;
+		ks->visit_db = ks->visit_bucket = 0;
 	}
 	while (ks->visiting && *buckets > 0 && ks->counters.changes < changes_max) {
 		--*buckets;
-		ks->visiting = t->count > 0 && ks->visit_bucket < used_buckets(t);
-		if (!ks->visiting)
-			return;
+		keyspace_select(ks, ks->visit_db);
+		const struct table *t = table_of(ks, ks->visit_slot);
+		if (t->count == 0 || ks->visit_bucket >= used_buckets(t)) {
+			leave_table(ks);
+			continue;
+		}
 		prefetch_entries(t, ks->visit_bucket + BUCKETS_AHEAD);
 		visit_bucket(ks, (uint16_t)ks->visit_slot, bucket_at(t, ks->visit_bucket++),
 			     now_ms);

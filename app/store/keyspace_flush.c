@@ -1,4 +1,4 @@
-/* app/store/keyspace_flush.c - all keys of a slot, or of the keyspace, at once.
+/* app/store/keyspace_flush.c - all keys of a slot, or of a database, at once.
  *
  *     FLUSHALL:  tables --moved--> struct flushed_tables --some buckets a turn--> allocator
  *                                     '-- a snapshot that guards them takes what it needs first
@@ -37,7 +37,7 @@ report_changes(struct keyspace *ks, uint32_t slot)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++) {
 				struct key key = key_of(ks, slot, b->at[k]);
-				report_change(ks, &key);
+				report_change(ks, &key, false);
 			}
 }
 
@@ -56,8 +56,8 @@ keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++)
 				uncount_entry(ks, slot, b->at[k]);
-	ks->count -= count;
-	slot_tally_note(&ks->shared->all, slot, 0);
+	count_keys(ks, -(int64_t)count);
+	slot_tally_note(&ks->database->all, slot, 0);
 	begin_change(t);
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		bucket_clear(ks, bucket_at(t, i));
@@ -66,11 +66,20 @@ keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
 	return count;
 }
 
-void
-keyspace_clear(struct keyspace *ks)
+static void
+clear_selected(struct keyspace *ks)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		keyspace_slot_clear(ks, (uint16_t)slot);
+}
+
+void
+keyspace_clear(struct keyspace *ks)
+{
+	DATABASE_FOREACH (db, ks) {
+		keyspace_select(ks, db);
+		clear_selected(ks);
+	}
 }
 
 /* Returns the bytes in use, less those that earlier flushes have yet to free. */
@@ -86,46 +95,66 @@ bytes_in_use(const struct keyspace *ks)
 }
 
 static void
-forget_keys(struct shared_keys *shared)
+forget_keys(struct keyspace *ks)
 {
+	struct database *d = ks->database;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		table_forget(&shared->tables[slot]);
-	memset(&shared->all, 0, sizeof(shared->all));
-	memset(&shared->expiring, 0, sizeof(shared->expiring));
-	memset(shared->expires_in, 0, sizeof(shared->expires_in));
-	for (unsigned i = 0; i < shared->view_count; i++) {
-		struct keyspace *view = shared->views[i];
-		view->count = 0;
-		view->sums = (struct keyspace_sums){0};
-		keyspace_publish(view);
-	}
+		table_forget(&d->tables[slot]);
+	memset(&d->all, 0, sizeof(d->all));
+	memset(&d->expiring, 0, sizeof(d->expiring));
+	memset(d->expires_in, 0, sizeof(d->expires_in));
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		keyspace_publish(ks->shared->views[i]);
+	memset(d->figures, 0, sizeof(d->figures));
+}
+
+/* Moves the selected database's tables to r, from where they are freed in steps. */
+static void
+set_aside(struct keyspace *ks, struct flushed_tables *r, size_t other_bytes)
+{
+	size_t bytes = bytes_in_use(ks);
+	uint64_t count = keyspace_count_of(ks, ks->selected);
+	double share = (double)count / (double)keyspace_count(ks);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		report_changes(ks, slot);
+	memcpy(r->tables, ks->database->tables, sizeof(r->tables));
+	atomic_init(&r->guarded, false);
+	guard_move(ks, r);
+	r->slot = r->bucket = 0;
+	bytes -= sizeof(*r) < bytes ? sizeof(*r) : bytes;
+	r->bytes = bytes > other_bytes ? (size_t)(share * (double)(bytes - other_bytes)) : 0;
+	r->next = ks->flushed;
+	ks->flushed = r;
+	ks->counters.changes += count;
+	forget_keys(ks);
+}
+
+void
+keyspace_flush_selected(struct keyspace *ks, size_t other_bytes)
+{
+	struct flushed_tables *r = NULL;
+	bool listening = ks->listening;
+	DASSERT(!ks->needs_locks);
+	if (keyspace_count_of(ks, ks->selected) > SMALL_MAX)
+		r = ks->allocator->alloc(ks->allocator, sizeof(*r));
+	ks->listening = false;
+	if (r != NULL)
+		set_aside(ks, r, other_bytes);
+	else
+		clear_selected(ks);
+	ks->listening = listening;
 }
 
 void
 keyspace_flush(struct keyspace *ks, size_t other_bytes)
 {
-	struct flushed_tables *r = NULL;
-	size_t bytes = bytes_in_use(ks);
-	uint64_t count = keyspace_count(ks);
-	DASSERT(!ks->needs_locks);
+	uint32_t selected = ks->selected;
 	slot_expiry_clear(&ks->shared->expiry);
-	if (count > SMALL_MAX)
-		r = ks->allocator->alloc(ks->allocator, sizeof(*r));
-	if (r == NULL) {
-		keyspace_clear(ks);
-		return;
+	DATABASE_FOREACH (db, ks) {
+		keyspace_select(ks, db);
+		keyspace_flush_selected(ks, other_bytes);
 	}
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		report_changes(ks, slot);
-	memcpy(r->tables, ks->tables, sizeof(r->tables));
-	atomic_init(&r->guarded, false);
-	guard_move(ks, r);
-	r->slot = r->bucket = 0;
-	r->bytes = bytes > other_bytes ? bytes - other_bytes : 0;
-	r->next = ks->flushed;
-	ks->flushed = r;
-	ks->counters.changes += count;
-	forget_keys(ks->shared);
+	keyspace_select(ks, selected);
 }
 
 /* Frees some buckets. Returns true if none is left. */
@@ -178,8 +207,9 @@ keyspace_release_some(struct keyspace *ks, unsigned nodes)
 size_t
 keyspace_flushed_bytes_guarded(const struct keyspace *ks)
 {
+	size_t bytes = 0;
 	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
 		if (atomic_load_explicit(&r->guarded, memory_order_relaxed))
-			return r->bytes;
-	return 0;
+			bytes += r->bytes;
+	return bytes;
 }

@@ -20,14 +20,22 @@
 #define PIECE_LEVEL 1u
 #define ALL_CLASSES UINT32_MAX
 
-/* All views share it. View n walks the slots n, n + view_count, and so on. */
-struct guard {
-	const struct table *tables;     /* the keyspace's, or those of flushed */
+/* The guards of the keys that one database had at the cut. They follow those keys through a swap
+ * or a flush. */
+struct database_guard {
+	struct database_guard *next;
+	uint32_t db_at_cut, db_now;
+	const struct table *tables;     /* those of db_now, or of flushed */
 	struct flushed_tables *flushed; /* NULL: there has been no flush since the cut */
-	_Atomic unsigned views;         /* that still refer to it */
-	_Atomic unsigned walkers;       /* views that have not reached the end of their slots */
 	uint32_t first[SLOT_COUNT + 1]; /* the first piece of each slot */
 	uint32_t guarded[];
+};
+
+/* All views share it. In each database, view n walks the slots n, n + view_count, and so on. */
+struct guard {
+	struct database_guard *databases; /* in ascending order */
+	_Atomic unsigned views;           /* that still refer to it */
+	_Atomic unsigned walkers;         /* views that have not reached the end of their slots */
 };
 
 static uint32_t
@@ -41,51 +49,100 @@ pieces_of(const struct table *t)
 static size_t
 guard_size(uint32_t pieces)
 {
-	return sizeof(struct guard) + pieces * sizeof(uint32_t);
+	return sizeof(struct database_guard) + pieces * sizeof(uint32_t);
+}
+
+/* Returns NULL if there is no memory. */
+static struct database_guard *
+guard_database(struct keyspace *ks, uint32_t db)
+{
+	struct database *d = database_of(ks, db);
+	uint32_t pieces = 0;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		pieces += pieces_of(&d->tables[slot]);
+	struct database_guard *g = ks->allocator->alloc(ks->allocator, guard_size(pieces));
+	if (g == NULL)
+		return NULL;
+	g->next = NULL;
+	g->db_at_cut = g->db_now = db;
+	g->tables = d->tables;
+	g->flushed = NULL;
+	g->first[0] = 0;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		g->first[slot + 1] = g->first[slot] + pieces_of(&d->tables[slot]);
+	memset(g->guarded, 0xff, pieces * sizeof(g->guarded[0]));
+	d->guard = g;
+	return g;
+}
+
+static void
+free_guard(struct keyspace *ks, struct guard *guard)
+{
+	for (struct database_guard *g = guard->databases, *next; g != NULL; g = next) {
+		next = g->next;
+		if (g->flushed != NULL)
+			atomic_store_explicit(&g->flushed->guarded, false, memory_order_release);
+		else
+			database_of(ks, g->db_now)->guard = NULL;
+		ks->allocator->release(ks->allocator, g, guard_size(g->first[SLOT_COUNT]));
+	}
+	ks->allocator->release(ks->allocator, guard, sizeof(*guard));
+}
+
+/* Returns NULL if there is no memory. */
+static struct guard *
+create_guard(struct keyspace *ks)
+{
+	struct guard *guard = ks->allocator->alloc(ks->allocator, sizeof(*guard));
+	if (guard == NULL)
+		return NULL;
+	atomic_init(&guard->views, ks->shared->view_count);
+	atomic_init(&guard->walkers, ks->shared->view_count);
+	struct database_guard **end = &guard->databases;
+	DATABASE_FOREACH (db, ks) {
+		if (db != 0 && keyspace_count_of(ks, db) == 0)
+			continue;
+		*end = guard_database(ks, db);
+		if (*end == NULL) {
+			free_guard(ks, guard);
+			return NULL;
+		}
+		end = &(*end)->next;
+	}
+	return guard;
 }
 
 bool
 keyspace_guard(struct keyspace *ks)
 {
 	struct shared_keys *shared = ks->shared;
-	uint32_t pieces = 0;
-	for (unsigned i = 0; i < shared->view_count; i++)
-		keyspace_unguard(shared->views[i]);
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		pieces += pieces_of(table_of(ks, slot));
-	struct guard *g = ks->allocator->alloc(ks->allocator, guard_size(pieces));
-	if (g == NULL)
-		return false;
-	memset(g->guarded, 0xff, guard_size(pieces) - sizeof(*g));
-	g->tables = ks->tables;
-	g->flushed = NULL;
-	atomic_init(&g->views, shared->view_count);
-	atomic_init(&g->walkers, shared->view_count);
-	g->first[0] = 0;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		g->first[slot + 1] = g->first[slot] + pieces_of(&ks->tables[slot]);
+	DASSERT(!ks->needs_locks);
 	for (unsigned i = 0; i < shared->view_count; i++) {
-		shared->views[i]->guard = g;
+		keyspace_unguard(shared->views[i]);
+		keyspace_publish(shared->views[i]);
+	}
+	struct guard *guard = create_guard(ks);
+	for (unsigned i = 0; guard != NULL && i < shared->view_count; i++) {
+		shared->views[i]->guard = guard;
+		shared->views[i]->guard_of = guard->databases;
 		shared->views[i]->guard_slot = i;
 		shared->views[i]->guard_piece = 0;
 	}
-	return true;
+	return guard != NULL;
 }
 
 void
 keyspace_unguard(struct keyspace *ks)
 {
-	struct guard *g = ks->guard;
-	if (g == NULL)
+	struct guard *guard = ks->guard;
+	if (guard == NULL)
 		return;
+	if (ks->guard_of != NULL)
+		atomic_fetch_sub(&guard->walkers, 1);
 	ks->guard = NULL;
-	if (ks->guard_slot < SLOT_COUNT)
-		atomic_fetch_sub(&g->walkers, 1);
-	if (atomic_fetch_sub(&g->views, 1) > 1)
-		return;
-	if (g->flushed != NULL)
-		atomic_store_explicit(&g->flushed->guarded, false, memory_order_release);
-	ks->allocator->release(ks->allocator, g, guard_size(g->first[SLOT_COUNT]));
+	ks->guard_of = NULL;
+	if (atomic_fetch_sub(&guard->views, 1) == 1)
+		free_guard(ks, guard);
 }
 
 static uint32_t
@@ -97,9 +154,9 @@ class_of(uint8_t tag)
 /* Gives a piece's entries of these classes to watch->take, as far as they are guarded. Their guards
  * end first, so that the callback may keep them. Returns false if none was guarded. */
 static bool
-take_classes(struct keyspace *ks, uint32_t slot, uint32_t piece, uint32_t classes)
+take_classes(struct keyspace *ks, struct database_guard *g, uint32_t slot, uint32_t piece,
+	     uint32_t classes)
 {
-	struct guard *g = ks->guard;
 	const struct table *t = &g->tables[slot];
 	uint32_t pieces = g->first[slot + 1] - g->first[slot];
 	DASSERT(holds(ks, slot));
@@ -111,59 +168,83 @@ take_classes(struct keyspace *ks, uint32_t slot, uint32_t piece, uint32_t classe
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++)
 				if (class_of(b->tags[k]) & classes)
-					ks->watch->take(ks->watch->owner, b->at[k]);
+					ks->watch->take(ks->watch->owner, g->db_at_cut, b->at[k]);
 	return true;
 }
 
 void
 guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash)
 {
-	struct guard *g = ks->guard;
-	uint32_t pieces = g->first[slot + 1] - g->first[slot];
-	uint32_t piece = g->first[slot] + ((uint32_t)hash & (pieces - 1));
-	if (g->tables == ks->tables && pieces > 0)
-		take_classes(ks, slot, piece, class_of(tag_of(hash)));
+	struct database_guard *g = ks->database->guard;
+	uint32_t pieces = g != NULL ? g->first[slot + 1] - g->first[slot] : 0;
+	if (pieces > 0)
+		take_classes(ks, g, slot, g->first[slot] + ((uint32_t)hash & (pieces - 1)),
+			     class_of(tag_of(hash)));
 }
 
 void
 guard_end_slot(struct keyspace *ks, uint16_t slot)
 {
-	struct guard *g = ks->guard;
-	if (g->tables != ks->tables)
+	struct database_guard *g = ks->database->guard;
+	if (g == NULL)
 		return;
 	for (uint32_t piece = g->first[slot]; piece < g->first[slot + 1]; piece++)
-		take_classes(ks, slot, piece, ALL_CLASSES);
+		take_classes(ks, g, slot, piece, ALL_CLASSES);
 }
 
 void
 guard_move(struct keyspace *ks, struct flushed_tables *to)
 {
-	struct guard *g = ks->guard;
-	if (g == NULL || g->flushed != NULL)
+	struct database_guard *g = ks->database->guard;
+	if (g == NULL || ks->guard == NULL)
 		return;
+	ks->database->guard = NULL;
 	g->tables = to->tables;
 	g->flushed = to;
 	atomic_store_explicit(&to->guarded, true, memory_order_relaxed);
 }
 
-enum step_result
-keyspace_take_next(struct keyspace *ks)
+void
+guard_follow_swap(struct keyspace *ks, uint32_t db)
 {
-	struct guard *g = ks->guard;
-	if (g == NULL || ks->guard_slot >= SLOT_COUNT)
-		return STEP_DONE;
+	struct database *d = database_of(ks, db);
+	if (d->guard == NULL)
+		return;
+	d->guard->db_now = db;
+	d->guard->tables = d->tables;
+}
+
+static enum step_result
+take_next_of(struct keyspace *ks, struct database_guard *g)
+{
+	keyspace_select(ks, g->db_now);
 	for (; ks->guard_slot < SLOT_COUNT; ks->guard_slot += ks->shared->view_count) {
 		uint32_t slot = ks->guard_slot, held = ks->held_count;
 		uint32_t pieces = g->first[slot + 1] - g->first[slot];
 		if (ks->guard_piece < pieces && !keyspace_lock(ks, slot, LOCK_SPINS))
 			return STEP_BUSY;
 		while (ks->guard_piece < pieces)
-			if (take_classes(ks, slot, g->first[slot] + ks->guard_piece++, ALL_CLASSES))
+			if (take_classes(ks, g, slot, g->first[slot] + ks->guard_piece++,
+					 ALL_CLASSES))
 				return STEP_MORE;
 		keyspace_unlock(ks, held);
 		ks->guard_piece = 0;
 	}
-	atomic_fetch_sub(&g->walkers, 1);
+	return STEP_DONE;
+}
+
+enum step_result
+keyspace_take_next(struct keyspace *ks)
+{
+	while (ks->guard_of != NULL) {
+		enum step_result result = take_next_of(ks, ks->guard_of);
+		if (result != STEP_DONE)
+			return result;
+		ks->guard_of = ks->guard_of->next;
+		ks->guard_slot = ks->index;
+		if (ks->guard_of == NULL)
+			atomic_fetch_sub(&ks->guard->walkers, 1);
+	}
 	return STEP_DONE;
 }
 

@@ -24,7 +24,8 @@ struct bucket {
 };
 _Static_assert(sizeof(struct bucket) == 64, "one cache line");
 
-/* The bits of table.state. Only the holder of the lock changes them, except STATE_WANTED. */
+/* The bits of table.state. Only the holder of the lock changes them, except STATE_WANTED. In
+ * databases other than 0 only the version is used. */
 #define STATE_HOLDER   0x0fu /* the index of the view that holds the lock, plus 1 */
 #define STATE_WANTED   0x10u /* keyspace_lock.h L3 */
 #define STATE_LISTENED 0x20u /* keyspace_set_listeners() */
@@ -45,6 +46,7 @@ struct table {
 _Static_assert(sizeof(struct table) == 32, "two to a cache line, none across");
 
 struct guard; /* keyspace_guard.c */
+struct database_guard;
 
 /* Tables that were flushed, and are still to be released. */
 struct flushed_tables {
@@ -55,11 +57,28 @@ struct flushed_tables {
 	struct table tables[SLOT_COUNT];
 };
 
-/* What all views share. */
-struct shared_keys {
+/* One view's part in the figures of a database: what it has added less what it has removed. */
+struct view_figures {
+	struct keyspace_sums sums;
+	uint64_t count;
+	_Atomic uint64_t shown_count; /* other views read this: keyspace_publish() */
+	struct view_figures *next_unshown;
+	bool unshown; /* it is in the view's list */
+	uint8_t padding[CACHE_LINE];
+};
+
+struct database {
 	struct table tables[LOCK_COUNT]; /* first: as aligned as the allocation is */
 	struct slot_tally all, expiring; /* of table.count, and of expires_in */
 	uint32_t expires_in[SLOT_COUNT];
+	struct database_guard *guard; /* NULL: no snapshot needs its keys */
+	uint8_t padding[CACHE_LINE];
+	struct view_figures figures[KEYSPACE_VIEWS_MAX];
+};
+
+/* What all views share. */
+struct shared_keys {
+	struct database first; /* database 0 */
 	void *listeners[SLOT_COUNT];
 	struct slot_expiry expiry;
 	_Atomic bool defrag_runs;
@@ -67,11 +86,17 @@ struct shared_keys {
 	struct keyspace *views[KEYSPACE_VIEWS_MAX];
 	uint8_t padding[CACHE_LINE];
 	struct defrag defrag; /* under LOCK_DEFRAG */
+	uint8_t more_padding[CACHE_LINE];
+	uint32_t database_count;
+	_Atomic uint32_t last_database;         /* those with higher numbers have no tables */
+	_Atomic(struct database *) databases[]; /* NULL: it has no tables */
 };
 
 struct keyspace {
-	struct table *tables; /* shared->tables */
+	struct database *database; /* the selected one */
 	struct shared_keys *shared;
+	struct view_figures *figures; /* ours in that database */
+	uint32_t selected;            /* its number */
 	struct allocator *allocator;
 	uint64_t seed;
 	unsigned index; /* in shared->views */
@@ -87,16 +112,15 @@ struct keyspace {
 	const struct keyspace_watch *watch;
 	struct guard *guard; /* NULL: nothing is guarded */
 	struct keyspace_counters counters;
-	uint64_t count; /* keys added less keys deleted; it may wrap */
-	struct keyspace_sums sums;
+	struct view_figures *unshown; /* those whose counts have changed since keyspace_publish() */
 	struct lazyfree lazyfree;
 	struct flushed_tables *flushed;
-	uint32_t guard_slot, guard_piece;  /* keyspace_take_next() goes on here */
-	uint32_t visit_slot, visit_bucket; /* keyspace_expire_some() goes on here */
-	bool visiting;                     /* visit_slot has been begun */
-	uint16_t held[LOCK_COUNT];         /* the locks, in the order they were taken */
+	struct database_guard *guard_of; /* keyspace_take_next() goes on here; NULL: it is done */
+	uint32_t guard_slot, guard_piece;
+	uint32_t visit_slot, visit_db, visit_bucket; /* keyspace_expire_some() goes on here */
+	bool visiting;                               /* visit_slot has been begun */
+	uint16_t held[LOCK_COUNT];                   /* the locks, in the order they were taken */
 	/* Other views read these: keyspace_publish(). */
-	_Atomic uint64_t shown_count;
 	_Atomic size_t shown_used;
 	_Atomic bool shown_releasing;
 	uint8_t padding[CACHE_LINE];
@@ -108,10 +132,17 @@ state_of(const struct table *t)
 	return atomic_load_explicit(&t->state, memory_order_relaxed);
 }
 
+/* Returns the table whose state has the slot's lock and STATE_LISTENED. */
+static inline struct table *
+lock_of(const struct keyspace *ks, uint32_t slot)
+{
+	return &ks->shared->first.tables[slot];
+}
+
 static inline bool
 holds(const struct keyspace *ks, uint32_t slot)
 {
-	return !ks->needs_locks || (state_of(&ks->tables[slot]) & STATE_HOLDER) == ks->index + 1;
+	return !ks->needs_locks || (state_of(lock_of(ks, slot)) & STATE_HOLDER) == ks->index + 1;
 }
 
 /* Returns the table of a slot whose lock the caller holds (L1). */
@@ -119,7 +150,33 @@ static inline struct table *
 table_of(const struct keyspace *ks, uint32_t slot)
 {
 	DASSERT(holds(ks, slot));
-	return &ks->tables[slot];
+	return &ks->database->tables[slot];
+}
+
+/* Returns NULL for a database that has no tables. */
+static inline struct database *
+database_of(const struct keyspace *ks, uint32_t db)
+{
+	DASSERT(db < ks->shared->database_count);
+	return atomic_load_explicit(&ks->shared->databases[db], memory_order_acquire);
+}
+
+/* Works as keyspace_select(), without its shortcut for database 0. */
+void database_select(struct keyspace *ks, uint32_t db);
+/* Gives the selected database its tables, unless it has them. Returns false without memory. */
+bool database_open(struct keyspace *ks);
+
+/* Counts keys that this view has added to the selected database, or removed from it. */
+static inline void
+count_keys(struct keyspace *ks, int64_t more)
+{
+	struct view_figures *f = ks->figures;
+	f->count += (uint64_t)more;
+	if (f->unshown)
+		return;
+	f->unshown = true;
+	f->next_unshown = ks->unshown;
+	ks->unshown = f;
 }
 
 /* Orders accesses to buckets against those to the version. ThreadSanitizer has no fences, and does
@@ -231,14 +288,14 @@ static inline bool
 is_listened(const struct keyspace *ks, uint32_t slot)
 {
 	return __builtin_expect(
-		ks->listening || (state_of(table_of(ks, slot)) & STATE_LISTENED) != 0, 0);
+		ks->listening || (state_of(lock_of(ks, slot)) & STATE_LISTENED) != 0, 0);
 }
 
 static inline void
-report_change(struct keyspace *ks, const struct key *key)
+report_change(struct keyspace *ks, const struct key *key, bool expired)
 {
 	if (is_listened(ks, key->slot))
-		ks->watch->changed(ks->watch->owner, key);
+		ks->watch->changed(ks->watch->owner, key, expired);
 }
 
 static inline struct key
@@ -280,8 +337,10 @@ void table_release(struct keyspace *ks, struct table *t);
 void guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash);
 /* Takes all pieces of a slot. Only after that may its table be replaced by a smaller one. */
 void guard_end_slot(struct keyspace *ks, uint16_t slot);
-/* Records that a flush has moved the tables. */
+/* Records that a flush has moved the selected database's tables. */
 void guard_move(struct keyspace *ks, struct flushed_tables *to);
+/* Records that a swap has brought other keys, and their guards, to the database. */
+void guard_follow_swap(struct keyspace *ks, uint32_t db);
 
 /* Every function that sets, alters or deletes an entry begins with this (K5). */
 void about_to_change(struct keyspace *ks, const struct key *key);
@@ -302,10 +361,10 @@ note_due(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 static inline void
 count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 {
-	ks->sums.expires++;
-	ks->sums.expire_ms += at_ms;
+	ks->figures->sums.expires++;
+	ks->figures->sums.expire_ms += at_ms;
 	note_due(ks, slot, at_ms);
-	slot_tally_note(&ks->shared->expiring, slot, ++ks->shared->expires_in[slot]);
+	slot_tally_note(&ks->database->expiring, slot, ++ks->database->expires_in[slot]);
 }
 
 /* Call this when an entry loses its expiry; it may have none. */
@@ -314,9 +373,9 @@ uncount_expiry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
 	if ((e->flags & ENTRY_HAS_EXPIRE) == 0)
 		return;
-	ks->sums.expires--;
-	ks->sums.expire_ms -= entry_expire_ms(e);
-	slot_tally_note(&ks->shared->expiring, slot, --ks->shared->expires_in[slot]);
+	ks->figures->sums.expires--;
+	ks->figures->sums.expire_ms -= entry_expire_ms(e);
+	slot_tally_note(&ks->database->expiring, slot, --ks->database->expires_in[slot]);
 }
 
 /* Call this when an entry is removed. */
@@ -324,8 +383,8 @@ static inline void
 uncount_entry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
 	uncount_expiry(ks, slot, e);
-	ks->sums.timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
-	ks->sums.extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+	ks->figures->sums.timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	ks->figures->sums.extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
 }
 
 /* Returns the first flushed tables that no snapshot needs; *result is NULL if there are none. */

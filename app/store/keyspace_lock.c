@@ -1,5 +1,5 @@
-/* app/store/keyspace_lock.c - a lock is its holder's number in the state word of the slot's table,
- * so it costs no further cache line. Unlocking is a plain store. */
+/* app/store/keyspace_lock.c - a lock is its holder's number in the state word of the slot's table
+ * in database 0, so that it costs no further cache line there. Unlocking is a plain store. */
 #include "app/store/keyspace_lock.h"
 
 #include "app/store/keyspace_internal.h"
@@ -39,7 +39,7 @@ keyspace_holds(const struct keyspace *ks, uint32_t slot)
 unsigned
 keyspace_holder(const struct keyspace *ks, uint32_t slot)
 {
-	return state_of(&ks->tables[slot]) & STATE_HOLDER;
+	return state_of(lock_of(ks, slot)) & STATE_HOLDER;
 }
 
 static ALWAYS_INLINE bool
@@ -48,7 +48,7 @@ take(struct keyspace *ks, uint32_t slot, uint32_t state, unsigned flags)
 	uint32_t obstacles = flags & LOCK_YIELDS ? STATE_HOLDER | STATE_WANTED : STATE_HOLDER;
 	uint32_t taken = (flags & LOCK_URGENT ? state & ~STATE_WANTED : state) | (ks->index + 1);
 	if ((state & obstacles) != 0 ||
-	    !atomic_compare_exchange_strong_explicit(&ks->tables[slot].state, &state, taken,
+	    !atomic_compare_exchange_strong_explicit(&lock_of(ks, slot)->state, &state, taken,
 						     memory_order_acquire, memory_order_relaxed))
 		return false;
 	ks->held[ks->held_count++] = (uint16_t)slot;
@@ -61,7 +61,7 @@ spin(struct keyspace *ks, uint32_t slot, unsigned flags)
 {
 	for (unsigned spins = 0; spins < SPINS_MAX; spins++) {
 		pause_core();
-		uint32_t state = state_of(&ks->tables[slot]);
+		uint32_t state = state_of(lock_of(ks, slot));
 		if (take(ks, slot, state, flags))
 			return true;
 		if ((state & STATE_WANTED) && (flags & LOCK_YIELDS))
@@ -75,7 +75,7 @@ keyspace_lock(struct keyspace *ks, uint32_t slot, unsigned flags)
 {
 	if (!ks->needs_locks)
 		return true;
-	uint32_t state = state_of(&ks->tables[slot]);
+	uint32_t state = state_of(lock_of(ks, slot));
 	return (state & STATE_HOLDER) == ks->index + 1 || take(ks, slot, state, flags) ||
 	       ((flags & LOCK_SPINS) && spin(ks, slot, flags));
 }
@@ -84,11 +84,11 @@ keyspace_lock(struct keyspace *ks, uint32_t slot, unsigned flags)
 bool
 keyspace_may_lock(struct keyspace *ks, uint32_t slot, bool urgent)
 {
-	uint32_t state = state_of(&ks->tables[slot]);
+	uint32_t state = state_of(lock_of(ks, slot));
 	if ((state & STATE_HOLDER) == 0)
 		return urgent || (state & STATE_WANTED) == 0;
 	if (urgent && (state & STATE_WANTED) == 0)
-		atomic_fetch_or_explicit(&ks->tables[slot].state, STATE_WANTED,
+		atomic_fetch_or_explicit(&lock_of(ks, slot)->state, STATE_WANTED,
 					 memory_order_relaxed);
 	return false;
 }
@@ -107,7 +107,7 @@ keyspace_unlock(struct keyspace *ks, uint32_t keep)
 	keyspace_interleave(ks, BEFORE_UNLOCK);
 	keyspace_publish(ks);
 	while (ks->held_count > keep) {
-		struct table *t = &ks->tables[ks->held[--ks->held_count]];
+		struct table *t = lock_of(ks, ks->held[--ks->held_count]);
 		atomic_store_explicit(&t->state, state_of(t) & ~STATE_HOLDER, memory_order_release);
 	}
 }

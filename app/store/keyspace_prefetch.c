@@ -33,10 +33,10 @@ ALWAYS_INLINE void
 keyspace_prefetch_table(struct keyspace *ks, uint16_t slot)
 {
 	if (!ks->needs_locks) {
-		__builtin_prefetch(&ks->tables[slot]);
+		__builtin_prefetch(&ks->database->tables[slot]);
 	} else if (slot !=
 		   ks->prefetched_slot) { /* a hot slot is not taken from its holder again */
-		prefetch_line_to_write(&ks->tables[slot]);
+		prefetch_line_to_write(lock_of(ks, slot));
 		ks->prefetched_slot = slot;
 	}
 }
@@ -61,7 +61,7 @@ is_current(const struct wanted *w, bool shared)
 static ALWAYS_INLINE UNLOCKED bool
 find_bucket(const struct keyspace *ks, const struct key *key, struct wanted *w, bool shared)
 {
-	const struct table *t = &ks->tables[key->slot];
+	const struct table *t = &ks->database->tables[key->slot];
 	if (shared) {
 		w->table = t;
 		w->version = version_of(t);

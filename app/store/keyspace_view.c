@@ -11,30 +11,38 @@ add_view(struct shared_keys *shared, struct allocator *allocator, uint64_t seed)
 	if (ks == NULL)
 		return NULL;
 	memset(ks, 0, sizeof(*ks));
-	ks->tables = shared->tables;
 	ks->shared = shared;
 	ks->allocator = allocator;
 	ks->seed = seed;
 	ks->index = shared->view_count++;
 	shared->views[ks->index] = ks;
 	shared->expiry.count = shared->view_count;
+	database_select(ks, 0);
 	keyspace_set_exclusive(ks, false);
 	return ks;
 }
 
+static size_t
+shared_size(uint32_t databases)
+{
+	return sizeof(struct shared_keys) + databases * sizeof(struct database *);
+}
+
 struct keyspace *
-keyspace_create(struct allocator *allocator, const uint8_t secret[16])
+keyspace_create(struct allocator *allocator, const uint8_t secret[16], uint32_t databases)
 {
 	uint64_t seed;
-	struct shared_keys *shared = allocator->alloc(allocator, sizeof(*shared));
+	struct shared_keys *shared = allocator->alloc(allocator, shared_size(databases));
 	if (shared == NULL)
 		return NULL;
-	memset(shared, 0, sizeof(*shared));
+	memset(shared, 0, shared_size(databases));
+	shared->database_count = databases;
+	atomic_init(&shared->databases[0], &shared->first);
 	slot_expiry_clear(&shared->expiry);
 	memcpy(&seed, secret, sizeof(seed));
 	struct keyspace *ks = add_view(shared, allocator, seed);
 	if (ks == NULL)
-		allocator->release(allocator, shared, sizeof(*shared));
+		allocator->release(allocator, shared, shared_size(databases));
 	return ks;
 }
 
@@ -57,15 +65,22 @@ keyspace_destroy(struct keyspace *ks)
 	while (!keyspace_release_some(ks, UINT32_MAX))
 		;
 	a->release(a, ks, sizeof(*ks));
-	if (++shared->destroyed == shared->view_count)
-		a->release(a, shared, sizeof(*shared));
+	if (++shared->destroyed < shared->view_count)
+		return;
+	for (uint32_t db = 1; db <= shared->last_database; db++)
+		if (shared->databases[db] != NULL)
+			a->release(a, shared->databases[db], sizeof(struct database));
+	a->release(a, shared, shared_size(shared->database_count));
 }
 
 ALWAYS_INLINE void
 keyspace_publish(struct keyspace *ks)
 {
 	bool releasing = ks->lazyfree.first != NULL || *first_unguarded(ks) != NULL;
-	atomic_store_explicit(&ks->shown_count, ks->count, memory_order_relaxed);
+	for (struct view_figures *f; (f = ks->unshown) != NULL; ks->unshown = f->next_unshown) {
+		atomic_store_explicit(&f->shown_count, f->count, memory_order_relaxed);
+		f->unshown = false;
+	}
 	atomic_store_explicit(&ks->shown_used, ks->allocator->used, memory_order_relaxed);
 	atomic_store_explicit(&ks->shown_releasing, releasing, memory_order_relaxed);
 }
@@ -78,14 +93,24 @@ at_least_zero(uint64_t sum)
 }
 
 uint64_t
+keyspace_count_of(const struct keyspace *ks, uint32_t db)
+{
+	const struct database *d = database_of(ks, db);
+	uint64_t count = 0;
+	for (unsigned i = 0; d != NULL && i < ks->shared->view_count; i++)
+		count += i == ks->index ? d->figures[i].count
+					: atomic_load_explicit(&d->figures[i].shown_count,
+							       memory_order_relaxed);
+	return at_least_zero(count);
+}
+
+uint64_t
 keyspace_count(const struct keyspace *ks)
 {
-	uint64_t count = ks->count;
-	for (unsigned i = 0; i < ks->shared->view_count; i++)
-		if (i != ks->index)
-			count += atomic_load_explicit(&ks->shared->views[i]->shown_count,
-						      memory_order_relaxed);
-	return at_least_zero(count);
+	uint64_t count = 0;
+	DATABASE_FOREACH (db, ks)
+		count += keyspace_count_of(ks, db);
+	return count;
 }
 
 size_t
@@ -110,12 +135,16 @@ keyspace_others_release(const struct keyspace *ks)
 }
 
 void
-keyspace_add_sums(const struct keyspace *ks, struct keyspace_sums *sums)
+keyspace_add_sums(const struct keyspace *ks, uint32_t db, struct keyspace_sums *sums)
 {
-	sums->expire_ms += ks->sums.expire_ms;
-	sums->expires += ks->sums.expires;
-	sums->timed_hashes += ks->sums.timed_hashes;
-	sums->extended_streams += ks->sums.extended_streams;
+	const struct database *d = database_of(ks, db);
+	if (d == NULL)
+		return;
+	const struct keyspace_sums *own = &d->figures[ks->index].sums;
+	sums->expire_ms += own->expire_ms;
+	sums->expires += own->expires;
+	sums->timed_hashes += own->timed_hashes;
+	sums->extended_streams += own->extended_streams;
 }
 
 struct keyspace_sums
@@ -123,7 +152,8 @@ keyspace_sums(const struct keyspace *ks)
 {
 	struct keyspace_sums sums = {0};
 	DASSERT(!ks->needs_locks);
-	for (unsigned i = 0; i < ks->shared->view_count; i++)
-		keyspace_add_sums(ks->shared->views[i], &sums);
+	DATABASE_FOREACH (db, ks)
+		for (unsigned i = 0; i < ks->shared->view_count; i++)
+			keyspace_add_sums(ks->shared->views[i], db, &sums);
 	return sums;
 }

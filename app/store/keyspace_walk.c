@@ -32,7 +32,7 @@ next_pattern(const struct table *t, uint32_t v)
 uint32_t
 keyspace_next_slot(const struct keyspace *ks, uint32_t slot)
 {
-	return slot_tally_next(&ks->shared->all, slot);
+	return slot_tally_next(&ks->database->all, slot);
 }
 
 uint32_t
@@ -82,18 +82,12 @@ random_in_chain(const struct bucket *b, bool expiring, struct prng *prng)
 	return chosen;
 }
 
-bool
-keyspace_has_keys(const struct keyspace *ks, bool expiring)
-{
-	return !slot_tally_is_empty(expiring ? &ks->shared->expiring : &ks->shared->all);
-}
-
 /* Locks and returns the slot of a random key, or of a random one that expires. Returns SLOT_COUNT
  * if there is none, or if other lcores were in the way. */
 static uint32_t
 random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 {
-	const struct slot_tally *tally = expiring ? &ks->shared->expiring : &ks->shared->all;
+	const struct slot_tally *tally = expiring ? &ks->database->expiring : &ks->database->all;
 	for (unsigned failures = 0; failures < FAILURES_MAX;) {
 		uint64_t nth;
 		uint32_t slot = slot_tally_draw(tally, prng, &nth), held = ks->held_count;
@@ -101,7 +95,7 @@ random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 			failures++;
 			continue;
 		}
-		if (nth < (expiring ? ks->shared->expires_in[slot] : ks->tables[slot].count))
+		if (nth < (expiring ? ks->database->expires_in[slot] : table_of(ks, slot)->count))
 			return slot;
 		keyspace_unlock(ks, held);
 	}
@@ -116,7 +110,7 @@ keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng)
 		return NULL;
 	const struct table *t = table_of(ks, slot);
 	const struct entry *e = NULL;
-	bool bounded = expiring && t->count - ks->shared->expires_in[slot] > WALK_MAX;
+	bool bounded = expiring && t->count - ks->database->expires_in[slot] > WALK_MAX;
 	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
 		if (bounded && draws == DRAWS_MAX + WALK_MAX) {
 			keyspace_unlock(ks, held);
@@ -200,9 +194,10 @@ check_weight(const struct slot_tally *tally, uint32_t slot, uint64_t keys)
 }
 
 static uint32_t
-check_slot(const struct keyspace *ks, uint32_t slot, struct keyspace_sums *sums)
+check_slot(const struct keyspace *ks, const struct database *d, uint32_t slot,
+	   struct keyspace_sums *sums)
 {
-	const struct table *t = table_of(ks, slot);
+	const struct table *t = &d->tables[slot];
 	uint64_t expires_before = sums->expires, due_ms = due_ms_of(ks->shared, slot);
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < used_buckets(t); i++)
@@ -213,9 +208,9 @@ check_slot(const struct keyspace *ks, uint32_t slot, struct keyspace_sums *sums)
 				check_entry(b->at[k], slot, due_ms, sums);
 			}
 	ASSERT(count == t->count && (state_of(t) & STATE_CHANGING) == 0);
-	ASSERT(sums->expires - expires_before == ks->shared->expires_in[slot]);
-	check_weight(&ks->shared->all, slot, count);
-	check_weight(&ks->shared->expiring, slot, ks->shared->expires_in[slot]);
+	ASSERT(sums->expires - expires_before == d->expires_in[slot]);
+	check_weight(&d->all, slot, count);
+	check_weight(&d->expiring, slot, d->expires_in[slot]);
 	return count;
 }
 
@@ -223,9 +218,12 @@ void
 keyspace_check(const struct keyspace *ks)
 {
 	struct keyspace_sums found = {0}, counted = keyspace_sums(ks);
-	uint64_t count = 0;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		count += check_slot(ks, slot, &found);
-	ASSERT(count == keyspace_count(ks) && found.timed_hashes == counted.timed_hashes);
+	DATABASE_FOREACH (db, ks) {
+		uint64_t count = 0;
+		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+			count += check_slot(ks, database_of(ks, db), slot, &found);
+		ASSERT(count == keyspace_count_of(ks, db));
+	}
+	ASSERT(found.timed_hashes == counted.timed_hashes);
 	ASSERT(found.expires == counted.expires && found.expire_ms == counted.expire_ms);
 }

@@ -42,10 +42,11 @@ slot_tally_note(struct slot_tally *t, uint32_t slot, uint32_t keys)
 
 /* The following functions need no lock. */
 
-static inline bool
-slot_tally_is_empty(const struct slot_tally *t)
+/* Returns the sum of all weights, which is 0 if there is no key. */
+static inline uint64_t
+slot_tally_total(const struct slot_tally *t)
 {
-	return atomic_load_explicit(&t->total, memory_order_relaxed) == 0;
+	return atomic_load_explicit(&t->total, memory_order_relaxed);
 }
 
 /* Draws a slot, and sets *nth to a random number below its weight. Returns SLOT_COUNT if there is

@@ -113,7 +113,7 @@ fill(struct bench *b)
 						 .entries = b->keys,
 						 .key_len = KEY_LEN,
 						 .socket_id = SOCKET_ID_ANY};
-	b->store = keyspace_create(&b->arena, secret);
+	b->store = keyspace_create(&b->arena, secret, 1);
 	b->hash = rte_hash_create(&parameters);
 	if (b->store == NULL || b->hash == NULL)
 		return false;

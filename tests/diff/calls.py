@@ -102,7 +102,7 @@ config set hll-sparse-max-bytes [100|1000|3000]
 config set stream-node-max-entries [0|3|100]
 config set stream-node-max-bytes [0|4000|4096]
 config WORD
-copy KEY KEY [replace|db 0|db WORD|WORD]*
+copy KEY KEY [replace|db DATABASE|db WORD|WORD]*
 copy KEY KEY
 dbsize
 debug digest
@@ -274,7 +274,8 @@ lcs KEY KEY
 memory usage KEY [samples 0|samples NUMBER|WORD]
 memory WORD
 module list
-move KEY 0
+move KEY DATABASE
+move KEY NUMBER
 mget (KEY)+
 mset (KEY VALUE)+
 msetnx (KEY VALUE)+
@@ -311,7 +312,7 @@ restore KEY TIME_MS PAYLOAD absttl replace
 restore-asking KEY 0 PAYLOAD
 scan NUMBER [match PATTERN|count NUMBER|type string|type WORD]*
 select NUMBER
-select 0
+select DATABASE
 set KEY VALUE
 set KEY NUMBER
 set KEY FLOAT
@@ -327,7 +328,8 @@ shutdown abort
 slowlog get [NUMBER|0]
 slowlog len
 slowlog reset
-swapdb 0 0
+swapdb DATABASE DATABASE
+swapdb DATABASE NUMBER
 spublish WORD VALUE
 strlen KEY
 substr KEY INDEX INDEX
@@ -664,6 +666,7 @@ class Generator:
             "OFFSET": lambda: b"%d" % r.randrange(0, 5000) if r.random() < 0.8 else r.choice(NUMBERS),
             "BIT": lambda: (b"#" if r.random() < 0.2 else b"") + (b"%d" % r.randrange(0, 3000) if r.random() < 0.9 else r.choice(BITS)),
             "TYPE": lambda: r.choice(TYPES), "PAYLOAD": lambda: r.choice(PAYLOADS),
+            "DATABASE": lambda: r.choice([b"0", b"0", b"1", b"2"]),
             "INDEX": lambda: b"%d" % r.randrange(-30, 30) if r.random() < 0.8 else r.choice(NUMBERS),
         }
         if kind in makers:

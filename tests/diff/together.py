@@ -121,8 +121,9 @@ GRAMMAR = """
 1 flushall
 1 flushdb async
 1 dbsize
-1 swapdb 0 0
-1 select 0
+1 swapdb 0 1
+2 select 0
+1 select 1
 1 move ANY 0
 4 multi
 4 exec

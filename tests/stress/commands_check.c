@@ -137,8 +137,9 @@ add_entry(void *owner, const struct entry *e)
 }
 
 static void
-take(void *owner, const struct entry *e)
+take(void *owner, uint32_t db, const struct entry *e)
 {
+	(void)db;
 	struct server *server = owner;
 	struct lcore *lcore = server->hooks.owner;
 	void *ref = keyspace_ref(server->keys, e);

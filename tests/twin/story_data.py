@@ -53,7 +53,7 @@ def told(link, commands):
     return [plain(words, reply) for words, reply in zip(commands, replies)]
 
 
-@story("X A", spare="D", config="databases 1", quick=True)
+@story("X A", spare="D", quick=True)
 def a_replica_has_what_transactions_changed_and_nothing_else(x, a, d):
     """Random transactions at X, most of whose commands fail or change nothing, and the same at D, which is alone. Replies and data are the same."""
     draw = random.Random(1)

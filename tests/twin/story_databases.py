@@ -1,7 +1,5 @@
-"""Primaries that use databases other than 0, which Pollis does not have."""
-import time
-
-from twin import check, same_data, stays, story, wait_until
+"""Primaries that use databases other than 0."""
+from twin import check, same_data, stays, story
 
 
 def in_database(node, number, *commands):
@@ -48,12 +46,13 @@ def a_promoted_replica_selects_database_0_again(a, x, s):
 
 
 @story("A X", cluster=False)
-def swapdb_is_not_skipped_in_silence(a, x):
-    """After SWAPDB 0 1 at A, X either has no keys in database 0 or shows that its link is down."""
+def a_replica_follows_swapdb(a, x):
+    """After SWAPDB 0 1 at A, X has the key in database 1."""
     a.ask("SET", "k", "v")
     same_data(a, x)
     a.ask("SWAPDB", 0, 1)
-    wait_until(lambda: x.ask("DBSIZE") == 0 or not x.follows(a), "X obeys, or says it cannot", 5)
+    same_data(a, x)
+    check(in_database(x, 1, ("GET", "k")) == [b"v"], "X has swapped its databases")
 
 
 @story("X", cluster=False, quick=True)
@@ -65,13 +64,3 @@ def flushdb_of_a_client_of_database_1_spares_database_0(x):
         link.receive()
         link.receive()
     check(x.ask("LLEN", "queue") == 1, "the queue is gone")
-
-
-@story("A", spare="X", cluster=False, beyond_stock=True)
-def a_refused_snapshot_is_asked_for_less_and_less_often(a, x):
-    """A has a key in database 1. Each attempt of X costs A a fork."""
-    in_database(a, 1, ("SET", "k", "v"))
-    x.ask("REPLICAOF", *a.address)
-    wait_until(lambda: "database" in x.info("master_link_error"), "X names the reason")
-    time.sleep(5)
-    check(int(a.info("sync_full")) <= 2, f"{a.info('sync_full')} full syncs in 5 s")

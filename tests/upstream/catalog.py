@@ -28,6 +28,7 @@ class TestFile:
     seconds: int = 10  # the approximate run time; long files are started first
     instances: int = 0  # for Harness.CLUSTER, which would start 20
     memory_mb: int = 256  # of each node
+    standalone: bool = False  # Harness.EXTERNAL without a cluster, and in database 9
     varies: bool = False  # the number and the names of its tests are random
     edits: tuple[Edit, ...] = ()  # for the stock server and the node alike
     stand_ins: tuple[Edit, ...] = ()  # for the node only
@@ -48,9 +49,14 @@ class TestFile:
         return f"tests/{self.name.replace('cluster/', folder, 1)}.tcl"
 
     @property
+    def title(self) -> str:
+        """Its name in the table and in the lists of known failures."""
+        return self.name.replace("unit/", "standalone/", 1) if self.standalone else self.name
+
+    @property
     def stem(self) -> str:
         """The name of its log and of its entry in the cache."""
-        return self.name.removeprefix("unit/").replace("/", "-")
+        return self.title.removeprefix("unit/").replace("/", "-")
 
 
 def fewer(variable: str, old: int, new: int, unit: str) -> Edit:
@@ -70,16 +76,19 @@ RACES = {
 }
 
 
-def command_file(name: str) -> TestFile:
+def command_file(name: str, standalone: bool = False) -> TestFile:
     # The stream files turn on the append-only file outside of any test, which would end the run.
     tag = "needs:debug" if name.startswith("type/stream") else ""
-    return TestFile(f"unit/{name}", memory_mb=1024, edits=RACES.get(name, ()), without_tag=tag)
+    return TestFile(f"unit/{name}", memory_mb=1024, standalone=standalone,
+                    edits=RACES.get(name, ()), without_tag=tag)
 
 
 COMMANDS = [command_file(name) for name in """
     type/string type/incr type/list type/list-3 type/set type/zset type/hash expire keyspace scan
     sort bitops bitfield hyperloglog geo multi pubsub dump protocol introspection-2 scripting
     functions type/stream type/stream-cgroups""".split()]
+
+STANDALONE = [dataclasses.replace(file, standalone=True) for file in COMMANDS]
 
 SWITCH_ON = Edit(r"^if \{false\} \{", "if {true} {", "switched on (Redis ships it disabled)")
 
@@ -133,9 +142,7 @@ INTEGRATION = [
         Edit(r"set logs \[exec tail", r"after 1000; \g<0>", "waits 1 s for a log line"),
         Edit(r"wrong offset(?=\} \$logs)", r"\g<0>*", "that line need not be the last"))),
     TestFile("integration/replication-2", 30),
-    TestFile("integration/replication-3", 30, stand_ins=(
-        Edit(r"^(?= *test \{Slave is able to evict)", "r flushall; after 500\n",
-             "databases (FLUSHALL in place of an unused database)"),)),
+    TestFile("integration/replication-3", 30),
     TestFile("integration/replication-4", 30),
     TestFile("integration/replication-buffer", 60, memory_mb=1024),
     TestFile("integration/replication-psync", 120, memory_mb=512, edits=(TWO_MODES,)),
@@ -202,7 +209,8 @@ VALKEY_CLUSTER = [
 ]
 
 SUITES = {
-    "redis": {"commands": COMMANDS, "cluster": CLUSTER, "integration": INTEGRATION},
+    "redis": {"commands": COMMANDS, "standalone": STANDALONE, "cluster": CLUSTER,
+              "integration": INTEGRATION},
     "valkey": {"cluster": VALKEY_CLUSTER},
 }
 
@@ -217,10 +225,12 @@ def select(source: Source, suites: list[str], singles: list[str]) -> list[TestFi
     files = [file for suite in suites for file in available[suite]]
     if not singles:
         return files
-    if "commands" in suites:  # --single also takes the command files that are not run by default
+    # --single also takes the command files that are not run by default.
+    for suite in {"commands", "standalone"}.intersection(suites):
         unit = source.path / "tests/unit"
         paths = [*unit.glob("*.tcl"), *unit.glob("type/*.tcl")]
-        files += [command_file(str(path.with_suffix("").relative_to(unit))) for path in paths]
+        files += [command_file(str(path.with_suffix("").relative_to(unit)), suite == "standalone")
+                  for path in paths]
     return list(dict.fromkeys(find_file(files, name) for name in singles))
 
 

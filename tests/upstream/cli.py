@@ -1,13 +1,14 @@
 """Run the test suites of Redis 7.0.15 or Valkey 9.1 against the node, beside a stock server.
 
   commands     24 files of tests/unit, against one node with 3 data lcores (the default)
+  standalone   the same files without a cluster, where they use several databases
   cluster      the 31 files of tests/cluster, or 29 files of Valkey's tests/unit/cluster
   integration  the 13 replication files of tests/integration
 
 Debian's source package and the stock server's results are kept in ~/.cache/pollis/redis-suite.
 Needs root, /dev/net/tun, tclsh, nft, the stock server and, the first time, Debian's archive.
 POLLIS_BUILD names the build (default: build/release), and POLLIS_SHAPE the data lcores of each node
-(default: "three" for commands, otherwise "one").
+(default: "three" for commands and standalone, otherwise "one").
 
 The last line is "N of M passed". The exit status is 1 if a test fails that is not listed in
 tests/upstream/known-failures.toml, if a file runs no test, or if the stock server fails.
@@ -113,10 +114,12 @@ def run_suites(options: argparse.Namespace) -> int:
     print(report.heading(), flush=True)
     pool = concurrent.futures.ThreadPoolExecutor(options.jobs)
     try:
-        futures = {file: pool.submit(check_file, runner, file, listed.get(file.name, {}), options)
+        futures = {file: pool.submit(check_file, runner, file,
+                                     listed.get(file.name, {}) | listed.get(file.title, {}),
+                                     options)
                    for file in order}
         for file in files:
-            results[file.name], text = futures[file].result()
+            results[file.title], text = futures[file].result()
             print(text, flush=True)
     finally:
         runner.stop.set()

@@ -1,7 +1,7 @@
-"""Runs a command beside one server that owns all slots: external.py PORT COMMAND...
+"""Runs a command beside one server: external.py PORT COMMAND...
 
 The command suite needs this, because it treats the node as an external server. It runs inside the
-sandbox, in the copy of the tests.
+sandbox, in the copy of the tests. Unless it is standalone, the server owns all slots of a cluster.
 """
 from __future__ import annotations
 
@@ -14,13 +14,14 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 from lab import became
 
 HOST = os.environ["SUITE_HOST"]
+STANDALONE = bool(os.environ["SUITE_STANDALONE"])
 START_SECONDS = 60
 CONFIGURATION = """port {port}
 dir tests/tmp
 logfile log.txt
 save ""
 maxclients 10000
-cluster-enabled yes
+cluster-enabled {cluster}
 enable-debug-command yes
 enable-protected-configs yes
 """
@@ -46,10 +47,13 @@ def fail(reason: str) -> int:
 
 
 def main(port: str, *command: str) -> int:
-    pathlib.Path("server.conf").write_text(CONFIGURATION.format(port=port), "ascii")
+    configuration = CONFIGURATION.format(port=port, cluster="no" if STANDALONE else "yes")
+    pathlib.Path("server.conf").write_text(configuration, "ascii")
     server = subprocess.Popen([program("server"), "server.conf"])  # it ends with the sandbox
-    for request, expected in (("PING", "PONG"), ("CLUSTER ADDSLOTSRANGE 0 16383", "OK"),
-                              ("CLUSTER INFO", "cluster_state:ok")):
+    steps = [("PING", "PONG")]
+    if not STANDALONE:
+        steps += [("CLUSTER ADDSLOTSRANGE 0 16383", "OK"), ("CLUSTER INFO", "cluster_state:ok")]
+    for request, expected in steps:
         if not wait_for_reply(server, port, request, expected):
             return fail(f"the server did not answer {request} with {expected}")
     status = subprocess.call(command)

@@ -21,7 +21,7 @@ class Known:
 def load(*paths: pathlib.Path) -> dict[str, dict[str, Known]]:
     """The known failures by file and test."""
     known: dict[str, dict[str, Known]] = {
-        file.name: {} for suites in catalog.SUITES.values() for files in suites.values()
+        file.title: {} for suites in catalog.SUITES.values() for files in suites.values()
         for file in files}
     for path in paths or PATHS:
         try:

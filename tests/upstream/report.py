@@ -25,7 +25,7 @@ def row(file: TestFile, verdict: Verdict, ours: Result | None, with_known: bool)
     causes = ["ERROR"] * bool(verdict.errors) + ["UNLISTED FAILURE"] * bool(verdict.unlisted)
     causes += dict.fromkeys(known.feature for known in verdict.listed.values())
     passed = f"{verdict.passed}/{verdict.expected}" if file.varies else str(verdict.passed)
-    first = ROW.format(file.name, verdict.stock, passed if ours else "-",
+    first = ROW.format(file.title, verdict.stock, passed if ours else "-",
                        f"{ours.seconds:.0f}" if ours else "-", "; ".join(causes))
 
     remarks = [f"error: {shorten(error)}" for error in verdict.errors]

@@ -62,7 +62,7 @@ class Runner:
         skipped = file.crash_valkey_9_1_0 if self.source.stock_version == "9.1.0" else ()
         for _ in range(CONTROL_ATTEMPTS):
             result = self.run(file, skipped, is_control=True)
-            # Some command tests cannot pass on any external server in cluster mode.
+            # Some command tests cannot pass on any external server.
             if file.harness is not Harness.EXTERNAL:
                 result.errors += [f"{name}: {reason}" for name, reason in result.failed]
             if not result.errors:
@@ -78,19 +78,12 @@ class Runner:
         log = self.logs / f"{'stock-' if is_control else ''}{file.stem}.log"
         command = harness_command(file, skipped, is_control)
         notes = {edit.note for edit in file.stand_ins if stand_ins}
-        node_options = ""
-        if stand_ins and file.name.startswith("integration/"):
-            command.append("--singledb")
-            # With more databases configured, the node refuses keys after a SELECT that failed.
-            node_options = " --databases 1"
-            notes.add('databases (--singledb, and "databases 1")')
         started = time.monotonic()
         with new_home() as folder:
             home = pathlib.Path(folder)
             tree.prepare(home, self.source, file, stand_ins)
             environment = self.environment(home, file, is_control)
             environment.update(SUITE_SKIPPED="\n".join(skipped), SUITE_STAND_INS="1" * stand_ins)
-            environment["SUITE_OPTIONS"] += node_options
             status = self.run_in_sandbox(command, home, environment, log)
             result = collect(file, home, log, status)
         result.stand_ins = sorted(notes.union(result.stand_ins))
@@ -108,6 +101,7 @@ class Runner:
             "RUNTIME_DIRECTORY": str(home / "run"),  # DPDK keeps its files there
             "SUITE_HOST": sandbox.HOST,
             "SUITE_HOME": str(home),
+            "SUITE_STANDALONE": "1" * file.standalone,
             "SUITE_CONTROL": "1" * is_control,
             "SUITE_SERVER": str(self.source.tool("server") if is_control else self.node),
             "SUITE_LCORES": os.environ.get("POLLIS_LCORES", f"(0-{shape.data_lcores})@({cores})"),
@@ -145,8 +139,9 @@ def harness_command(file: TestFile, skipped: Sequence[str], is_control: bool) ->
     if file.harness is Harness.SPAWNING:
         return [*command, "--clients", "1"]
     tags = f"-slow -{file.without_tag}" if file.without_tag and not is_control else "-slow"
-    return [*BESIDE_SERVER, *command, "--host", sandbox.HOST, "--port", EXTERNAL_PORT,
-            "--cluster-mode", "--tags", tags]
+    mode = [] if file.standalone else ["--cluster-mode"]  # which implies --singledb
+    return [*BESIDE_SERVER, *command, "--host", sandbox.HOST, "--port", EXTERNAL_PORT, *mode,
+            "--tags", tags]
 
 
 def collect(file: TestFile, home: pathlib.Path, log: pathlib.Path, status: int) -> Result:

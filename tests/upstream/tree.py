@@ -77,4 +77,3 @@ def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool)
         apply(tests / "support/cluster_util.tcl", Edit(" cluster-slot-stats-enabled yes", ""))
     if stand_ins:
         apply(home / file.path, *file.stand_ins)
-        append_source(tests / f"support/{source.family}.tcl", "stand_ins.tcl")

@@ -3,7 +3,7 @@
  *
  *     mix(d, x)       sha1(d ^ sha1(x))
  *     a key           d = mix(mix(mix(0, name), type), value); if it expires, ^ sha1("!!expire!!")
- *     a database      mix(0, its number) ^ sha1(d) of every key, in any order
+ *     a database      mix(those before, its number) ^ sha1(d) of every key, in any order
  *     a list          mix of every element in turn
  *     a set           ^ sha1 of every member
  *     a hash or zset  ^ sha1 of mix(mix(0, name), value or score)
@@ -21,6 +21,7 @@
 #include "app/script/interpreter.h"
 #include "app/server/refuse.h"
 #include "app/store/slot_table.h"
+#include "proto/base/bytes.h"
 #include "proto/base/number.h"
 #include "proto/base/sha1.h"
 #include "proto/resp/double.h"
@@ -133,14 +134,19 @@ reply_digest(const uint8_t digest[SHA1_SIZE], struct resp_writer *w)
 }
 
 static void
-debug_digest(struct server *server, struct resp_writer *w)
+debug_digest(struct server *server, const struct call *call, struct resp_writer *w)
 {
-	static const uint8_t database[4] = {0};
-	uint8_t digest[SHA1_SIZE] = {0};
-	if (keyspace_count(server->keys) > 0)
-		mix(digest, (struct span){database, sizeof(database)});
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		keyspace_slot_visit(server->keys, (uint16_t)slot, add_key, digest);
+	uint8_t digest[SHA1_SIZE] = {0}, number[4];
+	DATABASE_FOREACH (db, server->keys) {
+		if (keyspace_count_of(server->keys, db) == 0)
+			continue;
+		store_be32(number, db);
+		mix(digest, (struct span){number, sizeof(number)});
+		keyspace_select(server->keys, db);
+		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+			keyspace_slot_visit(server->keys, (uint16_t)slot, add_key, digest);
+	}
+	keyspace_select(server->keys, call->session->db);
 	reply_digest(digest, w);
 }
 
@@ -371,8 +377,12 @@ debug_reload(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool fed = server->feed.on, fine = true;
 	server->feed.on = false;
-	for (uint32_t slot = 0; slot < SLOT_COUNT && fine; slot++)
-		fine = reload_slot(server, call, server->keys, (uint16_t)slot);
+	DATABASE_FOREACH (db, server->keys) {
+		keyspace_select(server->keys, db);
+		for (uint32_t slot = 0; slot < SLOT_COUNT && fine; slot++)
+			fine = reload_slot(server, call, server->keys, (uint16_t)slot);
+	}
+	keyspace_select(server->keys, call->session->db);
 	server->feed.on = fed;
 	if (fine)
 		resp_simple(w, "OK");
@@ -543,7 +553,7 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 	} else if (span_is(call->argv[1], "sleep") && call->argc == 3) {
 		debug_sleep(server, call, w);
 	} else if (span_is(call->argv[1], "digest") && call->argc == 2) {
-		debug_digest(server, w);
+		debug_digest(server, call, w);
 	} else if (span_is(call->argv[1], "digest-value")) {
 		debug_digest_value(server, call, w);
 	} else if (span_is(call->argv[1], "reload")) {

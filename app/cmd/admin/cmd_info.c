@@ -102,15 +102,18 @@ at_most(uint64_t sum, uint64_t most)
 static void
 info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
 {
-	if (sums->memory.keys == 0)
-		return;
-	text_add(t, "db0:keys=%lu,expires=%lu,avg_ttl=%lu", sums->memory.keys,
-		 at_most(sums->keys.expires, sums->memory.keys),
-		 expiry_average_ttl(&sums->keys, s->wall_ms));
-	if ((int64_t)sums->keys.timed_hashes >
-	    0) /* as Valkey 9 says it; Redis 7.0 has no such hashes */
-		text_add(t, ",keys_with_volatile_items=%lu", sums->keys.timed_hashes);
-	text_add(t, "\r\n");
+	DATABASE_FOREACH (db, s->keys) {
+		const struct keyspace_sums *of = &sums->databases[db];
+		uint64_t keys = keyspace_count_of(s->keys, db);
+		if (keys == 0)
+			continue;
+		text_add(t, "db%u:keys=%lu,expires=%lu,avg_ttl=%lu", db, keys,
+			 at_most(of->expires, keys), expiry_average_ttl(of, s->wall_ms));
+		/* This field is Valkey 9's; Redis 7.0 has no such hashes. */
+		if ((int64_t)of->timed_hashes > 0)
+			text_add(t, ",keys_with_volatile_items=%lu", of->timed_hashes);
+		text_add(t, "\r\n");
+	}
 }
 
 static void

@@ -69,11 +69,13 @@ add_share(struct resp_writer *w, const char *name, double value)
 	resp_double(w, value);
 }
 
-/* There is one database, and what its tables take is part of its keys. */
+/* What a database's tables take is counted as part of its keys. */
 static void
-add_database(struct resp_writer *w)
+add_database(struct resp_writer *w, uint32_t db)
 {
-	resp_bulk_text(w, "db.0");
+	char name[sizeof("db.4294967295")];
+	snprintf(name, sizeof(name), "db.%u", db);
+	resp_bulk_text(w, name);
 	resp_map(w, 3);
 	add_count(w, "overhead.hashtable.main", 0);
 	add_count(w, "overhead.hashtable.expires", 0);
@@ -88,7 +90,10 @@ memory_stats(struct server *server, struct call *call, struct resp_writer *w)
 	(void)call;
 	memory_report(server->group, &r);
 	double fragmentation = memory_ratio(r.active, r.used);
-	resp_map(w, (size_t)27 + (r.keys > 0));
+	size_t fields = 27;
+	DATABASE_FOREACH (db, server->keys)
+		fields += keyspace_count_of(server->keys, db) > 0;
+	resp_map(w, fields);
 	add_count(w, "peak.allocated", r.peak);
 	add_count(w, "total.allocated", r.used);
 	add_count(w, "startup.allocated", r.startup);
@@ -99,8 +104,9 @@ memory_stats(struct server *server, struct call *call, struct resp_writer *w)
 	add_count(w, "aof.buffer", 0);
 	add_count(w, "lua.caches", 0);
 	add_count(w, "functions.caches", 0);
-	if (r.keys > 0)
-		add_database(w);
+	DATABASE_FOREACH (db, server->keys)
+		if (keyspace_count_of(server->keys, db) > 0)
+			add_database(w, db);
 	add_count(w, "overhead.total", r.used - r.data);
 	add_count(w, "keys.count", r.keys);
 	add_count(w, "keys.bytes-per-key", r.keys > 0 ? r.data / r.keys : 0);

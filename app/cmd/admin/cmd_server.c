@@ -1,13 +1,10 @@
-/* app/cmd/admin/cmd_server.c - the server as seen by its operator: CONFIG, TIME,
- * SHUTDOWN, LOLWUT, SWAPDB, MOVE. */
-#include <limits.h>
+/* app/cmd/admin/cmd_server.c - commands for the operator: CONFIG, TIME, SHUTDOWN, LOLWUT. */
 #include <stdio.h>
 #include <string.h>
 
 #include "app/cmd/command.h"
 #include "app/server/refuse.h"
 #include "app/store/slot_table.h"
-#include "proto/base/number.h"
 
 #define SECOND_US 1000000u
 
@@ -394,46 +391,4 @@ cmd_module(struct server *server, struct call *call, struct resp_writer *w)
 		{"unload", module_refuse, 3 },
 	};
 	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
-
-/* There is only database 0, so a move to another one is refused. */
-void
-cmd_move(struct server *server, struct call *call, struct resp_writer *w)
-{
-	int64_t db;
-	if (server->group->slots != NULL)
-		resp_error(refuse_in_handler(server, REFUSAL_CLUSTER_MODE, w),
-			   "ERR MOVE is not allowed in cluster mode");
-	else if (!take_integer(call->argv[2], &db, w))
-		return;
-	else if (db < INT_MIN || db > INT_MAX)
-		resp_errorf(w, "ERR value is out of range, value must between %d and %d", INT_MIN,
-			    INT_MAX);
-	else if (db == 0)
-		resp_error(w, "ERR source and destination objects are the same");
-	else
-		resp_error(w, "ERR DB index is out of range");
-}
-
-static bool
-take_index(struct span word, int64_t *index)
-{
-	return number_parse(word.at, word.len, index) && *index >= INT_MIN && *index <= INT_MAX;
-}
-
-void
-cmd_swapdb(struct server *server, struct call *call, struct resp_writer *w)
-{
-	int64_t first, second;
-	if (server->group->slots != NULL)
-		resp_error(refuse_in_handler(server, REFUSAL_CLUSTER_MODE, w),
-			   "ERR SWAPDB is not allowed in cluster mode");
-	else if (!take_index(call->argv[1], &first))
-		resp_error(w, "ERR invalid first DB index");
-	else if (!take_index(call->argv[2], &second))
-		resp_error(w, "ERR invalid second DB index");
-	else if (first != 0 || second != 0)
-		resp_error(w, "ERR DB index is out of range");
-	else
-		resp_simple(w, "OK");
 }

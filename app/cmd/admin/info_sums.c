@@ -11,6 +11,12 @@
 /* ---- the memory ---- */
 
 static size_t
+databases_size(const struct server *server)
+{
+	return keyspace_databases(server->keys) * sizeof(struct keyspace_sums);
+}
+
+static size_t
 errors_size(const struct server *server)
 {
 	return (size_t)server->group->count * ERROR_CODES_MAX * sizeof(struct error_stats);
@@ -35,14 +41,14 @@ latencies_size(const struct server *server, const struct call *call)
 size_t
 info_sums_size(const struct server *server, const struct call *call)
 {
-	return sizeof(struct info_sums) + errors_size(server) + commands_size(server, call) +
-	       latencies_size(server, call);
+	return sizeof(struct info_sums) + databases_size(server) + errors_size(server) +
+	       commands_size(server, call) + latencies_size(server, call);
 }
 
 static void
 lay_out(const struct server *server, const struct call *call, struct info_sums *sums)
 {
-	uint8_t *at = (uint8_t *)(sums + 1);
+	uint8_t *at = (uint8_t *)(sums + 1) + databases_size(server);
 	sums->errors = (struct error_stats *)at;
 	at += errors_size(server);
 	sums->commands = commands_size(server, call) > 0 ? (struct command_stats *)at : NULL;
@@ -153,7 +159,8 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	server_count_traffic(m);
 	add_clients(sums, m);
 	memory_report_add(&sums->memory, m);
-	keyspace_add_sums(m->keys, &sums->keys);
+	DATABASE_FOREACH (db, m->keys)
+		keyspace_add_sums(m->keys, db, &sums->databases[db]);
 	add_counters(sums, m);
 	add_rates(&sums->rates, m);
 	add_excess(sums, m);

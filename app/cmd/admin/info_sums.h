@@ -23,7 +23,6 @@ struct info_sums {
 	uint64_t replicas, blocked;
 	struct buffer_sizes largest; /* of any client, during the last seconds */
 	struct memory_report memory;
-	struct keyspace_sums keys;
 	struct server_counters counters;
 	uint64_t no_subcommand; /* calls of unknown subcommands */
 	struct info_rates rates;
@@ -40,6 +39,7 @@ struct info_sums {
 	struct error_stats *errors;
 	struct command_stats *commands;
 	struct latency_histogram *latencies;
+	struct keyspace_sums databases[]; /* one for each database; the arrays follow them */
 };
 
 /* Returns whether the call asks for that section. on_request: plain INFO does not show it. */

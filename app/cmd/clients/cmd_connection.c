@@ -1,6 +1,5 @@
-/* app/cmd/clients/cmd_connection.c - commands about the connection itself: PING, ECHO, SELECT,
- * AUTH, HELLO, RESET, QUIT, CLIENT. */
-#include <limits.h>
+/* app/cmd/clients/cmd_connection.c - commands about the connection itself: PING, ECHO, AUTH,
+ * HELLO, RESET, QUIT, CLIENT. */
 #include <stdio.h>
 #include <string.h>
 
@@ -34,41 +33,6 @@ cmd_echo(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
 	resp_bulk(w, call->argv[1]);
-}
-
-/* Some client libraries ignore this error. If a stock server would have had that database, their
- * next commands must not reach the keys of database 0: FLUSHDB would delete them all. */
-static void
-refuse_database(const struct server *server, struct session *session, int64_t db,
-		struct resp_writer *w)
-{
-	resp_error(w, "ERR DB index is out of range");
-	if (server->group->slots == NULL && db > 0 &&
-	    db < config_databases_expected(&server->config) &&
-	    (session->flags & (SESSION_SCRIPT | SESSION_PRIMARY)) == 0)
-		session->flags |= SESSION_NO_DATABASE;
-}
-
-static void
-select_first_database(struct session *session, struct resp_writer *w)
-{
-	session->flags &= ~(uint32_t)SESSION_NO_DATABASE;
-	resp_simple(w, "OK");
-}
-
-void
-cmd_select(struct server *server, struct call *call, struct resp_writer *w)
-{
-	int64_t db;
-	if (!number_parse(call->argv[1].at, call->argv[1].len, &db))
-		resp_error(w, "ERR value is not an integer or out of range");
-	else if (db < INT_MIN || db > INT_MAX)
-		resp_errorf(w, "ERR value is out of range, value must between %d and %d", INT_MIN,
-			    INT_MAX);
-	else if (db != 0) /* one database, as in cluster mode */
-		refuse_database(server, call->session, db, w);
-	else
-		select_first_database(call->session, w);
 }
 
 void
@@ -142,8 +106,8 @@ cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 	transaction_end(server, s);
 	pubsub_leave(server, s);
 	s->flags &= ~(uint32_t)(SESSION_READONLY | SESSION_ASKING | SESSION_REPLY_OFF |
-				SESSION_NO_EVICT | SESSION_NO_TOUCH | SESSION_MONITOR |
-				SESSION_NO_DATABASE);
+				SESSION_NO_EVICT | SESSION_NO_TOUCH | SESSION_MONITOR);
+	s->db = 0;
 	session_rename(server, &s->name, SPAN(""));
 	s->protocol = w->protocol = 2;
 	if (server->config.requirepass.len > 0)
@@ -283,13 +247,13 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 	uint64_t bytes = multi ? s->transaction->bytes : 0;
 	int n = snprintf(
 		at, size,
-		"id=%lu addr=%s laddr=%s fd=-1 name=%s age=%lu idle=%lu flags=%s db=0 sub=%u "
+		"id=%lu addr=%s laddr=%s fd=-1 name=%s age=%lu idle=%lu flags=%s db=%u sub=%u "
 		"psub=%u ssub=%u multi=%ld qbuf=%lu qbuf-free=0 argv-mem=0 multi-mem=%lu rbs=0 "
 		"rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s user=%s "
 		"redir=-1 resp=%u",
 		s->id, s->address, s->local_address, s->name != NULL ? s->name : "",
 		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
-		pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
+		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
 		pubsub_count(s, CHANNEL_SHARD), queued, s->input_buffered, bytes,
 		s->output_buffered, s->input_buffered + s->output_buffered + bytes,
 		s->last_command != NULL ? s->last_command : "NULL",

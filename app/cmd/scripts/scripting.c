@@ -223,6 +223,7 @@ open_session(struct scripting *s, const struct session *client)
 		SESSION_READONLY | SESSION_ASKING | SESSION_PRIMARY | SESSION_NO_TOUCH;
 	s->session.flags = (client->flags & same) | SESSION_AUTHENTICATED | SESSION_SCRIPT;
 	s->session.id = client->id;
+	s->session.db = client->db; /* a SELECT in the script ends with it */
 }
 
 /* As in Redis, a script in a transaction evicts nothing, and sees the state before EXEC. */

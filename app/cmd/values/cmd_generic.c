@@ -160,28 +160,20 @@ cmd_type(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, e != NULL ? value_type_name(e->type) : "none");
 }
 
-/* Deletes all keys. On a syntax error it replies and returns false. */
-static bool
-flush(struct server *server, struct call *call, struct resp_writer *w)
-{
-	if (call->argc > 2 || (call->argc == 2 && !span_is(call->argv[1], "sync") &&
-			       !span_is(call->argv[1], "async"))) {
-		resp_error(w, ERROR_SYNTAX);
-		return false;
-	}
-	memory_flush(server);
-	feed_instead(server, call->argv, call->argc); /* as in Redis, even if there was no key */
-	return true;
-}
-
 static void
-flush_and_save(struct server *server, struct call *call, enum save_how how, struct resp_writer *w)
+flush(struct server *server, struct call *call, void (*delete_keys)(struct server *server),
+      enum save_how how, struct resp_writer *w)
 {
 	const uint32_t nobody_waits = SESSION_MULTI | SESSION_PRIMARY | SESSION_SCRIPT |
 				      SESSION_REPLY_OFF | SESSION_REPLY_SKIP;
 	bool later;
-	if (!flush(server, call, w))
+	if (call->argc > 2 || (call->argc == 2 && !span_is(call->argv[1], "sync") &&
+			       !span_is(call->argv[1], "async"))) {
+		resp_error(w, ERROR_SYNTAX);
 		return;
+	}
+	delete_keys(server);
+	feed_instead(server, call->argv, call->argc); /* as in Redis, even if there was no key */
 	bool saves = server->hooks.save != NULL &&
 		     server->hooks.save(server->hooks.persistence, how, &later) == NULL;
 	if (saves && (call->session->flags & nobody_waits) == 0)
@@ -195,7 +187,7 @@ flush_and_save(struct server *server, struct call *call, enum save_how how, stru
 void
 cmd_flushdb(struct server *server, struct call *call, struct resp_writer *w)
 {
-	flush_and_save(server, call, SAVE_ANEW, w);
+	flush(server, call, memory_flush_selected, SAVE_ANEW, w);
 }
 
 /* With save points the empty data set is saved before the client is answered, so that a restart
@@ -203,5 +195,5 @@ cmd_flushdb(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_flushall(struct server *server, struct call *call, struct resp_writer *w)
 {
-	flush_and_save(server, call, SAVE_FLUSHED, w);
+	flush(server, call, memory_flush, SAVE_FLUSHED, w);
 }

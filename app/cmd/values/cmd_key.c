@@ -1,5 +1,4 @@
-/* app/cmd/values/cmd_key.c - a key as a whole: COPY, RENAME, OBJECT, and its payload: DUMP,
- * RESTORE. */
+/* app/cmd/values/cmd_key.c - a key as a whole: RENAME, OBJECT, and its payload: DUMP, RESTORE. */
 #include <limits.h>
 #include <string.h>
 
@@ -15,7 +14,7 @@
 #define SHARED_INTEGER_MAX 10000 /* Redis shares the objects of smaller integers */
 #define DUMP_SCRATCH_SIZE  ((size_t)64 * 1024)
 
-/* ---- COPY, RENAME ---- */
+/* ---- RENAME ---- */
 
 /* The copy shares a long string, or the nodes of a collection, with the original until one of them
  * changes. */
@@ -32,8 +31,7 @@ put_value(struct server *server, const struct key *to, const struct entry *e)
 	return copy != NULL ? keyspace_put_collection(server->keys, to, copy, expire_ms) : KEY_FULL;
 }
 
-/* Copies e's value and expiry to another key, which must not be e's own. */
-static bool
+bool
 put_copy(struct server *server, struct span name, const struct entry *e, struct resp_writer *w)
 {
 	struct key key;
@@ -42,51 +40,6 @@ put_copy(struct server *server, struct span name, const struct entry *e, struct 
 	if (!done)
 		reply_out_of_memory(w);
 	return done;
-}
-
-static bool
-take_copy_options(struct call *call, bool *replace, struct resp_writer *w)
-{
-	int64_t db;
-	for (uint32_t i = 3; i < call->argc; i++) {
-		if (span_is(call->argv[i], "replace")) {
-			*replace = true;
-		} else if (span_is(call->argv[i], "db") && i + 1 < call->argc) {
-			if (!take_integer(call->argv[++i], &db, w))
-				return false;
-			if (db == 0)
-				continue;
-			if (db < INT_MIN || db > INT_MAX)
-				resp_errorf(w,
-					    "ERR value is out of range, value must between %d and "
-					    "%d",
-					    INT_MIN, INT_MAX);
-			else
-				resp_error(w, "ERR DB index is out of range");
-			return false;
-		} else {
-			resp_error(w, ERROR_SYNTAX);
-			return false;
-		}
-	}
-	return true;
-}
-
-void
-cmd_copy(struct server *server, struct call *call, struct resp_writer *w)
-{
-	bool replace = false;
-	if (!take_copy_options(call, &replace, w))
-		return;
-	if (span_equal(call->argv[1], call->argv[2])) {
-		resp_error(w, "ERR source and destination objects are the same");
-		return;
-	}
-	const struct entry *from = find_first_key(server, call);
-	if (from == NULL || (find_key(server, call->argv[2]) != NULL && !replace))
-		resp_integer(w, 0);
-	else if (put_copy(server, call->argv[2], from, w))
-		resp_integer(w, 1);
 }
 
 /* Moves the key, for RENAME and RENAMENX. On error it replies and returns false. */

@@ -33,9 +33,7 @@ next_slot(const struct server *server, const struct call *call, uint32_t slot)
 
 struct walk {
 	struct server *server;
-	struct span pattern;
-	bool all, typed;
-	struct span type;           /* the option TYPE, if typed */
+	struct scan_options options;
 	uint64_t seen, found;       /* found: those that match pattern and type */
 	struct span gone[GONE_MAX]; /* expired keys that the walk has met */
 	size_t gone_count;
@@ -46,15 +44,16 @@ static void
 visit(void *owner, const struct entry *e)
 {
 	struct walk *walk = owner;
+	const struct scan_options *o = &walk->options;
 	walk->seen++;
 	if (entry_has_expired(e, walk->server->unix_ms)) {
 		if (walk->gone_count < GONE_MAX)
 			walk->gone[walk->gone_count++] = entry_key(e);
 		return;
 	}
-	if (walk->typed && !span_is(walk->type, value_type_name(e->type)))
+	if (o->type.at != NULL && !span_is(o->type, value_type_name(e->type)))
 		return;
-	if (!walk->all && !glob_match(walk->pattern, entry_key(e), false))
+	if (o->pattern.at != NULL && !glob_match(o->pattern, entry_key(e), false))
 		return;
 	if (walk->w != NULL)
 		resp_bulk(walk->w, entry_key(e));
@@ -68,37 +67,41 @@ walk_all(struct walk *walk, const struct call *call)
 		keyspace_slot_visit(walk->server->keys, (uint16_t)slot, visit, walk);
 }
 
+static struct span
+pattern_of(struct span word)
+{
+	return span_equal(word, SPAN("*")) ? (struct span){NULL, 0} : word;
+}
+
 /* The keys are walked twice, because the count precedes the names. */
 void
 cmd_keys(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct span pattern = call->argv[1];
-	struct walk walk = {.server = server,
-			    .pattern = pattern,
-			    .all = pattern.len == 1 && pattern.at[0] == '*'};
+	struct walk walk = {.server = server, .options.pattern = pattern_of(call->argv[1])};
 	walk_all(&walk, call);
 	resp_array(w, walk.found);
 	walk.w = w;
 	walk_all(&walk, call);
 }
 
-static bool
-take_scan_options(struct call *call, struct walk *walk, int64_t *count, struct resp_writer *w)
+bool
+take_scan_options(const struct call *call, uint32_t first, struct scan_options *out,
+		  struct resp_writer *w)
 {
-	for (uint32_t i = 2; i < call->argc; i += 2) {
+	bool of_keys = call->key.at == NULL;
+	*out = (struct scan_options){.count = SCAN_COUNT};
+	for (uint32_t i = first; i < call->argc; i += 2) {
 		bool last = i + 1 == call->argc;
 		if (!last && span_is(call->argv[i], "count")) {
-			if (!take_integer(call->argv[i + 1], count, w))
+			if (!take_integer(call->argv[i + 1], &out->count, w))
 				return false;
-			if (*count >= 1)
+			if (out->count >= 1)
 				continue;
 		} else if (!last && span_is(call->argv[i], "match")) {
-			walk->pattern = call->argv[i + 1];
-			walk->all = walk->pattern.len == 1 && walk->pattern.at[0] == '*';
+			out->pattern = pattern_of(call->argv[i + 1]);
 			continue;
-		} else if (!last && span_is(call->argv[i], "type")) {
-			walk->typed = true;
-			walk->type = call->argv[i + 1];
+		} else if (!last && of_keys && span_is(call->argv[i], "type")) {
+			out->type = call->argv[i + 1];
 			continue;
 		}
 		resp_error(w, ERROR_SYNTAX);
@@ -172,16 +175,17 @@ write_found(struct walk *walk, const struct call *call, struct scan at, struct r
 void
 cmd_scan(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct walk walk = {.server = server, .all = true};
-	int64_t count = SCAN_COUNT, buckets;
+	struct walk walk = {.server = server};
+	int64_t buckets;
 	uint64_t cursor;
 	char text[NUMBER_SIZE_MAX];
 	if (!take_cursor(call->argv[1], &cursor)) {
 		resp_error(w, "ERR invalid cursor");
 		return;
 	}
-	if (!take_scan_options(call, &walk, &count, w))
+	if (!take_scan_options(call, 2, &walk.options, w))
 		return;
+	int64_t count = walk.options.count;
 	if (__builtin_mul_overflow(count, SCAN_BUCKETS_PER_COUNT, &buckets))
 		buckets = INT64_MAX;
 	const struct scan from = {cursor % SLOT_COUNT, (uint32_t)(cursor / SLOT_COUNT)};
@@ -251,7 +255,7 @@ cmd_dbsize(struct server *server, struct call *call, struct resp_writer *w)
 {
 	uint64_t count = 0;
 	if ((call->session->flags & SESSION_ONE_LCORE) == 0)
-		count = keyspace_count(server->keys);
+		count = keyspace_count_of(server->keys, call->session->db);
 	else
 		for (uint32_t slot = 0; (slot = next_slot(server, call, slot)) < SLOT_COUNT; slot++)
 			count += keyspace_slot_count(server->keys, (uint16_t)slot);

@@ -208,8 +208,7 @@ members_absorb(struct server *server, const struct collection *first, struct col
 
 struct member_scan {
 	struct server *server;
-	struct span pattern;
-	bool all;
+	struct scan_options options;
 	enum value_type type;
 	struct collection *timed; /* the hash, if it has expired fields to skip */
 	uint64_t count;           /* that match */
@@ -220,7 +219,7 @@ static void
 scan_visit(void *owner, const struct item *item)
 {
 	struct member_scan *s = owner;
-	if (!s->all && !glob_match(s->pattern, item->name, false))
+	if (s->options.pattern.at != NULL && !glob_match(s->options.pattern, item->name, false))
 		return;
 	if (s->timed != NULL &&
 	    field_time(&s->server->rules, s->timed, item->name) <= s->server->unix_ms)
@@ -251,37 +250,15 @@ scan_visit_zset(void *owner, const struct item *item)
 	resp_bulk(s->w, (struct span){(uint8_t *)text, double_format(score, text)});
 }
 
-static bool
-take_scan_words(struct call *call, struct member_scan *s, int64_t *want, struct resp_writer *w)
-{
-	for (uint32_t i = 3; i < call->argc; i += 2) {
-		bool last = i + 1 == call->argc;
-		if (!last && span_is(call->argv[i], "count")) {
-			if (!take_integer(call->argv[i + 1], want, w))
-				return false;
-			if (*want >= 1)
-				continue;
-		} else if (!last && span_is(call->argv[i], "match")) {
-			s->pattern = call->argv[i + 1];
-			s->all = s->pattern.len == 1 && s->pattern.at[0] == '*';
-			continue;
-		}
-		resp_error(w, ERROR_SYNTAX);
-		return false;
-	}
-	return true;
-}
-
 void
 reply_members_scan(struct server *server, struct call *call, enum value_type type,
 		   struct resp_writer *w)
 {
-	struct member_scan s = {.server = server, .all = true, .type = type};
+	struct member_scan s = {.server = server, .type = type};
 	void (*visit)(void *, const struct item *) =
 		type == VALUE_ZSET ? scan_visit_zset : scan_visit;
 	struct collection *c;
 	uint64_t cursor, next = 0;
-	int64_t want = 10;
 	char text[NUMBER_SIZE_MAX];
 	if (!take_cursor(call->argv[2], &cursor)) {
 		resp_error(w, "ERR invalid cursor");
@@ -289,19 +266,19 @@ reply_members_scan(struct server *server, struct call *call, enum value_type typ
 	}
 	if (!members_find(server, call, type, &c, w))
 		return;
-	if (c != NULL && !take_scan_words(call, &s, &want, w))
+	if (c != NULL && !take_scan_options(call, 3, &s.options, w))
 		return;
 	if (hash_has_times(c) && field_times_over(c, server->unix_ms) > 0)
 		s.timed = c;
 	/* The items are scanned twice, because the count precedes the names. */
 	if (c != NULL)
-		next = collection_scan(c, cursor, (uint64_t)want, visit, &s);
+		next = collection_scan(c, cursor, (uint64_t)s.options.count, visit, &s);
 	resp_array(w, 2);
 	resp_bulk(w, (struct span){(uint8_t *)text, number_format_unsigned(next, text)});
 	resp_array(w, type == VALUE_SET ? s.count : 2 * s.count);
 	s.w = w;
 	if (c != NULL)
-		collection_scan(c, cursor, (uint64_t)want, visit, &s);
+		collection_scan(c, cursor, (uint64_t)s.options.count, visit, &s);
 }
 
 /* ---- words ---- */

@@ -38,6 +38,7 @@ struct transfer {
 	struct transfer_order order;
 	struct watch *watches; /* of the keys that were found */
 	uint32_t found;
+	uint32_t source_db;
 	/* sending */
 	enum stage stage; /* of the command that is laid out next */
 	int64_t db;
@@ -139,7 +140,10 @@ transfer_create(struct server *server, const struct transfer_order *order)
 	struct transfer *t = a->alloc(a, size);
 	if (t == NULL)
 		return NULL;
-	*t = (struct transfer){.server = server, .order = *order, .size = size};
+	*t = (struct transfer){.server = server,
+			       .order = *order,
+			       .source_db = keyspace_selected(server->keys),
+			       .size = size};
 	memset(t->states, KEY_WAITS, order->count);
 	t->payload = t->states + order->count;
 	t->scratch = t->payload + payload_size;
@@ -416,6 +420,7 @@ lay_out_key(struct transfer *t)
 		keyspace_key(server->keys, t->order.keys[t->next_key], &key);
 		if (!server_lock(server, key.slot))
 			return false;
+		keyspace_select(server->keys, t->source_db);
 		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
 		release_blob(t);
 		if (e != NULL && e->type != VALUE_STRING) {
@@ -620,6 +625,7 @@ delete_key(struct transfer *t, struct span name)
 	keyspace_key(server->keys, name, &key);
 	if (!server_lock(server, key.slot))
 		return false;
+	keyspace_select(server->keys, t->source_db);
 	if (keyspace_delete(server->keys, &key, server->unix_ms))
 		feed_delete(server, name);
 	return true;

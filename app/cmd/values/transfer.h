@@ -67,8 +67,8 @@ enum transfer_end {
 
 const char *transfer_end_name(enum transfer_end end);
 
-/* Marks those of the keys that exist as moving, until transfer_free(). Returns NULL without
- * memory. */
+/* Marks those of the keys that exist in the selected database as moving, until transfer_free().
+ * Returns NULL without memory. */
 struct transfer *transfer_create(struct server *server, const struct transfer_order *order);
 void transfer_free(struct transfer *t);
 const struct transfer_order *transfer_order(const struct transfer *t);

@@ -190,7 +190,10 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
 	 * offset is 0, because that offset tells other nodes that a replica has no data; and with
 	 * a new backlog, because a file with older keys may have this offset. */
-	atomic_store(&repl->select_due, repl->role == REPL_PRIMARY);
+	if (repl->role == REPL_PRIMARY)
+		repl_owe_select(repl);
+	else
+		atomic_store(&repl->select_due, false);
 	if (repl->slots != NULL && (offset == 0 || begins_backlog) &&
 	    !repl_writes_paused(l)) /* shutdown.h L2 */
 		repl_feed_select(l);

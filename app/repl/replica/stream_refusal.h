@@ -26,7 +26,7 @@ enum stream_refusal {
 	STREAM_PASSED,
 	STREAM_UNKNOWN,  /* a command that this node lacks */
 	STREAM_OPTIONS,  /* a write whose words this node does not understand */
-	STREAM_DATABASE, /* SELECT of another database than 0 */
+	STREAM_DATABASE, /* a database that this node lacks */
 	STREAM_MEMORY,
 	STREAM_REFUSAL_COUNT
 };

@@ -68,8 +68,8 @@ run(struct repl_lcore *l, struct call *call)
 			    error_text(&w, reply));
 }
 
-/* Runs a call while our primary has selected a database other than 0. That database has no keys,
- * so the link goes on until a command would put one there. */
+/* Runs a call while our primary has selected a database that this node lacks. That database has no
+ * keys, so the link goes on until a command would put one there. */
 static enum sync_end
 run_elsewhere(struct repl_lcore *l, struct call *call)
 {
@@ -82,6 +82,16 @@ run_elsewhere(struct repl_lcore *l, struct call *call)
 		return run(l, call);
 	snprintf(error, sizeof(error), "ERR database %ld does not exist here", l->node->stream_db);
 	return note_failure(l, call, STREAM_DATABASE, span_of(error));
+}
+
+static enum sync_end
+run_in_database(struct repl_lcore *l, struct call *call)
+{
+	uint64_t db = (uint64_t)l->node->stream_db;
+	if (db >= keyspace_databases(server_keys(l->server)))
+		return run_elsewhere(l, call);
+	call->session->db = (uint16_t)db;
+	return run(l, call);
 }
 
 static enum sync_end
@@ -106,7 +116,7 @@ run_next(struct repl_lcore *l)
 	struct call *call = &b->calls[b->next];
 	switch ((enum burst_kind)b->places[b->next].kind) {
 	case BURST_RUNS:
-		return l->node->stream_db == 0 ? run(l, call) : run_elsewhere(l, call);
+		return run_in_database(l, call);
 	case BURST_EXEC: /* readers that wait for a stream get all that the transaction has added */
 		blocked_clients_serve(l->server);
 		break;

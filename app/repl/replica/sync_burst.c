@@ -54,8 +54,7 @@ is_half(struct sync *s, size_t at, enum sync_end *reason)
 
 /*
  * A transaction needs no MULTI here, since nobody sees a part of it. Redis up to 6.2 also sends
- * SCRIPT LOAD; what a script writes comes as commands. Databases other than 0 are empty, or the
- * link would have ended, so swapping two of them changes nothing.
+ * SCRIPT LOAD; what a script writes comes as commands.
  */
 static enum burst_kind
 kind_of(const struct call *call)
@@ -72,9 +71,6 @@ kind_of(const struct call *call)
 		return BURST_SELECT;
 	if (span_is(call->argv[0], "cluster") || span_is(call->argv[0], "trimslots"))
 		return BURST_CLUSTER;
-	if (call->argc == 3 && span_is(call->argv[0], "swapdb") && !span_is(call->argv[1], "0") &&
-	    !span_is(call->argv[2], "0"))
-		return BURST_SKIPPED;
 	for (unsigned i = 0; i < sizeof(skipped) / sizeof(skipped[0]); i++)
 		if (span_is(call->argv[0], skipped[i]))
 			return BURST_SKIPPED;

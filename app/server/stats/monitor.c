@@ -61,7 +61,7 @@ monitor_send(struct server *server, const struct call *call)
 		return;
 	uint64_t us = server_wall_us(server);
 	size_t len = (size_t)snprintf(
-		line, HEAD_MAX, "+%lu.%06lu [0 %s]", us / 1000000, us % 1000000,
+		line, HEAD_MAX, "+%lu.%06lu [%u %s]", us / 1000000, us % 1000000, call->session->db,
 		call->session->flags & SESSION_SCRIPT ? "lua"
 						      : session_origin(call->session)->address);
 	for (uint32_t i = 0; i < call->argc; i++)

@@ -30,14 +30,14 @@ ANSWERS_TO_PSYNC = {
     "master_link_end_bad_snapshot": sized(b"this is not an RDB file"),
     "master_link_end_bad_value": sized(rdb(b"REDIS0010", SET_TYPE + text(b"set") + b"\x02" + text(b"twice") * 2)),
     "master_link_end_other_type": sized(rdb(b"REDIS0010", MODULE_TYPE + text(b"key") + b"\x01\x00")),
-    "master_link_end_other_database": sized(rdb(b"REDIS0010", SELECT + b"\x01", string(b"key", b"value"))),
+    "master_link_end_other_database": sized(rdb(b"REDIS0010", SELECT + b"\x10", string(b"key", b"value"))),
     "master_link_end_bad_library": sized(rdb(b"REDIS0010", LIBRARY + text(b"#!lua name=x\nnot Lua"))),
 }
 STREAMS = {
     "master_link_end_bad_stream": b"*1\r\n$x\r\n",
     "master_link_end_unknown_command": b"*1\r\n$4\r\nNOPE\r\n",
     "master_link_end_write_refused": b"*4\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n$4\r\nNOPE\r\n",
-    "master_link_end_select": b"*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n",
+    "master_link_end_select": b"*2\r\n$6\r\nSELECT\r\n$2\r\n16\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n",
 }
 # These need a node that is short of resources, a disk that loses data, or a gigabyte. Nothing here may count as one.
 # tests/sim/node/lcores_primary.c causes them.

@@ -1,5 +1,5 @@
 """A write that our replica cannot carry out begins a whole sync, with a reason. If that ends the same way, the primary is asked less and less often,
-and the replica keeps the data that it had, as of the write before. The write is one to a second database, which a redis-server alone has."""
+and the replica keeps the data that it had, as of the write before. The write is one to a second database, which only the primary has."""
 import subprocess
 
 import redis
@@ -12,7 +12,7 @@ SECONDS, ASKED_MAX = 6, 5  # after 0.2, 0.4, 0.8, 1.6 and 3.2 s
 
 
 def test_a_refused_write_keeps_the_old_data_and_syncs_back_off(tmp_path):
-    with Node("--dir", str(tmp_path)) as lab:  # what starts from now on is in its namespace
+    with Node("--dir", str(tmp_path), "--databases", "1") as lab:  # what starts from now on is in its namespace
         server = subprocess.Popen(["redis-server", "--port", str(PRIMARY_PORT), "--bind", KERNEL_IP, "--protected-mode", "no", "--save", "",
                                    "--repl-diskless-sync-delay", "0"], stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
         try:

@@ -30,6 +30,7 @@ xadd t 5-1 a b|xadd t 6-1 a b|xdel t 4-1 4-1|xdel t 9|xsetid t 9-9|xgroup create
 xgroup createconsumer t g c|xgroup createconsumer t g c|xreadgroup group g d count 1 streams t >|xreadgroup group g d streams t 0|xclaim t g e 0 5-1
 xreadgroup group g h noack streams t >|xautoclaim t g f 0 0|xack t g 5-1|xgroup delconsumer t g c|xgroup delconsumer t g c|xgroup destroy t g|xgroup destroy t g
 xread streams t 0|copy {t}2 {t}3|rename {t}3 {t}4|del {t}4|xread block 5 streams t $|xlen missing|xread streams missing 0|xreadgroup group g c streams missing >
+set d 1|move d 1|select 1|copy d e db 2|expire d 100|swapdb 1 2|del e|select 0
 get missing|exists missing|mget missing l|ttl missing|hget missing f|llen missing|del missing
 """
 

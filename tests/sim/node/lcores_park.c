@@ -25,7 +25,7 @@ enum form { ARRAY, INLINE, FORMS };
 static void
 keep_busy(const struct host *host, const char *key, bool busy)
 {
-	struct table *t = &host->node.data[0]->server->keys->tables[slot_of(key)];
+	struct table *t = lock_of(host->node.data[0]->server->keys, slot_of(key));
 	ASSERT((state_of(t) & STATE_HOLDER) == (busy ? 0 : STATE_HOLDER));
 	t->state ^= STATE_HOLDER;
 }

@@ -546,7 +546,7 @@ END_TEST
 
 START_TEST(a_default_of_redis_that_has_no_effect_is_warned_of)
 {
-	static const char text[] = "protected-mode no\ncrash-log-enabled yes\ndatabases 16\n";
+	static const char text[] = "protected-mode no\ncrash-log-enabled yes\n";
 	struct config config = fresh();
 	struct config_place place;
 	char error[ERROR_SIZE], warning[CONFIG_WARNING_MAX], value[CONFIG_VALUE_MAX];
@@ -555,11 +555,8 @@ START_TEST(a_default_of_redis_that_has_no_effect_is_warned_of)
 	size_t at = config_warning(&config, 0, &place, warning);
 	ck_assert_ptr_nonnull(strstr(warning, "crash-log-enabled yes has no effect"));
 	ck_assert_uint_eq(place.line, 2);
-	at = config_warning(&config, at, &place, warning);
-	ck_assert_ptr_nonnull(strstr(warning, "databases 16 has no effect"));
-	ck_assert_uint_eq(place.line, 3);
 	ck_assert_uint_eq(config_warning(&config, at, &place, warning), 0);
-	ck_assert_str_eq(shown(&config, "databases", value), "1");
+	ck_assert_str_eq(shown(&config, "crash-log-enabled", value), "no");
 	config_free(&config);
 }
 END_TEST

@@ -11,8 +11,6 @@
 static enum rdb_keys_refusal
 refusal_of(const char *name)
 {
-	if (strstr(name, "multiple_databases") != NULL)
-		return RDB_KEYS_OTHER_DATABASE;
 	if (strstr(name, "with_module") != NULL)
 		return RDB_KEYS_OTHER_TYPE;
 	/* redis-server does not load this one either. */

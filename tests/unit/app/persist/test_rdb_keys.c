@@ -37,7 +37,7 @@ START_TEST(unsupported_contents_are_refused)
 		struct span file;
 		enum rdb_keys_refusal refusal;
 	} cases[] = {
-		{SPAN("REDIS0003\xfe\x02\0\x01k\x01v\xff"),             RDB_KEYS_OTHER_DATABASE},
+		{SPAN("REDIS0003\xfe\x10\0\x01k\x01v\xff"),             RDB_KEYS_OTHER_DATABASE},
 		{SPAN("REDIS0008\xfe\0\x07\x01k\x05\x02\x01\0\xff"),    RDB_KEYS_OTHER_TYPE    },
 		{SPAN("REDIS0010\xf5\x03lua\xff"),                      RDB_KEYS_FUNCTIONS     },
  /* A zipmap whose only field has no value. */
@@ -219,8 +219,8 @@ START_TEST(a_primary_keeps_the_names_of_expired_keys)
 	ck_assert_int_eq(rdb_keys_read(&keys, &in), RDB_KEYS_TAKEN);
 	ck_assert(keys.done && keys.count == 1 && keys.expired == 2);
 	struct tree_cursor at;
-	ck_assert_uint_eq(collection_count(keys.expired_names), 2);
-	tree_seek(&keys.expired_names->items, 1, &at);
+	ck_assert_uint_eq(collection_count(keys.expired_names), 4); /* each with its database */
+	tree_seek(&keys.expired_names->items, 3, &at);
 	ck_assert(span_equal(tree_item(&at).name, SPAN("l")));
 	rdb_keys_free(&keys);
 	server_fixture_close(d);

@@ -201,7 +201,7 @@ START_TEST(unsupported_data_is_refused_by_name)
 	check_refusal(SPAN("REDIS0014\xf3"), RDB_KEYS_BAD, "RDB version 14, opcode 243");
 	check_refusal(SPAN("VALKEY080\x18\x01k"), RDB_KEYS_BAD,
 		      "RDB version 80, type 24 (unknown)");
-	check_refusal(SPAN("REDIS0014\xfe\x01"), RDB_KEYS_OTHER_DATABASE, "");
+	check_refusal(SPAN("REDIS0014\xfe\x10"), RDB_KEYS_OTHER_DATABASE, "");
 }
 END_TEST
 

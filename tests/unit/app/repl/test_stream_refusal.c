@@ -30,7 +30,7 @@ START_TEST(errors_that_lie_in_the_keys_are_passed_and_others_are_not)
 		{"SET text word NEWOPTION other",               STREAM_OPTIONS },
 		{"GEOSEARCHSTORE a b BYNEWSHAPE 3 1 1 2 2 3 1", STREAM_OPTIONS },
 		{"FUNCTION LOAD code",                          STREAM_OPTIONS },
-		{"SELECT 1",				    STREAM_DATABASE},
+		{"SELECT 16",				   STREAM_DATABASE},
 	};
 	static struct session_fixture t;
 	session_fixture_open(&t, NULL, 0);

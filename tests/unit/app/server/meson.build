@@ -1,8 +1,8 @@
 # A server is tested with the real commands, through the fixtures of ../cmd.
 foreach name : [
-  'blocked_client', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory', 'notify',
-  'own_times', 'pause', 'pubsub', 'redirect', 'refuse', 'server', 'session_wait', 'timing',
-  'transaction']
+  'blocked_client', 'databases', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory',
+  'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse', 'server', 'session_wait',
+  'timing', 'transaction']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c',
       override_options: quick, dependencies: [cmd_dep, check], c_args: march + golden_rdb + [golden_commands]),

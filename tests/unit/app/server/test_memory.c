@@ -121,8 +121,9 @@ START_TEST(what_a_snapshot_keeps_is_not_counted)
 END_TEST
 
 static void
-take_nothing(void *owner, const struct entry *e)
+take_nothing(void *owner, uint32_t db, const struct entry *e)
 {
+	(void)db;
 	(void)owner;
 	(void)e;
 }

@@ -116,26 +116,14 @@ START_TEST(no_reply_enters_the_stream_of_a_replica)
 }
 END_TEST
 
-/* With stock's 16 databases none of these commands would touch database 0. */
-START_TEST(a_refused_select_keeps_the_client_out_of_database_0)
+START_TEST(a_database_that_does_not_exist_is_refused)
 {
-	static const char *const commands[] = {"FLUSHDB", "GET k", "DBSIZE", "WATCH k",
-					       "EVAL return 0"};
+	static const char *const commands[] = {"SELECT 16", "SELECT -1", "MOVE k 16",
+					       "COPY k l DB 16", "SWAPDB 0 16"};
 	setup();
-	session_fixture_line(&t, "SET k v");
-	session_fixture_line(&t, "SELECT 16"); /* stock refuses this too, and stays in 0 */
-	expect("GET k", REFUSAL_NONE, "none", "");
-	session_fixture_line(&t, "SELECT 1");
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
-		expect(commands[i], REFUSAL_NO_DATABASE, "no_database", "-ERR This connection's");
-	expect("PUBLISH c m", REFUSAL_NONE, "none", "");
-	session_fixture_line(&t, "SELECT 0");
-	session_fixture_line(&t, "MULTI");
-	session_fixture_line(&t, "SELECT 15");
-	session_fixture_line(&t, "FLUSHDB");
-	ck_assert_ptr_nonnull(strstr(session_fixture_line(&t, "EXEC"), "SELECT was refused"));
-	session_fixture_line(&t, "RESET");
-	ck_assert_str_eq(session_fixture_line(&t, "GET k"), "$1\r\nv\r\n");
+		expect_of_handler(commands[i], REFUSAL_NO_DATABASE, "no_database",
+				  "-ERR DB index is out of range");
 	session_fixture_close(&t);
 }
 END_TEST
@@ -265,7 +253,7 @@ main(void)
 	return RUN_CASES(
 		"refuse", words_that_are_no_command_are_refused,
 		a_client_that_is_not_let_in_is_refused, no_reply_enters_the_stream_of_a_replica,
-		a_refused_select_keeps_the_client_out_of_database_0,
+		a_database_that_does_not_exist_is_refused,
 		the_state_of_a_connection_refuses_some_commands,
 		the_state_of_the_node_refuses_commands, a_write_needs_replicas_a_disk_and_memory,
 		a_redirection_is_counted_with_its_reason, config_counts_why_it_changes_nothing,

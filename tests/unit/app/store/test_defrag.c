@@ -45,7 +45,7 @@ filled(void)
 	char name[NAME_SIZE];
 	limited_init(&memory);
 	memory.table.move = move;
-	struct keyspace *ks = keyspace_create(&memory.table, secret);
+	struct keyspace *ks = keyspace_create(&memory.table, secret, 1);
 	struct collection *c = collection_create(&memory.table, VALUE_ZSET);
 	for (uint32_t n = 0; n < MEMBERS; n++) {
 		key_for(ks, n, &key, name);

@@ -38,7 +38,7 @@ setup(bool frequency)
 				    .decay_min = 1,
 				    .now_ms = UINT64_C(1700000000000),
 				    .prng = &f->prng};
-	f->keys = keyspace_create(&f->memory.table, secret);
+	f->keys = keyspace_create(&f->memory.table, secret, 1);
 	ck_assert_ptr_nonnull(f->keys);
 	keyspace_set_access(f->keys, &f->access);
 	return f;

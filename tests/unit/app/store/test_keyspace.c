@@ -50,7 +50,7 @@ setup(void)
 	struct fixture *f = &fixture;
 	memset(f, 0, sizeof(*f));
 	limited_init(&f->memory);
-	f->keys = keyspace_create(&f->memory.table, secret);
+	f->keys = keyspace_create(&f->memory.table, secret, 1);
 	ck_assert_ptr_nonnull(f->keys);
 	prng_seed(&f->prng, 7);
 	f->now_ms = 1000000;

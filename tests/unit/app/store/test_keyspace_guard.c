@@ -74,8 +74,9 @@ remember(void *owner, const struct entry *e)
 }
 
 static void
-take(void *owner, const struct entry *e)
+take(void *owner, uint32_t db, const struct entry *e)
 {
+	(void)db;
 	struct span key = entry_key(e);
 	uint32_t n = number_in(key.at, key.len);
 	(void)owner;
@@ -151,7 +152,7 @@ setup(uint64_t seed)
 	static const uint8_t secret[16] = "sixteen bytes ok";
 	memset(&f, 0, sizeof(f));
 	limited_init(&f.memory);
-	f.keys = keyspace_create(&f.memory.table, secret);
+	f.keys = keyspace_create(&f.memory.table, secret, 1);
 	ck_assert_ptr_nonnull(f.keys);
 	f.watch = (struct keyspace_watch){.owner = &f, .expired = expired, .take = take};
 	keyspace_set_watch(f.keys, &f.watch);

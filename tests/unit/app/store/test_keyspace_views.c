@@ -20,8 +20,9 @@ static struct keyspace *a, *b, *c;
 static unsigned times_taken[KEYS];
 
 static void
-take(void *owner, const struct entry *e)
+take(void *owner, uint32_t db, const struct entry *e)
 {
+	(void)db;
 	((struct view *)owner)->taken++;
 	times_taken[number_of(e)]++;
 	ck_assert(span_equal(entry_value(e), SPAN("old")));
@@ -35,7 +36,7 @@ setup(void)
 	for (struct view *v = views; v < views + VIEWS; v++) {
 		limited_init(&v->memory);
 		v->keys = v == views ? keyspace_create(&v->memory.table,
-						       (const uint8_t *)"sixteen bytes ok")
+						       (const uint8_t *)"sixteen bytes ok", 1)
 				     : keyspace_join(views[0].keys, &v->memory.table);
 		v->watch = (struct keyspace_watch){.owner = v, .take = take};
 		keyspace_set_watch(v->keys, &v->watch);
@@ -139,7 +140,7 @@ START_TEST(figures_add_up_when_one_view_deletes_what_another_has_added)
 	struct keyspace_sums sums = {0};
 	for (unsigned i = 0; i < VIEWS; i++) {
 		ck_assert_uint_eq(keyspace_count(views[i].keys), KEYS / 2);
-		keyspace_add_sums(views[i].keys, &sums);
+		keyspace_add_sums(views[i].keys, 0, &sums);
 	}
 	ck_assert_uint_eq(sums.expires, KEYS / 2);
 	ck_assert_uint_eq(expiry_average_ttl(&sums, 100), 1400);

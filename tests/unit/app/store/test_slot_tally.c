@@ -30,7 +30,7 @@ START_TEST(a_weight_stays_within_its_bounds_and_rarely_changes)
 	ck_assert_uint_lt(changes, 120);
 	note(5, UINT32_MAX);
 	note(5, 0);
-	ck_assert(slot_tally_is_empty(&tally));
+	ck_assert_uint_eq(slot_tally_total(&tally), 0);
 }
 END_TEST
 
