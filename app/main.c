@@ -16,6 +16,7 @@
 #include <rte_malloc.h>
 
 #include "app/cmd/admin/debug_restart.h"
+#include "app/cmd/commands.h"
 #include "app/config/config.h"
 #include "app/config/proc_title.h"
 #include "app/env/config_load.h"
@@ -364,7 +365,7 @@ int
 main(int argc, char **argv)
 {
 	struct config config;
-	struct config_files files = {0};
+	struct config_files files = {.commands = redis_commands().catalog};
 	struct launch launch;
 	struct relaunch relaunch;
 	unsigned words = 0;
@@ -378,7 +379,7 @@ main(int argc, char **argv)
 		return EXIT_SUCCESS;
 	}
 	if (strcmp(argv[1], "--check") == 0)
-		return config_check_print(argc - 2, argv + 2);
+		return config_check_print(redis_commands().catalog, argc - 2, argv + 2);
 	/* Options are read first, so that a wrong one is reported before EAL's slow start. */
 	if (!launch_read(&launch, argc, argv) || !config_init(&config) ||
 	    !config_load(&config, &files, launch.option_count, launch.options, error))

@@ -35,7 +35,7 @@ COMMITS_LOOKED_AT = 20
 # A star stands for the files of a folder without those below it.
 BASE = ("proto/base/",)
 PROTO = ("proto/",)
-PURE = ("cluster/", "app/store/", "app/config/", "app/script/")
+PURE = ("cluster/", "app/store/", "app/config/", "app/acl/", "app/script/")
 INCLUDES = {
     "proto/base/": (),
     "proto/inet/": BASE,
@@ -45,6 +45,7 @@ INCLUDES = {
     "cluster/": PROTO,
     "app/store/": PROTO + ("cluster/",),
     "app/config/": PROTO + ("app/store/",),
+    "app/acl/": PROTO + ("app/store/", "app/config/"),
     "app/script/": PROTO + ("app/store/",),
     "app/server/": PROTO + PURE,
     "app/cmd/": PROTO + PURE + ("app/server/",),
@@ -52,7 +53,7 @@ INCLUDES = {
     "app/cmd/clients/": PROTO + PURE + ("app/server/", "app/cmd/*",),
     "app/cmd/scripts/": PROTO + PURE + ("app/server/", "app/cmd/*",),
     "app/cmd/admin/": PROTO + PURE + ("app/server/", "app/cmd/*", "app/cmd/values/", "app/cmd/scripts/"),
-    "app/env/": PROTO + ("app/store/", "app/config/"),
+    "app/env/": PROTO + ("app/store/", "app/config/", "app/acl/"),
     "app/port/": PROTO + ("app/env/",),
     "app/net/": PROTO + ("app/store/",),
     "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/"),
@@ -112,7 +113,7 @@ BANNED_PATTERNS = [
 HOMES = {
     "proto/base/assert.c": {"write"},
     "app/store/allocator.c": {"malloc", "realloc", "free"},
-    "app/config/config.c": {"calloc", "free"},  # it is read before there is any other memory
+    "app/config/config.c": {"calloc", "realloc", "free"},  # it is read before there is any other memory
 }
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {

@@ -3,6 +3,18 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/scripts.h"
+#include "app/cmd/session_text.h"
+
+static struct acl_command
+catalog_command(unsigned row)
+{
+	if (row >= command_count) {
+		const struct subcommand_facts *sub = &subcommand_table[row - command_count];
+		return (struct acl_command){sub->name, sub->categories, false};
+	}
+	const struct command *c = &command_table[row];
+	return (struct acl_command){c->name, c->categories, (c->traits & TRAIT_CONTAINER) != 0};
+}
 
 struct command_set
 redis_commands(void)
@@ -21,7 +33,9 @@ redis_commands(void)
 		.row_count = command_count,
 		.subcommands = subcommand_table,
 		.subcommand_count = subcommand_count,
+		.catalog = {command_count + subcommand_count, catalog_command},
 		.scripts = scripts,
+		.describe_client = session_text,
 		.route_cluster = cluster_choose_route,
 		.cluster_is_about_keys = cluster_is_about_keys,
 		.fields_due = hash_fields_due,

@@ -20,6 +20,17 @@ is_one_of(struct span word, const char *words)
 }
 
 enum command_scope
+acl_scope(const struct server *server, const struct call *call)
+{
+	if (call->argc == 2 && span_is(call->argv[1], "save") && server->config.aclfile[0] != '\0')
+		return SCOPE_FILE;
+	if (is_one_of(call->argv[1],
+		      "deluser load setuser")) /* no identified call may be pending */
+		return SCOPE_STILL;
+	return span_is(call->argv[1], "log") ? SCOPE_BARRIER : SCOPE_CONN;
+}
+
+enum command_scope
 client_scope(const struct server *server, const struct call *call)
 {
 	(void)server;

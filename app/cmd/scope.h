@@ -4,6 +4,7 @@
 #pragma once
 #include "app/server/command_row.h"
 
+enum command_scope acl_scope(const struct server *server, const struct call *call);
 enum command_scope client_scope(const struct server *server, const struct call *call);
 enum command_scope config_scope(const struct server *server, const struct call *call);
 enum command_scope dbsize_scope(const struct server *server, const struct call *call);

@@ -46,7 +46,7 @@ admission_unbound(const struct config *config)
 enum admission
 admission_of(const struct config *config, enum address_family family)
 {
-	if (config->protected_mode && config->requirepass.len == 0)
+	if (config->protected_mode && !config_has_password(config))
 		return ADMISSION_PROTECTED;
 	return is_bound(config, family) ? ADMISSION_ALL : ADMISSION_NOT_BOUND;
 }

@@ -73,9 +73,8 @@ config_buffer_free(void *buffer)
 	free(buffer);
 }
 
-/* Replaces a password by a copy of value. Returns false, and keeps it, if there is no memory. */
-static bool
-secret_set(struct config_secret *secret, struct span value)
+bool
+config_secret_set(struct config_secret *secret, struct span value)
 {
 	uint8_t *copy = value.len > 0 ? calloc(1, value.len) : NULL;
 	if (value.len > 0 && copy == NULL)
@@ -87,10 +86,30 @@ secret_set(struct config_secret *secret, struct span value)
 	return true;
 }
 
+uint8_t *
+config_secret_extend(struct config_secret *secret, size_t more)
+{
+	uint8_t *larger = realloc(secret->at, secret->len + more);
+	if (larger == NULL)
+		return NULL;
+	*secret = (struct config_secret){larger, secret->len + more};
+	return larger + secret->len - more;
+}
+
 struct span
 config_secret_bytes(const struct config_secret *secret)
 {
 	return secret->len > 0 ? (struct span){secret->at, secret->len} : SPAN("");
+}
+
+/* Returns one of the fields that own memory, or NULL after the last. */
+static struct config_secret *
+secret_at(struct config *config, size_t i)
+{
+	struct config_secret *const secrets[] = {&config->requirepass, &config->masterauth,
+						 &config->user_lines,  &config->renames,
+						 &config->users_text,  NULL};
+	return secrets[i];
 }
 
 /* ---- the interface ---- */
@@ -118,26 +137,27 @@ config_free(struct config *config)
 {
 	free(config->entries);
 	config->entries = NULL;
-	secret_set(&config->requirepass, SPAN(""));
-	secret_set(&config->masterauth, SPAN(""));
+	for (size_t i = 0; secret_at(config, i) != NULL; i++)
+		config_secret_set(secret_at(config, i), SPAN(""));
 }
 
 bool
 config_copy(struct config *to, const struct config *from)
 {
-	struct config_secret requirepass = {0}, masterauth = {0};
-	struct config_entry *entries = calloc(config_table_count, sizeof(*entries));
-	if (entries == NULL || !secret_set(&requirepass, config_secret_bytes(&from->requirepass)) ||
-	    !secret_set(&masterauth, config_secret_bytes(&from->masterauth))) {
-		free(requirepass.at);
-		free(entries);
+	struct config copy = *from;
+	copy.entries = calloc(config_table_count, sizeof(*copy.entries));
+	bool whole = copy.entries != NULL;
+	for (size_t i = 0; secret_at(&copy, i) != NULL; i++) {
+		struct span bytes = config_secret_bytes(secret_at(&copy, i));
+		*secret_at(&copy, i) = (struct config_secret){0};
+		whole = whole && config_secret_set(secret_at(&copy, i), bytes);
+	}
+	if (!whole) {
+		config_free(&copy);
 		return false;
 	}
-	memcpy(entries, from->entries, config_table_count * sizeof(*entries));
-	*to = *from;
-	to->entries = entries;
-	to->requirepass = requirepass;
-	to->masterauth = masterauth;
+	memcpy(copy.entries, from->entries, config_table_count * sizeof(*copy.entries));
+	*to = copy;
 	return true;
 }
 
@@ -168,10 +188,8 @@ config_waits_for_load(struct span name)
 /* Handles names that occur in files but have no row. An error that repeats the name must stay one
  * line, although quotes allow any byte in it. */
 static enum config_result
-take_other(struct config *config, const char *name, struct span value, char error[CONFIG_ERROR_MAX])
+take_other(const char *name, char error[CONFIG_ERROR_MAX])
 {
-	if (strcasecmp(name, "user") == 0)
-		return config_take_user(config, value, error);
 	for (size_t i = 0; i < config_absent_count; i++)
 		if (strcasecmp(name, config_absent[i].name) == 0) {
 			if (config_absent[i].remedy == NULL)
@@ -192,7 +210,7 @@ take_bytes(struct config *config, const struct directive *row, struct span value
 {
 	char text[CONFIG_VALUE_MAX];
 	if (row->kind == KIND_SECRET)
-		return secret_set((void *)((char *)config + row->offset), value)
+		return config_secret_set((void *)((char *)config + row->offset), value)
 			       ? CONFIG_OK
 			       : config_bad(error, "out of memory");
 	if (value.len >= sizeof(text))
@@ -253,7 +271,7 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 	const struct directive *row = config_row_of(span_of(name), &alias);
 	error[0] = '\0';
 	if (row == NULL)
-		return take_other(config, name, value, error);
+		return take_other(name, error);
 	if ((row->flags & FIXED) && !starting) {
 		config_bad(error, "can't set immutable config");
 		return CONFIG_IMMUTABLE;
@@ -267,6 +285,14 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 	entry->written = true;
 	entry->place = config->place;
 	return CONFIG_OK;
+}
+
+bool
+config_has_password(const struct config *config)
+{
+	return config->default_user == DEFAULT_BY_REQUIREPASS
+		       ? config->requirepass.len > 0
+		       : config->default_user == DEFAULT_PASSWORD;
 }
 
 uint32_t
@@ -344,15 +370,10 @@ config_next_problem(const struct config *config, struct config_problem *problem)
 		return true;
 	problem->directive = NULL;
 	problem->place = (struct config_place){0, 0};
-	if (problem->next == config_table_count && problem->next++ > 0 &&
-	    !config_user_is_valid(config, problem->reason)) {
-		problem->place = config->default_user_place;
-		problem->result = CONFIG_TWO_PASSWORDS;
-	}
 	while (problem->result == CONFIG_OK &&
-	       problem->next <= config_table_count + sizeof(checks) / sizeof(checks[0]))
+	       problem->next < config_table_count + sizeof(checks) / sizeof(checks[0]))
 		problem->result =
-			checks[problem->next++ - config_table_count - 1](config, problem->reason);
+			checks[problem->next++ - config_table_count](config, problem->reason);
 	return problem->result != CONFIG_OK;
 }
 
@@ -395,7 +416,7 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 	snprintf(text, size,
 		 "no password is set, so any client that can reach this node is accepted. Set "
 		 "requirepass, or set 'protected-mode no' if this is intended");
-	return admission == ADMISSION_ALL && config->requirepass.len == 0 &&
+	return admission == ADMISSION_ALL && !config_has_password(config) &&
 	       !config->entries[mode - config_table].written;
 }
 

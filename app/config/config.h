@@ -24,15 +24,13 @@
 
 enum config_result {
 	CONFIG_OK,
-	CONFIG_UNKNOWN,       /* no such directive */
-	CONFIG_BAD_VALUE,     /* reason in error */
-	CONFIG_IMMUTABLE,     /* CONFIG SET of one that is fixed at start */
-	CONFIG_PROTECTED,     /* CONFIG SET of one that enable-protected-configs forbids */
-	CONFIG_REFUSED,       /* the value would promise something that does not happen */
-	CONFIG_NO_FEATURE,    /* the directive is of a feature that is absent, such as loadmodule */
-	CONFIG_OTHER_USER,    /* a user line is not that of default with all rights */
-	CONFIG_TWO_PASSWORDS, /* user default and requirepass differ */
-	CONFIG_INCLUDE,       /* config_read() has met an include directive */
+	CONFIG_UNKNOWN,    /* no such directive */
+	CONFIG_BAD_VALUE,  /* reason in error */
+	CONFIG_IMMUTABLE,  /* CONFIG SET of one that is fixed at start */
+	CONFIG_PROTECTED,  /* CONFIG SET of one that enable-protected-configs forbids */
+	CONFIG_REFUSED,    /* the value would promise something that does not happen */
+	CONFIG_NO_FEATURE, /* the directive is of a feature that is absent, such as loadmodule */
+	CONFIG_INCLUDE,    /* config_read() has met an include directive */
 };
 
 /* Sets the defaults. Returns false if libc's heap has no memory. Call config_free() in the end. */
@@ -56,6 +54,8 @@ enum config_result config_set(struct config *config, const char *name, const cha
 /* The same for a value of any bytes. Only passwords may have a zero byte, or any length. */
 enum config_result config_set_bytes(struct config *config, const char *name, struct span value,
 				    bool starting, char error[CONFIG_ERROR_MAX]);
+/* Returns whether the default user has a password, or can not be used at all. */
+bool config_has_password(const struct config *config);
 /* Returns whether text can be a host name or an address. */
 bool config_is_host(struct span text);
 /* Returns how many databases the node has in its mode. */
@@ -109,7 +109,8 @@ size_t config_next(const struct config *config, struct span pattern, size_t inde
 /* Returns the whole value of a directive for which config_next() has given name and value. They
  * differ for a password that is long or has a zero byte. */
 struct span config_whole_value(const struct config *config, const char *name, const char *value);
-/* Writes the new file for CONFIG REWRITE to at: the old text with current values. Returns its
- * length; if that exceeds size, call again with more room. */
+/* Writes the new file for CONFIG REWRITE to at: the old text with current values, and with
+ * users_text in place of its user lines. Returns its length; if that exceeds size, call again with
+ * more room. */
 size_t config_rewrite(const struct config *config, const char *old, size_t old_len, char *at,
 		      size_t size);

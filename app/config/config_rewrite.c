@@ -92,28 +92,53 @@ put_directive(struct output *o, const struct config *config, const struct direct
 	put(o, (const char *)newline.at, newline.len);
 }
 
-/* This line is rewritten because it repeats requirepass, which may have changed. */
 static bool
-is_default_user(const char *line, size_t len)
+is_plain(struct span word)
 {
-	static const char name[] = "user default ";
-	return len >= sizeof(name) && strncasecmp(line, name, sizeof(name) - 1) == 0;
+	for (size_t i = 0; i < word.len; i++)
+		if (word.at[i] < ' ' || word.at[i] == '"' || word.at[i] == '\'')
+			return false;
+	return true;
 }
 
-/* Returns the directive that a line sets, or NULL. */
-static const struct directive *
-directive_of(const char *line, size_t len)
+/* Writes the lines of config->users_text. Unlike an ACL file, this file gives quotes a meaning. */
+static void
+put_users(struct output *o, const struct config *config, struct span newline)
+{
+	struct span text = config_secret_bytes(&config->users_text);
+	for (size_t from = 0, i = 0; i < text.len; i++) {
+		if (text.at[i] != ' ' && text.at[i] != '\n')
+			continue;
+		struct span word = {text.at + from, i - from};
+		struct span gap = text.at[i] == ' ' ? SPAN(" ") : newline;
+		if (is_plain(word))
+			put(o, (const char *)word.at, word.len);
+		else
+			put_quoted(o, word);
+		put(o, (const char *)gap.at, gap.len);
+		from = i + 1;
+	}
+}
+
+/* Returns the first word of a line. */
+static struct span
+name_in(const char *line, size_t len)
 {
 	size_t from = 0, word;
-	unsigned alias;
 	while (from < len && strchr(" \t\v\f\"'", line[from]) != NULL)
 		from++;
 	word = from;
 	while (word < len && strchr(" \t\v\f\"'", line[word]) == NULL)
 		word++;
-	if (word == from || line[from] == '#')
-		return NULL;
-	return config_row_of((struct span){(const uint8_t *)line + from, word - from}, &alias);
+	return (struct span){(const uint8_t *)line + from, word - from};
+}
+
+static void
+sign(struct output *o, bool *signed_before)
+{
+	if (!*signed_before)
+		put(o, SIGNATURE, strlen(SIGNATURE));
+	*signed_before = true;
 }
 
 /*
@@ -166,9 +191,7 @@ put_changed(const struct config *config, const bool *seen, bool *signed_before, 
 		if (seen[i] || (len == strlen(initial) && strcmp(value, initial) == 0))
 			continue;
 		show_in_units(config, &config_table[i], value);
-		if (!*signed_before)
-			put(o, SIGNATURE, strlen(SIGNATURE));
-		*signed_before = true;
+		sign(o, signed_before);
 		put_directive(o, config, &config_table[i], value, SPAN("\n"));
 	}
 	config_free(&defaults);
@@ -189,6 +212,7 @@ config_rewrite(const struct config *config, const char *old, size_t old_len, cha
 {
 	struct output o = {at, size, 0};
 	bool seen[SEEN_MAX] = {false}, signed_before = false;
+	bool users_due = config->aclfile[0] == '\0' && config->users_text.len > 0;
 	const char *end = old + old_len;
 	char value[CONFIG_VALUE_MAX];
 	ASSERT(config_table_count <= SEEN_MAX);
@@ -202,13 +226,19 @@ config_rewrite(const struct config *config, const char *old, size_t old_len, cha
 			stop++;
 		size_t len = (size_t)(stop - old);
 		struct span newline = newline_at(stop, end);
-		const struct directive *row = directive_of(old, len);
+		struct span name = name_in(old, len);
+		unsigned alias;
+		const struct directive *row = config_row_of(name, &alias);
 		if (len + 1 == strlen(SIGNATURE) && memcmp(old, SIGNATURE, len) == 0)
 			signed_before = true;
-		if (row == NULL && !is_default_user(old, len)) {
+		if (name.len == 4 && strncasecmp((const char *)name.at, "user", 4) == 0) {
+			if (users_due)
+				put_users(&o, config, newline);
+			users_due = false;
+		} else if (row == NULL) {
 			put(&o, old, len);
 			put(&o, (const char *)newline.at, newline.len);
-		} else if (row != NULL && !seen[row - config_table]) {
+		} else if (!seen[row - config_table]) {
 			show_in_units(config, row, value);
 			/* Redis does not accept an empty replicaof. */
 			if (row->kind != KIND_PRIMARY || *value != '\0')
@@ -218,5 +248,9 @@ config_rewrite(const struct config *config, const char *old, size_t old_len, cha
 		old = stop == end ? end : stop + newline.len;
 	}
 	put_changed(config, seen, &signed_before, &o);
+	if (users_due) {
+		sign(&o, &signed_before);
+		put_users(&o, config, SPAN("\n"));
+	}
 	return o.len;
 }

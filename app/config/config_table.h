@@ -109,10 +109,6 @@ bool config_parse_memory(const char *text, int64_t *value);
 /* Copies the next word into word and returns the rest of the value. Returns NULL if there is no
  * word, or if it does not fit. */
 const char *config_next_word(const char *at, char *word, size_t size);
-/* These parse the directive user, and check that it agrees with requirepass. */
-enum config_result config_take_user(struct config *config, struct span value,
-				    char error[CONFIG_ERROR_MAX]);
-bool config_user_is_valid(const struct config *config, char error[CONFIG_ERROR_MAX]);
 /* Returns whether the value is one of the row's harmless ones. */
 bool config_is_harmless(const struct directive *row, const char *value);
 

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "app/config/config.h"
+#include "app/config/config_lines.h"
 #include "app/config/config_table.h"
 
 #define BLANKS     " \t\r\v\f"
@@ -19,6 +20,21 @@ struct line {                 /* its words: the name, then the values */
 	size_t len, value_at; /* value_at: where the first value begins */
 	unsigned count;
 };
+
+/* Returns whether the line, whose name has been read, is one for config_lines.h. Its values are
+ * then separated by zero bytes instead of blanks. */
+static bool
+keeps_words(const struct line *line)
+{
+	return strcasecmp(line->words, "user") == 0 ||
+	       strcasecmp(line->words, "rename-command") == 0;
+}
+
+static void
+add_separator(struct line *line)
+{
+	line->words[line->len++] = keeps_words(line) ? '\0' : ' ';
+}
 
 static int
 hex_digit(char c)
@@ -73,6 +89,8 @@ take_word(const char **at, const char *end, struct line *line)
 			c = *p++;
 		if (c == '\0' && (p[-1] == '\0' || line->count == 0)) /* a value may have \x00 */
 			return "the line has a zero byte: save the file as plain text (UTF-8)";
+		if (c == '\0' && keeps_words(line))
+			return "argument must not contain a zero byte";
 		line->words[line->len++] = c;
 	}
 	if (quote != '\0' && (p++ >= end || (p < end && !is_blank(*p))))
@@ -92,7 +110,7 @@ split_line(const char *at, const char *end, struct line *line)
 		if (at == end || (line->count == 0 && *at == '#'))
 			break;
 		if (line->count > 1)
-			line->words[line->len++] = ' ';
+			add_separator(line);
 		flaw = take_word(&at, end, line);
 		if (line->count++ == 0 && flaw == NULL) {
 			line->words[line->len++] = '\0';
@@ -101,6 +119,22 @@ split_line(const char *at, const char *end, struct line *line)
 	}
 	line->words[line->len] = '\0';
 	return flaw;
+}
+
+static enum config_result
+keep_line(struct config *config, const struct line *line, struct span words,
+	  char error[CONFIG_ERROR_MAX])
+{
+	bool user = strcasecmp(line->words, "user") == 0;
+	if (user && line->count < 2)
+		return config_bad(error, "wrong number of arguments: user takes a name and rules");
+	if (!user && line->count != 3)
+		return config_bad(error,
+				  "wrong number of arguments: rename-command takes a command "
+				  "and its new name, \"\" for none");
+	return config_lines_add(user ? &config->user_lines : &config->renames, config->place, words)
+		       ? CONFIG_OK
+		       : config_bad(error, "out of memory");
 }
 
 /*
@@ -113,6 +147,8 @@ set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR
 	unsigned alias;
 	const char *name = line->words;
 	struct span value = {(const uint8_t *)name + line->value_at, line->len - line->value_at};
+	if (line->count > 0 && keeps_words(line))
+		return keep_line(config, line, value, error);
 	const struct directive *row = config_row_of(span_of(name), &alias);
 	bool needs_value = row != NULL && row->kind != KIND_SAVE; /* "save" alone means none */
 	if (needs_value && (line->count < 2 || (line->count > 2 && !(row->flags & WORDS)))) {
@@ -217,7 +253,7 @@ static void
 add_argument(struct line *line, const char *argument)
 {
 	if (line->count++ > 1)
-		line->words[line->len++] = ' ';
+		add_separator(line);
 	memcpy(line->words + line->len, argument, strlen(argument) + 1);
 	line->len += strlen(argument);
 }

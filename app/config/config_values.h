@@ -16,7 +16,6 @@
 #define CONFIG_VALUE_MAX     1024 /* any value */
 #define CONFIG_ERROR_MAX     160
 #define CONFIG_WARNING_MAX   320
-#define CONFIG_HASH_MAX      65 /* SHA-256 of a password in hexadecimal digits */
 
 /* The options of SHUTDOWN and of shutdown-on-sigterm. */
 enum shutdown_word {
@@ -37,13 +36,21 @@ struct config_place {
 	uint32_t line;
 };
 
-/* A password. Its bytes are on libc's heap, and belong to the struct config. */
+/* A password, or text that contains some. Its bytes are on libc's heap, and belong to
+ * the struct config. */
 struct config_secret {
 	uint8_t *at;
 	size_t len; /* 0: there is no password */
 };
 
 struct span config_secret_bytes(const struct config_secret *secret);
+/* Replaces the bytes by a copy of value. Returns false, and keeps them, if there is no memory. */
+bool config_secret_set(struct config_secret *secret, struct span value);
+/* Appends room for more bytes and returns it, or NULL without memory. */
+uint8_t *config_secret_extend(struct config_secret *secret, size_t more);
+
+/* Whether the default user has a password. Until the users are set up, requirepass tells. */
+enum default_user { DEFAULT_BY_REQUIREPASS, DEFAULT_NOPASS, DEFAULT_PASSWORD };
 
 struct config { /* directives that no code reads are only kept as texts, in entries */
 	/* network */
@@ -92,9 +99,11 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t hz;
 	/* security */
 	struct config_secret requirepass;
-	/* The password in the line "user default": its hash, or nopass. Empty without that line. */
-	char default_user[CONFIG_HASH_MAX];
-	struct config_place default_user_place;
+	enum default_user default_user;
+	char aclfile[CONFIG_TEXT_MAX], acl_pubsub_default[CONFIG_WORD_MAX];
+	struct config_secret user_lines, renames; /* config_lines.h */
+	/* The users in the format of an ACL file, on their way from or to a file. */
+	struct config_secret users_text;
 	bool protected_mode; /* off by default, unlike in Redis */
 	char enable_debug_command[CONFIG_WORD_MAX], enable_protected_configs[CONFIG_WORD_MAX];
 	/* cluster; see cluster/RULES.md I, and struct cluster_config for our own directives */

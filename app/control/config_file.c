@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "app/config/config.h"
+#include "app/env/config_users.h"
 
 /* Returns the file's text, empty if it does not exist; NULL on other errors (errno). */
 static char *
@@ -49,4 +50,15 @@ config_file_run(struct disk_job *disk_job)
 	}
 	free(text);
 	free(old);
+}
+
+void
+config_file_save_users(struct disk_job *disk_job)
+{
+	const struct config *config = ((struct config_file_job *)disk_job)->config;
+	struct disk_replace replace = {
+		.text = config->users_text.at, .len = config->users_text.len, .lock_fd = -1};
+	config_aclfile_path(config, replace.path);
+	disk_run_replace(&replace.job);
+	disk_job->result = replace.job.result;
 }

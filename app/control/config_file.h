@@ -13,3 +13,5 @@ struct config_file_job { /* must begin with job */
 /* This is the job's run(). It creates the file if there is none, and sets job->result to 0 or a
  * negative errno. */
 void config_file_run(struct disk_job *job);
+/* This is the run() for ACL SAVE: it replaces the aclfile by config->users_text. */
+void config_file_save_users(struct disk_job *job);

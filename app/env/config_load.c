@@ -10,6 +10,7 @@
 
 #include <rte_errno.h>
 
+#include "app/env/config_users.h"
 #include "app/env/log.h"
 
 #define FILE_SIZE_MAX (1u << 20)
@@ -189,6 +190,20 @@ config_find_folder(char path[CONFIG_TEXT_MAX])
 	return fits ? NULL : "the path is too long";
 }
 
+struct load {
+	struct config_files *files;
+	char *error;
+	bool stopped; /* error has the first problem */
+};
+
+static void
+report_user_problem(void *owner, struct config_place place, const char *text)
+{
+	struct load *load = owner;
+	if (!load->stopped)
+		load->stopped = !report(load->files, &place, NULL, text, load->error);
+}
+
 bool
 config_load(struct config *config, struct config_files *files, int argc, char **argv,
 	    char error[CONFIG_LOAD_ERROR_MAX])
@@ -200,24 +215,40 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 		if (!report(files, &problem.place, problem.directive, problem.reason, error))
 			return false;
 	const char *why = config_find_folder(config->dir);
-	if (why == NULL)
-		return true;
+	if (why == NULL) {
+		struct load load = {files, error, false};
+		files->requirepass_is_unused =
+			!config_check_users(config, &files->commands,
+					    (struct acl_reporter){report_user_problem, &load});
+		return !load.stopped;
+	}
 	snprintf(error, CONFIG_LOAD_ERROR_MAX, "dir %.150s: %s", config->dir, why);
 	return false;
+}
+
+static void
+warn(const struct config_files *files, const struct config_place *place, const char *text)
+{
+	char where[PLACE_MAX];
+	place_text(files, place, where, sizeof(where));
+	if (files->check)
+		printf("%swarning: %s\n", where, text);
+	else
+		log_warning("%s%s", where, text);
 }
 
 void
 config_log_warnings(const struct config *config, const struct config_files *files)
 {
-	char where[PLACE_MAX], text[CONFIG_WARNING_MAX];
+	char text[CONFIG_WARNING_MAX];
 	struct config_place place;
-	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;) {
-		place_text(files, &place, where, sizeof(where));
-		if (files->check)
-			printf("%swarning: %s\n", where, text);
-		else
-			log_warning("%s%s", where, text);
-	}
+	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;)
+		warn(files, &place, text);
+	if (files->requirepass_is_unused)
+		warn(files, &(struct config_place){0, 0},
+		     "requirepass has no effect, because aclfile or the line 'user default' "
+		     "overrides "
+		     "it. Set the password of the default user there");
 }
 
 void
@@ -271,10 +302,10 @@ check_access(const struct config *config, struct config_files *files)
 }
 
 int
-config_check_print(int argc, char **argv)
+config_check_print(struct acl_catalog commands, int argc, char **argv)
 {
 	struct config config;
-	struct config_files files = {.check = true};
+	struct config_files files = {.check = true, .commands = commands};
 	char error[CONFIG_LOAD_ERROR_MAX] = "out of memory";
 	if (!config_init(&config))
 		return EXIT_FAILURE;

@@ -9,6 +9,7 @@
 #pragma once
 #include <stdbool.h>
 
+#include "app/acl/catalog.h"
 #include "app/config/config.h"
 
 #define CONFIG_FILES_MAX      64  /* including included files */
@@ -19,12 +20,14 @@ struct config_files {
 	unsigned count, depth;
 	bool check; /* --check: prints each error and reads on */
 	unsigned errors;
+	struct acl_catalog commands; /* the caller sets it, for user and rename-command */
+	bool requirepass_is_unused;  /* the default user has other passwords, or none */
 };
 
-/* Reads all options, before EAL starts. config comes from config_init(), and files is zeroed;
- * config_files_free() frees its names in either case. False: error is one line that names the
- * cause, and the file and line if there are any. With files->check, errors that do not prevent
- * further reading are only printed and counted. */
+/* Reads all options, before EAL starts. config comes from config_init(), and files is zeroed
+ * but for its commands; config_files_free() frees its names in either case. False: error is one
+ * line that names the cause, and the file and line if there are any. With files->check, errors that
+ * do not prevent further reading are only printed and counted. */
 bool config_load(struct config *config, struct config_files *files, int argc, char **argv,
 		 char error[CONFIG_LOAD_ERROR_MAX]);
 /* Replaces path, the name of a folder, by its absolute path. Returns NULL, or the reason of a
@@ -36,4 +39,4 @@ void config_log_warnings(const struct config *config, const struct config_files 
 void config_files_free(struct config_files *files);
 /* pollis --check FILE [OPTIONS]: prints errors and warnings, and starts nothing. Returns the exit
  * status, which is 0 if the node would start. */
-int config_check_print(int argc, char **argv);
+int config_check_print(struct acl_catalog commands, int argc, char **argv);

@@ -1,5 +1,5 @@
 env_lib = static_library('env',
-  files(get_option('b_sanitize') == 'none' ? ['arena.c', 'pages.c'] : 'arena_malloc.c', 'extents.c', 'card.c', 'clock.c', 'config_load.c', 'disk.c', 'disk_file.c', 'eal.c', 'eal_output.c', 'idle.c', 'launch.c', 'log.c', 'log_line.c', 'machine.c', 'preempt.c', 'relaunch.c', 'resolver.c', 'inspect.c', 'secret.c', 'service.c') +
+  files(get_option('b_sanitize') == 'none' ? ['arena.c', 'pages.c'] : 'arena_malloc.c', 'extents.c', 'card.c', 'clock.c', 'config_load.c', 'config_users.c', 'disk.c', 'disk_file.c', 'eal.c', 'eal_output.c', 'idle.c', 'launch.c', 'log.c', 'log_line.c', 'machine.c', 'preempt.c', 'relaunch.c', 'resolver.c', 'inspect.c', 'secret.c', 'service.c') +
     (get_option('b_sanitize') == 'thread' ? files('tsan.c') : []),
   include_directories: root,
   dependencies: [dpdk, jemalloc, proto_dep, dependency('libbsd')],
@@ -10,4 +10,4 @@ if get_option('b_sanitize') == 'thread' # tsan.c
     heap_calls += '-Wl,--wrap=' + name
   endforeach
 endif
-env_dep = declare_dependency(link_with: env_lib, link_args: heap_calls, dependencies: [dpdk, jemalloc])
+env_dep = declare_dependency(link_with: env_lib, link_args: heap_calls, dependencies: [dpdk, jemalloc, acl_dep])

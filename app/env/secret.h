@@ -1,5 +1,5 @@
-/* app/env/secret.h - random bytes from the kernel, for hash keys and TCP sequence numbers. For
- * start-up only. */
+/* app/env/secret.h - random bytes from the kernel, for hash keys, TCP sequence numbers and ACL
+ * GENPASS. It makes a system call, so it is not for the packet path. */
 #pragma once
 #include <stddef.h>
 

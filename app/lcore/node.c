@@ -15,6 +15,7 @@
 #include "app/cmd/commands.h"
 #include "app/env/arena.h"
 #include "app/env/config_load.h"
+#include "app/env/config_users.h"
 #include "app/env/log.h"
 #include "app/env/secret.h"
 #include "app/env/service.h"
@@ -251,6 +252,9 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .save = save_file,
 			  .shutdown = ask_shutdown,
 			  .rewrite = rewrite_now,
+			  .read_aclfile = config_read_aclfile,
+			  .write_aclfile = rewrite_aclfile_now,
+			  .fill_secret = secret_fill,
 			  .saved_at_s = saved_at_s,
 			  .forget_syncs = forget_syncs,
 			  .replica_killed = replica_killed,

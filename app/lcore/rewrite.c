@@ -7,6 +7,13 @@
 #include <rte_errno.h>
 
 #include "app/env/log.h"
+#include "app/server/users.h"
+
+static bool
+saves_users(const struct waiter *p)
+{
+	return call_is(&p->calls[0], "acl");
+}
 
 /* CONFIG REWRITE does not pass through call_execute() here, so this does what it does around a
  * command. */
@@ -23,6 +30,8 @@ answer(struct rewrite *r, struct waiter *p, int result)
 	session->flags &= ~(uint32_t)(SESSION_REPLY_SKIP_NEXT | SESSION_ASKING);
 	if (result == 0)
 		resp_simple(w, "OK");
+	else if (saves_users(p))
+		resp_error(w, ERROR_ACL_SAVE);
 	else
 		resp_errorf(w, "ERR Rewriting config file: %s", rte_strerror(-result));
 	p->failed = result != 0;
@@ -32,21 +41,41 @@ answer(struct rewrite *r, struct waiter *p, int result)
 }
 
 static void
-log_result(int result)
+log_result(bool users, int result)
 {
+	const char *command = users ? "ACL SAVE" : "CONFIG REWRITE";
 	if (result == 0)
-		log_warning("CONFIG REWRITE executed with success.");
+		log_warning("%s executed with success.", command);
 	else
-		log_warning("CONFIG REWRITE failed: %s", rte_strerror(-result));
+		log_warning("%s failed: %s", command, rte_strerror(-result));
+}
+
+static struct config_file_job
+job_for(bool users, const struct config *config)
+{
+	return (struct config_file_job){.job.run = users ? config_file_save_users : config_file_run,
+					.config = config};
+}
+
+static const char *
+run_now(bool users, const struct config *config)
+{
+	struct config_file_job job = job_for(users, config);
+	job.job.run(&job.job);
+	log_result(users, job.job.result);
+	return job.job.result == 0 ? NULL : rte_strerror(-job.job.result);
 }
 
 const char *
 rewrite_now(const struct config *config)
 {
-	struct config_file_job job = {.config = config};
-	config_file_run(&job.job);
-	log_result(job.job.result);
-	return job.job.result == 0 ? NULL : rte_strerror(-job.job.result);
+	return run_now(false, config);
+}
+
+const char *
+rewrite_aclfile_now(const struct config *config)
+{
+	return run_now(true, config);
 }
 
 static void
@@ -55,7 +84,7 @@ finish(struct rewrite *r, int result)
 	struct waiter *p = STAILQ_FIRST(&r->waiting);
 	STAILQ_REMOVE_HEAD(&r->waiting, link);
 	r->under_way = false;
-	log_result(result);
+	log_result(saves_users(p), result);
 	answer(r, p, result);
 }
 
@@ -65,7 +94,7 @@ begin(struct rewrite *r)
 	struct waiter *p = STAILQ_FIRST(&r->waiting);
 	if (r->under_way || p == NULL)
 		return;
-	r->job = (struct config_file_job){.job.run = config_file_run, .config = p->config};
+	r->job = job_for(saves_users(p), p->config);
 	r->under_way = p->config != NULL && disk_submit(r->disk, &r->job.job);
 	if (p->config == NULL) /* the asking lcore had no memory for its copy */
 		finish(r, -ENOMEM);
@@ -117,7 +146,7 @@ rewrite_open(struct rewrite *rewrite, const struct config *config, struct mailbo
 	STAILQ_INIT(&rewrite->answered);
 	rewrite->mailboxes = mailboxes;
 	allocator_init_libc(&rewrite->allocator);
-	if (config->file[0] == '\0')
+	if (config->file[0] == '\0' && config->aclfile[0] == '\0')
 		return true;
 	rewrite->disk = disk_create(waker, false);
 	return rewrite->disk != NULL;

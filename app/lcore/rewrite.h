@@ -11,7 +11,8 @@
  *     its own (waiter.config).
  * R3  Inside EXEC the file is written at once, and everybody waits for the disk, as in Redis: the
  *     answer is one of several. If two overlap, the last to finish counts.
- * Control lcore only, but for rewrite_now().
+ * R4  ACL SAVE takes the same path, and replaces the aclfile.
+ * Control lcore only, but for the two functions of R3.
  */
 #pragma once
 #include <stdbool.h>
@@ -41,5 +42,6 @@ bool rewrite_mail(struct rewrite *rewrite, const struct mail *mail);
 void rewrite_turn(struct rewrite *rewrite);
 /* Returns whether rewrite_turn() has work, so that control must not sleep. */
 bool rewrite_waiting(const struct rewrite *rewrite);
-/* Rewrites the file at once, inside a barrier (R3). Returns NULL, or why it failed. */
+/* These write a file at once, inside a barrier (R3). They return NULL, or why it failed. */
 const char *rewrite_now(const struct config *config);
+const char *rewrite_aclfile_now(const struct config *config);

@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "app/client/client.h"
-#include "app/cmd/clients/session_text.h"
+#include "app/cmd/session_text.h"
 #include "app/server/handler.h"
 #include "proto/base/number.h"
 
@@ -83,7 +83,7 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
 	struct client *client = client_of_session(call->session);
 	int64_t offset = -1;
-	bool sync = span_is(call->argv[0], "sync");
+	bool sync = call_is(call, "sync");
 	bool takes_over = !sync && call->argc > 3 && span_is(call->argv[3], "failover");
 	const char *error =
 		takes_over ? refusal_of_takeover(l->node, call->argv[1]) : refusal_of_sync(l->node);
@@ -274,17 +274,17 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 void
 repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
-	if (span_is(call->argv[0], "cluster") || span_is(call->argv[0], "trimslots"))
+	if (call_is(call, "cluster") || call_is(call, "trimslots"))
 		stream_cluster_call(l, call, w);
-	else if (span_is(call->argv[0], "replconf"))
+	else if (call_is(call, "replconf"))
 		call_replconf(l, call, w);
-	else if (span_is(call->argv[0], "wait"))
+	else if (call_is(call, "wait"))
 		call_wait(l, call, w);
-	else if (span_is(call->argv[0], "replicaof") || span_is(call->argv[0], "slaveof"))
+	else if (call_is(call, "replicaof") || call_is(call, "slaveof"))
 		call_replicaof(l, call, w);
-	else if (span_is(call->argv[0], "failover"))
+	else if (call_is(call, "failover"))
 		failover_call(l, call, w);
-	else if (span_is(call->argv[0], "role"))
+	else if (call_is(call, "role"))
 		call_role(l, w);
 	else
 		call_psync(l, call, w);

@@ -196,7 +196,7 @@ stream_cluster_call(struct repl_lcore *l, const struct call *call, struct resp_w
 	struct repl *repl = l->node;
 	struct span subcommand = call->argc > 1 ? call->argv[1] : SPAN("");
 	bool known = true;
-	if (span_is(call->argv[0], "trimslots"))
+	if (call_is(call, "trimslots"))
 		known = trim_slots(l, call);
 	else if (span_is(subcommand, "flushslot"))
 		known = flush_slot(l, call);

@@ -56,6 +56,8 @@ struct script_host {
 	struct span (*call)(void *owner, const struct span *argv, uint32_t argc, unsigned protocol);
 	/* Returns whether there is such a command. */
 	bool (*knows)(void *owner, const struct span *argv, uint32_t argc);
+	/* Returns whether the user may run this known command. A NULL function means yes. */
+	bool (*permits)(void *owner, const struct span *argv, uint32_t argc);
 	void (*log)(void *owner, enum script_log_level level, struct span text);
 	void (*set_targets)(void *owner, unsigned targets);
 	/* This is called periodically while a script runs. */

@@ -139,7 +139,8 @@ redis_acl_check_cmd(lua_State *L)
 		return lua_error(L);
 	if (!in->host.knows(in->host.owner, words, (uint32_t)count))
 		return fail(L, "Invalid command passed to redis.acl_check_cmd()");
-	lua_pushboolean(L, 1); /* there is one user, who may do everything */
+	lua_pushboolean(L, in->host.permits == NULL ||
+				   in->host.permits(in->host.owner, words, (uint32_t)count));
 	return 1;
 }
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "app/cmd/clients/session_text.h"
+#include "app/cmd/session_text.h"
 #include "app/serve/cork.h"
 #include "app/serve/park.h"
 #include "app/serve/places.h"

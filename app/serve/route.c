@@ -14,6 +14,7 @@
 #include "app/serve/wait.h"
 #include "app/server/locks.h"
 #include "app/server/pubsub.h"
+#include "app/server/users.h"
 #include "proto/base/assert.h"
 
 static void
@@ -119,13 +120,13 @@ add_followers(struct serve *serve, struct client *client, struct waiter *waiter)
 	}
 }
 
-/* Returns a copy of this lcore's configuration, or NULL without memory. */
+/* Returns a copy of this lcore's configuration with the current users, or NULL without memory. */
 static struct config *
 copy_config(struct serve *serve)
 {
 	struct allocator *a = serve->of.allocator;
 	struct config *copy = a->alloc(a, sizeof(*copy));
-	if (copy == NULL || config_copy(copy, server_config(serve->of.server)))
+	if (copy == NULL || users_copy_config(serve->of.server, copy))
 		return copy;
 	a->release(a, copy, sizeof(*copy));
 	return NULL;
@@ -192,7 +193,7 @@ serve_set_apart(struct serve *serve, struct client *client, const struct call *c
 	waiter->client = client;
 	waiter->home = serve->of.self;
 	waiter->generation = serve->generation;
-	waiter->session = client->session;
+	session_stand_in(&waiter->session, &client->session);
 	atomic_init(&waiter->left, client->half_closed);
 	client->waiter = waiter;
 	bool added = waiter_add(waiter, call);

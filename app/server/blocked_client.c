@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "app/server/redirect.h"
+#include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/text.h"
 
@@ -252,7 +253,8 @@ serve_place(struct server *server, struct blocked_client_place *place)
 	uint32_t errors = w->errors;
 	t->ready = place->argument;
 	t->call->grouped = false;
-	call_run(server, t->call, w);
+	if (!refuse_after_waiting(server, t->call, w))
+		call_run(server, t->call, w);
 	if (w->errors != errors)
 		server_count_error(server, w->error);
 	leave_place(server, place);

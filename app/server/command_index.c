@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "app/acl/setup.h"
 #include "app/server/server_internal.h"
 #include "proto/base/compiler.h"
 
@@ -11,8 +12,8 @@
 /* This is an entry of the hash table in which command_lookup() finds names. */
 struct command_name {
 	uint64_t head; /* the name's first eight bytes, as a number */
+	uint32_t len;  /* 0: the entry is free */
 	uint16_t row;
-	uint8_t len; /* 0: the entry is free */
 };
 
 /* Converts A to Z to lower case in eight bytes at once. */
@@ -58,10 +59,10 @@ lookup_long(const struct server *server, struct span name)
 	for (uint32_t i = name_hash(head, name.len); server->index[i].len != 0;
 	     i = (i + 1) % INDEX_SIZE) {
 		const struct command_name *known = &server->index[i];
-		const struct command *row = &server->commands.rows[known->row];
 		if (known->head == head && known->len == name.len &&
-		    strncasecmp(row->name + 8, (const char *)name.at + 8, name.len - 8) == 0)
-			return row;
+		    strncasecmp(server->names[known->row] + 8, (const char *)name.at + 8,
+				name.len - 8) == 0)
+			return &server->commands.rows[known->row];
 	}
 	return NULL;
 }
@@ -79,22 +80,53 @@ command_lookup(const struct server *server, struct span name)
 	return NULL;
 }
 
+NOINLINE const struct command *
+command_lookup_original(const struct server *server, struct span name)
+{
+	for (unsigned row = 0; row < server->commands.row_count; row++)
+		if (span_is(name, server->commands.rows[row].name))
+			return &server->commands.rows[row];
+	return NULL;
+}
+
+bool
+command_is_offered(const struct server *server, const struct command *command)
+{
+	return server->names[command - server->commands.rows][0] != '\0';
+}
+
+bool
+call_is(const struct call *call, const char *name)
+{
+	return call->command != NULL ? strcmp(call->command->name, name) == 0
+				     : span_is(call->argv[0], name);
+}
+
+bool
+command_index_name(struct server *server)
+{
+	return acl_setup_names(server->names, &server->config, &server->commands.catalog,
+			       (struct acl_reporter){0});
+}
+
 bool
 command_index_create(struct server *server)
 {
 	struct allocator *a = server->allocator;
 	server->index = a->alloc(a, INDEX_SIZE * sizeof(server->index[0]));
-	if (server->index == NULL)
+	if (server->index == NULL || !command_index_name(server))
 		return false;
 	memset(server->index, 0, INDEX_SIZE * sizeof(server->index[0]));
 	for (unsigned row = 0; row < server->commands.row_count; row++) {
-		const uint8_t *name = (const uint8_t *)server->commands.rows[row].name;
-		uint8_t len = (uint8_t)strlen(server->commands.rows[row].name);
+		const uint8_t *name = (const uint8_t *)server->names[row];
+		uint32_t len = (uint32_t)strlen(server->names[row]);
+		if (len == 0)
+			continue;
 		uint64_t head = name_head(name, len);
 		uint32_t i = name_hash(head, len);
 		while (server->index[i].len != 0)
 			i = (i + 1) % INDEX_SIZE;
-		server->index[i] = (struct command_name){head, (uint16_t)row, len};
+		server->index[i] = (struct command_name){head, len, (uint16_t)row};
 	}
 	return true;
 }

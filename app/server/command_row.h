@@ -136,6 +136,9 @@ enum key_flag {
 	KEY_NOT = 1024,       /* a shard channel, which only selects the slot */
 };
 
+/* These say which arguments are channels that a user needs the right to (access.c). */
+enum command_channels { CHANNELS_NONE, CHANNELS_FIRST, CHANNELS_ALL, CHANNELS_PATTERNS };
+
 #define KEY_SPECS_MAX 3
 
 enum key_find {
@@ -182,7 +185,8 @@ struct command {
 	/* Returns the end of the bytes that it writes into a string of len bytes (room.h). */
 	uint64_t (*string_end)(const struct call *call, size_t len);
 
-	/* The remaining fields are read only by COMMAND, MONITOR and SLOWLOG. */
+	/* The remaining fields are read only by ACL, COMMAND, MONITOR and SLOWLOG. */
+	uint8_t channels;                                              /* enum command_channels */
 	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: nothing is secret */
 	unsigned (*key_flags)(const struct span *argv, uint32_t argc); /* of KEY_VARIABLE */
 	struct key_spec specs[KEY_SPECS_MAX];

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/acl/catalog.h"
 #include "app/server/command_row.h"
 #include "app/server/subcommand.h"
 #include "proto/base/span.h"
@@ -15,6 +16,7 @@ struct entry;
 struct key;
 struct scripting;
 struct server_group;
+struct session;
 
 struct script_support {
 	/* A server's scripting state. create() returns NULL without memory. */
@@ -35,7 +37,11 @@ struct command_set {
 	const struct command *rows;
 	const struct subcommand_facts *subcommands;
 	unsigned row_count, subcommand_count;
+	struct acl_catalog catalog; /* the same rows, numbered as call_row() does */
 	struct script_support scripts;
+	/* session_text(), for ACL LOG */
+	size_t (*describe_client)(const struct server *server, const struct session *session,
+				  char *at, size_t size);
 	/* Sets call->route and call->locks for a subcommand of CLUSTER. */
 	void (*route_cluster)(const struct server *server, struct call *call);
 	/* Returns true for KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT, which need no cluster
@@ -46,8 +52,14 @@ struct command_set {
 			       uint64_t now_ms);
 };
 
-/* Looks a command up by name, ignoring case. Returns NULL if it is unknown. */
+/* These look a command up, ignoring case, and return NULL if it is unknown. The first takes the
+ * name that rename-command has given it. The second takes the name in its row, and is slow. */
 const struct command *command_lookup(const struct server *server, struct span name);
+const struct command *command_lookup_original(const struct server *server, struct span name);
+/* Returns whether rename-command has left the command a name. */
+bool command_is_offered(const struct server *server, const struct command *command);
+/* Returns whether an identified call is of the command with this original, lower-case name. */
+bool call_is(const struct call *call, const char *name);
 /* Returns the row of a call's subcommand, or NULL if it has none or an unknown one. */
 const struct subcommand_facts *call_subcommand(const struct call *call);
 

@@ -46,7 +46,7 @@ void
 server_note_failure(struct server *server, const char *command, const char *text)
 {
 	struct span name = {(const uint8_t *)command, strlen(command)};
-	server->stats[command_lookup(server, name) - server->commands.rows].failed++;
+	server->stats[command_lookup_original(server, name) - server->commands.rows].failed++;
 	server_count_error(server, text);
 }
 

@@ -49,7 +49,7 @@ void reply_blob(struct server *server, struct blob *blob, struct resp_writer *w)
 void reply_out_of_memory(struct resp_writer *w);
 /* These write Redis 7.0's errors for a wrong arity and for bad subcommands. */
 void reply_wrong_arity(struct resp_writer *w, const char *name);
-void reply_unknown_subcommand(struct resp_writer *w, struct call *call);
+void reply_unknown_subcommand(struct resp_writer *w, const struct call *call);
 void reply_subcommand_syntax(struct resp_writer *w, struct call *call);
 /* These are flags; 0 means milliseconds from now. */
 enum expiry_form { EXPIRY_SECONDS = 1, EXPIRY_ABSOLUTE = 2 };

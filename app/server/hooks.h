@@ -112,6 +112,12 @@ struct server_hooks {
 	void *persistence; /* struct persist_lcore */
 	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);
+	/* These read config->users_text from the aclfile, and write it there inside EXEC. They
+	 * return NULL or the error. Either both are set or neither. */
+	const char *(*read_aclfile)(struct config *config);
+	const char *(*write_aclfile)(const struct config *config);
+	int (*fill_secret)(void *at,
+			   size_t size); /* ACL GENPASS: random bytes; returns 0 if done */
 	uint64_t (*saved_at_s)(const void *persistence); /* LASTSAVE: Unix time */
 	void (*forget_syncs)(void *replication);         /* CONFIG RESETSTAT, inside a barrier */
 	/* CLIENT KILL has hit a replica of this server. It no longer counts from here on. */

@@ -2,6 +2,7 @@
  * wait for. */
 #include <string.h>
 
+#include "app/server/access.h"
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"
@@ -26,20 +27,22 @@ call_arity_is_valid(const struct call *call)
 	return arity >= 0 ? argc == arity : argc >= -arity;
 }
 
-/* Allows replication commands from an authenticated client that bind would refuse. */
-static bool
-is_of_replica(const struct call *call)
+/* A client that bind would refuse may send the commands of a replica after AUTH. */
+bool
+call_is_authenticated(const struct call *call)
 {
-	return (call->session->flags & SESSION_LINK) != 0 &&
-	       (call->command->traits & TRAIT_FROM_REPLICA) != 0;
+	uint32_t flags = call->session->flags;
+	return (flags & SESSION_AUTHENTICATED) || (call->command->flags & COMMAND_NO_AUTH) ||
+	       ((flags & SESSION_LINK) && (call->command->traits & TRAIT_FROM_REPLICA));
 }
 
 static ALWAYS_INLINE bool
-may_be_admitted(const struct call *call)
+may_be_admitted(const struct server *server, const struct call *call)
 {
+	uint32_t flags = call->session->flags & (SESSION_AUTHENTICATED | SESSION_RESTRICTED);
 	return call_arity_is_valid(call) &&
-	       ((call->session->flags & SESSION_AUTHENTICATED) ||
-		(call->command->flags & COMMAND_NO_AUTH) || is_of_replica(call));
+	       (__builtin_expect(flags == SESSION_AUTHENTICATED, true) ||
+		(call_is_authenticated(call) && access_allows(server, call)));
 }
 
 static NOINLINE void
@@ -214,10 +217,14 @@ identify(struct server *server, struct call *call, const struct key *known)
 {
 	struct call_keys k;
 	call->command = command_lookup(server, call->argv[0]);
+	/* A primary sends expiry and other effects under the original names of commands. */
+	if (__builtin_expect(call->command == NULL, false) &&
+	    (call->session->flags & SESSION_PRIMARY))
+		call->command = command_lookup_original(server, call->argv[0]);
 	call->key.at = NULL;
 	call->route = ROUTE_HERE;
 	call->locks = 0;
-	call->admitted = call->command != NULL && may_be_admitted(call);
+	call->admitted = call->command != NULL && may_be_admitted(server, call);
 	if (call->command == NULL)
 		return;
 	bool has_keys = command_keys(call->command, call->argv, call->argc, &k);

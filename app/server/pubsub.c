@@ -290,6 +290,19 @@ pubsub_any(const struct session *session, enum channel_kind kind, struct span *n
 	return true;
 }
 
+bool
+pubsub_all(const struct session *session,
+	   bool (*test)(const void *owner, enum channel_kind kind, struct span name),
+	   const void *owner)
+{
+	const struct subscription *s;
+	for (unsigned kind = 0; kind < CHANNEL_KIND_COUNT && session->listener != NULL; kind++)
+		LIST_FOREACH (s, &session->listener->subscriptions[kind], of_listener)
+			if (!test(owner, kind, (struct span){s->channel->name, s->channel->len}))
+				return false;
+	return true;
+}
+
 static void
 unsubscribe_all(struct server *server, struct listener *l)
 {

@@ -71,6 +71,10 @@ bool pubsub_unsubscribe(struct server *server, struct session *session, enum cha
 /* Sets *name to one of the session's subscriptions, valid until that one ends. Returns false if it
  * has none. */
 bool pubsub_any(const struct session *session, enum channel_kind kind, struct span *name);
+/* Returns whether test() is true for each of the session's subscriptions. */
+bool pubsub_all(const struct session *session,
+		bool (*test)(const void *owner, enum channel_kind kind, struct span name),
+		const void *owner);
 /* Returns the number of the session's subscriptions of that kind. */
 uint32_t pubsub_count(const struct session *session, enum channel_kind kind);
 /* Ends all subscriptions, for RESET. With several members, call it inside a barrier. */

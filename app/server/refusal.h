@@ -14,6 +14,7 @@ enum refusal {
 	REFUSAL_ARITY,
 	REFUSAL_DENIED, /* protected-mode or bind keeps this client out */
 	REFUSAL_NO_AUTH,
+	REFUSAL_NO_PERMISSION,  /* the user lacks the right to the command, a key or a channel */
 	REFUSAL_IN_TRANSACTION, /* the command is not allowed after MULTI */
 	REFUSAL_REDIRECTED,     /* enum redirect has the reason, and counts it */
 	REFUSAL_READ_ONLY,      /* a write on a replica */
@@ -39,7 +40,7 @@ enum refusal {
 	REFUSAL_CONFIG_DUPLICATE,
 	REFUSAL_CONFIG_BAD_VALUE,
 	REFUSAL_CONFIG_UNSUPPORTED, /* the value would promise something that does not happen */
-	REFUSAL_CONFIG_NO_FILE,     /* CONFIG REWRITE */
+	REFUSAL_CONFIG_NO_FILE,     /* CONFIG REWRITE, ACL LOAD, ACL SAVE */
 	/* The rest are reasons to refuse redis.call() only. */
 	REFUSAL_SCRIPT_NOT_ALLOWED, /* the command has the flag noscript */
 	REFUSAL_SCRIPT_UNSUPPORTED, /* the command cannot run inside a script here yet */

@@ -6,6 +6,7 @@
 
 #include "app/config/admission.h"
 #include "app/script/interpreter.h"
+#include "app/server/access.h"
 #include "app/server/memory.h"
 #include "app/server/redirect.h"
 #include "app/server/server_internal.h"
@@ -30,6 +31,7 @@ static const struct {
 	[REFUSAL_ARITY] = {"arity", NULL},
 	[REFUSAL_DENIED] = {"denied", NULL},
 	[REFUSAL_NO_AUTH] = {"no_auth", NO_AUTH},
+	[REFUSAL_NO_PERMISSION] = {"no_permission", NULL},
 	[REFUSAL_IN_TRANSACTION] = {"in_transaction",
 		"ERR Command not allowed inside a transaction"},
 	[REFUSAL_REDIRECTED] = {"redirected", NULL},
@@ -94,8 +96,10 @@ refusal_of_words(const struct server *server, const struct call *call)
 			       : REFUSAL_UNKNOWN_COMMAND;
 	if (!call_arity_is_valid(call))
 		return REFUSAL_ARITY;
+	if (call_is_authenticated(call))
+		return REFUSAL_NO_PERMISSION;
 	if ((call->session->flags & SESSION_NOT_BOUND) &&
-	    ((call->command->traits & TRAIT_PROBES) == 0 || server->config.requirepass.len == 0))
+	    ((call->command->traits & TRAIT_PROBES) == 0 || !config_has_password(&server->config)))
 		return REFUSAL_DENIED;
 	return REFUSAL_NO_AUTH;
 }
@@ -199,8 +203,11 @@ only_listens(const struct call *call)
 }
 
 static enum refusal
-refusal_of_session(const struct call *call, unsigned flags)
+refusal_of_session(const struct server *server, const struct call *call, unsigned flags)
 {
+	/* Rights may have changed while it was waiting for the barrier. */
+	if (call->route == ROUTE_BARRIER && !access_allows(server, call))
+		return REFUSAL_NO_PERMISSION;
 	if ((call->session->flags & SESSION_MONITOR) &&
 	    (flags & (COMMAND_WRITE | COMMAND_READONLY)))
 		return REFUSAL_MONITOR;
@@ -213,9 +220,9 @@ has_reply(const struct call *call)
 {
 	if (!call->admitted)
 		return true;
-	if (span_is(call->argv[0], "replconf"))
+	if (call_is(call, "replconf"))
 		return call->argc < 3 || call->argc % 2 == 0 || !span_is(call->argv[1], "ack");
-	return !span_is(call->argv[0], "psync") && !span_is(call->argv[0], "sync");
+	return !call_is(call, "psync") && !call_is(call, "sync");
 }
 
 /* As in Redis, redirections come before BUSY. */
@@ -251,8 +258,9 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		refusal = refusal_when_closed(call, closed, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
-	if (refusal == REFUSAL_NONE && (session & (SESSION_MONITOR | SESSION_SUBSCRIBED)))
-		refusal = refusal_of_session(call, flags);
+	if (refusal == REFUSAL_NONE &&
+	    (session & (SESSION_RESTRICTED | SESSION_MONITOR | SESSION_SUBSCRIBED)))
+		refusal = refusal_of_session(server, call, flags);
 	return refusal;
 }
 
@@ -338,6 +346,8 @@ reply_refusal(struct server *server, struct call *call, enum refusal refusal, st
 		reply_wrong_arity(w, call_name(call));
 	else if (refusal == REFUSAL_DENIED)
 		reply_denied(server, call, w);
+	else if (refusal == REFUSAL_NO_PERMISSION)
+		access_deny(server, call, w);
 	else if (refusal == REFUSAL_BUSY)
 		resp_error(w, server->commands.scripts.busy_error(server->group));
 	else if (refusal == REFUSAL_SUBSCRIBED)
@@ -353,6 +363,25 @@ call_refuse(struct server *server, struct call *call, struct resp_writer *w)
 	if (__builtin_expect(refusal != REFUSAL_NONE, false))
 		reply_refusal(server, call, refusal, w);
 	return refusal;
+}
+
+bool
+refuse_after_waiting(struct server *server, const struct call *call, struct resp_writer *w)
+{
+	if (access_allows(server, call))
+		return false;
+	access_deny(server, call, refuse_in_handler(server, REFUSAL_NO_PERMISSION, w));
+	server->stats[call_row(server, call)].rejected++;
+	return true;
+}
+
+bool
+refuse_in_transaction(struct server *server, const struct call *call, struct resp_writer *w)
+{
+	if (!(call->session->flags & SESSION_RESTRICTED) || access_allows(server, call))
+		return false;
+	access_deny_in_exec(server, call, refuse_in_handler(server, REFUSAL_NO_PERMISSION, w));
+	return true;
 }
 
 struct resp_writer *

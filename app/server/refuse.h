@@ -23,3 +23,9 @@ const char *refusal_when_stale(struct server *server, unsigned flags);
 const char *refusal_of_script_write(struct server *server, const struct call *call);
 /* Returns whether a known command, or subcommand, has a number of arguments that it takes. */
 bool call_arity_is_valid(const struct call *call);
+/* Returns whether the session has authenticated, as far as this known command needs it. */
+bool call_is_authenticated(const struct call *call);
+/* These check a call again, when the key that it waits for is ready and when EXEC runs it. They
+ * return true if its error has been written. */
+bool refuse_after_waiting(struct server *server, const struct call *call, struct resp_writer *w);
+bool refuse_in_transaction(struct server *server, const struct call *call, struct resp_writer *w);

@@ -6,6 +6,7 @@
 #include "app/server/memory.h"
 #include "app/server/own_times.h"
 #include "app/server/server_internal.h"
+#include "app/server/users.h"
 #include "app/store/slot_table.h"
 #include "proto/base/compiler.h"
 
@@ -28,29 +29,11 @@ make_run_id(struct server *server)
 	server->run_id[40] = '\0';
 }
 
-/*
- * As in Redis, removing the password admits clients that are already connected, and a new password
- * applies to those again.
- */
-static void
-password_changed(struct server *server)
-{
-	const uint32_t let_in = SESSION_AUTHENTICATED | SESSION_NO_PASSWORD;
-	bool open = server->config.requirepass.len == 0;
-	struct session *session;
-	TAILQ_FOREACH (session, &server->sessions, link) {
-		if (open && (session->flags & (SESSION_AUTHENTICATED | SESSION_NOT_BOUND)) == 0)
-			session->flags |= let_in;
-		else if (!open && (session->flags & SESSION_NO_PASSWORD) != 0)
-			session->flags &= ~let_in;
-	}
-}
-
 void
 server_config_changed(struct server *server)
 {
 	const struct config *config = &server->config;
-	password_changed(server);
+	command_index_name(server);
 	server->rules = (struct collection_rules){
 		.seed = server->rules.seed,
 		.hash_entries_max = config->hash_max_listpack_entries,
@@ -106,8 +89,8 @@ server_create(const struct server_options *options)
 	TAILQ_INIT(&server->sessions);
 	slowlog_init(&server->slowlog);
 	acl_log_init(&server->acl_log);
-	if (server->stats == NULL || !command_index_create(server) || server->histograms == NULL ||
-	    server->scripting == NULL || !config_copy(&server->config, options->config) ||
+	if (server->stats == NULL || server->histograms == NULL || server->scripting == NULL ||
+	    !config_copy(&server->config, options->config) || !command_index_create(server) ||
 	    !open_keys(server, options)) {
 		server_destroy(server);
 		return NULL;
@@ -132,6 +115,10 @@ server_create(const struct server_options *options)
 	blocked_clients_init(server);
 	STAILQ_INIT(&server->to_flush);
 	STAILQ_INIT(&server->left_listeners);
+	if (!users_open(server)) {
+		server_destroy(server);
+		return NULL;
+	}
 	server->startup_bytes = memory_used(server);
 	return server;
 }
@@ -146,6 +133,7 @@ server_destroy(struct server *server)
 		keyspace_set_exclusive(server->keys, true);
 		watch_tables_free(server);
 		pubsub_free(server);
+		users_close(server);
 	}
 	blocked_clients_free(server);
 	if (server->keys != NULL)

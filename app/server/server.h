@@ -17,6 +17,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/acl/check.h"
+#include "app/acl/users.h"
 #include "app/config/config.h"
 #include "app/server/command_set.h"
 #include "app/server/hooks.h"
@@ -42,7 +44,7 @@ enum call_route {
 	ROUTE_BARRIER,  /* while all members stand still */
 	ROUTE_GATHER,   /* on each member in turn: gather.h */
 	ROUTE_WAIT,     /* when replicas have acknowledged enough */
-	ROUTE_REWRITE,  /* CONFIG REWRITE: on the control lcore, which has a helper for the disk */
+	ROUTE_REWRITE,  /* CONFIG REWRITE, ACL SAVE: on the control lcore, which has a helper */
 	ROUTE_CONTROL,  /* CLUSTER: on the control lcore, which has the view */
 };
 
@@ -99,6 +101,8 @@ struct server_group {
 	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
 	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
 	struct server *members[SERVER_GROUP_MAX];
+	struct acl_users users;                 /* users.h */
+	_Atomic uint64_t acl_entries;           /* the id of the next entry of ACL LOG */
 	struct budget budget;                   /* the memory that the members use */
 	_Atomic uint64_t slow_entries;          /* the id of the next SLOWLOG entry */
 	_Atomic(struct script_cache *) scripts; /* NULL: there was none yet */
@@ -147,6 +151,7 @@ struct server_counters {
 	uint64_t over_us;               /* the time spent above maxmemory */
 	uint64_t cut_input, cut_output; /* clients closed for exceeding a buffer limit */
 	uint64_t events_dropped, own_times_dropped; /* without memory: notify.h, own_times.h */
+	uint64_t acl_denials[ACL_DENIAL_COUNT];
 	uint64_t short_script_runs, short_script_fallbacks; /* enum script_engine */
 };
 

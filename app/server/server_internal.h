@@ -99,10 +99,13 @@ struct server {
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
 	struct refusal_counters refusals;
 	struct evict_pool victims;
+	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */
 };
 
 /* Builds the hash table for command_lookup(). Returns false without memory. */
 bool command_index_create(struct server *server);
+/* Sets server->names, which point into server->config. Returns false if that has a problem. */
+bool command_index_name(struct server *server);
 void command_index_free(struct server *server);
 
 /* Works as call_identify_alone(), for a command of a running script. If its key is the script's

@@ -7,6 +7,7 @@
 #include "app/config/admission.h"
 #include "app/server/server_internal.h"
 #include "app/server/transaction.h"
+#include "app/server/users.h"
 
 void
 session_open(struct server *server, struct session *session, const char *address,
@@ -18,8 +19,7 @@ session_open(struct server *server, struct session *session, const char *address
 	session->protocol = 2;
 	if (admission_of(&server->config, address_endpoint_family(local_address)) != ADMISSION_ALL)
 		session->flags |= SESSION_NOT_BOUND;
-	else if (server->config.requirepass.len == 0)
-		session->flags |= SESSION_AUTHENTICATED;
+	users_begin_session(server, session);
 	snprintf(session->address, sizeof(session->address), "%s", address);
 	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
 	TAILQ_INSERT_TAIL(&server->sessions, session, link);
@@ -62,6 +62,7 @@ session_close(struct server *server, struct session *session)
 	session_rename(server, &session->replica_node_id, SPAN(""));
 	transaction_close(server, session);
 	pubsub_close(server, session);
+	session->user = &acl_nobody;
 	TAILQ_REMOVE(&server->sessions, session, link);
 	server->session_count--;
 	server->replica_sessions -= (session->flags & SESSION_REPLICA) != 0;

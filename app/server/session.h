@@ -12,6 +12,7 @@
 #include "proto/base/address.h"
 #include "proto/base/span.h"
 
+struct acl_user;
 struct server;
 struct transaction;
 struct watch;
@@ -37,7 +38,7 @@ enum session_flag {
 	SESSION_DIRTY_EXEC = 65536,    /* a command was refused there */
 	SESSION_SUBSCRIBED = 262144,   /* to a channel or pattern (pubsub.h) */
 	SESSION_MONITOR = 1 << 21,     /* MONITOR */
-	SESSION_NO_PASSWORD = 1 << 22, /* authenticated only because requirepass was removed */
+	SESSION_NO_PASSWORD = 1 << 22, /* authenticated only because a password was removed */
 	/* bind or protected-mode refuses it, unless it proves to be a replica (admission.h). */
 	SESSION_NOT_BOUND = 1 << 23,
 	/* As NOT_BOUND, but it gave the password: PING, REPLCONF and PSYNC are served. */
@@ -48,7 +49,8 @@ enum session_flag {
 	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only the
 	 * slots announced for that port. Cluster clients ask every port, and add up. */
 	SESSION_ONE_LCORE = 1 << 28,
-	SESSION_PRIMARY = 1024, /* our primary's stream: no slot or role check applies */
+	SESSION_RESTRICTED = 1 << 30, /* its commands must be checked (access.h) */
+	SESSION_PRIMARY = 1024,       /* our primary's stream: no slot or role check applies */
 };
 
 /* What a client waits for; its next commands wait with it. */
@@ -94,6 +96,7 @@ struct session {
 	struct transaction *transaction; /* NULL: there was no MULTI yet */
 	/* If not NULL, this session only stands in for that one, which has the address and name. */
 	const struct session *origin;
+	const struct acl_user *user; /* read it with session_user() */
 	/* An argument of the next command that was received into a blob, which a key may share
 	 * (app/client/client.h); NULL: none. The blob is of blob_allocator. */
 	struct blob *long_argument;
@@ -121,6 +124,23 @@ static inline const struct session *
 session_origin(const struct session *session)
 {
 	return session->origin != NULL ? session->origin : session;
+}
+
+/* Returns the session's user, which is valid until the next barrier. NULL: no rule applies. */
+static inline const struct acl_user *
+session_user(const struct session *session)
+{
+	return session_origin(session)->user;
+}
+
+/* Makes a copy that stands in for a session while its command waits. The user's rights may change
+ * meanwhile, so the copy counts as restricted. */
+static inline void
+session_stand_in(struct session *copy, const struct session *session)
+{
+	*copy = *session;
+	copy->origin = session;
+	copy->flags |= SESSION_RESTRICTED;
 }
 
 /*

@@ -59,7 +59,7 @@ call_name(const struct call *call)
 
 /* Writes an error such as "unknown subcommand 'x'. Try COMMAND HELP.", beginning with what. */
 static void
-reply_try_help(struct resp_writer *w, struct call *call, const char *what)
+reply_try_help(struct resp_writer *w, const struct call *call, const char *what)
 {
 	char upper[32];
 	size_t n = 0;
@@ -72,7 +72,7 @@ reply_try_help(struct resp_writer *w, struct call *call, const char *what)
 }
 
 void
-reply_unknown_subcommand(struct resp_writer *w, struct call *call)
+reply_unknown_subcommand(struct resp_writer *w, const struct call *call)
 {
 	reply_try_help(w, call, "unknown subcommand");
 }

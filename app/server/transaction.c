@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/script/script_cache.h"
+#include "app/server/access.h"
 #include "app/server/memory.h"
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
@@ -29,9 +30,23 @@ slot_is_open(const struct server *server, const struct call *call)
 	return state == SLOT_MIGRATING || state == SLOT_IMPORTING || slot_word_goes_to(word) != 0;
 }
 
+/* The control lcore cannot check rights, so a transaction that has lost one is discarded. */
 static void
-route_exec(struct call *call, const struct transaction *t)
+check_for_control(const struct server *server, struct session *session)
 {
+	for (const struct queued_call *q = session->transaction->first; q != NULL; q = q->next) {
+		struct call queued = q->call;
+		queued.session = session;
+		if (!access_allows(server, &queued))
+			session->flags |= SESSION_DIRTY_EXEC;
+	}
+}
+
+static void
+route_exec(const struct server *server, struct call *call, const struct transaction *t)
+{
+	if (t->for_control && (call->session->flags & SESSION_MULTI))
+		check_for_control(server, call->session);
 	if (t->for_control && (call->session->flags & SESSION_DIRTY_EXEC) == 0) {
 		call->route = ROUTE_CONTROL;
 		return;
@@ -52,7 +67,7 @@ transaction_choose_route(const struct server *server, struct call *call)
 		call->route = ROUTE_HERE;
 		call->locks &= slot_is_open(server, call) ? LOCKS_SLOT : 0;
 	} else if ((c->traits & TRAIT_RUNS_QUEUE) && s->transaction != NULL) {
-		route_exec(call, s->transaction);
+		route_exec(server, call, s->transaction);
 	} else if ((c->traits & TRAIT_RESETS) && s->listener != NULL && server->group->count > 1) {
 		call->route = ROUTE_BARRIER; /* pubsub.h N1 */
 	}
@@ -363,7 +378,8 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
 		q->call.session = call->session;
 		q->call.grouped = true;
-		call_run(server, &q->call, w);
+		if (!refuse_in_transaction(server, &q->call, w))
+			call_run(server, &q->call, w);
 	}
 	call_end_group(server);
 	feed_end(server, mark);

@@ -88,7 +88,6 @@ KNOWN = [
     Known("blocking commands in scripts", ["""EVAL "return redis.call('blpop', 'a', 0)" 0"""],
           r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
     Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),
-    Known("entry-id and timestamps in ACL LOG", ["AUTH nobody bad", "ACL LOG 1"], r"^acl log(?! reset)"),
     Known("inactive in XINFO CONSUMERS",
           [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
     Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),

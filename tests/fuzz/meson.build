@@ -11,6 +11,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['cluster', 'cluster_dep', '20'],
   ['options', 'proto_dep', '500'],
   ['config', 'cmd_dep', '100'],
+  ['acl', 'cmd_dep', '100'],
   ['restore', 'cmd_dep', '500'],
   ['command', 'checked_cmd_dep', '100'],
   ['nodes_file', 'cluster_dep', '200'],

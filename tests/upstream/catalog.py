@@ -39,7 +39,7 @@ class TestFile:
     def harness(self) -> Harness:
         if self.name.startswith("cluster/"):
             return Harness.CLUSTER
-        if self.name.startswith(("integration/", "unit/cluster/")):
+        if self.name.startswith(("integration/", "unit/cluster/", "unit/acl", "unit/auth")):
             return Harness.SPAWNING
         return Harness.EXTERNAL
 
@@ -166,6 +166,15 @@ def wording(theirs: str, ours: str) -> Edit:
     return Edit(theirs, ours, f'the wording of a log line ("{ours}")')
 
 
+SECURITY = [
+    TestFile("unit/acl", 15, stand_ins=(
+        Edit(r"exec src/redis-server", "exec $::env(SUITE_SERVER) --check",
+             "pollis --check, where a test starts a server without a configuration file"),)),
+    TestFile("unit/acl-v2"),
+    TestFile("unit/auth", stand_ins=(
+        wording("Unable to AUTH to MASTER", "the primary refused masterauth"),)),
+]
+
 VALKEY_CLUSTER = [
     TestFile("unit/cluster/failover", 120, varies=True, stand_ins=(
         Edit(r"^ *catch \{R \$tokill shutdown nosave\}", r"\g<0>; wait_for_condition 1000 20 "
@@ -210,7 +219,7 @@ VALKEY_CLUSTER = [
 
 SUITES = {
     "redis": {"commands": COMMANDS, "standalone": STANDALONE, "cluster": CLUSTER,
-              "integration": INTEGRATION},
+              "integration": INTEGRATION, "security": SECURITY},
     "valkey": {"cluster": VALKEY_CLUSTER},
 }
 

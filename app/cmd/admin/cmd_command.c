@@ -224,6 +224,15 @@ reply_command_row(const struct command *c, struct resp_writer *w)
 	reply_subcommands(c, w);
 }
 
+static unsigned
+offered_count(const struct server *server)
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < command_count; i++)
+		count += command_is_offered(server, &command_table[i]);
+	return count;
+}
+
 #define ERROR_NO_KEYS "ERR Invalid arguments specified for command"
 
 /* The command whose keys are asked for. NULL: the error has been written. */
@@ -350,8 +359,8 @@ command_getkeysandflags(struct server *server, struct call *call, struct resp_wr
 static void
 command_count_rows(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server, (void)call;
-	resp_integer(w, command_count);
+	(void)call;
+	resp_integer(w, offered_count(server));
 }
 
 static bool
@@ -370,8 +379,11 @@ has_category(const char *categories, struct span category)
 /* COMMAND LIST FILTERBY: by pattern of the name, or ACL category; there are no
  * modules to have commands. */
 static bool
-is_listed(const char *name, const char *categories, struct call *call)
+is_listed(const struct server *server, const char *name, const char *categories, struct call *call)
 {
+	struct span command = {(const uint8_t *)name, strcspn(name, "|")};
+	if (!command_is_offered(server, command_lookup_original(server, command)))
+		return false;
 	if (call->argc == 2)
 		return true;
 	if (span_is(call->argv[3], "pattern"))
@@ -381,20 +393,21 @@ is_listed(const char *name, const char *categories, struct call *call)
 }
 
 static size_t
-listed_count(struct call *call)
+listed_count(const struct server *server, struct call *call)
 {
 	size_t count = 0;
 	for (unsigned i = 0; i < command_count; i++)
-		count += is_listed(command_table[i].name, command_table[i].categories, call);
+		count +=
+			is_listed(server, command_table[i].name, command_table[i].categories, call);
 	for (unsigned i = 0; i < subcommand_count; i++)
-		count += is_listed(subcommand_table[i].name, subcommand_table[i].categories, call);
+		count += is_listed(server, subcommand_table[i].name, subcommand_table[i].categories,
+				   call);
 	return count;
 }
 
 static void
 command_list(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	if (call->argc != 2 &&
 	    (call->argc != 5 || !span_is(call->argv[2], "filterby") ||
 	     !(span_is(call->argv[3], "pattern") || span_is(call->argv[3], "aclcat") ||
@@ -402,22 +415,24 @@ command_list(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_SYNTAX);
 		return;
 	}
-	resp_array(w, listed_count(call));
+	resp_array(w, listed_count(server, call));
 	for (unsigned i = 0; i < command_count; i++)
-		if (is_listed(command_table[i].name, command_table[i].categories, call))
+		if (is_listed(server, command_table[i].name, command_table[i].categories, call))
 			resp_bulk_text(w, command_table[i].name);
 	for (unsigned i = 0; i < subcommand_count; i++)
-		if (is_listed(subcommand_table[i].name, subcommand_table[i].categories, call))
+		if (is_listed(server, subcommand_table[i].name, subcommand_table[i].categories,
+			      call))
 			resp_bulk_text(w, subcommand_table[i].name);
 }
 
 static void
 command_rows(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server, (void)call;
-	resp_array(w, command_count);
+	(void)call;
+	resp_array(w, offered_count(server));
 	for (unsigned i = 0; i < command_count; i++)
-		reply_command_row(&command_table[i], w);
+		if (command_is_offered(server, &command_table[i]))
+			reply_command_row(&command_table[i], w);
 }
 
 static const struct subcommand_facts *
@@ -472,12 +487,13 @@ reply_docs(const struct command *c, struct resp_writer *w)
 static void
 command_docs(struct server *server, struct call *call, struct resp_writer *w)
 {
-	size_t count = call->argc == 2 ? command_count : 0;
+	size_t count = call->argc == 2 ? offered_count(server) : 0;
 	for (uint32_t i = 2; i < call->argc; i++)
 		count += command_lookup(server, call->argv[i]) != NULL;
 	resp_map(w, count);
 	for (unsigned i = 0; call->argc == 2 && i < command_count; i++)
-		reply_docs(&command_table[i], w);
+		if (command_is_offered(server, &command_table[i]))
+			reply_docs(&command_table[i], w);
 	for (uint32_t i = 2; i < call->argc; i++) {
 		const struct command *c = command_lookup(server, call->argv[i]);
 		if (c != NULL)

@@ -4,6 +4,7 @@
 
 #include "app/cmd/command.h"
 #include "app/server/refuse.h"
+#include "app/server/users.h"
 #include "app/store/slot_table.h"
 
 #define SECOND_US 1000000u
@@ -128,15 +129,20 @@ config_take_everywhere(struct server *server, struct config *changed)
 	struct config copies[SERVER_GROUP_MAX];
 	const struct server_group *group = server->group;
 	changed->version++;
-	for (unsigned i = 0; i < group->count; i++)
-		if (!config_copy(&copies[i], changed)) {
-			while (i-- > 0)
-				config_free(&copies[i]);
-			config_free(changed);
-			return false;
-		}
+	struct span password = config_secret_bytes(&changed->requirepass);
+	bool same_password = span_equal(password, config_secret_bytes(&server->config.requirepass));
+	unsigned copied = 0;
+	while (copied < group->count && config_copy(&copies[copied], changed))
+		copied++;
+	bool done = copied == group->count && (same_password || users_require(server, password));
 	config_free(changed);
+	if (!done) {
+		while (copied-- > 0)
+			config_free(&copies[copied]);
+		return false;
+	}
 	for (unsigned i = 0; i < group->count; i++) {
+		copies[i].default_user = group->members[i]->config.default_user;
 		config_free(&group->members[i]->config);
 		group->members[i]->config = copies[i];
 		server_config_changed(group->members[i]);
@@ -229,15 +235,23 @@ config_resetstat(struct server *server, struct call *call, struct resp_writer *w
 static void
 config_rewrite_file(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const char *error = NULL;
+	struct config copy;
 	(void)call;
-	if (server->config.file[0] == '\0' || server->hooks.rewrite == NULL)
+	if (server->config.file[0] == '\0' || server->hooks.rewrite == NULL) {
 		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
 			   "ERR The server is running without a config file");
-	else if ((error = server->hooks.rewrite(&server->config)) != NULL)
+		return;
+	}
+	if (!users_copy_config(server, &copy)) {
+		reply_out_of_memory(w);
+		return;
+	}
+	const char *error = server->hooks.rewrite(&copy);
+	if (error != NULL)
 		resp_errorf(w, "ERR Rewriting config file: %s", error);
 	else
 		resp_simple(w, "OK");
+	config_free(&copy);
 }
 
 void

@@ -82,6 +82,11 @@ info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 	text_add(t, "pubsub_channels:%lu\r\npubsub_patterns:%lu\r\npubsubshard_channels:%lu\r\n",
 		 pubsub_total(s->group, CHANNEL_PLAIN), pubsub_total(s->group, CHANNEL_PATTERN),
 		 pubsub_total(s->group, CHANNEL_SHARD));
+	text_add(t,
+		 "acl_access_denied_auth:%lu\r\nacl_access_denied_cmd:%lu\r\n"
+		 "acl_access_denied_key:%lu\r\nacl_access_denied_channel:%lu\r\n",
+		 c->acl_denials[ACL_DENIED_AUTH], c->acl_denials[ACL_DENIED_COMMAND],
+		 c->acl_denials[ACL_DENIED_KEY], c->acl_denials[ACL_DENIED_CHANNEL]);
 	add_what_never_happens(t);
 }
 

@@ -1,177 +1,328 @@
-/* app/cmd/clients/cmd_acl.c - ACL for our only user, default, who may do everything and may have a
- * password.
- *
- * Subcommands that would create, change or test other users are refused, not silently ignored.
- */
-#include <stdio.h>
+/* app/cmd/clients/cmd_acl.c - the subcommands of ACL. Those that change users run inside a barrier
+ * (app/server/users.h), and ACL LOG is in app/server/stats/acl_log.c. */
 #include <string.h>
 
+#include "app/acl/describe.h"
 #include "app/cmd/command.h"
-#include "proto/base/sha256.h"
+#include "app/server/access.h"
+#include "app/server/refuse.h"
+#include "app/server/users.h"
 
-#define HASH_TEXT      (2 * SHA256_SIZE)
-#define NAME_SHOWN_MAX 128 /* bytes of an unknown name in an error, as in Redis */
+#define SHOWN_MAX 128 /* bytes of a name or rule in an error */
+#define SHOWN(s)  (int)((s).len < SHOWN_MAX ? (s).len : SHOWN_MAX), (const char *)(s).at
 
-static const char *const categories[] = {
-	"keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-	"string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-	"fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
+#define GENPASS_BITS_DEFAULT 256
+#define GENPASS_BITS_MAX     4096
 
-/* Passwords are shown hashed, as in Redis. */
+/* Replies with the text, and empties it for the next use. */
 static void
-password_hash(const struct server *server, char text[HASH_TEXT + 1])
+reply_text(struct acl_text *text, struct resp_writer *w)
 {
-	uint8_t hash[SHA256_SIZE];
-	sha256(config_secret_bytes(&server->config.requirepass), hash);
-	for (unsigned i = 0; i < SHA256_SIZE; i++)
-		snprintf(text + (size_t)2 * i, 3, "%02x", hash[i]);
+	if (text->failed)
+		reply_out_of_memory(w);
+	else
+		resp_bulk(w, acl_text_bytes(text));
+	acl_text_free(text);
 }
 
-static bool
-has_password(const struct server *server)
-{
-	return server->config.requirepass.len > 0;
-}
+/* ---- showing users ---- */
 
 static void
 acl_whoami(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server, (void)call;
-	resp_bulk_text(w, "default");
+	const struct acl_user *user = session_user(call->session);
+	(void)server;
+	if (user != NULL)
+		resp_bulk(w, user->name);
+	else
+		resp_null(w);
 }
 
 static void
 acl_users(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server, (void)call;
-	resp_array(w, 1);
-	resp_bulk_text(w, "default");
+	const struct acl_users *users = &server->group->users;
+	(void)call;
+	resp_array(w, users->count);
+	for (size_t i = 0; i < users->count; i++)
+		resp_bulk(w, users->all[i]->name);
 }
 
 static void
 acl_list(struct server *server, struct call *call, struct resp_writer *w)
 {
-	char hash[HASH_TEXT + 1], line[HASH_TEXT + 64];
+	const struct acl_users *users = &server->group->users;
+	struct acl_text text = {.allocator = server->allocator};
 	(void)call;
-	password_hash(server, hash);
-	snprintf(line, sizeof(line), "user default on %s%s ~* &* +@all",
-		 has_password(server) ? "#" : "nopass", has_password(server) ? hash : "");
-	resp_array(w, 1);
-	resp_bulk_text(w, line);
+	resp_array(w, users->count);
+	for (size_t i = 0; i < users->count; i++) {
+		acl_describe_user(users->all[i], &text);
+		reply_text(&text, w);
+	}
 }
 
-static bool
-is_default(struct span name)
+/* Writes three pairs of a map. */
+static void
+reply_selector(struct server *server, const struct acl_selector *selector, struct resp_writer *w)
 {
-	return name.len == 7 && memcmp(name.at, "default", 7) == 0;
+	struct acl_text text = {.allocator = server->allocator};
+	resp_bulk_text(w, "commands");
+	acl_describe_commands(selector, &text);
+	reply_text(&text, w);
+	resp_bulk_text(w, "keys");
+	acl_describe_keys(selector, &text);
+	reply_text(&text, w);
+	resp_bulk_text(w, "channels");
+	acl_describe_channels(selector, &text);
+	reply_text(&text, w);
 }
 
 static void
 acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 {
-	char hash[HASH_TEXT + 1];
-	if (!is_default(call->argv[2])) {
+	const struct acl_user *user = users_find(server, call->argv[2]);
+	size_t passwords = 0, selectors = 0;
+	if (user == NULL) {
 		resp_null(w);
 		return;
 	}
+	for (const struct acl_item *hash = user->passwords; hash != NULL; hash = hash->next)
+		passwords++;
+	for (const struct acl_selector *s = user->root.next; s != NULL; s = s->next)
+		selectors++;
 	resp_map(w, 6);
 	resp_bulk_text(w, "flags");
-	resp_set(w, has_password(server) ? 1 : 2);
-	resp_bulk_text(w, "on");
-	if (!has_password(server))
+	resp_set(w, user->nopass ? 2 : 1);
+	resp_bulk_text(w, user->enabled ? "on" : "off");
+	if (user->nopass)
 		resp_bulk_text(w, "nopass");
 	resp_bulk_text(w, "passwords");
-	resp_array(w, has_password(server));
-	if (has_password(server)) {
-		password_hash(server, hash);
-		resp_bulk_text(w, hash);
-	}
-	resp_bulk_text(w, "commands");
-	resp_bulk_text(w, "+@all");
-	resp_bulk_text(w, "keys");
-	resp_bulk_text(w, "~*");
-	resp_bulk_text(w, "channels");
-	resp_bulk_text(w, "&*");
+	resp_array(w, passwords);
+	for (const struct acl_item *hash = user->passwords; hash != NULL; hash = hash->next)
+		resp_bulk(w, acl_item_bytes(hash));
+	reply_selector(server, &user->root, w);
 	resp_bulk_text(w, "selectors");
-	resp_array(w, 0);
+	resp_array(w, selectors);
+	for (const struct acl_selector *s = user->root.next; s != NULL; s = s->next) {
+		resp_map(w, 3);
+		reply_selector(server, s, w);
+	}
 }
 
-/* Returns whether the category is among the command's, such as "@write @string @fast". */
+/* ---- changing users ---- */
+
+/* Applies the rules of ACL SETUSER. On error it replies and returns false. */
 static bool
-is_of_category(const struct command *c, struct span category)
+apply_rules(const struct acl_context *context, struct acl_user *user, const struct call *call,
+	    struct resp_writer *w)
 {
-	for (const char *p = c->categories; *p != '\0';) {
-		size_t len = strcspn(p, " ");
-		if (len == category.len + 1 && memcmp(p + 1, category.at, category.len) == 0)
-			return true;
-		p += len + (p[len] == ' ');
-	}
-	return false;
+	struct acl_rules rules;
+	acl_rules_begin(&rules, context, user);
+	for (uint32_t i = 3; i < call->argc; i++)
+		acl_rules_add(&rules, call->argv[i]);
+	enum acl_error error = acl_rules_end(&rules);
+	if (error == ACL_NO_MEMORY)
+		reply_out_of_memory(w);
+	else if (error == ACL_OPEN_SELECTOR)
+		resp_errorf(w, "ERR Unmatched parenthesis in acl selector starting at '%.*s'.",
+			    SHOWN(rules.rule));
+	else if (error != ACL_OK)
+		resp_errorf(w, "ERR Error in ACL SETUSER modifier '%.*s': %s", SHOWN(rules.rule),
+			    acl_error_text(error));
+	acl_rules_free(&rules);
+	return error == ACL_OK;
 }
 
 static void
-acl_cat(struct server *server, struct call *call, struct resp_writer *w)
+acl_setuser(struct server *server, struct call *call, struct resp_writer *w)
 {
-	size_t count = sizeof(categories) / sizeof(categories[0]), matches = 0;
-	bool known = false;
-	(void)server;
-	if (call->argc > 3) {
-		reply_subcommand_syntax(w, call);
-		return;
-	}
-	if (call->argc == 2) {
-		resp_array(w, count);
-		for (size_t i = 0; i < count; i++)
-			resp_bulk_text(w, categories[i]);
-		return;
-	}
+	const struct acl_context context = users_context(server);
 	struct span name = call->argv[2];
-	for (size_t i = 0; i < count; i++)
-		known |= span_is(name, categories[i]);
-	if (!known) {
-		resp_errorf(w, "ERR Unknown category '%.*s'",
-			    (int)(name.len < NAME_SHOWN_MAX ? name.len : NAME_SHOWN_MAX),
-			    (const char *)name.at);
+	if (!acl_name_is_valid(name)) {
+		resp_error(w, name.len == 0
+				      ? "ERR Usernames can't be empty"
+				      : "ERR Usernames can't contain spaces or null characters");
 		return;
 	}
-	for (unsigned i = 0; i < command_count; i++)
-		matches += is_of_category(&command_table[i], name);
-	resp_array(w, matches);
-	for (unsigned i = 0; i < command_count; i++)
-		if (is_of_category(&command_table[i], name))
-			resp_bulk_text(w, command_table[i].name);
+	const struct acl_user *old = users_find(server, name);
+	struct acl_user *user =
+		old != NULL ? acl_user_copy(context.allocator, old) : acl_new_user(&context, name);
+	if (user != NULL && !apply_rules(&context, user, call, w))
+		acl_user_free(context.allocator, user);
+	else if (user != NULL && users_put(server, user, call->session))
+		resp_ok(w);
+	else
+		reply_out_of_memory(w);
 }
 
 static void
 acl_deluser(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server;
+	int64_t deleted = 0;
 	for (uint32_t i = 2; i < call->argc; i++)
-		if (is_default(call->argv[i])) {
+		if (span_equal(call->argv[i], ACL_DEFAULT_USER)) {
 			resp_error(w, "ERR The 'default' user cannot be removed");
 			return;
 		}
-	resp_integer(w, 0); /* there is no other user */
+	for (uint32_t i = 2; i < call->argc; i++)
+		deleted += users_delete(server, call->argv[i], call->session);
+	resp_integer(w, deleted);
+}
+
+/* ---- the ACL file ---- */
+
+/* Copies the configuration for LOAD or SAVE. On error it replies and returns false. */
+static bool
+begin_with_file(struct server *server, struct config *copy, struct resp_writer *w)
+{
+	if (server->config.aclfile[0] == '\0' || server->hooks.read_aclfile == NULL) {
+		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
+			   "ERR This Redis instance is not configured to use an ACL file. You may "
+			   "want "
+			   "to specify users via the ACL SETUSER command and then issue a CONFIG "
+			   "REWRITE (assuming you have a Redis configuration file set) in order to "
+			   "store users in the Redis configuration.");
+		return false;
+	}
+	if (users_copy_config(server, copy))
+		return true;
+	reply_out_of_memory(w);
+	return false;
 }
 
 static void
-acl_file(struct server *server, struct call *call, struct resp_writer *w)
+collect_problem(void *problems, struct config_place place, const char *text)
 {
-	(void)server, (void)call;
-	resp_error(w,
-		   "ERR This Redis instance is not configured to use an ACL file. You may want to "
-		   "specify users via the ACL SETUSER command and then issue a CONFIG REWRITE "
-		   "(assuming you have a Redis configuration file set) in order to store users in "
-		   "the Redis configuration.");
+	(void)place;
+	acl_text_add(problems, span_of(text));
+	acl_text_add(problems, SPAN(". "));
 }
 
 static void
-acl_not_yet(struct server *server, struct call *call, struct resp_writer *w)
+acl_load(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)server;
-	resp_errorf(w,
-		    "ERR ACL %.*s is not supported: only the default user exists, see requirepass",
-		    (int)call->argv[1].len, (const char *)call->argv[1].at);
+	struct acl_text problems = {.allocator = server->allocator};
+	struct config copy;
+	if (!begin_with_file(server, &copy, w))
+		return;
+	const char *error = server->hooks.read_aclfile(&copy);
+	if (error != NULL)
+		resp_errorf(w, "ERR Error loading ACLs, opening file '%s': %s", copy.aclfile,
+			    error);
+	else if (users_load(server, &copy, (struct acl_reporter){collect_problem, &problems},
+			    call->session))
+		resp_ok(w);
+	else
+		resp_errorf(w,
+			    "ERR %.*sWARNING: ACL errors detected, no change to the previously "
+			    "active ACL rules was performed",
+			    (int)problems.len, (const char *)acl_text_bytes(&problems).at);
+	acl_text_free(&problems);
+	config_free(&copy);
+}
+
+/* This handler runs only inside EXEC. Otherwise a helper thread writes the file (SCOPE_FILE). */
+static void
+acl_save(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct config copy;
+	(void)call;
+	if (!begin_with_file(server, &copy, w))
+		return;
+	if (server->hooks.write_aclfile(&copy) == NULL)
+		resp_ok(w);
+	else
+		resp_error(w, ERROR_ACL_SAVE);
+	config_free(&copy);
+}
+
+/* ---- tools ---- */
+
+static void
+acl_cat(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct acl_catalog *catalog = &server->commands.catalog;
+	size_t count = 0;
+	if (call->argc > 3) {
+		reply_subcommand_syntax(w, call);
+	} else if (call->argc == 2) {
+		resp_array(w, ACL_CATEGORY_COUNT);
+		for (size_t i = 0; i < ACL_CATEGORY_COUNT; i++)
+			resp_bulk_text(w, acl_categories[i]);
+	} else if (!acl_is_category(call->argv[2])) {
+		resp_errorf(w, "ERR Unknown category '%.*s'", SHOWN(call->argv[2]));
+	} else {
+		for (unsigned row = 0; row < catalog->count; row++)
+			count += acl_is_in_category(catalog->command(row), call->argv[2]);
+		resp_array(w, count);
+		for (unsigned row = 0; row < catalog->count; row++)
+			if (acl_is_in_category(catalog->command(row), call->argv[2]))
+				resp_bulk_text(w, catalog->command(row).name);
+	}
+}
+
+static void
+reply_verdict(struct server *server, const struct call *tried, struct acl_verdict verdict,
+	      struct resp_writer *w)
+{
+	struct acl_text text = {.allocator = server->allocator};
+	if (verdict.denial == ACL_ALLOWED) {
+		resp_ok(w);
+		return;
+	}
+	bool command = verdict.denial == ACL_DENIED_COMMAND;
+	acl_text_add(&text, SPAN("This user has no permissions to "));
+	acl_text_add(&text, command ? SPAN("run the '") : SPAN("access the '"));
+	acl_text_add(&text, access_object(tried, verdict));
+	acl_text_add(&text, command                            ? SPAN("' command")
+			    : verdict.denial == ACL_DENIED_KEY ? SPAN("' key")
+							       : SPAN("' channel"));
+	reply_text(&text, w);
+}
+
+static void
+acl_dryrun(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct acl_user *user = users_find(server, call->argv[2]);
+	const struct call tried = {.argv = call->argv + 3,
+				   .argc = call->argc - 3,
+				   .command = command_lookup(server, call->argv[3])};
+	if (user == NULL)
+		resp_errorf(w, "ERR User '%.*s' not found", SHOWN(call->argv[2]));
+	else if (tried.command == NULL || call_name(&tried) == NULL)
+		resp_errorf(w, "ERR Command '%.*s' not found", SHOWN(call->argv[3]));
+	else if (!call_arity_is_valid(&tried))
+		reply_wrong_arity(w, call_name(&tried));
+	else
+		reply_verdict(server, &tried, access_check(server, user, &tried), w);
+}
+
+static void
+acl_genpass(struct server *server, struct call *call, struct resp_writer *w)
+{
+	uint8_t digits[GENPASS_BITS_MAX / 4];
+	int64_t bits = GENPASS_BITS_DEFAULT;
+	if (call->argc > 3) {
+		reply_subcommand_syntax(w, call);
+		return;
+	}
+	if (call->argc == 3 && !take_integer(call->argv[2], &bits, w))
+		return;
+	if (bits <= 0 || bits > GENPASS_BITS_MAX) {
+		resp_errorf(w,
+			    "ERR ACL GENPASS argument must be the number of bits for the output "
+			    "password, a positive number up to %d",
+			    GENPASS_BITS_MAX);
+		return;
+	}
+	size_t len = (size_t)(bits + 3) / 4;
+	if (server->hooks.fill_secret == NULL || server->hooks.fill_secret(digits, len) != 0) {
+		resp_error(w, "ERR The kernel has not provided random bytes for the password");
+		return;
+	}
+	for (size_t i = 0; i < len; i++)
+		digits[i] = (uint8_t) "0123456789abcdef"[digits[i] & 15];
+	resp_bulk(w, (struct span){digits, len});
 }
 
 void
@@ -180,14 +331,14 @@ cmd_acl(struct server *server, struct call *call, struct resp_writer *w)
 	static const struct subcommand subcommands[] = {
 		{"cat",     acl_cat,     -2},
                 {"deluser", acl_deluser, -3},
-		{"dryrun",  acl_not_yet, -4},
-                {"genpass", acl_not_yet, -2},
+		{"dryrun",  acl_dryrun,  -4},
+                {"genpass", acl_genpass, -2},
 		{"getuser", acl_getuser, 3 },
                 {"list",    acl_list,    2 },
-		{"load",    acl_file,    2 },
+		{"load",    acl_load,    2 },
                 {"log",     acl_log,     -2},
-		{"save",    acl_file,    2 },
-                {"setuser", acl_not_yet, -3},
+		{"save",    acl_save,    2 },
+                {"setuser", acl_setuser, -3},
 		{"users",   acl_users,   2 },
                 {"whoami",  acl_whoami,  2 },
 	};

@@ -3,13 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/clients/session_text.h"
 #include "app/cmd/command.h"
+#include "app/cmd/session_text.h"
 #include "app/server/transaction.h"
+#include "app/server/users.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define CLIENT_LINE_MAX 1024 /* bytes of a line of CLIENT LIST, without the client's name */
+#define CLIENT_LINE_MAX 1024 /* bytes of a line of CLIENT LIST, without the names */
 
 void
 cmd_ping(struct server *server, struct call *call, struct resp_writer *w)
@@ -44,40 +45,18 @@ cmd_quit(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static bool
-is_default_user(struct span user) /* user names are case-sensitive */
-{
-	return user.len == 7 && memcmp(user.at, "default", 7) == 0;
-}
-
-static bool
-password_fits(const struct server *server, struct span user, struct span password)
-{
-	const uint8_t *wanted = config_secret_bytes(&server->config.requirepass).at;
-	size_t len = server->config.requirepass.len;
-	unsigned different = password.len != len || !is_default_user(user);
-	/* Every byte is compared, so that timing reveals nothing about the password. */
-	for (size_t i = 0; i < password.len; i++)
-		different |= (unsigned)(password.at[i] ^ wanted[len > 0 ? i % len : 0]);
-	return different == 0 || (len == 0 && is_default_user(user));
-}
-
-static size_t client_line(const struct server *server, const struct session *s, char *at,
-			  size_t size);
-
-static bool
-authenticate(struct server *server, struct call *call, struct span user, struct span password,
+authenticate(struct server *server, struct call *call, struct span name, struct span password,
 	     struct resp_writer *w)
 {
-	struct session *session = call->session;
-	if (password_fits(server, user, password)) {
-		session->flags |=
-			session->flags & SESSION_NOT_BOUND ? SESSION_LINK : SESSION_AUTHENTICATED;
-		session->flags &= ~(uint32_t)SESSION_NO_PASSWORD;
+	/* The password is hashed for an unknown user too, so that timing does not tell. */
+	const struct acl_user *user = users_find(server, name);
+	if (acl_user_accepts(user != NULL ? user : &acl_nobody, password)) {
+		users_authenticate(call->session, user);
 		return true;
 	}
-	char client[CLIENT_LINE_MAX];
-	size_t len = client_line(server, session, client, sizeof(client));
-	acl_log_note(server, call, user, (struct span){(const uint8_t *)client, len - 1});
+	const struct acl_event event = {
+		.reason = ACL_DENIED_AUTH, .object = call->argv[0], .user = name};
+	acl_log_note(server, call->session, &event);
 	resp_error(w, "WRONGPASS invalid username-password pair or user is disabled.");
 	return false;
 }
@@ -89,12 +68,12 @@ cmd_auth(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_SYNTAX);
 		return;
 	}
-	if (call->argc == 2 && server->config.requirepass.len == 0) {
+	if (call->argc == 2 && users_find(server, ACL_DEFAULT_USER)->nopass) {
 		resp_error(w, "ERR AUTH <password> called without any password configured for the "
 			      "default user. Are you sure your configuration is correct?");
 		return;
 	}
-	struct span user = call->argc == 3 ? call->argv[1] : SPAN("default");
+	struct span user = call->argc == 3 ? call->argv[1] : ACL_DEFAULT_USER;
 	if (authenticate(server, call, user, call->argv[call->argc - 1], w))
 		resp_simple(w, "OK");
 }
@@ -110,8 +89,8 @@ cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 	s->db = 0;
 	session_rename(server, &s->name, SPAN(""));
 	s->protocol = w->protocol = 2;
-	if (server->config.requirepass.len > 0)
-		s->flags &= ~(uint32_t)SESSION_AUTHENTICATED;
+	if (s->user != NULL)
+		users_begin_session(server, s);
 	resp_simple(w, "RESET");
 }
 
@@ -236,6 +215,12 @@ flag_letters(const struct session *s, char text[FLAGS_MAX])
 	text[n] = '\0';
 }
 
+static struct span
+user_name(const struct session *s)
+{
+	return session_user(s) != NULL ? session_user(s)->name : SPAN("(superuser)");
+}
+
 size_t
 session_text(const struct server *server, const struct session *s, char *at, size_t size)
 {
@@ -249,15 +234,15 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		at, size,
 		"id=%lu addr=%s laddr=%s fd=-1 name=%s age=%lu idle=%lu flags=%s db=%u sub=%u "
 		"psub=%u ssub=%u multi=%ld qbuf=%lu qbuf-free=0 argv-mem=0 multi-mem=%lu rbs=0 "
-		"rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s user=%s "
+		"rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s user=%.*s "
 		"redir=-1 resp=%u",
 		s->id, s->address, s->local_address, s->name != NULL ? s->name : "",
 		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
 		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
 		pubsub_count(s, CHANNEL_SHARD), queued, s->input_buffered, bytes,
 		s->output_buffered, s->input_buffered + s->output_buffered + bytes,
-		s->last_command != NULL ? s->last_command : "NULL",
-		s->flags & SESSION_PRIMARY ? "(superuser)" : "default", s->protocol);
+		s->last_command != NULL ? s->last_command : "NULL", (int)user_name(s).len,
+		(const char *)user_name(s).at, s->protocol);
 	return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;
 }
 
@@ -274,7 +259,7 @@ client_line(const struct server *server, const struct session *s, char *at, size
 static size_t
 client_line_size(const struct session *s)
 {
-	return CLIENT_LINE_MAX + (s->name != NULL ? strlen(s->name) : 0);
+	return CLIENT_LINE_MAX + user_name(s).len + (s->name != NULL ? strlen(s->name) : 0);
 }
 
 struct whole_line {
@@ -371,9 +356,12 @@ check_client_list(const struct call *call, enum client_type *type, struct resp_w
 	return true;
 }
 
+/* A killed client is not listed, although its own lcore may not have closed it yet. */
 static bool
 is_wanted(const struct call *call, enum client_type type, const struct session *s)
 {
+	if (s->flags & SESSION_CLOSE_NOW)
+		return false;
 	return type != TYPE_ANY ? type_of(s) == type : client_is_listed(call, s);
 }
 
@@ -447,14 +435,15 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 struct kill_filter {
 	int64_t id; /* 0: any */
 	struct span address, local_address;
+	const struct acl_user *user; /* NULL: any */
 	enum client_type type;
 	bool by_address, by_local_address, skip_me;
 };
 
 /* Parses one option of CLIENT KILL. On error it replies and returns false. */
 static bool
-take_kill_option(struct kill_filter *f, struct span option, struct span value,
-		 struct resp_writer *w)
+take_kill_option(const struct server *server, struct kill_filter *f, struct span option,
+		 struct span value, struct resp_writer *w)
 {
 	if (span_is(option, "id")) {
 		if (!number_parse(value.at, value.len, &f->id) || f->id < 1) {
@@ -471,7 +460,8 @@ take_kill_option(struct kill_filter *f, struct span option, struct span value,
 		f->local_address = value;
 		f->by_local_address = true;
 	} else if (span_is(option, "user")) {
-		if (!is_default_user(value)) {
+		f->user = users_find(server, value);
+		if (f->user == NULL) {
 			resp_errorf(w, "ERR No such user '%.*s'", (int)value.len,
 				    (const char *)value.at);
 			return false;
@@ -497,6 +487,7 @@ is_meant(const struct session *s, const void *filter)
 	const struct kill_filter *f = filter;
 	return (f->type == TYPE_ANY || type_of(s) == f->type) &&
 	       (f->id == 0 || s->id == (uint64_t)f->id) &&
+	       (f->user == NULL || session_user(s) == f->user) &&
 	       (!f->by_address || is_address(f->address, s->address)) &&
 	       (!f->by_local_address || is_address(f->local_address, s->local_address));
 }
@@ -559,7 +550,7 @@ client_kill(struct server *server, struct call *call, struct resp_writer *w)
 			resp_error(w, ERROR_SYNTAX);
 			return;
 		}
-		if (!take_kill_option(&f, call->argv[i], call->argv[i + 1], w))
+		if (!take_kill_option(server, &f, call->argv[i], call->argv[i + 1], w))
 			return;
 	}
 	resp_integer(w, kill_sessions(server, call, &f));

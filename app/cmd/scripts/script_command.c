@@ -2,6 +2,7 @@
  * the command as any client's. */
 #include "app/cmd/command.h"
 #include "app/cmd/scripts/busy.h"
+#include "app/server/access.h"
 #include "app/server/memory.h"
 #include "app/server/redirect.h"
 #include "app/server/refuse.h"
@@ -58,6 +59,17 @@ script_knows(void *scripting, const struct span *argv, uint32_t argc)
 	return is_known(&call);
 }
 
+bool
+script_permits(void *scripting, const struct span *argv, uint32_t argc)
+{
+	const struct scripting *s = scripting;
+	const struct call call = {.session = s->run.call->session,
+				  .argv = argv,
+				  .argc = argc,
+				  .command = command_lookup(s->server, argv[0])};
+	return access_allows(s->server, &call);
+}
+
 static const char *
 refusal_of_words(const struct scripting *s, const struct call *call, unsigned flags)
 {
@@ -68,6 +80,10 @@ refusal_of_words(const struct scripting *s, const struct call *call, unsigned fl
 	if ((flags & COMMAND_NOSCRIPT) && !s->server->group->scripts_may_all)
 		return refuse_in_script(s->server, REFUSAL_SCRIPT_NOT_ALLOWED,
 					"ERR This Redis command is not allowed from script");
+	const struct session *client = s->run.call->session;
+	if ((client->flags & SESSION_RESTRICTED) && !access_allows(s->server, call))
+		return refuse_in_script(s->server, REFUSAL_NO_PERMISSION,
+					access_deny_in_script(s->server, call, client));
 	if (call->route == ROUTE_CONTROL || call->route == ROUTE_REWRITE ||
 	    call->route == ROUTE_WAIT || call->route == ROUTE_MIGRATE)
 		return refuse_in_script(s->server, REFUSAL_SCRIPT_UNSUPPORTED,
@@ -185,6 +201,7 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 		.s = s
         };
 	s->session.protocol = (uint8_t)protocol;
+	s->session.user = session_user(s->run.call->session);
 	call_identify_inside(server, &call, s->run.call);
 	const char *why = refusal_of(s, &call);
 	if (why != NULL)

@@ -50,6 +50,7 @@ open_interpreter(struct scripting *s, bool functions)
 	const struct script_host host = {
 		.call = script_command,
 		.knows = script_knows,
+		.permits = script_permits,
 		.log = log_line,
 		.set_targets = set_targets,
 		.poll = script_poll,

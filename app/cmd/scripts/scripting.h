@@ -91,7 +91,8 @@ void script_run(struct scripting *s, struct call *call, const struct script_star
 /* script_command.c: struct script_host.call. */
 struct span script_command(void *scripting, const struct span *argv, uint32_t argc,
 			   unsigned protocol);
-/* script_command.c: struct script_host.knows. */
+/* script_command.c: struct script_host.knows and permits. */
 bool script_knows(void *scripting, const struct span *argv, uint32_t argc);
+bool script_permits(void *scripting, const struct span *argv, uint32_t argc);
 /* script_route.c: struct script_host.uses_declared_keys. */
 bool script_uses_declared_keys(void *scripting, const struct command_shape *shape);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "app/cmd/values/hash_fields.h"
+#include "app/server/access.h"
 #include "app/server/text.h"
 #include "proto/base/sort.h"
 
@@ -63,15 +64,21 @@ sort_has_key_patterns(const struct call *call)
 	return false;
 }
 
-/* Parses the pattern of BY or GET. If cluster mode refuses it, replies and returns false. */
+/* Parses the pattern of BY or GET. If it is refused, replies and returns false. */
 static bool
-take_pattern(const struct server *server, struct span word, struct span pattern,
-	     struct sort_order *o, struct resp_writer *w)
+take_pattern(const struct server *server, const struct call *call, uint32_t i, struct sort_order *o,
+	     struct resp_writer *w)
 {
-	bool by = span_is(word, "by");
+	struct span pattern = call->argv[i + 1];
+	bool by = span_is(call->argv[i], "by");
 	bool finds = pattern.len > 0 && memchr(pattern.at, '*', pattern.len) != NULL;
 	if (server->group->slots != NULL && (finds || !by)) {
 		resp_errorf(w, "ERR %s option of SORT denied in cluster mode.", by ? "BY" : "GET");
+		return false;
+	}
+	if ((finds || !by) && !access_allows_any_key(server, call)) {
+		resp_errorf(w, "ERR %s option of SORT denied due to insufficient ACL permissions.",
+			    by ? "BY" : "GET");
 		return false;
 	}
 	if (by) {
@@ -104,7 +111,7 @@ take_order(const struct server *server, const struct call *call, bool stores, st
 		} else if (whole && stores && span_is(word, "store")) {
 			o->stored_at = i + 1;
 		} else if (whole && (span_is(word, "by") || span_is(word, "get"))) {
-			if (!take_pattern(server, word, call->argv[i + 1], o, w))
+			if (!take_pattern(server, call, i, o, w))
 				return false;
 		} else {
 			resp_error(w, ERROR_SYNTAX);

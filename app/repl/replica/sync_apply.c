@@ -75,7 +75,7 @@ run_elsewhere(struct repl_lcore *l, struct call *call)
 {
 	const struct command *c = call->command;
 	char error[STREAM_FAILURE_TEXT];
-	if (span_is(call->argv[0], "flushdb"))
+	if (call_is(call, "flushdb"))
 		return SYNC_END_NONE;
 	if (c == NULL || (c->flags & COMMAND_PUBSUB) ||
 	    (call->key.at == NULL && !(c->traits & TRAIT_RUNS_SCRIPT)))

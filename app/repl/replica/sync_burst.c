@@ -62,17 +62,16 @@ kind_of(const struct call *call)
 	static const char *const skipped[] = {"multi", "replconf", "script"};
 	if (call->key.at != NULL)
 		return BURST_RUNS;
-	if (call->argc >= 2 && span_is(call->argv[0], "replconf") &&
-	    span_is(call->argv[1], "getack"))
+	if (call->argc >= 2 && call_is(call, "replconf") && span_is(call->argv[1], "getack"))
 		return BURST_GETACK;
-	if (span_is(call->argv[0], "exec"))
+	if (call_is(call, "exec"))
 		return BURST_EXEC;
-	if (call->argc == 2 && span_is(call->argv[0], "select"))
+	if (call->argc == 2 && call_is(call, "select"))
 		return BURST_SELECT;
-	if (span_is(call->argv[0], "cluster") || span_is(call->argv[0], "trimslots"))
+	if (call_is(call, "cluster") || call_is(call, "trimslots"))
 		return BURST_CLUSTER;
 	for (unsigned i = 0; i < sizeof(skipped) / sizeof(skipped[0]); i++)
-		if (span_is(call->argv[0], skipped[i]))
+		if (call_is(call, skipped[i]))
 			return BURST_SKIPPED;
 	return BURST_RUNS;
 }

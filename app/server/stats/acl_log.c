@@ -8,7 +8,8 @@
 
 #define SHOWN_DEFAULT 10
 #define SAME_US       60000000u
-#define SEARCHED_MAX  10u /* entries that are compared with a new one, as in Redis */
+#define SEARCHED_MAX  10u   /* entries that are compared with a new one, as in Redis */
+#define TEXT_MAX      1024u /* bytes of each text, so that clients cannot fill the memory */
 
 void
 acl_log_init(struct acl_log *log)
@@ -36,22 +37,34 @@ acl_log_clear(struct server *server)
 static bool
 is_repeat(const struct acl_entry *newer, const struct acl_entry *older)
 {
-	return older->wall_us + SAME_US >= newer->wall_us && older->multi == newer->multi &&
-	       span_equal(older->command, newer->command) && span_equal(older->user, newer->user);
+	return older->wall_us + SAME_US >= newer->wall_us && older->reason == newer->reason &&
+	       strcmp(older->context, newer->context) == 0 &&
+	       span_equal(older->object, newer->object) && span_equal(older->user, newer->user);
 }
 
-/* Adds the count of an older entry that says the same, and removes that entry. */
 static void
+absorb(struct acl_entry *newer, const struct acl_entry *older)
+{
+	newer->count += older->count;
+	if (older->id < newer->id) {
+		newer->id = older->id;
+		newer->created_us = older->created_us;
+	}
+}
+
+/* Takes over an older entry that says the same. Returns false if there is none. */
+static bool
 take_count(struct server *server, struct acl_entry *newer)
 {
 	struct acl_entry *e = TAILQ_FIRST(&server->acl_log.entries);
 	for (unsigned i = 0; e != NULL && i < SEARCHED_MAX; i++, e = TAILQ_NEXT(e, link)) {
 		if (is_repeat(newer, e)) {
-			newer->count += e->count;
+			absorb(newer, e);
 			drop(server, e);
-			return;
+			return true;
 		}
 	}
+	return false;
 }
 
 static struct span
@@ -64,25 +77,38 @@ keep(uint8_t **to, struct span bytes)
 	return kept;
 }
 
-void
-acl_log_note(struct server *server, const struct call *call, struct span user, struct span client)
+static struct span
+shortened(struct span text)
 {
-	struct span command = call->argv[0];
+	return (struct span){text.at, text.len < TEXT_MAX ? text.len : TEXT_MAX};
+}
+
+void
+acl_log_note(struct server *server, const struct session *client, const struct acl_event *event)
+{
+	char text[TEXT_MAX];
+	struct span object = shortened(event->object), user = shortened(event->user);
+	struct span line = {(const uint8_t *)text,
+			    server->commands.describe_client(server, client, text, sizeof(text))};
 	struct acl_log *log = &server->acl_log;
 	struct allocator *a = server->allocator;
-	size_t size = sizeof(struct acl_entry) + command.len + user.len + client.len;
+	size_t size = sizeof(struct acl_entry) + object.len + user.len + line.len;
 	struct acl_entry *e = a->alloc(a, size);
+	server->counters.acl_denials[event->reason]++;
 	if (e == NULL)
 		return;
+	*e = (struct acl_entry){
+		.id = UINT64_MAX, .count = 1, .size = size, .reason = event->reason};
+	e->created_us = e->wall_us = server_wall_us(server);
+	e->context = event->in_script                ? "lua"
+		     : client->flags & SESSION_MULTI ? "multi"
+						     : "toplevel";
 	uint8_t *to = e->bytes;
-	e->size = size;
-	e->wall_us = server_wall_us(server);
-	e->multi = (call->session->flags & SESSION_MULTI) != 0;
-	e->count = 1;
-	e->command = keep(&to, command);
+	e->object = keep(&to, object);
 	e->user = keep(&to, user);
-	e->client = keep(&to, client);
-	take_count(server, e);
+	e->client = keep(&to, line);
+	if (!take_count(server, e))
+		e->id = atomic_fetch_add(&server->group->acl_entries, 1);
 	TAILQ_INSERT_HEAD(&log->entries, e, link);
 	log->count++;
 	while (log->count > (uint64_t)server->config.acllog_max_len)
@@ -92,23 +118,33 @@ acl_log_note(struct server *server, const struct call *call, struct span user, s
 static void
 reply_entry(const struct server *server, const struct acl_entry *e, struct resp_writer *w)
 {
+	static const char *const reasons[ACL_DENIAL_COUNT] = {[ACL_DENIED_COMMAND] = "command",
+							      [ACL_DENIED_KEY] = "key",
+							      [ACL_DENIED_CHANNEL] = "channel",
+							      [ACL_DENIED_AUTH] = "auth"};
 	uint64_t age_ms = elapsed(e->wall_us, server_wall_us(server)) / 1000;
 
-	resp_map(w, 7);
+	resp_map(w, 10);
 	resp_bulk_text(w, "count");
 	resp_integer(w, (int64_t)e->count);
 	resp_bulk_text(w, "reason");
-	resp_bulk_text(w, "auth");
+	resp_bulk_text(w, reasons[e->reason]);
 	resp_bulk_text(w, "context");
-	resp_bulk_text(w, e->multi ? "multi" : "toplevel");
+	resp_bulk_text(w, e->context);
 	resp_bulk_text(w, "object");
-	resp_bulk(w, e->command);
+	resp_bulk(w, e->object);
 	resp_bulk_text(w, "username");
 	resp_bulk(w, e->user);
 	resp_bulk_text(w, "age-seconds");
 	resp_double(w, (double)age_ms / 1000);
 	resp_bulk_text(w, "client-info");
 	resp_bulk(w, e->client);
+	resp_bulk_text(w, "entry-id");
+	resp_integer(w, (int64_t)e->id);
+	resp_bulk_text(w, "timestamp-created");
+	resp_integer(w, (int64_t)(e->created_us / 1000));
+	resp_bulk_text(w, "timestamp-last-updated");
+	resp_integer(w, (int64_t)(e->wall_us / 1000));
 }
 
 /* Takes the newest remaining entry of any member. Returns that member, or NULL at the end. */
@@ -149,7 +185,7 @@ merge_repeats(const struct server_group *group)
 		for (size_t i = 0; i < count && i < SEARCHED_MAX && same == NULL; i++)
 			same = is_repeat(seen[i], e) ? seen[i] : NULL;
 		if (same != NULL) {
-			same->count += e->count;
+			absorb(same, e);
 			drop(member, e);
 		} else if (count == most) {
 			drop(member, e);

@@ -1,4 +1,5 @@
-/* app/server/stats/acl_log.h - failed authentications, newest first (ACL LOG).
+/* app/server/stats/acl_log.h - denied commands and failed authentications, newest first
+ * (ACL LOG).
  *
  * Each lcore logs its own clients, up to acllog-max-len entries. ACL LOG merges the logs inside a
  * barrier, and applies that limit to the result. As in Redis, a failure that repeats within a
@@ -9,18 +10,29 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "app/acl/check.h"
 #include "proto/base/span.h"
 
 struct server;
 struct call;
 struct resp_writer;
+struct session;
+
+struct acl_event {
+	enum acl_denial reason;
+	bool in_script;
+	struct span object; /* the command, key or channel */
+	struct span user;
+};
 
 struct acl_entry {
 	TAILQ_ENTRY(acl_entry) link;
-	uint64_t wall_us, count;           /* Unix time of the last one; how many */
-	size_t size;                       /* of this allocation */
-	bool multi;                        /* it came in a transaction */
-	struct span command, user, client; /* these point into bytes */
+	uint64_t id, count;
+	uint64_t created_us, wall_us; /* Unix times of the first and the last one */
+	size_t size;                  /* of this allocation */
+	enum acl_denial reason;
+	const char *context;              /* "toplevel", "multi" or "lua" */
+	struct span object, user, client; /* these point into bytes */
 	uint8_t bytes[];
 };
 
@@ -30,9 +42,9 @@ struct acl_log {
 };
 
 void acl_log_init(struct acl_log *log);
-/* Logs a failed authentication. client is its line of CLIENT INFO. Both texts are copied. */
-void acl_log_note(struct server *server, const struct call *call, struct span user,
-		  struct span client);
+/* Counts and logs an event of that client. Its texts are copied. */
+void acl_log_note(struct server *server, const struct session *client,
+		  const struct acl_event *event);
 void acl_log_clear(struct server *server);
 /* Handles ACL LOG [count | RESET]. With several members, call it inside a barrier. */
 void acl_log(struct server *server, struct call *call, struct resp_writer *w);

@@ -39,6 +39,8 @@ OUR_FIELDS = {
         "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections",
     "work that was dropped for lack of memory, where a stock node aborts": "keyspace_events_dropped slave_expires_dropped",
     "simple scripts can run without Lua": "short_script_fallbacks short_script_runs",
+    "denials by ACL, as Redis 7.2 counts them":
+        "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",
     "the version that is ours": "pollis_version",
     "hash fields that expire, as Valkey 9 counts them": "expired_fields",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",

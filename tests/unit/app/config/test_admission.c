@@ -2,6 +2,7 @@
  * has no address of the node. */
 #include "app/config/admission.h"
 
+#include "app/server/users.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -11,6 +12,8 @@ set(struct server_fixture *d, const char *name, const char *value)
 	struct server *server = d->group.members[0];
 	char error[CONFIG_ERROR_MAX];
 	ck_assert_int_eq(config_set(&server->config, name, value, false, error), CONFIG_OK);
+	if (strcmp(name, "requirepass") == 0)
+		ck_assert(users_require(server, span_of(value)));
 	server_config_changed(server);
 }
 

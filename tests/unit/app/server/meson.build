@@ -8,3 +8,11 @@ foreach name : [
       override_options: quick, dependencies: [cmd_dep, check], c_args: march + golden_rdb + [golden_commands]),
     suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach
+
+foreach name : ['access', 'users']
+  test('unit/' + name,
+    executable('test_' + name, 'test_' + name + '.c',
+      override_options: quick, dependencies: [cmd_dep, check],
+      c_args: march + ['-DGOLDEN_ACL="@0@"'.format(meson.project_source_root() / 'tests/golden/acl/pollis.acl')]),
+    suite: 'unit', protocol: 'exitcode', timeout: 120)
+endforeach

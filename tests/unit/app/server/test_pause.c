@@ -1,5 +1,5 @@
 /* tests/unit/app/server/test_pause.c - CLIENT PAUSE over several members: what waits, for how long,
- * and what does not. ACL of one user. */
+ * and what does not. ACL LOG. */
 #include <stdio.h>
 
 #include "tests/unit/app/cmd/session_fixture.h"
@@ -144,7 +144,7 @@ START_TEST(only_who_waits_is_unblocked)
 }
 END_TEST
 
-START_TEST(acl_knows_the_default_user_alone)
+START_TEST(acl_begins_with_the_default_user)
 {
 	setup();
 	struct session_fixture *t = &members[0];
@@ -160,7 +160,6 @@ START_TEST(acl_knows_the_default_user_alone)
 	ck_assert_ptr_nonnull(
 		strstr(session_fixture_line(t, "ACL LIST"),
 		       " on #ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad ~*"));
-	ck_assert_int_eq(session_fixture_line(t, "ACL SETUSER bob on")[0], '-');
 	teardown();
 }
 END_TEST
@@ -241,7 +240,7 @@ main(void)
 			 a_second_pause_makes_it_longer_and_stricter_never_shorter,
 			 replicas_and_strangers_are_not_paused,
 			 keys_do_not_expire_by_themselves_while_paused, only_who_waits_is_unblocked,
-			 acl_knows_the_default_user_alone,
+			 acl_begins_with_the_default_user,
 			 wrong_passwords_of_all_lcores_are_in_the_acl_log,
 			 a_wrong_password_is_counted_with_one_of_the_ten_newest,
 			 the_acl_log_has_no_more_entries_than_one_lcore_may_keep);

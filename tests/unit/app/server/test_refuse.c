@@ -79,6 +79,9 @@ START_TEST(a_client_that_is_not_let_in_is_refused)
 	config("requirepass secret");
 	t.session.flags = 0;
 	expect("GET k", REFUSAL_NO_AUTH, "no_auth", "-NOAUTH Authentication required.");
+	session_fixture_line(&t, "AUTH secret");
+	session_fixture_line(&t, "ACL SETUSER default -get");
+	expect("GET k", REFUSAL_NO_PERMISSION, "no_permission", "-NOPERM");
 	session_fixture_close(&t);
 }
 END_TEST

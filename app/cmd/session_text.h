@@ -1,4 +1,4 @@
-/* app/cmd/clients/session_text.h - describes a client for the log. */
+/* app/cmd/session_text.h - describes a client for the log. */
 #pragma once
 #include <stddef.h>
 

@@ -1,0 +1,50 @@
+/* app/acl/check.h - decides whether a user may run a command with its keys and channels.
+ *
+ * The caller knows where a command has its keys and channels, and describes them in a request.
+ * Checks change nothing, so any number of threads may check one user.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/acl/user.h"
+
+/* The order matters: of several selectors' denials, the last of these is reported. */
+enum acl_denial {
+	ACL_ALLOWED,
+	ACL_DENIED_COMMAND,
+	ACL_DENIED_KEY,
+	ACL_DENIED_CHANNEL,
+	ACL_DENIED_AUTH, /* a failed authentication, which is no result of acl_check() */
+	ACL_DENIAL_COUNT,
+};
+
+/* The arguments first, first + step and so on, count in all. */
+struct acl_range {
+	uint32_t first, step, count;
+};
+
+struct acl_request {
+	const struct span *argv;
+	uint32_t argc;
+	unsigned row; /* ACL_NO_ROW: every user may run the command, as with AUTH */
+	/* This is not NULL if argv[1] names a subcommand that has no row. Since its categories are
+	 * unknown, it is allowed only together with all other subcommands. */
+	const struct acl_catalog *unlisted_in;
+	struct {
+		struct acl_range at;
+		unsigned rights; /* enum acl_right; with 0, any matching pattern will do */
+	} keys[2];
+	struct acl_range channels;
+	bool channel_patterns; /* the channels are patterns, as in PSUBSCRIBE */
+	bool reads_any_key;    /* it reads keys that no argument names, as SORT ... GET does */
+};
+
+struct acl_verdict {
+	enum acl_denial denial;
+	uint32_t argument; /* the index of the key or channel that is denied */
+};
+
+struct acl_verdict acl_check(const struct acl_user *user, const struct acl_request *request);
+/* Returns whether any selector allows a subscription to this channel or pattern. */
+bool acl_allows_channel(const struct acl_user *user, struct span name, bool pattern);

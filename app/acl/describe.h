@@ -1,0 +1,15 @@
+/* app/acl/describe.h - writes a user as rules, for ACL LIST, ACL GETUSER and files.
+ *
+ * Applied to a new user, the rules give an equal user, in Pollis, Redis 7 and Valkey, and whatever
+ * acl-pubsub-default is. Each function appends to the text.
+ */
+#pragma once
+
+#include "app/acl/user.h"
+
+/* These write one field of ACL GETUSER. */
+void acl_describe_commands(const struct acl_selector *selector, struct acl_text *text);
+void acl_describe_keys(const struct acl_selector *selector, struct acl_text *text);
+void acl_describe_channels(const struct acl_selector *selector, struct acl_text *text);
+/* Writes "user NAME RULE ...", without a line end. */
+void acl_describe_user(const struct acl_user *user, struct acl_text *text);

@@ -1,0 +1,160 @@
+/* app/server/access.c - derives an ACL request from a call's row, and reports denials. */
+#include "app/server/access.h"
+
+#include "app/server/server_internal.h"
+#include "proto/base/compiler.h"
+
+/* ---- what a call asks for ---- */
+
+/* Converts bits of enum key_flag to rights. HGETEX and PFDEBUG are writes whose key specifications
+ * name no change, although HGETEX can delete fields. */
+static unsigned
+rights_of(const struct command *c, unsigned does)
+{
+	bool changes = (does & (KEY_UPDATE | KEY_INSERT | KEY_DELETE)) ||
+		       ((does & KEY_RW) && (c->flags & COMMAND_WRITE));
+	return (does & KEY_ACCESS ? ACL_READ : 0u) | (changes ? ACL_WRITE : 0u);
+}
+
+/* The first key specification describes the first key, and the last one all other keys. */
+static void
+add_keys(struct acl_request *r, const struct command *c, const struct subcommand_facts *sub)
+{
+	struct call_keys k;
+	if ((c->flags & COMMAND_PUBSUB) || (sub != NULL && sub->key == 0) ||
+	    !command_keys(c, r->argv, r->argc, &k))
+		return;
+	unsigned first = sub != NULL ? sub->does : c->specs[0].flags;
+	if (first & KEY_VARIABLE)
+		first = c->key_flags(r->argv, r->argc);
+	unsigned others = first;
+	for (unsigned i = 1; i < KEY_SPECS_MAX && c->specs[i].flags != 0; i++)
+		others = c->specs[i].flags;
+	r->keys[0].at = (struct acl_range){k.first, 1, 1};
+	r->keys[0].rights = rights_of(c, first);
+	r->keys[1].at = (struct acl_range){k.next, k.step, call_keys_count(&k) - 1};
+	r->keys[1].rights = rights_of(c, others);
+}
+
+static struct acl_request
+request_of(const struct server *server, const struct call *call)
+{
+	const struct command_set *set = &server->commands;
+	const struct command *c = call->command;
+	const struct subcommand_facts *sub = call_subcommand(call);
+	struct acl_request r = {.argv = call->argv, .argc = call->argc};
+	if (c->flags & COMMAND_NO_AUTH)
+		r.row = ACL_NO_ROW;
+	else if (sub != NULL)
+		r.row = set->row_count + (unsigned)(sub - set->subcommands);
+	else
+		r.row = (unsigned)(c - set->rows);
+	if (sub == NULL && call->argc > 1 && (c->traits & TRAIT_CONTAINER))
+		r.unlisted_in = &set->catalog;
+	add_keys(&r, c, sub);
+	if (c->channels != CHANNELS_NONE && call->argc > 1)
+		r.channels = (struct acl_range){1, 1,
+						c->channels == CHANNELS_FIRST ? 1 : call->argc - 1};
+	r.channel_patterns = c->channels == CHANNELS_PATTERNS;
+	return r;
+}
+
+struct acl_verdict
+access_check(const struct server *server, const struct acl_user *user, const struct call *call)
+{
+	const struct acl_request request = request_of(server, call);
+	return acl_check(user, &request);
+}
+
+NOINLINE bool
+access_allows(const struct server *server, const struct call *call)
+{
+	const struct acl_user *user = session_user(call->session);
+	return user == NULL || acl_user_is_unrestricted(user) ||
+	       access_check(server, user, call).denial == ACL_ALLOWED;
+}
+
+bool
+access_allows_any_key(const struct server *server, const struct call *call)
+{
+	const struct acl_user *user = session_user(call->session);
+	if (user == NULL)
+		return true;
+	struct acl_request request = request_of(server, call);
+	request.reads_any_key = true;
+	return acl_check(user, &request).denial == ACL_ALLOWED;
+}
+
+/* ---- denials ---- */
+
+struct span
+access_object(const struct call *call, struct acl_verdict verdict)
+{
+	if (verdict.denial == ACL_DENIED_KEY || verdict.denial == ACL_DENIED_CHANNEL)
+		return call->argv[verdict.argument];
+	const char *name = call_name(call);
+	return span_of(name != NULL ? name : call->command->name);
+}
+
+static enum acl_denial
+note_denial(struct server *server, const struct call *call, const struct session *client)
+{
+	const struct acl_user *user = session_user(call->session);
+	struct acl_verdict verdict = access_check(server, user, call);
+	if (verdict.denial == ACL_ALLOWED) /* it got the right after the call was identified */
+		verdict.denial = ACL_DENIED_COMMAND;
+	const struct acl_event event = {.reason = verdict.denial,
+					.in_script = call->session != client,
+					.object = access_object(call, verdict),
+					.user = user->name};
+	acl_log_note(server, client, &event);
+	return verdict.denial;
+}
+
+void
+access_deny(struct server *server, const struct call *call, struct resp_writer *w)
+{
+	const char *name = call_name(call);
+	if (name == NULL) {
+		reply_unknown_subcommand(w, call);
+		return;
+	}
+	call->session->last_command = name;
+	enum acl_denial denial = note_denial(server, call, call->session);
+	if (denial == ACL_DENIED_COMMAND)
+		resp_errorf(w, "NOPERM this user has no permissions to run the '%s' command", name);
+	else
+		resp_errorf(w,
+			    "NOPERM this user has no permissions to access one of the %s used as "
+			    "arguments",
+			    denial == ACL_DENIED_KEY ? "keys" : "channels");
+}
+
+void
+access_deny_in_exec(struct server *server, const struct call *call, struct resp_writer *w)
+{
+	static const char *const reasons[ACL_DENIAL_COUNT] = {
+		[ACL_DENIED_COMMAND] = "execute the command or subcommand",
+		[ACL_DENIED_KEY] = "touch the specified keys",
+		[ACL_DENIED_CHANNEL] = "access one of the channels used as arguments",
+	};
+	resp_errorf(w,
+		    "NOPERM ACLs rules changed between the moment the transaction was accumulated "
+		    "and the EXEC call. This command is no longer allowed for the following "
+		    "reason: no permission to %s",
+		    reasons[note_denial(server, call, call->session)]);
+}
+
+const char *
+access_deny_in_script(struct server *server, const struct call *call, const struct session *client)
+{
+	static const char *const errors[ACL_DENIAL_COUNT] = {
+		[ACL_DENIED_COMMAND] =
+			"ERR The user executing the script can't run this command or subcommand",
+		[ACL_DENIED_KEY] = "ERR The user executing the script can't access at least one of "
+				   "the keys mentioned in the command arguments",
+		[ACL_DENIED_CHANNEL] = "ERR The user executing the script can't publish to the "
+				       "channel mentioned in the command",
+	};
+	return errors[note_denial(server, call, client)];
+}

@@ -1,0 +1,167 @@
+/* tests/unit/app/server/test_users.c - changes of users while clients of two members use them, and
+ * without memory. The live test test_acl.py compares rules and replies with stock servers. */
+#include "app/server/users.h"
+
+#include <stdio.h>
+
+#include "tests/unit/app/cmd/session_fixture.h"
+#include "tests/unit/runner.h"
+
+#define ADMIN(words)  session_fixture_line(&members[0], words)
+#define CLIENT(words) session_fixture_line(&members[1], words)
+#define BEGINS(reply, text)                                                                        \
+	do {                                                                                       \
+		const char *got = (reply);                                                         \
+		ck_assert_msg(strncmp(got, text, strlen(text)) == 0, "%s", got);                   \
+	} while (0)
+
+static struct session_fixture members[2];
+static struct server_group group;
+
+static void
+setup(void)
+{
+	session_fixture_open_group(members, &group, 2);
+	BEGINS(ADMIN("ACL SETUSER app on >pw ~* &* +@all"), "+OK");
+	BEGINS(CLIENT("AUTH app pw"), "+OK");
+}
+
+static void
+teardown(void)
+{
+	session_fixture_close_group(members, &group);
+}
+
+START_TEST(only_a_restricted_user_is_checked)
+{
+	setup();
+	ck_assert(!(members[1].session.flags & SESSION_RESTRICTED));
+	ADMIN("ACL SETUSER app -get");
+	ck_assert(members[1].session.flags & SESSION_RESTRICTED);
+	BEGINS(CLIENT("GET k"), "-NOPERM");
+	ADMIN("ACL SETUSER app +get");
+	ck_assert(!(members[1].session.flags & SESSION_RESTRICTED));
+	teardown();
+}
+END_TEST
+
+START_TEST(a_call_that_waits_for_the_barrier_is_checked_again)
+{
+	struct session_fixture *t = &members[1];
+	setup();
+	session_fixture_identify(t, "SUBSCRIBE news");
+	ADMIN("ACL SETUSER app resetchannels");
+	session_fixture_writer(t);
+	dispatch(t->server, &t->call, &t->writer);
+	BEGINS(session_fixture_reply(t), "-NOPERM");
+	teardown();
+}
+END_TEST
+
+START_TEST(a_subcommand_without_a_row_needs_all_subcommands)
+{
+	setup();
+	ADMIN("ACL SETUSER app -@dangerous");
+	session_fixture_identify(&members[1], "CLUSTER NOSUCH");
+	ck_assert(!members[1].call.admitted);
+	BEGINS(CLIENT("CLUSTER NOSUCH"), "-ERR unknown subcommand");
+	ADMIN("ACL SETUSER app +cluster");
+	session_fixture_identify(&members[1], "CLUSTER NOSUCH");
+	ck_assert(members[1].call.admitted);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_new_user_does_not_inherit_the_sessions_of_a_deleted_one)
+{
+	setup();
+	BEGINS(ADMIN("ACL DELUSER app"), ":1");
+	ck_assert(members[1].session.flags & SESSION_CLOSE_NOW);
+	ADMIN("ACL SETUSER app on nopass ~* +@all");
+	ADMIN("ACL SETUSER app &*");
+	BEGINS(CLIENT("GET k"), "-NOPERM");
+	teardown();
+}
+END_TEST
+
+START_TEST(rules_that_cannot_be_enforced_or_saved_are_refused)
+{
+	static const char *const lines[] = {"ACL SETUSER app db=0",
+					    "ACL SETUSER app resetdbs",
+					    "ACL SETUSER app (+get db=1)",
+					    "ACL SETUSER app (~a))",
+					    "ACL SETUSER app (~\"a\")",
+					    "ACL SETUSER app -@all +echo|a\nb",
+					    "ACL SETUSER  on"};
+	setup();
+	const struct acl_user *user = users_find(members[0].server, SPAN("app"));
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
+		BEGINS(ADMIN(lines[i]), "-ERR");
+	ck_assert_ptr_eq(users_find(members[0].server, SPAN("app")), user);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_change_without_memory_changes_nothing)
+{
+	static const char *const changes[] = {
+		"ACL SETUSER app >new (+get ~a &b ) -set -debug +debug|sleep",
+		"ACL SETUSER app resetkeys %R~c", "ACL SETUSER other on",
+		"CONFIG SET requirepass x"};
+	char before[1024];
+	setup();
+	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+		snprintf(before, sizeof(before), "%s", ADMIN("ACL LIST"));
+		uint64_t failures = 0;
+		for (;; failures++) {
+			members[0].memory.refuse_in = failures + 1;
+			bool done = CLIENT(changes[i])[0] == '+';
+			members[0].memory.refuse_in = 0;
+			if (done)
+				break;
+			BEGINS((const char *)members[1].reply, "-OOM");
+			ck_assert_str_eq(ADMIN("ACL LIST"), before);
+		}
+		ck_assert_uint_gt(failures, 0);
+		ck_assert_str_ne(ADMIN("ACL LIST"), before);
+	}
+	teardown();
+}
+END_TEST
+
+START_TEST(the_recorded_acl_file_loads_and_is_saved_unchanged)
+{
+	static uint8_t text[4096];
+	struct config config;
+	FILE *file = fopen(GOLDEN_ACL, "r");
+	ck_assert_ptr_nonnull(file);
+	const struct span golden = {text, fread(text, 1, sizeof(text), file)};
+	fclose(file);
+	setup();
+	ck_assert(config_init(&config));
+	snprintf(config.aclfile, sizeof(config.aclfile), "pollis.acl");
+	ck_assert(config_secret_set(&config.users_text, golden));
+	ck_assert(users_load(members[0].server, &config, (struct acl_reporter){0}, NULL));
+	ck_assert(config_secret_set(&config.users_text, SPAN("")));
+	ck_assert(acl_store_users(&group.users, &config, &members[0].memory.table));
+	ck_assert(span_equal(config_secret_bytes(&config.users_text), golden));
+	BEGINS(CLIENT("AUTH app second"), "+OK");
+	BEGINS(CLIENT("GET shared:1"), "$-1");
+	BEGINS(CLIENT("SET shared:1 v"), "-NOPERM");
+	BEGINS(CLIENT("AUTH retired x"), "-WRONGPASS");
+	config_free(&config);
+	teardown();
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("users", only_a_restricted_user_is_checked,
+			 a_call_that_waits_for_the_barrier_is_checked_again,
+			 a_subcommand_without_a_row_needs_all_subcommands,
+			 a_new_user_does_not_inherit_the_sessions_of_a_deleted_one,
+			 rules_that_cannot_be_enforced_or_saved_are_refused,
+			 a_change_without_memory_changes_nothing,
+			 the_recorded_acl_file_loads_and_is_saved_unchanged);
+}
