@@ -2,7 +2,7 @@
 
 A name without one fails, and so does one that both have by now.
 """
-from lab import Cluster, check
+from lab import Cluster, RedisServer, check
 
 COMMANDS: dict[str, str] = {}  # reason: commands that only a redis-server has, for good
 NEWER = {  # reason: commands that redis-server got after 7.0
@@ -12,14 +12,7 @@ NEWER = {  # reason: commands that redis-server got after 7.0
     "hash fields that expire":
         "hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl",
 }
-DIRECTIVES = {  # reason: directives that only we have
-    "files of Redis 7.2 and of Valkey have them":
-        "aof-rewrite-cpulist bgsave-cpulist bio-cpulist server-cpulist commandlog-execution-slower-than commandlog-large-reply-max-len "
-        "commandlog-large-request-max-len commandlog-reply-larger-than commandlog-request-larger-than commandlog-slow-execution-max-len "
-        "dual-channel-replication-enabled hide-user-data-from-log locale-collate primaryauth primaryuser rdb-version-check "
-        "set-max-listpack-entries set-max-listpack-value "
-        "cluster-announce-human-nodename cluster-config-save-behavior cluster-databases "
-        "cluster-message-gossip-perc cluster-slot-stats-enabled",
+DIRECTIVES = {  # reason: directives that no stock server has
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "simple scripts can run without Lua": "short-script-interpreter",
@@ -41,6 +34,7 @@ OUR_FIELDS = {
     "simple scripts can run without Lua": "short_script_fallbacks short_script_runs",
     "denials by ACL, as Redis 7.2 counts them":
         "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",
+    "clients choose a replica by it, as in Valkey 8.1": "availability_zone",
     "the version that is ours": "pollis_version",
     "hash fields that expire, as Valkey 9 counts them": "expired_fields",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",
@@ -102,9 +96,12 @@ def test_renamed_fields_keep_their_earlier_names():
     check(fields["remote_calls_sent"] == fields["parcels_sent"], fields)
 
 
-def test_every_difference_from_redis_server_has_a_reason():
+def test_every_difference_from_redis_server_has_a_reason(tmp_path):
     with Cluster(1, stock=1) as lab:
         ours, theirs = inventory(lab, 1), inventory(lab, "r1")
+    for version in ("redis-8.8", "valkey-9.1"):
+        with RedisServer(str(tmp_path), version=version) as newer:
+            theirs["conf"] += set(newer.config_get("*")) & set(ours["conf"])
     faults = list(compare(ours, theirs))
     check(not faults, "\n".join(faults))
     print(f"inventory: {len(ours['cmds'])} commands, {len(ours['conf'])} directives, {len(ours['info'])} fields of INFO; every difference has its reason")
