@@ -408,8 +408,8 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 	}
 	if (which == WARN_NOT_BOUND) {
 		snprintf(text, size,
-			 "bind does not list this node's address, so its clients are refused. Set "
-			 "'bind %s' or 'bind * -::*'",
+			 "bind does not list this node's address, so all clients are refused "
+			 "there. Set 'bind %s' or 'bind * -::*'",
 			 address_text(unbound, own));
 		return !address_is_none(unbound);
 	}

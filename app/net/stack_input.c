@@ -381,7 +381,7 @@ look_up(struct stack *stack, struct burst *b, const uint8_t *which, uint32_t cou
 static void
 burst_hash(const struct stack *stack, struct burst *b)
 {
-	for (uint16_t i = 0; i < b->count; i++) {
+	for (size_t i = 0, count = b->count; i < count; i++) {
 		const struct packet *packet = &b->packets[i];
 		b->keys[i] = (struct flow){.remote = packet->source,
 					   .remote_port = packet->source_port,
@@ -395,7 +395,7 @@ burst_find(struct stack *stack, struct burst *b)
 {
 	uint8_t others[STACK_BURST_MAX];
 	uint32_t count = 0;
-	for (uint16_t i = 0; i < b->count; i++) {
+	for (size_t i = 0, all = b->count; i < all; i++) {
 		const struct recent_flow *r = &stack->recent[b->hashes[i] % STACK_RECENT_MAX];
 		bool known = r->conn != 0 && memcmp(&r->key, &b->keys[i], sizeof(r->key)) == 0;
 		b->found[i] = known ? &stack->conns[r->conn - 1] : NULL;
@@ -479,7 +479,7 @@ input_burst(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 	burst_hash(stack, &b);
 	burst_find(stack, &b);
 	burst_find_behind(stack, &b);
-	for (unsigned i = 0; i < b.count; i++)
+	for (size_t i = 0, segments = b.count; i < segments; i++)
 		input_segment(stack, b.mbufs[i], &b.packets[i], &b.keys[i], b.found[i]);
 }
 

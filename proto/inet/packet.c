@@ -43,7 +43,7 @@ static bool
 is_broadcast(const struct packet_host *host, uint32_t address)
 {
 	uint32_t hosts = ~host->netmask; /* /31 and /32 have no broadcast address (RFC 3021) */
-	return address == UINT32_MAX || (hosts > 1 && address == (host->address | hosts));
+	return address == UINT32_MAX || (address == (host->address | hosts) && hosts > 1);
 }
 
 /* Addresses that are no valid source (RFC 1122 3.2.1.3). */

@@ -201,7 +201,8 @@ def test_a_mixed_cluster_reshards_and_fails_over(network):
             wait_until(lambda: "master" in lab.flags(2, replica), "the replica takes over", 60)
             lab.start(primary)
             wait_until(lambda: "slave" in lab.flags(primary, primary), "it rejoins as a replica", 60)
-            wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" for who in ids), "ok", 60)
+            wait_until(lambda: all(lab.info(who).get("cluster_state") == "ok" for who in ids),
+                       "every node is ok", 60)
         assert "fd00:78::12:6379@16379" in pathlib.Path(lab.path(1, "nodes.conf")).read_text()
         with redis.RedisCluster(*lab.address(2)) as client:
             assert [int(client.get(i)) for i in range(300)] == list(range(300))
