@@ -13,6 +13,7 @@ NEWER = {  # reason: commands that redis-server got after 7.0
         "hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl",
 }
 DIRECTIVES = {  # reason: directives that no stock server has
+    "Valkey has it, but CONFIG GET * hides it": "cluster-message-gossip-perc",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "simple scripts can run without Lua": "short-script-interpreter",
