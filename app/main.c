@@ -18,6 +18,7 @@
 #include "app/cmd/admin/debug_restart.h"
 #include "app/cmd/commands.h"
 #include "app/config/config.h"
+#include "app/config/ports.h"
 #include "app/config/proc_title.h"
 #include "app/env/config_load.h"
 #include "app/env/eal.h"
@@ -33,6 +34,7 @@
 #include "app/persist/rdb_file.h"
 #include "app/port/port.h"
 #include "app/port/profile.h"
+#include "app/tls/memory.h"
 #include "proto/base/address.h"
 
 #define ERROR_MAX 256
@@ -241,7 +243,7 @@ run_node(struct process *process, struct config *config, struct service *service
 	} else {
 		open_to_inspection(node);
 		/* Test harnesses and start scripts wait for these two lines of redis-server. */
-		log_notice("Port: %u, PID: %d", config->port, (int)getpid());
+		log_notice("Port: %u, PID: %d", config_main_port(config), (int)getpid());
 		log_notice("Server initialized");
 		node->service = service;
 		service_started(service);
@@ -295,7 +297,7 @@ log_start(const struct config *config, enum supervision supervision)
 		    (int)getpid());
 	log_warning("Configuration loaded%s%s", config->file[0] != '\0' ? ": " : "", config->file);
 	log_notice("Running mode=%s, port=%u, address=%s.",
-		   config->cluster_enabled ? "cluster" : "standalone", config->port,
+		   config->cluster_enabled ? "cluster" : "standalone", config_main_port(config),
 		   address_text(networks_main(&config->networks), address));
 	if (supervision == SUPERVISION_SYSTEMD)
 		log_notice("Supervised by systemd. Please make sure you set appropriate values for "
@@ -370,6 +372,7 @@ main(int argc, char **argv)
 	struct relaunch relaunch;
 	unsigned words = 0;
 	char error[CONFIG_LOAD_ERROR_MAX] = "out of memory", title[SERVICE_TITLE_MAX];
+	tls_memory_install();
 	if (wants_help(argc, argv)) {
 		fputs(help, stdout);
 		return argc == 1 ? EXIT_FAILURE : EXIT_SUCCESS;
@@ -379,7 +382,8 @@ main(int argc, char **argv)
 		return EXIT_SUCCESS;
 	}
 	if (strcmp(argv[1], "--check") == 0)
-		return config_check_print(redis_commands().catalog, argc - 2, argv + 2);
+		return config_check_print(redis_commands().catalog, argc - 2, argv + 2,
+					  listeners_check);
 	/* Options are read first, so that a wrong one is reported before EAL's slow start. */
 	if (!launch_read(&launch, argc, argv) || !config_init(&config) ||
 	    !config_load(&config, &files, launch.option_count, launch.options, error))

@@ -4,6 +4,7 @@ dpdk_args = march + ['-DALLOW_EXPERIMENTAL_API']
 subdir('env')
 subdir('port')
 subdir('net')
+subdir('tls')
 subdir('control')
 subdir('ipc')
 subdir('client')

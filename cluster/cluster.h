@@ -53,7 +53,10 @@ struct cluster_config {
 	bool allow_reads_when_down;
 	bool restart_handover; /* see restart.h */
 	enum endpoint_type preferred_endpoint;
-	uint16_t port, cport; /* what we announce */
+	/* What we announce. With tls_bus, port is the TLS port for clients and pport the plain one.
+	 * Without it they are the other way round. */
+	uint16_t port, pport, cport;
+	bool tls_bus;
 	struct lcore_ports lcore_ports;
 	/* cluster-announce-ip, or the node's address; empty: learn it (RULES.md A4). */
 	char ip[BUS_IP_LEN];
@@ -104,6 +107,8 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	 * evaluated, and changes are announced and saved, only after the last one. */
 	bool more;
 	bool from_primary; /* the command has come in our primary's replication stream */
+	/* The command's client uses TLS and the bus does not, or the reverse. */
+	bool other_transport;
 	enum setslot_stage setslot;
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
 	/* Fills *out for CLUSTER LINKS, or returns false for an unknown link. It may be NULL. */

@@ -126,7 +126,7 @@ node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	text_word(t, " ");
 	text_word(t, n->ip);
 	text_word(t, ":");
-	text_number(t, n->port);
+	text_number(t, node_client_port(n, facts->other_transport));
 	text_word(t, "@");
 	text_number(t, n->cport);
 	if (n->hostname[0] != '\0') {

@@ -22,6 +22,14 @@ bool slot_range_next(const struct slot_bitmap *map, unsigned from, struct slot_r
 /* Returns the config epoch that is shown for a node: a replica shows its primary's. */
 uint64_t node_epoch(const struct cluster *c, const struct node *n);
 
+/* Returns the port for clients that use the bus's transport, or else the other one. As in Redis
+ * 7.0, a node without the other port is shown with the first. */
+static inline uint16_t
+node_client_port(const struct node *n, bool other_transport)
+{
+	return other_transport && n->pport != 0 ? n->pport : n->port;
+}
+
 /* Appends the node's line, without a newline. */
 void node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	       const struct cluster_facts *facts);

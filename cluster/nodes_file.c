@@ -252,9 +252,25 @@ read_address(struct span word, struct node *n)
 	return NODES_FILE_OK;
 }
 
+/* Redis 7.2 and Valkey write "tls-port=" or "tcp-port=" for the port that the address lacks. That
+ * is the port of our bus's transport if tls-cluster has changed since. */
+static bool
+take_other_port(struct span value, bool is_of_bus, struct node *n)
+{
+	uint64_t port;
+	if (!number_at_most(value, UINT16_MAX, &port))
+		return false;
+	n->pport = (uint16_t)port;
+	if (is_of_bus && port != 0) {
+		n->pport = n->port;
+		n->port = (uint16_t)port;
+	}
+	return true;
+}
+
 /* Reads the comma-separated fields after the address: the host name, then name=value pairs. */
 static enum nodes_file_status
-read_extras(struct span extras, struct node *n)
+read_extras(struct span extras, bool tls_bus, struct node *n)
 {
 	struct span piece, name;
 	for (bool first = true; cut(&extras, ",", &piece); first = false) {
@@ -268,6 +284,8 @@ read_extras(struct span extras, struct node *n)
 			fits = take_id(value, &n->shard_id);
 		else if (word_is(name, "nodename"))
 			fits = take_text(value, n->nodename, sizeof(n->nodename));
+		else if (word_is(name, "tls-port") || word_is(name, "tcp-port"))
+			fits = take_other_port(value, word_is(name, "tls-port") == tls_bus, n);
 		if (!fits)
 			return NODES_FILE_BAD_FIELD;
 	}
@@ -394,6 +412,7 @@ configure_myself(struct cluster *c)
 	struct node *n = view_myself(c);
 	const struct cluster_config *config = &c->config;
 	n->port = config->port;
+	n->pport = config->pport;
 	n->cport = config->cport;
 	memcpy(n->hostname, config->hostname, sizeof(n->hostname));
 	memcpy(n->nodename, config->nodename, sizeof(n->nodename));
@@ -427,7 +446,7 @@ read_fields(struct reader *r, const struct span *words, uint32_t node)
 	if (status == NODES_FILE_OK)
 		status = read_address(address, n);
 	if (status == NODES_FILE_OK)
-		status = read_extras(extras, n);
+		status = read_extras(extras, r->c->config.tls_bus, n);
 	if (status == NODES_FILE_OK)
 		status = read_role(r, words[3], node, flags);
 	if (status != NODES_FILE_OK)

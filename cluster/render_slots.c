@@ -66,13 +66,15 @@ reply_endpoint(const struct cluster *c, const struct node *n, struct resp_writer
 /* ---- SLOTS ---- */
 
 static void
-reply_server(const struct cluster *c, const struct node *n, unsigned slot, struct resp_writer *w)
+reply_server(const struct cluster *c, const struct node *n, unsigned slot,
+	     const struct cluster_facts *facts, struct resp_writer *w)
 {
+	uint16_t port = node_client_port(n, facts->other_transport);
 	bool ip = c->config.preferred_endpoint != ENDPOINT_IP;
 	bool hostname = c->config.preferred_endpoint != ENDPOINT_HOSTNAME && n->hostname[0] != '\0';
 	resp_array(w, 4);
 	reply_endpoint(c, n, w);
-	resp_integer(w, lcore_port_of(n->lcore_ports, slot, n->port));
+	resp_integer(w, lcore_port_of(n->lcore_ports, slot, port));
 	resp_bulk(w, (struct span){n->id.bytes, NODE_ID_LEN});
 	resp_map(w, (size_t)ip + hostname);
 	if (ip) {
@@ -125,10 +127,10 @@ reply_run(const struct cluster *c, const struct replica_lists *lists, struct slo
 	resp_array(w, 2 + servers);
 	resp_integer(w, run.first);
 	resp_integer(w, run.last);
-	reply_server(c, &c->nodes[owner], run.first, w);
+	reply_server(c, &c->nodes[owner], run.first, facts, w);
 	for (uint32_t i = lists->first[owner]; i != NODE_NONE; i = lists->next[i])
 		if (is_available(&c->nodes[i], facts))
-			reply_server(c, &c->nodes[i], run.first, w);
+			reply_server(c, &c->nodes[i], run.first, facts, w);
 }
 
 /* Redis: clusterReplyMultiBulkSlots(). */
@@ -171,16 +173,18 @@ reply_member(const struct cluster *c, const struct node *n, const struct part *p
 {
 	bool hostname = n->hostname[0] != '\0';
 	bool alike = n->lcore_ports.first != 0 && n->lcore_ports.count == part->lcores;
-	resp_map(w, 6 + (size_t)(n->port != 0) + (n->pport != 0) + hostname);
+	uint16_t plain_port = c->config.tls_bus ? n->pport : n->port;
+	uint16_t tls_port = c->config.tls_bus ? n->port : n->pport;
+	resp_map(w, 6 + (size_t)(plain_port != 0) + (tls_port != 0) + hostname);
 	resp_bulk_text(w, "id");
 	resp_bulk(w, (struct span){n->id.bytes, NODE_ID_LEN});
-	if (n->port != 0) {
+	if (plain_port != 0) {
 		resp_bulk_text(w, "port");
-		resp_integer(w, alike ? n->lcore_ports.first + part->lcore : n->port);
+		resp_integer(w, alike ? n->lcore_ports.first + part->lcore : plain_port);
 	}
-	if (n->pport != 0) { /* the cluster talks plain, so the other port is the TLS one */
+	if (tls_port != 0) {
 		resp_bulk_text(w, "tls-port");
-		resp_integer(w, n->pport);
+		resp_integer(w, tls_port);
 	}
 	resp_bulk_text(w, "ip");
 	resp_bulk_text(w, n->ip);

@@ -41,9 +41,10 @@ follow_config(struct cluster *c)
 {
 	struct node *me = view_myself(c);
 	const struct cluster_config *config = &c->config;
-	if (me->port != config->port || me->cport != config->cport)
+	if (me->port != config->port || me->pport != config->pport || me->cport != config->cport)
 		persist_want(c);
 	me->port = config->port;
+	me->pport = config->pport;
 	me->cport = config->cport;
 	me->lcore_ports = config->lcore_ports; /* they do not change while the node runs */
 	if (config->ip[0] != 0)

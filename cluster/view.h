@@ -50,7 +50,7 @@ struct node {
 	uint64_t in_lost_ms;   /* since when it has no inbound link, or our last MEET */
 	uint32_t report_count; /* failure reports about it; expired ones count, too */
 	char ip[BUS_IP_LEN];
-	uint16_t port, pport, cport; /* for clients, for plaintext beside TLS, and for the bus */
+	uint16_t port, pport, cport; /* as in struct cluster_config; pport 0: none, or not known */
 	struct lcore_ports lcore_ports;
 	uint64_t ports_sent_ms; /* when we last announced our ports on out; 0: not yet */
 	uint64_t created_ms;

@@ -56,6 +56,7 @@ INCLUDES = {
     "app/env/": PROTO + ("app/store/", "app/config/", "app/acl/"),
     "app/port/": PROTO + ("app/env/",),
     "app/net/": PROTO + ("app/store/",),
+    "app/tls/": PROTO + ("app/store/allocator.h", "app/config/tls_values.h", "app/env/", "app/net/"),
     "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/"),
     "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
     "app/client/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/ipc/"),
@@ -65,8 +66,8 @@ INCLUDES = {
     "app/serve/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/",
                            "app/persist/", "app/repl/"),
     "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/",
-                           "app/client/", "app/persist/", "app/repl/", "app/serve/", "app/port/"),
-    "app/bench/": PROTO + ("app/env/", "app/port/", "app/net/", "app/store/"),
+                           "app/client/", "app/persist/", "app/repl/", "app/serve/", "app/port/", "app/tls/"),
+    "app/bench/": PROTO + ("app/env/", "app/port/", "app/net/", "app/store/", "app/tls/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
@@ -88,7 +89,8 @@ BANNED_CALLS = [
     (WITHOUT_DPDK, "clock_gettime gettimeofday time localtime gmtime", CLOCK),
     (WITHOUT_DPDK, "rand random srand drand48 getrandom", CHANCE),
     (WITHOUT_DPDK, "malloc calloc realloc free strdup asprintf alloca", HEAP),
-    (("app/net/", "app/lcore/", "app/ipc/", "app/client/", "app/persist/", "app/repl/", "app/serve/"), "malloc calloc realloc free strdup asprintf alloca",
+    (("app/net/", "app/lcore/", "app/ipc/", "app/client/", "app/persist/", "app/repl/", "app/serve/", "app/tls/tls.c", "app/tls/records.c"),
+     "malloc calloc realloc free strdup asprintf alloca",
      "the packet path does not touch the libc heap: rte_malloc at start, pools later"),
     (WITHOUT_DPDK,
      "printf fprintf puts fputs putchar perror fopen fread fwrite open read write close socket send recv", OUTPUT),
@@ -123,6 +125,8 @@ STATICS = {
     "app/env/log.c": "state",  # a process has one log
     "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
+    "app/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
+    "app/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions
     "app/server/execute.c": "bin",  # written by each thread, read by nobody
 }
 NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {} for the lowercase rest)
@@ -157,6 +161,7 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "refusal": ("app/server/refusal.h", "REFUSAL_", None),
     "redirect": ("app/server/refusal.h", "REDIRECT_", None),
     "client_end": ("app/client/client.h", "CLIENT_END_", "client_end_{}"),
+    "tls_failure": ("app/tls/session.h", "TLS_FAILED_", "tls_failed_{}"),
     "replica_cut": ("app/repl/primary/replicas.h", "CUT_", "replica_cut_{}"),
     "rdb_keys_refusal": ("app/persist/rdb_keys.h", "RDB_KEYS_", None),
     "stream_refusal": ("app/repl/replica/stream_refusal.h", "STREAM_", None),

@@ -450,6 +450,7 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	address_endpoint_text(networks_own(&client->config->networks, head->remote_address),
 			      head->local_port, local);
 	session_open(server, &client->session, remote, local, now_ms);
+	client->session.transport = head->transport;
 	client->session.blob_allocator = server_data_allocator(server);
 	return client;
 }

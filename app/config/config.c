@@ -8,14 +8,11 @@
 
 #include "app/config/admission.h"
 #include "app/config/config_table.h"
+#include "app/config/ports.h"
 #include "proto/base/address.h"
 #include "proto/base/glob.h"
 
-#define PORT_OF_BUS     10000 /* the default distance of the bus port from the client port */
-#define PORT_OF_BUS_MAX (65535 - PORT_OF_BUS)
-#define DATABASES_MAX   65536u /* a session has its database's number in 16 bits */
-#define LCORES_MAX      15
-#define LCORE_PORT_MAX  (57343 - LCORES_MAX + 1)
+#define DATABASES_MAX 65536u /* a session has its database's number in 16 bits */
 
 /* ---- rows ---- */
 
@@ -282,6 +279,7 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 					     : change(config, row, value, error);
 	if (result != CONFIG_OK)
 		return result;
+	config->tls_version += (row->flags & RELOADS_TLS) != 0;
 	entry->written = true;
 	entry->place = config->place;
 	return CONFIG_OK;
@@ -304,34 +302,11 @@ config_databases(const struct config *config)
 
 /* ---- errors and warnings at start ---- */
 
-/* There may be LCORES_MAX lcore ports. Ports above 57343 are source ports of the bus. */
 static enum config_result
-refuse_lcore_ports(const struct config *config, char *error)
+refuse_ports(const struct config *config, char *error)
 {
-	uint16_t bus = config->cluster_port != 0 ? config->cluster_port
-						 : (uint16_t)(config->port + PORT_OF_BUS);
-	uint16_t first = config->lcore_port, last = (uint16_t)(first + LCORES_MAX - 1);
-	if (first == 0)
-		return CONFIG_OK;
-	if (!config->cluster_enabled)
-		return config_bad(
-			error,
-			"lcore-ports requires cluster mode: remove it, or set cluster-enabled yes");
-	if (first > LCORE_PORT_MAX || (config->port >= first && config->port <= last) ||
-	    (bus >= first && bus <= last))
-		return config_bad(error,
-				  "lcore-ports needs 15 consecutive ports up to 57343 that exclude "
-				  "port and cluster-port: choose another first port");
-	return CONFIG_OK;
-}
-
-static enum config_result
-refuse_bus_port(const struct config *config, char *error)
-{
-	if (config->cluster_enabled && config->cluster_port == 0 && config->port > PORT_OF_BUS_MAX)
-		return config_bad(error, "the cluster bus uses port + 10000: use a port up to "
-					 "55535, or set cluster-port");
-	return CONFIG_OK;
+	const char *why = config_refuse_ports_at_start(config);
+	return why != NULL ? config_bad(error, why) : CONFIG_OK;
 }
 
 static enum config_result
@@ -358,7 +333,7 @@ bool
 config_next_problem(const struct config *config, struct config_problem *problem)
 {
 	static enum config_result (*const checks[])(const struct config *, char *) = {
-		config_check_networks, refuse_bus_port, refuse_replicaof, refuse_lcore_ports};
+		config_check_networks, refuse_ports, refuse_replicaof};
 	problem->result = CONFIG_OK;
 	while (problem->result == CONFIG_OK && problem->next < config_table_count) {
 		size_t i = problem->next++;

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "app/config/save_points.h"
+#include "app/config/tls_values.h"
 #include "app/store/evict.h"
 #include "proto/base/networks.h"
 #include "proto/base/span.h"
@@ -56,8 +57,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* network */
 	/* The addresses, separated by blanks: see app/config/admission.h. */
 	char bind[CONFIG_TEXT_MAX];
-	uint16_t port;
-	uint16_t lcore_port; /* of the first data lcore, the others follow; 0: they have none */
+	uint16_t port, tls_port; /* 0: none */
+	uint16_t lcore_port;     /* of the first data lcore, the others follow; 0: they have none */
 	struct networks networks; /* the directives ip and gateway */
 	uint32_t maxclients;
 	uint32_t maxclients_at_start; /* the node has memory for so many; 0 until CONFIG SET */
@@ -115,7 +116,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t cluster_nodes_max; /* not in Redis: the most nodes that we can know */
 	uint32_t cluster_node_timeout_ms, cluster_ping_interval_ms;
 	char cluster_announce_ip[CONFIG_TEXT_MAX], cluster_announce_hostname[CONFIG_TEXT_MAX];
-	uint16_t cluster_announce_port, cluster_announce_bus_port; /* 0: the real one */
+	/* 0: the real one */
+	uint16_t cluster_announce_port, cluster_announce_tls_port, cluster_announce_bus_port;
 	char cluster_preferred_endpoint_type[CONFIG_WORD_MAX];
 	uint32_t cluster_replica_validity_factor, cluster_migration_barrier;
 	bool cluster_allow_replica_migration, cluster_require_full_coverage;
@@ -141,6 +143,10 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t replica_priority;
 	bool replica_announced;
 	char repl_diskless_load[CONFIG_WORD_MAX], propagation_error_behavior[CONFIG_WORD_MAX];
+	/* TLS */
+	bool tls_replication, tls_cluster;
+	struct tls_values tls;
+	uint32_t tls_version; /* counts the times that a directive of TLS was set, to any value */
 	/* the process */
 	/* EAL's arguments, separated by blanks, so that a file is enough to start a node. */
 	char eal_args[CONFIG_VALUE_MAX];

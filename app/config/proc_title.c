@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "app/config/config.h"
+#include "app/config/ports.h"
 #include "proto/base/address.h"
 
 #define VARIABLE_MAX 600 /* the longest is the path of the configuration file */
@@ -18,7 +19,8 @@ variable(const struct config *config, const char *program, const char *name, cha
 		snprintf(value, VARIABLE_MAX, "%s", program);
 	else if (strcmp(name, "listen-addr") == 0)
 		snprintf(value, VARIABLE_MAX, "%s:%u",
-			 address_text(networks_main(&config->networks), address), config->port);
+			 address_text(networks_main(&config->networks), address),
+			 config_main_port(config));
 	else if (strcmp(name, "server-mode") == 0)
 		snprintf(value, VARIABLE_MAX, "%s", config->cluster_enabled ? "[cluster]" : "");
 	else if (strcmp(name, "config-file") == 0)
@@ -26,7 +28,7 @@ variable(const struct config *config, const char *program, const char *name, cha
 	else if (strcmp(name, "port") == 0)
 		snprintf(value, VARIABLE_MAX, "%u", config->port);
 	else if (strcmp(name, "tls-port") == 0)
-		snprintf(value, VARIABLE_MAX, "0");
+		snprintf(value, VARIABLE_MAX, "%u", config->tls_port);
 	else
 		return strcmp(name, "unixsocket") == 0;
 	return true;

@@ -523,6 +523,8 @@ dial(struct bus *bus, struct link *link)
 		link->conn = stack_connect(bus->of.stack, address, link->port, link, bus->now_us);
 	else
 		log_unresolved(bus, link);
+	if (bus->of.uses_tls != NULL && *bus->of.uses_tls)
+		link->conn = conn_secure(link->conn, span_of(link->host));
 	if (link->conn == NULL)
 		link_fail(bus, link, BUS_END_NO_ROUTE);
 }

@@ -74,7 +74,8 @@ struct bus_options {
 	struct stack *stack;
 	struct allocator *allocator;
 	struct networks networks;
-	uint32_t nodes_max; /* there is room for twice as many links in each direction */
+	uint32_t nodes_max;   /* there is room for twice as many links in each direction */
+	const bool *uses_tls; /* read for each link that we open; NULL: never */
 	void (*on_event)(void *owner, const struct cluster_event *event);
 	void (*on_malformed)(void *owner, uint16_t type); /* may be NULL */
 	bool (*is_known)(void *owner, bus_link link);     /* is it bound to a node? */

@@ -96,6 +96,7 @@ follow_config(struct cluster_node *node)
 	if (settings->preferred_endpoint != endpoint ||
 	    !publish_follows_config(node->slots, node->of.config))
 		effects_publish(node);
+	effects_follow_tls(node);
 }
 
 static void
@@ -437,9 +438,10 @@ cluster_node_command(struct cluster_node *node, const struct cluster_call *call,
 	uint32_t argc = call->argc;
 	struct cluster_facts facts;
 	const struct cluster *c = node->cluster;
-	enum reply_cache_kind kind = reply_cache_kind_of(argv, argc);
+	enum reply_cache_kind kind = reply_cache_kind_of(argv, argc, call->tls);
 	cluster_settings(&node->of, cluster_config(node->cluster));
 	gather(node, &facts);
+	facts.other_transport = call->tls != c->config.tls_bus;
 	if (!node->put_off && kind < REPLY_CACHE_KIND_COUNT &&
 	    replies_answer(&node->replies, kind, c, &facts, w)) {
 		counter_raise(&node->counters.replies_made, node->replies.made);
@@ -533,6 +535,7 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		.allocator = &node->allocator,
 		.networks = of->config->networks,
 		.nodes_max = nodes_max,
+		.uses_tls = &of->config->tls_cluster,
 		.on_event = on_link_event,
 		.on_malformed = on_malformed,
 		.is_known = is_known,

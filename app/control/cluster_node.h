@@ -80,6 +80,7 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 struct cluster_node_options {
 	unsigned number; /* of the node in this process: 0, if it is the only one */
 	uint8_t data_lcores;
+	uint16_t bus_port;
 	const struct config *config; /* read at every step */
 	const struct clock *clock;
 	struct stack *stack; /* listens on the bus port */
@@ -137,6 +138,7 @@ struct cluster_call { /* a client's CLUSTER command; see also struct cluster_fac
 	const struct span *argv;
 	uint32_t argc;
 	bool more; /* another command of the same client follows */
+	bool tls;  /* the client uses TLS */
 	enum setslot_stage setslot;
 	const uint32_t *slot_keys; /* [SLOT_COUNT], if it wants them */
 };

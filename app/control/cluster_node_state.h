@@ -60,6 +60,8 @@ struct cluster_node {
 	uint64_t pause_until_ms, pause_fence; /* writes are paused once pause_fence is answered */
 	bool paused_seen;                     /* a step knows that writes are paused */
 	bool begun;
+	bool tls_cluster, tls_replication; /* as effects_follow_tls() saw them last */
+	uint32_t followed; /* the primary that the data lcores were last told of, or NODE_NONE */
 	uint64_t config_version; /* of the configuration that the last turn has seen */
 	unsigned outages;        /* set of enum outage, as of this turn */
 	uint64_t stalled_ms;     /* since when a data lcore is stalled; 0: none is */
@@ -97,6 +99,8 @@ void effects_count_trace(struct cluster_node_counters *c, const struct effect *e
 void effects_publish(struct cluster_node *node);
 /* Passes the slots and the role of nodes.conf to the data lcores, in the first turn. */
 void effects_begin(struct cluster_node *node);
+/* Gives the data lcores other nodes' ports anew, if tls-cluster or tls-replication has changed. */
+void effects_follow_tls(struct cluster_node *node);
 /* Carries out the deferred effects that waited for the save with this number. */
 void effects_release(struct cluster_node *node, uint64_t number);
 /*

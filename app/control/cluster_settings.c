@@ -7,7 +7,6 @@
 
 #define MANUAL_FAILOVER_TIMEOUT_MS 5000 /* RULES.md J */
 #define BLACKLIST_TTL_S            60
-#define BUS_PORT_OFFSET            10000
 
 static enum endpoint_type
 endpoint_type(const char *word)
@@ -17,15 +16,21 @@ endpoint_type(const char *word)
 	return strcmp(word, "unknown-endpoint") == 0 ? ENDPOINT_UNKNOWN : ENDPOINT_IP;
 }
 
-static void
-announce(const struct config *config, struct cluster_config *out)
+static uint16_t
+announced(uint16_t port, uint16_t otherwise)
 {
-	uint16_t cport = config->cluster_port != 0 ? config->cluster_port
-						   : (uint16_t)(config->port + BUS_PORT_OFFSET);
-	out->port =
-		config->cluster_announce_port != 0 ? config->cluster_announce_port : config->port;
-	out->cport =
-		config->cluster_announce_bus_port != 0 ? config->cluster_announce_bus_port : cport;
+	return port != 0 ? port : otherwise;
+}
+
+static void
+announce(const struct config *config, uint16_t bus_port, struct cluster_config *out)
+{
+	uint16_t plain = announced(config->cluster_announce_port, config->port);
+	uint16_t tls = announced(config->cluster_announce_tls_port, config->tls_port);
+	out->tls_bus = config->tls_cluster;
+	out->port = config->tls_cluster ? tls : plain;
+	out->pport = config->tls_cluster ? plain : tls;
+	out->cport = announced(config->cluster_announce_bus_port, bus_port);
 	if (config->cluster_announce_ip[0] != '\0')
 		snprintf(out->ip, sizeof(out->ip), "%.*s", BUS_IP_LEN - 1,
 			 config->cluster_announce_ip);
@@ -62,5 +67,5 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 	};
 	if (config->lcore_port != 0)
 		out->lcore_ports = (struct lcore_ports){config->lcore_port, of->data_lcores};
-	announce(config, out);
+	announce(config, of->bus_port, out);
 }

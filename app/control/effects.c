@@ -7,6 +7,7 @@
 #include "app/control/cluster_node_state.h"
 #include "app/control/publish.h"
 #include "app/env/log.h"
+#include "cluster/node_line.h"
 
 #define DROPPED_LOG_MS 1000
 
@@ -35,8 +36,9 @@ change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same
 		const struct node *n = &node->cluster->nodes[primary];
 		role.primary_known = n->ip[0] != '\0';
 		memcpy(role.ip, n->ip, sizeof(role.ip));
-		role.port = n->port;
+		role.port = node_client_port(n, node->tls_replication != node->tls_cluster);
 	}
+	node->followed = role.primary_known ? primary : NODE_NONE;
 	node->dataset_asked = cluster_node_dataset(node);
 	if (replica)
 		dataset_follow(&node->dataset_asked, same_shard);
@@ -203,8 +205,25 @@ void
 effects_begin(struct cluster_node *node)
 {
 	const struct node *me = view_myself(node->cluster);
+	node->tls_cluster = node->of.config->tls_cluster;
+	node->tls_replication = node->of.config->tls_replication;
 	effects_publish(node);
 	change_role(node, me->primary, node_is_replica(me), true);
+}
+
+void
+effects_follow_tls(struct cluster_node *node)
+{
+	const struct config *config = node->of.config;
+	if (!node->begun || (node->tls_cluster == config->tls_cluster &&
+			     node->tls_replication == config->tls_replication))
+		return;
+	node->tls_cluster = config->tls_cluster;
+	node->tls_replication = config->tls_replication;
+	effects_publish(node);
+	/* Otherwise a change of role waits for the disk, and will have the right port. */
+	if (node->followed != NODE_NONE && node->followed == view_myself(node->cluster)->primary)
+		change_role(node, node->followed, true, true);
 }
 
 void

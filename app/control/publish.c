@@ -7,7 +7,7 @@
 
 #include "app/config/config.h"
 #include "app/store/slot_table.h"
-#include "cluster/view.h"
+#include "cluster/node_line.h"
 
 /* The word for a slot that is ours but not yet saved (slots.h O2): clients get the same redirect as
  * before, unless it leads to a failed node. */
@@ -73,7 +73,8 @@ endpoint_text(const struct node *n, const struct config *config, char text[SLOT_
 		host = n->hostname[0] != '\0' ? n->hostname : "?";
 	else if (strcmp(type, "unknown-endpoint") == 0)
 		host = "";
-	snprintf(text, SLOT_ENDPOINT_MAX, "%.*s:%u", BUS_NAME_MAX, host, n->port);
+	snprintf(text, SLOT_ENDPOINT_MAX, "%.*s:%u", BUS_NAME_MAX, host,
+		 node_client_port(n, config->tls_cluster));
 }
 
 static void
@@ -85,6 +86,7 @@ publish_endpoints(struct slot_table *t, const struct cluster *c, const struct co
 			continue;
 		endpoint_text(&c->nodes[i], config, text);
 		slot_table_set_endpoint(t, i, text);
+		slot_table_set_tls_port(t, i, node_client_port(&c->nodes[i], !config->tls_cluster));
 		slot_table_set_lcore_ports(t, i, c->nodes[i].lcore_ports);
 	}
 }

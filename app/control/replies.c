@@ -43,7 +43,7 @@ static void
 render(enum reply_cache_kind kind, const struct cluster *c, const struct cluster_facts *facts,
        struct resp_writer *w)
 {
-	if (kind == REPLY_CACHE_SLOTS)
+	if (kind == REPLY_CACHE_SLOTS || kind == REPLY_CACHE_TLS_SLOTS)
 		render_slots(c, facts, w);
 	else if (kind == REPLY_CACHE_SHARDS)
 		render_shards(c, facts, w);
@@ -135,7 +135,8 @@ replies_follow(struct replies *r, const struct cluster *c, const struct cluster_
 void
 replies_age(struct replies *r, uint64_t now_ms)
 {
-	static const enum reply_cache_kind aging[] = {REPLY_CACHE_SHARDS, REPLY_CACHE_NODES};
+	static const enum reply_cache_kind aging[] = {REPLY_CACHE_SHARDS, REPLY_CACHE_NODES,
+						      REPLY_CACHE_TLS_NODES};
 	for (unsigned i = 0; i < sizeof(aging) / sizeof(aging[0]); i++)
 		if (now_ms >= r->made_ms[aging[i]] + REPLIES_AGE_MS)
 			reply_cache_invalidate(&r->reply_cache, aging[i]);

@@ -302,7 +302,7 @@ check_access(const struct config *config, struct config_files *files)
 }
 
 int
-config_check_print(struct acl_catalog commands, int argc, char **argv)
+config_check_print(struct acl_catalog commands, int argc, char **argv, config_checker *check_more)
 {
 	struct config config;
 	struct config_files files = {.check = true, .commands = commands};
@@ -315,6 +315,9 @@ config_check_print(struct acl_catalog commands, int argc, char **argv)
 	if (loaded) {
 		config_log_warnings(&config, &files);
 		check_access(&config, &files);
+		loaded = check_more(&config, error, sizeof(error));
+		if (!loaded)
+			printf("%s\n", error);
 	}
 	loaded = loaded && files.errors == 0;
 	printf(loaded ? "The node would start.\n" : "The node would not start.\n");

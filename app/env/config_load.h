@@ -37,6 +37,9 @@ const char *config_find_folder(char path[CONFIG_TEXT_MAX]);
  * standard output for --check. */
 void config_log_warnings(const struct config *config, const struct config_files *files);
 void config_files_free(struct config_files *files);
+/* Checks what only other folders know, such as certificates. False: error has one line. */
+typedef bool config_checker(const struct config *config, char *error, size_t size);
 /* pollis --check FILE [OPTIONS]: prints errors and warnings, and starts nothing. Returns the exit
  * status, which is 0 if the node would start. */
-int config_check_print(struct acl_catalog commands, int argc, char **argv);
+int config_check_print(struct acl_catalog commands, int argc, char **argv,
+		       config_checker *check_more);

@@ -137,6 +137,7 @@ take_config(struct local_node *node, struct config *changed)
 	rte_free(changed);
 	log_configure(node->config->loglevel, node->config->log_format,
 		      node->config->log_timestamp_format);
+	listeners_follow_bus(node);
 	if (node->service != NULL && node->config->set_proc_title &&
 	    proc_title(node->config, program_invocation_name, title, sizeof(title)))
 		service_title_set(title);
@@ -301,7 +302,8 @@ work_is_waiting(void *control_node)
 	const struct local_node *node = control_node;
 	return mail_waiting(node->mailboxes, 0) || rewrite_waiting(&node->rewrite) ||
 	       (node->control_stack != NULL &&
-		(wire_waiting(&node->wire, 0) || cluster_node_waiting(node->cluster) ||
+		(wire_waiting(&node->wire, 0) || stack_is_rung(node->control_stack) ||
+		 cluster_node_waiting(node->cluster) ||
 		 control_calls_waiting(&node->control_calls)));
 }
 

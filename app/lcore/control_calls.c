@@ -318,6 +318,7 @@ run_command(struct control_calls *o, struct control_call *control_call, const st
 		.argv = call->argv,
 		.argc = call->argc,
 		.more = !checks && has_more(control_call),
+		.tls = session_uses_tls(call->session),
 		.setslot = stage,
 		.slot_keys = o->counts_known ? o->slot_keys : NULL,
 	};

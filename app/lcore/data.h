@@ -70,6 +70,7 @@ enum data_phase { DATA_RUNNING, DATA_DRAINING, DATA_STOPPED };
 struct data_lcore {
 	unsigned index; /* in the mailboxes; control is 0 */
 	enum data_phase phase;
+	struct local_node *node; /* for its listeners */
 	struct wire *wire;
 	const struct clock *clock;
 	struct idle *idle;

@@ -13,6 +13,7 @@
 #include <rte_malloc.h>
 
 #include "app/cmd/commands.h"
+#include "app/config/ports.h"
 #include "app/env/arena.h"
 #include "app/env/config_load.h"
 #include "app/env/config_users.h"
@@ -85,10 +86,6 @@ create_stack(struct local_node *node, unsigned lcore, struct stack **out,
 {
 	struct stack_config config;
 	char name[32];
-	uint16_t port = lcore == 0 ? node->wire.owners.bus_port : node->config->port;
-	uint16_t own_port = lcore == 0 || node->config->lcore_port == 0
-				    ? 0
-				    : (uint16_t)(node->config->lcore_port + lcore - 1);
 	stack_settings(node, lcore, &config);
 	if (secret_fill(config.secret, sizeof(config.secret)) < 0 ||
 	    secret_fill(&config.seed, sizeof(config.seed)) < 0) {
@@ -98,8 +95,7 @@ create_stack(struct local_node *node, unsigned lcore, struct stack **out,
 	}
 	snprintf(name, sizeof(name), "flows_%u_%u", node->port->id, lcore);
 	*out = stack_create(name, &config);
-	if (*out == NULL || !stack_listen(*out, port, NULL) ||
-	    (own_port != 0 && !stack_listen(*out, own_port, NULL))) {
+	if (*out == NULL) {
 		snprintf(error, NODE_ERROR_MAX,
 			 "out of memory for %u connections: lower maxclients or increase EAL "
 			 "memory (-m)",
@@ -200,7 +196,6 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->fences.idles = node->data_idles;
 	node->repl->control_idle = &node->control_idle;
 	node->repl->lcores = node->data_count;
-	node->repl->port = node->config->port;
 	node->repl->persist = node->persist;
 	return 0;
 }
@@ -259,6 +254,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .forget_syncs = forget_syncs,
 			  .replica_killed = replica_killed,
 			  .primary_killed = data_primary_killed,
+			  .reconfigure = listeners_reconfigure,
 			  .find_folder = config_find_folder,
 			  .replication = &d->repl,
 			  .persistence = &d->persist,
@@ -316,6 +312,7 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 		return -ENOMEM;
 	node->data[i] = d;
 	d->index = i + 1;
+	d->node = node;
 	d->wire = &node->wire;
 	d->clock = &node->clock;
 	d->long_cycles = rte_get_tsc_hz() / 1000000 * DATA_LONG_US;
@@ -386,6 +383,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	struct cluster_node_options options = {
 		.number = node->port->id,
 		.data_lcores = (uint8_t)node->data_count,
+		.bus_port = node->wire.owners.bus_port,
 		.config = node->config,
 		.clock = &node->clock,
 		.stack = node->control_stack,
@@ -434,14 +432,6 @@ create_idles(struct local_node *node, char error[NODE_ERROR_MAX])
 	return rc;
 }
 
-static uint16_t
-bus_port(const struct config *config)
-{
-	if (!config->cluster_enabled)
-		return 0;
-	return config->cluster_port != 0 ? config->cluster_port : (uint16_t)(config->port + 10000);
-}
-
 /* Opens the RDB file with the saved keys. Data lcore 1 reads it, once it runs. */
 static int
 open_file(struct local_node *node, char error[NODE_ERROR_MAX])
@@ -487,8 +477,9 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	struct owner_map owners = {.data_count = node->data_count,
 				   .rss_table = port->rss.table,
 				   .client_port = config->port,
+				   .tls_port = config->tls_port,
 				   .lcore_port = config->lcore_port,
-				   .bus_port = bus_port(config)};
+				   .bus_port = config_bus_port(config)};
 	if (!rewrite_open(&node->rewrite, config, node->mailboxes, &node->control_idle))
 		return -errno;
 	rc = wire_init(&node->wire, port, &owners, node->data_count + 1, idles);
@@ -504,6 +495,8 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 		rc = secret_fill(node->hash_secret, sizeof(node->hash_secret));
 	for (unsigned i = 0; i < node->data_count && rc == 0; i++)
 		rc = create_data_lcore(node, i, error);
+	if (rc == 0)
+		rc = listeners_open(node, error, NODE_ERROR_MAX);
 	if (rc == 0 && node->control_stack != NULL)
 		rc = create_cluster(node, error);
 	else if (rc == 0)
@@ -547,6 +540,7 @@ node_destroy(struct local_node *node)
 		persist_close(node->persist);
 	if (node->data_count > 0 && node->data[0] != NULL && node->data[0]->phase == DATA_STOPPED)
 		sync_destroy(&node->data[0]->repl);
+	listeners_close(node);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
 		if (d == NULL)

@@ -17,6 +17,7 @@
 #include "app/ipc/mail.h"
 #include "app/lcore/control_calls.h"
 #include "app/lcore/data.h"
+#include "app/lcore/listeners.h"
 #include "app/lcore/pool_watch.h"
 #include "app/lcore/port_recovery.h"
 #include "app/lcore/repl_log.h"
@@ -45,6 +46,7 @@ struct local_node {
 	} allocators[MAIL_LCORES_MAX];
 	struct mailboxes *mailboxes;
 	struct wire wire;
+	struct listeners listeners;
 	struct barrier barrier;
 	struct server_group group;
 	struct persist *persist;

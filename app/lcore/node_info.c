@@ -360,6 +360,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		stack_lines(t, d, figures);
 		if (d->bus_counters != NULL)
 			bus_stack_lines(t, d->bus_counters);
+		listeners_info(&d->node->listeners, t);
 		client_lines(t, d);
 		refusal_lines(t, server_group(d->server));
 		ring_lines(t, d);

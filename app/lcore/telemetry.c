@@ -67,7 +67,7 @@ report_info(const char *command, const char *params, struct rte_tel_data *out)
 		return end_reading(0);
 	rte_tel_data_add_dict_string(out, "version", POLLIS_VERSION);
 	rte_tel_data_add_dict_u64(out, "process_id", (uint64_t)getpid());
-	rte_tel_data_add_dict_u64(out, "port", node->repl->port);
+	rte_tel_data_add_dict_u64(out, "port", node->listeners.main_port);
 	rte_tel_data_add_dict_string(out, "mode", node->cluster != NULL ? "cluster" : "standalone");
 	rte_tel_data_add_dict_u64(out, "data_lcores", node->data_count);
 	rte_tel_data_add_dict_u64(out, "clients",

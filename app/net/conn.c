@@ -82,26 +82,47 @@ mbuf_join(struct rte_mbuf *m, struct rte_mbuf *next)
 	return true;
 }
 
+/* Returns an empty mbuf that is of no pool, or NULL without memory. a may be NULL. */
+static struct rte_mbuf *
+heap_mbuf(struct allocator *a, uint16_t room)
+{
+	const size_t head = sizeof(struct rte_mbuf) + CHUNK_PRIVATE_SIZE;
+	/* The allocator does not align to cache lines, as an mbuf needs it. */
+	uint32_t size = (uint32_t)(RTE_CACHE_LINE_SIZE + head + room);
+	void *memory = a != NULL ? a->alloc(a, size) : NULL;
+	if (memory == NULL)
+		return NULL;
+	struct rte_mbuf *m = RTE_PTR_ALIGN_CEIL(memory, RTE_CACHE_LINE_SIZE);
+	*m = (struct rte_mbuf){.buf_addr = (uint8_t *)m + head, .buf_len = room, .nb_segs = 1};
+	*chunk_of(m) =
+		(struct chunk){.kind = CHUNK_HEAP, .owner = a, .object = memory, .len = size};
+	return m;
+}
+
 /* Acknowledged bytes cannot be dropped, and their client may be parked for ever. If they held the
  * last mbufs, the node would not even hear the command that ends the wait. Returns a copy of m,
  * which is freed; or m, if there is no memory. */
 static NOINLINE struct rte_mbuf *
 move_to_heap(struct allocator *a, struct rte_mbuf *m)
 {
-	const size_t head = sizeof(*m) + CHUNK_PRIVATE_SIZE;
-	uint16_t room = m->data_len > HEAP_ROOM ? m->data_len : HEAP_ROOM;
-	/* The allocator does not align to cache lines, as an mbuf needs it. */
-	uint32_t size = (uint32_t)(RTE_CACHE_LINE_SIZE + head + room);
-	void *memory = a != NULL ? a->alloc(a, size) : NULL;
-	if (memory == NULL)
+	struct rte_mbuf *copy = heap_mbuf(a, m->data_len > HEAP_ROOM ? m->data_len : HEAP_ROOM);
+	if (copy == NULL)
 		return m;
-	struct rte_mbuf *copy = RTE_PTR_ALIGN_CEIL(memory, RTE_CACHE_LINE_SIZE);
-	*copy = (struct rte_mbuf){
-		.buf_addr = (uint8_t *)copy + head, .buf_len = room, .nb_segs = 1};
-	*chunk_of(copy) =
-		(struct chunk){.kind = CHUNK_HEAP, .owner = a, .object = memory, .len = size};
 	mbuf_join(copy, m);
 	return copy;
+}
+
+static ALWAYS_INLINE void
+rx_link(struct conn *conn, struct rte_mbuf *m)
+{
+	chunk_of(m)->next = NULL;
+	if (conn->rx_first == NULL) {
+		conn->rx_first = m;
+	} else {
+		chunk_of(conn->rx_last)->next = m;
+		count_queued(conn->stack);
+	}
+	conn->rx_last = m;
 }
 
 static ALWAYS_INLINE void
@@ -113,14 +134,39 @@ rx_append(struct conn *conn, struct rte_mbuf *m)
 		return;
 	if (unlikely(conn->stack->short_of_mbufs))
 		m = move_to_heap(conn->stack->config.allocator, m);
-	chunk_of(m)->next = NULL;
-	if (conn->rx_first == NULL) {
-		conn->rx_first = m;
-	} else {
-		chunk_of(conn->rx_last)->next = m;
-		count_queued(conn->stack);
+	rx_link(conn, m);
+}
+
+/* Returns an empty mbuf for the receive queue, or NULL. */
+static struct rte_mbuf *
+rx_mbuf(struct stack *stack)
+{
+	struct allocator *a = stack->config.allocator;
+	struct rte_mbuf *m =
+		stack->short_of_mbufs && a != NULL ? NULL : rte_pktmbuf_alloc(stack->config.pool);
+	if (m == NULL)
+		return heap_mbuf(a, HEAP_ROOM);
+	chunk_of(m)->kind = CHUNK_BYTES;
+	return m;
+}
+
+bool
+conn_receive(struct conn *conn, struct span bytes)
+{
+	while (bytes.len > 0) {
+		struct rte_mbuf *m = conn->rx_last;
+		if (m == NULL || rte_pktmbuf_tailroom(m) == 0) {
+			m = rx_mbuf(conn->stack);
+			if (m == NULL)
+				return false;
+			rx_link(conn, m);
+		}
+		uint16_t len = (uint16_t)RTE_MIN(bytes.len, rte_pktmbuf_tailroom(m));
+		rte_memcpy(rte_pktmbuf_append(m, len), bytes.at, len);
+		conn->rx_bytes += len;
+		bytes = (struct span){bytes.at + len, bytes.len - len};
 	}
-	conn->rx_last = m;
+	return true;
 }
 
 /* Joins m with the next mbuf of the list, if that has the bytes behind it. */
@@ -404,14 +450,14 @@ conn_queued(const struct conn *conn)
 uint32_t
 conn_unsent(const struct conn *conn)
 {
-	uint32_t sent = conn->tcp.snd_nxt - conn->tcp.snd_una; /* a SYN or FIN counts as one more */
-	return sent < conn->tx_bytes ? conn->tx_bytes - sent : 0;
+	return conn->flags & CONN_UPPER ? upper_unsent(conn) : conn_tcp_unsent(conn);
 }
 
 void
 conn_figures(const struct conn *conn, struct conn_figures *out)
 {
-	const struct tcp *t = &conn->tcp;
+	const struct conn *lower = conn->flags & CONN_UPPER ? upper_lower(conn) : NULL;
+	const struct tcp *t = lower != NULL ? &lower->tcp : &conn->tcp;
 	*out = (struct conn_figures){
 		.state = tcp_state_name((enum tcp_state)t->state),
 		.rtt = t->rtt.srtt_8 / 8,

@@ -32,6 +32,9 @@ enum conn_flag {
 	CONN_URGENT = 256,      /* conn_set_urgent() */
 	CONN_CORKED = 512,      /* conn_cork() */
 	CONN_REPLICATES = 1024, /* conn_set_replicates() */
+	/* The two connections of a layer (conn_layer.h). They use the lists of stack->layers. */
+	CONN_UPPER = 0x4000,
+	CONN_LOWER = 0x8000,
 };
 
 struct conn {
@@ -74,6 +77,14 @@ conn_sendable(const struct conn *conn)
 							      : conn->tx_bytes;
 }
 
+/* conn_unsent() for a connection that is not CONN_UPPER. */
+static inline uint32_t
+conn_tcp_unsent(const struct conn *conn)
+{
+	uint32_t sent = conn->tcp.snd_nxt - conn->tcp.snd_una; /* a SYN or FIN counts as one more */
+	return sent < conn->tx_bytes ? conn->tx_bytes - sent : 0;
+}
+
 /* Payload bytes a chunk takes for this connection. */
 uint32_t conn_chunk_capacity(const struct conn *conn);
 /* Frees the bytes that the peer has acknowledged. */
@@ -82,6 +93,8 @@ void conn_release_acked(struct conn *conn, uint32_t acked);
  * several mbufs. Takes ownership of m. */
 void conn_keep(struct conn *conn, struct rte_mbuf *m, uint32_t offset,
 	       const struct tcp_accept *accept);
+/* Appends bytes to the receive queue. Returns false without memory, after some of them. */
+bool conn_receive(struct conn *conn, struct span bytes);
 /* Returns the chunk that has exactly the bytes [from, from + len) of the send queue, or NULL. */
 struct rte_mbuf *conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len);
 /* Returns the chunk that has the byte at offset from of the send queue. */

@@ -20,8 +20,7 @@
 static inline unsigned
 owner_of_port(const struct owner_map *map, uint16_t local_port)
 {
-	if (map->bus_port != 0 && local_port != map->client_port &&
-	    (local_port == map->bus_port || local_port >= OWNER_CONTROL_PORT))
+	if (owner_is_control(map, local_port))
 		return 0;
 	if (map->data_count == 1)
 		return 1;

@@ -28,11 +28,20 @@
 
 struct owner_map {
 	unsigned data_count;
-	uint16_t rss_table; /* entries of the port's table; 0: it has none */
-	uint16_t client_port;
+	uint16_t rss_table;             /* entries of the port's table; 0: it has none */
+	uint16_t client_port, tls_port; /* at the start; they may be above OWNER_CONTROL_PORT */
 	uint16_t lcore_port; /* the first data lcore's, the others follow; 0: they have none */
 	uint16_t bus_port;   /* 0: no cluster, nothing is control's */
 };
+
+static inline bool
+owner_is_control(const struct owner_map *map, uint16_t local_port)
+{
+	return map->bus_port != 0 &&
+	       (local_port == map->bus_port ||
+		(local_port >= OWNER_CONTROL_PORT && local_port != map->client_port &&
+		 local_port != map->tls_port));
+}
 
 /* Returns the lcore: 0 is control, and data lcores count from 1. local is our address. */
 unsigned owner_of_flow(const struct owner_map *map, const struct flow *flow, struct address local);

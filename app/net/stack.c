@@ -137,6 +137,7 @@ stack_create(const char *name, const struct stack_config *config)
 	TAILQ_INIT(&stack->half_open_conns);
 	TAILQ_INIT(&stack->orphans);
 	STAILQ_INIT(&stack->dirty);
+	layers_init(&stack->layers);
 	pins_init(&stack->pins);
 	STAILQ_INIT(&stack->free);
 	for (uint32_t i = 0; i < config->conn_max; i++)
@@ -203,16 +204,23 @@ stack_unlisten(struct stack *stack, uint16_t port)
 
 /* ---- lists ---- */
 
-void
-stack_conn_ready(struct conn *conn, uint8_t events)
+static ALWAYS_INLINE void
+add_events(struct conn_ready_list *list, struct conn *conn, uint8_t events)
 {
-	if (conn->flags & CONN_RELEASED)
-		return;
 	conn->head.events |= events;
 	if (conn->flags & CONN_ON_READY)
 		return;
 	conn->flags |= CONN_ON_READY;
-	TAILQ_INSERT_TAIL(&conn->stack->ready, conn, ready_link);
+	TAILQ_INSERT_TAIL(list, conn, ready_link);
+}
+
+void
+stack_conn_ready(struct conn *conn, uint8_t events)
+{
+	if (likely((conn->flags & (CONN_RELEASED | CONN_LOWER)) == 0))
+		add_events(&conn->stack->ready, conn, events);
+	else if (conn->flags & CONN_LOWER)
+		add_events(&conn->stack->layers.ready, conn, events);
 }
 
 ALWAYS_INLINE void
@@ -221,10 +229,17 @@ stack_conn_dirty(struct conn *conn)
 	if (conn->flags & (CONN_ON_DIRTY | CONN_ENDED))
 		return;
 	conn->flags |= CONN_ON_DIRTY;
-	if (unlikely(conn->flags & CONN_URGENT))
-		STAILQ_INSERT_HEAD(&conn->stack->dirty, conn, dirty_link);
+	struct conn_dirty_list *list = &conn->stack->dirty;
+	if (likely((conn->flags & (CONN_URGENT | CONN_UPPER)) == 0)) {
+		STAILQ_INSERT_TAIL(list, conn, dirty_link);
+		return;
+	}
+	if (conn->flags & CONN_UPPER)
+		list = &conn->stack->layers.dirty;
+	if (conn->flags & CONN_URGENT)
+		STAILQ_INSERT_HEAD(list, conn, dirty_link);
 	else
-		STAILQ_INSERT_TAIL(&conn->stack->dirty, conn, dirty_link);
+		STAILQ_INSERT_TAIL(list, conn, dirty_link);
 }
 
 struct conn *
@@ -454,6 +469,10 @@ void
 conn_close(struct conn *conn, uint64_t now_us)
 {
 	conn->flags &= (uint16_t)~CONN_CORKED; /* the FIN follows the whole queue */
+	if (conn->flags & CONN_UPPER) {
+		upper_close(conn);
+		return;
+	}
 	tcp_close(&conn->tcp, now_us);
 	stack_conn_dirty(conn);
 }
@@ -461,6 +480,10 @@ conn_close(struct conn *conn, uint64_t now_us)
 void
 conn_abort(struct conn *conn)
 {
+	if (conn->flags & CONN_UPPER) {
+		upper_abort(conn);
+		return;
+	}
 	tcp_abort(&conn->tcp);
 	stack_conn_dirty(conn);
 }
@@ -471,6 +494,10 @@ conn_release(struct conn *conn, uint64_t now_us)
 	conn->flags &= (uint16_t)~CONN_CORKED;
 	conn->flags |= CONN_RELEASED;
 	conn->head.user = NULL;
+	if (conn->flags & CONN_UPPER) {
+		upper_release(conn);
+		return;
+	}
 	if (conn->flags & CONN_ENDED) {
 		conn_free(conn);
 		return;
@@ -574,6 +601,7 @@ stack_tick(struct stack *stack, uint64_t now_us)
 		conn->timer_at_us = TCP_NEVER;
 		stack_conn_dirty(conn);
 	}
+	layers_tick(stack);
 	time_wait_tick(stack);
 	if (unlikely(stack->upkeep_at_us <= now_us))
 		upkeep(stack);
@@ -585,6 +613,8 @@ uint64_t
 stack_next_at(const struct stack *stack)
 {
 	if (!TAILQ_EMPTY(&stack->ready) || !STAILQ_EMPTY(&stack->dirty) || stack->control_count > 0)
+		return stack->now_us;
+	if (!TAILQ_EMPTY(&stack->layers.ready) || !STAILQ_EMPTY(&stack->layers.dirty))
 		return stack->now_us;
 	uint64_t at = wheel_next_at(&stack->wheel);
 	uint64_t others[] = {time_wait_next_at(stack), stack->upkeep_at_us};

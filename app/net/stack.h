@@ -26,6 +26,7 @@
 #include "app/net/segmentation.h"
 #include "proto/base/networks.h"
 #include "proto/base/span.h"
+#include "proto/base/transport.h"
 #include "proto/inet/nd.h"
 #include "proto/inet/packet.h"
 #include "proto/inet/tcp.h"
@@ -85,10 +86,15 @@ void stack_destroy(struct stack *stack);
  * Returns false if the port is 0 or has a listener, or if there are too many. */
 bool stack_listen(struct stack *stack, uint16_t port, void *user);
 void stack_unlisten(struct stack *stack, uint16_t port);
+/* Sets whether a listener's connections use TLS. They are accepted after their handshake. */
+void stack_secure(struct stack *stack, uint16_t port, bool secure);
 /* Active open. NULL: no connection or no port left, or no address of that family. Success or
  * failure shows as an event. */
 struct conn *stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
 			   uint64_t now_us);
+/* Adds TLS to what stack_connect() has just returned, and returns the connection to use instead.
+ * CONN_CONNECTED follows the handshake. host is for SNI. NULL: conn was NULL, or is released. */
+struct conn *conn_secure(struct conn *conn, struct span host);
 
 /* Ends every connection with a RST, at the deadline of a shutdown. */
 void stack_abort_all(struct stack *stack);
@@ -122,6 +128,8 @@ uint16_t stack_output_urgent(struct stack *stack, struct rte_mbuf **out, uint16_
 			     uint64_t now_us);
 /* When stack_tick() has work if nothing arrives; UINT64_MAX: never. */
 uint64_t stack_next_at(const struct stack *stack);
+/* Returns whether a helper thread has left work for stack_tick(). Ask before a sleep. */
+bool stack_is_rung(const struct stack *stack);
 
 const struct stack_counters *stack_counters(const struct stack *stack);
 /* For its own lcore, or inside a barrier. */
@@ -150,8 +158,9 @@ struct conn_head {
 	void *user;
 	struct address remote_address;
 	uint16_t remote_port, local_port;
-	uint8_t events; /* enum conn_event; cleared when stack_next_ready() hands it out again */
-	uint8_t end;    /* enum tcp_event that ended it */
+	uint8_t events;    /* enum conn_event; cleared when stack_next_ready() hands it out again */
+	uint8_t end;       /* enum tcp_event that ended it */
+	uint8_t transport; /* enum transport; see conn_layer.h */
 };
 
 static inline struct conn_head *

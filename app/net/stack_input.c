@@ -216,7 +216,7 @@ report_events(struct conn *conn, uint8_t events)
 	if (events & TCP_EVENT_ESTABLISHED) {
 		bool passive = (conn->flags & CONN_PASSIVE) != 0;
 		stack_conn_not_half_open(conn);
-		if (passive && !stack_source_allows(conn))
+		if (passive && !(stack_source_allows(conn) && layers_accept(conn)))
 			return;
 		_Atomic uint64_t *counter =
 			passive ? &stack->counters.accepted : &stack->counters.connected;
@@ -499,4 +499,6 @@ stack_input(struct stack *stack, struct rte_mbuf **packets, uint16_t count, uint
 		input_burst(stack, packets + done, part);
 		done = (uint16_t)(done + part);
 	}
+	if (unlikely(!TAILQ_EMPTY(&stack->layers.ready)))
+		layers_receive(stack);
 }

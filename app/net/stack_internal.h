@@ -7,6 +7,7 @@
 #include <rte_mbuf.h>
 
 #include "app/net/conn.h"
+#include "app/net/conn_layer_internal.h"
 #include "app/net/pin.h"
 #include "app/net/reassembly.h"
 #include "app/net/sources.h"
@@ -41,6 +42,7 @@ struct recent_flow {
 
 struct listener {
 	uint16_t port; /* 0: free */
+	bool secure;   /* stack_secure() */
 	void *user;
 };
 
@@ -85,6 +87,7 @@ struct stack {
 	struct conn_ready_list half_open_conns; /* passive; the oldest first */
 	struct conn_ready_list orphans;         /* released and not ended; the oldest first */
 	struct conn_dirty_list dirty;
+	struct layers layers;
 	struct wheel wheel;
 	struct rte_mbuf *control[STACK_CONTROL_MAX];
 	uint32_t control_first, control_count;

@@ -436,6 +436,8 @@ uint16_t
 stack_output_urgent(struct stack *stack, struct rte_mbuf **out, uint16_t max, uint64_t now_us)
 {
 	stack->now_us = now_us;
+	if (unlikely(!STAILQ_EMPTY(&stack->layers.dirty)))
+		layers_send(stack, CONN_URGENT);
 	uint16_t count = output_conns(stack, out, 0, max, CONN_URGENT);
 	count_sent(stack, out, count);
 	return count;
@@ -445,6 +447,8 @@ uint16_t
 stack_output(struct stack *stack, struct rte_mbuf **out, uint16_t max, uint64_t now_us)
 {
 	stack->now_us = now_us;
+	if (unlikely(!STAILQ_EMPTY(&stack->layers.dirty)))
+		layers_send(stack, 0);
 	uint16_t count = output_control(stack, out, max);
 	count = output_conns(stack, out, count, max, 0);
 	if (count < max) /* neighbour requests of the last connections */

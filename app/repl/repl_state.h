@@ -80,7 +80,6 @@ struct repl {
 	_Atomic uint64_t config_applied; /* the config.version that the control lcore has applied */
 	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
 	unsigned lcores;
-	uint16_t port; /* on which we serve clients */
 };
 
 struct repl_lcore {

@@ -107,6 +107,8 @@ open_link(struct serve *serve, const struct migrate_job *job, uint64_t now_us)
 	*link = (struct migrate_link){
 		.address = job->address, .port = job->port, .db = TRANSFER_DB_UNKNOWN};
 	link->conn = stack_connect(serve->of.stack, job->address, job->port, NULL, now_us);
+	if (server_config(serve->of.server)->tls_cluster)
+		link->conn = conn_secure(link->conn, transfer_order(job->transfer)->host);
 	if (link->conn == NULL) {
 		a->release(a, link, sizeof(*link));
 		return NULL;

@@ -124,6 +124,9 @@ struct server_hooks {
 	void (*replica_killed)(void *replication, struct session *session);
 	/* CLIENT KILL of another client has hit the link to our primary. Inside a barrier. */
 	void (*primary_killed)(void *owner);
+	/* Applies the ports and TLS settings of a CONFIG SET, inside a barrier and before the
+	 * servers get the configuration. Returns NULL, or the error after changing nothing. */
+	const char *(*reconfigure)(void *owner, const struct config *changed);
 	/* Makes the path of a directory absolute, in place. Returns NULL or the error. */
 	const char *(*find_folder)(char path[CONFIG_TEXT_MAX]);
 	/* Reads the clock for INFO commandstats and SLOWLOG. Without it no call is timed. */

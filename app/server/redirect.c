@@ -257,7 +257,7 @@ write_error(struct server *server, const struct call *call, enum redirect redire
 	}
 	/* If the node's address is not known yet, the client keeps the one that it has. */
 	if (!slot_table_endpoint_of(server->group->slots, slot_word_node(word), call->key.slot,
-				    endpoint))
+				    session_uses_tls(call->session), endpoint))
 		endpoint[0] = '\0';
 	if (redirect == REDIRECT_ASK)
 		resp_errorf(w, "ASK %u %s", call->key.slot, endpoint);

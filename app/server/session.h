@@ -11,6 +11,7 @@
 
 #include "proto/base/address.h"
 #include "proto/base/span.h"
+#include "proto/base/transport.h"
 
 struct acl_user;
 struct server;
@@ -107,6 +108,7 @@ struct session {
 	uint16_t replica_port;   /* REPLCONF listening-port */
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */
+	uint8_t transport;       /* enum transport */
 	/* These come from the server's allocator, or are NULL. name may have any length; the others
 	 * are shorter than SESSION_NAME_MAX. */
 	char *name, *lib_name, *lib_version;
@@ -141,6 +143,12 @@ session_stand_in(struct session *copy, const struct session *session)
 	*copy = *session;
 	copy->origin = session;
 	copy->flags |= SESSION_RESTRICTED;
+}
+
+static inline bool
+session_uses_tls(const struct session *session)
+{
+	return session_origin(session)->transport == TRANSPORT_TLS;
 }
 
 /*

@@ -189,15 +189,15 @@ users_load(struct server *server, const struct config *config, struct acl_report
 	return true;
 }
 
-bool
-users_require(struct server *server, struct span password)
+struct acl_user *
+users_default_with(const struct server *server, struct span password)
 {
 	struct allocator *a = server->group->users.allocator;
 	struct acl_user *user = acl_user_copy(a, users_find(server, ACL_DEFAULT_USER));
 	if (user != NULL && acl_user_require(a, user, password))
-		return users_put(server, user, NULL);
+		return user;
 	acl_user_free(a, user);
-	return false;
+	return NULL;
 }
 
 bool

@@ -26,6 +26,8 @@ void users_close(struct server *server);
 const struct acl_user *users_find(const struct server *server, struct span name);
 /* Returns the context in which to create users for users_put(). */
 struct acl_context users_context(const struct server *server);
+/* Returns a copy of the default user with this value of requirepass; NULL without memory. */
+struct acl_user *users_default_with(const struct server *server, struct span password);
 
 /* Makes the default user that of a new or reset session, and authenticates the session if that user
  * needs no password. */
@@ -45,8 +47,6 @@ bool users_delete(struct server *server, struct span name, const struct session 
 /* Replaces all users by those that config defines. If it has a problem, nothing changes. */
 bool users_load(struct server *server, const struct config *config, struct acl_reporter reporter,
 		const struct session *caller);
-/* Applies a new value of requirepass to the default user. Returns false without memory. */
-bool users_require(struct server *server, struct span password);
 
 /* Copies the configuration, with the current users in users_text, for CONFIG REWRITE and ACL SAVE.
  * It needs no barrier. Returns false without memory. */

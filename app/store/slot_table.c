@@ -119,18 +119,27 @@ slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SLOT_EN
 }
 
 bool
-slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot,
+slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
 		       char text[SLOT_ENDPOINT_MAX])
 {
 	if (!slot_table_endpoint(t, node, text))
 		return false;
 	uint32_t word = atomic_load_explicit(&t->lcore_ports[node], memory_order_relaxed);
 	struct lcore_ports ports = {(uint16_t)(word >> 8), (uint8_t)word};
-	char *port = strrchr(text, ':');
-	if (ports.first != 0 && port != NULL)
-		snprintf(port, (size_t)(text + SLOT_ENDPOINT_MAX - port), ":%u",
-			 lcore_port_of(ports, slot, 0));
+	uint16_t tls_port =
+		tls ? atomic_load_explicit(&t->tls_ports[node], memory_order_relaxed) : 0;
+	uint16_t port = lcore_port_of(ports, slot, tls_port);
+	char *colon = strrchr(text, ':');
+	if (port != 0 && colon != NULL)
+		snprintf(colon, (size_t)(text + SLOT_ENDPOINT_MAX - colon), ":%u", port);
 	return true;
+}
+
+void
+slot_table_set_tls_port(struct slot_table *t, uint32_t node, uint16_t port)
+{
+	if (node < SLOT_TABLE_NODES)
+		atomic_store_explicit(&t->tls_ports[node], port, memory_order_relaxed);
 }
 
 void

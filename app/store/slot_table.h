@@ -5,6 +5,7 @@
  *     mode              cluster ok, we are a replica ... one more where it matters
  *     endpoints[node]   "10.0.0.7:6379", guarded by a version: only a redirection reads it
  *     lcore_ports[node] first:16 count:8   of a node whose data lcores have ports
+ *     tls_ports[node]   the port for TLS clients; 0: that of the endpoint
  *
  * It holds no pointers, so another process may map it at any address (scripts/slots). The caller
  * provides the memory: a memzone in the node, aligned_alloc() in a test. Giving a slot away is
@@ -60,6 +61,7 @@ struct slot_table {
 	_Alignas(64) _Atomic uint32_t words[SLOT_COUNT];
 	struct slot_endpoint endpoints[SLOT_TABLE_NODES];
 	_Atomic uint32_t lcore_ports[SLOT_TABLE_NODES];
+	_Atomic uint16_t tls_ports[SLOT_TABLE_NODES];
 };
 
 size_t slot_table_size(void);
@@ -115,8 +117,9 @@ slot_table_mode(const struct slot_table *t)
 }
 /* Copies the node's "host:port" to text. Returns false if it has none. */
 bool slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SLOT_ENDPOINT_MAX]);
-/* Does the same, with the port that CLUSTER SLOTS shows for that slot. */
-bool slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot,
+/* Does the same, with the port that CLUSTER SLOTS shows for that slot, to a client with or without
+ * TLS. */
+bool slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
 			    char text[SLOT_ENDPOINT_MAX]);
 
 /* Only the control lcore may call the slot_table_set functions. Those that return a bool return
@@ -131,4 +134,5 @@ void slot_table_change_mode(struct slot_table *t, uint32_t set, uint32_t clear);
  * for. */
 bool slot_table_set_endpoint(struct slot_table *t, uint32_t node, const char *text);
 void slot_table_set_lcore_ports(struct slot_table *t, uint32_t node, struct lcore_ports ports);
+void slot_table_set_tls_port(struct slot_table *t, uint32_t node, uint16_t port);
 void slot_table_publish(struct slot_table *t); /* bumps generation; call it after a batch */

@@ -23,11 +23,12 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['short_script', 'script_dep', '200'],
   ['stack', 'net_dep', '50'],
   ['ipv6', 'net_dep', '100'],
+  ['tls_records', 'tls_session_dep', '500'],
 ]
 
 foreach target : fuzz_targets
   name = target[0]
-  if target[1] == 'net_dep' and not dpdk.found()
+  if target[1] in ['net_dep', 'tls_session_dep'] and not dpdk.found()
     continue
   endif
   sources = files('fuzz_' + name + '.c')

@@ -39,6 +39,7 @@ class Cluster:
     lcores: returns a Pollis node's argument of --lcores instead of the shape's.
     memory: megabytes for each Pollis node. build: where its program is.
     prefix_command: goes in front of every node's command line.
+    cli_options: for redis-cli, such as those for TLS.
     prepare: is called in the namespace before the first node starts.
     """
 
@@ -47,7 +48,7 @@ class Cluster:
                  version: str | Mapping[str, str] = DEBIAN,
                  own_options: Callable[[Who], Sequence[str]] = lambda who: (),
                  lcores: Callable[[int], str] | None = None, memory: int = 256, build: str = BUILD,
-                 prefix_command: Sequence[str] = (),
+                 prefix_command: Sequence[str] = (), cli_options: Sequence[str] = (),
                  prepare: Callable[[Cluster], None] | None = None) -> None:
         self.name = f"pollis-c{os.getpid()}"
         self.count, self.stock = count, stock
@@ -59,6 +60,7 @@ class Cluster:
         self.versions = {who: find(version if isinstance(version, str) else version.get(who, DEBIAN))
                          for who in self.everybody() if isinstance(who, str)}
         self.processes: dict[Who, subprocess.Popen[bytes]] = {}
+        self.cli_options = list(cli_options)
         self.frozen: set[Who] = set()
 
     def __enter__(self) -> Self:
@@ -184,7 +186,8 @@ class Cluster:
 
     def cli(self, who: Who, *arguments: str) -> str:
         ip, port = self.address(who)
-        return self.tool("redis-cli", "-h", ip, "-p", str(port), *arguments).strip()
+        return self.tool("redis-cli", *self.cli_options, "-h", ip, "-p", str(port),
+                         *arguments).strip()
 
     def ask(self, who: Who, *arguments: object, seconds: float = 20) -> Any:
         """One command on a new connection. Raises Refusal or Down."""
@@ -194,8 +197,8 @@ class Cluster:
     def create(self, *members: Who) -> None:
         """redis-cli --cluster create, without replicas."""
         nodes = members or self.everybody()
-        out = self.tool("redis-cli", "--cluster", "create", *map(self.endpoint, nodes),
-                        "--cluster-replicas", "0", "--cluster-yes")
+        out = self.tool("redis-cli", *self.cli_options, "--cluster", "create",
+                        *map(self.endpoint, nodes), "--cluster-replicas", "0", "--cluster-yes")
         check("[OK] All 16384 slots covered." in out, f"--cluster create: {out}")
         wait_until(lambda: all(self.info(who)["cluster_state"] == "ok" for who in nodes),
                    "every node is ok", 15)

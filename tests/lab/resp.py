@@ -1,5 +1,6 @@
 """A minimal RESP client, and replies as they came."""
 import socket
+import ssl
 import struct
 from collections.abc import Sequence
 from typing import Any, Self
@@ -25,7 +26,8 @@ class Refusal(Exception):
 class Connection:
     """A RESP2 connection. Closing resets it, so that the kernel delivers no request later."""
 
-    def __init__(self, address: tuple[str, int], seconds: float = ANSWER_S) -> None:
+    def __init__(self, address: tuple[str, int], seconds: float = ANSWER_S,
+                 tls: ssl.SSLContext | None = None) -> None:
         self.buffer = b""
         try:
             self.socket = socket.create_connection(address, timeout=max(seconds / 4, CONNECT_S))
@@ -34,6 +36,10 @@ class Connection:
         self.socket.settimeout(seconds)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        try:
+            self.socket = tls.wrap_socket(self.socket) if tls else self.socket
+        except OSError as e:
+            raise Down(str(e)) from e
 
     def __enter__(self) -> Self:
         return self

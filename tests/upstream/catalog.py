@@ -32,6 +32,7 @@ class TestFile:
     varies: bool = False  # the number and the names of its tests are random
     edits: tuple[Edit, ...] = ()  # for the stock server and the node alike
     stand_ins: tuple[Edit, ...] = ()  # for the node only
+    tls: bool = False  # the harness runs with --tls
     without_tag: str = ""  # blocks with this tag are not run against the node
     crash_valkey_9_1_0: tuple[str, ...] = ()  # tests of later fixes, which that control must skip
 
@@ -39,7 +40,8 @@ class TestFile:
     def harness(self) -> Harness:
         if self.name.startswith("cluster/"):
             return Harness.CLUSTER
-        if self.name.startswith(("integration/", "unit/cluster/", "unit/acl", "unit/auth")):
+        if self.tls or self.name.startswith(("integration/", "unit/cluster/", "unit/acl",
+                                             "unit/auth")):
             return Harness.SPAWNING
         return Harness.EXTERNAL
 
@@ -219,7 +221,8 @@ VALKEY_CLUSTER = [
 
 SUITES = {
     "redis": {"commands": COMMANDS, "standalone": STANDALONE, "cluster": CLUSTER,
-              "integration": INTEGRATION, "security": SECURITY},
+              "integration": INTEGRATION, "security": SECURITY,
+              "tls": [TestFile("unit/tls", tls=True)]},
     "valkey": {"cluster": VALKEY_CLUSTER},
 }
 

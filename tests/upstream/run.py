@@ -137,7 +137,7 @@ def harness_command(file: TestFile, skipped: Sequence[str], is_control: bool) ->
     for name in skipped:
         command += ["--skiptest", name]
     if file.harness is Harness.SPAWNING:
-        return [*command, "--clients", "1"]
+        return [*command, "--clients", "1", *["--tls"] * file.tls]
     tags = f"-slow -{file.without_tag}" if file.without_tag and not is_control else "-slow"
     mode = [] if file.standalone else ["--cluster-mode"]  # which implies --singledb
     return [*BESIDE_SERVER, *command, "--host", sandbox.HOST, "--port", EXTERNAL_PORT, *mode,

@@ -80,7 +80,7 @@ def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     if os.environ.get("SUITE_STAND_INS"):
         remove_missing_features(path)
     lines = path.read_text("latin-1").splitlines()
-    port = int(value_of("port", lines, options))
+    port = int(value_of("port", lines, options)) or int(value_of("tls-port", lines, options))
     bus_port = int(value_of("cluster-port", lines, options) or 0) or port + BUS_PORT_OFFSET
     address, tap = f"10.99.{port >> 8}.{port & 255}", f"suite{port}"
     ours = [*options, "--ip", f"{address}/16", "--bind", "*", "--pidfile", "", "--profile",

@@ -7,7 +7,8 @@ from lab import ROOT, run_script
 @pytest.mark.long
 @pytest.mark.downloads
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("suite", ["cluster", "integration", "commands", "standalone", "security"])
+@pytest.mark.parametrize("suite", ["cluster", "integration", "commands", "standalone", "security",
+                                   "tls"])
 def test_only_known_tests_fail(suite, monkeypatch):
     monkeypatch.delenv("POLLIS_SHAPE")  # each suite has its own default
     run_script("redis-suite", "--suite", suite, "--retry", "--logs", f"{ROOT}/build/results/{suite}")

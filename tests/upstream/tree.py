@@ -4,6 +4,7 @@ from __future__ import annotations
 import pathlib
 import re
 import shutil
+import subprocess
 from collections.abc import Iterable
 
 from . import SetupError
@@ -50,6 +51,16 @@ def append_source(path: pathlib.Path, script: str) -> None:
         file.write(f"\nsource {{{HERE / script}}}\n")
 
 
+def make_certificates(home: pathlib.Path, source: Source) -> None:
+    """Runs the suite's own script. It keeps the two files that would take it long to make."""
+    (home / "tests/tls").mkdir(exist_ok=True)
+    for command in ("openssl genpkey -genparam -algorithm DH -pkeyopt group:ffdhe2048 "
+                    "-out tests/tls/redis.dh".split(),
+                    "openssl genrsa -out tests/tls/ca.key 2048".split(),
+                    ["bash", str(source.path / "utils/gen-test-certs.sh")]):
+        subprocess.run(command, cwd=home, check=True, capture_output=True, timeout=120)
+
+
 def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool) -> None:
     tests = home / "tests"
     shutil.copytree(source.path / "tests", tests, copy_function=shutil.copyfile)
@@ -69,6 +80,8 @@ def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool)
     apply(tests / "support/server.tcl", *SERVER_EDITS)
     apply(tests / "support/util.tcl", LOG_EDIT)
     apply(home / file.path, *file.edits)
+    if file.tls:
+        make_certificates(home, source)
     if file.harness is Harness.CLUSTER:
         apply(tests / "instances.tcl", *INSTANCES_EDITS)
         apply(tests / "cluster/run.tcl", Edit(r"(?<=^set ::instances_count )\d+",

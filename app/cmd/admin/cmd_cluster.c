@@ -53,6 +53,12 @@ names_slot(const struct call *call, int64_t *slot)
 	return number_parse(call->argv[2].at, call->argv[2].len, slot) && slot_in_range(*slot);
 }
 
+static enum reply_cache_kind
+cached_kind(const struct call *call)
+{
+	return reply_cache_kind_of(call->argv, call->argc, session_uses_tls(call->session));
+}
+
 /* A malformed command stays on this lcore, since any lcore can write its error. */
 void
 cluster_choose_route(const struct server *server, struct call *call)
@@ -61,8 +67,7 @@ cluster_choose_route(const struct server *server, struct call *call)
 	enum about about = call->argc > 1 ? about_of(call) : ABOUT_COUNT;
 	call->route = ROUTE_HERE;
 	if (server->group->slots == NULL ||
-	    reply_cache_has(server->group->reply_cache,
-			    reply_cache_kind_of(call->argv, call->argc)))
+	    reply_cache_has(server->group->reply_cache, cached_kind(call)))
 		return;
 	if (about == ABOUT_COUNT) {
 		call->route = ROUTE_CONTROL;
@@ -135,8 +140,7 @@ void
 cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct span reply_cache =
-		reply_cache_get(server->group->reply_cache,
-				reply_cache_kind_of(call->argv, call->argc), w->protocol);
+		reply_cache_get(server->group->reply_cache, cached_kind(call), w->protocol);
 	if (server->group->slots == NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");

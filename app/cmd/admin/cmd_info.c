@@ -9,6 +9,7 @@
 #include "app/cmd/admin/info_stats.h"
 #include "app/cmd/admin/info_sums.h"
 #include "app/cmd/command.h"
+#include "app/config/ports.h"
 #include "app/server/text.h"
 #include "app/store/slot_table.h"
 #include "proto/base/crc64.h"
@@ -29,7 +30,7 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 	text_add(t, "process_id:%u\r\nprocess_supervised:%s\r\n", s->hooks.process_id,
 		 s->hooks.supervised ? "systemd" : "no");
 	text_add(t, "arch_bits:64\r\nmultiplexing_api:dpdk\r\nrun_id:%s\r\ntcp_port:%u\r\n",
-		 s->group->members[0]->run_id, s->config.port);
+		 s->group->members[0]->run_id, config_main_port(&s->config));
 	text_add(t,
 		 "server_time_usec:%lu\r\nuptime_in_seconds:%lu\r\nuptime_in_days:%lu\r\nhz:%u\r\n",
 		 s->unix_ms * 1000, uptime, uptime / 86400, s->config.hz);

@@ -122,21 +122,48 @@ config_set_names_are_valid(struct server *server, struct call *call, struct resp
 	return true;
 }
 
-/* Gives every member its own copy of the changed configuration, or none if memory runs out. */
+/* Applies what may fail: a new requirepass, ports and certificates. False: nothing has changed, and
+ * the error has been written. */
 static bool
-config_take_everywhere(struct server *server, struct config *changed)
+apply_or_refuse(struct server *server, const struct config *changed, struct span name,
+		struct resp_writer *w)
+{
+	const struct server_hooks *hooks = &server->hooks;
+	struct span password = config_secret_bytes(&changed->requirepass);
+	bool same_password = span_equal(password, config_secret_bytes(&server->config.requirepass));
+	struct acl_user *user = same_password ? NULL : users_default_with(server, password);
+	if (!same_password && user == NULL) {
+		reply_out_of_memory(w);
+		return false;
+	}
+	const char *why =
+		hooks->reconfigure != NULL ? hooks->reconfigure(hooks->owner, changed) : NULL;
+	if (why != NULL) {
+		acl_user_free(users_context(server).allocator, user);
+		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
+					name, why);
+		return false;
+	}
+	return same_password || users_put(server, user, NULL); /* replacing cannot fail */
+}
+
+/* Gives every member its own copy of the changed configuration. False: none has one, and the error
+ * has been written. */
+static bool
+config_take_everywhere(struct server *server, struct config *changed, struct span name,
+		       struct resp_writer *w)
 {
 	struct config copies[SERVER_GROUP_MAX];
 	const struct server_group *group = server->group;
-	changed->version++;
-	struct span password = config_secret_bytes(&changed->requirepass);
-	bool same_password = span_equal(password, config_secret_bytes(&server->config.requirepass));
 	unsigned copied = 0;
+	changed->version++;
 	while (copied < group->count && config_copy(&copies[copied], changed))
 		copied++;
-	bool done = copied == group->count && (same_password || users_require(server, password));
+	if (copied < group->count)
+		reply_out_of_memory(w);
+	bool taken = copied == group->count && apply_or_refuse(server, changed, name, w);
 	config_free(changed);
-	if (!done) {
+	if (!taken) {
 		while (copied-- > 0)
 			config_free(&copies[copied]);
 		return false;
@@ -196,10 +223,8 @@ config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!folder_is_there(server, &changed, w))
 		config_free(&changed);
-	else if (config_take_everywhere(server, &changed))
+	else if (config_take_everywhere(server, &changed, call->argv[2], w))
 		resp_simple(w, "OK");
-	else
-		reply_out_of_memory(w);
 }
 
 /* Resets what Redis 7.0's resetServerStats() does. Peaks of memory and of buffers stay. */

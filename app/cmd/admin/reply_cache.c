@@ -5,17 +5,15 @@
 #include "app/cmd/command.h"
 
 enum reply_cache_kind
-reply_cache_kind_of(const struct span *argv, uint32_t argc)
+reply_cache_kind_of(const struct span *argv, uint32_t argc, bool tls)
 {
-	static const char *const names[REPLY_CACHE_KIND_COUNT] = {[REPLY_CACHE_SLOTS] = "slots",
-								  [REPLY_CACHE_SHARDS] = "shards",
-								  [REPLY_CACHE_NODES] = "nodes"};
-	enum reply_cache_kind kind = REPLY_CACHE_SLOTS;
 	if (argc != 2)
 		return REPLY_CACHE_KIND_COUNT;
-	while (kind < REPLY_CACHE_KIND_COUNT && !span_is(argv[1], names[kind]))
-		kind++;
-	return kind;
+	if (span_is(argv[1], "slots"))
+		return tls ? REPLY_CACHE_TLS_SLOTS : REPLY_CACHE_SLOTS;
+	if (span_is(argv[1], "nodes"))
+		return tls ? REPLY_CACHE_TLS_NODES : REPLY_CACHE_NODES;
+	return span_is(argv[1], "shards") ? REPLY_CACHE_SHARDS : REPLY_CACHE_KIND_COUNT;
 }
 
 bool

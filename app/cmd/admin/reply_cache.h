@@ -24,6 +24,8 @@ enum reply_cache_kind {
 	REPLY_CACHE_SLOTS,
 	REPLY_CACHE_SHARDS,
 	REPLY_CACHE_NODES,
+	REPLY_CACHE_TLS_SLOTS, /* these two have the ports for TLS clients */
+	REPLY_CACHE_TLS_NODES,
 	REPLY_CACHE_KIND_COUNT
 };
 
@@ -38,7 +40,7 @@ struct reply_cache {
 };
 
 /* Returns the kind of a CLUSTER command's reply; REPLY_CACHE_KIND_COUNT if it is not cached. */
-enum reply_cache_kind reply_cache_kind_of(const struct span *argv, uint32_t argc);
+enum reply_cache_kind reply_cache_kind_of(const struct span *argv, uint32_t argc, bool tls);
 
 /* Returns whether a fresh reply is cached. Any lcore may call it; reply_cache may be NULL. */
 bool reply_cache_has(const struct reply_cache *reply_cache, enum reply_cache_kind kind);

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/config/ports.h"
 #include "app/env/resolver.h"
 #include "app/store/slot_table.h"
 #include "proto/base/address.h"
@@ -337,7 +338,7 @@ greet(struct repl_lcore *l)
 	case GREET_PORT:
 		n = (uint32_t)number_format_unsigned(config->replica_announce_port != 0
 							     ? config->replica_announce_port
-							     : l->node->port,
+							     : config_replica_port(config),
 						     port);
 		return say(l,
 			   (struct span[]){
@@ -733,6 +734,8 @@ connect_again(struct repl_lcore *l)
 	if (!resolve(l))
 		return;
 	s->conn = stack_connect(l->stack, repl->primary_address, repl->primary_port, s, l->now_us);
+	if (server_config(l->server)->tls_replication)
+		s->conn = conn_secure(s->conn, span_of(repl->primary_host));
 	s->retry_at_us = l->now_us + REPL_RETRY_US;
 	if (s->conn == NULL)
 		return;

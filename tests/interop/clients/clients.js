@@ -19,13 +19,20 @@ const GIVE_UP_MS = 20000;
 const REOPENS = name === "node-redis-4";
 let repeated = 0;
 
+// TLS_FILES: the certificate, its key and the authority's certificate. Only ioredis uses them.
+function tlsOptions() {
+	if (!process.env.TLS_FILES) return undefined;
+	const [cert, key, ca] = process.env.TLS_FILES.split(",").map((path) => require("fs").readFileSync(path));
+	return { cert, key, ca, checkServerIdentity: () => undefined };
+}
+
 async function openIoredis() {
 	const { Cluster } = require(name);
 	const cluster = new Cluster([{ host, port: Number(port) }], {
 		slotsRefreshInterval: 1000,
 		slotsRefreshTimeout: 3000,
 		maxRedirections: 100,
-		redisOptions: { connectTimeout: 2000 },
+		redisOptions: { connectTimeout: 2000, tls: tlsOptions() },
 	});
 	cluster.on("error", () => {}); // of a node: what a command meets is what counts
 	return cluster;

@@ -104,9 +104,8 @@ def test_maxclients_can_be_lowered_and_raised_to_its_first_value():
         with Connection((NODE_IP, PORT)) as second:
             assert "max number of clients reached" in str(second.receive())
         assert node.call("CONFIG", "SET", "maxclients", 50) == b"OK"
-        for name, value in (("maxclients", 51), ("port", PORT + 1)):
-            with pytest.raises(Refusal, match="restart"):
-                node.call("CONFIG", "SET", name, value)
+        with pytest.raises(Refusal, match="restart"):
+            node.call("CONFIG", "SET", "maxclients", 51)
         assert node.call("CONFIG", "GET", "maxclients") == [b"maxclients", b"50"]
 
 

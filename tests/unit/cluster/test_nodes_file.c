@@ -403,6 +403,25 @@ START_TEST(old_forms_and_padding_are_read)
 }
 END_TEST
 
+START_TEST(the_port_of_a_node_is_that_of_the_transport_of_our_bus)
+{
+	static const char text[] =
+		ME "\n" B40 " 1.2.3.5:7000@17000,,tls-port=7443 master - 0 0 2 connected\n" C40
+		   " 1.2.3.6:7443@17443,,tcp-port=7000 master - 0 0 3 connected\n" VARS;
+	for (unsigned tls = 0; tls < 2; tls++) {
+		struct cluster_config ours = config;
+		ours.tls_bus = tls;
+		struct cluster *c = view_new(NODES_MAX, &ours);
+		read_ok(c, (struct span){(const uint8_t *)text, sizeof(text) - 1});
+		for (unsigned i = 1; i <= 2; i++) {
+			ck_assert_uint_eq(c->nodes[i].port, tls ? 7443 : 7000);
+			ck_assert_uint_eq(c->nodes[i].pport, tls ? 7000 : 7443);
+		}
+		free(c);
+	}
+}
+END_TEST
+
 /* SETSLOT 5 NODE b, SETSLOT 6 MIGRATING b, DELSLOTS 7, SETSLOT 6 STABLE, as they are appended. */
 static size_t
 append_changes(struct cluster *c, char *text, size_t size)
@@ -614,17 +633,18 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-			 a_file_with_a_foreign_offset_loads, a_golden_file_says_who_owns_what,
-			 a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
-			 our_ports_and_names_are_those_of_the_configuration,
-			 open_slots_names_and_failures_are_read,
-			 the_text_is_written_as_redis_7_0_would, nodes_in_handshake_are_not_written,
-			 a_buffer_that_is_too_small_says_what_is_needed,
-			 every_slot_owned_alone_survives, the_greatest_epoch_lifts_the_current_one,
-			 a_replica_without_a_shard_id_takes_its_primarys,
-			 old_forms_and_padding_are_read, whole_lines_behind_the_text_count,
-			 a_file_cut_short_anywhere_is_refused, a_changed_byte_never_asserts,
-			 each_damage_has_its_word_and_line, more_nodes_than_places_are_refused,
-			 the_longest_text_has_room_in_what_is_set_aside, every_status_has_words);
+	return RUN_CASES(
+		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
+		a_file_with_a_foreign_offset_loads, a_golden_file_says_who_owns_what,
+		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
+		our_ports_and_names_are_those_of_the_configuration,
+		open_slots_names_and_failures_are_read, the_text_is_written_as_redis_7_0_would,
+		nodes_in_handshake_are_not_written, a_buffer_that_is_too_small_says_what_is_needed,
+		every_slot_owned_alone_survives, the_greatest_epoch_lifts_the_current_one,
+		a_replica_without_a_shard_id_takes_its_primarys, old_forms_and_padding_are_read,
+		the_port_of_a_node_is_that_of_the_transport_of_our_bus,
+		whole_lines_behind_the_text_count, a_file_cut_short_anywhere_is_refused,
+		a_changed_byte_never_asserts, each_damage_has_its_word_and_line,
+		more_nodes_than_places_are_refused, the_longest_text_has_room_in_what_is_set_aside,
+		every_status_has_words);
 }

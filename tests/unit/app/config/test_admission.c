@@ -13,7 +13,7 @@ set(struct server_fixture *d, const char *name, const char *value)
 	char error[CONFIG_ERROR_MAX];
 	ck_assert_int_eq(config_set(&server->config, name, value, false, error), CONFIG_OK);
 	if (strcmp(name, "requirepass") == 0)
-		ck_assert(users_require(server, span_of(value)));
+		ck_assert(users_put(server, users_default_with(server, span_of(value)), NULL));
 	server_config_changed(server);
 }
 

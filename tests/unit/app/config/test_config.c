@@ -90,8 +90,8 @@ START_TEST(numbers_and_words_are_taken_in_range_only)
 	static const struct set_case cases[] = {
 		{"port",                    "1",                    CONFIG_OK,        "1"                              },
 		{"port",                    "65535",                CONFIG_OK,        "65535"                          },
-		{"port",                    "0",                    CONFIG_BAD_VALUE, "between 1 and 65535"            },
-		{"port",                    "65536",                CONFIG_BAD_VALUE, "between 1 and 65535"            },
+		{"port",                    "0",                    CONFIG_OK,        "0"                              },
+		{"port",                    "65536",                CONFIG_BAD_VALUE, "between 0 and 65535"            },
 		{"port",                    "x",                    CONFIG_BAD_VALUE, "parsed into an integer"         },
 		{"port",                    "",                     CONFIG_BAD_VALUE, "parsed into an integer"         },
 		{"port",                    "6379x",                CONFIG_BAD_VALUE, "parsed into an integer"         },
@@ -270,20 +270,18 @@ END_TEST
 START_TEST(config_set_refuses_at_once_what_would_not_happen)
 {
 	static const struct set_case cases[] = {
-		{"appendonly",           "yes",      CONFIG_REFUSED, "appendonly is not supported"      },
-		{"appendonly",           "no",       CONFIG_OK,      "no"                               },
-		{"tls-port",             "7000",     CONFIG_REFUSED, "TLS is not supported"             },
-		{"tls-port",             "0",        CONFIG_OK,      "0"                                },
-		{"tls-replication",      "yes",      CONFIG_REFUSED, "unencrypted"                      },
-		{"tls-cluster",          "yes",      CONFIG_REFUSED, "unencrypted"                      },
-		{"maxmemory-clients",    "5%",       CONFIG_REFUSED, "use maxmemory-clients 0"          },
-		{"maxmemory-clients",    "0%",       CONFIG_OK,      "0"                                },
-		{"list-compress-depth",  "1",        CONFIG_REFUSED, "use list-compress-depth 0"        },
-		{"oom-score-adj",        "relative", CONFIG_REFUSED, "OOMScoreAdjust="                  },
+		{"appendonly",               "yes",      CONFIG_REFUSED, "appendonly is not supported"      },
+		{"appendonly",               "no",       CONFIG_OK,      "no"                               },
+		{"tls-auto-reload-interval", "60",       CONFIG_REFUSED, "CONFIG SET tls-cert-file"         },
+		{"tls-auth-clients-user",    "CN",       CONFIG_REFUSED, "and AUTH"                         },
+		{"maxmemory-clients",        "5%",       CONFIG_REFUSED, "use maxmemory-clients 0"          },
+		{"maxmemory-clients",        "0%",       CONFIG_OK,      "0"                                },
+		{"list-compress-depth",      "1",        CONFIG_REFUSED, "use list-compress-depth 0"        },
+		{"oom-score-adj",            "relative", CONFIG_REFUSED, "OOMScoreAdjust="                  },
  /* No value has a meaning. */
-		{"lazyfree-lazy-expire", "yes",      CONFIG_OK,      "yes"                              },
-		{"no-such-thing",        "1",        CONFIG_UNKNOWN, "unknown directive 'no-such-thing'"},
-		{"",		     "1",        CONFIG_UNKNOWN, "unknown directive ''"             },
+		{"lazyfree-lazy-expire",     "yes",      CONFIG_OK,      "yes"                              },
+		{"no-such-thing",            "1",        CONFIG_UNKNOWN, "unknown directive 'no-such-thing'"},
+		{"",			 "1",        CONFIG_UNKNOWN, "unknown directive ''"             },
 	};
 	check_sets(cases, COUNT(cases), false);
 }
@@ -296,6 +294,43 @@ struct start_case {
 	const char *expected;
 };
 
+static void
+check_starts(const struct start_case *cases, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		struct config config = fresh();
+		struct config_place place;
+		char text[256], error[ERROR_SIZE] = "";
+		int line;
+		snprintf(text, sizeof(text), "ip 10.0.0.2/24\n%s", cases[i].text);
+		ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
+		enum config_result result = config_check_start(&config, &place, error);
+		ck_assert_msg(result == cases[i].result, "%s: %s", cases[i].text, error);
+		check_error(result, error, cases[i].expected);
+		ck_assert_uint_eq(place.line, cases[i].line);
+		config_free(&config);
+	}
+}
+
+START_TEST(the_ports_of_both_transports_are_judged_together)
+{
+	static const struct start_case cases[] = {
+		{"tls-port 7000\nport 0",                                CONFIG_OK,        0, ""                   },
+		{"tls-port 6379",					CONFIG_BAD_VALUE, 0, "are the same"       },
+		{"port 0",					       CONFIG_BAD_VALUE, 0, "not listen anywhere"},
+		{"tls-port 7000\nport 0\ncluster-enabled yes",           CONFIG_BAD_VALUE, 0,
+		 "needs tls-cluster"									       },
+		{"tls-cluster yes\ncluster-enabled yes",                 CONFIG_BAD_VALUE, 0, "set tls-port"       },
+		{"tls-port 60000\ntls-cluster yes\ncluster-enabled yes", CONFIG_BAD_VALUE, 0,
+		 "55535"											   },
+		{"tls-port 16379\ncluster-enabled yes",                  CONFIG_BAD_VALUE, 0, "a port of its own"  },
+		{"tls-port 1\nlcore-ports 7001\ncluster-enabled yes",    CONFIG_BAD_VALUE, 0,
+		 "support TLS"										     },
+	};
+	check_starts(cases, COUNT(cases));
+}
+END_TEST
+
 /* Judged as a whole: the refusal names the line that counts, and a later line takes an earlier one
  * back. */
 START_TEST(a_start_is_judged_on_the_final_values)
@@ -305,7 +340,6 @@ START_TEST(a_start_is_judged_on_the_final_values)
 		{"appendonly yes",				     CONFIG_REFUSED,   2, "use appendonly no"     },
 		{"appendonly yes\nappendonly no",                      CONFIG_OK,        0, ""                      },
 		{"appendonly no\n\nappendonly yes",                    CONFIG_REFUSED,   4, "appendonly"            },
-		{"tls-port 7000",				      CONFIG_REFUSED,   2, "TLS is not supported"  },
 		{"unixsocket /tmp/s",                                  CONFIG_REFUSED,   2, "Unix sockets"          },
 		{"unixsocket /tmp/s\nunixsocket \"\"",                 CONFIG_OK,        0, ""                      },
 		{"replicaof 10.0.0.3 6379",                            CONFIG_OK,        0, ""                      },
@@ -337,19 +371,7 @@ START_TEST(a_start_is_judged_on_the_final_values)
 		{"ip 10.0.0.2/32",				     CONFIG_BAD_VALUE, 0, "set gateway"           },
 		{"ip \"\"",					    CONFIG_OK,        0, ""                      },
 	};
-	for (size_t i = 0; i < COUNT(cases); i++) {
-		struct config config = fresh();
-		struct config_place place;
-		char text[256], error[ERROR_SIZE] = "";
-		int line;
-		snprintf(text, sizeof(text), "ip 10.0.0.2/24\n%s", cases[i].text);
-		ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
-		enum config_result result = config_check_start(&config, &place, error);
-		ck_assert_msg(result == cases[i].result, "%s: %s", cases[i].text, error);
-		check_error(result, error, cases[i].expected);
-		ck_assert_uint_eq(place.line, cases[i].line);
-		config_free(&config);
-	}
+	check_starts(cases, COUNT(cases));
 	struct config config = fresh();
 	struct config_place place;
 	char error[ERROR_SIZE];
@@ -550,15 +572,15 @@ END_TEST
 START_TEST(what_is_fixed_at_start_cannot_be_set_later)
 {
 	static const struct set_case cases[] = {
-		{"port",           "7000",        CONFIG_REFUSED,   "needs a restart"},
-		{"ip",             "10.0.0.1/24", CONFIG_IMMUTABLE, "immutable"      },
-		{"idle-mode",      "busy",        CONFIG_IMMUTABLE, "immutable"      },
-		{"profile",        "ice",         CONFIG_IMMUTABLE, "immutable"      },
+		{"port",           "7000",        CONFIG_OK,        "7000"     },
+		{"ip",             "10.0.0.1/24", CONFIG_IMMUTABLE, "immutable"},
+		{"idle-mode",      "busy",        CONFIG_IMMUTABLE, "immutable"},
+		{"profile",        "ice",         CONFIG_IMMUTABLE, "immutable"},
  /* One that is only stored. */
-		{"tcp-backlog",    "5",           CONFIG_IMMUTABLE, "immutable"      },
-		{"maxmemory",      "1mb",         CONFIG_OK,        "1048576"        },
+		{"tcp-backlog",    "5",           CONFIG_IMMUTABLE, "immutable"},
+		{"maxmemory",      "1mb",         CONFIG_OK,        "1048576"  },
  /* One that is only stored. */
-		{"lfu-log-factor", "7",           CONFIG_OK,        "7"              },
+		{"lfu-log-factor", "7",           CONFIG_OK,        "7"        },
 	};
 	check_sets(cases, COUNT(cases), false);
 }
@@ -566,7 +588,8 @@ END_TEST
 
 START_TEST(texts_are_taken_up_to_their_limit)
 {
-	static const char *const names[] = {"masteruser", "tls-ciphers"}; /* live; only stored */
+	static const char *const names[] = {"masteruser",
+					    "ignore-warnings"}; /* live; only stored */
 	char text[A_LONG_TEXT_MAX], error[ERROR_SIZE], value[CONFIG_VALUE_MAX];
 	for (size_t i = 0; i < COUNT(names); i++) {
 		struct config config = fresh();
@@ -804,6 +827,7 @@ main(void)
 			 there_are_sixteen_save_points_at_most,
 			 a_save_is_due_after_its_time_and_changes,
 			 config_set_refuses_at_once_what_would_not_happen,
+			 the_ports_of_both_transports_are_judged_together,
 			 a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
 			 texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
 			 who_is_served_follows_from_bind_and_protected_mode,

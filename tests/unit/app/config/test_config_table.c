@@ -42,7 +42,12 @@ is_read(const char *field)
 {
 	char pattern[128];
 	regex_t reads;
-	snprintf(pattern, sizeof(pattern), "config(\\([^;]*\\))?(\\.|->)%s[^a-z0-9_]", field);
+	if (strncmp(field, "tls.", 4) == 0) /* app/tls gets only these structs */
+		snprintf(pattern, sizeof(pattern), "(tls|identity)->%s[^a-z0-9_]",
+			 strrchr(field, '.') + 1);
+	else
+		snprintf(pattern, sizeof(pattern), "config(\\([^;]*\\))?(\\.|->)%s[^a-z0-9_]",
+			 field);
 	ck_assert_int_eq(regcomp(&reads, pattern, REG_EXTENDED | REG_NOSUB), 0);
 	bool found = regexec(&reads, sources, 0, NULL, 0) == 0;
 	regfree(&reads);

@@ -55,7 +55,7 @@ add(unsigned number)
 static void
 render(enum reply_cache_kind kind, struct resp_writer *w)
 {
-	if (kind == REPLY_CACHE_SLOTS)
+	if (kind == REPLY_CACHE_SLOTS || kind == REPLY_CACHE_TLS_SLOTS)
 		render_slots(view, &facts, w);
 	else if (kind == REPLY_CACHE_SHARDS)
 		render_shards(view, &facts, w);

@@ -182,6 +182,13 @@ stack_connect(struct stack *stack, struct address address, uint16_t port, void *
 	return NULL;
 }
 
+struct conn *
+conn_secure(struct conn *conn, struct span host)
+{
+	(void)host;
+	return conn;
+}
+
 void
 conn_remind(struct conn *conn)
 {

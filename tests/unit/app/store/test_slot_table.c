@@ -119,18 +119,21 @@ START_TEST(an_endpoint_has_the_port_of_the_slots_lcore)
 	};
 	struct slot_table *t = fresh();
 	char found[SLOT_ENDPOINT_MAX];
-	ck_assert(!slot_table_endpoint_of(t, 5, 0, found));
+	ck_assert(!slot_table_endpoint_of(t, 5, 0, false, found));
 	slot_table_set_endpoint(t, 5, "a.b:6379");
-	ck_assert(slot_table_endpoint_of(t, 5, 64, found));
+	slot_table_set_tls_port(t, 5, 6380);
+	ck_assert(slot_table_endpoint_of(t, 5, 64, true, found));
+	ck_assert_str_eq(found, "a.b:6380");
+	ck_assert(slot_table_endpoint_of(t, 5, 64, false, found));
 	ck_assert_str_eq(found, "a.b:6379");
 	slot_table_set_lcore_ports(t, 5, (struct lcore_ports){7001, 3});
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		ck_assert(slot_table_endpoint_of(t, 5, rows[i].slot, found));
+		ck_assert(slot_table_endpoint_of(t, 5, rows[i].slot, false, found));
 		ck_assert_str_eq(found, rows[i].text);
 	}
 	ck_assert(slot_table_endpoint(t, 5, found));
 	ck_assert_str_eq(found, "a.b:6379");
-	ck_assert(!slot_table_endpoint_of(t, SLOT_NODE_NONE, 0, found));
+	ck_assert(!slot_table_endpoint_of(t, SLOT_NODE_NONE, 0, false, found));
 	free(t);
 }
 END_TEST

@@ -1,0 +1,198 @@
+/* app/lcore/listeners.c - every stack has its TLS layer from the start, but OpenSSL and the worker
+ * threads start only when a directive asks for TLS. */
+#include "app/lcore/listeners.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include <rte_errno.h>
+
+#include "app/config/ports.h"
+#include "app/lcore/node.h"
+#include "app/server/text.h"
+#include "proto/base/assert.h"
+
+/* ---- TLS ---- */
+
+static bool
+load_files(struct tls_context *context, const struct config *config, char error[TLS_ERROR_MAX])
+{
+	const struct tls_source source = {
+		.tls = &config->tls,
+		.dir = config->dir,
+		.verifies_nodes = config->tls_cluster || config->tls_replication,
+	};
+	return !config_uses_tls(config) || tls_context_load(context, &source, error);
+}
+
+static bool
+configure_tls(struct listeners *l, const struct config *config, char error[TLS_ERROR_MAX])
+{
+	for (unsigned i = 0; i < MAIL_LCORES_MAX && config_uses_tls(config); i++) {
+		int rc = l->tls[i] != NULL ? tls_start(l->tls[i]) : 0;
+		if (rc < 0) {
+			snprintf(error, TLS_ERROR_MAX, "cannot start the threads for TLS: %s",
+				 rte_strerror(-rc));
+			return false;
+		}
+	}
+	return load_files(&l->tls_context, config, error);
+}
+
+static bool
+create_tls(struct local_node *node)
+{
+	struct listeners *l = &node->listeners;
+	struct tls_options options = {.context = &l->tls_context, .accepts = TLS_ACCEPTS_CLIENT};
+	for (unsigned i = 0; i < node->data_count; i++) {
+		const struct data_lcore *d = node->data[i];
+		options.stack = d->stack;
+		options.allocator = d->allocator;
+		options.idle = d->idle;
+		l->tls[d->index] = tls_create(&options);
+		if (l->tls[d->index] == NULL)
+			return false;
+	}
+	if (node->control_stack == NULL)
+		return true;
+	allocator_init_libc(&l->bus_allocator);
+	options.stack = node->control_stack;
+	options.allocator = &l->bus_allocator;
+	options.idle = &node->control_idle;
+	options.accepts = TLS_ACCEPTS_NODE;
+	l->tls[0] = tls_create(&options);
+	return l->tls[0] != NULL;
+}
+
+/* ---- ports ---- */
+
+/* config_refuse_ports() has made sure that the port is free. */
+static void
+listen_on(struct stack *stack, uint16_t port, bool secure)
+{
+	if (port == 0)
+		return;
+	bool listens = stack_listen(stack, port, NULL);
+	ASSERT(listens);
+	stack_secure(stack, port, secure);
+}
+
+static void
+open_client_ports(struct local_node *node, const struct config *config)
+{
+	for (unsigned i = 0; i < node->data_count; i++) {
+		listen_on(node->data[i]->stack, config->port, false);
+		listen_on(node->data[i]->stack, config->tls_port, true);
+	}
+	node->listeners.main_port = config_main_port(config);
+}
+
+static void
+close_client_ports(struct local_node *node, const struct config *config)
+{
+	for (unsigned i = 0; i < node->data_count; i++) {
+		stack_unlisten(node->data[i]->stack, config->port);
+		stack_unlisten(node->data[i]->stack, config->tls_port);
+	}
+}
+
+/* The map of owners is shared by all lcores, and never changes. */
+static const char *
+refuse_ports(const struct owner_map *owners, const struct config *config)
+{
+	const char *why = config_refuse_ports(config, owners->bus_port);
+	if (why == NULL &&
+	    (owner_is_control(owners, config->port) || owner_is_control(owners, config->tls_port)))
+		why = "the cluster bus uses the ports above 57343: choose a lower one, or restart";
+	return why;
+}
+
+/* ---- the interface ---- */
+
+int
+listeners_open(struct local_node *node, char *error, size_t size)
+{
+	const struct config *config = node->config;
+	char why[TLS_ERROR_MAX];
+	tls_context_init(&node->listeners.tls_context);
+	if (!create_tls(node))
+		return -ENOMEM;
+	if (!configure_tls(&node->listeners, config, why)) {
+		snprintf(error, size, "Failed to configure TLS. %s", why);
+		return -EINVAL;
+	}
+	open_client_ports(node, config);
+	for (unsigned i = 0; i < node->data_count && config->lcore_port != 0; i++)
+		listen_on(node->data[i]->stack, (uint16_t)(config->lcore_port + i), false);
+	if (node->control_stack != NULL)
+		listen_on(node->control_stack, node->wire.owners.bus_port, config->tls_cluster);
+	return 0;
+}
+
+void
+listeners_close(struct local_node *node)
+{
+	struct listeners *l = &node->listeners;
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		tls_destroy(l->tls[i]);
+	tls_context_free(&l->tls_context);
+}
+
+bool
+listeners_check(const struct config *config, char *error, size_t size)
+{
+	struct tls_context context;
+	char why[TLS_ERROR_MAX];
+	tls_context_init(&context);
+	bool loaded = load_files(&context, config, why);
+	tls_context_free(&context);
+	if (!loaded)
+		snprintf(error, size, "Failed to configure TLS. %s", why);
+	return loaded;
+}
+
+const char *
+listeners_reconfigure(void *data_lcore, const struct config *changed)
+{
+	struct data_lcore *d = data_lcore;
+	struct local_node *node = d->node;
+	const struct config *config = server_config(d->server);
+	char error[TLS_ERROR_MAX];
+	const char *why = refuse_ports(&node->wire.owners, changed);
+	if (why != NULL) {
+		notes_add(&d->notes, NOTE_WARNING, "Unable to listen on this port: %s", why);
+		return "Unable to listen on this port. Check server logs.";
+	}
+	if (changed->tls_version != config->tls_version &&
+	    !configure_tls(&node->listeners, changed, error)) {
+		notes_add(&d->notes, NOTE_WARNING, "%s", error);
+		return "Unable to update TLS configuration. Check server logs.";
+	}
+	close_client_ports(node, config);
+	open_client_ports(node, changed);
+	return NULL;
+}
+
+void
+listeners_follow_bus(struct local_node *node)
+{
+	if (node->control_stack != NULL)
+		stack_secure(node->control_stack, node->wire.owners.bus_port,
+			     node->config->tls_cluster);
+}
+
+void
+listeners_info(const struct listeners *listeners, struct text *t)
+{
+	struct tls_figures sum = {0};
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		if (listeners->tls[i] != NULL)
+			tls_add_figures(listeners->tls[i], &sum);
+	text_add(t, "tls_connections:%lu\r\ntls_handshakes:%lu\r\ntls_handshakes_resumed:%lu\r\n",
+		 sum.connections, sum.handshakes, sum.resumed);
+	text_add(t, "tls_waiting:%lu\r\ntls_heap_allocations:%lu\r\n", sum.waiting,
+		 sum.heap_allocations);
+	for (unsigned i = TLS_NO_FAILURE + 1; i < TLS_FAILURE_COUNT; i++)
+		text_add(t, "tls_failed_%s:%lu\r\n", tls_failure_name((enum tls_failure)i),
+			 sum.failed[i]);
+}

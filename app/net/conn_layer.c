@@ -1,0 +1,452 @@
+/* app/net/conn_layer.c - the two connections of a layer, and their events.
+ *
+ * An upper connection is not in the stack's array or flow table. It comes from the provider's
+ * allocator, so a node without layers has no memory for them. The lower one has the layer as its
+ * user. Rejected: encrypting within one connection's queues. Positions in them would then mean
+ * different things to TCP and to the user, and every reader and writer would need a test for it.
+ */
+#include "app/net/conn_layer.h"
+
+#include <string.h>
+
+#include "app/net/stack_internal.h"
+#include "app/store/allocator.h"
+#include "proto/base/assert.h"
+
+/* Bytes that a layer keeps ready for TCP. It limits the work for one connection in a turn. */
+#define AHEAD_MAX (64u * 1024)
+
+struct upper {
+	struct conn conn; /* first: layer_of() */
+	struct layer *layer;
+	void *memory; /* the allocator does not align to cache lines */
+};
+
+#define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
+
+static struct layer *
+layer_of(const struct conn *upper)
+{
+	DASSERT(upper->flags & CONN_UPPER);
+	return ((const struct upper *)upper)->layer;
+}
+
+/* ---- life ---- */
+
+bool
+layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lower)
+{
+	struct stack *stack = provider->stack;
+	void *memory = provider->allocator->alloc(provider->allocator, UPPER_SIZE);
+	if (memory == NULL)
+		return false;
+	struct upper *upper = RTE_PTR_ALIGN_CEIL(memory, _Alignof(struct upper));
+	*upper = (struct upper){.layer = layer, .memory = memory};
+	*layer = (struct layer){.provider = provider,
+				.upper = &upper->conn,
+				.lower = lower,
+				.deadline_us = UINT64_MAX};
+	LIST_INSERT_HEAD(&provider->layers, layer, link);
+
+	struct conn *conn = &upper->conn;
+	conn->stack = stack;
+	conn->flags = CONN_IN_USE | CONN_UPPER;
+	conn->timer_at_us = TCP_NEVER;
+	/* Its chunks are not segments, so they may fill their mbufs. */
+	conn->tcp.snd_mss =
+		(uint16_t)(rte_pktmbuf_data_room_size(stack->config.pool) - CHUNK_PAYLOAD_OFFSET);
+	if (lower != NULL) {
+		conn->head = lower->head;
+		lower->head.user = layer;
+		lower->flags |= CONN_LOWER;
+	}
+	conn->head.transport = (uint8_t)provider->transport;
+	return true;
+}
+
+static void
+set_timer(struct layer *layer, uint64_t in_us)
+{
+	struct conn *upper = layer->upper;
+	struct stack *stack = upper->stack;
+	if (upper->timer_at_us != TCP_NEVER)
+		wheel_cancel(&stack->wheel, &upper->timer);
+	layer->deadline_us = in_us == UINT64_MAX ? UINT64_MAX : stack->now_us + in_us;
+	upper->timer_at_us = layer->deadline_us;
+	if (upper->timer_at_us != TCP_NEVER)
+		wheel_add(&stack->wheel, &upper->timer, upper->timer_at_us);
+}
+
+void
+layer_set_deadline(struct layer *layer, uint64_t in_us)
+{
+	if (!layer->closing)
+		set_timer(layer, in_us);
+}
+
+static void
+leave_list(struct conn_ready_list *list, struct conn *conn)
+{
+	if (conn->flags & CONN_ON_READY)
+		TAILQ_REMOVE(list, conn, ready_link);
+	conn->flags &= (uint16_t)~CONN_ON_READY;
+}
+
+static void
+release_lower(struct conn *lower)
+{
+	leave_list(&lower->stack->layers.ready, lower);
+	lower->flags &= (uint16_t)~CONN_LOWER;
+	conn_consume(lower, conn_unread(lower)); /* or a RST would overtake the last record */
+	conn_release(lower, lower->stack->now_us);
+}
+
+void
+layer_end(struct layer *layer, uint8_t reason)
+{
+	if (layer->ended)
+		return;
+	layer->ended = true;
+	set_timer(layer, UINT64_MAX);
+	if (layer->lower != NULL)
+		release_lower(layer->lower);
+	layer->lower = NULL;
+	layer->upper->head.end = reason;
+	if (layer->has_user)
+		layer_raise(layer, CONN_END);
+	layer_remind(layer);
+}
+
+void
+layer_abort(struct layer *layer)
+{
+	if (layer->lower != NULL)
+		conn_abort(layer->lower);
+	layer_end(layer, TCP_EVENT_CLOSED);
+}
+
+/* The upper connection must be in no list. */
+static void
+finish(struct layer *layer)
+{
+	struct allocator *a = layer->provider->allocator;
+	conn_drop_queues(layer->upper);
+	a->release(a, ((struct upper *)layer->upper)->memory, UPPER_SIZE);
+	layer->upper = NULL;
+	LIST_REMOVE(layer, link);
+	layer->provider->finish(layer);
+}
+
+/* ---- towards the user ---- */
+
+void
+layer_raise(struct layer *layer, uint8_t events)
+{
+	layer->has_user |= (events & CONN_ACCEPTED) != 0;
+	stack_conn_ready(layer->upper, events);
+}
+
+void
+layer_remind(struct layer *layer)
+{
+	stack_conn_dirty(layer->upper);
+}
+
+bool
+layer_deliver(struct layer *layer, struct span bytes)
+{
+	if (!layer->has_user)
+		return true;
+	if (layer->lower == NULL) {
+		layer->upper->stack->payload.in += bytes.len;
+		layer->upper->stack->payload.reads++;
+	}
+	layer_raise(layer, CONN_READABLE);
+	layer_remind(layer); /* Y3 */
+	return conn_receive(layer->upper, bytes);
+}
+
+uint32_t
+layer_take(struct layer *layer, uint8_t *to, uint32_t room)
+{
+	uint32_t sendable = conn_sendable(layer->upper);
+	if (sendable <= layer->taken || room == 0)
+		return 0;
+	uint32_t len = RTE_MIN(room, sendable - layer->taken);
+	conn_copy_queued(layer->upper, layer->taken, len, to);
+	layer->taken += len;
+	if (layer->lower == NULL) {
+		layer->upper->stack->payload.acked += len;
+		layer->upper->stack->payload.writes++;
+	}
+	return len;
+}
+
+bool
+layer_is_drained(const struct layer *layer)
+{
+	return layer->closing && layer->taken == conn_queued(layer->upper);
+}
+
+void
+layer_set_in_flight(struct layer *layer, uint32_t bytes)
+{
+	if (bytes >= layer->taken)
+		return;
+	conn_release_acked(layer->upper, layer->taken - bytes);
+	layer->taken = bytes;
+	layer_raise(layer, CONN_WRITABLE);
+	if (layer->closing)
+		set_timer(layer, LAYER_LINGER_US);
+}
+
+void
+upper_close(struct conn *upper)
+{
+	struct layer *layer = layer_of(upper);
+	if (!layer->ended)
+		layer_set_deadline(layer, LAYER_LINGER_US);
+	layer->closing = true;
+	layer_remind(layer);
+}
+
+void
+upper_abort(struct conn *upper)
+{
+	layer_abort(layer_of(upper));
+}
+
+void
+upper_release(struct conn *upper)
+{
+	leave_list(&upper->stack->ready, upper);
+	layer_of(upper)->has_user = false;
+	if (conn_unread(upper) > 0) /* as for TCP: the peer must learn that bytes were lost */
+		upper_abort(upper);
+	upper_close(upper);
+}
+
+/* ---- towards the peer ---- */
+
+/* Returns at most how many taken bytes the peer cannot use without the last bytes of the lower send
+ * queue. A record is longer than its contents, and the first one may have left in part. */
+static uint32_t
+taken_behind(const struct layer *layer, uint32_t lower_bytes)
+{
+	return lower_bytes == 0 ? 0 : RTE_MIN(layer->taken, lower_bytes + LAYER_RECORD_MAX);
+}
+
+uint32_t
+upper_unsent(const struct conn *upper)
+{
+	const struct layer *layer = layer_of(upper);
+	if (layer->lower == NULL)
+		return upper->tx_bytes;
+	return upper->tx_bytes - layer->taken + taken_behind(layer, conn_tcp_unsent(layer->lower));
+}
+
+const struct conn *
+upper_lower(const struct conn *upper)
+{
+	return layer_of(upper)->lower;
+}
+
+bool
+layer_wants_bytes(const struct layer *layer)
+{
+	return conn_tcp_unsent(layer->lower) < AHEAD_MAX;
+}
+
+/* Bytes of the lower send queue that have no place in mbufs. */
+struct block {
+	struct conn_label label;
+	size_t len;
+	uint8_t bytes[];
+};
+
+static void
+block_release(void *owner, void *object)
+{
+	struct allocator *a = owner;
+	struct block *block = object;
+	a->release(a, block, sizeof(*block) + block->len);
+}
+
+bool
+layer_write(struct layer *layer, struct span bytes)
+{
+	struct conn *lower = layer->lower;
+	struct allocator *a = layer->provider->allocator;
+	uint8_t *at, *end;
+	while (bytes.len > 0 && !conn_has_its_share(lower) && conn_room(lower, 1, &at, &end)) {
+		size_t len = RTE_MIN((size_t)(end - at), bytes.len);
+		memcpy(at, bytes.at, len);
+		conn_commit(lower, at + len);
+		bytes = (struct span){bytes.at + len, bytes.len - len};
+	}
+	if (bytes.len == 0)
+		return true;
+	struct block *block = a->alloc(a, sizeof(*block) + bytes.len);
+	if (block == NULL)
+		return false;
+	block->len = bytes.len;
+	memcpy(block->bytes, bytes.at, bytes.len);
+	conn_reference_labelled(lower, &block->label, (struct span){block->bytes, block->len},
+				block_release, a, block);
+	return true;
+}
+
+/* ---- TLS on a TCP connection ---- */
+
+/* Returns NULL after it has reset and released the connection. */
+static struct layer *
+secure(struct conn *conn, const struct span *host)
+{
+	struct layer_provider *tls = conn->stack->layers.providers[TRANSPORT_TLS];
+	struct layer *layer = tls != NULL ? tls->secure(tls, conn, host) : NULL;
+	if (layer == NULL) {
+		conn_abort(conn);
+		conn_release(conn, conn->stack->now_us);
+	}
+	return layer;
+}
+
+struct conn *
+conn_secure(struct conn *conn, struct span host)
+{
+	struct layer *layer = conn != NULL ? secure(conn, &host) : NULL;
+	if (layer == NULL)
+		return NULL;
+	layer->has_user = true;
+	return layer->upper;
+}
+
+void
+stack_secure(struct stack *stack, uint16_t port, bool secure_port)
+{
+	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
+		if (stack->listeners[i].port == port)
+			stack->listeners[i].secure = secure_port;
+}
+
+bool
+layers_accept(struct conn *conn)
+{
+	struct stack *stack = conn->stack;
+	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
+		if (stack->listeners[i].port == conn->head.local_port)
+			return !stack->listeners[i].secure || secure(conn, NULL) != NULL;
+	/* The port was closed after the SYN. It may have been one that demanded a certificate. */
+	conn_abort(conn);
+	conn_release(conn, stack->now_us);
+	return false;
+}
+
+/* ---- the stack's turn ---- */
+
+void
+layers_init(struct layers *layers)
+{
+	TAILQ_INIT(&layers->ready);
+	STAILQ_INIT(&layers->dirty);
+}
+
+void
+layers_receive(struct stack *stack)
+{
+	struct conn *lower;
+	while ((lower = TAILQ_FIRST(&stack->layers.ready)) != NULL) {
+		struct layer *layer = lower->head.user;
+		uint8_t events = lower->head.events;
+		lower->head.events = 0;
+		leave_list(&stack->layers.ready, lower);
+		if (events & CONN_WRITABLE) {
+			layer_set_in_flight(layer, taken_behind(layer, conn_queued(lower)));
+			layer_remind(layer);
+		}
+		layer->provider->receive(layer, events);
+	}
+}
+
+static void
+send_or_finish(struct layer *layer)
+{
+	const struct conn *upper = layer->upper;
+	if (layer->ended) {
+		if (!layer->has_user)
+			finish(layer);
+		return;
+	}
+	if (upper->stack->now_us >= layer->deadline_us) {
+		layer->timed_out = true;
+		layer_abort(layer);
+		return;
+	}
+	if (layer->lower != NULL) {
+		layer->lower->flags |= upper->flags & (CONN_URGENT | CONN_REPLICATES);
+		conn_set_buffered(layer->lower, upper->rx_bytes + upper->buffered);
+	}
+	layer->provider->send(layer);
+}
+
+void
+layers_send(struct stack *stack, uint16_t flags)
+{
+	struct conn *upper;
+	while ((upper = STAILQ_FIRST(&stack->layers.dirty)) != NULL &&
+	       (upper->flags & flags) == flags) {
+		STAILQ_REMOVE_HEAD(&stack->layers.dirty, dirty_link);
+		upper->flags &= (uint16_t)~CONN_ON_DIRTY;
+		send_or_finish(layer_of(upper));
+	}
+}
+
+void
+layers_tick(struct stack *stack)
+{
+	for (unsigned i = TRANSPORT_TCP + 1; i < TRANSPORT_COUNT; i++) {
+		struct layer_provider *provider = stack->layers.providers[i];
+		if (provider != NULL &&
+		    atomic_load_explicit(&provider->rung, memory_order_relaxed) &&
+		    atomic_exchange(&provider->rung, false))
+			provider->poll(provider);
+	}
+	if (!TAILQ_EMPTY(&stack->layers.ready))
+		layers_receive(stack);
+}
+
+bool
+stack_is_rung(const struct stack *stack)
+{
+	for (unsigned i = TRANSPORT_TCP + 1; i < TRANSPORT_COUNT; i++)
+		if (stack->layers.providers[i] != NULL &&
+		    atomic_load(&stack->layers.providers[i]->rung))
+			return true;
+	return false;
+}
+
+/* ---- providers ---- */
+
+void
+layer_provider_add(struct layer_provider *provider, struct stack *stack, enum transport transport)
+{
+	ASSERT(transport != TRANSPORT_TCP && stack->layers.providers[transport] == NULL);
+	provider->stack = stack;
+	provider->transport = transport;
+	LIST_INIT(&provider->layers);
+	stack->layers.providers[transport] = provider;
+}
+
+void
+layer_provider_remove(struct layer_provider *provider)
+{
+	struct stack *stack = provider->stack;
+	struct layer *layer;
+	LIST_FOREACH (layer, &provider->layers, link) {
+		layer_abort(layer);
+		conn_release(layer->upper, stack->now_us);
+	}
+	layers_send(stack, 0);
+	ASSERT(LIST_EMPTY(&provider->layers));
+	stack->layers.providers[provider->transport] = NULL;
+}

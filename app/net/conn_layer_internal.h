@@ -1,0 +1,28 @@
+/* app/net/conn_layer_internal.h - where a stack calls its layers (conn_layer.h). The stack reaches
+ * all of this through flags that it tests anyway, so plain TCP does no more work. */
+#pragma once
+#include "app/net/conn.h"
+
+struct layers {
+	struct conn_ready_list ready; /* lower connections with events */
+	struct conn_dirty_list dirty; /* upper connections for send(); urgent ones first */
+	struct layer_provider *providers[TRANSPORT_COUNT];
+};
+
+void layers_init(struct layers *layers);
+/* A passive connection is established. Returns false if it was refused, and has been released. */
+bool layers_accept(struct conn *conn);
+/* Passes the events of lower connections to their layers. */
+void layers_receive(struct stack *stack);
+/* Lets layers send, from the first on, as long as their upper connections have all these flags. */
+void layers_send(struct stack *stack, uint16_t flags);
+/* Polls the providers that a helper thread has rung, and handles pending events. */
+void layers_tick(struct stack *stack);
+
+/* These do the work of the conn_ functions of the same names for an upper connection. */
+void upper_close(struct conn *upper);
+void upper_abort(struct conn *upper);
+void upper_release(struct conn *upper);
+uint32_t upper_unsent(const struct conn *upper);
+/* Returns the TCP connection below; NULL if there is none. */
+const struct conn *upper_lower(const struct conn *upper);

@@ -1,0 +1,283 @@
+/* app/tls/context.c - builds OpenSSL's SSL_CTX from the directives, as tlsConfigure() of Redis
+ * does. Errors begin with the words of Redis. */
+#include "app/tls/context.h"
+
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+
+#define NO_PROTOCOL       (SSL_OP_NO_TLSv1 | SSL_OP_NO_TLSv1_1 | SSL_OP_NO_TLSv1_2 | SSL_OP_NO_TLSv1_3)
+#define DEFAULT_PROTOCOLS "TLSv1.2 TLSv1.3"
+
+struct loader {
+	const struct tls_source *source;
+	char *error;
+};
+
+/* Writes the error, followed by OpenSSL's reason if it has one. Always returns false. */
+static bool __attribute__((format(printf, 2, 3)))
+refuse(const struct loader *l, const char *format, ...)
+{
+	char reason[TLS_ERROR_MAX / 2];
+	va_list arguments;
+	va_start(arguments, format);
+	vsnprintf(l->error, TLS_ERROR_MAX, format, arguments);
+	va_end(arguments);
+	unsigned long code = ERR_get_error();
+	ERR_clear_error();
+	if (code == 0)
+		return false;
+	ERR_error_string_n(code, reason, sizeof(reason));
+	size_t len = strlen(l->error);
+	snprintf(l->error + len, TLS_ERROR_MAX - len, ": %s",
+		 ERR_SYSTEM_ERROR(code) ? strerrordesc_np(ERR_GET_REASON(code)) : reason);
+	return false;
+}
+
+/* Returns NULL for a directive that is not set. */
+static const char *
+path_of(const struct loader *l, const char *name, char path[PATH_MAX])
+{
+	if (name[0] == '\0')
+		return NULL;
+	if (name[0] == '/')
+		return name;
+	snprintf(path, PATH_MAX, "%s/%s", l->source->dir, name);
+	return path;
+}
+
+static bool
+allow_protocols(const struct loader *l, SSL_CTX *ctx)
+{
+	static const struct {
+		const char *name;
+		uint64_t option;
+	} known[] = {
+		{"TLSv1",   SSL_OP_NO_TLSv1  },
+		{"TLSv1.1", SSL_OP_NO_TLSv1_1},
+		{"TLSv1.2", SSL_OP_NO_TLSv1_2},
+		{"TLSv1.3", SSL_OP_NO_TLSv1_3},
+	};
+	const struct tls_values *tls = l->source->tls;
+	uint64_t forbidden = NO_PROTOCOL;
+	const char *at = tls->protocols[0] != '\0' ? tls->protocols : DEFAULT_PROTOCOLS;
+	while (*at != '\0') {
+		size_t len = strcspn(at, " ");
+		uint64_t option = 0;
+		for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+			if (strlen(known[i].name) == len &&
+			    strncasecmp(at, known[i].name, len) == 0)
+				option = known[i].option;
+		if (option == 0)
+			return refuse(l, "Invalid tls-protocols specified. Use a combination of "
+					 "'TLSv1', 'TLSv1.1', 'TLSv1.2' and 'TLSv1.3'.");
+		forbidden &= ~option;
+		at += len + strspn(at + len, " ");
+	}
+	SSL_CTX_set_options(ctx, forbidden);
+	return true;
+}
+
+static bool
+allow_ciphers(const struct loader *l, SSL_CTX *ctx)
+{
+	const struct tls_values *tls = l->source->tls;
+	if (tls->ciphers[0] != '\0' && SSL_CTX_set_cipher_list(ctx, tls->ciphers) != 1)
+		return refuse(l, "Failed to configure ciphers: %.200s", tls->ciphers);
+	if (tls->ciphersuites[0] != '\0' && SSL_CTX_set_ciphersuites(ctx, tls->ciphersuites) != 1)
+		return refuse(l, "Failed to configure ciphersuites: %.200s", tls->ciphersuites);
+	return true;
+}
+
+/* Without this callback, OpenSSL would ask for the passphrase on the terminal. */
+static int
+give_passphrase(char *to, int size, int writes, void *passphrase)
+{
+	(void)writes;
+	if (passphrase == NULL || *(const char *)passphrase == '\0')
+		return -1;
+	int len = snprintf(to, (size_t)size, "%s", (const char *)passphrase);
+	return len < size ? len : -1;
+}
+
+static bool
+use_identity(const struct loader *l, SSL_CTX *ctx, const struct tls_identity *identity)
+{
+	char path[PATH_MAX];
+	SSL_CTX_set_default_passwd_cb(ctx, give_passphrase);
+	if (SSL_CTX_use_certificate_chain_file(ctx, path_of(l, identity->cert_file, path)) != 1)
+		return refuse(l, "Failed to load certificate: %s", identity->cert_file);
+	SSL_CTX_set_default_passwd_cb_userdata(ctx, (void *)(uintptr_t)identity->key_file_pass);
+	int loaded = SSL_CTX_use_PrivateKey_file(ctx, path_of(l, identity->key_file, path),
+						 SSL_FILETYPE_PEM);
+	SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
+	if (loaded != 1)
+		return refuse(l, "Failed to load private key: %s", identity->key_file);
+	/* Redis accepts a key whose type differs from the certificate's; no client gets in. */
+	if (SSL_CTX_check_private_key(ctx) != 1)
+		return refuse(l, "The private key %s does not belong to the certificate %s",
+			      identity->key_file, identity->cert_file);
+	return true;
+}
+
+static bool
+trust_authorities(const struct loader *l, SSL_CTX *ctx)
+{
+	const struct tls_values *tls = l->source->tls;
+	char file_path[PATH_MAX], dir_path[PATH_MAX];
+	const char *file = path_of(l, tls->ca_cert_file, file_path);
+	const char *dir = path_of(l, tls->ca_cert_dir, dir_path);
+	if (file == NULL && dir == NULL)
+		return (strcmp(tls->auth_clients, "no") == 0 && !l->source->verifies_nodes) ||
+		       refuse(l,
+			      "Either tls-ca-cert-file or tls-ca-cert-dir must be specified when "
+			      "tls-cluster, tls-replication or tls-auth-clients are enabled!");
+	return SSL_CTX_load_verify_locations(ctx, file, dir) == 1 ||
+	       refuse(l, "Failed to configure CA certificate(s) file/directory: %s",
+		      file != NULL ? file : dir);
+}
+
+/* Sets what both ends of a connection have. */
+static bool
+configure(const struct loader *l, SSL_CTX *ctx, const struct tls_identity *identity)
+{
+	if (ctx == NULL)
+		return refuse(l, "Failed to create a TLS context");
+	SSL_CTX_set_options(ctx, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
+					 SSL_OP_DONT_INSERT_EMPTY_FRAGMENTS);
+	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS); /* see memory.h */
+	return allow_protocols(l, ctx) && allow_ciphers(l, ctx) && use_identity(l, ctx, identity) &&
+	       trust_authorities(l, ctx);
+}
+
+static bool
+use_dh_parameters(const struct loader *l, SSL_CTX *ctx)
+{
+	const struct tls_values *tls = l->source->tls;
+	char path[PATH_MAX];
+	if (tls->dh_params_file[0] == '\0') {
+		SSL_CTX_set_dh_auto(ctx, 1);
+		return true;
+	}
+	BIO *file = BIO_new_file(path_of(l, tls->dh_params_file, path), "r");
+	EVP_PKEY *parameters = file != NULL ? PEM_read_bio_Parameters(file, NULL) : NULL;
+	BIO_free(file);
+	if (parameters != NULL && EVP_PKEY_is_a(parameters, "DH") &&
+	    SSL_CTX_set0_tmp_dh_pkey(ctx, parameters) == 1)
+		return true;
+	EVP_PKEY_free(parameters);
+	return refuse(l, "Failed to load DH params file: %s", tls->dh_params_file);
+}
+
+static bool
+configure_server(const struct loader *l, SSL_CTX *ctx)
+{
+	const struct tls_values *tls = l->source->tls;
+	if (tls->server.cert_file[0] == '\0')
+		return refuse(l, "No tls-cert-file configured!");
+	if (tls->server.key_file[0] == '\0')
+		return refuse(l, "No tls-key-file configured!");
+	if (!configure(l, ctx, &tls->server) || !use_dh_parameters(l, ctx))
+		return false;
+	if (tls->prefer_server_ciphers)
+		SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE);
+	SSL_CTX_set_session_cache_mode(ctx, tls->session_caching ? SSL_SESS_CACHE_SERVER
+								 : SSL_SESS_CACHE_OFF);
+	SSL_CTX_sess_set_cache_size(ctx, tls->session_cache_size);
+	SSL_CTX_set_timeout(ctx, tls->session_cache_timeout_s);
+	if (!tls->session_caching) {
+		SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
+		SSL_CTX_set_num_tickets(ctx, 0);
+	}
+	return true;
+}
+
+static bool
+configure_client(const struct loader *l, SSL_CTX *ctx)
+{
+	const struct tls_values *tls = l->source->tls;
+	bool own = tls->client.cert_file[0] != '\0' && tls->client.key_file[0] != '\0';
+	return configure(l, ctx, own ? &tls->client : &tls->server);
+}
+
+static int
+verify_flags(const char *auth_clients)
+{
+	if (strcmp(auth_clients, "no") == 0)
+		return SSL_VERIFY_NONE;
+	if (strcmp(auth_clients, "optional") == 0)
+		return SSL_VERIFY_PEER;
+	return SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+}
+
+static void
+exchange(SSL_CTX **a, SSL_CTX **b)
+{
+	SSL_CTX *was = *a;
+	*a = *b;
+	*b = was;
+}
+
+bool /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
+tls_context_load(struct tls_context *context, const struct tls_source *source,
+		 char error[TLS_ERROR_MAX])
+{
+	const struct loader l = {source, error};
+	SSL_CTX *server = SSL_CTX_new(TLS_server_method());
+	SSL_CTX *client = SSL_CTX_new(TLS_client_method());
+	bool loaded = configure_server(&l, server) && configure_client(&l, client);
+	if (loaded) {
+		pthread_mutex_lock(&context->lock);
+		exchange(&context->server, &server);
+		exchange(&context->client, &client);
+		context->verify_clients = verify_flags(source->tls->auth_clients);
+		pthread_mutex_unlock(&context->lock);
+	}
+	SSL_CTX_free(server); /* each connection has a reference of its own */
+	SSL_CTX_free(client);
+	ERR_clear_error();
+	return loaded;
+}
+
+SSL *
+tls_context_begin(struct tls_context *context, enum tls_role role)
+{
+	pthread_mutex_lock(&context->lock);
+	SSL *ssl = SSL_new(role == TLS_CONNECTS ? context->client : context->server);
+	int verify = role == TLS_ACCEPTS_CLIENT ? context->verify_clients : verify_flags("yes");
+	pthread_mutex_unlock(&context->lock);
+	if (ssl == NULL) {
+		ERR_clear_error();
+		return NULL;
+	}
+	SSL_set_verify(ssl, verify, NULL);
+	if (role == TLS_CONNECTS) {
+		SSL_set_connect_state(ssl);
+		return ssl;
+	}
+	/* A client that needed no certificate must not resume its session on the cluster bus. */
+	const unsigned char scope = (unsigned char)role;
+	SSL_set_session_id_context(ssl, &scope, sizeof(scope));
+	SSL_set_accept_state(ssl);
+	return ssl;
+}
+
+void
+tls_context_init(struct tls_context *context)
+{
+	*context = (struct tls_context){.lock = PTHREAD_MUTEX_INITIALIZER};
+}
+
+void
+tls_context_free(struct tls_context *context)
+{
+	SSL_CTX_free(context->server);
+	SSL_CTX_free(context->client);
+	context->server = context->client = NULL;
+}

@@ -1,0 +1,17 @@
+openssl = dependency('openssl', version: '>=3.0.0', include_type: 'system')
+
+# What needs no DPDK is a library of its own, for the load generator on kernel sockets.
+tls_session_lib = static_library('tls_session',
+  files('context.c', 'memory.c', 'records.c', 'session.c'),
+  include_directories: root,
+  dependencies: [openssl, proto_dep],
+  c_args: march + whole)
+tls_session_dep = declare_dependency(link_with: tls_session_lib,
+  dependencies: [openssl, proto_dep, store_dep, dependency('threads')])
+
+tls_lib = static_library('tls',
+  files('jobs.c', 'tls.c', 'worker.c'),
+  include_directories: root,
+  dependencies: [dpdk, tls_session_dep, env_dep, net_dep],
+  c_args: dpdk_args + whole)
+tls_dep = declare_dependency(link_with: tls_lib, dependencies: [tls_session_dep, env_dep, net_dep])

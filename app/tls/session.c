@@ -1,0 +1,234 @@
+/* app/tls/session.c - OpenSSL reads and writes through a BIO of our own, which needs no buffers.
+ *
+ * OpenSSL's queue of errors belongs to the thread, and must be empty before a call. It is cleared
+ * after each failure here, because clearing it before each record would be slow.
+ */
+#include "app/tls/session.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include "proto/base/address.h"
+#include "proto/base/assert.h"
+
+/* ---- the BIO ---- */
+
+static int
+bio_read(BIO *bio, char *to, size_t room, size_t *len)
+{
+	struct span *input = &((struct tls_session *)BIO_get_data(bio))->input;
+	BIO_clear_retry_flags(bio);
+	*len = input->len < room ? input->len : room;
+	if (*len == 0) {
+		BIO_set_retry_read(bio);
+		return 0;
+	}
+	memcpy(to, input->at, *len);
+	*input = (struct span){input->at + *len, input->len - *len};
+	return 1;
+}
+
+static int
+bio_write(BIO *bio, const char *from, size_t size, size_t *len)
+{
+	struct tls_session *session = BIO_get_data(bio);
+	BIO_clear_retry_flags(bio);
+	*len = session->write(session, (struct span){(const uint8_t *)from, size});
+	if (*len == 0)
+		BIO_set_retry_write(bio);
+	return *len > 0;
+}
+
+static long
+bio_control(BIO *bio, int command, long number, void *pointer)
+{
+	(void)bio, (void)number, (void)pointer;
+	return command == BIO_CTRL_FLUSH;
+}
+
+/* A process needs one table of BIO functions, which outlives all sessions. */
+static BIO_METHOD **
+bio_method(void)
+{
+	static BIO_METHOD *method;
+	return &method;
+}
+
+static void
+create_bio_method(void)
+{
+	BIO_METHOD *method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "pollis");
+	if (method == NULL)
+		return;
+	BIO_meth_set_read_ex(method, bio_read);
+	BIO_meth_set_write_ex(method, bio_write);
+	BIO_meth_set_ctrl(method, bio_control);
+	*bio_method() = method;
+}
+
+static BIO *
+bio_create(struct tls_session *session)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	pthread_once(&once, create_bio_method);
+	BIO *bio = *bio_method() != NULL ? BIO_new(*bio_method()) : NULL;
+	if (bio != NULL) {
+		BIO_set_data(bio, session);
+		BIO_set_init(bio, 1);
+	}
+	return bio;
+}
+
+/* ---- life ---- */
+
+bool
+tls_session_open(struct tls_session *session, struct tls_context *context, enum tls_role role,
+		 const char *host)
+{
+	struct address address;
+	session->ssl = tls_context_begin(context, role);
+	BIO *bio = session->ssl != NULL ? bio_create(session) : NULL;
+	if (bio == NULL) {
+		session->failure = TLS_FAILED_NO_MEMORY;
+		ERR_clear_error();
+		return false;
+	}
+	SSL_set_bio(session->ssl, bio, bio);
+	if (host[0] != '\0' && !address_parse(span_of(host), &address) &&
+	    SSL_set_tlsext_host_name(session->ssl, host) != 1)
+		ERR_clear_error(); /* the name is too long for SNI; most servers need none */
+	return true;
+}
+
+void
+tls_session_close(struct tls_session *session)
+{
+	SSL_free(session->ssl);
+	session->ssl = NULL;
+}
+
+/* ---- failures ---- */
+
+static enum tls_failure
+failure_of(unsigned long error, bool in_handshake)
+{
+	int reason = ERR_GET_REASON(error);
+	if (reason == ERR_R_MALLOC_FAILURE)
+		return TLS_FAILED_NO_MEMORY;
+	if (ERR_GET_LIB(error) != ERR_LIB_SSL)
+		return TLS_FAILED_PROTOCOL;
+	switch (reason) {
+	case SSL_R_WRONG_VERSION_NUMBER:
+	case SSL_R_HTTP_REQUEST:
+	case SSL_R_HTTPS_PROXY_REQUEST:
+		return in_handshake ? TLS_FAILED_PLAIN_TEXT : TLS_FAILED_PROTOCOL;
+	case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+		return TLS_FAILED_NO_CERTIFICATE;
+	case SSL_R_CERTIFICATE_VERIFY_FAILED:
+		return TLS_FAILED_BAD_CERTIFICATE;
+	default:
+		return reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX
+			       ? TLS_FAILED_ALERT
+			       : TLS_FAILED_PROTOCOL;
+	}
+}
+
+/* result is what OpenSSL's call has returned. */
+static enum tls_status
+status_of(struct tls_session *session, int result, bool in_handshake)
+{
+	if (result > 0)
+		return TLS_DONE;
+	switch (SSL_get_error(session->ssl, result)) {
+	case SSL_ERROR_WANT_READ:
+		return TLS_NEEDS_INPUT;
+	case SSL_ERROR_WANT_WRITE:
+		return TLS_NEEDS_ROOM;
+	case SSL_ERROR_ZERO_RETURN:
+		return TLS_PEER_DONE;
+	default:
+		session->error = ERR_peek_last_error();
+		session->failure = failure_of(session->error, in_handshake);
+		ERR_clear_error();
+		return TLS_BROKEN;
+	}
+}
+
+static const struct {
+	const char *name, *text;
+} failures[TLS_FAILURE_COUNT] = {
+	[TLS_NO_FAILURE] = {"none",            "no error"                                          },
+	[TLS_FAILED_PLAIN_TEXT] = {"plain_text",      "the peer does not use TLS"                         },
+	[TLS_FAILED_NO_CERTIFICATE] = {"no_certificate",  "the peer has sent no certificate"                  },
+	[TLS_FAILED_BAD_CERTIFICATE] = {"bad_certificate",
+                            "the peer's certificate is not accepted"                               },
+	[TLS_FAILED_ALERT] = {"alert",           "the peer has refused the connection"               },
+	[TLS_FAILED_PROTOCOL] = {"protocol",        "TLS protocol error"                                },
+	[TLS_FAILED_CLOSED] = {"closed",          "the connection was closed during the TLS handshake"},
+	[TLS_FAILED_TIMEOUT] = {"timeout",         "the TLS handshake has timed out"                   },
+	[TLS_FAILED_NO_MEMORY] = {"no_memory",       "out of memory"                                     },
+};
+
+const char *
+tls_failure_name(enum tls_failure failure)
+{
+	ASSERT(failure < TLS_FAILURE_COUNT);
+	return failures[failure].name;
+}
+
+void
+tls_session_explain(const struct tls_session *session, char *text, size_t size)
+{
+	const char *detail = session->error != 0 ? ERR_reason_error_string(session->error) : NULL;
+	if (session->failure == TLS_FAILED_BAD_CERTIFICATE)
+		detail = X509_verify_cert_error_string(SSL_get_verify_result(session->ssl));
+	snprintf(text, size, "%s%s%s", failures[session->failure].text, detail != NULL ? ": " : "",
+		 detail != NULL ? detail : "");
+}
+
+/* ---- bytes ---- */
+
+enum tls_status
+tls_session_handshake(struct tls_session *session)
+{
+	enum tls_status status = status_of(session, SSL_do_handshake(session->ssl), true);
+	if (status == TLS_PEER_DONE) {
+		session->failure = TLS_FAILED_CLOSED;
+		return TLS_BROKEN;
+	}
+	if (status == TLS_DONE) {
+		ERR_clear_error(); /* a certificate's check may have left some */
+		SSL_free_buffers(session->ssl);
+		SSL_set_read_ahead(session->ssl, 1); /* one read for each record instead of two */
+	}
+	return status;
+}
+
+bool
+tls_session_was_resumed(const struct tls_session *session)
+{
+	return SSL_session_reused(session->ssl) == 1;
+}
+
+enum tls_status
+tls_session_read(struct tls_session *session, uint8_t *to, size_t room, size_t *len)
+{
+	return status_of(session, SSL_read_ex(session->ssl, to, room, len), false);
+}
+
+enum tls_status
+tls_session_write(struct tls_session *session, struct span bytes)
+{
+	size_t len;
+	return status_of(session, SSL_write_ex(session->ssl, bytes.at, bytes.len, &len), false);
+}
+
+void
+tls_session_shut_down(struct tls_session *session)
+{
+	if (SSL_shutdown(session->ssl) < 0)
+		ERR_clear_error();
+}

@@ -1,0 +1,66 @@
+/* app/tls/session.h - OpenSSL's side of one connection, without any I/O.
+ *
+ *     session->input --> tls_session_handshake(), tls_session_read() --> plain text
+ *     plain text     --> tls_session_write()                         --> session->write()
+ *
+ * Any of these may call write(), for handshake messages or an alert. One thread at a time may use a
+ * session, which must not move while it is open.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "app/tls/context.h"
+#include "proto/base/span.h"
+
+/* Why a connection has failed. INFO counts all but the first, as tls_failed_NAME. */
+enum tls_failure {
+	TLS_NO_FAILURE,
+	TLS_FAILED_PLAIN_TEXT,      /* the peer does not speak TLS */
+	TLS_FAILED_NO_CERTIFICATE,  /* it has to show one */
+	TLS_FAILED_BAD_CERTIFICATE, /* we do not trust its certificate */
+	TLS_FAILED_ALERT,           /* it has refused us */
+	TLS_FAILED_PROTOCOL,        /* no common version or cipher, or a damaged record */
+	TLS_FAILED_CLOSED,          /* the connection has ended during the handshake */
+	TLS_FAILED_TIMEOUT,         /* of the handshake */
+	TLS_FAILED_NO_MEMORY,
+	TLS_FAILURE_COUNT,
+};
+
+enum tls_status {
+	TLS_DONE,
+	TLS_NEEDS_INPUT,
+	TLS_NEEDS_ROOM, /* write() has not taken everything */
+	TLS_PEER_DONE,  /* close_notify */
+	TLS_BROKEN,     /* see session->failure */
+};
+
+struct tls_session {
+	struct ssl_st *ssl; /* NULL: not open */
+	struct span input;  /* bytes from the peer; the calls advance it */
+	/* Takes bytes for the peer, and returns how many it has taken. */
+	size_t (*write)(struct tls_session *session, struct span bytes);
+	enum tls_failure failure;
+	unsigned long error; /* OpenSSL's code for the failure; 0: none */
+};
+
+/* Returns false without memory. host is sent as SNI, unless it is empty or an address. */
+bool tls_session_open(struct tls_session *session, struct tls_context *context, enum tls_role role,
+		      const char *host);
+/* Frees OpenSSL's state, if there is any. It sends nothing. */
+void tls_session_close(struct tls_session *session);
+
+/* Continues the handshake. After TLS_DONE, what remains of the input begins with a record. */
+enum tls_status tls_session_handshake(struct tls_session *session);
+bool tls_session_was_resumed(const struct tls_session *session);
+/* Decrypts at most one record. With TLS_DONE, *len is the number of bytes, which is not 0. */
+enum tls_status tls_session_read(struct tls_session *session, uint8_t *to, size_t room,
+				 size_t *len);
+enum tls_status tls_session_write(struct tls_session *session, struct span bytes);
+/* Sends close_notify. */
+void tls_session_shut_down(struct tls_session *session);
+
+/* Returns the NAME of tls_failed_NAME. */
+const char *tls_failure_name(enum tls_failure failure);
+/* Describes the failure for the log. Call it before tls_session_close(). */
+void tls_session_explain(const struct tls_session *session, char *text, size_t size);
