@@ -27,6 +27,7 @@
 
 #include "cluster/effect.h"
 #include "cluster/request_refusal.h"
+#include "cluster/sync_facts.h"
 #include "proto/base/lcore_ports.h"
 #include "proto/base/prng.h"
 #include "proto/base/span.h"
@@ -51,6 +52,7 @@ struct cluster_config {
 	uint32_t gossip_percent;     /* of the known nodes, in a heartbeat; 0: the default */
 	bool allow_replica_migration, require_full_coverage, replica_no_failover;
 	bool allow_reads_when_down;
+	bool sync_replication; /* see consent.h; it does not change while the node runs */
 	bool restart_handover; /* see restart.h */
 	enum endpoint_type preferred_endpoint;
 	/* What we announce. With tls_bus, port is the TLS port for clients and pport the plain one.
@@ -110,6 +112,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* The command's client uses TLS and the bus does not, or the reverse. */
 	bool other_transport;
 	enum setslot_stage setslot;
+	struct sync_report sync;   /* with sync_replication */
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
 	/* Fills *out for CLUSTER LINKS, or returns false for an unknown link. It may be NULL. */
 	bool (*link)(void *link_owner, bus_link link, struct link_facts *out);

@@ -16,6 +16,8 @@
 
 #define ERROR_SYNTAX    "ERR syntax error"
 #define ERROR_NOT_EMPTY "ERR To set a master the node must be empty and without assigned slots."
+#define ERROR_LAST_IN_SET                                                                          \
+	"ERR This is the last synchronous replica of its master. Add another replica first."
 
 struct outcome {
 	enum request_refusal refusal;
@@ -146,7 +148,10 @@ command_reset(struct request *r)
 			return;
 		}
 	}
-	if (reset_node(r->c, hard, r->out) == RESET_HAS_KEYS)
+	enum reset_refusal refusal = reset_node(r->c, hard, r->out);
+	if (refusal == RESET_LAST_IN_SET)
+		resp_error(request_refuse(r, REQUEST_LAST_IN_SET), ERROR_LAST_IN_SET);
+	else if (refusal == RESET_HAS_KEYS)
 		resp_error(request_refuse(r, REQUEST_NOT_EMPTY),
 			   "ERR CLUSTER RESET can't be called with master nodes containing keys");
 	else
@@ -164,6 +169,7 @@ command_replicate(struct request *r)
 		[REPLICATE_A_REPLICA] = {REQUEST_NOT_A_PRIMARY,
 			"ERR I can only replicate a master, not a replica."},
 		[REPLICATE_NOT_EMPTY] = {REQUEST_NOT_EMPTY, ERROR_NOT_EMPTY},
+		[REPLICATE_LAST_IN_SET] = {REQUEST_LAST_IN_SET, ERROR_LAST_IN_SET},
 	};
 	/* clang-format on */
 	enum replicate_refusal refusal = role_replicate(r->c, request_node(r, 2), r->out);
@@ -186,6 +192,9 @@ command_failover(struct request *r)
 			"ERR Master is down or failed, please use CLUSTER FAILOVER FORCE"},
 		[MANUAL_LOADING] = {REQUEST_LOADING,
 			"LOADING Redis is loading the dataset in memory"},
+		[MANUAL_NOT_IN_SET] = {REQUEST_NOT_IN_SET,
+			"ERR This replica is not in its master's synchronous set, and may lack "
+			"acknowledged writes"},
 	};
 	/* clang-format on */
 	enum manual_form form = MANUAL_DEFAULT;
@@ -271,6 +280,11 @@ command_bumpepoch(struct request *r)
 	struct text_writer reply = text_reply(r->w);
 	bool bumped = epoch_bump(r->c, r->out);
 	text_word(&reply, bumped ? "+BUMPED " : "+STILL ");
-	text_number(&reply, view_myself(r->c)->config_epoch);
+	bool deferred = bumped && !epoch_is_greatest(r->c); /* the gate asks for the next one */
+	uint64_t asked = r->c->consent.attempt.epoch;
+	if (deferred)
+		text_number(&reply, asked != 0 ? asked : r->c->live.current_epoch + 1);
+	else
+		text_number(&reply, view_myself(r->c)->config_epoch);
 	text_word(&reply, "\r\n");
 }

@@ -50,7 +50,7 @@ data_is_too_old(const struct cluster *c)
 	const struct cluster_config *config = &c->config;
 	uint64_t limit = config->repl_ping_period_s * (uint64_t)1000 +
 			 config->node_timeout_ms * config->replica_validity_factor;
-	if (config->replica_validity_factor == 0)
+	if (config->replica_validity_factor == 0 || config->sync_replication)
 		return false;
 	return c->facts->data_fresh_ms == 0 || data_age_ms(c) > limit;
 }
@@ -78,8 +78,9 @@ election_decide(const struct cluster *c, bool manual)
 		return ELECTION_DATA_STALLED;
 	if (c->facts->loading)
 		return ELECTION_LOADING;
-	if (manual)
-		return ELECTION_ALLOWED;
+	enum election_refusal standing = consent_decide_standing(c, manual);
+	if (manual || standing != ELECTION_ALLOWED)
+		return standing;
 	if (c->config.replica_no_failover)
 		return ELECTION_SWITCHED_OFF;
 	/* Factor 0 asks for a primary at any price, so a replica without data may be one too. */
@@ -170,6 +171,12 @@ election_reset(struct cluster *c)
 	c->election.start_at_ms = 0;
 	c->election.collisions = 0;
 	c->election.refused = ELECTION_ALLOWED;
+}
+
+void
+election_give_up(struct cluster *c)
+{
+	move_to(c, ELECTION_IDLE);
 }
 
 static void
@@ -347,8 +354,13 @@ try_win(struct cluster *c, struct effects *out)
 	if (e->votes.count < view_quorum(c))
 		return false;
 	uint64_t epoch = e->epoch;
+	e->end_at_ms = 0; /* the votes were not split (L7) */
+	if (!consent_permits_takeover(c, epoch, out))
+		return false;
 	emit_trace(c, out, TRACE_WON, 0, epoch);
 	election_take_over(c, epoch, out);
+	if (c->facts->sync.unguarded)
+		consent_start_afresh(c);
 	return true;
 }
 

@@ -69,6 +69,8 @@ enum election_refusal {
 			 * failovers too.
 			 */
 	ELECTION_LOADING,
+	ELECTION_NOT_WHOLE,  /* sync-replication: RULES.md S8 */
+	ELECTION_NOT_IN_SET, /* sync-replication: RULES.md S4 */
 	ELECTION_REFUSAL_COUNT,
 };
 
@@ -123,6 +125,8 @@ void election_ask_again(struct cluster *c, uint32_t node, struct effects *out);
 void election_run(struct cluster *c, struct effects *out);
 /* Abandons the attempt, so that the next one need not wait (L4). */
 void election_reset(struct cluster *c);
+/* Abandons the attempt in favour of another node. The next one waits as after a defeat. */
+void election_give_up(struct cluster *c);
 /* Counts a FAILOVER_AUTH_ACK, or returns why it is ignored. */
 enum vote_ignored election_on_vote(struct cluster *c, uint32_t voter, const struct bus_head *head,
 				   struct effects *out);

@@ -105,7 +105,9 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		flags |= NODE_PRIMARY_FAIL;
 	head->flags = (uint16_t)(flags | (replica ? NODE_REPLICA : NODE_PRIMARY));
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
-	if (c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused)
+	if (c->config.sync_replication)
+		head->message_flags |= BUS_SYNC_REPLICATION;
+	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
 	if (replica && election_data_is_too_old(c))
 		head->message_flags |= BUS_DATA_TOO_OLD;

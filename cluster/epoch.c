@@ -16,8 +16,8 @@ epoch_is_credible(const struct cluster *c, uint64_t epoch)
 	       epoch < EPOCH_MAX;
 }
 
-static void
-raise_current(struct cluster *c, uint64_t epoch)
+void
+epoch_raise_current(struct cluster *c, uint64_t epoch)
 {
 	if (epoch <= c->live.current_epoch)
 		return;
@@ -30,7 +30,7 @@ epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch)
 {
 	struct node *n = &c->nodes[node];
 	ASSERT(node != 0);
-	raise_current(c, config_epoch); /* view.h V4 must hold for any frame */
+	epoch_raise_current(c, config_epoch); /* view.h V4 must hold for any frame */
 	if (config_epoch <= n->config_epoch)
 		return;
 	n->config_epoch = config_epoch;
@@ -50,27 +50,34 @@ epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_epoch)
 void
 epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
-	raise_current(c, head->current_epoch);
+	epoch_raise_current(c, head->current_epoch);
 	if (node_id_is_nobody(&head->replica_of))
 		epoch_raise_node(c, sender, head->config_epoch);
 	else
-		raise_current(c, head->config_epoch); /* a replica sends its primary's */
+		epoch_raise_current(c, head->config_epoch); /* a replica sends its primary's */
 }
 
 static uint64_t
-next_epoch(struct cluster *c)
+next_epoch(const struct cluster *c)
 {
 	ASSERT(c->live.current_epoch < EPOCH_MAX);
-	raise_current(c, c->live.current_epoch + 1);
-	return c->live.current_epoch;
+	return c->live.current_epoch + 1;
 }
 
 static void
-take_new_epoch(struct cluster *c)
+set_own(struct cluster *c, uint64_t epoch)
 {
-	view_myself(c)->config_epoch = next_epoch(c);
+	epoch_raise_current(c, epoch);
+	view_myself(c)->config_epoch = epoch;
 	c->broadcast = PONG_TO_ALL; /* Valkey 8.1 */
 	persist_want(c);
+}
+
+void
+epoch_take(struct cluster *c, uint64_t epoch, struct effects *out)
+{
+	set_own(c, epoch);
+	emit_trace(c, out, TRACE_EPOCH_BUMP, 0, epoch);
 }
 
 void
@@ -83,21 +90,29 @@ epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *he
 		return;
 	if (node_id_compare(&me->id, &c->nodes[sender].id) > 0)
 		return; /* Q2: the node with the greater id keeps its epoch */
-	take_new_epoch(c);
+	if (consent_defers_epoch(c))
+		return;
+	set_own(c, next_epoch(c));
 	emit_trace(c, out, TRACE_EPOCH_COLLISION, sender, me->config_epoch);
+}
+
+/* An election under way shows only in the current epoch, so we compare with that and not with the
+ * greatest config epoch. Otherwise its winner could take back a slot that we have just been
+ * given. */
+bool
+epoch_is_greatest(const struct cluster *c)
+{
+	uint64_t ours = c->nodes[0].config_epoch;
+	return ours != 0 && ours == c->live.current_epoch;
 }
 
 bool
 epoch_bump(struct cluster *c, struct effects *out)
 {
-	const struct node *me = &c->nodes[0];
-	/* An election under way shows only in the current epoch, so we compare with that and not
-	 * with the greatest config epoch. Otherwise its winner could take back a slot that we have
-	 * just been given. */
-	if (me->config_epoch != 0 && me->config_epoch == c->live.current_epoch)
+	if (epoch_is_greatest(c))
 		return false;
-	take_new_epoch(c);
-	emit_trace(c, out, TRACE_EPOCH_BUMP, 0, me->config_epoch);
+	if (!consent_defers_epoch(c))
+		epoch_take(c, next_epoch(c), out);
 	return true;
 }
 
@@ -112,7 +127,7 @@ epoch_set(struct cluster *c, uint64_t epoch)
 	if (epoch > EPOCH_JUMP_MAX)
 		return SET_EPOCH_TOO_GREAT;
 	me->config_epoch = epoch;
-	raise_current(c, epoch);
+	epoch_raise_current(c, epoch);
 	persist_want(c);
 	return SET_EPOCH_DONE;
 }

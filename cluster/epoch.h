@@ -33,6 +33,11 @@ bool epoch_is_credible(const struct cluster *c, uint64_t epoch);
  * No frame is under way for longer than T. After that the node's epoch has really fallen: a replica
  * that restarts loads 0 (RULES.md A38), and keeps it when it is reset. */
 bool epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_epoch);
+void epoch_raise_current(struct cluster *c, uint64_t epoch);
+/* Returns whether our config epoch is the current epoch, and not 0. */
+bool epoch_is_greatest(const struct cluster *c);
+/* Makes this our config epoch, without a vote and without consent. */
+void epoch_take(struct cluster *c, uint64_t epoch, struct effects *out);
 /* Raises the current epoch, and a primary's config epoch, to those in its header (Q1). */
 void epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
 /* Takes a new config epoch if we share ours with a primary of greater id (Q2). */
@@ -45,7 +50,7 @@ void epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_hea
 void epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch);
 /*
  * Takes a new config epoch without a vote. Returns false ("STILL") if ours is already the current
- * epoch and not 0.
+ * epoch and not 0. With sync-replication the epoch comes later, after a consent (consent.h).
  */
 bool epoch_bump(struct cluster *c, struct effects *out);
 /* Carries out CLUSTER SET-CONFIG-EPOCH, or returns why not. */

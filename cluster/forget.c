@@ -115,6 +115,8 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 	struct node *me = view_myself(c);
 	if (node_is_primary(me) && slots_have_keys(c))
 		return RESET_HAS_KEYS;
+	if (consent_is_last_member(c))
+		return RESET_LAST_IN_SET;
 	if (c->manual.state != MANUAL_IDLE)
 		manual_end(c, MANUAL_ROLE_CHANGED, out);
 	election_reset(c);
@@ -128,6 +130,7 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 	slots_close_all(c);
 	while (c->high > 1) /* index high - 1 is always in use */
 		view_remove(c, c->high - 1, out);
+	consent_start_afresh(c);
 	c->broadcast = PONG_TO_NOBODY;
 	if (hard)
 		take_new_identity(c);

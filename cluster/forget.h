@@ -23,7 +23,7 @@ enum forget_refusal {
 	FORGET_REFUSAL_COUNT,
 };
 
-enum reset_refusal { RESET_DONE, RESET_HAS_KEYS, RESET_REFUSAL_COUNT };
+enum reset_refusal { RESET_DONE, RESET_HAS_KEYS, RESET_LAST_IN_SET, RESET_REFUSAL_COUNT };
 
 /* Removes the node from the view and blacklists it for ttl_ms, or returns why not. */
 enum forget_refusal forget_node(struct cluster *c, const struct node_id *id, uint64_t ttl_ms,

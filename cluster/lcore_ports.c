@@ -1,22 +1,12 @@
 /* cluster/lcore_ports.c - encodes and decodes the three bytes of the announcement. */
 #include "cluster/lcore_ports.h"
 
-#include <string.h>
-
 #include "cluster/emit.h"
+#include "cluster/module.h"
 #include "cluster/view.h"
 #include "proto/base/bytes.h"
 
 #define PAYLOAD_LEN 3u
-#define TYPE_PORTS  1
-
-static uint64_t
-module_id(void)
-{
-	uint64_t id;
-	memcpy(&id, "pollis01", sizeof(id));
-	return id;
-}
 
 void
 lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out)
@@ -31,7 +21,7 @@ lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out)
 	c->ports_payload[2] = ports.count;
 	struct bus_module module = {
 		.module_id = module_id(),
-		.type = TYPE_PORTS,
+		.type = MODULE_PORTS,
 		.payload = {c->ports_payload, PAYLOAD_LEN},
 	};
 	if (emit_module(c, out, node, &module))
@@ -51,7 +41,7 @@ learn(struct cluster *c, uint32_t node, struct lcore_ports ports)
 void
 lcore_ports_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
 {
-	if (module->module_id != module_id() || module->type != TYPE_PORTS ||
+	if (module->module_id != module_id() || module->type != MODULE_PORTS ||
 	    module->payload.len != PAYLOAD_LEN)
 		return; /* the message is for another module */
 	struct lcore_ports ports = {load_be16(module->payload.at), module->payload.at[2]};

@@ -18,7 +18,8 @@ manual_decide(const struct cluster *c, enum manual_form form)
 {
 	const struct node *me = &c->nodes[0];
 	if (!node_is_replica(me))
-		return MANUAL_NOT_A_REPLICA;
+		return form == MANUAL_TAKEOVER && c->config.sync_replication ? MANUAL_STARTED
+									     : MANUAL_NOT_A_REPLICA;
 	if (me->primary == NODE_NONE)
 		return MANUAL_PRIMARY_UNKNOWN;
 	const struct node *primary = &c->nodes[me->primary];
@@ -53,20 +54,33 @@ allow_start(struct cluster *c, struct effects *out)
 	c->failover_wanted = true;
 }
 
+/* With sync-replication the epoch is always a new one, because it begins with another set. */
+static void
+take_over(struct cluster *c, struct effects *out)
+{
+	if (c->config.sync_replication || !epoch_is_greatest(c))
+		epoch_take(c, c->live.current_epoch + 1, out);
+	emit_trace(c, out, TRACE_TAKEOVER, 0, c->nodes[0].config_epoch);
+	if (node_is_replica(&c->nodes[0]))
+		election_take_over(c, c->nodes[0].config_epoch, out);
+	consent_start_afresh(c);
+}
+
 enum manual_refusal
 manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 {
 	enum manual_refusal refusal = manual_decide(c, form);
 	if (refusal == MANUAL_STARTED && c->facts->loading)
 		refusal = MANUAL_LOADING;
+	if (refusal == MANUAL_STARTED && form != MANUAL_TAKEOVER &&
+	    consent_decide_standing(c, true) != ELECTION_ALLOWED)
+		refusal = MANUAL_NOT_IN_SET;
 	if (refusal != MANUAL_STARTED)
 		return refusal;
 	if (c->manual.state != MANUAL_IDLE)
 		manual_end(c, MANUAL_REPLACED, out);
 	if (form == MANUAL_TAKEOVER) {
-		epoch_bump(c, out);
-		emit_trace(c, out, TRACE_TAKEOVER, 0, c->nodes[0].config_epoch);
-		election_take_over(c, c->nodes[0].config_epoch, out);
+		take_over(c, out);
 		return MANUAL_STARTED;
 	}
 	c->manual = (struct manual){.state = MANUAL_IDLE,
@@ -83,11 +97,19 @@ manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 	return MANUAL_STARTED;
 }
 
+/* With sync-replication one more record follows the last write. It gives up the lease. */
+bool
+manual_is_paused(const struct cluster *c)
+{
+	return c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused &&
+	       !c->facts->sync.holds_lease;
+}
+
 static void
 announce_paused(struct cluster *c, struct effects *out)
 {
 	struct manual *m = &c->manual;
-	if (!c->facts->writes_paused || m->announced)
+	if (!manual_is_paused(c) || m->announced)
 		return;
 	m->announced = true;
 	if (m->replica != NODE_NONE && c->nodes[m->replica].in == m->link)

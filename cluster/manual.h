@@ -33,6 +33,7 @@ enum manual_refusal {
 	MANUAL_PRIMARY_DOWN,    /* "Master is down or failed, please use CLUSTER FAILOVER FORCE" */
 	/* Only part of the keys is here. Redis also refuses every form while it loads. */
 	MANUAL_LOADING,
+	MANUAL_NOT_IN_SET, /* sync-replication: we are a spare, or not whole */
 	MANUAL_REFUSAL_COUNT,
 };
 
@@ -65,14 +66,16 @@ struct manual { /* in MANUAL_PAUSED_FOR we are the primary, otherwise the replic
 const char *mfstart_refusal_name(enum mfstart_refusal refusal);
 const char *manual_end_name(enum manual_end end);
 
-/* Decides whether this form may start, and changes nothing. MANUAL_LOADING comes only from
- * manual_start(). */
+/* Decides whether this form may start, and changes nothing. MANUAL_LOADING and MANUAL_NOT_IN_SET
+ * come only from manual_start(). */
 enum manual_refusal manual_decide(const struct cluster *c, enum manual_form form);
 /* Starts a manual failover if manual_decide() allows it, and returns that decision. */
 enum manual_refusal manual_start(struct cluster *c, enum manual_form form, struct effects *out);
 /* Pauses writes for the replica that sent MFSTART on link, or returns why not. */
 enum mfstart_refusal manual_on_mfstart(struct cluster *c, uint32_t node, bus_link link,
 				       struct effects *out);
+/* Returns whether our offset is final (M1), so that our frames may say PAUSED. */
+bool manual_is_paused(const struct cluster *c);
 /* Handles a frame with the PAUSED flag from our primary. */
 void manual_on_paused(struct cluster *c, uint32_t node, const struct bus_head *head);
 /* Advances a manual failover that is under way, or ends it at its deadline (M2). */

@@ -7,6 +7,7 @@ cluster_sources = files(
   'command_help.c',
   'command_nodes.c',
   'command_slots.c',
+  'consent.c',
   'election.c',
   'emit.c',
   'epoch.c',

@@ -75,7 +75,8 @@ another_goes(const struct cluster *c, uint32_t most)
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!n->in_use || !node_is_replica(n) || n->primary == NODE_NONE ||
-		    node_has(n, NODE_FAIL))
+		    node_has(n, NODE_FAIL) ||
+		    (n->sync_replication && !node_has(n, NODE_NOFAILOVER)))
 			continue;
 		if (c->nodes[n->primary].ok_replica_count == most &&
 		    node_id_compare(&n->id, &c->nodes[0].id) < 0)
@@ -112,6 +113,8 @@ migrate_decide(const struct cluster *c, uint32_t *orphan)
 		return MIGRATE_NOT_RICHEST;
 	if (mine <= c->config.migration_barrier)
 		return MIGRATE_BARRIER;
+	if (consent_is_member(c))
+		return MIGRATE_IN_SET;
 	if (another_goes(c, most))
 		return MIGRATE_ANOTHER_GOES;
 	const struct node *target = &c->nodes[*orphan];

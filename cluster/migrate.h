@@ -22,6 +22,7 @@ enum migrate_refusal {
 	MIGRATE_NOT_RICHEST, /* another primary has more replicas, or none has two */
 	MIGRATE_ANOTHER_GOES,
 	MIGRATE_TOO_SOON,
+	MIGRATE_IN_SET, /* sync-replication: only spares move */
 	MIGRATE_REFUSAL_COUNT,
 };
 

@@ -2,6 +2,7 @@
  * without its prefix, in small letters. Where redis-server has a line of its own for a decision,
  * the log has that instead (app/control/cluster_log.c). */
 #include "cluster/ballot.h"
+#include "cluster/consent.h"
 #include "cluster/effect.h"
 #include "cluster/election.h"
 #include "cluster/failure.h"
@@ -59,6 +60,11 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_ELECTION_RESET] = "election_reset",
 		[TRACE_HANDOVER_STARTED] = "handover_started",
 		[TRACE_HANDOVER_EXPIRED] = "handover_expired",
+		[TRACE_CONSENT_ASKED] = "consent_asked",
+		[TRACE_CONSENT_RECEIVED] = "consent_received",
+		[TRACE_CONSENT_GIVEN] = "consent_given",
+		[TRACE_CONSENT_REFUSED] = "consent_refused",
+		[TRACE_OUTSIDER] = "outsider",
 	};
 	return NAME_OF(names, trace);
 }
@@ -77,6 +83,24 @@ election_refusal_name(enum election_refusal refusal)
 		[ELECTION_DATA_TOO_OLD] = "data_too_old",
 		[ELECTION_DATA_STALLED] = "data_stalled",
 		[ELECTION_LOADING] = "loading",
+		[ELECTION_NOT_WHOLE] = "not_whole",
+		[ELECTION_NOT_IN_SET] = "not_in_set",
+	};
+	return NAME_OF(names, refusal);
+}
+
+const char *
+consent_refusal_name(enum consent_refusal refusal)
+{
+	static const char *const names[CONSENT_REFUSAL_COUNT] = {
+		[CONSENT_GIVEN] = "given",
+		[CONSENT_MALFORMED] = "malformed",
+		[CONSENT_NOT_IN_MODE] = "not_in_mode",
+		[CONSENT_NOT_A_REPLICA] = "not_a_replica",
+		[CONSENT_OTHER_SHARD] = "other_shard",
+		[CONSENT_NOT_WHOLE] = "not_whole",
+		[CONSENT_PROMISED] = "promised",
+		[CONSENT_AHEAD] = "ahead",
 	};
 	return NAME_OF(names, refusal);
 }
@@ -187,6 +211,7 @@ migrate_refusal_name(enum migrate_refusal refusal)
 		[MIGRATE_NOT_RICHEST] = "not_richest",
 		[MIGRATE_ANOTHER_GOES] = "another_goes",
 		[MIGRATE_TOO_SOON] = "too_soon",
+		[MIGRATE_IN_SET] = "in_set",
 	};
 	return NAME_OF(names, refusal);
 }
@@ -246,6 +271,8 @@ request_refusal_name(enum request_refusal refusal)
 		[REQUEST_BAD_EPOCH] = "bad_epoch",
 		[REQUEST_KNOWS_NODES] = "knows_nodes",
 		[REQUEST_HAS_EPOCH] = "has_epoch",
+		[REQUEST_NOT_IN_SET] = "not_in_set",
+		[REQUEST_LAST_IN_SET] = "last_in_set",
 	};
 	return NAME_OF(names, refusal);
 }

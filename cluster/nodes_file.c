@@ -18,6 +18,7 @@
 #define BUS_PORT_OFFSET     10000u /* where a line has no "@cport" */
 #define VAR_CURRENT_EPOCH   "currentEpoch"
 #define VAR_LAST_VOTE_EPOCH "lastVoteEpoch"
+#define VAR_PROMISE         "syncPromise"
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
 #define VAR_FOREIGN_OFFSET  "foreign-offset:"
@@ -131,6 +132,11 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 			text_word(&t, n->nodename);
 			text_word(&t, "\n");
 		}
+	}
+	if (c->live.promise != 0) {
+		text_word(&t, "vars " VAR_PROMISE " ");
+		text_number(&t, c->live.promise);
+		text_word(&t, "\n");
 	}
 	text_word(&t, "vars ");
 	put_epochs(&t, c);
@@ -579,6 +585,10 @@ fill_var(struct reader *r, struct span name, struct span value)
 			       ? NODES_FILE_OK
 			       : NODES_FILE_BAD_NUMBER;
 	}
+	if (word_is(name, VAR_PROMISE))
+		return number_at_most(value, EPOCH_MAX, &r->c->live.promise)
+			       ? NODES_FILE_OK
+			       : NODES_FILE_BAD_NUMBER;
 	if (starts_with(name, VAR_SLOT, &of))
 		return fill_changed_slot(r, of, value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);
@@ -699,7 +709,7 @@ settle_epochs(const struct reader *r)
 	for (uint32_t i = 0; i < c->high; i++)
 		if (c->nodes[i].in_use && c->nodes[i].config_epoch > epoch)
 			epoch = c->nodes[i].config_epoch;
-	c->live.current_epoch = epoch;
+	c->live.current_epoch = epoch > c->live.promise ? epoch : c->live.promise;
 	c->live.last_vote_epoch = r->last_vote_epoch;
 }
 
@@ -724,6 +734,7 @@ nodes_file_read(struct cluster *c, struct span text, uint32_t *line)
 	settle_shards(c);
 	settle_epochs(&r);
 	persist_loaded(c);
+	consent_on_restart(c);
 	restart_begin(c);
 	return NODES_FILE_OK;
 }

@@ -5,6 +5,7 @@
  *     vars shard-id:<id> <shard id>   ours: what a line of Redis 7.0 has no place for
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
+ *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars currentEpoch <n> lastVoteEpoch <n>
  *     vars slot:<n> <owner>,<migrating to>,<importing from> currentEpoch <n> lastVoteEpoch <n>
  *                                     ours, behind the text: what has become of the slot since; an

@@ -32,7 +32,9 @@ struct public_state { /* what our frames say of ourselves */
 	struct node_id replica_of; /* all zero: we are a primary */
 	struct node_id shard_id;
 	struct slot_bitmap slots; /* own, or our primary's */
-	uint64_t last_vote_epoch; /* persisted with the rest, not sent */
+	/* These are persisted with the rest, and not sent. */
+	uint64_t last_vote_epoch;
+	uint64_t promise; /* RULES.md S5, S6 */
 };
 
 #define CHANGED_SLOTS_MAX 32 /* in one save; beyond that the whole text is written */

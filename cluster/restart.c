@@ -4,6 +4,7 @@
 #include "cluster/ballot.h"
 #include "cluster/emit.h"
 #include "cluster/view.h"
+#include "proto/base/elapsed.h"
 
 static uint64_t
 longer(uint64_t a_ms, uint64_t b_ms)
@@ -36,7 +37,8 @@ other_voters_heard(const struct cluster *c)
 void
 restart_begin(struct cluster *c)
 {
-	for (uint32_t i = 1; i < c->high && node_votes(&c->nodes[0]); i++) {
+	for (uint32_t i = 1; i < c->high && node_votes(&c->nodes[0]) && !c->consent.lost_data;
+	     i++) {
 		if (c->nodes[i].in_use && c->nodes[i].primary == 0)
 			c->restart.state = RESTART_LISTENING;
 	}
@@ -74,7 +76,8 @@ yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 		return;
 	r->state = RESTART_YIELDING;
 	r->until_ms = c->now_ms + longer(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
-	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica, c->nodes[replica].offset - r->offset);
+	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
+		   elapsed(r->offset, c->nodes[replica].offset));
 }
 
 /* A silent replica gets T like any node. One that has failed gets only the time for which we do not
@@ -112,13 +115,29 @@ hear_replicas(struct cluster *c, struct effects *out)
 	decide(c);
 }
 
+/* Y6 */
+static void
+yield_to_any(struct cluster *c, struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (r->state == RESTART_YIELDING && c->now_ms >= r->until_ms) {
+		r->asked = false;
+		decide(c);
+	}
+	for (uint32_t i = 1; i < c->high && r->state != RESTART_YIELDING; i++)
+		if (is_candidate(&c->nodes[i]) && was_heard(&c->nodes[i]))
+			yield_to(c, i, out);
+}
+
 void
 restart_run(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	if (r->state != RESTART_DECIDED && !node_votes(&c->nodes[0]))
+	bool must_yield = c->consent.lost_data;
+	if (r->state != RESTART_DECIDED &&
+	    (!node_votes(&c->nodes[0]) || (c->config.sync_replication && !must_yield)))
 		decide(c);
-	if (r->state == RESTART_DECIDED || c->facts->loading)
+	if ((r->state == RESTART_DECIDED && !must_yield) || c->facts->loading)
 		return;
 	if (r->loaded_ms == 0) {
 		r->loaded_ms = c->now_ms;
@@ -126,7 +145,9 @@ restart_run(struct cluster *c, struct effects *out)
 	}
 	if (r->quorum_ms == 0 && other_voters_heard(c) + 1 >= view_quorum(c))
 		r->quorum_ms = c->now_ms;
-	if (!c->config.restart_handover) {
+	if (must_yield) {
+		yield_to_any(c, out);
+	} else if (!c->config.restart_handover) {
 		/* An election that began while we were silent gets the time to end. */
 		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
 			decide(c);

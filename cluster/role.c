@@ -22,6 +22,8 @@ role_replicate(struct cluster *c, uint32_t node, struct effects *out)
 		return REPLICATE_A_REPLICA;
 	if (node_is_primary(me) && (me->slot_count > 0 || slots_have_keys(c)))
 		return REPLICATE_NOT_EMPTY;
+	if (node != me->primary && consent_is_last_member(c))
+		return REPLICATE_LAST_IN_SET;
 	role_follow(c, node, out);
 	return REPLICATE_ALLOWED;
 }
@@ -60,6 +62,7 @@ static void
 reset_role_state(struct cluster *c)
 {
 	election_reset(c);
+	consent_on_role(c);
 	c->broadcast = PONG_TO_ALL;
 	persist_want(c);
 }

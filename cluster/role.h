@@ -27,6 +27,7 @@ enum replicate_refusal {
 	REPLICATE_A_REPLICA, /* "I can only replicate a master, not a replica." */
 	/* "To set a master the node must be empty and without assigned slots." */
 	REPLICATE_NOT_EMPTY,
+	REPLICATE_LAST_IN_SET, /* sync-replication: our primary could not go on without us */
 	REPLICATE_REFUSAL_COUNT,
 };
 

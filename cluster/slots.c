@@ -48,7 +48,12 @@ static void
 take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct taking *taking)
 {
 	uint32_t old = c->owner[slot];
-	if (old == 0 && slots_key_count(c, slot) > 0) {
+	bool dirty = old == 0 && slots_key_count(c, slot) > 0;
+	/* With sync-replication the keys stay unless we were giving them away: they were
+	 * acknowledged, and the claimant may lack them. As after A39, an operator decides. */
+	bool keeps = dirty && c->config.sync_replication && c->migrating_to[slot] == NODE_NONE &&
+		     !view_same_shard(c, 0, node);
+	if (dirty && !keeps) {
 		slot_bitmap_set(&taking->dirty, slot, true);
 		taking->has_dirty = true;
 	}
@@ -61,6 +66,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	/* The importer goes on with the node that replaced its source. */
 	if (old != NODE_NONE && c->importing_from[slot] == old)
 		c->importing_from[slot] = node == mine ? NODE_NONE : node;
+	if (keeps)
+		c->importing_from[slot] = node;
 	view_set_owner(c, slot, node);
 	persist_slot(c, slot);
 	if (old != NODE_NONE && c->nodes[old].slot_count == 0 && view_same_shard(c, old, node))
@@ -261,13 +268,18 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	uint32_t mine = view_my_primary(c);
 	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
 	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
+	/* Until we have the new epoch, the source's claim would take the slot back. */
+	if (imported && !epoch_is_greatest(c) && consent_defers_epoch(c)) {
+		slot_bitmap_set(&c->consent.imported, slot, true);
+		return;
+	}
 	if (node != 0 && node == mine)
 		slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	slots_assign(c, slot, node, out);
-	if (imported)
-		epoch_bump(c, out);
+	if (imported && !epoch_is_greatest(c))
+		epoch_take(c, c->live.current_epoch + 1, out);
 	if (node == 0) {
 		c->broadcast = PONG_TO_ALL;
 		persist_slot(c, slot);

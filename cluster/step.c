@@ -51,8 +51,12 @@ follow_config(struct cluster *c)
 		follow_text(c, me->ip, config->ip, BUS_IP_LEN);
 	follow_text(c, me->hostname, config->hostname, BUS_NAME_MAX);
 	follow_text(c, me->nodename, config->nodename, BUS_NAME_MAX);
-	me->flags = (uint16_t)(config->replica_no_failover ? me->flags | NODE_NOFAILOVER
-							   : me->flags & ~NODE_NOFAILOVER);
+	bool spare = config->sync_replication && node_is_replica(me) && !consent_is_member(c);
+	bool abstains = config->replica_no_failover || spare;
+	if (config->sync_replication && abstains != node_has(me, NODE_NOFAILOVER))
+		c->broadcast = PONG_TO_ALL; /* siblings rank themselves by the flag */
+	me->flags =
+		(uint16_t)(abstains ? me->flags | NODE_NOFAILOVER : me->flags & ~NODE_NOFAILOVER);
 }
 
 void
@@ -81,6 +85,7 @@ step_end(struct cluster *c, struct effects *out)
 {
 	role_follow_chain(c, out);
 	failure_broadcast(c, out); /* before a request for votes: voters must know */
+	consent_run(c, out);
 	step_end_failover(c, out);
 	restart_run(c, out);
 	failure_tell_voters(c, out);
@@ -96,6 +101,7 @@ step_end(struct cluster *c, struct effects *out)
 		emit_add(out, EFFECT_SLOTS);
 	c->version += c->slots_changed || c->save_wanted;
 	c->slots_changed = false;
+	consent_update_orders(c);
 	persist_end(c, out);
 	c->facts = NULL;
 }
@@ -178,7 +184,7 @@ cluster_next_at(const struct cluster *c)
 		     (c->manual.state == MANUAL_PAUSED_FOR && !c->manual.announced);
 	if (waits && c->now_ms + MANUAL_OFFSET_POLL_MS < at_ms)
 		at_ms = c->now_ms + MANUAL_OFFSET_POLL_MS;
-	return at_ms;
+	return consent_next_at(c) < at_ms ? consent_next_at(c) : at_ms;
 }
 
 static void
@@ -218,6 +224,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	c->failover_wanted |= c->config.fast_election && c->election.state == ELECTION_WAITING &&
 			      n->primary == c->nodes[0].primary;
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
+	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
 	if ((head->message_flags & BUS_PAUSED) != 0)
@@ -337,6 +344,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		break;
 	case BUS_MODULE:
 		lcore_ports_on_message(c, sender, &msg->module);
+		consent_on_message(c, sender, &msg->module, out);
 		break;
 	default:
 		refusal = MESSAGE_UNKNOWN_TYPE;

@@ -419,6 +419,7 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	c->reports_swept_ms = now_ms;
 	c->health.started_ms = now_ms;
 	c->manual.replica = NODE_NONE;
+	c->consent.starts_afresh = true;
 	c->tick_at_ms = now_ms;
 	struct node_id id = view_random_id(c);
 	uint32_t me = view_add(c, &id, NODE_MYSELF | NODE_PRIMARY);

@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "cluster/cluster.h"
+#include "cluster/consent.h"
 #include "cluster/election.h"
 #include "cluster/health.h"
 #include "cluster/manual.h"
@@ -36,9 +37,10 @@ struct node {
 	bool out_up, pong_on_out; /* out is established; a PONG has come on it */
 	/* These are unsent on out, and on in (emit.h E2, E3); the tick retries. */
 	bool ping_pending, pong_pending;
-	bool fail_unsent;  /* we reached the quorum, and the FAIL still has to be sent */
-	bool invited;      /* we were to MEET it, or a MEET named it; it may not know us yet */
-	bool data_too_old; /* a replica has said that it would start no election */
+	bool fail_unsent;      /* we reached the quorum, and the FAIL still has to be sent */
+	bool invited;          /* we were to MEET it, or a MEET named it; it may not know us yet */
+	bool data_too_old;     /* a replica has said that it would start no election */
+	bool sync_replication; /* its last header says that it is in this mode */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
 	uint64_t sampled;      /* the number of the last gossip section that included it */
@@ -133,6 +135,7 @@ struct cluster {
 	struct manual manual;
 	struct health health;
 	struct restart restart;
+	struct consent consent;
 	uint64_t tick_at_ms, random_ping_at_ms;
 	uint64_t suspicion_at_ms; /* fast_suspicion: when the voters may be pinged again */
 	uint64_t fails_at_ms;     /* when the unsent FAIL messages are due (failure.h F5) */

@@ -312,6 +312,10 @@ refuse_ports(const struct config *config, char *error)
 static enum config_result
 refuse_replicaof(const struct config *config, char *error)
 {
+	if (config->sync_replication && !config->cluster_enabled)
+		return config_bad(error,
+				  "sync-replication needs cluster-enabled yes: only a cluster "
+				  "failover preserves acknowledged writes");
 	if (config->cluster_enabled && config->replicaof_port != 0)
 		return config_bad(error, "replicaof directive not allowed in cluster mode: remove "
 					 "it, and use CLUSTER REPLICATE");

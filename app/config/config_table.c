@@ -496,6 +496,9 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-fast-suspicion", YES_NO("yes"), READ(cluster_fast_suspicion)),
 	DIRECTIVE("cluster-fast-election", YES_NO("yes"), READ(cluster_fast_election)),
 	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),
+	DIRECTIVE("sync-replication", FLAGS(FIXED), YES_NO("no"), READ(sync_replication)),
+	DIRECTIVE("min-sync-replicas", FLAGS(FIXED), NUMBER(1, 2, "1"), READ(min_sync_replicas)),
+	DIRECTIVE("sync-eligible", FLAGS(FIXED), YES_NO("yes"), READ(sync_eligible)),
 	DIRECTIVE("cluster-ping-interval", NUMBER(0, INT_MAX, "0"), READ(cluster_ping_interval_ms)),
 };
 

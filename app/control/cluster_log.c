@@ -77,6 +77,10 @@ log_no_bid(enum election_refusal refusal)
 			"allowed. Please check the 'cluster-replica-validity-factor' "
 			"configuration option. (%s)",
 			election_refusal_name(refusal));
+	else if (refusal == ELECTION_NOT_WHOLE || refusal == ELECTION_NOT_IN_SET)
+		log_warning("Currently unable to failover: this replica may lack acknowledged "
+			    "writes (sync-replication: %s)",
+			    election_refusal_name(refusal));
 	else if (refusal == ELECTION_DATA_STALLED || refusal == ELECTION_LOADING)
 		log_warning("Currently unable to failover: %s", election_refusal_name(refusal));
 	else
@@ -167,6 +171,9 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 		break;
 	case TRACE_TAKEOVER:
 		log_warning("Taking over the master (user request).");
+		if (c->config.sync_replication)
+			log_warning("TAKEOVER bypasses sync-replication. Acknowledged writes that "
+				    "this node lacks are lost.");
 		break;
 	default:
 		break;
@@ -219,10 +226,14 @@ log_state(const struct cluster *c, const struct effect *e)
 			   ID(c, e->node));
 		break;
 	case TRACE_HANDOVER_STARTED:
-		log_warning(
-			"Replica %.*s has %lu bytes of writes that this node lost in its restart. "
-			"Letting a replica take over (cluster-restart-handover).",
-			ID(c, e->node), e->number);
+		if (c->config.sync_replication)
+			log_warning("This node may have lost acknowledged writes in its restart. "
+				    "Letting a replica take over (sync-replication).");
+		else
+			log_warning("Replica %.*s has %lu bytes of writes that this node lost in "
+				    "its restart. "
+				    "Letting a replica take over (cluster-restart-handover).",
+				    ID(c, e->node), e->number);
 		break;
 	case TRACE_HANDOVER_EXPIRED:
 		if (e->node != NODE_NONE)
@@ -300,6 +311,35 @@ log_members(const struct cluster *c, const struct effect *e)
 	}
 }
 
+static void
+log_consent(const struct cluster *c, const struct effect *e)
+{
+	switch (e->trace) {
+	case TRACE_CONSENT_ASKED:
+		log_notice("Asking the synchronous set for consent to epoch %lu.", e->number);
+		break;
+	case TRACE_CONSENT_RECEIVED:
+		log_notice("Replica %.*s consents to epoch %lu.", ID(c, e->node), e->number);
+		break;
+	case TRACE_CONSENT_GIVEN:
+		log_notice("Consent given to %.*s for epoch %lu.", ID(c, e->node), e->number);
+		break;
+	case TRACE_CONSENT_REFUSED:
+		log_warning("Consent denied to %.*s: %s", ID(c, e->node),
+			    consent_refusal_name((enum consent_refusal)e->number));
+		break;
+	case TRACE_OUTSIDER:
+		log_warning(
+			"Replica %.*s does not use sync-replication, and could take over "
+			"without acknowledged writes. Writes are refused until it has "
+			"sync-replication yes or cluster-replica-no-failover yes, or is removed.",
+			ID(c, e->node));
+		break;
+	default:
+		break;
+	}
+}
+
 void
 cluster_log(const struct cluster *c, const struct effect *trace, uint64_t offset)
 {
@@ -307,4 +347,5 @@ cluster_log(const struct cluster *c, const struct effect *trace, uint64_t offset
 	log_election(c, trace, offset);
 	log_state(c, trace);
 	log_members(c, trace);
+	log_consent(c, trace);
 }

@@ -27,8 +27,9 @@
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
-#define STALL_US_MIN 10000 /* shorter delays are normal scheduling */
-#define MORE_MAX     64    /* steps for one event, if its effects need more room */
+#define STALL_US_MIN     10000 /* shorter delays are normal scheduling */
+#define MORE_MAX         64    /* steps for one event, if its effects need more room */
+#define REPORT_TRIES_MAX 1000
 /* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
 #define DATA_STALL_MS_MIN UINT64_C(50)
 #define DATA_STALL_MS_MAX UINT64_C(500)
@@ -64,6 +65,21 @@ can_serve(const struct cluster_node *node)
 	return (node->outages & ~ignored) == 0;
 }
 
+/* A report that is being written, or that is of the old role, counts as none: the node is not whole
+ * in this step. Its writer wakes this lcore. */
+static void
+gather_report(const struct cluster_node *node, struct sync_report *report)
+{
+	const struct repl_facts *r = node->of.facts;
+	uint32_t version;
+	bool valid = repl_facts_role_is_settled(r);
+	for (unsigned tries = 0; valid && !shared_words_read(&r->report_version, r->report, report,
+							     REPL_FACTS_WORDS(*report), &version);)
+		valid = ++tries < REPORT_TRIES_MAX;
+	if (!valid)
+		*report = (struct sync_report){.holds_lease = true};
+}
+
 static void
 gather(const struct cluster_node *node, struct cluster_facts *facts)
 {
@@ -84,6 +100,8 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.link = bus_link_facts,
 		.link_owner = node->bus,
 	};
+	if (node->of.config->sync_replication)
+		gather_report(node, &facts->sync);
 }
 
 /* CONFIG SET takes effect at the next step, also for replies that data lcores give directly. */
@@ -307,6 +325,9 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	/* The reply to CONFIG SET leaves after this turn. */
 	changed |= node->config_version != node->of.config->version;
 	node->config_version = node->of.config->version;
+	uint32_t report_version = atomic_load(&node->of.facts->report_version);
+	changed |= node->report_version != report_version;
+	node->report_version = report_version;
 	bus_ready(node->bus, now_us);
 	uint64_t number = save_turn(node);
 	if (number != 0)
@@ -339,7 +360,8 @@ cluster_node_next_at(const struct cluster_node *node)
 bool
 cluster_node_waiting(const struct cluster_node *node)
 {
-	return disk_waiting(node->disk) || save_is_over(node);
+	return disk_waiting(node->disk) || save_is_over(node) ||
+	       node->report_version != atomic_load(&node->of.facts->report_version);
 }
 
 void
@@ -409,6 +431,18 @@ cluster_node_is_promoted(const struct cluster_node *node)
 {
 	return node_is_primary(view_myself(node->cluster)) &&
 	       !persist_role_is_durable(node->cluster);
+}
+
+uint64_t
+cluster_node_epoch_requests(const struct cluster_node *node)
+{
+	return node->cluster->consent.requests;
+}
+
+bool
+cluster_node_awaits_epoch(const struct cluster_node *node)
+{
+	return consent_awaits_epoch(node->cluster);
 }
 
 static bool
@@ -649,6 +683,9 @@ refusal_lines(struct text *t, const struct cluster_node_counters *c)
 	for (unsigned i = 1; i < VOTE_IGNORED_COUNT; i++)
 		line(t, "cluster_vote_ignored_", vote_ignored_name((enum vote_ignored)i),
 		     &c->votes[i]);
+	for (unsigned i = 1; i < CONSENT_REFUSAL_COUNT; i++)
+		line(t, "cluster_consent_refused_", consent_refusal_name((enum consent_refusal)i),
+		     &c->consents[i]);
 	for (unsigned i = 1; i < REQUEST_REFUSAL_COUNT; i++)
 		line(t, "cluster_command_refused_", request_refusal_name((enum request_refusal)i),
 		     &c->requests[i]);

@@ -36,7 +36,7 @@ struct cluster_node_counters {
 	_Atomic uint64_t steps, saves, saves_failed, fences, deferred_effects_refused, stopped_data;
 	_Atomic uint64_t traced[TRACE_COUNT], refused[MESSAGE_REFUSAL_COUNT], ballots[BALLOT_COUNT];
 	_Atomic uint64_t elections[ELECTION_REFUSAL_COUNT], votes[VOTE_IGNORED_COUNT];
-	_Atomic uint64_t requests[REQUEST_REFUSAL_COUNT];
+	_Atomic uint64_t requests[REQUEST_REFUSAL_COUNT], consents[CONSENT_REFUSAL_COUNT];
 	_Atomic uint64_t longest_step_us, longest_turn_us;
 	_Atomic uint64_t stalls, longest_stall_us;
 	_Atomic uint64_t replies_made;
@@ -73,6 +73,8 @@ struct cluster_node {
 	uint64_t dropped_logged_ms;  /* when dropped messages were last logged */
 	bool slots_dropped;
 	struct slot_bitmap dropped;
+	struct sync_orders orders; /* as they were last published */
+	uint32_t report_version;   /* of the report that the last turn has seen */
 	struct cluster_node_counters counters;
 };
 

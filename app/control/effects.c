@@ -6,6 +6,7 @@
 #include "app/control/cluster_log.h"
 #include "app/control/cluster_node_state.h"
 #include "app/control/publish.h"
+#include "app/env/idle.h"
 #include "app/env/log.h"
 #include "cluster/node_line.h"
 
@@ -114,6 +115,8 @@ effects_count_trace(struct cluster_node_counters *c, const struct effect *e)
 		counter_add(&c->elections[e->number], 1);
 	else if (e->trace == TRACE_VOTE_IGNORED)
 		counter_add(&c->votes[e->number], 1);
+	else if (e->trace == TRACE_CONSENT_REFUSED)
+		counter_add(&c->consents[e->number], 1);
 }
 
 /* Carries out one effect. The state number that it waited for, if any, is on disk. */
@@ -186,10 +189,26 @@ drop_slots(struct cluster_node *node)
 	node->slots_dropped = false;
 }
 
+static void
+publish_orders(struct cluster_node *node)
+{
+	struct repl_facts *facts = node->of.facts;
+	const struct sync_orders *orders = &node->cluster->consent.orders;
+	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): padding is copied too */
+	if (!node->cluster->config.sync_replication ||
+	    memcmp(orders, &node->orders, sizeof(*orders)) == 0)
+		return;
+	memcpy(&node->orders, orders, sizeof(*orders));
+	shared_words_write(&facts->orders_version, facts->orders, orders,
+			   REPL_FACTS_WORDS(*orders));
+	idle_wake(facts->first_idle);
+}
+
 void
 effects_run(struct cluster_node *node)
 {
 	const struct effects *effects = node->effects;
+	publish_orders(node);
 	bus_forget_frame(node->bus);
 	for (unsigned i = 0; i < effects->count; i++) {
 		const struct effect *e = &effects->list[i];

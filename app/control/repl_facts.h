@@ -13,8 +13,14 @@
 #include <stdint.h>
 
 #include "app/control/dataset.h"
+#include "cluster/sync_facts.h"
+#include "proto/base/shared_words.h"
 
 #define REPL_FACTS_ID_LEN 40
+
+#define REPL_FACTS_WORDS(type) (sizeof(type) / sizeof(uint64_t))
+
+struct idle;
 
 struct repl_facts {
 	_Atomic uint64_t dataset; /* dataset_pack() */
@@ -26,6 +32,12 @@ struct repl_facts {
 	_Atomic bool undecided;
 	/* Our id in the cluster. It is written before each change of role is asked for. */
 	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN];
+	/* With sync-replication the control lcore writes the orders, and then wakes data lcore 1,
+	 * which writes the report (proto/base/shared_words.h). */
+	_Atomic uint32_t orders_version, report_version;
+	_Atomic uint64_t orders[REPL_FACTS_WORDS(struct sync_orders)];
+	_Atomic uint64_t report[REPL_FACTS_WORDS(struct sync_report)];
+	struct idle *first_idle;
 };
 
 static inline struct dataset

@@ -529,7 +529,8 @@ work_is_waiting(void *data_lcore)
 	       barrier_is_asked(d->serve.of.barrier) || serve_wait_is_over(&d->serve) ||
 	       serve_cork_is_over(&d->serve) || replica_can_send(&d->repl) ||
 	       control_requests_acked(d) || persist_has_work(&d->persist) ||
-	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us;
+	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
+	       (d->repl.node != NULL && lossless_has_work(&d->repl));
 }
 
 static void

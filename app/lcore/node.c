@@ -404,6 +404,8 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->group.reply_cache = cluster_node_reply_cache(node->cluster);
 	node->repl->slots = cluster_node_slots_writable(node->cluster);
 	node->control_calls.repl = node->repl;
+	node->repl->clock = &node->clock;
+	lossless_init(&node->data[0]->repl);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		node->data[i]->cluster = node->cluster;
 		node->data[i]->bus_counters = stack_counters(node->control_stack);

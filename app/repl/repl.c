@@ -57,7 +57,7 @@ bool
 repl_writes_paused(const struct repl_lcore *l)
 {
 	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
-	       repl_facts_undecided(l->node->facts) ||
+	       repl_facts_undecided(l->node->facts) || lossless_is_silent(l->node) ||
 	       (l->node->role == REPL_PRIMARY &&
 		(group_mode(l->node->group) & SLOT_MODE_REPLICA)) ||
 	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed) ||
@@ -113,7 +113,8 @@ repl_wants_barrier(const struct repl_lcore *l)
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       server_feed(l->server)->failed || replica_waits(l) || sync_waits(l) ||
 	       rdb_file_wants_barrier(l->persist) || l->persist->shutdown_asked ||
-	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l);
+	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
+	       lossless_wants_barrier(l);
 }
 
 /* repl-backlog-ttl: a primary that has had no replica for so long stops collecting its writes. Its
@@ -171,6 +172,8 @@ repl_act(struct repl_lcore *l)
 		repl_drop_all(l);
 	if ((l->new_history || l->role_changed) && sync_catch_up(l))
 		return;
+	if (l->role_changed && lossless_delays_role(l))
+		return;
 	if (l->new_history)
 		repl_shift_history(l);
 	if (l->role_changed)
@@ -178,6 +181,7 @@ repl_act(struct repl_lcore *l)
 	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
 	l->resume_us = 0;
 	l->new_history = l->role_changed = false;
+	lossless_act(l);
 	replica_act(l);
 	rdb_file_act(l->persist);
 	sync_act(l);
@@ -232,7 +236,8 @@ watch_backlog(struct repl_lcore *l)
 	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || !repl->backlog ||
 	    repl_writes_paused(l) || l->followed_us == 0)
 		l->followed_us = l->now_us;
-	l->backlog_expired = ttl_s != 0 && (l->now_us - l->followed_us) / 1000000 >= ttl_s;
+	l->backlog_expired =
+		ttl_s != 0 && !repl->lossless.on && (l->now_us - l->followed_us) / 1000000 >= ttl_s;
 }
 
 static void
@@ -251,6 +256,7 @@ repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 {
 	l->now_us = now_us;
 	repl_settle(l);
+	lossless_turn(l);
 	keep_alive(l);
 	watch(l);
 }
@@ -270,6 +276,8 @@ repl_next_at(const struct repl_lcore *l)
 		at = ping_at_us(l);
 	if (l->self == 1 && l->node->backlog && l->watch_at_us + BACKLOG_POLL_US < at)
 		at = l->watch_at_us + BACKLOG_POLL_US;
+	if (lossless_next_at(l) < at)
+		at = lossless_next_at(l);
 	if (failover_next_at(l) < at)
 		at = failover_next_at(l);
 	if (l->replicas != NULL && l->watch_at_us < at)

@@ -77,6 +77,19 @@ refusal_of_takeover(const struct repl *repl, struct span id)
 	return repl->failover.state != FAILOVER_NONE ? refusal_of_sync(repl) : NULL;
 }
 
+/* Parses what a replica with sync-replication adds to PSYNC (replica/promise.h). */
+static struct replica_terms
+terms_of(const struct repl *repl, const struct call *call)
+{
+	struct replica_terms terms = {0};
+	if (!repl->lossless.on || call->argc != 5 || call->session->replica_node_id == NULL)
+		return terms;
+	struct span epoch = call->argv[4], id = span_of(call->session->replica_node_id);
+	terms.eligible = span_is(call->argv[3], "member");
+	terms.in_mode = record_next_number(&epoch, &terms.epoch) && record_next_id(&id, &terms.id);
+	return terms;
+}
+
 /* Redis: syncCommand(). */
 static void
 call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
@@ -89,6 +102,10 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		takes_over ? refusal_of_takeover(l->node, call->argv[1]) : refusal_of_sync(l->node);
 	if (call->session->flags & SESSION_REPLICA)
 		return; /* Redis ignores a second PSYNC too */
+	struct replica_terms terms = terms_of(l->node, call);
+	terms.takes_over = takes_over;
+	if (error == NULL)
+		error = lossless_refuse_psync(l->node, terms.in_mode);
 	if (error != NULL) {
 		resp_error(w, error);
 		return;
@@ -100,7 +117,7 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		return;
 	}
 	struct span id = sync ? (struct span){NULL, 0} : call->argv[1];
-	error = replica_ask(l, client, id, offset, takes_over);
+	error = replica_ask(l, client, id, offset, &terms);
 	if (error != NULL)
 		resp_error(w, error);
 }
@@ -140,6 +157,11 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		if (number_parse(call->argv[2].at, call->argv[2].len, &offset) && offset >= 0)
 			replica_ack(l, client, (uint64_t)offset);
 		return; /* never answered */
+	}
+	if (l->node->lossless.on && call->argc == 3 && span_is(call->argv[1], "sync-promise")) {
+		if (take_integer(call->argv[2], &offset, w))
+			commit_greet(l, offset > 0 ? (uint64_t)offset : 0, w);
+		return;
 	}
 	for (uint32_t i = 1; i + 1 < call->argc; i += 2) {
 		if (span_is(call->argv[i], "ip-address") &&

@@ -152,5 +152,6 @@ repl_info(const struct repl_lcore *l, struct text *out)
 	repl_syncs_info(repl, out);
 	text_add(out, "replicas_refused:%u\r\nhistories_broken:%u\r\n",
 		 atomic_load(&repl->replicas_refused), atomic_load(&repl->broken_histories));
+	lossless_info(l, out);
 	info_reasons(repl, out);
 }

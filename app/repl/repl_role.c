@@ -154,6 +154,7 @@ repl_change_role(struct repl_lcore *l)
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, repl->role == REPL_PRIMARY && repl->backlog);
+	lossless_change_role(l, l->other_shard);
 	if (repl->role == REPL_PRIMARY)
 		take_over_stream(l);
 	if (rdb_load_feed_expired(l->persist))

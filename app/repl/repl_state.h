@@ -17,6 +17,7 @@
 #include "app/net/stack.h"
 #include "app/persist/persist.h"
 #include "app/repl/failover.h"
+#include "app/repl/lossless.h"
 #include "app/repl/primary/psync.h"
 #include "app/repl/primary/replicas.h"
 #include "app/repl/primary/shutdown_wait.h"
@@ -34,6 +35,7 @@
 #define REPL_WATCH_US     100000
 #define REPL_RETRY_US     200000 /* between two attempts to reach our primary */
 struct client;
+struct clock;
 struct sync;
 
 enum repl_role { REPL_PRIMARY, REPL_REPLICA };
@@ -61,6 +63,8 @@ struct repl {
 	struct moving_slots moving;
 	uint32_t primary_node; /* our last primary's number in the slot table */
 	struct failover failover;
+	struct lossless lossless;
+	const struct clock *clock; /* in cluster mode */
 	struct shutdown_wait shutdown_wait;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */

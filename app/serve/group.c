@@ -122,8 +122,7 @@ ALWAYS_INLINE void
 serve_identify(struct serve *serve, struct call *call)
 {
 	call_identify(serve->of.server, call);
-	if (call_is_paused(call, serve_pause_level(serve)) ||
-	    call_may_write_moving_key(serve->of.server, call))
+	if (serve_call_is_paused(serve, call) || call_may_write_moving_key(serve->of.server, call))
 		call->route = ROUTE_APART;
 }
 

@@ -7,6 +7,7 @@
  */
 #include "app/serve/pause.h"
 
+#include "app/serve/fence.h"
 #include "app/serve/queues.h"
 #include "app/store/slot_table.h"
 #include "proto/base/compiler.h"
@@ -24,18 +25,40 @@ end_pause(const struct serve *serve)
 		repl_settle(serve->of.repl);
 }
 
+static ALWAYS_INLINE bool
+fails_over(const struct repl_lcore *repl)
+{
+	return repl_facts_paused(repl->node->facts, repl->now_us) ||
+	       slot_mode_takes_over(group_mode(repl->node->group));
+}
+
 ALWAYS_INLINE enum pause_level
 serve_pause_level(const struct serve *serve)
 {
 	const struct repl_lcore *repl = serve->of.repl;
 	enum pause_level level = server_pause_level(serve->of.server);
-	if (level == PAUSE_NONE && repl != NULL &&
-	    (repl_facts_paused(repl->node->facts, repl->now_us) ||
-	     slot_mode_takes_over(group_mode(repl->node->group))))
+	if (level == PAUSE_NONE && repl != NULL && fails_over(repl))
 		level = PAUSE_WRITES;
 	if (server_writes_are_paused(serve->of.server) && level == PAUSE_NONE && repl != NULL)
 		end_pause(serve);
 	return level;
+}
+
+/* With sync-replication a manual failover holds reads too: the old primary has given up its lease,
+ * and the new one has none yet. */
+static NOINLINE bool
+read_is_paused(const struct serve *serve, const struct call *call)
+{
+	const struct repl_lcore *repl = serve->of.repl;
+	return repl != NULL && repl->node->lossless.on && fence_applies_to(call) &&
+	       fails_over(repl);
+}
+
+ALWAYS_INLINE bool
+serve_call_is_paused(const struct serve *serve, const struct call *call)
+{
+	enum pause_level level = serve_pause_level(serve);
+	return level != PAUSE_NONE && (call_is_paused(call, level) || read_is_paused(serve, call));
 }
 
 static uint32_t
@@ -58,7 +81,7 @@ serve_pause(struct serve *serve, struct waiter *waiter)
 {
 	struct server *server = serve->of.server;
 	enum pause_level level = serve_pause_level(serve);
-	waiter->paused = call_is_paused(&waiter->calls[0], level);
+	waiter->paused = serve_call_is_paused(serve, &waiter->calls[0]);
 	if (waiter->paused)
 		atomic_fetch_or(&server_group(server)->paused_members, own_bit(serve));
 	else

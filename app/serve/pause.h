@@ -5,6 +5,8 @@
 
 /* Returns the stricter of the pauses of CLIENT PAUSE and of a manual failover. */
 enum pause_level serve_pause_level(const struct serve *serve);
+/* Returns whether an identified call has to wait for the end of a pause. */
+bool serve_call_is_paused(const struct serve *serve, const struct call *call);
 /* Returns whether a pause is over, and another lcore has yet to run the calls that it stopped. */
 bool serve_others_resume(const struct serve *serve);
 /* Lets a call wait for the end of a pause, or of a MIGRATE of its keys. */

@@ -70,8 +70,7 @@ act_for(struct serve *serve, struct waiter *waiter)
 		serve_return_unanswered(serve, waiter);
 		return;
 	}
-	if (call_is_paused(call, serve_pause_level(serve)) ||
-	    call_writes_moving_key(server, call)) {
+	if (serve_call_is_paused(serve, call) || call_writes_moving_key(server, call)) {
 		serve_pause(serve, waiter);
 		return;
 	}
@@ -173,7 +172,7 @@ serve_start_again(struct serve *serve, struct waiter *waiter)
 	}
 	if (is_killed(waiter) || serve->draining)
 		serve_return_unanswered(serve, waiter);
-	else if (call_is_paused(call, serve_pause_level(serve)))
+	else if (serve_call_is_paused(serve, call))
 		serve_pause(serve, waiter);
 	else
 		start(serve, waiter);

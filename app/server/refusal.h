@@ -22,12 +22,13 @@ enum refusal {
 	REFUSAL_LOADING,
 	REFUSAL_BUSY, /* a script has run for longer than busy-reply-threshold */
 	REFUSAL_NO_MEMORY,
-	REFUSAL_SAVE_FAILED,  /* stop-writes-on-bgsave-error */
-	REFUSAL_NO_REPLICAS,  /* min-replicas-to-write */
-	REFUSAL_MONITOR,      /* a MONITOR client used the keyspace */
-	REFUSAL_SUBSCRIBED,   /* a RESP2 subscriber sent a command that it may not run */
-	REFUSAL_REPLICA_LINK, /* a replica sent a command whose reply would enter its stream */
-	REFUSAL_NO_DATABASE,  /* a command named a database that does not exist */
+	REFUSAL_SAVE_FAILED,      /* stop-writes-on-bgsave-error */
+	REFUSAL_NO_REPLICAS,      /* min-replicas-to-write */
+	REFUSAL_NO_SYNC_REPLICAS, /* sync-replication */
+	REFUSAL_MONITOR,          /* a MONITOR client used the keyspace */
+	REFUSAL_SUBSCRIBED,       /* a RESP2 subscriber sent a command that it may not run */
+	REFUSAL_REPLICA_LINK,     /* a replica sent a command whose reply would enter its stream */
+	REFUSAL_NO_DATABASE,      /* a command named a database that does not exist */
 	/* Handlers of operators' commands refuse for these reasons. */
 	REFUSAL_CLUSTER_MODE,    /* such as REPLICAOF or SWAPDB on a cluster node */
 	REFUSAL_NO_CLUSTER_MODE, /* CLUSTER, ASKING, READONLY or READWRITE on any other node */

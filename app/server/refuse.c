@@ -49,6 +49,8 @@ static const struct {
 		"(stop-writes-on-bgsave-error option). Please check the Redis logs for details "
 		"about the RDB error."},
 	[REFUSAL_NO_REPLICAS] = {"no_replicas", "NOREPLICAS Not enough good replicas to write."},
+	[REFUSAL_NO_SYNC_REPLICAS] = {"no_sync_replicas",
+		"NOSYNCREPLICAS Not enough synchronous replicas. The command was not executed."},
 	[REFUSAL_MONITOR] = {"monitor", "ERR Replica can't interact with the keyspace"},
 	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
 	[REFUSAL_REPLICA_LINK] = {"replica_link", NULL},
@@ -142,11 +144,28 @@ may_run_while_busy(const struct call *call, unsigned flags)
 	return !ends_scripts && (flags & COMMAND_ALLOW_BUSY) != 0;
 }
 
+/* A replica's reads are not refused, except in the slots that it is just taking over. */
+static bool
+lacks_sync_replicas(const struct server_group *group, const struct call *call, unsigned flags)
+{
+	uint32_t closed = atomic_load_explicit(&group->closed, memory_order_relaxed);
+	unsigned refused = (closed & GROUP_NO_SYNC_WRITES ? COMMAND_WRITE : 0) |
+			   (closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
+	if ((flags & refused) == 0 || (call->session->flags & SESSION_PRIMARY))
+		return false;
+	return (group_mode(group) & SLOT_MODE_REPLICA) == 0 ||
+	       (call->key.at != NULL &&
+		slot_word_state(slot_table_get(group->slots, call->key.slot)) == SLOT_LOCAL);
+}
+
 static enum refusal
-refusal_when_closed(const struct call *call, uint32_t closed, unsigned flags)
+refusal_when_closed(const struct server_group *group, const struct call *call, uint32_t closed,
+		    unsigned flags)
 {
 	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
 		return REFUSAL_LOADING;
+	if (lacks_sync_replicas(group, call, flags))
+		return REFUSAL_NO_SYNC_REPLICAS;
 	if (closed < GROUP_BUSY || may_run_while_busy(call, flags) ||
 	    (call->session->flags & SESSION_PRIMARY))
 		return REFUSAL_NONE;
@@ -255,7 +274,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		return refusal;
 	uint32_t closed = atomic_load_explicit(&group->closed, memory_order_relaxed);
 	if (__builtin_expect(closed != 0, false))
-		refusal = refusal_when_closed(call, closed, flags);
+		refusal = refusal_when_closed(group, call, closed, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
 	if (refusal == REFUSAL_NONE &&
@@ -424,6 +443,8 @@ refusal_of_script_write(struct server *server, const struct call *call)
 		return count(server, REFUSAL_READ_ONLY);
 	if (lacks_disk(server))
 		return count(server, REFUSAL_SAVE_FAILED);
+	if (lacks_sync_replicas(server->group, call, COMMAND_WRITE))
+		return count(server, REFUSAL_NO_SYNC_REPLICAS);
 	return lacks_replicas(server) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
 }
 

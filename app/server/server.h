@@ -114,7 +114,8 @@ struct server_group {
 	_Atomic uint32_t paused_members;  /* a bit for each that has calls which a pause stopped */
 };
 
-enum { GROUP_LOADING = 1, GROUP_BUSY = 2 };
+/* The GROUP_NO_SYNC flags are set while sync-replication refuses writes, or reads. */
+enum { GROUP_LOADING = 1, GROUP_NO_SYNC_WRITES = 2, GROUP_NO_SYNC_READS = 4, GROUP_BUSY = 8 };
 
 /* Returns the member whose own port (lcore-ports) is announced for the slot. */
 static inline unsigned

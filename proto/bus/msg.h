@@ -107,8 +107,10 @@ enum bus_message_flag {
 	BUS_PAUSED = 1,
 	BUS_FORCE_ACK = 2,
 	BUS_EXT_DATA = 4,
-	BUS_DATA_TOO_OLD = 128, /* not in Redis or Valkey, which ignore it (RULES.md B1) */
-};                              /* first mflags byte */
+	/* Redis and Valkey ignore the rest (RULES.md B1). */
+	BUS_SYNC_REPLICATION = 64,
+	BUS_DATA_TOO_OLD = 128,
+}; /* first mflags byte */
 
 struct bus_head {
 	/* This is an enum bus_type. Of a message of unknown type only the header is used. */

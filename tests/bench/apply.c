@@ -17,6 +17,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/commands.h"
+#include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync_state.h"
 #include "proto/base/prng.h"
 
@@ -45,6 +46,12 @@ void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
 	(void)l, (void)offset;
+}
+
+void
+promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
+{
+	(void)l, (void)text, (void)offset;
 }
 
 void

@@ -202,7 +202,7 @@ reader_of(unsigned capa, bool plain_sync)
 
 const char *
 replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset,
-	    bool takes_over)
+	    const struct replica_terms *terms)
 {
 	struct allocator *a = l->allocator;
 	struct replica *r = a->alloc(a, sizeof(*r));
@@ -219,7 +219,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	r->lcore = l;
 	r->entry = entry;
 	r->wanted = offset;
-	r->takes_over = takes_over;
+	r->terms = *terms;
 	r->capa_eof = client->session.replica_capa & CAPA_EOF;
 	r->capa_psync2 = client->session.replica_capa & CAPA_PSYNC2;
 	r->without_keys = client->session.replica_capa & CAPA_NO_KEYS;
@@ -352,7 +352,7 @@ replica_waits(const struct repl_lcore *l)
 		return false;
 	for (const struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED &&
-		    (r->takes_over || can_begin_full(l, r) || can_continue(l->node, r)))
+		    (r->terms.takes_over || can_begin_full(l, r) || can_continue(l->node, r)))
 			return true;
 	return false;
 }
@@ -360,7 +360,7 @@ replica_waits(const struct repl_lcore *l)
 static void
 take_over(struct repl_lcore *l, struct replica *r)
 {
-	r->takes_over = false;
+	r->terms.takes_over = false;
 	if (repl_role_shown(l->node) == REPL_PRIMARY)
 		return;
 	repl_set_primary(l, SPAN(""), 0);
@@ -368,14 +368,24 @@ take_over(struct repl_lcore *l, struct replica *r)
 		  r->client->session.address);
 }
 
+static bool
+names_another_epoch(const struct repl *repl, const struct replica *r)
+{
+	return r->terms.in_mode &&
+	       (!repl->lossless.commit.leading || r->terms.epoch != repl->lossless.record.epoch);
+}
+
 void
 replica_act(struct repl_lcore *l)
 {
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
-		if (state_of(r) == REPLICA_ASKED && r->takes_over)
+		if (state_of(r) == REPLICA_ASKED && r->terms.takes_over)
 			take_over(l, r);
 	if (!repl_facts_role_is_settled(l->node->facts))
 		return;
+	for (struct replica *r = l->replicas; r != NULL; r = r->next)
+		if (state_of(r) == REPLICA_ASKED && names_another_epoch(l->node, r))
+			replica_cut_off(l, r, CUT_HISTORY);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED && can_continue(l->node, r))
 			begin_partial(l, r);
@@ -473,6 +483,8 @@ replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset)
 		replica_judge(r, state_of(r));
 	if (offset > atomic_load_explicit(&r->entry->acked, memory_order_relaxed))
 		atomic_store_explicit(&r->entry->acked, offset, memory_order_release);
+	if (r->terms.in_mode)
+		commit_on_ack(l);
 	for (unsigned i = 0; i < l->node->lcores; i++) /* a client may WAIT for it */
 		idle_wake(&l->node->idles[i]);
 }
@@ -512,6 +524,8 @@ repl_client_gone(struct repl_lcore *l, const struct client *client)
 		atomic_store_explicit(&r->entry->acked, 0, memory_order_relaxed);
 		set_state(r, REPLICA_FREE);
 		atomic_store(&r->entry->taken, false);
+		if (r->terms.in_mode) /* writes may have to be refused */
+			idle_wake(&l->node->idles[0]);
 		replica_end_unwanted_snapshot(l);
 		if (l->replicas == NULL) {
 			atomic_store(&l->sent, 0);

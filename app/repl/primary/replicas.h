@@ -11,6 +11,7 @@
 
 #include "proto/base/shared_words.h"
 #include "proto/base/span.h"
+#include "proto/bus/msg.h"
 
 #define REPLICA_HOST_MAX 256                    /* bytes of an announced host name, with its zero */
 #define REPLICA_NAME_MAX (REPLICA_HOST_MAX + 6) /* "10.0.0.2:6379" */
@@ -48,6 +49,7 @@ struct replica_entry {
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;
 	_Atomic uint8_t version; /* REPLCONF version: its major number; 0: not sent */
+	_Atomic bool in_mode;    /* its ACKs may commit (commit.h) */
 	_Atomic uint16_t port;   /* REPLCONF listening-port */
 	_Atomic uint32_t number; /* how many replicas have had this entry */
 	_Atomic uint64_t acked, acked_at_us;
@@ -76,12 +78,20 @@ replica_state_name(enum replica_state state)
 	return state == REPLICA_LOADING ? "send_bulk" : "wait_bgsave";
 }
 
+struct replica_terms {   /* what follows the offset in PSYNC */
+	bool takes_over; /* this node becomes a primary first (failover.h) */
+	/* With in_mode, the replica uses sync-replication, and has promised this epoch. */
+	bool in_mode, eligible;
+	uint64_t epoch;
+	struct node_id id;
+};
+
 /* Handles PSYNC, or SYNC if id.at is NULL. Returns the error for the client, or NULL: then the next
  * barrier decides between a partial and a full sync. id is copied. client is used until
- * repl_client_gone(). With takes_over this node becomes a primary first (failover.h).
+ * repl_client_gone().
  * All functions here run on the lcore that has the replica's connection. */
 const char *replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset,
-			bool takes_over);
+			const struct replica_terms *terms);
 /* Notes an option of REPLCONF in the session. Returns false for an unknown rdb-filter-only. */
 bool replica_option(struct repl_lcore *l, struct client *client, struct span name,
 		    struct span value);

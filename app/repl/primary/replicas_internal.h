@@ -27,7 +27,7 @@ struct replica {
 	bool capa_eof, capa_psync2;
 	bool plain; /* SYNC: the snapshot comes without a line that names the history */
 	enum snapshot_reader reader;
-	bool takes_over;      /* it is our primary, and this node has yet to take its place */
+	struct replica_terms terms;
 	bool without_keys;    /* rdb-filter-only: its snapshot has no keys */
 	bool without_stream;  /* rdb-only: it is disconnected after its snapshot */
 	bool heard;           /* it has acknowledged something, so it does so each second */
@@ -60,6 +60,10 @@ set_state(struct replica *r, enum replica_state state)
 {
 	ASSERT(replica_may_become(state_of(r), state));
 	replica_judge(r, state);
+	if (state == REPLICA_FREE)
+		atomic_store(&r->entry->in_mode, false);
+	else if (state_of(r) == REPLICA_ASKED && r->terms.in_mode)
+		commit_accept(r->lcore->node, r->entry, &r->terms.id, r->terms.eligible);
 	atomic_store_explicit(&r->entry->state, (uint8_t)state, memory_order_release);
 }
 

@@ -30,6 +30,7 @@
 #define SYNC_RETRY_US    1000000  /* after a full sync that broke off; as Redis */
 #define RETRY_MAX_US     60000000 /* longest wait between full syncs that are refused */
 #define REFUSED_RETRY_US 2000000  /* first wait after a snapshot whose content was refused */
+#define QUICK_RETRY_US   2000     /* sync-replication: the first wait; it doubles */
 #define DISK_RETRY_US    5000000  /* a full disk needs longer */
 
 /* ---- life ---- */
@@ -69,6 +70,13 @@ retry_after_us(struct repl_lcore *l, enum sync_end reason)
 	bool whole = s->state == SYNC_LOADING || (s->state == SYNC_STREAMING && !l->node->backlog);
 	if (s->disk_failed)
 		return DISK_RETRY_US;
+	/* Every new epoch ends the links of a set, and replies wait until one is back. */
+	s->quick_retries = s->state == SYNC_STREAMING ? 0 : s->quick_retries;
+	uint64_t quick_us = (uint64_t)QUICK_RETRY_US << s->quick_retries;
+	if (l->node->lossless.on && !whole && quick_us < REPL_RETRY_US) {
+		s->quick_retries++;
+		return quick_us;
+	}
 	if (!whole || !s->refused) {
 		s->failed_syncs = 0;
 		return whole ? SYNC_RETRY_US : REPL_RETRY_US;
@@ -103,8 +111,8 @@ note_end(struct repl_lcore *l, enum sync_end reason)
 	repl->link_error = error;
 }
 
-static void
-hang_up(struct repl_lcore *l, enum sync_end reason)
+void
+sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 {
 	struct sync *s = l->sync;
 	if (s->conn != NULL) {
@@ -128,6 +136,7 @@ hang_up(struct repl_lcore *l, enum sync_end reason)
 	s->buffer = NULL;
 	s->from = s->len = s->size = s->searched = s->whole = 0;
 	s->broken = SYNC_END_NONE;
+	s->promise = (struct link_promise){0};
 	s->catch_up_offset = 0;
 	memset(&s->parser, 0, sizeof(s->parser));
 	s->retry_at_us = l->now_us + retry_after_us(l, reason);
@@ -150,7 +159,7 @@ sync_destroy(struct repl_lcore *l)
 {
 	if (l->sync == NULL)
 		return;
-	hang_up(l, SYNC_END_NONE);
+	sync_hang_up(l, SYNC_END_NONE);
 	sync_drop_half(l);
 	l->sync = NULL;
 }
@@ -160,14 +169,14 @@ sync_stop(struct repl_lcore *l)
 {
 	if (l->sync == NULL)
 		return;
-	hang_up(l, SYNC_END_NONE);
+	sync_hang_up(l, SYNC_END_NONE);
 	l->sync->retry_at_us = UINT64_MAX;
 }
 
 void
 sync_kill(struct repl_lcore *l)
 {
-	hang_up(l, SYNC_END_KILLED);
+	sync_hang_up(l, SYNC_END_KILLED);
 }
 
 bool
@@ -239,19 +248,22 @@ say(struct repl_lcore *l, const struct span *words, uint32_t count)
 	return send_bytes(conn, (struct span){(uint8_t *)text, len});
 }
 
+/* With sync-replication there is one for each turn, so it is built without snprintf(). */
 void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
-	char text[NUMBER_SIZE_MAX];
-	struct span words[3] = {
-		SPAN("REPLCONF"),
-		SPAN("ACK"),
-		{(uint8_t *)text, number_format_unsigned(offset, text)}
-        };
+	static const char head[] = "*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n";
 	struct sync *s = l->sync;
+	uint8_t command[COMMAND_MAX];
+	struct resp_writer w = {
+		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
+	resp_raw(&w, SPAN(head));
+	resp_bulk_integer(&w, (int64_t)offset);
 	bool again = l->now_us < s->ack_again_until_us && offset == s->offset;
-	if (say(l, words, 3))
-		s->ack_at_us = l->now_us + (again ? REPL_ACK_AGAIN_US : REPL_ACK_US);
+	if (!send_bytes(s->conn, (struct span){command, (size_t)(w.at - command)}))
+		return;
+	s->acknowledged = offset;
+	s->ack_at_us = l->now_us + (again ? REPL_ACK_AGAIN_US : REPL_ACK_US);
 }
 
 /* Sends an empty line, which is no command, while the primary sends its snapshot: it shows that
@@ -289,7 +301,15 @@ ask_sync(struct repl_lcore *l)
 	char text[NUMBER_SIZE_MAX + 1];
 	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
 	text[n] = '\0';
-	struct span words[] = {SPAN("PSYNC"), span_of(repl->id), span_of(text), SPAN("FAILOVER")};
+	const struct link_promise *promise = &l->sync->promise;
+	char epoch[NUMBER_SIZE_MAX];
+	struct span words[] = {
+		SPAN("PSYNC"),
+		span_of(repl->id),
+		span_of(text),
+		SPAN("FAILOVER"),
+		{(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}
+        };
 	sync_set_state(l->sync, SYNC_ASKING);
 	if (!may_continue(repl)) {
 		notes_add(l->notes, NOTE_NOTICE,
@@ -300,7 +320,10 @@ ask_sync(struct repl_lcore *l)
 		notes_add(l->notes, NOTE_NOTICE,
 			  "Trying a partial resynchronization (request %s:%s).", repl->id, text);
 	}
-	return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
+	if (!promise->in_mode)
+		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
+	words[3] = promise->eligible ? SPAN("MEMBER") : SPAN("SPARE");
+	return say(l, words, 5);
 }
 
 /* Valkey names a replica by this id when it asks one to take over at its shutdown. */
@@ -314,6 +337,18 @@ say_node_id(struct repl_lcore *l)
 		SPAN("REPLCONF"), SPAN("SET-CLUSTER-NODE-ID"), {id, sizeof(id)}
         };
 	return say(l, words, 3);
+}
+
+static bool
+say_promise(struct repl_lcore *l)
+{
+	char text[NUMBER_SIZE_MAX];
+	size_t len = number_format_unsigned(l->node->lossless.orders.promise, text);
+	return say(l,
+		   (struct span[]){
+			   SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}
+        },
+		   3);
 }
 
 /* Sends the next command of the handshake. The primary may refuse those that it does not know. */
@@ -365,8 +400,12 @@ greet(struct repl_lcore *l)
 		if (l->node->slots == NULL)
 			break;
 		return say_node_id(l);
+	case GREET_PROMISE:
+		if (!l->node->lossless.on)
+			break;
+		return say_promise(l);
 	case GREET_DONE:
-		return ask_sync(l);
+		return !promise_allows_psync(l) || ask_sync(l); /* sync_turn() tries again */
 	}
 	set_greeting(s, s->greeting + 1);
 	return greet(l);
@@ -439,6 +478,7 @@ static void
 shrink_buffer(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
+	s->shrink_at_us = l->now_us + REPL_ACK_US;
 	if (s->size <= BUFFER_KEPT || s->from != s->len)
 		return;
 	l->allocator->release(l->allocator, s->buffer, s->size);
@@ -477,6 +517,7 @@ continue_history(struct repl_lcore *l, struct span id)
 			repl_drop_replicas(server_hooks(repl->group->members[i])->replication,
 					   CUT_HISTORY);
 	}
+	promise_accepted(l);
 	sync_set_state(s, SYNC_STREAMING);
 	sync_introduce(l);
 	s->ack_at_us = l->now_us;
@@ -506,6 +547,12 @@ on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span ans
 		return SYNC_END_PING_REFUSED;
 	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
 		return SYNC_END_AUTH_REFUSED;
+	if (s->greeting == GREET_DONE) /* nothing has been asked */
+		return SYNC_END_PSYNC_REFUSED;
+	enum sync_end reason =
+		s->greeting == GREET_PROMISE ? promise_on_answer(l, answer) : SYNC_END_NONE;
+	if (reason != SYNC_END_NONE)
+		return reason;
 	set_greeting(s, s->greeting + 1);
 	return greet(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
 }
@@ -537,7 +584,8 @@ on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primar
 	case PRIMARY_BAD_SIZE:
 		break;
 	}
-	return SYNC_END_PSYNC_REFUSED;
+	return span_begins(values->text, SPAN("-NOAUTH")) ? SYNC_END_AUTH_NEEDED
+							  : SYNC_END_PSYNC_REFUSED;
 }
 
 /* Handles the answers that have arrived. */
@@ -603,7 +651,7 @@ end_if_used_up(struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
 	if (s->conn != NULL && s->ends != SYNC_END_NONE && is_used_up(s))
-		hang_up(l, s->ends);
+		sync_hang_up(l, s->ends);
 }
 
 /* Inside a barrier: handles what has arrived, or a part of it. */
@@ -627,7 +675,7 @@ sync_act(struct repl_lcore *l)
 		reason = apply_stream(l);
 	s->refused = reason != SYNC_END_NONE;
 	if (reason != SYNC_END_NONE)
-		hang_up(l, reason);
+		sync_hang_up(l, reason);
 	else
 		end_if_used_up(l);
 }
@@ -698,7 +746,7 @@ sync_event(struct repl_lcore *l, uint8_t events)
 		sync_set_state(s, SYNC_GREETING);
 		set_greeting(s, GREET_PING);
 		if (!greet(l))
-			hang_up(l, SYNC_END_NO_MBUF);
+			sync_hang_up(l, SYNC_END_NO_MBUF);
 	}
 	if (s->conn != NULL && s->state == SYNC_STREAMING)
 		read_ahead(l);
@@ -761,7 +809,7 @@ time_out(struct repl_lcore *l, enum sync_end reason)
 		  state == SYNC_STREAMING ? "MASTER timeout: no data nor PING received..."
 		  : state == SYNC_LOADING ? "Timeout receiving bulk data from MASTER..."
 					  : "Timeout connecting to the MASTER...");
-	hang_up(l, reason);
+	sync_hang_up(l, reason);
 }
 
 bool
@@ -772,6 +820,8 @@ sync_turn(struct repl_lcore *l)
 		return false;
 	enum sync_end reason = SYNC_END_NONE;
 	stream_cluster_note_primary(l->node);
+	if (s->state == SYNC_GREETING && s->greeting == GREET_DONE && !greet(l))
+		reason = SYNC_END_NO_MBUF;
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
 		reason = sync_file_turn(l);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
@@ -784,7 +834,7 @@ sync_turn(struct repl_lcore *l)
 	if (reason == SYNC_END_NONE && killed)
 		reason = SYNC_END_KILLED;
 	if (reason != SYNC_END_NONE)
-		hang_up(l, reason);
+		sync_hang_up(l, reason);
 	else
 		end_if_used_up(l);
 	if (s->has_rest ||
@@ -802,8 +852,11 @@ sync_turn(struct repl_lcore *l)
 		time_out(l, SYNC_END_SILENT);
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
 		show_life(l);
-	if (s->state == SYNC_STREAMING && l->now_us >= s->ack_at_us) {
-		shrink_buffer(l);
+	bool awaited =
+		s->promise.in_mode && s->acknowledged != stream_end(&l->node->stream); /* S2 */
+	if (s->state == SYNC_STREAMING && (awaited || l->now_us >= s->ack_at_us)) {
+		if (l->now_us >= s->shrink_at_us)
+			shrink_buffer(l);
 		sync_acknowledge(l, stream_end(&l->node->stream));
 	}
 	return s->applied != before || (s->state == SYNC_STREAMING && has_commands(s));

@@ -123,6 +123,9 @@ run_next(struct repl_lcore *l)
 	case BURST_GETACK:
 		sync_acknowledge(l, l->sync->applied);
 		break;
+	case BURST_RECORD:
+		promise_apply_record(l, call->argv[1], l->sync->applied);
+		break;
 	case BURST_SELECT:
 		if (!number_parse(call->argv[1].at, call->argv[1].len, &l->node->stream_db))
 			return note_failure(l, call, STREAM_DATABASE, SPAN(ERROR_NOT_INTEGER));

@@ -64,6 +64,8 @@ kind_of(const struct call *call)
 		return BURST_RUNS;
 	if (call->argc >= 2 && call_is(call, "replconf") && span_is(call->argv[1], "getack"))
 		return BURST_GETACK;
+	if (call->argc == 2 && call_is(call, "ping"))
+		return BURST_RECORD;
 	if (call_is(call, "exec"))
 		return BURST_EXEC;
 	if (call->argc == 2 && call_is(call, "select"))

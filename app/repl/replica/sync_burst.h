@@ -29,6 +29,7 @@ enum burst_kind {
 	BURST_SKIPPED, /* it changes no key, and is not run */
 	BURST_EXEC,    /* not run either, but blocked clients are served now */
 	BURST_GETACK,  /* the primary asks for our offset */
+	BURST_RECORD,  /* PING with an argument: record.h */
 	BURST_SELECT,
 	BURST_CLUSTER, /* stream_cluster.h */
 };

@@ -51,6 +51,8 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 		log_loading(l);
 	atomic_store(&repl->group->loads_async, false);
 	repl_change_mode(repl, SLOT_MODE_LOADING, 0);
+	promise_lose_data(repl);
+	promise_accepted(l);
 	dataset_clear(&repl->dataset);
 	repl_show_dataset(repl);
 	repl->backlog = false;

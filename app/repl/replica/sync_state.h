@@ -4,6 +4,7 @@
 #pragma once
 #include "app/persist/rdb_keys.h"
 #include "app/repl/repl.h"
+#include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync.h"
 #include "app/repl/replica/sync_burst.h"
 #include "app/repl/transitions.h"
@@ -23,6 +24,7 @@ enum greeting {
 	GREET_CAPA,
 	GREET_VERSION,
 	GREET_NODE_ID,
+	GREET_PROMISE,
 	GREET_DONE
 };
 
@@ -35,10 +37,13 @@ struct sync {
 	 * not begun. */
 	uint64_t catch_up_offset;
 	enum greeting greeting; /* the step whose answer is awaited */
-	uint64_t retry_at_us, ack_at_us, heard_at_us;
-	uint64_t log_at_us;    /* the next attempt to connect is logged from then on */
-	bool refused;          /* the link ends because of what the primary sent */
-	unsigned failed_syncs; /* full syncs in a row that were refused: the wait doubles */
+	uint64_t retry_at_us, ack_at_us, heard_at_us, shrink_at_us;
+	uint64_t log_at_us; /* the next attempt to connect is logged from then on */
+	struct link_promise promise;
+	uint64_t acknowledged;  /* the offset in our last ACK */
+	unsigned quick_retries; /* since the last stream, with sync-replication */
+	bool refused;           /* the link ends because of what the primary sent */
+	unsigned failed_syncs;  /* full syncs in a row that were refused: the wait doubles */
 	/* bytes received and not used: lines, an RDB's tail, commands */
 	uint8_t *buffer;
 	size_t from, len, size;
@@ -92,6 +97,8 @@ sync_set_payload(struct sync *s, enum payload payload)
 /* Takes the next line out of the buffer. The spans in values point there, until more bytes are
  * received. */
 enum primary_line sync_take_line(struct sync *s, struct primary_values *values);
+/* Ends the connection. A new one is made after a while. */
+void sync_hang_up(struct repl_lcore *l, enum sync_end reason);
 /* Shows our primary in CLIENT LIST, when its stream begins. */
 void sync_introduce(struct repl_lcore *l);
 /* Sends REPLCONF ACK at once, besides the one each second. */

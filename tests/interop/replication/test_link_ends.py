@@ -22,6 +22,7 @@ def sized(payload):
 ANSWERS_TO_PSYNC = {
     "master_link_end_psync_refused": b"-LOADING Redis is loading the dataset in memory\r\n",
     "master_link_end_long_line": b"+" + b"x" * 70000,
+    "master_link_end_auth_needed": b"-NOAUTH Authentication required.\r\n",
     "master_link_end_no_history": b"+FULLRESYNC short 1\r\n",
     "master_link_end_other_history": b"+CONTINUE\r\n",
     "master_link_end_snapshot_failed": FULL + b"-ERR BGSAVE failed, replication can't continue\r\n",
@@ -43,6 +44,9 @@ STREAMS = {
 # tests/sim/node/lcores_primary.c causes them.
 NOT_CAUSED = ("master_link_end_no_mbuf", "master_link_end_no_memory", "master_link_end_long_command", "master_link_end_read_failed",
               "master_link_end_no_address")  # tests/twin/story_primary_names.py causes this one
+# These need sync-replication. tests/unit/app/repl/test_promise.c causes them.
+NOT_CAUSED += ("master_link_end_not_in_mode", "master_link_end_other_node", "master_link_end_old_epoch",
+               "master_link_end_eligibility")
 
 
 class Link:

@@ -16,6 +16,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "Valkey has it, but CONFIG GET * hides it": "cluster-message-gossip-perc",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
+    "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan",

@@ -29,3 +29,8 @@ test('unit/repl_transitions',
   executable('test_repl_transitions', 'test_transitions.c', '../../../../app/repl/transitions.c',
     include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/repl_promise',
+  executable('test_repl_promise', 'test_promise.c', '../../../../app/repl/replica/promise.c', '../../../../app/repl/record.c',
+    include_directories: root, override_options: quick, dependencies: [dpdk, proto_dep, check], c_args: dpdk_args),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync_state.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/cmd/server_fixture.h"
@@ -101,6 +102,12 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 }
 
 /* This replica has no replicas of its own. */
+void
+promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
+{
+	(void)l, (void)text, (void)offset;
+}
+
 void
 repl_wake_senders(const struct repl_lcore *l)
 {

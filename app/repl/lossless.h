@@ -1,0 +1,75 @@
+/* app/repl/lossless.h - sync-replication on the data lcores (cluster/RULES.md S1 to S9).
+ *
+ *     cluster/consent.h --orders--> lossless_turn() --report--> cluster/consent.h
+ *                                     |-- primary/commit.h    the set, commits and the lease
+ *                                     '-- replica/promise.h   whom to follow, records, being whole
+ *
+ * Data lcore 1 owns this state. Other lcores read it inside a barrier, and at any time the fields
+ * that only a barrier changes. Without the directive the functions do nothing.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/repl/primary/commit.h"
+#include "app/repl/record.h"
+
+struct repl;
+struct repl_lcore;
+struct text;
+
+/* Why a primary replies -NOSYNCREPLICAS. Those from LOSSLESS_NO_LEASE on stop reads too. */
+enum lossless_refusal {
+	LOSSLESS_SERVES,
+	LOSSLESS_EMPTY_SET,
+	LOSSLESS_TOO_FEW_REPLICAS,
+	LOSSLESS_OUTSIDER, /* a replica could win an election without consent */
+	LOSSLESS_NO_LEASE,
+	LOSSLESS_NOT_WHOLE,
+	LOSSLESS_REFUSAL_COUNT,
+};
+
+struct lossless {
+	bool on;              /* set before the lcores run */
+	bool whole;           /* S8 */
+	struct record record; /* the last one that we have appended or applied */
+	struct sync_orders orders;
+	uint32_t orders_version;
+	uint64_t fresh_starts; /* the count of the orders that has been acted on */
+	struct sync_report report;
+	bool report_is_due; /* something in it may have changed */
+	enum lossless_refusal refusal;
+	_Atomic bool has_outsider; /* that of the orders, for all lcores */
+	_Atomic uint32_t psyncs_refused[LOSSLESS_REFUSAL_COUNT];
+	struct commit commit;
+	/* The rest is a replica's. */
+	bool deposed;     /* it was the primary of its last record, and follows nobody yet (S7) */
+	bool unguarded;   /* its primary is not in the mode */
+	bool lease_grows; /* a record has been applied since the last report */
+	uint64_t lease_until_us, offered_epoch;
+};
+
+/* Switches the mode on if the configuration says so. Call it before the lcores run. */
+void lossless_init(struct repl_lcore *first);
+/* Call this once a turn, before the link to our primary is served. */
+void lossless_turn(struct repl_lcore *l);
+/* Returns whether lossless_turn() has work. The lcore asks before it sleeps. */
+bool lossless_has_work(const struct repl_lcore *l);
+uint64_t lossless_next_at(const struct repl_lcore *l);
+/* Returns whether lossless_act() has work, inside a barrier. */
+bool lossless_wants_barrier(const struct repl_lcore *l);
+void lossless_act(struct repl_lcore *l);
+/* Returns whether a promotion has to wait, because the orders do not name its epoch yet. */
+bool lossless_delays_role(struct repl_lcore *first);
+/* Call this when the role has been set, before anything is appended. It runs inside a barrier. */
+void lossless_change_role(struct repl_lcore *first, bool other_shard);
+/* Returns whether this is a primary that must not append to its stream. Any lcore may call it. */
+bool lossless_is_silent(const struct repl *repl);
+/* Counts a refusal and returns its error if a PSYNC must be refused, or returns NULL. in_mode: the
+ * replica has named our epoch. Any lcore may call it. */
+const char *lossless_refuse_psync(struct repl *repl, bool in_mode);
+/* Returns our id in the cluster. */
+struct node_id lossless_own_id(const struct repl *repl);
+/* Appends the lines of INFO replication. */
+void lossless_info(const struct repl_lcore *l, struct text *out);

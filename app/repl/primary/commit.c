@@ -1,0 +1,395 @@
+/* app/repl/primary/commit.c - commits, heartbeats, and changes of the set. */
+#include "app/repl/primary/commit.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "app/repl/repl.h"
+#include "proto/base/elapsed.h"
+
+static uint64_t
+lease_us(const struct repl_lcore *l)
+{
+	return sync_lease_ms(server_config(l->server)->cluster_node_timeout_ms) * 1000;
+}
+
+static uint64_t
+committed(const struct repl *repl)
+{
+	return atomic_load(&repl->fences.committed);
+}
+
+/* ---- links ---- */
+
+/* The entry may go to another replica at any time, but only a barrier sets in_mode again. */
+static uint64_t
+acked_on(const struct replica_entry *link)
+{
+	uint64_t acked = link != NULL ? atomic_load(&link->acked) : 0;
+	return link != NULL && atomic_load(&link->in_mode) ? acked : 0;
+}
+
+/* Returns the index of the replica's link in this epoch, or -1. */
+static int
+link_of(const struct repl *repl, const struct node_id *id)
+{
+	const struct commit *c = &repl->lossless.commit;
+	for (uint64_t left = c->linked; left != 0; left &= left - 1)
+		if (node_id_equal(&c->links[__builtin_ctzll(left)].id, id))
+			return __builtin_ctzll(left);
+	return -1;
+}
+
+static void
+count_only(struct repl *repl, struct sync_set set)
+{
+	struct commit *c = &repl->lossless.commit;
+	c->counted = set;
+	for (uint32_t i = 0; i < set.count; i++) {
+		int link = link_of(repl, &set.ids[i]);
+		c->counted_links[i] = link >= 0 ? &repl->replicas[link] : NULL;
+	}
+}
+
+void
+commit_greet(struct repl_lcore *l, uint64_t promise, struct resp_writer *w)
+{
+	struct repl *repl = l->node;
+	struct commit *c = &repl->lossless.commit;
+	const char *error = lossless_refuse_psync(repl, true);
+	if (error != NULL) {
+		resp_error(w, error);
+		return;
+	}
+	char line[RECORD_SIZE_MAX];
+	struct node_id me = lossless_own_id(repl);
+	snprintf(line, sizeof(line), "EPOCH %.*s %lu %lu", NODE_ID_LEN, (const char *)me.bytes,
+		 repl->lossless.record.epoch, stream_end(&repl->stream));
+	resp_simple(w, line);
+	if (promise <= repl->lossless.record.epoch || promise <= atomic_load(&c->outbid_by))
+		return;
+	atomic_store(&c->outbid_by, promise);
+	idle_wake(&repl->idles[0]);
+}
+
+void
+commit_accept(struct repl *repl, struct replica_entry *entry, const struct node_id *id,
+	      bool eligible)
+{
+	struct commit *c = &repl->lossless.commit;
+	unsigned index = (unsigned)(entry - repl->replicas);
+	int earlier = link_of(repl, id);
+	if (earlier >= 0)
+		c->linked &= ~(UINT64_C(1) << earlier);
+	c->linked |= UINT64_C(1) << index;
+	c->links[index] = (struct commit_link){*id, eligible, stream_end(&repl->stream)};
+	atomic_store(&entry->in_mode, true);
+	count_only(repl, c->counted);
+	c->record_at_us = 0; /* that record makes it whole (S8) */
+}
+
+uint32_t
+commit_linked(const struct repl *repl)
+{
+	const struct commit *c = &repl->lossless.commit;
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < c->counted.count; i++) {
+		const struct replica_entry *link = c->counted_links[i];
+		count += link != NULL && atomic_load(&link->state) == REPLICA_ONLINE &&
+			 atomic_load(&link->in_mode);
+	}
+	return count;
+}
+
+/* S1. What we have inherited is committed only together with our first record. */
+void
+commit_on_ack(const struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	const struct commit *c = &repl->lossless.commit;
+	if (!c->leading || c->counted.count == 0)
+		return;
+	uint64_t offset = acked_on(c->counted_links[0]);
+	if (c->counted.count == SYNC_SET_MAX) {
+		uint64_t other = acked_on(c->counted_links[1]);
+		bool needs_both = server_config(l->server)->min_sync_replicas == SYNC_SET_MAX;
+		offset = (other < offset) == needs_both ? other : offset;
+	}
+	uint64_t before = committed(repl);
+	while (offset > before && offset >= c->first_end &&
+	       !atomic_compare_exchange_weak(&repl->fences.committed, &before, offset))
+		;
+}
+
+/* ---- records and the lease ---- */
+
+static void
+await_renewal(struct commit *c, struct commit_renewal renewal)
+{
+	c->renewal_count += c->renewal_count < COMMIT_RENEWALS_MAX;
+	c->renewals[c->renewal_count - 1] = renewal;
+}
+
+/* With an empty set no replica can take over, so the lease does not end. */
+static void
+append_record(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	struct lossless *s = &repl->lossless;
+	struct commit *c = &s->commit;
+	char command[RECORD_SIZE_MAX];
+	uint64_t lease_ms = s->orders.gives_up_lease ? 0 : lease_us(l) / 1000;
+	s->report_is_due |= (lease_ms == 0) != (s->record.lease_ms == 0);
+	s->record.lease_ms = lease_ms;
+	if (lease_ms == 0 && s->record.set.count > 0) {
+		atomic_store(&repl->fences.lease_until_us, 0);
+		c->renewal_count = 0;
+	}
+	struct span bytes = {(const uint8_t *)command, record_format(&s->record, command)};
+	c->previous_end = c->last_end;
+	c->last_end = stream_append(&repl->stream, l->self, bytes);
+	repl_wake_senders(l);
+	c->record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;
+	if (lease_ms > 0 && s->record.set.count > 0)
+		await_renewal(
+			c, (struct commit_renewal){c->last_end, l->now_us + lease_us(l) / 8 * 7});
+}
+
+static bool
+renewal_is_committed(const struct repl *repl)
+{
+	const struct commit *c = &repl->lossless.commit;
+	return c->renewal_count > 0 && c->renewals[0].end <= committed(repl);
+}
+
+/* Reads that ran without a lease wait for one more record (app/serve/fence.c). */
+static void
+renew_lease(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	struct commit *c = &repl->lossless.commit;
+	while (renewal_is_committed(repl)) {
+		if (atomic_exchange(&repl->fences.lease_until_us, c->renewals[0].until_us) <=
+		    l->now_us)
+			c->record_at_us = 0;
+		memmove(c->renewals, c->renewals + 1, --c->renewal_count * sizeof(c->renewals[0]));
+	}
+}
+
+/* Returns whether the link is that of a replica that may be in the set, and that is less than two
+ * heartbeats behind. */
+static bool
+keeps_up(const struct repl *repl, int link)
+{
+	const struct commit *c = &repl->lossless.commit;
+	uint64_t acked = link >= 0 ? acked_on(&repl->replicas[link]) : 0;
+	return link >= 0 && c->links[link].eligible && acked > c->links[link].began_at &&
+	       acked >= c->previous_end;
+}
+
+static bool
+has_links(const struct repl *repl)
+{
+	return atomic_load(&repl->senders) != 0;
+}
+
+static void
+heartbeat(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	struct lossless *s = &repl->lossless;
+	for (uint32_t i = 0; i < s->record.set.count; i++)
+		if (keeps_up(repl, link_of(repl, &s->record.set.ids[i])))
+			s->commit.kept_up_us[i] = l->now_us;
+	if (has_links(repl) && !repl_writes_paused(l) && !s->orders.gives_up_lease)
+		append_record(l);
+	else
+		s->commit.record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;
+}
+
+void
+commit_be_patient(const struct repl_lcore *first)
+{
+	first->node->lossless.commit.patient_until_us = first->now_us + lease_us(first);
+}
+
+void
+commit_turn(struct repl_lcore *first)
+{
+	struct lossless *s = &first->node->lossless;
+	struct commit *c = &s->commit;
+	uint64_t outbid_by = atomic_load(&c->outbid_by);
+	s->report_is_due |= outbid_by != c->outbid_seen;
+	c->outbid_seen = outbid_by;
+	renew_lease(first);
+	if (s->orders.gives_up_lease && s->record.lease_ms > 0)
+		append_record(first);
+	else if (first->now_us >= c->record_at_us)
+		heartbeat(first);
+	if (s->record.lease_ms == 0)
+		commit_be_patient(first);
+}
+
+bool
+commit_has_work(const struct repl *repl)
+{
+	const struct commit *c = &repl->lossless.commit;
+	return renewal_is_committed(repl) || atomic_load(&c->outbid_by) != c->outbid_seen;
+}
+
+uint64_t
+commit_next_at(const struct repl_lcore *first)
+{
+	const struct commit *c = &first->node->lossless.commit;
+	uint64_t ends[] = {c->patient_until_us, atomic_load(&first->node->fences.lease_until_us)};
+	uint64_t at = c->record_at_us;
+	for (unsigned i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
+		at = ends[i] > first->now_us && ends[i] < at ? ends[i] : at;
+	return at;
+}
+
+/* ---- epochs ---- */
+
+static void
+set_fences(struct repl *repl, uint64_t offset, uint64_t lease_until_us)
+{
+	atomic_store(&repl->fences.committed, offset);
+	atomic_store(&repl->fences.lease_until_us, lease_until_us);
+	repl->lossless.commit.renewal_count = 0;
+}
+
+void
+commit_choose_set(struct repl *repl, struct sync_set set)
+{
+	repl->lossless.record.set = repl->lossless.commit.counted = set;
+	repl->lossless.commit.change_end = 0;
+}
+
+/* A link counts only in the epoch in which it was made, so the replicas have to connect again. */
+void
+commit_begin_epoch(struct repl_lcore *first)
+{
+	struct repl *repl = first->node;
+	struct lossless *s = &repl->lossless;
+	struct commit *c = &s->commit;
+	if (s->record.set.count == 0)
+		set_fences(repl, UINT64_MAX, UINT64_MAX);
+	else if (!c->leading)
+		set_fences(repl, 0, 0);
+	for (unsigned i = 0; i < repl->lcores; i++)
+		repl_drop_replicas(repl_of(repl, i), CUT_HISTORY);
+	c->linked = 0;
+	count_only(repl, c->counted);
+	c->leading = true;
+	c->outbid_seen = 0;
+	atomic_store(&c->outbid_by, 0);
+	c->kept_up_us[0] = c->kept_up_us[1] = first->now_us;
+	commit_be_patient(first);
+	s->record.epoch = s->orders.epoch;
+	repl_feed_everywhere(first, true);
+	append_record(first);
+	c->first_end = c->last_end;
+	c->change_end = c->change_end != 0 ? c->first_end : 0;
+}
+
+void
+commit_stop(struct repl *repl)
+{
+	repl->lossless.commit.leading = false;
+	repl->lossless.commit.outbid_seen = 0;
+	set_fences(repl, UINT64_MAX, UINT64_MAX);
+}
+
+/* ---- changes of the set (S3) ---- */
+
+/* Returns a spare that has caught up, or NULL. */
+static const struct node_id *
+spare_to_add(const struct repl *repl)
+{
+	const struct lossless *s = &repl->lossless;
+	for (uint64_t left = s->commit.linked; left != 0; left &= left - 1) {
+		int link = __builtin_ctzll(left);
+		const struct node_id *id = &s->commit.links[link].id;
+		if (!sync_set_has(&s->record.set, id) && keeps_up(repl, link))
+			return id;
+	}
+	return NULL;
+}
+
+/* Returns one of two replicas that has lagged for T while the other keeps up, or NULL. */
+static const struct node_id *
+member_to_remove(const struct repl_lcore *l)
+{
+	const struct lossless *s = &l->node->lossless;
+	uint64_t timeout_us = server_config(l->server)->cluster_node_timeout_ms * UINT64_C(1000);
+	for (uint32_t i = 0; i < SYNC_SET_MAX; i++)
+		if (elapsed(s->commit.kept_up_us[i], l->now_us) > timeout_us &&
+		    elapsed(s->commit.kept_up_us[1 - i], l->now_us) < lease_us(l) / 2)
+			return &s->record.set.ids[i];
+	return NULL;
+}
+
+/* Returns the replica that is to join or leave now, or NULL. */
+static const struct node_id *
+next_change(const struct repl_lcore *l)
+{
+	const struct lossless *s = &l->node->lossless;
+	if (s->commit.change_end != 0 || s->orders.asks)
+		return NULL;
+	const struct node_id *id =
+		s->record.set.count < SYNC_SET_MAX ? spare_to_add(l->node) : member_to_remove(l);
+	return id != NULL && !repl_writes_paused(l) ? id : NULL;
+}
+
+static bool
+change_is_committed(const struct repl *repl)
+{
+	uint64_t change_end = repl->lossless.commit.change_end;
+	return change_end != 0 && committed(repl) >= change_end;
+}
+
+static void
+begin_change(struct repl_lcore *l, struct node_id id)
+{
+	struct repl *repl = l->node;
+	struct lossless *s = &repl->lossless;
+	struct sync_set before = s->record.set, after = sync_set_without(&before, &id);
+	bool joins = after.count == before.count;
+	if (joins)
+		after.ids[after.count++] = id;
+	if (before.count == 0) {
+		set_fences(repl, stream_end(&repl->stream), 0);
+		commit_be_patient(l);
+	}
+	if (!joins && server_config(l->server)->min_sync_replicas == SYNC_SET_MAX)
+		reply_fences_abandon(&repl->fences); /* one ACK must not release them */
+	count_only(repl, joins && before.count > 0 ? before : after);
+	s->record.set = after;
+	s->commit.kept_up_us[0] = s->commit.kept_up_us[1] = l->now_us;
+	append_record(l);
+	s->commit.change_end = s->commit.last_end;
+	notes_add(l->notes, joins ? NOTE_NOTICE : NOTE_WARNING,
+		  joins ? "Replica %.*s joins the synchronous set."
+			: "Replica %.*s leaves the synchronous set: it has not kept up for "
+			  "cluster-node-timeout.",
+		  NODE_ID_LEN, (const char *)id.bytes);
+}
+
+bool
+commit_wants_barrier(const struct repl_lcore *first)
+{
+	return change_is_committed(first->node) || next_change(first) != NULL;
+}
+
+void
+commit_act(struct repl_lcore *first)
+{
+	struct lossless *s = &first->node->lossless;
+	if (change_is_committed(first->node)) {
+		s->commit.change_end = 0;
+		count_only(first->node, s->record.set);
+	}
+	const struct node_id *id = next_change(first);
+	if (id != NULL)
+		begin_change(first, *id);
+}

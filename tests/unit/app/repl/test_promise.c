@@ -1,0 +1,115 @@
+/* tests/unit/app/repl/test_promise.c - records, and whom a replica in the mode follows. */
+#include "tests/unit/runner.h"
+
+#include <string.h>
+
+#include "app/env/clock.h"
+#include "app/repl/replica/promise.h"
+#include "app/repl/replica/sync_state.h"
+
+#define ID_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+#define ID_B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+
+static struct config config = {.sync_eligible = true};
+static struct clock stopped = {.start_us = CLOCK_START_US};
+static struct repl repl = {.clock = &stopped};
+static struct sync to_primary;
+static struct repl_lcore lcore = {.node = &repl, .sync = &to_primary};
+static struct lossless *const state = &repl.lossless;
+static enum sync_end ended;
+
+struct config *
+server_config(struct server *server)
+{
+	(void)server;
+	return &config;
+}
+
+void
+sync_hang_up(struct repl_lcore *l, enum sync_end reason)
+{
+	(void)l;
+	ended = reason;
+}
+
+static enum sync_end
+greeted(const char *answer)
+{
+	memcpy(state->orders.primary.bytes, ID_A, NODE_ID_LEN);
+	return promise_on_answer(&lcore, span_of(answer));
+}
+
+START_TEST(a_record_is_a_ping_that_is_read_back_or_not_at_all)
+{
+	static const char *const others[] = {"",
+					     "sync",
+					     "sync 7",
+					     "sync -7 500",
+					     "sync 7 2001",
+					     "sync 7 500 a",
+					     "Sync 7 500",
+					     "sync 7 500 " ID_A " " ID_B " " ID_A};
+	struct record record;
+	char command[RECORD_SIZE_MAX];
+	ck_assert(record_parse(SPAN("sync 7 500 " ID_A " " ID_B), &record));
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		ck_assert_msg(!record_parse(span_of(others[i]), &record), "%s", others[i]);
+	record_format(&record, command);
+	ck_assert_str_eq(command, "*2\r\n$4\r\nPING\r\n$92\r\nsync 7 500 " ID_A " " ID_B "\r\n");
+}
+END_TEST
+
+START_TEST(psync_waits_until_the_primarys_epoch_is_our_promise)
+{
+	state->orders.floor = state->orders.promise = 5;
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 900"), SYNC_END_NONE);
+	ck_assert_uint_eq(state->offered_epoch, 7);
+	ck_assert(!promise_allows_psync(&lcore));
+	state->orders.floor = state->orders.promise = 7;
+	ck_assert(promise_allows_psync(&lcore));
+	state->orders.floor = 8;
+	promise_obey(&lcore);
+	ck_assert_int_eq(ended, SYNC_END_OLD_EPOCH);
+}
+END_TEST
+
+START_TEST(every_reason_not_to_follow)
+{
+	ck_assert_int_eq(greeted("-ERR Unrecognized REPLCONF option"), SYNC_END_NONE);
+	state->orders.floor = 5;
+	ck_assert_int_eq(greeted("-ERR Unrecognized REPLCONF option"), SYNC_END_NOT_IN_MODE);
+	ck_assert_int_eq(greeted("-NOAUTH Authentication required."), SYNC_END_AUTH_NEEDED);
+	ck_assert_int_eq(greeted("-NOMASTERLINK"), SYNC_END_PSYNC_REFUSED);
+	ck_assert_int_eq(greeted("+EPOCH " ID_B " 5 900"), SYNC_END_OTHER_NODE);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 4 900"), SYNC_END_OLD_EPOCH);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 5 900"), SYNC_END_NONE);
+	config.cluster_replica_no_failover = true;
+	promise_turn(&lcore);
+	ck_assert_int_eq(ended, SYNC_END_ELIGIBILITY);
+}
+END_TEST
+
+START_TEST(a_record_that_was_written_after_the_greeting_makes_a_replica_whole)
+{
+	greeted("+EPOCH " ID_A " 7 900");
+	promise_apply_record(&lcore, SPAN("sync 7 500 " ID_B), 899);
+	ck_assert(!state->whole);
+	promise_apply_record(&lcore, SPAN("sync 7 500 " ID_B), 900);
+	ck_assert(state->whole);
+	promise_obey(&lcore);
+	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 500000);
+	promise_apply_record(&lcore, SPAN("sync 7 0 " ID_B), 1000);
+	ck_assert_uint_eq(state->lease_until_us, 0);
+	promise_lose_data(&repl);
+	ck_assert(!state->whole);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("promise", a_record_is_a_ping_that_is_read_back_or_not_at_all,
+			 psync_waits_until_the_primarys_epoch_is_our_promise,
+			 every_reason_not_to_follow,
+			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole);
+}

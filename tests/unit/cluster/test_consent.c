@@ -1,0 +1,358 @@
+/* tests/unit/cluster/test_consent.c - the gate of sync-replication (RULES.md S4 to S9). The test
+ * plays the node's replication: it writes the report and reads the orders. */
+#include "tests/unit/runner.h"
+
+#include "cluster/consent.h"
+#include "cluster/forget.h"
+#include "cluster/migrate.h"
+#include "cluster/module.h"
+#include "cluster/role.h"
+#include "proto/base/bytes.h"
+#include "tests/unit/cluster/node_fixture_command.h"
+
+#define EPOCH  'b' /* of our shard, if we are a replica */
+#define NEXT   200 /* an epoch above all that are known */
+#define OFFSET 100
+
+static struct node_fixture *h;
+static struct sync_report *report;
+static const struct sync_orders *orders;
+static uint32_t primary, sibling, voters[2];
+
+static void
+begin(char owner)
+{
+	if (h != NULL)
+		node_fixture_free(h);
+	h = node_fixture_new();
+	h->c->config.sync_replication = true;
+	report = &h->facts.sync;
+	orders = &h->c->consent.orders;
+	primary = node_fixture_primary(h, owner, 0, 99);
+	voters[0] = node_fixture_primary(h, 'c', 100, 199);
+	voters[1] = node_fixture_primary(h, 'd', 200, SLOT_COUNT - 1);
+	sibling = node_fixture_replica(h, 'r', primary);
+	h->c->nodes[sibling].sync_replication = true;
+	*report = (struct sync_report){
+		.deciders = {1, {node_fixture_id('r')}},
+		.whole = true,
+		.may_stand = true,
+	};
+}
+
+/* We and r are the set of b. */
+static void
+be_replica(void)
+{
+	begin('b');
+	node_fixture_replica(h, 'm', primary);
+	report->position = (struct sync_position){EPOCH, OFFSET};
+	report->offered_epoch = EPOCH;
+	node_fixture_settle(h);
+}
+
+/* r is our set. */
+static void
+be_primary(void)
+{
+	begin('m');
+	report->position = (struct sync_position){'m', SYNC_OFFSET_ALL};
+	h->c->live.current_epoch = NEXT - 1;
+	node_fixture_settle(h);
+}
+
+static void
+obey(void)
+{
+	report->obeyed = orders->number;
+	node_fixture_tick(h, 1);
+}
+
+static void
+deliver(uint32_t from, enum module_type type, const uint8_t *payload, size_t len)
+{
+	node_fixture_frame(h, BUS_MODULE, from);
+	h->msg.module = (struct bus_module){
+		module_id(), (uint8_t)type, {payload, len}
+        };
+	node_fixture_deliver(h, from);
+}
+
+static enum consent_refusal
+refusal(void)
+{
+	const struct effect *refused = node_fixture_traced(h, TRACE_CONSENT_REFUSED);
+	return refused != NULL ? (enum consent_refusal)refused->number : CONSENT_GIVEN;
+}
+
+static enum consent_refusal
+asks(uint32_t from, uint64_t epoch, uint64_t position_epoch, uint64_t offset)
+{
+	uint8_t payload[CONSENT_ASK_LEN];
+	store_be64(payload, epoch);
+	store_be64(payload + 8, position_epoch);
+	store_be64(payload + 16, offset);
+	memcpy(payload + 24, h->c->nodes[from].shard_id.bytes, NODE_ID_LEN);
+	deliver(from, MODULE_ASK, payload, sizeof(payload));
+	return refusal();
+}
+
+static void
+consents(uint32_t from, uint64_t epoch)
+{
+	uint8_t payload[CONSENT_GRANT_LEN];
+	store_be64(payload, epoch);
+	deliver(from, MODULE_CONSENT, payload, sizeof(payload));
+}
+
+/* Returns the epoch of the message of this type that the last step sent, or 0. */
+static uint64_t
+sent(enum module_type type)
+{
+	const struct effect *e;
+	for (unsigned i = 0; (e = node_fixture_find(h, EFFECT_SEND, i)) != NULL; i++)
+		if (e->msg->head.type == BUS_MODULE && e->msg->module.type == type)
+			return load_be64(e->msg->module.payload.at);
+	return 0;
+}
+
+/* Returns the epoch of an election in which all voters have voted for us. */
+static uint64_t
+win_votes(void)
+{
+	ck_assert_str_eq(node_fixture_command(h, "CLUSTER FAILOVER FORCE"), "+OK\r\n");
+	node_fixture_settle(h);
+	uint64_t epoch = h->c->election.epoch;
+	for (unsigned i = 0; i < 2; i++) {
+		node_fixture_frame(h, BUS_AUTH_ACK, voters[i])->current_epoch = epoch;
+		node_fixture_deliver(h, voters[i]);
+	}
+	return epoch;
+}
+
+static enum request_refusal
+refusal_of(const char *subcommand)
+{
+	static struct reply reply;
+	struct span argv[] = {SPAN("CLUSTER"), span_of(subcommand)};
+	reply_begin(&reply, 2);
+	return cluster_command(h->c, argv, 2, &h->facts, &reply.w, h->out);
+}
+
+static bool
+is_primary(void)
+{
+	return node_is_primary(&h->c->nodes[0]);
+}
+
+START_TEST(a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents)
+{
+	be_replica();
+	uint64_t epoch = win_votes();
+	ck_assert_uint_gt(orders->floor, epoch);
+	node_fixture_settle(h);
+	ck_assert_uint_eq(sent(MODULE_ASK), 0);
+	obey();
+	ck_assert_uint_eq(sent(MODULE_ASK), epoch);
+	node_fixture_tick(h, CONSENT_AGAIN_MS);
+	ck_assert_uint_eq(sent(MODULE_ASK), epoch);
+	consents(sibling, epoch - 1);
+	consents(voters[0], epoch);
+	ck_assert(!is_primary());
+	consents(sibling, epoch);
+	ck_assert(is_primary());
+	ck_assert(!orders->leads);
+	node_fixture_saved(h);
+	ck_assert(orders->leads);
+	ck_assert_uint_eq(orders->epoch, epoch);
+}
+END_TEST
+
+START_TEST(the_only_replica_of_a_set_waits_just_for_the_lease)
+{
+	be_replica();
+	report->deciders.count = 0;
+	report->lease_until_ms = h->facts.now_ms + 300;
+	win_votes();
+	obey();
+	node_fixture_tick(h, report->lease_until_ms - h->facts.now_ms - 1);
+	ck_assert(!is_primary());
+	node_fixture_tick(h, 1);
+	ck_assert(is_primary());
+}
+END_TEST
+
+START_TEST(consent_waits_for_the_cut_the_disk_and_the_lease)
+{
+	for (unsigned last = 0; last < 3; last++) {
+		be_replica();
+		report->lease_until_ms = UINT64_MAX;
+		ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_GIVEN);
+		ck_assert_uint_eq(orders->floor, NEXT);
+		for (unsigned step = 1; step <= 3; step++) {
+			ck_assert_uint_eq(sent(MODULE_CONSENT), 0);
+			unsigned condition = (last + step) % 3;
+			report->lease_until_ms = condition == 0 ? 0 : report->lease_until_ms;
+			report->obeyed = condition == 1 ? orders->number : report->obeyed;
+			if (condition == 2)
+				node_fixture_saved(h);
+			else
+				node_fixture_tick(h, 1);
+		}
+		ck_assert_uint_eq(sent(MODULE_CONSENT), NEXT);
+		asks(sibling, NEXT, EPOCH, OFFSET); /* as if the answer was lost */
+		ck_assert_uint_eq(sent(MODULE_CONSENT), NEXT);
+	}
+}
+END_TEST
+
+START_TEST(our_own_primary_need_not_wait_for_its_lease)
+{
+	be_replica();
+	report->lease_until_ms = UINT64_MAX;
+	asks(primary, NEXT, EPOCH, SYNC_OFFSET_ALL);
+	node_fixture_saved(h);
+	obey();
+	ck_assert_uint_eq(sent(MODULE_CONSENT), NEXT);
+}
+END_TEST
+
+START_TEST(every_reason_not_to_consent)
+{
+	be_replica();
+	deliver(sibling, MODULE_ASK, (const uint8_t *)"short", 5);
+	ck_assert_int_eq(refusal(), CONSENT_MALFORMED);
+	ck_assert_int_eq(asks(sibling, UINT64_MAX, EPOCH, OFFSET), CONSENT_MALFORMED);
+	ck_assert_int_eq(asks(voters[0], NEXT, EPOCH, OFFSET), CONSENT_OTHER_SHARD);
+	ck_assert_int_eq(asks(sibling, EPOCH, EPOCH, OFFSET), CONSENT_PROMISED);
+	ck_assert_int_eq(asks(primary, NEXT, EPOCH - 1, SYNC_OFFSET_ALL), CONSENT_AHEAD);
+	report->whole = false;
+	ck_assert_int_eq(asks(sibling, NEXT + 1, EPOCH, OFFSET), CONSENT_NOT_WHOLE);
+	h->c->config.sync_replication = false;
+	ck_assert_int_eq(asks(sibling, NEXT + 2, EPOCH, OFFSET), CONSENT_NOT_IN_MODE);
+	ck_assert_uint_eq(h->c->live.promise, EPOCH);
+	be_primary();
+	ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_NOT_A_REPLICA);
+}
+END_TEST
+
+START_TEST(a_write_that_arrives_before_the_cut_makes_us_stand_instead)
+{
+	be_replica();
+	ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_GIVEN);
+	node_fixture_saved(h);
+	report->position.offset++;
+	obey();
+	ck_assert_int_eq(refusal(), CONSENT_AHEAD);
+	ck_assert_uint_eq(sent(MODULE_CONSENT), 0);
+	node_fixture_settle(h);
+	ck_assert_uint_eq(h->c->election.epoch, NEXT + 1);
+}
+END_TEST
+
+START_TEST(a_promise_to_another_node_ends_our_own_attempt)
+{
+	be_replica();
+	uint64_t epoch = win_votes();
+	obey();
+	ck_assert_int_eq(asks(sibling, epoch, EPOCH, OFFSET), CONSENT_PROMISED);
+	ck_assert_int_eq(asks(sibling, epoch + 1, EPOCH, OFFSET), CONSENT_GIVEN);
+	obey();
+	consents(sibling, epoch);
+	ck_assert(!is_primary());
+}
+END_TEST
+
+START_TEST(only_a_whole_replica_of_the_set_stands)
+{
+	be_replica();
+	h->c->facts = &h->facts;
+	report->may_stand = false;
+	ck_assert_int_eq(election_decide(h->c, true), ELECTION_NOT_IN_SET);
+	ck_assert_int_eq(manual_start(h->c, MANUAL_DEFAULT, h->out), MANUAL_NOT_IN_SET);
+	report->whole = false;
+	ck_assert_int_eq(election_decide(h->c, true), ELECTION_NOT_WHOLE);
+	ck_assert_int_eq(refusal_of("FAILOVER"), REQUEST_NOT_IN_SET);
+	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+	node_fixture_saved(h);
+	ck_assert(orders->leads);
+	ck_assert_uint_eq(orders->fresh_starts, 1);
+}
+END_TEST
+
+START_TEST(a_replica_of_the_set_stays_in_its_shard)
+{
+	be_replica();
+	uint32_t orphan;
+	h->c->facts = &h->facts;
+	h->c->nodes[voters[0]].flags |= NODE_MIGRATE_TO;
+	migrate_count(h->c);
+	ck_assert_int_eq(migrate_decide(h->c, &orphan), MIGRATE_IN_SET);
+	report->deciders.count = 0;
+	ck_assert_int_eq(role_replicate(h->c, voters[0], h->out), REPLICATE_LAST_IN_SET);
+	ck_assert_int_eq(reset_node(h->c, false, h->out), RESET_LAST_IN_SET);
+	ck_assert_int_eq(refusal_of("RESET"), REQUEST_LAST_IN_SET);
+	report->deciders.count = 1;
+	ck_assert_str_eq(node_fixture_command(h, "CLUSTER REPLICATE $c"), "+OK\r\n");
+}
+END_TEST
+
+START_TEST(a_primary_takes_an_epoch_and_an_imported_slot_only_with_consent)
+{
+	be_primary();
+	node_fixture_command(h, "CLUSTER SETSLOT 100 IMPORTING $c");
+	node_fixture_command(h, "CLUSTER SETSLOT 100 NODE $m");
+	node_fixture_settle(h);
+	obey();
+	ck_assert_uint_eq(sent(MODULE_ASK), NEXT);
+	ck_assert(consent_awaits_epoch(h->c));
+	ck_assert_uint_eq(h->c->nodes[0].config_epoch, 'm');
+	ck_assert_uint_eq(h->c->owner[100], voters[0]);
+	consents(sibling, NEXT);
+	node_fixture_saved(h);
+	ck_assert_uint_eq(orders->epoch, NEXT);
+	ck_assert_uint_eq(h->c->owner[100], 0);
+	ck_assert(!consent_awaits_epoch(h->c));
+}
+END_TEST
+
+START_TEST(a_primary_outbids_a_promise_once_a_takeover_has_had_its_time)
+{
+	be_primary();
+	report->outbid_by = NEXT;
+	node_fixture_tick(h, 1);
+	node_fixture_tick(h, sync_lease_ms(HAND_T) + HAND_T / 2 - 1);
+	ck_assert(!orders->asks);
+	node_fixture_tick(h, 1);
+	obey();
+	ck_assert_uint_eq(sent(MODULE_ASK), NEXT + 1);
+}
+END_TEST
+
+START_TEST(a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands)
+{
+	be_primary();
+	node_fixture_frame(h, BUS_PING, sibling);
+	node_fixture_deliver(h, sibling);
+	ck_assert(orders->has_outsider);
+	node_fixture_frame(h, BUS_PING, sibling)->flags |= NODE_NOFAILOVER;
+	node_fixture_deliver(h, sibling);
+	ck_assert(!orders->has_outsider);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("consent", a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents,
+			 the_only_replica_of_a_set_waits_just_for_the_lease,
+			 consent_waits_for_the_cut_the_disk_and_the_lease,
+			 our_own_primary_need_not_wait_for_its_lease, every_reason_not_to_consent,
+			 a_write_that_arrives_before_the_cut_makes_us_stand_instead,
+			 a_promise_to_another_node_ends_our_own_attempt,
+			 only_a_whole_replica_of_the_set_stands,
+			 a_replica_of_the_set_stays_in_its_shard,
+			 a_primary_takes_an_epoch_and_an_imported_slot_only_with_consent,
+			 a_primary_outbids_a_promise_once_a_takeover_has_had_its_time,
+			 a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands);
+}
