@@ -272,11 +272,13 @@ START_TEST(only_a_whole_replica_of_the_set_stands)
 	ck_assert_int_eq(manual_start(h->c, MANUAL_DEFAULT, h->out), MANUAL_NOT_IN_SET);
 	report->whole = false;
 	ck_assert_int_eq(election_decide(h->c, true), ELECTION_NOT_WHOLE);
+	h->c->facts = NULL;
 	ck_assert_int_eq(refusal_of("FAILOVER"), REQUEST_NOT_IN_SET);
+	uint64_t before = orders->fresh_starts;
 	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
 	node_fixture_saved(h);
 	ck_assert(orders->leads);
-	ck_assert_uint_eq(orders->fresh_starts, 1);
+	ck_assert_uint_eq(orders->fresh_starts, before + 1);
 }
 END_TEST
 
@@ -291,6 +293,7 @@ START_TEST(a_replica_of_the_set_stays_in_its_shard)
 	report->deciders.count = 0;
 	ck_assert_int_eq(role_replicate(h->c, voters[0], h->out), REPLICATE_LAST_IN_SET);
 	ck_assert_int_eq(reset_node(h->c, false, h->out), RESET_LAST_IN_SET);
+	h->c->facts = NULL;
 	ck_assert_int_eq(refusal_of("RESET"), REQUEST_LAST_IN_SET);
 	report->deciders.count = 1;
 	ck_assert_str_eq(node_fixture_command(h, "CLUSTER REPLICATE $c"), "+OK\r\n");
