@@ -36,13 +36,20 @@ call_is_authenticated(const struct call *call)
 	       ((flags & SESSION_LINK) && (call->command->traits & TRAIT_FROM_REPLICA));
 }
 
+static NOINLINE bool
+has_permission(const struct server *server, const struct call *call)
+{
+	return call_is_authenticated(call) && access_allows(server, call);
+}
+
 static ALWAYS_INLINE bool
 may_be_admitted(const struct server *server, const struct call *call)
 {
+	if (!call_arity_is_valid(call))
+		return false;
 	uint32_t flags = call->session->flags & (SESSION_AUTHENTICATED | SESSION_RESTRICTED);
-	return call_arity_is_valid(call) &&
-	       (__builtin_expect(flags == SESSION_AUTHENTICATED, true) ||
-		(call_is_authenticated(call) && access_allows(server, call)));
+	return __builtin_expect(flags == SESSION_AUTHENTICATED, true) ||
+	       has_permission(server, call);
 }
 
 static NOINLINE void
@@ -216,18 +223,18 @@ static ALWAYS_INLINE void
 identify(struct server *server, struct call *call, const struct key *known)
 {
 	struct call_keys k;
-	call->command = command_lookup(server, call->argv[0]);
+	const struct command *c = command_lookup(server, call->argv[0]);
 	/* A primary sends expiry and other effects under the original names of commands. */
-	if (__builtin_expect(call->command == NULL, false) &&
-	    (call->session->flags & SESSION_PRIMARY))
-		call->command = command_lookup_original(server, call->argv[0]);
+	if (__builtin_expect(c == NULL, false) && (call->session->flags & SESSION_PRIMARY))
+		c = command_lookup_original(server, call->argv[0]);
+	call->command = c;
 	call->key.at = NULL;
 	call->route = ROUTE_HERE;
 	call->locks = 0;
-	call->admitted = call->command != NULL && may_be_admitted(server, call);
-	if (call->command == NULL)
+	call->admitted = c != NULL && may_be_admitted(server, call);
+	if (c == NULL)
 		return;
-	bool has_keys = command_keys(call->command, call->argv, call->argc, &k);
+	bool has_keys = command_keys(c, call->argv, call->argc, &k);
 	if (has_keys && known != NULL && is_named(known, call->argv[k.first])) {
 		call->key = *known;
 	} else if (has_keys) {
@@ -238,9 +245,9 @@ identify(struct server *server, struct call *call, const struct key *known)
 		return;
 	if (has_keys && server->group->count > 1)
 		choose_locks(server, call, &k);
-	if (call->command->flags & COMMAND_BLOCKING)
+	if (c->flags & COMMAND_BLOCKING)
 		call->route = has_keys ? ROUTE_BLOCKING : ROUTE_HERE;
-	else if (call->command->scope > SCOPE_SLOT)
+	else if (c->scope > SCOPE_SLOT)
 		choose_route(server, call);
 }
 
