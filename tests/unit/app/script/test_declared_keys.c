@@ -34,9 +34,13 @@ static struct fixture *
 open_fixture(void)
 {
 	struct fixture *f = fixture_create(1 << 24);
-	struct script_host host = {note_keys,       fixture_knows, fixture_log,
-				   fixture_targets, fixture_poll,  f,
-				   all_are_keys};
+	struct script_host host = {.call = note_keys,
+				   .knows = fixture_knows,
+				   .log = fixture_log,
+				   .set_targets = fixture_targets,
+				   .poll = fixture_poll,
+				   .owner = f,
+				   .uses_declared_keys = all_are_keys};
 	interpreter_destroy(f->in);
 	f->in = interpreter_create(&(struct interpreter_options){.allocator = &f->allocator,
 								 .memory_max = 1 << 24,
