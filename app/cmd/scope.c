@@ -36,7 +36,8 @@ client_scope(const struct server *server, const struct call *call)
 	(void)server;
 	if (span_is(call->argv[1], "list"))
 		return SCOPE_GATHER;
-	return is_one_of(call->argv[1], "kill pause unpause unblock") ? SCOPE_BARRIER : SCOPE_CONN;
+	return is_one_of(call->argv[1], "kill pause unpause unblock tracking") ? SCOPE_BARRIER
+									       : SCOPE_CONN;
 }
 
 enum command_scope

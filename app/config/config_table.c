@@ -99,7 +99,7 @@ const struct directive config_table[] = {
 		  SPECIAL(KIND_OUTPUT_LIMITS, OUTPUT_LIMITS), READ(client_output_limit)),
 	DIRECTIVE("notify-keyspace-events", SPECIAL(KIND_EVENTS, ""), READ(notify_classes)),
 	DIRECTIVE("tracking-table-max-keys", NUMBER(0, LONG_MAX, "1000000"),
-		  ANY("CLIENT TRACKING is not supported")),
+		  READ(tracking_table_max_keys)),
 	DIRECTIVE("busy-reply-threshold", ALIAS("lua-time-limit"), NUMBER(0, LONG_MAX, "5000"),
 		  READ(busy_reply_threshold_ms)),
 	DIRECTIVE("short-script-interpreter", YES_NO("yes"), READ(short_script_interpreter)),

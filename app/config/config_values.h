@@ -77,6 +77,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* protocol */
 	bool short_script_interpreter;
 	uint64_t proto_max_bulk_len;
+	uint64_t tracking_table_max_keys; /* 0: no limit */
 	uint64_t client_query_buffer_limit;
 	uint64_t busy_reply_threshold_ms; /* 0: clients never get -BUSY */
 	uint64_t client_output_limit;     /* hard limit of class normal; 0: none */

@@ -261,6 +261,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .migrate = migrate_begin,
 			  .migration = &d->serve,
 			  .writer = serve_push_writer,
+			  .owes_reply = serve_owes_reply,
 			  .moves = client_moves,
 			  .publish = serve_publish,
 			  .reveal = serve_reveal,

@@ -1,9 +1,10 @@
 /* app/serve/publish.c - delivers the messages that other lcores and the cluster bus have sent to
- * our subscribers. */
+ * our subscribers, and to clients that track keys. */
 #include "app/serve/connections.h"
 #include "app/serve/post.h"
 #include "app/serve/serve.h"
 #include "app/server/pubsub.h"
+#include "app/server/tracking/tracking.h"
 
 #define PUBSUB_BURST 8 /* mails of messages that are taken from the rings at once */
 
@@ -22,6 +23,9 @@ deliver_messages(struct serve *serve, struct remote_part *part, unsigned from)
 			if (from == 0)
 				pubsub_send(serve->of.server, (enum channel_kind)m.kind, m.channel,
 					    m.text, false);
+			else if (m.kind >= CHANNEL_KIND_COUNT)
+				tracking_receive(serve->of.server, (enum tracking_message)m.kind,
+						 m.channel, m.text);
 			else
 				pubsub_deliver(serve->of.server, (enum channel_kind)m.kind,
 					       m.channel, m.text);
@@ -37,6 +41,7 @@ static void
 close_subscribers(struct serve *serve, unsigned from)
 {
 	struct session *session;
+	tracking_note_lost_mail(serve->of.server);
 	TAILQ_FOREACH (session, server_sessions(serve->of.server), link) {
 		if ((session->flags & (SESSION_SUBSCRIBED | SESSION_MONITOR)) == 0)
 			continue;
@@ -76,16 +81,34 @@ serve_catch_up(void *publisher)
 	serve_receive_messages(publisher);
 }
 
+/* A blocked client has no reply until it is claimed, and neither has a paused one. */
+bool
+serve_owes_reply(struct session *session)
+{
+	const struct waiter *waiter = client_of_session(session)->waiter;
+	if (waiter == NULL)
+		return false;
+	if (waiter->blocked_client.waits)
+		return atomic_load(&waiter->blocked_client.claimed);
+	return session->wait != WAIT_PAUSE && session->wait != WAIT_REPLICAS;
+}
+
+static void
+flush_pushes(void *owner, struct session *session)
+{
+	struct serve *serve = owner;
+	struct client *client = client_of_session(session);
+	if (!client_flush(client) || client_exceeds_limits(client, server_now_us(serve->of.server)))
+		serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+}
+
 void
 serve_flush_listeners(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;
-	while ((session = pubsub_next_to_flush(serve->of.server)) != NULL) {
-		struct client *client = client_of_session(session);
-		if (!client_flush(client) ||
-		    client_exceeds_limits(client, server_now_us(serve->of.server)))
-			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
-	}
+	tracking_end_turn(serve->of.server, flush_pushes, serve);
+	while ((session = pubsub_next_to_flush(serve->of.server)) != NULL)
+		flush_pushes(serve, session);
 	serve_end_marked(serve, now_us);
 	serve_post_messages(serve);
 }

@@ -14,6 +14,7 @@
 #include "app/serve/wait.h"
 #include "app/server/locks.h"
 #include "app/server/pubsub.h"
+#include "app/server/tracking/tracking.h"
 #include "app/server/users.h"
 #include "proto/base/assert.h"
 
@@ -83,7 +84,8 @@ act_for(struct serve *serve, struct waiter *waiter)
 bool
 serve_wants_barrier(const struct serve *serve)
 {
-	return !queue_is_empty(serve, QUEUE_BARRIER) || pubsub_wants_barrier(serve->of.server);
+	return !queue_is_empty(serve, QUEUE_BARRIER) || pubsub_wants_barrier(serve->of.server) ||
+	       tracking_wants_barrier(serve->of.server);
 }
 
 void
@@ -94,6 +96,7 @@ serve_act(struct serve *serve)
 	serve_receive_messages(serve);
 	if (pubsub_wants_barrier(serve->of.server))
 		pubsub_act(serve->of.server);
+	tracking_act(serve->of.server);
 	while ((waiter = queue_take(serve, QUEUE_BARRIER)) != NULL)
 		act_for(serve, waiter);
 	cork_choose(serve); /* CONFIG SET may have changed appendfsync */

@@ -153,6 +153,7 @@ void serve_catch_up(void *publisher);
 void serve_open_reply(void *publisher, struct blocked_client *blocked_client);
 /* Returns the writer for a push, which is held like a reply. This is server_hooks.writer. */
 struct resp_writer *serve_push_writer(struct session *session);
+bool serve_owes_reply(struct session *session); /* server_hooks.owes_reply */
 /* serve_wants_barrier() returns whether any call needs the barrier. serve_act() runs those calls
  * inside it, and serve_acted() gives their replies to the clients afterwards. */
 bool serve_wants_barrier(const struct serve *serve);

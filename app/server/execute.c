@@ -10,6 +10,9 @@
 #include "app/server/transaction.h"
 #include "proto/base/compiler.h"
 
+#define SILENT  (SESSION_REPLY_OFF | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT)
+#define UNUSUAL (SILENT | SESSION_TRACKING)
+
 /* CLIENT REPLY OFF and SKIP: what the command writes goes nowhere. */
 static bool
 nowhere_room(struct resp_writer *w, size_t need)
@@ -158,7 +161,12 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 void
 call_run(struct server *server, struct call *call, struct resp_writer *w)
 {
+	bool tracked = (call->session->flags & SESSION_TRACKING) != 0;
+	if (__builtin_expect(tracked, false))
+		tracking_before_handler(server, call);
 	run(server, call, w);
+	if (__builtin_expect(tracked, false))
+		tracking_after_handler(server, call);
 }
 
 void
@@ -214,17 +222,18 @@ ends_silence(const struct call *call)
 	return (call->command->traits & TRAIT_ENDS_SILENCE) != 0 && span_is(call->argv[1], "reply");
 }
 
-void
-call_execute(struct server *server, struct call *call, struct resp_writer *w)
+/* usual is a constant, and says that the session has no flag of UNUSUAL. */
+static ALWAYS_INLINE void
+execute(struct server *server, struct call *call, struct resp_writer *w, bool usual)
 {
 	struct session *session = call->session;
 	session->commands++;
 	session->active_ms = server->now_us / 1000;
 	w->protocol = session->protocol;
-	bool silent = (session->flags &
-		       (SESSION_REPLY_OFF | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT)) != 0;
+	bool silent = !usual && (session->flags & SILENT) != 0;
+	bool tracked = !usual && (session->flags & SESSION_TRACKING) != 0;
 	struct resp_writer bin, *to = w;
-	if (__builtin_expect(silent, false)) {
+	if (silent) {
 		session->flags &= ~(uint32_t)SESSION_REPLY_SKIP_NEXT;
 		session->flags |= session->flags & SESSION_REPLY_OFF ? 0 : SESSION_REPLY_SKIP;
 		bin = (struct resp_writer){.sink = &call_nowhere, .protocol = session->protocol};
@@ -236,15 +245,22 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 			server->stats[call_row(server, call)].rejected++;
 	} else if (__builtin_expect(call->queues, false)) {
 		transaction_queue(server, call, to);
+	} else if (usual) {
+		run(server, call, to);
 	} else {
+		if (tracked)
+			tracking_before_command(server, call);
 		if (silent && (ends_silence(call) || command_replies_by_push(call->command)))
 			to = w;
 		errors = to->errors;
-		run(server, call, to);
+		call_run(server, call, to);
 	}
 	if (to->errors != errors)
 		server_count_error(server, to->error);
-	session->flags &= ~(uint32_t)SESSION_REPLY_SKIP;
+	if (tracked)
+		tracking_after_command(server, call);
+	if (silent)
+		session->flags &= ~(uint32_t)SESSION_REPLY_SKIP;
 	if ((session->flags & SESSION_MULTI) == 0 &&
 	    (call->command == NULL || (call->command->traits & TRAIT_KEEPS_ASKING) == 0))
 		session->flags &= ~(uint32_t)SESSION_ASKING; /* of one command, or transaction */
@@ -256,4 +272,19 @@ call_execute(struct server *server, struct call *call, struct resp_writer *w)
 		else if (!call->mid_transaction)
 			blocked_clients_serve(server);
 	}
+}
+
+static NOINLINE void
+execute_unusual(struct server *server, struct call *call, struct resp_writer *w)
+{
+	execute(server, call, w, false);
+}
+
+void
+call_execute(struct server *server, struct call *call, struct resp_writer *w)
+{
+	if (__builtin_expect((call->session->flags & UNUSUAL) != 0, false))
+		execute_unusual(server, call, w);
+	else
+		execute(server, call, w, true);
 }

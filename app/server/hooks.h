@@ -85,6 +85,9 @@ struct server_hooks {
 	void *migration;
 	/* Returns the writer of a session's output. Without this hook no message is delivered. */
 	struct resp_writer *(*writer)(struct session *session);
+	/* Returns whether a session's command may have run, while its reply is not yet in the
+	 * session's output. A NULL hook means no. */
+	bool (*owes_reply)(struct session *session);
 	/*
 	 * Returns whether a session that looks idle has a command under way elsewhere, or has sent
 	 * or received bytes since the last call. A NULL hook means no.

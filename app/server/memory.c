@@ -391,6 +391,7 @@ flush(struct server *server, void (*flush_keys)(struct keyspace *ks, size_t othe
 	uint64_t snapshot_bytes = 0;
 	for (unsigned i = 0; i < server->group->count; i++)
 		snapshot_bytes += server->group->members[i]->snapshot_bytes;
+	tracking_note_flush(server);
 	flush_keys(server->keys, snapshot_bytes);
 	server->lazyfree_pending = true;
 }

@@ -6,6 +6,8 @@ server_lib = static_library('server',
     'tick.c', 'transaction.c', 'watch.c'),
   files('stats/acl_log.c', 'stats/latency.c', 'stats/monitor.c', 'stats/private_words.c',
     'stats/slowlog.c', 'stats/timing.c'),
+  files('tracking/broadcast.c', 'tracking/keys.c', 'tracking/messages.c', 'tracking/table.c',
+    'tracking/trackers.c'),
   include_directories: root,
   dependencies: [proto_dep, store_dep, config_dep, acl_dep, script_dep],
   c_args: [march, whole, '-ffp-contract=off'])

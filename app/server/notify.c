@@ -408,7 +408,7 @@ notify_config_changed(struct server *server)
 	uint32_t classes = server->config.notify_classes;
 	bool on = (classes & ways) != 0 && (classes & ~ways) != 0;
 	server->notices.classes = on ? classes : 0;
-	keyspace_listen(server->keys, on);
+	watch_choose_listening(server);
 }
 
 static void

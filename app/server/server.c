@@ -135,6 +135,7 @@ server_destroy(struct server *server)
 		pubsub_free(server);
 		users_close(server);
 	}
+	tracking_free(server);
 	blocked_clients_free(server);
 	if (server->keys != NULL)
 		keyspace_destroy(server->keys);

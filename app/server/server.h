@@ -82,6 +82,7 @@ struct pubsub;
 struct registry;
 struct script_cache;
 struct slot_table;
+struct tracking;
 
 struct server_group {
 	unsigned count;
@@ -90,6 +91,7 @@ struct server_group {
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
 	_Atomic uint64_t good_replicas; /* min-replicas-to-write: a bit for each, from app/repl */
 	struct pubsub *pubsub;          /* channels and subscribers; NULL: none so far */
+	struct tracking *tracking;      /* CLIENT TRACKING; NULL: not used so far */
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes
 	 * it, and others read it inside a barrier. */
 	struct session *primary;

@@ -23,6 +23,7 @@
 #include "app/server/stats/latency.h"
 #include "app/server/stats/slowlog.h"
 #include "app/server/stats/timing.h"
+#include "app/server/tracking/tracking.h"
 #include "app/server/watch.h"
 #include "app/store/defrag.h"
 #include "app/store/evict.h"
@@ -60,6 +61,7 @@ struct server {
 	struct blocked_clients blocked_clients;        /* our sessions that wait for keys */
 	struct listener_list to_flush, left_listeners; /* pubsub.h */
 	struct notices notices;
+	struct tracking_member tracking;
 	bool monitored;     /* there are MONITOR clients: monitor.h */
 	bool channels_left; /* we have lost a slot whose shard channels have subscribers here */
 	struct collection *own_times; /* own_times.h; NULL: none */

@@ -62,8 +62,20 @@ session_close(struct server *server, struct session *session)
 	session_rename(server, &session->replica_node_id, SPAN(""));
 	transaction_close(server, session);
 	pubsub_close(server, session);
+	tracking_close(server, session);
 	session->user = &acl_nobody;
 	TAILQ_REMOVE(&server->sessions, session, link);
 	server->session_count--;
 	server->replica_sessions -= (session->flags & SESSION_REPLICA) != 0;
+}
+
+struct session *
+session_find(const struct server_group *group, uint64_t id, unsigned *member)
+{
+	struct session *session;
+	for (*member = 0; *member < group->count; ++*member)
+		TAILQ_FOREACH (session, &group->members[*member]->sessions, link)
+			if (session->id == id)
+				return session;
+	return NULL;
 }

@@ -15,6 +15,8 @@
 
 struct acl_user;
 struct server;
+struct server_group;
+struct tracker;
 struct transaction;
 struct watch;
 struct listener;
@@ -50,6 +52,7 @@ enum session_flag {
 	/* It connected to its lcore's own port (lcore-ports), so it counts and scans only the
 	 * slots announced for that port. Cluster clients ask every port, and add up. */
 	SESSION_ONE_LCORE = 1 << 28,
+	SESSION_TRACKING = 1 << 29,   /* it has a tracker, which may be turned off (tracking.h) */
 	SESSION_RESTRICTED = 1 << 30, /* its commands must be checked (access.h) */
 	SESSION_PRIMARY = 1024,       /* our primary's stream: no slot or role check applies */
 };
@@ -95,6 +98,7 @@ struct session {
 	struct listener *listener; /* SUBSCRIBE; NULL: never */
 	/* These fields are seldom used. */
 	struct transaction *transaction; /* NULL: there was no MULTI yet */
+	struct tracker *tracker;         /* CLIENT TRACKING; NULL: never */
 	/* If not NULL, this session only stands in for that one, which has the address and name. */
 	const struct session *origin;
 	const struct acl_user *user; /* read it with session_user() */
@@ -164,6 +168,9 @@ bool session_rename(struct server *server, char **name, struct span to);
 void session_replicates(struct server *server, struct session *session);
 /* Unlinks a session, and ends its transaction and subscriptions. The caller frees the struct. */
 void session_close(struct server *server, struct session *session);
+/* Returns the client with this id and sets *member to its member, or returns NULL. With several
+ * members, call it inside a barrier. */
+struct session *session_find(const struct server_group *group, uint64_t id, unsigned *member);
 /* Returns whether this transition between wait states is allowed. */
 bool session_may_wait(enum session_wait from, enum session_wait to);
 /* Changes the wait state. session_may_wait() must allow the transition. */

@@ -100,6 +100,7 @@ server_tick(struct server *server, uint64_t budget_us)
 	server->retry_at_us = UINT64_MAX;
 	watches_release_left(server);
 	memory_tick(server);
+	tracking_tick(server);
 	feed_shrink(server);
 	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
 	if (!server->lazyfree_pending)
@@ -139,7 +140,8 @@ expire_next_at(const struct server *server)
 uint64_t
 server_next_at(const struct server *server)
 {
-	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys))
+	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys) ||
+	    tracking_wants_tick(server))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 ||

@@ -68,8 +68,9 @@ transaction_choose_route(const struct server *server, struct call *call)
 		call->locks &= slot_is_open(server, call) ? LOCKS_SLOT : 0;
 	} else if ((c->traits & TRAIT_RUNS_QUEUE) && s->transaction != NULL) {
 		route_exec(server, call, s->transaction);
-	} else if ((c->traits & TRAIT_RESETS) && s->listener != NULL && server->group->count > 1) {
-		call->route = ROUTE_BARRIER; /* pubsub.h N1 */
+	} else if ((c->traits & TRAIT_RESETS) && server->group->count > 1 &&
+		   (s->listener != NULL || s->tracker != NULL)) {
+		call->route = ROUTE_BARRIER; /* pubsub.h N1, tracking.h C1 */
 	}
 }
 

@@ -237,11 +237,18 @@ watch_wake(struct server *server, struct span name)
 }
 
 void
+watch_choose_listening(struct server *server)
+{
+	keyspace_listen(server->keys,
+			server->notices.classes != 0 || tracking_is_on(server->group));
+}
+
+void
 watch_note_change(void *owner, const struct key *key, bool expired)
 {
 	struct server *server = owner;
 	struct watched_key *k = find(server, key);
-	(void)expired;
+	tracking_note_change(server, key, expired);
 	if (server->notices.classes != 0)
 		notify_note(server, (struct span){key->at, key->len});
 	if (k == NULL)

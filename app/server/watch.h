@@ -79,6 +79,8 @@ bool watches_are_dirty(const struct watch *chain);
 void watches_release(struct server *server, struct watch *chain);
 /* Frees the watches whose slots were busy. */
 void watches_release_left(struct server *server);
+/* Has the keyspace report every change, if notifications or client tracking need that. */
+void watch_choose_listening(struct server *server);
 /* This is keyspace_watch.changed; owner is the server. */
 void watch_note_change(void *owner, const struct key *key, bool expired);
 /* Notes a change of each watched key of two databases that exists in either. Call it inside a

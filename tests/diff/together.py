@@ -167,6 +167,12 @@ GRAMMAR = """
 1 client pause 30 write
 2 client unpause
 1 client caching yes
+1 client caching no
+3 client tracking on
+1 client tracking on optin
+1 client tracking on optout noloop
+1 client tracking off
+1 client trackinginfo
 1 wait 0 0
 1 wait 1 20
 1 config set notify-keyspace-events KEA

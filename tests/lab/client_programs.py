@@ -7,7 +7,7 @@ from redis.crc import key_slot
 
 from lab.expect import check
 from lab.needs import Missing, npm_modules, require
-from lab.settings import ROOT
+from lab.settings import CACHE, ROOT
 
 SOURCES = os.path.join(ROOT, "tests", "interop", "clients")
 NODE_CLIENTS = ("ioredis", "node-redis-4", "node-redis", "valkey-glide")  # names in package.json
@@ -21,8 +21,16 @@ def require_library(package: str, *probe: str) -> None:
 
 
 def node_program(source: str) -> list[str]:
-    """The command that runs a source file. Like the next two, it raises Missing."""
+    """The command that runs a source file. Like the next three, it raises Missing."""
     return ["env", f"NODE_PATH={npm_modules()}/node_modules", "node", f"{SOURCES}/{source}"]
+
+
+def python_program(source: str) -> list[str]:
+    """It runs with a current redis-py, since Debian's has no client-side cache."""
+    python = os.path.join(CACHE, "stock", "redis-py", "bin", "python")
+    if not os.path.exists(python):
+        raise Missing("redis-py of conda-forge not found: run scripts/install-deps --all")
+    return [python, "-I", f"{SOURCES}/{source}"]
 
 
 def php_program(source: str) -> list[str]:

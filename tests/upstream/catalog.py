@@ -88,7 +88,7 @@ def command_file(name: str, standalone: bool = False) -> TestFile:
 COMMANDS = [command_file(name) for name in """
     type/string type/incr type/list type/list-3 type/set type/zset type/hash expire keyspace scan
     sort bitops bitfield hyperloglog geo multi pubsub dump protocol introspection-2 scripting
-    functions type/stream type/stream-cgroups""".split()]
+    functions type/stream type/stream-cgroups tracking""".split()]
 
 STANDALONE = [dataclasses.replace(file, standalone=True) for file in COMMANDS]
 

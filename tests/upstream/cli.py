@@ -1,6 +1,6 @@
 """Run the test suites of Redis 7.0.15 or Valkey 9.1 against the node, beside a stock server.
 
-  commands     24 files of tests/unit, against one node with 3 data lcores (the default)
+  commands     25 files of tests/unit, against one node with 3 data lcores (the default)
   standalone   the same files without a cluster, where they use several databases
   cluster      the 31 files of tests/cluster, or 29 files of Valkey's tests/unit/cluster
   integration  the 13 replication files of tests/integration

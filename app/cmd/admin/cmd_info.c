@@ -48,8 +48,9 @@ info_clients(struct server *s, const struct info_sums *sums, struct text *t)
 		 s->config.maxclients);
 	text_add(t, "client_recent_max_input_buffer:%lu\r\nclient_recent_max_output_buffer:%lu\r\n",
 		 sums->largest.input, sums->largest.output);
-	text_add(t, "blocked_clients:%lu\r\ntracking_clients:0\r\nclients_in_timeout_table:0\r\n",
-		 sums->blocked);
+	text_add(t, "blocked_clients:%lu\r\ntracking_clients:%lu\r\n", sums->blocked,
+		 tracking_totals(s->group).clients);
+	text_add(t, "clients_in_timeout_table:0\r\n");
 }
 
 static void

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/cmd/clients/cmd_tracking.h"
 #include "app/cmd/command.h"
 #include "app/cmd/session_text.h"
 #include "app/server/transaction.h"
@@ -84,6 +85,7 @@ cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 	struct session *s = call->session;
 	transaction_end(server, s);
 	pubsub_leave(server, s);
+	tracking_stop(server, s);
 	s->flags &= ~(uint32_t)(SESSION_READONLY | SESSION_ASKING | SESSION_REPLY_OFF |
 				SESSION_NO_EVICT | SESSION_NO_TOUCH | SESSION_MONITOR);
 	s->db = 0;
@@ -208,6 +210,13 @@ flag_letters(const struct session *s, char text[FLAGS_MAX])
 		if (letters[i].flag != 0 ? (s->flags & letters[i].flag) != 0
 					 : session_is_blocked(s))
 			text[n++] = letters[i].letter;
+	const struct tracking_status tracking = tracking_status(s);
+	if (tracking.options != 0)
+		text[n++] = 't';
+	if (tracking.broken)
+		text[n++] = 'R';
+	if (tracking.options & TRACKING_BCAST)
+		text[n++] = 'B';
 	if (watches_are_dirty(s->watches))
 		text[n++] = 'd';
 	if (n == 0)
@@ -235,14 +244,14 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		"id=%lu addr=%s laddr=%s fd=-1 name=%s age=%lu idle=%lu flags=%s db=%u sub=%u "
 		"psub=%u ssub=%u multi=%ld qbuf=%lu qbuf-free=0 argv-mem=0 multi-mem=%lu rbs=0 "
 		"rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s user=%.*s "
-		"redir=-1 resp=%u",
+		"redir=%ld resp=%u",
 		s->id, s->address, s->local_address, s->name != NULL ? s->name : "",
 		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
 		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
 		pubsub_count(s, CHANNEL_SHARD), queued, s->input_buffered, bytes,
 		s->output_buffered, s->input_buffered + s->output_buffered + bytes,
 		s->last_command != NULL ? s->last_command : "NULL", (int)user_name(s).len,
-		(const char *)user_name(s).at, s->protocol);
+		(const char *)user_name(s).at, tracking_status(s).redirect, s->protocol);
 	return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;
 }
 
@@ -635,28 +644,6 @@ client_no_touch(struct server *server, struct call *call, struct resp_writer *w)
 	change_flag(call, SESSION_NO_TOUCH, w);
 }
 
-/* Client tracking is not supported, so there is no redirection. */
-static void
-client_getredir(struct server *server, struct call *call, struct resp_writer *w)
-{
-	(void)server, (void)call;
-	resp_integer(w, -1);
-}
-
-static void
-client_trackinginfo(struct server *server, struct call *call, struct resp_writer *w)
-{
-	(void)server, (void)call;
-	resp_map(w, 3);
-	resp_bulk_text(w, "flags");
-	resp_set(w, 1);
-	resp_bulk_text(w, "off");
-	resp_bulk_text(w, "redirect");
-	resp_integer(w, -1);
-	resp_bulk_text(w, "prefixes");
-	resp_array(w, 0);
-}
-
 /* A second pause can only make the one in force longer or stricter. */
 static void
 pause_all_members(struct server *server, enum pause_level level, uint64_t ms, struct resp_writer *w)
@@ -706,17 +693,6 @@ client_unpause(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-static struct session *
-find_session(const struct server *server, int64_t id)
-{
-	struct session *s;
-	for (unsigned i = 0; i < server->group->count; i++)
-		TAILQ_FOREACH (s, &server->group->members[i]->sessions, link)
-			if (s->id == (uint64_t)id)
-				return s;
-	return NULL;
-}
-
 /* A client in WAIT gets its reply from its own lcore, in that lcore's next turn. */
 static void
 unblock(struct server *server, int64_t id, bool error, struct resp_writer *w)
@@ -726,7 +702,8 @@ unblock(struct server *server, int64_t id, bool error, struct resp_writer *w)
 		resp_integer(w, 1);
 		return;
 	}
-	struct session *s = find_session(server, id);
+	unsigned member;
+	struct session *s = session_find(server->group, (uint64_t)id, &member);
 	bool waits = s != NULL && s->wait == WAIT_REPLICAS;
 	if (waits)
 		session_set_wait(s, error ? WAIT_UNBLOCKED_ERROR : WAIT_UNBLOCKED);
@@ -744,28 +721,6 @@ client_unblock(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
 	else if (take_integer(call->argv[2], &id, w))
 		unblock(server, id, call->argc == 4 && span_is(call->argv[3], "error"), w);
-}
-
-/* This always fails, because no client can turn tracking on. */
-static void
-client_caching(struct server *server, struct call *call, struct resp_writer *w)
-{
-	(void)server, (void)call;
-	resp_error(w,
-		   "ERR CLIENT CACHING can be called only when the client is in tracking mode with "
-		   "OPTIN or OPTOUT mode enabled");
-}
-
-static void
-client_tracking(struct server *server, struct call *call, struct resp_writer *w)
-{
-	(void)server;
-	if (span_is(call->argv[2], "off") && call->argc == 3)
-		resp_simple(w, "OK");
-	else if (span_is(call->argv[2], "on"))
-		resp_error(w, "ERR CLIENT TRACKING is not supported");
-	else
-		resp_error(w, ERROR_SYNTAX);
 }
 
 /* CLIENT SETINFO is from Redis 7.2. Current client libraries send it when they connect. */

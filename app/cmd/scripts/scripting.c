@@ -220,10 +220,11 @@ refusal_of_start(const struct server *server, const struct call *call, unsigned 
 static void
 open_session(struct scripting *s, const struct session *client)
 {
-	const uint32_t same =
-		SESSION_READONLY | SESSION_ASKING | SESSION_PRIMARY | SESSION_NO_TOUCH;
+	const uint32_t same = SESSION_READONLY | SESSION_ASKING | SESSION_PRIMARY |
+			      SESSION_NO_TOUCH | SESSION_TRACKING;
 	s->session.flags = (client->flags & same) | SESSION_AUTHENTICATED | SESSION_SCRIPT;
 	s->session.id = client->id;
+	s->session.tracker = client->tracker;
 	s->session.db = client->db; /* a SELECT in the script ends with it */
 }
 

@@ -95,6 +95,8 @@ swap(struct server *server, struct call *call, uint32_t first, uint32_t second,
 		reply_out_of_memory(w);
 		return;
 	}
+	if (first != second)
+		tracking_note_flush(server);
 	keyspace_count_changes(server->keys, 1);
 	resp_simple(w, "OK");
 }

@@ -193,6 +193,7 @@ open_lcore(unsigned self)
 		.replication = &l->repl,
 		.persistence = &shared.persist,
 		.writer = serve_push_writer,
+		.owes_reply = serve_owes_reply,
 		.moves = client_moves,
 		.publish = serve_publish,
 		.reveal = serve_reveal,
