@@ -42,6 +42,7 @@ INCLUDES = {
     "proto/resp/": BASE,
     "proto/bus/": BASE,
     "proto/rdb/": BASE,
+    "proto/aof/": BASE + ("proto/resp/",),
     "cluster/": PROTO,
     "app/store/": PROTO + ("cluster/",),
     "app/config/": PROTO + ("app/store/",),
@@ -116,6 +117,9 @@ HOMES = {
     "proto/base/assert.c": {"write"},
     "app/store/allocator.c": {"malloc", "realloc", "free"},
     "app/config/config.c": {"calloc", "realloc", "free"},  # it is read before there is any other memory
+    # The append-only file: at start, at the end, and on its helper threads.
+    **{f"app/persist/{name}.c": {"malloc", "calloc", "realloc", "free"}
+       for name in ("aof", "aof_commands", "aof_folder", "aof_load", "aof_writer")},
 }
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {
@@ -153,6 +157,7 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "set_epoch_refusal": ("cluster/epoch.h", "SET_EPOCH_", None),
     "message_refusal": ("cluster/step.h", "MESSAGE_", None),
     "request_refusal": ("cluster/request_refusal.h", "REQUEST_", None),
+    "manifest_status": ("proto/aof/manifest.h", "MANIFEST_", None),
     "rdb_event": ("proto/rdb/reader.h", "RDB_", None),
     "packed_status": ("proto/rdb/packed.h", "PACKED_", None),
     "rdb_dump_status": ("proto/rdb/dump.h", "DUMP_", None),

@@ -14,3 +14,5 @@ if dpdk.found() # preloaded by tests/interop/network/test_port_faults.py
     dependencies: dpdk.partial_dependency(compile_args: true, includes: true),
     override_options: ['b_sanitize=none'])
 endif
+# Preloaded by tests/lab/aof.py.
+shared_module('faulty_disk', 'lab/faulty_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])

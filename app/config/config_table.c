@@ -30,7 +30,6 @@
 #define ANY(why)                .note = (why)
 #define ONLY(harmless_, remedy) .harmless = (harmless_), .note = (remedy)
 
-#define NO_AOF       "the append-only file is not supported"
 #define NO_DEFRAG    "defragmentation is automatic"
 #define NO_FORK      "snapshots are written without a fork, and synced as they are written"
 #define IN_STEPS     "deleted values are always freed incrementally"
@@ -196,7 +195,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("bgsave_cpulist", ALIAS("bgsave-cpulist"), FLAGS(FIXED), TEXT(""),
 		  ONLY("", USE_LCORES)),
 	DIRECTIVE("aof_rewrite_cpulist", ALIAS("aof-rewrite-cpulist"), FLAGS(FIXED), TEXT(""),
-		  ANY(NO_AOF)),
+		  ANY("rewrites run on the data lcores")),
 	DIRECTIVE("hz", NUMBER(0, INT_MAX, "10"), READ(hz)),
 	DIRECTIVE("dynamic-hz", YES_NO("yes"), ANY("lcores poll for work continuously")),
 	/* log and monitoring */
@@ -283,22 +282,25 @@ const struct directive config_table[] = {
 		  ANY("clients are served between all steps of loading")),
 	DIRECTIVE("sanitize-dump-payload", WORD("no, yes, clients", "no"),
 		  ANY("payloads are always fully validated")),
-	DIRECTIVE("appendonly", FLAGS(NOT_LOADING), YES_NO("no"),
-		  ONLY("no", "appendonly is not supported: use appendonly no")),
+	DIRECTIVE("appendonly", FLAGS(NOT_LOADING), YES_NO("no"), READ(appendonly)),
 	DIRECTIVE("appendfilename", FLAGS(FIXED), SPECIAL(KIND_FILE_NAME, "appendonly.aof"),
-		  ANY(NO_AOF)),
+		  READ(appendfilename)),
 	DIRECTIVE("appenddirname", FLAGS(FIXED), SPECIAL(KIND_FILE_NAME, "appendonlydir"),
-		  ANY(NO_AOF)),
-	DIRECTIVE("appendfsync", WORD("everysec, always, no", "everysec"), ANY(NO_AOF)),
-	DIRECTIVE("no-appendfsync-on-rewrite", YES_NO("no"), ANY(NO_AOF)),
-	DIRECTIVE("auto-aof-rewrite-percentage", NUMBER(0, INT_MAX, "100"), ANY(NO_AOF)),
-	DIRECTIVE("auto-aof-rewrite-min-size", MEMORY(0, "67108864"), ANY(NO_AOF)),
-	DIRECTIVE("aof-load-truncated", YES_NO("yes"), ANY(NO_AOF)),
-	DIRECTIVE("aof-load-corrupt-tail-max-size", NUMBER(0, INT64_MAX, "0"), ANY(NO_AOF)),
-	DIRECTIVE("aof-use-rdb-preamble", YES_NO("yes"), ANY(NO_AOF)),
-	DIRECTIVE("aof-timestamp-enabled", YES_NO("no"), ANY(NO_AOF)),
-	DIRECTIVE("aof-rewrite-incremental-fsync", YES_NO("yes"), ANY(NO_AOF)),
-	DIRECTIVE("aof-disable-auto-gc", YES_NO("no"), ANY(NO_AOF)),
+		  READ(appenddirname)),
+	DIRECTIVE("appendfsync", WORD("everysec, always, no", "everysec"), READ(appendfsync)),
+	DIRECTIVE("no-appendfsync-on-rewrite", YES_NO("no"),
+		  ANY("a rewrite never suspends appendfsync")),
+	DIRECTIVE("auto-aof-rewrite-percentage", NUMBER(0, INT_MAX, "100"),
+		  READ(auto_aof_rewrite_percentage)),
+	DIRECTIVE("auto-aof-rewrite-min-size", MEMORY(0, "67108864"),
+		  READ(auto_aof_rewrite_min_size)),
+	DIRECTIVE("aof-load-truncated", YES_NO("yes"), READ(aof_load_truncated)),
+	DIRECTIVE("aof-load-corrupt-tail-max-size", NUMBER(0, INT64_MAX, "0"),
+		  READ(aof_load_corrupt_tail_max_size)),
+	DIRECTIVE("aof-use-rdb-preamble", YES_NO("yes"), READ(aof_use_rdb_preamble)),
+	DIRECTIVE("aof-timestamp-enabled", YES_NO("no"), READ(aof_timestamp_enabled)),
+	DIRECTIVE("aof-rewrite-incremental-fsync", YES_NO("yes"), ANY(NO_FORK)),
+	DIRECTIVE("aof-disable-auto-gc", YES_NO("no"), READ(aof_disable_auto_gc)),
 	/* keys and memory */
 	DIRECTIVE("databases", FLAGS(FIXED), NUMBER(1, INT_MAX, "16"), READ(databases)),
 	DIRECTIVE("maxmemory", MEMORY(0, "0"), READ(maxmemory)),
@@ -409,7 +411,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("replica-serve-stale-data", ALIAS("slave-serve-stale-data"), YES_NO("yes"),
 		  READ(replica_serve_stale_data)),
 	DIRECTIVE("replica-ignore-disk-write-errors", YES_NO("no"),
-		  ANY("a replica keeps running after a disk error")),
+		  READ(replica_ignore_disk_write_errors)),
 	DIRECTIVE("propagation-error-behavior", WORD("ignore, panic, panic-on-replicas", "ignore"),
 		  READ(propagation_error_behavior)),
 	DIRECTIVE("min-replicas-to-write", ALIAS("min-slaves-to-write"), NUMBER(0, INT_MAX, "0"),

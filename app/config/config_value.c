@@ -142,7 +142,8 @@ store_words(char *at, size_t size, const char *text, char *error)
 static bool
 file_name_is_valid(const struct directive *row, const char *value, char *error)
 {
-	bool named = row->size > 0 || *value != '\0'; /* dbfilename may be empty, as in Redis */
+	/* dbfilename may be empty, as in Redis. */
+	bool named = *value != '\0' || strcmp(row->name, "dbfilename") == 0;
 	if (named && strchr(value, '/') == NULL)
 		return true;
 	snprintf(error, CONFIG_ERROR_MAX, "%s can't be %s", row->name,

@@ -164,6 +164,12 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	struct save_points save_points;
 	bool stop_writes_on_bgsave_error, rdb_del_sync_files;
 	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "valkey" or "redis" */
+	bool appendonly, aof_load_truncated, aof_use_rdb_preamble, aof_timestamp_enabled;
+	bool aof_disable_auto_gc, replica_ignore_disk_write_errors;
+	char appendfilename[CONFIG_TEXT_MAX], appenddirname[CONFIG_TEXT_MAX];
+	char appendfsync[CONFIG_WORD_MAX];
+	uint32_t auto_aof_rewrite_percentage; /* 0: no automatic rewrite */
+	uint64_t auto_aof_rewrite_min_size, aof_load_corrupt_tail_max_size;
 	/* For tests: microseconds per key. A negative value -n means 1 microsecond per n keys. */
 	int64_t key_load_delay, rdb_key_save_delay;
 	uint32_t watchdog_period_ms; /* 0: stalled data lcores are not logged */

@@ -65,6 +65,7 @@ int disk_append(int fd, const void *text, size_t len);
  * directory. */
 int disk_write_all(int fd, const uint8_t *at, size_t len);
 int disk_sync(int fd);
+int disk_sync_data(int fd); /* the bytes and the size, but not the times */
 int disk_sync_directory(const char *path);
 
 enum disk_lock { DISK_LOCKED, DISK_LOCK_HELD, DISK_LOCK_FAILED };

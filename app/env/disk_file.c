@@ -24,8 +24,8 @@
 
 /* ---- replacing a file ---- */
 
-int
-disk_sync(int fd)
+static void
+delay_for_tests(void)
 {
 	/* NOLINTNEXTLINE(concurrency-mt-unsafe): nobody changes the environment */
 	const char *delay = getenv(DELAY_VARIABLE);
@@ -34,7 +34,20 @@ disk_sync(int fd)
 		struct timespec pause = {ms / 1000, ms % 1000 * 1000000};
 		nanosleep(&pause, NULL);
 	}
+}
+
+int
+disk_sync(int fd)
+{
+	delay_for_tests();
 	return fsync(fd) == 0 ? 0 : -errno;
+}
+
+int
+disk_sync_data(int fd)
+{
+	delay_for_tests();
+	return fdatasync(fd) == 0 ? 0 : -errno;
 }
 
 int

@@ -116,6 +116,11 @@ log_departure(struct local_node *node)
 		log_warning("Error trying to save the DB, can't exit.");
 		service_notify(node->service, "STATUS=Error trying to save the DB, can't exit.\n");
 		break;
+	case SHUTDOWN_EVENT_AOF_INCOMPLETE:
+		log_warning("Errors trying to shut down the server. Check the logs for more "
+			    "information.");
+		service_notify(node->service, "STATUS=The AOF is incomplete, can't exit.\n");
+		break;
 	case SHUTDOWN_EVENT_ABORTED:
 		log_notice("Shutdown manually aborted.");
 		service_notify(node->service, "STATUS=Ready to accept connections\n");
@@ -162,12 +167,7 @@ end_loading(struct local_node *node)
 		stop(node);
 		return;
 	}
-	log_notice("Done loading RDB, keys loaded: %lu, keys expired: %lu.", load->loaded,
-		   load->expired);
-	log_notice("DB loaded from disk: %s, %lu keys, %.3f seconds", load->path, load->loaded,
-		   (double)load->took_us / 1e6);
-	if (load->empty > 0)
-		log_warning("%lu empty keys were skipped", load->empty);
+	rdb_load_log(load);
 	control_ready(node);
 	if (node->cluster != NULL)
 		control_calls_loaded(&node->control_calls);

@@ -254,6 +254,7 @@ meet(struct data_lcore *d, uint64_t now_us)
 		repl_config_changed(&d->repl);
 	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
 		repl_flush_all(d->repl.node);
+		aof_act(&d->persist);
 		repl_settle_everywhere(&d->repl); /* a pause may have begun */
 	}
 	leave_barrier(d);

@@ -22,6 +22,7 @@
 #include "app/env/service.h"
 #include "app/env/tsan.h"
 #include "app/lcore/control.h"
+#include "app/persist/aof_load.h"
 #include "app/repl/repl_role.h"
 #include "app/repl/replica/sync.h"
 #include "app/repl/stream_memory.h"
@@ -145,6 +146,7 @@ forget_syncs(void *repl_lcore)
 	const struct repl_lcore *l = repl_lcore;
 	repl_forget_syncs(l->node);
 	l->node->persist->file.saves = 0;
+	aof_reset_stats(l->node->persist);
 }
 
 static int
@@ -156,12 +158,14 @@ create_persistence(struct local_node *node, char error[NODE_ERROR_MAX])
 		return -ENOMEM;
 	node->persist->hooks = &repl_persist_hooks;
 	node->persist->group = &node->group;
+	node->persist->fences = &node->repl->fences;
+	node->persist->clock = &node->clock;
+	node->repl->persist = node->persist;
 	node->persist->idles = node->data_idles;
 	node->persist->lcores = node->data_count;
 	if (persist_open(node->persist))
 		return 0;
-	snprintf(error, NODE_ERROR_MAX, "cannot start the RDB file threads: %s",
-		 rte_strerror(errno));
+	snprintf(error, NODE_ERROR_MAX, "cannot start the disk threads: %s", rte_strerror(errno));
 	return -errno;
 }
 
@@ -196,7 +200,6 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->fences.idles = node->data_idles;
 	node->repl->control_idle = &node->control_idle;
 	node->repl->lcores = node->data_count;
-	node->repl->persist = node->persist;
 	return 0;
 }
 
@@ -245,6 +248,9 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .owner = d,
 			  .replicate = call_replication,
 			  .save = save_file,
+			  .rewrite_aof = aof_rewrite,
+			  .load_aof = aof_load_again,
+			  .delay_aof = aof_delay,
 			  .shutdown = ask_shutdown,
 			  .rewrite = rewrite_now,
 			  .read_aclfile = config_read_aclfile,
@@ -435,7 +441,7 @@ create_idles(struct local_node *node, char error[NODE_ERROR_MAX])
 	return rc;
 }
 
-/* Opens the RDB file with the saved keys. Data lcore 1 reads it, once it runs. */
+/* Opens the file with the saved keys. Data lcore 1 reads it, once it runs. */
 static int
 open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 {
@@ -444,7 +450,7 @@ open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 	persist->file.saved_at_s = server_unix_ms(first->server) / 1000;
 	sync_remove_stale_files(node->config->dir);
 	if (!rdb_load_open(first)) {
-		snprintf(error, NODE_ERROR_MAX, "%s", persist->load.error);
+		snprintf(error, NODE_ERROR_MAX, "%.*s", NODE_ERROR_MAX - 1, persist->load.error);
 		return -EINVAL;
 	}
 	if (persist->load.under_way)
@@ -491,9 +497,9 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	barrier_init(&node->barrier, node->data_count, node->shares_cores);
 	node->group.count = node->data_count;
 	if (rc == 0)
-		rc = create_persistence(node, error);
-	if (rc == 0)
 		rc = create_replication(node, error);
+	if (rc == 0)
+		rc = create_persistence(node, error);
 	if (rc == 0)
 		rc = secret_fill(node->hash_secret, sizeof(node->hash_secret));
 	for (unsigned i = 0; i < node->data_count && rc == 0; i++)
@@ -532,7 +538,8 @@ node_run(struct local_node *node)
 		rte_eal_wait_lcore(node->data_lcore_ids[i]);
 		tsan_lcore_ended(node->data[i]);
 	}
-	log_warning("Pollis is now ready to exit, bye bye...");
+	if (node->persist->load.error[0] == '\0') /* otherwise that is the last line, as in Redis */
+		log_warning("Pollis is now ready to exit, bye bye...");
 	return status;
 }
 

@@ -350,6 +350,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		repl_info(&d->repl, t);
 	} else if (strcmp(section, "persistence") == 0) {
 		rdb_file_info(&d->persist, t);
+		aof_info(&d->persist, t);
 	} else if (strcmp(section, "cpu") == 0) {
 		cpu_lines(t);
 	} else if (strcmp(section, "stats") == 0) {

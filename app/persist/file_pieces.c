@@ -49,10 +49,15 @@ static void
 run_read(struct disk_job *job)
 {
 	struct file_piece *piece = (struct file_piece *)job;
+	struct file_pieces *f = piece->file;
 	ssize_t n = 1;
-	job->result = 0;
+	if (f->fd < 0 && !f->temporary)
+		f->fd = open(f->path, O_RDONLY | O_CLOEXEC);
+	job->result = f->fd < 0 && !f->temporary ? -errno : 0;
+	if (job->result < 0)
+		return;
 	for (piece->len = 0; piece->len < FILE_PIECE_SIZE && n > 0; piece->len += (size_t)n) {
-		n = pread(piece->file->fd, piece->bytes + piece->len, FILE_PIECE_SIZE - piece->len,
+		n = pread(f->fd, piece->bytes + piece->len, FILE_PIECE_SIZE - piece->len,
 			  (off_t)(piece->offset + piece->len));
 		if (n < 0) {
 			job->result = -errno;
@@ -121,6 +126,15 @@ file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd, co
 	for (unsigned i = 0; i < FILE_PIECES; i++)
 		f->pieces[i] =
 			(struct file_piece){.file = f, .bytes = f->memory + i * FILE_PIECE_SIZE};
+	return true;
+}
+
+bool
+file_pieces_begin_reading(struct file_pieces *f, struct allocator *allocator, const char *path)
+{
+	if (!file_pieces_begin(f, allocator, -1, path))
+		return false;
+	f->temporary = false;
 	return true;
 }
 

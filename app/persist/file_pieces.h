@@ -11,7 +11,7 @@
  *     for the slower one.
  * P2  No data lcore makes a system call. If a job of the helper fails, error has its errno, and
  *     later jobs do nothing.
- * A node has one: the file at start, later the snapshot of a primary (sync_file.c).
+ * A node has one: the files at start, later the snapshot of a primary (sync_file.c).
  */
 #pragma once
 #include <stdbool.h>
@@ -59,6 +59,9 @@ struct file_pieces {
  * memory, or another file is still open; fd then stays the caller's. */
 bool file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd,
 		       const char *path);
+/* Works as file_pieces_begin() for an existing file, which the first job opens. */
+bool file_pieces_begin_reading(struct file_pieces *f, struct allocator *allocator,
+			       const char *path);
 /* Each turn: takes back what the helper has done, and closes the file after file_pieces_end().
  * True: there was something. */
 bool file_pieces_turn(struct file_pieces *f);

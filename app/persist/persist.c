@@ -1,5 +1,7 @@
-/* app/persist/persist.c - runs snapshots, RDB files and the shutdown from a data lcore's loop. */
+/* app/persist/persist.c - runs snapshots, files and the shutdown from a data lcore's loop. */
 #include "app/persist/persist.h"
+
+#include "app/persist/aof_load.h"
 
 #define WATCH_US     100000 /* between two checks of the save points */
 #define SAVE_POLL_US 900000 /* added while the lcore sleeps, so that it wakes once a second */
@@ -7,15 +9,18 @@
 bool
 persist_open(struct persist *node)
 {
-	node->file.fd = node->pieces.fd = -1;
-	node->file.disk = disk_create(&node->idles[0], true);
+	node->pieces.fd = -1;
+	if (!rdb_file_open(&node->file, &node->idles[0]))
+		return false;
 	node->pieces.disk = disk_create(&node->idles[0], true);
-	return node->file.disk != NULL && node->pieces.disk != NULL;
+	return node->pieces.disk != NULL && aof_open(node);
 }
 
 void
 persist_close(struct persist *node)
 {
+	aof_close(node);
+	aof_load_free(node->load.aof);
 	rdb_file_close(&node->file);
 	file_pieces_close(&node->pieces);
 }
@@ -26,10 +31,13 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 	l->now_us = now_us;
 	if (now_us >= l->watch_at_us) {
 		l->watch_at_us = now_us + WATCH_US;
-		if (l->self == 1)
+		if (l->self == 1) {
 			rdb_file_watch(l);
+			aof_watch(l);
+		}
 	}
 	bool busy = snapshot_turn(l);
+	busy |= aof_turn(l);
 	if (l->self == 1) {
 		busy |= file_pieces_turn(&l->node->pieces);
 		busy |= rdb_file_turn(l);
@@ -57,7 +65,7 @@ persist_next_at(const struct persist_lcore *l)
 		at = earlier(at, l->snapshot_delay.until_us);
 	if (l->self != 1)
 		return at;
-	if (server_config(l->server)->save_points.count > 0)
+	if (server_config(l->server)->save_points.count > 0 || aof_is_watched(l->node))
 		at = earlier(at, l->watch_at_us + SAVE_POLL_US);
 	return earlier(at, earlier(rdb_load_next_at(l), shutdown_next_at(l)));
 }
@@ -65,8 +73,9 @@ persist_next_at(const struct persist_lcore *l)
 bool
 persist_has_work(const struct persist_lcore *l)
 {
-	return !snapshot_waits(l) || (l->self == 1 && (rdb_file_waiting(&l->node->file) ||
-						       disk_waiting(l->node->pieces.disk)));
+	return !snapshot_waits(l) ||
+	       (l->self == 1 && (rdb_file_waiting(&l->node->file) ||
+				 disk_waiting(l->node->pieces.disk) || aof_has_work(l->node)));
 }
 
 bool

@@ -1,4 +1,4 @@
-/* app/persist/persist.h - persistence: the state of snapshots, RDB files and the shutdown.
+/* app/persist/persist.h - persistence: the state of snapshots, files and the shutdown.
  *
  * All data lcores share struct persist. Its fields are atomic, or are written by data lcore 1 or
  * inside a barrier. Each data lcore also has its own struct persist_lcore. A parameter named first
@@ -16,6 +16,8 @@
 #include "app/ipc/mail.h"
 #include "app/ipc/notes.h"
 #include "app/ipc/part.h"
+#include "app/ipc/reply_fences.h"
+#include "app/persist/aof.h"
 #include "app/persist/file_pieces.h"
 #include "app/persist/key_delay.h"
 #include "app/persist/rdb_file.h"
@@ -23,8 +25,11 @@
 #include "app/persist/shutdown.h"
 #include "app/persist/snapshot.h"
 
+struct clock;
+
 /* Calls into replication. The first argument is persist_lcore.replication of the caller. */
 struct persist_hooks {
+	const struct aof_hooks *aof;
 	/* Called inside the barrier in which a save begins. Appends all earlier writes to the
 	 * stream and fills in the history. Returns false if the file must not name one. */
 	bool (*save_begins)(void *replication, struct snapshot_history *history);
@@ -44,12 +49,15 @@ struct persist_hooks {
 
 struct persist {
 	struct snapshot snapshot;
+	struct aof *aof;
 	struct rdb_file file;
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct shutdown shutdown;
 	const struct persist_hooks *hooks;
 	struct server_group *group;
+	struct reply_fences *fences;
+	const struct clock *clock;
 	struct idle *idles; /* of the data lcores */
 	unsigned lcores;
 	struct persist_lcore *members[MAIL_LCORES_MAX]; /* members[0] is data lcore 1 */
@@ -77,7 +85,8 @@ struct persist_lcore {
 };
 
 /* Starts the helper threads, which wake idles[0]. The caller has zeroed node and set hooks, group,
- * idles and lcores. Returns false and sets errno on failure. Call persist_close() in both cases. */
+ * fences, clock, idles and lcores. Returns false and sets errno on failure. Call persist_close()
+ * in both cases. */
 bool persist_open(struct persist *node);
 /* Stops the helper threads and removes temporary files. Call it when the lcores have ended. */
 void persist_close(struct persist *node);

@@ -1,31 +1,23 @@
-/* app/persist/rdb_file.c - saving: parts of a snapshot become jobs of a helper thread, in the order
- * they come. */
+/* app/persist/rdb_file.c - when a save begins, and what becomes of its file. */
 #include "app/persist/rdb_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "app/env/log.h"
+#include "app/persist/aof.h"
 #include "app/persist/persist.h"
 #include "app/persist/snapshot.h"
 #include "app/server/text.h"
 #include "app/store/slot_table.h"
-#include "proto/base/assert.h"
-#include "proto/base/bytes.h"
-#include "proto/base/crc64.h"
 #include "proto/base/elapsed.h"
-#include "proto/rdb/writer.h"
-
-/* Bytes after which the helper thread waits until the disk has them. Small steps make a save take
- * longer, and leave time for others who use the disk or share the helper's core. The clients'
- * latency during a save is what scripts/bench-sync --only snapshot measures. */
-#define GENTLE_STEP ((uint64_t)64 << 10)
-#define URGENT_STEP ((uint64_t)4 << 20) /* as rdb-save-incremental-fsync of Redis */
 
 #define FLUSHED "all keys have been flushed"
+#define OTHER_CHILD(kind)                                                                          \
+	"ERR Another child process is active (" kind "?): can't BGSAVE right now. Use BGSAVE "     \
+	"SCHEDULE in order to schedule a BGSAVE whenever possible."
 
 void
 rdb_file_path(char path[DISK_PATH_MAX], const char *dir, const char *name)
@@ -38,85 +30,30 @@ rdb_file_path(char path[DISK_PATH_MAX], const char *dir, const char *name)
 
 /* ---- on the helper ---- */
 
-/* Sends pages to the disk as they are written: one fsync() of hundreds of megabytes would hold up
- * everything on this machine for tens of milliseconds. Only the fsync() at the end makes them
- * durable. */
-static void
-write_out(struct rdb_file *file)
+static int
+log_begin(void *rdb_file)
 {
-	uint64_t begun = file->total / file->step * file->step;
-	if (begun == file->written_out)
-		return;
-	sync_file_range(file->fd, (off_t)file->written_out, (off_t)(begun - file->written_out),
-			SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-	file->written_out = begun;
+	const struct rdb_file *file = rdb_file;
+	log_notice("%s", file->began);
+	return 0;
 }
 
 static int
-write_summed(struct rdb_file *file, const uint8_t *at, size_t len)
+give_name(void *rdb_file, int rc, const char *given_up)
 {
-	file->crc = crc64(file->crc, at, len);
-	file->total += len;
-	int rc = disk_write_all(file->fd, at, len);
+	const struct rdb_file *file = rdb_file;
 	if (rc == 0)
-		write_out(file);
-	return rc;
-}
-
-static void
-run_part(struct disk_job *job)
-{
-	struct rdb_file_job *j = (struct rdb_file_job *)job;
-	struct rdb_file *file = j->file;
-	if (file->error == 0 && file->fd < 0) {
-		log_notice("%s", file->began);
-		file->fd = open(file->temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-		file->error = file->fd < 0 ? -errno : 0;
-	}
-	if (file->error == 0)
-		file->error = write_summed(file, j->part->bytes.at, j->part->bytes.len);
-	job->result = file->error;
-}
-
-static int
-finish(struct rdb_file *file)
-{
-	uint8_t end[1] = {RDB_OP_END}, sum[8];
-	int rc = write_summed(file, end, sizeof(end));
-	store_le64(sum, file->crc);
-	if (rc == 0)
-		rc = disk_write_all(file->fd, sum, sizeof(sum));
-	if (rc == 0)
-		rc = disk_sync(file->fd);
-	if (rc == 0 && rename(file->temporary, file->path) < 0)
-		rc = -errno;
-	return rc == 0 ? disk_sync_directory(file->path) : rc;
-}
-
-static void
-run_end(struct disk_job *job)
-{
-	struct rdb_file_job *j = (struct rdb_file_job *)job;
-	struct rdb_file *file = j->file;
-	int rc = file->error;
-	if (rc == 0 && j->given_up != NULL)
-		rc = -ECANCELED;
-	if (rc == 0)
-		rc = j->keep && file->fd >= 0 ? finish(file) : -ENOMEM;
-	if (file->fd >= 0)
-		close(file->fd);
-	file->fd = -1;
-	if (rc < 0)
-		unlink(file->temporary);
+		rc = rename(file->out.temporary, file->path) < 0 ? -errno
+								 : disk_sync_directory(file->path);
 	if (rc == -ECANCELED) {
-		log_notice("Background saving was cancelled: %s", j->given_up);
+		log_notice("Background saving was cancelled: %s", given_up);
 	} else if (rc < 0) {
 		log_warning("Background saving error: %s: %s", file->path, strerrordesc_np(-rc));
 	} else {
-		log_notice("DB saved on disk: %s, %lu bytes", file->path, file->total + 8);
+		log_notice("DB saved on disk: %s, %lu bytes", file->path, file->out.size);
 		log_notice("Background saving terminated with success");
 	}
-	job->result = rc;
+	return rc;
 }
 
 /* ---- data lcore 1 ---- */
@@ -131,23 +68,9 @@ rdb_file_changes(const struct persist *node)
 }
 
 static bool
-put_header(struct persist_lcore *first, const struct snapshot_history *history)
-{
-	/* The part is given lcore 0, so that it does not count among any share's parts under
-	 * way. */
-	struct remote_part *part = remote_part_create(first->allocator, 0, SNAPSHOT_HEADER_MAX);
-	if (part == NULL)
-		return false;
-	part->bytes.len =
-		snapshot_header(first, history, SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
-	remote_parts_add(&first->node->file.parts, part);
-	return true;
-}
-
-static bool
 under_way(const struct rdb_file *file)
 {
-	return file->taking || file->ending || file->jobs_under_way > 0;
+	return snapshot_file_is_busy(&file->out);
 }
 
 bool
@@ -155,31 +78,6 @@ rdb_file_is_saving(const struct rdb_file *file)
 {
 	return under_way(file);
 }
-
-static void
-take_part(void *rdb_file, struct remote_part *part)
-{
-	struct rdb_file *file = rdb_file;
-	remote_parts_add(&file->parts, part);
-}
-
-static void
-note_failure(void *rdb_file)
-{
-	struct rdb_file *file = rdb_file;
-	file->failed = true;
-}
-
-static void
-note_end(void *rdb_file)
-{
-	struct rdb_file *file = rdb_file;
-	file->taking = false;
-	file->ending = true;
-}
-
-static const struct snapshot_sink to_file = {
-	.part = take_part, .fail = note_failure, .end = note_end};
 
 static void
 begin(struct persist_lcore *first)
@@ -190,11 +88,8 @@ begin(struct persist_lcore *first)
 	rdb_file_path(file->path, config->dir, config->dbfilename);
 	char name[64];
 	snprintf(name, sizeof(name), "temp-%d.rdb", (int)getpid());
-	rdb_file_path(file->temporary, config->dir, name);
-	file->fd = -1;
-	file->error = 0;
-	file->crc = file->total = file->written_out = 0;
-	file->step = file->urgent ? URGENT_STEP : GENTLE_STEP;
+	rdb_file_path(file->out.temporary, config->dir, name);
+	bool urgent = file->urgent;
 	memcpy(file->began, file->why, sizeof(file->began));
 	file->scheduled = file->urgent = false;
 	file->number++;
@@ -203,10 +98,7 @@ begin(struct persist_lcore *first)
 	struct snapshot_history history;
 	bool has_history = node->hooks->save_begins(first->replication, &history);
 	file->changes_at_cut = rdb_file_changes(node);
-	file->taking = true;
-	file->given_up = NULL;
-	file->failed = !put_header(first, has_history ? &history : NULL);
-	snapshot_begin(first, &to_file, file, SNAPSHOT_AHEAD, SNAPSHOT_FOR_POLLIS);
+	snapshot_file_begin(first, &file->out, has_history ? &history : NULL, urgent);
 }
 
 uint64_t
@@ -227,13 +119,7 @@ rdb_file_awaited(const struct rdb_file *file)
 void
 rdb_file_give_up(struct persist *node, const char *why)
 {
-	struct rdb_file *file = &node->file;
-	if (!under_way(file))
-		return;
-	if (file->taking)
-		snapshot_cancel(&node->snapshot);
-	file->given_up = why;
-	file->failed = true;
+	snapshot_file_give_up(node, &node->file.out, why);
 }
 
 /* Handles FLUSHALL like Redis's flushAllDataAndResetRDB(), which kills the child: a replica that is
@@ -243,6 +129,7 @@ save_flushed(struct persist_lcore *first)
 {
 	struct persist *node = first->node;
 	struct rdb_file *file = &node->file;
+	aof_restart_rewrite(node, FLUSHED);
 	if (snapshot_is_under_way(&node->snapshot))
 		snapshot_cancel(&node->snapshot);
 	rdb_file_give_up(node, FLUSHED);
@@ -283,8 +170,7 @@ rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later)
 	if (under_way(file))
 		return "ERR Background save already in progress";
 	if (*later && how == SAVE_NOW)
-		return "ERR Another child process is active (RDB?): can't BGSAVE right now. Use "
-		       "BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.";
+		return aof_takes_snapshot(first->node) ? OTHER_CHILD("AOF") : OTHER_CHILD("RDB");
 	if (how == SAVE_AWAIT)
 		rdb_file_schedule(file, "Saving...", true);
 	else
@@ -350,36 +236,6 @@ rdb_file_watch(struct persist_lcore *first)
 	rdb_file_schedule(file, why, false);
 }
 
-static struct rdb_file_job *
-job_take(struct rdb_file *file)
-{
-	for (unsigned i = 0; i < RDB_FILE_JOBS; i++)
-		if (!file->jobs[i].in_use)
-			return &file->jobs[i];
-	return NULL;
-}
-
-/* Gives the helper a part, or the end of the file if part is NULL. False: no job is free. */
-static bool
-submit(struct rdb_file *file, struct remote_part *part)
-{
-	struct rdb_file_job *j = job_take(file);
-	if (j == NULL)
-		return false;
-	*j = (struct rdb_file_job){.job = {.run = part != NULL ? run_part : run_end},
-				   .file = file,
-				   .part = part,
-				   .in_use = true,
-				   .keep = !file->failed,
-				   .given_up = file->given_up};
-	if (!disk_submit(file->disk, &j->job)) {
-		j->in_use = false;
-		return false;
-	}
-	file->jobs_under_way++;
-	return true;
-}
-
 static void
 on_saved(struct persist_lcore *l, int result)
 {
@@ -398,41 +254,27 @@ on_saved(struct persist_lcore *l, int result)
 }
 
 bool
-rdb_file_turn(struct persist_lcore *l)
+rdb_file_open(struct rdb_file *file, struct idle *waker)
 {
-	struct rdb_file *file = &l->node->file;
-	struct rdb_file_job *j;
-	bool busy = false;
-	if (l->self != 1 || !under_way(file))
-		return false;
-	while ((j = (struct rdb_file_job *)disk_done(file->disk)) != NULL) {
-		busy = true;
-		j->in_use = false;
-		file->jobs_under_way--;
-		if (j->part != NULL && j->part->lcore == 0)
-			remote_part_free(j->part);
-		else if (j->part != NULL)
-			snapshot_part_used(l, j->part);
-		else
-			on_saved(l, j->job.result);
-	}
-	while (file->parts.first != NULL) {
-		struct remote_part *part = file->parts.first, *next = part->next;
-		if (!submit(file, part))
-			return busy;
-		file->parts.first = next;
-		busy = true;
-	}
+	static const struct snapshot_file_use use = {
+		.begin = log_begin, .end = give_name, .ended = on_saved};
+	file->out = (struct snapshot_file){
+		.disk = disk_create(waker, true), .use = &use, .owner = file, .fd = -1};
+	return file->out.disk != NULL;
+}
+
+bool
+rdb_file_turn(struct persist_lcore *first)
+{
 	/* A full sync's snapshot is older than this one, so it must get the file's name first. */
-	if (file->ending && !file_pieces_keeps(&l->node->pieces) && submit(file, NULL))
-		file->ending = false;
-	return busy;
+	return snapshot_file_turn(first, &first->node->file.out,
+				  !file_pieces_keeps(&first->node->pieces));
 }
 
 bool
 rdb_file_waiting(const struct rdb_file *file)
 {
-	return disk_waiting(file->disk);
+	return disk_waiting(file->out.disk);
 }
 
 uint64_t
@@ -448,7 +290,8 @@ rdb_file_info(const struct persist_lcore *l, struct text *out)
 	bool failed = atomic_load(&l->node->group->save_failed), busy = under_way(file);
 	text_add(out, "rdb_changes_since_last_save:%lu\r\nrdb_bgsave_in_progress:%d\r\n",
 		 rdb_file_changes(l->node) - file->changes_saved,
-		 busy || snapshot_is_under_way(&l->node->snapshot));
+		 busy || (snapshot_is_under_way(&l->node->snapshot) &&
+			  !aof_takes_snapshot(l->node)));
 	text_add(out, "rdb_last_save_time:%lu\r\nrdb_last_bgsave_status:%s\r\n", file->saved_at_s,
 		 failed ? "err" : "ok");
 	text_add(out,
@@ -462,11 +305,5 @@ rdb_file_info(const struct persist_lcore *l, struct text *out)
 void
 rdb_file_close(struct rdb_file *file)
 {
-	disk_destroy(file->disk);
-	file->disk = NULL;
-	if (file->fd < 0)
-		return;
-	close(file->fd);
-	unlink(file->temporary);
-	file->fd = -1;
+	snapshot_file_close(&file->out);
 }

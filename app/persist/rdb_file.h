@@ -18,49 +18,31 @@
 #include <stdint.h>
 
 #include "app/env/disk.h"
-#include "app/ipc/part.h"
+#include "app/persist/snapshot_file.h"
 #include "app/server/server.h"
 
-#define RDB_FILE_JOBS    32u
 #define RDB_FILE_WHY_MAX 64
 /* After a failed save, save points wait until this long after its start. */
 #define RDB_FILE_RETRY_US 5000000 /* Redis: CONFIG_BGSAVE_RETRY_DELAY */
 
 struct persist;
 struct persist_lcore;
-struct rdb_file;
-
-struct rdb_file_job { /* job must be first */
-	struct disk_job job;
-	struct rdb_file *file;
-	struct remote_part *part; /* NULL: the end of the file */
-	bool in_use, keep;        /* keep: rename the file at the end; else remove it */
-	const char *given_up;     /* why it is removed, if that is no failure; else NULL */
-};
 
 struct rdb_file {
-	struct disk *disk;
-	bool taking;            /* the snapshot's shares are not complete */
-	bool ending;            /* they are; the end has not been submitted yet */
-	bool failed;            /* no memory for a share; or given up */
-	const char *given_up;   /* why it is no longer wanted, for the log; NULL: it is */
+	struct snapshot_file out;
 	bool scheduled;         /* a save begins as soon as no snapshot is under way */
 	bool urgent;            /* a client or a shutdown waits for it */
 	uint64_t number;        /* of the save that began last */
 	_Atomic uint64_t ended; /* number of the last that ended; see group->save_failed */
-	unsigned jobs_under_way;
-	struct remote_parts parts; /* parts that wait for a free job */
 	uint64_t changes_saved, changes_at_cut;
 	uint64_t saved_at_s, cut_at_us, last_took_s, saves;
 	char why[RDB_FILE_WHY_MAX]; /* why the next save begins, for the log */
-	struct rdb_file_job jobs[RDB_FILE_JOBS];
 	/* The helper thread owns these fields. */
-	int fd; /* -1: none is open */
-	int error;
-	uint64_t crc, total, written_out, step;
-	char path[DISK_PATH_MAX], temporary[DISK_PATH_MAX], began[RDB_FILE_WHY_MAX];
+	char path[DISK_PATH_MAX], began[RDB_FILE_WHY_MAX];
 };
 
+/* Starts the helper thread, which wakes waker. Returns false and sets errno on failure. */
+bool rdb_file_open(struct rdb_file *file, struct idle *waker);
 /* Begins a save; call it inside a barrier. Returns the error for the client, or NULL. *later is set
  * if it begins only when another snapshot has ended. first is data lcore 1. */
 const char *rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later);
@@ -89,7 +71,7 @@ bool rdb_file_waiting(const struct rdb_file *file);
 uint64_t rdb_file_saved_at_s(const struct persist_lcore *l);
 void rdb_file_info(const struct persist_lcore *l, struct text *out);
 
-/* Waits for the helper, destroys file->disk, and removes a file that is half written. Call it when
+/* Waits for the helper, ends it, and removes a file that is half written. Call it when
  * the lcores have ended. */
 void rdb_file_close(struct rdb_file *file);
 /* Returns how many changes there were to all keys since the start; exact inside a barrier. */

@@ -9,19 +9,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/env/log.h"
+#include "app/persist/aof_load.h"
 #include "app/persist/persist.h"
 #include "app/persist/rdb_keys.h"
 #include "app/server/feed.h"
 #include "app/server/text.h"
 #include "proto/base/elapsed.h"
 
-#define REASON_MAX    104
 #define DELAYED_SLICE 64u /* bytes that are read at a time under key-load-delay */
 
 bool
 rdb_load_pauses(const struct persist_lcore *first)
 {
-	return server_config(first->server)->key_load_delay != 0 &&
+	return server_config(first->server)->key_load_delay != 0 && !first->node->load.again &&
 	       key_delay_waits(&first->node->load.delay, server_now_us(first->server));
 }
 
@@ -31,12 +32,18 @@ rdb_load_next_at(const struct persist_lcore *first)
 	return rdb_load_pauses(first) ? first->node->load.delay.until_us : UINT64_MAX;
 }
 
+void
+rdb_load_delay(struct persist_lcore *first, uint64_t keys)
+{
+	key_delay_add(&first->node->load.delay, server_config(first->server)->key_load_delay, keys,
+		      server_now_us(first->server));
+}
+
 enum rdb_keys_refusal
 rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
 {
-	int64_t setting = server_config(first->server)->key_load_delay;
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
-	if (setting == 0)
+	if (server_config(first->server)->key_load_delay == 0)
 		return rdb_keys_read(keys, in);
 	while (refusal == RDB_KEYS_TAKEN && in->len > 0 && !keys->done && !rdb_load_pauses(first)) {
 		struct span slice = {in->at, in->len < DELAYED_SLICE ? in->len : DELAYED_SLICE};
@@ -44,8 +51,7 @@ rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *i
 		uint64_t count = keys->count;
 		refusal = rdb_keys_read(keys, &slice);
 		*in = (struct span){in->at + offered - slice.len, in->len - offered + slice.len};
-		key_delay_add(&first->node->load.delay, setting, keys->count - count,
-			      server_now_us(first->server));
+		rdb_load_delay(first, keys->count - count);
 	}
 	return refusal;
 }
@@ -57,16 +63,21 @@ refuse(struct rdb_load *load, const char *reason)
 		 "%.110s is not loaded: %.103s: repair or remove it", load->path, reason);
 }
 
-/* Frees what was needed to read the file, some of it memory of other lcores. Inside a
- * barrier, or before the lcores run. */
-static void
-put_away(struct persist_lcore *first)
+bool
+rdb_load_begin(struct persist_lcore *l, uint64_t size)
 {
-	struct rdb_load *load = &first->node->load;
-	if (load->keys != NULL)
-		rdb_keys_free(load->keys);
-	first->allocator->release(first->allocator, load->keys, sizeof(*load->keys));
-	load->keys = NULL;
+	struct rdb_load *load = &l->node->load;
+	load->keys = l->allocator->alloc(l->allocator, sizeof(*load->keys));
+	if (load->keys == NULL)
+		return false;
+	load->size = size;
+	load->taken_in = 0;
+	load->started_us = l->now_us;
+	load->started_s = server_unix_ms(l->server) / 1000;
+	rdb_keys_init(load->keys, l->server, l->allocator, size);
+	load->under_way = true;
+	atomic_fetch_or(&l->node->group->closed, GROUP_LOADING);
+	return true;
 }
 
 bool
@@ -74,31 +85,33 @@ rdb_load_open(struct persist_lcore *first)
 {
 	struct rdb_load *load = &first->node->load;
 	const struct config *config = server_config(first->server);
-	struct allocator *a = first->allocator;
 	struct stat stat = {.st_size = 0};
-	rdb_file_path(load->path, config->dir, config->dbfilename);
-	int fd = open(load->path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 && errno == ENOENT)
-		return true;
-	load->keys = a->alloc(a, sizeof(*load->keys));
-	if (fd < 0 || fstat(fd, &stat) < 0)
-		refuse(load, strerrordesc_np(errno));
-	else if (load->keys == NULL || !file_pieces_begin(&first->node->pieces, a, fd, load->path))
+	load->from_aof = config->appendonly;
+	rdb_file_path(load->path, config->dir,
+		      load->from_aof ? config->appenddirname : config->dbfilename);
+	if (load->from_aof) {
+		load->found = aof_load_open(first);
+	} else {
+		int fd = open(load->path, O_RDONLY | O_CLOEXEC);
+		if (fd < 0 && errno == ENOENT)
+			return true;
+		if (fd < 0 || fstat(fd, &stat) < 0) {
+			refuse(load, strerrordesc_np(errno));
+			return false;
+		}
+		load->found =
+			file_pieces_begin(&first->node->pieces, first->allocator, fd, load->path) &&
+			rdb_load_begin(first, (uint64_t)stat.st_size);
+	}
+	if (!load->found)
 		refuse(load, "out of memory: increase EAL memory (-m)");
-	if (load->error[0] != '\0')
-		return false;
-	load->size = (uint64_t)stat.st_size;
-	load->started_us = first->now_us;
-	load->started_s = server_unix_ms(first->server) / 1000;
-	rdb_keys_init(load->keys, first->server, a, load->size);
-	load->found = load->under_way = true;
-	atomic_fetch_or(&first->node->group->closed, GROUP_LOADING);
-	return true;
+	return load->found;
 }
 
 /* Returns NULL, or why the file is refused. A reason with details is written to text. */
 static const char *
-reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[REASON_MAX])
+reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
+	  char text[RDB_LOAD_REASON_MAX])
 {
 	char detail[RDB_KEYS_DETAIL_SIZE];
 	switch (refusal) {
@@ -109,13 +122,13 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 	case RDB_KEYS_NO_MEMORY:
 		return "out of memory: increase EAL memory (-m)";
 	case RDB_KEYS_OTHER_TYPE:
-		snprintf(text, REASON_MAX, "unsupported value type%s%s",
+		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported value type%s%s",
 			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail);
 		return text;
 	case RDB_KEYS_BAD_VALUE:
 		return "malformed collection, the file may be damaged";
 	case RDB_KEYS_OTHER_DATABASE:
-		snprintf(text, REASON_MAX,
+		snprintf(text, RDB_LOAD_REASON_MAX,
 			 "it has keys in database %lu: increase databases (cluster-databases in a "
 			 "cluster)",
 			 keys->reader.item.number);
@@ -129,7 +142,8 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 	case RDB_BAD_MAGIC:
 		return "not an RDB file";
 	case RDB_BAD_VERSION:
-		snprintf(text, REASON_MAX, "unsupported RDB version %u", keys->reader.version);
+		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported RDB version %u",
+			 keys->reader.version);
 		return text;
 	case RDB_BAD_SHORT:
 		return "the file is truncated";
@@ -140,36 +154,35 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal, char text[
 	}
 }
 
-static const char *
-take_in(struct persist_lcore *first, const struct file_piece *piece, struct span *in,
-	char text[REASON_MAX])
-{
-	struct rdb_keys *keys = first->node->load.keys;
-	if (piece->job.result < 0)
-		return strerrordesc_np(-piece->job.result);
-	if (piece->len == 0)
-		return "the file is truncated";
-	return reason_of(keys, rdb_load_read(first, keys, in), text);
-}
-
 static void
-end(struct persist_lcore *l)
+hand_over(struct persist_lcore *l)
 {
 	struct persist *node = l->node;
 	struct rdb_load *load = &node->load;
-	const struct rdb_keys *keys = load->keys;
+	load->expired_names = load->keys->expired_names;
+	load->keys->expired_names = NULL;
+	if (!load->again)
+		node->hooks->loaded(l->replication, load->keys);
+	persist_count_changes(l, keyspace_counters(server_keys(l->server)));
+	node->file.changes_saved = rdb_file_changes(node);
+	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
+}
+
+void
+rdb_load_end(struct persist_lcore *l)
+{
+	struct rdb_load *load = &l->node->load;
+	struct rdb_keys *keys = load->keys;
 	load->under_way = false;
 	load->took_us = l->now_us - load->started_us;
 	load->loaded = keys->count;
 	load->expired = keys->expired;
 	load->empty += keys->empty;
-	if (load->error[0] != '\0')
-		return; /* the node ends */
-	load->expired_names = keys->expired_names;
-	load->keys->expired_names = NULL;
-	node->hooks->loaded(l->replication, keys);
-	node->file.changes_saved = rdb_file_changes(node);
-	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
+	if (load->error[0] == '\0') /* otherwise the node ends */
+		hand_over(l);
+	rdb_keys_free(keys);
+	l->allocator->release(l->allocator, keys, sizeof(*keys));
+	load->keys = NULL;
 }
 
 bool
@@ -206,33 +219,54 @@ log_maker(struct persist_lcore *first)
 			  elapsed((uint64_t)keys->made_s, load->started_s));
 }
 
+const char *
+rdb_load_take(struct persist_lcore *l, struct span *in, char text[RDB_LOAD_REASON_MAX])
+{
+	const struct file_piece *piece = file_pieces_next(&l->node->pieces);
+	struct rdb_keys *keys = l->node->load.keys;
+	if (piece->job.result < 0)
+		return strerrordesc_np(-piece->job.result);
+	if (piece->len == 0)
+		return "the file is truncated";
+	const char *reason = reason_of(keys, rdb_load_read(l, keys, in), text);
+	log_maker(l);
+	return reason;
+}
+
 bool
 rdb_load_wants_barrier(const struct persist_lcore *l)
 {
 	const struct persist *node = l->node;
-	return l->self == 1 && node->load.under_way && file_pieces_next(&node->pieces) != NULL &&
-	       !rdb_load_pauses(l);
+	if (l->self != 1 || !node->load.under_way || rdb_load_pauses(l))
+		return false;
+	return node->load.aof != NULL ? aof_load_has_step(l)
+				      : file_pieces_next(&node->pieces) != NULL;
+}
+
+static void
+take_piece(struct persist_lcore *first)
+{
+	struct rdb_load *load = &first->node->load;
+	char text[RDB_LOAD_REASON_MAX];
+	struct span rest = file_pieces_rest(&first->node->pieces), in = rest;
+	const char *reason = rdb_load_take(first, &in, text);
+	atomic_fetch_add_explicit(&load->taken_in, rest.len - in.len, memory_order_relaxed);
+	file_pieces_used(&first->node->pieces, in.len);
+	if (reason != NULL)
+		refuse(load, reason);
+	if (reason != NULL || load->keys->done)
+		rdb_load_end(first);
 }
 
 void
 rdb_load_act(struct persist_lcore *first)
 {
-	struct rdb_load *load = &first->node->load;
 	if (!rdb_load_wants_barrier(first))
 		return;
-	const struct file_piece *piece = file_pieces_next(&first->node->pieces);
-	char text[REASON_MAX];
-	struct span rest = file_pieces_rest(&first->node->pieces), in = rest;
-	const char *reason = take_in(first, piece, &in, text);
-	log_maker(first);
-	atomic_fetch_add_explicit(&load->taken_in, rest.len - in.len, memory_order_relaxed);
-	file_pieces_used(&first->node->pieces, in.len);
-	if (reason != NULL)
-		refuse(load, reason);
-	if (reason != NULL || load->keys->done) {
-		end(first);
-		put_away(first);
-	}
+	if (first->node->load.aof != NULL)
+		aof_load_step(first);
+	else
+		take_piece(first);
 }
 
 bool
@@ -243,6 +277,8 @@ rdb_load_turn(struct persist_lcore *first)
 	if (load->mailed || !load->found)
 		return false;
 	if (load->under_way) {
+		if (load->aof != NULL)
+			aof_load_open_next(first);
 		file_pieces_read_ahead(pieces);
 		return rdb_load_wants_barrier(first);
 	}
@@ -250,6 +286,23 @@ rdb_load_turn(struct persist_lcore *first)
 	if (!pieces->open)
 		load->mailed = mail_send(first->mailboxes, first->self, 0, MAIL_LOADED, 0, 0);
 	return load->mailed;
+}
+
+void
+rdb_load_log(const struct rdb_load *load)
+{
+	double seconds = (double)load->took_us / 1e6;
+	if (load->from_aof) {
+		log_notice("DB loaded from append only file: %.3f seconds, %lu keys", seconds,
+			   load->loaded);
+	} else {
+		log_notice("Done loading RDB, keys loaded: %lu, keys expired: %lu.", load->loaded,
+			   load->expired);
+		log_notice("DB loaded from disk: %s, %lu keys, %.3f seconds", load->path,
+			   load->loaded, seconds);
+	}
+	if (load->empty > 0)
+		log_warning("%lu empty keys were skipped", load->empty);
 }
 
 void

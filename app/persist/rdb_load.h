@@ -9,6 +9,7 @@
  *     nothing is skipped, and no client is served from a part of the keys.
  * D2  Until the node knows of which history its keys are, it takes no role: it asks no primary, and
  *     no key expires.
+ * With appendonly yes the steps are those of aof_load.h.
  * Written by data lcore 1; after MAIL_LOADED control may read it.
  */
 #pragma once
@@ -21,13 +22,18 @@
 #include "app/persist/key_delay.h"
 #include "app/persist/rdb_keys.h"
 
-#define RDB_LOAD_ERROR_MAX 256
+#define RDB_LOAD_ERROR_MAX  700
+#define RDB_LOAD_REASON_MAX 104
 
+struct aof_load;
 struct text;
 struct persist_lcore;
 
 struct rdb_load {
 	bool found, under_way, mailed, maker_logged;
+	bool from_aof;        /* appendonly is on, so its files are loaded instead */
+	bool again;           /* DEBUG LOADAOF, which leaves the replication history as it is */
+	struct aof_load *aof; /* while such files are loaded; else NULL */
 	struct rdb_keys *keys;
 	uint64_t size, started_us, started_s, took_us;
 	_Atomic uint64_t taken_in; /* bytes that were read, of size */
@@ -59,5 +65,15 @@ uint64_t rdb_load_next_at(const struct persist_lcore *first);
 enum rdb_keys_refusal rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys,
 				    struct span *in);
 bool rdb_load_pauses(const struct persist_lcore *first);
+/* Adds the delay for so many keys or commands. */
+void rdb_load_delay(struct persist_lcore *first, uint64_t keys);
+/* These are for aof_load.c. The first sets up load.keys for a file of that size, and makes the node
+ * refuse clients; it returns false without memory. The second loads RDB bytes of the current piece,
+ * and returns NULL or why they are refused, possibly in text. The third ends the load. */
+bool rdb_load_begin(struct persist_lcore *l, uint64_t size);
+const char *rdb_load_take(struct persist_lcore *l, struct span *in, char text[RDB_LOAD_REASON_MAX]);
+void rdb_load_end(struct persist_lcore *l);
+/* Logs a load that has succeeded. The control lcore calls it. */
+void rdb_load_log(const struct rdb_load *load);
 /* Appends the fields of INFO persistence that are about loading. */
 void rdb_load_info(const struct rdb_load *load, uint64_t now_us, struct text *out);

@@ -111,7 +111,8 @@ go(struct persist_lcore *l)
 static void
 end_full_sync(struct persist *node)
 {
-	if (snapshot_is_under_way(&node->snapshot) && !node->file.taking)
+	aof_restart_rewrite(node, "the node is shutting down");
+	if (snapshot_is_under_way(&node->snapshot) && !node->file.out.taking)
 		snapshot_cancel(&node->snapshot);
 }
 
@@ -125,8 +126,13 @@ shutdown_turn(struct persist_lcore *first)
 	case SHUTDOWN_DONE:
 		break;
 	case SHUTDOWN_WAITING:
-		if (!node->hooks->replicas_are_done(first->replication))
+		if (aof_delays_shutdown(node) ||
+		    !node->hooks->replicas_are_done(first->replication))
 			break;
+		if (aof_refuses_shutdown(first, (shutdown->words & SHUTDOWN_FORCE) != 0)) {
+			stay(first, SHUTDOWN_EVENT_AOF_INCOMPLETE);
+			break;
+		}
 		if (!saves(first)) {
 			go(first);
 			break;

@@ -3,7 +3,7 @@
  *     IDLE --asked, in a barrier: writes wait--> WAITING --replicas have caught up, or
  *     shutdown-timeout--> SAVING --on disk--> DONE: control ends the node
  *
- *     WAITING and SAVING go back to IDLE at SHUTDOWN ABORT, or if the file could not be written.
+ *     WAITING and SAVING go back to IDLE at SHUTDOWN ABORT, or if a file could not be written.
  *     WAITING goes to DONE if there is nothing to save.
  *
  * L1  The file has every write that was acknowledged: from the first step on writes wait, while
@@ -40,6 +40,7 @@ enum shutdown_event {
 	SHUTDOWN_EVENT_NONE,
 	SHUTDOWN_EVENT_SAVING,
 	SHUTDOWN_EVENT_SAVE_FAILED,
+	SHUTDOWN_EVENT_AOF_INCOMPLETE,
 	SHUTDOWN_EVENT_ABORTED,
 	SHUTDOWN_EVENT_COUNT
 };

@@ -4,6 +4,7 @@
 #include "app/repl/repl_role.h"
 #include "app/repl/replica/sync.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -15,6 +16,7 @@
 #include "proto/base/elapsed.h"
 
 #define BACKLOG_POLL_US 900000      /* a sleeping node checks repl-backlog-ttl once a second */
+#define DISK_POLL_US    1000        /* while writes wait for the append-only file */
 #define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
 #define BACKLOG_LEAST   (16u << 10) /* as in Redis */
 
@@ -112,9 +114,9 @@ repl_wants_barrier(const struct repl_lcore *l)
 		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
 	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
 	       server_feed(l->server)->failed || replica_waits(l) || sync_waits(l) ||
-	       rdb_file_wants_barrier(l->persist) || l->persist->shutdown_asked ||
-	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
-	       lossless_wants_barrier(l);
+	       rdb_file_wants_barrier(l->persist) || aof_wants_barrier(l->persist) ||
+	       l->persist->shutdown_asked || l->backlog_expired || failover_wants_barrier(l) ||
+	       shutdown_wait_wants_barrier(l) || lossless_wants_barrier(l);
 }
 
 /* repl-backlog-ttl: a primary that has had no replica for so long stops collecting its writes. Its
@@ -124,7 +126,8 @@ drop_backlog(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	l->backlog_expired = false;
-	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || repl_writes_paused(l))
+	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY ||
+	    repl_writes_paused(l) || aof_needs_stream(repl->persist))
 		return;
 	repl_break_history(l);
 	repl->backlog = false;
@@ -162,6 +165,7 @@ repl_act(struct repl_lcore *l)
 		atomic_fetch_add(&l->node->broken_histories, 1);
 		if (atomic_load(&l->node->fences.needs) != 0)
 			reply_fences_abandon(&l->node->fences);
+		aof_break(l->node->persist, ENOMEM);
 		repl_break_history(l);
 	}
 	if (l->backlog_expired)
@@ -234,7 +238,7 @@ watch_backlog(struct repl_lcore *l)
 	const struct repl *repl = l->node;
 	uint64_t ttl_s = server_config(l->server)->repl_backlog_ttl_s;
 	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || !repl->backlog ||
-	    repl_writes_paused(l) || l->followed_us == 0)
+	    repl_writes_paused(l) || aof_needs_stream(repl->persist) || l->followed_us == 0)
 		l->followed_us = l->now_us;
 	l->backlog_expired =
 		ttl_s != 0 && !repl->lossless.on && (l->now_us - l->followed_us) / 1000000 >= ttl_s;
@@ -255,6 +259,7 @@ void
 repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 {
 	l->now_us = now_us;
+	l->disk_is_behind = aof_is_behind(l->persist);
 	repl_settle(l);
 	lossless_turn(l);
 	keep_alive(l);
@@ -272,6 +277,8 @@ uint64_t
 repl_next_at(const struct repl_lcore *l)
 {
 	uint64_t at = sync_next_at(l);
+	if (l->disk_is_behind && l->now_us + DISK_POLL_US < at)
+		at = l->now_us + DISK_POLL_US;
 	if (l->self == 1 && ping_at_us(l) < at)
 		at = ping_at_us(l);
 	if (l->self == 1 && l->node->backlog && l->watch_at_us + BACKLOG_POLL_US < at)

@@ -1,5 +1,6 @@
 /* app/repl/repl_commands.c - PSYNC, SYNC, REPLCONF, REPLICAOF, WAIT and ROLE. */
 #include "app/repl/repl.h"
+#include "app/repl/repl_aof.h"
 #include "app/repl/repl_role.h"
 #include "app/repl/replica/sync.h"
 
@@ -154,8 +155,11 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		return;
 	}
 	if (call->argc >= 3 && span_is(call->argv[1], "ack")) {
+		int64_t synced = 0;
+		if (call->argc >= 5 && span_is(call->argv[3], "fack"))
+			(void)!number_parse(call->argv[4].at, call->argv[4].len, &synced);
 		if (number_parse(call->argv[2].at, call->argv[2].len, &offset) && offset >= 0)
-			replica_ack(l, client, (uint64_t)offset);
+			replica_ack(l, client, (uint64_t)offset, synced > 0 ? (uint64_t)synced : 0);
 		return; /* never answered */
 	}
 	if (l->node->lossless.on && call->argc == 3 && span_is(call->argv[1], "sync-promise")) {
@@ -302,6 +306,8 @@ repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		call_replconf(l, call, w);
 	else if (call_is(call, "wait"))
 		call_wait(l, call, w);
+	else if (call_is(call, "waitaof"))
+		repl_waitaof_call(l, call, w);
 	else if (call_is(call, "replicaof") || call_is(call, "slaveof"))
 		call_replicaof(l, call, w);
 	else if (call_is(call, "failover"))

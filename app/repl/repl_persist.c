@@ -1,5 +1,6 @@
 /* app/repl/repl_persist.c - the replication history in RDB files, and the hooks of persist.h. */
 #include "app/repl/repl.h"
+#include "app/repl/repl_aof.h"
 #include "app/repl/repl_role.h"
 
 #include <string.h>
@@ -95,6 +96,7 @@ settle(void *repl_lcore)
 }
 
 const struct persist_hooks repl_persist_hooks = {
+	.aof = &repl_aof_hooks,
 	.save_begins = save_begins,
 	.loaded = loaded,
 	.dataset_is_partial = dataset_is_partial,

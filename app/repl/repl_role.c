@@ -53,6 +53,7 @@ repl_show_dataset(struct repl *repl)
 void
 repl_delete_data(struct repl *repl)
 {
+	aof_break(repl->persist, 0);
 	memory_flush(repl->group->members[0]);
 	functions_clear(repl->group);
 	memset(&repl->moving, 0, sizeof(repl->moving));
@@ -153,7 +154,7 @@ repl_change_role(struct repl_lcore *l)
 	repl->restored = false;
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
-	repl_feed_everywhere(l, repl->role == REPL_PRIMARY && repl->backlog);
+	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
 	lossless_change_role(l, l->other_shard);
 	if (repl->role == REPL_PRIMARY)
 		take_over_stream(l);

@@ -28,8 +28,8 @@
 #include "proto/base/address.h"
 
 #define REPL_ID_LEN       40
-#define REPL_REPLICAS_MAX STREAM_READERS_MAX /* of the node */
-#define REPL_BACKLOG_MIN  (16u << 20)        /* bytes: see repl_backlog() */
+#define REPL_REPLICAS_MAX (STREAM_READERS_MAX - 1) /* of the node */
+#define REPL_BACKLOG_MIN  (16u << 20)              /* bytes: see repl_backlog() */
 #define REPL_ACK_US       1000000
 #define REPL_ACK_AGAIN_US 100000 /* right after a full sync */
 #define REPL_WATCH_US     100000
@@ -100,6 +100,7 @@ struct repl_lcore {
 	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
 	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
 	bool backlog_expired;
+	bool disk_is_behind;            /* aof_is_behind() in this turn: writes wait */
 	bool wakes_control;             /* there is something for the control lcore to log */
 	uint64_t watch_at_us;           /* next replica_watch() */
 	bool new_history, role_changed; /* asked by control, done in the next barrier */

@@ -175,11 +175,10 @@ static bool
 is_kept(const struct stream *s, uint64_t oldest, uint64_t next)
 {
 	uint64_t end = (oldest + 1) << s->segment_bits;
-	if (end <= atomic_load_explicit(&s->first, memory_order_relaxed))
-		return false;
-	return end + atomic_load_explicit(&s->backlog, memory_order_relaxed) >
-		       next << s->segment_bits ||
-	       needed_position(s) < end;
+	bool is_backlog = end > atomic_load_explicit(&s->first, memory_order_relaxed) &&
+			  end + atomic_load_explicit(&s->backlog, memory_order_relaxed) >
+				  next << s->segment_bits;
+	return is_backlog || needed_position(s) < end;
 }
 
 /* Ends the oldest segments that are of no use, so that next can be written. Returns false if memory
@@ -289,6 +288,18 @@ offset_of(const struct stream *s, uint64_t position)
 }
 
 uint64_t
+stream_end_position(const struct stream *s)
+{
+	return atomic_load_explicit(&s->end, memory_order_acquire);
+}
+
+uint64_t
+stream_committed_position(const struct stream *s)
+{
+	return written(s, NO_LCORE);
+}
+
+uint64_t
 stream_end(const struct stream *s)
 {
 	return offset_of(s, atomic_load_explicit(&s->end, memory_order_acquire));
@@ -315,11 +326,9 @@ stream_oldest(const struct stream *s)
 }
 
 bool
-stream_read(const struct stream *s, uint64_t from, uint8_t *to, size_t len)
+stream_read_position(const struct stream *s, uint64_t position, uint8_t *to, size_t len)
 {
-	uint64_t begin = from - atomic_load_explicit(&s->shift, memory_order_relaxed), at = begin;
-	if (from < stream_oldest(s))
-		return false;
+	uint64_t at = position;
 	while (len > 0) {
 		size_t into = at & (s->memory.segment - 1), n = s->memory.segment - into;
 		const uint8_t *memory = memory_of(s, at >> s->segment_bits);
@@ -331,24 +340,41 @@ stream_read(const struct stream *s, uint64_t from, uint8_t *to, size_t len)
 		len -= n;
 		at += n;
 	}
-	return begin >= oldest_position(s);
+	return position >> s->segment_bits >=
+	       atomic_load_explicit(&s->oldest, memory_order_acquire);
+}
+
+bool
+stream_read(const struct stream *s, uint64_t from, uint8_t *to, size_t len)
+{
+	uint64_t position = from - atomic_load_explicit(&s->shift, memory_order_relaxed);
+	return from >= stream_oldest(s) && stream_read_position(s, position, to, len) &&
+	       position >= oldest_position(s);
 }
 
 /* ---- memory ---- */
+
+void
+stream_need_position(struct stream *s, unsigned reader, uint64_t position)
+{
+	atomic_store_explicit(&s->needs[reader].from, position, memory_order_relaxed);
+}
 
 void
 stream_need(struct stream *s, unsigned reader, uint64_t from)
 {
 	if (from != STREAM_NEEDS_NOTHING)
 		from -= atomic_load_explicit(&s->shift, memory_order_relaxed);
-	atomic_store_explicit(&s->needs[reader].from, from, memory_order_relaxed);
+	stream_need_position(s, reader, from);
 }
 
 uint64_t
 stream_needed(const struct stream *s)
 {
 	uint64_t position = needed_position(s);
-	return position == IDLE ? STREAM_NEEDS_NOTHING : offset_of(s, position);
+	uint64_t first = atomic_load_explicit(&s->first, memory_order_relaxed);
+	return position == IDLE ? STREAM_NEEDS_NOTHING
+				: offset_of(s, position > first ? position : first);
 }
 
 unsigned

@@ -32,7 +32,7 @@
 #include "proto/base/span.h"
 
 #define STREAM_LCORES_MAX   16
-#define STREAM_READERS_MAX  64
+#define STREAM_READERS_MAX  65 /* the replicas, and the append-only file */
 #define STREAM_SEGMENT      (1u << 20)
 #define STREAM_SEGMENTS_MAX 4096u
 
@@ -92,6 +92,12 @@ bool stream_read(const struct stream *stream, uint64_t from, uint8_t *at, size_t
 void stream_need(struct stream *stream, unsigned reader, uint64_t from);
 /* Returns the lowest offset that a reader needs, or STREAM_NEEDS_NOTHING. */
 uint64_t stream_needed(const struct stream *stream);
+/* These work as the functions above, but with positions, for a reader that does not stand still
+ * during stream_restart(). It can also read what an earlier history has left. */
+uint64_t stream_end_position(const struct stream *stream);
+uint64_t stream_committed_position(const struct stream *stream);
+bool stream_read_position(const struct stream *stream, uint64_t position, uint8_t *at, size_t len);
+void stream_need_position(struct stream *stream, unsigned reader, uint64_t position);
 /* Drops bytes that no reader needs any more, and passes up to most unused on-demand segments to
  * release(). Returns their number. Any thread may call it. */
 unsigned stream_give_back(struct stream *stream, unsigned most,

@@ -2,6 +2,7 @@
  * or for the control lcore (CONFIG SET): each is looked at once a turn. */
 #include "app/serve/wait.h"
 
+#include "app/repl/repl_aof.h"
 #include "app/serve/queues.h"
 #include "app/server/blocked_client.h"
 #include "proto/base/number.h"
@@ -19,29 +20,49 @@ is_silent(const struct waiter *waiter)
 static bool
 config_is_applied(const struct serve *serve, const struct waiter *waiter)
 {
-	return waiter->target <= atomic_load(&serve->of.repl->node->config_applied);
+	const struct repl *repl = serve->of.repl->node;
+	return waiter->target <= atomic_load(&repl->config_applied) &&
+	       !aof_is_settling(repl->persist);
+}
+
+/* Takes the arguments of WAIT or WAITAOF. Returns false if the handler has an error for them. */
+static bool
+take_arguments(const struct repl_lcore *repl, struct waiter *waiter, int64_t *timeout_ms)
+{
+	const struct call *call = &waiter->calls[0];
+	struct resp_writer nowhere = {.sink = &call_nowhere};
+	struct aof_wait wait;
+	if (call->argc == 3)
+		return number_parse(call->argv[1].at, call->argv[1].len, &waiter->replicas) &&
+		       number_parse(call->argv[2].at, call->argv[2].len, timeout_ms) &&
+		       *timeout_ms >= 0;
+	if (!repl_waitaof_parse(repl, call, &wait, &nowhere))
+		return false;
+	waiter->on_disk = true;
+	waiter->on_own_disk = wait.local > 0;
+	waiter->replicas = wait.replicas;
+	*timeout_ms = wait.timeout_ms;
+	return true;
 }
 
 void
 serve_begin_wait(struct serve *serve, struct waiter *waiter)
 {
 	struct repl_lcore *repl = serve->of.repl;
-	const struct span *argv = waiter->calls[0].argv;
 	uint64_t now_us = server_now_us(serve->of.server);
 	int64_t timeout_ms;
 	repl_flush(repl);
 	waiter->target = waiter->client->session.commands > 0 ? stream_end(&repl->node->stream) : 0;
 	waiter->until_us = 0; /* it is answered at once: with an error */
-	if (repl->node->role == REPL_PRIMARY &&
-	    number_parse(argv[1].at, argv[1].len, &waiter->replicas) &&
-	    number_parse(argv[2].at, argv[2].len, &timeout_ms) && timeout_ms >= 0)
+	if (repl->node->role == REPL_PRIMARY && take_arguments(repl, waiter, &timeout_ms))
 		waiter->until_us = timeout_ms == 0 || timeout_ms > WAIT_MS_MAX
 					   ? UINT64_MAX
 					   : now_us + (uint64_t)timeout_ms * 1000;
 	session_set_wait(&waiter->client->session, WAIT_REPLICAS);
 	serve_set_blocked(serve, waiter, true);
 	queue_add(serve, QUEUE_REPLICAS, waiter);
-	if ((int64_t)repl_acked(repl->node, waiter->target) < waiter->replicas)
+	if (waiter->on_disk ? !repl_waitaof_is_over(repl, waiter->target, false, waiter->replicas)
+			    : (int64_t)repl_acked(repl->node, waiter->target) < waiter->replicas)
 		repl_ask_acks(repl);
 }
 
@@ -51,7 +72,9 @@ wait_is_over(const struct serve *serve, const struct waiter *waiter, uint64_t no
 	const struct repl *repl = serve->of.repl->node;
 	return waiter->client->session.wait != WAIT_REPLICAS || now_us >= waiter->until_us ||
 	       repl->role == REPL_REPLICA ||
-	       (int64_t)repl_acked(repl, waiter->target) >= waiter->replicas;
+	       (waiter->on_disk ? repl_waitaof_is_over(serve->of.repl, waiter->target,
+						       waiter->on_own_disk, waiter->replicas)
+				: (int64_t)repl_acked(repl, waiter->target) >= waiter->replicas);
 }
 
 bool

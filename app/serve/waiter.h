@@ -62,8 +62,9 @@ struct waiter {
 	/* What has to be reached: the stream offset of a WAIT, the number of a save or shutdown, or
 	 * the version of the configuration. */
 	uint64_t target;
-	uint64_t until_us; /* the deadline; UINT64_MAX: none */
-	int64_t replicas;  /* WAIT: how many have to acknowledge the target */
+	uint64_t until_us;         /* the deadline; UINT64_MAX: none */
+	int64_t replicas;          /* WAIT: how many have to acknowledge the target */
+	bool on_disk, on_own_disk; /* WAITAOF: they have to sync it; so has this node */
 	/* With ROUTE_GATHER these have the members' sums so far, and the output of their shares. */
 	struct gathered gathered;
 	struct remote_parts body;

@@ -112,6 +112,11 @@ struct server_hooks {
 	/* Starts or aborts a shutdown, inside a barrier; words has bits of enum shutdown_word.
 	 * Returns NULL or the error. If it has started, the client waits (WAIT_SHUTDOWN). */
 	const char *(*shutdown)(void *persistence, unsigned words);
+	/* These are BGREWRITEAOF, DEBUG LOADAOF and DEBUG AOF-FLUSH-SLEEP, inside a barrier. They
+	 * return NULL or the error. *later is set if the rewrite has to wait for a snapshot. */
+	const char *(*rewrite_aof)(void *persistence, bool *later);
+	const char *(*load_aof)(void *persistence);
+	void (*delay_aof)(void *persistence, uint64_t us);
 	void *persistence; /* struct persist_lcore */
 	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);

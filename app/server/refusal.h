@@ -23,6 +23,7 @@ enum refusal {
 	REFUSAL_BUSY, /* a script has run for longer than busy-reply-threshold */
 	REFUSAL_NO_MEMORY,
 	REFUSAL_SAVE_FAILED,      /* stop-writes-on-bgsave-error */
+	REFUSAL_AOF_FAILED,       /* the append-only file cannot be written */
 	REFUSAL_NO_REPLICAS,      /* min-replicas-to-write */
 	REFUSAL_NO_SYNC_REPLICAS, /* sync-replication */
 	REFUSAL_MONITOR,          /* a MONITOR client used the keyspace */
@@ -32,9 +33,9 @@ enum refusal {
 	/* Handlers of operators' commands refuse for these reasons. */
 	REFUSAL_CLUSTER_MODE,    /* such as REPLICAOF or SWAPDB on a cluster node */
 	REFUSAL_NO_CLUSTER_MODE, /* CLUSTER, ASKING, READONLY or READWRITE on any other node */
-	REFUSAL_NO_FEATURE,      /* BGREWRITEAOF, MODULE LOAD */
+	REFUSAL_NO_FEATURE,      /* MODULE LOAD */
 	REFUSAL_DEBUG_DISABLED,  /* enable-debug-command */
-	REFUSAL_SAVING,          /* SAVE or BGSAVE while a snapshot is being made */
+	REFUSAL_SAVING,          /* SAVE, BGSAVE or BGREWRITEAOF while a snapshot is being made */
 	REFUSAL_CONFIG_UNKNOWN,
 	REFUSAL_CONFIG_IMMUTABLE,
 	REFUSAL_CONFIG_PROTECTED, /* enable-protected-configs */

@@ -3,6 +3,7 @@
 #include "app/server/refuse.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "app/config/admission.h"
 #include "app/script/interpreter.h"
@@ -48,6 +49,7 @@ static const struct {
 		"instance is configured to report errors during writes if RDB snapshotting fails "
 		"(stop-writes-on-bgsave-error option). Please check the Redis logs for details "
 		"about the RDB error."},
+	[REFUSAL_AOF_FAILED] = {"aof_failed", NULL},
 	[REFUSAL_NO_REPLICAS] = {"no_replicas", "NOREPLICAS Not enough good replicas to write."},
 	[REFUSAL_NO_SYNC_REPLICAS] = {"no_sync_replicas",
 		"NOSYNCREPLICAS Not enough synchronous replicas. The command was not executed."},
@@ -162,12 +164,16 @@ static enum refusal
 refusal_when_closed(const struct server_group *group, const struct call *call, uint32_t closed,
 		    unsigned flags)
 {
+	if (call->session->flags & SESSION_PRIMARY) /* or the file that is being loaded */
+		return REFUSAL_NONE;
 	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
 		return REFUSAL_LOADING;
+	if ((closed & GROUP_AOF_FAILED) &&
+	    ((flags & COMMAND_WRITE) || (call->command->traits & TRAIT_PROBES)))
+		return REFUSAL_AOF_FAILED;
 	if (lacks_sync_replicas(group, call, flags))
 		return REFUSAL_NO_SYNC_REPLICAS;
-	if (closed < GROUP_BUSY || may_run_while_busy(call, flags) ||
-	    (call->session->flags & SESSION_PRIMARY))
+	if (closed < GROUP_BUSY || may_run_while_busy(call, flags))
 		return REFUSAL_NONE;
 	return REFUSAL_BUSY;
 }
@@ -341,12 +347,22 @@ close_replica_link(struct server *server, const struct call *call)
 				       "replica: 'Replica can't interact with the keyspace'"));
 }
 
+/* The text is valid until the next call. */
+static const char *
+aof_error(struct server *server)
+{
+	snprintf(server->aof_error, sizeof(server->aof_error),
+		 "MISCONF Errors writing to the AOF file: %s",
+		 strerrordesc_np(atomic_load(&server->group->aof_errno)));
+	return server->aof_error;
+}
+
 /* Counts a refusal, and returns its error if that is the same for every call. */
 static const char *
 count(struct server *server, enum refusal refusal)
 {
 	counter_add(&server->refusals.refused[refusal], 1);
-	return refusals[refusal].error;
+	return refusal == REFUSAL_AOF_FAILED ? aof_error(server) : refusals[refusal].error;
 }
 
 /* It is kept out of line, so that its buffers are not on the stack of commands that run. */
@@ -443,6 +459,8 @@ refusal_of_script_write(struct server *server, const struct call *call)
 		return count(server, REFUSAL_READ_ONLY);
 	if (lacks_disk(server))
 		return count(server, REFUSAL_SAVE_FAILED);
+	if (atomic_load_explicit(&server->group->closed, memory_order_relaxed) & GROUP_AOF_FAILED)
+		return count(server, REFUSAL_AOF_FAILED);
 	if (lacks_sync_replicas(server->group, call, COMMAND_WRITE))
 		return count(server, REFUSAL_NO_SYNC_REPLICAS);
 	return lacks_replicas(server) ? count(server, REFUSAL_NO_REPLICAS) : NULL;

@@ -97,9 +97,11 @@ struct server_group {
 	struct session *primary;
 	struct server *actor;     /* inside a barrier: the member that acts; else NULL */
 	_Atomic bool save_failed; /* the last save failed: stop-writes-on-bgsave-error */
-	/* Clients are refused unless this is 0. It has GROUP_LOADING while the RDB file is loaded,
-	 * and GROUP_BUSY is added for each script that has exceeded busy-reply-threshold. */
+	/* Clients are refused unless this is 0. It has GROUP_LOADING while a file is loaded, and
+	 * GROUP_BUSY is added for each script that has exceeded busy-reply-threshold.
+	 * GROUP_AOF_FAILED refuses only writes. */
 	_Atomic uint32_t closed;
+	_Atomic int aof_errno;      /* with GROUP_AOF_FAILED: why the file cannot be written */
 	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
 	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
 	struct server *members[SERVER_GROUP_MAX];
@@ -117,7 +119,13 @@ struct server_group {
 };
 
 /* The GROUP_NO_SYNC flags are set while sync-replication refuses writes, or reads. */
-enum { GROUP_LOADING = 1, GROUP_NO_SYNC_WRITES = 2, GROUP_NO_SYNC_READS = 4, GROUP_BUSY = 8 };
+enum {
+	GROUP_LOADING = 1,
+	GROUP_NO_SYNC_WRITES = 2,
+	GROUP_NO_SYNC_READS = 4,
+	GROUP_AOF_FAILED = 8,
+	GROUP_BUSY = 16,
+};
 
 /* Returns the member whose own port (lcore-ports) is announced for the slot. */
 static inline unsigned

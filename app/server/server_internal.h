@@ -102,6 +102,7 @@ struct server {
 	struct refusal_counters refusals;
 	struct evict_pool victims;
 	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */
+	char aof_error[128];             /* the text of REFUSAL_AOF_FAILED */
 };
 
 /* Builds the hash table for command_lookup(). Returns false without memory. */

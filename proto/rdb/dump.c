@@ -50,8 +50,8 @@ rdb_dump_begin(struct rdb_writer *w, uint8_t type)
 	return rdb_write_type(w, type);
 }
 
-static enum rdb_version
-version_of(uint8_t type)
+enum rdb_version
+rdb_dump_version(uint8_t type)
 {
 	switch (type) {
 	case RDB_TYPE_HASH_TTL:
@@ -69,7 +69,7 @@ bool
 rdb_dump_end(struct rdb_writer *w, uint8_t type)
 {
 	uint8_t version[VERSION_SIZE];
-	store_le16(version, (uint16_t)version_of(type));
+	store_le16(version, (uint16_t)rdb_dump_version(type));
 	return rdb_write_checksum(w, version, sizeof(version));
 }
 

@@ -43,6 +43,12 @@ struct bench {
 
 /* Nobody is there to be told. */
 void
+aof_break(struct persist *node, int error)
+{
+	(void)node, (void)error;
+}
+
+void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
 	(void)l, (void)offset;

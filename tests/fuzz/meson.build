@@ -6,6 +6,8 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['reply', 'proto_dep', '500'],
   ['primary_line', 'proto_dep', '500'],
   ['rdb', 'proto_dep', '500'],
+  ['aof_manifest', 'proto_dep', '500'],
+  ['aof_incr', 'proto_dep', '500'],
   ['packet', 'proto_dep', '500'],
   ['bus', 'proto_dep', '100'],
   ['cluster', 'cluster_dep', '20'],

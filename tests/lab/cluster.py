@@ -127,7 +127,8 @@ class Cluster:
                                        build=self.build), *self.network.options(who),
                        "--maxclients", "64", "--rx-mbufs", "4096", *shape().options]
         return [*self.prefix_command, *program, "--save", "", "--dir", self.folder,
-                "--dbfilename", f"{who}.rdb", "--cluster-enabled", "yes",
+                "--dbfilename", f"{who}.rdb", "--appenddirname", f"{who}.appendonlydir",
+                "--cluster-enabled", "yes",
                 "--cluster-config-file", f"{who}.nodes.conf", *self.options, *self.own_options(who)]
 
     def start(self, *nodes: Who, ready: str = process.READY) -> None:

@@ -390,6 +390,20 @@ debug_reload(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR Error trying to load the RDB dump, check server logs.");
 }
 
+/* The file's commands cannot run in the middle of a transaction or script. */
+static void
+debug_load_aof(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const char *error = "ERR DEBUG LOADAOF is not available in this context";
+	if (server->hooks.load_aof != NULL && !server->in_script &&
+	    !(call->session->flags & SESSION_MULTI))
+		error = server->hooks.load_aof(server->hooks.persistence);
+	if (error != NULL)
+		resp_error(w, error);
+	else
+		resp_simple(w, "OK");
+}
+
 /* ---- DEBUG POPULATE, LOG and REPLICATE ---- */
 
 static bool
@@ -473,6 +487,17 @@ debug_replicate(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
+static void
+debug_delay_aof(struct server *server, struct span word, struct resp_writer *w)
+{
+	int64_t us;
+	if (!take_count(word, &us, w))
+		return;
+	if (server->hooks.delay_aof != NULL)
+		server->hooks.delay_aof(server->hooks.persistence, (uint64_t)us);
+	resp_simple(w, "OK");
+}
+
 static bool
 is_restart(const struct call *call)
 {
@@ -524,6 +549,8 @@ debug_value(struct server *server, struct call *call, struct resp_writer *w)
 		debug_object(server, call, w);
 	else if (span_is(call->argv[1], "log"))
 		debug_log(server, call->argv[2], w);
+	else if (span_is(call->argv[1], "aof-flush-sleep"))
+		debug_delay_aof(server, call->argv[2], w);
 	else if (span_is(call->argv[1], "protocol"))
 		debug_protocol(call, w);
 	else if (span_is(call->argv[1], "quicklist-packed-threshold"))
@@ -558,6 +585,8 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 		debug_digest_value(server, call, w);
 	} else if (span_is(call->argv[1], "reload")) {
 		debug_reload(server, call, w);
+	} else if (span_is(call->argv[1], "loadaof") && call->argc == 2) {
+		debug_load_aof(server, call, w);
 	} else if (span_is(call->argv[1], "populate") && call->argc >= 3 && call->argc <= 5) {
 		debug_populate(server, call, w);
 	} else if (span_is(call->argv[1], "replicate") && call->argc >= 3) {

@@ -65,17 +65,12 @@ info_persistence(struct server *s, const struct info_sums *sums, struct text *t)
 	(void)sums;
 	bool loading = (atomic_load(&s->group->closed) & GROUP_LOADING) != 0 ||
 		       (group_mode(s->group) & SLOT_MODE_LOADING) != 0;
-	/* The node adds the rdb_ fields. */
+	/* The node adds the rdb_ and aof_ fields. */
 	text_add(t,
 		 "loading:%d\r\nasync_loading:%d\r\ncurrent_cow_peak:0\r\ncurrent_cow_size:0\r\n"
 		 "current_cow_size_age:0\r\ncurrent_fork_perc:0.00\r\nrdb_last_cow_size:0\r\n",
 		 loading, atomic_load(&s->group->loads_async));
-	text_add(t, "aof_enabled:0\r\naof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0\r\n"
-		    "aof_last_rewrite_time_sec:-1\r\naof_current_rewrite_time_sec:-1\r\n"
-		    "aof_last_bgrewrite_status:ok\r\naof_rewrites:0\r\n"
-		    "aof_rewrites_consecutive_failures:0\r\naof_last_write_status:ok\r\n"
-		    "aof_last_cow_size:0\r\n"
-		    "module_fork_in_progress:0\r\nmodule_fork_last_cow_size:0\r\n");
+	text_add(t, "module_fork_in_progress:0\r\nmodule_fork_last_cow_size:0\r\n");
 }
 
 static void

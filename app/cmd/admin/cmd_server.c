@@ -365,14 +365,20 @@ cmd_bgsave(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, later ? "Background saving scheduled" : "Background saving started");
 }
 
-/* Backup scripts send BGREWRITEAOF out of habit. A refusal that names the remedy is better than a
- * file that nobody reads at the next start. */
+/* The rewrite begins at the end of the barrier, so after the rest of a transaction. */
 void
 cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w)
 {
-	(void)call;
-	resp_error(refuse_in_handler(server, REFUSAL_NO_FEATURE, w),
-		   "ERR The append only file is not supported. Use BGSAVE to write an RDB file");
+	bool later = false;
+	const char *error = server->hooks.rewrite_aof != NULL
+				    ? server->hooks.rewrite_aof(server->hooks.persistence, &later)
+				    : "ERR persistence is not available in this context";
+	if (error != NULL)
+		resp_error(refuse_in_handler(server, REFUSAL_SAVING, w), error);
+	else if (later || (call->session->flags & SESSION_MULTI))
+		resp_simple(w, "Background append only file rewriting scheduled");
+	else
+		resp_simple(w, "Background append only file rewriting started");
 }
 
 void

@@ -179,6 +179,7 @@ entry_publish(struct replica *r)
 	const struct client *client = r->client;
 	char host[REPLICA_HOST_MAX] = "";
 	atomic_store(&e->why, CUT_COUNT);
+	atomic_store(&e->synced, 0);
 	atomic_store(&e->version, client->session.replica_version);
 	atomic_store(&e->port, client->session.replica_port);
 	if (client->session.replica_host != NULL)
@@ -469,12 +470,13 @@ replica_turn(struct repl_lcore *l)
 /* REPLCONF ACK offset. The first one also tells that a replica has loaded a snapshot in the $EOF
  * form. */
 void
-replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset)
+replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset, uint64_t synced)
 {
 	struct replica *r = find(l, client);
 	if (r == NULL)
 		return;
 	r->heard = true;
+	atomic_store_explicit(&r->entry->synced, synced, memory_order_release);
 	atomic_store_explicit(&r->entry->acked_at_us, server_now_us(l->server),
 			      memory_order_relaxed);
 	if (state_of(r) == REPLICA_LOADING)

@@ -53,6 +53,7 @@ struct replica_entry {
 	_Atomic uint16_t port;   /* REPLCONF listening-port */
 	_Atomic uint32_t number; /* how many replicas have had this entry */
 	_Atomic uint64_t acked, acked_at_us;
+	_Atomic uint64_t synced; /* FACK of its last ACK: what its append-only file has; or 0 */
 	/* REPLCONF ip-address, or else the address of its connection. See shared_words.h. */
 	_Atomic uint32_t host_version;
 	_Atomic uint64_t host[REPLICA_HOST_MAX / sizeof(uint64_t)];
@@ -95,8 +96,8 @@ const char *replica_ask(struct repl_lcore *l, struct client *client, struct span
 /* Notes an option of REPLCONF in the session. Returns false for an unknown rdb-filter-only. */
 bool replica_option(struct repl_lcore *l, struct client *client, struct span name,
 		    struct span value);
-/* Handles REPLCONF ACK. A client that is no replica is ignored. */
-void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset);
+/* Handles REPLCONF ACK; synced is its FACK, or 0. A client that is no replica is ignored. */
+void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset, uint64_t synced);
 /* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
 void replica_killed(void *repl_lcore, struct session *session);
 /* Returns the cluster's id of a replica that has acknowledged offset. Returns NULL if there is

@@ -252,17 +252,25 @@ say(struct repl_lcore *l, const struct span *words, uint32_t count)
 void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
-	static const char head[] = "*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n";
+	static const char head[] = "$8\r\nREPLCONF\r\n$3\r\nACK\r\n";
 	struct sync *s = l->sync;
+	uint64_t synced;
+	bool has_file = aof_durable(l->node->persist, &synced);
 	uint8_t command[COMMAND_MAX];
 	struct resp_writer w = {
 		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
+	resp_array(&w, has_file ? 5 : 3);
 	resp_raw(&w, SPAN(head));
 	resp_bulk_integer(&w, (int64_t)offset);
+	if (has_file) {
+		resp_raw(&w, SPAN("$4\r\nFACK\r\n"));
+		resp_bulk_integer(&w, (int64_t)synced);
+	}
 	bool again = l->now_us < s->ack_again_until_us && offset == s->offset;
 	if (!send_bytes(s->conn, (struct span){command, (size_t)(w.at - command)}))
 		return;
 	s->acknowledged = offset;
+	s->synced = has_file ? synced : 0;
 	s->ack_at_us = l->now_us + (again ? REPL_ACK_AGAIN_US : REPL_ACK_US);
 }
 
@@ -812,6 +820,14 @@ time_out(struct repl_lcore *l, enum sync_end reason)
 	sync_hang_up(l, reason);
 }
 
+/* Returns whether the append-only file has been synced further since the last ACK. */
+static bool
+has_synced_more(const struct repl_lcore *l)
+{
+	uint64_t synced;
+	return aof_durable(l->node->persist, &synced) && synced != l->sync->synced;
+}
+
 bool
 sync_turn(struct repl_lcore *l)
 {
@@ -828,7 +844,8 @@ sync_turn(struct repl_lcore *l)
 		file_pieces_read_ahead(&l->node->persist->pieces);
 	bool killed = (s->burst.session.flags & SESSION_CLOSE_NOW) != 0;
 	uint64_t before = s->applied;
-	if (s->state == SYNC_STREAMING && !killed && !s->burst.needs_barrier && has_commands(s))
+	bool applies = s->state == SYNC_STREAMING && !l->disk_is_behind;
+	if (applies && !killed && !s->burst.needs_barrier && has_commands(s))
 		reason = apply_stream(l);
 	s->refused = reason != SYNC_END_NONE;
 	if (reason == SYNC_END_NONE && killed)
@@ -854,12 +871,13 @@ sync_turn(struct repl_lcore *l)
 		show_life(l);
 	bool awaited =
 		s->promise.in_mode && s->acknowledged != stream_end(&l->node->stream); /* S2 */
-	if (s->state == SYNC_STREAMING && (awaited || l->now_us >= s->ack_at_us)) {
+	if (s->state == SYNC_STREAMING &&
+	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l))) {
 		if (l->now_us >= s->shrink_at_us)
 			shrink_buffer(l);
 		sync_acknowledge(l, stream_end(&l->node->stream));
 	}
-	return s->applied != before || (s->state == SYNC_STREAMING && has_commands(s));
+	return s->applied != before || (applies && s->state == SYNC_STREAMING && has_commands(s));
 }
 
 uint64_t

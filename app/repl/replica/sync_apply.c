@@ -48,6 +48,7 @@ note_failure(struct repl_lcore *l, const struct call *call, enum stream_refusal 
 	if (refusal == STREAM_PASSED)
 		return SYNC_END_NONE;
 	l->node->backlog = false;
+	aof_break(l->node->persist, 0); /* the stream may end inside a transaction */
 	return stream_refusal_reason(refusal);
 }
 

@@ -17,8 +17,9 @@
 #define GRAPH_ROWS    4u
 #define REPORT_MAX    8192u
 
-static const char *const event_names[LATENCY_EVENT_COUNT] = {"command", "fast-command",
-							     "expire-cycle", "eviction-cycle"};
+static const char *const event_names[LATENCY_EVENT_COUNT] = {"command",      "fast-command",
+							     "expire-cycle", "eviction-cycle",
+							     "aof-write",    "aof-fsync-always"};
 
 /* ---- recording ---- */
 

@@ -6,7 +6,7 @@ from lab import Cluster, RedisServer, check
 
 COMMANDS: dict[str, str] = {}  # reason: commands that only a redis-server has, for good
 NEWER = {  # reason: commands that redis-server got after 7.0
-    "what clients of today ask for": "client|no-touch client|setinfo cluster|myshardid",
+    "what clients of today ask for": "client|no-touch client|setinfo cluster|myshardid waitaof",
     "what replicas of Valkey 8.1 and 9 are sent, and their clients ask for": "delifeq msetex",
     "the same for Redis 8": "delex digest xackdel xcfgset xdelex xidmprecord xnack",
     "hash fields that expire":

@@ -270,8 +270,8 @@ END_TEST
 START_TEST(config_set_refuses_at_once_what_would_not_happen)
 {
 	static const struct set_case cases[] = {
-		{"appendonly",               "yes",      CONFIG_REFUSED, "appendonly is not supported"      },
-		{"appendonly",               "no",       CONFIG_OK,      "no"                               },
+		{"import-mode",              "yes",      CONFIG_REFUSED, "use import-mode no"               },
+		{"import-mode",              "no",       CONFIG_OK,      "no"                               },
 		{"tls-auto-reload-interval", "60",       CONFIG_REFUSED, "CONFIG SET tls-cert-file"         },
 		{"tls-auth-clients-user",    "CN",       CONFIG_REFUSED, "and AUTH"                         },
 		{"maxmemory-clients",        "5%",       CONFIG_REFUSED, "use maxmemory-clients 0"          },
@@ -337,9 +337,9 @@ START_TEST(a_start_is_judged_on_the_final_values)
 {
 	static const struct start_case cases[] = {
 		{"",						   CONFIG_OK,        0, ""                      },
-		{"appendonly yes",				     CONFIG_REFUSED,   2, "use appendonly no"     },
-		{"appendonly yes\nappendonly no",                      CONFIG_OK,        0, ""                      },
-		{"appendonly no\n\nappendonly yes",                    CONFIG_REFUSED,   4, "appendonly"            },
+		{"import-mode yes",				    CONFIG_REFUSED,   2, "use import-mode no"    },
+		{"import-mode yes\nimport-mode no",                    CONFIG_OK,        0, ""                      },
+		{"import-mode no\n\nimport-mode yes",                  CONFIG_REFUSED,   4, "import-mode"           },
 		{"unixsocket /tmp/s",                                  CONFIG_REFUSED,   2, "Unix sockets"          },
 		{"unixsocket /tmp/s\nunixsocket \"\"",                 CONFIG_OK,        0, ""                      },
 		{"replicaof 10.0.0.3 6379",                            CONFIG_OK,        0, ""                      },

@@ -87,6 +87,12 @@ check_keys(void)
 
 /* In place of sync.c's: the primary is told, so all that came before has been applied. */
 void
+aof_break(struct persist *node, int error)
+{
+	(void)node, (void)error;
+}
+
+void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
 	const struct step *step;

@@ -7,6 +7,7 @@
 
 #include "app/cmd/commands.h"
 #include "app/env/resolver.h"
+#include "app/repl/repl_aof.h"
 #include "app/server/handler.h"
 
 #define ROUNDS         8 /* enough for a gather and the return of its parts */
@@ -133,7 +134,29 @@ reply_to_wait(void *replication, struct call *call, struct resp_writer *w)
 	resp_integer(w, repl_acked(l->node, l->wait_offset));
 }
 
+bool
+aof_is_settling(const struct persist *persist)
+{
+	(void)persist;
+	return false;
+}
+
 /* ---- what no test reaches ---- */
+
+bool
+repl_waitaof_parse(const struct repl_lcore *l, const struct call *call, struct aof_wait *wait,
+		   struct resp_writer *w)
+{
+	(void)l, (void)call, (void)wait, (void)w;
+	abort();
+}
+
+bool
+repl_waitaof_is_over(const struct repl_lcore *l, uint64_t offset, bool local, int64_t replicas)
+{
+	(void)l, (void)offset, (void)local, (void)replicas;
+	abort();
+}
 
 void
 repl_conn_event(struct repl_lcore *l, struct conn *conn, uint8_t events)

@@ -2,6 +2,7 @@
  * and the error that redis-server 7.0 gives (processCommand()). */
 #include "app/server/refuse.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "app/store/slot_table.h"
@@ -166,6 +167,10 @@ START_TEST(a_write_needs_replicas_a_disk_and_memory)
 	expect("SET k v", REFUSAL_SAVE_FAILED, "save_failed", "-MISCONF");
 	config("maxmemory 1");
 	expect("SET k v", REFUSAL_NO_MEMORY, "no_memory", "-OOM");
+	group.aof_errno = ENOSPC;
+	group.closed = GROUP_AOF_FAILED;
+	expect("SET k v", REFUSAL_AOF_FAILED, "aof_failed",
+	       "-MISCONF Errors writing to the AOF file: No space left on device");
 	expect("GET k", REFUSAL_NONE, "none", "");
 	session_fixture_close(&t);
 }
@@ -204,8 +209,8 @@ START_TEST(config_counts_why_it_changes_nothing)
 			  "config_duplicate", SET_FAILED("timeout") "duplicate parameter");
 	expect_of_handler("CONFIG SET timeout x", REFUSAL_CONFIG_BAD_VALUE, "config_bad_value",
 			  SET_FAILED("timeout") "argument couldn't be parsed");
-	expect_of_handler("CONFIG SET appendonly yes", REFUSAL_CONFIG_UNSUPPORTED,
-			  "config_unsupported", SET_FAILED("appendonly"));
+	expect_of_handler("CONFIG SET import-mode yes", REFUSAL_CONFIG_UNSUPPORTED,
+			  "config_unsupported", SET_FAILED("import-mode"));
 	expect_of_handler("CONFIG REWRITE", REFUSAL_CONFIG_NO_FILE, "config_no_file",
 			  "-ERR The server is running without a config file");
 	session_fixture_close(&t);
@@ -223,7 +228,6 @@ save_is_under_way(void *owner, enum save_how how, bool *later)
 START_TEST(operators_are_refused_what_the_node_cannot_do)
 {
 	setup();
-	expect_of_handler("BGREWRITEAOF", REFUSAL_NO_FEATURE, "no_feature", "-ERR");
 	expect_of_handler("MODULE LOAD x", REFUSAL_NO_FEATURE, "no_feature", "-ERR");
 	expect_of_handler("DEBUG JMAP", REFUSAL_DEBUG_DISABLED, "debug_disabled",
 			  "-ERR DEBUG command not allowed");

@@ -1,0 +1,476 @@
+/* app/persist/aof.c - brings the state of the append-only file in line with the configuration and
+ * the replication history, one order to the writer at a time. */
+#include "app/persist/aof.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "app/env/log.h"
+#include "app/ipc/relax.h"
+#include "app/persist/aof_commands.h"
+#include "app/persist/aof_state.h"
+#include "app/server/feed.h"
+#include "app/server/text.h"
+#include "app/store/slot_table.h"
+#include "proto/base/assert.h"
+#include "proto/base/counter.h"
+#include "proto/base/elapsed.h"
+
+bool
+aof_open(struct persist *node)
+{
+	struct aof *aof = aligned_alloc(_Alignof(struct aof), sizeof(*aof));
+	if (aof == NULL)
+		return false;
+	memset(aof, 0, sizeof(*aof));
+	node->aof = aof;
+	node->fences->wake_disk = aof_wake;
+	node->fences->disk = node;
+	aof->config_version = UINT64_MAX;
+	aof->rewrite.last_took_s = -1;
+	aof->rewrite.file = (struct snapshot_file){.disk = disk_create(&node->idles[0], true),
+						   .use = &aof_base_file,
+						   .owner = &aof->rewrite,
+						   .fd = -1};
+	return aof->rewrite.file.disk != NULL && aof_writer_open(&aof->writer, node);
+}
+
+void
+aof_close(struct persist *node)
+{
+	struct aof *aof = node->aof;
+	if (aof == NULL)
+		return;
+	snapshot_file_close(&aof->rewrite.file);
+	aof_commands_free(aof->rewrite.commands);
+	if (aof->state == AOF_ON)
+		log_notice("Calling fsync() on the AOF file.");
+	if (aof->feeds)
+		aof_wake(node);
+	aof_writer_close(&aof->writer);
+	free(aof);
+	node->aof = NULL;
+}
+
+/* ---- what the state means for others ---- */
+
+static uint64_t
+stream_end_of(const struct persist_lcore *l)
+{
+	return l->node->hooks->aof->end(l->replication);
+}
+
+static bool
+follows_stream(const struct aof *aof)
+{
+	return atomic_load_explicit(&aof->state, memory_order_relaxed) >= AOF_STARTING;
+}
+
+static enum aof_policy
+policy_of(const struct config *config)
+{
+	if (strcmp(config->appendfsync, "always") == 0)
+		return AOF_SYNC_ALWAYS;
+	return strcmp(config->appendfsync, "no") == 0 ? AOF_SYNC_NO : AOF_SYNC_EVERYSEC;
+}
+
+/* Passes the configuration on to the writer and the reply fences. */
+static void
+apply_settings(const struct persist_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	struct aof *aof = l->node->aof;
+	enum aof_policy policy = policy_of(config);
+	bool on = aof->state == AOF_ON, holds = on && policy == AOF_SYNC_ALWAYS;
+	bool is_replica = (group_mode(l->node->group) & SLOT_MODE_REPLICA) != 0;
+	atomic_store(&aof->writer.stamps, config->aof_timestamp_enabled);
+	atomic_store(&aof->writer.exits,
+		     holds || (on && is_replica && !config->replica_ignore_disk_write_errors));
+	if (atomic_exchange(&aof->writer.policy, policy) != policy)
+		idle_wake(&aof->writer.idle);
+	reply_fences_need(l->node->fences, FENCE_DURABLE, holds);
+}
+
+void
+aof_set_state(struct persist_lcore *l, enum aof_state state)
+{
+	l->node->aof->state = state;
+	apply_settings(l);
+}
+
+static int
+current_error(const struct aof *aof)
+{
+	return aof->hole == 0 && follows_stream(aof) ? atomic_load(&aof->writer.error) : aof->hole;
+}
+
+/* Makes the servers refuse writes, or accept them again (A3). */
+static void
+show_error(struct persist *node)
+{
+	int error = current_error(node->aof);
+	if (error == node->aof->error)
+		return;
+	node->aof->error = error;
+	if (error != 0) {
+		atomic_store(&node->group->aof_errno, error);
+		atomic_fetch_or(&node->group->closed, GROUP_AOF_FAILED);
+	} else {
+		atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_AOF_FAILED);
+	}
+}
+
+bool
+aof_needs_stream(const struct persist *node)
+{
+	return node->aof->state != AOF_OFF;
+}
+
+bool
+aof_durable(const struct persist *node, uint64_t *offset)
+{
+	bool known = node->aof->state == AOF_ON && !node->aof->broken;
+	*offset = atomic_load(&node->fences->durable);
+	return known;
+}
+
+static uint64_t
+unwritten_bytes(const struct persist_lcore *l)
+{
+	const struct aof *aof = l->node->aof;
+	return follows_stream(aof) ? elapsed(counter_read(&aof->writer.taken), stream_end_of(l))
+				   : 0;
+}
+
+bool
+aof_is_behind(const struct persist_lcore *l)
+{
+	return unwritten_bytes(l) > AOF_BEHIND_MAX && atomic_load(&l->node->aof->writer.error) == 0;
+}
+
+bool
+aof_is_settling(const struct persist *node)
+{
+	return node->aof->settling;
+}
+
+uint64_t
+aof_size(const struct aof *aof)
+{
+	return aof->listed_size + counter_read(&aof->writer.bytes) - aof->listed_bytes;
+}
+
+bool
+aof_delays_shutdown(const struct persist *node)
+{
+	return node->aof->relabel_due;
+}
+
+bool
+aof_refuses_shutdown(struct persist_lcore *first, bool forced)
+{
+	const struct aof *aof = first->node->aof;
+	const char *outcome = forced ? ". Exit anyway." : ", can't exit.";
+	if (aof->state < AOF_WAITING || rdb_file_is_loading(first))
+		return false;
+	if (aof->error != 0)
+		notes_add(first->notes, NOTE_WARNING, "Errors writing to the AOF file: %s%s",
+			  strerrordesc_np(aof->error), outcome);
+	else if (aof->state != AOF_ON)
+		notes_add(first->notes, NOTE_WARNING, "Writing initial AOF%s", outcome);
+	return !forced && (aof->error != 0 || aof->state != AOF_ON);
+}
+
+/* ---- orders ---- */
+
+void
+aof_order(struct persist_lcore *l, enum aof_order_kind kind)
+{
+	struct aof *aof = l->node->aof;
+	struct aof_order *order = &aof->writer.order;
+	ASSERT(!aof->ordering);
+	order->kind = kind;
+	order->folder = aof->folder;
+	order->position = atomic_load(&aof->writer.limit);
+	if (kind != AOF_ORDER_OPEN && kind != AOF_ORDER_STOP && kind != AOF_ORDER_CLEAN) {
+		order->history = l->node->hooks->aof->history(l->replication);
+		order->position = stream_end_of(l);
+		memcpy(aof->id, order->history.id, sizeof(aof->id));
+	}
+	if (kind == AOF_ORDER_RESUME) /* the files were synced when they were opened */
+		reply_fences_set_durable(l->node->fences, order->history.offset);
+	aof->ordering = true;
+	aof_writer_order(&aof->writer);
+}
+
+bool
+aof_collect(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	const struct aof_order *order = &aof->writer.order;
+	if (!aof->ordering || aof_writer_has_order(&aof->writer))
+		return false;
+	aof->ordering = false;
+	aof->settling = aof->stop_due || aof->clean_due;
+	if (order->kind == AOF_ORDER_START || order->kind == AOF_ORDER_ROTATE)
+		aof_rewrite_note_sequel(l->node, order);
+	return true;
+}
+
+static bool
+can_clean(const struct aof *aof)
+{
+	return aof->clean_due && !snapshot_file_is_busy(&aof->rewrite.file); /* aof_folder.h D2 */
+}
+
+static void
+give_next_order(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	if (aof->stop_due) {
+		aof->stop_due = false;
+		aof_order(l, AOF_ORDER_STOP);
+	} else if (aof->relabel_due) {
+		aof->relabel_due = false;
+		aof_order(l, AOF_ORDER_RELABEL);
+	} else if (can_clean(aof)) {
+		aof->clean_due = false;
+		aof_order(l, AOF_ORDER_CLEAN);
+	} else if (aof_rewrite_is_due(l)) {
+		aof_rewrite_begin(l);
+	}
+}
+
+/* ---- changes of state ---- */
+
+void
+aof_break(struct persist *node, int error)
+{
+	struct aof *aof = node->aof;
+	if (aof->state == AOF_LOADING)
+		return;
+	aof->broken = true;
+	aof->feeds = false;
+	if (error != 0 && aof->state == AOF_ON)
+		aof->hole = error;
+	show_error(node);
+}
+
+/* Ends the incr file at the writer's limit, and with it the rewrite that it may belong to. */
+static void
+detach(struct persist_lcore *l, enum aof_state next, const char *why)
+{
+	struct aof *aof = l->node->aof;
+	snapshot_file_give_up(l->node, &aof->rewrite.file, why);
+	aof->stop_due |= follows_stream(aof);
+	aof->relabel_due = false;
+	aof_set_state(l, next);
+}
+
+static void
+turn_off(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	if (aof->feeds) /* the file gets the writes of this barrier too */
+		aof_writer_allow(&aof->writer, stream_end_of(l));
+	if (snapshot_file_is_busy(&aof->rewrite.file))
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Killing running AOF rewrite child: appendonly was turned off");
+	detach(l, AOF_OFF, "appendonly was turned off");
+	aof->settling |= aof->stop_due;
+	aof->rewrite.scheduled = false;
+	aof->hole = 0;
+}
+
+/* Leaves files that the stream does not continue. Replies that wait for them must not be sent. */
+static void
+start_over(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	if (aof->state == AOF_ON && atomic_load(&aof->writer.policy) == AOF_SYNC_ALWAYS)
+		reply_fences_abandon(l->node->fences);
+	if (aof->state == AOF_OFF) /* a rewrite may be under way all the same */
+		aof_restart_rewrite(l->node, "the keys have been replaced");
+	else
+		detach(l, AOF_WAITING, "it has to start over");
+	aof->broken = false;
+}
+
+static void
+follow_config(struct persist_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	struct aof *aof = l->node->aof;
+	struct aof_folder folder;
+	aof_folder_init(&folder, config);
+	bool moved = strcmp(folder.path, aof->folder.path) != 0;
+	aof->folder = folder;
+	if (!config->appendonly && aof->state != AOF_OFF) {
+		turn_off(l);
+	} else if (config->appendonly && (aof->state == AOF_OFF || moved)) {
+		detach(l, AOF_WAITING, "appendonly was turned on, or dir has changed");
+		aof->rewrite.retry_at_us = 0;
+	}
+	aof->clean_due |= aof->keeps_history && !config->aof_disable_auto_gc;
+	aof->settling |= can_clean(aof);
+	aof->keeps_history = config->aof_disable_auto_gc;
+	aof->config_version = config->version;
+}
+
+static bool
+is_lost(const struct aof *aof)
+{
+	return follows_stream(aof) && atomic_load(&aof->writer.lost);
+}
+
+void
+aof_act(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	if (aof->state == AOF_LOADING)
+		return;
+	aof_collect(l);
+	if (is_lost(aof)) {
+		aof->rewrite.sequel_failed = true;
+		aof_break(l->node, atomic_load(&aof->writer.error));
+	}
+	if (aof->broken)
+		start_over(l);
+	if (aof->config_version != server_config(l->server)->version)
+		follow_config(l);
+	if (aof->state != AOF_OFF) {
+		struct snapshot_history history = l->node->hooks->aof->history(l->replication);
+		aof->relabel_due = follows_stream(aof) && history.id[0] != '\0' &&
+				   memcmp(history.id, aof->id, sizeof(aof->id)) != 0;
+	}
+	if (!aof->ordering)
+		give_next_order(l);
+	aof->feeds = follows_stream(aof) && !aof->relabel_due;
+	if (aof->state != AOF_OFF) /* the role may have changed too */
+		apply_settings(l);
+	show_error(l->node);
+}
+
+bool
+aof_wants_barrier(const struct persist_lcore *l)
+{
+	const struct aof *aof = l->node->aof;
+	if (l->self != 1)
+		return false;
+	return aof->broken || is_lost(aof) ||
+	       (!aof->ordering &&
+		(aof->stop_due || aof->relabel_due || can_clean(aof) || aof_rewrite_is_due(l)));
+}
+
+static void
+await_writer(struct persist_lcore *l)
+{
+	while (l->node->aof->ordering && !aof_collect(l))
+		relax_sleep_briefly();
+}
+
+bool
+aof_suspend(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	while (snapshot_file_is_finishing(&aof->rewrite.file))
+		if (!snapshot_file_turn(l->node->members[0], &aof->rewrite.file, false))
+			relax_sleep_briefly();
+	do {
+		await_writer(l);
+		aof_act(l);
+	} while (aof->ordering);
+	if (aof->state != AOF_ON)
+		return false;
+	aof_writer_allow(&aof->writer, stream_end_of(l));
+	aof_order(l, AOF_ORDER_STOP);
+	await_writer(l);
+	aof->feeds = false;
+	aof->state = AOF_LOADING; /* replies that are held stay so */
+	return true;
+}
+
+/* ---- turns ---- */
+
+void
+aof_wake(void *persist)
+{
+	struct persist *node = persist;
+	if (node->aof->feeds && node->group->actor == NULL) /* aof_writer.h W1 */
+		aof_writer_allow(&node->aof->writer, stream_end_of(node->members[0]));
+}
+
+bool
+aof_turn(struct persist_lcore *l)
+{
+	struct aof *aof = l->node->aof;
+	if (atomic_load_explicit(&aof->feeds, memory_order_relaxed) &&
+	    !server_feed(l->server)->failed)
+		aof_wake(l->node);
+	if (l->self != 1)
+		return false;
+	bool busy = aof_collect(l);
+	busy |= snapshot_file_turn(l, &aof->rewrite.file, !aof->ordering);
+	show_error(l->node);
+	return busy || aof_wants_barrier(l);
+}
+
+bool
+aof_has_work(const struct persist *node)
+{
+	const struct aof *aof = node->aof;
+	return (aof->ordering && !aof_writer_has_order(&aof->writer)) ||
+	       disk_waiting(aof->rewrite.file.disk) || current_error(aof) != aof->error;
+}
+
+bool
+aof_is_watched(const struct persist *node)
+{
+	return node->aof->state != AOF_OFF || node->aof->rewrite.scheduled;
+}
+
+void
+aof_delay(void *persist_lcore, uint64_t us)
+{
+	const struct persist_lcore *l = persist_lcore;
+	atomic_store(&l->node->aof->writer.delay_us, us);
+}
+
+/* ---- INFO ---- */
+
+void
+aof_info(const struct persist_lcore *l, struct text *out)
+{
+	const struct aof *aof = l->node->aof;
+	const struct aof_rewrite *r = &aof->rewrite;
+	bool enabled = server_config(l->server)->appendonly, busy = snapshot_file_is_busy(&r->file);
+	bool runs = busy || aof_rewrite_is_due(l);
+	bool waits = !runs && (r->scheduled || aof->state == AOF_WAITING);
+	text_add(out,
+		 "aof_enabled:%d\r\naof_rewrite_in_progress:%d\r\naof_rewrite_scheduled:%d\r\n",
+		 enabled, runs, waits);
+	text_add(out, "aof_last_rewrite_time_sec:%ld\r\naof_current_rewrite_time_sec:%ld\r\n",
+		 r->last_took_s, busy ? (long)(elapsed(r->began_us, l->now_us) / 1000000) : -1L);
+	text_add(out, "aof_last_bgrewrite_status:%s\r\naof_rewrites:%lu\r\n",
+		 r->last_failed ? "err" : "ok", r->count);
+	text_add(out, "aof_rewrites_consecutive_failures:%u\r\naof_last_write_status:%s\r\n",
+		 r->failures, aof->error != 0 ? "err" : "ok");
+	text_add(out, "aof_last_cow_size:0\r\n");
+	if (!enabled)
+		return;
+	text_add(out, "aof_current_size:%lu\r\naof_base_size:%lu\r\naof_pending_rewrite:%d\r\n",
+		 aof_size(aof), aof->base_size, waits);
+	text_add(out, "aof_buffer_length:%lu\r\naof_pending_bio_fsync:%d\r\n", unwritten_bytes(l),
+		 atomic_load(&aof->writer.syncing));
+	text_add(out, "aof_delayed_fsync:%lu\r\n",
+		 counter_read(&aof->writer.slow_syncs) - aof->slow_syncs_reset);
+}
+
+void
+aof_reset_stats(struct persist *node)
+{
+	struct aof *aof = node->aof;
+	aof->rewrite.count = aof->rewrite.failures = 0;
+	aof->slow_syncs_reset = counter_read(&aof->writer.slow_syncs);
+}

@@ -1,0 +1,287 @@
+/* app/persist/aof_commands.c - reads the snapshot's bytes back as events, and writes a command for
+ * each. The data lcores so need only one way to serialize a key. */
+#include "app/persist/aof_commands.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "app/persist/snapshot_file.h"
+#include "proto/base/bytes.h"
+#include "proto/base/crc64.h"
+#include "proto/base/number.h"
+#include "proto/rdb/dump.h"
+#include "proto/rdb/reader.h"
+#include "proto/resp/double.h"
+
+#define ITEMS_MAX    64u /* of one command; Redis: AOF_REWRITE_ITEMS_PER_CMD */
+#define OUTPUT_SIZE  ((size_t)64 << 10)
+#define SCRATCH_SIZE 4096u
+
+struct buffer {
+	uint8_t *at;
+	size_t len, size;
+};
+
+/* How a collection's items become commands. */
+struct form {
+	const char *command; /* NULL: the type has no such form */
+	unsigned words;      /* of each item */
+};
+
+struct aof_commands {
+	struct snapshot_file *file;
+	int error; /* the first failure; nothing is written after it */
+	struct rdb_reader reader;
+	struct buffer key, room;
+	struct buffer held; /* a member whose score follows, or the payload for RESTORE */
+	bool restores;      /* the current key's bytes are collected in held */
+	struct form form;
+	uint64_t words_left, command_words_left; /* of the key, and of its current command */
+	int64_t expire_ms;
+	size_t output_len;
+	uint8_t output[OUTPUT_SIZE], scratch[SCRATCH_SIZE];
+};
+
+static const struct form forms[RDB_TYPE_COUNT] = {
+	[RDB_TYPE_STRING] = {"SET",   1},
+          [RDB_TYPE_LIST] = {"RPUSH", 1},
+	[RDB_TYPE_SET] = {"SADD",  1},
+          [RDB_TYPE_ZSET] = {"ZADD",  2},
+	[RDB_TYPE_HASH] = {"HMSET", 2},
+};
+
+/* ---- memory ---- */
+
+static bool
+reserve(struct aof_commands *c, struct buffer *b, size_t size)
+{
+	if (size <= b->size && b->at != NULL)
+		return true;
+	size = size > 2 * b->size ? size + 1 : 2 * b->size + 1;
+	uint8_t *larger = realloc(b->at, size);
+	if (larger == NULL) {
+		c->error = -ENOMEM;
+		return false;
+	}
+	b->at = larger;
+	b->size = size;
+	return true;
+}
+
+static void
+append(struct aof_commands *c, struct buffer *b, struct span bytes)
+{
+	if (bytes.len == 0 || !reserve(c, b, b->len + bytes.len))
+		return;
+	memcpy(b->at + b->len, bytes.at, bytes.len);
+	b->len += bytes.len;
+}
+
+static struct span
+bytes_of(const struct buffer *b)
+{
+	return (struct span){b->at, b->len};
+}
+
+/* ---- output ---- */
+
+static void
+flush(struct aof_commands *c)
+{
+	if (c->error == 0)
+		c->error = snapshot_file_write(c->file, (struct span){c->output, c->output_len});
+	c->output_len = 0;
+}
+
+static void
+put(struct aof_commands *c, struct span bytes)
+{
+	while (bytes.len > 0) {
+		if (c->output_len == OUTPUT_SIZE)
+			flush(c);
+		size_t room = OUTPUT_SIZE - c->output_len,
+		       len = bytes.len < room ? bytes.len : room;
+		memcpy(c->output + c->output_len, bytes.at, len);
+		c->output_len += len;
+		bytes = (struct span){bytes.at + len, bytes.len - len};
+	}
+}
+
+static void
+put_line(struct aof_commands *c, const char *prefix, uint64_t number)
+{
+	char digits[NUMBER_SIZE_MAX];
+	put(c, span_of(prefix));
+	put(c, (struct span){(uint8_t *)digits, number_format_unsigned(number, digits)});
+	put(c, SPAN("\r\n"));
+}
+
+static void
+put_word(struct aof_commands *c, struct span word)
+{
+	put_line(c, "$", word.len);
+	put(c, word);
+	put(c, SPAN("\r\n"));
+}
+
+static void
+put_number(struct aof_commands *c, int64_t number)
+{
+	char digits[NUMBER_SIZE_MAX];
+	put_word(c, (struct span){(uint8_t *)digits, number_format(number, digits)});
+}
+
+/* Writes the header and the name of a command with so many arguments. */
+static void
+put_command(struct aof_commands *c, const char *name, uint64_t arguments)
+{
+	put_line(c, "*", 1 + arguments);
+	put_word(c, span_of(name));
+}
+
+/* Writes a word of an item, and begins the key's next command if the last one is full. */
+static void
+put_item_word(struct aof_commands *c, struct span word)
+{
+	if (c->command_words_left == 0) {
+		uint64_t most = (uint64_t)ITEMS_MAX * c->form.words;
+		c->command_words_left = c->words_left < most ? c->words_left : most;
+		put_command(c, c->form.command, 1 + c->command_words_left);
+		put_word(c, bytes_of(&c->key));
+	}
+	put_word(c, word);
+	c->command_words_left--;
+	c->words_left--;
+}
+
+/* ---- events ---- */
+
+static void
+begin_key(struct aof_commands *c, const struct rdb_item *item)
+{
+	c->key.len = c->held.len = 0;
+	append(c, &c->key, item->key);
+	c->expire_ms = item->expire_ms;
+	c->form = forms[item->type];
+	c->words_left = 1; /* a collection's count follows */
+	c->restores = c->form.command == NULL;
+	if (c->restores)
+		append(c, &c->held, (struct span){&item->type, 1});
+}
+
+static void
+put_restore(struct aof_commands *c)
+{
+	uint8_t version[2], sum[8];
+	store_le16(version, (uint16_t)rdb_dump_version(c->held.at[0]));
+	append(c, &c->held, (struct span){version, sizeof(version)});
+	store_le64(sum, crc64(0, c->held.at, c->held.len));
+	append(c, &c->held, (struct span){sum, sizeof(sum)});
+	put_command(c, "RESTORE", 3);
+	put_word(c, bytes_of(&c->key));
+	put_number(c, 0);
+	put_word(c, bytes_of(&c->held));
+}
+
+static void
+end_key(struct aof_commands *c)
+{
+	if (c->restores)
+		put_restore(c);
+	c->restores = false;
+	if (c->expire_ms == RDB_NO_EXPIRE)
+		return;
+	put_command(c, "PEXPIREAT", 2);
+	put_word(c, bytes_of(&c->key));
+	put_number(c, c->expire_ms);
+}
+
+static void
+take_part(struct aof_commands *c, enum rdb_event event, const struct rdb_item *item)
+{
+	char score[DOUBLE_TEXT_MAX];
+	if (event == RDB_COUNT) {
+		c->words_left = item->number * c->form.words;
+	} else if (event == RDB_SCORE) {
+		put_item_word(c,
+			      (struct span){(uint8_t *)score, double_format(item->score, score)});
+		put_item_word(c, bytes_of(&c->held));
+	} else if (item->type == RDB_TYPE_ZSET) {
+		c->held.len = 0;
+		append(c, &c->held, item->bytes);
+	} else {
+		put_item_word(c, item->bytes);
+	}
+}
+
+static void
+take(struct aof_commands *c, enum rdb_event event)
+{
+	const struct rdb_item *item = &c->reader.item;
+	if (event == RDB_ROOM) {
+		if (reserve(c, &c->room, item->number))
+			rdb_reader_room(&c->reader, c->room.at);
+	} else if (event == RDB_SELECT) {
+		put_command(c, "SELECT", 1);
+		put_number(c, (int64_t)item->number);
+	} else if (event == RDB_FUNCTION) {
+		put_command(c, "FUNCTION", 2);
+		put_word(c, SPAN("LOAD"));
+		put_word(c, item->bytes);
+	} else if (event == RDB_KEY) {
+		begin_key(c, item);
+	} else if (event == RDB_VALUE_END) {
+		end_key(c);
+	} else if (event == RDB_FILE_END) {
+		flush(c);
+	} else if (event > RDB_FILE_END) {
+		c->error = -EINVAL;
+	} else if (event > RDB_KEY && !c->restores) {
+		take_part(c, event, item);
+	}
+}
+
+/* ---- the interface ---- */
+
+struct aof_commands *
+aof_commands_create(struct snapshot_file *file, uint64_t stamp_s)
+{
+	const struct rdb_limits limits = {
+		.string_max = UINT32_MAX, .count_max = UINT32_MAX, .size = UINT64_MAX};
+	struct aof_commands *c = calloc(1, sizeof(*c));
+	if (c == NULL)
+		return NULL;
+	c->file = file;
+	rdb_reader_init(&c->reader, &limits, c->scratch, sizeof(c->scratch));
+	if (stamp_s != 0)
+		put_line(c, "#TS:", stamp_s);
+	return c;
+}
+
+int
+aof_commands_convert(struct aof_commands *c, struct span bytes)
+{
+	enum rdb_event event = RDB_VERSION;
+	while (c->error == 0 && event != RDB_MORE && event != RDB_FILE_END) {
+		const uint8_t *from = bytes.at;
+		event = rdb_read(&c->reader, &bytes);
+		if (c->restores)
+			append(c, &c->held, (struct span){from, (size_t)(bytes.at - from)});
+		if (c->error == 0)
+			take(c, event);
+	}
+	return c->error;
+}
+
+void
+aof_commands_free(struct aof_commands *c)
+{
+	if (c == NULL)
+		return;
+	free(c->key.at);
+	free(c->room.at);
+	free(c->held.at);
+	free(c);
+}

@@ -1,0 +1,76 @@
+/* app/persist/aof_state.h - the state behind aof.h, shared by aof.c (states and orders),
+ * aof_rewrite.c (the base) and aof_load.c.
+ *
+ * Data lcore 1 or the actor of a barrier writes it. Other lcores read only the atomic fields.
+ */
+#pragma once
+#include "app/persist/aof.h"
+#include "app/persist/aof_writer.h"
+#include "app/persist/persist.h"
+#include "app/persist/snapshot_file.h"
+
+enum aof_state { AOF_OFF, AOF_LOADING, AOF_WAITING, AOF_STARTING, AOF_ON };
+
+struct aof_rewrite {
+	struct snapshot_file file;
+	bool scheduled;       /* by BGREWRITEAOF, or by the growth of the files */
+	unsigned failures;    /* in a row */
+	uint64_t retry_at_us; /* no automatic rewrite begins before this */
+	uint64_t count, began_us;
+	int64_t last_took_s; /* -1: none has ended yet */
+	bool last_failed;
+	/* These describe the rewrite under way. */
+	bool sequel_failed;    /* its incr file could not be created, or was lost */
+	uint64_t bytes_at_cut; /* aof_writer.bytes */
+	/* The helper thread owns these while the file is busy. */
+	struct aof_folder folder;
+	struct aof_base base;
+	uint64_t stamp_s;
+	struct aof_commands *commands;
+};
+
+struct aof {
+	struct aof_writer writer;
+	struct aof_rewrite rewrite;
+	_Atomic enum aof_state state;
+	_Atomic bool feeds;    /* lcores raise the writer's limit */
+	_Atomic bool broken;   /* aof_break() was called, and aof_act() has not seen it yet */
+	_Atomic bool settling; /* aof_is_settling() */
+	struct aof_folder folder;
+	char id[RDB_KEYS_ID_LEN]; /* that the writer has been given */
+	bool ordering;            /* the result of writer.order has not been taken yet */
+	bool stop_due, relabel_due, clean_due; /* orders that wait for their turn */
+	bool keeps_history;                    /* aof-disable-auto-gc, as last seen */
+	int hole;  /* the errno for which writes are refused until there is a new base; or 0 */
+	int error; /* the errno for which they are refused now; or 0 */
+	/* The files had base_size bytes after the load or the last rewrite. They have listed_size
+	 * bytes, and those that the writer has added since its counter was at listed_bytes. */
+	uint64_t base_size, listed_size, listed_bytes;
+	uint64_t config_version;   /* that aof_act() has followed */
+	uint64_t slow_syncs_reset; /* writer.slow_syncs at the last CONFIG RESETSTAT */
+};
+
+/* ---- aof.c ---- */
+
+/* Gives the writer an order for the end of the stream. Call it inside a barrier, while
+ * aof->ordering is false. */
+void aof_order(struct persist_lcore *l, enum aof_order_kind kind);
+/* Changes the state, and with it the reply fences and the writer's settings. */
+void aof_set_state(struct persist_lcore *l, enum aof_state state);
+/* Takes the result of a finished order. Returns true if there was one. */
+bool aof_collect(struct persist_lcore *l);
+/* Waits until the files are complete and closed. It blocks inside a barrier, for DEBUG LOADAOF.
+ * Returns whether the state was ON; it is then LOADING. */
+bool aof_suspend(struct persist_lcore *l);
+uint64_t aof_size(const struct aof *aof);
+
+/* ---- aof_rewrite.c ---- */
+
+extern const struct snapshot_file_use aof_base_file;
+
+/* Returns whether a rewrite is wanted, and waits for nothing but the writer and a barrier. */
+bool aof_rewrite_is_due(const struct persist_lcore *l);
+/* Begins it, inside a barrier, while aof->ordering is false. */
+void aof_rewrite_begin(struct persist_lcore *l);
+/* Takes the result of the order that created its incr file. */
+void aof_rewrite_note_sequel(struct persist *node, const struct aof_order *order);

@@ -1,0 +1,111 @@
+/* app/persist/aof_writer.h - the helper thread that copies the replication stream into the incr
+ * file, and syncs that as appendfsync says.
+ *
+ *     data lcores --limit--> writer: stream --> proto/aof/encoder.h --> write(), fdatasync()
+ *     data lcore 1 --one order at a time-->        --durable offset--> reply fences, WAITAOF
+ *
+ * W1  The writer reads the stream up to limit, which lcores raise outside barriers only. So it gets
+ *     an order of a barrier before any byte that was appended in that barrier or later.
+ * W2  After a write error the file is cut back to its last whole batch. The bytes stay in the
+ *     stream, and are tried again each second.
+ * W3  After a failed sync nothing is known about the file, because the kernel may have dropped the
+ *     pages. The writer then gives the file up, and only a new base can follow.
+ * W4  Everything that arrives during one sync is covered by the next one (group commit).
+ *
+ * Places in the stream are positions: unlike offsets, they never fall (app/repl/stream.h).
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/env/disk.h"
+#include "app/env/idle.h"
+#include "app/persist/aof_folder.h"
+#include "app/persist/snapshot.h"
+#include "proto/aof/encoder.h"
+
+/* With more unwritten bytes than this, writes wait for the disk. */
+#define AOF_BEHIND_MAX ((uint64_t)64 << 20)
+
+struct persist;
+
+enum aof_policy { AOF_SYNC_EVERYSEC, AOF_SYNC_ALWAYS, AOF_SYNC_NO };
+
+enum aof_order_kind {
+	AOF_ORDER_OPEN,    /* aof_folder_open(), after a load */
+	AOF_ORDER_RESUME,  /* append to that file from position on */
+	AOF_ORDER_START,   /* append to a new temporary file from position on */
+	AOF_ORDER_ROTATE,  /* continue in the next incr file at position */
+	AOF_ORDER_RELABEL, /* the replication id has changed */
+	AOF_ORDER_STOP,    /* sync and close the file at position */
+	AOF_ORDER_CLEAN,   /* aof_folder_clean() */
+};
+
+struct aof_order {
+	enum aof_order_kind kind;
+	struct aof_folder folder;
+	uint64_t position;
+	struct snapshot_history history; /* at position; without an id, no marks are written */
+	/* These are the arguments of aof_folder_open(). */
+	struct aof_tear tear;
+	struct aof_base base;
+	uint8_t empty_base[SNAPSHOT_HEADER_MAX + 16];
+	size_t empty_base_len;
+	/* The writer sets these. */
+	int result;     /* 0 or negative errno */
+	uint64_t bytes; /* aof_writer.bytes when it was done */
+};
+
+struct aof_writer { /* job must be first */
+	struct disk_job job;
+	struct persist *node;
+	struct disk *disk;
+	bool running; /* its job has been submitted */
+	struct idle idle;
+	struct aof_order order; /* the writer's while ordered is 1 */
+	_Atomic unsigned ordered;
+	_Atomic bool closing;
+	/* Lcores write these. */
+	_Atomic enum aof_policy policy;
+	_Atomic bool stamps;       /* aof-timestamp-enabled */
+	_Atomic bool exits;        /* a disk error ends the process */
+	_Atomic uint64_t delay_us; /* DEBUG AOF-FLUSH-SLEEP */
+	_Alignas(64) _Atomic uint64_t limit;
+	/* The writer writes these. */
+	_Alignas(64) _Atomic uint64_t taken; /* the position up to which the file has the stream */
+	_Atomic uint64_t bytes;              /* written to all incr files so far */
+	_Atomic uint64_t slow_syncs;         /* that held writes back for 2 s or more */
+	_Atomic uint64_t write_us, sync_us;  /* the longest since the reader cleared them */
+	_Atomic int error;                   /* errno of the last write or sync; 0: it worked */
+	_Atomic bool lost;                   /* it has given the file up */
+	_Atomic bool syncing;
+	/* Only the writer uses these. */
+	_Alignas(64) int fd;      /* -1: none is open */
+	bool follows;             /* it appends the stream to fd */
+	struct aof_folder folder; /* of the last AOF_ORDER_START; else its path is empty */
+	struct aof_encoder encoder;
+	uint64_t size;                   /* of the file */
+	uint64_t synced_commands, group; /* group: commands for which the next sync waits */
+	uint64_t sync_began_us, sync_ended_us, retry_at_us, log_at_us;
+	uint64_t seen_limit; /* these two were current when it last looked for work */
+	enum aof_policy seen_policy;
+	uint8_t *input, *output;
+};
+
+/* Starts the thread of a zeroed writer. Returns false and sets errno on failure. Call
+ * aof_writer_close() in both cases. */
+bool aof_writer_open(struct aof_writer *w, struct persist *node);
+/* Writes and syncs the stream up to limit, and ends the thread. */
+void aof_writer_close(struct aof_writer *w);
+/* Hands w->order to the writer, which wakes data lcore 1 when it is done. Only data lcore 1 or the
+ * actor of a barrier may call this, and only while the writer has no order. */
+void aof_writer_order(struct aof_writer *w);
+/* Raises limit to position. Any data lcore may call this. */
+void aof_writer_allow(struct aof_writer *w, uint64_t position);
+
+static inline bool
+aof_writer_has_order(const struct aof_writer *w)
+{
+	return atomic_load(&w->ordered) != 0;
+}

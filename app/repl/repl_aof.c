@@ -1,0 +1,208 @@
+/* app/repl/repl_aof.c - the hooks of app/persist/aof.h, and WAITAOF. */
+#include "app/repl/repl_aof.h"
+
+#include <string.h>
+
+#include "app/repl/repl_role.h"
+#include "app/server/handler.h"
+#include "app/server/transaction.h"
+#include "app/store/slot_table.h"
+#include "proto/base/number.h"
+
+#define FILE_READER REPL_REPLICAS_MAX /* the stream's reader after those of the replicas */
+
+/* ---- the stream ---- */
+
+static struct stream *
+own_stream(const void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	return &l->node->stream;
+}
+
+static uint64_t
+end(const void *repl_lcore)
+{
+	return stream_end_position(own_stream(repl_lcore));
+}
+
+static uint64_t
+committed(const void *repl_lcore)
+{
+	return stream_committed_position(own_stream(repl_lcore));
+}
+
+static bool
+read_stream(const void *repl_lcore, uint64_t position, uint8_t *at, size_t len)
+{
+	return stream_read_position(own_stream(repl_lcore), position, at, len);
+}
+
+static void
+need(void *repl_lcore, uint64_t position)
+{
+	stream_need_position(own_stream(repl_lcore), FILE_READER, position);
+}
+
+/* Returns whether another node may have our history, now or after a restart. */
+static bool
+is_shared(const struct repl *repl)
+{
+	return repl->backlog &&
+	       (repl->slots != NULL || repl->role == REPL_REPLICA || repl->restored ||
+		repl->second_offset != 0 || atomic_load(&repl->replicas_taken) > 0);
+}
+
+static struct snapshot_history
+history(void *repl_lcore)
+{
+	struct repl_lcore *l = repl_lcore;
+	struct repl *repl = l->node;
+	repl_flush_all(repl);
+	if (repl->role == REPL_PRIMARY && !repl->backlog &&
+	    !(group_mode(repl->group) & SLOT_MODE_REPLICA))
+		repl_feed_everywhere(l, true);
+	struct snapshot_history now = repl_history(repl, stream_end(&repl->stream));
+	if (!is_shared(repl))
+		memset(now.id, 0, sizeof(now.id));
+	return now;
+}
+
+/* ---- commands of a file ---- */
+
+/* Other commands are skipped: they change no data, and some need a connection. Files of Redis 6
+ * and earlier have scripts. */
+static bool
+changes_data(const struct call *call)
+{
+	return (call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) != 0 ||
+	       (call->command->traits & (TRAIT_RUNS_SCRIPT | TRAIT_PICKS_DATABASE)) != 0 ||
+	       call_is(call, "script");
+}
+
+/* A script in a file may have failed halfway when it first ran, too. */
+static bool
+is_harmless(const struct call *call, const char *error)
+{
+	enum stream_refusal refusal = stream_refusal_of(call->command, error);
+	if (call->command->traits & TRAIT_RUNS_SCRIPT)
+		return refusal != STREAM_MEMORY && strncmp(error, "NOSCRIPT", 8) != 0;
+	return refusal == STREAM_PASSED;
+}
+
+/* As on a replica, a database that this node lacks may be selected, but must stay empty.
+ * Returns whether the call is to run. */
+static bool
+select_database(struct server *server, struct call *call, int64_t db, struct resp_writer *w)
+{
+	if ((uint64_t)db < keyspace_databases(server_keys(server)))
+		call->session->db = (uint16_t)db;
+	else if (call->key.at != NULL || (call->command->traits & TRAIT_RUNS_SCRIPT))
+		resp_error(w, "ERR DB index is out of range");
+	else if (call_is(call, "flushdb"))
+		return false;
+	return w->errors == 0;
+}
+
+static bool
+replay(void *repl_lcore, struct call *call, int64_t db, struct resp_writer *w)
+{
+	struct repl_lcore *l = repl_lcore;
+	call_identify(l->server, call);
+	if (call_is(call, "cluster") || call_is(call, "trimslots")) {
+		stream_cluster_call(l, call, w);
+		return w->errors == 0;
+	}
+	if (call->admitted && (!changes_data(call) || !select_database(l->server, call, db, w)))
+		return w->errors == 0;
+	call_execute(l->server, call, w);
+	return call->admitted && (w->errors == 0 || is_harmless(call, w->error));
+}
+
+const struct aof_hooks repl_aof_hooks = {
+	.end = end,
+	.committed = committed,
+	.read = read_stream,
+	.need = need,
+	.history = history,
+	.replay = replay,
+};
+
+/* ---- WAITAOF ---- */
+
+static bool
+is_synced_here(const struct repl *repl, uint64_t offset)
+{
+	uint64_t durable;
+	return aof_durable(repl->persist, &durable) && durable >= offset;
+}
+
+/* FACK 0 does not count: a Redis replica sends it while it writes its first base. */
+static unsigned
+synced_replicas(const struct repl *repl, uint64_t offset)
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
+		const struct replica_entry *e = &repl->replicas[i];
+		uint64_t synced = atomic_load(&e->synced);
+		count += atomic_load(&e->state) == REPLICA_ONLINE && synced > 0 && synced >= offset;
+	}
+	return count;
+}
+
+static const char *
+refusal_of_wait(const struct repl_lcore *l, const struct span *argv, struct aof_wait *wait)
+{
+	if (!number_parse(argv[1].at, argv[1].len, &wait->local))
+		return ERROR_NOT_INTEGER;
+	if (wait->local < 0 || wait->local > 1)
+		return "ERR value is out of range, value must between 0 and 1";
+	if (!number_parse(argv[2].at, argv[2].len, &wait->replicas))
+		return ERROR_NOT_INTEGER;
+	if (wait->replicas < 0)
+		return "ERR value is out of range, must be positive";
+	if (!number_parse(argv[3].at, argv[3].len, &wait->timeout_ms))
+		return "ERR timeout is not an integer or out of range";
+	if (wait->timeout_ms < 0)
+		return "ERR timeout is negative";
+	if (repl_role_shown(l->node) == REPL_REPLICA)
+		return "ERR WAITAOF cannot be used with replica instances. Please also note that "
+		       "writes to replicas are just local and are not propagated.";
+	if (wait->local > 0 && !server_config(l->server)->appendonly)
+		return "ERR WAITAOF cannot be used when numlocal is set but appendonly is "
+		       "disabled.";
+	return NULL;
+}
+
+bool
+repl_waitaof_parse(const struct repl_lcore *l, const struct call *call, struct aof_wait *wait,
+		   struct resp_writer *w)
+{
+	const char *error = refusal_of_wait(l, call->argv, wait);
+	if (error != NULL)
+		resp_error(w, error);
+	return error == NULL;
+}
+
+bool
+repl_waitaof_is_over(const struct repl_lcore *l, uint64_t offset, bool local, int64_t replicas)
+{
+	if (local && !server_config(l->server)->appendonly)
+		return true;
+	return (!local || is_synced_here(l->node, offset)) &&
+	       (int64_t)synced_replicas(l->node, offset) >= replicas;
+}
+
+void
+repl_waitaof_call(struct repl_lcore *l, const struct call *call, struct resp_writer *w)
+{
+	/* As WAIT: in a transaction it does not wait, but counts for all earlier writes. */
+	uint64_t offset = call->session->flags & SESSION_MULTI ? stream_end(&l->node->stream)
+							       : l->wait_offset;
+	struct aof_wait wait;
+	if (!repl_waitaof_parse(l, call, &wait, w))
+		return;
+	resp_array(w, 2);
+	resp_integer(w, is_synced_here(l->node, offset));
+	resp_integer(w, synced_replicas(l->node, offset));
+}

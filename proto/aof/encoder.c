@@ -1,0 +1,154 @@
+/* proto/aof/encoder.c - copies the items that the scanner finds, and adds SELECT and annotations.
+ *
+ * The position could also be kept in the manifest, as Redis 8 does. But another server that appends
+ * to the last file leaves the manifest as it is, and the position would then be wrong.
+ */
+#include "proto/aof/encoder.h"
+
+#include <string.h>
+
+#include "proto/base/assert.h"
+#include "proto/base/number.h"
+
+#define MARK "#REPL:"
+
+static void
+put(struct aof_output *out, struct span bytes)
+{
+	DASSERT(bytes.len <= out->size - out->len);
+	memcpy(out->at + out->len, bytes.at, bytes.len);
+	out->len += bytes.len;
+}
+
+/* Writes a line that consists of a prefix and a number. */
+static void
+put_line(struct aof_output *out, struct span prefix, int64_t number)
+{
+	put(out, prefix);
+	out->len += number_format(number, (char *)out->at + out->len);
+	put(out, SPAN("\r\n"));
+}
+
+static void
+put_select_if_due(struct aof_encoder *e, struct aof_output *out, int64_t db)
+{
+	char digits[NUMBER_SIZE_MAX];
+	if (!e->select_due)
+		return;
+	e->select_due = false;
+	put_line(out, SPAN("*2\r\n$6\r\nSELECT\r\n$"), (int64_t)number_format(db, digits));
+	put_line(out, SPAN(""), db);
+}
+
+/* db is the stream's database at this place, which the loader must know too. */
+static void
+put_mark(struct aof_encoder *e, struct aof_output *out, int64_t db)
+{
+	e->miscounts = e->mark_due = false;
+	if (e->position.id[0] == '\0')
+		return;
+	put_select_if_due(e, out, db);
+	put(out, SPAN(MARK));
+	put(out, (struct span){(const uint8_t *)e->position.id, AOF_ID_LEN});
+	put_line(out, SPAN(":"), (int64_t)e->position.offset);
+}
+
+/* Writes what has to come before a command. before is the scanner's state at that place. */
+static void
+begin_command(struct aof_encoder *e, const struct aof_scanner *before, struct aof_output *out,
+	      uint64_t now_s)
+{
+	if (now_s > e->stamped_s && !before->in_transaction) {
+		put_line(out, SPAN("#TS:"), (int64_t)now_s);
+		e->stamped_s = now_s;
+	}
+	e->commands++;
+	if (e->scanner.item == AOF_SELECT) {
+		e->select_due = e->miscounts = false;
+		e->mark_due = true;
+		return;
+	}
+	put_select_if_due(e, out, before->db);
+	if (e->miscounts)
+		put_mark(e, out, before->db);
+}
+
+void
+aof_encoder_init(struct aof_encoder *e, const struct aof_position *position, int64_t db)
+{
+	*e = (struct aof_encoder){.scanner = {.db = db}, .position = *position};
+	aof_encoder_next_file(e);
+}
+
+void
+aof_encoder_next_file(struct aof_encoder *e)
+{
+	e->stamped_s = 0;
+	e->select_due = e->miscounts = true;
+}
+
+void
+aof_encoder_set_id(struct aof_encoder *e, const char id[AOF_ID_LEN])
+{
+	ASSERT(id[0] != '\0');
+	memcpy(e->position.id, id, AOF_ID_LEN);
+	e->miscounts = true;
+}
+
+bool
+aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out, uint64_t now_s)
+{
+	while (out->size - out->len >= AOF_ROOM_MIN) {
+		struct aof_scanner before = e->scanner;
+		size_t room = out->size - out->len - (size_t)2 * AOF_ADDED_MAX;
+		struct span rest = {in->at, in->len < room ? in->len : room};
+		enum aof_item item = aof_scan(&e->scanner, &rest);
+		if (item == AOF_MORE || item == AOF_BAD)
+			return item == AOF_MORE;
+		struct span piece = {in->at, (size_t)(rest.at - in->at)};
+		if (item == AOF_TRANSIENT || item == AOF_ANNOTATION || item == AOF_BLANK) {
+			e->miscounts = true;
+		} else {
+			if (!aof_scanner_in_command(&before))
+				begin_command(e, &before, out, now_s);
+			put(out, piece);
+		}
+		e->position.offset += piece.len;
+		*in = (struct span){rest.at, in->len - piece.len};
+	}
+	return true;
+}
+
+void
+aof_encode_end(struct aof_encoder *e, struct aof_output *out)
+{
+	ASSERT(!aof_scanner_in_command(&e->scanner));
+	if (e->miscounts || e->mark_due)
+		put_mark(e, out, e->scanner.db);
+}
+
+/* ---- reading ---- */
+
+static void
+read_mark(struct aof_position *position, struct span line)
+{
+	const size_t id_at = SPAN(MARK).len, digits_at = id_at + AOF_ID_LEN + 1;
+	int64_t offset;
+	*position = (struct aof_position){0};
+	if (line.len < digits_at + 2 || line.at[digits_at - 1] != ':' ||
+	    !number_parse(line.at + digits_at, line.len - digits_at - 2, &offset) || offset < 0)
+		return;
+	memcpy(position->id, line.at + id_at, AOF_ID_LEN);
+	position->offset = (uint64_t)offset;
+}
+
+void
+aof_position_follow(struct aof_position *position, enum aof_item item, struct span bytes)
+{
+	if (item == AOF_SELECT)
+		*position = (struct aof_position){0};
+	else if (item != AOF_ANNOTATION)
+		position->offset += bytes.len;
+	else if (span_begins(bytes, SPAN(MARK)))
+		read_mark(position, bytes);
+}

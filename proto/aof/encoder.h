@@ -1,0 +1,69 @@
+/* proto/aof/encoder.h - turns the replication stream into incr files, and tells from such files
+ * where in the stream they end.
+ *
+ * A file has the stream's commands, except for AOF_TRANSIENT ones. It begins with SELECT, because
+ * each file is loaded from database 0. Time stamps are "#TS:seconds" annotations, as in Redis.
+ *
+ * Position marks let a node continue replication after a restart. Other servers skip them, like
+ * any annotation:
+ *
+ *     #REPL:<replication id>:<offset>
+ *
+ * E1  A mark gives the stream's position at its place. Each command after it adds its length.
+ * E2  A SELECT makes the position unknown until the next mark. Redis and Valkey write SELECT before
+ *     they append anything to a file, so their commands are never counted as part of our stream.
+ * E3  The encoder writes a mark before the first command for which counting would be wrong, and at
+ *     the end of a batch that had a SELECT. So the position is right wherever a file is cut off,
+ *     or it is unknown. It is known at the end of every batch.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "proto/aof/scanner.h"
+#include "proto/base/span.h"
+
+#define AOF_ID_LEN 40u
+/* The most that the encoder adds in one place: a time stamp, a SELECT and a mark. */
+#define AOF_ADDED_MAX 160u
+/* aof_encode() needs this much room to make progress. */
+#define AOF_ROOM_MIN (2 * AOF_ADDED_MAX + AOF_SCAN_AHEAD)
+
+struct aof_position {
+	char id[AOF_ID_LEN]; /* id[0] is 0: the position is unknown, or is not to be marked */
+	uint64_t offset;
+};
+
+struct aof_output {
+	uint8_t *at;
+	size_t len, size;
+};
+
+struct aof_encoder { /* a copy can be restored to encode the same bytes again */
+	struct aof_scanner scanner;
+	struct aof_position position; /* of the next byte of the stream */
+	uint64_t commands;            /* that have been written */
+	uint64_t stamped_s;           /* the file's last time stamp */
+	bool select_due;              /* the file has no SELECT yet */
+	bool miscounts;               /* a mark must come before the next command */
+	bool mark_due;                /* a mark must come at the end of the batch */
+};
+
+/* Begins a file at this position of a stream that has selected database db. */
+void aof_encoder_init(struct aof_encoder *e, const struct aof_position *position, int64_t db);
+/* Begins the next file. This and the next function are called between two batches. */
+void aof_encoder_next_file(struct aof_encoder *e);
+/* Changes the replication id in the marks that follow. Once there is an id, it must not become
+ * empty. */
+void aof_encoder_set_id(struct aof_encoder *e, const char id[AOF_ID_LEN]);
+/* Encodes bytes from the front of *in until they are used up, the rest is the start of a header
+ * (scanner.h A2), or out has less than AOF_ROOM_MIN bytes left. now_s is the Unix time for time
+ * stamps, or 0 for none. Returns false if the stream is malformed. */
+bool aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out, uint64_t now_s)
+	__attribute__((warn_unused_result));
+/* Ends a batch, outside any command. It needs AOF_ADDED_MAX bytes, which aof_encode() leaves. */
+void aof_encode_end(struct aof_encoder *e, struct aof_output *out);
+
+/* Updates *position by E1 and E2 for the next whole item of a file. It is all zero at first. */
+void aof_position_follow(struct aof_position *position, enum aof_item item, struct span bytes);

@@ -1,0 +1,5 @@
+proto_aof_sources = files(
+  'encoder.c',
+  'manifest.c',
+  'scanner.c',
+)

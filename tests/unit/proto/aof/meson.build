@@ -1,0 +1,5 @@
+foreach name : ['encoder', 'manifest', 'scanner']
+  test('unit/aof_' + name,
+    executable('test_aof_' + name, 'test_' + name + '.c', override_options: quick, dependencies: [proto_dep, check], c_args: march),
+    suite: 'unit', protocol: 'exitcode', timeout: 60)
+endforeach
