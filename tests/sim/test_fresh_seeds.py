@@ -12,3 +12,8 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 def test_fresh_seeds_are_clean(script, seeds):
     first = 10_000 + secrets.randbelow(1_000_000_000)
     run_script(script, "--first", str(first), "--seeds", str(seeds))
+
+
+def test_fresh_seeds_are_linearizable_with_sync_replication():
+    first = 10_000 + secrets.randbelow(1_000_000_000)
+    run_script("sim-node", "--lossless", "--first", str(first), "--seeds", "300")

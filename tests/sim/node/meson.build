@@ -16,7 +16,8 @@ sim_lcores = executable('sim_lcores',
   c_args: dpdk_args)
 # One shard with sync-replication.
 sim_lossless = executable('sim_lossless',
-  files('lossless/faults.c', 'lossless/main.c', 'lossless/shard.c', 'lossless/workload.c'),
+  files('lossless/faults.c', 'lossless/fences.c', 'lossless/main.c', 'lossless/recovery.c',
+    'lossless/schedules.c', 'lossless/shard.c', 'lossless/workload.c'),
   objects: sim_node.extract_objects('arena.c', 'book.c', 'caller.c', 'disk.c', 'env.c', 'host.c',
     'interleave.c', 'net.c', 'scheduler.c'),
   include_directories: root,
@@ -26,7 +27,9 @@ sim_lossless = executable('sim_lossless',
 if get_option('b_sanitize') != 'thread'
   seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
   test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: 'sim', timeout: 300)
-  test('sim/lossless_off', sim_lossless, args: ['--off', '--seeds', '5'], suite: 'sim', timeout: 300)
+  test('sim/lossless', sim_lossless, args: ['--seeds', seeds], suite: 'sim', timeout: 300)
+  test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '3'], suite: 'sim', timeout: 300)
+  test('sim/lossless_off', sim_lossless, args: ['--off', '--only', 'unheard_request', '--seeds', '3'], suite: 'sim', timeout: 300)
   test('sim/lcores', sim_lcores, suite: 'sim', timeout: 120)
 endif
 if get_option('b_sanitize') == 'none'

@@ -25,6 +25,8 @@
 #define IP_PROTOCOL 23
 #define TCP_AT      34
 #define TCP_OFFSET  46
+#define TCP_FLAGS   47
+#define FIN_SYN_RST 7
 
 struct frame {
 	struct frame *next;
@@ -152,6 +154,12 @@ payload_of(const uint8_t *frame)
 	return (struct span){frame + from, IP_AT + load_be16(frame + IP_LENGTH) - from};
 }
 
+static bool
+is_pure_ack(const uint8_t *frame)
+{
+	return payload_of(frame).len == 0 && (frame[TCP_FLAGS] & FIN_SYN_RST) == 0;
+}
+
 static void
 carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 {
@@ -162,7 +170,7 @@ carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 		return;
 	if (receiver->watch != NULL && traffic_of(bytes) != NET_NOTHING)
 		receiver->watch(receiver->watch_owner, from, payload_of(bytes));
-	if ((sender->holds[to] & traffic_of(bytes)) != 0) {
+	if ((sender->holds[to] & traffic_of(bytes)) != 0 && !is_pure_ack(bytes)) {
 		if (sender->held[to].count < FRAMES_MAX)
 			insert(&sender->held[to], new_frame(bytes, len, 0));
 		return;
@@ -281,6 +289,12 @@ net_hold(unsigned from, unsigned to, enum net_traffic traffic)
 		carry(from, to, frame->bytes, frame->len);
 		free(frame);
 	}
+}
+
+void
+net_lose(uint32_t loss)
+{
+	net.faults.loss = loss;
 }
 
 void

@@ -44,8 +44,11 @@ void net_cut(unsigned from, unsigned to, bool cut);
 /* Limits one direction to so many bytes per second; 0: no limit. */
 void net_slow(unsigned from, unsigned to, uint64_t bytes_per_s);
 /* Keeps back these kinds of traffic in one direction, and delivers the frames of the other kinds
- * that were kept back. Unlike after a cut, the peers need not wait for a retransmission. */
+ * that were kept back. Unlike after a cut, the peers need not wait for a retransmission. Pure
+ * ACKs pass, so that data can still flow in the other direction. */
 void net_hold(unsigned from, unsigned to, enum net_traffic traffic);
+/* Changes net_faults.loss. */
+void net_lose(uint32_t loss);
 /* Removes all cuts, holds and limits. */
 void net_heal(void);
 /* Calls watch with the payload of each TCP segment that is sent to this host. */

@@ -176,8 +176,10 @@ end_some_faults(struct shard *s, unsigned member)
 }
 
 static void
-crash(struct shard *s, unsigned victim)
+crash(struct episode *e, unsigned victim)
 {
+	struct shard *s = e->shard;
+	e->may_stop = true;
 	if (!s->hosts[victim].alive) {
 		shard_restart(s, victim, any_data());
 		return;
@@ -206,7 +208,7 @@ faults_storm(struct episode *e)
 		else if (drawn < 15)
 			end_some_faults(s, member);
 		else if (drawn < 18)
-			crash(s, victim);
+			crash(e, victim);
 		else if (drawn < 19)
 			freeze(s, member);
 		else

@@ -11,7 +11,11 @@ struct episode {
 	struct shard *shard;
 	struct workload *workload;
 	unsigned p, r, q;   /* the primary, and the two replicas of its set in random order */
+	unsigned s;         /* the spare, if there are four members */
 	uint64_t outage_us; /* set by faults_single(): until a write was acknowledged again */
+	bool had_faults;    /* an earlier episode has run */
+	bool may_stop;      /* set by faults_storm(): a member has lost its memory */
+	unsigned takeovers; /* by the operator, in all episodes so far */
 };
 
 /* Strikes one member, and checks that writes go on while the fault lasts. */

@@ -15,11 +15,15 @@
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/lossless/faults.h"
+#include "tests/sim/node/lossless/fences.h"
+#include "tests/sim/node/lossless/recovery.h"
+#include "tests/sim/node/lossless/schedules.h"
 #include "tests/sim/node/scheduler.h"
 
-#define EPISODES  3
-#define SETTLE_US 30000000
-#define LOOK_US   5000
+#define EPISODES           3
+#define MANUAL_FAILOVER_US 6000000
+#define BOTH_ONE           10 /* one in so many has min-sync-replicas 2, and only storms */
+#define FENCES_ONE         20 /* one in so many seeds ends with the checks of fences.h */
 
 struct options {
 	uint64_t seeds, first;
@@ -28,7 +32,7 @@ struct options {
 };
 
 struct totals {
-	uint64_t seeds, failed, virtual_us, episodes, failovers, longest_outage_us;
+	uint64_t seeds, failed, virtual_us, episodes, failovers, takeovers, longest_outage_us;
 	uint64_t operations, acknowledged, lost, seeds_with_loss, not_linearizable;
 };
 
@@ -37,6 +41,7 @@ static struct {
 	struct totals totals;
 	struct shard shard;
 	struct workload workload;
+	uint64_t seed;
 	char replay[160];
 } run;
 
@@ -51,27 +56,6 @@ env_speaker(void)
 	return "";
 }
 
-/* Waits until one primary has been settled for a node timeout, and has acknowledged a write.
- * Returns it, or NOBODY after a violation. */
-static unsigned
-settle(const char *after)
-{
-	struct shard *s = &run.shard;
-	uint64_t until_us = scheduler_now_us() + SETTLE_US, since_us = 0;
-	for (unsigned primary = NOBODY; !violated(); scheduler_sleep(LOOK_US)) {
-		unsigned present = shard_settled_primary(s);
-		if (present != primary || present == NOBODY)
-			since_us = scheduler_now_us();
-		primary = present;
-		if (workload_has_acked(&run.workload, BIT(primary), since_us + s->timeout_us))
-			return primary;
-		if (scheduler_now_us() > until_us)
-			violate("no progress: the shard has not recovered %d s after %s",
-				SETTLE_US / 1000000, after);
-	}
-	return NOBODY;
-}
-
 static void
 save_files(struct shard *s)
 {
@@ -82,39 +66,102 @@ save_files(struct shard *s)
 	}
 }
 
-static void
-run_episodes(void)
+static bool
+is_only(const char *name)
 {
-	struct shard *s = &run.shard;
-	unsigned primary = settle("the start");
-	for (unsigned i = 0; i < EPISODES && primary != NOBODY; i++) {
-		unsigned step = 1 + (unsigned)scheduler_random(2);
-		struct episode e = {s, &run.workload, primary, (primary + step) % 3,
-				    (primary + 3 - step) % 3};
-		bool single = scheduler_random(3) == 0;
-		save_files(s);
-		(single ? faults_single : faults_storm)(&e);
-		shard_heal(s);
-		primary = settle(single ? "a single fault" : "a storm");
-		run.totals.episodes++;
-		run.totals.failovers += primary != e.p;
-		if (e.outage_us > run.totals.longest_outage_us)
-			run.totals.longest_outage_us = e.outage_us;
+	return run.options.only != NULL && strcmp(run.options.only, name) == 0;
+}
+
+/* A manual failover of an earlier episode may still be pending, and would be a second fault. */
+static bool
+await_calm(struct episode *e)
+{
+	if (!e->had_faults)
+		return true;
+	e->workload->think_us = 10 * THINK_US;
+	scheduler_sleep(MANUAL_FAILOVER_US);
+	e->workload->think_us = THINK_US;
+	return recovery_await(e, "a pause");
+}
+
+/* Returns the name of the episode. */
+static const char *
+run_episode(struct episode *e)
+{
+	const char *only = run.options.only;
+	uint64_t drawn = e->shard->needs_both ? 1 : scheduler_random(5);
+	env_say("---- next episode: P is n%u, R is n%u, Q is n%u", e->p, e->r, e->q);
+	if (only != NULL ? is_only("single") : drawn == 0) {
+		if (await_calm(e))
+			faults_single(e);
+		return "a single fault";
 	}
+	if (only != NULL ? is_only("storm") : drawn < 4) {
+		faults_storm(e);
+		return "a storm";
+	}
+	const struct schedule *schedule =
+		only != NULL ? schedule_named(only) : schedule_draw(e->shard->fourth);
+	env_say("---- schedule %s", schedule->name);
+	e->workload->think_us = THINK_BUSY_US;
+	schedule->run(e);
+	e->workload->think_us = THINK_US;
+	e->workload->writing = e->workload->reading = EVERYBODY;
+	return schedule->name;
+}
+
+static void
+run_episodes(struct episode *e)
+{
+	struct totals *t = &run.totals;
+	bool is_settled = recovery_await(e, "the start");
+	for (unsigned i = 0; i < EPISODES && is_settled && !is_only("fences"); i++) {
+		unsigned before = e->p;
+		save_files(e->shard);
+		e->may_stop = false;
+		const char *name = run_episode(e);
+		shard_heal(e->shard);
+		is_settled = recovery_await(e, name);
+		e->had_faults = true;
+		t->episodes++;
+		t->failovers += e->p != before;
+		if (e->outage_us > t->longest_outage_us)
+			t->longest_outage_us = e->outage_us;
+	}
+}
+
+static enum fourth_member
+draw_fourth_member(void)
+{
+	const struct schedule *schedule =
+		run.options.only != NULL ? schedule_named(run.options.only) : NULL;
+	uint64_t drawn = scheduler_random(10);
+	if (schedule != NULL)
+		return schedule->needs;
+	return drawn < 8 ? FOURTH_NONE : drawn == 8 ? FOURTH_ELIGIBLE : FOURTH_INELIGIBLE;
 }
 
 static void
 run_shard(void *owner)
 {
 	struct totals *t = &run.totals;
+	struct episode e = {.shard = &run.shard, .workload = &run.workload};
 	(void)owner;
-	run.shard = (struct shard){.mode = !run.options.off};
+	run.shard = (struct shard){.mode = !run.options.off, .fourth = draw_fourth_member()};
+	run.shard.needs_both =
+		run.shard.mode && run.shard.fourth == FOURTH_NONE &&
+		(run.options.only == NULL || is_only("storm") || is_only("fences")) &&
+		run.seed % BOTH_ONE == 3;
 	shard_begin(&run.shard);
 	workload_start(&run.workload, &run.shard);
-	run_episodes();
+	run_episodes(&e);
 	bool explains = !run.options.off || run.options.verbose;
 	struct history_result result = workload_finish(&run.workload, explains ? stdout : NULL);
+	bool draws_fences = run.options.only == NULL && scheduler_random(FENCES_ONE) == 0;
+	if (run.shard.mode && !violated() && (is_only("fences") || draws_fences))
+		fences_check(&run.shard, e.p);
 	shard_end(&run.shard);
+	t->takeovers += e.takeovers;
 	t->operations += result.operations;
 	t->acknowledged += result.acknowledged;
 	t->lost += result.lost;
@@ -136,6 +183,7 @@ run_seed(uint64_t seed)
 		 "--verbose%s%s%s\n",
 		 seed, seed, o->off ? " --off" : "", o->only != NULL ? " --only " : "",
 		 o->only != NULL ? o->only : "");
+	run.seed = seed;
 	violations_forget();
 	scheduler_begin(seed);
 	env_begin(o->verbose);
@@ -183,6 +231,11 @@ read_options(int argc, char **argv, struct options *o)
 		o->all |= c == 'a';
 		o->verbose |= c == 'v';
 	}
+	if (o->only != NULL && schedule_named(o->only) == NULL && !is_only("single") &&
+	    !is_only("storm") && !is_only("fences")) {
+		fprintf(stderr, "there is no episode %s\n", o->only);
+		return false;
+	}
 	return optind == argc && o->seeds > 0;
 }
 
@@ -199,13 +252,12 @@ main(int argc, char **argv)
 	for (uint64_t i = 0; i < o->seeds && (t->failed == 0 || o->all); i++)
 		run_seed(o->first + i);
 	printf("%lu seeds with sync-replication %s, %.0f virtual s in %.1f s of CPU\n"
-	       "%lu episodes, %lu of them changed the primary; longest outage after a single "
-	       "fault: "
-	       "%lu ms\n"
+	       "%lu episodes, %lu of them changed the primary, %lu needed TAKEOVER\n"
+	       "longest outage after a single fault: %lu ms\n"
 	       "%lu operations, %lu writes acknowledged, %lu of them lost in %lu seeds\n"
 	       "%lu seeds are not linearizable, %lu seeds failed\n",
 	       t->seeds, o->off ? "no" : "yes", (double)t->virtual_us / 1e6,
-	       (double)clock() / CLOCKS_PER_SEC, t->episodes, t->failovers,
+	       (double)clock() / CLOCKS_PER_SEC, t->episodes, t->failovers, t->takeovers,
 	       t->longest_outage_us / 1000, t->operations, t->acknowledged, t->lost,
 	       t->seeds_with_loss, t->not_linearizable, t->failed);
 	if (o->off && t->lost == 0)

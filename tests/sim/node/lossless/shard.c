@@ -17,6 +17,7 @@
 #define CLOCK_ERROR_MAX 50 /* per mille, so that two rates differ by less than 1/8 */
 #define SWITCH_ONE      16
 #define TELL_US         20000
+#define TELL_ATTEMPTS   10
 #define SHUTDOWN_US     500000
 #define LOOK_US         1000
 #define PATH_LEN        256
@@ -61,6 +62,8 @@ shape_of(const struct shard *s, unsigned host)
 	static const char *const member[] = {COMMON_DIRECTIVES, "sync-replication", "yes", NULL};
 	static const char *const spare[] = {
 		COMMON_DIRECTIVES, "sync-replication", "yes", "sync-eligible", "no", NULL};
+	static const char *const both[] = {
+		COMMON_DIRECTIVES, "sync-replication", "yes", "min-sync-replicas", "2", NULL};
 	struct host_shape shape = {.data_lcores = 1,
 				   .queues = 1,
 				   .cluster = true,
@@ -72,7 +75,9 @@ shape_of(const struct shard *s, unsigned host)
 	shape.queues = 1 + (unsigned)scheduler_random(shape.data_lcores);
 	shape.switch_one = SWITCH_ONE;
 	shape.clock_error = (int)scheduler_random(2 * CLOCK_ERROR_MAX + 1) - CLOCK_ERROR_MAX;
-	if (s->mode)
+	if (s->needs_both)
+		shape.directives = both;
+	else if (s->mode)
 		shape.directives = host == 3 && s->fourth == FOURTH_INELIGIBLE ? spare : member;
 	return shape;
 }
@@ -99,6 +104,9 @@ shard_begin(struct shard *s)
 	}
 	callers_begin(CLIENT_HOST);
 	env_say("---- %u members, node timeout %lu ms", s->members, s->timeout_us / 1000);
+	/* A primary that starts with slots cannot know that it has lost nothing. */
+	for (unsigned i = 0; s->mode && !shard_tell(s, 0, "CLUSTER FAILOVER TAKEOVER"); i++)
+		ASSERT(i < TELL_ATTEMPTS);
 }
 
 static int
@@ -142,6 +150,18 @@ shard_settled_primary(const struct shard *s)
 	return primary < s->members ? primary : NOBODY;
 }
 
+void
+shard_ask(const struct shard *s, unsigned member, const char *command, struct answer *answer)
+{
+	struct caller c = {.conn = NULL};
+	*answer = (struct answer){.kind = ANSWER_NONE};
+	if (s->hosts[member].alive && caller_call_within(&c, member, TELL_US)) {
+		caller_say(&c, "%s", command);
+		caller_hear_within(&c, answer, TELL_US);
+	}
+	caller_hang_up(&c);
+}
+
 uint64_t
 shard_reached(struct shard *s, unsigned member)
 {
@@ -156,14 +176,9 @@ shard_reached(struct shard *s, unsigned member)
 bool
 shard_tell(struct shard *s, unsigned member, const char *command)
 {
-	struct caller c = {.conn = NULL};
-	struct answer answer = {.kind = ANSWER_NONE};
+	struct answer answer;
 	env_say("---- n%u: %s", member, command);
-	if (s->hosts[member].alive && caller_call_within(&c, member, TELL_US)) {
-		caller_say(&c, "%s", command);
-		caller_hear_within(&c, &answer, TELL_US);
-	}
-	caller_hang_up(&c);
+	shard_ask(s, member, command, &answer);
 	if (answer.kind == ANSWER_ERROR)
 		env_say("---- n%u answers %s", member, answer.text);
 	return answer.kind != ANSWER_NONE && answer.kind != ANSWER_ERROR;

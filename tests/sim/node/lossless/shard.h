@@ -23,11 +23,14 @@
 #define EVERYBODY    (BIT(SHARD_HOSTS) - 1)
 #define SHARD_ID_LEN 40
 
+struct answer;
+
 enum fourth_member { FOURTH_NONE, FOURTH_ELIGIBLE, FOURTH_INELIGIBLE };
 enum restart_data { DATA_NONE, DATA_LAST_FILE, DATA_OLD_FILE, DATA_KIND_COUNT };
 
 struct shard {
-	bool mode; /* sync-replication */
+	bool mode;       /* sync-replication */
+	bool needs_both; /* min-sync-replicas 2, with three members */
 	enum fourth_member fourth;
 	unsigned members;
 	uint64_t timeout_us, lease_us;
@@ -36,18 +39,19 @@ struct shard {
 	uint64_t reached[MEMBERS_MAX]; /* the greatest offset that was seen there, in any boot */
 };
 
-/* Starts all hosts and the clients' machine. The fields mode and fourth must be set. */
+/* Starts all hosts and the clients' machine. The fields up to fourth must be set. */
 void shard_begin(struct shard *s);
 void shard_end(struct shard *s);
 
-/* Returns the member that all others follow, with their links up and a full set; else NOBODY. */
+/* Returns the member that all others follow, with their links up; else NOBODY. */
 unsigned shard_settled_primary(const struct shard *s);
 bool shard_is_primary(const struct shard *s, unsigned member);
 /* Returns the greatest offset that a member has reached so far. */
 uint64_t shard_reached(struct shard *s, unsigned member);
 
-/* Sends a command to a member without waiting long, since it may be unable to answer. Returns
- * whether the reply came and was no error. */
+/* Sends a command to a member without waiting long, since it may be unable to answer. */
+void shard_ask(const struct shard *s, unsigned member, const char *command, struct answer *answer);
+/* The same, as an event of the log. Returns whether the reply came and was no error. */
 bool shard_tell(struct shard *s, unsigned member, const char *command);
 /* Keeps the member's present RDB file, if it has one, for DATA_OLD_FILE. */
 void shard_keep_file(const struct shard *s, unsigned member);
