@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import datetime
 import pathlib
 import random
 import signal
@@ -23,6 +24,7 @@ VOTERS = {"r1": stock.DEBIAN, "r2": "valkey-9.1"}
 TIMEOUT_S = 1.0
 ASK_S = 0.5
 PROGRESS_S = 60
+OPERATOR_S = 15
 LOOK_S = 0.2
 
 
@@ -41,6 +43,7 @@ class Shard:
         self.counts: collections.Counter[str] = collections.Counter()
         self.primary = MEMBERS[0]
         self.longest_outage = 0.0
+        self.ids = {who: lab.ask(who, "CLUSTER", "MYID").decode() for who in MEMBERS}
 
     def form(self) -> None:
         lab = self.lab
@@ -54,7 +57,7 @@ class Shard:
         wait_until(lambda: all(self.knows_all(who) for who in lab.everybody()),
                    "all nodes know each other", PROGRESS_S, every=LOOK_S)
         for who in MEMBERS[1:]:
-            lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(self.primary, "CLUSTER", "MYID"))
+            lab.ask(who, "CLUSTER", "REPLICATE", self.ids[self.primary])
 
     def knows_all(self, who: Who) -> bool:
         lines = self.lab.ask(who, "CLUSTER", "NODES").splitlines()
@@ -70,20 +73,54 @@ class Shard:
 
     def settled_primary(self) -> int | None:
         infos = {who: self.replication(who) for who in MEMBERS}
+        if self.mode and any(info.get("sync_whole") != "1" for info in infos.values()):
+            return None
         for primary, info in infos.items():
             followers = [who for who in MEMBERS if infos[who].get("master_link_status") == "up"
                          and infos[who]["master_host"] == self.lab.address(primary)[0]]
-            if info.get("role") == "master" and len(followers) == len(MEMBERS) - 1:
+            has_set = info.get("sync_set_size") == "2" and info["sync_set_changing"] == "0"
+            if len(followers) == len(MEMBERS) - 1 and (has_set or not self.mode):
                 return primary
         return None
 
-    def settle(self) -> None:
-        """Waits until one primary has been settled for a node timeout, and acknowledges writes."""
-        primary, since = None, 0.0
+    def blocked_member(self) -> int | None:
+        """The whole member with the greatest position, if the rules leave it no way on: it needs
+        the consent of a member that is not whole, and cannot let that member catch up."""
+        infos = {who: self.replication(who) for who in MEMBERS}
+        whole = [who for who in MEMBERS if infos[who].get("sync_whole") == "1"]
+        if not all(infos.values()) or len(whole) in (0, len(MEMBERS)):
+            return None
+        best = max(whole, key=lambda who: (int(infos[who]["sync_epoch"]),
+                                           int(infos[who]["master_repl_offset"]),
+                                           infos[who]["role"] == "master"))
+        info, broken = infos[best], set(MEMBERS) - set(whole)
+        is_primary = info["role"] == "master"
+        promise = max(int(infos[who]["sync_promise"]) for who in broken)
+        if is_primary and promise <= int(info["sync_epoch"]):
+            return None
+        members = {who for who in MEMBERS if self.ids[who] in info["sync_set"]}
+        deciders = members - {best}
+        # INFO does not show who counts during a change, or at a primary that was deposed.
+        if info["sync_set_changing"] == "1" if is_primary else best not in members:
+            return best if deciders & broken or not deciders else None
+        return best if deciders and deciders <= broken else None
+
+    def settle(self, may_stop: bool = False) -> None:
+        """Waits until one primary has been settled for a node timeout, and acknowledges writes.
+
+        With may_stop, a shard that the rules have stopped gets TAKEOVER, as the manual advises.
+        That must lose nothing, because only one memory was lost.
+        """
+        primary, since, operator_at = None, 0.0, time.monotonic() + OPERATOR_S
 
         def is_settled() -> bool:
-            nonlocal primary, since
+            nonlocal primary, since, operator_at
             check(not self.workload.errors, lambda: f"a client failed: {self.workload.errors[0]!r}")
+            if may_stop and self.mode and time.monotonic() > operator_at:
+                operator_at += OPERATOR_S
+                who = self.blocked_member()
+                if who and self.tell(who, "CLUSTER", "FAILOVER", "TAKEOVER"):
+                    self.note("stops that needed TAKEOVER", who)
             present = self.settled_primary()
             if present is None or present != primary:
                 primary, since = present, time.monotonic()
@@ -108,7 +145,7 @@ class Shard:
     def note(self, kind: str, detail: object) -> None:
         self.counts[kind] += 1
         with open(self.lab.path("faults", "log"), "a", encoding="utf-8") as log:
-            print(f"{time.strftime('%T')}.{int(time.time() % 1 * 1000):03} {kind}: {detail}", file=log)
+            print(f"{datetime.datetime.now().time()} {kind}: {detail}", file=log)
 
     def tell(self, who: Who, *command: str) -> bool:
         with contextlib.suppress(Down, Refusal):
@@ -218,7 +255,8 @@ class Shard:
         if self.file(who).exists() and not self.file(who, "old").exists():
             self.file(who, "old").write_bytes(self.file(who).read_bytes())
         self.tell(who, "BGSAVE")
-        self.random.choice((self.single_fault, self.split_brain, self.storm, self.storm))()
+        strike = self.random.choice((self.single_fault, self.split_brain, self.storm, self.storm))
+        strike()
         self.heal()
-        self.settle()
+        self.settle(may_stop=strike == self.storm)
         self.counts["episodes"] += 1

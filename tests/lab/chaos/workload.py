@@ -22,7 +22,8 @@ RETRY_S = 0.1
 REFUSALS = {"MOVED", "CLUSTERDOWN", "NOSYNCREPLICAS", "EXECABORT", "LOADING", "UNBLOCKED"}
 WRITER_KINDS = ("append", "append", "append", "transfer", "transfer", "push", "push", "pop")
 READER_KINDS = ("read", "audit")
-TRANSFER = """return {redis.call('APPEND', KEYS[1], ARGV[1]), redis.call('DECRBY', KEYS[2], ARGV[2]),
+TRANSFER = """return {redis.call('APPEND', KEYS[1], ARGV[1]),
+                      redis.call('DECRBY', KEYS[2], ARGV[2]),
                       redis.call('INCRBY', KEYS[3], ARGV[2])}"""
 
 Command = Sequence[object]
@@ -128,7 +129,8 @@ class Workload:
     def use(self, connection: Connection, node: int, kinds: Sequence[str]) -> None:
         outcome = "ok"
         while outcome != "unanswered":
-            if self.stopping.wait(random.uniform(0, 2 * self.pause) if outcome == "ok" else RETRY_S):
+            pause = random.uniform(0, 2 * self.pause) if outcome == "ok" else RETRY_S
+            if self.stopping.wait(pause):
                 return
             request, sent_at = self.draw(kinds), time.monotonic()
             outcome, line = perform(connection, node, request)

@@ -1,0 +1,15 @@
+"""scripts/chaos-lossless, with and without sync-replication. The faults depend on timing, so these
+tests are in the long tier. CI runs the same checker in the simulator."""
+import pytest
+
+from lab import drawn_from, run_script
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+
+
+def test_a_shard_with_sync_replication_is_linearizable():
+    run_script("chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()))
+
+
+def test_the_same_faults_lose_writes_without_the_mode():
+    run_script("chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()), "--off")
