@@ -27,3 +27,5 @@ test('bench/apply', bench_apply, args: ['1000'], suite: 'unit', protocol: 'exitc
 # Linked as the node is, which takes long: scripts/bench-lcores builds it.
 executable('bench_lcores', 'lcores.c', bench_lcore_sources, include_directories: root,
   dependencies: [lcore_dep, bench_dep, jemalloc], c_args: dpdk_args + whole, link_args: whole_link, build_by_default: false)
+executable('bench_lossless', 'lossless.c', bench_lcore_sources, include_directories: root,
+  dependencies: [lcore_dep, bench_dep, jemalloc], c_args: dpdk_args)

@@ -107,3 +107,17 @@ def test_valkey_is_measured_beside_redis_by_default(tmp_path):
     [row] = json.loads(path.read_text(encoding="utf-8"))
     assert row["redis_rps"] > 0 and row["valkey_rps"] > 0
     assert row["valkey_ratio"] == pytest.approx(row["pollis_rps"] / row["valkey_rps"], abs=0.02)
+
+
+@pytest.mark.long
+def test_sync_replication_is_measured_beside_valkey():
+    """Exit status 2 is a missed target, which is no failure here."""
+    stock.find("valkey-9.1")
+    with hugepages(SCRIPT_MB):
+        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-lossless", "--rounds", "1",
+                               "--seconds", "0.1", "--keys", "10000"],
+                              env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
+                              text=True, check=False)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    rows = [line.split() for line in done.stdout.splitlines() if line.startswith("set-")]
+    assert len(rows) == 3 and all(float(figure) > 0 for row in rows for figure in row[1:])
