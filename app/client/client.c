@@ -431,12 +431,25 @@ client_end_name(enum client_end end)
 	return names[end];
 }
 
+static void
+open_session(struct client *client, const struct conn_head *head, uint64_t now_ms)
+{
+	char remote[SESSION_ADDRESS_MAX], local[SESSION_ADDRESS_MAX];
+	if (head->transport == TRANSPORT_UNIX) {
+		session_open_local(client->server, &client->session, now_ms);
+		return;
+	}
+	address_endpoint_text(head->remote_address, head->remote_port, remote);
+	address_endpoint_text(networks_own(&client->config->networks, head->remote_address),
+			      head->local_port, local);
+	session_open(client->server, &client->session, remote, local, now_ms);
+	client->session.transport = head->transport;
+}
+
 struct client *
 client_open(struct server *server, struct allocator *allocator, struct conn *conn, uint64_t now_ms)
 {
 	struct client *client = allocator->alloc(allocator, sizeof(*client));
-	const struct conn_head *head = conn_head(conn);
-	char remote[SESSION_ADDRESS_MAX], local[SESSION_ADDRESS_MAX];
 	if (client == NULL)
 		return NULL;
 	memset(client, 0, sizeof(*client));
@@ -446,11 +459,7 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	client->config = server_config(server);
 	client->server = server;
 	client->largest = server_largest(server);
-	address_endpoint_text(head->remote_address, head->remote_port, remote);
-	address_endpoint_text(networks_own(&client->config->networks, head->remote_address),
-			      head->local_port, local);
-	session_open(server, &client->session, remote, local, now_ms);
-	client->session.transport = head->transport;
+	open_session(client, conn_head(conn), now_ms);
 	client->session.blob_allocator = server_data_allocator(server);
 	return client;
 }

@@ -73,7 +73,8 @@ enum command_scope
 debug_scope(const struct server *server, const struct call *call)
 {
 	if (server->group->slots != NULL &&
-	    strcmp(server->config.enable_debug_command, "yes") == 0 && debug_is_about_bus(call))
+	    session_is_enabled(call->session, server->config.enable_debug_command) &&
+	    debug_is_about_bus(call))
 		return SCOPE_CLUSTER;
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }

@@ -168,7 +168,7 @@ config_find(const struct config *config, struct span name, const char **own)
 	*own = name_of(row, alias);
 	if (row->flags & FIXED)
 		return CONFIG_IMMUTABLE;
-	/* "local" allows it to clients of the loopback interface: there are none. */
+	/* With "local" it depends on the client, which only the caller knows. */
 	if ((row->flags & PROTECTED) && strcmp(config->enable_protected_configs, "yes") != 0)
 		return CONFIG_PROTECTED;
 	return CONFIG_OK;

@@ -16,6 +16,7 @@
 	.kind = KIND_NUMBER, .min = (min_), .max = (max_), .initial = (initial_)
 #define MEMORY(min_, initial_)                                                                     \
 	.kind = KIND_MEMORY, .min = (min_), .max = INT64_MAX, .initial = (initial_)
+#define OCTAL(max_, initial_)    .kind = KIND_OCTAL, .max = (max_), .initial = (initial_)
 #define TEXT(initial_)           .kind = KIND_TEXT, .initial = (initial_)
 #define WORD(words_, initial_)   .kind = KIND_WORD, .words = (words_), .initial = (initial_)
 #define SPECIAL(kind_, initial_) .kind = (kind_), .initial = (initial_)
@@ -60,13 +61,12 @@ const struct directive config_table[] = {
 	DIRECTIVE("tcp-keepalive", NUMBER(0, INT_MAX, "300"), READ(tcp_keepalive_s)),
 	DIRECTIVE("tcp-backlog", FLAGS(FIXED), NUMBER(0, INT_MAX, "511"),
 		  ANY("connections are accepted immediately, without a backlog")),
-	DIRECTIVE("socket-mark-id", FLAGS(FIXED), NUMBER(0, UINT_MAX, "0"),
-		  ONLY("0", "the node uses no kernel sockets: use socket-mark-id 0")),
-	DIRECTIVE("unixsocket", FLAGS(FIXED), TEXT(""),
-		  ONLY("", "Unix sockets are not supported: remove unixsocket")),
-	DIRECTIVE("unixsocketgroup", FLAGS(FIXED), TEXT(""), ANY("Unix sockets are not supported")),
-	DIRECTIVE("unixsocketperm", FLAGS(FIXED), NUMBER(0, 777, "0"),
-		  ANY("Unix sockets are not supported")),
+	DIRECTIVE(
+		"socket-mark-id", FLAGS(FIXED), NUMBER(0, UINT_MAX, "0"),
+		ONLY("0", "the node's TCP does not pass through the kernel: use socket-mark-id 0")),
+	DIRECTIVE("unixsocket", FLAGS(FIXED), TEXT(""), READ(unixsocket)),
+	DIRECTIVE("unixsocketgroup", FLAGS(FIXED), TEXT(""), READ(unixsocketgroup)),
+	DIRECTIVE("unixsocketperm", FLAGS(FIXED), OCTAL(0777, "0"), READ(unixsocketperm)),
 	DIRECTIVE("mptcp", FLAGS(FIXED), YES_NO("no"),
 		  ONLY("no", "Multipath TCP is not supported: use mptcp no")),
 	DIRECTIVE("repl-mptcp", FLAGS(FIXED), YES_NO("no"),

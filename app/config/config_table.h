@@ -13,6 +13,7 @@ enum config_kind {
 	KIND_BOOL,   /* yes, no */
 	KIND_NUMBER, /* min to max */
 	KIND_MEMORY, /* the same with units: 64mb */
+	KIND_OCTAL,  /* a file mode */
 	KIND_TEXT,
 	KIND_SECRET, /* struct config_secret */
 	KIND_WORD,   /* one of words */

@@ -96,6 +96,19 @@ take_number(const struct directive *row, const char *value, int64_t *n, char *er
 	return CONFIG_OK;
 }
 
+static enum config_result
+take_octal(const struct directive *row, const char *value, int64_t *n, char *error)
+{
+	if (value[0] == '\0' || value[strspn(value, "01234567")] != '\0')
+		return config_bad(error, "argument couldn't be parsed into an integer");
+	*n = strtoll(value, NULL, 8);
+	if (*n <= row->max)
+		return CONFIG_OK;
+	snprintf(error, CONFIG_ERROR_MAX, "argument must be between 0 and %" PRIo64 " inclusive",
+		 (uint64_t)row->max);
+	return CONFIG_BAD_VALUE;
+}
+
 static void
 store_number(void *at, size_t size, int64_t n)
 {
@@ -289,8 +302,10 @@ config_take(struct config *config, const struct directive *row, const char *valu
 		*(bool *)at = yes;
 		return CONFIG_OK;
 	}
-	if (row->kind == KIND_NUMBER || row->kind == KIND_MEMORY) {
-		enum config_result result = take_number(row, value, &n, error);
+	if (row->kind == KIND_NUMBER || row->kind == KIND_MEMORY || row->kind == KIND_OCTAL) {
+		enum config_result result = row->kind == KIND_OCTAL
+						    ? take_octal(row, value, &n, error)
+						    : take_number(row, value, &n, error);
 		if (result == CONFIG_OK && row->size > 0)
 			store_number(at, size, n);
 		else if (result == CONFIG_OK)
@@ -329,6 +344,8 @@ config_show(const struct config *config, const struct directive *row, char value
 		snprintf(value, CONFIG_VALUE_MAX, "%s", *(const bool *)at ? "yes" : "no");
 	else if (row->kind == KIND_NUMBER || row->kind == KIND_MEMORY)
 		snprintf(value, CONFIG_VALUE_MAX, "%" PRId64, load_number(at, row->size));
+	else if (row->kind == KIND_OCTAL)
+		snprintf(value, CONFIG_VALUE_MAX, "%" PRIo64, (uint64_t)load_number(at, row->size));
 	else
 		snprintf(value, CONFIG_VALUE_MAX, "%s", (const char *)at);
 }

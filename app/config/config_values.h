@@ -60,6 +60,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint16_t port, tls_port; /* 0: none */
 	uint16_t lcore_port;     /* of the first data lcore, the others follow; 0: they have none */
 	struct networks networks; /* the directives ip and gateway */
+	char unixsocket[CONFIG_TEXT_MAX], unixsocketgroup[CONFIG_TEXT_MAX]; /* empty: none */
+	uint16_t unixsocketperm;
 	uint32_t maxclients;
 	uint32_t maxclients_at_start; /* the node has memory for so many; 0 until CONFIG SET */
 	uint32_t timeout_s, tcp_keepalive_s;

@@ -74,8 +74,8 @@ config_refuse_ports(const struct config *config, uint16_t bus_port)
 const char *
 config_refuse_ports_at_start(const struct config *config)
 {
-	if (config_main_port(config) == 0)
-		return "Configured to not listen anywhere: set port or tls-port";
+	if (config_main_port(config) == 0 && config->unixsocket[0] == '\0')
+		return "Configured to not listen anywhere: set port, tls-port or unixsocket";
 	if (config->cluster_enabled && config->cluster_port == 0 &&
 	    cluster_client_port(config) > UINT16_MAX - CONFIG_BUS_PORT_OFFSET)
 		return "the cluster bus uses port + 10000: use a port up to 55535, or set "

@@ -17,6 +17,8 @@ variable(const struct config *config, const char *program, const char *name, cha
 	value[0] = '\0';
 	if (strcmp(name, "title") == 0)
 		snprintf(value, VARIABLE_MAX, "%s", program);
+	else if (strcmp(name, "listen-addr") == 0 && config_main_port(config) == 0)
+		snprintf(value, VARIABLE_MAX, "unixsocket:%s", config->unixsocket);
 	else if (strcmp(name, "listen-addr") == 0)
 		snprintf(value, VARIABLE_MAX, "%s:%u",
 			 address_text(networks_main(&config->networks), address),
@@ -29,8 +31,10 @@ variable(const struct config *config, const char *program, const char *name, cha
 		snprintf(value, VARIABLE_MAX, "%u", config->port);
 	else if (strcmp(name, "tls-port") == 0)
 		snprintf(value, VARIABLE_MAX, "%u", config->tls_port);
+	else if (strcmp(name, "unixsocket") == 0)
+		snprintf(value, VARIABLE_MAX, "%s", config->unixsocket);
 	else
-		return strcmp(name, "unixsocket") == 0;
+		return false;
 	return true;
 }
 

@@ -8,8 +8,10 @@
 #include <rte_errno.h>
 
 #include "app/config/ports.h"
+#include "app/env/log.h"
 #include "app/lcore/node.h"
 #include "app/server/text.h"
+#include "app/unix/unix_socket.h"
 #include "proto/base/assert.h"
 
 /* ---- TLS ---- */
@@ -107,6 +109,30 @@ refuse_ports(const struct owner_map *owners, const struct config *config)
 	return why;
 }
 
+/* ---- the Unix socket ---- */
+
+/* The first data lcore serves its clients. */
+static bool
+open_unix_socket(struct local_node *node, char *error, size_t size)
+{
+	const struct config *config = node->config;
+	const struct data_lcore *d = node->data[0];
+	const struct unix_socket_options options = {
+		.file.path = config->unixsocket,
+		.file.dir = config->dir,
+		.file.group = config->unixsocketgroup,
+		.file.mode = config->unixsocketperm,
+		.stack = d->stack,
+		.allocator = d->allocator,
+		.idle = d->idle,
+	};
+	node->listeners.unix_socket = unix_socket_open(&options, error, size);
+	if (node->listeners.unix_socket == NULL)
+		return false;
+	log_notice("The server is now ready to accept connections at %s", config->unixsocket);
+	return true;
+}
+
 /* ---- the interface ---- */
 
 int
@@ -126,6 +152,8 @@ listeners_open(struct local_node *node, char *error, size_t size)
 		listen_on(node->data[i]->stack, (uint16_t)(config->lcore_port + i), false);
 	if (node->control_stack != NULL)
 		listen_on(node->control_stack, node->wire.owners.bus_port, config->tls_cluster);
+	if (config->unixsocket[0] != '\0' && !open_unix_socket(node, error, size))
+		return -EINVAL;
 	return 0;
 }
 
@@ -133,6 +161,9 @@ void
 listeners_close(struct local_node *node)
 {
 	struct listeners *l = &node->listeners;
+	if (l->unix_socket != NULL)
+		log_notice("Removing the unix socket file.");
+	unix_socket_close(l->unix_socket);
 	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
 		tls_destroy(l->tls[i]);
 	tls_context_free(&l->tls_context);

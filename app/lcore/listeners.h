@@ -1,4 +1,4 @@
-/* app/lcore/listeners.h - the ports on which a node's stacks listen, and their TLS.
+/* app/lcore/listeners.h - where a node listens: its ports, their TLS, and its Unix socket.
  *
  * CONFIG SET can change the ports for clients, and all TLS settings. Connections that exist are not
  * affected. The cluster bus keeps the port that it started with.
@@ -14,12 +14,14 @@
 
 struct local_node;
 struct text;
+struct unix_socket;
 
 struct listeners {
 	struct tls_context tls_context;
 	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
 	struct allocator bus_allocator;
-	_Atomic uint16_t main_port; /* config_main_port(), for telemetry */
+	struct unix_socket *unix_socket; /* NULL: none */
+	_Atomic uint16_t main_port;      /* config_main_port(), for telemetry */
 };
 
 /* Reads the certificates, and opens the ports. The node's stacks must exist. Returns 0, or negative

@@ -88,7 +88,7 @@ serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 		client = client_open(server, serve->of.allocator, conn, now_us / 1000);
 	if (client != NULL) {
 		conn_head(conn)->user = client;
-		if (server_config(server)->lcore_port != 0 &&
+		if (server_config(server)->lcore_port != 0 && !session_is_local(&client->session) &&
 		    conn_head(conn)->local_port != server_config(server)->port)
 			client->session.flags |= SESSION_ONE_LCORE;
 		return;

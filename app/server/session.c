@@ -9,22 +9,54 @@
 #include "app/server/transaction.h"
 #include "app/server/users.h"
 
-void
-session_open(struct server *server, struct session *session, const char *address,
-	     const char *local_address, uint64_t now_ms)
+static void
+begin(struct server *server, struct session *session, const char *address,
+      const char *local_address, uint64_t now_ms)
 {
-	memset(session, 0, sizeof(*session));
 	session->id = server_new_session_id(server);
 	session->created_ms = session->active_ms = now_ms;
 	session->protocol = 2;
-	if (admission_of(&server->config, address_endpoint_family(local_address)) != ADMISSION_ALL)
-		session->flags |= SESSION_NOT_BOUND;
 	users_begin_session(server, session);
 	snprintf(session->address, sizeof(session->address), "%s", address);
 	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
 	TAILQ_INSERT_TAIL(&server->sessions, session, link);
 	server->session_count++;
 	server->counters.connections++;
+}
+
+void
+session_open(struct server *server, struct session *session, const char *address,
+	     const char *local_address, uint64_t now_ms)
+{
+	memset(session, 0, sizeof(*session));
+	if (admission_of(&server->config, address_endpoint_family(local_address)) != ADMISSION_ALL)
+		session->flags |= SESSION_NOT_BOUND;
+	begin(server, session, address, local_address, now_ms);
+}
+
+void
+session_open_local(struct server *server, struct session *session, uint64_t now_ms)
+{
+	memset(session, 0, sizeof(*session));
+	session->transport = TRANSPORT_UNIX;
+	begin(server, session, "/unixsocket:0", "/unixsocket:0", now_ms);
+}
+
+const char *
+session_shown_address(const struct server *server, const struct session *session,
+		      const char *address, char text[SESSION_PATH_MAX])
+{
+	if (!session_is_local(session))
+		return address;
+	snprintf(text, SESSION_PATH_MAX, "%.*s:0", SESSION_PATH_MAX - 3, server->config.unixsocket);
+	return text;
+}
+
+bool
+session_is_enabled(const struct session *session, const char *no_yes_or_local)
+{
+	return strcmp(no_yes_or_local, "yes") == 0 ||
+	       (strcmp(no_yes_or_local, "local") == 0 && session_is_local(session));
 }
 
 bool

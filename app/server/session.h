@@ -23,6 +23,7 @@ struct listener;
 
 #define SESSION_NAME_MAX    64
 #define SESSION_ADDRESS_MAX ADDRESS_ENDPOINT_MAX
+#define SESSION_PATH_MAX    120 /* the path of a Unix socket, with "unix:" or ":0" */
 
 enum session_flag {
 	SESSION_AUTHENTICATED = 1,
@@ -149,6 +150,13 @@ session_stand_in(struct session *copy, const struct session *session)
 	copy->flags |= SESSION_RESTRICTED;
 }
 
+/* The node has no loopback interface, so only clients of the Unix socket are local. */
+static inline bool
+session_is_local(const struct session *session)
+{
+	return session_origin(session)->transport == TRANSPORT_UNIX;
+}
+
 static inline bool
 session_uses_tls(const struct session *session)
 {
@@ -161,6 +169,14 @@ session_uses_tls(const struct session *session)
  */
 void session_open(struct server *server, struct session *session, const char *address,
 		  const char *local_address, uint64_t now_ms);
+/* The same for a client of the Unix socket, to which bind and protected-mode do not apply. */
+void session_open_local(struct server *server, struct session *session, uint64_t now_ms);
+/* Returns one of the session's two addresses as clients are shown it. For a local session that is
+ * "path:0", which is written to text. */
+const char *session_shown_address(const struct server *server, const struct session *session,
+				  const char *address, char text[SESSION_PATH_MAX]);
+/* Returns whether an enable-* directive with this value allows something to the session. */
+bool session_is_enabled(const struct session *session, const char *no_yes_or_local);
 /* Sets one of a session's names to a copy of to, or to NULL if that is empty. Without memory
  * it returns false and keeps the old name. */
 bool session_rename(struct server *server, char **name, struct span to);

@@ -18,7 +18,7 @@ HOST = os.environ["SUITE_HOST"]
 BUS_PORT_OFFSET = 10000
 POLL_SECONDS = 0.01
 # Lines of the configuration file that the node refuses, with the feature that it lacks.
-STAND_INS = {"appendonly yes": "append-only file", "unixsocket": "unixsocket"}
+STAND_INS = {"appendonly yes": "append-only file"}
 
 
 def home() -> pathlib.Path:

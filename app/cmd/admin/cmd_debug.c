@@ -563,7 +563,7 @@ debug_value(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (strcmp(server->config.enable_debug_command, "yes") != 0) {
+	if (!session_is_enabled(call->session, server->config.enable_debug_command)) {
 		resp_error(
 			refuse_in_handler(server, REFUSAL_DEBUG_DISABLED, w),
 			"ERR DEBUG command not allowed. If the enable-debug-command option is set "

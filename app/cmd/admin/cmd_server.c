@@ -82,12 +82,13 @@ refusal_of_name(const struct server *server, const struct call *call, uint32_t i
 		return REFUSAL_CONFIG_UNKNOWN;
 	if (result == CONFIG_IMMUTABLE)
 		return REFUSAL_CONFIG_IMMUTABLE;
-	if (result == CONFIG_PROTECTED)
+	if (result == CONFIG_PROTECTED &&
+	    !session_is_enabled(call->session, config->enable_protected_configs))
 		return REFUSAL_CONFIG_PROTECTED;
 	if (config_waits_for_load(call->argv[i]) && is_loading(server->group))
 		return REFUSAL_LOADING;
 	for (uint32_t k = 2; k < i; k += 2)
-		if (config_find(config, call->argv[k], &before) == CONFIG_OK && before == own)
+		if (config_find(config, call->argv[k], &before) != CONFIG_UNKNOWN && before == own)
 			return REFUSAL_CONFIG_DUPLICATE;
 	return REFUSAL_NONE;
 }

@@ -183,7 +183,7 @@ cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- CLIENT ---- */
 
-#define FLAGS_MAX    16
+#define FLAGS_MAX    20
 #define PAUSE_MS_MAX (UINT64_MAX / 2000) /* a longer pause has no end */
 
 /* Writes Redis's flag letters, or N if none applies. */
@@ -219,6 +219,8 @@ flag_letters(const struct session *s, char text[FLAGS_MAX])
 		text[n++] = 'B';
 	if (watches_are_dirty(s->watches))
 		text[n++] = 'd';
+	if (session_is_local(s))
+		text[n++] = 'U';
 	if (n == 0)
 		text[n++] = 'N';
 	text[n] = '\0';
@@ -234,7 +236,7 @@ size_t
 session_text(const struct server *server, const struct session *s, char *at, size_t size)
 {
 	uint64_t now_ms = server->now_us / 1000;
-	char flags[FLAGS_MAX];
+	char flags[FLAGS_MAX], remote[SESSION_PATH_MAX], local[SESSION_PATH_MAX];
 	flag_letters(s, flags);
 	bool multi = (s->flags & SESSION_MULTI) != 0;
 	int64_t queued = multi ? (int64_t)s->transaction->count : -1;
@@ -245,11 +247,13 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		"psub=%u ssub=%u multi=%ld qbuf=%lu qbuf-free=0 argv-mem=0 multi-mem=%lu rbs=0 "
 		"rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s user=%.*s "
 		"redir=%ld resp=%u",
-		s->id, s->address, s->local_address, s->name != NULL ? s->name : "",
-		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
-		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
-		pubsub_count(s, CHANNEL_SHARD), queued, s->input_buffered, bytes,
-		s->output_buffered, s->input_buffered + s->output_buffered + bytes,
+		s->id, session_shown_address(server, s, s->address, remote),
+		session_shown_address(server, s, s->local_address, local),
+		s->name != NULL ? s->name : "", elapsed(s->created_ms, now_ms) / 1000,
+		elapsed(s->active_ms, now_ms) / 1000, flags, s->db, pubsub_count(s, CHANNEL_PLAIN),
+		pubsub_count(s, CHANNEL_PATTERN), pubsub_count(s, CHANNEL_SHARD), queued,
+		s->input_buffered, bytes, s->output_buffered,
+		s->input_buffered + s->output_buffered + bytes,
 		s->last_command != NULL ? s->last_command : "NULL", (int)user_name(s).len,
 		(const char *)user_name(s).at, tracking_status(s).redirect, s->protocol);
 	return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;
@@ -259,7 +263,8 @@ static size_t
 client_line(const struct server *server, const struct session *s, char *at, size_t size)
 {
 	size_t len = session_text(server, s, at, size - 1);
-	if (server->hooks.transport != NULL && (s->flags & SESSION_PRIMARY) == 0)
+	if (server->hooks.transport != NULL && (s->flags & SESSION_PRIMARY) == 0 &&
+	    !session_is_local(s))
 		len += server->hooks.transport(s, at + len, size - 1 - len);
 	at[len] = '\n';
 	return len + 1;
@@ -443,6 +448,7 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 
 struct kill_filter {
 	int64_t id; /* 0: any */
+	const struct server *server;
 	struct span address, local_address;
 	const struct acl_user *user; /* NULL: any */
 	enum client_type type;
@@ -485,9 +491,11 @@ take_kill_option(const struct server *server, struct kill_filter *f, struct span
 }
 
 static bool
-is_address(struct span word, const char *address)
+is_address(const struct server *server, const struct session *s, const char *address,
+	   struct span word)
 {
-	return word.len == strlen(address) && memcmp(word.at, address, word.len) == 0;
+	char text[SESSION_PATH_MAX];
+	return span_equal(word, span_of(session_shown_address(server, s, address, text)));
 }
 
 static bool
@@ -497,8 +505,9 @@ is_meant(const struct session *s, const void *filter)
 	return (f->type == TYPE_ANY || type_of(s) == f->type) &&
 	       (f->id == 0 || s->id == (uint64_t)f->id) &&
 	       (f->user == NULL || session_user(s) == f->user) &&
-	       (!f->by_address || is_address(f->address, s->address)) &&
-	       (!f->by_local_address || is_address(f->local_address, s->local_address));
+	       (!f->by_address || is_address(f->server, s, s->address, f->address)) &&
+	       (!f->by_local_address ||
+		is_address(f->server, s, s->local_address, f->local_address));
 }
 
 /* Marks one member's matching sessions for closing, and returns their number. */
@@ -544,10 +553,12 @@ kill_sessions(struct server *server, struct call *call, const struct kill_filter
 static void
 client_kill(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct kill_filter f = {.skip_me = true, .type = TYPE_ANY};
+	struct kill_filter f = {.server = server, .skip_me = true, .type = TYPE_ANY};
 	if (call->argc == 3) { /* the old form, which may kill the caller too */
-		f = (struct kill_filter){
-			.by_address = true, .address = call->argv[2], .type = TYPE_ANY};
+		f = (struct kill_filter){.server = server,
+					 .by_address = true,
+					 .address = call->argv[2],
+					 .type = TYPE_ANY};
 		if (kill_sessions(server, call, &f) > 0)
 			resp_simple(w, "OK");
 		else

@@ -9,7 +9,7 @@
 #include "app/server/stats/private_words.h"
 #include "app/server/subcommand.h"
 
-#define HEAD_MAX 96u /* time, database, address */
+#define HEAD_MAX (48u + SESSION_PATH_MAX) /* time, database, address */
 
 static size_t
 put_word(char *at, struct span word)
@@ -47,6 +47,18 @@ is_shown(const struct call *call)
 	       ((call->command->flags | (sub != NULL ? sub->flags : 0)) & COMMAND_ADMIN) == 0;
 }
 
+static const char *
+sender(const struct server *server, const struct session *session, char text[SESSION_PATH_MAX])
+{
+	if (session->flags & SESSION_SCRIPT)
+		return "lua";
+	if (!session_is_local(session))
+		return session_origin(session)->address;
+	snprintf(text, SESSION_PATH_MAX, "unix:%.*s", SESSION_PATH_MAX - 6,
+		 server->config.unixsocket);
+	return text;
+}
+
 void
 monitor_send(struct server *server, const struct call *call)
 {
@@ -59,11 +71,11 @@ monitor_send(struct server *server, const struct call *call)
 	char *line = a->alloc(a, size);
 	if (line == NULL)
 		return;
+	char path[SESSION_PATH_MAX];
 	uint64_t us = server_wall_us(server);
-	size_t len = (size_t)snprintf(
-		line, HEAD_MAX, "+%lu.%06lu [%u %s]", us / 1000000, us % 1000000, call->session->db,
-		call->session->flags & SESSION_SCRIPT ? "lua"
-						      : session_origin(call->session)->address);
+	size_t len =
+		(size_t)snprintf(line, HEAD_MAX, "+%lu.%06lu [%u %s]", us / 1000000, us % 1000000,
+				 call->session->db, sender(server, call->session, path));
 	for (uint32_t i = 0; i < call->argc; i++)
 		len += put_word(line + len,
 				call_word_is_private(call, i) ? SPAN(PRIVATE_WORD) : call->argv[i]);

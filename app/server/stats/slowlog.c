@@ -83,8 +83,11 @@ slowlog_note(struct server *server, const struct call *call, uint64_t duration_u
 	if (server->config.slowlog_max_len == 0)
 		return;
 	cut_words(call, &words);
-	struct span address = span_of(session_origin(call->session)->address);
-	struct span name = span_of(session_origin(call->session)->name);
+	const struct session *session = session_origin(call->session);
+	char path[SESSION_PATH_MAX];
+	struct span address =
+		span_of(session_shown_address(server, session, session->address, path));
+	struct span name = span_of(session->name);
 	size_t size = sizeof(struct slow_entry) + words.size + address.len + name.len;
 	struct slow_entry *e = a->alloc(a, size);
 	if (e == NULL)

@@ -316,6 +316,7 @@ START_TEST(the_ports_of_both_transports_are_judged_together)
 {
 	static const struct start_case cases[] = {
 		{"tls-port 7000\nport 0",                                CONFIG_OK,        0, ""                   },
+		{"unixsocket /tmp/s\nport 0",                            CONFIG_OK,        0, ""                   },
 		{"tls-port 6379",					CONFIG_BAD_VALUE, 0, "are the same"       },
 		{"port 0",					       CONFIG_BAD_VALUE, 0, "not listen anywhere"},
 		{"tls-port 7000\nport 0\ncluster-enabled yes",           CONFIG_BAD_VALUE, 0,
@@ -340,8 +341,6 @@ START_TEST(a_start_is_judged_on_the_final_values)
 		{"import-mode yes",				    CONFIG_REFUSED,   2, "use import-mode no"    },
 		{"import-mode yes\nimport-mode no",                    CONFIG_OK,        0, ""                      },
 		{"import-mode no\n\nimport-mode yes",                  CONFIG_REFUSED,   4, "import-mode"           },
-		{"unixsocket /tmp/s",                                  CONFIG_REFUSED,   2, "Unix sockets"          },
-		{"unixsocket /tmp/s\nunixsocket \"\"",                 CONFIG_OK,        0, ""                      },
 		{"replicaof 10.0.0.3 6379",                            CONFIG_OK,        0, ""                      },
 		{"replicaof 10.0.0.3 6379\ncluster-enabled yes",       CONFIG_BAD_VALUE, 0,
 		 "CLUSTER REPLICATE"										},
