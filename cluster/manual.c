@@ -33,13 +33,25 @@ enter(struct cluster *c, enum manual_state state)
 {
 	static const uint8_t allowed[] = {
 		[MANUAL_IDLE] = 1u << MANUAL_IDLE | 1u << MANUAL_WAIT_OFFSET |
-				1u << MANUAL_CAN_START | 1u << MANUAL_PAUSED_FOR,
+				1u << MANUAL_WAIT_VOTERS | 1u << MANUAL_PAUSED_FOR,
 		[MANUAL_WAIT_OFFSET] = 1u << MANUAL_IDLE | 1u << MANUAL_CAN_START,
+		[MANUAL_WAIT_VOTERS] = 1u << MANUAL_IDLE | 1u << MANUAL_CAN_START,
 		[MANUAL_CAN_START] = 1u << MANUAL_IDLE,
 		[MANUAL_PAUSED_FOR] = 1u << MANUAL_IDLE,
 	};
 	ASSERT((allowed[c->manual.state] >> state & 1) != 0);
 	c->manual.state = state;
+}
+
+/* A voter answers on the connection that it has opened to us. After a kill and a new start there is
+ * none until it has noticed that the old one is dead, and its vote would be lost. */
+static bool
+can_be_answered(const struct cluster *c)
+{
+	uint32_t voters = 0;
+	for (uint32_t i = 1; i < c->high; i++)
+		voters += c->nodes[i].in_use && node_votes(&c->nodes[i]) && c->nodes[i].in != 0;
+	return voters >= view_quorum(c);
 }
 
 /* An earlier attempt, or the pause after it, must not delay the manual failover (election.h L4). */
@@ -87,10 +99,9 @@ manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 				    .deadline_ms = c->now_ms + c->config.manual_failover_timeout_ms,
 				    .by_primary = c->facts->from_primary,
 				    .replica = NODE_NONE};
-	if (form == MANUAL_FORCE)
+	enter(c, form == MANUAL_FORCE ? MANUAL_WAIT_VOTERS : MANUAL_WAIT_OFFSET);
+	if (form == MANUAL_FORCE && can_be_answered(c))
 		allow_start(c, out);
-	else
-		enter(c, MANUAL_WAIT_OFFSET);
 	emit_trace(c, out, TRACE_MANUAL_STARTED, 0, form);
 	if (form == MANUAL_DEFAULT)
 		emit_mfstart(c, out, c->nodes[0].primary);
@@ -163,17 +174,6 @@ manual_end(struct cluster *c, enum manual_end end, struct effects *out)
 	emit_trace(c, out, TRACE_MANUAL_ENDED, 0, end);
 }
 
-/* A voter answers on the connection that it has opened to us. After a kill and a new start there is
- * none until it has noticed that the old one is dead, and its vote would be lost. */
-static bool
-can_be_answered(const struct cluster *c)
-{
-	uint32_t voters = 0;
-	for (uint32_t i = 1; i < c->high; i++)
-		voters += c->nodes[i].in_use && node_votes(&c->nodes[i]) && c->nodes[i].in != 0;
-	return voters >= view_quorum(c);
-}
-
 void
 manual_run(struct cluster *c, struct effects *out)
 {
@@ -186,7 +186,9 @@ manual_run(struct cluster *c, struct effects *out)
 	}
 	if (m->state == MANUAL_PAUSED_FOR)
 		announce_paused(c, out);
-	if (m->state == MANUAL_WAIT_OFFSET && m->offset_known && persist_role_is_durable(c) &&
-	    c->facts->primary_link_up && c->facts->offset == m->offset && can_be_answered(c))
+	bool has_offset = m->state == MANUAL_WAIT_OFFSET && m->offset_known &&
+			  persist_role_is_durable(c) && c->facts->primary_link_up &&
+			  c->facts->offset == m->offset;
+	if ((has_offset || m->state == MANUAL_WAIT_VOTERS) && can_be_answered(c))
 		allow_start(c, out);
 }

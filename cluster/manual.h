@@ -1,7 +1,8 @@
 /* cluster/manual.h - manual failover: CLUSTER FAILOVER in its three forms (RULES.md A35, H4).
  *
  *     replica: IDLE --FAILOVER--> WAIT_OFFSET --PAUSED frame, offset reached--> CAN_START
- *              IDLE --FORCE--> CAN_START, which begins an election with FORCE_ACK
+ *              IDLE --FORCE--> WAIT_VOTERS --they have links to us--> CAN_START
+ *              CAN_START begins an election with FORCE_ACK
  *              IDLE --TAKEOVER--> primary at once, with an epoch bump (RULES.md A25)
  *     primary: IDLE --MFSTART--> PAUSED_FOR: writes pause, frames carry PAUSED and the offset
  *
@@ -22,7 +23,13 @@ struct bus_head;
 #define MANUAL_PAUSE_FACTOR   2  /* writes pause until now + 2 x the failover's timeout: 10 s */
 #define MANUAL_OFFSET_POLL_MS 10 /* how often the offset is compared while waiting for it */
 
-enum manual_state { MANUAL_IDLE, MANUAL_WAIT_OFFSET, MANUAL_CAN_START, MANUAL_PAUSED_FOR };
+enum manual_state {
+	MANUAL_IDLE,
+	MANUAL_WAIT_OFFSET,
+	MANUAL_WAIT_VOTERS,
+	MANUAL_CAN_START,
+	MANUAL_PAUSED_FOR
+};
 
 enum manual_form { MANUAL_DEFAULT, MANUAL_FORCE, MANUAL_TAKEOVER };
 

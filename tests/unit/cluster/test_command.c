@@ -661,7 +661,7 @@ START_TEST(failover_is_for_replicas)
 	free(c);
 	c = replica_of_b();
 	ck_assert_str_eq(run(c, "CLUSTER FAILOVER force"), OK);
-	ck_assert_int_eq(c->manual.state, MANUAL_CAN_START);
+	ck_assert_int_eq(c->manual.state, MANUAL_WAIT_VOTERS);
 	free(c);
 }
 END_TEST

@@ -149,6 +149,28 @@ START_TEST(force_asks_at_once_and_takeover_asks_nobody)
 }
 END_TEST
 
+START_TEST(force_waits_until_the_voters_have_links_for_their_votes)
+{
+	struct node_fixture *h = replica_new();
+	bus_link links[HAND_NODES] = {0};
+	for (uint32_t i = 1; i < h->c->high; i++) {
+		links[i] = h->c->nodes[i].in;
+		node_fixture_step(
+			h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN, .link = links[i]});
+	}
+	ck_assert_int_eq(start(h, MANUAL_FORCE), MANUAL_STARTED);
+	node_fixture_tick(h, 100);
+	ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
+	for (uint32_t i = 1; i < h->c->high; i++) {
+		node_fixture_frame(h, BUS_PING, i);
+		node_fixture_receive(h, links[i]);
+	}
+	node_fixture_tick(h, 100);
+	ck_assert_int_eq(h->c->election.state, ELECTION_ASKING);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(a_failover_that_does_not_succeed_ends_in_time)
 {
 	struct node_fixture *h = replica_new();
@@ -377,6 +399,7 @@ main(void)
 			 a_failover_without_loss_needs_the_link_and_the_very_offset,
 			 a_paused_frame_nobody_asked_for_is_ignored,
 			 force_asks_at_once_and_takeover_asks_nobody,
+			 force_waits_until_the_voters_have_links_for_their_votes,
 			 a_failover_that_does_not_succeed_ends_in_time,
 			 a_new_manual_failover_reports_the_election_that_it_resets,
 			 a_primary_names_its_offset_when_all_writes_have_stopped,
