@@ -245,12 +245,21 @@ watch_promises(struct cluster *c)
 	s->wanted_ms = c->now_ms;
 }
 
+/* An attempt keeps its epoch while nobody else has used that, because a set without a whole replica
+ * may be silent for hours. */
 static void
 seek_epoch(struct cluster *c, struct effects *out)
 {
 	struct consent *s = &c->consent;
-	if (s->attempt.epoch == 0 || c->now_ms > s->attempt.began_ms + election_timeout_ms(c))
+	bool overdue = c->now_ms > s->attempt.began_ms + election_timeout_ms(c);
+	bool used = c->live.current_epoch > s->attempt.epoch ||
+		    c->facts->sync.outbid_by >= s->attempt.epoch;
+	if (s->attempt.epoch == 0 || (overdue && used)) {
 		begin_attempt(c, c->live.current_epoch + 1, out);
+	} else if (overdue && !s->attempt.overdue) {
+		s->attempt.overdue = true;
+		emit_trace(c, out, TRACE_CONSENT_OVERDUE, 0, s->attempt.epoch);
+	}
 	if (has_consent(c, out))
 		take_epoch(c, out);
 }
@@ -282,6 +291,7 @@ run_primary(struct cluster *c, struct effects *out)
 		consent_start_afresh(c);
 	if (!is_whole(c))
 		return;
+	c->consent.lost_data = false;
 	watch_promises(c);
 	if (c->consent.wanted_ms != 0)
 		seek_epoch(c, out);

@@ -45,6 +45,7 @@ struct consent_attempt { /* ours */
 	uint64_t order;  /* the number of the orders that must be obeyed */
 	uint64_t began_ms, ask_at_ms;
 	struct sync_set consents;
+	bool overdue; /* that has been reported */
 };
 
 struct consent_grant {  /* the ASK for which we raised our promise last */
@@ -57,11 +58,12 @@ struct consent_grant {  /* the ASK for which we raised our promise last */
 
 struct consent {
 	struct sync_orders orders;
+	struct sync_note note; /* nodes.conf has one only while the node is down */
 	struct consent_attempt attempt;
 	struct consent_grant grant;
 	uint64_t refused_epoch; /* of the last ASK that was refused */
 	/* The rest is a primary's. */
-	bool lost_data;              /* it has restarted with slots, so it is not whole (S8) */
+	bool lost_data;              /* it has restarted with slots, and is not whole (S8) */
 	bool starts_afresh;          /* the next orders start an empty set */
 	uint64_t wanted_ms;          /* since when it wants a new epoch; 0: it does not */
 	uint64_t requests;           /* how often it has asked the gate for one */

@@ -92,6 +92,7 @@ enum cluster_trace {
 	TRACE_HANDOVER_STARTED, /* restart.h; number: by how many bytes node is ahead of us */
 	TRACE_HANDOVER_EXPIRED, /* node did not answer; NODE_NONE: no replica took over */
 	TRACE_CONSENT_ASKED,    /* consent.h; number: the epoch */
+	TRACE_CONSENT_OVERDUE,  /* a primary has asked in vain; number: the epoch */
 	TRACE_CONSENT_RECEIVED, /* from node; number: the epoch */
 	TRACE_CONSENT_GIVEN,    /* to node; number: the epoch */
 	TRACE_CONSENT_REFUSED,  /* to node; number: enum consent_refusal */

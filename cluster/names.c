@@ -61,6 +61,7 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_HANDOVER_STARTED] = "handover_started",
 		[TRACE_HANDOVER_EXPIRED] = "handover_expired",
 		[TRACE_CONSENT_ASKED] = "consent_asked",
+		[TRACE_CONSENT_OVERDUE] = "consent_overdue",
 		[TRACE_CONSENT_RECEIVED] = "consent_received",
 		[TRACE_CONSENT_GIVEN] = "consent_given",
 		[TRACE_CONSENT_REFUSED] = "consent_refused",

@@ -19,6 +19,7 @@
 #define VAR_CURRENT_EPOCH   "currentEpoch"
 #define VAR_LAST_VOTE_EPOCH "lastVoteEpoch"
 #define VAR_PROMISE         "syncPromise"
+#define VAR_NOTE            "syncNote"
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
 #define VAR_FOREIGN_OFFSET  "foreign-offset:"
@@ -107,6 +108,30 @@ nodes_file_write_slots(const struct cluster *c, void *at, size_t size)
 	return t.len;
 }
 
+static void
+put_sync_vars(struct text_writer *t, const struct cluster *c)
+{
+	const struct sync_note *note = &c->consent.note;
+	if (c->live.promise != 0) {
+		text_word(t, "vars " VAR_PROMISE " ");
+		text_number(t, c->live.promise);
+		text_word(t, "\n");
+	}
+	if (!note->exists)
+		return;
+	text_word(t, "vars " VAR_NOTE " ");
+	text_id(t, &note->history);
+	text_word(t, ",");
+	text_number(t, note->offset);
+	text_word(t, ",");
+	text_number(t, note->epoch);
+	for (uint32_t i = 0; i < note->set.count; i++) {
+		text_word(t, ",");
+		text_id(t, &note->set.ids[i]);
+	}
+	text_word(t, "\n");
+}
+
 size_t
 nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, void *at, size_t size)
 {
@@ -133,11 +158,7 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 			text_word(&t, "\n");
 		}
 	}
-	if (c->live.promise != 0) {
-		text_word(&t, "vars " VAR_PROMISE " ");
-		text_number(&t, c->live.promise);
-		text_word(&t, "\n");
-	}
+	put_sync_vars(&t, c);
 	text_word(&t, "vars ");
 	put_epochs(&t, c);
 	return t.len;
@@ -573,6 +594,22 @@ fill_changed_slot(struct reader *r, struct span number, struct span value)
 }
 
 static enum nodes_file_status
+fill_note(struct sync_note *note, struct span value)
+{
+	struct span history, offset, epoch, id;
+	*note = (struct sync_note){.exists = true};
+	if (!cut(&value, ",", &history) || !take_id(history, &note->history) ||
+	    !cut(&value, ",", &offset) || !number_at_most(offset, INT64_MAX, &note->offset) ||
+	    !cut(&value, ",", &epoch) || !number_at_most(epoch, EPOCH_MAX, &note->epoch))
+		return NODES_FILE_BAD_VARS;
+	while (cut(&value, ",", &id))
+		if (note->set.count == SYNC_SET_MAX ||
+		    !take_id(id, &note->set.ids[note->set.count++]))
+			return NODES_FILE_BAD_VARS;
+	return NODES_FILE_OK;
+}
+
+static enum nodes_file_status
 fill_var(struct reader *r, struct span name, struct span value)
 {
 	struct span of;
@@ -589,6 +626,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return number_at_most(value, EPOCH_MAX, &r->c->live.promise)
 			       ? NODES_FILE_OK
 			       : NODES_FILE_BAD_NUMBER;
+	if (word_is(name, VAR_NOTE))
+		return fill_note(&r->c->consent.note, value);
 	if (starts_with(name, VAR_SLOT, &of))
 		return fill_changed_slot(r, of, value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);

@@ -6,6 +6,7 @@
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
+ *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
  *     vars currentEpoch <n> lastVoteEpoch <n>
  *     vars slot:<n> <owner>,<migrating to>,<importing from> currentEpoch <n> lastVoteEpoch <n>
  *                                     ours, behind the text: what has become of the slot since; an

@@ -137,7 +137,8 @@ restart_run(struct cluster *c, struct effects *out)
 	if (r->state != RESTART_DECIDED &&
 	    (!node_votes(&c->nodes[0]) || (c->config.sync_replication && !must_yield)))
 		decide(c);
-	if ((r->state == RESTART_DECIDED && !must_yield) || c->facts->loading)
+	if (c->facts->loading ||
+	    (must_yield ? !c->facts->sync.is_current : r->state == RESTART_DECIDED))
 		return;
 	if (r->loaded_ms == 0) {
 		r->loaded_ms = c->now_ms;

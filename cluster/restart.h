@@ -14,8 +14,8 @@
  *     could not serve, and no replica could be elected.
  * Y5  Until its first sync, a Redis replica announces the offset that it had in its former shard.
  *     We note such an offset in nodes.conf, and a replica that still has it is not ahead.
- * Y6  With sync-replication a restarted primary is not whole (RULES.md S8). It does not listen, and
- *     yields again and again, whenever one of its replicas could stand.
+ * Y6  With sync-replication a restarted primary does not listen. If it is not whole (RULES.md S8),
+ *     it yields again and again, whenever one of its replicas could stand.
  */
 #pragma once
 #include <stdbool.h>

@@ -47,10 +47,21 @@ struct sync_report {
 	uint64_t outbid_by;      /* a primary: the greatest promise that a replica has named */
 	struct sync_set
 		deciders; /* one of these must consent to a new epoch of ours, if any exist */
+	bool is_current;  /* false: replication is changing its role, and the rest means nothing */
 	bool whole;
 	bool may_stand;   /* we are in the set of our last record, or were its primary */
 	bool unguarded;   /* we follow a primary that is not in the mode */
 	bool holds_lease; /* a primary: its last record asks for a lease */
+};
+
+/* What a whole node leaves in nodes.conf when it ends in order. If its next start loads exactly
+ * this history, it has lost nothing (S8). */
+struct sync_note {
+	bool exists;
+	struct node_id history; /* the replication id */
+	uint64_t offset;
+	uint64_t epoch; /* of the last record */
+	struct sync_set set;
 };
 
 static inline bool

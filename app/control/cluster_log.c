@@ -318,6 +318,13 @@ log_consent(const struct cluster *c, const struct effect *e)
 	case TRACE_CONSENT_ASKED:
 		log_notice("Asking the synchronous set for consent to epoch %lu.", e->number);
 		break;
+	case TRACE_CONSENT_OVERDUE:
+		log_warning(
+			"No replica of the synchronous set consents to epoch %lu. If none of them "
+			"has sync_whole:1 or will return, send CLUSTER FAILOVER TAKEOVER to this "
+			"node.",
+			e->number);
+		break;
 	case TRACE_CONSENT_RECEIVED:
 		log_notice("Replica %.*s consents to epoch %lu.", ID(c, e->node), e->number);
 		break;

@@ -38,6 +38,7 @@ struct repl_facts {
 	_Atomic uint64_t orders[REPL_FACTS_WORDS(struct sync_orders)];
 	_Atomic uint64_t report[REPL_FACTS_WORDS(struct sync_report)];
 	struct idle *first_idle;
+	struct sync_note note; /* what nodes.conf had; set before the data lcores run */
 };
 
 static inline struct dataset

@@ -88,6 +88,41 @@ load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return status == NODES_FILE_OK || status == NODES_FILE_EMPTY;
 }
 
+static void
+make_text(struct cluster_node *node)
+{
+	struct save *s = &node->save;
+	const struct cluster_facts times = {
+		.now_ms = node->now_ms,
+		.unix_ms = clock_unix_ms(node->of.clock, node->now_us),
+	};
+	size_t len = nodes_file_write(node->cluster, &times, s->text, s->size);
+	ASSERT(len <= s->size);
+	s->job.text = s->text;
+	s->job.len = len;
+	s->dirty = false;
+	s->fold_at_ms = 0;
+}
+
+/* The note of the last shutdown is true only until this node replicates again, so it must be gone
+ * from the disk before that. */
+static bool
+take_note(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
+{
+	struct disk_replace *job = &node->save.job;
+	struct sync_note *note = &node->cluster->consent.note;
+	if (!note->exists)
+		return true;
+	node->of.facts->note = *note;
+	note->exists = false;
+	make_text(node);
+	disk_run_replace(&job->job);
+	if (job->job.result != 0)
+		snprintf(error, CLUSTER_NODE_ERROR_MAX, "cluster-config-file %.160s: %s", job->path,
+			 rte_strerror(-job->job.result));
+	return job->job.result == 0;
+}
+
 bool
 save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 {
@@ -103,7 +138,7 @@ save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 			 "out of memory for nodes.conf: lower cluster-nodes-max");
 		return false;
 	}
-	if (!lock(node, error) || !load(node, error))
+	if (!lock(node, error) || !load(node, error) || !take_note(node, error))
 		return false;
 	node->disk = disk_create(node->of.idle, false);
 	if (node->disk == NULL)
@@ -112,20 +147,11 @@ save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return node->disk != NULL;
 }
 
-static void
-make_text(struct cluster_node *node)
+void
+cluster_node_leave_note(struct cluster_node *node, struct sync_note note)
 {
-	struct save *s = &node->save;
-	const struct cluster_facts times = {
-		.now_ms = node->now_ms,
-		.unix_ms = clock_unix_ms(node->of.clock, node->now_us),
-	};
-	size_t len = nodes_file_write(node->cluster, &times, s->text, s->size);
-	ASSERT(len <= s->size);
-	s->job.text = s->text;
-	s->job.len = len;
-	s->dirty = false;
-	s->fold_at_ms = 0;
+	node->cluster->consent.note = note;
+	node->save.dirty |= note.exists;
 }
 
 void

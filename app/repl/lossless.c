@@ -102,6 +102,7 @@ report(struct repl_lcore *l)
 		.offered_epoch = s->offered_epoch,
 		.outbid_by = s->commit.outbid_seen,
 		.deciders = led ? s->commit.counted : sync_set_without(&s->record.set, &me),
+		.is_current = true,
 		.whole = s->whole,
 		.may_stand = led || sync_set_has(&s->record.set, &me),
 		.unguarded = s->unguarded,
@@ -191,7 +192,7 @@ static bool
 epoch_is_due(const struct repl *repl)
 {
 	const struct lossless *s = &repl->lossless;
-	if (repl->role != REPL_PRIMARY || !s->orders.leads ||
+	if (repl->role != REPL_PRIMARY || !s->orders.leads || repl->restored ||
 	    atomic_load(&repl->group->shutting_down))
 		return false;
 	return starts_afresh(s) ||
@@ -243,6 +244,42 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 	if (epoch_is_due(repl))
 		begin_epoch(first);
 	update_refusal(first);
+	report(first);
+}
+
+/* ---- restarts (S8) ---- */
+
+/* The note has no place for a set that is changing, or for that of a deposed primary. */
+struct sync_note
+lossless_note(const struct repl *repl)
+{
+	const struct lossless *s = &repl->lossless;
+	struct sync_note note = {
+		.exists = s->whole && !s->deposed && !starts_afresh(s) &&
+			  !(s->commit.leading && s->commit.change_end != 0),
+		.offset = stream_end(&repl->stream),
+		.epoch = s->record.epoch,
+		.set = s->record.set,
+	};
+	memcpy(note.history.bytes, repl->id, NODE_ID_LEN);
+	return note;
+}
+
+/* A replica may have given a lease just before it ended. */
+void
+lossless_restore(struct repl_lcore *first)
+{
+	struct repl *repl = first->node;
+	struct lossless *s = &repl->lossless;
+	const struct sync_note *note = &repl->facts->note;
+	if (!s->on || !note->exists || note->offset != stream_end(&repl->stream) ||
+	    memcmp(note->history.bytes, repl->id, NODE_ID_LEN) != 0)
+		return;
+	s->whole = true;
+	s->record = (struct record){.epoch = note->epoch, .set = note->set};
+	s->lease_until_us = first->now_us + SYNC_LEASE_MS_MAX * UINT64_C(1000);
+	notes_add(first->notes, NOTE_NOTICE,
+		  "sync-replication: the loaded data is all that this node had at its shutdown.");
 	report(first);
 }
 

@@ -69,6 +69,10 @@ bool lossless_is_silent(const struct repl *repl);
 /* Counts a refusal and returns its error if a PSYNC must be refused, or returns NULL. in_mode: the
  * replica has named our epoch. Any lcore may call it. */
 const char *lossless_refuse_psync(struct repl *repl, bool in_mode);
+/* Returns the note for nodes.conf, when the data lcores have stopped. */
+struct sync_note lossless_note(const struct repl *repl);
+/* Call this when a start has loaded a history. The node is whole if the note names that. */
+void lossless_restore(struct repl_lcore *first);
 /* Returns our id in the cluster. */
 struct node_id lossless_own_id(const struct repl *repl);
 /* Appends the lines of INFO replication. */

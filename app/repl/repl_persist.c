@@ -64,11 +64,12 @@ repl_prepare_load(struct repl_lcore *first)
 static void
 loaded(void *repl_lcore, const struct rdb_keys *keys)
 {
-	const struct repl_lcore *first = repl_lcore;
+	struct repl_lcore *first = repl_lcore;
 	struct repl *repl = first->node;
 	if (rdb_keys_have_history(keys)) {
 		repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
 		repl->stream_db = keys->history.db;
+		lossless_restore(first);
 	}
 	if (keys->count > 0 || rdb_keys_have_history(keys))
 		dataset_restore(&repl->dataset);

@@ -332,6 +332,22 @@ START_TEST(a_primary_outbids_a_promise_once_a_takeover_has_had_its_time)
 }
 END_TEST
 
+START_TEST(a_primary_without_consent_says_so_once_and_keeps_asking_for_the_same_epoch)
+{
+	be_primary();
+	node_fixture_command(h, "CLUSTER BUMPEPOCH");
+	obey();
+	node_fixture_tick(h, election_timeout_ms(h->c) + 1);
+	ck_assert_ptr_nonnull(node_fixture_traced(h, TRACE_CONSENT_OVERDUE));
+	node_fixture_tick(h, election_timeout_ms(h->c) + 1);
+	ck_assert_ptr_null(node_fixture_traced(h, TRACE_CONSENT_OVERDUE));
+	ck_assert_uint_eq(h->c->live.current_epoch, NEXT);
+	report->outbid_by = NEXT;
+	node_fixture_tick(h, 1);
+	ck_assert_uint_eq(node_fixture_traced(h, TRACE_CONSENT_ASKED)->number, NEXT + 1);
+}
+END_TEST
+
 START_TEST(a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands)
 {
 	be_primary();
@@ -357,5 +373,6 @@ main(void)
 			 a_replica_of_the_set_stays_in_its_shard,
 			 a_primary_takes_an_epoch_and_an_imported_slot_only_with_consent,
 			 a_primary_outbids_a_promise_once_a_takeover_has_had_its_time,
+			 a_primary_without_consent_says_so_once_and_keeps_asking_for_the_same_epoch,
 			 a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands);
 }

@@ -151,6 +151,22 @@ START_TEST(a_file_with_a_foreign_offset_loads)
 }
 END_TEST
 
+START_TEST(a_file_with_a_promise_and_a_note_loads)
+{
+	struct cluster *c = view_new(NODES_MAX, &config);
+	struct span text = golden("pollis-sync", 1);
+	read_ok(c, text);
+	ck_assert_uint_eq(c->durable.promise, 3);
+	ck_assert_uint_eq(c->consent.note.offset, 441);
+	ck_assert_uint_eq(c->consent.note.epoch, 3);
+	ck_assert(sync_set_has(&c->consent.note.set, &c->nodes[0].id));
+	struct span again = write_text(c);
+	const size_t vars = 200; /* the last three lines have about that many bytes */
+	ck_assert_mem_eq(again.at + again.len - vars, text.at + text.len - vars, vars);
+	free(c);
+}
+END_TEST
+
 START_TEST(a_golden_file_says_who_owns_what)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -635,8 +651,9 @@ main(void)
 {
 	return RUN_CASES(
 		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-		a_file_with_a_foreign_offset_loads, a_golden_file_says_who_owns_what,
-		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
+		a_file_with_a_foreign_offset_loads, a_file_with_a_promise_and_a_note_loads,
+		a_golden_file_says_who_owns_what, a_replica_speaks_for_its_primary,
+		what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,
 		open_slots_names_and_failures_are_read, the_text_is_written_as_redis_7_0_would,
 		nodes_in_handshake_are_not_written, a_buffer_that_is_too_small_says_what_is_needed,
