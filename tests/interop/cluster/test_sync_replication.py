@@ -1,0 +1,197 @@
+"""sync-replication as clients and operators see it (app/doc/durability.md).
+
+The node timeout is so long that no failure is detected: every failover here is asked for.
+"""
+import contextlib
+import signal
+
+import pytest
+
+from lab import SLOTS, Cluster, Down, Refusal, check, fields, wait_until
+from lab.resp import Connection
+
+MODE = ["--sync-replication", "yes"]
+OPTIONS = ["--cluster-node-timeout", "60000", "--cluster-allow-replica-migration", "no",
+           "--repl-diskless-sync-delay", "0"]
+VOTERS = ("r1", "r2")
+WAIT_S = 40
+
+
+def state(lab, who):
+    return fields(lab.ask(who, "INFO", "replication"))
+
+
+def becomes(lab, who, **expected):
+    wait_until(lambda: expected.items() <= state(lab, who).items(),
+               lambda: f"{who} shows {expected}: {state(lab, who)}", WAIT_S, tolerate=(Down,))
+
+
+def ask(lab, who, *words):
+    """Repeats a command while it is refused, as it is if a busy machine lets the lease run out."""
+    return wait_until(lambda: [lab.ask(who, *words)], f"{who} runs {words}", WAIT_S,
+                      tolerate=(Refusal,))[0]
+
+
+def is_refused(lab, who, *words):
+    try:
+        lab.ask(who, *words)
+    except Refusal as refusal:
+        return str(refusal).startswith("NOSYNCREPLICAS")
+    return False
+
+
+def form(lab, ranges):
+    for epoch, (who, slots) in enumerate(ranges.items(), 1):
+        lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", *slots)
+        lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+    nodes = lab.everybody()
+    for i, who in enumerate(nodes):
+        for other in nodes[:i]:
+            lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
+    for who in nodes:
+        wait_until(lambda who=who: all(lab.flags(who, other) == {"master"} for other in nodes)
+                   and lab.info(who)["cluster_state"] == "ok", f"{who} knows all nodes", WAIT_S)
+
+
+def attach(lab, primary, *replicas):
+    for who in replicas:
+        lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(primary, "CLUSTER", "MYID"))
+
+
+def leads(lab, primary, *replicas):
+    """Waits until the replicas are the primary's set, and the voters know the shard so."""
+    becomes(lab, primary, role="master", sync_set_linked=str(len(replicas)), sync_set_changing="0",
+            sync_refusal="none")
+    for who in replicas:
+        becomes(lab, who, master_host=lab.address(primary)[0], sync_whole="1",
+                sync_set=state(lab, primary)["sync_set"])
+        for voter in VOTERS[:lab.stock]:
+            wait_until(lambda who=who, voter=voter: lab.flags(voter, who) == {"slave"},
+                       f"{voter} knows that {who} may stand", WAIT_S)
+
+
+@contextlib.contextmanager
+def shard(members, own_options=lambda who: MODE):
+    """Node 1 has all slots but those of the stock voters, and no replica yet."""
+    with Cluster(members, len(VOTERS), OPTIONS,
+                 own_options=lambda who: own_options(who) if isinstance(who, int) else []) as lab:
+        form(lab, {"r1": (0, 0), "r2": (1, 1), 1: (2, SLOTS - 1)})
+        yield lab
+
+
+def test_acknowledged_writes_survive_each_kind_of_failover():
+    with shard(3) as lab:
+        check(is_refused(lab, 1, "INCR", "n"), "a write needs a replica")
+        check(lab.ask(1, "GET", "n") is None, "a read does not")
+        becomes(lab, 1, sync_refusal="empty_set")
+        attach(lab, 1, 2, 3)
+        leads(lab, 1, 2, 3)
+        check(ask(lab, 1, "INCR", "n") == 1, "the refused write did not run")
+
+        lab.kill(3)
+        check(ask(lab, 1, "INCR", "n") == 2, "one dead replica stops nothing")
+        lab.start(3)
+        leads(lab, 1, 2, 3)
+
+        lab.ask(2, "CLUSTER", "FAILOVER")
+        leads(lab, 2, 1, 3)
+        check(ask(lab, 2, "INCR", "n") == 3, "a manual failover keeps the writes")
+
+        lab.recover("kill", 2)
+        wait_until(lambda: state(lab, 2)["role"] == "slave", "an emptied primary yields", WAIT_S)
+        heir, other = (1, 3) if state(lab, 2)["master_host"] == lab.address(1)[0] else (3, 1)
+        leads(lab, heir, 2, other)
+        check(ask(lab, heir, "INCR", "n") == 4, "a restart of the primary keeps the writes")
+
+        lab.kill(heir)
+        lab.ask(2, "CLUSTER", "FAILOVER", "FORCE")
+        leads(lab, 2, other)
+        check(ask(lab, 2, "INCR", "n") == 5, "FORCE keeps the writes")
+
+
+def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
+    with Cluster(2, 0, [*OPTIONS, *MODE]) as lab:
+        form(lab, {1: (0, SLOTS - 1)})
+        attach(lab, 1, 2)
+        leads(lab, 1, 2)
+        ask(lab, 1, "INCR", "n")
+        for who in (1, 2):
+            with contextlib.suppress(Down):
+                lab.ask(who, "SHUTDOWN", "SAVE")
+            wait_until(lambda who=who: not lab.alive(who), f"{who} ends", WAIT_S)
+        lab.start(1, 2)
+        leads(lab, 1, 2)
+        check(ask(lab, 1, "INCR", "n") == 2, "the shard goes on")
+
+        for who in (1, 2):
+            lab.kill(who)
+        lab.start(1, 2)
+        becomes(lab, 1, sync_whole="0", sync_refusal="not_whole")
+        wait_until(lambda: is_refused(lab, 1, "GET", "n"), "the old file is not served", WAIT_S)
+        wait_until(lambda: state(lab, 1)["sync_psync_refused_not_whole"] != "0",
+                   "the replica is not given the old file", WAIT_S)
+        lab.ask(1, "CLUSTER", "FAILOVER", "TAKEOVER")
+        leads(lab, 1, 2)
+        check(ask(lab, 1, "GET", "n") == b"1", "TAKEOVER accepts the loss")
+
+
+def test_writes_need_min_sync_replicas_and_no_outsider():
+    with Cluster(3, 1, OPTIONS, own_options=lambda who: [] if who == "r1" else
+                 [*MODE, "--min-sync-replicas", "2"]) as lab:
+        form(lab, {1: (0, SLOTS - 1)})
+        attach(lab, 1, 2)
+        becomes(lab, 1, sync_set_size="1", sync_refusal="too_few_replicas")
+        check(is_refused(lab, 1, "INCR", "n"), "one replica is too few")
+        attach(lab, 1, 3)
+        becomes(lab, 1, sync_set_size="2", sync_refusal="none")
+        check(ask(lab, 1, "INCR", "n") == 1, "two are enough")
+
+        attach(lab, 1, "r1")
+        becomes(lab, 1, sync_refusal="outsider")
+        check(is_refused(lab, 1, "INCR", "n"), "a stock replica could take over without consent")
+        lab.ask("r1", "CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        check(ask(lab, 1, "INCR", "n") == 2, "it is welcome if it never stands")
+        with Connection(lab.address("r1")) as reader:
+            reader.call("READONLY")
+            wait_until(lambda: reader.call("GET", "n") == b"2", "it follows the stream", WAIT_S,
+                       tolerate=(Refusal,))
+
+
+@pytest.mark.long
+def test_a_running_shard_is_switched_to_the_mode():
+    switched = set()
+    with shard(3, lambda who: MODE if who in switched else []) as lab:
+        attach(lab, 1, 2, 3)
+        lab.ask(1, "INCR", "n")
+        for who in (2, 3):
+            becomes(lab, who, master_link_status="up")
+            switched.add(who)
+            lab.kill(who, signal.SIGTERM)
+            lab.start(who)
+            becomes(lab, who, master_link_status="up")
+        lab.ask(1, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        lab.ask(2, "CLUSTER", "FAILOVER")
+        leads(lab, 2, 3)
+        check(ask(lab, 2, "INCR", "n") == 2, "the new primary has the data")
+        switched.add(1)
+        lab.kill(1, signal.SIGTERM)
+        lab.start(1)
+        leads(lab, 2, 1, 3)
+
+
+@pytest.mark.long
+def test_slots_move_between_two_shards_in_the_mode():
+    with Cluster(4, 0, [*OPTIONS, *MODE]) as lab:
+        form(lab, {3: (SLOTS - 1, SLOTS - 1), 1: (0, SLOTS - 2)})
+        for primary in (1, 3):
+            attach(lab, primary, primary + 1)
+            leads(lab, primary, primary + 1)
+        keys = [f"{{06S}}{n}" for n in range(50)]  # slot 0
+        for key in keys:
+            ask(lab, 1, "SET", key, key)
+        source, target = (lab.cli(who, "CLUSTER", "MYID") for who in (1, 3))
+        out = lab.tool("redis-cli", "--cluster", "reshard", lab.endpoint(1), "--cluster-from", source,
+                       "--cluster-to", target, "--cluster-slots", "20", "--cluster-yes")
+        check(out.count("Moving slot") == 40 and "rror" not in out, out)
+        check(ask(lab, 3, "MGET", *keys) == [key.encode() for key in keys], "all keys have moved")
+        check(lab.counters(3)["cluster_consent_received"] > 0, "the new epoch had consent")
