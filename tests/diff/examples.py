@@ -39,19 +39,20 @@ def last_reply(address: Address, example: Sequence[str]) -> bytes:
     return reply
 
 
-def replay(entries: Sequence[Known], stocks: dict[str, Address], node: Address) -> int:
-    """Print each entry with its replies. Return the number of entries that no longer differ."""
-    stale = 0
+def replay(entries: Sequence[Known], stocks: dict[str, Address], node: Address,
+           differ: bool = True) -> int:
+    """Print each entry with its replies. Return how many are not as `differ` expects."""
+    wrong = 0
     for known in entries:
         theirs = {name: last_reply(address, known.example) for name, address in stocks.items()}
         ours = last_reply(node, known.example)
         compared = next((line for line in known.example if line[0] == "&"), known.example[-1])
         equal = functools.partial(same, arguments(compared))
-        if verdict.passes(theirs, ours, equal):
-            stale += 1
-            print(f"NO LONGER DIFFERS, remove it from tests/diff/known.py: {known.name}")
+        if verdict.passes(theirs, ours, equal) == differ:
+            wrong += 1
+            print("NO LONGER DIFFERS, move it to FIXED:" if differ else "DIFFERS AGAIN:", known.name)
         else:
-            print(f"known: {known.name}")
+            print("known:" if differ else "fixed:", known.name)
         for name, reply in {**theirs, "pollis": ours}.items():
             print(f"  {name:10} {reply[-120:]!r}", flush=True)
-    return stale
+    return wrong

@@ -1,16 +1,18 @@
-"""The known differences: replies on which Valkey 9.1 and Redis 8.8 agree against the node.
+"""Replies on which Valkey 9.1 and Redis 8.8 agree against the node, or against Redis 7.0.
 
-This list may only shrink. `scripts/diff --known` replays every example and fails for an entry
-that no longer differs; remove the entry in the commit that fixes it.
+KNOWN lists where the node still differs from them, and may only shrink. FIXED lists where the node
+follows them and so differs from Redis 7.0. `scripts/diff --known` replays every example, and fails
+for an entry that is in the wrong list. Move an entry in the commit that fixes it.
 
 An example is a list of commands, split as a shell would, and the last reply is the one that
 differs. If the first character of a command is "&", it blocks: the remaining commands go over a
 second connection, and the blocked command's reply is the one that differs.
 
-A known difference often changes the data, after which other replies differ too. So a run against
-both current servers does not send the calls that `pattern` matches. Runs against Redis 7.0 alone
-still send them. The pattern is matched without regard to case against one call, or against a
-scenario of --together with one call per line; white space inside an argument becomes "_".
+A difference often changes the data, after which other replies differ too. So runs against a current
+server do not send the calls that a `pattern` of KNOWN matches, and runs against Redis 7.0 alone do
+not send those of FIXED.
+A pattern is matched without regard to case against one call, or against a scenario of --together
+with one call per line; white space inside an argument becomes "_".
 An entry has no pattern if the random runs cannot produce the difference.
 
 An entry about CLUSTER has no example here. Its `cluster` pattern matches the lines of
@@ -19,7 +21,7 @@ cluster_commands.py that show it, and that program fails if none of them differs
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 
@@ -87,7 +89,6 @@ KNOWN = [
     # Features that are newer than Redis 7.0.
     Known("blocking commands in scripts", ["""EVAL "return redis.call('blpop', 'a', 0)" 0"""],
           r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
-    Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),
     Known("inactive in XINFO CONSUMERS",
           [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
     Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
@@ -103,11 +104,17 @@ KNOWN = [
           r"^lset \S* -?\d{10}"),
 ]
 
-LEFT_OUT = re.compile("|".join(known.pattern for known in KNOWN if known.pattern).encode(),
-                      re.IGNORECASE | re.MULTILINE)
+FIXED = [
+    Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),
+]
 
 
-def is_left_out(*calls: Sequence[bytes]) -> bool:
-    """Return whether these calls match the pattern of a known difference."""
-    lines = (b" ".join(re.sub(rb"\s", b"_", argument) for argument in call) for call in calls)
-    return LEFT_OUT.search(b"\n".join(lines)) is not None
+def matcher(entries: Sequence[Known]) -> Callable[..., bool]:
+    """Return a function that tells whether some calls match the pattern of one of the entries."""
+    patterns = "|".join(known.pattern for known in entries if known.pattern) or "(?!)"
+    expression = re.compile(patterns.encode(), re.IGNORECASE | re.MULTILINE)
+
+    def matches(*calls: Sequence[bytes]) -> bool:
+        lines = (b" ".join(re.sub(rb"\s", b"_", argument) for argument in call) for call in calls)
+        return expression.search(b"\n".join(lines)) is not None
+    return matches

@@ -75,7 +75,7 @@ def test_cluster_commands_against_all_versions(current_servers):
     assert run("tests/diff/cluster_commands.py", "--stock", "all")[0] == 0
 
 
-def test_every_known_difference_still_exists(current_servers):
+def test_known_differences_exist_and_fixed_ones_do_not(current_servers):
     assert diff("--known") == 0
 
 

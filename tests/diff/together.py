@@ -14,10 +14,10 @@ import re
 import select
 import socket
 import time
+from collections.abc import Callable
 from random import Random
 
 import verdict
-from known import is_left_out
 from lab import became, wait_until
 from wire import Address, Wire, request
 
@@ -382,7 +382,7 @@ def heard_the_same(theirs: Side, ours: Side) -> bool:
     return all(a == b or (a[1] and b[1] and a[0].startswith(b[0])) for a, b in zip(ours.state(), theirs.state()))
 
 
-def without_known_differences(story: list[Step]) -> list[Step]:
+def without_known_differences(story: list[Step], is_left_out: Callable[..., bool]) -> list[Step]:
     """Drop each step that would complete the pattern of a known difference."""
     kept: list[Step] = []
     for step in story:
@@ -411,9 +411,7 @@ class Together:
     def run(self) -> int:
         seed, until = self.options.seed, time.monotonic() + (self.options.seconds or float("inf"))
         while self.calls < self.options.calls and time.monotonic() < until and self.differences < self.options.differences:
-            story = Writer(Random(seed)).story(STEPS)
-            if self.options.leave_out:
-                story = without_known_differences(story)
+            story = without_known_differences(Writer(Random(seed)).story(STEPS), self.options.is_left_out)
             at = self.play(story)
             if at is not None:
                 self.tell(seed, story[:at + 1])
