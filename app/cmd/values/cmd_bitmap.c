@@ -125,29 +125,32 @@ settle_range(struct bit_range *r, size_t len)
 	r->end = r->end * 8 + 7;
 }
 
+/* Parses "[start [end [BYTE | BIT]]]" from argv[at] on. */
+static bool
+take_range(const struct call *call, uint32_t at, struct bit_range *r, struct resp_writer *w)
+{
+	uint32_t count = call->argc - at;
+	*r = (struct bit_range){.start = 0, .end = -1};
+	if (count > 3) {
+		resp_error(w, ERROR_SYNTAX);
+		return false;
+	}
+	return (count < 1 || take_integer(call->argv[at], &r->start, w)) &&
+	       (count < 3 || take_unit(call->argv[at + 2], &r->in_bits, w)) &&
+	       (count < 2 || take_integer(call->argv[at + 1], &r->end, w));
+}
+
 void
 cmd_bitcount(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct bit_range r = {.start = 0, .end = -1};
-	struct entry *e = find_first_key(server, call);
-	if (e == NULL) {
-		resp_integer(w, 0); /* without checking the other arguments */
+	struct bit_range r;
+	if (!take_range(call, 2, &r, w))
 		return;
-	}
+	const struct entry *e = find_first_key(server, call);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
-	if (call->argc == 4 || call->argc == 5) {
-		if (!take_integer(call->argv[2], &r.start, w) ||
-		    !take_integer(call->argv[3], &r.end, w))
-			return;
-		if (r.start < 0 && r.end < 0 && r.start > r.end) {
-			resp_integer(w, 0);
-			return;
-		}
-		if (call->argc == 5 && !take_unit(call->argv[4], &r.in_bits, w))
-			return;
-	} else if (call->argc != 2) {
-		resp_error(w, ERROR_SYNTAX);
+	if (e == NULL || (r.start < 0 && r.end < 0 && r.start > r.end)) {
+		resp_integer(w, 0);
 		return;
 	}
 	struct span value = entry_value(e);
@@ -156,22 +159,10 @@ cmd_bitcount(struct server *server, struct call *call, struct resp_writer *w)
 		     r.empty ? 0 : (int64_t)bits_count(value, (uint64_t)r.start, (uint64_t)r.end));
 }
 
-static bool
-take_bitpos_range(struct call *call, struct bit_range *r, struct resp_writer *w)
-{
-	if (call->argc > 6) {
-		resp_error(w, ERROR_SYNTAX);
-		return false;
-	}
-	return (call->argc < 4 || take_integer(call->argv[3], &r->start, w)) &&
-	       (call->argc < 6 || take_unit(call->argv[5], &r->in_bits, w)) &&
-	       (call->argc < 5 || take_integer(call->argv[4], &r->end, w));
-}
-
 void
 cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct bit_range r = {.start = 0, .end = -1};
+	struct bit_range r;
 	int64_t bit;
 	if (!take_integer(call->argv[2], &bit, w))
 		return;
@@ -179,12 +170,14 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR The bit argument must be 1 or 0.");
 		return;
 	}
+	if (!take_range(call, 3, &r, w))
+		return;
 	struct entry *e = find_first_key(server, call);
 	if (e == NULL) { /* a missing key is an endless run of zeros */
 		resp_integer(w, bit ? -1 : 0);
 		return;
 	}
-	if (!check_type(e, VALUE_STRING, w) || !take_bitpos_range(call, &r, w))
+	if (!check_type(e, VALUE_STRING, w))
 		return;
 	struct span value = entry_value(e);
 	settle_range(&r, value.len);
