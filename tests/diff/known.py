@@ -64,8 +64,6 @@ KNOWN = [
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
     Known("SET stores a key that has already expired",
           ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
-    Known("LPOS accepts the lowest rank", [f"LPOS l a RANK {MIN}"], rf"^lpos .*{MIN}"),
-    Known("LREM accepts the lowest count", [f"LREM l {MIN} a"], rf"^lrem .*{MIN}"),
     Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
     Known("SCAN's rules for a cursor's text", ["SCAN -1"], r"^(scan|[hsz]scan \S*) (?!\d+( |$))"),
@@ -106,6 +104,8 @@ FIXED = [
           r"^bitcount \S* (?!-?[1-9]\d? -?[1-9]\d?( bit| byte)?$)"),
     Known("BITPOS looks up the key before it checks its arguments", ["BITPOS nokey 1 a"],
           r"^bitpos \S* \S* (?!-?[1-9]\d?( -?[1-9]\d?( bit| byte)?)?$)"),
+    Known("LPOS accepts the lowest rank", [f"LPOS l a RANK {MIN}"], rf"^lpos .*{MIN}"),
+    Known("LREM accepts the lowest count", [f"LREM l {MIN} a"], rf"^lrem .*{MIN}"),
 ]
 
 

@@ -103,13 +103,25 @@ struct position_options {
 	bool counted;
 };
 
+/* Parses a count whose sign gives the direction. INT64_MIN has no magnitude in 64 bits. */
+static bool
+take_signed_count(struct span word, int64_t *count, struct resp_writer *w)
+{
+	if (!take_integer(word, count, w))
+		return false;
+	if (*count == INT64_MIN)
+		resp_errorf(w, "ERR value is out of range, value must between %ld and %ld",
+			    -INT64_MAX, INT64_MAX);
+	return *count != INT64_MIN;
+}
+
 static bool
 take_position_options(struct call *call, struct position_options *o, struct resp_writer *w)
 {
 	for (uint32_t i = 3; i < call->argc; i += 2) {
 		bool last = i + 1 == call->argc;
 		if (!last && span_is(call->argv[i], "rank")) {
-			if (!take_integer(call->argv[i + 1], &o->rank, w))
+			if (!take_signed_count(call->argv[i + 1], &o->rank, w))
 				return false;
 			if (o->rank == 0) {
 				resp_error(w, "ERR RANK can't be zero: use 1 to start from the "
@@ -117,9 +129,6 @@ take_position_options(struct call *call, struct position_options *o, struct resp
 					      "to start from the end of the list");
 				return false;
 			}
-			/* -INT64_MIN overflows, so this rank is taken as the last match. */
-			if (o->rank == INT64_MIN)
-				o->rank = -1;
 		} else if (!last && span_is(call->argv[i], "count")) {
 			o->counted = true;
 			if (!take_natural(call->argv[i + 1], &o->count,
@@ -400,7 +409,7 @@ cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
 	int64_t count, removed = 0;
-	if (!take_integer(call->argv[2], &count, w) ||
+	if (!take_signed_count(call->argv[2], &count, w) ||
 	    !members_begin(server, call->argv[1], VALUE_LIST, &m, w))
 		return;
 	bool backwards = count < 0, full = false;
