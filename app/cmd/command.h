@@ -18,14 +18,15 @@ bool cluster_is_about_keys(const struct call *call);
 /* Returns whether a SORT has patterns, and so reads keys that its arguments do not name. */
 bool sort_has_key_patterns(const struct call *call);
 /*
- * Parses a cursor with strtoul(), as Redis does: a sign is accepted, an empty word is 0, and a zero
- * byte ends it. For any other word it returns false, without a reply.
+ * Parses a cursor as Redis does: a plain integer must not be negative, and any other text follows
+ * the rules of strtoull(). It returns false without a reply.
  */
 bool take_cursor(struct span word, uint64_t *cursor);
 /* The options of SCAN, HSCAN, SSCAN and ZSCAN. */
 struct scan_options {
 	struct span pattern, type; /* at NULL: any name, or type, will do */
 	int64_t count;
+	bool names_only; /* NOVALUES of HSCAN, NOSCORES of ZSCAN */
 };
 /* Parses them from argv[first] on. Only SCAN may give a type. On error it replies and returns
  * false. */

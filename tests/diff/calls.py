@@ -193,7 +193,7 @@ hpexpiretime HASH fields 3 FIELD FIELD FIELD
 hpttl HASH fields 2 FIELD FIELD
 hrandfield HASH
 hrandfield HASH COUNT [withvalues|WORD]
-hscan HASH NUMBER [match PATTERN|count NUMBER|WORD]*
+hscan HASH NUMBER [match PATTERN|count NUMBER|novalues|WORD]*
 hset HASH (FIELD VALUE)+
 hset HASH FIELD NUMBER
 hset HASH FIELD FLOAT
@@ -422,7 +422,7 @@ zrevrange ZSET INDEX INDEX [withscores|WORD]
 zrevrangebylex LEX NAME_EDGE NAME_EDGE [limit INDEX INDEX]
 zrevrangebyscore ZSET EDGE EDGE [withscores|limit INDEX INDEX]*
 zrevrank ZSET FIELD
-zscan ZSET NUMBER [match PATTERN|count NUMBER|WORD]*
+zscan ZSET NUMBER [match PATTERN|count NUMBER|novalues|noscores|WORD]*
 zscore ZSET FIELD
 zunion 2 ZSET ZSET [weights FLOAT SCORE|aggregate sum|aggregate min|aggregate max|withscores|WORD]*
 zunion 3 ZSET SET ZSET [weights 1 2 3|aggregate min|withscores]*

@@ -66,7 +66,6 @@ KNOWN = [
           ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
     Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
-    Known("SCAN's rules for a cursor's text", ["SCAN -1"], r"^(scan|[hsz]scan \S*) (?!\d+( |$))"),
     Known("the error of a blocked XREADGROUP whose stream is deleted",
           [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "DEL s"],
           r"^xreadgroup group g c block"),
@@ -99,6 +98,7 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("HSCAN NOVALUES", ["HSET h f v", "HSCAN h 0 NOVALUES"], r"^[hz]scan .* no(values|scores)"),
     Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),
     Known("BITCOUNT looks up the key before it checks its arguments", ["BITCOUNT nokey a b"],
           r"^bitcount \S* (?!-?[1-9]\d? -?[1-9]\d?( bit| byte)?$)"),
@@ -106,6 +106,7 @@ FIXED = [
           r"^bitpos \S* \S* (?!-?[1-9]\d?( -?[1-9]\d?( bit| byte)?)?$)"),
     Known("LPOS accepts the lowest rank", [f"LPOS l a RANK {MIN}"], rf"^lpos .*{MIN}"),
     Known("LREM accepts the lowest count", [f"LREM l {MIN} a"], rf"^lrem .*{MIN}"),
+    Known("SCAN's rules for a cursor's text", ["SCAN -1"], r"^(scan|[hsz]scan \S*) (?!\d+( |$))"),
 ]
 
 

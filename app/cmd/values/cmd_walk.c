@@ -90,21 +90,28 @@ take_scan_options(const struct call *call, uint32_t first, struct scan_options *
 {
 	bool of_keys = call->key.at == NULL;
 	*out = (struct scan_options){.count = SCAN_COUNT};
-	for (uint32_t i = first; i < call->argc; i += 2) {
+	for (uint32_t i = first; i < call->argc; i++) {
+		struct span word = call->argv[i];
 		bool last = i + 1 == call->argc;
-		if (!last && span_is(call->argv[i], "count")) {
-			if (!take_integer(call->argv[i + 1], &out->count, w))
+		if (!last && span_is(word, "count")) {
+			if (!take_integer(call->argv[++i], &out->count, w))
 				return false;
 			if (out->count >= 1)
 				continue;
-		} else if (!last && span_is(call->argv[i], "match")) {
-			out->pattern = pattern_of(call->argv[i + 1]);
+		} else if (!last && span_is(word, "match")) {
+			out->pattern = pattern_of(call->argv[++i]);
 			continue;
-		} else if (!last && of_keys && span_is(call->argv[i], "type")) {
-			out->type = call->argv[i + 1];
+		} else if (!last && of_keys && span_is(word, "type")) {
+			out->type = call->argv[++i];
+			continue;
+		} else if ((span_is(word, "novalues") && span_is(call->argv[0], "hscan")) ||
+			   (span_is(word, "noscores") && span_is(call->argv[0], "zscan"))) {
+			out->names_only = true;
 			continue;
 		}
-		resp_error(w, ERROR_SYNTAX);
+		resp_error(w, span_is(word, "novalues")
+				      ? "ERR NOVALUES option can only be used in HSCAN"
+				      : ERROR_SYNTAX);
 		return false;
 	}
 	return true;
@@ -114,15 +121,21 @@ bool
 take_cursor(struct span word, uint64_t *cursor)
 {
 	size_t i = 0, end = 0;
-	*cursor = 0;
+	int64_t plain;
+	if (number_parse(word.at, word.len, &plain)) {
+		*cursor = (uint64_t)plain;
+		return plain >= 0;
+	}
 	while (end < word.len && word.at[end] != '\0')
 		end++;
-	bool minus = end > 0 && word.at[0] == '-';
-	if (end > 0 && (minus || word.at[0] == '+'))
-		i = 1;
+	while (i < end && (word.at[i] == ' ' || (word.at[i] >= '\t' && word.at[i] <= '\r')))
+		i++;
+	bool minus = i < end && word.at[i] == '-';
+	if (minus || (i < end && word.at[i] == '+'))
+		i++;
 	if (i == end)
-		return i == 0;
-	for (; i < end; i++) {
+		return false;
+	for (*cursor = 0; i < end; i++) {
 		unsigned digit = word.at[i] - '0';
 		if (digit > 9 || __builtin_mul_overflow(*cursor, 10, cursor) ||
 		    __builtin_add_overflow(*cursor, digit, cursor))

@@ -228,7 +228,7 @@ scan_visit(void *owner, const struct item *item)
 	if (s->w == NULL)
 		return;
 	reply_item_text(s->server, item->name, item->name_blob, s->w);
-	if (s->type == VALUE_HASH)
+	if (s->type == VALUE_HASH && !s->options.names_only)
 		reply_item_text(s->server, item->value, item->value_blob, s->w);
 }
 
@@ -240,7 +240,7 @@ scan_visit_zset(void *owner, const struct item *item)
 	double score;
 	uint64_t before = s->count;
 	scan_visit(owner, item);
-	if (s->w == NULL || s->count == before)
+	if (s->w == NULL || s->count == before || s->options.names_only)
 		return;
 	if (item->value.at != NULL)
 		memcpy(&score, item->value.at, sizeof(score));
@@ -275,7 +275,7 @@ reply_members_scan(struct server *server, struct call *call, enum value_type typ
 		next = collection_scan(c, cursor, (uint64_t)s.options.count, visit, &s);
 	resp_array(w, 2);
 	resp_bulk(w, (struct span){(uint8_t *)text, number_format_unsigned(next, text)});
-	resp_array(w, type == VALUE_SET ? s.count : 2 * s.count);
+	resp_array(w, type == VALUE_SET || s.options.names_only ? s.count : 2 * s.count);
 	s.w = w;
 	if (c != NULL)
 		collection_scan(c, cursor, (uint64_t)s.options.count, visit, &s);
