@@ -413,7 +413,7 @@ zrangebylex LEX NAME_EDGE NAME_EDGE [limit INDEX INDEX|WORD]*
 zrangebyscore ZSET EDGE EDGE [withscores|limit INDEX INDEX|WORD]*
 zrangestore ZSET ZSET INDEX INDEX [rev|WORD]*
 zrangestore ZSET ZSET EDGE EDGE byscore [rev|limit INDEX INDEX|withscores]*
-zrank ZSET FIELD
+zrank ZSET FIELD [withscore]
 zrem ZSET (FIELD)+
 zremrangebylex LEX NAME_EDGE NAME_EDGE
 zremrangebyrank ZSET INDEX INDEX
@@ -421,7 +421,7 @@ zremrangebyscore ZSET EDGE EDGE
 zrevrange ZSET INDEX INDEX [withscores|WORD]
 zrevrangebylex LEX NAME_EDGE NAME_EDGE [limit INDEX INDEX]
 zrevrangebyscore ZSET EDGE EDGE [withscores|limit INDEX INDEX]*
-zrevrank ZSET FIELD
+zrevrank ZSET FIELD [withscore]
 zscan ZSET NUMBER [match PATTERN|count NUMBER|novalues|noscores|WORD]*
 zscore ZSET FIELD
 zunion 2 ZSET ZSET [weights FLOAT SCORE|aggregate sum|aggregate min|aggregate max|withscores|WORD]*

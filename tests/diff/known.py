@@ -80,13 +80,9 @@ KNOWN = [
           cluster=r"CLUSTER MEET (a b|\S+ 1 x|\S+ 9{20})"),
 
     # Features that are newer than Redis 7.0.
-    Known("blocking commands in scripts", ["""EVAL "return redis.call('blpop', 'a', 0)" 0"""],
-          r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
     Known("inactive in XINFO CONSUMERS",
           [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
     Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
-    Known("ZRANK and ZREVRANK WITHSCORE", ["ZRANK z a WITHSCORE"], r"^(command getkeys\w* )?z(rev)?rank \S* \S* "),
-    Known("COMMAND GETKEYS without arguments", ["COMMAND GETKEYS scan"], r"^command getkeys\w* \S*$"),
     Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
           r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
 
@@ -107,6 +103,10 @@ FIXED = [
     Known("LPOS accepts the lowest rank", [f"LPOS l a RANK {MIN}"], rf"^lpos .*{MIN}"),
     Known("LREM accepts the lowest count", [f"LREM l {MIN} a"], rf"^lrem .*{MIN}"),
     Known("SCAN's rules for a cursor's text", ["SCAN -1"], r"^(scan|[hsz]scan \S*) (?!\d+( |$))"),
+    Known("ZRANK and ZREVRANK WITHSCORE", ["ZRANK z a WITHSCORE"], r"^(command getkeys\w* )?z(rev)?rank \S* \S* "),
+    Known("COMMAND GETKEYS without arguments", ["COMMAND GETKEYS scan"], r"^command getkeys\w* \S*$"),
+    Known("blocking commands in scripts", ["""EVAL "return redis.call('blpop', 'a', 0)" 0"""],
+          r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
 ]
 
 

@@ -507,8 +507,8 @@ cmd_command(struct server *server, struct call *call, struct resp_writer *w)
 	static const struct subcommand subcommands[] = {
 		{"count",           command_count_rows,      2 },
                 {"docs",            command_docs,            -2},
-		{"getkeys",         command_getkeys,         -4},
-                {"getkeysandflags", command_getkeysandflags, -4},
+		{"getkeys",         command_getkeys,         -3},
+                {"getkeysandflags", command_getkeysandflags, -3},
 		{"info",            command_info,            -2},
                 {"list",            command_list,            -2},
 	};

@@ -61,11 +61,6 @@ take_option(struct call *call, uint32_t *i, bool in_group, struct reading *r, st
 {
 	struct span word = call->argv[*i];
 	uint32_t more = call->argc - *i - 1;
-	if (more > 0 && span_is(word, "block") && (call->session->flags & SESSION_SCRIPT)) {
-		resp_errorf(w, "ERR %.*s command is not allowed with BLOCK option from scripts",
-			    (int)call->argv[0].len, (const char *)call->argv[0].at);
-		return false;
-	}
 	if (more > 0 && span_is(word, "block"))
 		return take_timeout_ms(call->argv[++*i], r, w);
 	if (more > 0 && span_is(word, "count"))

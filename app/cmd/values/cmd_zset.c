@@ -71,14 +71,31 @@ reply_rank_of(struct server *server, struct call *call, bool reverse, struct res
 {
 	struct collection *c;
 	struct tree_cursor at;
+	bool with_score = call->argc == 4;
+	if (call->argc > 4) {
+		reply_wrong_arity(w, call->command->name);
+		return;
+	}
+	if (with_score && !span_is(call->argv[3], "withscore")) {
+		resp_error(w, ERROR_SYNTAX);
+		return;
+	}
 	if (!members_find(server, call, VALUE_ZSET, &c, w))
 		return;
 	if (c == NULL || !zset_seek(&server->rules, c, call->argv[2], &at)) {
-		resp_null(w);
+		if (with_score)
+			resp_null_array(w);
+		else
+			resp_null(w);
 		return;
 	}
+	struct item item = tree_item(&at);
 	uint64_t rank = tree_rank(&at);
+	if (with_score)
+		resp_array(w, 2);
 	resp_integer(w, (int64_t)(reverse ? size_of(c) - 1 - rank : rank));
+	if (with_score)
+		resp_double(w, item_score(&item));
 }
 
 void

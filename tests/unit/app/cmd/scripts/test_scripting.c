@@ -260,7 +260,7 @@ START_TEST(commands_are_refused_as_in_redis)
 		 "ERR Wrong number of args calling Redis command from script"                                                   },
 		{"return redis.call('get')",
 		 "ERR Wrong number of args calling Redis command from script"                                                   },
-		{"return redis.call('blpop', 'a', 0)",
+		{"return redis.call('watch', 'a')",
 		 "ERR This Redis command is not allowed from script"                                                            },
 		{"return redis.call('script', 'flush')",
 		 "ERR This Redis command is not allowed from script"                                                            },
@@ -292,7 +292,7 @@ START_TEST(each_refusal_of_a_call_has_its_counter)
 	struct server *server = d->group.members[0];
 	expect_refusal(d, "redis.call('nope')", REFUSAL_UNKNOWN_COMMAND);
 	expect_refusal(d, "redis.call('get')", REFUSAL_ARITY);
-	expect_refusal(d, "redis.call('blpop', 'a', 0)", REFUSAL_SCRIPT_NOT_ALLOWED);
+	expect_refusal(d, "redis.call('watch', 'a')", REFUSAL_SCRIPT_NOT_ALLOWED);
 	expect_refusal(d, "redis.call('migrate', '10.0.0.2', 1, 'a', 0, 1)",
 		       REFUSAL_SCRIPT_UNSUPPORTED);
 	expect_refusal(d, "#!lua flags=no-writes\nredis.call('set', 'a', 1)",
