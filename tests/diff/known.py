@@ -94,6 +94,8 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("SORT BY nosort of a set in a script",
+          ["SADD s c a b zz q", """EVAL "return redis.call('sort', 's', 'by', 'nosort')" 0"""]),
     Known("HSCAN NOVALUES", ["HSET h f v", "HSCAN h 0 NOVALUES"], r"^[hz]scan .* no(values|scores)"),
     Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),
     Known("BITCOUNT looks up the key before it checks its arguments", ["BITCOUNT nokey a b"],

@@ -357,7 +357,9 @@ run_sort(struct server *server, struct call *call, bool stores, struct resp_writ
 		return;
 	}
 	s.order.of_set = e != NULL && e->type == VALUE_SET;
-	if (s.order.unsorted && s.order.stored_at != 0 && s.order.of_set) {
+	/* A set has no order, but a stored result and a script must be deterministic. */
+	if (s.order.unsorted && s.order.of_set &&
+	    (s.order.stored_at != 0 || (call->session->flags & SESSION_SCRIPT))) {
 		s.order.unsorted = false;
 		s.order.alpha = true;
 		s.order.by = (struct span){NULL, 0};
