@@ -146,7 +146,7 @@ publish_named(struct server *server, const struct call *call, struct span key, b
 		event = "zincr";
 	else if (c->event_form == EVENT_POPPED)
 		event = popped(call);
-	if (there || c->event_form != EVENT_STORED)
+	if (there || (c->event_form != EVENT_STORED && c->event_form != EVENT_OPTIONS))
 		notify_key(server, c->event_class, event, key);
 	if (there && sets_time(call))
 		notify_key(server, NOTIFY_GENERIC, "expire", key);

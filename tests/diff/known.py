@@ -62,8 +62,6 @@ KNOWN = [
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
-    Known("SET stores a key that has already expired",
-          ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
     Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
     Known("the error of a blocked XREADGROUP whose stream is deleted",
@@ -109,6 +107,8 @@ FIXED = [
     Known("COMMAND GETKEYS without arguments", ["COMMAND GETKEYS scan"], r"^command getkeys\w* \S*$"),
     Known("blocking commands in scripts", ["""EVAL "return redis.call('blpop', 'a', 0)" 0"""],
           r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
+    Known("SET stores a key that has already expired",
+          ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
 ]
 
 

@@ -178,7 +178,9 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 		if ((o.flags & SET_KEEPTTL) && old != NULL)
 			expire_ms = entry_expire_ms(old);
 	}
-	if (store(server, call->session, &call->key, call->argv[2], expire_ms) != KEY_OK) {
+	if ((o.flags & SET_EXPIRE) && expire_ms <= server->unix_ms && !server_is_replica(server)) {
+		keyspace_delete(server->keys, &call->key, server->unix_ms);
+	} else if (store(server, call->session, &call->key, call->argv[2], expire_ms) != KEY_OK) {
 		forget(&kept);
 		reply_out_of_memory(w);
 		return;

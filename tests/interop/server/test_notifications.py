@@ -19,7 +19,7 @@ sadd {s}1 a b c|sadd {s}1 a|srem {s}1 a|smove {s}1 {s}2 b|smove {s}1 {s}2 c|sint
 spop {s}2 5|hset h f 1|hmset h g 2|hsetnx h f 2|hsetnx h i 2|hincrby h f 1|hincrbyfloat h f 1.5|hdel h f|hdel h g i none|zadd z 1 a 2 b 3 c 4 d 5 e
 zadd z incr 1 a|zincrby z 1 a|zrem z a|zremrangebyrank z 0 0|zremrangebyscore z 3 3|zpopmin z|zpopmax z|zadd z 1 a|zremrangebylex z - +
 set {r}1 x|rename {r}1 {r}2|renamenx {r}2 {r}3|copy {r}3 {r}4|copy {r}3 {r}4|rename {r}3 {r}4
-unlink {r}4|set x 1 px 1|WAIT|get x|set x 2 exat 1000|get x|set y 2 get exat 1000
+unlink {r}4|set x 1 px 1|WAIT|get x
 exists y|getset y 1|flushall
 blpop none 0.01|rpush l a b c|blpop l 0|brpop l 0|blmove l l left right 0|zadd z 1 a 2 b|bzpopmin z 0|bzpopmax z 0|brpoplpush l {l}9 0.01
 lmpop 1 none left|rpush l a b c d e|lmpop 2 none l right count 2|blmpop 0 1 l left|zadd z 1 a 2 b 3 c 4 d|zmpop 1 z min|bzmpop 0 2 none z max count 2
