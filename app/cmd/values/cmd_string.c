@@ -418,8 +418,12 @@ cmd_msetex(struct server *server, struct call *call, struct resp_writer *w)
 	struct set_options o = {.flags = 0};
 	int64_t count;
 	if (!number_parse(call->argv[1].at, call->argv[1].len, &count) || count <= 0 ||
-	    count > (call->argc - 2) / 2) {
+	    count > INT32_MAX) {
 		resp_error(w, "ERR invalid numkeys value or out of range");
+		return;
+	}
+	if (count > (call->argc - 2) / 2) {
+		resp_error(w, ERROR_SYNTAX);
 		return;
 	}
 	uint32_t end = 2 + 2 * (uint32_t)count, i = 2;

@@ -40,7 +40,7 @@ static const struct row strings[] = {
 	{"MSETEX 1 {m}2 e",                  ":1"					  },
 	{"TTL {m}2",			 ":-1"					 },
 	{"MSETEX 0 a b",                     "-ERR invalid numkeys value or out of range"  },
-	{"MSETEX 2 a b",                     "-ERR invalid numkeys value or out of range"  },
+	{"MSETEX 2 a b",                     SYNTAX					},
 	{"MSETEX 1 a b EX 0",                "-ERR invalid expire time in 'msetex' command"},
 	{"MSETEX 1 a b GET",                 SYNTAX					},
 };
