@@ -11,24 +11,42 @@
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/text.h"
+#include "proto/base/number.h"
 
 /* ---- handlers ---- */
 
-bool
-take_timeout(struct span word, uint64_t *timeout_ms, struct resp_writer *w)
+static bool
+check_timeout(const struct server *server, long double ms, uint64_t *timeout_ms,
+	      struct resp_writer *w)
 {
-	long double seconds;
-	if (!float_parse(word, &seconds)) {
-		resp_error(w, "ERR timeout is not a float or out of range");
-		return false;
-	}
-	long double ms = ceill(seconds * 1000);
-	if (ms < 0 || ms >= 0x1p63L) { /* as in Redis, where it overflows */
-		resp_error(w, "ERR timeout is negative");
+	if (ms < 0 || ms > (long double)(INT64_MAX - server->wall_ms)) {
+		resp_error(w, ms < 0 ? "ERR timeout is negative" : "ERR timeout is out of range");
 		return false;
 	}
 	*timeout_ms = ms < (long double)TIMEOUT_MS_MAX ? (uint64_t)ms : TIMEOUT_MS_MAX;
 	return true;
+}
+
+bool
+take_timeout(const struct server *server, struct span word, uint64_t *timeout_ms,
+	     struct resp_writer *w)
+{
+	long double seconds;
+	if (float_parse(word, &seconds))
+		return check_timeout(server, ceill(seconds * 1000), timeout_ms, w);
+	resp_error(w, "ERR timeout is not a float or out of range");
+	return false;
+}
+
+bool
+take_timeout_ms(const struct server *server, struct span word, uint64_t *timeout_ms,
+		struct resp_writer *w)
+{
+	int64_t ms;
+	if (number_parse(word.at, word.len, &ms))
+		return check_timeout(server, (long double)ms, timeout_ms, w);
+	resp_error(w, "ERR timeout is not an integer or out of range");
+	return false;
 }
 
 void

@@ -62,7 +62,6 @@ KNOWN = [
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
-    Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
     Known("the error of a blocked XREADGROUP whose stream is deleted",
           [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "DEL s"],
@@ -109,6 +108,7 @@ FIXED = [
           r"call\('(b[lrz]\w*(pop|move)|xread.*'block')"),
     Known("SET stores a key that has already expired",
           ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
+    Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
 ]
 
 

@@ -10,6 +10,7 @@
 #define WAITED_COUNT 1000u /* for a client that has waited and gave no COUNT, as in Redis 7.0 */
 
 struct reading {
+	const struct server *server;
 	struct span group, consumer; /* group.at is NULL for XREAD */
 	bool no_ack, waits;
 	uint64_t timeout_ms;
@@ -19,21 +20,6 @@ struct reading {
 };
 
 /* ---- the call's words ---- */
-
-static bool
-take_timeout_ms(struct span word, struct reading *r, struct resp_writer *w)
-{
-	int64_t ms;
-	r->waits = true;
-	if (!number_parse(word.at, word.len, &ms)) {
-		resp_error(w, "ERR timeout is not an integer or out of range");
-		return false;
-	}
-	if (ms < 0)
-		resp_error(w, "ERR timeout is negative");
-	r->timeout_ms = (uint64_t)ms < TIMEOUT_MS_MAX ? (uint64_t)ms : TIMEOUT_MS_MAX;
-	return ms >= 0;
-}
 
 static bool
 take_count(struct span word, struct reading *r, struct resp_writer *w)
@@ -61,8 +47,10 @@ take_option(struct call *call, uint32_t *i, bool in_group, struct reading *r, st
 {
 	struct span word = call->argv[*i];
 	uint32_t more = call->argc - *i - 1;
-	if (more > 0 && span_is(word, "block"))
-		return take_timeout_ms(call->argv[++*i], r, w);
+	if (more > 0 && span_is(word, "block")) {
+		r->waits = true;
+		return take_timeout_ms(r->server, call->argv[++*i], &r->timeout_ms, w);
+	}
 	if (more > 0 && span_is(word, "count"))
 		return take_count(call->argv[++*i], r, w);
 	if (more > 1 && span_is(word, "group")) {
@@ -82,7 +70,6 @@ static bool
 take_reading(struct call *call, bool in_group, struct reading *r, struct resp_writer *w)
 {
 	uint32_t i = 1;
-	*r = (struct reading){.waits = false};
 	for (; i + 1 < call->argc && !span_is(call->argv[i], "streams"); i++)
 		if (!take_option(call, &i, in_group, r, w))
 			return false;
@@ -449,7 +436,7 @@ see_consumers(struct server *server, const struct call *call, const struct readi
 static void
 read_streams(struct server *server, struct call *call, bool in_group, struct resp_writer *w)
 {
-	struct reading r;
+	struct reading r = {.server = server};
 	uint32_t answers = 0;
 	if (!take_reading(call, in_group, &r, w))
 		return;
