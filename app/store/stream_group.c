@@ -619,7 +619,6 @@ static bool
 deleted_ahead(const struct stream_value *s, struct stream_id from)
 {
 	return s->length > 0 && !stream_id_is_zero(s->max_deleted) &&
-	       stream_id_compare(s->max_deleted, s->first) >= 0 &&
 	       stream_id_compare(from, s->max_deleted) <= 0;
 }
 
@@ -629,7 +628,11 @@ stream_position(const struct stream_value *s, struct stream_id id)
 	int to_last = stream_id_compare(id, s->last), to_first = stream_id_compare(id, s->first);
 	if (s->added == 0)
 		return 0;
-	if (to_last == 0 || (s->length == 0 && to_last < 0))
+	if (s->length == 0 && to_last <= 0)
+		return (int64_t)s->added;
+	if (!stream_id_is_zero(id) && stream_id_compare(id, s->max_deleted) < 0)
+		return READ_UNKNOWN;
+	if (to_last == 0)
 		return (int64_t)s->added;
 	if (to_last > 0 || to_first > 0)
 		return READ_UNKNOWN;
@@ -643,7 +646,9 @@ group_advance(const struct stream_value *s, struct stream_group *g, struct strea
 {
 	if (stream_id_compare(id, g->last) <= 0)
 		return;
-	if (g->read != READ_UNKNOWN && !deleted_ahead(s, id))
+	/* Counting on is right only if no entry after the previous one was trimmed or deleted. */
+	if (g->read != READ_UNKNOWN && stream_id_compare(g->last, s->first) >= 0 &&
+	    !deleted_ahead(s, g->last))
 		g->read++;
 	else if (s->added > 0)
 		g->read = stream_position(s, id);

@@ -138,7 +138,7 @@ struct stream_id groups_last_read_by_all(const struct stream_value *s);
 /* Whether the entry is pending in some group. */
 bool groups_have_pending(const struct stream_value *s, struct stream_id id);
 
-/* ---- entries-read and lag, by the rules of Redis 7.0 ---- */
+/* ---- entries-read and lag, by the rules of Valkey 9 ---- */
 
 /* How many entries were ever added up to and including that ID. READ_UNKNOWN: entries have been
  * deleted, so it cannot be computed. */

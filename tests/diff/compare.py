@@ -34,8 +34,7 @@ def sorted_pairs(reply: Reply) -> object:
     return kind, sorted(zip(items[::2], items[1::2]))
 
 
-STREAM = 19  # the type that 7.0 writes
-NEWER_STREAMS = (21, 27)  # of Valkey 9.1 and Redis 8.8
+STREAM, VALKEY_STREAM, REDIS_8_STREAM = 19, 21, 27  # RDB types
 COMPRESSED = 0xC3
 
 
@@ -101,14 +100,19 @@ class StreamParts:
                 self.number()
 
     def group(self) -> None:
+        """Without entries-read and consumers that have nothing pending, in which Redis 7.0 differs."""
         self.string()
-        for _ in range(3):
-            self.number()
+        self.number()
+        self.number()
+        self.length()
         self.pending(True)
-        for _ in range(self.number()):
+        for _ in range(self.length()):
+            before = len(self.parts)
             self.string()
-            self.at += 8
+            self.at += 8 if self.payload[0] == STREAM else 16
             self.pending(False)
+            if self.parts[-1] == 0:
+                del self.parts[before:]
 
     def all(self) -> tuple[list[bytes | int], bytes]:
         for _ in range(2 * self.number()):
@@ -117,16 +121,16 @@ class StreamParts:
             self.number()
         for _ in range(self.number()):
             self.group()
-        return self.parts, self.payload[self.at:-8]  # the checksum is over the times, too
+        return self.parts, self.payload[self.at:-10]  # without version and checksum
 
 
 def dump(reply: Reply) -> object:
     """Strings and streams byte for byte. Other collections are written in plain form here; that redis-server restores it is another test's
     matter."""
     kind, payload = reply
-    if payload and payload[0] == STREAM:
+    if payload and payload[0] in (STREAM, VALKEY_STREAM):
         return kind, StreamParts(payload).all()
-    if payload and payload[0] in NEWER_STREAMS:
+    if payload and payload[0] == REDIS_8_STREAM:
         return kind, payload[0]
     return kind, payload if payload is None or payload[:1] == b"\0" else None
 

@@ -37,11 +37,6 @@ MIN = "-9223372036854775808"
 
 KNOWN = [
     # Bugs of Redis 7.0 that stock has fixed.
-    Known("lag of a group after unread entries are trimmed",
-          [GROUP, *(f"XADD s {n} f v" for n in range(1, 6)),
-           "XREADGROUP GROUP g c COUNT 1 STREAMS s >", "XTRIM s MAXLEN 2",
-           "XREADGROUP GROUP g c STREAMS s >", "XINFO GROUPS s"],
-          r"^xinfo (groups|stream .* full)"),
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
@@ -109,6 +104,11 @@ FIXED = [
     Known("SET stores a key that has already expired",
           ["MULTI", "SET k v PXAT 1", "DBSIZE", "EXEC"]),
     Known("a huge timeout is called negative", ["BLPOP a 1e300"], r"^b[lrz].* 1e18"),
+    Known("lag of a group after unread entries are trimmed",
+          [GROUP, *(f"XADD s {n} f v" for n in range(1, 6)),
+           "XREADGROUP GROUP g c COUNT 1 STREAMS s >", "XTRIM s MAXLEN 2",
+           "XREADGROUP GROUP g c STREAMS s >", "XINFO GROUPS s"],
+          r"^xinfo (groups|stream .* full)"),
 ]
 
 
