@@ -40,8 +40,6 @@ KNOWN = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
-    Known("XSETID accepts an ID below the last deleted one",
-          ["XADD s 5-0 a 1", "XDEL s 5-0", "XSETID s 2-0"]),
     Known("an empty read does not create the consumer",
           [GROUP, "XREADGROUP GROUP g c STREAMS s >", "XGROUP CREATECONSUMER s g c"],
           r"^xgroup createconsumer"),
@@ -109,6 +107,8 @@ FIXED = [
            "XREADGROUP GROUP g c COUNT 1 STREAMS s >", "XTRIM s MAXLEN 2",
            "XREADGROUP GROUP g c STREAMS s >", "XINFO GROUPS s"],
           r"^xinfo (groups|stream .* full)"),
+    Known("XSETID accepts an ID below the last deleted one",
+          ["XADD s 5-0 a 1", "XDEL s 5-0", "XSETID s 2-0"], r"^xsetid"),
 ]
 
 

@@ -317,6 +317,13 @@ cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	struct stream_value *s = stream_of(m.c);
+	/* A Redis 7.0 primary accepts an ID below the last deleted one. */
+	if (stream_id_compare(n.last, s->max_deleted) < 0 &&
+	    !(call->session->flags & SESSION_PRIMARY)) {
+		resp_error(w, "ERR The ID specified in XSETID is smaller than current "
+			      "max_deleted_entry_id");
+		return;
+	}
 	if (!check_numbers(s, &n, w))
 		return;
 	s->last = n.last;

@@ -388,6 +388,7 @@ START_TEST(entries_stay_in_order_after_xsetid_below_deleted_ones)
 		"030002000b0004000a007ac721d42f17f917";
 	static struct payload p;
 	struct server_fixture *d = server_fixture_open(1);
+	d->session.flags |= SESSION_PRIMARY; /* a client's XSETID would be refused */
 	say_rows(d, rows, sizeof(rows) / sizeof(rows[0]));
 	add_and_find_up_to_12(d, 2);
 	ck_assert_ptr_nonnull(strstr(say(d, "XINFO STREAM s"), "radix-tree-keys\r\n:3\r\n"));
