@@ -25,7 +25,7 @@ struct group_record {
 
 struct consumer_record {
 	uint32_t number;
-	int64_t seen_ms;
+	int64_t seen_ms, active_ms;
 } __attribute__((packed));
 
 struct pending_record {
@@ -186,7 +186,7 @@ consumer_of(const struct item *item)
 {
 	struct consumer_record record;
 	memcpy(&record, item->value.at, sizeof(record));
-	return (struct stream_consumer){record.number, record.seen_ms};
+	return (struct stream_consumer){record.number, record.seen_ms, record.active_ms};
 }
 
 /* ---- ranges ---- */
@@ -404,7 +404,7 @@ consumer_create(struct allocator *a, struct stream_value *s, const struct stream
 		return PUT_OLD;
 	if (!take_number(s, &c->number))
 		return PUT_FULL;
-	struct consumer_record record = {c->number, c->seen_ms};
+	struct consumer_record record = {c->number, c->seen_ms, c->active_ms};
 	struct item item = {.key = g->number, .name = name, .value = RECORD(&record)};
 	struct item reverse = {.key = c->number, .value = name};
 	tree_find(&s->consumer_names, reverse.key, no_text, &by_itself);
@@ -423,7 +423,7 @@ consumer_store(struct allocator *a, struct stream_value *s, const struct stream_
 	       struct span name, const struct stream_consumer *c)
 {
 	struct tree_cursor at;
-	struct consumer_record record = {c->number, c->seen_ms};
+	struct consumer_record record = {c->number, c->seen_ms, c->active_ms};
 	bool there = tree_find(&s->consumers, g->number, name, &at);
 	ASSERT(there);
 	return tree_set_value(a, &s->consumers, &at, RECORD(&record));

@@ -3,7 +3,7 @@
  *
  *     tree            key, name            value
  *     groups          name of the group    its number, last delivered ID, entries read
- *     consumers       group, name          its number, when it was last seen
+ *     consumers       group, name          its number, when it was last seen and active
  *     consumer_names  consumer             its name
  *     pending         group, entry's ID    consumer, time and number of deliveries
  *     owned           consumer, entry's ID
@@ -24,6 +24,7 @@
 #include "app/store/stream.h"
 
 #define READ_UNKNOWN (-1)
+#define NEVER_ACTIVE (-1)
 
 struct stream_group {
 	uint32_t number;
@@ -33,7 +34,8 @@ struct stream_group {
 
 struct stream_consumer {
 	uint32_t number;
-	int64_t seen_ms;
+	int64_t seen_ms;   /* its last attempt to read or claim */
+	int64_t active_ms; /* its last success, or NEVER_ACTIVE */
 };
 
 struct stream_pending {

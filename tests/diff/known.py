@@ -40,9 +40,6 @@ KNOWN = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
-    Known("an empty read does not create the consumer",
-          [GROUP, "XREADGROUP GROUP g c STREAMS s >", "XGROUP CREATECONSUMER s g c"],
-          r"^xgroup createconsumer"),
     Known("the clock moves during a script",
           ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
                     local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
@@ -70,8 +67,6 @@ KNOWN = [
           cluster=r"CLUSTER MEET (a b|\S+ 1 x|\S+ 9{20})"),
 
     # Features that are newer than Redis 7.0.
-    Known("inactive in XINFO CONSUMERS",
-          [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
     Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
     Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
           r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
@@ -109,6 +104,11 @@ FIXED = [
           r"^xinfo (groups|stream .* full)"),
     Known("XSETID accepts an ID below the last deleted one",
           ["XADD s 5-0 a 1", "XDEL s 5-0", "XSETID s 2-0"], r"^xsetid"),
+    Known("an empty read does not create the consumer",
+          [GROUP, "XREADGROUP GROUP g c STREAMS s >", "XGROUP CREATECONSUMER s g c"],
+          r"^xgroup createconsumer"),
+    Known("inactive in XINFO CONSUMERS",
+          [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
 ]
 
 

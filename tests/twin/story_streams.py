@@ -4,7 +4,7 @@ from twin import check, same_data, story, wait_until
 ENTRIES = 600
 CONSUMERS = ("ann", "bob", "eve")
 # Times at which somebody read, and what redis-server 7.0 does not tell its replicas: how many entries a group has read.
-OF_ONE_NODE = ("seen-time", "radix-tree-nodes", "entries-read", "lag")
+OF_ONE_NODE = ("seen-time", "active-time", "radix-tree-nodes", "entries-read", "lag")
 
 
 def plain(items):

@@ -23,7 +23,7 @@ struct claim {
 	struct group_place at;
 	struct span consumer;
 	struct stream_consumer owner;
-	bool has_owner, is_new_owner;
+	bool is_new_owner;
 	bool full;            /* memory was refused */
 	int64_t idle_ms;      /* only entries that have been pending for at least so long */
 	int64_t now_ms;       /* when the call runs */
@@ -86,16 +86,13 @@ take_idle(struct span word, const char *error, struct claim *c, struct resp_writ
 	return true;
 }
 
-/* The consumer is seen, or created, when the first entry is claimed. False: no memory. */
-static bool
+/* Sees or creates the consumer, even if it will claim nothing. */
+static void
 see_owner(struct claim *c)
 {
-	if (c->has_owner)
-		return true;
 	enum put_result seen = see_consumer(&c->m, &c->at, c->consumer, &c->owner);
-	c->has_owner = seen != PUT_FULL;
+	c->full = seen == PUT_FULL;
 	c->is_new_owner = seen == PUT_NEW;
-	return c->has_owner;
 }
 
 /* Drops a pending entry that was deleted from the stream. Replicas get an XCLAIM for its old
@@ -124,7 +121,7 @@ is_idle(const struct claim *c, const struct stream_pending *p)
 static bool
 claim_pending(struct claim *c, struct stream_pending *p)
 {
-	if (!see_owner(c) || !add_id(&c->claimed, p->id))
+	if (!add_id(&c->claimed, p->id))
 		return false;
 	p->consumer = c->owner.number;
 	p->delivered_ms = c->delivered_ms;
@@ -145,6 +142,8 @@ claim_pending(struct claim *c, struct stream_pending *p)
 static void
 end_feed(struct claim *c, struct feed_mark mark)
 {
+	if (c->claimed.count > 0)
+		activate_consumer(&c->m, &c->at, c->consumer, &c->owner);
 	if (c->is_new_owner && c->claimed.count == 0)
 		feed_new_consumer(c->m.server, &c->at, c->consumer);
 	feed_end(c->m.server, mark);
@@ -291,7 +290,9 @@ cmd_xclaim(struct server *server, struct call *call, struct resp_writer *w)
 		c.delivered_ms = c.now_ms;
 	struct feed_mark mark = feed_begin(server);
 	server->feed.by_handler = true;
-	claim_ids(call, end, &c, last);
+	see_owner(&c);
+	if (!c.full)
+		claim_ids(call, end, &c, last);
 	end_feed(&c, mark);
 	if (has_failed(&c))
 		reply_out_of_memory(w);
@@ -396,6 +397,7 @@ cmd_xautoclaim(struct server *server, struct call *call, struct resp_writer *w)
 	c.delivered_ms = c.now_ms;
 	struct feed_mark mark = feed_begin(server);
 	server->feed.by_handler = true;
+	see_owner(&c);
 	struct stream_id next = claim_from(&c, from, count);
 	end_feed(&c, mark);
 	if (has_failed(&c))

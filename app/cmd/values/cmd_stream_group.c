@@ -168,7 +168,7 @@ create_consumer(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
 	struct stream_group g;
-	struct stream_consumer c = {.seen_ms = (int64_t)server->wall_ms};
+	struct stream_consumer c = {.seen_ms = (int64_t)server->wall_ms, .active_ms = NEVER_ACTIVE};
 	if (!begin_group(server, call, &m, &g, w))
 		return;
 	enum put_result result =

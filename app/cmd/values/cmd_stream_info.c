@@ -1,6 +1,5 @@
-/* app/cmd/values/cmd_stream_info.c - XINFO. Its replies have the fields of Redis 7.0, so not the
- * active-time and inactive that 7.2 has added to consumers. The fields of Redis 8 for IDMP and
- * XNACK appear only in streams that have such state. */
+/* app/cmd/values/cmd_stream_info.c - XINFO. The fields of Redis 8 for IDMP and XNACK appear only in
+ * streams that have such state. */
 #include "app/cmd/values/stream_words.h"
 
 #include "app/store/stream_idmp.h"
@@ -98,10 +97,11 @@ reply_full_consumer(const struct stream_value *s, const struct stream_group *g,
 	struct stream_range own = consumer_pending(s, c.number);
 	struct stream_pending p;
 	struct item id;
-	resp_map(w, 4);
+	resp_map(w, 5);
 	resp_bulk_text(w, "name");
 	resp_bulk(w, item->name);
 	name_number("seen-time", (uint64_t)c.seen_ms, w);
+	name_number("active-time", (uint64_t)c.active_ms, w);
 	name_number("pel-count", own.left, w);
 	own = no_more_than(own, max);
 	resp_bulk_text(w, "pending");
@@ -225,6 +225,13 @@ info_groups(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
+/* The time comes from a file or from our primary, and may be ahead of our clock. */
+static uint64_t
+since(const struct server *server, int64_t unix_ms)
+{
+	return unix_ms < (int64_t)server->wall_ms ? server->wall_ms - (uint64_t)unix_ms : 0;
+}
+
 static void
 info_consumers(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -243,12 +250,14 @@ info_consumers(struct server *server, struct call *call, struct resp_writer *w)
 	resp_array(w, consumers.left);
 	while (stream_range_next(&consumers, &item)) {
 		struct stream_consumer c = consumer_of(&item);
-		int64_t idle_ms = (int64_t)server->wall_ms - c.seen_ms;
-		resp_map(w, 3);
+		resp_map(w, 4);
 		resp_bulk_text(w, "name");
 		resp_bulk(w, item.name);
 		name_number("pending", consumer_pending(s, c.number).left, w);
-		name_number("idle", idle_ms > 0 ? (uint64_t)idle_ms : 0, w);
+		name_number("idle", since(server, c.seen_ms), w);
+		resp_bulk_text(w, "inactive");
+		resp_integer(w, c.active_ms == NEVER_ACTIVE ? -1
+							    : (int64_t)since(server, c.active_ms));
 	}
 }
 

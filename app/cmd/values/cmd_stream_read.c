@@ -283,6 +283,8 @@ reply_new(struct group_reader *g, const struct reading *r, struct resp_writer *w
 		given = give_out(g, r, from, max);
 	bool stored = group_store(members_allocator(&g->m), g->s, g->at.name, &g->at.group);
 	ASSERT(stored); /* see_consumers() */
+	if (given > 0 && !r->no_ack)
+		activate_consumer(&g->m, &g->at, r->consumer, &g->consumer);
 	if (given > 0)
 		feed_group_position(g->m.server, &g->at);
 	reply_stream_range(g->s, from, STREAM_ID_MAX, given, false, w);
@@ -422,7 +424,7 @@ see_consumers(struct server *server, const struct call *call, const struct readi
 {
 	for (uint32_t i = first; i < end && r->group.at != NULL; i++) {
 		struct group_reader g;
-		if (!has_answer(server, call, r, i) || !open_group(server, call, r, i, &g, w))
+		if (!open_group(server, call, r, i, &g, w))
 			continue;
 		if (!see_reader(&g, r->consumer) ||
 		    !group_store(members_allocator(&g.m), g.s, g.at.name, &g.at.group)) {
@@ -454,6 +456,8 @@ read_streams(struct server *server, struct call *call, bool in_group, struct res
 			count_lookup(server, find_key(server, call->argv[r.first + i]),
 				     call->argv[r.first + i]);
 	}
+	if (!see_consumers(server, call, &r, first, end, w))
+		return;
 	if (answers == 0) {
 		if (r.waits)
 			wait_for_entries(server, call, &r, w);
@@ -461,8 +465,6 @@ read_streams(struct server *server, struct call *call, bool in_group, struct res
 			resp_null_array(w);
 		return;
 	}
-	if (!see_consumers(server, call, &r, first, end, w))
-		return;
 	if (w->protocol < 3)
 		resp_array(w, answers);
 	else

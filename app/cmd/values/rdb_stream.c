@@ -197,7 +197,7 @@ write_consumer(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_curso
 	if (part == PART_CONSUMER_SEEN && !o->extended)
 		o->part = PART_OWNED;
 	if (part != PART_OWNED)
-		return rdb_write_time(w, c.seen_ms);
+		return rdb_write_time(w, part == PART_CONSUMER_SEEN ? c.seen_ms : c.active_ms);
 	struct stream_range r = consumer_pending(s, c.number);
 	*at = r.at;
 	o->left = r.left;
@@ -584,12 +584,14 @@ take_consumer(struct allocator *a, struct stream_value *s, struct rdb_stream_in 
 		in->consumers--;
 		return RDB_STREAM_NAME;
 	case EXPECTS_CONSUMER_SEEN:
-		in->consumer.seen_ms = item->time_ms;
+		in->consumer.seen_ms = in->consumer.active_ms = item->time_ms;
 		return part_of(consumer_create(a, s, &in->group, name, &in->consumer));
 	default:
 		/* active time, which Redis 7.0 does not have */
 		in->expects = EXPECTS_CONSUMER_ACTIVE;
-		return RDB_STREAM_TAKEN;
+		in->consumer.active_ms = item->time_ms;
+		return consumer_store(a, s, &in->group, name, &in->consumer) ? RDB_STREAM_TAKEN
+									     : RDB_STREAM_NO_MEMORY;
 	}
 }
 

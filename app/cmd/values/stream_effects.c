@@ -4,6 +4,7 @@
 #include "app/cmd/values/stream_effects.h"
 
 #include "app/cmd/values/stream_words.h"
+#include "proto/base/assert.h"
 
 static struct span
 number_text(int64_t number, char at[NUMBER_SIZE_MAX])
@@ -21,11 +22,22 @@ see_consumer(const struct members *m, const struct group_place *g, struct span n
 	c->seen_ms = (int64_t)m->server->wall_ms;
 	if (there)
 		return consumer_store(a, s, &g->group, name, c) ? PUT_OLD : PUT_FULL;
+	c->active_ms = NEVER_ACTIVE;
 	if (consumer_create(a, s, &g->group, name, c) != PUT_NEW)
 		return PUT_FULL;
 	keyspace_count_changes(m->server->keys, 1);
 	notify_done(m->server, g->key, DONE_XGROUP_CREATECONSUMER);
 	return PUT_NEW;
+}
+
+void
+activate_consumer(const struct members *m, const struct group_place *g, struct span name,
+		  struct stream_consumer *c)
+{
+	c->active_ms = (int64_t)m->server->wall_ms;
+	/* see_consumer() has copied the shared nodes, so nothing is allocated. */
+	bool stored = consumer_store(members_allocator(m), stream_of(m->c), &g->group, name, c);
+	ASSERT(stored);
 }
 
 void

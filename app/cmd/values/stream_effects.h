@@ -23,6 +23,9 @@ struct group_place { /* a group, and the key and name under which it is found */
  * existed. PUT_NEW: it is new, and replicas have not been told. PUT_FULL: no memory. */
 enum put_result see_consumer(const struct members *m, const struct group_place *g, struct span name,
 			     struct stream_consumer *c);
+/* Records that the consumer has been given entries. The same command must have seen it. */
+void activate_consumer(const struct members *m, const struct group_place *g, struct span name,
+		       struct stream_consumer *c);
 /* Makes the entry pending at replicas as p says. If it was deleted from the stream, they drop it
  * from the pending entries. */
 void feed_claim(struct server *server, const struct group_place *g, const struct stream_value *s,

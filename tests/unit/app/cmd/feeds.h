@@ -118,7 +118,7 @@ apply_feed(struct server *fed)
 	}
 }
 
-/* When a consumer was seen last is each node's own matter. */
+/* When a consumer was last seen and active is each node's own matter. */
 static inline void
 forget_seen(struct allocator *a, struct stream_value *s)
 {
@@ -133,7 +133,7 @@ forget_seen(struct allocator *a, struct stream_value *s)
 			char name[SESSION_FIXTURE_LINE_MAX];
 			struct span text = {(uint8_t *)name, item.name.len};
 			memcpy(name, item.name.at, item.name.len);
-			c.seen_ms = 0;
+			c.seen_ms = c.active_ms = 0;
 			ck_assert(consumer_store(a, s, &g, text, &c));
 		}
 	}
