@@ -61,13 +61,10 @@ KNOWN = [
            "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"]),
 
     # Other changes of behaviour.
-    Known("the error of an unbalanced XREADGROUP", ["XREADGROUP GROUP g c STREAMS s t >"],
-          r"^xreadgroup .*? streams( \S* \S*)* \S*$"),
     Known("the errors of CLUSTER MEET for a port that is no number",
           cluster=r"CLUSTER MEET (a b|\S+ 1 x|\S+ 9{20})"),
 
     # Features that are newer than Redis 7.0.
-    Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
     Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
           r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
 
@@ -109,6 +106,9 @@ FIXED = [
           r"^xgroup createconsumer"),
     Known("inactive in XINFO CONSUMERS",
           [GROUP, "XGROUP CREATECONSUMER s g c", "XINFO CONSUMERS s g"], r"^xinfo consumers"),
+    Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
+    Known("the error of an unbalanced XREADGROUP", ["XREADGROUP GROUP g c STREAMS s t >"],
+          r"^xread(group)?( .*)? streams( \S* \S*)* \S*$"),
 ]
 
 

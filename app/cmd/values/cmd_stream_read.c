@@ -81,8 +81,10 @@ take_reading(struct call *call, bool in_group, struct reading *r, struct resp_wr
 	r->first = i + 1;
 	r->streams = (call->argc - r->first) / 2;
 	if ((call->argc - r->first) % 2 == 1) {
-		resp_error(w, "ERR Unbalanced XREAD list of streams: for each stream key an ID or "
-			      "'$' must be specified.");
+		resp_errorf(w,
+			    "ERR Unbalanced '%s' list of streams: for each stream key an ID%s must "
+			    "be specified.",
+			    call->command->name, in_group ? " or '>'" : ", '+', or '$'");
 		return false;
 	}
 	if (in_group && r->group.at == NULL) {
@@ -130,12 +132,14 @@ static bool
 check_id(struct span word, bool in_group, struct resp_writer *w)
 {
 	struct stream_id id;
-	if (span_equal(word, SPAN("$"))) {
+	if (span_equal(word, SPAN("$")) || span_equal(word, SPAN("+"))) {
 		if (in_group)
-			resp_error(w, "ERR The $ ID is meaningless in the context of XREADGROUP: "
-				      "you want to read the history of this consumer by specifying "
-				      "a proper ID, or use the > ID to get new messages. The $ ID "
-				      "would just return an empty result set.");
+			resp_errorf(w,
+				    "ERR The %c ID is meaningless in the context of XREADGROUP: "
+				    "you want to read the history of this consumer by specifying "
+				    "a proper ID, or use the > ID to get new messages. The %c ID "
+				    "would just return an empty result set.",
+				    word.at[0], word.at[0]);
 		return !in_group;
 	}
 	if (span_equal(word, SPAN(">"))) {
@@ -177,6 +181,21 @@ check_key(struct server *server, const struct call *call, const struct reading *
 	return check_id(call->argv[r->first + r->streams + i], r->group.at != NULL, w);
 }
 
+/* Returns the ID just below the stream's last entry, or 0-0 if it has none. */
+static struct stream_id
+before_last_entry(const struct stream_value *s)
+{
+	struct stream_id id = {0, 0};
+	if (s == NULL)
+		return id;
+	struct stream_walk last = stream_walk(s, id, STREAM_ID_MAX, true);
+	if (stream_walk_next(&last)) {
+		id = last.entry.id;
+		stream_id_prev(&id);
+	}
+	return id;
+}
+
 /* Entries above this ID are wanted from a key. */
 static struct stream_id
 wanted_after(const struct call *call, const struct reading *r, uint32_t i,
@@ -194,6 +213,8 @@ wanted_after(const struct call *call, const struct reading *r, uint32_t i,
 		return ready->after;
 	if (span_equal(word, SPAN("$")))
 		return s != NULL ? s->last : id;
+	if (span_equal(word, SPAN("+")))
+		return before_last_entry(s);
 	stream_id_parse(word, 0, &id);
 	return id;
 }
