@@ -249,8 +249,6 @@ blocked_client_end(struct server *server, struct blocked_client *t, enum unblock
 		t->call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
 	} else if (reason == UNBLOCK_COMMAND && !t->silent) {
 		resp_error(w, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
-	} else if (reason == UNBLOCK_NO_KEY && !t->silent) {
-		resp_error(w, "UNBLOCKED the stream key no longer exists");
 	} else if (reason == UNBLOCK_TIMEOUT && !t->silent) {
 		resp_null_array(w); /* for every blocking command */
 	}
@@ -278,18 +276,16 @@ serve_place(struct server *server, struct blocked_client_place *place)
 	leave_place(server, place);
 }
 
-enum prospect { STAYS, SERVED, ENDS };
-
-static enum prospect
-prospect_of(const struct server *server, const struct blocked_client_place *place,
+static bool
+is_servable(const struct server *server, const struct blocked_client_place *place,
 	    const struct entry *e)
 {
 	const struct blocked_client *t = place->blocked_client;
 	if (is_claimed(t))
-		return STAYS;
+		return false;
 	if (e == NULL || e->type != t->type)
-		return t->needs_keys ? ENDS : STAYS;
-	return t->can_serve == NULL || t->can_serve(server, place, e) ? SERVED : STAYS;
+		return t->needs_keys;
+	return t->can_serve == NULL || t->can_serve(server, place, e);
 }
 
 /* Returns whether serving the client uses only the key that is ready. The event "new" and the
@@ -319,13 +315,11 @@ serve_key(struct server *server, struct watched_key *k)
 		const struct entry *e = keyspace_find(server->keys, &key, server->unix_ms);
 		if (e == NULL && !k->needed) /* all the others stay */
 			break;
-		enum prospect prospect = prospect_of(server, place, e);
-		if (prospect == SERVED && !can_run(server, place->blocked_client))
+		if (!is_servable(server, place, e))
+			continue;
+		if (!can_run(server, place->blocked_client))
 			return false;
-		if (prospect == SERVED)
-			serve_place(server, place);
-		else if (prospect == ENDS)
-			blocked_client_end(server, place->blocked_client, UNBLOCK_NO_KEY);
+		serve_place(server, place);
 	}
 	return true;
 }

@@ -97,7 +97,6 @@ enum unblock_reason {
 	UNBLOCK_COMMAND, /* CLIENT UNBLOCK ERROR */
 	UNBLOCK_ROLE,    /* we are a replica now; the connection is closed */
 	UNBLOCK_GONE,    /* the client has disconnected */
-	UNBLOCK_NO_KEY,  /* a key was deleted or changed its type, and needs_keys is set */
 };
 
 /* This describes what a handler waits for. */
@@ -106,7 +105,7 @@ struct blocked_client_keys {
 	enum value_type type;
 	uint64_t timeout_ms;           /* 0: none */
 	blocked_client_test can_serve; /* NULL: any value of that type will do */
-	bool needs_keys;               /* it ends with UNBLOCK_NO_KEY when one of them is deleted */
+	bool needs_keys; /* it also runs again when one is deleted or changes its type */
 };
 
 /* These parse a timeout: in seconds with a fraction, or in whole milliseconds. On error they reply

@@ -53,9 +53,6 @@ KNOWN = [
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
-    Known("the error of a blocked XREADGROUP whose stream is deleted",
-          [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "DEL s"],
-          r"^xreadgroup group g c block"),
     Known("scripts from EVAL are never evicted",
           [*(f"EVAL 'return {n}' 0" for n in range(1, 502)),
            "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"]),
@@ -109,6 +106,13 @@ FIXED = [
     Known("XREAD with the ID +", ["XADD s 1 f v", "XREAD STREAMS s +"], r"^xread(group)? .* \+( |$)"),
     Known("the error of an unbalanced XREADGROUP", ["XREADGROUP GROUP g c STREAMS s t >"],
           r"^xread(group)?( .*)? streams( \S* \S*)* \S*$"),
+    Known("the error of a blocked XREADGROUP whose stream is deleted",
+          [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "DEL s"],
+          r"^xreadgroup group g c block"),
+    Known("the error of a blocked XREADGROUP whose group is destroyed",
+          [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XGROUP DESTROY s g"]),
+    Known("the error of a blocked XREADGROUP whose key changes its type",
+          [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "SET s v"]),
 ]
 
 

@@ -169,13 +169,8 @@ check_key(struct server *server, const struct call *call, const struct reading *
 	if (!check_type(e, VALUE_STREAM, w))
 		return false;
 	if (r->group.at != NULL && (e == NULL || !group_find(stream_at(e), r->group, &g))) {
-		if (blocked_client_ready(call) != NULL)
-			resp_error(w, "NOGROUP the consumer group this client was blocked on no "
-				      "longer exists");
-		else
-			resp_errorf(w, ERROR_GROUP_OR_KEY " in XREADGROUP with GROUP option",
-				    (int)key.len, (const char *)key.at, (int)r->group.len,
-				    (const char *)r->group.at);
+		resp_errorf(w, ERROR_GROUP_OR_KEY " in XREADGROUP with GROUP option", (int)key.len,
+			    (const char *)key.at, (int)r->group.len, (const char *)r->group.at);
 		return false;
 	}
 	return check_id(call->argv[r->first + r->streams + i], r->group.at != NULL, w);
