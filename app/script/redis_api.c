@@ -30,9 +30,7 @@ number_for_command(lua_Number number, char text[DOUBLE_TEXT_MAX])
 		memcpy(text, nan.at, nan.len);
 		return nan.len;
 	}
-	return fabs(number) < 1e15 && floor(number) == number && (number != 0 || !signbit(number))
-		       ? number_format((int64_t)number, text)
-		       : double_format(number, text);
+	return double_format(number == 0 ? 0 : number, text); /* -0 loses its sign */
 }
 
 static struct span

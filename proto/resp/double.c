@@ -1,189 +1,200 @@
-/* proto/resp/double.c - seventeen correctly rounded digits of a double.
+/* proto/resp/double.c - the digits of a double, by Grisu2 (Florian Loitsch, "Printing
+ * Floating-Point Numbers Quickly and Accurately with Integers", 2010).
  *
- * A double is m * 2^e. For e < 0 that is m * 5^-e / 10^-e, so its decimal digits are those of
- * one integer in both cases, at most 767 of them, and rounding half to even at the
- * seventeenth is exact because all that follow are known. The usual fast methods (Ryu, Grisu)
- * are for the shortest text that reads back; Redis 7.0 does not print that one. Scores that
- * are whole numbers never come this far.
+ * The value and the ends of the interval that rounds to it are multiplied by a power of ten, so
+ * that they have a whole part of at most 32 bits. Digits of the upper end are then produced until
+ * the rest is smaller than the interval.
+ *
+ * The text always reads back as the same double, but about 1 in 1000 is a digit longer than it
+ * could be. Ryu has no such cases. It was rejected, because Redis and Valkey use Grisu2 and replies
+ * must equal theirs.
  */
 #include "proto/resp/double.h"
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/assert.h"
 #include "proto/base/number.h"
 
-#define PRECISION 17
-/* %g writes smaller ones, and those from PRECISION on, as d.ddde+xx. */
-#define FIXED_EXPONENT_MIN (-4)
-#define MANTISSA_BITS      52
-#define EXPONENT_BIAS      1075               /* of the mantissa taken as a whole number */
-#define WHOLE_MAX          9007199254740992.0 /* 2^53 */
-#define LARGE_WORDS        80                 /* 2^53 * 5^1074 has 2547 bits */
-#define DECIMAL_DIGITS_MAX 768
-#define CHUNK              1000000000u /* the decimal digits are taken out nine by nine */
-#define CHUNK_DIGITS       9
-#define FIVE_STEP          1220703125u /* 5^13 */
-#define FIVE_STEP_EXPONENT 13
+#define MANTISSA_BITS       52
+#define HIDDEN_BIT          (UINT64_C(1) << MANTISSA_BITS)
+#define EXPONENT_BIAS       1075   /* of the mantissa taken as a whole number */
+#define WHOLE_MAX           0x1p62 /* larger whole numbers are not written as integers */
+#define DIGITS_MAX          18
+#define SCALED_EXPONENT_MIN (-60) /* a product's fraction times 10 must fit in 64 bits */
+#define POWER_FIRST         (-348)
+#define POWER_STEP          8
 
-struct large { /* a whole number, lowest word first; the highest one is not zero */
-	uint32_t words[LARGE_WORDS];
-	uint32_t count;
-};
-
-struct decimal { /* d.dddd * 10^exponent */
-	char digits[PRECISION];
-	uint32_t count; /* without zeros at the end; at least 1 */
+struct binary { /* mantissa * 2^exponent */
+	uint64_t mantissa;
 	int exponent;
 };
 
+struct decimal { /* digits * 10^exponent */
+	char digits[DIGITS_MAX];
+	int count, exponent;
+};
+
+/* Entry i is 10^(POWER_FIRST + i * POWER_STEP), rounded to 64 bits. */
+/* clang-format off */
+static const struct binary powers[] = {
+	{0xfa8fd5a0081c0288, -1220}, {0xbaaee17fa23ebf76, -1193}, {0x8b16fb203055ac76, -1166},
+	{0xcf42894a5dce35ea, -1140}, {0x9a6bb0aa55653b2d, -1113}, {0xe61acf033d1a45df, -1087},
+	{0xab70fe17c79ac6ca, -1060}, {0xff77b1fcbebcdc4f, -1034}, {0xbe5691ef416bd60c, -1007},
+	{0x8dd01fad907ffc3c, -980}, {0xd3515c2831559a83, -954}, {0x9d71ac8fada6c9b5, -927},
+	{0xea9c227723ee8bcb, -901}, {0xaecc49914078536d, -874}, {0x823c12795db6ce57, -847},
+	{0xc21094364dfb5637, -821}, {0x9096ea6f3848984f, -794}, {0xd77485cb25823ac7, -768},
+	{0xa086cfcd97bf97f4, -741}, {0xef340a98172aace5, -715}, {0xb23867fb2a35b28e, -688},
+	{0x84c8d4dfd2c63f3b, -661}, {0xc5dd44271ad3cdba, -635}, {0x936b9fcebb25c996, -608},
+	{0xdbac6c247d62a584, -582}, {0xa3ab66580d5fdaf6, -555}, {0xf3e2f893dec3f126, -529},
+	{0xb5b5ada8aaff80b8, -502}, {0x87625f056c7c4a8b, -475}, {0xc9bcff6034c13053, -449},
+	{0x964e858c91ba2655, -422}, {0xdff9772470297ebd, -396}, {0xa6dfbd9fb8e5b88f, -369},
+	{0xf8a95fcf88747d94, -343}, {0xb94470938fa89bcf, -316}, {0x8a08f0f8bf0f156b, -289},
+	{0xcdb02555653131b6, -263}, {0x993fe2c6d07b7fac, -236}, {0xe45c10c42a2b3b06, -210},
+	{0xaa242499697392d3, -183}, {0xfd87b5f28300ca0e, -157}, {0xbce5086492111aeb, -130},
+	{0x8cbccc096f5088cc, -103}, {0xd1b71758e219652c, -77}, {0x9c40000000000000, -50},
+	{0xe8d4a51000000000, -24}, {0xad78ebc5ac620000, 3}, {0x813f3978f8940984, 30},
+	{0xc097ce7bc90715b3, 56}, {0x8f7e32ce7bea5c70, 83}, {0xd5d238a4abe98068, 109},
+	{0x9f4f2726179a2245, 136}, {0xed63a231d4c4fb27, 162}, {0xb0de65388cc8ada8, 189},
+	{0x83c7088e1aab65db, 216}, {0xc45d1df942711d9a, 242}, {0x924d692ca61be758, 269},
+	{0xda01ee641a708dea, 295}, {0xa26da3999aef774a, 322}, {0xf209787bb47d6b85, 348},
+	{0xb454e4a179dd1877, 375}, {0x865b86925b9bc5c2, 402}, {0xc83553c5c8965d3d, 428},
+	{0x952ab45cfa97a0b3, 455}, {0xde469fbd99a05fe3, 481}, {0xa59bc234db398c25, 508},
+	{0xf6c69a72a3989f5c, 534}, {0xb7dcbf5354e9bece, 561}, {0x88fcf317f22241e2, 588},
+	{0xcc20ce9bd35c78a5, 614}, {0x98165af37b2153df, 641}, {0xe2a0b5dc971f303a, 667},
+	{0xa8d9d1535ce3b396, 694}, {0xfb9b7cd9a4a7443c, 720}, {0xbb764c4ca7a44410, 747},
+	{0x8bab8eefb6409c1a, 774}, {0xd01fef10a657842c, 800}, {0x9b10a4e5e9913129, 827},
+	{0xe7109bfba19c0c9d, 853}, {0xac2820d9623bf429, 880}, {0x80444b5e7aa7cf85, 907},
+	{0xbf21e44003acdd2d, 933}, {0x8e679c2f5e44ff8f, 960}, {0xd433179d9c8cb841, 986},
+	{0x9e19db92b4e31ba9, 1013}, {0xeb96bf6ebadf77d9, 1039}, {0xaf87023b9bf0ee6b, 1066},
+};
+/* clang-format on */
+
+/* ---- digits ---- */
+
+static struct binary
+normalize(uint64_t mantissa, int exponent)
+{
+	int shift = __builtin_clzll(mantissa);
+	return (struct binary){mantissa << shift, exponent - shift};
+}
+
+/* Returns the upper half of the product, rounded. */
+static uint64_t
+multiply(uint64_t a, uint64_t b)
+{
+	return (uint64_t)(((unsigned __int128)a * b + (UINT64_C(1) << 63)) >> 64);
+}
+
+/* Returns the index of the lowest power that scales the exponent to SCALED_EXPONENT_MIN or more. */
+static int
+power_for(int exponent)
+{
+	int wanted = SCALED_EXPONENT_MIN - 64 - exponent;
+	int i = (wanted - powers[0].exponent) / 27; /* neighbours are 26 or 27 bits apart */
+	while (powers[i].exponent < wanted)
+		i++;
+	return i;
+}
+
+struct interval { /* distances below its upper end, in the unit of the scaled mantissas */
+	uint64_t width, to_value;
+};
+
+/* Lowers the last digit, which is worth unit, while that brings the text closer to the value. rest
+ * is the text's distance below the upper end. */
 static void
-large_multiply(struct large *n, uint32_t factor)
+approach(struct decimal *d, struct interval in, uint64_t rest, uint64_t unit)
 {
-	uint64_t carry = 0;
-	for (uint32_t i = 0; i < n->count; i++) {
-		carry += (uint64_t)n->words[i] * factor;
-		n->words[i] = (uint32_t)carry;
-		carry >>= 32;
-	}
-	if (carry > 0) {
-		ASSERT(n->count < LARGE_WORDS);
-		n->words[n->count++] = (uint32_t)carry;
+	while (rest < in.to_value && in.width - rest >= unit &&
+	       (rest + unit < in.to_value || in.to_value - rest > rest + unit - in.to_value)) {
+		d->digits[d->count - 1]--;
+		rest += unit;
 	}
 }
 
-/* Returns the remainder. */
-static uint32_t
-large_divide(struct large *n, uint32_t divisor)
-{
-	uint64_t rest = 0;
-	for (uint32_t i = n->count; i-- > 0;) {
-		rest = rest << 32 | n->words[i];
-		n->words[i] = (uint32_t)(rest / divisor);
-		rest %= divisor;
-	}
-	while (n->count > 0 && n->words[n->count - 1] == 0)
-		n->count--;
-	return (uint32_t)rest;
-}
-
-/* Sets n to a whole number that has the decimal digits of mantissa * 2^exponent; only the place of
- * the decimal point differs. mantissa > 0. */
 static void
-large_from(struct large *n, uint64_t mantissa, int exponent)
+add_digit(struct decimal *d, uint64_t digit)
 {
-	n->words[0] = (uint32_t)mantissa;
-	n->words[1] = (uint32_t)(mantissa >> 32);
-	n->count = n->words[1] != 0 ? 2 : 1;
-	for (; exponent >= 31; exponent -= 31)
-		large_multiply(n, 1u << 31);
-	if (exponent > 0)
-		large_multiply(n, 1u << exponent);
-	for (; exponent <= -FIVE_STEP_EXPONENT; exponent += FIVE_STEP_EXPONENT)
-		large_multiply(n, FIVE_STEP);
-	for (; exponent < 0; exponent++)
-		large_multiply(n, 5);
+	if (digit > 0 || d->count > 0)
+		d->digits[d->count++] = (char)('0' + digit);
 }
 
-/* Writes all digits, highest first, without leading zeros, and returns their number. */
-static size_t
-large_digits(struct large *n, char digits[DECIMAL_DIGITS_MAX])
+/* upper has point bits after its binary point. */
+static void
+generate(struct decimal *d, uint64_t upper, int point, struct interval in)
 {
-	char *at = digits + DECIMAL_DIGITS_MAX;
-	while (n->count > 0) {
-		uint32_t chunk = large_divide(n, CHUNK);
-		for (int i = 0; i < CHUNK_DIGITS && (chunk > 0 || n->count > 0); i++) {
-			ASSERT(at > digits);
-			*--at = (char)('0' + chunk % 10);
-			chunk /= 10;
+	const uint64_t one = UINT64_C(1) << point;
+	uint64_t whole = upper >> point, fraction = upper & (one - 1), unit = 1000000000;
+	for (int places = 9; places >= 0; places--, unit /= 10) {
+		add_digit(d, whole / unit);
+		whole %= unit;
+		uint64_t rest = (whole << point) + fraction;
+		if (rest <= in.width) {
+			d->exponent += places;
+			approach(d, in, rest, unit << point);
+			return;
 		}
 	}
-	size_t count = (size_t)(digits + DECIMAL_DIGITS_MAX - at);
-	memmove(digits, at, count);
-	return count;
+	do {
+		fraction *= 10;
+		in.width *= 10;
+		in.to_value *= 10;
+		d->exponent--;
+		add_digit(d, fraction >> point);
+		fraction &= one - 1;
+	} while (fraction >= in.width);
+	approach(d, in, fraction, one);
 }
 
-static bool
-rounds_up(const char *digits, size_t count)
+/* mantissa is not 0. */
+static struct decimal
+decimal_from(uint64_t mantissa, int exponent)
 {
-	if (count <= PRECISION || digits[PRECISION] < '5')
-		return false;
-	if (digits[PRECISION] > '5')
-		return true;
-	for (size_t i = PRECISION + 1; i < count; i++)
-		if (digits[i] != '0')
-			return true;
-	return (digits[PRECISION - 1] - '0') % 2 == 1; /* half: to even */
+	struct binary upper = normalize(2 * mantissa + 1, exponent - 1);
+	int shift = exponent - upper.exponent;
+	uint64_t value = mantissa << shift;
+	/* The double below a power of two is half as far away as the one above it. */
+	uint64_t lower = value - (UINT64_C(1) << (shift - (mantissa == HIDDEN_BIT ? 2 : 1)));
+	int i = power_for(upper.exponent);
+	/* Each product may be off by one, so the interval is narrowed by that much. */
+	uint64_t high = multiply(upper.mantissa, powers[i].mantissa) - 1;
+	uint64_t low = multiply(lower, powers[i].mantissa) + 1;
+	struct interval in = {high - low, high - multiply(value, powers[i].mantissa)};
+	struct decimal d = {.exponent = -(POWER_FIRST + i * POWER_STEP)};
+	generate(&d, high, -(upper.exponent + powers[i].exponent + 64), in);
+	return d;
 }
 
-/* value is finite and above zero. */
-static void
-decimal_from(struct decimal *d, uint64_t mantissa, int exponent)
-{
-	struct large n;
-	char digits[DECIMAL_DIGITS_MAX];
-	while (mantissa % 2 == 0) { /* keeps the large number small for values like 2.5 */
-		mantissa /= 2;
-		exponent++;
-	}
-	large_from(&n, mantissa, exponent);
-	size_t count = large_digits(&n, digits);
-	d->exponent = (int)count - 1 + (exponent < 0 ? exponent : 0);
-	d->count = count < PRECISION ? (uint32_t)count : PRECISION;
-	memcpy(d->digits, digits, d->count);
-	if (rounds_up(digits, count)) {
-		while (d->count > 0 && d->digits[d->count - 1] == '9')
-			d->count--;
-		if (d->count == 0) {
-			d->digits[d->count++] = '0';
-			d->exponent++;
-		}
-		d->digits[d->count - 1] = (char)(d->digits[d->count - 1] + 1);
-	}
-	while (d->count > 1 && d->digits[d->count - 1] == '0')
-		d->count--;
-}
+/* ---- text ---- */
 
-/* Copies digits with a point after the first whole of them. Returns the end. */
+/* Writes the digits so that whole of them precede the point, with zeros where digits are missing.
+ * Returns the end. */
 static char *
-write_digits(const struct decimal *d, uint32_t whole, char *to)
+write_digits(const struct decimal *d, int whole, char *to)
 {
-	for (uint32_t i = 0; i < whole || i < d->count; i++) {
+	for (int i = whole > 0 ? 0 : whole - 1; i < whole || i < d->count; i++) {
 		if (i == whole)
 			*to++ = '.';
-		*to++ = (char)(i < d->count ? d->digits[i] : '0');
+		*to++ = (char)(i >= 0 && i < d->count ? d->digits[i] : '0');
 	}
 	return to;
 }
 
-static char *
-write_exponent(int exponent, char *to)
-{
-	*to++ = 'e';
-	*to++ = exponent < 0 ? '-' : '+';
-	int size = exponent < 0 ? -exponent : exponent;
-	if (size >= 100)
-		*to++ = (char)('0' + size / 100);
-	*to++ = (char)('0' + size / 10 % 10);
-	*to++ = (char)('0' + size % 10);
-	return to;
-}
-
+/* The limits for a text without an exponent are those of Redis. */
 static char *
 decimal_write(const struct decimal *d, char *to)
 {
-	if (d->exponent < FIXED_EXPONENT_MIN || d->exponent >= PRECISION)
-		return write_exponent(d->exponent, write_digits(d, 1, to));
-	if (d->exponent >= 0)
-		return write_digits(d, (uint32_t)d->exponent + 1, to);
-	*to++ = '0';
-	*to++ = '.';
-	for (int i = -1; i > d->exponent; i--)
-		*to++ = '0';
-	memcpy(to, d->digits, d->count);
-	return to + d->count;
+	char text[NUMBER_SIZE_MAX];
+	int whole = d->count + d->exponent, exponent = whole - 1;
+	if (d->exponent >= 0 ? d->exponent < 8 : d->exponent > -7 || abs(exponent) < 4)
+		return write_digits(d, whole, to);
+	to = write_digits(d, 1, to);
+	*to++ = 'e';
+	*to++ = exponent < 0 ? '-' : '+';
+	return mempcpy(to, text, number_format(abs(exponent), text));
 }
 
 /* Copies the word without its terminating zero, and returns the end. */
@@ -201,7 +212,7 @@ double_format(double value, char at[DOUBLE_TEXT_MAX])
 	uint64_t bits;
 	char *to = at;
 	memcpy(&bits, &value, sizeof(bits));
-	uint64_t mantissa = bits & ((1ull << MANTISSA_BITS) - 1);
+	uint64_t mantissa = bits & (HIDDEN_BIT - 1);
 	int biased = (int)(bits >> MANTISSA_BITS & 0x7ff);
 	if (biased == 0x7ff && mantissa != 0) {
 		return (size_t)(write_word(at, "nan") - at);
@@ -212,12 +223,10 @@ double_format(double value, char at[DOUBLE_TEXT_MAX])
 		return (size_t)(write_word(to, "inf") - at);
 	}
 	double size = value < 0 ? -value : value;
-	if (size < WHOLE_MAX && size == (double)(int64_t)size) /* zero, too: the sign is written */
+	if (size <= WHOLE_MAX && size == (double)(int64_t)size) /* zero, too: the sign is written */
 		return (size_t)(to - at) + number_format((int64_t)size, to);
-	struct decimal d;
-	if (biased == 0)
-		decimal_from(&d, mantissa, 1 - EXPONENT_BIAS);
-	else
-		decimal_from(&d, mantissa | 1ull << MANTISSA_BITS, biased - EXPONENT_BIAS);
+	struct decimal d = biased == 0
+				   ? decimal_from(mantissa, 1 - EXPONENT_BIAS)
+				   : decimal_from(mantissa | HIDDEN_BIT, biased - EXPONENT_BIAS);
 	return (size_t)(decimal_write(&d, to) - at);
 }

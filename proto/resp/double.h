@@ -1,13 +1,13 @@
-/* proto/resp/double.h - a double as Redis 7.0 replies it: C's "%.17g", byte for byte,
- * without printf and without a locale.
+/* proto/resp/double.h - a double as current Redis and Valkey reply it: a short text that reads back
+ * as the same value. It uses neither printf nor the locale.
  *
- *     3.14 -> 3.1400000000000001    1e17 -> 1e+17    1e16 -> 10000000000000000
+ *     3.14 -> 3.14    1e17 -> 100000000000000000    1e21 -> 1e+21    0.00000015 -> 1.5e-7
  *     -0.0 -> -0    inf, -inf, nan
  */
 #pragma once
 #include <stddef.h>
 
-#define DOUBLE_TEXT_MAX 24 /* -1.7976931348623157e+308; no zero at the end */
+#define DOUBLE_TEXT_MAX 26 /* a sign, 18 digits and 7 zeros; not terminated */
 
 /* Writes the text without a terminating zero, and returns its length. */
 size_t double_format(double value, char at[DOUBLE_TEXT_MAX]);

@@ -43,11 +43,6 @@ KNOWN = [
     Known("the clock moves during a script",
           ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
                     local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
-    Known("doubles have 17 digits", ["ZADD z 0.1 a", "ZSCORE z a"],
-          r"^z(add|incrby|union|inter).*(\d\.(?!5\b|0\b)\d|\de[-\d]|\d{17})|^geo.* storedist"),
-    Known("a script passes 1e17 to a command with an exponent",
-          ["""EVAL "redis.call('set', KEYS[1], 1e17)" 1 k""", "GET k"],
-          r"call\(('[^']*',_|[\w\[\].]+,_)+(-0\.1|1e17|1e-7|1e300|-?2\^63|0/0|\d{17})"),
     Known("a read-only transaction is refused above maxmemory",
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
     Known("a failed HELLO sets the client's name",
@@ -113,6 +108,11 @@ FIXED = [
           [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XGROUP DESTROY s g"]),
     Known("the error of a blocked XREADGROUP whose key changes its type",
           [GROUP, "&XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "SET s v"]),
+    Known("doubles have 17 digits", ["ZADD z 0.1 a", "ZSCORE z a"],
+          r"^z(add|incrby|union|inter).*(\d\.(?!5\b|0\b)\d|\de[-\d]|\d{17})|^geo.* storedist"),
+    Known("a script passes 1e17 to a command with an exponent",
+          ["""EVAL "redis.call('set', KEYS[1], 1e17)" 1 k""", "GET k"],
+          r"call\(('[^']*',_|[\w\[\].]+,_)+(-0\.1|1e17|1e-7|1e300|-?2\^63|0/0|\d{17})"),
 ]
 
 

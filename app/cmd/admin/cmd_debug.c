@@ -80,6 +80,14 @@ mix_entries(uint8_t digest[SHA1_SIZE], const struct stream_value *s)
 	}
 }
 
+/* Scores have 17 digits here, so that digests equal those of Redis 7.0 and of earlier releases. */
+static struct span
+score_text(double score, char text[DOUBLE_TEXT_MAX])
+{
+	int len = snprintf(text, DOUBLE_TEXT_MAX, "%.17g", score);
+	return (struct span){(const uint8_t *)text, (size_t)len};
+}
+
 static void
 mix_members(uint8_t digest[SHA1_SIZE], struct collection *c)
 {
@@ -94,9 +102,7 @@ mix_members(uint8_t digest[SHA1_SIZE], struct collection *c)
 		else if (c->type == VALUE_HASH)
 			add_pair(digest, item.name, item.value);
 		else
-			add_pair(digest, item.name,
-				 (struct span){(uint8_t *)text,
-					       double_format(item_score(&item), text)});
+			add_pair(digest, item.name, score_text(item_score(&item), text));
 	}
 }
 

@@ -123,7 +123,7 @@ static const struct row rows[] = {
 	 "-ERR the ANY argument requires COUNT argument"											   },
 	{"GEOSEARCHSTORE d g FROMLONLAT 15 37 BYRADIUS 200 km STOREDIST",      ":2"                                                                },
 	{"ZRANGE d 0 -1 WITHSCORES",
-	 "*4 $7 Catania $18 56.441257870158204 $7 Palermo $18 190.44242984775784"                                                                  },
+	 "*4 $7 Catania $16 56.4412578701582 $7 Palermo $18 190.44242984775784"                                                                    },
 	{"GEOSEARCHSTORE d g FROMLONLAT 15 37 BYRADIUS 200 km WITHDIST",
 	 "-ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"                                                     },
 	{"GEORADIUS g 15 37 200 km WITHCOORD DESC",

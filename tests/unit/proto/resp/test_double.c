@@ -1,6 +1,7 @@
-/* tests/unit/proto/resp/test_double.c - "%.17g", checked against the C library's. */
+/* tests/unit/proto/resp/test_double.c - texts of Valkey 9.1, and reading them back. */
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/prng.h"
@@ -21,43 +22,47 @@ format(double value)
 	return text;
 }
 
-START_TEST(doubles_are_written_as_redis_7_0_writes_them)
+START_TEST(doubles_are_written_as_valkey_writes_them)
 {
 	static const struct {
 		double value;
-		const char *expected; /* ZSCORE of redis-server 7.0.15 */
+		const char *expected; /* ZSCORE of Valkey 9.1.0 */
 	} lines[] = {
-		{0,		       "0"		       },
-		{-0.0,                    "-0"                      },
-		{1,		       "1"		       },
-		{-1,		      "-1"                      },
-		{1.5,                     "1.5"                     },
-		{3.14,                    "3.1400000000000001"      },
-		{0.1,                     "0.10000000000000001"     },
-		{0.1 + 0.2,               "0.30000000000000004"     },
-		{100,                     "100"                     },
-		{2.5e10,                  "25000000000"             },
-		{1e15,                    "1000000000000000"        },
-		{9007199254740991,        "9007199254740991"        },
-		{9007199254740992,        "9007199254740992"        },
-		{1e16,                    "10000000000000000"       },
-		{99999999999999984.0,     "99999999999999984"       },
-		{1e17,                    "1e+17"                   },
-		{1e20,                    "1e+20"                   },
-		{4611686018427387904.0,   "4.6116860184273879e+18"  },
-		{-9223372036854775808.0,  "-9.2233720368547758e+18" },
-		{1e300,                   "1.0000000000000001e+300" },
-		{1.7976931348623157e308,  "1.7976931348623157e+308" },
-		{-1.7976931348623157e308, "-1.7976931348623157e+308"},
-		{0.0001,                  "0.0001"                  },
-		{0.00001,                 "1.0000000000000001e-05"  },
-		{-0.5,                    "-0.5"                    },
-		{5e-324,                  "4.9406564584124654e-324" },
-		{2.2250738585072014e-308, "2.2250738585072014e-308" },
-		{INFINITY,                "inf"                     },
-		{-INFINITY,               "-inf"                    },
-		{NAN,                     "nan"                     },
-		{-NAN,                    "nan"                     },
+		{0,		       "0"			},
+		{1,		       "1"			},
+		{-1,		      "-1"                       },
+		{1.5,                     "1.5"                      },
+		{3.14,                    "3.14"                     },
+		{0.1,                     "0.1"                      },
+		{0.30000000000000004,     "0.30000000000000004"      },
+		{2.5e10,                  "25000000000"              },
+		{9007199254740992,        "9007199254740992"         },
+		{1e17,                    "100000000000000000"       },
+		{4611686018427387904.0,   "4611686018427387904"      },
+		{4611686018427388928.0,   "4611686018427389000"      },
+		{-9223372036854775808.0,  "-9223372036854776000"     },
+		{1e21,                    "1e+21"                    },
+		{1e23,                    "99999999999999990000000"  },
+		{-1.2345678901234567e23,  "-123456789012345670000000"},
+		{1.2345678901234567e24,   "1.2345678901234568e+24"   },
+		{1e300,                   "1e+300"                   },
+		{-1.7976931348623157e308, "-1.7976931348623157e+308" },
+		{0.0001,                  "0.0001"                   },
+		{0.000001,                "0.000001"                 },
+		{0.0000001,               "1e-7"                     },
+		{1.5e-7,                  "1.5e-7"                   },
+		{0.0012345678,            "0.0012345678"             },
+		{0.00012345678,           "1.2345678e-4"             },
+		{12345.1234567,           "1.23451234567e+4"         },
+		{1234.1234567,            "1234.1234567"             },
+		{1125899906842624.25,     "1125899906842624.3"       },
+		{5e-324,                  "5e-324"                   },
+		{2.2250738585072014e-308, "2.2250738585072014e-308"  },
+		{-0.0,                    "-0"                       },
+		{INFINITY,                "inf"                      },
+		{-INFINITY,               "-inf"                     },
+		{NAN,                     "nan"                      },
+		{-NAN,                    "nan"                      },
 	};
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
 		ck_assert_str_eq(format(lines[i].value), lines[i].expected);
@@ -65,47 +70,28 @@ START_TEST(doubles_are_written_as_redis_7_0_writes_them)
 END_TEST
 
 static void
-check_against_library(double value)
+check_round_trip(double value)
 {
-	char expected[64];
-	snprintf(expected, sizeof(expected), "%.17g", value);
-	ck_assert_str_eq(format(value), expected);
+	const char *text = format(value);
+	if (strtod(text, NULL) != value)
+		ck_abort_msg("%a is written as %s", value, text);
 }
 
-START_TEST(halves_are_rounded_to_even)
-{
-	static const struct {
-		double value;
-		const char *expected;
-	} lines[] = {
-		{1125899906842624.25,  "1125899906842624.2" },
-		{1125899906842624.75,  "1125899906842624.8" },
-		{562949953421312.125,  "562949953421312.12" },
-		{562949953421312.375,  "562949953421312.38" },
-		{-562949953421312.375, "-562949953421312.38"},
-	};
-	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-		check_against_library(lines[i].value);
-		ck_assert_str_eq(format(lines[i].value), lines[i].expected);
-	}
-}
-END_TEST
-
-START_TEST(powers_of_two_and_ten_agree_with_the_library)
+START_TEST(powers_of_two_and_ten_read_back)
 {
 	for (int e = -1074; e <= 1023; e++) {
-		check_against_library(ldexp(1, e));
-		check_against_library(nextafter(ldexp(1, e), 0));
-		check_against_library(-nextafter(ldexp(1, e), INFINITY));
+		check_round_trip(ldexp(1, e));
+		check_round_trip(nextafter(ldexp(1, e), 0));
+		check_round_trip(-nextafter(ldexp(1, e), INFINITY));
 	}
 	for (int e = -323; e <= 308; e++) {
-		check_against_library(pow(10, e));
-		check_against_library(nextafter(pow(10, e), 0));
+		check_round_trip(pow(10, e));
+		check_round_trip(nextafter(pow(10, e), 0));
 	}
 }
 END_TEST
 
-START_TEST(random_doubles_agree_with_the_library)
+START_TEST(random_doubles_read_back)
 {
 	struct prng prng;
 	prng_seed(&prng, SEED);
@@ -115,10 +101,10 @@ START_TEST(random_doubles_agree_with_the_library)
 		memcpy(&value, &bits, sizeof(value));
 		if (isnan(value))
 			continue;
-		check_against_library(value);
-		check_against_library((double)(int64_t)prng_next(&prng) /
-				      (double)(1ull << prng_below(&prng, 64)));
-		check_against_library((double)prng_below(&prng, 10000000) / 1000);
+		check_round_trip(value);
+		check_round_trip((double)(int64_t)prng_next(&prng) /
+				 (double)(1ull << prng_below(&prng, 64)));
+		check_round_trip((double)prng_below(&prng, 10000000) / 1000);
 	}
 }
 END_TEST
@@ -126,7 +112,6 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("resp double", doubles_are_written_as_redis_7_0_writes_them,
-			 halves_are_rounded_to_even, powers_of_two_and_ten_agree_with_the_library,
-			 random_doubles_agree_with_the_library);
+	return RUN_CASES("resp double", doubles_are_written_as_valkey_writes_them,
+			 powers_of_two_and_ten_read_back, random_doubles_read_back);
 }
