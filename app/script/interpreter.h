@@ -62,6 +62,8 @@ struct script_host {
 	void (*set_targets)(void *owner, unsigned targets);
 	/* This is called periodically while a script runs. */
 	enum script_verdict (*poll)(void *owner);
+	/* Returns a monotonic time for os.clock(). NULL: it is always 0. */
+	uint64_t (*clock_us)(void *owner);
 	void *owner;
 	/* Returns whether every key that such a command can use is an element of KEYS. It is asked
 	 * when a script is compiled or a library loads. NULL: no script is proven. */

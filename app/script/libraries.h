@@ -1,4 +1,4 @@
-/* app/script/libraries.h - libraries beside Lua's own: cjson, cmsgpack, struct, bit, and the
+/* app/script/libraries.h - libraries beside Lua's own: cjson, cmsgpack, struct, bit, os, and the
  * functions of math that are replaced.
  *
  * Each open function leaves a table on the stack. Names, settings, replies and errors are those of
@@ -10,6 +10,7 @@
 int script_open_cjson(lua_State *L);
 int script_open_cmsgpack(lua_State *L);
 int script_open_bit(lua_State *L);
+int script_open_os(lua_State *L);
 int script_open_struct(lua_State *L);
 /* Puts random and randomseed into the table on top. */
 void script_replace_random(lua_State *L);

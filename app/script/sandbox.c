@@ -428,6 +428,8 @@ open_libraries(lua_State *L, const char *version)
 	lua_setglobal(L, "struct");
 	script_open_bit(L);
 	lua_setglobal(L, "bit");
+	script_open_os(L);
+	lua_setglobal(L, "os");
 	bool for_functions = interpreter_of(L)->for_functions;
 	redis_api_open(L, version, for_functions ? API_FUNCTIONS : API_SCRIPTS);
 	lua_setglobal(L, "redis");
@@ -454,7 +456,7 @@ static void
 lock_libraries(lua_State *L)
 {
 	static const char *const names[] = {"string", "table",    "math",   "coroutine", "cjson",
-					    "bit",    "cmsgpack", "struct", "redis"};
+					    "bit",    "cmsgpack", "struct", "os",        "redis"};
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		lua_getglobal(L, names[i]);
 		lock_table(L);

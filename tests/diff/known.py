@@ -68,6 +68,8 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("os.clock() in scripts",
+          ['EVAL "local a = os.clock() while os.clock() == a do end return os.clock() > a" 0']),
     Known("SORT BY nosort of a set in a script",
           ["SADD s c a b zz q", """EVAL "return redis.call('sort', 's', 'by', 'nosort')" 0"""]),
     Known("HSCAN NOVALUES", ["HSET h f v", "HSCAN h 0 NOVALUES"], r"^[hz]scan .* no(values|scores)"),

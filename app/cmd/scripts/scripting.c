@@ -32,6 +32,14 @@ set_targets(void *owner, unsigned targets)
 	s->run.targets = targets;
 }
 
+static uint64_t
+clock_us(void *owner)
+{
+	const struct server *server = ((const struct scripting *)owner)->server;
+	uint64_t per_us = server->hooks.ticks_per_us;
+	return per_us != 0 ? server_ticks(server) / per_us : server->now_us;
+}
+
 /* ---- life ---- */
 
 struct scripting *
@@ -54,6 +62,7 @@ open_interpreter(struct scripting *s, bool functions)
 		.log = log_line,
 		.set_targets = set_targets,
 		.poll = script_poll,
+		.clock_us = clock_us,
 		.owner = s,
 		.uses_declared_keys = server->group->count > 1 ? script_uses_declared_keys : NULL,
 	};

@@ -17,9 +17,8 @@ from lab.settings import PORT
 pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("two", "three")]
 
 SCRIPT_S = 0.5
-SPIN = f"""local function now() local t = redis.call('time') return t[1] + t[2] / 1e6 end
-local start = now()
-while now() - start < {SCRIPT_S} do end
+SPIN = f"""local start = os.clock()
+while os.clock() - start < {SCRIPT_S} do end
 """
 
 

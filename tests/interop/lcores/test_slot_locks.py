@@ -11,11 +11,11 @@ pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("two", "que
 
 ANSWER_S, CONNECTS_MAX = 60, 200
 HOLD_MS = (500, 2000, 8000, 30000)  # a busy machine needs the longer attempts
-HOLD = """local function now() local t = redis.call('time') return t[1] * 1000 + t[2] / 1000 end
-local ends = now() + ARGV[1]
+HOLD = """local t = redis.call('time')
+local ends, stop = t[1] * 1000 + t[2] / 1000 + ARGV[1], os.clock() + ARGV[1] / 1000
 redis.call('set', KEYS[1], 'during')
 redis.log(redis.LOG_WARNING, 'held for ' .. ARGV[1] .. ' ms')
-while now() < ends do end
+while os.clock() < stop do end
 redis.call('set', KEYS[1], 'after')
 return ends"""
 PUSHES = {b"rpush": ("RPUSH", "list", 0), b"lpush": ("LPUSH", "list", 0),
