@@ -40,9 +40,6 @@ KNOWN = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
-    Known("the clock moves during a script",
-          ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
-                    local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
     Known("a read-only transaction is refused above maxmemory",
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
     Known("a failed HELLO sets the client's name",
@@ -68,6 +65,9 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("a TTL runs down during a script",
+          ["""EVAL "redis.call('set', KEYS[1], 1, 'px', 5) for i = 1, 3e6 do end
+                    return redis.call('pttl', KEYS[1])" 1 k"""]),
     Known("os.clock() in scripts",
           ['EVAL "local a = os.clock() while os.clock() == a do end return os.clock() > a" 0']),
     Known("SORT BY nosort of a set in a script",
@@ -115,6 +115,9 @@ FIXED = [
     Known("a script passes 1e17 to a command with an exponent",
           ["""EVAL "redis.call('set', KEYS[1], 1e17)" 1 k""", "GET k"],
           r"call\(('[^']*',_|[\w\[\].]+,_)+(-0\.1|1e17|1e-7|1e300|-?2\^63|0/0|\d{17})"),
+    Known("the clock moves during a script",
+          ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
+                    local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
 ]
 
 

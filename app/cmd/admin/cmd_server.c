@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/cmd/scripts/busy.h"
 #include "app/server/refuse.h"
 #include "app/server/users.h"
 #include "app/store/slot_table.h"
@@ -297,8 +298,8 @@ cmd_config(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_time(struct server *server, struct call *call, struct resp_writer *w)
 {
-	uint64_t us = server_wall_us(server);
-	(void)call;
+	bool in_script = (call->session->flags & SESSION_SCRIPT) != 0;
+	uint64_t us = in_script ? script_time_us(server->scripting) : server_wall_us(server);
 	resp_array(w, 2);
 	resp_bulk_integer(w, (int64_t)(us / 1000000));
 	resp_bulk_integer(w, (int64_t)(us % 1000000));

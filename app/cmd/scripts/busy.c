@@ -28,16 +28,24 @@ script_begins(struct scripting *s, enum script_kind kind)
 	uint64_t call_began = s->server->timing.ticks;
 	s->run.began = call_began != 0 ? call_began : server_ticks(s->server);
 	s->run.events_at_us = EVENTS_US;
-	s->run.renew_at = s->run.began + EVENTS_US * s->server->hooks.ticks_per_us;
 	atomic_store_explicit(&s->server->script,
 			      kind == SCRIPT_FUNCTION ? SCRIPT_RUNS | SCRIPT_IS_FUNCTION
 						      : SCRIPT_RUNS,
 			      memory_order_relaxed);
 }
 
+static void
+renew_time(struct scripting *s)
+{
+	s->server->wall_ms = server_wall_us(s->server) / 1000;
+	s->run.time_us = 0;
+}
+
 void
 script_ends(struct scripting *s)
 {
+	if (s->run.time_is_stale)
+		renew_time(s);
 	uint32_t state = atomic_exchange(&s->server->script, 0);
 	if (state & SCRIPT_IS_LONG)
 		atomic_fetch_sub(&s->server->group->closed, GROUP_BUSY);
@@ -58,11 +66,12 @@ script_is_undone(const struct server *server)
 
 /* ---- while it runs ---- */
 
-void
-script_renew_time(struct scripting *s, uint64_t ticks)
+uint64_t
+script_time_us(struct scripting *s)
 {
-	s->server->wall_ms = server_wall_us(s->server) / 1000;
-	s->run.renew_at = ticks + EVENTS_US * s->server->hooks.ticks_per_us;
+	if (s->run.time_us == 0)
+		s->run.time_us = server_wall_us(s->server);
+	return s->run.time_us;
 }
 
 /* Waits for the locks or the barrier that a command needs. */
@@ -92,8 +101,8 @@ script_reach(struct scripting *s, const struct call *call)
 	uint64_t now = server_ticks(s->server);
 	if ((state_of(s->server) & SCRIPT_IS_LONG) == 0) /* else other lcores read when it began */
 		s->run.began += now - before;
-	if (now > s->run.renew_at)
-		script_renew_time(s, now);
+	if (now - before > EVENTS_US * s->server->hooks.ticks_per_us)
+		renew_time(s);
 	return reached;
 }
 
@@ -154,7 +163,7 @@ script_poll(void *scripting)
 		return server_ticks(server) < s->load_until ? SCRIPT_GOES_ON : SCRIPT_KILLED;
 	if (s->run.call == NULL || us < s->run.events_at_us)
 		return SCRIPT_GOES_ON;
-	script_renew_time(s, server_ticks(server));
+	s->run.time_is_stale = true;
 	bool is_long = (state_of(server) & SCRIPT_IS_LONG) != 0;
 	if (!is_long && limit_ms != 0 && us / 1000 >= limit_ms) {
 		is_long = true;

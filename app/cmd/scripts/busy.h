@@ -32,9 +32,8 @@ bool script_may_write(struct server *server);
 bool script_is_undone(const struct server *server);
 /* struct script_host.poll */
 enum script_verdict script_poll(void *scripting);
-/* Keys that a script has seen do not expire while it runs, but the times that it gives them count
- * from now, as in Redis: to be called from run.renew_at on. */
-void script_renew_time(struct scripting *s, uint64_t ticks);
+/* Returns the Unix time for TIME, which stays the same while the script runs. */
+uint64_t script_time_us(struct scripting *s);
 /* Gets access to the keys of a command of the script (scripting.h X3). Returns false if the script
  * lacks LOCK_ANY_KEY for that: the proof that it needs none was wrong. The wait, which may be for
  * another member's long script, does not count towards busy-reply-threshold, and does not shorten

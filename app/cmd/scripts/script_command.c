@@ -180,8 +180,6 @@ run_command(struct scripting *s, struct call *call, struct resp_writer *w)
 {
 	struct server *server = s->server;
 	bool fed = server->feed.on;
-	if (server->timing.read > s->run.renew_at)
-		script_renew_time(s, server->timing.read);
 	/* The append-only file is a copy of the stream, so its writes go to replicas too. */
 	unsigned targets = SCRIPT_TO_REPLICAS | (server->config.appendonly ? SCRIPT_TO_FILE : 0);
 	server->feed.on = fed && (s->run.targets & targets) != 0;

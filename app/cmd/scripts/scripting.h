@@ -16,6 +16,8 @@
  *     lock: script/declared_keys.h.
  * X5  Texts and libraries are known to all members at once. What a library keeps between two calls
  *     of its functions is each member's own.
+ * X6  Time stands still for a script: for TIME, for expiry, and for the TTLs that it sets. Only a
+ *     long wait for a lock moves it on, since Redis would have started the script after that wait.
  */
 #pragma once
 #include "app/cmd/command.h"
@@ -42,7 +44,8 @@ struct script_run {              /* the one that runs */
 	bool oom_at_start;            /* memory was short when it began, and it may not take more */
 	unsigned targets;             /* enum script_target */
 	uint64_t began, events_at_us; /* ticks; since then: when others are looked after */
-	uint64_t renew_at;            /* ticks: script_renew_time() */
+	uint64_t time_us;             /* script_time_us(); 0: not asked yet */
+	bool time_is_stale;           /* it has run so long that later commands need a new time */
 	int32_t slot; /* all its keys are to be of it; -1: of any, or none was used yet */
 };
 

@@ -80,7 +80,6 @@ timing_end(struct server *server, const struct call *call, uint64_t begun)
 	uint64_t now = server_ticks(server), took = now - begun;
 	if (t->ticks != 0)
 		t->ticks = now;
-	t->read = now;
 	if (server->gathered != NULL) /* the other members' shares count too */
 		took += server->gathered->ticks;
 	timing_note(server, call, 1, took);

@@ -22,7 +22,6 @@ struct server;
 
 struct timing {
 	uint64_t ticks;          /* when the clock was last read in this group; 0: no group runs */
-	uint64_t read;           /* the clock at the end of the last call that was timed alone */
 	const struct call *last; /* the last of the calls that are being timed together */
 	uint32_t count;          /* how many those are */
 	bool times_each_call;    /* T3: slowlog-log-slower-than is small */

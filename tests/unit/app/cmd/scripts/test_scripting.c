@@ -438,8 +438,8 @@ START_TEST(long_script_is_told_to_others_and_can_be_killed)
 }
 END_TEST
 
-/* redis-server 7.0.15 counts PX and the like from the moment of the command: mstime(). */
-START_TEST(times_that_a_long_script_sets_count_from_their_command)
+/* As in Redis 7.2 and later. */
+START_TEST(times_that_a_long_script_sets_count_from_its_start)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	make_scripts_long(d, "PING");
@@ -450,7 +450,7 @@ START_TEST(times_that_a_long_script_sets_count_from_their_command)
 			      "return redis.call('pexpiretime', 'b') - "
 			      "redis.call('pexpiretime', 'a')",
 			      NULL),
-			 ":7\r\n");
+			 ":0\r\n");
 	ck_assert_str_eq(eval(d,
 			      "redis.call('persist', 'a')"
 			      "redis.call('pexpire', 'a', 3000)"
@@ -683,7 +683,7 @@ main(void)
 		numbers_reach_commands_as_printf_writes_them, commands_are_refused_as_in_redis,
 		each_refusal_of_a_call_has_its_counter, who_wants_to_debug_changes_no_data,
 		long_script_is_told_to_others_and_can_be_killed,
-		times_that_a_long_script_sets_count_from_their_command,
+		times_that_a_long_script_sets_count_from_its_start,
 		wait_for_other_members_is_not_the_scripts_own_time,
 		key_that_is_being_moved_is_not_changed_from_another_member,
 		long_function_is_shown_whatever_its_name,
