@@ -113,7 +113,7 @@ bool interpreter_compile(struct interpreter *in, const struct script_source *sou
 			 enum script_reach *reach, struct resp_writer *w);
 /* Runs the library's text, which registers its functions. On error it replies and returns false. */
 bool interpreter_load(struct interpreter *in, struct library *library, struct resp_writer *w);
-/* Drops what the interpreter keeps of the library with this number. */
+/* Drops what the interpreter keeps of the script or library with this number. */
 void interpreter_forget(struct interpreter *in, uint32_t number);
 /* Runs a script or function, compiling or loading it first if needed. The result or error goes to
  * w. *counted is set if the reply is an error that host->call() has already returned. */

@@ -153,6 +153,7 @@ script_create(struct script_cache *cache, struct allocator *allocator, struct sp
 		.number = atomic_fetch_add(&cache->numbers, 1) + 1,
 		.code = {script->text + first_line, text.len - first_line}
         };
+	atomic_init(&script->used, 2 * (uint64_t)script->source.number);
 	return script;
 }
 
@@ -177,7 +178,63 @@ script_cache_add(struct script_cache *cache, struct script *script)
 	} while (!atomic_compare_exchange_weak_explicit(bucket, &head, script, memory_order_release,
 							memory_order_acquire));
 	atomic_fetch_add_explicit(&cache->count, 1, memory_order_relaxed);
+	atomic_fetch_add_explicit(&cache->unpinned, 1, memory_order_relaxed);
 	atomic_fetch_add_explicit(&cache->bytes, script->size, memory_order_relaxed);
+	return script;
+}
+
+/* Time is counted in new scripts, so lcores that run a fixed set of scripts write nothing here. */
+void
+script_cache_touch(const struct script_cache *cache, struct script *script)
+{
+	uint64_t now =
+		2 * (uint64_t)atomic_load_explicit(&cache->numbers, memory_order_relaxed) + 1;
+	if (atomic_load_explicit(&script->used, memory_order_relaxed) != now)
+		atomic_store_explicit(&script->used, now, memory_order_relaxed);
+}
+
+void
+script_cache_pin(struct script_cache *cache, struct script *script)
+{
+	if (!atomic_exchange(&script->pinned, true))
+		atomic_fetch_sub(&cache->unpinned, 1);
+}
+
+bool
+script_cache_is_overfull(const struct script_cache *cache)
+{
+	return atomic_load_explicit(&cache->unpinned, memory_order_relaxed) >
+	       SCRIPT_CACHE_UNPINNED_MAX;
+}
+
+static struct script *
+least_recently_used(struct script_cache *cache)
+{
+	struct script *oldest = NULL;
+	for (unsigned i = 0; i < SCRIPT_CACHE_BUCKETS; i++)
+		for (struct script *at = cache->buckets[i]; at != NULL; at = at->next)
+			if (!at->pinned && (oldest == NULL || at->used < oldest->used))
+				oldest = at;
+	return oldest;
+}
+
+struct script *
+script_cache_evict(struct script_cache *cache)
+{
+	struct script *script = script_cache_is_overfull(cache) ? least_recently_used(cache) : NULL;
+	if (script == NULL)
+		return NULL;
+	_Atomic(struct script *) *bucket = bucket_of(cache, script->digest);
+	struct script *before = *bucket;
+	while (before != script && before->next != script)
+		before = before->next;
+	if (before == script)
+		*bucket = script->next;
+	else
+		before->next = script->next;
+	cache->count--;
+	cache->unpinned--;
+	cache->bytes -= script->size;
 	return script;
 }
 
@@ -194,5 +251,6 @@ script_cache_clear(struct script_cache *cache)
 		}
 	}
 	atomic_store(&cache->count, 0);
+	atomic_store(&cache->unpinned, 0);
 	atomic_store(&cache->bytes, 0);
 }

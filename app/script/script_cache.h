@@ -4,8 +4,10 @@
  *     EVALSHA           --script_cache_find()--> the same on all, at once
  *     SCRIPT FLUSH      --script_cache_clear()-> only while all stand still
  *
- * E1  A script that is in the cache does not change and stays where it is until it is cleared:
+ * E1  A script that is in the cache does not change and stays where it is until the next barrier:
  *     a command may use the script that it has found to its end.
+ * E2  Scripts from SCRIPT LOAD are pinned. Of the others, those beyond SCRIPT_CACHE_UNPINNED_MAX
+ *     are to be evicted, the least recently used first.
  * Each script's memory is that of the lcore which added it.
  */
 #pragma once
@@ -33,18 +35,22 @@ struct script {
 	char name[SCRIPT_NAME_SIZE + 1]; /* the digest in lower case */
 	uint8_t flags;                   /* enum script_flag */
 	_Atomic uint8_t reach;           /* enum script_reach */
+	_Atomic bool pinned;
+	_Atomic uint64_t used; /* greater if it was used later */
 	struct script_source source;
 	struct allocator *allocator;
 	size_t size;
 	uint8_t text[];
 };
 
-#define SCRIPT_CACHE_BUCKETS 4096
+#define SCRIPT_CACHE_BUCKETS      4096
+#define SCRIPT_CACHE_UNPINNED_MAX 500
 
 struct script_cache {
 	_Atomic(struct script *) buckets[SCRIPT_CACHE_BUCKETS];
 	_Atomic uint32_t numbers; /* the last number that a text was given */
 	_Atomic uint64_t count, bytes;
+	_Atomic int64_t unpinned;
 	struct allocator *allocator; /* the allocator of this struct itself */
 };
 
@@ -62,11 +68,19 @@ struct script *script_cache_find(struct script_cache *cache, const uint8_t diges
 struct script *script_create(struct script_cache *cache, struct allocator *allocator,
 			     struct span text, const uint8_t digest[SHA1_SIZE],
 			     struct resp_writer *w);
-/* Frees a script that was not added. */
+/* Frees a script that is not in the cache. */
 void script_free(struct script *script);
 /* Adds the script and returns it. If another lcore has added the same text first, it frees script
  * and returns that one. */
 struct script *script_cache_add(struct script_cache *cache, struct script *script);
+/* Records a use of a script that is in the cache. */
+void script_cache_touch(const struct script_cache *cache, struct script *script);
+void script_cache_pin(struct script_cache *cache, struct script *script);
+bool script_cache_is_overfull(const struct script_cache *cache);
+/* Takes the least recently used script that is not pinned out of the cache, and returns it for
+ * script_free(). Returns NULL if the cache is not overfull. Call it only while all lcores stand
+ * still. */
+struct script *script_cache_evict(struct script_cache *cache);
 /* Frees all scripts. Call it only while all lcores stand still. */
 void script_cache_clear(struct script_cache *cache);
 

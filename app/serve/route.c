@@ -84,7 +84,7 @@ act_for(struct serve *serve, struct waiter *waiter)
 bool
 serve_wants_barrier(const struct serve *serve)
 {
-	return !queue_is_empty(serve, QUEUE_BARRIER) || pubsub_wants_barrier(serve->of.server) ||
+	return !queue_is_empty(serve, QUEUE_BARRIER) || server_wants_barrier(serve->of.server) ||
 	       tracking_wants_barrier(serve->of.server);
 }
 
@@ -94,8 +94,7 @@ serve_act(struct serve *serve)
 	struct waiter *waiter;
 	counter_add(&serve->counters.barriers, 1);
 	serve_receive_messages(serve);
-	if (pubsub_wants_barrier(serve->of.server))
-		pubsub_act(serve->of.server);
+	server_act(serve->of.server);
 	tracking_act(serve->of.server);
 	while ((waiter = queue_take(serve, QUEUE_BARRIER)) != NULL)
 		act_for(serve, waiter);

@@ -80,6 +80,22 @@ server_end_barrier(struct server *server)
 	server->acting = false;
 }
 
+bool
+server_wants_barrier(const struct server *server)
+{
+	return server->scripts_overfull || pubsub_wants_barrier(server);
+}
+
+void
+server_act(struct server *server)
+{
+	if (pubsub_wants_barrier(server))
+		pubsub_act(server);
+	if (server->scripts_overfull)
+		server->commands.scripts.evict(server);
+	server->scripts_overfull = false;
+}
+
 void
 server_stop_others(struct server *server)
 {

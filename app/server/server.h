@@ -153,7 +153,7 @@ struct buffer_sizes { /* the bytes that one client has buffered */
 
 struct server_counters {
 	uint64_t commands, connections, rejected_connections, keyspace_hits, keyspace_misses;
-	uint64_t expired_keys, evicted_keys, error_replies;
+	uint64_t expired_keys, evicted_keys, evicted_scripts, error_replies;
 	uint64_t moved_keys, kept_keys;             /* visited by defrag_step() */
 	uint64_t expired_fields, unexpected_errors; /* errors of commands that our primary sent */
 	struct traffic traffic;
@@ -232,6 +232,9 @@ void call_end_group(struct server *server);
 /* These enclose the time for which the other members stand still for this one (S3). */
 void server_begin_barrier(struct server *server);
 void server_end_barrier(struct server *server);
+/* These say whether the server has housekeeping that needs a barrier, and do it inside one. */
+bool server_wants_barrier(const struct server *server);
+void server_act(struct server *server);
 /* Runs a call without checking for refusals, counts it and feeds it to replicas. */
 void call_run(struct server *server, struct call *call, struct resp_writer *w);
 

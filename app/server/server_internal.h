@@ -99,6 +99,7 @@ struct server {
 	struct command_name *index;
 	struct scripting *scripting; /* app/cmd/scripts */
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
+	bool scripts_overfull;       /* we have filled the script cache beyond its limit */
 	struct refusal_counters refusals;
 	struct evict_pool victims;
 	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */

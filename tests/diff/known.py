@@ -45,9 +45,6 @@ KNOWN = [
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
-    Known("scripts from EVAL are never evicted",
-          [*(f"EVAL 'return {n}' 0" for n in range(1, 502)),
-           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"]),
 
     # Other changes of behaviour.
     Known("the errors of CLUSTER MEET for a port that is no number",
@@ -118,6 +115,9 @@ FIXED = [
     Known("the clock moves during a script",
           ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
                     local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
+    Known("scripts from EVAL are never evicted",
+          [*(f"EVAL 'return {n}' 0" for n in range(1, 502)), "KEYS *",
+           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script exists)"),
 ]
 
 

@@ -75,6 +75,7 @@ info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 		 c->events_dropped, c->own_times_dropped);
 	text_add(t, "short_script_runs:%lu\r\nshort_script_fallbacks:%lu\r\n", c->short_script_runs,
 		 c->short_script_fallbacks);
+	text_add(t, "evicted_scripts:%lu\r\n", c->evicted_scripts);
 	add_keys(s, sums, t);
 	text_add(t, "total_error_replies:%lu\r\nunexpected_error_replies:%lu\r\n", c->error_replies,
 		 c->unexpected_errors);

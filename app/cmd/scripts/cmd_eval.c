@@ -130,7 +130,10 @@ static struct script *
 find_or_learn(struct scripting *s, struct span text, struct resp_writer *w)
 {
 	struct script *script = scripting_find_text(s, text);
-	return script != NULL ? script : learn(s, text, w);
+	if (script == NULL)
+		return learn(s, text, w);
+	script_cache_touch(scripting_cache(s->server->group), script);
+	return script;
 }
 
 void
@@ -145,6 +148,12 @@ cmd_eval(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	start_of_script(script, &start);
 	script_run(server->scripting, call, &start, keys, w);
+	if (!script_cache_is_overfull(scripting_cache(server->group)))
+		return;
+	if (server->group->count == 1)
+		scripting_evict(server);
+	else
+		server->scripts_overfull = true;
 }
 
 void
@@ -152,16 +161,19 @@ cmd_evalsha(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct script_start start;
 	uint32_t keys = 0;
-	bool known = script_by_digest(server, call, &start);
+	struct script *script = scripting_find_name(server->scripting, call->argv[1]);
 	if (call->argv[1].len == SCRIPT_NAME_SIZE &&
 	    !take_key_count(call, ERROR_NOT_INTEGER, &keys, w))
 		return;
-	if (call->session->flags & SESSION_DEBUGS)
+	if (call->session->flags & SESSION_DEBUGS) {
 		resp_error(w, "ERR Please use EVAL instead of EVALSHA for debugging");
-	else if (known)
-		script_run(server->scripting, call, &start, keys, w);
-	else
+	} else if (script == NULL) {
 		resp_error(w, "NOSCRIPT No matching script. Please use EVAL.");
+	} else {
+		script_cache_touch(scripting_cache(server->group), script);
+		start_of_script(script, &start);
+		script_run(server->scripting, call, &start, keys, w);
+	}
 }
 
 void
@@ -181,8 +193,10 @@ static void
 script_load(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct script *script = find_or_learn(server->scripting, call->argv[2], w);
-	if (script != NULL)
-		resp_bulk_text(w, script->name);
+	if (script == NULL)
+		return;
+	script_cache_pin(scripting_cache(server->group), script);
+	resp_bulk_text(w, script->name);
 }
 
 static void

@@ -197,18 +197,40 @@ scripting_find_name(struct scripting *s, struct span name)
 	return script;
 }
 
+static void
+forget_recent(struct scripting *s)
+{
+	memset(s->recent, 0, sizeof(s->recent));
+	memset(s->recent_names, 0, sizeof(s->recent_names));
+}
+
 void
 scripting_flush(struct server_group *group)
 {
 	struct script_cache *cache = scripting_cache(group);
 	scripting_end_interpreters(group, SCRIPT_TEXT);
-	for (unsigned i = 0; i < group->count; i++) {
-		struct scripting *s = group->members[i]->scripting;
-		memset(s->recent, 0, sizeof(s->recent));
-		memset(s->recent_names, 0, sizeof(s->recent_names));
-	}
+	for (unsigned i = 0; i < group->count; i++)
+		forget_recent(group->members[i]->scripting);
 	if (cache != NULL)
 		script_cache_clear(cache);
+}
+
+void
+scripting_evict(struct server *server)
+{
+	const struct server_group *group = server->group;
+	struct script *script;
+	while ((script = script_cache_evict(scripting_cache(group))) != NULL) {
+		for (unsigned i = 0; i < group->count; i++) {
+			struct scripting *s = group->members[i]->scripting;
+			forget_recent(s);
+			if (s->interpreters[SCRIPT_TEXT] != NULL)
+				interpreter_forget(s->interpreters[SCRIPT_TEXT],
+						   script->source.number);
+		}
+		script_free(script);
+		server->counters.evicted_scripts++;
+	}
 }
 
 /* ---- running ---- */

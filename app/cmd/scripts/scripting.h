@@ -80,7 +80,7 @@ void scripting_end_interpreters(struct server_group *group, enum script_kind kin
 struct script_cache *scripting_cache(const struct server_group *group);
 /* Returns the cache that all members share, created on first use. NULL: no memory. */
 struct script_cache *scripting_open_cache(struct server *server);
-/* Returns the script of that text, valid until scripting_flush(), or NULL if it is not in the
+/* Returns the script of that text, valid until the next barrier, or NULL if it is not in the
  * cache. */
 struct script *scripting_find_text(struct scripting *s, struct span text);
 /* Does the same for a SHA-1, as a client gives it. */
