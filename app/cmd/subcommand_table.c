@@ -168,6 +168,7 @@ const struct subcommand_facts subcommand_table[] = {
 	 .tips = "request_policy:all_shards response_policy:one_succeeded"},
 	{"script|load", 3, N | ST, "@slow @scripting",
 	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+	{"script|show", 3, N | ST, "@slow @scripting"},
 	{"slowlog|get", -2, A | LS, "@admin @slow @dangerous",
 	 .tips = "request_policy:all_nodes nondeterministic_output"},
 	{"slowlog|help", 2, LS, "@slow"},

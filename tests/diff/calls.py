@@ -234,6 +234,7 @@ script exists WORD
 script flush [sync|async|WORD]
 script kill
 script load SCRIPT
+script show SHA
 script WORD
 sdiff (SET)+
 sdiffstore SET (SET)+

@@ -117,7 +117,7 @@ FIXED = [
                     local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
     Known("scripts from EVAL are never evicted",
           [*(f"EVAL 'return {n}' 0" for n in range(1, 502)), "KEYS *",
-           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script exists)"),
+           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script (exists|show))"),
 ]
 
 

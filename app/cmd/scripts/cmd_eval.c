@@ -211,6 +211,16 @@ script_exists(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
+script_show(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct script *script = scripting_find_name(server->scripting, call->argv[2]);
+	if (script != NULL)
+		resp_bulk(w, script_text(script));
+	else
+		resp_error(w, "NOSCRIPT No matching script.");
+}
+
+static void
 script_flush(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc > 3 || (call->argc == 3 && !span_is(call->argv[2], "sync") &&
@@ -258,6 +268,7 @@ cmd_script(struct server *server, struct call *call, struct resp_writer *w)
 		{"flush",  script_flush,  -2},
                 {"kill",   script_kill,   2 },
 		{"load",   script_load,   3 },
+                {"show",   script_show,   3 },
 	};
 	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
 }
