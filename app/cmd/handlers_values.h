@@ -37,6 +37,7 @@ HANDLER(decr);
 HANDLER(incrby);
 HANDLER(decrby);
 HANDLER(incrbyfloat);
+HANDLER(increx);
 /* cmd_bitmap.c */
 HANDLER(getbit);
 HANDLER(setbit);

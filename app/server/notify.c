@@ -414,23 +414,31 @@ notify_config_changed(struct server *server)
 static void
 publish_done(struct server *server, unsigned what, struct span key, const struct entry *e)
 {
-	static const char *const events[] = {/* by bit */
-					     "hset",
-					     "hexpire",
-					     "hexpired",
-					     "xadd",
-					     "xtrim",
-					     "xdel",
-					     "xsetid",
-					     "xgroup-create",
-					     "xgroup-setid",
-					     "xgroup-destroy",
-					     "xgroup-createconsumer",
-					     "xgroup-delconsumer"};
-	enum notify_class class = what < DONE_XADD ? NOTIFY_HASH : NOTIFY_STREAM;
+	static const struct {
+		enum notify_class class;
+		const char *name;
+	} events[] = {
+  /* by bit */
+		{NOTIFY_HASH,    "hset"                 },
+		{NOTIFY_HASH,    "hexpire"              },
+		{NOTIFY_HASH,    "hexpired"             },
+		{NOTIFY_STREAM,  "xadd"                 },
+		{NOTIFY_STREAM,  "xtrim"                },
+		{NOTIFY_STREAM,  "xdel"                 },
+		{NOTIFY_STREAM,  "xsetid"               },
+		{NOTIFY_STREAM,  "xgroup-create"        },
+		{NOTIFY_STREAM,  "xgroup-setid"         },
+		{NOTIFY_STREAM,  "xgroup-destroy"       },
+		{NOTIFY_STREAM,  "xgroup-createconsumer"},
+		{NOTIFY_STREAM,  "xgroup-delconsumer"   },
+		{NOTIFY_STRING,  "incrby"               },
+		{NOTIFY_STRING,  "incrbyfloat"          },
+		{NOTIFY_GENERIC, "expire"               },
+		{NOTIFY_GENERIC, "persist"              },
+	};
 	for (unsigned i = 0; i < sizeof(events) / sizeof(events[0]); i++)
 		if (what & 1u << i)
-			notify_key(server, class, events[i], key);
+			notify_key(server, events[i].class, events[i].name, key);
 	if (e == NULL)
 		notify_key(server, NOTIFY_GENERIC, "del", key);
 }

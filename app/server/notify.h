@@ -66,6 +66,10 @@ enum notify_done {
 	DONE_XGROUP_DESTROY = 512,
 	DONE_XGROUP_CREATECONSUMER = 1024,
 	DONE_XGROUP_DELCONSUMER = 2048,
+	DONE_INCRBY = 4096,
+	DONE_INCRBYFLOAT = 8192,
+	DONE_EXPIRE = 16384,
+	DONE_PERSIST = 32768,
 };
 void notify_done(struct server *server, struct span key, unsigned what);
 /* Counts a write by a command that may name a key twice, so that each write gets an event. */

@@ -347,6 +347,18 @@ resp_double(struct resp_writer *w, double value)
 }
 
 void
+resp_double_text(struct resp_writer *w, struct span text)
+{
+	if (w->protocol < 3) {
+		resp_bulk(w, text);
+		return;
+	}
+	resp_raw(w, SPAN(","));
+	resp_raw(w, text);
+	write_crlf(w);
+}
+
+void
 resp_bool(struct resp_writer *w, bool value)
 {
 	if (w->protocol < 3)

@@ -75,6 +75,7 @@ void resp_map(struct resp_writer *w, size_t pairs);              /* RESP2: array
 void resp_set(struct resp_writer *w, size_t count);              /* RESP2: array */
 void resp_push(struct resp_writer *w, size_t count);             /* RESP2: array */
 void resp_double(struct resp_writer *w, double value);           /* RESP2: bulk string */
+void resp_double_text(struct resp_writer *w, struct span text);  /* of a long double */
 void resp_bool(struct resp_writer *w, bool value);               /* RESP2: :0 or :1 */
 void resp_big_number(struct resp_writer *w, struct span digits); /* RESP2: bulk string */
 void resp_raw(struct resp_writer *w, struct span bytes);         /* already encoded */

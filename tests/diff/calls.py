@@ -261,6 +261,8 @@ sunionstore SET (SET)+
 incr KEY
 incrby KEY NUMBER
 incrbyfloat KEY FLOAT
+increx KEY [byint NUMBER|lbound NUMBER|ubound NUMBER|saturate|ex SECONDS|pxat TIME_MS|persist|enx|WORD]*
+increx KEY byfloat FLOAT [lbound FLOAT|ubound FLOAT|saturate|px MS|exat TIME|persist|enx]*
 info
 info (WORD)+
 keys PATTERN
@@ -496,7 +498,7 @@ CONTAINERS = ("acl", "client", "cluster", "command", "config", "function", "late
 SOON = 100000  # what duration() makes is at least this, in seconds and in ms
 # Where a relative time may stand: behind the key, or behind these words.
 EXPIRING = {b"set": (b"ex", b"px"), b"getex": (b"ex", b"px"), b"setex": (), b"psetex": (), b"expire": (), b"pexpire": (), b"restore": (),
-            b"hexpire": (), b"hpexpire": (), b"hsetex": (b"ex", b"px"), b"hgetex": (b"ex", b"px")}
+            b"increx": (b"ex", b"px"), b"hexpire": (), b"hpexpire": (), b"hsetex": (b"ex", b"px"), b"hgetex": (b"ex", b"px")}
 RUNNING = {"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro", "function", "script"}
 BLOCKING = (b"blmove", b"blmpop", b"bzmpop", b"blpop", b"brpop", b"brpoplpush", b"bzpopmax", b"bzpopmin")
 READING = (b"xread", b"xreadgroup")  # these wait only with BLOCK

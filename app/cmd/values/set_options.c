@@ -34,7 +34,7 @@ is_same_word(struct span a, struct span b)
 	return a.len == b.len && strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0;
 }
 
-static bool
+bool
 is_expiry_unit(struct span word)
 {
 	return span_is(word, "ex") || span_is(word, "px") || span_is(word, "exat") ||

@@ -44,6 +44,8 @@ struct set_options {
  * false. */
 bool set_take_options(struct call *call, uint32_t from, uint32_t end, unsigned allowed,
 		      struct set_options *o, struct resp_writer *w);
+/* Returns whether the word is EX, PX, EXAT or PXAT. */
+bool is_expiry_unit(struct span word);
 /* Returns the enum expiry_form of o->unit. */
 unsigned set_expiry_form(const struct set_options *o);
 /* Converts the option EX, PX, EXAT or PXAT, if there is one, to Unix ms in o->expire_ms. On error
