@@ -200,14 +200,14 @@ lacks_disk(const struct server *server)
 
 /*
  * PING is checked like a write, since monitoring notices a failed disk by it. Our primary's
- * commands need only memory, which queued commands need too.
+ * commands need only memory.
  */
 static enum refusal
 refusal_of_write(struct server *server, const struct call *call, unsigned flags)
 {
 	bool writes = (flags & (COMMAND_WRITE | COMMAND_DENYOOM)) != 0 ||
 		      (call->command->traits & TRAIT_PROBES) != 0;
-	if (((flags & COMMAND_DENYOOM) || call->queues) && !memory_make_room(server, call))
+	if ((flags & COMMAND_DENYOOM) && !memory_make_room(server, call))
 		return REFUSAL_NO_MEMORY;
 	if (!writes || (call->session->flags & SESSION_PRIMARY))
 		return REFUSAL_NONE;

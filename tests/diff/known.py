@@ -40,8 +40,6 @@ KNOWN = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
-    Known("a read-only transaction is refused above maxmemory",
-          ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
@@ -118,6 +116,8 @@ FIXED = [
     Known("scripts from EVAL are never evicted",
           [*(f"EVAL 'return {n}' 0" for n in range(1, 502)), "KEYS *",
            "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script (exists|show))"),
+    Known("a read-only transaction is refused above maxmemory",
+          ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
 ]
 
 

@@ -86,20 +86,20 @@ START_TEST(an_evicted_key_is_no_change_to_save)
 }
 END_TEST
 
-/* As redis-server 7.0.15: a queue takes memory, and is not to run in part. */
-START_TEST(a_transaction_takes_nothing_while_there_is_no_room)
+/* As in Redis 7.4 and later. */
+START_TEST(only_a_transaction_that_adds_data_needs_room)
 {
 	struct session_fixture *t = open_alone("noeviction");
 	fill(t, 0, 10, "");
 	limit(t, memory_used(t->server) - 1);
 	ck_assert_str_eq(session_fixture_line(t, "MULTI"), "+OK\r\n");
-	ck_assert_str_eq(session_fixture_line(t, "STRLEN key:1"), OOM);
-	ck_assert_str_eq(session_fixture_line(t, "DEL key:1"), OOM);
+	ck_assert_str_eq(session_fixture_line(t, "STRLEN key:1"), "+QUEUED\r\n");
+	ck_assert_str_eq(session_fixture_line(t, "SET key:1 v"), OOM);
 	const char *reply = session_fixture_line(t, "EXEC");
 	ck_assert_msg(strncmp(reply, "-EXECABORT ", 11) == 0, "%s", reply);
 	ck_assert_str_eq(session_fixture_line(t, "MULTI"), "+OK\r\n");
-	ck_assert_str_eq(session_fixture_line(t, "DISCARD"), "+OK\r\n");
-	ck_assert_str_eq(session_fixture_line(t, "STRLEN key:1"), ":40\r\n");
+	ck_assert_str_eq(session_fixture_line(t, "STRLEN key:1"), "+QUEUED\r\n");
+	ck_assert_str_eq(session_fixture_line(t, "EXEC"), "*1\r\n:40\r\n");
 	session_fixture_close(t);
 }
 END_TEST
@@ -469,23 +469,22 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("memory", noeviction_refuses_what_needs_room_and_nothing_else,
-			 an_evicted_key_is_no_change_to_save,
-			 a_transaction_takes_nothing_while_there_is_no_room,
-			 what_a_snapshot_keeps_is_not_counted,
-			 what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
-			 what_a_write_drops_for_lack_of_memory_is_counted,
-			 a_handler_whose_memory_is_refused_says_so_and_keeps_the_old_value,
-			 an_old_value_is_told_after_the_new_one_has_its_place,
-			 every_policy_makes_room_before_the_command,
-			 keys_are_evicted_when_memory_has_run_out,
-			 a_reader_without_memory_for_its_name_gets_an_error,
-			 a_volatile_policy_refuses_when_nothing_expires,
-			 replicas_hear_of_an_eviction_before_its_cause,
-			 lowering_maxmemory_evicts_in_steps,
-			 nothing_is_evicted_while_the_offset_must_stand_still,
-			 a_lcore_evicts_any_key_whose_slot_is_not_busy,
-			 what_another_lcore_still_releases_is_as_good_as_free,
-			 the_budget_is_never_below_what_is_used,
-			 object_and_restore_speak_of_what_the_policy_keeps);
+	return RUN_CASES(
+		"memory", noeviction_refuses_what_needs_room_and_nothing_else,
+		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
+		what_a_snapshot_keeps_is_not_counted,
+		what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
+		what_a_write_drops_for_lack_of_memory_is_counted,
+		a_handler_whose_memory_is_refused_says_so_and_keeps_the_old_value,
+		an_old_value_is_told_after_the_new_one_has_its_place,
+		every_policy_makes_room_before_the_command,
+		keys_are_evicted_when_memory_has_run_out,
+		a_reader_without_memory_for_its_name_gets_an_error,
+		a_volatile_policy_refuses_when_nothing_expires,
+		replicas_hear_of_an_eviction_before_its_cause, lowering_maxmemory_evicts_in_steps,
+		nothing_is_evicted_while_the_offset_must_stand_still,
+		a_lcore_evicts_any_key_whose_slot_is_not_busy,
+		what_another_lcore_still_releases_is_as_good_as_free,
+		the_budget_is_never_below_what_is_used,
+		object_and_restore_speak_of_what_the_policy_keeps);
 }
