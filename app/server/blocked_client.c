@@ -137,7 +137,6 @@ begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
 	struct blocked_clients *all = &server->blocked_clients;
 	t->waits = true;
 	t->silent = (t->call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
-	server->stats[t->call->command - server->commands.rows].calls--; /* counted when answered */
 	atomic_fetch_add_explicit(&all->count, 1, memory_order_relaxed);
 	if (LIST_EMPTY(&all->waiting)) /* the wheel was not advanced while it was empty */
 		wheel_advance(&all->alarms, server->now_us);
@@ -243,7 +242,9 @@ blocked_client_end(struct server *server, struct blocked_client *t, enum unblock
 	if (!claim(server, t))
 		return false;
 	t->gone = reason == UNBLOCK_GONE;
-	server->stats[t->call->command - server->commands.rows].calls++;
+	bool fails = reason == UNBLOCK_ROLE || reason == UNBLOCK_COMMAND;
+	if (!t->gone)
+		server_note_call(server, t->call, fails ? "UNBLOCKED" : NULL, 0);
 	if (reason == UNBLOCK_ROLE) {
 		resp_error(w, UNBLOCKED_ROLE_ERROR);
 		t->call->session->flags |= SESSION_CLOSE_AFTER_REPLY;

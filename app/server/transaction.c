@@ -379,8 +379,11 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
 		q->call.session = call->session;
 		q->call.grouped = true;
+		uint32_t before = w->errors;
 		if (!refuse_in_transaction(server, &q->call, w))
 			call_run(server, &q->call, w);
+		if (w->errors != before)
+			server_count_error(server, w->error);
 	}
 	call_end_group(server);
 	feed_end(server, mark);

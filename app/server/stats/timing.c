@@ -68,6 +68,14 @@ timing_begin(struct server *server, const struct call *call)
 	return call->grouped ? t->ticks : server_ticks(server);
 }
 
+/* Such a call is counted when it is answered. */
+static bool
+has_blocked(const struct call *call)
+{
+	const struct blocked_client *t = call->blocked_client;
+	return t != NULL && t->ready == 0 && t->waits;
+}
+
 ALWAYS_INLINE void
 timing_end(struct server *server, const struct call *call, uint64_t begun)
 {
@@ -82,7 +90,8 @@ timing_end(struct server *server, const struct call *call, uint64_t begun)
 		t->ticks = now;
 	if (server->gathered != NULL) /* the other members' shares count too */
 		took += server->gathered->ticks;
-	timing_note(server, call, 1, took);
+	if (!has_blocked(call))
+		timing_note(server, call, 1, took);
 }
 
 void
