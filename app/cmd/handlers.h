@@ -24,6 +24,7 @@ HANDLER(spublish);
 HANDLER(pubsub);
 /* cmd_replication.c */
 HANDLER(replication);
+HANDLER(wait);
 HANDLER(replicaof);
 /* cmd_cluster.c */
 HANDLER(cluster);

@@ -2,7 +2,8 @@
  *
  *     {"container|subcommand", arity, flags, ACL categories}
  *
- * .key is where its one key is, and .does what it does to it. All of it is Redis 7.0's. */
+ * .key is where its one key is, and .does what it does to it. The source of these facts
+ * is as in command_table.c. */
 #include "app/cmd/command.h"
 #include "app/server/subcommand.h"
 
@@ -23,7 +24,8 @@
 /* clang-format off */
 const struct subcommand_facts subcommand_table[] = {
 	{"acl|cat", -2, N | LS, "@slow"},
-	{"acl|deluser", -3, A | N | LS, "@admin @slow @dangerous"},
+	{"acl|deluser", -3, A | N | LS, "@admin @slow @dangerous",
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
 	{"acl|dryrun", -4, A | N | LS, "@admin @slow @dangerous"},
 	{"acl|genpass", -2, N | LS, "@slow"},
 	{"acl|getuser", 3, A | N | LS, "@admin @slow @dangerous"},
@@ -31,8 +33,10 @@ const struct subcommand_facts subcommand_table[] = {
 	{"acl|list", 2, A | N | LS, "@admin @slow @dangerous"},
 	{"acl|load", 2, A | N | LS, "@admin @slow @dangerous"},
 	{"acl|log", -2, A | N | LS, "@admin @slow @dangerous"},
-	{"acl|save", 2, A | N | LS, "@admin @slow @dangerous"},
-	{"acl|setuser", -3, A | N | LS, "@admin @slow @dangerous"},
+	{"acl|save", 2, A | N | LS, "@admin @slow @dangerous",
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+	{"acl|setuser", -3, A | N | LS, "@admin @slow @dangerous",
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
 	{"acl|users", 2, A | N | LS, "@admin @slow @dangerous"},
 	{"acl|whoami", 2, N | LS, "@slow"},
 	{"client|caching", 3, N | LS, "@slow @connection"},
@@ -69,13 +73,13 @@ const struct subcommand_facts subcommand_table[] = {
 	{"cluster|forget", 3, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|getkeysinslot", 4, ST, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|help", 2, LS, "@slow"},
-	{"cluster|info", 2, ST, "@slow", .tips = "nondeterministic_output"},
+	{"cluster|info", 2, LS, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|keyslot", 3, ST, "@slow"},
 	{"cluster|links", 2, ST, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|meet", -4, A | L | ST, "@admin @slow @dangerous"},
-	{"cluster|myid", 2, ST, "@slow"},
+	{"cluster|myid", 2, LS, "@slow"},
 	{"cluster|myshardid", 2, ST, "@slow", .tips = "nondeterministic_output"},
-	{"cluster|nodes", 2, ST, "@slow", .tips = "nondeterministic_output"},
+	{"cluster|nodes", 2, LS, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|replicas", 3, A | ST, "@admin @slow @dangerous",
 	 .tips = "nondeterministic_output"},
 	{"cluster|replicate", 3, A | L | ST, "@admin @slow @dangerous"},
@@ -83,9 +87,9 @@ const struct subcommand_facts subcommand_table[] = {
 	{"cluster|saveconfig", 2, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|set-config-epoch", 3, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|setslot", -4, A | L | ST, "@admin @slow @dangerous"},
-	{"cluster|shards", 2, ST, "@slow", .tips = "nondeterministic_output"},
+	{"cluster|shards", 2, LS, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|slaves", 3, A | ST, "@admin @slow @dangerous", .tips = "nondeterministic_output"},
-	{"cluster|slots", 2, ST, "@slow", .tips = "nondeterministic_output"},
+	{"cluster|slots", 2, LS, "@slow", .tips = "nondeterministic_output"},
 	{"command|count", 2, LS, "@slow @connection"},
 	{"command|docs", -2, LS, "@slow @connection", .tips = "nondeterministic_output_order"},
 	{"command|getkeys", -3, LS, "@slow @connection"},
@@ -95,8 +99,10 @@ const struct subcommand_facts subcommand_table[] = {
 	{"command|list", -2, LS, "@slow @connection", .tips = "nondeterministic_output_order"},
 	{"config|get", -3, A | N | LS, "@admin @slow @dangerous"},
 	{"config|help", 2, LS, "@slow"},
-	{"config|resetstat", 2, A | N | LS, "@admin @slow @dangerous"},
-	{"config|rewrite", 2, A | N | LS, "@admin @slow @dangerous"},
+	{"config|resetstat", 2, A | N | LS, "@admin @slow @dangerous",
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+	{"config|rewrite", 2, A | N | LS, "@admin @slow @dangerous",
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
 	{"config|set", -4, A | N | LS, "@admin @slow @dangerous",
 	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
 	{"function|delete", 3, W | N, "@write @slow @scripting",
@@ -126,7 +132,7 @@ const struct subcommand_facts subcommand_table[] = {
 	{"latency|latest", 2, A | N | LS, "@admin @slow @dangerous",
 	 .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
 	{"latency|reset", -2, A | N | LS, "@admin @slow @dangerous",
-	 .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+	 .tips = "request_policy:all_nodes response_policy:agg_sum"},
 	{"memory|doctor", 2, 0, "@slow",
 	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special"},
 	{"memory|help", 2, LS, "@slow"},

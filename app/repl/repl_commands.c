@@ -189,9 +189,10 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 static void
 call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
-	/* In a transaction it does not wait, but counts who has all that was written before it. */
-	uint64_t offset = call->session->flags & SESSION_MULTI ? stream_end(&l->node->stream)
-							       : l->wait_offset;
+	/* In a transaction or script it does not wait, but counts who has all earlier writes. */
+	uint64_t offset = call->session->flags & (SESSION_MULTI | SESSION_SCRIPT)
+				  ? stream_end(&l->node->stream)
+				  : l->wait_offset;
 	if (repl_role_shown(l->node) == REPL_REPLICA)
 		resp_error(w, "ERR WAIT cannot be used with replica instances. Please also note "
 			      "that since Redis 4.0 if a replica is configured to be writable "

@@ -116,7 +116,8 @@ choose_route(const struct server *server, struct call *call)
 bool
 call_may_wait(const struct call *call)
 {
-	return call->command != NULL && (call->command->flags & COMMAND_BLOCKING) != 0;
+	return call->command != NULL && (call->command->flags & COMMAND_BLOCKING) != 0 &&
+	       call->command->scope == SCOPE_SLOT;
 }
 
 enum pause_level
@@ -245,10 +246,10 @@ identify(struct server *server, struct call *call, const struct key *known)
 		return;
 	if (has_keys && server->group->count > 1)
 		choose_locks(server, call, &k);
-	if (c->flags & COMMAND_BLOCKING)
-		call->route = has_keys ? ROUTE_BLOCKING : ROUTE_HERE;
-	else if (c->scope > SCOPE_SLOT)
+	if (c->scope > SCOPE_SLOT)
 		choose_route(server, call);
+	else if (c->flags & COMMAND_BLOCKING)
+		call->route = has_keys ? ROUTE_BLOCKING : ROUTE_HERE;
 }
 
 void

@@ -42,15 +42,12 @@ KNOWN = [
           r"^hello 3(?s:.*)publish"),
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
-    Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
 
     # Other changes of behaviour.
     Known("the errors of CLUSTER MEET for a port that is no number",
           cluster=r"CLUSTER MEET (a b|\S+ 1 x|\S+ 9{20})"),
 
     # Features that are newer than Redis 7.0.
-    Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
-          r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
 
     # Bugs of both current servers, which the node must not copy.
     Known("CLIENT SETNAME accepts anything after a zero byte", ["CLIENT SETNAME a\0\xff"],
@@ -60,6 +57,7 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("WAIT in a script", ["""EVAL "return redis.call('wait', 1, 0)" 0"""]),
     Known("a TTL runs down during a script",
           ["""EVAL "redis.call('set', KEYS[1], 1, 'px', 5) for i = 1, 3e6 do end
                     return redis.call('pttl', KEYS[1])" 1 k"""]),
@@ -118,6 +116,9 @@ FIXED = [
            "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script (exists|show))"),
     Known("a read-only transaction is refused above maxmemory",
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
+    Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
+    Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
+          r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
 ]
 
 

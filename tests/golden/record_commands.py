@@ -7,6 +7,7 @@ is the reply in RESP2 from the name on, with spaces for line ends and without le
 list of subcommands that ends it.
 
 record_commands.py FILE: commands/redis-VERSION.txt, where VERSION is that of the redis-server in PATH.
+record_commands.py FILE PROGRAM...: commands/current.txt, with the lines on which all these servers agree against it.
 """
 import pathlib
 import re
@@ -35,25 +36,33 @@ def rows(server: Connection) -> list[str]:
     return found
 
 
-def record(path: pathlib.Path) -> int:
+def rows_of(program: str) -> set[str]:
     with tempfile.TemporaryDirectory() as folder:
         at = pathlib.Path(folder) / "socket"
-        process = subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", str(at), "--save", "", "--dir", folder],
+        process = subprocess.Popen([program, "--port", "0", "--unixsocket", str(at), "--save", "", "--dir", folder],
                                    stdout=subprocess.DEVNULL)
         try:
             while not at.exists():
                 time.sleep(0.05)
             server = Connection(at)
             server.socket.sendall(b"COMMAND\r\n")
-            found = sorted(rows(server))
+            return set(rows(server))
         finally:
             process.kill()
             process.wait()
-    path.write_text("\n".join(found) + "\n")
+
+
+def record(path: pathlib.Path, programs: list[str]) -> int:
+    found = rows_of("redis-server")
+    if programs:
+        names = {line.split()[0] for line in found}
+        agreed = set.intersection(*map(rows_of, programs))
+        found = {line for line in agreed - found if line.split()[0] in names}
+    path.write_text("\n".join(sorted(found)) + "\n")
     return len(found)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
-    print(f"{record(pathlib.Path(sys.argv[1]))} commands recorded")
+    print(f"{record(pathlib.Path(sys.argv[1]), sys.argv[2:])} commands recorded")

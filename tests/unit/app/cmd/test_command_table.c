@@ -1,12 +1,13 @@
 /* tests/unit/app/cmd/test_command_table.c - each row says all about its command, and says what
- * redis-server 7.0 does: tests/golden/commands. */
+ * stock servers do: tests/golden/commands. */
 #include <stdio.h>
 
 #include "app/server/subcommand.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
-#define LINE_MAX_BYTES 4096
+#define LINE_MAX_BYTES          4096
+#define GOLDEN_CURRENT_COMMANDS GOLDEN_RDB "/../commands/current.txt"
 
 /* ---- whole rows ---- */
 
@@ -52,8 +53,8 @@ check_keys(const struct command *c)
 	ck_assert_msg((c->scope == SCOPE_WORDS) == (c->scope_of != NULL),
 		      "%s: SCOPE_WORDS and .scope_of go together", c->name);
 	ck_assert_msg(!(c->flags & COMMAND_BLOCKING) ||
-			      (command_has_keys(c) && c->scope == SCOPE_SLOT),
-		      "%s: what waits, waits for a key", c->name);
+			      command_has_keys(c) == (c->scope == SCOPE_SLOT),
+		      "%s: what waits for a key has SCOPE_SLOT", c->name);
 	if (c->traits & TRAIT_CONTAINER)
 		return; /* they are its subcommands' */
 	ck_assert_msg(command_has_keys(c) == (c->specs[0].flags != 0),
@@ -156,17 +157,20 @@ flatten(const char *reply, char *out)
 	*out = '\0';
 }
 
+/* Copies the file's line about a command to line. Returns false if there is none. */
 static bool
-is_recorded(const char *name)
+find_recorded(const char *path, const char *name, char line[LINE_MAX_BYTES])
 {
-	char line[LINE_MAX_BYTES];
-	size_t len = strlen(name);
+	char next[LINE_MAX_BYTES];
+	size_t len = strcspn(name, " ");
 	bool found = false;
-	FILE *f = fopen(GOLDEN_COMMANDS, "r");
+	FILE *f = fopen(path, "r");
 	ck_assert_ptr_nonnull(f);
-	while (!found && fgets(line, sizeof(line), f) != NULL)
-		found = strncmp(line, name, len) == 0 && line[len] == ' ';
+	while (!found && fgets(next, sizeof(next), f) != NULL)
+		found = strncmp(next, name, len) == 0 && next[len] == ' ';
 	fclose(f);
+	if (found)
+		memcpy(line, next, sizeof(next));
 	return found;
 }
 
@@ -182,6 +186,7 @@ START_TEST(rows_are_those_of_redis_server)
 	ck_assert_ptr_nonnull(f);
 	session_fixture_open(&t, &group, 0);
 	while (fgets(line, sizeof(line), f) != NULL) {
+		find_recorded(GOLDEN_CURRENT_COMMANDS, line, line); /* which overrules Redis 7.0 */
 		line[strcspn(line, "\n")] = '\0';
 		snprintf(request, sizeof(request), "COMMAND INFO %.*s", (int)strcspn(line, " "),
 			 line);
@@ -200,7 +205,7 @@ START_TEST(rows_are_those_of_redis_server)
 	}
 	fclose(f);
 	for (unsigned i = 0; i < command_count; i++)
-		if (!is_recorded(command_table[i].name)) {
+		if (!find_recorded(GOLDEN_COMMANDS, command_table[i].name, line)) {
 			ck_assert_msg(is_newer_than_redis_7_0(&command_table[i]),
 				      "%s: redis-server 7.0 does not have it",
 				      command_table[i].name);
