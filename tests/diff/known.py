@@ -40,8 +40,6 @@ KNOWN = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
-    Known("a failed HELLO sets the client's name",
-          ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
 
     # Other changes of behaviour.
     Known("the errors of CLUSTER MEET for a port that is no number",
@@ -119,6 +117,8 @@ FIXED = [
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
     Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
           r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
+    Known("a failed HELLO sets the client's name",
+          ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
 ]
 
 

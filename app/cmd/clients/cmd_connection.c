@@ -99,18 +99,27 @@ cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- names ---- */
 
 static bool
-set_name(struct server *server, struct session *session, struct span name, struct resp_writer *w)
+is_printable(struct span name)
 {
-	bool fits = true;
-	for (size_t i = 0; i < name.len && fits; i++)
-		fits = name.at[i] >= '!' && name.at[i] <= '~';
-	if (!fits) {
-		resp_error(
-			w,
-			"ERR Client names cannot contain spaces, newlines or special characters.");
-		return false;
-	}
-	if (session_rename(server, &session->name, name))
+	for (size_t i = 0; i < name.len; i++)
+		if (name.at[i] < '!' || name.at[i] > '~')
+			return false;
+	return true;
+}
+
+static bool
+check_name(struct span name, struct resp_writer *w)
+{
+	if (is_printable(name))
+		return true;
+	resp_error(w, "ERR Client names cannot contain spaces, newlines or special characters.");
+	return false;
+}
+
+static bool
+set_name(struct server *server, char **name, struct span to, struct resp_writer *w)
+{
+	if (session_rename(server, name, to))
 		return true;
 	reply_out_of_memory(w);
 	return false;
@@ -142,10 +151,38 @@ reply_hello(struct server *server, struct session *session, struct resp_writer *
 	}
 }
 
+struct hello_options {            /* these point into argv, or are NULL */
+	const struct span *login; /* the user, followed by the password */
+	const struct span *name;
+};
+
+static bool
+take_hello_options(const struct call *call, struct hello_options *o, struct resp_writer *w)
+{
+	for (uint32_t i = 2; i < call->argc; i++) {
+		uint32_t more = call->argc - i - 1;
+		if (span_is(call->argv[i], "auth") && more >= 2) {
+			o->login = &call->argv[i + 1];
+			i += 2;
+		} else if (span_is(call->argv[i], "setname") && more >= 1) {
+			o->name = &call->argv[++i];
+			if (!check_name(*o->name, w))
+				return false;
+		} else {
+			resp_errorf(w, "ERR Syntax error in HELLO option '%.*s'",
+				    (int)call->argv[i].len, (const char *)call->argv[i].at);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* A HELLO that fails changes nothing. */
 void
 cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *session = call->session;
+	struct hello_options o = {.login = NULL};
 	int64_t protocol = session->protocol;
 	if (call->argc > 1 && (!number_parse(call->argv[1].at, call->argv[1].len, &protocol) ||
 			       protocol < 2 || protocol > 3)) {
@@ -154,21 +191,9 @@ cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 				     : "ERR Protocol version is not an integer or out of range");
 		return;
 	}
-	for (uint32_t i = 2; i < call->argc; i++) {
-		uint32_t more = call->argc - i - 1;
-		if (span_is(call->argv[i], "auth") && more >= 2) {
-			if (!authenticate(server, call, call->argv[i + 1], call->argv[i + 2], w))
-				return;
-			i += 2;
-		} else if (span_is(call->argv[i], "setname") && more >= 1) {
-			if (!set_name(server, session, call->argv[++i], w))
-				return;
-		} else {
-			resp_errorf(w, "ERR Syntax error in HELLO option '%.*s'",
-				    (int)call->argv[i].len, (const char *)call->argv[i].at);
-			return;
-		}
-	}
+	if (!take_hello_options(call, &o, w) ||
+	    (o.login != NULL && !authenticate(server, call, o.login[0], o.login[1], w)))
+		return;
 	if ((session->flags & SESSION_AUTHENTICATED) == 0) {
 		resp_error(w,
 			   "NOAUTH HELLO must be called with the client already authenticated, "
@@ -177,6 +202,8 @@ cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 			   "same time");
 		return;
 	}
+	if (o.name != NULL && !set_name(server, &session->name, *o.name, w))
+		return;
 	session->protocol = (uint8_t)protocol;
 	reply_hello(server, session, w);
 }
@@ -615,7 +642,8 @@ client_getname(struct server *server, struct call *call, struct resp_writer *w)
 static void
 client_setname(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (set_name(server, call->session, call->argv[2], w))
+	if (check_name(call->argv[2], w) &&
+	    set_name(server, &call->session->name, call->argv[2], w))
 		resp_simple(w, "OK");
 }
 
