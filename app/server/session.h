@@ -21,7 +21,6 @@ struct transaction;
 struct watch;
 struct listener;
 
-#define SESSION_NAME_MAX    64
 #define SESSION_ADDRESS_MAX ADDRESS_ENDPOINT_MAX
 #define SESSION_PATH_MAX    120 /* the path of a Unix socket, with "unix:" or ":0" */
 
@@ -114,8 +113,7 @@ struct session {
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */
 	uint8_t transport;       /* enum transport */
-	/* These come from the server's allocator, or are NULL. name may have any length; the others
-	 * are shorter than SESSION_NAME_MAX. */
+	/* These come from the server's allocator, or are NULL. They may have any length. */
 	char *name, *lib_name, *lib_version;
 	/* REPLCONF ip-address and set-cluster-node-id, also from the allocator or NULL. */
 	char *replica_host, *replica_node_id;

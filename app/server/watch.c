@@ -188,6 +188,15 @@ watches_are_dirty(const struct watch *chain)
 	return false;
 }
 
+uint64_t
+watches_count(const struct watch *chain)
+{
+	uint64_t count = 0;
+	for (const struct watch *w = chain; w != NULL; w = w->next)
+		count++;
+	return count;
+}
+
 void
 watches_release(struct server *server, struct watch *chain)
 {

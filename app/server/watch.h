@@ -75,6 +75,7 @@ bool watch_add(struct server *server, struct watch **chain, const struct key *ke
 bool watches_are_clean(struct server *server, const struct watch *chain);
 /* Returns whether some key is known to have changed, without checking expiry. It needs no lock. */
 bool watches_are_dirty(const struct watch *chain);
+uint64_t watches_count(const struct watch *chain);
 /* Frees the chain, now or later (O4). It needs no lock. */
 void watches_release(struct server *server, struct watch *chain);
 /* Frees the watches whose slots were busy. */

@@ -231,6 +231,7 @@ flag_letters(const struct session *s, char text[FLAGS_MAX])
                 {SESSION_CLOSE_NOW,         'A'},
                 {SESSION_READONLY,          'r'},
 		{SESSION_NO_EVICT,          'e'},
+                {SESSION_NO_TOUCH,          'T'},
 	};
 	size_t n = 0;
 	for (size_t i = 0; i < sizeof(letters) / sizeof(letters[0]); i++)
@@ -259,6 +260,12 @@ user_name(const struct session *s)
 	return session_user(s) != NULL ? session_user(s)->name : SPAN("(superuser)");
 }
 
+static const char *
+or_empty(const char *name)
+{
+	return name != NULL ? name : "";
+}
+
 size_t
 session_text(const struct server *server, const struct session *s, char *at, size_t size)
 {
@@ -271,18 +278,18 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 	int n = snprintf(
 		at, size,
 		"id=%lu addr=%s laddr=%s fd=-1 name=%s age=%lu idle=%lu flags=%s db=%u sub=%u "
-		"psub=%u ssub=%u multi=%ld qbuf=%lu qbuf-free=0 argv-mem=0 multi-mem=%lu rbs=0 "
-		"rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s user=%.*s "
-		"redir=%ld resp=%u",
-		s->id, session_shown_address(server, s, s->address, remote),
-		session_shown_address(server, s, s->local_address, local),
-		s->name != NULL ? s->name : "", elapsed(s->created_ms, now_ms) / 1000,
-		elapsed(s->active_ms, now_ms) / 1000, flags, s->db, pubsub_count(s, CHANNEL_PLAIN),
-		pubsub_count(s, CHANNEL_PATTERN), pubsub_count(s, CHANNEL_SHARD), queued,
+		"psub=%u ssub=%u multi=%ld watch=%lu qbuf=%lu qbuf-free=0 argv-mem=0 "
+		"multi-mem=%lu rbs=0 rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s "
+		"user=%.*s redir=%ld resp=%u lib-name=%s lib-ver=%s",
+		s->id, s->address, s->local_address, or_empty(s->name),
+		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
+		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
+		pubsub_count(s, CHANNEL_SHARD), queued, watches_count(s->watches),
 		s->input_buffered, bytes, s->output_buffered,
 		s->input_buffered + s->output_buffered + bytes,
 		s->last_command != NULL ? s->last_command : "NULL", (int)user_name(s).len,
-		(const char *)user_name(s).at, tracking_status(s).redirect, s->protocol);
+		(const char *)user_name(s).at, tracking_status(s).redirect, s->protocol,
+		or_empty(s->lib_name), or_empty(s->lib_version));
 	return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;
 }
 
@@ -300,7 +307,8 @@ client_line(const struct server *server, const struct session *s, char *at, size
 static size_t
 client_line_size(const struct session *s)
 {
-	return CLIENT_LINE_MAX + user_name(s).len + (s->name != NULL ? strlen(s->name) : 0);
+	return CLIENT_LINE_MAX + user_name(s).len + strlen(or_empty(s->name)) +
+	       strlen(or_empty(s->lib_name)) + strlen(or_empty(s->lib_version));
 }
 
 struct whole_line {
@@ -774,18 +782,11 @@ client_setinfo(struct server *server, struct call *call, struct resp_writer *w)
 			    (const char *)call->argv[2].at);
 		return;
 	}
-	for (size_t i = 0; i < value.len; i++)
-		if (value.at[i] < '!' || value.at[i] > '~' || value.len >= SESSION_NAME_MAX) {
-			resp_errorf(w,
-				    "ERR %s cannot contain spaces, newlines or special "
-				    "characters.",
-				    name ? "lib-name" : "lib-ver");
-			return;
-		}
-	if (session_rename(server, name ? &s->lib_name : &s->lib_version, value))
+	if (!is_printable(value))
+		resp_errorf(w, "ERR %.*s cannot contain spaces, newlines or special characters.",
+			    (int)call->argv[2].len, (const char *)call->argv[2].at);
+	else if (set_name(server, name ? &s->lib_name : &s->lib_version, value, w))
 		resp_simple(w, "OK");
-	else
-		reply_out_of_memory(w);
 }
 
 void

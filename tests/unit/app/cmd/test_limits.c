@@ -181,12 +181,11 @@ START_TEST(longest_id_and_longest_float_are_read)
 }
 END_TEST
 
-/* SESSION_NAME_MAX, with the zero at the end. */
-START_TEST(name_of_a_library_has_at_most_63_bytes)
+START_TEST(long_name_of_a_library_is_shown_whole)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	ck_assert_str_eq(sayf(d, "CLIENT SETINFO lib-name %063d", 1), "+OK\r\n");
-	expect_begin(sayf(d, "CLIENT SETINFO lib-name %064d", 1), "-ERR lib-name");
+	ck_assert_str_eq(sayf(d, "CLIENT SETINFO lib-name %0100d", 1), "+OK\r\n");
+	ck_assert_ptr_nonnull(strstr(say(d, "CLIENT INFO"), "0001 lib-ver= "));
 	server_fixture_close(d);
 }
 END_TEST
@@ -419,7 +418,7 @@ main(void)
 		repeated_draws_end_with_their_room_or_are_refused,
 		listpack_of_more_than_512_items_keeps_them_all,
 		flush_leaves_no_key_whether_it_frees_at_once_or_later,
-		longest_id_and_longest_float_are_read, name_of_a_library_has_at_most_63_bytes,
+		longest_id_and_longest_float_are_read, long_name_of_a_library_is_shown_whole,
 		longest_pattern_of_a_script_fits_the_stack,
 		libraries_of_scripts_write_their_longest_items,
 		greatest_count_of_autoclaim_takes_what_there_is,
