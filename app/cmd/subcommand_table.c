@@ -40,6 +40,7 @@ const struct subcommand_facts subcommand_table[] = {
 	{"acl|users", 2, A | N | LS, "@admin @slow @dangerous"},
 	{"acl|whoami", 2, N | LS, "@slow"},
 	{"client|caching", 3, N | LS, "@slow @connection"},
+	{"client|capa", -3, N | LS | B, "@slow @connection"},
 	{"client|getname", 2, N | LS, "@slow @connection"},
 	{"client|getredir", 2, N | LS, "@slow @connection"},
 	{"client|help", 2, LS, "@slow @connection"},

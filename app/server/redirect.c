@@ -311,3 +311,19 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 		write_error(server, call, redirect, word, w);
 	return redirect != REDIRECT_NONE;
 }
+
+/* During FAILOVER writes are paused, and the new primary would still send the client back here. */
+bool
+redirect_to_primary(const struct server *server, const struct call *call, unsigned flags,
+		    struct resp_writer *w)
+{
+	const struct session *s = call->session;
+	if (!s->follows_redirects || server->writes_paused || server->config.replicaof_port == 0)
+		return false;
+	bool reads = (flags & COMMAND_READONLY) && !(call->command->traits & TRAIT_RUNS_QUEUE);
+	if (!(flags & COMMAND_WRITE) && (!reads || (s->flags & SESSION_READONLY)))
+		return false;
+	resp_errorf(w, "REDIRECT %s:%u", server->config.replicaof_host,
+		    server->config.replicaof_port);
+	return true;
+}

@@ -21,3 +21,7 @@ bool redirect_waiting(struct server *server, const struct call *call, struct res
 
 /* Returns whether the slot is ours or our primary's, so that we serve its shard channels. */
 bool redirect_slot_is_here(const struct server *server, uint16_t slot);
+/* For a replica outside cluster mode: replies -REDIRECT if the client has asked for that with
+ * CLIENT CAPA, and the call belongs on the primary. flags are those of call_flags(). */
+bool redirect_to_primary(const struct server *server, const struct call *call, unsigned flags,
+			 struct resp_writer *w);

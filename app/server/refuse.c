@@ -124,6 +124,8 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	if (group->slots == NULL && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
 	bool replica = (mode & SLOT_MODE_REPLICA) != 0;
+	if (replica && group->slots == NULL && redirect_to_primary(server, call, flags, w))
+		return REFUSAL_REDIRECTED;
 	if ((flags & COMMAND_WRITE) &&
 	    ((replica && server->config.replica_read_only) || slot_mode_takes_over(mode)))
 		return REFUSAL_READ_ONLY;

@@ -109,6 +109,7 @@ struct session {
 	TAILQ_ENTRY(session) link;
 	uint64_t id;
 	uint64_t created_ms;
+	bool follows_redirects;  /* CLIENT CAPA redirect */
 	uint16_t replica_port;   /* REPLCONF listening-port */
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */

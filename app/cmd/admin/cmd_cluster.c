@@ -152,33 +152,31 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- what a session asks for ---- */
 
-static void
-change_flag(struct server *server, struct call *call, uint32_t set, uint32_t clear,
-	    struct resp_writer *w)
+void
+cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (server->group->slots == NULL) {
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 		return;
 	}
-	call->session->flags = (call->session->flags & ~clear) | set;
+	call->session->flags |= SESSION_ASKING;
 	resp_simple(w, "OK");
 }
 
-void
-cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
-{
-	change_flag(server, call, SESSION_ASKING, 0, w);
-}
-
+/* Outside cluster mode the flag matters only after CLIENT CAPA redirect. */
 void
 cmd_readonly(struct server *server, struct call *call, struct resp_writer *w)
 {
-	change_flag(server, call, SESSION_READONLY, 0, w);
+	(void)server;
+	call->session->flags |= SESSION_READONLY;
+	resp_simple(w, "OK");
 }
 
 void
 cmd_readwrite(struct server *server, struct call *call, struct resp_writer *w)
 {
-	change_flag(server, call, 0, SESSION_READONLY, w);
+	(void)server;
+	call->session->flags &= ~(uint32_t)SESSION_READONLY;
+	resp_simple(w, "OK");
 }

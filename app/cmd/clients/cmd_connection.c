@@ -280,7 +280,7 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		"id=%lu addr=%s laddr=%s fd=-1 name=%s age=%lu idle=%lu flags=%s db=%u sub=%u "
 		"psub=%u ssub=%u multi=%ld watch=%lu qbuf=%lu qbuf-free=0 argv-mem=0 "
 		"multi-mem=%lu rbs=0 rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s "
-		"user=%.*s redir=%ld resp=%u lib-name=%s lib-ver=%s",
+		"user=%.*s redir=%ld resp=%u lib-name=%s lib-ver=%s capa=%s",
 		s->id, s->address, s->local_address, or_empty(s->name),
 		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
 		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
@@ -289,7 +289,7 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		s->input_buffered + s->output_buffered + bytes,
 		s->last_command != NULL ? s->last_command : "NULL", (int)user_name(s).len,
 		(const char *)user_name(s).at, tracking_status(s).redirect, s->protocol,
-		or_empty(s->lib_name), or_empty(s->lib_version));
+		or_empty(s->lib_name), or_empty(s->lib_version), s->follows_redirects ? "r" : "");
 	return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;
 }
 
@@ -677,6 +677,16 @@ change_flag(struct call *call, uint32_t flag, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
+/* Unknown capabilities are ignored, as in Valkey. */
+static void
+client_capa(struct server *server, struct call *call, struct resp_writer *w)
+{
+	(void)server;
+	for (uint32_t i = 2; i < call->argc; i++)
+		call->session->follows_redirects |= span_is(call->argv[i], "redirect");
+	resp_simple(w, "OK");
+}
+
 static void
 client_no_evict(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -794,6 +804,7 @@ cmd_client(struct server *server, struct call *call, struct resp_writer *w)
 {
 	static const struct subcommand subcommands[] = {
 		{"caching",      client_caching,      3 },
+		{"capa",         client_capa,         -3},
 		{"getname",      client_getname,      2 },
 		{"getredir",     client_getredir,     2 },
 		{"id",           client_id,           2 },

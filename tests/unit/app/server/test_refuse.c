@@ -246,7 +246,7 @@ START_TEST(commands_of_the_other_mode_are_refused)
 	setup();
 	expect_of_handler("CLUSTER INFO", REFUSAL_NO_CLUSTER_MODE, "no_cluster_mode",
 			  "-ERR This instance has cluster support disabled");
-	expect_of_handler("READONLY", REFUSAL_NO_CLUSTER_MODE, "no_cluster_mode",
+	expect_of_handler("ASKING", REFUSAL_NO_CLUSTER_MODE, "no_cluster_mode",
 			  "-ERR This instance has cluster support disabled");
 	group.slots = table;
 	expect_of_handler("REPLICAOF NO ONE", REFUSAL_CLUSTER_MODE, "cluster_mode",
