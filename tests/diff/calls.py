@@ -71,6 +71,7 @@ client caching [yes|no|WORD]
 client getname
 client list id NUMBER
 client list type [normal|replica|WORD]
+client list [not-id 5|name WORD|not-flags WORD|db FEW|idle NUMBER|capa WORD|user WORD|skipme WORD]
 client getredir
 client trackinginfo
 client unblock NUMBER [timeout|error|WORD]
@@ -748,6 +749,10 @@ class Generator:
             return False  # redis-server makes a reply of so many
         if words[:2] == [b"function", b"list"] and any(b"\n" in a for a in args):
             return False  # Valkey 9.1 and Redis 8.8 copy the line break into their error, which breaks the protocol
+        if words[0] == b"hello" and [a.lower() for a in args].count(b"auth") > 1:
+            return False  # Redis 7.0 tries each login, and only its reply to HELLO can equal ours
+        if words[:2] == [b"client", b"list"] and (len(args) > 4 or (words[2:] == [b"db"] and len(args[-1]) > 9)):
+            return False  # Redis has no second filter, and Valkey has other errors
         if words[:2] == [b"script", b"debug"]:
             return len(args) != 3  # the next script would wait for a debugger
         if words[0] == b"shutdown":

@@ -49,12 +49,14 @@ KNOWN = [
 
     # Bugs of both current servers, which the node must not copy.
     Known("CLIENT SETNAME accepts anything after a zero byte", ["CLIENT SETNAME a\0\xff"],
-          r"^client setname .*\x00"),
+          r"^(client|hello .*) setname .*\x00"),
     Known("LSET wraps a huge index around", ["RPUSH l a b", "LSET l 9223372036854775806 c"],
           r"^lset \S* -?\d{10}"),
 ]
 
 FIXED = [
+    Known("filters of CLIENT KILL and CLIENT LIST", ["CLIENT KILL MAXAGE 1000"],
+          r"^client list (not-|name|db|idle|capa|user|skipme|id \S* )"),
     Known("WAIT in a script", ["""EVAL "return redis.call('wait', 1, 0)" 0"""]),
     Known("a TTL runs down during a script",
           ["""EVAL "redis.call('set', KEYS[1], 1, 'px', 5) for i = 1, 3e6 do end

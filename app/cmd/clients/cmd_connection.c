@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/cmd/clients/client_filter.h"
 #include "app/cmd/clients/cmd_tracking.h"
 #include "app/cmd/command.h"
 #include "app/cmd/session_text.h"
@@ -210,12 +211,10 @@ cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- CLIENT ---- */
 
-#define FLAGS_MAX    20
 #define PAUSE_MS_MAX (UINT64_MAX / 2000) /* a longer pause has no end */
 
-/* Writes Redis's flag letters, or N if none applies. */
-static void
-flag_letters(const struct session *s, char text[FLAGS_MAX])
+void
+session_flag_letters(const struct session *s, char text[SESSION_FLAGS_MAX])
 {
 	static const struct {
 		uint32_t flag; /* 0: it is blocked */
@@ -270,8 +269,8 @@ size_t
 session_text(const struct server *server, const struct session *s, char *at, size_t size)
 {
 	uint64_t now_ms = server->now_us / 1000;
-	char flags[FLAGS_MAX], remote[SESSION_PATH_MAX], local[SESSION_PATH_MAX];
-	flag_letters(s, flags);
+	char flags[SESSION_FLAGS_MAX], remote[SESSION_PATH_MAX], local[SESSION_PATH_MAX];
+	session_flag_letters(s, flags);
 	bool multi = (s->flags & SESSION_MULTI) != 0;
 	int64_t queued = multi ? (int64_t)s->transaction->count : -1;
 	uint64_t bytes = multi ? s->transaction->bytes : 0;
@@ -281,7 +280,8 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		"psub=%u ssub=%u multi=%ld watch=%lu qbuf=%lu qbuf-free=0 argv-mem=0 "
 		"multi-mem=%lu rbs=0 rbp=0 obl=0 oll=0 omem=%lu tot-mem=%lu events=r cmd=%s "
 		"user=%.*s redir=%ld resp=%u lib-name=%s lib-ver=%s capa=%s",
-		s->id, s->address, s->local_address, or_empty(s->name),
+		s->id, session_shown_address(server, s, s->address, remote),
+		session_shown_address(server, s, s->local_address, local), or_empty(s->name),
 		elapsed(s->created_ms, now_ms) / 1000, elapsed(s->active_ms, now_ms) / 1000, flags,
 		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
 		pubsub_count(s, CHANNEL_SHARD), queued, watches_count(s->watches),
@@ -338,80 +338,11 @@ whole_line_close(struct whole_line *l, struct server *server)
 		server->allocator->release(server->allocator, l->at, l->size);
 }
 
-/* These are the types of CLIENT LIST and CLIENT KILL. */
-enum client_type { TYPE_NORMAL, TYPE_REPLICA, TYPE_MASTER, TYPE_PUBSUB, TYPE_ANY };
-
-static enum client_type
-type_of(const struct session *s)
-{
-	if (s->flags & SESSION_REPLICA)
-		return TYPE_REPLICA;
-	if (s->flags & SESSION_PRIMARY)
-		return TYPE_MASTER;
-	return s->flags & SESSION_SUBSCRIBED ? TYPE_PUBSUB : TYPE_NORMAL;
-}
-
-static bool
-take_client_type(struct span word, enum client_type *type, struct resp_writer *w)
-{
-	static const struct {
-		const char *name;
-		enum client_type type;
-	} types[] = {
-		{"normal",  TYPE_NORMAL },
-                {"replica", TYPE_REPLICA},
-                {"slave",   TYPE_REPLICA},
-		{"master",  TYPE_MASTER },
-                {"pubsub",  TYPE_PUBSUB },
-	};
-	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
-		if (span_is(word, types[i].name)) {
-			*type = types[i].type;
-			return true;
-		}
-	resp_errorf(w, "ERR Unknown client type '%.*s'", (int)word.len, (const char *)word.at);
-	return false;
-}
-
-static bool
-client_is_listed(const struct call *call, const struct session *s)
-{
-	int64_t id;
-	for (uint32_t i = 3; i < call->argc; i++)
-		if (number_parse(call->argv[i].at, call->argv[i].len, &id) && (uint64_t)id == s->id)
-			return true;
-	return call->argc == 2;
-}
-
-/* Parses the options of CLIENT LIST. On error it replies and returns false. */
-static bool
-check_client_list(const struct call *call, enum client_type *type, struct resp_writer *w)
-{
-	int64_t id;
-	*type = TYPE_ANY;
-	if (call->argc == 2)
-		return true;
-	if (call->argc == 4 && span_is(call->argv[2], "type"))
-		return take_client_type(call->argv[3], type, w);
-	if (call->argc == 3 || !span_is(call->argv[2], "id")) {
-		resp_error(w, ERROR_SYNTAX);
-		return false;
-	}
-	for (uint32_t i = 3; i < call->argc; i++)
-		if (!number_parse(call->argv[i].at, call->argv[i].len, &id)) {
-			resp_error(w, "ERR Invalid client ID");
-			return false;
-		}
-	return true;
-}
-
 /* A killed client is not listed, although its own lcore may not have closed it yet. */
 static bool
-is_wanted(const struct call *call, enum client_type type, const struct session *s)
+is_wanted(const struct client_filter *f, const struct session *s)
 {
-	if (s->flags & SESSION_CLOSE_NOW)
-		return false;
-	return type != TYPE_ANY ? type_of(s) == type : client_is_listed(call, s);
+	return (s->flags & SESSION_CLOSE_NOW) == 0 && client_filter_matches(f, s);
 }
 
 /* With invalid arguments this lists no client; the handler writes the error. */
@@ -419,13 +350,13 @@ static void
 share_clients(struct server *member, const struct call *call, struct gathered *g)
 {
 	struct resp_writer nowhere = {.sink = &call_nowhere};
-	enum client_type type;
+	struct client_filter f;
 	const struct session *s;
 	struct whole_line line;
-	if (!check_client_list(call, &type, &nowhere))
+	if (!client_filter_parse(member, call, false, &f, &nowhere))
 		return;
 	TAILQ_FOREACH (s, &member->sessions, link)
-		if (is_wanted(call, type, s)) {
+		if (is_wanted(&f, s)) {
 			resp_raw(g->w, whole_line_open(&line, member, s));
 			whole_line_close(&line, member);
 		}
@@ -435,13 +366,12 @@ const struct gather gather_clients = {NULL, share_clients};
 
 /* Our primary, which no member counts among its clients, comes last. */
 static void
-reply_gathered_clients(struct server *server, const struct call *call, enum client_type type,
-		       struct resp_writer *w)
+reply_gathered_clients(struct server *server, const struct client_filter *f, struct resp_writer *w)
 {
 	const struct session *primary = server->group->primary;
 	struct gathered *g = server->gathered;
 	char line[CLIENT_LINE_MAX];
-	size_t len = primary != NULL && is_wanted(call, type, primary)
+	size_t len = primary != NULL && is_wanted(f, primary)
 			     ? client_line(server, primary, line, sizeof(line))
 			     : 0;
 	resp_verbatim_begin(w, "txt", g->bytes + len);
@@ -453,11 +383,11 @@ reply_gathered_clients(struct server *server, const struct call *call, enum clie
 static void
 client_list(struct server *server, struct call *call, struct resp_writer *w)
 {
-	enum client_type type;
-	if (!check_client_list(call, &type, w))
+	struct client_filter f;
+	if (!client_filter_parse(server, call, false, &f, w))
 		return;
 	if (server->gathered != NULL) {
-		reply_gathered_clients(server, call, type, w);
+		reply_gathered_clients(server, &f, w);
 		return;
 	}
 	const struct server_group *group = server->group;
@@ -473,86 +403,29 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	for (unsigned i = 0; i < group->count; i++)
 		TAILQ_FOREACH (s, &group->members[i]->sessions, link)
-			if (is_wanted(call, type, s))
+			if (is_wanted(&f, s))
 				len += client_line(server, s, text + len, client_line_size(s));
-	if (group->primary != NULL && is_wanted(call, type, group->primary))
+	if (group->primary != NULL && is_wanted(&f, group->primary))
 		len += client_line(server, group->primary, text + len, CLIENT_LINE_MAX);
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, len});
 	server->allocator->release(server->allocator, text, size);
 }
 
-struct kill_filter {
-	int64_t id; /* 0: any */
-	const struct server *server;
-	struct span address, local_address;
-	const struct acl_user *user; /* NULL: any */
-	enum client_type type;
-	bool by_address, by_local_address, skip_me;
-};
-
-/* Parses one option of CLIENT KILL. On error it replies and returns false. */
 static bool
-take_kill_option(const struct server *server, struct kill_filter *f, struct span option,
-		 struct span value, struct resp_writer *w)
+is_killed(const struct session *s, const void *unused)
 {
-	if (span_is(option, "id")) {
-		if (!number_parse(value.at, value.len, &f->id) || f->id < 1) {
-			resp_error(w, "ERR client-id should be greater than 0");
-			return false;
-		}
-	} else if (span_is(option, "type")) {
-		if (!take_client_type(value, &f->type, w))
-			return false;
-	} else if (span_is(option, "addr")) {
-		f->address = value;
-		f->by_address = true;
-	} else if (span_is(option, "laddr")) {
-		f->local_address = value;
-		f->by_local_address = true;
-	} else if (span_is(option, "user")) {
-		f->user = users_find(server, value);
-		if (f->user == NULL) {
-			resp_errorf(w, "ERR No such user '%.*s'", (int)value.len,
-				    (const char *)value.at);
-			return false;
-		}
-	} else if (span_is(option, "skipme") && (span_is(value, "yes") || span_is(value, "no"))) {
-		f->skip_me = span_is(value, "yes");
-	} else {
-		resp_error(w, ERROR_SYNTAX);
-		return false;
-	}
-	return true;
-}
-
-static bool
-is_address(const struct server *server, const struct session *s, const char *address,
-	   struct span word)
-{
-	char text[SESSION_PATH_MAX];
-	return span_equal(word, span_of(session_shown_address(server, s, address, text)));
-}
-
-static bool
-is_meant(const struct session *s, const void *filter)
-{
-	const struct kill_filter *f = filter;
-	return (f->type == TYPE_ANY || type_of(s) == f->type) &&
-	       (f->id == 0 || s->id == (uint64_t)f->id) &&
-	       (f->user == NULL || session_user(s) == f->user) &&
-	       (!f->by_address || is_address(f->server, s, s->address, f->address)) &&
-	       (!f->by_local_address ||
-		is_address(f->server, s, s->local_address, f->local_address));
+	(void)unused;
+	return (session_origin(s)->flags & SESSION_CLOSE_NOW) != 0;
 }
 
 /* Marks one member's matching sessions for closing, and returns their number. */
 static int64_t
-kill_sessions_of(struct server *server, struct call *call, const struct kill_filter *f)
+kill_sessions_of(struct server *server, struct call *call, const struct client_filter *f)
 {
 	int64_t killed = 0;
 	struct session *s;
 	TAILQ_FOREACH (s, &server->sessions, link) {
-		if (!is_meant(s, f) || (s == call->session && f->skip_me) ||
+		if (!client_filter_matches(f, s) ||
 		    (s->flags & SESSION_CLOSE_NOW) != 0) /* already killed */
 			continue;
 		s->flags |= s == call->session ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
@@ -566,13 +439,14 @@ kill_sessions_of(struct server *server, struct call *call, const struct kill_fil
 }
 
 static int64_t
-kill_sessions(struct server *server, struct call *call, const struct kill_filter *f)
+kill_sessions(struct server *server, struct call *call, const struct client_filter *f)
 {
 	int64_t killed = 0;
 	struct session *primary = server->group->primary;
 	for (unsigned i = 0; i < server->group->count; i++)
 		killed += kill_sessions_of(server->group->members[i], call, f);
-	if (primary != NULL && is_meant(primary, f) && (primary->flags & SESSION_CLOSE_NOW) == 0) {
+	if (primary != NULL && client_filter_matches(f, primary) &&
+	    (primary->flags & SESSION_CLOSE_NOW) == 0) {
 		primary->flags |= SESSION_CLOSE_NOW;
 		killed++;
 		if (server->hooks.primary_killed != NULL &&
@@ -581,34 +455,24 @@ kill_sessions(struct server *server, struct call *call, const struct kill_filter
 	}
 	/* Killed clients must not pop elements before their lcores get to close them. */
 	if (killed > 0)
-		blocked_clients_drop(server, is_meant, f);
+		blocked_clients_drop(server, is_killed, NULL);
 	return killed;
 }
 
 static void
 client_kill(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct kill_filter f = {.server = server, .skip_me = true, .type = TYPE_ANY};
-	if (call->argc == 3) { /* the old form, which may kill the caller too */
-		f = (struct kill_filter){.server = server,
-					 .by_address = true,
-					 .address = call->argv[2],
-					 .type = TYPE_ANY};
-		if (kill_sessions(server, call, &f) > 0)
-			resp_simple(w, "OK");
-		else
-			resp_error(w, "ERR No such client");
-		return;
+	struct client_filter f = {
+		.is[BY_ADDR] = {.values = &call->argv[2], .count = 1}
+        };
+	if (call->argc > 3) {
+		if (client_filter_parse(server, call, true, &f, w))
+			resp_integer(w, kill_sessions(server, call, &f));
+	} else if (kill_sessions(server, call, &f) > 0) { /* the old form may kill the caller too */
+		resp_simple(w, "OK");
+	} else {
+		resp_error(w, "ERR No such client");
 	}
-	for (uint32_t i = 2; i < call->argc; i += 2) {
-		if (i + 1 == call->argc) {
-			resp_error(w, ERROR_SYNTAX);
-			return;
-		}
-		if (!take_kill_option(server, &f, call->argv[i], call->argv[i + 1], w))
-			return;
-	}
-	resp_integer(w, kill_sessions(server, call, &f));
 }
 
 static void
