@@ -85,6 +85,8 @@ take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 		if (!TAILQ_EMPTY(&k->places) &&
 		    TAILQ_LAST(&k->places, place_list)->blocked_client == t)
 			continue;
+		server->gauges.blocking_keys += TAILQ_EMPTY(&k->places);
+		server->gauges.needed_keys += keys->needs_keys && !k->needed;
 		k->needed |= keys->needs_keys;
 		*place = (struct blocked_client_place){
 			.blocked_client = t, .key = k, .argument = keys->first + i};
@@ -97,8 +99,14 @@ take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 static void
 leave_place(struct server *server, struct blocked_client_place *place)
 {
-	TAILQ_REMOVE(&place->key->places, place, link);
-	watched_key_close(server, place->key);
+	struct watched_key *k = place->key;
+	TAILQ_REMOVE(&k->places, place, link);
+	if (TAILQ_EMPTY(&k->places)) {
+		server->gauges.blocking_keys--;
+		server->gauges.needed_keys -= k->needed;
+		k->needed = false;
+	}
+	watched_key_close(server, k);
 	place->key = NULL;
 }
 

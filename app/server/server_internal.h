@@ -51,6 +51,7 @@ struct server {
 	bool lazyfree_pending; /* deleted data is still being freed in steps */
 	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
+	struct client_gauges gauges;
 	struct feed feed;
 	struct keyspace_watch watch;
 	struct locks locks;

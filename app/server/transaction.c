@@ -143,6 +143,14 @@ transaction_settle(struct session *session)
 		free_queue(session->transaction);
 }
 
+static void
+drop_watches(struct server *server, struct session *session)
+{
+	server->gauges.watchers -= session->watches != NULL;
+	watches_release(server, session->watches);
+	session->watches = NULL;
+}
+
 void
 transaction_close(struct server *server, struct session *session)
 {
@@ -152,15 +160,7 @@ transaction_close(struct server *server, struct session *session)
 		a->release(a, session->transaction, sizeof(*session->transaction));
 		session->transaction = NULL;
 	}
-	watches_release(server, session->watches);
-	session->watches = NULL;
-}
-
-static void
-drop_watches(struct server *server, struct session *session)
-{
-	watches_release(server, session->watches);
-	session->watches = NULL;
+	drop_watches(server, session);
 }
 
 void
@@ -352,10 +352,12 @@ cmd_watch(struct server *server, struct call *call, struct resp_writer *w)
 	for (uint32_t i = 1; i < call->argc; i++) {
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
+		bool is_first = s->watches == NULL;
 		if (!watch_add(server, &s->watches, &key)) {
 			reply_out_of_memory(w);
 			return;
 		}
+		server->gauges.watchers += is_first;
 	}
 	resp_simple(w, "OK");
 }

@@ -159,6 +159,7 @@ watch_add(struct server *server, struct watch **chain, const struct key *key)
 		.next = *chain,
 		.expired = !there && keyspace_find(server->keys, key, 0) != NULL,
 	};
+	server->gauges.watched_keys += LIST_EMPTY(&k->watches);
 	LIST_INSERT_HEAD(&k->watches, w, link);
 	*chain = w;
 	return true;
@@ -212,6 +213,7 @@ watches_release(struct server *server, struct watch *chain)
 			continue;
 		}
 		LIST_REMOVE(w, link);
+		server->gauges.watched_keys -= LIST_EMPTY(&k->watches);
 		server->watch_allocator->release(server->watch_allocator, w, sizeof(*w));
 		watched_key_close(server, k);
 		keyspace_unlock(server->keys, held);

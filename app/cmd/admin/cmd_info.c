@@ -39,6 +39,13 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 	text_add(t, "io_threads_active:0\r\navailability_zone:%s\r\n", s->config.availability_zone);
 }
 
+/* The members add their shares at different moments, so a sum may be slightly negative. */
+static void
+add_gauge(struct text *t, const char *name, int64_t sum)
+{
+	text_add(t, "%s:%ld\r\n", name, sum > 0 ? sum : 0);
+}
+
 /* The node adds cluster_connections. */
 static void
 info_clients(struct server *s, const struct info_sums *sums, struct text *t)
@@ -51,6 +58,11 @@ info_clients(struct server *s, const struct info_sums *sums, struct text *t)
 	text_add(t, "blocked_clients:%lu\r\ntracking_clients:%lu\r\n", sums->blocked,
 		 tracking_totals(s->group).clients);
 	text_add(t, "clients_in_timeout_table:0\r\n");
+	add_gauge(t, "pubsub_clients", sums->gauges.subscribers);
+	add_gauge(t, "watching_clients", sums->gauges.watchers);
+	add_gauge(t, "total_watched_keys", sums->gauges.watched_keys);
+	add_gauge(t, "total_blocking_keys", sums->gauges.blocking_keys);
+	add_gauge(t, "total_blocking_keys_on_nokey", sums->gauges.needed_keys);
 }
 
 static void

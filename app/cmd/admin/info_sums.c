@@ -69,6 +69,11 @@ static void
 add_clients(struct info_sums *sums, const struct server *m)
 {
 	sums->replicas += m->replica_sessions;
+	sums->gauges.subscribers += m->gauges.subscribers;
+	sums->gauges.watchers += m->gauges.watchers;
+	sums->gauges.watched_keys += m->gauges.watched_keys;
+	sums->gauges.blocking_keys += m->gauges.blocking_keys;
+	sums->gauges.needed_keys += m->gauges.needed_keys;
 	sums->blocked += m->blocked + counter_read(&m->blocked_clients.count);
 	take_larger(&sums->largest, &m->largest);
 	for (unsigned i = 0; i < 2; i++)

@@ -21,6 +21,7 @@ struct info_rates {
 
 struct info_sums {
 	uint64_t replicas, blocked;
+	struct client_gauges gauges;
 	struct buffer_sizes largest; /* of any client, during the last seconds */
 	struct memory_report memory;
 	struct server_counters counters;

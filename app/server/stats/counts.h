@@ -22,3 +22,13 @@ struct rate_sample {
 	struct traffic traffic;
 	struct buffer_sizes largest; /* in the second before */
 };
+
+/* These are one member's shares of sums for INFO clients. What one member has added, another may
+ * subtract, so a share can be negative. */
+struct client_gauges {
+	int64_t subscribers; /* sessions with a subscription */
+	int64_t watchers;    /* sessions with a watched key */
+	int64_t watched_keys;
+	int64_t blocking_keys; /* keys with a blocked client */
+	int64_t needed_keys;   /* those with a client that their deletion would unblock */
+};

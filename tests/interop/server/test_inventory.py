@@ -38,7 +38,8 @@ OUR_FIELDS = {
     "denials by ACL, as Redis 7.2 counts them":
         "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",
     "clients choose a replica by it, as in Valkey 8.1": "availability_zone",
-    "fields of Redis 7.4 and Valkey 8": "evicted_scripts",
+    "fields of Redis 7.4 and Valkey 8":
+        "evicted_scripts pubsub_clients total_blocking_keys total_blocking_keys_on_nokey total_watched_keys watching_clients",
     "the version that is ours": "pollis_version",
     "hash fields that expire, as Valkey 9 counts them": "expired_fields",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",
