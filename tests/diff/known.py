@@ -55,6 +55,7 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("entry-id and timestamps in ACL LOG", ["AUTH nobody bad", "ACL LOG 1"], r"^acl log(?! reset)"),
     Known("filters of CLIENT KILL and CLIENT LIST", ["CLIENT KILL MAXAGE 1000"],
           r"^client list (not-|name|db|idle|capa|user|skipme|id \S* )"),
     Known("WAIT in a script", ["""EVAL "return redis.call('wait', 1, 0)" 0"""]),
