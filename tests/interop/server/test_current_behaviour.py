@@ -1,0 +1,125 @@
+"""Behaviour that is newer than Redis 7.0 and that scripts/diff cannot compare, because it involves
+INFO, several clients or a replica. Each scenario runs on Valkey and on the node, and returns what
+both must agree on."""
+import contextlib
+import hashlib
+
+import pytest
+
+from lab import NODE_IP, PORT, Node, RedisServer, wait_until
+from lab.resp import Connection, Refusal, fields
+
+pytestmark = [pytest.mark.asan, pytest.mark.shapes("three")]
+
+GAUGES = ("pubsub_clients", "watching_clients", "total_watched_keys", "total_blocking_keys",
+          "total_blocking_keys_on_nokey")
+
+
+def ask(client, command):
+    """Return the reply, or the text of the error."""
+    try:
+        return client.call(*command.split())
+    except Refusal as error:
+        return str(error)
+
+
+def info(client, *names):
+    found = fields(client.call("INFO", "everything"))
+    return [found.get(name) for name in names]
+
+
+def block(client, other, command):
+    before = info(other, "blocked_clients")
+    client.send(command.split())
+    wait_until(lambda: info(other, "blocked_clients") != before, f"{command} blocks")
+
+
+def client_gauges(connect):
+    other, listener, watcher, popper, reader = (connect() for _ in range(5))
+    ask(other, "XGROUP CREATE s g $ MKSTREAM")
+    ask(listener, "SUBSCRIBE a")
+    ask(listener, "PSUBSCRIBE b")
+    ask(watcher, "WATCH a b a")
+    ask(other, "WATCH b c")
+    block(popper, other, "BLPOP l m 0")
+    block(reader, other, "XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
+    seen = info(other, *GAUGES)
+    for client, command in ((other, "UNWATCH"), (listener, "RESET"), (other, "RPUSH l x"),
+                            (other, "DEL s")):
+        ask(client, command)
+    watcher.close()
+    wait_until(lambda: set(info(other, *GAUGES)) == {"0"}, "all gauges return to 0")
+    return seen
+
+
+def errors_and_blocked_commands_are_counted_once(connect):
+    client, other = connect(), connect()
+    for command in ("SET a b", "MULTI", "INCR a", "EXEC", "CONFIG SET slowlog-log-slower-than 0"):
+        ask(client, command)
+    block(client, other, "BLPOP l 0")
+    ask(other, "RPUSH l x")
+    client.receive()
+    logged = [entry[3] for entry in other.call("SLOWLOG", "GET", -1) if entry[3][0] == b"BLPOP"]
+    number = client.call("CLIENT", "ID")
+    block(client, other, "BLPOP l 0")
+    other.call("CLIENT", "UNBLOCK", number, "ERROR")
+    client.receive()
+    calls, *errors = info(other, "cmdstat_blpop", "errorstat_ERR", "errorstat_UNBLOCKED",
+                          "total_error_replies")
+    return logged, errors, [part for part in calls.split(",") if "usec" not in part]
+
+
+def client_filters(connect):
+    other, ann, bob = connect(), connect(), connect()
+    for client, command in ((ann, "CLIENT SETNAME ann"), (ann, "CLIENT SETINFO LIB-NAME x"),
+                            (ann, "SELECT 2"), (ann, "CLIENT NO-TOUCH ON"),
+                            (bob, "CLIENT SETNAME bob"), (bob, "CLIENT SETINFO LIB-VER 1"),
+                            (bob, "CLIENT CAPA redirect other"), (other, "CLIENT SETNAME me")):
+        ask(client, command)
+    ids = " ".join(str(client.call("CLIENT", "ID")) for client in (ann, bob))
+    ip = other.call("CLIENT", "INFO").decode().split()[1].removeprefix("addr=").split(":")[0]
+    block(bob, other, "BLPOP l 0")
+
+    def names(filters):
+        words = other.call("CLIENT", "LIST", *filters.split()).split()
+        return sorted(word for word in words if word.startswith(b"name=") and word != b"name=")
+    seen = [names(filters) for filters in (
+        f"ID {ids}", f"NOT-ID {ids}", f"ID {ids} NOT-NAME ann", "NAME bob", "LIB-NAME x", "DB 2",
+        "NOT-LIB-VER 1", "NOT-DB 2 SKIPME yes", "FLAGS T", "NOT-FLAGS b", "CAPA r", "MAXAGE 9000",
+        "IDLE 9000", f"IP {ip}", f"NOT-IP {ip}", "USER default TYPE normal", "TYPE primary")]
+    seen += [ask(other, "CLIENT KILL NOT-FLAGS b DB 2"), ask(other, "RPUSH l x"), bob.receive()]
+    return seen, names("")
+
+
+def scripts_are_evicted(connect):
+    client = connect()
+    texts = [f"return {n}" for n in range(520)]
+    digests = [hashlib.sha1(text.encode()).hexdigest() for text in texts]
+    client.call("SCRIPT", "LOAD", texts[0])
+    for text in texts[1:]:
+        client.call("EVAL", text, 0)
+        client.call("EVALSHA", digests[1], 0)
+    wait_until(lambda: info(client, "number_of_cached_scripts") == ["501"], "500 and one remain")
+    return (client.call("SCRIPT", "EXISTS", *digests), info(client, "evicted_scripts"),
+            client.call("EVAL", texts[2], 0), client.call("SCRIPT", "SHOW", digests[0]))
+
+
+def a_replica_redirects(connect):
+    client = connect()
+    return [ask(client, command) for command in (
+        "REPLICAOF 127.0.0.1 1", "GET k", "CLIENT CAPA redirect", "GET k", "SET k v", "PING",
+        "READONLY", "GET k", "SET k v", "MULTI", "SET k v", "EXEC", "READWRITE", "GET k",
+        "REPLICAOF NO ONE", "SET k v")]
+
+
+@pytest.mark.parametrize("scenario", [
+    client_gauges, errors_and_blocked_commands_are_counted_once, client_filters,
+    scripts_are_evicted, a_replica_redirects])
+def test_the_node_agrees_with_valkey(scenario, tmp_path):
+    with Node(), RedisServer(str(tmp_path), version="valkey-9.1") as valkey, \
+            contextlib.ExitStack() as stack:
+        address = "127.0.0.1", int(valkey.config_get("port")["port"])
+        valkey.connection_pool.disconnect()
+        theirs = scenario(lambda: stack.enter_context(Connection(address)))
+        ours = scenario(lambda: stack.enter_context(Connection((NODE_IP, PORT))))
+    assert ours == theirs
