@@ -34,7 +34,7 @@ def sorted_pairs(reply: Reply) -> object:
     return kind, sorted(zip(items[::2], items[1::2]))
 
 
-STREAM, VALKEY_STREAM, REDIS_8_STREAM = 19, 21, 27  # RDB types
+STRING, STREAM, VALKEY_STREAM, REDIS_8_STREAM = 0, 19, 21, 27  # RDB types
 COMPRESSED = 0xC3
 
 
@@ -125,14 +125,18 @@ class StreamParts:
 
 
 def dump(reply: Reply) -> object:
-    """Strings and streams byte for byte. Other collections are written in plain form here; that redis-server restores it is another test's
+    """Strings and streams by their contents. Other collections are written in plain form here; that redis-server restores it is another test's
     matter."""
     kind, payload = reply
     if payload and payload[0] in (STREAM, VALKEY_STREAM):
         return kind, StreamParts(payload).all()
     if payload and payload[0] == REDIS_8_STREAM:
         return kind, payload[0]
-    return kind, payload if payload is None or payload[:1] == b"\0" else None
+    if payload and payload[0] == STRING:
+        value = StreamParts(payload)
+        value.string()
+        return kind, value.parts
+    return kind, payload is None
 
 
 def without_idle(reply: Reply) -> Reply:

@@ -55,6 +55,7 @@ KNOWN = [
 ]
 
 FIXED = [
+    Known("READONLY outside cluster mode, which only Valkey accepts", pattern=r"^read(only|write)"),
     Known("entry-id and timestamps in ACL LOG", ["AUTH nobody bad", "ACL LOG 1"], r"^acl log(?! reset)"),
     Known("filters of CLIENT KILL and CLIENT LIST", ["CLIENT KILL MAXAGE 1000"],
           r"^client list (not-|name|db|idle|capa|user|skipme|id \S* )"),
@@ -119,7 +120,7 @@ FIXED = [
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
     Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
     Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
-          r"^command info.* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
+          r"^command (info|getkeysandflags).* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
 ]
