@@ -237,7 +237,7 @@ redis_log(lua_State *L)
 		return fail(L, "First argument must be a number (log level).");
 	int level = take_int(L, 1);
 	if (level < SCRIPT_DEBUG || level > SCRIPT_WARNING)
-		return fail(L, "Invalid debug level.");
+		return fail(L, "Invalid log level.");
 	lua_bytes_begin(&line, L);
 	for (int i = 2; i <= count; i++) {
 		size_t len;

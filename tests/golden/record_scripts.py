@@ -3,7 +3,8 @@
 
     scripts/redis-7.0.15.txt: SCRIPT <tab> reply in RESP2 <tab> reply in RESP3, with C's escapes
 
-To add a script, write a line with it alone and run this program: record_scripts.py FILE
+To add a script, write a line with it alone and run this program: record_scripts.py FILE VALKEY REDIS
+The last two are the server programs of Valkey 9.1 and Redis 8.8. Where they agree, their reply is recorded.
 """
 import pathlib
 import socket
@@ -42,26 +43,31 @@ def unescape(text: str) -> bytes:
     return text.encode("latin1").decode("unicode_escape").encode("latin1")
 
 
-def record(path: pathlib.Path) -> int:
-    scripts = [unescape(line.split("\t")[0]) for line in path.read_text().splitlines()]
+def replies_of(program: str, scripts: list[bytes]) -> list[tuple[bytes, bytes, bytes]]:
     with tempfile.TemporaryDirectory() as folder:
         at = pathlib.Path(folder) / "socket"
-        server = subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", str(at), "--save", "", "--dir", folder],
+        server = subprocess.Popen([program, "--port", "0", "--unixsocket", str(at), "--save", "", "--dir", folder],
                                   stdout=subprocess.DEVNULL)
         try:
             while not at.exists():
                 time.sleep(0.05)
             resp2, resp3 = Connection(at), Connection(at)
             resp3.call(b"HELLO", b"3")
-            rows = [(s, resp2.call(b"EVAL", s, b"0"), resp3.call(b"EVAL", s, b"0")) for s in scripts]
+            return [(s, resp2.call(b"EVAL", s, b"0"), resp3.call(b"EVAL", s, b"0")) for s in scripts]
         finally:
             server.kill()
             server.wait()
+
+
+def record(path: pathlib.Path, valkey: str, redis: str) -> int:
+    scripts = [unescape(line.split("\t")[0]) for line in path.read_text().splitlines()]
+    columns = (replies_of(program, scripts) for program in ("redis-server", valkey, redis))
+    rows = [one if one == other else old for old, one, other in zip(*columns)]
     path.write_text("".join("\t".join(map(escape, row)) + "\n" for row in rows))
     return len(rows)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) != 4 or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
-    print(f"{record(pathlib.Path(sys.argv[1]))} scripts recorded")
+    print(f"{record(pathlib.Path(sys.argv[1]), *sys.argv[2:])} scripts recorded")
