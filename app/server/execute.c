@@ -2,6 +2,7 @@
  * write. */
 #include <string.h>
 
+#include "app/server/held_messages.h"
 #include "app/server/memory.h"
 #include "app/server/own_times.h"
 #include "app/server/refuse.h"
@@ -11,7 +12,7 @@
 #include "proto/base/compiler.h"
 
 #define SILENT  (SESSION_REPLY_OFF | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT)
-#define UNUSUAL (SILENT | SESSION_TRACKING)
+#define UNUSUAL (SILENT | SESSION_TRACKING | SESSION_SUBSCRIBED)
 
 /* CLIENT REPLY OFF and SKIP: what the command writes goes nowhere. */
 static bool
@@ -238,6 +239,15 @@ ends_silence(const struct call *call)
 	return (call->command->traits & TRAIT_ENDS_SILENCE) != 0 && span_is(call->argv[1], "reply");
 }
 
+static void
+run_unusual(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct held_messages held;
+	held_messages_begin(server, call->session, &held);
+	call_run(server, call, w);
+	held_messages_end(server, &held);
+}
+
 /* usual is a constant, and says that the session has no flag of UNUSUAL. */
 static ALWAYS_INLINE void
 execute(struct server *server, struct call *call, struct resp_writer *w, bool usual)
@@ -269,7 +279,7 @@ execute(struct server *server, struct call *call, struct resp_writer *w, bool us
 		if (silent && (ends_silence(call) || command_replies_by_push(call->command)))
 			to = w;
 		errors = to->errors;
-		call_run(server, call, to);
+		run_unusual(server, call, to);
 	}
 	if (to->errors != errors)
 		server_count_error(server, to->error);

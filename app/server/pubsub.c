@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "app/server/chain_table.h"
+#include "app/server/held_messages.h"
 #include "app/server/redirect.h"
 #include "app/server/server_internal.h"
 #include "proto/base/crc16.h"
@@ -343,12 +344,23 @@ writer_of(struct server *server, struct listener *l)
 {
 	if (l->session == NULL || server->hooks.writer == NULL)
 		return NULL;
+	struct held_messages *held = server->held_messages;
+	if (held != NULL && held->session == l->session) {
+		held->w.protocol = l->session->protocol;
+		return &held->w;
+	}
 	struct resp_writer *w = server->hooks.writer(l->session);
 	w->protocol = l->session->protocol;
 	if (!l->to_flush)
 		STAILQ_INSERT_TAIL(&server->to_flush, l, link);
 	l->to_flush = true;
 	return w;
+}
+
+struct resp_writer *
+pubsub_writer(struct server *server, const struct session *session)
+{
+	return session->listener != NULL ? writer_of(server, session->listener) : NULL;
 }
 
 struct session *

@@ -11,7 +11,7 @@
  *     time, without a lock. So PUBLISH replies at once with the right count, and sends mail only to
  *     members that have listeners.
  * N2  Messages of one publisher reach a listener in the order they were sent; those of a
- *     command come before its reply.
+ *     command come before its reply, except for its own client (held_messages.h).
  *     The events of one key, and the messages of one shard channel, keep their order whichever
  *     members cause them: they are mailed before the slot is unlocked (locks.h L6), and the next
  *     holder calls pubsub_catch_up().
@@ -57,6 +57,8 @@ void pubsub_deliver(struct server *server, enum channel_kind kind, struct span c
 		    struct span text);
 /* Delivers the messages that other members have mailed so far (N2). Call it after locking. */
 void pubsub_catch_up(struct server *server);
+/* Returns the writer for messages to one of the server's subscribers, or NULL if it has ended. */
+struct resp_writer *pubsub_writer(struct server *server, const struct session *session);
 /* Returns the next session with new messages, or NULL. The caller must send its output. */
 struct session *pubsub_next_to_flush(struct server *server);
 

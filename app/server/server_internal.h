@@ -61,6 +61,7 @@ struct server {
 	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */
 	struct blocked_clients blocked_clients;        /* our sessions that wait for keys */
 	struct listener_list to_flush, left_listeners; /* pubsub.h */
+	struct held_messages *held_messages;           /* of the running command, or NULL */
 	struct notices notices;
 	struct tracking_member tracking;
 	bool monitored;     /* there are MONITOR clients: monitor.h */

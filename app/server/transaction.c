@@ -9,6 +9,7 @@
 
 #include "app/script/script_cache.h"
 #include "app/server/access.h"
+#include "app/server/held_messages.h"
 #include "app/server/memory.h"
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
@@ -410,8 +411,11 @@ cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 	} else if (!watches_are_clean(server, s->watches)) {
 		resp_null_array(w);
 	} else {
+		struct held_messages held; /* one of the commands may subscribe */
 		drop_watches(server, s);
+		held_messages_begin(server, s, &held);
 		run_queue(server, call, w);
+		held_messages_end(server, &held);
 	}
 	transaction_end(server, s);
 }

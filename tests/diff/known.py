@@ -37,9 +37,6 @@ MIN = "-9223372036854775808"
 
 KNOWN = [
     # Bugs of Redis 7.0 that stock has fixed.
-    Known("a client's own message arrives inside EXEC's reply",
-          ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
-          r"^hello 3(?s:.*)publish"),
 
     # Other changes of behaviour.
     Known("the errors of CLUSTER MEET for a port that is no number",
@@ -123,6 +120,9 @@ FIXED = [
           r"^command (info|getkeysandflags).* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
     Known("a failed HELLO sets the client's name",
           ["HELLO 2 SETNAME x AUTH nobody bad", "CLIENT GETNAME"], r"^hello .*(setname|auth .* .* )"),
+    Known("a client's own message arrives inside EXEC's reply",
+          ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
+          r"^hello 3(?s:.*)publish"),
 ]
 
 
