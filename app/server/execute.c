@@ -12,7 +12,7 @@
 #include "proto/base/compiler.h"
 
 #define SILENT  (SESSION_REPLY_OFF | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT)
-#define UNUSUAL (SILENT | SESSION_TRACKING | SESSION_SUBSCRIBED)
+#define UNUSUAL (SILENT | SESSION_TRACKING | SESSION_SUBSCRIBED | SESSION_NO_TOUCH)
 
 /* CLIENT REPLY OFF and SKIP: what the command writes goes nowhere. */
 static bool
@@ -243,8 +243,11 @@ static void
 run_unusual(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct held_messages held;
+	bool frozen = server->access.frozen; /* this call may be served in the middle of a script */
 	held_messages_begin(server, call->session, &held);
+	server->access.frozen = (call->session->flags & SESSION_NO_TOUCH) != 0;
 	call_run(server, call, w);
+	server->access.frozen = frozen;
 	held_messages_end(server, &held);
 }
 

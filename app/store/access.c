@@ -53,6 +53,8 @@ access_frequency(const struct access *rule, uint32_t word)
 uint32_t
 access_again(const struct access *rule, uint32_t word)
 {
+	if (rule->frozen)
+		return word;
 	if (!rule->frequency)
 		return tick(rule);
 	unsigned count = access_frequency(rule, word);

@@ -19,6 +19,7 @@
 
 struct access { /* the settings and the time; the owner keeps them up to date */
 	bool frequency;
+	bool frozen; /* CLIENT NO-TOUCH: accesses are not recorded */
 	uint32_t log_factor;
 	uint32_t decay_min; /* minutes until the counter loses one; 0: never */
 	uint64_t now_ms;    /* Unix time */

@@ -42,7 +42,10 @@ cmd_exists(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_touch(struct server *server, struct call *call, struct resp_writer *w)
 {
+	bool frozen = server->access.frozen;
+	server->access.frozen = false; /* TOUCH overrules CLIENT NO-TOUCH */
 	count_keys(server, call, true, w);
+	server->access.frozen = frozen;
 }
 
 /* ---- expiry ---- */

@@ -91,6 +91,22 @@ def client_filters(connect):
     return seen, names("")
 
 
+def no_touch_keeps_the_access_count(connect):
+    client = connect()
+    seen = []
+    for command in ("CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0 lfu-decay-time 0",
+                    "SET k v", "GET k", "CLIENT NO-TOUCH ON", "GET k", "MGET k", "TOUCH k",
+                    "CLIENT NO-TOUCH OFF", "GET k"):
+        seen += [ask(client, command), ask(client, "OBJECT FREQ k")]
+    return seen
+
+
+def own_messages_follow_the_reply(connect):
+    client = connect()
+    client.send(*map(str.split, ("MULTI", "SUBSCRIBE c", "PUBLISH c m", "ECHO x", "EXEC")))
+    return [client.receive() for _ in range(6)]
+
+
 def scripts_are_evicted(connect):
     client = connect()
     texts = [f"return {n}" for n in range(520)]
@@ -114,7 +130,8 @@ def a_replica_redirects(connect):
 
 @pytest.mark.parametrize("scenario", [
     client_gauges, errors_and_blocked_commands_are_counted_once, client_filters,
-    scripts_are_evicted, a_replica_redirects])
+    no_touch_keeps_the_access_count, own_messages_follow_the_reply, scripts_are_evicted,
+    a_replica_redirects])
 def test_the_node_agrees_with_valkey(scenario, tmp_path):
     with Node(), RedisServer(str(tmp_path), version="valkey-9.1") as valkey, \
             contextlib.ExitStack() as stack:
