@@ -1,6 +1,6 @@
 /* app/server/held_messages.h - the pub/sub messages that a client's own command causes for it. They
  * follow the command's reply, because inside a reply such as that of EXEC they would count as one
- * of its elements.
+ * of its elements. The reply of a command that needed a barrier is sent later, and so follows them.
  */
 #pragma once
 #include <stddef.h>
