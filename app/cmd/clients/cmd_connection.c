@@ -463,7 +463,7 @@ static void
 client_kill(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct client_filter f = {
-		.is[BY_ADDR] = {.values = &call->argv[2], .count = 1}
+		.server = server, .is[BY_ADDR] = {.values = &call->argv[2], .count = 1}
         };
 	if (call->argc > 3) {
 		if (client_filter_parse(server, call, true, &f, w))

@@ -88,7 +88,7 @@ def client_filters(connect):
         "NOT-LIB-VER 1", "NOT-DB 2 SKIPME yes", "FLAGS T", "NOT-FLAGS b", "CAPA r", "MAXAGE 9000",
         "IDLE 9000", f"IP {ip}", f"NOT-IP {ip}", "USER default TYPE normal", "TYPE primary")]
     seen += [ask(other, "CLIENT KILL NOT-FLAGS b DB 2"), ask(other, "RPUSH l x"), bob.receive()]
-    return seen, names("")
+    return seen, names(""), ask(other, "CLIENT KILL 127.0.0.1:1")
 
 
 def no_touch_keeps_the_access_count(connect):
