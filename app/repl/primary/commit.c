@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/repl/primary/replicas_internal.h"
 #include "app/repl/repl.h"
 #include "proto/base/elapsed.h"
 
@@ -72,6 +73,18 @@ commit_greet(struct repl_lcore *l, uint64_t promise, struct resp_writer *w)
 	idle_wake(&repl->idles[0]);
 }
 
+/* The link that is accepted last need not be the live one: the PSYNC of a process that has died may
+ * have waited for a snapshot. So the other link is ended, and a live replica connects again. */
+static void
+end_link(struct repl *repl, int link)
+{
+	repl->lossless.commit.linked &= ~(UINT64_C(1) << link);
+	for (unsigned i = 0; i < repl->lcores; i++)
+		for (struct replica *r = repl_of(repl, i)->replicas; r != NULL; r = r->next)
+			if (r->entry == &repl->replicas[link] && atomic_load(&r->entry->in_mode))
+				replica_cut_off(r->lcore, r, CUT_REPLACED);
+}
+
 void
 commit_accept(struct repl *repl, struct replica_entry *entry, const struct node_id *id,
 	      bool eligible)
@@ -79,8 +92,8 @@ commit_accept(struct repl *repl, struct replica_entry *entry, const struct node_
 	struct commit *c = &repl->lossless.commit;
 	unsigned index = (unsigned)(entry - repl->replicas);
 	int earlier = link_of(repl, id);
-	if (earlier >= 0)
-		c->linked &= ~(UINT64_C(1) << earlier);
+	if (earlier >= 0 && earlier != (int)index)
+		end_link(repl, earlier);
 	c->linked |= UINT64_C(1) << index;
 	c->links[index] = (struct commit_link){*id, eligible, stream_end(&repl->stream)};
 	atomic_store(&entry->in_mode, true);

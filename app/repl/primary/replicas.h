@@ -38,6 +38,7 @@ enum replica_cut {
 	CUT_SILENT,       /* repl-timeout without an ACK, or without taking a byte */
 	CUT_SNAPSHOT,     /* its snapshot could not be made */
 	CUT_HISTORY,      /* our replication id has changed */
+	CUT_REPLACED,     /* sync-replication: the same node has another link */
 	CUT_COUNT
 };
 

@@ -44,7 +44,8 @@ OUR_FIELDS = {
     "hash fields that expire, as Valkey 9 counts them": "expired_fields",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",
     "why replicas were cut off: a stock node tells it in its log only":
-        "replica_cut_backlog replica_cut_history replica_cut_no_room replica_cut_output_limit replica_cut_silent replica_cut_snapshot",
+        "replica_cut_backlog replica_cut_history replica_cut_no_room replica_cut_output_limit replica_cut_replaced "
+        "replica_cut_silent replica_cut_snapshot",
     "why a replica needed a full sync: a stock node tells it in its log only":
         "sync_full_anew sync_full_other_history sync_full_beyond_second sync_full_no_backlog",
     "why links to the primary ended: likewise": " ".join(f"master_link_end_{name}" for name in (
