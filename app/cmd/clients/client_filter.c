@@ -17,7 +17,7 @@ static bool
 has_all_letters(const char *letters, struct span wanted)
 {
 	for (size_t i = 0; i < wanted.len; i++)
-		if (memchr(letters, wanted.at[i], strlen(letters)) == NULL)
+		if (wanted.at[i] == '\0' || strchr(letters, wanted.at[i]) == NULL)
 			return false;
 	return true;
 }
