@@ -71,10 +71,16 @@ RACES = {
     "pubsub": (Edit(r"^ *p?unsubscribe \$rd1(?=\n *assert_equal 0 )",
                     r"\g<0>; $rd1 read; $rd1 read; $rd1 read", "waits for UNSUBSCRIBE's replies"),),
     "type/list": (Edit(r"( exec\n)( *# Blocked BLPOP.*\n.*\n)( *set res .*\n)", r"\1\3\2",
-                       "reads the reply of an EXEC before the next command"),),
+                       "reads the reply of an EXEC before the next command"),
+                  Edit(r"^ *\$rd([12]) brpoplpush blist\{t\} target[12]\{t\} 0$",
+                       r"\g<0>; wait_for_blocked_clients_count \1",
+                       "waits until BRPOPLPUSH blocks")),
     "type/stream-cgroups": (Edit(r'Alice BLOCK 0 STREAMS mystream ">"(?=\n *r )',
                                  r"\g<0>; wait_for_blocked_clients_count 1",
                                  "waits until XREADGROUP blocks"),),
+    # This one is no race: each data lcore reports its memory in steps of 64 KB.
+    "tracking": (Edit(r"(?<=\$used\+)100(?=\*1024)|(?<=setbit big-key )1600000", r"\g<0>0",
+                      "ten times the margin to maxmemory"),),
 }
 
 

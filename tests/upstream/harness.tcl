@@ -24,3 +24,23 @@ proc ::pollis::attach_again {port} {
     }
     exec ip link set suite$port up
 }
+
+# Reads a command of a replication stream, with a SELECT only before a command that needs one.
+# Several data lcores return to database 0 after each of their appends to the stream.
+proc ::pollis::read_replicated {s} {
+    upvar #0 ::pollis::stream($s) state
+    if {![info exists state]} {set state {selected 0 shown {} next {}}}
+    dict with state {
+        set command [expr {$next ne "" ? $next : [read_from_replication_stream $s]}]
+        set next {}
+        while {[lindex $command 0] eq "select"} {
+            set selected [lindex $command 1]
+            set command [read_from_replication_stream $s]
+        }
+        if {$selected ne $shown && [lindex $command 0] ni {{} multi exec ping}} {
+            set next $command
+            set command [list select [set shown $selected]]
+        }
+    }
+    return $command
+}

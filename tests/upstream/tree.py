@@ -19,6 +19,10 @@ SERVER_EDITS = (
     Edit(r"^proc server_is_up .*", r"\g<0>\n    set retrynum 600"),
     Edit(r"^proc wait_server_started .*", r"\g<0>\n    ::pollis::wait_for_network $pid"),
 )
+# Several data lcores put more SELECT commands into the replication stream than Redis does.
+STREAM_EDITS = (
+    Edit(r"(?<=\$patterns \$j\] \[)read_from_replication_stream", "::pollis::read_replicated"),
+    Edit(r"^proc attach_to_replication_stream \{\} \{", r"\g<0> array unset ::pollis::stream"))
 # A data lcore does not write its log lines itself, so a line can appear after the reply.
 LOG_EDIT = Edit(r"^proc verify_log_message .*", r"\g<0>\n    "
                 "catch {wait_for_log_messages $srv_idx [list $pattern] $from_line 100 20}")
@@ -78,6 +82,8 @@ def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool)
 
     append_source(tests / "support/server.tcl", "harness.tcl")
     apply(tests / "support/server.tcl", *SERVER_EDITS)
+    if file.standalone:
+        apply(tests / "test_helper.tcl", *STREAM_EDITS)
     apply(tests / "support/util.tcl", LOG_EDIT)
     apply(home / file.path, *file.edits)
     if file.tls:
