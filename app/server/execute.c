@@ -212,7 +212,7 @@ refuse_exec(struct server *server, struct call *call, struct resp_writer *w)
 	return true;
 }
 
-static bool
+static ALWAYS_INLINE bool
 is_refused(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->command != NULL && runs_queue(call))
