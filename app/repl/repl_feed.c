@@ -52,28 +52,20 @@ void
 repl_owe_select(struct repl *repl)
 {
 	atomic_store(&repl->select_due, true);
+	repl->stream_db = 0;
 	if (repl->lcores == 1) /* the feeds of several lcores return there anyway (feed.h F2) */
 		server_feed(repl->group->members[0])->db = 0;
 }
 
+/* select_due is cleared only when the SELECT is in the stream, so that no other lcore's write can
+ * get ahead of it. Two lcores may both append one, which is harmless. */
 void
 repl_feed_select(struct repl_lcore *l)
 {
-	if (!atomic_exchange(&l->node->select_due, false))
+	if (!atomic_load(&l->node->select_due))
 		return;
 	stream_append(&l->node->stream, l->self, SPAN(FED_SELECT "$1\r\n0\r\n"));
-	if (l->node->stream_db != 0)
-		l->node->stream_db = 0;
-}
-
-/* Appends the SELECT that is due, unless the next bytes begin with their own. */
-static void
-pay_select(struct repl_lcore *l, struct span next)
-{
-	if (span_begins(next, SPAN(FED_SELECT)))
-		atomic_store(&l->node->select_due, false);
-	else
-		repl_feed_select(l);
+	atomic_store(&l->node->select_due, false);
 }
 
 void
@@ -85,9 +77,12 @@ repl_flush(struct repl_lcore *l)
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
-	if (atomic_load_explicit(&l->node->select_due, memory_order_relaxed))
-		pay_select(l, bytes);
+	bool due = atomic_load_explicit(&l->node->select_due, memory_order_acquire);
+	if (due && !span_begins(bytes, SPAN(FED_SELECT)))
+		repl_feed_select(l);
 	stream_append(&l->node->stream, l->self, bytes);
+	if (due)
+		atomic_store(&l->node->select_due, false);
 	if (l->node->lcores == 1)
 		l->node->stream_db = server_feed(l->server)->db;
 	repl_wake_senders(l);

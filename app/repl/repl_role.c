@@ -8,7 +8,6 @@
 
 #include "app/cmd/scripts/functions.h"
 #include "app/server/blocked_client.h"
-#include "app/server/feed.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
 
@@ -128,16 +127,13 @@ repl_role_shown(const struct repl *repl)
 	return repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
 }
 
-/* Our replicas go on from the old primary's stream, in the database that it had selected. */
+/* Replicas go on from the old primary's stream, in the database that it selected last. We may not
+ * know which: an RDB file names database 0 if its writer was about to send a SELECT. */
 static void
-take_over_stream(struct repl_lcore *l)
+take_over_stream(struct repl *repl)
 {
-	struct repl *repl = l->node;
 	repl_flush_all(repl);
-	if (repl->stream_db == 0 && server_feed(repl->group->members[0])->db == 0)
-		return;
 	repl_owe_select(repl);
-	repl_feed_select(l);
 }
 
 void
@@ -157,7 +153,7 @@ repl_change_role(struct repl_lcore *l)
 	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
 	lossless_change_role(l, l->other_shard);
 	if (repl->role == REPL_PRIMARY)
-		take_over_stream(l);
+		take_over_stream(repl);
 	if (rdb_load_feed_expired(l->persist))
 		repl_flush_all(repl);
 	if (repl->role == REPL_PRIMARY)

@@ -107,3 +107,49 @@ def test_a_blocked_client_is_served_from_its_own_database(node, command):
         check(client.llen("list") == 1, "BLPOP took an element of database 0")
         client.execute_command(*command)
         check(blocked.receive() == [b"list", b"first"], "BLPOP is served")
+
+
+def test_a_select_in_a_transaction_outlasts_it(node):
+    for command in (("PING",), ("FLUSHDB",), ("KEYS", "*"), ("SWAPDB", 1, 2), ("INFO", "server"),
+                    ("CONFIG", "SET", "timeout", 0), ("EVAL", "return redis.call('keys', '*')", 0)):
+        with connect(node.redis(), 3) as client:
+            for words in (("MULTI",), ("SELECT", 9), command, ("EXEC",), ("SET", "k", "v")):
+                client.call(*words)
+        sizes = sizes_of(node.redis())
+        check(sizes == {"db9": (1, 0)}, f"after {command}: {sizes}")
+
+
+def follow(replica, address):
+    replica.execute_command("REPLICAOF", *address)
+    wait_until(lambda: replica.info()["master_link_status"] == "up", "the replica has synced")
+
+
+@pytest.mark.parametrize("source", ["full sync", "file"])
+def test_a_new_primary_selects_a_database_before_its_first_write(node, tmp_path, source):
+    """After a full sync, stock's snapshots name database 0 although its older replicas are in 9."""
+    for name in ("old", "other"):
+        (tmp_path / name).mkdir()
+    quiet = ("--repl-ping-replica-period", "3600")
+    with RedisServer(str(tmp_path / "old"), *REACHABLE, *quiet) as old, \
+            RedisServer(str(tmp_path / "other"), *REACHABLE) as other:
+        ours, old_address = node.redis(), (KERNEL_IP, address_of(old)[1])
+        follow(other, old_address)
+        with connect(old, 9) as client:
+            client.call("SET", "nine", 9)
+        wait_until(lambda: "db9" in sizes_of(other), "the write arrives")
+        for _ in range(2):
+            ours.execute_command("REPLICAOF", "NO", "ONE")
+            follow(ours, old_address)
+        if source == "file":
+            old.save()
+            node.kill()
+            shutil.copy(tmp_path / "old" / "dump.rdb", node.folder)
+            node.start()
+            ours = node.redis()
+            wait_until(lambda: not ours.info()["loading"], "the file is loaded")
+        ours.execute_command("REPLICAOF", "NO", "ONE")
+        follow(other, address_of(ours))
+        check(ours.info()["sync_full"] == 0, "the replica has not continued its stream")
+        ours.set("zero", 0)
+        wait_until(lambda: sum(n for n, _ in sizes_of(other).values()) == 2, "the write arrives")
+        check(sizes_of(other) == {"db0": (1, 0), "db9": (1, 0)}, lambda: f"{sizes_of(other)}")
