@@ -7,12 +7,20 @@
 #define BLANKS " \t"
 
 static int
-find_dashes(int argc, char *const *argv)
+find_word(int argc, char *const *argv, const char *word)
 {
 	for (int i = 1; i < argc; i++)
-		if (strcmp(argv[i], "--") == 0)
+		if (strcmp(argv[i], word) == 0)
 			return i;
 	return 0;
+}
+
+/* A node without FILE gets its address from one of these options, none of which is EAL's. */
+static bool
+has_directives(int argc, char *const *argv)
+{
+	return find_word(argc, argv, "--ip") > 0 || find_word(argc, argv, "--include") > 0 ||
+	       find_word(argc, argv, "--config") > 0;
 }
 
 static void
@@ -25,10 +33,10 @@ bool
 launch_read(struct launch *launch, int argc, char *const *argv)
 {
 	size_t room = (size_t)argc + 2;
-	int dashes = find_dashes(argc, argv);
+	int dashes = find_word(argc, argv, "--");
 	bool file = argc > 1 && argv[1][0] != '-';
-	/* Without "--" the rest belongs to FILE's directives, or to EAL if there is no FILE. */
-	int options = dashes > 0 ? dashes + 1 : file ? 2 : argc;
+	/* Without "--" the words are either all directives or all for EAL. */
+	int options = dashes > 0 ? dashes + 1 : file ? 2 : has_directives(argc, argv) ? 1 : argc;
 	*launch = (struct launch){.eal = calloc(room, sizeof(char *)),
 				  .options = calloc(room, sizeof(char *)),
 				  .words = calloc(room, sizeof(char *))};

@@ -3,6 +3,7 @@
  *
  *     pollis FILE [EAL-ARGS --] [--name value ...]
  *     pollis EAL-ARGS -- [--name value ...]
+ *     pollis --name value ...               with --ip, --include or --config among them
  */
 #pragma once
 #include <stdbool.h>
