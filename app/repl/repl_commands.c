@@ -186,6 +186,21 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
+const char *
+repl_wait_parse(const struct repl_lcore *l, const struct span words[2], int64_t *replicas,
+		int64_t *timeout_ms)
+{
+	if (!number_parse(words[0].at, words[0].len, replicas))
+		return ERROR_NOT_INTEGER;
+	if (!number_parse(words[1].at, words[1].len, timeout_ms))
+		return "ERR timeout is not an integer or out of range";
+	if (*timeout_ms < 0)
+		return "ERR timeout is negative";
+	if (*timeout_ms > INT64_MAX - (int64_t)server_unix_ms(l->server))
+		return "ERR timeout is out of range";
+	return NULL;
+}
+
 static void
 call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 {
@@ -193,11 +208,15 @@ call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	uint64_t offset = call->session->flags & (SESSION_MULTI | SESSION_SCRIPT)
 				  ? stream_end(&l->node->stream)
 				  : l->wait_offset;
+	int64_t replicas, timeout_ms;
+	const char *error = repl_wait_parse(l, &call->argv[1], &replicas, &timeout_ms);
 	if (repl_role_shown(l->node) == REPL_REPLICA)
 		resp_error(w, "ERR WAIT cannot be used with replica instances. Please also note "
 			      "that since Redis 4.0 if a replica is configured to be writable "
 			      "(which is not the default) writes to replicas are just local and "
 			      "are not propagated.");
+	else if (error != NULL)
+		resp_error(w, error);
 	else
 		resp_integer(w, repl_acked(l->node, offset));
 }

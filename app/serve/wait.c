@@ -5,7 +5,6 @@
 #include "app/repl/repl_aof.h"
 #include "app/serve/queues.h"
 #include "app/server/blocked_client.h"
-#include "proto/base/number.h"
 
 #define WAIT_MS_MAX (INT64_MAX / 2000)
 
@@ -33,9 +32,7 @@ take_arguments(const struct repl_lcore *repl, struct waiter *waiter, int64_t *ti
 	struct resp_writer nowhere = {.sink = &call_nowhere};
 	struct aof_wait wait;
 	if (call->argc == 3)
-		return number_parse(call->argv[1].at, call->argv[1].len, &waiter->replicas) &&
-		       number_parse(call->argv[2].at, call->argv[2].len, timeout_ms) &&
-		       *timeout_ms >= 0;
+		return repl_wait_parse(repl, &call->argv[1], &waiter->replicas, timeout_ms) == NULL;
 	if (!repl_waitaof_parse(repl, call, &wait, &nowhere))
 		return false;
 	waiter->on_disk = true;

@@ -252,12 +252,15 @@ has_reply(const struct call *call)
 	return !call_is(call, "psync") && !call_is(call, "sync");
 }
 
-/* As in Redis, redirections come before BUSY. */
+/* As in Redis, redirections and LOADING come before BUSY. */
 static NOINLINE enum refusal
 refusal_by_script(struct server *server, struct call *call, struct resp_writer *w)
 {
 	enum refusal refusal = refusal_of_role(server, call, call_flags(call), w);
-	return refusal != REFUSAL_NONE ? refusal : REFUSAL_BUSY;
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	bool loads = atomic_load(&server->group->closed) & GROUP_LOADING;
+	return loads && !(call_flags(call) & COMMAND_LOADING) ? REFUSAL_LOADING : REFUSAL_BUSY;
 }
 
 /* Every request comes through here, so a feature that is not in use may cost a test of flags. */

@@ -9,6 +9,7 @@
 #include "app/env/resolver.h"
 #include "app/repl/repl_aof.h"
 #include "app/server/handler.h"
+#include "proto/base/number.h"
 
 #define ROUNDS         8 /* enough for a gather and the return of its parts */
 #define START_US       UINT64_C(1000000)
@@ -84,6 +85,16 @@ repl_sent(const struct repl *repl)
 {
 	(void)repl;
 	return node.has_replica ? node.replica_sent : REPL_NOBODY_FOLLOWS;
+}
+
+const char *
+repl_wait_parse(const struct repl_lcore *l, const struct span words[2], int64_t *replicas,
+		int64_t *timeout_ms)
+{
+	(void)l;
+	bool valid = number_parse(words[0].at, words[0].len, replicas) &&
+		     number_parse(words[1].at, words[1].len, timeout_ms) && *timeout_ms >= 0;
+	return valid ? NULL : "ERR";
 }
 
 unsigned
