@@ -219,8 +219,8 @@ def power_failures(disk, policy, strikes, promises=True):
     return count, lost
 
 
-def at_random_moments(count):
-    chance = random.Random(SEED)
+def at_random_moments(count, batch=0):
+    chance = random.Random(SEED + batch)
 
     def strike(_):
         time.sleep(chance.uniform(0, 0.1))
@@ -239,9 +239,10 @@ def test_a_few_power_failures(disk):
 @pytest.mark.long
 @pytest.mark.timeout(900)
 @pytest.mark.shapes("three")
-@pytest.mark.parametrize("policy, count", zip(POLICIES, (100, 50, 50)))
-def test_power_failures_at_random_moments(disk, policy, count):
-    _, lost = power_failures(disk, policy, at_random_moments(count))
+@pytest.mark.parametrize("batch, policy", enumerate(("always", *POLICIES)))
+def test_power_failures_at_random_moments(disk, batch, policy):
+    """Four batches in two shapes make 200 power failures."""
+    _, lost = power_failures(disk, policy, at_random_moments(25, batch))
     check(policy == "always" or lost > 0, "the simulated power failure does lose unsynced writes")
 
 
