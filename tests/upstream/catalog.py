@@ -33,7 +33,7 @@ class TestFile:
     edits: tuple[Edit, ...] = ()  # for the stock server and the node alike
     stand_ins: tuple[Edit, ...] = ()  # for the node only
     tls: bool = False  # the harness runs with --tls
-    without_tag: str = ""  # blocks with this tag are not run against the node
+    bad_starts: bool = False  # some of its servers are meant to exit while they start
     crash_valkey_9_1_0: tuple[str, ...] = ()  # tests of later fixes, which that control must skip
 
     @property
@@ -41,7 +41,7 @@ class TestFile:
         if self.name.startswith("cluster/"):
             return Harness.CLUSTER
         if self.tls or self.name.startswith(("integration/", "unit/cluster/", "unit/acl",
-                                             "unit/auth")):
+                                             "unit/auth", "unit/aofrw", "unit/wait")):
             return Harness.SPAWNING
         return Harness.EXTERNAL
 
@@ -85,10 +85,8 @@ RACES = {
 
 
 def command_file(name: str, standalone: bool = False) -> TestFile:
-    # The stream files turn on the append-only file outside of any test, which would end the run.
-    tag = "needs:debug" if name.startswith("type/stream") else ""
     return TestFile(f"unit/{name}", memory_mb=1024, standalone=standalone,
-                    edits=RACES.get(name, ()), without_tag=tag)
+                    edits=RACES.get(name, ()))
 
 
 COMMANDS = [command_file(name) for name in """
@@ -181,6 +179,38 @@ SECURITY = [
         wording("Unable to AUTH to MASTER", "the primary refused masterauth"),)),
 ]
 
+
+def failing_rewrites(test: str, base: int) -> Edit:
+    """The test makes rewrites fail by killing the forked child."""
+    delay, folder = "r config set rdb-key-save-delay", f"$aof_dirpath/$aof_basename.{base}.base.rdb"
+    return Edit(rf'(?s)(test "{test}.*?){delay} 10000000(.*?){delay} 0',
+                rf"\1file mkdir {folder}\2file delete {folder}",
+                "rewrites fail because a folder has the name of the new base, not by a kill")
+
+
+AOF = [
+    TestFile("integration/aof", 40, bad_starts=True, edits=(
+        Edit(r'^ *(set before \[file size|assert_aof_content|assert_match "#TS)',
+             r"after 200; \g<0>", "waits for the file, which is written after the reply"),)),
+    TestFile("integration/aof-multi-part", 60, bad_starts=True, stand_ins=(
+        failing_rewrites("AOF multiple rewrite failures", 3),
+        failing_rewrites("AOF will trigger limit", 11),
+        Edit(r"(?<=set pid\d )\[get_child_pid 0\]", "none", "no pid of a child"),
+        Edit(r'^ *test "AOF will trigger limit', r"r config set appendonly no; r config set "
+             r"appendonly yes; waitForBgrewriteaof r\n\g<0>",
+             "one rewrite, in place of a skipped test's"),
+        Edit(r'(?<="triggered the limit"\] )== 1', ">= 1", "each third failure logs the limit"),
+        Edit(r"^ *test \{Multi Part AOF can create BASE .*",
+             r"\g<0>\nfile delete $server_path/dump.rdb",
+             "an old dump.rdb is removed, over which the node refuses to start empty"))),
+    TestFile("integration/aof-race", edits=(
+        Edit(r"overrides \$config", r"\g<0> keep_persistence true",
+             "repaired (Redis ships it disabled)"),
+        Edit(r"assert_equal 20000 .*", r'test "the counter is right in run [incr ::runs]" '
+             r"{wait_done_loading $client; \g<0>}"))),
+    TestFile("unit/aofrw", 60, memory_mb=1024),
+]
+
 VALKEY_CLUSTER = [
     TestFile("unit/cluster/failover", 120, varies=True, stand_ins=(
         Edit(r"^ *catch \{R \$tokill shutdown nosave\}", r"\g<0>; wait_for_condition 1000 20 "
@@ -225,9 +255,9 @@ VALKEY_CLUSTER = [
 
 SUITES = {
     "redis": {"commands": COMMANDS, "standalone": STANDALONE, "cluster": CLUSTER,
-              "integration": INTEGRATION, "security": SECURITY,
+              "integration": INTEGRATION, "security": SECURITY, "aof": AOF,
               "tls": [TestFile("unit/tls", tls=True)]},
-    "valkey": {"cluster": VALKEY_CLUSTER},
+    "valkey": {"cluster": VALKEY_CLUSTER, "aof": [TestFile("unit/wait", 60)]},
 }
 
 

@@ -76,17 +76,17 @@ class Runner:
     def run(self, file: TestFile, skipped: Sequence[str], is_control: bool = False) -> Result:
         stand_ins = not (is_control or self.strict or file.harness is Harness.EXTERNAL)
         log = self.logs / f"{'stock-' if is_control else ''}{file.stem}.log"
-        command = harness_command(file, skipped, is_control)
+        command = harness_command(file, skipped)
         notes = {edit.note for edit in file.stand_ins if stand_ins}
         started = time.monotonic()
         with new_home() as folder:
             home = pathlib.Path(folder)
             tree.prepare(home, self.source, file, stand_ins)
             environment = self.environment(home, file, is_control)
-            environment.update(SUITE_SKIPPED="\n".join(skipped), SUITE_STAND_INS="1" * stand_ins)
+            environment.update(SUITE_SKIPPED="\n".join(skipped))
             status = self.run_in_sandbox(command, home, environment, log)
             result = collect(file, home, log, status)
-        result.stand_ins = sorted(notes.union(result.stand_ins))
+        result.stand_ins = sorted(notes)
         result.seconds = time.monotonic() - started
         return result
 
@@ -102,6 +102,7 @@ class Runner:
             "SUITE_HOST": sandbox.HOST,
             "SUITE_HOME": str(home),
             "SUITE_STANDALONE": "1" * file.standalone,
+            "SUITE_BAD_STARTS": "1" * file.bad_starts,
             "SUITE_CONTROL": "1" * is_control,
             "SUITE_SERVER": str(self.source.tool("server") if is_control else self.node),
             "SUITE_LCORES": os.environ.get("POLLIS_LCORES", f"(0-{shape.data_lcores})@({cores})"),
@@ -128,7 +129,7 @@ def new_home() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="pollis-suite-", ignore_cleanup_errors=True)
 
 
-def harness_command(file: TestFile, skipped: Sequence[str], is_control: bool) -> list[str]:
+def harness_command(file: TestFile, skipped: Sequence[str]) -> list[str]:
     if file.harness is Harness.CLUSTER:
         return ["tclsh", "tests/cluster/run.tcl", "--dont-clean",
                 "--single", f"/{pathlib.PurePath(file.path).name}"]
@@ -138,10 +139,9 @@ def harness_command(file: TestFile, skipped: Sequence[str], is_control: bool) ->
         command += ["--skiptest", name]
     if file.harness is Harness.SPAWNING:
         return [*command, "--clients", "1", *["--tls"] * file.tls]
-    tags = f"-slow -{file.without_tag}" if file.without_tag and not is_control else "-slow"
     mode = [] if file.standalone else ["--cluster-mode"]  # which implies --singledb
     return [*BESIDE_SERVER, *command, "--host", sandbox.HOST, "--port", EXTERNAL_PORT, *mode,
-            "--tags", tags]
+            "--tags", "-slow"]
 
 
 def collect(file: TestFile, home: pathlib.Path, log: pathlib.Path, status: int) -> Result:
@@ -154,8 +154,6 @@ def collect(file: TestFile, home: pathlib.Path, log: pathlib.Path, status: int) 
         result.errors.append(f"the harness exited with status {status}")
     if not result.passed and not result.failed and not result.errors:
         result.errors.append("no test ran")
-    if (home / "stand-ins").exists():
-        result.stand_ins = (home / "stand-ins").read_text("utf-8").splitlines()
 
     server_logs = [path for path in (home / "tests").rglob("*") if path.name in LOG_NAMES]
     for path in server_logs:

@@ -17,8 +17,6 @@ from collections.abc import Sequence
 HOST = os.environ["SUITE_HOST"]
 BUS_PORT_OFFSET = 10000
 POLL_SECONDS = 0.01
-# Lines of the configuration file that the node refuses, with the feature that it lacks.
-STAND_INS = {"appendonly yes": "append-only file"}
 
 
 def home() -> pathlib.Path:
@@ -30,16 +28,6 @@ def value_of(name: str, lines: Sequence[str], options: Sequence[str]) -> str:
     values = [words[1] for words in map(str.split, lines) if len(words) > 1 and words[0] == name]
     values += [value for option, value in zip(options, options[1:]) if option == f"--{name}"]
     return values[-1].strip("\"'") if values else ""
-
-
-def remove_missing_features(path: pathlib.Path) -> None:
-    lines = path.read_text("latin-1").splitlines(keepends=True)
-    for start, feature in STAND_INS.items():
-        if any(line.startswith(start) for line in lines):
-            lines = [line for line in lines if not line.startswith(start)]
-            path.write_text("".join(lines), "latin-1")
-            with (home() / "stand-ins").open("a", encoding="utf-8") as notes:
-                notes.write(f'{feature} ("{start}" is removed from the configuration)\n')
 
 
 def route(ports: Sequence[int], address: str) -> None:
@@ -70,6 +58,9 @@ def attach(pid: int, tap: str, address: str, check: Sequence[str]) -> None:
             (home() / f"run/reachable.{pid}").touch()
             return
         time.sleep(POLL_SECONDS)
+    if os.environ["SUITE_BAD_STARTS"]:
+        (home() / f"run/reachable.{pid}").touch()
+        return
     report = subprocess.run(check, capture_output=True, text=True, check=False, timeout=60)
     reason = report.stdout + report.stderr if report.returncode else "see its log"
     (home() / "fatal").write_text(f"a node did not start: {reason}", "utf-8")
@@ -77,8 +68,6 @@ def attach(pid: int, tap: str, address: str, check: Sequence[str]) -> None:
 
 def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     """Prepares the network for a node, and returns its arguments."""
-    if os.environ.get("SUITE_STAND_INS"):
-        remove_missing_features(path)
     lines = path.read_text("latin-1").splitlines()
     port = int(value_of("port", lines, options)) or int(value_of("tls-port", lines, options))
     bus_port = int(value_of("cluster-port", lines, options) or 0) or port + BUS_PORT_OFFSET

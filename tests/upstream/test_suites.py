@@ -8,7 +8,7 @@ from lab import ROOT, run_script
 @pytest.mark.downloads
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("suite", ["cluster", "integration", "commands", "standalone", "security",
-                                   "tls"])
+                                   "tls", "aof"])
 def test_only_known_tests_fail(suite, monkeypatch):
     monkeypatch.delenv("POLLIS_SHAPE")  # each suite has its own default
     run_script("redis-suite", "--suite", suite, "--retry", "--logs", f"{ROOT}/build/results/{suite}")
