@@ -191,7 +191,9 @@ def failing_rewrites(test: str, base: int) -> Edit:
 AOF = [
     TestFile("integration/aof", 40, bad_starts=True, edits=(
         Edit(r'^ *(set before \[file size|assert_aof_content|assert_match "#TS)',
-             r"after 200; \g<0>", "waits for the file, which is written after the reply"),)),
+             r"after 200; \g<0>", "waits for the file, which is written after the reply"),
+        Edit(r'(replicaof "[\d.]+) 0"', r'\1 1"', "a primary on port 1, not 0"),
+        Edit(r"exec tail -1 <", "exec tail -2 <", "the error need not be the log's last line"))),
     TestFile("integration/aof-multi-part", 60, bad_starts=True, stand_ins=(
         failing_rewrites("AOF multiple rewrite failures", 3),
         failing_rewrites("AOF will trigger limit", 11),
