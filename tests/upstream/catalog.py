@@ -209,7 +209,7 @@ AOF = [
         Edit(r"overrides \$config", r"\g<0> keep_persistence true",
              "repaired (Redis ships it disabled)"),
         Edit(r"assert_equal 20000 .*", r'test "the counter is right in run [incr ::runs]" '
-             r"{wait_done_loading $client; \g<0>}"))),
+             r"{wait_done_loading $client; \g<0>}", "its assertions count as tests"))),
     TestFile("unit/aofrw", 60, memory_mb=1024),
 ]
 
