@@ -73,14 +73,22 @@ has_incr_suffix(const char *name)
 	return len >= suffix && strcmp(name + len - suffix, INCR_SUFFIX) == 0;
 }
 
+/* Returns errno as a result, which is never taken for success. */
+static int
+last_error(void)
+{
+	int rc = -errno;
+	return rc < 0 ? rc : -EIO;
+}
+
 /* Logs that an action on a file has failed with errno, and returns that as a result. */
 static int
 fail(const struct aof_folder *folder, const char *action, const char *name)
 {
-	int error = errno;
+	int rc = last_error();
 	log_warning("Can't %s the append-only file %s/%s: %s", action, folder->path, name,
-		    strerrordesc_np(error));
-	return -error;
+		    strerrordesc_np(-rc));
+	return rc;
 }
 
 /* ---- the manifest in memory ---- */
@@ -176,7 +184,8 @@ aof_folder_read(const struct aof_folder *folder, struct manifest *manifest,
 	if (fd < 0 && errno == ENOENT)
 		return parse(SPAN("#"), path, manifest, error); /* a comment lists nothing */
 	uint8_t *text = fd >= 0 ? disk_read_file(fd, &len) : NULL;
-	int rc = text != NULL ? parse((struct span){text, len}, path, manifest, error) : -errno;
+	int rc = text != NULL ? parse((struct span){text, len}, path, manifest, error)
+			      : last_error();
 	if (text == NULL)
 		snprintf(error, AOF_ERROR_MAX,
 			 "Fatal error: can't open the AOF manifest file %.300s for reading: %s",

@@ -136,8 +136,10 @@ find_files(const struct persist_lcore *l, struct aof_load *a)
 		return;
 	}
 	a->files = calloc(a->manifest.count + 1, sizeof(*a->files));
-	if (a->files == NULL)
+	if (a->files == NULL) {
 		refuse(l, "Out of memory for the AOF manifest");
+		return;
+	}
 	list_files(l, a, MANIFEST_BASE);
 	a->base_size = l->node->load.size;
 	list_files(l, a, MANIFEST_INCR);

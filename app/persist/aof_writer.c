@@ -19,7 +19,7 @@
 
 #define INPUT_SIZE  ((size_t)512 << 10)
 #define OUTPUT_SIZE (2 * INPUT_SIZE)
-#define SECOND_US   1000000u
+#define SECOND_US   UINT64_C(1000000)
 /* Unless replies wait for it, the writer rests so long between two batches. Lcores then need no
  * system call to wake it. */
 #define BATCH_US      1000u
