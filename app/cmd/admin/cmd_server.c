@@ -187,6 +187,10 @@ folder_is_there(struct server *server, struct config *changed, struct resp_write
 	const char *why = NULL;
 	if (server->hooks.find_folder != NULL && strcmp(changed->dir, server->config.dir) != 0)
 		why = server->hooks.find_folder(changed->dir);
+	/* Until a new base is written, neither directory would have all acknowledged writes. */
+	if (why == NULL && server->config.appendonly && changed->appendonly &&
+	    strcmp(changed->dir, server->config.dir) != 0)
+		why = "dir cannot change while appendonly is on: set appendonly no first";
 	if (why != NULL)
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
 					SPAN("dir"), why);

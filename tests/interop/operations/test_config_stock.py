@@ -133,3 +133,11 @@ def test_log_formats_and_the_zone_are_valkeys(form, time, tmp_path):
             assert json.loads(loaded)["message"].endswith(str(config))
         else:
             assert loaded.count('"') == 4
+
+
+def test_dir_cannot_change_under_the_append_only_file(tmp_path):
+    options = ("--dir", tmp_path, "--appendonly", "yes", "--enable-protected-configs", "yes")
+    with Node(*options, memory=512), Connection((NODE_IP, PORT)) as node:
+        with pytest.raises(Refusal, match="set appendonly no first"):
+            node.call("CONFIG", "SET", "dir", str(tmp_path.parent))
+        assert node.call("CONFIG", "SET", "dir", str(tmp_path)) == b"OK"
