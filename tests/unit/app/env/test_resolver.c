@@ -60,6 +60,8 @@ start(bool ipv4, bool ipv6)
 	if (ipv6)
 		address_parse(SPAN("2001:db8::9"), &networks.of[ADDRESS_IPV6].own);
 	ck_assert_int_eq(resolver_start(&networks), 0);
+	usleep((RESOLVER_FRESH_MS + 100) *
+	       1000); /* without fork, earlier cases have left answers */
 }
 
 /* expected NULL: the host has no address for this node. */

@@ -75,6 +75,7 @@ END_TEST
 
 START_TEST(every_reason_not_to_follow)
 {
+	memset(&state->orders, 0, sizeof(state->orders));
 	ck_assert_int_eq(greeted("-ERR Unrecognized REPLCONF option"), SYNC_END_NONE);
 	state->orders.floor = 5;
 	ck_assert_int_eq(greeted("-ERR Unrecognized REPLCONF option"), SYNC_END_NOT_IN_MODE);
@@ -91,6 +92,8 @@ END_TEST
 
 START_TEST(a_record_that_was_written_after_the_greeting_makes_a_replica_whole)
 {
+	memset(&state->orders, 0, sizeof(state->orders));
+	config.cluster_replica_no_failover = false;
 	greeted("+EPOCH " ID_A " 7 900");
 	promise_apply_record(&lcore, SPAN("sync 7 500 " ID_B), 899);
 	ck_assert(!state->whole);
