@@ -224,8 +224,9 @@ exchange(SSL_CTX **a, SSL_CTX **b)
 	*b = was;
 }
 
-bool /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
+bool
 tls_context_load(struct tls_context *context, const struct tls_source *source,
+		 /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
 		 char error[TLS_ERROR_MAX])
 {
 	const struct loader l = {source, error};

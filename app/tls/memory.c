@@ -21,6 +21,7 @@ static const struct {
 static struct tls_spares **
 chosen(void)
 {
+	/* NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): per thread */
 	static _Thread_local struct tls_spares *spares;
 	return &spares;
 }

@@ -53,6 +53,7 @@ bio_control(BIO *bio, int command, long number, void *pointer)
 static BIO_METHOD **
 bio_method(void)
 {
+	/* NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): set once */
 	static BIO_METHOD *method;
 	return &method;
 }

@@ -159,7 +159,8 @@ accept_all(struct relay *relay)
 		close(fd);
 	}
 	if (errno != EAGAIN)
-		log_warning("Accepting client connection on the Unix socket: %s", strerror(errno));
+		log_warning("Accepting client connection on the Unix socket: %s",
+			    strerrordesc_np(errno));
 }
 
 /* ---- the thread ---- */

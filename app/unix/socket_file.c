@@ -30,14 +30,14 @@ bind_name(struct socket_file *file)
 		if (!S_ISSOCK(left.st_mode))
 			return "a file that is not a socket has this name";
 		if (unlink(path) != 0)
-			return strerror(errno);
+			return strerrordesc_np(errno);
 	}
 	file->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (file->fd < 0)
-		return strerror(errno);
+		return strerrordesc_np(errno);
 	if (bind(file->fd, (const struct sockaddr *)&file->address, sizeof(file->address)) == 0)
 		return NULL;
-	const char *why = strerror(errno);
+	const char *why = strerrordesc_np(errno);
 	close(file->fd);
 	return why;
 }
@@ -47,6 +47,7 @@ let_clients_in(const struct socket_file *file, const struct socket_file_options 
 {
 	const char *path = file->address.sun_path;
 	if (options->group[0] != '\0') {
+		/* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread looks up groups */
 		const struct group *group = getgrnam(options->group);
 		if (group == NULL)
 			return "unixsocketgroup names no group";
@@ -54,8 +55,8 @@ let_clients_in(const struct socket_file *file, const struct socket_file_options 
 			return "the node's user is not a member of unixsocketgroup";
 	}
 	if (options->mode != 0 && chmod(path, options->mode) != 0)
-		return strerror(errno);
-	return listen(file->fd, SOMAXCONN) == 0 ? NULL : strerror(errno);
+		return strerrordesc_np(errno);
+	return listen(file->fd, SOMAXCONN) == 0 ? NULL : strerrordesc_np(errno);
 }
 
 bool
