@@ -4,19 +4,21 @@
  * The sources below app/ are searched for config.FIELD and config->FIELD, without those that only
  * set and show fields.
  *
- *     build/release/tests/unit/app/config/test_config_table --print  the table, for people
+ *     build/release/tests/unit/app/config/test_config_table --print > app/doc/directives.md
  */
 #include <ftw.h>
 #include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "app/config/config_table.h"
 #include "tests/unit/runner.h"
 
 #define SOURCES_MAX (8u << 20)
 #define FOLDERS_MAX 16
+#define PAGE_MAX    65536
 
 static char *sources;
 static size_t sources_len;
@@ -86,48 +88,78 @@ START_TEST(what_no_code_reads_says_why)
 }
 END_TEST
 
-/* ---- for people ---- */
+/* ---- the manual's page ---- */
 
-/* A refusal names the remedy; what files repeat as a default is warned of at start instead. */
-static const char *
-verdict_of(const struct directive *row)
+static void
+print_name(FILE *out, const struct directive *row)
 {
-	if (row->harmless != NULL)
-		return row->flags & WARN_ONLY ? "refused later" : "refused";
-	return row->field != NULL ? "works" : "harmless";
+	fprintf(out, "| `%s`", row->name);
+	for (unsigned i = 0; i < ALIASES_MAX && row->aliases[i] != NULL; i++)
+		fprintf(out, ", `%s`", row->aliases[i]);
 }
 
 static void
-print_table(void)
+print_page(FILE *out)
 {
-	printf("%-40s %-13s %s\n", "directive", "verdict", "why, or what may be written");
-	for (size_t i = 0; i < config_table_count; i++) {
-		const struct directive *row = &config_table[i];
-		char name[96];
-		snprintf(name, sizeof(name), "%s%s%s%s%s", row->name,
-			 row->aliases[0] != NULL ? ", " : "",
-			 row->aliases[0] != NULL ? row->aliases[0] : "",
-			 row->aliases[1] != NULL ? ", " : "",
-			 row->aliases[1] != NULL ? row->aliases[1] : "");
-		printf("%-40s %-13s ", name, verdict_of(row));
-		if (row->harmless != NULL)
-			printf("but \"%s\": ", row->harmless);
-		printf("%s\n", row->note != NULL ? row->note : "");
+	fputs("# Directives without effect, and refused values\n\n"
+	      "<!-- written by tests/unit/app/config/test_config_table --print -->\n\n"
+	      "Pollis knows every directive of Redis 7.0 to 8.8 and Valkey 9.1. Those that are not "
+	      "on this page\n"
+	      "work. [Configuration](configuration.md) describes where they differ from Redis.\n\n"
+	      "## Refused values\n\n"
+	      "With any value other than the accepted one, the node does not start and `CONFIG "
+	      "SET` fails.\n\n"
+	      "| Directive | Accepted | Reason and remedy |\n|---|---|---|\n",
+	      out);
+	for (const struct directive *row = config_table; row < config_table + config_table_count;
+	     row++) {
+		if (row->harmless == NULL)
+			continue;
+		print_name(out, row);
+		fprintf(out, " | `\"%.*s\"` | %s%s |\n", (int)strcspn(row->harmless, "|"),
+			row->harmless, row->note,
+			row->flags & WARN_ONLY ? " (at startup this is only a warning)" : "");
 	}
 	for (size_t i = 0; i < config_absent_count; i++)
-		printf("%-40s %-13s %s\n", config_absent[i].name,
-		       config_absent[i].remedy != NULL ? "refused" : "harmless",
-		       config_absent[i].remedy != NULL ? config_absent[i].remedy
-						       : "skipped, as Redis 7.0 does");
+		if (config_absent[i].remedy != NULL &&
+		    strcmp(config_absent[i].name, "include") != 0)
+			fprintf(out, "| `%s` | none | %s |\n", config_absent[i].name,
+				config_absent[i].remedy);
+	fputs("\n## Directives without effect\n\nAny valid value is accepted, and `CONFIG GET` "
+	      "shows it.\n\n"
+	      "| Directive | Reason |\n|---|---|\n",
+	      out);
+	for (const struct directive *row = config_table; row < config_table + config_table_count;
+	     row++) {
+		if (row->harmless != NULL || row->field != NULL)
+			continue;
+		print_name(out, row);
+		fprintf(out, " | %s |\n", row->note);
+	}
 }
+
+START_TEST(the_manual_has_the_current_table)
+{
+	static char page[PAGE_MAX], wanted[PAGE_MAX];
+	FILE *file = chdir(APP_SOURCES) == 0 ? fopen("doc/directives.md", "r") : NULL;
+	FILE *out = fmemopen(wanted, sizeof(wanted), "w");
+	ck_assert(file != NULL && out != NULL);
+	ck_assert_uint_lt(fread(page, 1, sizeof(page), file), sizeof(page));
+	print_page(out);
+	fclose(out);
+	fclose(file);
+	ck_assert_msg(strcmp(page, wanted) == 0,
+		      "run this program with --print > app/doc/directives.md");
+}
+END_TEST
 
 int
 main(int argc, char **argv)
 {
 	if (argc == 2 && strcmp(argv[1], "--print") == 0) {
-		print_table();
+		print_page(stdout);
 		return 0;
 	}
 	return RUN_CASES("config_table", every_field_of_a_directive_is_read,
-			 what_no_code_reads_says_why);
+			 what_no_code_reads_says_why, the_manual_has_the_current_table);
 }
