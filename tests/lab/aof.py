@@ -73,7 +73,7 @@ def contents(client: redis.Redis) -> dict[str, Any]:
             b"zset": lambda key: client.zrange(key, 0, -1, withscores=True),
             b"stream": lambda key: (client.xrange(key), client.xpending(key, "group"))}
     wait_until(lambda: not persistence(client)["loading"], "the files are loaded")
-    keys = {key.decode(): (read[client.type(key)](key), say(client, [b"PEXPIRETIME", key]))
+    keys = {key.decode(): (read[client.type(key)](key), say(client, ["PEXPIRETIME", key]))
             for key in client.keys()}
     return {**keys, "libraries": sorted(library[1] for library in say(client, "FUNCTION LIST"))}
 

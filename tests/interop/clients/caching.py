@@ -15,7 +15,7 @@ HOST, PORT, ROUNDS = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 redis.connection.CacheProxyConnection.MIN_ALLOWED_VERSION = "7.0.0"
 
 
-def race(key):
+def race(key: str) -> None:
     reader = redis.Redis(HOST, PORT, protocol=3, cache_config=redis.cache.CacheConfig())
     writer = redis.Redis(HOST, PORT)
     with concurrent.futures.ThreadPoolExecutor(1) as background:
