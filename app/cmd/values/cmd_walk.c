@@ -104,8 +104,8 @@ take_scan_options(const struct call *call, uint32_t first, struct scan_options *
 		} else if (!last && of_keys && span_is(word, "type")) {
 			out->type = call->argv[++i];
 			continue;
-		} else if ((span_is(word, "novalues") && span_is(call->argv[0], "hscan")) ||
-			   (span_is(word, "noscores") && span_is(call->argv[0], "zscan"))) {
+		} else if ((span_is(word, "novalues") && call_is(call, "hscan")) ||
+			   (span_is(word, "noscores") && call_is(call, "zscan"))) {
 			out->names_only = true;
 			continue;
 		}
