@@ -238,9 +238,6 @@ change(struct config *config, const struct directive *row, struct span value,
 	config_show(config, row, after);
 	if (!config_is_harmless(row, after))
 		config_bad(error, row->note);
-	else if ((row->flags & NEEDS_RESTART) && strcmp(before, after) != 0)
-		config_bad(error,
-			   "a new value needs a restart: change it in the configuration file");
 	else if (config->maxclients > config->maxclients_at_start)
 		snprintf(error, CONFIG_ERROR_MAX,
 			 "the node has reserved memory for %u clients: raise maxclients in the "

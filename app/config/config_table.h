@@ -48,9 +48,7 @@ enum config_flag {
 	WARN_ONLY = 8,
 	HIDDEN = 16,      /* CONFIG GET shows it only when asked for its exact name */
 	NOT_LOADING = 32, /* CONFIG SET cannot change it while a data set is loaded */
-	/* Stock can change it at run time. Here CONFIG SET accepts only the value in force. */
-	NEEDS_RESTART = 64,
-	RELOADS_TLS = 128, /* CONFIG SET reads the certificates again */
+	RELOADS_TLS = 64, /* CONFIG SET reads the certificates again */
 };
 
 #define ALIASES_MAX 2
