@@ -194,9 +194,10 @@ publish_orders(struct cluster_node *node)
 {
 	struct repl_facts *facts = node->of.facts;
 	const struct sync_orders *orders = &node->cluster->consent.orders;
+	if (!node->cluster->config.sync_replication)
+		return;
 	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): padding is copied too */
-	if (!node->cluster->config.sync_replication ||
-	    memcmp(orders, &node->orders, sizeof(*orders)) == 0)
+	if (memcmp(orders, &node->orders, sizeof(*orders)) == 0)
 		return;
 	memcpy(&node->orders, orders, sizeof(*orders));
 	shared_words_write(&facts->orders_version, facts->orders, orders,
