@@ -172,10 +172,10 @@ def test_a_tls_only_cluster_through_create_reshard_and_failover(version):
             reshard(lab, 1, "r1", 300)
             reshard(lab, "r1", 2, 150)
             check_keys(client)
+            report = lab.tool("redis-cli", *lab.cli_options, "--cluster", "check", lab.endpoint(2))
+            check("All 16384 slots covered" in report, "--cluster check")
             members = lab.everybody()
             fail_over(lab, "r1", 3, members)
             fail_over(lab, 1, "r2", members)
             print("ioredis:", running.stop())
         check_keys(python_client(lab, good, 2))
-        check("All 16384 slots covered" in lab.tool(
-            "redis-cli", *lab.cli_options, "--cluster", "check", lab.endpoint(2)), "--cluster check")
