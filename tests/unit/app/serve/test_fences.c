@@ -221,7 +221,8 @@ END_TEST
 START_TEST(without_a_lease_a_read_waits_for_the_commit_of_a_later_byte)
 {
 	open_needing(FENCE_COMMITTED);
-	node.stream_end = node.fences->committed = 100;
+	node.stream_end = 100;
+	node.fences->committed = 100;
 	node.fences->lease_until_us = node.now_us;
 	ck_assert_str_eq(ask(one, "GET k"), "");
 	node.fences->lease_until_us = UINT64_MAX;
