@@ -12,6 +12,7 @@
 #include "app/server/held_messages.h"
 #include "app/server/redirect.h"
 #include "app/server/server_internal.h"
+#include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "proto/base/glob.h"
 
@@ -384,6 +385,7 @@ should_deliver(const struct server *server, const struct listener *l, struct spa
 	if (l->session == NULL || (l->session->flags & SESSION_ONE_LCORE) == 0 ||
 	    !notify_key_of_message(channel, text, &key))
 		return true;
+	ASSERT(server->group->count > 0);
 	return member_of_port(server->group, key_slot(key.at, key.len)) == server->member;
 }
 
