@@ -93,20 +93,21 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
         lab.start(3)
         leads(lab, 1, 2, 3)
 
-        lab.ask(2, "CLUSTER", "FAILOVER")
-        leads(lab, 2, 1, 3)
-        check(ask(lab, 2, "INCR", "n") == 3, "a manual failover keeps the writes")
+        # Redis 7.0 votes about a primary once in two node timeouts, so each one is replaced once.
+        lab.recover("kill", 1)
+        wait_until(lambda: state(lab, 1)["role"] == "slave", "an emptied primary yields", WAIT_S)
+        heir, other = (2, 3) if state(lab, 1)["master_host"] == lab.address(2)[0] else (3, 2)
+        leads(lab, heir, 1, other)
+        check(ask(lab, heir, "INCR", "n") == 3, "a restart of the primary keeps the writes")
 
-        lab.recover("kill", 2)
-        wait_until(lambda: state(lab, 2)["role"] == "slave", "an emptied primary yields", WAIT_S)
-        heir, other = (1, 3) if state(lab, 2)["master_host"] == lab.address(1)[0] else (3, 1)
-        leads(lab, heir, 2, other)
-        check(ask(lab, heir, "INCR", "n") == 4, "a restart of the primary keeps the writes")
+        lab.ask(other, "CLUSTER", "FAILOVER")
+        leads(lab, other, 1, heir)
+        check(ask(lab, other, "INCR", "n") == 4, "a manual failover keeps the writes")
 
-        lab.kill(heir)
-        lab.ask(2, "CLUSTER", "FAILOVER", "FORCE")
-        leads(lab, 2, other)
-        check(ask(lab, 2, "INCR", "n") == 5, "FORCE keeps the writes")
+        lab.kill(other)
+        lab.ask(1, "CLUSTER", "FAILOVER", "FORCE")
+        leads(lab, 1, heir)
+        check(ask(lab, 1, "INCR", "n") == 5, "FORCE keeps the writes")
 
 
 def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
