@@ -11,7 +11,8 @@ def plain(items):
     """A reply of XINFO without what is one node's own matter."""
     if not isinstance(items, list):
         return items
-    return [plain(item) for item, before in zip(items, [None, *items]) if before not in OF_ONE_NODE]
+    return [plain(item) for item, before in zip(items, [None, *items])
+            if item not in OF_ONE_NODE and before not in OF_ONE_NODE]
 
 
 def contents(node, key):

@@ -60,7 +60,8 @@ def replies(ours, theirs, port):
     check(names[0] == names[1] and ours.info("keyspace")["db0"]["keys"] == KEYS, f"INFO keyspace: {names}")
     shown = [re.sub(rb"(addr|laddr|fd|name|age|idle|id|qbuf|qbuf-free|argv-mem|rbs|rbp|obl|oll|omem|tot-mem)=\S*", rb"\1", say(client, "CLIENT LIST"))
              for client in (ours, theirs)]
-    fields = [line.split()[:17] for line in (shown[0].splitlines()[0], shown[1].splitlines()[0])]
+    fields = [line.replace(b" watch=0", b"").split()[:17]  # Redis 7.4 added it
+              for line in (shown[0].splitlines()[0], shown[1].splitlines()[0])]
     check(fields[0] == fields[1], f"CLIENT LIST: {fields}")
     drawn = {ours.randomkey() for _ in range(300)}
     check(len(drawn) > 150 and drawn <= set(theirs.keys("*")), f"RANDOMKEY: {len(drawn)} different ones")

@@ -88,7 +88,8 @@ def test_every_command_needs_the_rights_that_it_needs_in_redis(tmp_path):
                                             *(f"ACL DRYRUN {user} pfmerge k" for user in users)])
         names = {row[0] for row in rows}
         for category in peer.call("ACL", "CAT"):
-            assert (set(node.call("ACL", "CAT", category)) & names ==
+            newer = {b"wait"} if category == b"blocking" else set()  # as in current servers
+            assert (set(node.call("ACL", "CAT", category)) & names - newer ==
                     set(peer.call("ACL", "CAT", category))), category
 
 

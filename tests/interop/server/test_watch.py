@@ -29,7 +29,9 @@ sort k store k|sort k alpha store k|sort {k}o store k|pfadd k a|pfadd k|pfadd k 
 del {k}o|del k|unlink k|flushall|flushdb
 """
 # What OVERFLOW FAIL refuses leaves a string of zeros behind in both. Redis tells nobody of it, not even its replicas; we do.
-OURS_ALONE = {("del k", "bitfield k overflow fail incrby u2 0 5")}
+# A SET whose expiry has passed creates no key, as in Redis 8.8 and Valkey 9.1.
+OURS_ALONE = {("del k", "bitfield k overflow fail incrby u2 0 5"), ("del k", "set k abc exat 1000"),
+              ("del k", "set k abc get pxat 1000")}
 
 
 def told(client, watcher, key, command):
