@@ -16,10 +16,8 @@
 #include "app/persist/aof_replay.h"
 #include "app/persist/aof_state.h"
 #include "app/server/memory.h"
-#include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
-#include "proto/rdb/writer.h"
 
 #define CHECK_TOOL                                                                                 \
 	"make a backup of your AOF file, then use redis-check-aof --fix <filename.manifest>"
@@ -327,14 +325,9 @@ take_piece(struct persist_lcore *l, struct aof_load *a)
 
 /* Writes the base of a folder that has no keys yet, and returns its length. */
 static size_t
-write_empty_rdb(uint8_t *at)
+write_empty_rdb(const struct persist_lcore *l, uint8_t *at)
 {
-	struct rdb_writer w;
-	rdb_writer_init(&w, &(struct rdb_writer_options){0});
-	bool whole = rdb_writer_window(&w, at, SNAPSHOT_HEADER_MAX) &&
-		     rdb_write_magic(&w, RDB_VERSION_WRITTEN);
-	ASSERT(whole);
-	size_t len = rdb_writer_take(&w);
+	size_t len = snapshot_header(l, NULL, SNAPSHOT_FOR_POLLIS, at);
 	at[len++] = RDB_OP_END;
 	store_le64(at + len, crc64(0, at, len));
 	return len + sizeof(uint64_t);
@@ -351,7 +344,7 @@ open_for_writing(struct persist_lcore *l, struct aof_load *a)
 	order->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble,
 					.keeps_history = config->aof_disable_auto_gc,
 					.sequel = rewrites ? AOF_SEQUEL_LISTED : AOF_SEQUEL_NONE};
-	order->empty_base_len = order->base.as_commands ? 0 : write_empty_rdb(order->empty_base);
+	order->empty_base_len = order->base.as_commands ? 0 : write_empty_rdb(l, order->empty_base);
 	aof->base_size = a->base_size;
 	aof->listed_size = a->manifest.count > 0 ? l->node->load.size : order->empty_base_len;
 	if (a->tear.name[0] != '\0')
