@@ -254,7 +254,9 @@ meet(struct data_lcore *d, uint64_t now_us)
 		repl_config_changed(&d->repl);
 	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
 		repl_flush_all(d->repl.node);
+		server_begin_barrier(d->server); /* a rewrite begins with a cut of all keys */
 		aof_act(&d->persist);
+		server_end_barrier(d->server);
 		repl_settle_everywhere(&d->repl); /* a pause may have begun */
 	}
 	leave_barrier(d);
