@@ -478,9 +478,10 @@ fields_change(struct server *server, struct call *call, struct span value, struc
 {
 	struct field_operation o = {.overflow = BIT_WRAP};
 	for (uint32_t i = 2; i < call->argc && take_field_operation(server, call, &i, &o, w);) {
+		if (o.kind != FIELD_SET && o.kind != FIELD_INCRBY)
+			continue;
 		int64_t old = bits_read(value, &o.field), now;
-		if ((o.kind == FIELD_SET || o.kind == FIELD_INCRBY) && next_of(&o, old, &now) &&
-		    now != old)
+		if (next_of(&o, old, &now) && now != old)
 			return true;
 	}
 	return false;
