@@ -72,7 +72,7 @@ load_identity(struct tls_context *context, const char *protocol, unsigned name_p
 	memcpy(tls.server.key_file, tls.server.cert_file, TLS_TEXT_MAX);
 	memcpy(tls.ca_cert_file, tls.server.cert_file, TLS_TEXT_MAX);
 	snprintf(tls.protocols, sizeof(tls.protocols), "%s", protocol);
-	bool loaded = tls_context_load(context, &(struct tls_source){&tls, "."}, error);
+	bool loaded = tls_context_load(context, &(struct tls_source){&tls, ".", false}, error);
 	unlink(tls.server.cert_file);
 	ck_assert_msg(loaded, "%s", error);
 }
