@@ -68,16 +68,16 @@ table_reserve(struct keyspace *ks, struct table *t)
 	if ((t->capacity + ARRAY_MAX) >> CAPACITY_BITS != 0)
 		return false; /* beyond 670 million keys in one slot, chains grow instead */
 	uint32_t index = t->capacity / ARRAY_MAX - 1;
-	struct bucket *segment = a->alloc(a, ARRAY_MAX * sizeof(*segment));
-	if (segment == NULL)
+	struct bucket *buckets = a->alloc(a, ARRAY_MAX * sizeof(*buckets));
+	if (buckets == NULL)
 		return false;
-	struct bucket **segments = a->resize(a, t->segments, index * sizeof(*segments),
+	struct segment *segments = a->resize(a, t->segments, index * sizeof(*segments),
 					     (index + 1) * sizeof(*segments));
 	if (segments == NULL) {
-		a->release(a, segment, ARRAY_MAX * sizeof(*segment));
+		a->release(a, buckets, ARRAY_MAX * sizeof(*buckets));
 		return false;
 	}
-	segments[index] = segment;
+	segments[index] = (struct segment){buckets, EXPIRY_NEVER, EXPIRY_NEVER};
 	t->segments = segments;
 	t->capacity += ARRAY_MAX;
 	return true;
@@ -111,6 +111,16 @@ bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
 	return true;
 }
 
+/* Returns a time before which nothing of the entry is due. The times of fields are not read: the
+ * next visit of the slot finds them. */
+static uint64_t
+first_due_ms(const struct entry *e)
+{
+	if (e->flags & ENTRY_HAS_TIMED_FIELDS)
+		return 0;
+	return e->flags & ENTRY_HAS_EXPIRE ? entry_expire_ms(e) : EXPIRY_NEVER;
+}
+
 /* Splits the next bucket in turn. Its overflow buckets become spares once they have been read, and
  * the two halves never need more of them than the whole had. So nothing can fail halfway. */
 static void
@@ -130,6 +140,8 @@ split_bucket(struct keyspace *ks, struct table *t)
 			bool added = bucket_add(ks, hash & bit ? young : old, copy.at[i],
 						tag_of(hash), &spare);
 			ASSERT(added);
+			if (hash & bit)
+				note_due_in_bucket(t, used_buckets(t), first_due_ms(copy.at[i]));
 		}
 		if (chain == NULL)
 			break;
@@ -304,11 +316,11 @@ entry_for(struct keyspace *ks, struct span key, size_t len, uint64_t expire_ms)
 
 /* Changes the expire time of an entry that has one. */
 static void
-change_expiry(struct keyspace *ks, uint16_t slot, struct entry *e, uint64_t expire_ms)
+change_expiry(struct keyspace *ks, const struct key *key, struct entry *e, uint64_t expire_ms)
 {
 	ks->figures->sums.expire_ms = ks->figures->sums.expire_ms - entry_expire_ms(e) + expire_ms;
 	memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
-	note_due(ks, slot, expire_ms);
+	note_key_due(ks, key, expire_ms);
 }
 
 void
@@ -319,7 +331,7 @@ table_release(struct keyspace *ks, struct table *t)
 	uint32_t segments = t->capacity / ARRAY_MAX;
 	segments -= segments > 0;
 	for (uint32_t i = 0; i < segments; i++)
-		a->release(a, t->segments[i], ARRAY_MAX * sizeof(struct bucket));
+		a->release(a, t->segments[i].buckets, ARRAY_MAX * sizeof(struct bucket));
 	a->release(a, t->segments, segments * sizeof(*t->segments));
 	a->release(a, t->first, in_first * sizeof(*t->first));
 	table_forget(t);
@@ -361,7 +373,7 @@ add(struct keyspace *ks, struct table *t, const struct key *key, struct entry *e
 	count_keys(ks, 1);
 	slot_tally_note(&ks->database->all, key->slot, ++t->count);
 	if (e->flags & ENTRY_HAS_EXPIRE)
-		count_expiry(ks, key->slot, entry_expire_ms(e));
+		count_expiry(ks, key, entry_expire_ms(e));
 	if (t->count > used_buckets(t) * LOAD)
 		split_bucket(ks, t);
 	return true;
@@ -376,7 +388,7 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 	if (old != NULL) {
 		place.bucket->at[place.index] = e;
 		if (e->flags & ENTRY_HAS_EXPIRE)
-			count_expiry(ks, key->slot, entry_expire_ms(e));
+			count_expiry(ks, key, entry_expire_ms(e));
 		uncount_entry(ks, key->slot, old);
 		entry_free(ks, old);
 		return true;
@@ -561,7 +573,7 @@ keyspace_put(struct keyspace *ks, const struct key *key, struct span value, uint
 	announce_change(ks, key, false);
 	if (e != NULL && fits_in_place(e, value.len, expire_ms)) {
 		if (expire_ms != 0)
-			change_expiry(ks, key->slot, e, expire_ms);
+			change_expiry(ks, key, e, expire_ms);
 		write_value(e, value);
 		keyspace_touch(ks, e);
 		return KEY_OK;
@@ -692,7 +704,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 		return KEY_OK; /* nothing changes */
 	about_to_change(ks, key);
 	if ((old->flags & ENTRY_HAS_EXPIRE) != 0 && expire_ms != 0) {
-		change_expiry(ks, key->slot, old, expire_ms);
+		change_expiry(ks, key, old, expire_ms);
 		return KEY_OK;
 	}
 	unsigned outside = old->flags & ~(unsigned)ENTRY_HAS_EXPIRE;
@@ -706,7 +718,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 	       outside != 0 ? sizeof(void *) : old->value_len);
 	place.bucket->at[place.index] = e;
 	if (expire_ms != 0)
-		count_expiry(ks, key->slot, expire_ms);
+		count_expiry(ks, key, expire_ms);
 	uncount_expiry(ks, key->slot, old);
 	ks->allocator->release(ks->allocator, old, entry_size_of(old));
 	return KEY_OK;

@@ -33,7 +33,7 @@ keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *e
 	ks->figures->sums.timed_hashes -= (entry->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
 	entry->flags &= (uint8_t)~ENTRY_HAS_TIMED_FIELDS;
 	entry->flags |= timed ? ENTRY_HAS_TIMED_FIELDS : 0;
-	note_due(ks, key->slot, due_ms);
+	note_key_due(ks, key, due_ms);
 }
 
 /* Expires fields of a hash. Returns true if it lost its last field and was deleted. */
@@ -53,9 +53,10 @@ expire_fields(struct keyspace *ks, uint16_t slot, struct entry *e, const struct 
 }
 
 static void
-visit_bucket(struct keyspace *ks, uint16_t slot, struct bucket *first, uint64_t now_ms)
+visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms)
 {
 	const struct table *t = table_of(ks, slot);
+	struct bucket *first = bucket_at(t, index);
 	struct place place;
 	struct entry *e;
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
@@ -67,6 +68,7 @@ visit_bucket(struct keyspace *ks, uint16_t slot, struct bucket *first, uint64_t 
 		}
 		if (e->flags & ENTRY_HAS_EXPIRE) {
 			note_due(ks, slot, entry_expire_ms(e));
+			note_due_in_bucket(t, index, entry_expire_ms(e));
 			ks->counters.not_yet++;
 		}
 		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
@@ -83,6 +85,28 @@ prefetch_entries(const struct table *t, uint32_t bucket)
 	const struct bucket *b = bucket_at(t, bucket);
 	for (unsigned i = 0; i < entries_in(b); i++)
 		__builtin_prefetch(b->at[i]);
+}
+
+/* Visits the table's next bucket, or skips the segment that begins there. A segment's time rises
+ * only at its last bucket, so a visit may be given up anywhere. */
+static void
+visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
+{
+	uint32_t index = ks->visit_bucket;
+	struct segment *s = segment_of(t, index);
+	if (s != NULL && index % ARRAY_MAX == 0) {
+		if (s->due_ms > now_ms) {
+			note_due(ks, ks->visit_slot, s->due_ms);
+			ks->visit_bucket += ARRAY_MAX;
+			return;
+		}
+		s->next_due_ms = EXPIRY_NEVER;
+	}
+	prefetch_entries(t, index + BUCKETS_AHEAD);
+	visit_bucket(ks, (uint16_t)ks->visit_slot, index, now_ms);
+	uint32_t next = ++ks->visit_bucket;
+	if (s != NULL && t->count > 0 && (next % ARRAY_MAX == 0 || next == used_buckets(t)))
+		s->due_ms = s->next_due_ms;
 }
 
 /* Moves the visit on to the next database, or ends it after the last one. */
@@ -116,9 +140,7 @@ visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_
 			leave_table(ks);
 			continue;
 		}
-		prefetch_entries(t, ks->visit_bucket + BUCKETS_AHEAD);
-		visit_bucket(ks, (uint16_t)ks->visit_slot, bucket_at(t, ks->visit_bucket++),
-			     now_ms);
+		visit_next(ks, t, now_ms);
 	}
 }
 

@@ -31,13 +31,21 @@ _Static_assert(sizeof(struct bucket) == 64, "one cache line");
 #define STATE_CHANGING 0x40u /* the lowest bit of a version: buckets are being changed */
 _Static_assert(KEYSPACE_VIEWS_MAX <= STATE_HOLDER, "every view can hold a lock");
 
+/* ARRAY_MAX buckets of a large table. Active expiry skips a segment in which nothing is due, so its
+ * cost does not grow with the lasting keys of a hash tag. */
+struct segment {
+	struct bucket *buckets;
+	uint64_t due_ms;      /* nothing in it is due earlier */
+	uint64_t next_due_ms; /* the earliest time noted since a visit entered the segment */
+};
+
 #define CAPACITY_BITS 27
 
 struct table {
 	uint32_t count;
 	uint32_t split;
 	struct bucket *first;     /* buckets [0, min(capacity, ARRAY_MAX)) */
-	struct bucket **segments; /* beyond: segments[i] holds [(i + 1) * ARRAY_MAX, ...) */
+	struct segment *segments; /* beyond: segments[i] holds [(i + 1) * ARRAY_MAX, ...) */
 	uint32_t capacity : CAPACITY_BITS;
 	uint32_t level : 32 - CAPACITY_BITS;
 	_Atomic uint32_t state;
@@ -240,12 +248,19 @@ used_buckets(const struct table *t)
 	return t->first == NULL ? 0 : (1u << t->level) + t->split;
 }
 
+/* Returns NULL for a bucket of the first array. */
+static inline struct segment *
+segment_of(const struct table *t, uint32_t index)
+{
+	return index < ARRAY_MAX ? NULL : &t->segments[index / ARRAY_MAX - 1];
+}
+
 static inline struct bucket *
 bucket_at(const struct table *t, uint32_t index)
 {
 	if (index < ARRAY_MAX)
 		return &t->first[index];
-	return &t->segments[index / ARRAY_MAX - 1][index % ARRAY_MAX];
+	return &segment_of(t, index)->buckets[index % ARRAY_MAX];
 }
 
 static inline uint32_t
@@ -364,14 +379,35 @@ note_due(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
 			slot_expiry_lower(&ks->shared->expiry, ks->index, slot, at_ms);
 }
 
+/* Notes the same for the segment of a bucket, if it has one. */
+static inline void
+note_due_in_bucket(const struct table *t, uint32_t index, uint64_t at_ms)
+{
+	struct segment *s = segment_of(t, index);
+	if (s == NULL)
+		return;
+	s->due_ms = at_ms < s->due_ms ? at_ms : s->due_ms;
+	s->next_due_ms = at_ms < s->next_due_ms ? at_ms : s->next_due_ms;
+}
+
+/* Notes both for a key that is in its table. */
+static inline void
+note_key_due(struct keyspace *ks, const struct key *key, uint64_t at_ms)
+{
+	const struct table *t = table_of(ks, key->slot);
+	note_due(ks, key->slot, at_ms);
+	if (__builtin_expect(t->segments != NULL, false))
+		note_due_in_bucket(t, bucket_index(t, key->hash), at_ms);
+}
+
 /* Call this when an entry with an expiry is added, or an entry gets one. */
 static inline void
-count_expiry(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
+count_expiry(struct keyspace *ks, const struct key *key, uint64_t at_ms)
 {
 	ks->figures->sums.expires++;
 	ks->figures->sums.expire_ms += at_ms;
-	note_due(ks, slot, at_ms);
-	slot_tally_note(&ks->database->expiring, slot, ++ks->database->expires_in[slot]);
+	note_key_due(ks, key, at_ms);
+	slot_tally_note(&ks->database->expiring, key->slot, ++ks->database->expires_in[key->slot]);
 }
 
 /* Call this when an entry loses its expiry; it may have none. */

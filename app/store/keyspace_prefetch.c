@@ -68,7 +68,8 @@ find_bucket(const struct keyspace *ks, const struct key *key, struct wanted *w, 
 	}
 	w->tag = tag_of(key->hash);
 	const struct table seen = {.split = t->split, .level = t->level};
-	struct bucket *first = t->first, *const *segments = t->segments;
+	const struct bucket *first = t->first;
+	const struct segment *segments = t->segments;
 	if (t->count == 0 || (shared && (w->version & STATE_CHANGING) != 0) ||
 	    !is_current(w, shared))
 		return false;
@@ -77,7 +78,7 @@ find_bucket(const struct keyspace *ks, const struct key *key, struct wanted *w, 
 		w->bucket = &first[index];
 		return true;
 	}
-	uintptr_t segment = (uintptr_t)segments[index / ARRAY_MAX - 1];
+	uintptr_t segment = (uintptr_t)segments[index / ARRAY_MAX - 1].buckets;
 	w->bucket = (const struct bucket *)(segment + index % ARRAY_MAX * sizeof(struct bucket));
 	return is_current(w, shared);
 }

@@ -171,6 +171,12 @@ due_ms_of(const struct shared_keys *shared, uint32_t slot)
 	return shared->visit_skipped[slot] ? 0 : slot_expiry_of_slot(&shared->expiry, slot);
 }
 
+static uint64_t
+later(uint64_t due_ms, const struct segment *s)
+{
+	return s != NULL && s->due_ms > due_ms ? s->due_ms : due_ms;
+}
+
 static void
 check_entry(const struct entry *e, uint32_t slot, uint64_t due_ms, struct keyspace_sums *sums)
 {
@@ -205,7 +211,7 @@ check_slot(const struct keyspace *ks, const struct database *d, uint32_t slot,
 			for (unsigned k = 0; k < entries_in(b); k++, count++) {
 				uint64_t hash = hash_of(ks, b->at[k]);
 				ASSERT(bucket_index(t, hash) == i && b->tags[k] == tag_of(hash));
-				check_entry(b->at[k], slot, due_ms, sums);
+				check_entry(b->at[k], slot, later(due_ms, segment_of(t, i)), sums);
 			}
 	ASSERT(count == t->count && (state_of(t) & STATE_CHANGING) == 0);
 	ASSERT(sums->expires - expires_before == d->expires_in[slot]);

@@ -9,12 +9,14 @@
 #include <string.h>
 
 #include "app/store/blob.h"
+#include "app/store/keyspace_hide.h"
 #include "proto/base/crc16.h"
 #include "tests/unit/app/store/keys.h"
 #include "tests/unit/app/store/limited.h"
 #include "tests/unit/runner.h"
 
 #define NAMES_MAX   12000 /* half in one slot: more than its first array of buckets holds */
+#define TAGGED_MAX  50000 /* keys of one slot: ten segments of buckets */
 #define STEPS       150000
 #define CHECK_EVERY 5000
 /* Of the allocator, for one write: entry, blob, chain or segment, its list. */
@@ -396,6 +398,65 @@ START_TEST(a_time_noted_during_a_visit_counts)
 }
 END_TEST
 
+/* Puts the keys from..to-1 of one hash tag. */
+static void
+put_tagged(struct fixture *f, uint32_t from, uint32_t to, uint64_t expire_ms)
+{
+	char name[NAME_SIZE];
+	struct key key;
+	for (uint32_t n = from; n < to; n++) {
+		key_for(f->keys, 2 * n, &key, name);
+		if (keyspace_put(f->keys, &key, SPAN("v"), expire_ms) != KEY_OK)
+			ck_abort_msg("key %u was refused", n);
+	}
+}
+
+/* A visit takes the first array, the key's segment, and one step for each other segment. */
+START_TEST(a_visit_skips_the_lasting_keys_of_a_large_slot)
+{
+	struct fixture *f = setup();
+	put_tagged(f, 0, TAGGED_MAX, 0);
+	for (uint32_t n = 0; n < 20; n++)
+		put_tagged(f, n, n + 1, 500 + n);
+	for (uint32_t n = 0; n < 20; n++) {
+		ck_assert_uint_eq(keyspace_next_due(f->keys), 500 + n);
+		ck_assert_uint_lt(expire_all(f, 500 + n), 2100);
+		ck_assert_uint_eq(keyspace_count(f->keys), TAGGED_MAX - n - 1);
+	}
+	ck_assert_uint_eq(keyspace_next_due(f->keys), EXPIRY_NEVER);
+	teardown(f);
+}
+END_TEST
+
+START_TEST(keys_expire_after_growth_has_moved_them_to_other_segments)
+{
+	struct fixture *f = setup();
+	put_tagged(f, 0, 100, 500);
+	put_tagged(f, 100, TAGGED_MAX, 0);
+	keyspace_check(f->keys);
+	expire_all(f, 500);
+	ck_assert_uint_eq(keyspace_count(f->keys), TAGGED_MAX - 100);
+	teardown(f);
+}
+END_TEST
+
+START_TEST(a_visit_that_is_given_up_inside_a_segment_loses_no_time)
+{
+	struct fixture *f = setup();
+	uint16_t slot = key_slot((const uint8_t *)"one", 3);
+	put_tagged(f, 0, TAGGED_MAX, 0);
+	put_tagged(f, 0, 500, 500);
+	for (unsigned i = 0; i < 1030; i++)
+		ck_assert_int_eq(keyspace_expire_some(f->keys, 1, 500), STEP_MORE);
+	keyspace_spare_slot(f->keys, slot);
+	expire_all(f, 500);
+	keyspace_hide_slot(f->keys, slot, false);
+	expire_all(f, 500);
+	ck_assert_uint_eq(keyspace_count(f->keys), TAGGED_MAX - 500);
+	teardown(f);
+}
+END_TEST
+
 /* What the owner of hashes with timed fields does, in short: one field a call. */
 static uint64_t field_times[] = {500, 500, 800, 0};
 static unsigned fields_gone;
@@ -656,20 +717,22 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("keyspace", random_operations_agree_with_the_model,
-			 a_flush_is_over_at_once_and_released_in_steps,
-			 when_memory_is_refused_nothing_has_changed,
-			 a_full_store_says_so_and_keeps_its_count_of_memory,
-			 a_key_is_gone_at_its_millisecond,
-			 expired_keys_go_without_being_asked_for_from_chains_too,
-			 a_slot_is_visited_when_its_next_key_is_due_and_no_other_is,
-			 a_time_noted_during_a_visit_counts,
-			 a_hash_is_asked_for_its_fields_until_it_is_empty,
-			 a_scan_visits_what_stays_at_least_once,
-			 a_scan_of_what_does_not_change_visits_everything_once, any_cursor_is_taken,
-			 a_random_entry_is_any_of_them,
-			 a_random_entry_may_lie_in_an_overflow_bucket,
-			 a_value_that_a_reply_holds_is_not_written_over,
-			 empty_keys_and_empty_values_are_keys_and_values,
-			 a_group_is_prefetched_whatever_it_names, a_long_value_grows_where_it_lies);
+	return RUN_CASES(
+		"keyspace", random_operations_agree_with_the_model,
+		a_flush_is_over_at_once_and_released_in_steps,
+		when_memory_is_refused_nothing_has_changed,
+		a_full_store_says_so_and_keeps_its_count_of_memory,
+		a_key_is_gone_at_its_millisecond,
+		expired_keys_go_without_being_asked_for_from_chains_too,
+		a_slot_is_visited_when_its_next_key_is_due_and_no_other_is,
+		a_time_noted_during_a_visit_counts, a_visit_skips_the_lasting_keys_of_a_large_slot,
+		keys_expire_after_growth_has_moved_them_to_other_segments,
+		a_visit_that_is_given_up_inside_a_segment_loses_no_time,
+		a_hash_is_asked_for_its_fields_until_it_is_empty,
+		a_scan_visits_what_stays_at_least_once,
+		a_scan_of_what_does_not_change_visits_everything_once, any_cursor_is_taken,
+		a_random_entry_is_any_of_them, a_random_entry_may_lie_in_an_overflow_bucket,
+		a_value_that_a_reply_holds_is_not_written_over,
+		empty_keys_and_empty_values_are_keys_and_values,
+		a_group_is_prefetched_whatever_it_names, a_long_value_grows_where_it_lies);
 }
