@@ -10,6 +10,7 @@
 #include "app/env/preempt.h"
 #include "app/env/tsan.h"
 #include "app/ipc/relax.h"
+#include "app/server/feed.h"
 #include "app/server/memory.h"
 #include "proto/base/assert.h"
 
@@ -105,24 +106,37 @@ transmit_stream(struct data_lcore *d, uint64_t now_us)
 }
 
 static unsigned
-transmit(struct data_lcore *d, uint64_t now_us)
+transmit_frames(struct data_lcore *d, uint64_t now_us)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
 	uint16_t n;
-	d->congested = wire_congested(d->wire, d->index, now_us);
-	if (d->repl.node != NULL)
-		sent = transmit_stream(d, now_us);
-	if (d->congested) {
-		wire_send(d->wire, d->index, NULL, 0);
-		return sent;
-	}
 	do {
 		n = stack_output(d->stack, frames, DATA_BURST, now_us);
 		sent += n;
 		send_frames(d, frames, n, now_us);
 	} while (n == DATA_BURST && !wire_has_pending(d->wire, d->index));
 	return sent;
+}
+
+static unsigned
+transmit(struct data_lcore *d, uint64_t now_us)
+{
+	d->congested = wire_congested(d->wire, d->index, now_us);
+	unsigned sent = d->repl.node != NULL ? transmit_stream(d, now_us) : 0;
+	if (!d->congested)
+		return sent + transmit_frames(d, now_us);
+	wire_send(d->wire, d->index, NULL, 0);
+	return sent;
+}
+
+/* Sends the replies of serve_frames() at once, so that clients do not wait for the rest of the
+ * turn. Where writes are fed to a stream they do wait: that must leave first. */
+static void
+transmit_early(struct data_lcore *d)
+{
+	if (!server_feed(d->server)->on && !wire_has_pending(d->wire, d->index))
+		transmit_frames(d, clock_now_us(d->clock));
 }
 
 /* The primary learns of it at once, however long the rest of the transaction takes. */
@@ -611,6 +625,8 @@ data_turn(struct data_lcore *d)
 	uint64_t now_us = clock_at_us(d->clock, started);
 
 	unsigned work = serve_frames(d, &now_us);
+	if (work > 0)
+		transmit_early(d);
 	work += read_mail(d, &now_us);
 	tick(d, now_us);
 	pass_on_wants(d, now_us);

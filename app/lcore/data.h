@@ -2,7 +2,8 @@
  *
  *     wire_receive -> stack_input -> serve_ready -> mail -> timers -> stack_output -> wire_send
  *
- * One pass of the loop is a turn.
+ * One pass of the loop is a turn. While no replication stream is fed, stack_output also runs right
+ * after serve_ready, so that replies do not wait for mail and timers.
  *
  * D1  In busy mode a turn makes no system call, waits for no lock (its queue's is only tried),
  *     allocates nothing from libc and logs nothing.
