@@ -379,11 +379,40 @@ output_rarely(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *
 	return false;
 }
 
+/* The usual reply: nothing is in flight or amiss, and all that is queued fits into one segment. The
+ * congestion window always has room for that. */
+static inline bool
+is_predicted(const struct tcp *t, uint32_t queued)
+{
+	return t->state == TCP_ESTABLISHED && t->snd_una == t->snd_nxt &&
+	       queued - 1 < least(t->snd_mss, t->snd_wnd) && (t->pending & PENDING_RARELY) == 0 &&
+	       t->recovery == NULL && (t->marks & TCP_MARK_CLOSING) == 0;
+}
+
+/* Does what output_data() would do with such a reply. */
+static inline void
+output_predicted(struct tcp *restrict t, uint32_t len, uint64_t now_us,
+		 struct tcp_emit *restrict out)
+{
+	DASSERT(t->send_at == t->snd_nxt && cc_window(&t->cc) >= len);
+	fill_with_ack(t, out, t->snd_nxt, TCP_PSH, now_us);
+	out->head.payload_len = (uint16_t)len;
+	if (__builtin_expect(t->ecn & TCP_ECN_AGREED, 0))
+		fill_ecn(t, len, &out->head);
+	on_sent(t, t->snd_nxt, len, now_us, out);
+	t->retransmit_at_us = now_us + tcp_loss_timeout_us(t, len);
+	t->send_at = t->snd_nxt;
+}
+
 bool
 tcp_output(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *out, uint8_t *events)
 {
 	if (__builtin_expect(tcp_is_due(t, now_us), 0))
 		tcp_on_timers(t, now_us, events);
+	if (is_predicted(t, queued)) {
+		output_predicted(t, queued, now_us, out);
+		return true;
+	}
 	if (__builtin_expect((t->pending & PENDING_RARELY) != 0, 0) &&
 	    output_rarely(t, queued, now_us, out))
 		return true;
