@@ -5,68 +5,48 @@
 
 /* The compiler uses the widest registers that the processor has. */
 typedef uint64_t lanes __attribute__((vector_size(32)));
+typedef uint64_t half_lanes __attribute__((vector_size(16)));
 
-/* Sums so many blocks of 32 bytes. */
+/* Sums an even number of bytes, at least one block. The last block overlaps the one before it, and
+ * a mask clears what that has summed. */
 static inline uint64_t
-sum_blocks(const uint8_t *at, size_t blocks)
+sum_blocks(const uint8_t *at, size_t len)
 {
-	lanes whole = {0}, high = {0}; /* whole wraps, but its lower halves can be recovered */
-	for (size_t i = 0; i < blocks; i++) {
+	static const uint64_t masks[8] = {0,          0,          0,          0,
+					  UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX};
+	lanes whole, mask; /* whole wraps, but its lower halves can be recovered */
+	size_t rest = len % sizeof(lanes);
+	memcpy(&whole, at + len - sizeof(lanes), sizeof(lanes));
+	memcpy(&mask, (const uint8_t *)masks + rest, sizeof(mask));
+	whole &= mask;
+	lanes high = whole >> 32;
+	for (const uint8_t *end = at + len - rest; at < end; at += sizeof(lanes)) {
 		lanes words;
-		memcpy(&words, at + i * sizeof(words), sizeof(words));
+		memcpy(&words, at, sizeof(words));
 		whole += words;
 		high += words >> 32;
 	}
 	lanes sums = whole - (high << 32) + high;
-	return sums[0] + sums[1] + sums[2] + sums[3];
-}
-
-static inline uint64_t
-sum_eight(const uint8_t *at)
-{
-	uint32_t words[2];
-	memcpy(words, at, sizeof(words));
-	return (uint64_t)words[0] + words[1];
-}
-
-/*
- * The last len % 8 bytes; an odd one has a zero on its right (RFC 1071 4.1). They are not copied
- * into a word one by one: a load that gathers several stores waits for all of them to retire.
- */
-static uint64_t
-sum_tail(const uint8_t *at, size_t len)
-{
-	uint64_t sum = 0;
-	if ((len & 4) != 0) {
-		uint32_t word;
-		memcpy(&word, at, sizeof(word));
-		sum += word;
-		at += 4;
-	}
-	if ((len & 2) != 0) {
-		uint16_t word;
-		memcpy(&word, at, sizeof(word));
-		sum += word;
-		at += 2;
-	}
-	if ((len & 1) != 0)
-		sum += __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? (unsigned)*at << 8 : *at;
-	return sum;
+	half_lanes lower, upper;
+	memcpy(&lower, &sums, sizeof(lower));
+	memcpy(&upper, (const uint8_t *)&sums + sizeof(lower), sizeof(upper));
+	lower += upper;
+	return lower[0] + lower[1];
 }
 
 uint64_t
 checksum_add(uint64_t sum, const void *bytes, size_t len)
 {
 	const uint8_t *at = bytes;
-	sum += sum_blocks(at, len / sizeof(lanes));
-	at += len - len % sizeof(lanes);
-	if ((len & 16) != 0) {
-		sum += sum_eight(at) + sum_eight(at + 8);
-		at += 16;
+	size_t even = len - len % 2;
+	if (len != even) /* it has a zero on its right (RFC 1071 4.1) */
+		sum += htobe16((uint16_t)(at[even] << 8));
+	if (__builtin_expect(even >= sizeof(lanes), 1))
+		return sum + sum_blocks(at, even);
+	for (size_t i = 0; i < even; i += 2) {
+		uint16_t word;
+		memcpy(&word, at + i, sizeof(word));
+		sum += word;
 	}
-	if ((len & 8) != 0) {
-		sum += sum_eight(at);
-		at += 8;
-	}
-	return sum + sum_tail(at, len);
+	return sum;
 }
