@@ -21,6 +21,12 @@ endif
 if host_machine.cpu_family() == 'aarch64'
   add_project_arguments('-fsigned-char', language: 'c') # as on x86-64, where most tests run
 endif
+if cc.get_id() == 'gcc'
+  # gcc moves single fields through vector registers, to pair stores or to take a minimum. On the
+  # request path the moves cost more than they save. Loops are still vectorised.
+  add_project_arguments(cc.get_supported_arguments('-fno-tree-slp-vectorize', '-mno-stv'), language: 'c')
+endif
+add_project_arguments('-fno-plt', language: 'c') # one jump less in each memcpy()
 if get_option('march') != ''
   march = ['-march=' + get_option('march')]
 else
