@@ -261,7 +261,7 @@ input_free(struct client *client)
 	client->session.input_buffered = 0;
 }
 
-void
+ALWAYS_INLINE void
 client_take(struct client *client)
 {
 	size_t taken = client->taken;

@@ -55,10 +55,10 @@ mbuf_free(struct rte_mbuf *m)
 	if (unlikely(chunk_of(m)->kind == CHUNK_HEAP))
 		heap_free(chunk_of(m));
 	else
-		rte_pktmbuf_free(m);
+		rte_pktmbuf_free_seg(m); /* queues hold no chains */
 }
 
-static void
+static ALWAYS_INLINE void
 chunk_free(struct rte_mbuf *m)
 {
 	struct chunk c = *chunk_of(m); /* a label is gone after its release */
@@ -279,7 +279,7 @@ conn_unread(const struct conn *conn)
 	return conn->rx_bytes;
 }
 
-void
+ALWAYS_INLINE void
 conn_consume(struct conn *conn, uint32_t count)
 {
 	DASSERT(count <= conn->rx_bytes);
@@ -485,7 +485,7 @@ conn_queue_memory(const struct conn *conn)
 	return size;
 }
 
-void
+ALWAYS_INLINE void
 conn_release_acked(struct conn *conn, uint32_t acked)
 {
 	ASSERT(acked <= conn->tx_bytes);

@@ -215,7 +215,7 @@ add_events(struct conn_ready_list *list, struct conn *conn, uint8_t events)
 	TAILQ_INSERT_TAIL(list, conn, ready_link);
 }
 
-void
+ALWAYS_INLINE void
 stack_conn_ready(struct conn *conn, uint8_t events)
 {
 	if (likely((conn->flags & (CONN_RELEASED | CONN_LOWER)) == 0))

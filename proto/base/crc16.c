@@ -64,7 +64,7 @@ crc_of_tag(const uint8_t *key, size_t len)
 	return close != NULL && close > tag ? crc16(tag, (size_t)(close - tag)) : crc16(key, len);
 }
 
-uint16_t
+ALWAYS_INLINE uint16_t
 key_slot(const uint8_t *key, size_t len)
 {
 	return (has_open_brace(key, len) ? crc_of_tag(key, len) : crc16(key, len)) % SLOT_COUNT;

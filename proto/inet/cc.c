@@ -3,6 +3,7 @@
 #include "proto/inet/cc.h"
 
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/inet/bounds.h"
 
 /* RFC 5681 3.1, equation (4). */
@@ -79,7 +80,7 @@ on_ack_recovering(struct cc *cc, tcp_seq una, uint32_t acked, tcp_seq snd_nxt)
 	return true;
 }
 
-bool
+ALWAYS_INLINE bool
 cc_on_ack(struct cc *cc, tcp_seq una, uint32_t acked, uint32_t flight, tcp_seq snd_nxt)
 {
 	if (cc->phase == CC_RECOVERY)

@@ -7,6 +7,7 @@
 #include "proto/inet/options.h"
 
 #include "proto/base/bytes.h"
+#include "proto/base/compiler.h"
 
 enum { OPTION_EOL = 0, OPTION_NOP = 1 }; /* in IPv4 and in TCP */
 
@@ -102,14 +103,9 @@ decode_one(const struct option *option, struct tcp_options *out)
 	}
 }
 
-bool
-tcp_options_decode(const uint8_t *at, uint16_t len, struct tcp_options *out)
+static NOINLINE bool
+decode_any(const uint8_t *at, uint16_t len, struct tcp_options *out)
 {
-	tcp_options_none(out);
-	if (len == TIMESTAMP_SIZE && load_be32(at) == ALIGNED_TIMESTAMP) {
-		decode_timestamp(at + 4, out);
-		return true;
-	}
 	struct option_walk walk = {.at = at, .end = at + len};
 	struct option option;
 	for (;;) {
@@ -123,6 +119,16 @@ tcp_options_decode(const uint8_t *at, uint16_t len, struct tcp_options *out)
 			return false;
 		}
 	}
+}
+
+ALWAYS_INLINE bool
+tcp_options_decode(const uint8_t *at, uint16_t len, struct tcp_options *out)
+{
+	tcp_options_none(out);
+	if (len != TIMESTAMP_SIZE || load_be32(at) != ALIGNED_TIMESTAMP)
+		return decode_any(at, len, out);
+	decode_timestamp(at + 4, out);
+	return true;
 }
 
 /* Nearly every segment other than a SYN has only a timestamp, or no option. */

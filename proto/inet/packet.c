@@ -250,7 +250,7 @@ packet_looks_like_syn(const uint8_t *frame, uint16_t len)
 	return tcp && (ip[(ipv6 ? IPV6_SIZE : IP_SIZE) + 13] & (TCP_SYN | TCP_ACK)) == TCP_SYN;
 }
 
-enum packet_kind
+ALWAYS_INLINE enum packet_kind
 packet_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len, uint32_t total,
 	     struct packet_vouched vouched, struct packet *out)
 {

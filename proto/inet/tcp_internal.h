@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/base/compiler.h"
 #include "proto/inet/bounds.h"
 #include "proto/inet/tcp_rto.h"
 #include "proto/inet/tcp_state.h"
@@ -133,7 +134,7 @@ tcp_headers_size(const struct tcp *t)
 	       (t->marks & TCP_MARK_TIMESTAMPS ? TCP_TS_SIZE : 0);
 }
 
-static inline void
+static ALWAYS_INLINE void
 tcp_sample(struct tcp *t, uint64_t took_us)
 {
 	if (t->delayed_ack_score > 0)

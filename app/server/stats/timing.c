@@ -51,7 +51,7 @@ end_together(struct server *server)
 	t->count = 0;
 }
 
-static bool
+static ALWAYS_INLINE bool
 is_brief(const struct timing *t, const struct call *call)
 {
 	return call->grouped && (call->command->traits & TRAIT_BRIEF) != 0 && !t->times_each_call &&
