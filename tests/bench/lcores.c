@@ -149,7 +149,7 @@ start_node(struct bench *b)
 {
 	char *words[] = {"--ip",         "10.77.0.2/24", "--idle-mode", "busy",
 			 "--dbfilename", "none",         "--save",      ""};
-	char error[NODE_ERROR_MAX] = "no memory";
+	char error[CONFIG_LOAD_ERROR_MAX] = "no memory";
 	struct config_files files = {0};
 	need(config_init(&b->config) &&
 		     config_load(&b->config, &files, RTE_DIM(words), words, error),
