@@ -199,6 +199,13 @@ text_write(uint8_t *at, uint8_t *length, struct span text, struct blob *blob)
 	return at + text.len;
 }
 
+void
+leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip)
+{
+	if (leaf->shape.key_form != KEY_NUMBER)
+		__builtin_prefetch(texts_at(leaf, leaf_lengths_at(leaf, index), skip));
+}
+
 struct item
 leaf_item(const struct tree_node *leaf, unsigned index, size_t skip)
 {

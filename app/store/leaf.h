@@ -136,6 +136,7 @@ uint64_t leaf_key(const struct tree_node *leaf, unsigned index);
 /* Returns the item, whose texts point into the leaf or its blobs. With KEY_NUMBER it has no
  * name. */
 struct item leaf_item(const struct tree_node *leaf, unsigned index, size_t skip);
+void leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip);
 /* Inserts before the item at index. There must be room: leaf_free() >= leaf_item_size(). Takes
  * ownership of the blobs. */
 void leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item);

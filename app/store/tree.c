@@ -93,23 +93,47 @@ pass(struct tree_cursor *c)
 	c->skip += skip_over(c->at[0].node, c->at[0].index++);
 }
 
+/* Sets the cursor's path to the item with this rank. It does not read the leaf, nor set skip. */
+static inline void
+find_path(const struct tree *t, uint64_t rank, struct tree_cursor *c)
+{
+	struct tree_node *n = t->root;
+	c->levels = n->level + 1u;
+	for (unsigned level = n->level; level > 0; level--) {
+		unsigned i = 0;
+		while (i + 1 < n->count && rank >= children(n)[i].items)
+			rank -= children(n)[i++].items;
+		c->at[level].node = n;
+		c->at[level].index = i;
+		n = children(n)[i].node;
+	}
+	DASSERT(rank <= n->count);
+	c->at[0].node = n;
+	c->at[0].index = (unsigned)rank;
+}
+
 void
 tree_seek(const struct tree *t, uint64_t rank, struct tree_cursor *c)
 {
-	struct tree_node *n = t->root;
-	c->levels = n == NULL ? 0 : n->level + 1u;
-	while (n != NULL) {
-		unsigned i = 0;
-		if (n->level == 0) {
-			DASSERT(rank <= n->count);
-			stand_at(c, n, (unsigned)rank);
-			return;
-		}
-		c->at[n->level].node = n;
-		while (i + 1 < n->count && rank >= children(n)[i].items)
-			rank -= children(n)[i++].items;
-		c->at[n->level].index = i;
-		n = children(n)[i].node;
+	c->levels = 0;
+	if (t->root == NULL)
+		return;
+	find_path(t, rank, c);
+	stand_at(c, c->at[0].node, c->at[0].index);
+}
+
+void
+tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count, struct tree_cursor *out)
+{
+	for (unsigned i = 0; i < count; i++) {
+		find_path(t, ranks[i], &out[i]);
+		const struct tree_node *leaf = out[i].at[0].node;
+		__builtin_prefetch(leaf);
+		__builtin_prefetch(leaf->bytes + out[i].at[0].index * leaf_place_size(t->shape));
+	}
+	for (struct tree_cursor *c = out; c < out + count; c++) {
+		stand_at(c, c->at[0].node, c->at[0].index);
+		leaf_prefetch_texts(c->at[0].node, c->at[0].index, c->skip);
 	}
 }
 

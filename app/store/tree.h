@@ -52,6 +52,10 @@ tree_empty(struct shape shape)
 
 /* Sets the cursor to the item with this rank, counted from 0. Rank t->count is the end. */
 void tree_seek(const struct tree *t, uint64_t rank, struct tree_cursor *c);
+/* Does the same for several ranks below t->count, and prefetches their items. The leaves of a large
+ * tree are seldom in a cache; this waits for all of them at once. */
+void tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count,
+		   struct tree_cursor *out);
 /* Sets the cursor to the first item that is not below key and name. Returns whether it is equal. */
 bool tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
 uint64_t tree_rank(const struct tree_cursor *c);

@@ -9,6 +9,7 @@
 #include "proto/resp/double.h"
 
 #define DRAW_ON_STACK 512u /* places for drawn ranks that need no allocation */
+#define DRAW_TOGETHER 16u  /* drawn members that are fetched from memory together */
 #define ABSORB_RATIO  4u   /* adding a member to a set costs about this many lookups */
 #define ITEMS_AT_ONCE 32u
 #define FED_AT_ONCE   64u /* members in one ZADD */
@@ -438,15 +439,13 @@ struct draw {
 	struct collection *c;
 	bool with;
 	struct resp_writer *w;
+	unsigned count;
+	uint64_t ranks[DRAW_TOGETHER]; /* drawn, and not in the reply yet */
 };
 
 static void
-reply_drawn(void *owner, uint64_t rank)
+reply_drawn_item(const struct draw *d, struct item item)
 {
-	struct draw *d = owner;
-	struct tree_cursor at;
-	tree_seek(collection_order(d->c), rank, &at);
-	struct item item = tree_item(&at);
 	if (d->with && d->w->protocol > 2)
 		resp_array(d->w, 2);
 	reply_item_text(d->server, item.name, item.name_blob, d->w);
@@ -457,27 +456,48 @@ reply_drawn(void *owner, uint64_t rank)
 }
 
 static void
+reply_drawn(struct draw *d)
+{
+	struct tree_cursor at[DRAW_TOGETHER];
+	tree_seek_all(collection_order(d->c), d->ranks, d->count, at);
+	for (unsigned i = 0; i < d->count; i++)
+		reply_drawn_item(d, tree_item(&at[i]));
+	d->count = 0;
+}
+
+static void
+add_drawn(void *owner, uint64_t rank)
+{
+	struct draw *d = owner;
+	d->ranks[d->count++] = rank;
+	if (d->count == DRAW_TOGETHER)
+		reply_drawn(d);
+}
+
+static void
 reply_draws(struct server *server, struct collection *c, const struct random_options *o,
 	    struct resp_writer *w)
 {
-	struct draw d = {server, c, o->with, w};
+	struct draw d = {.server = server, .c = c, .with = o->with, .w = w};
 	uint64_t n = c != NULL ? collection_count(c) : 0;
-	if (!o->counted && n == 0)
+	if (!o->counted && n == 0) {
 		resp_null(w);
-	if (!o->counted && n > 0)
-		reply_drawn(&d, prng_below(&server->prng, n));
-	if (!o->counted)
 		return;
+	}
 	if (o->repeats && n > 0 && o->count > REPEATS_MAX) {
 		resp_error(w, "ERR value is out of range");
 		return;
 	}
 	uint64_t count = n == 0 ? 0 : o->repeats || o->count < n ? o->count : n;
-	resp_array(w, o->with && w->protocol < 3 ? 2 * count : count);
-	if (!o->repeats)
-		draw_ranks(server, n, count, reply_drawn, &d);
-	for (uint64_t i = 0; o->repeats && i < count && !w->failed; i++)
-		reply_drawn(&d, prng_below(&server->prng, n));
+	bool distinct = o->counted && !o->repeats;
+	if (o->counted)
+		resp_array(w, o->with && w->protocol < 3 ? 2 * count : count);
+	if (distinct)
+		draw_ranks(server, n, count, add_drawn, &d);
+	for (uint64_t i = 0; !distinct && i < count && !w->failed; i++)
+		add_drawn(&d, prng_below(&server->prng, n));
+	if (d.count > 0)
+		reply_drawn(&d);
 }
 
 void

@@ -120,6 +120,18 @@ compare_looks(const struct tree *t, const struct model *m)
 }
 
 static void
+compare_sought_together(const struct tree *t, const struct model *m)
+{
+	const uint64_t ranks[] = {m->count - 1, m->count / 3, 0, m->count / 3, m->count / 2};
+	struct tree_cursor at[5];
+	tree_seek_all(t, ranks, 5, at);
+	for (unsigned i = 0; i < 5; i++) {
+		ck_assert_uint_eq(tree_rank(&at[i]), ranks[i]);
+		ck_assert(text_is(tree_item(&at[i]).name, m->at[ranks[i]].name));
+	}
+}
+
+static void
 compare(const struct tree *t, const struct model *m)
 {
 	struct tree_cursor c;
@@ -133,6 +145,8 @@ compare(const struct tree *t, const struct model *m)
 	}
 	ck_assert(tree_at_end(&c) && !tree_next(&c));
 	compare_looks(t, m);
+	if (m->count > 0)
+		compare_sought_together(t, m);
 	tree_seek(t, m->count, &c);
 	for (uint32_t i = m->count; i-- > 0;) {
 		ck_assert(tree_prev(&c));
