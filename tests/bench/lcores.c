@@ -154,13 +154,14 @@ start_node(struct bench *b)
 	need(config_init(&b->config) &&
 		     config_load(&b->config, &files, RTE_DIM(words), words, error),
 	     error);
-	b->config.lcore_port = FIRST_PORT;
 	start_port(&b->port, 0, (uint16_t)b->lcores.data_count);
 	need(node_create(&b->node, &b->config, &b->port, &b->lcores, error) == 0, error);
+	b->node.wire.owners.lcore_port = FIRST_PORT; /* the directive requires cluster mode */
 	for (uint16_t i = 0; i < b->port.plan.queues; i++) {
 		struct pair *pair = &b->pairs[i];
 		pair->bench = b;
 		pair->data = b->node.data[i];
+		need(stack_listen(pair->data->stack, FIRST_PORT + i, NULL), "cannot listen");
 		start_port(&pair->port, i + 1, 1);
 		pair->requests = receive_from_ring(&b->port, i);
 		pair->replies = receive_from_ring(&pair->port, 0);
@@ -338,6 +339,7 @@ main(int argc, char **argv)
 	struct eal_lcores lcores;
 	char error[BENCH_ERROR_MAX], request[REQUEST_MAX];
 	need(eal_start(argc, argv, &lcores, error) >= 0, error);
+	rte_openlog_stream(stderr); /* standard output is for the answers */
 	struct bench *b = rte_zmalloc("bench", sizeof(*b), _Alignof(struct bench));
 	need(b != NULL, "no memory");
 	b->lcores = lcores;
