@@ -54,12 +54,12 @@ may_be_admitted(const struct server *server, const struct call *call)
 }
 
 static NOINLINE void
-prefetch_more_tables(const struct server *server, const struct call *call,
-		     const struct call_keys *k)
+find_more_slots(const struct server *server, struct call *call, const struct call_keys *k)
 {
 	for (uint32_t i = 1; i < call_keys_count(k) && i < KEY_GROUP_MAX; i++) {
 		struct span name = call->argv[call_keys_at(k, i)];
-		keyspace_prefetch_table(server->keys, key_slot(name.at, name.len));
+		call->more_slots[i - 1] = key_slot(name.at, name.len);
+		keyspace_prefetch_table(server->keys, call->more_slots[i - 1]);
 	}
 }
 
@@ -73,7 +73,7 @@ choose_locks(const struct server *server, struct call *call, const struct call_k
 	    (server->group->slots != NULL && !(call->session->flags & SESSION_PRIMARY)))
 		return;
 	call->locks |= LOCKS_MORE_KEYS;
-	prefetch_more_tables(server, call, k);
+	find_more_slots(server, call, k);
 }
 
 static NOINLINE void

@@ -31,7 +31,9 @@ walk_keys(const struct walk *walk, const struct call *call)
 		return true;
 	for (uint32_t i = 1; i < call_keys_count(&k); i++) {
 		struct span name = call->argv[call_keys_at(&k, i)];
-		if (!walk->visit(walk, key_slot(name.at, name.len)))
+		uint16_t slot =
+			i < KEY_GROUP_MAX ? call->more_slots[i - 1] : key_slot(name.at, name.len);
+		if (!walk->visit(walk, slot))
 			return false;
 	}
 	return true;

@@ -73,6 +73,8 @@ struct call {
 	const struct command *command; /* NULL: unknown */
 	struct key key;                /* the first key; at NULL: the command has none */
 	struct blocked_client *blocked_client; /* NULL: it may not wait */
+	/* With LOCKS_MORE_KEYS: the slots of the keys that follow the first one. */
+	uint16_t more_slots[KEY_GROUP_MAX - 1];
 };
 
 /* Returns whether a running call is part of a transaction or script, and so must reply at once. */
