@@ -134,3 +134,15 @@ def test_slot_migration_is_measured_beside_valkey():
     assert done.returncode in (0, 2), done.stdout + done.stderr
     rows = [line.split() for line in done.stdout.splitlines() if line[:7] in ("pollis ", "valkey ")]
     assert len(rows) == 2 and all(float(figure) > 0 for row in rows for figure in row[1:])
+
+
+@pytest.mark.long
+def test_two_lcores_are_measured_beside_one():
+    """A missed goal is no failure here. Only this test builds the program."""
+    subprocess.run(["ninja", "-C", BUILD, "tests/bench/bench_lcores"], check=True)
+    with hugepages(SCRIPT_MB):
+        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-lcores", "--build", BUILD,
+                               "--rounds", "1", "--only", "get"],
+                              capture_output=True, text=True, check=False)
+    rows = [line.split() for line in done.stdout.splitlines() if line.startswith("uniform GET")]
+    assert len(rows) == 2 and all(float(row[3]) > 0 for row in rows), done.stdout + done.stderr
