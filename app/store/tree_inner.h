@@ -1,4 +1,4 @@
-/* app/store/tree_inner.h - the layout of a tree's inner nodes, for tree.c and its test. The bytes
+/* app/store/tree_inner.h - the layout of a tree's inner nodes, for tree*.c and their test. The bytes
  * of such a node are an array of struct child. */
 #pragma once
 #include "app/store/tree.h"
@@ -19,6 +19,14 @@ static inline unsigned
 children_room(const struct tree_node *n)
 {
 	return (unsigned)((n->size - sizeof(*n)) / sizeof(struct child));
+}
+
+static inline uint64_t
+first_key(const struct tree_node *n)
+{
+	if (n->level > 0)
+		return children(n)[0].key;
+	return n->count > 0 ? leaf_key(n, 0) : 0; /* an empty leaf will get an item */
 }
 
 static inline size_t
