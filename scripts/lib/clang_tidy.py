@@ -23,6 +23,8 @@ JOBS = 2
 STEPS_ALL = 30_000
 STEPS_NAMED = 75_000
 # With this macro clang's immintrin.h, which DPDK includes, declares only what the processor has. The rest took most of the time of a file.
+STAMPS = "clang-tidy-clean"  # in the build folder; it also has the commands for clang
+GCC_ONLY = " -mno-stv"  # clang refuses this option
 FEW_INTRINSICS = "-D__SCE__"
 
 
@@ -46,7 +48,7 @@ def key(path: str, common: bytes) -> str:
 def lint(build: pathlib.Path, path: str, steps: int) -> str:
     """What clang-tidy has to say of one file, one finding a line."""
     extra = ["-Wno-unknown-warning-option", FEW_INTRINSICS, "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
-    command = ["clang-tidy", "--extra-arg=-Wno-error", "--quiet", "-p", str(build), *(f"--extra-arg={word}" for word in extra),
+    command = ["clang-tidy", "--extra-arg=-Wno-error", "--quiet", "-p", str(build / STAMPS), *(f"--extra-arg={word}" for word in extra),
                "--header-filter=/(app|cluster|proto|tests)/", path]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=FILE_SECONDS_MAX, check=False)
@@ -68,8 +70,10 @@ def main() -> int:
     version = subprocess.run(["clang-tidy", "--version"], capture_output=True, check=True, timeout=60).stdout
     settings = [ROOT / ".clang-tidy", ROOT / "tests/.clang-tidy", pathlib.Path(__file__)]
     common = version + str(steps).encode() + b"".join(path.read_bytes() for path in settings)
-    stamps = build / "clang-tidy-clean"
+    stamps = build / STAMPS
     stamps.mkdir(exist_ok=True)
+    commands = (build / "compile_commands.json").read_text()
+    (stamps / "compile_commands.json").write_text(commands.replace(GCC_ONLY, ""))
     keys = {path: key(path, common) for path in paths}
     todo = [path for path in paths if not (stamps / keys[path]).exists()]
     found = False
