@@ -133,10 +133,12 @@ transmit(struct data_lcore *d, uint64_t now_us)
 /* Sends the replies of serve_frames() at once, so that clients do not wait for the rest of the
  * turn. Where writes are fed to a stream they do wait: that must leave first. */
 static void
-transmit_early(struct data_lcore *d)
+transmit_early(struct data_lcore *d, uint64_t now_us)
 {
-	if (!server_feed(d->server)->on && !wire_has_pending(d->wire, d->index))
-		transmit_frames(d, clock_now_us(d->clock));
+	if (server_feed(d->server)->on || d->congested || wire_congested(d->wire, d->index, now_us))
+		return;
+	serve_flush_listeners(&d->serve, now_us);
+	transmit_frames(d, clock_now_us(d->clock));
 }
 
 /* The primary learns of it at once, however long the rest of the transaction takes. */
@@ -626,7 +628,7 @@ data_turn(struct data_lcore *d)
 
 	unsigned work = serve_frames(d, &now_us);
 	if (work > 0)
-		transmit_early(d);
+		transmit_early(d, now_us);
 	work += read_mail(d, &now_us);
 	tick(d, now_us);
 	pass_on_wants(d, now_us);

@@ -14,6 +14,7 @@
 #include "app/server/refuse.h"
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"
+#include "app/server/tracking/tracking.h"
 #include "app/server/watch.h"
 #include "app/store/slot_table.h"
 
@@ -418,6 +419,7 @@ cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 	} else {
 		struct held_messages held; /* one of the commands may subscribe */
 		drop_watches(server, s);
+		tracking_mail_broadcasts(server);
 		held_messages_begin(server, s, &held);
 		run_queue(server, call, w);
 		held_messages_end(server, &held);

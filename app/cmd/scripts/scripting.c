@@ -8,6 +8,7 @@
 #include "app/cmd/scripts/functions.h"
 #include "app/cmd/version.h"
 #include "app/server/memory.h"
+#include "app/server/tracking/tracking.h"
 #include "app/server/transaction.h"
 #include "proto/base/bytes.h"
 
@@ -284,6 +285,8 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 		.targets = SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS,
 		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
 	};
+	if (!call_is_inside(call))
+		tracking_mail_broadcasts(s->server);
 	open_session(s, call->session);
 	s->server->in_script = true;
 	script_begins(s, start->kind);

@@ -268,3 +268,14 @@ broadcast_free(struct server *server)
 	text_records_clear(&c->keys, server->allocator, 0);
 	server->allocator->release(server->allocator, c, sizeof(*c));
 }
+
+void
+tracking_mail_broadcasts(struct server *server)
+{
+	const struct recent_changes *c = server->tracking.changes;
+	if (c == NULL || c->keys.len == 0 || server->group->count == 1)
+		return;
+	broadcast_send(server);
+	if (server->hooks.reveal != NULL)
+		server->hooks.reveal(server->hooks.publisher);
+}

@@ -10,7 +10,7 @@
  * C2  A read is recorded, and a change is looked up, under the lock of the key's slot. The
  *     invalidation is in the mail before that lock is released (locks.h L6). So it precedes the
  *     reply to any command that its client sends after the write was acknowledged. With BCAST it is
- *     mailed at the end of the turn, before the replies of the member that made the change.
+ *     mailed later in the turn, before the replies of the member that made the change leave.
  * C3  An invalidation is never written inside a reply, nor before a reply that is under way. That
  *     reply may have the old value.
  * C4  No invalidation is lost. Without memory a client is told more than needed: that a key it has
@@ -111,6 +111,9 @@ void tracking_receive(struct server *server, enum tracking_message kind, struct 
 		      struct span text);
 /* Call it when mail for this member was dropped (C4). */
 void tracking_note_lost_mail(struct server *server);
+/* Mails the turn's broadcasts so far. Call it before a script or transaction, during which the
+ * replies to earlier writes may leave (C2). */
+void tracking_mail_broadcasts(struct server *server);
 /* Sends the turn's broadcasts and writes the queued messages. flush() must send a session's output,
  * and must not close the session. */
 void tracking_end_turn(struct server *server, void (*flush)(void *owner, struct session *session),

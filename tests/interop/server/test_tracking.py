@@ -89,3 +89,26 @@ def test_caches_hold_no_stale_value(max_keys):
                 check(not stale, f"cached {stale}, but the node has {current}")
                 compared += len(reader.cache)
         check(compared > 0, "nothing was cached")
+
+
+KEYS_SCAN = ("KEYS", "none*")
+SPIN = ("EVAL", "local n = 0 for i = 1, 300000 do n = n + i end return 1", 0)
+
+
+@pytest.mark.shapes("two", "three")
+def test_a_broadcast_precedes_replies_to_commands_sent_after_the_write():
+    """The commands behind the write make its turn long. Redis and Valkey keep this order too."""
+    with Node(), Reader(()) as writer:
+        writer.send(("EVAL", "for i = 1, 50000 do redis.call('set', i, 1) end", 0))
+        writer.reply()
+        for _ in range(8):
+            with Reader(("BCAST", "PREFIX", "key:")) as reader:
+                for behind in 3 * [[], [KEYS_SCAN], [SPIN], [("MULTI",), SPIN, ("EXEC",)]]:
+                    reader.cache[KEYS[0]] = b"old"
+                    writer.send(("SET", KEYS[0], "new"), *behind)
+                    writer.reply()
+                    reader.send(("PING",))
+                    reader.reply()
+                    check(not reader.cache, f"PONG came before the invalidation, with {behind}")
+                    for _ in behind:
+                        writer.reply()
