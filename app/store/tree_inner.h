@@ -1,5 +1,5 @@
-/* app/store/tree_inner.h - the layout of a tree's inner nodes, for tree*.c and their test. The bytes
- * of such a node are an array of struct child. */
+/* app/store/tree_inner.h - the layout of a tree's inner nodes, for tree*.c and their test. The
+ * bytes of such a node are an array of struct child. */
 #pragma once
 #include "app/store/tree.h"
 
