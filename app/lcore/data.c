@@ -12,6 +12,7 @@
 #include "app/ipc/relax.h"
 #include "app/server/feed.h"
 #include "app/server/memory.h"
+#include "app/server/tracking/tracking.h"
 #include "proto/base/assert.h"
 
 static void
@@ -56,7 +57,8 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	/* Published messages, requests for the barrier, and commands that a pause held back are
 	 * older than these frames, so they go first. */
 	work += serve_receive_messages(&d->serve);
-	barrier_visit(d->serve.of.barrier, d->index);
+	if (barrier_visit(d->serve.of.barrier, d->index)) /* a script may have read newer frames */
+		work += serve_receive_messages(&d->serve);
 	serve_resume(&d->serve, now_us);
 	work += serve_begin_corks(&d->serve);
 	if (unlikely(d->serve.time_is_old)) {
@@ -387,7 +389,8 @@ boundary(struct data_lcore *d)
 		repl_flush(&d->repl);
 	bool pending = control_requests_answer(d, mail_waiting(d->mailboxes, d->index));
 	/* Messages leave before another lcore can act in the barrier: a client that subscribes
-	 * there must not get what was published before. */
+	 * there must not get what was published before, and a long script sends our replies. */
+	tracking_mail_broadcasts(d->server);
 	serve_post_messages(&d->serve);
 	/* An lcore that acted in the barrier may have left work for our next turn: sessions to
 	 * close, messages, a pause that is over. */

@@ -7,6 +7,7 @@
 #include "app/serve/fence.h"
 #include "app/serve/post.h"
 #include "app/server/blocked_client.h"
+#include "app/server/tracking/tracking.h"
 #include "proto/base/compiler.h"
 
 ALWAYS_INLINE bool
@@ -132,6 +133,7 @@ serve_collect_unblocked(struct serve *serve)
 		struct waiter *waiter = waiter_of(t);
 		waiter->unanswered = t->gone;
 		waiter_close(waiter);
+		tracking_mail_broadcasts(serve->of.server); /* another lcore may send the reply */
 		serve_answer(serve, waiter);
 	}
 }

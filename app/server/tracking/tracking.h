@@ -111,8 +111,8 @@ void tracking_receive(struct server *server, enum tracking_message kind, struct 
 		      struct span text);
 /* Call it when mail for this member was dropped (C4). */
 void tracking_note_lost_mail(struct server *server);
-/* Mails the turn's broadcasts so far. Call it before a script or transaction, during which the
- * replies to earlier writes may leave (C2). */
+/* Mails the turn's broadcasts so far. Call it wherever replies to earlier writes may leave before
+ * the end of the turn (C2): before a script, a transaction, a barrier, or a reply by mail. */
 void tracking_mail_broadcasts(struct server *server);
 /* Sends the turn's broadcasts and writes the queued messages. flush() must send a session's output,
  * and must not close the session. */

@@ -112,3 +112,26 @@ def test_a_broadcast_precedes_replies_to_commands_sent_after_the_write():
                     check(not reader.cache, f"PONG came before the invalidation, with {behind}")
                     for _ in behind:
                         writer.reply()
+
+
+@pytest.mark.parametrize("before, after", [
+    ([("BLPOP", KEYS[0], 0)], []),
+    ([("MULTI",), ("DBSIZE",), SPIN], [("EXEC",)])], ids=["blocked", "barrier"])
+def test_a_broadcast_precedes_replies_that_another_lcore_sends(before, after):
+    """Another client gets the element, or its script stops the writer's lcore and polls for it."""
+    with Node("--appendonly", "yes"), Reader(()) as writer:
+        writer.send(("MSET", "a", "ab" * 700, "b", "ba" * 700))
+        writer.reply()
+        for _ in range(30):
+            with Reader(()) as other, Reader(("BCAST", "PREFIX", "key:")) as reader:
+                reader.cache[KEYS[0]] = b"old"
+                other.send(*before)
+                writer.send(("RPUSH", KEYS[0], 1), ("LCS", "a", "b", "LEN"))
+                other.send(*after)
+                first, second = (writer, other) if after else (other, writer)
+                first.reply()
+                reader.send(("PING",))
+                reader.reply()
+                check(not reader.cache, "PONG came before the invalidation")
+                second.reply()
+                writer.reply()
