@@ -312,13 +312,15 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 	return redirect != REDIRECT_NONE;
 }
 
-/* During FAILOVER writes are paused, and the new primary would still send the client back here. */
+/* During FAILOVER writes are paused, and the new primary would still send the client back here.
+ * They are also paused after REPLICAOF until the data lcores follow, which must not count. */
 bool
 redirect_to_primary(const struct server *server, const struct call *call, unsigned flags,
 		    struct resp_writer *w)
 {
 	const struct session *s = call->session;
-	if (!s->follows_redirects || server->writes_paused || server->config.replicaof_port == 0)
+	bool fails_over = server->writes_paused && (group_mode(server->group) & SLOT_MODE_FOLLOWS);
+	if (!s->follows_redirects || fails_over || server->config.replicaof_port == 0)
 		return false;
 	bool reads = (flags & COMMAND_READONLY) && !(call->command->traits & TRAIT_RUNS_QUEUE);
 	if (!(flags & COMMAND_WRITE) && (!reads || (s->flags & SESSION_READONLY)))

@@ -124,8 +124,14 @@ def scripts_are_evicted(connect):
 
 
 def a_replica_redirects(connect):
+    seen = []
+    for _ in range(12):  # on every lcore, before the role has changed everywhere
+        client = connect()
+        client.send(("CLIENT", "CAPA", "redirect"), ("REPLICAOF", "127.0.0.1", 1), ("GET", "k"),
+                    ("REPLICAOF", "NO", "ONE"))
+        seen += [str(client.receive()) for _ in range(4)]
     client = connect()
-    return [ask(client, command) for command in (
+    return seen + [ask(client, command) for command in (
         "REPLICAOF 127.0.0.1 1", "GET k", "CLIENT CAPA redirect", "GET k", "SET k v", "PING",
         "READONLY", "GET k", "SET k v", "MULTI", "SET k v", "EXEC", "READWRITE", "GET k",
         "REPLICAOF NO ONE", "SET k v")]
