@@ -141,6 +141,7 @@ def test_a_new_primary_selects_a_database_before_its_first_write(node, tmp_path,
             ours.execute_command("REPLICAOF", "NO", "ONE")
             follow(ours, old_address)
         if source == "file":
+            wait_until(lambda: not old.info()["rdb_bgsave_in_progress"], "the last sync has ended")
             old.save()
             node.kill()
             shutil.copy(tmp_path / "old" / "dump.rdb", node.folder)
