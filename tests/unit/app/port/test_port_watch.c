@@ -102,7 +102,8 @@ START_TEST(drops_of_single_queues_count_where_the_driver_has_them_nowhere_else)
 		const struct rte_eth_dev_info info = {.driver_name =
 							      ixgbe ? "net_ixgbe" : "mlx5_pci"};
 		struct port_watch watch;
-		port_watch_start(&watch, 0, &info);
+		ck_assert_int_eq(port_watch_start(&watch, 0, &info), 0);
+		port_watch_stop(&watch); /* its thread must not outlive the variable */
 		ck_assert_uint_eq(port_watch_take(&watch, &link, &stats, 0), PORT_DROPS);
 		ck_assert_uint_eq(watch.ring_full, ixgbe ? 321 : 1);
 	}
