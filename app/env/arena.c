@@ -48,6 +48,11 @@ struct cache {
 	size_t peak; /* of pages.taken, since the cache was last emptied */
 };
 
+/* jemalloc still offers the free places of slabs in the closed area (pages.h). Each is kept on this
+ * list until the area opens, so that it is not offered again.
+ * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): there is one area */
+static _Atomic(void *) plugs;
+
 /* ---- extents ---- */
 
 /* jemalloc asks for its own metadata in blocks of 2 MB or more, with that alignment. A full pool
@@ -139,6 +144,77 @@ static const extent_hooks_t hooks_template = {
 	.merge = extent_merge,
 };
 
+/* ---- the closed area ---- */
+
+static int
+with_cache(const struct cache *cache)
+{
+	return MALLOCX_ARENA(cache->arena->index) | MALLOCX_TCACHE(cache->tcache);
+}
+
+static int
+without_cache(const struct cache *cache)
+{
+	return MALLOCX_ARENA(cache->arena->index) | MALLOCX_TCACHE_NONE;
+}
+
+static void
+plug(void *at)
+{
+	void **next = at;
+	*next = atomic_load(&plugs);
+	while (!atomic_compare_exchange_weak(&plugs, next, at))
+		;
+}
+
+static void
+free_plugs(void)
+{
+	void *at = atomic_load(&plugs) != NULL ? atomic_exchange(&plugs, NULL) : NULL;
+	while (at != NULL) {
+		void *next = *(void **)at;
+		dallocx(at, MALLOCX_TCACHE_NONE);
+		at = next;
+	}
+}
+
+static void *
+alloc_outside_area(size_t size, int flags)
+{
+	void *at;
+	while ((at = mallocx(size, flags)) != NULL && pages_are_in_area(at, size))
+		plug(at);
+	return at;
+}
+
+static bool
+arena_close_area(struct allocator *a, size_t size)
+{
+	const struct cache *cache = a->state;
+	bool closed = pages_close_area(size > 0 ? nallocx(size, cache->flags) : 0);
+	free_plugs();
+	return closed;
+}
+
+static void
+arena_open_area(struct allocator *a)
+{
+	(void)a;
+	pages_open_area();
+	free_plugs();
+}
+
+/* Opens the area early if a short request has failed, since nothing else is left. Long ones can
+ * wait for it. Returns true if it did. */
+static bool
+gives_up_area(struct allocator *a, size_t size)
+{
+	if (size > EXTENT_LONG || pages_area_size() == 0)
+		return false;
+	arena_open_area(a);
+	return true;
+}
+
 /* ---- the allocator table ---- */
 
 static size_t
@@ -168,7 +244,7 @@ free_spares(struct cache *cache)
 }
 
 /* Returns a spare of this size class. Failing that, it frees spares until there is room. */
-static NOINLINE void *
+static void *
 alloc_from_spares(struct cache *cache, size_t size)
 {
 	size_t usable = nallocx(size, cache->flags);
@@ -184,9 +260,24 @@ alloc_from_spares(struct cache *cache, size_t size)
 		struct spare *spare = cache->spares;
 		cache->spares = spare->next;
 		sdallocx(spare, spare->size, cache->flags);
-		at = mallocx(size, cache->flags);
+		at = alloc_outside_area(size, cache->flags);
 	}
 	return at;
+}
+
+/* first is what jemalloc has returned: NULL, or a place in the closed area. */
+static NOINLINE void *
+alloc_again(struct allocator *a, void *first, size_t size)
+{
+	struct cache *cache = a->state;
+	void *at = NULL;
+	if (first != NULL) {
+		plug(first);
+		at = alloc_outside_area(size, cache->flags);
+	}
+	if (at == NULL)
+		at = alloc_from_spares(cache, size);
+	return at == NULL && gives_up_area(a, size) ? mallocx(size, cache->flags) : at;
 }
 
 static void *
@@ -194,8 +285,8 @@ arena_alloc(struct allocator *a, size_t size)
 {
 	struct cache *cache = a->state;
 	void *at = mallocx(size, cache->flags);
-	if (at == NULL)
-		at = alloc_from_spares(cache, size);
+	if (at == NULL || pages_are_in_area(at, size))
+		at = alloc_again(a, at, size);
 	if (at != NULL)
 		a->used += nallocx(size, cache->flags);
 	else
@@ -211,24 +302,6 @@ arena_release(struct allocator *a, void *at, size_t size)
 		return;
 	a->used -= nallocx(size, cache->flags);
 	sdallocx(at, size, cache->flags);
-}
-
-static void *
-arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
-{
-	struct cache *cache = a->state;
-	if (at == NULL)
-		return arena_alloc(a, size);
-	void *moved = rallocx(at, size, cache->flags);
-	if (moved == NULL && cache->spares != NULL) {
-		free_spares(cache);
-		moved = rallocx(at, size, cache->flags);
-	}
-	if (moved != NULL)
-		a->used += nallocx(size, cache->flags) - nallocx(old_size, cache->flags);
-	else
-		a->refused = size;
-	return moved;
 }
 
 /* What experimental.utilization.query returns about the slab of an allocation. */
@@ -254,9 +327,11 @@ is_in_sparse_slab(const struct arena *arena, void *at)
 static void *
 arena_move(struct allocator *a, void *at, size_t size)
 {
-	const struct arena *arena = ((const struct cache *)a->state)->arena;
-	int flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE_NONE;
-	void *moved = is_in_sparse_slab(arena, at) ? mallocx(size, flags) : NULL;
+	const struct cache *cache = a->state;
+	int flags = without_cache(cache);
+	bool leaves = pages_are_in_area(at, size) ? size < pages_area_size()
+						  : is_in_sparse_slab(cache->arena, at);
+	void *moved = leaves ? alloc_outside_area(size, flags) : NULL;
 	if (moved == NULL)
 		return at;
 	memcpy(moved, at, size);
@@ -264,14 +339,40 @@ arena_move(struct allocator *a, void *at, size_t size)
 	return moved;
 }
 
+static void *
+arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
+{
+	struct cache *cache = a->state;
+	if (at == NULL)
+		return arena_alloc(a, size);
+	void *moved = rallocx(at, size, cache->flags);
+	if (moved == NULL && cache->spares != NULL) {
+		free_spares(cache);
+		moved = rallocx(at, size, cache->flags);
+	}
+	if (moved == NULL && gives_up_area(a, size))
+		moved = rallocx(at, size, cache->flags);
+	if (moved == NULL) {
+		a->refused = size;
+		return NULL;
+	}
+	a->used += nallocx(size, cache->flags) - nallocx(old_size, cache->flags);
+	return pages_are_in_area(moved, size) ? arena_move(a, moved, size) : moved;
+}
+
+/* While an area is closed the cache is not used, because it would keep places there. */
 static void
 arena_trim(struct allocator *a)
 {
 	struct cache *cache = a->state;
+	bool closed = pages_area_size() > 0, begins = closed && cache->flags == with_cache(cache);
+	cache->flags = closed ? without_cache(cache) : with_cache(cache);
 	free_spares(cache);
+	if (!closed)
+		free_plugs(); /* of an lcore that saw the opening late */
 	size_t mapped = allocator_mapped(a);
 	cache->peak = RTE_MAX(cache->peak, mapped);
-	if (cache->peak - mapped < TRIM_BYTES)
+	if (!begins && cache->peak - mapped < TRIM_BYTES)
 		return;
 	mallctl("tcache.flush", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
 	cache->peak = allocator_mapped(a);
@@ -317,13 +418,15 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 	}
 	cache->arena = arena;
 	cache->owns_arena = owns_arena;
-	cache->flags = MALLOCX_ARENA(arena->index) | MALLOCX_TCACHE(cache->tcache);
+	cache->flags = with_cache(cache);
 	*a = (struct allocator){.alloc = arena_alloc,
 				.resize = arena_resize,
 				.release = arena_release,
 				.usable = arena_usable,
 				.active = arena_active,
 				.move = moves ? arena_move : NULL,
+				.close_area = arena_close_area,
+				.open_area = arena_open_area,
 				.trim = arena_trim,
 				.set_aside = arena_set_aside,
 				.mapped = &arena->pages.taken,
@@ -380,6 +483,7 @@ arena_allocator_close(struct allocator *a)
 	if (cache == NULL)
 		return;
 	free_spares(cache);
+	arena_open_area(a);
 	mallctl("tcache.destroy", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
 	if (cache->owns_arena && !cache->arena->has_mapped &&
 	    mallctlnametomib("arena.0.destroy", mib, &count) == 0) {

@@ -54,13 +54,20 @@ erase(struct extents *set, struct extent *e)
 	return e->size;
 }
 
+/* next is NULL for the end of the set. */
+static struct extent *
+range_before(struct extents *set, struct extent *next)
+{
+	return next != NULL ? RB_PREV(extents_by_address, &set->by_address, next)
+			    : RB_MAX(extents_by_address, &set->by_address);
+}
+
 void
 extents_give(struct extents *set, void *at, size_t size)
 {
 	struct extent given = {.at = at, .size = size};
 	struct extent *next = RB_NFIND(extents_by_address, &set->by_address, &given);
-	struct extent *before = next != NULL ? RB_PREV(extents_by_address, &set->by_address, next)
-					     : RB_MAX(extents_by_address, &set->by_address);
+	struct extent *before = range_before(set, next);
 	ASSERT(next == NULL || given.at + size <= next->at);
 	ASSERT(before == NULL || before->at + before->size <= given.at);
 	if (next != NULL && given.at + size == next->at)
@@ -107,10 +114,44 @@ extents_take(struct extents *set, size_t size, size_t alignment)
 	return e != NULL ? cut(set, e, padding(e, alignment), size) : NULL;
 }
 
+bool
+extents_have(struct extents *set, size_t size)
+{
+	return smallest(set, size) != NULL;
+}
+
 void *
 extents_take_at(struct extents *set, void *at, size_t size)
 {
 	struct extent wanted = {.at = at};
 	struct extent *e = RB_FIND(extents_by_address, &set->by_address, &wanted);
 	return e != NULL && e->size >= size ? cut(set, e, 0, size) : NULL;
+}
+
+/* Returns the first range that ends after an address, or NULL. */
+static struct extent *
+first_from(struct extents *set, void *at)
+{
+	struct extent wanted = {.at = at};
+	struct extent *next = RB_NFIND(extents_by_address, &set->by_address, &wanted);
+	struct extent *before = range_before(set, next);
+	return before != NULL && before->at + before->size > wanted.at ? before : next;
+}
+
+size_t
+extents_bytes_at(struct extents *set, void *at, size_t size)
+{
+	size_t bytes = 0;
+	for (struct extent *e = first_from(set, at); e != NULL && e->at < (uint8_t *)at + size;
+	     e = RB_NEXT(extents_by_address, &set->by_address, e))
+		bytes += e->size;
+	return bytes;
+}
+
+void
+extents_move_at(struct extents *set, void *at, size_t size, struct extents *to)
+{
+	struct extent *e;
+	while ((e = first_from(set, at)) != NULL && e->at < (uint8_t *)at + size)
+		extents_give(to, e, erase(set, e));
 }

@@ -1,10 +1,11 @@
 /* app/env/extents.h - a set of free ranges of memory, in which neighbours merge.
  *
- * A range keeps its own tree nodes in its first bytes, so the set needs no other memory. Each
+ * A range keeps its own tree nodes in its first bytes, so the set needs no other memory. An
  * operation takes a time in proportion to the logarithm of the number of ranges. Addresses and
  * sizes are multiples of EXTENT_PAGE. The caller does the locking.
  */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 
 #include <bsd/sys/tree.h>
@@ -31,6 +32,12 @@ void extents_give(struct extents *set, void *at, size_t size);
 /* Takes size bytes at this alignment, a power of two. If the smallest range of that size is not
  * suitably aligned, it uses the smallest that has room for any padding. Returns NULL on failure. */
 void *extents_take(struct extents *set, size_t size, size_t alignment);
+/* Returns whether a range has at least this size. */
+bool extents_have(struct extents *set, size_t size);
 /* Takes size bytes from the range that begins at this address. Returns NULL if there is none, or
  * if it is too short. */
 void *extents_take_at(struct extents *set, void *at, size_t size);
+/* These work on all ranges that overlap size bytes at an address, and so take longer. The first
+ * returns their bytes, and the second moves them to another set. */
+size_t extents_bytes_at(struct extents *set, void *at, size_t size);
+void extents_move_at(struct extents *set, void *at, size_t size, struct extents *to);

@@ -10,19 +10,32 @@
 #include <rte_malloc.h>
 #include <rte_memory.h>
 
+#include "proto/base/compiler.h"
+#include "proto/base/prng.h"
+
 #define BLOCK_MIN   ((size_t)1 << 20)
 #define BLOCK_SHARE 8u /* a new block is 1/8 of the pool */
 /* 1/32 of the pool and at least 4 MB should be free in long ranges. That serves the commands
  * that maxmemory does not refuse, and the writes that come while keys are evicted or moved. */
 #define HEADROOM_SHARE 32u
 #define HEADROOM_MIN   ((size_t)4 << 20)
-/* Enough for the transactions that other lcores have begun. */
-#define EXHAUSTED_BELOW (HEADROOM_MIN / 2)
+/* Half of it is left for what scripts compute, and for the transactions of other lcores. */
+#define EXHAUSTED_SHARE 2u
 /* Deleted keys leave scattered holes, so several times the missing bytes have to be freed. */
 #define LACK_FACTOR 4u
 /* pages_take_rest() leaves so much to the control lcore and the drivers, until the pool is full. */
 #define LEFT_SHARE 8u
 #define LEFT_MIN   ((size_t)16 << 20)
+/* Emptying an area takes a pass over all keys, so it has 1/64 of the pool more than was asked for.
+ * The next is due when no range has half of that. */
+#define AREA_SHARE   64u
+#define AREA_CHOICES 8u   /* the emptiest of so many places is closed */
+#define BLOCKS_MAX   256u /* later blocks get no areas */
+
+struct range {
+	uint8_t *at;
+	size_t size;
+};
 
 /* A process has one pool, as it has one heap of EAL.
  * NOLINTBEGIN(cppcoreguidelines-avoid-non-const-global-variables) */
@@ -30,14 +43,22 @@ static struct {
 	pthread_mutex_t lock;
 	struct extents sockets[RTE_MAX_NUMA_NODES];
 	size_t total;
-	size_t refused_from; /* EAL has lately refused blocks of this size and more, */
-	uint64_t retry_at;   /* and is not asked for them before this time (TSC) */
+	struct range blocks[BLOCKS_MAX];
+	unsigned block_count;
+	struct extents area_free; /* the free ranges that overlap the closed area */
+	size_t refused_from;      /* EAL has lately refused blocks of this size and more, */
+	uint64_t retry_at;        /* and is not asked for them before this time (TSC) */
 } pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static struct {
 	_Atomic size_t bytes;
 	_Atomic bool exhausted;
 } __rte_cache_aligned lack; /* every write reads it */
+
+static struct {
+	_Atomic(uint8_t *) at;
+	_Atomic size_t size;
+} __rte_cache_aligned area; /* every allocation reads it */
 /* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
 static struct extents *
@@ -67,6 +88,8 @@ add_block(size_t size, int socket_id)
 		return false;
 	extents_give(extents_of(at), at, size);
 	pool.total += size;
+	if (pool.block_count < BLOCKS_MAX)
+		pool.blocks[pool.block_count++] = (struct range){at, size};
 	return true;
 }
 
@@ -100,19 +123,28 @@ missing(size_t wanted)
 }
 
 static size_t
+headroom(void)
+{
+	return RTE_MAX(HEADROOM_MIN, pool.total / HEADROOM_SHARE);
+}
+
+/* The closed area's ranges count, because they will be available before the headroom is used up. */
+static size_t
 missing_headroom(void)
 {
-	return missing(RTE_MAX(HEADROOM_MIN, pool.total / HEADROOM_SHARE));
+	size_t bytes = missing(headroom());
+	return bytes - RTE_MIN(bytes, pool.area_free.long_bytes);
 }
 
 static void
 publish_lack(void)
 {
 	size_t bytes = LACK_FACTOR * missing_headroom();
-	if (atomic_load_explicit(&lack.bytes, memory_order_relaxed) == bytes)
-		return;
-	atomic_store_explicit(&lack.bytes, bytes, memory_order_relaxed);
-	atomic_store_explicit(&lack.exhausted, missing(EXHAUSTED_BELOW) > 0, memory_order_relaxed);
+	bool exhausted = missing(headroom() / EXHAUSTED_SHARE) > 0;
+	if (atomic_load_explicit(&lack.bytes, memory_order_relaxed) != bytes)
+		atomic_store_explicit(&lack.bytes, bytes, memory_order_relaxed);
+	if (atomic_load_explicit(&lack.exhausted, memory_order_relaxed) != exhausted)
+		atomic_store_explicit(&lack.exhausted, exhausted, memory_order_relaxed);
 }
 
 static void *
@@ -185,10 +217,103 @@ pages_give(struct page_user *user, void *at, size_t size)
 		return;
 	}
 	pthread_mutex_lock(&pool.lock);
-	extents_give(extents_of(at), at, size);
+	extents_give(pages_are_in_area(at, size) ? &pool.area_free : extents_of(at), at, size);
 	publish_lack();
 	pthread_mutex_unlock(&pool.lock);
 }
+
+/* ---- the closed area ---- */
+
+/* Returns a random place for size bytes within one block, or NULL. */
+static uint8_t *
+random_place(struct prng *prng, size_t size)
+{
+	size_t places = 0;
+	uint8_t *place = NULL;
+	for (unsigned i = 0; i < pool.block_count; i++) {
+		const struct range *block = &pool.blocks[i];
+		if (block->size < size)
+			continue;
+		size_t more = block->size - size + 1;
+		places += more;
+		size_t drawn = prng_below(prng, places);
+		place = drawn < more ? block->at + drawn : place;
+	}
+	return place;
+}
+
+/* Where nothing is free, there are likely to be things that cannot move. */
+static uint8_t *
+emptiest_place(size_t size)
+{
+	uint8_t *best = NULL;
+	size_t most = 0;
+	struct prng prng;
+	prng_seed(&prng, rte_rdtsc());
+	for (unsigned i = 0; i < AREA_CHOICES; i++) {
+		uint8_t *at = random_place(&prng, size);
+		size_t bytes = at != NULL ? extents_bytes_at(extents_of(at), at, size) : 0;
+		best = bytes >= most ? at : best;
+		most = RTE_MAX(most, bytes);
+	}
+	return best;
+}
+
+static bool
+has_range(size_t size)
+{
+	bool found = false;
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES && !found; i++)
+		found = extents_have(&pool.sockets[i], size);
+	return found;
+}
+
+/* Opens the closed area, and closes the one at an address unless that is NULL. */
+static void
+set_area(uint8_t *at, size_t size)
+{
+	if (area.at != NULL)
+		extents_move_at(&pool.area_free, area.at, area.size, extents_of(area.at));
+	area.at = at;
+	area.size = at != NULL ? size : 0;
+	if (at != NULL)
+		extents_move_at(extents_of(at), at, size, &pool.area_free);
+	publish_lack();
+}
+
+bool
+pages_close_area(size_t size)
+{
+	pthread_mutex_lock(&pool.lock);
+	size_t more = pool.total / AREA_SHARE;
+	uint8_t *at = size > 0 || !has_range(more / 2) ? emptiest_place(size + more) : NULL;
+	set_area(at, size + more);
+	pthread_mutex_unlock(&pool.lock);
+	return at != NULL;
+}
+
+void
+pages_open_area(void)
+{
+	pthread_mutex_lock(&pool.lock);
+	set_area(NULL, 0);
+	pthread_mutex_unlock(&pool.lock);
+}
+
+ALWAYS_INLINE size_t
+pages_area_size(void)
+{
+	return atomic_load_explicit(&area.size, memory_order_relaxed);
+}
+
+ALWAYS_INLINE bool
+pages_are_in_area(const void *at, size_t size)
+{
+	uintptr_t first = (uintptr_t)atomic_load_explicit(&area.at, memory_order_relaxed);
+	return (uintptr_t)at < first + pages_area_size() && first < (uintptr_t)at + size;
+}
+
+/* ---- the whole pool ---- */
 
 void
 pages_take_rest(void)

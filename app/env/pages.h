@@ -5,6 +5,9 @@
  *
  * Blocks never go back to EAL. The pool has a mutex, and so has each reserve: lcores may share a
  * user.
+ *
+ * Small values leave their free pages scattered. To get a long range, one *area* of the pool can be
+ * closed: no page is taken from it, while its users move out.
  */
 #pragma once
 #include <pthread.h>
@@ -33,6 +36,14 @@ void pages_give(struct page_user *user, void *at, size_t size);
 /* Takes most of what EAL has left as one block, because only pages of the same block can merge.
  * Call it when all fixed structures have been allocated. */
 void pages_take_rest(void);
+/* Closes an area that is longer than size, in place of any other. With size 0 it does so only if no
+ * long range is left. Returns false if it has closed none. */
+bool pages_close_area(size_t size);
+void pages_open_area(void);
+/* These take no lock, so another thread's change may show late. The first returns 0 if no area is
+ * closed, and the second whether the bytes overlap the area. */
+size_t pages_area_size(void);
+bool pages_are_in_area(const void *at, size_t size);
 /* Return the words for allocator.lack and allocator.exhausted. */
 const _Atomic size_t *pages_lack(void);
 const _Atomic bool *pages_exhausted(void);

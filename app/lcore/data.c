@@ -223,9 +223,10 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 	return count;
 }
 
-static void
-wake_others(const struct data_lcore *d)
+void
+data_wake_others(void *data_lcore)
 {
+	const struct data_lcore *d = data_lcore;
 	for (unsigned i = 0; i < d->lcores; i++)
 		if (i + 1 != d->index)
 			idle_wake(&d->idles[i]);
@@ -256,7 +257,7 @@ meet(struct data_lcore *d, uint64_t now_us)
 	}
 	if (!barrier_ask(barrier, d->index))
 		return true;
-	wake_others(d);
+	data_wake_others(d);
 	if (!barrier_enter(barrier, d->index))
 		return true;
 	d->stopped_others_at = rte_rdtsc();
@@ -348,7 +349,7 @@ data_stop_others(void *data_lcore)
 	struct barrier *barrier = d->serve.of.barrier;
 	for (;;) {
 		barrier_take(barrier, d->index);
-		wake_others(d);
+		data_wake_others(d);
 		if (barrier_enter(barrier, d->index))
 			break;
 		process_events(d, server_is_busy(d->server));
@@ -432,7 +433,7 @@ pass_on_wants(struct data_lcore *d, uint64_t now_us)
 	if (wants & SERVER_WANT_SWEEP)
 		serve_sweep(&d->serve, now_us);
 	if (wants & SERVER_WANT_WAKE)
-		wake_others(d);
+		data_wake_others(d);
 	if (wants & SERVER_WANT_CONFIG_CHANGED)
 		d->config_pending = true;
 	if (d->config_pending)
@@ -509,7 +510,7 @@ drain(struct data_lcore *d, uint64_t now_us)
 		d->drained = true;
 		d->reset = left;
 		if (atomic_fetch_sub(d->undrained, 1) == 1)
-			wake_others(d);
+			data_wake_others(d);
 	}
 	stack_abort_all(d->stack);
 	transmit(d, now_us);

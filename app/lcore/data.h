@@ -121,8 +121,9 @@ struct data_lcore {
  * middle of a command of this one, and let them go on. */
 void data_stop_others(void *data_lcore);
 void data_resume_others(void *data_lcore);
-/* These are server_hooks.await_slot and primary_killed. */
+/* These are server_hooks.await_slot, wake_others and primary_killed. */
 void data_await_slot(void *data_lcore, unsigned polls);
+void data_wake_others(void *data_lcore);
 void data_primary_killed(void *data_lcore);
 /* Keeps connections going during a long script of this lcore (app/server/hooks.h). */
 void data_process_events(void *data_lcore, bool busy);

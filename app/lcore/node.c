@@ -245,6 +245,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .stop_others = data_stop_others,
 			  .resume_others = data_resume_others,
 			  .await_slot = data_await_slot,
+			  .wake_others = data_wake_others,
 			  .process_events = data_process_events,
 			  .log = log_line_of_script,
 			  .transport = node_transport,

@@ -70,6 +70,7 @@ struct server_hooks {
 	/* Lets time pass while a script waits for a slot, and keeps connections going. polls counts
 	 * the calls for this slot. */
 	void (*await_slot)(void *owner, unsigned polls);
+	void (*wake_others)(void *owner); /* the other members, if they sleep */
 	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
 	void (*process_events)(void *owner, bool busy);
 	/* Logs a line for redis.log(). level is an enum script_log_level. */

@@ -20,6 +20,11 @@
 #define ROOM_SHARE        4u   /* nothing is evicted for more than 1/4 of the keys' memory */
 #define ROOM_STEP_MOVES   16u  /* steps of defrag_step() */
 #define ROOM_FAILURES_MAX 256u /* attempts in a row that find slots busy */
+/* V10 */
+#define AREA_STEP_MOVES 256u
+#define AREA_ATTEMPTS   3u     /* without eviction; an area may hold something that cannot move */
+#define AREA_STALL_US   50000u /* so long may another lcore hold up the pass */
+#define AREA_REST       9u     /* after a failure, in multiples of the time that it took */
 
 uint64_t
 memory_used(const struct server *server)
@@ -112,6 +117,12 @@ waits_for_others(struct server *server)
 	uint64_t excess =
 		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
 	return used > limit && used - limit < excess;
+}
+
+static bool
+may_evict(const struct server *server)
+{
+	return policy_of(server) != EVICT_NOTHING && !is_exempt(server) && !server->writes_paused;
 }
 
 static void
@@ -209,14 +220,16 @@ release_for_call(struct server *server)
 	       keyspace_others_release(server->keys) || !is_over(server);
 }
 
-static void
+/* Returns false if it has visited no key. */
+static bool
 move_some(struct server *server, bool memory_is_short, unsigned steps)
 {
 	if (server->in_script)
-		return;
+		return false;
 	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
 	server->counters.moved_keys += keys.moved;
 	server->counters.kept_keys += keys.kept;
+	return keys.moved + keys.kept > 0;
 }
 
 /* While memory is short, writes do a part of the moving, so that a pass ends before they have used
@@ -261,18 +274,95 @@ free_for_room(struct room *room)
 	return freed;
 }
 
+/* V9 */
+static void
+evict_while_exhausted(struct server *server)
+{
+	struct room room = {.server = server, .evicts = true};
+	unsigned failures = 0;
+	while (allocator_is_exhausted(server->data) && failures < ROOM_FAILURES_MAX)
+		failures = free_for_room(&room) ? 0 : failures + 1;
+}
+
+static bool
+has_stalled(const struct server *server, uint64_t since)
+{
+	return server_ticks(server) - since > AREA_STALL_US * server->hooks.ticks_per_us;
+}
+
+/* V10. The other lcores are woken, because their caches may have places in the area. */
+static void
+empty_area(struct room *room)
+{
+	struct server *server = room->server;
+	uint64_t moved_at = server_ticks(server);
+	uint32_t areas;
+	enum step_result begun = STEP_BUSY;
+	if (server->in_script || moved_at < server->next_area_ticks)
+		return;
+	while (begun == STEP_BUSY && !has_stalled(server, moved_at))
+		begun = defrag_empty_area(server->keys, room->bytes, &areas);
+	if (begun != STEP_MORE)
+		return;
+	server->hooks.wake_others(server->hooks.owner);
+	while (defrag_areas(server->keys) == areas && !has_stalled(server, moved_at)) {
+		memory_trim(server);
+		if (room->evicts)
+			evict_while_exhausted(server);
+		if (move_some(server, true, AREA_STEP_MOVES))
+			moved_at = server_ticks(server);
+	}
+}
+
+/* Frees memory until size bytes can be allocated, and returns them. Returns NULL if due bytes have
+ * been freed in vain, or if nothing is left to free; *all_freed says which. */
+static void *
+free_and_alloc(struct room *room, size_t size, uint64_t due, bool *all_freed)
+{
+	uint64_t used = memory_used(room->server);
+	unsigned failures = 0;
+	void *at;
+	do {
+		failures = free_for_room(room) ? 0 : failures + 1;
+		*all_freed = failures == ROOM_FAILURES_MAX;
+		at = room->allocator->alloc(room->allocator, size);
+	} while (at == NULL && !*all_freed &&
+		 (int64_t)(used - memory_used(room->server)) < (int64_t)due);
+	return at;
+}
+
+/* V10. Returns size bytes, which the allocator has just refused, or NULL. */
+static void *
+make_range(struct room *room, size_t size)
+{
+	struct server *server = room->server;
+	uint64_t started = server_ticks(server), due = room->bytes;
+	server->was_short = true;
+	for (unsigned attempts = 0; attempts < AREA_ATTEMPTS;) {
+		bool all_freed;
+		void *at = free_and_alloc(room, size, due, &all_freed);
+		if (at != NULL)
+			return at;
+		empty_area(room);
+		at = room->allocator->alloc(room->allocator, size);
+		if (at != NULL)
+			return at;
+		attempts += all_freed;
+		due *= all_freed ? 1 : 2;
+	}
+	uint64_t now = server_ticks(server);
+	if (started >= server->next_area_ticks)
+		server->next_area_ticks = now + AREA_REST * (now - started);
+	return NULL;
+}
+
 static bool
 take_piece(void *owner, size_t size)
 {
 	struct room *room = owner;
-	struct allocator *a = room->allocator;
-	struct piece *piece;
-	for (unsigned failures = 0; (piece = a->alloc(a, size)) == NULL;) {
-		room->server->was_short = true;
-		if (failures == ROOM_FAILURES_MAX)
-			return false;
-		failures = free_for_room(room) ? 0 : failures + 1;
-	}
+	struct piece *piece = room->allocator->alloc(room->allocator, size);
+	if (piece == NULL && (piece = make_range(room, size)) == NULL)
+		return false;
 	*piece = (struct piece){room->pieces, size};
 	room->pieces = piece;
 	return true;
@@ -296,7 +386,8 @@ release_pieces(struct room *room, bool for_call)
 static void
 decide_eviction(struct room *room)
 {
-	room->evicts = room->bytes <= mapped_bytes(room->server) / ROOM_SHARE;
+	room->evicts =
+		may_evict(room->server) && room->bytes <= mapped_bytes(room->server) / ROOM_SHARE;
 }
 
 /* Frees a range for the request that the allocator has last refused. Returns false if it cannot. */
@@ -314,21 +405,9 @@ make_room_for_refused(struct server *server, struct allocator *a)
 bool
 memory_make_room_for_input(struct server *server)
 {
-	if (is_exempt(server) || server->writes_paused)
-		return false;
 	bool found = make_room_for_refused(server, server->allocator);
 	server_unlock(server);
 	return found;
-}
-
-/* V9 */
-static void
-evict_while_exhausted(struct server *server)
-{
-	struct room room = {.server = server, .evicts = true};
-	unsigned failures = 0;
-	while (allocator_is_exhausted(server->data) && failures < ROOM_FAILURES_MAX)
-		failures = free_for_room(&room) ? 0 : failures + 1;
 }
 
 static bool
@@ -365,19 +444,20 @@ make_room(struct server *server, const struct call *call)
 	bool over = is_over(server), refused = server->data->refused > 0;
 	bool needs_room =
 		refused || may_need_room(server, call) || allocator_is_exhausted(server->data);
-	if ((!over && !needs_room) || is_exempt(server) || server->writes_paused) /* V5 */
+	if (!over && !needs_room)
 		return true;
+	bool must_run = is_exempt(server) || server->writes_paused; /* V4, V5 */
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
-	bool made = !over || (policy_of(server) == EVICT_NOTHING ? release_for_call(server)
-								 : evict_for_call(server, call));
-	if (made && policy_of(server) != EVICT_NOTHING)
+	bool made = !over || must_run ||
+		    (may_evict(server) ? evict_for_call(server, call) : release_for_call(server));
+	if (made && may_evict(server))
 		evict_while_exhausted(server);
 	if (refused) /* room.h could not predict it, and its client is likely to try again */
 		make_room_for_refused(server, server->data);
 	made = made && (!needs_room || has_room(server, call));
 	if (server->counters.evicted_keys != evicted)
 		latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
-	return made || (call->session->flags & SESSION_PRIMARY) != 0;
+	return made || must_run || (call->session->flags & SESSION_PRIMARY) != 0;
 }
 
 /* Every write calls this. Usually there is no limit and memory has not run out, so that case is
@@ -436,12 +516,10 @@ memory_config_changed(struct server *server)
 void
 memory_tick(struct server *server)
 {
-	bool evicts =
-		policy_of(server) != EVICT_NOTHING && !is_exempt(server) && !server->writes_paused;
 	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	bool over = is_over(server); /* and settles the budget, for the peak */
 	note_excess(server, over);
-	server->over = over && evicts;
+	server->over = over && may_evict(server);
 	if (!server->over)
 		return;
 	uint64_t started = server_ticks(server);

@@ -23,7 +23,11 @@
  *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole.
  *     Once memory has been short, the ranges are set aside, so that no other lcore takes them.
  * V9  Writes can use up the free pages before defragmentation has freed others, as when its lcore
- *     is preempted. When few are left, a write first evicts until there are more.
+ *     is preempted. When few are left, a write first evicts until there are more. That rest
+ *     is all that a script can count on beyond its arguments, because nothing is evicted during it.
+ * V10 Evicted keys leave only short ranges. If a call has evicted as many bytes as it needs and
+ *     still has no range, it empties an area (defrag.h) and waits for that. Each further attempt
+ *     evicts twice as much. Calls that fail even so get at most a tenth of the lcore's time.
  */
 #pragma once
 #include <stdbool.h>

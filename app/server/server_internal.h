@@ -49,6 +49,7 @@ struct server {
 	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
+	uint64_t next_area_ticks;      /* none is emptied for a call before then (memory.h V10) */
 	bool was_short;                /* memory has run out at some time */
 	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
 	bool lazyfree_pending; /* deleted data is still being freed in steps */

@@ -27,8 +27,13 @@ struct allocator {
 	/* Moves an allocation if that helps to empty a page, and returns its address. It may be
 	 * NULL. */
 	void *(*move)(struct allocator *a, void *at, size_t size);
-	/* Empties the allocator's cache if much has been freed, since each place that it keeps
-	 * holds a page. It may be NULL. */
+	/* Closes an area of the node's memory that has room for size bytes: nothing is allocated
+	 * there, and move empties it. With size 0 it does so only if long free ranges have run out.
+	 * Returns false if no area is closed. Both may be NULL. */
+	bool (*close_area)(struct allocator *a, size_t size);
+	void (*open_area)(struct allocator *a);
+	/* Empties the allocator's cache if much has been freed or an area is closed, since each
+	 * place that it keeps holds a page. It may be NULL. */
 	void (*trim)(struct allocator *a);
 	/* Works as release, but keeps the memory for this allocator's own requests until the next
 	 * trim. size must be at least 16. May be NULL. */

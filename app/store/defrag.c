@@ -49,6 +49,8 @@ static bool
 move_bucket(struct defrag *d, struct allocator *a, struct bucket *b, unsigned *steps)
 {
 	for (uint32_t n = 0; b != NULL; b = next_in_chain(b)) {
+		for (unsigned i = 0; i < entries_in(b); i++)
+			__builtin_prefetch(b->at[i]);
 		for (unsigned i = 0; i < entries_in(b); i++, n++) {
 			if (n < d->entry)
 				continue;
@@ -92,19 +94,45 @@ move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
 	end_change(t);
 }
 
+static void
+open_area(struct defrag *d, struct keyspace *ks)
+{
+	if (!d->has_area)
+		return;
+	ks->allocator->open_area(ks->allocator);
+	d->has_area = false;
+	atomic_fetch_add_explicit(&ks->shared->defrag_areas, 1, memory_order_relaxed);
+}
+
+static void
+begin_pass(struct defrag *d, struct keyspace *ks, bool wants_area, size_t size)
+{
+	struct allocator *a = ks->allocator;
+	bool has_area = wants_area && a->close_area != NULL && a->close_area(a, size);
+	*d = (struct defrag){.running = true,
+			     .has_area = has_area,
+			     .area_for = has_area ? size : 0,
+			     .waste = waste_of(ks),
+			     .used = keyspace_used(ks)};
+	atomic_store_explicit(&ks->shared->defrag_runs, true, memory_order_relaxed);
+}
+
 /* What was deleted during the pass may have left holes behind it, so that repeats it too. */
 static void
-end_pass(struct defrag *d, const struct keyspace *ks)
+end_pass(struct defrag *d, struct keyspace *ks, bool memory_is_short)
 {
+	open_area(d, ks);
 	size_t waste = waste_of(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
-	bool again = waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN);
-	*d = (struct defrag){.running = again,
-			     .waste = again || waste < d->waste ? waste : d->waste,
-			     .used = used};
+	if (waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN)) {
+		begin_pass(d, ks, memory_is_short, 0);
+		return;
+	}
+	*d = (struct defrag){.waste = waste < d->waste ? waste : d->waste};
+	atomic_store_explicit(&ks->shared->defrag_runs, false, memory_order_relaxed);
 }
 
 static struct defrag_counters
-go_on(struct defrag *d, struct keyspace *ks, unsigned steps)
+go_on(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned steps)
 {
 	uint32_t held = ks->held_count;
 	d->step = (struct defrag_counters){0};
@@ -122,7 +150,7 @@ go_on(struct defrag *d, struct keyspace *ks, unsigned steps)
 	d->slot = 0;
 	d->db = keyspace_next_database(ks, d->db);
 	if (d->db == DATABASE_NONE)
-		end_pass(d, ks);
+		end_pass(d, ks, memory_is_short);
 	return step;
 }
 
@@ -135,12 +163,9 @@ defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
 		return step;
 	if (!d->running && is_due(d, ks, memory_is_short))
-		*d = (struct defrag){
-			.running = true, .waste = waste_of(ks), .used = keyspace_used(ks)};
+		begin_pass(d, ks, memory_is_short, 0);
 	if (d->running)
-		step = go_on(d, ks, steps);
-	if (defrag_is_running(ks) != d->running)
-		atomic_store_explicit(&ks->shared->defrag_runs, d->running, memory_order_relaxed);
+		step = go_on(d, ks, memory_is_short, steps);
 	keyspace_unlock(ks, held);
 	return step;
 }
@@ -149,4 +174,27 @@ bool
 defrag_is_running(const struct keyspace *ks)
 {
 	return atomic_load_explicit(&ks->shared->defrag_runs, memory_order_relaxed);
+}
+
+enum step_result
+defrag_empty_area(struct keyspace *ks, size_t size, uint32_t *areas)
+{
+	struct defrag *d = &ks->shared->defrag;
+	uint32_t held = ks->held_count;
+	if (ks->allocator->move == NULL)
+		return STEP_DONE;
+	if (!keyspace_lock(ks, LOCK_DEFRAG, LOCK_SPINS))
+		return STEP_BUSY;
+	if (d->area_for < size)
+		begin_pass(d, ks, true, size);
+	enum step_result result = d->has_area ? STEP_MORE : STEP_DONE;
+	*areas = defrag_areas(ks);
+	keyspace_unlock(ks, held);
+	return result;
+}
+
+uint32_t
+defrag_areas(const struct keyspace *ks)
+{
+	return atomic_load_explicit(&ks->shared->defrag_areas, memory_order_relaxed);
 }

@@ -1,6 +1,9 @@
 """Memory that was freed can be used again, and eviction keeps the keys that redis-server keeps."""
+import os
 import random
 import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -175,6 +178,96 @@ def test_a_full_cache_makes_room_where_all_holes_are_too_short():
         r.delete(*random.Random(1).sample(names, len(names) // 10))
         for batch in range(20):
             assert write(r, (f"new:{batch}:{i}" for i in range(25)), 10 * LARGE) == 25
+
+
+def write_by_script(r, prefix, count):
+    """The values have 300 to 600 bytes, and none is an argument."""
+    r.eval("for i = 1, ARGV[2] do redis.call('set', ARGV[1] .. i, ARGV[3]:sub(math.random(300))) end",
+           0, prefix, count, SMALL * 3)
+
+
+def fill_cache(r):
+    """Write until every key could have been evicted once, so that neighbours differ in age."""
+    for batch in range(5000):
+        write_by_script(r, f"small:{batch}:", 1000)
+        if r.info("stats")["evicted_keys"] > r.dbsize():
+            return
+    pytest.fail("memory did not end")
+
+
+def test_long_values_in_a_cache_of_short_ones_evict_little():
+    """redis-server evicts as many bytes as it stores, which here is a tenth of the cache. Pollis
+    may evict an eighth more, to get its headroom back."""
+    with Node("--maxclients", "100", "--maxmemory-policy", "allkeys-lru", memory=260) as node:
+        r = node.redis()
+        fill_cache(r)
+        keys, size = r.dbsize(), r.info("memory")["used_memory_dataset"]
+        for i in range(10):
+            assert r.set(f"long:{i}", b"%d" % i * (size // 100))
+        print(f"{r.dbsize() / keys:.0%} of {keys} keys are left")
+        assert r.dbsize() > 0.6 * keys
+        assert all(r.get(f"long:{i}") == b"%d" % i * (size // 100) for i in range(10))
+
+
+@pytest.mark.long
+def test_a_script_in_a_full_cache_can_store_a_64th_of_the_memory():
+    with Node("--maxclients", "100", "--maxmemory-policy", "allkeys-lru", memory=500) as node:
+        r = node.redis()
+        fill_cache(r)
+        for batch in range(100):
+            write_by_script(r, f"new:{batch}:", r.dbsize() // 64)
+
+
+@pytest.mark.long
+def test_a_long_value_fits_between_short_ones_without_eviction():
+    """Every second run of 100 keys is deleted, so many pages are free but no long range."""
+    with Node("--maxclients", "100", memory=260) as node:
+        r = node.redis()
+        names = [f"key:{batch}:{i}" for batch in range(capacity(r, "key") // 100) for i in range(100)]
+        runs = [names[at:at + 100] for at in range(0, len(names) - 100, 100)]
+        for run in runs[::2]:
+            r.delete(*run)
+        assert r.set("long", b"v" * 12 * MB)
+        assert all(set(r.mget(run)) == {LARGE} for run in runs[1::2])
+
+
+CACHE_SECONDS = float(os.environ.get("POLLIS_CACHE_MINUTES", "1")) * 60
+
+
+def write_changing_sizes(r, seed):
+    """Each phase writes up to 32 MB in values of one size range, between 50 bytes and 4 MB."""
+    rng, until = random.Random(seed), time.monotonic() + CACHE_SECONDS
+    writes, slowest = 0, 0.0
+    while time.monotonic() < until:
+        least = int(50 * 40000 ** rng.random() ** 2)
+        batch = min(200, MB // least + 1)
+        for _ in range(min(16 * MB // least, 40000) // batch):
+            pipe = r.pipeline(transaction=rng.random() < 0.1)
+            for _ in range(batch):
+                name, value = f"{seed}:{writes}", b"v" * rng.randrange(least, 2 * least)
+                writes += 1
+                if least < 5000 and writes % 16 == 0:
+                    pipe.hset(f"hash:{writes // 1000}", name, value)
+                else:
+                    pipe.set(name, value)
+                if writes % 50 == 0:
+                    pipe.touch(f"{seed}:{rng.randrange(writes)}")
+            began = time.monotonic()
+            pipe.execute()
+            slowest = max(slowest, time.monotonic() - began)
+    return writes, slowest
+
+
+@pytest.mark.long
+@pytest.mark.timeout(CACHE_SECONDS + 120)
+def test_a_cache_whose_sizes_keep_changing_refuses_no_write():
+    with Node("--maxclients", "100", "--maxmemory-policy", "allkeys-lru", memory=300) as node:
+        with ThreadPoolExecutor() as pool:
+            results = list(pool.map(lambda seed: write_changing_sizes(node.redis(), seed), range(3)))
+        stats = node.redis().info("stats")
+        print(f"{sum(writes for writes, _ in results)} writes, {stats['evicted_keys']} evictions, "
+              f"slowest pipeline {max(slowest for _, slowest in results):.2f} s")
+        assert stats["evicted_keys"] > 0 and stats["total_error_replies"] == 0
 
 
 def write_slowly(r, names):

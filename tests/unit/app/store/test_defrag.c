@@ -152,10 +152,72 @@ START_TEST(only_new_waste_begins_a_pass)
 }
 END_TEST
 
+static size_t closed_for;
+static unsigned closings, openings;
+
+static bool
+close_area(struct allocator *a, size_t size)
+{
+	(void)a;
+	closed_for = size;
+	closings++;
+	return size <= 100 * MB;
+}
+
+static void
+open_area(struct allocator *a)
+{
+	(void)a;
+	openings++;
+}
+
+static struct keyspace *
+filled_with_areas(void)
+{
+	struct keyspace *ks = filled();
+	memory.table.close_area = close_area;
+	memory.table.open_area = open_area;
+	closings = openings = 0;
+	return ks;
+}
+
+START_TEST(only_a_pass_in_short_memory_closes_an_area_in_advance)
+{
+	struct keyspace *ks = filled_with_areas();
+	ck_assert_uint_gt(run_pass(ks, 50 * MB, false), 0);
+	ck_assert_uint_eq(closings, 0);
+	ck_assert_uint_gt(run_pass(ks, 100 * MB, true), 0);
+	ck_assert(closings == 1 && closed_for == 0 && openings == 1);
+	keyspace_destroy(ks);
+}
+END_TEST
+
+START_TEST(a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it)
+{
+	struct keyspace *ks = filled_with_areas();
+	uint32_t first, second;
+	uint64_t moved = 0;
+	ck_assert_int_eq(defrag_empty_area(ks, MB, &first), STEP_MORE);
+	while (moved < KEYS / 2)
+		moved += defrag_step(ks, false, 16).moved;
+	ck_assert_int_eq(defrag_empty_area(ks, MB / 2, &second), STEP_MORE);
+	ck_assert(closings == 1 && closed_for == MB && second == first);
+	ck_assert_int_eq(defrag_empty_area(ks, 2 * MB, &second), STEP_MORE);
+	for (moved = 0; defrag_areas(ks) == first;)
+		moved += defrag_step(ks, false, 16).moved;
+	ck_assert_uint_gt(moved, KEYS);
+	ck_assert(closed_for == 2 * MB && openings == 1 && !defrag_is_running(ks));
+	ck_assert_int_eq(defrag_empty_area(ks, 200 * MB, &first), STEP_DONE);
+	keyspace_destroy(ks);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("defrag", a_pass_moves_everything_and_changes_nothing,
 			 a_pass_skips_a_database_that_is_flushed_meanwhile,
-			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass);
+			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass,
+			 only_a_pass_in_short_memory_closes_an_area_in_advance,
+			 a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it);
 }
