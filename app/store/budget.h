@@ -1,8 +1,8 @@
 /* app/store/budget.h - how much memory the data lcores of a node hold together,
  * to within a credit or two each.
  *
- *     lcore 1   used 3.70 MB   credit 3.75 MB --\
- *     lcore 2   used 0.20 MB   credit 0.25 MB ---+-->  taken 4.00 MB        compared with maxmemory
+ *     lcore 1   used 370 KB   credit 384 KB --\
+ *     lcore 2   used  20 KB   credit  32 KB ---+-->  taken 416 KB        compared with maxmemory
  *
  * An lcore counts its own use and takes credit in steps of BUDGET_CREDIT, so that an atomic add
  * happens once in many commands. Once every lcore has called budget_settle(), taken is at least
@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define BUDGET_CREDIT INT64_C(65536)
+#define BUDGET_CREDIT INT64_C(16384)
 
 struct budget {
 	uint8_t before[64]; /* padding, so that the counters share no cache line */
