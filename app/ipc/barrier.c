@@ -178,8 +178,10 @@ give_place(struct barrier *barrier)
 
 /* Lets those go that wait for it already. */
 void
-barrier_take_back(struct barrier *barrier, unsigned self)
+barrier_withdraw(struct barrier *barrier, unsigned self)
 {
+	if (atomic_load_explicit(&barrier->at[self].since, memory_order_relaxed) == 0)
+		return;
 	unsigned actor = self; /* unless another one has taken its place */
 	atomic_store(&barrier->at[self].since, 0);
 	if (!atomic_compare_exchange_strong(&barrier->actor, &actor, 0))
@@ -244,19 +246,22 @@ show_up(struct barrier *barrier, unsigned self)
 		wake(barrier, actor, &barrier->wakeups);
 }
 
-void
-barrier_wait_for_actor(struct barrier *barrier, unsigned self)
+bool
+barrier_visit(struct barrier *barrier, unsigned self)
 {
 	_Atomic unsigned *state = &barrier->at[self].state;
+	unsigned actor = atomic_load_explicit(&barrier->actor, memory_order_relaxed);
+	if (actor == 0 || actor == self)
+		return false;
 	show_up(barrier, self);
 	for (unsigned spins = 0;;) {
 		unsigned now = atomic_load_explicit(state, memory_order_acquire);
 		if (now == FREE)
-			return;
+			return true;
 		bool over = spins > BARRIER_SPINS ||
 			    atomic_load_explicit(&barrier->actor, memory_order_relaxed) == 0;
 		if (now == WAITING && over && move(barrier, self, WAITING, FREE))
-			return;
+			return true;
 		spins = wait_for(barrier, self, state, now, spins);
 	}
 }

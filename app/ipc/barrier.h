@@ -63,14 +63,7 @@ void barrier_take(struct barrier *barrier, unsigned self);
 bool barrier_has_stopped(const struct barrier *barrier, unsigned lcore);
 /* Takes self's request back, if it has one; else it costs one load. Not between barrier_enter() and
  * barrier_leave(). */
-void barrier_take_back(struct barrier *barrier, unsigned self);
-static inline void
-barrier_withdraw(struct barrier *barrier, unsigned self)
-{
-	if (__builtin_expect(
-		    atomic_load_explicit(&barrier->at[self].since, memory_order_relaxed) != 0, 0))
-		barrier_take_back(barrier, self);
-}
+void barrier_withdraw(struct barrier *barrier, unsigned self);
 /* Looked at before an lcore sleeps: does another one ask? */
 static inline bool
 barrier_is_asked(const struct barrier *barrier)
@@ -79,13 +72,4 @@ barrier_is_asked(const struct barrier *barrier)
 }
 /* Every lcore calls barrier_visit() at each loop boundary; it costs one load when no lcore asks.
  * True: another lcore may have acted, and left us something to do. */
-void barrier_wait_for_actor(struct barrier *barrier, unsigned self);
-static inline bool
-barrier_visit(struct barrier *barrier, unsigned self)
-{
-	unsigned actor = atomic_load_explicit(&barrier->actor, memory_order_relaxed);
-	if (__builtin_expect(actor == 0 || actor == self, 1))
-		return false;
-	barrier_wait_for_actor(barrier, self);
-	return true;
-}
+bool barrier_visit(struct barrier *barrier, unsigned self);

@@ -60,33 +60,17 @@ notes_take(struct notes *notes, struct note *note)
 	return true;
 }
 
-static void
-write_note(const struct note *note)
-{
-	switch (note->level) {
-	case NOTE_DEBUG:
-		log_debug("%s", note->text);
-		return;
-	case NOTE_VERBOSE:
-		log_verbose("%s", note->text);
-		return;
-	case NOTE_NOTICE:
-		log_notice("%s", note->text);
-		return;
-	case NOTE_WARNING:
-		log_warning("%s", note->text);
-	}
-}
-
 void
 notes_log(struct notes *notes)
 {
+	static void (*const log_at[])(const char *format, ...) = {log_debug, log_verbose,
+								  log_notice, log_warning};
 	struct note note;
 	/* Lines that are added meanwhile wait, so that a script cannot keep the caller here. */
 	uint32_t end = atomic_load_explicit(&notes->written, memory_order_relaxed);
 	while (atomic_load_explicit(&notes->logged, memory_order_relaxed) != end &&
 	       notes_take(notes, &note))
-		write_note(&note);
+		log_at[note.level]("%s", note.text);
 	uint32_t lost = atomic_load_explicit(&notes->lost, memory_order_relaxed);
 	if (lost != notes->lost_logged)
 		log_warning("%u similar log messages were suppressed", lost - notes->lost_logged);

@@ -137,7 +137,7 @@ transmit(struct data_lcore *d, uint64_t now_us)
 static void
 transmit_early(struct data_lcore *d, uint64_t now_us)
 {
-	if (server_feed(d->server)->on || d->congested || wire_congested(d->wire, d->index, now_us))
+	if (server_feed(d->server)->on || d->congested || !wire_is_clear(d->wire, d->index))
 		return;
 	serve_flush_listeners(&d->serve, now_us);
 	transmit_frames(d, clock_now_us(d->clock));
@@ -313,7 +313,7 @@ process_events(struct data_lcore *d, bool busy)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	uint64_t now_us = clock_now_us(d->clock);
-	uint16_t left, n = DATA_BURST;
+	uint16_t left;
 	receive(d, frames, &left, &now_us);
 	d->serve.time_is_old = true;
 	stack_input(d->stack, frames, left, now_us);
@@ -323,10 +323,8 @@ process_events(struct data_lcore *d, bool busy)
 		refuse_calls(d);
 	}
 	wire_send(d->wire, d->index, NULL, 0); /* frames that found the queue locked or full */
-	while (n == DATA_BURST && !wire_has_pending(d->wire, d->index)) {
-		n = stack_output(d->stack, frames, DATA_BURST, now_us);
-		send_frames(d, frames, n, now_us);
-	}
+	if (!wire_has_pending(d->wire, d->index))
+		transmit_frames(d, now_us);
 	counter_add(&d->counters.turns, 1); /* so that control sees no stall */
 }
 

@@ -311,13 +311,25 @@ wire_has_pending(const struct wire *wire, unsigned self)
 	return frames_pending(wire, self) > 0;
 }
 
+static bool
+is_locked_out(const struct wire *wire, unsigned self) /* W5 */
+{
+	return wire->at[self].locked_out && !wire->idles[self]->never_sleeps;
+}
+
+bool
+wire_is_clear(const struct wire *wire, unsigned self)
+{
+	return !wire_has_pending(wire, self) && !is_locked_out(wire, self);
+}
+
 bool
 wire_congested(struct wire *wire, unsigned self, uint64_t now_us)
 {
 	struct wire_lcore *at = &wire->at[self];
 	bool congested = congestion_update(&at->congestion, frames_pending(wire, self), now_us);
 	counter_add(&at->counters.congested_turns, congested);
-	congested |= at->locked_out && !wire->idles[self]->never_sleeps;
+	congested |= is_locked_out(wire, self);
 	at->locked_out = false; /* the last round of a shutdown follows without a poll */
 	return congested;
 }

@@ -98,6 +98,8 @@ void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint1
 /* W4, W5. Asked before each round of output; if true, the caller skips the round, and does not
  * sleep on its descriptors: where cores are shared it sleeps briefly. */
 bool wire_congested(struct wire *wire, unsigned self, uint64_t now_us);
+/* Returns whether an extra round may come before that one. It changes nothing. */
+bool wire_is_clear(const struct wire *wire, unsigned self);
 /* True: frames wait for the driver, so the caller ends its round of output. */
 bool wire_has_pending(const struct wire *wire, unsigned self);
 /* Asked before self sleeps: is a frame waiting in its rings or in its outbox? */

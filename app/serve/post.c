@@ -2,18 +2,31 @@
 #include "app/serve/post.h"
 
 #include "app/serve/bus_messages.h"
+#include "app/serve/queues.h"
 #include "app/server/pubsub.h"
+
+/* Mails the queued waiters in order. Returns false if a ring is full. */
+static bool
+mail_waiters(struct serve *serve)
+{
+	struct waiter *waiter;
+	while ((waiter = queue_take(serve, QUEUE_MAIL)) != NULL) { /* once sent, it is not ours */
+		enum mail_kind kind = waiter->to == waiter->home ? MAIL_REPLIES : MAIL_CALLS;
+		if (!mail_send(serve->of.mailboxes, serve->of.self, waiter->to, kind,
+			       (uintptr_t)waiter, 0)) {
+			STAILQ_INSERT_HEAD(&serve->queues[QUEUE_MAIL], waiter, link);
+			return false;
+		}
+	}
+	return true;
+}
 
 void
 serve_post(struct serve *serve, struct waiter *waiter)
 {
-	enum mail_kind kind = waiter->to == waiter->home ? MAIL_REPLIES : MAIL_CALLS;
-	counter_add(&serve->counters.remote_calls_sent, kind == MAIL_CALLS);
-	if (STAILQ_EMPTY(&serve->queues[QUEUE_MAIL]) &&
-	    mail_send(serve->of.mailboxes, serve->of.self, waiter->to, kind, (uintptr_t)waiter, 0))
-		return;
-	counter_add(&serve->counters.mail_full, 1);
-	STAILQ_INSERT_TAIL(&serve->queues[QUEUE_MAIL], waiter, link);
+	counter_add(&serve->counters.remote_calls_sent, waiter->to != waiter->home);
+	queue_add(serve, QUEUE_MAIL, waiter);
+	counter_add(&serve->counters.mail_full, !mail_waiters(serve));
 }
 
 void
@@ -43,7 +56,6 @@ serve_drop_parts(struct serve *serve, struct remote_parts *parts)
 void
 serve_post_waiting(struct serve *serve)
 {
-	struct waiter *waiter;
 	while (serve->used_parts != NULL) {
 		struct remote_part *part = serve->used_parts, *next = part->next;
 		if (!mail_send(serve->of.mailboxes, serve->of.self, part->lcore, MAIL_PART_DONE,
@@ -51,16 +63,7 @@ serve_post_waiting(struct serve *serve)
 			break;
 		serve->used_parts = next; /* its memory may be free by now */
 	}
-	while ((waiter = STAILQ_FIRST(&serve->queues[QUEUE_MAIL])) != NULL) {
-		enum mail_kind kind = waiter->to == waiter->home ? MAIL_REPLIES : MAIL_CALLS;
-		/* once sent, link is the receiver's */
-		STAILQ_REMOVE_HEAD(&serve->queues[QUEUE_MAIL], link);
-		if (!mail_send(serve->of.mailboxes, serve->of.self, waiter->to, kind,
-			       (uintptr_t)waiter, 0)) {
-			STAILQ_INSERT_HEAD(&serve->queues[QUEUE_MAIL], waiter, link);
-			break;
-		}
-	}
+	mail_waiters(serve);
 }
 
 void

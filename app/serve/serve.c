@@ -204,31 +204,29 @@ slots_next_at(const struct serve *serve)
 	return serve->parked_count > 0 ? serve->parked_due_us : UINT64_MAX;
 }
 
+static uint64_t
+sooner(uint64_t at, uint64_t other)
+{
+	return other < at ? other : at;
+}
+
 uint64_t
 serve_next_at(const struct serve *serve)
 {
+	const struct server *server = serve->of.server;
+	uint64_t at = sooner(serve->retry_at_us, queue_next_deadline(serve, QUEUE_REPLICAS));
 	/* No mail tells how a save or a shutdown ends. */
-	bool polls = !queue_is_empty(serve, QUEUE_OUTCOME) ||
-		     atomic_load_explicit(&server_group(serve->of.server)->shutting_down,
-					  memory_order_relaxed);
-	uint64_t at = polls ? server_now_us(serve->of.server) + SERVE_POLL_US : UINT64_MAX;
-	uint64_t deadline = queue_next_deadline(serve, QUEUE_REPLICAS);
-	at = deadline < at ? deadline : at;
-	if (serve->paused_at != PAUSE_NONE && !queue_is_empty(serve, QUEUE_PAUSE)) {
-		uint64_t ends = serve_pause_ends_at(serve);
-		at = ends < at ? ends : at;
-	}
-	if (server_config(serve->of.server)->client_output_soft != 0 && serve->limits_at_us < at)
-		at = serve->limits_at_us;
-	uint64_t corks = cork_next_at(serve);
-	at = corks < at ? corks : at;
-	if (bus_messages_wait(serve) && server_now_us(serve->of.server) + SERVE_FENCE_POLL_US < at)
-		at = server_now_us(serve->of.server) + SERVE_FENCE_POLL_US;
-	at = serve->retry_at_us < at ? serve->retry_at_us : at;
-	uint64_t slots = slots_next_at(serve);
-	at = slots < at ? slots : at;
-	uint64_t migrates = migrate_next_at(serve);
-	return migrates < at ? migrates : at;
+	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||
+	    atomic_load_explicit(&server_group(server)->shutting_down, memory_order_relaxed))
+		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
+	if (serve->paused_at != PAUSE_NONE && !queue_is_empty(serve, QUEUE_PAUSE))
+		at = sooner(at, serve_pause_ends_at(serve));
+	if (server_config(server)->client_output_soft != 0)
+		at = sooner(at, serve->limits_at_us);
+	if (bus_messages_wait(serve))
+		at = sooner(at, server_now_us(server) + SERVE_FENCE_POLL_US);
+	at = sooner(at, cork_next_at(serve));
+	return sooner(at, sooner(slots_next_at(serve), migrate_next_at(serve)));
 }
 
 void

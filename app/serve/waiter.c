@@ -55,8 +55,8 @@ waiter_add(struct waiter *waiter, const struct call *call)
 
 /* Counts what was written so far as inline bytes, or as bytes of the last part, and makes the
  * writer ask for new room. */
-static void
-settle(struct waiter *waiter)
+void
+waiter_close(struct waiter *waiter)
 {
 	struct resp_writer *w = &waiter->writer;
 	if (w->at != NULL && waiter->parts.last == NULL)
@@ -79,7 +79,7 @@ static bool
 sink_room(struct resp_writer *w, size_t need)
 {
 	struct waiter *waiter = waiter_of(w);
-	settle(waiter);
+	waiter_close(waiter);
 	if (waiter->parts.first == NULL && waiter->inline_len + need <= WAITER_INLINE) {
 		w->at = waiter->bytes + waiter->inline_len;
 		w->end = waiter->bytes + WAITER_INLINE;
@@ -102,7 +102,7 @@ sink_reference(struct resp_writer *w, struct span bytes, void (*release)(void *o
 	       void *owner, void *object)
 {
 	struct waiter *waiter = waiter_of(w);
-	settle(waiter);
+	waiter_close(waiter);
 	struct remote_part *part = part_add(waiter, 0);
 	if (part == NULL)
 		return false;
@@ -122,10 +122,4 @@ waiter_open(struct waiter *waiter, unsigned lcore, struct allocator *allocator)
 	waiter->allocator = allocator;
 	waiter->writer =
 		(struct resp_writer){.sink = &waiter_sink, .protocol = waiter->session.protocol};
-}
-
-void
-waiter_close(struct waiter *waiter)
-{
-	settle(waiter);
 }

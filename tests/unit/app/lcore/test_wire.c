@@ -124,6 +124,7 @@ START_TEST(an_lcore_whose_queue_another_has_does_not_wait_for_its_descriptor)
 	for (unsigned lcore = 1; lcore < LCORES; lcore++) {
 		ck_assert_uint_eq(wire_receive(&wire, lcore, frames, MAX, 1000000), 0);
 		/* Only the first one is woken by the queue. */
+		ck_assert_int_eq(wire_is_clear(&wire, lcore), lcore != 1);
 		ck_assert_int_eq(wire_congested(&wire, lcore, 1000000), lcore == 1);
 	}
 	ck_assert(!wire_congested(&wire, 1, 1000000)); /* one poll holds back one round */
