@@ -188,12 +188,13 @@ alloc_outside_area(size_t size, int flags)
 }
 
 static bool
-arena_close_area(struct allocator *a, size_t size)
+arena_close_area(struct allocator *a, size_t size, size_t holes)
 {
 	const struct cache *cache = a->state;
-	bool closed = pages_close_area(size > 0 ? nallocx(size, cache->flags) : 0);
-	free_plugs();
-	return closed;
+	if (!pages_close_area(size > 0 ? nallocx(size, cache->flags) : 0, holes))
+		return false;
+	free_plugs(); /* of the area that it replaces */
+	return true;
 }
 
 static void
@@ -204,12 +205,11 @@ arena_open_area(struct allocator *a)
 	free_plugs();
 }
 
-/* Opens the area early if a short request has failed, since nothing else is left. Long ones can
- * wait for it. Returns true if it did. */
+/* Opens the area early if that may save a request which has failed. Returns true if it did. */
 static bool
 gives_up_area(struct allocator *a, size_t size)
 {
-	if (size > EXTENT_LONG || pages_area_size() == 0)
+	if (a->can_wait || pages_area_size() == 0 || (size > EXTENT_LONG && !pages_area_has(size)))
 		return false;
 	arena_open_area(a);
 	return true;

@@ -39,6 +39,7 @@ insert(struct extents *set, uint8_t *at, size_t size)
 	if (size == 0)
 		return;
 	*e = (struct extent){.at = at, .size = size};
+	set->bytes += size;
 	set->long_bytes += size >= EXTENT_LONG ? size : 0;
 	RB_INSERT(extents_by_address, &set->by_address, e);
 	RB_INSERT(extents_by_size, &set->by_size, e);
@@ -48,6 +49,7 @@ insert(struct extents *set, uint8_t *at, size_t size)
 static size_t
 erase(struct extents *set, struct extent *e)
 {
+	set->bytes -= e->size;
 	set->long_bytes -= e->size >= EXTENT_LONG ? e->size : 0;
 	RB_REMOVE(extents_by_address, &set->by_address, e);
 	RB_REMOVE(extents_by_size, &set->by_size, e);
@@ -138,20 +140,40 @@ first_from(struct extents *set, void *at)
 	return before != NULL && before->at + before->size > wanted.at ? before : next;
 }
 
+/* Returns how many bytes of a range lie in [from, end), and sets *offset to the first. */
+static size_t
+overlap(const struct extent *e, const uint8_t *from, const uint8_t *end, size_t *offset)
+{
+	*offset = e->at < from ? (size_t)(from - e->at) : 0;
+	return (e->at + e->size < end ? e->size : (size_t)(end - e->at)) - *offset;
+}
+
 size_t
 extents_bytes_at(struct extents *set, void *at, size_t size)
 {
-	size_t bytes = 0;
-	for (struct extent *e = first_from(set, at); e != NULL && e->at < (uint8_t *)at + size;
+	const uint8_t *end = (uint8_t *)at + size;
+	size_t bytes = 0, offset;
+	for (struct extent *e = first_from(set, at); e != NULL && e->at < end;
 	     e = RB_NEXT(extents_by_address, &set->by_address, e))
-		bytes += e->size;
+		bytes += overlap(e, at, end, &offset);
 	return bytes;
 }
 
 void
 extents_move_at(struct extents *set, void *at, size_t size, struct extents *to)
 {
+	const uint8_t *end = (uint8_t *)at + size;
 	struct extent *e;
-	while ((e = first_from(set, at)) != NULL && e->at < (uint8_t *)at + size)
+	while ((e = first_from(set, at)) != NULL && e->at < end) {
+		size_t offset, bytes = overlap(e, at, end, &offset);
+		extents_give(to, cut(set, e, offset, bytes), bytes);
+	}
+}
+
+void
+extents_move_all(struct extents *set, struct extents *to)
+{
+	struct extent *e;
+	while ((e = RB_ROOT(&set->by_address)) != NULL)
 		extents_give(to, e, erase(set, e));
 }

@@ -24,6 +24,7 @@ struct extent;
 struct extents { /* all zero: empty */
 	RB_HEAD(extents_by_address, extent) by_address;
 	RB_HEAD(extents_by_size, extent) by_size;
+	size_t bytes;
 	size_t long_bytes; /* in ranges of at least EXTENT_LONG */
 };
 
@@ -37,7 +38,8 @@ bool extents_have(struct extents *set, size_t size);
 /* Takes size bytes from the range that begins at this address. Returns NULL if there is none, or
  * if it is too short. */
 void *extents_take_at(struct extents *set, void *at, size_t size);
-/* These work on all ranges that overlap size bytes at an address, and so take longer. The first
- * returns their bytes, and the second moves them to another set. */
+/* These visit several ranges, and so take longer. The first returns how many of size bytes at an
+ * address are in the set. The others move those bytes, or all, to another set. */
 size_t extents_bytes_at(struct extents *set, void *at, size_t size);
 void extents_move_at(struct extents *set, void *at, size_t size, struct extents *to);
+void extents_move_all(struct extents *set, struct extents *to);

@@ -45,7 +45,7 @@ static struct {
 	size_t total;
 	struct range blocks[BLOCKS_MAX];
 	unsigned block_count;
-	struct extents area_free; /* the free ranges that overlap the closed area */
+	struct extents area_free; /* the free ranges of the closed area */
 	size_t refused_from;      /* EAL has lately refused blocks of this size and more, */
 	uint64_t retry_at;        /* and is not asked for them before this time (TSC) */
 } pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -237,7 +237,7 @@ random_place(struct prng *prng, size_t size)
 		size_t more = block->size - size + 1;
 		places += more;
 		size_t drawn = prng_below(prng, places);
-		place = drawn < more ? block->at + drawn : place;
+		place = drawn < more ? block->at + RTE_ALIGN_FLOOR(drawn, EXTENT_PAGE) : place;
 	}
 	return place;
 }
@@ -273,23 +273,44 @@ static void
 set_area(uint8_t *at, size_t size)
 {
 	if (area.at != NULL)
-		extents_move_at(&pool.area_free, area.at, area.size, extents_of(area.at));
+		extents_move_all(&pool.area_free, extents_of(area.at));
 	area.at = at;
-	area.size = at != NULL ? size : 0;
+	area.size = size;
 	if (at != NULL)
 		extents_move_at(extents_of(at), at, size, &pool.area_free);
 	publish_lack();
 }
 
+static size_t
+free_bytes(void)
+{
+	size_t bytes = pool.area_free.bytes;
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES; i++)
+		bytes += pool.sockets[i].bytes;
+	return bytes;
+}
+
 bool
-pages_close_area(size_t size)
+pages_close_area(size_t size, size_t holes)
 {
 	pthread_mutex_lock(&pool.lock);
-	size_t more = pool.total / AREA_SHARE;
-	uint8_t *at = size > 0 || !has_range(more / 2) ? emptiest_place(size + more) : NULL;
-	set_area(at, size + more);
+	size_t more = pool.total / AREA_SHARE, whole = RTE_ALIGN_CEIL(size + more, EXTENT_PAGE);
+	bool wanted = size > 0 || !has_range(more / 2);
+	bool fits = whole + headroom() <= free_bytes() + holes;
+	uint8_t *at = wanted && fits ? emptiest_place(whole) : NULL;
+	if (at != NULL)
+		set_area(at, whole);
 	pthread_mutex_unlock(&pool.lock);
 	return at != NULL;
+}
+
+bool
+pages_area_has(size_t size)
+{
+	pthread_mutex_lock(&pool.lock);
+	bool found = extents_have(&pool.area_free, size);
+	pthread_mutex_unlock(&pool.lock);
+	return found;
 }
 
 void

@@ -37,9 +37,12 @@ void pages_give(struct page_user *user, void *at, size_t size);
  * Call it when all fixed structures have been allocated. */
 void pages_take_rest(void);
 /* Closes an area that is longer than size, in place of any other. With size 0 it does so only if no
- * long range is left. Returns false if it has closed none. */
-bool pages_close_area(size_t size);
+ * long range is left. Its users must have room elsewhere: in free pages, or in the holes that their
+ * own pages have. Returns false if it has changed nothing. */
+bool pages_close_area(size_t size, size_t holes);
 void pages_open_area(void);
+/* Returns whether a range of this size is free in the closed area. */
+bool pages_area_has(size_t size);
 /* These take no lock, so another thread's change may show late. The first returns 0 if no area is
  * closed, and the second whether the bytes overlap the area. */
 size_t pages_area_size(void);

@@ -213,7 +213,7 @@ sooner(uint64_t at, uint64_t other)
 uint64_t
 serve_next_at(const struct serve *serve)
 {
-	const struct server *server = serve->of.server;
+	struct server *server = serve->of.server;
 	uint64_t at = sooner(serve->retry_at_us, queue_next_deadline(serve, QUEUE_REPLICAS));
 	/* No mail tells how a save or a shutdown ends. */
 	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||

@@ -22,24 +22,37 @@
 
 /* ---- bytes ---- */
 
+static bool
+resize(struct server *server, size_t size)
+{
+	struct feed *f = &server->feed;
+	uint8_t *larger = server->allocator->resize(server->allocator, f->at, f->size, size);
+	if (larger == NULL)
+		return false;
+	f->at = larger;
+	f->size = size;
+	return true;
+}
+
 /* Also leaves room for a SELECT before those bytes and one after them, which must not fail. */
+ALWAYS_INLINE bool
+feed_reserve(struct server *server, size_t more)
+{
+	const struct feed *f = &server->feed;
+	size_t least = f->len + more + 2 * SELECT_SIZE;
+	if (least <= f->size)
+		return true;
+	size_t doubled = f->size > 0 ? f->size * 2 : FEED_MIN;
+	return (doubled > least && resize(server, doubled)) || resize(server, least);
+}
+
 static bool
 reserve(struct server *server, size_t more)
 {
-	struct feed *f = &server->feed;
-	struct allocator *a = server->allocator;
-	more += 2 * SELECT_SIZE;
-	if (f->len + more <= f->size)
+	if (feed_reserve(server, more))
 		return true;
-	size_t size = f->size * 2 > f->len + more ? f->size * 2 : f->len + more;
-	uint8_t *larger = a->resize(a, f->at, f->size, size < FEED_MIN ? FEED_MIN : size);
-	if (larger == NULL) {
-		f->failed = true;
-		return false;
-	}
-	f->at = larger;
-	f->size = size < FEED_MIN ? FEED_MIN : size;
-	return true;
+	server->feed.failed = true;
+	return false;
 }
 
 static void

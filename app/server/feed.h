@@ -17,6 +17,7 @@
  */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "app/store/allocator.h"
@@ -55,6 +56,8 @@ struct feed_mark {
 	uint64_t commands;
 };
 
+/* Makes room for so many more bytes in advance. Returns false if there is no memory. */
+bool feed_reserve(struct server *server, size_t more);
 /* Feeds the effect of a call that has run and changed a key. */
 void feed_call(struct server *server, const struct call *call);
 /* Feeds the deletion of a key that expired or was evicted, before the effect of the running

@@ -17,14 +17,16 @@
 #define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
 /* V8 */
 #define ROOM_UNCHECKED    (UINT64_C(1) << 20) /* the headroom has so much */
-#define ROOM_SHARE        4u   /* nothing is evicted for more than 1/4 of the keys' memory */
-#define ROOM_STEP_MOVES   16u  /* steps of defrag_step() */
-#define ROOM_FAILURES_MAX 256u /* attempts in a row that find slots busy */
-/* V10 */
-#define AREA_STEP_MOVES 256u
-#define AREA_ATTEMPTS   3u     /* without eviction; an area may hold something that cannot move */
-#define AREA_STALL_US   50000u /* so long may another lcore hold up the pass */
-#define AREA_REST       9u     /* after a failure, in multiples of the time that it took */
+#define ROOM_SHARE        4u     /* nothing is evicted for more than 1/4 of the keys' memory */
+#define ROOM_STEP_MOVES   16u    /* steps of defrag_step() */
+#define ROOM_FAILURES_MAX 256u   /* attempts in a row that find slots busy */
+#define FEED_SLACK        65536u /* for what follows the call in the same turn */
+/* V9, V10 */
+#define WAITING_MOVES 256u
+#define STALL_US      1000000u /* so long may other lcores hold up a pass */
+#define MORE_SHARE    8u       /* of a call's bytes: what it evicts before its second attempt */
+#define AREA_ATTEMPTS 3u       /* without eviction; an area may hold something that cannot move */
+#define AREA_REST     9u       /* after a failure, in multiples of the time that it took */
 
 uint64_t
 memory_used(const struct server *server)
@@ -274,44 +276,57 @@ free_for_room(struct room *room)
 	return freed;
 }
 
+/* Takes steps of the running pass for a call that waits for it. Returns false if other lcores have
+ * been in the way since *moved_at for too long. */
+static bool
+help_pass(struct server *server, uint64_t *moved_at)
+{
+	memory_trim(server);
+	if (move_some(server, true, WAITING_MOVES))
+		*moved_at = server_ticks(server);
+	return !server->in_script &&
+	       server_ticks(server) - *moved_at < STALL_US * server->hooks.ticks_per_us;
+}
+
 /* V9 */
 static void
 evict_while_exhausted(struct server *server)
 {
 	struct room room = {.server = server, .evicts = true};
+	uint64_t moved_at = server_ticks(server);
 	unsigned failures = 0;
-	while (allocator_is_exhausted(server->data) && failures < ROOM_FAILURES_MAX)
-		failures = free_for_room(&room) ? 0 : failures + 1;
+	while (allocator_is_exhausted(server->data) && failures < ROOM_FAILURES_MAX) {
+		if (is_over(server) || !defrag_is_running(server->keys))
+			failures = free_for_room(&room) ? 0 : failures + 1;
+		else if (!help_pass(server, &moved_at))
+			return;
+	}
 }
 
-static bool
-has_stalled(const struct server *server, uint64_t since)
-{
-	return server_ticks(server) - since > AREA_STALL_US * server->hooks.ticks_per_us;
-}
-
-/* V10. The other lcores are woken, because their caches may have places in the area. */
-static void
+/* V10. Returns STEP_MORE after a whole pass, STEP_DONE if there is no room for an area, and
+ * STEP_BUSY if other lcores were in the way. They are woken, since their caches have to let go of
+ * the area. */
+static enum step_result
 empty_area(struct room *room)
 {
 	struct server *server = room->server;
 	uint64_t moved_at = server_ticks(server);
 	uint32_t areas;
-	enum step_result begun = STEP_BUSY;
-	if (server->in_script || moved_at < server->next_area_ticks)
-		return;
-	while (begun == STEP_BUSY && !has_stalled(server, moved_at))
-		begun = defrag_empty_area(server->keys, room->bytes, &areas);
-	if (begun != STEP_MORE)
-		return;
+	enum step_result begun;
+	while ((begun = defrag_empty_area(server->keys, room->bytes, &areas)) == STEP_BUSY)
+		if (!help_pass(server, &moved_at))
+			return STEP_BUSY;
+	if (begun == STEP_DONE)
+		return STEP_DONE;
 	server->hooks.wake_others(server->hooks.owner);
-	while (defrag_areas(server->keys) == areas && !has_stalled(server, moved_at)) {
-		memory_trim(server);
-		if (room->evicts)
-			evict_while_exhausted(server);
-		if (move_some(server, true, AREA_STEP_MOVES))
-			moved_at = server_ticks(server);
+	while (defrag_areas(server->keys) == areas) {
+		while (room->evicts && allocator_is_exhausted(server->data) && is_over(server) &&
+		       evict_one(server))
+			;
+		if (!help_pass(server, &moved_at))
+			return STEP_BUSY;
 	}
+	return STEP_MORE;
 }
 
 /* Frees memory until size bytes can be allocated, and returns them. Returns NULL if due bytes have
@@ -325,7 +340,7 @@ free_and_alloc(struct room *room, size_t size, uint64_t due, bool *all_freed)
 	do {
 		failures = free_for_room(room) ? 0 : failures + 1;
 		*all_freed = failures == ROOM_FAILURES_MAX;
-		at = room->allocator->alloc(room->allocator, size);
+		at = allocator_try(room->allocator, size);
 	} while (at == NULL && !*all_freed &&
 		 (int64_t)(used - memory_used(room->server)) < (int64_t)due);
 	return at;
@@ -336,23 +351,26 @@ static void *
 make_range(struct room *room, size_t size)
 {
 	struct server *server = room->server;
-	uint64_t started = server_ticks(server), due = room->bytes;
+	uint64_t started = server_ticks(server), due = room->bytes, more = due / MORE_SHARE;
 	server->was_short = true;
+	bool rests = started < server->next_area_ticks;
 	for (unsigned attempts = 0; attempts < AREA_ATTEMPTS;) {
 		bool all_freed;
 		void *at = free_and_alloc(room, size, due, &all_freed);
 		if (at != NULL)
 			return at;
-		empty_area(room);
-		at = room->allocator->alloc(room->allocator, size);
+		if (server->in_script || (all_freed && rests))
+			return NULL;
+		enum step_result result = empty_area(room);
+		at = allocator_try(room->allocator, size);
 		if (at != NULL)
 			return at;
-		attempts += all_freed;
-		due *= all_freed ? 1 : 2;
+		attempts += all_freed || result == STEP_BUSY;
+		due = more;
+		more *= result == STEP_MORE && !all_freed ? 2 : 1;
 	}
 	uint64_t now = server_ticks(server);
-	if (started >= server->next_area_ticks)
-		server->next_area_ticks = now + AREA_REST * (now - started);
+	server->next_area_ticks = now + AREA_REST * (now - started);
 	return NULL;
 }
 
@@ -360,7 +378,7 @@ static bool
 take_piece(void *owner, size_t size)
 {
 	struct room *room = owner;
-	struct piece *piece = room->allocator->alloc(room->allocator, size);
+	struct piece *piece = allocator_try(room->allocator, size);
 	if (piece == NULL && (piece = make_range(room, size)) == NULL)
 		return false;
 	*piece = (struct piece){room->pieces, size};
@@ -410,17 +428,41 @@ memory_make_room_for_input(struct server *server)
 	return found;
 }
 
+void *
+memory_resize_input(struct server *server, void *at, size_t old_size, size_t size)
+{
+	struct allocator *a = server->allocator;
+	void *resized = a->resize(a, at, old_size, size);
+	if (resized == NULL && memory_make_room_for_input(server))
+		resized = a->resize(a, at, old_size, size);
+	return resized;
+}
+
+/* A write that the feed cannot take would cost all replicas a full sync. */
+static bool
+has_room_in_feed(struct server *server, const struct call *call)
+{
+	size_t bytes = server->feed.on ? room_in_feed(call) : 0;
+	if (bytes < ROOM_PIECE_MIN)
+		return true;
+	for (unsigned attempts = 0; !feed_reserve(server, bytes + FEED_SLACK); attempts++)
+		if (attempts == AREA_ATTEMPTS || !make_room_for_refused(server, server->allocator))
+			return false;
+	return true;
+}
+
 static bool
 has_room(struct server *server, const struct call *call)
 {
 	struct room room = {.server = server, .allocator = server->data};
 	room_visit(server, call, count_piece, &room);
 	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED))
-		return true;
+		return has_room_in_feed(server, call);
 	decide_eviction(&room);
 	bool found = room_visit(server, call, take_piece, &room);
-	release_pieces(&room, found && server->was_short && !call->queues);
-	return found || room_may_grow_in_place(call);
+	bool runs = (found || room_may_grow_in_place(call)) && has_room_in_feed(server, call);
+	release_pieces(&room, found && runs && server->was_short && !call->queues);
+	return runs;
 }
 
 /* Returns false for most calls that need no range, and costs less than has_room(). */
@@ -517,7 +559,8 @@ void
 memory_tick(struct server *server)
 {
 	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
-	bool over = is_over(server); /* and settles the budget, for the peak */
+	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
+	bool over = is_over(server);
 	note_excess(server, over);
 	server->over = over && may_evict(server);
 	if (!server->over)

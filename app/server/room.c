@@ -8,6 +8,7 @@
 
 #define SHARED_PIECE   40960u /* for short values: more than the allocator's cache would keep */
 #define VALUE_OVERHEAD 32u
+#define FED_OVERHEAD   16u /* of an argument in RESP */
 #define STRINGS_MAX    64u /* of one transaction; those whose hashes collide count as one */
 
 struct need {
@@ -145,4 +146,23 @@ room_visit(struct server *server, const struct call *call, bool (*visit)(void *o
 		if (!visit(owner, SHARED_PIECE))
 			return false;
 	return true;
+}
+
+static size_t
+bytes_fed(const struct call *call)
+{
+	size_t bytes = 0;
+	for (uint32_t i = 0; i < call->argc; i++)
+		bytes += FED_OVERHEAD + call->argv[i].len;
+	return bytes;
+}
+
+size_t
+room_in_feed(const struct call *call)
+{
+	const struct transaction *t = call_transaction(call);
+	size_t bytes = call->queues ? 0 : bytes_fed(call);
+	for (const struct queued_call *q = t != NULL ? t->first : NULL; q != NULL; q = q->next)
+		bytes += may_store(&q->call) ? bytes_fed(&q->call) : 0;
+	return bytes;
 }

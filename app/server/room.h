@@ -17,6 +17,8 @@ struct server;
  * returns false. Each size is at least ROOM_PIECE_MIN. The call's slots must be locked. */
 bool room_visit(struct server *server, const struct call *call,
 		bool (*visit)(void *owner, size_t size), void *owner);
+/* Returns about how many bytes the call, or the transaction that it runs, adds to the feed. */
+size_t room_in_feed(const struct call *call);
 /* Returns whether the call lengthens a string, which may succeed without a new range. */
 bool room_may_grow_in_place(const struct call *call);
 

@@ -29,8 +29,9 @@ struct allocator {
 	void *(*move)(struct allocator *a, void *at, size_t size);
 	/* Closes an area of the node's memory that has room for size bytes: nothing is allocated
 	 * there, and move empties it. With size 0 it does so only if long free ranges have run out.
-	 * Returns false if no area is closed. Both may be NULL. */
-	bool (*close_area)(struct allocator *a, size_t size);
+	 * holes are the unused bytes of the pages in use. Returns false if it has changed nothing,
+	 * as when the area's contents would not fit elsewhere. Both may be NULL. */
+	bool (*close_area)(struct allocator *a, size_t size, size_t holes);
 	void (*open_area)(struct allocator *a);
 	/* Empties the allocator's cache if much has been freed or an area is closed, since each
 	 * place that it keeps holds a page. It may be NULL. */
@@ -43,6 +44,7 @@ struct allocator {
 	const _Atomic size_t *mapped;
 	/* The size of the last request that found no free range. Its reader clears it. */
 	size_t refused;
+	bool can_wait; /* the caller copes with a refusal, so a closed area is not opened for it */
 	/* This is 0 until the node's memory is about to run out, and then the bytes that should be
 	 * freed. NULL: there is no such limit. */
 	const _Atomic size_t *lack;
@@ -70,6 +72,16 @@ static inline size_t
 allocator_mapped(const struct allocator *a)
 {
 	return a->mapped != NULL ? atomic_load_explicit(a->mapped, memory_order_relaxed) : 0;
+}
+
+/* Works as alloc, for a caller that can do without the memory for now. */
+static inline void *
+allocator_try(struct allocator *a, size_t size)
+{
+	a->can_wait = true;
+	void *at = a->alloc(a, size);
+	a->can_wait = false;
+	return at;
 }
 
 /* Initializes an allocator that uses malloc() and free(), and counts the bytes. */

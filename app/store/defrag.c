@@ -11,6 +11,9 @@
 #define SHORT_DUE_MIN   ((size_t)256 << 10)
 /* A pass that has removed 1/8 of the waste is repeated, since each empties only the worse pages. */
 #define REPEAT_SHARE 8u
+/* A slot that is busy so many times in a row probably belongs to a long script. Writes may be
+ * waiting for the pass, so from then on it skips busy slots. */
+#define REFUSALS_MAX 4096u
 
 static size_t
 waste_of(const struct keyspace *ks)
@@ -70,6 +73,18 @@ move_bucket(struct defrag *d, struct allocator *a, struct bucket *b, unsigned *s
 	return true;
 }
 
+/* Moves the array that begins with this bucket. The list of the segments goes with the first. */
+static void
+move_array(struct allocator *a, struct table *t, uint32_t bucket)
+{
+	struct bucket **array = bucket == 0 ? &t->first : &segment_of(t, bucket)->buckets;
+	size_t buckets = t->capacity < ARRAY_MAX ? t->capacity : ARRAY_MAX;
+	*array = a->move(a, *array, buckets * sizeof(**array));
+	if (bucket == 0 && t->segments != NULL)
+		t->segments = a->move(a, t->segments,
+				      (t->capacity / ARRAY_MAX - 1) * sizeof(*t->segments));
+}
+
 /* Goes on in the pass's slot, which is locked, until its end or that of the steps. */
 static void
 move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
@@ -79,14 +94,14 @@ move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
 	begin_change(t);
 	while (*steps > 0 && d->bucket < used_buckets(t)) {
 		--*steps;
+		if (d->bucket % ARRAY_MAX == 0)
+			move_array(a, t, d->bucket);
 		if (!move_bucket(d, a, bucket_at(t, d->bucket), steps))
 			break;
 		d->bucket++;
 		d->entry = 0;
 	}
 	if (d->bucket >= used_buckets(t)) {
-		if (t->first != NULL && t->capacity < ARRAY_MAX)
-			t->first = a->move(a, t->first, t->capacity * sizeof(*t->first));
 		*steps -= *steps > 0;
 		d->slot++;
 		d->bucket = d->entry = 0;
@@ -104,14 +119,18 @@ open_area(struct defrag *d, struct keyspace *ks)
 	atomic_fetch_add_explicit(&ks->shared->defrag_areas, 1, memory_order_relaxed);
 }
 
-static void
-begin_pass(struct defrag *d, struct keyspace *ks, bool wants_area, size_t size)
+static bool
+close_area(struct keyspace *ks, size_t size)
 {
 	struct allocator *a = ks->allocator;
-	bool has_area = wants_area && a->close_area != NULL && a->close_area(a, size);
+	return a->close_area != NULL && a->close_area(a, size, waste_of(ks));
+}
+
+static void
+begin_pass(struct defrag *d, struct keyspace *ks, bool has_area)
+{
 	*d = (struct defrag){.running = true,
 			     .has_area = has_area,
-			     .area_for = has_area ? size : 0,
 			     .waste = waste_of(ks),
 			     .used = keyspace_used(ks)};
 	atomic_store_explicit(&ks->shared->defrag_runs, true, memory_order_relaxed);
@@ -124,11 +143,23 @@ end_pass(struct defrag *d, struct keyspace *ks, bool memory_is_short)
 	open_area(d, ks);
 	size_t waste = waste_of(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
 	if (waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN)) {
-		begin_pass(d, ks, memory_is_short, 0);
+		begin_pass(d, ks, memory_is_short && close_area(ks, 0));
 		return;
 	}
 	*d = (struct defrag){.waste = waste < d->waste ? waste : d->waste};
 	atomic_store_explicit(&ks->shared->defrag_runs, false, memory_order_relaxed);
+}
+
+static void
+meet_busy_slot(struct defrag *d)
+{
+	if (d->refusals < REFUSALS_MAX) {
+		d->refusals++;
+		return;
+	}
+	d->slot++;
+	d->bucket = d->entry = 0;
+	d->rank = 0;
 }
 
 static struct defrag_counters
@@ -140,7 +171,12 @@ go_on(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned step
 		d->slot = SLOT_COUNT;
 		d->bucket = d->entry = 0;
 	}
-	while (steps > 0 && d->slot < SLOT_COUNT && keyspace_lock(ks, d->slot, LOCK_SPINS)) {
+	while (steps > 0 && d->slot < SLOT_COUNT) {
+		if (!keyspace_lock(ks, d->slot, LOCK_SPINS)) {
+			meet_busy_slot(d);
+			break;
+		}
+		d->refusals = d->refusals < REFUSALS_MAX ? 0 : REFUSALS_MAX;
 		move_in_slot(d, ks, &steps);
 		keyspace_unlock(ks, held);
 	}
@@ -163,7 +199,7 @@ defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
 		return step;
 	if (!d->running && is_due(d, ks, memory_is_short))
-		begin_pass(d, ks, memory_is_short, 0);
+		begin_pass(d, ks, memory_is_short && close_area(ks, 0));
 	if (d->running)
 		step = go_on(d, ks, memory_is_short, steps);
 	keyspace_unlock(ks, held);
@@ -185,9 +221,11 @@ defrag_empty_area(struct keyspace *ks, size_t size, uint32_t *areas)
 		return STEP_DONE;
 	if (!keyspace_lock(ks, LOCK_DEFRAG, LOCK_SPINS))
 		return STEP_BUSY;
-	if (d->area_for < size)
-		begin_pass(d, ks, true, size);
-	enum step_result result = d->has_area ? STEP_MORE : STEP_DONE;
+	if (d->area_for < size && close_area(ks, size)) {
+		begin_pass(d, ks, true);
+		d->area_for = size;
+	}
+	enum step_result result = d->area_for >= size ? STEP_MORE : STEP_DONE;
 	*areas = defrag_areas(ks);
 	keyspace_unlock(ks, held);
 	return result;

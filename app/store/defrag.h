@@ -30,7 +30,8 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
 	size_t used;  /* at the start of the running pass */
 	/* The pass goes on here. If keys have changed meanwhile, it may miss some. */
 	uint32_t db, slot, bucket, entry;
-	uint64_t rank; /* in the entry's collection: collection_move_some() */
+	uint32_t refusals; /* times in a row that the slot was busy */
+	uint64_t rank;     /* in the entry's collection: collection_move_some() */
 };
 
 /* Begins a pass if one is due, which is much sooner while memory is short. Then it visits about so

@@ -16,6 +16,7 @@
 
 #include "app/config/ports.h"
 #include "app/env/resolver.h"
+#include "app/server/memory.h"
 #include "app/store/slot_table.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
@@ -426,7 +427,6 @@ static enum sync_end
 collect(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	struct allocator *a = l->allocator;
 	size_t taken = 0;
 	bool stays = burst_waits(&s->burst);
 	if (!stays && s->from > 0 && (s->from == s->len || s->from > s->size / 2)) {
@@ -444,7 +444,7 @@ collect(struct repl_lcore *l)
 		if (size > s->size) {
 			if (stays)
 				return SYNC_END_NONE;
-			uint8_t *larger = a->resize(a, s->buffer, s->size, size);
+			uint8_t *larger = memory_resize_input(l->server, s->buffer, s->size, size);
 			if (larger == NULL)
 				return SYNC_END_NO_MEMORY;
 			s->buffer = larger;

@@ -1,4 +1,5 @@
 """Memory that was freed can be used again, and eviction keeps the keys that redis-server keeps."""
+import contextlib
 import os
 import random
 import shutil
@@ -6,8 +7,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import redis
 
-from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, wait_until
+from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, RedisServer, wait_until
 
 pytestmark = pytest.mark.shapes("three")
 
@@ -182,15 +184,18 @@ def test_a_full_cache_makes_room_where_all_holes_are_too_short():
 
 def write_by_script(r, prefix, count):
     """The values have 300 to 600 bytes, and none is an argument."""
-    r.eval("for i = 1, ARGV[2] do redis.call('set', ARGV[1] .. i, ARGV[3]:sub(math.random(300))) end",
-           0, prefix, count, SMALL * 3)
+    r.eval("for i = 1, ARGV[1] do redis.call('set', KEYS[1] .. i, ARGV[2]:sub(math.random(300))) end",
+           1, "{%s}" % prefix, count, SMALL * 3)
 
 
 def fill_cache(r):
     """Write until every key could have been evicted once, so that neighbours differ in age."""
+    most = 0
     for batch in range(5000):
         write_by_script(r, f"small:{batch}:", 1000)
-        if r.info("stats")["evicted_keys"] > r.dbsize():
+        most = max(most, keys := r.dbsize())
+        assert keys > 0.8 * most
+        if r.info("stats")["evicted_keys"] > keys:
             return
     pytest.fail("memory did not end")
 
@@ -207,6 +212,47 @@ def test_long_values_in_a_cache_of_short_ones_evict_little():
         print(f"{r.dbsize() / keys:.0%} of {keys} keys are left")
         assert r.dbsize() > 0.6 * keys
         assert all(r.get(f"long:{i}") == b"%d" % i * (size // 100) for i in range(10))
+
+
+@pytest.mark.long
+def test_long_values_in_a_full_cache_cost_its_replica_no_sync():
+    with Cluster(2, options=["--maxmemory-policy", "allkeys-lru", "--cluster-node-timeout", "15000"],
+                 memory=300) as lab:
+        primary, replica = (redis.Redis(*lab.address(i)) for i in (1, 2))
+        lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
+        wait_until(lambda: lab.ask(2, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID")),
+                   "the primary is known", tolerate=(Exception,))
+        wait_until(lambda: replica.info("replication")["master_link_status"] == "up", "the link is up")
+        wait_until(lambda: "cluster_state:ok" in str(lab.ask(1, "CLUSTER", "INFO")), "the cluster is up")
+        fill_cache(primary)
+        for size in (1, 2, 4, 8, 4):
+            assert primary.set(f"long:{size}", b"v" * size * MB)
+            assert primary.wait(1, 20000) == 1
+        stats = primary.info("stats")
+        assert (stats["sync_full"], stats["sync_partial_ok"]) == (1, 0)
+
+
+@pytest.mark.long
+def test_an_impossible_write_evicts_nothing_from_a_node_that_is_half_empty():
+    with Node("--maxclients", "100", "--maxmemory-policy", "allkeys-lru", memory=500) as node:
+        r, others = node.redis(), [node.redis() for _ in range(4)]
+        for batch in range(320):
+            write_by_script(r, f"small:{batch}:", 1000)
+
+        def transactions(other):
+            for _ in range(300):
+                other.pipeline().delete("hash").hset("hash", "field", 50 * LARGE).execute()
+        with ThreadPoolExecutor() as pool:
+            running = [pool.submit(transactions, other) for other in others]
+            for size in (220, 200, 180):
+                with contextlib.suppress(redis.ResponseError):
+                    r.setrange("long", size * MB, "x")
+                r.delete("long")
+                assert r.set("one", "more")
+            for future in running:
+                future.result()
+        assert r.info("stats")["evicted_keys"] == 0
 
 
 @pytest.mark.long

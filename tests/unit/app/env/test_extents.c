@@ -49,7 +49,7 @@ START_TEST(an_allocation_grows_into_the_range_behind_it)
 }
 END_TEST
 
-START_TEST(ranges_that_overlap_an_area_are_counted_and_moved_whole)
+START_TEST(ranges_are_cut_at_the_edges_of_an_area)
 {
 	struct extents set = {0}, area = {0};
 	extents_give(&set, memory[0], 2 * EXTENT_PAGE);
@@ -57,12 +57,12 @@ START_TEST(ranges_that_overlap_an_area_are_counted_and_moved_whole)
 	extents_give(&set, memory[22], 3 * EXTENT_PAGE);
 	extents_give(&set, memory[26], EXTENT_PAGE);
 	ck_assert_uint_eq(extents_bytes_at(&set, memory[2], 2 * EXTENT_PAGE), 0);
-	ck_assert_uint_eq(extents_bytes_at(&set, memory[19], 7 * EXTENT_PAGE), 19 * EXTENT_PAGE);
-	extents_move_at(&set, memory[19], 7 * EXTENT_PAGE, &area);
-	ck_assert_uint_eq(extents_bytes_at(&set, memory, sizeof(memory)), 3 * EXTENT_PAGE);
-	ck_assert(extents_have(&set, 2 * EXTENT_PAGE) && !extents_have(&set, 3 * EXTENT_PAGE));
+	ck_assert_uint_eq(extents_bytes_at(&set, memory[19], 5 * EXTENT_PAGE), 3 * EXTENT_PAGE);
+	extents_move_at(&set, memory[19], 5 * EXTENT_PAGE, &area);
+	ck_assert(area.bytes == 3 * EXTENT_PAGE && set.bytes == 19 * EXTENT_PAGE);
+	ck_assert(extents_have(&set, 15 * EXTENT_PAGE) && !extents_have(&set, 16 * EXTENT_PAGE));
 	extents_give(&area, memory[20], 2 * EXTENT_PAGE);
-	extents_move_at(&area, memory[19], 7 * EXTENT_PAGE, &set);
+	extents_move_all(&area, &set);
 	ck_assert(!extents_have(&area, EXTENT_PAGE));
 	ck_assert_ptr_eq(extents_take(&set, 21 * EXTENT_PAGE, EXTENT_PAGE), memory[4]);
 }
@@ -107,6 +107,5 @@ main(void)
 	return RUN_CASES("extents", the_smallest_range_that_fits_is_taken,
 			 a_freed_page_of_64_kb_is_used_again,
 			 an_allocation_grows_into_the_range_behind_it,
-			 ranges_that_overlap_an_area_are_counted_and_moved_whole,
-			 no_page_is_lost_or_taken_twice);
+			 ranges_are_cut_at_the_edges_of_an_area, no_page_is_lost_or_taken_twice);
 }

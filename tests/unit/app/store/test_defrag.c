@@ -2,6 +2,7 @@
  * whatever it is offered and overwrites the old place. */
 #include "app/store/defrag.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "tests/unit/app/store/keys.h"
@@ -14,7 +15,7 @@
 
 static const struct collection_rules rules = {.zset_entries_max = 128, .zset_value_max = 64};
 static struct limited memory;
-static size_t moved_bytes;
+static size_t moved_bytes, long_moves;
 
 static void *
 move(struct allocator *a, void *at, size_t size)
@@ -25,6 +26,7 @@ move(struct allocator *a, void *at, size_t size)
 	explicit_bzero(at, size);
 	free(at);
 	moved_bytes += size;
+	long_moves += size >= 65536;
 	return moved;
 }
 
@@ -74,7 +76,7 @@ static size_t
 run_pass(struct keyspace *ks, size_t waste, bool memory_is_short)
 {
 	static _Atomic size_t mapped;
-	moved_bytes = 0;
+	moved_bytes = long_moves = 0;
 	mapped = memory.table.used + waste;
 	memory.table.mapped = &mapped;
 	do
@@ -93,6 +95,25 @@ START_TEST(a_pass_moves_everything_and_changes_nothing)
 		ck_assert(span_equal(entry_value(find(ks, n)), value_of(n)));
 	collection_check(entry_collection(find(ks, KEYS)));
 	ck_assert_uint_eq(collection_count(entry_collection(find(ks, KEYS))), MEMBERS);
+	keyspace_destroy(ks);
+	ck_assert_uint_eq(memory.table.used, 0);
+}
+END_TEST
+
+START_TEST(a_pass_moves_the_buckets_of_a_large_slot)
+{
+	struct keyspace *ks = filled();
+	struct key key;
+	char name[NAME_SIZE];
+	for (uint32_t n = 0; n < MEMBERS; n++) {
+		snprintf(name, sizeof(name), "{tag}%u", n);
+		keyspace_key(ks, span_of(name), &key);
+		ck_assert_int_eq(keyspace_put(ks, &key, SPAN("v"), 0), KEY_OK);
+	}
+	run_pass(ks, 100 * MB, false);
+	ck_assert_uint_ge(long_moves, MEMBERS / 5 / 1024);
+	keyspace_check(ks);
+	ck_assert_ptr_nonnull(keyspace_find(ks, &key, 0));
 	keyspace_destroy(ks);
 	ck_assert_uint_eq(memory.table.used, 0);
 }
@@ -156,12 +177,14 @@ static size_t closed_for;
 static unsigned closings, openings;
 
 static bool
-close_area(struct allocator *a, size_t size)
+close_area(struct allocator *a, size_t size, size_t holes)
 {
-	(void)a;
+	(void)a, (void)holes;
+	if (size > 100 * MB)
+		return false;
 	closed_for = size;
 	closings++;
-	return size <= 100 * MB;
+	return true;
 }
 
 static void
@@ -201,13 +224,34 @@ START_TEST(a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it)
 	while (moved < KEYS / 2)
 		moved += defrag_step(ks, false, 16).moved;
 	ck_assert_int_eq(defrag_empty_area(ks, MB / 2, &second), STEP_MORE);
+	ck_assert_int_eq(defrag_empty_area(ks, 200 * MB, &second), STEP_DONE);
 	ck_assert(closings == 1 && closed_for == MB && second == first);
 	ck_assert_int_eq(defrag_empty_area(ks, 2 * MB, &second), STEP_MORE);
 	for (moved = 0; defrag_areas(ks) == first;)
 		moved += defrag_step(ks, false, 16).moved;
 	ck_assert_uint_gt(moved, KEYS);
 	ck_assert(closed_for == 2 * MB && openings == 1 && !defrag_is_running(ks));
-	ck_assert_int_eq(defrag_empty_area(ks, 200 * MB, &first), STEP_DONE);
+	keyspace_destroy(ks);
+}
+END_TEST
+
+START_TEST(a_pass_does_not_wait_for_ever_for_a_slot)
+{
+	static const uint8_t secret[16] = "sixteen bytes ok";
+	_Atomic size_t mapped = 100 * MB;
+	limited_init(&memory);
+	memory.table.move = move;
+	memory.table.mapped = &mapped;
+	struct keyspace *ks = keyspace_create(&memory.table, secret, 1);
+	struct keyspace *other = keyspace_join(ks, &memory.table);
+	ck_assert(keyspace_lock(other, 7, 0) && keyspace_lock(other, 9, 0));
+	unsigned steps = 0;
+	do
+		defrag_step(ks, false, SLOT_COUNT);
+	while (defrag_is_running(ks) && ++steps < 10000);
+	ck_assert(steps > 1000 && !defrag_is_running(ks));
+	keyspace_unlock(other, 0);
+	keyspace_destroy(other);
 	keyspace_destroy(ks);
 }
 END_TEST
@@ -216,8 +260,10 @@ int
 main(void)
 {
 	return RUN_CASES("defrag", a_pass_moves_everything_and_changes_nothing,
+			 a_pass_moves_the_buckets_of_a_large_slot,
 			 a_pass_skips_a_database_that_is_flushed_meanwhile,
 			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass,
 			 only_a_pass_in_short_memory_closes_an_area_in_advance,
-			 a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it);
+			 a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it,
+			 a_pass_does_not_wait_for_ever_for_a_slot);
 }
