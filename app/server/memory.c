@@ -2,31 +2,19 @@
 #include "app/server/memory.h"
 
 #include "app/server/import_mode.h"
+#include "app/server/memory_internal.h"
 #include "app/server/room.h"
 #include "app/server/server_internal.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
-#define BYTES_PER_VICTIM    128u /* V3: a command may evict one more key per so many bytes */
-#define CALL_VICTIMS_MIN    2u
-#define EXCESS_SHARE        16u  /* V2 */
-#define SHORT_EXCESS_SHARE  256u /* the same while memory is short (V7) */
-#define TURN_MOVES          128u /* steps of defrag_step() */
-#define CALL_MOVES_MAX      16384u
-#define PASS_SHARE          128u /* a pass ends before writes have brought 1/128 of the memory */
-#define RELEASED_PER_VICTIM 16u  /* nodes of deleted data that are freed in place of one key */
-/* V8 */
-#define ROOM_UNCHECKED    (UINT64_C(1) << 20) /* the headroom has so much */
-#define ROOM_SHARE        4u     /* nothing is evicted for more than 1/4 of the keys' memory */
-#define ROOM_STEP_MOVES   16u    /* steps of defrag_step() */
-#define ROOM_FAILURES_MAX 256u   /* attempts in a row that find slots busy */
-#define FEED_SLACK        65536u /* for what follows the call in the same turn */
-/* V9, V10 */
-#define WAITING_MOVES 256u
-#define STALL_US      1000000u /* so long may other lcores hold up a pass */
-#define MORE_SHARE    8u       /* of a call's bytes: what it evicts before its second attempt */
-#define AREA_ATTEMPTS 3u       /* without eviction; an area may hold something that cannot move */
-#define AREA_REST     9u       /* after a failure, in multiples of the time that it took */
+#define BYTES_PER_VICTIM   128u /* V3: a command may evict one more key per so many bytes */
+#define CALL_VICTIMS_MIN   2u
+#define EXCESS_SHARE       16u  /* V2 */
+#define SHORT_EXCESS_SHARE 256u /* the same while memory is short (V7) */
+#define TURN_MOVES         128u /* steps of defrag_step() */
+#define CALL_MOVES_MAX     16384u
+#define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
 
 uint64_t
 memory_used(const struct server *server)
@@ -65,9 +53,8 @@ memory_settle(struct server *server)
 		used_by_all_about(server);
 }
 
-/* Returns the bytes of the pages that keys and values have. */
-static size_t
-mapped_bytes(const struct server *server)
+size_t
+memory_mapped(const struct server *server)
 {
 	return server->data->mapped != NULL ? allocator_mapped(server->data)
 					    : keyspace_used(server->keys);
@@ -96,8 +83,8 @@ memory_limit(struct server *server)
 	return most > 0 && most < pages ? most : pages;
 }
 
-static bool
-is_over(struct server *server)
+bool
+memory_is_over(struct server *server)
 {
 	uint64_t limit = memory_limit(server);
 	return limit != UINT64_MAX && used_by_all_about(server) > limit;
@@ -121,8 +108,8 @@ waits_for_others(struct server *server)
 	return used > limit && used - limit < excess;
 }
 
-static bool
-may_evict(const struct server *server)
+bool
+memory_may_evict(const struct server *server)
 {
 	return policy_of(server) != EVICT_NOTHING && !is_exempt(server) && !server->writes_paused;
 }
@@ -140,9 +127,8 @@ evict(struct server *server, const struct entry *e)
 	server->counters.evicted_keys++;
 }
 
-/* Frees some deleted data or evicts one key. Returns false if it could do neither. */
-static bool
-evict_one(struct server *server)
+bool
+memory_evict_one(struct server *server)
 {
 	/* Free the memory of deleted keys before evicting live ones. */
 	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
@@ -162,7 +148,7 @@ evict_one(struct server *server)
 	return true;
 }
 
-/* Returns whether memory can still be freed, although evict_one() has just failed (V2). */
+/* Returns whether memory can still be freed, although memory_evict_one() has just failed (V2). */
 static bool
 can_evict_later(struct server *server)
 {
@@ -199,15 +185,15 @@ static bool
 evict_for_call(struct server *server, const struct call *call)
 {
 	uint64_t most = CALL_VICTIMS_MIN + argument_bytes(call) / BYTES_PER_VICTIM;
-	while (is_over(server)) {
+	while (memory_is_over(server)) {
 		if (server->evicted_in_turn < EVICT_TURN_MAX)
 			server->evicted_in_turn++;
 		else if (most-- == 0)
 			break;
-		if (!evict_one(server))
-			return can_evict_later(server) || !is_over(server);
+		if (!memory_evict_one(server))
+			return can_evict_later(server) || !memory_is_over(server);
 	}
-	server->over = is_over(server);
+	server->over = memory_is_over(server);
 	return true;
 }
 
@@ -219,12 +205,11 @@ static bool
 release_for_call(struct server *server)
 {
 	return !keyspace_release_some(server->keys, RELEASED_PER_VICTIM) ||
-	       keyspace_others_release(server->keys) || !is_over(server);
+	       keyspace_others_release(server->keys) || !memory_is_over(server);
 }
 
-/* Returns false if it has visited no key. */
-static bool
-move_some(struct server *server, bool memory_is_short, unsigned steps)
+bool
+memory_move_some(struct server *server, bool memory_is_short, unsigned steps)
 {
 	if (server->in_script)
 		return false;
@@ -239,233 +224,13 @@ move_some(struct server *server, bool memory_is_short, unsigned steps)
 static void
 move_for_call(struct server *server, const struct call *call)
 {
-	uint64_t pass_bytes = mapped_bytes(server) / PASS_SHARE + 1;
+	uint64_t pass_bytes = memory_mapped(server) / PASS_SHARE + 1;
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
-	move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
+	memory_move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
 }
 
-/* V8: the ranges of one call are all allocated, to see that they exist side by side. */
-struct room {
-	struct server *server;
-	struct allocator *allocator;
-	struct piece {
-		struct piece *next;
-		size_t size;
-	} * pieces;
-	uint64_t bytes; /* that are needed */
-	bool evicts;
-};
-
-static bool
-count_piece(void *owner, size_t size)
-{
-	((struct room *)owner)->bytes += size;
-	return true;
-}
-
-/* Frees a little memory. Returns false if it could not. */
-static bool
-free_for_room(struct room *room)
-{
-	struct server *server = room->server;
-	bool freed = room->evicts ? evict_one(server)
-				  : !keyspace_release_some(server->keys, RELEASED_PER_VICTIM);
-	move_some(server, true, ROOM_STEP_MOVES);
-	memory_trim(server);
-	return freed;
-}
-
-/* Takes steps of the running pass for a call that waits for it. Returns false if other lcores have
- * been in the way since *moved_at for too long. */
-static bool
-help_pass(struct server *server, uint64_t *moved_at)
-{
-	memory_trim(server);
-	if (move_some(server, true, WAITING_MOVES))
-		*moved_at = server_ticks(server);
-	return !server->in_script &&
-	       server_ticks(server) - *moved_at < STALL_US * server->hooks.ticks_per_us;
-}
-
-/* V9 */
-static void
-evict_while_exhausted(struct server *server)
-{
-	struct room room = {.server = server, .evicts = true};
-	uint64_t moved_at = server_ticks(server);
-	unsigned failures = 0;
-	while (allocator_is_exhausted(server->data) && failures < ROOM_FAILURES_MAX) {
-		if (is_over(server) || !defrag_is_running(server->keys))
-			failures = free_for_room(&room) ? 0 : failures + 1;
-		else if (!help_pass(server, &moved_at))
-			return;
-	}
-}
-
-/* V10. Returns STEP_MORE after a whole pass, STEP_DONE if there is no room for an area, and
- * STEP_BUSY if other lcores were in the way. They are woken, since their caches have to let go of
- * the area. */
-static enum step_result
-empty_area(struct room *room)
-{
-	struct server *server = room->server;
-	uint64_t moved_at = server_ticks(server);
-	uint32_t areas;
-	enum step_result begun;
-	while ((begun = defrag_empty_area(server->keys, room->bytes, &areas)) == STEP_BUSY)
-		if (!help_pass(server, &moved_at))
-			return STEP_BUSY;
-	if (begun == STEP_DONE)
-		return STEP_DONE;
-	server->hooks.wake_others(server->hooks.owner);
-	while (defrag_areas(server->keys) == areas) {
-		while (room->evicts && allocator_is_exhausted(server->data) && is_over(server) &&
-		       evict_one(server))
-			;
-		if (!help_pass(server, &moved_at))
-			return STEP_BUSY;
-	}
-	return STEP_MORE;
-}
-
-/* Frees memory until size bytes can be allocated, and returns them. Returns NULL if due bytes have
- * been freed in vain, or if nothing is left to free; *all_freed says which. */
-static void *
-free_and_alloc(struct room *room, size_t size, uint64_t due, bool *all_freed)
-{
-	uint64_t used = memory_used(room->server);
-	unsigned failures = 0;
-	void *at;
-	do {
-		failures = free_for_room(room) ? 0 : failures + 1;
-		*all_freed = failures == ROOM_FAILURES_MAX;
-		at = allocator_try(room->allocator, size);
-	} while (at == NULL && !*all_freed &&
-		 (int64_t)(used - memory_used(room->server)) < (int64_t)due);
-	return at;
-}
-
-/* V10. Returns size bytes, which the allocator has just refused, or NULL. */
-static void *
-make_range(struct room *room, size_t size)
-{
-	struct server *server = room->server;
-	uint64_t started = server_ticks(server), due = room->bytes, more = due / MORE_SHARE;
-	server->was_short = true;
-	bool rests = started < server->next_area_ticks;
-	for (unsigned attempts = 0; attempts < AREA_ATTEMPTS;) {
-		bool all_freed;
-		void *at = free_and_alloc(room, size, due, &all_freed);
-		if (at != NULL)
-			return at;
-		if (server->in_script || (all_freed && rests))
-			return NULL;
-		enum step_result result = empty_area(room);
-		at = allocator_try(room->allocator, size);
-		if (at != NULL)
-			return at;
-		attempts += all_freed || result == STEP_BUSY;
-		due = more;
-		more *= result == STEP_MORE && !all_freed ? 2 : 1;
-	}
-	uint64_t now = server_ticks(server);
-	server->next_area_ticks = now + AREA_REST * (now - started);
-	return NULL;
-}
-
-static bool
-take_piece(void *owner, size_t size)
-{
-	struct room *room = owner;
-	struct piece *piece = allocator_try(room->allocator, size);
-	if (piece == NULL && (piece = make_range(room, size)) == NULL)
-		return false;
-	*piece = (struct piece){room->pieces, size};
-	room->pieces = piece;
-	return true;
-}
-
-static void
-release_pieces(struct room *room, bool for_call)
-{
-	struct allocator *a = room->allocator;
-	while (room->pieces != NULL) {
-		struct piece *piece = room->pieces;
-		room->pieces = piece->next;
-		if (for_call && a->set_aside != NULL)
-			a->set_aside(a, piece, piece->size);
-		else
-			a->release(a, piece, piece->size);
-	}
-	a->refused = 0;
-}
-
-static void
-decide_eviction(struct room *room)
-{
-	room->evicts =
-		may_evict(room->server) && room->bytes <= mapped_bytes(room->server) / ROOM_SHARE;
-}
-
-/* Frees a range for the request that the allocator has last refused. Returns false if it cannot. */
-static bool
-make_room_for_refused(struct server *server, struct allocator *a)
-{
-	struct room room = {.server = server, .allocator = a, .bytes = a->refused};
-	server->was_short = true;
-	decide_eviction(&room);
-	bool found = room.bytes >= sizeof(struct piece) && take_piece(&room, room.bytes);
-	release_pieces(&room, false);
-	return found;
-}
-
-bool
-memory_make_room_for_input(struct server *server)
-{
-	bool found = make_room_for_refused(server, server->allocator);
-	server_unlock(server);
-	return found;
-}
-
-void *
-memory_resize_input(struct server *server, void *at, size_t old_size, size_t size)
-{
-	struct allocator *a = server->allocator;
-	void *resized = a->resize(a, at, old_size, size);
-	if (resized == NULL && memory_make_room_for_input(server))
-		resized = a->resize(a, at, old_size, size);
-	return resized;
-}
-
-/* A write that the feed cannot take would cost all replicas a full sync. */
-static bool
-has_room_in_feed(struct server *server, const struct call *call)
-{
-	size_t bytes = server->feed.on ? room_in_feed(call) : 0;
-	if (bytes < ROOM_PIECE_MIN)
-		return true;
-	for (unsigned attempts = 0; !feed_reserve(server, bytes + FEED_SLACK); attempts++)
-		if (attempts == AREA_ATTEMPTS || !make_room_for_refused(server, server->allocator))
-			return false;
-	return true;
-}
-
-static bool
-has_room(struct server *server, const struct call *call)
-{
-	struct room room = {.server = server, .allocator = server->data};
-	room_visit(server, call, count_piece, &room);
-	if (room.bytes < (server->was_short ? ROOM_PIECE_MIN : ROOM_UNCHECKED))
-		return has_room_in_feed(server, call);
-	decide_eviction(&room);
-	bool found = room_visit(server, call, take_piece, &room);
-	bool runs = (found || room_may_grow_in_place(call)) && has_room_in_feed(server, call);
-	release_pieces(&room, found && runs && server->was_short && !call->queues);
-	return runs;
-}
-
-/* Returns false for most calls that need no range, and costs less than has_room(). */
+/* Returns false for most calls that need no range, and costs less than memory_has_room(). */
 static ALWAYS_INLINE bool
 may_need_room(const struct server *server, const struct call *call)
 {
@@ -483,7 +248,7 @@ make_room(struct server *server, const struct call *call)
 		memory_trim(server); /* what was set aside for the last call */
 	if (allocator_lack(server->data) > 0)
 		move_for_call(server, call);
-	bool over = is_over(server), refused = server->data->refused > 0;
+	bool over = memory_is_over(server), refused = server->data->refused > 0;
 	bool needs_room =
 		refused || may_need_room(server, call) || allocator_is_exhausted(server->data);
 	if (!over && !needs_room)
@@ -491,12 +256,13 @@ make_room(struct server *server, const struct call *call)
 	bool must_run = is_exempt(server) || server->writes_paused; /* V4, V5 */
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
 	bool made = !over || must_run ||
-		    (may_evict(server) ? evict_for_call(server, call) : release_for_call(server));
-	if (made && may_evict(server))
-		evict_while_exhausted(server);
+		    (memory_may_evict(server) ? evict_for_call(server, call)
+					      : release_for_call(server));
+	if (made && memory_may_evict(server))
+		memory_free_pages(server);
 	if (refused) /* room.h could not predict it, and its client is likely to try again */
-		make_room_for_refused(server, server->data);
-	made = made && (!needs_room || has_room(server, call));
+		memory_make_room_for_refused(server, server->data);
+	made = made && (!needs_room || memory_has_room(server, call));
 	if (server->counters.evicted_keys != evicted)
 		latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
 	return made || must_run || (call->session->flags & SESSION_PRIMARY) != 0;
@@ -558,18 +324,18 @@ memory_config_changed(struct server *server)
 void
 memory_tick(struct server *server)
 {
-	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+	memory_move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
-	bool over = is_over(server);
+	bool over = memory_is_over(server);
 	note_excess(server, over);
-	server->over = over && may_evict(server);
+	server->over = over && memory_may_evict(server);
 	if (!server->over)
 		return;
 	uint64_t started = server_ticks(server);
 	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX) {
-		bool evicted = evict_one(server);
+		bool evicted = memory_evict_one(server);
 		server_unlock(server);
-		server->over = evicted && is_over(server);
+		server->over = evicted && memory_is_over(server);
 		if (!evicted)
 			can_evict_later(server);
 	}

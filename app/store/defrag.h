@@ -40,8 +40,8 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
 struct defrag_counters defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps);
 bool defrag_is_running(const struct keyspace *ks);
 /* Begins a pass that empties an area for size bytes, unless the running one does. The result is
- * STEP_BUSY if another lcore is in a step, STEP_DONE if no such area can be had, and else STEP_MORE.
- * Then the pass is over when defrag_areas() no longer returns *areas. */
+ * STEP_BUSY if another lcore is in a step, STEP_DONE if no such area can be had, and else
+ * STEP_MORE. Then the pass is over when defrag_areas() no longer returns *areas. */
 enum step_result defrag_empty_area(struct keyspace *ks, size_t size, uint32_t *areas);
 /* Returns how many areas have been opened again. */
 uint32_t defrag_areas(const struct keyspace *ks);
