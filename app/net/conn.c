@@ -23,6 +23,8 @@
 #include "proto/resp/writer.h"
 
 #define SEGMENT_PREFETCH_MAX 2048 /* bytes; longer ones are jumbo frames */
+#define COPY_STEP            256u /* rte_mov256() */
+#define COPY_AHEAD           4096u
 #define HEAP_ROOM            3072 /* bytes: two full segments */
 #define CHECK_MBUFS          32
 
@@ -537,17 +539,23 @@ conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len)
 	return m;
 }
 
-/* Prefetches a large value's next segment while this one is copied (scripts/bench --only
- * get-c16-p1-100000B). The processor's own prefetcher starts only after some lines, and then a
- * segment is over. A jumbo frame is long enough for it, and prefetching slows that copy down. */
+/* Copies len bytes of a chunk. A large value is rarely in the cache, and the processor's own
+ * prefetcher stops after each segment. So each step prefetches the bytes of a later one
+ * (scripts/bench --only get-c16-p1-100000B). */
 static void
-prefetch_next_segment(const struct chunk *c, uint32_t at, uint32_t len)
+copy_from_chunk(const struct chunk *c, uint32_t from, uint32_t len, uint8_t *to)
 {
-	if (len > SEGMENT_PREFETCH_MAX)
-		return;
-	uint32_t end = RTE_MIN(at + len, c->len);
-	for (; at < end; at += RTE_CACHE_LINE_SIZE)
-		rte_prefetch1(c->at + at);
+	uint32_t end = from + len;
+	while (from < end && from + COPY_AHEAD + COPY_STEP <= c->len) {
+		for (uint32_t line = 0; line < COPY_STEP; line += RTE_CACHE_LINE_SIZE)
+			rte_prefetch1(c->at + from + COPY_AHEAD + line);
+		if (end - from < COPY_STEP)
+			break;
+		rte_mov256(to, c->at + from);
+		to += COPY_STEP;
+		from += COPY_STEP;
+	}
+	rte_memcpy(to, c->at + from, end - from);
 }
 
 void
@@ -560,8 +568,7 @@ conn_copy_queued(struct conn *conn, uint32_t from, uint32_t len, uint8_t *at)
 		uint32_t part = c->len - skip;
 		if (part > len)
 			part = len;
-		prefetch_next_segment(c, skip + part, part);
-		rte_memcpy(at, c->at + skip, part);
+		copy_from_chunk(c, skip, part, at);
 		at += part;
 		len -= part;
 		skip = 0;
