@@ -253,6 +253,7 @@ make_room(struct server *server, const struct call *call)
 		refused || may_need_room(server, call) || allocator_is_exhausted(server->data);
 	if (!over && !needs_room)
 		return true;
+	server->locks.before_victims = keyspace_locks_held(server->keys);
 	bool must_run = is_exempt(server) || server->writes_paused; /* V4, V5 */
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
 	bool made = !over || must_run ||

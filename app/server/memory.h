@@ -27,12 +27,11 @@
  *     rest is all that a script can count on beyond its arguments: nothing is evicted during it.
  * V10 Evicted keys leave only short ranges. If a call has evicted as many bytes as it needs and
  *     still has no range, it empties an area (defrag.h) and waits for that. It evicts more before
- *     each further attempt. Calls that cannot evict, and fail, get at most a tenth of the lcore's
- *     time.
+ *     each further attempt. On a primary, calls that cannot evict, and fail, get at most a tenth
+ *     of the lcore's time.
  */
 #pragma once
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 struct server;
@@ -54,8 +53,6 @@ bool memory_make_room(struct server *server, const struct call *call);
 /* Evicts keys for a request whose buffer could not grow. Returns true if it is worth trying again.
  * Call it between commands. */
 bool memory_make_room_for_input(struct server *server);
-/* Works as resize of the buffers' allocator, and makes such room if need be. */
-void *memory_resize_input(struct server *server, void *at, size_t old_size, size_t size);
 /* These delete the keys of all databases, or of the selected one, at once; their memory is freed in
  * steps. Call them inside a barrier. */
 void memory_flush(struct server *server);

@@ -48,11 +48,25 @@ free_for_room(struct room *room)
 	return freed;
 }
 
+/* The slots of evicted keys stay locked until their deletions are revealed (locks.h L6). Other
+ * lcores, and their passes, would have to wait for them as long as the call does. */
+static void
+unlock_victims(struct server *server)
+{
+	if (keyspace_locks_held(server->keys) <= server->locks.before_victims ||
+	    server->feed.nested > 0 || !TAILQ_EMPTY(&server->blocked_clients.ready))
+		return;
+	if (server->hooks.reveal != NULL)
+		server->hooks.reveal(server->hooks.publisher);
+	keyspace_unlock(server->keys, server->locks.before_victims);
+}
+
 /* Takes steps of the running pass for a call that waits for it. Returns false if other lcores have
  * been in the way since *moved_at for too long. */
 static bool
 help_pass(struct server *server, uint64_t *moved_at)
 {
+	unlock_victims(server);
 	memory_trim(server);
 	if (memory_move_some(server, true, WAITING_MOVES))
 		*moved_at = server_ticks(server);
@@ -124,7 +138,7 @@ make_range(struct room *room, size_t size)
 	struct server *server = room->server;
 	uint64_t started = server_ticks(server), due = room->bytes, more = due / MORE_SHARE;
 	server->was_short = true;
-	bool rests = started < server->next_area_ticks;
+	bool rests = started < server->next_area_ticks && !server_is_replica(server);
 	for (unsigned attempts = 0; attempts < AREA_ATTEMPTS;) {
 		bool all_freed;
 		void *at = free_and_alloc(room, size, due, &all_freed);
@@ -193,19 +207,10 @@ memory_make_room_for_refused(struct server *server, struct allocator *a)
 bool
 memory_make_room_for_input(struct server *server)
 {
+	server->locks.before_victims = keyspace_locks_held(server->keys);
 	bool found = memory_make_room_for_refused(server, server->allocator);
 	server_unlock(server);
 	return found;
-}
-
-void *
-memory_resize_input(struct server *server, void *at, size_t old_size, size_t size)
-{
-	struct allocator *a = server->allocator;
-	void *resized = a->resize(a, at, old_size, size);
-	if (resized == NULL && memory_make_room_for_input(server))
-		resized = a->resize(a, at, old_size, size);
-	return resized;
 }
 
 /* A write that the feed cannot take would cost all replicas a full sync. */

@@ -7,7 +7,6 @@
 
 #include "app/client/client.h"
 #include "app/repl/repl.h"
-#include "app/server/memory.h"
 #include "proto/base/number.h"
 
 #define BUFFER_MIN ((size_t)128 * 1024)
@@ -58,7 +57,7 @@ inbound_close(struct inbound *in, struct repl_lcore *l)
 /* ---- receiving ---- */
 
 static bool
-make_room(struct inbound *in, struct server *server, size_t want)
+make_room(struct inbound *in, struct allocator *a, size_t want)
 {
 	size_t size = in->size;
 	if (in->from > 0) {
@@ -73,8 +72,7 @@ make_room(struct inbound *in, struct server *server, size_t want)
 		size = want > size + size / 2 ? want : size + size / 2;
 	if (size == in->size)
 		return true;
-	uint8_t *resized =
-		size <= BUFFER_MAX ? memory_resize_input(server, in->buffer, in->size, size) : NULL;
+	uint8_t *resized = size <= BUFFER_MAX ? a->resize(a, in->buffer, in->size, size) : NULL;
 	if (resized == NULL)
 		return false;
 	in->buffer = resized;
@@ -103,7 +101,7 @@ inbound_read(struct inbound *in, struct repl_lcore *l, size_t want)
 	bool collected = in->client != NULL && in->client->input != NULL;
 	if (!collected && conn_unread(in->conn) == 0)
 		return READ_NOTHING;
-	if (!make_room(in, l->server, want))
+	if (!make_room(in, l->allocator, want))
 		return READ_NO_MEMORY;
 	in->len += collected ? take_collected(in)
 			     : conn_read(in->conn, in->buffer + in->len, in->size - in->len, false);

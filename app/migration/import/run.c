@@ -7,6 +7,7 @@
 #include "app/migration/checks.h"
 #include "app/migration/export/export.h"
 #include "app/migration/import/import_state.h"
+#include "app/server/memory.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
@@ -331,6 +332,8 @@ static enum result
 read_more(struct migration_lcore *l, struct import *im, size_t want)
 {
 	enum inbound_read read = inbound_read(channel_of(im), l->repl, want);
+	if (read == READ_NO_MEMORY && memory_make_room_for_input(l->repl->server))
+		read = inbound_read(channel_of(im), l->repl, want);
 	if (read == READ_NO_MEMORY)
 		return fail_memory(l, im);
 	if (read == READ_NOTHING)

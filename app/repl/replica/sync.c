@@ -427,6 +427,7 @@ static enum sync_end
 collect(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
+	struct allocator *a = l->allocator;
 	size_t taken = 0;
 	bool stays = burst_waits(&s->burst);
 	if (!stays && s->from > 0 && (s->from == s->len || s->from > s->size / 2)) {
@@ -444,7 +445,9 @@ collect(struct repl_lcore *l)
 		if (size > s->size) {
 			if (stays)
 				return SYNC_END_NONE;
-			uint8_t *larger = memory_resize_input(l->server, s->buffer, s->size, size);
+			uint8_t *larger = a->resize(a, s->buffer, s->size, size);
+			if (larger == NULL && memory_make_room_for_input(l->server))
+				larger = a->resize(a, s->buffer, s->size, size);
 			if (larger == NULL)
 				return SYNC_END_NO_MEMORY;
 			s->buffer = larger;
