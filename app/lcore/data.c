@@ -503,7 +503,8 @@ drain(struct data_lcore *d, uint64_t now_us)
 {
 	uint32_t left = stack_conn_count(d->stack);
 	if (!d->drained) {
-		if (left > 0 && now_us < d->drain_until_us)
+		bool saves = d->persist.share != NULL || server_has_snapshot_bytes(d->server);
+		if ((left > 0 || saves) && now_us < d->drain_until_us)
 			return;
 		d->drained = true;
 		d->reset = left;

@@ -123,7 +123,12 @@ shutdown_turn(struct persist_lcore *first)
 	struct shutdown *shutdown = &node->shutdown;
 	switch (shutdown->state) {
 	case SHUTDOWN_IDLE:
-	case SHUTDOWN_DONE:
+		break;
+	case SHUTDOWN_DONE: /* the lcores end when they have their snapshot's memory back */
+		node->file.scheduled = false;
+		if (node->file.out.taking)
+			rdb_file_give_up(node, "the node is shutting down");
+		end_full_sync(node);
 		break;
 	case SHUTDOWN_WAITING:
 		if (aof_delays_shutdown(node) ||
