@@ -1,10 +1,11 @@
 """SIGTERM and SHUTDOWN: every connection gets a FIN, nothing is reset, exit status 0. SIGHUP ends nothing."""
+import os
 import signal
 import socket
 
 import pytest
 
-from lab import NODE_IP, PORT, Node, check
+from lab import NODE_IP, PORT, Node, check, wait_until
 
 
 def connections(count):
@@ -41,3 +42,17 @@ def test_sigterm_and_shutdown_close_every_connection_with_a_fin():
             s.close()
         check(lab.process.wait(timeout=10) == 0, f"exit status {lab.process.returncode}: {lab.log()}")
         print("shutdown: 103 connections closed in order")
+
+
+@pytest.mark.asan
+@pytest.mark.shapes("three")
+def test_shutdown_nosave_ends_a_background_save_and_leaves_no_file():
+    """As redis-server, which kills its child and removes the temporary file."""
+    with Node("--rdb-key-save-delay", "10000") as lab:
+        r = lab.redis()
+        r.mset({f"key:{i}": b"v" * 10 * i for i in range(2000)})
+        r.bgsave()
+        wait_until(lambda: r.info("persistence")["current_save_keys_processed"] > 0, "keys are taken")
+        r.shutdown(nosave=True)
+        check(lab.process.wait(timeout=10) == 0, f"exit status {lab.process.returncode}: {lab.log()}")
+        check(not any(name.endswith(".rdb") for name in os.listdir(lab.folder)), "a file is left")
