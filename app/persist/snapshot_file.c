@@ -227,11 +227,28 @@ snapshot_file_turn(struct persist_lcore *first, struct snapshot_file *file, bool
 	return busy;
 }
 
+/* A slow disk may still have had parts when the lcores stopped. */
+static void
+free_parts(struct snapshot_file *file)
+{
+	struct remote_part *part;
+	while ((part = file->parts.first) != NULL) {
+		file->parts.first = part->next;
+		remote_part_free(part);
+	}
+	for (struct snapshot_file_job *j = file->jobs; j < file->jobs + SNAPSHOT_FILE_JOBS; j++) {
+		if (j->in_use && j->part != NULL)
+			remote_part_free(j->part);
+		j->in_use = false;
+	}
+}
+
 void
 snapshot_file_close(struct snapshot_file *file)
 {
 	disk_destroy(file->disk);
 	file->disk = NULL;
+	free_parts(file);
 	if (file->fd < 0)
 		return;
 	close(file->fd);
