@@ -212,6 +212,16 @@ class Cluster:
             reply = self.cli(who, "CLUSTER", "SETSLOT", str(slot), how, ids[peer])
             check(reply == "OK", f"SETSLOT {slot} {how} at {who}: {reply}")
 
+    def ask_to_take_over(self, replica: Who, primary: Who, *voters: Who) -> None:
+        """CLUSTER FAILOVER. Its primary and the voters ignore a node that they do not know as a
+        replica of that primary, and gossip tells them up to seconds after the sync has ended."""
+        replica_id, primary_id = (self.cli(who, "CLUSTER", "MYID") for who in (replica, primary))
+        wait_until(lambda: all(replica_id in self.cli(who, "CLUSTER", "REPLICAS", primary_id)
+                               for who in (primary, *voters)),
+                   f"{replica} is known as a replica of {primary}")
+        wait_until(lambda: self.cli(replica, "CLUSTER", "FAILOVER") == "OK",
+                   f"{replica} accepts CLUSTER FAILOVER")
+
     def info(self, who: Who) -> dict[str, str]:
         """CLUSTER INFO."""
         return fields(self.cli(who, "CLUSTER", "INFO"))

@@ -197,9 +197,7 @@ class Shard:
     def hand_over(self, new):
         old = self.primary
         full = self.info(new)["sync_full"], self.info(old)["sync_full"]
-        mine = self.lab.cli(old, "CLUSTER", "MYID")  # who does not know its replica yet does not pause for it
-        wait_until(lambda: "{}:{}@".format(*self.lab.address(new)) in self.lab.cli(old, "CLUSTER", "REPLICAS", mine), f"{old} knows {new}", 20)
-        check(self.lab.cli(new, "CLUSTER", "FAILOVER") == "OK", f"FAILOVER at {new}")
+        self.lab.ask_to_take_over(new, old)
         wait_until(lambda: self.info(new)["role"] == "master", f"{new} takes over", 20)
         self.primary = new
         self.replicas = [who for who in self.replicas if who != new] + [old]

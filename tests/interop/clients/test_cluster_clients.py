@@ -75,7 +75,7 @@ def fail_over(lab, primary, replica):
 def hand_over(lab, primary, replica):
     """Both live on: the primary holds its clients back until the replica has won, and sends them there."""
     wait_until(lambda: "master_link_status:up" in lab.cli(replica, "INFO", "replication"), f"{replica} is in sync", 10)
-    check(lab.cli(replica, "CLUSTER", "FAILOVER") == "OK", f"CLUSTER FAILOVER at {replica}")
+    lab.ask_to_take_over(replica, primary, 2, 3)
     wait_until(lambda: "slave" in lab.flags(3, primary), f"{primary} follows {replica}", 10)
 
 

@@ -44,11 +44,9 @@ def fail_over(lab, primary, replica, observer):
 
 
 def hand_back(lab, primary, replica, observer):
-    # A primary ignores who it does not know as its replica, and a replica refuses while its own link is not up: both take a moment after a restart.
-    wait_until(lambda: "slave" in lab.flags(primary, replica), f"{primary} knows that {replica} is its replica", 10)
     # Slots of a node that somebody has not seen return yet would be down for him.
     wait_until(lambda: not any("fail" in lab.flags(who, replica) for who in lab.everybody()), f"nobody takes {replica} for failed", 10)
-    wait_until(lambda: lab.cli(replica, "CLUSTER", "FAILOVER") == "OK", f"{replica} accepts CLUSTER FAILOVER", 10)
+    lab.ask_to_take_over(replica, primary, *lab.everybody())
     wait_until(lambda: is_primary(lab, observer, replica) and "slave" in lab.flags(observer, primary), f"{primary} hands over to {replica}", 10)
     all_serve(lab)
     read_all(lab, observer)

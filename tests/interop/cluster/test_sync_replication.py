@@ -103,7 +103,7 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
         leads(lab, heir, 1, other)
         check(ask(lab, heir, "INCR", "n") == 3, "a restart of the primary keeps the writes")
 
-        lab.ask(other, "CLUSTER", "FAILOVER")
+        lab.ask_to_take_over(other, heir)
         leads(lab, other, 1, heir)
         check(ask(lab, other, "INCR", "n") == 4, "a manual failover keeps the writes")
 
@@ -154,7 +154,7 @@ def test_a_crashed_node_shows_the_position_of_its_files():
         ask(lab, 1, "INCR", "n")
         first = position(lab, 1)
         lab.ask(1, "SAVE")
-        lab.ask(2, "CLUSTER", "FAILOVER")
+        lab.ask_to_take_over(2, 1)
         leads(lab, 2, 1)
         ask(lab, 2, "INCR", "n")
         second = position(lab, 2)
@@ -222,7 +222,7 @@ def test_a_running_shard_is_switched_to_the_mode():
             lab.start(who)
             becomes(lab, who, master_link_status="up")
         lab.ask(1, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
-        lab.ask(2, "CLUSTER", "FAILOVER")
+        lab.ask_to_take_over(2, 1)
         leads(lab, 2, 3)
         check(ask(lab, 2, "INCR", "n") == 2, "the new primary has the data")
         switched.add(1)

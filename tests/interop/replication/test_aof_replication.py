@@ -110,7 +110,7 @@ def test_a_cluster_comes_back_from_its_files():
         lab.ask(1, "INCR", "counter")
         wait_until(lambda: lab.ask(2, "DEBUG", "DIGEST") == lab.ask(1, "DEBUG", "DIGEST") and
                    b"aof_rewrite_in_progress:0" in lab.ask(2, "INFO"), "its file has a base")
-        lab.ask(2, "CLUSTER", "FAILOVER")
+        lab.ask_to_take_over(2, 1)
         wait_until(lambda: lab.cli(2, "SET", "promoted", "1").strip() == "OK", "the failover")
         digest = lab.ask(2, "DEBUG", "DIGEST")
         for node in (1, 2):

@@ -77,8 +77,7 @@ def story(lab):
     check(syncs(lab, 1) == (0, 4), f"replicas of ours restarted: {syncs(lab, 1)}")
     equal(lab, everybody, "with our primary")
 
-    wait_until(lambda: "slave" in lab.flags(1, "r1"), "1 knows r1 as its replica: of others it hears no CLUSTER FAILOVER", 10)
-    check(lab.cli("r1", "CLUSTER", "FAILOVER") == "OK", "r1 takes over")
+    lab.ask_to_take_over("r1", 1)
     wait_until(lambda: replication(lab, "r1")["role"].strip() == "master", "r1 leads at the first attempt", 5)
     follow(lab, "r1", [1, 2])
     before = syncs(lab, "r1")

@@ -133,7 +133,7 @@ def test_blocked_clients_are_told_of_a_failover_and_of_a_moved_slot():
         wait_until(lambda: "master_link_status:up" in lab.cli(2, "INFO", "replication"), "a replica", 15)
         waiter = Waiter(first, "BLPOP", key, 0)
         waiting(first, 1)
-        second.execute_command("CLUSTER", "FAILOVER")
+        lab.ask_to_take_over(2, 1)
         check("force unblock" in waiter.reply(), "UNBLOCKED")
         try:
             waiter.connection.read_response()
