@@ -117,7 +117,8 @@ tracking_note_change(struct server *server, const struct key *key, bool expired)
 	struct tracked_key *k = key_table_find(server->group->tracking->table, key);
 	if (k != NULL)
 		invalidate(server, k, writer);
-	broadcast_note(server, key, writer);
+	/* As in Redis, NOLOOP does not hide a script's writes from a BCAST client. */
+	broadcast_note(server, key, server->in_script ? 0 : writer);
 }
 
 void

@@ -164,6 +164,8 @@ START_TEST(bcast_sends_a_turns_keys_by_prefix)
 				 PUSH "*2\r\n$2\r\na1\r\n$2\r\na2\r\n");
 		ck_assert_str_eq(told_of("SET b 1"), INVALID("b"));
 		ck_assert_str_eq(ask(reader, "SET b 2"), OK);
+		ck_assert_str_eq(ask(reader, "EVAL return(redis.call('del','b')) 1 b"),
+				 ":1\r\n" INVALID("b"));
 		ck_assert_int_eq(info_field("tracking_total_prefixes"), 2);
 		ask(reader, "RESET");
 		ck_assert_int_eq(info_field("tracking_total_prefixes"), 0);
