@@ -2,6 +2,7 @@
 #include "app/persist/persist.h"
 
 #include "app/persist/aof_load.h"
+#include "proto/base/elapsed.h"
 
 #define WATCH_US     100000 /* between two checks of the save points */
 #define SAVE_POLL_US 900000 /* added while the lcore sleeps, so that it wakes once a second */
@@ -48,12 +49,6 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 	return busy;
 }
 
-static uint64_t
-earlier(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 uint64_t
 persist_next_at(const struct persist_lcore *l)
 {
@@ -62,12 +57,12 @@ persist_next_at(const struct persist_lcore *l)
 	/* Nothing wakes an lcore when the snapshot becomes unwanted, so it polls. */
 	uint64_t at = l->share != NULL ? l->watch_at_us : UINT64_MAX;
 	if (l->share != NULL && key_delay_waits(&l->snapshot_delay, l->now_us))
-		at = earlier(at, l->snapshot_delay.until_us);
+		at = sooner(at, l->snapshot_delay.until_us);
 	if (l->self != 1)
 		return at;
 	if (server_config(l->server)->save_points.count > 0 || aof_is_watched(l->node))
-		at = earlier(at, l->watch_at_us + SAVE_POLL_US);
-	return earlier(at, earlier(rdb_load_next_at(l), shutdown_next_at(l)));
+		at = sooner(at, l->watch_at_us + SAVE_POLL_US);
+	return sooner(at, sooner(rdb_load_next_at(l), shutdown_next_at(l)));
 }
 
 bool

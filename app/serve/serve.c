@@ -18,6 +18,7 @@
 #include "app/serve/route.h"
 #include "app/serve/wait.h"
 #include "app/server/blocked_client.h"
+#include "proto/base/elapsed.h"
 
 #define SERVE_POLL_US    5000   /* how often to poll what no mail announces */
 #define SERVE_ABANDON_US 500000 /* how long held output may take to become safe at shutdown */
@@ -202,12 +203,6 @@ slots_next_at(const struct serve *serve)
 	if (!queue_is_empty(serve, QUEUE_SLOT))
 		return server_now_us(server) + SERVE_RETRY_US;
 	return serve->parked_count > 0 ? serve->parked_due_us : UINT64_MAX;
-}
-
-static uint64_t
-sooner(uint64_t at, uint64_t other)
-{
-	return other < at ? other : at;
 }
 
 uint64_t

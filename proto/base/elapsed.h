@@ -1,4 +1,4 @@
-/* proto/base/elapsed.h - time between two readings of the clock by different lcores. */
+/* proto/base/elapsed.h - differences and comparisons of times. */
 #pragma once
 #include <stdint.h>
 
@@ -8,4 +8,11 @@ static inline uint64_t
 elapsed(uint64_t since, uint64_t now)
 {
 	return since < now ? now - since : 0;
+}
+
+/* Returns the earlier of two times, or the shorter of two durations. */
+static inline uint64_t
+sooner(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
 }

@@ -20,10 +20,3 @@ excess(uint32_t a, uint32_t b)
 {
 	return a > b ? a - b : 0;
 }
-
-/* Returns the earlier of two times, or the shorter of two durations. */
-static inline uint64_t
-sooner(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}

@@ -2,6 +2,7 @@
 #include "proto/inet/mld.h"
 
 #include "proto/base/bytes.h"
+#include "proto/base/elapsed.h"
 #include "proto/inet/bounds.h"
 #include "proto/inet/icmpv6.h"
 

@@ -3,6 +3,7 @@
 #include "proto/inet/rtt.h"
 
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 #include "proto/inet/bounds.h"
 
 #define MIN_MEMORY    256       /* samples after which a longer path is believed */

@@ -13,6 +13,7 @@
  * timeout.
  */
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 #include "proto/inet/tcp_internal.h"
 
 /* In quarters of a round trip. The smoothed round trip is a limit, too. */

@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/elapsed.h"
 #include "proto/inet/bounds.h"
 #include "proto/inet/tcp_state.h"
 

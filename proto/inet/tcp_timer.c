@@ -7,6 +7,7 @@
  * fires, so that an arriving segment stores a time and moves no timer.
  */
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 #include "proto/inet/tcp_internal.h"
 
 #define PATH_DOUBTED_US  3000000 /* since the first timeout */
