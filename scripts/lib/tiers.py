@@ -58,12 +58,6 @@ class Run:
         for name in filter(self.wants, names):
             self.record(f"{name} ({kind})", meson_suite(ROOT / "build" / kind, name, LOGS, prefix))
 
-    def sanitized_suites(self, prefix: Sequence[str] = ()) -> bool:
-        built = self.build("asan", prefix=prefix)
-        if built:
-            self.suites("asan", SUITES, prefix)
-        return built
-
     def live(self, step: str, markers: str, jobs: int = LIVE_JOBS, kind: str = "release") -> None:
         environment = ASAN_NODE if kind == "asan" else {}
         shape = ["--shape", self.options.shape] if self.options.shape else []
@@ -93,18 +87,26 @@ class Run:
 
     def all_tier(self) -> None:
         self.without_nodes()
-        if self.options.only in SUITES:
-            self.sanitized_suites()
+        if self.options.only in SUITES and self.build("asan"):
+            self.suites("asan", SUITES)
         if not self.wants("live"):
             return
-        # The sanitized build and its suites get the processor time that live tests leave.
-        with ThreadPoolExecutor() as background:
-            sanitized = None if self.options.only else background.submit(self.sanitized_suites,
-                                                                         IN_BACKGROUND)
+        if self.options.only:
             self.live("live", "not long and not alone")
+        else:
+            self.live_and_sanitized()
         self.live("live-alone", "not long and alone", jobs=1)
-        if sanitized and sanitized.result():
-            self.live("live-asan", f"asan and {ONE_OR_TWO} and not long", LIVE_JOBS - 1, "asan")
+
+    def live_and_sanitized(self) -> None:
+        """The sanitized build and its suites get the processor time that live tests leave."""
+        with ThreadPoolExecutor(max_workers=1) as background:
+            built = background.submit(self.build, "asan", prefix=IN_BACKGROUND)
+            suites = background.submit(
+                lambda: self.suites("asan", SUITES if built.result() else (), IN_BACKGROUND))
+            self.live("live", "not long and not alone")
+            if built.result():
+                self.live("live-asan", f"asan and {ONE_OR_TWO} and not long", LIVE_JOBS - 1, "asan")
+            suites.result()
 
     def long_tier(self) -> None:
         self.live("long", "long and not alone", 2 * LIVE_JOBS)
