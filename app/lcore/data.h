@@ -41,7 +41,8 @@
 #define DATA_TICK_US        1000    /* server_tick() runs at least this often */
 #define DATA_TICK_BUDGET_US 250     /* time that server_tick() may spend on expiry */
 #define DATA_DRAIN_US       1000000 /* shutdown: time for clients to acknowledge our FIN */
-/* At shutdown an lcore without clients checks so often whether the others still have any. */
+#define DATA_RETURN_US      1000000 /* after that: time for a snapshot's parts to come back */
+/* At shutdown an lcore checks so often whether clients or parts are left. */
 #define DATA_DRAIN_POLL_US 1000
 
 #define DATA_STEPS 12u /* buckets of snapshot_turns: below 16 us, 32 us, ... 16 ms, and above */
