@@ -4,7 +4,8 @@ import signal
 import pytest
 import redis
 
-from lab import KERNEL_IP, NODE_IP, PORT, Cluster, Node, RedisServer, aof, check, say, wait_until
+from lab import (KERNEL_IP, NODE_IP, PORT, Cluster, Connection, Node, RedisServer, aof, check, say,
+                 wait_until)
 from lab.aof import await_rewrite, contents, write_every_type
 
 REACHABLE = ("--bind", "*", "--protected-mode", "no", "--repl-diskless-sync-delay", "0")
@@ -112,6 +113,9 @@ def test_a_cluster_comes_back_from_its_files():
                    b"aof_rewrite_in_progress:0" in lab.ask(2, "INFO"), "its file has a base")
         lab.ask_to_take_over(2, 1)
         wait_until(lambda: lab.cli(2, "SET", "promoted", "1").strip() == "OK", "the failover")
+        with Connection(lab.address(2), 20) as promoted:  # until then 1 has only the old history
+            promoted.call("INCR", "counter")
+            check(promoted.call("WAITAOF", 1, 1, 0) == [1, 1], "both files have the new history")
         digest = lab.ask(2, "DEBUG", "DIGEST")
         for node in (1, 2):
             lab.kill(node)

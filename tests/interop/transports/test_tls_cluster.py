@@ -94,6 +94,7 @@ def test_a_tls_only_cluster_moves_slots_and_hands_over():
         reshard(lab, 1, "r1", 2)
         reshard(lab, "r1", 1, 1)
         await_sync(lab, 2, "r1")
+        wait_until(lambda: agree(lab, lab.everybody()), "all nodes know where the slots are")
         lab.ask_to_take_over(2, "r1", 1, "r2")
         await_sync(lab, "r1", 2)
         wait_until(lambda: agree(lab, lab.everybody()), "all nodes agree")

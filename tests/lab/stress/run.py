@@ -205,7 +205,7 @@ class Run:
     def hand_over(self, old, new):
         old.execute_command("CLIENT", "UNPAUSE")
         self.follows(new)
-        check(new.execute_command("CLUSTER", "FAILOVER"), "FAILOVER")
+        self.lab.ask_to_take_over(*(1 if node is self.node else "r1" for node in (new, old)))
         wait_until(lambda: new.info("replication")["role"] == "master", "it takes over", ANSWER_S)
         self.follows(old)
 
