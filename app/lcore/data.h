@@ -97,9 +97,9 @@ struct data_lcore {
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
 	uint64_t tick_at_us, drain_until_us, sleeps_until_us;
-	bool drained;                /* it has no clients of its own left */
+	bool drained;                /* it has no clients left, and awaits no parts */
 	uint32_t reset;              /* connections that had to be reset at shutdown */
-	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */
+	_Atomic unsigned *undrained; /* data lcores that still have clients or await parts */
 	uint32_t shutdown_mailed;
 	/* The driver is congested: this turn builds no frames, and the lcore must not sleep. */
 	bool congested;
