@@ -47,6 +47,10 @@ if get_option('b_pgo') != 'off'
   add_project_arguments(wrong_guesses, language: 'c')
   add_project_link_arguments(wrong_guesses, language: 'c')
 endif
+if get_option('b_sanitize') != 'none'
+  # Reports need line numbers only. Tracking variables for the debugger takes 1/3 of the build time.
+  add_project_arguments(cc.get_supported_arguments('-fno-var-tracking'), language: 'c')
+endif
 if get_option('b_sanitize') == 'thread'
   # On x86 rte_ring relies on the processor's memory order, which ThreadSanitizer cannot see. This
   # variant uses atomics.

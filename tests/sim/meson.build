@@ -13,8 +13,9 @@ if dpdk.found()
     include_directories: root,
     dependencies: [dpdk, proto_dep, net_dep],
     c_args: dpdk_args)
-  test('sim/stack_pair', sim_stack_pair, args: ['--seeds', '40'], suite: 'sim', timeout: 300)
-  test('sim/stack_pair_segmentation', sim_stack_pair, args: ['--seeds', '20', '--segmentation'], suite: 'sim', timeout: 300)
+  seeds = get_option('b_sanitize') == 'none' ? 40 : 16
+  test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()], suite: 'sim', timeout: 300)
+  test('sim/stack_pair_segmentation', sim_stack_pair, args: ['--seeds', (seeds / 2).to_string(), '--segmentation'], suite: 'sim', timeout: 300)
   subdir('node')
 endif
 
