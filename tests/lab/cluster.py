@@ -222,6 +222,19 @@ class Cluster:
         wait_until(lambda: self.cli(replica, "CLUSTER", "FAILOVER") == "OK",
                    f"{replica} accepts CLUSTER FAILOVER")
 
+    def await_primary(self, replica: Who, primary: Who) -> None:
+        """Waits until the replica has turned to this primary. Its link may still be down."""
+        wait_until(lambda: f"master_host:{self.address(primary)[0]}"
+                   in self.cli(replica, "INFO", "replication").split(),
+                   f"{replica} replicates {primary}")
+
+    def agree(self, *members: Who) -> bool:
+        """Whether the nodes, by default all, are ok and see the same owners of the slots."""
+        nodes = members or self.everybody()
+        views = [{end: seen[3] for end, seen in self.nodes(who).items()} for who in nodes]
+        return all(view == views[0] for view in views) and all(
+            self.info(who)["cluster_state"] == "ok" for who in nodes)
+
     def info(self, who: Who) -> dict[str, str]:
         """CLUSTER INFO."""
         return fields(self.cli(who, "CLUSTER", "INFO"))

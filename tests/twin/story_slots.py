@@ -68,12 +68,15 @@ def no_key_stays_behind_in_a_slot_that_is_given_away(x, a, _b):
                 for words in (("SET", key, 1), ("DEL", key)):
                     link.send(words)
                     written.append(not isinstance(link.receive(), Refusal))
+
+    def is_enough():
+        return given > 20 and sum(written) > 100
     client = threading.Thread(target=use)
     client.start()
     given, until = 0, time.monotonic() + GIVEN_AWAY_S
     mine, its = x.id(), a.id()
     with x.connect() as operator:
-        while time.monotonic() < until:
+        while time.monotonic() < until + (0 if is_enough() else 4 * GIVEN_AWAY_S):
             operator.send(("CLUSTER", "SETSLOT", slot, "NODE", its), ("CLUSTER", "COUNTKEYSINSLOT", slot), ("CLUSTER", "SETSLOT", slot, "NODE", mine))
             said, left, _ = [operator.receive() for _ in range(3)]
             given += said == b"OK"
@@ -82,7 +85,7 @@ def no_key_stays_behind_in_a_slot_that_is_given_away(x, a, _b):
     stopping.append(True)
     client.join()
     check(said != b"OK" or left == 0, f"the slot is given away with {left} key in it, after {given} times")
-    check(given > 20 and sum(written) > 100, f"given away {given} times, {sum(written)} writes")
+    check(is_enough(), f"given away {given} times, {sum(written)} writes")
 
 
 @story("A, B, X", seconds=60)

@@ -122,7 +122,8 @@ def test_each_failure_deletes_the_imported_keys(kind):
             with PlayedSource(site, owner, target, FIRST, LAST) as source:
                 send_keys(site, source, target, 3000)
                 cause(source)
-                site.wait(lambda source=source: site.jobs(replica)[0]["name"] == source.name,
+                site.wait(lambda source=source: any(job["name"] == source.name
+                                                    for job in site.jobs(replica)[:1]),
                           "the replica knows the job")
                 is_cleaned(site, message, target, replica)
 

@@ -73,6 +73,12 @@ def leads(lab, primary, *replicas):
                        f"{voter} knows that {who} may stand", WAIT_S)
 
 
+def linked_from(lab, who):
+    """Returns the nodes that have connected to this one. A vote is sent on that connection."""
+    links = [dict(zip(link[::2], link[1::2])) for link in lab.ask(who, "CLUSTER", "LINKS")]
+    return {link[b"node"] for link in links if link[b"direction"] == b"from"}
+
+
 @contextlib.contextmanager
 def shard(members, own_options=lambda who: MODE):
     """Node 1 has all slots but those of the stock voters, and no replica yet."""
@@ -95,6 +101,8 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
         check(ask(lab, 1, "INCR", "n") == 2, "one dead replica stops nothing")
         lab.start(3)
         leads(lab, 1, 2, 3)
+        voters = {lab.ask(voter, "CLUSTER", "MYID") for voter in VOTERS}
+        wait_until(lambda: voters <= linked_from(lab, 3), "votes can reach node 3", WAIT_S)
 
         # Redis 7.0 votes about a primary once in two node timeouts, so each one is replaced once.
         lab.recover("kill", 1)

@@ -181,6 +181,7 @@ def test_a_mixed_cluster_reshards_and_fails_over(network):
         everybody = {lab.endpoint(who) for who in lab.everybody()}
         wait_until(lambda: all(set(lab.nodes(who)) == everybody for who in lab.everybody()),
                    "all nodes know all addresses", 60)
+        wait_until(lab.agree, "all nodes know where the slots are")
         for who in (2, "r1"):  # "b" is in slot 3300, which node 1 has
             with pytest.raises(Refusal, match=f"^MOVED 3300 fd00:78::11:{PORT}$"):
                 lab.ask(who, "GET", "b")

@@ -88,7 +88,7 @@ def test_a_hung_transmit_queue_is_restarted(card):
     card.set("card")
     node = Node("--idle-mode", "busy", prefix_command=card.prefix)  # a card wakes no lcore
     with node, Connection((NODE_IP, PORT), 40) as client:
-        client.send(("BLPOP", "nothing", 0.5))  # its reply finds the queue hung
+        client.send(("BLPOP", "nothing", 3))  # its reply finds the queue hung
         wait_until(lambda: b"blocked_clients:1" in node.cli("INFO", "clients"), "the client waits")
         card.strike("hang")
         check(client.receive() == [] and client.call("PING") == b"PONG", "the client goes on")

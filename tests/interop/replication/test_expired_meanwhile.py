@@ -34,6 +34,9 @@ def write(lab, primary, command):
 
 
 def follow(lab, primary, replicas):
+    for who in replicas:
+        lab.await_primary(who, primary)
+
     def all_do():
         end = info(lab, primary)["master_repl_offset"]
         return all((i.get("master_link_status"), i["master_repl_offset"]) == ("up", end) for i in (info(lab, who) for who in replicas))

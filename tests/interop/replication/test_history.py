@@ -24,6 +24,9 @@ def syncs(lab, who):
 
 
 def follow(lab, primary, replicas):
+    for who in replicas:
+        lab.await_primary(who, primary)
+
     def all_do():
         end = replication(lab, primary)["master_repl_offset"]
         return all(replication(lab, who).get("master_link_status", "").strip() == "up" and replication(lab, who)["slave_repl_offset"] == end

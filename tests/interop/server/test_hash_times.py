@@ -4,7 +4,7 @@ command that came after Redis 7.0, by stream and by whole sync, so that data and
 import random
 import subprocess
 
-from lab import ROOT, Cluster, Connection, Refusal, became, check, drawn_from, wait_until
+from lab import ROOT, Cluster, Connection, Refusal, check, drawn_from, wait_until
 
 REPLIES_SECONDS = 15
 STEP_SECONDS = 20
@@ -49,7 +49,8 @@ class Shard:
                    lambda: f"{who} is in sync: {self.lab.log(who)[-600:]}", STEP_SECONDS)
 
     def hand_over(self, to, away):
-        wait_until(lambda: self.lab.cli(to, "CLUSTER", "FAILOVER") == "OK" and became(lambda: self.leads(to), 5), f"{to} leads", STEP_SECONDS)
+        self.lab.ask_to_take_over(to, away)
+        wait_until(lambda: self.leads(to), f"{to} leads", STEP_SECONDS)
         wait_until(lambda: not self.leads(away), f"{away} follows", STEP_SECONDS)
         self.wait_up(away)
 

@@ -39,15 +39,9 @@ def manage(lab, *words):
     return out
 
 
-def agree(lab, members):
-    views = [{end: seen[3] for end, seen in lab.nodes(who).items()} for who in members]
-    return all(view == views[0] for view in views) and all(
-        lab.info(who)["cluster_state"] == "ok" for who in members)
-
-
 def reshard(lab, source, target, slots):
     before = int(lab.cli(target, "DBSIZE"))
-    wait_until(lambda: agree(lab, lab.everybody()), "all nodes agree")
+    wait_until(lab.agree, "all nodes agree")
     manage(lab, "reshard", lab.endpoint(source), "--cluster-slots", str(slots),
            "--cluster-from", lab.cli(source, "CLUSTER", "MYID"),
            "--cluster-to", lab.cli(target, "CLUSTER", "MYID"))
@@ -94,10 +88,10 @@ def test_a_tls_only_cluster_moves_slots_and_hands_over():
         reshard(lab, 1, "r1", 2)
         reshard(lab, "r1", 1, 1)
         await_sync(lab, 2, "r1")
-        wait_until(lambda: agree(lab, lab.everybody()), "all nodes know where the slots are")
+        wait_until(lab.agree, "all nodes know where the slots are")
         lab.ask_to_take_over(2, "r1", 1, "r2")
         await_sync(lab, "r1", 2)
-        wait_until(lambda: agree(lab, lab.everybody()), "all nodes agree")
+        wait_until(lab.agree, "all nodes agree")
         check_keys(python_client(lab, good, 2))
         check(lab.cli(1, "-c", "GET", "{Qi}").endswith("moved"), "redis-cli follows MOVED")
 
@@ -142,7 +136,7 @@ def test_clients_are_told_the_ports_of_their_own_transport(tls_bus):
         lab.cli("r1", "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         for who in (1, "r2"):
             lab.cli(who, "CLUSTER", "MEET", *map(str, lab.address("r1")))
-        wait_until(lambda: len(lab.nodes(1)) == 3 and agree(lab, lab.everybody())
+        wait_until(lambda: len(lab.nodes(1)) == 3 and lab.agree()
                    and same_replies(), "the replies are those of the stock node")
         shown = ports_shown(lab, 1, ports(1)[1], good.context(good))
         check(shown["moved"]["a"].endswith(f":{ports('r1')[1]}"), shown)
@@ -156,7 +150,7 @@ def fail_over(lab, primary, replica, members):
     await_sync(lab, replica, primary)
     lab.kill(primary)
     members.remove(primary)
-    wait_until(lambda: "master" in lab.flags(members[0], replica) and agree(lab, members),
+    wait_until(lambda: "master" in lab.flags(members[0], replica) and lab.agree(*members),
                f"{replica} takes over from {primary}", 60)
 
 
