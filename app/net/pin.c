@@ -2,8 +2,6 @@
  * an mbuf, since pools outlive both the stack and the port. */
 #include "app/net/pin.h"
 
-#include <stdatomic.h>
-
 #include <rte_mbuf.h>
 #include <rte_memory.h>
 
@@ -56,10 +54,8 @@ unpin(struct pins *pins, struct pin *pin)
 static bool
 is_attached(const struct pin *pin)
 {
-	if (rte_mbuf_ext_refcnt_read(&pin->shared) > 1)
-		return true;
-	atomic_thread_fence(memory_order_acquire); /* another lcore's driver has read the bytes */
-	return false;
+	/* Acquire, because another lcore's driver may have read the bytes. */
+	return __atomic_load_n(&pin->shared.refcnt, __ATOMIC_ACQUIRE) > 1;
 }
 
 static void
