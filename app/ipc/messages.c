@@ -93,10 +93,7 @@ messages_move(struct messages *m, struct messages *from, unsigned to)
 void
 messages_drop(struct messages *m, unsigned to)
 {
-	for (struct remote_part *part = m->to[to].parts.first, *next; part != NULL; part = next) {
-		next = part->next;
-		remote_part_free(part);
-	}
+	remote_parts_free(m->to[to].parts.first);
 	forget(m, to);
 }
 

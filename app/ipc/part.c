@@ -51,3 +51,12 @@ remote_part_free(struct remote_part *part)
 		part->release(part->owner, part->object);
 	part->allocator->release(part->allocator, part, part->size);
 }
+
+void
+remote_parts_free(struct remote_part *first)
+{
+	for (struct remote_part *part = first, *next; part != NULL; part = next) {
+		next = part->next;
+		remote_part_free(part);
+	}
+}

@@ -41,3 +41,4 @@ void remote_parts_add(struct remote_parts *parts, struct remote_part *part);
 void remote_parts_join(struct remote_parts *parts, struct remote_parts *more);
 /* Frees a part and releases the value that it refers to. Only part->lcore may call it. */
 void remote_part_free(struct remote_part *part);
+void remote_parts_free(struct remote_part *first); /* and those that follow it */

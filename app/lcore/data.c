@@ -495,15 +495,6 @@ tick(struct data_lcore *d, uint64_t now_us)
 	}
 }
 
-/* Returns whether a snapshot's parts are still away. A reset connection gives them back at once; a
- * stalled disk keeps them until persist_close(). */
-static bool
-awaits_parts(const struct data_lcore *d, uint64_t now_us)
-{
-	return (d->persist.share != NULL || server_has_snapshot_bytes(d->server)) &&
-	       now_us < d->drain_until_us + DATA_RETURN_US;
-}
-
 /* Every client has been sent a FIN; connections that have not acknowledged it in time are reset. An
  * lcore without clients goes on until no lcore has any: other lcores' clients may need it for
  * a gather or a barrier. */
@@ -514,15 +505,13 @@ drain(struct data_lcore *d, uint64_t now_us)
 	if (!d->drained) {
 		if (left > 0 && now_us < d->drain_until_us)
 			return;
-		d->reset = RTE_MAX(d->reset, left);
-	}
-	stack_abort_all(d->stack);
-	transmit(d, now_us);
-	if (!d->drained && !awaits_parts(d, now_us)) {
 		d->drained = true;
+		d->reset = left;
 		if (atomic_fetch_sub(d->undrained, 1) == 1)
 			data_wake_others(d);
 	}
+	stack_abort_all(d->stack);
+	transmit(d, now_us);
 	if (atomic_load(d->undrained) > 0)
 		return;
 	wire_flush(d->wire, d->index);

@@ -41,8 +41,7 @@
 #define DATA_TICK_US        1000    /* server_tick() runs at least this often */
 #define DATA_TICK_BUDGET_US 250     /* time that server_tick() may spend on expiry */
 #define DATA_DRAIN_US       1000000 /* shutdown: time for clients to acknowledge our FIN */
-#define DATA_RETURN_US      1000000 /* after that: time for a snapshot's parts to come back */
-/* At shutdown an lcore checks so often whether clients or parts are left. */
+/* At shutdown an lcore checks so often whether clients are left. */
 #define DATA_DRAIN_POLL_US 1000
 
 #define DATA_STEPS 12u /* buckets of snapshot_turns: below 16 us, 32 us, ... 16 ms, and above */
@@ -97,9 +96,9 @@ struct data_lcore {
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
 	uint64_t tick_at_us, drain_until_us, sleeps_until_us;
-	bool drained;                /* it has no clients left, and awaits no parts */
+	bool drained;                /* it has no clients of its own left */
 	uint32_t reset;              /* connections that had to be reset at shutdown */
-	_Atomic unsigned *undrained; /* data lcores that still have clients or await parts */
+	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */
 	uint32_t shutdown_mailed;
 	/* The driver is congested: this turn builds no frames, and the lcore must not sleep. */
 	bool congested;

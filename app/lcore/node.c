@@ -579,6 +579,18 @@ node_run(struct local_node *node)
 	return status;
 }
 
+/* The lcores stop without waiting for the parts that are under way between them. */
+static void
+free_mailed_parts(struct mailboxes *mailboxes, unsigned to)
+{
+	struct mail mail;
+	while (mail_receive(mailboxes, to, &mail, 1) == 1)
+		if ((mail.kind == MAIL_PART_DONE || mail.kind == MAIL_SNAPSHOT) && mail.a != 0)
+			remote_part_free((struct remote_part *)(uintptr_t)mail.a);
+	while (mail_receive_pubsub(mailboxes, to, &mail, 1) == 1)
+		remote_parts_free((struct remote_part *)(uintptr_t)mail.a);
+}
+
 void
 node_destroy(struct local_node *node)
 {
@@ -589,6 +601,11 @@ node_destroy(struct local_node *node)
 	if (node->migration != NULL && node->migration->slots != NULL)
 		migration_close(node->migration);
 	listeners_close(node);
+	for (unsigned i = 0; node->mailboxes != NULL && i <= node->data_count; i++)
+		free_mailed_parts(node->mailboxes, i);
+	for (unsigned i = 0; i < node->data_count; i++)
+		if (node->data[i] != NULL && node->data[i]->persist.node != NULL)
+			snapshot_close(&node->data[i]->persist);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
 		if (d == NULL)

@@ -66,7 +66,7 @@ struct local_node {
 	struct pool_watch pools;
 	unsigned data_count, stopped_count;
 	bool shares_cores;          /* data lcores have fewer cores than there are of them */
-	_Atomic unsigned undrained; /* data lcores that still have clients or await parts */
+	_Atomic unsigned undrained; /* data lcores that still have clients */
 	unsigned data_lcore_ids[MAIL_LCORES_MAX]; /* EAL lcore of data lcore i */
 	struct data_lcore *data[MAIL_LCORES_MAX];
 	bool stopping, failed; /* failed: exit status 1 */

@@ -124,7 +124,7 @@ shutdown_turn(struct persist_lcore *first)
 	switch (shutdown->state) {
 	case SHUTDOWN_IDLE:
 		break;
-	case SHUTDOWN_DONE: /* the lcores end when they have their snapshot's memory back */
+	case SHUTDOWN_DONE:
 		node->file.scheduled = false;
 		if (node->file.out.taking)
 			rdb_file_give_up(node, "the node is shutting down");

@@ -403,6 +403,24 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 	return shares;
 }
 
+static void
+share_free(struct persist_lcore *l)
+{
+	struct snapshot_share *s = l->share;
+	keyspace_unguard(server_keys(l->server));
+	server_release_soon(l->server); /* what was flushed meanwhile can be released */
+	if (s->functions != NULL)
+		snapshot_part_done(l, s->functions);
+	if (s->half.entry != NULL)
+		release_entry(s);
+	while (s->deferred != NULL) {
+		begin_deferred(s);
+		release_entry(s);
+	}
+	l->share = NULL;
+	l->allocator->release(l->allocator, s, sizeof(*s));
+}
+
 /* Ends the share when all its parts have been mailed, and tells the sender. */
 static void
 share_end(struct persist_lcore *l)
@@ -420,18 +438,7 @@ share_end(struct persist_lcore *l)
 			  "Full sync omits the field TTLs of %lu hashes. If all replicas run Redis "
 			  "7.4 or later, set rdb-field-ttl-format to redis",
 			  s->ttls_omitted);
-	keyspace_unguard(server_keys(l->server));
-	server_release_soon(l->server); /* what was flushed meanwhile can be released */
-	if (s->functions != NULL)
-		snapshot_part_done(l, s->functions);
-	if (s->half.entry != NULL)
-		release_entry(s);
-	while (s->deferred != NULL) {
-		begin_deferred(s);
-		release_entry(s);
-	}
-	l->share = NULL;
-	l->allocator->release(l->allocator, s, sizeof(*s));
+	share_free(l);
 }
 
 static void
@@ -526,6 +533,20 @@ snapshot_part_done(struct persist_lcore *l, struct remote_part *part)
 		l->share->under_way--;
 	server_drop_snapshot_bytes(l->server, part->snapshot != 0 ? part->size : 0);
 	remote_part_free(part);
+}
+
+void
+snapshot_close(struct persist_lcore *l)
+{
+	remote_parts_free(l->outgoing.first);
+	remote_parts_free(l->used);
+	if (l->node->snapshot.sender == l->self)
+		remote_parts_free(l->node->snapshot.joining.first);
+	if (l->share == NULL)
+		return;
+	if (l->share->part != NULL)
+		remote_part_free(l->share->part);
+	share_free(l);
 }
 
 /* ---- the sender ---- */

@@ -95,6 +95,9 @@ void snapshot_part_used(void *persist_lcore, void *part);
 void snapshot_return_parts(struct persist_lcore *l);
 /* Frees a part of this lcore that has been sent or written, so that the next can be made. */
 void snapshot_part_done(struct persist_lcore *l, struct remote_part *part);
+/* Frees the share and the parts that an lcore still has. Call it when all lcores have ended and
+ * the sinks are closed. */
+void snapshot_close(struct persist_lcore *l);
 /* The lcore that sends or saves the snapshot calls these for each part, which they take over, and
  * for the end of each share. failed: that lcore had no memory. */
 void snapshot_part(struct persist_lcore *l, struct remote_part *part);

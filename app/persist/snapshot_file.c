@@ -231,11 +231,8 @@ snapshot_file_turn(struct persist_lcore *first, struct snapshot_file *file, bool
 static void
 free_parts(struct snapshot_file *file)
 {
-	struct remote_part *part;
-	while ((part = file->parts.first) != NULL) {
-		file->parts.first = part->next;
-		remote_part_free(part);
-	}
+	remote_parts_free(file->parts.first);
+	file->parts.first = NULL;
 	for (struct snapshot_file_job *j = file->jobs; j < file->jobs + SNAPSHOT_FILE_JOBS; j++) {
 		if (j->in_use && j->part != NULL)
 			remote_part_free(j->part);

@@ -179,12 +179,6 @@ server_drop_snapshot_bytes(struct server *server, uint64_t bytes)
 	server->snapshot_bytes -= bytes;
 }
 
-bool
-server_has_snapshot_bytes(const struct server *server)
-{
-	return server->snapshot_bytes > 0;
-}
-
 struct keyspace_watch *
 server_keyspace_watch(struct server *server)
 {

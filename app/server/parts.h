@@ -47,7 +47,6 @@ uint64_t server_new_session_id(struct server *server);
 /* Count the memory that a snapshot holds (memory.h V6). */
 void server_add_snapshot_bytes(struct server *server, uint64_t bytes);
 void server_drop_snapshot_bytes(struct server *server, uint64_t bytes);
-bool server_has_snapshot_bytes(const struct server *server);
 struct keyspace_watch *server_keyspace_watch(struct server *server);
 /* Makes server_tick() free deleted data that a snapshot no longer holds. */
 void server_release_soon(struct server *server);
