@@ -58,6 +58,31 @@ count_lookup(struct server *server, const struct entry *e, struct span key)
 }
 
 ALWAYS_INLINE struct entry *
+use_key(struct server *server, const struct key *key)
+{
+	struct entry *e = keyspace_find(server->keys, key, server->unix_ms);
+	if (e != NULL)
+		keyspace_touch(server->keys, e);
+	return e;
+}
+
+struct entry *
+use_key_named(struct server *server, struct span name)
+{
+	struct key key;
+	keyspace_key(server->keys, name, &key);
+	return use_key(server, &key);
+}
+
+struct entry *
+read_key(struct server *server, struct span name)
+{
+	struct entry *e = use_key_named(server, name);
+	count_lookup(server, e, name);
+	return e;
+}
+
+ALWAYS_INLINE struct entry *
 peek_first_key(struct server *server, struct call *call)
 {
 	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);

@@ -11,6 +11,7 @@
 struct blob;
 struct call;
 struct entry;
+struct key;
 struct resp_writer;
 struct server;
 
@@ -35,6 +36,11 @@ struct entry *find_key(struct server *server, struct span name);
 struct entry *find_key_as_left(struct server *server, struct span name);
 /* Counts a keyspace hit, or a miss if e is NULL. */
 void count_lookup(struct server *server, const struct entry *e, struct span key);
+/* Finds a key that the command reads: it counts a hit or a miss, and records the access. */
+struct entry *read_key(struct server *server, struct span name);
+/* These find a key that the command may change: they only record the access. */
+struct entry *use_key(struct server *server, const struct key *key);
+struct entry *use_key_named(struct server *server, struct span name);
 /* These return the entry of the call's first key, or NULL, and count a hit or a miss. Only
  * find_first_key() records the access for eviction. */
 struct entry *find_first_key(struct server *server, struct call *call);

@@ -630,11 +630,10 @@ keyspace_edit(struct keyspace *ks, const struct key *key)
 }
 
 void
-keyspace_edited(struct keyspace *ks, const struct key *key, struct entry *entry, uint64_t elements)
+keyspace_edited(struct keyspace *ks, const struct key *key, uint64_t elements)
 {
 	ks->counters.changes += elements;
 	report_change(ks, key, false);
-	keyspace_touch(ks, entry);
 }
 
 void
@@ -655,7 +654,6 @@ grow_blob(struct keyspace *ks, struct entry *e, struct blob *blob, size_t len)
 	}
 	set_outside(e, blob);
 	memset(blob->bytes + before, 0, len - before);
-	keyspace_touch(ks, e);
 	return blob->bytes;
 }
 
@@ -669,10 +667,8 @@ keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t
 	struct blob *blob = old != NULL ? entry_blob(old) : NULL;
 	about_to_change(ks, key);
 	if (old != NULL && value.len == len &&
-	    (blob == NULL || !references_are_shared(&blob->references))) {
-		keyspace_touch(ks, old);
+	    (blob == NULL || !references_are_shared(&blob->references)))
 		return value_at(old);
-	}
 	if (blob != NULL && !references_are_shared(&blob->references) && len > value.len)
 		return grow_blob(ks, old, blob, len);
 	struct entry *e = entry_for(ks, (struct span){key->at, key->len}, len,
@@ -681,7 +677,10 @@ keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t
 		refused(ks);
 		return NULL;
 	}
-	note_access(ks, e, old);
+	if (old != NULL)
+		e->access = old->access;
+	else
+		note_access(ks, e, NULL);
 	size_t kept = value.len < len ? value.len : len;
 	uint8_t *at = value_at(e);
 	if (kept > 0)
@@ -712,7 +711,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 	if (e == NULL)
 		return refused(ks);
 	e->type = old->type;
-	note_access(ks, e, old);
+	e->access = old->access;
 	/* The blob or collection moves to the new entry, and is not freed with the old one. */
 	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + e->key_len, entry_key_at(old) + old->key_len,
 	       outside != 0 ? sizeof(void *) : old->value_len);

@@ -93,7 +93,8 @@ void keyspace_destroy(struct keyspace *ks);
 void keyspace_set_watch(struct keyspace *ks, const struct keyspace_watch *watch);
 /* Sets how accesses are recorded for eviction; NULL records none. access must outlive ks. */
 void keyspace_set_access(struct keyspace *ks, const struct access *access);
-/* Records a read access to the entry. Functions that write record their own. */
+/* Records an access to the entry. Of the functions that write, only keyspace_put() and its
+ * relatives record one: the others follow a lookup. */
 void keyspace_touch(const struct keyspace *ks, struct entry *entry);
 /* While listen is true, watch->changed is called for every key that this view sets, changes or
  * deletes: after a change within a collection, before any other. It must not use the keyspace. */
@@ -155,8 +156,7 @@ enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *k
 struct lazyfree *keyspace_lazyfree(struct keyspace *ks);
 /* Call these before and after each change of a collection; elements counts what has changed. */
 void keyspace_edit(struct keyspace *ks, const struct key *key);
-void keyspace_edited(struct keyspace *ks, const struct key *key, struct entry *entry,
-		     uint64_t elements);
+void keyspace_edited(struct keyspace *ks, const struct key *key, uint64_t elements);
 /* A key that is set or deleted as a whole counts as one change; this corrects that to what
  * redis-server counts. A command that changed something must keep a count of at least 1. */
 void keyspace_count_changes(struct keyspace *ks, int64_t more);

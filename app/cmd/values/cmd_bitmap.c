@@ -77,7 +77,7 @@ cmd_setbit(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_BIT);
 		return;
 	}
-	const struct entry *e = find_first_key(server, call);
+	const struct entry *e = use_key(server, &call->key);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	if (has_bit(value_of(e), bit.offset) && bits_read(value_of(e), &bit) == value) {
@@ -303,7 +303,7 @@ cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 	if (!check_sources(operation, call->argc - 3, w))
 		return;
 	for (uint32_t i = 3; i < call->argc; i++) {
-		const struct entry *e = find_key(server, call->argv[i]);
+		const struct entry *e = read_key(server, call->argv[i]);
 		if (!check_type(e, VALUE_STRING, w))
 			return;
 		struct span value = value_of(e);
@@ -500,7 +500,8 @@ cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR BITFIELD_RO only supports the GET subcommand");
 		return;
 	}
-	const struct entry *e = find_first_key(server, call);
+	const struct entry *e =
+		last >= 0 ? use_key(server, &call->key) : find_first_key(server, call);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	bool grows = last >= 0 && !has_bit(value_of(e), (uint64_t)last);
@@ -508,7 +509,7 @@ cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 		at = room_for_bit(server, call, (uint64_t)last, w);
 		if (at == NULL)
 			return;
-		e = find_first_key(server, call);
+		e = find_key(server, call->argv[1]);
 	}
 	struct span value = value_of(e);
 	resp_array(w, count);

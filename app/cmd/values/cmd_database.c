@@ -132,7 +132,7 @@ copy_to(struct server *server, struct call *call, const struct entry *from, cons
 	struct resp_writer *w)
 {
 	keyspace_select(server->keys, (uint32_t)to->db);
-	bool refused = from == NULL || (find_key(server, to->name) != NULL && !to->replace);
+	bool refused = from == NULL || (use_key_named(server, to->name) != NULL && !to->replace);
 	bool copied = !refused && put_copy(server, to->name, from, w);
 	if (refused)
 		resp_integer(w, 0);
@@ -167,7 +167,7 @@ cmd_move(struct server *server, struct call *call, struct resp_writer *w)
 	struct target to = {.name = call->argv[1]};
 	if (!check_mode(server, "MOVE", w) || !take_int(call->argv[2], &to.db, w) ||
 	    !check_database(server, to.db, w) || !check_target(call, &to, w) ||
-	    !copy_to(server, call, find_key(server, to.name), &to, w))
+	    !copy_to(server, call, use_key(server, &call->key), &to, w))
 		return;
 	keyspace_delete(server->keys, &call->key, server->unix_ms);
 	keyspace_count_changes(server->keys, -1); /* Redis counts a move once */

@@ -66,7 +66,7 @@ expire(struct server *server, struct call *call, unsigned form, struct resp_writ
 	if (!take_conditions(call, 3, call->argc, &conditions, w) ||
 	    !take_expiry(server, call, call->argv[2], form, &at, w))
 		return;
-	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
+	struct entry *e = use_key(server, &call->key);
 	if (e == NULL || !expire_conditions_are_met(conditions, entry_expire_ms(e), (int64_t)at)) {
 		resp_integer(w, 0);
 		return;
@@ -147,7 +147,7 @@ cmd_pexpiretime(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_persist(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
+	struct entry *e = use_key(server, &call->key);
 	if (e == NULL || entry_expire_ms(e) == 0)
 		resp_integer(w, 0);
 	else if (keyspace_expire(server->keys, &call->key, 0, server->unix_ms) == KEY_FULL)

@@ -557,7 +557,7 @@ search(struct search *s, struct resp_writer *w)
 static bool
 begin(struct search *s, uint32_t from, struct resp_writer *w)
 {
-	const struct entry *e = find_key(s->server, s->call->argv[from]);
+	const struct entry *e = read_key(s->server, s->call->argv[from]);
 	s->c = e != NULL ? entry_collection(e) : NULL;
 	return check_type(e, VALUE_ZSET, w);
 }

@@ -13,14 +13,13 @@
 #define SELF_TEST_ELEMENTS 100000u
 #define SELF_TEST_ERROR    0.05 /* more than six times what is usual */
 
-/* Sets *e to the key's entry, or NULL. If it is no HyperLogLog, replies and returns false. */
+/* Returns true if e is NULL or a HyperLogLog. Otherwise it writes the error. */
 static bool
-find_hll(struct server *server, struct span name, struct entry **e, struct resp_writer *w)
+check_hll(const struct entry *e, struct resp_writer *w)
 {
-	*e = find_key(server, name);
-	if (!check_type(*e, VALUE_STRING, w))
+	if (!check_type(e, VALUE_STRING, w))
 		return false;
-	if (*e == NULL || hll_is_one(entry_value(*e)))
+	if (e == NULL || hll_is_one(entry_value(e)))
 		return true;
 	resp_error(w, ERROR_NOT_ONE);
 	return false;
@@ -59,9 +58,9 @@ dense_has_all(struct span value, const struct call *call)
 void
 cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct entry *e;
+	const struct entry *e = use_key(server, &call->key);
 	struct hll h;
-	if (!find_hll(server, call->argv[1], &e, w))
+	if (!check_hll(e, w))
 		return;
 	int64_t changes = e == NULL;
 	if (e == NULL) {
@@ -97,9 +96,9 @@ static bool
 merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL_REGISTERS],
 	   bool *dense, struct resp_writer *w)
 {
-	struct entry *e;
 	for (uint32_t i = 1; i < call->argc; i++) {
-		if (!find_hll(server, call->argv[i], &e, w))
+		const struct entry *e = read_key(server, call->argv[i]);
+		if (!check_hll(e, w))
 			return false;
 		if (e == NULL)
 			continue;
@@ -126,27 +125,41 @@ keep_count(struct server *server, const struct call *call, const struct entry *e
 		feed_instead(server, call->argv, call->argc);
 }
 
+static void
+count_one(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct entry *e = find_first_key(server, call);
+	uint64_t count = 0;
+	if (!check_hll(e, w))
+		return;
+	if (e != NULL && !hll_cached_count(entry_value(e).at, &count)) {
+		uint8_t registers[HLL_REGISTERS] = {0};
+		if (!hll_merge(registers, entry_value(e))) {
+			resp_error(w, ERROR_CORRUPT);
+			return;
+		}
+		count = hll_estimate(registers);
+		keep_count(server, call, e, count);
+	}
+	resp_integer(w, (int64_t)count);
+}
+
+static void
+count_union(struct server *server, struct call *call, struct resp_writer *w)
+{
+	uint8_t registers[HLL_REGISTERS] = {0};
+	bool dense = false;
+	if (merge_keys(server, call, registers, &dense, w))
+		resp_integer(w, (int64_t)hll_estimate(registers));
+}
+
 void
 cmd_pfcount(struct server *server, struct call *call, struct resp_writer *w)
 {
-	uint8_t registers[HLL_REGISTERS] = {0};
-	struct entry *e = NULL;
-	uint64_t count;
-	bool dense = false;
-	if (call->argc == 2) {
-		if (!find_hll(server, call->argv[1], &e, w))
-			return;
-		if (e == NULL || hll_cached_count(entry_value(e).at, &count)) {
-			resp_integer(w, e == NULL ? 0 : (int64_t)count);
-			return;
-		}
-	}
-	if (!merge_keys(server, call, registers, &dense, w))
-		return;
-	count = hll_estimate(registers);
-	if (e != NULL)
-		keep_count(server, call, e, count);
-	resp_integer(w, (int64_t)count);
+	if (call->argc == 2)
+		count_one(server, call, w);
+	else
+		count_union(server, call, w);
 }
 
 /* The destination's old value is merged too. The result is dense if any input is. */
@@ -154,12 +167,11 @@ void
 cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 {
 	uint8_t registers[HLL_REGISTERS] = {0};
-	struct entry *e;
 	struct hll h;
 	bool dense = false;
-	if (!merge_keys(server, call, registers, &dense, w) ||
-	    !find_hll(server, call->argv[1], &e, w))
+	if (!merge_keys(server, call, registers, &dense, w))
 		return;
+	const struct entry *e = find_key(server, call->argv[1]);
 	hll_init(&h);
 	if ((e != NULL && !hll_load(&h, entry_value(e))) || (dense && !hll_make_dense(&h))) {
 		resp_error(w, ERROR_CORRUPT);
@@ -219,7 +231,6 @@ void
 cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct span what = call->argv[1];
-	struct entry *e;
 	struct hll h;
 	if (span_is(what, "simd")) { /* there is one implementation */
 		if (span_is(call->argv[2], "on") || span_is(call->argv[2], "off"))
@@ -228,7 +239,8 @@ cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 			resp_error(w, "ERR Argument must be ON or OFF");
 		return;
 	}
-	if (!find_hll(server, call->argv[2], &e, w))
+	const struct entry *e = use_key_named(server, call->argv[2]);
+	if (!check_hll(e, w))
 		return;
 	if (e == NULL) {
 		resp_error(w, "ERR The specified key does not exist");

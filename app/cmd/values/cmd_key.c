@@ -37,7 +37,9 @@ put_copy(struct server *server, struct span name, const struct entry *e, struct 
 	struct key key;
 	keyspace_key(server->keys, name, &key);
 	bool done = put_value(server, &key, e) == KEY_OK;
-	if (!done)
+	if (done) /* as in Redis it is a new key, whatever it replaces */
+		keyspace_find(server->keys, &key, 0)->access = access_first(&server->access);
+	else
 		reply_out_of_memory(w);
 	return done;
 }
@@ -58,7 +60,7 @@ rename_key(struct server *server, struct call *call, const struct entry *from,
 void
 cmd_rename(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct entry *from = find_key(server, call->argv[1]);
+	const struct entry *from = use_key(server, &call->key);
 	if (from == NULL)
 		resp_error(w, "ERR no such key");
 	else if (span_equal(call->argv[1], call->argv[2]) || rename_key(server, call, from, w))
@@ -68,10 +70,10 @@ cmd_rename(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_renamenx(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct entry *from = find_key(server, call->argv[1]);
+	const struct entry *from = use_key(server, &call->key);
 	if (from == NULL)
 		resp_error(w, "ERR no such key");
-	else if (find_key(server, call->argv[2]) != NULL) /* even if it is the source */
+	else if (use_key_named(server, call->argv[2]) != NULL) /* even if it is the source */
 		resp_integer(w, 0);
 	else if (rename_key(server, call, from, w))
 		resp_integer(w, 1);
@@ -313,6 +315,8 @@ restore_access(struct server *server, const struct call *call, const struct rest
 {
 	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	uint64_t idle_s = (uint64_t)r->idle_s;
+	if (e != NULL) /* with REPLACE too, it is a new key */
+		e->access = access_first(&server->access);
 	if (e != NULL && r->idle_given && !server->access.frequency)
 		e->access = access_with_idle(&server->access,
 					     idle_s < UINT32_MAX ? idle_s * 1000 : UINT64_MAX);

@@ -176,7 +176,7 @@ cmd_lcs(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct lcs l = {.range_min = 0};
 	const struct entry *a = find_first_key(server, call);
-	const struct entry *b = find_key(server, call->argv[2]);
+	const struct entry *b = read_key(server, call->argv[2]);
 	if ((a != NULL && a->type != VALUE_STRING) || (b != NULL && b->type != VALUE_STRING)) {
 		resp_error(w, "ERR The specified keys must contain string values");
 		return;

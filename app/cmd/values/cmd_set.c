@@ -95,6 +95,7 @@ cmd_smove(struct server *server, struct call *call, struct resp_writer *w)
 	if (!members_begin(server, call->argv[1], VALUE_SET, &from, w))
 		return;
 	if (from.c == NULL) {
+		use_key_named(server, call->argv[2]); /* as in Redis, whatever its type */
 		resp_integer(w, 0);
 		return;
 	}
@@ -263,7 +264,7 @@ take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 		return false;
 	}
 	for (uint32_t i = 0; i < o->count; i++) {
-		const struct entry *e = find_key(o->server, call->argv[from + i]);
+		const struct entry *e = read_key(o->server, call->argv[from + i]);
 		o->operands[i] = e != NULL ? entry_collection(e) : NULL;
 		if (!check_type(e, VALUE_SET, w)) {
 			release_operands(o);

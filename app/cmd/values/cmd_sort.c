@@ -150,7 +150,7 @@ look_up(struct server *server, struct span pattern, struct span element, uint8_t
 		memcpy(key + prefix, element.at, element.len);
 	memcpy(key + prefix + element.len, suffix.at, suffix.len);
 	const struct entry *e =
-		find_key(server, (struct span){key, prefix + element.len + suffix.len});
+		read_key(server, (struct span){key, prefix + element.len + suffix.len});
 	if (e == NULL || e->type != (field.at != NULL ? VALUE_HASH : VALUE_STRING))
 		return nothing;
 	if (field.at == NULL)

@@ -179,7 +179,7 @@ check_key(struct server *server, const struct call *call, const struct reading *
 	  struct resp_writer *w)
 {
 	struct span key = call->argv[r->first + i];
-	const struct entry *e = find_key(server, key);
+	const struct entry *e = use_key_named(server, key);
 	struct stream_group g;
 	if (blocked_client_ready(call) == NULL)
 		count_lookup(server, e, key);

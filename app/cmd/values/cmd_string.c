@@ -177,6 +177,8 @@ set_with_options(struct server *server, struct call *call, struct resp_writer *w
 		    (!check_type(old, VALUE_STRING, w) || !check_condition(&o.condition, old, w)))
 			return;
 		if (!set_condition_is_met(call, &o, old)) {
+			if (old != NULL)
+				keyspace_touch(server->keys, old);
 			reply_value(server, (o.flags & SET_GET) ? old : NULL, w);
 			return;
 		}
@@ -210,7 +212,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 void
 cmd_setnx(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (keyspace_find(server->keys, &call->key, server->unix_ms) != NULL)
+	if (use_key(server, &call->key) != NULL)
 		resp_integer(w, 0);
 	else if (put(server, call, &call->key, call->argv[2], 0, w))
 		resp_integer(w, 1);
@@ -292,7 +294,7 @@ cmd_delex(struct server *server, struct call *call, struct resp_writer *w)
 		reply_wrong_arity(w, call->command->name);
 		return;
 	}
-	const struct entry *e = find_key(server, call->argv[1]);
+	const struct entry *e = use_key(server, &call->key);
 	if (e == NULL || call->argc == 2)
 		delete_if(server, call, e != NULL, w);
 	else if (e->type != VALUE_STRING)
@@ -360,9 +362,7 @@ cmd_mget(struct server *server, struct call *call, struct resp_writer *w)
 		if (key == keys)
 			fetch_keys(server, &call->argv[i], keys,
 				   left < KEY_GROUP_MAX ? left : KEY_GROUP_MAX);
-		struct entry *e = keyspace_find(server->keys, key, server->unix_ms);
-		if (e != NULL)
-			keyspace_touch(server->keys, e);
+		struct entry *e = use_key(server, key);
 		count_lookup(server, e, call->argv[i]);
 		reply_value(server, e != NULL && e->type == VALUE_STRING ? e : NULL, w);
 	}
@@ -401,7 +401,7 @@ cmd_msetnx(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	for (uint32_t i = 1; i < call->argc; i += 2)
-		if (find_key(server, call->argv[i]) != NULL) {
+		if (use_key_named(server, call->argv[i]) != NULL) {
 			resp_integer(w, 0);
 			return;
 		}
@@ -446,8 +446,8 @@ cmd_msetex(struct server *server, struct call *call, struct resp_writer *w)
 	if (!set_take_options(call, end, call->argc, SET_NX | SET_XX | SET_KEEPTTL, &o, w) ||
 	    !set_take_expiry(server, call, &o, w))
 		return;
-	for (i = 2; i < end; i += 2)
-		if (!set_condition_is_met(call, &o, find_key(server, call->argv[i]))) {
+	for (i = 2; i < end && (o.flags & (SET_NX | SET_XX)); i += 2)
+		if (!set_condition_is_met(call, &o, use_key_named(server, call->argv[i]))) {
 			resp_integer(w, 0);
 			return;
 		}
@@ -482,7 +482,7 @@ length_allowed(struct server *server, uint64_t len, struct resp_writer *w)
 void
 cmd_append(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
+	struct entry *e = use_key(server, &call->key);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	size_t old = e != NULL ? entry_value(e).len : 0;
@@ -543,7 +543,7 @@ cmd_setrange(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR offset is out of range");
 		return;
 	}
-	struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
+	struct entry *e = use_key(server, &call->key);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
 	size_t old = e != NULL ? entry_value(e).len : 0;

@@ -546,7 +546,7 @@ cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 	if (!take_range_words(call, 5, true, &r, w) ||
 	    !take_bounds(call->argv[3], call->argv[4], &r, w))
 		return;
-	const struct entry *e = find_key(server, call->argv[2]);
+	const struct entry *e = read_key(server, call->argv[2]);
 	struct collection *from = e != NULL ? entry_collection(e) : NULL;
 	if (!check_type(e, VALUE_ZSET, w))
 		return;

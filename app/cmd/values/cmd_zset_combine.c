@@ -80,7 +80,7 @@ take_sources(struct merge *m, struct call *call, uint32_t at, struct resp_writer
 		return false;
 	}
 	for (uint32_t i = 0; i < m->count; i++) {
-		const struct entry *e = find_key(m->server, call->argv[at + 1 + i]);
+		const struct entry *e = read_key(m->server, call->argv[at + 1 + i]);
 		m->sources[i] = (struct source){e != NULL ? entry_collection(e) : NULL, 1};
 		if (e != NULL && e->type == VALUE_SET)
 			continue;

@@ -74,7 +74,7 @@ end_expiring(struct members *m)
 		m->entry = NULL;
 		m->c = NULL;
 	} else {
-		keyspace_edited(m->server->keys, &m->key, m->entry, 0);
+		keyspace_edited(m->server->keys, &m->key, 0);
 		keyspace_note_fields(m->server->keys, &m->key, m->entry, field_times_first(m->c));
 	}
 	notify_fields_expired(m->server, NOTIFY_HASH, key, gone);
@@ -122,7 +122,7 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 		removed += !full;
 	}
 	feed_words_end(server, &words);
-	keyspace_edited(server->keys, key, entry, removed);
+	keyspace_edited(server->keys, key, removed);
 	count_expired(server, removed);
 	notify_fields_expired(server, NOTIFY_EXPIRED, name, collection_count(c) == 0);
 	if (collection_count(c) == 0)

@@ -31,7 +31,7 @@ members_begin(struct server *server, struct span name, enum value_type type, str
 {
 	*m = (struct members){.server = server};
 	keyspace_key(server->keys, name, &m->key);
-	m->entry = keyspace_find(m->server->keys, &m->key, server->unix_ms);
+	m->entry = use_key(server, &m->key);
 	if (!check_type(m->entry, type, w))
 		return false;
 	if (m->entry == NULL)
@@ -62,12 +62,11 @@ members_end(struct members *m, struct resp_writer *w)
 		keyspace_note_stream(ks, m->entry);
 	if (m->entry != NULL && m->quiet) {
 		keyspace_count_changes(ks, (int64_t)m->changed);
-		keyspace_touch(ks, m->entry);
 		return true;
 	}
 	if (m->entry != NULL && !empty) {
 		if (m->changed > 0 || m->touched)
-			keyspace_edited(ks, &m->key, m->entry, m->changed);
+			keyspace_edited(ks, &m->key, m->changed);
 		if (m->c->timed)
 			keyspace_note_fields(ks, &m->key, m->entry, field_times_first(m->c));
 		return true;

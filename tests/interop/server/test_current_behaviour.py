@@ -91,12 +91,14 @@ def client_filters(connect):
     return seen, names(""), ask(other, "CLIENT KILL 127.0.0.1:1")
 
 
-def no_touch_keeps_the_access_count(connect):
+def commands_and_no_touch_change_the_access_count(connect):
     client = connect()
     seen = []
     for command in ("CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0 lfu-decay-time 0",
                     "SET k v", "GET k", "CLIENT NO-TOUCH ON", "GET k", "MGET k", "TOUCH k",
-                    "CLIENT NO-TOUCH OFF", "GET k"):
+                    "CLIENT NO-TOUCH OFF", "GET k", "GETEX k EX 100", "EXPIRE k 200",
+                    "SETBIT k 100 1", "RENAME k l", "SET k v", "RENAME l k", "MOVE k 1", "SELECT 1",
+                    "SET l v", "COPY l k REPLACE"):
         seen += [ask(client, command), ask(client, "OBJECT FREQ k")]
     return seen
 
@@ -240,7 +242,8 @@ def a_subcommand_in_a_script_is_a_write(connect):
     ("valkey-9.1", large_requests_and_replies_are_logged), ("redis-8.8", idle_entries_are_claimed),
     ("valkey-9.1", import_mode_keeps_expired_keys), ("valkey-9.1", a_background_save_is_cancelled),
     ("valkey-9.1", client_gauges), ("valkey-9.1", errors_and_blocked_commands_are_counted_once),
-    ("valkey-9.1", client_filters), ("valkey-9.1", no_touch_keeps_the_access_count),
+    ("valkey-9.1", client_filters),
+    ("valkey-9.1", commands_and_no_touch_change_the_access_count),
     ("valkey-9.1", scripts_are_evicted), ("valkey-9.1", a_replica_redirects),
     ("redis-8.8", set_in_the_past_publishes_only_del)])
 def test_the_node_agrees_with_a_current_server(version, scenario, tmp_path):
