@@ -8,10 +8,9 @@
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
-#define BYTES_PER_VICTIM   128u /* V3: a command may evict one more key per so many bytes */
-#define CALL_VICTIMS_MIN   2u
 #define EXCESS_SHARE       16u  /* V2 */
 #define SHORT_EXCESS_SHARE 256u /* the same while memory is short (V7) */
+#define URGENT_SHARE       256u /* an excess above this share is worth a long search for a key */
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
@@ -37,11 +36,17 @@ policy_of(const struct server *server)
 	return server_imports(server) ? EVICT_NOTHING : server->config.maxmemory_policy;
 }
 
+static int64_t
+used_and_counted(const struct server *server)
+{
+	return (int64_t)(memory_used(server) - memory_not_counted(server));
+}
+
 /* Estimates the node's memory from the budget. With one member the figure is exact. */
 static uint64_t
 used_by_all_about(struct server *server)
 {
-	int64_t used = (int64_t)(memory_used(server) - memory_not_counted(server));
+	int64_t used = used_and_counted(server);
 	uint64_t taken = budget_settle(&server->group->budget, &server->credit, used);
 	return server->group->count == 1 && used > 0 ? (uint64_t)used : taken;
 }
@@ -127,6 +132,13 @@ evict(struct server *server, const struct entry *e)
 	server->counters.evicted_keys++;
 }
 
+static bool
+is_urgent(struct server *server)
+{
+	uint64_t limit = memory_limit(server);
+	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
+}
+
 bool
 memory_evict_one(struct server *server)
 {
@@ -134,7 +146,8 @@ memory_evict_one(struct server *server)
 	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
 		return true;
 	const struct config *config = &server->config;
-	struct evict_rule rule = {policy_of(server), config->maxmemory_samples, &server->access};
+	struct evict_rule rule = {policy_of(server), config->maxmemory_samples, &server->access,
+				  is_urgent(server)};
 	uint32_t held = keyspace_locks_held(server->keys);
 	uint64_t effects = server_effects(server);
 	const struct entry *e = waits_for_others(server)
@@ -180,20 +193,20 @@ argument_bytes(const struct call *call)
 	return bytes;
 }
 
-/* Evicts a bounded number of keys; memory_tick() does the rest. */
+/* Evicts a bounded number of keys (V3); memory_tick() does the rest. */
 static bool
-evict_for_call(struct server *server, const struct call *call)
+evict_for_call(struct server *server)
 {
-	uint64_t most = CALL_VICTIMS_MIN + argument_bytes(call) / BYTES_PER_VICTIM;
 	while (memory_is_over(server)) {
 		if (server->evicted_in_turn < EVICT_TURN_MAX)
 			server->evicted_in_turn++;
-		else if (most-- == 0)
+		else if (used_and_counted(server) <= server->used_when_even)
 			break;
 		if (!memory_evict_one(server))
 			return can_evict_later(server) || !memory_is_over(server);
 	}
 	server->over = memory_is_over(server);
+	server->used_when_even = used_and_counted(server);
 	return true;
 }
 
@@ -257,8 +270,7 @@ make_room(struct server *server, const struct call *call)
 	bool must_run = is_exempt(server) || server->writes_paused; /* V4, V5 */
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
 	bool made = !over || must_run ||
-		    (memory_may_evict(server) ? evict_for_call(server, call)
-					      : release_for_call(server));
+		    (memory_may_evict(server) ? evict_for_call(server) : release_for_call(server));
 	if (made && memory_may_evict(server))
 		memory_free_pages(server);
 	if (refused) /* room.h could not predict it, and its client is likely to try again */
@@ -318,7 +330,8 @@ memory_config_changed(struct server *server)
 	server->access.frequency = evict_by_frequency(config->maxmemory_policy);
 	server->access.log_factor = config->lfu_log_factor;
 	server->access.decay_min = config->lfu_decay_time;
-	server->over = true;       /* looked at in the next turn */
+	server->over = true; /* looked at in the next turn */
+	server->used_when_even = used_and_counted(server);
 	used_by_all_about(server); /* publishes our use in the budget */
 }
 
@@ -328,8 +341,11 @@ memory_tick(struct server *server)
 	memory_move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
 	bool over = memory_is_over(server);
-	note_excess(server, over);
+	note_excess(server, over && !is_exempt(server) && !server->writes_paused);
 	server->over = over && memory_may_evict(server);
+	int64_t used = used_and_counted(server);
+	if (!server->over || used < server->used_when_even)
+		server->used_when_even = used;
 	if (!server->over)
 		return;
 	uint64_t started = server_ticks(server);

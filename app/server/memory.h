@@ -9,8 +9,8 @@
  * V2  An lcore evicts from any slot that it can lock at once. If all are busy, it accepts the write
  *     and evicts later. Deleted data that another lcore has yet to free counts as free: with
  *     noeviction always, otherwise while maxmemory is exceeded by less than 1/16.
- * V3  A turn evicts at most EVICT_TURN_MAX entries, plus a number in proportion to the bytes that
- *     its commands bring. So it stays short.
+ * V3  A turn evicts at most EVICT_TURN_MAX entries, plus as many bytes as the lcore has added. So
+ *     it stays short, and an excess does not grow.
  * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
  *     never refused.
  * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a

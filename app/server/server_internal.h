@@ -48,6 +48,7 @@ struct server {
 	int64_t credit;                /* the bytes taken from the group's budget */
 	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
+	int64_t used_when_even;        /* bytes; V3 lets calls evict what was added since */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
 	uint64_t next_area_ticks;      /* none is emptied for a call before then (memory.h V10) */
 	bool was_short;                /* memory has run out at some time */

@@ -108,24 +108,49 @@ best_of(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *r
 	return NULL;
 }
 
+static enum sample_kind
+kind_of(const struct evict_rule *rule)
+{
+	return is_volatile(rule->policy) ? SAMPLE_EXPIRING : SAMPLE_ANY;
+}
+
 static const struct entry *
-sample(struct keyspace *ks, const struct evict_rule *rule)
+sample_selected(struct keyspace *ks, const struct evict_rule *rule, enum sample_kind kind)
 {
 	uint32_t held = keyspace_locks_held(ks);
-	keyspace_select_random(ks, is_volatile(rule->policy), rule->access->prng);
-	const struct entry *e = keyspace_sample(ks, is_volatile(rule->policy), rule->access->prng);
+	const struct entry *e = keyspace_sample(ks, kind, rule->access->prng);
 	if (e == NULL || !keyspace_entry_is_spared(ks, e))
 		return e;
 	keyspace_unlock(ks, held);
 	return NULL;
 }
 
+static const struct entry *
+sample(struct keyspace *ks, const struct evict_rule *rule, enum sample_kind kind)
+{
+	keyspace_select_random(ks, is_volatile(rule->policy), rule->access->prng);
+	return sample_selected(ks, rule, kind);
+}
+
+/* E4. Returns NULL if there is only database 0. */
+static const struct entry *
+sample_in_turn(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+{
+	uint32_t next = keyspace_next_database(ks, pool->db);
+	if (next == DATABASE_NONE && pool->db == 0)
+		return NULL;
+	pool->db = next != DATABASE_NONE ? next : 0;
+	keyspace_select(ks, pool->db);
+	return sample_selected(ks, rule, kind_of(rule));
+}
+
 static void
 add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {
 	uint32_t held = keyspace_locks_held(ks);
-	for (unsigned i = 0; i < rule->samples; i++) {
-		const struct entry *e = sample(ks, rule);
+	for (unsigned i = 0; i <= rule->samples; i++) {
+		const struct entry *e = i < rule->samples ? sample(ks, rule, kind_of(rule))
+							  : sample_in_turn(pool, ks, rule);
 		if (e == NULL)
 			return;
 		offer(pool, ks, e, score_of(rule, e));
@@ -133,14 +158,10 @@ add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rul
 	}
 }
 
-const struct entry *
-evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+static const struct entry *
+choose_by_score(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {
 	const struct entry *best = NULL;
-	if (!evict_is_possible(ks, rule->policy))
-		return NULL;
-	if (is_random(rule->policy))
-		return sample(ks, rule);
 	if (pool->policy != rule->policy)
 		*pool = (struct evict_pool){.policy = rule->policy};
 	/* The second round begins with an empty pool. */
@@ -149,6 +170,18 @@ evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_ru
 		best = best_of(pool, ks, rule);
 	}
 	return best;
+}
+
+const struct entry *
+evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+{
+	if (!evict_is_possible(ks, rule->policy))
+		return NULL;
+	const struct entry *e = is_random(rule->policy) ? sample(ks, rule, kind_of(rule))
+							: choose_by_score(pool, ks, rule);
+	if (e == NULL && rule->urgent && is_volatile(rule->policy))
+		return sample(ks, rule, SAMPLE_EXPIRING_THOROUGH);
+	return e;
 }
 
 bool

@@ -5,8 +5,9 @@
  *
  * E1  A volatile policy never chooses an entry that does not expire.
  * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.
- * E3  The work of a choice is bounded. In a large slot where few keys have a TTL, a volatile policy
- *     may therefore need several attempts.
+ * E3  The work of a choice is bounded, unless the rule is urgent. In a large slot where few keys
+ *     have a TTL, a volatile policy may therefore need several attempts.
+ * E4  Each choice also samples one database in turn, so that idle keys of a small one are found.
  */
 #pragma once
 #include <stdbool.h>
@@ -45,6 +46,7 @@ struct evict_candidate {
 struct evict_pool {
 	enum evict_policy policy; /* that gave the scores */
 	unsigned count;
+	uint32_t db; /* E4: the last in turn */
 	struct evict_candidate at[EVICT_POOL_SIZE];
 };
 
@@ -52,6 +54,7 @@ struct evict_rule {
 	enum evict_policy policy;
 	unsigned samples;
 	const struct access *access;
+	bool urgent; /* E3 */
 };
 
 /* Returns the best victim without deleting it, and leaves its database selected and its slot

@@ -222,10 +222,15 @@ void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
 /* Returns whether any database has a key, or one that expires. It needs no lock. */
 bool keyspace_has_keys(const struct keyspace *ks, bool expiring);
-/* Returns a random entry, or a random one that expires, and locks its slot. All have about the same
- * chance, and it may have expired. Returns NULL if there is none, if the slots were busy, or if a
- * bounded search has found none that expires. */
-const struct entry *keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng);
+
+enum sample_kind {
+	SAMPLE_ANY,
+	SAMPLE_EXPIRING,          /* the search is bounded, and may miss few keys among many */
+	SAMPLE_EXPIRING_THOROUGH, /* it may walk a whole slot */
+};
+/* Returns a random entry of that kind, and locks its slot. All have about the same chance, and it
+ * may have expired. Returns NULL if it finds none, or if the slots were busy. */
+const struct entry *keyspace_sample(struct keyspace *ks, enum sample_kind kind, struct prng *prng);
 /* Walks a slot from a random place, and returns the first key that has not expired at now_ms, or
  * NULL. It deletes nothing. */
 const struct entry *keyspace_any_live(const struct keyspace *ks, uint16_t slot, struct prng *prng,

@@ -103,14 +103,16 @@ random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 }
 
 const struct entry *
-keyspace_sample(struct keyspace *ks, bool expiring, struct prng *prng)
+keyspace_sample(struct keyspace *ks, enum sample_kind kind, struct prng *prng)
 {
+	bool expiring = kind != SAMPLE_ANY;
 	uint32_t held = ks->held_count, slot = random_slot(ks, expiring, prng);
 	if (slot == SLOT_COUNT)
 		return NULL;
 	const struct table *t = table_of(ks, slot);
 	const struct entry *e = NULL;
-	bool bounded = expiring && t->count - ks->database->expires_in[slot] > WALK_MAX;
+	bool bounded =
+		kind == SAMPLE_EXPIRING && t->count - ks->database->expires_in[slot] > WALK_MAX;
 	for (uint32_t draws = 0, i = 0; e == NULL; draws++) {
 		if (bounded && draws == DRAWS_MAX + WALK_MAX) {
 			keyspace_unlock(ks, held);

@@ -276,12 +276,13 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 {
 	unsigned flags = start->flags;
 	bool one_slot = !(flags & (SCRIPT_UNFLAGGED | SCRIPT_ALLOW_CROSS_SLOT));
+	bool lacks = !(flags & SCRIPT_NO_WRITES) && lacks_memory(s->server, call); /* it evicts */
 	s->run = (struct script_run){
 		.call = call,
 		.start = start,
 		.read_only =
 			(call->command->flags & COMMAND_READONLY) || (flags & SCRIPT_NO_WRITES),
-		.oom_at_start = !(flags & SCRIPT_ALLOW_OOM) && lacks_memory(s->server, call),
+		.oom_at_start = lacks && !(flags & SCRIPT_ALLOW_OOM),
 		.targets = SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS,
 		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
 	};

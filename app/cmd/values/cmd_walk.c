@@ -273,7 +273,7 @@ random_key(struct server *server, const struct call *call)
 	const struct entry *e;
 	for (unsigned tries = 0; tries < RANDOM_TRIES;) {
 		uint64_t deleted = server->counters.expired_keys;
-		e = keyspace_sample(server->keys, false, &server->prng);
+		e = keyspace_sample(server->keys, SAMPLE_ANY, &server->prng);
 		if (e == NULL)
 			return NULL;
 		if (entry_has_expired(e, server->unix_ms))

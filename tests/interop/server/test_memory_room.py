@@ -99,6 +99,9 @@ def test_a_full_cache_evicts_for_long_values_and_transactions():
         for i in range(2 * len(LONG_WRITES)):
             reply = counted_write(client, *LONG_WRITES[i % len(LONG_WRITES)](f"new:{i}"))
             assert is_whole(reply), (i, reply)
+        script = "#!lua flags=allow-oom\nreturn redis.call('set', KEYS[1], ARGV[1])"
+        for i in range(10):
+            assert client.call("EVAL", script, 1, f"allowed:{i}", 2000 * VALUE) == b"OK"
         for i in range(10):
             assert client.call("SET", f"long:{i}", b"x" * (size // 16)) == b"OK"
         keys = client.call("DBSIZE")

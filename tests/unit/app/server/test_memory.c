@@ -344,6 +344,63 @@ START_TEST(lowering_maxmemory_evicts_in_steps)
 }
 END_TEST
 
+/* V3. The arguments say nothing of what these commands allocate. */
+START_TEST(one_turn_evicts_as_much_as_its_commands_have_added)
+{
+	enum { ADDED = 5000, CALLS = 15 };
+	struct session_fixture *t = open_alone("allkeys-random");
+	char line[64];
+	fill(t, 0, 10 * KEYS, "");
+	limit(t, memory_used(t->server));
+	for (unsigned i = 0; i < CALLS; i++) {
+		snprintf(line, sizeof(line), "SETRANGE long:%u %u x", i, ADDED);
+		ck_assert_int_eq(session_fixture_line(t, line)[0], ':');
+	}
+	ck_assert_uint_gt(t->server->counters.evicted_keys, 2 * EVICT_TURN_MAX);
+	ck_assert_uint_le(memory_used(t->server), t->server->config.maxmemory + 2 * ADDED);
+	session_fixture_close(t);
+}
+END_TEST
+
+/* Valkey 9.1 stays within one value of the limit. */
+START_TEST(few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow)
+{
+	enum { ADDED = 10000 };
+	struct session_fixture *t = open_alone("volatile-lru");
+	char line[64];
+	for (unsigned i = 0; i < 50 * KEYS; i++) {
+		snprintf(line, sizeof(line), "SET {tag}%u x%s", i, i < 3 ? " EX 1000" : "");
+		ck_assert_str_eq(session_fixture_line(t, line), "+OK\r\n");
+	}
+	uint64_t most = memory_used(t->server);
+	limit(t, most);
+	for (unsigned i = 0; i < 100; i++) {
+		snprintf(line, sizeof(line), "SETRANGE long:%u %u x", i, ADDED);
+		session_fixture_line(t, line);
+	}
+	ck_assert_str_eq(session_fixture_line(t, "SET k v"), OOM);
+	ck_assert_uint_eq(t->server->counters.evicted_keys, 3);
+	ck_assert_uint_le(memory_used(t->server), most + most / 256 + 2 * ADDED);
+	session_fixture_close(t);
+}
+END_TEST
+
+/* Valkey 9.1 evicts all of them first. */
+START_TEST(the_idle_keys_of_a_small_database_go_first)
+{
+	struct session_fixture *t = open_alone("allkeys-lru");
+	session_fixture_line(t, "SELECT 1");
+	fill(t, 0, 100, "");
+	server_set_time(t->server, SESSION_FIXTURE_UNIX_MS + 10000, t->server->now_us);
+	session_fixture_line(t, "SELECT 0");
+	fill(t, 0, 4 * KEYS, "");
+	limit(t, memory_used(t->server));
+	fill(t, 4 * KEYS, 4 * KEYS + 500, "");
+	ck_assert_uint_eq(keyspace_count_of(t->server->keys, 1), 0);
+	session_fixture_close(t);
+}
+END_TEST
+
 /* V5. */
 START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 {
@@ -482,6 +539,9 @@ main(void)
 		a_reader_without_memory_for_its_name_gets_an_error,
 		a_volatile_policy_refuses_when_nothing_expires,
 		replicas_hear_of_an_eviction_before_its_cause, lowering_maxmemory_evicts_in_steps,
+		one_turn_evicts_as_much_as_its_commands_have_added,
+		few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow,
+		the_idle_keys_of_a_small_database_go_first,
 		nothing_is_evicted_while_the_offset_must_stand_still,
 		a_lcore_evicts_any_key_whose_slot_is_not_busy,
 		what_another_lcore_still_releases_is_as_good_as_free,

@@ -73,7 +73,7 @@ find(struct fixture *f, uint32_t n)
 static const struct entry *
 choose(struct fixture *f, enum evict_policy policy)
 {
-	const struct evict_rule rule = {policy, SAMPLES, &f->access};
+	const struct evict_rule rule = {policy, SAMPLES, &f->access, false};
 	return evict_choose(&f->pool, f->keys, &rule);
 }
 

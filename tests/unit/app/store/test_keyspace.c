@@ -581,11 +581,11 @@ END_TEST
 START_TEST(a_random_entry_is_any_of_them)
 {
 	struct fixture *f = setup();
-	ck_assert_ptr_null(keyspace_sample(f->keys, false, &f->prng));
+	ck_assert_ptr_null(keyspace_sample(f->keys, SAMPLE_ANY, &f->prng));
 	for (uint32_t n = 0; n < 40; n += 2) /* of one slot */
 		do_put(f, n);
 	for (unsigned i = 0; i < 5000; i++)
-		count_seen(f, keyspace_sample(f->keys, false, &f->prng));
+		count_seen(f, keyspace_sample(f->keys, SAMPLE_ANY, &f->prng));
 	for (uint32_t n = 0; n < 40; n++)
 		ck_assert_int_eq(f->seen[n] > 0, n % 2 == 0);
 	teardown(f);
@@ -600,7 +600,7 @@ START_TEST(a_random_entry_may_lie_in_an_overflow_bucket)
 	for (uint32_t n = 0; n < 2000; n += 2) /* of one slot */
 		do_put(f, n);
 	for (unsigned i = 0; i < 60000; i++)
-		count_seen(f, keyspace_sample(f->keys, false, &f->prng));
+		count_seen(f, keyspace_sample(f->keys, SAMPLE_ANY, &f->prng));
 	for (uint32_t n = 0; n < 2000; n += 2)
 		missed += f->seen[n] == 0;
 	ck_assert_uint_eq(missed, 0);

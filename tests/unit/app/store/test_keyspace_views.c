@@ -158,9 +158,9 @@ START_TEST(a_sample_locks_its_slot_and_avoids_busy_ones)
 	setup();
 	prng_seed(&prng, 1);
 	uint16_t slot = put(a, 0, "old", 0);
-	ck_assert_ptr_nonnull(keyspace_sample(b, false, &prng));
+	ck_assert_ptr_nonnull(keyspace_sample(b, SAMPLE_ANY, &prng));
 	ck_assert(keyspace_holds(b, slot));
-	ck_assert_ptr_null(keyspace_sample(a, false, &prng));
+	ck_assert_ptr_null(keyspace_sample(a, SAMPLE_ANY, &prng));
 	ck_assert(keyspace_has_keys(a, false));
 	teardown();
 }
