@@ -25,7 +25,10 @@ def pytest_generate_tests(metafunc):
     marker = metafunc.definition.get_closest_marker("shapes")
     forced = metafunc.config.getoption("shape")
     names = [forced] if forced else ["one", *(marker.args if marker else ())]
-    shapes = [pytest.param(name, marks=getattr(pytest.mark, name)) for name in names]
+    marks = {name: [getattr(pytest.mark, name)] for name in names}
+    if "one" in marks and "two" in marks:
+        marks["one"].append(pytest.mark.also_in_two)
+    shapes = [pytest.param(name, marks=marks[name]) for name in names]
     metafunc.parametrize("node_shape", shapes, indirect=True)
 
 

@@ -18,6 +18,7 @@ LIVE_JOBS = 2 * (os.cpu_count() or 1)  # live tests mostly wait
 IN_BACKGROUND = ("nice", "-n", "19")
 SLOWEST_SHOWN = 20
 ONE_OR_TWO = "(one or two)"  # shapes
+SANITIZED = f"asan and {ONE_OR_TWO} and not long"
 ASAN_NODE = {
     "POLLIS_BUILD": "build/asan",
     "POLLIS_PATIENCE": "3",
@@ -105,12 +106,14 @@ class Run:
                 lambda: self.suites("asan", SUITES if built.result() else (), IN_BACKGROUND))
             self.live("live", "not long and not alone")
             if built.result():
-                self.live("live-asan", f"asan and {ONE_OR_TWO} and not long", LIVE_JOBS - 1, "asan")
+                self.live("live-asan", f"{SANITIZED} and not also_in_two", LIVE_JOBS - 1, "asan")
             suites.result()
 
     def long_tier(self) -> None:
         self.live("long", "long and not alone", 2 * LIVE_JOBS)
         self.live("long-alone", "long and alone", jobs=1)
+        if not self.options.only and self.build("asan", "app/pollis"):
+            self.live("long-asan", f"{SANITIZED} and also_in_two", kind="asan")
 
 
 def summary(results: Sequence[Result]) -> str:
