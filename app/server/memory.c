@@ -11,6 +11,7 @@
 #define EXCESS_SHARE       16u  /* V2 */
 #define SHORT_EXCESS_SHARE 256u /* the same while memory is short (V7) */
 #define URGENT_SHARE       256u /* an excess above this share is worth a long search for a key */
+#define BYTES_PER_US       32u /* V3: a call may evict 1 us longer per so many bytes that it brings */
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
@@ -133,21 +134,14 @@ evict(struct server *server, const struct entry *e)
 }
 
 static bool
-is_urgent(struct server *server)
-{
-	uint64_t limit = memory_limit(server);
-	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
-}
-
-bool
-memory_evict_one(struct server *server)
+evict_one(struct server *server, bool urgent)
 {
 	/* Free the memory of deleted keys before evicting live ones. */
 	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
 		return true;
 	const struct config *config = &server->config;
 	struct evict_rule rule = {policy_of(server), config->maxmemory_samples, &server->access,
-				  is_urgent(server)};
+				  urgent};
 	uint32_t held = keyspace_locks_held(server->keys);
 	uint64_t effects = server_effects(server);
 	const struct entry *e = waits_for_others(server)
@@ -159,6 +153,12 @@ memory_evict_one(struct server *server)
 	if (server_effects(server) == effects && TAILQ_EMPTY(&server->blocked_clients.ready))
 		keyspace_unlock(server->keys, held); /* locks.h L6 does not apply */
 	return true;
+}
+
+bool
+memory_evict_one(struct server *server)
+{
+	return evict_one(server, false);
 }
 
 /* Returns whether memory can still be freed, although memory_evict_one() has just failed (V2). */
@@ -193,17 +193,34 @@ argument_bytes(const struct call *call)
 	return bytes;
 }
 
-/* Evicts a bounded number of keys (V3); memory_tick() does the rest. */
 static bool
-evict_for_call(struct server *server)
+has_taken(const struct server *server, uint64_t started, uint64_t us)
 {
+	return server_ticks(server) - started > us * server->hooks.ticks_per_us;
+}
+
+static bool
+is_urgent(struct server *server)
+{
+	uint64_t limit = memory_limit(server);
+	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
+}
+
+/* Evicts within the bounds of V3; memory_tick() does the rest. */
+static bool
+evict_for_call(struct server *server, const struct call *call)
+{
+	uint64_t started = server_ticks(server);
+	uint64_t most_us = EVICT_US + argument_bytes(call) / BYTES_PER_US;
 	while (memory_is_over(server)) {
 		if (server->evicted_in_turn < EVICT_TURN_MAX)
 			server->evicted_in_turn++;
 		else if (used_and_counted(server) <= server->used_when_even)
 			break;
-		if (!memory_evict_one(server))
+		if (!evict_one(server, is_urgent(server)))
 			return can_evict_later(server) || !memory_is_over(server);
+		if (has_taken(server, started, most_us))
+			break;
 	}
 	server->over = memory_is_over(server);
 	server->used_when_even = used_and_counted(server);
@@ -270,7 +287,8 @@ make_room(struct server *server, const struct call *call)
 	bool must_run = is_exempt(server) || server->writes_paused; /* V4, V5 */
 	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
 	bool made = !over || must_run ||
-		    (memory_may_evict(server) ? evict_for_call(server) : release_for_call(server));
+		    (memory_may_evict(server) ? evict_for_call(server, call)
+					      : release_for_call(server));
 	if (made && memory_may_evict(server))
 		memory_free_pages(server);
 	if (refused) /* room.h could not predict it, and its client is likely to try again */
@@ -349,7 +367,8 @@ memory_tick(struct server *server)
 	if (!server->over)
 		return;
 	uint64_t started = server_ticks(server);
-	while (server->over && server->evicted_in_turn++ < EVICT_TURN_MAX) {
+	while (server->over && !has_taken(server, started, EVICT_US) &&
+	       server->evicted_in_turn++ < EVICT_TURN_MAX) {
 		bool evicted = memory_evict_one(server);
 		server_unlock(server);
 		server->over = evicted && memory_is_over(server);

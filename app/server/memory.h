@@ -9,8 +9,9 @@
  * V2  An lcore evicts from any slot that it can lock at once. If all are busy, it accepts the write
  *     and evicts later. Deleted data that another lcore has yet to free counts as free: with
  *     noeviction always, otherwise while maxmemory is exceeded by less than 1/16.
- * V3  A turn evicts at most EVICT_TURN_MAX entries, plus as many bytes as the lcore has added. So
- *     it stays short, and an excess does not grow.
+ * V3  A turn evicts at most EVICT_TURN_MAX entries, plus as many bytes as the lcore has added since
+ *     its last eviction. A tick stops after EVICT_US. So does a call, which gets more time in
+ *     proportion to its arguments.
  * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
  *     never refused.
  * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
@@ -37,7 +38,8 @@
 struct server;
 struct call;
 
-#define EVICT_TURN_MAX 256u /* V3: other clients wait for no longer than so many evictions */
+#define EVICT_TURN_MAX 256u /* V3 */
+#define EVICT_US       2000u
 
 /* Returns the bytes of keys, values and buffers that this lcore has allocated, less those that it
  * has freed. Only the sum over all lcores has a meaning, and the figure may wrap. */

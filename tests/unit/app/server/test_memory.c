@@ -362,6 +362,33 @@ START_TEST(one_turn_evicts_as_much_as_its_commands_have_added)
 }
 END_TEST
 
+static uint64_t
+tick_at_every_look(void)
+{
+	static uint64_t ticks;
+	return ticks += 10;
+}
+
+/* V3. With this clock, a victim takes at least 10 us. */
+START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
+{
+	struct session_fixture *t = open_alone("allkeys-random");
+	const uint64_t *evicted = &t->server->counters.evicted_keys;
+	fill(t, 0, 10 * KEYS, "");
+	limit(t, memory_used(t->server) + SLACK);
+	t->server->hooks.ticks = tick_at_every_look;
+	t->server->hooks.ticks_per_us = 1;
+	ck_assert_int_eq(session_fixture_line(t, "SETRANGE long 900000 x")[0], ':');
+	ck_assert_str_eq(session_fixture_line(t, "SET k v"), "+OK\r\n");
+	uint64_t by_call = *evicted;
+	ck_assert(by_call > 0 && by_call <= EVICT_US / 10 + 1);
+	next_turn(t);
+	server_tick(t->server, 1000);
+	ck_assert(*evicted > by_call && *evicted - by_call <= EVICT_US / 10 + 1);
+	session_fixture_close(t);
+}
+END_TEST
+
 /* Valkey 9.1 stays within one value of the limit. */
 START_TEST(few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow)
 {
@@ -540,6 +567,7 @@ main(void)
 		a_volatile_policy_refuses_when_nothing_expires,
 		replicas_hear_of_an_eviction_before_its_cause, lowering_maxmemory_evicts_in_steps,
 		one_turn_evicts_as_much_as_its_commands_have_added,
+		a_call_or_a_tick_stops_evicting_when_its_time_is_up,
 		few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow,
 		the_idle_keys_of_a_small_database_go_first,
 		nothing_is_evicted_while_the_offset_must_stand_still,
