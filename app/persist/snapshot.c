@@ -540,7 +540,7 @@ snapshot_close(struct persist_lcore *l)
 {
 	remote_parts_free(l->outgoing.first);
 	remote_parts_free(l->used);
-	if (l->node->snapshot.sender == l->self)
+	if (l->self == 1)
 		remote_parts_free(l->node->snapshot.joining.first);
 	if (l->share == NULL)
 		return;
