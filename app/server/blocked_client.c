@@ -278,8 +278,11 @@ serve_place(struct server *server, struct blocked_client_place *place)
 	uint32_t errors = w->errors;
 	t->ready = place->argument;
 	t->call->grouped = false;
+	bool frozen = server->access.frozen;
+	server->access.frozen = (t->call->session->flags & SESSION_NO_TOUCH) != 0;
 	if (!refuse_after_waiting(server, t->call, w))
 		call_run(server, t->call, w);
+	server->access.frozen = frozen;
 	if (w->errors != errors)
 		server_count_error(server, w->error);
 	leave_place(server, place);

@@ -50,12 +50,10 @@ enum command_trait {
 	TRAIT_STANDS_ALONE = 2, /* call_stands_alone() */
 	/* Inside MULTI its handler checks the arguments as they are queued (call->queues). */
 	TRAIT_CHECKS_WORDS = 4,
-	TRAIT_RUNS_QUEUE = 8,     /* EXEC */
-	TRAIT_AT_ONCE = 16,       /* inside MULTI it runs instead of being queued */
-	TRAIT_ALL_SLOTS = 32,     /* it reads slots that it does not lock beforehand */
-	TRAIT_RESETS = 64,        /* RESET: it ends the session's subscriptions */
-	TRAIT_READS = 128,        /* a write that reads: a missing key is "keymiss" */
-	TRAIT_READS_BY_GET = 256, /* the same, if GET is among its words */
+	TRAIT_RUNS_QUEUE = 8, /* EXEC */
+	TRAIT_AT_ONCE = 16,   /* inside MULTI it runs instead of being queued */
+	TRAIT_ALL_SLOTS = 32, /* it reads slots that it does not lock beforehand */
+	TRAIT_RESETS = 64,    /* RESET: it ends the session's subscriptions */
 	/* It replaces the value of its last key, which always gives the event "new". */
 	TRAIT_REPLACES = 512,
 	/* A replica may send it from an address that bind does not serve. */

@@ -54,7 +54,7 @@ count_lookup(struct server *server, const struct entry *e, struct span key)
 		return;
 	}
 	server->counters.keyspace_misses++;
-	notify_miss(server, key);
+	notify_key(server, NOTIFY_MISS, "keymiss", key);
 }
 
 ALWAYS_INLINE struct entry *

@@ -71,13 +71,6 @@ notify_key(struct server *server, enum notify_class class, const char *event, st
 		publish(server, SPAN(BY_EVENT), name, key);
 }
 
-void
-notify_miss(struct server *server, struct span key)
-{
-	if (server->notices.reads)
-		notify_key(server, NOTIFY_MISS, "keymiss", key);
-}
-
 /* ---- what a command does to its keys ---- */
 
 static bool
@@ -349,8 +342,6 @@ notify_begin(struct server *server, const struct call *call)
 	bool open = c->event_form > EVENT_SILENT;
 	server->notices.open = open;
 	server->notices.db = keyspace_selected(server->keys);
-	server->notices.reads = c->event_form == EVENT_NONE || (c->traits & TRAIT_READS) ||
-				((c->traits & TRAIT_READS_BY_GET) && has_word(call, "get"));
 	if (open && (server->notices.classes & NOTIFY_NEW))
 		note_absent(server, call);
 }

@@ -9,8 +9,6 @@
  *     table: handlers send none, except for times of hash fields and for streams (notify_done()),
  *     and for a key that MOVE or COPY takes to another database.
  * Y2  They stay on this node, as in Redis.
- * Y3  "keymiss" is sent for commands that read their own keys, not for the sources of SUNIONSTORE
- *     and its like.
  *
  * Without memory an event is lost. With notify-keyspace-events "", the cost is one branch per
  * command.
@@ -29,7 +27,6 @@ struct server;
 struct notices {          /* the keys that the running command has changed */
 	uint32_t classes; /* enum notify_class; 0: off */
 	bool open;        /* a command runs that may have events */
-	bool reads;       /* it reads its key: a miss is an event */
 	uint32_t db;      /* the command's; changes in other databases are not noted */
 	struct notice *first, *last;
 	uint32_t count;
@@ -76,8 +73,6 @@ void notify_done(struct server *server, struct span key, unsigned what);
 void notify_count_write(struct server *server, struct span key);
 /* Notes a change of a key, right before or after it happens. */
 void notify_note(struct server *server, struct span name);
-/* Publishes "keymiss" if the running command is one that reads its key (Y3). */
-void notify_miss(struct server *server, struct span key);
 /* Sets *key to the key that a message of such a channel is about. Returns false for any other
  * channel. */
 bool notify_key_of_message(struct span channel, struct span text, struct span *key);

@@ -355,12 +355,16 @@ reload_key(struct server *server, struct call *call, struct span name)
 		SPAN("REPLACE"),
 		SPAN("ABSTTL")
         };
+	uint32_t access = e->access;
 	struct call restore = *call;
 	restore.argv = argv;
 	restore.argc = sizeof(argv) / sizeof(argv[0]);
 	keyspace_key(server->keys, name, &restore.key);
 	cmd_restore(server, &restore, &w);
 	blob_release(server->data, payload);
+	e = find_key(server, name);
+	if (e != NULL)
+		e->access = access;
 	return w.errors == 0;
 }
 

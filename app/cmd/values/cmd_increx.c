@@ -168,7 +168,7 @@ cmd_increx(struct server *server, struct call *call, struct resp_writer *w)
 	long double old = 0;
 	if (!take_increment(server, call, &n, w))
 		return;
-	const struct entry *e = use_key(server, &call->key);
+	const struct entry *e = find_key(server, call->argv[1]);
 	if (!check_type(e, VALUE_STRING, w) ||
 	    (e != NULL && !take_number(&n, entry_value(e), "value", &old, w)))
 		return;
@@ -178,9 +178,12 @@ cmd_increx(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	long double sum = old + n.amount, value = fminl(fmaxl(sum, n.lower), n.upper);
 	long double added = value - old;
-	if ((value != sum || isinf(sum)) && !n.saturates)
+	if ((value != sum || isinf(sum)) && !n.saturates) {
+		use_key(server, &call->key); /* storing would have recorded the access */
 		reply_result(&n, old, 0, w);
-	else if (isinf(added))
+		return;
+	}
+	if (isinf(added))
 		resp_error(w, "ERR applied increment would be Infinity");
 	else if (!n.is_float && (added < (long double)INT64_MIN || added > (long double)INT64_MAX))
 		resp_error(w, "ERR applied increment would overflow");

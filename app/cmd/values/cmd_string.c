@@ -280,7 +280,7 @@ delete_if(struct server *server, struct call *call, bool condition, struct resp_
 void
 cmd_delifeq(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct entry *e = find_first_key(server, call);
+	const struct entry *e = use_key(server, &call->key);
 	if (check_type(e, VALUE_STRING, w))
 		delete_if(server, call, e != NULL && span_equal(entry_value(e), call->argv[2]), w);
 }

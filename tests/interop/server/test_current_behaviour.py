@@ -98,9 +98,22 @@ def commands_and_no_touch_change_the_access_count(connect):
                     "SET k v", "GET k", "CLIENT NO-TOUCH ON", "GET k", "MGET k", "TOUCH k",
                     "CLIENT NO-TOUCH OFF", "GET k", "GETEX k EX 100", "EXPIRE k 200",
                     "SETBIT k 100 1", "RENAME k l", "SET k v", "RENAME l k", "MOVE k 1", "SELECT 1",
-                    "SET l v", "COPY l k REPLACE"):
+                    "SET l v", "COPY l k REPLACE", "GET k", "DEBUG RELOAD", "DEL k", "CLIENT NO-TOUCH ON"):
         seen += [ask(client, command), ask(client, "OBJECT FREQ k")]
-    return seen
+    other = connect()
+    ask(other, "SELECT 1")
+    block(client, other, "BLPOP k 0")
+    return seen + [ask(other, "RPUSH k 1 2"), client.receive(), ask(other, "OBJECT FREQ k")]
+
+
+def writes_publish_the_misses_of_their_sources(connect):
+    client, listener = connect(), connect()
+    ask(client, "CONFIG SET notify-keyspace-events Em")
+    ask(listener, "PSUBSCRIBE *")
+    for command in ("SINTERSTORE d a", "BITOP OR d b", "COPY c d", "ZRANGESTORE d e 0 1", "SETBIT f 1 1",
+                    "DELIFEQ g 1", "GETDEL h", "SET i v GET", "PUBLISH end x"):
+        ask(client, command)
+    return list(iter(lambda: listener.receive()[-1], b"x"))
 
 
 def set_in_the_past_publishes_only_del(connect):
@@ -244,10 +257,11 @@ def a_subcommand_in_a_script_is_a_write(connect):
     ("valkey-9.1", client_gauges), ("valkey-9.1", errors_and_blocked_commands_are_counted_once),
     ("valkey-9.1", client_filters),
     ("valkey-9.1", commands_and_no_touch_change_the_access_count),
+    ("valkey-9.1", writes_publish_the_misses_of_their_sources),
     ("valkey-9.1", scripts_are_evicted), ("valkey-9.1", a_replica_redirects),
     ("redis-8.8", set_in_the_past_publishes_only_del)])
 def test_the_node_agrees_with_a_current_server(version, scenario, tmp_path):
-    with Node(), RedisServer(str(tmp_path), version=version) as stock, \
+    with Node("--enable-debug-command", "yes"), RedisServer(str(tmp_path), version=version) as stock, \
             contextlib.ExitStack() as stack:
         address = "127.0.0.1", int(stock.config_get("port")["port"])
         stock.connection_pool.disconnect()

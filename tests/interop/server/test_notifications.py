@@ -64,8 +64,7 @@ def events(client, classes):
         if message["channel"] == b"__key: end":
             ended = True
             continue
-        if classes != "Em" or (b"{" not in message["data"] and message["data"] != b"none"):  # misses of sources, notify.h Y3
-            heard.append((message["channel"].decode(), message["data"].decode()))
+        heard.append((message["channel"].decode(), message["data"].decode()))
     listener.close()
     client.config_set("notify-keyspace-events", "")
     return heard
