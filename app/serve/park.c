@@ -19,7 +19,7 @@
 #define URGENT_US        1000 /* keyspace_lock.h L3 */
 #define SLEEP_MAX_US     500  /* below URGENT_US, so that a wanted slot is taken by its waiter */
 #define SLEEP_SHARE      4u
-#define URGENT_TRIES_MAX 3u /* then the command runs inside a barrier */
+#define URGENT_TRIES_MAX 10u /* then it needs a barrier; a few are lost by chance on a hot slot */
 
 ALWAYS_INLINE bool
 serve_lock(struct serve *serve, struct client *client, const struct call *call)
