@@ -36,13 +36,19 @@
 
 /* ---- hash ---- */
 
-void
-keyspace_key(const struct keyspace *ks, struct span name, struct key *out)
+ALWAYS_INLINE void
+keyspace_key_in(const struct keyspace *ks, struct span name, uint16_t slot, struct key *out)
 {
 	out->at = name.at;
 	out->len = (uint32_t)name.len;
-	out->slot = key_slot(name.at, name.len);
+	out->slot = slot;
 	out->hash = name_hash(&ks->secret, name.at, name.len);
+}
+
+void
+keyspace_key(const struct keyspace *ks, struct span name, struct key *out)
+{
+	keyspace_key_in(ks, name, key_slot(name.at, name.len), out);
 }
 
 /* ---- buckets ---- */

@@ -130,6 +130,8 @@ void keyspace_unref(struct keyspace *ks, struct entry *ref);
 
 /* Fills in a key for name, with its slot and hash. It points to name's bytes. */
 void keyspace_key(const struct keyspace *ks, struct span name, struct key *out);
+/* Does the same for a name whose slot is known. */
+void keyspace_key_in(const struct keyspace *ks, struct span name, uint16_t slot, struct key *out);
 /* These prefetch keys: first the table of each, then the rest for a group of up to KEY_GROUP_MAX.
  * They are only hints, and need no lock. Bit i of writes says that keys[i] will be written. */
 void keyspace_prefetch_table(struct keyspace *ks, uint16_t slot);

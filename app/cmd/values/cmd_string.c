@@ -339,13 +339,20 @@ cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- many keys ---- */
 
-/* Fills in a group of keys and prefetches them, each from its member. */
+/* Fills in a group of keys from argv[first] on, and prefetches them. The slots of the first group
+ * are known if they were needed for locks. */
 static void
-fetch_keys(struct server *server, const struct span *names, struct key *keys, uint32_t count)
+fetch_keys(struct server *server, const struct call *call, uint32_t first, struct key *keys,
+	   uint32_t count)
 {
 	const struct key *wanted[KEY_GROUP_MAX];
+	bool known = first == 1 && (call->locks & LOCKS_MORE_KEYS);
 	for (uint32_t i = 0; i < count; i++) {
-		keyspace_key(server->keys, names[i], &keys[i]);
+		if (known && i > 0)
+			keyspace_key_in(server->keys, call->argv[1 + i], call->more_slots[i - 1],
+					&keys[i]);
+		else
+			keyspace_key(server->keys, call->argv[first + i], &keys[i]);
 		wanted[i] = &keys[i];
 	}
 	server_prefetch_keys(server, wanted, count);
@@ -360,7 +367,7 @@ cmd_mget(struct server *server, struct call *call, struct resp_writer *w)
 		const struct key *key = &keys[(i - 1) % KEY_GROUP_MAX];
 		uint32_t left = call->argc - i;
 		if (key == keys)
-			fetch_keys(server, &call->argv[i], keys,
+			fetch_keys(server, call, i, keys,
 				   left < KEY_GROUP_MAX ? left : KEY_GROUP_MAX);
 		struct entry *e = use_key(server, key);
 		count_lookup(server, e, call->argv[i]);
