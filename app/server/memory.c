@@ -11,7 +11,7 @@
 #define EXCESS_SHARE       16u  /* V2 */
 #define SHORT_EXCESS_SHARE 256u /* the same while memory is short (V7) */
 #define URGENT_SHARE       256u /* an excess above this share is worth a long search for a key */
-#define BYTES_PER_US       32u /* V3: a call may evict 1 us longer per so many bytes that it brings */
+#define BYTES_PER_US       32u  /* V3: a call evicts 1 us longer per so many bytes */
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
