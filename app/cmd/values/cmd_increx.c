@@ -168,7 +168,7 @@ cmd_increx(struct server *server, struct call *call, struct resp_writer *w)
 	long double old = 0;
 	if (!take_increment(server, call, &n, w))
 		return;
-	const struct entry *e = find_key(server, call->argv[1]);
+	const struct entry *e = keyspace_find(server->keys, &call->key, server->unix_ms);
 	if (!check_type(e, VALUE_STRING, w) ||
 	    (e != NULL && !take_number(&n, entry_value(e), "value", &old, w)))
 		return;
