@@ -4,8 +4,7 @@ import signal
 import pytest
 import redis
 
-from lab import (KERNEL_IP, NODE_IP, PORT, Cluster, Connection, Node, RedisServer, aof, check, say,
-                 wait_until)
+from lab import KERNEL_IP, NODE_IP, PORT, Cluster, Node, RedisServer, aof, check, say, wait_until
 from lab.aof import await_rewrite, contents, write_every_type
 
 REACHABLE = ("--bind", "*", "--protected-mode", "no", "--repl-diskless-sync-delay", "0")
@@ -17,6 +16,12 @@ def await_link(primary, replica):
         return (info["master_link_status"] == "up" and
                 info["slave_repl_offset"] == primary.info("replication")["master_repl_offset"])
     wait_until(is_in_step, "the replica has caught up")
+
+
+def await_files(*clients):
+    """WAITAOF is not enough: the GETACK that it sends moves the offset, and is written later."""
+    wait_until(lambda: all(aof.persistence(client)["aof_buffer_length"] == 0 for client in clients),
+               "the files have the whole stream")
 
 
 def syncs(primary):
@@ -44,7 +49,7 @@ def test_a_replica_continues_after_a_crash_and_keeps_its_keys_as_a_primary(tmp_p
                 aof.rewrite(client)
             other.incr("counter")
             await_link(primary, client)
-            wait_until(lambda: aof.persistence(client)["aof_buffer_length"] == 0, "it is written")
+            await_files(client)
             node.kill()
             other.incr("counter")
             node.start()
@@ -100,7 +105,9 @@ def test_a_replica_reports_what_it_has_synced(tmp_path):
 
 
 def test_a_cluster_comes_back_from_its_files():
-    with Cluster(2, options=(*aof.OPTIONS, "--appendfsync", "always")) as lab:
+    """A restarted primary has no backlog, so both files must end at the same offset."""
+    with Cluster(2, options=(*aof.OPTIONS, "--appendfsync", "always",
+                             "--repl-ping-replica-period", "3600")) as lab:
         lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
         wait_until(lambda: all(len(lab.nodes(n)) == 2 and "handshake" not in lab.flags(n, 3 - n)
@@ -113,9 +120,14 @@ def test_a_cluster_comes_back_from_its_files():
                    b"aof_rewrite_in_progress:0" in lab.ask(2, "INFO"), "its file has a base")
         lab.ask_to_take_over(2, 1)
         wait_until(lambda: lab.cli(2, "SET", "promoted", "1").strip() == "OK", "the failover")
-        with Connection(lab.address(2), 20) as promoted:  # until then 1 has only the old history
-            promoted.call("INCR", "counter")
-            check(promoted.call("WAITAOF", 1, 1, 0) == [1, 1], "both files have the new history")
+        demoted, promoted = (redis.Redis(*lab.address(n)) for n in (1, 2))
+        lab.ask(1, "DEBUG", "AOF-FLUSH-SLEEP", 200_000)
+        promoted.incr("counter")
+        lab.await_primary(1, 2)
+        await_link(promoted, demoted)
+        check(say(promoted, "WAITAOF 1 1 20000") == [1, 1], "both files have the new history")
+        await_link(promoted, demoted)
+        await_files(promoted, demoted)
         digest = lab.ask(2, "DEBUG", "DIGEST")
         for node in (1, 2):
             lab.kill(node)
