@@ -10,6 +10,7 @@
 #include <rte_malloc.h>
 #include <rte_memory.h>
 
+#include "app/env/obstacles.h"
 #include "proto/base/compiler.h"
 #include "proto/base/prng.h"
 
@@ -29,7 +30,7 @@
 /* Emptying an area takes a pass over all keys, so it has 1/64 of the pool more than was asked for.
  * The next is due when no range has half of that. */
 #define AREA_SHARE   64u
-#define AREA_CHOICES 8u   /* the emptiest of so many places is closed */
+#define AREA_CHOICES 8u   /* the best of so many places is closed */
 #define BLOCKS_MAX   256u /* later blocks get no areas */
 
 struct range {
@@ -48,6 +49,7 @@ static struct {
 	struct extents area_free; /* the free ranges of the closed area */
 	size_t refused_from;      /* EAL has lately refused blocks of this size and more, */
 	uint64_t retry_at;        /* and is not asked for them before this time (TSC) */
+	struct obstacles obstacles;
 } pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static struct {
@@ -171,6 +173,8 @@ take_shared(int socket_id, void *at, size_t size, size_t alignment)
 	void *taken = take_free(socket_id, at, size, alignment);
 	if (taken == NULL && at == NULL && grow(size + alignment - EXTENT_PAGE, socket_id))
 		taken = take_free(socket_id, NULL, size, alignment);
+	if (taken != NULL)
+		obstacles_add(&pool.obstacles, (uintptr_t)taken, size);
 	while (missing_headroom() > 0 && grow(BLOCK_MIN, socket_id))
 		;
 	publish_lack();
@@ -217,6 +221,7 @@ pages_give(struct page_user *user, void *at, size_t size)
 		return;
 	}
 	pthread_mutex_lock(&pool.lock);
+	obstacles_remove(&pool.obstacles, (uintptr_t)at, size);
 	extents_give(pages_are_in_area(at, size) ? &pool.area_free : extents_of(at), at, size);
 	publish_lack();
 	pthread_mutex_unlock(&pool.lock);
@@ -242,19 +247,25 @@ random_place(struct prng *prng, size_t size)
 	return place;
 }
 
-/* Where nothing is free, there are likely to be things that cannot move. */
+/* Returns the place with the fewest obstacles among some random ones, or NULL. Of equal places it
+ * takes the emptiest. Free bytes alone would favour one that an earlier pass could not empty. */
 static uint8_t *
-emptiest_place(size_t size)
+best_place(size_t size)
 {
-	uint8_t *best = NULL;
-	size_t most = 0;
+	uint8_t *best = NULL, *at;
+	size_t least_blocked = SIZE_MAX, most_free = 0;
 	struct prng prng;
 	prng_seed(&prng, rte_rdtsc());
-	for (unsigned i = 0; i < AREA_CHOICES; i++) {
-		uint8_t *at = random_place(&prng, size);
-		size_t bytes = at != NULL ? extents_bytes_at(extents_of(at), at, size) : 0;
-		best = bytes >= most ? at : best;
-		most = RTE_MAX(most, bytes);
+	for (unsigned i = 0; i < AREA_CHOICES && (at = random_place(&prng, size)) != NULL; i++) {
+		size_t blocked = obstacles_bytes_at(&pool.obstacles, (uintptr_t)at, size);
+		if (blocked > least_blocked)
+			continue;
+		size_t bytes = extents_bytes_at(extents_of(at), at, size);
+		if (blocked < least_blocked || bytes > most_free) {
+			best = at;
+			least_blocked = blocked;
+			most_free = bytes;
+		}
 	}
 	return best;
 }
@@ -297,7 +308,7 @@ pages_close_area(size_t size, size_t holes)
 	size_t more = pool.total / AREA_SHARE, whole = RTE_ALIGN_CEIL(size + more, EXTENT_PAGE);
 	bool wanted = size > 0 || !has_range(more / 2);
 	bool fits = whole + headroom() <= free_bytes() + holes;
-	uint8_t *at = wanted && fits ? emptiest_place(whole) : NULL;
+	uint8_t *at = wanted && fits ? best_place(whole) : NULL;
 	if (at != NULL)
 		set_area(at, whole);
 	pthread_mutex_unlock(&pool.lock);

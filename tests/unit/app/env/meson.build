@@ -1,4 +1,4 @@
-foreach name : ['card', 'clock', 'disk', 'eal_output', 'extents', 'host_check', 'launch', 'preempt', 'resolver', 'service']
+foreach name : ['card', 'clock', 'disk', 'eal_output', 'extents', 'host_check', 'launch', 'obstacles', 'preempt', 'resolver', 'service']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c', include_directories: root, override_options: quick, dependencies: [env_dep, check],
       c_args: dpdk_args),
