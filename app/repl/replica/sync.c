@@ -430,7 +430,8 @@ collect(struct repl_lcore *l)
 	struct allocator *a = l->allocator;
 	size_t taken = 0;
 	bool stays = burst_waits(&s->burst);
-	if (!stays && s->from > 0 && (s->from == s->len || s->from > s->size / 2)) {
+	bool fits = s->from + s->announced <= s->size;
+	if (!stays && s->from > 0 && (s->from == s->len || s->from > s->size / 2 || !fits)) {
 		memmove(s->buffer, s->buffer + s->from, s->len - s->from);
 		s->len -= s->from;
 		s->from = 0;
@@ -439,7 +440,8 @@ collect(struct repl_lcore *l)
 		struct span next = conn_peek(s->conn);
 		if (next.len == 0)
 			return SYNC_END_NONE;
-		size_t size = sync_buffer_size(s->size, s->len - s->from, s->len + next.len);
+		size_t size = sync_buffer_size(s->size, s->len - s->from, s->len + next.len,
+					       s->from + s->announced);
 		if (size == 0)
 			return SYNC_END_LONG_COMMAND;
 		if (size > s->size) {

@@ -18,9 +18,9 @@ lies_at(const struct sync *s, size_t at, struct span words)
 	       strncasecmp((const char *)s->buffer + at, (const char *)words.at, words.len) == 0;
 }
 
-/* Gives the size of a command; 0: it is not complete yet. */
+/* Gives the size of the command behind the searched bytes; 0: it is not complete yet. */
 static enum sync_end
-measure(const struct sync *s, size_t at, size_t *size)
+measure(struct sync *s, size_t at, size_t *size)
 {
 	struct resp_parser parser = {0};
 	struct resp_command command;
@@ -29,6 +29,7 @@ measure(const struct sync *s, size_t at, size_t *size)
 	if (status != RESP_OK && status != RESP_WIDE && status != RESP_MORE)
 		return SYNC_END_BAD_STREAM;
 	*size = status != RESP_MORE ? command.size : 0;
+	s->announced = status == RESP_MORE ? s->searched + command.want : 0;
 	return SYNC_END_NONE;
 }
 
@@ -145,19 +146,23 @@ add_next(struct repl_lcore *l, enum sync_end *reason)
 	}
 	if (status == RESP_OK)
 		add(l, argv, &command);
-	else if (status != RESP_MORE)
+	else if (status == RESP_MORE)
+		s->announced = command.want;
+	else
 		*reason = SYNC_END_BAD_STREAM;
 	return status == RESP_OK && !b->full;
 }
 
 size_t
-sync_buffer_size(size_t size, size_t pending, size_t need)
+sync_buffer_size(size_t size, size_t pending, size_t need, size_t announced)
 {
 	if (pending > SYNC_PENDING_MAX)
 		return 0;
 	if (need <= size)
 		return size;
-	size = 2 * size > need ? 2 * size : need;
+	if (announced > need) /* the read that completes a command takes what follows it too */
+		need = announced + 2 * SYNC_READ_MAX;
+	size = size + size / 2 > need ? size + size / 2 : need;
 	return size < SYNC_BUFFER_MIN ? SYNC_BUFFER_MIN : size;
 }
 
@@ -179,7 +184,7 @@ sync_burst_clear(struct repl_lcore *l)
 	b->wide = NULL;
 	b->next = b->count = b->args_used = b->wide_argc = 0;
 	b->full = b->needs_barrier = false;
-	l->sync->parsed = 0;
+	l->sync->parsed = l->sync->announced = 0;
 }
 
 enum sync_end
@@ -190,6 +195,7 @@ sync_burst_parse(struct repl_lcore *l)
 	enum sync_end reason = SYNC_END_NONE;
 	if (!burst_waits(b))
 		sync_burst_clear(l);
+	s->announced = 0;
 	while (b->count < BURST_CALLS_MAX && s->from + s->parsed < s->len &&
 	       !is_half(l, s->from + s->parsed, &reason) && add_next(l, &reason))
 		;

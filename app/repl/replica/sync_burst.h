@@ -63,8 +63,9 @@ burst_waits(const struct burst *burst)
 }
 
 /* Returns how large the buffer must be for need bytes. size: what it has; pending: bytes in it that
- * are not applied. 0: these exceed SYNC_PENDING_MAX. */
-size_t sync_buffer_size(size_t size, size_t pending, size_t need);
+ * are not applied; announced: where its last command is known to reach. Returns 0 if the pending
+ * bytes exceed SYNC_PENDING_MAX. */
+size_t sync_buffer_size(size_t size, size_t pending, size_t need, size_t announced);
 /* address and port are those of our primary. */
 void sync_burst_init(struct burst *burst, struct address address, uint16_t port);
 /* Parses what has been received and adds it to the calls that wait. Returns why the link must end

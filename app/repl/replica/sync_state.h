@@ -79,6 +79,8 @@ struct sync {
 	/* For a transaction that begins behind the parsed bytes. searched: bytes read in vain for
 	 * its EXEC; whole: once that is here, all bytes of it that are not parsed yet. */
 	size_t searched, whole;
+	/* The incomplete command or transaction behind the parsed bytes has at least this size. */
+	size_t announced;
 };
 
 static inline void

@@ -352,16 +352,36 @@ START_TEST(command_with_many_arguments_is_applied)
 }
 END_TEST
 
-START_TEST(buffer_doubles_until_1_gb_is_not_applied)
+START_TEST(buffer_grows_until_1_gb_is_not_applied)
 {
 	const size_t most = SYNC_PENDING_MAX;
 	ck_assert_uint_eq(most, 1u << 30);
-	ck_assert_uint_eq(sync_buffer_size(0, 0, 1), SYNC_BUFFER_MIN);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 1 << 20), 1 << 20);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, (1 << 20) + 1), 2 << 20);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 5 << 20), 5 << 20);
-	ck_assert_uint_eq(sync_buffer_size(most, most, most + 1), 2 * most);
-	ck_assert_uint_eq(sync_buffer_size(2 * most, most + 1, most + 2), 0);
+	ck_assert_uint_eq(sync_buffer_size(0, 0, 1, 0), SYNC_BUFFER_MIN);
+	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 1 << 20, 0), 1 << 20);
+	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, (1 << 20) + 1, 0), 3 << 19);
+	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 5 << 20, 0), 5 << 20);
+	ck_assert_uint_eq(sync_buffer_size(most, most, most + 1, 0), most + most / 2);
+	ck_assert_uint_eq(sync_buffer_size(2 * most, most + 1, most + 2, 0), 0);
+}
+END_TEST
+
+START_TEST(buffer_grows_at_once_to_the_end_of_a_long_argument)
+{
+	const size_t len = 8u << 20;
+	for (unsigned in_transaction = 0; in_transaction < 2; in_transaction++) {
+		begin(2);
+		struct sync *s = lcore.sync;
+		write_step((struct step){.action = in_transaction ? BEGIN : IDLE});
+		write_step((struct step){.action = PUSH, .from = 1, .number = 5});
+		s->len = story.len + (size_t)sprintf((char *)story.text + story.len,
+						     "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%zu\r\n", len);
+		ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+		ck_assert_uint_eq(s->parsed + s->announced, s->len + len + strlen("\r\n"));
+		end();
+	}
+	size_t size = sync_buffer_size(SYNC_BUFFER_MIN, 0, SYNC_BUFFER_MIN + 1, len);
+	ck_assert_uint_gt(size, len + SYNC_READ_MAX);
+	ck_assert_uint_lt(size, len + len / 8);
 }
 END_TEST
 
@@ -435,7 +455,8 @@ main(void)
 	return RUN_CASES("sync_apply", all_is_applied_in_order,
 			 offsets_are_told_rarely_or_all_the_time, transaction_is_applied_whole,
 			 command_with_many_arguments_is_applied,
-			 buffer_doubles_until_1_gb_is_not_applied,
+			 buffer_grows_until_1_gb_is_not_applied,
+			 buffer_grows_at_once_to_the_end_of_a_long_argument,
 			 stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
 			 transaction_does_not_begin_while_one_of_its_slots_is_busy,
 			 transaction_with_a_flush_runs_whole_inside_a_barrier);
