@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, RedisServer, wait_until
+from lab import KERNEL_IP, NODE_IP, PORT, Cluster, Connection, Down, Node, RedisServer, wait_until
 
 pytestmark = pytest.mark.shapes("three")
 
@@ -231,6 +231,36 @@ def test_long_values_in_a_full_cache_cost_its_replica_no_sync():
             assert primary.wait(1, 20000) == 1
         stats = primary.info("stats")
         assert (stats["sync_full"], stats["sync_partial_ok"]) == (1, 0)
+
+
+@pytest.mark.long
+def test_room_is_not_sought_between_long_values_that_cannot_move():
+    """The gaps between them are the only free memory, and each is too short for one of them."""
+    with Node("--maxclients", "100", memory=300) as node:
+        r = node.redis()
+        for i in range(4):
+            r.setrange(f"gap:{i}", 9 * MB, "x")
+            r.setrange(f"stays:{i}", 11 * MB, "x")
+        capacity(r, "short")
+        r.delete(*(f"gap:{i}" for i in range(4)))
+        assert r.setrange("long", 19 * MB, "x") == 19 * MB + 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("transaction", (False, True))
+def test_a_replica_receives_a_value_of_a_fifth_of_its_memory(tmp_path, transaction):
+    value = random.randbytes(64 * MB)
+    with Node("--maxclients", "100", memory=290) as node, \
+            RedisServer(str(tmp_path), "--bind", "*", "--protected-mode", "no",
+                        "--repl-diskless-sync-delay", "0") as primary:
+        replica = node.redis()
+        replica.execute_command("REPLICAOF", KERNEL_IP, primary.config_get("port")["port"])
+        wait_until(lambda: replica.info("replication")["master_link_status"] == "up", "the link is up")
+        primary.pipeline(transaction).incr("before").set("long", value).set("after", LARGE).execute()
+        wait_until(lambda: not replica.info()["loading"] and replica.exists("after"), "the writes arrive")
+        stats = primary.info("stats")
+        assert (stats["sync_full"], stats["sync_partial_ok"]) == (1, 0)
+        assert replica.getrange("long", -MB, -1) == value[-MB:]
 
 
 @pytest.mark.long
