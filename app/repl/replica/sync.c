@@ -139,7 +139,7 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 	s->broken = SYNC_END_NONE;
 	s->promise = (struct link_promise){0};
 	s->catch_up_offset = 0;
-	memset(&s->parser, 0, sizeof(s->parser));
+	s->parser = s->search = (struct resp_parser){0};
 	s->retry_at_us = l->now_us + retry_after_us(l, reason);
 	if (refuses_content(s, reason))
 		dataset_refuse(&l->node->dataset);
@@ -447,6 +447,7 @@ collect(struct repl_lcore *l)
 		if (size > s->size) {
 			if (stays)
 				return SYNC_END_NONE;
+			size = a->usable(a, size);
 			uint8_t *larger = a->resize(a, s->buffer, s->size, size);
 			if (larger == NULL && memory_make_room_for_input(l->server))
 				larger = a->resize(a, s->buffer, s->size, size);

@@ -9,6 +9,8 @@
 #include "app/server/handler.h"
 #include "proto/base/address.h"
 
+#define GROWTH_SHARE 8u /* the buffer grows by at least 1/8, which reaches the next size class */
+
 static const struct resp_limits limits = {.bulk_max = RDB_STRING_MAX_DEFAULT};
 
 static bool
@@ -22,10 +24,9 @@ lies_at(const struct sync *s, size_t at, struct span words)
 static enum sync_end
 measure(struct sync *s, size_t at, size_t *size)
 {
-	struct resp_parser parser = {0};
 	struct resp_command command;
 	enum resp_status status =
-		resp_parse(&parser, &limits, s->buffer + at, s->len - at, NULL, 0, &command);
+		resp_parse(&s->search, &limits, s->buffer + at, s->len - at, NULL, 0, &command);
 	if (status != RESP_OK && status != RESP_WIDE && status != RESP_MORE)
 		return SYNC_END_BAD_STREAM;
 	*size = status != RESP_MORE ? command.size : 0;
@@ -162,7 +163,7 @@ sync_buffer_size(size_t size, size_t pending, size_t need, size_t announced)
 		return size;
 	if (announced > need) /* the read that completes a command takes what follows it too */
 		need = announced + 2 * SYNC_READ_MAX;
-	size = size + size / 2 > need ? size + size / 2 : need;
+	size = size + size / GROWTH_SHARE > need ? size + size / GROWTH_SHARE : need;
 	return size < SYNC_BUFFER_MIN ? SYNC_BUFFER_MIN : size;
 }
 

@@ -79,6 +79,7 @@ struct sync {
 	/* For a transaction that begins behind the parsed bytes. searched: bytes read in vain for
 	 * its EXEC; whole: once that is here, all bytes of it that are not parsed yet. */
 	size_t searched, whole;
+	struct resp_parser search; /* in the command behind the searched bytes */
 	/* The incomplete command or transaction behind the parsed bytes has at least this size. */
 	size_t announced;
 };

@@ -358,9 +358,9 @@ START_TEST(buffer_grows_until_1_gb_is_not_applied)
 	ck_assert_uint_eq(most, 1u << 30);
 	ck_assert_uint_eq(sync_buffer_size(0, 0, 1, 0), SYNC_BUFFER_MIN);
 	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 1 << 20, 0), 1 << 20);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, (1 << 20) + 1, 0), 3 << 19);
+	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, (1 << 20) + 1, 0), 9 << 17);
 	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 5 << 20, 0), 5 << 20);
-	ck_assert_uint_eq(sync_buffer_size(most, most, most + 1, 0), most + most / 2);
+	ck_assert_uint_eq(sync_buffer_size(most, most, most + 1, 0), most + most / 8);
 	ck_assert_uint_eq(sync_buffer_size(2 * most, most + 1, most + 2, 0), 0);
 }
 END_TEST
@@ -382,6 +382,29 @@ START_TEST(buffer_grows_at_once_to_the_end_of_a_long_argument)
 	size_t size = sync_buffer_size(SYNC_BUFFER_MIN, 0, SYNC_BUFFER_MIN + 1, len);
 	ck_assert_uint_gt(size, len + SYNC_READ_MAX);
 	ck_assert_uint_lt(size, len + len / 8);
+}
+END_TEST
+
+/* A second walk over the arguments, after each read, would meet the damaged one. */
+START_TEST(search_for_exec_goes_on_inside_a_command)
+{
+	begin(2);
+	struct sync *s = lcore.sync;
+	write_step((struct step){.action = BEGIN});
+	uint8_t *first_argument = story.text + story.len + strlen("*5\r\n");
+	write_words("RPUSH wide a b c");
+	s->len = story.len - strlen("$1\r\nc\r\n");
+	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	*first_argument = '?';
+	s->len = story.len - 1;
+	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	*first_argument = '$';
+	write_step((struct step){.action = END});
+	s->len = story.len;
+	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	apply();
+	ck_assert_str_eq(say(fixture, "LLEN wide"), ":3\r\n");
+	end();
 }
 END_TEST
 
@@ -457,6 +480,7 @@ main(void)
 			 command_with_many_arguments_is_applied,
 			 buffer_grows_until_1_gb_is_not_applied,
 			 buffer_grows_at_once_to_the_end_of_a_long_argument,
+			 search_for_exec_goes_on_inside_a_command,
 			 stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
 			 transaction_does_not_begin_while_one_of_its_slots_is_busy,
 			 transaction_with_a_flush_runs_whole_inside_a_barrier);
