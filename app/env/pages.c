@@ -47,9 +47,11 @@ static struct {
 	struct range blocks[BLOCKS_MAX];
 	unsigned block_count;
 	struct extents area_free; /* the free ranges of the closed area */
+	size_t area_for;          /* the size that it was closed for, or 0 */
 	size_t refused_from;      /* EAL has lately refused blocks of this size and more, */
 	uint64_t retry_at;        /* and is not asked for them before this time (TSC) */
 	struct obstacles obstacles;
+	bool ignores_obstacles; /* see best_place() */
 } pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static struct {
@@ -247,8 +249,12 @@ random_place(struct prng *prng, size_t size)
 	return place;
 }
 
-/* Returns the place with the fewest obstacles among some random ones, or NULL. Of equal places it
- * takes the emptiest. Free bytes alone would favour one that an earlier pass could not empty. */
+/* Returns the best of some random places, or NULL. There are two rules, and an area that could not
+ * be emptied switches to the other:
+ *
+ * - The fewest obstacles, then the most free bytes. This misses short allocations that cannot move.
+ * - The most free bytes. This favours the surroundings of an obstacle once a pass has emptied them.
+ */
 static uint8_t *
 best_place(size_t size)
 {
@@ -257,7 +263,9 @@ best_place(size_t size)
 	struct prng prng;
 	prng_seed(&prng, rte_rdtsc());
 	for (unsigned i = 0; i < AREA_CHOICES && (at = random_place(&prng, size)) != NULL; i++) {
-		size_t blocked = obstacles_bytes_at(&pool.obstacles, (uintptr_t)at, size);
+		size_t blocked = pool.ignores_obstacles
+					 ? 0
+					 : obstacles_bytes_at(&pool.obstacles, (uintptr_t)at, size);
 		if (blocked > least_blocked)
 			continue;
 		size_t bytes = extents_bytes_at(extents_of(at), at, size);
@@ -309,8 +317,10 @@ pages_close_area(size_t size, size_t holes)
 	bool wanted = size > 0 || !has_range(more / 2);
 	bool fits = whole + headroom() <= free_bytes() + holes;
 	uint8_t *at = wanted && fits ? best_place(whole) : NULL;
-	if (at != NULL)
+	if (at != NULL) {
 		set_area(at, whole);
+		pool.area_for = size;
+	}
 	pthread_mutex_unlock(&pool.lock);
 	return at != NULL;
 }
@@ -329,6 +339,10 @@ pages_open_area(void)
 {
 	pthread_mutex_lock(&pool.lock);
 	set_area(NULL, 0);
+	/* jemalloc pads a long allocation with a page. */
+	if (pool.area_for > 0 && !has_range(pool.area_for + EXTENT_PAGE))
+		pool.ignores_obstacles = !pool.ignores_obstacles;
+	pool.area_for = 0;
 	pthread_mutex_unlock(&pool.lock);
 }
 

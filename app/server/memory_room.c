@@ -14,7 +14,7 @@
 #define WAITING_MOVES 256u
 #define STALL_US      1000000u /* so long may other lcores hold up a pass */
 #define MORE_SHARE    8u       /* of a call's bytes: what it evicts before its second attempt */
-#define AREA_ATTEMPTS 3u       /* without eviction; an area may hold something that cannot move */
+#define AREA_ATTEMPTS 4u       /* without eviction; an area may hold something that cannot move */
 #define AREA_REST     9u       /* after a failure, in multiples of the time that it took */
 
 /* V8: the ranges of one call are all allocated, to see that they exist side by side. */

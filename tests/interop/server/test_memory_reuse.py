@@ -247,6 +247,19 @@ def test_room_is_not_sought_between_long_values_that_cannot_move():
 
 
 @pytest.mark.long
+def test_room_is_found_between_long_values_if_the_short_ones_cannot_move():
+    """Long members of sorted sets stay where they are."""
+    with Node("--maxclients", "100", memory=400) as node:
+        r, names = node.redis(), [f"string:{i}" for i in range(1000)]
+        for n in range(110):
+            r.zadd(f"zset:{n}", {b"%980d" % i: i for i in range(1000)})
+        assert write(r, names, 30 * LARGE) < len(names)
+        r.delete(*(name for i, name in enumerate(names) if i % 4))
+        for n in range(5):
+            assert r.setrange(f"long:{n}", 9 * MB, "x") == 9 * MB + 1
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("transaction", (False, True))
 def test_a_replica_receives_a_value_of_a_fifth_of_its_memory(tmp_path, transaction):
     value = random.randbytes(64 * MB)
@@ -256,7 +269,7 @@ def test_a_replica_receives_a_value_of_a_fifth_of_its_memory(tmp_path, transacti
         replica = node.redis()
         replica.execute_command("REPLICAOF", KERNEL_IP, primary.config_get("port")["port"])
         wait_until(lambda: replica.info("replication")["master_link_status"] == "up", "the link is up")
-        primary.pipeline(transaction).incr("before").set("long", value).set("after", LARGE).execute()
+        primary.pipeline(transaction).incr("before").set("long", value).set("after", bytes(MB)).execute()
         wait_until(lambda: not replica.info()["loading"] and replica.exists("after"), "the writes arrive")
         stats = primary.info("stats")
         assert (stats["sync_full"], stats["sync_partial_ok"]) == (1, 0)
