@@ -81,3 +81,14 @@ def test_accesses_hits_and_misses_are_those_of_stock(tmp_path):
                     wrong.setdefault(args[0].lower(), (args, name, f"stock {value}, ours {ours[name]}"))
     assert judged > CALLS // 3
     assert not wrong, list(wrong.values())
+
+
+def test_deletions_that_only_redis_has_count_as_they_do_there(tmp_path):
+    with contextlib.ExitStack() as stack:
+        _, redis, ours = open_servers(stack, tmp_path)
+        for call in (b"DELEX k IFEQ 1", b"DELEX k", b"SET k 2", b"DELEX k IFEQ 1", b"DELEX k",
+                     b"XACKDEL k g IDS 1 1-1", b"XDELEX k IDS 1 1-1", b"XADD k 2-2 f v",
+                     b"XACKDEL k g IDS 1 1-1", b"XDELEX k IDS 1 1-1"):
+            for wire in (redis, ours):
+                wire.send(probe(call.split(), [b"k"]))
+            assert observe(ours, [b"k"]) == observe(redis, [b"k"]), call

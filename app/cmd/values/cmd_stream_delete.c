@@ -279,8 +279,10 @@ delete_entries(struct server *server, struct call *call, bool acknowledges, stru
 	struct span key = call->argv[1];
 	struct deleter deleter = {.group_name = acknowledges ? &call->argv[2] : NULL},
 		       *d = &deleter;
-	if (!members_begin(server, key, VALUE_STREAM, &d->m, w) ||
-	    !take_deletion_options(call, acknowledges ? 3 : 2, d, w))
+	bool fits = members_begin(server, key, VALUE_STREAM, &d->m, w);
+	if (acknowledges)
+		count_lookup(server, d->m.entry, key);
+	if (!fits || !take_deletion_options(call, acknowledges ? 3 : 2, d, w))
 		return;
 	if (d->m.c != NULL &&
 	    (!acknowledges || group_find(stream_of(d->m.c), call->argv[2], &d->group))) {

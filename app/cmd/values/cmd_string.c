@@ -294,7 +294,8 @@ cmd_delex(struct server *server, struct call *call, struct resp_writer *w)
 		reply_wrong_arity(w, call->command->name);
 		return;
 	}
-	const struct entry *e = use_key(server, &call->key);
+	const struct entry *e =
+		call->argc == 2 ? use_key(server, &call->key) : find_first_key(server, call);
 	if (e == NULL || call->argc == 2)
 		delete_if(server, call, e != NULL, w);
 	else if (e->type != VALUE_STRING)
