@@ -10,6 +10,7 @@ import argparse
 import binascii
 import contextlib
 import os
+import pathlib
 import resource
 import sys
 import tempfile
@@ -36,6 +37,7 @@ class Server:
     def __init__(self, address: tuple[str, int], pid: int) -> None:
         self.address = address
         self.clock = ~pid << 3 | 2  # what clock_getcpuclockid() returns on Linux
+        self.threads = pathlib.Path(f"/proc/{pid}/task")
         self.main = Connection(address, 120)
         self.others: list[Connection] = []
         self.seconds = 0.0
@@ -47,13 +49,21 @@ class Server:
     def clients(self, field: str) -> int:
         return int(fields(self.main.call("INFO", "clients"))[field])
 
+    def is_asleep(self) -> bool:
+        return not any(") R " in stat.read_text() for stat in self.threads.glob("*/stat"))
+
+    def processor_seconds(self) -> float:
+        """The kernel's count lags by up to a tick while a thread runs, so all must sleep first."""
+        wait_until(self.is_asleep, "the server's threads sleep", every=0.0002)
+        return time.clock_gettime(self.clock)
+
     @contextlib.contextmanager
     def timed(self) -> Iterator[None]:
         time.sleep(0.02)  # the server finishes the work of the preparation
-        started = time.clock_gettime(self.clock)
+        started = self.processor_seconds()
         yield
-        time.sleep(0.002)  # the kernel adds a thread's time when the thread sleeps
-        self.seconds = time.clock_gettime(self.clock) - started
+        time.sleep(0.002)  # work that follows the reply counts too
+        self.seconds = self.processor_seconds() - started
 
     def reset(self) -> None:
         while self.others:
