@@ -83,7 +83,10 @@ static bool
 take_order(struct migration_lcore *l, struct order *o, struct resp_writer *w)
 {
 	struct job model = {.protocol = JOB_VALKEY, .ranges.at = l->node->parsed};
-	if (!span_is(o->call->argv[o->next++], "slotsrange")) {
+	struct span word = o->call->argv[o->next++];
+	/* valkey-cli 9.1 sends the word with its terminating zero byte. */
+	word.len = strnlen((const char *)word.at, word.len);
+	if (!span_is(word, "slotsrange")) {
 		resp_error(w, ERROR_SYNTAX);
 		return false;
 	}
