@@ -7,6 +7,7 @@
 #include "app/migration/checks.h"
 #include "app/migration/export/export.h"
 #include "app/migration/import/import_state.h"
+#include "app/server/handler.h"
 #include "app/server/memory.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
@@ -370,6 +371,9 @@ take_words(struct migration_lcore *l, struct import *im)
 	switch (progress_take_words(&im->progress, im->applier.words, im->applier.word_count,
 				    l->repl->node->lossless.on)) {
 	case INPUT_AWAITED:
+		/* The changes begin in database 0, wherever the snapshot has ended. */
+		if (span_is(im->applier.words[0], "snapshot-eof"))
+			im->applier.session.db = 0;
 		return DONE;
 	case INPUT_UNEXPECTED:
 		return fail(l, im, "Unexpected state machine transition");
