@@ -62,16 +62,16 @@ admission_refusal(const struct config *config, enum address_family family,
 		break;
 	case ADMISSION_PROTECTED: /* clients recognize Redis's first words */
 		snprintf(text, ADMISSION_TEXT_MAX,
-			 "DENIED Redis is running in protected mode because protected mode is "
+			 "-DENIED Redis is running in protected mode because protected mode is "
 			 "enabled and no password is set for the default user. This node has no "
 			 "loopback interface, so every client is external. Set 'requirepass' or "
-			 "'protected-mode no' in the configuration and restart the node.");
+			 "'protected-mode no' in the configuration and restart the node.\r\n");
 		break;
 	case ADMISSION_NOT_BOUND:
 		snprintf(text, ADMISSION_TEXT_MAX,
-			 "DENIED The bind directive does not list this node's address, so all "
+			 "-DENIED The bind directive does not list this node's address, so all "
 			 "clients are refused. Set 'bind %s' in the configuration and restart the "
-			 "node.",
+			 "node.\r\n",
 			 address_text(config->networks.of[family].own, own));
 		break;
 	}

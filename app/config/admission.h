@@ -3,10 +3,6 @@
  * In Redis both distinguish clients of the loopback interface from remote ones. This node has no
  * loopback interface, so every client is remote. The cluster bus is not affected, as in Redis's
  * protected mode.
- *
- * If bind does not list our address and there is a password, a connection may still prove to be a
- * replica: after AUTH it may send PING, REPLCONF and PSYNC. So replication continues while clients
- * are shut out. All other connections are closed with -DENIED.
  */
 #pragma once
 #include <stdbool.h>
@@ -25,8 +21,6 @@ enum admission {
 struct address admission_unbound(const struct config *config);
 /* family is that of the connection: bind may list one of our addresses and not the other. */
 enum admission admission_of(const struct config *config, enum address_family family);
-/* Writes the error for a refused client, or an empty text if clients are served. Send it in reply
- * to the first command, then close. If it were sent earlier, the RST caused by that command could
- * overtake it. */
+/* Writes the error line for a refused connection, or an empty text if clients are served. */
 void admission_refusal(const struct config *config, enum address_family family,
 		       char text[ADMISSION_TEXT_MAX]);

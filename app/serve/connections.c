@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "app/cmd/session_text.h"
+#include "app/config/admission.h"
 #include "app/serve/cork.h"
 #include "app/serve/park.h"
 #include "app/serve/places.h"
 #include "app/serve/queues.h"
+#include "app/server/refuse.h"
 
 #define CLIENT_TEXT_MAX 512
 #define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
@@ -74,39 +76,59 @@ serve_put_off(struct client *client)
 	conn_remind(client->conn);
 }
 
+/* Sends an error line in place of a session, and closes. What the peer sends is never parsed. */
+static void
+reject(struct server *server, struct conn *conn, struct span error, uint64_t now_us)
+{
+	uint8_t *at, *end;
+	server_counters(server)->rejected_connections++;
+	if (conn_room(conn, (uint32_t)error.len, &at, &end)) {
+		memcpy(at, error.at, error.len);
+		conn_commit(conn, at + error.len);
+	}
+	conn_consume(conn, conn_unread(conn)); /* as in end_client() */
+	conn_release(conn, now_us);
+}
+
+/* Returns false if there is no place or no memory for another client. */
+static bool
+open_client(struct serve *serve, struct conn *conn, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	const struct config *config = server_config(server);
+	if (!places_take(serve->of.clients, config->maxclients))
+		return false;
+	struct client *client = client_open(server, serve->of.allocator, conn, now_us / 1000);
+	if (client == NULL) {
+		places_give(serve->of.clients);
+		return false;
+	}
+	conn_head(conn)->user = client;
+	if (config->lcore_port != 0 && !session_is_local(&client->session) &&
+	    conn_head(conn)->local_port != config->port)
+		client->session.flags |= SESSION_ONE_LCORE;
+	return true;
+}
+
 void
 serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
 	struct server *server = serve->of.server;
-	const struct span too_many = SPAN("-ERR max number of clients reached\r\n");
-	uint8_t *at, *end;
-	struct client *client = NULL;
-	conn_head(conn)->user = NULL;
-	bool place = !serve->draining &&
-		     places_take(serve->of.clients, server_config(server)->maxclients);
-	if (place)
-		client = client_open(server, serve->of.allocator, conn, now_us / 1000);
-	if (client != NULL) {
-		conn_head(conn)->user = client;
-		if (server_config(server)->lcore_port != 0 && !session_is_local(&client->session) &&
-		    conn_head(conn)->local_port != server_config(server)->port)
-			client->session.flags |= SESSION_ONE_LCORE;
-		return;
-	}
-	if (place)
-		places_give(serve->of.clients);
+	struct conn_head *head = conn_head(conn);
+	char denied[ADMISSION_TEXT_MAX] = "";
+	head->user = NULL;
+	if (head->transport != TRANSPORT_UNIX)
+		admission_refusal(server_config(server), address_family(head->remote_address),
+				  denied);
 	if (serve->draining) { /* RST, as if the port were closed */
 		conn_abort(conn);
 		conn_release(conn, now_us);
-		return;
+	} else if (denied[0] != '\0') {
+		refuse_connection(server);
+		reject(server, conn, span_of(denied), now_us);
+	} else if (!open_client(serve, conn, now_us)) {
+		reject(server, conn, SPAN("-ERR max number of clients reached\r\n"), now_us);
 	}
-	server_counters(server)->rejected_connections++;
-	if (conn_room(conn, (uint32_t)too_many.len, &at, &end)) {
-		memcpy(at, too_many.at, too_many.len);
-		conn_commit(conn, at + too_many.len);
-	}
-	conn_consume(conn, conn_unread(conn)); /* as in end_client() */
-	conn_release(conn, now_us);
 }
 
 /* Returns whether the client is closed before it has all its replies. */

@@ -56,8 +56,6 @@ enum command_trait {
 	TRAIT_RESETS = 64,    /* RESET: it ends the session's subscriptions */
 	/* It replaces the value of its last key, which always gives the event "new". */
 	TRAIT_REPLACES = 512,
-	/* A replica may send it from an address that bind does not serve. */
-	TRAIT_FROM_REPLICA = 1024,
 	TRAIT_PROBES = 2048,           /* PING: it tells whether the node can be used */
 	TRAIT_WHILE_SUBSCRIBED = 4096, /* allowed to a subscribed RESP2 client */
 	TRAIT_KEEPS_ASKING = 8192,

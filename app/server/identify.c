@@ -28,13 +28,11 @@ call_arity_is_valid(const struct call *call)
 	return arity >= 0 ? argc == arity : argc >= -arity;
 }
 
-/* A client that bind would refuse may send the commands of a replica after AUTH. */
 bool
 call_is_authenticated(const struct call *call)
 {
-	uint32_t flags = call->session->flags;
-	return (flags & SESSION_AUTHENTICATED) || (call->command->flags & COMMAND_NO_AUTH) ||
-	       ((flags & SESSION_LINK) && (call->command->traits & TRAIT_FROM_REPLICA));
+	return (call->session->flags & SESSION_AUTHENTICATED) ||
+	       (call->command->flags & COMMAND_NO_AUTH);
 }
 
 static NOINLINE bool

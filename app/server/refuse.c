@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/config/admission.h"
 #include "app/script/interpreter.h"
 #include "app/server/access.h"
 #include "app/server/memory.h"
@@ -93,7 +92,7 @@ refusal_name(enum refusal refusal)
  * it, and goes on after no other error than NOAUTH.
  */
 static NOINLINE enum refusal
-refusal_of_words(const struct server *server, const struct call *call)
+refusal_of_words(const struct call *call)
 {
 	if (call->command == NULL)
 		return span_is(call->argv[0], "post") || span_is(call->argv[0], "host:")
@@ -101,12 +100,7 @@ refusal_of_words(const struct server *server, const struct call *call)
 			       : REFUSAL_UNKNOWN_COMMAND;
 	if (!call_arity_is_valid(call))
 		return REFUSAL_ARITY;
-	if (call_is_authenticated(call))
-		return REFUSAL_NO_PERMISSION;
-	if ((call->session->flags & SESSION_NOT_BOUND) &&
-	    ((call->command->traits & TRAIT_PROBES) == 0 || !config_has_password(&server->config)))
-		return REFUSAL_DENIED;
-	return REFUSAL_NO_AUTH;
+	return call_is_authenticated(call) ? REFUSAL_NO_PERMISSION : REFUSAL_NO_AUTH;
 }
 
 /*
@@ -274,7 +268,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	if (__builtin_expect(session & SESSION_REPLICA, false) && has_reply(call))
 		return REFUSAL_REPLICA_LINK;
 	if (call->command == NULL || !call->admitted)
-		return refusal_of_words(server, call);
+		return refusal_of_words(call);
 	if (__builtin_expect(call->refused_as_busy, false))
 		return refusal_by_script(server, call, w);
 	unsigned flags = call_flags(call);
@@ -316,16 +310,6 @@ reply_unknown(struct call *call, struct resp_writer *w)
 		    feature != NULL ? "because Pollis does not support"
 				    : "with args beginning with:",
 		    feature != NULL ? feature : args);
-}
-
-static void
-reply_denied(const struct server *server, const struct call *call, struct resp_writer *w)
-{
-	char denied[ADMISSION_TEXT_MAX];
-	admission_refusal(&server->config, address_endpoint_family(call->session->local_address),
-			  denied);
-	resp_error(w, denied[0] != '\0' ? denied : NO_AUTH);
-	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
 }
 
 static void
@@ -375,6 +359,12 @@ count(struct server *server, enum refusal refusal)
 	return refusal == REFUSAL_AOF_FAILED ? aof_error(server) : refusals[refusal].error;
 }
 
+void
+refuse_connection(struct server *server)
+{
+	count(server, REFUSAL_DENIED);
+}
+
 /* It is kept out of line, so that its buffers are not on the stack of commands that run. */
 static NOINLINE void
 reply_refusal(struct server *server, struct call *call, enum refusal refusal, struct resp_writer *w)
@@ -389,8 +379,6 @@ reply_refusal(struct server *server, struct call *call, enum refusal refusal, st
 		reply_unknown(call, w);
 	else if (refusal == REFUSAL_ARITY)
 		reply_wrong_arity(w, call_name(call));
-	else if (refusal == REFUSAL_DENIED)
-		reply_denied(server, call, w);
 	else if (refusal == REFUSAL_NO_PERMISSION)
 		access_deny(server, call, w);
 	else if (refusal == REFUSAL_BUSY)

@@ -12,6 +12,8 @@
  * and w has the error or the redirection. It may evict keys to make room for the call.
  */
 enum refusal call_refuse(struct server *server, struct call *call, struct resp_writer *w);
+/* Counts a connection that gets -DENIED in place of a session. */
+void refuse_connection(struct server *server);
 /* Counts a handler's refusal, and returns w, to which the handler writes the error. */
 struct resp_writer *refuse_in_handler(struct server *server, enum refusal refusal,
 				      struct resp_writer *w);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/config/admission.h"
 #include "app/server/server_internal.h"
 #include "app/server/transaction.h"
 #include "app/server/users.h"
@@ -29,8 +28,6 @@ session_open(struct server *server, struct session *session, const char *address
 	     const char *local_address, uint64_t now_ms)
 {
 	memset(session, 0, sizeof(*session));
-	if (admission_of(&server->config, address_endpoint_family(local_address)) != ADMISSION_ALL)
-		session->flags |= SESSION_NOT_BOUND;
 	begin(server, session, address, local_address, now_ms);
 }
 

@@ -68,8 +68,8 @@ void
 users_begin_session(const struct server *server, struct session *session)
 {
 	set_user(session, users_find(server, ACL_DEFAULT_USER));
-	session->flags &= ~(uint32_t)(SESSION_AUTHENTICATED | SESSION_NO_PASSWORD | SESSION_LINK);
-	if (needs_no_password(session->user) && !(session->flags & SESSION_NOT_BOUND))
+	session->flags &= ~(uint32_t)(SESSION_AUTHENTICATED | SESSION_NO_PASSWORD);
+	if (needs_no_password(session->user))
 		session->flags |= SESSION_AUTHENTICATED;
 }
 
@@ -77,7 +77,7 @@ void
 users_authenticate(struct session *session, const struct acl_user *user)
 {
 	set_user(session, user);
-	session->flags |= session->flags & SESSION_NOT_BOUND ? SESSION_LINK : SESSION_AUTHENTICATED;
+	session->flags |= SESSION_AUTHENTICATED;
 	session->flags &= ~(uint32_t)(SESSION_NO_PASSWORD | SESSION_INTERNAL);
 }
 
@@ -85,7 +85,7 @@ void
 users_authenticate_node(struct session *session)
 {
 	session->user = NULL;
-	session->flags |= session->flags & SESSION_NOT_BOUND ? SESSION_LINK : SESSION_AUTHENTICATED;
+	session->flags |= SESSION_AUTHENTICATED;
 	session->flags &= ~(uint32_t)(SESSION_NO_PASSWORD | SESSION_RESTRICTED);
 	session->flags |= SESSION_INTERNAL;
 }
@@ -97,7 +97,7 @@ follow_password(struct session *session)
 {
 	const uint32_t let_in = SESSION_AUTHENTICATED | SESSION_NO_PASSWORD;
 	bool open = needs_no_password(session->user);
-	if (open && (session->flags & (SESSION_AUTHENTICATED | SESSION_NOT_BOUND)) == 0)
+	if (open && (session->flags & SESSION_AUTHENTICATED) == 0)
 		session->flags |= let_in;
 	else if (!open && (session->flags & SESSION_NO_PASSWORD) != 0)
 		session->flags &= ~let_in;

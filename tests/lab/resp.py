@@ -1,4 +1,5 @@
 """A minimal RESP client, and replies as they came."""
+import os
 import socket
 import ssl
 import struct
@@ -103,6 +104,17 @@ class Connection:
         if isinstance(answer, Refusal):
             raise answer
         return answer
+
+
+class LocalConnection(Connection):
+    """The same through a Unix socket."""
+
+    def __init__(self, path: str | os.PathLike[str]) -> None:
+        self.buffer, self.socket = b"", socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(20)
+        if self.socket.connect_ex(os.fspath(path)) != 0:
+            self.close()
+            raise Down(path)
 
 
 def say(client: redis.Redis, words: str | list[str]) -> Any:

@@ -14,6 +14,7 @@ import pytest
 
 from lab import BUILD, KERNEL_IP, NODE_IP, Connection, Down, Namespace, Refusal, fields, process
 from lab import shape, stock, wait_until
+from lab.resp import LocalConnection
 
 PASSWORD = "secret"
 PASSWORDS = f"requirepass {PASSWORD}; masterauth {PASSWORD}"
@@ -106,15 +107,6 @@ DEPLOYMENTS = {
 # Keeps the servers away from the machine's own system log.
 NO_SYSLOG = ["unshare", "--mount", "sh", "-c",
              '[ ! -e /dev/log ] || mount --bind /dev/null /dev/log && exec "$@"', "sh"]
-
-
-class LocalConnection(Connection):
-    def __init__(self, path):
-        self.buffer, self.socket = b"", socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(20)
-        if self.socket.connect_ex(path) != 0:
-            self.close()
-            raise Down(path)
 
 
 def has_ended(pid):

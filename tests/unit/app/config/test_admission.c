@@ -1,5 +1,4 @@
-/* tests/unit/app/config/test_admission.c - who is served when the password changes, and where bind
- * has no address of the node. */
+/* tests/unit/app/config/test_admission.c - who is served when the password changes. */
 #include "app/config/admission.h"
 
 #include "app/server/users.h"
@@ -49,46 +48,8 @@ START_TEST(without_a_password_those_who_waited_for_it_are_served)
 }
 END_TEST
 
-START_TEST(where_bind_has_no_address_of_ours_only_replicas_with_the_password_are_served)
-{
-	struct server_fixture *d = server_fixture_open(1);
-	set(d, "requirepass", "secret");
-	set(d, "bind", "127.0.0.1 -::1");
-	come_again(d);
-	ck_assert(begins(say(d, "PING"),
-			 "-NOAUTH")); /* a replica's first word: after DENIED it would give up */
-	ck_assert(begins(say(d, "GET a"), "-DENIED The bind directive"));
-	ck_assert(d->session.flags & SESSION_CLOSE_AFTER_REPLY);
-	come_again(d);
-	ck_assert_str_eq(say(d, "AUTH secret"), "+OK\r\n");
-	ck_assert_str_eq(say(d, "PING"), "+PONG\r\n");
-	ck_assert(!begins(say(d, "REPLCONF listening-port 6379"), "-DENIED"));
-	ck_assert(!begins(say(d, "PSYNC ? -1"), "-DENIED"));
-	ck_assert(begins(say(d, "SET a 1"), "-DENIED"));
-	set(d, "bind", "*");
-	come_again(d);
-	ck_assert_str_eq(say(d, "AUTH secret"), "+OK\r\n");
-	ck_assert_str_eq(say(d, "SET a 1"), "+OK\r\n");
-	server_fixture_close(d);
-}
-END_TEST
-
-START_TEST(protected_mode_without_a_password_denies_the_first_command)
-{
-	struct server_fixture *d = server_fixture_open(1);
-	set(d, "protected-mode", "yes");
-	come_again(d);
-	ck_assert(begins(say(d, "PING"), "-DENIED Redis is running in protected mode"));
-	ck_assert(d->session.flags & SESSION_CLOSE_AFTER_REPLY);
-	server_fixture_close(d);
-}
-END_TEST
-
 int
 main(void)
 {
-	return RUN_CASES(
-		"admission", protected_mode_without_a_password_denies_the_first_command,
-		without_a_password_those_who_waited_for_it_are_served,
-		where_bind_has_no_address_of_ours_only_replicas_with_the_password_are_served);
+	return RUN_CASES("admission", without_a_password_those_who_waited_for_it_are_served);
 }

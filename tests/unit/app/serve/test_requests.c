@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/server/refusal.h"
 #include "tests/unit/app/serve/fake_node.h"
 #include "tests/unit/runner.h"
 
@@ -221,6 +222,24 @@ START_TEST(maxclients_counts_the_clients_of_all_lcores)
 }
 END_TEST
 
+START_TEST(protected_mode_closes_a_connection_before_it_has_a_session)
+{
+	struct conn *earlier = open_client(1);
+	struct server *server = node.lcores[1].serve.of.server;
+	ck_assert_str_eq(ask(earlier, "CONFIG SET protected-mode yes"), "+OK\r\n");
+	struct conn *refused = peer_connect(&node.lcores[1].stack);
+	const char *said = ask(refused, "AUTH default anything;PSYNC ? -1");
+	ck_assert_ptr_eq(strstr(said, "-DENIED Redis is running in protected mode"), said);
+	ck_assert_str_eq(strchr(said, '\r'), "\r\n");
+	ck_assert(peer_got_fin(refused));
+	ck_assert_uint_eq(counter_read(&server_refusals(server)->refused[REFUSAL_DENIED]), 1);
+	ck_assert_uint_eq(server_counters(server)->connections, 1);
+	ck_assert_str_eq(ask(earlier, "CONFIG SET requirepass secret"), "+OK\r\n");
+	ck_assert_str_eq(ask(connect_to(1), "AUTH secret"), "+OK\r\n");
+	node_close();
+}
+END_TEST
+
 static void
 set_output_limits(struct conn *conn, const char *limits)
 {
@@ -300,6 +319,7 @@ main(void)
 		a_protocol_error_follows_the_earlier_replies_and_closes,
 		nothing_after_quit_runs_or_is_answered, complete_commands_before_a_fin_are_answered,
 		commands_that_came_with_a_reset_run, maxclients_counts_the_clients_of_all_lcores,
+		protected_mode_closes_a_connection_before_it_has_a_session,
 		a_client_that_does_not_read_is_closed_at_the_hard_limit,
 		the_soft_limit_closes_a_client_that_stays_above_it,
 		a_command_beyond_the_query_limit_closes_its_client_without_a_reply);

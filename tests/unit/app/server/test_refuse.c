@@ -73,10 +73,6 @@ END_TEST
 START_TEST(a_client_that_is_not_let_in_is_refused)
 {
 	setup();
-	config("protected-mode yes");
-	t.session.flags = SESSION_NOT_BOUND;
-	expect("GET k", REFUSAL_DENIED, "denied", "-DENIED");
-	t.session.flags = SESSION_AUTHENTICATED;
 	config("requirepass secret");
 	t.session.flags = 0;
 	expect("GET k", REFUSAL_NO_AUTH, "no_auth", "-NOAUTH Authentication required.");
