@@ -133,6 +133,7 @@ STATICS = {
     "app/lcore/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls
     "app/env/log.c": "state",  # a process has one log
     "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
+    "app/env/thread.c": "cores",  # the affinity that the process had before EAL changed it
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
     "app/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
     "app/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions

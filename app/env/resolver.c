@@ -8,6 +8,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "app/env/thread.h"
+
 #define THREADS 4 /* a name whose server does not answer occupies one for many seconds */
 
 enum query_state { QUERY_UNUSED, QUERY_WAITING, QUERY_RUNNING, QUERY_ANSWERED };
@@ -118,10 +120,9 @@ resolver_start(const struct networks *networks)
 	resolver()->running = true;
 	for (unsigned i = 0; i < THREADS; i++) {
 		pthread_t thread;
-		int rc = pthread_create(&thread, NULL, answer_queries, NULL);
-		if (rc != 0)
-			return -rc;
-		pthread_setname_np(thread, "pollis-resolve");
+		int rc = thread_start(&thread, "pollis-resolve", answer_queries, NULL);
+		if (rc < 0)
+			return rc;
 		pthread_detach(thread);
 	}
 	return 0;

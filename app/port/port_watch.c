@@ -12,6 +12,7 @@
 #include <rte_ethdev.h>
 
 #include "app/env/log.h"
+#include "app/env/thread.h"
 
 #define US_PER_S        1000000
 #define LOG_INTERVAL_US 60000000 /* dropped frames are worth a line a minute */
@@ -179,12 +180,9 @@ poll_each_second(void *port_watch)
 static int
 start_thread(struct port_watch *watch)
 {
-	int rc = pthread_create(&watch->thread, NULL, poll_each_second, watch);
-	if (rc != 0)
-		return -rc;
-	pthread_setname_np(watch->thread, "pollis-port");
-	watch->started = true;
-	return 0;
+	int rc = thread_start(&watch->thread, "pollis-port", poll_each_second, watch);
+	watch->started = rc == 0;
+	return rc;
 }
 
 static void

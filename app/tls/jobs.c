@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "app/env/idle.h"
 #include "app/env/log.h"
 #include "app/tls/tls_internal.h"
 

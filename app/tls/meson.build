@@ -10,7 +10,7 @@ tls_session_dep = declare_dependency(link_with: tls_session_lib,
   dependencies: [openssl, proto_dep, store_dep, dependency('threads')])
 
 tls_lib = static_library('tls',
-  files('jobs.c', 'tls.c', 'worker.c'),
+  files('jobs.c', 'tls.c'),
   include_directories: root,
   dependencies: [dpdk, tls_session_dep, env_dep, net_dep],
   c_args: dpdk_args + whole)

@@ -176,7 +176,7 @@ static void
 submit(struct tls_conn *c)
 {
 	c->place = TLS_WITH_WORKER;
-	tls_worker_submit(&tls_of(c)->worker, c);
+	worker_submit(&tls_of(c)->worker, c);
 }
 
 static void
@@ -312,9 +312,9 @@ on_poll(struct layer_provider *provider)
 {
 	struct tls *tls = (struct tls *)provider;
 	struct tls_conn *c;
-	while ((c = tls_worker_collect(&tls->worker)) != NULL)
+	while ((c = worker_collect(&tls->worker)) != NULL)
 		take_back(c);
-	while ((c = TAILQ_FIRST(&tls->queue)) != NULL && tls_worker_has_room(&tls->worker)) {
+	while ((c = TAILQ_FIRST(&tls->queue)) != NULL && worker_has_room(&tls->worker)) {
 		dequeue(c);
 		if (c->finished)
 			submit(c);
@@ -394,8 +394,10 @@ tls_create(const struct tls_options *options)
 						.finish = on_finish,
 						.poll = on_poll,
 						.allocator = options->allocator};
-	tls->worker =
-		(struct tls_worker){.run = tls_job_run, .notify = tls_job_notify, .owner = tls};
+	tls->worker = (struct worker){.run = tls_job_run,
+				      .notify = tls_job_notify,
+				      .owner = tls,
+				      .jobs_max = TLS_JOBS_MAX};
 	TAILQ_INIT(&tls->queue);
 	layer_provider_add(&tls->provider, options->stack, TRANSPORT_TLS);
 	return tls;
@@ -406,7 +408,7 @@ tls_start(struct tls *tls)
 {
 	if (tls->worker.started)
 		return 0;
-	return tls_spares_fill(&tls->spares) ? tls_worker_start(&tls->worker) : -ENOMEM;
+	return tls_spares_fill(&tls->spares) ? worker_start(&tls->worker, "pollis-tls") : -ENOMEM;
 }
 
 void
@@ -415,9 +417,9 @@ tls_destroy(struct tls *tls)
 	struct tls_conn *c;
 	if (tls == NULL)
 		return;
-	tls_worker_stop(&tls->worker);
+	worker_stop(&tls->worker);
 	layer_provider_remove(&tls->provider);
-	while ((c = tls_worker_collect(&tls->worker)) != NULL)
+	while ((c = worker_collect(&tls->worker)) != NULL)
 		take_back(c);
 	while ((c = TAILQ_FIRST(&tls->queue)) != NULL) {
 		dequeue(c);

@@ -19,6 +19,8 @@
 #include "app/tls/context.h"
 #include "app/tls/session.h"
 
+#define TLS_JOBS_MAX 32u
+
 struct allocator;
 struct idle;
 struct stack;

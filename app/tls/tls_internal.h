@@ -3,11 +3,11 @@
 #pragma once
 #include <sys/queue.h>
 
+#include "app/env/worker.h"
 #include "app/net/conn_layer.h"
 #include "app/tls/memory.h"
 #include "app/tls/records.h"
 #include "app/tls/tls.h"
-#include "app/tls/worker.h"
 
 #define TLS_STEP_SIZE 8192u
 
@@ -54,7 +54,7 @@ struct tls {
 		_Atomic uint64_t opened, closed, queued, dequeued, resumed;
 		_Atomic uint64_t failed[TLS_FAILURE_COUNT];
 	} counters;
-	struct tls_worker worker;
+	struct worker worker;
 	struct { /* the worker's */
 		uint64_t second;
 		unsigned lines;

@@ -13,8 +13,8 @@
 
 #include <rte_common.h>
 
-#include "app/env/dpdk_compat.h"
 #include "app/env/log.h"
+#include "app/env/thread.h"
 
 #define EVENTS_MAX 64
 #define LISTENER   RELAY_PLACES /* its number in events */
@@ -217,7 +217,7 @@ relay_start(struct relay *relay)
 	if (rc == 0 && !watch(relay, relay->listener, LISTENER))
 		rc = -errno;
 	if (rc == 0)
-		rc = dpdk_thread_create(&relay->thread, "pollis-unix", work, relay);
+		rc = thread_start(&relay->thread, "pollis-unix", work, relay);
 	if (rc < 0) {
 		idle_close(&relay->idle);
 		close(relay->epoll_fd);

@@ -13,6 +13,7 @@
 #include "app/env/interface.h"
 #include "app/env/log.h"
 #include "app/env/netlink.h"
+#include "app/env/thread.h"
 
 #define ROUTES_PAUSE_MS 100 /* from a change until all routes are read again */
 #define EVENTS_MAX      256 /* datagrams that are read before questions get their turn */
@@ -270,11 +271,9 @@ neighbours_start(struct neighbours *n, unsigned interface, const struct networks
 		n->feeds[i].helper = n;
 	}
 	offer_routes(n);
-	rc = pthread_create(&n->thread, NULL, serve_stacks, n);
+	rc = thread_start(&n->thread, "pollis-routes", serve_stacks, n);
 	n->started = rc == 0;
-	if (n->started)
-		pthread_setname_np(n->thread, "pollis-routes");
-	return -rc;
+	return rc;
 }
 
 void

@@ -2,7 +2,6 @@
  * tests/interop/transports has the tests against other implementations. */
 #include "app/net/conn_layer.h"
 #include "app/tls/memory.h"
-#include "app/tls/worker.h"
 #include "tests/unit/app/tls/pair.h"
 
 #define LONG_STREAM (700u * 1000)
