@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "app/store/allocator.h"
-#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/rdb/dump.h"
 #include "proto/rdb/reader.h"
@@ -147,11 +146,9 @@ begin_key(struct aof_commands *c, const struct rdb_item *item)
 static void
 put_restore(struct aof_commands *c)
 {
-	uint8_t version[2], sum[8];
-	store_le16(version, (uint16_t)rdb_dump_version(c->held.at[0]));
-	append(c, &c->held, (struct span){version, sizeof(version)});
-	store_le64(sum, crc64(0, c->held.at, c->held.len));
-	append(c, &c->held, (struct span){sum, sizeof(sum)});
+	uint8_t footer[RDB_DUMP_FOOTER_SIZE];
+	rdb_footer(footer, rdb_dump_version(c->held.at[0]), crc64(0, c->held.at, c->held.len));
+	append(c, &c->held, (struct span){footer, sizeof(footer)});
 	put_command(c, "RESTORE", 3);
 	resp_bulk(&c->w, bytes_of(&c->key));
 	resp_bulk_integer(&c->w, 0);

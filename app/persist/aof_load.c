@@ -328,9 +328,7 @@ static size_t
 write_empty_rdb(const struct persist_lcore *l, uint8_t *at)
 {
 	size_t len = snapshot_header(l, NULL, SNAPSHOT_FOR_POLLIS, at);
-	at[len++] = RDB_OP_END;
-	store_le64(at + len, crc64(0, at, len));
-	return len + sizeof(uint64_t);
+	return len + rdb_footer(at + len, RDB_OF_FILE, crc64(0, at, len));
 }
 
 static void

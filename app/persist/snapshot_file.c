@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "app/persist/persist.h"
-#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/rdb/writer.h"
 
@@ -77,9 +76,8 @@ run_part(struct disk_job *job)
 static int
 finish(struct snapshot_file *file)
 {
-	uint8_t end[1 + sizeof(file->crc)] = {RDB_OP_END};
-	store_le64(end + 1, crc64(file->crc, end, 1));
-	int rc = write_summed(file, (struct span){end, sizeof(end)});
+	uint8_t end[RDB_FOOTER_MAX];
+	int rc = write_summed(file, (struct span){end, rdb_footer(end, RDB_OF_FILE, file->crc)});
 	return rc == 0 ? disk_sync(file->fd) : rc;
 }
 

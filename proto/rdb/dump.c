@@ -68,9 +68,7 @@ rdb_dump_version(uint8_t type)
 bool
 rdb_dump_end(struct rdb_writer *w, uint8_t type)
 {
-	uint8_t version[VERSION_SIZE];
-	store_le16(version, (uint16_t)rdb_dump_version(type));
-	return rdb_write_checksum(w, version, sizeof(version));
+	return rdb_write_footer(w, rdb_dump_version(type));
 }
 
 size_t

@@ -354,23 +354,27 @@ rdb_write_type(struct rdb_writer *w, uint8_t type)
 	return end(w);
 }
 
-bool
-rdb_write_checksum(struct rdb_writer *w, const uint8_t *tail, size_t len)
+size_t
+rdb_footer(uint8_t *at, unsigned version, uint64_t crc)
 {
-	uint8_t at[sizeof(w->crc)] = {0};
+	size_t len = version == RDB_OF_FILE ? 1 : sizeof(uint16_t);
+	store_le16(at, version == RDB_OF_FILE ? RDB_OP_END : (uint16_t)version);
+	store_le64(at + len, crc64(crc, at, len));
+	return len + sizeof(crc);
+}
+
+bool
+rdb_write_footer(struct rdb_writer *w, unsigned version)
+{
+	uint8_t at[RDB_FOOTER_MAX];
+	uint64_t crc = crc64(w->crc, w->start, (size_t)(w->at - w->start));
 	begin(w);
-	if (!w->options.counting) {
-		uint64_t crc = crc64(w->crc, w->start, (size_t)(w->at - w->start));
-		store_le64(at, crc64(crc, tail, len));
-	}
-	put_small(w, tail, len);
-	put_small(w, at, sizeof(at));
+	put_small(w, at, rdb_footer(at, version, crc));
 	return end(w);
 }
 
 bool
 rdb_write_end(struct rdb_writer *w)
 {
-	static const uint8_t tail = RDB_OP_END;
-	return rdb_write_checksum(w, &tail, 1);
+	return rdb_write_footer(w, RDB_OF_FILE);
 }

@@ -29,6 +29,8 @@
 #define RDB_PENDING_MAX    4
 #define RDB_SMALL_SIZE     64u
 #define RDB_STREAM_ID_SIZE 16u
+#define RDB_FOOTER_MAX     10u
+#define RDB_OF_FILE        0u /* in place of a version, for rdb_footer() */
 
 struct rdb_writer_options {
 	bool counting;
@@ -86,6 +88,9 @@ bool rdb_write_time(struct rdb_writer *w, int64_t ms) RDB_UNUSED_RESULT;
 bool rdb_write_id(struct rdb_writer *w, const uint8_t id[RDB_STREAM_ID_SIZE]) RDB_UNUSED_RESULT;
 /* Writes the end of a file, with its checksum. */
 bool rdb_write_end(struct rdb_writer *w) RDB_UNUSED_RESULT;
-/* These are for dump.c. They write a type byte, and a short tail followed by the checksum. */
+/* These are for dump.c. They write a type byte, and the result of rdb_footer(). */
 bool rdb_write_type(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
-bool rdb_write_checksum(struct rdb_writer *w, const uint8_t *tail, size_t len) RDB_UNUSED_RESULT;
+bool rdb_write_footer(struct rdb_writer *w, unsigned version) RDB_UNUSED_RESULT;
+/* Writes the footer of a DUMP payload of this version, or of a file, and returns its size. crc is
+ * the checksum of all bytes before it. */
+size_t rdb_footer(uint8_t *at, unsigned version, uint64_t crc);

@@ -4,7 +4,6 @@
 
 #include "app/cmd/scripts/busy.h"
 #include "app/cmd/scripts/functions.h"
-#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/base/glob.h"
 #include "proto/rdb/dump.h"
@@ -125,8 +124,7 @@ function_dump(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	size_t len = functions_write(server->group, payload, size - RDB_DUMP_FOOTER_SIZE);
-	store_le16(payload + len, RDB_VERSION_WRITTEN);
-	store_le64(payload + len + 2, crc64(0, payload, len + 2));
+	rdb_footer(payload + len, RDB_VERSION_WRITTEN, crc64(0, payload, len));
 	resp_bulk(w, (struct span){payload, len + RDB_DUMP_FOOTER_SIZE});
 	a->release(a, payload, size);
 }

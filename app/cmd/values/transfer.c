@@ -474,8 +474,7 @@ static void
 write_footer(struct transfer *t)
 {
 	ASSERT(t->footer != NULL);
-	store_le16(t->footer, RDB_VERSION_WRITTEN);
-	store_le64(t->footer + 2, crc64(t->crc, t->footer, 2));
+	rdb_footer(t->footer, RDB_VERSION_WRITTEN, t->crc);
 	t->footer = NULL;
 	release_blob(t);
 }

@@ -2,7 +2,6 @@
 #include "app/migration/export/sender.h"
 
 #include "app/persist/aof_commands.h"
-#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/base/elapsed.h"
 #include "proto/rdb/dump.h"
@@ -80,8 +79,7 @@ send_functions(struct sender *s, struct span records)
 {
 	struct spool *out = &s->channel->out;
 	uint8_t footer[RDB_DUMP_FOOTER_SIZE];
-	store_le16(footer, RDB_VERSION_WRITTEN);
-	store_le64(footer + 2, crc64(crc64(0, records.at, records.len), footer, 2));
+	rdb_footer(footer, RDB_VERSION_WRITTEN, crc64(0, records.at, records.len));
 	aof_commands_flush(s->converter);
 	spool_add_header(out, '*', 4);
 	spool_add_word(out, SPAN("FUNCTION"));

@@ -8,7 +8,6 @@
  * those that ask later wait for the next one.
  */
 #include "app/repl/primary/replicas_internal.h"
-#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/base/number.h"
 #include "proto/rdb/writer.h"
@@ -140,16 +139,15 @@ end_buffered(struct repl_lcore *l, struct replica *r, struct span tail)
 static void
 end_snapshot(struct repl_lcore *l, struct replica *r)
 {
-	uint8_t tail[9] = {RDB_OP_END};
-	uint64_t crc = crc64(r->crc, tail, 1);
-	store_le64(tail + 1, crc);
-	r->total += sizeof(tail);
+	uint8_t footer[RDB_FOOTER_MAX];
+	struct span tail = {footer, rdb_footer(footer, RDB_OF_FILE, r->crc)};
+	r->total += tail.len;
 	if (!r->capa_eof) {
-		end_buffered(l, r, (struct span){tail, sizeof(tail)});
+		end_buffered(l, r, tail);
 		return;
 	}
 	set_state(r, REPLICA_LOADING);
-	if (!replica_send(r, tail, sizeof(tail)) || !replica_send(r, r->mark, REPL_ID_LEN))
+	if (!replica_send(r, tail.at, tail.len) || !replica_send(r, r->mark, REPL_ID_LEN))
 		replica_cut_off(l, r, CUT_NO_ROOM);
 }
 
