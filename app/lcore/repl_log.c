@@ -9,8 +9,10 @@
 #include "app/env/log.h"
 #include "proto/base/address.h"
 
+#define LINK_ERROR_US 10000000 /* an unchanged reason for a missing link is repeated so often */
+
 static void
-log_link(struct repl_log *log, const struct repl *repl)
+log_link(struct repl_log *log, const struct repl *repl, uint64_t now_us)
 {
 	bool up = repl_facts_link_up(repl->facts);
 	const char *error = atomic_load(&repl->link_error);
@@ -23,8 +25,11 @@ log_link(struct repl_log *log, const struct repl *repl)
 		log_warning("Connection with master lost.");
 	char text[STREAM_FAILURE_TEXT];
 	const char *shown = repl_link_error(repl, text);
-	if (!up && shown != NULL && (log->link_up || error != log->link_error))
+	bool is_due = log->link_up || error != log->link_error || now_us >= log->link_error_at_us;
+	if (!up && shown != NULL && is_due) {
 		log_warning("MASTER <-> REPLICA sync: no link: %s", shown);
+		log->link_error_at_us = now_us + LINK_ERROR_US;
+	}
 	log->link_up = up;
 	log->link_error = up ? NULL : error;
 	log->loads = loads;
@@ -148,7 +153,7 @@ repl_log_turn(struct repl_log *log, struct repl *repl, uint64_t now_us)
 	if (now_us < log->at_us)
 		return;
 	log->at_us = now_us + REPL_LOG_US;
-	log_link(log, repl);
+	log_link(log, repl, now_us);
 	log_refused(log, repl);
 	log_broken(log, repl);
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)

@@ -24,6 +24,7 @@ struct repl_log {                /* all zero at first */
 	uint64_t failures_at_us; /* when to look for failed commands next */
 	bool link_up;
 	const char *link_error;
+	uint64_t link_error_at_us; /* when to log it again */
 	uint32_t loads, stream_failures, refused, broken;
 	struct replica_glance replicas[REPL_REPLICAS_MAX]; /* as logged last */
 };

@@ -92,17 +92,34 @@ retry_after_us(struct repl_lcore *l, enum sync_end reason)
 	return wait_us;
 }
 
+/* Returns why no connection to this address can be opened, or NULL. */
+static const char *
+address_obstacle(const struct repl_lcore *l, struct address address)
+{
+	if (!address_is_unicast(address))
+		return "is a loopback, multicast or reserved address. The node has its own TCP/IP "
+		       "stack: use an address on the network of its port";
+	if (address_equal(address, networks_own(&server_config(l->server)->networks, address)))
+		return "is this node's own address";
+	return NULL;
+}
+
 /* The log and INFO say of a damaged snapshot what is wrong with it. They also name a version or
- * type that is not supported, and a host that cannot be resolved. */
+ * type that is not supported, and a host that cannot be resolved or reached. */
 static void
 note_end(struct repl_lcore *l, enum sync_end reason)
 {
 	struct repl *repl = l->node;
-	char detail[CONFIG_TEXT_MAX] = "";
+	char detail[CONFIG_TEXT_MAX] = "", address[ADDRESS_TEXT_MAX];
+	const char *obstacle = address_obstacle(l, repl->primary_address);
 	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
 		rdb_keys_refusal_detail(&l->sync->keys, detail);
 	else if (reason == SYNC_END_NO_ADDRESS)
 		snprintf(detail, sizeof(detail), "%s", repl->primary_host);
+	else if (reason == SYNC_END_UNREACHABLE)
+		snprintf(detail, sizeof(detail), "%s %s",
+			 address_text(repl->primary_address, address),
+			 obstacle != NULL ? obstacle : "needs a connection, but none is free");
 	const char *error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
 							    : sync_end_text(reason);
 	atomic_fetch_add_explicit(&repl->link_ends[reason], 1, memory_order_relaxed);
@@ -795,12 +812,16 @@ connect_again(struct repl_lcore *l)
 	const struct repl *repl = l->node;
 	if (!resolve(l))
 		return;
-	s->conn = stack_connect(l->stack, repl->primary_address, repl->primary_port, s, l->now_us);
+	if (address_obstacle(l, repl->primary_address) == NULL)
+		s->conn = stack_connect(l->stack, repl->primary_address, repl->primary_port, s,
+					l->now_us);
 	if (server_config(l->server)->tls_replication)
 		s->conn = conn_secure(s->conn, span_of(repl->primary_host));
 	s->retry_at_us = l->now_us + REPL_RETRY_US;
-	if (s->conn == NULL)
+	if (s->conn == NULL) {
+		note_end(l, SYNC_END_UNREACHABLE);
 		return;
+	}
 	conn_set_replicates(s->conn);
 	conn_set_urgent(s->conn);
 	if (l->now_us >= s->log_at_us) {

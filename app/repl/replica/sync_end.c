@@ -9,7 +9,8 @@ static const struct {
   /* clang-format off */
 	[SYNC_END_NONE] = {"none", NULL},
 	[SYNC_END_NO_ADDRESS] = {"no_address", "the primary's host has no address of this node's IP version"},
-	[SYNC_END_CLOSED] = {"closed", "the primary closed the connection"},
+	[SYNC_END_UNREACHABLE] = {"unreachable", "the primary cannot be reached"},
+	[SYNC_END_CLOSED] = {"closed", "the primary closed or refused the connection"},
 	[SYNC_END_NO_ANSWER] = {"no_answer", "the primary does not answer"},
 	[SYNC_END_SILENT] = {"silent", "repl-timeout: no data received from the primary"},
 	[SYNC_END_KILLED] = {"killed", "CLIENT KILL"},

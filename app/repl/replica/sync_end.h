@@ -9,6 +9,7 @@ enum sync_end {
 	SYNC_END_NONE, /* the link goes on, or this node has no more use for it */
 	/* Of the connection. */
 	SYNC_END_NO_ADDRESS,
+	SYNC_END_UNREACHABLE,
 	SYNC_END_CLOSED,
 	SYNC_END_NO_ANSWER,
 	SYNC_END_SILENT,

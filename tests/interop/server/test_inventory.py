@@ -63,7 +63,7 @@ OUR_FIELDS = {
         "long_command long_line no_address no_answer no_history no_mbuf no_memory no_snapshot "
         "other_database auth_needed eligibility not_in_mode old_epoch other_node "
         "other_history other_type ping_refused psync_refused read_failed select short_snapshot "
-        "silent snapshot_failed unknown_command write_failed write_refused wrong_mark ").split()),
+        "silent snapshot_failed unknown_command unreachable write_failed write_refused wrong_mark ").split()),
     "about replicas: how many found no place, and how often all had to begin anew for lack of memory":
         "replicas_refused histories_broken",
 }
