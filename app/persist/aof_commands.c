@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/store/allocator.h"
+#include "app/store/entry.h"
 #include "proto/base/crc64.h"
 #include "proto/rdb/dump.h"
 #include "proto/rdb/reader.h"
@@ -225,7 +226,7 @@ struct aof_commands *
 aof_commands_create(struct allocator *allocator, aof_commands_output output, void *owner,
 		    uint64_t stamp_s)
 {
-	const struct rdb_limits limits = {.string_max = UINT32_MAX,
+	const struct rdb_limits limits = {.string_max = STRING_LEN_MAX,
 					  .count_max = UINT32_MAX,
 					  .size = UINT64_MAX,
 					  .unsummed = true};

@@ -70,7 +70,7 @@ static bool
 has_data(const char *path)
 {
 	const struct rdb_limits limits = {
-		.string_max = RDB_STRING_MAX_DEFAULT, .count_max = UINT32_MAX, .size = UINT64_MAX};
+		.string_max = STRING_LEN_MAX, .count_max = UINT32_MAX, .size = UINT64_MAX};
 	uint8_t bytes[RDB_KEYS_SCRATCH], scratch[RDB_KEYS_SCRATCH];
 	struct rdb_reader reader;
 	enum rdb_event event;

@@ -23,7 +23,7 @@ rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *al
 	      uint64_t size)
 {
 	struct rdb_limits limits = {
-		.string_max = RDB_STRING_MAX_DEFAULT, .count_max = UINT32_MAX, .size = size};
+		.string_max = STRING_LEN_MAX, .count_max = UINT32_MAX, .size = size};
 	memset(keys, 0, sizeof(*keys));
 	keys->server = server;
 	keys->allocator = allocator;

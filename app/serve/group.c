@@ -121,9 +121,9 @@ serve_add_call(struct serve *serve, struct client *client, const struct resp_com
 struct resp_limits
 serve_limits_of(const struct serve *serve, const struct client *client)
 {
-	const struct config *config = server_config(serve->of.server);
+	uint64_t limit = server_config(serve->of.server)->proto_max_bulk_len;
 	return (struct resp_limits){
-		.bulk_max = config->proto_max_bulk_len,
+		.bulk_max = limit < STRING_LEN_MAX ? limit : STRING_LEN_MAX,
 		.unauthenticated = (client->session.flags & SESSION_AUTHENTICATED) == 0,
 	};
 }

@@ -17,6 +17,14 @@ span_is(struct span word, const char *text)
 	return strlen(text) == word.len && strncasecmp(text, (const char *)word.at, word.len) == 0;
 }
 
+uint64_t
+string_limit(const struct server *server, const struct session *session)
+{
+	uint64_t limit = server->config.proto_max_bulk_len;
+	return limit > STRING_LEN_MAX || (session->flags & SESSION_PRIMARY) ? STRING_LEN_MAX
+									    : limit;
+}
+
 bool
 take_integer(struct span word, int64_t *value, struct resp_writer *w)
 {

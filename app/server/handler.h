@@ -14,6 +14,7 @@ struct entry;
 struct key;
 struct resp_writer;
 struct server;
+struct session;
 
 #define HANDLER(name)                                                                              \
 	void cmd_##name(struct server *server, struct call *call, struct resp_writer *w)
@@ -26,6 +27,9 @@ struct server;
 #define ERROR_TOO_LONG    "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
 bool span_is(struct span word, const char *text); /* ignores case; text must be lower case */
+/* Returns the longest string that a session may send or make. proto-max-bulk-len does not apply to
+ * the commands of a primary, a migration source or a file: they have been accepted already. */
+uint64_t string_limit(const struct server *server, const struct session *session);
 /* Parses a 64-bit integer. On error it replies and returns false. */
 bool take_integer(struct span word, int64_t *value, struct resp_writer *w);
 /* Returns the key's entry, valid until the next write, or NULL. It counts no hit or miss, and

@@ -94,7 +94,7 @@ add_string(struct need *need, struct server *server, const struct call *call)
 	uint64_t end = call->command->string_end(call, len > *grown ? len : *grown);
 	bool fits = blob != NULL && !references_are_shared(&blob->references) &&
 		    end <= len + blob->room;
-	if (fits || end == 0 || end > server->config.proto_max_bulk_len)
+	if (fits || end == 0 || end > string_limit(server, call->session))
 		return;
 	end = end > len ? end : len;
 	*grown = end > *grown ? end : *grown;

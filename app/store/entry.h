@@ -21,6 +21,10 @@
 #include "app/store/references.h"
 #include "proto/base/span.h"
 
+/* The longest key, string or element. No client can store a longer one, whatever
+ * proto-max-bulk-len says. It is the only limit for files, primaries and migration sources. */
+#define STRING_LEN_MAX ((uint64_t)UINT32_MAX)
+
 /* A longer string is a blob, which replies and snapshots refer to instead of copying it. */
 #define ENTRY_INLINE_MAX 4096u
 

@@ -23,10 +23,9 @@ enum rdb_version {
 	RDB_VERSION_VALKEY = 80, /* adds hash field TTLs, for Valkey 9 and later */
 };
 
-#define RDB_VERSION_REDIS_MAX  14u
-#define RDB_VERSION_CHECKSUM   5u /* files of older versions end without a checksum */
-#define RDB_MAGIC_SIZE         9u
-#define RDB_STRING_MAX_DEFAULT (512ull << 20)
+#define RDB_VERSION_REDIS_MAX 14u
+#define RDB_VERSION_CHECKSUM  5u /* files of older versions end without a checksum */
+#define RDB_MAGIC_SIZE        9u
 
 /* An opcode takes the place of the type byte that begins a key. */
 enum rdb_opcode {

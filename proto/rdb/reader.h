@@ -66,7 +66,7 @@ enum rdb_event {
 };
 
 struct rdb_limits {
-	uint64_t string_max; /* longest string; RDB_STRING_MAX_DEFAULT */
+	uint64_t string_max; /* longest string */
 	uint64_t count_max;  /* most items in a collection */
 	uint64_t size;       /* bytes there will be in all; UINT64_MAX: unknown */
 	bool unsummed;       /* the bytes have not left this process: their checksum is ignored */

@@ -11,14 +11,14 @@
 
 /* Parses a bit offset. If width is not 0, "#n" means n times width. */
 static bool
-take_bit_offset(struct server *server, struct span word, unsigned width, uint64_t *offset,
+take_bit_offset(uint64_t len_max, struct span word, unsigned width, uint64_t *offset,
 		struct resp_writer *w)
 {
 	int64_t value;
 	bool times = width > 0 && word.len > 0 && word.at[0] == '#';
 	bool fits = number_parse(word.at + times, word.len - times, &value) &&
 		    (!times || !__builtin_mul_overflow(value, (int64_t)width, &value)) &&
-		    value >= 0 && (uint64_t)value >> 3 < server->config.proto_max_bulk_len;
+		    value >= 0 && (uint64_t)value >> 3 < len_max;
 	if (!fits) {
 		resp_error(w, ERROR_BIT_OFFSET);
 		return false;
@@ -58,7 +58,7 @@ void
 cmd_getbit(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct bit_field bit = {.width = 1};
-	if (!take_bit_offset(server, call->argv[2], 0, &bit.offset, w))
+	if (!take_bit_offset(string_limit(server, call->session), call->argv[2], 0, &bit.offset, w))
 		return;
 	const struct entry *e = find_first_key(server, call);
 	if (check_type(e, VALUE_STRING, w))
@@ -70,7 +70,7 @@ cmd_setbit(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct bit_field bit = {.width = 1};
 	int64_t value;
-	if (!take_bit_offset(server, call->argv[2], 0, &bit.offset, w))
+	if (!take_bit_offset(string_limit(server, call->session), call->argv[2], 0, &bit.offset, w))
 		return;
 	if (!number_parse(call->argv[3].at, call->argv[3].len, &value) ||
 	    (value != 0 && value != 1)) {
@@ -415,7 +415,8 @@ take_field_operation(struct server *server, struct call *call, uint32_t *i,
 		break;
 	}
 	if (!take_field_type(argv[1], &o->field, w) ||
-	    !take_bit_offset(server, argv[2], o->field.width, &o->field.offset, w) ||
+	    !take_bit_offset(string_limit(server, call->session), argv[2], o->field.width,
+			     &o->field.offset, w) ||
 	    (o->kind != FIELD_GET && !take_integer(argv[3], &o->value, w)))
 		return false;
 	*i += o->kind == FIELD_GET ? 3 : 4;

@@ -289,11 +289,11 @@ take_restore_ttl(struct server *server, struct call *call, struct restore *r, st
 /* Decodes a payload's string, which ends up in the payload, the reader or *room. Returns false if
  * it cannot be decoded. */
 static bool
-decode(struct server *server, const struct rdb_dump *dump, struct rdb_reader *reader,
-       struct span *out, struct span *room)
+decode(struct server *server, const struct call *call, const struct rdb_dump *dump,
+       struct rdb_reader *reader, struct span *out, struct span *room)
 {
 	struct allocator *a = server->allocator;
-	struct rdb_limits limits = {.string_max = server->config.proto_max_bulk_len,
+	struct rdb_limits limits = {.string_max = string_limit(server, call->session),
 				    .count_max = 1,
 				    .size = dump->body.len};
 	struct span in = dump->body;
@@ -351,7 +351,7 @@ restore_string(struct server *server, struct call *call, const struct restore *r
 	struct rdb_reader reader; /* a number's text lies in it */
 	struct span value, room = {NULL, 0};
 	struct keyspace *ks = server->keys;
-	if (!decode(server, dump, &reader, &value, &room)) {
+	if (!decode(server, call, dump, &reader, &value, &room)) {
 		resp_error(w, "ERR Bad data format");
 	} else if (restores_to_nothing(server, r)) {
 		keyspace_delete(ks, &call->key, server->unix_ms);
@@ -364,10 +364,11 @@ restore_string(struct server *server, struct call *call, const struct restore *r
 
 /* Decodes a payload's collection, or returns NULL and sets *status. */
 static struct collection *
-decode_collection(struct server *server, const struct rdb_dump *dump, enum rdb_value_status *status)
+decode_collection(struct server *server, const struct call *call, const struct rdb_dump *dump,
+		  enum rdb_value_status *status)
 {
 	struct allocator *a = server->allocator;
-	struct rdb_limits limits = {.string_max = server->config.proto_max_bulk_len,
+	struct rdb_limits limits = {.string_max = string_limit(server, call->session),
 				    .count_max = UINT32_MAX,
 				    .size = dump->body.len};
 	struct rdb_reader reader;
@@ -433,7 +434,7 @@ restore_collection(struct server *server, struct call *call, const struct restor
 		   const struct rdb_dump *dump, struct resp_writer *w)
 {
 	enum rdb_value_status status;
-	struct collection *c = decode_collection(server, dump, &status);
+	struct collection *c = decode_collection(server, call, dump, &status);
 	if (status == RDB_VALUE_BAD) {
 		resp_error(w, "ERR Bad data format");
 		return;

@@ -150,12 +150,12 @@ take_options(struct call *call, struct lcs *l, struct resp_writer *w)
 /* Allocates the table. The limit applies to what redis-server would need, four bytes a cell. On
  * error it replies and returns false. */
 static bool
-take_table(struct server *server, struct lcs *l, struct resp_writer *w)
+take_table(struct server *server, const struct call *call, struct lcs *l, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
 	size_t cells, row = (l->b.len + 1) * sizeof(*l->row);
 	if (__builtin_mul_overflow(l->a.len + 1, l->b.len + 1, &cells) ||
-	    cells > server->config.proto_max_bulk_len / sizeof(*l->row)) {
+	    cells > string_limit(server, call->session) / sizeof(*l->row)) {
 		resp_error(w, "ERR Insufficient memory, transient memory for LCS exceeds "
 			      "proto-max-bulk-len");
 		return false;
@@ -183,7 +183,7 @@ cmd_lcs(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	l.a = a != NULL ? entry_value(a) : SPAN("");
 	l.b = b != NULL ? entry_value(b) : SPAN("");
-	if (!take_options(call, &l, w) || !take_table(server, &l, w))
+	if (!take_options(call, &l, w) || !take_table(server, call, &l, w))
 		return;
 	fill(&l);
 	if (l.ranges) {

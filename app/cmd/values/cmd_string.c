@@ -479,9 +479,9 @@ cmd_msetex(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- parts ---- */
 
 static bool
-length_allowed(struct server *server, uint64_t len, struct resp_writer *w)
+length_allowed(struct server *server, const struct call *call, uint64_t len, struct resp_writer *w)
 {
-	if (len <= server->config.proto_max_bulk_len)
+	if (len <= string_limit(server, call->session))
 		return true;
 	resp_error(w, ERROR_TOO_LONG);
 	return false;
@@ -495,7 +495,7 @@ cmd_append(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	size_t old = e != NULL ? entry_value(e).len : 0;
 	size_t len = old + call->argv[2].len;
-	if (!length_allowed(server, len, w))
+	if (!length_allowed(server, call, len, w))
 		return;
 	uint8_t *at = keyspace_resize(server->keys, &call->key, len, server->unix_ms);
 	if (at == NULL) {
@@ -560,7 +560,7 @@ cmd_setrange(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	size_t len = (size_t)offset + patch.len;
-	if (!length_allowed(server, len, w))
+	if (!length_allowed(server, call, len, w))
 		return;
 	len = len < old ? old : len;
 	uint8_t *at = keyspace_resize(server->keys, &call->key, len, server->unix_ms);

@@ -11,7 +11,7 @@
 
 #define GROWTH_SHARE 8u /* the buffer grows by at least 1/8, which reaches the next size class */
 
-static const struct resp_limits limits = {.bulk_max = RDB_STRING_MAX_DEFAULT};
+static const struct resp_limits limits = {.bulk_max = STRING_LEN_MAX};
 
 static bool
 lies_at(const struct sync *s, size_t at, struct span words)

@@ -263,7 +263,7 @@ copy_file(struct copy *c, struct span bytes, size_t segment)
 {
 	static uint8_t scratch[1024];
 	const struct rdb_limits limits = {
-		.string_max = RDB_STRING_MAX_DEFAULT, .count_max = UINT32_MAX, .size = bytes.len};
+		.string_max = UINT64_C(512) << 20, .count_max = UINT32_MAX, .size = bytes.len};
 	const struct rdb_writer_options options = {
 		.counting = c->out == NULL, .scratch = c->pack, .scratch_size = sizeof(c->pack)};
 	struct rdb_reader r;

@@ -504,7 +504,7 @@ START_TEST(nothing_longer_than_the_rest_of_the_file_is_believed)
 		SPAN("\xfc\0\0\0\0\0\0\0"),       SPAN("\xff\0\0\0\0\0\0\0"),
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct rdb_limits limits = {.string_max = RDB_STRING_MAX_DEFAULT,
+		struct rdb_limits limits = {.string_max = UINT64_C(512) << 20,
 					    .count_max = UINT32_MAX,
 					    .size = RDB_MAGIC_SIZE + cases[i].len};
 		uint64_t rooms;

@@ -42,7 +42,7 @@ struct reading {
 #define READING(bytes_)                                                                            \
 	{                                                                                          \
 		.bytes = (bytes_), .scratch = 4096, .limits = {                                    \
-			.string_max = RDB_STRING_MAX_DEFAULT,                                      \
+			.string_max = UINT64_C(512) << 20,                                         \
 			.count_max = UINT32_MAX,                                                   \
 			.size = UINT64_MAX                                                         \
 		}                                                                                  \
