@@ -16,8 +16,8 @@ bool subcommand_is_of(const struct subcommand_facts *sub, const struct command *
 /* command_set.route_cluster and cluster_need */
 void cluster_choose_route(const struct server *server, struct call *call);
 enum cluster_need cluster_need_of(const struct call *call);
-/* Returns whether a SORT has patterns, and so reads keys that its arguments do not name. */
-bool sort_has_key_patterns(const struct call *call);
+/* Returns whether the patterns of a SORT can name keys outside the slot of its key. */
+bool sort_reads_other_slots(const struct call *call);
 /*
  * Parses a cursor as Redis does: a plain integer must not be negative, and any other text follows
  * the rules of strtoull(). It returns false without a reply.

@@ -106,5 +106,5 @@ enum command_scope
 sort_scope(const struct server *server, const struct call *call)
 {
 	(void)server;
-	return sort_has_key_patterns(call) ? SCOPE_BARRIER : SCOPE_SLOT;
+	return sort_reads_other_slots(call) ? SCOPE_BARRIER : SCOPE_SLOT;
 }

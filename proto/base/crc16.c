@@ -70,6 +70,21 @@ key_slot(const uint8_t *key, size_t len)
 	return (has_open_brace(key, len) ? crc_of_tag(key, len) : crc16(key, len)) % SLOT_COUNT;
 }
 
+uint32_t
+pattern_slot(struct span pattern)
+{
+	static const char special[] = {'*', '?', '[', '\\'};
+	size_t plain = 0;
+	while (plain < pattern.len && memchr(special, pattern.at[plain], sizeof(special)) == NULL)
+		plain++;
+	const uint8_t *open = plain > 0 ? memchr(pattern.at, '{', plain) : NULL;
+	const uint8_t *close =
+		open != NULL ? memchr(open, '}', plain - (size_t)(open - pattern.at)) : NULL;
+	bool has_tag = close != NULL && close > open + 1;
+	return has_tag || (pattern.at != NULL && plain == pattern.len) ? key_slot(pattern.at, plain)
+								       : SLOT_COUNT;
+}
+
 /* The last two bytes of a text can give it any CRC. So they are computed for one pair of first
  * characters after another, until they are letters or digits too. That takes 17 tries on
  * average. */

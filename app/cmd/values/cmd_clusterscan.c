@@ -18,27 +18,11 @@
 #define CURSOR_MAX 48
 #define SLOTS_MAX  4096u /* that one call may pass */
 
-/* Returns the only slot whose keys can match the pattern, or SLOT_COUNT if there are several. */
-static uint32_t
-slot_of_pattern(struct span pattern)
-{
-	static const char special[] = {'*', '?', '[', '\\'};
-	size_t plain = 0;
-	while (plain < pattern.len && memchr(special, pattern.at[plain], sizeof(special)) == NULL)
-		plain++;
-	const uint8_t *open = plain > 0 ? memchr(pattern.at, '{', plain) : NULL;
-	const uint8_t *close =
-		open != NULL ? memchr(open, '}', plain - (size_t)(open - pattern.at)) : NULL;
-	bool has_tag = close != NULL && close > open + 1;
-	return has_tag || (pattern.at != NULL && plain == pattern.len) ? key_slot(pattern.at, plain)
-								       : SLOT_COUNT;
-}
-
 /* Returns the slot to which SLOT or MATCH restricts the scan, or SLOT_COUNT. */
 static uint32_t
 only_slot(const struct scan_options *o)
 {
-	return o->slot != SLOT_COUNT ? o->slot : slot_of_pattern(o->pattern);
+	return o->slot != SLOT_COUNT ? o->slot : pattern_slot(o->pattern);
 }
 
 static void
@@ -124,7 +108,7 @@ cmd_clusterscan(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!take_scan_options(call, 2, &scan.options, w) || !check_type_name(scan.options.type, w))
 		return;
-	uint32_t only = only_slot(&scan.options), matched = slot_of_pattern(scan.options.pattern);
+	uint32_t only = only_slot(&scan.options), matched = pattern_slot(scan.options.pattern);
 	bool is_empty = matched != SLOT_COUNT && matched != only;
 	if (span_equal(call->argv[1], SPAN("0"))) {
 		reply_start(server, is_empty ? SLOT_COUNT : only % SLOT_COUNT, w);

@@ -6,14 +6,16 @@
  *     GET pattern  what is replied in place of the element; "#" is the element itself
  *
  * Elements of equal weight are ordered by value. With BY and ALPHA they keep their order instead,
- * unless they come from a set, whose order a replica would not share. Patterns can reach keys of
- * any slot, so such a call runs at the barrier, and is refused in cluster mode.
+ * unless they come from a set, whose order a replica would not share. A pattern without the hash
+ * tag of the sorted key can reach any slot. Such a call runs at the barrier, and in cluster mode it
+ * is refused to clients.
  */
 #include <string.h>
 
 #include "app/cmd/values/hash_fields.h"
 #include "app/server/access.h"
 #include "app/server/text.h"
+#include "proto/base/crc16.h"
 #include "proto/base/sort.h"
 
 struct sort_order {
@@ -54,12 +56,24 @@ sort_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 	return argc > 1;
 }
 
+static bool
+finds_keys(struct span pattern)
+{
+	return pattern.len > 0 && memchr(pattern.at, '*', pattern.len) != NULL;
+}
+
+static bool
+leaves_slot(const struct call *call, struct span pattern)
+{
+	return pattern_slot(pattern) != key_slot(call->argv[1].at, call->argv[1].len);
+}
+
 bool
-sort_has_key_patterns(const struct call *call)
+sort_reads_other_slots(const struct call *call)
 {
 	for (uint32_t i = 2; i + 1 < call->argc; i += 1 + operands(call->argv[i]))
 		if ((span_is(call->argv[i], "by") || span_is(call->argv[i], "get")) &&
-		    memchr(call->argv[i + 1].at, '*', call->argv[i + 1].len) != NULL)
+		    finds_keys(call->argv[i + 1]) && leaves_slot(call, call->argv[i + 1]))
 			return true;
 	return false;
 }
@@ -71,9 +85,14 @@ take_pattern(const struct server *server, const struct call *call, uint32_t i, s
 {
 	struct span pattern = call->argv[i + 1];
 	bool by = span_is(call->argv[i], "by");
-	bool finds = pattern.len > 0 && memchr(pattern.at, '*', pattern.len) != NULL;
-	if (server->group->slots != NULL && (finds || !by)) {
-		resp_errorf(w, "ERR %s option of SORT denied in cluster mode.", by ? "BY" : "GET");
+	bool finds = finds_keys(pattern);
+	bool names_keys = by ? finds : !span_equal(pattern, SPAN("#"));
+	if (server->group->slots != NULL && !(call->session->flags & SESSION_PRIMARY) &&
+	    names_keys && leaves_slot(call, pattern)) {
+		resp_errorf(w,
+			    "ERR %s option of SORT denied in Cluster mode when keys formed by the "
+			    "pattern may be in different slots.",
+			    by ? "BY" : "GET");
 		return false;
 	}
 	if ((finds || !by) && !access_allows_any_key(server, call)) {
