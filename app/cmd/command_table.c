@@ -699,7 +699,7 @@ const struct command command_table[] = {
 	 SPECS({RO | ACCESS, 1, 0, 1},
 	       {RO | ACCESS, .find = KEY_FIND_UNKNOWN},
 	       {OW | UPDATE, .find = KEY_FIND_UNKNOWN}),
-	 FEED(SAME), EVENT(STORED, LIST, "sortstore"), .scope_of = sort_scope,
+	 FEED(HANDLER), EVENT(STORED, LIST, "sortstore"), .scope_of = sort_scope,
 	 ABOUT("1.0.0", "generic", "@write @set @sortedset @list @slow @dangerous",
 	       "Sorts a list, set or sorted set")},
 	{"sort_ro", cmd_sort_ro, -2, R, SCOPE_WORDS, KEYS_AT(1, 1, 1), .find_keys = sort_ro_keys,

@@ -18,6 +18,8 @@
 #include "proto/base/crc16.h"
 #include "proto/base/sort.h"
 
+#define FED_AT_ONCE 64u /* elements in one RPUSH */
+
 struct sort_order {
 	struct span by; /* a pattern with "*"; at NULL: sort by the elements */
 	bool unsorted, descending, alpha;
@@ -32,6 +34,19 @@ struct element {
 	struct span text;
 	struct span weight; /* alpha; at NULL: the pattern's key is not there */
 	double score;
+};
+
+struct sorting {
+	struct server *server;
+	struct call *call;
+	struct sort_order order;
+	struct element *elements; /* with room for as many again, for sort() */
+	uint64_t count;
+	uint64_t first, length; /* the window that LIMIT leaves */
+	uint8_t *key;           /* room for the longest name that a pattern can give */
+	size_t key_size;
+	bool met_field_ttl;
+	char (*numbers)[NUMBER_SIZE_MAX]; /* texts of the elements, if they are kept as integers */
 };
 
 /* ---- words ---- */
@@ -142,14 +157,14 @@ take_order(const struct server *server, const struct call *call, bool stores, st
 
 /* ---- what patterns name ---- */
 
-/*
- * Looks up "prefix*suffix" or "prefix*suffix->field" for an element; key is room for the name. The
- * result's at is NULL if there is no such string.
- */
+/* Looks up "prefix*suffix" or "prefix*suffix->field" for an element. The result's at is NULL if
+ * there is no such string. */
 static struct span
-look_up(struct server *server, struct span pattern, struct span element, uint8_t *key)
+look_up(struct sorting *s, struct span pattern, struct span element)
 {
 	static const struct span nothing = {NULL, 0};
+	struct server *server = s->server;
+	uint8_t *key = s->key;
 	struct tree_cursor at;
 	if (pattern.len == 1 && pattern.at[0] == '#')
 		return element;
@@ -174,24 +189,13 @@ look_up(struct server *server, struct span pattern, struct span element, uint8_t
 		return nothing;
 	if (field.at == NULL)
 		return entry_value(e);
+	s->met_field_ttl |= entry_collection(e)->timed;
 	return field_find(&server->rules, entry_collection(e), field, server->unix_ms, &at)
 		       ? tree_item(&at).value
 		       : nothing;
 }
 
 /* ---- sorting ---- */
-
-struct sorting {
-	struct server *server;
-	struct call *call;
-	struct sort_order order;
-	struct element *elements; /* with room for as many again, for sort() */
-	uint64_t count;
-	uint64_t first, length; /* the window that LIMIT leaves */
-	uint8_t *key;           /* room for the longest name that a pattern can give */
-	size_t key_size;
-	char (*numbers)[NUMBER_SIZE_MAX]; /* texts of the elements, if they are kept as integers */
-};
 
 static int
 compare_texts(struct span a, struct span b)
@@ -266,7 +270,7 @@ weigh(struct sorting *s)
 	bool numbers = true;
 	for (uint64_t i = 0; i < s->count; i++) {
 		struct element *e = &s->elements[i];
-		e->weight = o->by.at != NULL ? look_up(s->server, o->by, e->text, s->key) : e->text;
+		e->weight = o->by.at != NULL ? look_up(s, o->by, e->text) : e->text;
 		if (!o->alpha && e->weight.at != NULL)
 			numbers &= double_parse_weight(e->weight, &e->score);
 	}
@@ -325,7 +329,7 @@ put_results(struct sorting *s, struct allocator *a, struct collection *list, str
 		     k += 1 + operands(call->argv[k])) {
 			if (!span_is(call->argv[k], "get"))
 				continue;
-			struct span got = look_up(s->server, call->argv[k + 1], text, s->key);
+			struct span got = look_up(s, call->argv[k + 1], text);
 			if (list != NULL)
 				fine = append(a, list, got);
 			else if (got.at != NULL)
@@ -335,6 +339,24 @@ put_results(struct sorting *s, struct allocator *a, struct collection *list, str
 		}
 	}
 	return fine;
+}
+
+/* Feeds the stored list instead of the command. A replica ignores expiry, so it would find fields
+ * that have expired here. */
+static void
+feed_list(struct server *server, struct span key, struct collection *list)
+{
+	struct tree_cursor at;
+	struct feed_mark mark = feed_begin(server);
+	feed_instead(server, (struct span[]){SPAN("DEL"), key}, 2);
+	for (tree_seek(&list->items, 0, &at); !tree_at_end(&at);) {
+		struct feed_words words =
+			feed_words_begin(server, (struct span[]){SPAN("RPUSH"), key}, 2);
+		for (unsigned n = 0; n < FED_AT_ONCE && !tree_at_end(&at); n++, tree_next(&at))
+			feed_words_add(server, &words, tree_item(&at).name);
+		feed_words_end(server, &words);
+	}
+	feed_end(server, mark);
 }
 
 static void
@@ -355,6 +377,8 @@ finish(struct sorting *s, struct resp_writer *w)
 			return;
 		if (results > 0)
 			keyspace_count_changes(s->server->keys, (int64_t)results - 1);
+		if (results > 0 && s->met_field_ttl && s->server->feed.on)
+			feed_list(s->server, s->call->argv[s->order.stored_at], list);
 		resp_integer(w, (int64_t)results);
 		return;
 	}
