@@ -38,7 +38,6 @@
 #define USE_LCORES   "threads are EAL lcores: choose their cores with EAL's --lcores option"
 #define NO_RDMA      "RDMA is not supported"
 #define NO_ARRAYS    "arrays are not supported"
-#define NO_IDMP      "XADD IDMP is not supported"
 #define IN_BURSTS    "new connections are accepted as their packets arrive"
 #define IN_GROUPS    "the keys of up to 16 commands are always prefetched together"
 #define BY_REFERENCE "long values are always sent without an extra copy"
@@ -356,8 +355,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("stream-node-max-bytes", MEMORY(0, "4096"), READ(stream_node_max_bytes)),
 	DIRECTIVE("stream-node-max-entries", NUMBER(0, INT64_MAX, "100"),
 		  READ(stream_node_max_entries)),
-	DIRECTIVE("stream-idmp-duration", NUMBER(1, 86400, "100"), ANY(NO_IDMP)),
-	DIRECTIVE("stream-idmp-maxsize", NUMBER(1, 10000, "100"), ANY(NO_IDMP)),
+	DIRECTIVE("stream-idmp-duration", NUMBER(1, 86400, "100"), READ(stream_idmp_duration)),
+	DIRECTIVE("stream-idmp-maxsize", NUMBER(1, 10000, "100"), READ(stream_idmp_maxsize)),
 	DIRECTIVE("array-slice-size", NUMBER(256, 65536, "4096"), ANY(NO_ARRAYS)),
 	DIRECTIVE("array-sparse-kmax", NUMBER(0, 256, "10"), ANY(NO_ARRAYS)),
 	DIRECTIVE("array-sparse-kmin", NUMBER(0, 256, "5"), ANY(NO_ARRAYS)),

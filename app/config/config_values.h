@@ -103,6 +103,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t zset_max_listpack_entries, zset_max_listpack_value, set_max_intset_entries;
 	uint64_t hll_sparse_max_bytes;
 	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */
+	uint32_t stream_idmp_duration, stream_idmp_maxsize;
 	uint32_t hz;
 	/* security */
 	struct config_secret requirepass;

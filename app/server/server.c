@@ -44,6 +44,8 @@ server_config_changed(struct server *server)
 		.intset_entries_max = config->set_max_intset_entries,
 		.stream_node_bytes = config->stream_node_max_bytes,
 		.stream_node_entries = config->stream_node_max_entries,
+		.idmp_duration_s = config->stream_idmp_duration,
+		.idmp_max_ids = config->stream_idmp_maxsize,
 	};
 	notify_config_changed(server);
 	memory_config_changed(server);

@@ -56,6 +56,7 @@ struct collection_rules {
 	uint32_t zset_entries_max, zset_value_max;
 	uint32_t intset_entries_max;
 	uint64_t stream_node_bytes, stream_node_entries; /* 0: no limit */
+	uint32_t idmp_duration_s, idmp_max_ids;          /* of new streams */
 	struct name_secret secret;
 };
 

@@ -28,6 +28,7 @@ struct stream_idmp {
 	struct tree producers, ids, order;
 	uint32_t duration_s, max_ids; /* how long IDs are kept, and how many for each producer */
 	uint32_t sweep;               /* rank of the producer that is checked for expiry next */
+	bool has_own_settings;        /* files must hold duration_s and max_ids (stream_idmp.h) */
 	uint64_t added, duplicates;   /* XINFO: iids-added, iids-duplicates */
 	uint64_t serial;              /* numbers the producers and their records */
 };
@@ -48,8 +49,7 @@ static inline bool
 stream_is_extended(const struct stream_value *s)
 {
 	return s->released > 0 || s->idmp.added > 0 || s->idmp.producers.count > 0 ||
-	       s->idmp.duration_s != IDMP_DURATION_DEFAULT ||
-	       s->idmp.max_ids != IDMP_MAXSIZE_DEFAULT;
+	       s->idmp.has_own_settings;
 }
 
 static inline struct stream_value *

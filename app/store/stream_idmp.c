@@ -30,6 +30,29 @@ idmp_init(struct stream_idmp *d)
 				  .max_ids = IDMP_MAXSIZE_DEFAULT};
 }
 
+void
+idmp_inherit(struct stream_idmp *d, const struct collection_rules *rules)
+{
+	d->duration_s = rules->idmp_duration_s;
+	d->max_ids = rules->idmp_max_ids;
+}
+
+static bool
+are_defaults(uint32_t duration_s, uint32_t max_ids)
+{
+	return duration_s == IDMP_DURATION_DEFAULT && max_ids == IDMP_MAXSIZE_DEFAULT;
+}
+
+void
+idmp_configure(struct stream_idmp *d, const struct collection_rules *rules, uint32_t duration_s,
+	       uint32_t max_ids)
+{
+	d->duration_s = duration_s;
+	d->max_ids = max_ids;
+	d->has_own_settings = !are_defaults(duration_s, max_ids) ||
+			      !are_defaults(rules->idmp_duration_s, rules->idmp_max_ids);
+}
+
 /* ---- reading ---- */
 
 uint64_t

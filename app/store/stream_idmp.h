@@ -8,6 +8,10 @@
  *
  * A record expires duration_s after the time in its entry ID. Readers skip expired records, and
  * idmp_prune() removes them as new ones are added. Times are Unix ms.
+ *
+ * A new stream inherits duration_s and max_ids from the node's directives. That alone does not make
+ * it need RDB version 14: until it gets a record or settings of its own, each node that loads or
+ * replicates it applies its own directives.
  */
 #pragma once
 #include "app/store/stream_group.h"
@@ -23,6 +27,12 @@ struct idmp_record {
 /* stream.c calls these when it creates, copies and checks a stream. */
 void idmp_init(struct stream_idmp *d);
 void idmp_check(const struct stream_idmp *d);
+/* Gives a new stream the settings of the node. */
+void idmp_inherit(struct stream_idmp *d, const struct collection_rules *rules);
+/* Gives a stream settings of its own. If they are the defaults and also the node's, it stays
+ * readable by servers that have no idempotent IDs. */
+void idmp_configure(struct stream_idmp *d, const struct collection_rules *rules,
+		    uint32_t duration_s, uint32_t max_ids);
 
 /* Finds the entry ID of an iid. False: there is no such record, or it has expired. */
 bool idmp_find(const struct stream_idmp *d, struct span producer, struct span iid, uint64_t now_ms,

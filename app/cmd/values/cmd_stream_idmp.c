@@ -96,13 +96,16 @@ idempotence_add(struct members *m, const struct idempotence *i, struct stream_id
 }
 
 void
-idempotence_feed(struct members *m, const struct idempotence *i, struct stream_id id)
+idempotence_feed(struct members *m, const struct idempotence *i, struct stream_id id, bool is_kept)
 {
 	char text[STREAM_ID_TEXT_MAX];
 	struct span key = {m->key.at, m->key.len};
 	struct span argv[] = {SPAN("XIDMPRECORD"), key, i->producer, i->iid,
 			      stream_id_text(id, text)};
-	feed_newer(m->server, argv, sizeof(argv) / sizeof(argv[0]));
+	if (stream_of(m->c)->idmp.added == 1)
+		feed_idmp_settings(m);
+	if (is_kept)
+		feed_newer(m->server, argv, sizeof(argv) / sizeof(argv[0]));
 }
 
 /* ---- XIDMPRECORD, XCFGSET ---- */
@@ -162,7 +165,7 @@ cmd_xidmprecord(struct server *server, struct call *call, struct resp_writer *w)
 	m.changed = !known;
 	members_end(&m, w);
 	if (!known)
-		idempotence_feed(&m, &i, id);
+		idempotence_feed(&m, &i, id, true);
 	resp_ok(w);
 }
 
@@ -222,16 +225,16 @@ cmd_xcfgset(struct server *server, struct call *call, struct resp_writer *w)
 	struct stream_value *s = stream_of(m.c);
 	uint32_t duration_s = duration.value != 0 ? duration.value : s->idmp.duration_s;
 	uint32_t max_ids = size.value != 0 ? size.value : s->idmp.max_ids;
-	m.changed = duration_s != s->idmp.duration_s || max_ids != s->idmp.max_ids;
-	if (m.changed > 0 &&
-	    !idmp_clear(members_allocator(&m), keyspace_lazyfree(m.server->keys), s)) {
+	bool differs = duration_s != s->idmp.duration_s || max_ids != s->idmp.max_ids;
+	bool was_extended = stream_is_extended(s);
+	if (differs && !idmp_clear(members_allocator(&m), keyspace_lazyfree(m.server->keys), s)) {
 		reply_out_of_memory(w);
 		return;
 	}
-	s->idmp.duration_s = duration_s;
-	s->idmp.max_ids = max_ids;
+	idmp_configure(&s->idmp, members_rules(&m), duration_s, max_ids);
+	m.changed = differs || stream_is_extended(s) != was_extended;
 	members_end(&m, w);
 	if (m.changed > 0)
-		feed_newer(server, call->argv, call->argc);
+		feed_idmp_settings(&m);
 	resp_ok(w);
 }

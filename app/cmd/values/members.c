@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "app/store/stream_idmp.h"
 #include "proto/base/glob.h"
 #include "proto/base/number.h"
 #include "proto/resp/double.h"
@@ -44,10 +45,13 @@ members_begin(struct server *server, struct span name, enum value_type type, str
 bool
 members_make(struct members *m, enum value_type type, struct resp_writer *w)
 {
-	if (m->c == NULL)
-		m->c = collection_create(members_allocator(m), type);
+	if (m->c != NULL)
+		return true;
+	m->c = collection_create(members_allocator(m), type);
 	if (m->c == NULL)
 		reply_out_of_memory(w);
+	else if (type == VALUE_STREAM)
+		idmp_inherit(&stream_of(m->c)->idmp, members_rules(m));
 	return m->c != NULL;
 }
 

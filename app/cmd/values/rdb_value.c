@@ -242,6 +242,8 @@ rdb_value_begin(struct rdb_value *v, struct allocator *allocator,
 {
 	*v = (struct rdb_value){.allocator = allocator, .rules = rules, .type = type};
 	v->c = collection_create(allocator, type_of(type));
+	if (v->c != NULL && v->c->type == VALUE_STREAM)
+		idmp_inherit(&stream_of(v->c)->idmp, rules);
 	return v->c != NULL;
 }
 
@@ -485,6 +487,10 @@ struct collection *
 rdb_value_take(struct rdb_value *v)
 {
 	struct collection *c = collection_is_void(v->c) ? NULL : v->c;
+	if (v->type == RDB_TYPE_STREAM_4 || v->type == RDB_TYPE_STREAM_5) {
+		struct stream_idmp *d = &stream_of(v->c)->idmp;
+		idmp_configure(d, v->rules, d->duration_s, d->max_ids);
+	}
 	if (c != NULL)
 		v->c = NULL; /* so that rdb_value_free() leaves it */
 	rdb_value_free(v);

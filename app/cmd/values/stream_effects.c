@@ -82,6 +82,18 @@ feed_newer(struct server *server, const struct span *argv, uint32_t argc)
 }
 
 void
+feed_idmp_settings(const struct members *m)
+{
+	const struct stream_idmp *d = &stream_of(m->c)->idmp;
+	char duration[NUMBER_SIZE_MAX], size[NUMBER_SIZE_MAX];
+	struct span key = {m->key.at, m->key.len};
+	struct span argv[] = {SPAN("XCFGSET"),       key,
+			      SPAN("IDMP-DURATION"), number_text(d->duration_s, duration),
+			      SPAN("IDMP-MAXSIZE"),  number_text(d->max_ids, size)};
+	feed_newer(m->server, argv, sizeof(argv) / sizeof(argv[0]));
+}
+
+void
 feed_group_position(struct server *server, const struct group_place *g)
 {
 	char last[STREAM_ID_TEXT_MAX], read[NUMBER_SIZE_MAX];

@@ -34,6 +34,8 @@ void feed_claim(struct server *server, const struct group_place *g, const struct
 void feed_ack(struct server *server, struct span key, struct span group, struct stream_id id);
 /* Feeds a command that only Redis 8 and Pollis have. Older replicas ignore it (feed.h). */
 void feed_newer(struct server *server, const struct span *argv, uint32_t argc);
+/* Feeds XCFGSET with both settings: a replica's stream may have inherited other ones. */
+void feed_idmp_settings(const struct members *m);
 /* Feeds the group's last delivered ID and entries read. */
 void feed_group_position(struct server *server, const struct group_place *g);
 /* Feeds XGROUP CREATECONSUMER, for a new consumer that no XCLAIM may tell replicas of. */

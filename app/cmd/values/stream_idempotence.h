@@ -20,5 +20,7 @@ bool idempotence_reply_repeated(struct members *m, const struct call *call,
  * memory, and no entry was added. */
 bool idempotence_add(struct members *m, const struct idempotence *i, struct stream_id id,
 		     const struct stream_fields *fields);
-/* Feeds the record as XIDMPRECORD. Call it after the entry has been fed. */
-void idempotence_feed(struct members *m, const struct idempotence *i, struct stream_id id);
+/* Feeds the record as XIDMPRECORD if is_kept, and the stream's settings before its first record.
+ * Call it after the entry has been fed. */
+void idempotence_feed(struct members *m, const struct idempotence *i, struct stream_id id,
+		      bool is_kept);
