@@ -101,6 +101,9 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
 	 * has not happened since the start, or since we were a primary. */
 	uint64_t data_fresh_ms;
+	/* Replication waits until our primary has answered a PING that was sent after this time
+	 * (RULES.md C3); 0: it does not. */
+	uint64_t primary_doubted_ms;
 	/* All data lcores have obeyed EFFECT_PAUSE_WRITES, so offset is final (RULES.md A35). */
 	bool writes_paused;
 	/* This is false while we cannot serve clients: a data lcore is stalled, we load our file as

@@ -176,11 +176,20 @@ is_stuck(const struct cluster *c, const struct node *n)
 	       (now - n->ping_sent_ms > 2 * timeout && now - n->out_created_ms > 2 * timeout);
 }
 
+/* RULES.md C3 */
+static bool
+is_doubted(const struct cluster *c, const struct node *n)
+{
+	uint64_t doubted_ms = c->facts->primary_doubted_ms;
+	return doubted_ms != 0 && n->acked_ms <= doubted_ms &&
+	       (uint32_t)(n - c->nodes) == c->nodes[0].primary;
+}
+
 static bool
 ping_is_due(const struct cluster *c, const struct node *n)
 {
 	return n->out != 0 && n->ping_sent_ms == 0 &&
-	       c->now_ms - n->pong_received_ms > link_ping_interval_ms(c, n);
+	       (c->now_ms - n->pong_received_ms > link_ping_interval_ms(c, n) || is_doubted(c, n));
 }
 
 /*

@@ -93,6 +93,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 			   (node->outages & OUTAGE_LOADING) != 0,
 		.primary_link_up = dataset.state == DATASET_STREAMING,
 		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
+		.primary_doubted_ms = atomic_load(&node->of.facts->primary_doubted_ms),
 		.writes_paused =
 			node->pause_until_ms != 0 && node->fence_answered >= node->pause_fence,
 		.data_alive = can_serve(node),

@@ -29,6 +29,19 @@ connect_node(struct cluster_node *node, const struct effect *e)
 	bus_connect(node->bus, e->link, n->ip, n->cport, node->now_us);
 }
 
+static uint16_t
+replication_port(const struct cluster_node *node, const struct node *n)
+{
+	return node_client_port(n, node->tls_replication != node->tls_cluster);
+}
+
+static void
+store_id(_Atomic uint8_t *to, const struct node_id *id)
+{
+	for (unsigned i = 0; i < REPL_FACTS_ID_LEN; i++)
+		atomic_store_explicit(&to[i], id->bytes[i], memory_order_relaxed);
+}
+
 static void
 change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same_shard)
 {
@@ -38,18 +51,17 @@ change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same
 		const struct node *n = &node->cluster->nodes[primary];
 		role.primary_known = n->ip[0] != '\0';
 		memcpy(role.ip, n->ip, sizeof(role.ip));
-		role.port = node_client_port(n, node->tls_replication != node->tls_cluster);
+		role.port = replication_port(node, n);
+		store_id(node->of.facts->primary_id, &n->id);
 	}
+	node->role = role;
 	node->followed = role.primary_known ? primary : NODE_NONE;
 	node->dataset_asked = cluster_node_dataset(node);
 	if (replica)
 		dataset_follow(&node->dataset_asked, same_shard);
 	else
 		dataset_lead(&node->dataset_asked);
-	for (unsigned i = 0; i < REPL_FACTS_ID_LEN; i++)
-		atomic_store_explicit(&node->of.facts->node_id[i],
-				      view_myself(node->cluster)->id.bytes[i],
-				      memory_order_relaxed);
+	store_id(node->of.facts->node_id, &view_myself(node->cluster)->id);
 	atomic_fetch_add_explicit(&node->of.facts->roles_asked, 1, memory_order_relaxed);
 	hooks->role(hooks->owner, &role);
 	log_set_role(replica);
@@ -206,6 +218,24 @@ publish_orders(struct cluster_node *node)
 	idle_wake(facts->first_idle);
 }
 
+/* RULES.md C3. A PONG from a new address says nothing about the old one, to which the link goes
+ * until the change is on disk. */
+static void
+confirm_primary(struct cluster_node *node)
+{
+	struct repl_facts *facts = node->of.facts;
+	uint64_t doubted_ms = atomic_load(&facts->primary_doubted_ms);
+	if (doubted_ms == 0 || doubted_ms == atomic_load(&facts->primary_confirmed_ms) ||
+	    !view_has(node->cluster, node->followed))
+		return;
+	const struct node *n = &node->cluster->nodes[node->followed];
+	if (n->acked_ms <= doubted_ms || strcmp(n->ip, node->role.ip) != 0 ||
+	    replication_port(node, n) != node->role.port)
+		return;
+	atomic_store(&facts->primary_confirmed_ms, doubted_ms);
+	idle_wake(facts->first_idle);
+}
+
 void
 effects_run(struct cluster_node *node)
 {
@@ -215,6 +245,7 @@ effects_run(struct cluster_node *node)
 	if (pending)
 		atomic_store(table_is_current, false);
 	publish_orders(node);
+	confirm_primary(node);
 	if (node->of.peers != NULL)
 		peers_follow(node->of.peers, node->cluster,
 			     node->tls_replication != node->tls_cluster);

@@ -31,8 +31,13 @@ struct repl_facts {
 	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The
 	 * control lcore sets this before the data lcores run, and clears it once. */
 	_Atomic bool undecided;
-	/* Our id in the cluster. It is written before each change of role is asked for. */
-	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN];
+	/* Our id in the cluster, and our primary's. They are written before each change of role is
+	 * asked for. */
+	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN], primary_id[REPL_FACTS_ID_LEN];
+	/* Data lcore 1 notes when the node at our primary's address has not told its id; 0: it has.
+	 * When our primary has answered a later PING, the control lcore copies that time to the
+	 * second word, and wakes data lcore 1 (app/repl/replica/identity.h). */
+	_Atomic uint64_t primary_doubted_ms, primary_confirmed_ms;
 	/* With sync-replication the control lcore writes the orders, and then wakes data lcore 1,
 	 * which writes the report (proto/base/shared_words.h). */
 	_Atomic uint32_t orders_version, report_version;

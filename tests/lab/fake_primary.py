@@ -77,6 +77,9 @@ class Primary:
         self.buffer, self.greeting = b"", []
         while (words := self.words())[0] != "PSYNC":
             check(not self.buffer, f"behind {words} came more before it was answered: {self.buffer}")
+            if words == ["CLUSTER", "MYID"]:
+                self.link.sendall(f"$40\r\n{PRIMARY}\r\n".encode())
+                continue
             self.greeting.append(words)
             self.link.sendall(b"+PONG\r\n" if words[0] == "PING" else b"+OK\r\n")
         return words[1], int(words[2])

@@ -9,6 +9,7 @@
  * (sync_apply.c).
  */
 #include "app/repl/repl_role.h"
+#include "app/repl/replica/identity.h"
 #include "app/repl/replica/sync_state.h"
 
 #include <stdio.h>
@@ -419,6 +420,10 @@ greet(struct repl_lcore *l)
 					   SPAN("capa"), SPAN("psync2"), SPAN("capa"),
 					   SPAN("any-rdb")},
 			   7);
+	case GREET_IDENTITY:
+		if (l->node->slots == NULL)
+			break;
+		return say(l, (struct span[]){SPAN("CLUSTER"), SPAN("MYID")}, 2);
 	case GREET_VERSION:
 		/* Valkey 9.1 puts fields with a time only into files for 9.0.0 and later. */
 		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("version"), SPAN("9.0.0")}, 3);
@@ -430,8 +435,8 @@ greet(struct repl_lcore *l)
 		if (!l->node->lossless.on)
 			break;
 		return say_promise(l);
-	case GREET_DONE:
-		return !promise_allows_psync(l) || ask_sync(l); /* sync_turn() tries again */
+	case GREET_DONE: /* sync_turn() tries again */
+		return !identity_allows_psync(l) || !promise_allows_psync(l) || ask_sync(l);
 	}
 	set_greeting(s, s->greeting + 1);
 	return greet(l);
@@ -580,8 +585,11 @@ on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span ans
 		return SYNC_END_AUTH_REFUSED;
 	if (s->greeting == GREET_DONE) /* nothing has been asked */
 		return SYNC_END_PSYNC_REFUSED;
-	enum sync_end reason =
-		s->greeting == GREET_PROMISE ? promise_on_answer(l, answer) : SYNC_END_NONE;
+	if (s->greeting == GREET_IDENTITY && line == PRIMARY_LENGTH) /* the id follows */
+		return SYNC_END_NONE;
+	enum sync_end reason = s->greeting == GREET_IDENTITY  ? identity_on_answer(l, answer)
+			       : s->greeting == GREET_PROMISE ? promise_on_answer(l, answer)
+							      : SYNC_END_NONE;
 	if (reason != SYNC_END_NONE)
 		return reason;
 	set_greeting(s, s->greeting + 1);
