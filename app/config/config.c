@@ -361,12 +361,10 @@ protected_mode_is_given(const struct config *config)
 		.written;
 }
 
-bool
+void
 config_protect_by_default(struct config *config)
 {
-	char error[CONFIG_ERROR_MAX];
-	return protected_mode_is_given(config) ||
-	       config_set(config, "protected-mode", "yes", true, error) == CONFIG_OK;
+	config->protected_mode |= !protected_mode_is_given(config);
 }
 
 /* These warnings say which clients the configuration as a whole admits. */

@@ -56,8 +56,8 @@ enum config_result config_set_bytes(struct config *config, const char *name, str
 				    bool starting, char error[CONFIG_ERROR_MAX]);
 /* Returns whether the default user has a password, or can not be used at all. */
 bool config_has_password(const struct config *config);
-/* Turns protected-mode on, unless the directive is given. Returns false without memory. */
-bool config_protect_by_default(struct config *config);
+/* Turns protected-mode on, unless the directive is given. */
+void config_protect_by_default(struct config *config);
 /* Returns whether text can be a host name or an address. */
 bool config_is_host(struct span text);
 /* Returns how many databases the node has in its mode. */
@@ -110,6 +110,6 @@ size_t config_next(const struct config *config, struct span pattern, size_t inde
 struct span config_whole_value(const struct config *config, const char *name, const char *value);
 /* Writes the new file for CONFIG REWRITE to at: the old text with current values, and with
  * users_text in place of its user lines. Returns its length; if that exceeds size, call again with
- * more room. */
+ * more room. Returns SIZE_MAX without memory. */
 size_t config_rewrite(const struct config *config, const char *old, size_t old_len, char *at,
 		      size_t size);

@@ -1,6 +1,9 @@
 /* app/config/config_rewrite.c - CONFIG REWRITE: the old file's comments and order stay, its
  * directives get their present values, and what differs from the defaults and was not there is
  * appended.
+ *
+ * Included files are not changed. A directive to which one of them gives another value is written
+ * behind the last include. A dir line in front of an include stays, as the include needs it.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -10,7 +13,9 @@
 #include <strings.h>
 
 #include "app/config/config.h"
+#include "app/config/config_lines.h"
 #include "app/config/config_table.h"
+#include "app/config/config_text.h"
 #include "proto/base/assert.h"
 
 /* As in Redis, this line is written once, above the directives that are appended. */
@@ -101,6 +106,55 @@ is_plain(struct span word)
 	return true;
 }
 
+static void
+put_word(struct output *o, struct span word)
+{
+	if (is_plain(word))
+		put(o, (const char *)word.at, word.len);
+	else
+		put_quoted(o, word);
+}
+
+/* Returns whether config->users_text has a line for the user. */
+static bool
+user_exists(const struct config *config, struct span name)
+{
+	struct span text = config_secret_bytes(&config->users_text);
+	const size_t name_at = strlen("user ");
+	for (size_t i = 0; i + name_at + name.len < text.len; i++)
+		if ((i == 0 || text.at[i - 1] == '\n') && text.at[i + name_at + name.len] == ' ' &&
+		    memcmp(text.at + i + name_at, name.at, name.len) == 0)
+			return true;
+	return false;
+}
+
+/* Returns whether a later line of an included file defines the user again. */
+static bool
+is_included_again(const struct config *config, struct config_line line, struct span name)
+{
+	while (config_lines_next(&config->user_lines, &line))
+		if (config_is_included(config, line.place) &&
+		    span_equal(config_line_word(&line.words), name))
+			return true;
+	return false;
+}
+
+/* An included file would bring a deleted user back, so a line takes all its rights. */
+static void
+put_deleted_users(struct output *o, const struct config *config, struct span newline)
+{
+	for (struct config_line line = {0}; config_lines_next(&config->user_lines, &line);) {
+		struct span name = config_line_word(&line.words);
+		if (!config_is_included(config, line.place) || user_exists(config, name) ||
+		    is_included_again(config, line, name))
+			continue;
+		put(o, "user ", strlen("user "));
+		put_word(o, name);
+		put(o, " off", strlen(" off"));
+		put(o, (const char *)newline.at, newline.len);
+	}
+}
+
 /* Writes the lines of config->users_text. Unlike an ACL file, this file gives quotes a meaning. */
 static void
 put_users(struct output *o, const struct config *config, struct span newline)
@@ -109,36 +163,21 @@ put_users(struct output *o, const struct config *config, struct span newline)
 	for (size_t from = 0, i = 0; i < text.len; i++) {
 		if (text.at[i] != ' ' && text.at[i] != '\n')
 			continue;
-		struct span word = {text.at + from, i - from};
 		struct span gap = text.at[i] == ' ' ? SPAN(" ") : newline;
-		if (is_plain(word))
-			put(o, (const char *)word.at, word.len);
-		else
-			put_quoted(o, word);
+		put_word(o, (struct span){text.at + from, i - from});
 		put(o, (const char *)gap.at, gap.len);
 		from = i + 1;
 	}
+	put_deleted_users(o, config, newline);
 }
 
-/* Returns the first word of a line. */
-static struct span
-name_in(const char *line, size_t len)
+static bool
+has_included_users(const struct config *config)
 {
-	size_t from = 0, word;
-	while (from < len && strchr(" \t\v\f\"'", line[from]) != NULL)
-		from++;
-	word = from;
-	while (word < len && strchr(" \t\v\f\"'", line[word]) == NULL)
-		word++;
-	return (struct span){(const uint8_t *)line + from, word - from};
-}
-
-static void
-sign(struct output *o, bool *signed_before)
-{
-	if (!*signed_before)
-		put(o, SIGNATURE, strlen(SIGNATURE));
-	*signed_before = true;
+	for (struct config_line line = {0}; config_lines_next(&config->user_lines, &line);)
+		if (config_is_included(config, line.place))
+			return true;
+	return false;
 }
 
 /*
@@ -177,26 +216,75 @@ show_in_units(const struct config *config, const struct directive *row,
 	}
 }
 
-static void
-put_changed(const struct config *config, const bool *seen, bool *signed_before, struct output *o)
-{
+/* ---- the file ---- */
+
+struct rewriting {
+	const struct config *config;
 	struct config defaults;
-	char value[CONFIG_VALUE_MAX], initial[CONFIG_VALUE_MAX];
-	if (!config_init(&defaults))
+	struct output out;
+	char *words;              /* room for config_split_line() */
+	const char *last_include; /* its line in the old text; NULL: there is none */
+	bool seen[SEEN_MAX];      /* the new text gives the directive its value */
+	bool is_signed, users_due;
+};
+
+/* Returns whether an included file gives the directive another value than it has now. */
+static bool
+overrides_include(const struct rewriting *r, const struct directive *row)
+{
+	const struct config_entry *entry = &r->config->entries[row - config_table];
+	return r->last_include != NULL && entry->included &&
+	       entry->included_digest != config_digest(r->config, row);
+}
+
+/* Returns whether a start would give the directive another value if the file had no line for it. */
+static bool
+needs_line(const struct rewriting *r, const struct directive *row)
+{
+	if (overrides_include(r, row))
+		return true;
+	if (row->flags & DERIVED)
+		return r->config->entries[row - config_table].written;
+	return config_digest(r->config, row) != config_digest(&r->defaults, row);
+}
+
+static void
+put_current(struct rewriting *r, const struct directive *row, struct span newline)
+{
+	char value[CONFIG_VALUE_MAX];
+	show_in_units(r->config, row, value);
+	r->seen[row - config_table] = true;
+	if (row->kind == KIND_PRIMARY && *value == '\0') { /* Redis does not accept an empty one */
+		if (overrides_include(r, row))
+			put_directive(&r->out, r->config, row, "no one", newline);
 		return;
-	for (size_t i = 0; i < config_table_count; i++) {
-		config_show(config, &config_table[i], value);
-		config_show(&defaults, &config_table[i], initial);
-		size_t len = config_whole_value(config, config_table[i].name, value).len;
-		if (seen[i] || (len == strlen(initial) && strcmp(value, initial) == 0))
-			continue;
-		if (config_table[i].kind == KIND_NETWORK && config->ip_is_chosen)
-			continue;
-		show_in_units(config, &config_table[i], value);
-		sign(o, signed_before);
-		put_directive(o, config, &config_table[i], value, SPAN("\n"));
 	}
-	config_free(&defaults);
+	if (row->kind == KIND_SAVE && *value != '\0' && overrides_include(r, row))
+		put_directive(&r->out, r->config, row, "", newline); /* save lines add up */
+	put_directive(&r->out, r->config, row, value, newline);
+}
+
+static void
+sign(struct rewriting *r)
+{
+	if (!r->is_signed)
+		put(&r->out, SIGNATURE, strlen(SIGNATURE));
+	r->is_signed = true;
+}
+
+static void
+append_missing(struct rewriting *r)
+{
+	for (size_t i = 0; i < config_table_count; i++) {
+		if (r->seen[i] || !needs_line(r, &config_table[i]))
+			continue;
+		sign(r);
+		put_current(r, &config_table[i], SPAN("\n"));
+	}
+	if (r->users_due) {
+		sign(r);
+		put_users(&r->out, r->config, SPAN("\n"));
+	}
 }
 
 /* Returns the line's own ending (LF, CR LF or CR), or LF if the file ends without one. */
@@ -209,50 +297,73 @@ newline_at(const char *stop, const char *end)
 			     end - stop > 1 && stop[0] == '\r' && stop[1] == '\n' ? 2 : 1};
 }
 
+static void
+find_last_include(struct rewriting *r, const char *line, const char *end)
+{
+	for (const char *stop, *value; line < end; line = stop + (stop < end)) {
+		stop = config_end_of_line(line, end);
+		if (strcasecmp(config_split_line(line, stop, r->words, &value), "include") == 0)
+			r->last_include = line;
+	}
+}
+
+static void
+rewrite_line(struct rewriting *r, const char *line, const char *stop, struct span newline)
+{
+	const char *value, *name = config_split_line(line, stop, r->words, &value);
+	size_t len = (size_t)(stop - line);
+	unsigned alias;
+	const struct directive *row = config_row_of(span_of(name), &alias);
+	bool before_include = r->last_include != NULL && line < r->last_include;
+	r->is_signed |= len + 1 == strlen(SIGNATURE) && memcmp(line, SIGNATURE, len) == 0;
+	if (strcasecmp(name, "user") == 0) {
+		if (r->users_due && !(before_include && has_included_users(r->config))) {
+			put_users(&r->out, r->config, newline);
+			r->users_due = false;
+		}
+	} else if (row == NULL || (before_include && strcasecmp(name, "dir") == 0)) {
+		put(&r->out, line, len);
+		put(&r->out, (const char *)newline.at, newline.len);
+		if (row != NULL)
+			r->seen[row - config_table] =
+				strcmp(value, r->config->dir) == 0 && !overrides_include(r, row);
+	} else if (!r->seen[row - config_table] && !(before_include && overrides_include(r, row))) {
+		put_current(r, row, newline);
+	}
+}
+
+static void
+rewrite_text(struct rewriting *r, const char *old, const char *end)
+{
+	if ((size_t)(end - old) >= strlen(MARK) && memcmp(old, MARK, strlen(MARK)) == 0) {
+		put(&r->out, old, strlen(MARK));
+		old += strlen(MARK);
+	}
+	find_last_include(r, old, end);
+	while (old < end) {
+		const char *stop = config_end_of_line(old, end);
+		struct span newline = newline_at(stop, end);
+		rewrite_line(r, old, stop, newline);
+		old = stop == end ? end : stop + newline.len;
+	}
+	append_missing(r);
+}
+
 size_t /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
 config_rewrite(const struct config *config, const char *old, size_t old_len, char *at, size_t size)
 {
-	struct output o = {at, size, 0};
-	bool seen[SEEN_MAX] = {false}, signed_before = false;
-	bool users_due = config->aclfile[0] == '\0' && config->users_text.len > 0;
-	const char *end = old + old_len;
-	char value[CONFIG_VALUE_MAX];
+	struct rewriting r = {
+		.config = config,
+		.out = {at, size, 0},
+		.words = config_buffer_create(old_len + CONFIG_LINE_EXTRA),
+		.users_due = config->aclfile[0] == '\0' &&
+			     (config->users_text.len > 0 || has_included_users(config)),
+	};
 	ASSERT(config_table_count <= SEEN_MAX);
-	if (old_len >= strlen(MARK) && memcmp(old, MARK, strlen(MARK)) == 0) {
-		put(&o, old, strlen(MARK));
-		old += strlen(MARK);
-	}
-	while (old < end) {
-		const char *stop = old;
-		while (stop < end && *stop != '\n' && *stop != '\r')
-			stop++;
-		size_t len = (size_t)(stop - old);
-		struct span newline = newline_at(stop, end);
-		struct span name = name_in(old, len);
-		unsigned alias;
-		const struct directive *row = config_row_of(name, &alias);
-		if (len + 1 == strlen(SIGNATURE) && memcmp(old, SIGNATURE, len) == 0)
-			signed_before = true;
-		if (name.len == 4 && strncasecmp((const char *)name.at, "user", 4) == 0) {
-			if (users_due)
-				put_users(&o, config, newline);
-			users_due = false;
-		} else if (row == NULL) {
-			put(&o, old, len);
-			put(&o, (const char *)newline.at, newline.len);
-		} else if (!seen[row - config_table]) {
-			show_in_units(config, row, value);
-			/* Redis does not accept an empty replicaof. */
-			if (row->kind != KIND_PRIMARY || *value != '\0')
-				put_directive(&o, config, row, value, newline);
-			seen[row - config_table] = true;
-		}
-		old = stop == end ? end : stop + newline.len;
-	}
-	put_changed(config, seen, &signed_before, &o);
-	if (users_due) {
-		sign(&o, &signed_before);
-		put_users(&o, config, SPAN("\n"));
-	}
-	return o.len;
+	bool has_memory = r.words != NULL && config_init(&r.defaults);
+	if (has_memory)
+		rewrite_text(&r, old, old + old_len);
+	config_free(&r.defaults);
+	config_buffer_free(r.words);
+	return has_memory ? r.out.len : SIZE_MAX;
 }

@@ -47,7 +47,7 @@
 
 const struct directive config_table[] = {
 	/* network */
-	DIRECTIVE("ip", FLAGS(FIXED | WORDS), SPECIAL(KIND_NETWORK, ""), READ(networks)),
+	DIRECTIVE("ip", FLAGS(FIXED | WORDS | DERIVED), SPECIAL(KIND_NETWORK, ""), READ(networks)),
 	DIRECTIVE("gateway", FLAGS(FIXED | WORDS), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
 	DIRECTIVE("bind", FLAGS(WORDS), TEXT("* -::*"), READ(bind)),
 	DIRECTIVE("bind-source-addr", TEXT(""),
@@ -83,7 +83,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("mtu", FLAGS(FIXED), NUMBER(0, 9600, "0"), READ(mtu)),
 	DIRECTIVE("profile", FLAGS(FIXED), TEXT(""), READ(profile)),
 	DIRECTIVE("profile-dir", FLAGS(FIXED), TEXT(""), READ(profile_dir)),
-	DIRECTIVE("idle-mode", FLAGS(FIXED), SPECIAL(KIND_IDLE_MODE, ""), READ(idle_mode)),
+	DIRECTIVE("idle-mode", FLAGS(FIXED | DERIVED), SPECIAL(KIND_IDLE_MODE, ""),
+		  READ(idle_mode)),
 	DIRECTIVE("net-impair", FLAGS(FIXED), TEXT(""), READ(net_impair)),
 	DIRECTIVE("net-source-max", FLAGS(FIXED), NUMBER(0, 1000000, "0"), READ(net_source_max)),
 	DIRECTIVE("rx-mbufs", FLAGS(FIXED), NUMBER(0, 1 << 24, "0"), READ(rx_mbufs)),
@@ -119,7 +120,7 @@ const struct directive config_table[] = {
 			     "lua-enable-deprecated-api no")),
 	/* security */
 	DIRECTIVE("requirepass", SPECIAL(KIND_SECRET, ""), READ(requirepass)),
-	DIRECTIVE("protected-mode", YES_NO("no"), READ(protected_mode)),
+	DIRECTIVE("protected-mode", FLAGS(DERIVED), YES_NO("no"), READ(protected_mode)),
 	DIRECTIVE("enable-protected-configs", FLAGS(FIXED), WORD(YES_NO_LOCAL, "no"),
 		  READ(enable_protected_configs)),
 	DIRECTIVE("enable-debug-command", FLAGS(FIXED), WORD(YES_NO_LOCAL, "no"),

@@ -50,6 +50,8 @@ enum config_flag {
 	HIDDEN = 16,      /* CONFIG GET shows it only when asked for its exact name */
 	NOT_LOADING = 32, /* CONFIG SET cannot change it while a data set is loaded */
 	RELOADS_TLS = 64, /* CONFIG SET reads the certificates again */
+	/* The start chooses its default. CONFIG REWRITE writes it only if it was given. */
+	DERIVED = 128,
 };
 
 #define ALIASES_MAX 2
@@ -73,6 +75,8 @@ struct config_entry {
 	char text[CONFIG_TEXT_MAX]; /* the value, if no code reads it */
 	struct config_place place;  /* where it was written last */
 	bool written;               /* in a file, an argument or by CONFIG SET */
+	bool included;              /* in an included file */
+	uint64_t included_digest;   /* config_digest() after the last such line */
 };
 
 extern const struct directive config_table[];

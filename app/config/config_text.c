@@ -4,19 +4,20 @@
  * A line ends with LF, CR LF, or CR alone. A byte-order mark of UTF-8 is passed over; UTF-16 is
  * refused.
  */
+#include "app/config/config_text.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "app/config/config.h"
 #include "app/config/config_lines.h"
 #include "app/config/config_table.h"
+#include "proto/base/crc64.h"
 
-#define BLANKS     " \t\r\v\f"
-#define LINE_EXTRA 4 /* bytes: the zero after the name, an empty value, and the last zero */
+#define BLANKS " \t\r\v\f"
 
 struct line {                 /* its words: the name, then the values */
-	char *words;          /* has room for the whole input and LINE_EXTRA bytes */
+	char *words;          /* has room for the whole input and CONFIG_LINE_EXTRA bytes */
 	size_t len, value_at; /* value_at: where the first value begins */
 	unsigned count;
 };
@@ -72,17 +73,27 @@ is_blank(char c)
 	return c != '\0' && strchr(BLANKS, c) != NULL;
 }
 
-/* Appends one word to the line, without its quotes and escapes. Returns NULL or the error. */
+/* As in Redis, a vertical tab or a form feed is a blank only in front of a word. */
+static bool
+ends_word(char c)
+{
+	return c == ' ' || c == '\t' || c == '\r';
+}
+
+/* Appends one word to the line, without its quotes and escapes. Returns NULL or the error. A quote
+ * may open anywhere in a word. Redis then ends the word with it; Valkey lets the word go on. */
 static const char *
 take_word(const char **at, const char *end, struct line *line)
 {
 	static const char unbalanced[] = "unbalanced quotes in configuration line";
 	const char *p = *at;
 	char quote = '\0';
-	if (*p == '"' || *p == '\'')
-		quote = *p++;
-	while (p < end && (quote != '\0' ? *p != quote : !is_blank(*p))) {
+	while (p < end && (quote != '\0' || !ends_word(*p))) {
 		char c = *p++;
+		if (quote != '\0' ? c == quote : c == '"' || c == '\'') {
+			quote = (char)(quote != '\0' ? '\0' : c);
+			continue;
+		}
 		if (quote == '"' && c == '\\' && !take_escape(&p, end, &c))
 			return unbalanced;
 		if (quote == '\'' && c == '\\' && p < end && *p == '\'')
@@ -93,10 +104,8 @@ take_word(const char **at, const char *end, struct line *line)
 			return "argument must not contain a zero byte";
 		line->words[line->len++] = c;
 	}
-	if (quote != '\0' && (p++ >= end || (p < end && !is_blank(*p))))
-		return unbalanced; /* Redis also requires a blank after the closing quote */
 	*at = p;
-	return NULL;
+	return quote != '\0' ? unbalanced : NULL;
 }
 
 static const char *
@@ -121,6 +130,15 @@ split_line(const char *at, const char *end, struct line *line)
 	return flaw;
 }
 
+const char *
+config_split_line(const char *at, const char *end, char *buffer, const char **value)
+{
+	struct line line = {.words = buffer};
+	split_line(at, end, &line);
+	*value = buffer + line.value_at;
+	return buffer;
+}
+
 static enum config_result
 keep_line(struct config *config, const struct line *line, struct span words,
 	  char error[CONFIG_ERROR_MAX])
@@ -137,6 +155,17 @@ keep_line(struct config *config, const struct line *line, struct span words,
 		       : config_bad(error, "out of memory");
 }
 
+/* Redis changes its working folder at each dir line, so a relative one continues the last. */
+static bool
+leave_folder(struct config *config)
+{
+	char folder[CONFIG_FILE_PATH_MAX];
+	if (!config_path_join(folder, config->dir_before, config->dir))
+		return false;
+	memcpy(config->dir_before, folder, sizeof(folder));
+	return true;
+}
+
 /*
  * The number of words is checked, so that a forgotten value does not become an empty password, nor
  * a trailing comment part of one.
@@ -150,7 +179,7 @@ set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR
 	if (line->count > 0 && keeps_words(line))
 		return keep_line(config, line, value, error);
 	const struct directive *row = config_row_of(span_of(name), &alias);
-	bool needs_value = row != NULL && row->kind != KIND_SAVE; /* "save" alone means none */
+	bool needs_value = row != NULL && row->kind != KIND_SAVE;
 	if (needs_value && (line->count < 2 || (line->count > 2 && !(row->flags & WORDS)))) {
 		snprintf(error, CONFIG_ERROR_MAX, "wrong number of arguments: %s takes %s",
 			 row->name,
@@ -158,10 +187,42 @@ set_line(struct config *config, const struct line *line, char error[CONFIG_ERROR
 					    : "one value, quoted if it contains spaces");
 		return CONFIG_BAD_VALUE;
 	}
-	return config_set_bytes(config, name, value, true, error);
+	if (strcasecmp(name, "dir") == 0 && !leave_folder(config))
+		return config_bad(error, "the path is too long");
+	if (line->count == 1) /* "save" alone adds no points; only save "" removes earlier ones */
+		value = SPAN(" ");
+	enum config_result result = config_set_bytes(config, name, value, true, error);
+	if (result == CONFIG_OK && row != NULL && config_is_included(config, config->place)) {
+		config->entries[row - config_table].included = true;
+		config->entries[row - config_table].included_digest = config_digest(config, row);
+	}
+	return result;
 }
 
 /* ---- files ---- */
+
+bool
+config_is_included(const struct config *config, struct config_place place)
+{
+	return config->main_file != 0 && place.file > config->main_file;
+}
+
+uint64_t
+config_digest(const struct config *config, const struct directive *row)
+{
+	char shown[CONFIG_VALUE_MAX];
+	config_show(config, row, shown);
+	struct span value = config_whole_value(config, row->name, shown);
+	return crc64(value.len, value.at, value.len);
+}
+
+bool
+config_path_join(char path[CONFIG_FILE_PATH_MAX], const char *folder, const char *name)
+{
+	bool alone = name[0] == '/' || folder[0] == '\0' || strcmp(folder, ".") == 0;
+	return snprintf(path, CONFIG_FILE_PATH_MAX, "%s%s%s", alone ? "" : folder, alone ? "" : "/",
+			name) < CONFIG_FILE_PATH_MAX;
+}
 
 void
 config_text_open(struct config_text *text, const char *bytes, size_t len, uint16_t file)
@@ -179,8 +240,8 @@ is_utf16(const struct config_text *text)
 	       (memcmp(text->at, "\xff\xfe", 2) == 0 || memcmp(text->at, "\xfe\xff", 2) == 0);
 }
 
-static const char *
-end_of_line(const char *at, const char *end)
+const char *
+config_end_of_line(const char *at, const char *end)
 {
 	while (at < end && *at != '\n' && *at != '\r')
 		at++;
@@ -204,7 +265,7 @@ read_lines(struct config *config, struct config_text *text, struct line *line,
 	   char error[CONFIG_ERROR_MAX])
 {
 	while (text->at < text->end) {
-		const char *stop = end_of_line(text->at, text->end);
+		const char *stop = config_end_of_line(text->at, text->end);
 		const char *flaw = split_line(text->at, stop, line);
 		text->place.line++;
 		text->directive = NULL;
@@ -233,7 +294,7 @@ config_read(struct config *config, struct config_text *text, char error[CONFIG_E
 		return config_bad(error, "the file is UTF-16 text: save it as UTF-8");
 	}
 	struct line line = {
-		.words = config_buffer_create((size_t)(text->end - text->at) + LINE_EXTRA)};
+		.words = config_buffer_create((size_t)(text->end - text->at) + CONFIG_LINE_EXTRA)};
 	enum config_result result = line.words != NULL ? read_lines(config, text, &line, error)
 						       : config_bad(error, "out of memory");
 	config_buffer_free(line.words);
@@ -303,7 +364,7 @@ read_arguments(struct config *config, int argc, char *const *argv, struct line *
 enum config_result
 config_parse_args(struct config *config, int argc, char *const *argv, char error[CONFIG_ERROR_MAX])
 {
-	size_t size = LINE_EXTRA;
+	size_t size = CONFIG_LINE_EXTRA;
 	for (int i = 0; i < argc; i++)
 		size += strlen(argv[i]) + 1;
 	config->place = (struct config_place){0, 0};

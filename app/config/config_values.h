@@ -67,7 +67,6 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t timeout_s, tcp_keepalive_s;
 	char interface[CONFIG_TEXT_MAX]; /* the kernel's, which the node shares; empty: none */
 	char xdp_mode[CONFIG_WORD_MAX];
-	bool ip_is_chosen; /* networks was taken from interface: CONFIG REWRITE must not pin it */
 	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */
 	uint16_t vlan;                /* 0: frames have no tag */
 	uint32_t mtu;
@@ -99,8 +98,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	enum evict_policy maxmemory_policy;
 	uint32_t maxmemory_samples, lfu_log_factor, lfu_decay_time;
 	bool replica_ignore_maxmemory;
-	uint32_t hash_max_listpack_entries, hash_max_listpack_value;
-	uint32_t zset_max_listpack_entries, zset_max_listpack_value, set_max_intset_entries;
+	uint32_t hash_max_listpack_entries, zset_max_listpack_entries, set_max_intset_entries;
+	uint64_t hash_max_listpack_value, zset_max_listpack_value;
 	uint64_t hll_sparse_max_bytes;
 	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */
 	uint32_t stream_idmp_duration, stream_idmp_maxsize;
@@ -173,6 +172,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	char syslog_ident[CONFIG_TEXT_MAX], syslog_facility[CONFIG_WORD_MAX];
 	/* files and logs */
 	char dir[CONFIG_TEXT_MAX], dbfilename[CONFIG_TEXT_MAX];
+	/* At start: where the earlier dir lines lead. A relative dir continues from there. */
+	char dir_before[CONFIG_FILE_PATH_MAX];
 	struct save_points save_points;
 	bool stop_writes_on_bgsave_error, rdb_del_sync_files;
 	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "valkey" or "redis" */
@@ -201,6 +202,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool latency_tracking;
 	char latency_percentiles[CONFIG_TEXT_MAX]; /* "50 99 99.9": what INFO latencystats shows */
 	char file[CONFIG_FILE_PATH_MAX];           /* what --config named, absolute; empty: none */
+	uint16_t main_file; /* its number in struct config_place; later files are included ones */
 	struct config_entry *entries; /* one for each directive of the table, owned by config.c */
 	struct config_place place;    /* of what is being read */
 	uint64_t version;             /* counts the CONFIG SET commands that have changed it */

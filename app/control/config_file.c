@@ -39,9 +39,8 @@ config_file_run(struct disk_job *disk_job)
 		return;
 	}
 	size_t len = config_rewrite(job->config, old, old_len, NULL, 0);
-	char *text = malloc(len + 1);
-	if (text != NULL) {
-		config_rewrite(job->config, old, old_len, text, len);
+	char *text = len != SIZE_MAX ? malloc(len + 1) : NULL;
+	if (text != NULL && config_rewrite(job->config, old, old_len, text, len) == len) {
 		snprintf(replace.path, sizeof(replace.path), "%s", path);
 		replace.text = text;
 		replace.len = len;

@@ -10,6 +10,9 @@
 
 #include <rte_errno.h>
 
+#include "app/config/config_lines.h"
+#include "app/config/config_text.h"
+#include "app/env/config_path.h"
 #include "app/env/config_users.h"
 #include "app/env/host_check.h"
 #include "app/env/interface.h"
@@ -41,7 +44,7 @@ report(struct config_files *files, const struct config_place *place, const char 
 	bool named = directive == NULL || strncmp(reason, directive, strlen(directive)) == 0;
 	place_text(files, place, where, sizeof(where));
 	snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s%.60s%s%.*s", where, named ? "" : directive,
-		 named ? "" : ": ", CONFIG_ERROR_MAX, reason);
+		 named ? "" : ": ", CONFIG_WARNING_MAX, reason);
 	if (!files->check)
 		return false;
 	printf("%s\n", error);
@@ -49,16 +52,44 @@ report(struct config_files *files, const struct config_place *place, const char 
 	return true;
 }
 
+/* Keeps a warning until the log is open. */
 static bool
-include(struct config *config, struct config_files *files, const char *pattern, char *error)
+keep_warning(struct config_files *files, const struct config_place *place, const char *text,
+	     char *error)
 {
-	glob_t found;
-	bool done = true;
-	if (strpbrk(pattern, "*?[") == NULL)
-		return read_file(config, files, pattern, error);
-	/* Before EAL starts threads. NOLINTNEXTLINE(concurrency-mt-unsafe) */
-	if (glob(pattern, 0, NULL, &found) != 0)
+	return config_lines_add(&files->warnings, *place, span_of(text)) ||
+	       report(files, place, NULL, "out of memory", error);
+}
+
+/* Finds what a name in a directive means, and reports where that needs the operator's attention.
+ * The caller frees *found in either case. */
+static bool
+locate(struct config_files *files, const struct config_place *place, const struct config_name *name,
+       glob_t *found, char *error)
+{
+	char text[CONFIG_WARNING_MAX];
+	switch (config_path_find(name, found, text)) {
+	case CONFIG_PATH_CLEAR:
 		return true;
+	case CONFIG_PATH_WARNING:
+		return keep_warning(files, place, text, error);
+	case CONFIG_PATH_ERROR:
+		break;
+	}
+	return report(files, place, NULL, text, error);
+}
+
+static bool
+include(struct config *config, struct config_files *files, const struct config_place *place,
+	const char *pattern, char *error)
+{
+	char folder[CONFIG_FILE_PATH_MAX];
+	if (!config_path_join(folder, config->dir_before, config->dir))
+		return report(files, place, "dir", "the path is too long", error);
+	const struct config_name name = {"include", pattern, folder,
+					 .is_pattern = strpbrk(pattern, "*?[") != NULL};
+	glob_t found;
+	bool done = locate(files, place, &name, &found, error);
 	for (size_t i = 0; i < found.gl_pathc && done; i++)
 		done = read_file(config, files, found.gl_pathv[i], error);
 	globfree(&found);
@@ -75,7 +106,7 @@ read_text(struct config *config, struct config_files *files, const char *bytes, 
 	config_text_open(&text, bytes, len, (uint16_t)files->count);
 	while ((result = config_read(config, &text, reason)) != CONFIG_OK)
 		if (result == CONFIG_INCLUDE
-			    ? !include(config, files, text.include, error)
+			    ? !include(config, files, &text.place, text.include, error)
 			    : !report(files, &text.place, text.directive, reason, error))
 			return false;
 	return true;
@@ -142,6 +173,7 @@ keep_path(struct config *config, const char *path)
 static bool
 read_main_file(struct config *config, struct config_files *files, const char *path, char *error)
 {
+	config->main_file = (uint16_t)(files->count + 1);
 	bool done = read_file(config, files, path, error);
 	if (done)
 		keep_path(config, path);
@@ -154,7 +186,7 @@ read_option(struct config *config, struct config_files *files, int count, char *
 {
 	char reason[CONFIG_ERROR_MAX] = "--config needs a file";
 	if (count == 2 && strcasecmp(words[0], "--include") == 0)
-		return include(config, files, words[1], error);
+		return include(config, files, &(struct config_place){0, 0}, words[1], error);
 	if (strcmp(words[0], "--config") != 0) {
 		if (config_parse_args(config, count, words, reason) == CONFIG_OK)
 			return true;
@@ -192,15 +224,35 @@ config_find_folder(char path[CONFIG_TEXT_MAX])
 	return fits ? NULL : "the path is too long";
 }
 
+/* Makes dir absolute. */
+static bool
+take_folder(struct config *config, struct config_files *files, char *error)
+{
+	const struct config_place nowhere = {0, 0};
+	const struct config_name name = {"dir", config->dir, config->dir_before, false};
+	char text[CONFIG_WARNING_MAX];
+	glob_t found;
+	bool done = locate(files, &nowhere, &name, &found, error);
+	if (done && found.gl_pathc > 0) {
+		const char *path = found.gl_pathv[0];
+		bool fits = snprintf(config->dir, CONFIG_TEXT_MAX, "%s", path) < CONFIG_TEXT_MAX;
+		const char *why = fits ? config_find_folder(config->dir) : "the path is too long";
+		if (why != NULL) {
+			snprintf(text, sizeof(text), "dir %.150s: %s", path, why);
+			done = report(files, &nowhere, NULL, text, error);
+		}
+	}
+	globfree(&found);
+	return done;
+}
+
 static bool
 take_interface(struct config *config, struct config_files *files, char *error)
 {
 	char reason[CONFIG_ERROR_MAX];
 	if (config->interface[0] == '\0')
 		return true;
-	if (!config_protect_by_default(config)) /* the machine's firewall does not protect us */
-		return report(files, &(struct config_place){0, 0}, NULL, "out of memory", error);
-	config->ip_is_chosen = address_is_none(networks_main(&config->networks));
+	config_protect_by_default(config); /* the machine's firewall does not protect us */
 	return interface_choose_addresses(config->interface, &config->networks, reason,
 					  sizeof(reason)) ||
 	       report(files, &(struct config_place){0, 0}, NULL, reason, error);
@@ -230,18 +282,12 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 	while (config_next_problem(config, &problem))
 		if (!report(files, &problem.place, problem.directive, problem.reason, error))
 			return false;
-	if (!take_interface(config, files, error))
+	if (!take_interface(config, files, error) || !take_folder(config, files, error))
 		return false;
-	const char *why = config_find_folder(config->dir);
-	if (why == NULL) {
-		struct load load = {files, error, false};
-		files->requirepass_is_unused =
-			!config_check_users(config, &files->commands,
-					    (struct acl_reporter){report_user_problem, &load});
-		return !load.stopped;
-	}
-	snprintf(error, CONFIG_LOAD_ERROR_MAX, "dir %.150s: %s", config->dir, why);
-	return false;
+	struct load load = {files, error, false};
+	files->requirepass_is_unused = !config_check_users(
+		config, &files->commands, (struct acl_reporter){report_user_problem, &load});
+	return !load.stopped;
 }
 
 static void
@@ -260,6 +306,8 @@ config_log_warnings(const struct config *config, const struct config_files *file
 {
 	char text[CONFIG_WARNING_MAX];
 	struct config_place place;
+	for (struct config_line line = {0}; config_lines_next(&files->warnings, &line);)
+		warn(files, &line.place, (const char *)line.words.at);
 	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;)
 		warn(files, &place, text);
 	if (files->requirepass_is_unused)
@@ -274,6 +322,7 @@ config_files_free(struct config_files *files)
 {
 	while (files->count > 0)
 		free(files->names[--files->count]);
+	config_secret_set(&files->warnings, SPAN(""));
 }
 
 /* ---- --check ---- */

@@ -4,7 +4,8 @@
  *     [FILE] [--config FILE] --name value ...  --config_load()--> struct config, judged as a whole
  *
  * An include may be a pattern (conf.d/ *.conf). As in Redis, a pattern may match nothing, but a
- * file that is named must exist. Later directives override earlier ones.
+ * file that is named must exist. config_path.h says where relative names lead. Later directives
+ * override earlier ones.
  */
 #pragma once
 #include <stdbool.h>
@@ -13,15 +14,16 @@
 #include "app/config/config.h"
 
 #define CONFIG_FILES_MAX      64  /* including included files */
-#define CONFIG_LOAD_ERROR_MAX 384 /* one line with file, line number, directive and cause */
+#define CONFIG_LOAD_ERROR_MAX 512 /* one line with file, line number, directive and cause */
 
 struct config_files {
 	char *names[CONFIG_FILES_MAX]; /* struct config_place's file n is names[n - 1] */
 	unsigned count, depth;
 	bool check; /* --check: prints each error and reads on */
 	unsigned errors;
-	struct acl_catalog commands; /* the caller sets it, for user and rename-command */
-	bool requirepass_is_unused;  /* the default user has other passwords, or none */
+	struct config_secret warnings; /* config_lines.h: those that reading the files has caused */
+	struct acl_catalog commands;   /* the caller sets it, for user and rename-command */
+	bool requirepass_is_unused;    /* the default user has other passwords, or none */
 };
 
 /* Reads all options, before EAL starts. config comes from config_init(), and files is zeroed

@@ -30,6 +30,12 @@ make_run_id(struct server *server)
 	server->run_id[40] = '\0';
 }
 
+static uint32_t
+length_limit(uint64_t bytes)
+{
+	return bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
+}
+
 void
 server_config_changed(struct server *server)
 {
@@ -38,9 +44,9 @@ server_config_changed(struct server *server)
 	server->rules = (struct collection_rules){
 		.secret = server->rules.secret,
 		.hash_entries_max = config->hash_max_listpack_entries,
-		.hash_value_max = config->hash_max_listpack_value,
+		.hash_value_max = length_limit(config->hash_max_listpack_value),
 		.zset_entries_max = config->zset_max_listpack_entries,
-		.zset_value_max = config->zset_max_listpack_value,
+		.zset_value_max = length_limit(config->zset_max_listpack_value),
 		.intset_entries_max = config->set_max_intset_entries,
 		.stream_node_bytes = config->stream_node_max_bytes,
 		.stream_node_entries = config->stream_node_max_entries,

@@ -88,6 +88,17 @@ START_TEST(what_no_code_reads_says_why)
 }
 END_TEST
 
+START_TEST(every_field_has_room_for_its_range)
+{
+	for (size_t i = 0; i < config_table_count; i++) {
+		const struct directive *row = &config_table[i];
+		bool narrow = row->size > 0 && row->size < sizeof(int64_t);
+		ck_assert_msg(!narrow || (row->min >= 0 && row->max >> (8 * row->size) == 0),
+			      "%s: its field is too small", row->name);
+	}
+}
+END_TEST
+
 /* ---- the manual's page ---- */
 
 static void
@@ -161,5 +172,6 @@ main(int argc, char **argv)
 		return 0;
 	}
 	return RUN_CASES("config_table", every_field_of_a_directive_is_read,
-			 what_no_code_reads_says_why, the_manual_has_the_current_table);
+			 what_no_code_reads_says_why, every_field_has_room_for_its_range,
+			 the_manual_has_the_current_table);
 }

@@ -1,0 +1,107 @@
+"""CONFIG SET, CONFIG REWRITE and a restart give the same settings, for every directive."""
+import contextlib
+import re
+
+import pytest
+
+from lab import BUILD, NODE_IP, Node, run, shape
+from lab.config_files import ADMIN, admin, file_options, manual_table, node_command, offered_words
+from lab.config_files import settings, table_names, write_files
+from lab.shared import HOST_IP, Host
+from lab.tls import Certificates
+
+BASE = f"{ADMIN}enable-protected-configs yes\nmaxclients 100\n"
+AWKWARD = "a \"b\" 'c' \\n #\t\xe9"
+TEXTS = (AWKWARD, AWKWARD.replace("\t", ""), "node-1.example", "10.1.2.3", "1 2 3")
+
+
+def chosen_values(folder, address):
+    """Values that cannot be guessed. They are set first, in this order."""
+    tls = Certificates(str(folder))
+    (folder / "other dir").mkdir()
+    run("openssl", "genpkey", "-genparam", "-algorithm", "DH", "-pkeyopt", "group:ffdhe2048",
+        "-out", f"{folder}/dh.pem")
+    return {
+        "dir": folder / "other dir", "bind": f"{address} 127.0.0.1", "maxmemory": "100mb",
+        "save": "900 1 800 2", "client-output-buffer-limit": "normal 5mb 3000000 7",
+        "notify-keyspace-events": "Kg$", "shutdown-on-sigterm": "nosave now",
+        "tls-cert-file": tls.cert, "tls-key-file": tls.key, "tls-ca-cert-file": tls.ca,
+        "tls-client-cert-file": tls.cert, "tls-client-key-file": tls.key, "tls-ca-cert-dir": folder,
+        "tls-dh-params-file": folder / "dh.pem", "tls-protocols": "TLSv1.2 TLSv1.3",
+        "tls-ciphers": "DEFAULT:!MEDIUM", "tls-ciphersuites": "TLS_AES_128_GCM_SHA256"}
+
+
+def guesses(call, name, value):
+    if value in ("yes", "no"):
+        yield "no" if value == "yes" else "yes"
+    if re.fullmatch(r"-?\d+", value):
+        yield from (int(value) + step for step in (1024, 1, -1))
+    error = call("CONFIG", "SET", name, "\0")
+    yield from offered_words(error) if isinstance(error, str) else ()
+    yield from TEXTS
+
+
+def changes(call, name, values):
+    """Sets the first of the values that changes the directive. Returns whether there was one."""
+    before = call("CONFIG", "GET", name)
+    return any(call("CONFIG", "SET", name, value) == b"OK" and call("CONFIG", "GET", name) != before
+               for value in values if str(value).encode("latin-1") != before[1])
+
+
+def change_all(call, chosen):
+    """Returns the names of the changed directives, in their order."""
+    initial, refused = settings(call), manual_table("Refused values")
+    assert [name for name, value in chosen.items() if not changes(call, name, [value])] == []
+    settable = [name for name in table_names() if name not in chosen and name not in refused
+                and "immutable" not in str(call("CONFIG", "SET", name, initial[name]))]
+    assert [name for name in settable if not changes(call, name, guesses(call, name, initial[name]))
+            ] == [], "no other value was found for these: add one to chosen_values()"
+    return [*chosen, *settable]
+
+
+@contextlib.contextmanager
+def on_a_tap(folder):
+    with Node(memory=512, command=node_command(folder)) as node:
+        yield NODE_IP, lambda: (node.kill(), node.start())
+
+
+@contextlib.contextmanager
+def with_interface(folder):
+    argv = [f"{BUILD}/app/pollis", "--lcores", shape().lcores(), "--no-huge", "-m", "512", "--",
+            *file_options(folder), "--interface", "eth0", *shape().options]
+    with Host() as host:
+        host.start(argv=argv)
+        yield HOST_IP, lambda: (host.kill(), host.start(argv=argv))
+
+
+@pytest.mark.parametrize("started", [on_a_tap, with_interface])
+def test_every_settable_directive_survives_a_rewrite_and_a_restart(started, tmp_path):
+    write_files(tmp_path, {"main.conf": BASE})
+    with started(tmp_path) as (address, restart):
+        def rewrite_and_restart(call):
+            before = settings(call)
+            assert call("CONFIG", "REWRITE") == b"OK"
+            restart()
+            call = admin(tmp_path)
+            assert settings(call) == before
+            return call
+
+        def restore_defaults(call):
+            for name in reversed(changed):
+                if name != "maxclients":  # a node that started with fewer cannot raise it
+                    assert call("CONFIG", "SET", name, initial[name]) == b"OK", name
+            return call
+
+        call = admin(tmp_path)
+        initial = settings(call)
+        changed = change_all(call, chosen_values(tmp_path, address))
+        assert len(changed) > 150
+        call = rewrite_and_restart(call)
+        all_changed = (tmp_path / "main.conf").read_bytes().decode("latin-1")
+        assert not re.search(r"(?m)^idle-mode", all_changed), "the profile's choice is not pinned"
+        assert (started is on_a_tap) == ("\nip " in all_changed), "nor the interface's addresses"
+        rewrite_and_restart(restore_defaults(call))
+
+        write_files(tmp_path, {"all.conf": all_changed, "main.conf": f"include {tmp_path}/all.conf"})
+        restart()
+        rewrite_and_restart(restore_defaults(admin(tmp_path)))
