@@ -112,8 +112,14 @@ begin_command(struct aof_encoder *e, const struct aof_scanner *before, struct ao
 		e->mark_due = true;
 		return;
 	}
+	if (e->miscounts && before->in_transaction) { /* E4 */
+		e->select_due |= e->position.id[0] != '\0';
+		e->miscounts = false;
+		e->mark_due = true;
+	}
 	put_select_if_due(e, out, before->db);
-	if (e->miscounts)
+	if (e->miscounts ||
+	    (e->mark_due && e->scanner.item == AOF_MULTI && !before->in_transaction))
 		put_mark(e, out, before->db);
 }
 
@@ -169,7 +175,7 @@ void
 aof_encode_end(struct aof_encoder *e, struct aof_output *out)
 {
 	ASSERT(!aof_scanner_in_command(&e->scanner));
-	if (e->miscounts || e->mark_due)
+	if ((e->miscounts || e->mark_due) && !e->scanner.in_transaction)
 		put_mark(e, out, e->scanner.db);
 }
 

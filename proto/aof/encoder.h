@@ -16,7 +16,9 @@
  *     they append anything to a file, so their commands are never counted as part of our stream.
  * E3  The encoder writes a mark before the first command for which counting would be wrong, and at
  *     the end of a batch that had a SELECT. So the position is right wherever a file is cut off,
- *     or it is unknown. It is known at the end of every batch.
+ *     or it is unknown. It is known at the end of every batch that ends outside a transaction.
+ * E4  No annotation stands between MULTI and EXEC, where redis-cli --pipe would make it abort the
+ *     transaction. A SELECT takes the place of a mark there, and the mark follows the transaction.
  */
 #pragma once
 #include <stdbool.h>

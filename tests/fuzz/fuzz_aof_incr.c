@@ -83,6 +83,7 @@ check_positions(struct span file, struct span stream)
 	enum aof_item item, other;
 	while ((item = next_item(&in_file, &file, &bytes)) != AOF_MORE) {
 		aof_position_follow(&position, item, bytes);
+		ASSERT(item != AOF_ANNOTATION || !in_file.in_transaction);
 		if (!is_written(item) || item == AOF_SELECT)
 			continue;
 		do
@@ -91,7 +92,8 @@ check_positions(struct span file, struct span stream)
 		ASSERT(other == item && span_equal(sent, bytes) && in_file.db == in_stream.db);
 		ASSERT(position.id[0] == '\0' || position.offset == stream.len - rest.len);
 	}
-	ASSERT(file.len == 0 && position.id[0] == 'a' && position.offset == stream.len);
+	ASSERT(file.len == 0);
+	ASSERT(in_file.in_transaction || (position.id[0] == 'a' && position.offset == stream.len));
 	while ((other = next_item(&in_stream, &rest, &sent)) != AOF_MORE)
 		ASSERT(!is_written(other) || other == AOF_SELECT);
 }

@@ -79,6 +79,22 @@ START_TEST(marks_come_only_where_counting_would_be_wrong)
 }
 END_TEST
 
+START_TEST(no_mark_stands_inside_a_transaction)
+{
+	struct aof_position position = {.offset = 100};
+	struct aof_encoder e;
+	memcpy(position.id, ID, AOF_ID_LEN);
+	aof_encoder_init(&e, &position, 2);
+	expect_batch(&e, MULTI DEL PING DEL EXEC, 0,
+		     SELECT(2) MARK(100) MULTI DEL SELECT(2) DEL EXEC MARK(183));
+	expect_batch(&e, MULTI DEL PING, 0, MULTI DEL);
+	expect_batch(&e, EXEC MULTI SELECT(1), 0, SELECT(2) EXEC MARK(246) MULTI SELECT(1));
+	expect_batch(&e, EXEC, 0, EXEC MARK(298));
+	aof_encoder_init(&e, &(struct aof_position){0}, 0);
+	expect_batch(&e, MULTI DEL PING DEL EXEC, 0, SELECT(0) MULTI DEL DEL EXEC);
+}
+END_TEST
+
 START_TEST(marks_have_the_epoch_of_the_last_record)
 {
 	struct aof_position position = {.offset = 100, .epoch = 7};
@@ -137,10 +153,10 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("aof_encoder", without_a_history_the_file_is_what_redis_writes,
-			 a_time_stamp_comes_once_a_second_and_outside_transactions,
-			 marks_come_only_where_counting_would_be_wrong,
-			 marks_have_the_epoch_of_the_last_record, a_record_may_come_byte_by_byte,
-			 commands_of_another_server_have_no_position,
-			 an_inline_command_is_not_written);
+	return RUN_CASES(
+		"aof_encoder", without_a_history_the_file_is_what_redis_writes,
+		a_time_stamp_comes_once_a_second_and_outside_transactions,
+		marks_come_only_where_counting_would_be_wrong, no_mark_stands_inside_a_transaction,
+		marks_have_the_epoch_of_the_last_record, a_record_may_come_byte_by_byte,
+		commands_of_another_server_have_no_position, an_inline_command_is_not_written);
 }
