@@ -289,6 +289,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("appenddirname", FLAGS(FIXED), SPECIAL(KIND_FILE_NAME, "appendonlydir"),
 		  READ(appenddirname)),
 	DIRECTIVE("appendfsync", WORD("everysec, always, no", "everysec"), READ(appendfsync)),
+	DIRECTIVE("aof-write-before-reply", YES_NO("yes"), READ(aof_write_before_reply)),
 	DIRECTIVE("no-appendfsync-on-rewrite", YES_NO("no"),
 		  ANY("a rewrite never suspends appendfsync")),
 	DIRECTIVE("auto-aof-rewrite-percentage", NUMBER(0, INT_MAX, "100"),

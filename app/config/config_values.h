@@ -178,7 +178,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool stop_writes_on_bgsave_error, rdb_del_sync_files;
 	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "valkey" or "redis" */
 	bool appendonly, aof_load_truncated, aof_use_rdb_preamble, aof_timestamp_enabled;
-	bool aof_disable_auto_gc, replica_ignore_disk_write_errors;
+	bool aof_disable_auto_gc, aof_write_before_reply, replica_ignore_disk_write_errors;
 	char appendfilename[CONFIG_TEXT_MAX], appenddirname[CONFIG_TEXT_MAX];
 	char appendfsync[CONFIG_WORD_MAX];
 	uint32_t auto_aof_rewrite_percentage; /* 0: no automatic rewrite */

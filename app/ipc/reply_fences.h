@@ -1,11 +1,12 @@
 /* app/ipc/reply_fences.h - how far the replication stream is safe, for replies that wait for that.
  *
- *     append-only file --durable----.
- *                                    >--> each data lcore releases the replies whose fence, an
- *     sync replication --committed--'     offset in the stream, is covered (app/serve/cork.c)
+ *     append-only file --written, durable--.   each data lcore releases the replies whose fence,
+ *                                           >- an offset in the stream, is covered
+ *     sync replication --committed---------'   (app/serve/cork.c)
  *
  * F1  With FENCE_DURABLE, no byte that depends on the keys leaves before its fence is durable. With
- *     FENCE_COMMITTED, none leaves before its fence is committed.
+ *     FENCE_COMMITTED, none leaves before its fence is committed. With FENCE_WRITTEN, no reply to a
+ *     write leaves before the kernel has the file up to its fence.
  * F2  No wake-up is lost. An lcore sets its bit in waiting before it reads the offsets for the last
  *     time, and a writer reads waiting after it has stored its offset. Both are sequentially
  *     consistent.
@@ -20,17 +21,17 @@
 
 #include "app/env/idle.h"
 
-enum fence_need { FENCE_DURABLE = 1, FENCE_COMMITTED = 2 };
+enum fence_need { FENCE_DURABLE = 1, FENCE_COMMITTED = 2, FENCE_WRITTEN = 4 };
 
 struct reply_fences {
 	_Atomic uint32_t needs;      /* enum fence_need */
 	_Atomic uint32_t generation; /* F3 */
 	/* These are set before the lcores run. A data lcore calls wake_disk() at most a few times
-	 * in a turn, when it has begun to wait for bytes that are appended and not durable. */
+	 * in a turn, when it has begun to wait for bytes that are appended and not in the file. */
 	struct idle *idles; /* of the data lcores */
 	void (*wake_disk)(void *disk);
 	void *disk;
-	_Alignas(64) _Atomic uint64_t durable;
+	_Alignas(64) _Atomic uint64_t durable, written;
 	_Alignas(64) _Atomic uint64_t committed;
 	/* With FENCE_COMMITTED: no other node serves our slots before this monotonic time. */
 	_Atomic uint64_t lease_until_us;
@@ -64,6 +65,24 @@ reply_fences_set_durable(struct reply_fences *f, uint64_t offset)
 {
 	atomic_store(&f->durable, offset);
 	reply_fences_wake(f);
+}
+
+/* Publishes that the file has the stream up to this offset, which may fall likewise. */
+static inline void
+reply_fences_set_written(struct reply_fences *f, uint64_t offset)
+{
+	atomic_store(&f->written, offset);
+	reply_fences_wake(f);
+}
+
+/* Returns the offset up to which the append-only file is as safe as replies need it. */
+static inline uint64_t
+reply_fences_in_file(const struct reply_fences *f)
+{
+	uint32_t needs = atomic_load(&f->needs);
+	if (needs & FENCE_DURABLE)
+		return atomic_load(&f->durable);
+	return needs & FENCE_WRITTEN ? atomic_load(&f->written) : UINT64_MAX;
 }
 
 /* Gives up all replies that are held now (F3). */

@@ -68,6 +68,14 @@ follows_stream(const struct aof *aof)
 	return atomic_load_explicit(&aof->state, memory_order_relaxed) >= AOF_STARTING;
 }
 
+static ALWAYS_INLINE uint64_t
+unwritten_bytes(const struct persist_lcore *l)
+{
+	const struct aof *aof = l->node->aof;
+	return follows_stream(aof) ? elapsed(counter_read(&aof->writer.taken), stream_end_of(l))
+				   : 0;
+}
+
 /* Returns whether the file is off and nothing is left to do, so that a turn can skip it. Only data
  * lcore 1 may ask. */
 static ALWAYS_INLINE bool
@@ -86,6 +94,12 @@ policy_of(const struct config *config)
 	return strcmp(config->appendfsync, "no") == 0 ? AOF_SYNC_NO : AOF_SYNC_EVERYSEC;
 }
 
+static int
+current_error(const struct aof *aof)
+{
+	return aof->hole == 0 && follows_stream(aof) ? atomic_load(&aof->writer.error) : aof->hole;
+}
+
 /* Passes the configuration on to the writer and the reply fences. */
 static void
 apply_settings(const struct persist_lcore *l)
@@ -101,6 +115,9 @@ apply_settings(const struct persist_lcore *l)
 	if (atomic_exchange(&aof->writer.policy, policy) != policy)
 		idle_wake(&aof->writer.idle);
 	reply_fences_need(l->node->fences, FENCE_DURABLE, holds);
+	/* While writes are refused, a script or transaction must not wait for earlier ones. */
+	reply_fences_need(l->node->fences, FENCE_WRITTEN,
+			  on && !holds && config->aof_write_before_reply && aof->error == 0);
 }
 
 void
@@ -110,13 +127,18 @@ aof_set_state(struct persist_lcore *l, enum aof_state state)
 	apply_settings(l);
 }
 
-static int
-current_error(const struct aof *aof)
+/* Disconnects the clients whose replies wait for the file. */
+static void
+abandon_replies(const struct persist *node)
 {
-	return aof->hole == 0 && follows_stream(aof) ? atomic_load(&aof->writer.error) : aof->hole;
+	uint32_t needs = atomic_load(&node->fences->needs);
+	if ((needs & FENCE_DURABLE) ||
+	    ((needs & FENCE_WRITTEN) && unwritten_bytes(node->members[0]) > 0))
+		reply_fences_abandon(node->fences);
 }
 
-/* Makes the servers refuse writes, or accept them again (A3). */
+/* Makes the servers refuse writes, or accept them again (A3). Only a barrier may end the refusal,
+ * so that the first new write has its fence. */
 static void
 show_error(struct persist *node)
 {
@@ -125,6 +147,7 @@ show_error(struct persist *node)
 		return;
 	node->aof->error = error;
 	if (error != 0) {
+		abandon_replies(node);
 		atomic_store(&node->group->aof_errno, error);
 		atomic_fetch_or(&node->group->closed, GROUP_AOF_FAILED);
 	} else {
@@ -144,14 +167,6 @@ aof_durable(const struct persist *node, uint64_t *offset)
 	bool known = node->aof->state == AOF_ON && !node->aof->broken;
 	*offset = atomic_load(&node->fences->durable);
 	return known;
-}
-
-static ALWAYS_INLINE uint64_t
-unwritten_bytes(const struct persist_lcore *l)
-{
-	const struct aof *aof = l->node->aof;
-	return follows_stream(aof) ? elapsed(counter_read(&aof->writer.taken), stream_end_of(l))
-				   : 0;
 }
 
 uint64_t
@@ -215,8 +230,10 @@ aof_order(struct persist_lcore *l, enum aof_order_kind kind)
 		order->position = stream_end_of(l);
 		memcpy(aof->id, order->history.id, sizeof(aof->id));
 	}
-	if (kind == AOF_ORDER_RESUME) /* the files were synced when they were opened */
+	if (kind == AOF_ORDER_RESUME) { /* the files were synced when they were opened */
+		reply_fences_set_written(l->node->fences, order->history.offset);
 		reply_fences_set_durable(l->node->fences, order->history.offset);
+	}
 	aof->ordering = true;
 	aof_writer_order(&aof->writer);
 }
@@ -305,8 +322,7 @@ static void
 start_over(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
-	if (aof->state == AOF_ON && atomic_load(&aof->writer.policy) == AOF_SYNC_ALWAYS)
-		reply_fences_abandon(l->node->fences);
+	abandon_replies(l->node);
 	if (aof->state == AOF_OFF) /* a rewrite may be under way all the same */
 		aof_restart_rewrite(l->node, "the keys have been replaced");
 	else
@@ -364,16 +380,16 @@ aof_act(struct persist_lcore *l)
 	if (!aof->ordering)
 		give_next_order(l);
 	aof->feeds = follows_stream(aof) && !aof->relabel_due;
+	show_error(l->node);
 	if (aof->state != AOF_OFF) /* the role may have changed too */
 		apply_settings(l);
-	show_error(l->node);
 }
 
 static NOINLINE bool
 has_step_due(const struct persist_lcore *l)
 {
 	const struct aof *aof = l->node->aof;
-	return aof->broken || is_lost(aof) ||
+	return aof->broken || is_lost(aof) || current_error(aof) != aof->error ||
 	       (!aof->ordering &&
 		(aof->stop_due || aof->relabel_due || can_clean(aof) || aof_rewrite_is_due(l)));
 }
@@ -433,7 +449,6 @@ aof_turn(struct persist_lcore *l)
 		return false;
 	bool busy = aof_collect(l);
 	busy |= snapshot_file_turn(l, &aof->rewrite.file, !aof->ordering);
-	show_error(l->node);
 	return busy || has_step_due(l);
 }
 

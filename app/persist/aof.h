@@ -8,9 +8,11 @@
  * A1  The listed files always hold the keys as they were at some moment. In WAITING and STARTING
  *     they are the old files, and new writes are not durable yet.
  * A2  In state ON with appendfsync always, no reply leaves before the writes that it depends on are
- *     synced (app/ipc/reply_fences.h).
- * A3  While the file cannot be written, writes are refused with -MISCONF. While the disk is more
- *     than AOF_BEHIND_MAX bytes behind, they wait.
+ *     synced (app/ipc/reply_fences.h). With the other policies and aof-write-before-reply, no write
+ *     is acknowledged before it is in the file.
+ * A3  While the file cannot be written, writes are refused with -MISCONF, and clients whose replies
+ *     were waiting for it are disconnected. While the disk is more than AOF_BEHIND_MAX bytes
+ *     behind, writes wait.
  *
  * Commands and replication only change what is wanted. aof_act() compares that with the state at
  * the end of each barrier, and takes the next step.

@@ -384,6 +384,7 @@ finish(struct persist_lcore *l, struct aof_load *a)
 		return;
 	aof_order(l, AOF_ORDER_RESUME);
 	aof_set_state(l, AOF_ON);
+	aof->feeds = true; /* aof_act() does not follow DEBUG LOADAOF */
 }
 
 /* ---- steps ---- */

@@ -212,6 +212,7 @@ append(struct aof_writer *w, uint64_t limit)
 		return error == ENODATA ? lose(w, "continue", error)
 					: retry_later(w, error, limit - from);
 	}
+	reply_fences_set_written(w->node->fences, w->encoder.position.offset);
 	write_behind(w, written);
 	w->size += written;
 	counter_add(&w->bytes, written);
@@ -371,6 +372,7 @@ begin_following(struct aof_writer *w, const struct aof_order *order)
 	w->follows = true;
 	w->safe_size = w->size = (uint64_t)lseek(w->fd, 0, SEEK_END);
 	w->synced_commands = w->group = w->retry_at_us = 0;
+	reply_fences_set_written(w->node->fences, w->encoder.position.offset);
 	publish_durable(w, w->encoder.position.offset);
 }
 
@@ -488,7 +490,7 @@ follow(struct aof_writer *w)
 		sync_in_background(w);
 	else if (now_us(w) >= due_us)
 		commit(w);
-	else if (wrote && w->seen_policy != AOF_SYNC_ALWAYS)
+	else if (wrote && reply_fences_in_file(w->node->fences) == UINT64_MAX)
 		relax_sleep(&w->ordered, 0, BATCH_US);
 	else if (atomic_load(&w->error) != 0 && w->retry_at_us < due_us)
 		sleep_until(w, w->retry_at_us);
@@ -584,7 +586,9 @@ aof_writer_allow(struct aof_writer *w, uint64_t position)
 	uint64_t limit = atomic_load_explicit(&w->limit, memory_order_relaxed);
 	while (limit < position)
 		if (atomic_compare_exchange_weak(&w->limit, &limit, position)) {
-			idle_wake(&w->idle);
+			/* Otherwise the writer has been woken already, and has yet to look. */
+			if (limit <= atomic_load(&w->seen_limit))
+				idle_wake(&w->idle);
 			return;
 		}
 }

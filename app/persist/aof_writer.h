@@ -2,7 +2,7 @@
  * file, and syncs that as appendfsync says.
  *
  *     data lcores --limit--> writer: stream --> proto/aof/encoder.h --> write(), fdatasync()
- *     data lcore 1 --one order at a time-->        --durable offset--> reply fences, WAITAOF
+ *     data lcore 1 --one order at a time-->        --written, durable--> reply fences, WAITAOF
  *
  * W1  The writer reads the stream up to limit, which lcores raise outside barriers only. So it gets
  *     an order of a barrier before any byte that was appended in that barrier or later.
@@ -12,7 +12,7 @@
  *     pages. The writer then gives the file up, and only a new base can follow.
  *     With always it first cuts off what was not synced. A restart would otherwise load those
  *     bytes from the page cache, and append acknowledged writes behind a hole.
- * W4  Everything that arrives during one sync is covered by the next one (group commit).
+ * W4  Everything that arrives during one write or sync is covered by the next one (group commit).
  * W5  With everysec a second thread syncs, and writing goes on meanwhile. Acknowledged writes then
  *     survive the end of the process, however long the sync takes.
  *
@@ -84,6 +84,7 @@ struct aof_writer { /* job must be first */
 	_Atomic bool exits;        /* a disk error ends the process */
 	_Atomic uint64_t delay_us; /* DEBUG AOF-FLUSH-SLEEP */
 	_Alignas(64) _Atomic uint64_t limit;
+	_Atomic uint64_t seen_limit; /* the writer's: limit, when it last looked for work */
 	/* The writer writes these. */
 	_Alignas(64) _Atomic uint64_t taken; /* the position up to which the file has the stream */
 	_Atomic uint64_t bytes;              /* written to all incr files so far */
@@ -104,8 +105,7 @@ struct aof_writer { /* job must be first */
 	struct disk *syncer;
 	bool syncer_is_busy;
 	uint64_t retry_at_us, log_at_us;
-	uint64_t seen_limit; /* these two were current when it last looked for work */
-	enum aof_policy seen_policy;
+	enum aof_policy seen_policy; /* when it last looked for work */
 	uint8_t *input, *output;
 };
 

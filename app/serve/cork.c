@@ -2,8 +2,9 @@
  *
  * What connections have queued is lost when the process dies. So a client must not read OK before
  * the write has left for a replica, or the write is lost in the failover. Usually both leave in the
- * same turn, stream first. With appendfsync always or sync-replication more is needed (fence.h):
- * the stream must be durable or committed, and reads and pushes wait as well.
+ * same turn, stream first. With an append-only file the write must also be in that file. With
+ * appendfsync always or sync-replication more is needed (fence.h): the stream must be durable or
+ * committed, and reads and pushes wait as well.
  *
  *     CORK_NONE --a call runs--> CORK_TURN --safe at the end of the turn--> CORK_NONE
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
@@ -18,8 +19,8 @@
  * K3  The replica that has been sent most of the stream counts: it wins the election.
  * K4  A client has one fence at a time. Output that comes while it waits gets the next one, so a
  *     steady flow of pushes cannot hold earlier output back.
- * K5  Output that is not durable or not committed never leaves. A client that ends stays until it
- *     is. It is reset after cluster-node-timeout without a commit.
+ * K5  Output that is not written, durable or committed as needed never leaves. A client that ends
+ *     stays until it is. It is reset after cluster-node-timeout without a commit.
  */
 #include "app/serve/cork.h"
 
@@ -64,8 +65,9 @@ cork_choose(struct serve *serve)
 {
 	if (fence_is_needed(serve))
 		serve->corks = CORKS_ALL;
-	else if (serve->of.repl != NULL && !serve->draining &&
-		 repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS)
+	else if (fence_holds_writes(serve) ||
+		 (serve->of.repl != NULL && !serve->draining &&
+		  repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS))
 		serve->corks = CORKS_WRITES;
 	else
 		serve->corks = CORKS_NOTHING;
@@ -140,7 +142,7 @@ cork_ends_turn(struct serve *serve, const struct client *client)
 bool
 cork_lingers(struct serve *serve, struct client *client)
 {
-	client->lingers = is_held(client) && fence_is_needed(serve);
+	client->lingers = is_held(client) && fence_holds_writes(serve);
 	return client->lingers;
 }
 
@@ -296,6 +298,8 @@ cork_end_turn(struct serve *serve, uint64_t now_us)
 	bool has_new = !TAILQ_EMPTY(&serve->corked[CORK_TURN]);
 	if (!has_new && TAILQ_EMPTY(&serve->corked[CORK_WAITS]))
 		return 0;
+	if (serve->generation != fence_generation(serve))
+		return 1; /* the next turn abandons what is held */
 	watch_sending(serve, now_us);
 	unsigned count = release_waiting(serve);
 	if (has_new)

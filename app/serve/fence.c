@@ -32,6 +32,13 @@ fence_is_needed(const struct serve *serve)
 	return serve->of.repl != NULL && needs(serve, FENCE_DURABLE | FENCE_COMMITTED);
 }
 
+bool
+fence_holds_writes(const struct serve *serve)
+{
+	return serve->of.repl != NULL &&
+	       needs(serve, FENCE_WRITTEN | FENCE_DURABLE | FENCE_COMMITTED);
+}
+
 uint32_t
 fence_generation(const struct serve *serve)
 {
@@ -70,9 +77,9 @@ fence_take(struct serve *serve, uint64_t now_us)
 	struct reply_fences *f = fences_of(serve);
 	repl_flush(serve->of.repl);
 	uint64_t end = stream_end(&serve->of.repl->node->stream);
-	if (server_feed(serve->of.server)->failed && fence_is_needed(serve))
+	if (server_feed(serve->of.server)->failed && fence_holds_writes(serve))
 		return FENCE_NEVER; /* a write is missing in the stream */
-	if (needs(serve, FENCE_DURABLE) && atomic_load(&f->durable) < end && f->wake_disk != NULL)
+	if (reply_fences_in_file(f) < end && f->wake_disk != NULL)
 		f->wake_disk(f->disk);
 	return end + lacks_lease(serve, now_us);
 }
@@ -85,16 +92,14 @@ fence_is_committed(const struct serve *serve, uint64_t fence)
 
 /* A fence can lie beyond the stream's end: without a lease, and after a replica's full sync. */
 static bool
-is_durable(const struct serve *serve, uint64_t fence)
+is_in_file(const struct serve *serve, uint64_t fence)
 {
-	if (!needs(serve, FENCE_DURABLE))
-		return true;
-	uint64_t durable = atomic_load(&fences_of(serve)->durable);
-	return fence <= durable || stream_end(&serve->of.repl->node->stream) <= durable;
+	uint64_t in_file = reply_fences_in_file(fences_of(serve));
+	return fence <= in_file || stream_end(&serve->of.repl->node->stream) <= in_file;
 }
 
 bool
 fence_is_safe(const struct serve *serve, uint64_t fence)
 {
-	return fence != FENCE_NEVER && fence_is_committed(serve, fence) && is_durable(serve, fence);
+	return fence != FENCE_NEVER && fence_is_committed(serve, fence) && is_in_file(serve, fence);
 }

@@ -3,8 +3,10 @@
 #pragma once
 #include "app/serve/serve.h"
 
-/* Returns whether output waits for the disk or for a commit at present. */
+/* Returns whether all output that depends on the keys waits for a sync or a commit at present. */
 bool fence_is_needed(const struct serve *serve);
+/* Returns whether at least the replies to writes have a fence. */
+bool fence_holds_writes(const struct serve *serve);
 /* Returns whether the reply to an identified call may depend on the keys. */
 bool fence_applies_to(const struct call *call);
 /* Returns whether the call was refused without a look at the keys. w has its reply. */
@@ -13,7 +15,7 @@ bool fence_is_waived(const struct call *call, const struct resp_writer *w);
  * so call it between two commands. now_us must have been read after those commands ran. */
 uint64_t fence_take(struct serve *serve, uint64_t now_us);
 bool fence_is_committed(const struct serve *serve, uint64_t fence);
-/* Returns whether the fence is committed and durable, as far as each is needed. */
+/* Returns whether the fence is committed, written and durable, as far as each is needed. */
 bool fence_is_safe(const struct serve *serve, uint64_t fence);
 /* Returns reply_fences.generation. */
 uint32_t fence_generation(const struct serve *serve);

@@ -62,7 +62,7 @@ enum queue {
 /* Which output waits for the replication stream (cork.c). */
 enum corks {
 	CORKS_NOTHING,
-	CORKS_WRITES, /* a replica follows: replies to writes */
+	CORKS_WRITES, /* for a replica or the append-only file: replies to writes */
 	CORKS_ALL,    /* fences are needed: all that depends on the keys */
 };
 

@@ -274,7 +274,7 @@ ask_replicas(struct migration_lcore *l, struct import *im)
 	im->asked_us = l->repl->now_us;
 	if (atomic_load(&l->repl->node->senders) != 0)
 		repl_ask_acks(l->repl);
-	if ((atomic_load(&fences->needs) & FENCE_DURABLE) && fences->wake_disk != NULL)
+	if (reply_fences_in_file(fences) < im->offset && fences->wake_disk != NULL)
 		fences->wake_disk(fences->disk);
 }
 
@@ -290,8 +290,7 @@ static bool
 is_confirmed(const struct migration_lcore *l, const struct import *im)
 {
 	const struct repl *repl = l->repl->node;
-	uint32_t needs = atomic_load(&repl->fences.needs);
-	if ((needs & FENCE_DURABLE) && atomic_load(&repl->fences.durable) < im->offset)
+	if (reply_fences_in_file(&repl->fences) < im->offset)
 		return false;
 	if (repl->lossless.on)
 		return atomic_load(&repl->fences.committed) >= im->offset;

@@ -17,6 +17,7 @@ ADDRESS = (NODE_IP, PORT)
 SEED = int(os.environ.get("POLLIS_SEED", "1"))
 CLIENTS = "abcd"
 POLICIES = ("always", "everysec", "no")
+REPLY_FIRST = ("--aof-write-before-reply", "no")
 
 
 @pytest.fixture
@@ -71,8 +72,59 @@ def test_everysec_writes_on_during_a_sync(disk):
         check(int(node.redis().get("count")) == count, "every acknowledged write is there")
 
 
+@pytest.mark.shapes("three")
+@pytest.mark.parametrize("policy", ("everysec", "no"))
+def test_a_killed_process_loses_no_acknowledged_write(policy):
+    """The writer is slowed down, so that a reply which does not wait for it is lost for certain."""
+    with Node(*aof.OPTIONS, "--appendfsync", policy, memory=256) as node:
+        writes = (["INCR", "n"], ["EVAL", "return redis.call('incr', KEYS[1])", "1", "n"],
+                  ["SWAPDB", "0", "1"])
+        for commands, db, value in ((writes[:1], 0, b"1"), (writes[1:2], 0, b"2"), (writes, 1, b"4")):
+            with Connection(ADDRESS, 20) as client:
+                client.call("DEBUG", "AOF-FLUSH-SLEEP", 200_000)
+                client.send(*commands, ["QUIT"])
+                replies = [client.receive() for _ in commands]
+                node.kill()
+            node.start()
+            check(node.redis(db=db).get("n") == value, f"{commands} got {replies}, and is kept")
+
+
+def test_only_writes_wait_for_a_slow_file_and_a_directive_ends_that():
+    with Node(*aof.OPTIONS, memory=256) as node, Connection(ADDRESS, 20) as writer:
+        client = node.redis()
+        say(client, "DEBUG AOF-FLUSH-SLEEP 60000000")
+        writer.send(["SET", "key", "new"])
+        wait_until(lambda: client.get("key") == b"new", "reads go on")
+        check(is_silent(writer), "the write is not acknowledged")
+        client.config_set("aof-write-before-reply", "no")
+        check(writer.receive() == b"OK" and client.set("other", 1), "writes no longer wait")
+        check(persistence(client)["aof_buffer_length"] > 0, "although they are not in the file")
+
+
+@pytest.mark.shapes("three")
+def test_a_write_that_finds_the_disk_full_is_not_acknowledged():
+    with Node(*aof.OPTIONS, memory=256, prefix_command=["env", "--ignore-signal=XFSZ"]) as node, \
+            Connection(ADDRESS, 20) as writer:
+        client = node.redis()
+        client.set("first", bytes(100_000))  # the limit below must leave room for the log
+        size = aof.last_incr(node.folder).stat().st_size
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (size + 10, -1))
+        with pytest.raises(Down):
+            writer.call("SET", "second", 2)
+        check(persistence(client)["aof_last_write_status"] == "err", "the client was disconnected")
+        for command in ("SET a 1", ["EVAL", "redis.call('set', 'a', 1)", "0"]):
+            check("MISCONF" in say(client, command), f"{command} is refused at once")
+        check(client.pipeline().strlen("first").execute() == [100_000], "a transaction can read")
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (-1, -1))
+        say(client, "DEBUG AOF-FLUSH-SLEEP 200000")
+        wait_until(lambda: say(client, "SET third 3") == b"OK", "writes are accepted again")
+        node.kill()
+        node.start()
+        check(node.redis().get("third") == b"3", "and they wait for the file again")
+
+
 def test_writes_wait_when_the_disk_is_far_behind(disk):
-    with node_on(disk, "everysec", "--auto-aof-rewrite-percentage", "0") as node, \
+    with node_on(disk, "everysec", "--auto-aof-rewrite-percentage", "0", *REPLY_FIRST) as node, \
             Connection(ADDRESS, 20) as writer:
         client = node.redis()
         disk.order("stall")
@@ -90,7 +142,8 @@ def test_writes_wait_when_the_disk_is_far_behind(disk):
 
 
 def test_a_full_disk_refuses_writes_and_loses_none():
-    with Node(*aof.OPTIONS, memory=256, prefix_command=["env", "--ignore-signal=XFSZ"]) as node:
+    with Node(*aof.OPTIONS, *REPLY_FIRST, memory=256,
+              prefix_command=["env", "--ignore-signal=XFSZ"]) as node:
         client = node.redis()
         client.set("first", bytes(100_000))  # the limit below must leave room for the log
         say(client, "WAITAOF 1 0 0")

@@ -26,6 +26,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
+    "replies may leave before the append-only file is written": "aof-write-before-reply",
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode interface ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan xdp-mode",
     "cluster clients reach the lcore of a slot": "lcore-ports",

@@ -22,7 +22,7 @@ open_needing(uint32_t needs)
 static void
 make_safe(uint64_t offset)
 {
-	node.fences->durable = node.fences->committed = offset;
+	node.fences->written = node.fences->durable = node.fences->committed = offset;
 	run();
 }
 
@@ -74,6 +74,21 @@ START_TEST(other_replies_and_refusals_do_not_wait)
 	ck_assert_str_eq(ask(one, "MULTI;GET k;EXEC"), "+OK\r\n+QUEUED\r\n");
 	make_safe(100);
 	ck_assert_str_eq(peer_read(one), "*1\r\n$-1\r\n");
+	node_close();
+}
+END_TEST
+
+START_TEST(only_writes_wait_until_the_file_is_written)
+{
+	open_needing(FENCE_WRITTEN);
+	node.stream_end = 100;
+	ck_assert_str_eq(ask(two, "SET k v"), "");
+	ck_assert_str_eq(ask(one, "GET k"), "$1\r\nv\r\n");
+	make_safe(99);
+	ck_assert_str_eq(peer_read(two), "");
+	node.fences->written = 100;
+	run();
+	ck_assert_str_eq(peer_read(two), "+OK\r\n");
 	node_close();
 }
 END_TEST
@@ -145,8 +160,9 @@ END_TEST
 
 START_TEST(a_client_that_ends_stays_until_its_reply_is_safe)
 {
-	for (unsigned how = 0; how < 4; how++) {
-		open_needing(FENCE_DURABLE);
+	for (unsigned i = 0; i < 8; i++) {
+		unsigned how = i % 4;
+		open_needing(i < 4 ? FENCE_DURABLE : FENCE_WRITTEN);
 		node.stream_end = 100;
 		send_commands(two, how == 0 ? "INCR n;QUIT" : "INCR n");
 		if (how == 1)
@@ -255,6 +271,7 @@ main(void)
 {
 	return RUN_CASES("serve fences", replies_that_depend_on_keys_wait_for_each_need,
 			 other_replies_and_refusals_do_not_wait,
+			 only_writes_wait_until_the_file_is_written,
 			 a_blocked_client_waits_for_the_write_that_served_it,
 			 only_a_plain_publish_reaches_subscribers_at_once,
 			 notifications_and_monitor_lines_wait,
