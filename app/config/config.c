@@ -6,7 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "app/config/admission.h"
 #include "app/config/config_table.h"
 #include "app/config/ports.h"
 #include "proto/base/address.h"
@@ -353,6 +352,12 @@ config_next_problem(const struct config *config, struct config_problem *problem)
 	return problem->result != CONFIG_OK;
 }
 
+bool
+config_is_protected(const struct config *config)
+{
+	return config->protected_mode && !config_has_password(config);
+}
+
 static bool
 protected_mode_is_given(const struct config *config)
 {
@@ -367,33 +372,38 @@ config_protect_by_default(struct config *config)
 	config->protected_mode |= !protected_mode_is_given(config);
 }
 
-/* These warnings say which clients the configuration as a whole admits. */
-enum { WARN_PROTECTED, WARN_NOT_BOUND, WARN_OPEN, WARNINGS };
+struct config_place
+config_place_of(const struct config *config, const char *name)
+{
+	unsigned alias;
+	return config->entries[config_row_of(span_of(name), &alias) - config_table].place;
+}
+
+/* These warnings say whom the configuration as a whole admits. */
+enum { WARN_PROTECTED, WARN_OPEN, WARN_OPEN_BUS, WARNINGS };
 
 static bool
 warn_of_clients(const struct config *config, size_t which, char *text, size_t size)
 {
-	enum admission admission =
-		admission_of(config, address_family(networks_main(&config->networks)));
-	struct address unbound = admission_unbound(config);
-	char own[ADDRESS_TEXT_MAX];
 	if (which == WARN_PROTECTED) {
 		snprintf(text, size,
 			 "protected-mode is on and no password is set, so all clients are refused. "
 			 "Set requirepass or 'protected-mode no'");
-		return admission == ADMISSION_PROTECTED;
+		return config_is_protected(config);
 	}
-	if (which == WARN_NOT_BOUND) {
+	if (which == WARN_OPEN_BUS) {
 		snprintf(text, size,
-			 "bind does not list this node's address, so all clients are refused "
-			 "there. Set 'bind %s' or 'bind * -::*'",
-			 address_text(unbound, own));
-		return !address_is_none(unbound);
+			 "the cluster bus bypasses this machine's firewall and has no password, so "
+			 "any machine that reaches port %u can join the cluster and take it over. "
+			 "Set 'tls-cluster yes', or filter that port in the network",
+			 config_bus_port(config));
+		return config->interface[0] != '\0' && config->cluster_enabled &&
+		       !config->tls_cluster;
 	}
 	snprintf(text, size,
 		 "no password is set, so any client that can reach this node is accepted. Set "
 		 "requirepass, or set 'protected-mode no' if this is intended");
-	return admission == ADMISSION_ALL && !config_has_password(config) &&
+	return !config->protected_mode && !config_has_password(config) &&
 	       !protected_mode_is_given(config);
 }
 

@@ -55,7 +55,7 @@ enum default_user { DEFAULT_BY_REQUIREPASS, DEFAULT_NOPASS, DEFAULT_PASSWORD };
 
 struct config { /* directives that no code reads are only kept as texts, in entries */
 	/* network */
-	/* The addresses, separated by blanks: see app/config/admission.h. */
+	/* The addresses, separated by blanks: see app/env/bind.h. */
 	char bind[CONFIG_TEXT_MAX];
 	uint16_t port, tls_port; /* 0: none */
 	uint16_t lcore_port;     /* of the first data lcore, the others follow; 0: they have none */

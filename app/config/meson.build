@@ -1,5 +1,5 @@
 config_lib = static_library('config',
-  files('admission.c', 'config.c', 'config_lines.c', 'config_networks.c', 'config_rewrite.c', 'config_special.c', 'config_table.c',
+  files('config.c', 'config_lines.c', 'config_networks.c', 'config_rewrite.c', 'config_special.c', 'config_table.c',
     'config_text.c', 'config_value.c', 'notify_classes.c', 'ports.c', 'proc_title.c',
     'save_points.c', 'slot_metrics.c'),
   include_directories: root,

@@ -247,14 +247,23 @@ take_folder(struct config *config, struct config_files *files, char *error)
 }
 
 static bool
+take_bind(const struct config *config, struct config_files *files, char *error)
+{
+	char reason[CONFIG_ERROR_MAX];
+	const struct config_place place = config_place_of(config, "bind");
+	return bind_resolve(config->bind, &files->bind, reason, sizeof(reason)) ||
+	       report(files, &place, NULL, reason, error);
+}
+
+static bool
 take_interface(struct config *config, struct config_files *files, char *error)
 {
 	char reason[CONFIG_ERROR_MAX];
 	if (config->interface[0] == '\0')
 		return true;
 	config_protect_by_default(config); /* the machine's firewall does not protect us */
-	return interface_choose_addresses(config->interface, &config->networks, reason,
-					  sizeof(reason)) ||
+	return interface_choose_addresses(config->interface, &files->bind, &config->networks,
+					  reason, sizeof(reason)) ||
 	       report(files, &(struct config_place){0, 0}, NULL, reason, error);
 }
 
@@ -282,7 +291,8 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 	while (config_next_problem(config, &problem))
 		if (!report(files, &problem.place, problem.directive, problem.reason, error))
 			return false;
-	if (!take_interface(config, files, error) || !take_folder(config, files, error))
+	if (!take_bind(config, files, error) || !take_interface(config, files, error) ||
+	    !take_folder(config, files, error))
 		return false;
 	struct load load = {files, error, false};
 	files->requirepass_is_unused = !config_check_users(
@@ -309,6 +319,9 @@ config_log_warnings(const struct config *config, const struct config_files *file
 	for (struct config_line line = {0}; config_lines_next(&files->warnings, &line);)
 		warn(files, &line.place, (const char *)line.words.at);
 	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;)
+		warn(files, &place, text);
+	place = config_place_of(config, "bind");
+	if (bind_warning(&files->bind, &config->networks, text, sizeof(text)))
 		warn(files, &place, text);
 	if (files->requirepass_is_unused)
 		warn(files, &(struct config_place){0, 0},

@@ -12,6 +12,7 @@
 
 #include "app/acl/catalog.h"
 #include "app/config/config.h"
+#include "app/env/bind.h"
 
 #define CONFIG_FILES_MAX      64  /* including included files */
 #define CONFIG_LOAD_ERROR_MAX 512 /* one line with file, line number, directive and cause */
@@ -24,6 +25,7 @@ struct config_files {
 	struct config_secret warnings; /* config_lines.h: those that reading the files has caused */
 	struct acl_catalog commands;   /* the caller sets it, for user and rename-command */
 	bool requirepass_is_unused;    /* the default user has other passwords, or none */
+	struct bind_list bind;
 };
 
 /* Reads all options, before EAL starts. config comes from config_init(), and files is zeroed

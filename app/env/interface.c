@@ -101,7 +101,9 @@ interface_address_in(const struct netlink_message *message, unsigned index)
 struct choice {
 	unsigned index;
 	const struct networks *wanted;
+	const struct bind_list *bind;
 	struct networks found;
+	struct networks named; /* the first addresses that bind names */
 };
 
 static void
@@ -114,14 +116,29 @@ consider_address(void *owner, const struct netlink_message *message)
 	struct ifaddrmsg header;
 	struct address address = interface_address_in(message, choice->index);
 	struct network *found = &choice->found.of[address_family(address)];
-	if (!address_is_unicast(address) || !address_is_none(found->own))
+	struct network *named = &choice->named.of[address_family(address)];
+	if (!address_is_unicast(address))
 		return;
 	memcpy(&header, message->body.at, sizeof(header));
+	const struct network network = {.own = address, .prefix = header.ifa_prefixlen};
+	if (address_is_none(named->own) && bind_names(choice->bind, address) &&
+	    header.ifa_scope < RT_SCOPE_LINK)
+		*named = network;
 	bool fits = (header.ifa_flags & unfit) == 0 && header.ifa_scope < RT_SCOPE_LINK;
 	if (!address_is_none(networks_main(choice->wanted)))
 		fits = address_equal(address, networks_own(choice->wanted, address));
-	if (fits)
-		*found = (struct network){.own = address, .prefix = header.ifa_prefixlen};
+	if (fits && address_is_none(found->own))
+		*found = network;
+}
+
+/* An IP version that bind omits keeps its address, for the connections that the node opens. */
+static void
+prefer_bound(struct choice *choice)
+{
+	unsigned covered = bind_families(choice->bind, &choice->found);
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		if ((covered & 1u << family) == 0 && networks_have(&choice->named, family))
+			choice->found.of[family] = choice->named.of[family];
 }
 
 static int
@@ -158,15 +175,17 @@ refuse(const char *name, struct choice *choice)
 		if (networks_have(choice->wanted, family) && !networks_have(&choice->found, family))
 			return "it does not have the address in ip: remove ip, or add the address "
 			       "to the interface";
+	prefer_bound(choice);
 	if (address_is_none(networks_main(&choice->found)))
 		return "it has no IP address: add one, or choose the bond or bridge that has it";
 	return NULL;
 }
 
 bool
-interface_choose_addresses(const char *name, struct networks *networks, char *error, size_t size)
+interface_choose_addresses(const char *name, const struct bind_list *bind,
+			   struct networks *networks, char *error, size_t size)
 {
-	struct choice choice = {.wanted = networks};
+	struct choice choice = {.wanted = networks, .bind = bind};
 	const char *why = refuse(name, &choice);
 	if (why != NULL)
 		snprintf(error, size, "interface %.40s: %s", name, why);

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/env/bind.h"
 #include "app/env/netlink.h"
 #include "proto/base/networks.h"
 
@@ -31,10 +32,10 @@ int interface_find(const char *name, struct interface *interface);
 int interface_read(unsigned index, struct interface *interface);
 
 /* Checks that the node can share the interface. If networks has addresses, the interface must have
- * them. If not, this chooses its first IPv4 address and its first lasting IPv6 address. Returns
- * false with one line in error. */
-bool interface_choose_addresses(const char *name, struct networks *networks, char *error,
-				size_t size);
+ * them. If not, this chooses its first IPv4 address and its first lasting IPv6 address, unless bind
+ * names others in their place. Returns false with one line in error. */
+bool interface_choose_addresses(const char *name, const struct bind_list *bind,
+				struct networks *networks, char *error, size_t size);
 /* Returns the address in a message RTM_NEWADDR or RTM_DELADDR, or ADDRESS_NONE if the message is
  * about another interface. */
 struct address interface_address_in(const struct netlink_message *message, unsigned index);

@@ -62,21 +62,29 @@ address_of_socket(const struct sockaddr *socket)
 	return address;
 }
 
+int
+resolver_ask(const char *name, enum address_family family, struct address *address)
+{
+	const struct addrinfo hints = {.ai_family = family == ADDRESS_IPV4 ? AF_INET : AF_INET6,
+				       .ai_socktype = SOCK_STREAM};
+	struct addrinfo *found;
+	int rc = getaddrinfo(name, NULL, &hints, &found);
+	if (rc != 0)
+		return rc;
+	*address = address_of_socket(found->ai_addr);
+	freeaddrinfo(found);
+	return 0;
+}
+
 /* Asks for one family at a time. With AF_UNSPEC, getaddrinfo() would choose between them by the
  * kernel's routes, which say nothing about the node's port. */
 static struct address
 ask_system(const struct resolver *r, const char *name)
 {
-	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
-		struct addrinfo hints = {.ai_family = family == ADDRESS_IPV4 ? AF_INET : AF_INET6,
-					 .ai_socktype = SOCK_STREAM};
-		struct addrinfo *found;
-		if (r->lacks[family] || getaddrinfo(name, NULL, &hints, &found) != 0)
-			continue;
-		struct address address = address_of_socket(found->ai_addr);
-		freeaddrinfo(found);
-		return address;
-	}
+	struct address address;
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		if (!r->lacks[family] && resolver_ask(name, family, &address) == 0)
+			return address;
 	return ADDRESS_NONE;
 }
 

@@ -28,3 +28,6 @@ int resolver_start(const struct networks *networks);
 /* host: a name or an address; the latter is never RESOLVE_PENDING. For any thread. It never
  * waits, but wakes a helper by a system call: call it when connecting, not for each request. */
 enum resolve_result resolver_lookup(struct span host, struct address *address);
+/* Finds the first address of this family, and waits for it. Returns 0, or an error of
+ * getaddrinfo(). It needs no resolver_start(). */
+int resolver_ask(const char *name, enum address_family family, struct address *address);

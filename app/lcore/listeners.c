@@ -4,10 +4,12 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <rte_errno.h>
 
 #include "app/config/ports.h"
+#include "app/env/bind.h"
 #include "app/env/log.h"
 #include "app/lcore/node.h"
 #include "app/server/text.h"
@@ -98,6 +100,16 @@ close_client_ports(struct local_node *node, const struct config *config)
 	}
 }
 
+/* The control lcore applies the result to its own stack, in listeners_follow_bus(). */
+static void
+bind_client_ports(struct local_node *node, const struct config *config,
+		  const struct bind_list *bind)
+{
+	node->listeners.families = bind_families(bind, &config->networks);
+	for (unsigned i = 0; i < node->data_count; i++)
+		stack_bind(node->data[i]->stack, node->listeners.families);
+}
+
 /* The map of owners is shared by all lcores, and never changes. */
 static const char *
 refuse_ports(const struct owner_map *owners, const struct config *config)
@@ -140,6 +152,7 @@ listeners_open(struct local_node *node, char *error, size_t size)
 {
 	const struct config *config = node->config;
 	char why[TLS_ERROR_MAX];
+	struct bind_list bind;
 	tls_context_init(&node->listeners.tls_context);
 	if (!create_tls(node))
 		return -ENOMEM;
@@ -147,11 +160,15 @@ listeners_open(struct local_node *node, char *error, size_t size)
 		snprintf(error, size, "Failed to configure TLS. %s", why);
 		return -EINVAL;
 	}
+	if (!bind_resolve(config->bind, &bind, error, size))
+		return -EINVAL;
+	bind_client_ports(node, config, &bind);
 	open_client_ports(node, config);
 	for (unsigned i = 0; i < node->data_count && config->lcore_port != 0; i++)
 		listen_on(node->data[i]->stack, (uint16_t)(config->lcore_port + i), false);
 	if (node->control_stack != NULL)
 		listen_on(node->control_stack, node->wire.owners.bus_port, config->tls_cluster);
+	listeners_follow_bus(node);
 	if (config->unixsocket[0] != '\0' && !open_unix_socket(node, error, size))
 		return -EINVAL;
 	return 0;
@@ -190,6 +207,13 @@ listeners_reconfigure(void *data_lcore, const struct config *changed)
 	const struct config *config = server_config(d->server);
 	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
 	uint16_t ports[CONFIG_PORTS_MAX];
+	char bind_text[CONFIG_WARNING_MAX];
+	struct bind_list bind;
+	bool binds = strcmp(changed->bind, config->bind) != 0;
+	if (binds && !bind_resolve(changed->bind, &bind, bind_text, sizeof(bind_text))) {
+		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
+		return "Failed to bind to specified addresses.";
+	}
 	const char *why = refuse_ports(&node->wire.owners, changed);
 	config_listening_ports(changed, node->wire.owners.bus_port, node->data_count, ports);
 	if (why == NULL && !port_claim(node->port, ports, port_error))
@@ -203,6 +227,10 @@ listeners_reconfigure(void *data_lcore, const struct config *changed)
 		notes_add(&d->notes, NOTE_WARNING, "%s", error);
 		return "Unable to update TLS configuration. Check server logs.";
 	}
+	if (binds && bind_warning(&bind, &config->networks, bind_text, sizeof(bind_text)))
+		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
+	if (binds)
+		bind_client_ports(node, changed, &bind);
 	close_client_ports(node, config);
 	open_client_ports(node, changed);
 	return NULL;
@@ -211,9 +239,10 @@ listeners_reconfigure(void *data_lcore, const struct config *changed)
 void
 listeners_follow_bus(struct local_node *node)
 {
-	if (node->control_stack != NULL)
-		stack_secure(node->control_stack, node->wire.owners.bus_port,
-			     node->config->tls_cluster);
+	if (node->control_stack == NULL)
+		return;
+	stack_bind(node->control_stack, node->listeners.families);
+	stack_secure(node->control_stack, node->wire.owners.bus_port, node->config->tls_cluster);
 }
 
 void

@@ -1,7 +1,7 @@
 /* app/lcore/listeners.h - where a node listens: its ports, their TLS, and its Unix socket.
  *
- * CONFIG SET can change the ports for clients, and all TLS settings. Connections that exist are not
- * affected. The cluster bus keeps the port that it started with.
+ * CONFIG SET can change bind, the ports for clients, and all TLS settings. Connections that exist
+ * are not affected. The cluster bus keeps the port that it started with.
  */
 #pragma once
 #include <stdatomic.h>
@@ -21,6 +21,7 @@ struct listeners {
 	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
 	struct allocator bus_allocator;
 	struct unix_socket *unix_socket; /* NULL: none */
+	_Atomic unsigned families;       /* bind_families() */
 	_Atomic uint16_t main_port;      /* config_main_port(), for telemetry */
 };
 
@@ -31,9 +32,10 @@ void listeners_close(struct local_node *node);
 /* Reads the certificates, as a start would. Returns false with one line in error. */
 bool listeners_check(const struct config *config, char *error, size_t size);
 
-/* This is server_hooks.reconfigure. It reads the files of TLS while the data lcores stand still. */
+/* This is server_hooks.reconfigure. The data lcores wait while it reads the files of TLS, and
+ * resolves the names in bind. */
 const char *listeners_reconfigure(void *data_lcore, const struct config *changed);
-/* Applies tls-cluster to the port of the bus. The control lcore calls it after CONFIG SET. */
+/* Applies bind and tls-cluster to the bus. The control lcore calls it after CONFIG SET. */
 void listeners_follow_bus(struct local_node *node);
 /* Appends the lines of INFO dpdk. Any lcore may call it. */
 void listeners_info(const struct listeners *listeners, struct text *t);

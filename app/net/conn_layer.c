@@ -333,9 +333,10 @@ bool
 layers_accept(struct conn *conn)
 {
 	struct stack *stack = conn->stack;
-	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
-		if (stack->listeners[i].port == conn->head.local_port)
-			return !stack->listeners[i].secure || secure(conn, NULL) != NULL;
+	const struct listener *l =
+		stack_listener(stack, conn->head.remote_address, conn->head.local_port);
+	if (l != NULL)
+		return !l->secure || secure(conn, NULL) != NULL;
 	/* The port was closed after the SYN. It may have been one that demanded a certificate. */
 	conn_abort(conn);
 	conn_release(conn, stack->now_us);

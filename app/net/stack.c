@@ -203,6 +203,23 @@ stack_unlisten(struct stack *stack, uint16_t port)
 		l->port = 0;
 }
 
+void
+stack_bind(struct stack *stack, unsigned families)
+{
+	stack->unbound_families = (uint8_t)~families;
+}
+
+const struct listener *
+stack_listener(const struct stack *stack, struct address remote, uint16_t port)
+{
+	if (port == 0 || (stack->unbound_families & 1u << address_family(remote)))
+		return NULL;
+	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
+		if (stack->listeners[i].port == port)
+			return &stack->listeners[i];
+	return NULL;
+}
+
 /* ---- lists ---- */
 
 static ALWAYS_INLINE void

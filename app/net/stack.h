@@ -90,6 +90,9 @@ void stack_destroy(struct stack *stack);
  * Returns false if the port is 0 or has a listener, or if there are too many. */
 bool stack_listen(struct stack *stack, uint16_t port, void *user);
 void stack_unlisten(struct stack *stack, uint16_t port);
+/* Limits all listeners to the IP versions whose bit 1 << family is set; at first they have both. A
+ * SYN of another version gets a RST. Connections that exist are not affected. */
+void stack_bind(struct stack *stack, unsigned families);
 /* Sets whether a listener's connections use TLS. They are accepted after their handshake. */
 void stack_secure(struct stack *stack, uint16_t port, bool secure);
 /* Active open. NULL: no connection or no port left, or no address of that family. Success or

@@ -30,15 +30,6 @@ struct burst {
 
 /* ---- segments without a connection ---- */
 
-static const struct listener *
-listener_of(const struct stack *stack, uint16_t port)
-{
-	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
-		if (stack->listeners[i].port == port)
-			return &stack->listeners[i];
-	return NULL;
-}
-
 static void
 refuse(struct stack *stack, const struct packet *packet)
 {
@@ -110,7 +101,7 @@ input_unknown(struct stack *stack, const struct packet *packet, const struct flo
 	      tcp_seq iss_floor)
 {
 	const struct tcp_segment *s = &packet->segment;
-	const struct listener *l = listener_of(stack, packet->destination_port);
+	const struct listener *l = stack_listener(stack, key->remote, key->local_port);
 	if (l == NULL)
 		counter_add(&stack->counters.no_listener, 1);
 	if (l == NULL || (s->flags & TCP_ACK)) {
@@ -311,7 +302,7 @@ input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 	if (unlikely(found == NULL || flow_is_time_wait(found))) {
 		found = NULL;
 		rte_hash_lookup_with_hash_data(stack->flows, key, flow_hash(stack, key), &found);
-		const struct listener *l = listener_of(stack, packet->destination_port);
+		const struct listener *l = stack_listener(stack, key->remote, key->local_port);
 		if (found == NULL && l != NULL)
 			found = open_from_cookie(stack, packet, key, l->user);
 		if (found == NULL)

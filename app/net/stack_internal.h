@@ -93,6 +93,7 @@ struct stack {
 	uint32_t control_first, control_count;
 	uint16_t long_mbufs_max; /* as configured; a refusal by the device clears that of config */
 	struct listener listeners[STACK_LISTENERS_MAX];
+	uint8_t unbound_families; /* stack_bind() */
 	struct conn_dirty_list free;
 	struct conn *conns;           /* config.conn_max */
 	_Atomic uint32_t conn_count;  /* read by anybody */
@@ -227,3 +228,7 @@ __rte_cold struct rte_mbuf *stack_input_other(struct stack *stack, struct rte_mb
 /* stack_output.c: one segment without a connection (RST, TIME-WAIT's ACK) in answer to packet. */
 void stack_reply_segment(struct stack *stack, const struct packet *packet,
 			 const struct tcp_segment *segment);
+
+/* Returns the listener that accepts this peer on this port, or NULL. */
+const struct listener *stack_listener(const struct stack *stack, struct address remote,
+				      uint16_t port);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "app/cmd/session_text.h"
-#include "app/config/admission.h"
 #include "app/serve/cork.h"
 #include "app/serve/park.h"
 #include "app/serve/places.h"
@@ -14,6 +13,13 @@
 #define CLIENT_TEXT_MAX 512
 #define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
 #define SERVE_LIMITS_US 250000   /* how often clients are checked against the soft output limit */
+
+/* Clients recognize Redis's first words. */
+#define ERROR_DENIED                                                                               \
+	"-DENIED Redis is running in protected mode because protected mode is enabled and no "     \
+	"password is set for the default user. This node has no loopback interface, so every "     \
+	"client is external. Set 'requirepass' or 'protected-mode no' in the configuration and "   \
+	"restart the node.\r\n"
 
 bool
 serve_client_stopped(const struct client *client)
@@ -114,18 +120,14 @@ void
 serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
 	struct server *server = serve->of.server;
-	struct conn_head *head = conn_head(conn);
-	char denied[ADMISSION_TEXT_MAX] = "";
-	head->user = NULL;
-	if (head->transport != TRANSPORT_UNIX)
-		admission_refusal(server_config(server), address_family(head->remote_address),
-				  denied);
+	conn_head(conn)->user = NULL;
 	if (serve->draining) { /* RST, as if the port were closed */
 		conn_abort(conn);
 		conn_release(conn, now_us);
-	} else if (denied[0] != '\0') {
+	} else if (conn_head(conn)->transport != TRANSPORT_UNIX &&
+		   config_is_protected(server_config(server))) {
 		refuse_connection(server);
-		reject(server, conn, span_of(denied), now_us);
+		reject(server, conn, SPAN(ERROR_DENIED), now_us);
 	} else if (!open_client(serve, conn, now_us)) {
 		reject(server, conn, SPAN("-ERR max number of clients reached\r\n"), now_us);
 	}

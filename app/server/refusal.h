@@ -12,7 +12,7 @@ enum refusal {
 	REFUSAL_HTTP, /* "POST" or "Host:": no reply, and the connection is closed */
 	REFUSAL_UNKNOWN_COMMAND,
 	REFUSAL_ARITY,
-	REFUSAL_DENIED, /* protected-mode or bind keeps this client out */
+	REFUSAL_DENIED, /* protected-mode keeps this connection out */
 	REFUSAL_NO_AUTH,
 	REFUSAL_NO_PERMISSION,  /* the user lacks the right to the command, a key or a channel */
 	REFUSAL_IN_TRANSACTION, /* the command is not allowed after MULTI */

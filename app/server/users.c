@@ -18,7 +18,7 @@ users_context(const struct server *server)
 			      server->group->users.allocator);
 }
 
-/* Tells admission.h whether the default user has a password. */
+/* Tells config_has_password() whether the default user has a password. */
 static void
 note_default_user(struct server *server)
 {

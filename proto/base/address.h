@@ -85,12 +85,6 @@ const char *address_text(struct address address, char text[ADDRESS_TEXT_MAX]);
 const char *address_endpoint_text(struct address address, uint16_t port,
 				  char text[ADDRESS_ENDPOINT_MAX]);
 
-static inline enum address_family
-address_endpoint_family(const char *endpoint)
-{
-	return endpoint[0] == '[' ? ADDRESS_IPV6 : ADDRESS_IPV4;
-}
-
 /* Accepts what inet_pton() accepts, so no brackets and no zone. Otherwise it returns false and
  * leaves *address alone. */
 bool address_parse(struct span text, struct address *address);

@@ -18,16 +18,28 @@
 
 #define INFO_SIZE ((size_t)32 * 1024) /* at first: it grows */
 
+static void
+add_port_listener(struct text *t, const char *start, const char *bind, uint16_t port)
+{
+	if (port == 0)
+		return;
+	text_add(t, "%s", start);
+	for (const char *at = bind + strspn(bind, " "); *at != '\0'; at += strspn(at, " ")) {
+		size_t len = strcspn(at, " ");
+		text_add(t, ",bind=%.*s", (int)len, at);
+		at += len;
+	}
+	text_add(t, ",port=%u\r\n", port);
+}
+
 /* The numbers are those that Redis and Valkey give to the three kinds. */
 static void
 add_listeners(const struct config *config, struct text *t)
 {
-	if (config->port != 0)
-		text_add(t, "listener0:name=tcp,bind=*,port=%u\r\n", config->port);
+	add_port_listener(t, "listener0:name=tcp", config->bind, config->port);
 	if (config->unixsocket[0] != '\0')
 		text_add(t, "listener1:name=unix,bind=%s\r\n", config->unixsocket);
-	if (config->tls_port != 0)
-		text_add(t, "listener2:name=tls,bind=*,port=%u\r\n", config->tls_port);
+	add_port_listener(t, "listener2:name=tls", config->bind, config->tls_port);
 }
 
 static void

@@ -76,8 +76,8 @@ def test_clients_of_both_versions_share_a_node():
             old.call("CONFIG", "SET", "bind", bind)
             with connect(served) as client:
                 assert client.call("PING") == b"PONG"
-            with connect(refused) as client, pytest.raises(Refusal, match=f"DENIED.*{refused}"):
-                client.call("GET", "a")
+            with pytest.raises(ConnectionRefusedError):
+                socket.create_connection((refused, PORT), 20)
         old.call("CONFIG", "SET", "protected-mode", "yes")
         with connect() as client, pytest.raises(Refusal, match="DENIED .* protected mode"):
             client.call("GET", "a")

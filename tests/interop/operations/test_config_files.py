@@ -4,12 +4,13 @@ Files that Redis and Valkey ship are read where they are installed. Whole nodes:
 """
 import os
 import re
+import socket
 import subprocess
 import tempfile
 
 import pytest
 
-from lab import BUILD, NODE_IP, Missing, Node, check
+from lab import BUILD, NODE_IP, PORT, Missing, Node, check
 
 POLLIS = f"{BUILD}/app/pollis"
 INSTALLED = ["/etc/redis/redis.conf", "/etc/valkey/valkey.conf"]
@@ -96,14 +97,14 @@ def check_denied(options, remedy):
 
 
 def test_debians_file_serves_after_the_changes_that_the_log_names(folder):
-    """Debian's own file, its folders moved: clients hear why they are refused, and are served after the two lines that the log names."""
+    """Debian's own file, its folders moved: clients are served after the two lines that the log names."""
     with open(debian_file(), encoding="utf-8") as f:
         text = re.sub(r"(?m)^(pidfile|dir) .*", lambda line: f"{line[1]} {folder}{'/pid' if line[1] == 'pidfile' else ''}", f.read())
     options = ["--daemonize", "no", "--logfile", ""]
     with Node("--config", write(folder, "debian.conf", text), *options, memory=512) as lab:
-        said = lab.cli("PING").decode()
-        check(said.startswith("DENIED Redis is running in protected mode"), said)
-        check(f"Set 'bind {NODE_IP}'" in lab.log() and "Set requirepass" in lab.log(), lab.log())
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection((NODE_IP, PORT), 10)
+        check(f"set 'bind {NODE_IP}'" in lab.log() and "Set requirepass" in lab.log(), lab.log())
     with Node("--config", write(folder, "mended.conf", text + f"bind {NODE_IP}\nrequirepass secret\n"), *options, memory=512) as lab:
         check(lab.cli("-a", "secret", "PING") == b"PONG\n", "served with the password")
         check(lab.cli("-a", "secret", "CONFIG", "GET", "dir").decode().split()[1] == os.path.realpath(folder), "its folder")
@@ -123,4 +124,3 @@ def test_an_open_node_serves_and_warns_unless_that_was_asked_for():
 
 def test_refused_clients_are_told_the_remedy():
     check_denied(["--protected-mode", "yes"], "requirepass")
-    check_denied(["--requirepass", "x", "--bind", "127.0.0.1", "-::1"], f"bind {NODE_IP}")

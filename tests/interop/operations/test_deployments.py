@@ -166,6 +166,8 @@ class Server:
 
     def is_ready(self):
         assert not has_ended(self.pid), "the server has ended"
+        if self.settings.get("bind") == "127.0.0.1" and not self.is_stock and self.port != 0:
+            return process.READY in process.read_log(self.settings["logfile"])  # its port is closed
         with self.connect("127.0.0.1" if self.is_stock else NODE_IP) as client:
             return log_in(client) == "DENIED" or outcome(client, "DBSIZE") != "LOADING"
 

@@ -1,6 +1,4 @@
 /* tests/unit/app/config/test_admission.c - who is served when the password changes. */
-#include "app/config/admission.h"
-
 #include "app/server/users.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"

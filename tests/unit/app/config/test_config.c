@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/config/admission.h"
 #include "app/config/config_table.h"
 #include "tests/unit/runner.h"
 
@@ -489,27 +488,20 @@ START_TEST(dir_and_dbfilename_are_protected)
 }
 END_TEST
 
-START_TEST(who_is_served_follows_from_bind_and_protected_mode)
+START_TEST(who_is_served_follows_from_protected_mode_and_the_password)
 {
 	static const struct {
 		const char *text;
-		enum admission admission;
+		bool is_protected;
 		const char *warning; /* NULL: none */
 	} cases[] = {
-		{"",				       ADMISSION_ALL,       "no password is set"},
-		{"protected-mode no",                      ADMISSION_ALL,       NULL                },
-		{"requirepass x",                          ADMISSION_ALL,       NULL                },
-		{"protected-mode yes",                     ADMISSION_PROTECTED, "Set requirepass"   },
-		{"protected-mode yes\nrequirepass x",      ADMISSION_ALL,       NULL                },
-		{"requirepass x\nbind *",                  ADMISSION_ALL,       NULL                },
-		{"requirepass x\nbind * -::*",             ADMISSION_ALL,       NULL                },
-		{"requirepass x\nbind 0.0.0.0",            ADMISSION_ALL,       NULL                },
-		{"requirepass x\nbind 127.0.0.1 10.0.0.2", ADMISSION_ALL,       NULL                },
-		{"requirepass x\nbind -10.0.0.2",          ADMISSION_ALL,       NULL                },
-		{"requirepass x\nbind 127.0.0.1 -::1",     ADMISSION_NOT_BOUND, "'bind 10.0.0.2'"   },
-		{"requirepass x\nbind 10.0.0.20",          ADMISSION_NOT_BOUND, "bind"              },
-		{"requirepass x\nbind localhost",          ADMISSION_NOT_BOUND, "bind"              },
-		{"requirepass x\nbind \"\"",               ADMISSION_NOT_BOUND, "bind"              },
+		{"",						   false, "no password is set"},
+		{"protected-mode no",                                  false, NULL                },
+		{"requirepass x",				      false, NULL                },
+		{"protected-mode yes",                                 true,  "Set requirepass"   },
+		{"protected-mode yes\nrequirepass x",                  false, NULL                },
+		{"requirepass x\ncluster-enabled yes",                 false, NULL                },
+		{"requirepass x\ncluster-enabled yes\ninterface eth0", false, "reaches port 16379"},
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct config config = fresh();
@@ -518,8 +510,7 @@ START_TEST(who_is_served_follows_from_bind_and_protected_mode)
 		int line;
 		snprintf(text, sizeof(text), "ip 10.0.0.2/24\n%s", cases[i].text);
 		ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
-		ck_assert_msg(admission_of(&config, ADDRESS_IPV4) == cases[i].admission, "%s",
-			      text);
+		ck_assert_msg(config_is_protected(&config) == cases[i].is_protected, "%s", text);
 		size_t next = config_warning(&config, 0, &place, warning);
 		ck_assert_msg((next != 0) == (cases[i].warning != NULL), "%s", text);
 		if (next != 0) {
@@ -839,7 +830,7 @@ main(void)
 			 the_ports_of_both_transports_are_judged_together,
 			 a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
 			 texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
-			 who_is_served_follows_from_bind_and_protected_mode,
+			 who_is_served_follows_from_protected_mode_and_the_password,
 			 an_ipv6_gateway_is_link_local_or_in_the_prefix,
 			 a_default_of_redis_that_has_no_effect_is_warned_of,
 			 what_is_fixed_at_start_cannot_be_set_later,

@@ -1,0 +1,104 @@
+/* app/env/bind.c - words are resolved as in Redis: one with a colon to an IPv6 address, any other
+ * to an IPv4 address, and only the first answer counts. */
+#include "app/env/bind.h"
+
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "app/env/resolver.h"
+
+static struct address
+wildcard(enum address_family family)
+{
+	return family == ADDRESS_IPV4 ? address_from_ipv4(0) : ADDRESS_NONE;
+}
+
+/* Returns 0, or an error of getaddrinfo(). */
+static int
+resolve_word(const char *word, struct address *address)
+{
+	enum address_family family = strchr(word, ':') != NULL ? ADDRESS_IPV6 : ADDRESS_IPV4;
+	*address = wildcard(family);
+	if (strcmp(word, "*") == 0 || strcmp(word, "::*") == 0)
+		return 0;
+	return resolver_ask(word, family, address);
+}
+
+bool
+bind_resolve(const char *words, struct bind_list *list, char *error, size_t size)
+{
+	char word[RESOLVER_NAME_MAX];
+	list->count = 0;
+	for (const char *at = words + strspn(words, " "); *at != '\0'; at += strspn(at, " ")) {
+		if (list->count == BIND_WORDS_MAX) {
+			snprintf(error, size, "bind has more than %u addresses", BIND_WORDS_MAX);
+			return false;
+		}
+		bool optional = *at == '-';
+		size_t len = strcspn(at, " ");
+		snprintf(word, sizeof(word), "%.*s", (int)(len - optional), at + optional);
+		at += len;
+		int rc = resolve_word(word, &list->words[list->count].address);
+		if (rc != 0) {
+			snprintf(error, size,
+				 "bind: '%.40s' is no wildcard, address or host name that "
+				 "resolves: %s",
+				 word, gai_strerror(rc));
+			return false;
+		}
+		list->words[list->count++].optional = optional;
+	}
+	return true;
+}
+
+bool
+bind_names(const struct bind_list *list, struct address address)
+{
+	for (unsigned i = 0; i < list->count; i++)
+		if (address_equal(list->words[i].address, address))
+			return true;
+	return false;
+}
+
+bool
+bind_covers(const struct bind_list *list, struct address address)
+{
+	return bind_names(list, address) || bind_names(list, wildcard(address_family(address)));
+}
+
+unsigned
+bind_families(const struct bind_list *list, const struct networks *networks)
+{
+	unsigned families = 0;
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		if (networks_have(networks, family) && bind_covers(list, networks->of[family].own))
+			families |= 1u << family;
+	return families;
+}
+
+bool
+bind_warning(const struct bind_list *list, const struct networks *networks, char *text, size_t size)
+{
+	char shown[ADDRESS_TEXT_MAX];
+	if (bind_families(list, networks) == 0) {
+		snprintf(text, size,
+			 "bind lists no address of this node, so all its TCP ports are closed. To "
+			 "serve other machines, set 'bind %s'",
+			 address_text(networks_main(networks), shown));
+		return true;
+	}
+	for (unsigned i = 0; i < list->count; i++) {
+		struct address listed = list->words[i].address;
+		if (list->words[i].optional || !address_is_unicast(listed) ||
+		    address_equal(listed, networks_own(networks, listed)))
+			continue;
+		snprintf(text, size,
+			 "bind lists %s, where this node does not listen: it has only one address "
+			 "of "
+			 "each IP version, which it takes at startup",
+			 address_text(listed, shown));
+		return true;
+	}
+	return false;
+}

@@ -1,0 +1,34 @@
+/* app/env/bind.h - the addresses that the words of the directive bind stand for.
+ *
+ * A word is a wildcard ("*" or "::*"), an address or a host name. A leading '-' marks it as
+ * optional. The node has at most one address of each IP version, so what bind decides is a set of
+ * versions in which the ports listen.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "proto/base/networks.h"
+
+#define BIND_WORDS_MAX 16 /* as in Redis */
+
+struct bind_list {
+	struct {
+		struct address address; /* a wildcard is 0.0.0.0 or :: */
+		bool optional;
+	} words[BIND_WORDS_MAX];
+	unsigned count;
+};
+
+/* Returns false, with one line in error, if a word does not resolve. A name may need DNS, for which
+ * this waits. */
+bool bind_resolve(const char *words, struct bind_list *list, char *error, size_t size);
+/* These return whether the list has the address: by itself, or also by a wildcard. */
+bool bind_names(const struct bind_list *list, struct address address);
+bool bind_covers(const struct bind_list *list, struct address address);
+/* Returns the bit 1 << family of each of the node's addresses that the list covers. */
+unsigned bind_families(const struct bind_list *list, const struct networks *networks);
+/* Writes a warning if the node would listen nowhere, or not at an address that the list names.
+ * Otherwise it returns false. */
+bool bind_warning(const struct bind_list *list, const struct networks *networks, char *text,
+		  size_t size);
