@@ -495,6 +495,8 @@ const struct directive config_table[] = {
 		  READ(cluster_config_save_behavior)),
 	DIRECTIVE("cluster-message-gossip-perc", NUMBER(1, 100, "10"),
 		  READ(cluster_message_gossip_perc)),
+	DIRECTIVE("cluster-secret-rights", WORD("none, migration, all", "migration"),
+		  READ(cluster_secret_rights)),
 	DIRECTIVE("cluster-restart-handover", YES_NO("yes"), READ(cluster_restart_handover)),
 	DIRECTIVE("cluster-fast-suspicion", YES_NO("yes"), READ(cluster_fast_suspicion)),
 	DIRECTIVE("cluster-fast-election", YES_NO("yes"), READ(cluster_fast_election)),

@@ -117,7 +117,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool cluster_enabled;
 	uint16_t cluster_port; /* 0: port + 10000 */
 	char cluster_config_file[CONFIG_TEXT_MAX];
-	char cluster_config_save_behavior[CONFIG_WORD_MAX];
+	char cluster_config_save_behavior[CONFIG_WORD_MAX], cluster_secret_rights[CONFIG_WORD_MAX];
 	uint32_t cluster_message_gossip_perc;
 	char cluster_slot_stats[CONFIG_TEXT_MAX]; /* slot_metrics.h */
 	/* atomic slot migration: Valkey's directives, then those of Redis */

@@ -3,6 +3,8 @@
 #include "app/migration/import/import.h"
 #include "app/migration/migration.h"
 #include "app/server/handler.h"
+#include "app/server/refuse.h"
+#include "app/server/users.h"
 #include "proto/base/number.h"
 
 static void
@@ -94,6 +96,10 @@ run_syncslots(struct migration_lcore *l, struct call *call, struct resp_writer *
 	bool from_peer = (flags & SESSION_PRIMARY) == 0;
 	if (from_peer && (flags & (SESSION_MULTI | SESSION_SCRIPT))) {
 		resp_error(w, "ERR CLUSTER SYNCSLOTS is not allowed in a transaction or script");
+	} else if (span_is(call->argv[2], "establish") &&
+		   users_is_importing_node(l->repl->server, call->session)) {
+		resp_error(refuse_in_handler(l->repl->server, REFUSAL_NO_PERMISSION, w),
+			   "NOPERM The cluster's secret gives no right to send keys to this node");
 	} else if (from_peer && span_is(call->argv[2], "capa")) {
 		if (call->argc == 4 && span_is(call->argv[3], MIGRATION_CAPA))
 			resp_simple(w, MIGRATION_CAPA);

@@ -117,6 +117,7 @@ struct server_group {
 	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
 	struct server *members[SERVER_GROUP_MAX];
 	struct acl_users users;                  /* users.h */
+	struct acl_user *importing_node;         /* who has given Redis 8's secret; not in users */
 	_Atomic uint64_t acl_entries;            /* the id of the next entry of ACL LOG */
 	struct budget budget;                    /* the memory that the members use */
 	_Atomic uint64_t log_entries[LOG_KINDS]; /* the id of the next entry of COMMANDLOG */

@@ -38,7 +38,6 @@ enum session_flag {
 	SESSION_NO_TOUCH = 512,
 	SESSION_REPLICA = 2048,      /* PSYNC was sent: gets the stream */
 	SESSION_MIGRATION = 4096,    /* its connection belongs to an atomic slot migration */
-	SESSION_INTERNAL = 8192,     /* it has given the cluster's secret, as a Redis 8 node does */
 	SESSION_IMPORTS = 16384,     /* app/migration reads its input, which is not parsed here */
 	SESSION_MULTI = 32768,       /* between MULTI and EXEC */
 	SESSION_DIRTY_EXEC = 65536,  /* a command was refused there */

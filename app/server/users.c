@@ -2,6 +2,8 @@
  * one pass over the clients, and saves reference counts on the path of every command. */
 #include "app/server/users.h"
 
+#include <string.h>
+
 #include "app/acl/check.h"
 #include "app/server/server_internal.h"
 
@@ -26,6 +28,22 @@ note_default_user(struct server *server)
 		users_find(server, ACL_DEFAULT_USER)->nopass ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
 }
 
+static bool
+create_importing_node(struct server *server)
+{
+	const struct acl_context context = users_context(server);
+	struct acl_rules rules;
+	struct acl_user *user = acl_user_create(context.allocator, SPAN(USER_INTERNAL));
+	server->group->importing_node = user;
+	if (user == NULL)
+		return false;
+	acl_rules_begin(&rules, &context, user);
+	acl_rules_add(&rules, SPAN("+cluster|syncslots"));
+	bool created = acl_rules_end(&rules) != ACL_NO_MEMORY;
+	acl_rules_free(&rules);
+	return created;
+}
+
 bool
 users_open(struct server *server)
 {
@@ -33,7 +51,8 @@ users_open(struct server *server)
 	if (server->member == 0) {
 		*users = (struct acl_users){.allocator = server->allocator};
 		if (!acl_setup_users(users, &server->config, &server->commands.catalog,
-				     (struct acl_reporter){0}))
+				     (struct acl_reporter){0}) ||
+		    !create_importing_node(server))
 			return false;
 	}
 	config_secret_set(&server->config.users_text, SPAN(""));
@@ -44,6 +63,8 @@ users_open(struct server *server)
 void
 users_close(struct server *server)
 {
+	acl_user_free(server->group->users.allocator, server->group->importing_node);
+	server->group->importing_node = NULL;
 	acl_users_free(&server->group->users);
 }
 
@@ -78,16 +99,28 @@ users_authenticate(struct session *session, const struct acl_user *user)
 {
 	set_user(session, user);
 	session->flags |= SESSION_AUTHENTICATED;
-	session->flags &= ~(uint32_t)(SESSION_NO_PASSWORD | SESSION_INTERNAL);
+	session->flags &= ~(uint32_t)SESSION_NO_PASSWORD;
 }
 
-void
-users_authenticate_node(struct session *session)
+bool
+users_authenticate_node(const struct server *server, struct session *session, struct span secret)
 {
-	session->user = NULL;
-	session->flags |= SESSION_AUTHENTICATED;
-	session->flags &= ~(uint32_t)(SESSION_NO_PASSWORD | SESSION_RESTRICTED);
-	session->flags |= SESSION_INTERNAL;
+	const char *rights = server->config.cluster_secret_rights;
+	if (strcmp(rights, "none") == 0 || server->hooks.knows_secret == NULL ||
+	    !server->hooks.knows_secret(server->hooks.slot_migration, secret))
+		return false;
+	users_authenticate(session, server->group->importing_node);
+	if (strcmp(rights, "all") == 0) {
+		session->user = NULL;
+		session->flags &= ~(uint32_t)SESSION_RESTRICTED;
+	}
+	return true;
+}
+
+bool
+users_is_importing_node(const struct server *server, const struct session *session)
+{
+	return session_user(session) == server->group->importing_node;
 }
 
 /* As in Redis, removing the default user's password admits clients that are already connected, and
@@ -131,7 +164,8 @@ disconnect(struct server *member, struct session *session, const struct session 
 static void
 update_session(struct server *member, struct session *session, const struct session *caller)
 {
-	if (session->user == NULL || session->user == &acl_nobody)
+	if (session->user == NULL || session->user == &acl_nobody ||
+	    users_is_importing_node(member, session))
 		return;
 	const struct acl_user *user = users_find(member, session->user->name);
 	if (user == session->user)

@@ -13,6 +13,8 @@
 #include "app/acl/setup.h"
 #include "app/server/server.h"
 
+#define USER_INTERNAL "internal connection" /* its password is the secret of Redis 8 */
+
 #define ERROR_ACL_SAVE                                                                             \
 	"ERR There was an error trying to save the ACLs. Please check the server logs for more "   \
 	"information"
@@ -34,8 +36,12 @@ struct acl_user *users_default_with(const struct server *server, struct span pas
 void users_begin_session(const struct server *server, struct session *session);
 /* Authenticates a session as a user of the table. */
 void users_authenticate(struct session *session, const struct acl_user *user);
-/* Authenticates another node of the cluster, to which no rules apply. */
-void users_authenticate_node(struct session *session);
+/* Authenticates a session by the secret that Redis 8 nodes gossip, with the rights that
+ * cluster-secret-rights names. Returns false if it names none, or if the secret is another. */
+bool users_authenticate_node(const struct server *server, struct session *session,
+			     struct span secret);
+/* Returns whether the session has given that secret, and may only take slots from this node. */
+bool users_is_importing_node(const struct server *server, const struct session *session);
 
 /*
  * The remaining functions change users, so call them inside a barrier. caller is the session that

@@ -51,11 +51,9 @@ static bool
 authenticate(struct server *server, struct call *call, struct span name, struct span password,
 	     struct resp_writer *w)
 {
-	if (span_equal(name, SPAN("internal connection")) && server->hooks.knows_secret != NULL &&
-	    server->hooks.knows_secret(server->hooks.slot_migration, password)) {
-		users_authenticate_node(call->session);
+	if (span_equal(name, SPAN(USER_INTERNAL)) &&
+	    users_authenticate_node(server, call->session, password))
 		return true;
-	}
 	/* The password is hashed for an unknown user too, so that timing does not tell. */
 	const struct acl_user *user = users_find(server, name);
 	if (acl_user_accepts(user != NULL ? user : &acl_nobody, password)) {

@@ -9,6 +9,7 @@
 #include "app/migration/import/import_state.h"
 #include "app/server/handler.h"
 #include "app/server/memory.h"
+#include "app/server/users.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
@@ -99,7 +100,7 @@ auth_words(const struct migration_lcore *l, uint8_t secret[PEER_SECRET_LEN], str
 	uint32_t argc = 0;
 	argv[argc++] = SPAN("AUTH");
 	if (peers_secret(&l->node->peers, secret)) {
-		argv[argc++] = SPAN("internal connection");
+		argv[argc++] = SPAN(USER_INTERNAL);
 		argv[argc++] = (struct span){secret, PEER_SECRET_LEN};
 		return argc;
 	}

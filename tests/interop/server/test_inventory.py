@@ -24,6 +24,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "Valkey has it, but CONFIG GET * hides it": "cluster-message-gossip-perc",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
+    "membership of the bus is no login": "cluster-secret-rights",
     "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
     "replies may leave before the append-only file is written": "aof-write-before-reply",
