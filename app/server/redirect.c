@@ -5,8 +5,82 @@
 #include "app/server/server_internal.h"
 #include "app/server/transaction.h"
 #include "app/store/slot_table.h"
+#include "proto/base/compiler.h"
 #include "proto/base/counter.h"
 #include "proto/base/crc16.h"
+
+/* ---- conditions ---- */
+
+/* An old word stays valid until the turn ends: the control lcore waits for that before it gives a
+ * slot away, and no MIGRATE begins while a script that may use any key runs. */
+struct slot_copy {
+	uint32_t generation;
+	uint32_t words[SLOT_COUNT];
+};
+
+static ALWAYS_INLINE struct conditions
+conditions_of_slot(const struct slot_table *t, uint16_t slot)
+{
+	struct conditions c = {.slot = slot, .primary = SLOT_NODE_NONE};
+	if (slot != SLOT_COUNT)
+		c.word = slot_table_get(t, slot);
+	c.mode = slot_table_mode(t);
+	if (c.mode & SLOT_MODE_REPLICA)
+		c.primary = (uint16_t)atomic_load_explicit(&t->primary, memory_order_relaxed);
+	return c;
+}
+
+ALWAYS_INLINE void
+redirect_read_conditions(const struct server *server, struct call *call)
+{
+	const struct slot_table *t = server->group->slots;
+	if (t == NULL)
+		call->conditions.mode = group_mode(server->group);
+	else
+		call->conditions =
+			conditions_of_slot(t, call->key.at != NULL ? call->key.slot : SLOT_COUNT);
+}
+
+bool
+redirect_copy_slots(struct server *server)
+{
+	const struct slot_table *t = server->group->slots;
+	uint32_t generation = atomic_load_explicit(&t->generation, memory_order_acquire);
+	struct slot_copy *copy = server->slot_copy;
+	if (copy != NULL && copy->generation == generation)
+		return true;
+	if (copy == NULL)
+		copy = server->allocator->alloc(server->allocator, sizeof(*copy));
+	if (copy == NULL)
+		return false;
+	copy->generation = generation;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		copy->words[slot] = slot_table_get(t, (uint16_t)slot);
+	server->slot_copy = copy;
+	return true;
+}
+
+void
+redirect_inherit_conditions(const struct server *server, struct call *call,
+			    const struct call *script)
+{
+	struct conditions *c = &call->conditions;
+	*c = script->conditions;
+	if (server->slot_copy == NULL || call->key.at == NULL || call->key.slot == c->slot)
+		return;
+	c->slot = call->key.slot;
+	c->word = server->slot_copy->words[c->slot];
+}
+
+void
+redirect_free(struct server *server)
+{
+	if (server->slot_copy != NULL)
+		server->allocator->release(server->allocator, server->slot_copy,
+					   sizeof(*server->slot_copy));
+}
+
+/* ---- checks ---- */
 
 /* Iterates over the keys of a call, and for EXEC over those of all queued commands. */
 struct key_walk {
@@ -136,17 +210,16 @@ asking(const struct call *call)
 }
 
 static bool
-is_our_primarys(const struct slot_table *t, uint32_t word)
+is_our_primarys(const struct conditions *c)
 {
-	return (slot_table_mode(t) & SLOT_MODE_REPLICA) &&
-	       slot_word_node(word) == atomic_load_explicit(&t->primary, memory_order_relaxed);
+	return (c->mode & SLOT_MODE_REPLICA) && slot_word_node(c->word) == c->primary;
 }
 
 /* A READONLY client reads from a replica of the slot's owner. */
 static bool
-replica_may_read(const struct server *server, const struct call *call, uint32_t word)
+replica_may_read(const struct call *call)
 {
-	return is_our_primarys(server->group->slots, word) &&
+	return is_our_primarys(&call->conditions) &&
 	       (names_only_channels(call) || ((call->session->flags & SESSION_READONLY) &&
 					      (call_flags(call) & COMMAND_READONLY)));
 }
@@ -154,24 +227,22 @@ replica_may_read(const struct server *server, const struct call *call, uint32_t 
 /* As in Valkey, a replica treats a READONLY client's reads of an open slot as its primary would.
  * Returns the word that applies to the call. */
 static uint32_t
-word_for_reader(const struct server *server, const struct call *call, uint32_t word)
+word_for_reader(const struct call *call)
 {
-	uint32_t goes_to = slot_word_goes_to(word);
+	uint32_t word = call->conditions.word, goes_to = slot_word_goes_to(word);
 	if (goes_to == 0 || !(call->session->flags & SESSION_READONLY) ||
 	    !(call_flags(call) & COMMAND_READONLY))
 		return word;
-	return is_our_primarys(server->group->slots, word)
-		       ? slot_word(SLOT_MIGRATING, goes_to)
-		       : slot_word(SLOT_IMPORTING, slot_word_node(word));
+	return is_our_primarys(&call->conditions) ? slot_word(SLOT_MIGRATING, goes_to)
+						  : slot_word(SLOT_IMPORTING, slot_word_node(word));
 }
 
 bool
 redirect_slot_is_here(const struct server *server, uint16_t slot)
 {
-	const struct slot_table *t = server->group->slots;
-	uint32_t word = slot_table_get(t, slot);
-	enum slot_state state = slot_word_state(word);
-	return state == SLOT_REMOTE ? is_our_primarys(t, word) : state != SLOT_UNOWNED;
+	struct conditions c = conditions_of_slot(server->group->slots, slot);
+	enum slot_state state = slot_word_state(c.word);
+	return state == SLOT_REMOTE ? is_our_primarys(&c) : state != SLOT_UNOWNED;
 }
 
 /* Returns true if the call does not hold its slot. It is then refused as BUSY, or it is being
@@ -214,7 +285,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 		return n.crosses || (n.different && n.missing > 0) ? REDIRECT_TRY_AGAIN
 								   : REDIRECT_NONE;
 	case SLOT_REMOTE:
-		return replica_may_read(server, call, word) ? REDIRECT_NONE : REDIRECT_MOVED;
+		return replica_may_read(call) ? REDIRECT_NONE : REDIRECT_MOVED;
 	case SLOT_UNOWNED:
 		break;
 	}
@@ -268,15 +339,13 @@ write_error(struct server *server, const struct call *call, enum redirect redire
 enum redirect
 redirect_check(struct server *server, const struct call *call, struct resp_writer *w)
 {
-	const struct slot_table *t = server->group->slots;
-	uint32_t word = slot_table_get(t, call->key.slot);
-	uint32_t mode = slot_table_mode(t);
-	/* Two loads decide the common case: one key, in a stable slot of ours. */
+	uint32_t word = call->conditions.word, mode = call->conditions.mode;
+	/* The common case is one key in a stable slot of ours. */
 	if (slot_word_state(word) == SLOT_LOCAL && (mode & SLOT_MODE_OK) &&
 	    call->command->first_key == call->command->last_key && call->command->first_key != 0 &&
 	    call->command->find_keys == NULL)
 		return REDIRECT_NONE;
-	word = word_for_reader(server, call, word);
+	word = word_for_reader(call);
 	enum redirect redirect = REDIRECT_NONE;
 	if (slot_word_state(word) == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
@@ -294,10 +363,9 @@ redirect_check(struct server *server, const struct call *call, struct resp_write
 bool
 redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w)
 {
-	const struct slot_table *t = server->group->slots;
-	uint32_t word = slot_table_get(t, call->key.slot);
+	struct conditions now = conditions_of_slot(server->group->slots, call->key.slot);
+	uint32_t word = now.word, mode = now.mode;
 	enum slot_state state = slot_word_state(word);
-	uint32_t mode = slot_table_mode(t);
 	enum redirect redirect = REDIRECT_NONE;
 	if ((mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_FOLLOWS))
 		return false; /* the change of role is about to unblock the client */
@@ -305,7 +373,7 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 		redirect = REDIRECT_DOWN;
 	else if (state == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
-	else if (state == SLOT_REMOTE && !is_our_primarys(t, word))
+	else if (state == SLOT_REMOTE && !is_our_primarys(&now))
 		redirect = REDIRECT_MOVED;
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);
@@ -319,7 +387,7 @@ redirect_to_primary(const struct server *server, const struct call *call, unsign
 		    struct resp_writer *w)
 {
 	const struct session *s = call->session;
-	bool fails_over = server->writes_paused && (group_mode(server->group) & SLOT_MODE_FOLLOWS);
+	bool fails_over = server->writes_paused && (call->conditions.mode & SLOT_MODE_FOLLOWS);
 	if (!s->follows_redirects || fails_over || server->config.replicaof_port == 0)
 		return false;
 	bool reads = (flags & COMMAND_READONLY) && !(call->command->traits & TRAIT_RUNS_QUEUE);

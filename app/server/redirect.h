@@ -10,8 +10,18 @@
 #include "app/server/refusal.h"
 #include "app/server/server.h"
 
-/* Counts the reason and writes the error, unless it returns REDIRECT_NONE. The call must have a
- * command and a key. */
+/* Sets mode, slot, word and primary of call->conditions. */
+void redirect_read_conditions(const struct server *server, struct call *call);
+/* Copies the slot table, if it has changed, for a script that may reach beyond the slot of its
+ * keys. Returns false if there is no memory. */
+bool redirect_copy_slots(struct server *server);
+/* Gives a command of a script the conditions under which the script was admitted. */
+void redirect_inherit_conditions(const struct server *server, struct call *call,
+				 const struct call *script);
+void redirect_free(struct server *server);
+
+/* Decides by call->conditions. Counts the reason and writes the error, unless it returns
+ * REDIRECT_NONE. The call must have a command and a key. */
 enum redirect redirect_check(struct server *server, const struct call *call, struct resp_writer *w);
 /*
  * Checks a blocked call again: the cluster may be down by now, or the slot another node's. Returns

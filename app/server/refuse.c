@@ -115,7 +115,7 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	if (group->slots != NULL && call->key.at != NULL &&
 	    redirect_check(server, call, w) != REDIRECT_NONE)
 		return REFUSAL_REDIRECTED;
-	uint32_t mode = group_mode(group);
+	uint32_t mode = call->conditions.mode;
 	if (group->slots == NULL && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
 	bool replica = (mode & SLOT_MODE_REPLICA) != 0;
@@ -145,22 +145,21 @@ may_run_while_busy(const struct call *call, unsigned flags)
 
 /* A replica's reads are not refused, except in the slots that it is just taking over. */
 static bool
-lacks_sync_replicas(const struct server_group *group, const struct call *call, unsigned flags)
+lacks_sync_replicas(const struct call *call, unsigned flags)
 {
-	uint32_t closed = atomic_load_explicit(&group->closed, memory_order_acquire);
-	unsigned refused = (closed & GROUP_NO_SYNC_WRITES ? COMMAND_WRITE : 0) |
-			   (closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
+	const struct conditions *c = &call->conditions;
+	unsigned refused = (c->closed & GROUP_NO_SYNC_WRITES ? COMMAND_WRITE : 0) |
+			   (c->closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
 	if ((flags & refused) == 0 || (call->session->flags & SESSION_PRIMARY))
 		return false;
-	return (group_mode(group) & SLOT_MODE_REPLICA) == 0 ||
-	       (call->key.at != NULL &&
-		slot_word_state(slot_table_get(group->slots, call->key.slot)) == SLOT_LOCAL);
+	return (c->mode & SLOT_MODE_REPLICA) == 0 ||
+	       (call->key.at != NULL && slot_word_state(c->word) == SLOT_LOCAL);
 }
 
 static enum refusal
-refusal_when_closed(const struct server_group *group, const struct call *call, uint32_t closed,
-		    unsigned flags)
+refusal_when_closed(const struct call *call, unsigned flags)
 {
+	uint32_t closed = call->conditions.closed;
 	if (call->session->flags & SESSION_PRIMARY) /* or the file that is being loaded */
 		return REFUSAL_NONE;
 	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
@@ -168,7 +167,7 @@ refusal_when_closed(const struct server_group *group, const struct call *call, u
 	if ((closed & GROUP_AOF_FAILED) &&
 	    ((flags & COMMAND_WRITE) || (call->command->traits & TRAIT_PROBES)))
 		return REFUSAL_AOF_FAILED;
-	if (lacks_sync_replicas(group, call, flags))
+	if (lacks_sync_replicas(call, flags))
 		return REFUSAL_NO_SYNC_REPLICAS;
 	if (closed < GROUP_BUSY || may_run_while_busy(call, flags))
 		return REFUSAL_NONE;
@@ -177,22 +176,40 @@ refusal_when_closed(const struct server_group *group, const struct call *call, u
 
 /* Returns whether there are fewer good replicas than min-replicas-to-write. */
 static bool
-lacks_replicas(const struct server *server)
+lacks_replicas(const struct server *server, const struct call *call)
 {
 	const struct config *config = &server->config;
 	return config->min_replicas_to_write > 0 && config->min_replicas_max_lag_s > 0 &&
-	       (unsigned)__builtin_popcountll(
-		       atomic_load_explicit(&server->group->good_replicas, memory_order_relaxed)) <
-		       config->min_replicas_to_write;
+	       call->conditions.good_replicas < config->min_replicas_to_write;
 }
 
 /* stop-writes-on-bgsave-error makes sure that a failed save does not go unnoticed. */
 static bool
-lacks_disk(const struct server *server)
+lacks_disk(const struct server *server, const struct call *call)
 {
 	const struct config *config = &server->config;
-	return atomic_load_explicit(&server->group->save_failed, memory_order_relaxed) &&
-	       config->stop_writes_on_bgsave_error && config->save_points.count > 0;
+	return call->conditions.save_failed && config->stop_writes_on_bgsave_error &&
+	       config->save_points.count > 0;
+}
+
+static ALWAYS_INLINE void
+read_write_conditions(const struct server_group *group, struct conditions *c)
+{
+	uint64_t good = atomic_load_explicit(&group->good_replicas, memory_order_relaxed);
+	c->good_replicas = (uint8_t)__builtin_popcountll(good);
+	c->save_failed = atomic_load_explicit(&group->save_failed, memory_order_relaxed);
+}
+
+/* Reads what the commands of a script will be checked against. Returns false without memory. */
+static NOINLINE bool
+read_script_conditions(struct server *server, struct call *call)
+{
+	const struct transaction *t = call_transaction(call);
+	bool has_script =
+		t != NULL ? t->has_script : (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
+	read_write_conditions(server->group, &call->conditions);
+	return !has_script || server->group->slots == NULL ||
+	       (call->session->flags & SESSION_PRIMARY) || redirect_copy_slots(server);
 }
 
 /*
@@ -200,17 +217,24 @@ lacks_disk(const struct server *server)
  * commands need only memory.
  */
 static enum refusal
-refusal_of_write(struct server *server, const struct call *call, unsigned flags)
+refusal_of_write(struct server *server, struct call *call, unsigned flags)
 {
-	bool writes = (flags & (COMMAND_WRITE | COMMAND_DENYOOM)) != 0 ||
-		      (call->command->traits & TRAIT_PROBES) != 0;
+	const uint32_t runs_others = TRAIT_RUNS_QUEUE | TRAIT_RUNS_SCRIPT;
+	uint32_t traits = call->command->traits;
+	bool writes = (flags & (COMMAND_WRITE | COMMAND_DENYOOM)) != 0;
+	if (!writes && !(traits & (TRAIT_PROBES | runs_others)))
+		return REFUSAL_NONE;
 	if ((flags & COMMAND_DENYOOM) && !memory_make_room(server, call))
 		return REFUSAL_NO_MEMORY;
-	if (!writes || (call->session->flags & SESSION_PRIMARY))
+	if (!(traits & runs_others))
+		read_write_conditions(server->group, &call->conditions);
+	else if (!read_script_conditions(server, call))
+		return REFUSAL_NO_MEMORY;
+	if ((!writes && (traits & runs_others)) || (call->session->flags & SESSION_PRIMARY))
 		return REFUSAL_NONE;
-	if (lacks_disk(server))
+	if (lacks_disk(server, call))
 		return REFUSAL_SAVE_FAILED;
-	if ((flags & COMMAND_WRITE) && lacks_replicas(server))
+	if ((flags & COMMAND_WRITE) && lacks_replicas(server, call))
 		return REFUSAL_NO_REPLICAS;
 	return REFUSAL_NONE;
 }
@@ -269,18 +293,20 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		return REFUSAL_REPLICA_LINK;
 	if (call->command == NULL || !call->admitted)
 		return refusal_of_words(call);
+	redirect_read_conditions(server, call);
 	if (__builtin_expect(call->refused_as_busy, false))
 		return refusal_by_script(server, call, w);
 	unsigned flags = call_flags(call);
 	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI))
 		return REFUSAL_IN_TRANSACTION;
-	if ((group->slots != NULL || group->mode != 0) && (session & SESSION_PRIMARY) == 0)
+	if ((group->slots != NULL || call->conditions.mode != 0) &&
+	    (session & SESSION_PRIMARY) == 0)
 		refusal = refusal_of_role(server, call, flags, w);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
-	uint32_t closed = atomic_load_explicit(&group->closed, memory_order_acquire);
-	if (__builtin_expect(closed != 0, false))
-		refusal = refusal_when_closed(group, call, closed, flags);
+	call->conditions.closed = atomic_load_explicit(&group->closed, memory_order_acquire);
+	if (__builtin_expect(call->conditions.closed != 0, false))
+		refusal = refusal_when_closed(call, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
 	if (refusal == REFUSAL_NONE &&
@@ -434,13 +460,14 @@ refuse_in_script(struct server *server, enum refusal refusal, const char *error)
 }
 
 const char *
-refusal_when_stale(struct server *server, unsigned flags)
+refusal_when_stale(struct server *server, const struct call *call)
 {
-	uint32_t mode = group_mode(server->group);
+	uint32_t mode = call->conditions.mode;
 	bool refused = server->group->slots != NULL ? (mode & SLOT_MODE_STALE_REFUSED) != 0
 						    : !server->config.replica_serve_stale_data;
 	bool stale = (mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_LINK_UP);
-	if (!stale || !refused || (flags & COMMAND_STALE))
+	if (!stale || !refused || (call_flags(call) & COMMAND_STALE) ||
+	    (call->session->flags & SESSION_PRIMARY))
 		return NULL;
 	return refuse_in_script(server, REFUSAL_STALE,
 				"ERR Can not execute the command on a stale replica");
@@ -449,19 +476,19 @@ refusal_when_stale(struct server *server, unsigned flags)
 const char *
 refusal_of_script_write(struct server *server, const struct call *call)
 {
-	uint32_t mode = group_mode(server->group);
+	uint32_t mode = call->conditions.mode;
 	if (!(call_flags(call) & COMMAND_WRITE) || (call->session->flags & SESSION_PRIMARY))
 		return NULL;
 	if (((mode & SLOT_MODE_REPLICA) && server->config.replica_read_only) ||
 	    slot_mode_takes_over(mode))
 		return count(server, REFUSAL_READ_ONLY);
-	if (lacks_disk(server))
+	if (lacks_disk(server, call))
 		return count(server, REFUSAL_SAVE_FAILED);
-	if (atomic_load_explicit(&server->group->closed, memory_order_acquire) & GROUP_AOF_FAILED)
+	if (call->conditions.closed & GROUP_AOF_FAILED)
 		return count(server, REFUSAL_AOF_FAILED);
-	if (lacks_sync_replicas(server->group, call, COMMAND_WRITE))
+	if (lacks_sync_replicas(call, COMMAND_WRITE))
 		return count(server, REFUSAL_NO_SYNC_REPLICAS);
-	return lacks_replicas(server) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
+	return lacks_replicas(server, call) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
 }
 
 bool

@@ -9,7 +9,8 @@
 
 /*
  * Returns REFUSAL_NONE, and writes nothing, if the call may run. Otherwise the reason is counted
- * and w has the error or the redirection. It may evict keys to make room for the call.
+ * and w has the error or the redirection. It may evict keys to make room for the call. It sets
+ * call->conditions.
  */
 enum refusal call_refuse(struct server *server, struct call *call, struct resp_writer *w);
 /* Counts a connection that gets -DENIED in place of a session. */
@@ -20,8 +21,9 @@ struct resp_writer *refuse_in_handler(struct server *server, enum refusal refusa
 /* Counts the refusal of a redis.call(), and returns error, which is its text for scripts. */
 const char *refuse_in_script(struct server *server, enum refusal refusal, const char *error);
 /* Both count and return the error for a command of a script, or NULL if it may run: on a replica
- * whose link to the primary is down; and for the script's first write. */
-const char *refusal_when_stale(struct server *server, unsigned flags);
+ * whose link to the primary is down; and for the script's first write. They decide by
+ * call->conditions. */
+const char *refusal_when_stale(struct server *server, const struct call *call);
 const char *refusal_of_script_write(struct server *server, const struct call *call);
 /* Returns whether a known command, or subcommand, has a number of arguments that it takes. */
 bool call_arity_is_valid(const struct call *call);

@@ -5,6 +5,7 @@
 
 #include "app/server/memory.h"
 #include "app/server/own_times.h"
+#include "app/server/redirect.h"
 #include "app/server/server_internal.h"
 #include "app/server/stats/slot_stats.h"
 #include "app/server/users.h"
@@ -138,6 +139,7 @@ server_destroy(struct server *server)
 {
 	struct allocator *a = server->allocator;
 	own_times_free(server);
+	redirect_free(server);
 	server->commands.scripts.destroy(server);
 	if (server->group != NULL && server->member == 0) { /* for all members */
 		keyspace_set_exclusive(server->keys, true);

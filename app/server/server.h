@@ -57,6 +57,21 @@ enum call_locks {
 	LOCKS_ANY_KEY = 8,     /* LOCK_ANY_KEY */
 };
 
+/*
+ * What other lcores may change while a call runs. It is read once, when the call is checked. The
+ * commands of a transaction or script see only this copy, so a change cannot stop them halfway.
+ */
+struct conditions {
+	uint32_t mode;    /* enum slot_mode */
+	uint32_t closed;  /* server_group.closed */
+	uint32_t word;    /* of slot, in the slot table */
+	uint16_t slot;    /* in cluster mode: that of the first key, or SLOT_COUNT */
+	uint16_t primary; /* on a replica in cluster mode: slot_table.primary */
+	/* These two are read only for a write, a transaction or a script. */
+	uint8_t good_replicas;
+	bool save_failed;
+};
+
 struct call {
 	struct session *session;
 	const struct span *argv;
@@ -75,6 +90,7 @@ struct call {
 	struct blocked_client *blocked_client; /* NULL: it may not wait */
 	/* With LOCKS_MORE_KEYS: the slots of the keys that follow the first one. */
 	uint16_t more_slots[KEY_GROUP_MAX - 1];
+	struct conditions conditions; /* set by call_execute() */
 };
 
 /* Returns whether a running call is part of a transaction or script, and so must reply at once. */

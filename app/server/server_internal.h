@@ -96,6 +96,7 @@ struct server {
 	uint64_t over_since_us;        /* when maxmemory was exceeded; 0: it is not */
 	double stale_share;            /* share of the sampled keys that had expired */
 	struct slot_stats *slot_stats; /* stats/slot_stats.h; NULL: none */
+	struct slot_copy *slot_copy;   /* redirect_copy_slots(); NULL: none yet */
 	struct slowlog logs[LOG_KINDS];
 	struct acl_log acl_log;
 	struct latency latency;

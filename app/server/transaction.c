@@ -385,8 +385,10 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	call_end_group(server); /* EXEC's own: they are another one */
 	/* Every call runs (T2), even if the reply finds no room and the client will be closed. */
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
+		keyspace_interleave(server->keys, BEFORE_INNER_CALL);
 		q->call.session = call->session;
 		q->call.grouped = true;
+		q->call.conditions = call->conditions;
 		uint32_t before = w->errors;
 		if (!refuse_in_transaction(server, &q->call, w))
 			call_run(server, &q->call, w);

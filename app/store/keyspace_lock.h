@@ -33,7 +33,14 @@ enum lock_flag {
 };
 
 /* Where keyspace_watch.interleave is called. */
-enum lock_moment { AFTER_LOCK, BEFORE_APPEND, BEFORE_UNLOCK, BETWEEN_PREFETCHES };
+enum lock_moment {
+	AFTER_LOCK,
+	BEFORE_APPEND,
+	BEFORE_UNLOCK,
+	BETWEEN_PREFETCHES,
+	BETWEEN_COUNTS,
+	BEFORE_INNER_CALL,
+};
 
 /* Returns false if this view has the keyspace to itself (L4). */
 bool keyspace_needs_locks(const struct keyspace *ks);

@@ -96,7 +96,7 @@ static const char *
 refusal_of_state(struct scripting *s, const struct call *call, unsigned flags)
 {
 	const struct script_run *run = &s->run;
-	const char *why = refusal_when_stale(s->server, flags);
+	const char *why = refusal_when_stale(s->server, call);
 	if (why != NULL)
 		return why;
 	if (run->read_only && (flags & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)))
@@ -204,7 +204,9 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 		.s = s
         };
 	s->session.protocol = (uint8_t)protocol;
+	keyspace_interleave(server->keys, BEFORE_INNER_CALL);
 	call_identify_inside(server, &call, s->run.call);
+	redirect_inherit_conditions(server, &call, s->run.call);
 	const char *why = refusal_of(s, &call);
 	if (why != NULL)
 		resp_error(&to.w, why);

@@ -75,11 +75,12 @@ take_place(const struct server *server, const struct call *call, struct scan_pla
 	return true;
 }
 
-/* Returns the end of the range of slots, from this one on, that are served in the same way. */
+/* Returns the end of the range of slots, from this one on, that are served in the same way. word
+ * is the one by which the call was admitted: the first slot may be another node's by now. */
 static uint32_t
-range_end(const struct slot_table *slots, uint32_t first)
+range_end(const struct slot_table *slots, uint32_t first, uint32_t word)
 {
-	uint32_t word = slot_table_get(slots, (uint16_t)first), end = first + 1;
+	uint32_t end = first + 1;
 	while (end < SLOT_COUNT && end - first < SLOTS_MAX &&
 	       slot_table_get(slots, (uint16_t)end) == word)
 		end++;
@@ -121,7 +122,8 @@ cmd_clusterscan(struct server *server, struct call *call, struct resp_writer *w)
 			    w);
 	} else {
 		scan.end = only != SLOT_COUNT ? only + 1
-					      : range_end(server->group->slots, scan.from.slot);
+					      : range_end(server->group->slots, scan.from.slot,
+							  call->conditions.word);
 		key_scan_reply(server, call, &scan, w);
 	}
 }

@@ -55,6 +55,7 @@ check(const char *words)
 {
 	session_fixture_identify(&session_fixture, words);
 	session_fixture_writer(&session_fixture);
+	redirect_read_conditions(session_fixture.server, &session_fixture.call);
 	return redirect_check(session_fixture.server, &session_fixture.call,
 			      &session_fixture.writer);
 }

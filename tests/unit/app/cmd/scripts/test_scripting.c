@@ -310,6 +310,7 @@ START_TEST(each_refusal_of_a_call_has_its_counter)
 	expect_refusal(d, "redis.call('cluster', 'addslots', 1)", REFUSAL_SCRIPT_UNSUPPORTED);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		slot_table_set(table, (uint16_t)slot, slot_word(SLOT_LOCAL, 0));
+	slot_table_publish(table);
 	expect_refusal(d, "#!lua\nredis.call('get', 'a') redis.call('get', 'b')",
 		       REFUSAL_SCRIPT_CROSS_SLOT);
 	server_fixture_close(d);
