@@ -352,7 +352,7 @@ delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct plac
 	begin_change(t);
 	remove_at(ks, place);
 	count_keys(ks, -1);
-	slot_tally_note(&ks->database->all, slot, --t->count);
+	note_fewer(ks, &ks->database->all, slot, --t->count);
 	uncount_entry(ks, slot, e);
 	entry_free(ks, e);
 	if (t->count == 0 && ks->guard != NULL)

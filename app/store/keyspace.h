@@ -188,6 +188,8 @@ void keyspace_publish(struct keyspace *ks);
  * have handed out. They need no lock. */
 uint64_t keyspace_count(const struct keyspace *ks);
 uint64_t keyspace_count_of(const struct keyspace *ks, uint32_t db);
+/* Returns a number of keys that the database had at one moment during the call. */
+uint64_t keyspace_count_exactly(const struct keyspace *ks, uint32_t db);
 size_t keyspace_used(const struct keyspace *ks);
 /* Returns whether another view has deleted data that it has yet to free. */
 bool keyspace_others_release(const struct keyspace *ks);

@@ -57,7 +57,7 @@ keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
 			for (unsigned k = 0; k < entries_in(b); k++)
 				uncount_entry(ks, slot, b->at[k]);
 	count_keys(ks, -(int64_t)count);
-	slot_tally_note(&ks->database->all, slot, 0);
+	note_fewer(ks, &ks->database->all, slot, 0);
 	begin_change(t);
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		bucket_clear(ks, bucket_at(t, i));

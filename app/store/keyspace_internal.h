@@ -68,7 +68,8 @@ struct flushed_tables {
 struct view_figures {
 	struct keyspace_sums sums;
 	uint64_t count;
-	_Atomic uint64_t shown_count; /* other views read this: keyspace_publish() */
+	_Atomic uint64_t shown_count;             /* other views read this: keyspace_publish() */
+	_Atomic uint64_t census, count_at_census; /* see keyspace_count_exactly() */
 	struct view_figures *next_unshown;
 	bool unshown; /* it is in the view's list */
 	uint8_t padding[CACHE_LINE];
@@ -98,6 +99,8 @@ struct shared_keys {
 	uint8_t padding[CACHE_LINE];
 	struct defrag defrag; /* under LOCK_DEFRAG */
 	uint8_t more_padding[CACHE_LINE];
+	_Atomic uint64_t census; /* calls of keyspace_count_exactly() so far */
+	uint8_t census_padding[CACHE_LINE];
 	uint32_t database_count;
 	_Atomic uint32_t last_database;         /* those with higher numbers have no tables */
 	_Atomic(struct database *) databases[]; /* NULL: it has no tables */
@@ -115,6 +118,8 @@ struct keyspace {
 	bool listening;       /* watch->changed hears of every change */
 	bool advanced_expiry; /* keyspace_advanced_expiry() */
 	uint32_t held_count;
+	uint32_t emptied_from,
+		emptied_end;      /* the databases of note_fewer() since we held no lock */
 	uint16_t prefetched_slot; /* the last one of keyspace_prefetch_table() */
 	uint8_t prefetches;       /* counts the groups, and wraps */
 	bool long_entries;        /* on average, when prefetches was last 0 */
@@ -193,6 +198,21 @@ count_keys(struct keyspace *ks, int64_t more)
 	f->unshown = true;
 	f->next_unshown = ks->unshown;
 	ks->unshown = f;
+}
+
+/* Notes that a slot has fewer keys. The weight of an empty one falls only when it is unlocked,
+ * since a transaction may be replacing its only key, and other lcores skip slots without weight. */
+static inline void
+note_fewer(struct keyspace *ks, struct slot_tally *tally, uint32_t slot, uint32_t keys)
+{
+	if (keys > 0 || !ks->needs_locks) {
+		slot_tally_note(tally, slot, keys);
+		return;
+	}
+	if (ks->emptied_end == 0 || ks->selected < ks->emptied_from)
+		ks->emptied_from = ks->selected;
+	if (ks->selected >= ks->emptied_end)
+		ks->emptied_end = ks->selected + 1;
 }
 
 /* Orders accesses to buckets against those to the version. ThreadSanitizer has no fences, and does
@@ -419,7 +439,7 @@ uncount_expiry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 		return;
 	ks->figures->sums.expires--;
 	ks->figures->sums.expire_ms -= entry_expire_ms(e);
-	slot_tally_note(&ks->database->expiring, slot, --ks->database->expires_in[slot]);
+	note_fewer(ks, &ks->database->expiring, slot, --ks->database->expires_in[slot]);
 }
 
 /* Call this when an entry is removed. */

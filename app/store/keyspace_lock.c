@@ -99,6 +99,24 @@ keyspace_locks_held(const struct keyspace *ks)
 	return ks->held_count;
 }
 
+/* Does what note_fewer() has put off, for all held slots but the first so many. */
+static NOINLINE void
+weigh_emptied(struct keyspace *ks, uint32_t keep)
+{
+	for (uint32_t db = ks->emptied_from; db < ks->emptied_end; db++) {
+		struct database *d = database_of(ks, db);
+		for (uint32_t i = keep; d != NULL && i < ks->held_count; i++) {
+			uint32_t slot = ks->held[i];
+			if (slot >= SLOT_COUNT)
+				continue;
+			slot_tally_note(&d->all, slot, d->tables[slot].count);
+			slot_tally_note(&d->expiring, slot, d->expires_in[slot]);
+		}
+	}
+	if (keep == 0)
+		ks->emptied_from = ks->emptied_end = 0;
+}
+
 ALWAYS_INLINE void
 keyspace_unlock(struct keyspace *ks, uint32_t keep)
 {
@@ -106,6 +124,8 @@ keyspace_unlock(struct keyspace *ks, uint32_t keep)
 		return;
 	keyspace_interleave(ks, BEFORE_UNLOCK);
 	keyspace_publish(ks);
+	if (ks->emptied_end != 0)
+		weigh_emptied(ks, keep);
 	while (ks->held_count > keep) {
 		struct table *t = lock_of(ks, ks->held[--ks->held_count]);
 		atomic_store_explicit(&t->state, state_of(t) & ~STATE_HOLDER, memory_order_release);
@@ -118,6 +138,7 @@ keyspace_set_exclusive(struct keyspace *ks, bool exclusive)
 	struct shared_keys *shared = ks->shared;
 	for (unsigned i = 0; i < shared->view_count; i++) {
 		keyspace_publish(shared->views[i]);
+		weigh_emptied(shared->views[i], 0); /* a script may hold locks */
 		shared->views[i]->needs_locks = !exclusive && shared->view_count > 1;
 	}
 }

@@ -73,12 +73,24 @@ keyspace_destroy(struct keyspace *ks)
 	a->release(a, shared, shared_size(shared->database_count));
 }
 
+static ALWAYS_INLINE void
+show_count(const struct shared_keys *shared, struct view_figures *f)
+{
+	uint64_t census = atomic_load(&shared->census);
+	if (census != atomic_load_explicit(&f->census, memory_order_relaxed)) {
+		uint64_t before = atomic_load_explicit(&f->shown_count, memory_order_relaxed);
+		atomic_store_explicit(&f->count_at_census, before, memory_order_release);
+		atomic_store_explicit(&f->census, census, memory_order_release);
+	}
+	atomic_store_explicit(&f->shown_count, f->count, memory_order_release);
+}
+
 ALWAYS_INLINE void
 keyspace_publish(struct keyspace *ks)
 {
 	bool releasing = ks->lazyfree.first != NULL || *first_unguarded(ks) != NULL;
 	for (struct view_figures *f; (f = ks->unshown) != NULL; ks->unshown = f->next_unshown) {
-		atomic_store_explicit(&f->shown_count, f->count, memory_order_relaxed);
+		show_count(ks->shared, f);
 		f->unshown = false;
 	}
 	atomic_store_explicit(&ks->shown_used, ks->allocator->used, memory_order_relaxed);
@@ -102,6 +114,39 @@ keyspace_count_of(const struct keyspace *ks, uint32_t db)
 					: atomic_load_explicit(&d->figures[i].shown_count,
 							       memory_order_relaxed);
 	return at_least_zero(count);
+}
+
+/* Returns what another view had shown when the census began, unless a later one has begun. */
+static uint64_t
+count_at(const struct view_figures *f, uint64_t census)
+{
+	uint64_t shown = atomic_load(&f->shown_count);
+	return atomic_load(&f->census) < census ? shown : atomic_load(&f->count_at_census);
+}
+
+/*
+ * A plain sum could include one lcore's deletion of a key, and miss another's earlier addition of
+ * it. So the reader begins a census, and a view that publishes during one first saves its old
+ * count. No writer waits. A reader that is overtaken joins the later census.
+ */
+uint64_t
+keyspace_count_exactly(const struct keyspace *ks, uint32_t db)
+{
+	if (!ks->needs_locks)
+		return keyspace_count_of(ks, db);
+	uint64_t latest = atomic_fetch_add(&ks->shared->census, 1) + 1, census, count;
+	do {
+		const struct database *d = database_of(ks, db);
+		census = latest;
+		count = 0;
+		for (unsigned i = 0; d != NULL && i < ks->shared->view_count; i++) {
+			keyspace_interleave(ks, BETWEEN_COUNTS);
+			count += i == ks->index ? d->figures[i].count
+						: count_at(&d->figures[i], census);
+		}
+		latest = atomic_load(&ks->shared->census);
+	} while (latest != census);
+	return count;
 }
 
 uint64_t

@@ -95,8 +95,11 @@ random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 			failures++;
 			continue;
 		}
-		if (nth < (expiring ? ks->database->expires_in[slot] : table_of(ks, slot)->count))
+		uint32_t keys =
+			expiring ? ks->database->expires_in[slot] : table_of(ks, slot)->count;
+		if (nth < keys)
 			return slot;
+		failures += keys == 0; /* we have emptied it, and still hold it: note_fewer() */
 		keyspace_unlock(ks, held);
 	}
 	return SLOT_COUNT;

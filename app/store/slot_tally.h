@@ -2,8 +2,9 @@
  * then be drawn with equal chances, however unevenly slots are filled.
  *
  * Exact counts would make all lcores write the same cache lines. So each slot has a weight instead:
- * at least its number of keys, at most 1.6 times that, and 0 if it is empty. It changes only when
- * the count leaves that range. A draw that lands beyond a slot's keys is repeated.
+ * at least its number of keys, at most 1.6 times that, and 0 if it is empty and unlocked. It
+ * changes only when the count leaves that range. A draw that lands beyond a slot's keys is
+ * repeated.
  */
 #pragma once
 #include <stdatomic.h>

@@ -301,7 +301,7 @@ cmd_dbsize(struct server *server, struct call *call, struct resp_writer *w)
 {
 	uint64_t count = 0;
 	if ((call->session->flags & SESSION_ONE_LCORE) == 0 && !keyspace_hides(server->keys))
-		count = keyspace_count_of(server->keys, call->session->db);
+		count = keyspace_count_exactly(server->keys, call->session->db);
 	else
 		for (uint32_t slot = 0; (slot = next_slot(server, call, slot)) < SLOT_COUNT; slot++)
 			count += keyspace_slot_count(server->keys, (uint16_t)slot);
