@@ -20,6 +20,10 @@ program = executable('stress_commands', 'commands.c', 'commands_check.c', 'comma
   dependencies: [cmd_dep, dependency('threads')], c_args: march)
 test('stress/commands', program, suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 200)
 stress_programs += program
+program = executable('stress_scan', 'scan.c', include_directories: root,
+  dependencies: [cmd_dep, dependency('threads')], c_args: march)
+test('stress/scan', program, suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 60)
+stress_programs += program
 alias_target('stress', stress_programs)
 if dpdk.found() and get_option('b_sanitize') != 'thread'
   test('stress/mail',

@@ -1,7 +1,8 @@
 /* tests/sim/node/lcores.h - cases of one node and its lcores: most are in lcores.c, those with a
  * replica in lcores_replica.c, those with a primary in lcores_primary.c, those of commands that ask
  * all lcores in lcores_gather.c, those of pipelines in lcores_pipeline.c, those of busy slots in
- * lcores_park.c and lcores_locks.c, and those at limits in lcores_limits.c. */
+ * lcores_park.c and lcores_locks.c, those inside transactions and scripts in lcores_atomic.c, and
+ * those at limits in lcores_limits.c. */
 #pragma once
 #include <stdbool.h>
 
@@ -72,6 +73,10 @@ void migrate_writes_a_part_in_each_turn(struct host *host);
 void migrate_deletes_a_part_in_each_turn(struct host *host);
 void an_event_takes_so_many_steps_at_most(struct host *host);
 void a_key_that_expires_is_no_change_to_save(struct host *host);
+
+void a_unit_is_admitted_once(struct host *host);
+void scan_finds_a_key_that_is_being_replaced(struct host *host);
+void dbsize_is_the_size_of_one_moment(struct host *host);
 
 void who_asks_all_lcores_may_leave(struct host *host);
 void keys_sees_all_of_a_write_or_nothing(struct host *host);

@@ -9,6 +9,7 @@ sim_node = executable('sim_node',
 # Single stories of one node and its lcores, told by hand.
 sim_lcores = executable('sim_lcores',
   files('arena.c', 'caller.c', 'disk.c', 'env.c', 'host.c', 'interleave.c', 'lcores.c',
+    'lcores_atomic.c',
     'lcores_gather.c', 'lcores_limits.c', 'lcores_locks.c', 'lcores_park.c', 'lcores_pipeline.c',
     'lcores_primary.c', 'lcores_replica.c', 'net.c', 'scheduler.c'),
   include_directories: root,
