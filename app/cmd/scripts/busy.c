@@ -6,7 +6,8 @@
 
 #include "proto/base/shared_words.h"
 
-#define EVENTS_US      1000 /* packets wait so long at most while a script runs */
+#define EVENTS_US      1000   /* packets wait so long at most while a script runs */
+#define FROZEN_US      100000 /* scripting.h X6 */
 #define NAME_SHOWN_MAX (SCRIPT_NOTE_MAX / 2)
 
 static uint64_t
@@ -68,7 +69,7 @@ script_is_undone(const struct server *server)
 uint64_t
 script_time_us(struct scripting *s)
 {
-	if (s->run.time_us == 0)
+	if (s->run.time_us == 0 || runs_us(s) >= FROZEN_US)
 		s->run.time_us = server_wall_us(s->server);
 	return s->run.time_us;
 }
@@ -163,6 +164,8 @@ script_poll(void *scripting)
 	if (s->run.call == NULL || us < s->run.events_at_us)
 		return SCRIPT_GOES_ON;
 	s->run.time_is_stale = true;
+	if (us >= FROZEN_US)
+		renew_time(s);
 	bool is_long = (state_of(server) & SCRIPT_IS_LONG) != 0;
 	if (!is_long && limit_ms != 0 && us / 1000 >= limit_ms) {
 		is_long = true;

@@ -30,7 +30,7 @@ bool script_may_write(struct server *server);
 bool script_is_undone(const struct server *server);
 /* struct script_host.poll */
 enum script_verdict script_poll(void *scripting);
-/* Returns the Unix time for TIME, which stays the same while the script runs. */
+/* Returns the Unix time for TIME, which stands still at first (scripting.h X6). */
 uint64_t script_time_us(struct scripting *s);
 /* Gets access to the keys of a command of the script (scripting.h X3). Returns false if the script
  * lacks LOCK_ANY_KEY for that: the proof that it needs none was wrong. The wait, which may be for

@@ -7,7 +7,9 @@
  *                                              script_command(): refused, or run as a client's
  *
  * X1  Replicas get what a script's commands did, as one MULTI ... EXEC if it is more than one.
- * X2  Once a command that writes has been called, none is refused for the state of the node.
+ * X2  Its commands are checked against the conditions under which it, or its transaction, was
+ *     admitted (struct conditions). Once one that writes has been called, none is refused for the
+ *     state of the node.
  * X3  A script begins with the locks of its declared keys. It locks further slots as it meets them,
  *     and keeps all to its end. For a command that needs a barrier, it stops the other members from
  *     then on. So it is as if it had run alone.
@@ -16,8 +18,9 @@
  *     lock: script/declared_keys.h.
  * X5  Texts and libraries are known to all members at once. What a library keeps between two calls
  *     of its functions is each member's own.
- * X6  Time stands still for a script: for TIME, for expiry, and for the TTLs that it sets. Only a
- *     long wait for a lock moves it on, since Redis would have started the script after that wait.
+ * X6  No key expires during a script. For its first 100 ms, time also stands still for TIME and
+ *     for TTLs; then it moves on, so that a script which waits for it ends. A long wait for a lock
+ *     moves the time of TTLs on too, since Redis would have started the script after that wait.
  */
 #pragma once
 #include "app/cmd/command.h"
