@@ -16,11 +16,11 @@
 
 /* ---- handlers ---- */
 
+/* Current servers refuse a timeout whose end overflows. Programs pass it to mean "for ever". */
 static bool
-check_timeout(const struct server *server, long double ms, uint64_t *timeout_ms,
-	      struct resp_writer *w)
+check_timeout(long double ms, uint64_t *timeout_ms, struct resp_writer *w)
 {
-	if (ms < 0 || ms > (long double)(INT64_MAX - server->wall_ms)) {
+	if (ms < 0 || ms >= 0x1p63L) {
 		resp_error(w, ms < 0 ? "ERR timeout is negative" : "ERR timeout is out of range");
 		return false;
 	}
@@ -29,23 +29,21 @@ check_timeout(const struct server *server, long double ms, uint64_t *timeout_ms,
 }
 
 bool
-take_timeout(const struct server *server, struct span word, uint64_t *timeout_ms,
-	     struct resp_writer *w)
+take_timeout(struct span word, uint64_t *timeout_ms, struct resp_writer *w)
 {
 	long double seconds;
 	if (float_parse(word, &seconds))
-		return check_timeout(server, ceill(seconds * 1000), timeout_ms, w);
+		return check_timeout(ceill(seconds * 1000), timeout_ms, w);
 	resp_error(w, "ERR timeout is not a float or out of range");
 	return false;
 }
 
 bool
-take_timeout_ms(const struct server *server, struct span word, uint64_t *timeout_ms,
-		struct resp_writer *w)
+take_timeout_ms(struct span word, uint64_t *timeout_ms, struct resp_writer *w)
 {
 	int64_t ms;
 	if (number_parse(word.at, word.len, &ms))
-		return check_timeout(server, (long double)ms, timeout_ms, w);
+		return check_timeout((long double)ms, timeout_ms, w);
 	resp_error(w, "ERR timeout is not an integer or out of range");
 	return false;
 }

@@ -111,10 +111,8 @@ struct blocked_client_keys {
 
 /* These parse a timeout: in seconds with a fraction, or in whole milliseconds. On error they reply
  * and return false. */
-bool take_timeout(const struct server *server, struct span word, uint64_t *timeout_ms,
-		  struct resp_writer *w);
-bool take_timeout_ms(const struct server *server, struct span word, uint64_t *timeout_ms,
-		     struct resp_writer *w);
+bool take_timeout(struct span word, uint64_t *timeout_ms, struct resp_writer *w);
+bool take_timeout_ms(struct span word, uint64_t *timeout_ms, struct resp_writer *w);
 /* Narrows keys to those that the handler should try in this run of the call. */
 void blocked_client_narrow(const struct call *call, struct blocked_client_keys *keys);
 /* Returns the place of the ready key if the call runs again, NULL in its first run. */

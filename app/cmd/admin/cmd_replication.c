@@ -15,21 +15,21 @@ cmd_replication(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static bool
-check_wait(const struct server *server, const struct call *call, struct resp_writer *w)
+check_wait(const struct call *call, struct resp_writer *w)
 {
 	int64_t replicas;
 	uint64_t timeout_ms;
 	return take_integer(call->argv[1], &replicas, w) &&
-	       take_timeout_ms(server, call->argv[2], &timeout_ms, w);
+	       take_timeout_ms(call->argv[2], &timeout_ms, w);
 }
 
 /* WAIT is answered at once in a script, and if its arguments are wrong. */
 enum command_scope
 wait_scope(const struct server *server, const struct call *call)
 {
+	(void)server;
 	struct resp_writer nowhere = {.sink = &call_nowhere};
-	bool waits =
-		(call->session->flags & SESSION_SCRIPT) == 0 && check_wait(server, call, &nowhere);
+	bool waits = (call->session->flags & SESSION_SCRIPT) == 0 && check_wait(call, &nowhere);
 	return waits ? SCOPE_REPLICAS : SCOPE_CONN;
 }
 
@@ -44,7 +44,7 @@ waitaof_scope(const struct server *server, const struct call *call)
 void
 cmd_wait(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server_is_replica(server) || check_wait(server, call, w))
+	if (server_is_replica(server) || check_wait(call, w))
 		cmd_replication(server, call, w);
 }
 

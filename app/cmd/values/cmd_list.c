@@ -599,7 +599,7 @@ move_or_wait(struct server *server, struct call *call, enum list_end from, enum 
 	struct blocked_client_keys keys = {.first = 1, .count = 1, .type = VALUE_LIST};
 	struct span fed[5] = {name};
 	struct members source;
-	if (!take_timeout(server, call->argv[call->argc - 1], &keys.timeout_ms, w) ||
+	if (!take_timeout(call->argv[call->argc - 1], &keys.timeout_ms, w) ||
 	    !members_begin(server, call->argv[1], VALUE_LIST, &source, w))
 		return;
 	if (source.c == NULL) {

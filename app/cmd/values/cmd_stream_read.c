@@ -63,7 +63,7 @@ take_option(struct call *call, uint32_t *i, bool in_group, struct reading *r, st
 	uint32_t more = call->argc - *i - 1;
 	if (more > 0 && span_is(word, "block")) {
 		r->waits = true;
-		return take_timeout_ms(r->server, call->argv[++*i], &r->timeout_ms, w);
+		return take_timeout_ms(call->argv[++*i], &r->timeout_ms, w);
 	}
 	if (more > 0 && span_is(word, "count"))
 		return take_count(call->argv[++*i], r, w);

@@ -522,7 +522,7 @@ pop_or_wait(struct server *server, struct call *call, const struct pop_form *for
 	    struct resp_writer *w)
 {
 	struct blocked_client_keys keys = {.first = 1, .count = call->argc - 2, .type = form->type};
-	if (!take_timeout(server, call->argv[call->argc - 1], &keys.timeout_ms, w))
+	if (!take_timeout(call->argv[call->argc - 1], &keys.timeout_ms, w))
 		return;
 	blocked_client_narrow(call, &keys);
 	for (uint32_t i = 0; i < keys.count; i++) {
@@ -552,7 +552,7 @@ pop_some(struct server *server, struct call *call, bool waits, const struct pop_
 	struct members m = {.c = NULL};
 	struct blocked_client_keys keys = {.type = form->type};
 	if (!take_pop_order(call, waits ? 2 : 1, form->words[0], form->words[1], &o, w) ||
-	    (waits && !take_timeout(server, call->argv[1], &keys.timeout_ms, w)))
+	    (waits && !take_timeout(call->argv[1], &keys.timeout_ms, w)))
 		return;
 	keys.first = o.first;
 	keys.count = o.end - o.first;
