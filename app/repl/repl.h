@@ -37,6 +37,8 @@ void repl_act(struct repl_lcore *l);
 void repl_flush(struct repl_lcore *l);
 /* The same for all lcores, inside a barrier. */
 void repl_flush_all(const struct repl *repl);
+/* Notes a command that begins at this offset, inside a transaction of our primary. */
+void repl_mark_received(struct repl *repl, const struct command *command, uint64_t offset);
 /* Returns the stream offset up to which the most advanced replica of the node has been sent.
  * REPL_NOBODY_FOLLOWS: there is none. */
 #define REPL_NOBODY_FOLLOWS UINT64_MAX

@@ -155,7 +155,11 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		return;
 	}
 	if (call->argc >= 3 && span_is(call->argv[1], "ack")) {
-		int64_t synced = 0;
+		int64_t synced = 0, lacks = 0;
+		const struct span *last = &call->argv[call->argc - 1];
+		if (span_is(last[-1], "lacks"))
+			(void)!number_parse(last->at, last->len, &lacks);
+		replica_set_lacks(l, client, (unsigned)lacks & NEWER_ALL);
 		if (call->argc >= 5 && span_is(call->argv[3], "fack"))
 			(void)!number_parse(call->argv[4].at, call->argv[4].len, &synced);
 		if (number_parse(call->argv[2].at, call->argv[2].len, &offset) && offset >= 0)

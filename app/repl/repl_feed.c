@@ -3,7 +3,10 @@
 
 #include <string.h>
 
+#include "app/server/command_row.h"
 #include "app/server/feed.h"
+
+_Static_assert(STREAM_MARKS == NEWER_KINDS, "a mark follows the last transaction with its kind");
 
 void
 repl_break_history(struct repl_lcore *l)
@@ -69,6 +72,23 @@ repl_feed_select(struct repl_lcore *l)
 }
 
 void
+repl_mark_received(struct repl *repl, const struct command *command, uint64_t offset)
+{
+	if (command == NULL || strcmp(command->since, "7.1") < 0)
+		return;
+	bool of_stream = strcmp(command->group, "stream") == 0;
+	stream_mark(&repl->stream, of_stream ? NEWER_STREAMS : NEWER_FIELD_TIMES, offset + 1);
+}
+
+static void
+mark_fed(struct repl_lcore *l, uint64_t end)
+{
+	struct feed *f = server_feed(l->server);
+	for (; f->unmarked != 0; f->unmarked &= f->unmarked - 1)
+		stream_mark(&l->node->stream, (unsigned)__builtin_ctz(f->unmarked), end);
+}
+
+void
 repl_flush(struct repl_lcore *l)
 {
 	persist_count_changes(l->persist, keyspace_counters(server_keys(l->server)));
@@ -80,7 +100,8 @@ repl_flush(struct repl_lcore *l)
 	bool due = atomic_load_explicit(&l->node->select_due, memory_order_acquire);
 	if (due && !span_begins(bytes, SPAN(FED_SELECT)))
 		repl_feed_select(l);
-	stream_append(&l->node->stream, l->self, bytes);
+	uint64_t end = stream_append(&l->node->stream, l->self, bytes);
+	mark_fed(l, end);
 	if (due)
 		atomic_store(&l->node->select_due, false);
 	if (l->node->lcores == 1)

@@ -74,6 +74,7 @@ info_reasons(const struct repl *repl, struct text *out)
 		[PSYNC_OTHER_HISTORY] = "other_history",
 		[PSYNC_BEYOND_SECOND] = "beyond_second",
 		[PSYNC_NO_BACKLOG] = "no_backlog",
+		[PSYNC_NEWER_COMMANDS] = "newer_commands",
 	};
 	for (unsigned i = PSYNC_ANEW; i < PSYNC_ANSWER_COUNT; i++)
 		text_add(out, "sync_full_%s:%u\r\n", psyncs[i], atomic_load(&repl->psyncs[i]));

@@ -70,6 +70,16 @@ stream_restart(struct stream *s, uint64_t offset)
 	uint64_t end = atomic_load_explicit(&s->end, memory_order_relaxed);
 	atomic_store_explicit(&s->first, end, memory_order_release);
 	atomic_store_explicit(&s->shift, offset - end, memory_order_release);
+	for (unsigned i = 0; i < STREAM_MARKS; i++)
+		atomic_store(&s->marks[i], 0);
+}
+
+void
+stream_mark(struct stream *s, unsigned mark, uint64_t offset)
+{
+	uint64_t old = atomic_load(&s->marks[mark]);
+	while (old < offset && !atomic_compare_exchange_weak(&s->marks[mark], &old, offset))
+		;
 }
 
 /* ---- bytes ---- */

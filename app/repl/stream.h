@@ -33,6 +33,7 @@
 
 #define STREAM_LCORES_MAX   16
 #define STREAM_READERS_MAX  66 /* the replicas, the append-only file and a slot migration */
+#define STREAM_MARKS        2
 #define STREAM_SEGMENT      (1u << 20)
 #define STREAM_SEGMENTS_MAX 4096u
 
@@ -54,6 +55,7 @@ struct stream {
 	_Alignas(64) _Atomic uint64_t first; /* where the current history begins */
 	_Atomic uint64_t shift;
 	_Atomic uint64_t oldest; /* the oldest segment that still has its memory */
+	_Alignas(64) _Atomic uint64_t marks[STREAM_MARKS]; /* offsets: stream_mark() */
 	struct {
 		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: not writing */
 	} writing[STREAM_LCORES_MAX];
@@ -69,6 +71,8 @@ struct stream {
 void stream_init(struct stream *stream, const struct stream_memory *memory, uint64_t backlog);
 /* Starts a new history whose next byte has this offset. Call it inside a barrier. */
 void stream_restart(struct stream *stream, uint64_t offset);
+/* Raises a mark to this offset, on any lcore. Marks are 0 in a new history. */
+void stream_mark(struct stream *stream, unsigned mark, uint64_t offset);
 /* Appends any number of bytes on lcore self, and returns the offset after them. It cannot fail:
  * when all memory is in use it overwrites the oldest bytes, even those that a reader needs. */
 uint64_t stream_append(struct stream *stream, unsigned self, struct span bytes);

@@ -245,13 +245,32 @@ feed_bracket(struct server *server, struct span command)
 	put(f, command.at, command.len);
 }
 
+unsigned
+feed_kinds_lacked(const struct server_group *group)
+{
+	unsigned kinds = 0;
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		if (atomic_load_explicit(&group->replicas_lacking[kind], memory_order_relaxed) != 0)
+			kinds |= 1u << kind;
+	return kinds;
+}
+
+static unsigned
+kinds_to_split(const struct server *server)
+{
+	return server->config.sync_replication ? 0 : feed_kinds_lacked(server->group);
+}
+
 struct feed_mark
 feed_begin(struct server *server)
 {
 	struct feed *f = &server->feed;
 	bool outer = f->nested++ == 0;
-	if (outer)
+	if (outer) {
 		return_to_first_database(server);
+		f->split = (uint8_t)kinds_to_split(server);
+		f->enclosed = 0;
+	}
 	struct feed_mark mark = {.len = f->len, .db = f->db, .commands = f->commands};
 	f->begun = outer ? f->len : f->begun;
 	if (outer && prepare(server, sizeof(FED_MULTI))) {
@@ -263,21 +282,31 @@ feed_begin(struct server *server)
 	return mark;
 }
 
+struct feed_mark
+feed_begin_newer(struct server *server, enum newer_kind kind)
+{
+	if (!server->feed.on || (kinds_to_split(server) & 1u << kind))
+		return FEED_NO_MARK;
+	return feed_begin(server);
+}
+
 void
 feed_end(struct server *server, struct feed_mark mark)
 {
 	struct feed *f = &server->feed;
 	const size_t multi_len = sizeof(FED_MULTI) - 1;
-	if (--f->nested > 0)
+	if (mark.unused || --f->nested > 0)
 		return;
 	if (mark.inside == mark.len) /* the feed was off, or had no memory */
 		return;
 	uint64_t inside = f->commands - mark.commands - 1;
 	if (inside > 1) {
 		feed_bracket(server, SPAN(FED_EXEC));
+		f->unmarked |= f->enclosed;
 	} else if (inside == 1) {
 		memmove(f->at + mark.inside - multi_len, f->at + mark.inside, f->len - mark.inside);
 		f->len -= multi_len;
+		f->commands--;
 	} else {
 		f->len = mark.len;
 		f->db = mark.db;
@@ -294,22 +323,24 @@ feed_drop(struct server *server, struct feed_mark mark)
 }
 
 static bool
-splits_transaction(const struct server *server)
+splits(const struct feed *f, enum newer_kind kind)
 {
-	return server->feed.nested > 0 && !server->config.sync_replication;
+	return f->nested > 0 && (f->split & 1u << kind) != 0;
 }
 
 void
-feed_leave_transaction(struct server *server)
+feed_before_newer(struct server *server, enum newer_kind kind)
 {
-	if (splits_transaction(server))
+	if (splits(&server->feed, kind))
 		feed_bracket(server, SPAN(FED_EXEC));
+	else if (server->feed.on)
+		server->feed.enclosed |= 1u << kind;
 }
 
 void
-feed_enter_transaction(struct server *server)
+feed_after_newer(struct server *server, enum newer_kind kind)
 {
-	if (splits_transaction(server))
+	if (splits(&server->feed, kind))
 		feed_bracket(server, SPAN(FED_MULTI));
 }
 

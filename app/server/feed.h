@@ -11,6 +11,10 @@
  * F2  A command is fed for the selected database, after a SELECT if that is not the feed's. With
  *     several members, whose bytes alternate in the stream, all that feed_take() returns begins
  *     and ends in database 0. A node that uses only database 0 feeds no SELECT.
+ * F3  What one command, transaction or script feeds is one command or one MULTI ... EXEC. But a
+ *     replica discards a transaction with a command that it does not know. While such a replica is
+ *     attached, those commands are fed between two transactions. With sync-replication they never
+ *     are, because a failover must not keep a part of a transaction.
  *
  * The feed is off on a primary that has never had a replica, and on any replica, which passes on
  * its primary's stream byte for byte.
@@ -20,6 +24,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/server/newer_kind.h"
 #include "app/store/allocator.h"
 #include "proto/base/span.h"
 
@@ -30,8 +35,11 @@ struct call;
 
 struct feed {
 	bool on;
-	bool failed;     /* memory ran out and a write was lost: replicas need a full sync */
-	bool by_handler; /* the running command's handler has fed its own effect */
+	bool failed;      /* memory ran out and a write was lost: replicas need a full sync */
+	bool by_handler;  /* the running command's handler has fed its own effect */
+	uint8_t split;    /* the kinds that stay outside the transaction under way */
+	uint8_t enclosed; /* the kinds that are inside it */
+	uint8_t unmarked; /* those inside ended ones; whoever takes the feed clears it */
 	/*
 	 * How many arguments of the running command took effect; 0: all. MSET may run out of memory
 	 * halfway.
@@ -54,7 +62,9 @@ struct feed_mark {
 	size_t inside; /* after its MULTI */
 	uint32_t db_inside;
 	uint64_t commands;
+	bool unused;
 };
+#define FEED_NO_MARK ((struct feed_mark){.unused = true}) /* feed_end() ignores it */
 
 /* Makes room for so many more bytes in advance. Returns false if there is no memory. */
 bool feed_reserve(struct server *server, size_t more);
@@ -97,13 +107,11 @@ struct feed_mark feed_begin(struct server *server);
 void feed_end(struct server *server, struct feed_mark mark);
 /* Discards what was fed since mark. Call it between feed_begin() and feed_end(). */
 void feed_drop(struct server *server, struct feed_mark mark);
-/*
- * Call these before and after feeding a command that Redis 7.0 does not know. They keep it out of
- * any transaction, which a replica of that version would discard whole. With sync-replication
- * they do nothing, because a failover must not keep a part of a transaction.
- */
-void feed_leave_transaction(struct server *server);
-void feed_enter_transaction(struct server *server);
+/* Works as feed_begin() for commands that include that kind, unless they would be split anyway. */
+struct feed_mark feed_begin_newer(struct server *server, enum newer_kind kind);
+/* Call these before and after feeding a command of that kind (F3). */
+void feed_before_newer(struct server *server, enum newer_kind kind);
+void feed_after_newer(struct server *server, enum newer_kind kind);
 /*
  * Empties the feed and returns its bytes, valid until the next command runs. During a transaction
  * it returns only what came before the transaction.

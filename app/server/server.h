@@ -22,6 +22,7 @@
 #include "app/config/config.h"
 #include "app/server/command_set.h"
 #include "app/server/hooks.h"
+#include "app/server/newer_kind.h"
 #include "app/server/parts.h"
 #include "app/server/session.h"
 #include "app/server/stats/log_kind.h"
@@ -117,8 +118,9 @@ struct server_group {
 	_Atomic uint32_t mode;          /* enum slot_mode, outside cluster mode */
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
 	_Atomic uint64_t good_replicas; /* min-replicas-to-write: a bit for each, from app/repl */
-	struct pubsub *pubsub;          /* channels and subscribers; NULL: none so far */
-	struct tracking *tracking;      /* CLIENT TRACKING; NULL: not used so far */
+	_Atomic uint64_t replicas_lacking[NEWER_KINDS]; /* likewise: feed.h F3 */
+	struct pubsub *pubsub;     /* channels and subscribers; NULL: none so far */
+	struct tracking *tracking; /* CLIENT TRACKING; NULL: not used so far */
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes
 	 * it, and others read it inside a barrier. */
 	struct session *primary;

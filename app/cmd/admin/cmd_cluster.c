@@ -186,7 +186,9 @@ flush_slot(struct server *server, struct call *call, struct resp_writer *w)
 				keyspace_slot_visit(server->keys, (uint16_t)slot, notify_deletion,
 						    server);
 		}
+		struct feed_mark mark = feed_begin(server);
 		server_slot_drop(server, (uint16_t)slot);
+		feed_end(server, mark);
 		server->feed.by_handler = true;
 		resp_ok(w);
 	}

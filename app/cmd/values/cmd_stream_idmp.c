@@ -102,10 +102,12 @@ idempotence_feed(struct members *m, const struct idempotence *i, struct stream_i
 	struct span key = {m->key.at, m->key.len};
 	struct span argv[] = {SPAN("XIDMPRECORD"), key, i->producer, i->iid,
 			      stream_id_text(id, text)};
+	struct feed_mark mark = feed_begin_newer(m->server, NEWER_STREAMS);
 	if (stream_of(m->c)->idmp.added == 1)
 		feed_idmp_settings(m);
 	if (is_kept)
 		feed_newer(m->server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_end(m->server, mark);
 }
 
 /* ---- XIDMPRECORD, XCFGSET ---- */

@@ -148,11 +148,13 @@ cmd_xnack(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!take_release(call, &r, w))
 		return;
+	struct feed_mark mark = feed_begin_newer(server, NEWER_STREAMS);
 	for (uint32_t i = 0; i < r.count && !full; i++) {
 		struct stream_id id = {0, 0};
 		stream_id_parse(r.ids[i], 0, &id);
 		full = !release_one(&r, id);
 	}
+	feed_end(server, mark);
 	r.m.quiet = true;
 	members_end(&r.m, w);
 	if (full)

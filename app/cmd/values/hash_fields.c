@@ -169,7 +169,7 @@ begin_times(struct server *server, struct span key, uint64_t at_ms, uint64_t fie
 		SPAN("FIELDS"),
 		{(uint8_t *)count, number_format_unsigned(fields, count)}
         };
-	feed_leave_transaction(server);
+	feed_before_newer(server, NEWER_FIELD_TIMES);
 	return feed_words_begin(server, argv, sizeof(argv) / sizeof(argv[0]));
 }
 
@@ -177,7 +177,7 @@ static void
 end_times(struct server *server, const struct feed_words *words)
 {
 	feed_words_end(server, words);
-	feed_enter_transaction(server);
+	feed_after_newer(server, NEWER_FIELD_TIMES);
 }
 
 /* Feeds the expiry of those fields in names[from ... end - 1] that expire at at_ms. */
@@ -246,8 +246,8 @@ void
 hash_feed_set(struct members *m, struct field_names pairs)
 {
 	bool has_times = m->server->feed.on && hash_has_times(m->c);
-	bool as_one = has_times && m->server->config.sync_replication;
-	struct feed_mark mark = as_one ? feed_begin(m->server) : (struct feed_mark){0};
+	struct feed_mark mark =
+		has_times ? feed_begin_newer(m->server, NEWER_FIELD_TIMES) : FEED_NO_MARK;
 	feed_joined(m->server,
 		    (struct span[]){
 			    SPAN("HSET"), {m->key.at, m->key.len}
@@ -255,8 +255,7 @@ hash_feed_set(struct members *m, struct field_names pairs)
 		    2, pairs.at, pairs.count * pairs.step);
 	if (has_times)
 		feed_times(m, pairs);
-	if (as_one)
-		feed_end(m->server, mark);
+	feed_end(m->server, mark);
 }
 
 void
@@ -264,14 +263,14 @@ hash_feed_persist(struct members *m, struct field_names names)
 {
 	char text[NUMBER_SIZE_MAX];
 	struct span count = {(uint8_t *)text, number_format_unsigned(names.count, text)};
-	feed_leave_transaction(m->server);
+	feed_before_newer(m->server, NEWER_FIELD_TIMES);
 	feed_joined(m->server,
 		    (struct span[]){
 			    SPAN("HPERSIST"), {m->key.at, m->key.len},
                              SPAN("FIELDS"), count
         },
 		    4, names.at, names.count);
-	feed_enter_transaction(m->server);
+	feed_after_newer(m->server, NEWER_FIELD_TIMES);
 }
 
 /* ---- words ---- */

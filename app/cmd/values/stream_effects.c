@@ -76,9 +76,9 @@ feed_ack(struct server *server, struct span key, struct span group, struct strea
 void
 feed_newer(struct server *server, const struct span *argv, uint32_t argc)
 {
-	feed_leave_transaction(server);
+	feed_before_newer(server, NEWER_STREAMS);
 	feed_instead(server, argv, argc);
-	feed_enter_transaction(server);
+	feed_after_newer(server, NEWER_STREAMS);
 }
 
 void

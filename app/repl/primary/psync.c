@@ -27,7 +27,7 @@ psync_oldest(const struct repl *repl)
 
 /* PSYNC's offsets name the next byte and count from 1; ours count the bytes before it. */
 enum psync_answer
-psync_answer(const struct repl *repl, struct span id, int64_t offset)
+psync_answer(const struct repl *repl, struct span id, int64_t offset, unsigned lacks)
 {
 	if (id.len != REPL_ID_LEN)
 		return PSYNC_ANEW;
@@ -39,5 +39,10 @@ psync_answer(const struct repl *repl, struct span id, int64_t offset)
 	uint64_t from = (uint64_t)offset - 1;
 	bool in_backlog = repl->backlog && offset >= 1 && from >= psync_oldest(repl) &&
 			  from <= stream_end(&repl->stream);
-	return in_backlog ? PSYNC_CONTINUES : PSYNC_NO_BACKLOG;
+	if (!in_backlog)
+		return PSYNC_NO_BACKLOG;
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		if ((lacks & 1u << kind) && from < atomic_load(&repl->stream.marks[kind]))
+			return PSYNC_NEWER_COMMANDS;
+	return PSYNC_CONTINUES;
 }

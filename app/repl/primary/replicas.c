@@ -35,18 +35,26 @@ find(const struct repl_lcore *l, const struct client *client)
 
 /* ---- min-replicas-to-write ---- */
 
+static void
+set_bit_of(const struct replica *r, _Atomic uint64_t *bits, bool set)
+{
+	uint64_t bit = UINT64_C(1) << (r->entry - r->lcore->node->replicas);
+	if (set != ((atomic_load_explicit(bits, memory_order_relaxed) & bit) != 0))
+		atomic_fetch_xor(bits, bit);
+}
+
 /* A replica is good if it is online, and has acknowledged something within min-replicas-max-lag
  * (Redis: refreshGoodSlavesCount()). */
 void
 replica_judge(const struct replica *r, enum replica_state state)
 {
 	const struct repl_lcore *l = r->lcore;
-	_Atomic uint64_t *bits = &l->node->group->good_replicas;
-	uint64_t bit = UINT64_C(1) << (r->entry - l->node->replicas);
 	bool good = state == REPLICA_ONLINE && r->heard && !r->without_stream &&
 		    repl_lag_s(l, r->entry) <= server_config(l->server)->min_replicas_max_lag_s;
-	if (good != ((atomic_load_explicit(bits, memory_order_relaxed) & bit) != 0))
-		atomic_fetch_xor(bits, bit);
+	set_bit_of(r, &l->node->group->good_replicas, good);
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		set_bit_of(r, &l->node->group->replicas_lacking[kind],
+			   state != REPLICA_FREE && (r->lacks & 1u << kind));
 }
 
 void
@@ -201,6 +209,15 @@ reader_of(unsigned capa, bool plain_sync)
 	return capa & CAPA_REDIS_8 ? SNAPSHOT_FOR_REDIS_8 : SNAPSHOT_FOR_UNKNOWN;
 }
 
+/* Redis 7.4 introduces itself as 7.0 does, and Redis 8.8 as 8.0 does. */
+static unsigned
+kinds_lacked(unsigned capa, bool plain_sync)
+{
+	if (plain_sync || (capa & (CAPA_NO_STREAM | CAPA_ANY_RDB)))
+		return 0;
+	return capa & (CAPA_FIELD_TIMES | CAPA_REDIS_8) ? 1u << NEWER_STREAMS : NEWER_ALL;
+}
+
 const char *
 replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t offset,
 	    const struct replica_terms *terms)
@@ -226,6 +243,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	r->without_keys = client->session.replica_capa & CAPA_NO_KEYS;
 	r->without_stream = client->session.replica_capa & CAPA_NO_STREAM;
 	r->reader = reader_of(client->session.replica_capa, id.at == NULL);
+	r->lacks = kinds_lacked(client->session.replica_capa, id.at == NULL);
 	r->plain = id.at == NULL;
 	if (!r->plain && id.len == REPL_ID_LEN) {
 		memcpy(r->id_text, id.at, REPL_ID_LEN);
@@ -247,7 +265,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 static bool
 can_continue(const struct repl *repl, const struct replica *r)
 {
-	return psync_answer(repl, r->id, r->wanted) == PSYNC_CONTINUES;
+	return psync_answer(repl, r->id, r->wanted, r->lacks) == PSYNC_CONTINUES;
 }
 
 void
@@ -256,7 +274,7 @@ replica_log_full_sync(const struct repl_lcore *l, const struct replica *r)
 	const struct repl *repl = l->node;
 	char name[REPLICA_NAME_MAX];
 	replica_name(r, name);
-	enum psync_answer answer = psync_answer(repl, r->id, r->wanted);
+	enum psync_answer answer = psync_answer(repl, r->id, r->wanted, r->lacks);
 	atomic_fetch_add_explicit(&l->node->psyncs[answer], 1, memory_order_relaxed);
 	switch (answer) {
 	case PSYNC_CONTINUES:
@@ -277,6 +295,13 @@ replica_log_full_sync(const struct repl_lcore *l, const struct replica *r)
 			  "Partial resynchronization not accepted: Requested offset for second ID "
 			  "was %ld, but I can reply up to %lu",
 			  r->wanted, repl->second_offset);
+		return;
+	case PSYNC_NEWER_COMMANDS:
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Unable to partial resync with replica %s: the backlog has transactions "
+			  "with "
+			  "commands that it may not know",
+			  name);
 		return;
 	case PSYNC_NO_BACKLOG:
 		notes_add(l->notes, NOTE_NOTICE,
@@ -489,6 +514,14 @@ replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset, uint64
 		commit_on_ack(l);
 	for (unsigned i = 0; i < l->node->lcores; i++) /* a client may WAIT for it */
 		idle_wake(&l->node->idles[i]);
+}
+
+void
+replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned kinds)
+{
+	struct replica *r = find(l, client);
+	if (r != NULL && (client->session.replica_capa & CAPA_ANY_RDB))
+		r->lacks = kinds;
 }
 
 const char *

@@ -99,6 +99,8 @@ bool replica_option(struct repl_lcore *l, struct client *client, struct span nam
 		    struct span value);
 /* Handles REPLCONF ACK; synced is its FACK, or 0. A client that is no replica is ignored. */
 void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset, uint64_t synced);
+/* Takes the LACKS of an ACK, or 0: the kinds of commands that the replica's own replicas lack. */
+void replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned kinds);
 /* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
 void replica_killed(void *repl_lcore, struct session *session);
 /* Returns the cluster's id of a replica that has acknowledged offset. Returns NULL if there is

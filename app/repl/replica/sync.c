@@ -278,17 +278,23 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 	uint8_t command[COMMAND_MAX];
 	struct resp_writer w = {
 		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
-	resp_array(&w, has_file ? 5 : 3);
+	unsigned lacks = feed_kinds_lacked(l->node->group);
+	resp_array(&w, (has_file ? 5u : 3u) + (lacks != 0 ? 2u : 0u));
 	resp_raw(&w, SPAN(head));
 	resp_bulk_integer(&w, (int64_t)offset);
 	if (has_file) {
 		resp_raw(&w, SPAN("$4\r\nFACK\r\n"));
 		resp_bulk_integer(&w, (int64_t)synced);
 	}
+	if (lacks != 0) {
+		resp_raw(&w, SPAN("$5\r\nLACKS\r\n"));
+		resp_bulk_integer(&w, lacks);
+	}
 	bool again = l->now_us < s->ack_again_until_us && offset == s->offset;
 	if (!send_bytes(s->conn, (struct span){command, (size_t)(w.at - command)}))
 		return;
 	s->acknowledged = offset;
+	s->lacks = lacks;
 	s->synced = has_file ? synced : 0;
 	s->ack_at_us = l->now_us + (again ? REPL_ACK_AGAIN_US : REPL_ACK_US);
 }
@@ -906,7 +912,8 @@ sync_turn(struct repl_lcore *l)
 	bool awaited =
 		s->promise.in_mode && s->acknowledged != stream_end(&l->node->stream); /* S2 */
 	if (s->state == SYNC_STREAMING &&
-	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l))) {
+	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l) ||
+	     s->lacks != feed_kinds_lacked(l->node->group))) {
 		if (l->now_us >= s->shrink_at_us)
 			shrink_buffer(l);
 		sync_acknowledge(l, stream_end(&l->node->stream));

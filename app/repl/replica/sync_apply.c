@@ -117,6 +117,8 @@ run_next(struct repl_lcore *l)
 	struct call *call = &b->calls[b->next];
 	switch ((enum burst_kind)b->places[b->next].kind) {
 	case BURST_RUNS:
+		if (call->mid_transaction)
+			repl_mark_received(l->node, call->command, l->sync->applied);
 		return run_in_database(l, call);
 	case BURST_EXEC: /* readers that wait for a stream get all that the transaction has added */
 		blocked_clients_serve(l->server);

@@ -70,6 +70,7 @@ struct sync {
 	/* stream */
 	struct resp_parser parser;
 	uint64_t synced;      /* FACK of the last ACK; 0: it had none */
+	unsigned lacks;       /* likewise its LACKS: what our replicas lack (feed.h F3) */
 	uint64_t applied;     /* offset of the command that is being applied */
 	struct burst burst;   /* commands that are to be applied */
 	size_t parsed;        /* their bytes, from "from" on */

@@ -155,9 +155,9 @@ START_TEST(the_idempotent_id_of_a_trimmed_entry_is_not_fed)
 	struct server *server = one->group.members[0];
 	server->feed.on = true;
 	say(one, "XADD s MAXLEN 0 IDMP p a * f v");
-	ck_assert_uint_eq(server->feed.commands, 2); /* XADD and XCFGSET */
+	ck_assert_uint_eq(server->feed.commands, 4); /* MULTI, XADD, XCFGSET and EXEC */
 	say(one, "XADD s MAXLEN 1 IDMP p b * f v");
-	ck_assert_uint_eq(server->feed.commands, 4);
+	ck_assert_uint_eq(server->feed.commands, 8);
 	server_fixture_close(one);
 }
 END_TEST

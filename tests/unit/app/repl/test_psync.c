@@ -36,7 +36,7 @@ begin(void)
 static enum psync_answer
 ask(const char *id, int64_t offset)
 {
-	return psync_answer(&repl, (struct span){(const uint8_t *)id, strlen(id)}, offset);
+	return psync_answer(&repl, (struct span){(const uint8_t *)id, strlen(id)}, offset, 0);
 }
 
 START_TEST(our_history_goes_on_from_any_byte_that_is_held)
@@ -70,9 +70,26 @@ START_TEST(others_begin_anew)
 }
 END_TEST
 
+START_TEST(a_replica_goes_on_only_behind_the_last_transaction_that_it_would_discard)
+{
+	const unsigned streams = 1u << NEWER_STREAMS;
+	begin();
+	stream_mark(&repl.stream, NEWER_FIELD_TIMES, WRITTEN);
+	stream_mark(&repl.stream, NEWER_FIELD_TIMES, 1);
+	ck_assert_int_eq(psync_answer(&repl, SPAN(NEW_ID), WRITTEN, NEWER_ALL),
+			 PSYNC_NEWER_COMMANDS);
+	ck_assert_int_eq(psync_answer(&repl, SPAN(NEW_ID), WRITTEN + 1, NEWER_ALL),
+			 PSYNC_CONTINUES);
+	ck_assert_int_eq(psync_answer(&repl, SPAN(NEW_ID), 1, streams), PSYNC_CONTINUES);
+	stream_restart(&repl.stream, 0);
+	ck_assert_int_eq(psync_answer(&repl, SPAN(NEW_ID), 1, NEWER_ALL), PSYNC_CONTINUES);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("psync", our_history_goes_on_from_any_byte_that_is_held,
-			 the_history_before_goes_on_up_to_the_takeover, others_begin_anew);
+			 the_history_before_goes_on_up_to_the_takeover, others_begin_anew,
+			 a_replica_goes_on_only_behind_the_last_transaction_that_it_would_discard);
 }

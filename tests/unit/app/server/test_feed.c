@@ -108,6 +108,61 @@ START_TEST(what_is_fed_is_true_when_memory_runs_out)
 }
 END_TEST
 
+/* Checks F3 for what one command has fed. The deletion of each expired key is a step of its own.
+ * Returns how many commands were inside MULTI. */
+static unsigned
+check_whole(const char *line, bool splits, uint64_t expired)
+{
+	struct resp_parser parser = {0};
+	const struct resp_limits limits = {.bulk_max = 1u << 20};
+	struct span bytes = feed_take(primary), argv[FED_ARGS_MAX];
+	unsigned units = 0, inside = 0;
+	bool open = false;
+	for (struct resp_command c; bytes.len > 0; bytes.at += c.size, bytes.len -= c.size) {
+		ck_assert_int_eq(resp_parse(&parser, &limits, (uint8_t *)(uintptr_t)bytes.at,
+					    bytes.len, argv, FED_ARGS_MAX, &c),
+				 RESP_OK);
+		bool is_newer = strcmp(command_lookup(primary, argv[0])->since, "7.1") > 0;
+		ck_assert_msg(!(splits && open && is_newer), "'%s' is fed inside MULTI", line);
+		units += !open;
+		open = span_is(argv[0], "multi") || (open && !span_is(argv[0], "exec"));
+		inside += open;
+	}
+	ck_assert_msg(!open && (splits || units <= 1 + expired), "'%s' is fed in %u parts", line,
+		      units);
+	return inside;
+}
+
+START_TEST(a_command_is_fed_whole_unless_a_replica_lacks_a_part)
+{
+	char line[SESSION_FIXTURE_LINE_MAX];
+	struct prng prng;
+	prng_seed(&prng, 1);
+	for (unsigned splits = 0; splits < 2; splits++) {
+		unsigned inside = 0;
+		setup();
+		for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+			primary->group->replicas_lacking[kind] = splits;
+		for (unsigned step = 0; step < SEEDS * STEPS; step++) {
+			bool in_multi = prng_below(&prng, 4) == 0;
+			uint64_t expired = primary->counters.expired_keys;
+			if (in_multi)
+				session_fixture_line(&talker, "MULTI");
+			random_line(line, &prng);
+			session_fixture_line(&talker, line);
+			if (in_multi)
+				session_fixture_line(&talker, "EXEC");
+			inside +=
+				check_whole(line, splits, primary->counters.expired_keys - expired);
+		}
+		ck_assert_uint_gt(inside, 0);
+		ck_assert_uint_eq(primary->feed.unmarked, splits ? 0 : NEWER_ALL);
+		session_fixture_close(&talker);
+		session_fixture_close(&replica);
+	}
+}
+END_TEST
+
 static void
 check_fed(const char *line, const char *expected)
 {
@@ -257,6 +312,7 @@ main(void)
 {
 	return RUN_CASES(
 		"feed", every_command_that_writes_is_drawn,
+		a_command_is_fed_whole_unless_a_replica_lacks_a_part,
 		what_chance_or_sums_did_is_fed_as_what_became_of_it,
 		times_are_fed_as_points_in_time, members_that_go_together_are_fed_in_one_command,
 		the_feed_gives_back_what_a_large_write_took, what_changes_nothing_is_not_fed,

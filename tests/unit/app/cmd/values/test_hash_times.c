@@ -231,6 +231,7 @@ START_TEST(replicas_are_told_values_in_old_words_and_times_apart)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	d->group.members[0]->feed.on = true;
+	d->group.replicas_lacking[NEWER_FIELD_TIMES] = 1;
 	for (size_t i = 0; i < sizeof(feeds) / sizeof(feeds[0]); i++)
 		check_fed(d, feeds[i].words, feeds[i].fed);
 	say(d, "HSETEX h PX 5 FIELDS 2 a 1 b 2");
@@ -248,9 +249,12 @@ START_TEST(replicas_are_told_values_in_old_words_and_times_apart)
 		  "MULTI HSET h a 1 EXEC HPEXPIREAT h 1700000100005 FIELDS 1 a MULTI SET {h}k v "
 		  "EXEC HPERSIST h FIELDS 1 a MULTI EXEC");
 	check_fed(d, "RENAME h i", "RENAME h i");
-	d->group.members[0]->config.sync_replication = true;
-	check_fed(d, "HSETEX i EX 100 FIELDS 1 a 1",
-		  "MULTI HSET i a 1 HPEXPIREAT i 1700000100005 FIELDS 1 a EXEC");
+	for (unsigned lacks = 0; lacks < 2; lacks++) {
+		d->group.replicas_lacking[NEWER_FIELD_TIMES] = lacks;
+		d->group.members[0]->config.sync_replication = lacks;
+		check_fed(d, "HSETEX i EX 100 FIELDS 1 a 1",
+			  "MULTI HSET i a 1 HPEXPIREAT i 1700000100005 FIELDS 1 a EXEC");
+	}
 	server_fixture_close(d);
 }
 END_TEST

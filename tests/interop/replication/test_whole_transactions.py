@@ -1,0 +1,159 @@
+"""Files and replicas get whole commands and transactions. Only while a replica is attached that
+would discard them are they split, at the commands that it lacks."""
+import re
+import tempfile
+
+import pytest
+
+from lab import NODE_IP, PORT, Cluster, Connection, Node, RedisServer, aof, check, say, wait_until
+
+FAR = aof.FAR_MS
+OPTIONS = (*aof.OPTIONS, "--appendfsync", "always")
+SCRIPT = ("redis.call('decr', 'a') redis.call('hpersist', 'h', 'fields', 1, 'f') "
+          "redis.call('xadd', 's', 'idmp', 'p', 'third', '*', 'f', 'v') redis.call('incr', 'b')")
+WORKLOAD = [
+    ["MSET a 100 b 0"],
+    [f"HSETEX h PXAT {FAR} FIELDS 2 f 1 g 2"],
+    ["MULTI", "DECRBY a 10", f"HPEXPIREAT h {FAR + 1} FIELDS 1 f", "INCRBY b 10", "EXEC"],
+    ["HINCRBYFLOAT h g 0.5"],
+    ["HSETEX h KEEPTTL FIELDS 2 f 3 g 4"],
+    ["XADD s 1-1 f v"],
+    ["XADD s 2-1 f v"],
+    ["XADD s IDMP p first * f v"],
+    ["XADD s IDMP p second MAXLEN 5 * f v"],
+    ["XGROUP CREATE s group 0"],
+    ["XREADGROUP GROUP group c STREAMS s >"],
+    ["XNACK s group FAIL IDS 2 1-1 2-1"],
+    [["EVAL", SCRIPT, "0"]],
+    ["MULTI", "DECR a", "XCFGSET s IDMP-MAXSIZE 7", "HGETEX h PERSIST FIELDS 1 g", "INCR b", "EXEC"],
+    ["XACKDEL s group IDS 2 1-1 2-1"],
+    [f"MSETEX 2 a 1 b 2 PXAT {FAR}"],
+]
+COMMAND = re.compile(rb"^\*\d+\r\n", re.MULTILINE)
+
+
+def run(address, *lines):
+    with Connection(address) as connection:
+        return [connection.call(*(line.split() if isinstance(line, str) else line))
+                for line in lines][-1]
+
+
+def state(client):
+    stream = say(client, "XINFO STREAM s")
+    return [say(client, words) for words in (
+        "DEBUG DIGEST", "HPEXPIRETIME h FIELDS 2 f g", "HPEXPIRETIME copy FIELDS 2 f g",
+        "XPENDING s group")] + [b"iids-tracked" in stream and stream[stream.index(b"iids-tracked") + 1]
+                                if isinstance(stream, list) else None]
+
+
+@pytest.mark.shapes("three")
+def test_a_file_that_is_cut_at_any_command_loads_whole_units():
+    with Node(*OPTIONS, memory=256) as node:
+        client = node.redis()
+        aof.await_rewrite(client)
+        states = [state(client)]
+        for unit in WORKLOAD:
+            run((NODE_IP, PORT), *unit)
+            states.append(state(client))
+            if unit is WORKLOAD[2]:
+                client.restore("copy", 0, client.dump("h"))
+                states.append(state(client))
+        client.config_set("appendonly", "no")
+        file = aof.last_incr(node.folder)
+        whole = file.read_bytes()
+        reached = 0
+        for cut in [*(match.start() for match in COMMAND.finditer(whole)), len(whole)]:
+            file.write_bytes(whole[:cut])
+            check(say(client, "DEBUG LOADAOF") == b"OK", f"the file is loaded up to byte {cut}")
+            loaded = state(client)
+            check(loaded in states[reached:reached + 2], f"after {whole[:cut][-120:]}: {loaded}")
+            reached = states.index(loaded, reached)
+        check(reached == len(states) - 1, "the whole file has every write")
+
+
+def transfer(address, newer):
+    run(address, "MULTI", "DECR a", newer, "INCR b", "EXEC")
+
+
+def has_all(replica, primary):
+    """Both are addresses."""
+    wait_until(lambda: run(replica, "MGET a b") == run(primary, "MGET a b"),
+               "the replica has every transfer")
+
+
+def await_link(address):
+    wait_until(lambda: b"master_link_status:up" in run(address, "INFO replication"), "the link is up")
+
+
+def transactions_since(node, size):
+    return aof.last_incr(node.folder).read_bytes()[size:].count(b"\r\nMULTI\r\n")
+
+
+FIELD_TTL = "HEXPIRE h 9000 FIELDS 1 f"
+NEWER_STREAM = "XADD s IDMP p once * f v"
+
+
+@pytest.mark.parametrize("version, knows_ttls",
+                         [("redis-7.0", False), ("valkey-9.1", True), ("redis-8.8", True)])
+def test_transactions_are_split_only_for_an_attached_replica_that_needs_it(version, knows_ttls):
+    primary = (NODE_IP, PORT)
+    with Node(*OPTIONS, memory=256) as node, tempfile.TemporaryDirectory() as folder:
+        client = node.redis()
+        aof.await_rewrite(client)
+
+        def parts(newer):
+            size = aof.last_incr(node.folder).stat().st_size
+            transfer(primary, newer)
+            return transactions_since(node, size)
+
+        def leave():
+            run(replica, f"REPLICAOF {NODE_IP} 1")
+            wait_until(lambda: client.info("replication")["connected_slaves"] == 0, "it has left")
+
+        def come_back():
+            run(replica, f"REPLICAOF {NODE_IP} {PORT}")
+            await_link(replica)
+            has_all(replica, primary)
+            return client.info("stats")["sync_full"]
+
+        run(primary, "HSET h f v", "MSET a 0 b 0")
+        server = RedisServer(folder, "--repl-diskless-load", "swapdb", version=version)
+        with server:
+            replica = ("127.0.0.1", server.port)
+            check(come_back() == 1, "the first sync")
+            check(parts(FIELD_TTL) == (1 if knows_ttls else 2), "a field TTL, with the replica")
+            check(parts(NEWER_STREAM) == 2, "a newer stream command, with the replica")
+            has_all(replica, primary)
+            leave()
+            run(primary, FIELD_TTL)
+            transfer(primary, "HSET h g v")
+            check(come_back() == 1, "it continues after commands that it can apply or ignore")
+            leave()
+            check(parts(FIELD_TTL) == 1, "a field TTL, without the replica")
+            check(come_back() == (1 if knows_ttls else 2), "a full sync if it lacks field TTLs")
+            leave()
+            check(parts("XCFGSET s IDMP-MAXSIZE 9") == 1, "a stream command, without the replica")
+            check(come_back() == (2 if knows_ttls else 3), "a full sync, as it may lack XCFGSET")
+            check(client.info("replication")["sync_full_newer_commands"] == (1 if knows_ttls else 2),
+                  "the reason is counted")
+
+
+def test_an_old_replica_behind_a_replica_loses_no_transaction():
+    with Cluster(2, stock=1, options=("--cluster-enabled", "no")) as lab:
+        primary, middle, old = map(lab.address, (1, 2, "r1"))
+        run(primary, "HSET h f v")
+        run(middle, ["REPLICAOF", *primary])
+        await_link(middle)
+        for _ in range(2):
+            run(old, ["REPLICAOF", *middle])
+            await_link(old)
+            has_all(old, primary)
+            run(primary, "SET a 100", "WAIT 1 0")  # an ACK has told the primary what is lacking
+            transfer(primary, FIELD_TTL)
+            has_all(old, primary)
+            run(old, ["REPLICAOF", middle[0], 1])
+            wait_until(lambda: b"connected_slaves:0" in run(middle, "INFO replication"), "it has left")
+            run(primary, "SET a 200", "WAIT 1 0")
+            transfer(primary, FIELD_TTL)
+            has_all(middle, primary)
+        check(b"sync_full_newer_commands:1" in run(middle, "INFO replication"), "it began anew once")
