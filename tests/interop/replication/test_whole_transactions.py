@@ -90,7 +90,7 @@ def transactions_since(node, size):
 
 
 FIELD_TTL = "HEXPIRE h 9000 FIELDS 1 f"
-NEWER_STREAM = "XADD s IDMP p once * f v"
+NEWER_STREAM = "XCFGSET s IDMP-MAXSIZE 8"
 
 
 @pytest.mark.parametrize("version, knows_ttls",
@@ -116,7 +116,7 @@ def test_transactions_are_split_only_for_an_attached_replica_that_needs_it(versi
             has_all(replica, primary)
             return client.info("stats")["sync_full"]
 
-        run(primary, "HSET h f v", "MSET a 0 b 0")
+        run(primary, "HSET h f v", "XADD s * f v", "MSET a 0 b 0")
         server = RedisServer(folder, "--repl-diskless-load", "swapdb", version=version)
         with server:
             replica = ("127.0.0.1", server.port)
