@@ -31,6 +31,9 @@ struct repl_facts {
 	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The
 	 * control lcore sets this before the data lcores run, and clears it once. */
 	_Atomic bool undecided;
+	/* An operator has edited the files that were loaded, so a primary does not hand over. Data
+	 * lcore 1 sets this before it reports the end of the load. */
+	_Atomic bool files_edited;
 	/* Our id in the cluster, and our primary's. They are written before each change of role is
 	 * asked for. */
 	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN], primary_id[REPL_FACTS_ID_LEN];

@@ -49,7 +49,8 @@ aof_close(struct persist *node)
 		log_notice("Calling fsync() on the AOF file.");
 	if (aof->feeds)
 		aof_wake(node);
-	aof_writer_close(&aof->writer);
+	if (aof_writer_close(&aof->writer) && aof->state == AOF_ON)
+		aof_folder_close(&aof->folder, aof->writer.checksum.file);
 	free(aof);
 	node->aof = NULL;
 }
@@ -118,6 +119,9 @@ apply_settings(const struct persist_lcore *l)
 	/* While writes are refused, a script or transaction must not wait for earlier ones. */
 	reply_fences_need(l->node->fences, FENCE_WRITTEN,
 			  on && !holds && config->aof_write_before_reply && aof->error == 0);
+	aof->is_interrupted &= !on && aof->state != AOF_OFF;
+	aof->awaits_base = aof->is_interrupted && aof->hole == 0 &&
+			   (policy == AOF_SYNC_ALWAYS || aof_adopts(aof));
 }
 
 void
@@ -178,7 +182,15 @@ aof_unwritten(const struct persist_lcore *l)
 bool
 aof_is_behind(const struct persist_lcore *l)
 {
-	return unwritten_bytes(l) > AOF_BEHIND_MAX && atomic_load(&l->node->aof->writer.error) == 0;
+	const struct aof *aof = l->node->aof;
+	return aof->awaits_base ||
+	       (unwritten_bytes(l) > AOF_BEHIND_MAX && atomic_load(&aof->writer.error) == 0);
+}
+
+bool
+aof_was_edited(const struct persist *node)
+{
+	return node->aof->was_edited;
 }
 
 bool
@@ -196,7 +208,7 @@ aof_size(const struct aof *aof)
 bool
 aof_delays_shutdown(const struct persist *node)
 {
-	return node->aof->relabel_due;
+	return node->aof->relabel_due || aof_adopts(node->aof);
 }
 
 bool
@@ -217,17 +229,17 @@ aof_refuses_shutdown(struct persist_lcore *first, bool forced)
 /* ---- orders ---- */
 
 void
-aof_order(struct persist_lcore *l, enum aof_order_kind kind)
+aof_order_at(struct persist_lcore *l, enum aof_order_kind kind, uint64_t position,
+	     const struct snapshot_history *history)
 {
 	struct aof *aof = l->node->aof;
 	struct aof_order *order = &aof->writer.order;
 	ASSERT(!aof->ordering);
 	order->kind = kind;
 	order->folder = aof->folder;
-	order->position = atomic_load(&aof->writer.limit);
-	if (kind != AOF_ORDER_OPEN && kind != AOF_ORDER_STOP && kind != AOF_ORDER_CLEAN) {
-		order->history = l->node->hooks->aof->history(l->replication);
-		order->position = stream_end_of(l);
+	order->position = position;
+	if (history != NULL) {
+		order->history = *history;
 		memcpy(aof->id, order->history.id, sizeof(aof->id));
 	}
 	if (kind == AOF_ORDER_RESUME) { /* the files were synced when they were opened */
@@ -236,6 +248,18 @@ aof_order(struct persist_lcore *l, enum aof_order_kind kind)
 	}
 	aof->ordering = true;
 	aof_writer_order(&aof->writer);
+}
+
+void
+aof_order(struct persist_lcore *l, enum aof_order_kind kind)
+{
+	if (kind == AOF_ORDER_OPEN || kind == AOF_ORDER_ADOPT || kind == AOF_ORDER_STOP ||
+	    kind == AOF_ORDER_CLEAN) {
+		aof_order_at(l, kind, atomic_load(&l->node->aof->writer.limit), NULL);
+		return;
+	}
+	struct snapshot_history history = l->node->hooks->aof->history(l->replication);
+	aof_order_at(l, kind, stream_end_of(l), &history);
 }
 
 bool
@@ -249,6 +273,8 @@ aof_collect(struct persist_lcore *l)
 	aof->settling = aof->stop_due || aof->clean_due;
 	if (order->kind == AOF_ORDER_START || order->kind == AOF_ORDER_ROTATE)
 		aof_rewrite_note_sequel(l->node, order);
+	if (aof_adopts(aof))
+		aof_received_note_order(l, order);
 	return true;
 }
 
@@ -256,6 +282,18 @@ static bool
 can_clean(const struct aof *aof)
 {
 	return aof->clean_due && !snapshot_file_is_busy(&aof->rewrite.file); /* aof_folder.h D2 */
+}
+
+/* Returns whether the writer marks the stream with an id that it no longer has. */
+static bool
+has_old_id(struct persist_lcore *l)
+{
+	const struct aof *aof = l->node->aof;
+	if (aof->state == AOF_OFF)
+		return false;
+	struct snapshot_history history = l->node->hooks->aof->history(l->replication);
+	return follows_stream(aof) && history.id[0] != '\0' &&
+	       memcmp(history.id, aof->id, sizeof(aof->id)) != 0;
 }
 
 static void
@@ -268,6 +306,9 @@ give_next_order(struct persist_lcore *l)
 	} else if (aof->relabel_due) {
 		aof->relabel_due = false;
 		aof_order(l, AOF_ORDER_RELABEL);
+	} else if (aof_received_is_due(l->node)) {
+		aof_received_step(l);
+		aof->relabel_due = has_old_id(l);
 	} else if (can_clean(aof)) {
 		aof->clean_due = false;
 		aof_order(l, AOF_ORDER_CLEAN);
@@ -299,6 +340,7 @@ detach(struct persist_lcore *l, enum aof_state next, const char *why)
 	snapshot_file_give_up(l->node, &aof->rewrite.file, why);
 	aof->stop_due |= follows_stream(aof);
 	aof->relabel_due = false;
+	aof->received.size = 0;
 	aof_set_state(l, next);
 }
 
@@ -317,12 +359,12 @@ turn_off(struct persist_lcore *l)
 	aof->hole = 0;
 }
 
-/* Leaves files that the stream does not continue. Replies that wait for them must not be sent. */
-static void
-start_over(struct persist_lcore *l)
+void
+aof_start_over(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
 	abandon_replies(l->node);
+	aof->is_interrupted |= aof->state == AOF_ON;
 	if (aof->state == AOF_OFF) /* a rewrite may be under way all the same */
 		aof_restart_rewrite(l->node, "the keys have been replaced");
 	else
@@ -369,14 +411,10 @@ aof_act(struct persist_lcore *l)
 		aof_break(l->node, atomic_load(&aof->writer.error));
 	}
 	if (aof->broken)
-		start_over(l);
+		aof_start_over(l);
 	if (aof->config_version != server_config(l->server)->version)
 		follow_config(l);
-	if (aof->state != AOF_OFF) {
-		struct snapshot_history history = l->node->hooks->aof->history(l->replication);
-		aof->relabel_due = follows_stream(aof) && history.id[0] != '\0' &&
-				   memcmp(history.id, aof->id, sizeof(aof->id)) != 0;
-	}
+	aof->relabel_due = has_old_id(l);
 	if (!aof->ordering)
 		give_next_order(l);
 	aof->feeds = follows_stream(aof) && !aof->relabel_due;
@@ -391,7 +429,8 @@ has_step_due(const struct persist_lcore *l)
 	const struct aof *aof = l->node->aof;
 	return aof->broken || is_lost(aof) || current_error(aof) != aof->error ||
 	       (!aof->ordering &&
-		(aof->stop_due || aof->relabel_due || can_clean(aof) || aof_rewrite_is_due(l)));
+		(aof->stop_due || aof->relabel_due || aof_received_is_due(l->node) ||
+		 can_clean(aof) || aof_rewrite_is_due(l)));
 }
 
 ALWAYS_INLINE bool
@@ -481,7 +520,7 @@ aof_info(const struct persist_lcore *l, struct text *out)
 	const struct aof *aof = l->node->aof;
 	const struct aof_rewrite *r = &aof->rewrite;
 	bool enabled = server_config(l->server)->appendonly, busy = snapshot_file_is_busy(&r->file);
-	bool runs = busy || aof_rewrite_is_due(l);
+	bool runs = busy || aof_adopts(aof) || aof_rewrite_is_due(l);
 	bool waits = !runs && (r->scheduled || aof->state == AOF_WAITING);
 	text_add(out,
 		 "aof_enabled:%d\r\naof_rewrite_in_progress:%d\r\naof_rewrite_scheduled:%d\r\n",

@@ -13,6 +13,8 @@
  * A3  While the file cannot be written, writes are refused with -MISCONF, and clients whose replies
  *     were waiting for it are disconnected. While the disk is more than AOF_BEHIND_MAX bytes
  *     behind, writes wait.
+ * A4  After a full sync, writes wait until the received snapshot is the listed base. If a rewrite
+ *     has to make the base, they wait for that with appendfsync always.
  *
  * Commands and replication only change what is wanted. aof_act() compares that with the state at
  * the end of each barrier, and takes the next step.
@@ -22,6 +24,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/env/disk.h"
 #include "app/persist/snapshot.h"
 
 struct aof;
@@ -73,12 +76,20 @@ void aof_act(struct persist_lcore *l);
  * needed. With an errno in error, writes are refused until then. Data lcore 1 or the actor of a
  * barrier calls it, before anything else is appended. */
 void aof_break(struct persist *node, int error);
+/* Gets the path at which a full sync is to keep its snapshot. Returns false if the file is off. */
+bool aof_received_path(const struct persist *node, char path[DISK_PATH_MAX]);
+/* Reports that the keys are now those of that snapshot, which has size bytes and is being moved
+ * there by persist.pieces. Call it inside a barrier, before anything is appended to the stream. */
+void aof_adopt(struct persist_lcore *l, uint64_t size);
+/* Returns whether somebody had changed the files that were loaded. Their position in the stream
+ * then does not describe the keys. */
+bool aof_was_edited(const struct persist *node);
 /* Restarts a rewrite that is taking its snapshot. Call it on data lcore 1, or inside a barrier. */
 void aof_restart_rewrite(struct persist *node, const char *why);
 /* Returns whether the snapshot under way is that of a rewrite. Call it on data lcore 1, or inside a
  * barrier; likewise the next two functions. */
 bool aof_takes_snapshot(const struct persist *node);
-/* Returns whether the writer could not take the rest of the stream yet. */
+/* Returns whether the writer could not take the rest of the stream, or its base, yet. */
 bool aof_delays_shutdown(const struct persist *node);
 /* Logs why a shutdown would lose writes, if it would. Returns true if it must fail for that. */
 bool aof_refuses_shutdown(struct persist_lcore *first, bool forced);
@@ -90,7 +101,7 @@ bool aof_needs_stream(const struct persist *node);
 bool aof_durable(const struct persist *node, uint64_t *offset);
 /* Returns the bytes of the stream that are not written to the file yet. */
 uint64_t aof_unwritten(const struct persist_lcore *l);
-/* Returns whether writes have to wait for the disk (A3). */
+/* Returns whether writes have to wait for the disk (A3, A4). */
 bool aof_is_behind(const struct persist_lcore *l);
 /* Returns whether the files have yet to show the effect of a CONFIG SET. */
 bool aof_is_settling(const struct persist *node);

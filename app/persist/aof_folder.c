@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,6 +19,8 @@
 #define NAME_SIZE     (CONFIG_TEXT_MAX + 32) /* of a name that may be too long for a file */
 #define ENTRIES_ADDED 2                      /* by one step, at most */
 #define FILE_MODE     0644
+#define COPY_STEP     ((size_t)4 << 20)
+#define RECORD_SIZE   64 /* of NAME.closed, at most */
 #define APPENDS       (O_WRONLY | O_APPEND | O_CLOEXEC)
 
 /* An open folder, during one step. */
@@ -57,6 +60,20 @@ manifest_name(const struct aof_folder *folder, char name[NAME_SIZE])
 {
 	snprintf(name, NAME_SIZE, "%s.manifest", folder->name);
 	return name;
+}
+
+static const char *
+record_name(const struct aof_folder *folder, char name[NAME_SIZE])
+{
+	snprintf(name, NAME_SIZE, "%s.closed", folder->name);
+	return name;
+}
+
+void
+aof_folder_received_base(const struct aof_folder *folder, char path[DISK_PATH_MAX])
+{
+	char name[NAME_SIZE];
+	aof_folder_path(folder, temporary_name(folder, "received", name), path);
 }
 
 void
@@ -222,6 +239,26 @@ write_file(const struct visit *v, const char *name, struct span bytes)
 	return rc;
 }
 
+/* Creates a file with the bytes of another, and syncs them. Nothing is logged. */
+static int
+copy_file(int from_dir, const char *from, int to_dir, const char *to)
+{
+	int in = openat(from_dir, from, O_RDONLY | O_CLOEXEC);
+	if (in < 0)
+		return last_error();
+	int out = openat(to_dir, to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, FILE_MODE);
+	ssize_t len = out < 0 ? -1 : 1;
+	while (len > 0)
+		len = sendfile(out, in, NULL, COPY_STEP);
+	int rc = len < 0 ? last_error() : disk_sync(out);
+	close(in);
+	if (out >= 0)
+		close(out);
+	if (rc < 0)
+		unlinkat(to_dir, to, 0);
+	return rc;
+}
+
 /* Syncs the names of the listed files, and then replaces the manifest. If that fails, the old one
  * is still in force. */
 static int
@@ -310,6 +347,53 @@ aof_folder_has_commands(const struct aof_folder *folder)
 	}
 	closedir(dir);
 	return found;
+}
+
+int
+aof_folder_close(const struct aof_folder *folder, uint64_t checksum)
+{
+	char temporary[NAME_SIZE], name[NAME_SIZE], text[RECORD_SIZE];
+	struct visit v;
+	uint64_t size = 0;
+	int rc = enter(&v, folder);
+	for (size_t i = 0; rc == 0 && i < v.manifest.count; i++) {
+		const struct manifest_entry *entry = &v.manifest.entries[i];
+		struct stat file = {.st_size = 0};
+		if (entry->type != MANIFEST_HISTORY && fstatat(v.dir, entry->name, &file, 0) < 0)
+			rc = fail(folder, "find", entry->name);
+		size += (uint64_t)file.st_size;
+	}
+	snprintf(text, sizeof(text), "%lu %016lx\n", size, checksum);
+	if (rc == 0)
+		rc = write_file(&v, temporary_name(folder, "closed", temporary), span_of(text));
+	if (rc == 0)
+		rc = rename_file(&v, temporary, record_name(folder, name));
+	return leave(&v, rc == 0 ? sync_names(&v) : rc);
+}
+
+bool
+aof_folder_read_record(const struct aof_folder *folder, struct aof_record *record)
+{
+	char name[NAME_SIZE], path[DISK_PATH_MAX], text[RECORD_SIZE] = "", *end;
+	aof_folder_path(folder, record_name(folder, name), path);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	ssize_t len = read(fd, text, sizeof(text) - 1);
+	close(fd);
+	record->size = strtoull(text, &end, 10);
+	record->checksum = strtoull(end, &end, 16);
+	return len > 0 && *end == '\n';
+}
+
+/* The caller syncs the names before it changes a listed file or the manifest. */
+static int
+remove_record(const struct visit *v)
+{
+	char name[NAME_SIZE];
+	if (unlinkat(v->dir, record_name(v->folder, name), 0) < 0 && errno != ENOENT)
+		return fail(v->folder, "remove", name);
+	return 0;
 }
 
 /* The manifest is written first, so that an upgrade which is interrupted can be continued. */
@@ -420,12 +504,16 @@ base_suffix(const struct aof_base *base)
 }
 
 static int
-add_empty_base(struct visit *v, const struct aof_base *base, struct span bytes)
+add_first_base(struct visit *v, const struct aof_base *base, const struct aof_first_base *first)
 {
 	struct manifest_entry entry;
 	int rc = name_next(v, MANIFEST_BASE, base_suffix(base), &entry);
-	if (rc == 0)
-		rc = write_file(v, entry.name, bytes);
+	if (rc == 0 && first->rdb_path[0] != '\0') {
+		errno = -copy_file(AT_FDCWD, first->rdb_path, v->dir, entry.name);
+		rc = errno != 0 ? fail(v->folder, "create", entry.name) : 0;
+	} else if (rc == 0) {
+		rc = write_file(v, entry.name, (struct span){first->bytes, first->len});
+	}
 	if (rc < 0)
 		return rc;
 	insert(&v->manifest, 0, &entry);
@@ -450,16 +538,18 @@ settle_files(const struct visit *v, const struct aof_tear *tear)
 			rc = fail(v->folder, is_torn ? "truncate" : "sync", entry->name);
 		close(fd);
 	}
+	if (rc == 0)
+		rc = remove_record(v);
 	return rc == 0 ? sync_names(v) : rc;
 }
 
 static int
-open_last_incr(struct visit *v, const struct aof_base *base, struct span empty_base)
+open_last_incr(struct visit *v, const struct aof_base *base, const struct aof_first_base *first)
 {
 	const struct manifest_entry *incr = last_of(&v->manifest, MANIFEST_INCR);
 	if (incr == NULL) {
 		bool has_base = last_of(&v->manifest, MANIFEST_BASE) != NULL;
-		int rc = has_base ? 0 : add_empty_base(v, base, empty_base);
+		int rc = has_base ? 0 : add_first_base(v, base, first);
 		return rc == 0 ? add_incr(v, "server start") : rc;
 	}
 	int fd = openat(v->dir, incr->name, APPENDS);
@@ -471,7 +561,7 @@ open_last_incr(struct visit *v, const struct aof_base *base, struct span empty_b
 
 int
 aof_folder_open(const struct aof_folder *folder, const struct aof_tear *tear,
-		const struct aof_base *base, struct span empty_base)
+		const struct aof_base *base, const struct aof_first_base *first)
 {
 	char name[NAME_SIZE];
 	struct visit v;
@@ -485,11 +575,12 @@ aof_folder_open(const struct aof_folder *folder, const struct aof_tear *tear,
 		return leave(&v, rc);
 	if (base->sequel == AOF_SEQUEL_NONE) { /* no rewrite is under way: these are leftovers */
 		unlinkat(v.dir, temporary_name(folder, "base", name), 0);
+		unlinkat(v.dir, temporary_name(folder, "received", name), 0);
 		unlinkat(v.dir, temporary_name(folder, "incr", name), 0);
 	}
 	if (!base->keeps_history)
 		delete_history(&v); /* a full disk must not keep the node from starting */
-	return leave(&v, open_last_incr(&v, base, empty_base));
+	return leave(&v, open_last_incr(&v, base, first));
 }
 
 int
@@ -528,6 +619,34 @@ aof_folder_abandon(const struct aof_folder *folder)
 	aof_folder_path(folder, temporary_name(folder, "incr", name), path);
 	if (unlink(path) == 0)
 		log_notice("Removing the temp incr aof file %s in the background", name);
+}
+
+int
+aof_folder_extend_base(const struct aof_folder *folder, struct span bytes)
+{
+	char path[DISK_PATH_MAX];
+	aof_folder_temporary_base(folder, path);
+	int fd = open(path, APPENDS), rc = 0;
+	if (fd < 0 || disk_write_all(fd, bytes.at, bytes.len) < 0 || disk_sync(fd) < 0)
+		rc = fail(folder, "write the base of", folder->name);
+	if (fd >= 0)
+		close(fd);
+	return rc;
+}
+
+/* Makes a received snapshot the temporary base. If there is another file or none, the snapshot has
+ * not been stored. Before the base of a rewrite, such a file is a leftover. */
+static int
+take_received(const struct visit *v, uint64_t size)
+{
+	char received[NAME_SIZE], name[NAME_SIZE];
+	struct stat file;
+	temporary_name(v->folder, "received", received);
+	if (size > 0 && fstatat(v->dir, received, &file, 0) == 0 && (uint64_t)file.st_size == size)
+		return rename_file(v, received, temporary_name(v->folder, "base", name));
+	unlinkat(v->dir, received, 0);
+	errno = ENOENT;
+	return size > 0 ? fail(v->folder, "find", received) : 0;
 }
 
 /* Gives the base's incr file its name if it has none, and takes it out of the manifest if it is
@@ -583,8 +702,63 @@ aof_folder_install(const struct aof_folder *folder, const struct aof_base *base)
 	struct visit v;
 	int rc = enter(&v, folder);
 	if (rc == 0)
+		rc = take_received(&v, base->received_size);
+	if (rc == 0)
+		rc = remove_record(&v);
+	if (rc == 0)
 		rc = list_base(&v, base);
 	if (rc == 0 && !base->keeps_history)
 		delete_history(&v); /* after a failure the next rewrite or start tries again */
 	return leave(&v, rc);
+}
+
+static int
+keep_file(const struct visit *v, int to_dir, const char *name)
+{
+	if (linkat(v->dir, name, to_dir, name, AT_SYMLINK_FOLLOW) == 0)
+		return 0;
+	return copy_file(v->dir, name, to_dir, name);
+}
+
+/* The manifest comes last, so a copy that has one is complete. */
+static int
+keep_files(const struct visit *v, DIR *to)
+{
+	char name[NAME_SIZE];
+	const struct dirent *entry;
+	int rc = 0;
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): a stream of our own */
+	while ((entry = readdir(to)) != NULL)
+		if (entry->d_type != DT_DIR && unlinkat(dirfd(to), entry->d_name, 0) < 0 &&
+		    errno != EISDIR)
+			return last_error();
+	for (size_t i = 0; rc == 0 && i < v->manifest.count; i++)
+		if (v->manifest.entries[i].type != MANIFEST_HISTORY)
+			rc = keep_file(v, dirfd(to), v->manifest.entries[i].name);
+	if (rc == 0)
+		rc = keep_file(v, dirfd(to), manifest_name(v->folder, name));
+	return rc == 0 ? disk_sync(dirfd(to)) : rc;
+}
+
+int
+aof_folder_keep(const struct aof_folder *folder, const char *path)
+{
+	struct visit v;
+	int rc = enter(&v, folder);
+	if (rc < 0)
+		return leave(&v, rc);
+	if (mkdir(path, 0755) < 0 && errno != EEXIST)
+		return leave(&v, last_error());
+	/* A symbolic link could lead to files that are not ours to remove. */
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	DIR *to = fd >= 0 ? fdopendir(fd) : NULL;
+	if (to == NULL) {
+		rc = last_error();
+		if (fd >= 0)
+			close(fd);
+		return leave(&v, rc);
+	}
+	rc = keep_files(&v, to);
+	closedir(to);
+	return leave(&v, rc == 0 ? disk_sync_directory(path) : rc);
 }

@@ -3,15 +3,14 @@
 #include "app/persist/aof_load.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "app/cmd/scripts/functions.h"
+#include "app/env/log.h"
 #include "app/ipc/relax.h"
 #include "app/persist/aof_replay.h"
 #include "app/persist/aof_state.h"
@@ -43,6 +42,13 @@ struct aof_load {
 	struct listed_file *files; /* those that are not empty, in the order of loading */
 	size_t count, next;
 	uint64_t base_size, file_began_us;
+	char rdb_path[DISK_PATH_MAX]; /* of the RDB file, if that is loaded (L2); else empty */
+	struct manifest_entry rdb;
+	uint64_t commands_at;         /* the offset at which the current file's commands begin */
+	struct aof_position position; /* at the end of the last file that had anything to load */
+	int64_t db;                   /* that the stream has selected there */
+	bool was_closed;              /* in an orderly shutdown, which has left this record */
+	struct aof_record closed;
 	struct aof_tear tear;
 	struct aof_replay replay;
 };
@@ -65,46 +71,38 @@ has_failed(const struct persist_lcore *l)
 
 /* ---- before the first file ---- */
 
-/* Returns whether a file exists, and is anything but an RDB file without keys and functions. */
-static bool
-has_data(const char *path)
+static void
+add_file(const struct persist_lcore *l, struct aof_load *a, const struct manifest_entry *entry,
+	 const struct stat *file)
 {
-	const struct rdb_limits limits = {
-		.string_max = STRING_LEN_MAX, .count_max = UINT32_MAX, .size = UINT64_MAX};
-	uint8_t bytes[RDB_KEYS_SCRATCH], scratch[RDB_KEYS_SCRATCH];
-	struct rdb_reader reader;
-	enum rdb_event event;
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return errno != ENOENT;
-	ssize_t len = read(fd, bytes, sizeof(bytes)); /* more than a file without data has */
-	close(fd);
-	struct span in = {bytes, len > 0 ? (size_t)len : 0};
-	rdb_reader_init(&reader, &limits, scratch, sizeof(scratch));
-	do
-		event = rdb_read(&reader, &in);
-	while (event >= RDB_VERSION && event <= RDB_SLOT_INFO);
-	return len != 0 && event != RDB_FILE_END;
+	if (file->st_size > 0)
+		a->files[a->count++] = (struct listed_file){entry, (uint64_t)file->st_size};
+	l->node->load.size += (uint64_t)file->st_size;
 }
 
+/* L2 */
 static void
-check_empty_start(const struct persist_lcore *l, const struct aof_folder *folder)
+start_without_manifest(const struct persist_lcore *l, struct aof_load *a)
 {
 	const struct config *config = server_config(l->server);
 	char path[DISK_PATH_MAX];
+	struct stat file = {.st_size = 0};
 	rdb_file_path(path, config->dir, config->dbfilename);
-	if (aof_folder_has_commands(folder))
+	if (aof_folder_has_commands(&a->folder))
 		refuse(l,
 		       "%s has append-only files, but no manifest lists them: restore %s.manifest, "
 		       "or move the folder away",
-		       folder->path, folder->name);
-	else if (has_data(path))
-		refuse(l,
-		       "appendonly is yes and there is no append-only file, but %s has keys, which "
-		       "would not be loaded: start with appendonly no and run CONFIG SET "
-		       "appendonly "
-		       "yes, or remove that file",
-		       path);
+		       a->folder.path, a->folder.name);
+	else if (stat(path, &file) < 0 && errno != ENOENT)
+		refuse(l, "Unable to obtain the length of %s: %s", path, strerrordesc_np(errno));
+	if (file.st_size == 0)
+		return;
+	log_notice("There is no append-only file yet, so %s is loaded and becomes its base", path);
+	memcpy(a->rdb_path, path, sizeof(path));
+	a->rdb.type = MANIFEST_BASE;
+	snprintf(a->rdb.name, sizeof(a->rdb.name), "%s", config->dbfilename);
+	add_file(l, a, &a->rdb, &file);
+	a->base_size = (uint64_t)file.st_size;
 }
 
 static void
@@ -117,13 +115,11 @@ list_files(const struct persist_lcore *l, struct aof_load *a, enum manifest_type
 		if (entry->type != type)
 			continue;
 		aof_folder_path(&a->folder, entry->name, path);
-		if (stat(path, &file) < 0) {
+		if (stat(path, &file) < 0)
 			refuse(l, "Unable to obtain the AOF file %s length. stat: %s", entry->name,
 			       strerrordesc_np(errno));
-		} else if (file.st_size > 0) {
-			a->files[a->count++] = (struct listed_file){entry, (uint64_t)file.st_size};
-			l->node->load.size += (uint64_t)file.st_size;
-		}
+		else
+			add_file(l, a, entry, &file);
 	}
 }
 
@@ -179,7 +175,8 @@ aof_load_open(struct persist_lcore *first)
 	else
 		find_files(first, a);
 	if (!has_failed(first) && a->manifest.count == 0)
-		check_empty_start(first, &a->folder);
+		start_without_manifest(first, a);
+	a->was_closed = a->manifest.count > 0 && aof_folder_read_record(&a->folder, &a->closed);
 	return true;
 }
 
@@ -201,6 +198,24 @@ name_of(const struct aof_load *a)
 	return a->files[a->next].entry->name;
 }
 
+/* Returns the file that the writer continues, or NULL if it has to create one. */
+static const struct manifest_entry *
+last_incr(const struct aof_load *a)
+{
+	for (size_t i = a->manifest.count; i-- > 0;)
+		if (a->manifest.entries[i].type == MANIFEST_INCR)
+			return &a->manifest.entries[i];
+	return NULL;
+}
+
+static void
+begin_commands(struct aof_load *a, uint64_t offset)
+{
+	aof_replay_begin_file(&a->replay, offset);
+	a->commands_at = offset;
+	a->stage = STAGE_COMMANDS;
+}
+
 static void
 end_file(struct persist_lcore *l, struct aof_load *a)
 {
@@ -209,6 +224,12 @@ end_file(struct persist_lcore *l, struct aof_load *a)
 		  is_base ? "base" : "incr", name_of(a),
 		  (double)(server_now_us(l->server) - a->file_began_us) / 1e6);
 	file_pieces_end(&l->node->pieces);
+	if (a->replay.whole_in_file > a->commands_at) {
+		a->position = a->replay.position;
+		a->db = a->replay.db;
+	}
+	if (a->files[a->next].entry != last_incr(a))
+		aof_checksum_next_file(&a->replay.checksum);
 	a->next++;
 	a->stage = STAGE_BETWEEN;
 }
@@ -278,6 +299,16 @@ check_replay(struct persist_lcore *l, const struct aof_load *a, enum aof_replay_
 		       name_of(a), a->replay.error);
 }
 
+/* This position holds only if no command follows, because another server may have written it. */
+static void
+take_position(struct aof_load *a, const struct rdb_keys *keys)
+{
+	memcpy(a->position.id, keys->history.id, sizeof(a->position.id));
+	a->position.offset = (uint64_t)keys->history.offset;
+	a->position.epoch = (uint64_t)keys->history.sync_epoch;
+	a->db = keys->history.db;
+}
+
 /* As in Redis, keys that have expired are loaded too, because commands may follow for them. */
 static void
 take_rdb(struct persist_lcore *l, struct aof_load *a, struct span *in)
@@ -290,8 +321,9 @@ take_rdb(struct persist_lcore *l, struct aof_load *a, struct span *in)
 		refuse(l, "Error reading the RDB base file %s, AOF loading aborted: %s", name_of(a),
 		       reason);
 	} else if (keys->done) {
-		aof_replay_begin_file(&a->replay, rdb_reader_used(&keys->reader));
-		a->stage = STAGE_COMMANDS;
+		if (rdb_keys_have_history(keys))
+			take_position(a, keys);
+		begin_commands(a, rdb_reader_used(&keys->reader));
 	}
 }
 
@@ -303,8 +335,9 @@ take_piece(struct persist_lcore *l, struct aof_load *a)
 	struct span rest = file_pieces_rest(pieces), in = rest;
 	if (a->stage == STAGE_FIRST) {
 		bool is_rdb = span_begins(in, SPAN("REDIS")) || span_begins(in, SPAN("VALKEY"));
-		a->stage = is_rdb && a->next == 0 ? STAGE_RDB : STAGE_COMMANDS;
-		aof_replay_begin_file(&a->replay, 0);
+		begin_commands(a, 0);
+		if (a->next == 0 && (is_rdb || a->rdb_path[0] != '\0'))
+			a->stage = STAGE_RDB;
 	}
 	if (result < 0) {
 		refuse(l, "Unrecoverable error reading the append only file %s: %s", name_of(a),
@@ -331,20 +364,44 @@ write_empty_rdb(const struct persist_lcore *l, uint8_t *at)
 	return len + rdb_footer(at + len, RDB_OF_FILE, crc64(0, at, len));
 }
 
+/* L3 */
+static void
+check_for_edits(struct persist_lcore *l, const struct aof_load *a)
+{
+	const struct aof_checksum *checksum = &a->replay.checksum;
+	struct aof *aof = l->node->aof;
+	aof->was_edited =
+		checksum->differs || (a->was_closed && (a->closed.size != l->node->load.size ||
+							a->closed.checksum != checksum->file));
+	if (aof->was_edited)
+		notes_add(l->notes, NOTE_WARNING,
+			  "The append-only files were changed after this node wrote them. It "
+			  "starts a "
+			  "new replication history, so a full sync follows");
+}
+
 static void
 open_for_writing(struct persist_lcore *l, struct aof_load *a)
 {
 	const struct config *config = server_config(l->server);
 	struct aof *aof = l->node->aof;
 	struct aof_order *order = &aof->writer.order;
+	struct aof_first_base *first = &order->first_base;
 	bool rewrites = snapshot_file_is_busy(&aof->rewrite.file);
 	order->tear = a->tear;
-	order->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble,
+	if (!l->node->load.again)
+		check_for_edits(l, a);
+	order->checksum = a->replay.checksum;
+	if (rewrites) /* the earlier files are about to be replaced */
+		order->checksum.earlier = 0;
+	order->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble &&
+						       a->rdb_path[0] == '\0',
 					.keeps_history = config->aof_disable_auto_gc,
 					.sequel = rewrites ? AOF_SEQUEL_LISTED : AOF_SEQUEL_NONE};
-	order->empty_base_len = order->base.as_commands ? 0 : write_empty_rdb(l, order->empty_base);
+	memcpy(first->rdb_path, a->rdb_path, sizeof(first->rdb_path));
+	first->len = order->base.as_commands ? 0 : write_empty_rdb(l, first->bytes);
 	aof->base_size = a->base_size;
-	aof->listed_size = a->manifest.count > 0 ? l->node->load.size : order->empty_base_len;
+	aof->listed_size = a->manifest.count + a->count > 0 ? l->node->load.size : first->len;
 	if (a->tear.name[0] != '\0')
 		aof->listed_size -= a->files[a->count - 1].size - a->tear.size;
 	aof->listed_bytes = atomic_load(&aof->writer.bytes);
@@ -352,17 +409,16 @@ open_for_writing(struct persist_lcore *l, struct aof_load *a)
 	a->stage = STAGE_OPENING;
 }
 
-/* Only the marks tell the history, because commands have followed the base. Offset 0 is left out,
- * as in an RDB file: in a cluster it says that a node has no data. */
+/* Offset 0 is left out, as in an RDB file: in a cluster it says that a node has no data. */
 static void
 describe_keys(const struct persist_lcore *l, const struct aof_load *a)
 {
 	struct rdb_keys *keys = l->node->load.keys;
-	const struct aof_position *position = &a->replay.position;
+	const struct aof_position *position = &a->position;
 	keys->count = keyspace_count(server_keys(l->server));
 	memcpy(keys->history.id, position->id, sizeof(keys->history.id));
 	keys->history.offset = position->offset > 0 ? (int64_t)position->offset : -1;
-	keys->history.db = a->replay.db;
+	keys->history.db = a->db;
 	keys->history.sync_epoch = (int64_t)position->epoch;
 }
 
@@ -397,7 +453,8 @@ aof_load_open_next(struct persist_lcore *l)
 	char path[DISK_PATH_MAX];
 	if (a->stage == STAGE_BETWEEN && a->next < a->count && !pieces->open && !has_failed(l)) {
 		aof_folder_path(&a->folder, name_of(a), path);
-		if (!file_pieces_begin_reading(pieces, l->allocator, path))
+		if (!file_pieces_begin_reading(pieces, l->allocator,
+					       a->rdb_path[0] != '\0' ? a->rdb_path : path))
 			check_replay(l, a, AOF_REPLAY_NO_MEMORY);
 		a->stage = STAGE_FIRST;
 		a->file_began_us = server_now_us(l->server);
@@ -459,7 +516,8 @@ aof_load_again(void *persist_lcore)
 {
 	struct persist_lcore *l = persist_lcore;
 	struct persist *node = l->node;
-	if (rdb_file_is_loading(l) || node->pieces.open || has_failed(l))
+	if (rdb_file_is_loading(l) || node->pieces.open || node->replaced.under_way ||
+	    has_failed(l))
 		return "LOADING Redis is loading the dataset in memory";
 	struct aof_load *a = create(l);
 	if (a == NULL)

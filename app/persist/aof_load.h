@@ -5,8 +5,10 @@
  *     then: the writer repairs a torn tail and opens the last incr file --> the node serves
  *
  * L1  Only the last file that is not empty may be torn. No file is changed unless all have loaded.
- * L2  The node does not start empty if the RDB file has keys, or the folder has commands that no
- *     manifest lists. Its first save or rewrite would destroy them.
+ * L2  If no file is listed, the RDB file is loaded and becomes the first base. The node does not
+ *     start if the folder has commands that no manifest lists, which a rewrite would destroy.
+ * L3  The files count as edited if a checksum in them is wrong (proto/aof/checksum.h), or they
+ *     differ from the record of an orderly shutdown. A crash causes neither.
  */
 #pragma once
 #include <stdbool.h>

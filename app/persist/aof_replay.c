@@ -148,6 +148,7 @@ run_item(struct persist_lcore *l, struct aof_replay *r)
 	else if (item == AOF_COMMAND)
 		status = run_command(l, r, bytes.len);
 	aof_position_follow(&r->position, item, bytes);
+	aof_checksum_follow(&r->checksum, item, bytes);
 	r->ran += bytes.len;
 	rdb_load_delay(l, 1);
 	return status;

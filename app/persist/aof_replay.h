@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "app/server/session.h"
+#include "proto/aof/checksum.h"
 #include "proto/aof/encoder.h"
 
 #define AOF_REPLAY_TEXT_MAX 128
@@ -30,6 +31,7 @@ struct aof_replay { /* all zero at first */
 	struct session session;
 	struct aof_scanner scanner;
 	struct aof_position position; /* in the replication stream, after the commands that ran */
+	struct aof_checksum checksum; /* of their bytes, and of the annotations between them */
 	int64_t db;                   /* that they have selected */
 	bool is_malformed;            /* the scanner has stopped at bytes that are no command */
 	/* The buffer's bytes up to ran are done, up to whole may run, and up to scanned have passed

@@ -23,9 +23,27 @@
 /* ---- on the helper ---- */
 
 static int
-write_commands(void *file, struct span bytes)
+write_commands(void *aof_rewrite, struct span bytes)
 {
-	return snapshot_file_write(file, bytes);
+	struct aof_rewrite *r = aof_rewrite;
+	aof_checksum_add(&r->checksum, bytes);
+	return snapshot_file_write(&r->file, bytes);
+}
+
+/* A base of commands ends with its position, which an RDB file has in its header. */
+static int
+mark_base(struct aof_rewrite *r)
+{
+	uint8_t bytes[AOF_ADDED_MAX + AOF_CHECKSUM_LINE_SIZE];
+	struct aof_output out = {.at = bytes, .size = AOF_ADDED_MAX};
+	struct aof_encoder encoder;
+	aof_writer_init_encoder(&encoder, &r->history);
+	aof_encode_end(&encoder, &out);
+	aof_checksum_add(&r->checksum, (struct span){bytes, out.len});
+	aof_checksum_line(&r->checksum, bytes + out.len);
+	out.len += AOF_CHECKSUM_LINE_SIZE;
+	r->file.size += out.len;
+	return aof_folder_extend_base(&r->folder, (struct span){bytes, out.len});
 }
 
 static int
@@ -35,7 +53,7 @@ begin_base(void *aof_rewrite)
 	log_notice("Background append only file rewriting started");
 	if (r->base.as_commands) {
 		allocator_init_libc(&r->heap);
-		r->commands = aof_commands_create(&r->heap, write_commands, &r->file, r->stamp_s);
+		r->commands = aof_commands_create(&r->heap, write_commands, r, r->stamp_s);
 		if (r->commands == NULL)
 			return -ENOMEM;
 	}
@@ -56,6 +74,8 @@ end_base(void *aof_rewrite, int result, const char *given_up)
 	struct aof_rewrite *r = aof_rewrite;
 	aof_commands_free(r->commands);
 	r->commands = NULL;
+	if (result == 0 && r->base.as_commands && r->history.id[0] != '\0')
+		result = mark_base(r);
 	if (result == 0) {
 		log_notice("Background AOF rewrite terminated with success");
 		result = aof_folder_install(&r->folder, &r->base);
@@ -72,15 +92,15 @@ end_base(void *aof_rewrite, int result, const char *given_up)
 
 /* ---- data lcore 1 ---- */
 
-static void
-on_success(struct persist_lcore *first)
+void
+aof_rewrite_note_base(struct persist_lcore *first, uint64_t size)
 {
 	struct aof *aof = first->node->aof;
 	struct aof_rewrite *r = &aof->rewrite;
 	r->last_failed = false;
 	r->failures = 0;
 	r->retry_at_us = 0;
-	aof->listed_size = r->file.size;
+	aof->listed_size = size;
 	aof->listed_bytes = r->bytes_at_cut;
 	aof->base_size = aof_size(aof);
 	if (aof->state == AOF_STARTING && !aof->broken) {
@@ -117,7 +137,7 @@ on_end(struct persist_lcore *first, int result)
 	struct aof_rewrite *r = &aof->rewrite;
 	r->last_took_s = (int64_t)(elapsed(r->began_us, first->now_us) / SECOND_US);
 	if (result == 0) {
-		on_success(first);
+		aof_rewrite_note_base(first, r->file.size);
 		return;
 	}
 	if (result != -ECANCELED || r->sequel_failed)
@@ -136,7 +156,8 @@ aof_rewrite_is_due(const struct persist_lcore *l)
 	const struct aof_rewrite *r = &node->aof->rewrite;
 	return (r->scheduled || (node->aof->state == AOF_WAITING && l->now_us >= r->retry_at_us)) &&
 	       !snapshot_is_under_way(&node->snapshot) && !snapshot_file_is_busy(&r->file) &&
-	       !rdb_file_is_loading(l) && !atomic_load(&node->group->shutting_down);
+	       !aof_adopts(node->aof) && !rdb_file_is_loading(l) &&
+	       !atomic_load(&node->group->shutting_down);
 }
 
 void
@@ -162,7 +183,12 @@ aof_rewrite_begin(struct persist_lcore *l)
 		aof_order(l, AOF_ORDER_START);
 		aof_set_state(l, AOF_STARTING);
 	}
-	snapshot_file_begin(l->node->members[0], &r->file, NULL, aof->state == AOF_STARTING);
+	r->history =
+		aof->state != AOF_OFF ? aof->writer.order.history : (struct snapshot_history){0};
+	r->checksum = (struct aof_checksum){0};
+	snapshot_file_begin(l->node->members[0], &r->file,
+			    r->history.id[0] != '\0' ? &r->history : NULL,
+			    aof->state == AOF_STARTING);
 }
 
 void

@@ -1,5 +1,5 @@
 /* app/persist/aof_state.h - the state behind aof.h, shared by aof.c (states and orders),
- * aof_rewrite.c (the base) and aof_load.c.
+ * aof_rewrite.c and aof_received.c (the base), and aof_load.c.
  *
  * Data lcore 1 or the actor of a barrier writes it. Other lcores read only the atomic fields.
  */
@@ -26,17 +26,30 @@ struct aof_rewrite {
 	struct aof_folder folder;
 	struct aof_base base;
 	uint64_t stamp_s;
+	struct snapshot_history history; /* at the cut; without an id, the base names none */
+	struct aof_checksum checksum;    /* of a base of commands */
 	struct aof_commands *commands;
 	struct allocator heap; /* for commands */
+};
+
+/* The snapshot of a full sync, until it is the base. */
+struct aof_received {
+	uint64_t size; /* 0: there is none */
+	uint64_t position;
+	struct snapshot_history history;
 };
 
 struct aof {
 	struct aof_writer writer;
 	struct aof_rewrite rewrite;
+	struct aof_received received;
 	_Atomic enum aof_state state;
-	_Atomic bool feeds;    /* lcores raise the writer's limit */
-	_Atomic bool broken;   /* aof_break() was called, and aof_act() has not seen it yet */
-	_Atomic bool settling; /* aof_is_settling() */
+	_Atomic bool awaits_base; /* writes wait for it (aof.h A4) */
+	bool is_interrupted;      /* files that were in use have ended, and no base follows yet */
+	bool was_edited;          /* aof_was_edited() */
+	_Atomic bool feeds;       /* lcores raise the writer's limit */
+	_Atomic bool broken;      /* aof_break() was called, and aof_act() has not seen it yet */
+	_Atomic bool settling;    /* aof_is_settling() */
 	struct aof_folder folder;
 	char id[RDB_KEYS_ID_LEN]; /* that the writer has been given */
 	bool ordering;            /* the result of writer.order has not been taken yet */
@@ -56,6 +69,11 @@ struct aof {
 /* Gives the writer an order for the end of the stream. Call it inside a barrier, while
  * aof->ordering is false. */
 void aof_order(struct persist_lcore *l, enum aof_order_kind kind);
+/* Does the same for an earlier position. */
+void aof_order_at(struct persist_lcore *l, enum aof_order_kind kind, uint64_t position,
+		  const struct snapshot_history *history);
+/* Leaves the files, because the stream does not continue them. Call it inside a barrier. */
+void aof_start_over(struct persist_lcore *l);
 /* Changes the state, and with it the reply fences and the writer's settings. */
 void aof_set_state(struct persist_lcore *l, enum aof_state state);
 /* Takes the result of a finished order. Returns true if there was one. */
@@ -75,3 +93,20 @@ bool aof_rewrite_is_due(const struct persist_lcore *l);
 void aof_rewrite_begin(struct persist_lcore *l);
 /* Takes the result of the order that created its incr file. */
 void aof_rewrite_note_sequel(struct persist *node, const struct aof_order *order);
+/* Takes note that a new base of this size has been listed. */
+void aof_rewrite_note_base(struct persist_lcore *first, uint64_t size);
+
+/* ---- aof_received.c ---- */
+
+static inline bool
+aof_adopts(const struct aof *aof)
+{
+	return aof->received.size > 0;
+}
+
+/* Returns whether its next step waits for nothing but the writer and a barrier. */
+bool aof_received_is_due(const struct persist *node);
+/* Takes that step, inside a barrier, while aof->ordering is false. */
+void aof_received_step(struct persist_lcore *l);
+/* Takes the result of an order, while aof_adopts(). */
+void aof_received_note_order(struct persist_lcore *l, const struct aof_order *order);

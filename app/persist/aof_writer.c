@@ -26,6 +26,7 @@
 /* Unless replies wait for it, the writer rests so long between two batches. Lcores then need no
  * system call to wake it. */
 #define BATCH_US      1000u
+#define CHECKSUM_US   100000u         /* W6 */
 #define GATHER_MAX_US 2000u           /* see sync_due_at() */
 #define SLOW_SYNC_US  (2 * SECOND_US) /* as in Redis */
 #define LOG_EVERY_US  (30 * SECOND_US)
@@ -153,6 +154,36 @@ drop_marks(struct aof_writer *w, const struct aof_encoder *before)
 
 /* ---- writing ---- */
 
+static bool
+takes_checksum(const struct aof_writer *w)
+{
+	return w->encoder.position.id[0] != '\0' && !w->encoder.scanner.in_transaction;
+}
+
+static uint64_t
+checksum_due_at(const struct aof_writer *w)
+{
+	if (!takes_checksum(w))
+		return UINT64_MAX;
+	return w->checksum_at_us > w->retry_at_us ? w->checksum_at_us : w->retry_at_us;
+}
+
+/* Adds the output to the checksum, and at the end of a batch appends that if it is due (W6). */
+static void
+sum_up(struct aof_writer *w, struct aof_output *out, bool has_mark, bool ends_batch)
+{
+	aof_checksum_add(&w->checksum, (struct span){out->at, out->len});
+	if (out->len > 0)
+		w->checksum_at_us =
+			has_mark ? 0 : sooner(w->checksum_at_us, now_us(w) + CHECKSUM_US);
+	if (!ends_batch || !takes_checksum(w) || w->checksum_at_us == UINT64_MAX ||
+	    (now_us(w) < w->checksum_at_us && !w->ends_file))
+		return;
+	aof_checksum_line(&w->checksum, out->at + out->len);
+	out->len += AOF_CHECKSUM_LINE_SIZE;
+	w->checksum_at_us = UINT64_MAX;
+}
+
 /* Encodes and writes the stream from position on, up to limit or as much as the buffers hold, and
  * adds to *written. Returns the position after that, or sets *error. ENODATA means that the stream
  * no longer has these bytes, or that they are not commands. */
@@ -161,7 +192,8 @@ write_some(struct aof_writer *w, uint64_t position, uint64_t limit, uint64_t *wr
 {
 	size_t len = limit - position < INPUT_SIZE ? (size_t)(limit - position) : INPUT_SIZE;
 	struct span in = {w->input, len};
-	struct aof_output out = {.at = w->output, .size = OUTPUT_SIZE};
+	struct aof_output out = {.at = w->output, .size = OUTPUT_SIZE - AOF_CHECKSUM_LINE_SIZE};
+	uint64_t marks = w->encoder.marks;
 	uint64_t stamp_s =
 		atomic_load(&w->stamps) ? clock_unix_ms(w->node->clock, now_us(w)) / 1000 : 0;
 	*error = ENODATA;
@@ -173,6 +205,7 @@ write_some(struct aof_writer *w, uint64_t position, uint64_t limit, uint64_t *wr
 		return position;
 	if (position == limit)
 		aof_encode_end(&w->encoder, &out);
+	sum_up(w, &out, w->encoder.marks != marks, position == limit);
 	*error = -disk_write_all(w->fd, out.at, out.len);
 	*written += out.len;
 	return position;
@@ -194,6 +227,7 @@ static int
 append(struct aof_writer *w, uint64_t limit)
 {
 	const struct aof_encoder before = w->encoder;
+	const struct aof_checksum checksum = w->checksum;
 	uint64_t from = counter_read(&w->taken), position = from, written = 0, began = now_us(w);
 	int error = 0;
 	if (limit < from) /* an order has taken the writer past the lcores' limit */
@@ -205,6 +239,10 @@ append(struct aof_writer *w, uint64_t limit)
 	do
 		position = write_some(w, position, limit, &written, &error);
 	while (error == 0 && position < limit);
+	if (error != 0) {
+		w->checksum = checksum;
+		w->checksum_at_us = 0;
+	}
 	if (error != 0 && error != ENODATA && position == limit && drop_marks(w, &before)) {
 		written = 0;
 	} else if (error != 0) {
@@ -362,13 +400,20 @@ sync_due_at(const struct aof_writer *w)
 
 /* ---- orders ---- */
 
+void
+aof_writer_init_encoder(struct aof_encoder *encoder, const struct snapshot_history *history)
+{
+	struct aof_position position = {.offset = history->offset, .epoch = history->sync_epoch};
+	memcpy(position.id, history->id, sizeof(position.id));
+	aof_encoder_init(encoder, &position, history->stream_db);
+}
+
 static void
 begin_following(struct aof_writer *w, const struct aof_order *order)
 {
-	struct aof_position position = {.offset = order->history.offset,
-					.epoch = order->history.sync_epoch};
-	memcpy(position.id, order->history.id, sizeof(position.id));
-	aof_encoder_init(&w->encoder, &position, order->history.stream_db);
+	aof_writer_init_encoder(&w->encoder, &order->history);
+	w->checksum = order->kind == AOF_ORDER_RESUME ? order->checksum : (struct aof_checksum){0};
+	w->checksum_at_us = UINT64_MAX;
 	w->follows = true;
 	w->safe_size = w->size = (uint64_t)lseek(w->fd, 0, SEEK_END);
 	w->synced_commands = w->group = w->retry_at_us = 0;
@@ -382,11 +427,22 @@ complete(struct aof_writer *w, uint64_t position)
 {
 	if (!w->follows)
 		return -ENODATA;
+	w->ends_file = true;
 	int rc = append(w, position);
+	w->ends_file = false;
 	if (rc == 0)
 		rc = sync_file(w);
 	if (rc == 0)
 		publish_durable(w, w->encoder.position.offset);
+	return rc;
+}
+
+static int
+adopt(const struct aof_writer *w, const struct aof_order *order)
+{
+	int rc = w->follows ? aof_folder_install(&order->folder, &order->base) : -ENODATA;
+	if (rc == 0)
+		log_notice("The snapshot of the full sync is the new AOF base file");
 	return rc;
 }
 
@@ -402,6 +458,7 @@ rotate(struct aof_writer *w, const struct aof_order *order)
 	close(w->fd);
 	w->fd = fd;
 	w->safe_size = w->size = 0;
+	w->checksum = (struct aof_checksum){0};
 	aof_encoder_next_file(&w->encoder);
 	return 0;
 }
@@ -428,7 +485,7 @@ obey(struct aof_writer *w, const struct aof_order *order)
 	switch (order->kind) {
 	case AOF_ORDER_OPEN:
 		w->fd = aof_folder_open(&order->folder, &order->tear, &order->base,
-					(struct span){order->empty_base, order->empty_base_len});
+					&order->first_base);
 		return w->fd < 0 ? w->fd : 0;
 	case AOF_ORDER_START:
 		w->folder = order->folder;
@@ -440,6 +497,8 @@ obey(struct aof_writer *w, const struct aof_order *order)
 	case AOF_ORDER_RESUME:
 		begin_following(w, order);
 		return 0;
+	case AOF_ORDER_ADOPT:
+		return adopt(w, order);
 	case AOF_ORDER_ROTATE:
 		return rotate(w, order);
 	case AOF_ORDER_RELABEL:
@@ -474,7 +533,7 @@ sleep_until(struct aof_writer *w, uint64_t at_us)
 static void
 follow(struct aof_writer *w)
 {
-	bool is_due = w->seen_limit > counter_read(&w->taken) ||
+	bool is_due = w->seen_limit > counter_read(&w->taken) || now_us(w) >= checksum_due_at(w) ||
 		      (w->encoder.miscounts && now_us(w) >= w->retry_at_us);
 	bool fails = atomic_load(&w->error) != 0;
 	bool wrote =
@@ -492,10 +551,10 @@ follow(struct aof_writer *w)
 		commit(w);
 	else if (wrote && reply_fences_in_file(w->node->fences) == UINT64_MAX)
 		relax_sleep(&w->ordered, 0, BATCH_US);
-	else if (atomic_load(&w->error) != 0 && w->retry_at_us < due_us)
-		sleep_until(w, w->retry_at_us);
+	else if (atomic_load(&w->error) != 0)
+		sleep_until(w, sooner(w->retry_at_us, due_us));
 	else
-		sleep_until(w, due_us);
+		sleep_until(w, sooner(checksum_due_at(w), due_us));
 }
 
 static void
@@ -521,7 +580,9 @@ run(struct disk_job *job)
 			sleep_until(w, UINT64_MAX);
 		}
 	}
+	bool follows = w->follows;
 	job->result = stop(w, w->seen_limit);
+	w->is_complete = follows && job->result == 0;
 }
 
 /* ---- for the lcores ---- */
@@ -549,7 +610,7 @@ wake(struct aof_writer *w)
 	idle_wake(&w->idle);
 }
 
-void
+bool
 aof_writer_close(struct aof_writer *w)
 {
 	atomic_store(&w->closing, true);
@@ -560,6 +621,7 @@ aof_writer_close(struct aof_writer *w)
 	idle_close(&w->idle);
 	free(w->input);
 	free(w->output);
+	return w->is_complete && w->encoder.position.id[0] != '\0';
 }
 
 void

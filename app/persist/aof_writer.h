@@ -15,6 +15,8 @@
  * W4  Everything that arrives during one write or sync is covered by the next one (group commit).
  * W5  With everysec a second thread syncs, and writing goes on meanwhile. Acknowledged writes then
  *     survive the end of the process, however long the sync takes.
+ * W6  A file with position marks gets a checksum after each batch with a mark, at its end, and
+ *     within 100 ms of any other batch.
  *
  * Places in the stream are positions: unlike offsets, they never fall (app/repl/stream.h).
  */
@@ -27,6 +29,7 @@
 #include "app/env/idle.h"
 #include "app/persist/aof_folder.h"
 #include "app/persist/snapshot.h"
+#include "proto/aof/checksum.h"
 #include "proto/aof/encoder.h"
 
 /* With more unwritten bytes than this, writes wait for the disk. */
@@ -40,6 +43,7 @@ enum aof_order_kind {
 	AOF_ORDER_OPEN,    /* aof_folder_open(), after a load */
 	AOF_ORDER_RESUME,  /* append to that file from position on */
 	AOF_ORDER_START,   /* append to a new temporary file from position on */
+	AOF_ORDER_ADOPT,   /* list that file, with a received snapshot as its base */
 	AOF_ORDER_ROTATE,  /* continue in the next incr file at position */
 	AOF_ORDER_RELABEL, /* the replication id has changed */
 	AOF_ORDER_STOP,    /* sync and close the file at position */
@@ -54,8 +58,8 @@ struct aof_order {
 	/* These are the arguments of aof_folder_open(). */
 	struct aof_tear tear;
 	struct aof_base base;
-	uint8_t empty_base[SNAPSHOT_HEADER_MAX + 16];
-	size_t empty_base_len;
+	struct aof_first_base first_base;
+	struct aof_checksum checksum; /* for AOF_ORDER_RESUME: of what has been loaded */
 	/* The writer sets these. */
 	int result;     /* 0 or negative errno */
 	uint64_t bytes; /* aof_writer.bytes when it was done */
@@ -96,10 +100,14 @@ struct aof_writer { /* job must be first */
 	/* Only the writer uses these. */
 	_Alignas(64) int fd;      /* -1: none is open */
 	bool follows;             /* it appends the stream to fd */
+	bool ends_file;           /* the batch is the file's last */
+	bool is_complete;         /* the thread has ended, and the file has the whole stream */
 	struct aof_folder folder; /* of the last AOF_ORDER_START; else its path is empty */
 	struct aof_encoder encoder;
-	uint64_t size;      /* of the file */
-	uint64_t safe_size; /* no reply has depended on later bytes; UINT64_MAX: unknown */
+	struct aof_checksum checksum;
+	uint64_t checksum_at_us; /* when the next one is due; UINT64_MAX: the file ends with one */
+	uint64_t size;           /* of the file */
+	uint64_t safe_size;      /* no reply has depended on later bytes; UINT64_MAX: unknown */
 	uint64_t synced_commands, group; /* group: commands for which the next sync waits */
 	struct aof_sync sync;            /* the running or last one */
 	struct disk *syncer;
@@ -112,13 +120,16 @@ struct aof_writer { /* job must be first */
 /* Starts the thread of a zeroed writer. Returns false and sets errno on failure. Call
  * aof_writer_close() in both cases. */
 bool aof_writer_open(struct aof_writer *w, struct persist *node);
-/* Writes and syncs the stream up to limit, and ends the thread. */
-void aof_writer_close(struct aof_writer *w);
+/* Writes and syncs the stream up to limit, and ends the thread. Returns whether that has completed
+ * a file with position marks. w->checksum is then that of the whole file. */
+bool aof_writer_close(struct aof_writer *w);
 /* Hands w->order to the writer, which wakes data lcore 1 when it is done. Only data lcore 1 or the
  * actor of a barrier may call this, and only while the writer has no order. */
 void aof_writer_order(struct aof_writer *w);
 /* Raises limit to position. Any data lcore may call this. */
 void aof_writer_allow(struct aof_writer *w, uint64_t position);
+/* Begins an encoder at this place of the stream. Any thread may call this. */
+void aof_writer_init_encoder(struct aof_encoder *encoder, const struct snapshot_history *history);
 
 static inline bool
 aof_writer_has_order(const struct aof_writer *w)

@@ -40,6 +40,7 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 	bool busy = snapshot_turn(l);
 	busy |= aof_turn(l);
 	if (l->self == 1) {
+		busy |= replaced_files_turn(l->node);
 		busy |= file_pieces_turn(&l->node->pieces);
 		busy |= rdb_file_turn(l);
 		busy |= rdb_load_turn(l);

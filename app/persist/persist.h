@@ -22,6 +22,7 @@
 #include "app/persist/key_delay.h"
 #include "app/persist/rdb_file.h"
 #include "app/persist/rdb_load.h"
+#include "app/persist/replaced_files.h"
 #include "app/persist/shutdown.h"
 #include "app/persist/snapshot.h"
 
@@ -56,6 +57,7 @@ struct persist {
 	struct rdb_file file;
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
+	struct replaced_files replaced;
 	struct shutdown shutdown;
 	const struct persist_hooks *hooks;
 	struct server_group *group;

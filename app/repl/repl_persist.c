@@ -69,11 +69,18 @@ loaded(void *repl_lcore, const struct rdb_keys *keys)
 {
 	struct repl_lcore *first = repl_lcore;
 	struct repl *repl = first->node;
+	bool edited = aof_was_edited(repl->persist);
+	atomic_store(&repl->facts->files_edited, edited);
 	if (rdb_keys_have_history(keys)) {
-		repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
+		if (edited) /* no other node has these keys, so they keep this process's new id */
+			stream_restart(&repl->stream, (uint64_t)keys->history.offset);
+		else
+			repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
 		repl->stream_db = keys->history.db;
 		lossless_restore(first, keys->history.sync_epoch);
 	}
+	if (keys->count > 0)
+		replaced_files_note_load(first->persist);
 	if (keys->count > 0 || rdb_keys_have_history(keys))
 		dataset_restore(&repl->dataset);
 	repl_show_dataset(repl);

@@ -37,7 +37,8 @@ serve_pause_level(const struct serve *serve)
 {
 	const struct repl_lcore *repl = serve->of.repl;
 	enum pause_level level = server_pause_level(serve->of.server);
-	if (level == PAUSE_NONE && repl != NULL && (fails_over(repl) || repl->disk_is_behind))
+	if (level == PAUSE_NONE && repl != NULL &&
+	    (fails_over(repl) || (repl->disk_is_behind && !server_is_replica(serve->of.server))))
 		level = PAUSE_WRITES;
 	if (server_writes_are_paused(serve->of.server) && level == PAUSE_NONE && repl != NULL)
 		end_pause(serve);

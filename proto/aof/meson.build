@@ -1,4 +1,5 @@
 proto_aof_sources = files(
+  'checksum.c',
   'encoder.c',
   'manifest.c',
   'scanner.c',

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Records the files in aof/: record_aof.py REDIS_6_SERVER. Run it as root, with the node built."""
+"""Records the files in aof/: record_aof.py REDIS_6_SERVER, or record_aof.py --node NAME for only a
+folder of the node. Run it as root, with the node built."""
 import pathlib
 import shutil
 import signal
@@ -38,7 +39,7 @@ def record_redis_6(server: str, preamble: str, name: str) -> None:
         shutil.copy(f"{folder}/appendonly.aof", HERE / "aof" / name)
 
 
-def record_node() -> None:
+def record_node(name: str) -> None:
     with Node(*aof.OPTIONS, "--aof-timestamp-enabled", "yes", "--repl-ping-replica-period", "3600",
               memory=256) as node:
         client = node.redis()
@@ -49,13 +50,15 @@ def record_node() -> None:
         fill(client)
         info = client.info("replication")
         node.kill(signal.SIGTERM)
-        shutil.copytree(f"{node.folder}/{aof.FOLDER}", HERE / "aof/pollis")
-        (HERE / "aof/pollis.txt").write_text(
+        shutil.copytree(f"{node.folder}/{aof.FOLDER}", HERE / "aof" / name)
+        (HERE / f"aof/{name}.txt").write_text(
             f"{info['master_replid']} {info['master_repl_offset']}\n", "ascii")
 
 
-if __name__ == "__main__":
+if __name__ == "__main__" and sys.argv[1] == "--node":
+    record_node(sys.argv[2])
+elif __name__ == "__main__":
     (HERE / "aof").mkdir()
     record_redis_6(sys.argv[1], "yes", "redis-6.2-preamble.aof")
     record_redis_6(sys.argv[1], "no", "redis-6.2-commands.aof")
-    record_node()
+    record_node("pollis")

@@ -38,6 +38,14 @@ def await_rewrite(client: redis.Redis, status: str = "ok") -> None:
     check(persistence(client)["aof_last_bgrewrite_status"] == status, f"the rewrite is {status}")
 
 
+def await_link(primary: redis.Redis, replica: redis.Redis) -> None:
+    def is_in_step() -> bool:
+        info = replica.info("replication")
+        return bool(info["master_link_status"] == "up" and
+                    info["slave_repl_offset"] == primary.info("replication")["master_repl_offset"])
+    wait_until(is_in_step, "the replica has caught up")
+
+
 def rewrite(client: redis.Redis) -> None:
     check(say(client, "BGREWRITEAOF") == b"Background append only file rewriting started",
           "BGREWRITEAOF starts")

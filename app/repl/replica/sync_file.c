@@ -8,7 +8,8 @@
  * connection, whose window closes.
  *
  * With repl-diskless-load swapdb the file is in memory. A file on disk replaces the RDB file once
- * it has been loaded; a node without keys writes it while it loads.
+ * it has been loaded, or with appendonly the base of that file. A node without keys writes it while
+ * it loads.
  */
 #include "app/repl/replica/sync_state.h"
 
@@ -200,7 +201,8 @@ sync_file_is_behind(const struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
 	const struct file_pieces *file = &l->node->persist->pieces;
-	return s->on_disk && (s->file_begun ? file_pieces_full(file) : file->open);
+	return l->node->persist->replaced.under_way ||
+	       (s->on_disk && (s->file_begun ? file_pieces_full(file) : file->open));
 }
 
 size_t
@@ -235,28 +237,36 @@ sync_file_copy(struct repl_lcore *l, struct span bytes)
 
 /* ---- the end ---- */
 
-void
+uint64_t
 sync_file_end(struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
 	const struct config *config = server_config(l->server);
-	struct repl *repl = l->node;
+	struct persist *persist = l->node->persist;
 	char path[DISK_PATH_MAX];
 	bool has_mark = s->by_mark && s->payload == PAYLOAD_FROM_FILE;
 	uint64_t len = (uint64_t)s->payload_read - (has_mark ? REPL_ID_LEN : 0);
 	if (!s->file_begun)
-		return;
-	rdb_file_path(path, config->dir, config->dbfilename);
+		return 0;
 	if (!s->on_disk) {
-		file_pieces_end(&repl->persist->pieces);
-	} else if (rdb_file_is_saving(
-			   &repl->persist->file)) { /* it would put the old keys over our file */
-		file_pieces_end(&repl->persist->pieces);
-		rdb_file_give_up(repl->persist, "a full sync has replaced the keys");
-		rdb_file_schedule(&repl->persist->file,
-				  "Saving the dataset received in the full sync...", true);
+		file_pieces_end(&persist->pieces);
+		return 0;
+	}
+	bool is_base = aof_received_path(persist, path);
+	bool is_saving = rdb_file_is_saving(&persist->file); /* the old keys, over our file */
+	if (is_saving)
+		rdb_file_give_up(persist, "a full sync has replaced the keys");
+	if (is_saving || (is_base && config->save_points.count > 0))
+		rdb_file_schedule(&persist->file, "Saving the dataset received in the full sync...",
+				  true);
+	if (is_base) {
+		file_pieces_keep(&persist->pieces, path, len);
+	} else if (is_saving) {
+		file_pieces_end(&persist->pieces);
 	} else {
 		bool removes = config->rdb_del_sync_files && config->save_points.count == 0;
-		file_pieces_keep(&repl->persist->pieces, path, removes ? 0 : len);
+		rdb_file_path(path, config->dir, config->dbfilename);
+		file_pieces_keep(&persist->pieces, path, removes ? 0 : len);
 	}
+	return is_base ? len : 0;
 }

@@ -134,6 +134,9 @@ static enum sync_end
 await_payload(struct repl_lcore *l)
 {
 	struct primary_values values;
+	l->sync->has_rest = !replaced_files_keep(l->persist);
+	if (l->sync->has_rest)
+		return SYNC_END_NONE;
 	for (;;) {
 		switch (sync_take_line(l->sync, &values)) {
 		case PRIMARY_MORE:
@@ -186,7 +189,7 @@ finish_loading(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
-	sync_file_end(l);
+	uint64_t base_size = sync_file_end(l);
 	repl->stream_db = s->keys.history.db > 0 ? s->keys.history.db : 0;
 	repl->persist->load.empty += s->keys.empty;
 	memcpy(repl->id, s->id, sizeof(repl->id));
@@ -199,6 +202,8 @@ finish_loading(struct repl_lcore *l)
 	rdb_keys_free(&s->keys);
 	stream_restart(&repl->stream, s->offset);
 	promise_load_data(l);
+	if (base_size > 0)
+		aof_adopt(l->persist, base_size);
 	sync_set_state(s, SYNC_STREAMING);
 	sync_introduce(l);
 	s->began_at = s->offset;

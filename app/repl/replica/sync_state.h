@@ -124,7 +124,8 @@ enum sync_end sync_file_turn(struct repl_lcore *l);
 bool sync_file_is_behind(const struct repl_lcore *l);
 size_t sync_file_room(struct repl_lcore *l);
 void sync_file_copy(struct repl_lcore *l, struct span bytes);
-/* Ends the file of a payload that has been loaded. If it is on disk, it replaces the RDB file. */
-void sync_file_end(struct repl_lcore *l);
+/* Ends the file of a payload that has been loaded. If it is on disk, it replaces the RDB file.
+ * Returns its size if it is to become the base of the append-only file instead, or else 0. */
+uint64_t sync_file_end(struct repl_lcore *l);
 /* sync_apply.c: applies commands of the burst, and whole transactions, for a limited time. */
 enum sync_end sync_apply(struct repl_lcore *l);

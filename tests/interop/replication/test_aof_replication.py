@@ -5,17 +5,9 @@ import pytest
 import redis
 
 from lab import KERNEL_IP, NODE_IP, PORT, Cluster, Node, RedisServer, aof, check, say, wait_until
-from lab.aof import await_rewrite, contents, write_every_type
+from lab.aof import await_link, await_rewrite, contents, write_every_type
 
 REACHABLE = ("--bind", "*", "--protected-mode", "no", "--repl-diskless-sync-delay", "0")
-
-
-def await_link(primary, replica):
-    def is_in_step():
-        info = replica.info("replication")
-        return (info["master_link_status"] == "up" and
-                info["slave_repl_offset"] == primary.info("replication")["master_repl_offset"])
-    wait_until(is_in_step, "the replica has caught up")
 
 
 def await_files(*clients):

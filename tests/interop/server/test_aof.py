@@ -190,21 +190,30 @@ def test_damaged_files_stop_the_node():
         check_refuses(node, "no manifest lists them")
 
 
-def test_it_does_not_start_empty_over_an_rdb_file_with_keys():
+@pytest.mark.parametrize("preamble", ("yes", "no"))
+def test_the_rdb_file_becomes_the_first_base(preamble):
     with Node(memory=256) as node:
         client = node.redis()
-        client.set("key", 1)
+        write_every_type(client, 1)
         client.save()
+        before = contents(client)
         node.kill()
-        node.options = list(aof.OPTIONS)
-        check_refuses(node, "start with appendonly no and run CONFIG SET appendonly yes")
-        node.options = []
+        node.options = [*aof.OPTIONS, "--aof-use-rdb-preamble", preamble]
+        dump = pathlib.Path(node.folder, "dump.rdb")
+        saved = dump.read_bytes()
+        dump.write_bytes(saved[:-20])
+        check_refuses(node, "Error reading the RDB base file dump.rdb")
+        dump.write_bytes(saved)
         node.start()
         client = node.redis()
-        client.flushall()
-        client.save()
-        node.options = list(aof.OPTIONS)
-        check(restart(node).dbsize() == 0, "an RDB file without keys is no obstacle")
+        check(contents(client) == before and "becomes its base" in node.log(), "it is loaded")
+        check(listed(node.folder) == ["1.base.rdb b", "1.incr.aof i"], "and listed")
+        check(persistence(client)["aof_base_size"] == len(saved), "INFO has its size")
+        check(dump.read_bytes() == saved, "the RDB file stays")
+        dump.write_bytes(b"it is not used again")
+        write_every_type(client, 2)
+        before = contents(client)
+        check(contents(restart(node, signal.SIGKILL)) == before, "later writes follow it")
 
 
 def test_clients_get_loading_while_commands_are_left():

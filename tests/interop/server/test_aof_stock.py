@@ -31,7 +31,8 @@ def test_a_folder_goes_to_a_stock_server_and_back(tmp_path, version, preamble):
         wait_until(lambda: not aof.persistence(client)["rdb_bgsave_in_progress"], "it has ended")
         ours = fill(client, 1)
         node.kill(signal.SIGTERM)
-        check(b"#REPL:" in aof.last_incr(tmp_path).read_bytes(), "the file has marks")
+        check(all(mark in aof.last_incr(tmp_path).read_bytes() for mark in (b"#REPL:", b"#SUM:")),
+              "the file has marks and checksums")
         report = run(checker, str(tmp_path / aof.FOLDER / aof.MANIFEST)).stdout
         check("All AOF files and manifest are valid" in report, report)
 
@@ -64,15 +65,30 @@ def test_a_single_file_of_redis_6_is_moved_into_the_folder(tmp_path, name):
 
 
 @pytest.mark.core
-def test_the_folder_of_an_earlier_release_loads(tmp_path):
+@pytest.mark.parametrize("name", ("pollis", "checksums"))
+def test_the_folder_of_an_earlier_release_loads(tmp_path, name):
     for folder in ("ours", "theirs"):
-        shutil.copytree(f"{GOLDEN}/pollis", tmp_path / folder / aof.FOLDER)
+        shutil.copytree(f"{GOLDEN}/{name}", tmp_path / folder / aof.FOLDER)
     with Node(*aof.OPTIONS, "--dir", str(tmp_path / "ours"), memory=256) as node, \
             RedisServer(str(tmp_path / "theirs"), *aof.OPTIONS) as other:
         client = node.redis()
         check(contents(client) == contents(other) and other.dbsize() > 10, "the same keys")
         info = client.info("replication")
-        with open(f"{GOLDEN}/pollis.txt", encoding="ascii") as position:
+        with open(f"{GOLDEN}/{name}.txt", encoding="ascii") as position:
             check(f"{info['master_replid2']} {info['second_repl_offset'] - 1}\n" == position.read(),
                   f"the history continues where INFO had it when the folder was written: {info}")
         check(say(client, "FCALL f1 0") == 1, "its functions work")
+
+
+@pytest.mark.parametrize("by", ("its checksums", "the record of its shutdown"))
+def test_an_edit_of_a_recorded_folder_is_recognised(tmp_path, by):
+    shutil.copytree(f"{GOLDEN}/checksums", tmp_path / aof.FOLDER)
+    incr = aof.last_incr(tmp_path)
+    if by == "its checksums":
+        (tmp_path / aof.FOLDER / "appendonly.aof.closed").unlink()
+        incr.write_bytes(incr.read_bytes().replace(b"item7", b"item8"))
+    else:
+        incr.write_bytes(b"")
+    with Node(*aof.OPTIONS, "--dir", str(tmp_path), memory=256) as node:
+        info = node.redis().info("replication")
+        check("were changed" in node.log() and info["second_repl_offset"] == -1, f"a new history: {info}")
