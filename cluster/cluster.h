@@ -97,6 +97,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	uint64_t offset;
 	bool has_data;        /* we hold all keys of our shard as of offset, even if that is 0 */
 	bool loading;         /* we load our file, or a full sync replaces the old keys */
+	bool lacks_offset;    /* the file that we loaded at our start had keys, but no offset */
 	bool primary_link_up; /* replica: in sync, and receiving the stream */
 	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
 	 * has not happened since the start, or since we were a primary. */

@@ -71,10 +71,12 @@ tell(struct cluster *c, const struct node_id *to, enum module_type type, struct 
 
 /* ---- roles ---- */
 
+/* A primary without slots acknowledges writes too, such as the keys of a slot that it imports. */
 void
 consent_on_restart(struct cluster *c)
 {
-	c->consent.lost_data = is_on(c) && node_votes(&c->nodes[0]);
+	c->consent.lost_data = is_on(c) && node_is_primary(&c->nodes[0]) &&
+			       (node_votes(&c->nodes[0]) || restart_has_replica(c));
 	c->consent.starts_afresh = node_is_primary(&c->nodes[0]) && !c->consent.lost_data;
 }
 
@@ -287,8 +289,6 @@ run_primary(struct cluster *c, struct effects *out)
 	watch_outsiders(c, out);
 	if (node_votes(me))
 		raise_promise(c, me->config_epoch);
-	else if (c->consent.lost_data)
-		consent_start_afresh(c);
 	if (!is_whole(c))
 		return;
 	c->consent.lost_data = false;

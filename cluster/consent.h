@@ -63,7 +63,7 @@ struct consent {
 	struct consent_grant grant;
 	uint64_t refused_epoch; /* of the last ASK that was refused */
 	/* The rest is a primary's. */
-	bool lost_data;              /* it has restarted with slots, and is not whole (S8) */
+	bool lost_data;              /* it has restarted, and is not whole (S8) */
 	bool starts_afresh;          /* the next orders start an empty set */
 	uint64_t wanted_ms;          /* since when it wants a new epoch; 0: it does not */
 	uint64_t requests;           /* how often it has asked the gate for one */

@@ -44,13 +44,23 @@ data_age_ms(const struct cluster *c)
 	return age > timeout ? age - timeout : age;
 }
 
+/* restart.h Y7 */
+static bool
+is_ahead_of_yielding_primary(const struct cluster *c, uint64_t offset)
+{
+	uint32_t primary = c->nodes[0].primary;
+	return primary != NODE_NONE && c->nodes[primary].yields &&
+	       offset > c->nodes[primary].offset;
+}
+
 static bool
 data_is_too_old(const struct cluster *c)
 {
 	const struct cluster_config *config = &c->config;
 	uint64_t limit = config->repl_ping_period_s * (uint64_t)1000 +
 			 config->node_timeout_ms * config->replica_validity_factor;
-	if (config->replica_validity_factor == 0 || config->sync_replication)
+	if (config->replica_validity_factor == 0 || config->sync_replication ||
+	    is_ahead_of_yielding_primary(c, c->facts->offset))
 		return false;
 	return c->facts->data_fresh_ms == 0 || data_age_ms(c) > limit;
 }
@@ -72,7 +82,7 @@ election_decide(const struct cluster *c, bool manual)
 	const struct node *primary = &c->nodes[me->primary];
 	if (!node_has(primary, NODE_FAIL) && !manual)
 		return ELECTION_PRIMARY_ALIVE;
-	if (primary->slot_count == 0)
+	if (primary->slot_count == 0 && !primary->yields)
 		return ELECTION_PRIMARY_EMPTY;
 	if (!c->facts->data_alive)
 		return ELECTION_DATA_STALLED;
@@ -95,7 +105,8 @@ static bool
 is_rival(const struct cluster *c, const struct node *n)
 {
 	return n->in_use && node_is_replica(n) && n->primary == c->nodes[0].primary &&
-	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) && !n->data_too_old;
+	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
+	       (!n->data_too_old || is_ahead_of_yielding_primary(c, n->offset));
 }
 
 uint32_t

@@ -59,7 +59,7 @@ enum election_refusal {
 	ELECTION_NOT_A_REPLICA,
 	ELECTION_PRIMARY_UNKNOWN,
 	ELECTION_PRIMARY_ALIVE,
-	ELECTION_PRIMARY_EMPTY, /* it serves no slot */
+	ELECTION_PRIMARY_EMPTY, /* it serves no slot, and does not yield (restart.h Y8) */
 	ELECTION_SWITCHED_OFF,  /* cluster-replica-no-failover */
 	ELECTION_NEVER_SYNCED,  /* we hold no whole data set of its shard */
 	ELECTION_DATA_TOO_OLD,

@@ -109,6 +109,8 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		head->message_flags |= BUS_SYNC_REPLICATION;
 	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
+	if (replica && c->facts->loading)
+		head->message_flags |= BUS_LOADING;
 	if (replica && election_data_is_too_old(c))
 		head->message_flags |= BUS_DATA_TOO_OLD;
 	if (type == BUS_PING || type == BUS_PONG || type == BUS_MEET)

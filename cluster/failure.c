@@ -186,6 +186,7 @@ failure_on_message(struct cluster *c, const struct node_id *failed, uint32_t sen
 		return FAIL_MYSELF;
 	if (c->now_ms < c->fails_at_ms) /* F5 */
 		c->nodes[node].fail_unsent = false;
+	c->nodes[node].yields |= node == sender;
 	if (node_has(&c->nodes[node], NODE_FAIL))
 		return FAIL_ALREADY;
 	set_fail(c, &c->nodes[node]);
@@ -210,7 +211,7 @@ failure_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 	     c->now_ms - n->fail_ms <= FAILURE_UNDO_FACTOR * c->config.node_timeout_ms))
 		return;
 	n->flags &= (uint16_t)~NODE_FAIL;
-	n->fail_unsent = false;
+	n->fail_unsent = n->yields = false;
 	c->health_wanted = c->slots_changed = true;
 	persist_want(c);
 	emit_trace(c, out, TRACE_FAIL_CLEARED, node, 0);

@@ -3,6 +3,7 @@
 
 #include "cluster/ballot.h"
 #include "cluster/emit.h"
+#include "cluster/role.h"
 #include "cluster/view.h"
 #include "proto/base/elapsed.h"
 
@@ -13,9 +14,15 @@ longer(uint64_t a_ms, uint64_t b_ms)
 }
 
 static bool
+is_ours(const struct node *n)
+{
+	return n->in_use && n->primary == 0;
+}
+
+static bool
 is_candidate(const struct node *n)
 {
-	return n->in_use && n->primary == 0 && !node_has(n, NODE_NOFAILOVER) && !n->data_too_old;
+	return is_ours(n) && !node_has(n, NODE_NOFAILOVER);
 }
 
 /* Offsets are not in nodes.conf, so one that we know has come since our start. */
@@ -23,6 +30,30 @@ static bool
 was_heard(const struct node *n)
 {
 	return n->offset_ms != 0;
+}
+
+static bool
+has_told_offset(const struct node *n)
+{
+	return was_heard(n) && !n->loading;
+}
+
+/* Y2, Y5 */
+static bool
+is_ahead(const struct cluster *c, const struct node *n)
+{
+	return n->offset > c->restart.offset && n->offset != n->foreign_offset;
+}
+
+/* Y7 */
+static bool
+is_comparable(const struct cluster *c, const struct node *n)
+{
+	if (!n->data_too_old)
+		return true;
+	if (c->restart.offset == 0)
+		return !c->facts->lacks_offset;
+	return n->was_replica && n->foreign_offset != RESTART_OFFSET_UNKNOWN;
 }
 
 static uint32_t
@@ -34,14 +65,34 @@ other_voters_heard(const struct cluster *c)
 	return count;
 }
 
+/* Y8. Without voters no slot can be imported, and no replica elected. */
+static bool
+may_have_keys(const struct cluster *c)
+{
+	bool has = node_votes(&c->nodes[0]);
+	if (!node_is_primary(&c->nodes[0]) || c->voter_count == 0)
+		return false;
+	for (unsigned slot = 0; slot < SLOT_COUNT && !has; slot++)
+		has = c->importing_from[slot] != NODE_NONE;
+	return has;
+}
+
+bool
+restart_has_replica(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++)
+		if (is_ours(&c->nodes[i]))
+			return true;
+	return false;
+}
+
 void
 restart_begin(struct cluster *c)
 {
-	for (uint32_t i = 1; i < c->high && node_votes(&c->nodes[0]) && !c->consent.lost_data;
-	     i++) {
-		if (c->nodes[i].in_use && c->nodes[i].primary == 0)
-			c->restart.state = RESTART_LISTENING;
-	}
+	for (uint32_t i = 1; i < c->high; i++)
+		c->nodes[i].was_replica = is_ours(&c->nodes[i]);
+	if (!c->consent.lost_data && may_have_keys(c) && restart_has_replica(c))
+		c->restart.state = RESTART_LISTENING;
 }
 
 static void
@@ -49,6 +100,20 @@ decide(struct cluster *c)
 {
 	c->restart.state = RESTART_DECIDED;
 	c->health_wanted = true;
+}
+
+/* Our history goes on from what we loaded, and so parts from that of a replica that has more. */
+static void
+stay_primary(struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		struct node *n = &c->nodes[i];
+		if (is_ours(n) && !has_told_offset(n) && n->foreign_offset == 0) {
+			n->foreign_offset = RESTART_OFFSET_UNKNOWN;
+			persist_want(c);
+		}
+	}
+	decide(c);
 }
 
 /*
@@ -75,6 +140,7 @@ yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 	    !emit_fail_all(c, out, 0))
 		return;
 	r->state = RESTART_YIELDING;
+	r->failed_ms = c->now_ms;
 	r->until_ms = c->now_ms + longer(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
 	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
 		   elapsed(r->offset, c->nodes[replica].offset));
@@ -86,33 +152,85 @@ static bool
 is_awaited(const struct cluster *c, const struct node *n)
 {
 	uint64_t wait_ms = node_has(n, NODE_FAIL) ? 0 : c->config.node_timeout_ms;
-	return c->restart.quorum_ms == 0 ||
-	       c->now_ms - c->restart.quorum_ms < longer(wait_ms, HEALTH_WRITABLE_MS);
+	wait_ms = longer(wait_ms, HEALTH_WRITABLE_MS);
+	if (n->loading && c->now_ms - n->offset_ms < wait_ms)
+		wait_ms = longer(wait_ms, RESTART_LOAD_MS);
+	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
 }
 
+/* A replica that has restarted may have less than one that is still loading. */
 static void
 hear_replicas(struct cluster *c, struct effects *out)
 {
-	uint32_t silent = NODE_NONE;
+	uint32_t silent = NODE_NONE, restarted = NODE_NONE;
 	bool waits = false;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!is_candidate(n))
 			continue;
-		if (!was_heard(n)) {
+		if (!has_told_offset(n)) {
 			silent = i;
 			waits = waits || is_awaited(c, n);
-		} else if (n->offset > c->restart.offset &&
-			   n->offset != n->foreign_offset) { /* Y2 */
+		} else if (is_ahead(c, n) && !n->data_too_old) {
 			yield_to(c, i, out);
 			return;
+		} else if (is_ahead(c, n) && is_comparable(c, n)) {
+			restarted = i;
 		}
 	}
 	if (waits)
 		return;
+	if (restarted != NODE_NONE) {
+		yield_to(c, restarted, out);
+		return;
+	}
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
-	decide(c);
+	stay_primary(c);
+}
+
+static bool
+has_won(const struct cluster *c, const struct node *n)
+{
+	const struct node *me = &c->nodes[0];
+	return n->in_use && n->was_replica && node_is_primary(n) &&
+	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
+}
+
+/* Y8. A replica that was reset may look like a winner, but it does not connect to us. */
+static void
+follow_winner(struct cluster *c, struct effects *out)
+{
+	const struct node *me = &c->nodes[0];
+	for (uint32_t i = 1; i < c->high && node_is_primary(me) && me->slot_count == 0; i++) {
+		if (!has_won(c, &c->nodes[i]) || c->nodes[i].in == 0)
+			continue;
+		emit_trace(c, out, TRACE_DEMOTED, i, 0);
+		role_follow(c, i, out);
+	}
+}
+
+/* Y8 */
+static bool
+has_best_copy(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high && c->voter_count > 0; i++) {
+		const struct node *n = &c->nodes[i];
+		if (has_won(c, n) ||
+		    (is_ours(n) && (!has_told_offset(n) || is_candidate(n) || is_ahead(c, n))))
+			return false;
+	}
+	return true;
+}
+
+/* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md A15). */
+static void
+repeat_fail(struct cluster *c, struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (r->state == RESTART_YIELDING && !node_votes(&c->nodes[0]) && c->facts->data_alive &&
+	    c->now_ms - r->failed_ms >= RESTART_FAIL_MS && emit_fail_all(c, out, 0))
+		r->failed_ms = c->now_ms;
 }
 
 /* Y6 */
@@ -133,9 +251,11 @@ void
 restart_run(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
+	if (r->state != RESTART_DECIDED || c->consent.lost_data)
+		follow_winner(c, out);
 	bool must_yield = c->consent.lost_data;
-	if (r->state != RESTART_DECIDED &&
-	    (!node_votes(&c->nodes[0]) || (c->config.sync_replication && !must_yield)))
+	if (r->state != RESTART_DECIDED && !must_yield &&
+	    (c->config.sync_replication || !may_have_keys(c)))
 		decide(c);
 	if (c->facts->loading ||
 	    (must_yield ? !c->facts->sync.is_current : r->state == RESTART_DECIDED))
@@ -144,19 +264,23 @@ restart_run(struct cluster *c, struct effects *out)
 		r->loaded_ms = c->now_ms;
 		r->offset = c->facts->offset;
 	}
-	if (r->quorum_ms == 0 && other_voters_heard(c) + 1 >= view_quorum(c))
+	bool votes = node_votes(&c->nodes[0]);
+	if (r->quorum_ms == 0 && other_voters_heard(c) + votes >= view_quorum(c))
 		r->quorum_ms = c->now_ms;
-	if (must_yield) {
+	repeat_fail(c, out);
+	if (must_yield && !votes && r->state == RESTART_DECIDED && has_best_copy(c)) {
+		consent_start_afresh(c);
+	} else if (must_yield) {
 		yield_to_any(c, out);
 	} else if (!c->config.restart_handover) {
 		/* An election that began while we were silent gets the time to end. */
 		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
-			decide(c);
+			stay_primary(c);
 	} else if (r->state == RESTART_LISTENING) {
 		hear_replicas(c, out);
 	} else if (c->now_ms >= r->until_ms) {
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, NODE_NONE, 0);
-		decide(c);
+		stay_primary(c);
 	}
 }
 
@@ -165,10 +289,16 @@ void
 restart_note_offset(struct cluster *c, uint32_t node, bool moved)
 {
 	struct node *n = &c->nodes[node];
-	bool ahead = c->restart.state == RESTART_DECIDED && !c->facts->loading &&
-		     n->offset > c->facts->offset;
+	bool undecided = c->restart.state != RESTART_DECIDED || c->facts->loading;
+	bool stays_unknown =
+		n->foreign_offset == RESTART_OFFSET_UNKNOWN && (undecided || n->offset == 0);
+	if (n->primary == 0 && !moved && (n->loading || stays_unknown))
+		return;
+	bool ahead = !undecided && !c->consent.lost_data && n->offset > c->facts->offset;
 	bool foreign = n->primary == 0 && (moved || ahead || n->offset == n->foreign_offset);
 	uint64_t offset = foreign ? n->offset : 0;
+	if (foreign && moved && offset == 0) /* its files may still be those of its former shard */
+		offset = RESTART_OFFSET_UNKNOWN;
 	if (offset == n->foreign_offset)
 		return;
 	n->foreign_offset = offset;

@@ -132,8 +132,11 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 		/* The node's shard has had replicas (RULES.md A36). */
 		c->nodes[node].flags |= NODE_MIGRATE_TO;
 		/* Redis 7.0 names no shard: a replica that takes over stays in its primary's. */
-		if (c->nodes[node].primary != NODE_NONE)
-			role_set_shard(c, node, &c->nodes[c->nodes[node].primary].shard_id);
+		if (c->nodes[node].primary != NODE_NONE) {
+			struct node *old = &c->nodes[c->nodes[node].primary];
+			role_set_shard(c, node, &old->shard_id);
+			old->yields = false; /* no second replica must take its place */
+		}
 	}
 	view_set_role(c, node, false, NODE_NONE);
 	c->nodes[node].promoted_ms = c->now_ms;

@@ -226,6 +226,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	c->failover_wanted |= c->config.fast_election && c->election.state == ELECTION_WAITING &&
 			      n->primary == c->nodes[0].primary;
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
+	n->loading = (head->message_flags & BUS_LOADING) != 0;
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);

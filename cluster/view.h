@@ -41,6 +41,9 @@ struct node {
 	bool fail_unsent;      /* we reached the quorum, and the FAIL still has to be sent */
 	bool invited;          /* we were to MEET it, or a MEET named it; it may not know us yet */
 	bool data_too_old;     /* a replica has said that it would start no election */
+	bool loading;          /* a replica has said that its offset is not known yet */
+	bool yields;           /* it is FAIL by its own message (restart.h Y3) */
+	bool was_replica;      /* nodes.conf named it as our replica at our start */
 	bool sync_replication; /* its last header says that it is in this mode */
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */

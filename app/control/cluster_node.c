@@ -91,6 +91,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.has_data = dataset_is_eligible(&dataset),
 		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0 ||
 			   (node->outages & OUTAGE_LOADING) != 0,
+		.lacks_offset = atomic_load(&node->of.facts->lacks_offset),
 		.primary_link_up = dataset.state == DATASET_STREAMING,
 		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
 		.primary_doubted_ms = atomic_load(&node->of.facts->primary_doubted_ms),
@@ -265,6 +266,9 @@ watch_outages(struct cluster_node *node)
 	unsigned before = node->outages;
 	node->outages = node->of.hooks.outages(node->of.hooks.owner, node->now_ms,
 					       RTE_MIN(stall_ms, DATA_STALL_MS_MAX));
+	/* The facts describe what was loaded only when the data lcores have taken their role. */
+	if (!repl_facts_role_is_settled(node->of.facts))
+		node->outages |= before & OUTAGE_LOADING;
 	bus_hold_messages(node->bus, !can_serve(node));
 	log_stall(node);
 	return node->outages != before;

@@ -34,6 +34,7 @@ struct repl_facts {
 	/* An operator has edited the files that were loaded, so a primary does not hand over. Data
 	 * lcore 1 sets this before it reports the end of the load. */
 	_Atomic bool files_edited;
+	_Atomic bool lacks_offset; /* as in struct cluster_facts; set with the first role */
 	/* Our id in the cluster, and our primary's. They are written before each change of role is
 	 * asked for. */
 	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN], primary_id[REPL_FACTS_ID_LEN];

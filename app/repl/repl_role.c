@@ -147,6 +147,8 @@ repl_change_role(struct repl_lcore *l)
 	 * history. */
 	if (repl->restored && repl->role == REPL_PRIMARY)
 		repl_shift_history(l);
+	if (atomic_load(&repl->facts->roles_taken) == 0)
+		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
 	repl->restored = false;
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);

@@ -340,6 +340,18 @@ do_writes(struct story *story, const struct words *words)
 	return true;
 }
 
+/* saves n1 MS: it writes an RDB file every 5 to 10 s from now on, and needs MS to load one. */
+static bool
+do_saves(struct story *story, const struct words *words)
+{
+	struct host *h = host_at(story, words, 1);
+	if (h == NULL)
+		return false;
+	h->repl.saves = true;
+	h->repl.load_us = number_of(words, 2) * US_PER_MS;
+	return true;
+}
+
 /* twice PERCENT: so many of the frames arrive twice. */
 static bool
 do_twice(struct story *story, const struct words *words)
@@ -500,6 +512,7 @@ static const struct verb {
 	{"data-stop",   do_data       },
 	{"data-go",     do_data       },
 	{"writes",      do_writes     },
+	{"saves",       do_saves      },
 	{"twice",       do_twice      },
 	{"set",         do_set        },
 	{"view",        do_view       },

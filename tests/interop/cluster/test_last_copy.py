@@ -3,9 +3,10 @@ import os
 
 import pytest
 
-from lab import Cluster, Down, check, fields, wait_until
+from lab import Cluster, Down, Refusal, check, fields, wait_until
 
 KEYS = 100
+SLOT = 3300  # of the tag {b}; the first primary has it
 WAIT_S = 20
 COPIER = ["--user", "copier", "on", ">secret", "+psync", "+replconf", "+ping",
           "--masteruser", "copier", "--masterauth", "secret"]
@@ -20,12 +21,15 @@ def becomes(lab, who, **expected):
                lambda: f"{who} shows {expected}: {state(lab, who)}", WAIT_S, tolerate=(Down,))
 
 
-def fill(lab, primary, replica):
-    """The primary must have slot 3300, which is that of the tag."""
+def attach(lab, primary, replica):
     lab.ask(replica, "CLUSTER", "REPLICATE", lab.ask(primary, "CLUSTER", "MYID"))
     becomes(lab, replica, master_link_status="up")
     for who in lab.everybody():
         wait_until(lambda who=who: "slave" in lab.flags(who, replica), f"{who} knows the replica")
+
+
+def fill(lab, primary, replica):
+    attach(lab, primary, replica)
     lab.ask(primary, "MSET", *(word for i in range(KEYS) for word in (f"{{b}}{i}", i)))
     wait_until(lambda: lab.ask(replica, "DBSIZE") == KEYS, "the replica has the keys")
 
@@ -64,3 +68,50 @@ def test_a_replica_does_not_sync_from_another_node_at_the_address_of_its_primary
         lab.ask(2, "CONFIG", "SET", "cluster-replica-no-failover", "no")
         becomes(lab, 2, role="master")
         check(lab.ask(2, "DBSIZE") == KEYS, "the new primary has all keys")
+
+
+def test_a_restarted_replica_takes_over_from_a_primary_that_has_restarted_empty():
+    """The replica needs longer for its file than the primary would wait for a silent one."""
+    files = ["--appendonly", "yes", "--appendfsync", "always", "--key-load-delay", "40000",
+             "--loading-process-events-interval-bytes", "1024"]
+    with Cluster(2, 2, ["--repl-diskless-sync-delay", "0"], own_options=lambda who: files if who == 2 else []) as lab:
+        meet(lab, 1, "r1", "r2")
+        fill(lab, 1, 2)
+        wait_until(lambda: fields(lab.ask(2, "INFO", "persistence"))["aof_rewrite_in_progress"] == "0"
+                   and lab.ask(2, "BGREWRITEAOF"), "the keys go into the base", tolerate=(Refusal,))
+        wait_until(lambda: fields(lab.ask(2, "INFO", "persistence"))["aof_rewrite_in_progress"] == "0",
+                   "the base is written")
+        lab.kill(2)
+        lab.kill(1)
+        lab.start(1, 2, ready="Server initialized")
+        becomes(lab, 1, role="slave", master_link_status="up")
+        check(lab.ask(1, "DBSIZE") == lab.ask(2, "DBSIZE") == KEYS, "both nodes have all keys")
+
+
+@pytest.mark.parametrize("mode", ["yes", "no"])
+def test_a_shard_without_slots_keeps_the_keys_that_it_has_imported(mode):
+    with Cluster(2, 3, ["--repl-diskless-sync-delay", "0"], version="valkey-9.1",
+                 own_options=lambda who: ["--sync-replication", mode] if who in (1, 2) else []) as lab:
+        meet(lab, "r1", "r2", "r3")
+        attach(lab, 1, 2)
+        keys = [f"{{b}}{i}" for i in range(KEYS)]
+        lab.ask("r1", "MSET", *(word for key in keys for word in (key, key)))
+        lab.ask(1, "CLUSTER", "SETSLOT", SLOT, "IMPORTING", lab.ask("r1", "CLUSTER", "MYID"))
+        lab.ask("r1", "CLUSTER", "SETSLOT", SLOT, "MIGRATING", lab.ask(1, "CLUSTER", "MYID"))
+
+        def migrate(to, moved):
+            wait_until(lambda: lab.ask("r1", "MIGRATE", *lab.address(to), "", 0, 20000, "REPLACE", "KEYS", *moved),
+                       f"keys move to {to}", WAIT_S, tolerate=(Refusal,))
+
+        migrate(1, keys[1:])
+        wait_until(lambda: lab.ask(2, "DBSIZE") == KEYS - 1, "the replica has the keys")
+        lab.recover("kill", 1)
+        wait_until(lambda: state(lab, 1)["role"] == "slave" or lab.ask(2, "DBSIZE") == 0, "a sync", WAIT_S,
+                   tolerate=(Down, Refusal))
+        check(lab.ask(2, "DBSIZE") == KEYS - 1, "the replica has kept the keys")
+        becomes(lab, 1, master_link_status="up")
+        migrate(2, keys[:1])
+        for who in (2, "r1"):
+            lab.ask(who, "CLUSTER", "SETSLOT", SLOT, "NODE", lab.ask(2, "CLUSTER", "MYID"))
+        wait_until(lambda: lab.ask(2, "MGET", *keys) == [key.encode() for key in keys], "the reshard ends", WAIT_S,
+                   tolerate=(Refusal,))

@@ -1,6 +1,7 @@
 /* tests/sim/cluster/check_restarts.c - K12: a node that cannot serve gives no sign of life to the
  * nodes that it knows. K13: a restarted primary does not replace the data of a replica that has
- * more and could take over, unless it has waited for that replica in vain.
+ * more, unless it has waited for that replica in vain. This holds too if the replica has restarted
+ * or is loading, and if the primary only imports a slot.
  */
 #include <stdlib.h>
 
@@ -10,7 +11,7 @@
 struct life {                           /* of one host's process */
 	bool heard_stranger;            /* its last frame came from a node that it did not know */
 	bool replicas[WORLD_HOSTS_MAX]; /* its replicas, by nodes.conf at its start */
-	uint64_t loading_us;            /* when it was last seen in the load of a full sync */
+	uint64_t undecided_us;          /* when it was last seen waiting for its replicas */
 	uint8_t link;                   /* enum repl_link, as of its last step */
 };
 
@@ -28,7 +29,8 @@ on_boot(void *state, struct world *w, const struct host *h)
 	struct life *life = (struct life *)state + h->index;
 	const struct cluster *c = h->cluster;
 	*life = (struct life){.link = REPL_DOWN};
-	for (uint32_t i = 1; i < c->high && node_votes(&c->nodes[0]); i++) {
+	bool takes_writes = repl_takes_writes(c);
+	for (uint32_t i = 1; i < c->high && takes_writes; i++) {
 		uint32_t host =
 			c->nodes[i].primary == 0 ? world_find(w, &c->nodes[i].id) : HOST_NONE;
 		/* One that was ahead while this node served has a history that was given up. */
@@ -63,15 +65,14 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 			      h->index + 1, bus_type_name(head->type), to + 1);
 }
 
+/* The age of the data does not matter, but a node that has changed its shard has none. */
 static bool
-could_take_over(const struct world *w, const struct host *h)
+could_take_over(const struct host *h, const struct replication *primary, uint64_t undecided_us)
 {
-	const struct cluster_config *config = &h->config;
-	uint64_t fresh_ms = h->repl.belief.fresh_us / US_PER_MS;
-	uint64_t limit_ms = config->repl_ping_period_s * UINT64_C(1000) +
-			    config->node_timeout_ms * config->replica_validity_factor;
-	return !config->replica_no_failover && fresh_ms != 0 &&
-	       host_now_ms(w, h) - fresh_ms <= limit_ms;
+	const struct replication *r = &h->repl;
+	return !h->config.replica_no_failover && dataset_is_eligible(&r->belief) &&
+	       (r->followed_us < primary->booted_us ||
+		(r->followed_us == r->booted_us && r->booted_us <= undecided_us));
 }
 
 static void
@@ -80,20 +81,18 @@ on_stepped(void *state, struct world *w, const struct host *h)
 	struct life *lives = state;
 	const struct replication *r = &h->repl;
 	bool begins = r->link == REPL_ASKED && lives[h->index].link != REPL_ASKED;
-	if (r->link == REPL_LOADING || lives[h->index].link == REPL_LOADING)
-		lives[h->index].loading_us = w->now_us;
 	lives[h->index].link = (uint8_t)r->link;
+	if (h->cluster->restart.state != RESTART_DECIDED)
+		lives[h->index].undecided_us = w->now_us;
 	if (!begins)
 		return;
 	const struct host *primary = &w->hosts[r->primary];
 	const struct replication *p = &primary->repl;
 	if (p->led_history == HISTORY_NONE || p->led_history != r->coming.history || p->gave_up ||
-	    r->followed_us >= p->booted_us || !lives[primary->index].replicas[h->index] ||
-	    !could_take_over(w, h))
+	    !lives[primary->index].replicas[h->index] ||
+	    !could_take_over(h, p, lives[primary->index].undecided_us))
 		return;
-	if (lives[h->index].loading_us >= p->booted_us)
-		return; /* it had no data to show when its primary came back (restart.h Y2) */
-	if (primary->cluster == NULL || !node_votes(&primary->cluster->nodes[0]))
+	if (primary->cluster == NULL || !repl_takes_writes(primary->cluster))
 		return; /* its slots have gone to another shard meanwhile */
 	uint64_t loaded = w->histories.list[p->led_history].at;
 	if (r->copy.end > loaded)

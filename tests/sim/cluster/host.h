@@ -112,6 +112,8 @@ void repl_follow(struct world *w, struct host *h, const struct node_id *primary,
 void repl_boot(struct world *w, struct host *h);
 /* Returns whether it is loading its RDB file, and whether it can serve clients. */
 bool repl_loads_file(const struct world *w, const struct host *h);
+/* True: the node is a primary with slots, or one with a replica that imports a slot. */
+bool repl_takes_writes(const struct cluster *c);
 bool host_can_serve(const struct world *w, const struct host *h);
 void repl_drop(struct world *w, struct host *h); /* deletes its keys: CLUSTER RESET */
 /* Returns how old its data is by Redis's rules; UINT64_MAX: too old for any election. */

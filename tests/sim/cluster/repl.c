@@ -69,12 +69,22 @@ go_down(const struct world *w, struct host *h)
 	dataset_lose_link(&r->belief);
 }
 
+bool
+repl_takes_writes(const struct cluster *c)
+{
+	bool takes = node_votes(&c->nodes[0]);
+	for (unsigned slot = 0; slot < SLOT_COUNT && !takes && c->nodes[0].replica_count > 0;
+	     slot++)
+		takes = c->importing_from[slot] != NODE_NONE;
+	return takes && node_is_primary(&c->nodes[0]);
+}
+
 static void
 write_some(const struct world *w, struct host *h)
 {
 	struct replication *r = &h->repl;
 	uint64_t passed_us = w->now_us - r->updated_us;
-	bool writes = h->cluster->health.ok && h->cluster->nodes[0].slot_count > 0 &&
+	bool writes = h->cluster->health.ok && repl_takes_writes(h->cluster) &&
 		      host_now_ms(w, h) >= r->pause_until_ms;
 	if (writes)
 		r->copy.end += r->rate * passed_us / US_PER_S;

@@ -77,13 +77,132 @@ END_TEST
 START_TEST(a_replica_that_would_not_stand_is_not_waited_for)
 {
 	struct shard s = restarted();
-	hear(&s, s.r, 101, BUS_DATA_TOO_OLD);
-	ck_assert_int_eq(s.h->c->restart.state, RESTART_DECIDED);
-	node_fixture_free(s.h);
-	s = restarted();
 	s.h->c->nodes[s.r].flags |= NODE_NOFAILOVER;
 	ck_assert_int_eq(after(&s, 1), RESTART_DECIDED);
 	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_restarted_replica_is_ahead_only_in_the_same_history)
+{
+	static const struct {
+		uint64_t loaded;
+		bool lacks_offset, was_replica, unheard;
+		enum restart_state state;
+	} cases[] = {
+		{100, false, true,  false, RESTART_YIELDING},
+		{100, false, true,  true,  RESTART_DECIDED },
+		{100, false, false, false, RESTART_DECIDED },
+		{0,   false, false, true,  RESTART_YIELDING},
+		{0,   true,  true,  false, RESTART_DECIDED },
+	};
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct shard s = restarted();
+		s.h->c->restart.offset = s.h->facts.offset = cases[i].loaded;
+		s.h->facts.lacks_offset = cases[i].lacks_offset;
+		s.h->c->nodes[s.r].was_replica = cases[i].was_replica;
+		s.h->c->nodes[s.r].foreign_offset = cases[i].unheard ? RESTART_OFFSET_UNKNOWN : 0;
+		hear(&s, s.r, 101, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), cases[i].state);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_replica_that_loads_is_waited_for_while_it_answers)
+{
+	struct shard s = restarted();
+	for (uint64_t ms = 0; ms < RESTART_LOAD_MS; ms += 10000) {
+		hear(&s, s.r, 0, BUS_LOADING);
+		ck_assert_int_eq(after(&s, ms > 0 ? 10000 : 0), RESTART_LISTENING);
+	}
+	hear(&s, s.r, 0, BUS_LOADING);
+	ck_assert_int_eq(after(&s, 10000), RESTART_DECIDED);
+	ck_assert_uint_eq(s.h->c->nodes[s.r].foreign_offset, RESTART_OFFSET_UNKNOWN);
+	hear(&s, s.r, 100, 0);
+	ck_assert_uint_eq(s.h->c->nodes[s.r].foreign_offset, 0);
+	node_fixture_free(s.h);
+	s = restarted();
+	after(&s, 0);
+	hear(&s, s.r, 0, BUS_LOADING);
+	ck_assert_int_eq(after(&s, 15000), RESTART_DECIDED);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(old_data_stands_only_if_it_is_ahead_of_a_yielding_primary)
+{
+	for (uint64_t offset = 99; offset <= 100; offset++) {
+		struct node_fixture *h = node_fixture_new();
+		uint32_t primary = node_fixture_primary(h, 'b', 0, 99);
+		uint32_t voter = node_fixture_primary(h, 'c', 100, SLOT_COUNT - 1);
+		uint32_t sibling = node_fixture_replica(h, 'r', primary);
+		node_fixture_replica(h, 'm', primary);
+		h->c->nodes[primary].offset = offset;
+		h->c->nodes[sibling].offset = 101;
+		h->c->nodes[sibling].data_too_old = true;
+		h->facts.data_fresh_ms = 0;
+		node_fixture_settle(h);
+		for (uint32_t sender = voter; sender >= primary; sender--) {
+			ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
+			node_fixture_frame(h, BUS_FAIL, sender);
+			h->msg.failed = h->c->nodes[primary].id;
+			node_fixture_deliver(h, sender);
+			node_fixture_tick(h, 1);
+		}
+		ck_assert_int_eq(h->c->election.state,
+				 offset < 100 ? ELECTION_WAITING : ELECTION_IDLE);
+		ck_assert_uint_eq(h->c->election.rank, offset < 100);
+		node_fixture_free(h);
+	}
+}
+END_TEST
+
+/* We have no slots, and have restarted with sync-replication and offset 100. */
+static struct shard
+restarted_without_slots(void)
+{
+	struct shard s = {.h = node_fixture_new()};
+	s.b = node_fixture_primary(s.h, 'b', 0, 199);
+	s.c = node_fixture_primary(s.h, 'c', 200, SLOT_COUNT - 1);
+	s.r = node_fixture_replica(s.h, 'r', 0);
+	s.h->c->config.sync_replication = s.h->facts.sync.is_current = true;
+	consent_on_restart(s.h->c);
+	restart_begin(s.h->c);
+	node_fixture_settle(s.h);
+	after(&s, 1);
+	ck_assert(s.h->c->consent.lost_data);
+	return s;
+}
+
+START_TEST(a_primary_without_slots_yields_and_follows_the_winner)
+{
+	struct shard s = restarted_without_slots();
+	hear(&s, s.r, 101, 0);
+	ck_assert_int_eq(s.h->c->restart.state, RESTART_YIELDING);
+	node_fixture_tick(s.h, RESTART_FAIL_MS);
+	ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_FAIL), 3);
+	struct bus_head *head = node_fixture_frame(s.h, BUS_PING, s.r);
+	head->replica_of = (struct node_id){0};
+	head->config_epoch = head->current_epoch = 200;
+	node_fixture_deliver(s.h, s.r);
+	ck_assert_uint_eq(s.h->c->nodes[0].primary, s.r);
+	ck_assert_int_eq(s.h->c->restart.state, RESTART_DECIDED);
+	ck_assert_uint_eq(s.h->c->consent.orders.fresh_starts, 0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_primary_without_slots_starts_afresh_only_with_the_best_copy)
+{
+	for (uint64_t offset = 100; offset <= 101; offset++) {
+		struct shard s = restarted_without_slots();
+		s.h->c->nodes[s.r].flags |= NODE_NOFAILOVER;
+		hear(&s, s.r, offset, 0);
+		node_fixture_settle(s.h);
+		ck_assert_uint_eq(s.h->c->consent.orders.fresh_starts, offset == 100);
+		node_fixture_free(s.h);
+	}
 }
 END_TEST
 
@@ -138,6 +257,12 @@ START_TEST(an_offset_of_another_shard_is_no_reason_to_yield)
 	head->offset = 50;
 	node_fixture_deliver(s.h, moved);
 	ck_assert_uint_eq(s.h->c->nodes[moved].foreign_offset, 50);
+	moved = node_fixture_replica(s.h, 't', s.b);
+	head = node_fixture_frame(s.h, BUS_PING, moved);
+	head->replica_of = s.h->c->nodes[0].id;
+	head->offset = 0;
+	node_fixture_deliver(s.h, moved);
+	ck_assert_uint_eq(s.h->c->nodes[moved].foreign_offset, RESTART_OFFSET_UNKNOWN);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -209,6 +334,11 @@ main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
+			 a_restarted_replica_is_ahead_only_in_the_same_history,
+			 a_replica_that_loads_is_waited_for_while_it_answers,
+			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
+			 a_primary_without_slots_yields_and_follows_the_winner,
+			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
 			 an_offset_of_another_shard_is_no_reason_to_yield,
 			 a_primary_that_lacks_writes_fails_itself_and_votes,
 			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
