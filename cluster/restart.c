@@ -297,7 +297,8 @@ restart_note_offset(struct cluster *c, uint32_t node, bool moved)
 	bool ahead = !undecided && !c->consent.lost_data && n->offset > c->facts->offset;
 	bool foreign = n->primary == 0 && (moved || ahead || n->offset == n->foreign_offset);
 	uint64_t offset = foreign ? n->offset : 0;
-	if (foreign && moved && offset == 0) /* its files may still be those of its former shard */
+	/* A replica that has moved without data may still have the files of its former shard. */
+	if ((foreign && moved && offset == 0) || offset > RESTART_OFFSET_UNKNOWN)
 		offset = RESTART_OFFSET_UNKNOWN;
 	if (offset == n->foreign_offset)
 		return;

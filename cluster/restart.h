@@ -39,7 +39,7 @@ struct effects;
 #define RESTART_FAIL_MS      1000   /* Y8: between two FAIL messages */
 /* As a replica's foreign_offset: its files may be of another history (Y7). It has come from another
  * shard, or we have gone on after a restart without it, and it has shown no data since. */
-#define RESTART_OFFSET_UNKNOWN UINT64_MAX
+#define RESTART_OFFSET_UNKNOWN ((uint64_t)INT64_MAX) /* the most that nodes.conf can hold */
 
 enum restart_state { RESTART_DECIDED, RESTART_LISTENING, RESTART_YIELDING };
 
