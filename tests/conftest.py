@@ -6,15 +6,20 @@ import time
 
 import pytest
 
+import long_parts
 from lab import SHAPES, Missing, drawn_from
 from lab.network import isolate
 
 STALL_S = 5
+ROTATIONS = 4
 
 
 def pytest_addoption(parser):
     parser.addoption("--shape", choices=SHAPES, default=os.environ.get("POLLIS_SHAPE"),
                      help="run every test in this shape, and in no other")
+    parser.addoption("--part", choices=long_parts.PARTS, help="run only tests of this long part")
+    parser.addoption("--rotation", type=int,
+                     help=f"run only the 1 in {ROTATIONS} of the rotating tests that this number picks")
 
 
 def pytest_report_header():
@@ -28,16 +33,31 @@ def pytest_generate_tests(metafunc):
     marks = {name: [getattr(pytest.mark, name)] for name in names}
     if "one" in marks and "two" in marks:
         marks["one"].append(pytest.mark.also_in_two)
+    if not (forced or metafunc.definition.nodeid.startswith("interop/lcores/")
+            or any(map(metafunc.definition.get_closest_marker, ("long", "alone")))):
+        for name in marks.keys() & {"three", "queues"}:
+            marks[name].append(pytest.mark.rotates)
     shapes = [pytest.param(name, marks=marks[name]) for name in names]
     metafunc.parametrize("node_shape", shapes, indirect=True)
 
 
-def pytest_collection_modifyitems(items):
+def is_selected(item, part, rotation):
+    test_id = item.nodeid.partition("@")[0]  # without xdist's group
+    if rotation is not None and item.get_closest_marker("rotates"):
+        return long_parts.dealt(test_id, ROTATIONS) == rotation % ROTATIONS
+    return part is None or long_parts.part_of(test_id) == part
+
+
+def pytest_collection_modifyitems(config, items):
     """Starts the tests with the longest time limits first, so that none runs alone at the end."""
     def limit(item):
         marker = item.get_closest_marker("timeout")
         return marker.args[0] if marker else float(item.config.getini("timeout"))
 
+    part, rotation = config.getoption("part"), config.getoption("rotation")
+    config.hook.pytest_deselected(
+        items=[item for item in items if not is_selected(item, part, rotation)])
+    items[:] = [item for item in items if is_selected(item, part, rotation)]
     items.sort(key=limit, reverse=True)
 
 

@@ -1,19 +1,23 @@
 #!/usr/bin/python3
 """Run clang-tidy over the C files of a build's compile_commands.json, two at a time, and remember what was clean.
 
-usage: scripts/lib/clang_tidy.py BUILD [FILE...]
+usage: scripts/lib/clang_tidy.py BUILD [--changed | FILE...]
 
 A file is looked at again when it, a header of ours that it includes (at any depth), a .clang-tidy or clang-tidy itself has changed.
+--changed chooses the files that differ from the commit at which all were last clean, and for a changed header one file that includes it.
 Files that are named are looked at more closely: name those that you change.
 Prints clang-tidy's own lines "file:line:column: error: what"; exits 1 if there are any.
 """
 import concurrent.futures
 import hashlib
 import json
+import os
 import pathlib
 import re
 import subprocess
 import sys
+
+import long_parts
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 FILE_SECONDS_MAX = 300
@@ -22,9 +26,10 @@ JOBS = 2
 # 24 files: its default of 225,000 steps gives 57 reports in 82 s, 75,000 the same in 39 s, and 30,000 all but two in 24 s.
 STEPS_ALL = 30_000
 STEPS_NAMED = 75_000
-# With this macro clang's immintrin.h, which DPDK includes, declares only what the processor has. The rest took most of the time of a file.
-STAMPS = "clang-tidy-clean"  # in the build folder; it also has the commands for clang
+STAMPS = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "pollis" / "clang-tidy-clean"
+COMMANDS = "clang-commands"  # in the build folder
 GCC_ONLY = " -mno-stv"  # clang refuses this option
+# With this macro clang's immintrin.h, which DPDK includes, declares only what the processor has. The rest took most of the time of a file.
 FEW_INTRINSICS = "-D__SCE__"
 
 
@@ -48,7 +53,7 @@ def key(path: str, common: bytes) -> str:
 def lint(build: pathlib.Path, path: str, steps: int) -> str:
     """What clang-tidy has to say of one file, one finding a line."""
     extra = ["-Wno-unknown-warning-option", FEW_INTRINSICS, "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
-    command = ["clang-tidy", "--extra-arg=-Wno-error", "--quiet", "-p", str(build / STAMPS), *(f"--extra-arg={word}" for word in extra),
+    command = ["clang-tidy", "--extra-arg=-Wno-error", "--quiet", "-p", str(build / COMMANDS), *(f"--extra-arg={word}" for word in extra),
                "--header-filter=/(app|cluster|proto|tests)/", path]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=FILE_SECONDS_MAX, check=False)
@@ -60,22 +65,41 @@ def lint(build: pathlib.Path, path: str, steps: int) -> str:
     return "\n".join(re.sub(r"^(?:\.\./)+|^" + re.escape(str(ROOT)) + "/", "", line) for line in lines)
 
 
+def changed(compiled: set[str]) -> set[str]:
+    names = long_parts.git("diff", "--name-only", long_parts.read_record()["lint"][0], "--")
+    untracked = long_parts.git("ls-files", "--others", "--exclude-standard")
+    if names is None or untracked is None or ".clang-tidy" in names:
+        return compiled
+    files = {*names.split(), *untracked.split()}
+    chosen = compiled & files
+    headers = {name for name in files if name.endswith(".h")}
+    for path in sorted(compiled, key=lambda path: (path not in chosen, path)):
+        if included := headers & closure(path, set()):
+            chosen.add(path)
+            headers -= included
+    return chosen
+
+
 def main() -> int:
     build = pathlib.Path(sys.argv[1]).resolve()
     compiled = {str((build / entry["file"]).resolve().relative_to(ROOT)) for entry in
                 json.loads((build / "compile_commands.json").read_text()) if entry["file"].endswith(".c")}
     compiled = {path for path in compiled if not (ROOT / path).is_relative_to(build)}  # not generated
-    paths = sorted(compiled & set(sys.argv[2:])) if len(sys.argv) > 2 else sorted(compiled)
-    steps = STEPS_NAMED if len(sys.argv) > 2 else STEPS_ALL
+    if sys.argv[2:] == ["--changed"]:
+        paths, steps = sorted(changed(compiled)), STEPS_ALL
+    elif sys.argv[2:]:
+        paths, steps = sorted(compiled & set(sys.argv[2:])), STEPS_NAMED
+    else:
+        paths, steps = sorted(compiled), STEPS_ALL
     version = subprocess.run(["clang-tidy", "--version"], capture_output=True, check=True, timeout=60).stdout
     settings = [ROOT / ".clang-tidy", ROOT / "tests/.clang-tidy", pathlib.Path(__file__)]
     common = version + str(steps).encode() + b"".join(path.read_bytes() for path in settings)
-    stamps = build / STAMPS
-    stamps.mkdir(exist_ok=True)
+    STAMPS.mkdir(parents=True, exist_ok=True)
+    (build / COMMANDS).mkdir(exist_ok=True)
     commands = (build / "compile_commands.json").read_text()
-    (stamps / "compile_commands.json").write_text(commands.replace(GCC_ONLY, ""))
+    (build / COMMANDS / "compile_commands.json").write_text(commands.replace(GCC_ONLY, ""))
     keys = {path: key(path, common) for path in paths}
-    todo = [path for path in paths if not (stamps / keys[path]).exists()]
+    todo = [path for path in paths if not (STAMPS / keys[path]).exists()]
     found = False
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
         for path, text in zip(todo, pool.map(lambda path: lint(build, path, steps), todo)):
@@ -83,7 +107,7 @@ def main() -> int:
                 found = True
                 print(text, flush=True)
             else:
-                (stamps / keys[path]).touch()
+                (STAMPS / keys[path]).touch()
     return 1 if found else 0
 
 

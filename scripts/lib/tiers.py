@@ -1,24 +1,30 @@
 """The steps of scripts/test, and which tier has which. scripts/test has installed their needs."""
 import argparse
 import collections
+import json
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
+import long_parts
 from results import Result, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
 SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
+TIMES = LOGS / "times.txt"
+ONLY_SANITIZED_SUITES = ("unit", "pkt", "scenario", "fuzz-smoke")  # in the tier --all
 LIVE_JOBS = 2 * (os.cpu_count() or 1)  # live tests mostly wait
 IN_BACKGROUND = ("nice", "-n", "19")
 SLOWEST_SHOWN = 20
 ONE_OR_TWO = "(one or two)"  # shapes
 SANITIZED = f"asan and {ONE_OR_TWO} and not long"
+ONLY_SANITIZED = f"({SANITIZED} and not also_in_two)"  # in the tier --all
 ASAN_NODE = {
     "POLLIS_BUILD": "build/asan",
     "POLLIS_PATIENCE": "3",
@@ -33,40 +39,52 @@ class Run:
         self.results: list[Result] = []
         self.began = time.monotonic()
 
-    def record(self, step: str, results: list[Result]) -> None:
+    def record(self, step: str, began: float, results: list[Result], note: str = "") -> None:
         self.results += results
-        lines = [f"[{time.monotonic() - self.began:4.0f} s] {step}: {summary(results)}"]
+        now = time.monotonic()
+        with open(TIMES, "a", encoding="utf-8") as times:
+            print(f"{now - began:.0f}\t{step}", file=times)
+        lines = [f"[{now - self.began:4.0f} s] {step}: {note or summary(results)}"]
         for result in results:
             if result.verdict != "passed":
                 lines.append(f"{result.verdict.upper()} {result.name}: {result.detail.strip()}")
         print("\n".join(lines), flush=True)
 
     def build(self, kind: str, *targets: str, prefix: Sequence[str] = ()) -> bool:
-        log = LOGS / f"build.{kind}.log"
+        step, log, began = f"build/{kind}", LOGS / f"build.{kind}.log", time.monotonic()
         status = run_logged([*prefix, "scripts/build", kind, *targets], log, ROOT, {})
         output = tail(log.read_text(errors="replace"))
         if status != 0:
-            self.record(f"build/{kind}", [Result(f"build/{kind}", "failed", detail=output)])
+            self.record(step, began, [Result(step, "failed", detail=output)])
         else:
-            print(f"[{time.monotonic() - self.began:4.0f} s] build/{kind} is built\n{output}".strip(),
-                  flush=True)
+            self.record(step, began, [], f"built\n{output}".strip())
         return status == 0
+
+    def build_release(self) -> bool:
+        """Only the first tier and --only SUITE run the programs of all suites from this build."""
+        options = self.options
+        if options.only in ONLY_SANITIZED_SUITES or not (options.all or options.long):
+            return self.build("release")
+        return self.build("release", "build.ninja") and self.build("release", *release_targets())
 
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
 
     def suites(self, kind: str, names: Sequence[str], prefix: Sequence[str] = ()) -> None:
         for name in filter(self.wants, names):
-            self.record(f"{name} ({kind})", meson_suite(ROOT / "build" / kind, name, LOGS, prefix))
+            self.record(f"{name} ({kind})", time.monotonic(),
+                        meson_suite(ROOT / "build" / kind, name, LOGS, prefix))
 
-    def live(self, step: str, markers: str, jobs: int = LIVE_JOBS, kind: str = "release") -> None:
+    def live(self, step: str, markers: str, *more: str, jobs: int = LIVE_JOBS,
+             kind: str = "release", may_be_empty: bool = False) -> None:
+        began = time.monotonic()
         environment = ASAN_NODE if kind == "asan" else {}
         shape = ["--shape", self.options.shape] if self.options.shape else []
-        arguments = ["-m", markers, "-k", self.options.match, *shape]
+        arguments = ["-m", markers, "-k", self.options.match, *shape, *more]
         if jobs > 1:
             arguments += ["-n", str(jobs), "--dist", "loadgroup"]  # hands out one test at a time
         results = pytest_run(ROOT / "tests", arguments, LOGS / f"{step}.log", environment,
-                             may_be_empty=bool(self.options.match))
+                             may_be_empty=may_be_empty or bool(self.options.match))
         for i, first in enumerate(results):
             if first.stalled:  # its time limits meant nothing; both logs are kept
                 log = LOGS / f"{step}.again-{i}.log"
@@ -74,20 +92,22 @@ class Run:
                 if all(result.verdict == "passed" for result in again):
                     detail = f"failed while the machine stalled, then passed\n{first.detail}"
                     results[i] = first._replace(verdict="flaky", detail=detail)
-        self.record(step, [result._replace(name=f"{result.name} (asan)") if environment else result
-                           for result in results])
+        if environment:
+            results = [result._replace(name=f"{result.name} (asan)") for result in results]
+        if results or not may_be_empty:
+            self.record(step, began, results)
 
-    def without_nodes(self) -> None:
-        self.suites("release", (*SUITES, "stress"))
+    def without_nodes(self, suites: Sequence[str]) -> None:
+        self.suites("release", (*suites, "stress"))
         if self.wants("stress") and self.build("tsan", "stress"):
             self.suites("tsan", ("stress",))
 
     def default_tier(self) -> None:
-        self.without_nodes()
+        self.without_nodes(SUITES)
         self.live("live", f"core and {ONE_OR_TWO}")
 
     def all_tier(self) -> None:
-        self.without_nodes()
+        self.without_nodes(SUITES if self.options.only else ("sim",))
         if self.options.only in SUITES and self.build("asan"):
             self.suites("asan", SUITES)
         if not self.wants("live"):
@@ -100,20 +120,61 @@ class Run:
 
     def live_and_sanitized(self) -> None:
         """The sanitized build and its suites get the processor time that live tests leave."""
+        commit = long_parts.git("rev-parse", "HEAD") or "0"
         with ThreadPoolExecutor(max_workers=1) as background:
             built = background.submit(self.build, "asan", prefix=IN_BACKGROUND)
             suites = background.submit(
                 lambda: self.suites("asan", SUITES if built.result() else (), IN_BACKGROUND))
-            self.live("live", "not long and not alone")
+            self.live("live", f"not long and not alone and not {ONLY_SANITIZED}",
+                      "--rotation", str(int(commit[:8], 16)))
             if built.result():
-                self.live("live-asan", f"{SANITIZED} and not also_in_two", LIVE_JOBS - 1, "asan")
+                self.live("live-asan", ONLY_SANITIZED, jobs=LIVE_JOBS - 1, kind="asan")
             suites.result()
 
+    def lint(self) -> None:
+        log, began = LOGS / "lint.log", time.monotonic()
+        status = run_logged(["scripts/check", "--all"], log, ROOT, {})
+        self.record("lint", began, [Result("lint", "failed" if status else "passed",
+                                           detail=tail(log.read_text(errors="replace")))])
+
+    def long_tests(self, step: str, *selection: str) -> None:
+        self.live(step, "long and not alone", *selection, jobs=2 * LIVE_JOBS, may_be_empty=True)
+        self.live(f"{step}-alone", "long and alone", *selection, jobs=1, may_be_empty=True)
+
+    def long_part(self, part: str) -> None:
+        began, first = time.monotonic(), len(self.results)
+        if part == "lint":
+            self.lint()
+        elif part == "shapes":
+            self.live(part, "rotates")
+        elif part != "sanitized":
+            self.long_tests(part, "--part", part)
+        elif self.build("asan", "app/pollis"):
+            self.live(part, f"{SANITIZED} and also_in_two", kind="asan")
+        verdicts = {result.verdict for result in self.results[first:]}
+        if not verdicts:
+            self.record(part, began, [Result(part, "failed", detail="no test was reported")])
+        elif verdicts == {"passed"}:
+            long_parts.record_pass(part, time.monotonic() - began)
+
     def long_tier(self) -> None:
-        self.live("long", "long and not alone", 2 * LIVE_JOBS)
-        self.live("long-alone", "long and alone", jobs=1)
-        if not self.options.only and self.build("asan", "app/pollis"):
-            self.live("long-asan", f"{SANITIZED} and also_in_two", kind="asan")
+        if self.options.only:
+            self.long_tests("long")
+            return
+        for part in self.options.part or long_parts.PARTS:
+            self.long_part(part)
+
+
+def release_targets() -> list[str]:
+    """All programs and modules, except those that only ONLY_SANITIZED_SUITES run."""
+    build = ROOT / "build" / "release"
+    tests, targets = (json.loads(subprocess.check_output(["meson", "introspect", build, option]))
+                      for option in ("--tests", "--targets"))
+    omitted = {test["cmd"][0] for test in tests
+               if test["suite"][0].partition(":")[2] in ONLY_SANITIZED_SUITES}
+    return [os.path.relpath(target["filename"][0], build) for target in targets
+            if target["type"] in ("executable", "shared module") and target["build_by_default"]
+            and target["filename"][0] not in omitted]
 
 
 def summary(results: Sequence[Result]) -> str:
@@ -140,7 +201,11 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--only", choices=(*SUITES, "stress", "live", "planted"))
     parser.add_argument("--shape", choices=("one", "two", "three", "queues"))
     parser.add_argument("--match", default="")
+    parser.add_argument("--part", choices=long_parts.PARTS, action="append")
     options = parser.parse_args()
+    if options.part and (options.only or options.match or options.shape):
+        parser.error("--part cannot be combined with --only, --match or --shape")
+    options.long |= bool(options.part)
     if options.only == "planted":
         options.match = "test_planted"
     elif options.only not in (None, "live"):
@@ -159,7 +224,7 @@ def main() -> int:
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir(parents=True)
     run = Run(options)
-    if run.build("release"):
+    if run.build_release():
         if options.all:
             run.all_tier()
         if options.long and run.wants("live"):

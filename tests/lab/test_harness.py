@@ -55,7 +55,7 @@ def test_pytest_must_run_its_tests(tmp_path, source, ci, expected):
     for name in ("conftest.py", "pytest.ini"):
         shutil.copy(tests / name, tmp_path)
     (tmp_path / "test_it.py").write_text(f"import os, lab, pytest\n{source}\n")
-    environment = {"CI": ci, "PYTHONPATH": str(tests)}
+    environment = {"CI": ci, "PYTHONPATH": f"{tests}:{ROOT}/scripts/lib"}
     found = results.pytest_run(tmp_path, ["test_it.py"], tmp_path / "it.log", environment)
     assert verdicts(found) == [expected], found
 

@@ -11,5 +11,9 @@ def test_the_core_tests_pass_on_another_platform(name):
     run_script("platforms", name)
 
 
+def test_the_sources_compile_for_the_newest_dpdk_and_arm64():
+    run_script("platforms", "--compile")
+
+
 def test_the_node_needs_nothing_newer_than_glibc_2_34():
     run_script("platforms", "--compile-glibc")
