@@ -175,8 +175,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* At start: where the earlier dir lines lead. A relative dir continues from there. */
 	char dir_before[CONFIG_FILE_PATH_MAX];
 	struct save_points save_points;
-	bool stop_writes_on_bgsave_error, rdb_del_sync_files;
-	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "valkey" or "redis" */
+	bool stop_writes_on_bgsave_error, rdb_del_sync_files, rdb_compression, rdb_skip_module_aux;
+	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "auto", "valkey" or "redis" */
 	bool appendonly, aof_load_truncated, aof_use_rdb_preamble, aof_timestamp_enabled;
 	bool aof_disable_auto_gc, aof_write_before_reply, replica_ignore_disk_write_errors;
 	char appendfilename[CONFIG_TEXT_MAX], appenddirname[CONFIG_TEXT_MAX];

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/persist/rdb_keys.h"
 #include "app/store/allocator.h"
 #include "app/store/entry.h"
 #include "proto/base/crc64.h"
@@ -17,6 +18,8 @@
 #define ITEMS_MAX    64u /* of one command; Redis: AOF_REWRITE_ITEMS_PER_CMD */
 #define OUTPUT_SIZE  ((size_t)64 << 10)
 #define SCRATCH_SIZE 4096u
+/* Stands for RDB_KEYS_FORMAT_AUX. An annotation would be an error for redis-cli --pipe. */
+#define FROM_REDIS "*2\r\n$4\r\nECHO\r\n$22\r\n" RDB_KEYS_FORMAT_AUX " redis\r\n"
 
 struct buffer {
 	uint8_t *at;
@@ -37,21 +40,26 @@ struct aof_commands {
 	int error; /* the first failure; nothing is written after it */
 	struct rdb_reader reader;
 	struct buffer key, room;
-	struct buffer held; /* a member whose score follows, or the payload for RESTORE */
+	struct buffer held; /* a name whose score or expiry follows, or the payload for RESTORE */
 	bool restores;      /* the current key's bytes are collected in held */
 	struct form form;
 	uint64_t words_left, command_words_left; /* of the key, and of its current command */
 	int64_t expire_ms;
+	int64_t least_ms, field_ms; /* Redis's hash: the first expiry, and the current field's */
 	uint8_t output[OUTPUT_SIZE], scratch[SCRATCH_SIZE];
 };
 
+/* clang-format off */
 static const struct form forms[RDB_TYPE_COUNT] = {
-	[RDB_TYPE_STRING] = {"SET",   1},
-          [RDB_TYPE_LIST] = {"RPUSH", 1},
-	[RDB_TYPE_SET] = {"SADD",  1},
-          [RDB_TYPE_ZSET] = {"ZADD",  2},
-	[RDB_TYPE_HASH] = {"HMSET", 2},
+	[RDB_TYPE_STRING]         = {"SET",   1},
+	[RDB_TYPE_LIST]           = {"RPUSH", 1},
+	[RDB_TYPE_SET]            = {"SADD",  1},
+	[RDB_TYPE_ZSET]           = {"ZADD",  2},
+	[RDB_TYPE_HASH]           = {"HMSET", 2},
+	[RDB_TYPE_HASH_TTL]       = {"HSET",  2},
+	[RDB_TYPE_HASH_TTL_REDIS] = {"HSET",  2},
 };
+/* clang-format on */
 
 /* ---- memory ---- */
 
@@ -170,10 +178,49 @@ end_key(struct aof_commands *c)
 }
 
 static void
+put_field_time(struct aof_commands *c, int64_t at_ms)
+{
+	if (at_ms == RDB_NO_EXPIRE)
+		return;
+	put_command(c, "HPEXPIREAT", 5);
+	resp_bulk(&c->w, bytes_of(&c->key));
+	resp_bulk_integer(&c->w, at_ms);
+	resp_bulk(&c->w, SPAN("FIELDS"));
+	resp_bulk_integer(&c->w, 1);
+	resp_bulk(&c->w, bytes_of(&c->held));
+}
+
+/* Takes a part of a hash with field TTLs. Each field gets its own commands. Valkey's format has the
+ * expiry after the value, and Redis's before the field. */
+static void
+take_timed_part(struct aof_commands *c, enum rdb_event event, const struct rdb_item *item)
+{
+	bool is_redis = item->type == RDB_TYPE_HASH_TTL_REDIS;
+	if (event == RDB_TIME && is_redis) {
+		c->least_ms = item->time_ms;
+	} else if (event == RDB_TIME) {
+		put_field_time(c, item->time_ms);
+	} else if (event == RDB_NUMBER) {
+		c->field_ms =
+			item->number == 0 ? RDB_NO_EXPIRE : c->least_ms + (int64_t)item->number - 1;
+	} else if (event == RDB_STRING && c->command_words_left == 0) {
+		c->held.len = 0;
+		append(c, &c->held, item->bytes);
+		c->words_left = c->form.words;
+		put_item_word(c, item->bytes);
+	} else if (event == RDB_STRING) {
+		put_item_word(c, item->bytes);
+		put_field_time(c, is_redis ? c->field_ms : RDB_NO_EXPIRE);
+	}
+}
+
+static void
 take_part(struct aof_commands *c, enum rdb_event event, const struct rdb_item *item)
 {
 	char score[DOUBLE_TEXT_MAX];
-	if (event == RDB_COUNT) {
+	if (item->type == RDB_TYPE_HASH_TTL || item->type == RDB_TYPE_HASH_TTL_REDIS) {
+		take_timed_part(c, event, item);
+	} else if (event == RDB_COUNT) {
 		c->words_left = item->number * c->form.words;
 	} else if (event == RDB_SCORE) {
 		put_item_word(c,
@@ -207,6 +254,8 @@ take(struct aof_commands *c, enum rdb_event event)
 		resp_bulk(&c->w, SPAN("CONF"));
 		resp_bulk(&c->w, SPAN("ASM-TASK"));
 		resp_bulk(&c->w, item->bytes);
+	} else if (event == RDB_AUX && span_equal(item->key, SPAN(RDB_KEYS_FORMAT_AUX))) {
+		resp_raw(&c->w, SPAN(FROM_REDIS));
 	} else if (event == RDB_KEY) {
 		begin_key(c, item);
 	} else if (event == RDB_VALUE_END) {
@@ -258,6 +307,14 @@ aof_commands_convert(struct aof_commands *c, struct span bytes)
 			take(c, event);
 	}
 	return c->error;
+}
+
+bool
+aof_commands_are_from_redis(struct span base)
+{
+	const uint8_t *end = span_begins(base, SPAN("#")) ? memchr(base.at, '\n', base.len) : NULL;
+	size_t stamp = end != NULL ? (size_t)(end - base.at) + 1 : 0;
+	return span_begins((struct span){base.at + stamp, base.len - stamp}, SPAN(FROM_REDIS));
 }
 
 void

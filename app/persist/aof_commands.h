@@ -2,10 +2,12 @@
  * base file with aof-use-rdb-preamble no, and for the target of a slot migration.
  *
  * Strings, lists, sets, sorted sets and hashes become SET, RPUSH, SADD, ZADD and HMSET, as in
- * Redis. Streams and hashes with field TTLs become RESTORE, which keeps all of their state.
- * The memory that it needs grows with the largest of those values, and with the longest string.
+ * Redis. A field with a TTL becomes HSET and HPEXPIREAT, which both Redis and Valkey read. Streams
+ * become RESTORE, which keeps all of their state. The memory that it needs grows with the largest
+ * stream, and with the longest string.
  */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -24,5 +26,7 @@ struct aof_commands *aof_commands_create(struct allocator *allocator, aof_comman
 int aof_commands_convert(struct aof_commands *c, struct span bytes);
 /* Passes on the bytes that are still buffered. */
 void aof_commands_flush(struct aof_commands *c);
+/* Returns whether the first bytes of a base record Redis's format for field TTLs. */
+bool aof_commands_are_from_redis(struct span base);
 /* c may be NULL. */
 void aof_commands_free(struct aof_commands *c);

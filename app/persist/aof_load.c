@@ -12,6 +12,7 @@
 #include "app/cmd/scripts/functions.h"
 #include "app/env/log.h"
 #include "app/ipc/relax.h"
+#include "app/persist/aof_commands.h"
 #include "app/persist/aof_replay.h"
 #include "app/persist/aof_state.h"
 #include "app/server/memory.h"
@@ -338,6 +339,8 @@ take_piece(struct persist_lcore *l, struct aof_load *a)
 		begin_commands(a, 0);
 		if (a->next == 0 && (is_rdb || a->rdb_path[0] != '\0'))
 			a->stage = STAGE_RDB;
+		if (a->next == 0)
+			l->node->group->from_redis = aof_commands_are_from_redis(in);
 	}
 	if (result < 0) {
 		refuse(l, "Unrecoverable error reading the append only file %s: %s", name_of(a),

@@ -173,6 +173,7 @@ aof_rewrite_begin(struct persist_lcore *l)
 	r->bytes_at_cut = atomic_load(&aof->writer.bytes);
 	r->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble,
 				    .keeps_history = config->aof_disable_auto_gc};
+	r->file.uncompressed = r->base.as_commands;
 	aof_folder_init(&r->folder, config);
 	aof_folder_temporary_base(&r->folder, r->file.temporary);
 	if (aof->state == AOF_ON) {

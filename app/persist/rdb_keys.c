@@ -255,6 +255,19 @@ note_history(struct rdb_keys *keys, struct span name, struct span value)
 		keys->dead_ms = 0;
 }
 
+/* Finds out whether the keys come from Redis. Our own files name a Redis version too, but only
+ * Redis and Valkey write used-mem, and Valkey names itself before that. */
+static void
+note_origin(struct rdb_keys *keys, struct span name, struct span value)
+{
+	if (span_is(name, "valkey-ver"))
+		keys->by_valkey = true;
+	else if (span_is(name, "used-mem"))
+		keys->from_redis = !keys->by_valkey;
+	else if (span_is(name, RDB_KEYS_FORMAT_AUX))
+		keys->from_redis = span_is(value, "redis");
+}
+
 bool
 rdb_keys_have_history(const struct rdb_keys *keys)
 {
@@ -300,21 +313,49 @@ take_import(struct rdb_keys *keys, enum rdb_event event)
 }
 
 /* Only a module knows whether its aux data matters (a search index's definition does), so that is
- * refused like its keys. */
+ * refused like its keys, unless the operator has decided otherwise. */
 static bool
 is_unsupported(const struct rdb_keys *keys, enum rdb_event event)
 {
 	uint8_t type = keys->reader.item.type;
-	return event == RDB_MODULE_AUX || (event == RDB_NUMBER && type == RDB_TYPE_MODULE) ||
+	if (event == RDB_MODULE_AUX)
+		return !server_config(keys->server)->rdb_skip_module_aux;
+	return (event == RDB_NUMBER && type == RDB_TYPE_MODULE) ||
 	       (event == RDB_BAD_TYPE && type == RDB_TYPE_ARRAY &&
 		keys->reader.dialect == RDB_DIALECT_REDIS);
+}
+
+static void
+note_skipped_aux(struct rdb_keys *keys)
+{
+	char name[RDB_TYPE_NAME_SIZE];
+	size_t len = strlen(keys->skipped_aux);
+	rdb_module_name(keys->reader.item.number, name);
+	snprintf(keys->skipped_aux + len, sizeof(keys->skipped_aux) - len, " %.9s", name);
+}
+
+/* Takes the events that describe the file as a whole. */
+static void
+note_file(struct rdb_keys *keys, enum rdb_event event)
+{
+	const struct rdb_item *item = &keys->reader.item;
+	if (event == RDB_AUX) {
+		note_history(keys, item->key, item->bytes);
+		note_origin(keys, item->key, item->bytes);
+	} else if (event == RDB_MODULE_AUX && !is_unsupported(keys, event)) {
+		note_skipped_aux(keys);
+	} else if (event == RDB_FILE_END) {
+		/* Earlier releases recorded the format only by this version. */
+		server_group(keys->server)->from_redis =
+			keys->from_redis || keys->reader.version == RDB_VERSION_FIELD_TTLS;
+	}
 }
 
 static enum rdb_keys_refusal
 take(struct rdb_keys *keys, enum rdb_event event)
 {
 	const struct rdb_item *item = &keys->reader.item;
-	if (event == RDB_ROOM && keys->only_reads) {
+	if (event == RDB_ROOM && (keys->only_reads || item->type == RDB_OP_MODULE_AUX)) {
 		rdb_reader_room(&keys->reader, NULL); /* skips the string */
 		return RDB_KEYS_TAKEN;
 	}
@@ -324,8 +365,8 @@ take(struct rdb_keys *keys, enum rdb_event event)
 		return take_part(keys, event);
 	if (event == RDB_KEY)
 		return begin_collection(keys);
-	if (event == RDB_AUX && !keys->only_reads)
-		note_history(keys, item->key, item->bytes);
+	if (!keys->only_reads)
+		note_file(keys, event);
 	if (event == RDB_STRING && keys->is_string && !put_string(keys))
 		return RDB_KEYS_NO_MEMORY;
 	if (event == RDB_VALUE_END)

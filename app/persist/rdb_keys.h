@@ -4,6 +4,7 @@
  *     bytes, in any pieces --> rdb_keys_read() --> keyspace of the lcore that owns the slot
  *
  * A1  What this node does not support is never skipped: it is refused, and the caller reports it.
+ *     The exception is a module's aux data with rdb-skip-module-aux.
  * Called where all keyspaces may be touched: inside a barrier, or before the lcores run.
  */
 #pragma once
@@ -20,6 +21,8 @@ struct server;
 #define RDB_KEYS_ID_LEN      40u
 #define RDB_KEYS_VERSION_MAX 24u
 #define RDB_KEYS_DETAIL_SIZE 64u
+/* Our files have this aux field, with the value "redis", while the node uses that format. */
+#define RDB_KEYS_FORMAT_AUX "field-ttl-format"
 
 enum rdb_keys_refusal {
 	RDB_KEYS_TAKEN,      /* nothing was refused */
@@ -77,7 +80,10 @@ struct rdb_keys {
 	} import;
 	char maker[RDB_KEYS_VERSION_MAX]; /* redis-ver; empty: not told */
 	int64_t made_s;                   /* ctime; 0: not told */
+	bool by_valkey, from_redis;       /* see note_origin() */
 	bool done;                        /* the file's end was read */
+	/* Modules whose aux data was skipped, each after a blank. The caller may clear it. */
+	char skipped_aux[RDB_KEYS_DETAIL_SIZE];
 	enum rdb_event bad;
 	uint8_t scratch[RDB_KEYS_SCRATCH];
 };

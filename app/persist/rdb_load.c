@@ -39,17 +39,28 @@ rdb_load_delay(struct persist_lcore *first, uint64_t keys)
 		      server_now_us(first->server));
 }
 
+static enum rdb_keys_refusal
+read_keys(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
+{
+	enum rdb_keys_refusal refusal = rdb_keys_read(keys, in);
+	if (keys->skipped_aux[0] != '\0')
+		notes_add(first->notes, NOTE_WARNING, "Skipped the aux data of modules:%s",
+			  keys->skipped_aux);
+	keys->skipped_aux[0] = '\0';
+	return refusal;
+}
+
 enum rdb_keys_refusal
 rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
 {
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
 	if (server_config(first->server)->key_load_delay == 0)
-		return rdb_keys_read(keys, in);
+		return read_keys(first, keys, in);
 	while (refusal == RDB_KEYS_TAKEN && in->len > 0 && !keys->done && !rdb_load_pauses(first)) {
 		struct span slice = {in->at, in->len < DELAYED_SLICE ? in->len : DELAYED_SLICE};
 		size_t offered = slice.len;
 		uint64_t count = keys->count;
-		refusal = rdb_keys_read(keys, &slice);
+		refusal = read_keys(first, keys, &slice);
 		*in = (struct span){in->at + offered - slice.len, in->len - offered + slice.len};
 		rdb_load_delay(first, keys->count - count);
 	}
@@ -122,8 +133,9 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
 	case RDB_KEYS_NO_MEMORY:
 		return "out of memory: increase EAL memory (-m)";
 	case RDB_KEYS_OTHER_TYPE:
-		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported value type%s%s",
-			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail);
+		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported value type%s%s%s",
+			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail,
+			 keys->bad == RDB_MODULE_AUX ? " (see rdb-skip-module-aux)" : "");
 		return text;
 	case RDB_KEYS_BAD_VALUE:
 		return "malformed collection, the file may be damaged";

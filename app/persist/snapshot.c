@@ -68,8 +68,9 @@ static enum rdb_version
 version_for(const struct persist_lcore *l, enum snapshot_reader reader)
 {
 	struct keyspace_sums keys = keyspace_sums(server_keys(l->server));
-	enum rdb_version for_ttls = rdb_field_ttl_version(server_config(l->server));
-	if (reader == SNAPSHOT_FOR_UNKNOWN && for_ttls == RDB_VERSION_VALKEY)
+	enum rdb_version for_ttls = rdb_field_ttl_version(l->server);
+	if (reader == SNAPSHOT_FOR_UNKNOWN &&
+	    strcmp(server_config(l->server)->rdb_field_ttl_format, "redis") != 0)
 		return RDB_VERSION_WRITTEN;
 	if (keys.extended_streams > 0 && reader != SNAPSHOT_FOR_VALKEY_9)
 		return RDB_VERSION_NEWEST;
@@ -115,6 +116,9 @@ snapshot_header(const struct persist_lcore *l, const struct snapshot_history *hi
 	if (history != NULL && history->sync_epoch != 0)
 		whole = whole &&
 			rdb_write_aux_number(&w, SPAN("sync-epoch"), (int64_t)history->sync_epoch);
+	bool replaces_keys = history != NULL || reader == SNAPSHOT_FOR_FILE; /* not a migration */
+	if (replaces_keys && rdb_field_ttl_version(l->server) == RDB_VERSION_FIELD_TTLS)
+		whole = whole && rdb_write_aux(&w, SPAN(RDB_KEYS_FORMAT_AUX), SPAN("redis"));
 	whole = whole && rdb_write_select(&w, 0);
 	ASSERT(whole);
 	return rdb_writer_take(&w);

@@ -18,7 +18,8 @@ struct slot_bitmap;
 /* Who reads the snapshot. It is written in RDB version 10, unless the data needs a later version
  * that the reader supports. Data that the reader cannot load is left out, with a warning. */
 enum snapshot_reader {
-	/* A file, a backup or a Pollis replica: nothing is left out. */
+	/* These get everything: a file, and a backup tool or another Pollis node. */
+	SNAPSHOT_FOR_FILE,
 	SNAPSHOT_FOR_POLLIS,
 	SNAPSHOT_FOR_VALKEY_9,
 	SNAPSHOT_FOR_REDIS_8,

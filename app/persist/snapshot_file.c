@@ -44,11 +44,28 @@ snapshot_file_write(struct snapshot_file *file, struct span bytes)
 }
 
 static int
-write_summed(struct snapshot_file *file, struct span bytes)
+write_summed(void *snapshot_file, struct span bytes)
 {
+	struct snapshot_file *file = snapshot_file;
 	file->crc = crc64(file->crc, bytes.at, bytes.len);
 	return file->use->convert != NULL ? file->use->convert(file->owner, bytes)
 					  : snapshot_file_write(file, bytes);
+}
+
+/* The checksum is linear. So it changes by that of a file which has these bytes at offset, and
+ * zeros everywhere else. */
+static int
+fill_in(void *snapshot_file, uint64_t offset, struct span bytes)
+{
+	static const uint8_t zeros[4096];
+	struct snapshot_file *file = snapshot_file;
+	uint64_t change = crc64(0, bytes.at, bytes.len);
+	for (uint64_t at = offset + bytes.len; at < file->size; at += sizeof(zeros))
+		change = crc64(change, zeros,
+			       file->size - at < sizeof(zeros) ? file->size - at : sizeof(zeros));
+	file->crc ^= change;
+	ssize_t n = pwrite(file->fd, bytes.at, bytes.len, (off_t)offset);
+	return n < 0 ? -errno : (size_t)n < bytes.len ? -EIO : 0;
 }
 
 static int
@@ -57,6 +74,11 @@ create(struct snapshot_file *file)
 	int rc = file->use->begin(file->owner);
 	if (rc < 0)
 		return rc;
+	allocator_init_libc(&file->heap);
+	if (file->compresses)
+		file->compress = rdb_compress_create(&file->heap, &file->compression);
+	if (file->compresses && file->compress == NULL)
+		return -ENOMEM;
 	file->fd = open(file->temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 	return file->fd < 0 ? -errno : 0;
 }
@@ -68,8 +90,9 @@ run_part(struct disk_job *job)
 	struct snapshot_file *file = j->file;
 	if (file->error == 0 && file->fd < 0)
 		file->error = create(file);
-	if (file->error == 0)
-		file->error = write_summed(file, j->part->bytes);
+	if (file->error == 0 && j->complete) /* after a failure, records may be cut off */
+		file->error = file->compresses ? rdb_compress_add(file->compress, j->part->bytes)
+					       : write_summed(file, j->part->bytes);
 	job->result = file->error;
 }
 
@@ -77,7 +100,10 @@ static int
 finish(struct snapshot_file *file)
 {
 	uint8_t end[RDB_FOOTER_MAX];
-	int rc = write_summed(file, (struct span){end, rdb_footer(end, RDB_OF_FILE, file->crc)});
+	int rc = file->compresses ? rdb_compress_flush(file->compress) : 0;
+	if (rc == 0)
+		rc = write_summed(file,
+				  (struct span){end, rdb_footer(end, RDB_OF_FILE, file->crc)});
 	return rc == 0 ? disk_sync(file->fd) : rc;
 }
 
@@ -91,6 +117,8 @@ run_end(struct disk_job *job)
 		rc = -ECANCELED;
 	if (rc == 0)
 		rc = j->complete && file->fd >= 0 ? finish(file) : -ENOMEM;
+	rdb_compress_free(file->compress);
+	file->compress = NULL;
 	if (file->fd >= 0)
 		close(file->fd);
 	file->fd = -1;
@@ -110,8 +138,7 @@ put_header(struct persist_lcore *first, struct snapshot_file *file,
 	struct remote_part *part = remote_part_create(first->allocator, 0, SNAPSHOT_HEADER_MAX);
 	if (part == NULL)
 		return false;
-	part->bytes.len =
-		snapshot_header(first, history, SNAPSHOT_FOR_POLLIS, (uint8_t *)(part + 1));
+	part->bytes.len = snapshot_header(first, history, file->reader, (uint8_t *)(part + 1));
 	remote_parts_add(&file->parts, part);
 	return true;
 }
@@ -145,13 +172,22 @@ void
 snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 		    const struct snapshot_history *history, bool urgent)
 {
+	const struct config *config = server_config(first->server);
+	file->compresses = config->rdb_compression && !file->uncompressed;
+	file->compression = (struct rdb_compress_options){
+		.hash = {config->hash_max_listpack_entries, config->hash_max_listpack_value},
+		.zset = {config->zset_max_listpack_entries, config->zset_max_listpack_value},
+		.write = write_summed,
+		.fill_in = fill_in,
+		.owner = file
+        };
 	file->error = 0;
 	file->crc = file->size = file->written_out = 0;
 	file->step = urgent ? URGENT_STEP : GENTLE_STEP;
 	file->taking = true;
 	file->given_up = NULL;
 	file->failed = !put_header(first, file, history);
-	snapshot_begin(first, &to_file, file, SNAPSHOT_AHEAD, SNAPSHOT_FOR_POLLIS);
+	snapshot_begin(first, &to_file, file, SNAPSHOT_AHEAD, file->reader);
 }
 
 void
@@ -244,6 +280,8 @@ snapshot_file_close(struct snapshot_file *file)
 	disk_destroy(file->disk);
 	file->disk = NULL;
 	free_parts(file);
+	rdb_compress_free(file->compress);
+	file->compress = NULL;
 	if (file->fd < 0)
 		return;
 	close(file->fd);

@@ -13,6 +13,7 @@
 
 #include "app/env/disk.h"
 #include "app/ipc/part.h"
+#include "app/persist/rdb_compress.h"
 #include "app/persist/snapshot.h"
 
 #define SNAPSHOT_FILE_JOBS 32u
@@ -48,6 +49,9 @@ struct snapshot_file {
 	struct disk *disk;
 	const struct snapshot_file_use *use;
 	void *owner;
+	/* The owner may set these before snapshot_file_begin(). */
+	enum snapshot_reader reader;
+	bool uncompressed;    /* regardless of rdbcompression, because convert() makes commands */
 	bool taking;          /* the snapshot's shares are not complete */
 	bool ending;          /* they are; the end has not been submitted yet */
 	bool failed;          /* no memory for a share; or given up */
@@ -58,6 +62,10 @@ struct snapshot_file {
 	/* The helper thread owns these fields while jobs are under way. */
 	int fd; /* -1: none is open */
 	int error;
+	bool compresses;
+	struct rdb_compress_options compression;
+	struct rdb_compress *compress;
+	struct allocator heap;
 	uint64_t crc, size, written_out, step;
 	char temporary[DISK_PATH_MAX]; /* the owner sets it before snapshot_file_begin() */
 };

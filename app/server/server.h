@@ -133,6 +133,7 @@ struct server_group {
 	_Atomic int aof_errno;      /* with GROUP_AOF_FAILED: why the file cannot be written */
 	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
 	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
+	_Atomic bool from_redis;    /* the keys came from Redis: rdb-field-ttl-format auto */
 	struct server *members[SERVER_GROUP_MAX];
 	struct acl_users users;                  /* users.h */
 	struct acl_user *importing_node;         /* who has given Redis 8's secret; not in users */

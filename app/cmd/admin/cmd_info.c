@@ -166,9 +166,10 @@ info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
 			continue;
 		text_add(t, "db%u:keys=%lu,expires=%lu,avg_ttl=%lu", db, keys,
 			 at_most(expires, keys), expiry_average_ttl(of, s->wall_ms));
-		/* This field is Valkey 9's. Older exporters ignore a line that has it. */
+		/* Valkey's name and Redis's. Older exporters ignore a line that has them. */
 		if ((int64_t)of->timed_hashes > 0)
-			text_add(t, ",keys_with_volatile_items=%lu", of->timed_hashes);
+			text_add(t, ",keys_with_volatile_items=%lu,subexpiry=%lu", of->timed_hashes,
+				 of->timed_hashes);
 		text_add(t, "\r\n");
 	}
 }

@@ -35,6 +35,7 @@ add_keys(const struct server *s, const struct info_sums *sums, struct text *t)
 		 100 * sums->stale);
 	text_add(t, "expired_time_cap_reached_count:%lu\r\nexpire_cycle_cpu_milliseconds:%lu\r\n",
 		 c->expire_capped, c->expire_ticks / per_ms);
+	text_add(t, "expired_subkeys:%lu\r\n", c->expired_fields);
 	text_add(t, "expired_fields:%lu\r\nevicted_keys:%lu\r\nevicted_clients:0\r\n",
 		 c->expired_fields, c->evicted_keys);
 	text_add(t, "active_defrag_hits:%lu\r\nactive_defrag_misses:%lu\r\n", c->moved_keys,

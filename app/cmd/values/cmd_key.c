@@ -184,8 +184,8 @@ cmd_object(struct server *server, struct call *call, struct resp_writer *w)
 static void
 dump_collection(struct server *server, const struct entry *e, struct resp_writer *w)
 {
-	struct blob *payload = rdb_value_dump(server->data, e, &server->rules,
-					      rdb_payload_version(e, &server->config));
+	struct blob *payload =
+		rdb_value_dump(server->data, e, &server->rules, rdb_payload_version(e, server));
 	if (payload == NULL) {
 		reply_out_of_memory(w);
 		return;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/config/config.h"
+#include "app/server/server.h"
 #include "app/server/text.h"
 #include "app/store/blob.h"
 #include "app/store/field_times.h"
@@ -22,16 +23,18 @@
 /* ---- writing ---- */
 
 enum rdb_version
-rdb_field_ttl_version(const struct config *config)
+rdb_field_ttl_version(struct server *server)
 {
-	return strcmp(config->rdb_field_ttl_format, "redis") == 0 ? RDB_VERSION_FIELD_TTLS
-								  : RDB_VERSION_VALKEY;
+	const char *format = server_config(server)->rdb_field_ttl_format;
+	bool redis = strcmp(format, "auto") == 0 ? server_group(server)->from_redis
+						 : strcmp(format, "redis") == 0;
+	return redis ? RDB_VERSION_FIELD_TTLS : RDB_VERSION_VALKEY;
 }
 
 enum rdb_version
-rdb_payload_version(const struct entry *e, const struct config *config)
+rdb_payload_version(const struct entry *e, struct server *server)
 {
-	return e->type == VALUE_HASH ? rdb_field_ttl_version(config) : RDB_VERSION_NEWEST;
+	return e->type == VALUE_HASH ? rdb_field_ttl_version(server) : RDB_VERSION_NEWEST;
 }
 
 uint8_t
@@ -297,10 +300,8 @@ put_score(struct rdb_value *v, double score)
 static enum rdb_value_status
 put_score_text(struct rdb_value *v, struct span text)
 {
-	long double score;
-	if (!float_parse(text, &score))
-		return RDB_VALUE_BAD;
-	return put_score(v, (double)score);
+	double score;
+	return double_parse(text, &score) ? put_score(v, score) : RDB_VALUE_BAD;
 }
 
 /* Sets the expiry of the field whose value has just been stored. */

@@ -22,13 +22,12 @@
 #include "proto/rdb/reader.h"
 #include "proto/rdb/writer.h"
 
-struct config;
 struct server;
 
 /* Returns the version that rdb-field-ttl-format chooses for hash fields with a TTL. */
-enum rdb_version rdb_field_ttl_version(const struct config *config);
+enum rdb_version rdb_field_ttl_version(struct server *server);
 /* Returns the version for a payload that leaves nothing out. */
-enum rdb_version rdb_payload_version(const struct entry *e, const struct config *config);
+enum rdb_version rdb_payload_version(const struct entry *e, struct server *server);
 /* Returns the enum rdb_type that the entry is written as. */
 uint8_t rdb_value_type(const struct entry *e, enum rdb_version version);
 /* Returns an upper bound of the written size. Counting may stop once it exceeds limit. */

@@ -402,7 +402,7 @@ lay_out_restore(struct transfer *t, struct span name, const struct entry *e)
 static enum rdb_version
 payload_version(const struct transfer *t, const struct entry *e)
 {
-	enum rdb_version first = rdb_payload_version(e, &t->server->config);
+	enum rdb_version first = rdb_payload_version(e, t->server);
 	if (!t->second_pass)
 		return first;
 	return first == RDB_VERSION_VALKEY ? RDB_VERSION_FIELD_TTLS : RDB_VERSION_VALKEY;

@@ -23,6 +23,7 @@ NEWER = {  # reason: commands that redis-server got after 7.0
 DIRECTIVES = {  # reason: directives that no stock server has
     "Valkey has it, but CONFIG GET * hides it": "cluster-message-gossip-perc",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
+    "files of a server with modules can be loaded without them": "rdb-skip-module-aux",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "membership of the bus is no login": "cluster-secret-rights",
     "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
@@ -53,7 +54,7 @@ OUR_FIELDS = {
         "io_threaded_total_prefetch_entries mem_overhead_db_hashtable_rehashing",
     "pauses, as Valkey 8.1 shows them": "paused_actions paused_reason paused_timeout_milliseconds",
     "the version that is ours": "pollis_version",
-    "hash fields that expire, as Valkey 9 counts them": "expired_fields",
+    "hash fields that expire, as Valkey 9 and Redis 7.4 count them": "expired_fields expired_subkeys",
     "what a stock node tells in its log only: empty collections in old files": "rdb_empty_keys_skipped",
     "why replicas were cut off: a stock node tells it in its log only":
         "replica_cut_backlog replica_cut_history replica_cut_no_room replica_cut_output_limit replica_cut_replaced "

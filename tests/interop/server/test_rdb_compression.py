@@ -1,0 +1,137 @@
+"""rdbcompression: the size of a dump beside that of Redis, and who can load it."""
+import pathlib
+import random
+import shutil
+import struct
+
+import pytest
+
+from lab import Node, RedisServer, aof, say, stock, wait_until
+
+WORDS = ("the quick brown fox order customer shipped pending address street invoice total price "
+         "product review account session message delivery payment").split()
+
+
+def text(chance, words):
+    return " ".join(chance.choices(WORDS, k=words))
+
+
+def html(chance, words):
+    return "".join(f'<li class="item"><a href="/p/{chance.randrange(9999)}">{text(chance, 6)}</a></li>'
+                   for _ in range(words // 6))
+
+
+def fields(chance, count, words):
+    return [word for i in range(count) for word in (f"attribute:{i}", text(chance, words))]
+
+
+KINDS = {  # the command for key i
+    "strings": lambda c, i: ["SET", i, html(c, 130)],
+    "long_strings": lambda c, i: ["SET", i, html(c, 30000)] if i < 3 else ["PING"],
+    "lists": lambda c, i: ["RPUSH", i, *(text(c, 3) for _ in range(20000 if i == 0 else 40))],
+    "small_hashes": lambda c, i: ["HSET", i, *fields(c, 30, 5)],
+    "large_hashes": lambda c, i: ["HSET", i, *fields(c, 4, 90)],
+    "sorted_sets": lambda c, i: ["ZADD", i, *(w for n in range(40) for w in (n / 4, text(c, 4)))],
+    "sets": lambda c, i: ["SADD", i, *(html(c, 24) for _ in range(5))],
+    "streams": lambda c, i: ["XADD", "s", f"{i + 1}-1", *fields(c, 5, 8)],
+}
+
+
+def write(client, commands):
+    with client.pipeline(transaction=False) as pipeline:
+        for command in commands:
+            pipeline.execute_command(*command)
+        pipeline.execute()
+
+
+def saved_size(client, folder):
+    client.save()
+    return pathlib.Path(folder, "dump.rdb").stat().st_size
+
+
+@pytest.mark.parametrize("version", [stock.DEBIAN, "redis-8.8"])
+def test_a_dump_of_text_is_about_as_small_as_that_of_redis(version, tmp_path):
+    with Node() as node, RedisServer(str(tmp_path), version=version) as theirs:
+        ours = node.redis()
+        for kind, command in KINDS.items():
+            chance = random.Random(kind)
+            commands = [["FLUSHALL"], *(command(chance, i) for i in range(150))]
+            write(ours, commands)
+            write(theirs, commands)
+            size, limit = saved_size(ours, node.folder), 1.5 * saved_size(theirs, tmp_path)
+            print(f"{kind}: {1.5 * size / limit:.2f} times the size")
+            assert size <= limit, kind
+            ours.config_set("rdbcompression", "no")
+            assert saved_size(ours, node.folder) > 1.2 * size, kind
+            ours.config_set("rdbcompression", "yes")
+
+
+def edge_cases():
+    """Values on both sides of each limit of the compressed forms."""
+    chance = random.Random(1)
+    noise, long_text = chance.randbytes(300000), html(chance, 30000).encode()
+    numbers = ["0", "-1", "127", "4096", "-32769", "2147483648", "9223372036854775807", "007", "-0", ""]
+    # The shortest text of about 1 in 2,000 doubles changes if it is read as a long double first.
+    doubles = [x for x in struct.unpack("12000d", chance.randbytes(96000)) if x == x]
+    yield KINDS["lists"](chance, 0)
+    yield from (["SET", f"text:{n}", long_text[:n]] for n in (0, 20, 21, 65536, 131060, 131073, 262145))
+    yield ["SET", "noise", noise]
+    yield ["SET", "text, then noise", long_text + noise, "PXAT", 4102444800000]
+    yield ["SET", "noise, then text", noise + long_text]
+    for key in (b"k", long_text[:131070], long_text[:140000]):
+        yield ["RPUSH", key + b"l", long_text, *numbers, noise[:9000], "a", noise, long_text, "b" * 30]
+        yield ["HSET", key + b"h", *numbers]
+        yield ["ZADD", key + b"z", 1, "b", 1, "a", "inf", "c", "-inf", "d", 1e18, "7", 5e-324, ""]
+    yield ["RPUSH", "one long item", long_text]
+    yield from (["HSET", f"hash:{n}", *fields(chance, n, 2)] for n in (1, 512, 513))
+    yield from (["HSET", f"late:{n}", *fields(chance, 9, 2), "last", long_text[:n]] for n in (64, 65, 200000))
+    yield from (["ZADD", f"zset:{n}", *(w for i in range(n) for w in (i % 5, i))] for n in (128, 129))
+    yield from (["ZADD", f"scores:{i // 100}", repr(x), i] for i, x in enumerate(doubles))
+    yield ["PEXPIREAT", "hash:1", 4102444800000]
+    yield ["SADD", "set", *numbers, long_text]
+    yield ["XADD", "stream", "1-1", "field", long_text]
+    yield ["XGROUP", "CREATE", "stream", "group", 0]
+    yield ["XREADGROUP", "GROUP", "group", "reader", "STREAMS", "stream", ">"]
+    yield ["FUNCTION", "LOAD", f"#!lua name=l\nredis.register_function('f', function() return 1 end) --{'x' * 200000}"]
+
+
+def contents(client):
+    """DEBUG DIGEST cannot be used: the versions print scores differently."""
+    read = {b"string": client.get, b"hash": client.hgetall, b"set": client.smembers,
+            b"list": lambda key: client.lrange(key, 0, -1),
+            b"zset": lambda key: client.zrange(key, 0, -1, withscores=True),
+            b"stream": lambda key: (client.xrange(key), client.xpending(key, "group"))}
+    found = {key: (read[client.type(key)](key), say(client, ["PEXPIRETIME", key])) for key in client.keys()}
+    return found, say(client, "FCALL f 0")
+
+
+def restart(node):
+    node.kill()
+    node.start()
+    wait_until(lambda: "DB loaded from" in node.log(), "the node has loaded its file")
+
+
+@pytest.mark.shapes("three")
+def test_every_server_loads_a_compressed_dump(tmp_path):
+    with Node() as node:
+        write(node.redis(), edge_cases())
+        expected = contents(node.redis())
+        node.redis().save()
+        shutil.copy(f"{node.folder}/dump.rdb", tmp_path)
+        assert (tmp_path / "dump.rdb").read_bytes().startswith(b"REDIS0010")
+        for version in (stock.DEBIAN, *stock.CURRENT):
+            with RedisServer(str(tmp_path), "--sanitize-dump-payload", "yes", version=version) as theirs:
+                assert contents(theirs) == expected, version
+        restart(node)
+        assert contents(node.redis()) == expected
+
+
+def test_the_base_of_an_append_only_file_is_compressed():
+    with Node("--appendonly", "yes") as node:
+        client, value = node.redis(), b"compressible " * 100000
+        client.set("key", value)
+        aof.rewrite(client)
+        base, = pathlib.Path(node.folder, "appendonlydir").glob("*.base.rdb")
+        assert base.stat().st_size < len(value) / 10
+        restart(node)
+        assert node.redis().get("key") == value
