@@ -149,6 +149,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint64_t repl_backlog_size;
 	uint32_t repl_ping_replica_period_s, repl_timeout_s;
 	uint64_t repl_backlog_ttl_s; /* 0: the backlog is kept for ever */
+	bool repl_diskless_sync;
 	uint32_t repl_diskless_sync_delay_s, repl_diskless_sync_max_replicas;
 	char replica_announce_ip[CONFIG_TEXT_MAX]; /* empty: the connection's */
 	uint16_t replica_announce_port;            /* 0: the real one */

@@ -24,6 +24,7 @@
 #include "app/lcore/control.h"
 #include "app/lcore/inner_waits.h"
 #include "app/persist/aof_load.h"
+#include "app/repl/primary/send_file.h"
 #include "app/repl/repl_role.h"
 #include "app/repl/replica/sync.h"
 #include "app/repl/stream_memory.h"
@@ -600,6 +601,9 @@ node_destroy(struct local_node *node)
 		sync_destroy(&node->data[0]->repl);
 	if (node->migration != NULL && node->migration->slots != NULL)
 		migration_close(node->migration);
+	for (unsigned i = 0; i < node->data_count; i++)
+		if (node->data[i] != NULL)
+			send_file_close(&node->data[i]->repl);
 	listeners_close(node);
 	for (unsigned i = 0; node->mailboxes != NULL && i <= node->data_count; i++)
 		free_mailed_parts(node->mailboxes, i);

@@ -71,7 +71,7 @@ fill_in(void *snapshot_file, uint64_t offset, struct span bytes)
 static int
 create(struct snapshot_file *file)
 {
-	int rc = file->use->begin(file->owner);
+	int rc = file->use->unnamed ? 0 : file->use->begin(file->owner);
 	if (rc < 0)
 		return rc;
 	allocator_init_libc(&file->heap);
@@ -80,7 +80,9 @@ create(struct snapshot_file *file)
 	if (file->compresses && file->compress == NULL)
 		return -ENOMEM;
 	file->fd = open(file->temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-	return file->fd < 0 ? -errno : 0;
+	if (file->fd < 0)
+		return -errno;
+	return file->use->unnamed && unlink(file->temporary) < 0 ? -errno : 0;
 }
 
 static void
@@ -104,7 +106,7 @@ finish(struct snapshot_file *file)
 	if (rc == 0)
 		rc = write_summed(file,
 				  (struct span){end, rdb_footer(end, RDB_OF_FILE, file->crc)});
-	return rc == 0 ? disk_sync(file->fd) : rc;
+	return rc == 0 && !file->use->unnamed ? disk_sync(file->fd) : rc;
 }
 
 static void
@@ -119,15 +121,19 @@ run_end(struct disk_job *job)
 		rc = j->complete && file->fd >= 0 ? finish(file) : -ENOMEM;
 	rdb_compress_free(file->compress);
 	file->compress = NULL;
-	if (file->fd >= 0)
+	job->result = rc;
+	if (file->fd >= 0 && (rc < 0 || !file->use->unnamed)) {
 		close(file->fd);
-	file->fd = -1;
+		file->fd = -1;
+	}
+	if (file->use->unnamed)
+		return;
 	job->result = file->use->end(file->owner, rc, j->given_up);
 	if (job->result < 0)
 		unlink(file->temporary);
 }
 
-/* ---- data lcore 1 ---- */
+/* ---- the sender ---- */
 
 static bool
 put_header(struct persist_lcore *first, struct snapshot_file *file,

@@ -1,11 +1,11 @@
 /* app/persist/snapshot_file.h - writes a snapshot to a temporary file, for an RDB file or for the
- * base of an append-only file.
+ * base of an append-only file, or to a file without a name for a full sync.
  *
- *     parts of all lcores --> data lcore 1 --jobs--> helper: begin(), write ..., fsync, end()
- *                                          <-------- ended()
+ *     parts of all lcores --> sender --jobs--> helper: begin(), compress, write ..., fsync, end()
+ *                                    <-------- ended()
  *
- * Data lcore 1 calls the functions, or the actor of a barrier. A parameter named first is data
- * lcore 1.
+ * The sender calls the functions, or the actor of a barrier. It is the parameter named first, and
+ * is data lcore 1 for all files with a name.
  */
 #pragma once
 #include <stdbool.h>
@@ -32,8 +32,11 @@ struct snapshot_file_use {
 	 * gives it its name. given_up is the reason for -ECANCELED. Returns the final result. After
 	 * a failure the file is removed. */
 	int (*end)(void *owner, int result, const char *given_up);
-	/* Runs on data lcore 1 with that result. */
+	/* Runs on the sender with that result. */
 	void (*ended)(struct persist_lcore *first, int result);
+	/* The file loses its name at once, and is not synced. begin() and end() are not called.
+	 * After a success, ended() takes snapshot_file.fd over and sets it to -1. */
+	bool unnamed;
 };
 
 struct snapshot_file_job { /* job must be first */

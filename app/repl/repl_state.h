@@ -69,6 +69,7 @@ struct repl {
 	_Atomic uint32_t replicas_taken;   /* replicas so far */
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
 	_Atomic uint32_t senders;          /* lcores that send to replicas: a bit for each */
+	_Atomic bool sync_file_failed;     /* so the next full sync is diskless (send_file.h) */
 	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;
 	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
 	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */
@@ -112,4 +113,5 @@ struct repl_lcore {
 	_Atomic uint64_t sent;
 	uint64_t now_us;      /* of the last repl_begin_turn(): the lcore may have slept since */
 	uint64_t wait_offset; /* the stream offset of the WAIT that is being answered */
+	struct file_sender *file_sender; /* send_file.c; NULL: not needed so far */
 };

@@ -362,7 +362,7 @@ static bool
 can_begin_full(const struct repl_lcore *l, const struct replica *r)
 {
 	const struct repl *repl = l->node;
-	return !snapshot_is_under_way(&repl->persist->snapshot) &&
+	return !snapshot_is_under_way(&repl->persist->snapshot) && !send_file_is_writing(l) &&
 	       (repl->role == REPL_PRIMARY || repl->backlog) &&
 	       (!replica_can_share(r) || has_gathered(l, r));
 }
@@ -443,7 +443,7 @@ watch(struct repl_lcore *l, struct replica *r)
 	}
 	/* As Redis's replicationCron(), sends a newline each second to a replica that waits for its
 	 * snapshot, so that it does not time out. None may come into the middle of a snapshot. */
-	bool waits = state == REPLICA_ASKED || (state == REPLICA_SNAPSHOT && !r->capa_eof);
+	bool waits = state == REPLICA_ASKED || (state == REPLICA_SNAPSHOT && !r->announced);
 	if (!waits || l->now_us < r->newline_at_us)
 		return;
 	if (replica_send(r, "\n", 1)) /* otherwise the next watch tries again */
@@ -474,9 +474,9 @@ end_if_served(struct repl_lcore *l, struct replica *r)
 bool
 replica_turn(struct repl_lcore *l)
 {
-	bool busy = false;
+	bool busy = send_file_turn(l);
 	if (l->replicas == NULL)
-		return false;
+		return busy;
 	uint64_t committed = stream_committed(&l->node->stream);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
 		if (state_of(r) == REPLICA_ONLINE && replica_send_stream(l, r, committed)) {
@@ -554,6 +554,7 @@ repl_client_gone(struct repl_lcore *l, const struct client *client)
 			r->buffered.first = part->next;
 			snapshot_part_used(l->persist, part);
 		}
+		send_file_forget(r);
 		*p = r->next;
 		need_stream(l, r, STREAM_NEEDS_NOTHING);
 		atomic_store_explicit(&r->entry->acked, 0, memory_order_relaxed);

@@ -2,6 +2,7 @@
  *
  *     replicas.c       who follows us, and whether it still does
  *     send_snapshot.c  full sync
+ *     send_file.c      full sync by way of the disk
  *     send_stream.c    the stream that comes after it
  */
 #pragma once
@@ -9,6 +10,7 @@
 
 #include "app/client/client.h"
 #include "app/persist/snapshot.h"
+#include "app/repl/primary/send_file.h"
 #include "app/repl/repl.h"
 #include "app/repl/transitions.h"
 #include "proto/base/assert.h"
@@ -43,6 +45,8 @@ struct replica {
 	char mark[REPL_ID_LEN];
 	uint64_t crc, total;          /* checksum and number of its bytes so far */
 	struct remote_parts buffered; /* without capa eof: parts, until the length is known */
+	struct delivery *delivery;    /* send_file.c; NULL: it does not get a file */
+	bool announced;               /* the line that precedes the payload has been sent */
 };
 
 static inline enum replica_state
@@ -104,6 +108,10 @@ void replica_log_full_sync(const struct repl_lcore *l, const struct replica *r);
 /* send_snapshot.c. Inside a barrier: begins a snapshot for a replica that cannot go on where it
  * was, and for those behind it that can share it. */
 void replica_begin_full(struct repl_lcore *l, struct replica *first);
+/* These send what precedes the snapshot's bytes, and what follows them. len is needed only without
+ * capa eof. Without memory the replica is cut off. */
+void replica_announce_payload(struct repl_lcore *l, struct replica *r, uint64_t len);
+void replica_end_payload(struct repl_lcore *l, struct replica *r);
 /* Stops the snapshot that this lcore sends, if its replicas have all gone. */
 void replica_end_unwanted_snapshot(struct repl_lcore *l);
 /* Queues a part on its connection, which gives the part back when it has been sent. Without memory

@@ -5,16 +5,41 @@
  * end by the last forty bytes (readSyncBulkPayload()), so nothing may follow them before its first
  * ACK. Without it the snapshot is kept until its length is known. The node makes one snapshot at a
  * time. Replicas of one lcore that wait when it begins share it, if they are to get the same bytes;
- * those that ask later wait for the next one.
+ * those that ask later wait for the next one. With repl-diskless-sync no, send_file.c provides the
+ * snapshot's bytes.
  */
 #include "app/repl/primary/replicas_internal.h"
 #include "proto/base/crc64.h"
 #include "proto/base/number.h"
 #include "proto/rdb/writer.h"
 
-/* Sends +FULLRESYNC and the first bytes of the snapshot. */
+void
+replica_announce_payload(struct repl_lcore *l, struct replica *r, uint64_t len)
+{
+	char line[REPLICA_LINE_MAX];
+	size_t n = add(line, 0, "$", 1);
+	if (r->capa_eof)
+		n = add(line, add(line, n, "EOF:", 4), r->mark, REPL_ID_LEN);
+	else
+		n += number_format_unsigned(len, line + n);
+	r->announced = true;
+	if (!replica_send(r, line, add(line, n, "\r\n", 2)))
+		replica_cut_off(l, r, CUT_NO_ROOM);
+}
+
+void
+replica_end_payload(struct repl_lcore *l, struct replica *r)
+{
+	if (!r->capa_eof)
+		atomic_store_explicit(&r->entry->acked_at_us, l->now_us, memory_order_relaxed);
+	set_state(r, r->capa_eof ? REPLICA_LOADING : REPLICA_ONLINE);
+	if (r->capa_eof && !replica_send(r, r->mark, REPL_ID_LEN))
+		replica_cut_off(l, r, CUT_NO_ROOM);
+}
+
+/* Sends +FULLRESYNC. */
 static void
-begin_payload(struct repl_lcore *l, struct replica *r, uint64_t offset, struct span header)
+begin_full(struct repl_lcore *l, struct replica *r, uint64_t offset)
 {
 	struct repl *repl = l->node;
 	char line[REPLICA_LINE_MAX];
@@ -29,16 +54,9 @@ begin_payload(struct repl_lcore *l, struct replica *r, uint64_t offset, struct s
 	len = add(line, len, " ", 1);
 	len += number_format_unsigned(offset, line + len);
 	len = add(line, len, "\r\n", 2);
-	bool sent = r->plain || replica_send(r, line, len);
 	for (unsigned i = 0; i < REPL_ID_LEN; i++)
 		r->mark[i] = "0123456789abcdef"[prng_below(server_prng(l->server), 16)];
-	if (r->capa_eof)
-		sent = sent && replica_send(r, "$EOF:", 5) &&
-		       replica_send(r, r->mark, REPL_ID_LEN) && replica_send(r, "\r\n", 2) &&
-		       replica_send(r, header.at, header.len);
-	r->crc = crc64(0, header.at, header.len);
-	r->total = header.len;
-	if (!sent)
+	if (!r->plain && !replica_send(r, line, len))
 		replica_cut_off(l, r, CUT_NO_ROOM);
 }
 
@@ -58,11 +76,25 @@ buffer_part(struct repl_lcore *l, struct replica *r, struct span bytes)
 	return true;
 }
 
-/* Returns the first replica from r on that is being sent the snapshot. */
+static void
+send_header(struct repl_lcore *l, struct replica *r, struct span header)
+{
+	r->crc = crc64(0, header.at, header.len);
+	r->total = header.len;
+	if (!r->capa_eof) {
+		(void)buffer_part(l, r, header);
+		return;
+	}
+	replica_announce_payload(l, r, 0);
+	if (!replica_send(r, header.at, header.len))
+		replica_cut_off(l, r, CUT_NO_ROOM);
+}
+
+/* Returns the first replica from r on that is being sent the snapshot, and not a file. */
 static struct replica *
 in_snapshot(struct replica *r)
 {
-	while (r != NULL && state_of(r) != REPLICA_SNAPSHOT)
+	while (r != NULL && (state_of(r) != REPLICA_SNAPSHOT || r->delivery != NULL))
 		r = r->next;
 	return r;
 }
@@ -120,35 +152,19 @@ take_part(void *repl_lcore, struct remote_part *part)
 	}
 }
 
-/* Sends the length, which is known now. The parts follow, a few at a time, and then the stream. */
-static void
-end_buffered(struct repl_lcore *l, struct replica *r, struct span tail)
-{
-	char line[NUMBER_SIZE_MAX + 3];
-	if (!buffer_part(l, r, tail))
-		return;
-	size_t len = add(line, 0, "$", 1);
-	len += number_format_unsigned(r->total, line + len);
-	len = add(line, len, "\r\n", 2);
-	atomic_store_explicit(&r->entry->acked_at_us, l->now_us, memory_order_relaxed);
-	set_state(r, REPLICA_ONLINE);
-	if (!replica_send(r, line, len))
-		replica_cut_off(l, r, CUT_NO_ROOM);
-}
-
+/* Without capa eof, the length is known now. The parts follow, a few at a time, and then the
+ * stream. */
 static void
 end_snapshot(struct repl_lcore *l, struct replica *r)
 {
 	uint8_t footer[RDB_FOOTER_MAX];
 	struct span tail = {footer, rdb_footer(footer, RDB_OF_FILE, r->crc)};
-	r->total += tail.len;
-	if (!r->capa_eof) {
-		end_buffered(l, r, tail);
-		return;
-	}
-	set_state(r, REPLICA_LOADING);
-	if (!replica_send(r, tail.at, tail.len) || !replica_send(r, r->mark, REPL_ID_LEN))
+	if (!r->capa_eof && buffer_part(l, r, tail))
+		replica_announce_payload(l, r, r->total + tail.len);
+	else if (r->capa_eof && !replica_send(r, tail.at, tail.len))
 		replica_cut_off(l, r, CUT_NO_ROOM);
+	if (state_of(r) == REPLICA_SNAPSHOT)
+		replica_end_payload(l, r);
 }
 
 static void
@@ -179,12 +195,16 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	uint64_t offset = stream_end(&repl->stream);
 	struct snapshot_history history = repl_history(repl, offset);
 	struct span header = {bytes, snapshot_header(l->persist, &history, first->reader, bytes)};
-	begin_payload(l, first, offset, header);
-	if (!first->capa_eof)
-		(void)buffer_part(l, first, header);
-	for (struct replica *r = first->next; r != NULL; r = r->next)
-		if (state_of(r) == REPLICA_ASKED && get_the_same(first, r))
-			begin_payload(l, r, offset, header);
+	bool uses_file = send_file_prepare(l, first);
+	for (struct replica *r = first; r != NULL; r = r->next) {
+		if (r != first && (state_of(r) != REPLICA_ASKED || !get_the_same(first, r)))
+			continue;
+		begin_full(l, r, offset);
+		if (uses_file)
+			send_file_add(l, r);
+		else
+			send_header(l, r, header);
+	}
 	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
 	 * offset is 0, because that offset tells other nodes that a replica has no data; and with
 	 * a new backlog, because a file with older keys may have this offset. */
@@ -195,6 +215,10 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	if (repl->slots != NULL && (offset == 0 || begins_backlog) &&
 	    !repl_writes_paused(l)) /* shutdown.h L2 */
 		repl_feed_select(l);
+	if (uses_file) {
+		send_file_begin(l, &history);
+		return;
+	}
 	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
 		  server_hooks(l->server)->process_id);
 	snapshot_begin(l->persist, &to_replicas, l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX,

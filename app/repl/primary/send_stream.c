@@ -100,5 +100,5 @@ replica_can_send(const struct repl_lcore *l)
 		    (r->buffered.first != NULL ||
 		     (!r->without_stream && r->sent < stream_committed(&l->node->stream))))
 			return true;
-	return false;
+	return send_file_has_work(l);
 }
