@@ -28,6 +28,7 @@
 #include "app/persist/snapshot.h"
 
 struct aof;
+struct applier_rules;
 struct call;
 struct persist;
 struct persist_lcore;
@@ -46,9 +47,7 @@ struct aof_hooks {
 	 * stream, makes a primary go on doing so, and returns the history at the stream's end. Its
 	 * id is empty if no other node can share that history. */
 	struct snapshot_history (*history)(void *replication);
-	/* Runs a command of a file in database db, as a replica would. Returns false if the keys
-	 * may now differ from those that were saved; w then has the error. */
-	bool (*replay)(void *replication, struct call *call, int64_t db, struct resp_writer *w);
+	const struct applier_rules *replay; /* for the commands of files */
 };
 
 /* Starts the helper threads and sets node->aof. Returns false and sets errno on failure. Call

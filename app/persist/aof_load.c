@@ -210,9 +210,9 @@ last_incr(const struct aof_load *a)
 }
 
 static void
-begin_commands(struct aof_load *a, uint64_t offset)
+begin_commands(struct persist_lcore *l, struct aof_load *a, uint64_t offset)
 {
-	aof_replay_begin_file(&a->replay, offset);
+	aof_replay_begin_file(l, &a->replay, offset);
 	a->commands_at = offset;
 	a->stage = STAGE_COMMANDS;
 }
@@ -225,7 +225,7 @@ end_file(struct persist_lcore *l, struct aof_load *a)
 		  is_base ? "base" : "incr", name_of(a),
 		  (double)(server_now_us(l->server) - a->file_began_us) / 1e6);
 	file_pieces_end(&l->node->pieces);
-	if (a->replay.whole_in_file > a->commands_at) {
+	if (a->replay.reader.offset > a->commands_at) {
 		a->position = a->replay.position;
 		a->db = a->replay.db;
 	}
@@ -244,8 +244,8 @@ cut_tail(struct persist_lcore *l, struct aof_load *a, const char *directive)
 		return;
 	}
 	snprintf(a->tear.name, sizeof(a->tear.name), "%s", name_of(a));
-	a->tear.size = a->replay.whole_in_file;
-	if (a->replay.scanner.in_transaction)
+	a->tear.size = a->replay.reader.offset;
+	if (a->replay.reader.scanner.in_transaction)
 		notes_add(l->notes, NOTE_WARNING,
 			  "Revert incomplete MULTI/EXEC transaction in AOF file %s", name_of(a));
 	notes_add(l->notes, NOTE_WARNING, "!!! Truncating the AOF %s at offset %lu !!!", name_of(a),
@@ -258,7 +258,7 @@ cut_tail(struct persist_lcore *l, struct aof_load *a, const char *directive)
 static void
 on_malformed(struct persist_lcore *l, struct aof_load *a)
 {
-	uint64_t tail = a->files[a->next].size - a->replay.whole_in_file;
+	uint64_t tail = a->files[a->next].size - a->replay.reader.offset;
 	if (a->next + 1 == a->count &&
 	    tail <= server_config(l->server)->aof_load_corrupt_tail_max_size)
 		cut_tail(l, a, "aof-load-corrupt-tail-max-size");
@@ -266,13 +266,13 @@ on_malformed(struct persist_lcore *l, struct aof_load *a)
 		refuse(l,
 		       "Bad file format reading the append only file %s at offset %lu: " CHECK_TOOL
 		       ". In the last file, aof-load-corrupt-tail-max-size %lu discards the rest",
-		       name_of(a), a->replay.whole_in_file, tail);
+		       name_of(a), a->replay.reader.offset, tail);
 }
 
 static void
 on_end_of_file(struct persist_lcore *l, struct aof_load *a)
 {
-	if (a->replay.whole == a->replay.len) {
+	if (reader_bytes(&a->replay.reader).len == 0) {
 		end_file(l, a);
 	} else if (server_config(l->server)->aof_load_truncated) {
 		notes_add(l->notes, NOTE_WARNING,
@@ -293,11 +293,11 @@ check_replay(struct persist_lcore *l, const struct aof_load *a, enum aof_replay_
 		refuse(l, "Out of memory reading the append only file %s: increase EAL memory (-m)",
 		       name_of(a));
 	else if (status == AOF_REPLAY_UNKNOWN)
-		refuse(l, "Unknown command '%s' reading the append only file %s", a->replay.name,
-		       name_of(a));
+		refuse(l, "Unknown command '%s' reading the append only file %s",
+		       a->replay.applier.name, name_of(a));
 	else if (status == AOF_REPLAY_FAILED)
-		refuse(l, "Command '%s' failed reading the append only file %s: %s", a->replay.name,
-		       name_of(a), a->replay.error);
+		refuse(l, "Command '%s' failed reading the append only file %s: %s",
+		       a->replay.applier.name, name_of(a), a->replay.applier.error);
 }
 
 /* This position holds only if no command follows, because another server may have written it. */
@@ -324,7 +324,7 @@ take_rdb(struct persist_lcore *l, struct aof_load *a, struct span *in)
 	} else if (keys->done) {
 		if (rdb_keys_have_history(keys))
 			take_position(a, keys);
-		begin_commands(a, rdb_reader_used(&keys->reader));
+		begin_commands(l, a, rdb_reader_used(&keys->reader));
 	}
 }
 
@@ -336,7 +336,7 @@ take_piece(struct persist_lcore *l, struct aof_load *a)
 	struct span rest = file_pieces_rest(pieces), in = rest;
 	if (a->stage == STAGE_FIRST) {
 		bool is_rdb = span_begins(in, SPAN("REDIS")) || span_begins(in, SPAN("VALKEY"));
-		begin_commands(a, 0);
+		begin_commands(l, a, 0);
 		if (a->next == 0 && (is_rdb || a->rdb_path[0] != '\0'))
 			a->stage = STAGE_RDB;
 		if (a->next == 0)
@@ -350,7 +350,7 @@ take_piece(struct persist_lcore *l, struct aof_load *a)
 	} else if (in.len == 0) {
 		on_end_of_file(l, a);
 	} else {
-		check_replay(l, a, aof_replay_add(l, &a->replay, in));
+		check_replay(l, a, aof_replay_add(&a->replay, in));
 		in.len = 0;
 	}
 	atomic_fetch_add_explicit(&l->node->load.taken_in, rest.len - in.len, memory_order_relaxed);
@@ -435,7 +435,7 @@ finish(struct persist_lcore *l, struct aof_load *a)
 		       strerrordesc_np(-aof->writer.order.result));
 	describe_keys(l, a);
 	file_pieces_end(&l->node->pieces);
-	aof_replay_free(l, &a->replay);
+	reader_free(&a->replay.reader);
 	aof_load_free(a);
 	l->node->load.aof = NULL;
 	rdb_load_end(l);
@@ -474,7 +474,7 @@ aof_load_has_step(const struct persist_lcore *l)
 		return a->next == a->count;
 	if (a->stage == STAGE_OPENING)
 		return !l->node->aof->ordering;
-	return aof_replay_has_commands(&a->replay) || a->replay.is_malformed ||
+	return a->replay.has_commands || a->replay.is_malformed ||
 	       file_pieces_next(&l->node->pieces) != NULL;
 }
 
@@ -487,7 +487,7 @@ aof_load_step(struct persist_lcore *l)
 		finish(l, a);
 	else if (a->stage == STAGE_BETWEEN)
 		open_for_writing(l, a);
-	else if (aof_replay_has_commands(&a->replay))
+	else if (a->replay.has_commands)
 		check_replay(l, a, aof_replay_run(l, &a->replay));
 	else if (a->replay.is_malformed)
 		on_malformed(l, a);

@@ -5,7 +5,7 @@ repl_lib = static_library('repl',
     'primary/psync.c', 'primary/replicas.c', 'primary/send_snapshot.c', 'primary/send_stream.c',
     'primary/commit.c', 'primary/send_file.c', 'primary/shutdown_wait.c', 'replica/identity.c', 'replica/promise.c',
     'replica/stream_refusal.c', 'replica/sync.c', 'replica/sync_apply.c',
-    'replica/sync_burst.c', 'replica/sync_end.c', 'replica/sync_file.c', 'replica/sync_load.c'),
+    'replica/sync_end.c', 'replica/sync_file.c', 'replica/sync_load.c'),
   include_directories: root,
   dependencies: [dpdk, proto_dep, store_dep, cmd_dep, env_dep, net_dep, control_dep, client_dep, persist_dep],
   c_args: dpdk_args + whole)

@@ -5,6 +5,7 @@
 
 #include "app/repl/repl_role.h"
 #include "app/server/handler.h"
+#include "app/server/replay/applier.h"
 #include "app/server/transaction.h"
 #include "app/store/slot_table.h"
 #include "proto/base/number.h"
@@ -70,54 +71,47 @@ history(void *repl_lcore)
 
 /* ---- commands of a file ---- */
 
-/* Other commands are skipped: they change no data, and some need a connection. Files of Redis 6
- * and earlier have scripts. */
-static bool
-changes_data(const struct call *call)
+/* Commands that change no data are skipped: some need a connection. Files of Redis 6 and earlier
+ * have scripts. */
+static enum verdict
+judge(void *repl_lcore, const struct call *call)
 {
-	return (call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) != 0 ||
-	       (call->command->traits & (TRAIT_RUNS_SCRIPT | TRAIT_PICKS_DATABASE)) != 0 ||
-	       call_is(call, "script");
+	(void)repl_lcore;
+	if (call->key.at == NULL && stream_is_about_slots(call)) {
+		bool changes_data = !call_is(call, "cluster") || call->argc < 2 ||
+				    span_is(call->argv[1], "flushslot") ||
+				    span_is(call->argv[1], "syncslots");
+		return changes_data ? VERDICT_TAKE : VERDICT_SKIP;
+	}
+	if (!call->admitted)
+		return VERDICT_RUN; /* for its error */
+	bool changes_data = (call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) ||
+			    (call->command->traits & TRAIT_RUNS_SCRIPT) || call_is(call, "script");
+	return changes_data && !(call->command->flags & COMMAND_PUBSUB) ? VERDICT_RUN
+									: VERDICT_SKIP;
+}
+
+static void
+take(void *repl_lcore, struct call *call, struct resp_writer *w)
+{
+	stream_cluster_call(repl_lcore, call, w);
 }
 
 /* A script in a file may have failed halfway when it first ran, too. */
 static bool
-is_harmless(const struct call *call, const char *error)
+forgive(void *repl_lcore, const struct call *call, const char *error)
 {
+	(void)repl_lcore;
+	if (!call->admitted || stream_is_about_slots(call))
+		return false;
 	enum stream_refusal refusal = stream_refusal_of(call->command, error);
 	if (call->command->traits & TRAIT_RUNS_SCRIPT)
-		return refusal != STREAM_MEMORY && strncmp(error, "NOSCRIPT", 8) != 0;
+		return refusal != STREAM_MEMORY && refusal != STREAM_DATABASE &&
+		       strncmp(error, "NOSCRIPT", 8) != 0;
 	return refusal == STREAM_PASSED;
 }
 
-/* As on a replica, a database that this node lacks may be selected, but must stay empty.
- * Returns whether the call is to run. */
-static bool
-select_database(struct server *server, struct call *call, int64_t db, struct resp_writer *w)
-{
-	if ((uint64_t)db < keyspace_databases(server_keys(server)))
-		call->session->db = (uint16_t)db;
-	else if (call->key.at != NULL || (call->command->traits & TRAIT_RUNS_SCRIPT))
-		resp_error(w, "ERR DB index is out of range");
-	else if (call_is(call, "flushdb"))
-		return false;
-	return w->errors == 0;
-}
-
-static bool
-replay(void *repl_lcore, struct call *call, int64_t db, struct resp_writer *w)
-{
-	struct repl_lcore *l = repl_lcore;
-	call_identify(l->server, call);
-	if (call_is(call, "cluster") || call_is(call, "trimslots")) {
-		stream_cluster_call(l, call, w);
-		return w->errors == 0;
-	}
-	if (call->admitted && (!changes_data(call) || !select_database(l->server, call, db, w)))
-		return w->errors == 0;
-	call_execute(l->server, call, w);
-	return call->admitted && (w->errors == 0 || is_harmless(call, w->error));
-}
+static const struct applier_rules replay = {judge, take, forgive};
 
 const struct aof_hooks repl_aof_hooks = {
 	.end = end,
@@ -125,7 +119,7 @@ const struct aof_hooks repl_aof_hooks = {
 	.read = read_stream,
 	.need = need,
 	.history = history,
-	.replay = replay,
+	.replay = &replay,
 };
 
 /* ---- WAITAOF ---- */

@@ -20,6 +20,7 @@
 #include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync_state.h"
 #include "proto/base/prng.h"
+#include "proto/resp/parser.h"
 
 #define KEYS       1000000u
 #define SLICES     10u
@@ -148,7 +149,7 @@ open_node(struct bench *b, unsigned lcores)
 				       .server = b->group.members[0],
 				       .allocator = &b->allocators[0],
 				       .sync = sync};
-	sync_burst_init(&sync->burst, ADDRESS_NONE, 0);
+	sync_apply_begin(&b->lcore);
 	return true;
 }
 
@@ -167,7 +168,7 @@ write_as_primary(struct bench *b)
 {
 	static const struct resp_limits limits = {.bulk_max = 1u << 20};
 	struct server *server = b->lcore.server;
-	struct session *session = &b->lcore.sync->burst.session;
+	struct session *session = &b->lcore.sync->applier.session;
 	struct resp_parser parser = {0};
 	uint8_t *at = b->text, *end = b->text + b->len;
 	server->feed.on = true;
@@ -200,14 +201,11 @@ write_as_primary(struct bench *b)
 static void
 apply_as_replica(struct bench *b)
 {
-	struct sync *s = b->lcore.sync;
-	s->buffer = b->text;
-	s->from = s->parsed = 0;
-	s->len = b->len;
-	while (s->from < s->len) {
-		sync_burst_parse(&b->lcore);
+	struct reader *r = &b->lcore.sync->reader;
+	r->in = (struct buffer){b->text, b->len, b->len};
+	r->from = 0;
+	while (r->from < r->in.len)
 		sync_apply(&b->lcore);
-	}
 }
 
 /* Returns nanoseconds per write. */

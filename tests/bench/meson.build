@@ -17,7 +17,7 @@ test('bench/steps', bench_steps, args: ['--no-huge', '-m', '128', '--no-pci', '-
   '-l', '0', '--', '16000'], suite: 'unit', protocol: 'exitcode', is_parallel: false, timeout: 60)
 
 apply_sources = files('../../app/env/preempt.c', '../../app/ipc/barrier.c', '../../app/ipc/relax.c')
-foreach name : ['stream', 'replica/stream_refusal', 'replica/sync_apply', 'replica/sync_burst']
+foreach name : ['stream', 'replica/stream_refusal', 'replica/sync_apply']
   apply_sources += files('../../app/repl/' + name + '.c')
 endforeach
 bench_apply = executable('bench_apply', 'apply.c', apply_sources, include_directories: root,

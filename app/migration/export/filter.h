@@ -12,7 +12,7 @@
 
 #include "app/migration/export/spool.h"
 #include "app/migration/export/states.h"
-#include "proto/resp/parser.h"
+#include "app/server/replay/reader.h"
 
 /* To begin, zero the struct and set slots, out.server and the two databases. */
 struct filter {
@@ -21,12 +21,7 @@ struct filter {
 	uint32_t target_db; /* what the target has selected; DATABASE_NONE: not known */
 	struct spool out;
 	uint64_t passed; /* the bytes that were ever added to out */
-	/* The rest is private. */
-	uint8_t *input;
-	size_t len, size, want;
-	struct resp_parser parser;
-	struct span *argv;
-	uint32_t argv_max;
+	struct reader reader;
 };
 
 /* Returns where the next bytes of the stream go, and sets *room to how many fit. Returns NULL

@@ -21,7 +21,7 @@ first_imported(const struct slot_migration *node, struct slot_ranges ranges, boo
 		if (slot == SLOT_COUNT && job->direction == JOB_IMPORT &&
 		    job->outcome == JOB_RUNNING && !job->on_primary &&
 		    (!only_live || im->phase == PHASE_RUNNING))
-			slot = ranges_first_in(ranges, &im->applier.slots);
+			slot = ranges_first_in(ranges, &im->scope.slots);
 	}
 	return slot;
 }
@@ -134,7 +134,7 @@ establish(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 	struct import *im = create(l, &e.model, w);
 	if (im == NULL)
 		return;
-	inbound_adopt(&im->channels[CHANNEL_MAIN], client_of_session(call->session));
+	inbound_adopt(&im->channels[CHANNEL_MAIN], l->repl, client_of_session(call->session));
 	resp_ok(w);
 }
 

@@ -44,6 +44,7 @@ struct import {
 	uint32_t generation, owner_generation;
 	struct inbound channels[CHANNEL_COUNT];
 	struct trim trim;
+	struct import_scope scope;
 	struct applier applier;
 };
 

@@ -9,13 +9,11 @@
 #include "app/repl/repl.h"
 #include "proto/base/number.h"
 
-#define BUFFER_MIN ((size_t)128 * 1024)
-#define BUFFER_MAX ((size_t)4 << 30)
-
 void
-inbound_adopt(struct inbound *in, struct client *client)
+inbound_adopt(struct inbound *in, struct repl_lcore *l, struct client *client)
 {
 	*in = (struct inbound){.conn = client->conn, .client = client, .connected = true};
+	in->reader = (struct reader){.server = l->server, .source = REPLAY_MIGRATION};
 	client->session.flags |= SESSION_MIGRATION | SESSION_IMPORTS;
 }
 
@@ -23,6 +21,7 @@ bool
 inbound_connect(struct inbound *in, struct repl_lcore *l, struct address address, uint16_t port,
 		const char *host)
 {
+	in->reader = (struct reader){.server = l->server, .source = REPLAY_MIGRATION};
 	in->conn = stack_connect(l->stack, address, port, NULL, l->now_us);
 	if (server_config(l->server)->tls_replication)
 		in->conn = conn_secure(in->conn, span_of(host));
@@ -49,74 +48,53 @@ inbound_close(struct inbound *in, struct repl_lcore *l)
 			conn_abort(in->conn);
 		conn_release(in->conn, l->now_us);
 	}
-	if (in->buffer != NULL)
-		l->allocator->release(l->allocator, in->buffer, in->size);
+	reader_free(&in->reader);
 	*in = (struct inbound){0};
 }
 
 /* ---- receiving ---- */
-
-static bool
-make_room(struct inbound *in, struct allocator *a, size_t want)
-{
-	size_t size = in->size;
-	if (in->from > 0) {
-		in->len -= in->from;
-		memmove(in->buffer, in->buffer + in->from, in->len);
-		in->from = 0;
-	}
-	want = want > in->len ? want : in->len + 1;
-	if (want <= BUFFER_MIN)
-		size = BUFFER_MIN;
-	else if (want > size)
-		size = want > size + size / 2 ? want : size + size / 2;
-	if (size == in->size)
-		return true;
-	uint8_t *resized = size <= BUFFER_MAX ? a->resize(a, in->buffer, in->size, size) : NULL;
-	if (resized == NULL)
-		return false;
-	in->buffer = resized;
-	in->size = size;
-	return true;
-}
 
 /* A client may have collected bytes that came behind its ESTABLISH. */
 static size_t
 take_collected(struct inbound *in)
 {
 	struct span collected = client_source(in->client);
-	size_t len = collected.len < in->size - in->len ? collected.len : in->size - in->len;
+	size_t len = collected.len < in->reader.in.size - in->reader.in.len
+			     ? collected.len
+			     : in->reader.in.size - in->reader.in.len;
 	if (len > 0)
-		memcpy(in->buffer + in->len, collected.at, len);
+		memcpy(in->reader.in.at + in->reader.in.len, collected.at, len);
 	in->client->taken = len;
 	client_take(in->client);
 	return len;
 }
 
 enum inbound_read
-inbound_read(struct inbound *in, struct repl_lcore *l, size_t want)
+inbound_read(struct inbound *in)
 {
 	if (in->conn == NULL || (in->client != NULL && in->client->waiter != NULL))
 		return READ_NOTHING;
 	bool collected = in->client != NULL && in->client->input != NULL;
 	if (!collected && conn_unread(in->conn) == 0)
 		return READ_NOTHING;
-	if (!make_room(in, l->allocator, want))
+	reader_shrink(&in->reader);
+	if (!reader_reserve(&in->reader, 1))
 		return READ_NO_MEMORY;
-	in->len += collected ? take_collected(in)
-			     : conn_read(in->conn, in->buffer + in->len, in->size - in->len, false);
+	in->reader.in.len += collected ? take_collected(in)
+				       : conn_read(in->conn, in->reader.in.at + in->reader.in.len,
+						   in->reader.in.size - in->reader.in.len, false);
 	return READ_SOME;
 }
 
 bool
 inbound_take_line(struct inbound *in, struct span *line)
 {
-	struct span bytes = inbound_bytes(in);
+	struct span bytes = reader_bytes(&in->reader);
 	const uint8_t *end = bytes.at != NULL ? memchr(bytes.at, '\n', bytes.len) : NULL;
 	if (end == NULL)
 		return false;
 	*line = (struct span){bytes.at, (size_t)(end - bytes.at)};
-	in->from += line->len + 1;
+	in->reader.from += line->len + 1;
 	line->len -= line->len > 0 && end[-1] == '\r';
 	return true;
 }

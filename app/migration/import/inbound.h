@@ -9,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/server/replay/reader.h"
 #include "proto/base/address.h"
 #include "proto/base/span.h"
-#include "proto/resp/parser.h"
 
 struct client;
 struct conn;
@@ -23,16 +23,13 @@ struct inbound {               /* all zero: closed */
 	bool connected;
 	bool peer_done; /* no more bytes will arrive */
 	bool ended;     /* CONN_END has come */
-	uint8_t *buffer;
-	size_t from, len, size;    /* buffer[from, len) is not used yet */
-	struct resp_parser parser; /* of the first command there that is not complete */
-	uint64_t applied;          /* bytes of commands so far */
+	struct reader reader;
 };
 
 enum inbound_read { READ_SOME, READ_NOTHING, READ_NO_MEMORY };
 
 /* Takes over a client's input. */
-void inbound_adopt(struct inbound *in, struct client *client);
+void inbound_adopt(struct inbound *in, struct repl_lcore *l, struct client *client);
 /* Begins to connect. Returns false if that has failed at once. */
 bool inbound_connect(struct inbound *in, struct repl_lcore *l, struct address address,
 		     uint16_t port, const char *host);
@@ -41,14 +38,8 @@ void inbound_event(struct inbound *in, uint8_t events);
 /* Closes the connection, if there is one, and frees the buffer. */
 void inbound_close(struct inbound *in, struct repl_lcore *l);
 
-static inline struct span
-inbound_bytes(const struct inbound *in)
-{
-	return (struct span){in->len > 0 ? in->buffer + in->from : NULL, in->len - in->from};
-}
-
-/* Moves arrived bytes to the buffer, which grows to hold want unused bytes. They may move. */
-enum inbound_read inbound_read(struct inbound *in, struct repl_lcore *l, size_t want);
+/* Moves arrived bytes to the reader. */
+enum inbound_read inbound_read(struct inbound *in);
 /* Takes the next line, without its end. Returns false if none is complete. */
 bool inbound_take_line(struct inbound *in, struct span *line);
 

@@ -24,7 +24,7 @@ import_create(struct migration_lcore *l, struct job *model)
 		a->release(a, im, sizeof(*im));
 		return NULL;
 	}
-	ranges_mark(model->ranges, &im->applier.slots, true);
+	ranges_mark(model->ranges, &im->scope.slots, true);
 	TAILQ_INSERT_TAIL(imports_of(l), im, link);
 	l->sides |= SIDE_IMPORT;
 	return im;
@@ -92,7 +92,7 @@ choose_slots(struct migration_lcore *l, struct import *im)
 {
 	uint32_t generation = atomic_load(&l->node->slots->generation);
 	if (!im->trims)
-		im->trim = (struct trim){.slots = im->applier.slots};
+		im->trim = (struct trim){.slots = im->scope.slots};
 	else if (generation == im->generation)
 		return;
 	im->trims = true;

@@ -116,7 +116,7 @@ say_ack(struct import *im)
 	if (im->job->protocol == JOB_VALKEY)
 		return say(im, (struct span[]){SPAN("ACK")}, 1, 0);
 	return say(im, (struct span[]){SPAN("ACK"), SPAN("wait-stream-eof")}, 2, 1) &&
-	       say_number(im, channel_of(im)->applied);
+	       say_number(im, channel_of(im)->reader.offset);
 }
 
 /* ---- actions ---- */
@@ -152,7 +152,7 @@ announce(struct migration_lcore *l, struct import *im)
 	RANGES_FOREACH (slot, im->job->ranges)
 		moving_mark(moving_of(l), slot, im->task);
 	stream_cluster_feed_import(l->repl, im->task);
-	applier_begin(&im->applier);
+	import_apply_begin(&im->applier, &im->scope);
 	if (im->job->protocol == JOB_REDIS) /* Redis does not tell its own setting */
 		progress_expect_pause(&im->progress,
 				      server_config(l->repl->server)->slot_migration_pause_ms);
@@ -199,7 +199,7 @@ static enum result
 claim(struct migration_lcore *l, struct import *im)
 {
 	struct repl *repl = l->repl->node;
-	struct takeover_request request = {im->job->source, im->applier.slots,
+	struct takeover_request request = {im->job->source, im->scope.slots,
 					   progress_claim_by_ms(&im->progress),
 					   im->progress.source_epoch};
 	if (l->repl->now_us < im->rests_until_us || !is_in_barrier(l, im))
@@ -330,11 +330,11 @@ is_too_far_ahead(struct migration_lcore *l, struct import *im)
 /* ---- the source ---- */
 
 static enum result
-read_more(struct migration_lcore *l, struct import *im, size_t want)
+read_more(struct migration_lcore *l, struct import *im)
 {
-	enum inbound_read read = inbound_read(channel_of(im), l->repl, want);
+	enum inbound_read read = inbound_read(channel_of(im));
 	if (read == READ_NO_MEMORY && memory_make_room_for_input(l->repl->server))
-		read = inbound_read(channel_of(im), l->repl, want);
+		read = inbound_read(channel_of(im));
 	if (read == READ_NO_MEMORY)
 		return fail_memory(l, im);
 	if (read == READ_NOTHING)
@@ -351,10 +351,10 @@ await_reply(struct migration_lcore *l, struct import *im)
 	enum import_input input = INPUT_IGNORED;
 	if (im->skips)
 		return DONE;
-	enum result result = inbound_take_line(channel_of(im), &line) ? DONE : read_more(l, im, 0);
+	enum result result = inbound_take_line(channel_of(im), &line) ? DONE : read_more(l, im);
 	if (result == DONE || (result == WORKS && inbound_take_line(channel_of(im), &line)))
 		input = progress_take_line(&im->progress, line, l->repl->now_us);
-	else if (result == FAILED || inbound_bytes(channel_of(im)).len < REPLY_MAX)
+	else if (result == FAILED || reader_bytes(&channel_of(im)->reader).len < REPLY_MAX)
 		return result;
 	else
 		input = INPUT_UNEXPECTED;
@@ -368,12 +368,13 @@ await_reply(struct migration_lcore *l, struct import *im)
 static enum result
 take_words(struct migration_lcore *l, struct import *im)
 {
-	switch (progress_take_words(&im->progress, im->applier.words, im->applier.word_count,
+	const struct call *call = im->applier.last;
+	switch (progress_take_words(&im->progress, call->argv + 2, call->argc - 2,
 				    l->repl->node->lossless.on)) {
 	case INPUT_AWAITED:
 		/* The changes begin in database 0, wherever the snapshot has ended. */
-		if (span_is(im->applier.words[0], "snapshot-eof"))
-			im->applier.session.db = 0;
+		if (span_is(call->argv[2], "snapshot-eof"))
+			im->scope.db = 0;
 		return DONE;
 	case INPUT_UNEXPECTED:
 		return fail(l, im, "Unexpected state machine transition");
@@ -389,37 +390,35 @@ take_words(struct migration_lcore *l, struct import *im)
 }
 
 static enum result
-apply_group(struct migration_lcore *l, struct import *im, enum apply_status *status)
+fail_command(struct migration_lcore *l, struct import *im, const char *name, const char *error)
 {
-	struct inbound *in = channel_of(im);
-	uint64_t commands = im->applier.session.commands;
-	size_t used;
-	im->applier.takes_functions = im->progress.step->channel == CHANNEL_SNAPSHOT;
-	*status = applier_run(&im->applier, l->repl->server, &in->parser, inbound_bytes(in), &used);
-	in->from += used;
-	in->applied += used;
-	im->unconfirmed |= im->applier.session.commands != commands;
-	switch (*status) {
-	case APPLY_STARVED:
-		return read_more(l, im, im->applier.want);
-	case APPLY_WORDS:
-		return take_words(l, im);
-	case APPLY_NO_MEMORY:
+	if (strncmp(error, "OOM ", 4) == 0)
 		return fail_memory(l, im);
-	case APPLY_FAILED:
-		notes_add(l->repl->notes, NOTE_WARNING, "Slot import %.*s cannot run %s",
-			  (int)JOB_NAME_LEN, im->job->name, im->applier.error);
-		return fail(l, im,
-			    "Failed to process command during slot migration. Check logs for more "
-			    "information");
-	case APPLY_BARRIER:
-		im->wants_barrier = true;
-		break;
-	case APPLY_MORE:
-	case APPLY_BUSY:
-		break;
-	}
-	return WORKS;
+	notes_add(l->repl->notes, NOTE_WARNING, "Slot import %.*s cannot run %.32s: %s",
+		  (int)JOB_NAME_LEN, im->job->name, name, error);
+	return fail(l, im,
+		    "Failed to process command during slot migration. Check logs for more "
+		    "information");
+}
+
+static enum result
+apply_some(struct migration_lcore *l, struct import *im, enum replay_status *status)
+{
+	struct applier *a = &im->applier;
+	uint64_t commands = a->session.commands;
+	im->scope.takes_functions = im->progress.step->channel == CHANNEL_SNAPSHOT;
+	*status = applier_run(a, &channel_of(im)->reader, APPLY_US / 2);
+	im->unconfirmed |= a->session.commands != commands;
+	im->wants_barrier = *status == REPLAY_BARRIER;
+	if (*status == REPLAY_STARVED)
+		return read_more(l, im);
+	if (*status == REPLAY_STOPPED)
+		return take_words(l, im);
+	if (*status == REPLAY_NO_MEMORY)
+		return fail_memory(l, im);
+	if (*status == REPLAY_FAILED)
+		return fail_command(l, im, a->name, a->error);
+	return *status > REPLAY_FAILED ? fail_command(l, im, "RESP", "protocol error") : WORKS;
 }
 
 static enum result
@@ -427,11 +426,11 @@ await_word(struct migration_lcore *l, struct import *im)
 {
 	struct server *server = l->repl->server;
 	uint64_t start = server_ticks(server), most = APPLY_US * server_hooks(server)->ticks_per_us;
-	enum apply_status status;
+	enum replay_status status;
 	enum result result;
 	do
-		result = apply_group(l, im, &status);
-	while (result == WORKS && status != APPLY_BUSY && status != APPLY_BARRIER &&
+		result = apply_some(l, im, &status);
+	while (result == WORKS && status != REPLAY_BUSY && status != REPLAY_BARRIER &&
 	       server_ticks(server) - start <= most);
 	repl_flush(l->repl);
 	return result;
@@ -516,8 +515,8 @@ watch(struct migration_lcore *l, struct import *im)
 		return DONE;
 	if (changes->peer_done && (changes->conn == NULL || step->channel != CHANNEL_MAIN))
 		return fail_lost(l, im);
-	if (step->channel != CHANNEL_MAIN && changes->len < CHANGES_MAX)
-		inbound_read(changes, l->repl, 0); /* without memory they wait at the source */
+	if (step->channel != CHANNEL_MAIN && changes->reader.in.len < CHANGES_MAX)
+		inbound_read(changes); /* without memory they wait at the source */
 	return watch_owner(l, im);
 }
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "app/server/server.h"
+#include "app/server/replay/applier.h"
 #include "proto/base/shared_words.h"
 
 /* Returns true for errors that a key's value or absence causes in any version of Redis. */
@@ -31,7 +31,7 @@ stream_refusal_of(const struct command *command, const char *error)
 		return STREAM_UNKNOWN;
 	if (strncmp(error, "OOM ", 4) == 0)
 		return STREAM_MEMORY;
-	if (command->traits & TRAIT_PICKS_DATABASE)
+	if ((command->traits & TRAIT_PICKS_DATABASE) || strcmp(error, APPLIER_ERROR_DATABASE) == 0)
 		return STREAM_DATABASE;
 	/*
 	 * A keyless write that fails is a FLUSHALL with a bad option, which no primary has obeyed
@@ -41,6 +41,12 @@ stream_refusal_of(const struct command *command, const char *error)
 	if ((command->traits & TRAIT_HAS_LIBRARIES) == 0 && (!writes || lies_in_the_keys(error)))
 		return STREAM_PASSED;
 	return STREAM_OPTIONS;
+}
+
+bool
+stream_is_about_slots(const struct call *call)
+{
+	return call_is(call, "cluster") || call_is(call, "trimslots");
 }
 
 enum sync_end

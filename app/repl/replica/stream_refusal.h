@@ -17,6 +17,7 @@
 #include "app/repl/replica/sync_end.h"
 #include "proto/base/span.h"
 
+struct call;
 struct command;
 
 enum stream_refusal {
@@ -33,6 +34,8 @@ enum stream_refusal {
 
 /* Classifies a failure. command is NULL if it is unknown; error begins with its code. */
 enum stream_refusal stream_refusal_of(const struct command *command, const char *error);
+/* Returns whether a call is for stream_cluster_call(). None of its errors can be passed over. */
+bool stream_is_about_slots(const struct call *call);
 /* Returns why the link to the primary ends, or SYNC_END_NONE if it goes on. */
 enum sync_end stream_refusal_reason(enum stream_refusal refusal);
 

@@ -24,9 +24,8 @@
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
-#define COMMAND_MAX      256 /* bytes of a command that is sent in one piece */
-#define WORD_FRAME_MAX   32  /* the end of one argument, and the length line of the next */
-#define BUFFER_KEPT      ((size_t)1 << 20)
+#define COMMAND_MAX      256      /* bytes of a command that is sent in one piece */
+#define WORD_FRAME_MAX   32       /* the end of one argument, and the length line of the next */
 #define LOG_INTERVAL_US  1000000  /* attempts to connect are logged so often, at most */
 #define CONNECT_US       3000000  /* a connection attempt without an answer ends then */
 #define SYNC_RETRY_US    1000000  /* after a full sync that broke off; as Redis */
@@ -48,7 +47,7 @@ sync_create(struct repl_lcore *l)
 {
 	l->sync = l->node->link;
 	memset(l->sync, 0, sizeof(*l->sync));
-	sync_burst_init(&l->sync->burst, l->node->primary_address, l->node->primary_port);
+	sync_apply_begin(l);
 }
 
 /* Returns whether the link ends because the primary holds or sent something that this node does not
@@ -149,15 +148,9 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 		atomic_store(&l->node->group->loads_async, false);
 	}
 	l->node->group->primary = NULL;
-	sync_burst_clear(l);
-	sync_burst_init(&s->burst, l->node->primary_address, l->node->primary_port);
-	l->allocator->release(l->allocator, s->buffer, s->size);
-	s->buffer = NULL;
-	s->from = s->len = s->size = s->searched = s->whole = 0;
-	s->broken = SYNC_END_NONE;
+	sync_apply_begin(l);
 	s->promise = (struct link_promise){0};
 	s->catch_up_offset = 0;
-	s->parser = s->search = (struct resp_parser){0};
 	s->retry_at_us = l->now_us + retry_after_us(l, reason);
 	if (refuses_content(s, reason))
 		dataset_refuse(&l->node->dataset);
@@ -450,47 +443,21 @@ greet(struct repl_lcore *l)
 
 /* ---- receiving ---- */
 
-/* Copies received bytes into the buffer. The buffer does not move while calls point into it. */
-static enum sync_end
+/* Copies received bytes into the buffer, as far as they fit. Returns false without memory. */
+static bool
 collect(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	struct allocator *a = l->allocator;
-	size_t taken = 0;
-	bool stays = burst_waits(&s->burst);
-	bool fits = s->from + s->announced <= s->size;
-	if (!stays && s->from > 0 && (s->from == s->len || s->from > s->size / 2 || !fits)) {
-		memmove(s->buffer, s->buffer + s->from, s->len - s->from);
-		s->len -= s->from;
-		s->from = 0;
-	}
-	for (;;) {
-		struct span next = conn_peek(s->conn);
-		if (next.len == 0)
-			return SYNC_END_NONE;
-		size_t size = sync_buffer_size(s->size, s->len - s->from, s->len + next.len,
-					       s->from + s->announced);
-		if (size == 0)
-			return SYNC_END_LONG_COMMAND;
-		if (size > s->size) {
-			if (stays)
-				return SYNC_END_NONE;
-			size = a->usable(a, size);
-			uint8_t *larger = a->resize(a, s->buffer, s->size, size);
-			if (larger == NULL && memory_make_room_for_input(l->server))
-				larger = a->resize(a, s->buffer, s->size, size);
-			if (larger == NULL)
-				return SYNC_END_NO_MEMORY;
-			s->buffer = larger;
-			s->size = size;
-		}
-		memcpy(s->buffer + s->len, next.at, next.len);
-		s->len += next.len;
-		conn_consume(s->conn, (uint32_t)next.len);
-		taken += next.len;
-		if (taken > SYNC_READ_MAX)
-			return SYNC_END_NONE;
-	}
+	struct reader *r = &s->reader;
+	if (conn_unread(s->conn) == 0)
+		return true;
+	if (!reader_reserve(r, 1) && r->parsed == 0 &&
+	    (!memory_make_room_for_input(l->server) || !reader_reserve(r, 1)))
+		return false;
+	size_t room = r->in.size - r->in.len;
+	r->in.len += conn_read(s->conn, r->in.at + r->in.len,
+			       room < SYNC_READ_MAX ? room : SYNC_READ_MAX, false);
+	return true;
 }
 
 /* Parses commands that have arrived, as many as there is room for. */
@@ -498,41 +465,24 @@ static void
 read_ahead(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	if ((burst_waits(&s->burst) && s->burst.full) || s->broken != SYNC_END_NONE)
-		return;
-	if (!s->burst.full)
-		s->broken = collect(l);
-	if (s->broken == SYNC_END_NONE)
-		s->broken = sync_burst_parse(l);
+	if (s->applier.end == REPLAY_STARVED && !collect(l))
+		s->applier.end = REPLAY_NO_MEMORY;
+	applier_parse(&s->applier, &s->reader);
 }
 
 enum primary_line
 sync_take_line(struct sync *s, struct primary_values *values)
 {
-	struct span in = {s->buffer + s->from, s->len - s->from};
-	enum primary_line line = primary_line_read(in, values);
-	s->from += values->size;
+	enum primary_line line = primary_line_read(reader_bytes(&s->reader), values);
+	s->reader.from += values->size;
 	return line;
-}
-
-/* Frees the memory that a large command needed, once it is applied. */
-static void
-shrink_buffer(struct repl_lcore *l)
-{
-	struct sync *s = l->sync;
-	s->shrink_at_us = l->now_us + REPL_ACK_US;
-	if (s->size <= BUFFER_KEPT || s->from != s->len)
-		return;
-	l->allocator->release(l->allocator, s->buffer, s->size);
-	s->buffer = NULL;
-	s->from = s->len = s->size = 0;
 }
 
 void
 sync_introduce(struct repl_lcore *l)
 {
 	struct server *server = l->server;
-	struct session *session = &l->sync->burst.session;
+	struct session *session = &l->sync->applier.session;
 	const struct conn_head *head = conn_head(l->sync->conn);
 	session->id = server_new_session_id(server);
 	l->sync->streams_since_us = l->now_us;
@@ -663,7 +613,7 @@ uses_file(const struct sync *s)
 static bool
 has_commands(const struct sync *s)
 {
-	return burst_waits(&s->burst) || s->burst.full || s->broken != SYNC_END_NONE ||
+	return applier_waits(&s->applier) || s->applier.end != REPLAY_STARVED ||
 	       conn_unread(s->conn) > 0;
 }
 
@@ -688,7 +638,7 @@ is_used_up(const struct sync *s)
 		return !has_commands(s);
 	if (conn_unread(s->conn) > 0 || s->has_rest)
 		return false;
-	return !uses_file(s) || (!s->file_complete && s->from == s->len);
+	return !uses_file(s) || (!s->file_complete && reader_bytes(&s->reader).len == 0);
 }
 
 static void
@@ -710,8 +660,8 @@ sync_act(struct repl_lcore *l)
 	sync_drop_half(l);
 	if (s->conn == NULL)
 		return;
-	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest)
-		reason = collect(l);
+	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest && !collect(l))
+		reason = SYNC_END_NO_MEMORY;
 	if (reason == SYNC_END_NONE)
 		reason = read_answers(l);
 	if (reason == SYNC_END_NONE && s->state == SYNC_LOADING)
@@ -744,7 +694,7 @@ sync_waits(const struct repl_lcore *l)
 		       (s->payload == PAYLOAD_FROM_FILE &&
 			file_pieces_next(&l->node->persist->pieces) != NULL);
 	if (s->state == SYNC_STREAMING)
-		return s->burst.needs_barrier;
+		return s->applier.needs_barrier;
 	return conn_unread(s->conn) > 0 || s->has_rest;
 }
 
@@ -763,7 +713,8 @@ sync_catch_up(struct repl_lcore *l)
 		return false;
 	const struct stream *stream = &l->node->stream;
 	if (s->catch_up_offset == 0)
-		s->catch_up_offset = stream_end(stream) + (s->len - s->from) + conn_unread(s->conn);
+		s->catch_up_offset =
+			stream_end(stream) + reader_bytes(&s->reader).len + conn_unread(s->conn);
 	sync_act(l);
 	if (s->conn != NULL && stream_end(stream) < s->catch_up_offset && has_commands(s))
 		return true;
@@ -806,7 +757,7 @@ resolve(struct repl_lcore *l)
 	struct repl *repl = l->node;
 	switch (resolver_lookup(span_of(repl->primary_host), &repl->primary_address)) {
 	case RESOLVE_DONE:
-		sync_burst_init(&s->burst, repl->primary_address, repl->primary_port);
+		sync_apply_begin(l);
 		return true;
 	case RESOLVE_PENDING:
 		s->retry_at_us = l->now_us + RESOLVER_POLL_US;
@@ -882,10 +833,10 @@ sync_turn(struct repl_lcore *l)
 		reason = sync_file_turn(l);
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
 		file_pieces_read_ahead(&l->node->persist->pieces);
-	bool killed = (s->burst.session.flags & SESSION_CLOSE_NOW) != 0;
-	uint64_t before = s->applied;
+	bool killed = (s->applier.session.flags & SESSION_CLOSE_NOW) != 0;
+	uint64_t before = s->reader.offset;
 	bool applies = s->state == SYNC_STREAMING && !l->disk_is_behind;
-	if (applies && !killed && !s->burst.needs_barrier && has_commands(s))
+	if (applies && !killed && !s->applier.needs_barrier && has_commands(s))
 		reason = apply_stream(l);
 	s->refused = reason != SYNC_END_NONE;
 	if (reason == SYNC_END_NONE && killed)
@@ -914,11 +865,14 @@ sync_turn(struct repl_lcore *l)
 	if (s->state == SYNC_STREAMING &&
 	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l) ||
 	     s->lacks != feed_kinds_lacked(l->node->group))) {
-		if (l->now_us >= s->shrink_at_us)
-			shrink_buffer(l);
+		if (l->now_us >= s->shrink_at_us) {
+			s->shrink_at_us = l->now_us + REPL_ACK_US;
+			reader_shrink(&s->reader);
+		}
 		sync_acknowledge(l, stream_end(&l->node->stream));
 	}
-	return s->applied != before || (applies && s->state == SYNC_STREAMING && has_commands(s));
+	return s->reader.offset != before ||
+	       (applies && s->state == SYNC_STREAMING && has_commands(s));
 }
 
 uint64_t

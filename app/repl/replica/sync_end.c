@@ -48,7 +48,7 @@ static const struct {
 	[SYNC_END_READ_FAILED] = {"read_failed", "the primary's snapshot cannot be read back"},
 	[SYNC_END_BAD_STREAM] = {"bad_stream", "protocol error in the replication stream"},
 	[SYNC_END_LONG_COMMAND] = {"long_command",
-		"the primary sent a command or transaction of more than 1 GB"},
+		"the primary sent an argument of 4 GB or more"},
 	[SYNC_END_UNKNOWN_COMMAND] = {"unknown_command",
 		"the primary sent an unsupported command"},
 	[SYNC_END_WRITE_REFUSED] = {"write_refused",

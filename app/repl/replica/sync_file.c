@@ -69,16 +69,16 @@ sync_remove_stale_files(const char *dir)
 static struct span
 next_bytes(const struct sync *s)
 {
-	if (s->from < s->len)
-		return (struct span){s->buffer + s->from, s->len - s->from};
+	if (reader_bytes(&s->reader).len > 0)
+		return reader_bytes(&s->reader);
 	return conn_peek(s->conn);
 }
 
 static void
 consume(struct sync *s, size_t len)
 {
-	if (s->from < s->len)
-		s->from += len;
+	if (reader_bytes(&s->reader).len > 0)
+		s->reader.from += len;
 	else
 		conn_consume(s->conn, (uint32_t)len);
 }

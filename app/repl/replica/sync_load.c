@@ -235,9 +235,9 @@ load_direct(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	size_t room;
-	while (!s->keys.done && s->from < s->len && !rdb_load_pauses(l->persist) &&
+	while (!s->keys.done && reader_bytes(&s->reader).len > 0 && !rdb_load_pauses(l->persist) &&
 	       (room = sync_file_room(l)) > 0) {
-		struct span offered = {s->buffer + s->from, s->len - s->from};
+		struct span offered = reader_bytes(&s->reader);
 		offered.len = offered.len < room ? offered.len : room;
 		struct span left = offered;
 		enum sync_end reason = take_keys(l, &left);
@@ -246,9 +246,9 @@ load_direct(struct repl_lcore *l)
 		size_t used = offered.len - left.len;
 		sync_file_copy(l, (struct span){offered.at, used});
 		s->payload_read += (int64_t)used;
-		s->from += used;
+		s->reader.from += used;
 	}
-	struct span in = {s->buffer + s->from, s->len - s->from};
+	struct span in = reader_bytes(&s->reader);
 	s->has_rest = in.len > 0 && !s->keys.done;
 	if (!s->keys.done)
 		return SYNC_END_NONE;
@@ -257,7 +257,7 @@ load_direct(struct repl_lcore *l)
 			return SYNC_END_NONE;
 		if (memcmp(in.at, s->mark, REPL_ID_LEN) != 0)
 			return SYNC_END_WRONG_MARK;
-		s->from += REPL_ID_LEN;
+		s->reader.from += REPL_ID_LEN;
 	}
 	finish_loading(l);
 	return SYNC_END_NONE;

@@ -1,15 +1,14 @@
 /* app/repl/replica/sync_state.h - the state of the link to our primary, shared by sync.c
- * (connection and handshake), sync_load.c and sync_file.c (full sync), sync_burst.c and
- * sync_apply.c (the stream of commands). Only data lcore 1 has one. */
+ * (connection and handshake), sync_load.c and sync_file.c (full sync), and sync_apply.c (the
+ * stream of commands). Only data lcore 1 has one. */
 #pragma once
 #include "app/persist/rdb_keys.h"
 #include "app/repl/repl.h"
 #include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync.h"
-#include "app/repl/replica/sync_burst.h"
 #include "app/repl/transitions.h"
+#include "app/server/replay/applier.h"
 #include "proto/base/assert.h"
-#include "proto/resp/parser.h"
 #include "proto/resp/primary_line.h"
 
 #define SYNC_READ_MAX ((size_t)256 * 1024) /* bytes taken from the connection at once */
@@ -45,9 +44,7 @@ struct sync {
 	unsigned quick_retries; /* since the last stream, with sync-replication */
 	bool refused;           /* the link ends because of what the primary sent */
 	unsigned failed_syncs;  /* full syncs in a row that were refused: the wait doubles */
-	/* bytes received and not used: lines, an RDB's tail, commands */
-	uint8_t *buffer;
-	size_t from, len, size;
+	struct reader reader;   /* bytes received and not used: lines, an RDB's tail, commands */
 	/* full sync */
 	char id[REPL_ID_LEN + 1];
 	uint64_t offset; /* of the snapshot */
@@ -68,22 +65,13 @@ struct sync {
 	 * brought. */
 	bool half_loaded;
 	/* stream */
-	struct resp_parser parser;
-	uint64_t synced;      /* FACK of the last ACK; 0: it had none */
-	unsigned lacks;       /* likewise its LACKS: what our replicas lack (feed.h F3) */
-	uint64_t applied;     /* offset of the command that is being applied */
-	struct burst burst;   /* commands that are to be applied */
-	size_t parsed;        /* their bytes, from "from" on */
-	enum sync_end broken; /* why the link ends behind them */
+	uint64_t synced; /* FACK of the last ACK; 0: it had none */
+	unsigned lacks;  /* likewise its LACKS: what our replicas lack (feed.h F3) */
+	struct applier applier;
+	enum sync_end failure; /* why the link ends after a command has failed */
 	/* The offset at which the stream began on this link, and how fresh our data was then. */
 	uint64_t began_at, fresh_before_us;
 	uint64_t streams_since_us;
-	/* For a transaction that begins behind the parsed bytes. searched: bytes read in vain for
-	 * its EXEC; whole: once that is here, all bytes of it that are not parsed yet. */
-	size_t searched, whole;
-	struct resp_parser search; /* in the command behind the searched bytes */
-	/* The incomplete command or transaction behind the parsed bytes has at least this size. */
-	size_t announced;
 };
 
 static inline void
@@ -127,5 +115,7 @@ void sync_file_copy(struct repl_lcore *l, struct span bytes);
 /* Ends the file of a payload that has been loaded. If it is on disk, it replaces the RDB file.
  * Returns its size if it is to become the base of the append-only file instead, or else 0. */
 uint64_t sync_file_end(struct repl_lcore *l);
-/* sync_apply.c: applies commands of the burst, and whole transactions, for a limited time. */
+/* sync_apply.c. The first drops all received bytes, and prepares for the next connection. The
+ * second applies commands, and whole transactions, for a limited time. */
+void sync_apply_begin(struct repl_lcore *l);
 enum sync_end sync_apply(struct repl_lcore *l);

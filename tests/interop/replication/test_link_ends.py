@@ -40,7 +40,7 @@ STREAMS = {
     "master_link_end_write_refused": b"*4\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n$4\r\nNOPE\r\n",
     "master_link_end_select": b"*2\r\n$6\r\nSELECT\r\n$2\r\n16\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n",
 }
-# These need a node that is short of resources, a disk that loses data, or a gigabyte. Nothing here may count as one.
+# These need a node that is short of resources, a disk that loses data, or an argument of 4 GB. Nothing here may count as one.
 # tests/sim/node/lcores_primary.c causes them.
 NOT_CAUSED = ("master_link_end_no_mbuf", "master_link_end_no_memory", "master_link_end_long_command", "master_link_end_read_failed",
               "master_link_end_no_address")  # tests/twin/story_primary_names.py causes this one

@@ -847,7 +847,7 @@ static const struct story stories[] = {
 	ALONE(link_ends_without_memory_for_a_command),
 	ALONE(link_ends_if_its_file_is_unreadable),
 	ALONE(longest_auth_reaches_the_primary),
-	ALONE(link_ends_at_a_command_beyond_1_gb),
+	ALONE(link_ends_at_an_argument_of_4_gb),
 	ALONE(link_reads_a_part_at_a_time),
 	ALONE(refused_syncs_wait_a_minute_at_most),
 	ALONE(longest_timeouts_do_not_wrap),

@@ -64,7 +64,7 @@ void link_ends_without_an_mbuf(struct host *host);
 void link_ends_without_memory_for_a_command(struct host *host);
 void link_ends_if_its_file_is_unreadable(struct host *host);
 void longest_auth_reaches_the_primary(struct host *host);
-void link_ends_at_a_command_beyond_1_gb(struct host *host);
+void link_ends_at_an_argument_of_4_gb(struct host *host);
 void link_reads_a_part_at_a_time(struct host *host);
 void refused_syncs_wait_a_minute_at_most(struct host *host);
 

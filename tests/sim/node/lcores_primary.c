@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <rte_mbuf.h>
@@ -197,61 +196,22 @@ longest_auth_reaches_the_primary(struct host *host)
 	caller_hang_up(&admin);
 }
 
-static void
-release_mapping(struct allocator *a, void *at, size_t size)
-{
-	if (size == 2 * SYNC_PENDING_MAX)
-		munmap(at, size);
-	else
-		plenty.release(a, at, size);
-}
-
-/* Puts the first SYNC_PENDING_MAX bytes of a SET with a key and a value of 512 MB each into the
- * link's buffer, as if they had come. Their zeros are pages that nobody touches. */
-static void
-receive_a_gigabyte(struct repl_lcore *l)
-{
-	static const char head[] = "*3\r\n$3\r\nSET\r\n$536870912\r\n",
-			  middle[] = "\r\n$536870912\r\n";
-	struct sync *s = l->sync;
-	uint8_t *at = mmap(NULL, 2 * SYNC_PENDING_MAX, PROT_READ | PROT_WRITE,
-			   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-	ASSERT(at != MAP_FAILED && s->from == s->len);
-	memcpy(at, head, sizeof(head) - 1);
-	memcpy(at + sizeof(head) - 1 + 536870912, middle, sizeof(middle) - 1);
-	plenty = *l->allocator;
-	l->allocator->may_use = NULL;
-	plenty.release(l->allocator, s->buffer, s->size);
-	l->allocator->may_use = plenty.may_use;
-	l->allocator->release = release_mapping;
-	s->buffer = at;
-	s->size = 2 * SYNC_PENDING_MAX;
-	s->from = 0;
-	s->len = SYNC_PENDING_MAX;
-}
-
 void
-link_ends_at_a_command_beyond_1_gb(struct host *host)
+link_ends_at_an_argument_of_4_gb(struct host *host)
 {
 	struct caller admin, link;
-	struct repl_lcore *l = &host->node.data[0]->repl;
 	dial(&admin, host, 2);
 	make_replica(&admin, &link);
 	give_full_sync(&admin, &link);
-	receive_a_gigabyte(l);
-	SEND(&link, "v");
-	pass(SOON_US);
-	expect(l->sync->len == SYNC_PENDING_MAX + 1, "the link ends at 1 GB");
-	SEND(&link, "v");
+	SEND(&link, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4294967296\r\n");
 	pass(SOON_US);
 	expect_end(host, &link, SYNC_END_LONG_COMMAND);
 	expect_key(&admin, "new");
 	expect_recovery(&admin, &link);
-	l->allocator->release = plenty.release;
 }
 
 /* While a busy slot keeps a full burst from being applied, the connection fills up. The next
- * read ends with the segment that takes it past SYNC_READ_MAX. */
+ * read takes SYNC_READ_MAX, although the buffer has more room. */
 void
 link_reads_a_part_at_a_time(struct host *host)
 {
@@ -269,14 +229,20 @@ link_reads_a_part_at_a_time(struct host *host)
 	caller_lend(&link, value, sizeof(value));
 	SEND(&link, "\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4\r\nlast\r\n");
 	pass(SOON_US);
-	size_t before = l->sync->len;
+	struct reader *r = &l->sync->reader;
+	size_t before = reader_bytes(r).len;
 	uint32_t unread = conn_unread(l->sync->conn);
 	expect(unread > SYNC_READ_MAX + RTE_MBUF_DEFAULT_BUF_SIZE, "only %u bytes wait", unread);
-	sync_burst_clear(l); /* the calls are parsed again, after one read */
+	/* The calls are parsed again, after one read. */
+	r->parsed = l->sync->applier.count = l->sync->applier.next = 0;
+	l->sync->applier.end = REPLAY_STARVED;
+	bool (*may_use)(const struct allocator *a) = l->allocator->may_use;
+	l->allocator->may_use = NULL;
+	ASSERT(buffer_reserve(&r->in, l->allocator, 2 * SYNC_READ_MAX));
+	l->allocator->may_use = may_use;
 	pass(QUICK_US);
-	size_t taken = l->sync->len - before;
-	expect(taken > SYNC_READ_MAX && taken <= SYNC_READ_MAX + RTE_MBUF_DEFAULT_BUF_SIZE,
-	       "%zu bytes are read at once", taken);
+	size_t taken = reader_bytes(r).len - before;
+	expect(taken == SYNC_READ_MAX, "%zu bytes are read at once", taken);
 	release_key(&holder, host);
 	pass(CLOSE_US);
 	expect_key(&admin, "last");

@@ -9,6 +9,7 @@
 
 static struct server_fixture *fixture;
 static struct applier applier;
+static struct import_scope scope;
 static char text[4096];
 static size_t text_len;
 
@@ -17,9 +18,8 @@ static void
 begin(unsigned members)
 {
 	fixture = server_fixture_open(members);
-	memset(&applier, 0, sizeof(applier));
-	applier_begin(&applier);
-	slot_bitmap_set(&applier.slots, key_slot((const uint8_t *)"a", 1), true);
+	import_apply_begin(&applier, &scope);
+	slot_bitmap_set(&scope.slots, key_slot((const uint8_t *)"a", 1), true);
 	text_len = 0;
 }
 
@@ -39,21 +39,23 @@ add(const char *words)
 }
 
 /* Applies the text, of which so many bytes arrive at a time. */
-static enum apply_status
+static enum replay_status
 apply(size_t piece)
 {
-	struct resp_parser parser = {0};
-	enum apply_status status;
-	size_t from = 0, arrived = 0, used;
+	struct reader r = {.server = fixture->group.members[0],
+			   .source = REPLAY_MIGRATION,
+			   .in.at = (uint8_t *)text};
+	enum replay_status status;
+	uint32_t tries = applier.tries;
+	import_apply_begin(&applier, &scope);
+	applier.tries = tries;
 	do {
-		struct span bytes = {(const uint8_t *)text + from, arrived - from};
-		status = applier_run(&applier, fixture->group.members[0], &parser, bytes, &used);
-		from += used;
-		if (status == APPLY_STARVED && arrived < text_len) {
-			arrived = arrived + piece < text_len ? arrived + piece : text_len;
-			status = APPLY_MORE;
+		status = applier_run(&applier, &r, 0);
+		if (status == REPLAY_STARVED && r.in.len < text_len) {
+			r.in.len = r.in.len + piece < text_len ? r.in.len + piece : text_len;
+			status = REPLAY_MORE;
 		}
-	} while (status == APPLY_MORE);
+	} while (status == REPLAY_MORE);
 	text_len = 0;
 	return status;
 }
@@ -72,9 +74,9 @@ START_TEST(commands_run_once_however_their_bytes_are_split)
 		add("PERSIST {a}m");
 		add("CLUSTER SYNCSLOTS SNAPSHOT-EOF");
 		add("DEL {a}m");
-		ck_assert_int_eq(apply(piece), APPLY_WORDS);
-		ck_assert(applier.word_count == 1 &&
-			  span_equal(applier.words[0], SPAN("SNAPSHOT-EOF")));
+		ck_assert_int_eq(apply(piece), REPLAY_STOPPED);
+		ck_assert(applier.last->argc == 3 &&
+			  span_equal(applier.last->argv[2], SPAN("SNAPSHOT-EOF")));
 		ck_assert_str_eq(say(fixture, "GET {a}m"), "$2\r\n33\r\n");
 		server_fixture_close(fixture);
 	}
@@ -94,11 +96,11 @@ START_TEST(anything_but_a_write_to_its_slots_ends_the_import)
 	say(fixture, "MSET {b}own 1 {a}x 1");
 	for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
 		add(refused[i]);
-		ck_assert_msg(apply(sizeof(text)) == APPLY_FAILED, "%s has run", refused[i]);
+		ck_assert_msg(apply(sizeof(text)) == REPLAY_FAILED, "%s has run", refused[i]);
 		ck_assert_str_eq(say(fixture, "MGET {b}own {a}x"), "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
 	}
 	text_len = (size_t)snprintf(text, sizeof(text), "DEL {a}x\r\n");
-	ck_assert_int_eq(apply(sizeof(text)), APPLY_FAILED);
+	ck_assert_int_eq(apply(sizeof(text)), REPLAY_MALFORMED);
 	server_fixture_close(fixture);
 }
 END_TEST
@@ -108,25 +110,26 @@ START_TEST(maxmemory_applies)
 	begin(1);
 	say(fixture, "CONFIG SET maxmemory 1");
 	add("SET {a}x 1");
-	ck_assert_int_eq(apply(sizeof(text)), APPLY_NO_MEMORY);
+	ck_assert_int_eq(apply(sizeof(text)), REPLAY_FAILED);
+	ck_assert_mem_eq(applier.error, "OOM ", 4);
 	server_fixture_close(fixture);
 }
 END_TEST
 
 START_TEST(a_slot_that_stays_busy_needs_the_barrier)
 {
-	enum apply_status status;
+	enum replay_status status;
 	unsigned tries = 0;
 	begin(2);
 	ck_assert(server_lock(fixture->group.members[1], key_slot((const uint8_t *)"a", 1)));
 	do
 		add("SET {a}x 1");
-	while ((status = apply(sizeof(text))) == APPLY_BUSY && ++tries < 100);
-	ck_assert(status == APPLY_BARRIER && tries > 0);
+	while ((status = apply(sizeof(text))) == REPLAY_BUSY && ++tries < 100);
+	ck_assert(status == REPLAY_BARRIER && tries > 0);
 	server_unlock(fixture->group.members[1]);
 	server_begin_barrier(fixture->group.members[0]);
 	add("SET {a}x 1");
-	ck_assert_int_eq(apply(sizeof(text)), APPLY_STARVED);
+	ck_assert_int_eq(apply(sizeof(text)), REPLAY_STARVED);
 	server_end_barrier(fixture->group.members[0]);
 	ck_assert_str_eq(say(fixture, "GET {a}x"), "$1\r\n1\r\n");
 	server_fixture_close(fixture);

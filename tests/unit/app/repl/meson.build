@@ -11,7 +11,7 @@ test('unit/repl_stream',
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 sync_sources = []
-foreach name : ['stream', 'replica/stream_refusal', 'replica/sync_apply', 'replica/sync_burst']
+foreach name : ['stream', 'replica/stream_refusal', 'replica/sync_apply']
   sync_sources += files('../../../../app/repl/' + name + '.c')
 endforeach
 sync_sources += files('../../../../app/ipc/relax.c')

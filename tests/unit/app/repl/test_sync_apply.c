@@ -216,8 +216,8 @@ begin(unsigned members)
 				    .allocator = &allocators[0]};
 	lcore.sync = calloc(1, sizeof(*lcore.sync));
 	ck_assert_ptr_nonnull(lcore.sync);
-	sync_burst_init(&lcore.sync->burst, ADDRESS_NONE, 0);
-	lcore.sync->buffer = story.text;
+	sync_apply_begin(&lcore);
+	lcore.sync->reader.in.at = story.text;
 	barriers = 0;
 }
 
@@ -225,7 +225,8 @@ static void
 end(void)
 {
 	size_t used = 0;
-	sync_burst_clear(&lcore);
+	lcore.sync->reader.in = (struct buffer){0};
+	reader_free(&lcore.sync->reader);
 	free(lcore.sync);
 	server_fixture_close(fixture);
 	for (unsigned i = 0; i < repl.lcores; i++)
@@ -237,7 +238,7 @@ end(void)
 static void
 apply(void)
 {
-	bool in_barrier = lcore.sync->burst.needs_barrier;
+	bool in_barrier = lcore.sync->applier.needs_barrier;
 	barriers += in_barrier;
 	if (in_barrier)
 		server_begin_barrier(lcore.server);
@@ -248,10 +249,17 @@ apply(void)
 }
 
 static void
+parse(void)
+{
+	applier_parse(&lcore.sync->applier, &lcore.sync->reader);
+	ck_assert_int_lt(lcore.sync->applier.end, REPLAY_FAILED);
+}
+
+static void
 receive_all(void)
 {
-	lcore.sync->len = story.len;
-	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	lcore.sync->reader.in.len = story.len;
+	parse();
 }
 
 /* Pieces of up to so many bytes. Some turns apply nothing. */
@@ -259,15 +267,15 @@ static void
 receive_story(struct prng *prng, size_t piece_max)
 {
 	struct sync *s = lcore.sync;
-	while (s->from < story.len) {
+	while (s->reader.from < story.len) {
 		size_t piece = 1 + prng_below(prng, piece_max);
-		s->len = s->len + piece < story.len ? s->len + piece : story.len;
-		if (!s->burst.full || !burst_waits(&s->burst))
-			ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+		s->reader.in.len =
+			s->reader.in.len + piece < story.len ? s->reader.in.len + piece : story.len;
+		parse();
 		if (prng_below(prng, 3) == 0)
 			continue;
 		apply();
-		ck_assert_uint_eq(stream_end(&repl.stream), s->from);
+		ck_assert_uint_eq(stream_end(&repl.stream), s->reader.from);
 	}
 	uint8_t *copy = malloc(SEGMENT);
 	ck_assert(stream_read(&repl.stream, story.len - SEGMENT, copy, SEGMENT));
@@ -317,13 +325,13 @@ START_TEST(transaction_is_applied_whole)
 		write_step((struct step){.action = PUSH, .from = (uint8_t)(i % KEYS), .number = i});
 	receive_all();
 	apply();
-	ck_assert_uint_eq(s->from, first);
+	ck_assert_uint_eq(s->reader.from, first);
 	write_step((struct step){.action = END});
 	receive_all();
 	apply();
-	ck_assert_uint_eq(s->from, first); /* it is too long to be locked as a whole */
+	ck_assert_uint_eq(s->reader.from, first); /* it is too long to be locked as a whole */
 	apply();
-	ck_assert_uint_eq(s->from, story.len);
+	ck_assert_uint_eq(s->reader.from, story.len);
 	end();
 }
 END_TEST
@@ -341,47 +349,14 @@ START_TEST(command_with_many_arguments_is_applied)
 	for (unsigned i = 0; i < count; i++)
 		story.len += (size_t)sprintf((char *)story.text + story.len, "$1\r\nx\r\n");
 	write_step((struct step){.action = PUSH, .from = 2, .number = 6});
-	s->len = story.len;
-	while (s->from < story.len) {
-		ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	s->reader.in.len = story.len;
+	while (s->reader.from < story.len) {
+		parse();
 		apply();
 	}
 	ck_assert_str_eq(say(fixture, "LLEN wide"), ":8192\r\n");
 	ck_assert_str_eq(say(fixture, "LLEN key:2"), ":1\r\n");
 	end();
-}
-END_TEST
-
-START_TEST(buffer_grows_until_1_gb_is_not_applied)
-{
-	const size_t most = SYNC_PENDING_MAX;
-	ck_assert_uint_eq(most, 1u << 30);
-	ck_assert_uint_eq(sync_buffer_size(0, 0, 1, 0), SYNC_BUFFER_MIN);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 1 << 20, 0), 1 << 20);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, (1 << 20) + 1, 0), 9 << 17);
-	ck_assert_uint_eq(sync_buffer_size(1 << 20, 0, 5 << 20, 0), 5 << 20);
-	ck_assert_uint_eq(sync_buffer_size(most, most, most + 1, 0), most + most / 8);
-	ck_assert_uint_eq(sync_buffer_size(2 * most, most + 1, most + 2, 0), 0);
-}
-END_TEST
-
-START_TEST(buffer_grows_at_once_to_the_end_of_a_long_argument)
-{
-	const size_t len = 8u << 20;
-	for (unsigned in_transaction = 0; in_transaction < 2; in_transaction++) {
-		begin(2);
-		struct sync *s = lcore.sync;
-		write_step((struct step){.action = in_transaction ? BEGIN : IDLE});
-		write_step((struct step){.action = PUSH, .from = 1, .number = 5});
-		s->len = story.len + (size_t)sprintf((char *)story.text + story.len,
-						     "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%zu\r\n", len);
-		ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
-		ck_assert_uint_eq(s->parsed + s->announced, s->len + len + strlen("\r\n"));
-		end();
-	}
-	size_t size = sync_buffer_size(SYNC_BUFFER_MIN, 0, SYNC_BUFFER_MIN + 1, len);
-	ck_assert_uint_gt(size, len + SYNC_READ_MAX);
-	ck_assert_uint_lt(size, len + len / 8);
 }
 END_TEST
 
@@ -393,15 +368,15 @@ START_TEST(search_for_exec_goes_on_inside_a_command)
 	write_step((struct step){.action = BEGIN});
 	uint8_t *first_argument = story.text + story.len + strlen("*5\r\n");
 	write_words("RPUSH wide a b c");
-	s->len = story.len - strlen("$1\r\nc\r\n");
-	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	s->reader.in.len = story.len - strlen("$1\r\nc\r\n");
+	parse();
 	*first_argument = '?';
-	s->len = story.len - 1;
-	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	s->reader.in.len = story.len - 1;
+	parse();
 	*first_argument = '$';
 	write_step((struct step){.action = END});
-	s->len = story.len;
-	ck_assert_int_eq(sync_burst_parse(&lcore), SYNC_END_NONE);
+	s->reader.in.len = story.len;
+	parse();
 	apply();
 	ck_assert_str_eq(say(fixture, "LLEN wide"), ":3\r\n");
 	end();
@@ -418,7 +393,7 @@ START_TEST(stream_waits_at_a_busy_slot_and_then_takes_the_barrier)
 	write_words("RPUSH c 1");
 	receive_all();
 	hold_slot(reader, "b");
-	for (unsigned tries = 0; !lcore.sync->burst.needs_barrier; tries++) {
+	for (unsigned tries = 0; !lcore.sync->applier.needs_barrier; tries++) {
 		ck_assert_uint_le(tries, 3);
 		apply();
 		ck_assert_uint_eq(stream_end(&repl.stream), first);
@@ -478,8 +453,6 @@ main(void)
 	return RUN_CASES("sync_apply", all_is_applied_in_order,
 			 offsets_are_told_rarely_or_all_the_time, transaction_is_applied_whole,
 			 command_with_many_arguments_is_applied,
-			 buffer_grows_until_1_gb_is_not_applied,
-			 buffer_grows_at_once_to_the_end_of_a_long_argument,
 			 search_for_exec_goes_on_inside_a_command,
 			 stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
 			 transaction_does_not_begin_while_one_of_its_slots_is_busy,

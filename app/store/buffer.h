@@ -1,0 +1,19 @@
+/* app/store/buffer.h - contiguous bytes that grow. The caller passes the same allocator each time.
+ * A function that returns false has found no memory, and has changed nothing. */
+#pragma once
+#include <stdbool.h>
+
+#include "app/store/allocator.h"
+#include "proto/base/span.h"
+
+struct buffer { /* all zero: empty */
+	uint8_t *at;
+	size_t len, size; /* bytes in use, and bytes allocated */
+};
+
+/* Sets the size to at least size bytes, which must not be below len. The bytes may move. */
+bool buffer_resize(struct buffer *b, struct allocator *a, size_t size);
+/* Makes room for so many more bytes behind len. The bytes may move. */
+bool buffer_reserve(struct buffer *b, struct allocator *a, size_t more);
+bool buffer_append(struct buffer *b, struct allocator *a, struct span bytes);
+void buffer_free(struct buffer *b, struct allocator *a);
