@@ -62,6 +62,12 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 }
 
 void
+repl_mark_received(struct repl *node, const struct command *command, uint64_t offset)
+{
+	(void)node, (void)command, (void)offset;
+}
+
+void
 repl_wake_senders(const struct repl_lcore *l)
 {
 	(void)l;
