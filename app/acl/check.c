@@ -5,6 +5,42 @@
 #include <string.h>
 
 #include "proto/base/glob.h"
+#include "proto/base/number.h"
+
+static bool
+allows_database(const struct acl_selector *s, uint32_t db)
+{
+	const struct acl_item *item = s->databases;
+	while (item != NULL && item->tag < db)
+		item = item->next;
+	return item != NULL && item->tag == db;
+}
+
+static bool
+allows_all_databases(const struct acl_selector *s, uint32_t count)
+{
+	uint32_t next = 0;
+	for (const struct acl_item *db = s->databases; db != NULL && db->tag == next; db = db->next)
+		next++;
+	return next >= count;
+}
+
+/* A database that does not exist is not denied, because the command itself refuses it. */
+static struct acl_verdict
+check_databases(const struct acl_selector *s, const struct acl_request *r)
+{
+	const struct acl_databases *d = &r->databases;
+	for (uint32_t i = 0, at = d->named.first; i < d->named.count; i++, at += d->named.step) {
+		int64_t db;
+		if (number_parse(r->argv[at].at, r->argv[at].len, &db) && db >= 0 &&
+		    db < d->count && !allows_database(s, (uint32_t)db))
+			return (struct acl_verdict){ACL_DENIED_DATABASE, at};
+	}
+	if ((d->uses_selected && !allows_database(s, d->selected)) ||
+	    (d->uses_all && !allows_all_databases(s, d->count)))
+		return (struct acl_verdict){ACL_DENIED_DATABASE, 0};
+	return (struct acl_verdict){ACL_ALLOWED, 0};
+}
 
 static bool
 allows_all_subcommands(const struct acl_selector *s, const struct acl_catalog *catalog,
@@ -75,6 +111,11 @@ allows_channel(const struct acl_selector *s, struct span name, bool pattern)
 static struct acl_verdict
 check_selector(const struct acl_selector *s, const struct acl_request *r)
 {
+	if (s->limits_databases) {
+		struct acl_verdict verdict = check_databases(s, r);
+		if (verdict.denial != ACL_ALLOWED)
+			return verdict;
+	}
 	if (!allows_command(s, r))
 		return (struct acl_verdict){ACL_DENIED_COMMAND, 0};
 	for (size_t k = 0; k < sizeof(r->keys) / sizeof(r->keys[0]) && !s->all_keys; k++) {
@@ -95,7 +136,7 @@ check_selector(const struct acl_selector *s, const struct acl_request *r)
 struct acl_verdict
 acl_check(const struct acl_user *user, const struct acl_request *request)
 {
-	struct acl_verdict furthest = {ACL_DENIED_COMMAND, 0};
+	struct acl_verdict furthest = {ACL_DENIED_DATABASE, 0};
 	for (const struct acl_selector *s = &user->root; s != NULL; s = s->next) {
 		struct acl_verdict verdict = check_selector(s, request);
 		if (verdict.denial == ACL_ALLOWED)

@@ -1,5 +1,5 @@
 /* app/acl/describe.c - the order of the rules is that of Redis: flags, passwords, keys, channels,
- * commands, selectors. */
+ * databases, commands, selectors. */
 #include "app/acl/describe.h"
 
 void
@@ -45,6 +45,17 @@ acl_describe_channels(const struct acl_selector *selector, struct acl_text *text
 	}
 }
 
+void
+acl_describe_databases(const struct acl_selector *selector, struct acl_text *text)
+{
+	if (!selector->limits_databases)
+		acl_text_add(text, SPAN("alldbs"));
+	for (const struct acl_item *db = selector->databases; db != NULL; db = db->next) {
+		acl_text_add(text, db == selector->databases ? SPAN("db=") : SPAN(","));
+		acl_text_add(text, acl_item_bytes(db));
+	}
+}
+
 static void
 describe_selector(const struct acl_selector *selector, struct acl_text *text)
 {
@@ -56,6 +67,10 @@ describe_selector(const struct acl_selector *selector, struct acl_text *text)
 	acl_describe_channels(selector, text);
 	if (selector->all_channels || selector->channels != NULL)
 		acl_text_add(text, SPAN(" "));
+	if (selector->limits_databases) {
+		acl_describe_databases(selector, text);
+		acl_text_add(text, selector->databases != NULL ? SPAN(" ") : SPAN("resetdbs "));
+	}
 	acl_describe_commands(selector, text);
 }
 

@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+#include "proto/base/number.h"
+
 static struct span
 skip(struct span word, size_t count)
 {
@@ -61,6 +63,71 @@ add_channel_pattern(struct allocator *a, struct acl_selector *s, struct span pat
 	if (s->all_channels)
 		return ACL_AFTER_ALL_CHANNELS;
 	return acl_list_add(a, &s->channels, pattern) != NULL ? ACL_OK : ACL_NO_MEMORY;
+}
+
+/* ---- databases ---- */
+
+/* As in Valkey, the number may have a sign and leading zeros, and the database need not exist. */
+static enum acl_error
+parse_database(struct span word, unsigned *db)
+{
+	bool negative = span_begins(word, SPAN("-"));
+	struct span digits = skip(word, negative || span_begins(word, SPAN("+")));
+	uint64_t number = 0;
+	if (digits.len == 0)
+		return ACL_SYNTAX;
+	for (size_t i = 0; i < digits.len; i++) {
+		if (digits.at[i] < '0' || digits.at[i] > '9')
+			return ACL_SYNTAX;
+		if (number <= INT32_MAX)
+			number = 10 * number + (digits.at[i] - '0');
+	}
+	*db = (unsigned)number;
+	return number > INT32_MAX || (negative && number > 0) ? ACL_DATABASE_RANGE : ACL_OK;
+}
+
+static enum acl_error
+add_database(struct allocator *a, struct acl_selector *s, struct span word)
+{
+	char digits[NUMBER_SIZE_MAX];
+	struct acl_item **link = &s->databases, *item = NULL;
+	unsigned db;
+	enum acl_error error = parse_database(word, &db);
+	if (error != ACL_OK)
+		return error;
+	while (*link != NULL && (*link)->tag < db)
+		link = &(*link)->next;
+	if (*link != NULL && (*link)->tag == db)
+		return ACL_OK;
+	struct span text = {(const uint8_t *)digits, number_format_unsigned(db, digits)};
+	if (acl_list_add(a, &item, text) == NULL)
+		return ACL_NO_MEMORY;
+	item->tag = db;
+	item->next = *link;
+	*link = item;
+	return ACL_OK;
+}
+
+static void
+reset_databases(struct allocator *a, struct acl_selector *s, bool allowed)
+{
+	s->limits_databases = !allowed;
+	acl_list_clear(a, &s->databases);
+}
+
+/* Applies the "1,2" of db=1,2. It replaces the earlier databases. */
+static enum acl_error
+set_databases(struct allocator *a, struct acl_selector *s, struct span list)
+{
+	reset_databases(a, s, false);
+	for (;;) {
+		const uint8_t *comma = memchr(list.at, ',', list.len);
+		size_t len = comma != NULL ? (size_t)(comma - list.at) : list.len;
+		enum acl_error error = add_database(a, s, (struct span){list.at, len});
+		if (error != ACL_OK || comma == NULL)
+			return error;
+		list = skip(list, len + 1);
+	}
 }
 
 /* ---- commands ---- */
@@ -170,10 +237,11 @@ apply_to_selector(const struct acl_context *c, struct acl_selector *s, struct sp
 		return add_channel_pattern(a, s, skip(rule, 1));
 	} else if (rule.at[0] == '+' || rule.at[0] == '-') {
 		return change_commands(c, s, rule);
-	} else if (is(rule, "resetdbs") ||
-		   (rule.len >= 3 && is((struct span){rule.at, 3}, "db="))) {
-		return ACL_DATABASES;
-	} else if (!is(rule, "alldbs")) {
+	} else if (is(rule, "alldbs") || is(rule, "resetdbs")) {
+		reset_databases(a, s, is(rule, "alldbs"));
+	} else if (rule.len >= 3 && is((struct span){rule.at, 3}, "db=")) {
+		return set_databases(a, s, skip(rule, 3));
+	} else {
 		return ACL_SYNTAX;
 	}
 	return ACL_OK;
@@ -341,8 +409,7 @@ acl_error_text(enum acl_error error)
 		[ACL_BAD_HASH] = "The password hash must be exactly 64 characters and contain only "
 				 "lowercase hexadecimal characters",
 		[ACL_OPEN_SELECTOR] = "Unmatched parenthesis in selector definition",
-		[ACL_DATABASES] = "A user cannot be restricted to databases: use alldbs, and "
-				  "restrict it by key patterns",
+		[ACL_DATABASE_RANGE] = "The provided database ID is out of range",
 		[ACL_NO_MEMORY] = "Out of memory",
 	};
 	return texts[error];

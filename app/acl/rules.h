@@ -2,8 +2,9 @@
  *
  *     acl_rules_begin() --> acl_rules_add() for each word --> acl_rules_end()
  *
- * The language is that of Redis 7.0. After an error the user is half changed, and the caller
- * discards it. Whatever is accepted can be written to a file and read again (describe.h).
+ * The language is that of Redis 7.0, with the database rules of Valkey 9.1. After an error the user
+ * is half changed, and the caller discards it. Whatever is accepted can be written to a file and
+ * read again (describe.h).
  */
 #pragma once
 #include <stdbool.h>
@@ -20,7 +21,7 @@ enum acl_error {
 	ACL_NO_SUCH_PASSWORD,
 	ACL_BAD_HASH,
 	ACL_OPEN_SELECTOR,
-	ACL_DATABASES, /* Valkey's db= and resetdbs, which would not be enforced */
+	ACL_DATABASE_RANGE,
 	ACL_NO_MEMORY,
 	ACL_ERROR_COUNT,
 };

@@ -70,7 +70,7 @@ report_rule(struct setup *s, const struct acl_rules *rules)
 {
 	const char *why = acl_error_text(rules->error);
 	struct span name = rules->user->name;
-	if (rules->error == ACL_UNKNOWN_NAME || rules->error == ACL_DATABASES)
+	if (rules->error == ACL_UNKNOWN_NAME || rules->error == ACL_DATABASE_RANGE)
 		report(s, "Error in user declaration '%.*s', rule '%.*s': %s", SHOWN(name),
 		       SHOWN(rules->rule), why);
 	else
@@ -116,6 +116,9 @@ read_aclfile_line(struct setup *s, struct span line)
 static void
 read_aclfile(struct setup *s, const char *path, struct span text)
 {
+	const struct span mark = SPAN("\xef\xbb\xbf"); /* the byte-order mark of UTF-8 */
+	if (span_begins(text, mark))
+		text = (struct span){text.at + mark.len, text.len - mark.len};
 	s->aclfile = path;
 	for (s->place.line = 1; text.len > 0; s->place.line++) {
 		const uint8_t *end = memchr(text.at, '\n', text.len);

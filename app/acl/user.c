@@ -46,9 +46,11 @@ copy_selector(struct allocator *a, struct acl_selector *to, const struct acl_sel
 	to->all_keys = from->all_keys;
 	to->all_channels = from->all_channels;
 	to->from_all_commands = from->from_all_commands;
+	to->limits_databases = from->limits_databases;
 	memcpy(to->commands, from->commands, sizeof(to->commands));
 	return acl_list_copy(a, &to->keys, from->keys) &&
 	       acl_list_copy(a, &to->channels, from->channels) &&
+	       acl_list_copy(a, &to->databases, from->databases) &&
 	       acl_list_copy(a, &to->rules, from->rules);
 }
 
@@ -77,6 +79,7 @@ free_lists(struct allocator *a, struct acl_selector *selector)
 {
 	acl_list_clear(a, &selector->keys);
 	acl_list_clear(a, &selector->channels);
+	acl_list_clear(a, &selector->databases);
 	acl_list_clear(a, &selector->rules);
 }
 

@@ -1,8 +1,8 @@
 /* app/acl/user.h - a user: passwords, and selectors that say what the user may do.
  *
- * A command is allowed if one selector allows the command together with all of its keys and
- * channels (check.h). A user that is in use never changes: rules are applied to a copy (rules.h),
- * which then replaces it. All memory of a user comes from one allocator.
+ * A command is allowed if one selector allows the command together with all of its databases, keys
+ * and channels (check.h). A user that is in use never changes: rules are applied to a copy
+ * (rules.h), which then replaces it. All memory of a user comes from one allocator.
  */
 #pragma once
 #include <stdbool.h>
@@ -20,8 +20,10 @@ struct acl_selector {
 	struct acl_selector *next;
 	bool all_keys, all_channels;
 	bool from_all_commands; /* the command rules follow +@all, and not -@all */
+	bool limits_databases;  /* only those of the list are allowed; otherwise all are */
 	struct acl_item *keys;  /* glob patterns; the tag has bits of enum acl_right */
 	struct acl_item *channels;
+	struct acl_item *databases; /* decimal numbers, ascending; the tag is the number */
 	/* The command rules that still matter, in lower case. The tag of a rule such as +select|0,
 	 * which allows one first argument, is the command's row. Other tags are ACL_NO_ROW. */
 	struct acl_item *rules;
@@ -80,6 +82,6 @@ acl_selector_has_all_commands(const struct acl_selector *selector)
 static inline bool
 acl_user_is_unrestricted(const struct acl_user *user)
 {
-	return user->root.all_keys && user->root.all_channels &&
+	return user->root.all_keys && user->root.all_channels && !user->root.limits_databases &&
 	       acl_selector_has_all_commands(&user->root);
 }

@@ -35,6 +35,7 @@
 #define PS COMMAND_PUBSUB
 #define SK COMMAND_SKIP_SLOWLOG
 #define MR COMMAND_MAY_REPLICATE
+#define AD COMMAND_ALL_DATABASES
 /* The flags of commands that run scripts. */
 #define SCR (COMMAND_NOSCRIPT | COMMAND_STALE | COMMAND_SKIP_MONITOR | COMMAND_NO_MANDATORY_KEYS)
 
@@ -247,7 +248,7 @@ const struct command command_table[] = {
 	{"fcall_ro", cmd_fcall, -3, R | SCR, SCOPE_SCRIPT, COUNTED(2, RO | ACCESS), SCRIPT_BY(function)
 	 ABOUT("7.0.0", "scripting", "@slow @scripting",
 	       "Runs a read-only library function")},
-	{"flushall", cmd_flushall, -1, W, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
+	{"flushall", cmd_flushall, -1, W | AD, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
 	 .tips = "request_policy:all_shards response_policy:all_succeeded",
 	 ABOUT("1.0.0", "server", "@keyspace @write @slow @dangerous", "Removes the keys of all databases")},
 	{"flushdb", cmd_flushdb, -1, W, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
@@ -752,7 +753,7 @@ const struct command command_table[] = {
 	 .tips = "request_policy:multi_shard response_policy:agg_sum",
 	 ABOUT("3.2.1", "generic", "@keyspace @read @fast",
 	       "Marks keys as used, and counts those that exist")},
-	{"trimslots", cmd_trimslots, -5, W, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
+	{"trimslots", cmd_trimslots, -5, W | AD, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
 	 ABOUT("8.4.0", "server", "@keyspace @write @slow @dangerous",
 	       "Deletes the keys of slots that this node does not serve")},
 	{"ttl", cmd_ttl, 2, R | F, SCOPE_SLOT, KEY(RO | ACCESS), .tips = "nondeterministic_output",

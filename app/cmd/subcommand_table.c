@@ -20,6 +20,8 @@
 #define ST COMMAND_STALE
 #define PS COMMAND_PUBSUB
 #define B  COMMAND_ALLOW_BUSY
+#define AD COMMAND_ALL_DATABASES
+#define RD COMMAND_READS_DATABASE
 
 /* clang-format off */
 const struct subcommand_facts subcommand_table[] = {
@@ -65,25 +67,25 @@ const struct subcommand_facts subcommand_table[] = {
 	{"cluster|addslotsrange", -4, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|bumpepoch", 2, A | L | ST, "@admin @slow @dangerous",
 	 .tips = "nondeterministic_output"},
-	{"cluster|cancelslotmigrations", 2, A | L | ST, "@admin @slow @dangerous"},
+	{"cluster|cancelslotmigrations", 2, A | L | ST | AD, "@admin @slow @dangerous"},
 	{"cluster|count-failure-reports", 3, A | ST, "@admin @slow @dangerous",
 	 .tips = "nondeterministic_output"},
-	{"cluster|countkeysinslot", 3, ST, "@slow"},
+	{"cluster|countkeysinslot", 3, ST | RD, "@slow"},
 	{"cluster|delslots", -3, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|delslotsrange", -4, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|failover", -2, A | L | ST, "@admin @slow @dangerous"},
-	{"cluster|flushslot", -3, W | A | L, "@keyspace @write @admin @slow @dangerous"},
+	{"cluster|flushslot", -3, W | A | L | AD, "@keyspace @write @admin @slow @dangerous"},
 	{"cluster|flushslots", 2, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|forget", 3, A | L | ST, "@admin @slow @dangerous"},
-	{"cluster|getkeysinslot", 4, ST, "@slow", .tips = "nondeterministic_output"},
+	{"cluster|getkeysinslot", 4, ST | RD, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|getslotmigrations", 2, A | L | ST, "@admin @slow @dangerous"},
 	{"cluster|help", 2, LS, "@slow"},
 	{"cluster|info", 2, LS, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|keyslot", 3, ST, "@slow"},
 	{"cluster|links", 2, ST, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|meet", -4, A | L | ST, "@admin @slow @dangerous"},
-	{"cluster|migrateslots", -4, A | L | ST, "@admin @slow @dangerous"},
-	{"cluster|migration", -4, A | L | ST, "@admin @slow @dangerous"},
+	{"cluster|migrateslots", -4, A | L | ST | AD, "@admin @slow @dangerous"},
+	{"cluster|migration", -4, A | L | ST | AD, "@admin @slow @dangerous"},
 	{"cluster|myid", 2, LS, "@slow"},
 	{"cluster|myshardid", 2, LS, "@slow", .tips = "nondeterministic_output"},
 	{"cluster|nodes", 2, LS, "@slow", .tips = "nondeterministic_output"},

@@ -2,8 +2,10 @@
 #include "app/server/access.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "app/server/server_internal.h"
+#include "app/server/transaction.h"
 #include "proto/base/compiler.h"
 
 #define NAME_SHOWN_MAX 128 /* bytes of a user's name in an error */
@@ -40,6 +42,37 @@ add_keys(struct acl_request *r, const struct command *c, const struct subcommand
 	r->keys[1].rights = rights_of(c, others);
 }
 
+/* This is Valkey's rule: the command has keys, or is in @read, @write or @keyspace. */
+static bool
+uses_selected_database(const struct command *c, const struct subcommand_facts *sub, unsigned flags)
+{
+	if (flags & (COMMAND_READONLY | COMMAND_WRITE | COMMAND_READS_DATABASE))
+		return true;
+	if (sub != NULL ? sub->key != 0 : command_has_keys(c) && !command_only_names_slot(c))
+		return true;
+	return strstr(sub != NULL ? sub->categories : c->categories, "@keyspace") != NULL;
+}
+
+static struct acl_databases
+databases_of(const struct server *server, const struct call *call,
+	     const struct subcommand_facts *sub)
+{
+	const struct command *c = call->command;
+	const struct session *s = call->session;
+	unsigned flags = c->flags | (sub != NULL ? sub->flags : 0);
+	struct acl_databases d = {
+		.count = keyspace_databases(server->keys),
+		.selected = s->flags & SESSION_MULTI ? s->transaction->db : s->db,
+		.uses_all = (flags & COMMAND_ALL_DATABASES) != 0,
+	};
+	bool picks = (c->traits & TRAIT_PICKS_DATABASE) != 0;
+	uint32_t after_keys = (uint32_t)c->last_key + 1;
+	if ((picks || c->database_at != NULL) && call->argc > after_keys)
+		d.named = (struct acl_range){after_keys, 1, call->argc - after_keys};
+	d.uses_selected = !picks && uses_selected_database(c, sub, flags);
+	return d;
+}
+
 static struct acl_request
 request_of(const struct server *server, const struct call *call)
 {
@@ -55,6 +88,7 @@ request_of(const struct server *server, const struct call *call)
 		r.row = (unsigned)(c - set->rows);
 	if (sub == NULL && call->argc > 1 && (c->traits & TRAIT_CONTAINER))
 		r.unlisted_in = &set->catalog;
+	r.databases = databases_of(server, call, sub);
 	add_keys(&r, c, sub);
 	if (c->channels != CHANNELS_NONE && call->argc > 1)
 		r.channels = (struct acl_range){1, 1,
@@ -94,7 +128,7 @@ access_allows_any_key(const struct server *server, const struct call *call)
 struct span
 access_object(const struct call *call, struct acl_verdict verdict)
 {
-	if (verdict.denial == ACL_DENIED_KEY || verdict.denial == ACL_DENIED_CHANNEL)
+	if (verdict.argument != 0)
 		return call->argv[verdict.argument];
 	const char *name = call_name(call);
 	return span_of(name != NULL ? name : call->command->name);
@@ -115,7 +149,7 @@ note_denial(struct server *server, const struct call *call, const struct session
 	return verdict.denial;
 }
 
-/* The text names no key or channel, as in Redis. */
+/* The text names no database, key or channel, as in Redis. */
 static void
 describe_denial(struct server *server, const struct call *call, const struct session *client,
 		const char *start, char text[ACCESS_TEXT_MAX])
@@ -128,8 +162,10 @@ describe_denial(struct server *server, const struct call *call, const struct ses
 			 (int)(user.len < NAME_SHOWN_MAX ? user.len : NAME_SHOWN_MAX),
 			 (const char *)user.at, call_name(call));
 	else
-		snprintf(text, ACCESS_TEXT_MAX, "%sNo permissions to access a %s", start,
-			 denial == ACL_DENIED_KEY ? "key" : "channel");
+		snprintf(text, ACCESS_TEXT_MAX, "%sNo permissions to access %s", start,
+			 denial == ACL_DENIED_DATABASE ? "database"
+			 : denial == ACL_DENIED_KEY    ? "a key"
+						       : "a channel");
 }
 
 void
@@ -150,14 +186,15 @@ void
 access_deny_in_exec(struct server *server, const struct call *call, struct resp_writer *w)
 {
 	static const char *const reasons[ACL_DENIAL_COUNT] = {
-		[ACL_DENIED_COMMAND] = "execute the command or subcommand",
-		[ACL_DENIED_KEY] = "touch the specified keys",
-		[ACL_DENIED_CHANNEL] = "access one of the channels used as arguments",
+		[ACL_DENIED_DATABASE] = "",
+		[ACL_DENIED_COMMAND] = " to execute the command or subcommand",
+		[ACL_DENIED_KEY] = " to touch the specified keys",
+		[ACL_DENIED_CHANNEL] = " to access one of the channels used as arguments",
 	};
 	resp_errorf(w,
 		    "NOPERM ACLs rules changed between the moment the transaction was accumulated "
 		    "and the EXEC call. This command is no longer allowed for the following "
-		    "reason: no permission to %s",
+		    "reason: no permission%s",
 		    reasons[note_denial(server, call, call->session)]);
 }
 

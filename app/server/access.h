@@ -6,6 +6,8 @@
  *     barrier, or when the key that it waits for is ready. Each command of a script is checked too.
  * A3  The keys that are checked are the keys that are locked (command_keys.h). Only the patterns of
  *     SORT reach other keys, and its handler asks access_allows_any_key().
+ * A4  A call is checked for the database that it will run in. So the SELECT of a restricted session
+ *     stands alone, and inside MULTI the queued SELECT commands count.
  */
 #pragma once
 #include <stdbool.h>
@@ -15,7 +17,8 @@
 
 #define ACCESS_TEXT_MAX 256
 
-/* Checks a call whose command is known. The number of its arguments need not be valid. */
+/* Checks a call whose command is known. The number of its arguments need not be valid. The call's
+ * session only provides the selected database. */
 struct acl_verdict access_check(const struct server *server, const struct acl_user *user,
 				const struct call *call);
 /* These check a call for the user of its session. The second also asks whether it may read keys
@@ -23,7 +26,7 @@ struct acl_verdict access_check(const struct server *server, const struct acl_us
 bool access_allows(const struct server *server, const struct call *call);
 bool access_allows_any_key(const struct server *server, const struct call *call);
 
-/* Returns the key or channel that a verdict is about, or else the name of the command. */
+/* Returns the database, key or channel that a verdict is about, or else the name of the command. */
 struct span access_object(const struct call *call, struct acl_verdict verdict);
 
 /* Each of these counts and logs the denial of a call that access_allows() has refused, and writes

@@ -41,6 +41,9 @@ enum command_flag {
 	COMMAND_SKIP_MONITOR = 65536,
 	COMMAND_NO_MANDATORY_KEYS = 131072,
 	COMMAND_MAY_REPLICATE = 262144, /* no write, but it may be replicated; not shown */
+	/* These tell the ACL rules for databases what the other flags do not; not shown. */
+	COMMAND_ALL_DATABASES = 524288,
+	COMMAND_READS_DATABASE = 1048576, /* the selected one */
 };
 
 /* These flags are our own. */

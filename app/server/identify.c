@@ -209,7 +209,11 @@ call_may_write_moving_key(struct server *server, const struct call *call)
 bool
 call_stands_alone(const struct call *call)
 {
-	return call->command != NULL && (call->command->traits & TRAIT_STANDS_ALONE) != 0;
+	uint32_t traits = call->command != NULL ? call->command->traits : 0;
+	if ((traits & (TRAIT_STANDS_ALONE | TRAIT_PICKS_DATABASE)) == 0)
+		return false;
+	/* The rights of the calls after a SELECT depend on it (access.h A4). */
+	return (traits & TRAIT_STANDS_ALONE) || (call->session->flags & SESSION_RESTRICTED);
 }
 
 static inline bool

@@ -389,6 +389,7 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 		q->call.session = call->session;
 		q->call.grouped = true;
 		q->call.conditions = call->conditions;
+		call->session->transaction->db = call->session->db;
 		uint32_t before = w->errors;
 		if (!refuse_in_transaction(server, &q->call, w))
 			call_run(server, &q->call, w);

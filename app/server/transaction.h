@@ -35,7 +35,7 @@ struct transaction {
 	bool out_of_memory; /* when EXEC began; only set if it has a script */
 	uint32_t flags;     /* enum command_flag: of any of them */
 	uint32_t in_common; /* of all of them */
-	uint32_t db;        /* what the queued SELECT commands will leave selected */
+	uint32_t db;        /* selected for the next call that is queued, or that EXEC runs */
 	struct key key;     /* the first key; at NULL: there is none */
 };
 

@@ -76,7 +76,7 @@ add_what_never_happens(struct text *t)
 {
 	text_add(t, "latest_fork_usec:0\r\ntotal_forks:0\r\nslave_expires_tracked_keys:0\r\n"
 		    "total_active_defrag_time:0\r\ncurrent_active_defrag_time:0\r\n"
-		    "dump_payload_sanitizations:0\r\nacl_access_denied_tls_cert:0\r\n"
+		    "dump_payload_sanitizations:0\r\n"
 		    "io_threaded_reads_processed:0\r\nio_threaded_writes_processed:0\r\n"
 		    "reply_buffer_shrinks:0\r\nreply_buffer_expands:0\r\n");
 }
@@ -110,6 +110,8 @@ info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 		 "acl_access_denied_key:%lu\r\nacl_access_denied_channel:%lu\r\n",
 		 c->acl_denials[ACL_DENIED_AUTH], c->acl_denials[ACL_DENIED_COMMAND],
 		 c->acl_denials[ACL_DENIED_KEY], c->acl_denials[ACL_DENIED_CHANNEL]);
+	text_add(t, "acl_access_denied_tls_cert:%lu\r\nacl_access_denied_db:%lu\r\n",
+		 c->acl_denials[ACL_DENIED_CERTIFICATE], c->acl_denials[ACL_DENIED_DATABASE]);
 	const struct tracking_totals tracking = tracking_totals(s->group);
 	text_add(t, "tracking_total_keys:%lu\r\ntracking_total_items:%lu\r\n", tracking.keys,
 		 tracking.items);

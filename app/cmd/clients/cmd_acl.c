@@ -77,6 +77,16 @@ reply_selector(struct server *server, const struct acl_selector *selector, struc
 	reply_text(&text, w);
 }
 
+/* Writes one pair. It is the last of its map, so that the fields of Redis keep their positions. */
+static void
+reply_databases(struct server *server, const struct acl_selector *selector, struct resp_writer *w)
+{
+	struct acl_text text = {.allocator = server->allocator};
+	resp_bulk_text(w, "databases");
+	acl_describe_databases(selector, &text);
+	reply_text(&text, w);
+}
+
 static void
 acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -90,7 +100,7 @@ acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 		passwords++;
 	for (const struct acl_selector *s = user->root.next; s != NULL; s = s->next)
 		selectors++;
-	resp_map(w, 6);
+	resp_map(w, 7);
 	resp_bulk_text(w, "flags");
 	resp_set(w, user->nopass ? 2 : 1);
 	resp_bulk_text(w, user->enabled ? "on" : "off");
@@ -104,9 +114,11 @@ acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 	resp_bulk_text(w, "selectors");
 	resp_array(w, selectors);
 	for (const struct acl_selector *s = user->root.next; s != NULL; s = s->next) {
-		resp_map(w, 3);
+		resp_map(w, 4);
 		reply_selector(server, s, w);
+		reply_databases(server, s, w);
 	}
+	reply_databases(server, &user->root, w);
 }
 
 /* ---- changing users ---- */
@@ -265,21 +277,27 @@ static void
 reply_verdict(struct server *server, const struct acl_user *user, const struct call *tried,
 	      struct resp_writer *w)
 {
+	static const struct {
+		const char *before, *after;
+	} words[ACL_DENIAL_COUNT] = {
+		[ACL_DENIED_DATABASE] = {"access database ", ""         },
+		[ACL_DENIED_COMMAND] = {"run the '",        "' command"},
+		[ACL_DENIED_KEY] = {"access the '",     "' key"    },
+		[ACL_DENIED_CHANNEL] = {"access the '",     "' channel"},
+	};
 	struct acl_verdict verdict = access_check(server, user, tried);
 	struct acl_text text = {.allocator = server->allocator};
 	if (verdict.denial == ACL_ALLOWED) {
 		resp_ok(w);
 		return;
 	}
-	bool command = verdict.denial == ACL_DENIED_COMMAND;
 	acl_text_add(&text, SPAN("User "));
 	acl_text_add(&text, user->name);
 	acl_text_add(&text, SPAN(" has no permissions to "));
-	acl_text_add(&text, command ? SPAN("run the '") : SPAN("access the '"));
-	acl_text_add(&text, access_object(tried, verdict));
-	acl_text_add(&text, command                            ? SPAN("' command")
-			    : verdict.denial == ACL_DENIED_KEY ? SPAN("' key")
-							       : SPAN("' channel"));
+	acl_text_add(&text, span_of(words[verdict.denial].before));
+	acl_text_add(&text, verdict.denial == ACL_DENIED_COMMAND ? access_object(tried, verdict)
+								 : tried->argv[verdict.argument]);
+	acl_text_add(&text, span_of(words[verdict.denial].after));
 	reply_text(&text, w);
 }
 
@@ -287,7 +305,8 @@ static void
 acl_dryrun(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct acl_user *user = users_find(server, call->argv[2]);
-	const struct call tried = {.argv = call->argv + 3,
+	const struct call tried = {.session = call->session,
+				   .argv = call->argv + 3,
 				   .argc = call->argc - 3,
 				   .command = command_lookup(server, call->argv[3])};
 	if (user == NULL)

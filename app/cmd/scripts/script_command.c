@@ -62,8 +62,8 @@ script_knows(void *scripting, const struct span *argv, uint32_t argc)
 bool
 script_permits(void *scripting, const struct span *argv, uint32_t argc)
 {
-	const struct scripting *s = scripting;
-	const struct call call = {.session = s->run.call->session,
+	struct scripting *s = scripting;
+	const struct call call = {.session = &s->session,
 				  .argv = argv,
 				  .argc = argc,
 				  .command = command_lookup(s->server, argv[0])};

@@ -118,10 +118,11 @@ acl_log_note(struct server *server, const struct session *client, const struct a
 static void
 reply_entry(const struct server *server, const struct acl_entry *e, struct resp_writer *w)
 {
-	static const char *const reasons[ACL_DENIAL_COUNT] = {[ACL_DENIED_COMMAND] = "command",
-							      [ACL_DENIED_KEY] = "key",
-							      [ACL_DENIED_CHANNEL] = "channel",
-							      [ACL_DENIED_AUTH] = "auth"};
+	static const char *const reasons[ACL_DENIAL_COUNT] = {
+		[ACL_DENIED_DATABASE] = "database", [ACL_DENIED_COMMAND] = "command",
+		[ACL_DENIED_KEY] = "key",           [ACL_DENIED_CHANNEL] = "channel",
+		[ACL_DENIED_AUTH] = "auth",         [ACL_DENIED_CERTIFICATE] = "tls-cert",
+	};
 	uint64_t age_ms = elapsed(e->wall_us, server_wall_us(server)) / 1000;
 
 	resp_map(w, 10);

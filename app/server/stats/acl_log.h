@@ -21,7 +21,7 @@ struct session;
 struct acl_event {
 	enum acl_denial reason;
 	bool in_script;
-	struct span object; /* the command, key or channel */
+	struct span object; /* the command, database, key or channel */
 	struct span user;
 };
 

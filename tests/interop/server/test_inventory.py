@@ -44,6 +44,8 @@ OUR_FIELDS = {
     "simple scripts can run without Lua": "short_script_fallbacks short_script_runs",
     "denials by ACL, as Redis 7.2 counts them":
         "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",
+    "denials of databases and the expiry of certificates, as Valkey 9.1 shows them":
+        "acl_access_denied_db",
     "clients choose a replica by it, as in Valkey 8.1": "availability_zone",
     "fields of Redis 7.4 and Valkey 8":
         "evicted_scripts pubsub_clients total_blocking_keys total_blocking_keys_on_nokey total_watched_keys watching_clients",

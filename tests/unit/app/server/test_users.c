@@ -86,9 +86,9 @@ END_TEST
 
 START_TEST(rules_that_cannot_be_enforced_or_saved_are_refused)
 {
-	static const char *const lines[] = {"ACL SETUSER app db=0",
-					    "ACL SETUSER app resetdbs",
-					    "ACL SETUSER app (+get db=1)",
+	static const char *const lines[] = {"ACL SETUSER app db=0,",
+					    "ACL SETUSER app resetdbs db=-1",
+					    "ACL SETUSER app (+get db=2147483648)",
 					    "ACL SETUSER app (~a))",
 					    "ACL SETUSER app (~\"a\")",
 					    "ACL SETUSER app -@all +echo|a\nb",
@@ -102,11 +102,45 @@ START_TEST(rules_that_cannot_be_enforced_or_saved_are_refused)
 }
 END_TEST
 
+START_TEST(only_the_select_of_a_restricted_user_stands_alone)
+{
+	setup();
+	session_fixture_identify(&members[1], "SELECT 1");
+	ck_assert(!call_stands_alone(&members[1].call));
+	ADMIN("ACL SETUSER app db=1");
+	session_fixture_identify(&members[1], "SELECT 1");
+	ck_assert(call_stands_alone(&members[1].call));
+	teardown();
+}
+END_TEST
+
+/* The replies are those of Valkey 9.1.2. */
+START_TEST(a_key_cannot_leave_or_enter_a_forbidden_database)
+{
+	static const char *const from_0[] = {"MOVE k 1", "COPY k k DB 1", "COPY k j", "SWAPDB 0 1"};
+	static const char *const from_1[] = {"MOVE k 0",           "COPY k j REPLACE DB 0",
+					     "SWAPDB 1 0",         "COPY k j DB 1 DB 0",
+					     "COPY k j DB 0 DB 1", "FLUSHALL"};
+	setup();
+	ADMIN("ACL SETUSER app db=1,2");
+	for (size_t i = 0; i < sizeof(from_0) / sizeof(from_0[0]); i++)
+		BEGINS(CLIENT(from_0[i]), "-NOPERM No permissions to access database");
+	BEGINS(CLIENT("SELECT 1"), "+OK");
+	for (size_t i = 0; i < sizeof(from_1) / sizeof(from_1[0]); i++)
+		BEGINS(CLIENT(from_1[i]), "-NOPERM No permissions to access database");
+	BEGINS(CLIENT("SET 0 v"), "+OK");
+	BEGINS(CLIENT("COPY 0 3 DB 2"), ":1"); /* keys are not numbers of databases */
+	BEGINS(CLIENT("MOVE 0 2"), ":1");
+	BEGINS(CLIENT("SELECT 16"), "-ERR DB index is out of range");
+	teardown();
+}
+END_TEST
+
 START_TEST(a_change_without_memory_changes_nothing)
 {
 	static const char *const changes[] = {
 		"ACL SETUSER app >new (+get ~a &b ) -set -debug +debug|sleep",
-		"ACL SETUSER app resetkeys %R~c", "ACL SETUSER other on",
+		"ACL SETUSER app resetkeys %R~c db=1,0", "ACL SETUSER other on",
 		"CONFIG SET requirepass x"};
 	char before[1024];
 	setup();
@@ -162,6 +196,8 @@ main(void)
 			 a_subcommand_without_a_row_needs_all_subcommands,
 			 a_new_user_does_not_inherit_the_sessions_of_a_deleted_one,
 			 rules_that_cannot_be_enforced_or_saved_are_refused,
+			 only_the_select_of_a_restricted_user_stands_alone,
+			 a_key_cannot_leave_or_enter_a_forbidden_database,
 			 a_change_without_memory_changes_nothing,
 			 the_recorded_acl_file_loads_and_is_saved_unchanged);
 }
