@@ -159,11 +159,9 @@ const struct directive config_table[] = {
 	DIRECTIVE("tls-session-cache-timeout", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "300"),
 		  READ(tls.session_cache_timeout_s)),
 	DIRECTIVE("tls-auth-clients-user", WORD("CN, URI, off", "off"),
-		  ONLY("off", "a certificate does not log a client in: use tls-auth-clients-user "
-			      "off, and AUTH")),
-	DIRECTIVE("tls-auto-reload-interval", NUMBER(0, INT_MAX, "0"),
-		  ONLY("0", "certificates are not watched: use tls-auto-reload-interval 0, and "
-			    "renew them with CONFIG SET tls-cert-file")),
+		  READ(tls.auth_clients_user)),
+	DIRECTIVE("tls-auto-reload-interval", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "0"),
+		  READ(tls.auto_reload_interval_s)),
 	/* the process */
 	DIRECTIVE("eal-args", FLAGS(FIXED | WORDS), TEXT(""), READ(eal_args)),
 	DIRECTIVE("daemonize", FLAGS(FIXED), YES_NO("no"), READ(daemonize)),

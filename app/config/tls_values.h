@@ -17,10 +17,12 @@ struct tls_values {
 	char ca_cert_file[TLS_TEXT_MAX], ca_cert_dir[TLS_TEXT_MAX];
 	char dh_params_file[TLS_TEXT_MAX];
 	char auth_clients[sizeof("optional")]; /* or "yes", or "no" */
+	char auth_clients_user[sizeof("off")]; /* or "CN", or "URI" */
 	char protocols[TLS_TEXT_MAX];
 	char ciphers[TLS_CIPHERS_MAX];   /* up to TLS 1.2 */
 	char ciphersuites[TLS_TEXT_MAX]; /* TLS 1.3 */
 	bool prefer_server_ciphers;
 	bool session_caching;
 	uint32_t session_cache_size, session_cache_timeout_s;
+	uint32_t auto_reload_interval_s; /* 0: the files are not watched */
 };

@@ -3,11 +3,25 @@
 
 #include <sched.h>
 #include <sys/resource.h>
+#include <time.h>
 
 #include "app/env/thread.h"
 #include "proto/base/assert.h"
 
 #define BACKGROUND_NICE 10
+
+/* Returns false after a signal, or when the next tick is due. */
+static bool
+await_post(struct worker *worker)
+{
+	struct timespec until;
+	if (worker->tick == NULL)
+		return sem_wait(&worker->posted) == 0;
+	worker->tick(worker->owner);
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	until.tv_sec++;
+	return sem_clockwait(&worker->posted, CLOCK_MONOTONIC, &until) == 0;
+}
 
 static void *
 work(void *argument)
@@ -16,8 +30,8 @@ work(void *argument)
 	if (worker->background)
 		setpriority(PRIO_PROCESS, 0, BACKGROUND_NICE); /* a failure is harmless */
 	for (;;) {
-		if (sem_wait(&worker->posted) < 0)
-			continue; /* a signal has interrupted it */
+		if (!await_post(worker))
+			continue;
 		uint32_t next = atomic_load(&worker->finished);
 		if (next == atomic_load(&worker->submitted))
 			return NULL;

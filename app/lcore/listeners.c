@@ -26,7 +26,10 @@ load_files(struct tls_context *context, const struct config *config, char error[
 		.dir = config->dir,
 		.verifies_nodes = config->tls_cluster || config->tls_replication,
 	};
-	return !config_uses_tls(config) || tls_context_load(context, &source, error);
+	if (config_uses_tls(config))
+		return tls_context_load(context, &source, error);
+	tls_context_retire(context);
+	return true;
 }
 
 static bool

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <time.h>
 
 #include <rte_cycles.h>
 #include <rte_mempool.h>
@@ -364,6 +365,20 @@ node_memory(void *data_lcore, struct node_memory *out)
 	out->links = d->cluster != NULL ? cluster_node_links_memory(d->cluster) : 0;
 }
 
+static void
+certificate_lines(struct text *t, struct tls_context *context)
+{
+	static const char *const names[TLS_USE_COUNT] = {
+		[TLS_USE_SERVER] = "server", [TLS_USE_CLIENT] = "client", [TLS_USE_CA] = "ca"};
+	const int64_t now_s = time(NULL);
+	for (unsigned use = 0; use < TLS_USE_COUNT; use++) {
+		const struct tls_expiry e = tls_context_expiry(context, (enum tls_use)use);
+		text_add(t, "tls_%s_cert_serial:%s\r\ntls_%s_cert_expires_in_seconds:%ld\r\n",
+			 names[use], e.serial[0] != '\0' ? e.serial : "none", names[use],
+			 e.unix_s > now_s ? e.unix_s - now_s : 0);
+	}
+}
+
 void
 node_info(void *data_lcore, const char *section, const struct node_figures *figures, struct text *t)
 {
@@ -387,6 +402,8 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 	} else if (strcmp(section, "stats") == 0) {
 		repl_syncs_info(d->repl.node, t);
 		text_add(t, "migrate_cached_sockets:%lu\r\n", figures->migrate_links);
+	} else if (strcmp(section, "tls") == 0) {
+		certificate_lines(t, &d->node->listeners.tls_context);
 	} else if (strcmp(section, "dpdk") == 0) {
 		lcore_lines(t, d, figures);
 		stack_lines(t, d, figures);

@@ -84,6 +84,15 @@ layer_set_deadline(struct layer *layer, uint64_t in_us)
 		set_timer(layer, in_us);
 }
 
+uint64_t
+layer_time_left(const struct layer *layer)
+{
+	uint64_t now_us = layer->provider->stack->now_us;
+	if (layer->deadline_us == UINT64_MAX)
+		return UINT64_MAX;
+	return layer->deadline_us > now_us ? layer->deadline_us - now_us : 0;
+}
+
 static void
 leave_list(struct conn_ready_list *list, struct conn *conn)
 {
@@ -224,6 +233,15 @@ upper_release(struct conn *upper)
 	if (conn_unread(upper) > 0) /* as for TCP: the peer must learn that bytes were lost */
 		upper_abort(upper);
 	upper_close(upper);
+}
+
+bool
+conn_next_peer_name(const struct conn *conn, enum peer_name kind, unsigned *cursor,
+		    struct span *name)
+{
+	struct layer *layer = conn->flags & CONN_UPPER ? layer_of(conn) : NULL;
+	return layer != NULL && layer->provider->peer_name != NULL &&
+	       layer->provider->peer_name(layer, kind, cursor, name);
 }
 
 /* ---- towards the peer ---- */

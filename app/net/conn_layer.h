@@ -33,6 +33,9 @@
 
 struct layer;
 
+/* These are the names that a peer's certificate can have. */
+enum peer_name { PEER_COMMON_NAME, PEER_URI };
+
 /* One kind of layer on one stack. Its owner embeds it, and sets the functions and allocator. */
 struct layer_provider {
 	/* Puts a layer on a TCP connection, and returns the layer; NULL without memory. host is the
@@ -47,6 +50,9 @@ struct layer_provider {
 	void (*finish)(struct layer *layer);
 	/* Collects the work of a helper thread, in stack_tick() after layer_provider_ring(). */
 	void (*poll)(struct layer_provider *provider);
+	/* Does the work of conn_next_peer_name(). Only TLS has this. */
+	bool (*peer_name)(struct layer *layer, enum peer_name kind, unsigned *cursor,
+			  struct span *name);
 	struct allocator *allocator;
 
 	struct stack *stack;
@@ -88,6 +94,8 @@ bool layer_open(struct layer *layer, struct layer_provider *provider, struct con
 void layer_raise(struct layer *layer, uint8_t events);
 /* Resets the layer after that time; UINT64_MAX: never. It has no effect after a close. */
 void layer_set_deadline(struct layer *layer, uint64_t in_us);
+/* Returns the time until the deadline, or UINT64_MAX if there is none. */
+uint64_t layer_time_left(const struct layer *layer);
 /* Asks for a call of send(). */
 void layer_remind(struct layer *layer);
 
@@ -110,3 +118,8 @@ bool layer_write(struct layer *layer, struct span bytes);
  * queue and a FIN; reason is an enum tcp_event. With layer_abort() it sends a RST. */
 void layer_end(struct layer *layer, uint8_t reason);
 void layer_abort(struct layer *layer);
+
+/* Finds the next name in the verified certificate of any connection's peer. Begin with *cursor 0.
+ * The name may contain any bytes, and is valid until conn_release(). Returns false at the end. */
+bool conn_next_peer_name(const struct conn *conn, enum peer_name kind, unsigned *cursor,
+			 struct span *name);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/cmd/session_text.h"
+#include "app/serve/certificate_user.h"
 #include "app/serve/cork.h"
 #include "app/serve/park.h"
 #include "app/serve/places.h"
@@ -110,6 +111,7 @@ open_client(struct serve *serve, struct conn *conn, uint64_t now_us)
 		return false;
 	}
 	conn_head(conn)->user = client;
+	certificate_user_authenticate(server, &client->session, conn);
 	if (config->lcore_port != 0 && !session_is_local(&client->session) &&
 	    conn_head(conn)->local_port != config->port)
 		client->session.flags |= SESSION_ONE_LCORE;

@@ -2,7 +2,6 @@
  * does. Errors begin with the words of Redis. */
 #include "app/tls/context.h"
 
-#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,18 +37,6 @@ refuse(const struct loader *l, const char *format, ...)
 	snprintf(l->error + len, TLS_ERROR_MAX - len, ": %s",
 		 ERR_SYSTEM_ERROR(code) ? strerrordesc_np(ERR_GET_REASON(code)) : reason);
 	return false;
-}
-
-/* Returns NULL for a directive that is not set. */
-static const char *
-path_of(const struct loader *l, const char *name, char path[PATH_MAX])
-{
-	if (name[0] == '\0')
-		return NULL;
-	if (name[0] == '/')
-		return name;
-	snprintf(path, PATH_MAX, "%s/%s", l->source->dir, name);
-	return path;
 }
 
 static bool
@@ -111,10 +98,11 @@ use_identity(const struct loader *l, SSL_CTX *ctx, const struct tls_identity *id
 {
 	char path[PATH_MAX];
 	SSL_CTX_set_default_passwd_cb(ctx, give_passphrase);
-	if (SSL_CTX_use_certificate_chain_file(ctx, path_of(l, identity->cert_file, path)) != 1)
+	if (SSL_CTX_use_certificate_chain_file(ctx,
+					       tls_path(l->source, identity->cert_file, path)) != 1)
 		return refuse(l, "Failed to load certificate: %s", identity->cert_file);
 	SSL_CTX_set_default_passwd_cb_userdata(ctx, (void *)(uintptr_t)identity->key_file_pass);
-	int loaded = SSL_CTX_use_PrivateKey_file(ctx, path_of(l, identity->key_file, path),
+	int loaded = SSL_CTX_use_PrivateKey_file(ctx, tls_path(l->source, identity->key_file, path),
 						 SSL_FILETYPE_PEM);
 	SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
 	if (loaded != 1)
@@ -131,8 +119,8 @@ trust_authorities(const struct loader *l, SSL_CTX *ctx)
 {
 	const struct tls_values *tls = l->source->tls;
 	char file_path[PATH_MAX], dir_path[PATH_MAX];
-	const char *file = path_of(l, tls->ca_cert_file, file_path);
-	const char *dir = path_of(l, tls->ca_cert_dir, dir_path);
+	const char *file = tls_path(l->source, tls->ca_cert_file, file_path);
+	const char *dir = tls_path(l->source, tls->ca_cert_dir, dir_path);
 	if (file == NULL && dir == NULL)
 		return (strcmp(tls->auth_clients, "no") == 0 && !l->source->verifies_nodes) ||
 		       refuse(l,
@@ -165,7 +153,7 @@ use_dh_parameters(const struct loader *l, SSL_CTX *ctx)
 		SSL_CTX_set_dh_auto(ctx, 1);
 		return true;
 	}
-	BIO *file = BIO_new_file(path_of(l, tls->dh_params_file, path), "r");
+	BIO *file = BIO_new_file(tls_path(l->source, tls->dh_params_file, path), "r");
 	EVP_PKEY *parameters = file != NULL ? PEM_read_bio_Parameters(file, NULL) : NULL;
 	BIO_free(file);
 	if (parameters != NULL && EVP_PKEY_is_a(parameters, "DH") &&
@@ -199,11 +187,16 @@ configure_server(const struct loader *l, SSL_CTX *ctx)
 }
 
 static bool
+has_client_identity(const struct tls_values *tls)
+{
+	return tls->client.cert_file[0] != '\0' && tls->client.key_file[0] != '\0';
+}
+
+static bool
 configure_client(const struct loader *l, SSL_CTX *ctx)
 {
 	const struct tls_values *tls = l->source->tls;
-	bool own = tls->client.cert_file[0] != '\0' && tls->client.key_file[0] != '\0';
-	return configure(l, ctx, own ? &tls->client : &tls->server);
+	return configure(l, ctx, has_client_identity(tls) ? &tls->client : &tls->server);
 }
 
 static int
@@ -224,27 +217,175 @@ exchange(SSL_CTX **a, SSL_CTX **b)
 	*b = was;
 }
 
+/* ---- loading ---- */
+
+/* This is what a load has read, before any connection uses it. */
+struct loaded {
+	SSL_CTX *server, *client;
+	struct tls_expiry expiry[TLS_USE_COUNT];
+};
+
+/* Call loaded_free() in either case. */
+static bool
+read_files(const struct loader *l, struct loaded *to)
+{
+	to->server = SSL_CTX_new(TLS_server_method());
+	to->client = SSL_CTX_new(TLS_client_method());
+	if (!configure_server(l, to->server) || !configure_client(l, to->client))
+		return false;
+	tls_expiry_add(&to->expiry[TLS_USE_SERVER], SSL_CTX_get0_certificate(to->server));
+	if (has_client_identity(l->source->tls))
+		tls_expiry_add(&to->expiry[TLS_USE_CLIENT], SSL_CTX_get0_certificate(to->client));
+	tls_expiry_add_authorities(&to->expiry[TLS_USE_CA], l->source,
+				   SSL_CTX_get_cert_store(to->server));
+	return true;
+}
+
+static void
+loaded_free(struct loaded *loaded)
+{
+	SSL_CTX_free(loaded->server); /* each connection has a reference of its own */
+	SSL_CTX_free(loaded->client);
+	ERR_clear_error();
+}
+
+static void
+set_expiry(struct tls_context *context, const struct tls_expiry expiry[TLS_USE_COUNT])
+{
+	pthread_mutex_lock(&context->expiry_lock);
+	memcpy(context->expiry, expiry, sizeof(context->expiry));
+	pthread_mutex_unlock(&context->expiry_lock);
+}
+
+/* The caller holds the lock. loaded gets the earlier settings. */
+static void
+install(struct tls_context *context, struct loaded *loaded, const struct tls_digest *digest)
+{
+	exchange(&context->server, &loaded->server);
+	exchange(&context->client, &loaded->client);
+	set_expiry(context, loaded->expiry);
+	context->watch.loaded = context->watch.seen = *digest;
+	context->watch.version++;
+}
+
 bool
 tls_context_load(struct tls_context *context, const struct tls_source *source,
 		 /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
 		 char error[TLS_ERROR_MAX])
 {
-	const struct loader l = {source, error};
-	SSL_CTX *server = SSL_CTX_new(TLS_server_method());
-	SSL_CTX *client = SSL_CTX_new(TLS_client_method());
-	bool loaded = configure_server(&l, server) && configure_client(&l, client);
-	if (loaded) {
+	bool watches = source->tls->auto_reload_interval_s > 0;
+	/* The digest comes first, so that the next check sees a change during the load. */
+	const struct tls_digest digest = watches ? tls_digest_of(source) : (struct tls_digest){0};
+	struct loaded loaded = {0};
+	bool usable = read_files(&(struct loader){source, error}, &loaded);
+	if (usable) {
 		pthread_mutex_lock(&context->lock);
-		exchange(&context->server, &server);
-		exchange(&context->client, &client);
+		install(context, &loaded, &digest);
 		context->verify_clients = verify_flags(source->tls->auth_clients);
+		context->watch.tls = *source->tls;
+		context->watch.verifies_nodes = source->verifies_nodes;
+		snprintf(context->watch.dir, sizeof(context->watch.dir), "%s", source->dir);
+		atomic_store(&context->check_at_us, watches ? 0 : UINT64_MAX);
 		pthread_mutex_unlock(&context->lock);
 	}
-	SSL_CTX_free(server); /* each connection has a reference of its own */
-	SSL_CTX_free(client);
-	ERR_clear_error();
-	return loaded;
+	loaded_free(&loaded);
+	return usable;
 }
+
+void
+tls_context_retire(struct tls_context *context)
+{
+	pthread_mutex_lock(&context->lock);
+	context->watch.version++;
+	atomic_store(&context->check_at_us, UINT64_MAX);
+	set_expiry(context, (struct tls_expiry[TLS_USE_COUNT]){0});
+	pthread_mutex_unlock(&context->lock);
+}
+
+struct tls_expiry
+tls_context_expiry(struct tls_context *context, enum tls_use use)
+{
+	pthread_mutex_lock(&context->expiry_lock);
+	struct tls_expiry expiry = context->expiry[use];
+	pthread_mutex_unlock(&context->expiry_lock);
+	return expiry;
+}
+
+/* ---- watching ---- */
+
+/* Copies the watch, if a check is due. No other thread then checks until end_check(). */
+static bool
+begin_check(struct tls_context *context, uint64_t now_us, struct tls_watch *copy)
+{
+	if (now_us < atomic_load(&context->check_at_us))
+		return false;
+	pthread_mutex_lock(&context->lock);
+	bool due = now_us >= atomic_load(&context->check_at_us);
+	if (due) {
+		*copy = context->watch;
+		atomic_store(&context->check_at_us, UINT64_MAX);
+	}
+	pthread_mutex_unlock(&context->lock);
+	return due;
+}
+
+/* Updates watch->seen. With TLS_RELOAD_DONE, loaded has the files that it describes. */
+static enum tls_reload
+check_files(struct tls_watch *watch, struct loaded *loaded,
+	    /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
+	    char error[TLS_ERROR_MAX])
+{
+	const struct tls_source source = {&watch->tls, watch->dir, watch->verifies_nodes};
+	const struct tls_digest earlier = watch->seen;
+	watch->seen = tls_digest_of(&source);
+	if (tls_digest_equal(&watch->seen, &watch->loaded))
+		return TLS_RELOAD_UNCHANGED;
+	if (!tls_digest_equal(&watch->seen, &earlier))
+		return TLS_RELOAD_POSTPONED;
+	bool usable = read_files(&(struct loader){&source, error}, loaded);
+	watch->seen = tls_digest_of(&source);
+	if (!tls_digest_equal(&watch->seen, &earlier))
+		return TLS_RELOAD_POSTPONED;
+	return usable ? TLS_RELOAD_DONE : TLS_RELOAD_FAILED;
+}
+
+/* Returns false, and changes nothing, if there has been a load since begin_check(). */
+static bool
+end_check(struct tls_context *context, const struct tls_watch *watch, struct loaded *loaded,
+	  uint64_t next_us)
+{
+	pthread_mutex_lock(&context->lock);
+	bool current = context->watch.version == watch->version;
+	if (current) {
+		context->watch.seen = watch->seen;
+		if (loaded != NULL)
+			install(context, loaded, &watch->seen);
+		atomic_store(&context->check_at_us, next_us);
+	}
+	pthread_mutex_unlock(&context->lock);
+	return current;
+}
+
+enum tls_reload
+tls_context_reload(struct tls_context *context, uint64_t now_us, char error[TLS_ERROR_MAX])
+{
+	struct tls_watch watch;
+	if (!begin_check(context, now_us, &watch))
+		return TLS_RELOAD_NOT_DUE;
+	struct loaded loaded = {0};
+	enum tls_reload result = check_files(&watch, &loaded, error);
+	uint64_t wait_us = result == TLS_RELOAD_POSTPONED
+				   ? TLS_SETTLE_US
+				   : watch.tls.auto_reload_interval_s * UINT64_C(1000000);
+	if (!end_check(context, &watch, result == TLS_RELOAD_DONE ? &loaded : NULL,
+		       now_us + wait_us))
+		result = TLS_RELOAD_POSTPONED;
+	loaded_free(&loaded);
+	explicit_bzero(&watch, sizeof(watch)); /* it has the passphrases */
+	return result;
+}
+
+/* ---- connections ---- */
 
 SSL *
 tls_context_begin(struct tls_context *context, enum tls_role role)
@@ -272,7 +413,9 @@ tls_context_begin(struct tls_context *context, enum tls_role role)
 void
 tls_context_init(struct tls_context *context)
 {
-	*context = (struct tls_context){.lock = PTHREAD_MUTEX_INITIALIZER};
+	*context = (struct tls_context){.lock = PTHREAD_MUTEX_INITIALIZER,
+					.check_at_us = UINT64_MAX,
+					.expiry_lock = PTHREAD_MUTEX_INITIALIZER};
 }
 
 void

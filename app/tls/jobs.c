@@ -1,5 +1,5 @@
-/* app/tls/jobs.c - what runs on the worker thread: a step of a handshake, or the end of a
- * session. */
+/* app/tls/jobs.c - what runs on the worker thread: a step of a handshake, the end of a session, or
+ * a check of the certificate files. */
 #include <string.h>
 #include <time.h>
 
@@ -86,6 +86,33 @@ tls_job_run(void *owner, void *job)
 	}
 	log_failure(owner, c);
 	tls_session_close(&c->session);
+}
+
+/* The lines have the words of Valkey, since monitoring looks for them. */
+void
+tls_job_tick(void *owner)
+{
+	const struct tls *tls = owner;
+	char error[TLS_ERROR_MAX];
+	struct timespec now;
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+	switch (tls_context_reload(tls->of.context, now_us, error)) {
+	case TLS_RELOAD_NOT_DUE:
+	case TLS_RELOAD_POSTPONED:
+		break;
+	case TLS_RELOAD_UNCHANGED:
+		log_debug("TLS reload skipped: materials unchanged");
+		break;
+	case TLS_RELOAD_FAILED:
+		log_warning(
+			"Background TLS reload failed, so the earlier certificates stay in use. %s",
+			error);
+		break;
+	case TLS_RELOAD_DONE:
+		log_notice("TLS materials reloaded successfully");
+		break;
+	}
 }
 
 void

@@ -2,7 +2,7 @@ openssl = dependency('openssl', version: '>=3.0.0', include_type: 'system')
 
 # What needs no DPDK is a library of its own, for the load generator on kernel sockets.
 tls_session_lib = static_library('tls_session',
-  files('context.c', 'memory.c', 'records.c', 'session.c'),
+  files('context.c', 'files.c', 'memory.c', 'records.c', 'session.c'),
   include_directories: root,
   dependencies: [openssl, proto_dep],
   c_args: march + whole)

@@ -10,6 +10,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
@@ -108,7 +109,61 @@ void
 tls_session_close(struct tls_session *session)
 {
 	SSL_free(session->ssl);
+	GENERAL_NAMES_free(session->alt_names);
 	session->ssl = NULL;
+	session->alt_names = NULL;
+}
+
+/* ---- the peer's names ---- */
+
+/* A resumed session has the certificate and the result of its first handshake. */
+static const X509 *
+verified_peer(const struct tls_session *session)
+{
+	bool verified = SSL_get_verify_result(session->ssl) == X509_V_OK;
+	return verified ? SSL_get0_peer_certificate(session->ssl) : NULL;
+}
+
+static void
+decode_alt_names(struct tls_session *session)
+{
+	const X509 *peer = verified_peer(session);
+	if (peer != NULL && SSL_is_server(session->ssl))
+		session->alt_names = X509_get_ext_d2i(peer, NID_subject_alt_name, NULL, NULL);
+}
+
+/* The length comes from the certificate, so "admin\0x" is not "admin". */
+static struct span
+bytes_of(const ASN1_STRING *string)
+{
+	return (struct span){ASN1_STRING_get0_data(string), (size_t)ASN1_STRING_length(string)};
+}
+
+bool
+tls_session_common_name(const struct tls_session *session, struct span *name)
+{
+	const X509 *peer = verified_peer(session);
+	const X509_NAME *subject = peer != NULL ? X509_get_subject_name(peer) : NULL;
+	int at = subject != NULL ? X509_NAME_get_index_by_NID(subject, NID_commonName, -1) : -1;
+	if (at < 0)
+		return false;
+	*name = bytes_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+	return name->len > 0;
+}
+
+bool
+tls_session_next_uri(const struct tls_session *session, unsigned *cursor, struct span *uri)
+{
+	while ((int)*cursor < sk_GENERAL_NAME_num(session->alt_names)) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(session->alt_names, (int)*cursor);
+		++*cursor;
+		if (name->type != GEN_URI)
+			continue;
+		*uri = bytes_of(name->d.uniformResourceIdentifier);
+		if (uri->len > 0)
+			return true;
+	}
+	return false;
 }
 
 /* ---- failures ---- */
@@ -201,6 +256,7 @@ tls_session_handshake(struct tls_session *session)
 		return TLS_BROKEN;
 	}
 	if (status == TLS_DONE) {
+		decode_alt_names(session);
 		ERR_clear_error(); /* a certificate's check may have left some */
 		SSL_free_buffers(session->ssl);
 		SSL_set_read_ahead(session->ssl, 1); /* one read for each record instead of two */

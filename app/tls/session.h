@@ -40,6 +40,7 @@ struct tls_session {
 	struct span input;  /* bytes from the peer; the calls advance it */
 	/* Takes bytes for the peer, and returns how many it has taken. */
 	size_t (*write)(struct tls_session *session, struct span bytes);
+	struct stack_st_GENERAL_NAME *alt_names; /* of a verified client, decoded; NULL: none */
 	enum tls_failure failure;
 	unsigned long error; /* OpenSSL's code for the failure; 0: none */
 };
@@ -53,6 +54,10 @@ void tls_session_close(struct tls_session *session);
 /* Continues the handshake. After TLS_DONE, what remains of the input begins with a record. */
 enum tls_status tls_session_handshake(struct tls_session *session);
 bool tls_session_was_resumed(const struct tls_session *session);
+/* These find names in the peer's certificate, if the finished handshake has verified one. They
+ * allocate nothing, and a name is valid until tls_session_close(). *cursor begins at 0. */
+bool tls_session_common_name(const struct tls_session *session, struct span *name);
+bool tls_session_next_uri(const struct tls_session *session, unsigned *cursor, struct span *uri);
 /* Decrypts at most one record. With TLS_DONE, *len is the number of bytes, which is not 0. */
 enum tls_status tls_session_read(struct tls_session *session, uint8_t *to, size_t room,
 				 size_t *len);

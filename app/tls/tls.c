@@ -231,18 +231,37 @@ on_finish(struct layer *layer)
 
 /* ---- the handshake ---- */
 
+static void
+suspend_deadline(struct tls_conn *c)
+{
+	c->left_us = layer_time_left(&c->layer);
+	layer_set_deadline(&c->layer, UINT64_MAX);
+}
+
+/* No deadline shortens the queue, so a peer that has given up must not keep its place in it. */
+static bool
+is_abandoned(const struct tls_conn *c)
+{
+	return c->place == TLS_IN_QUEUE && c->session.ssl == NULL && c->ending != 0 &&
+	       !worker_has_room(&tls_of(c)->worker);
+}
+
 /* Decides what follows a step, or new events of the lower connection. */
 static void
 continue_handshake(struct tls_conn *c)
 {
 	struct layer *layer = &c->layer;
+	if (is_abandoned(c))
+		layer_end(layer, TCP_EVENT_RESET);
 	if (c->place != TLS_WITH_LCORE)
 		return;
 	/* A client's last message, its commands and its FIN may arrive together. */
-	if (conn_unread(layer->lower) > 0 && (c->session.ssl != NULL || !(c->ending & CONN_END)))
+	if (conn_unread(layer->lower) > 0 && (c->session.ssl != NULL || !(c->ending & CONN_END))) {
+		suspend_deadline(c);
 		enqueue(c);
-	else if (c->ending != 0)
+	} else if (c->ending != 0) {
 		layer_end(layer, TCP_EVENT_RESET);
+	}
 }
 
 static void
@@ -273,6 +292,7 @@ follow_step(struct tls_conn *c)
 		open_records(c);
 		break;
 	case TLS_NEEDS_INPUT:
+		layer_set_deadline(&c->layer, c->left_us);
 		continue_handshake(c);
 		break;
 	case TLS_NEEDS_ROOM: /* a long chain of certificates */
@@ -350,6 +370,17 @@ on_send(struct layer *layer)
 		layer_abort(layer);
 }
 
+static bool
+on_peer_name(struct layer *layer, enum peer_name kind, unsigned *cursor, struct span *name)
+{
+	const struct tls_conn *c = conn_of(layer);
+	if (c->state != TLS_OPEN)
+		return false;
+	if (kind == PEER_URI)
+		return tls_session_next_uri(&c->session, cursor, name);
+	return (*cursor)++ == 0 && tls_session_common_name(&c->session, name);
+}
+
 static struct layer *
 on_secure(struct layer_provider *provider, struct conn *lower, const struct span *host)
 {
@@ -364,6 +395,7 @@ on_secure(struct layer_provider *provider, struct conn *lower, const struct span
 	*c = (struct tls_conn){.layer.provider = provider,
 			       .state = host != NULL ? TLS_CONNECTING : TLS_HANDSHAKE,
 			       .role = (uint8_t)(host != NULL ? TLS_CONNECTS : tls->of.accepts),
+			       .left_us = UINT64_MAX,
 			       .peer = conn_head(lower)->remote_address,
 			       .peer_port = conn_head(lower)->remote_port};
 	if (host_len > 0)
@@ -393,9 +425,11 @@ tls_create(const struct tls_options *options)
 						.send = on_send,
 						.finish = on_finish,
 						.poll = on_poll,
+						.peer_name = on_peer_name,
 						.allocator = options->allocator};
 	tls->worker = (struct worker){.run = tls_job_run,
 				      .notify = tls_job_notify,
+				      .tick = tls_job_tick,
 				      .owner = tls,
 				      .jobs_max = TLS_JOBS_MAX};
 	TAILQ_INIT(&tls->queue);

@@ -4,11 +4,12 @@
  *                            (worker)                                          (lcore)   (worker)
  *
  * T1  The lcore only encrypts and decrypts records. Its worker thread does the handshakes, frees
- *     OpenSSL's state and writes the log.
+ *     OpenSSL's state, reloads changed certificates and writes the log.
  * T2  At most TLS_JOBS_MAX connections are with the worker. Others wait, and handshakes that have
  *     begun go before new ones. Established connections never wait for the worker.
- * T3  An accepted connection is reset if its handshake takes more than TLS_HANDSHAKE_US. A user who
- *     connects has a timeout of its own.
+ * T3  An accepted connection is reset once its handshake has waited TLS_HANDSHAKE_US for the peer.
+ *     The time in the queue and with the worker does not count. A user who connects has a timeout
+ *     of its own.
  * T4  OpenSSL refuses each attempt to renegotiate with an alert, which no output limit counts. So a
  *     peer that causes one while the send queue is full is reset.
  */

@@ -32,12 +32,13 @@ struct tls_conn {
 	struct tls_session session;
 	struct tls_step *step; /* NULL: the worker's job is to close the session */
 	struct records records;
-	uint8_t state;  /* enum tls_state */
-	uint8_t place;  /* enum tls_place */
-	uint8_t role;   /* enum tls_role */
-	uint8_t ending; /* CONN_PEER_DONE and CONN_END, once the lower connection has had them */
-	bool peer_done; /* the user has been told */
-	bool finished;  /* the layer is gone: the session remains to be closed */
+	uint8_t state;    /* enum tls_state */
+	uint8_t place;    /* enum tls_place */
+	uint8_t role;     /* enum tls_role */
+	uint8_t ending;   /* CONN_PEER_DONE and CONN_END, once the lower connection has had them */
+	bool peer_done;   /* the user has been told */
+	bool finished;    /* the layer is gone: the session remains to be closed */
+	uint64_t left_us; /* of the handshake's time, while its deadline is suspended (T3) */
 	TAILQ_ENTRY(tls_conn) link;
 	/* The rest never changes. */
 	struct address peer;
@@ -71,3 +72,4 @@ tls_of(const struct tls_conn *c)
 /* These are the functions of tls->worker; owner is the struct tls, and job a struct tls_conn. */
 void tls_job_run(void *owner, void *job);
 void tls_job_notify(void *owner);
+void tls_job_tick(void *owner);

@@ -198,6 +198,7 @@ static const struct {
 	{"latencystats", "Latencystats", info_latencystats, true },
 	{"cluster",      "Cluster",      info_cluster,      false},
 	{"keyspace",     "Keyspace",     info_keyspace,     false},
+	{"tls",          "TLS",          info_nothing,      true },
 	{"dpdk",         "Dpdk",         info_nothing,      false},
 };
 

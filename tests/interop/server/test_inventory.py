@@ -45,7 +45,8 @@ OUR_FIELDS = {
     "denials by ACL, as Redis 7.2 counts them":
         "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",
     "denials of databases and the expiry of certificates, as Valkey 9.1 shows them":
-        "acl_access_denied_db",
+        "acl_access_denied_db tls_ca_cert_expires_in_seconds tls_ca_cert_serial tls_client_cert_expires_in_seconds "
+        "tls_client_cert_serial tls_server_cert_expires_in_seconds tls_server_cert_serial",
     "clients choose a replica by it, as in Valkey 8.1": "availability_zone",
     "fields of Redis 7.4 and Valkey 8":
         "evicted_scripts pubsub_clients total_blocking_keys total_blocking_keys_on_nokey total_watched_keys watching_clients",

@@ -2,6 +2,7 @@
  * tests/interop/transports has the tests against other implementations. */
 #include "app/net/conn_layer.h"
 #include "app/tls/memory.h"
+#include "app/tls/tls_internal.h"
 #include "tests/unit/app/tls/pair.h"
 
 #define LONG_STREAM (700u * 1000)
@@ -226,6 +227,111 @@ START_TEST(more_handshakes_than_the_worker_takes_all_finish)
 }
 END_TEST
 
+static void
+send_text(struct conn *conn, struct span text)
+{
+	uint8_t *at, *end;
+	ck_assert(conn_room(conn, (uint32_t)text.len, &at, &end));
+	memcpy(at, text.at, text.len);
+	conn_commit(conn, at + text.len);
+}
+
+static bool
+worker_is_idle(const struct host *host)
+{
+	const struct tls *tls = host->tls;
+	return TAILQ_EMPTY(&tls->queue) && tls->worker.collected == tls->worker.submitted;
+}
+
+/* Connects, and sends the start of a ClientHello. */
+static struct conn *
+begin_hello(struct pair *p)
+{
+	struct conn *conn = connect_plain(p);
+	pair_run(p, 10, 3);
+	send_text(conn, SPAN("\x16\x03\x01\x02\x00"));
+	pair_run(p, 10, 3);
+	return conn;
+}
+
+/* The worker needs the context's lock for the first step of a handshake. */
+START_TEST(the_handshake_timeout_counts_only_the_time_of_the_peer)
+{
+	struct pair p;
+	pair_open(&p, "", 1);
+	pthread_mutex_lock(&p.context.lock);
+	struct conn *slow = begin_hello(&p);
+	for (unsigned i = 0; i < TLS_JOBS_MAX + 1; i++)
+		begin_hello(&p);
+	struct conn *gives_up = begin_hello(&p);
+	pair_run(&p, 3 * TLS_HANDSHAKE_US, 100);
+	ck_assert_uint_eq(figures_of(&p.server).waiting, 3);
+	conn_close(gives_up, p.now_us);
+	pair_run(&p, 1000, 10);
+	ck_assert_uint_eq(figures_of(&p.server).waiting, 2);
+	ck_assert_uint_eq(figures_of(&p.server).failed[TLS_FAILED_CLOSED], 1);
+	pthread_mutex_unlock(&p.context.lock);
+	PAIR_AWAIT(&p, worker_is_idle(&p.server));
+
+	pair_run(&p, TLS_HANDSHAKE_US - 1000000, 100);
+	ck_assert_uint_eq(figures_of(&p.server).failed[TLS_FAILED_TIMEOUT], 0);
+	send_text(slow, SPAN("\x01")); /* another byte gains no time */
+	pair_run(&p, 10, 3);
+	PAIR_AWAIT(&p, worker_is_idle(&p.server));
+	pair_run(&p, 2000000, 20);
+	ck_assert(conn_head(slow)->end & TCP_EVENT_RESET);
+	ck_assert_uint_eq(figures_of(&p.server).failed[TLS_FAILED_TIMEOUT], TLS_JOBS_MAX + 2);
+	pair_close(&p);
+}
+END_TEST
+
+static void
+replace_identity(const char *path)
+{
+	FILE *file = fopen(path, "w");
+	ck_assert_ptr_nonnull(file);
+	write_identity(file, 1);
+	fclose(file);
+}
+
+START_TEST(files_are_reloaded_when_they_have_changed_and_settled)
+{
+	const uint64_t interval_us = 60000000;
+	struct tls_values tls = {.server.cert_file = "/tmp/pollis-tls-XXXXXX",
+				 .auth_clients = "no",
+				 .auto_reload_interval_s = 60};
+	const char *path = tls.server.cert_file;
+	struct tls_context c;
+	char error[TLS_ERROR_MAX];
+	uint64_t now_us = 1;
+	close(mkstemp(tls.server.cert_file));
+	memcpy(tls.server.key_file, path, TLS_TEXT_MAX);
+	replace_identity(path);
+	tls_context_init(&c);
+	ck_assert(tls_context_load(&c, &(struct tls_source){&tls, ".", false}, error));
+	const void *first = c.server;
+#define AFTER(us, result) ck_assert_int_eq(tls_context_reload(&c, now_us += (us), error), result)
+	AFTER(0, TLS_RELOAD_UNCHANGED);
+	ck_assert_int_eq(truncate(path, 300), 0);
+	AFTER(interval_us - 1, TLS_RELOAD_NOT_DUE);
+	AFTER(1, TLS_RELOAD_POSTPONED);
+	AFTER(TLS_SETTLE_US, TLS_RELOAD_FAILED);
+	replace_identity(path);
+	AFTER(interval_us, TLS_RELOAD_POSTPONED);
+	replace_identity(path);
+	AFTER(TLS_SETTLE_US, TLS_RELOAD_POSTPONED);
+	ck_assert_ptr_eq(c.server, first);
+	AFTER(TLS_SETTLE_US, TLS_RELOAD_DONE);
+	ck_assert_ptr_ne(c.server, first);
+	AFTER(interval_us, TLS_RELOAD_UNCHANGED);
+	tls_context_retire(&c);
+	AFTER(interval_us, TLS_RELOAD_NOT_DUE);
+#undef AFTER
+	unlink(path);
+	tls_context_free(&c);
+}
+END_TEST
+
 static void *
 no_memory(struct allocator *a, size_t size)
 {
@@ -279,6 +385,8 @@ main(void)
 			 a_released_connection_gives_up_on_a_peer_that_does_not_read,
 			 a_silent_peer_is_reset_after_the_handshake_timeout,
 			 more_handshakes_than_the_worker_takes_all_finish,
+			 the_handshake_timeout_counts_only_the_time_of_the_peer,
+			 files_are_reloaded_when_they_have_changed_and_settled,
 			 without_memory_a_connection_is_reset_and_counted,
 			 a_syn_to_a_tls_port_that_closes_gives_no_plain_connection);
 }

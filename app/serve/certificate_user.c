@@ -1,0 +1,32 @@
+/* app/serve/certificate_user.c - the worker has verified and decoded the certificate during the
+ * handshake, so the lcore only compares names. */
+#include "app/serve/certificate_user.h"
+
+#include <string.h>
+
+#include "app/net/conn_layer.h"
+#include "app/server/stats/acl_log.h"
+#include "app/server/users.h"
+
+void
+certificate_user_authenticate(struct server *server, struct session *session,
+			      const struct conn *conn)
+{
+	const struct tls_values *tls = &server_config(server)->tls;
+	const char *field = tls->auth_clients_user;
+	if (!session_uses_tls(session) || strcmp(field, "off") == 0)
+		return;
+	enum peer_name kind = strcmp(field, "URI") == 0 ? PEER_URI : PEER_COMMON_NAME;
+	struct acl_event event = {.reason = ACL_DENIED_CERTIFICATE, .object = SPAN("")};
+	struct span name;
+	for (unsigned cursor = 0; conn_next_peer_name(conn, kind, &cursor, &name);) {
+		const struct acl_user *user = users_find(server, name);
+		if (user != NULL && user->enabled) {
+			users_authenticate(session, user);
+			return;
+		}
+		event.user = name;
+	}
+	if (event.user.len > 0)
+		acl_log_note(server, session, &event);
+}
