@@ -111,7 +111,9 @@ acl_log_note(struct server *server, const struct session *client, const struct a
 		e->id = atomic_fetch_add(&server->group->acl_entries, 1);
 	TAILQ_INSERT_HEAD(&log->entries, e, link);
 	log->count++;
-	while (log->count > (uint64_t)server->config.acllog_max_len)
+	log->limit = (uint64_t)server->config.acllog_max_len;
+	log->noted_us = e->wall_us;
+	while (log->count > log->limit)
 		drop(server, TAILQ_LAST(&log->entries, acl_entries));
 }
 
@@ -171,12 +173,25 @@ start_newest(const struct server_group *group, struct acl_entry **next)
 		next[i] = TAILQ_FIRST(&group->members[i]->acl_log.entries);
 }
 
+static uint64_t
+limit_at_last_event(const struct server_group *group)
+{
+	const struct acl_log *last = &group->members[0]->acl_log;
+	for (unsigned i = 1; i < group->count; i++) {
+		const struct acl_log *log = &group->members[i]->acl_log;
+		if (log->noted_us > last->noted_us ||
+		    (log->noted_us == last->noted_us && log->limit > last->limit))
+			last = log;
+	}
+	return last->limit;
+}
+
 /* Merges failures that two lcores have logged: the newer entry takes the older one's count. Entries
  * beyond acllog-max-len are dropped. Returns how many are left. */
 static size_t
 merge_repeats(const struct server_group *group)
 {
-	const size_t most = (size_t)group->members[0]->config.acllog_max_len;
+	const uint64_t most = limit_at_last_event(group);
 	struct acl_entry *next[SERVER_GROUP_MAX], *seen[SEARCHED_MAX], *e;
 	struct server *member;
 	size_t count = 0;

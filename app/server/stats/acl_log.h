@@ -2,8 +2,9 @@
  * (ACL LOG).
  *
  * Each lcore logs its own clients, up to acllog-max-len entries. ACL LOG merges the logs inside a
- * barrier, and applies that limit to the result. As in Redis, a failure that repeats within a
- * minute only raises a count, even if two lcores logged it. Without memory nothing is logged.
+ * barrier, and applies that limit to the result. As in Redis, a new limit applies from the next
+ * event on, and a failure that repeats within a minute only raises a count, even if two lcores
+ * logged it. Without memory nothing is logged.
  */
 #pragma once
 #include <stdbool.h>
@@ -39,6 +40,7 @@ struct acl_entry {
 struct acl_log {
 	TAILQ_HEAD(acl_entries, acl_entry) entries;
 	uint64_t count;
+	uint64_t limit, noted_us; /* acllog-max-len and the Unix time at the last event */
 };
 
 void acl_log_init(struct acl_log *log);
