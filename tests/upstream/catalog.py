@@ -289,12 +289,40 @@ VALKEY_COMMANDS = [
         geo hyperloglog bitops bitfield dump info-command introspection introspection-2 pause
         protocol slowlog commandlog latency-monitor tracking other lazyfree quit""".split()]
 
+VALKEY_SECURITY = [
+    TestFile("unit/acl", 15, stand_ins=(
+        Edit(r"exec \$::VALKEY_SERVER_BIN", "exec $::env(SUITE_SERVER) --check",
+             "pollis --check, where a test starts a server without a configuration file"),),
+             crash_valkey_9_1_0=(
+        "Validate subset of channels is prefixed with resetchannels flag",
+        "ACL LOAD does not leave dangling user pointer on protected clients",
+        "ACL load and save",
+        "ACL from config file and config rewrite",
+        "Deprecated ACL flags skip-sanitize-payload and sanitize-payload are accepted as no-ops")),
+    TestFile("unit/acl-v2", crash_valkey_9_1_0=(
+        "Test ACL LIST omits implicit alldbs",
+        "Test GEORADIUS duplicate STORE options check the final destination key",
+        "GEORADIUS duplicate STORE options cannot bypass key-level write ACL",
+        "Test COPY with database permissions",
+        "Test ACL DRYRUN with database permissions",
+        "ACL LOG records the offending dbid for db=denied commands",
+        "MOVE cannot leak data out of an unauthorized current DB",
+        "COPY cannot leak data out of an unauthorized current DB")),
+    TestFile("unit/cluster/acl", crash_valkey_9_1_0=(
+        "Test CLUSTER FLUSHSLOT with database permissions",)),
+]
+
+VALKEY_TLS = TestFile("unit/tls", 30, tls=True, crash_valkey_9_1_0=(
+    "TLS: Certificate CN with an embedded NUL does not authenticate as the truncated user",
+    "TLS: connTLSWritev stack overflow crash reproduction"))
+
 SUITES = {
     "redis": {"commands": COMMANDS, "standalone": STANDALONE, "cluster": CLUSTER,
               "integration": INTEGRATION, "security": SECURITY, "aof": AOF,
               "tls": [TestFile("unit/tls", tls=True)]},
     "valkey": {"cluster": VALKEY_CLUSTER, "commands": VALKEY_COMMANDS,
-               "aof": [TestFile("unit/wait", 60)]},
+               "security": VALKEY_SECURITY, "aof": [TestFile("unit/wait", 60)],
+               "tls": [VALKEY_TLS]},
 }
 
 

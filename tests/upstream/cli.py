@@ -5,6 +5,7 @@
   standalone   the same files without a cluster, where they use several databases
   cluster      the 31 files of tests/cluster, or 29 files of Valkey's tests/unit/cluster
   integration  the 13 replication files of tests/integration
+  security     the files on ACL and AUTH
   aof          4 files on the append-only file, or Valkey's tests/unit/wait.tcl
   tls          tests/unit/tls.tcl; it also needs Tcl's package tls
 

@@ -39,7 +39,7 @@ def row(file: TestFile, verdict: Verdict, ours: Result | None, with_known: bool)
         changes.insert(0, f"{file.instances} of 20 instances")
     if changes:
         remarks.append(f"for both servers: {', '.join(changes)}")
-    remarks += [f"not run against Valkey 9.1.0, which it crashes or hangs: {name}"
+    remarks += [f"not run against Valkey 9.1.0, which lacks a later fix: {name}"
                 for name in file.crash_valkey_9_1_0]
     if ours:
         remarks += [f"stand-in: {note}" for note in ours.stand_ins]

@@ -69,7 +69,8 @@ def attach(pid: int, tap: str, address: str, check: Sequence[str]) -> None:
 def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     """Prepares the network for a node, and returns its arguments."""
     lines = path.read_text("latin-1").splitlines()
-    port = int(value_of("port", lines, options)) or int(value_of("tls-port", lines, options))
+    tls_port = int(value_of("tls-port", lines, options) or 0)
+    port = int(value_of("port", lines, options)) or tls_port
     bus_port = int(value_of("cluster-port", lines, options) or 0) or port + BUS_PORT_OFFSET
     address, tap = f"10.99.{port >> 8}.{port & 255}", f"suite{port}"
     ours = [*options, "--ip", f"{address}/16", "--bind", "*", "--pidfile", "", "--profile",
@@ -77,7 +78,7 @@ def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     for name, default in (("cluster-announce-ip", HOST), ("maxclients", "1000")):
         if not value_of(name, lines, options):
             ours += [f"--{name}", default]
-    route((port, bus_port), address)
+    route(sorted({port, tls_port, bus_port} - {0}), address)
 
     pid = os.getpid()
     child = os.fork()

@@ -59,7 +59,7 @@ def make_certificates(home: pathlib.Path, source: Source) -> None:
     """Runs the suite's own script. It keeps the two files that would take it long to make."""
     (home / "tests/tls").mkdir(exist_ok=True)
     for command in ("openssl genpkey -genparam -algorithm DH -pkeyopt group:ffdhe2048 "
-                    "-out tests/tls/redis.dh".split(),
+                    f"-out tests/tls/{source.family}.dh".split(),
                     "openssl genrsa -out tests/tls/ca.key 2048".split(),
                     ["bash", str(source.path / "utils/gen-test-certs.sh")]):
         subprocess.run(command, cwd=home, check=True, capture_output=True, timeout=120)
