@@ -117,11 +117,13 @@ apply_settings(const struct persist_lcore *l)
 		idle_wake(&aof->writer.idle);
 	reply_fences_need(l->node->fences, FENCE_DURABLE, holds);
 	/* While writes are refused, a script or transaction must not wait for earlier ones. */
-	reply_fences_need(l->node->fences, FENCE_WRITTEN,
-			  on && !holds && config->aof_write_before_reply && aof->error == 0);
+	bool holds_writes = on && !holds && config->aof_write_before_reply && aof->error == 0;
+	reply_fences_need(l->node->fences, FENCE_WRITTEN, holds_writes);
+	atomic_store(&aof->writer.is_awaited,
+		     policy == AOF_SYNC_ALWAYS || (holds_writes && !is_replica));
 	aof->is_interrupted &= !on && aof->state != AOF_OFF;
 	aof->awaits_base = aof->is_interrupted && aof->hole == 0 &&
-			   (policy == AOF_SYNC_ALWAYS || aof_adopts(aof));
+			   (policy == AOF_SYNC_ALWAYS || aof_adopts(aof) || rdb_file_is_loading(l));
 }
 
 void

@@ -549,7 +549,7 @@ follow(struct aof_writer *w)
 		sync_in_background(w);
 	else if (now_us(w) >= due_us)
 		commit(w);
-	else if (wrote && reply_fences_in_file(w->node->fences) == UINT64_MAX)
+	else if (wrote && !atomic_load(&w->is_awaited))
 		relax_sleep(&w->ordered, 0, BATCH_US);
 	else if (atomic_load(&w->error) != 0)
 		sleep_until(w, sooner(w->retry_at_us, due_us));

@@ -60,14 +60,22 @@ hold(struct serve *serve, struct client *client)
 
 /* ---- what is held ---- */
 
+/* A replica's own writes do not reach its file. */
+static bool
+writes_wait(const struct serve *serve)
+{
+	if (fence_holds_writes(serve) && !server_is_replica(serve->of.server))
+		return true;
+	return serve->of.repl != NULL && !serve->draining &&
+	       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
+}
+
 void
 cork_choose(struct serve *serve)
 {
 	if (fence_is_needed(serve))
 		serve->corks = CORKS_ALL;
-	else if (fence_holds_writes(serve) ||
-		 (serve->of.repl != NULL && !serve->draining &&
-		  repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS))
+	else if (writes_wait(serve))
 		serve->corks = CORKS_WRITES;
 	else
 		serve->corks = CORKS_NOTHING;

@@ -156,6 +156,7 @@ void
 serve_acted(struct serve *serve, uint64_t now_us)
 {
 	serve_follow_fences(serve);
+	cork_choose(serve); /* the append-only file acts last in a barrier */
 	serve_return_acted(serve);
 	serve_run_group(serve);
 	serve_end_marked(serve, now_us);

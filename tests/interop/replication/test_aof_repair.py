@@ -86,6 +86,22 @@ def test_a_replica_follows_when_a_value_is_changed_in_any_file(tmp_path, name):
         check(b"right" in replica.mget(replica.keys()), "the replica has the new value")
 
 
+def test_a_replica_whose_file_was_changed_makes_a_full_sync(tmp_path):
+    with Node(*aof.OPTIONS, memory=256) as node, \
+            RedisServer(str(tmp_path), "--bind", "*", "--protected-mode", "no", *QUICK) as primary:
+        node.options += ["--replicaof", KERNEL_IP, primary.config_get("port")["port"]]
+        say(node.redis(), ["REPLICAOF", *node.options[-2:]])
+        await_link(primary, node.redis())
+        primary.set("key", "right")
+        await_link(primary, node.redis())
+        node.kill(signal.SIGTERM)
+        incr = aof.last_incr(node.folder)
+        incr.write_bytes(incr.read_bytes().replace(b"right", b"wrong"))
+        node.start()
+        await_link(primary, node.redis())
+        check(node.redis().get("key") == b"right", "it has the keys of its primary")
+
+
 @pytest.mark.shapes("three")
 def test_a_crash_is_not_taken_for_an_edit(tmp_path):
     with primary_and_replica(tmp_path) as (node, replica):
@@ -130,7 +146,7 @@ def shard(lab):
                            for who in everybody), "the cluster is up")
     primary, replica = (redis.Redis(*lab.address(n)) for n in (1, 2))
     await_link(primary, replica)
-    primary.mset({f"{{b}}{i}": i for i in range(100)})
+    wait_until(lambda: primary.mset({f"{{b}}{i}": i for i in range(100)}), "a write", tolerate=(redis.ResponseError,))
     return primary, replica
 
 
@@ -149,6 +165,23 @@ def test_a_primary_does_not_hand_over_after_going_back_in_time():
         lab.start(1)
         wait_until(lambda: lab.ask(1, "DBSIZE") == lab.ask(2, "DBSIZE"), "both have the same keys", tolerate=(Down,))
         check(lab.ask(2, "DBSIZE") == 100 and lab.ask(1, "ROLE")[0] == b"master", "those of the file")
+
+
+def test_a_repaired_primary_with_sync_replication_goes_on_after_takeover():
+    options = (*aof.OPTIONS, *QUICK, "--cluster-node-timeout", "15000")
+    with Cluster(2, 1, options, own_options=lambda who: ["--sync-replication", "yes"] * (who != "r1")) as lab:
+        primary, _ = shard(lab)
+        wait_until(primary.flushall, "the mistake", tolerate=(redis.ResponseError,))
+        for who in (1, 2):
+            lab.kill(who, signal.SIGTERM)
+        incr = pathlib.Path(lab.path(1, aof.FOLDER), "appendonly.aof.1.incr.aof")
+        incr.write_bytes(incr.read_bytes().partition(FLUSHALL)[0])
+        lab.start(1)
+        check(b"sync_whole:0" in lab.ask(1, "INFO"), "a node with changed files is not whole")
+        lab.ask(1, "CLUSTER", "FAILOVER", "TAKEOVER")
+        lab.start(2)
+        wait_until(lambda: lab.cli(1, "SET", "{b}later", "1").strip() == "OK", "writes are accepted", 30)
+        check(lab.ask(1, "DBSIZE") == lab.ask(2, "DBSIZE") == 101, "both have the keys of the file")
 
 
 def test_the_files_are_kept_when_a_primary_hands_over(tmp_path):
