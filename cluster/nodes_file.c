@@ -30,6 +30,7 @@ static const char *const status_texts[NODES_FILE_STATUS_COUNT] = {
 	[NODES_FILE_EMPTY] = "the file is empty",
 	[NODES_FILE_CUT_SHORT] =
 		"the file is truncated: it does not end with currentEpoch and lastVoteEpoch",
+	[NODES_FILE_NO_NEWLINE] = "the last epoch may be truncated (if it is not, add a newline)",
 	[NODES_FILE_BAD_LINE] = "a node needs eight fields",
 	[NODES_FILE_BAD_ID] = "invalid node ID",
 	[NODES_FILE_NODE_TWICE] = "duplicate node ID",
@@ -688,14 +689,19 @@ is_empty(struct span text)
 	return i == text.len;
 }
 
+static struct span
+last_line(struct span text)
+{
+	size_t before = find_last((struct span){text.at, text.len - 1}, '\n');
+	return before < text.len - 1 ? (struct span){text.at + before + 1, text.len - before - 1}
+				     : text;
+}
+
 static bool
 ends_with_epochs(struct span text)
 {
-	struct span line = {text.at, text.len - 1}, word;
-	size_t before = find_last(line, '\n');
-	if (before < line.len)
-		line = (struct span){line.at + before + 1, line.len - before - 1};
-	if (!word_next(&line, &word) || !word_is(word, "vars"))
+	struct span rest = last_line(text), line, word;
+	if (!cut(&rest, "\n", &line) || !word_next(&line, &word) || !word_is(word, "vars"))
 		return false;
 	unsigned found = 0;
 	while (word_next(&line, &word)) {
@@ -703,6 +709,49 @@ ends_with_epochs(struct span text)
 		found |= word_is(word, VAR_LAST_VOTE_EPOCH) ? 2u : 0u;
 	}
 	return found == 3;
+}
+
+static bool
+next_word_is(struct span *line, const char *expected)
+{
+	struct span word;
+	return word_next(line, &word) && word_is(word, expected);
+}
+
+static bool
+next_epoch(struct span *line, const char *name, struct span *digits, uint64_t *epoch)
+{
+	return next_word_is(line, name) && word_next(line, digits) &&
+	       number_at_most(*digits, EPOCH_MAX, epoch);
+}
+
+/* Judges a text whose last line lacks its newline (F3). No vote is beyond the current epoch, which
+ * usually proves that no digit is missing. */
+static enum nodes_file_status
+check_open_end(struct span text)
+{
+	struct span line = last_line(text), digits, more;
+	uint64_t current, vote;
+	if (!next_word_is(&line, "vars") ||
+	    !next_epoch(&line, VAR_CURRENT_EPOCH, &digits, &current) ||
+	    !next_epoch(&line, VAR_LAST_VOTE_EPOCH, &digits, &vote) || word_next(&line, &more))
+		return NODES_FILE_CUT_SHORT;
+	bool ends_in_number = digits.at + digits.len == text.at + text.len;
+	return ends_in_number && vote != 0 && vote <= current / 10 ? NODES_FILE_NO_NEWLINE
+								   : NODES_FILE_OK;
+}
+
+/* Shortens the text to the lines that count, unless it is cut short. */
+static enum nodes_file_status
+take_complete(struct span *text)
+{
+	struct span whole = whole_lines(*text);
+	if (whole.len > 0 && ends_with_epochs(whole)) {
+		*text = whole;
+		return NODES_FILE_OK;
+	}
+	return memchr(text->at, '\0', text->len) != NULL ? NODES_FILE_CUT_SHORT
+							 : check_open_end(*text);
 }
 
 static enum nodes_file_status
@@ -759,10 +808,9 @@ nodes_file_read(struct cluster *c, struct span text, uint32_t *line)
 	*line = 0;
 	if (is_empty(text))
 		return NODES_FILE_EMPTY;
-	text = whole_lines(text);
-	if (text.len == 0 || !ends_with_epochs(text))
-		return NODES_FILE_CUT_SHORT;
-	enum nodes_file_status status = read_pass(&r, text, false);
+	enum nodes_file_status status = take_complete(&text);
+	if (status == NODES_FILE_OK)
+		status = read_pass(&r, text, false);
 	if (status == NODES_FILE_OK && !r.myself_seen)
 		status = NODES_FILE_NO_MYSELF;
 	if (status == NODES_FILE_OK)

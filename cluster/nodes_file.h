@@ -19,7 +19,8 @@
  * F2  We load what any of them wrote; fields behind the host name that we do
  *     not know are passed over.
  * F3  A text that was cut short at any byte is refused: the epochs stand at its end, and they must
- *     be there. Appended lines count if they are complete. Line ends at the end are what
+ *     be there. The newline behind them may be missing, unless a digit could be missing too.
+ *     Appended lines count if they are complete. Line ends at the end are what
  *     Redis 7.0 leaves when it is stopped between write and truncate; zeros, and what follows them,
  *     are what a power failure leaves of bytes that were not synced. Both are passed over.
  * F4  What is written is the decided state (view.h, live), so it is durable once this text is.
@@ -29,9 +30,10 @@
 
 enum nodes_file_status {
 	NODES_FILE_OK,
-	NODES_FILE_EMPTY,     /* nothing there: a new node */
-	NODES_FILE_CUT_SHORT, /* no whole line of epochs at the end */
-	NODES_FILE_BAD_LINE,  /* fewer than eight fields */
+	NODES_FILE_EMPTY,      /* nothing there: a new node */
+	NODES_FILE_CUT_SHORT,  /* no whole line of epochs at the end */
+	NODES_FILE_NO_NEWLINE, /* the text ends in lastVoteEpoch, which could have more digits */
+	NODES_FILE_BAD_LINE,   /* fewer than eight fields */
 	NODES_FILE_BAD_ID,
 	NODES_FILE_NODE_TWICE,
 	NODES_FILE_TOO_MANY_NODES,
@@ -80,6 +82,6 @@ size_t nodes_file_write_slots(const struct cluster *c, void *at, size_t size);
 
 /* Loads the text into c, which must be fresh from cluster_format(). Our ports, names, no-failover
  * flag and configured address come from the configuration, all else from the file. On failure *line
- * is the bad line, counted from 1, or 0 for NODES_FILE_EMPTY and NODES_FILE_CUT_SHORT, and c must
+ * is the bad line, counted from 1, or 0 if the text is empty or cut short, and c must
  * be formatted again. Nothing points into text afterwards. */
 enum nodes_file_status nodes_file_read(struct cluster *c, struct span text, uint32_t *line);

@@ -492,7 +492,7 @@ static void
 refuse_every_prefix(struct span text)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
-	for (size_t len = 0; len < text.len; len++) {
+	for (size_t len = 0; len < text.len - strlen("\n"); len++) {
 		uint32_t line;
 		uint8_t *copy = malloc(len + 1);
 		memcpy(copy, text.at, len);
@@ -515,6 +515,27 @@ START_TEST(a_file_cut_short_anywhere_is_refused)
 		for (unsigned node = 1; node <= 6; node++)
 			refuse_every_prefix(golden(versions[v], node));
 	refuse_every_prefix(span_of(two_nodes));
+	refuse_every_prefix(span_of(ME "\nvars currentEpoch 100 lastVoteEpoch 100\n"));
+}
+END_TEST
+
+START_TEST(the_last_newline_may_be_missing)
+{
+	static const struct {
+		const char *text;
+		uint64_t current, vote;
+	} cases[] = {
+		{ME "\nvars currentEpoch 69 lastVoteEpoch 7",     69, 7},
+		{ME "\nvars currentEpoch 70 lastVoteEpoch 0",     70, 0},
+		{ME "\r\nvars currentEpoch 70 lastVoteEpoch 7\r", 70, 7},
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct cluster *c = view_new(NODES_MAX, &config);
+		read_ok(c, span_of(cases[i].text));
+		ck_assert_uint_eq(c->live.current_epoch, cases[i].current);
+		ck_assert_uint_eq(c->live.last_vote_epoch, cases[i].vote);
+		free(c);
+	}
 }
 END_TEST
 
@@ -551,7 +572,7 @@ static const struct {
 	{ME "\n",										   NODES_FILE_CUT_SHORT,         0},
 	{VARS ME "\n",									      NODES_FILE_CUT_SHORT,         0},
 	{ME "\nvars currentEpoch 9\n",							      NODES_FILE_CUT_SHORT,         0},
-	{ME "\nvars currentEpoch 9 lastVoteEpoch 7",                                                NODES_FILE_CUT_SHORT,         0},
+	{ME "\nvars currentEpoch 70 lastVoteEpoch 7",                                               NODES_FILE_NO_NEWLINE,        0},
 	{ME "\nvars currentEpoch 9 lastVoteEpoch\n",                                                NODES_FILE_BAD_VARS,          2},
 	{ME "\nvars currentEpoch x lastVoteEpoch 7\n",                                              NODES_FILE_BAD_NUMBER,        2},
 	{ME "\nvars currentEpoch 9 lastVoteEpoch -1\n",                                             NODES_FILE_BAD_NUMBER,        2},
@@ -661,7 +682,7 @@ main(void)
 		a_replica_without_a_shard_id_takes_its_primarys, old_forms_and_padding_are_read,
 		the_port_of_a_node_is_that_of_the_transport_of_our_bus,
 		whole_lines_behind_the_text_count, a_file_cut_short_anywhere_is_refused,
-		a_changed_byte_never_asserts, each_damage_has_its_word_and_line,
-		more_nodes_than_places_are_refused, the_longest_text_has_room_in_what_is_set_aside,
-		every_status_has_words);
+		the_last_newline_may_be_missing, a_changed_byte_never_asserts,
+		each_damage_has_its_word_and_line, more_nodes_than_places_are_refused,
+		the_longest_text_has_room_in_what_is_set_aside, every_status_has_words);
 }
