@@ -485,7 +485,7 @@ const struct directive config_table[] = {
 		  NUMBER(1, INT_MAX, "32"), READ(slot_migration_archived_max)),
 	DIRECTIVE("cluster-slot-migration-log-max-len", NUMBER(0, INT64_MAX, "1000"),
 		  READ(slot_migration_log_max)),
-	DIRECTIVE("slot-migration-max-failover-repl-bytes", NUMBER(-1, INT64_MAX, "0"),
+	DIRECTIVE("slot-migration-max-failover-repl-bytes", MEMORY(-1, "0"),
 		  READ(slot_migration_failover_bytes)),
 	DIRECTIVE("cluster-config-save-behavior", WORD("sync, best-effort", "best-effort"),
 		  READ(cluster_config_save_behavior)),

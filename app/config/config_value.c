@@ -1,4 +1,5 @@
 /* app/config/config_value.c - parses and formats the values of directives, by kind. */
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -82,7 +83,8 @@ take_word(const struct directive *row, const char *value, char word[CONFIG_WORD_
 static enum config_result
 take_number(const struct directive *row, const char *value, int64_t *n, char *error)
 {
-	if (row->kind == KIND_MEMORY && !config_parse_memory(value, n))
+	if (row->kind == KIND_MEMORY && !config_parse_memory(value, n) &&
+	    !(row->min < 0 && number_parse((const uint8_t *)value, strlen(value), n)))
 		return config_bad(error, "argument must be a memory value");
 	if (row->kind == KIND_NUMBER && !number_parse((const uint8_t *)value, strlen(value), n))
 		return config_bad(error, "argument couldn't be parsed into an integer");
@@ -151,6 +153,23 @@ store_words(char *at, size_t size, const char *text, char *error)
 	while ((text = config_next_word(text, word, sizeof(word))) != NULL)
 		len += (size_t)snprintf(at + len, size - len, "%s%s", len > 0 ? " " : "", word);
 	return CONFIG_OK;
+}
+
+/* Stores valid percentiles as Redis shows them: with at most 6 decimals, and no trailing zeros. */
+static enum config_result
+store_percentiles(char *at, size_t size, const char *text, char *error)
+{
+	char word[CONFIG_WORD_MAX], shown[CONFIG_VALUE_MAX] = "";
+	size_t len = 0;
+	while (len < size && (text = config_next_word(text, word, sizeof(word))) != NULL) {
+		len += (size_t)snprintf(shown + len, sizeof(shown) - len, "%s%f",
+					len > 0 ? " " : "", strtod(word, NULL));
+		while (shown[len - 1] == '0')
+			len--;
+		len -= shown[len - 1] == '.';
+		shown[len] = '\0';
+	}
+	return store_text(at, size, shown, error);
 }
 
 static bool
@@ -324,8 +343,13 @@ config_take(struct config *config, const struct directive *row, const char *valu
 	}
 	if (!text_is_valid(row, value, error))
 		return CONFIG_BAD_VALUE;
-	return row->flags & WORDS ? store_words(at, size, value, error)
-				  : store_text(at, size, value, error);
+	if (row->kind == KIND_PERCENTILES)
+		return store_percentiles(at, size, value, error);
+	enum config_result result = row->flags & WORDS ? store_words(at, size, value, error)
+						       : store_text(at, size, value, error);
+	for (char *c = at; row->kind == KIND_SLOT_METRICS && *c != '\0'; c++)
+		*c = (char)tolower((unsigned char)*c);
+	return result;
 }
 
 static void

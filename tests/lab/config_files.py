@@ -29,8 +29,9 @@ def file_options(folder: Path) -> list[str]:
 
 
 def node_command(folder: Path) -> Callable[[Node], list[str]]:
-    """For the argument command of Node."""
-    return lambda node: [*pollis_command(node.name, node.device, shape().lcores(), node.memory),
+    """For the argument command of Node. The node starts in folder."""
+    return lambda node: ["env", "-C", str(folder),
+                         *pollis_command(node.name, node.device, shape().lcores(), node.memory),
                          *file_options(folder), "--ip", f"{NODE_IP}/24", *shape().options]
 
 
