@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/config/config.h"
+#include "app/config/config_table.h"
 #include "tests/unit/runner.h"
 
 #define ERROR_SIZE   160
@@ -86,12 +86,17 @@ static bool
 change(struct config *config, const char *name, const char *initial)
 {
 	static const char *const tries[] = {
-		"local",        "clients",     "always",       "panic",    "relaxed",   "swapdb",
-		"absolute",     "optional",    "local1",       "hostname", "systemd",   "now force",
-		"1 2 3",        "allchannels", "volatile-ttl", "yes",      "no",        "7",
-		"1048577",      "busy",        "10.1.2.3/20",  "debug",    "a b\"\\\n", "10.1.2.3",
-		"normal 9 0 0", "any",         "generic"};
-	char error[ERROR_SIZE];
+		"now force", "1 2 3",        "volatile-ttl", "yes",         "no",
+		"7",         "1048577",      "busy",         "10.1.2.3/20", "a b\"\\\n",
+		"10.1.2.3",  "normal 9 0 0", "KEA"};
+	char error[ERROR_SIZE], word[CONFIG_WORD_MAX];
+	unsigned alias;
+	const char *words = config_row_of(span_of(name), &alias)->words;
+	while (words != NULL && (words = config_next_word(words, word, sizeof(word))) != NULL) {
+		word[strcspn(word, ",")] = '\0';
+		if (strcmp(word, initial) != 0)
+			return config_set(config, name, word, true, error) == CONFIG_OK;
+	}
 	for (size_t i = 0; i < COUNT(tries); i++)
 		if (strcmp(tries[i], initial) != 0 &&
 		    config_set(config, name, tries[i], true, error) == CONFIG_OK)
