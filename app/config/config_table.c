@@ -33,14 +33,15 @@
 
 #define NO_DEFRAG    "defragmentation is automatic"
 #define NO_FORK      "snapshots are written without a fork, and synced as they are written"
-#define IN_STEPS     "deleted values are always freed incrementally"
-#define OWN_ENCODING "the encoding of small collections is not configurable"
-#define USE_LCORES   "threads are EAL lcores: choose their cores with EAL's --lcores option"
+#define IN_STEPS     "large values are always freed incrementally"
+#define NO_SET_PACK  "sets have no listpack encoding"
+#define USE_LCORES   "the node places its threads itself: choose cores with EAL's --lcores option"
 #define NO_RDMA      "RDMA is not supported"
 #define NO_ARRAYS    "arrays are not supported"
 #define IN_BURSTS    "new connections are accepted as their packets arrive"
 #define IN_GROUPS    "the keys of up to 16 commands are always prefetched together"
-#define BY_REFERENCE "long values are always sent without an extra copy"
+#define BY_REFERENCE "replies always refer to strings of 16 KB or more instead of copying them"
+#define ONE_CHANNEL  "a full sync sends the snapshot and the stream on one connection"
 #define YES_NO_LOCAL "no, yes, local"
 
 #define OUTPUT_LIMITS "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"
@@ -51,14 +52,14 @@ const struct directive config_table[] = {
 	DIRECTIVE("gateway", FLAGS(FIXED | WORDS), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
 	DIRECTIVE("bind", FLAGS(WORDS), TEXT("* -::*"), READ(bind)),
 	DIRECTIVE("bind-source-addr", TEXT(""),
-		  ONLY("", "the node always uses the address in ip: remove bind-source-addr")),
+		  ONLY("", "the node connects from its own address: remove bind-source-addr")),
 	DIRECTIVE("port", NUMBER(0, 65535, "6379"), READ(port)),
 	DIRECTIVE("lcore-ports", FLAGS(FIXED), NUMBER(0, 65535, "0"), READ(lcore_port)),
 	DIRECTIVE("maxclients", NUMBER(1, 1000000, "10000"), READ(maxclients)),
 	DIRECTIVE("timeout", NUMBER(0, INT_MAX, "0"), READ(timeout_s)),
 	DIRECTIVE("tcp-keepalive", NUMBER(0, INT_MAX, "300"), READ(tcp_keepalive_s)),
 	DIRECTIVE("tcp-backlog", FLAGS(FIXED), NUMBER(0, INT_MAX, "511"),
-		  ANY("connections are accepted immediately, without a backlog")),
+		  ANY("TCP connections are accepted immediately, without a backlog")),
 	DIRECTIVE(
 		"socket-mark-id", FLAGS(FIXED), NUMBER(0, UINT_MAX, "0"),
 		ONLY("0", "the node's TCP does not pass through the kernel: use socket-mark-id 0")),
@@ -180,7 +181,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("oom-score-adj-values", FLAGS(WORDS), SPECIAL(KIND_OOM_SCORES, "0 200 800"),
 		  ANY("oom-score-adj is always no")),
 	DIRECTIVE("disable-thp", FLAGS(FIXED), YES_NO("yes"),
-		  ANY("keys are stored in EAL's hugepages")),
+		  ANY("snapshots do not fork, so transparent hugepages do no harm")),
 	DIRECTIVE("io-threads", NUMBER(1, 256, "1"),
 		  ANY("EAL's --lcores option sets the number of threads")),
 	DIRECTIVE("io-threads-do-reads", FLAGS(FIXED), YES_NO("no"),
@@ -194,9 +195,10 @@ const struct directive config_table[] = {
 	DIRECTIVE("bgsave_cpulist", ALIAS("bgsave-cpulist"), FLAGS(FIXED), TEXT(""),
 		  ONLY("", USE_LCORES)),
 	DIRECTIVE("aof_rewrite_cpulist", ALIAS("aof-rewrite-cpulist"), FLAGS(FIXED), TEXT(""),
-		  ANY("rewrites run on the data lcores")),
+		  ANY("a rewrite has no process of its own")),
 	DIRECTIVE("hz", NUMBER(0, INT_MAX, "10"), READ(hz)),
-	DIRECTIVE("dynamic-hz", YES_NO("yes"), ANY("lcores poll for work continuously")),
+	DIRECTIVE("dynamic-hz", YES_NO("yes"),
+		  ANY("background work does not depend on the number of clients")),
 	/* log and monitoring */
 	DIRECTIVE("loglevel", WORD("debug, verbose, notice, warning, nothing", "notice"),
 		  READ(loglevel)),
@@ -224,7 +226,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("ignore-warnings", TEXT(""),
 		  ANY("the node does not check for the ARM64 kernel bug")),
 	DIRECTIVE("hide-user-data-from-log", YES_NO("yes"),
-		  ANY("keys and values are never logged")),
+		  ANY("keys and values are logged only where an error or a script quotes them")),
 	DIRECTIVE("slowlog-log-slower-than", ALIAS("commandlog-execution-slower-than"),
 		  NUMBER(-1, INT64_MAX, "10000"), READ(slowlog_log_slower_than)),
 	DIRECTIVE("slowlog-max-len", ALIAS("commandlog-slow-execution-max-len"),
@@ -325,7 +327,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("activerehashing", YES_NO("yes"),
 		  ANY("hash tables are always resized incrementally")),
 	DIRECTIVE("jemalloc-bg-thread", YES_NO("yes"),
-		  ANY("the node releases free memory automatically")),
+		  ANY("freed pages return to the node's pool at once")),
 	DIRECTIVE("activedefrag", YES_NO("no"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-cycle-max", NUMBER(1, 99, "25"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-cycle-us", NUMBER(0, 100000, "500"), ANY(NO_DEFRAG)),
@@ -344,11 +346,11 @@ const struct directive config_table[] = {
 		  READ(zset_max_listpack_value)),
 	DIRECTIVE("set-max-intset-entries", NUMBER(0, INT_MAX, "512"),
 		  READ(set_max_intset_entries)),
-	DIRECTIVE("set-max-listpack-entries", NUMBER(0, LONG_MAX, "128"), ANY(OWN_ENCODING)),
-	DIRECTIVE("set-max-listpack-value", MEMORY(0, "64"), ANY(OWN_ENCODING)),
+	DIRECTIVE("set-max-listpack-entries", NUMBER(0, LONG_MAX, "128"), ANY(NO_SET_PACK)),
+	DIRECTIVE("set-max-listpack-value", MEMORY(0, "64"), ANY(NO_SET_PACK)),
 	DIRECTIVE("hll-sparse-max-bytes", MEMORY(0, "3000"), READ(hll_sparse_max_bytes)),
 	DIRECTIVE("list-max-listpack-size", ALIAS("list-max-ziplist-size"),
-		  NUMBER(INT_MIN, INT_MAX, "-2"), ANY(OWN_ENCODING)),
+		  NUMBER(INT_MIN, INT_MAX, "-2"), ANY("the size of a list's nodes is fixed")),
 	DIRECTIVE("list-compress-depth", NUMBER(0, INT_MAX, "0"),
 		  ONLY("0", "list compression is not supported: use list-compress-depth 0")),
 	DIRECTIVE("stream-node-max-bytes", MEMORY(0, "4096"), READ(stream_node_max_bytes)),
@@ -390,12 +392,9 @@ const struct directive config_table[] = {
 	DIRECTIVE("repl-diskless-load", FLAGS(NOT_LOADING),
 		  WORD("disabled, on-empty-db, swapdb, flush-before-load, flushdb", "disabled"),
 		  READ(repl_diskless_load)),
-	DIRECTIVE("dual-channel-replication-enabled", YES_NO("no"),
-		  ANY("a replica uses this feature only if its primary offers it")),
-	DIRECTIVE("repl-rdb-channel", FLAGS(HIDDEN), YES_NO("yes"),
-		  ANY("snapshot and stream use one connection")),
-	DIRECTIVE("replica-full-sync-buffer-limit", MEMORY(0, "0"),
-		  ANY("snapshot and stream use one connection")),
+	DIRECTIVE("dual-channel-replication-enabled", YES_NO("no"), ANY(ONE_CHANNEL)),
+	DIRECTIVE("repl-rdb-channel", FLAGS(HIDDEN), YES_NO("yes"), ANY(ONE_CHANNEL)),
+	DIRECTIVE("replica-full-sync-buffer-limit", MEMORY(0, "0"), ANY(ONE_CHANNEL)),
 	DIRECTIVE("replica-announce-ip", ALIAS("slave-announce-ip"), SPECIAL(KIND_HOST, ""),
 		  READ(replica_announce_ip)),
 	DIRECTIVE("replica-announce-port", ALIAS("slave-announce-port"), NUMBER(0, 65535, "0"),
