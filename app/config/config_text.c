@@ -130,7 +130,7 @@ split_line(const char *at, const char *end, struct line *line)
 	return flaw;
 }
 
-const char *
+const char * /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
 config_split_line(const char *at, const char *end, char *buffer, const char **value)
 {
 	struct line line = {.words = buffer};

@@ -61,35 +61,22 @@ keep_warning(struct config_files *files, const struct config_place *place, const
 	       report(files, place, NULL, "out of memory", error);
 }
 
-/* Finds what a name in a directive means, and reports where that needs the operator's attention.
- * The caller frees *found in either case. */
-static bool
-locate(struct config_files *files, const struct config_place *place, const struct config_name *name,
-       glob_t *found, char *error)
-{
-	char text[CONFIG_WARNING_MAX];
-	switch (config_path_find(name, found, text)) {
-	case CONFIG_PATH_CLEAR:
-		return true;
-	case CONFIG_PATH_WARNING:
-		return keep_warning(files, place, text, error);
-	case CONFIG_PATH_ERROR:
-		break;
-	}
-	return report(files, place, NULL, text, error);
-}
-
 static bool
 include(struct config *config, struct config_files *files, const struct config_place *place,
 	const char *pattern, char *error)
 {
-	char folder[CONFIG_FILE_PATH_MAX];
+	char folder[CONFIG_FILE_PATH_MAX], text[CONFIG_WARNING_MAX];
 	if (!config_path_join(folder, config->dir_before, config->dir))
 		return report(files, place, "dir", "the path is too long", error);
 	const struct config_name name = {"include", pattern, folder,
 					 .is_pattern = strpbrk(pattern, "*?[") != NULL};
 	glob_t found;
-	bool done = locate(files, place, &name, &found, error);
+	enum config_path_result result = config_path_find(&name, &found, text);
+	bool done = true;
+	if (result == CONFIG_PATH_ERROR)
+		done = report(files, place, NULL, text, error);
+	else if (result == CONFIG_PATH_WARNING)
+		done = keep_warning(files, place, text, error);
 	for (size_t i = 0; i < found.gl_pathc && done; i++)
 		done = read_file(config, files, found.gl_pathv[i], error);
 	globfree(&found);
@@ -224,26 +211,30 @@ config_find_folder(char path[CONFIG_TEXT_MAX])
 	return fits ? NULL : "the path is too long";
 }
 
-/* Makes dir absolute. */
+static bool
+set_folder(struct config *config, const char *path, char *error)
+{
+	bool fits = snprintf(config->dir, sizeof(config->dir), "%s", path) < CONFIG_TEXT_MAX;
+	const char *why = fits ? config_find_folder(config->dir) : "the path is too long";
+	if (why != NULL)
+		snprintf(error, CONFIG_LOAD_ERROR_MAX, "dir %.150s: %s", path, why);
+	return why == NULL;
+}
+
+/* Makes dir absolute. An error also ends --check, because all later checks depend on dir. */
 static bool
 take_folder(struct config *config, struct config_files *files, char *error)
 {
-	const struct config_place nowhere = {0, 0};
 	const struct config_name name = {"dir", config->dir, config->dir_before, false};
 	char text[CONFIG_WARNING_MAX];
 	glob_t found;
-	bool done = locate(files, &nowhere, &name, &found, error);
-	if (done && found.gl_pathc > 0) {
-		const char *path = found.gl_pathv[0];
-		bool fits = snprintf(config->dir, CONFIG_TEXT_MAX, "%s", path) < CONFIG_TEXT_MAX;
-		const char *why = fits ? config_find_folder(config->dir) : "the path is too long";
-		if (why != NULL) {
-			snprintf(text, sizeof(text), "dir %.150s: %s", path, why);
-			done = report(files, &nowhere, NULL, text, error);
-		}
-	}
+	enum config_path_result result = config_path_find(&name, &found, text);
+	if (result == CONFIG_PATH_ERROR)
+		snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s", text);
+	bool done = result != CONFIG_PATH_ERROR && set_folder(config, found.gl_pathv[0], error);
 	globfree(&found);
-	return done;
+	return done && (result == CONFIG_PATH_CLEAR ||
+			keep_warning(files, &(struct config_place){0, 0}, text, error));
 }
 
 static bool

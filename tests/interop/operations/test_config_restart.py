@@ -52,7 +52,8 @@ def change_all(call, chosen):
     """Returns the names of the changed directives, in their order."""
     initial, refused = settings(call), manual_table("Refused values")
     assert [name for name, value in chosen.items() if not changes(call, name, [value])] == []
-    settable = [name for name in table_names() if name not in chosen and name not in refused
+    settable = [name for name in table_names()
+                if name in initial and name not in chosen and name not in refused
                 and "immutable" not in str(call("CONFIG", "SET", name, initial[name]))]
     assert [name for name in settable if not changes(call, name, guesses(call, name, initial[name]))
             ] == [], "no other value was found for these: add one to chosen_values()"
