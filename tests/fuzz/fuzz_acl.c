@@ -43,6 +43,8 @@ check_same_user(const struct acl_user *a, const struct acl_user *b)
 	for (; s != NULL && t != NULL; s = s->next, t = t->next) {
 		ASSERT(s->all_keys == t->all_keys && s->all_channels == t->all_channels);
 		ASSERT(memcmp(s->commands, t->commands, sizeof(s->commands)) == 0);
+		ASSERT(s->limits_databases == t->limits_databases);
+		check_same_list(s->databases, t->databases);
 		check_same_list(s->keys, t->keys);
 		check_same_list(s->channels, t->channels);
 		check_same_list(s->rules, t->rules);
