@@ -98,6 +98,7 @@ begin(struct persist_lcore *first)
 	struct snapshot_history history;
 	bool has_history = node->hooks->save_begins(first->replication, &history);
 	file->changes_at_cut = rdb_file_changes(node);
+	file->position_at_cut = node->hooks->aof->end(first->replication);
 	snapshot_file_begin(first, &file->out, has_history ? &history : NULL, urgent);
 }
 
@@ -215,6 +216,23 @@ static bool
 moves_keys(const struct persist *node)
 {
 	return (atomic_load(&node->group->transfers) & ~GROUP_HOLDS_SLOTS) > 0;
+}
+
+bool
+rdb_file_hurry_if_current(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
+	const struct config *config = server_config(first->server);
+	char path[DISK_PATH_MAX];
+	rdb_file_path(path, config->dir, config->dbfilename);
+	if (!under_way(file) || file->out.failed || file->scheduled || moves_keys(node) ||
+	    file->changes_at_cut != rdb_file_changes(node) || strcmp(path, file->path) != 0 ||
+	    file->position_at_cut != node->hooks->aof->end(first->replication))
+		return false;
+	file->began_urgent = true;
+	snapshot_file_hurry(&file->out);
+	return true;
 }
 
 void

@@ -36,6 +36,7 @@ struct rdb_file {
 	uint64_t number;        /* of the save that began last */
 	_Atomic uint64_t ended; /* number of the last that ended; see group->save_failed */
 	uint64_t changes_saved, changes_at_cut;
+	uint64_t position_at_cut; /* the end of the replication stream */
 	uint64_t saved_at_s, cut_at_us, last_took_s, saves;
 	char why[RDB_FILE_WHY_MAX]; /* why the next save begins, for the log */
 	/* The helper thread owns these fields. */
@@ -54,6 +55,9 @@ uint64_t rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent);
 bool rdb_file_is_saving(const struct rdb_file *file);
 /* Stops the save in progress, if there is one. Call it on data lcore 1, or inside a barrier. */
 void rdb_file_give_up(struct persist *node, const char *why);
+/* Makes the save in progress urgent and returns true, if a new one would write the same to the same
+ * path. Call it on data lcore 1, while writes are paused. */
+bool rdb_file_hurry_if_current(struct persist_lcore *first);
 /* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */
 uint64_t rdb_file_awaited(const struct rdb_file *file);
 /* Ten times a second, on data lcore 1: schedules a save if a save point is due. */

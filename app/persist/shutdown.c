@@ -116,6 +116,21 @@ end_full_sync(struct persist *node)
 		snapshot_cancel(&node->snapshot);
 }
 
+/* Returns the number of the save to wait for. */
+static uint64_t
+begin_last_save(struct persist_lcore *first)
+{
+	struct rdb_file *file = &first->node->file;
+	if (rdb_file_hurry_if_current(first)) {
+		notes_add(first->notes, NOTE_NOTICE,
+			  "Nothing has changed since the background save began. It is the final "
+			  "RDB snapshot.");
+		return file->number;
+	}
+	rdb_file_give_up(first->node, "the node is shutting down");
+	return rdb_file_schedule(file, "Saving the final RDB snapshot before exiting.", true);
+}
+
 void
 shutdown_turn(struct persist_lcore *first)
 {
@@ -142,9 +157,7 @@ shutdown_turn(struct persist_lcore *first)
 			go(first);
 			break;
 		}
-		rdb_file_give_up(node, "the node is shutting down");
-		shutdown->save = rdb_file_schedule(
-			&node->file, "Saving the final RDB snapshot before exiting.", true);
+		shutdown->save = begin_last_save(first);
 		set_state(shutdown, SHUTDOWN_SAVING);
 		publish_event(node, SHUTDOWN_EVENT_SAVING);
 		break;

@@ -10,6 +10,8 @@
  *     reads and the bus go on.
  * L2  Nothing is appended to the stream after the file's offset, so that replicas which have all of
  *     it go on with +CONTINUE after the restart.
+ * L3  A save under way becomes the last one if nothing has changed since its cut. Otherwise it is
+ *     given up, and what it has not written yet is dropped.
  * Written inside a barrier, or by data lcore 1.
  */
 #pragma once

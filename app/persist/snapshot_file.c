@@ -24,8 +24,8 @@
 static int
 write_out(struct snapshot_file *file)
 {
-	uint64_t begun = file->size / file->step * file->step;
-	if (begun == file->written_out)
+	uint64_t begun = file->size - file->size % file->step;
+	if (begun <= file->written_out)
 		return 0;
 	int rc = sync_file_range(file->fd, (off_t)file->written_out,
 				 (off_t)(begun - file->written_out),
@@ -194,6 +194,12 @@ snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 	file->given_up = NULL;
 	file->failed = !put_header(first, file, history);
 	snapshot_begin(first, &to_file, file, SNAPSHOT_AHEAD, file->reader);
+}
+
+void
+snapshot_file_hurry(struct snapshot_file *file)
+{
+	file->step = URGENT_STEP;
 }
 
 void

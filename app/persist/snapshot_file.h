@@ -69,7 +69,8 @@ struct snapshot_file {
 	struct rdb_compress_options compression;
 	struct rdb_compress *compress;
 	struct allocator heap;
-	uint64_t crc, size, written_out, step;
+	uint64_t crc, size, written_out;
+	_Atomic uint64_t step;         /* snapshot_file_hurry() may raise it at any time */
 	char temporary[DISK_PATH_MAX]; /* the owner sets it before snapshot_file_begin() */
 };
 
@@ -77,6 +78,8 @@ struct snapshot_file {
  * file is not busy. history may be NULL. An urgent file does not yield the disk to others. */
 void snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 			 const struct snapshot_history *history, bool urgent);
+/* Makes a file urgent that is under way. */
+void snapshot_file_hurry(struct snapshot_file *file);
 /* Stops the file if it is busy. Once its end has been submitted, this comes too late. */
 void snapshot_file_give_up(struct persist *node, struct snapshot_file *file, const char *why);
 /* Call this each turn. The end is submitted only if may_end. Returns true if there was work. */
