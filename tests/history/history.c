@@ -24,6 +24,8 @@ struct step { /* a write in the final log */
 	const struct operation *write;
 	int64_t transferred; /* the sum of the amounts up to here */
 	struct deadline deadline;
+	struct tokens value; /* of the register afterwards */
+	size_t replaced_at;  /* if this step has set the register: the next that does, or 0 */
 };
 
 struct element { /* of the queue, in the order of the pushes */
@@ -55,7 +57,7 @@ history_verdict_name(enum history_verdict verdict)
 	static const char *const names[HISTORY_VERDICT_COUNT] = {
 		"linearizable",   "malformed history", "lost write",  "refused write applied",
 		"repeated token", "invented token",    "wrong order", "stale read",
-		"wrong balance",  "wrong queue",
+		"wrong balance",  "wrong queue",       "wrong value",
 	};
 	return names[verdict];
 }
@@ -154,9 +156,10 @@ order_writes(struct group *g)
 			return fail(g, HISTORY_REPEATED, "the write is in the log twice", write,
 				    g->final);
 		g->positions[write - g->ops] = i;
-		g->steps[i] =
-			(struct step){write, g->steps[i - 1].transferred + write->amount,
-				      end_of(write->outcome == OUTCOME_OK ? write : g->final)};
+		g->steps[i] = (struct step){
+			.write = write,
+			.transferred = g->steps[i - 1].transferred + write->amount,
+			.deadline = end_of(write->outcome == OUTCOME_OK ? write : g->final)};
 		if (write->kind == OP_PUSH)
 			g->elements[g->pushed++] = (struct element){.push = &g->steps[i]};
 	}
@@ -231,6 +234,62 @@ check_reads(struct group *g)
 	for (const struct operation *op = g->ops; op < g->end; op++)
 		if (shows_log(op) && !check_read(g, op))
 			return false;
+	return true;
+}
+
+/* ---- the register ---- */
+
+static bool
+is_same(struct tokens a, struct tokens b)
+{
+	return a.count == b.count && (a.count == 0 || memcmp(a.at, b.at, HISTORY_TOKEN_LEN) == 0);
+}
+
+static bool
+replay_register(struct group *g)
+{
+	size_t set_at = 0;
+	for (size_t i = 1; i <= g->final->log.count; i++) {
+		const struct operation *op = g->steps[i].write;
+		struct tokens old = g->steps[set_at].value;
+		if ((is_ok(op, OP_SWAP) || is_ok(op, OP_CAS)) && !is_same(op->value, old))
+			return fail(g, HISTORY_WRONG_VALUE,
+				    "a write found another value than the log gives", op,
+				    g->steps[set_at].write);
+		if (op->kind == OP_SWAP || (op->kind == OP_CAS && is_same(op->expected, old))) {
+			g->steps[set_at].replaced_at = i;
+			set_at = i;
+			old = op->token;
+		}
+		g->steps[i].value = old;
+	}
+	return is_same(g->final->value, g->steps[set_at].value) ||
+	       fail(g, HISTORY_WRONG_VALUE, "the register does not match the log", g->final,
+		    g->steps[set_at].write);
+}
+
+/* Returns the step of the write whose token a get has returned; step 0 for an empty register. */
+static struct step *
+step_seen_by(const struct group *g, const struct operation *get)
+{
+	return &g->steps[get->value.count > 0 ? g->positions[find_write(g, get->value.at) - g->ops]
+					      : 0];
+}
+
+static bool
+check_gets(struct group *g)
+{
+	for (const struct operation *op = g->ops; op < g->end; op++) {
+		if (!is_ok(op, OP_GET) || op->value.count == 0)
+			continue;
+		if (!check_shown(g, op, op->value.at))
+			return false;
+		struct step *step = step_seen_by(g, op);
+		if (!is_same(step->value, op->value))
+			return fail(g, HISTORY_WRONG_VALUE, "the write has not set the register",
+				    step->write, op);
+		tighten(&step->deadline, end_of(op));
+	}
 	return true;
 }
 
@@ -323,9 +382,12 @@ schedule_writes(struct group *g)
 				    step->deadline.because);
 	}
 	for (const struct operation *op = g->ops; op < g->end; op++) {
-		if (!shows_log(op) || op->log.count == count)
+		size_t next = is_ok(op, OP_GET) ? step_seen_by(g, op)->replaced_at
+			      : shows_log(op)   ? op->log.count + 1
+						: 0;
+		if (next == 0 || next > count)
 			continue;
-		const struct deadline *missed = &g->steps[op->log.count + 1].deadline;
+		const struct deadline *missed = &g->steps[next].deadline;
 		if (op->begin > missed->at)
 			return fail(g, HISTORY_STALE_READ,
 				    "a read lacks what an earlier reply had proved", op,
@@ -384,8 +446,8 @@ check_group(struct group *g, struct history_result *result)
 	g->elements = allocate(count, sizeof(*g->elements));
 	g->empty = allocate(count, sizeof(*g->empty));
 	bool is_ordered = check_form(g) && order_writes(g);
-	if (is_ordered && check_writes(g) && check_reads(g) && match_pops(g) && schedule_pops(g) &&
-	    schedule_writes(g))
+	if (is_ordered && check_writes(g) && check_reads(g) && replay_register(g) &&
+	    check_gets(g) && match_pops(g) && schedule_pops(g) && schedule_writes(g))
 		check_empty_pops(g);
 	for (size_t i = 0; i < g->write_count; i++) {
 		result->acknowledged += g->ops[i].outcome == OUTCOME_OK;

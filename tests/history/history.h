@@ -17,6 +17,7 @@ enum history_verdict {
 	HISTORY_STALE_READ,    /* a read or an empty pop missed a write that was complete */
 	HISTORY_WRONG_BALANCE, /* the accounts do not match the transfers in the log */
 	HISTORY_WRONG_QUEUE,   /* an element vanished, returned, or left the queue out of order */
+	HISTORY_WRONG_VALUE,   /* the register does not match the swaps and sets in the log */
 	HISTORY_VERDICT_COUNT,
 };
 

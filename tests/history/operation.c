@@ -9,24 +9,27 @@
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 
-enum field { TOKEN, AMOUNT, LENGTH, DEBIT, CREDIT, LOG, QUEUE, NODE };
+enum field { TOKEN, AMOUNT, LENGTH, DEBIT, CREDIT, LOG, QUEUE, EXPECTED, VALUE, NODE };
 #define BALANCES (1u << DEBIT | 1u << CREDIT)
 
-static const char *const field_names[] = {"token",  "amount", "length", "debit",
-					  "credit", "log",    "queue",  "node"};
-static const char *const kind_names[] = {"append", "transfer", "push", "pop",
-					 "read",   "audit",    "final"};
+static const char *const field_names[] = {"token", "amount", "length",   "debit", "credit",
+					  "log",   "queue",  "expected", "value", "node"};
+static const char *const kind_names[] = {"append", "transfer", "swap", "cas",   "push",
+					 "pop",    "get",      "read", "audit", "final"};
 static const char *const outcome_names[] = {"ok", "refused", "unanswered"};
 static const unsigned argument_fields[OP_FINAL + 1] = {
-	[OP_APPEND] = 1u << TOKEN,
-	[OP_TRANSFER] = 1u << TOKEN | 1u << AMOUNT,
+	[OP_APPEND] = 1u << TOKEN, [OP_TRANSFER] = 1u << TOKEN | 1u << AMOUNT,
+	[OP_SWAP] = 1u << TOKEN,   [OP_CAS] = 1u << TOKEN | 1u << EXPECTED,
 	[OP_PUSH] = 1u << TOKEN,
 };
 static const unsigned reply_fields[OP_FINAL + 1] = {
 	[OP_APPEND] = 1u << LENGTH,
 	[OP_TRANSFER] = 1u << LENGTH | BALANCES,
+	[OP_SWAP] = 1u << LENGTH | 1u << VALUE,
+	[OP_CAS] = 1u << LENGTH | 1u << VALUE,
 	[OP_PUSH] = 1u << LENGTH,
 	[OP_POP] = 1u << TOKEN,
+	[OP_GET] = 1u << VALUE,
 	[OP_READ] = 1u << LOG,
 	[OP_AUDIT] = 1u << LOG | BALANCES,
 	[OP_FINAL] = 1u << LOG | BALANCES | 1u << QUEUE,
@@ -92,6 +95,10 @@ parse_field(struct operation *op, enum field field, struct word value)
 		return parse_tokens(value, &op->log);
 	case QUEUE:
 		return parse_tokens(value, &op->queue);
+	case EXPECTED:
+		return parse_tokens(value, &op->expected) && op->expected.count <= 1;
+	case VALUE:
+		return parse_tokens(value, &op->value) && op->value.count <= 1;
 	case NODE:
 		break;
 	}
@@ -123,5 +130,6 @@ operation_parse(const char **text, struct operation *out)
 		seen |= 1u << field;
 	}
 	unsigned wanted = argument_fields[kind] | (outcome == OUTCOME_OK ? reply_fields[kind] : 0);
-	return (seen & ~(1u << NODE)) == wanted;
+	unsigned optional = 1u << NODE | (kind == OP_FINAL ? 1u << VALUE : 0);
+	return (seen & ~optional) == wanted;
 }

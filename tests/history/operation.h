@@ -4,7 +4,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum operation_kind { OP_APPEND, OP_TRANSFER, OP_PUSH, OP_POP, OP_READ, OP_AUDIT, OP_FINAL };
+enum operation_kind {
+	OP_APPEND,
+	OP_TRANSFER,
+	OP_SWAP,
+	OP_CAS,
+	OP_PUSH,
+	OP_POP,
+	OP_GET,
+	OP_READ,
+	OP_AUDIT,
+	OP_FINAL
+};
 enum outcome { OUTCOME_OK, OUTCOME_REFUSED, OUTCOME_UNANSWERED };
 
 struct tokens {
@@ -20,6 +31,7 @@ struct operation {
 	int64_t group, begin, end;
 	int64_t amount, length, debit, credit;
 	struct tokens token, log, queue;
+	struct tokens expected, value; /* of the register: one token, or none */
 };
 
 /* Parses the line that starts at *text, and moves *text to the next line. Returns false if the line

@@ -94,6 +94,24 @@ START_TEST(each_element_leaves_the_queue_once_and_in_order)
 }
 END_TEST
 
+START_TEST(the_register_follows_the_log)
+{
+#define SWAP_A      "1 10 20 swap ok token=" A " length=6 value=\n"
+#define CAS_B(e, v) "1 30 40 cas ok token=" B " expected=" e " length=12 value=" v "\n"
+#define HOLDS(l, v) "1 90 99 final ok log=" l " debit=0 credit=0 queue= value=" v "\n"
+	EXPECT(LINEARIZABLE, SWAP_A CAS_B(A, A) HOLDS(A B, B));
+	EXPECT(LINEARIZABLE, SWAP_A CAS_B("", A) HOLDS(A B, A));
+	EXPECT(WRONG_VALUE, SWAP_A CAS_B("", "") HOLDS(A B, B));
+	EXPECT(WRONG_VALUE, SWAP_A CAS_B(A, A) HOLDS(A B, A));
+	EXPECT(WRONG_VALUE, SWAP_A FINAL(A, ""));
+	EXPECT(WRONG_VALUE, SWAP_A CAS_B("", A) "1 50 60 get ok value=" B "\n" HOLDS(A B, A));
+	EXPECT(LINEARIZABLE, SWAP_A CAS_B(A, A) "1 40 60 get ok value=" A "\n" HOLDS(A B, B));
+	EXPECT(STALE_READ, SWAP_A CAS_B(A, A) "1 41 60 get ok value=" A "\n" HOLDS(A B, B));
+	EXPECT(STALE_READ, SWAP_A "1 21 60 get ok value=\n" HOLDS(A, A));
+	EXPECT(WRONG_ORDER, SWAP_A "1 1 9 get ok value=" A "\n" HOLDS(A, A));
+}
+END_TEST
+
 START_TEST(an_incomplete_history_proves_nothing)
 {
 	EXPECT(MALFORMED, "");
@@ -131,29 +149,33 @@ END_TEST
 /* ---- random histories ---- */
 
 #define OPS    7
-#define ROUNDS 30000
+#define KINDS  6
+#define ROUNDS 30000 /* for each mix of operations */
 
-enum kind { PUSH, APPEND, POP, READ };
+enum kind { PUSH, SWAP, CAS, APPEND, POP, READ, GET };
 enum outcome { OK, ERROR, LOST_REPLY };
 
 struct state { /* a token is one letter here */
-	char log[OPS + 1], queue[OPS + 1];
+	char log[OPS + 1], queue[OPS + 1], value[2];
 };
 
 struct op {
 	enum kind kind;
 	enum outcome outcome;
 	int begin, end;
-	char token, reply[OPS + 1];
+	char token, expected[2], reply[OPS + 1];
 };
 
-/* The sequential specification. A write replies with the length of the log, as a digit. */
+/* The sequential specification. A write replies with the length of the log, as a digit, and then
+ * with the old value of the register if it has read that. */
 static void
 apply(struct state *s, const struct op *op, char reply[OPS + 1])
 {
 	memset(reply, 0, OPS + 1);
 	if (op->kind == READ) {
 		memcpy(reply, s->log, OPS + 1);
+	} else if (op->kind == GET) {
+		reply[0] = s->value[0];
 	} else if (op->kind == POP) {
 		reply[0] = s->queue[0];
 		memmove(s->queue, s->queue + 1, OPS);
@@ -162,6 +184,10 @@ apply(struct state *s, const struct op *op, char reply[OPS + 1])
 		if (op->kind == PUSH)
 			s->queue[strlen(s->queue)] = op->token;
 		reply[0] = (char)('0' + strlen(s->log));
+		if (op->kind == SWAP || op->kind == CAS)
+			reply[1] = s->value[0];
+		if (op->kind == SWAP || (op->kind == CAS && op->expected[0] == s->value[0]))
+			s->value[0] = op->token;
 	}
 }
 
@@ -174,7 +200,7 @@ search(const struct op *ops, unsigned done, struct state s, const struct state *
 		if ((done >> i & 1) == 0 && ops[i].outcome == OK && ops[i].end < first_end)
 			first_end = ops[i].end;
 	if (first_end == INT32_MAX && strcmp(s.log, final->log) == 0 &&
-	    strcmp(s.queue, final->queue) == 0)
+	    strcmp(s.queue, final->queue) == 0 && s.value[0] == final->value[0])
 		return true;
 	for (unsigned i = 0; i < OPS; i++) {
 		struct state next = s;
@@ -191,15 +217,15 @@ search(const struct op *ops, unsigned done, struct state s, const struct state *
 
 /* Runs operations in order, with faults of the server and times that may contradict that order. */
 static void
-generate(struct prng *prng, struct op *ops, struct state *s)
+generate(struct prng *prng, const enum kind kinds[KINDS], struct op *ops, struct state *s)
 {
-	static const enum kind kinds[] = {PUSH, PUSH, POP, POP, APPEND, READ};
 	struct state before = *s;
 	for (int i = 0; i < OPS; i++) {
 		struct op *op = &ops[i];
 		struct state old = *s;
 		uint64_t outcome = prng_below(prng, 8), fault = prng_below(prng, 40);
-		*op = (struct op){.kind = kinds[prng_below(prng, 6)], .token = (char)('a' + i)};
+		*op = (struct op){.kind = kinds[prng_below(prng, KINDS)], .token = (char)('a' + i)};
+		op->expected[0] = (prng_below(prng, 2) == 0 ? s : &before)->value[0];
 		op->outcome = outcome == 0 ? ERROR : outcome < 3 ? LOST_REPLY : OK;
 		op->begin = 10 + 2 * i - (int)prng_below(prng, 9);
 		op->end = op->begin + (int)prng_below(prng, 6);
@@ -223,34 +249,47 @@ print_tokens(FILE *out, const char *name, const char *letters)
 static void
 print_operation(FILE *out, const struct op *op)
 {
-	static const char *const kinds[] = {"push", "append", "pop", "read"};
+	static const char *const kinds[] = {"push", "swap", "cas", "append", "pop", "read", "get"};
 	static const char *const outcomes[] = {"ok", "refused", "unanswered"};
 	fprintf(out, "1 %d %d %s %s", op->begin, op->end, kinds[op->kind], outcomes[op->outcome]);
 	if (op->kind <= APPEND)
 		fprintf(out, " token=token%c", op->token);
+	if (op->kind == CAS)
+		print_tokens(out, "expected", op->expected);
+	if (op->outcome == OK && (op->kind == SWAP || op->kind == CAS))
+		print_tokens(out, "value", op->reply + 1);
 	if (op->outcome == OK && op->kind <= APPEND)
 		fprintf(out, " length=%d", (op->reply[0] - '0') * HISTORY_TOKEN_LEN);
 	else if (op->outcome == OK)
-		print_tokens(out, op->kind == POP ? "token" : "log", op->reply);
+		print_tokens(out,
+			     op->kind == POP   ? "token"
+			     : op->kind == GET ? "value"
+					       : "log",
+			     op->reply);
 	fputc('\n', out);
 }
 
 START_TEST(verdicts_equal_those_of_an_exhaustive_search)
 {
+	static const enum kind mixes[2][KINDS] = {
+		{PUSH, PUSH, POP, POP, APPEND, READ},
+                {SWAP, CAS,  CAS, GET, GET,    READ}
+        };
 	unsigned verdicts[HISTORY_VERDICT_COUNT] = {0};
 	struct prng prng;
 	prng_seed(&prng, 1);
-	for (unsigned round = 0; round < ROUNDS; round++) {
+	for (unsigned round = 0; round < 2 * ROUNDS; round++) {
 		struct op ops[OPS];
 		struct state final = {.log = ""};
 		char text[2048];
-		generate(&prng, ops, &final);
+		generate(&prng, mixes[round % 2], ops, &final);
 		FILE *out = fmemopen(text, sizeof(text), "w");
 		for (unsigned i = 0; i < OPS; i++)
 			print_operation(out, &ops[i]);
 		fputs("1 90 99 final ok debit=0 credit=0", out);
 		print_tokens(out, "log", final.log);
 		print_tokens(out, "queue", final.queue);
+		print_tokens(out, "value", final.value);
 		fclose(out);
 		enum history_verdict verdict = history_check(text, NULL).verdict;
 		verdicts[verdict]++;
@@ -265,6 +304,7 @@ START_TEST(verdicts_equal_those_of_an_exhaustive_search)
 	ck_assert_uint_gt(verdicts[HISTORY_STALE_READ], ROUNDS / 100);
 	ck_assert_uint_gt(verdicts[HISTORY_WRONG_QUEUE], ROUNDS / 100);
 	ck_assert_uint_gt(verdicts[HISTORY_LOST_WRITE], ROUNDS / 100);
+	ck_assert_uint_gt(verdicts[HISTORY_WRONG_VALUE], 0);
 }
 END_TEST
 
@@ -277,7 +317,7 @@ main(void)
 			 the_log_must_agree_with_replies_and_real_time,
 			 a_read_must_see_what_earlier_replies_proved, a_transfer_is_atomic,
 			 each_element_leaves_the_queue_once_and_in_order,
-			 an_incomplete_history_proves_nothing,
+			 the_register_follows_the_log, an_incomplete_history_proves_nothing,
 			 every_group_is_checked_and_the_first_violation_is_explained,
 			 verdicts_equal_those_of_an_exhaustive_search);
 }

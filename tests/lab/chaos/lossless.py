@@ -2,7 +2,8 @@
 
 The voters are a quorum only together, so an election without the primary needs the votes of both.
 An episode begins with a settled shard. It kills at most one member, since the shard would have to
-stop if two memories were lost.
+stop if two memories were lost. Two more nodes form the shard of new_shard.py, which has no slots
+between episodes.
 """
 from __future__ import annotations
 
@@ -13,27 +14,26 @@ import pathlib
 import random
 import signal
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from lab import SLOTS, Cluster, Down, Refusal, Routers, Who, check, fields, stock, wait_until
 from lab.chaos.members import heal
 from lab.chaos.workload import VOTER_SLOTS, Workload
 
 MEMBERS = (1, 2, 3)
+NEW_MEMBERS = (4, 5)
 VOTERS = {"r1": stock.DEBIAN, "r2": "valkey-9.1"}
-TIMEOUT_S = 1.0
-ASK_S = 0.5
-PROGRESS_S = 60
-OPERATOR_S = 15
+PROGRESS_TIMEOUTS = 60
+OPERATOR_TIMEOUTS = 15
 LOOK_S = 0.2
 
 
-def create_cluster(mode: bool) -> Cluster:
+def create_cluster(mode: bool, timeout_s: float) -> Cluster:
     own = ["--idle-mode", "adaptive", *(["--sync-replication", "yes"] if mode else [])]
-    options = ["--cluster-node-timeout", str(int(TIMEOUT_S * 1000)),
-               "--cluster-migration-barrier", "9"]
-    return Cluster(len(MEMBERS), len(VOTERS), options, network=Routers, version=VOTERS,
-                   own_options=lambda who: own if who in MEMBERS else [])
+    options = ["--cluster-node-timeout", str(int(timeout_s * 1000)),
+               "--cluster-require-full-coverage", "yes", "--cluster-allow-replica-migration", "no"]
+    return Cluster(len(MEMBERS + NEW_MEMBERS), len(VOTERS), options, network=Routers, version=VOTERS,
+                   own_options=lambda who: [] if who in VOTERS else own)
 
 
 def position(info: dict[str, str]) -> tuple[int, int, bool]:
@@ -41,13 +41,19 @@ def position(info: dict[str, str]) -> tuple[int, int, bool]:
 
 
 class Shard:
-    def __init__(self, lab: Cluster, mode: bool, workload: Workload, seed: int) -> None:
+    def __init__(self, lab: Cluster, mode: bool, workload: Workload, seed: int,
+                 timeout_s: float) -> None:
         self.lab, self.mode, self.workload = lab, mode, workload
+        self.timeout_s, self.progress_s = timeout_s, PROGRESS_TIMEOUTS * timeout_s
+        self.strikes: list[Callable[[], None]] = [self.single_fault, self.split_brain, self.storm,
+                                                  self.storm, self.other_shard_fails]
+        self.round: list[Callable[[], None]] = []  # the strikes that are left of it
         self.random = random.Random(seed)
         self.counts: collections.Counter[str] = collections.Counter()
         self.primary = MEMBERS[0]
         self.longest_outage = 0.0
-        self.ids = {who: lab.ask(who, "CLUSTER", "MYID").decode() for who in MEMBERS}
+        self.ids = {who: lab.ask(who, "CLUSTER", "MYID").decode()
+                    for who in MEMBERS + NEW_MEMBERS}
 
     def form(self) -> None:
         lab = self.lab
@@ -59,9 +65,10 @@ class Shard:
         for who in lab.everybody()[1:]:
             lab.ask(who, "CLUSTER", "MEET", *lab.address(self.primary))
         wait_until(lambda: all(self.knows_all(who) for who in lab.everybody()),
-                   "all nodes know each other", PROGRESS_S, every=LOOK_S)
-        for who in MEMBERS[1:]:
-            lab.ask(who, "CLUSTER", "REPLICATE", self.ids[self.primary])
+                   "all nodes know each other", self.progress_s, every=LOOK_S)
+        for primary, *replicas in (MEMBERS, NEW_MEMBERS):
+            for who in replicas:
+                lab.ask(who, "CLUSTER", "REPLICATE", self.ids[primary])
 
     def knows_all(self, who: Who) -> bool:
         lines = self.lab.ask(who, "CLUSTER", "NODES").splitlines()
@@ -72,18 +79,19 @@ class Shard:
     def replication(self, who: int) -> dict[str, str]:
         """INFO replication, or nothing if the node does not answer."""
         with contextlib.suppress(Down):
-            return fields(self.lab.ask(who, "INFO", "replication", seconds=ASK_S))
+            return fields(self.lab.ask(who, "INFO", "replication", seconds=self.timeout_s / 2))
         return {}
 
-    def settled_primary(self) -> int | None:
-        infos = {who: self.replication(who) for who in MEMBERS}
+    def settled_primary(self, members: Sequence[int] = MEMBERS) -> int | None:
+        infos = {who: self.replication(who) for who in members}
+        replicas = len(members) - 1
         if self.mode and any(info.get("sync_whole") != "1" for info in infos.values()):
             return None
         for primary, info in infos.items():
-            followers = [who for who in MEMBERS if infos[who].get("master_link_status") == "up"
+            followers = [who for who in members if infos[who].get("master_link_status") == "up"
                          and infos[who]["master_host"] == self.lab.address(primary)[0]]
-            has_set = info.get("sync_set_size") == "2" and info["sync_set_changing"] == "0"
-            if len(followers) == len(MEMBERS) - 1 and (has_set or not self.mode):
+            has_set = (info.get("sync_set_size"), info.get("sync_set_changing")) == (f"{replicas}", "0")
+            if len(followers) == replicas and (has_set or not self.mode):
                 return primary
         return None
 
@@ -119,31 +127,34 @@ class Shard:
         With may_stop, a shard that the rules have stopped gets TAKEOVER, as the manual advises.
         That must lose nothing, because only one memory was lost.
         """
-        primary, since, operator_at = None, 0.0, time.monotonic() + OPERATOR_S
+        operator_s = OPERATOR_TIMEOUTS * self.timeout_s
+        primary, since, operator_at = None, 0.0, time.monotonic() + operator_s
 
         def is_settled() -> bool:
             nonlocal primary, since, operator_at
             check(not self.workload.errors, lambda: f"a client failed: {self.workload.errors[0]!r}")
             if may_stop and self.mode and time.monotonic() > operator_at:
-                operator_at += OPERATOR_S
+                operator_at += operator_s
                 self.call_operator()
             present = self.settled_primary()
             if present is None or present != primary:
                 primary, since = present, time.monotonic()
-            return self.workload.acked_at > since + TIMEOUT_S
+            return self.workload.acked_at > since + self.timeout_s
 
-        wait_until(is_settled, "the shard recovers", PROGRESS_S, every=LOOK_S)
+        wait_until(is_settled, "the shard recovers", self.progress_s, every=LOOK_S)
         assert primary is not None
         self.counts["changes of the primary"] += primary != self.primary
         self.primary = primary
 
-    def final_values(self, groups: Iterable[int]) -> list[str]:
-        def read() -> list[str] | None:
-            primary = self.settled_primary()
-            return self.workload.read_finals(primary, groups) if primary else None
+    def final_values(self, groups: Sequence[int]) -> list[str]:
+        finals: list[str] = []
 
-        finals = wait_until(read, "the final values are read", PROGRESS_S, tolerate=(Down,))
-        assert finals is not None
+        def read() -> bool:
+            if primary := self.settled_primary():
+                self.workload.read_finals(primary, groups, finals)
+            return len(finals) == len(groups)
+
+        wait_until(read, "the final values are read", self.progress_s, tolerate=(Down,))
         return finals
 
     # ---- faults ----
@@ -155,7 +166,7 @@ class Shard:
 
     def tell(self, who: Who, *command: str) -> bool:
         with contextlib.suppress(Down, Refusal):
-            self.lab.ask(who, *command, seconds=ASK_S)
+            self.lab.ask(who, *command, seconds=self.timeout_s / 2)
             return True
         return False
 
@@ -167,7 +178,7 @@ class Shard:
         self.note("shutdowns" if orderly else "kills", who)
         if orderly:
             self.tell(who, "SHUTDOWN", "SAVE")
-            time.sleep(ASK_S)
+            time.sleep(self.timeout_s / 2)
         self.lab.kill(who, signal.SIGKILL)
 
     def restart(self, who: int) -> None:
@@ -196,7 +207,7 @@ class Shard:
         if self.replication(who).get("role") == "master":
             # BUMPEPOCH does nothing at the node with the greatest epoch.
             self.tell("r1", "CLUSTER", "BUMPEPOCH")
-            time.sleep(self.random.uniform(0, TIMEOUT_S))
+            time.sleep(self.random.uniform(0, self.timeout_s))
             words = "BUMPEPOCH"
         else:
             words = self.random.choice(("FAILOVER", *3 * ["FAILOVER FORCE"]))
@@ -217,9 +228,9 @@ class Shard:
             self.restart(who)
         since = time.monotonic()
         wait_until(lambda: self.workload.acked_at > since, f"writes go on after a {kind} of {who}",
-                   PROGRESS_S)
+                   self.progress_s)
         self.longest_outage = max(self.longest_outage, time.monotonic() - begun)
-        time.sleep(self.random.uniform(0, 2 * TIMEOUT_S))
+        time.sleep(self.random.uniform(0, 2 * self.timeout_s))
 
     def split_brain(self) -> None:
         """A replica is forced to take over from a primary that is cut off from some nodes."""
@@ -227,16 +238,16 @@ class Shard:
         groups: list[list[Who]] = [[replica], [replica, other], [replica, *VOTERS],
                                    self.lab.everybody()]
         self.cut(self.primary, self.random.choice(groups))
-        time.sleep(self.random.uniform(0, TIMEOUT_S / 2))
+        time.sleep(self.random.uniform(0, self.timeout_s / 2))
         self.command(replica)
-        time.sleep(self.random.uniform(TIMEOUT_S, 3 * TIMEOUT_S))
+        time.sleep(self.random.uniform(self.timeout_s, 3 * self.timeout_s))
 
     def storm(self) -> None:
         victim = self.random.choice(MEMBERS)
         for _ in range(self.random.randint(3, 8)):
             who, drawn = self.random.choice(MEMBERS), self.random.randrange(10)
             if drawn < 3:
-                self.cut(who, self.random.sample(self.lab.everybody(), self.random.randint(1, 5)))
+                self.cut(who, self.random.sample([*MEMBERS, *VOTERS], self.random.randint(1, 5)))
             elif drawn < 6:
                 self.command(who)
             elif drawn < 8:
@@ -245,11 +256,28 @@ class Shard:
                 self.freeze(who)
             else:
                 self.heal()
-            time.sleep(self.random.choice((0.02, 0.3, 2)) * self.random.uniform(0, TIMEOUT_S))
+            time.sleep(self.random.choice((0.02, 0.3, 2)) * self.random.uniform(0, self.timeout_s))
+
+    def other_shard_fails(self) -> None:
+        """The cluster goes down while the primary runs one long script after another."""
+        who, how = self.random.choice(list(VOTERS)), self.random.choice(("kill", "stop"))
+        self.note("failures of other shards", f"{how} {who}")
+        self.workload.long_scripts_only = True
+        if how == "kill":
+            self.lab.kill(who)
+        else:
+            self.lab.strike(how, who)
+
+        def has_failed() -> bool:
+            return bool(fields(self.lab.ask(self.primary, "CLUSTER", "INFO"))["cluster_slots_fail"] != "0")
+
+        wait_until(has_failed, f"{who} is marked as failed", self.progress_s, every=LOOK_S,
+                   tolerate=(Down,))
+        self.workload.long_scripts_only = False
 
     def heal(self) -> None:
         self.note("heals", "all")
-        for who in MEMBERS:
+        for who in MEMBERS + NEW_MEMBERS:
             if not self.lab.alive(who):
                 status = self.lab.processes[who].returncode
                 check(status in (0, -signal.SIGKILL), f"node {who} ended with status {status}")
@@ -261,7 +289,8 @@ class Shard:
         if self.file(who).exists() and not self.file(who, "old").exists():
             self.file(who, "old").write_bytes(self.file(who).read_bytes())
         self.tell(who, "BGSAVE")
-        strike = self.random.choice((self.single_fault, self.split_brain, self.storm, self.storm))
+        self.round = self.round or self.random.sample(self.strikes, len(self.strikes))
+        strike = self.round.pop()
         strike()
         self.heal()
         self.settle(may_stop=strike == self.storm)

@@ -19,14 +19,26 @@ VOTER_SLOTS = 2  # the first slots belong to the voters
 GROUP_TOKENS = 40
 ANSWER_S = 3.0
 RETRY_S = 0.1
-REFUSALS = {"MOVED", "CLUSTERDOWN", "NOSYNCREPLICAS", "EXECABORT", "LOADING", "UNBLOCKED"}
-WRITER_KINDS = ("append", "append", "append", "transfer", "transfer", "push", "push", "pop")
-READER_KINDS = ("read", "audit")
-TRANSFER = """return {redis.call('APPEND', KEYS[1], ARGV[1]),
-                      redis.call('DECRBY', KEYS[2], ARGV[2]),
-                      redis.call('INCRBY', KEYS[3], ARGV[2])}"""
+REFUSALS = {"MOVED", "CLUSTERDOWN", "NOSYNCREPLICAS", "EXECABORT", "LOADING", "UNBLOCKED",
+            "ASK", "TRYAGAIN"}
+SCRIPT_REFUSAL = "ERR Script attempted to "  # the checker finds one that comes after a write
+WRITER_KINDS = ("append", "append", "transfer", "transfer", "transfer", "swap", "cas", "cas",
+                "push", "push", "pop")
+READER_KINDS = ("read", "audit", "get")
+LONG_SCRIPT_CALLS = 2000
+TRANSFER = """local length = redis.call('APPEND', KEYS[1], ARGV[1])
+              local debit = redis.call('DECRBY', KEYS[2], ARGV[2])
+              for _ = 1, tonumber(ARGV[3]) do redis.call('EXISTS', KEYS[3]) end
+              return {length, debit, redis.call('INCRBY', KEYS[3], ARGV[2])}"""
+CAS = """local old = redis.call('GET', KEYS[2]) or ''
+         if old == ARGV[2] then redis.call('SET', KEYS[2], ARGV[1]) end
+         return {redis.call('APPEND', KEYS[1], ARGV[1]), old}"""
 
 Command = Sequence[object]
+
+
+def slot_of(group: int) -> int:
+    return binascii.crc_hqx(str(group).encode(), 0) % SLOTS
 
 
 class Request(NamedTuple):
@@ -34,21 +46,26 @@ class Request(NamedTuple):
     group: int
     token: str = ""
     amount: int = 0
+    calls: int | None = None  # of a transfer by script, between its debit and its credit
+    expected: str = ""
 
     def commands(self) -> list[Command]:
-        log, debit, credit, queue = (f"{name}{{{self.group}}}"
-                                     for name in ("log", "debit", "credit", "queue"))
+        log, debit, credit, queue, register = (
+            f"{name}{{{self.group}}}" for name in ("log", "debit", "credit", "queue", "register"))
         append, audit = ("APPEND", log, self.token), ("MGET", log, debit, credit)
-        if self.kind == "transfer" and self.amount % 2:
-            return [("EVAL", TRANSFER, 3, log, debit, credit, self.token, self.amount)]
+        if self.calls is not None:
+            return [("EVAL", TRANSFER, 3, log, debit, credit, self.token, self.amount, self.calls)]
         by_kind: dict[str, list[Command]] = {
             "append": [append],
             "transfer": [append, ("DECRBY", debit, self.amount), ("INCRBY", credit, self.amount)],
+            "swap": [append, ("SET", register, self.token, "GET")],
+            "cas": [("EVAL", CAS, 2, log, register, self.token, self.expected)],
+            "get": [("GET", register)],
             "push": [append, ("RPUSH", queue, self.token)],
             "pop": [("BLPOP", queue, 0.05)],
             "read": [("GET", log)],
             "audit": [audit],
-            "final": [audit, ("LRANGE", queue, 0, -1)],
+            "final": [audit, ("LRANGE", queue, 0, -1), ("GET", register)],
         }
         commands = by_kind[self.kind]
         return commands if len(commands) == 1 else [("MULTI",), *commands, ("EXEC",)]
@@ -61,13 +78,19 @@ class Request(NamedTuple):
             return f"length={reply if self.kind == 'append' else reply[0]}"
         if self.kind == "transfer":
             return "length={} debit={} credit={}".format(*reply)
+        if self.kind in ("swap", "cas"):
+            return f"length={reply[0]} value={text(reply[1])}"
+        if self.kind == "get":
+            return f"value={text(reply)}"
         if self.kind == "pop":
             return f"token={text(reply[1] if reply else None)}"
         if self.kind == "read":
             return f"log={text(reply)}"
         log, debit, credit = reply if self.kind == "audit" else reply[0]
         audit = f"log={text(log)} debit={int(debit or 0)} credit={int(credit or 0)}"
-        return audit if self.kind == "audit" else f"{audit} queue={text(b''.join(reply[1]))}"
+        if self.kind == "audit":
+            return audit
+        return f"{audit} queue={text(b''.join(reply[1]))} value={text(reply[2])}"
 
 
 def perform(connection: Connection, node: int, request: Request) -> tuple[str, str]:
@@ -76,11 +99,13 @@ def perform(connection: Connection, node: int, request: Request) -> tuple[str, s
     words = [f"node={node}"]
     words += [f"token={request.token}"] if request.token else []
     words += [f"amount={request.amount}"] if request.amount else []
+    words += [f"expected={request.expected}"] if request.kind == "cas" else []
     try:
         connection.send(*commands)
         reply = [connection.receive() for _ in commands][-1]
         if isinstance(reply, Refusal):
-            check(reply.kind in REFUSALS, f"node {node} answers {request} with {reply}")
+            check(reply.kind in REFUSALS or str(reply).startswith(SCRIPT_REFUSAL),
+                  f"node {node} answers {request} with {reply}")
             outcome = "refused"
         else:
             outcome = "ok"
@@ -100,6 +125,9 @@ class Workload:
         self.history: dict[int, list[str]] = {}  # by group
         self.groups: list[int] = []  # those that were opened since start()
         self.tokens = self.group_tokens = 0
+        self.last_set = ""  # the register of the newest group probably has this token
+        self.long_scripts_only = False  # writers send nothing else, and do not pause
+        self.avoided_slot = 0  # no new group gets it
         self.acked_at = 0.0  # when the last acknowledged write was sent
         self.errors: list[Exception] = []
         self.stopping = threading.Event()
@@ -107,13 +135,14 @@ class Workload:
 
     def open_group(self) -> None:
         group = next(reversed(self.history), 0) + 1
-        while binascii.crc_hqx(str(group).encode(), 0) % SLOTS < VOTER_SLOTS:
+        while slot_of(group) < VOTER_SLOTS or slot_of(group) == self.avoided_slot:
             group += 1
-        self.history[group], self.group_tokens = [], 0
+        self.history[group], self.group_tokens, self.last_set = [], 0, ""
         self.groups.append(group)
 
     def draw(self, kinds: Sequence[str]) -> Request:
-        kind = random.choice(kinds)
+        long = self.long_scripts_only and kinds is WRITER_KINDS
+        kind = "transfer" if long else random.choice(kinds)
         with self.lock:
             if kind in READER_KINDS and random.random() < 0.2:
                 return Request(kind, random.choice(self.groups))
@@ -123,14 +152,21 @@ class Workload:
                 self.open_group()
             self.tokens += 1
             self.group_tokens += 1
-            amount = random.randint(1, 99) if kind == "transfer" else 0
-            return Request(kind, self.groups[-1], f"{self.tokens % 16**6:06x}", amount)
+            request = Request(kind, self.groups[-1], f"{self.tokens % 16**6:06x}")
+            if kind == "transfer":
+                calls = random.choice((None, None, 0, LONG_SCRIPT_CALLS))
+                return request._replace(amount=random.randint(1, 99),
+                                        calls=LONG_SCRIPT_CALLS if long else calls)
+            request = request._replace(expected=self.last_set)
+            if kind == "swap" or (kind == "cas" and random.random() < 0.7):
+                self.last_set = request.token
+            return request
 
     def use(self, connection: Connection, node: int, kinds: Sequence[str]) -> None:
         outcome = "ok"
         while outcome != "unanswered":
-            pause = random.uniform(0, 2 * self.pause) if outcome == "ok" else RETRY_S
-            if self.stopping.wait(pause):
+            pause = 0 if self.long_scripts_only and kinds is WRITER_KINDS else self.pause
+            if self.stopping.wait(random.uniform(0, 2 * pause) if outcome == "ok" else RETRY_S):
                 return
             request, sent_at = self.draw(kinds), time.monotonic()
             outcome, line = perform(connection, node, request)
@@ -169,11 +205,14 @@ class Workload:
             thread.join()
         check(not self.errors, lambda: f"a client failed: {self.errors[0]!r}")
 
-    def read_finals(self, primary: int, groups: Iterable[int]) -> list[str] | None:
-        """Returns None if the node did not answer every read."""
+    def read_finals(self, primary: int, groups: Sequence[int], finals: list[str]) -> None:
+        """Adds the groups that finals still lacks, until the node does not answer a read."""
         with Connection(self.lab.address(primary), ANSWER_S) as connection:
-            reads = [perform(connection, primary, Request("final", group)) for group in groups]
-        return [line for _, line in reads] if all(ok == "ok" for ok, _ in reads) else None
+            for group in groups[len(finals):]:
+                outcome, line = perform(connection, primary, Request("final", group))
+                if outcome != "ok":
+                    return
+                finals.append(line)
 
     def judge(self, groups: Iterable[int], finals: list[str], path: str) -> tuple[bool, str]:
         """Writes a history. Returns whether it is linearizable, and the checker's output."""
