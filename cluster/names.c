@@ -195,6 +195,7 @@ update_refusal_name(enum update_refusal refusal)
 		[UPDATE_UNKNOWN_NODE] = "unknown_node",
 		[UPDATE_MYSELF] = "myself",
 		[UPDATE_NOTHING_NEW] = "nothing_new",
+		[UPDATE_SHARD_UNKNOWN] = "shard_unknown",
 	};
 	return NAME_OF(names, refusal);
 }
@@ -239,6 +240,7 @@ message_refusal_name(enum message_refusal refusal)
 		[MESSAGE_UPDATE_UNKNOWN_NODE] = "update_unknown_node",
 		[MESSAGE_UPDATE_MYSELF] = "update_myself",
 		[MESSAGE_UPDATE_NOTHING_NEW] = "update_nothing_new",
+		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "update_shard_unknown",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "mfstart_not_a_primary",
 		[MESSAGE_MFSTART_NOT_OUR_REPLICA] = "mfstart_not_our_replica",
 	};

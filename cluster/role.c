@@ -58,6 +58,14 @@ role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 		c->data_shard = *shard_id;
 }
 
+void
+role_on_shard_id(struct cluster *c, uint32_t sender, const struct bus_ping *ping)
+{
+	if ((ping->extensions & BUS_EXT_SHARD_ID) != 0 && sender != c->nodes[0].primary &&
+	    node_id_equal(&ping->shard_id, &c->nodes[0].shard_id))
+		role_set_shard(c, sender, &ping->shard_id);
+}
+
 static void
 reset_role_state(struct cluster *c)
 {

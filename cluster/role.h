@@ -18,6 +18,7 @@
 struct cluster;
 struct effects;
 struct bus_head;
+struct bus_ping;
 struct node_id;
 
 enum replicate_refusal {
@@ -52,3 +53,6 @@ void role_set_primary(struct cluster *c, uint32_t node, struct effects *out);
 void role_follow_chain(struct cluster *c, struct effects *out); /* R4 */
 /* Sets a node's shard id, and ours too if it is our primary. An empty id is ignored. */
 void role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id);
+/* Notes that a heartbeat names our shard. Call it before the heartbeat's claim is applied, so that
+ * we keep our history if the sender has replaced our primary. */
+void role_on_shard_id(struct cluster *c, uint32_t sender, const struct bus_ping *ping);

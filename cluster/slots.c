@@ -233,6 +233,18 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 	return refusal;
 }
 
+/* The claimant may have joined our shard while we were down. An UPDATE names no shard, so we would
+ * give up our history for a full sync. Its own header will tell, unless it has failed. */
+static bool
+may_be_unknown_successor(const struct cluster *c, uint32_t node, const struct slot_bitmap *claimed)
+{
+	const struct node *n = &c->nodes[node];
+	uint32_t primary = c->nodes[0].primary;
+	return primary != NODE_NONE && node_votes(&c->nodes[primary]) && n->offset_ms == 0 &&
+	       !node_has(n, NODE_PFAIL | NODE_FAIL) && !view_same_shard(c, 0, node) &&
+	       memcmp(claimed, &c->nodes[primary].slots, sizeof(*claimed)) == 0;
+}
+
 enum update_refusal
 slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *update,
 		struct effects *out)
@@ -245,6 +257,8 @@ slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *upd
 	struct node *n = &c->nodes[node];
 	if (update->config_epoch <= n->config_epoch || node_has(n, NODE_HANDSHAKE))
 		return UPDATE_NOTHING_NEW;
+	if (may_be_unknown_successor(c, node, &update->slots))
+		return UPDATE_SHARD_UNKNOWN;
 	epoch_raise_node(c, node, update->config_epoch);
 	if (node_is_replica(n))
 		role_set_primary(c, node, out);

@@ -251,6 +251,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		(node_votes(n) || n->primary != NODE_NONE) && !view_same_shard(c, sender, 0);
 	role_on_head(c, sender, &msg->head, out);
 	restart_note_offset(c, sender, elsewhere);
+	role_on_shard_id(c, sender, &msg->ping);
 	slots_on_head(c, sender, &msg->head, out);
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
@@ -317,6 +318,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		[UPDATE_UNKNOWN_NODE] = MESSAGE_UPDATE_UNKNOWN_NODE,
 		[UPDATE_MYSELF] = MESSAGE_UPDATE_MYSELF,
 		[UPDATE_NOTHING_NEW] = MESSAGE_UPDATE_NOTHING_NEW,
+		[UPDATE_SHARD_UNKNOWN] = MESSAGE_UPDATE_SHARD_UNKNOWN,
 	};
 	static const enum message_refusal of_mfstart[MFSTART_REFUSAL_COUNT] = {
 		[MFSTART_NOT_A_PRIMARY] = MESSAGE_MFSTART_NOT_A_PRIMARY,

@@ -701,7 +701,7 @@ refusal_lines(struct text *t, const struct cluster_node_counters *c)
 		line(t, "cluster_refused_", message_refusal_name((enum message_refusal)i),
 		     &c->refused[i]);
 	sum_line(t, "fail_refused", c, MESSAGE_FAIL_UNKNOWN_NODE, MESSAGE_FAIL_ALREADY);
-	sum_line(t, "update_refused", c, MESSAGE_UPDATE_UNKNOWN_NODE, MESSAGE_UPDATE_NOTHING_NEW);
+	sum_line(t, "update_refused", c, MESSAGE_UPDATE_UNKNOWN_NODE, MESSAGE_UPDATE_SHARD_UNKNOWN);
 	sum_line(t, "mfstart_refused", c, MESSAGE_MFSTART_NOT_A_PRIMARY,
 		 MESSAGE_MFSTART_NOT_OUR_REPLICA);
 	for (unsigned i = 1; i < BALLOT_COUNT; i++)

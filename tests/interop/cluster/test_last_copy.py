@@ -115,3 +115,23 @@ def test_a_shard_without_slots_keeps_the_keys_that_it_has_imported(mode):
             lab.ask(who, "CLUSTER", "SETSLOT", SLOT, "NODE", lab.ask(2, "CLUSTER", "MYID"))
         wait_until(lambda: lab.ask(2, "MGET", *keys) == [key.encode() for key in keys], "the reshard ends", WAIT_S,
                    tolerate=(Refusal,))
+
+
+def test_a_replica_that_was_down_continues_with_a_new_primary_that_joined_meanwhile():
+    """Valkey 9.1 needs no full sync here either."""
+    options = ["--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "3600"]
+    with Cluster(3, 2, options) as lab:
+        meet(lab, 1, "r1", "r2")
+        fill(lab, 1, 2)
+        lab.ask(2, "SAVE")
+        lab.kill(2)
+        lab.ask(3, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID"))
+        becomes(lab, 3, master_link_status="up")
+        lab.kill(1)
+        lab.ask(3, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: lab.ask(3, "SET", "{b}new", 1), "the new primary serves", tolerate=(Refusal,))
+        lab.start(2)
+        becomes(lab, 2, master_host=lab.address(3)[0], master_link_status="up")
+        stats = fields(lab.ask(3, "INFO", "stats"))
+        check((stats["sync_full"], stats["sync_partial_ok"]) == ("0", "1"), f"one partial sync: {stats}")
+        wait_until(lambda: lab.ask(2, "DBSIZE") == KEYS + 1, "the replica has the new key")

@@ -95,7 +95,7 @@ on_stepped(void *state, struct world *w, const struct host *h)
 	if (primary->cluster == NULL || !repl_takes_writes(primary->cluster))
 		return; /* its slots have gone to another shard meanwhile */
 	uint64_t loaded = w->histories.list[p->led_history].at;
-	if (r->copy.end > loaded)
+	if (r->copy.end > loaded && history_lacks(&w->histories, p->copy, r->copy) > 0)
 		world_violate(
 			w, VIOLATION_SAFETY,
 			"K13: n%u has restarted with offset %llu, and wipes n%u, which has %llu",

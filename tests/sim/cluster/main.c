@@ -292,6 +292,7 @@ unit_test_of(enum cluster_trace trace, unsigned number)
 	static const char *const tests[WORLD_ROLES_MAX] = {
 		[MESSAGE_FAIL_UNKNOWN_NODE] = "test_failure.c",
 		[MESSAGE_UPDATE_MYSELF] = "test_slots.c",
+		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "test_shard.c",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "test_manual.c",
 	};
 	return trace == TRACE_MESSAGE_REFUSED ? tests[number] : NULL;

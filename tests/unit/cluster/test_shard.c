@@ -2,6 +2,7 @@
  * and its open slots (slots.h O5); and the commands that come in the replication stream. */
 #include "tests/unit/runner.h"
 
+#include "cluster/slots.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 #define OK "+OK\r\n"
@@ -58,6 +59,39 @@ START_TEST(a_replica_that_follows_its_primary_into_another_shard_has_no_data)
 		ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_ROLE, 0)->number, ROLE_OTHER_SHARD);
 		ck_assert_uint_eq(node_fixture_sent(k.h, BUS_PONG)->msg->head.offset, 0);
 		ck_assert_ptr_nonnull(node_fixture_traced(k.h, TRACE_SUB_REPLICA));
+		node_fixture_free(k.h);
+	}
+}
+END_TEST
+
+/* While we were down, t has joined our shard and replaced p. */
+START_TEST(a_replica_keeps_its_data_when_an_unknown_sibling_has_won)
+{
+	for (unsigned failed = 0; failed < 2; failed++) {
+		struct shard k = shard_new();
+		const struct node *p = &k.h->c->nodes[k.p];
+		struct slot_bitmap slots = p->slots;
+		failure_set_flags(k.h->c, k.t, failed ? NODE_PFAIL : 0);
+		node_fixture_frame(k.h, BUS_UPDATE, k.a);
+		k.h->msg.update = (struct bus_update){
+			.config_epoch = 200, .id = k.h->c->nodes[k.t].id, .slots = slots};
+		node_fixture_deliver(k.h, k.a);
+		if (!failed) {
+			ck_assert_uint_eq(node_fixture_traced(k.h, TRACE_MESSAGE_REFUSED)->number,
+					  MESSAGE_UPDATE_SHARD_UNKNOWN);
+			ck_assert_str_eq(update_refusal_name(UPDATE_SHARD_UNKNOWN),
+					 "shard_unknown");
+			struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.t);
+			head->replica_of = (struct node_id){{0}};
+			head->config_epoch = head->current_epoch = 200;
+			head->slots = slots;
+			k.h->msg.ping.extensions = BUS_EXT_SHARD_ID;
+			k.h->msg.ping.shard_id = p->shard_id;
+			node_fixture_deliver(k.h, k.t);
+		}
+		ck_assert_uint_eq(k.h->c->nodes[0].primary, k.t);
+		ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_ROLE, 0)->number,
+				  failed ? ROLE_OTHER_SHARD : 0);
 		node_fixture_free(k.h);
 	}
 }
@@ -273,6 +307,7 @@ main(void)
 {
 	return RUN_CASES("shard", a_replica_that_follows_its_primary_into_another_shard_has_no_data,
 			 a_replica_keeps_its_data_when_a_sibling_wins_a_renamed_shard,
+			 a_replica_keeps_its_data_when_an_unknown_sibling_has_won,
 			 setslot_changes_nothing_before_the_replicas_have_it,
 			 open_slots_survive_failovers_at_both_ends,
 			 a_replica_ends_a_move_with_its_primary,
