@@ -66,13 +66,18 @@ def test_a_dump_of_text_is_about_as_small_as_that_of_redis(version, tmp_path):
             ours.config_set("rdbcompression", "yes")
 
 
+def scores():
+    """The shortest texts of the first four change if they are read as long doubles first."""
+    doubles = [598.094085580382, 214.551178621679, 825.542119915152, 421.572333475872,
+               *struct.unpack("2000d", random.Random(1).randbytes(16000))]
+    return [["ZADD", f"scores:{i // 100}", repr(x), i] for i, x in enumerate(doubles) if x == x]
+
+
 def edge_cases():
     """Values on both sides of each limit of the compressed forms."""
     chance = random.Random(1)
     noise, long_text = chance.randbytes(300000), html(chance, 30000).encode()
     numbers = ["0", "-1", "127", "4096", "-32769", "2147483648", "9223372036854775807", "007", "-0", ""]
-    # The shortest text of about 1 in 2,000 doubles changes if it is read as a long double first.
-    doubles = [x for x in struct.unpack("12000d", chance.randbytes(96000)) if x == x]
     yield KINDS["lists"](chance, 0)
     yield from (["SET", f"text:{n}", long_text[:n]] for n in (0, 20, 21, 65536, 131060, 131073, 262145))
     yield ["SET", "noise", noise]
@@ -86,7 +91,7 @@ def edge_cases():
     yield from (["HSET", f"hash:{n}", *fields(chance, n, 2)] for n in (1, 512, 513))
     yield from (["HSET", f"late:{n}", *fields(chance, 9, 2), "last", long_text[:n]] for n in (64, 65, 200000))
     yield from (["ZADD", f"zset:{n}", *(w for i in range(n) for w in (i % 5, i))] for n in (128, 129))
-    yield from (["ZADD", f"scores:{i // 100}", repr(x), i] for i, x in enumerate(doubles))
+    yield from scores()
     yield ["PEXPIREAT", "hash:1", 4102444800000]
     yield ["SADD", "set", *numbers, long_text]
     yield ["XADD", "stream", "1-1", "field", long_text]
@@ -124,6 +129,16 @@ def test_every_server_loads_a_compressed_dump(tmp_path):
                 assert contents(theirs) == expected, version
         restart(node)
         assert contents(node.redis()) == expected
+
+
+def test_scores_in_the_listpacks_of_redis_are_read_exactly():
+    def all_scores(client):
+        return {key: client.zrange(key, 0, -1, withscores=True) for key in client.keys()}
+
+    with Node() as node, RedisServer(node.folder, version="redis-8.8") as theirs:
+        write(theirs, [*scores(), ["SAVE"]])
+        restart(node)
+        assert all_scores(node.redis()) == all_scores(theirs)
 
 
 def test_the_base_of_an_append_only_file_is_compressed():

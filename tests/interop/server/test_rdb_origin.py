@@ -97,8 +97,10 @@ def test_both_families_read_a_base_of_commands(origin, tmp_path):
             with server as theirs:
                 assert has_hash(theirs), version
                 theirs.flushall()
-                subprocess.run([stock.find(version).cli, "-p", str(server.port), "--pipe"], check=True,
-                               input=base.read_bytes(), capture_output=True, timeout=30)
+                piped = subprocess.run([stock.find(version).cli, "-p", str(server.port), "--pipe"],
+                                       input=base.read_bytes(), capture_output=True, timeout=30)
+                annotations = base.read_bytes().count(b"\r\n#")  # they are no commands
+                assert b"errors: %d," % annotations in piped.stdout
                 assert has_hash(theirs), version
         restart(node)
         assert has_hash(node.redis())
