@@ -61,7 +61,7 @@ INCLUDES = {
     "app/tls/": PROTO + ("app/store/allocator.h", "app/config/tls_values.h", "app/env/", "app/net/"),
     "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/"),
     "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
-    "app/client/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/ipc/"),
+    "app/client/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/"),
     "app/persist/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/env/", "app/ipc/"),
     "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
                           "app/persist/"),

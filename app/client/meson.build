@@ -1,5 +1,5 @@
 client_lib = static_library('client',
-  files('client.c'),
+  files('client.c', 'link.c'),
   include_directories: root,
   dependencies: [dpdk, proto_dep, store_dep, cmd_dep, env_dep, net_dep, ipc_dep],
   c_args: dpdk_args + whole)

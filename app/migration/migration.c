@@ -77,24 +77,6 @@ migration_act(struct migration_lcore *l)
 		import_act(l);
 }
 
-bool
-migration_owns(const struct migration_lcore *l, const struct conn *conn)
-{
-	return (exports(l) && export_owns(l, conn)) || (imports(l) && import_owns(l, conn));
-}
-
-bool
-migration_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events)
-{
-	if (exports(l) && export_owns(l, conn))
-		export_conn_event(l, conn, events);
-	else if (imports(l) && import_owns(l, conn))
-		import_conn_event(l, conn, events);
-	else
-		return false;
-	return true;
-}
-
 void
 migration_client_gone(struct migration_lcore *l, struct client *client)
 {

@@ -69,10 +69,6 @@ uint64_t migration_next_at(const struct migration_lcore *l);
 /* These say whether the lcore has work that needs a barrier, and do it there, after repl_act(). */
 bool migration_wants_barrier(const struct migration_lcore *l);
 void migration_act(struct migration_lcore *l);
-/* These are about the connections that a side has opened, whose conn_head.user is NULL. The second
- * notes the events, and returns false if conn is none of them. */
-bool migration_owns(const struct migration_lcore *l, const struct conn *conn);
-bool migration_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events);
 /* Call this before a client with SESSION_MIGRATION is freed. */
 void migration_client_gone(struct migration_lcore *l, struct client *client);
 /* Closes the lcore's connections at shutdown. */

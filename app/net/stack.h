@@ -168,6 +168,7 @@ struct conn_head {
 	uint8_t events;    /* enum conn_event; cleared when stack_next_ready() hands it out again */
 	uint8_t end;       /* enum tcp_event that ended it */
 	uint8_t transport; /* enum transport; see conn_layer.h */
+	bool is_link;      /* the user sets it if user is a link to another node, not a client */
 };
 
 static inline struct conn_head *

@@ -344,16 +344,3 @@ repl_stop(struct repl_lcore *l)
 {
 	sync_stop(l);
 }
-
-bool
-repl_owns(const struct repl_lcore *l, const struct conn *conn)
-{
-	return sync_owns(l->sync, conn);
-}
-
-void
-repl_conn_event(struct repl_lcore *l, struct conn *conn, uint8_t events)
-{
-	(void)conn;
-	sync_event(l, events);
-}

@@ -55,9 +55,6 @@ bool repl_turn(struct repl_lcore *l);
 uint64_t repl_next_at(const struct repl_lcore *l);
 /* Takes a request of the control lcore: a new role, a new history, or the end of a pause. */
 void repl_mail(struct repl_lcore *l, const struct mail *mail);
-/* Returns true if conn is the link to our primary: its events go to repl_conn_event(). */
-bool repl_owns(const struct repl_lcore *l, const struct conn *conn);
-void repl_conn_event(struct repl_lcore *l, struct conn *conn, uint8_t events);
 /* At shutdown: closes the link to our primary. */
 void repl_stop(struct repl_lcore *l);
 /* Call this when a client's connection has ended: if it was a replica, that is freed. */

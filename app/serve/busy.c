@@ -87,9 +87,7 @@ static bool
 talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
 	struct conn_head *head = conn_head(conn);
-	if ((serve->of.repl != NULL && repl_owns(serve->of.repl, conn)) ||
-	    migrate_owns(&serve->migration, conn) ||
-	    (serve->of.slot_migration != NULL && migration_owns(serve->of.slot_migration, conn)))
+	if (head->is_link)
 		return false;
 	if (head->events & CONN_ACCEPTED) {
 		head->events &= (uint8_t)~CONN_ACCEPTED;

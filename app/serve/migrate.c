@@ -6,7 +6,6 @@
  */
 #include "app/serve/migrate.h"
 
-#include "app/env/resolver.h"
 #include "app/serve/fence.h"
 #include "app/serve/pause.h"
 #include "app/serve/queues.h"
@@ -16,13 +15,10 @@
 #define POLL_US 10000 /* how often to look for the end of a pause, or for a free link */
 
 struct migrate_link {
+	struct link base; /* first: on_event() */
 	TAILQ_ENTRY(migrate_link) next;
-	struct conn *conn;
 	struct address address;
 	uint16_t port;
-	bool connected;
-	bool closing; /* the target has sent a FIN */
-	bool gone;    /* the connection has ended: it may only be released */
 	int64_t db;
 	struct migrate_job *job; /* NULL: idle */
 	uint64_t idle_until_us;
@@ -34,8 +30,7 @@ struct migrate_job {
 	enum transfer_end end; /* G7: TRANSFER_END_COUNT until it has ended */
 	struct transfer *transfer;
 	struct migrate_link *link; /* NULL: none yet */
-	struct address address;
-	uint16_t port;
+	struct link_peer target;
 	bool silent;        /* CLIENT REPLY OFF */
 	bool retried;       /* G4 */
 	bool may_send;      /* G6 */
@@ -58,15 +53,21 @@ close_link(struct serve *serve, struct migrate_link *link, uint64_t now_us)
 {
 	struct migration *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
-	bool quiet = link->job == NULL && link->connected;
 	TAILQ_REMOVE(&m->links, link, next);
 	m->link_count--;
 	if (link->job != NULL)
 		link->job->link = NULL;
-	if (!link->gone && !quiet)
-		conn_abort(link->conn);
-	conn_release(link->conn, now_us);
+	link_close(&link->base, serve->of.server, link->job != NULL, now_us);
 	a->release(a, link, sizeof(*link));
+}
+
+static void
+on_event(struct link *base, uint8_t events, uint64_t now_us)
+{
+	struct migrate_link *link = (struct migrate_link *)base;
+	(void)events;
+	if (link->job == NULL && (base->peer_done || conn_unread(base->conn) > 0))
+		close_link(base->owner, link, now_us);
 }
 
 static struct migrate_link *
@@ -74,8 +75,8 @@ find_idle(const struct migration *m, const struct migrate_job *job)
 {
 	struct migrate_link *link;
 	TAILQ_FOREACH (link, &m->links, next)
-		if (link->job == NULL && address_equal(link->address, job->address) &&
-		    link->port == job->port)
+		if (link->job == NULL && address_equal(link->address, job->target.address) &&
+		    link->port == job->target.port)
 			return link;
 	return NULL;
 }
@@ -98,19 +99,21 @@ make_room(struct serve *serve, uint64_t now_us)
 }
 
 static struct migrate_link *
-open_link(struct serve *serve, const struct migrate_job *job, uint64_t now_us)
+open_link(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {
 	struct migration *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
 	struct migrate_link *link = make_room(serve, now_us) ? a->alloc(a, sizeof(*link)) : NULL;
 	if (link == NULL)
 		return NULL;
-	*link = (struct migrate_link){
-		.address = job->address, .port = job->port, .db = TRANSFER_DB_UNKNOWN};
-	link->conn = stack_connect(serve->of.stack, job->address, job->port, NULL, now_us);
-	if (server_config(serve->of.server)->tls_cluster)
-		link->conn = conn_secure(link->conn, transfer_order(job->transfer)->host);
-	if (link->conn == NULL) {
+	*link = (struct migrate_link){.base.on_event = on_event,
+				      .base.owner = serve,
+				      .address = job->target.address,
+				      .port = job->target.port,
+				      .db = TRANSFER_DB_UNKNOWN};
+	job->target.tls = server_config(serve->of.server)->tls_cluster;
+	if (link_connect(&link->base, serve->of.server, serve->of.stack, &job->target, now_us) !=
+	    LINK_OK) {
 		a->release(a, link, sizeof(*link));
 		return NULL;
 	}
@@ -134,41 +137,17 @@ give_link(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	transfer_begin(job->transfer, link->db);
 }
 
-bool
-migrate_event(struct serve *serve, struct conn *conn, uint8_t events, uint64_t now_us)
-{
-	struct migrate_link *link;
-	TAILQ_FOREACH (link, &serve->migration.links, next)
-		if (link->conn == conn)
-			break;
-	if (link == NULL)
-		return false;
-	link->connected |= (events & CONN_CONNECTED) != 0;
-	link->closing |= (events & CONN_PEER_DONE) != 0;
-	link->gone |= (events & CONN_END) != 0;
-	if (link->job == NULL && (link->closing || link->gone || conn_unread(conn) > 0))
-		close_link(serve, link, now_us);
-	return true;
-}
-
-bool
-migrate_owns(const struct migration *migration, const struct conn *conn)
-{
-	const struct migrate_link *link;
-	TAILQ_FOREACH (link, &migration->links, next)
-		if (link->conn == conn)
-			return true;
-	return false;
-}
-
 /* ---- starting and finishing a job ---- */
 
-static uint16_t
-port_of(struct span port)
+/* Its port is 0 if the command's is not valid. */
+static struct link_peer
+target_of(const struct transfer *t)
 {
-	int64_t number;
-	bool good = number_parse(port.at, port.len, &number) && number > 0 && number <= UINT16_MAX;
-	return good ? (uint16_t)number : 0;
+	const struct transfer_order *order = transfer_order(t);
+	int64_t port;
+	bool good = number_parse(order->port.at, order->port.len, &port) && port > 0 &&
+		    port <= UINT16_MAX;
+	return (struct link_peer){.host = order->host, .port = good ? (uint16_t)port : 0};
 }
 
 bool
@@ -180,11 +159,10 @@ migrate_begin(void *migration, const struct call *call, struct transfer *t)
 	struct migrate_job *job = m->taking != NULL ? a->alloc(a, sizeof(*job)) : NULL;
 	if (job == NULL)
 		return false;
-	const struct transfer_order *order = transfer_order(t);
 	*job = (struct migrate_job){
 		.waiter = m->taking,
 		.transfer = t,
-		.port = port_of(order->port),
+		.target = target_of(t),
 		.silent = (call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0,
 		.moved_us = server_now_us(serve->of.server),
 	};
@@ -214,7 +192,7 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 	struct migrate_link *link = job->link;
 	struct waiter *waiter = job->waiter;
 	bool whole = end == TRANSFER_MOVED || end == TRANSFER_TARGET_REFUSED;
-	if (link != NULL && (!whole || link->closing || link->gone)) {
+	if (link != NULL && (!whole || link->base.peer_done)) {
 		close_link(serve, link, now_us);
 	} else if (link != NULL) {
 		link->job = NULL;
@@ -242,7 +220,7 @@ finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint
 static bool
 send_some(struct migrate_job *job)
 {
-	struct conn *conn = job->link->conn;
+	struct conn *conn = job->link->base.conn;
 	size_t sent = 0;
 	while (!transfer_is_sent(job->transfer) && sent < MIGRATE_TURN_MAX) {
 		uint8_t *at, *end;
@@ -262,7 +240,7 @@ send_some(struct migrate_job *job)
 static bool
 read_replies(struct migrate_job *job, uint64_t now_us)
 {
-	struct conn *conn = job->link->conn;
+	struct conn *conn = job->link->base.conn;
 	struct span in;
 	while ((in = conn_peek(conn)).len > 0) {
 		job->moved_us = now_us;
@@ -277,7 +255,7 @@ read_replies(struct migrate_job *job, uint64_t now_us)
 static void
 note_progress(struct migrate_job *job, uint64_t now_us)
 {
-	uint32_t queued = conn_queued(job->link->conn);
+	uint32_t queued = conn_queued(job->link->base.conn);
 	if (queued != job->in_flight)
 		job->moved_us = now_us;
 	job->in_flight = queued;
@@ -287,8 +265,9 @@ static enum transfer_end
 failure(const struct migrate_job *job)
 {
 	const struct migrate_link *link = job->link;
-	if (link == NULL || !link->connected)
-		return link != NULL && link->gone ? TRANSFER_NOT_WRITTEN : TRANSFER_NOT_CONNECTED;
+	if (link == NULL || !link->base.connected)
+		return link != NULL && link->base.ended ? TRANSFER_NOT_WRITTEN
+							: TRANSFER_NOT_CONNECTED;
 	return transfer_is_sent(job->transfer) ? TRANSFER_NOT_ANSWERED : TRANSFER_NOT_WRITTEN;
 }
 
@@ -315,7 +294,7 @@ static bool
 give_up(struct serve *serve, struct migrate_job *job, bool settled, uint64_t now_us)
 {
 	struct migrate_link *link = job->link;
-	if (link != NULL && link->connected && !job->retried &&
+	if (link != NULL && link->base.connected && !job->retried &&
 	    !transfer_has_answers(job->transfer) && !is_overdue(job, now_us)) {
 		job->retried = true;
 		close_link(serve, link, now_us);
@@ -332,8 +311,8 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {
 	struct migrate_link *link = job->link;
 	bool more = false, sane = true;
-	if (link->connected && !link->gone) {
-		more = !link->closing && send_some(job);
+	if (link->base.connected && !link->base.ended) {
+		more = !link->base.peer_done && send_some(job);
 		sane = read_replies(job, now_us);
 		note_progress(job, now_us);
 	}
@@ -343,7 +322,7 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	more |= was_sent && !transfer_is_sent(job->transfer); /* transfer.h U6 */
 	if (sane && transfer_is_answered(job->transfer))
 		return step_answered(serve, job, settled, now_us);
-	if (link->gone || link->closing || !sane || is_overdue(job, now_us))
+	if (link->base.peer_done || !sane || is_overdue(job, now_us))
 		return give_up(serve, job, settled, now_us);
 	return more || (!settled && !paused);
 }
@@ -367,15 +346,14 @@ step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		finish(serve, job, TRANSFER_ROLE_CHANGED, now_us);
 		return false;
 	}
-	if (address_is_none(job->address) && job->port != 0 &&
-	    resolver_lookup(transfer_order(job->transfer)->host, &job->address) ==
-		    RESOLVE_PENDING &&
-	    !is_overdue(job, now_us))
+	enum link_status found = job->target.port != 0
+					 ? link_resolve(serve->of.server, &job->target)
+					 : LINK_NO_ADDRESS;
+	if (found == LINK_RESOLVING && !is_overdue(job, now_us))
 		return false;
-	/* A node cannot reach its own address. */
-	struct address own = networks_own(&server_config(serve->of.server)->networks, job->address);
-	if (address_is_none(job->address) || address_equal(job->address, own) || job->port == 0) {
-		finish(serve, job, job->port == 0 ? TRANSFER_NOT_WRITTEN : TRANSFER_NOT_CONNECTED,
+	if (found != LINK_OK) {
+		finish(serve, job,
+		       job->target.port == 0 ? TRANSFER_NOT_WRITTEN : TRANSFER_NOT_CONNECTED,
 		       now_us);
 		return false;
 	}
@@ -388,21 +366,21 @@ step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	return false;
 }
 
-/* The link's events stay in the stack's list, and migrate_event() gets them again later. */
+/* The link's events stay in the stack's list, and link_event() gets them again later. */
 enum transfer_end
 migrate_inside(struct serve *serve, struct transfer *t, uint64_t (*wait)(void *owner), void *owner)
 {
 	uint64_t now_us = wait(owner);
 	struct migrate_job job = {.end = TRANSFER_END_COUNT,
 				  .transfer = t,
-				  .port = port_of(transfer_order(t)->port),
+				  .target = target_of(t),
 				  .moved_us = now_us};
 	if (fence_is_needed(serve))
 		finish(serve, &job, TRANSFER_CANNOT_WAIT, now_us);
 	for (; job.end == TRANSFER_END_COUNT; now_us = wait(owner)) {
 		if (job.link != NULL)
-			migrate_event(serve, job.link->conn, conn_head(job.link->conn)->events,
-				      now_us);
+			link_event(job.link->base.conn, conn_head(job.link->base.conn)->events,
+				   now_us);
 		step(serve, &job, now_us);
 	}
 	return job.end;

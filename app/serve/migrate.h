@@ -29,6 +29,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "app/client/link.h"
 #include "app/cmd/values/transfer.h"
 
 #define MIGRATE_LINKS_MAX    64u
@@ -38,7 +39,6 @@
 #define MIGRATE_DELETE_MAX   128u         /* keys of a job deleted in a turn */
 
 struct call;
-struct conn;
 struct waiter;
 struct serve;
 struct migrate_job;
@@ -62,13 +62,9 @@ bool migrate_begin(void *migration, const struct call *call, struct transfer *t)
  * and returns the time. */
 enum transfer_end migrate_inside(struct serve *serve, struct transfer *t,
 				 uint64_t (*wait)(void *owner), void *owner);
-/* Handles the events if conn is a connection to a target, and returns whether it is. */
-bool migrate_event(struct serve *serve, struct conn *conn, uint8_t events, uint64_t now_us);
 /* Lets every job take a step. Call it each turn. Returns true if there is more to do at once. */
 bool migrate_turn(struct serve *serve, uint64_t now_us);
 /* Returns the monotonic time in us at which a job or link next needs a turn, or UINT64_MAX. */
 uint64_t migrate_next_at(const struct serve *serve);
 /* Ends all jobs with an error, and closes all links. Call it at shutdown. */
 void migrate_stop(struct serve *serve, uint64_t now_us);
-/* Returns whether conn is a connection to a target. */
-bool migrate_owns(const struct migration *migration, const struct conn *conn);

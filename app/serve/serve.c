@@ -47,19 +47,14 @@ serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
 	struct conn_head *head = conn_head(conn);
 	uint8_t events = head->events;
 	head->events = 0;
-	if (serve->of.repl != NULL && repl_owns(serve->of.repl, conn)) {
-		repl_conn_event(serve->of.repl, conn, events);
+	if (head->is_link) {
+		link_event(conn, events, now_us);
 		return;
 	}
-	if (serve->migration.link_count > 0 && migrate_event(serve, conn, events, now_us))
-		return;
 	if (events & CONN_ACCEPTED)
 		serve_accept(serve, conn, now_us);
 	struct client *client = head->user;
 	if (client == NULL) { /* refused above, or ended before it could be accepted */
-		if (serve->of.slot_migration != NULL &&
-		    migration_conn_event(serve->of.slot_migration, conn, events))
-			return;
 		if (events & CONN_END)
 			conn_release(conn, now_us);
 		return;

@@ -1,40 +1,29 @@
 /* app/migration/export/channel.h - a connection between a source and its target, with the bytes
  * that wait for it. With Valkey's protocol the source opens it. With Redis's it is a client's.
- *
- * A channel belongs to one lcore. Others may read broken, and use the channel inside a barrier.
  */
 #pragma once
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/client/link.h"
 #include "app/migration/export/spool.h"
 #include "app/migration/migration.h"
 
-#define CHANNEL_LINE_MAX 192u       /* longer lines of the target are cut */
-#define CHANNEL_AHEAD    (1u << 20) /* unacknowledged TCP bytes */
+#define CHANNEL_AHEAD (1u << 20) /* unacknowledged TCP bytes */
 
 struct channel {
 	struct migration_lcore *lcore; /* NULL: it is not in use */
-	struct conn *conn;             /* NULL: not yet, or no longer */
-	struct client *client;         /* NULL: we have opened the connection */
-	bool connected, ended;
-	_Atomic bool broken;
+	struct link link;
 	struct spool out;
-	size_t line_len;
-	char line[CHANNEL_LINE_MAX];
 };
 
 /* Gives a closed channel to an lcore, inside a barrier. client may be NULL. */
 void channel_init(struct channel *c, struct migration_lcore *l, struct client *client);
 /* Opens a connection to a node, with TLS if tls-replication is set. Call it in each turn until
- * there is a connection, or the channel is broken. */
+ * there is a connection, or link.peer_done is set. */
 void channel_connect(struct channel *c, const struct peer *peer, uint64_t now_us);
 /* Queues AUTH with masteruser and masterauth. */
 void channel_authenticate(struct channel *c);
-void channel_note_events(struct channel *c, uint8_t events);
-/* Call this when the channel's client is about to be freed. */
-void channel_lose_client(struct channel *c);
 /* Closes the connection and drops what waits. The channel may connect again. */
 void channel_close(struct channel *c, uint64_t now_us);
 
@@ -44,6 +33,5 @@ void channel_write(struct channel *c, struct span bytes);
 bool channel_send(struct channel *c, struct spool *from);
 /* Returns the bytes that have not left this node, without those of other queues. */
 uint64_t channel_unsent(const struct channel *c);
-/* Returns the next whole line of our own connection without its end, or NULL. It is valid until the
- * next call. */
+/* Works as link_read_line(), but ignores what a target has sent before a reset. */
 const char *channel_read_line(struct channel *c);

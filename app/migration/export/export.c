@@ -88,8 +88,9 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->is_primary = repl->role == REPL_PRIMARY;
 	f->may_append = may_append(l);
 	f->has_password = config->masterauth.len > 0;
-	f->connected = r->main.connected;
-	f->disconnected = r->main.broken || (r->state < EXPORT_SNAPSHOT && r->second.broken);
+	f->connected = r->main.link.connected;
+	f->disconnected =
+		r->main.link.peer_done || (r->state < EXPORT_SNAPSHOT && r->second.link.peer_done);
 	f->silent = r->state < EXPORT_GRANTED && target_is_silent(r, now_us);
 	f->snapshot_is_free = !snapshot_is_under_way(&repl->persist->snapshot);
 	f->snapshot_is_sent = progress == SENDER_DONE;
@@ -101,7 +102,7 @@ gather(struct migration_lcore *l, uint64_t now_us)
 		r->grants_at_us = now_us + SPREAD_US;
 	f->claims = now_us < r->grants_at_us;
 	f->cleaned = r->trimmed && (f->may_append || !r->announced);
-	if (f->fault == END_NONE && !r->main.broken && progress == SENDER_FAILED)
+	if (f->fault == END_NONE && !r->main.link.peer_done && progress == SENDER_FAILED)
 		f->fault = END_SNAPSHOT_FAILED;
 	if (f->fault == END_NONE && r->main.out.failed)
 		f->fault = END_NO_MEMORY;
@@ -394,37 +395,14 @@ export_claim_delay_us(const struct migration_lcore *l)
 	return node_id_compare(&r->job->source, &r->job->target) < 0 ? YIELD_US : 4 * YIELD_US;
 }
 
-static struct channel *
-channel_of(const struct migration_lcore *l, const struct conn *conn)
-{
-	struct export_run *r = run_of(l);
-	if (r->lcore != l)
-		return NULL;
-	if (r->main.conn == conn && r->main.client == NULL)
-		return &r->main;
-	return r->inquiry.conn == conn ? &r->inquiry : NULL;
-}
-
-bool
-export_owns(const struct migration_lcore *l, const struct conn *conn)
-{
-	return channel_of(l, conn) != NULL;
-}
-
-void
-export_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events)
-{
-	channel_note_events(channel_of(l, conn), events);
-}
-
 void
 export_client_gone(struct migration_lcore *l, struct client *client)
 {
 	struct export_run *r = run_of(l);
-	if (r->main.lcore == l && r->main.client == client)
-		channel_lose_client(&r->main);
-	if (r->second.lcore == l && r->second.client == client)
-		channel_lose_client(&r->second);
+	if (r->main.lcore == l && r->main.link.client == client)
+		link_lose_client(&r->main.link);
+	if (r->second.lcore == l && r->second.link.client == client)
+		link_lose_client(&r->second.link);
 }
 
 /* This is not a barrier, so each lcore gives up only what is its own. Held slots stay held. */

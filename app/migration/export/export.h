@@ -33,7 +33,5 @@ bool export_turn(struct migration_lcore *l, uint64_t now_us);
 uint64_t export_next_at(const struct migration_lcore *l);
 bool export_wants_barrier(const struct migration_lcore *l);
 void export_act(struct migration_lcore *l);
-bool export_owns(const struct migration_lcore *l, const struct conn *conn);
-void export_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events);
 void export_client_gone(struct migration_lcore *l, struct client *client);
 void export_stop(struct migration_lcore *l);

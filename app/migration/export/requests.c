@@ -262,7 +262,7 @@ take_ack(struct migration_lcore *l, const struct call *call)
 {
 	struct export_run *r = run_of(l);
 	int64_t offset;
-	if (r->main.client == NULL || &r->main.client->session != call->session ||
+	if (r->main.link.client == NULL || &r->main.link.client->session != call->session ||
 	    !number_parse(call->argv[4].at, call->argv[4].len, &offset) || offset < 0)
 		return;
 	r->heard_us = server_now_us(l->repl->server);

@@ -30,7 +30,7 @@ struct export_run {
 	struct channel main, second, inquiry;
 	bool target_is_pollis;
 	uint32_t lines_read, lines_left; /* of the message that is arriving */
-	char detail[CHANNEL_LINE_MAX];   /* its error */
+	char detail[LINK_LINE_MAX];      /* its error */
 	uint64_t acked;                  /* Redis: the bytes of changes that it has applied */
 	/* The changes. */
 	struct filter filter;

@@ -134,7 +134,7 @@ sender_turn(struct sender *s, uint64_t now_us)
 		convert_part(s);
 		busy = true;
 	}
-	if (c->broken || c->out.failed || is_stalled(s, !busy && c->out.bytes > 0, now_us))
+	if (c->link.peer_done || c->out.failed || is_stalled(s, !busy && c->out.bytes > 0, now_us))
 		s->progress = SENDER_FAILED;
 	if (s->progress != SENDER_RUNNING || !s->snapshot_ended || s->parts.first != NULL)
 		return busy;

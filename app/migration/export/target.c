@@ -151,7 +151,7 @@ connect_target(struct export_run *r, uint64_t now_us)
 	if (peers_find(&r->lcore->node->peers, id, &peer) != PEER_NONE)
 		channel_connect(&r->main, &peer, now_us);
 	else
-		r->main.broken = true;
+		r->main.link.peer_done = true;
 }
 
 /* The snapshot may stop in the middle of a command, so no ACK can be put into it. */
@@ -176,7 +176,7 @@ target_turn(struct export_run *r, uint64_t now_us)
 			r->heard_us = now_us; /* it sends nothing before it has the snapshot */
 		return;
 	}
-	if (r->state == EXPORT_CONNECTING && r->main.conn == NULL && !r->main.broken)
+	if (r->state == EXPORT_CONNECTING && r->main.link.conn == NULL && !r->main.link.peer_done)
 		connect_target(r, now_us);
 	while (r->facts.reply == REPLY_NONE && (line = channel_read_line(&r->main)) != NULL) {
 		r->heard_us = now_us;
@@ -191,8 +191,8 @@ target_turn(struct export_run *r, uint64_t now_us)
 void
 target_keep_waiting(struct export_run *r, uint64_t now_us)
 {
-	if (r->lcore->node->exports->sender.progress != SENDER_IDLE || r->second.conn == NULL ||
-	    now_us < r->newline_at_us)
+	if (r->lcore->node->exports->sender.progress != SENDER_IDLE ||
+	    r->second.link.conn == NULL || now_us < r->newline_at_us)
 		return;
 	r->newline_at_us = now_us + ACK_US;
 	channel_write(&r->second, SPAN("\n"));
@@ -239,7 +239,7 @@ ask(struct export_run *r, uint64_t now_us)
 	r->inquiry_until_us = now_us + INQUIRY_LIMIT_US;
 	if (find_primary(r, &peer))
 		channel_connect(c, &peer, now_us);
-	if (c->conn == NULL)
+	if (c->link.conn == NULL)
 		return;
 	if (server_config(r->lcore->repl->server)->masterauth.len > 0)
 		channel_authenticate(c);
@@ -258,7 +258,7 @@ target_inquire(struct export_run *r, uint64_t now_us)
 		r->inquiry_at_us = now_us + INQUIRY_US;
 	if (now_us < r->inquiry_at_us)
 		return;
-	if (c->conn == NULL)
+	if (c->link.conn == NULL)
 		ask(r, now_us);
 	channel_send(c, &c->out);
 	while ((line = channel_read_line(c)) != NULL) {
@@ -267,7 +267,8 @@ target_inquire(struct export_run *r, uint64_t now_us)
 			r->facts.awaits_outcome = false; /* a stock server never answers */
 		answered |= strcmp(line, "+OK") != 0;
 	}
-	if (answered || c->conn == NULL || c->broken || now_us >= r->inquiry_until_us) {
+	if (answered || c->link.conn == NULL || c->link.peer_done ||
+	    now_us >= r->inquiry_until_us) {
 		channel_close(c, now_us);
 		r->inquiry_at_us = now_us + INQUIRY_US;
 	}

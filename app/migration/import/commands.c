@@ -134,7 +134,8 @@ establish(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 	struct import *im = create(l, &e.model, w);
 	if (im == NULL)
 		return;
-	inbound_adopt(&im->channels[CHANNEL_MAIN], l->repl, client_of_session(call->session));
+	link_adopt(&im->channels[CHANNEL_MAIN].link, client_of_session(call->session));
+	call->session->flags |= SESSION_IMPORTS;
 	resp_ok(w);
 }
 

@@ -170,39 +170,13 @@ import_act(struct migration_lcore *l)
 
 /* ---- connections ---- */
 
-static struct inbound *
-find_channel(const struct migration_lcore *l, const struct conn *conn)
-{
-	struct import *im;
-	TAILQ_FOREACH (im, imports_of(l), link)
-		for (unsigned i = 0; i < CHANNEL_COUNT; i++)
-			if (im->channels[i].conn == conn)
-				return &im->channels[i];
-	return NULL;
-}
-
-bool
-import_owns(const struct migration_lcore *l, const struct conn *conn)
-{
-	const struct inbound *in = find_channel(l, conn);
-	return in != NULL && in->client == NULL;
-}
-
-void
-import_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events)
-{
-	inbound_event(find_channel(l, conn), events);
-}
-
 void
 import_client_gone(struct migration_lcore *l, struct client *client)
 {
-	struct inbound *in = find_channel(l, client->conn);
-	if (in == NULL)
-		return;
-	in->conn = NULL;
-	in->client = NULL;
-	in->peer_done = true;
+	struct import *im;
+	TAILQ_FOREACH (im, imports_of(l), link)
+		if (im->channels[CHANNEL_MAIN].link.client == client)
+			link_lose_client(&im->channels[CHANNEL_MAIN].link);
 }
 
 void

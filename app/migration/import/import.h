@@ -23,7 +23,5 @@ bool import_turn(struct migration_lcore *l, uint64_t now_us);
 uint64_t import_next_at(const struct migration_lcore *l);
 bool import_wants_barrier(const struct migration_lcore *l);
 void import_act(struct migration_lcore *l);
-bool import_owns(const struct migration_lcore *l, const struct conn *conn);
-void import_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events);
 void import_client_gone(struct migration_lcore *l, struct client *client);
 void import_stop(struct migration_lcore *l);

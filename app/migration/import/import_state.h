@@ -12,15 +12,21 @@
 #pragma once
 #include <sys/queue.h>
 
+#include "app/client/link.h"
 #include "app/migration/import/apply.h"
 #include "app/migration/import/import.h"
-#include "app/migration/import/inbound.h"
 #include "app/migration/import/progress.h"
 #include "app/migration/trim.h"
 
 #define IMPORT_REST_US UINT64_C(10000) /* between two looks at what wakes no lcore */
 
 enum import_phase { PHASE_RUNNING, PHASE_CLEANING, PHASE_ENDING, PHASE_RESTING, PHASE_GONE };
+
+/* A client that has sent ESTABLISH or a connection of our own, and what has come on it. */
+struct inbound {
+	struct link link;
+	struct reader reader;
+};
 
 struct import {
 	TAILQ_ENTRY(import) link;
@@ -81,6 +87,7 @@ import_name(const struct import *im)
 struct import *import_create(struct migration_lcore *l, struct job *model);
 /* Closes its connections, and frees it. */
 void import_free(struct migration_lcore *l, struct import *im);
+void import_close_channel(struct migration_lcore *l, struct inbound *in);
 void import_hang_up(struct migration_lcore *l, struct import *im);
 /* Returns whether this node is a primary that may append to its stream now. */
 bool import_may_write(const struct migration_lcore *l);

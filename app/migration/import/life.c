@@ -24,6 +24,9 @@ import_create(struct migration_lcore *l, struct job *model)
 		a->release(a, im, sizeof(*im));
 		return NULL;
 	}
+	for (unsigned i = 0; i < CHANNEL_COUNT; i++)
+		im->channels[i].reader =
+			(struct reader){.server = l->repl->server, .source = REPLAY_MIGRATION};
 	ranges_mark(model->ranges, &im->scope.slots, true);
 	TAILQ_INSERT_TAIL(imports_of(l), im, link);
 	l->sides |= SIDE_IMPORT;
@@ -31,10 +34,17 @@ import_create(struct migration_lcore *l, struct job *model)
 }
 
 void
+import_close_channel(struct migration_lcore *l, struct inbound *in)
+{
+	link_close(&in->link, l->repl->server, false, l->repl->now_us);
+	reader_free(&in->reader);
+}
+
+void
 import_hang_up(struct migration_lcore *l, struct import *im)
 {
 	for (unsigned i = 0; i < CHANNEL_COUNT; i++)
-		inbound_close(&im->channels[i], l->repl);
+		import_close_channel(l, &im->channels[i]);
 }
 
 void

@@ -1,1 +1,1 @@
-import_files = files('apply.c', 'commands.c', 'import.c', 'inbound.c', 'inherit.c', 'life.c', 'progress.c', 'run.c')
+import_files = files('apply.c', 'commands.c', 'import.c', 'inherit.c', 'life.c', 'progress.c', 'run.c')

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/env/resolver.h"
 #include "app/migration/checks.h"
 #include "app/migration/export/export.h"
 #include "app/migration/import/import_state.h"
@@ -13,8 +12,7 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define APPLY_US    100 /* a turn begins no more commands after this time */
-#define REPLY_MAX   1024u
+#define APPLY_US    100                /* a turn begins no more commands after this time */
 #define CHANGES_MAX ((size_t)64 << 20) /* of Redis's changes that wait here during the snapshot */
 /* The replicas confirm the stream in pieces of this size, and we stay at most two ahead of them. */
 #define CONFIRM_BYTES (UINT64_C(8) << 20)
@@ -47,10 +45,16 @@ fail_memory(struct migration_lcore *l, struct import *im)
 	return fail(l, im, "Ran out of memory (OOM) during slot import");
 }
 
-static struct inbound *
-channel_of(struct import *im)
+static struct link *
+link_of(struct import *im)
 {
-	return &im->channels[im->progress.step->channel];
+	return &im->channels[im->progress.step->channel].link;
+}
+
+static struct reader *
+reader_of(struct import *im)
+{
+	return &im->channels[im->progress.step->channel].reader;
 }
 
 /* Returns true inside a barrier, and asks for one otherwise. */
@@ -68,9 +72,8 @@ static bool
 say(struct import *im, const struct span *argv, uint32_t argc, uint32_t more)
 {
 	const struct span head[] = {SPAN("CLUSTER"), SPAN("SYNCSLOTS")};
-	return inbound_send_header(channel_of(im), 2 + argc + more) &&
-	       inbound_send_words(channel_of(im), head, 2) &&
-	       inbound_send_words(channel_of(im), argv, argc);
+	return link_send_command(link_of(im), head, 2, 2 + argc + more) &&
+	       link_send_words(link_of(im), argv, argc);
 }
 
 static bool
@@ -78,7 +81,7 @@ say_number(struct import *im, uint64_t number)
 {
 	char text[NUMBER_SIZE_MAX];
 	struct span word = {(const uint8_t *)text, number_format_unsigned(number, text)};
-	return inbound_send_words(channel_of(im), &word, 1);
+	return link_send_words(link_of(im), &word, 1);
 }
 
 static bool
@@ -97,17 +100,12 @@ static uint32_t
 auth_words(const struct migration_lcore *l, uint8_t secret[PEER_SECRET_LEN], struct span argv[3])
 {
 	const struct config *config = server_config(l->repl->server);
-	uint32_t argc = 0;
-	argv[argc++] = SPAN("AUTH");
-	if (peers_secret(&l->node->peers, secret)) {
-		argv[argc++] = SPAN(USER_INTERNAL);
-		argv[argc++] = (struct span){secret, PEER_SECRET_LEN};
-		return argc;
-	}
-	if (config->masteruser[0] != '\0')
-		argv[argc++] = span_of(config->masteruser);
-	argv[argc++] = config_secret_bytes(&config->masterauth);
-	return config->masterauth.len > 0 ? argc : 0;
+	if (!peers_secret(&l->node->peers, secret))
+		return config->masterauth.len > 0 ? link_auth_words(config, argv) : 0;
+	argv[0] = SPAN("AUTH");
+	argv[1] = SPAN(USER_INTERNAL);
+	argv[2] = (struct span){secret, PEER_SECRET_LEN};
+	return 3;
 }
 
 static bool
@@ -116,7 +114,7 @@ say_ack(struct import *im)
 	if (im->job->protocol == JOB_VALKEY)
 		return say(im, (struct span[]){SPAN("ACK")}, 1, 0);
 	return say(im, (struct span[]){SPAN("ACK"), SPAN("wait-stream-eof")}, 2, 1) &&
-	       say_number(im, channel_of(im)->reader.offset);
+	       say_number(im, reader_of(im)->offset);
 }
 
 /* ---- actions ---- */
@@ -169,17 +167,18 @@ static enum result
 connect_to_source(struct migration_lcore *l, struct import *im)
 {
 	struct peer source;
-	struct address address;
-	enum resolve_result found = RESOLVE_FAILED;
+	enum link_status status = LINK_NO_ADDRESS;
 	if (peers_find(&l->node->peers, (struct span){im->job->source.bytes, NODE_ID_LEN},
-		       &source) != PEER_NONE)
-		found = resolver_lookup(span_of(source.ip), &address);
-	if (found == RESOLVE_PENDING)
-		return WAITS;
-	if (found == RESOLVE_FAILED ||
-	    !inbound_connect(channel_of(im), l->repl, address, source.port, source.ip))
+		       &source) != PEER_NONE) {
+		struct link_peer peer = {.host = span_of(source.ip),
+					 .port = source.port,
+					 .tls = server_config(l->repl->server)->tls_replication};
+		status = link_connect(link_of(im), l->repl->server, l->repl->stack, &peer,
+				      l->repl->now_us);
+	}
+	if (status > LINK_RESOLVING)
 		return fail(l, im, "Failed to connect to the source node");
-	return DONE;
+	return status == LINK_OK ? DONE : WAITS;
 }
 
 static enum result
@@ -235,8 +234,7 @@ act(struct migration_lcore *l, struct import *im)
 	case ACTION_AUTH:
 		argc = auth_words(l, secret, argv);
 		im->skips = argc == 0;
-		sent = im->skips || (inbound_send_header(channel_of(im), argc) &&
-				     inbound_send_words(channel_of(im), argv, argc));
+		sent = im->skips || link_send_command(link_of(im), argv, argc, argc);
 		break;
 	case ACTION_SAY_NODE_ID:
 		sent = say(im, argv, 3, 0);
@@ -248,7 +246,7 @@ act(struct migration_lcore *l, struct import *im)
 		sent = say(im, (struct span[]){SPAN("RDBCHANNEL"), import_name(im)}, 2, 0);
 		break;
 	case ACTION_CLOSE_SNAPSHOT:
-		inbound_close(&im->channels[CHANNEL_SNAPSHOT], l->repl);
+		import_close_channel(l, &im->channels[CHANNEL_SNAPSHOT]);
 		break;
 	case ACTION_REQUEST_PAUSE:
 		sent = say(im, (struct span[]){SPAN("REQUEST-PAUSE")}, 1, 0);
@@ -332,13 +330,14 @@ is_too_far_ahead(struct migration_lcore *l, struct import *im)
 static enum result
 read_more(struct migration_lcore *l, struct import *im)
 {
-	enum inbound_read read = inbound_read(channel_of(im));
-	if (read == READ_NO_MEMORY && memory_make_room_for_input(l->repl->server))
-		read = inbound_read(channel_of(im));
-	if (read == READ_NO_MEMORY)
+	reader_shrink(reader_of(im));
+	int64_t read = link_read(link_of(im), reader_of(im), READER_SIZE_MIN);
+	if (read < 0 && memory_make_room_for_input(l->repl->server))
+		read = link_read(link_of(im), reader_of(im), READER_SIZE_MIN);
+	if (read < 0)
 		return fail_memory(l, im);
-	if (read == READ_NOTHING)
-		return channel_of(im)->peer_done ? fail_lost(l, im) : WAITS;
+	if (read == 0)
+		return link_of(im)->peer_done ? fail_lost(l, im) : WAITS;
 	im->progress.heard_us = l->repl->now_us;
 	return WORKS;
 }
@@ -347,21 +346,17 @@ static enum result
 await_reply(struct migration_lcore *l, struct import *im)
 {
 	char message[JOB_MESSAGE_MAX];
-	struct span line = SPAN("");
-	enum import_input input = INPUT_IGNORED;
 	if (im->skips)
 		return DONE;
-	enum result result = inbound_take_line(channel_of(im), &line) ? DONE : read_more(l, im);
-	if (result == DONE || (result == WORKS && inbound_take_line(channel_of(im), &line)))
-		input = progress_take_line(&im->progress, line, l->repl->now_us);
-	else if (result == FAILED || reader_bytes(&channel_of(im)->reader).len < REPLY_MAX)
-		return result;
-	else
-		input = INPUT_UNEXPECTED;
+	const char *line = link_read_line(link_of(im));
+	if (line == NULL)
+		return link_of(im)->peer_done ? fail_lost(l, im) : WAITS;
+	im->progress.heard_us = l->repl->now_us;
+	enum import_input input = progress_take_line(&im->progress, span_of(line), l->repl->now_us);
 	if (input != INPUT_UNEXPECTED)
 		return input == INPUT_AWAITED ? DONE : WORKS;
-	snprintf(message, sizeof(message), "Error reply from the source node in state %s: %.*s",
-		 im->job->state, line.len < REPLY_MAX ? (int)line.len : 0, (const char *)line.at);
+	snprintf(message, sizeof(message), "Error reply from the source node in state %s: %s",
+		 im->job->state, line);
 	return fail(l, im, message);
 }
 
@@ -407,7 +402,7 @@ apply_some(struct migration_lcore *l, struct import *im, enum replay_status *sta
 	struct applier *a = &im->applier;
 	uint64_t commands = a->session.commands;
 	im->scope.takes_functions = im->progress.step->channel == CHANNEL_SNAPSHOT;
-	*status = applier_run(a, &channel_of(im)->reader, APPLY_US / 2);
+	*status = applier_run(a, reader_of(im), APPLY_US / 2);
 	im->unconfirmed |= a->session.commands != commands;
 	im->wants_barrier = *status == REPLAY_BARRIER;
 	if (*status == REPLAY_STARVED)
@@ -459,9 +454,9 @@ await(struct migration_lcore *l, struct import *im)
 	case AWAIT_EMPTY_SLOTS:
 		return import_trim(l, im, &busy) ? DONE : busy ? WORKS : WAITS;
 	case AWAIT_CONNECTION:
-		if (channel_of(im)->peer_done)
+		if (link_of(im)->peer_done)
 			return fail(l, im, "Failed to connect to the source node");
-		return channel_of(im)->connected ? DONE : WAITS;
+		return link_of(im)->connected ? DONE : WAITS;
 	case AWAIT_REPLY:
 		return await_reply(l, im);
 	case AWAIT_WORD:
@@ -513,10 +508,12 @@ watch(struct migration_lcore *l, struct import *im)
 				    : "Timed out after too long with no interaction");
 	if (progress_is_granted(&im->progress))
 		return DONE;
-	if (changes->peer_done && (changes->conn == NULL || step->channel != CHANNEL_MAIN))
+	if (changes->link.peer_done &&
+	    (changes->link.conn == NULL || step->channel != CHANNEL_MAIN))
 		return fail_lost(l, im);
+	/* Without memory the changes wait at the source. */
 	if (step->channel != CHANNEL_MAIN && changes->reader.in.len < CHANGES_MAX)
-		inbound_read(changes); /* without memory they wait at the source */
+		link_read(&changes->link, &changes->reader, READER_SIZE_MIN);
 	return watch_owner(l, im);
 }
 

@@ -24,8 +24,6 @@
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
-#define COMMAND_MAX      256      /* bytes of a command that is sent in one piece */
-#define WORD_FRAME_MAX   32       /* the end of one argument, and the length line of the next */
 #define LOG_INTERVAL_US  1000000  /* attempts to connect are logged so often, at most */
 #define CONNECT_US       3000000  /* a connection attempt without an answer ends then */
 #define SYNC_RETRY_US    1000000  /* after a full sync that broke off; as Redis */
@@ -92,34 +90,27 @@ retry_after_us(struct repl_lcore *l, enum sync_end reason)
 	return wait_us;
 }
 
-/* Returns why no connection to this address can be opened, or NULL. */
-static const char *
-address_obstacle(const struct repl_lcore *l, struct address address)
-{
-	if (!address_is_unicast(address))
-		return "is a loopback, multicast or reserved address. The node has its own TCP/IP "
-		       "stack: use an address on the network of its port";
-	if (address_equal(address, networks_own(&server_config(l->server)->networks, address)))
-		return "is this node's own address";
-	return NULL;
-}
-
 /* The log and INFO say of a damaged snapshot what is wrong with it. They also name a version or
  * type that is not supported, and a host that cannot be resolved or reached. */
 static void
-note_end(struct repl_lcore *l, enum sync_end reason)
+note_end(struct repl_lcore *l, enum sync_end reason, enum link_status status)
 {
+	static const char *const obstacles[] = {
+		[LINK_NOT_UNICAST] =
+			"is a loopback, multicast or reserved address. The node has its "
+			"own TCP/IP stack: use an address on the network of its port",
+		[LINK_OWN_ADDRESS] = "is this node's own address",
+		[LINK_NONE_FREE] = "needs a connection, but none is free",
+	};
 	struct repl *repl = l->node;
 	char detail[CONFIG_TEXT_MAX] = "", address[ADDRESS_TEXT_MAX];
-	const char *obstacle = address_obstacle(l, repl->primary_address);
 	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
 		rdb_keys_refusal_detail(&l->sync->keys, detail);
 	else if (reason == SYNC_END_NO_ADDRESS)
 		snprintf(detail, sizeof(detail), "%s", repl->primary_host);
 	else if (reason == SYNC_END_UNREACHABLE)
 		snprintf(detail, sizeof(detail), "%s %s",
-			 address_text(repl->primary_address, address),
-			 obstacle != NULL ? obstacle : "needs a connection, but none is free");
+			 address_text(repl->primary_address, address), obstacles[status]);
 	const char *error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
 							    : sync_end_text(reason);
 	atomic_fetch_add_explicit(&repl->link_ends[reason], 1, memory_order_relaxed);
@@ -133,12 +124,7 @@ void
 sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 {
 	struct sync *s = l->sync;
-	if (s->conn != NULL) {
-		if (!s->conn_ended)
-			conn_abort(s->conn);
-		conn_release(s->conn, l->now_us);
-		s->conn = NULL;
-	}
+	link_close(&s->link, l->server, true, l->now_us);
 	if (s->state == SYNC_LOADING) {
 		s->half_loaded |= s->payload == PAYLOAD_DIRECT || s->payload == PAYLOAD_FROM_FILE;
 		if (s->file_begun)
@@ -157,7 +143,7 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 	sync_set_state(s, SYNC_IDLE);
 	s->ends = SYNC_END_NONE;
 	s->has_rest = s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
-	note_end(l, reason);
+	note_end(l, reason, LINK_OK);
 	/* Data begins to age when the link ends, though the primary may have been silent before
 	 * (Redis: repl_down_since). */
 	dataset_hear(&l->node->dataset, l->now_us);
@@ -191,12 +177,6 @@ sync_kill(struct repl_lcore *l)
 	sync_hang_up(l, SYNC_END_KILLED);
 }
 
-bool
-sync_owns(const struct sync *s, const struct conn *conn)
-{
-	return s != NULL && s->conn == conn;
-}
-
 const char *
 sync_state_name(const struct sync *s)
 {
@@ -220,44 +200,11 @@ sync_payload(const struct sync *s)
 
 /* ---- sending ---- */
 
-static bool
-send_bytes(struct conn *conn, struct span bytes)
-{
-	uint8_t *at, *end;
-	for (size_t done = 0; done < bytes.len;) {
-		size_t n = bytes.len - done < RESP_ROOM_MAX ? bytes.len - done : RESP_ROOM_MAX;
-		if (!conn_room(conn, (uint32_t)n, &at, &end))
-			return false;
-		memcpy(at, bytes.at + done, n);
-		conn_commit(conn, at + n);
-		done += n;
-	}
-	return true;
-}
-
-/* Sends a command. Returns false without an mbuf. A command of up to COMMAND_MAX bytes is then not
- * sent at all. Only those of the handshake can be longer, and for them the link ends. */
+/* Sends a command of the handshake. Returns false without an mbuf; the link must then end. */
 static bool
 say(struct repl_lcore *l, const struct span *words, uint32_t count)
 {
-	char text[COMMAND_MAX];
-	struct conn *conn = l->sync->conn;
-	size_t len = (size_t)snprintf(text, sizeof(text), "*%u\r\n", count);
-	for (uint32_t i = 0; i < count; i++) {
-		len += (size_t)snprintf(text + len, sizeof(text) - len, "$%zu\r\n", words[i].len);
-		if (len + words[i].len + WORD_FRAME_MAX <= sizeof(text)) {
-			memcpy(text + len, words[i].at, words[i].len);
-			len += words[i].len;
-		} else if (send_bytes(conn, (struct span){(uint8_t *)text, len}) &&
-			   send_bytes(conn, words[i])) {
-			len = 0;
-		} else {
-			return false;
-		}
-		text[len++] = '\r';
-		text[len++] = '\n';
-	}
-	return send_bytes(conn, (struct span){(uint8_t *)text, len});
+	return link_send_command(&l->sync->link, words, count, count);
 }
 
 /* With sync-replication there is one for each turn, so it is built without snprintf(). */
@@ -268,7 +215,7 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 	struct sync *s = l->sync;
 	uint64_t synced;
 	bool has_file = aof_durable(l->node->persist, &synced);
-	uint8_t command[COMMAND_MAX];
+	uint8_t command[RESP_ROOM_MAX];
 	struct resp_writer w = {
 		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
 	unsigned lacks = feed_kinds_lacked(l->node->group);
@@ -284,7 +231,7 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 		resp_bulk_integer(&w, lacks);
 	}
 	bool again = l->now_us < s->ack_again_until_us && offset == s->offset;
-	if (!send_bytes(s->conn, (struct span){command, (size_t)(w.at - command)}))
+	if (link_send(&s->link, (struct span){command, (size_t)(w.at - command)}) == 0)
 		return;
 	s->acknowledged = offset;
 	s->lacks = lacks;
@@ -297,12 +244,8 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 static void
 show_life(struct repl_lcore *l)
 {
-	uint8_t *at, *end;
-	if (!conn_room(l->sync->conn, 1, &at, &end))
-		return;
-	*at = '\n';
-	conn_commit(l->sync->conn, at + 1);
-	l->sync->ack_at_us = l->now_us + REPL_ACK_US;
+	if (link_send(&l->sync->link, SPAN("\n")) > 0)
+		l->sync->ack_at_us = l->now_us + REPL_ACK_US;
 }
 
 /* The steps follow in their order, from the first for each connection. */
@@ -384,18 +327,15 @@ greet(struct repl_lcore *l)
 	struct sync *s = l->sync;
 	const struct config *config = server_config(l->server);
 	char port[NUMBER_SIZE_MAX];
-	struct span auth[3] = {SPAN("AUTH")};
-	uint32_t n = 1;
+	struct span auth[3];
+	uint32_t n;
 	switch (s->greeting) {
 	case GREET_PING:
 		return say(l, (struct span[]){SPAN("PING")}, 1);
 	case GREET_AUTH:
 		if (config->masterauth.len == 0)
 			break;
-		if (config->masteruser[0] != '\0')
-			auth[n++] = span_of(config->masteruser);
-		auth[n++] = config_secret_bytes(&config->masterauth);
-		return say(l, auth, n);
+		return say(l, auth, link_auth_words(config, auth));
 	case GREET_PORT:
 		n = (uint32_t)number_format_unsigned(config->replica_announce_port != 0
 							     ? config->replica_announce_port
@@ -448,16 +388,9 @@ static bool
 collect(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	struct reader *r = &s->reader;
-	if (conn_unread(s->conn) == 0)
-		return true;
-	if (!reader_reserve(r, 1) && r->parsed == 0 &&
-	    (!memory_make_room_for_input(l->server) || !reader_reserve(r, 1)))
-		return false;
-	size_t room = r->in.size - r->in.len;
-	r->in.len += conn_read(s->conn, r->in.at + r->in.len,
-			       room < SYNC_READ_MAX ? room : SYNC_READ_MAX, false);
-	return true;
+	return link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0 ||
+	       (memory_make_room_for_input(l->server) &&
+		link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0);
 }
 
 /* Parses commands that have arrived, as many as there is room for. */
@@ -483,7 +416,7 @@ sync_introduce(struct repl_lcore *l)
 {
 	struct server *server = l->server;
 	struct session *session = &l->sync->applier.session;
-	const struct conn_head *head = conn_head(l->sync->conn);
+	const struct conn_head *head = conn_head(l->sync->link.conn);
 	session->id = server_new_session_id(server);
 	l->sync->streams_since_us = l->now_us;
 	session->created_ms = session->active_ms = l->now_us / 1000;
@@ -614,7 +547,7 @@ static bool
 has_commands(const struct sync *s)
 {
 	return applier_waits(&s->applier) || s->applier.end != REPLAY_STARVED ||
-	       conn_unread(s->conn) > 0;
+	       conn_unread(s->link.conn) > 0;
 }
 
 static enum sync_end
@@ -636,7 +569,7 @@ is_used_up(const struct sync *s)
 {
 	if (s->state == SYNC_STREAMING)
 		return !has_commands(s);
-	if (conn_unread(s->conn) > 0 || s->has_rest)
+	if (conn_unread(s->link.conn) > 0 || s->has_rest)
 		return false;
 	return !uses_file(s) || (!s->file_complete && reader_bytes(&s->reader).len == 0);
 }
@@ -645,7 +578,7 @@ static void
 end_if_used_up(struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
-	if (s->conn != NULL && s->ends != SYNC_END_NONE && is_used_up(s))
+	if (s->link.conn != NULL && s->ends != SYNC_END_NONE && is_used_up(s))
 		sync_hang_up(l, s->ends);
 }
 
@@ -658,7 +591,7 @@ sync_act(struct repl_lcore *l)
 	if (s == NULL)
 		return;
 	sync_drop_half(l);
-	if (s->conn == NULL)
+	if (s->link.conn == NULL)
 		return;
 	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest && !collect(l))
 		reason = SYNC_END_NO_MEMORY;
@@ -683,7 +616,7 @@ sync_waits(const struct repl_lcore *l)
 		return false;
 	if (s->half_loaded)
 		return true;
-	if (s->conn == NULL)
+	if (s->link.conn == NULL)
 		return false;
 	if (s->state == SYNC_LOADING && rdb_load_pauses(l->persist))
 		return false;
@@ -695,7 +628,7 @@ sync_waits(const struct repl_lcore *l)
 			file_pieces_next(&l->node->persist->pieces) != NULL);
 	if (s->state == SYNC_STREAMING)
 		return s->applier.needs_barrier;
-	return conn_unread(s->conn) > 0 || s->has_rest;
+	return conn_unread(s->link.conn) > 0 || s->has_rest;
 }
 
 bool
@@ -707,16 +640,16 @@ sync_catch_up(struct repl_lcore *l)
 	if (s != NULL && s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE &&
 	    !l->other_shard) {
 		sync_act(l);
-		return s->conn != NULL;
+		return s->link.conn != NULL;
 	}
-	if (s == NULL || s->conn == NULL || s->state != SYNC_STREAMING)
+	if (s == NULL || s->link.conn == NULL || s->state != SYNC_STREAMING)
 		return false;
 	const struct stream *stream = &l->node->stream;
 	if (s->catch_up_offset == 0)
-		s->catch_up_offset =
-			stream_end(stream) + reader_bytes(&s->reader).len + conn_unread(s->conn);
+		s->catch_up_offset = stream_end(stream) + reader_bytes(&s->reader).len +
+				     conn_unread(s->link.conn);
 	sync_act(l);
-	if (s->conn != NULL && stream_end(stream) < s->catch_up_offset && has_commands(s))
+	if (s->link.conn != NULL && stream_end(stream) < s->catch_up_offset && has_commands(s))
 		return true;
 	s->catch_up_offset = 0;
 	return false;
@@ -724,15 +657,16 @@ sync_catch_up(struct repl_lcore *l)
 
 /* ---- time and connection ---- */
 
-void
-sync_event(struct repl_lcore *l, uint8_t events)
+static void
+on_event(struct link *link, uint8_t events, uint64_t now_us)
 {
+	struct repl_lcore *l = link->owner;
 	struct sync *s = l->sync;
-	s->conn_ended |= (events & CONN_END) != 0;
-	if (events & (CONN_PEER_DONE | CONN_END))
+	(void)now_us;
+	if (link->peer_done)
 		s->ends = SYNC_END_CLOSED;
 	bool closed = (events & CONN_PEER_DONE) ||
-		      ((events & CONN_END) && (conn_head(s->conn)->end & TCP_EVENT_RESET));
+		      ((events & CONN_END) && (conn_head(s->link.conn)->end & TCP_EVENT_RESET));
 	if ((events & CONN_READABLE) || closed) {
 		s->heard_at_us = l->now_us;
 		dataset_hear(&l->node->dataset, l->now_us);
@@ -744,58 +678,46 @@ sync_event(struct repl_lcore *l, uint8_t events)
 		if (!greet(l))
 			sync_hang_up(l, SYNC_END_NO_MBUF);
 	}
-	if (s->conn != NULL && s->state == SYNC_STREAMING)
+	if (s->link.conn != NULL && s->state == SYNC_STREAMING)
 		read_ahead(l);
 	end_if_used_up(l);
 }
 
-/* Resolves our primary's name, anew for each attempt. Returns false if there is no address yet. */
-static bool
-resolve(struct repl_lcore *l)
-{
-	struct sync *s = l->sync;
-	struct repl *repl = l->node;
-	switch (resolver_lookup(span_of(repl->primary_host), &repl->primary_address)) {
-	case RESOLVE_DONE:
-		sync_apply_begin(l);
-		return true;
-	case RESOLVE_PENDING:
-		s->retry_at_us = l->now_us + RESOLVER_POLL_US;
-		break;
-	case RESOLVE_FAILED:
-		s->retry_at_us = l->now_us + SYNC_RETRY_US;
-		note_end(l, SYNC_END_NO_ADDRESS);
-		break;
-	}
-	return false;
-}
-
+/* Our primary's name is resolved anew for each attempt. */
 static void
 connect_again(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	const struct repl *repl = l->node;
-	if (!resolve(l))
-		return;
-	if (address_obstacle(l, repl->primary_address) == NULL)
-		s->conn = stack_connect(l->stack, repl->primary_address, repl->primary_port, s,
-					l->now_us);
-	if (server_config(l->server)->tls_replication)
-		s->conn = conn_secure(s->conn, span_of(repl->primary_host));
-	s->retry_at_us = l->now_us + REPL_RETRY_US;
-	if (s->conn == NULL) {
-		note_end(l, SYNC_END_UNREACHABLE);
+	struct repl *repl = l->node;
+	struct link_peer primary = {.host = span_of(repl->primary_host),
+				    .port = repl->primary_port,
+				    .tls = server_config(l->server)->tls_replication};
+	s->link = (struct link){.on_event = on_event, .owner = l};
+	enum link_status status = link_connect(&s->link, l->server, l->stack, &primary, l->now_us);
+	if (status == LINK_RESOLVING) {
+		s->retry_at_us = l->now_us + RESOLVER_POLL_US;
 		return;
 	}
-	conn_set_replicates(s->conn);
-	conn_set_urgent(s->conn);
+	if (status == LINK_NO_ADDRESS) {
+		s->retry_at_us = l->now_us + SYNC_RETRY_US;
+		note_end(l, SYNC_END_NO_ADDRESS, status);
+		return;
+	}
+	repl->primary_address = primary.address;
+	s->retry_at_us = l->now_us + REPL_RETRY_US;
+	if (status != LINK_OK) {
+		note_end(l, SYNC_END_UNREACHABLE, status);
+		return;
+	}
+	sync_apply_begin(l);
+	conn_set_replicates(s->link.conn);
+	conn_set_urgent(s->link.conn);
 	if (l->now_us >= s->log_at_us) {
 		s->log_at_us = l->now_us + LOG_INTERVAL_US;
 		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u", repl->primary_host,
 			  repl->primary_port);
 		notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync started");
 	}
-	s->conn_ended = false;
 	sync_set_state(s, SYNC_CONNECTING);
 	s->heard_at_us = l->now_us;
 }
@@ -846,7 +768,7 @@ sync_turn(struct repl_lcore *l)
 	else
 		end_if_used_up(l);
 	if (s->has_rest ||
-	    (uses_file(s) && (s->payload > PAYLOAD_TO_FILE || conn_unread(s->conn) > 0)))
+	    (uses_file(s) && (s->payload > PAYLOAD_TO_FILE || conn_unread(s->link.conn) > 0)))
 		s->heard_at_us = l->now_us; /* the primary waits for us */
 	uint64_t silence_us = l->now_us - s->heard_at_us;
 	if (s->state == SYNC_IDLE && l->now_us >= s->retry_at_us) {

@@ -5,7 +5,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct conn;
 struct repl_lcore;
 struct sync;
 
@@ -36,9 +35,6 @@ bool sync_catch_up(struct repl_lcore *l);
 bool sync_turn(struct repl_lcore *l);
 /* Returns when sync_turn() is due, in monotonic microseconds. */
 uint64_t sync_next_at(const struct repl_lcore *l);
-/* Returns whether conn is the link. Its events (CONN_* of app/net) go to sync_event(). */
-bool sync_owns(const struct sync *sync, const struct conn *conn);
-void sync_event(struct repl_lcore *l, uint8_t events);
 /* Returns the word that ROLE and master_link_state show. sync must not be NULL. */
 const char *sync_state_name(const struct sync *sync);
 /* Returns whether a full sync is under way; sync_payload() then gives its progress. sync may be

@@ -71,7 +71,7 @@ next_bytes(const struct sync *s)
 {
 	if (reader_bytes(&s->reader).len > 0)
 		return reader_bytes(&s->reader);
-	return conn_peek(s->conn);
+	return conn_peek(s->link.conn);
 }
 
 static void
@@ -80,7 +80,7 @@ consume(struct sync *s, size_t len)
 	if (reader_bytes(&s->reader).len > 0)
 		s->reader.from += len;
 	else
-		conn_consume(s->conn, (uint32_t)len);
+		conn_consume(s->link.conn, (uint32_t)len);
 }
 
 /* Remembers the last bytes that arrived, as many as a mark has. If they are the mark, the payload

@@ -2,6 +2,7 @@
  * (connection and handshake), sync_load.c and sync_file.c (full sync), and sync_apply.c (the
  * stream of commands). Only data lcore 1 has one. */
 #pragma once
+#include "app/client/link.h"
 #include "app/persist/rdb_keys.h"
 #include "app/repl/repl.h"
 #include "app/repl/replica/promise.h"
@@ -30,8 +31,7 @@ enum greeting {
 
 struct sync {
 	enum sync_state state; /* written by sync_set_state() only */
-	struct conn *conn;
-	bool conn_ended;
+	struct link link;
 	enum sync_end ends; /* why the link ends when all that has come is used */
 	/* For sync_catch_up(): what had arrived when it began ends there in the stream. 0: it has
 	 * not begun. */

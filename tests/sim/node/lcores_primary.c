@@ -221,7 +221,7 @@ link_reads_a_part_at_a_time(struct host *host)
 	dial(&admin, host, 2);
 	make_replica(&admin, &link);
 	give_full_sync(&admin, &link);
-	l->sync->conn->tcp.rcv_room = 2 * SYNC_READ_MAX; /* as it grows on a long path */
+	l->sync->link.conn->tcp.rcv_room = 2 * SYNC_READ_MAX; /* as it grows on a long path */
 	hold_key(&holder, host, "n");
 	for (unsigned i = 0; i < BURST_CALLS_MAX; i++)
 		SEND(&link, "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
@@ -231,7 +231,7 @@ link_reads_a_part_at_a_time(struct host *host)
 	pass(SOON_US);
 	struct reader *r = &l->sync->reader;
 	size_t before = reader_bytes(r).len;
-	uint32_t unread = conn_unread(l->sync->conn);
+	uint32_t unread = conn_unread(l->sync->link.conn);
 	expect(unread > SYNC_READ_MAX + RTE_MBUF_DEFAULT_BUF_SIZE, "only %u bytes wait", unread);
 	/* The calls are parsed again, after one read. */
 	r->parsed = l->sync->applier.count = l->sync->applier.next = 0;

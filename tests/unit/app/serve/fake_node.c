@@ -129,13 +129,6 @@ repl_settle_everywhere(const struct repl_lcore *l)
 	(void)l;
 }
 
-bool
-repl_owns(const struct repl_lcore *l, const struct conn *conn)
-{
-	(void)l, (void)conn;
-	return false;
-}
-
 /* This is server_hooks.replicate, for WAIT alone. */
 static void
 reply_to_wait(void *replication, struct call *call, struct resp_writer *w)
@@ -170,30 +163,9 @@ repl_waitaof_is_over(const struct repl_lcore *l, uint64_t offset, bool local, in
 }
 
 void
-repl_conn_event(struct repl_lcore *l, struct conn *conn, uint8_t events)
-{
-	(void)l, (void)conn, (void)events;
-	abort();
-}
-
-void
 repl_client_gone(struct repl_lcore *l, const struct client *client)
 {
 	(void)l, (void)client;
-	abort();
-}
-
-bool
-migration_owns(const struct migration_lcore *l, const struct conn *conn)
-{
-	(void)l, (void)conn;
-	abort();
-}
-
-bool
-migration_conn_event(struct migration_lcore *l, struct conn *conn, uint8_t events)
-{
-	(void)l, (void)conn, (void)events;
 	abort();
 }
 
