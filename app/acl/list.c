@@ -63,27 +63,14 @@ acl_list_copy(struct allocator *a, struct acl_item **to, const struct acl_item *
 void
 acl_text_add(struct acl_text *text, struct span bytes)
 {
-	struct allocator *a = text->allocator;
-	if (text->failed || bytes.len == 0)
-		return;
-	if (bytes.len > text->size - text->len) {
-		size_t size = 2 * text->size + bytes.len;
-		uint8_t *larger = a->resize(a, text->at, text->size, size);
-		text->failed = larger == NULL;
-		if (text->failed)
-			return;
-		text->at = larger;
-		text->size = size;
-	}
-	memcpy(text->at + text->len, bytes.at, bytes.len);
-	text->len += bytes.len;
+	text->failed = text->failed || !buffer_append(&text->bytes, text->allocator, bytes);
 }
 
 void
 acl_text_free(struct acl_text *text)
 {
-	text->allocator->release(text->allocator, text->at, text->size);
-	*text = (struct acl_text){.allocator = text->allocator};
+	buffer_free(&text->bytes, text->allocator);
+	text->failed = false;
 }
 
 static bool

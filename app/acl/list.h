@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/store/buffer.h"
 #include "proto/base/span.h"
 
 struct allocator;
@@ -35,15 +36,14 @@ bool acl_list_copy(struct allocator *a, struct acl_item **to, const struct acl_i
 /* Begin with only the allocator set. Unlike printf's formats, a text takes any bytes. */
 struct acl_text {
 	struct allocator *allocator;
-	uint8_t *at;
-	size_t len, size;
+	struct buffer bytes;
 	bool failed; /* there was no memory, so the text is incomplete */
 };
 
 static inline struct span
 acl_text_bytes(const struct acl_text *text)
 {
-	return text->len > 0 ? (struct span){text->at, text->len} : SPAN("");
+	return text->bytes.len > 0 ? (struct span){text->bytes.at, text->bytes.len} : SPAN("");
 }
 
 void acl_text_add(struct acl_text *text, struct span bytes);

@@ -357,15 +357,15 @@ acl_rules_add(struct acl_rules *rules, struct span word)
 	if (rules->error != ACL_OK)
 		return;
 	rules->rule = word;
-	if (selector->len > 0 || span_begins(word, SPAN("("))) {
-		acl_text_add(selector, selector->len > 0 ? SPAN(" ") : SPAN(""));
+	if (selector->bytes.len > 0 || span_begins(word, SPAN("("))) {
+		acl_text_add(selector, selector->bytes.len > 0 ? SPAN(" ") : SPAN(""));
 		acl_text_add(selector, word);
 		rules->rule = acl_text_bytes(selector);
 		if (selector->failed)
 			rules->error = ACL_NO_MEMORY;
 		if (selector->failed || !closes_selector(word))
 			return;
-		selector->len = 0;
+		selector->bytes.len = 0;
 	}
 	rules->error = apply_to_user(rules->context, rules->user, rules->rule);
 }
@@ -373,7 +373,7 @@ acl_rules_add(struct acl_rules *rules, struct span word)
 enum acl_error
 acl_rules_end(struct acl_rules *rules)
 {
-	if (rules->error == ACL_OK && rules->selector.len > 0) {
+	if (rules->error == ACL_OK && rules->selector.bytes.len > 0) {
 		struct span words = acl_text_bytes(&rules->selector);
 		rules->rule = acl_next_word(&words);
 		rules->error = ACL_OPEN_SELECTOR;

@@ -9,8 +9,6 @@
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 
-#define SCRATCH_MIN ((size_t)16 * 1024)
-
 /* ---- rendering ---- */
 
 struct making { /* writer must be first: making_room() casts it back */
@@ -22,21 +20,7 @@ static bool
 making_room(struct resp_writer *w, size_t need)
 {
 	struct replies *r = ((struct making *)w)->replies;
-	struct allocator *a = r->allocator;
-	size_t used = w->at == NULL ? 0 : (size_t)(w->at - r->scratch);
-	size_t size = r->scratch_size == 0 ? SCRATCH_MIN : r->scratch_size;
-	while (size < used + need)
-		size *= 2;
-	if (size != r->scratch_size) {
-		uint8_t *scratch = a->resize(a, r->scratch, r->scratch_size, size);
-		if (scratch == NULL)
-			return false;
-		r->scratch = scratch;
-		r->scratch_size = size;
-	}
-	w->at = r->scratch + used;
-	w->end = r->scratch + size;
-	return true;
+	return buffer_extend_writer(&r->scratch, r->allocator, w, need);
 }
 
 static void
@@ -62,19 +46,19 @@ make(struct replies *r, enum reply_cache_kind kind, const struct cluster *c,
                   .replies = r
         };
 	render(kind, c, facts, &m.writer);
-	size_t first = m.writer.failed ? 0 : (size_t)(m.writer.at - r->scratch);
+	size_t first = m.writer.failed ? 0 : (size_t)(m.writer.at - r->scratch.at);
 	m.writer.protocol = 3;
 	render(kind, c, facts, &m.writer);
 	if (m.writer.failed)
 		return NULL;
-	size_t len = (size_t)(m.writer.at - r->scratch);
+	size_t len = (size_t)(m.writer.at - r->scratch.at);
 	struct cached_reply *text =
 		r->allocator->alloc(r->allocator, sizeof(struct cached_reply) + len);
 	if (text == NULL)
 		return NULL;
 	text->len[0] = first;
 	text->len[1] = len - first;
-	memcpy(text->bytes, r->scratch, len);
+	memcpy(text->bytes, r->scratch.at, len);
 	return text;
 }
 
@@ -192,6 +176,6 @@ replies_close(struct replies *r)
 		keep(r, reply_cache_put(&r->reply_cache, kind, NULL));
 	for (unsigned i = 0; i < r->kept_count; i++)
 		text_free(r, r->kept[i].text);
-	r->allocator->release(r->allocator, r->scratch, r->scratch_size);
+	buffer_free(&r->scratch, r->allocator);
 	memset(r, 0, sizeof(*r));
 }

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "app/cmd/admin/reply_cache.h"
+#include "app/store/buffer.h"
 #include "cluster/cluster.h"
 
 struct allocator;
@@ -47,8 +48,7 @@ struct replies {
 	/* The additional places are for replies_close(). */
 	struct kept_text kept[REPLIES_KEPT_MAX + REPLY_CACHE_KIND_COUNT];
 	unsigned kept_count, unfenced;
-	uint8_t *scratch;
-	size_t scratch_size;
+	struct buffer scratch;
 };
 
 void replies_init(struct replies *r, struct allocator *allocator);

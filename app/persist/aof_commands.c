@@ -8,6 +8,7 @@
 
 #include "app/persist/rdb_keys.h"
 #include "app/store/allocator.h"
+#include "app/store/buffer.h"
 #include "app/store/entry.h"
 #include "proto/base/crc64.h"
 #include "proto/rdb/dump.h"
@@ -20,11 +21,6 @@
 #define SCRATCH_SIZE 4096u
 /* Stands for RDB_KEYS_FORMAT_AUX. An annotation would be an error for redis-cli --pipe. */
 #define FROM_REDIS "*2\r\n$4\r\nECHO\r\n$22\r\n" RDB_KEYS_FORMAT_AUX " redis\r\n"
-
-struct buffer {
-	uint8_t *at;
-	size_t len, size;
-};
 
 /* How a collection's items become commands. */
 struct form {
@@ -63,29 +59,11 @@ static const struct form forms[RDB_TYPE_COUNT] = {
 
 /* ---- memory ---- */
 
-static bool
-reserve(struct aof_commands *c, struct buffer *b, size_t size)
-{
-	if (size <= b->size && b->at != NULL)
-		return true;
-	size = size > 2 * b->size ? size + 1 : 2 * b->size + 1;
-	uint8_t *larger = c->allocator->resize(c->allocator, b->at, b->size, size);
-	if (larger == NULL) {
-		c->error = -ENOMEM;
-		return false;
-	}
-	b->at = larger;
-	b->size = size;
-	return true;
-}
-
 static void
 append(struct aof_commands *c, struct buffer *b, struct span bytes)
 {
-	if (bytes.len == 0 || !reserve(c, b, b->len + bytes.len))
-		return;
-	memcpy(b->at + b->len, bytes.at, bytes.len);
-	b->len += bytes.len;
+	if (!buffer_append(b, c->allocator, bytes))
+		c->error = -ENOMEM;
 }
 
 static struct span
@@ -239,8 +217,10 @@ take(struct aof_commands *c, enum rdb_event event)
 {
 	const struct rdb_item *item = &c->reader.item;
 	if (event == RDB_ROOM) {
-		if (reserve(c, &c->room, item->number))
+		if (buffer_reserve(&c->room, c->allocator, item->number + 1)) /* never NULL */
 			rdb_reader_room(&c->reader, c->room.at);
+		else
+			c->error = -ENOMEM;
 	} else if (event == RDB_SELECT) {
 		put_command(c, "SELECT", 1);
 		resp_bulk_integer(&c->w, (int64_t)item->number);
@@ -323,8 +303,8 @@ aof_commands_free(struct aof_commands *c)
 	if (c == NULL)
 		return;
 	struct allocator *a = c->allocator;
-	a->release(a, c->key.at, c->key.size);
-	a->release(a, c->room.at, c->room.size);
-	a->release(a, c->held.at, c->held.size);
+	buffer_free(&c->key, a);
+	buffer_free(&c->room, a);
+	buffer_free(&c->held, a);
 	a->release(a, c, sizeof(*c));
 }

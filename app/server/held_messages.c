@@ -8,17 +8,7 @@ static bool
 grow(struct resp_writer *w, size_t need)
 {
 	struct held_messages *held = (struct held_messages *)w;
-	struct allocator *a = held->allocator;
-	size_t len = held->size > 0 ? (size_t)(w->at - held->bytes) : 0;
-	size_t size = 2 * len + need + RESP_ROOM_MAX;
-	uint8_t *larger = a->resize(a, held->bytes, held->size, size);
-	if (larger == NULL)
-		return false;
-	held->bytes = larger;
-	held->size = size;
-	w->at = larger + len;
-	w->end = larger + size;
-	return true;
+	return buffer_extend_writer(&held->bytes, held->allocator, w, need);
 }
 
 void
@@ -40,13 +30,12 @@ held_messages_end(struct server *server, struct held_messages *held)
 	if (server->held_messages != held)
 		return;
 	server->held_messages = NULL;
-	if (held->size == 0 && !held->w.failed)
+	if (held->bytes.size == 0 && !held->w.failed)
 		return;
 	struct resp_writer *w = pubsub_writer(server, held->session);
 	if (w != NULL && held->w.failed)
 		w->failed = true;
 	else if (w != NULL)
-		resp_raw(w, (struct span){held->bytes, (size_t)(held->w.at - held->bytes)});
-	if (held->size > 0)
-		held->allocator->release(held->allocator, held->bytes, held->size);
+		resp_raw(w, (struct span){held->bytes.at, (size_t)(held->w.at - held->bytes.at)});
+	buffer_free(&held->bytes, held->allocator);
 }

@@ -6,9 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/store/buffer.h"
 #include "proto/resp/writer.h"
 
-struct allocator;
 struct server;
 struct session;
 
@@ -16,8 +16,7 @@ struct held_messages {
 	struct resp_writer w; /* must be first: its sink casts it back */
 	const struct session *session;
 	struct allocator *allocator;
-	uint8_t *bytes;
-	size_t size;
+	struct buffer bytes;
 };
 
 /* Begins to collect the session's messages in held, unless those of some session are being held

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/store/allocator.h"
+#include "app/store/buffer.h"
 
 bool
 text_open(struct text *t, struct allocator *allocator, size_t size)
@@ -31,16 +31,12 @@ text_close(struct text *t)
 static bool
 grow(struct text *t, size_t more)
 {
-	size_t size = 2 * t->size + more;
-	if (t->allocator == NULL)
-		return false;
-	char *larger = t->allocator->resize(t->allocator, t->at, t->size, size);
-	t->failed |= larger == NULL;
-	if (larger == NULL)
-		return false;
-	t->at = larger;
-	t->size = size;
-	return true;
+	struct buffer b = {(uint8_t *)t->at, t->len, t->size};
+	bool grown = t->allocator != NULL && buffer_reserve(&b, t->allocator, more + 1);
+	t->failed |= t->allocator != NULL && !grown;
+	t->at = (char *)b.at;
+	t->size = b.size;
+	return grown;
 }
 
 void

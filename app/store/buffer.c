@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proto/resp/writer.h"
+
 #define DOUBLES_BELOW ((size_t)1 << 20)
 #define GROWTH_SHARE  8u
 
@@ -33,6 +35,17 @@ buffer_append(struct buffer *b, struct allocator *a, struct span bytes)
 	if (bytes.len > 0)
 		memcpy(b->at + b->len, bytes.at, bytes.len);
 	b->len += bytes.len;
+	return true;
+}
+
+bool
+buffer_extend_writer(struct buffer *b, struct allocator *a, struct resp_writer *w, size_t need)
+{
+	b->len = w->at != NULL ? (size_t)(w->at - b->at) : 0;
+	if (!buffer_reserve(b, a, need > RESP_ROOM_MAX ? need : RESP_ROOM_MAX))
+		return false;
+	w->at = b->at + b->len;
+	w->end = b->at + b->size;
 	return true;
 }
 

@@ -6,6 +6,8 @@
 #include "app/store/allocator.h"
 #include "proto/base/span.h"
 
+struct resp_writer;
+
 struct buffer { /* all zero: empty */
 	uint8_t *at;
 	size_t len, size; /* bytes in use, and bytes allocated */
@@ -16,4 +18,7 @@ bool buffer_resize(struct buffer *b, struct allocator *a, size_t size);
 /* Makes room for so many more bytes behind len. The bytes may move. */
 bool buffer_reserve(struct buffer *b, struct allocator *a, size_t more);
 bool buffer_append(struct buffer *b, struct allocator *a, struct span bytes);
+/* Does the work of resp_sink.room() for a writer that writes into the buffer, and sets len. */
+bool buffer_extend_writer(struct buffer *b, struct allocator *a, struct resp_writer *w,
+			  size_t need);
 void buffer_free(struct buffer *b, struct allocator *a);

@@ -228,7 +228,7 @@ acl_load(struct server *server, struct call *call, struct resp_writer *w)
 		resp_errorf(w,
 			    "ERR %.*sWARNING: ACL errors detected, no change to the previously "
 			    "active ACL rules was performed",
-			    (int)problems.len, (const char *)acl_text_bytes(&problems).at);
+			    (int)problems.bytes.len, (const char *)acl_text_bytes(&problems).at);
 	acl_text_free(&problems);
 	config_free(&copy);
 }

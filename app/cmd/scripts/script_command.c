@@ -10,8 +10,6 @@
 #include "app/server/transaction.h"
 #include "app/store/slot_table.h"
 
-#define FIRST_REPLY_SIZE 4096u
-
 /* ---- the reply, in one piece ---- */
 
 struct reply_writer {
@@ -23,20 +21,7 @@ static bool
 reply_room(struct resp_writer *w, size_t need)
 {
 	struct scripting *s = ((struct reply_writer *)w)->s;
-	struct allocator *a = s->server->allocator;
-	size_t len = (size_t)(w->at - s->reply), size = s->reply_size * 2;
-	if (size < FIRST_REPLY_SIZE)
-		size = FIRST_REPLY_SIZE;
-	if (size < len + need)
-		size = len + need;
-	uint8_t *larger = a->resize(a, s->reply, s->reply_size, size);
-	if (larger == NULL)
-		return false;
-	s->reply = larger;
-	s->reply_size = size;
-	w->at = larger + len;
-	w->end = larger + size;
-	return true;
+	return buffer_extend_writer(&s->reply, s->server->allocator, w, need);
 }
 
 static const struct resp_sink reply_sink = {reply_room, NULL};
@@ -197,8 +182,8 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 	struct server *server = s->server;
 	struct call call = {.session = &s->session, .argv = argv, .argc = argc};
 	struct reply_writer to = {
-		.w = {.at = s->reply,
-		      .end = s->reply + s->reply_size,
+		.w = {.at = s->reply.at,
+		      .end = s->reply.at + s->reply.size,
 		      .sink = &reply_sink,
 		      .protocol = (uint8_t)protocol},
 		.s = s
@@ -218,5 +203,5 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 		server_count_error(server, to.w.error);
 	if (to.w.failed)
 		return (struct span){NULL, 0};
-	return (struct span){s->reply, (size_t)(to.w.at - s->reply)};
+	return (struct span){s->reply.at, (size_t)(to.w.at - s->reply.at)};
 }

@@ -122,7 +122,7 @@ scripting_free(struct server *server)
 		return;
 	for (unsigned kind = 0; kind < SCRIPT_KINDS; kind++)
 		end_interpreter(s, kind);
-	a->release(a, s->reply, s->reply_size);
+	buffer_free(&s->reply, a);
 	a->release(a, s, sizeof(*s));
 	if (server->group == NULL || server->member != 0)
 		return;
@@ -300,11 +300,8 @@ end(struct scripting *s)
 	script_ends(s);
 	s->server->in_script = false;
 	s->run.call = NULL;
-	if (s->reply_size <= REPLY_KEPT)
-		return;
-	a->release(a, s->reply, s->reply_size);
-	s->reply = NULL;
-	s->reply_size = 0;
+	if (s->reply.size > REPLY_KEPT)
+		buffer_free(&s->reply, a);
 }
 
 /* call_prefetch() has fetched the key's bucket. The entry arrives while Lua prepares the script. */

@@ -28,6 +28,7 @@
 #include "app/script/library.h"
 #include "app/script/script_cache.h"
 #include "app/server/access.h"
+#include "app/store/buffer.h"
 
 enum script_kind { SCRIPT_TEXT, SCRIPT_FUNCTION, SCRIPT_KINDS };
 
@@ -67,8 +68,7 @@ struct scripting {
 	struct script *recent[SCRIPTS_RECENT];          /* found by their texts, without a digest */
 	struct script *recent_names[SCRIPTS_RECENT];    /* found by their digests' texts */
 	struct session session;                         /* the client of the script's commands */
-	uint8_t *reply;                                 /* of the last command */
-	size_t reply_size;
+	struct buffer reply;                            /* of the last command */
 	char denial[ACCESS_TEXT_MAX]; /* the error of the last command that its user may not run */
 	struct script_note note;
 	uint64_t load_until; /* ticks: deadline of the library that loads; 0: none */

@@ -272,17 +272,9 @@ append(struct rdb_value *v, struct span element)
 static enum rdb_value_status
 keep_name(struct rdb_value *v, struct span name)
 {
-	if (v->name_size < name.len) {
-		uint8_t *larger =
-			v->allocator->resize(v->allocator, v->name, v->name_size, name.len);
-		if (larger == NULL)
-			return RDB_VALUE_NO_MEMORY;
-		v->name = larger;
-		v->name_size = name.len;
-	}
-	if (name.len > 0)
-		memcpy(v->name, name.at, name.len);
-	v->name_len = name.len;
+	v->name.len = 0;
+	if (!buffer_append(&v->name, v->allocator, name))
+		return RDB_VALUE_NO_MEMORY;
 	v->has_name = true;
 	return RDB_VALUE_OK;
 }
@@ -290,7 +282,7 @@ keep_name(struct rdb_value *v, struct span name)
 static enum rdb_value_status
 put_score(struct rdb_value *v, double score)
 {
-	struct span name = {v->name, v->name_len};
+	struct span name = {v->name.at, v->name.len};
 	if (isnan(score) || !v->has_name)
 		return RDB_VALUE_BAD;
 	v->has_name = false;
@@ -308,7 +300,7 @@ put_score_text(struct rdb_value *v, struct span text)
 static enum rdb_value_status
 set_time(struct rdb_value *v, uint64_t at_ms)
 {
-	struct span name = {v->name, v->name_len};
+	struct span name = {v->name.at, v->name.len};
 	return field_set_time(v->allocator, v->rules, &v->c, name, at_ms) ? RDB_VALUE_OK
 									  : RDB_VALUE_NO_MEMORY;
 }
@@ -325,7 +317,7 @@ set_redis_time(struct rdb_value *v, uint64_t at_ms)
 static enum rdb_value_status
 put_field(struct rdb_value *v, struct span value)
 {
-	struct span name = {v->name, v->name_len};
+	struct span name = {v->name.at, v->name.len};
 	enum put_result result = collection_put(v->allocator, v->rules, v->c, name, value);
 	v->has_name = false;
 	return result == PUT_NEW ? set_redis_time(v, v->field_ms) : status_of(result);
@@ -444,7 +436,7 @@ put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob
 static enum rdb_value_status
 put_stream_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item *item)
 {
-	struct span name = {v->name, v->name_len};
+	struct span name = {v->name.at, v->name.len};
 	switch (rdb_stream_part(v->allocator, stream_of(v->c), &v->stream, event, item, name)) {
 	case RDB_STREAM_TAKEN:
 		return RDB_VALUE_OK;
@@ -504,8 +496,5 @@ rdb_value_free(struct rdb_value *v)
 	if (v->c != NULL)
 		collection_destroy(v->allocator, v->c);
 	v->c = NULL;
-	if (v->name != NULL)
-		v->allocator->release(v->allocator, v->name, v->name_size);
-	v->name = NULL;
-	v->name_len = v->name_size = 0;
+	buffer_free(&v->name, v->allocator);
 }

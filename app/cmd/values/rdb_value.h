@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "app/cmd/values/rdb_stream.h"
+#include "app/store/buffer.h"
 #include "app/store/collection.h"
 #include "app/store/entry.h"
 #include "proto/rdb/reader.h"
@@ -76,8 +77,7 @@ struct rdb_value {
 	/* Redis's hashes with TTLs: what expiries are relative to, and that of the next field, or
 	 * 0. */
 	uint64_t least_ms, field_ms;
-	uint8_t *name; /* a field or member whose value or score is still to come */
-	size_t name_len, name_size;
+	struct buffer name; /* a field or member whose value or score is still to come */
 	struct rdb_stream_in stream;
 };
 

@@ -11,7 +11,7 @@
 #define HEADER_MAX   (NUMBER_SIZE_MAX + 3) /* of a RESP array or bulk string */
 
 struct recent_changes {
-	struct text_records keys; /* the numbers are the writers */
+	struct buffer keys; /* the numbers are the writers */
 	/* By hash, the offset in keys of a recent record, plus 1. So a key that changes again is
 	 * seldom listed twice. */
 	size_t recent[RECENT_KEYS];
@@ -200,8 +200,7 @@ add_key(struct key_array *array, struct span name)
 /* Returns the array of the changed keys with this prefix, without those that the client with the id
  * except has written (0: none). It is empty if there are no such keys. */
 static struct span
-list_keys(struct key_array *array, const struct text_records *keys, struct span prefix,
-	  uint64_t except)
+list_keys(struct key_array *array, const struct buffer *keys, struct span prefix, uint64_t except)
 {
 	uint8_t header[HEADER_MAX];
 	uint64_t writer;
@@ -221,7 +220,7 @@ list_keys(struct key_array *array, const struct text_records *keys, struct span 
 static void
 send_prefix(struct server *server, const struct prefix *p, struct key_array *array)
 {
-	const struct text_records *keys = &server->tracking.changes->keys;
+	const struct buffer *keys = &server->tracking.changes->keys;
 	const struct interest *interest;
 	uint64_t listed_except = 0;
 	struct span text = list_keys(array, keys, text_of(p), 0);

@@ -5,9 +5,8 @@
 #include "app/server/tracking/tracking_internal.h"
 #include "proto/base/number.h"
 
-#define QUEUED_MAX  ((size_t)16 << 20) /* bytes for one session; beyond that, C4 applies */
-#define QUEUE_KEPT  1024u              /* bytes of an empty queue's buffer */
-#define RECORDS_MIN 256u               /* bytes */
+#define QUEUED_MAX ((size_t)16 << 20) /* bytes for one session; beyond that, C4 applies */
+#define QUEUE_KEPT 1024u              /* bytes of an empty queue's buffer */
 
 /* ---- records ---- */
 
@@ -17,27 +16,16 @@ struct record_header {
 };
 
 bool
-text_records_add(struct text_records *r, struct allocator *a, uint64_t number, struct span text)
+text_records_add(struct buffer *r, struct allocator *a, uint64_t number, struct span text)
 {
 	const struct record_header header = {number, text.len};
-	size_t need = r->len + sizeof(header) + text.len;
-	if (need > r->size) {
-		size_t size = need < RECORDS_MIN ? RECORDS_MIN : need + need / 2;
-		uint8_t *at = a->resize(a, r->at, r->size, size);
-		if (at == NULL)
-			return false;
-		r->at = at;
-		r->size = size;
-	}
-	memcpy(r->at + r->len, &header, sizeof(header));
-	if (text.len > 0)
-		memcpy(r->at + r->len + sizeof(header), text.at, text.len);
-	r->len = need;
-	return true;
+	return buffer_reserve(r, a, sizeof(header) + text.len) &&
+	       buffer_append(r, a, (struct span){(const uint8_t *)&header, sizeof(header)}) &&
+	       buffer_append(r, a, text);
 }
 
 bool
-text_records_next(const struct text_records *r, size_t *at, uint64_t *number, struct span *text)
+text_records_next(const struct buffer *r, size_t *at, uint64_t *number, struct span *text)
 {
 	struct record_header header;
 	if (*at >= r->len)
@@ -50,19 +38,17 @@ text_records_next(const struct text_records *r, size_t *at, uint64_t *number, st
 }
 
 void
-text_records_set_number(struct text_records *r, size_t at, uint64_t number)
+text_records_set_number(struct buffer *r, size_t at, uint64_t number)
 {
 	memcpy(r->at + at + offsetof(struct record_header, number), &number, sizeof(number));
 }
 
 void
-text_records_clear(struct text_records *r, struct allocator *a, size_t keep)
+text_records_clear(struct buffer *r, struct allocator *a, size_t keep)
 {
 	r->len = 0;
-	if (r->size <= keep)
-		return;
-	a->release(a, r->at, r->size);
-	*r = (struct text_records){0};
+	if (r->size > keep)
+		buffer_free(r, a);
 }
 
 /* ---- routing ---- */

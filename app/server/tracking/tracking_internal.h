@@ -3,12 +3,7 @@
 #include "app/server/server_internal.h"
 #include "app/server/tracking/table.h"
 #include "app/server/tracking/tracking.h"
-
-/* These are records of a number and a text, in one buffer that grows. Zeroed, there are none. */
-struct text_records {
-	uint8_t *at;
-	size_t len, size;
-};
+#include "app/store/buffer.h"
 
 /* This belongs to a session that has turned tracking on, or has been named in a redirection. It
  * stays until the session ends. */
@@ -24,8 +19,8 @@ struct tracker {
 	uint64_t caching_until; /* the last value of session.commands that it applies to */
 	/* These belong to the session's member. */
 	struct session *session;
-	LIST_ENTRY(tracker) link;     /* in the member's list of queued or of ended trackers */
-	struct text_records messages; /* the numbers are of enum tracking_message */
+	LIST_ENTRY(tracker) link; /* in the member's list of queued or of ended trackers */
+	struct buffer messages;   /* the numbers are of enum tracking_message */
 	bool queued, broken;
 	bool lost; /* a message found no room, so all keys are to be invalidated (C4) */
 };
@@ -77,15 +72,14 @@ void tracking_retire_table(struct server *server);
 
 /* ---- messages.c ---- */
 
-/* Appends a record. Returns false without memory. */
-bool text_records_add(struct text_records *r, struct allocator *a, uint64_t number,
-		      struct span text);
+/* These keep records of a number and a text in a buffer. The first appends one, and returns false
+ * without memory. */
+bool text_records_add(struct buffer *r, struct allocator *a, uint64_t number, struct span text);
 /* Reads the record at *at, which starts as 0, and advances *at. Returns false at the end. */
-bool text_records_next(const struct text_records *r, size_t *at, uint64_t *number,
-		       struct span *text);
-void text_records_set_number(struct text_records *r, size_t at, uint64_t number);
+bool text_records_next(const struct buffer *r, size_t *at, uint64_t *number, struct span *text);
+void text_records_set_number(struct buffer *r, size_t at, uint64_t number);
 /* Removes all records, and frees the buffer if it is larger than keep bytes. */
-void text_records_clear(struct text_records *r, struct allocator *a, size_t keep);
+void text_records_clear(struct buffer *r, struct allocator *a, size_t keep);
 
 /* Sends a message to a tracker that is on, or to the target of its redirection. */
 void tracker_tell(struct server *server, struct tracker *t, enum tracking_message kind,
