@@ -231,6 +231,8 @@ generate(struct prng *prng, const enum kind kinds[KINDS], struct op *ops, struct
 		op->end = op->begin + (int)prng_below(prng, 6);
 		if (fault == 0)
 			*s = before;
+		if (fault == 3 || fault == 4)
+			s->value[0] = before.value[0];
 		apply(s, op, op->reply);
 		if (fault == 1 || (fault != 2 && op->outcome == ERROR))
 			*s = old;
@@ -304,7 +306,7 @@ START_TEST(verdicts_equal_those_of_an_exhaustive_search)
 	ck_assert_uint_gt(verdicts[HISTORY_STALE_READ], ROUNDS / 100);
 	ck_assert_uint_gt(verdicts[HISTORY_WRONG_QUEUE], ROUNDS / 100);
 	ck_assert_uint_gt(verdicts[HISTORY_LOST_WRITE], ROUNDS / 100);
-	ck_assert_uint_gt(verdicts[HISTORY_WRONG_VALUE], 0);
+	ck_assert_uint_gt(verdicts[HISTORY_WRONG_VALUE], ROUNDS / 100);
 }
 END_TEST
 
