@@ -159,8 +159,8 @@ info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	DATABASE_FOREACH (db, s->keys) {
 		const struct keyspace_sums *of = &sums->databases[db];
-		uint64_t keys =
-			keyspace_less_hidden(s->keys, db, false, keyspace_count_of(s->keys, db));
+		uint64_t keys = keyspace_less_hidden(s->keys, db, false,
+						     keyspace_count_exactly(s->keys, db));
 		uint64_t expires = keyspace_less_hidden(s->keys, db, true, of->expires);
 		if (keys == 0)
 			continue;
