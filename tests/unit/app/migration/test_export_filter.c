@@ -134,6 +134,22 @@ START_TEST(a_command_may_be_longer_than_the_buffer)
 }
 END_TEST
 
+START_TEST(a_command_may_have_very_many_arguments)
+{
+	static struct span argv[100000] = {
+		{(const uint8_t *)"RPUSH", 5}
+        };
+	for (size_t i = 1; i < sizeof(argv) / sizeof(argv[0]); i++)
+		argv[i] = SPAN("{t}");
+	begin();
+	feed_command(primary, argv, sizeof(argv) / sizeof(argv[0]));
+	struct span fed = feed_take(primary);
+	ck_assert_int_eq(put(fed), END_NONE);
+	ck_assert(span_equal(take_passed(), fed));
+	end();
+}
+END_TEST
+
 START_TEST(what_cannot_be_assigned_to_a_slot_ends_the_job)
 {
 	begin();
@@ -150,5 +166,6 @@ main(void)
 	return RUN_CASES("export_filter", every_write_to_the_slots_passes_and_no_other,
 			 a_database_is_selected_only_for_a_write_that_passes,
 			 a_command_may_be_longer_than_the_buffer,
+			 a_command_may_have_very_many_arguments,
 			 what_cannot_be_assigned_to_a_slot_ends_the_job);
 }
