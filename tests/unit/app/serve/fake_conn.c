@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "app/net/conn_layer.h"
+
 #define PEER_ADDRESS 0x7f000001u
 
 struct segment {
@@ -187,6 +189,15 @@ conn_secure(struct conn *conn, struct span host)
 {
 	(void)host;
 	return conn;
+}
+
+/* No connection has a certificate. */
+bool /* NOLINTNEXTLINE(readability-non-const-parameter): as in app/net/conn_layer.h */
+conn_next_peer_name(const struct conn *conn, enum peer_name kind, unsigned *cursor,
+		    struct span *name)
+{
+	(void)conn, (void)kind, (void)cursor, (void)name;
+	return false;
 }
 
 void
