@@ -1,14 +1,46 @@
-"""What release a8c1ccd listed is there still: fields of INFO, directives, commands. Monitoring, files and scripts of users name them."""
-from lab import ROOT, Node, check
+"""What each release offered is still there, and what it stored still opens."""
+import json
+import shutil
+
+import pytest
+
+from lab import BUILD, ROOT, release
+
+RELEASES = sorted(release.RELEASES.iterdir())
+
+
+def check_kept(there, of_programs):
+    assert {"a8c1ccd", "463d54ff", "a426d8bf"} <= {folder.name for folder in RELEASES}
+    for folder in RELEASES:
+        released = {name for name in (folder / "names.txt").read_text().splitlines()
+                    if name.startswith("program ") == of_programs}
+        assert len(released) > 100
+        assert sorted(released - there) == [], f"gone since {folder.name}"
 
 
 def test_released_fields_directives_and_commands_still_exist():
-    with open(f"{ROOT}/tests/golden/pollis-a8c1ccd-names.txt", encoding="ascii") as file:
-        released = {tuple(line.split()) for line in file}
-    with Node() as lab:
-        fields = [line.split(":")[0] for section in ("everything", "dpdk") for line in lab.cli("INFO", section).decode().splitlines() if ":" in line]
-        directives = lab.redis().config_get("*")
-        commands = lab.cli("COMMAND", "LIST").decode().split()
-    there = {(kind, name) for kind, names in (("info", fields), ("config", directives), ("commands", commands)) for name in names}
-    check(len(released) > 700 and released <= there, f"gone since a8c1ccd: {sorted(released - there)}")
-    print(f"names: all {len(released)} fields, directives and commands of a8c1ccd are there")
+    check_kept(release.names_of_node(BUILD), of_programs=False)
+
+
+def test_released_scripts_and_options_still_exist():
+    check_kept(release.names_of_programs(ROOT, BUILD), of_programs=True)
+
+
+def ways_to_start(folder):
+    """From dump.rdb, and from the append-only file alone if the release has one."""
+    has = [name for name in ("appendonlydir", "users.acl") if (folder / "files" / name).exists()]
+    yield pytest.param(folder, has[1:], id=f"{folder.name}-rdb")
+    if has:
+        yield pytest.param(folder, has, id=f"{folder.name}-aof")
+
+
+@pytest.mark.parametrize("folder, extras", [way for folder in RELEASES for way in ways_to_start(folder)])
+def test_the_files_of_a_release_open_whole(folder, extras, tmp_path):
+    files = shutil.copytree(folder / "files", tmp_path / "files")
+    if "appendonlydir" in extras:
+        (files / "dump.rdb").unlink()
+    expected = json.loads((folder / "answers.json").read_text())
+    with release.client_of(BUILD, *release.storage_options(files, extras)) as client:
+        assert client, "the node starts"
+        found = release.answers(client)
+    assert len(expected) >= 5 and {line: found.get(line) for line in expected} == expected
