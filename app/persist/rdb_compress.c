@@ -8,8 +8,6 @@
 
 #include <errno.h>
 #include <liblzf/lzf.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "app/store/allocator.h"
@@ -30,7 +28,6 @@
 /* A longer string is not compressed, because its result might not have a 32-bit length. */
 #define LONG_STRING_MAX (UINT32_MAX / 8 * 7)
 #define NO_BLANK        0u
-#define SCORE_TEXT_SIZE 32u
 
 enum form {
 	FORM_NONE,     /* between two keys */
@@ -211,17 +208,11 @@ add_to_listpack(struct rdb_compress *c, struct span text)
 		c->form = FORM_STRINGS;
 }
 
-/* Earlier releases read a score as a long double, and so round it twice. That changes a few of the
- * shortest texts, but none that has 17 digits. */
 static void
 add_score(struct rdb_compress *c, double score)
 {
-	char text[SCORE_TEXT_SIZE];
-	text[double_format(score, text)] = '\0';
-	double read = (double)strtold(text, NULL);
-	if (read < score || read > score)
-		snprintf(text, sizeof(text), "%.17g", score);
-	add_to_listpack(c, span_of(text));
+	char text[DOUBLE_TEXT_MAX];
+	add_to_listpack(c, (struct span){(uint8_t *)text, double_format(score, text)});
 }
 
 static void
