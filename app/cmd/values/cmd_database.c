@@ -179,9 +179,7 @@ cmd_move(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 take_copy_database(struct server *server, struct span word, int64_t *db, struct resp_writer *w)
 {
-	return take_int(word, db, w) &&
-	       (*db == 0 || check_mode(server, "Copying to another database", w)) &&
-	       check_database(server, *db, w);
+	return take_int(word, db, w) && check_database(server, *db, w);
 }
 
 static bool
