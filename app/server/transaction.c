@@ -267,7 +267,8 @@ transaction_queue(struct server *server, struct call *call, struct resp_writer *
 		s->flags |= SESSION_DIRTY_EXEC;
 		return;
 	}
-	if (s->flags & SESSION_DIRTY_EXEC) { /* it will never run: EXEC has nothing to judge */
+	/* It will never run, so EXEC has nothing to judge. */
+	if ((s->flags & SESSION_DIRTY_EXEC) || t->is_stale) {
 		resp_simple(w, "QUEUED");
 		return;
 	}
@@ -332,6 +333,7 @@ cmd_multi(struct server *server, struct call *call, struct resp_writer *w)
 		*s->transaction = (struct transaction){.home = server, .in_common = UINT32_MAX};
 	}
 	s->transaction->db = s->db;
+	s->transaction->is_stale = watches_are_dirty(s->watches);
 	s->flags |= SESSION_MULTI;
 	resp_simple(w, "OK");
 }

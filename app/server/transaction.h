@@ -32,6 +32,7 @@ struct transaction {
 	bool needs_barrier;         /* some command needs the barrier */
 	bool for_control, for_data; /* some command needs the control lcore; a data lcore (T5) */
 	bool has_script;
+	bool is_stale;      /* a watched key had changed before MULTI, so nothing is queued */
 	bool out_of_memory; /* when EXEC began; only set if it has a script */
 	uint32_t flags;     /* enum command_flag: of any of them */
 	uint32_t in_common; /* of all of them */
