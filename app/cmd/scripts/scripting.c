@@ -277,6 +277,10 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 	unsigned flags = start->flags;
 	bool one_slot = !(flags & (SCRIPT_UNFLAGGED | SCRIPT_ALLOW_CROSS_SLOT));
 	bool lacks = !(flags & SCRIPT_NO_WRITES) && lacks_memory(s->server, call); /* it evicts */
+	/* Inside a transaction, a script without keys is bound to the slot of the transaction. */
+	const struct key *first = call->session->flags & SESSION_MULTI
+					  ? &call->session->transaction->key
+					  : &call->key;
 	s->run = (struct script_run){
 		.call = call,
 		.start = start,
@@ -284,7 +288,7 @@ begin(struct scripting *s, const struct call *call, const struct script_start *s
 			(call->command->flags & COMMAND_READONLY) || (flags & SCRIPT_NO_WRITES),
 		.oom_at_start = lacks && !(flags & SCRIPT_ALLOW_OOM),
 		.targets = SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS,
-		.slot = one_slot && call->key.at != NULL ? call->key.slot : -1,
+		.slot = one_slot && first->at != NULL ? first->slot : -1,
 	};
 	if (!call_is_inside(call))
 		tracking_mail_broadcasts(s->server);
