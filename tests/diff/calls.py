@@ -267,7 +267,7 @@ increx KEY [byint NUMBER|lbound NUMBER|ubound NUMBER|saturate|ex SECONDS|pxat TI
 increx KEY byfloat FLOAT [lbound FLOAT|ubound FLOAT|saturate|px MS|exat TIME|persist|enx]*
 info
 info (WORD)+
-keys PATTERN
+keys KEY_PATTERN
 keys *
 lcs KEY KEY [len|idx|withmatchlen|minmatchlen NUMBER|WORD]*
 latency graph WORD
@@ -315,7 +315,7 @@ restore KEY 0 PAYLOAD replace
 restore KEY MS PAYLOAD replace
 restore KEY TIME_MS PAYLOAD absttl replace
 restore-asking KEY 0 PAYLOAD
-scan NUMBER [match PATTERN|count NUMBER|type string|type WORD]*
+scan NUMBER [match KEY_PATTERN|count NUMBER|type string|type WORD]*
 select NUMBER
 select DATABASE
 set KEY VALUE
@@ -511,12 +511,17 @@ BRIEF_MS = [b"1", b"2", b"-1", b"x", b"1.5"]
 LONG_AGO = [b"0", b"0", b"0", b"-1", b"1000000", b"2000000", b"x"]  # ms: no time in between can decide
 BRIEF = [b"0.001", b"0.002", b"-1", b"x", b"nan", b"1e18", b"0.001 "]  # how long to wait for a key: no other word may stand there
 UNITS = [b"m", b"km", b"ft", b"mi", b"KM", b"x"]
+# In cluster mode: the hash tags of keys, the first most often. "{}" is no tag, and of "{b}{a}" only the first counts.
+TAGS = [*[b"{a}"] * 12, b"{b}", b"{b}", b"{b}{a}", b"x{a}", b"{}", b""]
+PATTERN_TAGS = [b"", b"{a", b"?{a}", b"{[a]}", b"\\{a}", b"{*}", b"{}{a}"]  # these leave the slot open
+STRAY = 0.03  # the share of keys whose tag is drawn anew
 SORT_BY = [b"key:*", b"h:1->*", b"h:*->f1", b"*", b"nosort", b"z", b"key:*->"]
 SORT_GET = [b"#", b"key:*", b"h:*->f1", b"*", b"nosuch:*", b"key:1", b""]
 SECONDS = [b"0", b"-1", b"9223372036854775807", b"-9223372036854775808", b"9223372036854775", b"9223372036854776", b"-9223372036854775",
            b"-9223372036854776", b"abc", b"1.5", b""]
 PAST_AND_FUTURE = [b"1", b"1000", b"4000000000", b"4000000001", b"5000000000000", b"5000000000001"]
-WALKS: list[list[bytes]] = [[], [b"match", b"key:*"], [b"count", b"3"], [b"type", b"string"], [b"type", b"stream"], [b"match", b"*[0-5]", b"count", b"1"]]
+WALKS: list[list[bytes]] = [[], [b"match", b"key:*"], [b"count", b"3"], [b"type", b"string"], [b"type", b"stream"], [b"match", b"*[0-5]", b"count", b"1"],
+                            [b"match", b"{a}*"], [b"match", b"{b}?:*", b"count", b"2"], [b"match", b"{[ab]}key:*"]]
 UNKNOWN = [[b"nosuch"], [b"nosuch", b"a", b"b"], [b"nosuch"] + [b"argument"] * 40, [b"n" * 300, b"x" * 300], [b""], [b"get "],
            [b"no\r\nsuch", b"a\r\nb"], [b"bin\x00\xff", b"\x00"], [b"nosuch\x00", b"a"]]  # not "get\0": stock finds GET for it, or not, by its hash seed
 CONTAINERS = ("acl", "client", "cluster", "command", "config", "function", "latency", "object", "pubsub", "script", "slowlog", "memory", "module", "xgroup",
@@ -565,9 +570,11 @@ class Generator:
     """Calls without end; all chance comes from random (a random.Random)."""
 
     def __init__(self, random: Random, known: set[str], inside: set[str],
-                 is_left_out: Callable[[list[bytes]], bool] = lambda args: False) -> None:
-        """known: commands that are sent; inside: commands that scripts call; is_left_out: selects calls that are never made."""
-        self.random, self.is_left_out = random, is_left_out
+                 is_left_out: Callable[[list[bytes]], bool] = lambda args: False, has_tags: bool = False) -> None:
+        """known: commands that are sent; inside: commands that scripts call; is_left_out: selects calls that are never made;
+        has_tags: keys and patterns get hash tags."""
+        self.random, self.is_left_out, self.has_tags = random, is_left_out, has_tags
+        self.tag = TAGS[0]
         self.scripts = Scripts(random, self.inside_script)
         self.makers = self.argument_makers()
         self.newest = 1  # ms of the last stream ID made here
@@ -579,12 +586,29 @@ class Generator:
         self.forms_inside = [parse_form(line) for line in forms if line.split()[0] in inside - RUNNING]
         self.missing = sorted(known - {"quit", "multi"} - {line.split()[0] for line in forms})  # broken_requests() has QUIT, scripts/diff MULTI
 
+    def change_tag(self) -> None:
+        """Until the next change most keys share a slot, as those of a command or transaction must."""
+        if self.has_tags:
+            self.tag = self.random.choice(TAGS)
+
+    def tagged(self, name: bytes) -> bytes:
+        if not self.has_tags:
+            return name
+        return (self.random.choice(TAGS) if self.random.random() < STRAY else self.tag) + name
+
+    def pattern(self, patterns: list[bytes]) -> bytes:
+        """A pattern that names keys."""
+        pattern = self.random.choice(patterns)
+        if self.has_tags and self.random.random() < 0.3:
+            return self.random.choice(PATTERN_TAGS) + pattern
+        return pattern if pattern == b"#" else self.tagged(pattern)
+
     def key(self) -> bytes:
-        return self.random.choice(NAMES)
+        return self.tagged(self.random.choice(NAMES))
 
     def typed(self, kind: bytes) -> bytes:
         """A key that mostly holds that type."""
-        return b"%s:%d" % (kind, self.random.randrange(1, 5)) if self.random.random() < 0.9 else self.key()
+        return self.tagged(b"%s:%d" % (kind, self.random.randrange(1, 5))) if self.random.random() < 0.9 else self.key()
 
     def field(self) -> bytes:
         """A field or a member: of a few most of the time, so that they meet again."""
@@ -677,16 +701,17 @@ class Generator:
             "FUNCTION": lambda: r.choice(FUNCTIONS) if r.random() < 0.2 else self.scripts.name(),
             "HASH": lambda: self.typed(b"h"), "LIST": lambda: self.typed(b"l"), "SET": lambda: self.typed(b"s"),
             "ZSET": lambda: self.typed(b"z"), "GEO": lambda: self.typed(b"g"), "HLL": lambda: self.typed(b"p"), "NUMBERED": lambda: self.typed(b"n"),
-            "STREAM": lambda: b"t:1" if r.random() < 0.6 else self.typed(b"t"),
+            "STREAM": lambda: self.tagged(b"t:1") if r.random() < 0.6 else self.typed(b"t"),
             "NEW_ID": self.new_id, "SOME_ID": self.some_id, "LATER_ID": self.later_id, "EDGE_ID": self.edge_id,
             "GROUP": lambda: b"g1" if r.random() < 0.6 else b"g%d" % r.randrange(1, 4),
             "CONSUMER": lambda: b"c%d" % r.randrange(1, 4), "LONG_AGO": lambda: r.choice(LONG_AGO), "BRIEF_MS": lambda: r.choice(BRIEF_MS),
             "FEW": lambda: b"%d" % r.randrange(0, 12) if r.random() < 0.8 else b"%d" % r.randrange(-2, 300),
             "UNIQUE": lambda: b"e%d" % r.randrange(0, 10**9), "UNIT": lambda: r.choice(UNITS), "RADIUS": self.radius,
             "LONGITUDE": lambda: self.degrees(180), "LATITUDE": lambda: self.degrees(85),
-            "SORT_BY": lambda: r.choice(SORT_BY), "SORT_GET": lambda: r.choice(SORT_GET),
+            "SORT_BY": lambda: self.pattern(SORT_BY), "SORT_GET": lambda: self.pattern(SORT_GET), "KEY_PATTERN": lambda: self.pattern(PATTERNS),
             # Members of one score, of keys that nothing else gives others: by name, Redis promises nothing where scores differ.
-            "LEX": lambda: b"x:%d" % r.randrange(1, 3), "SCORE": self.score, "EDGE": lambda: r.choice([b"", b"", b"("]) + self.score(),
+            "LEX": lambda: self.tagged(b"x:%d" % r.randrange(1, 3)),
+            "SCORE": self.score, "EDGE": lambda: r.choice([b"", b"", b"("]) + self.score(),
             "NAME_EDGE": lambda: r.choice([b"-", b"+", b""]) if r.random() < 0.4 else r.choice([b"[", b"("]) + self.field(),
             "ELEMENT": self.field, "FIELD": self.field,
             "COUNT": lambda: b"%d" % r.randrange(-40, 40),  # a negative one is a reply of so many
@@ -746,7 +771,7 @@ class Generator:
     def plain(self, forms: list[Form] | None = None) -> Call:
         while True:
             args = self.fill(self.random.choice(forms or self.forms))
-            is_lex = args[0].lower() == b"zadd" and args[1][:2] == b"x:"  # all scores there stay equal: else Redis promises nothing
+            is_lex = args[0].lower() == b"zadd" and args[1][-3:-1] == b"x:"  # all scores there stay equal: else Redis promises nothing
             if self.random.random() < 0.1 and args[0].lower() != b"shutdown" and not is_lex:
                 self.spoil(args)
             if self.random.randrange(max(SELDOM.get(b" ".join(args[:n]).lower(), 1) for n in (1, 2))) > 0:

@@ -43,6 +43,8 @@ STOCK_BUGS = [
           r"^(client|hello .*) setname .*\x00"),
     Known("LSET wraps a huge index around", ["RPUSH l a b", "LSET l 9223372036854775806 c"],
           r"^lset \S* -?\d{10}"),
+    Known("SORT takes the word after a destination called store for its key",
+          ["COMMAND GETKEYS SORT k STORE store DESC"], r"^sort .* store store "),
 ]
 
 FIXED = [
@@ -121,6 +123,12 @@ FIXED = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
+]
+
+# As FIXED, in cluster mode only. Runs against both current servers check these.
+FIXED_IN_CLUSTER = [
+    Known("SORT refuses GET # and patterns with the key's hash tag", pattern=r"^sort(_ro)? .*(by|get) "),
+    Known("the error of COPY to another database", pattern=r"^copy .* db "),
 ]
 
 

@@ -54,6 +54,16 @@ def test_random_commands_of_current_servers(current_servers):
     assert diff(*servers, "--seed", seed(), "--calls", 30000) == 0
 
 
+@pytest.mark.parametrize("judges", [("all",), stock.CURRENT], ids=["all", "current"])
+@pytest.mark.parametrize("calls", [
+    8000,
+    pytest.param(200000, marks=[pytest.mark.long, pytest.mark.shapes("three"), pytest.mark.timeout(900)]),
+])
+def test_random_commands_in_cluster_mode(current_servers, judges, calls):
+    servers = (word for version in judges for word in ("--stock", version))
+    assert diff("--cluster", *servers, "--seed", seed(), "--calls", calls) == 0
+
+
 @pytest.mark.shapes("queues")
 def test_several_clients_against_debian():
     cluster = ["--cluster"] if shape().name == "queues" else []

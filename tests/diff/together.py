@@ -18,7 +18,7 @@ from collections.abc import Callable
 from random import Random
 
 import verdict
-from lab import became, wait_until
+from lab import became
 from wire import Address, Wire, request
 
 CLIENTS, STEPS = 5, 25
@@ -399,14 +399,6 @@ class Together:
         self.theirs, self.ours = {version: Side(address) for version, address in stocks.items()}, Side(node)
         self.sides = [*self.theirs.values(), self.ours]
         self.calls = self.differences = 0
-        if options.cluster:
-            self.join()
-
-    def join(self) -> None:
-        for side in self.sides:
-            side.probe.call(b"CLUSTER", b"ADDSLOTSRANGE", b"0", b"16383")
-        for side in self.sides:
-            wait_until(lambda: b"cluster_state:ok" in side.probe.call(b"CLUSTER", b"INFO"), "the cluster is ok")
 
     def run(self) -> int:
         seed, until = self.options.seed, time.monotonic() + (self.options.seconds or float("inf"))
