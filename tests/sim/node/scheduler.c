@@ -16,8 +16,12 @@
 #include "proto/base/prng.h"
 #include "tests/sim/node/env.h"
 
+#ifdef __OPTIMIZE__
 #define STACK_SIZE ((size_t)512 * 1024)
-#define START_US   10000000u /* not 0, which means "never" */
+#else /* large compound literals are then built on the stack */
+#define STACK_SIZE ((size_t)32 * 1024 * 1024)
+#endif
+#define START_US 10000000u /* not 0, which means "never" */
 
 struct task {
 	bool used, frozen;
