@@ -200,8 +200,6 @@ def failing_rewrites(test: str, base: int) -> Edit:
 
 AOF = [
     TestFile("integration/aof", 40, bad_starts=True, edits=(
-        Edit(r'^ *(set before \[file size|assert_aof_content|assert_match "#TS)',
-             r"after 200; \g<0>", "waits for the file, which is written after the reply"),
         Edit(r'(replicaof "[\d.]+) 0"', r'\1 1"', "a primary on port 1, not 0"),
         Edit(r"exec tail -1 <", "exec tail -2 <", "the error need not be the log's last line"))),
     TestFile("integration/aof-multi-part", 60, bad_starts=True, stand_ins=(
@@ -214,7 +212,7 @@ AOF = [
         Edit(r'(?<="triggered the limit"\] )== 1', ">= 1", "each third failure logs the limit"),
         Edit(r"^ *test \{Multi Part AOF can create BASE .*",
              r"\g<0>\nfile delete $server_path/dump.rdb",
-             "an old dump.rdb is removed, over which the node refuses to start empty"))),
+             "an old dump.rdb is removed, which the node would make its first base"))),
     TestFile("integration/aof-race", edits=(
         Edit(r"overrides \$config", r"\g<0> keep_persistence true",
              "repaired (Redis ships it disabled)"),
