@@ -87,5 +87,7 @@ reader_use(struct reader *r, size_t size)
 static inline struct span
 reader_bytes(const struct reader *r)
 {
-	return (struct span){r->in.len > 0 ? r->in.at + r->from : NULL, r->in.len - r->from};
+	if (r->in.len == 0)
+		return (struct span){0};
+	return (struct span){r->in.at + r->from, r->in.len - r->from};
 }
