@@ -97,8 +97,8 @@ note_end(struct repl_lcore *l, enum sync_end reason, enum link_status status)
 {
 	static const char *const obstacles[] = {
 		[LINK_NOT_UNICAST] =
-			"is a loopback, multicast or reserved address. The node has its "
-			"own TCP/IP stack: use an address on the network of its port",
+			("is a loopback, multicast or reserved address. The node has its "
+			 "own TCP/IP stack: use an address on the network of its port"),
 		[LINK_OWN_ADDRESS] = "is this node's own address",
 		[LINK_NONE_FREE] = "needs a connection, but none is free",
 	};

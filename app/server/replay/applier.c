@@ -92,7 +92,8 @@ execute(struct applier *a, const struct reader *r, struct call *call, struct res
 		a->session.db = (uint16_t)*a->db;
 	} else if (call_is(call, "flushdb")) {
 		return;
-	} else if (is_script || (call->key.at != NULL && !(c->flags & COMMAND_PUBSUB))) {
+	} else if (is_script ||
+		   (c != NULL && call->key.at != NULL && !(c->flags & COMMAND_PUBSUB))) {
 		resp_errorf(w, APPLIER_ERROR_DATABASE, (long long)*a->db);
 		return;
 	}
