@@ -339,6 +339,10 @@ greet(struct stock *s)
 			say(s, "-NOAUTH Authentication required.\r\n");
 			return false;
 		}
+		if (strcmp(words, "CLUSTER MYID ") == 0) {
+			say(s, "$40\r\n2222222222222222222222222222222222222222\r\n");
+			continue;
+		}
 		if (strncmp(words, "PSYNC", 5) != 0) {
 			say(s, words[0] == 'P' ? "+PONG\r\n" : "+OK\r\n");
 			continue;
