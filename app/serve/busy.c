@@ -91,7 +91,8 @@ talk(struct serve *serve, struct conn *conn, uint64_t now_us)
 		return false;
 	if (head->events & CONN_ACCEPTED) {
 		head->events &= (uint8_t)~CONN_ACCEPTED;
-		serve_accept(serve, conn, now_us);
+		if (!serve_accept(serve, conn, now_us))
+			return true;
 	}
 	struct client *client = head->user;
 	bool leaves = (head->events & (CONN_END | CONN_PEER_DONE)) != 0;

@@ -118,7 +118,7 @@ open_client(struct serve *serve, struct conn *conn, uint64_t now_us)
 	return true;
 }
 
-void
+bool
 serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
 	struct server *server = serve->of.server;
@@ -132,7 +132,10 @@ serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 		reject(server, conn, SPAN(ERROR_DENIED), now_us);
 	} else if (!open_client(serve, conn, now_us)) {
 		reject(server, conn, SPAN("-ERR max number of clients reached\r\n"), now_us);
+	} else {
+		return true;
 	}
+	return false;
 }
 
 /* Returns whether the client is closed before it has all its replies. */

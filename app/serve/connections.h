@@ -9,8 +9,8 @@ void serve_mark_end(struct serve *serve, struct client *client, enum client_end 
 void serve_end_broken(struct serve *serve, struct client *client);
 /* Leaves the rest of the client's input for the next turn. */
 void serve_put_off(struct client *client);
-/* Creates the client of a new connection, or refuses it. */
-void serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
+/* Creates the client of a new connection, or refuses it. False: conn has been released. */
+bool serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 /* Ends an open client that has no command under way. */
 void serve_end_now(struct serve *serve, struct client *client, enum client_end end,
 		   uint64_t now_us);

@@ -51,10 +51,10 @@ serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
 		link_event(conn, events, now_us);
 		return;
 	}
-	if (events & CONN_ACCEPTED)
-		serve_accept(serve, conn, now_us);
+	if ((events & CONN_ACCEPTED) && !serve_accept(serve, conn, now_us))
+		return;
 	struct client *client = head->user;
-	if (client == NULL) { /* refused above, or ended before it could be accepted */
+	if (client == NULL) { /* a migration's, or ended before it could be accepted */
 		if (events & CONN_END)
 			conn_release(conn, now_us);
 		return;
