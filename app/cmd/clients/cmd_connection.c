@@ -97,7 +97,7 @@ cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 	s->db = 0;
 	session_rename(server, &s->name, SPAN(""));
 	s->protocol = w->protocol = 2;
-	if (s->user != NULL)
+	if ((s->flags & (SESSION_PRIMARY | SESSION_SCRIPT)) == 0)
 		users_begin_session(server, s);
 	resp_simple(w, "RESET");
 }

@@ -33,6 +33,7 @@ def test_the_secret_is_enough_to_take_slots_and_for_nothing_else():
         admin.call("CONFIG", "SET", "requirepass", "password")
         with logged_in(site, "r1", secret) as client:
             assert client.call("DBSIZE") == 0
+            assert (client.call("RESET"), client.call("ACL", "WHOAMI")) == (b"RESET", b"default")
 
         with site.wait(lambda: logged_in(site, 1, secret), "the node knows the secret") as client:
             admin.call("ACL", "SETUSER", "default", ">other")  # which looks at every session
@@ -54,6 +55,9 @@ def test_the_secret_is_enough_to_take_slots_and_for_nothing_else():
         admin.call("CONFIG", "SET", "cluster-secret-rights", "all")
         with logged_in(site, 1, secret) as client:
             assert client.call("CONFIG", "GET", "requirepass")[1] == b"password"
+            client.call("RESET")
+            with pytest.raises(Refusal, match="^NOAUTH"):
+                client.call("DBSIZE")
         with pytest.raises(Refusal, match="^WRONGPASS"):
             logged_in(site, 1, secret[::-1])
         admin.call("CONFIG", "SET", "cluster-secret-rights", "none")
