@@ -155,9 +155,8 @@ def a_backup_has_the_keys_of_each_primary(tool, x1, x2, x3, a):
             check(found == contents(node), f"the file of {node} has {len(found)} keys")
 
 
-@tool_story("X1, X2", "add-node, reshard from to slots yes, check search-multiple-owners, "
-            "fix search-multiple-owners fix-with-unreachable-masters",
-            spare="A", config="cluster-node-timeout 120000")  # the tools skip a node that has failed
+@tool_story("X1, X2", "add-node, reshard from to slots yes, set-timeout, check search-multiple-owners, "
+            "fix search-multiple-owners fix-with-unreachable-masters", spare="A")
 def fix_settles_two_claims_and_replaces_a_dead_primary(tool, x1, x2, a):
     """While X2 is cut off, somebody gives it a slot of X1. Later A, which has a few slots, is dead for good."""
     nodes = x1, x2, a
@@ -166,6 +165,7 @@ def fix_settles_two_claims_and_replaces_a_dead_primary(tool, x1, x2, a):
     owners(*nodes)
     tool("reshard", x1.at, from_=x2.id(), to=a.id(), slots=20, yes=True)
     keys, owner = fill(*nodes), owners(*nodes)
+    tool("set-timeout", x1.at, 120000)  # the tools skip a node that has failed
     x2.cut()
     x2.pipeline([("CLUSTER", "DELSLOTS", 0), ("CLUSTER", "ADDSLOTS", 0)])
     said = tool("check", x1.at, search_multiple_owners=True)
@@ -173,12 +173,11 @@ def fix_settles_two_claims_and_replaces_a_dead_primary(tool, x1, x2, a):
     tool("fix", x1.at, search_multiple_owners=True)
     check(x2.sees(x1)[2] == x1.sees(x1)[2], "X2 has given up the slot without hearing from X1")
     x2.restore()
+    tool("set-timeout", x1.at, 2000)
     check(judge(keys, *nodes) == owner, "the node with the keys keeps the slot")
 
     dead = a.id()
     a.remove()
-    for node in (x1, x2):
-        node.ask("CONFIG", "SET", "cluster-node-timeout", 2000)
     wait_until(lambda: all("fail" in node.sees(a)[0] for node in (x1, x2)), "A has failed")
     tool("fix", x1.at, typed="yes\n")
     check(x1.sees(a)[2] != [], "A keeps its slots without the option")
