@@ -19,6 +19,9 @@ def test_transactions_scripts_and_copy_are_refused_as_by_stock(kind):
         two_slots = ["MULTI"], ["GET", "{a}"], ["GET", "{b}"], ["EXEC"]
         assert last_reply(["WATCH", "{a}"], *two_slots).startswith("CROSSSLOT")
         assert last_reply(["WATCH", "{a}"], ["SET", "{a}", 1], *two_slots) == "[]"  # nil
+        assert last_reply(["WATCH", "{a}"], ["SET", "{a}", 1], ["MULTI"], ["GET", "{a}"]) == "b'QUEUED'"
+        assert b" multi=0 " in site.lab.ask(site.shards[0][0], "CLIENT", "LIST")
+        client.call("DISCARD")
         assert last_reply(["MULTI"], ["GET", "{b}"], ["EVAL", READS_B, 0], ["EXEC"]) == "[None, None]"
         assert "do not hash to the same slot" in last_reply(["MULTI"], ["GET", "{a}"], ["EVAL", READS_B, 0], ["EXEC"])
         assert last_reply(["COPY", "{a}", "{a}2", "DB", 1]) == "ERR DB index is out of range"

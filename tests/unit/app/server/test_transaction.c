@@ -418,7 +418,6 @@ START_TEST(client_list_tells_how_many_are_queued)
 	ck_assert_ptr_nonnull(strstr(say(d, "CLIENT LIST"), " multi=-1 "));
 	session_open(d->group.members[0], &other, "127.0.0.1:9", "127.0.0.1:2", 1000);
 	say(d, "WATCH a");
-	say(d, "SET a 1");
 	say(d, "MULTI");
 	say(d, "SET a 1");
 	struct session asks = other, waits = d->session;
@@ -427,6 +426,7 @@ START_TEST(client_list_tells_how_many_are_queued)
 	other = waits, d->session = asks;
 	TAILQ_INSERT_TAIL(&d->group.members[0]->sessions, &d->session, link);
 	TAILQ_INSERT_TAIL(&d->group.members[0]->sessions, &other, link);
+	say(d, "SET a 2");
 	say(d, "CLIENT LIST");
 	ck_assert_ptr_nonnull(strstr(d->reply, " flags=xd "));
 	ck_assert_ptr_nonnull(strstr(d->reply, " multi=1 "));
