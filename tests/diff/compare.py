@@ -175,12 +175,13 @@ def denied(reply: Reply) -> object:
     return reply[0] if len(reply[1]) >= 10 else without_clients(reply)
 
 
-def without_databases(reply: Reply) -> Reply:
-    """Only Valkey 9.1 shows the databases of a user, and in another place."""
+def user(reply: Reply) -> Reply:
+    """Only Valkey 9.1 shows the databases of a user, and in another place. The node does not show the flag sanitize-payload (security.md)."""
     kind, items = reply
     if not isinstance(items, list):
         return reply
-    return kind, [item for item, before in zip(items, [None, *items]) if ("$", b"databases") not in (item, before)]
+    return kind, [user(item) for item, before in zip(items, [None, *items])
+                  if ("$", b"databases") not in (item, before) and item != ("$", b"sanitize-payload")]
 
 
 def kind_only(reply: Reply) -> object:
@@ -226,7 +227,7 @@ def without_notes(specs: Reply) -> list[object]:
 
 EXCEPTIONS: dict[bytes, Optional[Exempt]] = {
     b"acl cat": kind_only,  # as many as there are commands; without subcommands
-    b"acl getuser": without_databases,
+    b"acl getuser": user,
     b"acl help": kind_only,
     b"acl log": denied,
     b"dump": dump,
