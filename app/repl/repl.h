@@ -64,8 +64,7 @@ void repl_client_gone(struct repl_lcore *l, const struct client *client);
  * server_hooks. */
 void repl_call(struct repl_lcore *l, struct call *call, struct resp_writer *w);
 /* Parses the last two arguments of WAIT or WAITAOF. Returns the error reply, or NULL. */
-const char *repl_wait_parse(const struct repl_lcore *l, const struct span words[2],
-			    int64_t *replicas, int64_t *timeout_ms);
+const char *repl_wait_parse(const struct span words[2], int64_t *replicas, int64_t *timeout_ms);
 /* Returns how many replicas have acknowledged offset, for WAIT. */
 unsigned repl_acked(const struct repl *repl, uint64_t offset);
 /* Returns whether all have, also those in a full sync (Redis: isReadyToShutdown()). */

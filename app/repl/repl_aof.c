@@ -153,7 +153,7 @@ refusal_of_wait(const struct repl_lcore *l, const struct span *argv, struct aof_
 		return "ERR value is out of range, value must between 0 and 1";
 	if (!number_parse(argv[2].at, argv[2].len, &wait->replicas) || wait->replicas < 0)
 		return "ERR value is out of range, must be positive";
-	const char *error = repl_wait_parse(l, &argv[2], &wait->replicas, &wait->timeout_ms);
+	const char *error = repl_wait_parse(&argv[2], &wait->replicas, &wait->timeout_ms);
 	if (error != NULL)
 		return error;
 	if (repl_role_shown(l->node) == REPL_REPLICA)

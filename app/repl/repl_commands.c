@@ -191,8 +191,7 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 }
 
 const char *
-repl_wait_parse(const struct repl_lcore *l, const struct span words[2], int64_t *replicas,
-		int64_t *timeout_ms)
+repl_wait_parse(const struct span words[2], int64_t *replicas, int64_t *timeout_ms)
 {
 	if (!number_parse(words[0].at, words[0].len, replicas))
 		return ERROR_NOT_INTEGER;
@@ -200,8 +199,6 @@ repl_wait_parse(const struct repl_lcore *l, const struct span words[2], int64_t 
 		return "ERR timeout is not an integer or out of range";
 	if (*timeout_ms < 0)
 		return "ERR timeout is negative";
-	if (*timeout_ms > INT64_MAX - (int64_t)server_unix_ms(l->server))
-		return "ERR timeout is out of range";
 	return NULL;
 }
 
@@ -213,7 +210,7 @@ call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 				  ? stream_end(&l->node->stream)
 				  : l->wait_offset;
 	int64_t replicas, timeout_ms;
-	const char *error = repl_wait_parse(l, &call->argv[1], &replicas, &timeout_ms);
+	const char *error = repl_wait_parse(&call->argv[1], &replicas, &timeout_ms);
 	if (repl_role_shown(l->node) == REPL_REPLICA)
 		resp_error(w, "ERR WAIT cannot be used with replica instances. Please also note "
 			      "that since Redis 4.0 if a replica is configured to be writable "

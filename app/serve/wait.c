@@ -32,7 +32,7 @@ take_arguments(const struct repl_lcore *repl, struct waiter *waiter, int64_t *ti
 	struct resp_writer nowhere = {.sink = &call_nowhere};
 	struct aof_wait wait;
 	if (call->argc == 3)
-		return repl_wait_parse(repl, &call->argv[1], &waiter->replicas, timeout_ms) == NULL;
+		return repl_wait_parse(&call->argv[1], &waiter->replicas, timeout_ms) == NULL;
 	if (!repl_waitaof_parse(repl, call, &wait, &nowhere))
 		return false;
 	waiter->on_disk = true;

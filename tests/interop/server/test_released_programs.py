@@ -45,3 +45,14 @@ def test_the_greatest_timeout_means_for_ever():
                 wait_until(lambda: client.info("clients")["blocked_clients"] == 1, f"{waits} waits")
                 say(client, wakes)
                 check(waiter.receive() == reply, waits)
+
+
+def test_wait_accepts_the_greatest_timeout(tmp_path):
+    with Node(memory=256) as node, Connection((NODE_IP, PORT)) as waiter:
+        client = node.redis()
+        waiter.call("SET", "k", "v")
+        check(waiter.call("WAITAOF", 0, 0, LONG_MAX) == [0, 0], "WAITAOF has nothing to wait for")
+        waiter.send(("WAIT", 1, LONG_MAX))
+        wait_until(lambda: client.info("clients")["blocked_clients"] == 1, "WAIT waits")
+        with RedisServer(str(tmp_path), "--replicaof", NODE_IP, str(PORT)):
+            check(waiter.receive() == 1, "it ends when a replica has the write")

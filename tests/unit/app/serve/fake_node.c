@@ -88,10 +88,8 @@ repl_sent(const struct repl *repl)
 }
 
 const char *
-repl_wait_parse(const struct repl_lcore *l, const struct span words[2], int64_t *replicas,
-		int64_t *timeout_ms)
+repl_wait_parse(const struct span words[2], int64_t *replicas, int64_t *timeout_ms)
 {
-	(void)l;
 	bool valid = number_parse(words[0].at, words[0].len, replicas) &&
 		     number_parse(words[1].at, words[1].len, timeout_ms) && *timeout_ms >= 0;
 	return valid ? NULL : "ERR";
