@@ -80,6 +80,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint16_t queues;         /* 0: as many as data lcores, or what the device has */
 	/* protocol */
 	bool short_script_interpreter;
+	uint64_t eval_cache_size;
 	uint64_t proto_max_bulk_len;
 	uint64_t tracking_table_max_keys; /* 0: no limit */
 	uint64_t client_query_buffer_limit;

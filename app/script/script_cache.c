@@ -8,6 +8,8 @@
 #include "app/script/first_line.h"
 #include "proto/base/bytes.h"
 
+#define SAMPLE 32 /* scripts among which a large cache chooses one to evict */
+
 /* ---- the first line ---- */
 
 static const char *const flag_names[] = {/* by bit */
@@ -163,6 +165,14 @@ script_free(struct script *script)
 	script->allocator->release(script->allocator, script, script->size);
 }
 
+static void
+count_unpinned(struct script_cache *cache, const struct script *script, int64_t more)
+{
+	int64_t cost = (int64_t)script->size + SCRIPT_COMPILED_COST;
+	atomic_fetch_add_explicit(&cache->unpinned, more, memory_order_relaxed);
+	atomic_fetch_add_explicit(&cache->unpinned_cost, more * cost, memory_order_relaxed);
+}
+
 struct script *
 script_cache_add(struct script_cache *cache, struct script *script)
 {
@@ -178,7 +188,7 @@ script_cache_add(struct script_cache *cache, struct script *script)
 	} while (!atomic_compare_exchange_weak_explicit(bucket, &head, script, memory_order_release,
 							memory_order_acquire));
 	atomic_fetch_add_explicit(&cache->count, 1, memory_order_relaxed);
-	atomic_fetch_add_explicit(&cache->unpinned, 1, memory_order_relaxed);
+	count_unpinned(cache, script, 1);
 	atomic_fetch_add_explicit(&cache->bytes, script->size, memory_order_relaxed);
 	return script;
 }
@@ -197,31 +207,38 @@ void
 script_cache_pin(struct script_cache *cache, struct script *script)
 {
 	if (!atomic_exchange(&script->pinned, true))
-		atomic_fetch_sub(&cache->unpinned, 1);
+		count_unpinned(cache, script, -1);
 }
 
 bool
-script_cache_is_overfull(const struct script_cache *cache)
+script_cache_is_overfull(const struct script_cache *cache, uint64_t limit)
 {
-	return atomic_load_explicit(&cache->unpinned, memory_order_relaxed) >
-	       SCRIPT_CACHE_UNPINNED_MAX;
+	return atomic_load_explicit(&cache->unpinned, memory_order_relaxed) > SCRIPT_CACHE_KEPT &&
+	       atomic_load_explicit(&cache->unpinned_cost, memory_order_relaxed) > (int64_t)limit;
 }
 
+/* A cache of about the size of Redis's is searched whole, so that the same scripts stay. */
 static struct script *
 least_recently_used(struct script_cache *cache)
 {
+	int64_t left = cache->unpinned > 2 * (int64_t)SCRIPT_CACHE_KEPT ? SAMPLE : cache->unpinned;
 	struct script *oldest = NULL;
-	for (unsigned i = 0; i < SCRIPT_CACHE_BUCKETS; i++)
-		for (struct script *at = cache->buckets[i]; at != NULL; at = at->next)
+	for (unsigned i = 0; i < SCRIPT_CACHE_BUCKETS && left > 0; i++) {
+		cache->hand = (cache->hand + 1) % SCRIPT_CACHE_BUCKETS;
+		for (struct script *at = cache->buckets[cache->hand]; at != NULL; at = at->next) {
+			left -= !at->pinned;
 			if (!at->pinned && (oldest == NULL || at->used < oldest->used))
 				oldest = at;
+		}
+	}
 	return oldest;
 }
 
 struct script *
-script_cache_evict(struct script_cache *cache)
+script_cache_evict(struct script_cache *cache, uint64_t limit)
 {
-	struct script *script = script_cache_is_overfull(cache) ? least_recently_used(cache) : NULL;
+	struct script *script =
+		script_cache_is_overfull(cache, limit) ? least_recently_used(cache) : NULL;
 	if (script == NULL)
 		return NULL;
 	_Atomic(struct script *) *bucket = bucket_of(cache, script->digest);
@@ -233,7 +250,7 @@ script_cache_evict(struct script_cache *cache)
 	else
 		before->next = script->next;
 	cache->count--;
-	cache->unpinned--;
+	count_unpinned(cache, script, -1);
 	cache->bytes -= script->size;
 	return script;
 }
@@ -252,5 +269,6 @@ script_cache_clear(struct script_cache *cache)
 	}
 	atomic_store(&cache->count, 0);
 	atomic_store(&cache->unpinned, 0);
+	atomic_store(&cache->unpinned_cost, 0);
 	atomic_store(&cache->bytes, 0);
 }

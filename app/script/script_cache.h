@@ -6,8 +6,8 @@
  *
  * E1  A script that is in the cache does not change and stays where it is until the next barrier:
  *     a command may use the script that it has found to its end.
- * E2  Scripts from SCRIPT LOAD are pinned. Of the others, those beyond SCRIPT_CACHE_UNPINNED_MAX
- *     are to be evicted, the least recently used first.
+ * E2  Scripts from SCRIPT LOAD are pinned. The others are to be evicted while they cost more than a
+ *     limit and are more than SCRIPT_CACHE_KEPT, the least recently used of a sample first.
  * Each script's memory is that of the lcore which added it.
  */
 #pragma once
@@ -43,14 +43,16 @@ struct script {
 	uint8_t text[];
 };
 
-#define SCRIPT_CACHE_BUCKETS      4096
-#define SCRIPT_CACHE_UNPINNED_MAX 500
+#define SCRIPT_CACHE_BUCKETS 4096
+#define SCRIPT_CACHE_KEPT    500  /* as many as Redis and Valkey keep */
+#define SCRIPT_COMPILED_COST 1024 /* bytes that a script costs beside its own */
 
 struct script_cache {
 	_Atomic(struct script *) buckets[SCRIPT_CACHE_BUCKETS];
 	_Atomic uint32_t numbers; /* the last number that a text was given */
 	_Atomic uint64_t count, bytes;
-	_Atomic int64_t unpinned;
+	_Atomic int64_t unpinned, unpinned_cost;
+	uint32_t hand;               /* the bucket at which the next sample begins */
 	struct allocator *allocator; /* the allocator of this struct itself */
 };
 
@@ -76,11 +78,11 @@ struct script *script_cache_add(struct script_cache *cache, struct script *scrip
 /* Records a use of a script that is in the cache. */
 void script_cache_touch(const struct script_cache *cache, struct script *script);
 void script_cache_pin(struct script_cache *cache, struct script *script);
-bool script_cache_is_overfull(const struct script_cache *cache);
-/* Takes the least recently used script that is not pinned out of the cache, and returns it for
+bool script_cache_is_overfull(const struct script_cache *cache, uint64_t limit);
+/* Takes a little used script that is not pinned out of the cache, and returns it for
  * script_free(). Returns NULL if the cache is not overfull. Call it only while all lcores stand
  * still. */
-struct script *script_cache_evict(struct script_cache *cache);
+struct script *script_cache_evict(struct script_cache *cache, uint64_t limit);
 /* Frees all scripts. Call it only while all lcores stand still. */
 void script_cache_clear(struct script_cache *cache);
 

@@ -75,7 +75,8 @@ def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     address, tap = f"10.99.{port >> 8}.{port & 255}", f"suite{port}"
     ours = [*options, "--ip", f"{address}/16", "--bind", "*", "--pidfile", "", "--profile",
             "net_tap", "--idle-mode", "adaptive", *os.environ["SUITE_OPTIONS"].split()]
-    for name, default in (("cluster-announce-ip", HOST), ("maxclients", "1000")):
+    for name, default in (("cluster-announce-ip", HOST), ("maxclients", "1000"),
+                          ("eval-cache-size", "0")):
         if not value_of(name, lines, options):
             ours += [f"--{name}", default]
     route(sorted({port, tls_port, bus_port} - {0}), address)

@@ -148,7 +148,8 @@ cmd_eval(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	start_of_script(script, &start);
 	script_run(server->scripting, call, &start, keys, w);
-	if (!script_cache_is_overfull(scripting_cache(server->group)))
+	if (!script_cache_is_overfull(scripting_cache(server->group),
+				      scripting_cache_limit(&server->config)))
 		return;
 	if (server->group->count == 1)
 		scripting_evict(server);

@@ -12,6 +12,8 @@
 #include "app/server/transaction.h"
 #include "proto/base/bytes.h"
 
+#define MAXMEMORY_SHARE 32 /* the scripts of EVAL may take one in so many bytes */
+
 #define REPLY_KEPT ((size_t)64 * 1024) /* a larger buffer is given back behind the script */
 /* The limit for one interpreter. Scripts need more only if they store data in it. */
 #define MEMORY_MAX ((size_t)256 << 20)
@@ -217,12 +219,22 @@ scripting_flush(struct server_group *group)
 		script_cache_clear(cache);
 }
 
+/* Scripts count as used memory, so on a small node they must not push the keys out. */
+uint64_t
+scripting_cache_limit(const struct config *config)
+{
+	uint64_t share = config->maxmemory / MAXMEMORY_SHARE;
+	return config->maxmemory != 0 && share < config->eval_cache_size ? share
+									 : config->eval_cache_size;
+}
+
 void
 scripting_evict(struct server *server)
 {
 	const struct server_group *group = server->group;
+	uint64_t limit = scripting_cache_limit(&server->config);
 	struct script *script;
-	while ((script = script_cache_evict(scripting_cache(group))) != NULL) {
+	while ((script = script_cache_evict(scripting_cache(group), limit)) != NULL) {
 		for (unsigned i = 0; i < group->count; i++) {
 			struct scripting *s = group->members[i]->scripting;
 			forget_recent(s);

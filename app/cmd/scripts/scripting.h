@@ -92,6 +92,8 @@ struct script *scripting_find_text(struct scripting *s, struct span text);
 struct script *scripting_find_name(struct scripting *s, struct span name);
 /* Frees all cached scripts, for SCRIPT FLUSH. Call it inside a barrier. */
 void scripting_flush(struct server_group *group);
+/* Returns the limit for the scripts of EVAL (script_cache.h E2). */
+uint64_t scripting_cache_limit(const struct config *config);
 
 /* Runs a script and writes its reply. Its keys and arguments begin at argv[3]. */
 void script_run(struct scripting *s, struct call *call, const struct script_start *start,

@@ -261,8 +261,8 @@ def a_subcommand_in_a_script_is_a_write(connect):
     ("valkey-9.1", scripts_are_evicted), ("valkey-9.1", a_replica_redirects),
     ("redis-8.8", set_in_the_past_publishes_only_del)])
 def test_the_node_agrees_with_a_current_server(version, scenario, tmp_path):
-    with Node("--enable-debug-command", "yes"), RedisServer(str(tmp_path), version=version) as stock, \
-            contextlib.ExitStack() as stack:
+    with Node("--enable-debug-command", "yes", "--eval-cache-size", "0"), \
+            RedisServer(str(tmp_path), version=version) as stock, contextlib.ExitStack() as stack:
         address = "127.0.0.1", int(stock.config_get("port")["port"])
         stock.connection_pool.disconnect()
         theirs = scenario(lambda: stack.enter_context(Connection(address)))

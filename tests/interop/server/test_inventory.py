@@ -28,6 +28,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "membership of the bus is no login": "cluster-secret-rights",
     "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
+    "programs rely on EVALSHA after EVAL, as with Redis 7.0": "eval-cache-size",
     "replies may leave before the append-only file is written": "aof-write-before-reply",
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode interface ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan xdp-mode",

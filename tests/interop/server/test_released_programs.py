@@ -1,4 +1,5 @@
 """Programs that worked with earlier releases, and depend on more than newer servers promise."""
+import hashlib
 import tempfile
 
 import pytest
@@ -56,3 +57,37 @@ def test_wait_accepts_the_greatest_timeout(tmp_path):
         wait_until(lambda: client.info("clients")["blocked_clients"] == 1, "WAIT waits")
         with RedisServer(str(tmp_path), "--replicaof", NODE_IP, str(PORT)):
             check(waiter.receive() == 1, "it ends when a replica has the write")
+
+
+def evaluate(client, texts):
+    """Returns their digests."""
+    with client.pipeline(transaction=False) as pipeline:
+        for text in texts:
+            pipeline.eval(text, 0)
+        pipeline.execute()
+    return [hashlib.sha1(text.encode()).hexdigest() for text in texts]
+
+
+@pytest.mark.shapes("three")
+def test_scripts_from_eval_stay_up_to_a_limit():
+    with Node(memory=256) as node:
+        client = node.redis()
+
+        def cached():
+            return client.info("memory")["number_of_cached_scripts"]
+
+        digests = evaluate(client, [f"return {n}" for n in range(3000)])
+        check(all(client.script_exists(*digests)), "all stay, as in Redis 7.0")
+        loaded = client.script_load("return 'loaded'")
+        client.config_set("eval-cache-size", "2mb")
+        for batch in range(40):
+            check(client.evalsha(digests[7], 0) == 7, "a script that is in use stays")
+            evaluate(client, [f"return '{batch} {n}'" for n in range(50)])
+        wait_until(lambda: 1500 < cached() <= 2048, "about 2 MB of scripts remain")
+        client.config_set("eval-cache-size", "32mb")
+        client.config_set("maxmemory", "32mb")
+        evaluate(client, ["return 'small node'"])
+        wait_until(lambda: 750 < cached() <= 1024, "1/32 of maxmemory remains")
+        evaluate(client, [f"return {n} --{'x' * 4000}" for n in range(600)])
+        wait_until(lambda: cached() == 501, "500 remain, however long they are")
+        check(client.evalsha(loaded, 0) == b"loaded", "a loaded script is never evicted")
