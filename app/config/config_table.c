@@ -34,7 +34,6 @@
 #define NO_DEFRAG    "defragmentation is automatic"
 #define NO_FORK      "snapshots are written without a fork, and synced as they are written"
 #define IN_STEPS     "large values are always freed incrementally"
-#define NO_SET_PACK  "sets have no listpack encoding"
 #define USE_LCORES   "the node places its threads itself: choose cores with EAL's --lcores option"
 #define NO_RDMA      "RDMA is not supported"
 #define NO_ARRAYS    "arrays are not supported"
@@ -274,6 +273,7 @@ const struct directive config_table[] = {
 		       "RDB files of unknown versions are refused: use rdb-version-check strict")),
 	DIRECTIVE("rdb-field-ttl-format", WORD("auto, valkey, redis", "auto"),
 		  READ(rdb_field_ttl_format)),
+	DIRECTIVE("rdb-set-listpacks", YES_NO("no"), READ(rdb_set_listpacks)),
 	DIRECTIVE("rdb-skip-module-aux", YES_NO("no"), READ(rdb_skip_module_aux)),
 	DIRECTIVE("rdb-key-save-delay", FLAGS(HIDDEN), NUMBER(INT_MIN, INT_MAX, "0"),
 		  READ(rdb_key_save_delay)),
@@ -347,8 +347,9 @@ const struct directive config_table[] = {
 		  READ(zset_max_listpack_value)),
 	DIRECTIVE("set-max-intset-entries", NUMBER(0, INT_MAX, "512"),
 		  READ(set_max_intset_entries)),
-	DIRECTIVE("set-max-listpack-entries", NUMBER(0, LONG_MAX, "128"), ANY(NO_SET_PACK)),
-	DIRECTIVE("set-max-listpack-value", MEMORY(0, "64"), ANY(NO_SET_PACK)),
+	DIRECTIVE("set-max-listpack-entries", NUMBER(0, LONG_MAX, "128"),
+		  READ(set_max_listpack_entries)),
+	DIRECTIVE("set-max-listpack-value", MEMORY(0, "64"), READ(set_max_listpack_value)),
 	DIRECTIVE("hll-sparse-max-bytes", MEMORY(0, "3000"), READ(hll_sparse_max_bytes)),
 	DIRECTIVE("list-max-listpack-size", ALIAS("list-max-ziplist-size"),
 		  NUMBER(INT_MIN, INT_MAX, "-2"), ANY("the size of a list's nodes is fixed")),

@@ -8,11 +8,13 @@
 
 #include <errno.h>
 #include <liblzf/lzf.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "app/store/allocator.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+#include "proto/base/number.h"
 #include "proto/rdb/listpack.h"
 #include "proto/rdb/reader.h"
 #include "proto/rdb/writer.h"
@@ -26,14 +28,23 @@
 #define OUTPUT_SIZE    (5 * BLOCK)
 #define LIST_NODE_SIZE 8192u /* as with Redis's default, list-max-listpack-size -2 */
 /* A longer string is not compressed, because its result might not have a 32-bit length. */
-#define LONG_STRING_MAX (UINT32_MAX / 8 * 7)
-#define NO_BLANK        0u
+#define LONG_STRING_MAX      (UINT32_MAX / 8 * 7)
+#define SORTED_MAX           4096u /* items of an intset, or of a listpack with field TTLs */
+#define NO_EXPIRY            INT64_MAX
+#define LISTPACK_INTEGER_MAX 10u /* bytes of the longest */
+#define NO_BLANK             0u
 
 enum form {
 	FORM_NONE,     /* between two keys */
 	FORM_STRINGS,  /* each string of the value is compressed by itself */
 	FORM_LISTPACK, /* likewise, but pack has the items too, and replaces them if all fit */
 	FORM_NODES,    /* a list: pack has the items of its next node */
+};
+
+/* A number of an intset; or a field's expiry, with the field's place in pack. */
+struct sorted_item {
+	int64_t number;
+	uint32_t at, len;
 };
 
 struct rdb_compress {
@@ -49,6 +60,10 @@ struct rdb_compress {
 	enum form form;
 	size_t pack_len;
 	uint64_t pack_count;
+	bool has_set_listpacks; /* the file's version has */
+	bool fits_listpack;     /* the current set does so far */
+	uint32_t sorted_count;
+	int64_t least_ms; /* of a hash with field TTLs */
 	struct {
 		uint64_t items_left, nodes;
 		uint64_t blank; /* offset of the number of nodes, or NO_BLANK */
@@ -60,6 +75,7 @@ struct rdb_compress {
 		size_t block_len;
 	} string;
 	uint8_t output[OUTPUT_SIZE], scratch[BLOCK];
+	struct sorted_item sorted[SORTED_MAX];
 	uint8_t pack[BLOCK_ROOM], block[BLOCK_ROOM], packed[BLOCK_ROOM];
 };
 
@@ -153,7 +169,7 @@ static void
 pack_clear(struct rdb_compress *c)
 {
 	c->pack_len = LISTPACK_HEAD_SIZE;
-	c->pack_count = 0;
+	c->pack_count = c->sorted_count = 0;
 }
 
 static bool
@@ -193,10 +209,28 @@ reverse_pairs(struct rdb_compress *c, struct span pack)
 	return (struct span){c->block, pack.len};
 }
 
-static const struct rdb_listpack_limits *
+static uint64_t
+sortable(uint64_t items)
+{
+	return items < SORTED_MAX ? items : SORTED_MAX;
+}
+
+/* A set is collected as long as it may become an intset or a listpack. */
+static struct rdb_listpack_limits
 limits_of(const struct rdb_compress *c)
 {
-	return c->reader.item.type == RDB_TYPE_HASH ? &c->of.hash : &c->of.zset;
+	uint64_t numbers = sortable(c->of.intset_items), texts = c->of.set.items;
+	switch (c->reader.item.type) {
+	case RDB_TYPE_SET:
+		return (struct rdb_listpack_limits){numbers > texts ? numbers : texts, BLOCK};
+	case RDB_TYPE_HASH_TTL_REDIS:
+		return (struct rdb_listpack_limits){sortable(c->of.hash.items),
+						    c->of.hash.string_len};
+	case RDB_TYPE_HASH:
+		return c->of.hash;
+	default:
+		return c->of.zset;
+	}
 }
 
 static void
@@ -215,13 +249,105 @@ add_score(struct rdb_compress *c, double score)
 	add_to_listpack(c, (struct span){(uint8_t *)text, double_format(score, text)});
 }
 
-static void
-put_listpack(struct rdb_compress *c)
+static int
+compare_items(const void *a, const void *b)
 {
-	bool is_hash = c->reader.item.type == RDB_TYPE_HASH;
-	struct span pack = pack_seal(c);
-	put_key(c, is_hash ? RDB_TYPE_HASH_LISTPACK : RDB_TYPE_ZSET_LISTPACK);
-	put_string(c, is_hash ? pack : reverse_pairs(c, pack));
+	const struct sorted_item *x = a, *y = b;
+	return (x->number > y->number) - (x->number < y->number);
+}
+
+static void
+sort_items(struct rdb_compress *c)
+{
+	qsort(c->sorted, c->sorted_count, sizeof(c->sorted[0]), compare_items);
+}
+
+/* ---- sets ---- */
+
+static void
+note_member(struct rdb_compress *c, struct span text)
+{
+	int64_t number;
+	if (c->sorted_count < sortable(c->of.intset_items) &&
+	    number_parse(text.at, text.len, &number))
+		c->sorted[c->sorted_count++].number = number;
+	c->fits_listpack &= text.len <= c->of.set.string_len && c->pack_count <= c->of.set.items;
+	if (c->sorted_count < c->pack_count && !c->fits_listpack)
+		c->form = FORM_STRINGS;
+}
+
+static struct span
+make_intset(struct rdb_compress *c)
+{
+	sort_items(c);
+	int64_t least = c->sorted[0].number, most = c->sorted[c->sorted_count - 1].number;
+	uint32_t width = least < INT32_MIN || most > INT32_MAX   ? sizeof(int64_t)
+			 : least < INT16_MIN || most > INT16_MAX ? sizeof(int32_t)
+								 : sizeof(int16_t);
+	size_t len = 2 * sizeof(uint32_t);
+	store_le32(c->block, width);
+	store_le32(c->block + sizeof(uint32_t), c->sorted_count);
+	for (uint32_t i = 0; i < c->sorted_count; i++, len += width)
+		store_le64(c->block + len, (uint64_t)c->sorted[i].number);
+	return (struct span){c->block, len};
+}
+
+/* ---- hashes with field TTLs, in Redis's format ---- */
+
+/* The expiry comes before the field here, and after the value in a listpack. */
+static void
+begin_field(struct rdb_compress *c, uint64_t number)
+{
+	c->sorted[c->sorted_count++] = (struct sorted_item){
+		.number = number == 0 ? NO_EXPIRY : c->least_ms + (int64_t)number - 1,
+		.at = (uint32_t)c->pack_len};
+}
+
+/* Redis keeps the fields in the order of their expiry, and those without one last. */
+static struct span
+make_timed_listpack(struct rdb_compress *c)
+{
+	size_t len = LISTPACK_HEAD_SIZE;
+	sort_items(c);
+	for (const struct sorted_item *f = c->sorted; f < c->sorted + c->sorted_count; f++) {
+		memcpy(c->block + len, c->pack + f->at, f->len);
+		len += f->len;
+		len += listpack_put_integer(c->block + len, f->number == NO_EXPIRY ? 0 : f->number);
+	}
+	listpack_seal(c->block, len + 1, c->pack_count + c->sorted_count);
+	return (struct span){c->block, len + 1};
+}
+
+static void
+note_field_part(struct rdb_compress *c)
+{
+	struct sorted_item *f = &c->sorted[c->sorted_count - 1];
+	f->len = (uint32_t)c->pack_len - f->at;
+	if (c->pack_len + (size_t)c->sorted_count * LISTPACK_INTEGER_MAX >= BLOCK)
+		c->form = FORM_STRINGS;
+}
+
+/* ---- small collections ---- */
+
+static void
+put_packed(struct rdb_compress *c)
+{
+	uint8_t type = c->reader.item.type, least[sizeof(int64_t)];
+	if (type == RDB_TYPE_HASH_TTL_REDIS) {
+		put_key(c, RDB_TYPE_HASH_TTL_LISTPACK);
+		store_le64(least, (uint64_t)c->least_ms);
+		put_bytes(c, least, sizeof(least));
+		put_string(c, make_timed_listpack(c));
+	} else if (type == RDB_TYPE_ZSET) {
+		put_key(c, RDB_TYPE_ZSET_LISTPACK);
+		put_string(c, reverse_pairs(c, pack_seal(c)));
+	} else if (type == RDB_TYPE_SET && c->sorted_count == c->pack_count) {
+		put_key(c, RDB_TYPE_SET_INTSET);
+		put_string(c, make_intset(c));
+	} else {
+		put_key(c, type == RDB_TYPE_SET ? RDB_TYPE_SET_LISTPACK : RDB_TYPE_HASH_LISTPACK);
+		put_string(c, pack_seal(c));
+	}
 }
 
 /* ---- lists ---- */
@@ -306,6 +432,16 @@ add_to_long_string(struct rdb_compress *c, struct span bytes)
 /* ---- events ---- */
 
 static void
+take_version(struct rdb_compress *c, uint64_t version)
+{
+	c->has_set_listpacks = c->of.raises_version || version >= RDB_VERSION_SET_LISTPACKS;
+	if (!c->of.raises_version || version >= RDB_VERSION_SET_LISTPACKS)
+		return;
+	c->len = c->event_at;
+	end_item(c, rdb_write_magic(begin_item(c), RDB_VERSION_SET_LISTPACKS));
+}
+
+static void
 take_key(struct rdb_compress *c)
 {
 	uint8_t type = c->reader.item.type;
@@ -314,8 +450,10 @@ take_key(struct rdb_compress *c)
 		return; /* its type may have been written already */
 	if (type == RDB_TYPE_LIST)
 		c->form = FORM_NODES;
-	else if (type == RDB_TYPE_HASH || type == RDB_TYPE_ZSET)
+	else if (type == RDB_TYPE_HASH || type == RDB_TYPE_ZSET || type == RDB_TYPE_SET ||
+		 type == RDB_TYPE_HASH_TTL_REDIS)
 		c->form = FORM_LISTPACK;
+	c->fits_listpack = c->has_set_listpacks;
 	c->key_at = c->event_at;
 	put_key(c, type == RDB_TYPE_LIST ? RDB_TYPE_LIST_QUICKLIST_2 : type);
 	pack_clear(c);
@@ -324,7 +462,7 @@ take_key(struct rdb_compress *c)
 static void
 take_count(struct rdb_compress *c, uint64_t count)
 {
-	if (c->form == FORM_LISTPACK && count > limits_of(c)->items)
+	if (c->form == FORM_LISTPACK && count > limits_of(c).items)
 		c->form = FORM_STRINGS;
 	if (c->form != FORM_NODES)
 		return;
@@ -345,17 +483,21 @@ take_string(struct rdb_compress *c, struct span bytes)
 		return;
 	}
 	put_string(c, bytes);
-	if (c->form == FORM_LISTPACK && bytes.len > limits_of(c)->string_len)
+	if (c->form == FORM_LISTPACK && bytes.len > limits_of(c).string_len)
 		c->form = FORM_STRINGS;
 	if (c->form == FORM_LISTPACK)
 		add_to_listpack(c, bytes);
+	if (c->form == FORM_LISTPACK && c->reader.item.type == RDB_TYPE_SET)
+		note_member(c, bytes);
+	if (c->form == FORM_LISTPACK && c->reader.item.type == RDB_TYPE_HASH_TTL_REDIS)
+		note_field_part(c);
 }
 
 static void
 end_value(struct rdb_compress *c)
 {
 	if (c->form == FORM_LISTPACK)
-		put_listpack(c);
+		put_packed(c);
 	if (c->form == FORM_NODES) {
 		put_node(c);
 		fill_in(c, c->list.blank, c->list.nodes);
@@ -367,8 +509,14 @@ static void
 take(struct rdb_compress *c, enum rdb_event event)
 {
 	const struct rdb_item *item = &c->reader.item;
-	if (event == RDB_KEY)
+	if (event == RDB_VERSION)
+		take_version(c, item->number);
+	else if (event == RDB_KEY)
 		take_key(c);
+	else if (event == RDB_TIME && c->form == FORM_LISTPACK)
+		c->least_ms = item->time_ms;
+	else if (event == RDB_NUMBER && c->form == FORM_LISTPACK)
+		begin_field(c, item->number);
 	else if (event == RDB_COUNT)
 		take_count(c, item->number);
 	else if (event == RDB_STRING && !c->skips)

@@ -1,11 +1,12 @@
 /* app/persist/rdb_compress.h - compresses the RDB bytes of one of our snapshots, on the helper
  * thread that writes its file.
  *
- * The result has the encodings that Redis 7.0 writes, so its RDB version stays the same. Strings
- * are compressed with LZF. Lists, and small hashes and sorted sets, become listpacks first, so that
- * their items are compressed together. The memory that it needs does not depend on the data.
+ * The result has only encodings that its RDB version allows. Strings are compressed with LZF. Lists
+ * and other small collections become listpacks or intsets first, so that their items are compressed
+ * together. The memory that it needs does not depend on the data.
  */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -19,7 +20,9 @@ struct rdb_listpack_limits {
 };
 
 struct rdb_compress_options {
-	struct rdb_listpack_limits hash, zset;
+	struct rdb_listpack_limits hash, zset, set;
+	uint64_t intset_items;
+	bool raises_version; /* to RDB_VERSION_SET_LISTPACKS, if it is lower */
 	/* Both functions return 0 or negative errno. write() appends bytes. fill_in() replaces
 	 * zeros that were written at offset, for a length that was not known then. */
 	int (*write)(void *owner, struct span bytes);

@@ -15,8 +15,9 @@ enum rdb_dialect { RDB_DIALECT_REDIS, RDB_DIALECT_VALKEY };
 
 /* The versions that are written. Each is used only for data that version 10 cannot hold. */
 enum rdb_version {
-	RDB_VERSION_WRITTEN = 10,    /* what every server since Redis 7.0 reads */
-	RDB_VERSION_FIELD_TTLS = 12, /* adds hash field TTLs, for Redis 7.4 and later */
+	RDB_VERSION_WRITTEN = 10,       /* what every server since Redis 7.0 reads */
+	RDB_VERSION_SET_LISTPACKS = 11, /* for Redis 7.2 and later, and Valkey */
+	RDB_VERSION_FIELD_TTLS = 12,    /* adds hash field TTLs, for Redis 7.4 and later */
 	/* Also adds released entries and idempotent IDs of streams, for Redis 8.8 and later. It can
 	 * hold every value. */
 	RDB_VERSION_NEWEST = 14,

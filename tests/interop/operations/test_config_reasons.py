@@ -39,5 +39,3 @@ def test_commands_that_a_reason_calls_unsupported_are_refused(tmp_path):
             with pytest.raises(Refusal, match="nonexistent global"):
                 node.call("EVAL", f"return type({function})", 0)
         assert node.call("INFO", "keysizes") == b""  # key-memory-histograms
-        node.call("SADD", "set", "a")  # set-max-listpack-entries
-        assert node.call("OBJECT", "ENCODING", "set") != b"listpack"

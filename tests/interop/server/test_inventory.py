@@ -23,6 +23,7 @@ NEWER = {  # reason: commands that redis-server got after 7.0
 DIRECTIVES = {  # reason: directives that no stock server has
     "Valkey has it, but CONFIG GET * hides it": "cluster-message-gossip-perc",
     "Valkey and Redis store the TTLs of hash fields differently": "rdb-field-ttl-format",
+    "files stay readable for Redis 7.0 by default": "rdb-set-listpacks",
     "files of a server with modules can be loaded without them": "rdb-skip-module-aux",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "membership of the bus is no login": "cluster-secret-rights",

@@ -33,6 +33,7 @@ KINDS = {  # the command for key i
     "large_hashes": lambda c, i: ["HSET", i, *fields(c, 4, 90)],
     "sorted_sets": lambda c, i: ["ZADD", i, *(w for n in range(40) for w in (n / 4, text(c, 4)))],
     "sets": lambda c, i: ["SADD", i, *(html(c, 24) for _ in range(5))],
+    "sets_of_numbers": lambda c, i: ["SADD", i, *(10**15 + c.randrange(10**6) for _ in range(100))],
     "streams": lambda c, i: ["XADD", "s", f"{i + 1}-1", *fields(c, 5, 8)],
 }
 
@@ -92,6 +93,12 @@ def edge_cases():
     yield from scores()
     yield ["PEXPIREAT", "hash:1", 4102444800000]
     yield ["SADD", "set", *numbers, long_text]
+    yield ["SADD", "almost numbers", 1, "007", "-0", "+1", 2**63]
+    yield from (["SADD", f"width:{n}", 0, n] for b in (15, 31) for n in (2**b - 1, 2**b, -2**b, -2**b - 1))
+    yield ["SADD", "widest", 2**63 - 1, 0, -2**63]
+    yield from (["SADD", f"numbers:{n}", *range(n)] for n in (1, 512, 513))
+    yield from (["SADD", f"texts:{n}", "a", *range(n)] for n in (127, 128))
+    yield from (["SADD", f"member:{n}", "a", long_text[:n]] for n in (64, 65))
     yield ["XADD", "stream", "1-1", "field", long_text]
     yield ["XGROUP", "CREATE", "stream", "group", 0]
     yield ["XREADGROUP", "GROUP", "group", "reader", "STREAMS", "stream", ">"]
@@ -138,3 +145,46 @@ def test_the_base_of_an_append_only_file_is_compressed():
         assert base.stat().st_size < len(value) / 10
         restart(node)
         assert node.redis().get("key") == value
+
+
+def timed_hash(chance, key, count):
+    yield ["HSET", key, *fields(chance, count, 5)]
+    for n in chance.sample(range(count), count - count // 4):
+        yield ["HPEXPIREAT", key, aof.FAR_MS + chance.randrange(9999), "FIELDS", 1, f"attribute:{n}"]
+
+
+def test_newer_encodings_are_about_as_small_as_those_of_redis(tmp_path):
+    chance = random.Random(1)
+    sets = [["SADD", i, *(text(chance, 4) for _ in range(30))] for i in range(100)]
+    hashes = [command for i in range(50) for command in timed_hash(chance, i, 30)]
+    with Node("--rdb-set-listpacks", "yes", "--rdb-field-ttl-format", "redis") as node, \
+            RedisServer(str(tmp_path), version="redis-8.8") as theirs:
+        for commands in (sets, hashes):
+            write(node.redis(), [["FLUSHALL"], *commands])
+            write(theirs, [["FLUSHALL"], *commands])
+            assert saved_size(node.redis(), node.folder) <= 1.2 * saved_size(theirs, tmp_path)
+
+
+def field_times(client):
+    return {(key, field): say(client, ["HPEXPIRETIME", key, "FIELDS", 1, field])
+            for key in client.keys("timed:*") for field in client.hkeys(key)[:600]}
+
+
+@pytest.mark.parametrize("dialect, magic, versions", [
+    (None, b"REDIS0011", stock.CURRENT), ("redis", b"REDIS0012", ["redis-8.8"]),
+    ("valkey", b"VALKEY080", ["valkey-9.1"])])
+def test_current_servers_load_the_newer_encodings(dialect, magic, versions, tmp_path):
+    with Node("--rdb-set-listpacks", "yes", "--rdb-field-ttl-format", dialect or "auto") as node:
+        client, chance = node.redis(), random.Random(1)
+        write(client, edge_cases())
+        for count in (1, 30, 512, 513) if dialect else ():
+            write(client, timed_hash(chance, f"timed:{count}", count))
+        expected = contents(client), field_times(client)
+        client.save()
+        shutil.copy(f"{node.folder}/dump.rdb", tmp_path)
+        assert (tmp_path / "dump.rdb").read_bytes().startswith(magic)
+        for version in versions:
+            with RedisServer(str(tmp_path), "--sanitize-dump-payload", "yes", version=version) as theirs:
+                assert (contents(theirs), field_times(theirs)) == expected, version
+        restart(node)
+        assert (contents(node.redis()), field_times(node.redis())) == expected
