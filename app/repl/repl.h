@@ -37,6 +37,11 @@ void repl_act(struct repl_lcore *l);
 void repl_flush(struct repl_lcore *l);
 /* The same for all lcores, inside a barrier. */
 void repl_flush_all(const struct repl *repl);
+/* Our answer to a Pollis replica's REPLCONF capa, if its LACKS will make transactions split. */
+#define REPL_SPLITS "OK SPLITS"
+bool repl_splits(const struct repl_lcore *l);
+/* Returns the kinds of commands that our ACK is to name as LACKS. */
+unsigned repl_kinds_lacked(const struct repl_lcore *l);
 /* Notes a command that begins at this offset, inside a transaction of our primary. */
 void repl_mark_received(struct repl *repl, const struct command *command, uint64_t offset);
 /* Returns the stream offset up to which the most advanced replica of the node has been sent.

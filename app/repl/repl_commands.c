@@ -187,7 +187,8 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 			return;
 		}
 	}
-	resp_simple(w, "OK");
+	bool is_pollis = span_is(call->argv[call->argc - 1], "any-rdb");
+	resp_simple(w, is_pollis && repl_splits(l) ? REPL_SPLITS : "OK");
 }
 
 const char *

@@ -71,6 +71,23 @@ repl_feed_select(struct repl_lcore *l)
 	atomic_store(&l->node->select_due, false);
 }
 
+bool
+repl_splits(const struct repl_lcore *l)
+{
+	return l->node->role == REPL_PRIMARY ? !server_config(l->server)->sync_replication
+					     : atomic_load(&l->node->primary_splits);
+}
+
+unsigned
+repl_kinds_lacked(const struct repl_lcore *l)
+{
+	unsigned kinds = feed_kinds_lacked(l->node->group);
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		if (l->now_us < atomic_load(&l->node->lacked_until_us[kind]))
+			kinds |= 1u << kind;
+	return kinds;
+}
+
 void
 repl_mark_received(struct repl *repl, const struct command *command, uint64_t offset)
 {

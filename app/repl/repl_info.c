@@ -61,8 +61,9 @@ info_replica(const struct repl_lcore *l, struct text *out)
 const char *
 replica_cut_name(enum replica_cut why)
 {
-	static const char *const names[CUT_COUNT] = {
-		"no_room", "backlog", "output_limit", "silent", "snapshot", "history", "replaced"};
+	static const char *const names[CUT_COUNT] = {"no_room",  "backlog",       "output_limit",
+						     "silent",   "snapshot",      "history",
+						     "replaced", "newer_commands"};
 	return names[why];
 }
 

@@ -70,6 +70,9 @@ struct repl {
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
 	_Atomic uint32_t senders;          /* lcores that send to replicas: a bit for each */
 	_Atomic bool sync_file_failed;     /* so the next full sync is diskless (send_file.h) */
+	_Atomic bool primary_splits;       /* it has answered with REPL_SPLITS */
+	/* Until then our ACKs name each kind, for a replica that was cut off and will return. */
+	_Atomic uint64_t lacked_until_us[NEWER_KINDS];
 	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;
 	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
 	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */

@@ -25,6 +25,15 @@ psync_oldest(const struct repl *repl)
 	return from > oldest ? from : oldest;
 }
 
+bool
+psync_would_discard(const struct repl *repl, uint64_t from, unsigned lacks)
+{
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		if ((lacks & 1u << kind) && from < atomic_load(&repl->stream.marks[kind]))
+			return true;
+	return false;
+}
+
 /* PSYNC's offsets name the next byte and count from 1; ours count the bytes before it. */
 enum psync_answer
 psync_answer(const struct repl *repl, struct span id, int64_t offset, unsigned lacks)
@@ -41,8 +50,5 @@ psync_answer(const struct repl *repl, struct span id, int64_t offset, unsigned l
 			  from <= stream_end(&repl->stream);
 	if (!in_backlog)
 		return PSYNC_NO_BACKLOG;
-	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
-		if ((lacks & 1u << kind) && from < atomic_load(&repl->stream.marks[kind]))
-			return PSYNC_NEWER_COMMANDS;
-	return PSYNC_CONTINUES;
+	return psync_would_discard(repl, from, lacks) ? PSYNC_NEWER_COMMANDS : PSYNC_CONTINUES;
 }

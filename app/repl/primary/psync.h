@@ -1,6 +1,7 @@
 /* app/repl/primary/psync.h - whether a replica that names a history and an offset can go on from
  * there. */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -21,5 +22,7 @@ enum psync_answer {
  * has the kinds of commands that it lacks. Any data lcore may call it. */
 enum psync_answer psync_answer(const struct repl *repl, struct span id, int64_t offset,
 			       unsigned lacks);
+/* Returns whether the stream from this offset on has a transaction with one of those kinds. */
+bool psync_would_discard(const struct repl *repl, uint64_t from, unsigned lacks);
 /* Returns the lowest stream offset from which a replica may go on. */
 uint64_t psync_oldest(const struct repl *repl);

@@ -19,12 +19,34 @@ send_buffered(struct repl_lcore *l, struct replica *r)
 	return sent;
 }
 
+/*
+ * Our primary sends transactions whole until it has heard what our replicas lack. A replica that
+ * would discard one of them needs a full sync instead, and the primary must go on splitting while
+ * it is away. Behind a primary that never splits, those syncs would not end.
+ */
+static bool
+cut_off_if_lacking(struct repl_lcore *l, struct replica *r)
+{
+	struct repl *repl = l->node;
+	if (repl->role == REPL_PRIMARY || (r->client->session.replica_capa & CAPA_ANY_RDB) ||
+	    !repl_splits(l) || !psync_would_discard(repl, r->sent, r->lacks))
+		return false;
+	uint64_t timeout_us = server_config(l->server)->repl_timeout_s * UINT64_C(1000000);
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		if (r->lacks & 1u << kind)
+			atomic_store(&repl->lacked_until_us[kind], l->now_us + timeout_us);
+	replica_cut_off(l, r, CUT_NEWER_COMMANDS);
+	return true;
+}
+
 bool
 replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 {
 	bool sent = send_buffered(l, r);
 	if (r->buffered.first != NULL || r->without_stream || state_of(r) != REPLICA_ONLINE)
 		return sent;
+	if (r->sent < committed && cut_off_if_lacking(l, r))
+		return true;
 	while (r->sent < committed && conn_queued(r->client->conn) < SEND_AHEAD) {
 		uint8_t *at, *end;
 		uint64_t left = committed - r->sent;

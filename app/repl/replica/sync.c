@@ -218,7 +218,7 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 	uint8_t command[RESP_ROOM_MAX];
 	struct resp_writer w = {
 		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
-	unsigned lacks = feed_kinds_lacked(l->node->group);
+	unsigned lacks = repl_kinds_lacked(l);
 	resp_array(&w, (has_file ? 5u : 3u) + (lacks != 0 ? 2u : 0u));
 	resp_raw(&w, SPAN(head));
 	resp_bulk_integer(&w, (int64_t)offset);
@@ -476,6 +476,8 @@ on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span ans
 		return SYNC_END_PSYNC_REFUSED;
 	if (s->greeting == GREET_IDENTITY && line == PRIMARY_LENGTH) /* the id follows */
 		return SYNC_END_NONE;
+	if (s->greeting == GREET_CAPA)
+		atomic_store(&l->node->primary_splits, span_equal(answer, SPAN("+" REPL_SPLITS)));
 	enum sync_end reason = s->greeting == GREET_IDENTITY  ? identity_on_answer(l, answer)
 			       : s->greeting == GREET_PROMISE ? promise_on_answer(l, answer)
 							      : SYNC_END_NONE;
@@ -786,7 +788,7 @@ sync_turn(struct repl_lcore *l)
 		s->promise.in_mode && s->acknowledged != stream_end(&l->node->stream); /* S2 */
 	if (s->state == SYNC_STREAMING &&
 	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l) ||
-	     s->lacks != feed_kinds_lacked(l->node->group))) {
+	     s->lacks != repl_kinds_lacked(l))) {
 		if (l->now_us >= s->shrink_at_us) {
 			s->shrink_at_us = l->now_us + REPL_ACK_US;
 			reader_shrink(&s->reader);

@@ -157,3 +157,38 @@ def test_an_old_replica_behind_a_replica_loses_no_transaction():
             transfer(primary, FIELD_TTL)
             has_all(middle, primary)
         check(b"sync_full_newer_commands:1" in run(middle, "INFO replication"), "it began anew once")
+
+
+def chain(lab, *names):
+    """Lets each follow the one before it, and returns their addresses."""
+    addresses = [lab.address(name) for name in names]
+    run(addresses[0], "HSET h f v")
+    for primary, replica in zip(addresses, addresses[1:]):
+        run(replica, "CONFIG SET repl-diskless-sync-delay 0", ["REPLICAOF", *primary])
+        await_link(replica)
+    return addresses
+
+
+@pytest.mark.shapes("three")
+def test_an_old_replica_loses_no_transaction_that_was_sent_before_the_primary_heard_of_it():
+    with Cluster(2, stock=1, options=("--cluster-enabled", "no")) as lab:
+        primary, middle, old = chain(lab, 1, 2, "r1")
+        run(middle, "CONFIG SET masterauth wrong", "CLIENT KILL TYPE master")
+        wait_until(lambda: b"connected_slaves:0" in run(primary, "INFO replication"), "it has left")
+        transfer(primary, FIELD_TTL)
+        run(middle, ["CONFIG", "SET", "masterauth", ""])
+        has_all(old, primary)
+        for _ in range(3):
+            transfer(primary, FIELD_TTL)
+            has_all(old, primary)
+        check(b"replica_cut_newer_commands:1\r" in run(middle, "INFO replication"), "it began anew once")
+        check(b"sync_full:1\r" in run(primary, "INFO stats"), "the replica in the middle went on")
+
+
+def test_no_replica_is_cut_off_behind_a_primary_that_never_splits():
+    """Redis 7.4 knows field TTLs, but introduces itself as 7.0 does."""
+    with Cluster(1, stock=2, version="redis-7.4", options=("--cluster-enabled", "no")) as lab:
+        primary, middle, last = chain(lab, "r1", 1, "r2")
+        transfer(primary, FIELD_TTL)
+        has_all(last, primary)
+        check(b"sync_full:1\r" in run(middle, "INFO stats"), "there was only the first full sync")

@@ -66,7 +66,7 @@ OUR_FIELDS = {
         "replica_cut_silent replica_cut_snapshot",
     "why a replica needed a full sync: a stock node tells it in its log only":
         "sync_full_anew sync_full_other_history sync_full_beyond_second sync_full_no_backlog "
-        "sync_full_newer_commands",
+        "sync_full_newer_commands replica_cut_newer_commands",
     "why links to the primary ended: likewise": " ".join(f"master_link_end_{name}" for name in (
         "auth_refused bad_library bad_snapshot bad_stream bad_value closed disk_full killed "
         "long_command long_line no_address no_answer no_history no_mbuf no_memory no_snapshot "
