@@ -107,20 +107,27 @@ def half_the_machines_are_gone_for_good(a, x, b, s, c):
 def a_snapshot_from_a_primary_that_saves_it_first(a, x, _b, _c):
     """A sends its snapshots from a file, with keys of all types. X has the same, also after it took over."""
     fill_shard(a)
+    key = a.key("sevenths", 0)
+    a.ask("ZADD", key, *(word for n in range(100) for word in (n / 7, n)))
     x.restart()
     wait_until(lambda: x.follows(a), "X follows A")
+    with x.connect() as link:
+        link.call("READONLY")
+        wait_until(lambda: link.call("EXISTS", key), "X has the scores")
+        check(all(float(link.call("ZSCORE", key, n)) == n / 7 for n in range(100)), "they are exact")
+    a.ask("DEL", key)
     same_data(a, x)
     x.take_over(a)
     same_data(a, x)
 
 
 def fill_shard(node):
-    """Keys of all types; those of other shards are refused."""
+    """Keys of all types; those of other shards are refused. Scores have few digits, since DEBUG DIGEST hashes their text."""
     commands = []
     for n in range(600):
         key = node.key("any", n)
         commands.append((("SET", key, n), ("RPUSH", key, *range(n % 200 + 1)), ("SADD", key, *range(n % 200 + 1)), ("HSET", key, "a", n, "b", "x" * n),
-                         ("ZADD", key, n / 7, "a", -n, "b" * n), ("SADD", key, "b", n))[n % 6])
+                         ("ZADD", key, n / 8, "a", -n, "b" * n), ("SADD", key, "b", n))[n % 6])
     node.pipeline(commands)
 
 
