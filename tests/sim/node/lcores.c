@@ -856,6 +856,7 @@ static const struct story stories[] = {
 	IN_CLUSTER(an_event_takes_so_many_steps_at_most),
 	ALONE(a_key_that_expires_is_no_change_to_save),
 	IN_CLUSTER(a_unit_is_admitted_once),
+	IN_CLUSTER(clusterscan_skips_no_slot_of_another_node),
 	ALONE(scan_finds_a_key_that_is_being_replaced),
 	ALONE(dbsize_is_the_size_of_one_moment),
 	ALONE(who_asks_all_lcores_may_leave),

@@ -75,6 +75,7 @@ void an_event_takes_so_many_steps_at_most(struct host *host);
 void a_key_that_expires_is_no_change_to_save(struct host *host);
 
 void a_unit_is_admitted_once(struct host *host);
+void clusterscan_skips_no_slot_of_another_node(struct host *host);
 void scan_finds_a_key_that_is_being_replaced(struct host *host);
 void dbsize_is_the_size_of_one_moment(struct host *host);
 

@@ -1,10 +1,12 @@
 /* tests/sim/node/lcores_atomic.c - cases in which other lcores act in the middle of a transaction
  * or script: they change what would refuse its commands, or read without its locks. */
+#include <stdio.h>
 #include <string.h>
 
 #include "app/cmd/command.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
+#include "proto/base/crc16.h"
 #include "tests/sim/node/lcores.h"
 
 #define OTHER_NODE 1
@@ -134,6 +136,33 @@ a_unit_is_admitted_once(struct host *host)
 }
 
 /* ---- reads without a lock ---- */
+
+/* The call is admitted for slot 0. Before it runs, that slot and the next ones are given away. */
+void
+clusterscan_skips_no_slot_of_another_node(struct host *host)
+{
+	static const struct change given_away = {"", SLOT_REMOTE, SLOT_MODE_OK};
+	struct caller c;
+	struct answer answer;
+	char tag[SLOT_TAG_LEN], unit[64];
+	dial(&c, host, HOLDER);
+	caller_say(&c, "CLUSTER ADDSLOTSRANGE 0 16383");
+	expect_reply(&c, "OK");
+	pass(3 * CLOSE_US);
+	freeze(host, 0, true);
+	publish(host, &healthy, &healthy);
+	slot_tag(0, tag);
+	snprintf(unit, sizeof(unit), "MULTI\r\nCLUSTERSCAN 0-{%.*s}-0\r\nEXEC", SLOT_TAG_LEN, tag);
+	run_until(host, &c, unit, 1);
+	publish(host, &healthy, &given_away);
+	stall_release(host, HOLDER);
+	for (unsigned i = 0; i < 3; i++)
+		caller_hear(&c, &answer);
+	expect(key_slot((const uint8_t *)answer.text, strlen(answer.text)) == 1,
+	       "the cursor %s is not that of slot 1", answer.text);
+	publish(host, &given_away, &healthy);
+	freeze(host, 0, false);
+}
 
 void
 scan_finds_a_key_that_is_being_replaced(struct host *host)
