@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "proto/base/assert.h"
 #include "proto/base/glob.h"
 #include "proto/base/number.h"
 
@@ -13,6 +14,7 @@ allows_database(const struct acl_selector *s, uint32_t db)
 	const struct acl_item *item = s->databases;
 	while (item != NULL && item->tag < db)
 		item = item->next;
+	DASSERT(item == NULL || item->next == NULL || item->tag < item->next->tag);
 	return item != NULL && item->tag == db;
 }
 
@@ -111,6 +113,9 @@ allows_channel(const struct acl_selector *s, struct span name, bool pattern)
 static struct acl_verdict
 check_selector(const struct acl_selector *s, const struct acl_request *r)
 {
+	DASSERT(!s->all_keys || s->keys == NULL);
+	DASSERT(!s->all_channels || s->channels == NULL);
+	DASSERT(s->limits_databases || s->databases == NULL);
 	if (s->limits_databases) {
 		struct acl_verdict verdict = check_databases(s, r);
 		if (verdict.denial != ACL_ALLOWED)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/store/allocator.h"
+#include "proto/base/assert.h"
 #include "proto/base/sha256.h"
 
 const struct acl_user acl_nobody = {
@@ -139,9 +140,11 @@ acl_user_accepts(const struct acl_user *user, struct span password)
 {
 	uint8_t hash[ACL_HASH_LEN];
 	bool matches = user->nopass;
+	ASSERT(!user->nopass || user->passwords == NULL);
 	acl_hash(password, hash);
 	for (const struct acl_item *p = user->passwords; p != NULL; p = p->next) {
 		unsigned difference = 0;
+		ASSERT(p->len == ACL_HASH_LEN);
 		for (size_t i = 0; i < ACL_HASH_LEN; i++)
 			difference |= (unsigned)(hash[i] ^ p->bytes[i]);
 		matches |= difference == 0;

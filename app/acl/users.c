@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/store/allocator.h"
+#include "proto/base/assert.h"
 
 #define SLOT_SIZE sizeof(struct acl_user *)
 
@@ -64,6 +65,8 @@ acl_users_put(struct acl_users *users, struct acl_user *user, struct acl_user **
 		users->count++;
 	}
 	users->all[i] = user;
+	ASSERT(i == 0 || is_before(users->all[i - 1]->name, user->name));
+	ASSERT(i + 1 == users->count || is_before(user->name, users->all[i + 1]->name));
 	return true;
 }
 

@@ -230,6 +230,7 @@ append(struct aof_writer *w, uint64_t limit)
 	const struct aof_checksum checksum = w->checksum;
 	uint64_t from = counter_read(&w->taken), position = from, written = 0, began = now_us(w);
 	int error = 0;
+	ASSERT(w->follows);
 	if (limit < from) /* an order has taken the writer past the lcores' limit */
 		limit = from;
 	if (atomic_load(&w->delay_us) > 0 && limit > from)
@@ -250,6 +251,7 @@ append(struct aof_writer *w, uint64_t limit)
 		return error == ENODATA ? lose(w, "continue", error)
 					: retry_later(w, error, limit - from);
 	}
+	ASSERT(position == limit && !aof_scanner_in_command(&w->encoder.scanner)); /* W2 */
 	reply_fences_set_written(w->node->fences, w->encoder.position.offset);
 	write_behind(w, written);
 	w->size += written;
@@ -292,6 +294,7 @@ run_sync(struct disk_job *job)
 static void
 begin_sync(struct aof_writer *w)
 {
+	ASSERT(w->follows && !w->syncer_is_busy); /* W3, W5 */
 	w->sync = (struct aof_sync){.job.run = run_sync,
 				    .fd = w->fd,
 				    .began_us = now_us(w),
@@ -374,6 +377,7 @@ commit(struct aof_writer *w)
 		return;
 	uint64_t arrived = atomic_load(&w->limit);
 	bool ordered = aof_writer_has_order(w); /* read after the limit: W1 */
+	ASSERT(unsynced_commands(w) == 0);
 	publish_durable(w, w->encoder.position.offset);
 	if (!ordered && atomic_load(&w->error) == 0 && arrived > counter_read(&w->taken))
 		append(w, arrived);
@@ -455,6 +459,7 @@ rotate(struct aof_writer *w, const struct aof_order *order)
 		return lose(w, "find", ENOENT);
 	if (fd < 0)
 		return fd;
+	ASSERT(unsynced_commands(w) == 0); /* only the last file may have a torn end */
 	close(w->fd);
 	w->fd = fd;
 	w->safe_size = w->size = 0;

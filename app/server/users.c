@@ -6,6 +6,7 @@
 
 #include "app/acl/check.h"
 #include "app/server/server_internal.h"
+#include "proto/base/assert.h"
 
 const struct acl_user *
 users_find(const struct server *server, struct span name)
@@ -97,6 +98,7 @@ users_begin_session(const struct server *server, struct session *session)
 void
 users_authenticate(struct session *session, const struct acl_user *user)
 {
+	ASSERT(user != &acl_nobody);
 	set_user(session, user);
 	session->flags |= SESSION_AUTHENTICATED;
 	session->flags &= ~(uint32_t)SESSION_NO_PASSWORD;
@@ -110,6 +112,7 @@ users_authenticate_node(const struct server *server, struct session *session, st
 	    !server->hooks.knows_secret(server->hooks.slot_migration, secret))
 		return false;
 	users_authenticate(session, server->group->importing_node);
+	ASSERT(session->flags & SESSION_RESTRICTED);
 	if (strcmp(rights, "all") == 0) {
 		session->user = NULL;
 		session->flags &= ~(uint32_t)SESSION_RESTRICTED;
@@ -130,6 +133,7 @@ follow_password(struct session *session)
 {
 	const uint32_t let_in = SESSION_AUTHENTICATED | SESSION_NO_PASSWORD;
 	bool open = needs_no_password(session->user);
+	ASSERT((session->flags & let_in) != SESSION_NO_PASSWORD);
 	if (open && (session->flags & SESSION_AUTHENTICATED) == 0)
 		session->flags |= let_in;
 	else if (!open && (session->flags & SESSION_NO_PASSWORD) != 0)
@@ -201,6 +205,7 @@ users_put(struct server *server, struct acl_user *user, const struct session *ca
 		acl_user_free(users->allocator, user);
 		return false;
 	}
+	ASSERT(replaced != user); /* U2 */
 	if (replaced != NULL)
 		update_sessions(server, caller);
 	acl_user_free(users->allocator, replaced);
@@ -211,6 +216,7 @@ bool
 users_delete(struct server *server, struct span name, const struct session *caller)
 {
 	struct acl_users *users = &server->group->users;
+	ASSERT(!span_equal(name, ACL_DEFAULT_USER));
 	struct acl_user *user = acl_users_take(users, name);
 	if (user == NULL)
 		return false;

@@ -6,6 +6,7 @@
 
 #include "app/client/client.h"
 #include "app/migration/export/run.h"
+#include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
 #define POLL_US         1000    /* nobody wakes us for new changes or for a new owner */
@@ -230,6 +231,10 @@ static void
 enter(struct migration_lcore *l, struct export_step step, uint64_t now_us)
 {
 	struct export_run *r = run_of(l);
+	ASSERT(step.state > r->state);
+	ASSERT(step.end != END_MOVED || r->state == EXPORT_GRANTED);       /* E1 */
+	ASSERT(step.state != EXPORT_GRANTED || r->state == EXPORT_PAUSED); /* E2 */
+	ASSERT(step.state != EXPORT_OVER || r->state == EXPORT_CLEANING);  /* E4 */
 	r->state = step.state;
 	job_set_state(r->job, export_state_name(r->state, r->job->protocol),
 		      server_unix_ms(l->repl->server));

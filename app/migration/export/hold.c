@@ -8,6 +8,7 @@
 #include "app/migration/export/run.h"
 #include "app/server/feed.h"
 #include "app/store/keyspace_hide.h"
+#include "proto/base/assert.h"
 
 static bool
 is_in_shard(const struct peer *peer, const struct node_id *shard)
@@ -92,6 +93,7 @@ hold_begin(struct migration_lcore *l)
 {
 	struct export_run *r = run_of(l);
 	struct repl *repl = l->repl->node;
+	ASSERT(r->paused_us == 0 && (r->state == EXPORT_PAUSED || r->state == EXPORT_GRANTED));
 	r->paused_us = server_now_us(l->repl->server);
 	r->pause_until_us = r->paused_us + r->pause_ms * 1000;
 	r->held = (struct held_slots){r->slots, .reads = repl->lossless.on, .all_writes = true};
@@ -119,6 +121,7 @@ hold_narrow(struct migration_lcore *l)
 {
 	struct export_run *r = run_of(l);
 	struct server *server = l->repl->server;
+	ASSERT(r->state >= EXPORT_CLEANING); /* E3 */
 	r->trimmed = true;
 	if (r->paused_us == 0)
 		return;
