@@ -115,6 +115,11 @@ START_TEST(a_database_is_selected_only_for_a_write_that_passes)
 	ck_assert(span_equal(take_passed(), SPAN(FED_SELECT "$1\r\n2\r\n"
 							    "*2\r\n$4\r\nINCR\r\n$3\r\n{t}\r\n"
 							    "*2\r\n$4\r\nINCR\r\n$3\r\n{t}\r\n")));
+	session_fixture_line(&source, "SELECT 0");
+	session_fixture_line(&source, "INCR {t}");
+	ck_assert_int_eq(put(feed_take(primary)), END_NONE);
+	ck_assert(span_equal(take_passed(), SPAN(FED_SELECT "$1\r\n0\r\n"
+							    "*2\r\n$4\r\nINCR\r\n$3\r\n{t}\r\n")));
 	end();
 }
 END_TEST

@@ -31,6 +31,22 @@ START_TEST(so_many_ports_are_listened_on_and_no_more)
 }
 END_TEST
 
+/* As from a kernel, the answer is that of a closed port (RFC 9293 3.10.7.1). */
+START_TEST(a_syn_is_reset_at_an_address_that_is_not_bound)
+{
+	struct stack_config config = ordinary_config();
+	struct stack *stack = stack_with(&config);
+	struct tcp_segment answer = {.flags = 0};
+	stack_bind(stack, 1u << ADDRESS_IPV6);
+	send_segment(stack, 0, syn(0), "", NOW);
+	collect(stack, 0, &answer, NOW);
+	ck_assert_uint_eq(answer.flags, TCP_RST | TCP_ACK);
+	stack_bind(stack, 1u << ADDRESS_IPV4);
+	ck_assert_ptr_nonnull(connect_from(stack, 1, NOW));
+	stack_destroy(stack);
+}
+END_TEST
+
 START_TEST(answers_beyond_their_queue_are_dropped_and_counted)
 {
 	unsigned baseline = rte_mempool_avail_count(pool), sent = 0;
@@ -187,6 +203,7 @@ main(void)
 	if (pool == NULL)
 		return 1;
 	return RUN_CASES("stack", so_many_ports_are_listened_on_and_no_more,
+			 a_syn_is_reset_at_an_address_that_is_not_bound,
 			 answers_beyond_their_queue_are_dropped_and_counted,
 			 the_newest_packets_wait_for_an_address,
 			 every_frame_of_a_burst_is_read_however_long_it_is,

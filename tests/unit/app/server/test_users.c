@@ -84,6 +84,34 @@ START_TEST(a_new_user_does_not_inherit_the_sessions_of_a_deleted_one)
 }
 END_TEST
 
+/* ACL SETUSER changes a copy of the user, which must have all of its limits. */
+START_TEST(a_new_password_leaves_the_rights_as_they_are)
+{
+	static const char *const denied[] = {"SELECT 1", "GET other", "SET shared v", "DEL own",
+					     "PUBLISH other m"};
+	setup();
+	BEGINS(ADMIN("ACL SETUSER app db=0 resetkeys ~own %R~shared resetchannels &own -del"),
+	       "+OK");
+	BEGINS(ADMIN("ACL SETUSER app >next"), "+OK");
+	for (size_t i = 0; i < sizeof(denied) / sizeof(denied[0]); i++)
+		BEGINS(CLIENT(denied[i]), "-NOPERM");
+	BEGINS(CLIENT("GET shared"), "$-1");
+	teardown();
+}
+END_TEST
+
+START_TEST(a_disabled_user_cannot_log_in_with_the_right_password)
+{
+	setup();
+	ADMIN("ACL SETUSER app off");
+	BEGINS(CLIENT("AUTH app pw"), "-WRONGPASS");
+	BEGINS(CLIENT("GET k"), "$-1"); /* as in Redis, who has logged in stays */
+	ADMIN("ACL SETUSER app on");
+	BEGINS(CLIENT("AUTH app pw"), "+OK");
+	teardown();
+}
+END_TEST
+
 START_TEST(rules_that_cannot_be_enforced_or_saved_are_refused)
 {
 	static const char *const lines[] = {"ACL SETUSER app db=0,",
@@ -195,6 +223,8 @@ main(void)
 			 a_call_that_waits_for_the_barrier_is_checked_again,
 			 a_subcommand_without_a_row_needs_all_subcommands,
 			 a_new_user_does_not_inherit_the_sessions_of_a_deleted_one,
+			 a_new_password_leaves_the_rights_as_they_are,
+			 a_disabled_user_cannot_log_in_with_the_right_password,
 			 rules_that_cannot_be_enforced_or_saved_are_refused,
 			 only_the_select_of_a_restricted_user_stands_alone,
 			 a_key_cannot_leave_or_enter_a_forbidden_database,
