@@ -3,13 +3,13 @@ from __future__ import annotations
 
 import logging
 import random
-import threading
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
+from lab.background import Background
 from lab.cluster import Cluster
 from lab.expect import check, wait_until
 from lab.network import Who
@@ -125,22 +125,22 @@ def contents(address: tuple[str, int], db: int = 0) -> dict[bytes, tuple[Any, ..
         return {key: value_of(node, key) for key in node.call("KEYS", "*")}
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """A cluster client that writes all types of keys. A standalone server gets the same commands,
     so it has the expected replies and contents."""
 
+    stop_s = 2 * WAIT_S
+
     def __init__(self, address: tuple[str, int], model: tuple[str, int], name: str) -> None:
-        super().__init__(daemon=True)
+        super().__init__(name)
         logging.getLogger("redis.cluster").disabled = True  # it logs each -MOVED as an error
         self.cluster = RedisCluster(host=address[0], port=address[1], socket_timeout=WAIT_S)
         self.cluster.cluster_response_callbacks.clear()
         self.model = Connection(model, WAIT_S)
-        self.prefix, self.random = name, random.Random(name)
-        self.calls, self.stopping = 0, False
-        self.error: Exception | None = None
+        self.random, self.calls = random.Random(name), 0
 
     def draw(self) -> list[object]:
-        n, tag = self.calls + 1, f"{{{self.random.randrange(40)}}}{self.prefix}"
+        n, tag = self.calls + 1, f"{{{self.random.randrange(40)}}}{self.name}"
         member = self.random.randrange(100)
         commands: list[list[object]] = [
             ["INCR", f"{tag}n"], ["APPEND", f"{tag}a", n], ["RPUSH", f"{tag}l", n, "x"],
@@ -152,18 +152,11 @@ class Writer(threading.Thread):
             ["SUNIONSTORE", f"{tag}u", f"{tag}s"]]
         return self.random.choice(commands)
 
-    def write(self) -> None:
+    def turn(self) -> None:
         words = self.draw()
         reply, expected = self.cluster.execute_command(*words), self.model.call(*words)
         check(reply == expected, lambda: f"{words[:3]}: {reply}, and not {expected}")
         self.calls += 1
-
-    def run(self) -> None:
-        try:
-            while not self.stopping:
-                self.write()
-        except Exception as error:  # the test has to know of any
-            self.error = error
 
     def write_more(self, calls: int = 100) -> None:
         """Returns when the thread has made so many more calls."""
@@ -173,6 +166,4 @@ class Writer(threading.Thread):
 
     def stop(self) -> None:
         self.write_more()
-        self.stopping = True
-        self.join()
-        check(self.error is None, f"the client, after {self.calls} calls: {self.error!r}")
+        super().stop()

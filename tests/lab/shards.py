@@ -10,7 +10,6 @@ Each step prints its name and seconds. A step that does not hold raises Assertio
 """
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Sequence
 from typing import Any
@@ -20,6 +19,7 @@ from redis.exceptions import ResponseError
 from redis.crc import key_slot
 
 from lab import Cluster, Who, check, wait_until
+from lab.background import Background
 from lab.cluster import Seen
 
 Address = tuple[str, int]
@@ -85,35 +85,27 @@ class Client:
             node.close()
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """SETs keys of one slot until it is stopped. Any error but a redirection is its result."""
 
     def __init__(self, address: Address, prefix: str) -> None:
-        super().__init__(daemon=True)
+        super().__init__(prefix)
         self.client = Client([address])
-        self.prefix = prefix
         self.acknowledged: dict[str, str] = {}
-        self.error: Exception | None = None
-        self.stopping = False
-        self.longest = 0.0
+        self.count = 0
 
-    def run(self) -> None:
-        n = 0
-        try:
-            while not self.stopping:
-                key, value, begun = f"{self.prefix}:{n % 997}", f"{self.prefix}={n}", time.monotonic()
-                check(self.client.call(key, "SET", key, value), "SET")
-                self.acknowledged[key] = value
-                self.longest = max(self.longest, time.monotonic() - begun)
-                n += 1
-        except Exception as e:  # whatever it is, the test has to know of it
-            self.error = e
+    def turn(self) -> None:
+        key, value = f"{self.name}:{self.count % 997}", f"{self.name}={self.count}"
+        with self.timed():
+            check(self.client.call(key, "SET", key, value), "SET")
+        self.acknowledged[key] = value
+        self.count += 1
+
+    def hang_up(self) -> None:
+        self.client.close()
 
     def stop(self) -> dict[str, str]:
-        self.stopping = True
-        self.join(timeout=30)
-        self.client.close()
-        check(self.error is None, f"a writer met {type(self.error).__name__}: {self.error}")
+        super().stop()
         return self.acknowledged
 
 

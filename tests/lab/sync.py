@@ -5,12 +5,12 @@
     shard.whole(4000, 1, "r2"); shard.cut(); shard.hand_over(1); shard.equal()
 """
 import random
-import threading
 import time
 
 import redis
 
 from lab import Connection, Refusal, check, drawn_from, wait_until
+from lab.background import Background
 from lab.shards import Steps
 
 BATCH = 500
@@ -48,40 +48,28 @@ class Draw:
                 for word in r.choice(WRITES).split()]
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Writes of all kinds, a part of them as transactions, to whoever is primary, until it is stopped. What it is refused, it remembers."""
 
     def __init__(self, address, seed):
-        super().__init__(daemon=True)
-        self.address, self.draw = address, Draw(seed)
-        self.count, self.error, self.stopping = 0, None, False
+        super().__init__(pause_s=0.003)
+        self.node, self.draw, self.count = Connection(address, 20), Draw(seed), 0
 
-    def run(self):
-        try:
-            while not self.stopping:
-                with Connection(self.address, 20) as node:
-                    self.write_to(node)
-        except Exception as e:  # whatever it is, the test has to know of it
-            self.error = e
+    def turn(self):
+        writes = [self.draw.write() for _ in range(20)]
+        one = self.draw.write()
+        self.node.send(*writes, ("MULTI",), one, one, ("EXEC",))
+        for answer in [self.node.receive() for _ in range(len(writes) + 4)]:
+            if isinstance(answer, Refusal) and answer.kind == "MOVED":
+                host, _, port = str(answer).rsplit(" ", 1)[1].rpartition(":")
+                self.hang_up()
+                self.node = Connection((host, int(port)), 20)
+                return
+            check(not isinstance(answer, Refusal) or str(answer).startswith((*HARMLESS, "EXECABORT")), f"a write was refused: {answer}")
+        self.count += len(writes) + 2
 
-    def write_to(self, node):
-        while not self.stopping:
-            writes = [self.draw.write() for _ in range(20)]
-            one = self.draw.write()
-            node.send(*writes, ("MULTI",), one, one, ("EXEC",))
-            for answer in [node.receive() for _ in range(len(writes) + 4)]:
-                if isinstance(answer, Refusal) and answer.kind == "MOVED":
-                    host, _, port = str(answer).rsplit(" ", 1)[1].rpartition(":")
-                    self.address = (host, int(port))
-                    return
-                check(not isinstance(answer, Refusal) or str(answer).startswith((*HARMLESS, "EXECABORT")), f"a write was refused: {answer}")
-            self.count += len(writes) + 2
-            time.sleep(0.003)
-
-    def stop(self):
-        self.stopping = True
-        self.join(timeout=30)
-        check(self.error is None, f"the writer met {type(self.error).__name__}: {self.error}")
+    def hang_up(self):
+        self.node.close()
 
 
 def fill(address, count):

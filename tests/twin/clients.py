@@ -1,9 +1,9 @@
 """Clients that go on working while a story happens around them. Each is a thread; stop() ends it and returns what it was promised."""
-import threading
 import time
 
-from twin import ANSWER_S, Down, Refusal, check, padded
+from twin import ANSWER_S, Down, Refusal, padded
 from lab import wait_until
+from lab.background import Background
 
 PATIENCE_S = 2  # for one answer
 GIVE_UP_S = 30  # for one write
@@ -12,22 +12,16 @@ WAIT_MS = 1000
 NOT_NOW = ("MOVED", "ASK", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "TRYAGAIN", "READONLY", "UNBLOCKED", "NOREPLICAS", "MISCONF")
 
 
-class Client(threading.Thread):
-    def __init__(self, node):
-        super().__init__(daemon=True)
-        self.node, self.written, self.error, self.stopping = node, {}, None, False
+class Client(Background):
+    stop_s = GIVE_UP_S + ANSWER_S
 
-    def run(self):
-        try:
-            self.work()
-        except Exception as e:  # stop() raises it
-            self.error = e
+    def __init__(self, node, pause=0):
+        super().__init__(pause_s=pause)
+        self.node, self.written, self.count = node, {}, 0
 
     def stop(self):
         """What it wrote last, for must_have()."""
-        self.stopping = True
-        self.join(GIVE_UP_S + ANSWER_S)
-        check(self.error is None, f"a client met {type(self.error).__name__}: {self.error}")
+        super().stop()
         return self.written
 
 
@@ -36,18 +30,19 @@ class Writer(Client):
 
     def __init__(self, node, megabytes, size=50000):
         super().__init__(node)
-        self.pause, self.size = size / megabytes / 1e6, size
+        self.interval, self.size = size / megabytes / 1e6, size
+        self.link, self.due = node.connect(), time.monotonic()
         self.start()
 
-    def work(self):
-        with self.node.connect() as link:
-            n, due = 0, time.monotonic()
-            while not self.stopping:
-                key, value = self.node.key("stream", n % KEYS), padded(f"{n}", self.size)
-                link.call("SET", key, value)
-                self.written[key] = value
-                n, due = n + 1, due + self.pause
-                time.sleep(max(0, due - time.monotonic()))
+    def turn(self):
+        key, value = self.node.key("stream", self.count % KEYS), padded(f"{self.count}", self.size)
+        self.link.call("SET", key, value)
+        self.written[key] = value
+        self.count, self.due = self.count + 1, self.due + self.interval
+        time.sleep(max(0, self.due - time.monotonic()))
+
+    def hang_up(self):
+        self.link.close()
 
 
 class Application(Client):
@@ -55,22 +50,18 @@ class Application(Client):
     silent or ask for patience. With wait=1 a write counts once one replica has it (WAIT), and so survives the primary's death."""
 
     def __init__(self, node, *others, wait=0, pause=0.002, name="order"):
-        super().__init__(node)
+        super().__init__(node, pause)
         self.kind = name
-        self.nodes, self.wait, self.pause = [node.address, *(other.address for other in others)], wait, pause
+        self.nodes, self.wait = [node.address, *(other.address for other in others)], wait
         self.address, self.link = node.address, None
-        self.count, self.longest = 0, 0.0
         self.start()
 
-    def work(self):
-        while not self.stopping:
-            key, value, begun = self.node.key(self.kind, self.count), f"{self.kind} {self.count}", time.monotonic()
+    def turn(self):
+        key, value = self.node.key(self.kind, self.count), f"{self.kind} {self.count}"
+        with self.timed():
             wait_until(lambda: self.accepted(key, value), "a write is accepted", GIVE_UP_S, every=0.02)
-            self.written[key] = value
-            self.longest = max(self.longest, time.monotonic() - begun)
-            self.count += 1
-            time.sleep(self.pause)
-        self.hang_up()
+        self.written[key] = value
+        self.count += 1
 
     def accepted(self, key, value):
         try:

@@ -3,7 +3,6 @@ import pathlib
 import random
 import shutil
 import subprocess
-import time
 
 import redis
 from clients import Client
@@ -361,7 +360,7 @@ class ClusterClient(Client):
     """Writes new keys of every type through redis-py's cluster client, to all shards."""
 
     def __init__(self, node):
-        super().__init__(node)
+        super().__init__(node, pause=0.01)
         self.cluster = redis.RedisCluster(*node.address, socket_timeout=5, decode_responses=True)
         self.acknowledged = []  # a command that reads a write, and its reply
         self.start()
@@ -378,14 +377,11 @@ class ClusterClient(Client):
                           f"HPEXPIRETIME h{n} FIELDS 1 f", [LATER + n]))
         return steps
 
-    def work(self):
-        n = 0
-        while not self.stopping:
-            for write, read, reply in self.steps(n):
-                self.cluster.execute_command(*write.split())
-                self.acknowledged.append((read, reply))
-            n += 1
-            time.sleep(0.01)
+    def turn(self):
+        for write, read, reply in self.steps(self.count):
+            self.cluster.execute_command(*write.split())
+            self.acknowledged.append((read, reply))
+        self.count += 1
 
     def stop(self):
         super().stop()

@@ -48,7 +48,8 @@ class Server(Client):
             [("DEL", self.key("note"))],
             [("EVAL", f"{NOTE}{(script := draw.randrange(SCRIPTS))}", 1, self.node.key("visits", script), self.key("note"))]))
 
-    def work(self):
+    def turn(self):
+        self.stopping = True  # one turn is all of its work
         with self.node.connect() as link:
             for _ in range(ROUNDS):
                 lines = [line for _ in range(AT_ONCE) for line in self.some_work()]

@@ -2,39 +2,33 @@
 failovers: no error but those that are a caller's to repeat with redis-server, too (clients.js, clients.php), reaches their caller."""
 import contextlib
 import logging
-import threading
 import time
 
 from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
 from lab import Cluster, check, wait_until
+from lab.background import Background
 from lab.client_programs import NODE_CLIENTS, ClusterClient, node_program, php_program, tag_of
 from lab.shards import Shards
 
 KEYS = 40
 
 
-class Python(threading.Thread):
+class Python(Background):
     def __init__(self, address, tag):
-        super().__init__(daemon=True)
+        super().__init__("python3-redis")
         self.cluster = RedisCluster(host=address[0], port=address[1], cluster_error_retry_attempts=100, socket_timeout=3, socket_connect_timeout=1)
-        self.tag, self.calls, self.error, self.stopping = tag, 0, None, False
+        self.tag, self.calls = tag, 0
 
-    def run(self):
-        try:
-            while not self.stopping:
-                key = f"python:{self.calls % 97}" if self.calls % 4 else f"{self.tag}:{self.calls % KEYS}"
-                check(self.cluster.set(key, f"v{self.calls}") is True, f"SET {key}")
-                self.cluster.get(key)
-                self.calls += 2
-        except Exception as e:  # whatever it is, the test has to know of it
-            self.error = e
+    def turn(self):
+        key = f"python:{self.calls % 97}" if self.calls % 4 else f"{self.tag}:{self.calls % KEYS}"
+        check(self.cluster.set(key, f"v{self.calls}") is True, f"SET {key}")
+        self.cluster.get(key)
+        self.calls += 2
 
     def stop(self):
-        self.stopping = True
-        self.join(timeout=30)
-        check(not self.is_alive() and self.error is None, f"python3-redis after {self.calls} calls: {self.error!r}")
+        super().stop()
         return f"{self.calls} calls"
 
 

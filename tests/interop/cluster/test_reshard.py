@@ -6,7 +6,6 @@ POLLIS_RESHARD_SLOTS: how many slots each reshard moves, 8 by default.
 """
 import logging
 import os
-import threading
 import time
 
 import pytest
@@ -15,22 +14,23 @@ from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
 from lab import Cluster, check, wait_until
+from lab.background import Background
 
 WRITERS = 2
 KEYS = 400  # of each writer
 SLOTS = int(os.environ.get("POLLIS_RESHARD_SLOTS", "8"))
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Counts keys up, sets others, and knows what it was told."""
 
     def __init__(self, address, number):
-        super().__init__(daemon=True)
+        super().__init__(f"w{number}")
         self.cluster = RedisCluster(host=address[0], port=address[1], cluster_error_retry_attempts=50, socket_timeout=5, socket_connect_timeout=2)
-        self.number, self.calls, self.model, self.error, self.stopping, self.longest = number, 0, {}, None, False, 0.0
+        self.calls, self.model = 0, {}
 
     def write(self, n):
-        key, before = f"w{self.number}:{n}", time.monotonic()
+        key = f"{self.name}:{n}"
         if n % 3 == 0:
             told = self.cluster.incr(key)
             check(told == int(self.model.get(key, b"0")) + 1, f"INCR {key} after {self.model.get(key)}: {told}")
@@ -39,20 +39,11 @@ class Writer(threading.Thread):
             value = f"{self.calls}".encode() * (1 if n % 50 else 8000)
             check(self.cluster.set(key, value, px=3600000 if n % 2 else None) is True, f"SET {key}")
             self.model[key] = value
-        self.longest = max(self.longest, time.monotonic() - before)
+
+    def turn(self):
+        with self.timed():
+            self.write(self.calls * 7 % KEYS)
         self.calls += 1
-
-    def run(self):
-        try:
-            while not self.stopping:
-                self.write(self.calls * 7 % KEYS)
-        except Exception as e:  # whatever it is, the test has to know of it
-            self.error = e
-
-    def stop(self):
-        self.stopping = True
-        self.join(timeout=30)
-        check(not self.is_alive() and self.error is None, f"a writer, after {self.calls} calls: {self.error!r}")
 
 
 def cluster(lab, command, *args, expect=""):

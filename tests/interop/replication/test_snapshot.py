@@ -5,13 +5,13 @@ redis-server, whose DEBUG DIGEST must be that of the cut; the stream, replayed t
 """
 import random
 import tempfile
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from lab import NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, drawn_from, wait_until
+from lab.background import Background
 
 LARGE = 12000  # items of a large collection
 KEYS = 5000
@@ -43,12 +43,12 @@ def fill(node):
             check(not isinstance(node.receive(), Refusal), f"filling: {command[:2]}")
 
 
-class Writer(threading.Thread):
+class Writer(Background):
     """Changes what is there, until it is stopped."""
 
     def __init__(self):
-        super().__init__(daemon=True)
-        self.random, self.stopping, self.count, self.longest = random.Random(drawn_from()), False, 0, 0.0
+        super().__init__(pause_s=0.001)
+        self.node, self.random, self.count = Connection((NODE_IP, PORT), 20), random.Random(drawn_from()), 0
 
     def command(self):
         r = self.random
@@ -63,20 +63,14 @@ class Writer(threading.Thread):
             ("XREADGROUP", "GROUP", "group", f"c{n % 9}", "COUNT", 3, "STREAMS", "stream", ">"), ("XACK", "stream", "group", f"{n + 1}-1"),
             ("RENAME", "set", "set"), ("COPY", "zset", "zcopy", "REPLACE")))
 
-    def run(self):
-        with Connection((NODE_IP, PORT), 20) as node:
-            while not self.stopping:
-                batch = [self.command() for _ in range(20)]
-                begun = time.monotonic()
-                node.send(*batch)
-                answers = [node.receive() for _ in batch]
-                self.longest = max(self.longest, time.monotonic() - begun)
-                self.count += len(answers)
-                time.sleep(0.001)
+    def turn(self):
+        batch = [self.command() for _ in range(20)]
+        with self.timed():
+            self.node.send(*batch)
+            self.count += len([self.node.receive() for _ in batch])
 
-    def stop(self):
-        self.stopping = True
-        self.join(timeout=30)
+    def hang_up(self):
+        self.node.close()
 
 
 class Replica:

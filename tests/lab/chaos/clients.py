@@ -5,12 +5,12 @@ where it is redirected to, asks another member when one is silent, and records w
 A connection that is given up is reset, so that the kernel does not deliver later what the client believes lost.
 """
 import random
-import threading
 import time
 
 from redis.crc import key_slot
 
 from lab import Connection, Down, Refusal
+from lab.background import Background
 from lab.chaos.history import ACKED, APPLIED, REFUSED, UNKNOWN, Read, Write
 
 WAIT_MS = 800
@@ -35,19 +35,17 @@ def reign_of(who, info):
     return f"{who}/{info[at:at + 8].decode()}"
 
 
-class Client(threading.Thread):
+class Client(Background):
     """One that has a connection to who it believes to be a shard's primary."""
 
     def __init__(self, run, shard, name):
-        super().__init__(daemon=True, name=name)
+        super().__init__(name)
         self.run_of, self.shard = run, shard
         self.random = random.Random(f"{run.seed}/{name}")
         self.members = [run.lab.address(who) for who in run.pairs[shard]]
         self.address = self.members[0]
         self.connection = None
         self.operations = []
-        self.stopping = False
-        self.error = None
         self.moved = 0
 
     def connect(self):
@@ -73,17 +71,9 @@ class Client(threading.Thread):
         else:
             raise refusal
 
-    def run(self):
-        try:
-            while not self.stopping:
-                self.turn()
-        except Exception as e:  # whatever it is, the run has to know of it
-            self.error = e
+    def hang_up(self):
         if self.connection is not None:
             self.connection.close()
-
-    def turn(self):
-        raise NotImplementedError
 
     def shard_key(self, prefix):
         """A key of ours whose slot is the shard's."""
@@ -100,7 +90,6 @@ class Writer(Client):
         self.keys = list(self.live)  # replaced, never changed: readers look
         self.versions = dict.fromkeys(self.live, 0)
         self.count = self.acked = 0
-        self.longest = 0.0
 
     def retire(self, key):
         new = self.shard_key(self.name)

@@ -7,11 +7,11 @@ import json
 import random
 import socket
 import struct
-import threading
 import time
 import traceback
 
 from lab import Connection, Down, Refusal, check
+from lab.background import Background
 
 ANSWER_S = 60  # a sanitizer makes a node ten times slower, and two cores are shared by all
 SIZES = (1, 20, 20, 20, 300, 4000, 17000, 100000)  # from 16 KB on a value is sent by reference
@@ -37,26 +37,25 @@ def is_whole(value):
     return bool(colon) and size.isdigit() and value == text(int(size))
 
 
-class Client(threading.Thread):
+class Client(Background):
     def __init__(self, run, kind, number):
-        super().__init__(daemon=True, name=f"{kind}{number}")
+        super().__init__(f"{kind}{number}")
         self.act = KINDS[kind][0]
         self.run_of, self.address = run, run.address
         self.random = random.Random(f"{run.seed}/{run.phase}/{self.name}")
         self.node = None
-        self.answers, self.stopping, self.error = 0, False, None
+        self.answers = 0
 
-    def run(self):
-        while not self.stopping and self.error is None:
-            try:
-                with Connection(self.address, ANSWER_S) as self.node:
-                    self.visit()
-            except Down as down:
-                if isinstance(down.__cause__, TimeoutError):
-                    self.error = Unanswered(f"{self.name}: no connection within {ANSWER_S // 4} s, or no answer within {ANSWER_S} s")
-                time.sleep(0.02)
-            except Exception as e:  # whatever it is, the run has to know of it
-                self.error = Unanswered(f"{self.name}: {e!r} at {traceback.extract_tb(e.__traceback__)[-1].line}")
+    def turn(self):
+        try:
+            with Connection(self.address, ANSWER_S) as self.node:
+                self.visit()
+        except Down as down:
+            if isinstance(down.__cause__, TimeoutError):
+                raise Unanswered(f"{self.name}: no connection within {ANSWER_S // 4} s, or no answer within {ANSWER_S} s") from down
+            time.sleep(0.02)
+        except Exception as e:  # the run reports only the message
+            raise Unanswered(f"{self.name}: {e!r} at {traceback.extract_tb(e.__traceback__)[-1].line}") from e
 
     def visit(self):
         if self.run_of.cluster:
