@@ -23,7 +23,7 @@
 #include "app/persist/rdb_keys.h"
 
 #define RDB_LOAD_ERROR_MAX  700
-#define RDB_LOAD_REASON_MAX 104
+#define RDB_LOAD_REASON_MAX 120
 
 struct aof_load;
 struct text;
