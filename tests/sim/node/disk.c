@@ -25,6 +25,22 @@ struct disk {
 	struct disk_job *jobs[DISK_JOBS_MAX];
 };
 
+static bool drains;
+static int helpers[TASKS_MAX]; /* by the place in the scheduler's table: the task, or 0 */
+
+void
+disk_drain(bool on)
+{
+	drains = on;
+}
+
+bool
+disk_is_helper(void)
+{
+	int self = scheduler_self();
+	return self != TASK_NONE && helpers[self % TASKS_MAX] == self;
+}
+
 static uint64_t
 takes_us(void)
 {
@@ -83,6 +99,7 @@ disk_create(struct idle *waker, bool background)
 	disk->waker = waker;
 	disk->background = background;
 	disk->task = scheduler_start(help, disk);
+	helpers[disk->task % TASKS_MAX] = disk->task;
 	return disk;
 }
 
@@ -91,6 +108,11 @@ disk_destroy(struct disk *disk)
 {
 	if (disk == NULL)
 		return;
+	while (drains && disk->run != disk->taken && !scheduler_ended(disk->task)) {
+		for (unsigned i = 0; i < TASKS_MAX; i++) /* it may wait for another helper */
+			scheduler_wake(helpers[i], scheduler_now_us());
+		scheduler_sleep(FAST_US);
+	}
 	scheduler_stop(disk->task);
 	free(disk);
 }

@@ -18,6 +18,7 @@
 #include "app/env/secret.h"
 #include "app/ipc/relax.h"
 #include "proto/base/assert.h"
+#include "tests/sim/node/disk.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 
@@ -235,6 +236,8 @@ relax(unsigned looks)
 bool
 relax_sleep(_Atomic unsigned *word, unsigned seen, unsigned us)
 {
+	for (; disk_is_helper() && us >= NAP_US && atomic_load(word) == seen; us -= NAP_US)
+		scheduler_sleep(NAP_US);
 	for (; us > 0 && atomic_load(word) == seen; us--)
 		wait_for_lcore();
 	return us > 0;

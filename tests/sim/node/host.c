@@ -197,12 +197,18 @@ host_boot(struct host *host)
 }
 
 void
-host_kill(struct host *host)
+host_halt(struct host *host)
 {
 	interleave_end(host);
-	host->calls_parked = host_calls_parked(host);
 	for (unsigned i = 0; i <= host->shape.data_lcores; i++)
 		scheduler_stop(host->tasks[i]);
+}
+
+void
+host_kill(struct host *host)
+{
+	host_halt(host);
+	host->calls_parked = host_calls_parked(host);
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)
 		claim_memory(host->node.data[i], NULL);
 	node_destroy(&host->node);

@@ -51,6 +51,8 @@ struct host {
 /* Prepares a host with an empty folder below root. Once per simulation. */
 void host_create(struct host *host, unsigned id, const struct host_shape *shape, const char *root);
 void host_boot(struct host *host);
+/* Stops the lcores for good. This is the first half of host_kill(), which must follow. */
+void host_halt(struct host *host);
 /* kill -9, or a power failure. Asserts that every mbuf is back in its pool. */
 void host_kill(struct host *host);
 /* True: all lcores have left their loops, as after SHUTDOWN. host_kill() must still be called. */

@@ -73,7 +73,7 @@ take_options(int argc, char **argv, struct options *o)
 	return o->world.lcores <= HOST_LCORES_MAX;
 }
 
-static char crash_text[128]; /* printed if an assertion fails */
+static char crash_text[256]; /* printed if an assertion fails */
 
 static void
 on_abort(int signal_number)
@@ -95,9 +95,12 @@ run_seed(uint64_t seed, const struct options *o, struct totals *t)
 {
 	struct world_options options = o->world;
 	struct world *world = the_world();
-	snprintf(crash_text, sizeof(crash_text),
-		 "seed %lu crashed: scripts/sim-node --first %lu --seeds 1 --verbose\n", seed,
-		 seed);
+	char replay[160];
+	int len = snprintf(replay, sizeof(replay), "scripts/sim-node --first %lu --seeds 1", seed);
+	if (options.fault != NULL)
+		snprintf(replay + len, sizeof(replay) - (size_t)len, " --fault '%s'",
+			 options.fault);
+	snprintf(crash_text, sizeof(crash_text), "seed %lu crashed: %s --verbose\n", seed, replay);
 	options.seed = seed;
 	world_run(world, &options);
 	uint64_t fingerprint = world->fingerprint;
@@ -108,8 +111,7 @@ run_seed(uint64_t seed, const struct options *o, struct totals *t)
 			violate("the same seed went another way");
 	}
 	if (violated())
-		printf("seed %lu failed: scripts/sim-node --first %lu --seeds 1 --verbose\n", seed,
-		       seed);
+		printf("seed %lu failed: %s --verbose\n", seed, replay);
 	const struct clients *c = &world->clients;
 	t->seeds++;
 	t->failed += violated();

@@ -1,8 +1,10 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
-    'disk.c', 'env.c', 'host.c', 'interleave.c', 'main.c', 'nemesis.c',
-    'net.c', 'operator.c', 'pauses.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c', 'world.c'),
+    'disk.c', 'env.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'moves.c', 'nemesis.c',
+    'net.c', 'operator.c', 'pauses.c', 'restarts.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c',
+    'volume.c', 'world.c'),
+  link_args: '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit', # volume.h
   include_directories: root,
   dependencies: [lcore_dep, jemalloc],
   c_args: dpdk_args)
@@ -28,6 +30,9 @@ sim_lossless = executable('sim_lossless',
 if get_option('b_sanitize') != 'thread'
   seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
   test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: 'sim', timeout: 300)
+  foreach fault : ['aof', 'migration']
+    test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
+  endforeach
   test('sim/lossless', sim_lossless, args: ['--seeds', seeds], suite: 'sim', timeout: 300)
   test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '3'], suite: 'sim', timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: 'sim', timeout: 300)
@@ -40,4 +45,7 @@ if get_option('b_sanitize') != 'thread'
 endif
 if get_option('b_sanitize') == 'none'
   test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
+  foreach fault : ['aof', 'migration']
+    test('sim/node_twice_' + fault, sim_node, args: ['--fault', fault, '--seeds', '1', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
+  endforeach
 endif

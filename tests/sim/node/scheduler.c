@@ -124,15 +124,21 @@ scheduler_ended(int task)
 	return find(task) == NULL;
 }
 
+void
+scheduler_exit(void)
+{
+	turns.tasks[turns.self].used = false;
+	begin_switch(NULL);
+	_longjmp(turns.scheduler, 1);
+}
+
 static void
 task_main(void)
 {
 	struct task *task = &turns.tasks[turns.self];
 	end_switch(true);
 	task->run(task->owner);
-	task->used = false;
-	begin_switch(NULL);
-	_longjmp(turns.scheduler, 1);
+	scheduler_exit();
 }
 
 int

@@ -35,6 +35,8 @@ uint64_t scheduler_fingerprint(void);
 int scheduler_start(void (*run)(void *owner), void *owner);
 /* Ends another task, wherever it waits. */
 void scheduler_stop(int task);
+/* Ends the running task. */
+_Noreturn void scheduler_exit(void);
 /* Returns the running task. */
 int scheduler_self(void);
 void scheduler_wait(uint64_t until_us);

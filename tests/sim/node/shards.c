@@ -198,8 +198,8 @@ equal(struct world *w, const struct pair *pair, struct caller *c)
 	       strcmp(digests[0].text, digests[1].text) == 0;
 }
 
-static void
-compare_pair(struct world *w, const struct pair *pair)
+void
+shards_compare_pair(struct world *w, const struct pair *pair)
 {
 	struct caller c = {.conn = NULL};
 	uint64_t until_us = scheduler_now_us() + EQUAL_US;
@@ -266,7 +266,7 @@ empty_pair(struct world *w, const struct pair *pair)
 	operator_ask(pair->primary, &answer,
 		     "FLUSHALL nonsense"); /* an error, which must not reach the replica */
 	operator_ask(pair->primary, &answer, "FLUSHALL");
-	compare_pair(w, pair);
+	shards_compare_pair(w, pair);
 	for (unsigned i = 0; i < 2 && !violated(); i++) {
 		const struct host *host = &w->hosts[members[i]];
 		while (host_memory(host) > MEMORY_MAX && scheduler_now_us() < until_us)
@@ -282,7 +282,7 @@ shards_compare(struct world *w)
 	struct pair pairs[WORLD_HOSTS_MAX];
 	shards_list(w, pairs);
 	for (unsigned i = 0; i < w->host_count / 2 && !violated(); i++)
-		compare_pair(w, &pairs[i]);
+		shards_compare_pair(w, &pairs[i]);
 	for (unsigned i = 0; i < w->host_count && !violated(); i++)
 		compare_host(w, i);
 	for (unsigned i = 0; i < w->host_count / 2 && !violated(); i++)

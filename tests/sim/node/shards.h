@@ -21,6 +21,8 @@ bool shards_heal(struct world *w, const char *after);
 void shards_even(const struct world *w);
 /* The shards of a whole cluster. */
 void shards_list(const struct world *w, struct pair *out);
+/* Waits until a primary and its replica have the same keys and offset. */
+void shards_compare_pair(struct world *w, const struct pair *pair);
 /* Checks that the members of each shard have the same keys and offsets, and every write that
  * clients were promised (book.h). */
 void shards_compare(struct world *w);

@@ -11,8 +11,10 @@
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/contention.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/moves.h"
 #include "tests/sim/node/nemesis.h"
 #include "tests/sim/node/net.h"
+#include "tests/sim/node/restarts.h"
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/shards.h"
 #include "tests/sim/node/stock.h"
@@ -134,11 +136,29 @@ tell_of_stock(struct world *w)
 }
 
 static void
+tell_of_restarts(struct world *w)
+{
+	create_hosts(w, 1 + (unsigned)scheduler_random(2), false);
+	restarts_tell(w);
+}
+
+static void
+tell_of_moves(struct world *w)
+{
+	create_hosts(w, 2 * SHARDS, true);
+	moves_tell(w);
+}
+
+static void
 tell(void *owner)
 {
 	struct world *w = owner;
 	const char *fault = w->options.fault;
-	if (fault != NULL ? strcmp(fault, "stock") == 0 : w->options.seed % ALONE_ONE == 5)
+	if (fault != NULL && strcmp(fault, "aof") == 0)
+		tell_of_restarts(w);
+	else if (fault != NULL && strcmp(fault, "migration") == 0)
+		tell_of_moves(w);
+	else if (fault != NULL ? strcmp(fault, "stock") == 0 : w->options.seed % ALONE_ONE == 5)
 		tell_of_stock(w);
 	else if (fault != NULL ? strcmp(fault, "pair") == 0 : w->options.seed % PAIR_ONE == 3)
 		tell_of_pair(w);
