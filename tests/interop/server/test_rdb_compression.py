@@ -8,6 +8,7 @@ import pytest
 
 from lab import Node, RedisServer, aof, say, stock, wait_until
 
+GOLDEN = pathlib.Path(__file__).parents[2] / "golden"
 WORDS = ("the quick brown fox order customer shipped pending address street invoice total price "
          "product review account session message delivery payment").split()
 
@@ -188,3 +189,16 @@ def test_current_servers_load_the_newer_encodings(dialect, magic, versions, tmp_
                 assert (contents(theirs), field_times(theirs)) == expected, version
         restart(node)
         assert (contents(node.redis()), field_times(node.redis())) == expected
+
+
+@pytest.mark.parametrize("version", [11, 12])
+def test_a_stored_file_with_the_newer_encodings_loads(version):
+    with Node() as node:
+        shutil.copy(GOLDEN / f"newer/pollis-packed-{version}.rdb", f"{node.folder}/dump.rdb")
+        restart(node)
+        client = node.redis()
+        assert client.smembers("numbers") == {b"-70000", b"0", b"5"}
+        assert client.smembers("texts") == {b"member:%d" % n for n in range(20)}
+        assert client.hgetall("hash") == {b"a": b"1", b"b": b"two", b"c": b"3"}
+        times = [aof.FAR_MS + 1, -1, aof.FAR_MS] if version == 12 else [-1] * 3
+        assert say(client, "HPEXPIRETIME hash FIELDS 3 a b c") == times
