@@ -10,6 +10,7 @@
 #pragma once
 #include "app/cmd/command.h"
 #include "app/ipc/barrier.h"
+#include "app/store/buffer.h"
 
 #define LCORES       4
 #define CLIENTS      8 /* of each lcore */
@@ -19,11 +20,6 @@
 #define VALUE_MAX    40000
 #define PINS_MAX     64
 #define ELEMENTS_MAX (1u << 20) /* pushed in one round */
-
-struct buffer {
-	uint8_t *at;
-	size_t len, size;
-};
 
 enum client_state { CLIENT_IDLE, CLIENT_READY, CLIENT_AT_BARRIER, CLIENT_BLOCKED };
 
