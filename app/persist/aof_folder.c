@@ -363,7 +363,9 @@ aof_folder_close(const struct aof_folder *folder, uint64_t checksum)
 			rc = fail(folder, "find", entry->name);
 		size += (uint64_t)file.st_size;
 	}
-	snprintf(text, sizeof(text), "%lu %016lx\n", size, checksum);
+	const struct manifest_entry *incr = last_of(&v.manifest, MANIFEST_INCR);
+	snprintf(text, sizeof(text), "%lu %016lx %ld\n", size, checksum,
+		 incr != NULL ? incr->seq : 0);
 	if (rc == 0)
 		rc = write_file(&v, temporary_name(folder, "closed", temporary), span_of(text));
 	if (rc == 0)
@@ -383,6 +385,7 @@ aof_folder_read_record(const struct aof_folder *folder, struct aof_record *recor
 	close(fd);
 	record->size = strtoull(text, &end, 10);
 	record->checksum = strtoull(end, &end, 16);
+	record->seq = strtoll(end, &end, 10);
 	return len > 0 && *end == '\n';
 }
 

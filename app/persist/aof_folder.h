@@ -41,6 +41,7 @@ struct aof_tear {
 struct aof_record {
 	uint64_t size;     /* of all listed files */
 	uint64_t checksum; /* of the last incr file (proto/aof/checksum.h C1) */
+	int64_t seq;       /* of that file; 0 if the record does not name it */
 };
 
 /* Which incr file goes with a new base. */
@@ -87,8 +88,8 @@ int aof_folder_make(const struct aof_folder *folder);
  * gets its first base before that. All that was loaded is then synced. */
 int aof_folder_open(const struct aof_folder *folder, const struct aof_tear *tear,
 		    const struct aof_base *base, const struct aof_first_base *first);
-/* At an orderly shutdown: records the size of the listed files, and the checksum of the last one.
- * The next step that changes them removes the record. */
+/* At an orderly shutdown: records the size of the listed files, and the checksum and number of
+ * the last one. The next step that changes them removes the record. */
 int aof_folder_close(const struct aof_folder *folder, uint64_t checksum);
 /* Reads that record. Returns false if there is none. Nothing is logged. */
 bool aof_folder_read_record(const struct aof_folder *folder, struct aof_record *record);

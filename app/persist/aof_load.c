@@ -367,15 +367,27 @@ write_empty_rdb(const struct persist_lcore *l, uint8_t *at)
 	return len + rdb_footer(at + len, RDB_OF_FILE, crc64(0, at, len));
 }
 
+/* An earlier release that runs on the folder leaves the record as it is. It adds position marks
+ * without checksums, either where the record ends or in a newer file. */
+static bool
+has_current_record(const struct aof_load *a)
+{
+	const struct aof_checksum *checksum = &a->replay.checksum;
+	const struct manifest_entry *incr = last_incr(a);
+	if (!a->was_closed || !checksum->has_later_mark || incr == NULL)
+		return a->was_closed;
+	return checksum->at_last_line != a->closed.checksum && incr->seq <= a->closed.seq;
+}
+
 /* L3 */
 static void
 check_for_edits(struct persist_lcore *l, const struct aof_load *a)
 {
 	const struct aof_checksum *checksum = &a->replay.checksum;
 	struct aof *aof = l->node->aof;
-	aof->was_edited =
-		checksum->differs || (a->was_closed && (a->closed.size != l->node->load.size ||
-							a->closed.checksum != checksum->file));
+	aof->was_edited = checksum->differs ||
+			  (has_current_record(a) && (a->closed.size != l->node->load.size ||
+						     a->closed.checksum != checksum->file));
 	if (aof->was_edited)
 		notes_add(l->notes, NOTE_WARNING,
 			  "The append-only files were changed after this node wrote them. It "

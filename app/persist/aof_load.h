@@ -8,7 +8,8 @@
  * L2  If no file is listed, the RDB file is loaded and becomes the first base. The node does not
  *     start if the folder has commands that no manifest lists, which a rewrite would destroy.
  * L3  The files count as edited if a checksum in them is wrong (proto/aof/checksum.h), or they
- *     differ from the record of an orderly shutdown. A crash causes neither.
+ *     differ from the record of an orderly shutdown. Neither a crash nor a run of an earlier
+ *     release causes that.
  */
 #pragma once
 #include <stdbool.h>

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "proto/aof/encoder.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 
@@ -43,10 +44,17 @@ aof_checksum_line(struct aof_checksum *c, uint8_t line[AOF_CHECKSUM_LINE_SIZE])
 void
 aof_checksum_follow(struct aof_checksum *c, enum aof_item item, struct span bytes)
 {
-	if (item == AOF_ANNOTATION && span_begins(bytes, SPAN(PREFIX)))
-		c->differs = !is_line_of(bytes, c->file ^ c->earlier) &&
-			     (c->earlier_differs || !is_line_of(bytes, c->file));
+	uint64_t before = c->file;
 	aof_checksum_add(c, bytes);
+	if (item != AOF_ANNOTATION)
+		return;
+	c->has_later_mark |= span_begins(bytes, SPAN(AOF_MARK_PREFIX));
+	if (!span_begins(bytes, SPAN(PREFIX)))
+		return;
+	c->differs = !is_line_of(bytes, before ^ c->earlier) &&
+		     (c->earlier_differs || !is_line_of(bytes, before));
+	c->at_last_line = c->file;
+	c->has_later_mark = false;
 }
 
 void

@@ -7,6 +7,8 @@
  *     files, which stay listed for as long as this one does. Such a line vouches for all files.
  * C3  Only the last line of a file counts. So an edit is reported until the node has accepted it,
  *     by appending a line of its own.
+ * C4  Such a line follows each batch with a position mark. A mark after the last line therefore
+ *     comes from an earlier release, unless the file has been cut there.
  * Files without such lines, as those of other servers and earlier releases, never count as edited.
  */
 #pragma once
@@ -24,6 +26,8 @@ struct aof_checksum {     /* all zero: before the first file, or for a new file 
 	uint64_t earlier; /* of the files before it */
 	bool differs;     /* a file is not as it was written */
 	bool earlier_differs;
+	uint64_t at_last_line; /* the CRC of a loaded file, up to and including that line */
+	bool has_later_mark;   /* C4 */
 };
 
 /* Adds bytes that are written. */

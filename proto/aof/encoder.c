@@ -10,7 +10,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
 
-#define MARK "#REPL:"
+#define MARK AOF_MARK_PREFIX
 #define PING "*2\r\n$4\r\nPING\r\n"
 
 static void

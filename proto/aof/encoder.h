@@ -28,7 +28,8 @@
 #include "proto/aof/scanner.h"
 #include "proto/base/span.h"
 
-#define AOF_ID_LEN 40u
+#define AOF_MARK_PREFIX "#REPL:"
+#define AOF_ID_LEN      40u
 /* The most that the encoder adds in one place: a time stamp, a SELECT and a mark. */
 #define AOF_ADDED_MAX 160u
 /* aof_encode() needs this much room to make progress. */
