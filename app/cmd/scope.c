@@ -77,6 +77,8 @@ debug_scope(const struct server *server, const struct call *call)
 	    session_is_enabled(call->session, server->config.enable_debug_command) &&
 	    debug_is_about_bus(call))
 		return SCOPE_CLUSTER;
+	if (span_is(call->argv[1], "loadaof")) /* its scripts must not hold up a group's replies */
+		return SCOPE_STILL;
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }
 
