@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/control/handover.h"
 #include "app/server/databases.h"
 #include "app/server/handler.h"
 #include "app/server/server.h"
@@ -72,6 +73,8 @@ void
 moving_mark(struct moving_slots *m, unsigned slot, struct moving_task *task)
 {
 	m->task_of[slot] = number_of(m, task);
+	if (m->handover != NULL) /* M4 */
+		handover_give(m->handover, slot, task != NULL && !task->imports && task->decided);
 	if (m->group != NULL)
 		keyspace_hide_slot(server_keys(actor_of(m)), (uint16_t)slot,
 				   task != NULL && task->imports);
@@ -241,12 +244,13 @@ moving_take_text(void *moving_slots, struct span text)
 		return;
 	if (task == NULL)
 		task = moving_add(m, name, imports);
+	if (task != NULL)
+		task->decided = span_is(state, "takeover") || span_is(state, "handoff");
 	take_ranges(m, task, ranges);
 	if (task == NULL)
 		return;
 	copy_padded(&task->source, sizeof(task->source), source);
 	copy_padded(&task->target, sizeof(task->target), target);
-	task->decided = span_is(state, "takeover") || span_is(state, "handoff");
 	if (over)
 		end_task(m, task, completed, SPAN(""));
 	else

@@ -9,6 +9,8 @@
  * M2  A slot belongs to at most one task. Slots with keys that outlive their task go to the task
  *     "leftovers", which hides nothing.
  * M3  While app/migration runs a task, commands of a stream or a file do not change it.
+ * M4  The control lcore knows which slots a task has offered, also on a replica. After a failover
+ *     it may see the target's claim before the data lcores have taken the task over.
  * Functions that change something run inside a barrier.
  */
 #pragma once
@@ -26,6 +28,7 @@
 /* Of moving_text(): the fields, and every other slot as a range of its own. */
 #define MOVING_TEXT_MAX (256u + SLOT_COUNT / 2 * 12)
 
+struct handover;
 struct server;
 struct server_group;
 
@@ -56,6 +59,7 @@ struct moving_slots {                /* all zero: no slot is moving */
 	/* These are set before the lcores run, in cluster mode only. Without a group no slot is
 	 * hidden. */
 	struct server_group *group;
+	struct handover *handover;
 	moving_observer observer;
 	void *owner;
 	char text[MOVING_TEXT_MAX];

@@ -51,13 +51,6 @@ hold_find_owner(const struct export_run *r)
 	return seen == 1u << OWNER_TARGET ? OWNER_TARGET : OWNER_OTHER;
 }
 
-static void
-give(struct migration_lcore *l, bool gives)
-{
-	RANGES_FOREACH (slot, run_of(l)->job->ranges)
-		handover_give(&l->repl->node->facts->handover, slot, gives);
-}
-
 /* A promoted replica has the task already. */
 static bool
 announce(struct migration_lcore *l)
@@ -98,7 +91,6 @@ hold_begin(struct migration_lcore *l)
 	r->pause_until_us = r->paused_us + r->pause_ms * 1000;
 	r->held = (struct held_slots){r->slots, .reads = repl->lossless.on, .all_writes = true};
 	held_slots_set(repl->group, &r->held);
-	give(l, true);
 	repl_flush_all(repl);
 	r->announced = announce(l);
 	if (!r->announced || has_lost_a_write(repl->group))
@@ -146,7 +138,6 @@ hold_end(struct migration_lcore *l)
 	if (r->paused_us == 0)
 		return;
 	held_slots_set(repl->group, NULL);
-	give(l, false);
 	RANGES_FOREACH (slot, r->job->ranges) /* that shows the slots again */
 		moving_mark(&repl->moving, slot, moving_task_of(&repl->moving, slot));
 	if (task == NULL || task->runner != r)

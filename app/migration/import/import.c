@@ -23,6 +23,7 @@ import_open(struct slot_migration *node)
 		TAILQ_INIT(&node->imports->of[i]);
 	node->imports->inherit_at_us = UINT64_MAX;
 	moving->group = first->node->group;
+	moving->handover = &first->node->facts->handover;
 	moving->observer = inherit_observe;
 	moving->owner = node;
 	return true;

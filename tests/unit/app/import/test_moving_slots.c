@@ -2,6 +2,7 @@
  * hide. The texts have the form that Redis 8.8 sends to its replicas. */
 #include "tests/unit/runner.h"
 
+#include "app/control/handover.h"
 #include "app/repl/moving_slots.h"
 #include "app/store/keyspace_hide.h"
 #include "tests/unit/app/cmd/server_fixture.h"
@@ -159,6 +160,24 @@ START_TEST(slots_beyond_the_limit_of_tasks_are_still_marked)
 }
 END_TEST
 
+START_TEST(a_replica_knows_which_slots_its_primary_has_offered)
+{
+	static struct handover handover;
+	begin();
+	moving.handover = &handover;
+	say(fixture, "SET a 1");
+	moving_take_text(&moving, TASK("migrate:send-stream"));
+	ck_assert(!handover_is_given(&handover, SLOT_A));
+	moving_take_text(&moving, TASK("migrate:handoff"));
+	ck_assert(handover_is_given(&handover, SLOT_A) && !handover_is_given(&handover, 6));
+	moving_take_text(&moving, TASK("migrate:failed"));
+	ck_assert(!handover_is_given(&handover, SLOT_A));
+	moving_take_text(&moving, TASK("import:takeover"));
+	ck_assert(!handover_is_given(&handover, SLOT_A));
+	end();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -168,5 +187,6 @@ main(void)
 			 spared_keys_are_listed_but_neither_expired_nor_evicted,
 			 keys_that_outlive_their_task_are_leftovers,
 			 a_stream_does_not_change_a_task_that_runs_here,
+			 a_replica_knows_which_slots_its_primary_has_offered,
 			 slots_beyond_the_limit_of_tasks_are_still_marked);
 }
