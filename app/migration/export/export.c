@@ -97,7 +97,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->snapshot_is_sent = progress == SENDER_DONE;
 	f->drain_is_overdue = drain_is_overdue(r, config, now_us);
 	f->pause_is_over = pause_is_over(r, now_us);
-	f->all_is_safe = is_committed(repl, r->pause_offset);
+	f->all_is_safe = is_committed(repl, r->pause_offset) &&
+			 reply_fences_in_file(&repl->fences) >= r->pause_offset;
 	f->transfers = (atomic_load(&repl->group->transfers) & ~GROUP_HOLDS_SLOTS) != 0;
 	if (atomic_load(&repl->facts->handover.stage) != HANDOVER_FREE)
 		r->grants_at_us = now_us + SPREAD_US;

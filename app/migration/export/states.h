@@ -8,7 +8,8 @@
  *
  * E1  Before GRANTED, any fault ends the job, and the slots stay here.
  * E2  The target may take the slots only after the grant. That is given while writes are paused,
- *     when all changes have been sent and our replicas know of it as far as they have to.
+ *     when all changes have been sent, and our replicas and our append-only file know of it as far
+ *     as they have to.
  * E3  After the grant, a broken connection says nothing. Writes stay paused until the slots have a
  *     new owner, or until the pause times out. With awaits_outcome it never times out; instead the
  *     target's shard is asked.
