@@ -95,8 +95,11 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 		return;
 	bool same_shard = node_id_equal(&c->data_shard, &c->nodes[node].shard_id);
 	/* The new primary has our marks only if it takes SETSLOT from the stream, as those do that
-	 * read light messages. A mark that only we keep would do harm later. */
-	if (!same_shard || (node_is_primary(me) && !node_has(&c->nodes[node], NODE_LIGHT_PUBLISH)))
+	 * read light messages. A mark that only we keep would do harm later.
+	 * With sync-replication a lost slot leaves one (S10), and the primary repeats its own. */
+	bool shares_marks =
+		node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->config.sync_replication;
+	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
 	view_set_role(c, 0, true, node);
 	if (node_id_is_nobody(&c->nodes[node].shard_id))

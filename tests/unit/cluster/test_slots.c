@@ -2,6 +2,7 @@
  * (RULES.md A20 to A23). */
 #include "tests/unit/runner.h"
 
+#include "cluster/role.h"
 #include "cluster/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
@@ -173,6 +174,25 @@ START_TEST(who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync)
 	ck_assert_uint_eq(l.h->c->importing_from[25], NODE_NONE);
 	ck_assert_mem_eq(l.h->c->nodes[0].shard_id.bytes, l.h->c->nodes[l.b].shard_id.bytes,
 			 NODE_ID_LEN);
+	node_fixture_free(l.h);
+}
+END_TEST
+
+START_TEST(the_mark_of_a_lost_slot_ends_with_the_role_of_primary)
+{
+	struct land l = land_new();
+	struct cluster *c = l.h->c;
+	c->config.sync_replication = true;
+	c->data_shard = c->nodes[l.b].shard_id = c->nodes[0].shard_id;
+	c->nodes[l.b].flags |= NODE_LIGHT_PUBLISH;
+	l.h->keys[5] = 3;
+	claim(&l, l.c, 5, 'y');
+	node_fixture_deliver(l.h, l.c);
+	ck_assert_uint_eq(c->importing_from[5], l.c);
+	for (uint16_t slot = 0; slot < 10; slot++)
+		view_set_owner(c, slot, slot == 5 ? l.c : l.b);
+	role_follow(c, l.b, l.h->out);
+	ck_assert_uint_eq(c->importing_from[5], NODE_NONE);
 	node_fixture_free(l.h);
 }
 END_TEST
@@ -352,6 +372,7 @@ main(void)
 		a_stale_replica_is_told_too, what_its_owner_stops_claiming_anybody_may_take,
 		a_claim_renewed_ends_the_doubt, keys_of_a_lost_slot_are_dropped,
 		who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync,
+		the_mark_of_a_lost_slot_ends_with_the_role_of_primary,
 		without_replica_migration_only_an_heir_is_followed,
 		a_replica_follows_who_takes_its_primarys_slots,
 		the_importer_goes_on_with_the_heir_of_its_source, update_is_taken_if_it_is_news,
