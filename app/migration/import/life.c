@@ -166,6 +166,8 @@ end_task(struct migration_lcore *l, struct import *im)
 	if (task->imports)
 		stream_cluster_feed_end(l->repl, task, im->outcome == JOB_SUCCEEDED,
 					im->job->message);
+	else if (task->decided) /* an inherited export, whose keys are deleted */
+		stream_cluster_feed_task(l->repl, task, "failed");
 	if (task->imports && im->outcome == JOB_SUCCEEDED)
 		notes_add(l->repl->notes, NOTE_NOTICE,
 			  "Slot import %.*s has succeeded. This node now owns the slots",

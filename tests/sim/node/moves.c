@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "app/migration/migration.h"
+#include "app/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "tests/sim/node/env.h"
@@ -25,6 +26,7 @@
 #define STATE_US      1500000 /* a job that stays in its state for so long has ended */
 #define DOWN_US       1000000
 #define SLOW_US       200000
+#define STOPPED_US    15000000
 #define END_US        120000000
 #define LOOK_US       20000
 #define RANGES_SIZE   (LEDGER_ACCOUNTS * 12 + 1)
@@ -161,7 +163,18 @@ restart_primary(struct run *r, const struct pair *shard)
 static void
 restart_replica(struct run *r, const struct pair *shard)
 {
+	const struct host *primary = &r->world->hosts[shard->primary];
+	struct answer answer;
 	restart(r, shard->replica);
+	if (!r->is_lossless || shard != &r->target)
+		return;
+	/* A shard stops if its last replica restarts while it consents to the claim's epoch. */
+	uint64_t until_us = scheduler_now_us() + STOPPED_US;
+	while (running_job(primary) != NULL && scheduler_now_us() < until_us)
+		scheduler_sleep(LOOK_US);
+	if (running_job(primary) != NULL && !host_in_sync(&r->world->hosts[shard->replica]) &&
+	    atomic_load(&primary->node.repl_facts.handover.stage) != HANDOVER_FREE)
+		operator_ask(primary->id, &answer, "CLUSTER FAILOVER TAKEOVER");
 }
 
 static void
@@ -170,7 +183,9 @@ fill_disk(struct run *r, const struct pair *shard)
 	struct host *host = &r->world->hosts[shard->primary];
 	volume_faults(host)->is_full = true;
 	volume_await_trap(host, scheduler_random(DOWN_US));
-	if (volume_has_exited(host) || scheduler_random(2) == 0)
+	/* A source whose file lacks the pause would keep the moved keys after a restart. */
+	bool may_crash = r->is_lossless || shard == &r->target;
+	if (volume_has_exited(host) || (may_crash && scheduler_random(2) == 0))
 		restart(r, host->id);
 	volume_faults(host)->is_full = false;
 }
@@ -256,6 +271,19 @@ keys_of_primaries(const struct world *w)
 	return keys;
 }
 
+/* M3 */
+static void
+check_slots(const struct host *host)
+{
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		const struct moving_task *task = moving_task_of(&host->node.repl->moving, slot);
+		if (slot_word_state(slot_table_get(host->node.group.slots, slot)) > SLOT_REMOTE)
+			violate("M3: slot %u is open at %s", slot, host->name);
+		if (task != NULL && (task->imports || task->decided))
+			violate("M3: slot %u still has a task at %s", slot, host->name);
+	}
+}
+
 /* M1, M2 */
 static void
 check_keys(struct run *r)
@@ -309,6 +337,8 @@ run_round(struct run *r)
 		violate("M3: the slots have not moved, after the reply '%s'", answer.text);
 	if (!violated())
 		check_keys(r);
+	for (unsigned i = 0; i < w->host_count; i++)
+		check_slots(&w->hosts[i]);
 }
 
 /* With sync-replication, a primary that starts with slots cannot know that it has lost nothing. */

@@ -5,7 +5,7 @@
  *
  * M1  L1 and L2 hold: no key or acknowledged write is lost, and no deleted key is back.
  * M2  The primaries have no other keys, and each replica has the keys of its primary.
- * M3  No job is left running, and one without a fault has moved its slots.
+ * M3  No job is left running and no slot open, and a job without a fault has moved its slots.
  *
  * The faults are those for which the manual promises this. With sync-replication, nodes also lose
  * power, are cut off, and are replaced by their replicas. Without it, a primary that crashes keeps
