@@ -473,7 +473,7 @@ debug_populate(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "LOADING Redis is loading the dataset in memory");
 		return;
 	}
-	if ((uint64_t)size > server->config.proto_max_bulk_len) {
+	if ((uint64_t)size > string_limit(server, call->session)) {
 		resp_error(w, ERROR_TOO_LONG);
 		return;
 	}

@@ -74,7 +74,8 @@ def test_a_string_beyond_512_mb_is_loaded_without_the_directive():
 
 
 def test_no_client_makes_a_string_that_could_not_be_loaded():
-    with Node("--proto-max-bulk-len", "16gb") as node:
+    with Node("--proto-max-bulk-len", "16gb", "--enable-debug-command", "yes") as node:
+        check(b"string exceeds maximum allowed size" in node.cli("DEBUG", "POPULATE", "1", "k", str(1 << 32)), "DEBUG POPULATE")
         check(b"string exceeds maximum allowed size" in node.cli("SETRANGE", "k", str(1 << 32), "x"), "SETRANGE")
         check(b"out of range" in node.cli("SETBIT", "k", str(8 << 32), "1"), "SETBIT")
 
