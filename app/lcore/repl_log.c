@@ -11,6 +11,16 @@
 
 #define LINK_ERROR_US 10000000 /* an unchanged reason for a missing link is repeated so often */
 
+static uint32_t
+count_link_ends(const struct repl *repl)
+{
+	uint32_t count = 0;
+	for (unsigned i = 0; i < SYNC_END_COUNT; i++)
+		count += atomic_load_explicit(&repl->link_ends[i], memory_order_relaxed);
+	return count;
+}
+
+/* A reason is repeated only when another attempt fails, and so not during a long full sync. */
 static void
 log_link(struct repl_log *log, const struct repl *repl, uint64_t now_us)
 {
@@ -25,12 +35,15 @@ log_link(struct repl_log *log, const struct repl *repl, uint64_t now_us)
 		log_warning("Connection with master lost.");
 	char text[STREAM_FAILURE_TEXT];
 	const char *shown = repl_link_error(repl, text);
-	bool is_due = log->link_up || error != log->link_error || now_us >= log->link_error_at_us;
+	uint32_t ends = count_link_ends(repl);
+	bool is_due = log->link_up || error != log->link_error ||
+		      (now_us >= log->link_error_at_us && ends != log->link_ends);
 	if (!up && shown != NULL && is_due) {
 		log_warning("MASTER <-> REPLICA sync: no link: %s", shown);
 		log->link_error_at_us = now_us + LINK_ERROR_US;
 	}
 	log->link_up = up;
+	log->link_ends = ends;
 	log->link_error = up ? NULL : error;
 	log->loads = loads;
 }

@@ -25,6 +25,7 @@ struct repl_log {                /* all zero at first */
 	bool link_up;
 	const char *link_error;
 	uint64_t link_error_at_us; /* when to log it again */
+	uint32_t link_ends;        /* how many links had ended at the last look */
 	uint32_t loads, stream_failures, refused, broken;
 	struct replica_glance replicas[REPL_REPLICAS_MAX]; /* as logged last */
 };

@@ -200,11 +200,12 @@ sync_payload(const struct sync *s)
 
 /* ---- sending ---- */
 
-/* Sends a command of the handshake. Returns false without an mbuf; the link must then end. */
+/* Sends a command of the handshake. Returns false without an mbuf; the link must then end. After a
+ * reset nothing is sent, and the link ends for that reason. */
 static bool
 say(struct repl_lcore *l, const struct span *words, uint32_t count)
 {
-	return link_send_command(&l->sync->link, words, count, count);
+	return l->sync->link.ended || link_send_command(&l->sync->link, words, count, count);
 }
 
 /* With sync-replication there is one for each turn, so it is built without snprintf(). */
