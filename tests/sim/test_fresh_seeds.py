@@ -17,3 +17,9 @@ def test_fresh_seeds_are_clean(script, seeds):
 def test_fresh_seeds_are_linearizable_with_sync_replication():
     first = 10_000 + secrets.randbelow(1_000_000_000)
     run_script("sim-node", "--lossless", "--first", str(first), "--seeds", "300")
+
+
+@pytest.mark.parametrize("fault", ["aof", "migration"])
+def test_fresh_seeds_lose_no_key(fault):
+    first = 10_000 + secrets.randbelow(1_000_000_000)
+    run_script("sim-node", "--fault", fault, "--first", str(first), "--seeds", "100")

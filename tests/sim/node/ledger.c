@@ -186,7 +186,8 @@ transact(struct account *a, struct caller *c)
 		raise_to(&a->written, version);
 		raise_to(&a->durable, version);
 	}
-	ASSERT(++version < LEDGER_VERSIONS_MAX);
+	version++;
+	ASSERT(version < LEDGER_VERSIONS_MAX);
 	if (version > a->sent)
 		a->sent_us[++a->sent] = scheduler_now_us();
 	send_transaction(a, c, version, &answer);

@@ -101,8 +101,9 @@ choose_slots(struct run *r, char ranges[RANGES_SIZE])
 	int len = 0;
 	shards_list(w, pairs);
 	r->moved = &r->ledger.accounts[scheduler_random(2)];
-	while (!host_serves(&w->hosts[pairs[source].primary], r->moved->tag))
-		ASSERT(++source < shards);
+	while (source < shards && !host_serves(&w->hosts[pairs[source].primary], r->moved->tag))
+		source++;
+	ASSERT(source < shards);
 	r->source = pairs[source];
 	r->target = pairs[(source + 1 + scheduler_random(shards - 1)) % shards];
 	for (unsigned i = 0; i < LEDGER_ACCOUNTS; i++) {

@@ -264,7 +264,7 @@ step(const struct file_call *a, uint64_t us_max)
 	return a->crashes == v->crashes;
 }
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
 ssize_t __real_write(int fd, const void *bytes, size_t len);
 ssize_t __wrap_write(int fd, const void *bytes, size_t len);
 int __real_fsync(int fd);
@@ -326,7 +326,7 @@ __wrap__exit(int status)
 	host_freeze(failed->host, true);
 	scheduler_exit();
 }
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+/* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
 
 /* ---- life ---- */
 
