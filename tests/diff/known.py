@@ -1,16 +1,16 @@
 """Replies on which Valkey 9.1 and Redis 8.8 agree against the node, or against Redis 7.0.
 
 KNOWN lists where the node differs from them, and must stay empty. STOCK_BUGS lists bugs that both
-have, which the node must not copy. FIXED lists where the node follows them and so differs from
-Redis 7.0. `scripts/diff --known` replays every example, and fails for an entry that is in the wrong
-list.
+have, which the node must not copy. RELEASED lists where following them would break a program that
+was written for a release. FIXED lists where the node follows them and so differs from Redis 7.0.
+`scripts/diff --known` replays every example, and fails for an entry that is in the wrong list.
 
 An example is a list of commands, split as a shell would, and the last reply is the one that
 differs. If the first character of a command is "&", it blocks: the remaining commands go over a
 second connection, and the blocked command's reply is the one that differs.
 
 A difference often changes the data, after which other replies differ too. So runs against a current
-server do not send the calls that a `pattern` of the first two lists matches, and runs against
+server do not send the calls that a `pattern` of the first three lists matches, and runs against
 Redis 7.0 alone do not send those of FIXED.
 A pattern is matched without regard to case against one call, or against a scenario of --together
 with one call per line; white space inside an argument becomes "_".
@@ -46,6 +46,15 @@ STOCK_BUGS = [
     Known("SORT takes the word after a destination called store for its key",
           ["COMMAND GETKEYS SORT k STORE store DESC"], r"^sort .* store store "),
 ]
+
+RELEASED = [
+    Known("more than 500 scripts from EVAL stay cached",
+          [*(f"EVAL 'return {n}' 0" for n in range(1, 502)), "KEYS *",
+           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script (exists|show))"),
+    Known("WAIT accepts the greatest timeout", ["WAIT 0 9223372036854775807"]),
+]
+
+INTENDED = STOCK_BUGS + RELEASED
 
 FIXED = [
     Known("the arity of CLUSTER REPLICATE, which has Valkey's NO ONE", cluster="CLUSTER REPLICATE x x"),
@@ -110,12 +119,8 @@ FIXED = [
     Known("the clock moves during a script",
           ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
                     local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
-    Known("scripts from EVAL are never evicted",
-          [*(f"EVAL 'return {n}' 0" for n in range(1, 502)), "KEYS *",
-           "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"], r"^(evalsha|script (exists|show))"),
     Known("a read-only transaction is refused above maxmemory",
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
-    Known("WAIT accepts a timeout that overflows", ["WAIT 0 9223372036854775807"]),
     Known("flags, tips and arity in COMMAND INFO", ["COMMAND INFO msetnx"],
           r"^command (info|getkeysandflags).* (blmove|b[lr]pop|bzpop|msetnx|randomkey|scan|sinterstore|wait|z\w*rank)"),
     Known("a failed HELLO sets the client's name",

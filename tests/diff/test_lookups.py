@@ -8,7 +8,7 @@ import random
 import re
 
 from calls import RUNNING, Generator
-from known import KNOWN, STOCK_BUGS, matcher
+from known import INTENDED, KNOWN, matcher
 from lab import NODE_IP, PORT, Node, RedisServer, drawn_from, stock
 from wire import Wire, parse, request
 
@@ -63,7 +63,7 @@ def test_accesses_hits_and_misses_are_those_of_stock(tmp_path):
     with contextlib.ExitStack() as stack:
         wires = open_servers(stack, tmp_path)
         commands = keyed_commands(wires)
-        generator = Generator(random.Random(drawn_from()), commands, commands, matcher(KNOWN + STOCK_BUGS))
+        generator = Generator(random.Random(drawn_from()), commands, commands, matcher(KNOWN + INTENDED))
         for _ in range(CALLS):
             args = generator.plain().args
             kind, keys = parse(wires[0].call(b"COMMAND", b"GETKEYS", *args))
