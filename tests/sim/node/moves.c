@@ -76,15 +76,36 @@ await_states(const struct run *r, uint64_t changes)
 	env_say("---- the source is in the state %s, the target in %s", source, target);
 }
 
+/* The source's replica can win the slots back with a greater epoch, and then keeps them paused.
+ * The manual tells the operator to assign them at the target. */
+static void
+assign_again(const struct run *r, const struct job *job)
+{
+	struct slot_range at[LEDGER_ACCOUNTS];
+	struct slot_ranges ranges = {.at = at, .count = job->ranges.count};
+	struct answer id, answer;
+	memcpy(at, job->ranges.at, ranges.count * sizeof(at[0]));
+	operator_ask(r->target.primary, &id, "CLUSTER MYID");
+	RANGES_FOREACH (slot, ranges)
+		operator_ask(r->target.primary, &answer, "CLUSTER SETSLOT %u NODE %s", slot,
+			     id.text);
+}
+
 static void
 await_end(const struct run *r)
 {
 	uint64_t until_us = scheduler_now_us() + END_US;
+	uint64_t stopped_us = scheduler_now_us() + STOPPED_US;
 	for (unsigned i = 0; i < r->world->host_count; i++) {
 		const struct job *job;
 		while ((job = running_job(&r->world->hosts[i])) != NULL && !violated()) {
 			if (scheduler_now_us() > until_us)
 				violate("M3: a job of n%u stays in the state %s", i, job->state);
+			if (r->is_lossless && i == r->source.replica &&
+			    scheduler_now_us() > stopped_us) {
+				stopped_us = NEVER;
+				assign_again(r, job);
+			}
 			scheduler_sleep(LOOK_US);
 		}
 	}
