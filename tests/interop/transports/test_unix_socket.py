@@ -69,8 +69,7 @@ def test_only_local_clients_pass_protected_mode_and_the_local_settings(path):
               "local", "--enable-protected-configs", "local", memory=512) as node:
         local = local_client(path)
         commands = [("DEBUG", "SLEEP", 0), ("CONFIG", "SET", "dbfilename", "other.rdb")]
-        with pytest.raises(redis.ResponseError, match="protected mode"):
-            node.redis().get("key")
+        check(node.cli("GET", "key").startswith(b"DENIED Redis is running in protected mode"), "TCP")
         for command in commands:
             local.execute_command(*command)
         local.config_set("protected-mode", "no")
