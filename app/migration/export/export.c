@@ -391,14 +391,17 @@ export_settle(struct migration_lcore *l, struct slot_ranges ranges)
 	enter(l, (struct export_step){.state = EXPORT_OVER}, now_us);
 }
 
-/* Two nodes that exchange slots wait for each other. The one with the lower ID then goes first. */
+/* Nodes that pass slots around a ring all wait for each other. A node goes first if its ID is lower
+ * than those of both neighbours, so that two neighbours never claim together. */
 uint64_t
-export_claim_delay_us(const struct migration_lcore *l)
+export_claim_delay_us(const struct migration_lcore *l, const struct node_id *source)
 {
 	const struct export_run *r = run_of(l);
 	if (r->job == NULL || r->state != EXPORT_GRANTED)
 		return 0;
-	return node_id_compare(&r->job->source, &r->job->target) < 0 ? YIELD_US : 4 * YIELD_US;
+	const struct node_id *own = &r->job->source;
+	bool first = node_id_compare(own, &r->job->target) < 0 && node_id_compare(own, source) < 0;
+	return first ? YIELD_US : 4 * YIELD_US;
 }
 
 void

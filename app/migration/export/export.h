@@ -20,8 +20,8 @@ void export_flushed(struct migration_lcore *l);
 /* Call this before slots are imported. If they have just left this node, the rest of their old keys
  * is deleted at once. */
 void export_settle(struct migration_lcore *l, struct slot_ranges ranges);
-/* Returns for how long an import may have to put off its claim now (states.h E5), or 0. */
-uint64_t export_claim_delay_us(const struct migration_lcore *l);
+/* Returns for how long an import from source may have to put off its claim (states.h E5), or 0. */
+uint64_t export_claim_delay_us(const struct migration_lcore *l, const struct node_id *source);
 
 /* Offers a task of our old primary, or of our own last run, when this node has become a primary.
  * Returns true if the export goes on here: with sync-replication the target may still claim the

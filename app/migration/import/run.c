@@ -204,7 +204,8 @@ claim(struct migration_lcore *l, struct import *im)
 	if (l->repl->now_us < im->rests_until_us || !is_in_barrier(l, im))
 		return WAITS;
 	im->claims =
-		elapsed(im->progress.entered_us, l->repl->now_us) >= export_claim_delay_us(l) &&
+		elapsed(im->progress.entered_us, l->repl->now_us) >=
+			export_claim_delay_us(l, &im->job->source) &&
 		handover_ask(&repl->facts->handover, &request, &repl->idles[l->repl->self - 1]);
 	if (!im->claims) {
 		im->rests_until_us = l->repl->now_us + IMPORT_REST_US;
