@@ -334,7 +334,7 @@ feed_before_newer(struct server *server, enum newer_kind kind)
 	if (splits(&server->feed, kind))
 		feed_bracket(server, SPAN(FED_EXEC));
 	else if (server->feed.on)
-		server->feed.enclosed |= 1u << kind;
+		server->feed.enclosed |= (uint8_t)(1u << kind);
 }
 
 void
