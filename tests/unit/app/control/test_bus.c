@@ -443,16 +443,26 @@ START_TEST(incomplete_frames_have_a_limit_for_peers_and_one_for_strangers)
 }
 END_TEST
 
+/* It has room for the node's own entry. */
+static struct cluster *
+empty_cluster(void)
+{
+	static union {
+		struct cluster cluster;
+		uint8_t bytes[sizeof(struct cluster) + sizeof(struct node)];
+	} memory;
+	return &memory.cluster;
+}
+
 START_TEST(info_counts_a_frame_that_cannot_wait_for_the_disk)
 {
 	static const struct bus_msg vote = {.head.type = BUS_AUTH_ACK};
-	static struct cluster cluster;
 	static struct effects effects;
 	static struct repl_facts facts;
 	static char info[16384];
 	connected();
 	struct cluster_node node = {
-		.of.facts = &facts, .cluster = &cluster, .effects = &effects, .bus = t.bus};
+		.of.facts = &facts, .cluster = empty_cluster(), .effects = &effects, .bus = t.bus};
 	deferred_effects_init(&node.deferred, &allocator);
 	effects.count = 1;
 	effects.list[0] = (struct effect){.kind = EFFECT_SEND, .after = 1, .msg = &vote};
