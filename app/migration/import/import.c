@@ -22,6 +22,7 @@ import_open(struct slot_migration *node)
 	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++)
 		TAILQ_INIT(&node->imports->of[i]);
 	node->imports->inherit_at_us = UINT64_MAX;
+	node->imports->leads = false;
 	moving->group = first->node->group;
 	moving->handover = &first->node->facts->handover;
 	moving->observer = inherit_observe;
