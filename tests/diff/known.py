@@ -128,6 +128,7 @@ FIXED = [
     Known("a client's own message arrives inside EXEC's reply",
           ["HELLO 3", "SUBSCRIBE c", "MULTI", "PUBLISH c m", "PING", "EXEC"],
           r"^hello 3(?s:.*)publish"),
+    Known("AGGREGATE COUNT, which only Redis 8.8 has", pattern=r"^z(inter|union).* aggregate count"),
 ]
 
 # As FIXED, in cluster mode only. Runs against both current servers check these.
