@@ -4,6 +4,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from lab.resp import is_loading
+
 T = TypeVar("T")
 Description = str | Callable[[], str]  # a function is called only after a failure
 Tolerated = tuple[type[Exception], ...]
@@ -30,8 +32,9 @@ def wait_until(condition: Callable[[], T], what: Description, seconds: float = W
                every: float = POLL_S, tolerate: Tolerated = ()) -> T:
     """Returns the first true value of condition(), or fails.
 
-    Exceptions of the types in tolerate count as "not yet". POLLIS_PATIENCE multiplies the time
-    limit, for nodes that run under a sanitizer.
+    Exceptions of the types in tolerate count as "not yet". So does -LOADING, which any poll can
+    meet during a full sync or a start. POLLIS_PATIENCE multiplies the time limit, for nodes that
+    run under a sanitizer.
     """
     seconds *= float(os.environ.get("POLLIS_PATIENCE", "1"))
     last = ""
@@ -41,7 +44,9 @@ def wait_until(condition: Callable[[], T], what: Description, seconds: float = W
         last = ""
         try:
             return condition()
-        except tolerate as error:
+        except Exception as error:
+            if not isinstance(error, tolerate) and not is_loading(error):
+                raise
             last = f" ({error})"
             return None
 

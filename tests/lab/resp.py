@@ -24,6 +24,13 @@ class Refusal(Exception):
         self.kind = text.split(" ", 1)[0]
 
 
+def is_loading(error: Exception) -> bool:
+    """Returns whether this client or redis-py has raised the error for -LOADING."""
+    if isinstance(error, Refusal):
+        return error.kind == "LOADING"
+    return isinstance(error, redis.BusyLoadingError)
+
+
 class Connection:
     """A RESP2 connection. Closing resets it, so that the kernel delivers no request later."""
 

@@ -5,10 +5,11 @@ import pathlib
 import shutil
 
 import pytest
+import redis
 import results
 import tiers
 
-from lab import ROOT, process, wait_until
+from lab import ROOT, Refusal, process, wait_until
 
 pytestmark = pytest.mark.core
 
@@ -79,3 +80,13 @@ def test_a_sanitizer_report_in_a_log_fails(line):
     process.check_no_sanitizer_report("Ready to accept connections\n")
     with pytest.raises(AssertionError, match="sanitizer report"):
         process.check_no_sanitizer_report(f"Ready to accept connections\n{line}\n")
+
+
+def test_a_wait_outlasts_loading_but_no_other_error():
+    errors = [Refusal("LOADING Redis is loading"), redis.BusyLoadingError(), Refusal("ERR other")]
+
+    def ask():
+        raise errors.pop(0)
+
+    with pytest.raises(Refusal, match="ERR other"):
+        wait_until(ask, "an answer", every=0)
