@@ -66,7 +66,7 @@ try_again(struct migration_lcore *l, struct import *im)
 	progress_begin(&im->progress, JOB_REDIS, l->repl->now_us);
 	job_set_state(im->job, im->progress.step->state, server_unix_ms(l->repl->server));
 	im->acted = im->skips = false;
-	im->phase = PHASE_RUNNING;
+	import_set_phase(im, PHASE_RUNNING);
 }
 
 static bool
@@ -98,7 +98,7 @@ turn(struct migration_lcore *l, struct import *im)
 	if (im->phase != PHASE_RUNNING)
 		import_hang_up(l, im);
 	if (im->phase == PHASE_CLEANING && !im->shows && import_trim(l, im, &busy))
-		im->phase = PHASE_ENDING;
+		import_set_phase(im, PHASE_ENDING);
 	if (im->phase == PHASE_RESTING && l->repl->now_us >= im->rests_until_us)
 		try_again(l, im);
 	if (im->phase == PHASE_GONE && im->claims)

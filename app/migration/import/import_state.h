@@ -8,6 +8,9 @@
  * An import belongs to one lcore. The actor of a barrier may change its phase, and that lcore then
  * closes its connections. A node that becomes a replica makes all its imports GONE, and keeps their
  * tasks: only a primary may delete keys.
+ *
+ * I3  The source's commands change only slots that are hidden, and known to our replicas as moving.
+ * I4  While a claim is open, the import neither fails nor deletes a key.
  */
 #pragma once
 #include <sys/queue.h>
@@ -85,6 +88,8 @@ import_name(const struct import *im)
 
 /* Adds an import with a job like model, inside a barrier. Returns NULL without memory. */
 struct import *import_create(struct migration_lcore *l, struct job *model);
+/* The only writer of im->phase. It asserts the transition, and what holds in the new phase. */
+void import_set_phase(struct import *im, enum import_phase phase);
 /* Closes its connections, and frees it. */
 void import_free(struct migration_lcore *l, struct import *im);
 void import_close_channel(struct migration_lcore *l, struct inbound *in);

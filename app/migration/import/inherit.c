@@ -77,7 +77,7 @@ take_over(struct migration_lcore *l, struct moving_task *task)
 	} else {
 		im->job->state = "cleaning-up";
 		im->outcome = JOB_FAILED;
-		im->phase = PHASE_CLEANING;
+		import_set_phase(im, PHASE_CLEANING);
 	}
 	return true;
 }
@@ -121,7 +121,7 @@ abandon(struct migration_lcore *l, struct import *im)
 	im->job = NULL;
 	im->task = NULL;
 	im->wants_barrier = false;
-	im->phase = PHASE_GONE;
+	import_set_phase(im, PHASE_GONE);
 }
 
 static void

@@ -4,6 +4,7 @@
 #include "app/migration/checks.h"
 #include "app/migration/import/import_state.h"
 #include "app/store/keyspace_hide.h"
+#include "proto/base/assert.h"
 
 #define RETRY_US 1000000 /* as in Redis */
 
@@ -31,6 +32,23 @@ import_create(struct migration_lcore *l, struct job *model)
 	TAILQ_INSERT_TAIL(imports_of(l), im, link);
 	l->sides |= SIDE_IMPORT;
 	return im;
+}
+
+void
+import_set_phase(struct import *im, enum import_phase phase)
+{
+	static const unsigned allowed[] = {
+		[PHASE_RUNNING] = 1u << PHASE_CLEANING | 1u << PHASE_ENDING | 1u << PHASE_GONE,
+		[PHASE_CLEANING] = 1u << PHASE_ENDING | 1u << PHASE_GONE,
+		[PHASE_ENDING] = 1u << PHASE_RESTING | 1u << PHASE_GONE,
+		[PHASE_RESTING] = 1u << PHASE_RUNNING | 1u << PHASE_ENDING | 1u << PHASE_GONE,
+		[PHASE_GONE] = 0,
+	};
+	ASSERT(allowed[im->phase] & 1u << phase);
+	ASSERT(!im->claims || phase == PHASE_GONE); /* I4 */
+	ASSERT((im->job == NULL) == (phase == PHASE_GONE));
+	ASSERT(phase == PHASE_ENDING || (im->task != NULL) == (phase == PHASE_CLEANING));
+	im->phase = phase;
 }
 
 void
@@ -83,7 +101,7 @@ import_fail(struct migration_lcore *l, struct import *im, enum job_outcome outco
 	job_set_message(im->job, "%s", message);
 	job_set_state(im->job, state, server_unix_ms(l->repl->server));
 	im->outcome = outcome;
-	im->phase = im->task != NULL ? PHASE_CLEANING : PHASE_ENDING;
+	import_set_phase(im, im->task != NULL ? PHASE_CLEANING : PHASE_ENDING);
 	im->trims = im->wants_barrier = false;
 }
 
@@ -116,6 +134,7 @@ choose_slots(struct migration_lcore *l, struct import *im)
 bool
 import_trim(struct migration_lcore *l, struct import *im, bool *busy)
 {
+	ASSERT(!im->claims && !im->shows); /* I4 */
 	if (!import_may_write(l) || !atomic_load(&l->repl->node->facts->handover.table_is_current))
 		return false;
 	choose_slots(l, im);
@@ -188,7 +207,7 @@ import_end(struct migration_lcore *l, struct import *im)
 		end_task(l, im);
 	im->shows = false;
 	if (im->job->protocol == JOB_REDIS && im->outcome == JOB_FAILED) {
-		im->phase = PHASE_RESTING;
+		import_set_phase(im, PHASE_RESTING);
 		im->rests_until_us = l->repl->now_us + RETRY_US;
 		return;
 	}
@@ -197,5 +216,5 @@ import_end(struct migration_lcore *l, struct import *im)
 	else
 		jobs_remove(&l->node->jobs, im->job);
 	im->job = NULL;
-	im->phase = PHASE_GONE;
+	import_set_phase(im, PHASE_GONE);
 }

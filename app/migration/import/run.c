@@ -9,6 +9,7 @@
 #include "app/server/handler.h"
 #include "app/server/memory.h"
 #include "app/server/users.h"
+#include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
@@ -201,6 +202,9 @@ claim(struct migration_lcore *l, struct import *im)
 	struct takeover_request request = {im->job->source, im->scope.slots,
 					   progress_claim_by_ms(&im->progress),
 					   im->progress.source_epoch};
+	ASSERT(repl->role == REPL_PRIMARY);
+	ASSERT(!im->unconfirmed);                           /* I1 */
+	ASSERT(!im->progress.binding || im->task->decided); /* I2 */
 	if (l->repl->now_us < im->rests_until_us || !is_in_barrier(l, im))
 		return WAITS;
 	im->claims =
@@ -402,6 +406,7 @@ apply_some(struct migration_lcore *l, struct import *im, enum replay_status *sta
 {
 	struct applier *a = &im->applier;
 	uint64_t commands = a->session.commands;
+	ASSERT(im->task != NULL && !im->shows); /* I3 */
 	im->scope.takes_functions = im->progress.step->channel == CHANNEL_SNAPSHOT;
 	*status = applier_run(a, reader_of(im), APPLY_US / 2);
 	im->unconfirmed |= a->session.commands != commands;
@@ -554,7 +559,7 @@ import_run(struct migration_lcore *l, struct import *im)
 	while (result == DONE && (result = run_step(l, im)) == DONE) {
 		if (im->progress.step->wait == AWAIT_TAKEOVER) {
 			im->outcome = JOB_SUCCEEDED;
-			im->phase = PHASE_ENDING;
+			import_set_phase(im, PHASE_ENDING);
 			return true;
 		}
 		progress_advance(&im->progress, l->repl->now_us);
