@@ -10,52 +10,27 @@ import sys
 
 import pytest
 
-from lab import BUILD, ROOT, Hugepages, Missing, check, process, require, stock
+from lab import BUILD, ROOT, Hugepages, Processes, check, require, stock
+from lab.vhost import Link, generator_command, node_command
 
 pytestmark = pytest.mark.alone
 
 SCRIPT_MB = 2048 + 256  # what scripts/bench reserves for its main table
 NODE_MB, CLIENT_MB = 512, 256
-CORES = (0, 1) if (os.cpu_count() or 1) > 1 else (0, 0)
-
-
-def eal(core, megabytes, vdev):
-    return ["--lcores", f"0@{CORES[0]},1@{core}", "--in-memory", "--single-file-segments", "-m", str(megabytes), "--no-pci",
-            "--no-telemetry", "--vdev", vdev]
 
 
 @contextlib.contextmanager
-def hugepages(megabytes):
-    with Hugepages(megabytes) as there:
-        if not there:
-            raise Missing(f"{megabytes} MB of hugepages cannot be reserved")
-        yield
+def generator():
+    """Starts a node, and yields a function that runs pollis-bench against it."""
+    with Hugepages(NODE_MB + CLIENT_MB), Processes() as processes:
+        link = Link(processes.folder)
+        processes.serve("node", node_command(link.vhost(), NODE_MB, "--maxclients", 1000))
+        yield lambda *options, **where: processes.run(
+            generator_command(link.virtio(), CLIENT_MB, "--keys", 20000, *options, **where))
 
 
-class VhostNode:
-    def __init__(self, folder):
-        self.log_path = f"{folder}/node.log"
-        self.socket = f"{folder}/node.sock"
-
-    def __enter__(self):
-        self.node = process.start_server([f"{BUILD}/app/pollis"] + eal(CORES[1], NODE_MB, f"net_vhost0,iface={self.socket}") +
-                                         ["--", "--ip", "10.77.0.2/24", "--maxclients", "1000", "--save", ""], self.log_path)
-        process.await_line(self.node, self.log_path, process.READY)
-        return self
-
-    def __exit__(self, *_):
-        process.end(self.node)
-
-    def bench(self, *options, server="10.77.0.2"):
-        vdev = f"net_virtio_user0,path={self.socket},mac=02:00:00:00:00:01"
-        return subprocess.run(
-            [f"{BUILD}/app/bench/pollis-bench"] + eal(CORES[0], CLIENT_MB, vdev) +
-            ["--", "--ip", "10.77.0.1/24", "--server", server, "--keys", "20000", *options],
-            capture_output=True, text=True, timeout=60, check=False)
-
-
-def check_run(node, seconds, *options):
-    out = node.bench("--json", "--seconds", str(seconds), *options)
+def check_run(bench, seconds, *options):
+    out = bench("--json", "--seconds", str(seconds), *options)
     check(out.returncode == 0, f"{options}: status {out.returncode}: {out.stderr[-500:]}")
     run = json.loads(out.stdout)
     for name in ("errors", "wrong", "missing", "misses", "moved"):
@@ -66,15 +41,15 @@ def check_run(node, seconds, *options):
     return run
 
 
-def test_the_load_generator_checks_every_reply(tmp_path):
-    with hugepages(NODE_MB + CLIENT_MB), VhostNode(tmp_path) as node:
-        check_run(node, 1, "--load", "--mix", "1:1")
-        check_run(node, 0.5, "--pipeline", "16", "--value-size", "1-3000", "--load", "--mix", "3:1")
-        rate = check_run(node, 1, "--rate", "2000", "--connections", "8", "--load")
+def test_the_load_generator_checks_every_reply():
+    with generator() as bench:
+        check_run(bench, 1, "--load", "--mix", "1:1")
+        check_run(bench, 0.5, "--pipeline", "16", "--value-size", "1-3000", "--load", "--mix", "3:1")
+        rate = check_run(bench, 1, "--rate", "2000", "--connections", "8", "--load")
         check(rate["rps"] < 2100, f"open loop: asked for 2000 a second, got {rate['rps']}")
-        check_run(node, 0.5, "--load", "--fill", "RPUSH list {value}", "--keys", "300", "--command", "LRANGE list 0 299", "--reply", "array:300",
+        check_run(bench, 0.5, "--load", "--fill", "RPUSH list {value}", "--keys", "300", "--command", "LRANGE list 0 299", "--reply", "array:300",
                   "--aside", "INCR count:{key}")
-        refused = node.bench("--quiet", server="10.77.0.2:7000")
+        refused = bench("--quiet", server="10.77.0.2:7000")
         check(refused.returncode == 1 and "refused" in refused.stderr, f"a closed port: {refused.stderr}")
 
 
@@ -85,7 +60,7 @@ def test_a_shape_is_measured_beside_stock(tmp_path, version):
     require("dpdk-testpmd", "taskset")
     stock.find(version)
     path = tmp_path / "rows.json"
-    with hugepages(SCRIPT_MB):
+    with Hugepages(SCRIPT_MB):
         done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench", "--stock", version, "--quick", "--only", "get-c64-p1-1024B", "--seconds", "0.2",
                                "--json", path], env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -98,7 +73,7 @@ def test_valkey_is_measured_beside_redis_by_default(tmp_path):
     require("dpdk-testpmd", "taskset")
     stock.find("valkey-9.1")
     path = tmp_path / "rows.json"
-    with hugepages(SCRIPT_MB):
+    with Hugepages(SCRIPT_MB):
         done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench", "--quick", "--only",
                                "get-c64-p1-1024B", "--seconds", "0.2", "--json", path],
                               env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
@@ -114,7 +89,7 @@ def test_valkey_is_measured_beside_redis_by_default(tmp_path):
 def test_sync_replication_is_measured_beside_valkey():
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
-    with hugepages(SCRIPT_MB):
+    with Hugepages(SCRIPT_MB):
         done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-lossless", "--rounds", "1",
                                "--seconds", "0.1", "--keys", "10000"],
                               env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
@@ -140,7 +115,7 @@ def test_slot_migration_is_measured_beside_valkey():
 def test_two_lcores_are_measured_beside_one():
     """A missed goal is no failure here. Only this test builds the program."""
     subprocess.run(["ninja", "-C", BUILD, "tests/bench/bench_lcores"], check=True)
-    with hugepages(SCRIPT_MB):
+    with Hugepages(SCRIPT_MB):
         done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-lcores", "--build", BUILD,
                                "--rounds", "1", "--only", "get"],
                               capture_output=True, text=True, check=False)

@@ -27,7 +27,7 @@ def npm_modules() -> str:
 
 
 class Hugepages:
-    """As many free megabytes of them as asked for, while the block runs: what is missing is reserved, and given back. False: cannot be had."""
+    """Reserves what is lacking of so many free megabytes while the block runs, or raises Missing."""
 
     PAGE_MB = 2
     PATH = "/proc/sys/vm/nr_hugepages"
@@ -48,13 +48,15 @@ class Hugepages:
         except OSError:
             pass  # a container: what is free is what there is
 
-    def __enter__(self) -> bool:
+    def __enter__(self) -> None:
         missing = self.pages - self.free()
         if missing > 0:
             with open(self.PATH, encoding="ascii") as f:
                 before = self.before = int(f.read())
             self.write(before + missing)
-        return self.free() >= self.pages
+        if self.free() < self.pages:
+            self.__exit__()
+            raise Missing(f"{self.pages * self.PAGE_MB} MB of hugepages cannot be reserved")
 
     def __exit__(self, *_: object) -> None:
         if self.before is not None:

@@ -1,17 +1,23 @@
 """Child processes: short commands, and servers that log to a file."""
 import ctypes
 import re
+import shutil
 import signal
 import subprocess
+import tempfile
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Self
 
 from lab.expect import check, wait_until
 from lab.needs import Missing
 from lab.settings import ROOT
 
+Process = subprocess.Popen[Any]
+
 PR_SET_PDEATHSIG = 1
 START_S = 40
+STOP_S = 15
+REALTIME = ("chrt", "-r", "5")
 READY = "Ready to accept"
 SANITIZER_REPORT = re.compile(r"==\d+==ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error: ")
 
@@ -48,13 +54,14 @@ def start_server(argv: Sequence[str], log_path: str,
                                 preexec_fn=die_with_parent, env=environment, cwd=folder)
 
 
-def await_line(process: subprocess.Popen[bytes], log_path: str, line: str, skip: int = 0) -> None:
+def await_line(process: subprocess.Popen[bytes], log_path: str, line: str, skip: int = 0,
+               seconds: float = START_S, every: float = 0.02) -> None:
     """Waits until the server has logged line, after the first skip characters of its log."""
     def logged() -> str:
         return read_log(log_path)[skip:]
 
     wait_until(lambda: line in logged() or process.poll() is not None,
-               lambda: f"the server logs '{line}': {logged()}", START_S, every=0.02)
+               lambda: f"the server logs '{line}': {logged()}", seconds, every=every)
     check(line in logged(), lambda: f"the server ended at start: {logged()}")
 
 
@@ -69,3 +76,56 @@ def check_no_sanitizer_report(log: str) -> None:
     report = SANITIZER_REPORT.search(log)
     if report:
         raise AssertionError(f"sanitizer report: {log[max(report.start() - 200, 0):][:6000]}")
+
+
+class Processes:
+    """Programs that end with the block, and a folder for their logs and files.
+
+    prefix goes in front of every command line.
+    """
+
+    def __init__(self, prefix: Sequence[str] = ()) -> None:
+        self.prefix = list(prefix)
+        self.logs: dict[Process, str] = {}
+
+    def __enter__(self) -> Self:
+        self.folder = tempfile.mkdtemp(prefix="pollis-")
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for process in reversed(self.logs):
+            self.stop(process)
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def start(self, name: str, argv: Sequence[object], **options: Any) -> Process:
+        """options are those of Popen. Output that they do not redirect goes to a new log."""
+        with open(f"{self.folder}/{name}.log", "wb") as log:
+            options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **options}
+            process = subprocess.Popen([*self.prefix, *map(str, argv)], preexec_fn=die_with_parent,
+                                       **options)
+        self.logs[process] = log.name
+        return process
+
+    def serve(self, name: str, argv: Sequence[object], ready: str = READY, **options: Any) -> Process:
+        """Starts a program, and waits until it has logged ready."""
+        process = self.start(name, argv, **options)
+        await_line(process, self.logs[process], ready)
+        return process
+
+    def run(self, argv: Sequence[object], seconds: float = 120) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([*self.prefix, *map(str, argv)], capture_output=True, text=True,
+                              timeout=seconds, check=False, preexec_fn=die_with_parent)
+
+    def log(self, process: Process) -> str:
+        return read_log(self.logs[process])
+
+    @staticmethod
+    def stop(process: Process) -> int:
+        """Ends a program in an orderly way if it can, even after SIGSTOP. Returns its exit status."""
+        process.send_signal(signal.SIGCONT)
+        process.terminate()
+        try:
+            return process.wait(STOP_S)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            return process.wait()

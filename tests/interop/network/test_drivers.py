@@ -15,16 +15,15 @@ import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 
 import pytest
 
-from lab import BUILD, KERNEL_IP, NODE_IP, PORT, ROOT, Hugepages, Missing, Node, check, die_with_parent, run, shape, wait_until
+from lab import BUILD, KERNEL_IP, NODE_IP, PORT, ROOT, Hugepages, Node, Processes, check, run, shape
 from lab.network import ETHTOOL_SGSO, ETHTOOL_STSO, ETHTOOL_STXCSUM, offload_off
+from lab.vhost import Link, generator_command, node_command
 
 PAIR_MB = 256
 HUGE_MB = 2 * PAIR_MB + 128
-CORES = (1, 0) if os.cpu_count() > 1 else (0, 0)
 
 
 def veth_pair(_):
@@ -68,51 +67,29 @@ def test_a_node_with_a_32_bit_prefix_answers_through_its_gateway():
         check(lab.redis().config_get("ip") == {"ip": f"{NODE_IP}/32"}, "the node has the /32")
 
 
-def eal(name, core, vdev):
-    return ["--lcores", f"0@0,1@{core}", "-m", str(PAIR_MB), "--in-memory", "--single-file-segments", "--no-pci",
-            "--no-telemetry", "--file-prefix", name, "--vdev", vdev]
-
-
-def shared_memory_pair(driver, node_vdev, bench_vdev, node_first, keys=1000, value=64, options=()):
+def shared_memory_pair(driver, vhost_options=(), keys=1000, value=64, options=()):
     """pollis-bench asks the node five times for each key and checks every reply."""
-    with Hugepages(HUGE_MB) as there, tempfile.TemporaryDirectory(prefix="pollis-d") as folder:
-        if not there:
-            raise Missing(f"{HUGE_MB} MB of hugepages cannot be reserved")
-        path = os.path.join(folder, "vhost.sock")
-        node = [f"{BUILD}/app/pollis"] + eal("pollis-dn", CORES[0], node_vdev.format(path)) + [
-            "--", "--ip", f"{NODE_IP}/24", "--port", str(PORT), "--maxclients", "100", "--save", ""]
-        bench = [f"{BUILD}/app/bench/pollis-bench"] + eal("pollis-db", CORES[1], bench_vdev.format(path)) + [
-            "--", "--ip", f"{KERNEL_IP}/24", "--server", f"{NODE_IP}:{PORT}", "--connections", "4", "--keys", str(keys), "--load",
-            "--value-size", str(value), "--mix", "50:50", "--warm-up", "0", "--requests", str(5 * keys), "--json", "--quiet", *options]
-        log_path = os.path.join(folder, "log")
-        started = []
-        try:
-            # What EAL says of the devices may come in the middle of the figures: both write what they have when a buffer is full.
-            with open(log_path, "w", encoding="utf-8") as log, open(os.path.join(folder, "bench"), "w+", encoding="utf-8") as out:
-                for who in ((node, bench) if node_first else (bench, node)):
-                    started.append(subprocess.Popen(who, stdin=subprocess.DEVNULL, stdout=log if who is node else out, stderr=log,
-                                                    preexec_fn=die_with_parent))
-                    wait_for_socket(path, started[-1])
-                the_node, the_bench = started if node_first else reversed(started)
-                status = the_bench.wait(timeout=60)
-                out.seek(0)
-                text = out.read()
-                check(status == 0, f"pollis-bench against {driver}: {text} {open(log_path, encoding='utf-8').read()}")
-                check_log(open(log_path, encoding="utf-8").read(), driver, "busy")
-                the_node.send_signal(signal.SIGTERM)
-                check(the_node.wait(timeout=15) == 0, f"clean exit on {driver}")
-                return json.loads(text[text.index("{"):])
-        finally:
-            for process in started:
-                if process.poll() is None:
-                    process.kill()
-                    process.wait()
+    def start_node(device):
+        return processes.serve("node", node_command(device, PAIR_MB, "--maxclients", 100))
 
+    def start_bench(device):
+        return processes.start("bench", generator_command(
+            device, PAIR_MB, "--connections", 4, "--keys", keys, "--load", "--value-size", value, "--mix", "50:50", "--warm-up", 0,
+            "--requests", 5 * keys, "--json", "--quiet", *options), stdout=subprocess.PIPE, text=True)
 
-def wait_for_socket(path, process):
-    wait_until(lambda: os.path.exists(path) or process.poll() is not None,
-               f"{process.args[0]} makes {path}", 30)
-    check(os.path.exists(path), f"{process.args[0]} ended without making {path}")
+    with Hugepages(HUGE_MB), Processes() as processes:
+        link = Link(processes.folder)
+        if driver == "net_vhost":
+            node, bench = start_node(link.vhost(*vhost_options)), start_bench(link.virtio())
+        else:
+            bench = start_bench(link.vhost(*vhost_options))
+            link.await_vhost(bench)
+            node = start_node(link.virtio())
+        text = bench.communicate(timeout=60)[0]
+        check(bench.returncode == 0, f"pollis-bench against {driver}: {text} {processes.log(bench)} {processes.log(node)}")
+        check_log(processes.log(node), driver, "busy")
+        check(processes.stop(node) == 0, f"clean exit on {driver}")
+        return json.loads(text[text.index("{"):])
 
 
 def test_net_tap_serves_the_kernel():
@@ -153,16 +130,15 @@ def test_net_af_xdp_of_an_old_dpdk_is_refused_without_hugepages():
 
 @pytest.mark.alone
 def test_net_vhost_serves_a_virtio_peer():
-    shared_memory_pair("net_vhost", "net_vhost0,iface={}", "net_virtio_user0,path={}", True)
+    shared_memory_pair("net_vhost")
 
 
 @pytest.mark.alone
 def test_net_virtio_user_serves_a_vhost_peer():
-    shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={}", False)
+    shared_memory_pair("net_virtio_user")
 
 
 @pytest.mark.alone
 def test_net_virtio_user_sends_and_receives_long_frames():
-    server = shared_memory_pair("net_virtio_user", "net_virtio_user0,path={}", "net_vhost0,iface={},tso=1", False,
-                                keys=200, value=100000, options=["--long-frames"])["server_growth"]
+    server = shared_memory_pair("net_virtio_user", ["tso=1"], keys=200, value=100000, options=["--long-frames"])["server_growth"]
     check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")

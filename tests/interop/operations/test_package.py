@@ -11,7 +11,7 @@ import subprocess
 import pytest
 import redis
 
-from lab import NODE_IP, ROOT, Hugepages, Missing, Node, check, require, run, shape, wait_until
+from lab import NODE_IP, ROOT, Hugepages, Node, check, require, run, shape, wait_until
 from lab.machine_copy import COPY, copy_machine, on_copy
 from lab.systemd_unit import Unit
 
@@ -91,9 +91,7 @@ def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
 def test_pollis_capture_records_the_packets_of_the_service():
     """A node with hugepages, whose folder is user pollis's, as the head of the unit says."""
     require("dpdk-dumpcap")
-    with Hugepages(512) as there:
-        if not there:
-            raise Missing("512 MB of hugepages cannot be reserved")
+    with Hugepages(512):
         _, manager = install()
         os.makedirs(f"{COPY}/dev/hugepages", exist_ok=True)
         run("mount", "-t", "hugetlbfs", "none", f"{COPY}/dev/hugepages")

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from lab import BUILD, NODE_IP, PORT, ROOT, Hugepages, Missing, Node, check, run, shape
+from lab import BUILD, NODE_IP, PORT, ROOT, Hugepages, Node, check, run, shape
 from lab.network import ETHTOOL_STXCSUM, offload_off
 from lab.resp import Connection
 from lab.shared import HOST_IP, Host
@@ -71,8 +71,6 @@ def test_the_service_uses_the_driver_net_af_xdp():
 
     config = prepare(f"ip {NODE_IP}/24", f"eal-args --lcores {shape().lcores()} --in-memory -m 320 "
                      "--no-pci --vdev net_af_xdp0,iface=node0")
-    with Hugepages(384) as there:
-        if not there:
-            raise Missing("384 MB of hugepages cannot be reserved")
+    with Hugepages(384):
         with Node(command=lambda _: [*as_service("net_af_xdp.conf"), config], prepare=veth_pair):
             check_ping(NODE_IP)

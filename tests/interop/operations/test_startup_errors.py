@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from lab import BUILD, Hugepages, Missing, Node, became, check, die_with_parent, run, wait_until
+from lab import BUILD, Hugepages, Node, became, check, die_with_parent, run, wait_until
 
 POLLIS = f"{BUILD}/app/pollis"
 EAL = ["--no-huge", "-m", "256", "--no-pci", "--file-prefix", f"pollis-e{os.getpid()}"]
@@ -165,9 +165,7 @@ def test_a_hugetlbfs_that_may_not_be_written_is_named():
     """There are hugepages, and a mounted hugetlbfs of root's."""
     point = os.path.abspath("huge")
     os.mkdir(point)
-    with Hugepages(256) as there:
-        if not there:
-            raise Missing("256 MB of hugepages cannot be reserved")
+    with Hugepages(256):
         run("mount", "-t", "hugetlbfs", "-o", "mode=755", "none", point)
         try:
             check_case(as_nobody(), ["-l", "0,1", "-m", "128", "--no-pci", "--file-prefix", EAL[-1], "--huge-dir", point, "--",

@@ -11,7 +11,7 @@ import tempfile
 
 import pytest
 
-from lab import ROOT, Hugepages, Missing, Node, check, require, run, wait_until
+from lab import ROOT, Hugepages, Node, check, require, run, wait_until
 
 TELEMETRY = "/usr/bin/dpdk-telemetry.py"
 HUGE_MB = 800
@@ -98,9 +98,7 @@ def test_a_node_without_shared_memory_says_that_it_cannot_be_captured():
 @pytest.mark.alone
 def test_scripts_capture_records_both_directions():
     require("dpdk-dumpcap")
-    with Hugepages(HUGE_MB) as there, tempfile.TemporaryDirectory(prefix="pollis-telemetry") as folder:
-        if not there:
-            raise Missing(f"{HUGE_MB} MB of hugepages cannot be reserved")
+    with Hugepages(HUGE_MB), tempfile.TemporaryDirectory(prefix="pollis-telemetry") as folder:
         huge_dir = f"{folder}/huge"
         os.mkdir(huge_dir)
         run("mount", "-t", "hugetlbfs", "none", huge_dir)

@@ -4,12 +4,12 @@
 """
 import dataclasses
 import random
-import threading
 import time
 
 import redis
 
 from lab import Cluster, Connection, Wires, check, run, wait_until
+from lab.background import Background
 
 VALUE = random.Random(1).randbytes(10000)  # nothing that a snapshot could compress
 BATCH = 100
@@ -36,24 +36,24 @@ class SlowSync:
                 f"{self.before_mb:.0f}, at most {self.most_mb:.0f}, afterwards {self.after_mb:.0f} MB")
 
 
-class SteadyWriter(threading.Thread):
+class SteadyWriter(Background):
     """Overwrites keys at so many megabytes a second until it is stopped."""
 
     def __init__(self, address: tuple[str, int], megabytes_per_s: float) -> None:
-        super().__init__(daemon=True)
-        self.address, self.stopping, self.written = address, threading.Event(), 0
+        super().__init__()
+        self.node, self.due, self.written = Connection(address, 30), time.monotonic(), 0
         self.per_beat = max(1, round(megabytes_per_s * 1e6 * BEAT_S / len(VALUE)))
 
-    def run(self) -> None:
-        due = time.monotonic()
-        with Connection(self.address, 30) as node:
-            while not self.stopping.is_set():
-                node.send(*[("SET", f"{{s}}w{(self.written + i) % 5000}", VALUE) for i in range(self.per_beat)])
-                for _ in range(self.per_beat):
-                    node.receive()
-                self.written += self.per_beat
-                due += BEAT_S
-                time.sleep(max(0.0, due - time.monotonic()))
+    def turn(self) -> None:
+        self.node.send(*[("SET", f"{{s}}w{(self.written + i) % 5000}", VALUE) for i in range(self.per_beat)])
+        for _ in range(self.per_beat):
+            self.node.receive()
+        self.written += self.per_beat
+        self.due += BEAT_S
+        time.sleep(max(0.0, self.due - time.monotonic()))
+
+    def hang_up(self) -> None:
+        self.node.close()
 
 
 def fill(address: tuple[str, int], megabytes: int) -> None:
@@ -98,8 +98,7 @@ def measure(primary, replicas, megabytes: int, mbit: int, write_mb_s: float, ver
 
         wait_until(in_sync, "the replicas are in sync", 30 + PATIENCE * len(replicas) * megabytes * 8 / mbit, every=0.2)
         seconds = time.monotonic() - begun
-        writer.stopping.set()
-        writer.join(timeout=60)
+        writer.stop()
 
         def offsets() -> set[int]:
             return {nodes[who].info("replication")["master_repl_offset"] for who in everybody}
