@@ -1,4 +1,5 @@
 """What pytest does around every live test. Each runs in a process of its own (pytest.ini)."""
+import gc
 import os
 import tempfile
 import threading
@@ -59,6 +60,10 @@ def pytest_collection_modifyitems(config, items):
         items=[item for item in items if not is_selected(item, part, rotation)])
     items[:] = [item for item in items if is_selected(item, part, rotation)]
     items.sort(key=limit, reverse=True)
+
+
+def pytest_collection_finish():
+    gc.freeze()  # or the collector of each forked test would copy all pages of this process
 
 
 @pytest.fixture(autouse=True)

@@ -21,7 +21,7 @@ from lab import process
 from lab.expect import check, wait_until
 from lab.network import Bridge, Namespace, Who, take_down_on_signals
 from lab.node import pollis_command
-from lab.resp import Connection, fields
+from lab.resp import Connection, Down, Refusal, fields
 from lab.settings import BUILD, shape
 from lab.stock import DEBIAN, find
 
@@ -195,6 +195,16 @@ class Cluster:
         with Connection(self.address(who), seconds) as connection:
             return connection.call(*arguments)
 
+    def text(self, who: Who, *arguments: str) -> str:
+        """A string reply, or "" if there is none. It is for polls: starting redis-cli for each
+        would take more processor time than the nodes do."""
+        if self.cli_options:
+            return self.cli(who, *arguments)
+        try:
+            return str(self.ask(who, *arguments, seconds=60).decode())
+        except (Down, Refusal):
+            return ""
+
     def create(self, *members: Who) -> None:
         """redis-cli --cluster create, without replicas."""
         nodes = members or self.everybody()
@@ -225,7 +235,7 @@ class Cluster:
     def await_primary(self, replica: Who, primary: Who) -> None:
         """Waits until the replica has turned to this primary. Its link may still be down."""
         wait_until(lambda: f"master_host:{self.address(primary)[0]}"
-                   in self.cli(replica, "INFO", "replication").split(),
+                   in self.text(replica, "INFO", "replication").split(),
                    f"{replica} replicates {primary}")
 
     def agree(self, *members: Who) -> bool:
@@ -237,16 +247,16 @@ class Cluster:
 
     def info(self, who: Who) -> dict[str, str]:
         """CLUSTER INFO."""
-        return fields(self.cli(who, "CLUSTER", "INFO"))
+        return fields(self.text(who, "CLUSTER", "INFO"))
 
     def counters(self, who: Who) -> dict[str, int]:
         """The numbers of INFO cluster."""
-        info = fields(self.cli(who, "INFO", "cluster"))
+        info = fields(self.text(who, "INFO", "cluster"))
         return {name: int(value) for name, value in info.items() if value.isdigit()}
 
     def nodes(self, who: Who) -> dict[str, Seen]:
         """CLUSTER NODES by endpoint, without the flag myself."""
-        rows = [line.split() for line in self.cli(who, "CLUSTER", "NODES").splitlines()]
+        rows = [line.split() for line in self.text(who, "CLUSTER", "NODES").splitlines()]
         return {row[1].split("@")[0]:
                 (row[0], frozenset(row[2].split(",")) - {"myself"}, row[6], tuple(row[8:]))
                 for row in rows if len(row) >= 8}

@@ -127,7 +127,7 @@ class Shards:
 
     def info(self, who: Who) -> dict[str, str]:
         """INFO replication and stats as a dict."""
-        lines = [line for section in ("replication", "stats") for line in self.lab.cli(who, "INFO", section).splitlines()]
+        lines = [line for section in ("replication", "stats") for line in self.lab.text(who, "INFO", section).splitlines()]
         return dict(line.split(":", 1) for line in lines if ":" in line)
 
     def shard_of(self, key: str) -> int:
