@@ -55,12 +55,12 @@ def meson_result(line: str, build: str) -> Result:
 
 
 def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
-                prefix: Sequence[str] = ()) -> list[Result]:
+                prefix: Sequence[str] = (), omitted: str = "brief") -> list[Result]:
     report = build / "meson-logs" / f"{suite}.json"
     report.unlink(missing_ok=True)
     log = logs / f"{suite}.{build.name}.log"
     argv = [*prefix, "meson", "test", "--no-rebuild", "--suite", suite, "--logbase", suite,
-            "--timeout-multiplier", "8"]
+            "--no-suite", omitted, "--timeout-multiplier", "16" if prefix else "8"]
     environment = {"CK_FORK": "yes" if build.name == "release" else "no",
                    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}
     status = run_logged(argv, log, build, environment)
@@ -90,7 +90,8 @@ def pytest_run(folder: pathlib.Path, arguments: Sequence[str], log: pathlib.Path
     report.unlink(missing_ok=True)
     argv = [sys.executable, "-m", "pytest", "-v", "--tb=short", "-o", "junit_logging=system-out",
             f"--junitxml={report}", *arguments]
-    status = run_logged(argv, log, folder, environment)
+    # Each worker and each twin scenario would otherwise compile all its modules again.
+    status = run_logged(argv, log, folder, {**environment, "PYTHONDONTWRITEBYTECODE": ""})
     if status == NO_TESTS_SELECTED and may_be_empty:
         return []
     cases = ElementTree.parse(report).iter("testcase") if report.exists() else ()

@@ -1,6 +1,7 @@
 """The steps of scripts/test, and which tier has which. scripts/test has installed their needs."""
 import argparse
 import collections
+import contextlib
 import json
 import os
 import pathlib
@@ -8,7 +9,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
@@ -19,7 +20,9 @@ LOGS = ROOT / "build" / "results"
 SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
 TIMES = LOGS / "times.txt"
 ONLY_SANITIZED_SUITES = ("unit", "pkt", "scenario", "fuzz-smoke")  # in the tier --all
-LIVE_JOBS = 2 * (os.cpu_count() or 1)  # live tests mostly wait
+LIVE_JOBS = 3 * (os.cpu_count() or 1)  # live tests mostly wait
+LONG_JOBS = 4 * (os.cpu_count() or 1)
+SANITIZED_JOBS = 2 * (os.cpu_count() or 1)
 IN_BACKGROUND = ("nice", "-n", "19")
 SLOWEST_SHOWN = 20
 ONE_OR_TWO = "(one or two)"  # shapes
@@ -61,19 +64,26 @@ class Run:
         return status == 0
 
     def build_release(self) -> bool:
-        """Only the first tier and --only SUITE run the programs of all suites from this build."""
-        options = self.options
-        if options.only in ONLY_SANITIZED_SUITES or not (options.all or options.long):
+        """Builds what the first step needs. Only the first tier and --only SUITE run the programs
+        of all suites from this build."""
+        if self.options.only in ONLY_SANITIZED_SUITES:
             return self.build("release")
-        return self.build("release", "build.ninja") and self.build("release", *release_targets())
+        return self.build_without("release", ONLY_SANITIZED_SUITES)
+
+    def build_sanitized_node(self) -> bool:
+        return self.build_without("asan", (*SUITES, "stress"))
+
+    def build_without(self, kind: str, suites: Sequence[str]) -> bool:
+        return self.build(kind, "build.ninja") and self.build(kind, *targets_without(kind, suites))
 
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
 
     def suites(self, kind: str, names: Sequence[str], prefix: Sequence[str] = ()) -> None:
+        omitted = "brief" if self.options.all else "full"
         for name in filter(self.wants, names):
             self.record(f"{name} ({kind})", time.monotonic(),
-                        meson_suite(ROOT / "build" / kind, name, LOGS, prefix))
+                        meson_suite(ROOT / "build" / kind, name, LOGS, prefix, omitted))
 
     def live(self, step: str, markers: str, *more: str, jobs: int = LIVE_JOBS,
              kind: str = "release", may_be_empty: bool = False) -> None:
@@ -97,39 +107,51 @@ class Run:
         if results or not may_be_empty:
             self.record(step, began, results)
 
-    def without_nodes(self, suites: Sequence[str]) -> None:
-        self.suites("release", (*suites, "stress"))
+    def stress(self) -> None:
+        """Real threads, which need the cores for themselves."""
+        self.suites("release", ("stress",))
         if self.wants("stress") and self.build("tsan", "stress"):
             self.suites("tsan", ("stress",))
 
+    @contextlib.contextmanager
+    def meanwhile(self, kind: str, suites: Sequence[str]) -> Iterator[None]:
+        """Simulators, builds and the suites of one build get the time that the block leaves."""
+        def work() -> None:
+            self.suites("release", ("sim",), IN_BACKGROUND)
+            self.build("tsan", "stress", prefix=IN_BACKGROUND)
+            if self.build(kind, prefix=IN_BACKGROUND):
+                self.suites(kind, suites, IN_BACKGROUND)
+
+        with ThreadPoolExecutor(max_workers=1) as background:
+            done = background.submit(work)
+            yield
+            done.result()
+
     def default_tier(self) -> None:
-        self.without_nodes(SUITES)
-        self.live("live", f"core and {ONE_OR_TWO}")
+        with self.meanwhile("release", ()):
+            self.live("live", f"core and {ONE_OR_TWO}")
+        self.suites("release", ONLY_SANITIZED_SUITES)
+        self.stress()
 
     def all_tier(self) -> None:
-        self.without_nodes(SUITES if self.options.only else ("sim",))
-        if self.options.only in SUITES and self.build("asan"):
-            self.suites("asan", SUITES)
-        if not self.wants("live"):
-            return
-        if self.options.only:
-            self.live("live", "not long and not alone")
-        else:
-            self.live_and_sanitized()
-        self.live("live-alone", "not long and alone", jobs=1)
-
-    def live_and_sanitized(self) -> None:
-        """The sanitized build and its suites get the processor time that live tests leave."""
         commit = long_parts.git("rev-parse", "HEAD") or "0"
-        with ThreadPoolExecutor(max_workers=1) as background:
-            built = background.submit(self.build, "asan", prefix=IN_BACKGROUND)
-            suites = background.submit(
-                lambda: self.suites("asan", SUITES if built.result() else (), IN_BACKGROUND))
+        if not self.build_sanitized_node():
+            return
+        with self.meanwhile("asan", ("sim", *ONLY_SANITIZED_SUITES)):
             self.live("live", f"not long and not alone and not {ONLY_SANITIZED}",
                       "--rotation", str(int(commit[:8], 16)))
-            if built.result():
-                self.live("live-asan", ONLY_SANITIZED, jobs=LIVE_JOBS - 1, kind="asan")
-            suites.result()
+            self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
+            self.live("live-alone", "not long and alone", jobs=1)
+        self.stress()
+
+    def one_suite(self) -> None:
+        self.suites("release", SUITES)
+        self.stress()
+        if self.options.only in SUITES and self.build("asan"):
+            self.suites("asan", SUITES)
+        if self.wants("live"):
+            self.live("live", "not long and not alone")
+            self.live("live-alone", "not long and alone", jobs=1)
 
     def lint(self) -> None:
         log, began = LOGS / "lint.log", time.monotonic()
@@ -138,7 +160,7 @@ class Run:
                                            detail=tail(log.read_text(errors="replace")))])
 
     def long_tests(self, step: str, *selection: str) -> None:
-        self.live(step, "long and not alone", *selection, jobs=2 * LIVE_JOBS, may_be_empty=True)
+        self.live(step, "long and not alone", *selection, jobs=LONG_JOBS, may_be_empty=True)
         self.live(f"{step}-alone", "long and alone", *selection, jobs=1, may_be_empty=True)
 
     def long_part(self, part: str) -> None:
@@ -149,8 +171,8 @@ class Run:
             self.live(part, "rotates")
         elif part != "sanitized":
             self.long_tests(part, "--part", part)
-        elif self.build("asan", "app/pollis"):
-            self.live(part, f"{SANITIZED} and also_in_two", kind="asan")
+        elif self.build_sanitized_node():
+            self.live(part, f"{SANITIZED} and also_in_two", jobs=SANITIZED_JOBS, kind="asan")
         verdicts = {result.verdict for result in self.results[first:]}
         if not verdicts:
             self.record(part, began, [Result(part, "failed", detail="no test was reported")])
@@ -165,13 +187,13 @@ class Run:
             self.long_part(part)
 
 
-def release_targets() -> list[str]:
-    """All programs and modules, except those that only ONLY_SANITIZED_SUITES run."""
-    build = ROOT / "build" / "release"
+def targets_without(kind: str, suites: Sequence[str]) -> list[str]:
+    """All programs and modules, except those that these suites run."""
+    build = ROOT / "build" / kind
     tests, targets = (json.loads(subprocess.check_output(["meson", "introspect", build, option]))
                       for option in ("--tests", "--targets"))
     omitted = {test["cmd"][0] for test in tests
-               if test["suite"][0].partition(":")[2] in ONLY_SANITIZED_SUITES}
+               if test["suite"][0].partition(":")[2] in suites}
     return [os.path.relpath(target["filename"][0], build) for target in targets
             if target["type"] in ("executable", "shared module") and target["build_by_default"]
             and target["filename"][0] not in omitted]
@@ -225,7 +247,9 @@ def main() -> int:
     LOGS.mkdir(parents=True)
     run = Run(options)
     if run.build_release():
-        if options.all:
+        if options.all and options.only:
+            run.one_suite()
+        elif options.all:
             run.all_tier()
         if options.long and run.wants("live"):
             run.long_tier()

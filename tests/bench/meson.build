@@ -1,7 +1,9 @@
 # Run by hand and by scripts/bench; the test only shows that they still run.
-bench_path = executable('bench_path', 'path.c', dependencies: [cmd_dep], c_args: march + whole, link_args: whole_link)
+bench_path = executable('bench_path', 'path.c', dependencies: [cmd_dep], c_args: march + whole, link_args: whole_link,
+  build_by_default: false) # linked as the node is, which takes long: scripts/build count builds it
+plain_path = executable('bench_path_plain', 'path.c', dependencies: [cmd_dep], c_args: march)
 foreach op : ['get', 'set', 'limit']
-  test('bench/path_' + op, bench_path, args: [op, '20000'], suite: 'unit', protocol: 'exitcode', timeout: 60)
+  test('bench/path_' + op, plain_path, args: [op, '20000'], suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach
 if not dpdk.found()
   subdir_done()

@@ -1,4 +1,5 @@
 # Simulators: virtual time, faults drawn from a seed.
+# scripts/test omits the suite full, and --all omits the suite brief, which has a part of its seeds.
 
 sim_tcp_pair = executable('sim_tcp_pair', files('tcp_pair.c'),
   dependencies: proto_dep,

@@ -9,6 +9,7 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
 
 sim_cluster = executable('sim_cluster', files('main.c', 'outage.c'), dependencies: sim_cluster_dep, c_args: march)
 seeds = get_option('b_sanitize') == 'none' ? '200' : '80'
-test('sim/cluster', sim_cluster, args: ['--seeds', seeds], suite: 'sim', timeout: 300)
+test('sim/cluster', sim_cluster, args: ['--seeds', seeds], suite: ['sim', 'full'], priority: 1, timeout: 300)
+test('sim/cluster_brief', sim_cluster, args: ['--seeds', '70'], suite: ['sim', 'brief'], timeout: 300)
 test('sim/cluster_outage', sim_cluster, args: ['--seeds', '3', '--nodes', '60', '--kill-third'], suite: 'sim', timeout: 300)
 test('sim/cluster_twice', sim_cluster, args: ['--seeds', '10', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)

@@ -29,7 +29,8 @@ sim_lossless = executable('sim_lossless',
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
   seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
-  test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: 'sim', timeout: 300)
+  test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: ['sim', 'full'], priority: 1, timeout: 300)
+  test('sim/node_brief', sim_node, args: ['--first', '22', '--seeds', '5'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
   foreach fault : ['aof', 'migration']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
@@ -44,7 +45,7 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lcores', sim_lcores, suite: 'sim', timeout: 120)
 endif
 if get_option('b_sanitize') == 'none'
-  test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
+  test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: ['sim', 'full'], timeout: 300)
   foreach fault : ['aof', 'migration']
     test('sim/node_twice_' + fault, sim_node, args: ['--fault', fault, '--seeds', '1', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
   endforeach
