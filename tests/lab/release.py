@@ -23,6 +23,17 @@ MODES = ((), ("--cluster-enabled", "yes"), ("--replicaof", KERNEL_IP, "1"), ("--
          ("--cluster-enabled", "yes", "--sync-replication", "yes"))
 FIELDS_OF_TRAFFIC = re.compile(r"(cmdstat|errorstat|latency_percentiles_usec)_")
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*")
+FIELD_FORMAT = re.compile(r'(?:"|\\n)([a-z][a-z0-9]*_\w+):%|[":,]([a-z][a-z0-9_]*)=%')
+PARSED_OPTION = re.compile(r'(?:add_argument\(|\t\{|(?:cmp|find_word)\([^"]*)"--([a-z][\w-]*)"'
+                           r'|\{"([a-z][\w-]*)", +\w+, +NULL')  # the latter is a row for getopt_long()
+PARSERS = {  # the sources that read a program's options, if the program is not its own source
+    "app/pollis": ("app/main.c", "app/env/launch.c", "app/env/config_load.c"),
+    "app/bench/pollis-bench": ("app/bench/options.c",),
+    "scripts/bench-growth": ("tests/bench/growth.py",),
+    "scripts/sim": ("tests/sim/cluster/main.c",),
+    "scripts/sim-node": ("tests/sim/node/main.c", "tests/sim/node/lossless/main.c"),
+    "scripts/test": ("scripts/lib/tiers.py",),
+}
 IN_2100_MS = 4102444800000
 WRITES = (
     "SET string text", "SET number 12345", f"SET mortal text PXAT {IN_2100_MS}", "RPUSH list a b 3",
@@ -117,6 +128,30 @@ def names_of_programs(tree: str, build: str) -> set[str]:
     programs |= {name: pathlib.Path(build, name) for name in PROGRAMS}
     return {f"program {name} {option}".strip() for name, path in programs.items()
             for option in ("", *options_of(path))}
+
+
+def names_in_sources(tree: str) -> set[str]:
+    """What neither a fresh node nor a help text shows: INFO fields of passing states, and the
+    options and words that the programs really parse."""
+    root, names = pathlib.Path(tree), set[str]()
+    for path in root.glob("app/**/*.c"):
+        if "\\r\\n" in (text := path.read_text()):
+            names |= {f"source field {field or part}" for field, part in FIELD_FORMAT.findall(text)}
+    for program, sources in PARSERS.items():
+        text = "".join(path.read_text() for source in sources for path in root.glob(source))
+        names |= {f"source {program} --{literal or row}"
+                  for literal, row in PARSED_OPTION.findall(text)}
+    for path in filter(pathlib.Path.is_file, root.glob("scripts/*")):
+        if re.match(r"#!.*sh\b", text := path.read_text()):
+            commands = re.findall(r"^([a-z][a-z| -]*)\)", text, re.MULTILINE)
+            names |= {f"source scripts/{path.name} {word}" for word in re.findall(r"[\w-]+", " ".join(commands))}
+    return names
+
+
+def with_sources(seen: set[str], tree: str) -> set[str]:
+    """Adds names_in_sources(), without the fields that a running node has shown."""
+    shown = {f"source field {name.split()[-1]}" for name in seen if name.split()[0].endswith("info")}
+    return seen | (names_in_sources(tree) - shown)
 
 
 # ---- files ----

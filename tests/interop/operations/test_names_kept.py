@@ -9,21 +9,25 @@ from lab import BUILD, ROOT, release
 RELEASES = sorted(release.RELEASES.iterdir())
 
 
-def check_kept(there, of_programs):
+def check_kept(there, *kinds):
     assert {"a8c1ccd", "463d54ff", "a426d8bf"} <= {folder.name for folder in RELEASES}
     for folder in RELEASES:
         released = {name for name in (folder / "names.txt").read_text().splitlines()
-                    if name.startswith("program ") == of_programs}
-        assert len(released) > 100
+                    if name.split()[0] in kinds}
+        assert len(released) > (50 if "source" in kinds else 100)
         assert sorted(released - there) == [], f"gone since {folder.name}"
 
 
 def test_released_fields_directives_and_commands_still_exist():
-    check_kept(release.names_of_node(BUILD), of_programs=False)
+    check_kept(release.names_of_node(BUILD), "command", "config", "info", "cluster-info")
 
 
 def test_released_scripts_and_options_still_exist():
-    check_kept(release.names_of_programs(ROOT, BUILD), of_programs=True)
+    check_kept(release.names_of_programs(ROOT, BUILD), "program")
+
+
+def test_released_names_that_only_the_sources_show_still_exist():
+    check_kept(release.names_in_sources(ROOT), "source")
 
 
 def ways_to_start(folder):
