@@ -89,6 +89,18 @@ slow_down(struct run *r)
 	scheduler_sleep(scheduler_random(FAULT_US));
 }
 
+static void
+await_writes(const struct run *r)
+{
+	const struct account *account = &r->ledger.accounts[0];
+	uint64_t until_us = scheduler_now_us() + RECOVER_US;
+	for (uint32_t sent = account->sent; account->acked <= sent && !violated();) {
+		if (scheduler_now_us() > until_us)
+			violate("%s refuses writes although its disk works again", r->victim->name);
+		scheduler_sleep(LOOK_US);
+	}
+}
+
 /* The fault may begin within a rewrite, and may end before the crash. */
 static void
 fail(struct run *r, bool *fault)
@@ -99,10 +111,16 @@ fail(struct run *r, bool *fault)
 	}
 	*fault = true;
 	volume_await_trap(r->victim, scheduler_random(scheduler_random(2) ? FAULT_US : LOOK_US));
+	/* As in Redis, a primary exits only with appendfsync always. Otherwise it refuses writes. */
+	bool recovers = is_primary(r) && !r->ledger.syncs_always;
+	if (recovers && volume_has_exited(r->victim))
+		violate("%s exits because of its disk", r->victim->name);
 	if (volume_has_exited(r->victim) || scheduler_random(3) == 0)
 		return;
 	*fault = false;
 	volume_await_trap(r->victim, scheduler_random(2 * FAULT_US));
+	if (recovers && scheduler_random(2) == 0)
+		await_writes(r);
 }
 
 static void
