@@ -1,4 +1,5 @@
 """What a test needs of the machine. Where it is missing, the test is skipped; in CI it fails."""
+import math
 import os
 import shutil
 
@@ -26,20 +27,24 @@ def npm_modules() -> str:
     return folder
 
 
+def meminfo(name: str) -> int:
+    with open("/proc/meminfo", encoding="ascii") as f:
+        return next((int(line.split()[1]) for line in f if line.startswith(f"{name}:")), 0)
+
+
 class Hugepages:
     """Reserves what is lacking of so many free megabytes while the block runs, or raises Missing."""
 
-    PAGE_MB = 2
     PATH = "/proc/sys/vm/nr_hugepages"
 
     def __init__(self, megabytes: int) -> None:
-        self.pages = megabytes // self.PAGE_MB
+        self.megabytes = megabytes
+        self.pages = math.ceil(megabytes * 1024 / (meminfo("Hugepagesize") or 1))
         self.before: int | None = None
 
     @staticmethod
     def free() -> int:
-        with open("/proc/meminfo", encoding="ascii") as f:
-            return next((int(line.split()[1]) for line in f if line.startswith("HugePages_Free:")), 0)
+        return meminfo("HugePages_Free")
 
     def write(self, pages: int) -> None:
         try:
@@ -56,7 +61,7 @@ class Hugepages:
             self.write(before + missing)
         if self.free() < self.pages:
             self.__exit__()
-            raise Missing(f"{self.pages * self.PAGE_MB} MB of hugepages cannot be reserved")
+            raise Missing(f"{self.megabytes} MB of hugepages cannot be reserved")
 
     def __exit__(self, *_: object) -> None:
         if self.before is not None:

@@ -18,13 +18,14 @@ import tempfile
 from collections.abc import Callable, Sequence
 from typing import Any, Self
 
-import redis
-
 from lab import process
 from lab.expect import check
 from lab.network import Namespace, take_down_on_signals
 from lab.resp import fields
 from lab.settings import BUILD, PORT, shape
+
+with contextlib.suppress(ImportError):  # scripts/bench works without it
+    import redis
 
 NODE_IP, KERNEL_IP = "10.77.0.2", "10.77.0.1"
 

@@ -1,4 +1,7 @@
 """A minimal RESP client, and replies as they came."""
+from __future__ import annotations
+
+import contextlib
 import os
 import socket
 import ssl
@@ -6,7 +9,8 @@ import struct
 from collections.abc import Sequence
 from typing import Any, Self
 
-import redis
+with contextlib.suppress(ImportError):  # scripts/bench works without it
+    import redis
 
 ANSWER_S = 2.0
 CONNECT_S = 0.7  # or a quarter of a longer time limit: a lost SYN is sent again after a second

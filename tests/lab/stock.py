@@ -1,4 +1,7 @@
 """The stock servers that tests compare with, by version."""
+from __future__ import annotations
+
+import contextlib
 import functools
 import os
 import shutil
@@ -6,12 +9,13 @@ import socket
 import subprocess
 from typing import NamedTuple
 
-import redis
-
 from lab.expect import check, wait_until
 from lab.needs import Missing
 from lab.process import die_with_parent, run
 from lab.settings import CACHE
+
+with contextlib.suppress(ImportError):  # scripts/bench works without it
+    import redis
 
 DEBIAN = "redis-7.0"
 CURRENT = ("valkey-9.1", "redis-8.8")

@@ -39,6 +39,8 @@ class SlowSync:
 class SteadyWriter(Background):
     """Overwrites keys at so many megabytes a second until it is stopped."""
 
+    stop_s = 60
+
     def __init__(self, address: tuple[str, int], megabytes_per_s: float) -> None:
         super().__init__()
         self.node, self.due, self.written = Connection(address, 30), time.monotonic(), 0
