@@ -36,9 +36,15 @@ def test_with_current_peers(tell, version):
 
 @pytest.mark.long
 @pytest.mark.shapes("three")
-@parameters(runner.cases(STORIES.values()))
+@parameters(runner.cases(tell for tell in STORIES.values() if not tell.quick))
 def test_scenario(tell, version):
     runner.verify(tell, shape().name, version)
+
+
+@pytest.mark.long
+@parameters(runner.cases(QUICK))
+def test_quick_scenario_with_three_lcores(tell, version):
+    runner.verify(tell, "three", version)
 
 
 @pytest.fixture
