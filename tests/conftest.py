@@ -89,6 +89,13 @@ def private_directory(monkeypatch):
 
 
 @pytest.fixture(autouse=True)
+def processor_time(record_property):
+    """Notes in the report what the test and its servers cost. The sum decides how long a run takes."""
+    yield
+    record_property("processor_seconds", round(sum(os.times()[:4]), 1))
+
+
+@pytest.fixture(autouse=True)
 def stall_watch(record_property):
     """Notes in the report when the whole machine paused, as virtual machines do."""
     def watch():

@@ -1,5 +1,7 @@
 # Everything here passes without root, hugepages and a NIC, and needs no Python package.
 # The live tests are run by pytest.
+check = declare_dependency(dependencies: check,
+  compile_args: '-include' + meson.current_source_dir() / 'unit/quick_check.h')
 subdir('unit')
 subdir('pkt')
 subdir('history')
