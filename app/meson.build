@@ -1,5 +1,6 @@
 # Everything below may include <rte_*.h>. A later -march wins over the corei7 of libdpdk.pc.
-dpdk_args = march + ['-DALLOW_EXPERIMENTAL_API']
+dpdk_args = march + ['-DALLOW_EXPERIMENTAL_API',
+  '-include' + meson.current_source_dir() / 'env/few_intrinsics.h']
 
 subdir('env')
 subdir('port')
