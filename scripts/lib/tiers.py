@@ -1,7 +1,6 @@
 """The steps of scripts/test, and which tier has which. scripts/test has installed their needs."""
 import argparse
 import collections
-import contextlib
 import json
 import os
 import pathlib
@@ -9,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
@@ -18,6 +17,7 @@ from results import Result, meson_suite, pytest_run, run_logged, tail
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
 SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
+ALL_SUITES = (*SUITES, "stress")
 TIMES = LOGS / "times.txt"
 ONLY_SANITIZED_SUITES = ("unit", "pkt", "scenario", "fuzz-smoke")  # in the tier --all
 LIVE_JOBS = 3 * (os.cpu_count() or 1)  # live tests mostly wait
@@ -64,17 +64,16 @@ class Run:
         return status == 0
 
     def build_release(self) -> bool:
-        """Builds what the first step needs. Only the first tier and --only SUITE run the programs
-        of all suites from this build."""
+        """Builds what the first step needs."""
         if self.options.only in ONLY_SANITIZED_SUITES:
             return self.build("release")
-        return self.build_without("release", ONLY_SANITIZED_SUITES)
+        if self.options.only or self.options.long:
+            return self.build_without("release", ONLY_SANITIZED_SUITES)
+        return self.build_without("release", ALL_SUITES)
 
-    def build_sanitized_node(self) -> bool:
-        return self.build_without("asan", (*SUITES, "stress"))
-
-    def build_without(self, kind: str, suites: Sequence[str]) -> bool:
-        return self.build(kind, "build.ninja") and self.build(kind, *targets_without(kind, suites))
+    def build_without(self, kind: str, suites: Sequence[str], prefix: Sequence[str] = ()) -> bool:
+        return (self.build(kind, "build.ninja", prefix=prefix)
+                and self.build(kind, *targets_without(kind, suites), prefix=prefix))
 
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
@@ -113,35 +112,34 @@ class Run:
         if self.wants("stress") and self.build("tsan", "stress"):
             self.suites("tsan", ("stress",))
 
-    @contextlib.contextmanager
-    def meanwhile(self, kind: str, suites: Sequence[str]) -> Iterator[None]:
-        """Simulators, builds and the suites of one build get the time that the block leaves."""
-        def work() -> None:
+    def in_background(self, kind: str, suites: Sequence[str]) -> None:
+        """The simulators, the builds and the suites of one build get the processor time that live
+        tests leave."""
+        if self.build_without("release", ONLY_SANITIZED_SUITES, IN_BACKGROUND):
             self.suites("release", ("sim",), IN_BACKGROUND)
-            self.build("tsan", "stress", prefix=IN_BACKGROUND)
-            if self.build(kind, prefix=IN_BACKGROUND):
-                self.suites(kind, suites, IN_BACKGROUND)
-
-        with ThreadPoolExecutor(max_workers=1) as background:
-            done = background.submit(work)
-            yield
-            done.result()
+        self.build("tsan", "stress", prefix=IN_BACKGROUND)
+        if self.build(kind, prefix=IN_BACKGROUND):
+            self.suites(kind, suites, IN_BACKGROUND)
 
     def default_tier(self) -> None:
-        with self.meanwhile("release", ()):
+        with ThreadPoolExecutor(max_workers=1) as background:
+            rest = background.submit(self.in_background, "release", ())
             self.live("live", f"core and {ONE_OR_TWO}")
+            rest.result()
         self.suites("release", ONLY_SANITIZED_SUITES)
         self.stress()
 
     def all_tier(self) -> None:
         commit = long_parts.git("rev-parse", "HEAD") or "0"
-        if not self.build_sanitized_node():
-            return
-        with self.meanwhile("asan", ("sim", *ONLY_SANITIZED_SUITES)):
+        with ThreadPoolExecutor(max_workers=1) as background:
+            sanitized_node = background.submit(self.build_without, "asan", ALL_SUITES, IN_BACKGROUND)
+            rest = background.submit(self.in_background, "asan", ("sim", *ONLY_SANITIZED_SUITES))
             self.live("live", f"not long and not alone and not {ONLY_SANITIZED}",
                       "--rotation", str(int(commit[:8], 16)))
-            self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
+            if sanitized_node.result():
+                self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
             self.live("live-alone", "not long and alone", jobs=1)
+            rest.result()
         self.stress()
 
     def one_suite(self) -> None:
@@ -171,7 +169,7 @@ class Run:
             self.live(part, "rotates")
         elif part != "sanitized":
             self.long_tests(part, "--part", part)
-        elif self.build_sanitized_node():
+        elif self.build_without("asan", ALL_SUITES):
             self.live(part, f"{SANITIZED} and also_in_two", jobs=SANITIZED_JOBS, kind="asan")
         verdicts = {result.verdict for result in self.results[first:]}
         if not verdicts:
@@ -220,7 +218,7 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test", add_help=False, allow_abbrev=False)
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--long", action="store_true")
-    parser.add_argument("--only", choices=(*SUITES, "stress", "live", "planted"))
+    parser.add_argument("--only", choices=(*ALL_SUITES, "live", "planted"))
     parser.add_argument("--shape", choices=("one", "two", "three", "queues"))
     parser.add_argument("--match", default="")
     parser.add_argument("--part", choices=long_parts.PARTS, action="append")
