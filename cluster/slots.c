@@ -45,11 +45,16 @@ struct taking { /* what one claim took */
 };
 
 static bool
-is_given_away(const struct cluster *c, uint16_t slot)
+is_offered(const struct cluster *c, unsigned slot)
 {
 	const struct cluster_facts *facts = c->facts;
-	return c->migrating_to[slot] != NODE_NONE ||
-	       (facts->is_given != NULL && facts->is_given(facts->given_owner, slot));
+	return facts->is_given != NULL && facts->is_given(facts->given_owner, slot);
+}
+
+static bool
+is_given_away(const struct cluster *c, uint16_t slot)
+{
+	return c->migrating_to[slot] != NODE_NONE || is_offered(c, slot);
 }
 
 static void
@@ -375,6 +380,9 @@ slots_on_load(struct cluster *c, struct effects *out)
 		uint32_t owner = c->owner[slot];
 		if (slots_key_count(c, (uint16_t)slot) == 0 || owner == 0 ||
 		    c->importing_from[slot] != NODE_NONE)
+			continue;
+		/* Its claim may have come after the count. The migration deletes the keys. */
+		if (owner != NODE_NONE && is_offered(c, slot))
 			continue;
 		if (owner == NODE_NONE)
 			slots_assign(c, (uint16_t)slot, 0, out);

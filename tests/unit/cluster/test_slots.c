@@ -337,6 +337,25 @@ START_TEST(keys_found_at_a_start_open_or_take_their_slot)
 }
 END_TEST
 
+static bool
+offers_slot_15(const void *owner, unsigned slot)
+{
+	(void)owner;
+	return slot == 15;
+}
+
+START_TEST(keys_of_a_slot_that_has_migrated_do_not_open_it)
+{
+	struct land l = land_new();
+	l.h->facts.is_given = offers_slot_15;
+	l.h->keys[15] = l.h->keys[16] = 1;
+	node_fixture_step(l.h, &(struct cluster_event){.kind = CLUSTER_LOADED});
+	ck_assert_uint_eq(l.h->c->importing_from[15], NODE_NONE);
+	ck_assert_uint_eq(l.h->c->importing_from[16], l.b);
+	node_fixture_free(l.h);
+}
+END_TEST
+
 START_TEST(every_word_has_a_name)
 {
 	for (unsigned i = 0; i < UPDATE_REFUSAL_COUNT; i++)
@@ -378,6 +397,7 @@ main(void)
 		the_importer_goes_on_with_the_heir_of_its_source, update_is_taken_if_it_is_news,
 		settling_an_imported_slot_raises_our_epoch_and_is_told,
 		settling_our_last_slot_on_another_makes_us_its_replica,
-		keys_found_at_a_start_open_or_take_their_slot, every_word_has_a_name,
+		keys_found_at_a_start_open_or_take_their_slot,
+		keys_of_a_slot_that_has_migrated_do_not_open_it, every_word_has_a_name,
 		a_stale_frame_is_answered_by_three_updates_at_most);
 }
