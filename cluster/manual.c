@@ -113,7 +113,7 @@ bool
 manual_is_paused(const struct cluster *c)
 {
 	return c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused &&
-	       !c->facts->sync.holds_lease;
+	       !c->facts->sync.holds_lease && c->takeover.state != TAKEOVER_SAVING; /* M3 */
 }
 
 static void

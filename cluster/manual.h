@@ -9,6 +9,8 @@
  * M1  The offset that we announce is final: PAUSED is not set before facts.writes_paused says that
  *     every data lcore has stopped.
  * M2  Each state but IDLE ends at deadline_ms, and the pause of writes with it.
+ * M3  PAUSED is not set while a claim of imported slots is being saved. Our frames lack those slots
+ *     until then, so the replica would take only the others, and split the shard.
  */
 #pragma once
 #include <stdbool.h>

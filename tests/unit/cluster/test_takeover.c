@@ -70,6 +70,22 @@ START_TEST(a_claim_that_is_saved_too_late_is_withdrawn)
 }
 END_TEST
 
+START_TEST(a_manual_failover_gets_its_offset_together_with_the_claimed_slots)
+{
+	begin();
+	uint32_t replica = node_fixture_replica(h, 'r', 0);
+	node_fixture_settle(h);
+	ask(10, 12, UINT64_MAX);
+	h->facts.writes_paused = true;
+	node_fixture_frame(h, BUS_MFSTART, replica);
+	node_fixture_deliver(h, replica);
+	ck_assert(h->c->manual.state == MANUAL_PAUSED_FOR && !h->c->manual.announced);
+	node_fixture_saved(h);
+	node_fixture_tick(h, 1);
+	ck_assert(h->c->manual.announced && slot_bitmap_has(&h->c->durable.slots, 12));
+}
+END_TEST
+
 START_TEST(each_takeover_has_an_epoch_of_its_own)
 {
 	begin();
@@ -159,6 +175,7 @@ main(void)
 {
 	return RUN_CASES(
 		"takeover", slots_are_announced_and_served_only_after_the_save,
+		a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 		a_claim_that_is_saved_too_late_is_withdrawn, each_takeover_has_an_epoch_of_its_own,
 		the_new_epoch_is_above_one_that_the_source_has_told, a_refusal_claims_nothing,
 		a_takeover_waits_while_the_node_cannot_serve_but_not_beyond_its_deadline,
