@@ -35,7 +35,8 @@ struct scan_options {
 bool take_scan_options(const struct call *call, uint32_t first, struct scan_options *out,
 		       struct resp_writer *w);
 /* Sets a key of the selected database to the value and expiry of e, which must be another key's
- * entry. Without memory it replies and returns false. */
-bool put_copy(struct server *server, struct span name, const struct entry *e,
+ * entry. moves says that the caller deletes that key next, so the value need not be copied. Without
+ * memory it replies and returns false. */
+bool put_copy(struct server *server, struct span name, const struct entry *e, bool moves,
 	      struct resp_writer *w);
 const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */

@@ -1,6 +1,8 @@
 /* app/store/blob.c - one piece of memory per value: count, length, bytes. */
 #include "app/store/blob.h"
 
+#include <string.h>
+
 #include "proto/base/assert.h"
 
 /* A string that grows gets as much spare room as it is long, up to this: redis-server's rule. */
@@ -16,6 +18,15 @@ blob_create(struct allocator *a, size_t len)
 	blob->room = 0;
 	blob->len = len;
 	return blob;
+}
+
+struct blob *
+blob_copy(struct allocator *a, const struct blob *blob)
+{
+	struct blob *copy = blob_create(a, blob->len);
+	if (copy != NULL)
+		memcpy(copy->bytes, blob->bytes, blob->len);
+	return copy;
 }
 
 struct blob *

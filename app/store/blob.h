@@ -6,6 +6,7 @@
 /* Returns a blob with one reference, whose bytes the caller fills, or NULL if there is no
  * memory. */
 struct blob *blob_create(struct allocator *a, size_t len);
+struct blob *blob_copy(struct allocator *a, const struct blob *blob); /* NULL: no memory */
 /* Lengthens a blob that has one reference to len, and returns it; the caller fills the new bytes.
  * If it has to move it gets spare room, so that appending does not copy it each time. Without
  * memory it returns NULL, and the blob is unchanged. */

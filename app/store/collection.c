@@ -666,6 +666,33 @@ collection_check(const struct collection *c)
 	ASSERT(c->items.count == 0 || c->items.count == c->scores.count);
 }
 
+/* ---- copying ---- */
+
+/* A zset's second tree is built anew, so that both trees have the same blobs again. */
+static bool
+unshare(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+{
+	if (c->type == VALUE_ZSET) {
+		bool small = is_small_zset(c);
+		tree_release(a, &c->items);
+		return tree_unshare(a, &c->scores) && (small || find_by_name(a, rules, c));
+	}
+	if (c->type == VALUE_STREAM && !stream_unshare_groups(a, stream_of(c)))
+		return false;
+	return tree_unshare(a, &c->items) && (!c->timed || unshare(a, rules, c->times));
+}
+
+struct collection *
+collection_copy(struct allocator *a, const struct collection_rules *rules,
+		const struct collection *c)
+{
+	struct collection *copy = collection_ref(a, c);
+	if (copy == NULL || unshare(a, rules, copy))
+		return copy;
+	collection_destroy(a, copy);
+	return NULL;
+}
+
 /* ---- lazy freeing ---- */
 
 /* The pointer to the next collection is stored in place of this one's count. */

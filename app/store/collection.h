@@ -93,6 +93,9 @@ size_t collection_memory_about(const struct allocator *a, const struct collectio
 /* Returns another reference to the same items, or NULL if there is no memory. They are shared until
  * one of the two changes, so a must be c's allocator. Release it with collection_destroy(). */
 struct collection *collection_ref(struct allocator *a, const struct collection *c);
+/* The same for a copy that shares nothing, and so takes as much memory as it will after a load. */
+struct collection *collection_copy(struct allocator *a, const struct collection_rules *rules,
+				   const struct collection *c);
 void collection_check(const struct collection *c);
 
 /* Returns the tree with all items in their order: scores of a zset, items of others. */

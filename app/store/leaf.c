@@ -429,18 +429,45 @@ move_blob(struct allocator *a, struct blob *blob, uint8_t *at)
 	return true;
 }
 
-unsigned
-leaf_move_blobs(struct allocator *a, struct tree_node *leaf)
+static bool
+fails_to_own_blob(struct allocator *a, struct blob *blob, uint8_t *at)
+{
+	if (blob == NULL || !references_are_shared(&blob->references))
+		return false;
+	void *copy = blob_copy(a, blob);
+	if (copy == NULL)
+		return true;
+	memcpy(at, &copy, sizeof(copy));
+	blob_release(a, blob);
+	return false;
+}
+
+/* Returns how often replace has returned true. */
+static unsigned
+replace_blobs(struct allocator *a, struct tree_node *leaf,
+	      bool (*replace)(struct allocator *a, struct blob *blob, uint8_t *at))
 {
 	unsigned count = 0;
 	struct leaf_walk w = {0};
 	for (size_t skip = 0; leaf->had_blobs && leaf_walk(leaf, &w); skip = w.skip) {
 		uint8_t *at = texts_at(leaf, leaf_lengths_at(leaf, w.next - 1), skip);
 		size_t name = w.item.name_blob != NULL ? sizeof(void *) : w.item.name.len;
-		count += move_blob(a, w.item.name_blob, at);
-		count += move_blob(a, w.item.value_blob, at + name);
+		count += replace(a, w.item.name_blob, at);
+		count += replace(a, w.item.value_blob, at + name);
 	}
 	return count;
+}
+
+unsigned
+leaf_move_blobs(struct allocator *a, struct tree_node *leaf)
+{
+	return replace_blobs(a, leaf, move_blob);
+}
+
+bool
+leaf_own_blobs(struct allocator *a, struct tree_node *leaf)
+{
+	return replace_blobs(a, leaf, fails_to_own_blob) == 0;
 }
 
 void

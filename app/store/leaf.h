@@ -184,6 +184,8 @@ void leaf_ref_blobs(const struct tree_node *leaf);
 unsigned leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
 /* Offers the blobs that have no other reference to allocator.move, and returns their number. */
 unsigned leaf_move_blobs(struct allocator *a, struct tree_node *leaf);
+/* Replaces the other blobs with copies. Returns false if there was no memory for one. */
+bool leaf_own_blobs(struct allocator *a, struct tree_node *leaf);
 /* Writes the value blobs of count items to out, and prefetches them. All must be blobs. */
 void leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		      const struct blob **out);

@@ -13,7 +13,7 @@
  *     for it.
  * R3  When memory is refused nothing has changed. Only stream_trim() may have done a part, and
  *     returns how much.
- * The last node has room for more entries, so XADD copies it only if a snapshot or a copy holds it.
+ * The last node has room for more entries, so XADD copies it only if a snapshot holds it.
  */
 #pragma once
 #include "app/store/collection.h"
@@ -62,6 +62,7 @@ stream_of(struct collection *c) /* NULL gives NULL */
 struct stream_value *stream_create(struct allocator *a);
 bool stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *steps);
 struct stream_value *stream_ref(struct allocator *a, const struct stream_value *s);
+bool stream_unshare_groups(struct allocator *a, struct stream_value *s);
 size_t stream_memory(const struct allocator *a, const struct stream_value *s);
 size_t stream_memory_about(const struct stream_value *s);
 void stream_check(const struct stream_value *s);

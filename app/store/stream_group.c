@@ -1,7 +1,7 @@
 /* app/store/stream_group.c - keys of pending entries consist of the group's or consumer's number
  * and the ID's time in steps of about a second, so that most searches need not compare names, which
  * are whole IDs. Rejected: a tree for each group and consumer. Each would cost memory while it is
- * empty, and a reference whenever a snapshot or COPY takes the stream. */
+ * empty, and a reference whenever a snapshot takes the stream. */
 #include "app/store/stream_group.h"
 
 #include <string.h>
@@ -77,6 +77,17 @@ stream_groups_ref(const struct stream_value *s)
 	trees_of(s, trees);
 	for (unsigned i = 0; i < TREES; i++)
 		tree_ref(trees[i]);
+}
+
+bool
+stream_unshare_groups(struct allocator *a, struct stream_value *s)
+{
+	struct tree *trees[TREES];
+	trees_of(s, trees);
+	for (unsigned i = 0; i < TREES; i++)
+		if (!tree_unshare(a, trees[i]))
+			return false;
+	return true;
 }
 
 bool

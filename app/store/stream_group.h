@@ -9,7 +9,7 @@
  *     owned           consumer, entry's ID
  *     by_time         group, time of delivery, entry's ID
  *
- * All groups of a stream share these six trees, so a snapshot or COPY takes six references
+ * All groups of a stream share these six trees, so a snapshot takes six references
  * however many groups there are. Groups and consumers have numbers; the items of one are
  * neighbours in a tree, and their count is the difference of two ranks.
  *

@@ -860,6 +860,18 @@ tree_ref(const struct tree *t)
 }
 
 bool
+tree_unshare(struct allocator *a, struct tree *t)
+{
+	struct tree_cursor c;
+	for (uint64_t rank = 0; t->root != NULL && rank < t->count; rank += c.at[0].node->count) {
+		tree_seek(t, rank, &c);
+		if (!tree_own(a, t, &c) || !leaf_own_blobs(a, c.at[0].node))
+			return false;
+	}
+	return true;
+}
+
+bool
 tree_release_some(struct allocator *a, struct tree *t, unsigned *steps)
 {
 	while (t->root != NULL && *steps > 0) {

@@ -103,6 +103,8 @@ void tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob);
 
 /* Returns another reference to the sequence as it is now (T2), to be released like any tree. */
 struct tree tree_ref(const struct tree *t);
+/* Copies all nodes and blobs that have other references. Returns false if there is no memory. */
+bool tree_unshare(struct allocator *a, struct tree *t);
 /* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts as
  * several nodes. Returns true if the tree is empty. */
 bool tree_release_some(struct allocator *a, struct tree *t, unsigned *steps);

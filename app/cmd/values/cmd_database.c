@@ -122,7 +122,7 @@ cmd_swapdb(struct server *server, struct call *call, struct resp_writer *w)
 struct target {
 	int64_t db;
 	struct span name;
-	bool replace;
+	bool replace, moves;
 };
 
 /* Copies the call's first key to the target, and returns true if it has. Otherwise it has replied.
@@ -133,7 +133,7 @@ copy_to(struct server *server, struct call *call, const struct entry *from, cons
 {
 	keyspace_select(server->keys, (uint32_t)to->db);
 	bool refused = from == NULL || (use_key_named(server, to->name) != NULL && !to->replace);
-	bool copied = !refused && put_copy(server, to->name, from, w);
+	bool copied = !refused && put_copy(server, to->name, from, to->moves, w);
 	if (refused)
 		resp_integer(w, 0);
 	if (copied && to->db != call->session->db)
@@ -164,7 +164,7 @@ check_target(const struct call *call, const struct target *to, struct resp_write
 void
 cmd_move(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct target to = {.name = call->argv[1]};
+	struct target to = {.name = call->argv[1], .moves = true};
 	if (!check_mode(server, "MOVE", w) || !take_int(call->argv[2], &to.db, w) ||
 	    !check_database(server, to.db, w) || !check_target(call, &to, w) ||
 	    !copy_to(server, call, use_key(server, &call->key), &to, w))

@@ -16,27 +16,40 @@
 
 /* ---- RENAME ---- */
 
-/* The copy shares a long string, or the nodes of a collection, with the original until one of them
- * changes. */
 static enum key_result
-put_value(struct server *server, const struct key *to, const struct entry *e)
+put_long_string(struct server *server, const struct key *to, const struct entry *e, bool moves)
+{
+	struct blob *blob =
+		moves ? blob_ref(entry_blob(e)) : blob_copy(server->data, entry_blob(e));
+	if (blob == NULL)
+		return KEY_FULL;
+	enum key_result result = keyspace_put_blob(server->keys, to, blob, entry_expire_ms(e));
+	blob_release(server->data, blob);
+	return result;
+}
+
+/* Two keys never go on sharing a value. A file or a replica would need its memory twice. */
+static enum key_result
+put_value(struct server *server, const struct key *to, const struct entry *e, bool moves)
 {
 	const struct collection *c = entry_collection(e);
 	uint64_t expire_ms = entry_expire_ms(e);
 	if (entry_blob(e) != NULL)
-		return keyspace_put_blob(server->keys, to, entry_blob(e), expire_ms);
+		return put_long_string(server, to, e, moves);
 	if (c == NULL)
 		return keyspace_put(server->keys, to, entry_value(e), expire_ms);
-	struct collection *copy = collection_ref(server->data, c);
+	struct collection *copy = moves ? collection_ref(server->data, c)
+					: collection_copy(server->data, &server->rules, c);
 	return copy != NULL ? keyspace_put_collection(server->keys, to, copy, expire_ms) : KEY_FULL;
 }
 
 bool
-put_copy(struct server *server, struct span name, const struct entry *e, struct resp_writer *w)
+put_copy(struct server *server, struct span name, const struct entry *e, bool moves,
+	 struct resp_writer *w)
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
-	bool done = put_value(server, &key, e) == KEY_OK;
+	bool done = put_value(server, &key, e, moves) == KEY_OK;
 	if (done) /* as in Redis it is a new key, whatever it replaces */
 		keyspace_find(server->keys, &key, 0)->access = access_first(&server->access);
 	else
@@ -49,7 +62,7 @@ static bool
 rename_key(struct server *server, struct call *call, const struct entry *from,
 	   struct resp_writer *w)
 {
-	if (!put_copy(server, call->argv[2], from, w))
+	if (!put_copy(server, call->argv[2], from, true, w))
 		return false;
 	struct keyspace *keys = server->keys;
 	keyspace_delete(keys, &call->key, server->unix_ms);

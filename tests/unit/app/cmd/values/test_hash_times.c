@@ -308,7 +308,7 @@ START_TEST(fields_go_when_their_time_is_over_and_the_last_takes_the_key)
 }
 END_TEST
 
-/* The hash shares its nodes with a copy, so that every change allocates. */
+/* The hash shares its nodes with a snapshot, so that every change allocates. */
 START_TEST(a_change_that_finds_no_memory_replies_with_an_error)
 {
 	static const char *const changes[] = {"HGETDEL h FIELDS 1 a", "HGETEX h EX 0 FIELDS 1 a",
@@ -321,13 +321,17 @@ START_TEST(a_change_that_finds_no_memory_replies_with_an_error)
 			struct server_group group;
 			session_fixture_open_group(&t, &group, 1);
 			session_fixture_line(&t, "HSET h a 1 b 2");
-			session_fixture_line(&t, "COPY h other");
+			struct keyspace *keys = t.server->keys;
+			struct key key;
+			keyspace_key(keys, SPAN("h"), &key);
+			struct entry *shared = keyspace_ref(keys, keyspace_find(keys, &key, 0));
 			t.memory.refuse_in = n;
 			refused = strstr(session_fixture_line(&t, changes[i]), "-OOM") != NULL;
 			t.memory.refuse_in = 0;
 			const char *ttl = session_fixture_line(&t, "HTTL h FIELDS 1 a");
 			ck_assert_int_eq(strcmp(ttl, "*1\r\n:-1\r\n") == 0, refused);
 			ck_assert(refused || n > 1);
+			keyspace_unref(keys, shared);
 			session_fixture_close_group(&t, &group);
 		}
 	}
