@@ -17,6 +17,7 @@
 #define STEP_BYTES  32768
 /* Nearly every key takes more bytes of a file, together with its value. */
 #define RECORD_LEN_MIN 8u
+#define ADOPTED_MIN    65536u /* such a string keeps the blob into which it was read */
 
 void
 rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
@@ -40,16 +41,20 @@ free_open_slots(struct rdb_keys *keys)
 	keys->open_slots = (struct span){0};
 }
 
+static void
+free_room(const struct rdb_keys *keys, struct blob **room)
+{
+	if (*room != NULL)
+		blob_release(server_data_allocator(keys->server), *room);
+	*room = NULL;
+}
+
 void
 rdb_keys_free(struct rdb_keys *keys)
 {
 	free_open_slots(keys);
-	if (keys->room != NULL)
-		keys->allocator->release(keys->allocator, keys->room, keys->room_len);
-	if (keys->key_room != NULL)
-		keys->allocator->release(keys->allocator, keys->key_room, keys->key_room_len);
-	keys->room = keys->key_room = NULL;
-	keys->room_len = keys->key_room_len = 0;
+	free_room(keys, &keys->room);
+	free_room(keys, &keys->key_room);
 	if (keys->building)
 		rdb_value_free(&keys->value);
 	keys->building = false;
@@ -58,29 +63,17 @@ rdb_keys_free(struct rdb_keys *keys)
 	keys->expired_names = NULL;
 }
 
-/* A long key stays in its room until its value ends (reader.h), so that room is set aside, and the
- * room of the key before is freed in its place. */
-static void
-keep_key_room(struct rdb_keys *keys)
-{
-	uint8_t *older = keys->key_room;
-	size_t older_len = keys->key_room_len;
-	keys->key_room = keys->room;
-	keys->key_room_len = keys->room_len;
-	keys->room = older;
-	keys->room_len = older_len;
-}
-
+/* A long key stays in its room until its value ends (reader.h), so that room is set aside. */
 static bool
 give_room(struct rdb_keys *keys)
 {
-	if (keys->room != NULL && keys->reader.item.key.at == keys->room)
-		keep_key_room(keys);
-	if (keys->room != NULL)
-		keys->allocator->release(keys->allocator, keys->room, keys->room_len);
-	keys->room_len = keys->reader.item.number;
-	keys->room = keys->allocator->alloc(keys->allocator, keys->room_len);
-	rdb_reader_room(&keys->reader, keys->room);
+	if (keys->room != NULL && keys->reader.item.key.at == keys->room->bytes) {
+		free_room(keys, &keys->key_room);
+		keys->key_room = blob_ref(keys->room);
+	}
+	free_room(keys, &keys->room);
+	keys->room = blob_create(server_data_allocator(keys->server), keys->reader.item.number);
+	rdb_reader_room(&keys->reader, keys->room != NULL ? keys->room->bytes : NULL);
 	return keys->room != NULL;
 }
 
@@ -135,6 +128,18 @@ restore_access(struct rdb_keys *keys, const struct key *key)
 					    : access_with_idle(rule, idle_ms);
 }
 
+/* A long string is not copied: the node may have memory for it only once. */
+static enum key_result
+store_string(struct rdb_keys *keys, const struct key *key, uint64_t expire_ms)
+{
+	struct span value = keys->reader.item.bytes;
+	struct blob *room = keys->room;
+	if (value.len < ADOPTED_MIN || room == NULL || value.at != room->bytes ||
+	    value.len != room->len)
+		return keyspace_put(server_keys(keys->server), key, value, expire_ms);
+	return keyspace_put_blob(server_keys(keys->server), key, room, expire_ms);
+}
+
 static bool
 put_string(struct rdb_keys *keys)
 {
@@ -146,7 +151,7 @@ put_string(struct rdb_keys *keys)
 	keyspace_select(server_keys(keys->server), keys->db);
 	keyspace_key(server_keys(keys->server), item->key, &key);
 	keys->count++;
-	if (keyspace_put(server_keys(keys->server), &key, item->bytes, expire_ms) != KEY_OK)
+	if (store_string(keys, &key, expire_ms) != KEY_OK)
 		return false;
 	restore_access(keys, &key);
 	return true;

@@ -54,12 +54,11 @@ struct rdb_keys {
 	 * are kept, so that the caller can tell the replicas. It may take the list over. */
 	bool feeds_expired;
 	struct collection *expired_names; /* a list: database, key, and so on; NULL: none */
-	size_t room_len, key_room_len;
-	uint8_t *room;          /* a string that the reader fills */
-	uint8_t *key_room;      /* an earlier one that has the current key */
-	struct rdb_value value; /* a collection that is being read */
-	bool building;          /* value is in use */
-	bool is_string;         /* the next string is the value of a key */
+	struct blob *room;                /* a string that the reader fills */
+	struct blob *key_room;            /* an earlier one that has the current key */
+	struct rdb_value value;           /* a collection that is being read */
+	bool building;                    /* value is in use */
+	bool is_string;                   /* the next string is the value of a key */
 	/* repl-id, repl-offset, repl-stream-db, sync-epoch. */
 	struct {
 		char id[RDB_KEYS_ID_LEN];

@@ -67,11 +67,14 @@ rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *i
 	return refusal;
 }
 
+static const char no_memory[] = "out of memory: increase EAL memory (-m)";
+
+/* A file that does not fit is sound, and must not be removed. */
 static void
 refuse(struct rdb_load *load, const char *reason)
 {
-	snprintf(load->error, sizeof(load->error),
-		 "%.110s is not loaded: %.103s: repair or remove it", load->path, reason);
+	snprintf(load->error, sizeof(load->error), "%.110s is not loaded: %.103s%s", load->path,
+		 reason, reason == no_memory ? "" : ": repair or remove it");
 }
 
 bool
@@ -115,7 +118,7 @@ rdb_load_open(struct persist_lcore *first)
 			rdb_load_begin(first, (uint64_t)stat.st_size);
 	}
 	if (!load->found)
-		refuse(load, "out of memory: increase EAL memory (-m)");
+		refuse(load, no_memory);
 	return load->found;
 }
 
@@ -129,9 +132,8 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
 	case RDB_KEYS_TAKEN:
 		return NULL;
 	case RDB_KEYS_NO_ROOM:
-		return "out of memory";
 	case RDB_KEYS_NO_MEMORY:
-		return "out of memory: increase EAL memory (-m)";
+		return no_memory;
 	case RDB_KEYS_OTHER_TYPE:
 		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported value type%s%s%s",
 			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail,
