@@ -367,9 +367,9 @@ long_argument_begin(struct client *client, size_t want)
 	if (len < COPY_STREAMING_MIN || arrived >= len || allocator_lack(a) > 0 ||
 	    !only_stores(client, source))
 		return false;
-	a->can_wait = true;
+	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
 	struct blob *blob = blob_create(a, len);
-	a->can_wait = false;
+	allocator_allow(a, before);
 	if (blob == NULL)
 		return false;
 	memcpy(blob->bytes, source.at + value_at, arrived);

@@ -102,6 +102,7 @@ const struct directive config_table[] = {
 		  READ(tracking_table_max_keys)),
 	DIRECTIVE("busy-reply-threshold", ALIAS("lua-time-limit"), NUMBER(0, LONG_MAX, "5000"),
 		  READ(busy_reply_threshold_ms)),
+	DIRECTIVE("memory-overdraft", FLAGS(FIXED), MEMORY(0, "0"), READ(memory_overdraft)),
 	DIRECTIVE("eval-cache-size", MEMORY(0, "33554432"), READ(eval_cache_size)),
 	DIRECTIVE("short-script-interpreter", YES_NO("yes"), READ(short_script_interpreter)),
 	DIRECTIVE("lookahead", NUMBER(1, INT_MAX, "16"), ANY(IN_GROUPS)),

@@ -95,7 +95,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t replica_output_soft_s; /* above the soft one for longer than this: cut off */
 	/* data */
 	uint32_t databases, cluster_databases; /* see config_databases() */
-	uint64_t maxmemory;
+	uint64_t maxmemory, memory_overdraft;
 	enum evict_policy maxmemory_policy;
 	uint32_t maxmemory_samples, lfu_log_factor, lfu_decay_time;
 	bool replica_ignore_maxmemory;

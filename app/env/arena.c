@@ -12,6 +12,7 @@
 #include <rte_lcore.h>
 #include <rte_malloc.h>
 
+#include "app/env/overdraft.h"
 #include "app/env/pages.h"
 #include "proto/base/compiler.h"
 
@@ -19,6 +20,9 @@
  * evenly filled pages do not all stay. */
 #define MOVE_MARGIN 8u
 #define TRIM_BYTES  ((size_t)8 << 20) /* freed since the cache was last emptied */
+/* The overdraft gets more addresses than its size, for gaps and for jemalloc's metadata. */
+#define OVERDRAFT_SPACE     2u
+#define OVERDRAFT_SPACE_MIN ((size_t)16 << 20)
 
 /* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them.
  * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): jemalloc declares it */
@@ -27,15 +31,10 @@ __attribute__((used, visibility("default"))) const char *malloc_conf = "retain:f
 struct arena {
 	extent_hooks_t hooks; /* must be first: jemalloc passes its address to the hooks */
 	struct page_user pages;
+	_Atomic size_t overdrawn; /* bytes that its allocators have in the overdraft */
 	unsigned index;
 	bool has_mapped; /* some metadata is not from the pool, so the arena is never destroyed */
 	size_t query[3]; /* the MIB of experimental.utilization.query */
-};
-
-/* An allocation that allocator.set_aside has taken back. */
-struct spare {
-	struct spare *next;
-	size_t size;
 };
 
 /* The state of one allocator: an lcore's cache in front of an arena. */
@@ -44,7 +43,6 @@ struct cache {
 	bool owns_arena;
 	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
 	unsigned tcache;
-	struct spare *spares;
 	size_t peak; /* of pages.taken, since the cache was last emptied */
 };
 
@@ -52,6 +50,17 @@ struct cache {
  * list until the area opens, so that it is not offered again.
  * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): there is one area */
 static _Atomic(void *) plugs;
+
+/* The overdraft has an arena of its own and no caches, so that a place there is used only when the
+ * pool has none.
+ * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): there is one */
+static struct {
+	struct overdraft account;
+	struct arena arena;
+	int flags;
+	_Atomic size_t buffers; /* the bytes of arenas with a reserve, which hold no keys */
+	_Atomic size_t stuck;   /* the longest value that has found no range to return to */
+} overdraft;
 
 /* ---- extents ---- */
 
@@ -77,7 +86,8 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 {
 	struct arena *arena = (struct arena *)hooks;
 	(void)arena_index;
-	void *at = pages_take(&arena->pages, new_addr, size, alignment);
+	void *at = arena == &overdraft.arena ? overdraft_take(new_addr, size, alignment)
+					     : pages_take(&arena->pages, new_addr, size, alignment);
 	if (at == NULL && alignment == METADATA_ALIGNMENT)
 		at = map_metadata(arena, size);
 	if (at == NULL)
@@ -93,7 +103,10 @@ extent_dalloc(extent_hooks_t *hooks, void *at, size_t size, bool committed, unsi
 {
 	struct arena *arena = (struct arena *)hooks;
 	(void)committed, (void)arena_index;
-	pages_give(&arena->pages, at, size);
+	if (arena == &overdraft.arena)
+		overdraft_give(at, size);
+	else
+		pages_give(&arena->pages, at, size);
 	return false;
 }
 
@@ -188,10 +201,11 @@ alloc_outside_area(size_t size, int flags)
 }
 
 static bool
-arena_close_area(struct allocator *a, size_t size, size_t holes)
+arena_close_area(struct allocator *a, size_t holes)
 {
-	const struct cache *cache = a->state;
-	if (!pages_close_area(size > 0 ? nallocx(size, cache->flags) : 0, holes))
+	size_t stuck = atomic_exchange(&overdraft.stuck, 0);
+	(void)a;
+	if (!pages_close_area(stuck, holes) && (stuck == 0 || !pages_close_area(0, holes)))
 		return false;
 	free_plugs(); /* of the area that it replaces */
 	return true;
@@ -209,10 +223,81 @@ arena_open_area(struct allocator *a)
 static bool
 gives_up_area(struct allocator *a, size_t size)
 {
-	if (a->can_wait || pages_area_size() == 0 || (size > EXTENT_LONG && !pages_area_has(size)))
+	if (a->overdraws == OVERDRAW_NONE || pages_area_size() == 0 ||
+	    (size > EXTENT_LONG && !pages_area_has(size)))
 		return false;
 	arena_open_area(a);
 	return true;
+}
+
+/* ---- the overdraft ---- */
+
+static bool
+may_overdraw(const struct allocator *a, size_t more)
+{
+	size_t size = overdraft.account.size;
+	if (more > size || atomic_load(&overdraft.account.used) > size - more)
+		return false;
+	return a->overdraws == OVERDRAW_ALL || (a->overdraws == OVERDRAW_HALF &&
+						atomic_load(&overdraft.buffers) + more <= size / 2);
+}
+
+/* The counts wrap around for a negative change. */
+static void
+count_overdrawn(struct arena *arena, size_t change)
+{
+	atomic_fetch_add_explicit(&arena->overdrawn, change, memory_order_relaxed);
+	atomic_fetch_add_explicit(&overdraft.account.used, change, memory_order_relaxed);
+	if (arena->pages.reserve != NULL)
+		atomic_fetch_add_explicit(&overdraft.buffers, change, memory_order_relaxed);
+}
+
+static void *
+overdraw(const struct allocator *a, size_t size)
+{
+	const struct cache *cache = a->state;
+	size_t usable = nallocx(size, 0);
+	atomic_store(&overdraft.account.capacity, pages_capacity());
+	void *at = usable > 0 && may_overdraw(a, usable) ? mallocx(size, overdraft.flags) : NULL;
+	if (at != NULL)
+		count_overdrawn(cache->arena, usable);
+	return at;
+}
+
+static NOINLINE void
+repay(struct arena *arena, void *at, size_t size)
+{
+	count_overdrawn(arena, -nallocx(size, 0));
+	sdallocx(at, size, overdraft.flags);
+}
+
+/* Returns false if the allocation would have to move. */
+static bool
+resize_overdrawn(const struct allocator *a, void *at, size_t old_size, size_t size)
+{
+	size_t from = nallocx(old_size, 0), to = nallocx(size, 0);
+	if (to == 0 || (to > from && !may_overdraw(a, to - from)) ||
+	    xallocx(at, size, 0, overdraft.flags) != to)
+		return false;
+	count_overdrawn(((const struct cache *)a->state)->arena, to - from);
+	return true;
+}
+
+static void *
+move_back(const struct allocator *a, void *at, size_t size)
+{
+	const struct cache *cache = a->state;
+	if (allocator_is_exhausted(a))
+		return at;
+	void *moved = alloc_outside_area(size, without_cache(cache));
+	if (moved == NULL) {
+		size_t longest = atomic_load(&overdraft.stuck); /* one lcore at a time moves */
+		atomic_store(&overdraft.stuck, RTE_MAX(longest, nallocx(size, 0)));
+		return at;
+	}
+	memcpy(moved, at, size);
+	repay(cache->arena, at, size);
+	return moved;
 }
 
 /* ---- the allocator table ---- */
@@ -221,48 +306,6 @@ static size_t
 arena_usable(const struct allocator *a, size_t size)
 {
 	return nallocx(size, ((const struct cache *)a->state)->flags);
-}
-
-static void
-arena_set_aside(struct allocator *a, void *at, size_t size)
-{
-	struct cache *cache = a->state;
-	struct spare *spare = at;
-	*spare = (struct spare){cache->spares, size};
-	cache->spares = spare;
-	a->used -= nallocx(size, cache->flags);
-}
-
-static void
-free_spares(struct cache *cache)
-{
-	while (cache->spares != NULL) {
-		struct spare *spare = cache->spares;
-		cache->spares = spare->next;
-		sdallocx(spare, spare->size, cache->flags);
-	}
-}
-
-/* Returns a spare of this size class. Failing that, it frees spares until there is room. */
-static void *
-alloc_from_spares(struct cache *cache, size_t size)
-{
-	size_t usable = nallocx(size, cache->flags);
-	for (struct spare **link = &cache->spares; *link != NULL; link = &(*link)->next) {
-		struct spare *spare = *link;
-		if (nallocx(spare->size, cache->flags) == usable) {
-			*link = spare->next;
-			return spare;
-		}
-	}
-	void *at = NULL;
-	while (at == NULL && cache->spares != NULL) {
-		struct spare *spare = cache->spares;
-		cache->spares = spare->next;
-		sdallocx(spare, spare->size, cache->flags);
-		at = alloc_outside_area(size, cache->flags);
-	}
-	return at;
 }
 
 /* first is what jemalloc has returned: NULL, or a place in the closed area. */
@@ -276,7 +319,7 @@ alloc_again(struct allocator *a, void *first, size_t size)
 		at = alloc_outside_area(size, cache->flags);
 	}
 	if (at == NULL)
-		at = alloc_from_spares(cache, size);
+		at = overdraw(a, size);
 	return at == NULL && gives_up_area(a, size) ? mallocx(size, cache->flags) : at;
 }
 
@@ -289,8 +332,6 @@ arena_alloc(struct allocator *a, size_t size)
 		at = alloc_again(a, at, size);
 	if (at != NULL)
 		a->used += nallocx(size, cache->flags);
-	else
-		a->refused = size;
 	return at;
 }
 
@@ -301,7 +342,10 @@ arena_release(struct allocator *a, void *at, size_t size)
 	if (at == NULL)
 		return;
 	a->used -= nallocx(size, cache->flags);
-	sdallocx(at, size, cache->flags);
+	if (overdraft_contains(at))
+		repay(cache->arena, at, size);
+	else
+		sdallocx(at, size, cache->flags);
 }
 
 /* What experimental.utilization.query returns about the slab of an allocation. */
@@ -328,6 +372,8 @@ static void *
 arena_move(struct allocator *a, void *at, size_t size)
 {
 	const struct cache *cache = a->state;
+	if (overdraft_contains(at))
+		return move_back(a, at, size);
 	int flags = without_cache(cache);
 	bool leaves = pages_are_in_area(at, size) ? size < pages_area_size()
 						  : is_in_sparse_slab(cache->arena, at);
@@ -339,23 +385,30 @@ arena_move(struct allocator *a, void *at, size_t size)
 	return moved;
 }
 
+static NOINLINE void *
+resize_by_copy(struct allocator *a, void *at, size_t old_size, size_t size)
+{
+	void *moved = arena_alloc(a, size);
+	if (moved == NULL)
+		return NULL;
+	memcpy(moved, at, RTE_MIN(old_size, size));
+	arena_release(a, at, old_size);
+	return moved;
+}
+
 static void *
 arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 {
 	struct cache *cache = a->state;
 	if (at == NULL)
 		return arena_alloc(a, size);
-	void *moved = rallocx(at, size, cache->flags);
-	if (moved == NULL && cache->spares != NULL) {
-		free_spares(cache);
+	void *moved = NULL;
+	if (!overdraft_contains(at))
 		moved = rallocx(at, size, cache->flags);
-	}
-	if (moved == NULL && gives_up_area(a, size))
-		moved = rallocx(at, size, cache->flags);
-	if (moved == NULL) {
-		a->refused = size;
-		return NULL;
-	}
+	else if (resize_overdrawn(a, at, old_size, size))
+		moved = at;
+	if (moved == NULL)
+		return resize_by_copy(a, at, old_size, size);
 	a->used += nallocx(size, cache->flags) - nallocx(old_size, cache->flags);
 	return pages_are_in_area(moved, size) ? arena_move(a, moved, size) : moved;
 }
@@ -367,7 +420,6 @@ arena_trim(struct allocator *a)
 	struct cache *cache = a->state;
 	bool closed = pages_area_size() > 0, begins = closed && cache->flags == with_cache(cache);
 	cache->flags = closed ? without_cache(cache) : with_cache(cache);
-	free_spares(cache);
 	if (!closed)
 		free_plugs(); /* of an lcore that saw the opening late */
 	size_t mapped = allocator_mapped(a);
@@ -390,8 +442,9 @@ arena_active(const struct allocator *a, bool refresh)
 	    mallctlnametomib("stats.arenas.0.pactive", mib, &count) != 0)
 		return allocator_mapped(a);
 	mib[2] = arena->index;
-	return mallctlbymib(mib, count, &pages, &size, NULL, 0) == 0 ? pages * page_size
-								     : allocator_mapped(a);
+	return mallctlbymib(mib, count, &pages, &size, NULL, 0) == 0
+		       ? pages * page_size + allocator_overdrawn(a)
+		       : allocator_mapped(a);
 }
 
 static int
@@ -428,37 +481,40 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 				.close_area = arena_close_area,
 				.open_area = arena_open_area,
 				.trim = arena_trim,
-				.set_aside = arena_set_aside,
 				.mapped = &arena->pages.taken,
+				.overdraft = &overdraft.account,
+				.overdrawn = &arena->overdrawn,
 				.lack = pages_lack(),
 				.exhausted = pages_exhausted(),
 				.state = cache};
 	return 0;
 }
 
+static int
+create_arena(struct arena *arena)
+{
+	extent_hooks_t *hooks = &arena->hooks;
+	size_t size = sizeof(arena->index);
+	arena->hooks = hooks_template;
+	if (mallctl("arenas.create", &arena->index, &size, &hooks, sizeof(hooks)) != 0)
+		return -ENOTSUP;
+	int rc = set_decay(arena, "arena.0.dirty_decay_ms");
+	return rc == 0 ? set_decay(arena, "arena.0.muzzy_decay_ms") : rc;
+}
+
 int
 arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 {
 	struct arena *arena = rte_zmalloc_socket("arena state", sizeof(*arena), 0, socket_id);
-	extent_hooks_t *hooks;
-	size_t size = sizeof(arena->index);
 	if (arena == NULL)
 		return -ENOMEM;
-	arena->hooks = hooks_template;
 	if (!pages_open(&arena->pages, socket_id, reserve)) {
 		rte_free(arena);
 		return -ENOMEM;
 	}
-	hooks = &arena->hooks;
-	if (mallctl("arenas.create", &arena->index, &size, &hooks, sizeof(hooks)) != 0) {
-		rte_free(arena);
-		return -ENOTSUP;
-	}
-	size = RTE_DIM(arena->query);
+	size_t size = RTE_DIM(arena->query);
 	bool moves = mallctlnametomib("experimental.utilization.query", arena->query, &size) == 0;
-	int rc = set_decay(arena, "arena.0.dirty_decay_ms");
-	if (rc == 0)
-		rc = set_decay(arena, "arena.0.muzzy_decay_ms");
+	int rc = create_arena(arena);
 	return rc == 0 ? open_cache(a, arena, true, moves) : rc;
 }
 
@@ -469,10 +525,24 @@ arena_allocator_share(struct allocator *a, const struct allocator *first)
 	return open_cache(a, cache->arena, false, first->move != NULL);
 }
 
-void
+size_t
 arena_take_rest(void)
 {
 	pages_take_rest();
+	return overdraft.account.capacity = pages_capacity();
+}
+
+int
+arena_open_overdraft(size_t size)
+{
+	if (size > SIZE_MAX / 4 || !overdraft_map(OVERDRAFT_SPACE * size + OVERDRAFT_SPACE_MIN))
+		return -ENOMEM;
+	int rc = create_arena(&overdraft.arena);
+	if (rc < 0)
+		return rc;
+	overdraft.flags = MALLOCX_ARENA(overdraft.arena.index) | MALLOCX_TCACHE_NONE;
+	overdraft.account.size = size;
+	return 0;
 }
 
 void
@@ -482,7 +552,6 @@ arena_allocator_close(struct allocator *a)
 	size_t mib[3], count = 3;
 	if (cache == NULL)
 		return;
-	free_spares(cache);
 	arena_open_area(a);
 	mallctl("tcache.destroy", NULL, NULL, &cache->tcache, sizeof(cache->tcache));
 	if (cache->owns_arena && !cache->arena->has_mapped &&

@@ -1,11 +1,10 @@
 /* app/env/arena.h - the allocator of release builds: jemalloc arenas, whose pages come from EAL's
  * heap by way of one pool (pages.h).
  *
- * So keys, values and reply blocks lie in hugepages that a device can read, lcores share a lock
- * only when they refill their caches, and EAL's memory is the hard limit: an allocation beyond
- * it fails, nothing is swapped. Memory is never given back to the kernel, because the hugepages
- * belong to the process anyway; app/store/keyspace_prefetch.c relies on freed memory staying
- * readable. Decay times are 0, so that freed pages reach the pool at once.
+ * So keys, values and reply blocks lie in hugepages that a device can read, and lcores share a lock
+ * only when they refill their caches. A request that the pool cannot serve goes to the overdraft
+ * (overdraft.h). Nothing is ever unmapped: app/store/keyspace_prefetch.c relies on freed memory
+ * staying readable. Decay times are 0, so that freed pages reach the pool at once.
  * Sanitizer builds use malloc() instead (arena_malloc.c).
  */
 #pragma once
@@ -18,8 +17,12 @@ int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve);
 /* Makes a an allocator for another lcore that shares the memory of first, which must be closed
  * last. Returns 0 or negative errno. */
 int arena_allocator_share(struct allocator *a, const struct allocator *first);
-/* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated. */
-void arena_take_rest(void);
+/* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated.
+ * Returns their capacity in bytes, or SIZE_MAX if they have no limit. */
+size_t arena_take_rest(void);
+/* Lets all allocators overdraw by size bytes together. Call it once, before the lcores start.
+ * Returns 0 or negative errno. */
+int arena_open_overdraft(size_t size);
 /* Discards everything that was allocated. EAL's heap gets the memory back only when the process
  * ends. */
 void arena_allocator_close(struct allocator *a);

@@ -2,6 +2,8 @@
  * accesses beyond a value. Hugepages are no limit then. */
 #include "app/env/arena.h"
 
+#include <stdint.h>
+
 int
 arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 {
@@ -18,9 +20,17 @@ arena_allocator_share(struct allocator *a, const struct allocator *first)
 	return 0;
 }
 
-void
+size_t
 arena_take_rest(void)
 {
+	return SIZE_MAX;
+}
+
+int
+arena_open_overdraft(size_t size)
+{
+	(void)size;
+	return 0;
 }
 
 void

@@ -17,3 +17,7 @@ void machine_probe(struct machine *machine);
 /* Returns the size of EAL's heaps, used or free: the memory that the node can use. Any lcore may
  * call it: it takes a lock, but makes no system call. */
 uint64_t machine_memory(void);
+/* These make system calls, and return bytes. The first is the memory outside hugepages that is
+ * available to the process or its container. The second is what EAL may still add to its heaps. */
+uint64_t machine_ordinary_memory(void);
+uint64_t machine_free_hugepages(void);

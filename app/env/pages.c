@@ -20,7 +20,7 @@
  * that maxmemory does not refuse, and the writes that come while keys are evicted or moved. */
 #define HEADROOM_SHARE 32u
 #define HEADROOM_MIN   ((size_t)4 << 20)
-/* Half of it is left for what scripts compute, and for the transactions of other lcores. */
+/* With less than half of it, nothing moves back from the overdraft. */
 #define EXHAUSTED_SHARE 2u
 /* Deleted keys leave scattered holes, so several times the missing bytes have to be freed. */
 #define LACK_FACTOR 4u
@@ -44,6 +44,7 @@ static struct {
 	pthread_mutex_t lock;
 	struct extents sockets[RTE_MAX_NUMA_NODES];
 	size_t total;
+	size_t promised; /* total, with what pages_take_rest() has left to EAL */
 	struct range blocks[BLOCKS_MAX];
 	unsigned block_count;
 	struct extents area_free; /* the free ranges of the closed area */
@@ -127,9 +128,15 @@ missing(size_t wanted)
 }
 
 static size_t
+headroom_of(size_t total)
+{
+	return RTE_MAX(HEADROOM_MIN, total / HEADROOM_SHARE);
+}
+
+static size_t
 headroom(void)
 {
-	return RTE_MAX(HEADROOM_MIN, pool.total / HEADROOM_SHARE);
+	return headroom_of(pool.total);
 }
 
 /* The closed area's ranges count, because they will be available before the headroom is used up. */
@@ -314,7 +321,7 @@ pages_close_area(size_t size, size_t holes)
 {
 	pthread_mutex_lock(&pool.lock);
 	size_t more = pool.total / AREA_SHARE, whole = RTE_ALIGN_CEIL(size + more, EXTENT_PAGE);
-	bool wanted = size > 0 || !has_range(more / 2);
+	bool wanted = !has_range(RTE_MAX(size + EXTENT_PAGE, more / 2));
 	bool fits = whole + headroom() <= free_bytes() + holes;
 	uint8_t *at = wanted && fits ? best_place(whole) : NULL;
 	if (at != NULL) {
@@ -366,17 +373,28 @@ pages_take_rest(void)
 {
 	struct rte_malloc_socket_stats stats;
 	pthread_mutex_lock(&pool.lock);
+	pool.promised = pool.total;
 	for (unsigned i = 0; i < rte_socket_count(); i++) {
 		int socket_id = rte_socket_id_by_idx(i);
 		size_t size = rte_malloc_get_socket_stats(socket_id, &stats) == 0
 				      ? stats.greatest_free_size
 				      : 0;
 		size_t left = RTE_MAX(LEFT_MIN, size / LEFT_SHARE);
+		pool.promised += size;
 		if (size > left)
 			add_block(size - left, socket_id);
 	}
 	publish_lack();
 	pthread_mutex_unlock(&pool.lock);
+}
+
+size_t
+pages_capacity(void)
+{
+	pthread_mutex_lock(&pool.lock);
+	size_t bytes = RTE_MAX(pool.total, pool.promised);
+	pthread_mutex_unlock(&pool.lock);
+	return bytes - RTE_MIN(bytes, headroom_of(bytes));
 }
 
 const _Atomic size_t *

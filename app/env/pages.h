@@ -36,9 +36,12 @@ void pages_give(struct page_user *user, void *at, size_t size);
 /* Takes most of what EAL has left as one block, because only pages of the same block can merge.
  * Call it when all fixed structures have been allocated. */
 void pages_take_rest(void);
-/* Closes an area that is longer than size, in place of any other. With size 0 it does so only if no
- * long range is left. Its users must have room elsewhere: in free pages, or in the holes that their
- * own pages have. Returns false if it has changed nothing. */
+/* Returns the bytes that the pool can have in use before it lacks pages. The figure grows if EAL
+ * finds further hugepages. */
+size_t pages_capacity(void);
+/* Closes an area that is longer than size, unless a long range of that size is free. Its users must
+ * have room elsewhere: in free pages, or in the holes that their own pages have. Returns false if
+ * it has changed nothing. */
 bool pages_close_area(size_t size, size_t holes);
 void pages_open_area(void);
 /* Returns whether a range of this size is free in the closed area. */

@@ -22,6 +22,7 @@
 
 #include "app/config/proc_title.h"
 #include "app/env/log.h"
+#include "app/env/overdraft.h"
 #include "app/env/service.h"
 #include "app/lcore/node.h"
 #include "app/repl/stream_memory.h"
@@ -398,6 +399,7 @@ control_run(struct local_node *node)
 	while (node->stopped_count < node->data_count) {
 		read_signals(node, node->signal_fd);
 		control_turn(node);
+		overdraft_purge_some();
 	}
 	control_end(node);
 	close(node->signal_fd);

@@ -369,6 +369,7 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	if (rc == 0)
 		rc = i == 0 ? arena_allocator_init(d->data_allocator, socket_id, 0)
 			    : arena_allocator_share(d->data_allocator, &node->allocators[0].data);
+	allocator_allow(d->data_allocator, OVERDRAW_ALL);
 	if (rc == 0) /* watches can use a reserve this way */
 		rc = arena_allocator_share(&node->allocators[i].watches,
 					   &node->allocators[0].buffers);
@@ -552,6 +553,33 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	return rc;
 }
 
+#define OVERDRAFT_MIN ((size_t)16 << 20) /* by default, however little memory is available */
+
+/* Gives the rest of the memory to the keys, and tells the operator how much that is. */
+static void
+share_out_memory(const struct local_node *node)
+{
+	const struct config *config = node->config;
+	size_t capacity = arena_take_rest(), overdraft = config->memory_overdraft;
+	if (capacity == SIZE_MAX)
+		return;
+	size_t most = capacity + machine_free_hugepages();
+	if (overdraft == 0) {
+		size_t affordable = RTE_MAX(OVERDRAFT_MIN, machine_ordinary_memory() / 2);
+		overdraft = RTE_MIN(most, affordable);
+	}
+	/* The kernel may refuse it with vm.overcommit_memory 2, or a limit on addresses. */
+	while (overdraft > 0 && arena_open_overdraft(overdraft) < 0)
+		overdraft /= 2;
+	log_notice("memory: %zu MB for keys, with an overdraft of %zu MB; %u MB per data lcore are "
+		   "reserved for replies and replication: maxmemory %lu",
+		   capacity >> 20, overdraft >> 20, NODE_RESERVE >> 20, config->maxmemory);
+	if (config->maxmemory > most)
+		log_warning("maxmemory is %lu MB, but the node has only %zu MB for keys, so "
+			    "maxmemory-policy applies earlier. Increase EAL memory (-m)",
+			    config->maxmemory >> 20, most >> 20);
+}
+
 int
 node_run(struct local_node *node)
 {
@@ -559,15 +587,12 @@ node_run(struct local_node *node)
 	bool loads = node->persist->load.under_way;
 	if (!control_open(node))
 		return 1;
-	arena_take_rest();
+	share_out_memory(node);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		server_hooks(node->data[i]->server)->supervised =
 			node->service != NULL && node->service->fd >= 0;
 		rte_eal_remote_launch(data_main, node->data[i], node->data_lcore_ids[i]);
 	}
-	log_notice("memory: %u MB per data lcore are reserved for replies and replication, the "
-		   "rest is available for keys: maxmemory %lu",
-		   NODE_RESERVE >> 20, node->config->maxmemory);
 	if (!loads)
 		control_ready(node);
 	int status = control_run(node);

@@ -145,12 +145,22 @@ part_close(struct snapshot_share *s)
 		remote_parts_add(&l->outgoing, part);
 }
 
+/* Inside a write the allocator would let us fill the half of the overdraft that is kept for writes. */
+static bool
+crowds_out_writes(const struct persist_lcore *l)
+{
+	const struct overdraft *o = l->allocator->overdraft;
+	return l->allocator->overdraws == OVERDRAW_ALL && o != NULL &&
+	       atomic_load(&o->used) > o->size / 2;
+}
+
 /* Opens the next part, with what did not fit into the one before. False: no memory. */
 static bool
 part_open(struct snapshot_share *s)
 {
 	struct persist_lcore *l = s->lcore;
-	s->part = remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
+	s->part = crowds_out_writes(l) ? NULL
+				       : remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
 	s->failed |= s->part == NULL;
 	s->db = s->selects ? DATABASE_NONE : 0;
 	server_add_snapshot_bytes(l->server, s->part != NULL ? s->part->size : 0);
@@ -215,7 +225,8 @@ static void
 defer(struct snapshot_share *s, uint32_t db, const struct entry *e)
 {
 	struct persist_lcore *l = s->lcore;
-	struct deferred *deferred = l->allocator->alloc(l->allocator, sizeof(*deferred));
+	struct deferred *deferred =
+		crowds_out_writes(l) ? NULL : l->allocator->alloc(l->allocator, sizeof(*deferred));
 	if (deferred != NULL)
 		deferred->entry = keyspace_ref(server_keys(l->server), e);
 	if (deferred == NULL || deferred->entry == NULL) {

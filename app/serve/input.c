@@ -14,7 +14,6 @@
 #include "app/serve/group.h"
 #include "app/serve/queues.h"
 #include "app/serve/route.h"
-#include "app/server/memory.h"
 #include "proto/base/compiler.h"
 
 enum pump {
@@ -180,8 +179,7 @@ pump_step(struct serve *serve, struct client *client)
 		serve_run_group(serve);
 		if (conn_unread(client->conn) == 0 || client->parking == PARK_WAITS)
 			return false;
-		if (client_collect(client, command.want, config->client_query_buffer_limit) ||
-		    (!client->beyond_limit && memory_make_room_for_input(serve->of.server)))
+		if (client_collect(client, command.want, config->client_query_buffer_limit))
 			return true;
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return false;

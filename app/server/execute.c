@@ -170,6 +170,41 @@ observe_after(struct server *server, const struct call *call, struct resp_writer
 		monitor_send(server, call);
 }
 
+static ALWAYS_INLINE bool
+may_write(const struct call *call)
+{
+	const struct command *c = call->command;
+	if (c->effect != EFFECT_INNER)
+		return c->effect != EFFECT_NONE;
+	const struct transaction *t = call_transaction(call);
+	return t == NULL || t->has_script || (call_flags(call) & COMMAND_WRITE) != 0;
+}
+
+/* The reply and the working memory of a write must not fail halfway either (memory.h V8). */
+static ALWAYS_INLINE void
+run_handler(struct server *server, struct call *call, struct resp_writer *w)
+{
+	if (!may_write(call)) {
+		call->command->run(server, call, w);
+		return;
+	}
+	enum overdraw before = allocator_allow(server->allocator, OVERDRAW_ALL);
+	call->command->run(server, call, w);
+	allocator_allow(server->allocator, before);
+}
+
+/* A replica would run all of a command that has run out of memory here, unless its handler has
+ * said how far it came. */
+static ALWAYS_INLINE void
+feed_outcome(struct server *server, const struct call *call, const char *error)
+{
+	if (__builtin_expect(error != NULL, false) && server->feed.args == 0 &&
+	    strcmp(error, ERROR_OOM) == 0)
+		server->feed.failed = true;
+	else
+		feed_call(server, call);
+}
+
 static ALWAYS_INLINE void
 run(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -190,9 +225,9 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 		notify_begin(server, call);
 	if (__builtin_expect(server->observers != 0, false))
 		observe_before(server, call, w);
-	call->command->run(server, call, w);
+	run_handler(server, call, w);
 	if (feeds && !server->feed.by_handler && before != changes_so_far(server))
-		feed_call(server, call);
+		feed_outcome(server, call, w->errors != errors ? w->error : NULL);
 	if (writes && __builtin_expect(!server->config.replica_read_only, false) &&
 	    server_is_replica(server) && (session->flags & SESSION_PRIMARY) == 0)
 		own_times_note(server, call);

@@ -26,7 +26,10 @@ static bool
 resize(struct server *server, size_t size)
 {
 	struct feed *f = &server->feed;
-	uint8_t *larger = server->allocator->resize(server->allocator, f->at, f->size, size);
+	struct allocator *a = server->allocator;
+	enum overdraw before = allocator_allow(a, OVERDRAW_ALL);
+	uint8_t *larger = a->resize(a, f->at, f->size, size);
+	allocator_allow(a, before);
 	if (larger == NULL)
 		return false;
 	f->at = larger;
@@ -35,23 +38,17 @@ resize(struct server *server, size_t size)
 }
 
 /* Also leaves room for a SELECT before those bytes and one after them, which must not fail. */
-ALWAYS_INLINE bool
-feed_reserve(struct server *server, size_t more)
+static bool
+reserve(struct server *server, size_t more)
 {
-	const struct feed *f = &server->feed;
+	struct feed *f = &server->feed;
 	size_t least = f->len + more + 2 * SELECT_SIZE;
 	if (least <= f->size)
 		return true;
 	size_t doubled = f->size > 0 ? f->size * 2 : FEED_MIN;
-	return (doubled > least && resize(server, doubled)) || resize(server, least);
-}
-
-static bool
-reserve(struct server *server, size_t more)
-{
-	if (feed_reserve(server, more))
+	if ((doubled > least && resize(server, doubled)) || resize(server, least))
 		return true;
-	server->feed.failed = true;
+	f->failed = true;
 	return false;
 }
 

@@ -35,7 +35,7 @@ struct call;
 
 struct feed {
 	bool on;
-	bool failed;      /* memory ran out and a write was lost: replicas need a full sync */
+	bool failed;      /* memory ran out and a write was lost or torn: a full sync follows */
 	bool by_handler;  /* the running command's handler has fed its own effect */
 	uint8_t split;    /* the kinds that stay outside the transaction under way */
 	uint8_t enclosed; /* the kinds that are inside it */
@@ -66,8 +66,6 @@ struct feed_mark {
 };
 #define FEED_NO_MARK ((struct feed_mark){.unused = true}) /* feed_end() ignores it */
 
-/* Makes room for so many more bytes in advance. Returns false if there is no memory. */
-bool feed_reserve(struct server *server, size_t more);
 /* Feeds the effect of a call that has run and changed a key. */
 void feed_call(struct server *server, const struct call *call);
 /* Feeds the deletion of a key that expired or was evicted, before the effect of the running

@@ -24,10 +24,9 @@ struct call;
 struct server;
 
 struct locks {
-	uint32_t kept;           /* so many of the held locks have to stay for L6 */
-	uint32_t before_victims; /* so many were held when a call began to make room */
-	uint64_t effects;        /* server_effects() when kept was last raised */
-	uint64_t mailed;         /* server->published at the last server_unlock() */
+	uint32_t kept;      /* so many of the held locks have to stay for L6 */
+	uint64_t effects;   /* server_effects() when kept was last raised */
+	uint64_t mailed;    /* server->published at the last server_unlock() */
 	uint32_t busy_slot; /* the lock that was last found busy in this turn; LOCK_COUNT: none */
 	bool spins;
 };

@@ -2,7 +2,6 @@
 #include "app/server/memory.h"
 
 #include "app/server/import_mode.h"
-#include "app/server/memory_internal.h"
 #include "app/server/room.h"
 #include "app/server/server_internal.h"
 #include "proto/base/compiler.h"
@@ -16,6 +15,19 @@
 #define CALL_MOVES_MAX     16384u
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
 
+#define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
+
+/* V8 */
+#define LARGE_CALL      (UINT64_C(1) << 20) /* the size of smaller ones is not checked */
+#define EVICTED_SHARE   4u                  /* of the capacity: no more is evicted for one call */
+#define OVERDRAFT_SHARE 4u /* of the overdraft: with less left, a full node admits nothing */
+#define DEEP_SHARE      8u /* of the overdraft */
+/* V9: the time between two passes doubles while the overdrawn bytes hardly change. Some values
+ * cannot move (defrag.h). */
+#define REPAY_CHANGE      ((size_t)1 << 20)
+#define REPAY_REST_US     UINT64_C(100000)
+#define REPAY_REST_MAX_US UINT64_C(3600000000)
+
 uint64_t
 memory_used(const struct server *server)
 {
@@ -24,11 +36,13 @@ memory_used(const struct server *server)
 	       (watches != data ? watches->used : 0);
 }
 
+/* Snapshots and Lua may be what has overdrawn, so only the greater figure is left out. */
 uint64_t
 memory_not_counted(const struct server *server)
 {
-	return server->snapshot_bytes + keyspace_flushed_bytes_guarded(server->keys) +
-	       server->commands.scripts.memory(server);
+	uint64_t kept = server->snapshot_bytes + server->commands.scripts.memory(server);
+	uint64_t overdrawn = allocator_overdrawn(server->allocator);
+	return (kept > overdrawn ? kept : overdrawn) + keyspace_flushed_bytes_guarded(server->keys);
 }
 
 static enum evict_policy
@@ -59,8 +73,8 @@ memory_settle(struct server *server)
 		used_by_all_about(server);
 }
 
-size_t
-memory_mapped(const struct server *server)
+static size_t
+mapped_by_keys(const struct server *server)
 {
 	return server->data->mapped != NULL ? allocator_mapped(server->data)
 					    : keyspace_used(server->keys);
@@ -75,6 +89,10 @@ limit_of_pages(struct server *server)
 	uint64_t lack = allocator_lack(server->data);
 	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
 	server->was_short |= lack > 0;
+	if (lack > 0) { /* V6 */
+		uint64_t lent = atomic_load(&server->group->budget.snapshots);
+		lack -= lent < lack ? lent : lack;
+	}
 	if ((lack > 0) != (at > 0)) {
 		at = lack > 0 ? used_by_all_about(server) : 0;
 		atomic_store_explicit(full_at, at, memory_order_relaxed);
@@ -82,15 +100,39 @@ limit_of_pages(struct server *server)
 	return lack == 0 ? UINT64_MAX : at - (lack < at ? lack : at);
 }
 
+static ALWAYS_INLINE bool
+is_overdrawn(const struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return o != NULL && atomic_load_explicit(&o->used, memory_order_relaxed) > 0;
+}
+
+/* V9: returns whether writes fill the overdraft faster than the steps between them empty it. */
+static bool
+is_deeply_overdrawn(const struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return o != NULL && allocator_overdrawn(server->data) > o->size / DEEP_SHARE;
+}
+
+static uint64_t
+lower_limit(uint64_t limit, uint64_t other) /* other may be 0, for none */
+{
+	return other > 0 && other < limit ? other : limit;
+}
+
 uint64_t
 memory_limit(struct server *server)
 {
-	uint64_t most = server->config.maxmemory, pages = limit_of_pages(server);
-	return most > 0 && most < pages ? most : pages;
+	uint64_t limit = lower_limit(limit_of_pages(server), server->config.maxmemory);
+	if (!is_overdrawn(server))
+		return limit;
+	server->was_short = true;
+	return lower_limit(limit, atomic_load(&server->data->overdraft->capacity)); /* V9 */
 }
 
-bool
-memory_is_over(struct server *server)
+static bool
+is_over(struct server *server)
 {
 	uint64_t limit = memory_limit(server);
 	return limit != UINT64_MAX && used_by_all_about(server) > limit;
@@ -114,8 +156,8 @@ waits_for_others(struct server *server)
 	return used > limit && used - limit < excess;
 }
 
-bool
-memory_may_evict(const struct server *server)
+static bool
+may_evict(const struct server *server)
 {
 	return policy_of(server) != EVICT_NOTHING && !is_exempt(server) && !server->writes_paused;
 }
@@ -155,13 +197,7 @@ evict_one(struct server *server, bool urgent)
 	return true;
 }
 
-bool
-memory_evict_one(struct server *server)
-{
-	return evict_one(server, false);
-}
-
-/* Returns whether memory can still be freed, although memory_evict_one() has just failed (V2). */
+/* Returns whether memory can still be freed, although evict_one() has just failed (V2). */
 static bool
 can_evict_later(struct server *server)
 {
@@ -212,17 +248,17 @@ evict_for_call(struct server *server, const struct call *call)
 {
 	uint64_t started = server_ticks(server);
 	uint64_t most_us = EVICT_US + argument_bytes(call) / BYTES_PER_US;
-	while (memory_is_over(server)) {
+	while (is_over(server)) {
 		if (server->evicted_in_turn < EVICT_TURN_MAX)
 			server->evicted_in_turn++;
 		else if (used_and_counted(server) <= server->used_when_even)
 			break;
 		if (!evict_one(server, is_urgent(server)))
-			return can_evict_later(server) || !memory_is_over(server);
-		if (has_taken(server, started, most_us))
+			return can_evict_later(server) || !is_over(server);
+		if (has_taken(server, started, most_us) && !is_deeply_overdrawn(server))
 			break;
 	}
-	server->over = memory_is_over(server);
+	server->over = is_over(server);
 	server->used_when_even = used_and_counted(server);
 	return true;
 }
@@ -235,18 +271,17 @@ static bool
 release_for_call(struct server *server)
 {
 	return !keyspace_release_some(server->keys, RELEASED_PER_VICTIM) ||
-	       keyspace_others_release(server->keys) || !memory_is_over(server);
+	       keyspace_others_release(server->keys) || !is_over(server);
 }
 
-bool
-memory_move_some(struct server *server, bool memory_is_short, unsigned steps)
+static void
+move_some(struct server *server, bool memory_is_short, unsigned steps)
 {
 	if (server->in_script)
-		return false;
+		return;
 	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
 	server->counters.moved_keys += keys.moved;
 	server->counters.kept_keys += keys.kept;
-	return keys.moved + keys.kept > 0;
 }
 
 /* While memory is short, writes do a part of the moving, so that a pass ends before they have used
@@ -254,49 +289,75 @@ memory_move_some(struct server *server, bool memory_is_short, unsigned steps)
 static void
 move_for_call(struct server *server, const struct call *call)
 {
-	uint64_t pass_bytes = memory_mapped(server) / PASS_SHARE + 1;
+	uint64_t pass_bytes = mapped_by_keys(server) / PASS_SHARE + 1;
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
-	memory_move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
+	move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
 }
 
-/* Returns false for most calls that need no range, and costs less than memory_has_room(). */
+/* Returns false for most small calls, and costs less than room_needed(). */
 static ALWAYS_INLINE bool
-may_need_room(const struct server *server, const struct call *call)
+may_be_large(const struct call *call)
 {
-	if (call->command->traits & TRAIT_RUNS_QUEUE)
+	const struct command *c = call->command;
+	if (c->string_end != NULL && !call->queues)
+		return c->string_end(call, 0) >= LARGE_CALL;
+	return (c->traits & TRAIT_RUNS_QUEUE) || argument_bytes(call) >= LARGE_CALL;
+}
+
+static bool
+has_range(struct allocator *a, size_t size)
+{
+	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
+	void *at = a->alloc(a, size);
+	allocator_allow(a, before);
+	a->release(a, at, size);
+	return at != NULL;
+}
+
+/* V8 */
+static bool
+fits(struct server *server, const struct call *call)
+{
+	const struct overdraft *o = server->data->overdraft;
+	uint64_t bytes = may_be_large(call) ? room_needed(server, call) : 0;
+	if (bytes < LARGE_CALL)
+		return o == NULL || !allocator_is_exhausted(server->data) ||
+		       atomic_load(&o->used) <= o->size - o->size / OVERDRAFT_SHARE;
+	bytes = server->data->usable(server->data, bytes);
+	uint64_t with_feed = server->feed.on ? 2 * bytes : bytes;
+	if (has_range(server->data, with_feed))
 		return true;
-	if (!server->was_short)
-		return argument_bytes(call) >= ROOM_UNCHECKED;
-	return argument_bytes(call) >= ROOM_PIECE_MIN || room_may_grow_in_place(call);
+	if (o == NULL || atomic_load(&o->used) + with_feed > o->size)
+		return false;
+	uint64_t capacity = atomic_load(&o->capacity);
+	return used_by_all_about(server) + bytes <= capacity ||
+	       (may_evict(server) && bytes <= capacity / EVICTED_SHARE);
 }
 
 static NOINLINE bool
 make_room(struct server *server, const struct call *call)
 {
-	if (server->was_short)
-		memory_trim(server); /* what was set aside for the last call */
-	if (allocator_lack(server->data) > 0)
+	bool repays = is_deeply_overdrawn(server) && argument_bytes(call) >= LARGE_CALL;
+	if (repays)
+		defrag_begin(server->keys);
+	if (repays || allocator_lack(server->data) > 0) {
+		memory_trim(server);
 		move_for_call(server, call);
-	bool over = memory_is_over(server), refused = server->data->refused > 0;
-	bool needs_room =
-		refused || may_need_room(server, call) || allocator_is_exhausted(server->data);
-	if (!over && !needs_room)
+	}
+	bool made = !is_over(server);
+	if (made && fits(server, call))
 		return true;
-	server->locks.before_victims = keyspace_locks_held(server->keys);
-	bool must_run = is_exempt(server) || server->writes_paused; /* V4, V5 */
-	uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
-	bool made = !over || must_run ||
-		    (memory_may_evict(server) ? evict_for_call(server, call)
-					      : release_for_call(server));
-	if (made && memory_may_evict(server))
-		memory_free_pages(server);
-	if (refused) /* room.h could not predict it, and its client is likely to try again */
-		memory_make_room_for_refused(server, server->data);
-	made = made && (!needs_room || memory_has_room(server, call));
-	if (server->counters.evicted_keys != evicted)
-		latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
-	return made || must_run || (call->session->flags & SESSION_PRIMARY) != 0;
+	if (is_exempt(server) || server->writes_paused) /* V4, V5 */
+		return true;
+	if (!made) {
+		uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
+		made = may_evict(server) ? evict_for_call(server, call) : release_for_call(server);
+		if (server->counters.evicted_keys != evicted)
+			latency_note_ticks(server, LATENCY_EVICTION,
+					   server_ticks(server) - started);
+	}
+	return (made && fits(server, call)) || (call->session->flags & SESSION_PRIMARY) != 0;
 }
 
 /* Every write calls this. Usually there is no limit and memory has not run out, so that case is
@@ -305,8 +366,8 @@ ALWAYS_INLINE bool
 memory_make_room(struct server *server, const struct call *call)
 {
 	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
-		       server->data->refused > 0 || server->was_short;
-	return (!limited && !may_need_room(server, call)) || make_room(server, call);
+		       is_overdrawn(server) || server->was_short;
+	return (!limited && !may_be_large(call)) || make_room(server, call);
 }
 
 static void
@@ -353,14 +414,38 @@ memory_config_changed(struct server *server)
 	used_by_all_about(server); /* publishes our use in the budget */
 }
 
+/* V9. The other lcores are woken, since their caches have to let go of a closed area. */
+static void
+repay_overdraft(struct server *server)
+{
+	struct repayment *r = &server->repayment;
+	size_t bytes = allocator_overdrawn(server->data);
+	if (bytes == 0) {
+		*r = (struct repayment){0};
+		return;
+	}
+	if (defrag_is_running(server->keys) || allocator_lack(server->data) > 0)
+		r->rests_since_us = server->now_us;
+	bool is_stuck = (bytes > r->bytes ? bytes - r->bytes : r->bytes - bytes) < REPAY_CHANGE;
+	uint64_t rest_us = is_stuck && r->bytes > 0 ? r->rest_us : REPAY_REST_US;
+	if (elapsed(r->rests_since_us, server->now_us) < rest_us || !defrag_begin(server->keys))
+		return;
+	r->bytes = bytes;
+	r->rest_us = lower_limit(2 * rest_us, REPAY_REST_MAX_US);
+	r->rests_since_us = server->now_us;
+	server->hooks.wake_others(server->hooks.owner);
+}
+
 void
 memory_tick(struct server *server)
 {
-	memory_move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+	if (server->member == 0)
+		repay_overdraft(server);
+	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
-	bool over = memory_is_over(server);
+	bool over = is_over(server);
 	note_excess(server, over && !is_exempt(server) && !server->writes_paused);
-	server->over = over && memory_may_evict(server);
+	server->over = over && may_evict(server);
 	int64_t used = used_and_counted(server);
 	if (!server->over || used < server->used_when_even)
 		server->used_when_even = used;
@@ -369,9 +454,9 @@ memory_tick(struct server *server)
 	uint64_t started = server_ticks(server);
 	while (server->over && !has_taken(server, started, EVICT_US) &&
 	       server->evicted_in_turn++ < EVICT_TURN_MAX) {
-		bool evicted = memory_evict_one(server);
+		bool evicted = evict_one(server, false);
 		server_unlock(server);
-		server->over = evicted && memory_is_over(server);
+		server->over = evicted && is_over(server);
 		if (!evicted)
 			can_evict_later(server);
 	}

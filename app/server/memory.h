@@ -17,19 +17,18 @@
  * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
  *     manual failover needs our offset to stand still.
  * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
- *     Evicting to make room for it would only keep more. Lua's heap is not counted either.
+ *     Evicting to make room for it would only keep more. Nor do its pages count as lacking (V7):
+ *     keys use the overdraft in their place. Lua's heap and overdrawn buffers are not counted
+ *     either.
  * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
  *     maxmemory, with the same policy. It ends when pages are free again.
- * V8  Free pages may be too few for a call, or all in ranges too short. So a write, an EXEC or a
- *     script first evicts until the ranges that it needs (room.h) are free, or is refused whole.
- *     Once memory has been short, the ranges are set aside, so that no other lcore takes them.
- * V9  Writes can use up the free pages before defragmentation has freed others. When few are left,
- *     a write first evicts down to the limit of V7, and then moves keys until there are more. That
- *     rest is all that a script can count on beyond its arguments: nothing is evicted during it.
- * V10 Evicted keys leave only short ranges. If a call has evicted as many bytes as it needs and
- *     still has no range, it empties an area (defrag.h) and waits for that. It evicts more before
- *     each further attempt. On a primary, calls that cannot evict, and fail, get at most a tenth
- *     of the lcore's time.
+ * V8  A write, an EXEC or a script is refused whole if its arguments show that it is too large
+ *     (room.h), or if the overdraft is nearly used up. Once admitted, it takes from the overdraft
+ *     what the free pages cannot give, and waits for nothing. If even that fails after a change,
+ *     replicas get exactly what was done, or a full sync (feed.h).
+ * V9  While the overdraft is in use, the node's capacity is a further limit, so the data always has
+ *     room to return. Passes of defrag.h move it back between commands. With more than 1/8 of it
+ *     in use, large calls help with that, and eviction by a call has no time limit.
  */
 #pragma once
 #include <stdbool.h>
@@ -52,9 +51,6 @@ uint64_t memory_not_counted(const struct server *server);
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
-/* Evicts keys for a request whose buffer could not grow. Returns true if it is worth trying again.
- * Call it between commands. */
-bool memory_make_room_for_input(struct server *server);
 /* These delete the keys of all databases, or of the selected one, at once; their memory is freed in
  * steps. Call them inside a barrier. */
 void memory_flush(struct server *server);

@@ -171,12 +171,14 @@ void
 server_add_snapshot_bytes(struct server *server, uint64_t bytes)
 {
 	server->snapshot_bytes += bytes;
+	atomic_fetch_add(&server->group->budget.snapshots, bytes);
 }
 
 void
 server_drop_snapshot_bytes(struct server *server, uint64_t bytes)
 {
 	server->snapshot_bytes -= bytes;
+	atomic_fetch_sub(&server->group->budget.snapshots, bytes);
 }
 
 struct keyspace_watch *

@@ -1,31 +1,11 @@
-/* app/server/room.c - gives long arguments and strings a range each, and adds up the short ones. */
+/* app/server/room.c - adds up the arguments, and the growth of strings. */
 #include "app/server/room.h"
 
 #include "app/server/server_internal.h"
 #include "app/server/transaction.h"
-#include "app/store/references.h"
 #include "proto/base/number.h"
 
-#define SHARED_PIECE   40960u /* for short values: more than the allocator's cache would keep */
-#define VALUE_OVERHEAD 32u
-#define FED_OVERHEAD   16u /* of an argument in RESP */
-#define STRINGS_MAX    64u /* of one transaction; those whose hashes collide count as one */
-
-struct need {
-	bool (*visit)(void *owner, size_t size);
-	void *owner;
-	size_t short_bytes;
-	size_t strings[STRINGS_MAX]; /* the lengths to which they grow, by the hash of the key */
-};
-
-static bool
-add_value(struct need *need, size_t len)
-{
-	if (len >= ROOM_PIECE_MIN)
-		return need->visit(need->owner, sizeof(struct blob) + len);
-	need->short_bytes += VALUE_OVERHEAD + len + len / 4; /* size classes are 1/4 apart */
-	return true;
-}
+#define STRINGS_MAX 64u /* of one transaction; those whose hashes collide count as one */
 
 /* Returns 0 for a number that the command will refuse. */
 static uint64_t
@@ -75,29 +55,21 @@ room_end_of_setbit(const struct call *call, size_t len)
 	return number_of(call->argv[2], 0) / 8 + 1;
 }
 
-bool
-room_may_grow_in_place(const struct call *call)
-{
-	return !call->queues && call->command->string_end != NULL;
-}
-
-static void
-add_string(struct need *need, struct server *server, const struct call *call)
+/* lengths has what earlier commands of the transaction make of the strings, by their hashes. */
+static uint64_t
+growth_of_string(struct server *server, const struct call *call, uint64_t lengths[STRINGS_MAX])
 {
 	keyspace_select(server->keys, call->session->db);
 	const struct entry *e = find_key_as_left(server, call->argv[1]);
 	if (e != NULL && e->type != VALUE_STRING)
-		return;
-	const struct blob *blob = e != NULL ? entry_blob(e) : NULL;
-	size_t len = e != NULL ? entry_value(e).len : 0;
-	size_t *grown = &need->strings[call->key.hash % STRINGS_MAX];
-	uint64_t end = call->command->string_end(call, len > *grown ? len : *grown);
-	bool fits = blob != NULL && !references_are_shared(&blob->references) &&
-		    end <= len + blob->room;
-	if (fits || end == 0 || end > string_limit(server, call->session))
-		return;
-	end = end > len ? end : len;
-	*grown = end > *grown ? end : *grown;
+		return 0;
+	uint64_t *grown = &lengths[call->key.hash % STRINGS_MAX];
+	uint64_t len = e != NULL && entry_value(e).len > *grown ? entry_value(e).len : *grown;
+	uint64_t end = call->command->string_end(call, len);
+	if (end <= len || end > string_limit(server, call->session))
+		return 0;
+	*grown = end;
+	return end - len;
 }
 
 /* SET and its relatives keep the blob into which a long argument was received. */
@@ -109,17 +81,15 @@ is_stored_as_it_is(const struct call *call, struct span word)
 	       call->command->event_class == NOTIFY_STRING;
 }
 
-static bool
-add_call(struct need *need, struct server *server, const struct call *call)
+static uint64_t
+size_of_call(struct server *server, const struct call *call, uint64_t lengths[STRINGS_MAX])
 {
-	if (room_may_grow_in_place(call)) {
-		add_string(need, server, call);
-		return true;
-	}
+	uint64_t bytes = 0;
+	if (!call->queues && call->command->string_end != NULL)
+		return growth_of_string(server, call, lengths);
 	for (uint32_t i = 1; i < call->argc; i++)
-		if (!is_stored_as_it_is(call, call->argv[i]) && !add_value(need, call->argv[i].len))
-			return false;
-	return true;
+		bytes += is_stored_as_it_is(call, call->argv[i]) ? 0 : call->argv[i].len;
+	return bytes;
 }
 
 static bool
@@ -128,41 +98,14 @@ may_store(const struct call *call)
 	return (call_flags(call) & COMMAND_DENYOOM) || (call->command->traits & TRAIT_RUNS_SCRIPT);
 }
 
-bool
-room_visit(struct server *server, const struct call *call, bool (*visit)(void *owner, size_t size),
-	   void *owner)
+uint64_t
+room_needed(struct server *server, const struct call *call)
 {
-	struct need need = {.visit = visit, .owner = owner};
+	uint64_t lengths[STRINGS_MAX] = {0}, bytes = 0;
 	const struct transaction *t = call_transaction(call);
-	if (t == NULL && !add_call(&need, server, call))
-		return false;
-	for (const struct queued_call *q = t != NULL ? t->first : NULL; q != NULL; q = q->next)
-		if (may_store(&q->call) && !add_call(&need, server, &q->call))
-			return false;
-	for (unsigned i = 0; i < STRINGS_MAX; i++)
-		if (need.strings[i] > 0 && !add_value(&need, need.strings[i]))
-			return false;
-	for (size_t at = ROOM_PIECE_MIN; at <= need.short_bytes; at += SHARED_PIECE)
-		if (!visit(owner, SHARED_PIECE))
-			return false;
-	return true;
-}
-
-static size_t
-bytes_fed(const struct call *call)
-{
-	size_t bytes = 0;
-	for (uint32_t i = 0; i < call->argc; i++)
-		bytes += FED_OVERHEAD + call->argv[i].len;
-	return bytes;
-}
-
-size_t
-room_in_feed(const struct call *call)
-{
-	const struct transaction *t = call_transaction(call);
-	size_t bytes = call->queues ? 0 : bytes_fed(call);
-	for (const struct queued_call *q = t != NULL ? t->first : NULL; q != NULL; q = q->next)
-		bytes += may_store(&q->call) ? bytes_fed(&q->call) : 0;
+	if (t == NULL)
+		return size_of_call(server, call, lengths);
+	for (const struct queued_call *q = t->first; q != NULL; q = q->next)
+		bytes += may_store(&q->call) ? size_of_call(server, &q->call, lengths) : 0;
 	return bytes;
 }

@@ -32,6 +32,12 @@
 /* These want to see each call. */
 enum observer { OBSERVER_MONITOR = 1, OBSERVER_SLOTS = 2 };
 
+/* When the next pass moves data back from the overdraft (memory.h V9). */
+struct repayment {
+	size_t bytes; /* overdrawn when the last one began */
+	uint64_t rests_since_us, rest_us;
+};
+
 /* This is the state of one member (server.h). */
 struct server {
 	struct config config;
@@ -50,7 +56,7 @@ struct server {
 	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
 	int64_t used_when_even;        /* bytes; V3 lets calls evict what was added since */
 	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
-	uint64_t next_area_ticks;      /* none is emptied for a call before then (memory.h V10) */
+	struct repayment repayment;    /* only member 0 uses it */
 	bool was_short;                /* memory has run out at some time */
 	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
 	bool lazyfree_pending; /* deleted data is still being freed in steps */

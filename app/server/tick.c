@@ -152,7 +152,8 @@ server_next_at(const struct server *server)
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 ||
-		      !LIST_EMPTY(&server->blocked_clients.waiting) || server->own_times != NULL;
+		      !LIST_EMPTY(&server->blocked_clients.waiting) || server->own_times != NULL ||
+		      allocator_overdrawn(server->data) > 0;
 	if (rounds && server->active_expire_at_us < at)
 		at = server->active_expire_at_us;
 	at = server->retry_at_us < at ? server->retry_at_us : at;

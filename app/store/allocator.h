@@ -7,11 +7,23 @@
  *
  * Each allocator belongs to one lcore. Those for keys share their memory: each may release what
  * another has allocated, so only the sum of their counts has a meaning.
+ *
+ * A request that the node's memory cannot serve is taken from the *overdraft*, so that a write
+ * which has begun can end. memory.h keeps the use of the overdraft short.
  */
 #pragma once
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
+
+struct overdraft { /* a node has one; all figures are bytes */
+	size_t size;
+	_Atomic size_t used;
+	_Atomic size_t capacity; /* what the node can hold without it */
+};
+
+/* How much of the overdraft a request may use. Outside writes, all buffers together get half. */
+enum overdraw { OVERDRAW_HALF, OVERDRAW_ALL, OVERDRAW_NONE };
 
 struct allocator {
 	void *(*alloc)(struct allocator *a, size_t size); /* NULL: limit or no memory */
@@ -24,27 +36,24 @@ struct allocator {
 	 * now, which takes the arenas' locks; otherwise the figure is from the last refresh of any
 	 * allocator. */
 	size_t (*active)(const struct allocator *a, bool refresh);
-	/* Moves an allocation if that helps to empty a page, and returns its address. It may be
-	 * NULL. */
+	/* Moves an allocation if that helps to empty a page or the overdraft, and returns its
+	 * address. It may be NULL. */
 	void *(*move)(struct allocator *a, void *at, size_t size);
-	/* Closes an area of the node's memory that has room for size bytes: nothing is allocated
-	 * there, and move empties it. With size 0 it does so only if long free ranges have run out.
-	 * holes are the unused bytes of the pages in use. Returns false if it has changed nothing,
-	 * as when the area's contents would not fit elsewhere. Both may be NULL. */
-	bool (*close_area)(struct allocator *a, size_t size, size_t holes);
+	/* Closes an area of the node's memory if long free ranges have run out, or a value needs
+	 * one to leave the overdraft: nothing is allocated there, and move empties it. holes are the
+	 * unused bytes of the pages in use. Returns false if it has changed nothing, as when the
+	 * area's contents would not fit elsewhere. Both may be NULL. */
+	bool (*close_area)(struct allocator *a, size_t holes);
 	void (*open_area)(struct allocator *a);
 	/* Empties the allocator's cache if much has been freed or an area is closed, since each
 	 * place that it keeps holds a page. It may be NULL. */
 	void (*trim)(struct allocator *a);
-	/* Works as release, but keeps the memory for this allocator's own requests until the next
-	 * trim. size must be at least 16. May be NULL. */
-	void (*set_aside)(struct allocator *a, void *at, size_t size);
 	size_t used; /* bytes allocated less bytes released, as usable() counts them; it may wrap */
 	/* The bytes of the pages from which they come, for all that share them. NULL: unknown. */
 	const _Atomic size_t *mapped;
-	/* The size of the last request that found no free range. Its reader clears it. */
-	size_t refused;
-	bool can_wait; /* the caller copes with a refusal, so a closed area is not opened for it */
+	const struct overdraft *overdraft; /* NULL: there is none */
+	const _Atomic size_t *overdrawn;   /* its bytes that those have who share mapped */
+	enum overdraw overdraws;
 	/* This is 0 until the node's memory is about to run out, and then the bytes that should be
 	 * freed. NULL: there is no such limit. */
 	const _Atomic size_t *lack;
@@ -74,14 +83,19 @@ allocator_mapped(const struct allocator *a)
 	return a->mapped != NULL ? atomic_load_explicit(a->mapped, memory_order_relaxed) : 0;
 }
 
-/* Works as alloc, for a caller that can do without the memory for now. */
-static inline void *
-allocator_try(struct allocator *a, size_t size)
+static inline size_t
+allocator_overdrawn(const struct allocator *a)
 {
-	a->can_wait = true;
-	void *at = a->alloc(a, size);
-	a->can_wait = false;
-	return at;
+	return a->overdrawn != NULL ? atomic_load_explicit(a->overdrawn, memory_order_relaxed) : 0;
+}
+
+/* Sets a->overdraws, and returns its old value for the call that restores it. */
+static inline enum overdraw
+allocator_allow(struct allocator *a, enum overdraw overdraws)
+{
+	enum overdraw before = a->overdraws;
+	a->overdraws = overdraws;
+	return before;
 }
 
 /* Initializes an allocator that uses malloc() and free(), and counts the bytes. */

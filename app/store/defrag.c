@@ -11,14 +11,15 @@
 #define SHORT_DUE_MIN   ((size_t)256 << 10)
 /* A pass that has removed 1/8 of the waste is repeated, since each empties only the worse pages. */
 #define REPEAT_SHARE 8u
-/* A slot that is busy so many times in a row probably belongs to a long script. Writes may be
- * waiting for the pass, so from then on it skips busy slots. */
+/* A slot that is busy so many times in a row probably belongs to a long script. Memory may be
+ * short until the pass ends, so from then on it skips busy slots. */
 #define REFUSALS_MAX 4096u
 
 static size_t
 waste_of(const struct keyspace *ks)
 {
-	size_t mapped = allocator_mapped(ks->allocator), used = keyspace_used(ks);
+	size_t mapped = allocator_mapped(ks->allocator) + allocator_overdrawn(ks->allocator);
+	size_t used = keyspace_used(ks);
 	return mapped > used ? mapped - used : 0;
 }
 
@@ -116,14 +117,13 @@ open_area(struct defrag *d, struct keyspace *ks)
 		return;
 	ks->allocator->open_area(ks->allocator);
 	d->has_area = false;
-	atomic_fetch_add_explicit(&ks->shared->defrag_areas, 1, memory_order_relaxed);
 }
 
 static bool
-close_area(struct keyspace *ks, size_t size)
+close_area(struct keyspace *ks)
 {
 	struct allocator *a = ks->allocator;
-	return a->close_area != NULL && a->close_area(a, size, waste_of(ks));
+	return a->close_area != NULL && a->close_area(a, waste_of(ks));
 }
 
 static void
@@ -143,7 +143,7 @@ end_pass(struct defrag *d, struct keyspace *ks, bool memory_is_short)
 	open_area(d, ks);
 	size_t waste = waste_of(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
 	if (waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN)) {
-		begin_pass(d, ks, memory_is_short && close_area(ks, 0));
+		begin_pass(d, ks, memory_is_short && close_area(ks));
 		return;
 	}
 	*d = (struct defrag){.waste = waste < d->waste ? waste : d->waste};
@@ -199,7 +199,7 @@ defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
 		return step;
 	if (!d->running && is_due(d, ks, memory_is_short))
-		begin_pass(d, ks, memory_is_short && close_area(ks, 0));
+		begin_pass(d, ks, memory_is_short && close_area(ks));
 	if (d->running)
 		step = go_on(d, ks, memory_is_short, steps);
 	keyspace_unlock(ks, held);
@@ -212,27 +212,16 @@ defrag_is_running(const struct keyspace *ks)
 	return atomic_load_explicit(&ks->shared->defrag_runs, memory_order_relaxed);
 }
 
-enum step_result
-defrag_empty_area(struct keyspace *ks, size_t size, uint32_t *areas)
+bool
+defrag_begin(struct keyspace *ks)
 {
 	struct defrag *d = &ks->shared->defrag;
 	uint32_t held = ks->held_count;
-	if (ks->allocator->move == NULL)
-		return STEP_DONE;
-	if (!keyspace_lock(ks, LOCK_DEFRAG, LOCK_SPINS))
-		return STEP_BUSY;
-	if (d->area_for < size && close_area(ks, size)) {
-		begin_pass(d, ks, true);
-		d->area_for = size;
-	}
-	enum step_result result = d->area_for >= size ? STEP_MORE : STEP_DONE;
-	*areas = defrag_areas(ks);
+	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
+		return false;
+	bool begins = !d->running;
+	if (begins)
+		begin_pass(d, ks, close_area(ks));
 	keyspace_unlock(ks, held);
-	return result;
-}
-
-uint32_t
-defrag_areas(const struct keyspace *ks)
-{
-	return atomic_load_explicit(&ks->shared->defrag_areas, memory_order_relaxed);
+	return begins;
 }

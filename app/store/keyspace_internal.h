@@ -93,7 +93,6 @@ struct shared_keys {
 	bool hidden[SLOT_COUNT], spared[SLOT_COUNT];
 	bool visit_skipped[SLOT_COUNT]; /* active expiry found the slot spared; under its lock */
 	_Atomic bool defrag_runs;
-	_Atomic uint32_t defrag_areas;
 	unsigned view_count, destroyed;
 	struct keyspace *views[KEYSPACE_VIEWS_MAX];
 	uint8_t padding[CACHE_LINE];

@@ -117,6 +117,15 @@ add_scripts(struct text *t, const struct memory_report *r, const struct server_g
 }
 
 static void
+add_overdraft(struct text *t, const struct overdraft *o)
+{
+	static const struct overdraft none;
+	o = o != NULL ? o : &none;
+	text_add(t, "mem_capacity:%zu\r\nmem_overdraft_size:%zu\r\nmem_overdraft_used:%zu\r\n",
+		 atomic_load(&o->capacity), o->size, atomic_load(&o->used));
+}
+
+static void
 add_fragmentation(struct text *t, const struct memory_report *r)
 {
 	double ratio = memory_ratio(r->active, r->used);
@@ -144,6 +153,7 @@ memory_report_info(const struct server *server, const struct memory_report *r, s
 	add_scripts(t, r, server->group);
 	add_both(t, "maxmemory", server->config.maxmemory);
 	text_add(t, "maxmemory_policy:%s\r\n", evict_policy_name(server->config.maxmemory_policy));
+	add_overdraft(t, server->data->overdraft);
 	add_fragmentation(t, r);
 	/* Tables grow by one bucket, and so never have a second array. */
 	text_add(t, "allocator_muzzy:0\r\nmem_overhead_db_hashtable_rehashing:0\r\n");

@@ -7,7 +7,6 @@
 #include "app/migration/export/export.h"
 #include "app/migration/import/import_state.h"
 #include "app/server/handler.h"
-#include "app/server/memory.h"
 #include "app/server/users.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
@@ -337,8 +336,6 @@ read_more(struct migration_lcore *l, struct import *im)
 {
 	reader_shrink(reader_of(im));
 	int64_t read = link_read(link_of(im), reader_of(im), READER_SIZE_MIN);
-	if (read < 0 && memory_make_room_for_input(l->repl->server))
-		read = link_read(link_of(im), reader_of(im), READER_SIZE_MIN);
 	if (read < 0)
 		return fail_memory(l, im);
 	if (read == 0)

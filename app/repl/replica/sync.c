@@ -389,9 +389,7 @@ static bool
 collect(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	return link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0 ||
-	       (memory_make_room_for_input(l->server) &&
-		link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0);
+	return link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0;
 }
 
 /* Parses commands that have arrived, as many as there is room for. */

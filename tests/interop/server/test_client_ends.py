@@ -58,7 +58,7 @@ def ends(client):
 
 
 def test_each_end_of_a_connection_is_counted_by_its_reason():
-    with Node(memory=512) as lab:
+    with Node("--memory-overdraft", "16mb", memory=512) as lab:
         client = lab.redis()
         for name, way in WAYS.items():
             before = ends(client)

@@ -30,6 +30,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
     "programs rely on EVALSHA after EVAL, as with Redis 7.0": "eval-cache-size",
+    "the node's memory is fixed, and malloc() is not": "memory-overdraft",
     "replies may leave before the append-only file is written": "aof-write-before-reply",
     "one file describes a node": "eal-args",
     "the network is ours": "device gateway idle-mode interface ip mtu net-impair net-source-max profile profile-dir queues rx-mbufs vlan xdp-mode",
@@ -43,6 +44,7 @@ OUR_FIELDS = {
     "clients that were cut off, as Redis 7.4 counts them":
         "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections",
     "work that was dropped for lack of memory, where a stock node aborts": "keyspace_events_dropped slave_expires_dropped",
+    "the node's memory is fixed, and malloc() is not": "mem_capacity mem_overdraft_size mem_overdraft_used",
     "simple scripts can run without Lua": "short_script_fallbacks short_script_runs",
     "denials by ACL, as Redis 7.2 counts them":
         "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",

@@ -41,6 +41,10 @@ def flush(r):
     wait_until(lambda: r.info("memory")["used_memory_dataset"] < 8 * MB, "the keys are freed")
 
 
+def await_return(r):
+    wait_until(lambda: r.info("memory")["mem_overdraft_used"] < MB, "the overdraft is repaid", 60)
+
+
 def hash_tags_in_turn(r, size):
     for tag in "abc":
         assert capacity(r, f"{{{tag}}}") * len(LARGE) > 0.95 * size
@@ -113,7 +117,7 @@ def test_a_used_node_takes_as_much_as_a_fresh_one():
 
 
 def test_a_growing_bitmap_leaves_no_earlier_sizes_behind():
-    with Node(memory=400) as node:
+    with Node("--memory-overdraft", "1", memory=400) as node:
         r = node.redis()
         for at in range(0, 120 * MB, MB):
             assert r.setbit("bits", 8 * at, 1) == 0
@@ -244,6 +248,7 @@ def test_room_is_not_sought_between_long_values_that_cannot_move():
         capacity(r, "short")
         r.delete(*(f"gap:{i}" for i in range(4)))
         assert r.setrange("long", 19 * MB, "x") == 19 * MB + 1
+        await_return(r)
 
 
 @pytest.mark.long
@@ -257,6 +262,7 @@ def test_room_is_found_between_long_values_if_the_short_ones_cannot_move():
         r.delete(*(name for i, name in enumerate(names) if i % 4))
         for n in range(5):
             assert r.setrange(f"long:{n}", 9 * MB, "x") == 9 * MB + 1
+        await_return(r)
 
 
 @pytest.mark.long
@@ -317,6 +323,7 @@ def test_a_long_value_fits_between_short_ones_without_eviction():
         for run in runs[::2]:
             r.delete(*run)
         assert r.set("long", b"v" * 12 * MB)
+        await_return(r)
         assert all(set(r.mget(run)) == {LARGE} for run in runs[1::2])
 
 

@@ -85,7 +85,7 @@ def test_transactions_stay_whole_where_all_holes_are_too_short():
         fill(client, 100 * VALUE)
         client.call("DEL", *sorted(client.call("KEYS", "*"))[::2])
         replies = [counted_write(client, *LONG_WRITES[i % len(LONG_WRITES)](f"new:{i}"))
-                   for i in range(35)]
+                   for i in range(70)]
         refused = [reply for reply in replies if not is_whole(reply)]
         assert refused and all(isinstance(reply, Refusal) for reply in refused), refused
         assert int(client.call("GET", "count") or 0) == len(replies) - len(refused)

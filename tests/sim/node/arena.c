@@ -161,9 +161,17 @@ arena_allocator_share(struct allocator *a, const struct allocator *first)
 	return join(a, first->state);
 }
 
-void
+size_t
 arena_take_rest(void)
 {
+	return SIZE_MAX;
+}
+
+int
+arena_open_overdraft(size_t size)
+{
+	(void)size;
+	return 0;
 }
 
 void

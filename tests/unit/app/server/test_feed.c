@@ -13,6 +13,7 @@
 
 #define SEEDS       5
 #define STEPS       3000
+#define BIG_ITEMS   120u
 #define CHECK_EVERY 7
 #define REFUSE_ONE  6 /* with little memory: one command in so many has an allocation refused */
 
@@ -105,6 +106,84 @@ START_TEST(what_is_fed_is_true_when_memory_runs_out)
 {
 	for (uint64_t seed = 1; seed <= SEEDS; seed++)
 		run(seed, true);
+}
+END_TEST
+
+static void
+run_to_replica(const char *line)
+{
+	session_fixture_line(&talker, line);
+	apply_feed(primary);
+}
+
+/* Gives the key {t}big several leaves. */
+static void
+fill_big(const char *add)
+{
+	char line[SESSION_FIXTURE_LINE_MAX];
+	for (unsigned i = 1; i <= BIG_ITEMS; i++) {
+		snprintf(line, sizeof(line), add, i, i);
+		run_to_replica(line);
+	}
+}
+
+/* Returns whether the write has made nth allocations. A snapshot shares its key meanwhile. */
+static bool
+fail_nth(const char *add, const char *write, unsigned nth)
+{
+	char line[SESSION_FIXTURE_LINE_MAX];
+	struct key key;
+	snprintf(line, sizeof(line), "%s", write);
+	setup();
+	fill_big(add);
+	keyspace_key(primary->keys, SPAN("{t}big"), &key);
+	struct entry *shared = keyspace_ref(primary->keys, keyspace_find(primary->keys, &key, 0));
+	session_fixture_identify(&talker, line);
+	session_fixture_writer(&talker);
+	talker.memory.refuse_in = nth;
+	call_execute(primary, &talker.call, &talker.writer);
+	bool has_failed = talker.memory.refuse_in == 0;
+	talker.memory.refuse_in = 0;
+	ck_assert(has_failed || !primary->feed.failed);
+	if (!primary->feed.failed) {
+		apply_feed(primary);
+		check_same(line);
+	}
+	keyspace_unref(primary->keys, shared);
+	session_fixture_close(&talker);
+	session_fixture_close(&replica);
+	return has_failed;
+}
+
+START_TEST(a_write_that_ends_halfway_never_leaves_a_replica_different_unnoticed)
+{
+	static const char list[] = "RPUSH {t}big x %u-%080u", set[] = "SADD {t}big %u %080u",
+			  zset[] = "ZADD {t}big %u %060u", hash[] = "HSET {t}big %u %080u",
+			  stream[] = "XADD {t}big %u-1 f %080u";
+	static const char *const writes[][2] = {
+  /* clang-format off */
+		{list, "LREM {t}big 0 x"},
+		{list, "LTRIM {t}big 20 -20"},
+		{list, "LPOP {t}big 150"},
+		{list, "LMOVE {t}big {t}big LEFT RIGHT"},
+		{list, "COPY {t}big {t}copy"},
+		{set, "SPOP {t}big 20"},
+		{set, "SREM {t}big 1 2 3 4 5 6 7 8"},
+		{zset, "ZREMRANGEBYSCORE {t}big 10 100"},
+		{zset, "ZPOPMIN {t}big 90"},
+		{hash, "HDEL {t}big 1 2 3 4 5 6 7 8"},
+		{hash, "HSET {t}big 1 a 2 b 3 c 4 d"},
+		{stream, "XDEL {t}big 1-1 60-1 119-1"},
+		{stream, "XTRIM {t}big MAXLEN 10"},
+		{stream, "COPY {t}big {t}copy"},
+  /* clang-format on */
+	};
+	for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
+		unsigned nth = 1;
+		while (fail_nth(writes[i][0], writes[i][1], nth))
+			nth++;
+		ck_assert_msg(nth > 2, "'%s' allocates only once", writes[i][1]);
+	}
 }
 END_TEST
 
@@ -317,6 +396,6 @@ main(void)
 		times_are_fed_as_points_in_time, members_that_go_together_are_fed_in_one_command,
 		the_feed_gives_back_what_a_large_write_took, what_changes_nothing_is_not_fed,
 		with_lazy_expiry_a_key_is_fed_as_unlinked, a_key_found_expired_is_fed_as_deleted,
-		what_is_fed_makes_the_same_keys_elsewhere,
-		what_is_fed_is_true_when_memory_runs_out);
+		what_is_fed_makes_the_same_keys_elsewhere, what_is_fed_is_true_when_memory_runs_out,
+		a_write_that_ends_halfway_never_leaves_a_replica_different_unnoticed);
 }

@@ -173,16 +173,12 @@ START_TEST(only_new_waste_begins_a_pass)
 }
 END_TEST
 
-static size_t closed_for;
 static unsigned closings, openings;
 
 static bool
-close_area(struct allocator *a, size_t size, size_t holes)
+close_area(struct allocator *a, size_t holes)
 {
 	(void)a, (void)holes;
-	if (size > 100 * MB)
-		return false;
-	closed_for = size;
 	closings++;
 	return true;
 }
@@ -210,27 +206,23 @@ START_TEST(only_a_pass_in_short_memory_closes_an_area_in_advance)
 	ck_assert_uint_gt(run_pass(ks, 50 * MB, false), 0);
 	ck_assert_uint_eq(closings, 0);
 	ck_assert_uint_gt(run_pass(ks, 100 * MB, true), 0);
-	ck_assert(closings == 1 && closed_for == 0 && openings == 1);
+	ck_assert(closings == 1 && openings == 1);
 	keyspace_destroy(ks);
 }
 END_TEST
 
-START_TEST(a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it)
+START_TEST(a_pass_that_is_asked_for_closes_an_area_and_runs_once)
 {
 	struct keyspace *ks = filled_with_areas();
-	uint32_t first, second;
 	uint64_t moved = 0;
-	ck_assert_int_eq(defrag_empty_area(ks, MB, &first), STEP_MORE);
+	ck_assert(defrag_begin(ks));
 	while (moved < KEYS / 2)
 		moved += defrag_step(ks, false, 16).moved;
-	ck_assert_int_eq(defrag_empty_area(ks, MB / 2, &second), STEP_MORE);
-	ck_assert_int_eq(defrag_empty_area(ks, 200 * MB, &second), STEP_DONE);
-	ck_assert(closings == 1 && closed_for == MB && second == first);
-	ck_assert_int_eq(defrag_empty_area(ks, 2 * MB, &second), STEP_MORE);
-	for (moved = 0; defrag_areas(ks) == first;)
+	ck_assert(!defrag_begin(ks));
+	while (defrag_is_running(ks))
 		moved += defrag_step(ks, false, 16).moved;
 	ck_assert_uint_gt(moved, KEYS);
-	ck_assert(closed_for == 2 * MB && openings == 1 && !defrag_is_running(ks));
+	ck_assert(closings == 1 && openings == 1);
 	keyspace_destroy(ks);
 }
 END_TEST
@@ -264,6 +256,6 @@ main(void)
 			 a_pass_skips_a_database_that_is_flushed_meanwhile,
 			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass,
 			 only_a_pass_in_short_memory_closes_an_area_in_advance,
-			 a_longer_value_begins_the_pass_again_and_a_shorter_one_joins_it,
+			 a_pass_that_is_asked_for_closes_an_area_and_runs_once,
 			 a_pass_does_not_wait_for_ever_for_a_slot);
 }
