@@ -53,7 +53,7 @@ static _Atomic(void *) plugs;
 
 /* The overdraft has an arena of its own and no caches, so that a place there is used only when the
  * pool has none.
- * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): there is one */
+ * NOLINTBEGIN(cppcoreguidelines-avoid-non-const-global-variables): there is one */
 static struct {
 	struct overdraft account;
 	struct arena arena;
@@ -61,6 +61,7 @@ static struct {
 	_Atomic size_t buffers; /* the bytes of arenas with a reserve, which hold no keys */
 	_Atomic size_t stuck;   /* the longest value that has found no range to return to */
 } overdraft;
+/* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
 /* ---- extents ---- */
 
@@ -529,7 +530,9 @@ size_t
 arena_take_rest(void)
 {
 	pages_take_rest();
-	return overdraft.account.capacity = pages_capacity();
+	size_t capacity = pages_capacity();
+	atomic_store(&overdraft.account.capacity, capacity);
+	return capacity;
 }
 
 int

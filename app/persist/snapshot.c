@@ -145,7 +145,7 @@ part_close(struct snapshot_share *s)
 		remote_parts_add(&l->outgoing, part);
 }
 
-/* Inside a write the allocator would let us fill the half of the overdraft that is kept for writes. */
+/* Inside a write the allocator would let a snapshot fill the whole overdraft. */
 static bool
 crowds_out_writes(const struct persist_lcore *l)
 {

@@ -40,9 +40,9 @@ struct allocator {
 	 * address. It may be NULL. */
 	void *(*move)(struct allocator *a, void *at, size_t size);
 	/* Closes an area of the node's memory if long free ranges have run out, or a value needs
-	 * one to leave the overdraft: nothing is allocated there, and move empties it. holes are the
-	 * unused bytes of the pages in use. Returns false if it has changed nothing, as when the
-	 * area's contents would not fit elsewhere. Both may be NULL. */
+	 * one to leave the overdraft: nothing is allocated there, and move empties it. holes are
+	 * the unused bytes of the pages in use. Returns false if it has changed nothing, as when
+	 * the area's contents would not fit elsewhere. Both may be NULL. */
 	bool (*close_area)(struct allocator *a, size_t holes);
 	void (*open_area)(struct allocator *a);
 	/* Empties the allocator's cache if much has been freed or an area is closed, since each

@@ -111,7 +111,7 @@ fail(struct run *r, bool *fault)
 	}
 	*fault = true;
 	volume_await_trap(r->victim, scheduler_random(scheduler_random(2) ? FAULT_US : LOOK_US));
-	/* As in Redis, a primary exits only with appendfsync always. Otherwise it refuses writes. */
+	/* As in Redis, a primary exits only with appendfsync always. */
 	bool recovers = is_primary(r) && !r->ledger.syncs_always;
 	if (recovers && volume_has_exited(r->victim))
 		violate("%s exits because of its disk", r->victim->name);
