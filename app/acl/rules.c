@@ -406,8 +406,9 @@ acl_error_text(enum acl_error error)
 			"empty list of channels",
 		[ACL_NO_SUCH_PASSWORD] =
 			"The password you are trying to remove from the user does not exist",
-		[ACL_BAD_HASH] = "The password hash must be exactly 64 characters and contain only "
-				 "lowercase hexadecimal characters",
+		[ACL_BAD_HASH] =
+			("The password hash must be exactly 64 characters and contain only "
+			 "lowercase hexadecimal characters"),
 		[ACL_OPEN_SELECTOR] = "Unmatched parenthesis in selector definition",
 		[ACL_DATABASE_RANGE] = "The provided database ID is out of range",
 		[ACL_NO_MEMORY] = "Out of memory",
