@@ -396,14 +396,15 @@ acl_error_text(enum acl_error error)
 		[ACL_UNKNOWN_NAME] = "Unknown command or category name in ACL",
 		[ACL_ARGUMENT_OF_SUBCOMMAND] =
 			"Allowing first-arg of a subcommand is not supported",
-		[ACL_AFTER_ALL_KEYS] =
-			"Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid "
-			"and does not have any effect. Try 'resetkeys' to start with an empty list "
-			"of patterns",
+		[ACL_AFTER_ALL_KEYS] = ("Adding a pattern after the * pattern (or the 'allkeys' "
+					"flag) is not valid "
+					"and does not have any effect. Try 'resetkeys' to start "
+					"with an empty list "
+					"of patterns"),
 		[ACL_AFTER_ALL_CHANNELS] =
-			"Adding a pattern after the * pattern (or the 'allchannels' flag) is not "
-			"valid and does not have any effect. Try 'resetchannels' to start with an "
-			"empty list of channels",
+			("Adding a pattern after the * pattern (or the 'allchannels' flag) is not "
+			 "valid and does not have any effect. Try 'resetchannels' to start with an "
+			 "empty list of channels"),
 		[ACL_NO_SUCH_PASSWORD] =
 			"The password you are trying to remove from the user does not exist",
 		[ACL_BAD_HASH] =
