@@ -231,6 +231,7 @@ rdb_file_hurry_if_current(struct persist_lcore *first)
 	    file->position_at_cut != node->hooks->aof->end(first->replication))
 		return false;
 	file->began_urgent = true;
+	atomic_store(&node->snapshot.is_reused, true);
 	snapshot_file_hurry(&file->out);
 	return true;
 }

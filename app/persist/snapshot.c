@@ -282,6 +282,8 @@ take(void *server_owner, uint32_t db, const struct entry *e)
 	if (s == NULL || s->failed)
 		return;
 	counter_add(&s->lcore->keys_taken, 1);
+	if (s->key_delay != 0 && atomic_load(&s->lcore->node->snapshot.is_reused))
+		s->key_delay = server_config(server)->rdb_key_save_delay;
 	/* The lcores work at the same time, so each waits as long as for the keys of all. */
 	key_delay_add(&s->lcore->snapshot_delay, s->key_delay, server_group(server)->count,
 		      server_now_us(server));
@@ -412,6 +414,7 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 		at->share = s;
 		shares++;
 	}
+	atomic_store(&r->snapshot.is_reused, false);
 	r->snapshot.keys = keyspace_count(server_keys(l->server));
 	take_functions(l, slots == NULL,
 		       reader == SNAPSHOT_FOR_VALKEY_9 && version == RDB_VERSION_VALKEY);

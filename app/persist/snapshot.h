@@ -54,6 +54,8 @@ struct snapshot {
 	_Atomic unsigned sender; /* the lcore that has the sink; 0: there is no snapshot */
 	_Atomic bool unwanted;   /* see snapshot_cancel() */
 	uint64_t keys;           /* at the cut; written inside its barrier */
+	/* It stands in for a new snapshot, so the present rdb-key-save-delay applies. */
+	_Atomic bool is_reused;
 	/* Only the sender uses the rest. */
 	const struct snapshot_sink *sink; /* NULL: there is no snapshot */
 	void *owner;
