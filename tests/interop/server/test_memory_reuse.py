@@ -150,7 +150,9 @@ def test_long_elements_and_stream_entries_are_moved_together(add):
         r.eval("for i = 1, ARGV[1] do for name = 0, 9 do "
                f"redis.call({add}, ARGV[2]) end end", 0, count, element)
         before = r.dump(0)
+        r.config_resetstat()  # of the passes in the full node
         r.delete(*range(1, 10))
+        wait_until(lambda: r.info("memory")["used_memory_dataset"] < 16 * MB, "the keys are freed")
         wait_until(lambda: r.info("stats")["active_defrag_key_misses"] > 0
                    or r.info("stats")["active_defrag_key_hits"] > 0, "a pass has begun")
         wait_until(lambda: r.info("memory")["active_defrag_running"] == 0, "elements are moved")

@@ -4,8 +4,8 @@ import contextlib
 import pytest
 import redis
 
-from lab import (KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, fields,
-                 shape, wait_until)
+from lab import (KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, became, check,
+                 fields, shape, wait_until)
 
 MB = 1 << 20
 VALUE = b"x" * 1000
@@ -58,6 +58,15 @@ def is_whole(reply):
     return isinstance(reply, list) and not any(isinstance(part, Refusal) for part in reply)
 
 
+def is_settled(client):
+    def state():
+        info = fields(client.call("INFO"))
+        return info["active_defrag_running"], info["evicted_keys"], info["mem_overdraft_used"]
+
+    before = state()
+    return before[0] == "0" and not became(lambda: state() != before, 1)
+
+
 LONG_WRITES = (
     lambda key: [("SETRANGE", key, 3 * MB, "x")],
     lambda key: [("SETBIT", key, 8 * 3 * MB, 1)],
@@ -104,6 +113,8 @@ def test_a_full_cache_evicts_for_long_values_and_transactions():
             assert client.call("EVAL", script, 1, f"allowed:{i}", 2000 * VALUE) == b"OK"
         for i in range(10):
             assert client.call("SET", f"long:{i}", b"x" * (size // 16)) == b"OK"
+        # As in Redis, keys are evicted for a write after it.
+        wait_until(lambda: is_settled(client), "eviction has caught up", 60)
         keys = client.call("DBSIZE")
         with pytest.raises(Refusal, match="OOM"):
             client.call("SETRANGE", "too long", 400 * MB, "x")
