@@ -3,6 +3,8 @@ import pytest
 
 from lab import ROOT, run_script
 
+JOBS = {"cluster": 3, "integration": 2}  # their files mostly wait
+
 
 @pytest.mark.long
 @pytest.mark.downloads
@@ -11,4 +13,5 @@ from lab import ROOT, run_script
                                    "tls", "aof"])
 def test_only_known_tests_fail(suite, monkeypatch):
     monkeypatch.delenv("POLLIS_SHAPE")  # each suite has its own default
-    run_script("redis-suite", "--suite", suite, "--retry", "--logs", f"{ROOT}/build/results/{suite}")
+    run_script("redis-suite", "--suite", suite, "--retry", "--jobs", str(JOBS.get(suite, 1)),
+               "--logs", f"{ROOT}/build/results/{suite}")
