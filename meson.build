@@ -30,7 +30,14 @@ add_project_arguments('-fno-plt', language: 'c') # one jump less in each memcpy(
 if get_option('march') != ''
   march = ['-march=' + get_option('march')]
 else
+  # Code without DPDK gets libdpdk's too: gcc cannot always inline between instruction sets.
   march = []
+  pkg_config = find_program('pkg-config', 'pkgconf', required: false)
+  if pkg_config.found() and not meson.is_cross_build()
+    foreach flag : run_command(pkg_config, '--cflags', 'libdpdk', check: false).stdout().split()
+      march += flag.startswith('-march=') ? [flag] : []
+    endforeach
+  endif
 endif
 if debug_assertions
   add_project_arguments('-DPOLLIS_DEBUG', language: 'c')
