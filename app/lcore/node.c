@@ -561,8 +561,10 @@ share_out_memory(const struct local_node *node)
 {
 	const struct config *config = node->config;
 	size_t capacity = arena_take_rest(), overdraft = config->memory_overdraft;
-	if (capacity == SIZE_MAX)
+	if (capacity == SIZE_MAX) {
+		log_notice("memory: this build uses malloc(), and has no limit of its own");
 		return;
+	}
 	size_t most = capacity + machine_free_hugepages();
 	if (overdraft == 0) {
 		size_t affordable = RTE_MAX(OVERDRAFT_MIN, machine_ordinary_memory() / 2);
