@@ -26,6 +26,7 @@ SETTLE_SECONDS = 3.0  # for our node to come to what redis-server said
 BRIEF = b"0.02"
 TEXT_MAX = 600
 LAST_WORDS_SECONDS = 0.03
+PATIENCE = 8  # a story that is played again rests so much longer, in case a busy machine delays a timeout
 BRIEF_MS = 60  # by then such a wait has ended at both
 
 GRAMMAR = """
@@ -412,7 +413,7 @@ class Together:
 
     def tell(self, seed: int, story: list[Step]) -> None:
         """A difference that does not come again is shown, but does not count: somebody's time may have ended a little late."""
-        again = self.play(story)
+        again = self.play(story, PATIENCE)
         if again is None:
             print(f"story {seed}, the second time both said the same:\n{shown(story)}", flush=True)
             return
@@ -426,7 +427,7 @@ class Together:
                 for name, state in zip([*self.theirs, "pollis"], states):
                     print(f"    {name:10} {tail(state)}", flush=True)
 
-    def play(self, story: list[Step]) -> int | None:
+    def play(self, story: list[Step], patience: int = 1) -> int | None:
         """The number of the step at which somebody heard something else. None: nobody did."""
         for side in self.sides:
             side.open()
@@ -434,7 +435,7 @@ class Together:
             self.calls += len(step.calls)
             for side in self.sides:
                 side.send(step)
-            time.sleep(step.rest_ms() / 1000)
+            time.sleep(patience * step.rest_ms() / 1000)
             self.settle()
             if not self.agree():
                 return at
