@@ -60,6 +60,7 @@ def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
     report.unlink(missing_ok=True)
     log = logs / f"{suite}.{build.name}.log"
     argv = [*prefix, "meson", "test", "--no-rebuild", "--suite", suite, "--logbase", suite,
+            "--num-processes", str((os.cpu_count() or 1) + 1),  # some tests sleep
             "--no-suite", omitted, "--timeout-multiplier", "16" if prefix else "8"]
     environment = {"CK_FORK": "yes" if build.name == "release" else "no",
                    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}

@@ -124,7 +124,7 @@ class Run:
     def default_tier(self) -> None:
         with ThreadPoolExecutor(max_workers=1) as background:
             rest = background.submit(self.in_background, "release", ())
-            self.live("live", f"core and {ONE_OR_TWO}")
+            self.live("live", f"core and {ONE_OR_TWO} and not also_in_two")
             rest.result()
         self.suites("release", ONLY_SANITIZED_SUITES)
         self.stress()
@@ -134,11 +134,11 @@ class Run:
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized_node = background.submit(self.build_without, "asan", ALL_SUITES, IN_BACKGROUND)
             rest = background.submit(self.in_background, "asan", ("sim", *ONLY_SANITIZED_SUITES))
+            self.live("live-alone", "not long and alone", jobs=1)  # it leaves the most time
             self.live("live", f"not long and not alone and not {ONLY_SANITIZED}",
                       "--rotation", str(int(commit[:8], 16)))
             if sanitized_node.result():
                 self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
-            self.live("live-alone", "not long and alone", jobs=1)
             rest.result()
         self.stress()
 

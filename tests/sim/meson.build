@@ -18,7 +18,8 @@ if dpdk.found()
     dependencies: [dpdk, proto_dep, net_dep],
     c_args: dpdk_args)
   seeds = get_option('b_sanitize') == 'none' ? 40 : 8
-  test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()] + other_seeds, suite: 'sim', timeout: 300)
+  test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()] + other_seeds, suite: ['sim', 'full'], timeout: 300)
+  test('sim/stack_pair_brief', sim_stack_pair, args: ['--seeds', '14'], suite: ['sim', 'brief'], timeout: 300)
   test('sim/stack_pair_segmentation', sim_stack_pair, args: ['--seeds', (seeds / 2).to_string(), '--segmentation'] + other_seeds, suite: 'sim', timeout: 300)
   subdir('node')
 endif

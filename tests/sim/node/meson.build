@@ -34,7 +34,8 @@ if get_option('b_sanitize') != 'thread'
   foreach fault : ['aof', 'migration']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
-  test('sim/lossless', sim_lossless, args: ['--seeds', seeds], suite: 'sim', timeout: 300)
+  test('sim/lossless', sim_lossless, args: ['--seeds', seeds], suite: ['sim', 'full'], timeout: 300)
+  test('sim/lossless_brief', sim_lossless, args: ['--seeds', '5'], suite: ['sim', 'brief'], timeout: 300)
   test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '3'], suite: 'sim', timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: 'sim', timeout: 300)
   foreach schedule : ['dead_link_is_last', 'files_are_ahead', 'planned_restart']
