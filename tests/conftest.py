@@ -8,7 +8,7 @@ import time
 import pytest
 
 import long_parts
-from lab import SHAPES, Missing, drawn_from
+from lab import SHAPES, Missing, drawn_from, drivers
 from lab.network import isolate
 
 STALL_S = 5
@@ -59,7 +59,8 @@ def pytest_collection_modifyitems(config, items):
     config.hook.pytest_deselected(
         items=[item for item in items if not is_selected(item, part, rotation)])
     items[:] = [item for item in items if is_selected(item, part, rotation)]
-    items.sort(key=limit, reverse=True)
+    items.sort(key=lambda item: (limit(item), bool(item.get_closest_marker("starts_first"))),
+               reverse=True)
 
 
 def pytest_collection_finish():
@@ -70,6 +71,13 @@ def pytest_collection_finish():
 def node_shape(request, monkeypatch):
     """Sets the shape in the environment, where lab.shape() and child processes find it."""
     monkeypatch.setenv("POLLIS_SHAPE", request.param)
+
+
+@pytest.fixture(autouse=True)
+def few_drivers(request, monkeypatch):
+    """Tests of operations and long tests start their nodes with all drivers, as users do."""
+    if "operations/" not in request.node.nodeid and not request.node.get_closest_marker("long"):
+        monkeypatch.setenv(drivers.SWITCH, "1")
 
 
 @pytest.fixture(autouse=True)

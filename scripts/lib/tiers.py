@@ -109,7 +109,7 @@ class Run:
     def stress(self) -> None:
         """Real threads, which need the cores for themselves."""
         self.suites("release", ("stress",))
-        if self.wants("stress") and self.build("tsan", "stress"):
+        if self.options.all and self.wants("stress") and self.build("tsan", "stress"):
             self.suites("tsan", ("stress",))
 
     def in_background(self, kind: str, suites: Sequence[str]) -> None:
@@ -117,7 +117,8 @@ class Run:
         tests leave."""
         if self.build_without("release", ONLY_SANITIZED_SUITES, IN_BACKGROUND):
             self.suites("release", ("sim",), IN_BACKGROUND)
-        self.build("tsan", "stress", prefix=IN_BACKGROUND)
+        if self.options.all:
+            self.build("tsan", "stress", prefix=IN_BACKGROUND)
         if self.build(kind, prefix=IN_BACKGROUND):
             self.suites(kind, suites, IN_BACKGROUND)
 

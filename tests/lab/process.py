@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from typing import Any, Self
 
+from lab.drivers import mount_privately, mounts_for
 from lab.expect import check, wait_until
 from lab.needs import Missing
 from lab.settings import ROOT
@@ -49,9 +50,14 @@ def start_server(argv: Sequence[str], log_path: str,
                  environment: Mapping[str, str] | None = None,
                  folder: str | None = None) -> subprocess.Popen[bytes]:
     """Starts a server whose output is appended to log_path."""
+    def prepare() -> None:
+        die_with_parent()
+        mount_privately(mounts)
+
+    mounts = mounts_for(argv)
     with open(log_path, "ab") as log:
         return subprocess.Popen(argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                preexec_fn=die_with_parent, env=environment, cwd=folder)
+                                preexec_fn=prepare, env=environment, cwd=folder)
 
 
 def await_line(process: subprocess.Popen[bytes], log_path: str, line: str, skip: int = 0,

@@ -92,6 +92,7 @@ def kill_while_saving(lab, expected):
 
 @pytest.mark.core
 @pytest.mark.asan
+@pytest.mark.starts_first
 def test_the_file_is_whole_after_writes_and_kills_and_refused_if_damaged(tmp_path):
     folder, path = str(tmp_path), tmp_path / "dump.rdb"
     with Node("--dir", folder, "--enable-debug-command", "yes") as lab:
