@@ -285,20 +285,16 @@ resize_overdrawn(const struct allocator *a, void *at, size_t old_size, size_t si
 }
 
 static void *
-move_back(const struct allocator *a, void *at, size_t size)
+place_of_overdrawn(const struct allocator *a, size_t size)
 {
-	const struct cache *cache = a->state;
 	if (allocator_is_exhausted(a))
-		return at;
-	void *moved = alloc_outside_area(size, without_cache(cache));
-	if (moved == NULL) {
+		return NULL;
+	void *place = alloc_outside_area(size, without_cache(a->state));
+	if (place == NULL) {
 		size_t longest = atomic_load(&overdraft.stuck); /* one lcore at a time moves */
 		atomic_store(&overdraft.stuck, RTE_MAX(longest, nallocx(size, 0)));
-		return at;
 	}
-	memcpy(moved, at, size);
-	repay(cache->arena, at, size);
-	return moved;
+	return place;
 }
 
 /* ---- the allocator table ---- */
@@ -370,19 +366,28 @@ is_in_sparse_slab(const struct arena *arena, void *at)
 
 /* It bypasses the cache, which would hand out the places that were just left. */
 static void *
-arena_move(struct allocator *a, void *at, size_t size)
+arena_place(struct allocator *a, void *at, size_t size)
 {
 	const struct cache *cache = a->state;
 	if (overdraft_contains(at))
-		return move_back(a, at, size);
-	int flags = without_cache(cache);
+		return place_of_overdrawn(a, size);
 	bool leaves = pages_are_in_area(at, size) ? size < pages_area_size()
 						  : is_in_sparse_slab(cache->arena, at);
-	void *moved = leaves ? alloc_outside_area(size, flags) : NULL;
+	return leaves ? alloc_outside_area(size, without_cache(cache)) : NULL;
+}
+
+static void *
+arena_move(struct allocator *a, void *at, size_t size)
+{
+	const struct cache *cache = a->state;
+	void *moved = arena_place(a, at, size);
 	if (moved == NULL)
 		return at;
 	memcpy(moved, at, size);
-	sdallocx(at, size, flags);
+	if (overdraft_contains(at))
+		repay(cache->arena, at, size);
+	else
+		sdallocx(at, size, without_cache(cache));
 	return moved;
 }
 
@@ -479,6 +484,7 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 				.usable = arena_usable,
 				.active = arena_active,
 				.move = moves ? arena_move : NULL,
+				.place = moves ? arena_place : NULL,
 				.close_area = arena_close_area,
 				.open_area = arena_open_area,
 				.trim = arena_trim,

@@ -41,7 +41,8 @@ server_slot_drop(struct server *server, uint16_t slot)
 		keyspace_select(server->keys, db);
 		if (server->feed.on)
 			keyspace_slot_visit(server->keys, slot, feed_deletion, server);
-		count += keyspace_slot_clear(server->keys, slot);
+		count += keyspace_slot_drop(server->keys, slot);
 	}
+	server_release_soon(server);
 	return count;
 }

@@ -1,6 +1,6 @@
 server_lib = static_library('server',
   files('access.c', 'users.c'),
-  files('blocked_client.c', 'command_index.c', 'command_keys.c', 'databases.c', 'execute.c', 'feed.c',
+  files('blocked_client.c', 'chain_table.c', 'command_index.c', 'command_keys.c', 'databases.c', 'execute.c', 'feed.c',
     'handler.c', 'held_messages.c', 'held_slots.c', 'identify.c', 'import_mode.c',
     'locks.c', 'memory.c', 'notify.c', 'own_times.c', 'parts.c', 'pubsub.c', 'redirect.c',
     'refuse.c', 'room.c', 'server.c', 'session.c', 'session_wait.c', 'subcommand.c', 'text.c',

@@ -72,7 +72,8 @@ open_keys(struct server *server, const struct server_options *options)
 	server->watch = (struct keyspace_watch){.owner = server,
 						.expired = feed_expired,
 						.fields_due = server->commands.fields_due,
-						.changed = watch_note_change};
+						.changed = watch_note_change,
+						.clears = watch_note_clear};
 	keyspace_set_watch(server->keys, &server->watch);
 	server->access.prng = &server->prng;
 	keyspace_set_access(server->keys, &server->access);

@@ -56,8 +56,7 @@ static void
 free_table(struct server *server, uint16_t slot, struct chain_table *t)
 {
 	struct allocator *a = server->watch_allocator;
-	if (t->buckets != t->first)
-		a->release(a, t->buckets, t->size * sizeof(t->buckets[0]));
+	chain_table_clear(t, a);
 	a->release(a, t, sizeof(*t));
 	keyspace_set_listeners(server->keys, slot, NULL);
 }
@@ -268,6 +267,21 @@ watch_note_change(void *owner, const struct key *key, bool expired)
 	make_ready(server, k);
 }
 
+void
+watch_note_clear(void *owner, uint16_t slot)
+{
+	struct server *server = owner;
+	const struct chain_table *t = keyspace_listeners(server->keys, slot);
+	CHAIN_FOREACH (node, t) {
+		const struct watched_key *k = (const struct watched_key *)node;
+		if (k->db != keyspace_selected(server->keys))
+			continue;
+		struct key key = watched_key_select(server, k);
+		if (keyspace_find(server->keys, &key, 0) != NULL)
+			watch_note_change(server, &key, false);
+	}
+}
+
 /* A key that has expired counts as absent, and is deleted here so that it does not arrive. */
 static void
 note_swap(struct server *server, struct watched_key *k, uint32_t other)
@@ -285,13 +299,11 @@ note_swap(struct server *server, struct watched_key *k, uint32_t other)
 static void
 note_swap_in(struct server *server, const struct chain_table *t, uint32_t first, uint32_t second)
 {
-	struct chain_node *node;
-	for (size_t i = 0; i < t->size; i++)
-		LIST_FOREACH (node, &t->buckets[i], link) {
-			struct watched_key *k = (struct watched_key *)node;
-			if (k->db == first || k->db == second)
-				note_swap(server, k, k->db == first ? second : first);
-		}
+	CHAIN_FOREACH (node, t) {
+		struct watched_key *k = (struct watched_key *)node;
+		if (k->db == first || k->db == second)
+			note_swap(server, k, k->db == first ? second : first);
+	}
 }
 
 void
@@ -322,12 +334,10 @@ watch_tables_free(struct server *server)
 		struct chain_table *t = keyspace_listeners(server->keys, (uint16_t)slot);
 		if (t == NULL)
 			continue;
-		for (size_t i = 0; i < t->size; i++)
-			for (struct chain_node *n = LIST_FIRST(&t->buckets[i]), *next; n != NULL;
-			     n = next) {
-				next = LIST_NEXT(n, link);
-				free_key(server->watch_allocator, (struct watched_key *)n);
-			}
+		for (struct chain_node *n = chain_table_next(t, NULL), *next; n != NULL; n = next) {
+			next = chain_table_next(t, n);
+			free_key(server->watch_allocator, (struct watched_key *)n);
+		}
 		free_table(server, (uint16_t)slot, t);
 	}
 }

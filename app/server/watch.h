@@ -82,8 +82,9 @@ void watches_release(struct server *server, struct watch *chain);
 void watches_release_left(struct server *server);
 /* Has the keyspace report every change, if notifications or client tracking need that. */
 void watch_choose_listening(struct server *server);
-/* This is keyspace_watch.changed; owner is the server. */
+/* These are keyspace_watch.changed and clears; owner is the server. */
 void watch_note_change(void *owner, const struct key *key, bool expired);
+void watch_note_clear(void *owner, uint16_t slot);
 /* Notes a change of each watched key of two databases that exists in either. Call it inside a
  * barrier, before they are swapped. */
 void watch_note_swap(struct server *server, uint32_t first, uint32_t second);

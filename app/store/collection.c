@@ -157,15 +157,15 @@ as_stream(const struct collection *c)
 }
 
 size_t
-collection_memory(const struct allocator *a, const struct collection *c)
+collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples)
 {
 	if (c->type == VALUE_STREAM)
-		return stream_memory(a, as_stream(c));
+		return stream_memory(a, as_stream(c), samples);
 	bool zset = c->type == VALUE_ZSET; /* its two trees share their blobs */
-	size_t bytes = a->usable(a, size_of(c)) + tree_memory(a, &c->items, !zset);
+	size_t bytes = a->usable(a, size_of(c)) + tree_memory(a, &c->items, !zset, samples);
 	if (c->timed)
-		bytes += collection_memory(a, c->times);
-	return zset ? bytes + tree_memory(a, &c->scores, true) : bytes;
+		bytes += collection_memory(a, c->times, samples);
+	return zset ? bytes + tree_memory(a, &c->scores, true, samples) : bytes;
 }
 
 size_t

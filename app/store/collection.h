@@ -86,8 +86,8 @@ bool collection_move_some(struct allocator *a, struct collection **moved, uint64
 uint64_t collection_count(const struct collection *c); /* of a stream: its nodes */
 /* Returns whether it is empty and not a stream, so that its key must be deleted (L1). */
 bool collection_is_void(const struct collection *c);
-/* Returns its memory, as the allocator counts it. Visits all items. */
-size_t collection_memory(const struct allocator *a, const struct collection *c);
+/* Returns its memory, as the allocator counts it. samples is as for tree_memory(). */
+size_t collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples);
 /* Estimates the same from the first items. */
 size_t collection_memory_about(const struct allocator *a, const struct collection *c);
 /* Returns another reference to the same items, or NULL if there is no memory. They are shared until

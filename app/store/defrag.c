@@ -33,25 +33,56 @@ is_due(struct defrag *d, const struct keyspace *ks, bool memory_is_short)
 			       : grown > DUE_MIN && grown > mapped / DUE_SHARE;
 }
 
-/* Returns false if the entry has a collection that needs more steps. */
+/* Returns false if another long string is being copied. */
 static bool
-move_value(struct defrag *d, struct allocator *a, struct entry *e, unsigned *steps)
+move_long_string(const struct defrag *d, struct keyspace *ks, struct entry *e, unsigned *steps)
+{
+	struct string_copy copy = {.moves = true, .db = d->db, .slot = (uint16_t)d->slot};
+	if (ks->shared->copy.from != NULL) {
+		*steps = 0;
+		return false;
+	}
+	copy.to = ks->allocator->place(ks->allocator, entry_blob(e), blob_size(entry_blob(e)));
+	if (copy.to != NULL)
+		string_copy_begin(ks, e, copy);
+	return true;
+}
+
+static bool
+move_string(const struct defrag *d, struct keyspace *ks, struct entry *e, unsigned *steps)
+{
+	struct allocator *a = ks->allocator;
+	struct blob *blob = entry_blob(e);
+	if (blob->len >= LONG_STRING && a->place != NULL)
+		return move_long_string(d, ks, e, steps);
+	uintptr_t before = (uintptr_t)blob;
+	blob = a->move(a, blob, blob_size(blob));
+	set_outside(e, blob);
+	unsigned kb = (uintptr_t)blob != before ? (unsigned)(blob->len >> 10) : 0;
+	*steps -= kb < *steps ? kb : *steps;
+	return true;
+}
+
+/* Returns false if the entry's value needs more steps. */
+static bool
+move_value(struct defrag *d, struct keyspace *ks, struct entry *e, unsigned *steps)
 {
 	struct blob *blob = entry_blob(e);
 	struct collection *c = entry_collection(e);
-	if (blob != NULL && !references_are_shared(&blob->references))
-		set_outside(e, a->move(a, blob, blob_size(blob)));
+	if (blob != NULL)
+		return references_are_shared(&blob->references) || move_string(d, ks, e, steps);
 	if (c == NULL)
 		return true;
-	bool done = collection_move_some(a, &c, &d->rank, steps);
+	bool done = collection_move_some(ks->allocator, &c, &d->rank, steps);
 	entry_set_collection(e, c);
 	return done;
 }
 
 /* Returns false if the steps did not last to the end of the bucket's chain. */
 static bool
-move_bucket(struct defrag *d, struct allocator *a, struct bucket *b, unsigned *steps)
+move_bucket(struct defrag *d, struct keyspace *ks, struct bucket *b, unsigned *steps)
 {
+	struct allocator *a = ks->allocator;
 	for (uint32_t n = 0; b != NULL; b = next_in_chain(b)) {
 		for (unsigned i = 0; i < entries_in(b); i++)
 			__builtin_prefetch(b->at[i]);
@@ -63,7 +94,7 @@ move_bucket(struct defrag *d, struct allocator *a, struct bucket *b, unsigned *s
 			d->step.moved += (uintptr_t)b->at[i] != before;
 			d->step.kept += (uintptr_t)b->at[i] == before;
 			*steps -= *steps > 0;
-			if (!move_value(d, a, b->at[i], steps))
+			if (!move_value(d, ks, b->at[i], steps))
 				return false;
 			d->entry++;
 			d->rank = 0;
@@ -97,7 +128,7 @@ move_in_slot(struct defrag *d, struct keyspace *ks, unsigned *steps)
 		--*steps;
 		if (d->bucket % ARRAY_MAX == 0)
 			move_array(a, t, d->bucket);
-		if (!move_bucket(d, a, bucket_at(t, d->bucket), steps))
+		if (!move_bucket(d, ks, bucket_at(t, d->bucket), steps))
 			break;
 		d->bucket++;
 		d->entry = 0;
@@ -167,6 +198,7 @@ go_on(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned step
 {
 	uint32_t held = ks->held_count;
 	d->step = (struct defrag_counters){0};
+	ks->counters.work += steps;
 	if (database_of(ks, d->db) == NULL) { /* it was flushed during the pass */
 		d->slot = SLOT_COUNT;
 		d->bucket = d->entry = 0;
@@ -181,7 +213,7 @@ go_on(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned step
 		keyspace_unlock(ks, held);
 	}
 	struct defrag_counters step = d->step;
-	if (d->slot < SLOT_COUNT)
+	if (d->slot < SLOT_COUNT || ks->shared->copy.from != NULL)
 		return step;
 	d->slot = 0;
 	d->db = keyspace_next_database(ks, d->db);
@@ -196,11 +228,14 @@ defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 	struct defrag *d = &ks->shared->defrag;
 	struct defrag_counters step = {0};
 	uint32_t held = ks->held_count;
-	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
+	bool moves = ks->allocator->move != NULL;
+	if ((!moves && !defrag_is_running(ks)) || !keyspace_lock(ks, LOCK_DEFRAG, 0))
 		return step;
-	if (!d->running && is_due(d, ks, memory_is_short))
+	if (moves && !d->running && is_due(d, ks, memory_is_short))
 		begin_pass(d, ks, memory_is_short && close_area(ks));
-	if (d->running)
+	if (ks->shared->copy.from != NULL)
+		string_copy_step(ks, steps);
+	else if (d->running)
 		step = go_on(d, ks, memory_is_short, steps);
 	keyspace_unlock(ks, held);
 	return step;
@@ -209,7 +244,8 @@ defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps)
 bool
 defrag_is_running(const struct keyspace *ks)
 {
-	return atomic_load_explicit(&ks->shared->defrag_runs, memory_order_relaxed);
+	return atomic_load_explicit(&ks->shared->defrag_runs, memory_order_relaxed) ||
+	       atomic_load_explicit(&ks->shared->copy_runs, memory_order_relaxed);
 }
 
 bool

@@ -35,7 +35,7 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
 
 /* Begins a pass if one is due, which is much sooner while memory is short. Then it visits about so
  * many allocations, unless another lcore is doing so or holds the next slot. Pointers to entries
- * become invalid. */
+ * become invalid. While a long string is being copied, it copies so many KB of that instead. */
 struct defrag_counters defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps);
 bool defrag_is_running(const struct keyspace *ks);
 /* Begins a pass although none is due, to move data back from the overdraft. Returns false if one is

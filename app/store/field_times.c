@@ -95,6 +95,47 @@ field_find(const struct collection_rules *rules, struct collection *c, struct sp
 	return !hash_has_times(c) || now_ms == 0 || field_time(rules, c, name) > now_ms;
 }
 
+#define REMOVALS_PER_SEARCH 8u /* they take about the same time */
+
+/* A small zset has no tree by name. */
+bool
+field_times_are_skipped(const struct collection *c, uint64_t over, uint64_t fields)
+{
+	uint64_t live = c->items.count - over;
+	return c->times->items.count > 0 && (live == 0 || fields < over / REMOVALS_PER_SEARCH);
+}
+
+/* Returns the rank in items of a field that has this rank in one of the trees of times. */
+static uint64_t
+rank_of_timed(const struct collection_rules *rules, struct collection *c, const struct tree *times,
+	      uint64_t rank)
+{
+	struct tree_cursor timed, field;
+	tree_seek(times, rank, &timed);
+	bool there = collection_find(rules, c, tree_item(&timed).name, &field);
+	ASSERT(there);
+	return tree_rank(&field);
+}
+
+/* Fields without a time come first. Both trees by name have the same order, so the difference of a
+ * field's two ranks is the number of such fields before it. */
+uint64_t
+field_live_rank(const struct collection_rules *rules, struct collection *c, uint64_t over,
+		uint64_t nth)
+{
+	uint64_t low = 0, high = c->times->items.count, lasting = c->items.count - high;
+	if (nth >= lasting)
+		return rank_of_timed(rules, c, &c->times->scores, over + nth - lasting);
+	while (low < high) {
+		uint64_t middle = low + (high - low) / 2;
+		if (rank_of_timed(rules, c, &c->times->items, middle) - middle <= nth)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return nth + low;
+}
+
 bool
 field_times_remove_over(struct allocator *a, const struct collection_rules *rules,
 			struct collection *c, uint64_t now_ms)

@@ -40,6 +40,12 @@ uint64_t field_times_at(struct tree_cursor *at);
 /* As collection_find(), but expired fields are not found. */
 bool field_find(const struct collection_rules *rules, struct collection *c, struct span name,
 		uint64_t now_ms, struct tree_cursor *at);
+/* Returns whether it costs less to find so many live fields by field_live_rank() than to remove the
+ * over expired ones from a copy. */
+bool field_times_are_skipped(const struct collection *c, uint64_t over, uint64_t fields);
+/* Returns the rank in items of the nth field that is not among the over expired ones. */
+uint64_t field_live_rank(const struct collection_rules *rules, struct collection *c, uint64_t over,
+			 uint64_t nth);
 /* Removes all expired fields. Returns false if memory ran out and some are left. */
 bool field_times_remove_over(struct allocator *a, const struct collection_rules *rules,
 			     struct collection *c, uint64_t now_ms);

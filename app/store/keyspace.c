@@ -89,9 +89,7 @@ table_reserve(struct keyspace *ks, struct table *t)
 	return true;
 }
 
-/* Adds an entry to the bucket's chain. An overflow bucket comes from *spare if there is one, else
- * from the allocator. */
-static bool
+bool
 bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
 	   struct bucket **spare)
 {
@@ -117,14 +115,14 @@ bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
 	return true;
 }
 
-/* Returns a time before which nothing of the entry is due. The times of fields are not read: the
- * next visit of the slot finds them. */
-static uint64_t
-first_due_ms(const struct entry *e)
+void
+spares_release(struct keyspace *ks, struct bucket *spare)
 {
-	if (e->flags & ENTRY_HAS_TIMED_FIELDS)
-		return 0;
-	return e->flags & ENTRY_HAS_EXPIRE ? entry_expire_ms(e) : EXPIRY_NEVER;
+	while (spare != NULL) {
+		struct bucket *next = spare->at[0];
+		ks->allocator->release(ks->allocator, spare, sizeof(*spare));
+		spare = next;
+	}
 }
 
 /* Splits the next bucket in turn. Its overflow buckets become spares once they have been read, and
@@ -155,11 +153,7 @@ split_bucket(struct keyspace *ks, struct table *t)
 		chain->at[0] = spare;
 		spare = chain;
 	}
-	while (spare != NULL) {
-		chain = spare->at[0];
-		ks->allocator->release(ks->allocator, spare, sizeof(*spare));
-		spare = chain;
-	}
+	spares_release(ks, spare);
 	if (++t->split == 1u << t->level) {
 		t->split = 0;
 		t->level++;
@@ -355,8 +349,6 @@ delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct plac
 	note_fewer(ks, &ks->database->all, slot, --t->count);
 	uncount_entry(ks, slot, e);
 	entry_free(ks, e);
-	if (t->count == 0 && ks->guard != NULL)
-		guard_end_slot(ks, slot);
 	if (t->count == 0)
 		table_release(ks, t);
 	end_change(t);
@@ -526,8 +518,10 @@ find_live(struct keyspace *ks, const struct key *key, uint64_t now_ms, struct pl
 	struct entry *e = find(ks, key, place);
 	if (e == NULL || !entry_has_expired(e, now_ms))
 		return e;
-	if (!ks->keep_expired)
+	if (!ks->keep_expired) {
 		delete_expired(ks, key->slot, e, place);
+		table_shrink(ks, key->slot, 1);
+	}
 	return NULL;
 }
 
@@ -692,6 +686,7 @@ keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t
 	if (kept > 0)
 		memcpy(at, value.at, kept);
 	memset(at + kept, 0, len - kept);
+	ks->counters.work += len >> 10;
 	if (install_or_free(ks, key, e))
 		return at;
 	refused(ks);
@@ -738,6 +733,7 @@ keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms)
 		return false;
 	about_to_change(ks, key);
 	delete_at(ks, key->slot, e, &place);
+	table_shrink(ks, key->slot, 1);
 	return true;
 }
 

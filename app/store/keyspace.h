@@ -3,7 +3,7 @@
  * K1  All data lcores share the tables. A struct keyspace is one lcore's view of them: it has that
  *     lcore's allocator, counters and callbacks. The caller of a function about a key or a slot
  *     holds that slot's lock (keyspace_lock.h).
- * K2  No call does more than a bounded piece of growth: a table grows by one bucket at a time.
+ * K2  A table grows and shrinks by a few buckets at a time.
  * K3  When memory is refused nothing has changed (KEY_FULL).
  * K4  An entry that was there during a whole scan is visited by it at least once.
  * K5  A snapshot is copy-on-write. It guards all keys, then takes them in pieces of 10 to 20.
@@ -57,6 +57,7 @@ struct keyspace_counters {
 	 * its save points: without evicted keys. A command that has not raised it has changed
 	 * nothing. */
 	uint64_t changes;
+	uint64_t work; /* buckets and entries that loops have visited or freed, and KB copied */
 };
 
 #define FIELDS_GONE 0u /* what fields_due returns for a hash without fields */
@@ -70,6 +71,9 @@ struct keyspace_watch {
 	/* Gets an entry of a guarded piece. db is the database that had it at keyspace_guard(). */
 	void (*take)(void *owner, uint32_t db, const struct entry *entry);
 	void (*changed)(void *owner, const struct key *key, bool expired); /* keyspace_listen() */
+	/* All keys of a slot that has listeners are about to be deleted. Unless the view listens to
+	 * every change, this takes the place of changed, so that the keys need not be visited. */
+	void (*clears)(void *owner, uint16_t slot);
 	/* Deletes a bounded number of expired fields of a hash (see keyspace_note_fields()).
 	 * Returns when the next one is due, which may be at once; EXPIRY_NEVER if none has a time;
 	 * or FIELDS_GONE if the hash is empty, and the keyspace then deletes its key. It may change
@@ -165,6 +169,9 @@ void keyspace_count_changes(struct keyspace *ks, int64_t more);
 /* Makes the key a string of len bytes, and returns them for the caller to write. Old bytes and the
  * expiry are kept, new bytes are zero. Returns NULL if there is no memory. */
 uint8_t *keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t now_ms);
+/* Returns false if keyspace_resize() would have to copy a long string, because a snapshot or a reply
+ * refers to it. defrag_step() then makes that copy piece by piece, so ask again later. */
+bool keyspace_unshare(struct keyspace *ks, const struct key *key);
 /* Sets the key's expire time, or removes it with 0. Returns KEY_OK, KEY_ABSENT (also if the key had
  * expired) or KEY_FULL. */
 enum key_result keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms,
@@ -220,10 +227,15 @@ uint32_t keyspace_scan(const struct keyspace *ks, uint16_t slot, uint32_t cursor
 		       void (*visit)(void *owner, const struct entry *entry), void *owner);
 /* These count and visit the keys of one slot. */
 uint32_t keyspace_slot_count(const struct keyspace *ks, uint16_t slot);
-void keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
+void keyspace_slot_visit(struct keyspace *ks, uint16_t slot,
 			 void (*visit)(void *owner, const struct entry *entry), void *owner);
-/* Deletes the keys of one slot, and returns how many there were. */
+/* Visits at most max keys. They are the same ones as long as the slot does not change. */
+void keyspace_slot_visit_some(struct keyspace *ks, uint16_t slot, uint32_t max,
+			      void (*visit)(void *owner, const struct entry *entry), void *owner);
+/* These delete the keys of one slot, and return how many there were. The second leaves a large
+ * table to keyspace_release_some(). Until it is freed, its keys still count in keyspace_sums. */
 uint32_t keyspace_slot_clear(struct keyspace *ks, uint16_t slot);
+uint32_t keyspace_slot_drop(struct keyspace *ks, uint16_t slot);
 /* Returns whether any database has a key, or one that expires. It needs no lock. */
 bool keyspace_has_keys(const struct keyspace *ks, bool expiring);
 

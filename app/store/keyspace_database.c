@@ -122,12 +122,31 @@ database_close(struct keyspace *ks)
 	DASSERT(!ks->needs_locks);
 	if (ks->selected == 0 || d == &absent || d->guard != NULL)
 		return;
+	dropped_follow(ks, ks->selected, DATABASE_NONE);
 	atomic_store(&shared->databases[ks->selected], NULL);
 	for (unsigned i = 0; i < shared->view_count; i++) {
 		keyspace_publish(shared->views[i]); /* so that no view lists d's figures */
 		database_select(shared->views[i], shared->views[i]->selected);
 	}
 	ks->allocator->release(ks->allocator, d, sizeof(*d));
+}
+
+bool
+keyspace_database_is_unused(const struct keyspace *ks, uint32_t db)
+{
+	return db != 0 && ks->guard == NULL && keyspace_count_of(ks, db) == 0;
+}
+
+void
+keyspace_close_unused(struct keyspace *ks)
+{
+	DATABASE_FOREACH (db, ks) {
+		if (!keyspace_database_is_unused(ks, db))
+			continue;
+		keyspace_select(ks, db);
+		keyspace_flush_selected(ks, 0);
+		return;
+	}
 }
 
 /* ---- swapping ---- */
@@ -163,6 +182,7 @@ keyspace_swap(struct keyspace *ks, uint32_t first, uint32_t second)
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		swap_bytes(&a->tables[slot], &b->tables[slot], offsetof(struct table, state));
 	swap_bytes((uint8_t *)a + rest, (uint8_t *)b + rest, sizeof(*a) - rest);
+	dropped_follow(ks, first, second);
 	guard_follow_swap(ks, first);
 	guard_follow_swap(ks, second);
 	database_select(ks, ks->selected);

@@ -62,6 +62,7 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
 	 * again. A table that loses its last entry has no buckets any more. */
 	for (unsigned n = 0; t->count > 0 && (e = nth_entry(first, n, &place)) != NULL;) {
+		ks->counters.work++;
 		if (entry_has_expired(e, now_ms)) {
 			delete_expired(ks, slot, e, &place);
 			continue;
@@ -92,7 +93,7 @@ prefetch_entries(const struct table *t, uint32_t bucket)
 static void
 visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
 {
-	uint32_t index = ks->visit_bucket;
+	uint32_t index = ks->visit_bucket, count = t->count;
 	struct segment *s = segment_of(t, index);
 	if (s != NULL && index % ARRAY_MAX == 0) {
 		if (s->due_ms > now_ms) {
@@ -107,6 +108,7 @@ visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
 	uint32_t next = ++ks->visit_bucket;
 	if (s != NULL && t->count > 0 && (next % ARRAY_MAX == 0 || next == used_buckets(t)))
 		s->due_ms = s->next_due_ms;
+	table_shrink(ks, (uint16_t)ks->visit_slot, count - t->count);
 }
 
 /* Moves the visit on to the next database, or ends it after the last one. */
@@ -134,6 +136,7 @@ visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_
 	}
 	while (ks->visiting && *buckets > 0 && ks->counters.changes < changes_max) {
 		--*buckets;
+		ks->counters.work++;
 		keyspace_select(ks, ks->visit_db);
 		const struct table *t = table_of(ks, ks->visit_slot);
 		if (t->count == 0 || ks->visit_bucket >= used_buckets(t)) {

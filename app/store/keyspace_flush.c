@@ -25,15 +25,23 @@ bucket_clear(struct keyspace *ks, struct bucket *first)
 		if (b != first)
 			ks->allocator->release(ks->allocator, b, sizeof(*b));
 	}
+	ks->counters.work += count;
 	return count;
 }
 
-/* Calls watch->changed for all keys of a slot, which are about to be deleted. */
+/* Reports that all keys of a slot are about to be deleted. */
 static void
 report_changes(struct keyspace *ks, uint32_t slot)
 {
 	const struct table *t = table_of(ks, slot);
-	for (uint32_t i = 0; is_listened(ks, slot) && i < used_buckets(t); i++)
+	if (!is_listened(ks, slot))
+		return;
+	if (!ks->listening && ks->watch->clears != NULL) {
+		ks->watch->clears(ks->watch->owner, (uint16_t)slot);
+		return;
+	}
+	ks->counters.work += t->count;
+	for (uint32_t i = 0; i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++) {
 				struct key key = key_of(ks, slot, b->at[k]);
@@ -41,29 +49,91 @@ report_changes(struct keyspace *ks, uint32_t slot)
 			}
 }
 
-uint32_t
-keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
+/* Takes a slot's table, which has buckets, out of the selected database. */
+static void
+detach(struct keyspace *ks, uint16_t slot, struct dropped_table *to)
 {
 	struct table *t = table_of(ks, slot);
-	uint32_t count = t->count;
-	if (t->first == NULL)
-		return 0;
-	ks->counters.changes += count;
+	ks->counters.changes += t->count;
 	if (ks->guard != NULL)
 		guard_end_slot(ks, slot);
 	report_changes(ks, slot);
-	for (uint32_t i = 0; i < used_buckets(t); i++)
-		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
-			for (unsigned k = 0; k < entries_in(b); k++)
-				uncount_entry(ks, slot, b->at[k]);
-	count_keys(ks, -(int64_t)count);
+	count_keys(ks, -(int64_t)t->count);
+	ks->database->expires_in[slot] = 0;
 	note_fewer(ks, &ks->database->all, slot, 0);
+	note_fewer(ks, &ks->database->expiring, slot, 0);
+	*to = (struct dropped_table){.db = ks->selected};
+	memcpy(&to->table, t, offsetof(struct table, state));
 	begin_change(t);
-	for (uint32_t i = 0; i < used_buckets(t); i++)
-		bucket_clear(ks, bucket_at(t, i));
-	table_release(ks, t);
+	table_forget(t);
 	end_change(t);
+}
+
+static void
+uncount_chain(struct keyspace_sums *sums, const struct bucket *b)
+{
+	for (; b != NULL; b = next_in_chain(b))
+		for (unsigned k = 0; k < entries_in(b); k++) {
+			const struct entry *e = b->at[k];
+			sums->expires -= (e->flags & ENTRY_HAS_EXPIRE) != 0;
+			sums->expire_ms -= entry_expire_ms(e);
+			sums->timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+			sums->extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+		}
+}
+
+/* Frees about so many entries. Returns true if the table is gone. */
+static bool
+clear_dropped(struct keyspace *ks, struct dropped_table *d, uint64_t entries)
+{
+	for (uint64_t done = 0; d->bucket < used_buckets(&d->table); d->bucket++) {
+		struct bucket *b = bucket_at(&d->table, d->bucket);
+		if (done >= entries)
+			return false;
+		if (d->db != DATABASE_NONE)
+			uncount_chain(&database_of(ks, d->db)->figures[ks->index].sums, b);
+		done += 1 + bucket_clear(ks, b);
+	}
+	table_release(ks, &d->table);
+	return true;
+}
+
+void
+dropped_follow(struct keyspace *ks, uint32_t db, uint32_t other)
+{
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		for (struct dropped_table *d = ks->shared->views[i]->dropped; d != NULL;
+		     d = d->next)
+			if (d->db == db)
+				d->db = other;
+			else if (d->db == other && other != DATABASE_NONE)
+				d->db = db;
+}
+
+uint32_t
+keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
+{
+	struct dropped_table d;
+	uint32_t count = table_of(ks, slot)->count;
+	if (table_of(ks, slot)->first == NULL)
+		return 0;
+	detach(ks, slot, &d);
+	clear_dropped(ks, &d, UINT64_MAX);
 	return count;
+}
+
+uint32_t
+keyspace_slot_drop(struct keyspace *ks, uint16_t slot)
+{
+	struct dropped_table *d = NULL;
+	if (table_of(ks, slot)->count > SMALL_MAX)
+		d = ks->allocator->alloc(ks->allocator, sizeof(*d));
+	if (d == NULL)
+		return keyspace_slot_clear(ks, slot);
+	detach(ks, slot, d);
+	d->next = ks->dropped;
+	ks->dropped = d;
+	return d->table.count;
 }
 
 static void
@@ -107,6 +177,7 @@ forget_keys(struct keyspace *ks)
 	for (unsigned i = 0; i < ks->shared->view_count; i++)
 		keyspace_publish(ks->shared->views[i]);
 	memset(d->figures, 0, sizeof(d->figures));
+	dropped_follow(ks, ks->selected, DATABASE_NONE);
 }
 
 /* Moves the selected database's tables to r, from where they are freed in steps. */
@@ -197,11 +268,23 @@ release_flushed(struct keyspace *ks, unsigned nodes)
 	return false; /* the next call sees whether more is left */
 }
 
+static bool
+release_dropped(struct keyspace *ks, unsigned entries)
+{
+	struct dropped_table *d = ks->dropped;
+	if (d != NULL && clear_dropped(ks, d, entries)) {
+		ks->dropped = d->next;
+		ks->allocator->release(ks->allocator, d, sizeof(*d));
+	}
+	return d == NULL;
+}
+
 bool
 keyspace_release_some(struct keyspace *ks, unsigned nodes)
 {
-	bool done =
-		lazyfree_step(&ks->lazyfree, ks->allocator, nodes) && release_flushed(ks, nodes);
+	ks->counters.work += ks->lazyfree.first != NULL ? nodes : 0;
+	bool done = lazyfree_step(&ks->lazyfree, ks->allocator, nodes) &&
+		    release_dropped(ks, nodes) && release_flushed(ks, nodes);
 	keyspace_publish(ks);
 	return done;
 }

@@ -7,8 +7,8 @@
  *     guarded  w   w w     w w w w               a word each, with a bit for each of 32 classes
  *
  * A piece is the buckets whose numbers agree in those bits. Both halves of a split bucket stay in
- * their piece, so tables may grow meanwhile. A table that becomes empty loses its guards. Rejected:
- * a bit for each slot, since all keys of one hash tag, a million perhaps, would be one piece.
+ * their piece, so tables may grow meanwhile. In a table that has shrunk, pieces share buckets.
+ * Rejected: a bit for each slot, since a million keys under one hash tag would be one piece.
  *
  * A key's class is told by its tag. A write takes only the keys of its class in its piece, which
  * are 1.5 on average, so the snapshot's memory is in proportion to what has changed.
@@ -19,6 +19,7 @@
 
 /* A piece has 2 to 4 buckets when it is guarded, unless its slot has fewer: 10 to 20 keys. */
 #define PIECE_LEVEL 1u
+#define SKIPS_MAX   256u /* pieces that writers have taken already, in one step */
 #define ALL_CLASSES UINT32_MAX
 
 /* The guards of the keys that one database had at the cut. They follow those keys through a swap
@@ -159,6 +160,18 @@ class_of(uint8_t tag)
 	return UINT32_C(1) << tag % 32;
 }
 
+/* Takes the entries of these classes whose hash is number in the bits of mask. */
+static void
+take_in_chain(struct keyspace *ks, const struct database_guard *g, const struct bucket *b,
+	      uint32_t classes, uint32_t mask, uint32_t number)
+{
+	for (; b != NULL; b = next_in_chain(b), ks->counters.work++)
+		for (unsigned k = 0; k < entries_in(b); k++)
+			if ((class_of(b->tags[k]) & classes) &&
+			    (mask == 0 || (hash_of(ks, b->at[k]) & mask) == number))
+				ks->watch->take(ks->watch->owner, g->db_at_cut, b->at[k]);
+}
+
 /* Gives a piece's entries of these classes to watch->take, as far as they are guarded. Their guards
  * end first, so that the callback may keep them. Returns false if none was guarded. */
 static bool
@@ -172,11 +185,13 @@ take_classes(struct keyspace *ks, struct database_guard *g, uint32_t slot, uint3
 	if (classes == 0)
 		return false;
 	g->guarded[piece] &= ~classes;
-	for (uint32_t i = piece - g->first[slot]; i < used_buckets(t); i += pieces)
-		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
-			for (unsigned k = 0; k < entries_in(b); k++)
-				if (class_of(b->tags[k]) & classes)
-					ks->watch->take(ks->watch->owner, g->db_at_cut, b->at[k]);
+	uint32_t number = piece - g->first[slot];
+	if (used_buckets(t) >= pieces)
+		for (uint32_t i = number; i < used_buckets(t); i += pieces)
+			take_in_chain(ks, g, bucket_at(t, i), classes, 0, 0);
+	else if (t->count > 0)
+		take_in_chain(ks, g, bucket_at(t, bucket_index(t, number)), classes, pieces - 1,
+			      number);
 	return true;
 }
 
@@ -233,7 +248,8 @@ take_next_of(struct keyspace *ks, struct database_guard *g)
 			return STEP_BUSY;
 		while (ks->guard_piece < pieces)
 			if (take_classes(ks, g, slot, g->first[slot] + ks->guard_piece++,
-					 ALL_CLASSES))
+					 ALL_CLASSES) ||
+			    ks->guard_piece % SKIPS_MAX == 0)
 				return STEP_MORE;
 		keyspace_unlock(ks, held);
 		ks->guard_piece = 0;

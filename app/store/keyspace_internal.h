@@ -64,6 +64,25 @@ struct flushed_tables {
 	struct table tables[SLOT_COUNT];
 };
 
+/* The table of a slot that was dropped, which is still to be released. */
+struct dropped_table {
+	struct dropped_table *next;
+	uint32_t db;     /* whose sums count its keys, or DATABASE_NONE */
+	uint32_t bucket; /* those before have been released */
+	struct table table;
+};
+
+#define LONG_STRING ((size_t)256 << 10) /* such a string is copied in steps */
+
+struct string_copy {
+	struct blob *from, *to; /* NULL: no copy is under way */
+	size_t done;            /* bytes */
+	bool moves;             /* to is from allocator.place */
+	uint64_t hash;          /* these three find the key */
+	uint32_t db;
+	uint16_t slot;
+};
+
 /* One view's part in the figures of a database: what it has added less what it has removed. */
 struct view_figures {
 	struct keyspace_sums sums;
@@ -92,11 +111,12 @@ struct shared_keys {
 	uint32_t hidden_count, spared_count; /* keyspace_hide.h */
 	bool hidden[SLOT_COUNT], spared[SLOT_COUNT];
 	bool visit_skipped[SLOT_COUNT]; /* active expiry found the slot spared; under its lock */
-	_Atomic bool defrag_runs;
+	_Atomic bool defrag_runs, copy_runs;
 	unsigned view_count, destroyed;
 	struct keyspace *views[KEYSPACE_VIEWS_MAX];
 	uint8_t padding[CACHE_LINE];
-	struct defrag defrag; /* under LOCK_DEFRAG */
+	struct defrag defrag;    /* under LOCK_DEFRAG */
+	struct string_copy copy; /* likewise */
 	uint8_t more_padding[CACHE_LINE];
 	_Atomic uint64_t census; /* calls of keyspace_count_exactly() so far */
 	uint8_t census_padding[CACHE_LINE];
@@ -130,6 +150,7 @@ struct keyspace {
 	struct view_figures *unshown; /* those whose counts have changed since keyspace_publish() */
 	struct lazyfree lazyfree;
 	struct flushed_tables *flushed;
+	struct dropped_table *dropped;
 	struct database_guard *guard_of; /* keyspace_take_next() goes on here; NULL: it is done */
 	uint32_t guard_slot, guard_piece;
 	uint32_t visit_slot, visit_db, visit_bucket; /* keyspace_expire_some() goes on here */
@@ -374,10 +395,27 @@ void entry_free(struct keyspace *ks, struct entry *e);
 /* Frees a table's buckets, which hold nothing any more. */
 void table_release(struct keyspace *ks, struct table *t);
 
+/* Adds an entry to the bucket's chain. An overflow bucket comes from the list *spare if it has one,
+ * else from the allocator. */
+bool bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
+		struct bucket **spare);
+void spares_release(struct keyspace *ks, struct bucket *spare);
+/* Merges a few buckets for each of so many deleted keys, if the slot's table is sparse. */
+void table_shrink(struct keyspace *ks, uint16_t slot, uint32_t deleted);
+/* Records that the sums of one database are now another's, and the reverse. If that is
+ * DATABASE_NONE, they are gone. The keyspace must be exclusive. */
+void dropped_follow(struct keyspace *ks, uint32_t db, uint32_t other);
+
+/* These need LOCK_DEFRAG. The first begins to copy an entry's long string to copy.to. The second
+ * copies so many KB, and at the end gives the copy to the key. The third gives it up. */
+void string_copy_begin(struct keyspace *ks, const struct entry *e, struct string_copy copy);
+void string_copy_step(struct keyspace *ks, unsigned kb);
+void string_copy_cancel(struct keyspace *ks);
+
 /* Takes the key with this hash for the snapshot (K5). While something is guarded, call it before an
  * entry changes or is added. */
 void guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash);
-/* Takes all pieces of a slot. Only after that may its table be replaced by a smaller one. */
+/* Takes all pieces of a slot. */
 void guard_end_slot(struct keyspace *ks, uint16_t slot);
 /* Records that a flush has moved the selected database's tables. */
 void guard_move(struct keyspace *ks, struct flushed_tables *to);
@@ -389,6 +427,16 @@ void about_to_change(struct keyspace *ks, const struct key *key);
 /* Deletes an expired entry at its place. */
 void delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);
 void delete_at(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);
+
+/* Returns a time before which nothing of the entry is due. The times of fields are not read: the
+ * next visit of the slot finds them. */
+static inline uint64_t
+first_due_ms(const struct entry *e)
+{
+	if (e->flags & ENTRY_HAS_TIMED_FIELDS)
+		return 0;
+	return e->flags & ENTRY_HAS_EXPIRE ? entry_expire_ms(e) : EXPIRY_NEVER;
+}
 
 /* Notes that something in the slot is due at at_ms. */
 static inline void

@@ -61,6 +61,7 @@ keyspace_destroy(struct keyspace *ks)
 		shared->views[i]->needs_locks = false;
 		keyspace_unguard(shared->views[i]);
 	}
+	string_copy_cancel(ks);
 	keyspace_clear(ks);
 	while (!keyspace_release_some(ks, UINT32_MAX))
 		;
@@ -88,7 +89,8 @@ show_count(const struct shared_keys *shared, struct view_figures *f)
 ALWAYS_INLINE void
 keyspace_publish(struct keyspace *ks)
 {
-	bool releasing = ks->lazyfree.first != NULL || *first_unguarded(ks) != NULL;
+	bool releasing =
+		ks->lazyfree.first != NULL || ks->dropped != NULL || *first_unguarded(ks) != NULL;
 	for (struct view_figures *f; (f = ks->unshown) != NULL; ks->unshown = f->next_unshown) {
 		show_count(ks->shared, f);
 		f->unshown = false;

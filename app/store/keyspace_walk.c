@@ -56,13 +56,28 @@ keyspace_slot_count(const struct keyspace *ks, uint16_t slot)
 }
 
 void
-keyspace_slot_visit(const struct keyspace *ks, uint16_t slot,
+keyspace_slot_visit(struct keyspace *ks, uint16_t slot,
 		    void (*visit)(void *owner, const struct entry *entry), void *owner)
 {
+	keyspace_slot_visit_some(ks, slot, UINT32_MAX, visit, owner);
+}
+
+/* A resharding tool deletes the keys that it gets, and asks again. From a fixed start, each call
+ * would have to pass more empty buckets. */
+void
+keyspace_slot_visit_some(struct keyspace *ks, uint16_t slot, uint32_t max,
+			 void (*visit)(void *owner, const struct entry *entry), void *owner)
+{
 	const struct table *t = table_of(ks, slot);
-	for (uint32_t i = 0; t->first != NULL && i < used_buckets(t); i++)
+	uint32_t left = max < t->count ? max : t->count, i = 0;
+	if (left < t->count)
+		i = (uint32_t)(name_hash(&ks->secret, (const uint8_t *)&t->count,
+					 sizeof(t->count)) %
+			       used_buckets(t));
+	ks->counters.work += left;
+	for (; left > 0; i = i + 1 < used_buckets(t) ? i + 1 : 0, ks->counters.work++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
-			for (unsigned k = 0; k < entries_in(b); k++)
+			for (unsigned k = 0; k < entries_in(b) && left > 0; k++, left--)
 				visit(owner, b->at[k]);
 }
 
@@ -236,6 +251,9 @@ keyspace_check(const struct keyspace *ks)
 			count += check_slot(ks, database_of(ks, db), slot, &found);
 		ASSERT(count == keyspace_count_of(ks, db));
 	}
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		if (ks->shared->views[i]->dropped != NULL)
+			return;
 	ASSERT(found.timed_hashes == counted.timed_hashes);
 	ASSERT(found.expires == counted.expires && found.expire_ms == counted.expire_ms);
 }

@@ -47,10 +47,10 @@ stream_ref(struct allocator *a, const struct stream_value *s)
 }
 
 size_t
-stream_memory(const struct allocator *a, const struct stream_value *s)
+stream_memory(const struct allocator *a, const struct stream_value *s, uint64_t samples)
 {
-	return a->usable(a, sizeof(*s)) + tree_memory(a, &s->base.items, true) +
-	       stream_groups_memory(a, s);
+	return a->usable(a, sizeof(*s)) + tree_memory(a, &s->base.items, true, samples) +
+	       stream_groups_memory(a, s, samples);
 }
 
 /* Assumes that all nodes are as large as the first one. */

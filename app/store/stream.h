@@ -63,7 +63,7 @@ struct stream_value *stream_create(struct allocator *a);
 bool stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *steps);
 struct stream_value *stream_ref(struct allocator *a, const struct stream_value *s);
 bool stream_unshare_groups(struct allocator *a, struct stream_value *s);
-size_t stream_memory(const struct allocator *a, const struct stream_value *s);
+size_t stream_memory(const struct allocator *a, const struct stream_value *s, uint64_t samples);
 size_t stream_memory_about(const struct stream_value *s);
 void stream_check(const struct stream_value *s);
 

@@ -102,13 +102,13 @@ stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *ste
 }
 
 size_t
-stream_groups_memory(const struct allocator *a, const struct stream_value *s)
+stream_groups_memory(const struct allocator *a, const struct stream_value *s, uint64_t samples)
 {
 	struct tree *trees[TREES];
 	size_t bytes = 0;
 	trees_of(s, trees);
 	for (unsigned i = 0; i < TREES; i++)
-		bytes += tree_memory(a, trees[i], true);
+		bytes += tree_memory(a, trees[i], true, samples);
 	return bytes;
 }
 

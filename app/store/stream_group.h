@@ -58,7 +58,8 @@ pending_is_released(const struct stream_group *g, const struct stream_pending *p
  * too. */
 void stream_groups_init(struct stream_value *s);
 void stream_groups_ref(const struct stream_value *s);
-size_t stream_groups_memory(const struct allocator *a, const struct stream_value *s);
+size_t stream_groups_memory(const struct allocator *a, const struct stream_value *s,
+			    uint64_t samples);
 size_t stream_groups_memory_about(const struct stream_value *s);
 void stream_groups_check(const struct stream_value *s);
 

@@ -943,11 +943,32 @@ blobs_memory(const struct allocator *a, const struct tree_node *leaf)
 }
 
 /* Visits the first item of each leaf. Nodes above it are counted with their first child. */
+#define SAMPLES_MIN      16u
+#define ITEMS_PER_SAMPLE 128u /* with fewer, a walk costs little more than the samples */
+
+static size_t
+sampled_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
+{
+	uint64_t items = t->count / samples;
+	size_t bytes = 0;
+	for (uint64_t i = 0; i < samples; i++) {
+		struct tree_cursor c;
+		tree_seek(t, i * items + items / 2, &c);
+		const struct tree_node *leaf = c.at[0].node;
+		size_t size = a->usable(a, leaf->size) + (blobs ? blobs_memory(a, leaf) : 0);
+		bytes += size * items / leaf->count;
+	}
+	return bytes;
+}
+
 size_t
-tree_memory(const struct allocator *a, const struct tree *t, bool blobs)
+tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
 {
 	struct tree_cursor c;
 	size_t bytes = 0;
+	uint64_t leaves = samples > SAMPLES_MIN ? samples : SAMPLES_MIN;
+	if (samples > 0 && t->count / ITEMS_PER_SAMPLE > leaves)
+		return sampled_memory(a, t, blobs, leaves);
 	tree_seek(t, 0, &c);
 	while (!tree_at_end(&c)) {
 		for (unsigned level = 0; level < c.levels; level++) {

@@ -113,9 +113,9 @@ void tree_release(struct allocator *a, struct tree *t);
  * have other references. The leaf and each blob take one of *steps. Returns the rank behind that
  * leaf. The rank must be below t->count. */
 uint64_t tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *steps);
-/* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. Visits
- * the whole tree. */
-size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs);
+/* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. For a
+ * large tree it is estimated from at least so many leaves. With 0 it visits the whole tree. */
+size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples);
 /* Estimates the same, without blobs, from the first leaf. */
 size_t tree_memory_about(const struct tree *t);
 /* Asserts every invariant. */

@@ -117,17 +117,10 @@ cluster_choose_route(const struct server *server, struct call *call)
 	}
 }
 
-struct key_list {
-	struct resp_writer *w;
-	int64_t left;
-};
-
 static void
-write_key(void *owner, const struct entry *e)
+write_key(void *w, const struct entry *e)
 {
-	struct key_list *list = owner;
-	if (list->left-- > 0)
-		resp_bulk(list->w, entry_key(e));
+	resp_bulk(w, entry_key(e));
 }
 
 static void
@@ -152,11 +145,10 @@ get_keys(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR Invalid slot or number of keys");
 		return;
 	}
-	const struct keyspace *keys = server->keys;
-	int64_t have = keyspace_slot_count(keys, (uint16_t)slot);
-	struct key_list list = {.w = w, .left = max < have ? max : have};
-	resp_array(w, (size_t)list.left);
-	keyspace_slot_visit(keys, (uint16_t)slot, write_key, &list);
+	uint32_t have = keyspace_slot_count(server->keys, (uint16_t)slot);
+	uint32_t count = max < have ? (uint32_t)max : have;
+	resp_array(w, count);
+	keyspace_slot_visit_some(server->keys, (uint16_t)slot, count, write_key, w);
 }
 
 static void

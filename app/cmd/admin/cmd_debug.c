@@ -369,7 +369,7 @@ reload_key(struct server *server, struct call *call, struct span name)
 }
 
 static bool
-reload_slot(struct server *server, struct call *call, const struct keyspace *ks, uint16_t slot)
+reload_slot(struct server *server, struct call *call, struct keyspace *ks, uint16_t slot)
 {
 	struct allocator *a = server->allocator;
 	struct name_list names = {NULL, 0};

@@ -9,20 +9,19 @@
 #define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
 #define HIGH_FRAGMENTATION 1.4
 #define PEAK_FACTOR        1.5
+#define SAMPLES_DEFAULT    5
 
-/* SAMPLES is validated but has no effect: every part of a value is counted. */
 static bool
-take_samples(struct call *call, struct resp_writer *w)
+take_samples(struct call *call, int64_t *samples, struct resp_writer *w)
 {
-	int64_t samples = 0;
 	for (uint32_t i = 3; i < call->argc; i += 2) {
 		if (!span_is(call->argv[i], "samples") || i + 1 == call->argc) {
 			resp_error(w, ERROR_SYNTAX);
 			return false;
 		}
-		if (!take_integer(call->argv[i + 1], &samples, w))
+		if (!take_integer(call->argv[i + 1], samples, w))
 			return false;
-		if (samples < 0) {
+		if (*samples < 0) {
 			resp_error(w, ERROR_SYNTAX);
 			return false;
 		}
@@ -35,7 +34,8 @@ static void
 memory_usage(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct allocator *a = server->data;
-	if (!take_samples(call, w))
+	int64_t samples = SAMPLES_DEFAULT;
+	if (!take_samples(call, &samples, w))
 		return;
 	const struct entry *e = find_key(server, call->argv[2]);
 	if (e == NULL) {
@@ -51,7 +51,7 @@ memory_usage(struct server *server, struct call *call, struct resp_writer *w)
 	if (blob != NULL)
 		used += a->usable(a, blob_size(blob));
 	if (c != NULL)
-		used += collection_memory(a, c);
+		used += collection_memory(a, c, (uint64_t)samples);
 	resp_integer(w, (int64_t)used);
 }
 

@@ -81,16 +81,16 @@ reply_all(struct server *server, struct call *call, bool fields, bool values, st
 {
 	struct hash_view v;
 	struct tree_cursor at;
-	if (!hash_see(server, call, VALUE_HASH, &v, w))
+	if (!hash_see(server, call, VALUE_HASH, HASH_SEE_ALL, &v, w))
 		return;
-	uint64_t count = v.c != NULL ? collection_count(v.c) : 0;
+	uint64_t count = hash_view_count(&v), in_a_row = v.over == 0 ? count : 1;
 	if (fields && values)
 		resp_map(w, count);
 	else
 		resp_array(w, count);
-	if (count > 0) {
-		tree_seek(&v.c->items, 0, &at);
-		reply_items(server, &at, count, fields, values, w);
+	for (uint64_t i = 0; i < count; i += in_a_row) {
+		tree_seek(&v.c->items, hash_view_rank(server, &v, i), &at);
+		reply_items(server, &at, in_a_row, fields, values, w);
 	}
 	hash_see_end(&v);
 }

@@ -12,19 +12,35 @@
 /* ---- reading ---- */
 
 bool
-hash_see(struct server *server, struct call *call, enum value_type type, struct hash_view *v,
-	 struct resp_writer *w)
+hash_see(struct server *server, struct call *call, enum value_type type, uint64_t fields,
+	 struct hash_view *v, struct resp_writer *w)
 {
 	v->owner = NULL;
 	if (!members_find(server, call, type, &v->c, w))
 		return false;
-	if (!hash_has_times(v->c) || field_times_over(v->c, server->unix_ms) == 0)
+	v->over = hash_has_times(v->c) ? field_times_over(v->c, server->unix_ms) : 0;
+	if (v->over == 0 ||
+	    field_times_are_skipped(v->c, v->over,
+				    fields == HASH_SEE_ALL ? hash_view_count(v) : fields))
 		return true;
+	v->over = 0;
 	v->owner = server->data;
 	v->c = field_times_live(v->owner, &server->rules, v->c, server->unix_ms);
 	if (v->c == NULL)
 		reply_out_of_memory(w);
 	return v->c != NULL;
+}
+
+uint64_t
+hash_view_count(const struct hash_view *v)
+{
+	return v->c != NULL ? collection_count(v->c) - v->over : 0;
+}
+
+uint64_t
+hash_view_rank(const struct server *server, const struct hash_view *v, uint64_t nth)
+{
+	return v->over == 0 ? nth : field_live_rank(&server->rules, v->c, v->over, nth);
 }
 
 void

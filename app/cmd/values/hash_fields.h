@@ -15,13 +15,18 @@
 struct hash_view {
 	struct collection *c;    /* NULL: there is no such key. May be empty */
 	struct allocator *owner; /* of c; NULL: c is the key's own */
+	uint64_t over;           /* expired fields that c still has */
 };
 
 /* Opens a view of the first key's collection, which need not be a hash. Returns false, with the
  * error written, if its type is not type or there is no memory. Otherwise close the view with
- * hash_see_end(). */
-bool hash_see(struct server *server, struct call *call, enum value_type type, struct hash_view *v,
-	      struct resp_writer *w);
+ * hash_see_end(). The caller will read so many fields, or with HASH_SEE_ALL each one once. */
+#define HASH_SEE_ALL UINT64_MAX
+bool hash_see(struct server *server, struct call *call, enum value_type type, uint64_t fields,
+	      struct hash_view *v, struct resp_writer *w);
+/* These return the number of live items, and the rank of the nth one in collection_order(). */
+uint64_t hash_view_count(const struct hash_view *v);
+uint64_t hash_view_rank(const struct server *server, const struct hash_view *v, uint64_t nth);
 void hash_see_end(struct hash_view *v);
 
 /* These are count field names among a call's arguments, step words apart. */

@@ -439,7 +439,7 @@ draw_ranks(struct server *server, uint64_t n, uint64_t count,
 
 struct draw {
 	struct server *server;
-	struct collection *c;
+	const struct hash_view *view;
 	bool with;
 	struct resp_writer *w;
 	unsigned count;
@@ -452,7 +452,7 @@ reply_drawn_item(const struct draw *d, struct item item)
 	if (d->with && d->w->protocol > 2)
 		resp_array(d->w, 2);
 	reply_item_text(d->server, item.name, item.name_blob, d->w);
-	if (d->with && d->c->type == VALUE_ZSET)
+	if (d->with && d->view->c->type == VALUE_ZSET)
 		resp_double(d->w, item_score(&item));
 	else if (d->with)
 		reply_item_text(d->server, item.value, item.value_blob, d->w);
@@ -462,7 +462,7 @@ static void
 reply_drawn(struct draw *d)
 {
 	struct tree_cursor at[DRAW_TOGETHER];
-	tree_seek_all(collection_order(d->c), d->ranks, d->count, at);
+	tree_seek_all(collection_order(d->view->c), d->ranks, d->count, at);
 	for (unsigned i = 0; i < d->count; i++)
 		reply_drawn_item(d, tree_item(&at[i]));
 	d->count = 0;
@@ -472,17 +472,17 @@ static void
 add_drawn(void *owner, uint64_t rank)
 {
 	struct draw *d = owner;
-	d->ranks[d->count++] = rank;
+	d->ranks[d->count++] = hash_view_rank(d->server, d->view, rank);
 	if (d->count == DRAW_TOGETHER)
 		reply_drawn(d);
 }
 
 static void
-reply_draws(struct server *server, struct collection *c, const struct random_options *o,
+reply_draws(struct server *server, const struct hash_view *v, const struct random_options *o,
 	    struct resp_writer *w)
 {
-	struct draw d = {.server = server, .c = c, .with = o->with, .w = w};
-	uint64_t n = c != NULL ? collection_count(c) : 0;
+	struct draw d = {.server = server, .view = v, .with = o->with, .w = w};
+	uint64_t n = hash_view_count(v);
 	if (!o->counted && n == 0) {
 		resp_null(w);
 		return;
@@ -509,9 +509,10 @@ reply_random_members(struct server *server, struct call *call, enum value_type t
 {
 	struct random_options o;
 	struct hash_view v;
-	if (!take_random_options(call, with, &o, w) || !hash_see(server, call, type, &v, w))
+	if (!take_random_options(call, with, &o, w) ||
+	    !hash_see(server, call, type, o.count, &v, w))
 		return;
-	reply_draws(server, v.c, &o, w);
+	reply_draws(server, &v, &o, w);
 	hash_see_end(&v);
 }
 

@@ -110,13 +110,11 @@ void
 tracking_tell_all(struct server *server)
 {
 	const struct chain_table *trackers = &server->group->tracking->trackers;
-	struct chain_node *node;
-	for (size_t i = 0; i < trackers->size; i++)
-		LIST_FOREACH (node, &trackers->buckets[i], link) {
-			struct tracker *t = (struct tracker *)node;
-			if (t->settings.options != 0 && !tracker_has_ended(t))
-				tracker_tell(server, t, INVALIDATE_ALL, SPAN(""));
-		}
+	CHAIN_FOREACH (node, trackers) {
+		struct tracker *t = (struct tracker *)node;
+		if (t->settings.options != 0 && !tracker_has_ended(t))
+			tracker_tell(server, t, INVALIDATE_ALL, SPAN(""));
+	}
 }
 
 /* Only our own sessions are told, since mail to other members could be dropped again. */

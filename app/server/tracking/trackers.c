@@ -209,13 +209,11 @@ free_registry(struct server *server)
 {
 	struct server_group *group = server->group;
 	struct tracking *all = group->tracking;
-	struct chain_node *node;
-	for (size_t i = 0; i < all->trackers.size; i++)
-		LIST_FOREACH (node, &all->trackers.buckets[i], link) {
-			struct tracker *t = (struct tracker *)node;
-			if (!tracker_has_ended(t))
-				end_tracker(group->members[t->member], t);
-		}
+	CHAIN_FOREACH (node, &all->trackers) {
+		struct tracker *t = (struct tracker *)node;
+		if (!tracker_has_ended(t))
+			end_tracker(group->members[t->member], t);
+	}
 	for (unsigned i = 0; i < group->count; i++)
 		tracking_act(group->members[i]);
 	server->watch_allocator->release(server->watch_allocator, all, sizeof(*all));

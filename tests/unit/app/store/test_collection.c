@@ -209,7 +209,7 @@ run(enum value_type type, bool integers, enum encoding last)
 	ck_assert_uint_gt(f.refused, 0); /* integers rarely need more memory */
 	if (f.held != NULL)
 		ref_or_unref();
-	ck_assert_uint_eq(collection_memory(&f.memory.table, f.c), f.memory.table.used);
+	ck_assert_uint_eq(collection_memory(&f.memory.table, f.c, 0), f.memory.table.used);
 	collection_destroy(&f.memory.table, f.c);
 	ck_assert_uint_eq(f.memory.table.used, 0);
 }

@@ -88,7 +88,7 @@ run_pass(struct keyspace *ks, size_t waste, bool memory_is_short)
 START_TEST(a_pass_moves_everything_and_changes_nothing)
 {
 	struct keyspace *ks = filled();
-	size_t zset_bytes = collection_memory(&memory.table, entry_collection(find(ks, KEYS)));
+	size_t zset_bytes = collection_memory(&memory.table, entry_collection(find(ks, KEYS)), 0);
 	ck_assert_uint_gt(run_pass(ks, 100 * MB, false), zset_bytes + (size_t)KEYS * 100);
 	keyspace_check(ks);
 	for (uint32_t n = 0; n < KEYS; n++)

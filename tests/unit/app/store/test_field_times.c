@@ -183,7 +183,7 @@ START_TEST(fields_have_the_times_that_a_table_has)
 	ck_assert_uint_gt(f.refused, 100);
 	if (f.held != NULL)
 		ref_or_unref();
-	ck_assert_uint_eq(collection_memory(&f.memory.table, f.c), f.memory.table.used);
+	ck_assert_uint_eq(collection_memory(&f.memory.table, f.c, 0), f.memory.table.used);
 	end();
 }
 END_TEST
