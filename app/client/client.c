@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "app/server/client_memory.h"
 #include "app/server/feed.h"
 #include "app/store/blob.h"
 #include "proto/base/address.h"
@@ -71,6 +72,17 @@ block_close(struct client *client)
 	conn_reference_labelled(client->conn, &block->label, bytes, block_release, a, block);
 }
 
+/* buffered is the session's figure for its input or its output. */
+static ALWAYS_INLINE void
+set_buffered(struct client *client, uint64_t *buffered, uint64_t bytes)
+{
+	bool counts = (*buffered | bytes) >= CLIENT_COUNTED_MIN ||
+		      (client->session.flags & SESSION_LARGE_QUEUE);
+	*buffered = bytes;
+	if (__builtin_expect(counts, false))
+		client_memory_count(client->server, &client->session);
+}
+
 ALWAYS_INLINE bool
 client_flush(struct client *client)
 {
@@ -80,7 +92,7 @@ client_flush(struct client *client)
 	else if (w->at != NULL)
 		conn_commit(client->conn, w->at);
 	w->at = w->end = NULL;
-	client->session.output_buffered = conn_queued(client->conn);
+	set_buffered(client, &client->session.output_buffered, conn_queued(client->conn));
 	return !w->failed;
 }
 
@@ -139,7 +151,7 @@ void
 client_drained(struct client *client)
 {
 	uint32_t queued = conn_queued(client->conn);
-	client->session.output_buffered = queued;
+	set_buffered(client, &client->session.output_buffered, queued);
 	if (client->soft_at_s != 0 && queued < output_limits(client).soft)
 		client->soft_at_s = 0;
 }
@@ -235,7 +247,7 @@ count_input(struct client *client)
 {
 	const struct blob *blob = client->session.long_argument;
 	size_t size = client->input_size + (blob != NULL ? blob->len : 0);
-	client->session.input_buffered = size;
+	set_buffered(client, &client->session.input_buffered, size);
 	if (size > client->largest->input)
 		client->largest->input = size;
 }
@@ -258,7 +270,7 @@ input_free(struct client *client)
 	client->allocator->release(client->allocator, client->input, client->input_size);
 	client->input = NULL;
 	client->input_from = client->input_len = client->input_size = 0;
-	client->session.input_buffered = 0;
+	set_buffered(client, &client->session.input_buffered, 0);
 }
 
 ALWAYS_INLINE void
@@ -428,6 +440,7 @@ client_end_name(enum client_end end)
 		[CLIENT_END_INPUT] = "input",
 		[CLIENT_END_NO_MEMORY] = "no_memory",
 		[CLIENT_END_UNCONFIRMED] = "unconfirmed",
+		[CLIENT_END_EVICTED] = "evicted",
 	};
 	ASSERT(end < CLIENT_END_COUNT);
 	return names[end];

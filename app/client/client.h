@@ -38,6 +38,7 @@ enum client_end {
 	CLIENT_END_INPUT,       /* client-query-buffer-limit */
 	CLIENT_END_NO_MEMORY,   /* for its replies, or for a command */
 	CLIENT_END_UNCONFIRMED, /* its output could not be made safe (app/serve/cork.c) */
+	CLIENT_END_EVICTED,     /* app/server/client_memory.h */
 	CLIENT_END_COUNT,
 };
 
@@ -49,7 +50,7 @@ enum client_cork {
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
-/* These say whether a client's next command has found a slot busy (park.c). */
+/* These say whether a client's next command has to wait (park.c). */
 enum client_parking {
 	PARK_NONE,
 	PARK_WAITS,   /* it is linked in serve->parked, and nothing is parsed */

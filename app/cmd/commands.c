@@ -26,6 +26,7 @@ redis_commands(void)
 		.identify = script_identify,
 		.keys_are_declared = script_keys_are_declared,
 		.busy_error = scripts_busy_error,
+		.collect = scripting_collect,
 		.evict = scripting_evict,
 		.end_all = scripts_end_all,
 	};

@@ -82,6 +82,13 @@ debug_scope(const struct server *server, const struct call *call)
 	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
 }
 
+enum command_scope
+log_scope(const struct server *server, const struct call *call)
+{
+	(void)server;
+	return span_is(call->argv[1], "reset") ? SCOPE_BARRIER : SCOPE_GATHER;
+}
+
 /* MEMORY USAGE needs only its key; the reports need all lcores. */
 enum command_scope
 memory_scope(const struct server *server, const struct call *call)

@@ -9,6 +9,7 @@ enum command_scope client_scope(const struct server *server, const struct call *
 enum command_scope config_scope(const struct server *server, const struct call *call);
 enum command_scope dbsize_scope(const struct server *server, const struct call *call);
 enum command_scope debug_scope(const struct server *server, const struct call *call);
+enum command_scope log_scope(const struct server *server, const struct call *call);
 enum command_scope memory_scope(const struct server *server, const struct call *call);
 enum command_scope function_scope(const struct server *server, const struct call *call);
 enum command_scope script_scope(const struct server *server, const struct call *call);

@@ -22,5 +22,6 @@ uint64_t scripting_memory(const struct server *server);
 void script_identify(const struct server *server, struct call *call);
 bool script_keys_are_declared(const struct server *server, const struct call *call);
 const char *scripts_busy_error(const struct server_group *group);
+bool scripting_collect(struct server *server);
 void scripting_evict(struct server *server);
 void scripts_end_all(const struct server_group *group);

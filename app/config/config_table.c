@@ -311,9 +311,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("maxmemory-samples", NUMBER(1, INT_MAX, "5"), READ(maxmemory_samples)),
 	DIRECTIVE("maxmemory-eviction-tenacity", NUMBER(0, 100, "10"),
 		  ANY("keys are evicted incrementally")),
-	DIRECTIVE("maxmemory-clients", TEXT("0"),
-		  ONLY("0|0%", "client eviction is not supported: use maxmemory-clients 0, and "
-			       "client-output-buffer-limit")),
+	DIRECTIVE("maxmemory-clients", FLAGS(PERCENT), MEMORY(0, "0"), READ(maxmemory_clients)),
 	DIRECTIVE("lfu-log-factor", NUMBER(0, INT_MAX, "10"), READ(lfu_log_factor)),
 	DIRECTIVE("lfu-decay-time", NUMBER(0, INT_MAX, "1"), READ(lfu_decay_time)),
 	DIRECTIVE("replica-ignore-maxmemory", ALIAS("slave-ignore-maxmemory"), YES_NO("yes"),

@@ -52,6 +52,7 @@ enum config_flag {
 	RELOADS_TLS = 64, /* CONFIG SET reads the certificates again */
 	/* The start chooses its default. CONFIG REWRITE writes it only if it was given. */
 	DERIVED = 128,
+	PERCENT = 256, /* a size may be given as 10%, which is stored as -10 */
 };
 
 #define ALIASES_MAX 2

@@ -81,8 +81,23 @@ take_word(const struct directive *row, const char *value, char word[CONFIG_WORD_
 }
 
 static enum config_result
+take_percent(const char *value, int64_t *n, char *error)
+{
+	size_t len = strlen(value);
+	if (len < 2 || value[len - 1] != '%' || !number_parse((const uint8_t *)value, len - 1, n) ||
+	    *n < 0)
+		return config_bad(error, "argument must be a memory or percent value");
+	if (*n > 100)
+		return config_bad(error, "percentage argument must be less or equal to 100");
+	*n = -*n;
+	return CONFIG_OK;
+}
+
+static enum config_result
 take_number(const struct directive *row, const char *value, int64_t *n, char *error)
 {
+	if ((row->flags & PERCENT) && !config_parse_memory(value, n))
+		return take_percent(value, n, error);
 	if (row->kind == KIND_MEMORY && !config_parse_memory(value, n) &&
 	    !(row->min < 0 && number_parse((const uint8_t *)value, strlen(value), n)))
 		return config_bad(error, "argument must be a memory value");
@@ -372,6 +387,8 @@ config_show(const struct config *config, const struct directive *row, char value
 		show_secret(config_secret_bytes(at), value);
 	else if (row->kind == KIND_BOOL)
 		snprintf(value, CONFIG_VALUE_MAX, "%s", *(const bool *)at ? "yes" : "no");
+	else if ((row->flags & PERCENT) && load_number(at, row->size) < 0)
+		snprintf(value, CONFIG_VALUE_MAX, "%" PRId64 "%%", -load_number(at, row->size));
 	else if (row->kind == KIND_NUMBER || row->kind == KIND_MEMORY)
 		snprintf(value, CONFIG_VALUE_MAX, "%" PRId64, load_number(at, row->size));
 	else if (row->kind == KIND_OCTAL)

@@ -96,6 +96,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* data */
 	uint32_t databases, cluster_databases; /* see config_databases() */
 	uint64_t maxmemory, memory_overdraft;
+	int64_t maxmemory_clients; /* bytes; if negative, percent of maxmemory */
 	enum evict_policy maxmemory_policy;
 	uint32_t maxmemory_samples, lfu_log_factor, lfu_decay_time;
 	bool replica_ignore_maxmemory;

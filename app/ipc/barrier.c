@@ -8,7 +8,8 @@
 #include "app/ipc/relax.h"
 #include "proto/base/assert.h"
 
-#define SPINS 100 /* polls before an lcore on a shared core sleeps */
+#define SPINS         100 /* polls before an lcore on a shared core sleeps */
+#define DOUBLINGS_MAX 6u  /* of the time for which lcores wait */
 
 enum { FREE, WAITING, STOPPED };
 
@@ -42,7 +43,7 @@ move(struct barrier *barrier, unsigned lcore, unsigned from, unsigned to)
 }
 
 /* Waits for the word to change, a little. Returns how many looks that were, together with those
- * before: more than BARRIER_SPINS if it has slept for nothing. */
+ * before: a sleep for nothing counts as BARRIER_SPINS. */
 static unsigned
 wait_for(struct barrier *barrier, unsigned self, _Atomic unsigned *word, unsigned seen,
 	 unsigned spins)
@@ -54,7 +55,7 @@ wait_for(struct barrier *barrier, unsigned self, _Atomic unsigned *word, unsigne
 	atomic_exchange(&barrier->at[self].asleep, 1);
 	bool changed = relax_sleep(word, seen, BARRIER_SLEEP_US);
 	atomic_store_explicit(&barrier->at[self].asleep, 0, memory_order_relaxed);
-	return changed ? spins + 1 : BARRIER_SPINS + 1;
+	return spins + (changed ? 1 : BARRIER_SPINS);
 }
 
 /*
@@ -76,6 +77,8 @@ barrier_init(struct barrier *barrier, unsigned count, bool shares_cores)
 	barrier->shares_cores = shares_cores;
 	atomic_init(&barrier->wakeups, 0);
 	atomic_init(&barrier->actor, 0);
+	atomic_init(&barrier->late, 0);
+	atomic_init(&barrier->failures, 0);
 	atomic_init(&barrier->asked, 0);
 	for (unsigned i = 0; i < BARRIER_LCORES_MAX; i++) {
 		atomic_init(&barrier->at[i].state, FREE);
@@ -94,6 +97,47 @@ absent(struct barrier *barrier, unsigned self)
 		    atomic_load_explicit(&barrier->at[i].state, memory_order_acquire) != WAITING)
 			return i;
 	return 0;
+}
+
+static bool
+some_are_late(const struct barrier *barrier)
+{
+	return atomic_load_explicit(&barrier->late, memory_order_relaxed) != 0;
+}
+
+/* Returns whether waiting can succeed. If not, a late lcore may need this core. */
+static bool
+check_in(struct barrier *barrier, unsigned self)
+{
+	if (atomic_load_explicit(&barrier->late, memory_order_relaxed) & 1u << self)
+		atomic_fetch_and(&barrier->late, ~(1u << self));
+	if (some_are_late(barrier) && barrier->shares_cores)
+		relax_sleep_briefly();
+	return !some_are_late(barrier);
+}
+
+/* A2. The first lcore that runs out of patience ends the wait for all. */
+static bool
+gives_up(struct barrier *barrier, unsigned self, unsigned spins)
+{
+	unsigned failures = atomic_load_explicit(&barrier->failures, memory_order_relaxed);
+	unsigned late = 0, none = 0;
+	if (spins < (unsigned)BARRIER_SPINS
+			    << (failures < DOUBLINGS_MAX ? failures : DOUBLINGS_MAX))
+		return some_are_late(barrier);
+	for (unsigned i = 1; i <= barrier->count; i++)
+		if (i != self && atomic_load(&barrier->at[i].state) == FREE)
+			late |= 1u << i;
+	if (atomic_compare_exchange_strong(&barrier->late, &none, late))
+		atomic_fetch_add(&barrier->failures, 1);
+	return true;
+}
+
+static void
+reopen(struct barrier *barrier)
+{
+	atomic_store_explicit(&barrier->late, 0, memory_order_relaxed);
+	atomic_store_explicit(&barrier->failures, 0, memory_order_relaxed);
 }
 
 static bool
@@ -150,9 +194,9 @@ barrier_enter(struct barrier *barrier, unsigned self)
 {
 	if (barrier->count == 1)
 		return true;
-	if (!barrier_ask(barrier, self))
+	if (!barrier_ask(barrier, self) || !check_in(barrier, self))
 		return false;
-	for (unsigned spins = 0; spins < BARRIER_SPINS;) {
+	for (unsigned spins = 0; !gives_up(barrier, self, spins);) {
 		unsigned wakeups = atomic_load_explicit(&barrier->wakeups, memory_order_acquire);
 		if (absent(barrier, self) == 0 && stop_all(barrier, self))
 			return true;
@@ -186,6 +230,7 @@ barrier_withdraw(struct barrier *barrier, unsigned self)
 	atomic_store(&barrier->at[self].since, 0);
 	if (!atomic_compare_exchange_strong(&barrier->actor, &actor, 0))
 		return;
+	reopen(barrier);
 	give_place(barrier);
 	for (unsigned i = 1; i <= barrier->count; i++)
 		if (i != self && move(barrier, i, WAITING, FREE))
@@ -217,6 +262,7 @@ barrier_leave(struct barrier *barrier, unsigned self)
 	if (!barrier->at[self].takes) /* else it keeps its place in the queue */
 		atomic_store_explicit(&barrier->at[self].since, 0, memory_order_release);
 	barrier->at[self].takes = false;
+	reopen(barrier);
 	atomic_store_explicit(&barrier->actor, 0, memory_order_release);
 	give_place(barrier);
 	for (unsigned i = 1; i <= barrier->count; i++) {
@@ -251,16 +297,16 @@ barrier_visit(struct barrier *barrier, unsigned self)
 {
 	_Atomic unsigned *state = &barrier->at[self].state;
 	unsigned actor = atomic_load_explicit(&barrier->actor, memory_order_relaxed);
-	if (actor == 0 || actor == self)
+	if (actor == 0 || actor == self || !check_in(barrier, self))
 		return false;
 	show_up(barrier, self);
 	for (unsigned spins = 0;;) {
 		unsigned now = atomic_load_explicit(state, memory_order_acquire);
 		if (now == FREE)
 			return true;
-		bool over = spins > BARRIER_SPINS ||
-			    atomic_load_explicit(&barrier->actor, memory_order_relaxed) == 0;
-		if (now == WAITING && over && move(barrier, self, WAITING, FREE))
+		if (now == WAITING &&
+		    (!barrier_is_asked(barrier) || gives_up(barrier, self, spins)) &&
+		    move(barrier, self, WAITING, FREE))
 			return true;
 		spins = wait_for(barrier, self, state, now, spins);
 	}

@@ -9,10 +9,10 @@
  * A1  From the moment when barrier_enter() returns true until barrier_leave() no other lcore
  *     touches anything: what they wrote before is visible to the actor, and what the actor
  *     writes is visible to them.
- * A2  An lcore waits for a slow one at most BARRIER_SPINS, then goes on with its turn and comes
- *     again: a long command on one lcore delays the barrier, not the node. Where lcores share
- *     cores, the slow one may have none: an lcore that waits for it sleeps, at most
- *     BARRIER_SLEEP_US.
+ * A2  The first wait ends after BARRIER_SPINS, or after a sleep of BARRIER_SLEEP_US where lcores
+ *     share cores. The lcores that have not come are then *late*, and nobody waits again until
+ *     they have ended their turns. From that deadline on the barrier is *closed*: all lcores begin
+ *     only short commands, so they soon meet. Each further wait may last longer.
  * A3  One actor at a time, in the order in which they asked: an lcore with short turns does not
  *     keep one with long turns from acting. So an lcore that has asked in vain has to withdraw if
  *     it does not need the barrier any more, or no later one can act.
@@ -29,7 +29,7 @@
 #include <stdint.h>
 
 #define BARRIER_LCORES_MAX 16
-#define BARRIER_SPINS      20000 /* A2 */
+#define BARRIER_SPINS      6000 /* A2; 0.2 to 0.4 ms */
 #define BARRIER_SLEEP_US   1000
 
 struct barrier {
@@ -37,6 +37,8 @@ struct barrier {
 	bool shares_cores;                   /* there are more lcores than cores for them */
 	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
 	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
+	_Atomic unsigned late;               /* A2: a bit for each lcore */
+	_Atomic unsigned failures;           /* waits that have ended in vain for this actor */
 	_Atomic uint64_t asked;              /* requests so far */
 	struct {
 		_Alignas(64) _Atomic unsigned state;
@@ -69,6 +71,12 @@ static inline bool
 barrier_is_asked(const struct barrier *barrier)
 {
 	return atomic_load_explicit(&barrier->actor, memory_order_seq_cst) != 0;
+}
+static inline bool
+barrier_is_closed(const struct barrier *barrier) /* A2 */
+{
+	return atomic_load_explicit(&barrier->failures, memory_order_relaxed) > 0 &&
+	       barrier_is_asked(barrier);
 }
 /* Every lcore calls barrier_visit() at each loop boundary; it costs one load when no lcore asks.
  * True: another lcore may have acted, and left us something to do. */

@@ -12,6 +12,7 @@
 #include "app/ipc/relax.h"
 #include "app/server/feed.h"
 #include "app/server/memory.h"
+#include "app/server/stats/stalls.h"
 #include "app/server/tracking/tracking.h"
 #include "proto/base/assert.h"
 
@@ -19,6 +20,39 @@ static void
 set_time(struct data_lcore *d, uint64_t now_us)
 {
 	server_set_time(d->server, clock_unix_ms(d->clock, now_us), now_us);
+}
+
+/* A long script sends and receives for the lcores that stand still for it. */
+static void
+mark_at(struct data_lcore *d, enum turn_phase phase, uint64_t cycles)
+{
+	if (likely(!server_is_inside_command(d->server)))
+		turn_mark_at(d->server, phase, cycles);
+}
+
+/* Books a step of the turn if it has done any work, and returns that. */
+static unsigned
+booked(struct data_lcore *d, enum turn_phase phase, unsigned work)
+{
+	if (work > 0)
+		turn_mark_at(d->server, phase, rte_rdtsc());
+	return work;
+}
+
+static bool
+visit_barrier(struct data_lcore *d)
+{
+	return booked(d, PHASE_BARRIER, barrier_visit(d->serve.of.barrier, d->index));
+}
+
+static void
+serve_older_commands(struct data_lcore *d, uint64_t *now_us)
+{
+	set_time(d, *now_us);
+	serve_receive_messages(&d->serve);
+	serve_resume(&d->serve, *now_us);
+	serve_backlog(&d->serve, *now_us);
+	*now_us = clock_now_us(d->clock);
 }
 
 /*
@@ -36,6 +70,7 @@ receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t
 		uint64_t after = rte_rdtsc();
 		counter_add(&d->counters.rx_cycles, after - before);
 		*now_us = clock_at_us(d->clock, after);
+		mark_at(d, PHASE_RECEIVE, after);
 	}
 	if (unlikely(d->rx_impair != NULL)) {
 		impair_push(d->rx_impair, frames, n, *now_us);
@@ -56,8 +91,8 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	set_time(d, now_us);
 	/* Published messages, requests for the barrier, and commands that a pause held back are
 	 * older than these frames, so they go first. */
-	work += serve_receive_messages(&d->serve);
-	if (barrier_visit(d->serve.of.barrier, d->index)) /* a script may have read newer frames */
+	work += booked(d, PHASE_MESSAGES, serve_receive_messages(&d->serve));
+	if (visit_barrier(d)) /* a script may have read newer frames */
 		work += serve_receive_messages(&d->serve);
 	serve_resume(&d->serve, now_us);
 	work += serve_begin_corks(&d->serve);
@@ -86,8 +121,12 @@ send_frames(struct data_lcore *d, struct rte_mbuf **frames, uint16_t n, uint64_t
 	}
 	uint64_t before = rte_rdtsc();
 	wire_send(d->wire, d->index, frames, n);
-	if (n > 0)
-		counter_add(&d->counters.tx_cycles, rte_rdtsc() - before);
+	if (n == 0)
+		return;
+	uint64_t after = rte_rdtsc();
+	counter_add(&d->counters.tx_cycles, after - before);
+	turn_spend(d->server, n);
+	mark_at(d, PHASE_TRANSMIT, after);
 }
 
 /* Sends the replication stream first: replies to writes may leave only after it (cork.c). */
@@ -113,11 +152,14 @@ transmit_frames(struct data_lcore *d, uint64_t now_us)
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
 	uint16_t n;
+	struct turn_share outer = turn_begin_share(d->server, SHARE_US);
 	do {
 		n = stack_output(d->stack, frames, DATA_BURST, now_us);
 		sent += n;
 		send_frames(d, frames, n, now_us);
-	} while (n == DATA_BURST && !wire_has_pending(d->wire, d->index));
+	} while (n == DATA_BURST && !wire_has_pending(d->wire, d->index) &&
+		 !turn_is_spent(d->server));
+	turn_end_share(d->server, outer);
 	return sent;
 }
 
@@ -258,15 +300,19 @@ meet(struct data_lcore *d, uint64_t now_us)
 	if (!barrier_ask(barrier, d->index))
 		return true;
 	data_wake_others(d);
-	if (!barrier_enter(barrier, d->index))
-		return true;
+	bool entered = barrier_enter(barrier, d->index);
 	d->stopped_others_at = rte_rdtsc();
+	mark_at(d, PHASE_BARRIER, d->stopped_others_at);
+	if (!entered)
+		return true;
 	server_begin_barrier(d->server);
 	control_requests_act(d);
 	if (replicates) {
 		repl_act(&d->repl);
 		repl_settle_everywhere(&d->repl); /* a pause may be over */
+		turn_mark(d->server, PHASE_REPLICATION);
 		migration_act(&d->migration);
+		booked(d, PHASE_MIGRATION, d->migration.sides);
 	}
 	uint64_t config_version = server_config(d->server)->version;
 	serve_act(&d->serve);
@@ -278,6 +324,7 @@ meet(struct data_lcore *d, uint64_t now_us)
 		repl_flush_all(d->repl.node);
 		server_begin_barrier(d->server); /* a rewrite begins with a cut of all keys */
 		aof_act(&d->persist);
+		turn_mark(d->server, PHASE_PERSISTENCE);
 		server_end_barrier(d->server);
 		repl_settle_everywhere(&d->repl); /* a pause may have begun */
 	}
@@ -393,7 +440,7 @@ boundary(struct data_lcore *d)
 	serve_post_messages(&d->serve);
 	/* An lcore that acted in the barrier may have left work for our next turn: sessions to
 	 * close, messages, a pause that is over. */
-	bool visited = barrier_visit(d->serve.of.barrier, d->index);
+	bool visited = visit_barrier(d);
 	return pending || visited;
 }
 
@@ -425,11 +472,11 @@ data_config_applied(struct data_lcore *const *data, unsigned count, const struct
 
 /* Does what commands asked of the node. If a ring is full, the next turn tries again. */
 static void
-pass_on_wants(struct data_lcore *d, uint64_t now_us)
+pass_on_wants(struct data_lcore *d)
 {
 	uint32_t wants = server_take_wants(d->server);
 	if (wants & SERVER_WANT_SWEEP)
-		serve_sweep(&d->serve, now_us);
+		d->serve.sweep_is_due = true;
 	if (wants & SERVER_WANT_WAKE)
 		data_wake_others(d);
 	if (wants & SERVER_WANT_CONFIG_CHANGED)
@@ -484,7 +531,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 	stack_tick(d->stack, now_us);
 	if (now_us < d->tick_at_us && now_us < server_next_at(d->server))
 		return;
-	server_tick(d->server, DATA_TICK_BUDGET_US);
+	server_tick(d->server, SHARE_US);
 	log_memory_full(d);
 	stack_set_keepalive(d->stack, server_config(d->server)->tcp_keepalive_s);
 	stack_limit_pins(d->stack, memory_share(d));
@@ -589,7 +636,7 @@ account_snapshot(struct data_lcore *d, uint64_t cycles)
 	counter_add(&d->counters.snapshot_turns[step], 1);
 }
 
-/* Counts a turn that took DATA_LONG_US or longer, or counts it as interrupted if the thread was
+/* Counts a turn that took LONG_TURN_US or longer, or counts it as interrupted if the thread was
  * preempted. own is the number of its cycles outside the driver. */
 static void
 account_long(struct data_lcore *d, uint64_t cycles, uint64_t own)
@@ -605,6 +652,24 @@ account_long(struct data_lcore *d, uint64_t cycles, uint64_t own)
 	counter_add(&d->counters.long_turns[step], 1);
 }
 
+/* A thread that was preempted while it had nothing to do has delayed nobody whom we know of. */
+static void
+note_stall(struct data_lcore *d, uint64_t started, uint64_t cycles, bool busy)
+{
+	bool preempted = !preempt_none();
+	if (preempted && !busy)
+		return;
+	const char *phase = stall_note(d->server, started + cycles, preempted);
+	uint64_t ms = cycles / (rte_get_tsc_hz() / 1000);
+	if (ms < DATA_LOGGED_MS || server_now_us(d->server) < d->stall_log_at_us)
+		return;
+	d->stall_log_at_us = server_now_us(d->server) + DATA_STALL_LOG_US;
+	notes_add(&d->notes, NOTE_NOTICE,
+		  "Data lcore %u had a turn of %lu ms, mostly in phase %s%s. See COMMANDLOG GET 10 "
+		  "stall",
+		  d->index, ms, phase, preempted ? ", and was preempted" : "");
+}
+
 static void
 account(struct data_lcore *d, uint64_t started, uint64_t in_driver, bool busy)
 {
@@ -615,6 +680,9 @@ account(struct data_lcore *d, uint64_t started, uint64_t in_driver, bool busy)
 	counter_add(busy ? &d->counters.busy_cycles : &d->counters.idle_cycles, cycles);
 	if (unlikely(busy && cycles >= d->long_cycles))
 		account_long(d, cycles, cycles - (cycles_in_driver(d) - in_driver));
+	turn_end(d->server);
+	if (unlikely(cycles >= d->long_cycles))
+		note_stall(d, started, cycles, busy);
 	if (busy)
 		counter_raise(&d->counters.longest_turn_cycles, cycles);
 }
@@ -625,22 +693,26 @@ data_turn(struct data_lcore *d)
 	preempt_watch();
 	uint64_t started = rte_rdtsc(), in_driver = cycles_in_driver(d);
 	uint64_t now_us = clock_at_us(d->clock, started);
+	turn_begin(d->server, started);
 
-	unsigned work = serve_frames(d, &now_us);
+	unsigned work = d->serve.has_backlog;
+	if (unlikely(d->serve.has_backlog))
+		serve_older_commands(d, &now_us);
+	work += serve_frames(d, &now_us);
 	if (work > 0)
 		transmit_early(d, now_us);
 	work += read_mail(d, &now_us);
 	tick(d, now_us);
-	pass_on_wants(d, now_us);
+	pass_on_wants(d);
 	work += serve_settle(&d->serve, now_us);
 	work += meet(d, now_us);
 	work += boundary(d);
 	if (d->repl.node != NULL) {
 		repl_begin_turn(&d->repl, now_us);
-		work += persist_turn(&d->persist, now_us);
-		work += repl_turn(&d->repl);
+		work += booked(d, PHASE_PERSISTENCE, persist_turn(&d->persist, now_us));
+		work += booked(d, PHASE_REPLICATION, repl_turn(&d->repl));
 		if (unlikely(d->migration.sides != 0))
-			work += migration_turn(&d->migration, now_us);
+			work += booked(d, PHASE_MIGRATION, migration_turn(&d->migration, now_us));
 	}
 	serve_flush_listeners(&d->serve, now_us);
 	wake_logger(d);

@@ -7,8 +7,8 @@
  *
  * D1  In busy mode a turn makes no system call, waits for no lock (its queue's is only tried),
  *     allocates nothing from libc and logs nothing.
- * D2  What a turn received is answered in that turn: output is never held back by a timer,
- *     but for output that waits for the replication stream to be safe (cork.c).
+ * D2  What a turn received is answered in that turn, within its budget (app/server/turn.h). Output
+ *     is never held back by a timer, but may wait for the replication stream to be safe (cork.c).
  * D3  Everything here belongs to its lcore. Others reach it by mail, and read the
  *     counters, which only it writes.
  */
@@ -36,18 +36,18 @@
 #define DATA_BURST 64 /* frames received in a turn; twice the device burst, see wire.h */
 /* Frames that pass through stack and commands together; chosen by scripts/bench,
  * get-c512-p1-64B. */
-#define DATA_PART           16
-#define DATA_MAILS          64      /* mails read in a turn: as many as frames */
-#define DATA_TICK_US        1000    /* server_tick() runs at least this often */
-#define DATA_TICK_BUDGET_US 250     /* time that server_tick() may spend on expiry */
-#define DATA_DRAIN_US       1000000 /* shutdown: time for clients to acknowledge our FIN */
+#define DATA_PART     16
+#define DATA_MAILS    64      /* mails read in a turn: as many as frames */
+#define DATA_TICK_US  1000    /* server_tick() runs at least this often */
+#define DATA_DRAIN_US 1000000 /* shutdown: time for clients to acknowledge our FIN */
 /* At shutdown an lcore checks so often whether clients are left. */
 #define DATA_DRAIN_POLL_US 1000
 
 #define DATA_STEPS 12u /* buckets of snapshot_turns: below 16 us, 32 us, ... 16 ms, and above */
 
-#define DATA_LONG_US 1000 /* turns from this length on are counted, since clients notice them */
-#define DATA_LONGS   6u   /* buckets of long_turns: below 2 ms, 4 ms, ... 32 ms, and above */
+#define DATA_LOGGED_MS    100      /* a turn of this length gets a line in the log */
+#define DATA_STALL_LOG_US 60000000 /* ... at most so often */
+#define DATA_LONGS        6u /* buckets of long_turns: below 2 ms, 4 ms, ... 32 ms, and above */
 
 struct data_counters { /* written by the lcore, read by anybody */
 	_Atomic uint64_t turns, busy_cycles, idle_cycles, rx_cycles, tx_cycles;
@@ -95,7 +95,7 @@ struct data_lcore {
 	struct migration_lcore migration;
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
-	uint64_t tick_at_us, drain_until_us, sleeps_until_us;
+	uint64_t tick_at_us, drain_until_us, sleeps_until_us, stall_log_at_us;
 	bool drained;                /* it has no clients of its own left */
 	uint32_t reset;              /* connections that had to be reset at shutdown */
 	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */
@@ -103,7 +103,7 @@ struct data_lcore {
 	/* The driver is congested: this turn builds no frames, and the lcore must not sleep. */
 	bool congested;
 	uint64_t stopped_others_at;   /* the TSC when its current barrier began */
-	uint64_t long_cycles;         /* DATA_LONG_US */
+	uint64_t long_cycles;         /* LONG_TURN_US */
 	uint64_t wire_cycles;         /* rx + tx at the last turn of a snapshot; 0: none */
 	bool config_pending;          /* the last CONFIG SET has not been mailed to control yet */
 	struct loop_counts loop;      /* as payload */

@@ -352,7 +352,7 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	d->node = node;
 	d->wire = &node->wire;
 	d->clock = &node->clock;
-	d->long_cycles = rte_get_tsc_hz() / 1000000 * DATA_LONG_US;
+	d->long_cycles = rte_get_tsc_hz() / 1000000 * LONG_TURN_US;
 	d->idle = &node->data_idles[i];
 	d->idles = node->data_idles;
 	d->lcores = node->data_count;
@@ -566,6 +566,7 @@ share_out_memory(const struct local_node *node)
 		return;
 	}
 	size_t most = capacity + machine_free_hugepages();
+	node->repl->capacity = most;
 	if (overdraft == 0) {
 		size_t affordable = RTE_MAX(OVERDRAFT_MIN, machine_ordinary_memory() / 2);
 		overdraft = RTE_MIN(most, affordable);

@@ -18,6 +18,9 @@
 /* Nearly every key takes more bytes of a file, together with its value. */
 #define RECORD_LEN_MIN 8u
 #define ADOPTED_MIN    65536u /* such a string keeps the blob into which it was read */
+/* The memory of a key besides its name and its contents. */
+#define KEY_BYTES_MIN        24u
+#define COLLECTION_BYTES_MIN 64u
 
 void
 rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
@@ -356,6 +359,19 @@ note_file(struct rdb_keys *keys, enum rdb_event event)
 	}
 }
 
+/* A large sorted set has each member in two trees. */
+static uint64_t
+memory_of(const struct rdb_item *item, enum rdb_event event)
+{
+	if (event == RDB_KEY)
+		return item->key.len +
+		       (item->type == RDB_TYPE_STRING ? KEY_BYTES_MIN : COLLECTION_BYTES_MIN);
+	if (event == RDB_STRING)
+		return item->type == RDB_TYPE_ZSET ? 2 * (item->bytes.len + sizeof(double))
+						   : item->bytes.len + 1;
+	return event == RDB_ID ? item->bytes.len : 0;
+}
+
 static enum rdb_keys_refusal
 take(struct rdb_keys *keys, enum rdb_event event)
 {
@@ -432,6 +448,8 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 		enum rdb_event event = rdb_read(&keys->reader, in);
 		if (event == RDB_MORE)
 			break;
+		if (keys->only_reads)
+			keys->memory_needed += memory_of(&keys->reader.item, event);
 		refusal = take(keys, event);
 	}
 	return refusal;

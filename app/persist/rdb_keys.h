@@ -47,6 +47,7 @@ struct rdb_keys {
 	/* Only checks whether the file would be refused. Touches no keyspace, so it needs no
 	 * barrier. */
 	bool only_reads;
+	uint64_t memory_needed; /* with only_reads: a low estimate for the keys so far, in bytes */
 	/* rdb_keys_read() returns after a step of less than a millisecond. That does not pay where
 	 * lcores share cores: they take as long to meet in the next barrier. */
 	bool in_steps;

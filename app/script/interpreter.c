@@ -31,6 +31,8 @@
 /* Beyond what the collector's pause allows, so much garbage may wait for the next script. */
 #define GARBAGE_MAX ((size_t)4 << 20)
 
+#define COLLECT_STEP_KB 4
+#define COLLECT_CYCLES  2    /* the one that is under way may have marked the garbage as live */
 #define COLLECT_RESERVE 1024 /* bytes beyond memory_max for the call of the collector */
 
 /* ---- memory ---- */
@@ -193,7 +195,7 @@ make_room_protected(lua_State *L)
 static void
 make_room(struct interpreter *in)
 {
-	if (in->used < in->collect_at && in->used < in->live / 100 * PAUSE_SHORT + GARBAGE_MAX)
+	if (in->used < in->collect_at)
 		return;
 	/* The call itself needs memory, also when a script has used up all that it may. */
 	in->memory_max += COLLECT_RESERVE;
@@ -202,6 +204,31 @@ make_room(struct interpreter *in)
 	in->live = in->used;
 	if (status != 0)
 		lua_settop(in->L, 0);
+}
+
+static int
+step_protected(lua_State *L)
+{
+	struct interpreter *in = lua_touserdata(L, 1);
+	if (lua_gc(L, LUA_GCSTEP, COLLECT_STEP_KB) != 0)
+		in->cycles_left--;
+	return 0;
+}
+
+bool
+interpreter_collect_some(struct interpreter *in)
+{
+	if (in->cycles_left == 0 && in->used < in->live / 100 * PAUSE_SHORT + GARBAGE_MAX)
+		return false;
+	if (in->cycles_left == 0)
+		in->cycles_left = COLLECT_CYCLES;
+	if (lua_cpcall(in->L, step_protected, in) != 0) {
+		lua_settop(in->L, 0);
+		in->cycles_left = 0;
+	}
+	if (in->cycles_left == 0)
+		in->live = in->used;
+	return true;
 }
 
 /* ---- creating and destroying ---- */

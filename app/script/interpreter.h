@@ -89,6 +89,8 @@ struct interpreter *interpreter_create(const struct interpreter_options *options
 void interpreter_destroy(struct interpreter *in);
 /* Returns the bytes that count towards memory_max. */
 size_t interpreter_memory(const struct interpreter *in);
+/* Does a step of collection between two runs, if much garbage waits. Returns false if none does. */
+bool interpreter_collect_some(struct interpreter *in);
 
 struct script_source {
 	uint32_t number;  /* identifies the text, and is never used for another */

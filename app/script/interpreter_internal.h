@@ -28,6 +28,7 @@ struct interpreter {
 	size_t spare_bytes;
 	struct oversized *oversized; /* blocks that could not be shrunk */
 	size_t live;                 /* used, after the last collection between two runs */
+	unsigned cycles_left;        /* of interpreter_collect_some() */
 	size_t collect_at;           /* a full collection is forced when used reaches this */
 	uint64_t random;             /* lib_random.c */
 	/* These are references into Lua's registry. */

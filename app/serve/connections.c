@@ -9,11 +9,15 @@
 #include "app/serve/park.h"
 #include "app/serve/places.h"
 #include "app/serve/queues.h"
+#include "app/server/client_memory.h"
 #include "app/server/refuse.h"
+#include "proto/base/compiler.h"
 
 #define CLIENT_TEXT_MAX 512
 #define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
 #define SERVE_LIMITS_US 250000   /* how often clients are checked against the soft output limit */
+#define ENDS_PER_TURN   16u      /* of clients that the node closes; each needs a frame */
+#define END_UNITS       8u       /* of work for one (turn.h) */
 
 /* Clients recognize Redis's first words. */
 #define ERROR_DENIED                                                                               \
@@ -143,7 +147,7 @@ static bool
 is_cut_off(const struct client *client)
 {
 	return client->end == CLIENT_END_OUTPUT || client->end == CLIENT_END_INPUT ||
-	       client->end == CLIENT_END_NO_MEMORY;
+	       client->end == CLIENT_END_NO_MEMORY || client->end == CLIENT_END_EVICTED;
 }
 
 /* Logs why a client was closed, in redis-server's words, since monitoring looks for them. */
@@ -167,6 +171,8 @@ log_end(struct serve *serve, const struct client *client, uint64_t now_us)
 	if (client->end == CLIENT_END_NO_MEMORY) {
 		notes_add(serve->of.notes, NOTE_WARNING, "Closing client for lack of memory: %s",
 			  text);
+	} else if (client->end == CLIENT_END_EVICTED) {
+		notes_add(serve->of.notes, NOTE_NOTICE, "Evicting client: %s", text);
 	} else if (client->end == CLIENT_END_INPUT) {
 		counters->cut_input++;
 		notes_add(serve->of.notes, NOTE_WARNING,
@@ -221,20 +227,51 @@ serve_end_marked(struct serve *serve, uint64_t now_us)
 	while ((client = STAILQ_FIRST(&serve->closing)) != NULL) {
 		STAILQ_REMOVE_HEAD(&serve->closing, closing_link);
 		end_client(serve, client, now_us);
+		turn_spend(serve->of.server, END_UNITS);
+		turn_mark(serve->of.server, PHASE_CLIENTS);
 	}
 }
 
-void
+/* Returns whether the client ends. */
+static bool
+check_client(struct serve *serve, struct session *session, uint64_t now_us)
+{
+	struct client *client = client_of_session(session);
+	if (session->flags & SESSION_CLOSE_NOW)
+		serve_mark_end(serve, client, CLIENT_END_KILLED);
+	else if (client->config->client_output_soft != 0 && !(session->flags & SESSION_REPLICA) &&
+		 session->output_buffered > 0 && client_exceeds_limits(client, now_us))
+		serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	return client->end != CLIENT_OPEN;
+}
+
+static NOINLINE void
+sweep_some(struct serve *serve, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	struct session *session;
+	serve->sweep_is_due = serve->sweep_is_due && !sweep_begin(server, SWEEP_CLOSING);
+	for (unsigned seen = 0, ended = 0; seen < SWEEP_STEP && ended < ENDS_PER_TURN &&
+					   (session = sweep_next(server, SWEEP_CLOSING)) != NULL;
+	     seen++)
+		ended += check_client(serve, session, now_us);
+}
+
+bool
 serve_check_limits(struct serve *serve, uint64_t now_us)
 {
+	struct server *server = serve->of.server;
 	struct session *session;
-	serve->limits_at_us = now_us + SERVE_LIMITS_US;
-	if (server_config(serve->of.server)->client_output_soft == 0)
-		return;
-	TAILQ_FOREACH (session, server_sessions(serve->of.server), link) {
-		struct client *client = client_of_session(session);
-		if (!(session->flags & SESSION_REPLICA) && session->output_buffered > 0 &&
-		    client_exceeds_limits(client, now_us))
-			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	unsigned evicted = 0;
+	for (; evicted < ENDS_PER_TURN && (session = client_memory_evict(server)) != NULL;
+	     evicted++)
+		serve_mark_end(serve, client_of_session(session), CLIENT_END_EVICTED);
+	if (now_us >= serve->limits_at_us) {
+		serve->limits_at_us = now_us + SERVE_LIMITS_US;
+		serve->sweep_is_due |= server_config(server)->client_output_soft != 0;
 	}
+	bool sweeps = serve->sweep_is_due || sweep_is_under_way(server, SWEEP_CLOSING);
+	if (sweeps)
+		sweep_some(serve, now_us);
+	return sweeps || evicted > 0;
 }

@@ -15,7 +15,8 @@ bool serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
 void serve_end_now(struct serve *serve, struct client *client, enum client_end end,
 		   uint64_t now_us);
 void serve_end_marked(struct serve *serve, uint64_t now_us);
-/* Marks clients of class normal to end whose output has exceeded the soft limit for too long. */
-void serve_check_limits(struct serve *serve, uint64_t now_us);
+/* Marks some of the clients that were killed, are idle or hold too much memory. Returns true if
+ * there may be more. */
+bool serve_check_limits(struct serve *serve, uint64_t now_us);
 /* Resets a client whose output must never leave. Its commands may have run, so no error is sent. */
 void serve_abandon(struct serve *serve, struct client *client);

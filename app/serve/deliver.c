@@ -5,12 +5,13 @@
 #include "app/serve/connections.h"
 #include "app/serve/cork.h"
 #include "app/serve/fence.h"
-#include "app/serve/gather.h"
 #include "app/serve/group.h"
 #include "app/serve/input.h"
+#include "app/serve/park.h"
 #include "app/serve/post.h"
 #include "app/serve/queues.h"
 #include "app/server/blocked_client.h"
+#include "app/server/gather.h"
 #include "app/server/transaction.h"
 #include "proto/base/compiler.h"
 
@@ -94,7 +95,7 @@ resume_client(struct serve *serve, struct client *client, bool answered)
 	/* serve_while_busy() goes on with it */
 	else if (server_is_inside_command(serve->of.server))
 		serve_put_off(client);
-	else
+	else if (!serve_put_off_if_spent(serve, client))
 		serve_pump(serve, client);
 	serve_end_half_closed(serve, client);
 }
@@ -117,7 +118,7 @@ serve_deliver(struct serve *serve, struct waiter *waiter)
 	if (!may_leave)
 		serve_abandon(serve, client);
 	free_config(serve, waiter->config);
-	serve_end_gather(serve, waiter);
+	gather_end(serve->of.server, &waiter->calls[0], &waiter->gathered);
 	waiter_free(serve->of.allocator, waiter);
 	resume_client(serve, client, answered);
 }

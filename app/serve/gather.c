@@ -10,7 +10,6 @@
 #include "app/serve/gather.h"
 
 #include <stddef.h>
-#include <string.h>
 
 #include "app/serve/post.h"
 #include "app/serve/queues.h"
@@ -34,14 +33,9 @@ serve_begin_gather(struct serve *serve, struct waiter *waiter)
 	struct server *server = serve->of.server;
 	struct session *session = &waiter->client->session;
 	struct call *call = &waiter->calls[0];
-	const struct gather *gather = call->command->gather;
-	size_t size = gather->size != NULL ? gather->size(server, call) : 0;
-	void *sums = size > 0 ? serve->of.allocator->alloc(serve->of.allocator, size) : NULL;
-	if (size > 0 && sums == NULL)
+	if (!gather_begin(server, call, &waiter->gathered))
 		return false;
-	if (size > 0)
-		memset(sums, 0, size);
-	waiter->gathered = (struct gathered){.sums = sums, .sums_size = size, .append = append};
+	waiter->gathered.append = append;
 	waiter->gathers = true;
 	waiter->to = server_group(server)->count;
 	session_set_wait(session, WAIT_CALL);
@@ -60,14 +54,6 @@ serve_drop_gathered(struct serve *serve, struct waiter *waiter)
 {
 	serve_drop_parts(serve, &waiter->body);
 	waiter->gathered.bytes = 0;
-}
-
-void
-serve_end_gather(struct serve *serve, struct waiter *waiter)
-{
-	if (waiter->gathered.sums != NULL)
-		serve->of.allocator->release(serve->of.allocator, waiter->gathered.sums,
-					     waiter->gathered.sums_size);
 }
 
 static void

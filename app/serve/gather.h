@@ -6,6 +6,5 @@
 bool serve_begin_gather(struct serve *serve, struct waiter *waiter);
 /* Discards what the lcores have written for the call. */
 void serve_drop_gathered(struct serve *serve, struct waiter *waiter);
-void serve_end_gather(struct serve *serve, struct waiter *waiter); /* at home */
 /* Adds this lcore's share to the call, and sends it on. */
 void serve_gather(struct serve *serve, struct waiter *waiter);

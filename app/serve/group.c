@@ -39,13 +39,14 @@ take_back(struct serve *serve, uint32_t i)
 
 /* Locks the slots of call i of the group. Returns false if it is not to run. */
 static ALWAYS_INLINE bool
-lock_call(struct serve *serve, uint32_t i)
+admit_call(struct serve *serve, uint32_t i, bool locks)
 {
 	struct server *server = serve->of.server;
 	if (serve->owners[i]->parking == PARK_WAITS)
 		return false;
-	if (serve_lock(serve, serve->owners[i], &serve->calls[i]) &&
-	    !call_writes_moving_key(server, &serve->calls[i])) /* a MIGRATE has just begun */
+	if (serve_admit(serve, serve->owners[i], &serve->calls[i], !serve->has_inline) &&
+	    !(locks &&
+	      call_writes_moving_key(server, &serve->calls[i]))) /* a MIGRATE has just begun */
 		return true;
 	take_back(serve, i);
 	return false;
@@ -59,7 +60,7 @@ run_calls(struct serve *serve)
 	serve->fetched = false;
 	for (uint32_t i = 0; i < serve->count; i++) {
 		struct client *client = serve->owners[i];
-		if (serve_client_stopped(client) || (locks && !lock_call(serve, i)))
+		if (serve_client_stopped(client) || !admit_call(serve, i, locks))
 			continue;
 		if (__builtin_expect(serve->corks != CORKS_NOTHING, false))
 			cork_execute(serve, client, &serve->calls[i]);
@@ -77,6 +78,8 @@ run_calls(struct serve *serve)
 		else if (serve_client_stopped(client))
 			serve_mark_end(serve, client, CLIENT_END_QUIT);
 	}
+	turn_spend(serve->of.server, serve->count);
+	serve->has_inline = false;
 	serve->count = serve->source_count = serve->args_used = 0;
 }
 

@@ -12,9 +12,12 @@
 #include "app/serve/connections.h"
 #include "app/serve/cork.h"
 #include "app/serve/group.h"
+#include "app/serve/park.h"
 #include "app/serve/queues.h"
 #include "app/serve/route.h"
 #include "proto/base/compiler.h"
+
+#define STEPS_MIN 2u /* of a client in a turn; the first may only run other clients' commands */
 
 enum pump {
 	PUMP_FULL,      /* the group is full: run it and go on */
@@ -93,6 +96,7 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 	for (;;) {
 		if (client->taken == source.len)
 			return PUMP_EXHAUSTED;
+		bool is_inline = source.at[client->taken] != '*';
 		bool once = is_parsed_once(serve, client, source);
 		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX ||
 		    (once && client->in_group))
@@ -125,7 +129,8 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 			return set_apart(serve, client, call, command);
 		serve->args_used += command->argc;
 		serve_add_call(serve, client, command);
-		if (alone)
+		serve->has_inline |= is_inline;
+		if (alone || serve_puts_off(serve, call))
 			return PUMP_FULL;
 	}
 }
@@ -143,6 +148,7 @@ run_wide(struct serve *serve, struct client *client, uint32_t argc)
 		return false;
 	struct span source = client_source(client);
 	bool once = is_parsed_once(serve, client, source);
+	serve->has_inline |= !once && source.at[client->taken] != '*';
 	enum resp_status status = resp_parse(&client->parser, &limits,
 					     (uint8_t *)(uintptr_t)source.at + client->taken,
 					     source.len - client->taken, argv, argc, &command);
@@ -207,10 +213,12 @@ pump_step(struct serve *serve, struct client *client)
 void
 serve_pump(struct serve *serve, struct client *client)
 {
-	while (client->waiter == NULL &&
-	       (client->cork == CORK_NONE || !cork_ends_turn(serve, client)) && can_go_on(client) &&
-	       !serve->draining && pump_step(serve, client))
-		;
+	for (unsigned steps = 0; client->waiter == NULL && can_go_on(client) && !serve->draining;
+	     steps++)
+		if ((client->cork != CORK_NONE && cork_ends_turn(serve, client)) ||
+		    (steps >= STEPS_MIN && serve_put_off_if_spent(serve, client)) ||
+		    !pump_step(serve, client))
+			return;
 }
 
 /* As in Redis, commands that came before a FIN are answered, but not one that would have to

@@ -1,4 +1,5 @@
-/* app/serve/park.c - clients whose next command has found a slot busy.
+/* app/serve/park.c - clients whose next command has to wait: for a slot, for a later turn
+ * (turn.h U3), for a closed barrier, or for work that must be done before it.
  *
  * The lcore does not wait for the slot: it parks the client and serves the others. The command
  * stays in the client's input, or in its waiter, and is identified again when the slot is
@@ -13,24 +14,87 @@
 
 #include "app/serve/pause.h"
 #include "app/server/locks.h"
+#include "app/server/memory.h"
+#include "app/server/transaction.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
-#define URGENT_US        1000 /* keyspace_lock.h L3 */
-#define SLEEP_MAX_US     500  /* below URGENT_US, so that a wanted slot is taken by its waiter */
+#define URGENT_US        1000    /* keyspace_lock.h L3 */
+#define PATIENCE_US      2000000 /* after so long a write evicts or copies what it needs itself */
+#define SLEEP_MAX_US     500     /* below URGENT_US, so that a wanted slot is taken by its waiter */
 #define SLEEP_SHARE      4u
 #define URGENT_TRIES_MAX 10u /* then it needs a barrier; a few are lost by chance on a hot slot */
 
 ALWAYS_INLINE bool
-serve_lock(struct serve *serve, struct client *client, const struct call *call)
+serve_puts_off(const struct serve *serve, const struct call *call)
+{
+	if (!call->admitted || command_is_short(call->command) || call->queues)
+		return false;
+	return (turn_is_full(serve->of.server) || barrier_is_closed(serve->of.barrier)) &&
+	       !(call->session->flags & (SESSION_REPLICA | SESSION_MIGRATION)) &&
+	       !server_is_busy(serve->of.server);
+}
+
+static bool
+is_patient(const struct serve *serve, const struct client *client)
+{
+	return client->parking == PARK_NONE ||
+	       elapsed(client->parked_at_us, server_now_us(serve->of.server)) < PATIENCE_US;
+}
+
+static ALWAYS_INLINE bool
+is_behind(const struct serve *serve)
+{
+	return memory_is_behind(serve->of.server);
+}
+
+static NOINLINE bool
+waits_for_room(struct serve *serve, const struct client *client, const struct call *call)
+{
+	if (!call->admitted || call->queues)
+		return false;
+	unsigned flags = call_flags(call);
+	bool adds = (flags & COMMAND_DENYOOM) ||
+		    ((flags & COMMAND_MAY_REPLICATE) && !(flags & COMMAND_PUBSUB));
+	return adds && is_patient(serve, client) && memory_delays(serve->of.server, call);
+}
+
+static NOINLINE bool
+waits_for_copy(struct serve *serve, const struct client *client, const struct call *call)
+{
+	struct keyspace *keys = server_keys(serve->of.server);
+	keyspace_select(keys, call->session->db);
+	return !call->queues && is_patient(serve, client) && !keyspace_unshare(keys, &call->key);
+}
+
+static ALWAYS_INLINE bool
+lock(struct serve *serve, const struct client *client, const struct call *call)
+{
+	if (call->locks != 0 && serve_others_resume(serve))
+		server_forget_busy_slot(serve->of.server);
+	else if (call_lock(serve->of.server, call, client->parking >= PARK_URGENT))
+		return true;
+	serve->met_busy_slot = true;
+	return false;
+}
+
+ALWAYS_INLINE bool
+serve_admit(struct serve *serve, struct client *client, const struct call *call, bool can_wait)
 {
 	struct server *server = serve->of.server;
-	if (call->locks != 0 && serve_others_resume(serve)) {
-		server_forget_busy_slot(server);
+	bool edits =
+		call->admitted && (call->command->flags & (COMMAND_WRITE | COMMAND_PUBSUB)) != 0;
+	bool is_long = call->admitted && !command_is_short(call->command);
+	can_wait &= edits || is_long;
+	if (can_wait && (serve_puts_off(serve, call) ||
+			 (is_behind(serve) && waits_for_room(serve, client, call))))
 		return false;
-	}
-	if (!call_lock(server, call, client->parking >= PARK_URGENT))
+	if (keyspace_needs_locks(server_keys(server)) && !lock(serve, client, call))
 		return false;
+	if (can_wait && call->command->string_end != NULL && waits_for_copy(serve, client, call))
+		return false;
+	if (is_long)
+		turn_note_long_call(server);
 	client->parking = PARK_NONE;
 	return true;
 }
@@ -51,10 +115,22 @@ serve_park(struct serve *serve, struct client *client)
 		client->parked_at_us = server_now_us(server);
 		client->urgent_tries = 0;
 	}
-	client->parked_slot = server_busy_slot(server);
+	client->parked_slot = serve->met_busy_slot ? server_busy_slot(server) : LOCK_COUNT;
 	serve->parked_due_us = server_now_us(server) + SERVE_RETRY_US;
-	counter_add(&serve->counters.calls_parked, 1);
+	counter_add(&serve->counters.calls_parked, serve->met_busy_slot);
+	serve->met_busy_slot = false;
 	enqueue(serve, client);
+}
+
+bool
+serve_put_off_if_spent(struct serve *serve, struct client *client)
+{
+	if (!turn_is_spent(serve->of.server) || client->in_group || serve->draining ||
+	    client_source(client).len == 0)
+		return false;
+	serve->met_busy_slot = false;
+	serve_park(serve, client);
+	return true;
 }
 
 void
@@ -85,8 +161,11 @@ serve_retry_parked(struct serve *serve, uint64_t now_us,
 	struct client *client;
 	server_forget_busy_slot(server);
 	serve->parked_due_us = UINT64_MAX;
-	for (uint32_t left = serve->parked_count;
-	     left > 0 && (client = TAILQ_FIRST(&serve->parked)) != NULL; left--) {
+	for (uint32_t i = 0, count = serve->parked_count;
+	     i < count && (client = TAILQ_FIRST(&serve->parked)) != NULL; i++) {
+		if (i > 0 && turn_is_spent(server))
+			break;
+		turn_spend(server, 1);
 		uint64_t waited_us = elapsed(client->parked_at_us, now_us);
 		bool urgent = waited_us >= URGENT_US;
 		bool killed = (client->session.flags & SESSION_CLOSE_NOW) != 0;

@@ -93,6 +93,7 @@ serve_run_waiter(struct serve *serve, struct waiter *waiter)
 	waiter->generation = fence_generation(serve);
 	call_execute(server, call, &waiter->writer);
 	counter_add(&serve->counters.calls, 1);
+	turn_spend(server, 1);
 	if (!waiter->blocked_client.waits) {
 		waiter_close(waiter);
 		return true;

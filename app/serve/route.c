@@ -41,8 +41,7 @@ run_here(struct serve *serve, struct waiter *waiter)
 	if (call->route == ROUTE_MIGRATE || call_stands_alone(call))
 		serve_run_group(serve);
 	server_thaw_time(server);
-	bool locked = !keyspace_needs_locks(server_keys(server)) ||
-		      serve_lock(serve, waiter->client, call);
+	bool locked = serve_admit(serve, waiter->client, call, call->route == ROUTE_HERE);
 	if (locked && call_writes_moving_key(server, call)) {
 		serve_pause(serve, waiter);
 	} else if (locked) {

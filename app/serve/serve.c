@@ -18,6 +18,7 @@
 #include "app/serve/route.h"
 #include "app/serve/wait.h"
 #include "app/server/blocked_client.h"
+#include "app/server/client_memory.h"
 #include "proto/base/elapsed.h"
 
 #define SERVE_POLL_US    5000   /* how often to poll what no mail announces */
@@ -99,10 +100,21 @@ go_on(struct serve *serve, struct client *client)
 static void
 try_again(struct serve *serve, struct client *client)
 {
+	bool was_put_off = client->parked_slot == LOCK_COUNT;
 	if (client->waiter != NULL)
 		serve_start_again(serve, client->waiter);
 	else
 		go_on(serve, client);
+	if (was_put_off) /* the next client keeps its place if this one spends the share */
+		serve_run_group(serve);
+}
+
+void
+serve_backlog(struct serve *serve, uint64_t now_us)
+{
+	cork_choose(serve);
+	serve_retry_parked(serve, now_us, try_again);
+	serve_finish(serve, now_us);
 }
 
 unsigned
@@ -162,8 +174,9 @@ serve_mail(struct serve *serve, const struct mail *mail)
 bool
 serve_settle(struct serve *serve, uint64_t now_us)
 {
-	bool more = migrate_turn(serve, now_us);
-	if (serve->parked_count > 0) {
+	bool more = serve_check_limits(serve, now_us);
+	more |= migrate_turn(serve, now_us);
+	if (serve->parked_count > 0 && !turn_is_spent(serve->of.server)) {
 		serve_retry_parked(serve, now_us, try_again);
 		serve_run_group(serve);
 	}
@@ -176,15 +189,14 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	if (!queue_is_empty(serve, QUEUE_OUTCOME))
 		serve_answer_saves(serve);
 	serve_drop_left(serve);
-	if (now_us >= serve->limits_at_us)
-		serve_check_limits(serve, now_us);
 	serve_resume(serve, now_us);
 	if (!queue_is_empty(serve, QUEUE_BARRIER))
 		serve_refuse_acting(serve);
 	serve_acted(serve, now_us);
 	serve_post_waiting(serve);
-	return more || !queue_is_empty(serve, QUEUE_MAIL) || serve->used_parts != NULL ||
-	       serve->messages.waiting != 0;
+	serve->has_backlog = serve->parked_count > 0 && turn_is_spent(serve->of.server);
+	return more || serve->has_backlog || !queue_is_empty(serve, QUEUE_MAIL) ||
+	       serve->used_parts != NULL || serve->messages.waiting != 0;
 }
 
 /* Returns when the clients that depend on slots need a turn: those that are parked, and blocked
@@ -215,19 +227,8 @@ serve_next_at(const struct serve *serve)
 		at = sooner(at, serve->limits_at_us);
 	if (bus_messages_wait(serve))
 		at = sooner(at, server_now_us(server) + SERVE_FENCE_POLL_US);
-	at = sooner(at, cork_next_at(serve));
+	at = sooner(at, sooner(cork_next_at(serve), client_memory_next_at(server)));
 	return sooner(at, sooner(slots_next_at(serve), migrate_next_at(serve)));
-}
-
-void
-serve_sweep(struct serve *serve, uint64_t now_us)
-{
-	struct session *session;
-	serve_run_group(serve);
-	TAILQ_FOREACH (session, server_sessions(serve->of.server), link)
-		if (session->flags & SESSION_CLOSE_NOW)
-			serve_mark_end(serve, client_of_session(session), CLIENT_END_KILLED);
-	serve_end_marked(serve, now_us);
 }
 
 void

@@ -82,9 +82,13 @@ struct serve_options {
 
 struct serve {
 	struct serve_options of;
-	bool time_is_old; /* a script has received frames since the turn read the clock */
-	bool draining;    /* shutting down: no new clients, no more commands */
-	bool fetched;     /* the group's keys have been prefetched */
+	bool time_is_old;   /* a script has received frames since the turn read the clock */
+	bool draining;      /* shutting down: no new clients, no more commands */
+	bool fetched;       /* the group's keys have been prefetched */
+	bool has_inline;    /* the group has an inline command, which cannot be parsed again */
+	bool met_busy_slot; /* that is why serve_admit() has just failed */
+	bool has_backlog;   /* the last turn had no time for all parked clients */
+	bool sweep_is_due;  /* some session has to be closed; serve_settle() looks for it */
 	uint32_t count, source_count, args_used;
 	struct call calls[CALL_GROUP_MAX];
 	struct client *owners[CALL_GROUP_MAX];
@@ -99,7 +103,7 @@ struct serve {
 	bool some_left;             /* the client of a paused call may have left */
 	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */
 	uint64_t retry_at_us;       /* when to try those that wait for a MIGRATE; or UINT64_MAX */
-	uint64_t limits_at_us;      /* when serve_check_limits() is due */
+	uint64_t limits_at_us;      /* when the soft limits are checked next */
 	enum pause_level paused_at; /* the strictest pause that stopped one of them */
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
@@ -135,6 +139,9 @@ void serve_finish(struct serve *serve, uint64_t now_us);
 unsigned serve_receive_messages(struct serve *serve);
 /* Runs commands that waited for the end of a pause, if it is over, before those that came later. */
 void serve_resume(struct serve *serve, uint64_t now_us);
+/* Goes on with the parked clients, if has_backlog is set. Call it before the turn's frames are
+ * received, so that no request waits for two long commands. */
+void serve_backlog(struct serve *serve, uint64_t now_us);
 /* Mails what was published here to the lcores that have subscribers. Call it before the publisher's
  * reply leaves, and before another lcore acts in the barrier. */
 void serve_post_messages(struct serve *serve);
@@ -176,8 +183,6 @@ bool serve_cork_is_over(const struct serve *serve);
 uint64_t serve_next_at(const struct serve *serve);
 /* Returns whether a WAIT can be answered now. The lcore asks before it sleeps. */
 bool serve_wait_is_over(const struct serve *serve);
-/* Ends connections whose session is marked for it (CLIENT KILL, idle timeout). */
-void serve_sweep(struct serve *serve, uint64_t now_us);
 /* Begins the shutdown: every client gets a FIN once its replies have left. */
 void serve_drain(struct serve *serve, uint64_t now_us);
 /* Refuses the commands of this lcore's clients, except those that may end the script. Call it from

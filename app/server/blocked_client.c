@@ -236,6 +236,8 @@ blocked_client_leave(struct blocked_client *t)
 	if (!leave_places(t))
 		return false;
 	wheel_cancel(&t->server->blocked_clients.alarms, &t->alarm);
+	if (t->server->blocked_clients.swept == t)
+		t->server->blocked_clients.swept = LIST_NEXT(t, link);
 	LIST_REMOVE(t, link);
 	t->waits = false;
 	return true;
@@ -396,29 +398,37 @@ poll_place(struct server *server, const struct blocked_client_place *place)
 	server_unlock(server);
 }
 
-static void
-poll_clients(struct server *server)
-{
-	struct blocked_client *t;
-	LIST_FOREACH (t, &server->blocked_clients.waiting, link)
-		for (uint32_t i = 0; t->polls && i < t->place_count && !is_claimed(t); i++)
-			poll_place(server, &t->places[i]);
-}
-
 /* ---- timeouts, and waits that others end ---- */
 
-static void
-redirect_moved(struct server *server)
+#define TIMEOUTS_PER_TICK 32u /* each is a reply in this turn */
+
+static bool
+redirect_if_moved(struct server *server, struct blocked_client *t)
 {
-	struct blocked_client *t;
-	LIST_FOREACH (t, &server->blocked_clients.waiting, link) {
-		uint8_t text[RESP_ROOM_MAX];
-		struct resp_writer w = {
-			.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
-		if (!is_claimed(t) && redirect_waiting(server, t->call, &w) && claim(server, t) &&
-		    !t->silent)
-			resp_raw(t->writer, (struct span){text, (size_t)(w.at - text)});
+	uint8_t text[RESP_ROOM_MAX];
+	struct resp_writer w = {.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
+	if (is_claimed(t) || !redirect_waiting(server, t->call, &w) || !claim(server, t))
+		return false;
+	if (!t->silent)
+		resp_raw(t->writer, (struct span){text, (size_t)(w.at - text)});
+	return true;
+}
+
+/* Goes on with the round that looks for what no write announces. */
+static void
+sweep_clients(struct server *server)
+{
+	struct blocked_clients *all = &server->blocked_clients;
+	unsigned seen = 0;
+	for (unsigned answered = 0;
+	     all->swept != NULL && seen < SWEEP_STEP && answered < TIMEOUTS_PER_TICK; seen++) {
+		struct blocked_client *t = all->swept;
+		all->swept = LIST_NEXT(t, link);
+		for (uint32_t i = 0; t->polls && i < t->place_count && !is_claimed(t); i++)
+			poll_place(server, &t->places[i]);
+		answered += server->group->slots != NULL && redirect_if_moved(server, t);
 	}
+	turn_spend(server, seen);
 }
 
 void
@@ -427,23 +437,26 @@ blocked_clients_tick(struct server *server, bool rounds)
 	struct blocked_clients *all = &server->blocked_clients;
 	struct wheel_node *node;
 	blocked_clients_serve(server); /* with one member: keys that expiry has made ready */
-	if (rounds)
-		poll_clients(server);
+	if (rounds && all->swept == NULL)
+		all->swept = LIST_FIRST(&all->waiting);
+	sweep_clients(server);
 	serve_deferred(server);
 	if (LIST_EMPTY(&all->waiting))
 		return;
-	while ((node = wheel_advance(&all->alarms, server->now_us)) != NULL) {
+	for (unsigned i = 0;
+	     i < TIMEOUTS_PER_TICK && (node = wheel_advance(&all->alarms, server->now_us)) != NULL;
+	     i++) {
 		void *t = (char *)node - offsetof(struct blocked_client, alarm);
 		blocked_client_end(server, t, UNBLOCK_TIMEOUT);
 	}
-	if (rounds && server->group->slots != NULL)
-		redirect_moved(server);
 }
 
 uint64_t
 blocked_clients_next_at(const struct server *server)
 {
 	const struct blocked_clients *all = &server->blocked_clients;
+	if (all->swept != NULL)
+		return server->now_us;
 	return LIST_EMPTY(&all->waiting) ? UINT64_MAX : wheel_next_at(&all->alarms);
 }
 

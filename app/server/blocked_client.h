@@ -77,7 +77,8 @@ TAILQ_HEAD(ready_list, watched_key);
 struct blocked_clients {
 	/* These are about the server's own sessions. */
 	LIST_HEAD(, blocked_client) waiting;
-	_Atomic uint64_t count; /* those that are not claimed */
+	struct blocked_client *swept; /* the next of those that a round visits, or NULL */
+	_Atomic uint64_t count;       /* those that are not claimed */
 	struct wheel alarms;
 	/* These are about any member's. */
 	STAILQ_HEAD(, blocked_client) answered;

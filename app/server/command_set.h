@@ -31,6 +31,8 @@ struct script_support {
 	const char *(*busy_error)(const struct server_group *group);
 	/* Ends all such scripts, even those that have written, because the node shuts down. */
 	void (*end_all)(const struct server_group *group);
+	/* Collects some of Lua's garbage. Returns false if there was too little. */
+	bool (*collect)(struct server *server);
 	/* Shrinks the script cache to its limit. It needs a barrier. */
 	void (*evict)(struct server *server);
 };

@@ -87,7 +87,8 @@ server_end_barrier(struct server *server)
 bool
 server_wants_barrier(const struct server *server)
 {
-	return server->scripts_overfull || pubsub_wants_barrier(server);
+	return server->scripts_overfull || server->has_unused_database ||
+	       pubsub_wants_barrier(server);
 }
 
 void
@@ -98,6 +99,11 @@ server_act(struct server *server)
 	if (server->scripts_overfull)
 		server->commands.scripts.evict(server);
 	server->scripts_overfull = false;
+	if (server->has_unused_database) {
+		keyspace_close_unused(server->keys);
+		server_retry_soon(server);
+	}
+	server->has_unused_database = false;
 }
 
 void

@@ -156,7 +156,7 @@ server_lock(struct server *server, uint32_t slot)
 static bool
 take_also(const struct walk *walk, uint32_t slot)
 {
-	return server_lock(walk->server, slot);
+	return take_patiently(walk->server, slot, LOCK_URGENT);
 }
 
 bool

@@ -7,12 +7,16 @@
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
-#define EXCESS_SHARE       16u  /* V2 */
-#define SHORT_EXCESS_SHARE 256u /* the same while memory is short (V7) */
-#define URGENT_SHARE       256u /* an excess above this share is worth a long search for a key */
-#define BYTES_PER_US       32u  /* V3: a call evicts 1 us longer per so many bytes */
+#define EXCESS_SHARE       16u   /* V2 */
+#define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (V7) */
+#define URGENT_SHARE       256u  /* an excess above this share is worth a long search for a key */
+#define SMALL_WRITE        4096u /* V3: bytes of arguments */
+#define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
+#define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
+#define VICTIMS_PER_CLOCK  8u
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
+#define MOVES_OWED_MAX     (16 * CALL_MOVES_MAX) /* beyond it small writes wait too */
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
 
 #define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
@@ -173,11 +177,28 @@ evict(struct server *server, const struct entry *e)
 	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
 	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
 	server->counters.evicted_keys++;
+	server->has_unused_database |=
+		keyspace_database_is_unused(server->keys, keyspace_selected(server->keys));
+}
+
+/* V10 */
+static bool
+has_better_remedy(const struct server *server)
+{
+	return server->has_unused_database || client_memory_is_over(server);
+}
+
+static void
+look_for_unused_database(struct server *server)
+{
+	DATABASE_FOREACH (db, server->keys)
+		server->has_unused_database |= keyspace_database_is_unused(server->keys, db);
 }
 
 static bool
 evict_one(struct server *server, bool urgent)
 {
+	turn_spend(server, EVICT_UNITS);
 	/* Free the memory of deleted keys before evicting live ones. */
 	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
 		return true;
@@ -186,7 +207,7 @@ evict_one(struct server *server, bool urgent)
 				  urgent};
 	uint32_t held = keyspace_locks_held(server->keys);
 	uint64_t effects = server_effects(server);
-	const struct entry *e = waits_for_others(server)
+	const struct entry *e = waits_for_others(server) || has_better_remedy(server)
 					? NULL
 					: evict_choose(&server->victims, server->keys, &rule);
 	if (e == NULL)
@@ -202,7 +223,7 @@ static bool
 can_evict_later(struct server *server)
 {
 	bool can = evict_is_possible(server->keys, policy_of(server)) ||
-		   keyspace_others_release(server->keys);
+		   keyspace_others_release(server->keys) || has_better_remedy(server);
 	if (can)
 		server_retry_soon(server);
 	return can;
@@ -229,10 +250,34 @@ argument_bytes(const struct call *call)
 	return bytes;
 }
 
-static bool
-has_taken(const struct server *server, uint64_t started, uint64_t us)
+/* V3 */
+static int64_t
+debt_of(const struct server *server)
 {
-	return server_ticks(server) - started > us * server->hooks.ticks_per_us;
+	return server->over ? used_and_counted(server) - server->used_when_even : 0;
+}
+
+static bool
+is_deep_in_debt(struct server *server)
+{
+	int64_t debt = debt_of(server);
+	return debt > SMALL_DEBT && (uint64_t)debt > memory_limit(server) / EXCESS_SHARE;
+}
+
+static void
+set_over(struct server *server, bool over)
+{
+	int64_t used = used_and_counted(server);
+	server->over = over;
+	if (!over || used < server->used_when_even)
+		server->used_when_even = used;
+}
+
+/* V10 */
+static bool
+eviction_helps(struct server *server)
+{
+	return may_evict(server) && client_memory_buffers(server) <= memory_limit(server);
 }
 
 static bool
@@ -242,25 +287,31 @@ is_urgent(struct server *server)
 	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
 }
 
-/* Evicts within the bounds of V3; memory_tick() does the rest. */
+/* Evicts within the bounds of V3, while the node is over its limit. Returns false if it stays there
+ * and nothing more can be freed. */
 static bool
-evict_for_call(struct server *server, const struct call *call)
+evict_some(struct server *server, bool for_call)
 {
 	uint64_t started = server_ticks(server);
-	uint64_t most_us = EVICT_US + argument_bytes(call) / BYTES_PER_US;
-	while (is_over(server)) {
-		if (server->evicted_in_turn < EVICT_TURN_MAX)
-			server->evicted_in_turn++;
-		else if (used_and_counted(server) <= server->used_when_even)
+	bool evicted = true, over = true;
+	bool has_not_waited = for_call && is_deep_in_debt(server);
+	turn_mark_at(server, for_call ? PHASE_COMMAND : PHASE_OTHER, started);
+	for (unsigned n = 1; evicted && over; n++) {
+		if (n % VICTIMS_PER_CLOCK == 0)
+			turn_mark(server, PHASE_EVICTION);
+		if (n > VICTIMS_MIN && turn_is_spent(server) &&
+		    !(has_not_waited && is_deep_in_debt(server)))
 			break;
-		if (!evict_one(server, is_urgent(server)))
-			return can_evict_later(server) || !is_over(server);
-		if (has_taken(server, started, most_us) && !is_deeply_overdrawn(server))
-			break;
+		evicted = evict_one(server, for_call && is_urgent(server));
+		if (!for_call)
+			server_unlock(server);
+		over = is_over(server);
 	}
-	server->over = is_over(server);
-	server->used_when_even = used_and_counted(server);
-	return true;
+	uint64_t ended = server_ticks(server);
+	turn_mark_at(server, PHASE_EVICTION, ended);
+	latency_note_ticks(server, LATENCY_EVICTION, ended - started);
+	set_over(server, evicted && over);
+	return evicted || !over || can_evict_later(server);
 }
 
 /*
@@ -271,7 +322,8 @@ static bool
 release_for_call(struct server *server)
 {
 	return !keyspace_release_some(server->keys, RELEASED_PER_VICTIM) ||
-	       keyspace_others_release(server->keys) || !is_over(server);
+	       keyspace_others_release(server->keys) || has_better_remedy(server) ||
+	       !is_over(server);
 }
 
 static void
@@ -282,6 +334,9 @@ move_some(struct server *server, bool memory_is_short, unsigned steps)
 	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
 	server->counters.moved_keys += keys.moved;
 	server->counters.kept_keys += keys.kept;
+	bool owes = server->moves_owed > steps && defrag_is_running(server->keys);
+	server->moves_owed = owes ? server->moves_owed - steps : 0;
+	turn_mark(server, PHASE_DEFRAG);
 }
 
 /* While memory is short, writes do a part of the moving, so that a pass ends before they have used
@@ -292,7 +347,11 @@ move_for_call(struct server *server, const struct call *call)
 	uint64_t pass_bytes = mapped_by_keys(server) / PASS_SHARE + 1;
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
-	move_some(server, true, steps < CALL_MOVES_MAX ? (unsigned)steps : CALL_MOVES_MAX);
+	server->moves_owed += steps < CALL_MOVES_MAX ? steps : CALL_MOVES_MAX;
+	for (unsigned i = 0; i < CALL_MOVES_MAX / TURN_MOVES && server->moves_owed >= TURN_MOVES &&
+			     !turn_is_spent(server);
+	     i++)
+		move_some(server, true, TURN_MOVES);
 }
 
 /* Returns false for most small calls, and costs less than room_needed(). */
@@ -342,6 +401,7 @@ make_room(struct server *server, const struct call *call)
 	if (repays)
 		defrag_begin(server->keys);
 	if (repays || allocator_lack(server->data) > 0) {
+		timing_begin_early(server, call);
 		memory_trim(server);
 		move_for_call(server, call);
 	}
@@ -351,11 +411,8 @@ make_room(struct server *server, const struct call *call)
 	if (is_exempt(server) || server->writes_paused) /* V4, V5 */
 		return true;
 	if (!made) {
-		uint64_t started = server_ticks(server), evicted = server->counters.evicted_keys;
-		made = may_evict(server) ? evict_for_call(server, call) : release_for_call(server);
-		if (server->counters.evicted_keys != evicted)
-			latency_note_ticks(server, LATENCY_EVICTION,
-					   server_ticks(server) - started);
+		timing_begin_early(server, call);
+		made = eviction_helps(server) ? evict_some(server, true) : release_for_call(server);
 	}
 	return (made && fits(server, call)) || (call->session->flags & SESSION_PRIMARY) != 0;
 }
@@ -368,6 +425,21 @@ memory_make_room(struct server *server, const struct call *call)
 	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
 		       is_overdrawn(server) || server->was_short;
 	return (!limited && !may_be_large(call)) || make_room(server, call);
+}
+
+ALWAYS_INLINE bool
+memory_is_behind(const struct server *server)
+{
+	return server->over || server->moves_owed >= SHARE_UNITS;
+}
+
+bool
+memory_delays(struct server *server, const struct call *call)
+{
+	if (is_deep_in_debt(server) || server->moves_owed > MOVES_OWED_MAX)
+		return true;
+	bool owes = debt_of(server) > SMALL_DEBT || server->moves_owed >= SHARE_UNITS;
+	return owes && argument_bytes(call) >= SMALL_WRITE;
 }
 
 static void
@@ -445,20 +517,9 @@ memory_tick(struct server *server)
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
 	bool over = is_over(server);
 	note_excess(server, over && !is_exempt(server) && !server->writes_paused);
-	server->over = over && may_evict(server);
-	int64_t used = used_and_counted(server);
-	if (!server->over || used < server->used_when_even)
-		server->used_when_even = used;
-	if (!server->over)
-		return;
-	uint64_t started = server_ticks(server);
-	while (server->over && !has_taken(server, started, EVICT_US) &&
-	       server->evicted_in_turn++ < EVICT_TURN_MAX) {
-		bool evicted = evict_one(server, false);
-		server_unlock(server);
-		server->over = evicted && is_over(server);
-		if (!evicted)
-			can_evict_later(server);
-	}
-	latency_note_ticks(server, LATENCY_EVICTION, server_ticks(server) - started);
+	if (over)
+		look_for_unused_database(server);
+	set_over(server, over && eviction_helps(server));
+	if (server->over)
+		evict_some(server, false);
 }

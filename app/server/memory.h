@@ -9,9 +9,10 @@
  * V2  An lcore evicts from any slot that it can lock at once. If all are busy, it accepts the write
  *     and evicts later. Deleted data that another lcore has yet to free counts as free: with
  *     noeviction always, otherwise while maxmemory is exceeded by less than 1/16.
- * V3  A turn evicts at most EVICT_TURN_MAX entries, plus as many bytes as the lcore has added since
- *     its last eviction. A tick stops after EVICT_US. So does a call, which gets more time in
- *     proportion to its arguments.
+ * V3  Eviction stops when the turn's share is spent (turn.h), but each write first pays for a small
+ *     key. What an lcore has added beyond the limit and not evicted is its *debt*. While there is
+ *     one, large writes wait between turns, without locks. While it is above 1/16 of the limit, all
+ *     writes do, and one that cannot wait evicts it at once.
  * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
  *     never refused.
  * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
@@ -28,7 +29,9 @@
  *     replicas get exactly what was done, or a full sync (feed.h).
  * V9  While the overdraft is in use, the node's capacity is a further limit, so the data always has
  *     room to return. Passes of defrag.h move it back between commands. With more than 1/8 of it
- *     in use, large calls help with that, and eviction by a call has no time limit.
+ *     in use, large writes wait for a part of that work.
+ * V10 Before keys are evicted, empty databases lose their tables, and clients are evicted
+ *     (client_memory.h). No key is evicted while client buffers alone exceed the limit.
  */
 #pragma once
 #include <stdbool.h>
@@ -37,8 +40,7 @@
 struct server;
 struct call;
 
-#define EVICT_TURN_MAX 256u /* V3 */
-#define EVICT_US       2000u
+#define EVICT_UNITS 8u /* of work for one key (turn.h) */
 
 /* Returns the bytes of keys, values and buffers that this lcore has allocated, less those that it
  * has freed. Only the sum over all lcores has a meaning, and the figure may wrap. */
@@ -51,6 +53,9 @@ uint64_t memory_not_counted(const struct server *server);
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
+/* The first returns whether any write may have to wait (V3), and the second whether this one has. */
+bool memory_is_behind(const struct server *server);
+bool memory_delays(struct server *server, const struct call *call);
 /* These delete the keys of all databases, or of the selected one, at once; their memory is freed in
  * steps. Call them inside a barrier. */
 void memory_flush(struct server *server);

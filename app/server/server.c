@@ -116,6 +116,7 @@ server_create(const struct server_options *options)
 	server->hooks = options->hooks;
 	server->version = options->version;
 	server->active_expire = true;
+	server->turn.share = (struct turn_share){UINT64_MAX, UINT64_MAX};
 	server->started_us = options->now_us;
 	server->samples[0].at_us = server->samples[1].at_us = options->now_us;
 	server->next_session_id = options->member + 1;
@@ -169,7 +170,6 @@ server_set_time(struct server *server, uint64_t unix_ms, uint64_t now_us)
 	server->unix_ms = server->wall_ms = unix_ms;
 	server->now_us = now_us;
 	server->access.now_ms = unix_ms;
-	server->evicted_in_turn = 0;
 	server->locks.busy_slot = LOCK_COUNT;
 }
 

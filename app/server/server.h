@@ -26,6 +26,7 @@
 #include "app/server/parts.h"
 #include "app/server/session.h"
 #include "app/server/stats/log_kind.h"
+#include "app/server/turn.h"
 #include "app/store/budget.h"
 #include "app/store/keyspace.h"
 #include "proto/base/lcore_ports.h"
@@ -192,7 +193,8 @@ struct buffer_sizes { /* the bytes that one client has buffered */
 
 struct server_counters {
 	uint64_t commands, connections, rejected_connections, keyspace_hits, keyspace_misses;
-	uint64_t expired_keys, evicted_keys, evicted_scripts, error_replies;
+	uint64_t expired_keys, evicted_keys, evicted_scripts, evicted_clients, error_replies,
+		stalls;
 	uint64_t moved_keys, kept_keys;             /* visited by defrag_step() */
 	uint64_t expired_fields, unexpected_errors; /* errors of commands that our primary sent */
 	struct traffic traffic;
@@ -278,7 +280,7 @@ void server_act(struct server *server);
 /* Runs a call without checking for refusals, counts it and feeds it to replicas. */
 void call_run(struct server *server, struct call *call, struct resp_writer *w);
 
-/* Does the periodic work: eviction, active expiry (for about budget_us at most) and timeouts. Idle
+/* Does the housekeeping in a share of budget_us (turn.h): eviction, active expiry and timeouts. Idle
  * sessions get SESSION_CLOSE_NOW. */
 void server_tick(struct server *server, uint64_t budget_us);
 uint64_t server_next_at(const struct server *server); /* us, when server_tick() next has work */

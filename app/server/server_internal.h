@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "app/server/blocked_client.h"
+#include "app/server/client_memory.h"
 #include "app/server/command_keys.h"
 #include "app/server/command_row.h"
 #include "app/server/command_set.h"
@@ -53,14 +54,16 @@ struct server {
 	struct collection_rules rules; /* when collections change their encoding */
 	int64_t credit;                /* the bytes taken from the group's budget */
 	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
-	uint32_t evicted_in_turn;      /* keys; memory.h V3 limits them */
-	int64_t used_when_even;        /* bytes; V3 lets calls evict what was added since */
-	uint64_t ended_hashes;         /* hashes deleted because their last field expired */
-	struct repayment repayment;    /* only member 0 uses it */
-	bool was_short;                /* memory has run out at some time */
-	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
-	bool lazyfree_pending; /* deleted data is still being freed in steps */
-	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
+	uint64_t moves_owed;        /* steps of defragmentation that writes have made necessary */
+	int64_t used_when_even;     /* bytes; what was added since is the debt of V3 */
+	uint64_t ended_hashes;      /* hashes deleted because their last field expired */
+	struct repayment repayment; /* only member 0 uses it */
+	bool has_unused_database;   /* the next barrier frees its tables (V10) */
+	bool has_garbage;           /* Lua's collector has work */
+	bool was_short;             /* memory has run out at some time */
+	bool over;                  /* memory is above maxmemory, and memory_tick() has to evict */
+	bool lazyfree_pending;      /* deleted data is still being freed in steps */
+	bool writes_paused;         /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
 	struct client_gauges gauges;
 	struct feed feed;
@@ -80,6 +83,7 @@ struct server {
 	struct collection *own_times; /* own_times.h; NULL: none */
 	struct server_hooks hooks;
 	struct timing timing;
+	struct turn turn;
 	struct prng prng;
 	uint64_t unix_ms, now_us, started_us, active_expire_at_us;
 	/* This equals unix_ms, but stays valid while our primary's commands run. For those unix_ms
@@ -115,6 +119,8 @@ struct server {
 	struct scripting *scripting; /* app/cmd/scripts */
 	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
 	bool scripts_overfull;       /* we have filled the script cache beyond its limit */
+	struct session *sweeps[SWEEP_KINDS]; /* the next session of each; NULL: none is under way */
+	struct client_memory client_memory;
 	struct refusal_counters refusals;
 	struct evict_pool victims;
 	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */

@@ -93,6 +93,10 @@ session_close(struct server *server, struct session *session)
 	pubsub_close(server, session);
 	tracking_close(server, session);
 	session->user = &acl_nobody;
+	client_memory_forget(server, session);
+	for (enum sweep kind = 0; kind < SWEEP_KINDS; kind++)
+		if (server->sweeps[kind] == session)
+			sweep_next(server, kind);
 	TAILQ_REMOVE(&server->sessions, session, link);
 	server->session_count--;
 	server->replica_sessions -= (session->flags & SESSION_REPLICA) != 0;
@@ -107,4 +111,29 @@ session_find(const struct server_group *group, uint64_t id, unsigned *member)
 			if (session->id == id)
 				return session;
 	return NULL;
+}
+
+bool
+sweep_is_under_way(const struct server *server, enum sweep kind)
+{
+	return server->sweeps[kind] != NULL;
+}
+
+bool
+sweep_begin(struct server *server, enum sweep kind)
+{
+	if (sweep_is_under_way(server, kind))
+		return false;
+	server->sweeps[kind] = TAILQ_FIRST(&server->sessions);
+	return true;
+}
+
+struct session *
+sweep_next(struct server *server, enum sweep kind)
+{
+	struct session *session = server->sweeps[kind];
+	if (session != NULL)
+		server->sweeps[kind] = TAILQ_NEXT(session, link);
+	turn_spend(server, 1);
+	return session;
 }

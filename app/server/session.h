@@ -36,12 +36,13 @@ enum session_flag {
 	SESSION_REPLY_SKIP = 128, /* of this command */
 	SESSION_REPLY_SKIP_NEXT = 256,
 	SESSION_NO_TOUCH = 512,
-	SESSION_REPLICA = 2048,      /* PSYNC was sent: gets the stream */
-	SESSION_MIGRATION = 4096,    /* its connection belongs to an atomic slot migration */
-	SESSION_IMPORTS = 16384,     /* app/migration reads its input, which is not parsed here */
-	SESSION_MULTI = 32768,       /* between MULTI and EXEC */
-	SESSION_DIRTY_EXEC = 65536,  /* a command was refused there */
-	SESSION_SUBSCRIBED = 262144, /* to a channel or pattern (pubsub.h) */
+	SESSION_REPLICA = 2048,       /* PSYNC was sent: gets the stream */
+	SESSION_MIGRATION = 4096,     /* its connection belongs to an atomic slot migration */
+	SESSION_IMPORTS = 16384,      /* app/migration reads its input, which is not parsed here */
+	SESSION_MULTI = 32768,        /* between MULTI and EXEC */
+	SESSION_DIRTY_EXEC = 65536,   /* a command was refused there */
+	SESSION_LARGE_QUEUE = 131072, /* one of its transactions has counted in client_memory.h */
+	SESSION_SUBSCRIBED = 262144,  /* to a channel or pattern (pubsub.h) */
 	SESSION_IMPORT_SOURCE = 1 << 20, /* CLIENT IMPORT-SOURCE (import_mode.h) */
 	SESSION_MONITOR = 1 << 21,       /* MONITOR */
 	SESSION_NO_PASSWORD = 1 << 22,   /* authenticated only because a password was removed */
@@ -106,6 +107,8 @@ struct session {
 	struct blob *long_argument;
 	struct allocator *blob_allocator;
 	TAILQ_ENTRY(session) link;
+	TAILQ_ENTRY(session) of_size; /* client_memory.h; only while counted_bytes is not 0 */
+	uint64_t counted_bytes, counted_at_us;
 	uint64_t id;
 	uint64_t created_ms;
 	bool follows_redirects;  /* CLIENT CAPA redirect */
@@ -123,6 +126,17 @@ struct session {
 #define SESSION_HOT_SIZE offsetof(struct session, transaction)
 
 TAILQ_HEAD(session_list, session);
+
+/* A sweep visits all sessions of a server, a few in each turn. */
+enum sweep { SWEEP_IDLE, SWEEP_CLOSING, SWEEP_KINDS };
+
+#define SWEEP_STEP 256u /* sessions in one turn */
+
+/* Returns false if a sweep of that kind is still under way. */
+bool sweep_begin(struct server *server, enum sweep kind);
+bool sweep_is_under_way(const struct server *server, enum sweep kind);
+/* Returns the next session, or NULL at the end. */
+struct session *sweep_next(struct server *server, enum sweep kind);
 
 /* Returns the session that has the client's address and name. */
 static inline const struct session *

@@ -14,6 +14,7 @@
 #define EXPIRE_LAZY_US    10000   /* ... and few of the keys that were looked at are over */
 #define EXPIRE_WORTH      32u     /* keys with a time that may be looked at for each that is over */
 #define EXPIRE_BUCKETS    32u     /* looked at between two looks at the clock */
+#define COLLECTOR_UNITS   512u    /* one step of Lua's collector */
 #define RELEASED_PER_TICK 128u    /* nodes of deleted collections; tests/bench/steps.c times it */
 
 /* As in Redis, clients that wait or only listen never count as idle. */
@@ -27,10 +28,10 @@ sweep_idle_sessions(struct server *server)
 	uint64_t limit_ms = (uint64_t)server->config.timeout_s * 1000;
 	uint64_t now_ms = server->now_us / 1000;
 	struct session *session;
-	if (limit_ms == 0)
-		return;
-	TAILQ_FOREACH (session, &server->sessions, link) {
-		if (session->wait >= WAIT_KEY || (session->flags & NEVER_IDLE) != 0 ||
+	for (unsigned i = 0; i < SWEEP_STEP && (session = sweep_next(server, SWEEP_IDLE)) != NULL;
+	     i++) {
+		if (limit_ms == 0 || session->wait >= WAIT_KEY ||
+		    (session->flags & NEVER_IDLE) != 0 ||
 		    elapsed(session->active_ms, now_ms) <= limit_ms)
 			continue;
 		if (server->hooks.moves != NULL && server->hooks.moves(session)) {
@@ -71,7 +72,7 @@ take_sample(struct server *server)
  * have expired, as Redis's does.
  */
 static void
-expire_some(struct server *server, uint64_t budget_us)
+expire_some(struct server *server)
 {
 	const struct keyspace_counters *now = keyspace_counters(server->keys), before = *now;
 	uint64_t start = server_ticks(server), ticks;
@@ -82,7 +83,8 @@ expire_some(struct server *server, uint64_t budget_us)
 		server->expiring = false;
 		server_unlock(server);
 		ticks = server_ticks(server) - start;
-	} while (result == STEP_MORE && ticks < budget_us * server->hooks.ticks_per_us);
+		turn_mark_at(server, PHASE_EXPIRY, start + ticks);
+	} while (result == STEP_MORE && !turn_is_spent(server));
 	bool more = result != STEP_DONE;
 	bool worth =
 		(now->expired - before.expired) * EXPIRE_WORTH >= now->not_yet - before.not_yet;
@@ -98,31 +100,54 @@ expire_some(struct server *server, uint64_t budget_us)
 			0.05 * (double)over / (double)seen + 0.95 * server->stale_share;
 }
 
-void
-server_tick(struct server *server, uint64_t budget_us)
+static void
+release_some(struct server *server)
 {
-	server->retry_at_us = UINT64_MAX;
-	watches_release_left(server);
-	memory_tick(server);
-	tracking_tick(server);
 	feed_shrink(server);
-	slot_stats_tick(server);
 	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
 	if (!server->lazyfree_pending)
 		memory_trim(server);
-	bool rounds = server->now_us >= server->active_expire_at_us;
-	blocked_clients_tick(server, rounds);
-	if (!rounds)
+	turn_mark(server, PHASE_LAZYFREE);
+	server->has_garbage = server->commands.scripts.collect(server);
+	if (!server->has_garbage)
 		return;
+	turn_spend(server, COLLECTOR_UNITS);
+	turn_mark(server, PHASE_SCRIPT_GC);
+}
+
+static void
+begin_round(struct server *server)
+{
 	server->active_expire_at_us = server->now_us + EXPIRE_US;
 	if (server->rounds_paused)
 		return;
 	if (server->active_expire && server_pause_level(server) == PAUSE_NONE)
-		expire_some(server, budget_us);
+		expire_some(server);
 	own_times_tick(server);
-	sweep_idle_sessions(server);
+	if (server->config.timeout_s > 0)
+		sweep_begin(server, SWEEP_IDLE);
 	pubsub_tick(server);
 	take_sample(server);
+}
+
+void
+server_tick(struct server *server, uint64_t budget_us)
+{
+	bool rounds = server->now_us >= server->active_expire_at_us;
+	turn_mark(server, PHASE_OTHER);
+	struct turn_share outer = turn_begin_share(server, budget_us);
+	server->retry_at_us = UINT64_MAX;
+	memory_tick(server);
+	release_some(server);
+	if (rounds)
+		begin_round(server);
+	watches_release_left(server);
+	tracking_tick(server);
+	slot_stats_tick(server);
+	blocked_clients_tick(server, rounds);
+	sweep_idle_sessions(server);
+	turn_mark(server, PHASE_CLIENTS);
+	turn_end_share(server, outer);
 }
 
 void
@@ -148,7 +173,8 @@ uint64_t
 server_next_at(const struct server *server)
 {
 	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys) ||
-	    tracking_wants_tick(server))
+	    tracking_wants_tick(server) || server->has_garbage ||
+	    sweep_is_under_way(server, SWEEP_IDLE))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 ||

@@ -248,6 +248,8 @@ is_refused_in_queue(const struct server *server, const struct transaction *t,
 static void
 check_size(struct server *server, struct session *session)
 {
+	if (session->transaction->bytes >= CLIENT_COUNTED_MIN)
+		session->flags |= SESSION_LARGE_QUEUE;
 	if (session->transaction->bytes + session->input_buffered <=
 	    server->config.client_query_buffer_limit)
 		return;

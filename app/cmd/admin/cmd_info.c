@@ -274,4 +274,4 @@ share(struct server *member, const struct call *call, struct gathered *g)
 	info_sums_add(member, call, g->sums);
 }
 
-const struct gather gather_info = {info_sums_size, share};
+const struct gather gather_info = {.size = info_sums_size, .share = share};

@@ -246,6 +246,7 @@ forget_statistics(struct server *member)
 	slot_stats_reset(member);
 	member->over_since_us = 0;
 	member->stale_share = 0;
+	member->turn.most_units = 0;
 	/* Pretend an idle second, so that the first calls do not show as a huge rate. */
 	uint64_t since_us = member->now_us > SECOND_US ? member->now_us - SECOND_US : 0;
 	for (unsigned i = 0; i < 2; i++) {

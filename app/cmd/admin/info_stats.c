@@ -36,8 +36,8 @@ add_keys(const struct server *s, const struct info_sums *sums, struct text *t)
 	text_add(t, "expired_time_cap_reached_count:%lu\r\nexpire_cycle_cpu_milliseconds:%lu\r\n",
 		 c->expire_capped, c->expire_ticks / per_ms);
 	text_add(t, "expired_subkeys:%lu\r\n", c->expired_fields);
-	text_add(t, "expired_fields:%lu\r\nevicted_keys:%lu\r\nevicted_clients:0\r\n",
-		 c->expired_fields, c->evicted_keys);
+	text_add(t, "expired_fields:%lu\r\nevicted_keys:%lu\r\nevicted_clients:%lu\r\n",
+		 c->expired_fields, c->evicted_keys, c->evicted_clients);
 	text_add(t, "active_defrag_hits:%lu\r\nactive_defrag_misses:%lu\r\n", c->moved_keys,
 		 c->kept_keys);
 	text_add(t, "active_defrag_key_hits:%lu\r\nactive_defrag_key_misses:%lu\r\n", c->moved_keys,
@@ -68,6 +68,8 @@ add_loop(const struct server *s, const struct info_sums *sums, struct text *t)
 		 "io_threaded_total_prefetch_batches:%lu\r\nio_threaded_total_prefetch_entries:%"
 		 "lu\r\n",
 		 loop->groups, loop->grouped_calls);
+	text_add(t, "stalls:%lu\r\nturn_units_peak:%lu\r\nturn_units_budget:%u\r\n",
+		 sums->counters.stalls, sums->turn_units, TURN_UNITS);
 }
 
 /* Nothing forks, times defragmentation or has threads for input and output. */

@@ -91,6 +91,8 @@ add_counters(struct info_sums *sums, const struct server *m)
 		to[i] += from[i];
 	for (unsigned i = 0; i < call_rows(m); i++)
 		sums->command_ticks += m->stats[i].ticks;
+	if (m->turn.most_units > sums->turn_units)
+		sums->turn_units = m->turn.most_units;
 	sums->no_subcommand += m->stats[call_rows(m) - 1].calls;
 }
 

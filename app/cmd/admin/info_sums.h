@@ -26,6 +26,7 @@ struct info_sums {
 	struct memory_report memory;
 	struct server_counters counters;
 	uint64_t command_ticks; /* spent in all calls */
+	uint64_t turn_units;    /* the most of any turn */
 	uint64_t no_subcommand; /* calls of unknown subcommands */
 	struct info_rates rates;
 	/*

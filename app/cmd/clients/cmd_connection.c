@@ -370,7 +370,7 @@ share_clients(struct server *member, const struct call *call, struct gathered *g
 		}
 }
 
-const struct gather gather_clients = {NULL, share_clients};
+const struct gather gather_clients = {.size = NULL, .share = share_clients};
 
 /* Our primary, which no member counts among its clients, comes last. */
 static void

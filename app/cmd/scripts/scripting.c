@@ -115,6 +115,16 @@ scripting_memory(const struct server *server)
 	return bytes;
 }
 
+bool
+scripting_collect(struct server *server)
+{
+	struct interpreter *const *all = server->scripting->interpreters;
+	for (size_t i = 0; i < sizeof(server->scripting->interpreters) / sizeof(all[0]); i++)
+		if (all[i] != NULL && interpreter_collect_some(all[i]))
+			return true;
+	return false;
+}
+
 void
 scripting_free(struct server *server)
 {

@@ -82,7 +82,8 @@ retry_after_us(struct repl_lcore *l, enum sync_end reason)
 	}
 	if (s->state == SYNC_STREAMING && elapsed(s->streams_since_us, l->now_us) > RETRY_MAX_US)
 		s->failed_syncs = 0;
-	bool lasts = s->state == SYNC_LOADING && refuses_content(s, reason);
+	bool lasts = s->state == SYNC_LOADING &&
+		     (refuses_content(s, reason) || reason == SYNC_END_NO_MEMORY);
 	uint64_t wait_us = (uint64_t)(lasts ? REFUSED_RETRY_US : REPL_RETRY_US) << s->failed_syncs;
 	if (wait_us >= RETRY_MAX_US)
 		return RETRY_MAX_US;
@@ -138,6 +139,7 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 	s->promise = (struct link_promise){0};
 	s->catch_up_offset = 0;
 	s->retry_at_us = l->now_us + retry_after_us(l, reason);
+	s->lacked_memory |= reason == SYNC_END_NO_MEMORY;
 	if (refuses_content(s, reason))
 		dataset_refuse(&l->node->dataset);
 	sync_set_state(s, SYNC_IDLE);

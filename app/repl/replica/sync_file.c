@@ -153,6 +153,25 @@ reason_of(int error)
 	return SYNC_END_WRITE_FAILED;
 }
 
+/* The estimate is low, so the overdraft does not count once memory has run out. */
+static bool
+is_too_large(const struct repl_lcore *l)
+{
+	const struct overdraft *o = server_data_allocator(l->server)->overdraft;
+	if (o == NULL || l->node->capacity == 0)
+		return false;
+	uint64_t room =
+		l->sync->lacked_memory ? atomic_load(&o->capacity) : l->node->capacity + o->size;
+	if (l->sync->keys.memory_needed <= room)
+		return false;
+	notes_add(
+		l->notes, NOTE_WARNING,
+		"The master's dataset needs more than the %lu MB that this node has for keys. The "
+		"old keys are kept. Increase EAL memory (-m)",
+		room >> 20);
+	return true;
+}
+
 /* Checks whether the piece can be loaded, as far as that is known without the values. */
 static enum sync_end
 check_piece(struct sync *s, const struct file_piece *piece)
@@ -187,6 +206,8 @@ sync_file_turn(struct repl_lcore *l)
 		enum sync_end reason = check_piece(s, piece);
 		if (reason != SYNC_END_NONE)
 			return reason;
+		if (is_too_large(l))
+			return SYNC_END_NO_MEMORY;
 		file_pieces_write(file);
 	}
 	if (s->file_complete && file_pieces_settled(file))

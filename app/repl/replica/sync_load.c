@@ -196,6 +196,7 @@ finish_loading(struct repl_lcore *l)
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
 	repl->backlog = true;
+	s->lacked_memory = false;
 	atomic_fetch_add_explicit(&repl->loads, 1, memory_order_relaxed);
 	if (repl->slots != NULL && s->keys.open_slots.len > 0)
 		cluster_words_send(l->mailboxes, l->self, 0, &s->keys.open_slots, 1);

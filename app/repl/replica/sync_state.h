@@ -43,6 +43,7 @@ struct sync {
 	uint64_t acknowledged;  /* the offset in our last ACK */
 	unsigned quick_retries; /* since the last stream, with sync-replication */
 	bool refused;           /* the link ends because of what the primary sent */
+	bool lacked_memory;     /* a link has ended for that reason since the last full sync */
 	unsigned failed_syncs;  /* full syncs in a row that were refused: the wait doubles */
 	struct reader reader;   /* bytes received and not used: lines, an RDB's tail, commands */
 	/* full sync */

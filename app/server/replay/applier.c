@@ -9,9 +9,10 @@
 #include "app/server/locks.h"
 #include "app/server/memory.h"
 #include "app/server/transaction.h"
+#include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define TRIES_MAX 3u /* a command whose slot was busy so often runs inside a barrier */
+#define BUSY_US 100000u /* a command that has not got its slots by then runs inside a barrier */
 
 void
 applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db)
@@ -26,23 +27,29 @@ applier_begin(struct applier *a, const struct applier_rules *rules, void *owner,
 
 /* ---- parsing ---- */
 
-/* Returns false if the next command must not be parsed before this one has run. */
-static bool
-add(struct applier *a, const struct reader *r, const struct reader_command *command)
+static enum verdict
+identify(struct applier *a, const struct reader *r, const struct reader_command *command,
+	 struct call *call)
 {
-	struct call *call = &a->calls[a->count];
-	enum verdict verdict = VERDICT_SKIP;
 	/* A file's blocked clients are served only when all files have been loaded. */
 	*call = (struct call){.session = &a->session,
 			      .argv = command->argv,
 			      .argc = command->argc,
 			      .grouped = true,
 			      .mid_transaction = r->whole > 0 || r->source == REPLAY_FILE};
-	if (call->argc > 0) {
-		call_identify(r->server, call);
-		bool selects = call->key.at == NULL && call->argc == 2 && call_is(call, "select");
-		verdict = selects ? VERDICT_SELECT : a->rules->judge(a->owner, call);
-	}
+	if (call->argc == 0)
+		return VERDICT_SKIP;
+	call_identify(r->server, call);
+	bool selects = call->key.at == NULL && call->argc == 2 && call_is(call, "select");
+	return selects ? VERDICT_SELECT : a->rules->judge(a->owner, call);
+}
+
+/* Returns false if the next command must not be parsed before this one has run. */
+static bool
+add(struct applier *a, const struct reader *r, const struct reader_command *command)
+{
+	struct call *call = &a->calls[a->count];
+	enum verdict verdict = identify(a, r, command, call);
 	a->places[a->count++] = (struct burst_place){command->size, (uint8_t)verdict, r->whole > 0};
 	a->args_used += call->argv == a->args + a->args_used ? call->argc : 0;
 	return verdict == VERDICT_RUN ? !call_stands_alone(call) : verdict != VERDICT_STOP;
@@ -173,45 +180,79 @@ run_next(struct applier *a, const struct reader *r)
 /* ---- locks ---- */
 
 static bool
-needs_barrier(const struct applier *a, uint32_t i)
+needs_barrier(const struct call *call, enum verdict verdict)
 {
-	const struct call *call = &a->calls[i];
-	if (a->places[i].verdict != VERDICT_RUN)
-		return a->places[i].verdict == VERDICT_TAKE_ALONE;
+	if (verdict != VERDICT_RUN)
+		return verdict == VERDICT_TAKE_ALONE;
 	return (call->route != ROUTE_HERE && call->route != ROUTE_BLOCKING) ||
 	       call_stands_alone(call);
 }
 
+static bool
+lock_part(struct applier *a, struct server *server, const struct call *call, enum verdict verdict)
+{
+	a->needs_barrier = needs_barrier(call, verdict);
+	return !a->needs_barrier && (verdict != VERDICT_RUN || call_lock_also(server, call));
+}
+
+/* Locks the part of a transaction that lies behind the burst. */
+static bool
+lock_unparsed(struct applier *a, const struct reader *r)
+{
+	struct buffer args = {0};
+	struct reader_command command;
+	struct call call;
+	bool locked = true;
+	for (size_t at = 0; locked && at < r->whole; at += command.size) {
+		a->needs_barrier = !reader_peek(r, at, &args, &command);
+		locked = !a->needs_barrier &&
+			 lock_part(a, r->server, &call, identify(a, r, &command, &call));
+	}
+	buffer_free(&args, server_buffer_allocator(r->server));
+	return locked;
+}
+
 /* Locks the slots of the transaction that begins with the next call. */
 static bool
-lock_transaction(struct applier *a, struct server *server)
+lock_transaction(struct applier *a, const struct reader *r)
 {
-	bool locked = true, open = true;
-	server_unlock(server);
-	for (uint32_t i = a->next; open && locked; i++) {
-		a->needs_barrier = i == a->count || needs_barrier(a, i);
-		locked = !a->needs_barrier && (a->places[i].verdict != VERDICT_RUN ||
-					       call_lock_also(server, &a->calls[i]));
-		open = locked && a->places[i].open;
+	server_unlock(r->server);
+	for (uint32_t i = a->next; i < a->count; i++) {
+		if (!lock_part(a, r->server, &a->calls[i], a->places[i].verdict))
+			return false;
+		if (!a->places[i].open)
+			return true;
 	}
-	return locked;
+	return lock_unparsed(a, r);
+}
+
+/* Marks the busy slot as wanted, so that readers leave it to us. */
+static void
+await_slot(struct applier *a, struct server *server)
+{
+	if (a->busy_since_us == 0)
+		a->busy_since_us = server_now_us(server);
+	keyspace_may_lock(server_keys(server), server_busy_slot(server), true);
+	a->needs_barrier = elapsed(a->busy_since_us, server_now_us(server)) >= BUSY_US;
 }
 
 /* Locks the slots of the next call or transaction. Returns false if it has to wait. */
 static bool
-lock_next(struct applier *a, struct server *server)
+lock_next(struct applier *a, const struct reader *r)
 {
+	const struct call *call = &a->calls[a->next];
+	enum verdict verdict = a->places[a->next].verdict;
 	bool locked;
 	if (a->places[a->next].open) {
-		locked = lock_transaction(a, server);
+		locked = lock_transaction(a, r);
 	} else {
-		a->needs_barrier = needs_barrier(a, a->next);
-		locked = !a->needs_barrier && (a->places[a->next].verdict != VERDICT_RUN ||
-					       !keyspace_needs_locks(server_keys(server)) ||
-					       call_lock(server, &a->calls[a->next], true));
+		a->needs_barrier = needs_barrier(call, verdict);
+		locked = !a->needs_barrier &&
+			 (verdict != VERDICT_RUN || !keyspace_needs_locks(server_keys(r->server)) ||
+			  call_lock(r->server, call, true));
 	}
-	a->tries = locked ? 0 : a->tries + 1;
-	a->needs_barrier |= a->tries > TRIES_MAX;
+	if (!locked && !a->needs_barrier)
+		await_slot(a, r->server);
 	return locked;
 }
 
@@ -226,12 +267,13 @@ run_group(struct applier *a, struct reader *r)
 	enum replay_status status = REPLAY_MORE;
 	call_prefetch(r->server, a->calls + a->next, end - a->next);
 	while (a->next < end && status == REPLAY_MORE) {
-		if (locks && !a->in_transaction && !lock_next(a, r->server))
+		if (locks && !a->in_transaction && !lock_next(a, r))
 			status = a->needs_barrier ? REPLAY_BARRIER : REPLAY_BUSY;
 		else
 			status = run_next(a, r);
 		if (status != REPLAY_MORE && status != REPLAY_STOPPED)
 			break;
+		a->busy_since_us = 0;
 		a->in_transaction = a->places[a->next].open;
 		reader_use(r, a->places[a->next++].size);
 	}

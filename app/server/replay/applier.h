@@ -56,8 +56,8 @@ struct applier {
 	uint32_t args_used;
 	enum replay_status end;  /* of the reader, behind the calls */
 	bool in_transaction;     /* a part of one has run */
-	bool needs_barrier;      /* the next call does, or its slot was busy too often */
-	uint32_t tries;          /* how often that slot was busy */
+	bool needs_barrier;      /* the next call does, or its slot was busy for too long */
+	uint64_t busy_since_us;  /* 0: its slot has not been busy */
 	const struct call *last; /* that has stopped or failed; valid until the next parse */
 	char name[APPLIER_TEXT_MAX], error[APPLIER_TEXT_MAX]; /* of the last one that has failed */
 	struct call calls[BURST_CALLS_MAX];

@@ -145,3 +145,19 @@ reader_next(struct reader *r, struct span *room, uint32_t room_count, struct rea
 	enum replay_status status = r->whole > 0 ? REPLAY_MORE : find_end(r, in);
 	return status == REPLAY_MORE ? parse_whole(r, in, room, room_count, out) : status;
 }
+
+bool
+reader_peek(const struct reader *r, size_t at, struct buffer *args, struct reader_command *out)
+{
+	struct span in = {r->in.at + r->from + r->parsed + at, r->whole - at};
+	*out = (struct reader_command){.argc = 1};
+	while (in.at[0] == '*' &&
+	       buffer_reserve(args, server_buffer_allocator(r->server), out->argc * sizeof(in))) {
+		uint32_t room = (uint32_t)(args->size / sizeof(in));
+		if (parse(in, (struct span *)(void *)args->at, room, out))
+			return true;
+		if (out->argc <= room)
+			break;
+	}
+	return false;
+}

@@ -71,6 +71,10 @@ void reader_shrink(struct reader *r);
  * whole is not 0 if the command belongs to a transaction that goes on. */
 enum replay_status reader_next(struct reader *r, struct span *room, uint32_t room_count,
 			       struct reader_command *out);
+/* Parses the command that begins at an offset below whole, without handing it out. Its arguments go
+ * to args, which is of the server's buffer allocator. Returns false if it cannot. */
+bool reader_peek(const struct reader *r, size_t at, struct buffer *args,
+		 struct reader_command *out);
 /* Drops all bytes. The reader may be used again. */
 void reader_free(struct reader *r);
 

@@ -12,14 +12,18 @@
 #define FIRST_POWER   5u /* durations below 2^5 ticks share the first bucket */
 #define SUB_BITS      2u
 #define POWERS        (LATENCY_BUCKETS >> SUB_BITS)
-#define MERGED_MAX    (LATENCY_SAMPLES * SERVER_GROUP_MAX)
+#define MERGED_MAX    (2 * LATENCY_SAMPLES)
 #define GRAPH_COLUMNS 80u
 #define GRAPH_ROWS    4u
 #define REPORT_MAX    8192u
 
-static const char *const event_names[LATENCY_EVENT_COUNT] = {"command",      "fast-command",
-							     "expire-cycle", "eviction-cycle",
-							     "aof-write",    "aof-fsync-always"};
+static const char *const event_names[LATENCY_EVENT_COUNT] = {
+	"command",           "fast-command",     "expire-cycle",        "eviction-cycle",
+	"aof-write",         "aof-fsync-always", "active-defrag-cycle", "stall-lazyfree",
+	"stall-script-gc",   "stall-clients",    "stall-messages",      "stall-persistence",
+	"stall-replication", "stall-migration",  "stall-receive",       "stall-transmit",
+	"stall-other",
+};
 
 /* ---- recording ---- */
 
@@ -129,23 +133,51 @@ merge_sample(struct merged *m, struct latency_sample sample)
 	m->count++;
 }
 
-/* Merges the newest samples of all members, up to as many as one member keeps. */
+/* Keeps the newest samples, up to as many as one member has. */
 static void
-merge(const struct server *server, unsigned event, struct merged *m)
+merge(struct merged *m, const struct latency_series *s)
 {
-	m->count = m->max_ms = 0;
-	for (unsigned i = 0; i < server->group->count; i++) {
-		const struct latency_series *s = &server->group->members[i]->latency.events[event];
-		m->max_ms = s->max_ms > m->max_ms ? s->max_ms : m->max_ms;
-		for (uint32_t k = 0; k < s->count; k++)
-			merge_sample(m, s->samples[(s->next + LATENCY_SAMPLES - s->count + k) %
-						   LATENCY_SAMPLES]);
-	}
+	m->max_ms = s->max_ms > m->max_ms ? s->max_ms : m->max_ms;
+	for (uint32_t k = 0; k < s->count; k++)
+		merge_sample(
+			m,
+			s->samples[(s->next + LATENCY_SAMPLES - s->count + k) % LATENCY_SAMPLES]);
 	if (m->count > LATENCY_SAMPLES) {
 		memmove(m->samples, &m->samples[m->count - LATENCY_SAMPLES],
 			LATENCY_SAMPLES * sizeof(m->samples[0]));
 		m->count = LATENCY_SAMPLES;
 	}
+}
+
+/* The sums are a histogram for each command, or a struct merged for each event. */
+static size_t
+sums_size(const struct server *server, const struct call *call)
+{
+	return span_is(call->argv[1], "histogram")
+		       ? call_rows(server) * sizeof(struct latency_histogram)
+		       : LATENCY_EVENT_COUNT * sizeof(struct merged);
+}
+
+static void
+add_share(struct server *member, const struct call *call, struct gathered *g)
+{
+	if (!span_is(call->argv[1], "histogram")) {
+		for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++)
+			merge((struct merged *)g->sums + e, &member->latency.events[e]);
+		return;
+	}
+	for (unsigned row = 0; row < call_rows(member); row++)
+		if (member->stats[row].calls > 0)
+			latency_add((struct latency_histogram *)g->sums + row,
+				    &member->histograms[row]);
+}
+
+const struct gather gather_latency = {.size = sums_size, .share = add_share};
+
+static const struct merged *
+merged_of(const struct server *server, unsigned event)
+{
+	return (const struct merged *)server->gathered->sums + event;
 }
 
 /* Returns LATENCY_EVENT_COUNT for an unknown event. Names are case-sensitive. */
@@ -161,36 +193,16 @@ event_of(struct span name)
 
 /* ---- LATENCY ---- */
 
-static struct merged *
-merged_open(struct server *server, struct resp_writer *w)
-{
-	struct merged *m = server->allocator->alloc(server->allocator, sizeof(*m));
-	if (m == NULL)
-		reply_out_of_memory(w);
-	return m;
-}
-
-static void
-merged_close(struct server *server, struct merged *m)
-{
-	server->allocator->release(server->allocator, m, sizeof(*m));
-}
-
 static void
 latency_latest(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct merged *m = merged_open(server, w);
 	unsigned known = 0;
 	(void)call;
-	if (m == NULL)
-		return;
-	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++) {
-		merge(server, e, m);
-		known += m->count > 0;
-	}
+	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++)
+		known += merged_of(server, e)->count > 0;
 	resp_array(w, known);
 	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++) {
-		merge(server, e, m);
+		const struct merged *m = merged_of(server, e);
 		if (m->count == 0)
 			continue;
 		resp_array(w, 4);
@@ -199,7 +211,6 @@ latency_latest(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, m->samples[m->count - 1].ms);
 		resp_integer(w, m->max_ms);
 	}
-	merged_close(server, m);
 }
 
 static void
@@ -210,17 +221,13 @@ latency_history(struct server *server, struct call *call, struct resp_writer *w)
 		resp_array(w, 0);
 		return;
 	}
-	struct merged *m = merged_open(server, w);
-	if (m == NULL)
-		return;
-	merge(server, event, m);
+	const struct merged *m = merged_of(server, event);
 	resp_array(w, m->count);
 	for (uint32_t i = 0; i < m->count; i++) {
 		resp_array(w, 2);
 		resp_integer(w, m->samples[i].unix_s);
 		resp_integer(w, m->samples[i].ms);
 	}
-	merged_close(server, m);
 }
 
 static bool
@@ -311,15 +318,10 @@ static void
 latency_graph(struct server *server, struct call *call, struct resp_writer *w)
 {
 	unsigned event = event_of(call->argv[2]);
-	struct merged *m = merged_open(server, w);
 	struct text t;
 	uint32_t low = UINT32_MAX, high = 0;
-	if (m == NULL)
-		return;
-	m->count = 0;
-	if (event < LATENCY_EVENT_COUNT)
-		merge(server, event, m);
-	if (m->count == 0) {
+	const struct merged *m = merged_of(server, event);
+	if (event == LATENCY_EVENT_COUNT || m->count == 0) {
 		resp_errorf(w, "ERR No samples available for event '%.*s'", (int)call->argv[2].len,
 			    (const char *)call->argv[2].at);
 	} else if (report_open(server, &t, w)) {
@@ -335,7 +337,6 @@ latency_graph(struct server *server, struct call *call, struct resp_writer *w)
 		draw(m, (uint32_t)(server->unix_ms / 1000), &t);
 		reply_report(server, &t, w);
 	}
-	merged_close(server, m);
 }
 
 /* Reports the events and gives advice. The wording is ours, since no tool parses Redis's. */
@@ -343,22 +344,17 @@ static void
 latency_doctor(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct text t;
-	struct merged *m = merged_open(server, w);
 	unsigned known = 0;
 	(void)call;
-	if (m == NULL)
+	if (!report_open(server, &t, w))
 		return;
-	if (!report_open(server, &t, w)) {
-		merged_close(server, m);
-		return;
-	}
 	if (server->config.latency_monitor_threshold == 0)
 		text_add(&t,
 			 "Latency monitoring is disabled because latency-monitor-threshold is 0. "
 			 "Enable it with CONFIG SET latency-monitor-threshold <milliseconds>.\n");
 	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++) {
 		uint64_t sum = 0;
-		merge(server, e, m);
+		const struct merged *m = merged_of(server, e);
 		for (uint32_t i = 0; i < m->count; i++)
 			sum += m->samples[i].ms;
 		if (m->count == 0)
@@ -374,26 +370,16 @@ latency_doctor(struct server *server, struct call *call, struct resp_writer *w)
 				     ? "   Many keys expire at once: spread out their TTLs.\n"
 			     : e == LATENCY_EVICTION
 				     ? "   Memory is exhausted: raise maxmemory, or write less.\n"
-				     : "   SLOWLOG GET lists the slow commands. See also "
-				       "longest_turn_cycles in INFO dpdk.\n");
+				     : "   SLOWLOG GET lists the slow commands, and "
+				       "COMMANDLOG GET 10 stall the long turns.\n");
 	}
 	if (known == 0 && server->config.latency_monitor_threshold > 0)
 		text_add(&t, "No latency spike of %ld ms or more was recorded.\n",
 			 server->config.latency_monitor_threshold);
 	reply_report(server, &t, w);
-	merged_close(server, m);
 }
 
 /* ---- LATENCY HISTOGRAM ---- */
-
-static struct latency_histogram
-histogram_of(const struct server *server, unsigned row)
-{
-	struct latency_histogram sum = {{0}};
-	for (unsigned i = 0; i < server->group->count; i++)
-		latency_add(&sum, &server->group->members[i]->histograms[row]);
-	return sum;
-}
 
 /*
  * Replies with cumulative counts by microseconds, at powers of two of ticks. Empty buckets are left
@@ -446,25 +432,26 @@ is_asked(struct call *call, const char *name)
 static void
 latency_histogram(struct server *server, struct call *call, struct resp_writer *w)
 {
+	const struct latency_histogram *sums = server->gathered->sums;
 	unsigned shown = 0;
 	for (int pass = 0; pass < 2; pass++) { /* the count comes first */
 		if (pass == 1)
 			resp_map(w, shown);
 		for (unsigned row = 0; row + 1 < call_rows(server); row++) {
-			struct latency_histogram h = histogram_of(server, row);
-			if (!is_asked(call, call_row_name(server, row)) || count_of(&h) == 0)
+			if (!is_asked(call, call_row_name(server, row)) ||
+			    count_of(&sums[row]) == 0)
 				continue;
 			shown += pass == 0;
 			if (pass == 0)
 				continue;
 			resp_bulk_text(w, call_row_name(server, row));
-			reply_histogram(server, &h, w);
+			reply_histogram(server, &sums[row], w);
 		}
 	}
 }
 
-void
-cmd_latency(struct server *server, struct call *call, struct resp_writer *w)
+static void
+reply(struct server *server, struct call *call, struct resp_writer *w)
 {
 	static const struct subcommand subcommands[] = {
 		{"doctor",    latency_doctor,    2 },
@@ -475,4 +462,10 @@ cmd_latency(struct server *server, struct call *call, struct resp_writer *w)
                 {"reset",     latency_reset,     -2},
 	};
 	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+}
+
+void
+cmd_latency(struct server *server, struct call *call, struct resp_writer *w)
+{
+	gather_run(server, call, w, reply);
 }

@@ -8,7 +8,7 @@
  * E2  A histogram has four buckets to each power of two of ticks, so a percentile is at most a
  *     quarter too high. Calls that are timed together (timing.h T2) count with their mean.
  *
- * Each member has its own. LATENCY merges them inside a barrier, INFO one by one (gather.h).
+ * Each member has its own. LATENCY and INFO collect them one by one (gather.h).
  */
 #pragma once
 #include <stdint.h>
@@ -25,6 +25,18 @@ enum latency_event {
 	LATENCY_EVICTION,
 	LATENCY_AOF_WRITE,
 	LATENCY_AOF_FSYNC,
+	/* These are phases of a long turn (stalls.h). */
+	LATENCY_DEFRAG,
+	LATENCY_LAZYFREE,
+	LATENCY_SCRIPT_GC,
+	LATENCY_CLIENTS,
+	LATENCY_MESSAGES,
+	LATENCY_PERSISTENCE,
+	LATENCY_REPLICATION,
+	LATENCY_MIGRATION,
+	LATENCY_RECEIVE,
+	LATENCY_TRANSMIT,
+	LATENCY_OTHER,
 	LATENCY_EVENT_COUNT
 };
 
@@ -58,3 +70,4 @@ void latency_add(struct latency_histogram *sum, const struct latency_histogram *
 uint64_t latency_percentile(const struct latency_histogram *histogram, double percent);
 
 HANDLER(latency);
+extern const struct gather gather_latency;

@@ -7,7 +7,7 @@
 
 #include "app/server/server_internal.h"
 #include "app/server/stats/private_words.h"
-#include "proto/base/assert.h"
+#include "app/store/references.h"
 #include "proto/base/number.h"
 
 #define GET_DEFAULT   10
@@ -24,8 +24,15 @@ static uint64_t
 max_len(const struct config *config, enum log_kind kind)
 {
 	const int64_t limits[LOG_KINDS] = {config->slowlog_max_len, config->large_request_max_len,
-					   config->large_reply_max_len};
+					   config->large_reply_max_len, STALL_LOG_MAX};
 	return (uint64_t)limits[kind];
+}
+
+static void
+release(struct server *server, struct slow_entry *e)
+{
+	if (!references_drop(&e->references))
+		server->watch_allocator->release(server->watch_allocator, e, e->size);
 }
 
 /* Drops the oldest entries until count are left. */
@@ -36,7 +43,7 @@ trim(struct server *server, enum log_kind kind, uint64_t count)
 	for (; log->count > count; log->count--) {
 		struct slow_entry *oldest = TAILQ_LAST(&log->entries, slow_entries);
 		TAILQ_REMOVE(&log->entries, oldest, link);
-		server->allocator->release(server->allocator, oldest, oldest->size);
+		release(server, oldest);
 	}
 }
 
@@ -90,40 +97,56 @@ append(struct slow_entry *e, size_t *used, struct span bytes)
 	return (struct span){at, bytes.len};
 }
 
-void
-slowlog_note(struct server *server, enum log_kind kind, const struct call *call, uint64_t value)
+static void
+add_entry(struct server *server, enum log_kind kind, const struct words *words, struct span address,
+	  struct span name, uint64_t value)
 {
 	struct slowlog *log = &server->logs[kind];
-	struct allocator *a = server->allocator;
-	struct words words;
-	size_t used = 0;
-	if (max_len(&server->config, kind) == 0)
-		return;
-	cut_words(call, &words);
-	const struct session *session = session_origin(call->session);
-	char path[SESSION_PATH_MAX];
-	struct span address =
-		span_of(session_shown_address(server, session, session->address, path));
-	struct span name = span_of(session->name);
-	size_t size = sizeof(struct slow_entry) + words.size + address.len + name.len;
-	struct slow_entry *e = a->alloc(a, size);
+	struct allocator *a = server->watch_allocator;
+	size_t used = 0, size = sizeof(struct slow_entry) + words->size + address.len + name.len;
+	struct slow_entry *e = max_len(&server->config, kind) > 0 ? a->alloc(a, size) : NULL;
 	if (e == NULL)
 		return;
-	*e = (struct slow_entry){.id = atomic_fetch_add(&server->group->log_entries[kind], 1),
-				 .at_us = server->now_us,
+	*e = (struct slow_entry){.references = 1,
+				 .id = atomic_fetch_add(&server->group->log_entries[kind], 1),
 				 .unix_s = server->wall_ms / 1000,
 				 .value = value,
 				 .size = size,
-				 .argc = words.count};
-	for (uint32_t i = 0; i < words.count; i++) {
-		e->argv[i] = append(e, &used, words.kept[i]);
-		e->argv[i].len += append(e, &used, span_of(words.more[i])).len;
+				 .argc = words->count};
+	for (uint32_t i = 0; i < words->count; i++) {
+		e->argv[i] = append(e, &used, words->kept[i]);
+		e->argv[i].len += append(e, &used, span_of(words->more[i])).len;
 	}
 	e->address = append(e, &used, address);
 	e->name = append(e, &used, name);
 	TAILQ_INSERT_HEAD(&log->entries, e, link);
 	log->count++;
 	trim(server, kind, max_len(&server->config, kind));
+}
+
+void
+slowlog_note(struct server *server, enum log_kind kind, const struct call *call, uint64_t value)
+{
+	const struct session *session = session_origin(call->session);
+	char path[SESSION_PATH_MAX];
+	struct words words;
+	cut_words(call, &words);
+	add_entry(server, kind, &words,
+		  span_of(session_shown_address(server, session, session->address, path)),
+		  span_of(session->name), value);
+}
+
+/* Client libraries split the address at its colon. Redis shows this one for an unknown peer. */
+void
+slowlog_note_event(struct server *server, enum log_kind kind, const struct span *argv,
+		   uint32_t argc, uint64_t value)
+{
+	struct words words = {.count = argc};
+	for (uint32_t i = 0; i < argc; i++) {
+		words.kept[i] = argv[i];
+		words.size += argv[i].len;
+	}
+	add_entry(server, kind, &words, SPAN("?:0"), SPAN(""), value);
 }
 
 /* ---- reading ---- */
@@ -142,89 +165,145 @@ reply_entry(const struct slow_entry *e, struct resp_writer *w)
 	resp_bulk(w, e->name);
 }
 
-/*
- * Each member keeps the full number of entries, since the newest may all be its own. The same
- * limit applies to the merged log.
- */
-static uint64_t
-entries_of_all(const struct server_group *group, enum log_kind kind)
+/* COMMANDLOG names the log in its last argument. Returns LOG_KINDS for an unknown one. */
+static enum log_kind
+kind_of(const struct call *call)
 {
-	uint64_t count = 0, most = max_len(&group->members[0]->config, kind);
-	for (unsigned i = 0; i < group->count; i++)
-		count += group->members[i]->logs[kind].count;
-	return count < most ? count : most;
+	static const char *const names[LOG_KINDS] = {"slow", "large-request", "large-reply",
+						     "stall"};
+	enum log_kind kind = LOG_SLOW;
+	while (kind < LOG_KINDS && !call_is(call, "slowlog") &&
+	       !span_is(call->argv[call->argc - 1], names[kind]))
+		kind++;
+	return kind;
 }
 
-/* Takes the newest remaining entry of any member. Each member's list is newest first. */
-static const struct slow_entry *
-take_newest(const struct slow_entry **heads, unsigned count)
+static bool
+take_kind(const struct call *call, enum log_kind *kind, struct resp_writer *w)
 {
-	unsigned best = count;
-	for (unsigned i = 0; i < count; i++)
-		if (heads[i] != NULL &&
-		    (best == count || heads[i]->at_us > heads[best]->at_us ||
-		     (heads[i]->at_us == heads[best]->at_us && heads[i]->id > heads[best]->id)))
-			best = i;
-	ASSERT(best < count); /* the caller counted them */
-	const struct slow_entry *e = heads[best];
-	heads[best] = TAILQ_NEXT(e, link);
-	return e;
+	*kind = kind_of(call);
+	if (*kind == LOG_KINDS)
+		resp_error(w, "ERR type should be one of the following: slow, large-request, "
+			      "large-reply");
+	return *kind != LOG_KINDS;
 }
 
 /* A count of -1 stands for all entries. */
 static bool
-take_count(struct span word, int64_t *count, struct resp_writer *w)
+parse_count(const struct call *call, int64_t *count)
 {
-	if (number_parse(word.at, word.len, count) && *count >= -1)
-		return true;
-	resp_error(w, "ERR count should be greater than or equal to -1");
-	return false;
+	*count = GET_DEFAULT;
+	return call->argc == 2 ||
+	       (number_parse(call->argv[2].at, call->argv[2].len, count) && *count >= -1);
+}
+
+static uint64_t
+least(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+/* Each member keeps the full number of entries, since the newest may all be its own. The same limit
+ * applies to the merged log. */
+struct merged_log {
+	uint64_t total, count; /* of the members' entries, and of those below */
+	struct slow_entry *newest[];
+};
+
+static size_t
+merged_size(const struct server *server, const struct call *call)
+{
+	enum log_kind kind = kind_of(call);
+	int64_t count;
+	if (kind == LOG_KINDS || !span_is(call->argv[1], "get") || !parse_count(call, &count))
+		return sizeof(struct merged_log);
+	uint64_t most = least(max_len(&server->config, kind),
+			      atomic_load(&server->group->log_entries[kind]));
+	return sizeof(struct merged_log) +
+	       least((uint64_t)count, most) * sizeof(struct slow_entry *);
+}
+
+/* Finds out how many entries of each side stay, and then merges them from the oldest on. */
+static void
+merge(struct server *member, struct merged_log *m, uint64_t room, struct slow_entry *next)
+{
+	struct slow_entry *own = NULL;
+	uint64_t kept = 0, count = 0;
+	for (; count < room && (next != NULL || kept < m->count); count++)
+		if (next == NULL || (kept < m->count && m->newest[kept]->id > next->id)) {
+			kept++;
+		} else {
+			own = next;
+			references_add(&own->references);
+			next = TAILQ_NEXT(own, link);
+		}
+	while (m->count > kept)
+		release(member, m->newest[--m->count]);
+	for (m->count = count; own != NULL; own = TAILQ_PREV(own, slow_entries, link)) {
+		while (kept > 0 && m->newest[kept - 1]->id < own->id)
+			m->newest[--count] = m->newest[--kept];
+		m->newest[--count] = own;
+	}
 }
 
 static void
-reply_newest(const struct server_group *group, enum log_kind kind, uint64_t count,
-	     struct resp_writer *w)
+add_share(struct server *member, const struct call *call, struct gathered *g)
 {
-	const struct slow_entry *heads[SERVER_GROUP_MAX];
-	uint64_t have = entries_of_all(group, kind);
-	count = count < have ? count : have;
-	for (unsigned i = 0; i < group->count; i++)
-		heads[i] = TAILQ_FIRST(&group->members[i]->logs[kind].entries);
-	resp_array(w, count);
-	while (count-- > 0)
-		reply_entry(take_newest(heads, group->count), w);
+	struct merged_log *m = g->sums;
+	enum log_kind kind = kind_of(call);
+	if (kind == LOG_KINDS)
+		return;
+	m->total += member->logs[kind].count;
+	merge(member, m, (g->sums_size - sizeof(*m)) / sizeof(struct slow_entry *),
+	      TAILQ_FIRST(&member->logs[kind].entries));
 }
 
-/* COMMANDLOG names the log in its last argument. */
-static bool
-take_kind(const struct call *call, enum log_kind *kind, struct resp_writer *w)
+static void
+release_merged(struct server *server, struct gathered *g)
 {
-	static const char *const names[LOG_KINDS] = {"slow", "large-request", "large-reply"};
-	for (*kind = LOG_SLOW; *kind < LOG_KINDS; ++*kind)
-		if (call_is(call, "slowlog") || span_is(call->argv[call->argc - 1], names[*kind]))
-			return true;
-	resp_error(w, "ERR type should be one of the following: slow, large-request, large-reply");
-	return false;
+	const struct merged_log *m = g->sums;
+	for (uint64_t i = 0; i < m->count; i++)
+		release(server, m->newest[i]);
+}
+
+const struct gather gather_log = {merged_size, add_share, release_merged};
+
+static void
+reply_newest(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct merged_log *m = server->gathered->sums;
+	(void)call;
+	resp_array(w, m->count);
+	for (uint64_t i = 0; i < m->count; i++)
+		reply_entry(m->newest[i], w);
 }
 
 static void
 log_get(struct server *server, struct call *call, struct resp_writer *w)
 {
-	int64_t count = GET_DEFAULT;
+	int64_t count;
 	enum log_kind kind;
 	if (call_is(call, "slowlog") && call->argc > 3)
 		reply_subcommand_syntax(w, call);
-	else if ((call->argc == 2 || take_count(call->argv[2], &count, w)) &&
-		 take_kind(call, &kind, w))
-		reply_newest(server->group, kind, (uint64_t)count, w);
+	else if (!parse_count(call, &count))
+		resp_error(w, "ERR count should be greater than or equal to -1");
+	else if (take_kind(call, &kind, w))
+		gather_run(server, call, w, reply_newest);
+}
+
+static void
+reply_len(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct merged_log *m = server->gathered->sums;
+	enum log_kind kind;
+	if (take_kind(call, &kind, w))
+		resp_integer(w, (int64_t)least(m->total, max_len(&server->config, kind)));
 }
 
 static void
 log_len(struct server *server, struct call *call, struct resp_writer *w)
 {
-	enum log_kind kind;
-	if (take_kind(call, &kind, w))
-		resp_integer(w, (int64_t)entries_of_all(server->group, kind));
+	gather_run(server, call, w, reply_len);
 }
 
 static void

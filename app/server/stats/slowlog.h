@@ -18,13 +18,15 @@
 
 #define SLOWLOG_ARGS_MAX 32u
 #define SLOWLOG_WORD_MAX 128u
+#define STALL_LOG_MAX    64 /* entries */
 
 struct server;
 struct call;
 
 struct slow_entry {
 	TAILQ_ENTRY(slow_entry) link;
-	uint64_t id, at_us, unix_s;
+	_Atomic uint32_t references; /* of its log, and of gathers; any member may free it */
+	uint64_t id, unix_s;
 	uint64_t value; /* microseconds or bytes */
 	size_t size;    /* of this allocation */
 	uint32_t argc;
@@ -41,7 +43,11 @@ void slowlog_init(struct server *server);
 /* Logs the call. The caller has compared value with the log's threshold. */
 void slowlog_note(struct server *server, enum log_kind kind, const struct call *call,
 		  uint64_t value);
+/* Logs what no client has sent. The words must be within the limits of L1. */
+void slowlog_note_event(struct server *server, enum log_kind kind, const struct span *argv,
+			uint32_t argc, uint64_t value);
 void slowlog_free(struct server *server);
 
 HANDLER(slowlog);
 HANDLER(commandlog);
+extern const struct gather gather_log;

@@ -47,6 +47,7 @@ end_together(struct server *server)
 	struct timing *t = &server->timing;
 	uint64_t now = server_ticks(server);
 	timing_note(server, t->last, t->count, now - t->ticks);
+	turn_mark_call(server, t->last, now - t->ticks, now);
 	t->ticks = now;
 	t->count = 0;
 }
@@ -72,6 +73,12 @@ timing_begin(struct server *server, const struct call *call, const struct resp_w
 		return (struct timing_start){.ticks = TOGETHER};
 	return (struct timing_start){call->grouped ? t->ticks : server_ticks(server),
 				     resp_position(w)};
+}
+
+void
+timing_begin_early(struct server *server, const struct call *call)
+{
+	timing_begin(server, call, &(struct resp_writer){0});
 }
 
 /* Returns the size of a RESP header with this number. */
@@ -136,6 +143,7 @@ timing_end(struct server *server, const struct call *call, const struct resp_wri
 	}
 	uint64_t now = server_ticks(server), took = now - start.ticks;
 	uint64_t reply = resp_position(w) - start.position;
+	turn_mark_call(server, call, took, now);
 	if (t->ticks != 0)
 		t->ticks = now;
 	if (server->gathered != NULL) { /* the other members' shares count too */

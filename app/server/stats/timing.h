@@ -43,6 +43,8 @@ struct timing_start timing_begin(struct server *server, const struct call *call,
 				 const struct resp_writer *w);
 void timing_end(struct server *server, const struct call *call, const struct resp_writer *w,
 		struct timing_start start);
+/* Lets the time from now on count for a grouped call, and not for those before it. */
+void timing_begin_early(struct server *server, const struct call *call);
 /* T4: a GET has replied with a blob of len bytes. */
 void timing_note_blob(struct server *server, const struct call *call, uint64_t len);
 /* Records that count calls like this one took so many ticks in all, in the statistics, SLOWLOG and

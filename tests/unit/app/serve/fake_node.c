@@ -243,6 +243,7 @@ open_lcore(unsigned self)
 		.stack = &l->stack,
 		.server = server_create(&server),
 		.allocator = &l->memory.table,
+		.barrier = &node.barrier,
 		.clients = &shared.clients,
 		.repl = &l->repl,
 		.self = self,
@@ -322,9 +323,12 @@ turn(unsigned lcore)
 	struct serve *serve = &l->serve;
 	struct server *server = serve->of.server;
 	uint64_t now_us = l->repl.now_us = node.now_us;
+	turn_begin(server, 0);
 	server_set_time(server, unix_ms(), now_us);
 	serve_receive_messages(serve);
 	serve_resume(serve, now_us);
+	if (serve->has_backlog)
+		serve_backlog(serve, now_us);
 	serve_begin_corks(serve);
 	serve_finish(serve, now_us);
 	serve_ready(serve, now_us);
@@ -333,13 +337,14 @@ turn(unsigned lcore)
 	if (now_us >= server_next_at(server))
 		server_tick(server, TICK_BUDGET_US);
 	if (server_take_wants(server) & SERVER_WANT_SWEEP)
-		serve_sweep(serve, now_us);
+		serve->sweep_is_due = true;
 	serve_settle(serve, now_us);
 	if (serve_wants_barrier(serve))
 		meet(serve);
 	serve_flush_listeners(serve, now_us);
 	serve_uncork(serve, now_us);
 	fake_stack_transmit(&l->stack);
+	turn_end(server);
 	if (!node.control_stalled)
 		shared.repl.config_applied = server_config(server)->version;
 	if (keyspace_locks_held(server_keys(server)) != 0)

@@ -37,6 +37,7 @@ struct fake_node {
 	bool has_replica;
 	uint64_t stream_end, replica_sent, replica_acked;
 	struct reply_fences *fences;
+	struct barrier barrier;                        /* only for barrier_is_closed() */
 	unsigned acks_asked;                           /* REPLCONF GETACK */
 	unsigned warnings;                             /* lines for the log */
 	struct fake_lcore lcores[FAKE_LCORES_MAX + 1]; /* from 1, as in the node */
