@@ -21,7 +21,7 @@
 
 _Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four bytes");
 _Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
-_Static_assert((MAIL_PUBSUB_SIZE & (MAIL_PUBSUB_SIZE - 1)) == 0, "rte_ring wants a power of two");
+_Static_assert(MAIL_LCORES_MAX == MESSAGE_SENDERS_MAX, "every lcore has an inbox");
 
 struct lookahead { /* mails that were taken from one ring and not returned yet */
 	unsigned next, count;
@@ -38,20 +38,16 @@ struct inbox {
 struct mailboxes {
 	unsigned lcores;
 	struct idle *idles[MAIL_LCORES_MAX];
-	struct inbox mail[MAIL_LCORES_MAX], pubsub[MAIL_LCORES_MAX]; /* [to] */
-	struct {
-		/* This counts the receiver's unread MAIL_MESSAGES. It changes after a mail is put
-		 * in or taken out. */
-		_Alignas(RTE_CACHE_LINE_SIZE) _Atomic uint32_t count;
-	} announced[MAIL_LCORES_MAX]; /* [to] */
+	struct inbox mail[MAIL_LCORES_MAX]; /* [to] */
+	struct message_inbox messages[INBOX_COUNT];
 };
 
 static struct rte_ring *
-create_ring(const char *what, unsigned node, unsigned from, unsigned to, unsigned size)
+create_ring(unsigned node, unsigned from, unsigned to)
 {
 	char name[RTE_RING_NAMESIZE];
-	snprintf(name, sizeof(name), "%s_%u_%u_%u", what, node, from, to);
-	return rte_ring_create_elem(name, sizeof(struct mail), size, SOCKET_ID_ANY,
+	snprintf(name, sizeof(name), "mail_%u_%u_%u", node, from, to);
+	return rte_ring_create_elem(name, sizeof(struct mail), MAIL_RING_SIZE, SOCKET_ID_ANY,
 				    RING_F_SP_ENQ | RING_F_SC_DEQ);
 }
 
@@ -67,14 +63,13 @@ mailboxes_create(unsigned node, unsigned lcores, struct idle *const *idles)
 	}
 	mailboxes->lcores = lcores;
 	for (unsigned to = 0; to < lcores; to++) {
-		struct inbox *mail = &mailboxes->mail[to], *pubsub = &mailboxes->pubsub[to];
+		struct inbox *mail = &mailboxes->mail[to];
 		mailboxes->idles[to] = idles[to];
 		for (unsigned from = 0; from < lcores; from++) {
 			if (to == from)
 				continue;
-			mail->rings[from] = create_ring("mail", node, from, to, MAIL_RING_SIZE);
-			pubsub->rings[from] = create_ring("news", node, from, to, MAIL_PUBSUB_SIZE);
-			if (mail->rings[from] == NULL || pubsub->rings[from] == NULL) {
+			mail->rings[from] = create_ring(node, from, to);
+			if (mail->rings[from] == NULL) {
 				mailboxes_destroy(mailboxes);
 				return NULL;
 			}
@@ -89,10 +84,8 @@ mailboxes_destroy(struct mailboxes *mailboxes)
 	if (mailboxes == NULL)
 		return;
 	for (unsigned to = 0; to < mailboxes->lcores; to++)
-		for (unsigned from = 0; from < mailboxes->lcores; from++) {
+		for (unsigned from = 0; from < mailboxes->lcores; from++)
 			rte_ring_free(mailboxes->mail[to].rings[from]);
-			rte_ring_free(mailboxes->pubsub[to].rings[from]);
-		}
 	rte_free(mailboxes);
 }
 
@@ -116,12 +109,9 @@ mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 	  uint64_t b)
 {
 	struct mail mail = {.kind = kind, .from = from, .a = a, .b = b, .sent = ordered_time()};
-	bool pubsub = kind == MAIL_MESSAGES;
-	struct rte_ring *ring = (pubsub ? mailboxes->pubsub : mailboxes->mail)[to].rings[from];
+	struct rte_ring *ring = mailboxes->mail[to].rings[from];
 	if (rte_ring_sp_enqueue_elem(ring, &mail, sizeof(mail)) != 0)
 		return false;
-	if (pubsub)
-		atomic_fetch_add_explicit(&mailboxes->announced[to].count, 1, memory_order_release);
 	idle_wake(mailboxes->idles[to]);
 	return true;
 }
@@ -188,25 +178,21 @@ mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigne
 	return has_mail(in, mailboxes->lcores) ? take(in, mailboxes->lcores, out, max) : 0;
 }
 
-unsigned
-mail_pubsub_count(const struct mailboxes *mailboxes, unsigned to)
+struct message_inbox *
+mail_inbox(struct mailboxes *mailboxes, unsigned inbox)
 {
-	return atomic_load_explicit(&mailboxes->announced[to].count, memory_order_acquire);
+	return &mailboxes->messages[inbox];
 }
 
-unsigned
-mail_receive_pubsub(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max)
+void
+mail_wake_inbox(struct mailboxes *mailboxes, unsigned inbox)
 {
-	if (mail_pubsub_count(mailboxes, to) == 0)
-		return 0;
-	unsigned count = take(&mailboxes->pubsub[to], mailboxes->lcores, out, max);
-	atomic_fetch_sub_explicit(&mailboxes->announced[to].count, count, memory_order_relaxed);
-	return count;
+	idle_wake(mailboxes->idles[inbox == INBOX_OF_BUS ? 1 : inbox]);
 }
 
 bool
 mail_waiting(const struct mailboxes *mailboxes, unsigned to)
 {
 	return has_mail(&mailboxes->mail[to], mailboxes->lcores) ||
-	       mail_pubsub_count(mailboxes, to) > 0;
+	       inbox_has_messages(&mailboxes->messages[to]);
 }

@@ -10,19 +10,17 @@
  * M2  If a ring is full, the sender keeps the mail and tries again on a later turn. No lcore waits
  *     for room.
  * M3  A sleeping receiver is woken (idle.h).
- * M4  MAIL_MESSAGES has rings of its own. The receiver reads them to their end before it runs the
- *     commands that came in the same turn, so that subscribers hear an earlier message before one
- *     that those commands publish.
+ * M4  Published messages need no ring: each lcore has an inbox for them (messages.h).
  */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "app/env/idle.h"
+#include "app/ipc/message_inbox.h"
 
 #define MAIL_LCORES_MAX       16         /* control and fifteen data lcores */
 #define MAIL_RING_SIZE        1024       /* a power of two; a ring has room for one less */
-#define MAIL_PUBSUB_SIZE      1024       /* for MAIL_MESSAGES; M4 holds until it is full */
 #define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
 #define MAIL_ROLE_NAMED       (1u << 17) /* our primary announces a host name as its address */
 
@@ -44,8 +42,6 @@ enum mail_kind {
 	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
 	 * it belongs to a snapshot. */
 	MAIL_PART_DONE,
-	/* any -> any: a: first of a list of struct remote_part; b: some were lost (messages.h) */
-	MAIL_MESSAGES,
 	/* Data -> data: a is a struct remote_part of a snapshot, or NULL when the sender's share
 	 * has ended; then b is 1 if it failed. */
 	MAIL_SNAPSHOT,
@@ -94,12 +90,11 @@ void mailboxes_destroy(struct mailboxes *mailboxes);
  * full (M2). */
 bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
 	       uint64_t a, uint64_t b);
-/* Takes up to max mails other than MAIL_MESSAGES, the oldest first, and returns their number. Only
+/* These return an inbox for messages, and wake its receiver. Any lcore may call them. */
+struct message_inbox *mail_inbox(struct mailboxes *mailboxes, unsigned inbox);
+void mail_wake_inbox(struct mailboxes *mailboxes, unsigned inbox);
+/* Takes up to max mails, the oldest first, and returns their number. Only
  * lcore to may call this function and those below. */
 unsigned mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max);
-/* These count and receive MAIL_MESSAGES only. Each costs one load when there are none. */
-unsigned mail_pubsub_count(const struct mailboxes *mailboxes, unsigned to);
-unsigned mail_receive_pubsub(struct mailboxes *mailboxes, unsigned to, struct mail *out,
-			     unsigned max);
 /* Returns whether any mail waits. An lcore asks this last before it sleeps. */
 bool mail_waiting(const struct mailboxes *mailboxes, unsigned to);

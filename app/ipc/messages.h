@@ -1,16 +1,17 @@
-/* app/ipc/messages.h - published messages on their way to other lcores. They are collected
- * during a turn, and then each lcore that has subscribers gets one mail.
+/* app/ipc/messages.h - published messages on their way to other lcores. They travel as bytes, in a
+ * queue of blocks for each pair of lcores.
  *
- *     messages_add(to 2) messages_add(to 3) messages_add(to 2) --messages_post()-->
- *         MAIL_MESSAGES: a list of parts (part.h)
- *     The receiver calls messages_read() on each part, and returns it with MAIL_PART_DONE.
+ *     | read: the sender frees it | posted | added |
  *
- * L1  Messages to one lcore arrive in the order they were added.
- * L2  If more than MESSAGES_QUEUED_MAX bytes wait for one lcore, because it does not read its mail
- *     or one command has published them all, further messages are dropped and counted; a single
- *     message may be longer. So are messages for which there is no memory.
- * L3  A subscriber never misses a message and stays connected. After a message for a data lcore
- *     was dropped, the next mail has b = 1, and that lcore closes all its subscribers.
+ * L1  What one messages_post() reveals to an lcore is a batch. Batches arrive in the order in which
+ *     they were posted, whichever lcores posted them. Posting cannot fail.
+ * L2  From MESSAGES_CONGESTED unread bytes on, commands that could add more wait. Beyond
+ *     MESSAGES_QUEUED_MAX, or without memory, messages are dropped and counted; a single message
+ *     may be longer.
+ * L3  A subscriber never misses a message and stays connected. A data lcore whose inbox has lost one
+ *     closes all its subscribers.
+ * L4  A data lcore reads its inbox to the end before it runs the commands that came in the same
+ *     turn, so that subscribers hear an earlier message before one that those commands publish.
  * Each lcore has one struct messages, the control lcore too.
  */
 #pragma once
@@ -19,39 +20,48 @@
 #include <stdint.h>
 
 #include "app/ipc/mail.h"
-#include "app/ipc/part.h"
+#include "app/store/allocator.h"
+#include "proto/base/span.h"
 
-#define MESSAGES_QUEUED_MAX ((size_t)64 << 20)
+#define MESSAGES_CONGESTED  ((size_t)4 << 20)
+#define MESSAGES_QUEUED_MAX ((size_t)256 << 20)
+
+struct message_outbox {
+	struct message_block *oldest, *newest; /* NULL: all has been read and freed */
+	struct message_head *batch;            /* the first message that is not posted, or NULL */
+	uint64_t end;
+};
 
 struct messages {
 	struct allocator *allocator;
+	struct mailboxes *mailboxes;
 	unsigned self;
-	uint32_t waiting;         /* bit i: there are messages for lcore i */
+	/* These have a bit for each inbox: with messages to post, with blocks, and with too many. */
+	uint32_t waiting, holding, congested;
 	_Atomic uint64_t dropped; /* read by control */
-	struct {
-		struct remote_parts parts;
-		size_t queued;
-		bool lost; /* L3 */
-	} to[MAIL_LCORES_MAX];
+	struct message_outbox to[INBOX_COUNT];
 };
 
-/* After messages_read() the spans point into the part, and are valid until that is returned. */
 struct message {
 	unsigned kind; /* enum channel_kind */
 	struct span channel, text;
 };
 
-void messages_init(struct messages *m, struct allocator *allocator, unsigned self);
-/* Queues a copy of the message for lcore to. It is dropped and counted without memory, or by L2. */
+void messages_init(struct messages *m, struct allocator *allocator, struct mailboxes *mailboxes,
+		   unsigned self);
+/* Frees all blocks. No lcore may run any more. */
+void messages_free(struct messages *m);
+/* Queues a copy of the message for an inbox, or drops it (L2). */
 void messages_add(struct messages *m, unsigned to, const struct message *message);
-/* Records that a message for data lcore to is lost (L3). */
+/* Records that a message for that inbox is lost (L3). */
 void messages_lose(struct messages *m, unsigned to);
-/* Moves the messages for lcore to from one queue of this lcore to another, which has none. */
-void messages_move(struct messages *m, struct messages *from, unsigned to);
-/* Frees the messages for lcore to. */
-void messages_drop(struct messages *m, unsigned to);
-/* Mails the queued messages. Call it at the end of a turn. Returns true if some are left because a
- * ring is full. */
-bool messages_post(struct messages *m, struct mailboxes *mailboxes);
-/* Reads the next message of a part; set *at to 0 first. Returns false at the end. */
-bool messages_read(const struct remote_part *part, size_t *at, struct message *out);
+/* Reveals the added messages, and wakes their receivers. */
+void messages_post(struct messages *m);
+/* Frees the blocks that have been read. Call it once a turn, and again while holding is not 0. */
+void messages_reclaim(struct messages *m);
+/* Passes what has been posted so far to take(), and returns the number of messages. If take() returns
+ * false, that message and the later ones stay. Its spans are valid only during the call. */
+unsigned messages_read(struct message_inbox *in,
+		       bool (*take)(void *owner, const struct message *message), void *owner);
+/* Returns whether a message has been lost since the last call. */
+bool messages_were_lost(struct message_inbox *in);

@@ -1,6 +1,6 @@
 /* app/ipc/part.h - a buffer that one lcore fills and mails to another.
  *
- * Parts carry replies, pub/sub messages and snapshots. Allocators are not thread-safe, so the
+ * Parts carry replies and snapshots. Allocators are not thread-safe, so the
  * receiver mails a used part back (MAIL_PART_DONE), and the lcore that allocated it frees it.
  */
 #pragma once

@@ -198,8 +198,9 @@ static void
 read_mail(struct local_node *node)
 {
 	struct mail mails[CONTROL_MAILS];
-	unsigned n = mail_receive_pubsub(node->mailboxes, 0, mails, CONTROL_MAILS / 2);
-	n += mail_receive(node->mailboxes, 0, mails + n, CONTROL_MAILS / 2);
+	unsigned n = mail_receive(node->mailboxes, 0, mails, CONTROL_MAILS);
+	if (node->cluster != NULL)
+		control_calls_publish(&node->control_calls);
 	for (unsigned i = 0; i < n; i++)
 		on_mail(node, &mails[i]);
 	if (node->stop_pending != 0)

@@ -176,7 +176,7 @@ static void
 hook_published(void *owner, bool shard, struct span channel, struct span text)
 {
 	struct control_calls *o = owner;
-	messages_add(&o->messages, 1,
+	messages_add(&o->messages, INBOX_OF_BUS,
 		     &(struct message){shard ? CHANNEL_SHARD : CHANNEL_PLAIN, channel, text});
 }
 
@@ -483,19 +483,28 @@ take_fenced(struct control_calls *o, const struct mail *mail)
 	cluster_node_fenced(o->cluster, all);
 }
 
-/* Sends what our clients publish to the other nodes. */
-static void
-take_messages(struct control_calls *o, struct remote_part *part)
+#define PUBLISHED_PER_TURN 512u /* so that heartbeats do not wait for a flood */
+
+struct publishing {
+	struct cluster_node *cluster;
+	unsigned count;
+};
+
+static bool
+publish(void *owner, const struct message *m)
 {
-	while (part != NULL) {
-		struct remote_part *next = part->next;
-		struct message m;
-		for (size_t at = 0; messages_read(part, &at, &m);)
-			cluster_node_publish(o->cluster, m.kind == CHANNEL_SHARD, m.channel,
-					     m.text);
-		post(o, part->lcore, MAIL_PART_DONE, (uintptr_t)part, 0);
-		part = next;
-	}
+	struct publishing *p = owner;
+	if (p->count++ == PUBLISHED_PER_TURN)
+		return false;
+	cluster_node_publish(p->cluster, m->kind == CHANNEL_SHARD, m->channel, m->text);
+	return true;
+}
+
+void
+control_calls_publish(struct control_calls *control_calls)
+{
+	messages_read(mail_inbox(control_calls->mailboxes, 0), publish,
+		      &(struct publishing){.cluster = control_calls->cluster});
 }
 
 static void
@@ -545,8 +554,6 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 		take_waiter(control_calls, object);
 	} else if (mail->kind == MAIL_PART_DONE) {
 		remote_part_free(object);
-	} else if (mail->kind == MAIL_MESSAGES) {
-		take_messages(control_calls, object);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		take_words(control_calls, object);
 	} else if (mail->kind == MAIL_CLUSTER_ACKED) {
@@ -601,7 +608,8 @@ control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 	resume_replicated(control_calls, now_us);
 	run_waiting(control_calls, now_us);
 	reply_settled(control_calls);
-	messages_post(&control_calls->messages, control_calls->mailboxes);
+	messages_post(&control_calls->messages);
+	messages_reclaim(&control_calls->messages);
 	log_dropped(control_calls, now_us);
 }
 
@@ -620,7 +628,7 @@ control_calls_init(struct control_calls *control_calls, struct mailboxes *mailbo
 	control_calls->data = data;
 	control_calls->data_count = data_count;
 	allocator_init_libc(&control_calls->allocator);
-	messages_init(&control_calls->messages, &control_calls->allocator, 0);
+	messages_init(&control_calls->messages, &control_calls->allocator, mailboxes, 0);
 	STAILQ_INIT(&control_calls->waiting);
 	STAILQ_INIT(&control_calls->settling);
 	STAILQ_INIT(&control_calls->replicating);
@@ -632,6 +640,7 @@ control_calls_close(struct control_calls *control_calls)
 {
 	struct unsent_mail *unsent_mail;
 	struct control_call *control_call;
+	messages_free(&control_calls->messages);
 	STAILQ_CONCAT(&control_calls->waiting, &control_calls->settling);
 	STAILQ_CONCAT(&control_calls->waiting, &control_calls->replicating);
 	while ((control_call = STAILQ_FIRST(&control_calls->waiting)) != NULL) {

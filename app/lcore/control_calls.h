@@ -112,6 +112,8 @@ void control_calls_close(struct control_calls *control_calls);
 struct cluster_hooks control_calls_hooks(struct control_calls *control_calls);
 /* Handles a mail to control. Returns false if it is of another kind. */
 bool control_calls_mail(struct control_calls *control_calls, const struct mail *mail);
+/* Sends what our clients have published to the other nodes. */
+void control_calls_publish(struct control_calls *control_calls);
 /* Runs waiting commands and sends replies. Call it once a turn, after cluster_node_turn(). */
 void control_calls_turn(struct control_calls *control_calls, uint64_t now_us);
 /* The RDB file at start has been loaded: its keys are counted, to see whether they are in slots of

@@ -94,6 +94,7 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	work += booked(d, PHASE_MESSAGES, serve_receive_messages(&d->serve));
 	if (visit_barrier(d)) /* a script may have read newer frames */
 		work += serve_receive_messages(&d->serve);
+	work += booked(d, PHASE_MESSAGES, serve_relay_messages(&d->serve));
 	serve_resume(&d->serve, now_us);
 	work += serve_begin_corks(&d->serve);
 	if (unlikely(d->serve.time_is_old)) {
@@ -255,7 +256,7 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 			break;
 		*now_us = clock_now_us(d->clock); /* as in receive() */
 		set_time(d, *now_us);
-		serve_receive_messages(&d->serve); /* before those commands run (mail.h M4) */
+		serve_receive_messages(&d->serve); /* before those commands run (messages.h L4) */
 		d->burst_next = 0;
 		d->burst_count = n;
 		while (d->burst_next < n) /* a long script takes the rest: refuse_calls() */
@@ -598,8 +599,9 @@ work_is_waiting(void *data_lcore)
 	return mail_waiting(d->mailboxes, d->index) || wire_waiting(d->wire, d->index) ||
 	       barrier_is_asked(d->serve.of.barrier) || serve_wait_is_over(&d->serve) ||
 	       serve_cork_is_over(&d->serve) || replica_can_send(&d->repl) ||
-	       control_requests_acked(d) || persist_has_work(&d->persist) ||
-	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
+	       serve_can_relay(&d->serve) || control_requests_acked(d) ||
+	       persist_has_work(&d->persist) || stack_is_rung(d->stack) ||
+	       server_next_at(d->server) < d->sleeps_until_us ||
 	       (d->repl.node != NULL && lossless_has_work(&d->repl));
 }
 

@@ -616,8 +616,6 @@ free_mailed_parts(struct mailboxes *mailboxes, unsigned to)
 	while (mail_receive(mailboxes, to, &mail, 1) == 1)
 		if ((mail.kind == MAIL_PART_DONE || mail.kind == MAIL_SNAPSHOT) && mail.a != 0)
 			remote_part_free((struct remote_part *)(uintptr_t)mail.a);
-	while (mail_receive_pubsub(mailboxes, to, &mail, 1) == 1)
-		remote_parts_free((struct remote_part *)(uintptr_t)mail.a);
 }
 
 void
@@ -642,6 +640,7 @@ node_destroy(struct local_node *node)
 		struct data_lcore *d = node->data[i];
 		if (d == NULL)
 			continue;
+		messages_free(&d->serve.messages);
 		impair_destroy(d->rx_impair);
 		impair_destroy(d->tx_impair);
 		if (d->stack != NULL)

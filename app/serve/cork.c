@@ -98,9 +98,9 @@ cork_execute(struct serve *serve, struct client *client, struct call *call)
 	uint32_t pushes = serve->pushes_held;
 	if (waits)
 		hold(serve, client);
-	serve->plain_messages = !waits;
+	pubsub_set_plain(serve->of.server, !waits);
 	call_execute(serve->of.server, call, &client->writer);
-	serve->plain_messages = false;
+	pubsub_set_plain(serve->of.server, false);
 	if (first && waits && fence_is_waived(call, &client->writer) &&
 	    pushes == serve->pushes_held) {
 		conn_uncork(client->conn);
@@ -128,7 +128,7 @@ serve_push_writer(struct session *session)
 		serve->discarded = (struct resp_writer){.sink = &call_nowhere};
 		return &serve->discarded;
 	}
-	if (serve->corks == CORKS_ALL && !serve->plain_messages) {
+	if (serve->corks == CORKS_ALL && !pubsub_is_plain(serve->of.server)) {
 		hold(serve, client);
 		serve->pushes_held++;
 	}

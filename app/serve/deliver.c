@@ -138,6 +138,7 @@ abandon_held_output(struct serve *serve, uint32_t generation)
 	struct client *client;
 	serve->generation = generation;
 	serve_receive_messages(serve);
+	pubsub_complete_all(serve->of.server);
 	while ((client = cork_any_held(serve)) != NULL)
 		serve_abandon(serve, client);
 	bus_messages_abandon(serve);

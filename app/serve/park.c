@@ -12,6 +12,7 @@
  */
 #include "app/serve/park.h"
 
+#include "app/config/notify_classes.h"
 #include "app/serve/pause.h"
 #include "app/server/locks.h"
 #include "app/server/memory.h"
@@ -45,7 +46,8 @@ is_patient(const struct serve *serve, const struct client *client)
 static ALWAYS_INLINE bool
 is_behind(const struct serve *serve)
 {
-	return memory_is_behind(serve->of.server);
+	return memory_is_behind(serve->of.server) || serve->messages.congested != 0 ||
+	       pubsub_is_congested(serve->of.server);
 }
 
 static NOINLINE bool
@@ -54,6 +56,12 @@ waits_for_room(struct serve *serve, const struct client *client, const struct ca
 	if (!call->admitted || call->queues)
 		return false;
 	unsigned flags = call_flags(call);
+	const struct config *config = server_config(serve->of.server);
+	bool publishes = (flags & COMMAND_MAY_REPLICATE) ||
+			 ((flags & COMMAND_WRITE) &&
+			  (config->notify_classes & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)));
+	if (publishes && (serve->messages.congested != 0 || pubsub_is_congested(serve->of.server)))
+		return true;
 	bool adds = (flags & COMMAND_DENYOOM) ||
 		    ((flags & COMMAND_MAY_REPLICATE) && !(flags & COMMAND_PUBSUB));
 	return adds && is_patient(serve, client) && memory_delays(serve->of.server, call);

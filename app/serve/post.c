@@ -74,7 +74,7 @@ serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span chan
 	struct message message = {.kind = kind, .channel = channel, .text = text};
 	if (targets & PUBSUB_NODES)
 		bus_messages_add(serve, &message);
-	message.kind |= serve->plain_messages ? SERVE_MESSAGE_PLAIN : 0;
+	message.kind |= pubsub_is_plain(serve->of.server) ? SERVE_MESSAGE_PLAIN : 0;
 	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++)
 		if (targets & UINT32_C(1) << i)
 			messages_add(&serve->messages, i + 1, &message);
@@ -84,7 +84,7 @@ void
 serve_post_messages(struct serve *serve)
 {
 	if (serve->messages.waiting != 0)
-		messages_post(&serve->messages, serve->of.mailboxes);
+		messages_post(&serve->messages);
 }
 
 void

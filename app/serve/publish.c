@@ -3,42 +3,29 @@
 #include "app/serve/connections.h"
 #include "app/serve/post.h"
 #include "app/serve/serve.h"
+#include "app/server/locks.h"
 #include "app/server/pubsub.h"
 #include "app/server/tracking/tracking.h"
+#include "proto/base/compiler.h"
+#include "proto/base/crc16.h"
 
-#define PUBSUB_BURST 8 /* mails of messages that are taken from the rings at once */
+#define RELAYED_MAX 256u /* in one turn */
 
-/* Messages from the bus (from is 0) come to this lcore alone, which passes them on, so that they
- * keep their order. */
-static void
-deliver_messages(struct serve *serve, struct remote_part *part, unsigned from)
+static bool
+deliver(void *server, const struct message *m)
 {
-	bool was_plain = serve->plain_messages; /* a command may be running */
-	while (part != NULL) {
-		struct remote_part *next = part->next;
-		struct message m;
-		for (size_t at = 0; messages_read(part, &at, &m);) {
-			serve->plain_messages = from == 0 || (m.kind & SERVE_MESSAGE_PLAIN) != 0;
-			m.kind &= ~SERVE_MESSAGE_PLAIN;
-			if (from == 0)
-				pubsub_send(serve->of.server, (enum channel_kind)m.kind, m.channel,
-					    m.text, false);
-			else if (m.kind >= CHANNEL_KIND_COUNT)
-				tracking_receive(serve->of.server, (enum tracking_message)m.kind,
-						 m.channel, m.text);
-			else
-				pubsub_deliver(serve->of.server, (enum channel_kind)m.kind,
-					       m.channel, m.text);
-		}
-		serve_part_done(serve, part);
-		part = next;
-	}
-	serve->plain_messages = was_plain;
+	unsigned kind = m->kind & ~SERVE_MESSAGE_PLAIN;
+	pubsub_set_plain(server, (m->kind & SERVE_MESSAGE_PLAIN) != 0);
+	if (kind >= CHANNEL_KIND_COUNT)
+		tracking_receive(server, (enum tracking_message)kind, m->channel, m->text);
+	else
+		pubsub_deliver(server, (enum channel_kind)kind, m->channel, m->text);
+	return true;
 }
 
-/* messages.h L3. A message from the bus would have gone to the other lcores too. */
+/* messages.h L3 */
 static void
-close_subscribers(struct serve *serve, unsigned from)
+close_subscribers(struct serve *serve)
 {
 	struct session *session;
 	tracking_note_lost_mail(serve->of.server);
@@ -48,31 +35,72 @@ close_subscribers(struct serve *serve, unsigned from)
 		client_of_session(session)->beyond_limit = true;
 		serve_mark_end(serve, client_of_session(session), CLIENT_END_OUTPUT);
 	}
-	for (unsigned to = 1; from == 0 && to <= server_group(serve->of.server)->count; to++)
-		if (to != serve->of.self)
-			messages_lose(&serve->messages, to);
+}
+
+static NOINLINE unsigned
+read_inbox(struct serve *serve, struct message_inbox *in)
+{
+	struct server *server = serve->of.server;
+	bool was_plain = pubsub_is_plain(server); /* a command may be running */
+	unsigned count = messages_read(in, deliver, server);
+	pubsub_set_plain(server, was_plain);
+	if (messages_were_lost(in))
+		close_subscribers(serve);
+	return count;
 }
 
 unsigned
 serve_receive_messages(struct serve *serve)
 {
-	struct mailboxes *mailboxes = serve->of.mailboxes;
-	struct mail mails[PUBSUB_BURST];
-	unsigned count = mail_pubsub_count(mailboxes, serve->of.self),
-		 n = 0; /* later mail is for the next turn */
-	for (unsigned left = count; left > 0; left -= n) {
-		n = mail_receive_pubsub(mailboxes, serve->of.self, mails,
-					left < PUBSUB_BURST ? left : PUBSUB_BURST);
-		if (n == 0)
-			break;
-		for (unsigned i = 0; i < n; i++) {
-			deliver_messages(serve, (struct remote_part *)(uintptr_t)mails[i].a,
-					 mails[i].from);
-			if (mails[i].b != 0)
-				close_subscribers(serve, mails[i].from);
-		}
+	struct message_inbox *in = mail_inbox(serve->of.mailboxes, serve->of.self);
+	return inbox_has_messages(in) ? read_inbox(serve, in) : 0;
+}
+
+/* A message from the bus takes the lock of its channel, as a client's PUBLISH does. */
+static bool
+relay(void *owner, const struct message *m)
+{
+	struct serve *serve = owner;
+	struct server *server = serve->of.server;
+	struct keyspace *keys = server_keys(server);
+	uint16_t slot = key_slot(m->channel.at, m->channel.len);
+	if (serve->relayed == RELAYED_MAX || (serve->relayed > 0 && turn_is_spent(server)) ||
+	    pubsub_is_congested(server))
+		return false;
+	serve->relay_waits = !keyspace_lock(keys, slot, LOCK_SPINS | LOCK_URGENT);
+	if (serve->relay_waits) {
+		keyspace_may_lock(keys, slot, true);
+		return false;
 	}
-	return count;
+	serve_receive_messages(serve);
+	pubsub_set_plain(server, true);
+	pubsub_send(server, (enum channel_kind)m->kind, m->channel, m->text, false);
+	pubsub_set_plain(server, false);
+	serve->relayed++;
+	return true;
+}
+
+bool
+serve_can_relay(const struct serve *serve)
+{
+	return serve->of.self == 1 && !serve->relay_waits &&
+	       inbox_has_messages(mail_inbox(serve->of.mailboxes, INBOX_OF_BUS));
+}
+
+unsigned
+serve_relay_messages(struct serve *serve)
+{
+	struct message_inbox *in = mail_inbox(serve->of.mailboxes, INBOX_OF_BUS);
+	serve->relay_waits = false;
+	if (!serve_can_relay(serve))
+		return 0;
+	serve->relayed = 0;
+	messages_read(in, relay, serve);
+	if (messages_were_lost(in))
+		for (unsigned to = 1; to <= server_group(serve->of.server)->count; to++)
+			messages_lose(&serve->messages, to);
+	server_unlock(serve->of.server);
+	return serve->relayed;
 }
 
 void

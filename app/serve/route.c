@@ -15,6 +15,7 @@
 #include "app/server/locks.h"
 #include "app/server/pubsub.h"
 #include "app/server/tracking/tracking.h"
+#include "app/server/transaction.h"
 #include "app/server/users.h"
 #include "proto/base/assert.h"
 
@@ -143,9 +144,20 @@ send_to_control(struct serve *serve, struct waiter *waiter)
 	serve_post(serve, waiter);
 }
 
+/* A waiter's reply is delivered later, and no message may overtake a subscription's. */
+static bool
+may_subscribe(const struct call *call)
+{
+	const unsigned both = COMMAND_PUBSUB | COMMAND_NOSCRIPT;
+	return call->route == ROUTE_HERE && call->locks != 0 && !call->queues &&
+	       (call_flags(call) & both) == both;
+}
+
 static void
 start(struct serve *serve, struct waiter *waiter)
 {
+	if (may_subscribe(&waiter->calls[0]))
+		waiter->calls[0].route = ROUTE_BARRIER;
 	enum call_route route = waiter->calls[0].route;
 	if (route == ROUTE_GATHER && serve_begin_gather(serve, waiter))
 		return;

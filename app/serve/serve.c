@@ -37,9 +37,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	for (unsigned i = 0; i <= CORK_OVER; i++)
 		TAILQ_INIT(&serve->corked[i]);
 	migrate_init(&serve->migration);
-	messages_init(&serve->messages, options->allocator, options->self);
-	messages_init(&serve->bus_fenced, options->allocator, options->self);
-	messages_init(&serve->bus_unfenced, options->allocator, options->self);
+	messages_init(&serve->messages, options->allocator, options->mailboxes, options->self);
 }
 
 static void
@@ -194,6 +192,7 @@ serve_settle(struct serve *serve, uint64_t now_us)
 		serve_refuse_acting(serve);
 	serve_acted(serve, now_us);
 	serve_post_waiting(serve);
+	messages_reclaim(&serve->messages);
 	serve->has_backlog = serve->parked_count > 0 && turn_is_spent(serve->of.server);
 	return more || serve->has_backlog || !queue_is_empty(serve, QUEUE_MAIL) ||
 	       serve->used_parts != NULL || serve->messages.waiting != 0;
@@ -225,7 +224,9 @@ serve_next_at(const struct serve *serve)
 		at = sooner(at, serve_pause_ends_at(serve));
 	if (server_config(server)->client_output_soft != 0)
 		at = sooner(at, serve->limits_at_us);
-	if (bus_messages_wait(serve))
+	if (serve->messages.holding != 0)
+		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
+	if (bus_messages_wait(serve) || serve->relay_waits)
 		at = sooner(at, server_now_us(server) + SERVE_FENCE_POLL_US);
 	at = sooner(at, sooner(cork_next_at(serve), client_memory_next_at(server)));
 	return sooner(at, sooner(slots_next_at(serve), migrate_next_at(serve)));
@@ -236,6 +237,8 @@ serve_drain(struct serve *serve, uint64_t now_us)
 {
 	struct session *session;
 	serve_run_group(serve);
+	pubsub_complete_all(serve->of.server);
+	serve_flush_listeners(serve, now_us);
 	serve->draining = true;
 	serve->abandon_at_us = now_us + SERVE_ABANDON_US;
 	bus_messages_abandon(serve);

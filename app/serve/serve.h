@@ -30,6 +30,7 @@
 #include "app/serve/migrate.h"
 #include "app/serve/waiter.h"
 #include "app/server/server.h"
+#include "app/store/buffer.h"
 #include "proto/base/counter.h"
 
 /* A group has room for so many arguments. A command with more runs alone, from the heap. */
@@ -108,7 +109,8 @@ struct serve {
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
 	uint8_t corks;                  /* enum corks */
-	bool plain_messages;            /* what is being published does not depend on the keys */
+	bool relay_waits;               /* the next message from the bus has found its slot busy */
+	unsigned relayed;               /* in this turn */
 	uint32_t pushes_held;           /* counts the pushes that were corked, and wraps */
 	uint32_t generation; /* of the fences that output waits for (reply_fences.h F3) */
 	struct client_list
@@ -121,7 +123,7 @@ struct serve {
 	uint64_t uncorked_until_us, uncorked_offset;
 	uint64_t abandon_at_us;       /* at shutdown: when output that is still held is given up */
 	struct resp_writer discarded; /* takes the pushes for a client that has ended */
-	struct messages bus_fenced, bus_unfenced; /* bus_messages.h */
+	struct buffer bus_fenced, bus_unfenced; /* bus_messages.h */
 	uint64_t bus_fence;
 	struct migration migration;
 	uint64_t attack_logged_us; /* when SESSION_ATTACK was logged last; 0: never */
@@ -134,9 +136,12 @@ void serve_init(struct serve *serve, const struct serve_options *options);
  * looks at the next frames: stack_input() is all that may be called between the two. */
 void serve_ready(struct serve *serve, uint64_t now_us);
 void serve_finish(struct serve *serve, uint64_t now_us);
-/* Delivers what other lcores and nodes have published. Call it after frames or mail were taken in,
- * and before their commands run. Returns the number of mails. */
+/* Delivers what other lcores have published. Call it after frames or mail were taken in,
+ * and before their commands run. Returns the number of messages. */
 unsigned serve_receive_messages(struct serve *serve);
+/* On data lcore 1, publishes some messages from the cluster bus. No lock may be held. */
+unsigned serve_relay_messages(struct serve *serve);
+bool serve_can_relay(const struct serve *serve);
 /* Runs commands that waited for the end of a pause, if it is over, before those that came later. */
 void serve_resume(struct serve *serve, uint64_t now_us);
 /* Goes on with the parked clients, if has_backlog is set. Call it before the turn's frames are

@@ -76,6 +76,7 @@ enum command_trait {
 enum command_scope {
 	SCOPE_CONN,     /* only its connection */
 	SCOPE_SLOT,     /* the locks of its keys' slots */
+	SCOPE_CHANNELS, /* the locks of its channels' slots: pubsub.h N1 */
 	SCOPE_GATHER,   /* every lcore is asked, one after another: gather.h */
 	SCOPE_BARRIER,  /* a barrier, if there are several data lcores */
 	SCOPE_STILL,    /* a barrier even with one, so that its client can be made to wait */

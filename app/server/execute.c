@@ -384,6 +384,7 @@ execute(struct server *server, struct call *call, struct resp_writer *w, bool us
 static NOINLINE void
 execute_unusual(struct server *server, struct call *call, struct resp_writer *w)
 {
+	pubsub_complete(server, call->session);
 	execute(server, call, w, false);
 }
 

@@ -74,12 +74,24 @@ choose_locks(const struct server *server, struct call *call, const struct call_k
 	find_more_slots(server, call, k);
 }
 
+static void
+lock_channels(struct call *call)
+{
+	call->locks = call->command->channels == CHANNELS_FIRST ? LOCKS_SLOT : LOCKS_CHANNELS;
+	if (call->locks == LOCKS_SLOT)
+		call->key.slot = key_slot(call->argv[1].at, call->argv[1].len);
+}
+
 static NOINLINE void
 choose_route(const struct server *server, struct call *call)
 {
 	const struct command *c = call->command;
 	bool several = server->group->count > 1;
 	switch (c->scope == SCOPE_WORDS ? c->scope_of(server, call) : c->scope) {
+	case SCOPE_CHANNELS:
+		if (several)
+			lock_channels(call);
+		return;
 	case SCOPE_GATHER:
 		call->route = several ? ROUTE_GATHER : ROUTE_HERE;
 		return;

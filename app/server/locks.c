@@ -19,9 +19,18 @@ struct walk {
 };
 
 static bool
+visit_channel(const void *owner, uint32_t slot)
+{
+	const struct walk *walk = owner;
+	return walk->visit(walk, slot);
+}
+
+static bool
 walk_keys(const struct walk *walk, const struct call *call)
 {
 	struct call_keys k;
+	if (call->locks == LOCKS_CHANNELS)
+		return pubsub_walk_slots(walk->server, call, visit_channel, walk);
 	if ((call->locks & LOCKS_ANY_KEY) && !walk->visit(walk, LOCK_ANY_KEY))
 		return false;
 	if ((call->locks & LOCKS_SLOT) && !walk->visit(walk, call->key.slot))
@@ -84,7 +93,7 @@ static bool
 take_ascending(struct server *server, const struct call *call, unsigned flags)
 {
 	uint64_t set[SET_WORDS] = {0};
-	walk_call(&(struct walk){.visit = collect, .set = set}, call);
+	walk_call(&(struct walk){.visit = collect, .server = server, .set = set}, call);
 	for (uint32_t i = 0; i < SET_WORDS; i++)
 		for (uint64_t left = set[i]; left != 0; left &= left - 1)
 			if (!take_patiently(server, i * WORD_BITS + (uint32_t)__builtin_ctzll(left),
@@ -142,7 +151,9 @@ call_lock(struct server *server, const struct call *call, bool urgent)
 			 walk_call(&(struct walk){take, server, flags, NULL}, call);
 	if (!locked && !lock_again(server, call, flags))
 		return false;
-	if (__builtin_expect(server->group->pubsub != NULL, false))
+	if (__builtin_expect(
+		    atomic_load_explicit(&server->group->pubsub.is_used, memory_order_relaxed),
+		    false))
 		pubsub_catch_up(server);
 	return true;
 }

@@ -126,8 +126,7 @@ server_create(const struct server_options *options)
 	server_config_changed(server);
 	server_set_time(server, options->unix_ms, options->now_us);
 	blocked_clients_init(server);
-	STAILQ_INIT(&server->to_flush);
-	STAILQ_INIT(&server->left_listeners);
+	pubsub_init(server);
 	if (!users_open(server)) {
 		server_destroy(server);
 		return NULL;

@@ -24,6 +24,7 @@
 #include "app/server/hooks.h"
 #include "app/server/newer_kind.h"
 #include "app/server/parts.h"
+#include "app/server/pubsub.h"
 #include "app/server/session.h"
 #include "app/server/stats/log_kind.h"
 #include "app/server/turn.h"
@@ -57,6 +58,7 @@ enum call_locks {
 	LOCKS_MORE_KEYS = 2,   /* those of its other keys */
 	LOCKS_TRANSACTION = 4, /* EXEC: those of its queue and its watches */
 	LOCKS_ANY_KEY = 8,     /* LOCK_ANY_KEY */
+	LOCKS_CHANNELS = 16,   /* pubsub_walk_slots() */
 };
 
 /*
@@ -107,7 +109,6 @@ enum pause_level { PAUSE_NONE, PAUSE_WRITES, PAUSE_ALL };
 
 struct held_slots;
 struct reply_cache;
-struct pubsub;
 struct registry;
 struct script_cache;
 struct slot_table;
@@ -120,7 +121,7 @@ struct server_group {
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
 	_Atomic uint64_t good_replicas; /* min-replicas-to-write: a bit for each, from app/repl */
 	_Atomic uint64_t replicas_lacking[NEWER_KINDS]; /* likewise: feed.h F3 */
-	struct pubsub *pubsub;     /* channels and subscribers; NULL: none so far */
+	struct pubsub pubsub;
 	struct tracking *tracking; /* CLIENT TRACKING; NULL: not used so far */
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes
 	 * it, and others read it inside a barrier. */

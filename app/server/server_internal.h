@@ -73,13 +73,11 @@ struct server {
 	uint64_t watch_chains;      /* that were begun here */
 	struct watch *left_watches; /* ended watches whose slots were busy */
 	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */
-	struct blocked_clients blocked_clients;        /* our sessions that wait for keys */
-	struct listener_list to_flush, left_listeners; /* pubsub.h */
-	struct held_messages *held_messages;           /* of the running command, or NULL */
+	struct blocked_clients blocked_clients; /* our sessions that wait for keys */
+	struct held_messages *held_messages;    /* of the running command, or NULL */
 	struct notices notices;
 	struct tracking_member tracking;
-	uint8_t observers;  /* enum observer */
-	bool channels_left; /* we have lost a slot whose shard channels have subscribers here */
+	uint8_t observers;            /* enum observer */
 	struct collection *own_times; /* own_times.h; NULL: none */
 	struct server_hooks hooks;
 	struct timing timing;
@@ -125,6 +123,7 @@ struct server {
 	struct evict_pool victims;
 	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */
 	char aof_error[128];             /* the text of REFUSAL_AOF_FAILED */
+	struct pubsub_member pubsub;
 };
 
 /* Builds the hash table for command_lookup(). Returns false without memory. */

@@ -126,7 +126,6 @@ begin_round(struct server *server)
 	own_times_tick(server);
 	if (server->config.timeout_s > 0)
 		sweep_begin(server, SWEEP_IDLE);
-	pubsub_tick(server);
 	take_sample(server);
 }
 
@@ -141,6 +140,8 @@ server_tick(struct server *server, uint64_t budget_us)
 	release_some(server);
 	if (rounds)
 		begin_round(server);
+	pubsub_tick(server, rounds && !server->rounds_paused);
+	turn_mark(server, PHASE_MESSAGES);
 	watches_release_left(server);
 	tracking_tick(server);
 	slot_stats_tick(server);
@@ -173,7 +174,7 @@ uint64_t
 server_next_at(const struct server *server)
 {
 	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys) ||
-	    tracking_wants_tick(server) || server->has_garbage ||
+	    tracking_wants_tick(server) || server->has_garbage || pubsub_wants_tick(server) ||
 	    sweep_is_under_way(server, SWEEP_IDLE))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);

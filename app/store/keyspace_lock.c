@@ -93,6 +93,12 @@ keyspace_may_lock(struct keyspace *ks, uint32_t slot, bool urgent)
 	return false;
 }
 
+void
+keyspace_unwant(struct keyspace *ks, uint32_t slot)
+{
+	atomic_fetch_and(&lock_of(ks, slot)->state, ~STATE_WANTED);
+}
+
 ALWAYS_INLINE uint32_t
 keyspace_locks_held(const struct keyspace *ks)
 {

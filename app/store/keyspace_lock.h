@@ -52,6 +52,8 @@ unsigned keyspace_holder(const struct keyspace *ks, uint32_t slot);
 /* Returns whether an attempt would succeed now. If not, and urgent is true, it marks the slot as
  * wanted (L3). */
 bool keyspace_may_lock(struct keyspace *ks, uint32_t slot, bool urgent);
+/* Takes that mark back. */
+void keyspace_unwant(struct keyspace *ks, uint32_t slot);
 /* Returns how many locks this view holds. */
 uint32_t keyspace_locks_held(const struct keyspace *ks);
 /* Releases all locks but the first so many that were taken. */

@@ -26,6 +26,7 @@ class Group(NamedTuple):
 GROUPS = (  # a test belongs to the first one that matches
     Group("migration", r"interop/cluster/test_(import|migration|slot_export)"),
     Group("memory", r"interop/server/test_memory"),
+    Group("stalls", r"interop/server/test_stalls"),
     Group("many-lcores", r"interop/lcores/test_fifteen_lcores"),
     Group("network", r"interop/(network|transports)/"),
     Group("twin", r"twin/", 2),

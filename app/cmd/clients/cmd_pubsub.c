@@ -129,10 +129,9 @@ struct channel_walk {
 };
 
 static void
-visit_channel(void *owner, struct span name, uint32_t listeners)
+visit_channel(void *owner, struct span name)
 {
 	struct channel_walk *walk = owner;
-	(void)listeners;
 	if (!walk->all && !glob_match(walk->pattern, name, false))
 		return;
 	walk->count++;
@@ -151,10 +150,10 @@ reply_channels(struct server *server, struct call *call, enum channel_kind kind,
 	}
 	if (call->argc == 3)
 		walk.pattern = call->argv[2];
-	pubsub_visit(server->group, kind, visit_channel, &walk);
+	pubsub_visit(server, kind, visit_channel, &walk);
 	resp_array(w, walk.count);
 	walk.w = w;
-	pubsub_visit(server->group, kind, visit_channel, &walk);
+	pubsub_visit(server, kind, visit_channel, &walk);
 }
 
 static void

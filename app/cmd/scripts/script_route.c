@@ -22,6 +22,8 @@ script_uses_declared_keys(void *scripting, const struct command_shape *shape)
 {
 	const struct scripting *s = scripting;
 	const struct command *c = command_lookup(s->server, shape->name);
+	if (c != NULL && c->channels == CHANNELS_FIRST) /* PUBLISH locks the slot of its channel */
+		return is_declared(shape, 1);
 	if (c == NULL || c->find_keys != NULL || c->scope > SCOPE_SLOT)
 		return false;
 	if (c->first_key == 0)

@@ -23,6 +23,7 @@ hash_see(struct server *server, struct call *call, enum value_type type, uint64_
 	    field_times_are_skipped(v->c, v->over,
 				    fields == HASH_SEE_ALL ? hash_view_count(v) : fields))
 		return true;
+	turn_spend(server, v->over);
 	v->over = 0;
 	v->owner = server->data;
 	v->c = field_times_live(v->owner, &server->rules, v->c, server->unix_ms);

@@ -232,8 +232,11 @@ await_slot(struct applier *a, struct server *server)
 {
 	if (a->busy_since_us == 0)
 		a->busy_since_us = server_now_us(server);
-	keyspace_may_lock(server_keys(server), server_busy_slot(server), true);
 	a->needs_barrier = elapsed(a->busy_since_us, server_now_us(server)) >= BUSY_US;
+	if (a->needs_barrier)
+		keyspace_unwant(server_keys(server), server_busy_slot(server));
+	else
+		keyspace_may_lock(server_keys(server), server_busy_slot(server), true);
 }
 
 /* Locks the slots of the next call or transaction. Returns false if it has to wait. */

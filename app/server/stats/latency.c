@@ -167,9 +167,7 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 		return;
 	}
 	for (unsigned row = 0; row < call_rows(member); row++)
-		if (member->stats[row].calls > 0)
-			latency_add((struct latency_histogram *)g->sums + row,
-				    &member->histograms[row]);
+		latency_add((struct latency_histogram *)g->sums + row, &member->histograms[row]);
 }
 
 const struct gather gather_latency = {.size = sums_size, .share = add_share};

@@ -8,8 +8,9 @@ import shutil
 
 import pytest
 
-from lab import NODE_IP, PORT, SHAPES, Connection, Node, RedisServer, check, drawn_from, wait_until
+from lab import NODE_IP, PORT, SHAPES, Node, RedisServer, check, drawn_from, wait_until
 from lab.background import Background
+from lab.lcores import one_connection_to_each_lcore
 from lab.sync import Writer, fill
 
 DATA_LCORES = 15
@@ -75,23 +76,6 @@ def total(balances):
     return sum(map(int, balances))
 
 
-def one_connection_to_each_lcore(admin, connections):
-    """Returns them. The lcore follows from the client's port, so it takes several attempts."""
-    def clients():
-        info = admin.info("dpdk")
-        return [info[f"lcore{n}"]["clients"] for n in range(DATA_LCORES)]
-
-    found = {}
-    for _ in range(40 * DATA_LCORES):
-        before = clients()
-        connection = connections.enter_context(Connection(ADDRESS, ANSWER_S))
-        connection.call("PING")
-        found.setdefault(next(n for n, now in enumerate(clients()) if now > before[n]), connection)
-        if len(found) == DATA_LCORES:
-            return list(found.values())
-    raise AssertionError(f"only {len(found)} lcores get connections")
-
-
 def let_work(clients):
     goals = {client: client.count + TURNS for client in clients}
     wait_until(lambda: any(client.error for client in clients) or
@@ -153,3 +137,40 @@ def test_fifteen_data_lcores_keep_one_order(monkeypatch, tmp_path):
         assert int(admin.get("transactions")) == sum((teller.count + 1) // 2 for teller in tellers)
         assert node.dpdk()["barriers"] > barriers
         check_replica(admin, replica)
+
+
+class Sleeper(Client):
+    """DEBUG SLEEP stands for a slow command on a core of its own."""
+
+    def __init__(self, node, name):
+        super().__init__(node, name)
+        self.key = name
+
+    def turn(self):
+        self.node.send(*[("DEBUG", "SLEEP", self.random.uniform(0.005, 0.015)), ("INCR", self.key)] * 50)
+        for _ in range(50):
+            self.node.receive()
+            self.count = self.node.receive()
+
+
+@pytest.mark.long
+@pytest.mark.alone
+def test_few_slow_commands_overtake_a_barrier(monkeypatch):
+    monkeypatch.setenv("POLLIS_LCORES", SHAPES["one"]._replace(data_lcores=DATA_LCORES).lcores())
+    with Node("--enable-debug-command", "yes") as node, contextlib.ExitStack() as connections:
+        admin = node.redis(ANSWER_S)
+        first, second = (one_connection_to_each_lcore(admin, connections) for _ in range(2))
+        sleepers = [Sleeper(link, f"sleeper{n}") for n, link in enumerate(first)]
+        counts = ("MGET", *(sleeper.key for sleeper in sleepers))
+        for sleeper in sleepers:
+            sleeper.start()
+        let_work(sleepers)
+        overtaken = []
+        for link in second * 4:
+            link.send(counts, ("MULTI",), ("KEYS", "none"), counts, ("EXEC",))
+            before, *_, (_, inside) = (link.receive() for _ in range(5))
+            overtaken += [int(now) - int(then) for then, now in zip(before, inside, strict=True)]
+        for sleeper in sleepers:
+            sleeper.stop()
+        print("most commands that overtook a barrier:", max(overtaken))
+        assert 0 < max(overtaken) <= 20

@@ -37,6 +37,7 @@ ODD_LINES = (
     "dbfilename 'a\\b'", "appendfilename ''", "unixsocketperm 0700", "unixsocketperm 800",
     "notify-keyspace-events ''", "notify-keyspace-events KEAKm", "lua-replicate-commands yes",
     "rename-command keys", "rename-command KEYS k'e'ys2", "include a b", "user", "user ''x on",
+    "maxmemory-clients 7%", "maxmemory-clients 101%", "maxmemory-clients -1", "maxmemory-clients %",
     "maxmemory-clients 0mb", "cluster-announce-ip ''", "slave-priority 5", "cluster-node-timeout 0",
     "oom-score-adj-values '1 2' 3", "acllog-max-len 01", "tracking-table-max-keys 1m",
     "slot-migration-max-failover-repl-bytes -1", "slot-migration-max-failover-repl-bytes -2")
@@ -44,7 +45,7 @@ ODD_LINES = (
 VERDICTS_THAT_DIFFER = {
     "hash-max-listpack-entries 9999999999": "must be between", "cluster-node-timeout 0": "must be between",
     "save 0300 03": "Invalid save parameters", "save \"400\\t4\"": "Invalid save parameters",
-    "client-output-buffer-limit normal 1gb 1g 060": "soft_seconds", "maxmemory-clients 0mb": "not supported",
+    "client-output-buffer-limit normal 1gb 1g 060": "soft_seconds",
     "dbfilename 'a\\b'": "accepted", "oom-score-adj-values '1 2' 3": "accepted"}
 ODD_ACL_FILES = (
     "# comment\nuser a on", " #comment", "user a on # comment", "USER a on", "user A ON NoPass",

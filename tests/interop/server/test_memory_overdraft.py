@@ -3,6 +3,7 @@
 Stock servers do both, because they let a command exceed maxmemory. The scenarios that take the
 fixture full run on Valkey too.
 """
+import contextlib
 import pathlib
 import re
 import signal
@@ -134,7 +135,9 @@ def test_a_stalled_full_sync_takes_no_memory_from_overwrites():
     with small_node("--client-output-buffer-limit", "replica 0 0 0") as node, \
             Connection((NODE_IP, PORT), 20) as replica:
         r = node.redis()
-        batches = r.info("memory")["mem_capacity"] * 7 // 10 // (500 * 1024)
+        limit = r.info("memory")["mem_capacity"] * 9 // 10
+        r.config_set("maxmemory", limit)
+        batches = limit * 8 // 10 // (500 * 1024)
         for letter in "ab":
             for batch in range(batches):
                 repeat(r, 500, f"'set', '{batch}:' .. i, ('{letter}'):rep(960)")
@@ -209,3 +212,82 @@ def test_a_maxmemory_above_the_capacity_is_logged():
     with small_node("--maxmemory", "1gb") as node:
         capacity = node.redis().info("memory")["mem_capacity"]
         assert f"maxmemory is 1024 MB, but the node has only {capacity // MB} MB" in node.log()
+
+
+def clients_that_do_not_read(r, connections, count):
+    """Each asks for a reply of 12 MB."""
+    address = tuple(map(r.connection_pool.connection_kwargs.get, ("host", "port")))
+    for _ in range(count):
+        connections.enter_context(Connection(address, 20)).send(("LRANGE", "list", 0, -1))
+    wait_until(lambda: r.info("commandstats").get("cmdstat_lrange", {}).get("calls") == count, "all ask")
+
+
+@pytest.mark.parametrize("limit", ["10mb", pytest.param("15%", marks=pytest.mark.long)])
+def test_maxmemory_clients_evicts_clients_and_not_keys(full, limit):
+    repeat(full, 6000, "'rpush', 'list', ('x'):rep(2000)")
+    repeat(full, 30000, "'set', i, ('x'):rep(960)")
+    say(full, f"CONFIG SET maxmemory 60mb maxmemory-policy allkeys-lru maxmemory-clients {limit}")
+    with contextlib.ExitStack() as connections:
+        clients_that_do_not_read(full, connections, 30)
+        assert full.set("new", 1) and full.dbsize() >= 25000
+        wait_until(lambda: full.info("stats")["evicted_clients"] >= 29, "the clients are evicted")
+
+
+@pytest.mark.long
+def test_clients_that_do_not_read_do_not_stop_writes():
+    with small_node() as node, contextlib.ExitStack() as connections:
+        r = node.redis()
+        repeat(r, 6000, "'rpush', 'list', ('x'):rep(2000)")
+        clients_that_do_not_read(r, connections, 30)
+        wait_until(lambda: r.info("stats")["evicted_clients"] > 0 and r.set("new", "x" * MB),
+                   "a write is accepted", tolerate=(redis.ResponseError,))
+
+
+def test_empty_databases_do_not_fill_a_cache():
+    with small_node("--databases", "64", "--maxmemory", "20mb", "--maxmemory-policy", "allkeys-lru"), \
+            Connection((NODE_IP, PORT), 20) as link:
+        for number in range(64):
+            link.call("SELECT", number)
+            link.call("SET", "key", 1)
+        assert link.call("INFO", "keyspace").count(b"keys=1") > 10
+
+
+def keys_lost_by_cache(syncs):
+    with small_node("--client-output-buffer-limit", "replica 0 0 0") as node, \
+            Connection((NODE_IP, PORT), 20) as replica:
+        r = node.redis()
+        limit = r.info("memory")["mem_capacity"] * 9 // 10
+        say(r, f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-lru")
+        batches = limit // (500 * 1024)
+        for batch in range(batches * 3 // 2):
+            repeat(r, 500, f"'set', '{batch}:' .. i, ('x'):rep(960)")
+            if syncs and batch == batches * 8 // 10:
+                replica.call("REPLCONF", "capa", "eof")
+                replica.send(("PSYNC", "?", "-1"))  # it never reads
+                await_snapshot(r)
+        assert r.info("persistence")["rdb_bgsave_in_progress"] == syncs
+        return r.info("stats")["evicted_keys"]
+
+
+@pytest.mark.long
+def test_a_stalled_full_sync_costs_a_cache_few_keys():
+    assert keys_lost_by_cache(syncs=True) <= 1.05 * keys_lost_by_cache(syncs=False)
+
+
+@pytest.mark.long
+def test_a_replica_that_its_primary_outgrows_keeps_its_keys(tmp_path):
+    with small_node() as node:
+        server = RedisServer(str(tmp_path), "--bind", "127.0.0.1", KERNEL_IP, "--protected-mode", "no",
+                             "--repl-diskless-sync-delay", "0",
+                             "--client-output-buffer-limit", "replica 0 0 0")
+        with server as primary:
+            r = node.redis()
+            r.replicaof(KERNEL_IP, server.port)
+            aof.await_link(primary, r)
+            for batch in range(5 * r.info("memory")["mem_capacity"] // (2 * MB)):
+                repeat(primary, 100, f"'set', '{batch}:' .. i, ('x'):rep(10000)")
+            wait_until(lambda: node.log().count("The old keys are kept") == 2, "two syncs fail", 60)
+            assert r.dbsize() > 10000 and primary.info("stats")["sync_full"] == 3
+            primary.flushall()
+            primary.set("key", 1)
+            wait_until(lambda: r.dbsize() == 1, "the replica follows again", 60)

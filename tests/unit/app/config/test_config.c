@@ -274,7 +274,7 @@ START_TEST(config_set_refuses_at_once_what_would_not_happen)
 		{"lua-enable-deprecated-api", "no",       CONFIG_OK,      "no"                               },
 		{"tls-auto-reload-interval",  "60",       CONFIG_OK,      "60"                               },
 		{"tls-auth-clients-user",     "cn",       CONFIG_OK,      "CN"                               },
-		{"maxmemory-clients",         "5%",       CONFIG_REFUSED, "use maxmemory-clients 0"          },
+		{"maxmemory-clients",         "5%",       CONFIG_OK,      "5%"                               },
 		{"maxmemory-clients",         "0%",       CONFIG_OK,      "0"                                },
 		{"list-compress-depth",       "1",        CONFIG_REFUSED, "use list-compress-depth 0"        },
 		{"oom-score-adj",             "relative", CONFIG_REFUSED, "OOMScoreAdjust="                  },

@@ -46,9 +46,9 @@ apply(size_t piece)
 			   .source = REPLAY_MIGRATION,
 			   .in.at = (uint8_t *)text};
 	enum replay_status status;
-	uint32_t tries = applier.tries;
+	uint64_t since_us = applier.busy_since_us;
 	import_apply_begin(&applier, &scope);
-	applier.tries = tries;
+	applier.busy_since_us = since_us;
 	do {
 		status = applier_run(&applier, &r, 0);
 		if (status == REPLAY_STARVED && r.in.len < text_len) {
@@ -122,9 +122,10 @@ START_TEST(a_slot_that_stays_busy_needs_the_barrier)
 	unsigned tries = 0;
 	begin(2);
 	ck_assert(server_lock(fixture->group.members[1], key_slot((const uint8_t *)"a", 1)));
-	do
+	do {
 		add("SET {a}x 1");
-	while ((status = apply(sizeof(text))) == REPLAY_BUSY && ++tries < 100);
+		fixture->group.members[0]->now_us += 10000;
+	} while ((status = apply(sizeof(text))) == REPLAY_BUSY && ++tries < 100);
 	ck_assert(status == REPLAY_BARRIER && tries > 0);
 	server_unlock(fixture->group.members[1]);
 	server_begin_barrier(fixture->group.members[0]);

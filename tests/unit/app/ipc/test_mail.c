@@ -36,21 +36,6 @@ START_TEST(a_full_ring_refuses_until_some_mail_is_taken)
 }
 END_TEST
 
-START_TEST(messages_fill_a_ring_of_their_own)
-{
-	struct mailboxes *mailboxes = open_mailboxes(2);
-	struct mail mail;
-	for (uint64_t i = 0; i < MAIL_PUBSUB_SIZE - 1; i++)
-		ck_assert(mail_send(mailboxes, 0, 1, MAIL_MESSAGES, i, 0));
-	ck_assert(!mail_send(mailboxes, 0, 1, MAIL_MESSAGES, 0, 0));
-	ck_assert_uint_eq(mail_pubsub_count(mailboxes, 1), MAIL_PUBSUB_SIZE - 1);
-	ck_assert(mail_send(mailboxes, 0, 1, MAIL_FENCE, 0, 0));
-	ck_assert_uint_eq(mail_receive_pubsub(mailboxes, 1, &mail, 1), 1);
-	ck_assert(mail_send(mailboxes, 0, 1, MAIL_MESSAGES, 0, 0));
-	mailboxes_destroy(mailboxes);
-}
-END_TEST
-
 START_TEST(sixteen_lcores_reach_each_other)
 {
 	struct mailboxes *mailboxes = open_mailboxes(MAIL_LCORES_MAX);
@@ -95,6 +80,6 @@ main(void)
 	if (eal_pool(63) == NULL)
 		return 1;
 	return RUN_CASES("mail", a_full_ring_refuses_until_some_mail_is_taken,
-			 messages_fill_a_ring_of_their_own, sixteen_lcores_reach_each_other,
+			 sixteen_lcores_reach_each_other,
 			 who_always_has_mail_keeps_nobody_elses_waiting);
 }

@@ -1,149 +1,144 @@
-/* tests/unit/app/ipc/test_messages.c - what goes in comes out in order, over parts, full rings
- * and refused memory; and all of it is given back. */
+/* tests/unit/app/ipc/test_messages.c - what goes in comes out in order, from several senders and over
+ * blocks; and all memory is given back. */
 #include "app/ipc/messages.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/prng.h"
 #include "tests/unit/app/store/limited.h"
 #include "tests/unit/runner.h"
 
-#define COUNT   400u
-#define LEN_MAX 9000u
+#define SENDERS 3u
+#define TO      5u
+#define LEN_MAX (1u << 20)
 
 static struct limited memory;
-static struct remote_part *mailed[MAIL_LCORES_MAX];
-static unsigned refusals;
-static bool told_of_loss;
+static struct message_inbox inbox;
+static struct messages senders[SENDERS];
+static uint8_t text[LEN_MAX + 256];
+static unsigned sent, taken, takes_left;
 
-/* In place of app/ipc/mail.c: one mail for each lcore, and a ring that is full for a while. */
-bool
-mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind, uint64_t a,
-	  uint64_t b)
+struct message_inbox *
+mail_inbox(struct mailboxes *mailboxes, unsigned to)
 {
-	(void)mailboxes;
-	ck_assert(from == 1 && kind == MAIL_MESSAGES && mailed[to] == NULL);
-	told_of_loss = b != 0;
-	if (refusals > 0) {
-		refusals--;
-		return false;
-	}
-	mailed[to] = (struct remote_part *)(uintptr_t)a;
-	return true;
+	ck_assert(mailboxes == NULL && to == TO);
+	return &inbox;
+}
+
+void
+mail_wake_inbox(struct mailboxes *mailboxes, unsigned to)
+{
+	ck_assert(mailboxes == NULL && to == TO);
 }
 
 static void
-fill(struct message *m, unsigned i, uint8_t text[LEN_MAX])
+setup(void)
 {
-	size_t len = i * 97 % LEN_MAX;
-	memset(text, (int)('a' + i % 26), LEN_MAX);
-	*m = (struct message){
-		i % 3, {text, i % 5},
-                   {text, len  }
-        };
+	limited_init(&memory);
+	memset(&inbox, 0, sizeof(inbox));
+	sent = taken = 0;
+	for (size_t i = 0; i < sizeof(text); i++)
+		text[i] = (uint8_t)i;
+	for (unsigned i = 0; i < SENDERS; i++)
+		messages_init(&senders[i], &memory.table, NULL, i);
 }
 
-/* Returns how many messages there were. */
-static unsigned
-take(unsigned to)
+static void
+send_next(struct messages *sender, size_t len)
 {
-	static uint8_t text[LEN_MAX];
-	unsigned count = 0;
-	for (struct remote_part *part = mailed[to], *next; part != NULL; part = next) {
-		struct message found, expected;
-		next = part->next;
-		for (size_t at = 0; messages_read(part, &at, &found); count++) {
-			fill(&expected, count, text);
-			ck_assert_uint_eq(found.kind, expected.kind);
-			ck_assert(span_equal(found.channel, expected.channel));
-			ck_assert(span_equal(found.text, expected.text));
-		}
-		remote_part_free(part);
-	}
-	mailed[to] = NULL;
+	struct message m = {.kind = sent};
+	m.channel = (struct span){text, sent % 5};
+	m.text = (struct span){text + sent++ % 256, len};
+	messages_add(sender, TO, &m);
+}
+
+static bool
+take(void *owner, const struct message *m)
+{
+	(void)owner;
+	if (takes_left-- == 0)
+		return false;
+	ck_assert_uint_eq(m->kind, taken);
+	ck_assert(span_equal(m->channel, (struct span){text, taken % 5}));
+	ck_assert(span_equal(m->text, (struct span){text + taken++ % 256, m->text.len}));
+	return true;
+}
+
+static unsigned
+receive(unsigned most)
+{
+	takes_left = most;
+	unsigned count = messages_read(&inbox, take, NULL);
+	for (unsigned i = 0; i < SENDERS; i++)
+		messages_reclaim(&senders[i]);
 	return count;
 }
 
-START_TEST(messages_arrive_whole_and_in_order)
+START_TEST(batches_of_all_senders_arrive_in_the_order_of_posting)
 {
-	static struct messages m;
-	static uint8_t text[LEN_MAX];
-	limited_init(&memory);
-	messages_init(&m, &memory.table, 1);
-	ck_assert(!messages_post(&m, NULL));
-	for (unsigned i = 0; i < COUNT; i++) {
-		struct message message;
-		fill(&message, i, text);
-		messages_add(&m, 0, &message);
-		if (i < 7)
-			messages_add(&m, 15, &message);
+	struct prng prng;
+	prng_seed(&prng, 1);
+	setup();
+	for (unsigned batch = 0; batch < 6000;
+	     batch++) { /* the receiver stalls for the first 3000 */
+		struct messages *sender = &senders[prng_below(&prng, SENDERS)];
+		for (uint64_t n = 1 + prng_below(&prng, 3); n > 0; n--)
+			send_next(sender, prng_below(&prng, batch % 50 == 0 ? 40000 : 200));
+		messages_post(sender);
+		if (batch >= 3000)
+			receive((unsigned)prng_below(&prng, 12));
+		ck_assert(inbox_has_messages(&inbox) == (taken < sent));
 	}
-	refusals = 3;
-	ck_assert(messages_post(&m, NULL)); /* both are refused, then one */
-	ck_assert(messages_post(&m, NULL));
-	ck_assert(!messages_post(&m, NULL));
-	ck_assert_uint_eq(take(0), COUNT);
-	ck_assert_uint_eq(take(15), 7);
-	ck_assert_uint_eq(m.dropped, 0);
-	ck_assert(!told_of_loss);
+	receive(UINT32_MAX);
+	ck_assert_uint_eq(taken, sent);
 	ck_assert_uint_eq(memory.table.used, 0);
 }
 END_TEST
 
-START_TEST(what_finds_no_room_is_dropped_and_counted)
+START_TEST(nothing_is_read_or_freed_before_it_is_posted)
 {
-	static struct messages m;
-	static uint8_t text[1 << 20];
-	const struct message message = {
-		0, {text, 1           },
-                 {text, sizeof(text)}
-        };
-	limited_init(&memory);
-	messages_init(&m, &memory.table, 1);
-	for (unsigned i = 0; i < 80; i++)
-		messages_add(&m, 2, &message);
-	ck_assert_uint_gt(m.dropped, 10);
-	ck_assert_uint_lt(m.dropped, 20);
-	ck_assert(!messages_post(&m, NULL));
-	ck_assert(told_of_loss);
-	for (struct remote_part *part = mailed[2], *next; part != NULL; part = next) {
-		next = part->next;
-		remote_part_free(part);
-	}
-	mailed[2] = NULL;
+	setup();
+	send_next(senders, 10);
+	messages_post(senders);
+	send_next(senders, LEN_MAX);
+	ck_assert_uint_eq(receive(9), 1);
+	messages_post(senders);
+	ck_assert_uint_eq(receive(9), 1);
 	ck_assert_uint_eq(memory.table.used, 0);
 }
 END_TEST
 
-START_TEST(one_message_alone_may_be_longer_than_what_may_wait)
+START_TEST(a_long_queue_is_congested_and_at_last_loses_messages)
 {
-	static struct messages m;
-	size_t len = MESSAGES_QUEUED_MAX + 100;
-	uint8_t *text = calloc(1, len);
-	const struct message message = {
-		0, {text, 1  },
-                 {text, len}
-        };
-	limited_init(&memory);
-	messages_init(&m, &memory.table, 1);
-	messages_add(&m, 2, &message);
-	messages_add(&m, 2, &message);
-	ck_assert_uint_eq(m.dropped, 1);
-	ck_assert(!messages_post(&m, NULL));
-	struct message found;
-	size_t at = 0;
-	ck_assert(messages_read(mailed[2], &at, &found));
-	ck_assert_uint_eq(found.text.len, len);
-	remote_part_free(mailed[2]);
-	mailed[2] = NULL;
-	free(text);
+	setup();
+	for (size_t bytes = 0; bytes < MESSAGES_QUEUED_MAX; bytes += LEN_MAX) {
+		ck_assert((senders->congested != 0) == (bytes >= MESSAGES_CONGESTED));
+		send_next(senders, LEN_MAX);
+	}
+	ck_assert(!messages_were_lost(&inbox));
+	send_next(senders, LEN_MAX);
+	ck_assert_uint_eq(senders->dropped, 1);
+	ck_assert(inbox_has_messages(&inbox) && messages_were_lost(&inbox));
+	messages_post(senders);
+	ck_assert_uint_eq(receive(UINT32_MAX), sent - 1);
+	ck_assert(senders->congested == 0 && memory.table.used == 0 && !inbox_has_messages(&inbox));
+}
+END_TEST
+
+START_TEST(a_message_without_memory_is_reported_as_lost)
+{
+	setup();
+	memory.refuse_all = true;
+	send_next(senders, 1);
+	ck_assert(senders->dropped == 1 && messages_were_lost(&inbox));
 }
 END_TEST
 
 int
 main(void)
 {
-	return RUN_CASES("messages", messages_arrive_whole_and_in_order,
-			 what_finds_no_room_is_dropped_and_counted,
-			 one_message_alone_may_be_longer_than_what_may_wait);
+	return RUN_CASES("messages", batches_of_all_senders_arrive_in_the_order_of_posting,
+			 nothing_is_read_or_freed_before_it_is_posted,
+			 a_long_queue_is_congested_and_at_last_loses_messages,
+			 a_message_without_memory_is_reported_as_lost);
 }

@@ -335,8 +335,7 @@ START_TEST(transaction_is_applied_whole)
 	write_step((struct step){.action = END});
 	receive_all();
 	apply();
-	ck_assert_uint_eq(s->reader.from, first); /* it is too long to be locked as a whole */
-	apply();
+	ck_assert(!s->applier.needs_barrier);
 	ck_assert_uint_eq(s->reader.from, story.len);
 	end();
 }
@@ -400,7 +399,8 @@ START_TEST(stream_waits_at_a_busy_slot_and_then_takes_the_barrier)
 	receive_all();
 	hold_slot(reader, "b");
 	for (unsigned tries = 0; !lcore.sync->applier.needs_barrier; tries++) {
-		ck_assert_uint_le(tries, 3);
+		ck_assert_uint_le(tries, 10);
+		lcore.server->now_us += 20000;
 		apply();
 		ck_assert_uint_eq(stream_end(&repl.stream), first);
 		ck_assert_str_eq(say(fixture, "EXISTS a c"), ":1\r\n");

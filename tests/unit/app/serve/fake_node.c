@@ -23,6 +23,7 @@ static struct {
 	struct allocator data;
 	struct server_group group;
 	_Atomic uint32_t clients;
+	struct message_inbox inboxes[INBOX_COUNT];
 	struct repl repl;
 	struct repl_facts facts;
 	struct persist_lcore persist;
@@ -35,33 +36,25 @@ mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 	  uint64_t b)
 {
 	struct fake_lcore *l = &node.lcores[to];
-	struct mail *ring = kind == MAIL_MESSAGES ? l->messages : l->mails;
-	unsigned *count = kind == MAIL_MESSAGES ? &l->message_count : &l->mail_count;
 	(void)mailboxes;
 	ck_assert(to >= 1 && to <= shared.group.count && to != from);
-	if (l->ring_full || *count == FAKE_MAILS_MAX)
+	if (l->ring_full || l->mail_count == FAKE_MAILS_MAX)
 		return false;
-	ring[(*count)++] = (struct mail){.kind = kind, .from = from, .a = a, .b = b};
+	l->mails[l->mail_count++] = (struct mail){.kind = kind, .from = from, .a = a, .b = b};
 	return true;
 }
 
-unsigned
-mail_pubsub_count(const struct mailboxes *mailboxes, unsigned to)
+struct message_inbox *
+mail_inbox(struct mailboxes *mailboxes, unsigned inbox)
 {
 	(void)mailboxes;
-	return node.lcores[to].message_count;
+	return &shared.inboxes[inbox];
 }
 
-unsigned
-mail_receive_pubsub(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max)
+void
+mail_wake_inbox(struct mailboxes *mailboxes, unsigned inbox)
 {
-	struct fake_lcore *l = &node.lcores[to];
-	unsigned n = max < l->message_count ? max : l->message_count;
-	(void)mailboxes;
-	memcpy(out, l->messages, n * sizeof(*out));
-	l->message_count -= n;
-	memmove(l->messages, l->messages + n, l->message_count * sizeof(*out));
-	return n;
+	(void)mailboxes, (void)inbox;
 }
 
 void
@@ -281,6 +274,7 @@ node_close(void)
 	ck_assert_uint_eq(shared.clients, 0);
 	ck_assert_uint_eq(shared.group.paused_members, 0);
 	for (unsigned i = 1; i <= count; i++) {
+		messages_free(&node.lcores[i].serve.messages);
 		fake_stack_free(&node.lcores[i].stack);
 		server_destroy(node.lcores[i].serve.of.server);
 	}

@@ -25,8 +25,8 @@ struct fake_lcore {
 	struct stack stack;
 	struct limited memory; /* for all but keys and values */
 	struct repl_lcore repl;
-	struct mail mails[FAKE_MAILS_MAX], messages[FAKE_MAILS_MAX];
-	unsigned mail_count, message_count;
+	struct mail mails[FAKE_MAILS_MAX];
+	unsigned mail_count;
 };
 
 struct fake_node {

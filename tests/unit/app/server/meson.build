@@ -1,6 +1,7 @@
 # A server is tested with the real commands, through the fixtures of ../cmd.
 foreach name : [
-  'blocked_client', 'databases', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory',
+  'allocations', 'blocked_client', 'chain_table',
+  'databases', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory',
   'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse', 'replay_reader', 'server', 'session_wait',
   'timing', 'transaction']
   test('unit/' + name,

@@ -203,9 +203,13 @@ START_TEST(eviction_takes_keys_of_every_database)
 	ck_assert_uint_eq(keyspace_count(server->keys), (uint64_t)2 * MANY);
 	ask(&members[0], "CONFIG SET maxmemory-policy allkeys-random");
 	server_set_time(server, SESSION_FIXTURE_UNIX_MS, MANY);
-	memory_tick(server);
-	ck_assert_uint_lt(keyspace_count_of(server->keys, 0), MANY - EVICT_TURN_MAX / 4);
-	ck_assert_uint_lt(keyspace_count_of(server->keys, 2), MANY - EVICT_TURN_MAX / 4);
+	server_begin_barrier(server);
+	server_act(server); /* V10 */
+	server_end_barrier(server);
+	ck_assert_uint_eq(keyspace_next_database(server->keys, 2), DATABASE_NONE);
+	server_tick(server, 1000);
+	ck_assert_uint_lt(keyspace_count_of(server->keys, 0), MANY - SHARE_UNITS / EVICT_UNITS / 4);
+	ck_assert_uint_lt(keyspace_count_of(server->keys, 2), MANY - SHARE_UNITS / EVICT_UNITS / 4);
 	close_members();
 }
 END_TEST

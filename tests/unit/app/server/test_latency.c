@@ -2,6 +2,7 @@
  * and what LATENCY says of them. */
 #include "app/server/stats/latency.h"
 
+#include "app/server/stats/stalls.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -44,6 +45,34 @@ START_TEST(a_percentile_is_at_most_a_quarter_too_high)
 		ck_assert_msg(told > ticks && told - ticks <= ticks / 4 + 1, "%lu: %lu", ticks,
 			      told);
 	}
+}
+END_TEST
+
+static uint64_t
+stopped_clock(void)
+{
+	return 0;
+}
+
+START_TEST(a_stall_outside_commands_shows_under_its_phase)
+{
+	setup();
+	struct server *server = members[1].server;
+	say("CONFIG SET latency-monitor-threshold 1");
+	server->hooks.ticks = stopped_clock;
+	server->hooks.ticks_per_us = 1;
+	for (unsigned preempted = 0; preempted < 2; preempted++) {
+		turn_begin(server, 0);
+		turn_mark_at(server, PHASE_COMMAND, 3000);
+		turn_mark_at(server, PHASE_CLIENTS, 23000);
+		ck_assert_str_eq(stall_note(server, 24000, preempted), "clients");
+	}
+	ck_assert_str_eq(say("COMMANDLOG LEN stall"), ":2\r\n");
+	ck_assert_str_eq(say("SLOWLOG LEN"), ":1\r\n");
+	ck_assert(strstr(say("SLOWLOG GET"), ":20000\r\n*10\r\n$5\r\nstall\r\n$7\r\nclients") !=
+		  NULL);
+	ck_assert(strstr(say("LATENCY HISTORY stall-clients"), ":20\r\n") != NULL);
+	teardown();
 }
 END_TEST
 
@@ -150,6 +179,7 @@ main(void)
 {
 	return RUN_CASES("latency", a_percentile_is_at_most_a_quarter_too_high,
 			 percentiles_follow_the_counts,
+			 a_stall_outside_commands_shows_under_its_phase,
 			 of_a_second_the_longest_is_kept_and_members_are_merged,
 			 the_oldest_seconds_fall_out, graph_and_doctor_name_what_was_seen,
 			 a_histogram_is_cumulative_and_leaves_out_what_is_empty,

@@ -8,11 +8,12 @@
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
-#define MEMBERS   2
-#define KEYS      2000
-#define SLACK     8192 /* below maxmemory: a credit does not matter to a server that is alone */
-#define OOM       "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
-#define TURNS_MAX 1000
+#define MEMBERS        2
+#define KEYS           2000
+#define SLACK          8192 /* below maxmemory: a credit does not matter to a server that is alone */
+#define OOM            "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
+#define EVICT_TURN_MAX (SHARE_UNITS / EVICT_UNITS)
+#define TURNS_MAX      1000
 
 static struct session_fixture talks[MEMBERS];
 static struct server_group group;
@@ -369,7 +370,7 @@ tick_at_every_look(void)
 	return ticks += 10;
 }
 
-/* V3. With this clock, a victim takes at least 10 us. */
+/* V3. With this clock, eight victims take at least 10 us. */
 START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 {
 	struct session_fixture *t = open_alone("allkeys-random");
@@ -378,13 +379,14 @@ START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 	limit(t, memory_used(t->server) + SLACK);
 	t->server->hooks.ticks = tick_at_every_look;
 	t->server->hooks.ticks_per_us = 1;
-	ck_assert_int_eq(session_fixture_line(t, "SETRANGE long 900000 x")[0], ':');
+	ck_assert_int_eq(session_fixture_line(t, "SETRANGE long 200000 x")[0], ':');
+	turn_begin(t->server, tick_at_every_look());
 	ck_assert_str_eq(session_fixture_line(t, "SET k v"), "+OK\r\n");
 	uint64_t by_call = *evicted;
-	ck_assert(by_call > 0 && by_call <= EVICT_US / 10 + 1);
+	ck_assert(by_call > 0 && by_call <= 8 * (SHARE_US / 10 + 1));
 	next_turn(t);
-	server_tick(t->server, 1000);
-	ck_assert(*evicted > by_call && *evicted - by_call <= EVICT_US / 10 + 1);
+	server_tick(t->server, SHARE_US);
+	ck_assert(*evicted > by_call && *evicted - by_call <= 8 * (SHARE_US / 10 + 1));
 	session_fixture_close(t);
 }
 END_TEST

@@ -172,7 +172,7 @@ START_TEST(members_that_listen_are_handed_the_message)
 }
 END_TEST
 
-START_TEST(who_has_gone_is_forgotten_in_the_next_barrier)
+START_TEST(who_has_gone_is_forgotten_without_a_barrier)
 {
 	setup(2);
 	struct server *last = d->group.members[1];
@@ -183,8 +183,6 @@ START_TEST(who_has_gone_is_forgotten_in_the_next_barrier)
 	heard(2);
 	pubsub_deliver(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
 	HEARS(2, "");
-	ck_assert(pubsub_wants_barrier(last));
-	pubsub_act(last);
 	ck_assert(!pubsub_wants_barrier(last));
 	SAY("PUBSUB CHANNELS", "*0\r\n");
 	teardown();
@@ -204,10 +202,10 @@ START_TEST(a_slot_that_left_takes_its_channels_along)
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	slot_table_set(table, 12182, slot_word(SLOT_MIGRATING, 2));
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
-	pubsub_tick(d->group.members[0]);
+	pubsub_tick(d->group.members[0], true);
 	HEARS(0, "");
 	slot_table_set(table, 12182, slot_word(SLOT_REMOTE, 2));
-	pubsub_tick(d->group.members[0]);
+	pubsub_tick(d->group.members[0], true);
 	HEARS(0, "*3\r\n$12\r\nsunsubscribe\r\n$3\r\nfoo\r\n:1\r\n");
 	HEARS(1, "*3\r\n$12\r\nsunsubscribe\r\n$3\r\nfoo\r\n:0\r\n");
 	ck_assert_uint_eq(pubsub_count(&ears[0].session, CHANNEL_PLAIN), 1);
@@ -248,8 +246,7 @@ START_TEST(at_the_end_nobody_is_told)
 	d->group.slots = table;
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	slot_table_set(table, 12182, slot_word(SLOT_REMOTE, 2));
-	pubsub_tick(d->group.members[1]);
-	ck_assert(pubsub_wants_barrier(d->group.members[1]));
+	keyspace_set_exclusive(d->group.members[0]->keys, true);
 	pubsub_free(d->group.members[0]);
 	HEARS(2, "");
 	ck_assert_ptr_null(ears[2].session.listener);
@@ -321,11 +318,9 @@ START_TEST(all_channels_of_a_lost_slot_close_and_no_others)
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
 	for (unsigned i = 0; i < 2; i++) {
 		struct server *member = d->group.members[i];
-		pubsub_tick(member);
-		ck_assert(pubsub_wants_barrier(member));
-		pubsub_act(member);
+		pubsub_tick(member, true);
 		ck_assert_uint_eq(pubsub_total(&d->group, CHANNEL_SHARD), 15 - 5 * i);
-		pubsub_tick(member);
+		pubsub_tick(member, true);
 		ck_assert(!pubsub_wants_barrier(member));
 	}
 	ck_assert_uint_eq(pubsub_count(&ears[0].session, CHANNEL_SHARD), 10);
@@ -344,7 +339,7 @@ main(void)
 			 subscriptions_are_counted_and_told_one_by_one,
 			 messages_reach_channels_then_patterns,
 			 members_that_listen_are_handed_the_message,
-			 who_has_gone_is_forgotten_in_the_next_barrier,
+			 who_has_gone_is_forgotten_without_a_barrier,
 			 a_slot_that_left_takes_its_channels_along, at_the_end_nobody_is_told,
 			 replicas_outside_cluster_mode_get_messages_with_the_stream,
 			 a_transaction_may_subscribe_and_hears_itself);

@@ -50,6 +50,7 @@ START_TEST(a_call_that_waits_for_the_barrier_is_checked_again)
 	struct session_fixture *t = &members[1];
 	setup();
 	session_fixture_identify(t, "SUBSCRIBE news");
+	t->call.route = ROUTE_BARRIER; /* as for an inline command */
 	ADMIN("ACL SETUSER app resetchannels");
 	session_fixture_writer(t);
 	dispatch(t->server, &t->call, &t->writer);

@@ -47,11 +47,29 @@ value_of(uint32_t n, char at[TEXT_MAX])
 			     (size_t)snprintf(at, TEXT_MAX, "%0*u", (int)(n % 70), n)};
 }
 
+/* The ranks of the live fields are distinct, and none is that of an expired one. */
+static void
+check_live_ranks(struct collection *c, uint64_t now_ms)
+{
+	bool seen[NAMES] = {false};
+	struct tree_cursor at;
+	uint64_t over = field_times_over(c, now_ms);
+	if (over == 0 || !field_times_are_skipped(c, over, 0))
+		return;
+	for (uint64_t nth = 0; nth < collection_count(c) - over; nth++) {
+		uint64_t rank = field_live_rank(&rules, c, over, nth);
+		tree_seek(&c->items, rank, &at);
+		ck_assert(!seen[rank] && field_time(&rules, c, tree_item(&at).name) > now_ms);
+		seen[rank] = true;
+	}
+}
+
 static void
 compare(struct collection *c, const struct fact *facts, uint64_t now_ms)
 {
 	uint64_t count = 0, over = 0, first_ms = FIELD_FOREVER;
 	collection_check(c);
+	check_live_ranks(c, now_ms);
 	for (uint32_t n = 0; n < NAMES; n++) {
 		const struct fact *fact = &facts[n];
 		char at[TEXT_MAX], value[TEXT_MAX];

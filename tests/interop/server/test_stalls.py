@@ -1,0 +1,46 @@
+"""No turn of a data lcore grows with the data, and one that is long anyway names its cause."""
+import pytest
+
+from lab import NODE_IP, PORT, Node, stalls, wait_until
+
+ADDRESS = (NODE_IP, PORT)
+IN_EVERY_RUN = ("set_8_mb_in_full_cache", "flushall_with_blocked_client", "publish_to_subscribers")
+
+
+def most_units(scenario, size):
+    with stalls.Stage(ADDRESS) as stage:
+        steps = scenario.steps(stage, size)
+        next(steps)
+        stage.call("CONFIG", "RESETSTAT")
+        next(steps, None)
+        return stage.field("turn_units_peak"), stage.field("turn_units_budget")
+
+
+@pytest.mark.shapes("three")
+@pytest.mark.parametrize("scenario", [
+    pytest.param(each, id=each.name, marks=() if each.name in IN_EVERY_RUN else pytest.mark.long)
+    for each in stalls.SCENARIOS])
+def test_the_work_of_a_turn_does_not_grow(scenario):
+    """A share also ends by time, so counts below the units of one share and a step vary."""
+    with Node(*stalls.OPTIONS, *(stalls.CLUSTER_OPTIONS if scenario.in_cluster else ())):
+        if scenario.in_cluster:
+            with stalls.Stage(ADDRESS) as stage:
+                stage.take_all_slots()
+        small, budget = most_units(scenario, scenario.size // 50)
+        large, _ = most_units(scenario, scenario.size // 5)
+        assert 0 < large <= min(budget, max(budget // 2, 1.5 * small))
+
+
+@pytest.mark.shapes("three")
+def test_a_stall_is_logged_with_its_phase_command_and_client():
+    with Node("--enable-debug-command", "yes", "--latency-monitor-threshold", "150") as node, \
+            stalls.Stage(ADDRESS) as stage:
+        client = b"%d" % stage.call("CLIENT", "ID")
+        stage.pipeline([("GET", "before"), ("DEBUG", "SLEEP", 0.5), ("GET", "after")])
+        longest = max(stage.call("COMMANDLOG", "GET", -1, "stall"), key=lambda entry: entry[2])
+        words = dict(zip(longest[3][::2], longest[3][1::2], strict=True))
+        assert longest[2] >= 500000 and stage.field("stalls") > 0
+        assert (words[b"stall"], words[b"command"], words[b"client"]) == (b"command", b"debug", client)
+        slow = [entry[3][0] for entry in stage.call("SLOWLOG", "GET") if entry[2] >= 500000]
+        assert slow == [b"DEBUG"] and stage.call("LATENCY", "LATEST")[0][0] == b"command"
+        wait_until(lambda: "had a turn of" in node.log(), "the log has it")
