@@ -78,6 +78,7 @@ barrier_init(struct barrier *barrier, unsigned count, bool shares_cores)
 	atomic_init(&barrier->wakeups, 0);
 	atomic_init(&barrier->actor, 0);
 	atomic_init(&barrier->late, 0);
+	atomic_init(&barrier->closed, 0);
 	atomic_init(&barrier->failures, 0);
 	atomic_init(&barrier->asked, 0);
 	for (unsigned i = 0; i < BARRIER_LCORES_MAX; i++) {
@@ -128,14 +129,17 @@ gives_up(struct barrier *barrier, unsigned self, unsigned spins)
 	for (unsigned i = 1; i <= barrier->count; i++)
 		if (i != self && atomic_load(&barrier->at[i].state) == FREE)
 			late |= 1u << i;
-	if (atomic_compare_exchange_strong(&barrier->late, &none, late))
+	if (atomic_compare_exchange_strong(&barrier->late, &none, late)) {
+		atomic_fetch_or(&barrier->closed, late);
 		atomic_fetch_add(&barrier->failures, 1);
+	}
 	return true;
 }
 
 static void
 reopen(struct barrier *barrier)
 {
+	atomic_store_explicit(&barrier->closed, 0, memory_order_relaxed);
 	atomic_store_explicit(&barrier->late, 0, memory_order_relaxed);
 	atomic_store_explicit(&barrier->failures, 0, memory_order_relaxed);
 }

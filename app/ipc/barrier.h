@@ -11,8 +11,8 @@
  *     writes is visible to them.
  * A2  The first wait ends after BARRIER_SPINS, or after a sleep of BARRIER_SLEEP_US where lcores
  *     share cores. The lcores that have not come are then *late*, and nobody waits again until
- *     they have ended their turns. From that deadline on the barrier is *closed*: all lcores begin
- *     only short commands, so they soon meet. Each further wait may last longer.
+ *     they have ended their turns. From that deadline on the barrier is *closed* for them: they
+ *     begin only short commands, so none is late twice. Each further wait may last longer.
  * A3  One actor at a time, in the order in which they asked: an lcore with short turns does not
  *     keep one with long turns from acting. So an lcore that has asked in vain has to withdraw if
  *     it does not need the barrier any more, or no later one can act.
@@ -37,7 +37,7 @@ struct barrier {
 	bool shares_cores;                   /* there are more lcores than cores for them */
 	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
 	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
-	_Atomic unsigned late;               /* A2: a bit for each lcore */
+	_Atomic unsigned late, closed;       /* A2: a bit for each lcore */
 	_Atomic unsigned failures;           /* waits that have ended in vain for this actor */
 	_Atomic uint64_t asked;              /* requests so far */
 	struct {
@@ -73,9 +73,9 @@ barrier_is_asked(const struct barrier *barrier)
 	return atomic_load_explicit(&barrier->actor, memory_order_seq_cst) != 0;
 }
 static inline bool
-barrier_is_closed(const struct barrier *barrier) /* A2 */
+barrier_is_closed(const struct barrier *barrier, unsigned self) /* A2 */
 {
-	return atomic_load_explicit(&barrier->failures, memory_order_relaxed) > 0 &&
+	return (atomic_load_explicit(&barrier->closed, memory_order_relaxed) & 1u << self) &&
 	       barrier_is_asked(barrier);
 }
 /* Every lcore calls barrier_visit() at each loop boundary; it costs one load when no lcore asks.

@@ -8,8 +8,8 @@
  * L2  From MESSAGES_CONGESTED unread bytes on, commands that could add more wait. Beyond
  *     MESSAGES_QUEUED_MAX, or without memory, messages are dropped and counted; a single message
  *     may be longer.
- * L3  A subscriber never misses a message and stays connected. A data lcore whose inbox has lost one
- *     closes all its subscribers.
+ * L3  A subscriber never misses a message and stays connected. A data lcore whose inbox has lost
+ *     one closes all its subscribers.
  * L4  A data lcore reads its inbox to the end before it runs the commands that came in the same
  *     turn, so that subscribers hear an earlier message before one that those commands publish.
  * Each lcore has one struct messages, the control lcore too.
@@ -36,7 +36,8 @@ struct messages {
 	struct allocator *allocator;
 	struct mailboxes *mailboxes;
 	unsigned self;
-	/* These have a bit for each inbox: with messages to post, with blocks, and with too many. */
+	/* These have a bit for each inbox: with messages to post, with blocks, and with too
+	 * many. */
 	uint32_t waiting, holding, congested;
 	_Atomic uint64_t dropped; /* read by control */
 	struct message_outbox to[INBOX_COUNT];
@@ -59,8 +60,8 @@ void messages_lose(struct messages *m, unsigned to);
 void messages_post(struct messages *m);
 /* Frees the blocks that have been read. Call it once a turn, and again while holding is not 0. */
 void messages_reclaim(struct messages *m);
-/* Passes what has been posted so far to take(), and returns the number of messages. If take() returns
- * false, that message and the later ones stay. Its spans are valid only during the call. */
+/* Passes what has been posted so far to take(), and returns the number of messages. If take()
+ * returns false, that message and the later ones stay. Its spans are valid only during the call. */
 unsigned messages_read(struct message_inbox *in,
 		       bool (*take)(void *owner, const struct message *message), void *owner);
 /* Returns whether a message has been lost since the last call. */

@@ -66,6 +66,7 @@ receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t
 	uint64_t before = rte_rdtsc();
 	uint16_t received = wire_receive(d->wire, d->index, frames, DATA_BURST, *now_us);
 	uint16_t n = received;
+	turn_note_wire(d->server, received >= DATA_BURST / 2 || d->has_unsent);
 	if (n > 0) {
 		uint64_t after = rte_rdtsc();
 		counter_add(&d->counters.rx_cycles, after - before);
@@ -126,6 +127,8 @@ send_frames(struct data_lcore *d, struct rte_mbuf **frames, uint16_t n, uint64_t
 		return;
 	uint64_t after = rte_rdtsc();
 	counter_add(&d->counters.tx_cycles, after - before);
+	d->sends_slowly =
+		(after - before) * DATA_BURST * LONG_TURN_US > n * d->long_cycles * SHARE_US;
 	turn_spend(d->server, n);
 	mark_at(d, PHASE_TRANSMIT, after);
 }
@@ -152,13 +155,14 @@ transmit_frames(struct data_lcore *d, uint64_t now_us)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
-	uint16_t n;
 	struct turn_share outer = turn_begin_share(d->server, SHARE_US);
 	do {
-		n = stack_output(d->stack, frames, DATA_BURST, now_us);
+		uint16_t burst = d->sends_slowly ? DATA_SLOW_BURST : DATA_BURST;
+		uint16_t n = stack_output(d->stack, frames, burst, now_us);
 		sent += n;
 		send_frames(d, frames, n, now_us);
-	} while (n == DATA_BURST && !wire_has_pending(d->wire, d->index) &&
+		d->has_unsent = n == burst;
+	} while (d->has_unsent && !wire_has_pending(d->wire, d->index) &&
 		 !turn_is_spent(d->server));
 	turn_end_share(d->server, outer);
 	return sent;

@@ -33,7 +33,8 @@
 #include "app/store/allocator.h"
 #include "proto/base/counter.h"
 
-#define DATA_BURST 64 /* frames received in a turn; twice the device burst, see wire.h */
+#define DATA_BURST      64 /* frames received in a turn; twice the device burst, see wire.h */
+#define DATA_SLOW_BURST 24 /* frames that a slow driver gets at once */
 /* Frames that pass through stack and commands together; chosen by scripts/bench,
  * get-c512-p1-64B. */
 #define DATA_PART     16
@@ -102,6 +103,9 @@ struct data_lcore {
 	uint32_t shutdown_mailed;
 	/* The driver is congested: this turn builds no frames, and the lcore must not sleep. */
 	bool congested;
+	/* a full burst takes longer than a share, as with a system call for each frame */
+	bool sends_slowly;
+	bool has_unsent;              /* the last transmission may have left frames */
 	uint64_t stopped_others_at;   /* the TSC when its current barrier began */
 	uint64_t long_cycles;         /* LONG_TURN_US */
 	uint64_t wire_cycles;         /* rx + tx at the last turn of a snapshot; 0: none */

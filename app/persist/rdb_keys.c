@@ -359,7 +359,7 @@ note_file(struct rdb_keys *keys, enum rdb_event event)
 	}
 }
 
-/* A large sorted set has each member in two trees. */
+/* A large sorted set has each short member in two trees. */
 static uint64_t
 memory_of(const struct rdb_item *item, enum rdb_event event)
 {
@@ -367,8 +367,9 @@ memory_of(const struct rdb_item *item, enum rdb_event event)
 		return item->key.len +
 		       (item->type == RDB_TYPE_STRING ? KEY_BYTES_MIN : COLLECTION_BYTES_MIN);
 	if (event == RDB_STRING)
-		return item->type == RDB_TYPE_ZSET ? 2 * (item->bytes.len + sizeof(double))
-						   : item->bytes.len + 1;
+		return item->type == RDB_TYPE_ZSET && item->bytes.len <= ITEM_INLINE_MAX
+			       ? 2 * (item->bytes.len + sizeof(double))
+			       : item->bytes.len + 1;
 	return event == RDB_ID ? item->bytes.len : 0;
 }
 

@@ -11,13 +11,13 @@
 #include "app/serve/queues.h"
 #include "app/server/client_memory.h"
 #include "app/server/refuse.h"
+#include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 
 #define CLIENT_TEXT_MAX 512
 #define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
 #define SERVE_LIMITS_US 250000   /* how often clients are checked against the soft output limit */
-#define ENDS_PER_TURN   16u      /* of clients that the node closes; each needs a frame */
-#define END_UNITS       8u       /* of work for one (turn.h) */
+#define END_UNITS       8u       /* of work for a client that ends (turn.h) */
 
 /* Clients recognize Redis's first words. */
 #define ERROR_DENIED                                                                               \
@@ -190,6 +190,7 @@ static void
 end_client(struct serve *serve, struct client *client, uint64_t now_us)
 {
 	struct conn *conn = client->conn;
+	ASSERT(client->waiter == NULL);
 	if (client->parking == PARK_WAITS)
 		serve_unpark(serve, client);
 	client->session.flags |= SESSION_CLOSE_AFTER_REPLY; /* if it lingers, it runs nothing */
@@ -251,7 +252,7 @@ sweep_some(struct serve *serve, uint64_t now_us)
 	struct server *server = serve->of.server;
 	struct session *session;
 	serve->sweep_is_due = serve->sweep_is_due && !sweep_begin(server, SWEEP_CLOSING);
-	for (unsigned seen = 0, ended = 0; seen < SWEEP_STEP && ended < ENDS_PER_TURN &&
+	for (unsigned seen = 0, ended = 0; seen < SWEEP_STEP && ended < turn_frames(server) &&
 					   (session = sweep_next(server, SWEEP_CLOSING)) != NULL;
 	     seen++)
 		ended += check_client(serve, session, now_us);
@@ -263,7 +264,7 @@ serve_check_limits(struct serve *serve, uint64_t now_us)
 	struct server *server = serve->of.server;
 	struct session *session;
 	unsigned evicted = 0;
-	for (; evicted < ENDS_PER_TURN && (session = client_memory_evict(server)) != NULL;
+	for (; evicted < turn_frames(server) && (session = client_memory_evict(server)) != NULL;
 	     evicted++)
 		serve_mark_end(serve, client_of_session(session), CLIENT_END_EVICTED);
 	if (now_us >= serve->limits_at_us) {

@@ -45,8 +45,8 @@ run_before(struct serve *serve, const struct call *call)
 static bool
 can_go_on(const struct client *client)
 {
-	return client->parking != PARK_WAITS && !serve_client_stopped(client) &&
-	       !(client->session.flags & SESSION_IMPORTS);
+	return client->end == CLIENT_OPEN && client->parking != PARK_WAITS &&
+	       !serve_client_stopped(client) && !(client->session.flags & SESSION_IMPORTS);
 }
 
 /* Handles a command that does not run in a group, after the client's earlier ones. */
@@ -67,8 +67,8 @@ set_apart(struct serve *serve, struct client *client, const struct call *call,
 	return PUMP_FULL;
 }
 
-/* An inline command is unquoted in place, so it cannot be parsed again. Where a slot may be busy,
- * it is parsed only when its client's earlier commands have run, and it runs apart. */
+/* An inline command is unquoted in place, so it cannot be parsed again. It is parsed only when its
+ * client's earlier commands cannot be parked any more. Where a slot may be busy, it runs apart. */
 static ALWAYS_INLINE bool
 is_parsed_once(const struct serve *serve, const struct client *client, struct span source)
 {
@@ -99,7 +99,7 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 		bool is_inline = source.at[client->taken] != '*';
 		bool once = is_parsed_once(serve, client, source);
 		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX ||
-		    (once && client->in_group))
+		    (is_inline && client->in_group && !serve->has_inline))
 			return PUMP_FULL;
 		struct call *call = &serve->calls[serve->count];
 		enum resp_status status = serve_parse(serve, client, source, call, command);

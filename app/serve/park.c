@@ -31,7 +31,8 @@ serve_puts_off(const struct serve *serve, const struct call *call)
 {
 	if (!call->admitted || command_is_short(call->command) || call->queues)
 		return false;
-	return (turn_is_full(serve->of.server) || barrier_is_closed(serve->of.barrier)) &&
+	return (turn_is_full(serve->of.server) ||
+		barrier_is_closed(serve->of.barrier, serve->of.self)) &&
 	       !(call->session->flags & (SESSION_REPLICA | SESSION_MIGRATION)) &&
 	       !server_is_busy(serve->of.server);
 }
@@ -53,26 +54,22 @@ is_behind(const struct serve *serve)
 static NOINLINE bool
 waits_for_room(struct serve *serve, const struct client *client, const struct call *call)
 {
-	if (!call->admitted || call->queues)
+	struct server *server = serve->of.server;
+	if (call->queues)
 		return false;
 	unsigned flags = call_flags(call);
-	const struct config *config = server_config(serve->of.server);
-	bool publishes = (flags & COMMAND_MAY_REPLICATE) ||
-			 ((flags & COMMAND_WRITE) &&
-			  (config->notify_classes & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)));
-	if (publishes && (serve->messages.congested != 0 || pubsub_is_congested(serve->of.server)))
+	bool notifies = (flags & COMMAND_WRITE) && (server_config(server)->notify_classes &
+						    (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT));
+	bool publishes = (flags & COMMAND_MAY_REPLICATE) && (flags & COMMAND_PUBSUB);
+	bool is_script =
+		(call->command->traits & TRAIT_RUNS_SCRIPT) && (flags & COMMAND_MAY_REPLICATE);
+	if ((notifies || publishes || is_script) && serve->messages.congested != 0)
 		return true;
-	bool adds = (flags & COMMAND_DENYOOM) ||
-		    ((flags & COMMAND_MAY_REPLICATE) && !(flags & COMMAND_PUBSUB));
-	return adds && is_patient(serve, client) && memory_delays(serve->of.server, call);
-}
-
-static NOINLINE bool
-waits_for_copy(struct serve *serve, const struct client *client, const struct call *call)
-{
-	struct keyspace *keys = server_keys(serve->of.server);
-	keyspace_select(keys, call->session->db);
-	return !call->queues && is_patient(serve, client) && !keyspace_unshare(keys, &call->key);
+	if (!is_patient(serve, client))
+		return false;
+	if ((notifies || publishes) && pubsub_is_congested(server))
+		return true;
+	return ((flags & COMMAND_DENYOOM) || is_script) && memory_delays(server, call);
 }
 
 static ALWAYS_INLINE bool
@@ -99,7 +96,8 @@ serve_admit(struct serve *serve, struct client *client, const struct call *call,
 		return false;
 	if (keyspace_needs_locks(server_keys(server)) && !lock(serve, client, call))
 		return false;
-	if (can_wait && call->command->string_end != NULL && waits_for_copy(serve, client, call))
+	if (can_wait && call->command->string_end != NULL && is_patient(serve, client) &&
+	    memory_awaits_copy(server, call))
 		return false;
 	if (is_long)
 		turn_note_long_call(server);

@@ -64,8 +64,10 @@ relay(void *owner, const struct message *m)
 	struct server *server = serve->of.server;
 	struct keyspace *keys = server_keys(server);
 	uint16_t slot = key_slot(m->channel.at, m->channel.len);
-	if (serve->relayed == RELAYED_MAX || (serve->relayed > 0 && turn_is_spent(server)) ||
-	    pubsub_is_congested(server))
+	if (serve->relayed == RELAYED_MAX || (serve->relayed > 0 && turn_is_spent(server)))
+		return false;
+	serve->relay_waits = pubsub_is_congested(server);
+	if (serve->relay_waits)
 		return false;
 	serve->relay_waits = !keyspace_lock(keys, slot, LOCK_SPINS | LOCK_URGENT);
 	if (serve->relay_waits) {

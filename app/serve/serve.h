@@ -109,7 +109,7 @@ struct serve {
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
 	uint8_t corks;                  /* enum corks */
-	bool relay_waits;               /* the next message from the bus has found its slot busy */
+	bool relay_waits;               /* the next message from the bus has to wait */
 	unsigned relayed;               /* in this turn */
 	uint32_t pushes_held;           /* counts the pushes that were corked, and wraps */
 	uint32_t generation; /* of the fences that output waits for (reply_fences.h F3) */

@@ -400,8 +400,6 @@ poll_place(struct server *server, const struct blocked_client_place *place)
 
 /* ---- timeouts, and waits that others end ---- */
 
-#define TIMEOUTS_PER_TICK 32u /* each is a reply in this turn */
-
 static bool
 redirect_if_moved(struct server *server, struct blocked_client *t)
 {
@@ -421,7 +419,7 @@ sweep_clients(struct server *server)
 	struct blocked_clients *all = &server->blocked_clients;
 	unsigned seen = 0;
 	for (unsigned answered = 0;
-	     all->swept != NULL && seen < SWEEP_STEP && answered < TIMEOUTS_PER_TICK; seen++) {
+	     all->swept != NULL && seen < SWEEP_STEP && answered < turn_frames(server); seen++) {
 		struct blocked_client *t = all->swept;
 		all->swept = LIST_NEXT(t, link);
 		for (uint32_t i = 0; t->polls && i < t->place_count && !is_claimed(t); i++)
@@ -443,8 +441,8 @@ blocked_clients_tick(struct server *server, bool rounds)
 	serve_deferred(server);
 	if (LIST_EMPTY(&all->waiting))
 		return;
-	for (unsigned i = 0;
-	     i < TIMEOUTS_PER_TICK && (node = wheel_advance(&all->alarms, server->now_us)) != NULL;
+	for (unsigned i = 0; i < turn_frames(server) &&
+			     (node = wheel_advance(&all->alarms, server->now_us)) != NULL;
 	     i++) {
 		void *t = (char *)node - offsetof(struct blocked_client, alarm);
 		blocked_client_end(server, t, UNBLOCK_TIMEOUT);

@@ -1,5 +1,5 @@
-/* app/server/chain_table.c - a table doubles or halves. A new bucket is first written when its nodes
- * arrive, so not even clearing the array is done at once. */
+/* app/server/chain_table.c - a table doubles or halves. A new bucket is first written when its
+ * nodes arrive, so not even clearing the array is done at once. */
 #include "app/server/chain_table.h"
 
 #define MOVES_PER_CHANGE 16u /* buckets; a resize ends before the next one is due */

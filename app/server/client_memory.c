@@ -134,24 +134,35 @@ largest_stalled(const struct server *server)
 	return NULL;
 }
 
-/* A client that waits for the node is not stalled. The count of one that has become exempt, or has
- * ended its transaction, may be out of date. */
+/* A long argument arrives without changing the size of its buffer. */
+static bool
+is_active(struct server *server, struct session *s)
+{
+	if (server->hooks.moves == NULL || !server->hooks.moves(s))
+		return false;
+	s->active_ms = server->now_us / 1000;
+	return true;
+}
+
+/* The count of a client that has become exempt may be out of date. */
 static NOINLINE struct session *
 choose(struct server *server)
 {
-	bool over = client_memory_is_over(server);
-	struct session *s = over ? largest(server) : largest_stalled(server);
-	if (s == NULL)
-		return NULL;
-	bool stays = size_of(s) != s->counted_bytes || (!over && s->wait != WAIT_NONE);
-	client_memory_forget(server, s);
-	if (stays) {
+	for (unsigned i = 0; i < SWEEP_STEP; i++) {
+		bool over = client_memory_is_over(server);
+		struct session *s = over ? largest(server) : largest_stalled(server);
+		if (s == NULL)
+			break;
+		bool goes = size_of(s) == s->counted_bytes && (over || !is_active(server, s));
+		client_memory_forget(server, s);
+		if (goes) {
+			s->flags |= SESSION_CLOSE_NOW;
+			server->counters.evicted_clients++;
+			return s;
+		}
 		client_memory_count(server, s);
-		return NULL;
 	}
-	s->flags |= SESSION_CLOSE_NOW;
-	server->counters.evicted_clients++;
-	return s;
+	return NULL;
 }
 
 ALWAYS_INLINE struct session *

@@ -2,10 +2,10 @@
  *
  * Y1  A client's input, its output and its queued transaction each count from CLIENT_COUNTED_MIN
  *     bytes on. Replicas, migrations and clients with CLIENT NO-EVICT do not count.
- * Y2  While the sum over all members exceeds maxmemory-clients, the largest clients are evicted, and
- *     no key is. Sizes are compared by their powers of two.
- * Y3  While the node is short of pages and clients hold more than 1/16 of its capacity, those whose
- *     buffers have not changed for half a second are evicted too, the largest first.
+ * Y2  While the sum over all members exceeds maxmemory-clients, the largest clients are evicted,
+ *     and no key is. Sizes are compared by their powers of two.
+ * Y3  While the node is short of pages and clients hold more than 1/16 of its capacity, those that
+ *     have neither sent nor read for 0.5 to 1 s are evicted too, the largest first.
  */
 #pragma once
 #include <stdatomic.h>

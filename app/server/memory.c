@@ -442,6 +442,20 @@ memory_delays(struct server *server, const struct call *call)
 	return owes && argument_bytes(call) >= SMALL_WRITE;
 }
 
+/* Nothing is copied for a call that only reads, or is about to be refused. */
+bool
+memory_awaits_copy(struct server *server, const struct call *call)
+{
+	keyspace_select(server->keys, call->session->db);
+	if (call->queues || !keyspace_has_long_string(server->keys, &call->key) ||
+	    call->command->string_end(call, 0) == 0 || server_is_replica(server))
+		return false;
+	if (is_over(server) &&
+	    !(may_evict(server) && evict_is_possible(server->keys, policy_of(server))))
+		return false;
+	return !keyspace_unshare(server->keys, &call->key);
+}
+
 static void
 flush(struct server *server, void (*flush_keys)(struct keyspace *ks, size_t other_bytes))
 {

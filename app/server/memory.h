@@ -53,9 +53,12 @@ uint64_t memory_not_counted(const struct server *server);
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
-/* The first returns whether any write may have to wait (V3), and the second whether this one has. */
+/* The first returns whether any write may have to wait (V3), and the second whether this one
+ * has. */
 bool memory_is_behind(const struct server *server);
 bool memory_delays(struct server *server, const struct call *call);
+/* Returns whether a write into a string has to wait for a copy of it (keyspace_unshare()). */
+bool memory_awaits_copy(struct server *server, const struct call *call);
 /* These delete the keys of all databases, or of the selected one, at once; their memory is freed in
  * steps. Call them inside a barrier. */
 void memory_flush(struct server *server);

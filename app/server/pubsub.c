@@ -6,8 +6,7 @@
 #include "app/server/pubsub_internal.h"
 #include "app/server/redirect.h"
 
-#define ENDS_PER_STEP    128u /* subscriptions of sessions that have ended */
-#define NOTICES_PER_STEP 32u  /* of lost slots; each may need a frame */
+#define ENDS_PER_STEP 128u /* subscriptions of sessions that have ended */
 
 void
 pubsub_init(struct server *server)
@@ -18,7 +17,7 @@ pubsub_init(struct server *server)
 	TAILQ_INIT(&p->to_flush);
 	TAILQ_INIT(&p->left);
 	TAILQ_INIT(&p->left_for_barrier);
-	STAILQ_INIT(&p->queue);
+	TAILQ_INIT(&p->queue);
 }
 
 static struct listener *
@@ -258,7 +257,7 @@ dismiss_one(struct server *server, const struct chain_table *channels)
 static bool
 leave_lost_slots(struct server *server)
 {
-	uint32_t held = keyspace_locks_held(server->keys), steps = NOTICES_PER_STEP;
+	uint32_t held = keyspace_locks_held(server->keys), steps = turn_frames(server);
 	while (steps > 0 && server->pubsub.slots_to_check > 0) {
 		uint16_t slot = (uint16_t)(server->pubsub.slots_to_check - 1);
 		const struct chain_table *channels = channels_of(server, CHANNEL_SHARD, slot);

@@ -47,6 +47,7 @@ TAILQ_HEAD(listener_list, listener);
 
 struct pubsub { /* of a group */
 	_Atomic bool is_used;
+	_Atomic uint32_t congested; /* a bit for each member */
 	_Atomic uint64_t counts[CHANNEL_KIND_COUNT];
 };
 
@@ -62,10 +63,10 @@ struct pubsub_member {
 	uint32_t slots_to_check; /* this round has yet to look for lost slots below this one */
 	bool is_behind;          /* pubsub_tick() has stopped at the end of its step */
 	bool plain;              /* pubsub_set_plain() */
-	STAILQ_HEAD(, queued_message) queue; /* N4 */
-	uint32_t queued;
-	uint64_t last_queued;        /* the number of the newest message */
-	struct subscription *cursor; /* that gets the oldest message next */
+	TAILQ_HEAD(message_list, queued_message) queue; /* N4 */
+	uint64_t queued;                                /* in units of work for one listener */
+	uint64_t last_queued;                           /* the number of the newest message */
+	struct subscription *cursor;                    /* that gets the oldest message next */
 };
 
 /* A target of hooks.publish: the other nodes of the cluster, or of our shard. */
@@ -89,7 +90,7 @@ struct session *pubsub_next_to_flush(struct server *server);
 /* N4. These write the queued messages for one session, and for all. */
 void pubsub_complete(struct server *server, const struct session *session);
 void pubsub_complete_all(struct server *server);
-/* Returns whether so many are queued that publishers should wait. */
+/* Returns whether some member has queued so many that publishers should wait. */
 bool pubsub_is_congested(const struct server *server);
 /* Messages are plain if they do not depend on the keys, and so need no fence. Hooks may ask. */
 void pubsub_set_plain(struct server *server, bool plain);

@@ -16,6 +16,7 @@ struct channel {                /* of one member */
 	TAILQ_ENTRY(channel) of_patterns;
 	struct subscription_list subscriptions;
 	uint32_t len, count; /* count: of subscriptions */
+	uint32_t queued;     /* messages for it */
 	uint16_t slot;
 	uint8_t kind;
 	uint8_t name[];

@@ -1,4 +1,5 @@
-/* app/server/pubsub_send.c - writes messages to listeners, at once or from a queue (pubsub.h N4). */
+/* app/server/pubsub_send.c - writes messages to listeners, at once or from a queue (pubsub.h
+ * N4). */
 #include "app/server/pubsub_internal.h"
 
 #include <string.h>
@@ -9,14 +10,13 @@
 #include "proto/base/crc16.h"
 #include "proto/base/glob.h"
 
-#define AT_ONCE_UNITS      64u  /* a message that is more work is queued */
-#define LISTENERS_PER_TURN 32u  /* each needs a frame */
-#define QUEUE_CONGESTED    64u  /* messages */
-#define QUEUE_MAX          256u /* beyond it the oldest message is written to all at once */
+#define AT_ONCE_UNITS   64u   /* a message that is more work is queued */
+#define QUEUE_CONGESTED 256u  /* units of work for one listener */
+#define QUEUE_MAX       4096u /* beyond it the oldest message is written to all at once */
 
 struct queued_message {
-	STAILQ_ENTRY(queued_message) link;
-	const struct channel *to; /* NULL: it has lost its last listener */
+	TAILQ_ENTRY(queued_message) link;
+	struct channel *to; /* NULL: it has lost its last listener */
 	uint64_t number;
 	bool plain;
 	struct span channel, text; /* these point into bytes */
@@ -123,11 +123,14 @@ static void
 write_queued(struct server *server, struct listener *l, const struct channel *known)
 {
 	struct pubsub_member *p = &server->pubsub;
-	const struct queued_message *m;
+	const struct queued_message *m, *first = NULL;
 	bool was_plain = p->plain;
-	STAILQ_FOREACH (m, &p->queue, link) {
+	for (m = TAILQ_LAST(&p->queue, message_list); m != NULL && m->number > l->heard;
+	     m = TAILQ_PREV(m, message_list, link))
+		first = m;
+	for (m = first; m != NULL; m = TAILQ_NEXT(m, link)) {
 		p->plain = m->plain;
-		if (m->number > l->heard && m->to != NULL &&
+		if (m->to != NULL &&
 		    (m->to == known || subscription_find(server, l, m->to) != NULL))
 			write_message(server, l, m->to, m->channel, m->text);
 	}
@@ -136,12 +139,22 @@ write_queued(struct server *server, struct listener *l, const struct channel *kn
 }
 
 static void
+set_queued(struct server *server, uint64_t units)
+{
+	if ((units >= QUEUE_CONGESTED) != (server->pubsub.queued >= QUEUE_CONGESTED))
+		atomic_fetch_xor(&server->group->pubsub.congested, UINT32_C(1) << server->member);
+	server->pubsub.queued = units;
+}
+
+static void
 drop_oldest(struct server *server)
 {
 	struct pubsub_member *p = &server->pubsub;
-	struct queued_message *m = STAILQ_FIRST(&p->queue), *next = STAILQ_NEXT(m, link);
-	STAILQ_REMOVE_HEAD(&p->queue, link);
-	p->queued--;
+	struct queued_message *m = TAILQ_FIRST(&p->queue), *next = TAILQ_NEXT(m, link);
+	TAILQ_REMOVE(&p->queue, m, link);
+	set_queued(server, p->queued - units_of(m->text));
+	if (m->to != NULL)
+		m->to->queued--;
 	server->allocator->release(server->allocator, m, sizeof(*m) + m->channel.len + m->text.len);
 	p->cursor = next != NULL && next->to != NULL ? LIST_FIRST(&next->to->subscriptions) : NULL;
 }
@@ -158,7 +171,7 @@ advance(struct server *server)
 		return false;
 	}
 	p->cursor = LIST_NEXT(s, of_channel);
-	bool lacks = s->listener->heard < STAILQ_FIRST(&p->queue)->number;
+	bool lacks = s->listener->heard < TAILQ_FIRST(&p->queue)->number;
 	if (lacks)
 		write_queued(server, s->listener, s->channel);
 	return lacks;
@@ -168,7 +181,7 @@ void
 pubsub_send_queued(struct server *server)
 {
 	for (unsigned steps = 0, served = 0;
-	     server->pubsub.queued > 0 && served < LISTENERS_PER_TURN; steps++) {
+	     server->pubsub.queued > 0 && served < turn_frames(server); steps++) {
 		if (turn_is_spent(server) && (served > 0 || steps >= SWEEP_STEP))
 			return;
 		served += advance(server);
@@ -176,9 +189,9 @@ pubsub_send_queued(struct server *server)
 }
 
 static void
-shorten_queue(struct server *server, uint32_t messages)
+shorten_queue(struct server *server, uint64_t units)
 {
-	while (server->pubsub.queued > messages)
+	while (server->pubsub.queued > units)
 		advance(server);
 }
 
@@ -200,7 +213,7 @@ pubsub_complete(struct server *server, const struct session *session)
 ALWAYS_INLINE bool
 pubsub_is_congested(const struct server *server)
 {
-	return server->pubsub.queued >= QUEUE_CONGESTED;
+	return atomic_load_explicit(&server->group->pubsub.congested, memory_order_relaxed) != 0;
 }
 
 void
@@ -209,9 +222,9 @@ pubsub_forget_queued(struct server *server, const struct subscription *s)
 	struct queued_message *m;
 	if (server->pubsub.cursor == s)
 		server->pubsub.cursor = LIST_NEXT(s, of_channel);
-	if (s->channel->count > 1)
+	if (s->channel->count > 1 || s->channel->queued == 0)
 		return;
-	STAILQ_FOREACH (m, &server->pubsub.queue, link)
+	TAILQ_FOREACH (m, &server->pubsub.queue, link)
 		if (m->to == s->channel)
 			m->to = NULL;
 }
@@ -226,7 +239,7 @@ copy_to(uint8_t *at, struct span bytes)
 
 /* Returns false if there is no memory. */
 static bool
-enqueue(struct server *server, const struct channel *c, struct span channel, struct span text)
+enqueue(struct server *server, struct channel *c, struct span channel, struct span text)
 {
 	struct pubsub_member *p = &server->pubsub;
 	shorten_queue(server, QUEUE_MAX - 1);
@@ -237,17 +250,18 @@ enqueue(struct server *server, const struct channel *c, struct span channel, str
 	*m = (struct queued_message){.to = c, .number = ++p->last_queued, .plain = p->plain};
 	m->channel = copy_to(m->bytes, channel);
 	m->text = copy_to(m->bytes + channel.len, text);
-	STAILQ_INSERT_TAIL(&p->queue, m, link);
-	if (p->queued++ == 0)
+	TAILQ_INSERT_TAIL(&p->queue, m, link);
+	if (p->queued == 0)
 		p->cursor = LIST_FIRST(&c->subscriptions);
+	c->queued++;
+	set_queued(server, p->queued + units_of(text));
 	return true;
 }
 
 /* ---- all listeners ---- */
 
 static void
-write_to_listeners(struct server *server, const struct channel *c, struct span channel,
-		   struct span text)
+write_to_listeners(struct server *server, struct channel *c, struct span channel, struct span text)
 {
 	const struct subscription *s;
 	if (c->count > 1 && c->count * units_of(text) > AT_ONCE_UNITS &&
@@ -268,7 +282,7 @@ reach(struct server *server, const struct server *member, enum channel_kind kind
 {
 	struct span channel = {key->at, key->len};
 	int64_t count = channels_of(member, kind, key->slot) != NULL;
-	const struct channel *c;
+	struct channel *c;
 	if (count > 0 && (member == server || keyspace_holds(server->keys, key->slot))) {
 		c = channel_find(member, kind, key);
 		count = c != NULL ? c->count : 0;

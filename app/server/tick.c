@@ -10,6 +10,7 @@
 #define SAMPLE_US         1000000 /* rates are told over one to two of it */
 #define EXPIRE_POLL_US    1000000 /* the wall clock, which keys expire by, may be set */
 #define EXPIRE_BUSY_US    1000    /* the same while more is due than a tick's budget allows */
+#define IDLE_SWEEP_US     1000    /* between steps; faster, the peers' ACKs would come in floods */
 #define RETRY_US          100     /* for work that has found a slot busy */
 #define EXPIRE_LAZY_US    10000   /* ... and few of the keys that were looked at are over */
 #define EXPIRE_WORTH      32u     /* keys with a time that may be looked at for each that is over */
@@ -28,7 +29,8 @@ sweep_idle_sessions(struct server *server)
 	uint64_t limit_ms = (uint64_t)server->config.timeout_s * 1000;
 	uint64_t now_ms = server->now_us / 1000;
 	struct session *session;
-	for (unsigned i = 0; i < SWEEP_STEP && (session = sweep_next(server, SWEEP_IDLE)) != NULL;
+	for (unsigned i = 0, closed = 0; i < SWEEP_STEP && closed < turn_frames(server) &&
+					 (session = sweep_next(server, SWEEP_IDLE)) != NULL;
 	     i++) {
 		if (limit_ms == 0 || session->wait >= WAIT_KEY ||
 		    (session->flags & NEVER_IDLE) != 0 ||
@@ -40,6 +42,7 @@ sweep_idle_sessions(struct server *server)
 		}
 		session->flags |= SESSION_CLOSE_NOW;
 		server->wants |= SERVER_WANT_SWEEP;
+		closed++;
 	}
 }
 
@@ -174,8 +177,7 @@ uint64_t
 server_next_at(const struct server *server)
 {
 	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys) ||
-	    tracking_wants_tick(server) || server->has_garbage || pubsub_wants_tick(server) ||
-	    sweep_is_under_way(server, SWEEP_IDLE))
+	    tracking_wants_tick(server) || server->has_garbage || pubsub_wants_tick(server))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 ||
@@ -183,6 +185,8 @@ server_next_at(const struct server *server)
 		      allocator_overdrawn(server->data) > 0;
 	if (rounds && server->active_expire_at_us < at)
 		at = server->active_expire_at_us;
+	if (sweep_is_under_way(server, SWEEP_IDLE))
+		at = sooner(at, server->now_us + IDLE_SWEEP_US);
 	at = server->retry_at_us < at ? server->retry_at_us : at;
 	return expire_at < at ? expire_at : at;
 }

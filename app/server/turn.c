@@ -1,5 +1,5 @@
-/* app/server/turn.c - counts units and time. Most readings of the clock are made for other purposes,
- * and passed in. */
+/* app/server/turn.c - counts units and time. Most readings of the clock are made for other
+ * purposes, and passed in. */
 #include "app/server/turn.h"
 
 #include <string.h>
@@ -7,7 +7,9 @@
 #include "app/server/server_internal.h"
 #include "proto/base/compiler.h"
 
-#define CALL_NOTED_US 10u /* a quicker call is not named as the cause of a stall */
+#define STEP_FRAMES        16u
+#define STEP_FRAMES_BEHIND 2u
+#define CALL_NOTED_US      10u /* a quicker call is not named as the cause of a stall */
 
 static ALWAYS_INLINE uint64_t
 units_so_far(const struct server *server)
@@ -63,6 +65,18 @@ turn_is_spent(const struct server *server)
 {
 	const struct turn *t = &server->turn;
 	return t->ticks > t->share.ticks || units_so_far(server) >= t->share.units;
+}
+
+ALWAYS_INLINE unsigned
+turn_frames(const struct server *server)
+{
+	return server->turn.wire_is_behind ? STEP_FRAMES_BEHIND : STEP_FRAMES;
+}
+
+ALWAYS_INLINE void
+turn_note_wire(struct server *server, bool is_behind)
+{
+	server->turn.wire_is_behind = is_behind;
 }
 
 /* What happens in the middle of a script is booked with the script. */

@@ -3,8 +3,8 @@
  * U1  A turn has three *shares*: for commands, for housekeeping and for transmission. So none of
  *     them can starve another. A share ends after SHARE_UNITS of work or SHARE_US, whichever comes
  *     first. A unit is a command, a key or bucket visited, a frame, or a KB copied.
- * U2  Work that can be large is done in steps, and asks turn_is_spent() between them. Its first step
- *     is always taken, and the rest resumes in later turns. A turn stays below TURN_UNITS.
+ * U2  Work that can be large is done in steps, and asks turn_is_spent() between them. Its first
+ *     step is always taken, and the rest resumes in later turns. A turn stays below TURN_UNITS.
  * U3  A command is never interrupted. Once the share is spent, only short commands begin, unless no
  *     other kind has run in this turn (turn_is_full()).
  * U4  A turn of LONG_TURN_US or more is a *stall*, and is recorded (stats/stalls.h).
@@ -55,6 +55,7 @@ struct turn {
 	uint64_t began_units, began_ticks;
 	uint64_t ticks;           /* when the last phase ended */
 	uint64_t most_units;      /* of one turn, since CONFIG RESETSTAT */
+	bool wire_is_behind;      /* frames wait to be received or sent */
 	bool ran_long_call;       /* one that is not short */
 	struct turn_call slowest; /* ticks 0: none */
 	uint64_t phase_ticks[PHASE_COUNT];
@@ -69,6 +70,10 @@ void turn_end_share(struct server *server, struct turn_share outer);
 void turn_spend(struct server *server, uint64_t units);
 /* It reads no clock, and goes by the end of the last phase. */
 bool turn_is_spent(const struct server *server);
+/* Returns to how many clients a step of housekeeping may send something. They are fewer while the
+ * wire is behind, because requests and replies would queue behind their frames. */
+unsigned turn_frames(const struct server *server);
+void turn_note_wire(struct server *server, bool is_behind);
 /* These book the time since the end of the last phase. The first reads the clock. */
 void turn_mark(struct server *server, enum turn_phase phase);
 void turn_mark_at(struct server *server, enum turn_phase phase, uint64_t ticks);

@@ -169,8 +169,9 @@ void keyspace_count_changes(struct keyspace *ks, int64_t more);
 /* Makes the key a string of len bytes, and returns them for the caller to write. Old bytes and the
  * expiry are kept, new bytes are zero. Returns NULL if there is no memory. */
 uint8_t *keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t now_ms);
-/* Returns false if keyspace_resize() would have to copy a long string, because a snapshot or a reply
- * refers to it. defrag_step() then makes that copy piece by piece, so ask again later. */
+bool keyspace_has_long_string(struct keyspace *ks, const struct key *key);
+/* Returns false if keyspace_resize() would have to copy such a string, because a snapshot or a
+ * reply refers to it. defrag_step() then makes that copy piece by piece, so ask again later. */
 bool keyspace_unshare(struct keyspace *ks, const struct key *key);
 /* Sets the key's expire time, or removes it with 0. Returns KEY_OK, KEY_ABSENT (also if the key had
  * expired) or KEY_FULL. */

@@ -79,14 +79,18 @@ copy_for_writer(struct keyspace *ks, const struct key *key, const struct entry *
 }
 
 bool
+keyspace_has_long_string(struct keyspace *ks, const struct key *key)
+{
+	const struct entry *e = keyspace_find(ks, key, 0);
+	return e != NULL && entry_blob(e) != NULL && entry_blob(e)->len >= LONG_STRING;
+}
+
+bool
 keyspace_unshare(struct keyspace *ks, const struct key *key)
 {
 	const struct entry *e = keyspace_find(ks, key, 0);
-	const struct blob *blob = e != NULL ? entry_blob(e) : NULL;
-	if (blob == NULL || blob->len < LONG_STRING)
-		return true;
 	keyspace_edit(ks, key); /* a snapshot takes its reference now */
-	if (!references_are_shared(&blob->references))
+	if (!references_are_shared(&entry_blob(e)->references))
 		return true;
 	uint32_t held = ks->held_count;
 	bool waits = !keyspace_lock(ks, LOCK_DEFRAG, 0) || ks->shared->copy.from != NULL ||

@@ -1,7 +1,8 @@
 """Prints the longest wait of a small GET in each scenario of tests/lab/stalls.py, beside Valkey 9.1.
 
 A wait is the CPU time that the serving thread uses between the request and its reply. A real-time
-probe on that thread's core measures it, so other processes do not count. The node is on a tap.
+probe on that thread's core measures it, so other processes do not count. The node is on a tap,
+with hugepages.
 """
 import argparse
 import contextlib
@@ -16,13 +17,14 @@ import time
 from collections.abc import Iterator
 from multiprocessing.connection import Connection as Pipe
 
-from lab import NODE_IP, PORT, Connection, Node, RedisServer, stalls, stock
+from lab import NODE_IP, PORT, Connection, Hugepages, Node, RedisServer, stalls, stock
 from lab.measure.header import print_header
 from lab.network import isolate
 
 PEER = "valkey-9.1"
 SERVER_CORE, CLIENT_CORE = 1, 0
 PAUSE_S = 0.0001
+MEMORY_MB = 1024
 GOAL_MS = 1.0
 
 Server = tuple[tuple[str, int], pathlib.Path]  # its address, and its serving thread in /proc
@@ -31,7 +33,9 @@ Server = tuple[tuple[str, int], pathlib.Path]  # its address, and its serving th
 @contextlib.contextmanager
 def pollis(*options: str) -> Iterator[Server]:
     os.environ["POLLIS_LCORES"] = f"0@{CLIENT_CORE},1@{SERVER_CORE}"
-    with Node(*options) as node:
+    argv = ["--in-memory" if word == "--no-huge" else word
+            for word in Node(*options, memory=MEMORY_MB).command()]
+    with Hugepages(MEMORY_MB), Node(command=lambda _: argv) as node:
         assert node.process
         threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
         yield (NODE_IP, PORT), next(thread for thread in threads
@@ -54,7 +58,7 @@ def probe(server: Server, pipe: Pipe) -> None:
     os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
     schedstat, longest = os.open(server[1] / "schedstat", os.O_RDONLY), 0
     with Connection(server[0], stalls.ANSWER_S) as link:
-        link.call("GET", "probe")
+        link.call("PING")
         pipe.recv()
         pipe.send("begun")
         while not pipe.poll():

@@ -65,7 +65,10 @@ def client_of(build: str, *options: str) -> Iterator[Connection | None]:
     with contextlib.ExitStack() as stack:
         try:
             stack.enter_context(NodeOf(build, *options))
-        except AssertionError:
+        except AssertionError as error:
+            if "ended at start" not in str(error):
+                raise
+            print("this build refuses", *options)
             yield None
             return
         yield stack.enter_context(Connection((NODE_IP, PORT), 20))

@@ -7,6 +7,7 @@ import contextlib
 import pathlib
 import re
 import signal
+import time
 
 import pytest
 import redis
@@ -291,3 +292,17 @@ def test_a_replica_that_its_primary_outgrows_keeps_its_keys(tmp_path):
             primary.flushall()
             primary.set("key", 1)
             wait_until(lambda: r.dbsize() == 1, "the replica follows again", 60)
+
+
+@pytest.mark.long
+def test_a_slow_upload_to_a_full_cache_is_not_evicted():
+    with small_node() as node, Connection((NODE_IP, PORT), 20) as link:
+        fill(node.redis())
+        node.redis().config_set("maxmemory-policy", "allkeys-lru")
+        link.socket.sendall(b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n" % (20 * MB))
+        for number in range(40):
+            link.socket.sendall(b"x" * (MB // 2))
+            repeat(node.redis(), 50, f"'set', 'more{number}:' .. i, ('x'):rep(10000)")
+            time.sleep(0.1)
+        link.socket.sendall(b"\r\n")
+        assert link.receive() == b"OK"

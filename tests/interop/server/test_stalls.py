@@ -1,7 +1,7 @@
 """No turn of a data lcore grows with the data, and one that is long anyway names its cause."""
 import pytest
 
-from lab import NODE_IP, PORT, Node, stalls, wait_until
+from lab import NODE_IP, PORT, Node, Refusal, stalls, wait_until
 
 ADDRESS = (NODE_IP, PORT)
 IN_EVERY_RUN = ("set_8_mb_in_full_cache", "flushall_with_blocked_client", "publish_to_subscribers")
@@ -44,3 +44,33 @@ def test_a_stall_is_logged_with_its_phase_command_and_client():
         slow = [entry[3][0] for entry in stage.call("SLOWLOG", "GET") if entry[2] >= 500000]
         assert slow == [b"DEBUG"] and stage.call("LATENCY", "LATEST")[0][0] == b"command"
         wait_until(lambda: "had a turn of" in node.log(), "the log has it")
+
+
+def test_an_inline_command_behind_a_spent_turn_keeps_its_arguments():
+    with Node(*stalls.OPTIONS), stalls.Stage(ADDRESS) as stage:
+        sleep = b"*3\r\n$5\r\nDEBUG\r\n$5\r\nSLEEP\r\n$5\r\n0.002\r\n"
+        stage.admin.socket.sendall(2 * sleep + b'EVAL "return ARGV[1]" 0 "a b"\r\n')
+        assert [stage.admin.receive() for _ in range(3)] == [b"OK", b"OK", b"a b"]
+
+
+@pytest.mark.long
+@pytest.mark.shapes("three")
+def test_a_parked_client_is_closed_at_its_soft_limit():
+    with Node(*stalls.OPTIONS, "--client-output-buffer-limit", "normal 0 1mb 0"), \
+            stalls.Stage(ADDRESS) as stage:
+        stage.fill(50000)
+        stage.call("SETRANGE", "long", 30 << 20, "x")
+        stage.connect().send(("GET", "long"), *[("KEYS", "none*")] * 4000)
+        wait_until(lambda: stage.field("client_output_buffer_limit_disconnections"), "it is closed")
+
+
+@pytest.mark.long
+def test_a_refused_write_copies_no_string():
+    with Node(*stalls.OPTIONS), stalls.Stage(ADDRESS) as stage:
+        stage.call("SETRANGE", "long", 30 << 20, "x")
+        stage.call("CONFIG", "SET", "maxmemory", "20mb")
+        stage.connect().send(("GET", "long"))
+        wait_until(lambda: stage.field("keyspace_hits"), "a reply refers to the string")
+        with pytest.raises(Refusal, match="OOM"):
+            stage.call("APPEND", "long", "x")
+        assert stage.field("used_memory") < 45 << 20

@@ -1,5 +1,5 @@
-/* tests/unit/app/ipc/test_messages.c - what goes in comes out in order, from several senders and over
- * blocks; and all memory is given back. */
+/* tests/unit/app/ipc/test_messages.c - what goes in comes out in order, from several senders and
+ * over blocks; and all memory is given back. */
 #include "app/ipc/messages.h"
 
 #include <string.h>

@@ -400,7 +400,7 @@ START_TEST(stream_waits_at_a_busy_slot_and_then_takes_the_barrier)
 	hold_slot(reader, "b");
 	for (unsigned tries = 0; !lcore.sync->applier.needs_barrier; tries++) {
 		ck_assert_uint_le(tries, 10);
-		lcore.server->now_us += 20000;
+		lcore.server->now_us = 1 + tries * 10000;
 		apply();
 		ck_assert_uint_eq(stream_end(&repl.stream), first);
 		ck_assert_str_eq(say(fixture, "EXISTS a c"), ":1\r\n");

@@ -127,7 +127,25 @@ static void
 take_undrawn_steps(void)
 {
 	static const char *const lines[] = {"GEORADIUSBYMEMBER {t}z a 9 km STORE {t}near",
-					    "MOVE {t}a 1", "SWAPDB 0 1", "FLUSHDB"};
+					    "XADD {t}x 1-1 f v",
+					    "XADD {t}x 2-1 f v",
+					    "XADD {t}x 3-1 f v",
+					    "XADD {t}x 4-1 f v",
+					    "XGROUP CREATE {t}x g 0",
+					    "XREADGROUP GROUP g c STREAMS {t}x >",
+					    "XCLAIM {t}x g d 0 1-1",
+					    "XAUTOCLAIM {t}x g e 0 0",
+					    "XNACK {t}x g FAIL IDS 1 2-1",
+					    "XIDMPRECORD {t}x p i 1-1",
+					    "XACK {t}x g 1-1",
+					    "XACKDEL {t}x g IDS 1 2-1",
+					    "XDELEX {t}x IDS 1 3-1",
+					    "XDEL {t}x 4-1",
+					    "XSETID {t}x 9-1",
+					    "MOVE {t}a 1",
+					    "SWAPDB 0 1",
+					    "FLUSHDB",
+					    "FLUSHALL"};
 	take_step_of("ZADD {t}z 1 a 2 b", (struct span){0});
 	struct blob *dump =
 		rdb_value_dump(primary->data, keyspace_find(primary->keys, &talker.call.key, 0),
@@ -179,7 +197,9 @@ START_TEST(every_write_survives_the_failure_of_each_allocation)
 	take_undrawn_steps();
 	for (unsigned step = 0; step < STEPS_MAX && first_missing() != NULL; step++) {
 		server_set_time(primary, primary->unix_ms + prng_below(&prng, 20), step);
-		random_line(line, &prng);
+		do
+			random_line(line, &prng);
+		while (strncmp(line, "FLUSH", 5) == 0);
 		session_fixture_identify(&talker, line);
 		take_step(step % 2 == 0);
 	}

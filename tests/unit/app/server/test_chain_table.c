@@ -1,5 +1,5 @@
-/* tests/unit/app/server/test_chain_table.c - every node is found while the table is resized, and few
- * move at once. */
+/* tests/unit/app/server/test_chain_table.c - every node is found while the table is resized, and
+ * few move at once. */
 #include "app/server/chain_table.h"
 
 #include "proto/base/prng.h"

@@ -8,9 +8,10 @@
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
-#define MEMBERS        2
-#define KEYS           2000
-#define SLACK          8192 /* below maxmemory: a credit does not matter to a server that is alone */
+#define MEMBERS 2
+#define KEYS    2000
+/* below maxmemory: a credit does not matter to a server that is alone */
+#define SLACK          8192
 #define OOM            "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 #define EVICT_TURN_MAX (SHARE_UNITS / EVICT_UNITS)
 #define TURNS_MAX      1000

@@ -1,5 +1,5 @@
-/* tests/unit/app/store/test_keyspace_steps.c - tables that shrink, slots that are dropped and strings
- * that are copied, all in steps and while other walks are under way. */
+/* tests/unit/app/store/test_keyspace_steps.c - tables that shrink, slots that are dropped and
+ * strings that are copied, all in steps and while other walks are under way. */
 #include <string.h>
 
 #include "app/store/blob.h"
