@@ -76,7 +76,8 @@ def node_shape(request, monkeypatch):
 @pytest.fixture(autouse=True)
 def few_drivers(request, monkeypatch):
     """Tests of operations and long tests start their nodes with all drivers, as users do."""
-    if "operations/" not in request.node.nodeid and not request.node.get_closest_marker("long"):
+    if "operations/" not in request.node.nodeid and not any(
+            map(request.node.get_closest_marker, ("long", "all_drivers"))):
         monkeypatch.setenv(drivers.SWITCH, "1")
 
 

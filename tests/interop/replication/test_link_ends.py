@@ -151,6 +151,7 @@ def full_syncs(client):
         check(client.info("replication")[name] == 1, name)
 
 
+@pytest.mark.all_drivers  # the node must see a later mount
 def test_each_end_of_the_link_is_counted_under_its_own_name():
     with tempfile.TemporaryDirectory() as home:
         folder = os.path.join(home, "dir")

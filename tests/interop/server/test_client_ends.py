@@ -62,7 +62,7 @@ def test_each_end_of_a_connection_is_counted_by_its_reason():
         client = lab.redis()
         for name, way in WAYS.items():
             before = ends(client)
-            check(before.keys() == WAYS.keys() | {"client_end_unconfirmed"}, f"fields: {sorted(before)}")
+            check(before.keys() == WAYS.keys() | {"client_end_unconfirmed", "client_end_evicted"}, f"fields: {sorted(before)}")
             way(client)
             wait_until(lambda: ends(client) != before, f"{name} is counted", every=0.01)
             after = ends(client)

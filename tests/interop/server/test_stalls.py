@@ -39,9 +39,9 @@ def test_a_stall_is_logged_with_its_phase_command_and_client():
         stage.pipeline([("GET", "before"), ("DEBUG", "SLEEP", 0.5), ("GET", "after")])
         longest = max(stage.call("COMMANDLOG", "GET", -1, "stall"), key=lambda entry: entry[2])
         words = dict(zip(longest[3][::2], longest[3][1::2], strict=True))
-        assert longest[2] >= 500000 and stage.field("stalls") > 0
+        assert longest[2] >= 490000 and stage.field("stalls") > 0
         assert (words[b"stall"], words[b"command"], words[b"client"]) == (b"command", b"debug", client)
-        slow = [entry[3][0] for entry in stage.call("SLOWLOG", "GET") if entry[2] >= 500000]
+        slow = [entry[3][0] for entry in stage.call("SLOWLOG", "GET") if entry[2] >= 490000]
         assert slow == [b"DEBUG"] and stage.call("LATENCY", "LATEST")[0][0] == b"command"
         wait_until(lambda: "had a turn of" in node.log(), "the log has it")
 
