@@ -6,6 +6,8 @@ import socket
 import shutil
 import tempfile
 
+import pytest
+
 from lab import KERNEL_IP, NODE_IP, PORT, Node, check, run, wait_until
 from lab.fake_primary import HISTORY, MARK, PRIMARY_PORT, Primary, rdb, string, text
 

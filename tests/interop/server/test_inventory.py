@@ -45,6 +45,7 @@ OUR_FIELDS = {
         "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections",
     "work that was dropped for lack of memory, where a stock node aborts": "keyspace_events_dropped slave_expires_dropped",
     "the node's memory is fixed, and malloc() is not": "mem_capacity mem_overdraft_size mem_overdraft_used",
+    "a turn has a budget of work": "stalls turn_units_budget turn_units_peak",
     "simple scripts can run without Lua": "short_script_fallbacks short_script_runs",
     "denials by ACL, as Redis 7.2 counts them":
         "acl_access_denied_auth acl_access_denied_channel acl_access_denied_cmd acl_access_denied_key",
