@@ -43,5 +43,5 @@ struct chain_node *chain_table_next(const struct chain_table *t, const struct ch
 void chain_table_clear(struct chain_table *t, struct allocator *a);
 
 #define CHAIN_FOREACH(n, t)                                                                        \
-	for (struct chain_node *n = chain_table_next(t, NULL); (n) != NULL;                        \
+	for (struct chain_node * (n) = chain_table_next(t, NULL); (n) != NULL;                     \
 	     (n) = chain_table_next(t, n))

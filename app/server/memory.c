@@ -16,7 +16,7 @@
 #define VICTIMS_PER_CLOCK  8u
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
-#define MOVES_OWED_MAX     (16 * CALL_MOVES_MAX) /* beyond it small writes wait too */
+#define MOVES_OWED_MAX     (UINT64_C(1) << 18) /* beyond it small writes wait too */
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
 
 #define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */

@@ -954,6 +954,7 @@ sampled_memory(const struct allocator *a, const struct tree *t, bool blobs, uint
 	for (uint64_t i = 0; i < samples; i++) {
 		struct tree_cursor c;
 		tree_seek(t, i * items + items / 2, &c);
+		ASSERT(c.levels > 0);
 		const struct tree_node *leaf = c.at[0].node;
 		size_t size = a->usable(a, leaf->size) + (blobs ? blobs_memory(a, leaf) : 0);
 		bytes += size * items / leaf->count;
