@@ -9,7 +9,8 @@
 #include "proto/base/assert.h"
 
 #define SPINS         100 /* polls before an lcore on a shared core sleeps */
-#define DOUBLINGS_MAX 6u  /* of the time for which lcores wait */
+#define YIELD_US      50u
+#define DOUBLINGS_MAX 6u /* of the time for which lcores wait */
 
 enum { FREE, WAITING, STOPPED };
 
@@ -112,8 +113,9 @@ check_in(struct barrier *barrier, unsigned self)
 {
 	if (atomic_load_explicit(&barrier->late, memory_order_relaxed) & 1u << self)
 		atomic_fetch_and(&barrier->late, ~(1u << self));
-	if (some_are_late(barrier) && barrier->shares_cores)
-		relax_sleep_briefly();
+	unsigned late = atomic_load_explicit(&barrier->late, memory_order_relaxed);
+	if (late != 0 && barrier->shares_cores)
+		relax_sleep(&barrier->late, late, YIELD_US);
 	return !some_are_late(barrier);
 }
 
