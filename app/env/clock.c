@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 
 /* If the thread is interrupted between reading the two clocks, the result is wrong by that time
  * until the next second. So both are read several times, and the fastest reading is used. */
@@ -58,4 +59,16 @@ clock_sync(struct clock *clock)
 	struct sample now = sample_clocks(CLOCK_REALTIME);
 	int64_t offset_us = now.ns / 1000 - (int64_t)clock_at_us(clock, now.tsc);
 	atomic_store_explicit(&clock->unix_offset_us, offset_us, memory_order_relaxed);
+}
+
+ALWAYS_INLINE uint64_t
+clock_ticks(void)
+{
+	return rte_rdtsc();
+}
+
+uint64_t
+clock_ticks_per_us(void)
+{
+	return (rte_get_tsc_hz() + 500000) / 1000000;
 }

@@ -24,6 +24,10 @@ struct clock {
 /* For start-up: sleeps for 20 ms to measure the TSC's frequency. */
 void clock_init(struct clock *clock);
 void clock_sync(struct clock *clock);
+/* The TSC and its nominal rate. What a node decides by ticks must use these and not rte_rdtsc(),
+ * because the simulator replaces them. */
+uint64_t clock_ticks(void);
+uint64_t clock_ticks_per_us(void);
 
 static inline uint64_t
 clock_at_us(const struct clock *clock, uint64_t tsc)

@@ -7,16 +7,17 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include <rte_cycles.h>
 #include <rte_eal.h>
 #include <rte_malloc.h>
 #include <rte_memory.h>
+
+#include "app/env/clock.h"
 
 void
 machine_probe(struct machine *machine)
 {
 	struct utsname name;
-	*machine = (struct machine){.ticks_per_us = (rte_get_tsc_hz() + 500000) / 1000000};
+	*machine = (struct machine){.ticks_per_us = clock_ticks_per_us()};
 	if (uname(&name) == 0)
 		snprintf(machine->os, sizeof(machine->os), "%.64s %.64s %.64s", name.sysname,
 			 name.release, name.machine);

@@ -10,11 +10,11 @@
 
 #include <stdio.h>
 
-#include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_malloc.h>
 #include <rte_ring_elem.h>
 
+#include "app/env/clock.h"
 #include "proto/base/assert.h"
 
 #define MAIL_AHEAD 8 /* mails taken from a ring at once: each dequeue writes a shared cache line */
@@ -96,11 +96,11 @@ ordered_time(void)
 {
 #ifdef __aarch64__
 	__asm__ volatile("dsb ishld; isb" ::: "memory");
-	uint64_t now = rte_rdtsc();
+	uint64_t now = clock_ticks();
 	__asm__ volatile("isb" ::: "memory");
 	return now;
 #else
-	return rte_rdtsc();
+	return clock_ticks();
 #endif
 }
 

@@ -3,7 +3,6 @@
 #include "app/lcore/data.h"
 #include "app/repl/replica/sync.h"
 
-#include <rte_cycles.h>
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
 
@@ -35,7 +34,7 @@ static unsigned
 booked(struct data_lcore *d, enum turn_phase phase, unsigned work)
 {
 	if (work > 0)
-		turn_mark_at(d->server, phase, rte_rdtsc());
+		turn_mark_at(d->server, phase, clock_ticks());
 	return work;
 }
 
@@ -63,12 +62,12 @@ serve_older_commands(struct data_lcore *d, uint64_t *now_us)
 static unsigned
 receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t *now_us)
 {
-	uint64_t before = rte_rdtsc();
+	uint64_t before = clock_ticks();
 	uint16_t received = wire_receive(d->wire, d->index, frames, DATA_BURST, *now_us);
 	uint16_t n = received;
 	turn_note_wire(d->server, received >= DATA_BURST / 2 || d->has_unsent);
 	if (n > 0) {
-		uint64_t after = rte_rdtsc();
+		uint64_t after = clock_ticks();
 		counter_add(&d->counters.rx_cycles, after - before);
 		*now_us = clock_at_us(d->clock, after);
 		mark_at(d, PHASE_RECEIVE, after);
@@ -121,11 +120,11 @@ send_frames(struct data_lcore *d, struct rte_mbuf **frames, uint16_t n, uint64_t
 		impair_push(d->tx_impair, frames, n, now_us);
 		n = impair_pop(d->tx_impair, frames, DATA_BURST, now_us);
 	}
-	uint64_t before = rte_rdtsc();
+	uint64_t before = clock_ticks();
 	wire_send(d->wire, d->index, frames, n);
 	if (n == 0)
 		return;
-	uint64_t after = rte_rdtsc();
+	uint64_t after = clock_ticks();
 	counter_add(&d->counters.tx_cycles, after - before);
 	d->sends_slowly =
 		(after - before) * DATA_BURST * LONG_TURN_US > n * d->long_cycles * SHARE_US;
@@ -282,7 +281,7 @@ data_wake_others(void *data_lcore)
 static void
 leave_barrier(struct data_lcore *d)
 {
-	uint64_t cycles = rte_rdtsc() - d->stopped_others_at;
+	uint64_t cycles = clock_ticks() - d->stopped_others_at;
 	barrier_leave(d->serve.of.barrier, d->index);
 	counter_add(&d->counters.standstill_cycles, cycles);
 	if (preempt_none())
@@ -306,7 +305,7 @@ meet(struct data_lcore *d, uint64_t now_us)
 		return true;
 	data_wake_others(d);
 	bool entered = barrier_enter(barrier, d->index);
-	d->stopped_others_at = rte_rdtsc();
+	d->stopped_others_at = clock_ticks();
 	mark_at(d, PHASE_BARRIER, d->stopped_others_at);
 	if (!entered)
 		return true;
@@ -404,7 +403,7 @@ data_stop_others(void *data_lcore)
 			break;
 		process_events(d, server_is_busy(d->server));
 	}
-	d->stopped_others_at = rte_rdtsc();
+	d->stopped_others_at = clock_ticks();
 	if (d->repl.node != NULL)
 		repl_flush_all(d->repl.node);
 }
@@ -612,11 +611,11 @@ work_is_waiting(void *data_lcore)
 static void
 rest(struct data_lcore *d)
 {
-	uint64_t started = rte_rdtsc();
+	uint64_t started = clock_ticks();
 	uint64_t now_us = clock_now_us(d->clock), at = next_at(d, now_us);
 	d->sleeps_until_us = at;
 	idle_wait(d->idle, at > now_us ? at - now_us : 0, work_is_waiting, d);
-	counter_add(&d->counters.idle_cycles, rte_rdtsc() - started);
+	counter_add(&d->counters.idle_cycles, clock_ticks() - started);
 }
 
 static uint64_t
@@ -631,7 +630,7 @@ static void
 account_snapshot(struct data_lcore *d, uint64_t cycles)
 {
 	uint64_t wire = cycles_in_driver(d);
-	uint64_t own = cycles - (wire - d->wire_cycles), limit = rte_get_tsc_hz() * 16 / 1000000;
+	uint64_t own = cycles - (wire - d->wire_cycles), limit = 16 * clock_ticks_per_us();
 	unsigned step = 0;
 	bool first = d->wire_cycles == 0;
 	d->wire_cycles = d->persist.share != NULL ? wire : 0;
@@ -666,7 +665,7 @@ note_stall(struct data_lcore *d, uint64_t started, uint64_t cycles, bool busy)
 	if (preempted && !busy)
 		return;
 	const char *phase = stall_note(d->server, started + cycles, preempted);
-	uint64_t ms = cycles / (rte_get_tsc_hz() / 1000);
+	uint64_t ms = cycles / (1000 * clock_ticks_per_us());
 	if (ms < DATA_LOGGED_MS || server_now_us(d->server) < d->stall_log_at_us)
 		return;
 	d->stall_log_at_us = server_now_us(d->server) + DATA_STALL_LOG_US;
@@ -679,7 +678,7 @@ note_stall(struct data_lcore *d, uint64_t started, uint64_t cycles, bool busy)
 static void
 account(struct data_lcore *d, uint64_t started, uint64_t in_driver, bool busy)
 {
-	uint64_t cycles = rte_rdtsc() - started;
+	uint64_t cycles = clock_ticks() - started;
 	counter_add(&d->counters.turns, 1);
 	if (unlikely(d->persist.share != NULL || d->wire_cycles != 0))
 		account_snapshot(d, cycles);
@@ -697,7 +696,7 @@ void
 data_turn(struct data_lcore *d)
 {
 	preempt_watch();
-	uint64_t started = rte_rdtsc(), in_driver = cycles_in_driver(d);
+	uint64_t started = clock_ticks(), in_driver = cycles_in_driver(d);
 	uint64_t now_us = clock_at_us(d->clock, started);
 	turn_begin(d->server, started);
 

@@ -208,12 +208,6 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 }
 
 static uint64_t
-read_ticks(void)
-{
-	return rte_rdtsc();
-}
-
-static uint64_t
 wall_us(void *data_lcore)
 {
 	const struct data_lcore *d = data_lcore;
@@ -281,8 +275,8 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 			  .receive = serve_catch_up,
 			  .open_reply = serve_open_reply,
 			  .publisher = &d->serve,
-			  .ticks = read_ticks,
-			  .ticks_per_us = (rte_get_tsc_hz() + 500000) / 1000000,
+			  .ticks = clock_ticks,
+			  .ticks_per_us = clock_ticks_per_us(),
 			  .wall_us = wall_us,
 			  .sleep_us = sleep_us,
 			  .process_id = (uint32_t)getpid()},
@@ -352,7 +346,7 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	d->node = node;
 	d->wire = &node->wire;
 	d->clock = &node->clock;
-	d->long_cycles = rte_get_tsc_hz() / 1000000 * LONG_TURN_US;
+	d->long_cycles = clock_ticks_per_us() * LONG_TURN_US;
 	d->idle = &node->data_idles[i];
 	d->idles = node->data_idles;
 	d->lcores = node->data_count;

@@ -27,7 +27,7 @@ stress_programs += program
 alias_target('stress', stress_programs)
 if dpdk.found() and get_option('b_sanitize') != 'thread'
   test('stress/mail',
-    executable('stress_mail', 'mail.c', '../../app/ipc/mail.c', '../../app/env/idle.c', include_directories: root,
+    executable('stress_mail', 'mail.c', '../../app/ipc/mail.c', '../../app/env/clock.c', '../../app/env/idle.c', include_directories: root,
       dependencies: [dpdk, proto_dep, dependency('threads')], c_args: dpdk_args),
     suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 60)
 endif

@@ -7,6 +7,7 @@
  */
 #include "tests/sim/node/env.h"
 
+#include <liblzf/lzf.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,16 +19,19 @@
 #include "app/env/secret.h"
 #include "app/ipc/relax.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "tests/sim/node/disk.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 
-#define CLOCKS_MAX  16
-#define UNIX_US     1700000000000000ll /* the wall clock when a simulation begins */
-#define WAKE_US_MAX 20                 /* at most so long does a sleeping lcore take to wake up */
-#define LONG_US     5000               /* an lcore that sleeps longer waits for others */
-#define NAP_US      100
-#define PREEMPT_US  1000
+#define CLOCKS_MAX   16
+#define UNIX_US      1700000000000000ll /* the wall clock when a simulation begins */
+#define WAKE_US_MAX  20                 /* at most so long does a sleeping lcore take to wake up */
+#define LONG_US      5000               /* an lcore that sleeps longer waits for others */
+#define NAP_US       100
+#define PREEMPT_US   1000
+#define TICKS_PER_US 10
+#define LZF_FRAME    (260 * 1024) /* the stack frame of lzf_compress(), and some more */
 
 static struct {
 	bool verbose;
@@ -97,12 +101,19 @@ clock_sync(struct clock *clock)
 		     UNIX_US + (int64_t)scheduler_now_us() - (int64_t)clock_now_us(clock));
 }
 
+/* Each reading takes a tick, so that a limit of time is also reached while a task runs. */
 uint64_t
-env_ticks(void)
+clock_ticks(void)
 {
-	uint64_t now = scheduler_now_us() * ENV_TICKS_PER_US;
+	uint64_t now = scheduler_now_us() * TICKS_PER_US;
 	env.ticks = env.ticks < now ? now : env.ticks + 1;
 	return env.ticks;
+}
+
+uint64_t
+clock_ticks_per_us(void)
+{
+	return TICKS_PER_US;
 }
 
 bool
@@ -265,6 +276,26 @@ secret_fill(void *at, size_t size)
 		bytes[i] = (uint8_t)scheduler_random(256);
 	return 0;
 }
+
+static NOINLINE __attribute__((no_sanitize_address)) void
+clear_stack(void)
+{
+	uint8_t frame[LZF_FRAME];
+	explicit_bzero(frame, sizeof(frame));
+}
+
+/* liblzf leaves its hash table on the stack uninitialised. Its output is always valid, but the
+ * length depends on what the stack held before. */
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
+__typeof__(lzf_compress) __real_lzf_compress, __wrap_lzf_compress;
+
+unsigned
+__wrap_lzf_compress(const void *in, unsigned in_size, void *out, unsigned out_size)
+{
+	clear_stack();
+	return __real_lzf_compress(in, in_size, out, out_size);
+}
+/* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
 
 /* ---- the log, as part of the story ---- */
 

@@ -12,10 +12,6 @@ void env_begin(bool verbose);
 void env_tell_time(void);
 /* Lets a clock that has just been started gain so many microseconds in each millisecond. */
 void env_set_clock_error(const struct clock *clock, int error);
-/* For server_hooks.ticks: the virtual time, and each reading takes a tick, so that what has a limit
- * of time reaches it within a task's turn, too. */
-#define ENV_TICKS_PER_US 10
-uint64_t env_ticks(void);
 /* Wakes the lcore that sleeps on idle at that time, or earlier. */
 void env_wake(struct idle *idle, uint64_t at_us);
 /* The next time that this lcore is about to sleep for long, it stops right before it says so, until

@@ -182,11 +182,6 @@ host_boot(struct host *host)
 	configure(host);
 	if (node_create(&host->node, &host->config, &host->port, &lcores, error) < 0)
 		cannot(host, error);
-	for (unsigned i = 0; i < lcores.data_count; i++) {
-		struct server_hooks *hooks = &host->node.data[i]->server->hooks;
-		hooks->ticks = env_ticks;
-		hooks->ticks_per_us = ENV_TICKS_PER_US;
-	}
 	env_set_clock_error(&host->node.clock, host->shape.clock_error);
 	interleave_begin(host);
 	host->alive = true;

@@ -437,7 +437,7 @@ ticks_of_a_slow_script(void)
 	if (scheduler_self() == scripted->tasks[HOLDER] &&
 	    scripted->node.data[HOLDER - 1]->server->in_script)
 		scheduler_sleep(SCRIPT_US);
-	return env_ticks();
+	return clock_ticks();
 }
 
 /* Clients that wait for the script's slot get -BUSY when the script reaches the threshold. WATCH is

@@ -1,4 +1,5 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
+sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress', dependencies: [lcore_dep, jemalloc]) # env.c
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
     'disk.c', 'env.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'moves.c', 'nemesis.c',
@@ -6,7 +7,7 @@ sim_node = executable('sim_node',
     'volume.c', 'world.c'),
   link_args: '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit', # volume.h
   include_directories: root,
-  dependencies: [lcore_dep, jemalloc],
+  dependencies: sim_env,
   c_args: dpdk_args)
 # Single stories of one node and its lcores, told by hand.
 sim_lcores = executable('sim_lcores',
@@ -15,7 +16,7 @@ sim_lcores = executable('sim_lcores',
     'lcores_gather.c', 'lcores_limits.c', 'lcores_locks.c', 'lcores_park.c', 'lcores_pipeline.c',
     'lcores_primary.c', 'lcores_replica.c', 'net.c', 'scheduler.c'),
   include_directories: root,
-  dependencies: [lcore_dep, jemalloc],
+  dependencies: sim_env,
   c_args: dpdk_args)
 # One shard with sync-replication.
 sim_lossless = executable('sim_lossless',
@@ -24,7 +25,7 @@ sim_lossless = executable('sim_lossless',
   objects: sim_node.extract_objects('arena.c', 'book.c', 'caller.c', 'disk.c', 'env.c', 'host.c',
     'interleave.c', 'net.c', 'scheduler.c'),
   include_directories: root,
-  dependencies: [lcore_dep, history_dep, jemalloc],
+  dependencies: [sim_env, history_dep],
   c_args: dpdk_args)
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
