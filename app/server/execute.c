@@ -199,13 +199,11 @@ run_handler(struct server *server, struct call *call, struct resp_writer *w)
 	allocator_allow(server->allocator, before);
 }
 
-/* A replica would run all of a command that has run out of memory here, unless its handler has
- * said how far it came. */
+/* A replica would run all of a command that has exhausted the overdraft here. */
 static ALWAYS_INLINE void
 feed_outcome(struct server *server, const struct call *call, const char *error)
 {
-	if (__builtin_expect(error != NULL, false) && server->feed.args == 0 &&
-	    strcmp(error, ERROR_OOM) == 0)
+	if (__builtin_expect(error != NULL, false) && strcmp(error, ERROR_OOM) == 0)
 		server->feed.failed = true;
 	else
 		feed_call(server, call);
@@ -224,7 +222,6 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 	session->last_command = __builtin_expect(row < server->commands.row_count, true)
 					? call->command->name
 					: call_row_name(server, row);
-	server->feed.args = 0;
 	server->feed.by_handler = false;
 	bool notifies = __builtin_expect(server->notices.classes != 0, false);
 	if (notifies)

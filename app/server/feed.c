@@ -374,8 +374,7 @@ feed_call(struct server *server, const struct call *call)
 	if (!server->feed.on || effect == EFFECT_LATER)
 		return;
 	if (!by_key) {
-		feed_command(server, call->argv,
-			     server->feed.args != 0 ? server->feed.args : call->argc);
+		feed_command(server, call->argv, call->argc);
 		return;
 	}
 	struct span key = call->argv[call->command->first_key];

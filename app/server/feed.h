@@ -40,12 +40,7 @@ struct feed {
 	uint8_t split;    /* the kinds that stay outside the transaction under way */
 	uint8_t enclosed; /* the kinds that are inside it */
 	uint8_t unmarked; /* those inside ended ones; whoever takes the feed clears it */
-	/*
-	 * How many arguments of the running command took effect; 0: all. MSET may run out of memory
-	 * halfway.
-	 */
-	uint32_t args;
-	uint32_t db; /* the database that the bytes so far leave selected */
+	uint32_t db;      /* the database that the bytes so far leave selected */
 	uint8_t *at;
 	size_t len, size;
 	uint64_t commands; /* ever fed */

@@ -26,7 +26,7 @@
  * V8  A write, an EXEC or a script is refused whole if its arguments show that it is too large
  *     (room.h), or if the overdraft is nearly used up. Once admitted, it takes from the overdraft
  *     what the free pages cannot give, and waits for nothing. If even that fails after a change,
- *     replicas get exactly what was done, or a full sync (feed.h).
+ *     replicas get a full sync, unless the handler feeds its outcome itself (feed.h).
  * V9  While the overdraft is in use, the node's capacity is a further limit, so the data always has
  *     room to return. Passes of defrag.h move it back between commands. With more than 1/8 of it
  *     in use, large writes wait for a part of that work.

@@ -134,8 +134,6 @@ cmd_geoadd(struct server *server, struct call *call, struct resp_writer *w)
 		inner.argv = argv;
 		inner.argc = first + 2 * places;
 		cmd_zadd(server, &inner, w);
-		if (server->feed.args > 0) /* convert ZADD's count of arguments */
-			server->feed.args = first + (server->feed.args - first) / 2 * 3;
 	}
 	a->release(a, argv, words + (size_t)places * NUMBER_SIZE_MAX);
 }

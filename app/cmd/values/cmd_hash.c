@@ -142,8 +142,6 @@ put_fields(struct server *server, struct call *call, struct members *m, struct r
 		full = result == PUT_FULL;
 		added += result == PUT_NEW;
 		m->changed += !full;
-		if (full && m->changed > 0)
-			server->feed.args = i; /* replicate only the pairs before it */
 	}
 	if (!members_end(m, w))
 		return -1;

@@ -225,8 +225,6 @@ push(struct server *server, struct call *call, enum list_end end, bool make, str
 		return;
 	for (uint32_t i = 2; i < call->argc && !full; i++) {
 		full = !insert_at(&m, end == LIST_HEAD_END ? 0 : length(m.c), call->argv[i]);
-		if (full)
-			server->feed.args = i; /* replicate only the elements before it */
 	}
 	int64_t now = (int64_t)length(m.c);
 	if (!members_end(&m, w))

@@ -67,8 +67,6 @@ cmd_sadd(struct server *server, struct call *call, struct resp_writer *w)
 							m.c, call->argv[i], NO_VALUE);
 		full = result == PUT_FULL;
 		added += result == PUT_NEW;
-		if (full && added > 0)
-			server->feed.args = i; /* replicate only the members before it */
 	}
 	m.changed = (uint64_t)added;
 	if (!members_end(&m, w))

@@ -178,8 +178,6 @@ cmd_xdel(struct server *server, struct call *call, struct resp_writer *w)
 		stream_id_parse(call->argv[i], 0, &id);
 		result = stream_delete(members_allocator(&m), stream_of(m.c), id);
 		m.changed += result == PUT_OLD;
-		if (result == PUT_FULL)
-			server->feed.args = i; /* replicas get the IDs before it */
 	}
 	members_end(&m, w);
 	if (m.changed > 0)

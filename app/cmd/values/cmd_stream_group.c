@@ -245,8 +245,6 @@ cmd_xack(struct server *server, struct call *call, struct resp_writer *w)
 		stream_id_parse(call->argv[i], 0, &id);
 		result = pending_remove(members_allocator(&m), stream_of(m.c), &g, id);
 		m.changed += result == PUT_OLD;
-		if (result == PUT_FULL)
-			server->feed.args = i; /* replicas get the IDs before it */
 	}
 	m.quiet = true;
 	members_end(&m, w);

@@ -382,10 +382,8 @@ set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 	for (uint32_t i = 1; i < call->argc; i += 2) {
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
-		if (!put(server, call, &key, call->argv[i + 1], 0, w)) {
-			server->feed.args = i; /* replicate only the pairs before it */
+		if (!put(server, call, &key, call->argv[i + 1], 0, w))
 			return false;
-		}
 		if (server->notices.classes != 0)
 			notify_count_write(server, call->argv[i]);
 	}

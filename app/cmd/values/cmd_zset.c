@@ -245,8 +245,6 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 	for (uint32_t i = first; i < call->argc && fine; i += 2) {
 		bool parsed = double_parse(call->argv[i], &score);
 		fine = parsed && add_one(&m, o, call->argv[i + 1], score, w);
-		if (!fine && m.changed > 0)
-			server->feed.args = i; /* replicate only the members before it */
 	}
 	if (members_end(&m, w) && fine)
 		reply_added(o, w);
@@ -283,8 +281,6 @@ cmd_zrem(struct server *server, struct call *call, struct resp_writer *w)
 		enum put_result result =
 			zset_remove(members_allocator(&m), members_rules(&m), m.c, call->argv[i]);
 		full = result == PUT_FULL;
-		if (full)
-			server->feed.args = i;
 		removed += result == PUT_OLD;
 	}
 	m.changed = (uint64_t)removed;

@@ -176,8 +176,6 @@ remove_members(struct server *server, struct call *call, enum value_type type,
 		if (!collection_find(members_rules(&m), m.c, call->argv[i], &at))
 			continue;
 		full = !collection_remove(members_allocator(&m), members_rules(&m), m.c, &at);
-		if (full)
-			server->feed.args = i; /* replicate only the names before it */
 		removed += !full;
 	}
 	m.changed = (uint64_t)removed;
