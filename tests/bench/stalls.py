@@ -112,6 +112,7 @@ def main() -> int:
         misses += missed
         print(f"{scenario.name:32} {scenario.size * options.share:10.0f} {own:10.2f} {peer:10.2f}"
               + ("  MISSED" if missed else ""), flush=True)
+    print(f"{'NOT MET' if misses else 'ok'}: each wait is below {GOAL_MS:g} ms, or at most Valkey's")
     return 1 if misses else 0
 
 
