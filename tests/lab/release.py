@@ -26,6 +26,10 @@ OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*")
 FIELD_FORMAT = re.compile(r'(?:"|\\n)([a-z][a-z0-9]*_\w+):%|[":,]([a-z][a-z0-9_]*)=%')
 PARSED_OPTION = re.compile(r'(?:add_argument\(|\t\{|(?:cmp|find_word)\([^"]*)"--([a-z][\w-]*)"'
                            r'|\{"([a-z][\w-]*)", +\w+, +NULL')  # the latter is a row for getopt_long()
+DIRECTIVE_ROW = re.compile(r'\bDIRECTIVE\(\s*"([\w-]+)"')
+ALIAS_LIST = re.compile(r'\bALIAS\(([^)]*)\)')
+IGNORED_ROW = re.compile(r'\{"([\w-]+)",\s*NULL\s*\}')  # a text instead of NULL refuses the name
+FILE_KEYWORD = re.compile(r'strcasecmp\((?:name|line(?:\.|->)words), "([\w-]+)"\) == 0')
 PARSERS = {  # the sources that read a program's options, if the program is not its own source
     "app/pollis": ("app/main.c", "app/env/launch.c", "app/env/config_load.c"),
     "app/bench/pollis-bench": ("app/bench/options.c",),
@@ -133,10 +137,23 @@ def names_of_programs(tree: str, build: str) -> set[str]:
             for option in ("", *options_of(path))}
 
 
+def directives_in_sources(root: pathlib.Path) -> set[str]:
+    """Includes the hidden ones, the ignored ones, and those that only a file can have.
+
+    A tree without app/config has only directives that CONFIG GET shows.
+    """
+    table, parsers = ("".join(path.read_text() for name in names for path in root.glob(f"app/config/{name}"))
+                      for names in (("config_table.c",), ("config.c", "config_text.c")))
+    aliases = re.findall(r'"([\w-]+)"', "".join(ALIAS_LIST.findall(table)))
+    return {*DIRECTIVE_ROW.findall(table), *aliases, *IGNORED_ROW.findall(table),
+            *FILE_KEYWORD.findall(parsers)}
+
+
 def names_in_sources(tree: str) -> set[str]:
-    """What neither a fresh node nor a help text shows: INFO fields of passing states, and the
-    options and words that the programs really parse."""
-    root, names = pathlib.Path(tree), set[str]()
+    """What a fresh node or a help text may not show: directives, INFO fields of passing states,
+    and the options and words that the programs really parse."""
+    root = pathlib.Path(tree)
+    names = {f"source config {name}" for name in directives_in_sources(root)}
     for path in root.glob("app/**/*.c"):
         if "\\r\\n" in (text := path.read_text()):
             names |= {f"source field {field or part}" for field, part in FIELD_FORMAT.findall(text)}
@@ -152,8 +169,9 @@ def names_in_sources(tree: str) -> set[str]:
 
 
 def with_sources(seen: set[str], tree: str) -> set[str]:
-    """Adds names_in_sources(), without the fields that a running node has shown."""
+    """Adds names_in_sources(), without the fields and directives that a running node has shown."""
     shown = {f"source field {name.split()[-1]}" for name in seen if name.split()[0].endswith("info")}
+    shown |= {f"source {name}" for name in seen if name.startswith("config ")}
     return seen | (names_in_sources(tree) - shown)
 
 
