@@ -3,7 +3,7 @@ import abc
 import contextlib
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from lab.expect import check
 
@@ -57,3 +57,24 @@ class Background(threading.Thread, abc.ABC):
         if self.error is not None:
             raise AssertionError(f"the client {self.name} met {self.error!r}") from self.error
         return None
+
+
+class Repeating(Background):
+    """A Background whose turn is a function."""
+
+    def __init__(self, work: Callable[[], object]) -> None:
+        super().__init__(work.__name__)
+        self.work = work
+
+    def turn(self) -> None:
+        self.work()
+
+
+@contextlib.contextmanager
+def running(*clients: Background) -> Iterator[Callable[[], bool]]:
+    """Runs the clients during the block, which gets a function that says whether one has failed."""
+    with contextlib.ExitStack() as stack:
+        for client in clients:
+            client.start()
+            stack.callback(client.stop)
+        yield lambda: any(client.error is not None for client in clients)

@@ -45,6 +45,14 @@ def offload_off(interface: str, command: int) -> None:
         fcntl.ioctl(s, SIOCETHTOOL, request)
 
 
+def veth_for_node() -> None:
+    """Makes a veth pair: node0 for a Node's driver, and dtap0 for the kernel's stack."""
+    run("ip", "link", "add", "node0", "type", "veth", "peer", "name", "dtap0")
+    run("ip", "link", "set", "node0", "up")
+    for command in (ETHTOOL_STXCSUM, ETHTOOL_STSO, ETHTOOL_SGSO):
+        offload_off("dtap0", command)
+
+
 def take_down_on_signals() -> None:
     """Turns SIGTERM and SIGHUP into an exception, so that with-blocks clean up."""
     if threading.current_thread() is threading.main_thread():

@@ -1,8 +1,8 @@
 """What a replica holds while its link is down, or a whole sync is under way; and what it says of that."""
-import threading
 import time
 
 from twin import check, same_data, stays, story, wait_until
+from lab.background import Repeating, running
 
 
 def needs_whole_sync(a, x, size=50000):
@@ -84,21 +84,14 @@ def a_replica_that_is_reset_is_empty(a, x, _b, _c):
     """CLUSTER RESET at X while clients write to A: nothing of what is on its way comes back."""
     a.write(1000)
     same_data(a, x)
-    over = threading.Event()
 
     def write():
-        while not over.is_set():
-            a.write(500, size=1000)
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
+        a.write(500, size=1000)
+    with running(Repeating(write)):
         time.sleep(0.5)
         x.ask("CLUSTER", "RESET")
         wait_until(lambda: x.ask("DBSIZE") == 0, "X is empty", 5)
         stays(lambda: x.ask("DBSIZE") == 0 and x.leads(), "X is empty, and alone", 2)
-    finally:
-        over.set()
-        writer.join()
 
 
 @story("A X, B, C")

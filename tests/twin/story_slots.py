@@ -1,10 +1,10 @@
 """Slots and nodes that tools move about."""
 import signal
-import threading
 import time
 
 from clients import Application
 from twin import Refusal, agree, check, same_data, story, wait_until
+from lab.background import Repeating, running
 
 GIVEN_AWAY_S = 6  # a slot goes back and forth for so long
 
@@ -59,31 +59,25 @@ def marks_of_slots_outlive_their_node(x, a, _b):
 @story("X, A, B", quick=True)
 def no_key_stays_behind_in_a_slot_that_is_given_away(x, a, _b):
     """CLUSTER SETSLOT NODE gives a slot to A that is not marked as migrating, while a client sets and deletes a key of it: only when there is none."""
-    key, stopping, written = x.key("k"), [], []
+    key, written = x.key("k"), []
     slot = x.ask("CLUSTER", "KEYSLOT", key)
 
     def use():
-        with x.connect() as link:
-            while not stopping:
-                for words in (("SET", key, 1), ("DEL", key)):
-                    link.send(words)
-                    written.append(not isinstance(link.receive(), Refusal))
+        for words in (("SET", key, 1), ("DEL", key)):
+            link.send(words)
+            written.append(not isinstance(link.receive(), Refusal))
 
     def is_enough():
         return given > 20 and sum(written) > 100
-    client = threading.Thread(target=use)
-    client.start()
     given, until = 0, time.monotonic() + GIVEN_AWAY_S
     mine, its = x.id(), a.id()
-    with x.connect() as operator:
+    with x.connect() as link, x.connect() as operator, running(Repeating(use)):
         while time.monotonic() < until + (0 if is_enough() else 4 * GIVEN_AWAY_S):
             operator.send(("CLUSTER", "SETSLOT", slot, "NODE", its), ("CLUSTER", "COUNTKEYSINSLOT", slot), ("CLUSTER", "SETSLOT", slot, "NODE", mine))
             said, left, _ = [operator.receive() for _ in range(3)]
             given += said == b"OK"
             if said == b"OK" and left != 0:
                 break
-    stopping.append(True)
-    client.join()
     check(said != b"OK" or left == 0, f"the slot is given away with {left} key in it, after {given} times")
     check(is_enough(), f"given away {given} times, {sum(written)} writes")
 

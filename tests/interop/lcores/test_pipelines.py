@@ -9,6 +9,7 @@ import pytest
 import redis
 
 from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, became, check, drawn_from, say
+from lab.background import Repeating, running
 from lab.pipelines import FORMS, answers, check_same, encoded
 
 pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("two", "three", "queues")]
@@ -84,22 +85,9 @@ def check_wide(redis_server):
     check(ours == stock, f"commands of many arguments: {ours!r}, redis-server {stock!r}")
 
 
-def until(stop, errors, work):
-    def loop():
-        try:
-            while not stop.is_set():
-                work()
-        except Exception as e:  # pylint: disable=broad-except
-            errors.append(repr(e))
-            stop.set()
-    thread = threading.Thread(target=loop)
-    thread.start()
-    return thread
-
-
 def check_order(clients):
     """A queue names jobs that are there, and of two counters the one that is raised first is never behind."""
-    stop, errors, seen = threading.Event(), [], [0, 0]
+    seen = [0, 0]
     job = iter(range(10**9))
     producer, worker, counter, reader, pauser = clients
 
@@ -141,13 +129,9 @@ def check_order(clients):
         pauser.execute_command("CLIENT", "UNPAUSE")
         time.sleep(0.3)
 
-    threads = [until(stop, errors, work) for work in (produce, consume, count, read, pause)]
-    stop.wait(SECONDS)
-    became(lambda: errors or min(seen) > 100, 60)  # a busy machine needs longer
-    stop.set()
-    for t in threads:
-        t.join()
-    check(not errors, "; ".join(errors))
+    with running(*map(Repeating, (produce, consume, count, read, pause))) as failed:
+        time.sleep(SECONDS)
+        became(lambda: failed() or min(seen) > 100, 60)  # a busy machine needs longer
     check(min(seen) > 100, f"hardly anything was seen: {seen}")
 
 

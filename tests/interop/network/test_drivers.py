@@ -19,19 +19,11 @@ import subprocess
 import pytest
 
 from lab import BUILD, KERNEL_IP, NODE_IP, PORT, ROOT, Hugepages, Node, Processes, check, run, shape
-from lab.network import ETHTOOL_SGSO, ETHTOOL_STSO, ETHTOOL_STXCSUM, offload_off
+from lab.network import veth_for_node
 from lab.vhost import Link, generator_command, node_command
 
 PAIR_MB = 256
 HUGE_MB = 2 * PAIR_MB + 128
-
-
-def veth_pair(_):
-    """The node gets one end by packet socket, the kernel's stack the other."""
-    run("ip", "link", "add", "node0", "type", "veth", "peer", "name", "dtap0")
-    run("ip", "link", "set", "node0", "up")
-    for command in (ETHTOOL_STXCSUM, ETHTOOL_STSO, ETHTOOL_SGSO):
-        offload_off("dtap0", command)
 
 
 def check_log(log, driver, idle, queues=1):
@@ -113,12 +105,12 @@ def test_the_program_alone_serves_on_a_tap_and_a_file_overrides_its_profile():
 
 
 def test_net_af_packet_serves_the_kernel():
-    kernel_side(Node(device="net_af_packet0,iface=node0", prepare=veth_pair), "net_af_packet")
+    kernel_side(Node(device="net_af_packet0,iface=node0", prepare=lambda _: veth_for_node()), "net_af_packet")
 
 
 def test_net_af_xdp_of_an_old_dpdk_is_refused_without_hugepages():
     """With small pages that driver soon sends nothing. Newer ones must serve."""
-    node = Node(device="net_af_xdp0,iface=node0", prepare=veth_pair, memory=320)
+    node = Node(device="net_af_xdp0,iface=node0", prepare=lambda _: veth_for_node(), memory=320)
     version = run("pkg-config", "--modversion", "libdpdk").stdout
     if tuple(map(int, version.split(".")[:2])) >= (24, 7):
         with node as lab:

@@ -7,9 +7,8 @@ import contextlib
 import os
 import socket
 import struct
-import subprocess
 
-from lab import NODE_IP, PORT, Node, became, check, die_with_parent, run
+from lab import NODE_IP, PORT, Namespace, Node, Processes, became, check, run
 from lab.frames import ACK, IPV4_TYPE, PSH, SYN, TCP, arp, ether, ipv4, mac, tcp
 
 ARP_TYPE, TAG_TYPE, PRIORITY = 0x806, 0x8100, 5 << 13
@@ -82,23 +81,17 @@ class TaggingClient:
 @contextlib.contextmanager
 def redis_server():
     """In a namespace of its own, behind a pair of interfaces: the end here is called stock."""
-    name = f"pollis-s{os.getpid()}"
-    run("ip", "netns", "add", name)
-    server = None
+    space = Namespace(f"pollis-s{os.getpid()}")
     try:
-        run("ip", "link", "add", "stock", "type", "veth", "peer", "name", "far", "netns", name)
-        run("ip", "-n", name, "addr", "add", "10.77.1.2/24", "dev", "far")
-        run("ip", "-n", name, "link", "set", "far", "up")
+        run("ip", "link", "add", "stock", "type", "veth", "peer", "name", "far", "netns", space.name)
+        space.ip("addr", "add", "10.77.1.2/24", "dev", "far")
+        space.ip("link", "set", "far", "up")
         run("ip", "link", "set", "stock", "up")
-        server = subprocess.Popen(["ip", "netns", "exec", name, "redis-server", "--port", str(PORT), "--save", "", "--protected-mode", "no"],
-                                  stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent, cwd="/")
-        check(any("Ready to accept" in line for line in server.stdout), "redis-server does not start")
-        yield
+        with Processes(["ip", "netns", "exec", space.name]) as processes:
+            processes.serve("stock", ["redis-server", "--port", PORT, "--save", "", "--protected-mode", "no", "--dir", processes.folder])
+            yield
     finally:
-        if server is not None:
-            server.kill()
-            server.communicate()
-        run("ip", "netns", "del", name)
+        space.remove()
 
 
 def served(device, address, server, vlan=0):

@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from lab import BUILD, NODE_IP, PORT, ROOT, Hugepages, Node, check, run, shape
-from lab.network import ETHTOOL_STXCSUM, offload_off
+from lab import BUILD, NODE_IP, PORT, ROOT, Hugepages, Node, check, shape
+from lab.network import veth_for_node
 from lab.resp import Connection
 from lab.shared import HOST_IP, Host
 from lab.systemd_unit import Unit
@@ -64,9 +64,7 @@ def test_the_service_shares_an_interface():
 @pytest.mark.alone  # it reserves hugepages
 def test_the_service_uses_the_driver_net_af_xdp():
     def veth_pair(_):
-        run("ip", "link", "add", "node0", "type", "veth", "peer", "name", "dtap0")
-        run("ip", "link", "set", "node0", "up")
-        offload_off("dtap0", ETHTOOL_STXCSUM)
+        veth_for_node()
         check_that_it_is_needed("net_af_xdp.conf", config)
 
     config = prepare(f"ip {NODE_IP}/24", f"eal-args --lcores {shape().lcores()} --in-memory -m 320 "

@@ -9,7 +9,7 @@ import tempfile
 
 import redis
 
-from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, Refusal, check, die_with_parent, drawn_from, run, wait_until
+from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, Processes, RedisServer, Refusal, check, drawn_from, run, wait_until
 from lab.sync import HARMLESS, Draw, fill
 
 WRITES, BATCH = 6000, 50
@@ -19,21 +19,16 @@ STARTING = (redis.ConnectionError, redis.BusyLoadingError)
 class Stock:
     """redis-server as the one in question, with a file as the node has."""
 
-    def __init__(self, folder):
-        self.port, self.address = 7000, KERNEL_IP
-        self.file = write_file(folder, f"port {self.port}\nbind * -::*\n")
-        self.process = None
-        self.log_path = f"{folder}/log"
+    def __init__(self, processes):
+        self.port, self.address, self.processes = 7000, KERNEL_IP, processes
+        self.file = write_file(processes.folder, f"port {self.port}\nbind * -::*\n")
         self.start()
 
     def start(self):
-        with open(self.log_path, "w", encoding="utf-8") as log:
-            self.process = subprocess.Popen(["redis-server", self.file], stdout=log,
-                                            preexec_fn=die_with_parent)
+        self.process = self.processes.start("stock", ["redis-server", self.file])
 
     def log(self):
-        with open(self.log_path, encoding="utf-8") as f:
-            return f.read()
+        return self.processes.log(self.process)
 
     def end(self, how):
         self.process.send_signal(how)
@@ -206,12 +201,8 @@ def change_places(x, client, replica, port):
 
 def test_the_standalone_scenario_holds_for_redis_server():
     run("ip", "addr", "add", f"{KERNEL_IP}/32", "dev", "lo")
-    with tempfile.TemporaryDirectory() as folder:
-        stock = Stock(folder)
-        try:
-            day(stock, folder)
-        finally:
-            stock.end(signal.SIGKILL)
+    with Processes() as processes:
+        day(Stock(processes), processes.folder)
 
 
 def test_a_standalone_node_leads_restarts_and_follows():

@@ -1,12 +1,11 @@
 """Redis Sentinel looks after a redis-server and a node of ours, its replica: it makes the node the primary when the other dies, and gives that back."""
 import os
-import subprocess
 import tempfile
 import time
 
 import redis
 
-from lab import KERNEL_IP, NODE_IP, PORT, Node, check, die_with_parent, wait_until
+from lab import KERNEL_IP, NODE_IP, PORT, Node, Processes, check, wait_until
 
 STOCK_PORT, SENTINEL_PORT = 7001, 26379
 KEYS = 1000
@@ -16,9 +15,8 @@ STARTING = (redis.ConnectionError,)
 DOWN_AFTER_MS = 3000
 
 
-def server(folder: str, *options: str) -> "subprocess.Popen[bytes]":
-    return subprocess.Popen(["redis-server", *options, "--bind", KERNEL_IP, "--protected-mode", "no", "--dir", folder], stdout=subprocess.DEVNULL,
-                            preexec_fn=die_with_parent)
+def server(processes, name, *options):
+    return processes.start(name, ["redis-server", *options, "--bind", KERNEL_IP, "--protected-mode", "no", "--dir", processes.folder])
 
 
 def test_sentinel_promotes_the_node_and_demotes_it_again():
@@ -29,14 +27,14 @@ def test_sentinel_promotes_the_node_and_demotes_it_again():
         with open(watched, "w", encoding="ascii") as f:
             f.write(f"port {SENTINEL_PORT}\nsentinel monitor shop {KERNEL_IP} {STOCK_PORT} 1\nsentinel down-after-milliseconds shop {DOWN_AFTER_MS}\n"
                     f"sentinel failover-timeout shop 10000\nlogfile {log}\n")
-        with Node("--config", ours, memory=512) as lab:
-            stock = server(folder, "--port", str(STOCK_PORT), "--save", "")
+        with Node("--config", ours, memory=512) as lab, Processes() as processes:
+            stock = server(processes, "primary", "--port", STOCK_PORT, "--save", "")
             other, node = redis.Redis(KERNEL_IP, STOCK_PORT), lab.redis()
             sentinel = redis.Redis(KERNEL_IP, SENTINEL_PORT, decode_responses=True)
             wait_until(lambda: node.info("replication").get("master_link_status") == "up", "the node follows redis-server", 30, tolerate=STARTING)
             for n in range(KEYS):
                 other.set(f"key:{n}", n)
-            looks = server(folder, watched, "--sentinel")
+            server(processes, "sentinel", watched, "--sentinel")
             try:
                 wait_until(lambda: len(sentinel.sentinel_slaves("shop")) == 1, "Sentinel knows the node", 30, tolerate=STARTING)
                 time.sleep(2)  # it asks for INFO each second before it believes that a replica can take over
@@ -48,7 +46,7 @@ def test_sentinel_promotes_the_node_and_demotes_it_again():
                 wait_until(lambda: sentinel.sentinel_get_master_addr_by_name("shop") == (NODE_IP, PORT), "clients are told", 30, tolerate=STARTING)
 
                 # Sentinel would make it a replica, too, when it has looked at it for a while.
-                stock = server(folder, "--port", str(STOCK_PORT), "--save", "", "--replicaof", NODE_IP, str(PORT))
+                server(processes, "replica", "--port", STOCK_PORT, "--save", "", "--replicaof", NODE_IP, PORT)
                 wait_until(lambda: other.info("replication").get("master_link_status") == "up", "redis-server follows the node", 30, tolerate=STARTING)
                 wait_until(lambda: sentinel.sentinel_slaves("shop")[0]["master-link-status"] == "ok", "Sentinel has seen that", 30, tolerate=STARTING)
                 time.sleep(2)
@@ -60,7 +58,3 @@ def test_sentinel_promotes_the_node_and_demotes_it_again():
             except AssertionError as error:
                 events = [line for line in open(log, encoding="utf-8") if "saved on disk" not in line]
                 raise AssertionError(f"{error}; Sentinel's log ends:\n{''.join(events[-25:])}") from error
-            finally:
-                for process in (looks, stock):
-                    process.kill()
-                    process.wait()

@@ -1,35 +1,26 @@
 """A write that our replica cannot carry out begins a whole sync, with a reason. If that ends the same way, the primary is asked less and less often,
 and the replica keeps the data that it had, as of the write before. The write is one to a second database, which only the primary has."""
-import subprocess
+from lab import KERNEL_IP, Node, RedisServer, check, say, stays, wait_until
 
-import redis
-
-from lab import KERNEL_IP, Node, check, die_with_parent, say, stays, wait_until
-
-PRIMARY_PORT = 7000
 KEYS = 50
 SECONDS, ASKED_MAX = 6, 5  # after 0.2, 0.4, 0.8, 1.6 and 3.2 s
 
 
 def test_a_refused_write_keeps_the_old_data_and_syncs_back_off(tmp_path):
     with Node("--dir", str(tmp_path), "--databases", "1") as lab:  # what starts from now on is in its namespace
-        server = subprocess.Popen(["redis-server", "--port", str(PRIMARY_PORT), "--bind", KERNEL_IP, "--protected-mode", "no", "--save", "",
-                                   "--repl-diskless-sync-delay", "0"], stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
-        try:
-            run(lab.redis(), redis.Redis(host=KERNEL_IP, port=PRIMARY_PORT))
-        finally:
-            server.kill()
-            server.wait()
+        stock = RedisServer(str(tmp_path), "--bind", "127.0.0.1", KERNEL_IP, "--protected-mode", "no", "--dbfilename", "primary.rdb",
+                            "--repl-diskless-sync-delay", "0")
+        with stock as primary:
+            run(lab.redis(), primary, stock.port)
 
 
-def run(replica, primary):
+def run(replica, primary, port):
     def link():
         return replica.info("replication")
 
-    wait_until(primary.ping, "redis-server answers", 10, tolerate=(redis.ConnectionError,))
     for i in range(KEYS):
         primary.set(f"key:{i}", i)
-    check(say(replica, f"REPLICAOF {KERNEL_IP} {PRIMARY_PORT}") == b"OK", "REPLICAOF")
+    check(say(replica, f"REPLICAOF {KERNEL_IP} {port}") == b"OK", "REPLICAOF")
     wait_until(lambda: link().get("master_link_status") == "up", "the first whole sync", 20)
     before = primary.info("stats")["sync_full"]
     with primary.pipeline(transaction=False) as pipe:
