@@ -130,7 +130,7 @@ cmd_hrandfield(struct server *server, struct call *call, struct resp_writer *w)
 /* Stores the pairs from argv[2] on, and returns how many fields are new. On error it replies and
  * returns -1. */
 static int64_t
-put_fields(struct server *server, struct call *call, struct members *m, struct resp_writer *w)
+put_fields(struct call *call, struct members *m, struct resp_writer *w)
 {
 	int64_t added = 0;
 	bool full = false;
@@ -164,7 +164,7 @@ set_fields(struct server *server, struct call *call, struct resp_writer *w)
 	struct members m;
 	if (!hash_begin(server, call, pairs_of(call), &m, w))
 		return -1;
-	return put_fields(server, call, &m, w);
+	return put_fields(call, &m, w);
 }
 
 void
@@ -199,7 +199,7 @@ cmd_hsetnx(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 0);
 		return;
 	}
-	int64_t added = put_fields(server, call, &m, w);
+	int64_t added = put_fields(call, &m, w);
 	if (added >= 0)
 		resp_integer(w, added);
 }
