@@ -21,6 +21,8 @@
 /* The memory of a key besides its name and its contents. */
 #define KEY_BYTES_MIN        24u
 #define COLLECTION_BYTES_MIN 64u
+#define SCORE_BYTES_MIN      4u
+#define INTEGER_BYTES_MIN    1u /* of a member of an intset */
 
 void
 rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
@@ -359,18 +361,38 @@ note_file(struct rdb_keys *keys, enum rdb_event event)
 	}
 }
 
-/* A large sorted set has each short member in two trees. */
+/* A large sorted set has each short member in two trees. A packed one has its scores as text. */
 static uint64_t
-memory_of(const struct rdb_item *item, enum rdb_event event)
+memory_of_string(const struct rdb_keys *keys)
 {
+	const struct rdb_item *item = &keys->reader.item;
+	size_t len = item->bytes.len;
+	int64_t number;
+	if (item->type == RDB_TYPE_ZSET)
+		return keys->is_large && len <= ITEM_INLINE_MAX ? 2 * (len + SCORE_BYTES_MIN)
+								: len + SCORE_BYTES_MIN;
+	if (item->type == RDB_TYPE_ZSET_LISTPACK || item->type == RDB_TYPE_ZSET_ZIPLIST)
+		return len / 2;
+	if (item->type == RDB_TYPE_SET && item->bytes.at != NULL &&
+	    number_parse(item->bytes.at, len, &number))
+		return INTEGER_BYTES_MIN;
+	return len + 1;
+}
+
+static void
+estimate_memory(struct rdb_keys *keys, enum rdb_event event)
+{
+	const struct rdb_item *item = &keys->reader.item;
 	if (event == RDB_KEY)
-		return item->key.len +
-		       (item->type == RDB_TYPE_STRING ? KEY_BYTES_MIN : COLLECTION_BYTES_MIN);
-	if (event == RDB_STRING)
-		return item->type == RDB_TYPE_ZSET && item->bytes.len <= ITEM_INLINE_MAX
-			       ? 2 * (item->bytes.len + sizeof(double))
-			       : item->bytes.len + 1;
-	return event == RDB_ID ? item->bytes.len : 0;
+		keys->memory_needed +=
+			item->key.len +
+			(item->type == RDB_TYPE_STRING ? KEY_BYTES_MIN : COLLECTION_BYTES_MIN);
+	else if (event == RDB_COUNT)
+		keys->is_large = item->number > SMALL_MAX;
+	else if (event == RDB_STRING)
+		keys->memory_needed += memory_of_string(keys);
+	else if (event == RDB_ID)
+		keys->memory_needed += item->bytes.len;
 }
 
 static enum rdb_keys_refusal
@@ -450,7 +472,7 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 		if (event == RDB_MORE)
 			break;
 		if (keys->only_reads)
-			keys->memory_needed += memory_of(&keys->reader.item, event);
+			estimate_memory(keys, event);
 		refusal = take(keys, event);
 	}
 	return refusal;

@@ -48,6 +48,7 @@ struct rdb_keys {
 	 * barrier. */
 	bool only_reads;
 	uint64_t memory_needed; /* with only_reads: a low estimate for the keys so far, in bytes */
+	bool is_large;          /* with only_reads: the collection has more than SMALL_MAX items */
 	/* rdb_keys_read() returns after a step of less than a millisecond. That does not pay where
 	 * lcores share cores: they take as long to meet in the next barrier. */
 	bool in_steps;
