@@ -520,6 +520,21 @@ log_memory_full(struct data_lcore *d)
 		  keyspace_used(server_keys(d->server)));
 }
 
+static void
+check_maxmemory(struct data_lcore *d)
+{
+	uint64_t maxmemory = server_config(d->server)->maxmemory;
+	if (d->index != 1 || d->repl.node == NULL || maxmemory == d->checked_maxmemory)
+		return;
+	uint64_t capacity = d->repl.node->capacity;
+	d->checked_maxmemory = maxmemory;
+	if (capacity > 0 && maxmemory > capacity)
+		notes_add(&d->notes, NOTE_WARNING,
+			  "maxmemory is %lu MB, but the node has only %lu MB for keys, so "
+			  "maxmemory-policy applies earlier. Increase EAL memory (-m)",
+			  maxmemory >> 20, capacity >> 20);
+}
+
 /* Returns this lcore's share of the memory that keys may take, or SIZE_MAX while no limit is
  * known. */
 static size_t
@@ -537,6 +552,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 		return;
 	server_tick(d->server, SHARE_US);
 	log_memory_full(d);
+	check_maxmemory(d);
 	stack_set_keepalive(d->stack, server_config(d->server)->tcp_keepalive_s);
 	stack_limit_pins(d->stack, memory_share(d));
 	d->tick_at_us = now_us + DATA_TICK_US;

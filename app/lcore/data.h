@@ -114,6 +114,7 @@ struct data_lcore {
 	uint64_t sys_us, user_us;     /* data lcore 1: its CPU time at the last INFO */
 	struct stack_payload payload; /* what the server's counters include already */
 	bool full_logged;             /* the log was told that EAL's memory is used up */
+	uint64_t checked_maxmemory;   /* the last value that was compared with the capacity */
 	uint32_t link_came_up;        /* port_watch_came_up() at our last ARP announcement */
 	const struct machine *machine;
 	struct notes notes;

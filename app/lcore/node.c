@@ -571,10 +571,6 @@ share_out_memory(const struct local_node *node)
 	log_notice("memory: %zu MB for keys, with an overdraft of %zu MB; %u MB per data lcore are "
 		   "reserved for replies and replication: maxmemory %lu",
 		   capacity >> 20, overdraft >> 20, NODE_RESERVE >> 20, config->maxmemory);
-	if (config->maxmemory > most)
-		log_warning("maxmemory is %lu MB, but the node has only %zu MB for keys, so "
-			    "maxmemory-policy applies earlier. Increase EAL memory (-m)",
-			    config->maxmemory >> 20, most >> 20);
 }
 
 int

@@ -212,7 +212,11 @@ def test_a_node_loads_all_that_it_has_accepted(way):
 def test_a_maxmemory_above_the_capacity_is_logged():
     with small_node("--maxmemory", "1gb") as node:
         capacity = node.redis().info("memory")["mem_capacity"]
-        assert f"maxmemory is 1024 MB, but the node has only {capacity // MB} MB" in node.log()
+        warning = f"maxmemory is %d MB, but the node has only {capacity // MB} MB"
+        wait_until(lambda: warning % 1024 in node.log(), "the start warns")
+        node.redis().config_set("maxmemory", "2gb")
+        wait_until(lambda: warning % 2048 in node.log(), "CONFIG SET warns")
+        assert node.log().count("but the node has only") == 2
 
 
 def clients_that_do_not_read(r, connections, count):
