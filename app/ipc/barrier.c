@@ -81,6 +81,7 @@ barrier_init(struct barrier *barrier, unsigned count, bool shares_cores)
 	atomic_init(&barrier->late, 0);
 	atomic_init(&barrier->closed, 0);
 	atomic_init(&barrier->failures, 0);
+	atomic_init(&barrier->deadlines, 0);
 	atomic_init(&barrier->asked, 0);
 	for (unsigned i = 0; i < BARRIER_LCORES_MAX; i++) {
 		atomic_init(&barrier->at[i].state, FREE);
@@ -134,6 +135,7 @@ gives_up(struct barrier *barrier, unsigned self, unsigned spins)
 	if (atomic_compare_exchange_strong(&barrier->late, &none, late)) {
 		atomic_fetch_or(&barrier->closed, late);
 		atomic_fetch_add(&barrier->failures, 1);
+		atomic_fetch_add(&barrier->deadlines, 1);
 	}
 	return true;
 }

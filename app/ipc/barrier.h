@@ -12,7 +12,9 @@
  * A2  The first wait ends after BARRIER_SPINS, or after a sleep of BARRIER_SLEEP_US where lcores
  *     share cores. The lcores that have not come are then *late*, and nobody waits again until
  *     they have ended their turns. From that deadline on the barrier is *closed* for them: they
- *     begin only short commands, so none is late twice. Each further wait may last longer.
+ *     begin only short commands, so none is late twice. Each further wait may last longer. So
+ *     that a long script does not hold them up, this ends after barrier_closed_us(), which doubles
+ *     with each deadline that is missed.
  * A3  One actor at a time, in the order in which they asked: an lcore with short turns does not
  *     keep one with long turns from acting. So an lcore that has asked in vain has to withdraw if
  *     it does not need the barrier any more, or no later one can act.
@@ -31,6 +33,7 @@
 #define BARRIER_LCORES_MAX 16
 #define BARRIER_SPINS      6000 /* A2; 0.2 to 0.4 ms */
 #define BARRIER_SLEEP_US   1000
+#define BARRIER_CLOSED_US  5000 /* A2; before its first doubling */
 
 struct barrier {
 	unsigned count;
@@ -39,6 +42,7 @@ struct barrier {
 	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
 	_Atomic unsigned late, closed;       /* A2: a bit for each lcore */
 	_Atomic unsigned failures;           /* waits that have ended in vain for this actor */
+	_Atomic unsigned deadlines;          /* the same for all actors so far; it wraps */
 	_Atomic uint64_t asked;              /* requests so far */
 	struct {
 		_Alignas(64) _Atomic unsigned state;
@@ -77,6 +81,13 @@ barrier_is_closed(const struct barrier *barrier, unsigned self) /* A2 */
 {
 	return (atomic_load_explicit(&barrier->closed, memory_order_relaxed) & 1u << self) &&
 	       barrier_is_asked(barrier);
+}
+static inline uint64_t
+barrier_closed_us(const struct barrier *barrier) /* A2 */
+{
+	uint64_t us = BARRIER_CLOSED_US;
+	unsigned failures = atomic_load_explicit(&barrier->failures, memory_order_relaxed);
+	return failures < 32 ? us << failures : UINT64_MAX;
 }
 /* Every lcore calls barrier_visit() at each loop boundary; it costs one load when no lcore asks.
  * True: another lcore may have acted, and left us something to do. */

@@ -99,7 +99,7 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 		bool is_inline = source.at[client->taken] != '*';
 		bool once = is_parsed_once(serve, client, source);
 		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX ||
-		    (is_inline && client->in_group && !serve->has_inline))
+		    (is_inline && client->in_group && (once || !serve->has_inline)))
 			return PUMP_FULL;
 		struct call *call = &serve->calls[serve->count];
 		enum resp_status status = serve_parse(serve, client, source, call, command);

@@ -26,13 +26,26 @@
 #define SLEEP_SHARE      4u
 #define URGENT_TRIES_MAX 10u /* then it needs a barrier; a few are lost by chance on a hot slot */
 
+/* barrier.h A2. The time counts from the first command that the deadline has put off. */
+static NOINLINE bool
+stays_closed(struct serve *serve)
+{
+	unsigned deadline = atomic_load(&serve->of.barrier->deadlines);
+	uint64_t now_us = server_now_us(serve->of.server);
+	if (deadline != serve->closed_by) {
+		serve->closed_by = deadline;
+		serve->closed_at_us = now_us;
+	}
+	return elapsed(serve->closed_at_us, now_us) < barrier_closed_us(serve->of.barrier);
+}
+
 ALWAYS_INLINE bool
-serve_puts_off(const struct serve *serve, const struct call *call)
+serve_puts_off(struct serve *serve, const struct call *call)
 {
 	if (!call->admitted || command_is_short(call->command) || call->queues)
 		return false;
 	return (turn_is_full(serve->of.server) ||
-		barrier_is_closed(serve->of.barrier, serve->of.self)) &&
+		(barrier_is_closed(serve->of.barrier, serve->of.self) && stays_closed(serve))) &&
 	       !(call->session->flags & (SESSION_REPLICA | SESSION_MIGRATION)) &&
 	       !server_is_busy(serve->of.server);
 }

@@ -10,7 +10,7 @@
 bool serve_admit(struct serve *serve, struct client *client, const struct call *call,
 		 bool can_wait);
 /* Returns whether the call may take long, and so has to wait for a later turn. */
-bool serve_puts_off(const struct serve *serve, const struct call *call);
+bool serve_puts_off(struct serve *serve, const struct call *call);
 /* Parks a client that has more input, if the turn's share is spent. Returns whether it did. */
 bool serve_put_off_if_spent(struct serve *serve, struct client *client);
 void serve_park(struct serve *serve, struct client *client);

@@ -100,6 +100,8 @@ struct serve {
 	struct waiter_list queues[QUEUE_COUNT];
 	struct client_list parked; /* the longest waiting first */
 	uint32_t parked_count;
+	unsigned closed_by;         /* barrier.deadlines, when a command was last put off for it */
+	uint64_t closed_at_us;      /* when the first was put off for that deadline */
 	uint64_t parked_due_us;     /* when they are looked at again, at the latest */
 	bool some_left;             /* the client of a paused call may have left */
 	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */

@@ -1,9 +1,10 @@
 """Messages between lcores keep one order and little memory, and everyday commands stop no lcore."""
 import contextlib
+import time
 
 import pytest
 
-from lab import SHAPES, Node, wait_until
+from lab import SHAPES, Node, Refusal, wait_until
 from lab.lcores import one_connection_to_each_lcore
 
 MB = 1 << 20
@@ -77,3 +78,26 @@ def test_a_burst_of_80_mb_reaches_a_subscriber_without_a_limit(three):
     subscriber.call("SUBSCRIBE", "news")
     publisher.call("EVAL", f"for i = 1, 80 do redis.call('publish', 'news', ('x'):rep({MB} + i)) end", 0)
     assert [len(subscriber.receive()[2]) - MB for _ in range(80)] == list(range(1, 81))
+
+
+def test_a_barrier_that_waits_for_a_script_holds_up_no_other_lcore(three):
+    """Without the limit, the transaction would wait until the script is busy, and be refused."""
+    _, connect = three
+    scripter, asker, other = connect()
+    scripter.send(("EVAL", "while true do end", 1, "key"))
+    time.sleep(0.1)  # the sleeps make the overlap likely; the test also holds without it
+    other.send(("DEBUG", "SLEEP", 0.2))
+    time.sleep(0.1)
+    asker.send(("KEYS", "none"))
+    other.send(("MULTI",), ("INCR", "free"), ("EXEC",))
+    assert replies(other, 4)[3] == [1]
+    wait_until(lambda: other.call("SCRIPT", "KILL"), "the script is killed", tolerate=(Refusal,))
+
+
+def test_a_quoted_inline_command_behind_a_busy_slot_keeps_its_arguments(three):
+    admin, connect = three
+    scripter, writer, _ = connect()
+    scripter.send(("EVAL", "local t = os.clock() repeat until os.clock() > t + 0.2", 1, "k"))
+    time.sleep(0.05)
+    writer.socket.sendall(b'PING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\n1\r\nSET "j" "a b"\r\n')
+    assert replies(writer, 3) == [b"PONG", b"OK", b"OK"] and admin.get("j") == b"a b"

@@ -35,11 +35,17 @@ START_TEST(a_late_lcore_begins_only_short_commands)
 	struct conn *late = connect_to(1), *punctual = connect_to(2);
 	node.barrier.actor = 2;
 	node.barrier.closed = 1u << 1;
+	node.barrier.deadlines = 1;
 	ck_assert_str_eq(ask(late, "INCR n;SMEMBERS s;INCR n"), ":1\r\n");
 	ck_assert_str_eq(ask(punctual, "SMEMBERS s"), "*0\r\n");
 	node.barrier.actor = 0;
 	sleep_us(MS);
 	ck_assert_str_eq(peer_read(late), "*0\r\n:2\r\n");
+	node.barrier.actor = node.barrier.deadlines = 2;
+	ck_assert_str_eq(ask(late, "SMEMBERS s"), "");
+	sleep_us(BARRIER_CLOSED_US + MS);
+	ck_assert_str_eq(peer_read(late), "*0\r\n");
+	node.barrier.actor = 0;
 	node_close();
 }
 END_TEST
