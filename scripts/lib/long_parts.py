@@ -33,6 +33,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("upstream-cluster", r"upstream/.*-cluster\]"),
     Group("upstream", r"upstream/"),
     Group("simulators", r"(sim|model)/"),
+    Group("planted-races", r"planted/.*by_live_clusters.*-races\]"),
     Group("planted-live", r"planted/.*by_live_clusters"),
     Group("planted", r"planted/"),
     Group("cards", r"cards/"),
@@ -43,7 +44,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("platform-headers", r"test_platforms"),
     Group("live", r""),
 )
-OTHER_PARTS = ("lint", "shapes", "sanitized")  # they do not consist of tests that are marked long
+OTHER_PARTS = ("lint", "shapes", "sanitized", "unsanitized")  # their tests are not marked long
 PARTS = (*OTHER_PARTS, *(part for group in GROUPS for part in group.parts()))
 
 

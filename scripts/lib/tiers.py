@@ -167,7 +167,11 @@ class Run:
         if part == "lint":
             self.lint()
         elif part == "shapes":
-            self.live(part, "rotates")
+            self.live(part, "rotates and not long")
+        elif part == "unsanitized":
+            if self.build("release"):
+                self.suites("release", ONLY_SANITIZED_SUITES)
+            self.live(part, ONLY_SANITIZED)
         elif part != "sanitized":
             self.long_tests(part, "--part", part)
         elif self.build_without("asan", ALL_SUITES):

@@ -1,7 +1,10 @@
 """scripts/planted: every planted bug is found by the tests that its file names."""
+import pathlib
+
 import pytest
 
 from lab import run_script
+from planted_bug import read_bugs
 
 
 def test_planted_bugs_apply():
@@ -23,5 +26,9 @@ def test_planted_runner_tells_a_bug_from_none():
 @pytest.mark.long
 @pytest.mark.alone  # some bugs show only if clients write fast enough
 @pytest.mark.timeout(3600)
-def test_planted_bugs_are_found_by_live_clusters():
-    run_script("planted", "--live")
+@pytest.mark.parametrize("kind", ["races", "logic"])
+def test_planted_bugs_are_found_by_live_clusters(kind):
+    bugs = [bug.name for bug in read_bugs(pathlib.Path(__file__).parent)
+            if "Must fail: live/" in bug.header and ("=thread" in bug.header) == (kind == "races")]
+    assert bugs
+    run_script("planted", "--live", *bugs)

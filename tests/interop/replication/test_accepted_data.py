@@ -126,6 +126,7 @@ def move_slot(site, protocol, source, target):
 
 @pytest.mark.long
 @pytest.mark.timeout(1200)
+@pytest.mark.alone
 def test_extreme_data_passes_every_way():
     appendonly = ["--appendonly", "yes"]
     site = Site([POLLIS, POLLIS], [POLLIS], options=(
