@@ -110,10 +110,9 @@ some_are_late(const struct barrier *barrier)
 
 /* Returns whether waiting can succeed. If not, a late lcore may need this core. */
 static bool
-check_in(struct barrier *barrier, unsigned self)
+may_wait(struct barrier *barrier, unsigned self)
 {
-	if (atomic_load_explicit(&barrier->late, memory_order_relaxed) & 1u << self)
-		atomic_fetch_and(&barrier->late, ~(1u << self));
+	barrier_check_in(barrier, self);
 	unsigned late = atomic_load_explicit(&barrier->late, memory_order_relaxed);
 	if (late != 0 && barrier->shares_cores)
 		relax_sleep(&barrier->late, late, YIELD_US);
@@ -202,7 +201,7 @@ barrier_enter(struct barrier *barrier, unsigned self)
 {
 	if (barrier->count == 1)
 		return true;
-	if (!barrier_ask(barrier, self) || !check_in(barrier, self))
+	if (!barrier_ask(barrier, self) || !may_wait(barrier, self))
 		return false;
 	for (unsigned spins = 0; !gives_up(barrier, self, spins);) {
 		unsigned wakeups = atomic_load_explicit(&barrier->wakeups, memory_order_acquire);
@@ -305,7 +304,10 @@ barrier_visit(struct barrier *barrier, unsigned self)
 {
 	_Atomic unsigned *state = &barrier->at[self].state;
 	unsigned actor = atomic_load_explicit(&barrier->actor, memory_order_relaxed);
-	if (actor == 0 || actor == self || !check_in(barrier, self))
+	if (actor == 0 || actor == self)
+		return false;
+	barrier_check_in(barrier, self);
+	if (some_are_late(barrier))
 		return false;
 	show_up(barrier, self);
 	for (unsigned spins = 0;;) {

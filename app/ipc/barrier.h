@@ -76,6 +76,20 @@ barrier_is_asked(const struct barrier *barrier)
 {
 	return atomic_load_explicit(&barrier->actor, memory_order_seq_cst) != 0;
 }
+/* A2. True: no barrier can succeed before another lcore has ended its turn, so self may sleep. */
+static inline bool
+barrier_is_held_up(const struct barrier *barrier, unsigned self)
+{
+	unsigned late = atomic_load(&barrier->late);
+	return late != 0 && (late & 1u << self) == 0;
+}
+/* Ends self's lateness. True: it was the last late lcore; wake those that sleep. */
+static inline bool
+barrier_check_in(struct barrier *barrier, unsigned self)
+{
+	return (atomic_load_explicit(&barrier->late, memory_order_relaxed) & 1u << self) &&
+	       atomic_fetch_and(&barrier->late, ~(1u << self)) == 1u << self;
+}
 static inline bool
 barrier_is_closed(const struct barrier *barrier, unsigned self) /* A2 */
 {

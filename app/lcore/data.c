@@ -41,6 +41,8 @@ booked(struct data_lcore *d, enum turn_phase phase, unsigned work)
 static bool
 visit_barrier(struct data_lcore *d)
 {
+	if (unlikely(barrier_check_in(d->serve.of.barrier, d->index)))
+		data_wake_others(d);
 	return booked(d, PHASE_BARRIER, barrier_visit(d->serve.of.barrier, d->index));
 }
 
@@ -278,6 +280,15 @@ data_wake_others(void *data_lcore)
 			idle_wake(&d->idles[i]);
 }
 
+/* An lcore may sleep although it counts as late, for a request that has been withdrawn since. */
+static void
+wake_late(const struct data_lcore *d)
+{
+	for (unsigned i = 0; i < d->lcores; i++)
+		if (!barrier_is_held_up(d->serve.of.barrier, i + 1))
+			idle_wake(&d->idles[i]);
+}
+
 static void
 leave_barrier(struct data_lcore *d)
 {
@@ -289,7 +300,8 @@ leave_barrier(struct data_lcore *d)
 }
 
 /* Acts in the barrier if a command or a snapshot needs all data lcores to stand still. Returns
- * whether one does; if the barrier was not free, the next turn tries again. */
+ * false if none does, or a late lcore will wake this one. If the barrier was not free, the next turn
+ * tries again. */
 static bool
 meet(struct data_lcore *d, uint64_t now_us)
 {
@@ -301,7 +313,12 @@ meet(struct data_lcore *d, uint64_t now_us)
 		barrier_withdraw(barrier, d->index);
 		return false;
 	}
-	if (!barrier_ask(barrier, d->index))
+	bool is_actor = barrier_ask(barrier, d->index);
+	if (barrier_is_held_up(barrier, d->index)) {
+		wake_late(d);
+		return false;
+	}
+	if (!is_actor)
 		return true;
 	data_wake_others(d);
 	bool entered = barrier_enter(barrier, d->index);
@@ -592,6 +609,13 @@ drain_next_at(const struct data_lcore *d, uint64_t now_us)
 	return d->phase == DATA_DRAINING ? now_us + DATA_DRAIN_POLL_US : UINT64_MAX;
 }
 
+/* A request that is withdrawn ends all lateness, and wakes nobody. */
+static uint64_t
+barrier_next_at(const struct data_lcore *d, uint64_t now_us)
+{
+	return barrier_is_asked(d->serve.of.barrier) ? now_us + BARRIER_SLEEP_US : UINT64_MAX;
+}
+
 static uint64_t
 next_at(const struct data_lcore *d, uint64_t now_us)
 {
@@ -600,6 +624,7 @@ next_at(const struct data_lcore *d, uint64_t now_us)
 			 d->rx_impair != NULL ? impair_next_at(d->rx_impair) : UINT64_MAX,
 			 d->tx_impair != NULL ? impair_next_at(d->tx_impair) : UINT64_MAX,
 			 drain_next_at(d, now_us),
+			 barrier_next_at(d, now_us),
 			 serve_next_at(&d->serve),
 			 migration_next_at(&d->migration),
 			 d->persist.node != NULL ? persist_next_at(&d->persist) : UINT64_MAX,
@@ -615,12 +640,13 @@ static bool
 work_is_waiting(void *data_lcore)
 {
 	const struct data_lcore *d = data_lcore;
+	const struct barrier *barrier = d->serve.of.barrier;
 	return mail_waiting(d->mailboxes, d->index) || wire_waiting(d->wire, d->index) ||
-	       barrier_is_asked(d->serve.of.barrier) || serve_wait_is_over(&d->serve) ||
-	       serve_cork_is_over(&d->serve) || replica_can_send(&d->repl) ||
-	       serve_can_relay(&d->serve) || control_requests_acked(d) ||
-	       persist_has_work(&d->persist) || stack_is_rung(d->stack) ||
-	       server_next_at(d->server) < d->sleeps_until_us ||
+	       (barrier_is_asked(barrier) && !barrier_is_held_up(barrier, d->index)) ||
+	       serve_wait_is_over(&d->serve) || serve_cork_is_over(&d->serve) ||
+	       replica_can_send(&d->repl) || serve_can_relay(&d->serve) ||
+	       control_requests_acked(d) || persist_has_work(&d->persist) ||
+	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
 	       (d->repl.node != NULL && lossless_has_work(&d->repl));
 }
 
