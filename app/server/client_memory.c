@@ -91,14 +91,30 @@ totals_of(const struct server_group *group)
 	return all;
 }
 
-bool
-client_memory_is_over(const struct server *server)
+static bool
+is_over(const struct server *server)
 {
 	int64_t setting = server->config.maxmemory_clients;
 	uint64_t limit = setting >= 0 ? (uint64_t)setting
 				      : server->config.maxmemory / 100 * (uint64_t)-setting;
 	return limit > 0 &&
 	       totals_of(server->group).bytes > (limit > LIMIT_MIN ? limit : LIMIT_MIN);
+}
+
+bool
+client_memory_will_shrink(const struct server *server)
+{
+	bool will = is_over(server);
+	for (unsigned i = 0; i < server->group->count; i++)
+		will |= atomic_load(&server->group->members[i]->client_memory.frees);
+	return will;
+}
+
+void
+client_memory_settled(struct server *server)
+{
+	if (atomic_load_explicit(&server->client_memory.frees, memory_order_relaxed))
+		atomic_store(&server->client_memory.frees, false);
 }
 
 uint64_t
@@ -149,17 +165,20 @@ static NOINLINE struct session *
 choose(struct server *server)
 {
 	for (unsigned i = 0; i < SWEEP_STEP; i++) {
-		bool over = client_memory_is_over(server);
+		bool over = is_over(server);
 		struct session *s = over ? largest(server) : largest_stalled(server);
 		if (s == NULL)
 			break;
 		bool goes = size_of(s) == s->counted_bytes && (over || !is_active(server, s));
-		client_memory_forget(server, s);
 		if (goes) {
+			atomic_store(&server->client_memory.frees, true);
+			client_memory_forget(server, s);
+			server_retry_soon(server);
 			s->flags |= SESSION_CLOSE_NOW;
 			server->counters.evicted_clients++;
 			return s;
 		}
+		client_memory_forget(server, s); /* so that it goes to the end of its list */
 		client_memory_count(server, s);
 	}
 	return NULL;

@@ -185,7 +185,7 @@ evict(struct server *server, const struct entry *e)
 static bool
 has_better_remedy(const struct server *server)
 {
-	return server->has_unused_database || client_memory_is_over(server);
+	return server->has_unused_database || client_memory_will_shrink(server);
 }
 
 static void
@@ -529,6 +529,7 @@ memory_tick(struct server *server)
 		repay_overdraft(server);
 	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
+	client_memory_settled(server);
 	bool over = is_over(server);
 	note_excess(server, over && !is_exempt(server) && !server->writes_paused);
 	if (over)

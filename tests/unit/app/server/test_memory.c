@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/server/client_memory.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
 #include "tests/unit/app/cmd/session_fixture.h"
@@ -488,6 +489,25 @@ START_TEST(a_lcore_evicts_any_key_whose_slot_is_not_busy)
 END_TEST
 
 /* V2 with noeviction: FLUSHALL makes room for all lcores at once. */
+START_TEST(no_key_is_evicted_until_an_evicted_client_is_freed)
+{
+	struct session_fixture *greedy = &talks[0], *other = &talks[1];
+	limit(other, open_filled_group() - BUDGET_CREDIT);
+	ck_assert_str_eq(session_fixture_line(other, "CONFIG SET maxmemory-clients 200000 "
+						     "maxmemory-policy allkeys-random"),
+			 "+OK\r\n");
+	greedy->session.output_buffered = 200001;
+	client_memory_count(greedy->server, &greedy->session);
+	ck_assert_ptr_eq(client_memory_evict(greedy->server), &greedy->session);
+	ck_assert_str_eq(session_fixture_line(other, "SET b c"), "+OK\r\n");
+	ck_assert_uint_eq(other->server->counters.evicted_keys, 0);
+	client_memory_settled(greedy->server);
+	ck_assert_str_eq(session_fixture_line(other, "SET b c"), "+OK\r\n");
+	ck_assert_uint_gt(other->server->counters.evicted_keys, 0);
+	session_fixture_close_group(talks, &group);
+}
+END_TEST
+
 START_TEST(what_another_lcore_still_releases_is_as_good_as_free)
 {
 	struct session_fixture *flusher = &talks[0], *other = &talks[1];
@@ -576,6 +596,7 @@ main(void)
 		nothing_is_evicted_while_the_offset_must_stand_still,
 		a_lcore_evicts_any_key_whose_slot_is_not_busy,
 		what_another_lcore_still_releases_is_as_good_as_free,
+		no_key_is_evicted_until_an_evicted_client_is_freed,
 		the_budget_is_never_below_what_is_used,
 		object_and_restore_speak_of_what_the_policy_keeps);
 }
