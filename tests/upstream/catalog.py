@@ -116,7 +116,9 @@ CLUSTER = [
     TestFile("cluster/08-update-msg", 30, 10),
     TestFile("cluster/09-pubsub", 15, 10),
     TestFile("cluster/10-manual-failover", 70, 10),
-    TestFile("cluster/11-manual-takeover", 30, 10),
+    TestFile("cluster/11-manual-takeover", 30, 10, edits=(
+        Edit(r"cluster-replica-no-failover no", "cluster-replica-no-failover yes",
+             "no election can overtake the takeovers, the first of which restores the quorum"),)),
     TestFile("cluster/12-replica-migration-2", 150, 20),
     TestFile("cluster/12.1-replica-migration-3", 150, 20),
     TestFile("cluster/13-no-failover-option", 30, 10),
