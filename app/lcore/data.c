@@ -300,8 +300,8 @@ leave_barrier(struct data_lcore *d)
 }
 
 /* Acts in the barrier if a command or a snapshot needs all data lcores to stand still. Returns
- * false if none does, or a late lcore will wake this one. If the barrier was not free, the next turn
- * tries again. */
+ * false if none does, or a late lcore will wake this one. If the barrier was not free, the next
+ * turn tries again. */
 static bool
 meet(struct data_lcore *d, uint64_t now_us)
 {
