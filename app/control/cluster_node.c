@@ -115,7 +115,6 @@ follow_config(struct cluster_node *node)
 	struct cluster_config *settings = cluster_config(node->cluster);
 	enum endpoint_type endpoint = settings->preferred_endpoint;
 	cluster_settings(&node->of, settings);
-	settings->restart_handover &= !atomic_load(&node->of.facts->files_edited);
 	if (settings->preferred_endpoint != endpoint ||
 	    !publish_follows_config(node->slots, node->of.config))
 		effects_publish(node);
