@@ -26,6 +26,7 @@
 #include <stdint.h>
 
 #include "cluster/effect.h"
+#include "cluster/notice.h"
 #include "cluster/request_refusal.h"
 #include "cluster/sync_facts.h"
 #include "proto/base/lcore_ports.h"
@@ -74,6 +75,9 @@ struct cluster_config {
 	/* A primary without majority stops writes before its peers may have replaced it. */
 	bool self_fencing;
 	uint32_t ping_interval_ms; /* 0: node timeout / 2 */
+	bool quick_election;       /* quick.h */
+	struct notice_token token; /* of this process; it does not change */
+	uint32_t shard_timeout_ms; /* detector.h; 0: we send no beats */
 };
 
 struct link_facts {          /* statistics of one bus connection, for CLUSTER LINKS */
@@ -95,6 +99,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* A primary's is the end of its replication stream. A replica's is what it has applied, or
 	 * 0 if it has no data of its shard. */
 	uint64_t offset;
+	uint64_t history;     /* a digest of the replication id in which offset counts */
 	bool has_data;        /* we hold all keys of our shard as of offset, even if that is 0 */
 	bool loading;         /* we load our file, or a full sync replaces the old keys */
 	bool lacks_offset;    /* the file that we loaded at our start had keys, but no offset */
@@ -140,6 +145,7 @@ enum cluster_event_kind {
 	CLUSTER_LOADED,
 	CLUSTER_RESYNCED, /* a full sync has ended (slots_on_resync()) */
 	CLUSTER_TAKEOVER, /* takeover: an import has all keys of its slots (takeover.h) */
+	CLUSTER_NOTICE,   /* notice: it has come in a reset, on any link or none (notice.h) */
 };
 
 struct cluster_event {
@@ -149,6 +155,7 @@ struct cluster_event {
 	const struct bus_msg *msg;
 	const char *ip, *own_ip; /* text, NUL-terminated; NULL: unknown */
 	const struct takeover_request *takeover;
+	const struct notice *notice;
 };
 
 /*

@@ -37,7 +37,7 @@ is_ahead(struct sync_position a, struct sync_position b)
 static bool
 lease_is_over(const struct cluster *c)
 {
-	return c->now_ms >= c->facts->sync.lease_until_ms;
+	return c->now_ms >= c->facts->sync.lease_until_ms || quick_knows_crash(c);
 }
 
 static void
@@ -64,9 +64,7 @@ tell(struct cluster *c, const struct node_id *to, enum module_type type, struct 
      struct effects *out)
 {
 	uint32_t node = view_find(c, to);
-	struct bus_module module = {module_id(), (uint8_t)type, payload};
-	return node != NODE_NONE && node != 0 && c->nodes[node].out_up &&
-	       emit_module(c, out, node, &module);
+	return node != NODE_NONE && emit_module(c, out, node, type, payload);
 }
 
 /* ---- roles ---- */
@@ -141,13 +139,14 @@ ask(struct cluster *c, struct effects *out)
 {
 	struct consent *s = &c->consent;
 	const struct sync_report *report = &c->facts->sync;
-	store_be64(s->ask_payload, s->attempt.epoch);
-	store_be64(s->ask_payload + 8, report->position.epoch);
-	store_be64(s->ask_payload + 16, report->position.offset);
-	memcpy(s->ask_payload + 24, c->data_shard.bytes, NODE_ID_LEN);
+	uint8_t payload[CONSENT_ASK_LEN];
+	store_be64(payload, s->attempt.epoch);
+	store_be64(payload + 8, report->position.epoch);
+	store_be64(payload + 16, report->position.offset);
+	memcpy(payload + 24, c->data_shard.bytes, NODE_ID_LEN);
 	for (uint32_t i = 0; i < report->deciders.count; i++)
 		tell(c, &report->deciders.ids[i], MODULE_ASK,
-		     (struct span){s->ask_payload, CONSENT_ASK_LEN}, out);
+		     (struct span){payload, CONSENT_ASK_LEN}, out);
 	s->attempt.ask_at_ms = c->now_ms + CONSENT_AGAIN_MS;
 }
 
@@ -379,8 +378,7 @@ is_our_primarys(const struct cluster *c, const struct consent_grant *grant)
 static void
 answer(struct cluster *c, struct effects *out)
 {
-	struct consent *s = &c->consent;
-	struct consent_grant *grant = &s->grant;
+	struct consent_grant *grant = &c->consent.grant;
 	uint32_t asker = view_find(c, &grant->asker);
 	if (c->facts->sync.obeyed < grant->order || asker == NODE_NONE)
 		return;
@@ -394,9 +392,9 @@ answer(struct cluster *c, struct effects *out)
 	if (c->durable.promise < grant->epoch || !(is_our_primarys(c, grant) || lease_is_over(c)))
 		return;
 	grant->due = false;
-	store_be64(s->grant_payload, grant->epoch);
-	if (tell(c, &grant->asker, MODULE_CONSENT,
-		 (struct span){s->grant_payload, CONSENT_GRANT_LEN}, out))
+	uint8_t payload[CONSENT_GRANT_LEN];
+	store_be64(payload, grant->epoch);
+	if (tell(c, &grant->asker, MODULE_CONSENT, (struct span){payload, CONSENT_GRANT_LEN}, out))
 		emit_trace(c, out, TRACE_CONSENT_GIVEN, asker, grant->epoch);
 }
 

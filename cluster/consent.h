@@ -70,7 +70,6 @@ struct consent {
 	uint64_t outbid_ms;          /* since when a replica's promise is above its epoch */
 	uint32_t outsider;           /* see sync_orders.has_outsider; 0: none */
 	struct slot_bitmap imported; /* slots that become ours with the new epoch */
-	uint8_t ask_payload[CONSENT_ASK_LEN], grant_payload[CONSENT_GRANT_LEN];
 };
 
 const char *consent_refusal_name(enum consent_refusal refusal);

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/module.h"
 #include "proto/bus/msg.h"
 
 /* No step reaches EFFECTS_MAX, so emit_add() asserts it. The work on links, FAILs and traces stop
@@ -89,14 +90,22 @@ enum cluster_trace {
 	/* Another node has won the epoch number, for which we asked. If node is 0, a manual
 	 * failover has replaced our attempt. */
 	TRACE_ELECTION_RESET,
-	TRACE_HANDOVER_STARTED, /* restart.h; number: by how many bytes node is ahead of us */
-	TRACE_HANDOVER_EXPIRED, /* node did not answer; NODE_NONE: no replica took over */
-	TRACE_CONSENT_ASKED,    /* consent.h; number: the epoch */
-	TRACE_CONSENT_OVERDUE,  /* a primary has asked in vain; number: the epoch */
-	TRACE_CONSENT_RECEIVED, /* from node; number: the epoch */
-	TRACE_CONSENT_GIVEN,    /* to node; number: the epoch */
-	TRACE_CONSENT_REFUSED,  /* to node; number: enum consent_refusal */
-	TRACE_OUTSIDER,         /* our replica node could win an election without consent */
+	TRACE_HANDOVER_STARTED,    /* restart.h; number: by how many bytes node is ahead of us */
+	TRACE_HANDOVER_EXPIRED,    /* node did not answer; NODE_NONE: no replica took over */
+	TRACE_CONSENT_ASKED,       /* consent.h; number: the epoch */
+	TRACE_CONSENT_OVERDUE,     /* a primary has asked in vain; number: the epoch */
+	TRACE_CONSENT_RECEIVED,    /* from node; number: the epoch */
+	TRACE_CONSENT_GIVEN,       /* to node; number: the epoch */
+	TRACE_CONSENT_REFUSED,     /* to node; number: enum consent_refusal */
+	TRACE_OUTSIDER,            /* our replica node could win an election without consent */
+	TRACE_CRASH_NOTICED,       /* quick.h; number: the offset that node had acknowledged */
+	TRACE_SILENCE_CONFIRMED,   /* number: ms since node was heard */
+	TRACE_QUICK_ENDED,         /* number: enum quick_end */
+	TRACE_FAIL_DECLARED,       /* we have replaced node in a quick election */
+	TRACE_SUSPECTED,           /* detector.h; number: ms since node was heard */
+	TRACE_SUSPICION_CONFIRMED, /* by us, to the replica node */
+	TRACE_DISREGARDED,         /* our replica node; number: ms since its last echo */
+	TRACE_DETECTOR_REFUSED,    /* number: enum detector_refusal */
 	TRACE_COUNT,
 };
 
@@ -133,5 +142,6 @@ struct effects { /* the caller's memory, about 3 MB; valid until the next step w
 	bool more; /* ran out of room: carry these out, then step with CLUSTER_TICK */
 	struct effect list[EFFECTS_MAX];
 	struct bus_msg messages[EFFECT_MESSAGES_MAX];
+	uint8_t payloads[EFFECT_MESSAGES_MAX][MODULE_PAYLOAD_MAX]; /* of MODULE messages */
 	struct bus_gossip gossip[EFFECT_GOSSIP_MAX];
 };

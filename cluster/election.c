@@ -19,7 +19,7 @@ voter_set_has(const struct voter_set *votes, uint32_t voter)
 	return (votes->bits[voter / 64] >> voter % 64 & 1) != 0;
 }
 
-static void
+void
 voter_set_add(struct voter_set *votes, uint32_t voter)
 {
 	ASSERT(voter < CLUSTER_NODES_MAX && !voter_set_has(votes, voter));
@@ -80,7 +80,7 @@ election_decide(const struct cluster *c, bool manual)
 	if (me->primary == NODE_NONE)
 		return ELECTION_PRIMARY_UNKNOWN;
 	const struct node *primary = &c->nodes[me->primary];
-	if (!node_has(primary, NODE_FAIL) && !manual)
+	if (!node_has(primary, NODE_FAIL) && !manual && !quick_stands(c))
 		return ELECTION_PRIMARY_ALIVE;
 	if (primary->slot_count == 0 && !primary->yields)
 		return ELECTION_PRIMARY_EMPTY;
@@ -101,8 +101,8 @@ election_decide(const struct cluster *c, bool manual)
 }
 
 /* A sibling that is marked FAIL will not stand, so we skip it; Redis counts it. */
-static bool
-is_rival(const struct cluster *c, const struct node *n)
+bool
+election_is_rival(const struct cluster *c, const struct node *n)
 {
 	return n->in_use && node_is_replica(n) && n->primary == c->nodes[0].primary &&
 	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
@@ -116,7 +116,7 @@ election_rank(const struct cluster *c)
 	uint32_t rank = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		if (!is_rival(c, n))
+		if (!election_is_rival(c, n))
 			continue;
 		bool tie_lost = n->offset == c->facts->offset &&
 				node_id_compare(&n->id, &me->id) < 0; /* Valkey 8.0 */
@@ -223,7 +223,7 @@ is_best(const struct cluster *c)
 	if (c->facts->primary_link_up && c->facts->data_fresh_ms > fail_ms)
 		return false; /* the primary is back, and may still be sending what we lack */
 	for (uint32_t i = 1; i < c->high; i++) {
-		if (is_rival(c, &c->nodes[i]) && c->nodes[i].offset_ms < fail_ms)
+		if (election_is_rival(c, &c->nodes[i]) && c->nodes[i].offset_ms < fail_ms)
 			return false;
 	}
 	return true;
@@ -233,7 +233,7 @@ static bool
 has_rival(const struct cluster *c)
 {
 	for (uint32_t i = 1; i < c->high; i++) {
-		if (is_rival(c, &c->nodes[i]))
+		if (election_is_rival(c, &c->nodes[i]))
 			return true;
 	}
 	return false;
@@ -258,7 +258,7 @@ schedule(struct cluster *c, bool manual, struct effects *out)
 {
 	struct election *e = &c->election;
 	move_to(c, ELECTION_WAITING);
-	e->best = false;
+	e->best = quick_stands(c);
 	e->rank = manual ? 0 : election_rank(c);
 	e->shard_rank = !manual && c->config.failed_primary_rank ? election_shard_rank(c) : 0;
 	e->start_at_ms = c->now_ms;
@@ -270,7 +270,7 @@ schedule(struct cluster *c, bool manual, struct effects *out)
 	emit_trace(c, out, TRACE_ELECTION_WAITING, c->nodes[0].primary, e->start_at_ms - c->now_ms);
 	/* Siblings need our offset to compute their ranks. A PING also brings us theirs. */
 	for (uint32_t i = 1; i < c->high && c->config.fast_election && !manual && !e->best; i++) {
-		if (is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
+		if (election_is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
 			emit_ping(c, out, i, true);
 	}
 	if (c->broadcast == PONG_TO_NOBODY)
@@ -296,7 +296,7 @@ follow_rank(struct cluster *c)
 static bool
 forces(const struct cluster *c)
 {
-	return c->manual.state == MANUAL_CAN_START;
+	return c->manual.state == MANUAL_CAN_START || quick_stands(c);
 }
 
 /* A request is valid only for its own epoch, so none is sent once the current epoch moves on. */
@@ -369,6 +369,7 @@ try_win(struct cluster *c, struct effects *out)
 	if (!consent_permits_takeover(c, epoch, out))
 		return false;
 	emit_trace(c, out, TRACE_WON, 0, epoch);
+	quick_on_win(c);
 	election_take_over(c, epoch, out);
 	if (c->facts->sync.unguarded)
 		consent_start_afresh(c);
@@ -407,8 +408,9 @@ election_run(struct cluster *c, struct effects *out)
 		move_to(c, ELECTION_IDLE);
 		e->start_at_ms = 0;
 	}
-	/* If the primary fails during a manual failover, the operator's choice stands. */
-	bool chosen = c->manual.state != MANUAL_IDLE;
+	/* If the primary fails during a manual failover, the operator's choice stands. A quick
+	 * election has compared the offsets already. */
+	bool chosen = c->manual.state != MANUAL_IDLE || quick_stands(c);
 	bool may_retry = e->start_at_ms == 0 || c->now_ms > e->start_at_ms + election_retry_ms(c);
 	if (e->state == ELECTION_IDLE && may_retry)
 		schedule(c, chosen, out);

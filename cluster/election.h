@@ -13,9 +13,9 @@
  * L4  A new primary, a new manual failover or a win resets the attempt (RULES.md A28, Valkey 8.1).
  * L5  With fast_election the best replica does not wait: it has data, and every sibling has shown
  *     since the FAIL that it is not ahead. Other replicas keep Redis's delays, or they would
- *     overtake a better stock sibling. Only a manual failover carries FORCEACK: our FAIL may be
- *     one that the voters have cleared, because the primary is back. A replica whose primary
- *     has sent it something since the FAIL keeps the delay too.
+ *     overtake a better stock sibling. Only a manual failover and a quick election (quick.h) carry
+ *     FORCEACK: our FAIL may be one that the voters have cleared, because the primary is back. A
+ *     replica whose primary has sent it something since the FAIL keeps the delay too.
  * L6  With fast_election, voters that have not replied are asked again within the attempt, so that
  *     a temporary refusal or a lost frame does not cost a whole attempt. A node that has voted
  *     refuses the repeated request, so L1 and L3 stand.
@@ -33,6 +33,7 @@
 struct cluster;
 struct effects;
 struct bus_head;
+struct node;
 
 #define ELECTION_TIMEOUT_MS      2000 /* RULES.md J: max(2T, 2 s) */
 #define ELECTION_FAST_TIMEOUT_MS 1000 /* fast_election: max(2T, 1 s), retry at once */
@@ -102,6 +103,8 @@ const char *election_refusal_name(enum election_refusal refusal);
 const char *vote_ignored_name(enum vote_ignored ignored);
 
 bool voter_set_has(const struct voter_set *votes, uint32_t voter);
+/* The voter must not be in the set yet. */
+void voter_set_add(struct voter_set *votes, uint32_t voter);
 /* Removes the vote of a node that leaves the view. */
 void voter_set_drop(struct voter_set *votes, uint32_t voter);
 /*
@@ -111,6 +114,8 @@ void voter_set_drop(struct voter_set *votes, uint32_t voter);
 enum election_refusal election_decide(const struct cluster *c, bool manual);
 /* Returns whether we are a replica whose data is complete, but too old for an election. */
 bool election_data_is_too_old(const struct cluster *c);
+/* Returns whether the node is a sibling that may stand. */
+bool election_is_rival(const struct cluster *c, const struct node *n);
 /* Returns how many siblings have a greater offset, or ours and a smaller id (RULES.md A29). Without
  * data we rank behind all of them. */
 uint32_t election_rank(const struct cluster *c);

@@ -100,13 +100,16 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	 * promises more than that (RULES.md B2). */
 	flags |= NODE_LIGHT_PUBLISH;
 	/* Valkey 9.1 elects without delay if all replicas of a shard set this flag (RULES.md
-	 * A28). */
-	if (replica && me->primary != NODE_NONE && node_has(&c->nodes[me->primary], NODE_FAIL))
+	 * A28). Our own replicas wait for it in a quick election. */
+	if (replica && me->primary != NODE_NONE &&
+	    (node_has(&c->nodes[me->primary], NODE_FAIL) || quick_is_final(c)))
 		flags |= NODE_PRIMARY_FAIL;
 	head->flags = (uint16_t)(flags | (replica ? NODE_REPLICA : NODE_PRIMARY));
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
 	if (c->config.sync_replication)
 		head->message_flags |= BUS_SYNC_REPLICATION;
+	if (c->config.quick_election)
+		head->message_flags |= BUS_QUICK_ELECTION;
 	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
 	if (replica && c->facts->loading)
@@ -404,17 +407,44 @@ emit_mfstart(struct cluster *c, struct effects *out, uint32_t node)
 		send_to(c, out, c->nodes[node].out, msg, 0);
 }
 
-bool
-emit_module(struct cluster *c, struct effects *out, uint32_t node, const struct bus_module *module)
+static const struct bus_msg *
+new_module(struct cluster *c, struct effects *out, enum module_type type, struct span payload)
 {
-	if (!c->facts->data_alive)
-		return false;
+	ASSERT(payload.len <= MODULE_PAYLOAD_MAX);
+	if ((!c->facts->data_alive && !module_is_of_detector(type)) ||
+	    out->message_count + EFFECT_ROOM > EFFECT_MESSAGES_MAX ||
+	    out->count + c->high > EFFECTS_MAX / 4)
+		return NULL;
+	uint8_t *copy = memcpy(out->payloads[out->message_count], payload.at, payload.len);
 	struct bus_msg *msg = new_message(c, out, BUS_MODULE, EMIT_DURABLE);
-	if (msg == NULL)
-		return false;
-	msg->module = *module;
-	send_to(c, out, c->nodes[node].out, msg, 0);
-	return true;
+	ASSERT(msg != NULL);
+	msg->module = (struct bus_module){.module_id = module_id(), .type = (uint8_t)type};
+	msg->module.payload = (struct span){copy, payload.len};
+	return msg;
+}
+
+bool
+emit_module(struct cluster *c, struct effects *out, uint32_t node, enum module_type type,
+	    struct span payload)
+{
+	const struct node *n = &c->nodes[node];
+	const struct bus_msg *msg = reachable(n) ? new_module(c, out, type, payload) : NULL;
+	if (msg != NULL)
+		send_to(c, out, n->out, msg, 0);
+	return msg != NULL;
+}
+
+bool
+emit_module_to_voters(struct cluster *c, struct effects *out, enum module_type type,
+		      struct span payload)
+{
+	const struct bus_msg *msg = new_module(c, out, type, payload);
+	for (uint32_t i = 1; msg != NULL && i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (reachable(n) && node_votes(n) && n->quick_election && i != c->nodes[0].primary)
+			send_to(c, out, n->out, msg, 0);
+	}
+	return msg != NULL;
 }
 
 /*

@@ -10,7 +10,7 @@
  * E3  A node that cannot serve (facts.data_alive) must be replaced, and peers take any frame for a
  *     sign of life. So it holds back heartbeats, FAIL, UPDATE and MODULE until it can serve again.
  *     It still votes, because replicas do not decide who has failed, and it answers nodes that it
- *     does not know yet, because they do not ask again.
+ *     does not know yet, because they do not ask again. The detector goes on too (detector.h).
  */
 #pragma once
 #include <stdbool.h>
@@ -53,10 +53,12 @@ void emit_pong_all(struct cluster *c, struct effects *out, bool siblings_only, u
  * copied. */
 void emit_publish(struct cluster *c, struct effects *out, bool shard,
 		  const struct bus_publish *publish);
-/* Sends a MODULE message, or returns false. The payload is not copied: it must stay unchanged until
- * the effects have been carried out. */
-bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
-		 const struct bus_module *module);
+/* Sends a MODULE message with a copy of the payload, or returns false. */
+bool emit_module(struct cluster *c, struct effects *out, uint32_t node, enum module_type type,
+		 struct span payload);
+/* The same, to the voters that have cluster-quick-election, except our primary. */
+bool emit_module_to_voters(struct cluster *c, struct effects *out, enum module_type type,
+			   struct span payload);
 /* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
 void emit_ping_voters(struct cluster *c, struct effects *out);
 /* Broadcasts a FAIL message. Returns false if there is no room for it in this step. */

@@ -175,6 +175,16 @@ failure_decide(struct cluster *c, uint32_t node, struct effects *out)
 	emit_trace(c, out, TRACE_FAIL, node, count);
 }
 
+void
+failure_declare(struct cluster *c, uint32_t node, struct effects *out)
+{
+	if (node_has(&c->nodes[node], NODE_FAIL))
+		return;
+	set_fail(c, &c->nodes[node]);
+	plan_broadcast(c, node);
+	emit_trace(c, out, TRACE_FAIL_DECLARED, node, 0);
+}
+
 enum fail_refusal
 failure_on_message(struct cluster *c, const struct node_id *failed, uint32_t sender,
 		   struct effects *out)

@@ -17,14 +17,9 @@ lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out)
 	if (ports.first == 0 || !knows_us ||
 	    (n->ports_sent_ms != 0 && c->now_ms - n->ports_sent_ms < LCORE_PORTS_SEND_MS))
 		return;
-	store_be16(c->ports_payload, ports.first);
-	c->ports_payload[2] = ports.count;
-	struct bus_module module = {
-		.module_id = module_id(),
-		.type = MODULE_PORTS,
-		.payload = {c->ports_payload, PAYLOAD_LEN},
-	};
-	if (emit_module(c, out, node, &module))
+	uint8_t payload[PAYLOAD_LEN] = {[2] = ports.count};
+	store_be16(payload, ports.first);
+	if (emit_module(c, out, node, MODULE_PORTS, (struct span){payload, PAYLOAD_LEN}))
 		n->ports_sent_ms = c->now_ms;
 }
 

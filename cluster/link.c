@@ -79,6 +79,8 @@ link_on_down(struct cluster *c, bus_link link)
 	if (node == NODE_NONE)
 		return; /* K3 */
 	struct node *n = &c->nodes[node];
+	if (node == c->nodes[0].primary) /* RULES.md Q7: its host has answered */
+		detector_disarm(c);
 	if (n->in == link) {
 		/* A peer whose half of the handshake times out closes its link then. */
 		uint64_t open_ms = c->now_ms - n->in_lost_ms,
@@ -249,6 +251,7 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 	if (c->facts->data_alive)
 		tick_ping(c, node, out);
 	lcore_ports_announce(c, node, out);
+	quick_send_token(c, node, out);
 	failure_suspect(c, node, out);
 	return true;
 }

@@ -1,6 +1,7 @@
 /* cluster/module.h - the MODULE messages that Pollis nodes send to each other. Redis and Valkey
  * drop them, because they have no module with this id. */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -8,7 +9,22 @@ enum module_type {
 	MODULE_PORTS = 1, /* lcore_ports.h */
 	MODULE_ASK,       /* consent.h */
 	MODULE_CONSENT,
+	MODULE_TOKEN, /* quick.h */
+	MODULE_BEAT,  /* detector.h, as all that follow */
+	MODULE_ECHO,
+	MODULE_SUSPECT,
+	MODULE_CONFIRM,
+	MODULE_DISREGARD,
+	MODULE_AGREE,
 };
+
+#define MODULE_PAYLOAD_MAX 64
+
+static inline bool
+module_is_of_detector(unsigned type)
+{
+	return type >= MODULE_BEAT && type <= MODULE_AGREE;
+}
 
 static inline uint64_t
 module_id(void)

@@ -3,6 +3,7 @@
  * the log has that instead (app/control/cluster_log.c). */
 #include "cluster/ballot.h"
 #include "cluster/consent.h"
+#include "cluster/detector.h"
 #include "cluster/effect.h"
 #include "cluster/election.h"
 #include "cluster/failure.h"
@@ -66,6 +67,14 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_CONSENT_GIVEN] = "consent_given",
 		[TRACE_CONSENT_REFUSED] = "consent_refused",
 		[TRACE_OUTSIDER] = "outsider",
+		[TRACE_CRASH_NOTICED] = "crash_noticed",
+		[TRACE_SILENCE_CONFIRMED] = "silence_confirmed",
+		[TRACE_QUICK_ENDED] = "quick_ended",
+		[TRACE_FAIL_DECLARED] = "fail_declared",
+		[TRACE_SUSPECTED] = "suspected",
+		[TRACE_SUSPICION_CONFIRMED] = "suspicion_confirmed",
+		[TRACE_DISREGARDED] = "disregarded",
+		[TRACE_DETECTOR_REFUSED] = "detector_refused",
 	};
 	return NAME_OF(names, trace);
 }
@@ -102,6 +111,35 @@ consent_refusal_name(enum consent_refusal refusal)
 		[CONSENT_NOT_WHOLE] = "not_whole",
 		[CONSENT_PROMISED] = "promised",
 		[CONSENT_AHEAD] = "ahead",
+	};
+	return NAME_OF(names, refusal);
+}
+
+const char *
+quick_end_name(enum quick_end end)
+{
+	static const char *const names[QUICK_END_COUNT] = {
+		[QUICK_NO_OBSTACLE] = "no_obstacle",     [QUICK_SWITCHED_OFF] = "switched_off",
+		[QUICK_OTHER_HISTORY] = "other_history", [QUICK_BEHIND] = "behind",
+		[QUICK_NO_QUORUM] = "no_quorum",         [QUICK_OUTRANKED] = "outranked",
+		[QUICK_PRIMARY_HEARD] = "primary_heard", [QUICK_NOT_ELECTED] = "not_elected",
+	};
+	return NAME_OF(names, end);
+}
+
+const char *
+detector_refusal_name(enum detector_refusal refusal)
+{
+	static const char *const names[DETECTOR_REFUSAL_COUNT] = {
+		[DETECTOR_TAKEN] = "taken",
+		[DETECTOR_MALFORMED] = "malformed",
+		[DETECTOR_NOT_A_VOTER] = "not_a_voter",
+		[DETECTOR_RESTARTING] = "restarting",
+		[DETECTOR_OTHER_SHARD] = "other_shard",
+		[DETECTOR_DISREGARDED] = "disregarded",
+		[DETECTOR_CONFIRMED] = "confirmed",
+		[DETECTOR_PRIMARY_ALIVE] = "primary_alive",
+		[DETECTOR_STALE] = "stale",
 	};
 	return NAME_OF(names, refusal);
 }

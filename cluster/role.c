@@ -70,6 +70,8 @@ static void
 reset_role_state(struct cluster *c)
 {
 	election_reset(c);
+	quick_on_role(c);
+	detector_disarm(c);
 	consent_on_role(c);
 	c->broadcast = PONG_TO_ALL;
 	persist_want(c);

@@ -20,6 +20,7 @@
 #include "cluster/slots.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 /* Header flags that say what a peer can do or wants; they change with its configuration. */
 #define FLAGS_FOLLOWED    (NODE_NOFAILOVER | NODE_LIGHT_PUBLISH | NODE_LIGHT_MODULE)
@@ -51,6 +52,9 @@ follow_config(struct cluster *c)
 		follow_text(c, me->ip, config->ip, BUS_IP_LEN);
 	follow_text(c, me->hostname, config->hostname, BUS_NAME_MAX);
 	follow_text(c, me->nodename, config->nodename, BUS_NAME_MAX);
+	if (me->quick_election != config->quick_election)
+		c->broadcast = PONG_TO_ALL; /* peers go by the flag in our last frame */
+	me->quick_election = config->quick_election;
 	bool spare = config->sync_replication && node_is_replica(me) && !consent_is_member(c);
 	bool abstains = config->replica_no_failover || spare;
 	if (config->sync_replication && abstains != node_has(me, NODE_NOFAILOVER))
@@ -84,6 +88,8 @@ void
 step_end(struct cluster *c, struct effects *out)
 {
 	role_follow_chain(c, out);
+	detector_run(c, out);
+	quick_run(c, out);
 	failure_broadcast(c, out); /* before a request for votes: voters must know */
 	consent_run(c, out);
 	takeover_run(c, out);
@@ -186,7 +192,8 @@ cluster_next_at(const struct cluster *c)
 		     (c->manual.state == MANUAL_PAUSED_FOR && !c->manual.announced);
 	if (waits && c->now_ms + MANUAL_OFFSET_POLL_MS < at_ms)
 		at_ms = c->now_ms + MANUAL_OFFSET_POLL_MS;
-	return consent_next_at(c) < at_ms ? consent_next_at(c) : at_ms;
+	at_ms = sooner(at_ms, sooner(quick_next_at(c), c->detector.next_at_ms));
+	return sooner(at_ms, consent_next_at(c));
 }
 
 static void
@@ -228,6 +235,8 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
 	n->loading = (head->message_flags & BUS_LOADING) != 0;
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
+	n->quick_election = (head->message_flags & BUS_QUICK_ELECTION) != 0;
+	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
 	if ((head->message_flags & BUS_PAUSED) != 0)
@@ -332,6 +341,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		break;
 	case BUS_AUTH_REQUEST:
 		election_on_rival(c, msg->head.current_epoch);
+		quick_on_rival(c, sender, out);
 		ballot_on_request(c, sender, &msg->head, out);
 		break;
 	case BUS_AUTH_ACK:
@@ -350,6 +360,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 	case BUS_MODULE:
 		lcore_ports_on_message(c, sender, &msg->module);
 		consent_on_message(c, sender, &msg->module, out);
+		quick_on_message(c, sender, &msg->module);
 		break;
 	default:
 		refusal = MESSAGE_UNKNOWN_TYPE;
@@ -431,6 +442,10 @@ on_message(struct cluster *c, const struct cluster_event *event, struct effects 
 	}
 	if (sender != NODE_NONE && node_has(&c->nodes[sender], NODE_HANDSHAKE))
 		sender = NODE_NONE;
+	if (sender != NODE_NONE && detector_takes(event->msg)) {
+		detector_on_message(c, sender, event->msg, out);
+		return;
+	}
 	if (sender != NODE_NONE)
 		take_head(c, sender, event, out);
 	if (head->type == BUS_PING || head->type == BUS_PONG || head->type == BUS_MEET)
@@ -487,6 +502,9 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		break;
 	case CLUSTER_TAKEOVER:
 		takeover_begin(c, event->takeover);
+		break;
+	case CLUSTER_NOTICE:
+		quick_on_notice(c, event->notice, out);
 		break;
 	}
 	step_end(c, out);

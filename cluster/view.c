@@ -240,6 +240,7 @@ remove_references(struct cluster *c, uint32_t node)
 	}
 	if (c->closing_to == node)
 		c->closing_to = NODE_NONE;
+	detector_forget(c, node);
 	voter_set_drop(&c->election.votes, node);
 	if (c->manual.state == MANUAL_PAUSED_FOR && c->manual.replica == node)
 		c->manual.replica = NODE_NONE;
@@ -330,7 +331,7 @@ view_set_out(struct cluster *c, uint32_t node, bus_link link)
 	n->out = link;
 	n->out_up = false;
 	n->pong_on_out = n->ping_pending = false;
-	n->ports_sent_ms = 0;
+	n->ports_sent_ms = n->token_sent_ms = 0;
 	n->out_created_ms = c->now_ms;
 }
 
@@ -420,11 +421,13 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	c->health.started_ms = now_ms;
 	c->manual.replica = NODE_NONE;
 	c->consent.starts_afresh = true;
+	c->detector.next_at_ms = c->detector.acknowledges_until_ms = UINT64_MAX;
 	c->tick_at_ms = now_ms;
 	struct node_id id = view_random_id(c);
 	uint32_t me = view_add(c, &id, NODE_MYSELF | NODE_PRIMARY);
 	ASSERT(me == 0);
 	c->data_shard = c->nodes[me].shard_id = view_random_id(c);
+	c->nodes[me].quick_election = config->quick_election;
 	persist_want(c);
 	persist_loaded(c);
 	return c;

@@ -19,10 +19,12 @@
 
 #include "cluster/cluster.h"
 #include "cluster/consent.h"
+#include "cluster/detector.h"
 #include "cluster/election.h"
 #include "cluster/health.h"
 #include "cluster/manual.h"
 #include "cluster/persist.h"
+#include "cluster/quick.h"
 #include "cluster/restart.h"
 #include "cluster/takeover.h"
 
@@ -45,6 +47,9 @@ struct node {
 	bool yields;           /* it is FAIL by its own message (restart.h Y3) */
 	bool was_replica;      /* nodes.conf named it as our replica at our start */
 	bool sync_replication; /* its last header says that it is in this mode */
+	bool quick_election;   /* likewise: it has cluster-quick-election */
+	bool lost_primary;     /* likewise: its primary is FAIL, or quick_is_final() */
+	bool has_token;
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
 	uint64_t sampled;      /* the number of the last gossip section that included it */
@@ -58,7 +63,11 @@ struct node {
 	char ip[BUS_IP_LEN];
 	uint16_t port, pport, cport; /* as in struct cluster_config; pport 0: none, or not known */
 	struct lcore_ports lcore_ports;
-	uint64_t ports_sent_ms; /* when we last announced our ports on out; 0: not yet */
+	uint64_t ports_sent_ms;    /* when we last announced our ports on out; 0: not yet */
+	uint64_t token_sent_ms;    /* the same for our token */
+	struct notice_token token; /* its own, with has_token */
+	uint64_t echoed_ms;        /* when it last answered a beat of ours */
+	struct testimony testimony;
 	uint64_t created_ms;
 	uint64_t config_epoch;
 	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
@@ -136,6 +145,8 @@ struct cluster {
 	struct node_id data_shard;
 	bool data_left;
 	struct election election;
+	struct quick quick;
+	struct detector detector;
 	struct manual manual;
 	struct health health;
 	struct restart restart;
@@ -156,7 +167,6 @@ struct cluster {
 		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
 	struct changed_slots changed, saved;            /* for the next save; in the last one */
 	enum pong_broadcast broadcast;
-	uint8_t ports_payload[4]; /* the payload that announces our lcores' ports */
 	struct cluster_counters counters;
 	struct cluster_debug debug;
 	struct node nodes[];

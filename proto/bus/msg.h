@@ -109,6 +109,7 @@ enum bus_message_flag {
 	BUS_FORCE_ACK = 2,
 	BUS_EXT_DATA = 4,
 	/* Redis and Valkey ignore the rest (RULES.md B1). */
+	BUS_QUICK_ELECTION = 16,
 	BUS_LOADING = 32,
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,

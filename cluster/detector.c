@@ -1,0 +1,460 @@
+/* cluster/detector.c - the three parts that a node can play: primary, replica and voter.
+ *
+ * A replica wins no earlier than D after the last beat that it has received, and the primary stops
+ * acknowledging 7/8 D after it sent the last one that was echoed. Without that stop, a partition
+ * would lose all writes of a node timeout, where Redis loses none.
+ */
+#include "cluster/detector.h"
+
+#include "cluster/emit.h"
+#include "cluster/failure.h"
+#include "cluster/view.h"
+#include "proto/base/bytes.h"
+#include "proto/base/elapsed.h"
+
+#define BEATS_IN_TIMEOUT 6
+#define TERMS_OF_A_NODE  (UINT64_C(1) << 32) /* each process counts up from a random number */
+
+static uint64_t
+silence_ms(uint64_t timeout_ms)
+{
+	return timeout_ms * 2 / 3;
+}
+
+static uint64_t
+probe_ms(uint64_t timeout_ms)
+{
+	return timeout_ms - silence_ms(timeout_ms);
+}
+
+static void
+run_again_at(struct cluster *c, uint64_t at_ms)
+{
+	c->detector.next_at_ms = sooner(c->detector.next_at_ms, at_ms);
+}
+
+/* ---- messages ---- */
+
+struct message {
+	uint8_t bytes[DETECTOR_BEAT_LEN + NODE_ID_LEN];
+};
+
+static struct span
+encode(struct message *m, const struct beat *beat, const struct node_id *about)
+{
+	store_be64(m->bytes, beat->term);
+	store_be64(m->bytes + 8, beat->sent_ms);
+	store_be64(m->bytes + 16, beat->timeout_ms);
+	if (about != NULL)
+		memcpy(m->bytes + DETECTOR_BEAT_LEN, about->bytes, NODE_ID_LEN);
+	return (struct span){m->bytes, about != NULL ? sizeof(m->bytes) : DETECTOR_BEAT_LEN};
+}
+
+static bool
+tell(struct cluster *c, uint32_t node, enum module_type type, const struct beat *beat,
+     struct effects *out)
+{
+	struct message m;
+	return emit_module(c, out, node, type, encode(&m, beat, NULL));
+}
+
+/* A voter that has not been heard since our start may be one of ours. */
+static bool
+could_confirm(const struct node *n)
+{
+	return n->in_use && node_votes(n) && (n->quick_election || n->offset_ms == 0);
+}
+
+/* ---- the primary (Q6, Q8) ---- */
+
+static bool
+could_be_replaced(const struct cluster *c, const struct voter_set *agreed)
+{
+	uint32_t rest = 0;
+	for (uint32_t i = 1; i < c->high; i++)
+		rest += could_confirm(&c->nodes[i]) && !voter_set_has(agreed, i);
+	return rest >= view_quorum(c);
+}
+
+static struct watch *
+watch_of(struct cluster *c, uint32_t replica)
+{
+	for (unsigned i = 0; i < DETECTOR_REPLICAS_MAX; i++)
+		if (c->detector.watches[i].replica == replica)
+			return &c->detector.watches[i];
+	return NULL;
+}
+
+/* Replicas may already have beats with a timeout that CONFIG SET has lowered. */
+static uint64_t
+timeout_of(const struct cluster *c, const struct watch *w)
+{
+	return sooner(w->echoed.timeout_ms, c->config.shard_timeout_ms);
+}
+
+static void
+set_term(struct watch *w, uint64_t term)
+{
+	w->echoed.term = term;
+	w->asked_ms = 0;
+	w->agreed = (struct voter_set){0};
+}
+
+static uint64_t
+new_term(struct cluster *c)
+{
+	struct detector *d = &c->detector;
+	if (d->last_term == 0)
+		d->last_term = prng_next(&c->prng) >> 1;
+	return ++d->last_term;
+}
+
+static void
+on_echo(struct cluster *c, uint32_t sender, const struct beat *echo)
+{
+	struct watch *w = watch_of(c, sender);
+	c->nodes[sender].echoed_ms = c->now_ms;
+	if (w == NULL || echo->sent_ms > c->now_ms || echo->sent_ms < w->echoed.sent_ms)
+		return;
+	w->unanswered -= w->unanswered > 0;
+	w->echoed.sent_ms = echo->sent_ms;
+	w->echoed.timeout_ms = echo->timeout_ms;
+	bool is_prompt = c->now_ms - echo->sent_ms < silence_ms(timeout_of(c, w));
+	if (is_prompt && (w->echoed.term == 0 || w->asked_ms != 0))
+		set_term(w, new_term(c));
+}
+
+static enum detector_refusal
+on_agree(struct cluster *c, uint32_t voter, uint32_t replica, const struct beat *answer,
+	 struct effects *out)
+{
+	struct watch *w = watch_of(c, replica);
+	if (w == NULL || w->asked_ms == 0 || w->echoed.term != answer->term)
+		return DETECTOR_STALE;
+	if (!voter_set_has(&w->agreed, voter))
+		voter_set_add(&w->agreed, voter);
+	if (!could_be_replaced(c, &w->agreed)) {
+		set_term(w, 0);
+		emit_trace(c, out, TRACE_DISREGARDED, replica, c->now_ms - w->echoed.sent_ms);
+	}
+	return DETECTOR_TAKEN;
+}
+
+static void
+send_beat(struct cluster *c, uint32_t replica, struct effects *out)
+{
+	const struct node *n = &c->nodes[replica];
+	struct watch *w = watch_of(c, replica);
+	if (w == NULL && (w = watch_of(c, 0)) != NULL)
+		*w = (struct watch){.replica = replica};
+	if (w == NULL)
+		return;
+	if (w->link != n->out)
+		w->unanswered = 0;
+	w->link = n->out;
+	struct beat beat = {w->echoed.term, c->now_ms, c->config.shard_timeout_ms};
+	if (n->pong_on_out && w->unanswered < DETECTOR_UNANSWERED_MAX)
+		w->unanswered += tell(c, replica, MODULE_BEAT, &beat, out);
+}
+
+static void
+send_beats(struct cluster *c, struct effects *out)
+{
+	static const struct voter_set nobody;
+	c->detector.beat_at_ms = c->now_ms + c->config.shard_timeout_ms / BEATS_IN_TIMEOUT;
+	if (!could_be_replaced(c, &nobody)) {
+		memset(c->detector.watches, 0, sizeof(c->detector.watches));
+		return;
+	}
+	for (uint32_t i = 1; i < c->high; i++)
+		if (c->nodes[i].in_use && c->nodes[i].primary == 0 && c->nodes[i].quick_election)
+			send_beat(c, i, out);
+}
+
+/* The question comes before the time to stop, so that a dead replica usually delays no reply. */
+static void
+limit_acknowledgements(struct cluster *c, struct watch *w, struct effects *out)
+{
+	struct detector *d = &c->detector;
+	uint64_t timeout_ms = timeout_of(c, w);
+	uint64_t ask_at_ms = w->asked_ms != 0 ? w->asked_ms + timeout_ms
+					      : w->echoed.sent_ms + silence_ms(timeout_ms);
+	d->acknowledges_until_ms =
+		sooner(d->acknowledges_until_ms, w->echoed.sent_ms + timeout_ms * 7 / 8);
+	if (c->now_ms < ask_at_ms) {
+		run_again_at(c, ask_at_ms);
+		return;
+	}
+	struct message m;
+	struct beat question = {w->echoed.term, c->now_ms, timeout_ms};
+	if (emit_module_to_voters(c, out, MODULE_DISREGARD,
+				  encode(&m, &question, &c->nodes[w->replica].id)))
+		w->asked_ms = c->now_ms;
+}
+
+/* With sync-replication a write is acknowledged only if every successor has it. */
+static void
+run_primary(struct cluster *c, struct effects *out)
+{
+	struct detector *d = &c->detector;
+	bool is_on = c->config.shard_timeout_ms != 0 && c->config.quick_election &&
+		     node_votes(&c->nodes[0]);
+	if (is_on && c->now_ms >= d->beat_at_ms)
+		send_beats(c, out);
+	if (is_on)
+		run_again_at(c, d->beat_at_ms);
+	if (node_is_primary(&c->nodes[0]))
+		d->acknowledges_until_ms = UINT64_MAX;
+	for (struct watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
+		if (!is_on || c->nodes[w->replica].primary != 0)
+			w->replica = 0;
+		if (w->replica != 0 && w->echoed.term != 0 && !c->config.sync_replication)
+			limit_acknowledgements(c, w, out);
+	}
+}
+
+/* ---- the replica (Q7) ---- */
+
+void
+detector_disarm(struct cluster *c)
+{
+	c->detector.suspicion.term = c->detector.suspicion.asked_ms = 0;
+}
+
+/* The stream up to a beat's offset may still be in the primary, so the one before counts. */
+static void
+arm(struct cluster *c, const struct beat *beat, uint64_t offset)
+{
+	struct detector *d = &c->detector;
+	struct suspicion *s = &d->suspicion;
+	if (s->term != 0 && c->now_ms - s->heard_ms > d->longest_gap_ms)
+		d->longest_gap_ms = c->now_ms - s->heard_ms;
+	s->offsets[1] = s->term != 0 ? s->offsets[0] : offset;
+	s->offsets[0] = offset;
+	s->term = c->facts->primary_link_up && c->config.quick_election ? beat->term : 0;
+	s->timeout_ms = beat->timeout_ms;
+	s->heard_ms = c->now_ms;
+	s->asked_ms = 0;
+}
+
+/* An ECHO of a term tells the primary that we have not replaced it, and no longer try to. */
+static enum detector_refusal
+on_beat(struct cluster *c, uint32_t sender, const struct beat *beat, uint64_t offset,
+	struct effects *out)
+{
+	if (sender == c->nodes[0].primary) {
+		arm(c, beat, offset);
+		quick_on_beat(c, out);
+	} else if (beat->term != 0) {
+		return DETECTOR_OTHER_SHARD;
+	}
+	tell(c, sender, MODULE_ECHO, beat, out);
+	return DETECTOR_TAKEN;
+}
+
+static enum detector_refusal
+on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct effects *out)
+{
+	struct suspicion *s = &c->detector.suspicion;
+	if (s->asked_ms == 0 || answer->sent_ms != s->asked_ms || answer->term != s->term ||
+	    c->nodes[0].primary == NODE_NONE || voter_set_has(&s->confirmed, voter) ||
+	    c->now_ms >= s->heard_ms + QUICK_WINDOW_MS)
+		return DETECTOR_STALE;
+	if (!node_votes(&c->nodes[voter]))
+		return DETECTOR_NOT_A_VOTER;
+	voter_set_add(&s->confirmed, voter);
+	if (s->confirmed.count >= view_quorum(c)) {
+		detector_disarm(c);
+		quick_on_silence(c, s->heard_ms, s->offsets[1], out);
+	}
+	return DETECTOR_TAKEN;
+}
+
+/* There is one question for each silence. Later the primary may have gone on without us. */
+static void
+run_replica(struct cluster *c, struct effects *out)
+{
+	struct suspicion *s = &c->detector.suspicion;
+	if (c->nodes[0].primary == NODE_NONE || c->now_ms >= s->heard_ms + QUICK_WINDOW_MS)
+		detector_disarm(c);
+	if (s->term == 0 || s->asked_ms != 0)
+		return;
+	uint64_t at_ms =
+		s->heard_ms + silence_ms(s->timeout_ms) + failure_stalled_ms(c, s->heard_ms);
+	struct message m;
+	struct beat question = {s->term, c->now_ms, s->timeout_ms};
+	if (c->now_ms < at_ms ||
+	    !emit_module_to_voters(c, out, MODULE_SUSPECT, encode(&m, &question, NULL))) {
+		run_again_at(c, at_ms);
+		return;
+	}
+	s->asked_ms = c->now_ms;
+	s->confirmed = (struct voter_set){0};
+	emit_trace(c, out, TRACE_SUSPECTED, c->nodes[0].primary, c->now_ms - s->heard_ms);
+}
+
+/* ---- the voter (Q7, Q8) ---- */
+
+static enum detector_refusal
+judge_voter(const struct cluster *c)
+{
+	if (!node_votes(&c->nodes[0]) || !c->config.quick_election)
+		return DETECTOR_NOT_A_VOTER;
+	return c->now_ms - c->health.started_ms < DETECTOR_MEMORY_MS ? DETECTOR_RESTARTING
+								     : DETECTOR_TAKEN;
+}
+
+static enum detector_refusal
+judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t term)
+{
+	uint64_t disregarded = replica->testimony.disregarded_term;
+	if (replica->primary == NODE_NONE || replica->primary == 0)
+		return DETECTOR_OTHER_SHARD;
+	if (disregarded != 0 && disregarded - term < TERMS_OF_A_NODE)
+		return DETECTOR_DISREGARDED;
+	return judge_voter(c);
+}
+
+static enum detector_refusal
+on_suspect(struct cluster *c, uint32_t sender, const struct beat *question, struct effects *out)
+{
+	struct node *replica = &c->nodes[sender];
+	enum detector_refusal refusal = judge_suspicion(c, replica, question->term);
+	if (refusal != DETECTOR_TAKEN)
+		return refusal;
+	replica->testimony.question = *question;
+	replica->testimony.probed_ms = c->detector.probe_at_ms = c->now_ms;
+	tell(c, replica->primary, MODULE_BEAT, &(struct beat){0, c->now_ms, question->timeout_ms},
+	     out);
+	return DETECTOR_TAKEN;
+}
+
+static enum detector_refusal
+end_probe(struct cluster *c, uint32_t node, struct effects *out)
+{
+	struct node *replica = &c->nodes[node];
+	struct testimony *t = &replica->testimony;
+	enum detector_refusal refusal = judge_suspicion(c, replica, t->question.term);
+	if (refusal != DETECTOR_TAKEN)
+		return refusal;
+	const struct node *primary = &c->nodes[replica->primary];
+	if (primary->echoed_ms >= t->probed_ms || primary->data_received_ms >= t->probed_ms)
+		return DETECTOR_PRIMARY_ALIVE;
+	t->confirmed_ms = c->now_ms;
+	tell(c, node, MODULE_CONFIRM, &t->question, out);
+	emit_trace(c, out, TRACE_SUSPICION_CONFIRMED, node, 0);
+	return DETECTOR_TAKEN;
+}
+
+static void
+end_probes(struct cluster *c, struct effects *out)
+{
+	uint64_t first_ms = UINT64_MAX;
+	for (uint32_t i = 1; i < c->high; i++) {
+		struct testimony *t = &c->nodes[i].testimony;
+		if (!c->nodes[i].in_use || t->probed_ms == 0)
+			continue;
+		uint64_t at_ms = t->probed_ms + probe_ms(t->question.timeout_ms) +
+				 failure_stalled_ms(c, t->probed_ms);
+		if (c->now_ms < at_ms) {
+			first_ms = sooner(first_ms, at_ms);
+			continue;
+		}
+		enum detector_refusal refusal = end_probe(c, i, out);
+		if (refusal != DETECTOR_TAKEN)
+			emit_trace(c, out, TRACE_DETECTOR_REFUSED, i, refusal);
+		t->probed_ms = 0;
+	}
+	c->detector.probe_at_ms = first_ms != UINT64_MAX ? first_ms : 0;
+}
+
+static enum detector_refusal
+on_disregard(struct cluster *c, uint32_t sender, uint32_t replica, const struct beat *question,
+	     struct effects *out)
+{
+	struct testimony *t = &c->nodes[replica].testimony;
+	struct message m;
+	if (judge_voter(c) != DETECTOR_TAKEN)
+		return judge_voter(c);
+	if (c->nodes[replica].primary != sender)
+		return DETECTOR_OTHER_SHARD;
+	if (t->confirmed_ms != 0 && c->now_ms - t->confirmed_ms < DETECTOR_MEMORY_MS)
+		return DETECTOR_CONFIRMED;
+	if (t->disregarded_term - question->term >= TERMS_OF_A_NODE)
+		t->disregarded_term = question->term;
+	emit_module(c, out, sender, MODULE_AGREE, encode(&m, question, &c->nodes[replica].id));
+	return DETECTOR_TAKEN;
+}
+
+/* ---- steps ---- */
+
+bool
+detector_takes(const struct bus_msg *msg)
+{
+	return msg->head.type == BUS_MODULE && msg->module.module_id == module_id() &&
+	       module_is_of_detector(msg->module.type);
+}
+
+static enum detector_refusal
+dispatch(struct cluster *c, uint32_t sender, const struct bus_msg *msg, struct effects *out)
+{
+	uint8_t type = msg->module.type;
+	struct span payload = msg->module.payload;
+	bool names_replica = type == MODULE_DISREGARD || type == MODULE_AGREE;
+	if (payload.len != DETECTOR_BEAT_LEN + (names_replica ? NODE_ID_LEN : 0u))
+		return DETECTOR_MALFORMED;
+	struct beat beat = {load_be64(payload.at), load_be64(payload.at + 8),
+			    load_be64(payload.at + 16)};
+	if (beat.timeout_ms < DETECTOR_TIMEOUT_MS_MIN || beat.timeout_ms > DETECTOR_TIMEOUT_MS_MAX)
+		return DETECTOR_MALFORMED;
+	if (names_replica) {
+		struct node_id id;
+		memcpy(id.bytes, payload.at + DETECTOR_BEAT_LEN, NODE_ID_LEN);
+		uint32_t replica = view_find(c, &id);
+		if (replica == NODE_NONE || replica == 0)
+			return DETECTOR_OTHER_SHARD;
+		return type == MODULE_AGREE ? on_agree(c, sender, replica, &beat, out)
+					    : on_disregard(c, sender, replica, &beat, out);
+	}
+	if (type == MODULE_BEAT)
+		return on_beat(c, sender, &beat, msg->head.offset, out);
+	if (type == MODULE_SUSPECT)
+		return on_suspect(c, sender, &beat, out);
+	if (type == MODULE_CONFIRM)
+		return on_confirm(c, sender, &beat, out);
+	on_echo(c, sender, &beat);
+	return DETECTOR_TAKEN;
+}
+
+void
+detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
+		    struct effects *out)
+{
+	enum detector_refusal refusal = dispatch(c, sender, msg, out);
+	if (refusal != DETECTOR_TAKEN)
+		emit_trace(c, out, TRACE_DETECTOR_REFUSED, sender, refusal);
+}
+
+void
+detector_forget(struct cluster *c, uint32_t node)
+{
+	struct detector *d = &c->detector;
+	voter_set_drop(&d->suspicion.confirmed, node);
+	for (struct watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
+		voter_set_drop(&w->agreed, node);
+		w->replica = w->replica == node ? 0 : w->replica;
+	}
+}
+
+void
+detector_run(struct cluster *c, struct effects *out)
+{
+	struct detector *d = &c->detector;
+	d->next_at_ms = UINT64_MAX;
+	run_primary(c, out);
+	run_replica(c, out);
+	if (d->probe_at_ms != 0 && c->now_ms >= d->probe_at_ms)
+		end_probes(c, out);
+	if (d->probe_at_ms != 0)
+		run_again_at(c, d->probe_at_ms);
+}

@@ -1,0 +1,104 @@
+/* cluster/detector.h - the shard's detector: it finds a lost host within cluster-shard-timeout, D,
+ * and keeps a primary that may have been replaced from acknowledging writes (RULES.md Q6 to Q9).
+ *
+ *     primary --BEAT, every D/6--> replica --SUSPECT, after 2D/3--> voter --BEAT--> primary
+ *             <-------ECHO--------         <--CONFIRM, after D/3---       (no ECHO)
+ *
+ *     primary --DISREGARD, after 2D/3 without an ECHO--> voter
+ *             <-----------------AGREE-------------------
+ *
+ * A replica may suspect only in a *term*, which the beats name. A voter that has agreed to disregard
+ * a term confirms no suspicion of it or of an earlier one. The control lcore sends and answers all
+ * of this, even while the node cannot serve, so these frames are no sign of life (failure.h).
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cluster/election.h"
+#include "cluster/quick.h"
+
+struct bus_module;
+struct bus_msg;
+struct cluster;
+struct effects;
+
+#define DETECTOR_TIMEOUT_MS_MIN 12
+#define DETECTOR_TIMEOUT_MS_MAX 1000 /* half of QUICK_WINDOW_MS is left for the election */
+#define DETECTOR_REPLICAS_MAX   16   /* further replicas get no beats, and so never suspect */
+#define DETECTOR_UNANSWERED_MAX 12   /* beats on one link; TCP repeats them */
+/* A voter stands by a confirmation for so long. After its start it has forgotten its answers, so it
+ * gives none for as long. */
+#define DETECTOR_MEMORY_MS (2 * QUICK_WINDOW_MS)
+#define DETECTOR_BEAT_LEN  (3 * 8)
+
+/* Why a message of the detector gets no answer, or does not count. */
+enum detector_refusal {
+	DETECTOR_TAKEN,
+	DETECTOR_MALFORMED,
+	DETECTOR_NOT_A_VOTER, /* or cluster-quick-election is off */
+	DETECTOR_RESTARTING,
+	DETECTOR_OTHER_SHARD, /* the two nodes are no primary and its replica */
+	DETECTOR_DISREGARDED, /* we have agreed to disregard this replica */
+	DETECTOR_CONFIRMED,   /* we have confirmed its suspicion */
+	DETECTOR_PRIMARY_ALIVE,
+	DETECTOR_STALE, /* it answers a question that is no longer open */
+	DETECTOR_REFUSAL_COUNT,
+};
+
+/* The payload of all these messages. An answer repeats it. DISREGARD and AGREE add a node id. */
+struct beat {
+	uint64_t term;    /* 0: the receiver must not suspect the sender */
+	uint64_t sent_ms; /* by the clock of the node that asks */
+	uint64_t timeout_ms;
+};
+
+struct watch {            /* a primary's, of one replica */
+	uint32_t replica; /* 0: the place is free */
+	uint32_t unanswered;
+	bus_link link; /* on which those were sent */
+	/* The term, or 0 while the replica is disregarded; the beat that was echoed last. */
+	struct beat echoed;
+	uint64_t asked_ms; /* when we last asked to disregard this term; 0: never */
+	struct voter_set agreed;
+};
+
+struct suspicion {     /* a replica's, of its primary */
+	uint64_t term; /* 0: it is disarmed */
+	uint64_t timeout_ms, heard_ms;
+	uint64_t offsets[2]; /* the primary's, at the last beat and the one before */
+	uint64_t asked_ms;   /* when we asked the voters; 0: we do not suspect */
+	struct voter_set confirmed;
+};
+
+struct testimony {            /* a voter's, about one replica; part of struct node */
+	struct beat question; /* for which a probe is under way */
+	uint64_t probed_ms;   /* 0: none is */
+	uint64_t confirmed_ms;
+	uint64_t disregarded_term;
+};
+
+struct detector {
+	struct watch watches[DETECTOR_REPLICAS_MAX];
+	struct suspicion suspicion;
+	uint64_t last_term, beat_at_ms;
+	uint64_t probe_at_ms; /* when the first probe ends; 0: none is under way */
+	uint64_t next_at_ms;
+	/* A primary may acknowledge writes only before this time (Q8); UINT64_MAX: there is no
+	 * limit. It stays as it is when the node becomes a replica. */
+	uint64_t acknowledges_until_ms;
+	uint64_t longest_gap_ms; /* between two beats of our primary */
+};
+
+const char *detector_refusal_name(enum detector_refusal refusal);
+
+bool detector_takes(const struct bus_msg *msg);
+/* Handles such a message of a known node. */
+void detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
+			 struct effects *out);
+/* Makes this replica suspect nothing until the next beat: its primary has ended, or closed a link. */
+void detector_disarm(struct cluster *c);
+/* Drops what is known of a node that leaves the view. */
+void detector_forget(struct cluster *c, uint32_t node);
+/* Does what is due, and sets next_at_ms and acknowledges_until_ms. */
+void detector_run(struct cluster *c, struct effects *out);
