@@ -4,6 +4,8 @@
 
 #include <limits.h>
 
+#include "cluster/detector.h"
+
 #define DIRECTIVE(name_, ...)                                                                      \
 	{                                                                                          \
 		.name = name_, __VA_ARGS__                                                         \
@@ -496,6 +498,12 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-restart-handover", YES_NO("yes"), READ(cluster_restart_handover)),
 	DIRECTIVE("cluster-fast-suspicion", YES_NO("yes"), READ(cluster_fast_suspicion)),
 	DIRECTIVE("cluster-fast-election", YES_NO("yes"), READ(cluster_fast_election)),
+	DIRECTIVE("cluster-quick-election", YES_NO("yes"), READ(cluster_quick_election)),
+	DIRECTIVE("cluster-shard-timeout", FLAGS(OR_ZERO),
+		  NUMBER(DETECTOR_TIMEOUT_MS_MIN, DETECTOR_TIMEOUT_MS_MAX, "0"),
+		  READ(cluster_shard_timeout_ms)),
+	DIRECTIVE("keeper-timeout", FLAGS(FIXED), NUMBER(0, 60000, "2000"),
+		  READ(keeper_timeout_ms)),
 	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),
 	DIRECTIVE("sync-replication", FLAGS(FIXED), YES_NO("no"), READ(sync_replication)),
 	DIRECTIVE("min-sync-replicas", FLAGS(FIXED), NUMBER(1, 2, "1"), READ(min_sync_replicas)),

@@ -53,6 +53,7 @@ enum config_flag {
 	/* The start chooses its default. CONFIG REWRITE writes it only if it was given. */
 	DERIVED = 128,
 	PERCENT = 256, /* a size may be given as 10%, which is stored as -10 */
+	OR_ZERO = 512, /* 0 switches it off, and is valid although it is below min */
 };
 
 #define ALIASES_MAX 2

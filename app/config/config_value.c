@@ -103,10 +103,11 @@ take_number(const struct directive *row, const char *value, int64_t *n, char *er
 		return config_bad(error, "argument must be a memory value");
 	if (row->kind == KIND_NUMBER && !number_parse((const uint8_t *)value, strlen(value), n))
 		return config_bad(error, "argument couldn't be parsed into an integer");
-	if (*n < row->min || *n > row->max) {
+	bool or_zero = (row->flags & OR_ZERO) != 0;
+	if ((*n < row->min || *n > row->max) && !(or_zero && *n == 0)) {
 		snprintf(error, CONFIG_ERROR_MAX,
-			 "argument must be between %" PRId64 " and %" PRId64 " inclusive", row->min,
-			 row->max);
+			 "argument must be %sbetween %" PRId64 " and %" PRId64 " inclusive",
+			 or_zero ? "0, or " : "", row->min, row->max);
 		return CONFIG_BAD_VALUE;
 	}
 	if (row->offset == offsetof(struct config, hz)) /* Redis accepts any hz, and clamps it */

@@ -106,6 +106,8 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 	};
 	if (node->of.config->sync_replication)
 		gather_report(node, &facts->sync);
+	/* Read last: the offset and the lease above must not be of a later history than this. */
+	facts->history = atomic_load(&node->of.facts->history);
 }
 
 /* CONFIG SET takes effect at the next step, also for replies that data lcores give directly. */

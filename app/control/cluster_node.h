@@ -90,6 +90,7 @@ struct cluster_node_options {
 	struct peers *peers; /* is kept up to date; may be NULL */
 	struct cluster_hooks hooks;
 	uint64_t seed;
+	struct notice_token token;
 	uint64_t now_us;
 };
 

@@ -66,6 +66,9 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.fast_election = config->cluster_fast_election,
 		.self_fencing = config->cluster_self_fencing,
 		.ping_interval_ms = config->cluster_ping_interval_ms,
+		.quick_election = config->cluster_quick_election,
+		.token = of->token,
+		.shard_timeout_ms = config->cluster_shard_timeout_ms,
 	};
 	if (config->lcore_port != 0)
 		out->lcore_ports = (struct lcore_ports){config->lcore_port, of->data_lcores};

@@ -25,6 +25,7 @@ struct idle;
 
 struct repl_facts {
 	_Atomic uint64_t dataset; /* dataset_pack() */
+	_Atomic uint64_t history; /* as in struct cluster_facts; it is written before dataset */
 	_Atomic uint32_t roles_asked, roles_taken;
 	/* Writes wait until this monotonic time (manual failover); 0: no pause. */
 	_Atomic uint64_t paused_until_us;

@@ -432,8 +432,10 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	};
 	control_calls_init(&node->control_calls, node->mailboxes, node->data, node->data_count);
 	node->control_calls.facts = &node->repl_facts;
-	if (secret_fill(&options.seed, sizeof(options.seed)) < 0)
+	if (secret_fill(&options.seed, sizeof(options.seed)) < 0 ||
+	    secret_fill(&options.token, sizeof(options.token)) < 0)
 		return -errno;
+	node->token = options.token;
 	node->cluster = cluster_node_create(&options, error);
 	if (node->cluster == NULL)
 		return -EINVAL;

@@ -57,6 +57,7 @@ struct local_node {
 	_Atomic uint32_t clients;
 	struct stack *control_stack;  /* the cluster bus; NULL: no cluster */
 	struct cluster_node *cluster; /* NULL: no cluster */
+	struct notice_token token;
 	struct control_calls control_calls;
 	struct rewrite rewrite;
 	struct repl_facts repl_facts;

@@ -13,6 +13,7 @@
 #include "app/ipc/cluster_words.h"
 #include "app/server/feed.h"
 #include "app/store/slot_table.h"
+#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
 #define BACKLOG_POLL_US 900000      /* a sleeping node checks repl-backlog-ttl once a second */
@@ -26,6 +27,15 @@ repl_new_id(struct repl *repl, struct prng *prng)
 	for (unsigned i = 0; i < REPL_ID_LEN; i++)
 		repl->id[i] = "0123456789abcdef"[prng_below(prng, 16)];
 	repl->id[REPL_ID_LEN] = '\0';
+}
+
+uint64_t
+repl_id_digest(const struct repl *repl)
+{
+	uint64_t digest = 0;
+	for (unsigned i = 0; i < REPL_ID_LEN; i += sizeof(digest))
+		digest = digest * 31 + load_be64((const uint8_t *)repl->id + i);
+	return digest;
 }
 
 uint64_t

@@ -45,6 +45,7 @@ void
 repl_show_dataset(struct repl *repl)
 {
 	dataset_check(&repl->dataset);
+	atomic_store(&repl->facts->history, repl_id_digest(repl));
 	atomic_store_explicit(&repl->facts->dataset, dataset_pack(&repl->dataset),
 			      memory_order_release);
 }

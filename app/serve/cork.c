@@ -79,6 +79,11 @@ cork_choose(struct serve *serve)
 		serve->corks = CORKS_WRITES;
 	else
 		serve->corks = CORKS_NOTHING;
+	if (serve->corks == CORKS_NOTHING)
+		serve->released = RELEASED_ALL;
+	else if (serve->released == RELEASED_ALL)
+		serve->released = stream_end(&serve->of.repl->node->stream) +
+				  server_feed(serve->of.server)->len;
 }
 
 static bool
@@ -244,6 +249,13 @@ may_leave(const struct serve *serve, uint64_t fence)
 	return fence <= counts_as_sent(serve) && fence_is_safe(serve, fence);
 }
 
+static void
+note_release(struct serve *serve, uint64_t fence)
+{
+	if (fence > serve->released)
+		serve->released = fence;
+}
+
 static unsigned
 release_waiting(struct serve *serve)
 {
@@ -253,6 +265,7 @@ release_waiting(struct serve *serve)
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_WAITS])) != NULL &&
 	       (client->cork_offset == safe || may_leave(serve, client->cork_offset))) {
 		safe = client->cork_offset;
+		note_release(serve, safe);
 		if (client->cork_again)
 			conn_uncork_to(client->conn, client->cork_position);
 		else
@@ -270,6 +283,8 @@ fence_turn(struct serve *serve, uint64_t now_us)
 	struct client *client;
 	uint64_t fence = fence_take(serve, now_us);
 	bool leaves = may_leave(serve, fence);
+	if (leaves)
+		note_release(serve, fence);
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_TURN])) != NULL) {
 		if (leaves) {
 			bool goes_on = client->half_closed || client->lingers || serve->cut_short;

@@ -60,6 +60,8 @@ enum queue {
 	QUEUE_COUNT
 };
 
+#define RELEASED_ALL UINT64_MAX /* no reply waits for the stream */
+
 /* Which output waits for the replication stream (cork.c). */
 enum corks {
 	CORKS_NOTHING,
@@ -111,10 +113,13 @@ struct serve {
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
 	uint8_t corks;                  /* enum corks */
-	bool relay_waits;               /* the next message from the bus has to wait */
-	unsigned relayed;               /* in this turn */
-	uint32_t pushes_held;           /* counts the pushes that were corked, and wraps */
-	uint32_t generation; /* of the fences that output waits for (reply_fences.h F3) */
+	/* No reply of this lcore has depended on the stream beyond this offset. Only the keeper reads
+	 * it, after the process has ended. */
+	uint64_t released;
+	bool relay_waits;     /* the next message from the bus has to wait */
+	unsigned relayed;     /* in this turn */
+	uint32_t pushes_held; /* counts the pushes that were corked, and wraps */
+	uint32_t generation;  /* of the fences that output waits for (reply_fences.h F3) */
 	struct client_list
 		corked[CORK_OVER + 1]; /* by enum client_cork; the longest waiting first */
 	uint64_t fed_before_turn;      /* feed.appended when the turn began */

@@ -37,6 +37,8 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "cluster clients reach the lcore of a slot": "lcore-ports",
     "released, and still accepted without effect": "pipeline-order",
     "the cluster, faster": "cluster-fast-election cluster-fast-suspicion cluster-nodes-max cluster-ping-interval cluster-self-fencing",
+    "a failover need not wait for the node timeout": "cluster-quick-election cluster-shard-timeout",
+    "no kernel resets the connections of a node that has ended": "keeper-timeout",
 }
 FIELDS: dict[str, str] = {}  # reason: fields that only a redis-server has
 OUR_SECTIONS = ("Cluster", "Dpdk")  # fields of ours beside cluster_enabled
