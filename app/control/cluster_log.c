@@ -347,6 +347,68 @@ log_consent(const struct cluster *c, const struct effect *e)
 	}
 }
 
+static void
+log_quick_end(enum quick_end end)
+{
+	static const char *const reasons[QUICK_END_COUNT] = {
+		[QUICK_SWITCHED_OFF] = "cluster-quick-election is off on this node or its primary",
+		[QUICK_OTHER_HISTORY] = "this replica has not synced with the process that crashed",
+		[QUICK_BEHIND] = "this replica lacks writes that the primary may have acknowledged",
+		[QUICK_NO_QUORUM] = "this replica has no links to a majority of the primaries",
+		[QUICK_OUTRANKED] = "another replica goes first",
+		[QUICK_PRIMARY_HEARD] = "the primary is reachable again",
+		[QUICK_NOT_ELECTED] = "this replica was not elected in time",
+	};
+	log_notice("No quick failover: %s (%s).", reasons[end] != NULL ? reasons[end] : "see INFO",
+		   quick_end_name(end));
+}
+
+/* On a busy machine a suspicion or a missing echo can recur many times in a second. */
+static void
+log_quick(const struct cluster *c, const struct effect *e, uint64_t offset)
+{
+	switch (e->trace) {
+	case TRACE_CRASH_NOTICED:
+		log_warning(
+			"Primary %.*s has crashed. It had acknowledged writes up to offset %lu, "
+			"and this replica is at %lu.",
+			ID(c, e->node), e->number, offset);
+		break;
+	case TRACE_SILENCE_CONFIRMED:
+		log_warning("Primary %.*s has been silent for %lu ms, and a majority of the "
+			    "primaries confirms it (cluster-shard-timeout).",
+			    ID(c, e->node), e->number);
+		break;
+	case TRACE_QUICK_ENDED:
+		log_quick_end((enum quick_end)e->number);
+		break;
+	case TRACE_FAIL_DECLARED:
+		log_notice("Marking node %.*s as failing (replaced in a quick election).",
+			   ID(c, e->node));
+		break;
+	case TRACE_SUSPECTED:
+		log_verbose("Primary %.*s has been silent for %lu ms. Asking the other primaries "
+			    "to probe it.",
+			    ID(c, e->node), e->number);
+		break;
+	case TRACE_SUSPICION_CONFIRMED:
+		log_notice("Confirming to replica %.*s that its primary does not answer.",
+			   ID(c, e->node));
+		break;
+	case TRACE_DISREGARDED:
+		log_verbose(
+			"Replica %.*s has not answered for %lu ms. Replies no longer wait for it.",
+			ID(c, e->node), e->number);
+		break;
+	case TRACE_DETECTOR_REFUSED:
+		log_debug("Shard detector message of %.*s refused: %s", ID(c, e->node),
+			  detector_refusal_name((enum detector_refusal)e->number));
+		break;
+	default:
+		break;
+	}
+}
+
 void
 cluster_log(const struct cluster *c, const struct effect *trace, uint64_t offset)
 {
@@ -355,4 +417,5 @@ cluster_log(const struct cluster *c, const struct effect *trace, uint64_t offset
 	log_state(c, trace);
 	log_members(c, trace);
 	log_consent(c, trace);
+	log_quick(c, trace, offset);
 }

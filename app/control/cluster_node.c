@@ -140,6 +140,7 @@ step(struct cluster_node *node, const struct cluster_event *event)
 			break;
 		event = &tick;
 	}
+	counter_raise(&node->counters.longest_beat_gap_ms, node->cluster->detector.longest_gap_ms);
 	counter_raise(&node->counters.longest_step_us, clock_now_us(node->of.clock) - started);
 }
 
@@ -716,6 +717,12 @@ refusal_lines(struct text *t, const struct cluster_node_counters *c)
 	for (unsigned i = 1; i < CONSENT_REFUSAL_COUNT; i++)
 		line(t, "cluster_consent_refused_", consent_refusal_name((enum consent_refusal)i),
 		     &c->consents[i]);
+	for (unsigned i = 1; i < QUICK_END_COUNT; i++)
+		line(t, "cluster_quick_ended_", quick_end_name((enum quick_end)i),
+		     &c->quick_ends[i]);
+	for (unsigned i = 1; i < DETECTOR_REFUSAL_COUNT; i++)
+		line(t, "cluster_detector_refused_",
+		     detector_refusal_name((enum detector_refusal)i), &c->detector_refusals[i]);
 	for (unsigned i = 1; i < REQUEST_REFUSAL_COUNT; i++)
 		line(t, "cluster_command_refused_", request_refusal_name((enum request_refusal)i),
 		     &c->requests[i]);
@@ -752,6 +759,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 	line(t, "", "cluster_frames_not_held", &c->deferred_effects_refused);
 	line(t, "", "cluster_data_stopped", &c->stopped_data);
 	line(t, "", "cluster_replies_made", &c->replies_made);
+	line(t, "", "cluster_longest_beat_gap_ms", &c->longest_beat_gap_ms);
 	for (unsigned i = 0; i < TRACE_COUNT; i++)
 		line(t, "cluster_", cluster_trace_name((enum cluster_trace)i), &c->traced[i]);
 	refusal_lines(t, c);

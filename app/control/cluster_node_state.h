@@ -37,7 +37,8 @@ struct cluster_node_counters {
 	_Atomic uint64_t traced[TRACE_COUNT], refused[MESSAGE_REFUSAL_COUNT], ballots[BALLOT_COUNT];
 	_Atomic uint64_t elections[ELECTION_REFUSAL_COUNT], votes[VOTE_IGNORED_COUNT];
 	_Atomic uint64_t requests[REQUEST_REFUSAL_COUNT], consents[CONSENT_REFUSAL_COUNT];
-	_Atomic uint64_t longest_step_us, longest_turn_us;
+	_Atomic uint64_t quick_ends[QUICK_END_COUNT], detector_refusals[DETECTOR_REFUSAL_COUNT];
+	_Atomic uint64_t longest_step_us, longest_turn_us, longest_beat_gap_ms;
 	_Atomic uint64_t stalls, longest_stall_us;
 	_Atomic uint64_t replies_made;
 };

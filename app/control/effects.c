@@ -130,6 +130,10 @@ effects_count_trace(struct cluster_node_counters *c, const struct effect *e)
 		counter_add(&c->votes[e->number], 1);
 	else if (e->trace == TRACE_CONSENT_REFUSED)
 		counter_add(&c->consents[e->number], 1);
+	else if (e->trace == TRACE_QUICK_ENDED)
+		counter_add(&c->quick_ends[e->number], 1);
+	else if (e->trace == TRACE_DETECTOR_REFUSED)
+		counter_add(&c->detector_refusals[e->number], 1);
 }
 
 /* Carries out one effect. The state number that it waited for, if any, is on disk. */

@@ -483,6 +483,8 @@ START_TEST(info_counts_each_reason_of_a_refusal_and_keeps_their_sums)
 		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_MFSTART_NOT_A_PRIMARY},
 		{.trace = TRACE_ELECTION_REFUSED, .number = ELECTION_DATA_TOO_OLD        },
 		{.trace = TRACE_VOTE_IGNORED,     .number = VOTE_REPEATED                },
+		{.trace = TRACE_QUICK_ENDED,      .number = QUICK_BEHIND                 },
+		{.trace = TRACE_DETECTOR_REFUSED, .number = DETECTOR_STALE               },
 	};
 	static const char *const lines[] = {
 		"cluster_refused_fail_myself:1\r",
@@ -493,6 +495,8 @@ START_TEST(info_counts_each_reason_of_a_refusal_and_keeps_their_sums)
 		"cluster_message_refused:3\r",
 		"cluster_election_refused_data_too_old:1\r",
 		"cluster_vote_ignored_repeated:1\r",
+		"cluster_quick_ended_behind:1\r",
+		"cluster_detector_refused_stale:1\r",
 	};
 	static char info[16384];
 	connected();
