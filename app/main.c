@@ -30,6 +30,7 @@
 #include "app/env/resolver.h"
 #include "app/env/service.h"
 #include "app/lcore/control.h"
+#include "app/lcore/keeper_duty.h"
 #include "app/lcore/node.h"
 #include "app/net/chunk.h"
 #include "app/persist/rdb_file.h"
@@ -235,12 +236,17 @@ log_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 struct process { /* too large for the stack */
 	struct port port;
 	struct local_node node;
-	unsigned shutdown_words; /* of the shutdown that ended the node */
+	struct keeper_duty duty;
+};
+
+struct ending {
+	unsigned words;      /* of the shutdown that ended the node */
+	bool keeper_has_eal; /* with the port and struct process: the keeper frees them */
 };
 
 static int
 run_node(struct process *process, struct config *config, struct service *service,
-	 const struct eal_lcores *lcores)
+	 const struct eal_lcores *lcores, struct ending *ending)
 {
 	struct local_node *node = &process->node;
 	char error[ERROR_MAX];
@@ -256,32 +262,36 @@ run_node(struct process *process, struct config *config, struct service *service
 		fail_in_log(config, error);
 	} else {
 		open_to_inspection(node);
+		keeper_duty_begin(&process->duty, node);
 		/* Test harnesses and start scripts wait for these two lines of redis-server. */
 		log_notice("Port: %u, PID: %d", config_main_port(config), (int)getpid());
 		log_notice("Server initialized");
 		node->service = service;
 		service_started(service);
 		status = node_run(node);
-		process->shutdown_words = node->persist->shutdown.words;
+		ending->words = node->persist->shutdown.words;
 		inspect_close();
 		telemetry_close();
 	}
+	bool exits = status == EXIT_SUCCESS && (ending->words & SHUTDOWN_RESTART) == 0;
+	ending->keeper_has_eal = keeper_duty_hand_over(&process->duty, exits);
 	node_destroy(node);
-	port_stop(&process->port);
+	if (!ending->keeper_has_eal)
+		port_stop(&process->port);
 	return status;
 }
 
 /* Runs the node. EAL is started, and the configuration is read. */
 static int
 serve(struct config *config, struct service *service, const struct eal_lcores *lcores,
-      unsigned *shutdown_words)
+      struct ending *ending)
 {
 	struct process *process = rte_zmalloc("process", sizeof(*process), RTE_CACHE_LINE_SIZE);
 	if (process == NULL)
 		return fail_in_log(config, "out of memory for the node");
-	int status = run_node(process, config, service, lcores);
-	*shutdown_words = process->shutdown_words;
-	rte_free(process);
+	int status = run_node(process, config, service, lcores, ending);
+	if (!ending->keeper_has_eal)
+		rte_free(process);
 	return status;
 }
 
@@ -347,7 +357,7 @@ write_pid(const struct config *config, struct service *service)
 
 static int
 run(struct config *config, const struct config_files *files, struct launch *launch,
-    unsigned *shutdown_words)
+    struct ending *ending)
 {
 	struct eal_lcores lcores;
 	struct service service;
@@ -359,6 +369,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		return fail("daemonize: cannot fork");
 	if (control_signals_install() < 0)
 		return fail("cannot block signals");
+	keeper_relieve_others();
 	bool shared = config->interface[0] != '\0';
 	if (shared && !eal_defaults_add(launch, config->interface, config->maxmemory))
 		return fail("out of memory");
@@ -372,12 +383,13 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		log_shared_cores(&lcores);
 		eal_log_warnings();
 		write_pid(config, &service);
-		status = serve(config, &service, &lcores, shutdown_words);
+		status = serve(config, &service, &lcores, ending);
 	} else {
 		fail(error);
 	}
 	service_close(&service);
-	rte_eal_cleanup();
+	if (!ending->keeper_has_eal)
+		rte_eal_cleanup();
 	return status;
 }
 
@@ -388,7 +400,7 @@ main(int argc, char **argv)
 	struct config_files files = {.commands = redis_commands().catalog};
 	struct launch launch;
 	struct relaunch relaunch;
-	unsigned words = 0;
+	struct ending ending = {0};
 	char error[CONFIG_LOAD_ERROR_MAX] = "out of memory", title[SERVICE_TITLE_MAX];
 	tls_memory_install();
 	if (wants_help(argc, argv)) {
@@ -412,9 +424,9 @@ main(int argc, char **argv)
 	if (config.set_proc_title &&
 	    proc_title(&config, program_invocation_name, title, sizeof(title)))
 		service_title_set(title);
-	int status = run(&config, &files, &launch, &words);
-	if (status == EXIT_SUCCESS && (words & SHUTDOWN_RESTART) != 0) {
-		relaunch_run(&relaunch, words >> RESTART_DELAY_SHIFT);
+	int status = run(&config, &files, &launch, &ending);
+	if (status == EXIT_SUCCESS && (ending.words & SHUTDOWN_RESTART) != 0) {
+		relaunch_run(&relaunch, ending.words >> RESTART_DELAY_SHIFT);
 		status = fail("DEBUG RESTART: the program cannot be executed");
 	}
 	relaunch_free(&relaunch);

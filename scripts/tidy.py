@@ -129,6 +129,7 @@ HOMES = {
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {
     "app/env/eal.c": "at",  # a signal's handler has no owner
+    "app/env/keeper.c": "fd",  # likewise
     "app/lcore/telemetry.c": "shared",  # DPDK's telemetry passes no owner to what it calls
     "app/lcore/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls
     "app/env/log.c": "state",  # a process has one log

@@ -341,6 +341,16 @@ set_time(struct cluster_node *node, uint64_t now_us)
 	node->now_ms = now_us / 1000;
 }
 
+static void
+take_notices(struct cluster_node *node)
+{
+	uint8_t bytes[NOTICE_LEN];
+	while (stack_take_notice(node->of.stack, bytes)) {
+		struct notice notice = notice_decode(bytes);
+		step(node, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
+	}
+}
+
 void
 cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 {
@@ -358,6 +368,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	changed |= node->report_version != report_version;
 	node->report_version = report_version;
 	bus_ready(node->bus, now_us);
+	take_notices(node);
 	uint64_t number = save_turn(node);
 	if (number != 0)
 		persisted(node, number);

@@ -333,6 +333,8 @@ burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 		counter_add(&stack->counters.packet[PACKET_TCP], 1);
 	else if ((m = stack_input_other(stack, m, packet, kind)) == NULL)
 		return;
+	if (unlikely(packet->segment.flags & TCP_RST))
+		stack_keep_notice(stack, m, packet);
 	b->mbufs[b->count++] = m;
 }
 

@@ -130,6 +130,8 @@ struct stack {
 	uint64_t feed_at_us;
 	uint32_t feed_pause_us;
 	/* stack_other.c */
+	uint32_t notice_count;
+	uint8_t notices[STACK_BURST_MAX][STACK_NOTICE_LEN];
 	struct reassembly reassembly;
 	uint8_t whole_frame[UINT16_MAX]; /* a copy of the frame of several mbufs that is parsed */
 };
@@ -206,24 +208,33 @@ void link_rearm(struct stack *stack); /* sets upkeep_at_us */
 
 /* A checksum of state NONE is good, too: virtio says so of packets that never left this machine's
  * memory, whose checksum was never filled in. */
-static inline enum packet_kind
-stack_parse(const struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
+static inline struct packet_vouched
+stack_vouched(const struct rte_mbuf *m)
 {
 	uint64_t ip = m->ol_flags & RTE_MBUF_F_RX_IP_CKSUM_MASK;
 	uint64_t l4 = m->ol_flags & RTE_MBUF_F_RX_L4_CKSUM_MASK;
-	struct packet_vouched vouched = {
+	return (struct packet_vouched){
 		.ip_checksum = ip == RTE_MBUF_F_RX_IP_CKSUM_GOOD,
 		.l4_checksum =
 			l4 == RTE_MBUF_F_RX_L4_CKSUM_GOOD || l4 == RTE_MBUF_F_RX_L4_CKSUM_NONE,
 	};
+}
+
+static inline enum packet_kind
+stack_parse(const struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
+{
 	return packet_parse(&stack->config.host, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len,
-			    m->pkt_len, vouched, packet);
+			    m->pkt_len, stack_vouched(m), packet);
 }
 
 /* stack_other.c: counts and handles a frame whose kind is not PACKET_TCP, and takes ownership of m.
  * If that yields a TCP segment after all, it returns its mbuf, and *packet describes it. */
 __rte_cold struct rte_mbuf *stack_input_other(struct stack *stack, struct rte_mbuf *m,
 					      struct packet *packet, enum packet_kind kind);
+
+/* stack_other.c: keeps the payload of a reset for stack_take_notice(), if it has that length. */
+__rte_cold void stack_keep_notice(struct stack *stack, const struct rte_mbuf *m,
+				  const struct packet *packet);
 
 /* stack_output.c: one segment without a connection (RST, TIME-WAIT's ACK) in answer to packet. */
 void stack_reply_segment(struct stack *stack, const struct packet *packet,

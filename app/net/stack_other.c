@@ -1,5 +1,5 @@
 /* app/net/stack_other.c - received frames that are not an ordinary TCP segment: ARP, ICMP, ICMPv6,
- * fragments, frames with a priority tag, and frames that are dropped. */
+ * fragments, frames with a priority tag, resets with a notice, and frames that are dropped. */
 #include <string.h>
 
 #include "app/net/stack_internal.h"
@@ -41,6 +41,27 @@ icmp_too_big(struct stack *stack, const struct icmp_error *error)
 		return;
 	counter_add(&stack->counters.path_mtu, 1);
 	stack_conn_dirty(conn);
+}
+
+/* ---- notices ---- */
+
+NOINLINE void
+stack_keep_notice(struct stack *stack, const struct rte_mbuf *m, const struct packet *packet)
+{
+	if (packet->payload_len == STACK_NOTICE_LEN && m->nb_segs == 1 &&
+	    stack->notice_count < STACK_BURST_MAX)
+		memcpy(stack->notices[stack->notice_count++],
+		       rte_pktmbuf_mtod_offset(m, const void *, packet->payload_offset),
+		       STACK_NOTICE_LEN);
+}
+
+bool
+stack_take_notice(struct stack *stack, uint8_t notice[STACK_NOTICE_LEN])
+{
+	if (stack->notice_count == 0)
+		return false;
+	memcpy(notice, stack->notices[--stack->notice_count], STACK_NOTICE_LEN);
+	return true;
 }
 
 /* ---- answers ---- */

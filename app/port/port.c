@@ -19,6 +19,7 @@
 #include "app/env/tsan.h"
 #include "app/port/isolate.h"
 #include "app/port/port_internal.h"
+#include "app/port/xdp/xdp.h"
 #include "proto/base/counter.h"
 #include "proto/inet/ipv6.h"
 
@@ -399,6 +400,24 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 		snprintf(error, PORT_ERROR_MAX, "port %u cannot be monitored: %s", port_id,
 			 rte_strerror(-rc));
 	return rc;
+}
+
+/* net_tap's signals still go to the node. No other driver has a handler for a real-time signal. */
+bool
+port_inherit(struct port *port, uint16_t queue, bool was_in_use)
+{
+	struct sigaction action;
+	for (int number = SIGRTMIN; number <= SIGRTMAX && port->receive == NULL; number++)
+		if (sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_DFL &&
+		    action.sa_handler != SIG_IGN) {
+			port->tap_handler = action.sa_handler;
+			port->receive = receive_from_tap;
+		}
+	if (was_in_use)
+		port->queues[queue].backlog_count = 0;
+	if (was_in_use && port->xdp != NULL && !xsk_drain(&port->xdp->sockets[queue]))
+		return false;
+	return !port->halted;
 }
 
 bool

@@ -252,6 +252,7 @@ port_watch_stop(struct port_watch *watch)
 	pthread_cond_signal(&watch->wake);
 	pthread_mutex_unlock(&watch->driver);
 	pthread_join(watch->thread, NULL);
+	watch->started = false;
 }
 
 bool

@@ -342,3 +342,12 @@ xsk_send(struct xsk *xsk, struct rte_mbuf **frames, uint16_t count)
 	rte_pktmbuf_free_bulk(frames, taken);
 	return taken;
 }
+
+bool
+xsk_drain(struct xsk *xsk)
+{
+	uint32_t end = position(xsk->tx.producer);
+	transmit(xsk, end);
+	xsk->tx_reported = position(xsk->tx.consumer);
+	return xsk->tx_reported == end;
+}

@@ -1,0 +1,92 @@
+/* app/lcore/keeper_duty.c - the keeper's steps, and their timing. */
+#include "app/lcore/keeper_duty.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <rte_eal.h>
+#include <rte_errno.h>
+
+#include "app/env/log.h"
+#include "app/lcore/aftermath.h"
+#include "app/lcore/node.h"
+
+/* Clients are reset after the election, so that their first question about slots finds its winner. */
+#define ELECTION_US 10000
+#define REST_US     500
+#define SPARE_S     10 /* for the resets, and to close the port */
+
+static uint64_t
+now_ms(void)
+{
+	struct timespec now;
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+static void
+run(void *keeper_duty)
+{
+	struct keeper_duty *duty = keeper_duty;
+	if (aftermath_reset_peers(duty->aftermath))
+		usleep(ELECTION_US);
+	aftermath_reset_clients(duty->aftermath);
+	keeper_close_files(&duty->keeper);
+	uint64_t until_ms = now_ms() + duty->timeout_ms;
+	while (keeper_rest(aftermath_refuse(duty->aftermath) ? 0 : REST_US) && now_ms() < until_ms)
+		continue;
+	if (!duty->closes_port)
+		return;
+	port_stop(duty->port);
+	rte_eal_cleanup();
+}
+
+void
+keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
+{
+	const struct config *config = node->config;
+	struct keeper *keeper = &duty->keeper;
+	if (config->keeper_timeout_ms == 0)
+		return;
+	duty->port = node->port;
+	duty->timeout_ms = config->keeper_timeout_ms;
+	duty->aftermath = aftermath_prepare(node);
+	keeper->run = run;
+	keeper->owner = duty;
+	keeper->seconds = duty->timeout_ms / 1000 + SPARE_S;
+	if (realpath(config->dir, keeper->folder) == NULL)
+		keeper->folder[0] = '\0';
+	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s", config->unixsocket);
+	int rc = duty->aftermath != NULL ? keeper_start(keeper) : -ENOMEM;
+	if (rc < 0) {
+		log_warning("cannot start the keeper: %s. After a crash, clients and replicas will "
+			    "have to wait for their timeouts",
+			    rte_strerror(-rc));
+		aftermath_free(duty->aftermath);
+		duty->aftermath = NULL;
+	} else if (getpid() == 1) {
+		log_warning("the node is process 1, so its keeper ends with it and cannot report a "
+			    "crash: start the node from an init process that waits for both");
+	} else {
+		log_notice("the keeper is process %d", (int)keeper->pid);
+	}
+}
+
+/* On a shared interface the kernel refuses connections as soon as the port is closed. */
+bool
+keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
+{
+	if (duty->aftermath == NULL)
+		return false;
+	if (!exits || duty->port->xdp != NULL) {
+		keeper_dismiss(&duty->keeper);
+		aftermath_free(duty->aftermath); /* it has sent nothing */
+		return false;
+	}
+	aftermath_forget_node(duty->aftermath);
+	port_watch_stop(&duty->port->watch);
+	duty->closes_port = true;
+	return true;
+}

@@ -1,0 +1,30 @@
+/* app/lcore/keeper_duty.h - what the keeper (app/env/keeper.h) does when the node has ended.
+ *
+ *     a crash --> resets to other nodes, with the notice --10 ms--> resets to clients --.
+ *                                                                                       v
+ *     an orderly stop ------------------------> it refuses connections for keeper-timeout
+ *
+ * After an orderly stop it then closes the port and ends EAL in the node's place. The main lcore
+ * calls these functions.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/env/keeper.h"
+
+struct local_node;
+
+struct keeper_duty { /* all zero at first; it must not move */
+	struct keeper keeper;
+	struct aftermath *aftermath; /* NULL: there is no keeper */
+	struct port *port;
+	uint32_t timeout_ms;
+	bool closes_port;
+};
+
+/* Starts the keeper, unless keeper-timeout is 0. If that fails, the node runs without one. */
+void keeper_duty_begin(struct keeper_duty *duty, struct local_node *node);
+/* Call it before node_destroy(). exits: the node has stopped as asked, and the process is about to
+ * exit. Returns true if the port, EAL and this struct now belong to the keeper. */
+bool keeper_duty_hand_over(struct keeper_duty *duty, bool exits);
