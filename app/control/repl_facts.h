@@ -27,6 +27,7 @@ struct repl_facts {
 	_Atomic uint64_t dataset; /* dataset_pack() */
 	_Atomic uint64_t history; /* as in struct cluster_facts; it is written before dataset */
 	_Atomic uint32_t roles_asked, roles_taken;
+	_Atomic uint64_t role_taken_us; /* in cluster mode; it is written before roles_taken */
 	/* Writes wait until this monotonic time (manual failover); 0: no pause. */
 	_Atomic uint64_t paused_until_us;
 	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The

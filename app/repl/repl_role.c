@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/cmd/scripts/functions.h"
+#include "app/env/clock.h"
 #include "app/server/blocked_client.h"
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
@@ -170,5 +171,7 @@ repl_change_role(struct repl_lcore *l)
 		dataset_lead(&repl->dataset);
 	l->other_shard = false;
 	repl_show_dataset(repl);
+	if (repl->clock != NULL)
+		atomic_store(&repl->facts->role_taken_us, clock_now_us(repl->clock));
 	atomic_store_explicit(&repl->facts->roles_taken, l->roles, memory_order_release);
 }
