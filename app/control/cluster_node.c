@@ -286,6 +286,20 @@ watch_restart(const struct cluster_node *node)
 		atomic_store_explicit(&facts->undecided, false, memory_order_release);
 }
 
+/* Logs the timeline of a promotion when the data lcores serve. */
+static void
+watch_promotion(struct cluster_node *node)
+{
+	const struct repl_facts *facts = node->of.facts;
+	if (!repl_facts_role_is_settled(facts) ||
+	    !timeline_on_role_taken(&node->timeline, atomic_load(&facts->role_taken_us)))
+		return;
+	char bytes[TIMELINE_LINE_MAX];
+	struct text text = {.at = bytes, .size = sizeof(bytes)};
+	timeline_describe(&node->timeline, &text);
+	log_warning("%.*s", (int)text.len, bytes);
+}
+
 /* Replaced replies are freed when no data lcore can be copying them any more (reply_cache.h B1). */
 static void
 turn_replies(struct cluster_node *node)
@@ -379,6 +393,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 		step(node, &tick);
 	turn_handover(node);
 	watch_restart(node);
+	watch_promotion(node);
 	turn_replies(node);
 	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
 }
@@ -756,6 +771,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 {
 	const struct cluster_node_counters *c = &node->counters;
 	const struct bus_counters *b = bus_counters(node->bus);
+	timeline_info(&node->timeline, t);
 	line(t, "", "cluster_steps", &c->steps);
 	line(t, "", "cluster_longest_step_us", &c->longest_step_us);
 	line(t, "", "control_longest_turn_us", &c->longest_turn_us);

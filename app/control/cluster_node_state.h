@@ -5,6 +5,7 @@
 #include "app/control/cluster_node.h"
 #include "app/control/deferred_effects.h"
 #include "app/control/replies.h"
+#include "app/control/timeline.h"
 #include "app/env/disk.h"
 #include "app/store/allocator.h"
 #include "cluster/ballot.h"
@@ -77,6 +78,7 @@ struct cluster_node {
 	struct slot_bitmap dropped;
 	struct sync_orders orders; /* as they were last published */
 	uint32_t report_version;   /* of the report that the last turn has seen */
+	struct timeline timeline;
 	struct cluster_node_counters counters;
 };
 

@@ -7,6 +7,7 @@
 #include "app/control/cluster_node_state.h"
 #include "app/control/peers.h"
 #include "app/control/publish.h"
+#include "app/env/clock.h"
 #include "app/env/idle.h"
 #include "app/env/log.h"
 #include "cluster/node_line.h"
@@ -182,6 +183,7 @@ run(struct cluster_node *node, const struct effect *e)
 		cluster_log(node->cluster, e, cluster_node_offset(node));
 		break;
 	}
+	timeline_on_effect(&node->timeline, node->cluster, e, clock_now_us(node->of.clock));
 }
 
 static void
