@@ -116,7 +116,7 @@ on_echo(struct cluster *c, uint32_t sender, const struct beat *echo)
 	c->nodes[sender].echoed_ms = c->now_ms;
 	if (w == NULL || echo->sent_ms > c->now_ms || echo->sent_ms < w->echoed.sent_ms)
 		return;
-	w->unanswered -= w->unanswered > 0;
+	w->unanswered = 0;
 	w->echoed.sent_ms = echo->sent_ms;
 	w->echoed.timeout_ms = echo->timeout_ms;
 	bool is_prompt = c->now_ms - echo->sent_ms < silence_ms(timeout_of(c, w));
@@ -147,14 +147,13 @@ send_beat(struct cluster *c, uint32_t replica, struct effects *out)
 	struct watch *w = watch_of(c, replica);
 	if (w == NULL && (w = watch_of(c, 0)) != NULL)
 		*w = (struct watch){.replica = replica};
-	if (w == NULL)
+	if (w == NULL || !n->pong_on_out ||
+	    (w->unanswered >= DETECTOR_UNANSWERED_MAX &&
+	     c->now_ms < w->beat_ms + DETECTOR_RETRY_MS))
 		return;
-	if (w->link != n->out)
-		w->unanswered = 0;
-	w->link = n->out;
 	struct beat beat = {w->echoed.term, c->now_ms, c->config.shard_timeout_ms};
-	if (n->pong_on_out && w->unanswered < DETECTOR_UNANSWERED_MAX)
-		w->unanswered += tell(c, replica, MODULE_BEAT, &beat, out);
+	w->unanswered += tell(c, replica, MODULE_BEAT, &beat, out);
+	w->beat_ms = c->now_ms;
 }
 
 static void
@@ -177,8 +176,10 @@ limit_acknowledgements(struct cluster *c, struct watch *w, struct effects *out)
 {
 	struct detector *d = &c->detector;
 	uint64_t timeout_ms = timeout_of(c, w);
-	uint64_t ask_at_ms = w->asked_ms != 0 ? w->asked_ms + timeout_ms
-					      : w->echoed.sent_ms + silence_ms(timeout_ms);
+	uint64_t ask_at_ms = w->echoed.sent_ms + silence_ms(timeout_ms);
+	if (w->asked_ms >= ask_at_ms)
+		ask_at_ms =
+			w->asked_ms + sooner(w->asked_ms - w->echoed.sent_ms, DETECTOR_RETRY_MS);
 	d->acknowledges_until_ms =
 		sooner(d->acknowledges_until_ms, w->echoed.sent_ms + timeout_ms * 7 / 8);
 	if (c->now_ms < ask_at_ms) {

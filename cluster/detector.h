@@ -26,7 +26,10 @@ struct effects;
 #define DETECTOR_TIMEOUT_MS_MIN 12
 #define DETECTOR_TIMEOUT_MS_MAX 1000 /* half of QUICK_WINDOW_MS is left for the election */
 #define DETECTOR_REPLICAS_MAX   16   /* further replicas get no beats, and so never suspect */
-#define DETECTOR_UNANSWERED_MAX 12   /* beats on one link; TCP repeats them */
+/* After so many beats without an echo, one is sent in DETECTOR_RETRY_MS, so that a dead link does
+ * not fill up. The intervals between requests to disregard grow to the same time. */
+#define DETECTOR_UNANSWERED_MAX 12
+#define DETECTOR_RETRY_MS       250
 /* A voter stands by a confirmation for so long. After its start it has forgotten its answers, so it
  * gives none for as long. */
 #define DETECTOR_MEMORY_MS (2 * QUICK_WINDOW_MS)
@@ -53,10 +56,10 @@ struct beat {
 	uint64_t timeout_ms;
 };
 
-struct watch {            /* a primary's, of one replica */
-	uint32_t replica; /* 0: the place is free */
-	uint32_t unanswered;
-	bus_link link; /* on which those were sent */
+struct watch {               /* a primary's, of one replica */
+	uint32_t replica;    /* 0: the place is free */
+	uint32_t unanswered; /* beats since the last echo */
+	uint64_t beat_ms;    /* when we sent the last one */
 	/* The term, or 0 while the replica is disregarded; the beat that was echoed last. */
 	struct beat echoed;
 	uint64_t asked_ms; /* when we last asked to disregard this term; 0: never */

@@ -109,6 +109,7 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 	n->ping_pending = n->ping_pending || n->in != 0;
 	emit_close(out, n->in);
 	view_set_in(c, node, link);
+	quick_on_new_link(c, node);
 	/*
 	 * The peer has just connected, so it is reachable. It may ask for a vote, and our answer
 	 * needs an outbound link. Reconnect now: an attempt that began while the peer was down

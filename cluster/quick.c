@@ -9,6 +9,7 @@
 #include "cluster/emit.h"
 #include "cluster/failure.h"
 #include "cluster/view.h"
+#include "proto/base/elapsed.h"
 
 #define POLL_MS 1 /* for the offset, which grows without an event */
 
@@ -44,6 +45,13 @@ quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *mo
 		return;
 	memcpy(n->token.bytes, module->payload.at, NOTICE_TOKEN_LEN);
 	n->has_token = true;
+}
+
+/* A late notice must not depose a process that has started since. */
+void
+quick_on_new_link(struct cluster *c, uint32_t node)
+{
+	c->nodes[node].has_token = false;
 }
 
 /* ---- evidence (Q2) ---- */
@@ -84,7 +92,9 @@ quick_on_notice(struct cluster *c, const struct notice *notice, struct effects *
 	primary->has_token = false; /* the notice comes many times */
 	c->quick.ended_history = notice->history;
 	detector_disarm(c);
-	begin(c, QUICK_CRASH, c->now_ms, notice->offset, out);
+	/* If we have just been stalled, the notice may be as old as that stall. */
+	uint64_t age_ms = failure_stalled_ms(c, elapsed(QUICK_SETTLE_MS, c->now_ms));
+	begin(c, QUICK_CRASH, elapsed(age_ms, c->now_ms), notice->offset, out);
 }
 
 void
@@ -110,12 +120,10 @@ quick_on_beat(struct cluster *c, struct effects *out)
 }
 
 void
-quick_on_rival(struct cluster *c, uint32_t rival, struct effects *out)
+quick_on_rival(struct cluster *c, uint32_t rival)
 {
-	enum quick_state state = c->quick.state;
-	if ((state == QUICK_APPLYING || state == QUICK_COMPARING) &&
-	    c->nodes[rival].primary == c->nodes[0].primary)
-		give_up(c, QUICK_OUTRANKED, out);
+	if (c->nodes[rival].primary == c->nodes[0].primary)
+		c->quick.rival_ms = c->now_ms;
 }
 
 bool
@@ -140,7 +148,14 @@ quick_knows_crash(const struct cluster *c)
 
 /* ---- standing (Q3) ---- */
 
-/* Returns what ends the attempt at once. */
+static bool
+has_all_writes(const struct cluster *c)
+{
+	return c->facts->has_data && c->facts->offset >= c->quick.offset;
+}
+
+/* Returns what ends the attempt at once. A sibling's request counts even if it came before our
+ * evidence: voters would elect us too, and we would discard the writes that it has taken. */
 static enum quick_end
 judge_evidence(const struct cluster *c, const struct node *primary)
 {
@@ -149,14 +164,13 @@ judge_evidence(const struct cluster *c, const struct node *primary)
 		return QUICK_SWITCHED_OFF;
 	if (q->cause == QUICK_CRASH && !quick_knows_crash(c))
 		return QUICK_OTHER_HISTORY;
+	if (q->state != QUICK_STANDING && q->rival_ms != 0 &&
+	    c->now_ms - q->rival_ms < QUICK_RANK_MS)
+		return QUICK_OUTRANKED;
+	if (q->state == QUICK_STANDING && !has_all_writes(c))
+		return QUICK_BEHIND; /* by a notice that has followed a silence */
 	bool is_heard = primary->data_received_ms > q->since_ms + QUICK_SETTLE_MS;
 	return is_heard ? QUICK_PRIMARY_HEARD : QUICK_NO_OBSTACLE;
-}
-
-static bool
-has_all_writes(const struct cluster *c)
-{
-	return c->facts->has_data && c->facts->offset >= c->quick.offset;
 }
 
 /* After a crash the link ends when we have applied all that has arrived. */
@@ -245,6 +259,7 @@ void
 quick_on_role(struct cluster *c)
 {
 	c->quick.state = QUICK_IDLE;
+	c->quick.rival_ms = c->quick.ended_history = 0;
 	c->quick.owes_fail &= node_is_primary(&c->nodes[0]);
 }
 

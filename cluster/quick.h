@@ -47,6 +47,7 @@ struct quick {
 	enum quick_cause cause;
 	uint64_t since_ms, until_ms; /* of the evidence */
 	uint64_t final_ms;           /* when our offset was final */
+	uint64_t rival_ms;           /* when a sibling last asked for votes; 0: none has */
 	uint64_t offset;             /* we must have the stream up to here */
 	/* The primary of this history has crashed, so its lease is over (Q5); 0: none has. */
 	uint64_t ended_history;
@@ -60,6 +61,8 @@ const char *quick_end_name(enum quick_end end);
 void quick_send_token(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a MODULE message. One that is not TOKEN is ignored. */
 void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+/* The node has connected anew, and may be another process. It repeats its token. */
+void quick_on_new_link(struct cluster *c, uint32_t node);
 /* Handles CLUSTER_NOTICE. One that lacks the token of our primary is ignored. */
 void quick_on_notice(struct cluster *c, const struct notice *notice, struct effects *out);
 /* A quorum has confirmed that our primary is silent since heard_ms. We must have reached offset. */
@@ -67,7 +70,7 @@ void quick_on_silence(struct cluster *c, uint64_t heard_ms, uint64_t offset, str
 /* Our primary's detector has been heard. */
 void quick_on_beat(struct cluster *c, struct effects *out);
 /* Another replica asks for votes. */
-void quick_on_rival(struct cluster *c, uint32_t rival, struct effects *out);
+void quick_on_rival(struct cluster *c, uint32_t rival);
 /* Notes that we are about to take the slots of our primary by an election. */
 void quick_on_win(struct cluster *c);
 /* Ends all that belongs to the old role. */

@@ -341,7 +341,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		break;
 	case BUS_AUTH_REQUEST:
 		election_on_rival(c, msg->head.current_epoch);
-		quick_on_rival(c, sender, out);
+		quick_on_rival(c, sender);
 		ballot_on_request(c, sender, &msg->head, out);
 		break;
 	case BUS_AUTH_ACK:
