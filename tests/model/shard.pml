@@ -1,4 +1,4 @@
-/* shard.pml - one shard with sync-replication. README.md lists the rules S1 to S9.
+/* shard.pml - one shard with sync-replication. README.md lists the rules S1 to S9 and Q5.
  *
  * Network  What was sent stays available: bytes of a stream, an ASK, a CONSENT and a claim may take
  *          effect at any later time, or never. Bytes and a CONSENT outlive their sender. That covers
@@ -9,6 +9,9 @@
  *          record at once. A node's data is the last entry that it has applied.
  * Time     Entries are numbered in the order of their making. Those up to `aged` are older than
  *          the lease. Time passes only when a node has to wait.
+ * Notices  The notice of a crash arrives at once. A replica whose notice is lost or late waits, which
+ *          only ends more leases. A process that never restarts crashes in the step that uses its
+ *          notice: it may have taken no steps for any time before.
  * Sets     A bit for each node: 6 is nodes 1 and 2.
  *
  * The bounds, and the rule to leave out, come from the environment: see test_model.py.
@@ -31,11 +34,16 @@
 #define WHOLE_REPLICA 16
 #define WHOLE_PRIMARY 17
 #define LEASE         18
+#define NOTICE        19
+#define SAME_PROCESS  20
+#define STOP_READING  21
 /* These leave out nothing. They fail an assertion to show that the model gets that far. */
-#define SEE_TWO_FAILOVERS 21
-#define SEE_REPLACED      22
-#define SEE_RESTARTED     23
-#define SEE_THAWED        24
+#define SEE_TWO_FAILOVERS 31
+#define SEE_REPLACED      32
+#define SEE_RESTARTED     33
+#define SEE_THAWED        34
+#define SEE_NOTICE        35
+#define SEE_HANDOVER      36
 
 #define RULE(r)     (off != r)
 #define BIT(i)      (1 << (i))
@@ -44,6 +52,8 @@
 #define SET(n)      set[last[n]]
 #define OTHERS(n)   (SET(n) & ~BIT(n))
 #define SERVES(n)   (leads[n] && IN(n, whole))
+#define UP(n)       IN(n, up)
+#define CRASHED     4 /* in source[] */
 #define ROOM        (entries < entries_max)
 #define ONE_OF(who, s) ((s) == 0 || ((who) & (s)) != 0)
 #define AHEAD(a, b) (RULE(EPOCH_FIRST) && epoch[a] != epoch[b] -> epoch[a] > epoch[b] : offset[a] > offset[b])
@@ -52,7 +62,8 @@
 
 hidden byte off, nodes, entries_max, epoch_max, start_set;
 hidden byte i, k, x;
-byte restarts;
+byte restarts, shutdowns;
+byte up; /* nodes that exist, and have not crashed for good */
 
 /* Entries. path: a bit for the entry and each one before it. by: whose ACK commits it. */
 byte entries, path[8], offset[8], epoch[8], set[8], by[8];
@@ -60,17 +71,38 @@ byte tip[6];  /* by epoch: the end of that primary's stream */
 byte top = 1; /* the greatest epoch claimed: in the end every node follows it (cluster/RULES.md A20, A23) */
 byte shown;   /* entries that a client was told of, by OK or by a read */
 byte aged;
+byte leaseless; /* entries with which a primary has given up its lease */
 
 /* Nodes, on disk. leads: its configEpoch as a primary; 0: it is a replica. */
 byte leads[4], promise[4];
 /* In memory. link: the epoch of the stream that it takes. need: it is whole with this entry. */
 byte whole, last[4], link[4], need[4];
+byte source[4]; /* the node whose process has sent it its data, plus CRASHED with the notice */
 byte counts[4], change[4], done[4]; /* primary: S3's replicas; uncommitted change; last commit */
 byte asks[4], asked_at[4], consents[4];
 
 inline end_attempt(n) { asks[n] = 0; asked_at[n] = 0; consents[n] = 0 }
 inline stop_leading(n) { counts[n] = 0; change[n] = 0; done[n] = 0; end_attempt(n) }
-inline wait_for_lease(n) { aged = (RULE(LEASE) && last[n] > aged -> last[n] : aged) }
+
+inline send_notices(p) { /* Q5 */
+	for (k : 0 .. 3) { source[k] = (source[k] == p && k != p && UP(k) -> p + CRASHED : source[k]) }
+}
+
+#define MUST_WAIT(n) (RULE(LEASE) && last[n] > aged && !IN(last[n], leaseless) && source[n] < CRASHED)
+#define MAY_RESET(n) (MUST_WAIT(n) && source[n] != n)
+inline end_lease(n, reset) { /* S9, Q5; reset: its source resets the links, instead of time passing */
+	if
+	:: reset && RULE(NOTICE) ->
+		x = source[n];
+		printf("node %d crashes\n", x);
+		send_notices(x);
+		up = up & ~BIT(x); whole = whole & ~BIT(x);
+		leads[x] = 0; promise[x] = 0; last[x] = 0; link[x] = 0; need[x] = 0; source[x] = 0;
+		stop_leading(x)
+	:: reset && !RULE(NOTICE) -> printf("node %d gets a reset from a firewall\n", n)
+	:: else -> aged = (MUST_WAIT(n) -> last[n] : aged)
+	fi
+}
 
 inline commit(p, e) {
 	printf("node %d commits entry %d\n", p, e);
@@ -98,12 +130,13 @@ inline append(n) { /* with the set x */
 	:: else
 	fi;
 	if
-	:: !ROOM -> for (k : 0 .. 3) { end_attempt(k) } /* nobody can claim any more */
+	:: !ROOM -> for (k : 0 .. 3) { end_attempt(k); source[k] = k } /* nobody can claim any more */
 	:: else
 	fi
 }
 
-#define MAY_READ(n) (SERVES(n) && (done[n] > aged || SET(n) == 0))
+#define GAVE_UP(n)  (RULE(STOP_READING) && ((leaseless & path[last[n]]) >> done[n]) != 0)
+#define MAY_READ(n) (SERVES(n) && (done[n] > aged && !GAVE_UP(n) || SET(n) == 0))
 #define FRESH(n)    (!MAY_READ(n) || (shown & ~path[last[n]]) == 0)
 inline check() {
 	/* Nothing that a client was told is missing at the primary that prevails. */
@@ -113,6 +146,18 @@ inline check() {
 }
 
 inline write(n) { d_step { SERVES(n) && ROOM && SET(n) != 0 -> x = SET(n); append(n); check() } }
+
+inline hand_over(n) { /* S9; if nobody takes over, its next entry asks for a lease again */
+	d_step {
+		SERVES(n) && ROOM && SET(n) != 0 && shutdowns > 0 ->
+		shutdowns--;
+		printf("node %d gives up its lease\n", n);
+		leaseless = leaseless | BIT(entries + 1);
+		x = SET(n);
+		append(n);
+		check()
+	}
+}
 
 inline change_set(n, m) { /* S3: m joins or leaves */
 	d_step {
@@ -145,7 +190,10 @@ inline apply(n) { /* S1, S2: the next entry of its link, and the ACK */
 				assert(off != SEE_TWO_FAILOVERS || !(k == 2 && leads[1] == 2));
 				assert(off != SEE_REPLACED || !(set[i] == 12 && n == 3));
 				assert(off != SEE_RESTARTED || !(k != 0 && leads[0] && !IN(0, whole)));
-				assert(off != SEE_THAWED || !(k == 0 && leads[0] == 3 && leads[1] == 2))
+				assert(off != SEE_THAWED || !(k == 0 && leads[0] == 3 && leads[1] == 2));
+				x = (k == 1 && aged == 0 && offset[i] == 2 && epoch[1] == 1);
+				assert(off != SEE_NOTICE || !(x && !UP(0)));
+				assert(off != SEE_HANDOVER || !(x && SERVES(0)))
 			:: else
 			fi
 		}
@@ -164,10 +212,11 @@ inline step_down(n) { /* A23: it hears of a greater claim */
 
 inline follow(n, m) { /* S6: PSYNC */
 	d_step {
-		SERVES(m) && !leads[n] && n < nodes && link[n] != leads[m] &&
+		SERVES(m) && !leads[n] && UP(n) && link[n] != leads[m] &&
 		(leads[m] >= promise[n] || !RULE(NO_OLDER)) ->
 		printf("node %d follows node %d in epoch %d\n", n, m, leads[m]);
 		link[n] = leads[m];
+		source[n] = (!ROOM || !RULE(SAME_PROCESS) && source[n] == m + CRASHED -> source[n] : m);
 		promise[n] = (leads[m] > promise[n] -> leads[m] : promise[n]);
 		end_attempt(n);
 		if
@@ -190,13 +239,15 @@ inline ask(n, step) { /* S4: it has the votes for an epoch, or wants one by A24 
 	}
 }
 
-inline consent(n, m) { /* S5; an ASK goes to the asker's set only */
+#define OWN_PRIMARY(n, m) (leads[m] && epoch[last[n]] == leads[m])
+inline consent(n, m, reset) { /* S5; an ASK goes to the asker's set only */
 	d_step {
 		asks[m] > promise[n] && !leads[n] && IN(n, whole) && IN(n, set[asked_at[m]]) &&
-		(!OUTRUNS(n, m) || !RULE(POSITION)) ->
+		(!OUTRUNS(n, m) || !RULE(POSITION)) &&
+		(!reset || MAY_RESET(n) && source[n] != m && !OWN_PRIMARY(n, m)) ->
 		printf("node %d consents to node %d for epoch %d\n", n, m, asks[m]);
 		if
-		:: !(leads[m] && epoch[last[n]] == leads[m]) -> wait_for_lease(n) /* S9 */
+		:: !OWN_PRIMARY(n, m) -> end_lease(n, reset)
 		:: else
 		fi;
 		promise[n] = asks[m];
@@ -211,7 +262,7 @@ inline consent(n, m) { /* S5; an ASK goes to the asker's set only */
 
 inline promise_in_vain(n) { /* S5, S6: it cuts its link, and then neither consents nor follows */
 	d_step {
-		!leads[n] && n < nodes && ROOM && promise[n] < epoch_max ->
+		!leads[n] && UP(n) && ROOM && promise[n] < epoch_max ->
 		promise[n]++;
 		link[n] = 0;
 		end_attempt(n);
@@ -219,16 +270,17 @@ inline promise_in_vain(n) { /* S5, S6: it cuts its link, and then neither consen
 	}
 }
 
-inline claim(n, any_set) { /* S4, S7 */
+inline claim(n, any_set, reset) { /* S4, S7 */
 	d_step {
-		asks[n] && (!any_set || !RULE(FIRST_SET) && n != 3) &&
+		asks[n] && (!any_set || !RULE(FIRST_SET) && n != 3) && (!reset || MAY_RESET(n)) &&
 		(leads[n] -> (ONE_OF(consents[n], counts[n]) || !RULE(BUMP))
 			  : (ONE_OF(consents[n], OTHERS(n)) || !RULE(CONSENT))) ->
 		printf("node %d claims epoch %d\n", n, asks[n]);
 		if
 		:: leads[n] -> x = SET(n)
-		:: else -> wait_for_lease(n); x = (any_set -> BIT(3) : OTHERS(n)); counts[n] = x
+		:: else -> end_lease(n, reset); x = (any_set -> BIT(3) : OTHERS(n)); counts[n] = x
 		fi;
+		source[n] = n;
 		leads[n] = asks[n];
 		top = (leads[n] > top -> leads[n] : top);
 		end_attempt(n);
@@ -239,13 +291,14 @@ inline claim(n, any_set) { /* S4, S7 */
 
 inline restart(n, file) { /* S8: empty, or from a file that lacks its last entry */
 	d_step {
-		restarts > 0 && n < nodes && (!file || offset[last[n]] > 1) ->
+		restarts > 0 && UP(n) && (!file || offset[last[n]] > 1) ->
 		restarts--;
 		x = 0;
 		for (i : 1 .. last[n] - 1) { x = (file && IN(i, path[last[n]]) -> i : x) }
 		last[n] = x;
 		printf("node %d restarts with entry %d\n", n, x);
-		link[n] = 0; need[n] = 0;
+		send_notices(n);
+		link[n] = 0; need[n] = 0; source[n] = n;
 		stop_leading(n);
 		promise[n] = (RULE(ON_DISK) || leads[n] -> promise[n] : 1);
 		if
@@ -257,10 +310,23 @@ inline restart(n, file) { /* S8: empty, or from a file that lacks its last entry
 	}
 }
 
-#define PAIR(n, m) :: change_set(n, m) :: follow(n, m) :: consent(n, m)
+inline resume(n) { /* S8: a primary crashes after it has saved all, and its next process is whole */
+	d_step {
+		shutdowns > 0 && SERVES(n) && ROOM && !change[n] ->
+		shutdowns--;
+		printf("node %d restarts with all entries\n", n);
+		send_notices(n);
+		for (k : 0 .. 3) { link[k] = (link[k] == leads[n] -> 0 : link[k]) }
+		for (i : 1 .. entries) { by[i] = (epoch[i] == leads[n] -> 0 : by[i]) } /* it commits only its own */
+		done[n] = 0;
+		end_attempt(n)
+	}
+}
+
+#define PAIR(n, m) :: change_set(n, m) :: follow(n, m) :: consent(n, m, 0) :: consent(n, m, 1)
 #define NODE(n, a, b, c) :: write(n) :: apply(n) :: step_down(n) :: ask(n, 1) :: ask(n, 2) \
-	:: promise_in_vain(n) :: claim(n, 0) :: claim(n, 1) \
-	:: restart(n, 0) :: restart(n, 1) PAIR(n, a) PAIR(n, b) PAIR(n, c)
+	:: promise_in_vain(n) :: claim(n, 0, 0) :: claim(n, 0, 1) :: claim(n, 1, 0) :: hand_over(n) \
+	:: restart(n, 0) :: restart(n, 1) :: resume(n) PAIR(n, a) PAIR(n, b) PAIR(n, c)
 
 active proctype shard()
 {
@@ -271,11 +337,12 @@ active proctype shard()
 		entries_max = atoi(getenv("ENTRIES"));
 		epoch_max = atoi(getenv("EPOCHS"));
 		now.restarts = atoi(getenv("RESTARTS"));
+		now.shutdowns = atoi(getenv("SHUTDOWNS"));
 	};
 	d_step { /* node 0 leads in epoch 1, and all are in step */
 		path[0] = 1; epoch[0] = 1; set[0] = start_set;
 		for (i : 0 .. nodes - 1) { promise[i] = 1; link[i] = (i != 0); whole = whole | BIT(i) }
-		leads[0] = 1; counts[0] = start_set
+		up = whole; leads[0] = 1; counts[0] = start_set
 	}
 end:	do
 	NODE(0, 1, 2, 3)

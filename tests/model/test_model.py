@@ -22,11 +22,13 @@ class Bounds(NamedTuple):
     entries: int = 3
     epochs: int = 3
     restarts: int = 0
+    shutdowns: int = 0  # a primary gives up its lease, or restarts with all of its data
 
 
 SEARCHES = [Bounds(3, 6, 5, 3, 0), Bounds(3, 6, 4, 4, 0), Bounds(3, 6, 4, 3, 1),
             Bounds(3, 6, 3, 3, 2), Bounds(3, 2, 4, 3, 1), Bounds(4, 6, 3, 3, 0),
-            Bounds(4, 6, 4, 2, 1), Bounds(4, 6, 4, 3, 0), Bounds(4, 2, 4, 3, 0)]
+            Bounds(4, 6, 4, 2, 1), Bounds(4, 6, 4, 3, 0), Bounds(4, 2, 4, 3, 0),
+            Bounds(3, 6, 4, 3, 0, 1), Bounds(3, 6, 3, 3, 1, 1)]
 # The others fail within the default bounds.
 BOUNDS_OF = {
     "MEMBERS_ACK": Bounds(set=2, entries=2, epochs=2),
@@ -36,6 +38,10 @@ BOUNDS_OF = {
     "FIRST_SET": Bounds(nodes=4, entries=2),
     "WHOLE_REPLICA": Bounds(restarts=1),
     "WHOLE_PRIMARY": Bounds(restarts=1),
+    "SAME_PROCESS": Bounds(entries=2, epochs=2, shutdowns=1),
+    "STOP_READING": Bounds(epochs=2, shutdowns=1),
+    "SEE_HANDOVER": Bounds(entries=2, epochs=2, shutdowns=1),
+    "SEE_NOTICE": Bounds(entries=2, epochs=2),
     "SEE_REPLACED": Bounds(nodes=4, epochs=1),
     "SEE_RESTARTED": Bounds(restarts=1),
 }
@@ -70,11 +76,11 @@ def test_all_rules_together_lose_nothing():
 
 def test_each_omitted_rule_is_found_and_each_witness_is_reached():
     build("-DREACH")
-    assert len(NUMBERS) == 18 + 4
+    assert len(NUMBERS) == 21 + 6
     for name, off in NUMBERS.items():
         bounds = BOUNDS_OF.get(name, Bounds())
         output = verify(off, bounds, "-E", "-n", "-i", "-m22", "-w22")
         assert "assertion violated" in output, f"{name}: {output}"
-        is_witness = re.search("violated.*off!=", verify(off, bounds, "-r")) is not None
+        is_witness = re.search(r"violated.*off!=3\d", verify(off, bounds, "-r")) is not None
         assert is_witness == name.startswith("SEE_"), name
         print(name, *re.findall(r"node .*", verify(off, bounds, "-r", "-S")), sep="\n    ")
