@@ -8,11 +8,11 @@
 
 #include "app/lcore/node.h"
 #include "app/net/remains.h"
+#include "app/port/inherit.h"
 #include "app/repl/repl.h"
 #include "app/server/feed.h"
 
-#define BURST       32
-#define FLUSHES_MAX 100 /* of a millisecond each, after which the device counts as stuck */
+#define BURST 32
 
 _Static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's notice");
 
@@ -32,8 +32,8 @@ struct aftermath {
 	unsigned lcore_count;
 	struct lcore_remains lcores[MAIL_LCORES_MAX];
 	struct rte_mempool *pool;
-	uint16_t queue, count;
-	bool is_stuck;
+	struct inherited_port inherited;
+	uint16_t count;
 	struct rte_mbuf *frames[BURST];
 	struct remains remains;
 };
@@ -92,32 +92,31 @@ aftermath_free(struct aftermath *a)
 
 /* ---- sending ---- */
 
-/* Prefers a queue that no lcore was using. The backlog of any other may be half changed. */
+/* Prefers a queue that no lcore was using. */
 static void
 take_port(struct aftermath *a)
 {
 	bool was_in_use = a->wire != NULL;
+	uint16_t queue = 0;
 	for (uint16_t q = 0; q < a->port->plan.queues && was_in_use; q++) {
 		was_in_use = atomic_flag_test_and_set(&a->wire->queues[q].locked);
-		a->queue = q;
+		queue = q;
 	}
-	a->is_stuck = !port_inherit(a->port, a->queue, was_in_use);
+	a->inherited = inherit_port(a->port, queue, was_in_use);
 }
 
 static void
 flush(struct aftermath *a)
 {
-	port_tx(a->port, a->queue, a->frames, a->count);
+	if (a->count > 0)
+		inherit_send(&a->inherited, a->frames, a->count);
 	a->count = 0;
-	for (unsigned i = 0; i < FLUSHES_MAX && port_has_backlog(a->port, a->queue); i++)
-		port_flush(a->port, a->queue);
-	a->is_stuck = port_has_backlog(a->port, a->queue);
 }
 
 static void
 send_frame(struct aftermath *a, const struct remains_frame *frame)
 {
-	struct rte_mbuf *m = a->is_stuck ? NULL : rte_pktmbuf_alloc(a->pool);
+	struct rte_mbuf *m = a->inherited.is_stuck ? NULL : rte_pktmbuf_alloc(a->pool);
 	if (m == NULL)
 		return;
 	memcpy(rte_pktmbuf_append(m, frame->len), frame->bytes, frame->len);
@@ -130,7 +129,7 @@ static void
 reset(struct aftermath *a, bool peers)
 {
 	struct remains_frame resets[REMAINS_RESETS_MAX];
-	for (unsigned lcore = 0; lcore < a->lcore_count && !a->is_stuck; lcore++) {
+	for (unsigned lcore = 0; lcore < a->lcore_count && !a->inherited.is_stuck; lcore++) {
 		const struct remains_table *table = &a->lcores[lcore].table;
 		for (uint32_t i = 0; i < table->count; i++) {
 			unsigned count = remains_is_peer(table, i) == peers
@@ -139,8 +138,7 @@ reset(struct aftermath *a, bool peers)
 			for (unsigned r = 0; r < count; r++)
 				send_frame(a, &resets[r]);
 		}
-		if (a->count > 0)
-			flush(a);
+		flush(a);
 	}
 }
 
@@ -189,13 +187,12 @@ aftermath_refuse(struct aftermath *a)
 	struct rte_mbuf *received[BURST];
 	struct remains_frame answer;
 	bool any = false;
-	for (uint16_t q = 0; q < a->port->plan.queues && !a->is_stuck; q++) {
+	for (uint16_t q = 0; q < a->port->plan.queues && !a->inherited.is_stuck; q++) {
 		uint16_t count = port_rx(a->port, q, received, BURST);
 		for (uint16_t i = 0; i < count; i++)
 			if (remains_answer(&a->remains, received[i], &answer))
 				send_frame(a, &answer);
-		if (a->count > 0)
-			flush(a);
+		flush(a);
 		rte_pktmbuf_free_bulk(received, count);
 		any |= count > 0;
 	}

@@ -12,6 +12,7 @@
 #include "app/env/log.h"
 #include "app/lcore/aftermath.h"
 #include "app/lcore/node.h"
+#include "app/unix/unix_socket.h"
 
 /* Clients are reset after the election, so that their first question about slots finds its winner. */
 #define ELECTION_US 10000
@@ -58,7 +59,8 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	keeper->seconds = duty->timeout_ms / 1000 + SPARE_S;
 	if (realpath(config->dir, keeper->folder) == NULL)
 		keeper->folder[0] = '\0';
-	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s", config->unixsocket);
+	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s",
+		 unix_socket_path(node->listeners.unix_socket));
 	int rc = duty->aftermath != NULL ? keeper_start(keeper) : -ENOMEM;
 	if (rc < 0) {
 		log_warning("cannot start the keeper: %s. After a crash, clients and replicas will "

@@ -19,7 +19,6 @@
 #include "app/env/tsan.h"
 #include "app/port/isolate.h"
 #include "app/port/port_internal.h"
-#include "app/port/xdp/xdp.h"
 #include "proto/base/counter.h"
 #include "proto/inet/ipv6.h"
 
@@ -224,8 +223,8 @@ configure_what_it_takes(struct port *port)
 	return rc < 0 ? first : rc;
 }
 
-static uint16_t
-receive_from_tap(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t max)
+uint16_t
+port_receive_from_tap(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t max)
 {
 	port->tap_handler(0);
 	return rte_eth_rx_burst(port->id, queue, frames, max);
@@ -263,7 +262,7 @@ poll_without_signals(struct port *port)
 			port->tap_handler = action.sa_handler;
 	}
 	if (port->tap_handler != NULL)
-		port->receive = receive_from_tap;
+		port->receive = port_receive_from_tap;
 }
 
 /* Some devices receive nothing until seconds after the start. If it takes even longer, peers have
@@ -400,24 +399,6 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 		snprintf(error, PORT_ERROR_MAX, "port %u cannot be monitored: %s", port_id,
 			 rte_strerror(-rc));
 	return rc;
-}
-
-/* net_tap's signals still go to the node. No other driver has a handler for a real-time signal. */
-bool
-port_inherit(struct port *port, uint16_t queue, bool was_in_use)
-{
-	struct sigaction action;
-	for (int number = SIGRTMIN; number <= SIGRTMAX && port->receive == NULL; number++)
-		if (sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_DFL &&
-		    action.sa_handler != SIG_IGN) {
-			port->tap_handler = action.sa_handler;
-			port->receive = receive_from_tap;
-		}
-	if (was_in_use)
-		port->queues[queue].backlog_count = 0;
-	if (was_in_use && port->xdp != NULL && !xsk_drain(&port->xdp->sockets[queue]))
-		return false;
-	return !port->halted;
 }
 
 bool

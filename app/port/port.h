@@ -77,9 +77,6 @@ int port_start_shared(struct port *port, const struct xdp_settings *settings,
 bool port_claim(struct port *port, const uint16_t *ports, char error[PORT_ERROR_MAX]);
 /* Closes the device, after all lcores have ended. The pools stay until EAL ends. */
 void port_stop(struct port *port);
-/* For the keeper, when the node has ended: prepares to receive, and to send on the queue. If an
- * lcore was using that queue, its backlog is given up. Returns false if the port is unusable. */
-bool port_inherit(struct port *port, uint16_t queue, bool was_in_use);
 /* Begins a restart. The caller must keep all lcores off the queues until port_restart() has
  * succeeded. Returns false while another thread is still in the driver: call it again. */
 bool port_halt(struct port *port);

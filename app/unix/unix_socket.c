@@ -205,6 +205,12 @@ unix_socket_open(const struct unix_socket_options *options, char *error, size_t 
 	return socket;
 }
 
+const char *
+unix_socket_path(const struct unix_socket *socket)
+{
+	return socket != NULL ? socket->file.address.sun_path : "";
+}
+
 void
 unix_socket_close(struct unix_socket *socket)
 {

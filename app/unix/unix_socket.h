@@ -24,6 +24,8 @@ struct unix_socket_options {
 /* Starts to listen. Call it before the lcore runs. Returns NULL with one line in error. */
 struct unix_socket *unix_socket_open(const struct unix_socket_options *options, char *error,
 				     size_t size);
+/* Returns the path to which it is bound, or "" for NULL. */
+const char *unix_socket_path(const struct unix_socket *socket);
 /* Closes all clients, and removes the socket. Call it when the lcore has ended, and before
  * stack_destroy(). It accepts NULL. */
 void unix_socket_close(struct unix_socket *socket);

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 
+from lab import keeper
 from lab.expect import check
 from lab.needs import Missing, require
 from lab.process import run
@@ -109,6 +110,7 @@ class Namespace:
 
     def remove(self) -> None:
         self.leave()
+        keeper.end(keeper.keepers_in(f"/var/run/netns/{self.name}"), signal.SIGKILL)
         subprocess.run(["ip", "netns", "del", self.name], check=False, timeout=60)
 
 

@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from typing import Any, Self
 
+from lab import keeper
 from lab.drivers import mount_privately, mounts_for
 from lab.expect import check, wait_until
 from lab.needs import Missing
@@ -101,6 +102,7 @@ class Processes:
     def __exit__(self, *_: object) -> None:
         for process in reversed(self.logs):
             self.stop(process)
+            keeper.end(keeper.keepers_of(process.pid))
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def start(self, name: str, argv: Sequence[object], **options: Any) -> Process:

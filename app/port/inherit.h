@@ -1,0 +1,20 @@
+/* app/port/inherit.h - the port of a node that has ended, perhaps in the middle of a burst. Only the
+ * keeper uses it (app/lcore/aftermath.h). It receives with port_rx(). */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct port;
+struct rte_mbuf;
+
+struct inherited_port {
+	struct port *port;
+	uint16_t queue;
+	int socket;    /* takes the place of the queue; -1: none */
+	bool is_stuck; /* the device takes no frames: nothing more may be sent or received */
+};
+
+/* queue: the one to send on. If an lcore was using it, its backlog is given up. */
+struct inherited_port inherit_port(struct port *port, uint16_t queue, bool was_in_use);
+/* Takes ownership of the frames, and waits until the device has them, for 0.1 s at most. */
+void inherit_send(struct inherited_port *inherited, struct rte_mbuf **frames, uint16_t count);

@@ -1,0 +1,160 @@
+"""What the kernel does for a dead redis-server, the keeper does for a dead node: its clients'
+connections end, and new ones are refused. The first test shows that on a stock server."""
+import errno
+import fcntl
+import os
+import signal
+import socket
+
+import pytest
+
+from lab import NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
+from lab import run, stock, wait_until
+from lab.network import IPV6_READY, veth_for_node
+from lab.resp import LocalConnection
+from lab.shared import HOST_IP, Host
+from lab.tls import Certificates
+from lab.vhost import Link, generator_command, node_command
+
+NODE = (NODE_IP, PORT)
+PATIENT = ("--keeper-timeout", "60000")
+
+
+def waiting_clients(connect):
+    """A subscriber, a blocked client, an idle one, and one that does not read its replies."""
+    subscriber, blocked, idle, slow = clients = [connect() for _ in range(4)]
+    subscriber.call("SUBSCRIBE", "news")
+    blocked.send(("BLPOP", "nothing", 0))
+    idle.call("SET", "long", b"x" * 300000)
+    slow.send(*[("GET", "long")] * 30)
+    wait_until(lambda: b"blocked_clients:1" in idle.call("INFO", "clients"), "the client blocks")
+    return clients
+
+
+def assert_all_end(clients):
+    for client in clients:
+        with client, pytest.raises(Down) as end:
+            for _ in range(31):
+                client.receive()
+        assert "timed out" not in str(end.value)
+
+
+def is_refused(address):
+    with socket.socket(socket.AF_INET6 if ":" in address[0] else socket.AF_INET) as s:
+        s.settimeout(5)
+        return s.connect_ex(address) == errno.ECONNREFUSED
+
+
+def crash(process, address, how=signal.SIGKILL, **options):
+    clients = waiting_clients(lambda: Connection(address, 20, **options))
+    process.send_signal(how)
+    assert_all_end(clients)
+    assert process.wait(60) == -how
+    run("ip", "neighbour", "flush", "all")
+    assert is_refused(address)
+
+
+def test_the_kernel_does_it_for_redis_server():
+    with Processes() as processes:
+        server = processes.serve("stock", [stock.find(stock.DEBIAN).server, "--save", ""])
+        crash(server, ("127.0.0.1", 6379))
+
+
+@pytest.mark.core
+@pytest.mark.asan
+@pytest.mark.shapes("two", "queues")
+def test_clients_learn_of_a_crash_and_the_next_node_gets_the_port():
+    with Node(*PATIENT, memory=512) as node:
+        crash(node.process, NODE)
+        old = node.process.pid
+        assert keeper.keepers_of(old)
+        node.start()
+        assert not keeper.keepers_of(old)
+        assert node.cli("PING") == b"PONG\n"
+
+
+@pytest.mark.parametrize("device, options", [
+    ("net_tap0,iface=dtap0", ("--idle-mode", "busy")),
+    ("net_af_packet0,iface=node0", ())], ids=("busy tap", "af_packet"))
+def test_other_ports(device, options):
+    prepare = (lambda _: veth_for_node()) if "af_packet" in device else None
+    with Node(*PATIENT, *options, memory=512, device=device, prepare=prepare) as node:
+        crash(node.process, NODE)
+
+
+def test_tls_over_ipv6():
+    certificates = Certificates()
+    with Node(*PATIENT, "--ip", "fd00:77::2/64", "--tls-port", "6380", *certificates.directives(),
+              memory=512) as node:
+        node.space.ip("addr", "add", "fd00:77::1/64", "dev", "dtap0", "nodad")
+        wait_until(lambda: IPV6_READY in node.log(), "duplicate address detection succeeds")
+        crash(node.process, ("fd00:77::2", 6380), tls=certificates.context(certificates))
+
+
+@pytest.mark.shapes("queues")
+def test_a_shared_interface_goes_back_to_the_kernel():
+    with Host() as host:
+        host.start("--keeper-timeout", "1000")
+        crash(host.process, (HOST_IP, PORT))
+        wait_until(lambda: not host.has_program(), "the XDP program is gone")
+        assert is_refused((HOST_IP, PORT))
+
+
+def test_a_peer_on_vhost_is_reset():
+    with Hugepages(640), Processes() as processes:
+        link = Link(processes.folder)
+        node = processes.serve("node", node_command(link.vhost(), 256, "--maxclients", 100,
+                                                    "--unixsocket", "node.sock"))
+        load = processes.start("load", generator_command(link.virtio(), 256, "--connections", 4,
+                                                         "--seconds", 200))
+        with LocalConnection("node.sock") as client:
+            wait_until(lambda: b"connected_clients:5" in client.call("INFO", "clients"),
+                       "the generator is connected")
+        node.kill()
+        assert load.wait(20) != 0
+        assert "reset" in processes.log(load)
+
+
+@pytest.mark.parametrize("how", (signal.SIGSEGV, signal.SIGABRT), ids=lambda how: how.name)
+def test_a_fatal_signal_still_ends_the_node_with_that_signal(how):
+    with Node(*PATIENT, memory=512) as node:
+        crash(node.process, NODE, how)
+
+
+def test_files_and_the_unix_socket_are_released():
+    with Node(*PATIENT, "--cluster-enabled", "yes", "--unixsocket", "node.sock", memory=512) as node:
+        path = f"{node.folder}/node.sock"
+        with LocalConnection(path) as client, open(f"{node.folder}/nodes.conf", "rb") as file:
+            client.call("SUBSCRIBE", "news")
+            node.kill()
+            assert_all_end([client])
+            wait_until(lambda: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB) is None,
+                       "nodes.conf is not locked", tolerate=(BlockingIOError,))
+        with pytest.raises(Down):
+            LocalConnection(path)
+        assert is_refused(NODE)
+
+
+@pytest.mark.asan
+def test_after_an_orderly_stop_connections_are_refused_until_the_port_is_closed():
+    with Node(*PATIENT, memory=512) as node:
+        os.kill(keeper.keepers_of(node.process.pid)[0], signal.SIGTERM)  # as pkill -f does
+        node.kill(signal.SIGTERM)
+        assert node.process.returncode == 0
+        assert is_refused(NODE)
+        keeper.end(keeper.keepers_of(node.process.pid))
+        assert "dtap0" not in run("ip", "link").stdout
+
+
+def test_the_keeper_leaves_by_itself_and_a_node_runs_without_one():
+    with Node("--keeper-timeout", "100", memory=512) as node:
+        node.kill()
+        wait_until(lambda: "dtap0" not in run("ip", "link").stdout, "the tap is gone")
+        node.start()
+        keeper.end(keeper.keepers_of(node.process.pid), signal.SIGKILL)
+        assert node.cli("PING") == b"PONG\n"
+        node.kill(signal.SIGTERM)
+        assert node.process.returncode == 0
+        node.options += ["--keeper-timeout", "0"]
+        node.start()
+        assert not keeper.keepers_of(node.process.pid)

@@ -1,0 +1,37 @@
+"""Keepers: the processes that outlive nodes."""
+import contextlib
+import os
+import pathlib
+import select
+import signal
+from collections.abc import Callable
+
+END_S = 20
+
+
+def find(matches: Callable[[str, pathlib.Path], bool]) -> list[int]:
+    """Returns the running keepers for whose name and folder in /proc matches() is true."""
+    found = []
+    for folder in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            name = (folder / "comm").read_text().strip()
+            if name.startswith("keeper/") and os.stat(folder / "ns/net") and matches(name, folder):
+                found.append(int(folder.name))
+    return found
+
+
+def keepers_of(node_pid: int) -> list[int]:
+    return find(lambda name, _: name == f"keeper/{node_pid}")
+
+
+def keepers_in(namespace: str) -> list[int]:
+    """namespace: the path of a network namespace."""
+    return find(lambda _, folder: os.path.samefile(folder / "ns/net", namespace))
+
+
+def end(keepers: list[int], how: signal.Signals = signal.SIGURG) -> None:
+    """By default they are told to leave, as by a node that starts. Waits until they have."""
+    for pid in keepers:
+        with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(pid), "rb") as keeper:
+            signal.pidfd_send_signal(keeper.fileno(), how)
+            select.select([keeper], [], [], END_S)
