@@ -22,6 +22,7 @@ data:
     save 3600 1 300 100 60 10000
     maxmemory 1500mb
     cluster-enabled yes
+    shutdown-on-sigterm failover
 ---
 # A StatefulSet needs this Service for its pods' names. Clients cannot use it, because it lists the
 # pods' first interfaces, and the nodes are not there.

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from lab import BUILD, KERNEL_IP, NODE_IP, ROOT, Node, check, run, wait_until
+from lab import BUILD, KERNEL_IP, NODE_IP, PORT, ROOT, Connection, Down, Node, check, run, wait_until
 from lab.machine_copy import COPY, copy_machine
 
 SOURCE = f"{ROOT}/app/packaging/container"
@@ -98,8 +98,8 @@ def passes(probe):
                           check=False).returncode == 0
 
 
-def process_1(container):
-    children = wait_until(lambda: run("ps", "-o", "pid=", "--ppid", str(container.pid)).stdout,
+def child_of(pid):
+    children = wait_until(lambda: run("ps", "-o", "pid=", "--ppid", str(pid)).stdout,
                           "the container has a process", tolerate=(subprocess.CalledProcessError,))
     return int(children)
 
@@ -110,7 +110,7 @@ def test_the_entry_script_runs_as_process_1_and_the_probes_follow_the_node():
     check(not passes("live") and not passes("ready"), "without a node both probes fail")
     with subprocess.Popen(CONTAINER) as waiting:  # for the annotation
         try:
-            first = process_1(waiting)
+            first = child_of(waiting.pid)
             wait_until(lambda: os.kill(first, signal.SIGTERM) or waiting.wait(0.5) is not None,
                        "SIGTERM ends the wait", tolerate=(subprocess.TimeoutExpired,))
         finally:
@@ -118,19 +118,25 @@ def test_the_entry_script_runs_as_process_1_and_the_probes_follow_the_node():
     pathlib.Path(f"{COPY}/etc/podinfo/network-status").write_text(
         json.dumps([POD_NETWORK, attached(DEVICE, NODE_IP)]))
     with Node(command=lambda _: CONTAINER) as lab:
-        client, first = lab.redis(password=PASSWORD), process_1(lab.process)
-        check(client.info("server")["process_id"] == 1, "the node is process 1")
+        client, first = lab.redis(password=PASSWORD), child_of(lab.process.pid)
+        node = child_of(first)
         check(b"NOAUTH" in lab.cli("PING"), "the password applies")
         check(passes("live") and passes("ready"), "both probes pass")
         client.execute_command("REPLICAOF", KERNEL_IP, 7000)
         check(passes("live") and not passes("ready"), "a replica without a link is not ready")
         client.execute_command("REPLICAOF", "NO", "ONE")
         wait_until(lambda: passes("ready"), "it is ready again")
-        os.kill(first, signal.SIGSTOP)
+        os.kill(node, signal.SIGSTOP)
         check(not passes("live"), "a node that hangs is not live")
-        os.kill(first, signal.SIGCONT)
+        os.kill(node, signal.SIGCONT)
         client.set("key", "value")
         os.kill(first, signal.SIGTERM)
         check(lab.process.wait(30) == 0, "SIGTERM ends the container with status 0")
         lab.start()
         check(lab.redis(password=PASSWORD).get("key") == b"value", "the keys were saved")
+        with Connection((NODE_IP, PORT), 20) as subscriber, pytest.raises(Down, match="reset"):
+            subscriber.call("AUTH", PASSWORD)
+            subscriber.call("SUBSCRIBE", "news")
+            os.kill(child_of(child_of(lab.process.pid)), signal.SIGKILL)
+            subscriber.receive()
+        check(lab.process.wait(30) == 128 + signal.SIGKILL, "the container ends after the keeper")
