@@ -102,6 +102,7 @@ enum cluster_trace {
 	TRACE_SILENCE_CONFIRMED,   /* number: ms since node was heard */
 	TRACE_QUICK_ENDED,         /* number: enum quick_end */
 	TRACE_FAIL_DECLARED,       /* we have replaced node in a quick election */
+	TRACE_TOKEN_RECEIVED,      /* we can now verify a notice of node */
 	TRACE_SUSPECTED,           /* detector.h; number: ms since node was heard */
 	TRACE_SUSPICION_CONFIRMED, /* by us, to the replica node */
 	TRACE_DISREGARDED,         /* our replica node; number: ms since its last echo */

@@ -71,6 +71,7 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_SILENCE_CONFIRMED] = "silence_confirmed",
 		[TRACE_QUICK_ENDED] = "quick_ended",
 		[TRACE_FAIL_DECLARED] = "fail_declared",
+		[TRACE_TOKEN_RECEIVED] = "token_received",
 		[TRACE_SUSPECTED] = "suspected",
 		[TRACE_SUSPICION_CONFIRMED] = "suspicion_confirmed",
 		[TRACE_DISREGARDED] = "disregarded",

@@ -37,12 +37,15 @@ quick_send_token(struct cluster *c, uint32_t node, struct effects *out)
 }
 
 void
-quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
+quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
+		 struct effects *out)
 {
 	struct node *n = &c->nodes[sender];
 	if (module->module_id != module_id() || module->type != MODULE_TOKEN ||
 	    module->payload.len != NOTICE_TOKEN_LEN)
 		return;
+	if (!n->has_token)
+		emit_trace(c, out, TRACE_TOKEN_RECEIVED, sender, 0);
 	memcpy(n->token.bytes, module->payload.at, NOTICE_TOKEN_LEN);
 	n->has_token = true;
 }

@@ -60,7 +60,8 @@ const char *quick_end_name(enum quick_end end);
 /* Gives our token to the node if it is our replica and that is due. Call it once per tick. */
 void quick_send_token(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a MODULE message. One that is not TOKEN is ignored. */
-void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
+		      struct effects *out);
 /* The node has connected anew, and may be another process. It repeats its token. */
 void quick_on_new_link(struct cluster *c, uint32_t node);
 /* Handles CLUSTER_NOTICE. One that lacks the token of our primary is ignored. */

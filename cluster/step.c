@@ -360,7 +360,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 	case BUS_MODULE:
 		lcore_ports_on_message(c, sender, &msg->module);
 		consent_on_message(c, sender, &msg->module, out);
-		quick_on_message(c, sender, &msg->module);
+		quick_on_message(c, sender, &msg->module, out);
 		break;
 	default:
 		refusal = MESSAGE_UNKNOWN_TYPE;
