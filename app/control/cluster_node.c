@@ -396,6 +396,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	watch_promotion(node);
 	turn_replies(node);
 	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
+	hold_turn(node);
 }
 
 void

@@ -69,6 +69,9 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	void (*drop_all)(void *owner);
+	/* Replies to writes may leave only before this monotonic time; 0: there is no limit. */
+	void (*limit_replies)(void *owner, uint64_t until_us);
+	void (*abandon_replies)(void *owner); /* resets the clients whose replies are held */
 	/* Passes a SETSLOT to our replicas. argv is valid only during the call. */
 	void (*replicate)(void *owner, const struct span *argv, uint32_t argc);
 	/* Returns the set of enum outage. A data lcore is stalled after stall_ms without a turn. */

@@ -44,6 +44,14 @@ struct cluster_node_counters {
 	_Atomic uint64_t replies_made;
 };
 
+enum hold_state { HOLD_OPEN, HOLD_DEPOSED, HOLD_ABANDONED };
+
+struct hold { /* hold.c */
+	enum hold_state state;
+	uint64_t fence;    /* that ends the state */
+	uint64_t until_us; /* what the data lcores were told last */
+};
+
 struct cluster_node {
 	struct cluster_node_options of;
 	struct allocator allocator;
@@ -55,6 +63,7 @@ struct cluster_node {
 	struct disk *disk;
 	struct deferred deferred;
 	struct save save;
+	struct hold hold;
 	struct replies replies;
 	uint64_t now_us, now_ms;
 	uint64_t unix_ms; /* the wall clock at now_ms; see set_time() */
@@ -97,6 +106,8 @@ bool save_is_over(const struct cluster_node *node);
 /* Takes finished saves from the helper thread, and repeats failed ones. Returns the number of the
  * state that is on disk and fenced, or 0. */
 uint64_t save_turn(struct cluster_node *node);
+/* hold.c. Call it after a turn's steps, before their beats leave. */
+void hold_turn(struct cluster_node *node);
 /* effects.c. Carries out the effects of the last step. */
 void effects_run(struct cluster_node *node);
 /* Counts an EFFECT_TRACE, and its reason if it is a refusal. */

@@ -12,6 +12,8 @@
  *     consistent.
  * F3  When the offsets of held replies lose their meaning, the generation changes. The connections
  *     that hold such replies are then reset.
+ * F4  With FENCE_CONFIRMED, no reply to a write is released at or after confirmed_until_us. Each
+ *     data lcore compares that with the clock, so it holds while the control lcore is paused too.
  * A zeroed struct holds nothing back. Any thread may call the functions.
  */
 #pragma once
@@ -21,11 +23,14 @@
 
 #include "app/env/idle.h"
 
-enum fence_need { FENCE_DURABLE = 1, FENCE_COMMITTED = 2, FENCE_WRITTEN = 4 };
+enum fence_need { FENCE_DURABLE = 1, FENCE_COMMITTED = 2, FENCE_WRITTEN = 4, FENCE_CONFIRMED = 8 };
+#define FENCE_ANY_OFFSET (FENCE_DURABLE | FENCE_COMMITTED | FENCE_WRITTEN)
 
 struct reply_fences {
 	_Atomic uint32_t needs;      /* enum fence_need */
 	_Atomic uint32_t generation; /* F3 */
+	/* No replica can have replaced us for our silence before this monotonic time (F4). */
+	_Atomic uint64_t confirmed_until_us;
 	/* These are set before the lcores run. A data lcore calls wake_disk() at most a few times
 	 * in a turn, when it has begun to wait for bytes that are appended and not in the file. */
 	struct idle *idles; /* of the data lcores */
@@ -73,6 +78,15 @@ reply_fences_set_written(struct reply_fences *f, uint64_t offset)
 {
 	atomic_store(&f->written, offset);
 	reply_fences_wake(f);
+}
+
+/* Publishes the time of F4, which may fall. 0 lifts the limit. Only the control lcore calls it. */
+static inline void
+reply_fences_set_confirmed(struct reply_fences *f, uint64_t until_us)
+{
+	if (until_us != 0)
+		atomic_store(&f->confirmed_until_us, until_us);
+	reply_fences_need(f, FENCE_CONFIRMED, until_us != 0);
 }
 
 /* Returns the offset up to which the append-only file is as safe as replies need it. */

@@ -131,6 +131,20 @@ hook_drop_all(void *owner)
 	post(owner, 1, MAIL_DROP_ALL, 0, 0);
 }
 
+static void
+hook_limit_replies(void *owner, uint64_t until_us)
+{
+	const struct control_calls *o = owner;
+	reply_fences_set_confirmed(&o->data[0]->repl.node->fences, until_us);
+}
+
+static void
+hook_abandon_replies(void *owner)
+{
+	const struct control_calls *o = owner;
+	reply_fences_abandon(&o->data[0]->repl.node->fences);
+}
+
 /* Without memory the replicas miss the command, as those of Redis always do. */
 static void
 hook_replicate(void *owner, const struct span *argv, uint32_t argc)
@@ -198,6 +212,8 @@ control_calls_hooks(struct control_calls *control_calls)
 		.pause = hook_pause,
 		.drop_slots = hook_drop_slots,
 		.drop_all = hook_drop_all,
+		.limit_replies = hook_limit_replies,
+		.abandon_replies = hook_abandon_replies,
 		.replicate = hook_replicate,
 		.outages = hook_outages,
 		.published = hook_published,

@@ -10,6 +10,7 @@
 
 #include <rte_malloc.h>
 
+#include "app/env/clock.h"
 #include "app/ipc/cluster_words.h"
 #include "app/server/feed.h"
 #include "app/store/slot_table.h"
@@ -182,7 +183,7 @@ repl_act(struct repl_lcore *l)
 		return;
 	if (server_feed(l->server)->failed) {
 		atomic_fetch_add(&l->node->broken_histories, 1);
-		if (atomic_load(&l->node->fences.needs) != 0)
+		if (atomic_load(&l->node->fences.needs) & FENCE_ANY_OFFSET)
 			reply_fences_abandon(&l->node->fences);
 		aof_break(l->node->persist, ENOMEM);
 		repl_break_history(l);
@@ -233,6 +234,12 @@ keep_alive(struct repl_lcore *l)
 		return;
 	stream_append(&repl->stream, l->self, SPAN(ping));
 	repl_wake_senders(l);
+}
+
+uint64_t
+repl_read_clock(const struct repl *repl)
+{
+	return clock_now_us(repl->clock);
 }
 
 uint64_t

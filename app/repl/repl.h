@@ -135,3 +135,5 @@ uint64_t repl_id_digest(const struct repl *repl);
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
 /* Disconnects the replicas to which this lcore has begun to send. */
 void repl_drop_replicas(struct repl_lcore *l, enum replica_cut why);
+/* Returns the monotonic time now, not that of the turn. For cluster mode only. */
+uint64_t repl_read_clock(const struct repl *repl);

@@ -4,7 +4,8 @@
  * the write has left for a replica, or the write is lost in the failover. Usually both leave in the
  * same turn, stream first. With an append-only file the write must also be in that file. With
  * appendfsync always or sync-replication more is needed (fence.h): the stream must be durable or
- * committed, and reads and pushes wait as well.
+ * committed, and reads and pushes wait as well. With cluster-shard-timeout, replies to writes also
+ * wait while a replica may be replacing this node.
  *
  *     CORK_NONE --a call runs--> CORK_TURN --safe at the end of the turn--> CORK_NONE
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
@@ -20,7 +21,8 @@
  * K4  A client has one fence at a time. Output that comes while it waits gets the next one, so a
  *     steady flow of pushes cannot hold earlier output back.
  * K5  Output that is not written, durable or committed as needed never leaves. A client that ends
- *     stays until it is. It is reset after cluster-node-timeout without a commit.
+ *     stays until it is. It is reset after cluster-node-timeout without a commit, or without the
+ *     confirmation of reply_fences.h F4.
  */
 #include "app/serve/cork.h"
 
@@ -60,11 +62,10 @@ hold(struct serve *serve, struct client *client)
 
 /* ---- what is held ---- */
 
-/* A replica's own writes do not reach its file. */
 static bool
 writes_wait(const struct serve *serve)
 {
-	if (fence_holds_writes(serve) && !server_is_replica(serve->of.server))
+	if (fence_holds_new_writes(serve))
 		return true;
 	return serve->of.repl != NULL && !serve->draining &&
 	       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
@@ -263,7 +264,8 @@ release_waiting(struct serve *serve)
 	uint64_t safe = 0; /* the clients of one turn have the same fence */
 	unsigned count = 0;
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_WAITS])) != NULL &&
-	       (client->cork_offset == safe || may_leave(serve, client->cork_offset))) {
+	       ((count > 0 && client->cork_offset == safe) ||
+		may_leave(serve, client->cork_offset))) {
 		safe = client->cork_offset;
 		note_release(serve, safe);
 		if (client->cork_again)

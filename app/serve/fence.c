@@ -35,8 +35,16 @@ fence_is_needed(const struct serve *serve)
 bool
 fence_holds_writes(const struct serve *serve)
 {
-	return serve->of.repl != NULL &&
-	       needs(serve, FENCE_WRITTEN | FENCE_DURABLE | FENCE_COMMITTED);
+	return serve->of.repl != NULL && needs(serve, FENCE_ANY_OFFSET | FENCE_CONFIRMED);
+}
+
+/* A replica's own writes do not reach its file. One that still has a deadline has just been
+ * deposed, and replies to its last writes may be in the mail. */
+bool
+fence_holds_new_writes(const struct serve *serve)
+{
+	return fence_holds_writes(serve) &&
+	       (!server_is_replica(serve->of.server) || needs(serve, FENCE_CONFIRMED));
 }
 
 uint32_t
@@ -77,17 +85,25 @@ fence_take(struct serve *serve, uint64_t now_us)
 	struct reply_fences *f = fences_of(serve);
 	repl_flush(serve->of.repl);
 	uint64_t end = stream_end(&serve->of.repl->node->stream);
-	if (server_feed(serve->of.server)->failed && fence_holds_writes(serve))
+	if (server_feed(serve->of.server)->failed && needs(serve, FENCE_ANY_OFFSET))
 		return FENCE_NEVER; /* a write is missing in the stream */
 	if (reply_fences_in_file(f) < end && f->wake_disk != NULL)
 		f->wake_disk(f->disk);
 	return end + lacks_lease(serve, now_us);
 }
 
+/* The turn's time will not do for F4, because this lcore may have been paused since. */
 bool
 fence_is_committed(const struct serve *serve, uint64_t fence)
 {
-	return !needs(serve, FENCE_COMMITTED) || fence <= atomic_load(&fences_of(serve)->committed);
+	const struct reply_fences *f = fences_of(serve);
+	uint32_t needed = atomic_load(&f->needs);
+	if ((needed & (FENCE_COMMITTED | FENCE_CONFIRMED)) == 0)
+		return true;
+	if ((needed & FENCE_COMMITTED) && fence > atomic_load(&f->committed))
+		return false;
+	return (needed & FENCE_CONFIRMED) == 0 ||
+	       repl_read_clock(serve->of.repl->node) < atomic_load(&f->confirmed_until_us);
 }
 
 /* A fence can lie beyond the stream's end: without a lease, and after a replica's full sync. */

@@ -74,6 +74,13 @@ stream_end(const struct stream *s)
 }
 
 uint64_t
+repl_read_clock(const struct repl *repl)
+{
+	(void)repl;
+	return node.now_us + node.paused_us;
+}
+
+uint64_t
 repl_sent(const struct repl *repl)
 {
 	(void)repl;

@@ -31,6 +31,7 @@ struct fake_lcore {
 
 struct fake_node {
 	uint64_t now_us;
+	uint64_t paused_us;   /* passes inside each turn: a new reading of the clock has it */
 	bool control_stalled; /* the control lcore does not apply a new configuration */
 	/* These are offsets in the replication stream: its end, what was sent to the only replica,
 	 * and what that has acknowledged. */

@@ -266,6 +266,60 @@ START_TEST(a_slow_replica_does_not_release_what_is_not_durable)
 }
 END_TEST
 
+static void
+open_confirmed_for(uint64_t us)
+{
+	open_needing(FENCE_CONFIRMED);
+	node.fences->confirmed_until_us = node.now_us + us;
+}
+
+START_TEST(writes_wait_from_the_deadline_until_it_is_extended_or_lifted)
+{
+	for (unsigned lifts = 0; lifts < 2; lifts++) {
+		open_confirmed_for(MS);
+		sleep_us(MS - 1);
+		ck_assert_str_eq(ask(two, "INCR n"), ":1\r\n");
+		sleep_us(1);
+		ck_assert_str_eq(ask(two, "INCR n;QUIT"), "");
+		ck_assert_str_eq(ask(one, "GET n"), "$1\r\n2\r\n");
+		ck_assert_uint_eq(node.fences->waiting, 1u << 2);
+		ck_assert(!serve_cork_is_over(&node.lcores[2].serve));
+		if (lifts)
+			node.fences->needs = 0;
+		else
+			node.fences->confirmed_until_us++;
+		ck_assert(serve_cork_is_over(&node.lcores[2].serve));
+		run();
+		ck_assert_str_eq(peer_read(two), ":2\r\n+OK\r\n");
+		node_close();
+	}
+}
+END_TEST
+
+START_TEST(a_pause_inside_a_turn_does_not_hide_the_deadline)
+{
+	open_confirmed_for(MS);
+	node.paused_us = MS;
+	ck_assert_str_eq(ask(two, "INCR n"), "");
+	node.paused_us = 0;
+	run();
+	ck_assert_str_eq(peer_read(two), ":1\r\n");
+	node_close();
+}
+END_TEST
+
+START_TEST(a_client_is_reset_after_the_node_timeout_without_a_confirmation)
+{
+	open_confirmed_for(0);
+	ask(two, "INCR n");
+	sleep_us(NODE_TIMEOUT_US - 1);
+	ck_assert(!two->aborted);
+	sleep_us(1);
+	expect_reset(two);
+	node_close();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -281,5 +335,8 @@ main(void)
 			 a_new_generation_resets_the_clients_whose_output_is_held,
 			 a_new_generation_resets_a_client_whose_reply_is_in_the_mail,
 			 without_a_lease_a_read_waits_for_the_commit_of_a_later_byte,
-			 a_slow_replica_does_not_release_what_is_not_durable);
+			 a_slow_replica_does_not_release_what_is_not_durable,
+			 writes_wait_from_the_deadline_until_it_is_extended_or_lifted,
+			 a_pause_inside_a_turn_does_not_hide_the_deadline,
+			 a_client_is_reset_after_the_node_timeout_without_a_confirmation);
 }
