@@ -27,8 +27,7 @@
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
-#define STALL_US_MIN     10000 /* shorter delays are normal scheduling */
-#define MORE_MAX         64    /* steps for one event, if its effects need more room */
+#define MORE_MAX         64 /* steps for one event, if its effects need more room */
 #define REPORT_TRIES_MAX 1000
 /* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
 #define DATA_STALL_MS_MIN UINT64_C(50)
@@ -330,12 +329,21 @@ turn_handover(struct cluster_node *node)
 	idle_wake(asker);
 }
 
-/* Reports a late turn as a stall: the machine was paused, or another thread had our core. */
+/* Returns the longest time between two turns. While a data lcore is in a long command, beats are
+ * received only by these turns. */
+static uint64_t
+rest_us(const struct cluster_node *node)
+{
+	uint64_t beat_us = node->of.config->cluster_shard_timeout_ms * UINT64_C(1000) / 6;
+	return beat_us != 0 && beat_us < CLUSTER_NODE_REST_US ? beat_us : CLUSTER_NODE_REST_US;
+}
+
+/* Reports a late turn as a stall: the machine was paused, or another thread had our core. A delay of less than one rest is normal scheduling. */
 static void
 watch_ourselves(struct cluster_node *node, uint64_t now_us)
 {
-	uint64_t due_us = node->now_us + CLUSTER_NODE_REST_US;
-	if (!node->begun || now_us < due_us + STALL_US_MIN)
+	uint64_t due_us = node->now_us + rest_us(node);
+	if (!node->begun || now_us < due_us + rest_us(node))
 		return;
 	counter_add(&node->counters.stalls, 1);
 	counter_raise(&node->counters.longest_stall_us, now_us - due_us);
@@ -411,7 +419,7 @@ cluster_node_next_at(const struct cluster_node *node)
 	uint64_t at_ms = cluster_next_at(node->cluster);
 	if (node->save.retry_at_ms != 0 && node->save.retry_at_ms < at_ms)
 		at_ms = node->save.retry_at_ms;
-	return at_ms * 1000;
+	return RTE_MIN(at_ms * 1000, node->now_us + rest_us(node));
 }
 
 bool
