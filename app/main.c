@@ -387,6 +387,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	} else {
 		fail(error);
 	}
+	log_flush();
 	service_close(&service);
 	if (!ending->keeper_has_eal)
 		rte_eal_cleanup();

@@ -1,4 +1,8 @@
-/* app/env/log.c - writes one line per event through rte_log. */
+/* app/env/log.c - writes one line per event through rte_log.
+ *
+ * After log_use_thread() the events pass through a pipe. A write of at most PIPE_BUF bytes is atomic,
+ * so threads need no lock, which one of them could be preempted with.
+ */
 #include "app/env/log.h"
 
 #include <errno.h>
@@ -16,8 +20,11 @@
 #include <rte_log.h>
 
 #include "app/env/log_line.h"
+#include "app/env/thread.h"
 
-#define LOG_IDENT_MAX 64
+#define LOG_IDENT_MAX  64
+#define LOG_PIPE_BYTES (1 << 20) /* about 1300 events; the limit without privileges */
+#define LOG_FLUSH_MS   5000
 
 static const struct {
 	const char *word;
@@ -31,12 +38,23 @@ static const struct {
 	{"nothing", RTE_LOG_EMERG,   LOG_EMERG  },
 };
 
+struct log_record {
+	struct log_event event; /* without its text */
+	char text[LOG_TEXT_MAX];
+};
+
+_Static_assert(sizeof(struct log_record) <= PIPE_BUF, "records must not be interleaved");
+
 struct log_state {
 	atomic_bool replica, syslog;
 	_Atomic enum log_format format;
 	_Atomic enum log_time time;
 	char ident[LOG_IDENT_MAX]; /* syslog(3) keeps a pointer to it */
 	char path[PATH_MAX];       /* of logfile */
+	atomic_bool uses_thread;
+	int pipe[2];
+	_Atomic uint32_t pending; /* records in the pipe, or being written */
+	_Atomic uint32_t dropped; /* since that was last logged */
 };
 
 /* Static, because a process has one log. */
@@ -106,19 +124,103 @@ log_to_syslog(const char *ident, const char *facility)
 }
 
 static void
+begin_record(struct log_record *record, enum log_level level)
+{
+	*record = (struct log_record){
+		.event = {.pid = getpid(), .replica = log_state()->replica, .level = level}
+        };
+	clock_gettime(CLOCK_REALTIME, &record->event.time);
+}
+
+static void
+write_record(struct log_record *record)
+{
+	char line[LOG_LINE_MAX];
+	struct log_state *state = log_state();
+	enum log_level level = record->event.level;
+	record->event.text = record->text;
+	log_line_format(line, &record->event, state->format, state->time);
+	rte_log(levels[level].rte_level, RTE_LOGTYPE_USER1, "%s\n", line);
+	if (atomic_load_explicit(&state->syslog, memory_order_relaxed))
+		syslog(levels[level].priority, "%s", record->text);
+}
+
+static void
+write_dropped(uint32_t count)
+{
+	struct log_record record;
+	if (count == 0)
+		return;
+	begin_record(&record, LEVEL_WARNING);
+	snprintf(record.text, sizeof(record.text),
+		 "%u log lines were dropped because the log could not be written fast enough",
+		 count);
+	write_record(&record);
+}
+
+static void *
+write_records(void *log)
+{
+	struct log_state *state = log;
+	struct log_record record;
+	for (;;) {
+		if (read(state->pipe[0], &record, sizeof(record)) != (ssize_t)sizeof(record))
+			continue; /* a signal */
+		write_record(&record);
+		if (atomic_load(&state->pending) == 1)
+			write_dropped(atomic_exchange(&state->dropped, 0));
+		atomic_fetch_sub(&state->pending, 1);
+	}
+	return NULL;
+}
+
+int
+log_use_thread(void)
+{
+	struct log_state *state = log_state();
+	pthread_t thread;
+	if (state->uses_thread)
+		return 0;
+	if (pipe2(state->pipe, O_CLOEXEC) < 0)
+		return -errno;
+	fcntl(state->pipe[1], F_SETFL, O_NONBLOCK);
+	fcntl(state->pipe[1], F_SETPIPE_SZ, LOG_PIPE_BYTES); /* if refused, about 80 events fit */
+	int rc = thread_start(&thread, "pollis-log", write_records, state);
+	if (rc < 0) {
+		close(state->pipe[0]);
+		close(state->pipe[1]);
+		return rc;
+	}
+	pthread_detach(thread);
+	state->uses_thread = true;
+	return 0;
+}
+
+void
+log_flush(void)
+{
+	for (unsigned ms = 0; ms < LOG_FLUSH_MS && atomic_load(&log_state()->pending) != 0; ms++)
+		nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+}
+
+static void
 log_line(enum log_level level, const char *format, va_list args)
 {
-	char text[LOG_TEXT_MAX], line[LOG_LINE_MAX];
 	struct log_state *state = log_state();
-	struct log_event event = {
-		.pid = getpid(), .replica = state->replica, .level = level, .text = text};
-	vsnprintf(text, sizeof(text), format, args);
-	clock_gettime(CLOCK_REALTIME, &event.time);
-	log_line_format(line, &event, state->format, state->time);
-	rte_log(levels[level].rte_level, RTE_LOGTYPE_USER1, "%s\n", line);
-	if (atomic_load_explicit(&state->syslog, memory_order_relaxed) &&
-	    rte_log_can_log(RTE_LOGTYPE_USER1, levels[level].rte_level))
-		syslog(levels[level].priority, "%s", text);
+	struct log_record record;
+	if (!rte_log_can_log(RTE_LOGTYPE_USER1, levels[level].rte_level))
+		return;
+	begin_record(&record, level);
+	vsnprintf(record.text, sizeof(record.text), format, args);
+	if (!state->uses_thread) {
+		write_record(&record);
+		return;
+	}
+	atomic_fetch_add(&state->pending, 1);
+	if (write(state->pipe[1], &record, sizeof(record)) < 0) {
+		atomic_fetch_add(&state->dropped, 1);
+		atomic_fetch_sub(&state->pending, 1);
+	}
 }
 
 void

@@ -2,7 +2,7 @@
  *
  * Only the control lcore, helper threads and the main thread during start-up may call these
  * functions, because writing may block. Lines go through rte_log, so --log-level applies, and
- * DPDK's own lines end up in the same place. log_to_*() and log_set_role() affect the whole process
+ * DPDK's own lines end up in the same place. log_to_*(), log_use_thread() and log_set_role() affect the whole process
  * and are for start-up and the control lcore only.
  */
 #pragma once
@@ -17,6 +17,12 @@ void log_set_role(bool replica);
 int log_to_file(const char *path);
 /* Writes our lines to syslog as well. facility: "user", "local0" to "local7". */
 void log_to_syslog(const char *ident, const char *facility);
+/* From now on a helper thread writes the lines, in their order, and no caller waits for the disk.
+ * Lines that find its queue full are dropped, and their number is logged. Further calls do nothing.
+ * Returns 0 or negative errno. */
+int log_use_thread(void);
+/* Waits until that thread has written all lines, for about 5 s at most. Call it before an exit. */
+void log_flush(void);
 /* These write one line, cut at about 760 bytes. format has no line end. */
 void log_debug(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_verbose(const char *format, ...) __attribute__((format(printf, 1, 2)));

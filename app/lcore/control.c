@@ -132,6 +132,19 @@ log_departure(struct local_node *node)
 	}
 }
 
+/* While this lcore waited for a slow disk, the node would look like a lost host. */
+static void
+choose_log_writer(const struct local_node *node)
+{
+	bool beats = node->cluster != NULL && node->config->cluster_shard_timeout_ms != 0;
+	int rc = beats ? log_use_thread() : 0;
+	if (rc < 0)
+		log_warning(
+			"Cannot start the log thread (%s), so a slow disk can cause a failover. "
+			"Raise the process and open file limits",
+			rte_strerror(-rc));
+}
+
 /* Replaces control's copy of the configuration by the one that a data lcore sent after CONFIG
  * SET. */
 static void
@@ -143,6 +156,7 @@ take_config(struct local_node *node, struct config *changed)
 	rte_free(changed);
 	log_configure(node->config->loglevel, node->config->log_format,
 		      node->config->log_timestamp_format);
+	choose_log_writer(node);
 	listeners_follow_bus(node);
 	if (node->service != NULL && node->config->set_proc_title &&
 	    proc_title(node->config, program_invocation_name, title, sizeof(title)))
@@ -384,6 +398,7 @@ bool
 control_open(struct local_node *node)
 {
 	sigset_t set;
+	choose_log_writer(node);
 	signals_of_interest(&set);
 	node->signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
 	int rc = node->signal_fd < 0 ? -errno : idle_add_fd(&node->control_idle, node->signal_fd);

@@ -72,6 +72,7 @@ panic(struct repl_log *log, struct repl *repl, uint64_t now_us)
 	log_failures(log, repl, now_us);
 	log_warning("A command from the master failed on this replica, and "
 		    "propagation-error-behavior is set to panic. Exiting");
+	log_flush();
 	_exit(EXIT_FAILURE);
 }
 

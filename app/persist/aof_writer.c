@@ -102,6 +102,7 @@ exit_if_fatal(const struct aof_writer *w, const char *action, int error)
 		log_warning("Replica was unable to %s the AOF file: %s. Exiting, because "
 			    "replica-ignore-disk-write-errors is no",
 			    action, strerrordesc_np(error));
+	log_flush();
 	_exit(EXIT_FAILURE);
 }
 

@@ -339,6 +339,17 @@ log_configure(const char *level, const char *format, const char *time)
 	(void)level, (void)format, (void)time;
 }
 
+int
+log_use_thread(void)
+{
+	return 0;
+}
+
+void
+log_flush(void)
+{
+}
+
 void
 log_set_role(bool replica)
 {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "app/env/log.h"
@@ -187,6 +188,51 @@ START_TEST(a_message_is_cut_after_767_bytes_and_its_line_still_ends)
 }
 END_TEST
 
+/* A FIFO without a reader blocks open(), like a disk that stalls. */
+START_TEST(with_its_thread_a_stalled_log_blocks_nobody_and_counts_what_it_drops)
+{
+	enum { LINES = 3000 };
+	char line[256], expected[64];
+	unsigned kept = 0;
+	struct folder folder;
+	make_folder(&folder, "log");
+	ck_assert_int_eq(log_to_file(folder.file), 0);
+	ck_assert(unlink(folder.file) == 0 && mkfifo(folder.file, 0600) == 0);
+	ck_assert_int_eq(log_use_thread(), 0);
+	for (unsigned i = 0; i < LINES; i++)
+		log_warning("line %u", i);
+	FILE *log = fopen(folder.file, "r+e");
+	ck_assert_ptr_nonnull(log);
+	for (long last = -1; strstr(fgets(line, sizeof(line), log), " # line ") != NULL; kept++) {
+		long number = strtol(strrchr(line, ' '), NULL, 10);
+		ck_assert_int_gt(number, last);
+		last = number;
+	}
+	snprintf(expected, sizeof(expected), " # %u log lines were dropped", LINES - kept);
+	ck_assert_ptr_nonnull(strstr(line, expected));
+	ck_assert_uint_gt(kept, 0);
+	log_flush();
+	fclose(log);
+	remove_folder(&folder);
+}
+END_TEST
+
+START_TEST(a_flush_waits_for_the_log_thread)
+{
+	char text[4096];
+	struct folder folder;
+	make_folder(&folder, "log");
+	ck_assert_int_eq(log_to_file(folder.file), 0);
+	ck_assert_int_eq(log_use_thread(), 0);
+	for (unsigned i = 1; i <= 50; i++)
+		log_warning("line %u", i);
+	log_flush();
+	read_file(folder.file, text, sizeof(text));
+	ck_assert_ptr_nonnull(strstr(text, " # line 50\n"));
+	remove_folder(&folder);
+}
+END_TEST
+
 int
 main(int argc, char **argv)
 {
@@ -195,5 +241,7 @@ main(int argc, char **argv)
 			 an_abstract_socket_has_an_at_sign_in_front,
 			 without_a_supervisor_nothing_is_sent, the_pid_file_is_there_until_the_end,
 			 a_log_file_that_was_renamed_is_made_anew,
-			 a_message_is_cut_after_767_bytes_and_its_line_still_ends);
+			 a_message_is_cut_after_767_bytes_and_its_line_still_ends,
+			 with_its_thread_a_stalled_log_blocks_nobody_and_counts_what_it_drops,
+			 a_flush_waits_for_the_log_thread);
 }

@@ -43,6 +43,11 @@ log_warning(const char *format, ...)
 	va_end(args);
 }
 
+void
+log_flush(void)
+{
+}
+
 const char *
 replica_cut_name(enum replica_cut why)
 {
