@@ -1,1 +1,1 @@
-"""Live measurements for scripts/bench-failover and scripts/bench-sync."""
+"""Live measurements for the benchmarks in scripts, and for scripts/cluster --failover."""
