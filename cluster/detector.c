@@ -377,6 +377,8 @@ on_disregard(struct cluster *c, uint32_t sender, uint32_t replica, const struct 
 	struct message m;
 	if (judge_voter(c) != DETECTOR_TAKEN)
 		return judge_voter(c);
+	if (c->now_ms - c->detector.no_voter_ms < DETECTOR_MEMORY_MS)
+		return DETECTOR_RESTARTING; /* our predecessor may have confirmed */
 	if (c->nodes[replica].primary != sender)
 		return DETECTOR_OTHER_SHARD;
 	if (t->confirmed_ms != 0 && c->now_ms - t->confirmed_ms < DETECTOR_MEMORY_MS)
@@ -452,6 +454,8 @@ detector_run(struct cluster *c, struct effects *out)
 {
 	struct detector *d = &c->detector;
 	d->next_at_ms = UINT64_MAX;
+	if (!node_votes(&c->nodes[0]))
+		d->no_voter_ms = c->now_ms;
 	run_primary(c, out);
 	run_replica(c, out);
 	if (d->probe_at_ms != 0 && c->now_ms >= d->probe_at_ms)

@@ -31,7 +31,7 @@ struct effects;
 #define DETECTOR_UNANSWERED_MAX 12
 #define DETECTOR_RETRY_MS       250
 /* A voter stands by a confirmation for so long. After its start it has forgotten its answers, so it
- * gives none for as long. */
+ * gives none for as long. One that has replaced another voter agrees to nothing for as long. */
 #define DETECTOR_MEMORY_MS (2 * QUICK_WINDOW_MS)
 #define DETECTOR_BEAT_LEN  (3 * 8)
 
@@ -40,7 +40,7 @@ enum detector_refusal {
 	DETECTOR_TAKEN,
 	DETECTOR_MALFORMED,
 	DETECTOR_NOT_A_VOTER, /* or cluster-quick-election is off */
-	DETECTOR_RESTARTING,
+	DETECTOR_RESTARTING,  /* or we have only just become a voter */
 	DETECTOR_OTHER_SHARD, /* the two nodes are no primary and its replica */
 	DETECTOR_DISREGARDED, /* we have agreed to disregard this replica */
 	DETECTOR_CONFIRMED,   /* we have confirmed its suspicion */
@@ -87,6 +87,7 @@ struct detector {
 	uint64_t last_term, beat_at_ms;
 	uint64_t probe_at_ms; /* when the first probe ends; 0: none is under way */
 	uint64_t next_at_ms;
+	uint64_t no_voter_ms; /* when we last had no vote */
 	/* A primary may acknowledge writes only before this time (Q8); UINT64_MAX: there is no
 	 * limit. It stays as it is when the node becomes a replica. */
 	uint64_t acknowledges_until_ms;
