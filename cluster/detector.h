@@ -7,9 +7,9 @@
  *     primary --DISREGARD, after 2D/3 without an ECHO--> voter
  *             <-----------------AGREE-------------------
  *
- * A replica may suspect only in a *term*, which the beats name. A voter that has agreed to disregard
- * a term confirms no suspicion of it or of an earlier one. The control lcore sends and answers all
- * of this, even while the node cannot serve, so these frames are no sign of life (failure.h).
+ * A replica may suspect only in a *term*, which the beats name. A voter that has agreed to
+ * disregard a term confirms no suspicion of it or of an earlier one. The control lcore sends and
+ * answers all of this, even while the node cannot serve, so these frames are no sign of life.
  */
 #pragma once
 #include <stdbool.h>
@@ -100,7 +100,7 @@ bool detector_takes(const struct bus_msg *msg);
 /* Handles such a message of a known node. */
 void detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 			 struct effects *out);
-/* Makes this replica suspect nothing until the next beat: its primary has ended, or closed a link. */
+/* Makes this replica suspect nothing until the next beat: its primary has ended or closed a link. */
 void detector_disarm(struct cluster *c);
 /* Drops what is known of a node that leaves the view. */
 void detector_forget(struct cluster *c, uint32_t node);

@@ -83,8 +83,8 @@ sync_set_without(const struct sync_set *set, const struct node_id *id)
 	return rest;
 }
 
-/* Returns the length of a lease, L, for this cluster-node-timeout. cluster-shard-timeout may shorten
- * it. */
+/* Returns the length of a lease, L, for this cluster-node-timeout. cluster-shard-timeout may
+ * shorten it. */
 static inline uint64_t
 sync_lease_ms(uint64_t node_timeout_ms)
 {
