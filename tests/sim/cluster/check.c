@@ -3,7 +3,7 @@
 
 static const struct checker *const checkers[] = {
 	&check_votes, &check_wins,  &check_slots,  &check_epochs,  &check_disk,     &check_failure,
-	&check_bids,  &check_links, &check_chains, &check_replies, &check_restarts,
+	&check_bids,  &check_links, &check_chains, &check_replies, &check_restarts, &check_quick,
 };
 #define CHECKER_COUNT (sizeof(checkers) / sizeof(checkers[0]))
 _Static_assert(CHECKER_COUNT <= WORLD_CHECKERS, "room for the state of every checker");
@@ -46,6 +46,14 @@ check_receive(struct world *w, const struct host *h, const struct host *from,
 	for (unsigned i = 0; i < CHECKER_COUNT; i++)
 		if (checkers[i]->receive != NULL)
 			checkers[i]->receive(w->checks[i], w, h, from, msg);
+}
+
+void
+check_notice(struct world *w, const struct host *h, uint32_t from, const struct notice *notice)
+{
+	for (unsigned i = 0; i < CHECKER_COUNT; i++)
+		if (checkers[i]->notice != NULL)
+			checkers[i]->notice(w->checks[i], w, h, from, notice);
 }
 
 void

@@ -22,6 +22,16 @@
  *     check_replies    K11  CLUSTER SLOTS changes only if the version of the view does
  *     check_restarts   K12  a node that cannot serve is silent
  *                      K13  a restarted primary does not wipe a replica that has more
+ *     check_quick      K14  a quick election needs a notice of the primary's crash, or a quorum of
+ *                           confirmations
+ *                      K15  after a notice, only a replica that has its offset stands early
+ *                      K16  a quick election sets FAIL only after it is won
+ *                      K17  a primary acknowledges nothing once a replica has won by its silence
+ *     trials           K18  one cut pair of nodes, resets and pauses below D/2 start no quick
+ *                           election, and stop no primary for long
+ *                      K19  with healthy peers, a win follows a crash within three round trips and
+ *                           three saves, and the loss of a host D later; no node sees the
+ *                           cluster down
  *
  * Checkers see only what W3 (world.h) allows. A violation ends the run.
  */
@@ -43,6 +53,9 @@ struct checker {
 	/* Called before h receives a frame. */
 	void (*receive)(void *state, struct world *w, const struct host *h, const struct host *from,
 			const struct bus_msg *msg);
+	/* Called before h receives a notice. from: HOST_NONE if no keeper has sent it. */
+	void (*notice)(void *state, struct world *w, const struct host *h, uint32_t from,
+		       const struct notice *notice);
 	void (*trace)(void *state, struct world *w, const struct host *h,
 		      const struct effect *effect);
 	void (*persisted)(void *state, struct world *w, const struct host *h);
@@ -51,7 +64,8 @@ struct checker {
 };
 
 extern const struct checker check_votes, check_wins, check_slots, check_epochs, check_disk,
-	check_failure, check_bids, check_links, check_chains, check_replies, check_restarts;
+	check_failure, check_bids, check_links, check_chains, check_replies, check_restarts,
+	check_quick;
 
 void check_init(struct world *w);
 void check_free(struct world *w);
@@ -60,6 +74,8 @@ void check_send(struct world *w, const struct host *h, const struct bus_head *he
 		uint32_t to);
 void check_receive(struct world *w, const struct host *h, const struct host *from,
 		   const struct bus_msg *msg);
+void check_notice(struct world *w, const struct host *h, uint32_t from,
+		  const struct notice *notice);
 void check_trace(struct world *w, const struct host *h, const struct effect *effect);
 void check_persisted(struct world *w, const struct host *h);
 void check_stepped(struct world *w, const struct host *h);

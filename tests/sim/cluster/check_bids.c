@@ -52,7 +52,8 @@ on_bid(struct bid *bid, struct world *w, const struct host *h, uint64_t epoch)
 	bool manual = c->manual.state == MANUAL_CAN_START;
 	uint32_t of = c->nodes[0].primary;
 	*bid = (struct bid){.epoch = epoch, .age_ms = repl_age_ms(w, h), .primary = HOST_NONE};
-	if (!manual && (of == NODE_NONE || (c->nodes[of].flags & NODE_FAIL) == 0))
+	if (!manual && !quick_stands(c) && /* K14 checks its evidence */
+	    (of == NODE_NONE || (c->nodes[of].flags & NODE_FAIL) == 0))
 		world_violate(w, VIOLATION_SAFETY, "K7: n%u bids though its primary has not failed",
 			      h->index + 1);
 	if (of != NODE_NONE)
@@ -60,6 +61,8 @@ on_bid(struct bid *bid, struct world *w, const struct host *h, uint64_t epoch)
 	if (bid->primary == HOST_NONE)
 		return;
 	const struct host *primary = &w->hosts[bid->primary];
+	if (w->options.quick && !manual && c->nodes[of].yields)
+		return; /* a known gap of restart.h Y7; see README.md */
 	if (manual ? is_awaited(w, h, primary) : !stock_bids(w, h))
 		bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
 }

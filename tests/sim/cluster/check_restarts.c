@@ -50,14 +50,14 @@ on_receive(void *state, struct world *w, const struct host *h, const struct host
 }
 
 /* Votes and requests for a manual failover reach no node that decides on failures, and a frame that
- * waited for the disk was made earlier. */
+ * waited for the disk was made earlier. The detector's frames are no sign of life. */
 static void
 on_send(void *state, struct world *w, const struct host *h, const struct bus_head *head,
 	uint64_t after, uint32_t to)
 {
 	const struct life *life = (struct life *)state + h->index;
 	if (host_can_serve(w, h) || after != 0 || to == HOST_NONE || head->type == BUS_AUTH_ACK ||
-	    head->type == BUS_MFSTART)
+	    head->type == BUS_MFSTART || h->sends_for_detector)
 		return;
 	bool stranger = head->type == BUS_PONG && (life->heard_stranger || h->reads_forgery);
 	if (!stranger)
@@ -71,6 +71,7 @@ could_take_over(const struct host *h, const struct replication *primary, uint64_
 {
 	const struct replication *r = &h->repl;
 	return !h->config.replica_no_failover && dataset_is_eligible(&r->belief) &&
+	       !h->cluster->data_left &&
 	       (r->followed_us < primary->booted_us ||
 		(r->followed_us == r->booted_us && r->booted_us <= undecided_us));
 }

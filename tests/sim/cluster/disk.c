@@ -14,7 +14,7 @@
 #define DISK_TEXT_MAX   (4u << 20)
 #define DISK_TEXT_SPARE 4096u
 #define DISK_US_MIN     200u
-#define DISK_US_SPREAD  1800u
+#define DISK_US_SPREAD  (DISK_US_MAX - DISK_US_MIN)
 #define DISK_US_STEADY  1000u
 #define DISK_AGAIN_US   100000u
 #define DISK_APPEND_US  20u

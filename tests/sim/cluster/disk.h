@@ -12,6 +12,8 @@
 
 #include "cluster/effect.h"
 
+#define DISK_US_MAX 2000u /* for a save, unless the disk is slow or broken */
+
 struct world;
 struct host;
 

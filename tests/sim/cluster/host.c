@@ -9,6 +9,7 @@
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 #include "tests/sim/cluster/check.h"
+#include "tests/sim/cluster/keeper.h"
 #include "tests/sim/cluster/say.h"
 #include "tests/sim/cluster/stranger.h"
 #include "tests/sim/cluster/world.h"
@@ -54,6 +55,8 @@ host_init(struct world *w, uint32_t index)
 	h->config.restart_handover = true;
 	h->config.port = WORLD_PORT;
 	h->config.cport = WORLD_CPORT;
+	h->config.quick_election = w->options.quick;
+	h->config.shard_timeout_ms = w->options.shard_timeout_ms;
 	if (w->options.fast) {
 		h->config.fast_suspicion = h->config.fast_election = h->config.self_fencing = true;
 		h->config.ping_interval_ms = (uint32_t)(timeout_ms / 5);
@@ -98,6 +101,7 @@ host_facts(struct world *w, struct host *h)
 		.now_ms = now_ms,
 		.unix_ms = w->now_us / US_PER_MS + h->unix_skew_ms,
 		.offset = loads ? 0 : dataset_offset(belief, h->repl.copy.end),
+		.history = h->repl.copy.history,
 		.has_data = !loads && dataset_is_eligible(belief),
 		.loading = loads || h->repl.link == REPL_LOADING,
 		.primary_link_up = belief->state == DATASET_STREAMING,
@@ -207,7 +211,9 @@ host_do(struct world *w, struct host *h, const struct effect *effect)
 		net_close(w, h, effect->link);
 		break;
 	case EFFECT_SEND:
+		h->sends_for_detector = detector_takes(effect->msg);
 		host_release(w, h, &effect->msg->head, effect, host_frame(w, effect->msg));
+		h->sends_for_detector = false;
 		break;
 	case EFFECT_ROLE:
 		repl_follow(w, h,
@@ -415,6 +421,7 @@ host_boot(struct world *w, struct host *h)
 	h->life++;
 	h->crash_after = 0;
 	h->tick_us = 0;
+	h->config.token = keeper_token(h);
 	cluster_format(h->cluster, w->known_max, &h->config, prng_next(&w->disk_prng),
 		       host_now_ms(w, h));
 	if (h->disk.text != NULL)
@@ -438,6 +445,8 @@ host_crash(struct world *w, struct host *h, bool power)
 		return;
 	say(w, h, power ? "loses power" : "is killed");
 	w->counts.crashes++;
+	if (w->options.quick && !power)
+		keeper_on_crash(w, h);
 	h->alive = false;
 	h->data_dead = false;
 	if (h->paused)

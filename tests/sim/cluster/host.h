@@ -61,7 +61,8 @@ struct held { /* an effect that waits for a state number, or behind one that doe
 };
 
 struct host {
-	bool reads_forgery; /* its current step handles a frame that a stranger made up */
+	bool reads_forgery;      /* its current step handles a frame that a stranger made up */
+	bool sends_for_detector; /* the frame that it is sending is one of cluster/detector.h */
 	uint32_t index, life;
 	bool alive, paused, machine_down, data_dead, restarting;
 	bool repl_cut, repl_refuses; /* repl_refuses: its replicas get -NOAUTH */
@@ -109,6 +110,8 @@ void host_tick(struct world *w, struct host *h, uint64_t number);
 void repl_update(struct world *w, struct host *h);
 /* primary: NULL makes the host a primary. same_shard: as its node sees it. */
 void repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool same_shard);
+/* The replicas that can be reached get all that this primary has written. */
+void repl_flush(struct world *w, struct host *primary);
 void repl_boot(struct world *w, struct host *h);
 /* Returns whether it is loading its RDB file, and whether it can serve clients. */
 bool repl_loads_file(const struct world *w, const struct host *h);

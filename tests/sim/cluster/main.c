@@ -2,7 +2,7 @@
  * for a while, then it must agree.
  *
  *     scripts/sim --seeds N [--first S] [--nodes M] [--seconds T] [--timeout MS] [--loss PERCENT]
- *         [--calm] [--kill-third] [--all] [--twice]
+ *         [--calm] [--kill-third] [--quick] [--all] [--twice]
  *                 [--require-all-refusals] [--verbose]
  *
  * Exit status: 0 clean; 10 crash (an assertion or a signal), 11 safety, 12 liveness: the seed is
@@ -22,6 +22,7 @@
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/outage.h"
 #include "tests/sim/cluster/say.h"
+#include "tests/sim/cluster/trials.h"
 #include "tests/sim/cluster/world.h"
 
 #define EXIT_USAGE    1
@@ -45,12 +46,13 @@ struct arguments {
 	uint32_t nodes; /* 0: from the seed */
 	uint64_t timeout_ms;
 	uint32_t loss_per_million;
-	bool calm, twice, verbose, all, require, kill_third;
+	bool calm, twice, verbose, all, require, kill_third, quick;
 };
 
 struct totals {
 	struct world_counts counts;
 	uint64_t nodes, virtual_us, agree_us_max, agree_seed;
+	bool quick;
 };
 
 static char crash_text[64];
@@ -66,6 +68,7 @@ on_crash(int number)
 }
 
 static const uint64_t timeouts_ms[] = {500, 1000, 1000, 2000, 3000};
+static const uint32_t shard_timeouts_ms[] = {0, 60, 120, 240};
 
 static struct world_options
 shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
@@ -90,6 +93,8 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		.loss_per_million = arguments->loss_per_million,
 		.latency_us = 50 + (uint32_t)prng_below(prng, 2000),
 		.jitter_us = 50 + (uint32_t)prng_below(prng, 4000),
+		.quick = arguments->quick,
+		.shard_timeout_ms = arguments->quick ? shard_timeouts_ms[prng_below(prng, 4)] : 0,
 		.instant_syncs = arguments->kill_third,
 		.short_files = arguments->kill_third,
 		.known = nodes >= KNOWN_FROM || prng_below(prng, 2) == 0,
@@ -104,8 +109,11 @@ vary(struct world *w, struct prng *prng)
 	     migrate = prng_below(prng, 4) != 0;
 	bool pings = prng_below(prng, 2) == 0, fences = prng_below(prng, 2) == 0;
 	uint32_t barrier = (uint32_t)prng_below(prng, 2);
+	bool mixed = w->options.quick && prng_below(prng, 3) == 0;
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		struct cluster_config *config = &w->hosts[i].config;
+		if (mixed) /* like stock nodes, the others neither confirm nor stand early */
+			config->quick_election = prng_below(prng, 4) != 0;
 		config->replica_validity_factor = validity ? 10 : 0;
 		config->require_full_coverage = coverage;
 		config->allow_replica_migration = migrate;
@@ -163,7 +171,10 @@ run_trouble(struct world *w, const struct arguments *arguments, struct prng *prn
 {
 	struct nemesis_profile profile = {.interval_us = 1000000 + prng_below(prng, 1000000),
 					  .unsafe = prng_below(prng, 3) == 0,
-					  .rebuild = prng_below(prng, 4) == 0};
+					  .rebuild = prng_below(prng, 4) == 0,
+					  .quick = arguments->quick};
+	if (arguments->quick && !arguments->calm && arguments->loss_per_million == 0)
+		trials_run(w);
 	if (!arguments->calm)
 		nemesis_begin(w, &profile);
 	world_run(w, w->now_us + arguments->seconds * US_PER_S);
@@ -216,10 +227,16 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 }
 
 /* Those whose number says why something was refused, or ended: 0 says that it was not. */
-static const enum cluster_trace reasoned[] = {TRACE_BALLOT_REFUSED, TRACE_ELECTION_REFUSED,
-					      TRACE_VOTE_IGNORED,   TRACE_MANUAL_ENDED,
-					      TRACE_STATE_FAIL,     TRACE_MESSAGE_REFUSED};
-#define REASONED_COUNT (sizeof(reasoned) / sizeof(reasoned[0]))
+static const enum cluster_trace reasoned[] = {
+	TRACE_BALLOT_REFUSED, TRACE_ELECTION_REFUSED, TRACE_VOTE_IGNORED, TRACE_MANUAL_ENDED,
+	TRACE_STATE_FAIL,     TRACE_MESSAGE_REFUSED,  TRACE_QUICK_ENDED,  TRACE_DETECTOR_REFUSED};
+
+/* The last two need --quick. */
+static unsigned
+reasoned_count(const struct totals *totals)
+{
+	return (unsigned)(sizeof(reasoned) / sizeof(reasoned[0])) - (totals->quick ? 0 : 2);
+}
 
 static void
 print_reasons(const struct totals *totals, enum cluster_trace trace)
@@ -272,7 +289,15 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
 	       (unsigned long long)c->wins, (unsigned long long)c->takeovers,
 	       (unsigned long long)c->pfails, (unsigned long long)c->fails,
 	       (unsigned long long)c->crashes);
-	for (unsigned i = 0; i < REASONED_COUNT; i++)
+	if (totals->quick)
+		printf("crashes noticed %llu, silences confirmed %llu, quick wins %llu, replicas "
+		       "disregarded %llu, timed failovers %llu\n",
+		       (unsigned long long)c->traced[TRACE_CRASH_NOTICED],
+		       (unsigned long long)c->traced[TRACE_SILENCE_CONFIRMED],
+		       (unsigned long long)c->quick_wins,
+		       (unsigned long long)c->traced[TRACE_DISREGARDED],
+		       (unsigned long long)c->timed_failovers);
+	for (unsigned i = 0; i < reasoned_count(totals); i++)
 		print_reasons(totals, reasoned[i]);
 	printf("faults %llu:", (unsigned long long)c->faults);
 	for (unsigned kind = 0; kind < nemesis_kinds(); kind++)
@@ -295,6 +320,8 @@ unit_test_of(enum cluster_trace trace, unsigned number)
 		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "test_shard.c",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "test_manual.c",
 	};
+	if (trace == TRACE_DETECTOR_REFUSED && number == DETECTOR_MALFORMED)
+		return "test_detector.c";
 	return trace == TRACE_MESSAGE_REFUSED ? tests[number] : NULL;
 }
 
@@ -303,7 +330,7 @@ static unsigned
 print_never(const struct totals *totals)
 {
 	unsigned never = 0;
-	for (unsigned i = 0; i < REASONED_COUNT; i++)
+	for (unsigned i = 0; i < reasoned_count(totals); i++)
 		for (unsigned number = 1; number < WORLD_ROLES_MAX; number++) {
 			const char *reason = say_reason(reasoned[i], number);
 			if (reason == NULL || totals->counts.reasons[reasoned[i]][number] > 0)
@@ -378,6 +405,7 @@ parse(int argc, char **argv, struct arguments *arguments)
 		{"loss",                 required_argument, NULL, 'l'},
 		{"calm",                 no_argument,       NULL, 'c'},
 		{"kill-third",           no_argument,       NULL, 'k'},
+		{"quick",                no_argument,       NULL, 'q'},
 		{"all",                  no_argument,       NULL, 'a'},
 		{"twice",                no_argument,       NULL, '2'},
 		{"require-all-refusals", no_argument,       NULL, 'r'},
@@ -400,6 +428,7 @@ parse(int argc, char **argv, struct arguments *arguments)
 		arguments->timeout_ms = option == 't' ? number : arguments->timeout_ms;
 		arguments->calm |= option == 'c';
 		arguments->kill_third |= option == 'k';
+		arguments->quick |= option == 'q';
 		arguments->all |= option == 'a';
 		arguments->twice |= option == '2';
 		arguments->require |= option == 'r';
@@ -422,6 +451,7 @@ main(int argc, char **argv)
 	(void)signal(SIGABRT, on_crash);
 	(void)signal(SIGSEGV, on_crash);
 	static struct totals totals;
+	totals.quick = arguments.quick;
 	double begun = wall(), told = begun;
 	int status = 0;
 	uint64_t done = 0, violated = 0; /* the first such seed */

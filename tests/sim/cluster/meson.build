@@ -1,16 +1,17 @@
 # Whole clusters in virtual time. The library is the world; tests/scenario plays its stories on it too.
 sim_cluster_lib = static_library('sim_cluster',
   files('book.c', 'check.c', 'check_agreement.c', 'check_bids.c', 'check_chains.c', 'check_disk.c', 'check_epochs.c',
-    'check_failure.c', 'check_links.c', 'check_replies.c', 'check_restarts.c', 'check_slots.c', 'check_votes.c', 'check_wins.c', 'disk.c', 'history.c', 'host.c', 'nemesis.c', 'net.c',
+    'check_failure.c', 'check_links.c', 'check_quick.c', 'check_replies.c', 'check_restarts.c', 'check_slots.c', 'check_votes.c', 'check_wins.c', 'disk.c', 'history.c', 'host.c', 'keeper.c', 'nemesis.c', 'net.c',
     'operator.c', 'repl.c', 'say.c', 'setup.c', 'stranger.c', 'world.c',
     '../../../app/control/dataset.c'),
   include_directories: root, dependencies: cluster_dep, c_args: march)
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root, dependencies: cluster_dep)
 
-sim_cluster = executable('sim_cluster', files('main.c', 'outage.c'), dependencies: sim_cluster_dep, c_args: march)
+sim_cluster = executable('sim_cluster', files('main.c', 'outage.c', 'trials.c'), dependencies: sim_cluster_dep, c_args: march)
 seeds = get_option('b_sanitize') == 'none' ? '200' : '40'
 test('sim/cluster', sim_cluster, args: ['--seeds', seeds] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
 test('sim/cluster_brief', sim_cluster, args: ['--seeds', '70'], suite: ['sim', 'brief'], timeout: 300)
+test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', get_option('b_sanitize') == 'none' ? '30' : '6'] + other_seeds, suite: 'sim', timeout: 300)
 test('sim/cluster_outage', sim_cluster, args: ['--seeds', '3', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
 if get_option('b_sanitize') == 'none'
   test('sim/cluster_twice', sim_cluster, args: ['--seeds', '10', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)

@@ -8,6 +8,7 @@
 
 #include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
+#include "tests/sim/cluster/keeper.h"
 #include "tests/sim/cluster/operator.h"
 #include "tests/sim/cluster/say.h"
 #include "tests/sim/cluster/stranger.h"
@@ -131,6 +132,13 @@ isolate(struct world *w, uint32_t host, bool on)
 }
 
 static void
+begin_isolate(struct world *w, uint64_t number)
+{
+	if (!w->nemesis->stopped)
+		isolate(w, (uint32_t)number, true);
+}
+
+static void
 end_isolate(struct world *w, uint64_t number)
 {
 	isolate(w, (uint32_t)number, false);
@@ -228,16 +236,21 @@ fault_kill_between(struct world *w)
 }
 
 static void
-fault_pause(struct world *w)
+pause_for(struct world *w, struct host *h, uint64_t (*duration)(struct world *w))
 {
-	struct host *h = any_running(w);
 	if (!host_running(h))
 		return;
 	host_pause(w, h);
-	world_push(w, (struct event){.due_us = w->now_us + duration_us(w),
+	world_push(w, (struct event){.due_us = w->now_us + duration(w),
 				     .kind = EVENT_RESUME,
 				     .host = h->index,
 				     .life = h->life});
+}
+
+static void
+fault_pause(struct world *w)
+{
+	pause_for(w, any_running(w), duration_us);
 }
 
 static void
@@ -363,7 +376,67 @@ fault_broken_frame(struct world *w)
 	stranger_breaks(w, any_running(w));
 }
 
-enum fault_class { ALWAYS, UNSAFE, REBUILD };
+/* Returns the primary of a running host, or that host. */
+static struct host *
+any_primary(struct world *w)
+{
+	struct host *h = any_running(w);
+	return h->repl.primary != HOST_NONE ? &w->hosts[h->repl.primary] : h;
+}
+
+/* Returns D/2 to 10 D, and mostly less than 2 D. */
+static uint64_t
+brief_us(struct world *w)
+{
+	uint64_t timeout_us = w->options.shard_timeout_ms * MS;
+	return timeout_us / 2 + below(w, 1 + timeout_us * (below(w, 3) == 0 ? 19 : 3) / 2);
+}
+
+static void
+fault_brief_pause(struct world *w)
+{
+	pause_for(w, below(w, 2) == 0 ? any_primary(w) : any_running(w), brief_us);
+}
+
+static void
+fault_brief_isolation(struct world *w)
+{
+	struct host *h = any_primary(w);
+	say(w, h, "is cut off");
+	isolate(w, h->index, true);
+	world_later(w, brief_us(w), end_isolate, h->index);
+}
+
+/* The voters are asked first to disregard the replica, and then to confirm its suspicion. */
+static void
+fault_spreading_cut(struct world *w)
+{
+	struct host *replica = any_running(w);
+	uint32_t primary = replica->repl.primary;
+	if (primary == HOST_NONE)
+		return;
+	say(w, replica, "cannot reach n%u, which is then cut off", primary + 1);
+	cut(w, replica->index, primary, true);
+	world_later(w, 4 * brief_us(w), end_cut, (uint64_t)replica->index << 16 | primary);
+	uint64_t delay_us = brief_us(w);
+	world_later(w, delay_us, begin_isolate, primary);
+	world_later(w, delay_us + brief_us(w), end_isolate, primary);
+}
+
+static void
+fault_kill_primary(struct world *w)
+{
+	struct host *h = any_primary(w);
+	host_crash(w, h, below(w, 3) == 0);
+}
+
+static void
+fault_firewall(struct world *w)
+{
+	keeper_forge(w, any_running(w));
+}
+
+enum fault_class { ALWAYS, UNSAFE, REBUILD, QUICK };
 
 static const struct fault {
 	const char *name;
@@ -371,39 +444,44 @@ static const struct fault {
 	enum fault_class class;
 	void (*strike)(struct world *w);
 } table[] = {
-	{"cut one way",             8,  ALWAYS,  fault_cut          },
-	{"partition",               6,  ALWAYS,  fault_partition    },
-	{"isolate",                 6,  ALWAYS,  fault_isolate      },
-	{"loss and duplicates",     4,  ALWAYS,  fault_loss         },
-	{"slow network",            3,  ALWAYS,  fault_slow         },
-	{"kill",		    8,  ALWAYS,  fault_kill         },
-	{"power off",               6,  ALWAYS,  fault_power        },
-	{"quick restart",           8,  ALWAYS,  fault_quick_restart},
-	{"kill two primaries",      4,  ALWAYS,  fault_kill_two     },
-	{"crash between effects",   10, ALWAYS,  fault_kill_between },
-	{"pause",		   6,  ALWAYS,  fault_pause        },
-	{"clock step",              2,  ALWAYS,  fault_clock        },
-	{"slow disk",               5,  ALWAYS,  fault_disk_slow    },
-	{"broken disk",             3,  ALWAYS,  fault_disk_broken  },
-	{"connection reset",        3,  ALWAYS,  fault_reset        },
-	{"half-open connection",    3,  ALWAYS,  fault_half_open    },
-	{"replication cut",         5,  ALWAYS,  fault_repl_cut     },
-	{"replicas refused",        4,  ALWAYS,  fault_refusal      },
-	{"data lcore stands still", 2,  ALWAYS,  fault_data_dead    },
-	{"stranger calls",          4,  ALWAYS,  fault_stranger     },
-	{"broken frame",            3,  ALWAYS,  fault_broken_frame },
-	{"MEET of itself",          1,  ALWAYS,  operator_meet_self },
-	{"FAILOVER",                6,  ALWAYS,  operator_failover  },
-	{"FAILOVER FORCE",          4,  ALWAYS,  operator_force     },
-	{"REPLICATE",               4,  ALWAYS,  operator_replicate },
-	{"FAILOVER TAKEOVER",       3,  UNSAFE,  operator_takeover  },
-	{"SETSLOT",                 4,  UNSAFE,  operator_move_slot },
-	{"merge of two shards",     3,  UNSAFE,  operator_merge     },
-	{"BUMPEPOCH",               2,  UNSAFE,  operator_bump      },
-	{"FORGET",                  2,  REBUILD, operator_forget    },
-	{"RESET",		   2,  REBUILD, operator_reset     },
-	{"new address",             2,  REBUILD, fault_move         },
-	{"edited nodes.conf",       2,  REBUILD, fault_edit         },
+	{"cut one way",             8,  ALWAYS,  fault_cut            },
+	{"partition",               6,  ALWAYS,  fault_partition      },
+	{"isolate",                 6,  ALWAYS,  fault_isolate        },
+	{"loss and duplicates",     4,  ALWAYS,  fault_loss           },
+	{"slow network",            3,  ALWAYS,  fault_slow           },
+	{"kill",		    8,  ALWAYS,  fault_kill           },
+	{"power off",               6,  ALWAYS,  fault_power          },
+	{"quick restart",           8,  ALWAYS,  fault_quick_restart  },
+	{"kill two primaries",      4,  ALWAYS,  fault_kill_two       },
+	{"crash between effects",   10, ALWAYS,  fault_kill_between   },
+	{"pause",		   6,  ALWAYS,  fault_pause          },
+	{"clock step",              2,  ALWAYS,  fault_clock          },
+	{"slow disk",               5,  ALWAYS,  fault_disk_slow      },
+	{"broken disk",             3,  ALWAYS,  fault_disk_broken    },
+	{"connection reset",        3,  ALWAYS,  fault_reset          },
+	{"half-open connection",    3,  ALWAYS,  fault_half_open      },
+	{"replication cut",         5,  ALWAYS,  fault_repl_cut       },
+	{"replicas refused",        4,  ALWAYS,  fault_refusal        },
+	{"data lcore stands still", 2,  ALWAYS,  fault_data_dead      },
+	{"stranger calls",          4,  ALWAYS,  fault_stranger       },
+	{"broken frame",            3,  ALWAYS,  fault_broken_frame   },
+	{"MEET of itself",          1,  ALWAYS,  operator_meet_self   },
+	{"FAILOVER",                6,  ALWAYS,  operator_failover    },
+	{"FAILOVER FORCE",          4,  ALWAYS,  operator_force       },
+	{"REPLICATE",               4,  ALWAYS,  operator_replicate   },
+	{"FAILOVER TAKEOVER",       3,  UNSAFE,  operator_takeover    },
+	{"SETSLOT",                 4,  UNSAFE,  operator_move_slot   },
+	{"merge of two shards",     3,  UNSAFE,  operator_merge       },
+	{"BUMPEPOCH",               2,  UNSAFE,  operator_bump        },
+	{"FORGET",                  2,  REBUILD, operator_forget      },
+	{"RESET",		   2,  REBUILD, operator_reset       },
+	{"new address",             2,  REBUILD, fault_move           },
+	{"edited nodes.conf",       2,  REBUILD, fault_edit           },
+	{"brief pause",             14, QUICK,   fault_brief_pause    },
+	{"brief isolation",         8,  QUICK,   fault_brief_isolation},
+	{"spreading cut",           8,  QUICK,   fault_spreading_cut  },
+	{"end of a primary",        14, QUICK,   fault_kill_primary   },
+	{"resets from a firewall",  4,  QUICK,   fault_firewall       },
 };
 #define FAULT_COUNT (sizeof(table) / sizeof(table[0]))
 _Static_assert(FAULT_COUNT <= NEMESIS_KINDS_MAX, "room for the count of every kind");
@@ -432,6 +510,8 @@ nemesis_count(unsigned kind)
 static bool
 allowed(const struct nemesis_profile *profile, enum fault_class class)
 {
+	if (class == QUICK)
+		return profile->quick;
 	return class == ALWAYS || (class == UNSAFE ? profile->unsafe : profile->rebuild);
 }
 
@@ -486,6 +566,7 @@ nemesis_begin(struct world *w, const struct nemesis_profile *profile)
 	ASSERT(nemesis != NULL && w->nemesis == NULL);
 	nemesis->profile = *profile;
 	w->nemesis = nemesis;
+	w->keepers_fail = true;
 	strike(w, 0);
 	janitor(w, 0);
 }

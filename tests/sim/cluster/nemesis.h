@@ -12,6 +12,7 @@ struct nemesis_profile {
 	uint64_t interval_us; /* mean time between faults */
 	bool unsafe;          /* also commands that change epochs without votes */
 	bool rebuild; /* also FORGET, RESET, new addresses; an operator repairs at the end */
+	bool quick;   /* also faults that aim at the quick election and the detector */
 };
 
 void nemesis_begin(struct world *w, const struct nemesis_profile *profile);

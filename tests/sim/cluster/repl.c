@@ -17,6 +17,7 @@
 #define CONNECT_US_MIN  50000u
 #define CONNECT_US      600000u
 #define LAG_US          20000u
+#define QUICK_LAG_US    2000u /* less than the time between two beats, or no replica would stand */
 #define SILENCE_US      60000000ull /* repl-timeout */
 #define BACKLOG         1000000u    /* bytes; a replica that lacks more needs a full sync */
 #define PAYLOAD_US      500000u
@@ -96,7 +97,7 @@ copy_all(struct world *w, struct host *h, const struct host *primary)
 {
 	struct replication *r = &h->repl;
 	const struct replication *p = &primary->repl;
-	uint64_t behind = p->rate * LAG_US / US_PER_S;
+	uint64_t behind = p->rate * (w->options.quick ? QUICK_LAG_US : LAG_US) / US_PER_S;
 	bool paused = host_now_ms(w, primary) < p->pause_until_ms;
 	struct copy to = p->copy;
 	to.end -= paused || to.end < behind ? 0 : behind;
@@ -240,6 +241,18 @@ repl_update(struct world *w, struct host *h)
 		r->saved = r->copy;
 		r->saved_shard = r->copy_shard;
 		r->save_us = w->now_us + SAVE_US + prng_below(&w->disk_prng, SAVE_US);
+	}
+}
+
+void
+repl_flush(struct world *w, struct host *primary)
+{
+	for (struct host *h = w->hosts; h < w->hosts + w->host_count; h++) {
+		struct replication *r = &h->repl;
+		if (h->alive && r->primary == primary->index && r->link == REPL_UP &&
+		    r->copy.history == primary->repl.copy.history &&
+		    r->copy.end < primary->repl.copy.end && reachable(w, h, primary))
+			r->copy = primary->repl.copy;
 	}
 }
 

@@ -46,6 +46,12 @@ say_reason(enum cluster_trace trace, uint64_t number)
 		return number < MESSAGE_REFUSAL_COUNT
 			       ? message_refusal_name((enum message_refusal)number)
 			       : NULL;
+	if (trace == TRACE_QUICK_ENDED)
+		return number < QUICK_END_COUNT ? quick_end_name((enum quick_end)number) : NULL;
+	if (trace == TRACE_DETECTOR_REFUSED)
+		return number < DETECTOR_REFUSAL_COUNT
+			       ? detector_refusal_name((enum detector_refusal)number)
+			       : NULL;
 	return NULL;
 }
 
@@ -98,7 +104,7 @@ void
 say_send(struct world *w, const struct host *h, const struct bus_head *head,
 	 const struct effect *effect)
 {
-	if (w->say == NULL || !w->say_frames || head->type <= BUS_MEET)
+	if (w->say == NULL || !w->say_frames || head->type <= BUS_MEET || h->sends_for_detector)
 		return;
 	uint32_t to = net_peer(w, h, effect->link);
 	if (to == HOST_NONE)

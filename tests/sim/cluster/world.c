@@ -10,6 +10,7 @@
 
 #include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
+#include "tests/sim/cluster/keeper.h"
 
 #define CACHE_LINE  64u
 #define HUGE_PAGE   ((size_t)2 << 20)
@@ -128,7 +129,7 @@ world_new(const struct world_options *options)
 static void
 world_drop_event(struct event *event)
 {
-	if (event->kind == EVENT_ARRIVE)
+	if (event->kind == EVENT_ARRIVE || event->kind == EVENT_NOTICE)
 		frame_drop(event->frame);
 	/* Each event holds a reference to its connection. Release that of an event that never
 	 * runs. */
@@ -217,7 +218,8 @@ static bool
 world_defer(struct world *w, const struct event *event)
 {
 	if (event->kind != EVENT_TICK && event->kind != EVENT_ARRIVE && event->kind != EVENT_SYN &&
-	    event->kind != EVENT_PERSISTED && event->kind != EVENT_REFUSED)
+	    event->kind != EVENT_PERSISTED && event->kind != EVENT_REFUSED &&
+	    event->kind != EVENT_NOTICE)
 		return false;
 	struct host *h = &w->hosts[event->host];
 	if (!h->paused)
@@ -259,6 +261,11 @@ world_dispatch(struct world *w, const struct event *event)
 			host_event(w, h,
 				   &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
 							   .link = event->number});
+		break;
+	case EVENT_NOTICE:
+		if (same_life)
+			keeper_deliver(w, h, event);
+		frame_drop(event->frame);
 		break;
 	case EVENT_RESUME:
 		if (same_life)

@@ -32,7 +32,7 @@
 #define HOST_NONE       UINT32_MAX
 #define WORLD_MOVED_MAX 64
 #define WORLD_TEXT_MAX  512
-#define WORLD_CHECKERS  11
+#define WORLD_CHECKERS  12
 
 enum violation_kind { VIOLATION_NONE, VIOLATION_SAFETY, VIOLATION_LIVENESS };
 
@@ -45,7 +45,9 @@ struct world_options {
 	uint32_t latency_us, jitter_us;
 	/* Every host starts from a nodes.conf that names all; false: MEET, ADDSLOTS, REPLICATE. */
 	bool known;
-	bool fast; /* the directives of RULES.md E2 */
+	bool fast;  /* the directives of RULES.md E2 */
+	bool quick; /* cluster-quick-election, and each process has a keeper */
+	uint32_t shard_timeout_ms;
 	/* Nothing but the nodes themselves draws: fixed delays, rates and ids, for stories. */
 	bool steady;
 	bool instant_syncs; /* a full sync takes no time */
@@ -61,6 +63,7 @@ enum event_kind {
 	EVENT_SYN,
 	EVENT_PERSISTED,
 	EVENT_REFUSED,
+	EVENT_NOTICE, /* keeper.h */
 	EVENT_RESUME,
 	EVENT_RESTART,
 	EVENT_CALL
@@ -80,7 +83,7 @@ struct event {
 struct world_counts {
 	uint64_t steps, frames, bytes, persists, appended, crashes, elections, votes, wins,
 		takeovers, fails, pfails;
-	uint64_t faults, false_fails;
+	uint64_t faults, false_fails, quick_wins, timed_failovers;
 	uint64_t traced[TRACE_COUNT];
 	uint64_t reasons[TRACE_COUNT]
 			[WORLD_ROLES_MAX]; /* by trace and number, of those that carry a reason */
@@ -99,6 +102,7 @@ struct world {
 	uint8_t *cut; /* [from * host_count + to]: how many cuts cover this direction */
 	uint32_t loss_per_million, duplicate_per_million;
 	uint32_t latency_us, jitter_us;
+	bool keepers_fail; /* notices may be missing, lost or late */
 	/* An operator moved an epoch without consensus: TAKEOVER, SETSLOT, BUMPEPOCH, collision. */
 	bool unsafe_used;
 	/* An operator changed who votes and asked nobody: TAKEOVER, FORGET of a voter. */

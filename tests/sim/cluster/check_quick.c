@@ -1,0 +1,190 @@
+/* tests/sim/cluster/check_quick.c - K14 to K17: the evidence for a quick election, what it leaves
+ * behind, and the primary that it replaces (RULES.md Q2 to Q4, Q8). */
+#include <stdlib.h>
+
+#include "proto/base/assert.h"
+#include "tests/sim/cluster/check.h"
+
+struct life { /* of one host's process; times are the world's, 0: never */
+	/* The last notice from the keeper of its primary that it could not tell to be stale. */
+	struct notice notice;
+	uint32_t notice_from;
+	uint64_t notice_us;
+	uint64_t question; /* the last that was confirmed, by its sent_ms */
+	uint64_t confirmed_us;
+	uint32_t confirmations;
+	uint8_t confirmed_by[WORLD_HOSTS_MAX / 8];
+	uint32_t primary;        /* index in its view, as of its last step */
+	bool primary_failed;     /* as of its last step, or by a trace of this one */
+	struct node_id replaced; /* by its last quick win */
+	/* A replica has won by this host's silence. */
+	uint32_t successor, successor_life;
+	uint64_t succeeded_us;
+	bool asked_by_silence; /* in its last request for votes */
+};
+
+static void *
+init(const struct world *w)
+{
+	struct life *lives = calloc(w->host_count, sizeof(*lives));
+	ASSERT(lives != NULL);
+	return lives;
+}
+
+static void
+on_boot(void *state, struct world *w, const struct host *h)
+{
+	(void)w;
+	((struct life *)state)[h->index] = (struct life){.primary = NODE_NONE};
+}
+
+static uint32_t
+primary_of(const struct world *w, const struct host *h)
+{
+	uint32_t node = h->cluster->nodes[0].primary;
+	return node != NODE_NONE ? world_find(w, &h->cluster->nodes[node].id) : HOST_NONE;
+}
+
+static void
+on_notice(void *state, struct world *w, const struct host *h, uint32_t from,
+	  const struct notice *notice)
+{
+	struct life *life = (struct life *)state + h->index;
+	if (from == HOST_NONE || from != primary_of(w, h) ||
+	    notice->history != h->repl.copy.history)
+		return;
+	life->notice = *notice;
+	life->notice_from = from;
+	life->notice_us = w->now_us;
+}
+
+static void
+on_receive(void *state, struct world *w, const struct host *h, const struct host *from,
+	   const struct bus_msg *msg)
+{
+	struct life *life = (struct life *)state + h->index;
+	if (msg->head.type != BUS_MODULE || msg->module.type != MODULE_CONFIRM)
+		return;
+	uint64_t question = load_be64(msg->module.payload.at + 8);
+	if (question > life->question) {
+		memset(life->confirmed_by, 0, sizeof(life->confirmed_by));
+		life->question = question;
+		life->confirmations = 0;
+	}
+	uint8_t *byte = &life->confirmed_by[from->index / 8],
+		bit = (uint8_t)(1u << from->index % 8);
+	life->confirmations += question == life->question && (*byte & bit) == 0;
+	*byte |= question == life->question ? bit : 0;
+	if (life->confirmations > h->cluster->voter_count / 2)
+		life->confirmed_us = w->now_us;
+}
+
+static bool
+is_recent(const struct world *w, uint64_t at_us)
+{
+	return at_us != 0 && w->now_us - at_us <= QUICK_WINDOW_MS * US_PER_MS;
+}
+
+static void
+on_bid(struct life *life, struct world *w, const struct host *h)
+{
+	const struct cluster *c = h->cluster;
+	life->asked_by_silence = false;
+	if (c->manual.state == MANUAL_CAN_START || c->nodes[0].primary == NODE_NONE ||
+	    node_has(&c->nodes[c->nodes[0].primary], NODE_FAIL) || primary_of(w, h) == HOST_NONE)
+		return;
+	bool noticed = is_recent(w, life->notice_us) && life->notice_from == primary_of(w, h);
+	life->asked_by_silence = !noticed;
+	if (!noticed && !is_recent(w, life->confirmed_us))
+		world_violate(w, VIOLATION_SAFETY,
+			      "K14: n%u stands without a notice or a quorum of confirmations",
+			      h->index + 1);
+	struct copy told = {(uint32_t)life->notice.history, life->notice.offset};
+	if (noticed && c->quick.cause == QUICK_CRASH &&
+	    history_lacks(&w->histories, h->repl.copy, told) > 0)
+		world_violate(w, VIOLATION_SAFETY,
+			      "K15: n%u stands with offset %llu, but clients were told of %llu",
+			      h->index + 1, (unsigned long long)h->repl.copy.end,
+			      (unsigned long long)told.end);
+}
+
+/* The limit counts while the successor keeps its role, and the primary has not heard of that. */
+static void
+check_limit(struct life *life, struct world *w, const struct host *h)
+{
+	if (life->succeeded_us == 0)
+		return;
+	const struct cluster *c = h->cluster;
+	const struct host *successor = &w->hosts[life->successor];
+	uint32_t node = view_find(c, &successor->id);
+	uint64_t won_ms = h->clock_ms + life->succeeded_us / US_PER_MS;
+	if (!h->alive || successor->life != life->successor_life || node == NODE_NONE ||
+	    c->nodes[node].primary != 0 || !node_votes(&c->nodes[0]) ||
+	    !node_is_primary(&successor->cluster->nodes[0]))
+		life->succeeded_us = 0;
+	else if (c->health.ok && c->detector.acknowledges_until_ms > won_ms)
+		world_violate(w, VIOLATION_SAFETY,
+			      "K17: n%u may acknowledge writes after n%u has replaced it",
+			      h->index + 1, successor->index + 1);
+}
+
+/* The step is over, so the winner's view no longer names its primary. */
+static void
+on_win(struct life *lives, struct world *w, const struct host *h)
+{
+	struct life *life = &lives[h->index];
+	const struct cluster *c = h->cluster;
+	if (!c->quick.owes_fail || life->primary == NODE_NONE)
+		return;
+	w->counts.quick_wins++;
+	life->replaced = c->nodes[life->primary].id;
+	uint32_t old = world_find(w, &life->replaced);
+	if (!life->asked_by_silence || life->primary_failed || old == HOST_NONE)
+		return;
+	lives[old].successor = h->index;
+	lives[old].successor_life = h->life;
+	lives[old].succeeded_us = w->now_us;
+	check_limit(&lives[old], w, &w->hosts[old]);
+}
+
+static void
+on_trace(void *state, struct world *w, const struct host *h, const struct effect *effect)
+{
+	struct life *life = (struct life *)state + h->index;
+	if (effect->trace == TRACE_ELECTION_ASKING)
+		on_bid(life, w, h);
+	if (effect->trace == TRACE_WON)
+		on_win(state, w, h);
+	if (effect->trace == TRACE_FAIL || effect->trace == TRACE_FAIL_TOLD)
+		life->primary_failed |= effect->node == life->primary;
+	if (effect->trace != TRACE_FAIL_DECLARED)
+		return;
+	const struct node *n = &h->cluster->nodes[effect->node];
+	if (!node_id_equal(&n->id, &life->replaced) || n->slot_count > 0 || !h->disk.facts.primary)
+		world_violate(w, VIOLATION_SAFETY, "K16: n%u declares a FAIL before it has won",
+			      h->index + 1);
+}
+
+static void
+on_stepped(void *state, struct world *w, const struct host *h)
+{
+	struct life *life = (struct life *)state + h->index;
+	uint32_t primary = h->cluster->nodes[0].primary;
+	bool failed = primary != NODE_NONE && node_has(&h->cluster->nodes[primary], NODE_FAIL);
+	if (failed && primary == life->primary && !life->primary_failed)
+		world_violate(w, VIOLATION_SAFETY,
+			      "K16: n%u marks its primary FAIL without a quorum or a message",
+			      h->index + 1);
+	life->primary = primary;
+	life->primary_failed = failed;
+	check_limit(life, w, h);
+}
+
+const struct checker check_quick = {.name = "quick",
+				    .init = init,
+				    .free = free,
+				    .boot = on_boot,
+				    .receive = on_receive,
+				    .notice = on_notice,
+				    .trace = on_trace,
+				    .stepped = on_stepped};

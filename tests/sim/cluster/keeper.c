@@ -1,0 +1,75 @@
+/* tests/sim/cluster/keeper.c - see keeper.h. */
+#include "tests/sim/cluster/keeper.h"
+
+#include "tests/sim/cluster/check.h"
+#include "tests/sim/cluster/say.h"
+
+#define FAILS_ONE_IN  6
+#define LATE_US_MAX   8000000u /* long enough for the next process to serve */
+#define FORGED_RESETS 3
+
+static bool
+fails(struct world *w)
+{
+	return w->keepers_fail && prng_below(&w->fault_prng, FAILS_ONE_IN) == 0;
+}
+
+struct notice_token
+keeper_token(const struct host *h)
+{
+	struct notice_token token;
+	store_be64(token.bytes, h->index);
+	store_be64(token.bytes + 8, h->life);
+	return token;
+}
+
+static void
+post(struct world *w, uint32_t from, const struct host *to, const struct notice *notice)
+{
+	struct frame *frame = frame_new(NOTICE_LEN);
+	notice_encode(notice, frame->bytes);
+	uint64_t delay_us = w->latency_us +
+			    prng_below(&w->fault_prng, fails(w) ? LATE_US_MAX : w->jitter_us + 1);
+	world_push(w, (struct event){.due_us = w->now_us + delay_us,
+				     .kind = EVENT_NOTICE,
+				     .host = to->index,
+				     .life = to->life,
+				     .frame = frame,
+				     .number = from});
+}
+
+void
+keeper_on_crash(struct world *w, struct host *h)
+{
+	if (fails(w))
+		return;
+	if (host_running(h))
+		repl_update(w, h);
+	if (!fails(w))
+		repl_flush(w, h);
+	struct notice notice = {h->config.token, h->repl.copy.history, h->repl.copy.end};
+	for (uint32_t i = 0; i < w->host_count; i++)
+		if (i != h->index && !net_blocked(w, h->index, i) && !fails(w))
+			post(w, h->index, &w->hosts[i], &notice);
+}
+
+void
+keeper_forge(struct world *w, struct host *h)
+{
+	if (!host_running(h) || h->repl.primary == HOST_NONE)
+		return;
+	say(w, h, "gets resets from a firewall");
+	struct notice notice = {w->hosts[h->repl.primary].config.token, h->repl.copy.history, 0};
+	notice.token.bytes[prng_below(&w->fault_prng, NOTICE_TOKEN_LEN)] ^= 0x80;
+	post(w, HOST_NONE, h, &notice);
+	for (unsigned i = 0; i < FORGED_RESETS && host_running(h); i++)
+		(void)net_break_one(w, h, false);
+}
+
+void
+keeper_deliver(struct world *w, struct host *h, const struct event *event)
+{
+	struct notice notice = notice_decode(event->frame->bytes);
+	check_notice(w, h, (uint32_t)event->number, &notice);
+	host_event(w, h, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
+}

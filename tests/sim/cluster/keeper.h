@@ -1,0 +1,13 @@
+/* tests/sim/cluster/keeper.h - notices of crashes (cluster/notice.h). A notice travels beside the
+ * connections, as a reset does: it is sent once, and may overtake frames. */
+#pragma once
+#include "tests/sim/cluster/world.h"
+
+/* Returns the token of the host's current process. */
+struct notice_token keeper_token(const struct host *h);
+/* Sends the notices of a process that is being killed, whatever its role. */
+void keeper_on_crash(struct world *w, struct host *h);
+/* Fault: a firewall resets links of the host, with a payload that is right except for the token. */
+void keeper_forge(struct world *w, struct host *h);
+/* Handles EVENT_NOTICE: frame is the notice, and number the host that has sent it. */
+void keeper_deliver(struct world *w, struct host *h, const struct event *event);
