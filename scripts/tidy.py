@@ -150,6 +150,8 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "bus_status": ("proto/bus/codec.h", "BUS_", None),
     "ballot": ("cluster/ballot.h", "BALLOT_", None),
     "election_refusal": ("cluster/election.h", "ELECTION_", None),
+    "quick_end": ("cluster/quick.h", "QUICK_", None),
+    "detector_refusal": ("cluster/detector.h", "DETECTOR_", None),
     "vote_ignored": ("cluster/election.h", "VOTE_", None),
     "manual_refusal": ("cluster/manual.h", "MANUAL_", None),
     "mfstart_refusal": ("cluster/manual.h", "MFSTART_", None),

@@ -4,7 +4,7 @@
  * The node is one of six (3 primaries, 3 replicas) and comes from a nodes.conf. The bytes are a
  * script, one step after another:
  *
- *     byte 0       which of the six we are
+ *     byte 0       which of the six we are, and the settings
  *     TICK         ms in tens
  *     ACCEPT       -: a new inbound link, the one that is used from now on
  *     LINK         which of the links that were opened or accepted is used from now on
@@ -14,6 +14,9 @@
  *                  byte), from the end of the frame if the
  *                  highest bit of where is set
  *     COMMAND      which one, about whom
+ *     NOTICE       whose token, history, offset
+ *     MODULE       type, sender, term, timeout, about whom: one of our own MODULE messages
+ *     MOMENT       ms: a tick for the detector
  *
  * A frame is one that the named node could send, with some bytes changed, and passes through the
  * codec like every frame. The invariants of the view are checked now and then and at the end; every
@@ -45,7 +48,20 @@
 #define SENDERS     (PEERS + 2)
 #define TIMEOUT_MS  1000
 
-enum step { TICK, ACCEPT, LINK, UP, DOWN, SAVED, FRAME, COMMAND, STEP_COUNT };
+enum step {
+	TICK,
+	ACCEPT,
+	LINK,
+	UP,
+	DOWN,
+	SAVED,
+	FRAME,
+	COMMAND,
+	NOTICE,
+	MODULE,
+	MOMENT,
+	STEP_COUNT
+};
 
 struct run {
 	const uint8_t *at, *end;
@@ -157,6 +173,8 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 				  .current_epoch = run->c->live.current_epoch,
 				  .config_epoch = sender % (PEERS / 2) + 1,
 				  .offset = 1000,
+				  .message_flags =
+					  run->c->config.quick_election ? BUS_QUICK_ELECTION : 0,
 				  .sender = id_of(sender),
 				  .state_ok = true};
 	if (sender == SENDERS - 1)
@@ -182,6 +200,16 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 }
 
 static void
+receive(struct run *run)
+{
+	step(run, &(struct cluster_event){.kind = CLUSTER_MESSAGE,
+					  .link = run->used,
+					  .msg = &message,
+					  .ip = "10.0.0.7",
+					  .own_ip = "10.0.0.8"});
+}
+
+static void
 step_frame(struct run *run)
 {
 	unsigned type = take(run) % BUS_TYPE_COUNT, sender = take(run) % SENDERS;
@@ -196,14 +224,47 @@ step_frame(struct run *run)
 		size_t at = (where & ~FROM_END) % len;
 		bytes[(where & FROM_END) != 0 ? len - 1 - at : at] = (uint8_t)take(run);
 	}
-	struct cluster_event event = {.kind = CLUSTER_MESSAGE,
-				      .link = run->used,
-				      .msg = &message,
-				      .ip = "10.0.0.7",
-				      .own_ip = "10.0.0.8"};
 	if (bus_decode((struct span){bytes, len}, gossip, &message) == BUS_OK)
-		step(run, &event);
+		receive(run);
 	free(bytes);
+}
+
+/* Term 255 stands for an answer to what the node has asked. */
+static void
+step_module(struct run *run)
+{
+	const struct detector *d = &run->c->detector;
+	unsigned type = take(run) % (MODULE_AGREE + 1), sender = take(run) % SENDERS;
+	uint64_t term = take(run), sent_ms = run->facts.now_ms;
+	if (term == UINT8_MAX && type == MODULE_CONFIRM) {
+		term = d->suspicion.term;
+		sent_ms = d->suspicion.asked_ms;
+	} else if (term == UINT8_MAX) {
+		term = d->watches[0].echoed.term;
+	}
+	uint8_t payload[DETECTOR_BEAT_LEN + NODE_ID_LEN];
+	store_be64(payload, term);
+	store_be64(payload + 8, sent_ms);
+	store_be64(payload + 16, take(run));
+	memcpy(payload + DETECTOR_BEAT_LEN, id_of(take(run) % SENDERS).bytes, NODE_ID_LEN);
+	size_t len = type >= MODULE_DISREGARD ? sizeof(payload) : DETECTOR_BEAT_LEN;
+	if (type == MODULE_TOKEN)
+		memset(payload, (int)sender, len = NOTICE_TOKEN_LEN);
+	make_message(run, BUS_MODULE, sender);
+	message.module = (struct bus_module){
+		module_id(), (uint8_t)type, {payload, len}
+        };
+	receive(run);
+}
+
+static void
+step_notice(struct run *run)
+{
+	struct notice notice;
+	memset(notice.token.bytes, (int)(take(run) % SENDERS), NOTICE_TOKEN_LEN);
+	notice.history = take(run) % 4;
+	notice.offset = take(run) * 5ull;
+	step(run, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
 }
 
 /* ---- other steps ---- */
@@ -251,9 +312,11 @@ static void
 step_any(struct run *run)
 {
 	struct cluster_event event = {.link = run->used, .ip = "10.0.0.7", .own_ip = "10.0.0.8"};
-	switch ((enum step)(take(run) % STEP_COUNT)) {
+	enum step kind = (enum step)(take(run) % STEP_COUNT);
+	switch (kind) {
 	case TICK:
-		run->facts.now_ms += take(run) * 10ull;
+	case MOMENT:
+		run->facts.now_ms += take(run) * (kind == TICK ? 10ull : 1);
 		run->facts.unix_ms = 1700000000000 + run->facts.now_ms;
 		event = (struct cluster_event){.kind = CLUSTER_TICK};
 		break;
@@ -282,6 +345,12 @@ step_any(struct run *run)
 		return;
 	case COMMAND:
 		step_command(run);
+		return;
+	case NOTICE:
+		step_notice(run);
+		return;
+	case MODULE:
+		step_module(run);
 		return;
 	case STEP_COUNT:
 		return;
@@ -331,10 +400,13 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	unsigned choice = take(&run);
 	load(&run, choice % PEERS);
 	config.fast_election = config.fast_suspicion = config.self_fencing = (choice & 64) != 0;
+	config.quick_election = (choice & 32) != 0;
+	config.shard_timeout_ms = (choice & 16) != 0 ? 30 : 0;
 	*cluster_config(run.c) = config;
 	run.facts = (struct cluster_facts){.now_ms = 110000,
 					   .unix_ms = 1700000110000,
 					   .offset = 1000,
+					   .history = 1,
 					   .primary_link_up = true,
 					   .has_data = true,
 					   .data_fresh_ms = 110000,

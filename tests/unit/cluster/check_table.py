@@ -44,7 +44,7 @@ def main() -> None:
     lines = [line for line in read("cluster/README.md").splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines[1:]]
     faults = [f"row {row[0]}: {fault}" for row in rows for fault in wrong(row)]
-    told = {int(number) for row in rows if not row[0].startswith("E2") for number in re.findall(r"\d+", row[0])}
+    told = {int(number) for row in rows if not row[0].startswith(("E2", "Q")) for number in re.findall(r"\d+", row[0])}
     faults += [f"row {number} of table A is not told" for number in ROWS if number not in told]
     used = {story for row in rows for story in row[4].split(", ")}
     faults += [f"story {name} is of no row" for name in sorted(file[:-4] for file in os.listdir(os.path.join(ROOT, "tests/scenario"))

@@ -1,0 +1,362 @@
+/* tests/unit/cluster/test_detector.c - the shard's detector as a primary, a replica and a voter
+ * (RULES.md Q6 to Q8). */
+#include "tests/unit/runner.h"
+
+#include "cluster/detector.h"
+#include "tests/unit/cluster/node_fixture_quick.h"
+
+#define D       48
+#define BEAT    (D / 6)
+#define SILENCE (D * 2 / 3)
+#define PROBE   (D / 3)
+#define LIMIT   (D * 7 / 8)
+#define TERM    5
+
+enum part { PRIMARY, REPLICA, VOTER };
+
+struct scene { /* r replicates p; c and d vote too. We are p, r or c. */
+	struct node_fixture *h;
+	uint32_t p, r, c, d;
+};
+
+static struct scene
+scene_new(enum part part)
+{
+	struct scene s = {.h = node_fixture_new()};
+	s.p = node_fixture_primary(s.h, part == PRIMARY ? 'm' : 'p', 0, 99);
+	s.c = node_fixture_primary(s.h, part == VOTER ? 'm' : 'c', 100, 199);
+	s.d = node_fixture_primary(s.h, 'd', 200, 16383);
+	s.r = node_fixture_replica(s.h, part == REPLICA ? 'm' : 'r', s.p);
+	node_fixture_make_quick(s.h);
+	node_fixture_tick(s.h, DETECTOR_MEMORY_MS);
+	return s;
+}
+
+static enum detector_refusal
+say(struct scene *s, uint32_t from, enum module_type type, struct beat beat)
+{
+	bool names_replica = type == MODULE_DISREGARD || type == MODULE_AGREE;
+	return node_fixture_detector(s->h, from, type, beat, names_replica ? s->r : NODE_NONE);
+}
+
+static struct beat
+of_term(uint64_t term)
+{
+	return (struct beat){term, 1, D};
+}
+
+/* Ticks when the node asks for it, until it sends this message. Returns the time that passed, or
+ * UINT64_MAX after a second. */
+static uint64_t
+wait_for(struct scene *s, uint32_t to, enum module_type type)
+{
+	uint64_t from_ms = s->h->facts.now_ms;
+	while (s->h->facts.now_ms < from_ms + 1000) {
+		uint64_t at_ms = cluster_next_at(s->h->c), now_ms = s->h->facts.now_ms;
+		node_fixture_tick(s->h, at_ms > now_ms ? at_ms - now_ms : 1);
+		if (node_fixture_told(s->h, to, type) != NULL)
+			return s->h->facts.now_ms - from_ms;
+	}
+	return UINT64_MAX;
+}
+
+/* ---- the primary ---- */
+
+static struct beat
+echo_next_beat(struct scene *s)
+{
+	wait_for(s, s->r, MODULE_BEAT);
+	struct beat beat = node_fixture_beat(s->h, s->r, MODULE_BEAT);
+	ck_assert_int_eq(say(s, s->r, MODULE_ECHO, beat), DETECTOR_TAKEN);
+	return beat;
+}
+
+static struct scene
+watching(void)
+{
+	struct scene s = scene_new(PRIMARY);
+	s.h->c->config.shard_timeout_ms = D;
+	ck_assert_uint_eq(echo_next_beat(&s).term, 0);
+	return s;
+}
+
+static uint64_t
+limit_ms(const struct scene *s)
+{
+	return s->h->c->detector.acknowledges_until_ms;
+}
+
+START_TEST(an_echo_begins_a_term_and_each_moves_the_limit)
+{
+	struct scene s = watching();
+	struct beat first = echo_next_beat(&s);
+	ck_assert_uint_ne(first.term, 0);
+	s.h->facts.data_alive = false; /* a slow command is no silence */
+	struct beat second = echo_next_beat(&s);
+	ck_assert_uint_eq(second.term, first.term);
+	ck_assert_uint_eq(second.sent_ms, first.sent_ms + BEAT);
+	ck_assert_uint_eq(limit_ms(&s), second.sent_ms + LIMIT);
+	say(&s, s.r, MODULE_ECHO, first);
+	say(&s, s.r, MODULE_ECHO, (struct beat){first.term, second.sent_ms + 1, D});
+	ck_assert_uint_eq(limit_ms(&s), second.sent_ms + LIMIT);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(nothing_is_held_if_no_write_could_be_lost)
+{
+	for (int reason = 0; reason < 3; reason++) {
+		struct scene s = watching();
+		ck_assert_uint_ne(limit_ms(&s), UINT64_MAX);
+		s.h->c->config.shard_timeout_ms = reason == 0 ? 0 : D;
+		s.h->c->config.sync_replication = reason == 1;
+		s.h->c->nodes[s.d].quick_election = reason != 2; /* a stock voter never confirms */
+		node_fixture_tick(s.h, BEAT);
+		ck_assert_uint_eq(limit_ms(&s), UINT64_MAX);
+		ck_assert_int_eq(node_fixture_told(s.h, s.r, MODULE_BEAT) != NULL, reason == 1);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(the_limit_ends_when_the_other_voters_are_no_quorum)
+{
+	struct scene s = watching();
+	struct beat beat = echo_next_beat(&s);
+	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, beat), DETECTOR_STALE);
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_DISREGARD), SILENCE);
+	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, of_term(beat.term - 1)), DETECTOR_STALE);
+	ck_assert_uint_eq(limit_ms(&s), beat.sent_ms + LIMIT);
+	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, beat), DETECTOR_TAKEN);
+	ck_assert_uint_eq(limit_ms(&s), UINT64_MAX);
+	ck_assert_uint_eq(echo_next_beat(&s).term, 0);
+	ck_assert_uint_eq(echo_next_beat(&s).term, beat.term + 1);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(an_echo_makes_earlier_agreements_stale)
+{
+	struct scene s = watching();
+	wait_for(&s, s.c, MODULE_DISREGARD);
+	struct beat question = node_fixture_beat(s.h, s.c, MODULE_DISREGARD);
+	struct beat beat = echo_next_beat(&s);
+	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, question), DETECTOR_STALE);
+	ck_assert_uint_eq(limit_ms(&s), beat.sent_ms + LIMIT);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(unanswered_messages_slow_down_and_never_stop)
+{
+	struct scene s = watching();
+	for (unsigned i = 0; i < DETECTOR_UNANSWERED_MAX; i++)
+		ck_assert_uint_eq(wait_for(&s, s.r, MODULE_BEAT), BEAT);
+	uint64_t wait_ms = wait_for(&s, s.r, MODULE_BEAT);
+	ck_assert(wait_ms >= DETECTOR_RETRY_MS && wait_ms < DETECTOR_RETRY_MS + BEAT);
+	wait_for(&s, s.c, MODULE_DISREGARD);
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_DISREGARD), DETECTOR_RETRY_MS);
+	echo_next_beat(&s);
+	ck_assert_uint_eq(wait_for(&s, s.r, MODULE_BEAT), BEAT);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_replaced_primary_keeps_its_limit)
+{
+	struct scene s = watching();
+	uint64_t before_ms = limit_ms(&s);
+	struct bus_head *head = node_fixture_quick_frame(s.h, BUS_PONG, s.r);
+	head->replica_of = (struct node_id){{0}};
+	head->config_epoch = ++head->current_epoch;
+	node_fixture_deliver(s.h, s.r);
+	ck_assert(node_is_replica(&s.h->c->nodes[0]));
+	ck_assert_uint_eq(limit_ms(&s), before_ms);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+/* ---- the replica ---- */
+
+START_TEST(a_quorum_of_confirmations_starts_the_election)
+{
+	struct scene s = scene_new(REPLICA);
+	uint32_t other = node_fixture_replica(s.h, 's', s.c);
+	say(&s, s.p, MODULE_BEAT, of_term(TERM));
+	ck_assert_uint_eq(node_fixture_beat(s.h, s.p, MODULE_ECHO).term, TERM);
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_SUSPECT), SILENCE);
+	ck_assert_ptr_null(node_fixture_told(s.h, s.p, MODULE_SUSPECT));
+	struct beat question = node_fixture_beat(s.h, s.d, MODULE_SUSPECT);
+	ck_assert_int_eq(say(&s, s.c, MODULE_CONFIRM, question), DETECTOR_TAKEN);
+	ck_assert_int_eq(say(&s, s.c, MODULE_CONFIRM, question), DETECTOR_STALE);
+	ck_assert_int_eq(say(&s, s.d, MODULE_CONFIRM, of_term(TERM)), DETECTOR_STALE);
+	ck_assert_int_eq(say(&s, other, MODULE_CONFIRM, question), DETECTOR_NOT_A_VOTER);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_AUTH_REQUEST], 0);
+	ck_assert_int_eq(say(&s, s.d, MODULE_CONFIRM, question), DETECTOR_TAKEN);
+	ck_assert_ptr_nonnull(node_fixture_sent(s.h, BUS_AUTH_REQUEST));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_beat_or_the_window_closes_the_question)
+{
+	for (int beats = 0; beats < 2; beats++) {
+		struct scene s = scene_new(REPLICA);
+		say(&s, s.p, MODULE_BEAT, of_term(TERM));
+		wait_for(&s, s.c, MODULE_SUSPECT);
+		struct beat question = node_fixture_beat(s.h, s.c, MODULE_SUSPECT);
+		if (beats)
+			say(&s, s.p, MODULE_BEAT, of_term(TERM));
+		else
+			s.h->facts.now_ms += QUICK_WINDOW_MS - SILENCE;
+		ck_assert_int_eq(say(&s, s.c, MODULE_CONFIRM, question), DETECTOR_STALE);
+		ck_assert_uint_eq(s.h->c->detector.longest_gap_ms, beats ? SILENCE : 0);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link)
+{
+	for (int reason = 0; reason < 3; reason++) {
+		struct scene s = scene_new(REPLICA);
+		s.h->facts.primary_link_up = reason != 0;
+		say(&s, s.p, MODULE_BEAT, of_term(reason == 1 ? 0 : TERM));
+		if (reason == 2)
+			node_fixture_step(s.h,
+					  &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
+								  .link = s.h->c->nodes[s.p].in});
+		ck_assert_uint_eq(wait_for(&s, s.c, MODULE_SUSPECT), UINT64_MAX);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(our_own_stall_is_no_silence)
+{
+	struct scene s = scene_new(REPLICA);
+	say(&s, s.p, MODULE_BEAT, of_term(TERM));
+	cluster_stalled(s.h->c, s.h->facts.now_ms, s.h->facts.now_ms + D);
+	node_fixture_tick(s.h, D);
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_SUSPECT), SILENCE);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(only_our_primary_gets_the_echo_of_a_term)
+{
+	struct scene s = scene_new(REPLICA);
+	uint64_t heard_ms = s.h->c->nodes[s.c].data_received_ms;
+	ck_assert_int_eq(say(&s, s.c, MODULE_BEAT, of_term(TERM)), DETECTOR_OTHER_SHARD);
+	ck_assert_ptr_null(node_fixture_told(s.h, s.c, MODULE_ECHO));
+	ck_assert_int_eq(say(&s, s.c, MODULE_BEAT, of_term(0)), DETECTOR_TAKEN);
+	ck_assert_ptr_nonnull(node_fixture_told(s.h, s.c, MODULE_ECHO));
+	ck_assert_uint_eq(s.h->c->nodes[s.c].data_received_ms, heard_ms); /* no sign of life */
+	node_fixture_free(s.h);
+}
+END_TEST
+
+/* ---- the voter ---- */
+
+START_TEST(a_voter_confirms_after_an_unanswered_probe_and_stands_by_it)
+{
+	struct scene s = scene_new(VOTER);
+	ck_assert_int_eq(say(&s, s.r, MODULE_SUSPECT, of_term(TERM)), DETECTOR_TAKEN);
+	ck_assert_uint_eq(node_fixture_beat(s.h, s.p, MODULE_BEAT).term, 0);
+	ck_assert_uint_eq(wait_for(&s, s.r, MODULE_CONFIRM), PROBE);
+	ck_assert_uint_eq(node_fixture_beat(s.h, s.r, MODULE_CONFIRM).term, TERM);
+	s.h->facts.now_ms += DETECTOR_MEMORY_MS - 1;
+	ck_assert_int_eq(say(&s, s.p, MODULE_DISREGARD, of_term(TERM)), DETECTOR_CONFIRMED);
+	ck_assert_ptr_null(node_fixture_told(s.h, s.p, MODULE_AGREE));
+	s.h->facts.now_ms++;
+	ck_assert_int_eq(say(&s, s.p, MODULE_DISREGARD, of_term(TERM)), DETECTOR_TAKEN);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(an_echo_or_an_agreement_during_the_probe_prevents_the_confirmation)
+{
+	for (int echoes = 0; echoes < 2; echoes++) {
+		struct scene s = scene_new(VOTER);
+		say(&s, s.r, MODULE_SUSPECT, of_term(TERM));
+		say(&s, s.p, echoes ? MODULE_ECHO : MODULE_DISREGARD, of_term(TERM));
+		node_fixture_tick(s.h, PROBE);
+		ck_assert_uint_eq(node_fixture_traced(s.h, TRACE_DETECTOR_REFUSED)->number,
+				  echoes ? DETECTOR_PRIMARY_ALIVE : DETECTOR_DISREGARDED);
+		ck_assert_ptr_null(node_fixture_told(s.h, s.r, MODULE_CONFIRM));
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(an_agreement_covers_its_term_and_earlier_ones)
+{
+	struct scene s = scene_new(VOTER);
+	ck_assert_int_eq(say(&s, s.p, MODULE_DISREGARD, of_term(TERM)), DETECTOR_TAKEN);
+	ck_assert_uint_eq(node_fixture_beat(s.h, s.p, MODULE_AGREE).term, TERM);
+	say(&s, s.p, MODULE_DISREGARD, of_term(TERM - 1));
+	ck_assert_int_eq(say(&s, s.r, MODULE_SUSPECT, of_term(TERM)), DETECTOR_DISREGARDED);
+	ck_assert_int_eq(say(&s, s.r, MODULE_SUSPECT, of_term(TERM - 1)), DETECTOR_DISREGARDED);
+	ck_assert_int_eq(say(&s, s.r, MODULE_SUSPECT, of_term(TERM + 1)), DETECTOR_TAKEN);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_voter_that_may_not_know_earlier_answers_gives_none)
+{
+	struct scene s = scene_new(VOTER);
+	s.h->c->health.started_ms = s.h->facts.now_ms - DETECTOR_MEMORY_MS + 1;
+	ck_assert_int_eq(say(&s, s.r, MODULE_SUSPECT, of_term(TERM)), DETECTOR_RESTARTING);
+	ck_assert_int_eq(say(&s, s.p, MODULE_DISREGARD, of_term(TERM)), DETECTOR_RESTARTING);
+	for (uint16_t slot = 100; slot < 200; slot++)
+		view_set_owner(s.h->c, slot, s.d);
+	node_fixture_tick(s.h, 1);
+	ck_assert_int_eq(say(&s, s.r, MODULE_SUSPECT, of_term(TERM)), DETECTOR_NOT_A_VOTER);
+	node_fixture_primary(s.h, 'm', 100, 199);
+	node_fixture_tick(s.h, DETECTOR_MEMORY_MS - 1);
+	ck_assert_int_eq(say(&s, s.p, MODULE_DISREGARD, of_term(TERM)), DETECTOR_RESTARTING);
+	node_fixture_tick(s.h, 1);
+	ck_assert_int_eq(say(&s, s.p, MODULE_DISREGARD, of_term(TERM)), DETECTOR_TAKEN);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(malformed_messages_and_those_of_other_shards_are_refused)
+{
+	struct scene s = scene_new(VOTER);
+	ck_assert_int_eq(say(&s, s.d, MODULE_SUSPECT, of_term(TERM)), DETECTOR_OTHER_SHARD);
+	ck_assert_int_eq(say(&s, s.d, MODULE_DISREGARD, of_term(TERM)), DETECTOR_OTHER_SHARD);
+	ck_assert_int_eq(node_fixture_detector(s.h, s.p, MODULE_DISREGARD, of_term(TERM), 0),
+			 DETECTOR_OTHER_SHARD);
+	ck_assert_int_eq(
+		node_fixture_detector(s.h, s.p, MODULE_DISREGARD, of_term(TERM), NODE_NONE),
+		DETECTOR_MALFORMED);
+	ck_assert_int_eq(
+		say(&s, s.r, MODULE_SUSPECT, (struct beat){TERM, 1, DETECTOR_TIMEOUT_MS_MIN - 1}),
+		DETECTOR_MALFORMED);
+	ck_assert_int_eq(
+		say(&s, s.r, MODULE_SUSPECT, (struct beat){TERM, 1, DETECTOR_TIMEOUT_MS_MAX + 1}),
+		DETECTOR_MALFORMED);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("cluster_detector", an_echo_begins_a_term_and_each_moves_the_limit,
+			 nothing_is_held_if_no_write_could_be_lost,
+			 the_limit_ends_when_the_other_voters_are_no_quorum,
+			 an_echo_makes_earlier_agreements_stale,
+			 unanswered_messages_slow_down_and_never_stop,
+			 a_replaced_primary_keeps_its_limit,
+			 a_quorum_of_confirmations_starts_the_election,
+			 a_beat_or_the_window_closes_the_question,
+			 no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link,
+			 our_own_stall_is_no_silence, only_our_primary_gets_the_echo_of_a_term,
+			 a_voter_confirms_after_an_unanswered_probe_and_stands_by_it,
+			 an_echo_or_an_agreement_during_the_probe_prevents_the_confirmation,
+			 an_agreement_covers_its_term_and_earlier_ones,
+			 a_voter_that_may_not_know_earlier_answers_gives_none,
+			 malformed_messages_and_those_of_other_shards_are_refused);
+}

@@ -1,0 +1,396 @@
+/* tests/unit/cluster/test_quick.c - from a notice to a win, and why an attempt ends (RULES.md Q1 to
+ * Q5). */
+#include "tests/unit/runner.h"
+
+#include "cluster/quick.h"
+#include "tests/unit/cluster/node_fixture_quick.h"
+
+#define HISTORY 7
+#define OFFSET  100 /* of every node in the fixture */
+
+static const struct notice crash = {{"the first token"}, HISTORY, OFFSET};
+
+struct shard { /* we replicate b, and have its token; c and d vote */
+	struct node_fixture *h;
+	uint32_t b, c, d, sibling;
+};
+
+static void
+give_token(struct shard *s, const struct notice_token *token)
+{
+	node_fixture_module(s->h, s->b, MODULE_TOKEN,
+			    (struct span){token->bytes, NOTICE_TOKEN_LEN});
+}
+
+/* sibling: the letter of another replica of b; 0: there is none. */
+static struct shard
+shard_new(char sibling)
+{
+	struct shard s = {.h = node_fixture_new()};
+	s.b = node_fixture_primary(s.h, 'b', 0, 99);
+	s.c = node_fixture_primary(s.h, 'c', 100, 199);
+	s.d = node_fixture_primary(s.h, 'd', 200, 16383);
+	node_fixture_replica(s.h, 'm', s.b);
+	if (sibling != 0)
+		s.sibling = node_fixture_replica(s.h, sibling, s.b);
+	s.h->facts.history = HISTORY;
+	node_fixture_make_quick(s.h);
+	give_token(&s, &crash.token);
+	s.h->facts.primary_link_up = false;
+	node_fixture_tick(s.h, 1);
+	return s;
+}
+
+static void
+notify(struct shard *s, struct notice notice)
+{
+	node_fixture_step(s->h, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
+}
+
+static bool
+asks(const struct shard *s)
+{
+	return node_fixture_sent(s->h, BUS_AUTH_REQUEST) != NULL;
+}
+
+static enum quick_end
+ended(const struct shard *s)
+{
+	const struct effect *effect = node_fixture_traced(s->h, TRACE_QUICK_ENDED);
+	return effect != NULL ? (enum quick_end)effect->number : QUICK_NO_OBSTACLE;
+}
+
+static void
+vote(struct shard *s, uint32_t voter)
+{
+	node_fixture_quick_frame(s->h, BUS_AUTH_ACK, voter);
+	node_fixture_deliver(s->h, voter);
+}
+
+static void
+hear_sibling(struct shard *s, uint64_t offset)
+{
+	struct bus_head *head = node_fixture_quick_frame(s->h, BUS_PING, s->sibling);
+	head->flags |= NODE_PRIMARY_FAIL;
+	head->offset = offset;
+	node_fixture_deliver(s->h, s->sibling);
+}
+
+static void
+suspect_and_confirm(struct shard *s)
+{
+	s->h->facts.primary_link_up = true;
+	node_fixture_detector(s->h, s->b, MODULE_BEAT, (struct beat){5, 1, 30}, NODE_NONE);
+	node_fixture_tick(s->h, 20);
+	struct beat question = node_fixture_beat(s->h, s->c, MODULE_SUSPECT);
+	node_fixture_detector(s->h, s->c, MODULE_CONFIRM, question, NODE_NONE);
+	node_fixture_detector(s->h, s->d, MODULE_CONFIRM, question, NODE_NONE);
+}
+
+START_TEST(only_replicas_get_the_token_and_again_in_time)
+{
+	struct node_fixture *h = node_fixture_new();
+	node_fixture_primary(h, 'm', 0, 99);
+	uint32_t c = node_fixture_primary(h, 'c', 100, 199), r = node_fixture_replica(h, 'r', 0),
+		 other = node_fixture_replica(h, 's', c);
+	h->c->config.token = crash.token;
+	node_fixture_make_quick(h);
+	node_fixture_tick(h, QUICK_TOKEN_MS - 1);
+	ck_assert_ptr_null(node_fixture_told(h, r, MODULE_TOKEN));
+	node_fixture_tick(h, 1);
+	ck_assert_mem_eq(node_fixture_told(h, r, MODULE_TOKEN), crash.token.bytes,
+			 NOTICE_TOKEN_LEN);
+	ck_assert_ptr_null(node_fixture_told(h, c, MODULE_TOKEN));
+	ck_assert_ptr_null(node_fixture_told(h, other, MODULE_TOKEN));
+	node_fixture_free(h);
+}
+END_TEST
+
+START_TEST(a_notice_wins_at_once_and_fail_follows_the_saved_claim)
+{
+	struct shard s = shard_new(0);
+	notify(&s, crash);
+	ck_assert_int_eq(ended(&s), QUICK_NO_OBSTACLE);
+	const struct effect *request = node_fixture_sent(s.h, BUS_AUTH_REQUEST);
+	ck_assert_uint_ne(request->msg->head.message_flags & BUS_FORCE_ACK, 0);
+	ck_assert_uint_ne(request->after, 0);
+	node_fixture_saved(s.h);
+	vote(&s, s.c);
+	vote(&s, s.d);
+	ck_assert_ptr_nonnull(node_fixture_traced(s.h, TRACE_WON));
+	uint64_t save = node_fixture_sent(s.h, BUS_PONG)->after;
+	node_fixture_tick(s.h, 1);
+	ck_assert(!node_fixture_flagged(s.h, s.b, NODE_FAIL));
+	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = save});
+	ck_assert_mem_eq(node_fixture_sent(s.h, BUS_FAIL)->msg->failed.bytes,
+			 s.h->c->nodes[s.b].id.bytes, NODE_ID_LEN);
+	ck_assert(node_fixture_flagged(s.h, s.b, NODE_FAIL) && s.h->c->health.ok);
+	ck_assert_uint_eq(s.h->c->quick.ended_history, 0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_notice_needs_the_token_of_the_current_process)
+{
+	struct notice other = {{"a further token"}, HISTORY, OFFSET};
+	struct shard s = shard_new(0);
+	notify(&s, other);
+	give_token(&s, &other.token);
+	notify(&s, crash);
+	node_fixture_quick_frame(s.h, BUS_PING, s.b);
+	node_fixture_receive(s.h, s.h->accepted += 2); /* a third process connects */
+	notify(&s, other);
+	ck_assert_uint_eq(s.h->c->counters.traced[TRACE_CRASH_NOTICED], 0);
+	give_token(&s, &other.token);
+	notify(&s, other);
+	notify(&s, other);
+	ck_assert_uint_eq(s.h->c->counters.traced[TRACE_CRASH_NOTICED], 1);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(the_directive_must_be_on_at_both_nodes)
+{
+	for (int here = 0; here < 2; here++) {
+		struct shard s = shard_new(0);
+		s.h->c->config.quick_election = here;
+		s.h->c->nodes[s.b].quick_election = !here;
+		notify(&s, crash);
+		ck_assert_int_eq(ended(&s), QUICK_SWITCHED_OFF);
+		ck_assert(!asks(&s));
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_notice_of_another_history_starts_nothing)
+{
+	struct shard s = shard_new(0);
+	s.h->facts.history++;
+	notify(&s, crash);
+	ck_assert_int_eq(ended(&s), QUICK_OTHER_HISTORY);
+	ck_assert(!asks(&s));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_replica_stands_only_with_all_acknowledged_writes)
+{
+	for (uint64_t arrives = 0; arrives < 2; arrives++) {
+		struct shard s = shard_new(0);
+		s.h->facts.offset = OFFSET - 1;
+		notify(&s, crash);
+		node_fixture_tick(s.h, QUICK_WINDOW_MS - 2);
+		ck_assert_uint_eq(s.h->c->counters.sent[BUS_AUTH_REQUEST], 0);
+		s.h->facts.offset += arrives;
+		node_fixture_tick(s.h, 2 - arrives);
+		ck_assert_int_eq(ended(&s), arrives ? QUICK_NO_OBSTACLE : QUICK_BEHIND);
+		ck_assert_int_eq(asks(&s), arrives);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(an_open_stream_gets_a_moment_to_end)
+{
+	struct shard s = shard_new(0);
+	s.h->facts.primary_link_up = true;
+	notify(&s, crash);
+	ck_assert_uint_eq(cluster_next_at(s.h->c), s.h->facts.now_ms + 1);
+	node_fixture_tick(s.h, QUICK_SETTLE_MS - 1);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_AUTH_REQUEST], 0);
+	node_fixture_tick(s.h, 1);
+	ck_assert(asks(&s));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_notice_that_is_read_after_a_long_stall_is_too_old)
+{
+	struct shard s = shard_new(0);
+	uint64_t from_ms = s.h->facts.now_ms;
+	s.h->facts.now_ms += QUICK_WINDOW_MS;
+	cluster_stalled(s.h->c, from_ms, s.h->facts.now_ms);
+	notify(&s, crash);
+	ck_assert_int_eq(ended(&s), QUICK_NOT_ELECTED);
+	ck_assert(!asks(&s));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(no_votes_are_asked_without_links_to_a_quorum)
+{
+	struct shard s = shard_new(0);
+	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
+						       .link = s.h->c->nodes[s.d].in});
+	notify(&s, crash);
+	node_fixture_tick(s.h, QUICK_WINDOW_MS);
+	ck_assert_int_eq(ended(&s), QUICK_NO_QUORUM);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_AUTH_REQUEST], 0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(siblings_stand_in_the_order_of_their_final_offsets)
+{
+	static const struct {
+		char sibling;
+		uint64_t offset, wait_ms; /* offset 0: it does not answer */
+	} rows[] = {
+		{'r', OFFSET,     0              },
+		{'f', OFFSET,     QUICK_RANK_MS  },
+		{'r', OFFSET + 1, QUICK_RANK_MS  },
+		{'f', OFFSET - 1, 0              },
+		{'r', 0,          QUICK_SETTLE_MS},
+	};
+	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct shard s = shard_new(rows[i].sibling);
+		notify(&s, crash);
+		uint64_t from_ms = s.h->facts.now_ms;
+		ck_assert(!asks(&s));
+		ck_assert_uint_ne(
+			node_fixture_sent(s.h, BUS_PING)->msg->head.flags & NODE_PRIMARY_FAIL, 0);
+		if (rows[i].offset != 0)
+			hear_sibling(&s, rows[i].offset);
+		while (!asks(&s) && s.h->facts.now_ms < from_ms + QUICK_WINDOW_MS)
+			node_fixture_tick(s.h, 1);
+		ck_assert_uint_eq(s.h->facts.now_ms - from_ms, rows[i].wait_ms);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_sibling_that_has_asked_first_is_left_alone)
+{
+	for (int before = 0; before < 2; before++) {
+		struct shard s = shard_new('r');
+		if (!before)
+			notify(&s, crash);
+		node_fixture_quick_frame(s.h, BUS_AUTH_REQUEST, s.sibling)->flags |=
+			NODE_PRIMARY_FAIL;
+		node_fixture_deliver(s.h, s.sibling);
+		if (before)
+			notify(&s, crash);
+		ck_assert_int_eq(ended(&s), QUICK_OUTRANKED);
+		ck_assert(!asks(&s));
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_primary_that_is_heard_again_ends_the_attempt)
+{
+	struct shard s = shard_new(0);
+	notify(&s, crash);
+	for (int late = 0; late < 2; late++) { /* the first frame was on its way */
+		s.h->facts.now_ms += late ? 1 : QUICK_SETTLE_MS;
+		node_fixture_quick_frame(s.h, BUS_PING, s.b);
+		node_fixture_deliver(s.h, s.b);
+		ck_assert_int_eq(ended(&s), late ? QUICK_PRIMARY_HEARD : QUICK_NO_OBSTACLE);
+	}
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(votes_that_come_after_a_beat_do_not_win)
+{
+	struct shard s = shard_new(0);
+	suspect_and_confirm(&s);
+	ck_assert(asks(&s));
+	vote(&s, s.c);
+	node_fixture_detector(s.h, s.b, MODULE_BEAT, (struct beat){5, 2, 30}, NODE_NONE);
+	ck_assert_int_eq(ended(&s), QUICK_PRIMARY_HEARD);
+	vote(&s, s.d);
+	ck_assert(node_is_replica(&s.h->c->nodes[0]));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_notice_may_show_that_a_standing_replica_is_behind)
+{
+	struct shard s = shard_new(0);
+	suspect_and_confirm(&s);
+	notify(&s, (struct notice){crash.token, HISTORY, OFFSET + 1});
+	ck_assert_int_eq(ended(&s), QUICK_BEHIND);
+	ck_assert_int_eq(s.h->c->election.state, ELECTION_IDLE);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_failed_attempt_leaves_no_flag_and_does_not_delay_the_ordinary_one)
+{
+	struct shard s = shard_new(0);
+	notify(&s, crash);
+	node_fixture_saved(s.h);
+	node_fixture_tick(s.h, QUICK_WINDOW_MS);
+	ck_assert_int_eq(ended(&s), QUICK_NOT_ELECTED);
+	ck_assert(!node_fixture_flagged(s.h, s.b, NODE_FAIL));
+	node_fixture_quick_frame(s.h, BUS_FAIL, s.c);
+	s.h->msg.failed = s.h->c->nodes[s.b].id;
+	node_fixture_deliver(s.h, s.c);
+	node_fixture_tick(s.h, ELECTION_DELAY_MS + ELECTION_JITTER_MS);
+	ck_assert(asks(&s));
+	ck_assert_uint_eq(node_fixture_sent(s.h, BUS_AUTH_REQUEST)->msg->head.message_flags &
+				  BUS_FORCE_ACK,
+			  0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(the_conditions_of_an_automatic_failover_apply)
+{
+	struct shard s = shard_new(0);
+	s.h->c->config.replica_no_failover = true;
+	notify(&s, crash);
+	ck_assert_uint_eq(node_fixture_traced(s.h, TRACE_ELECTION_REFUSED)->number,
+			  ELECTION_SWITCHED_OFF);
+	ck_assert(!asks(&s));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_notice_ends_the_lease_and_a_silence_does_not)
+{
+	for (int noticed = 0; noticed < 2; noticed++) {
+		struct shard s = shard_new(0);
+		s.h->c->config.sync_replication = true;
+		s.h->facts.sync = (struct sync_report){.whole = true,
+						       .may_stand = true,
+						       .obeyed = UINT64_MAX,
+						       .lease_until_ms = s.h->facts.now_ms + 1000};
+		if (noticed)
+			notify(&s, crash);
+		else
+			suspect_and_confirm(&s);
+		node_fixture_saved(s.h);
+		vote(&s, s.c);
+		vote(&s, s.d);
+		ck_assert_int_eq(node_is_primary(&s.h->c->nodes[0]), noticed);
+		node_fixture_tick(s.h, 1000);
+		ck_assert(node_is_primary(&s.h->c->nodes[0]));
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("cluster_quick", only_replicas_get_the_token_and_again_in_time,
+			 a_notice_wins_at_once_and_fail_follows_the_saved_claim,
+			 a_notice_needs_the_token_of_the_current_process,
+			 the_directive_must_be_on_at_both_nodes,
+			 a_notice_of_another_history_starts_nothing,
+			 a_replica_stands_only_with_all_acknowledged_writes,
+			 an_open_stream_gets_a_moment_to_end,
+			 a_notice_that_is_read_after_a_long_stall_is_too_old,
+			 no_votes_are_asked_without_links_to_a_quorum,
+			 siblings_stand_in_the_order_of_their_final_offsets,
+			 a_sibling_that_has_asked_first_is_left_alone,
+			 a_primary_that_is_heard_again_ends_the_attempt,
+			 votes_that_come_after_a_beat_do_not_win,
+			 a_notice_may_show_that_a_standing_replica_is_behind,
+			 a_failed_attempt_leaves_no_flag_and_does_not_delay_the_ordinary_one,
+			 the_conditions_of_an_automatic_failover_apply,
+			 a_notice_ends_the_lease_and_a_silence_does_not);
+}
