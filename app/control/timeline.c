@@ -12,7 +12,7 @@
 #define MS(us) (us) / 1000, (us) % 1000 /* for "%lu.%03lu" */
 
 static const char *const cause_names[FAILOVER_CAUSE_COUNT] = {
-	[FAILOVER_NONE] = "none",
+	[FAILOVER_NO_CAUSE] = "none",
 	[FAILOVER_CRASH_NOTICE] = "crash_notice",
 	[FAILOVER_CONFIRMED_SILENCE] = "confirmed_silence",
 	[FAILOVER_NODE_TIMEOUT] = "node_timeout",
@@ -129,7 +129,7 @@ on_role(struct timeline *t, const struct cluster *c, uint32_t primary, uint64_t 
 	if (t->step == FAILOVER_SAVE && primary == NODE_NONE)
 		move_to(t, FAILOVER_SWITCH, now_us);
 	else if (t->step >= FAILOVER_SAVE && node_is_replica(&c->nodes[0]))
-		t->cause = FAILOVER_NONE;
+		t->cause = FAILOVER_NO_CAUSE;
 	t->failure = (struct failover_ground){0};
 }
 
@@ -148,14 +148,14 @@ timeline_on_effect(struct timeline *t, const struct cluster *c, const struct eff
 bool
 timeline_on_role_taken(struct timeline *t, uint64_t taken_us)
 {
-	if (t->cause == FAILOVER_NONE || t->step != FAILOVER_SWITCH)
+	if (t->cause == FAILOVER_NO_CAUSE || t->step != FAILOVER_SWITCH)
 		return false;
 	move_to(t, FAILOVER_SWITCH, taken_us > t->published_us ? taken_us : t->published_us);
 	for (unsigned i = 0; i < FAILOVER_STEP_COUNT; i++)
 		atomic_store(&t->last.step_us[i], t->step_us[i]);
 	atomic_store(&t->last.cause, t->cause);
 	atomic_store(&t->last.epoch, t->epoch);
-	t->cause = FAILOVER_NONE;
+	t->cause = FAILOVER_NO_CAUSE;
 	return true;
 }
 

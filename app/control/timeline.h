@@ -18,7 +18,7 @@ struct text;
 #define TIMELINE_LINE_MAX 320
 
 enum failover_cause {
-	FAILOVER_NONE,
+	FAILOVER_NO_CAUSE,
 	FAILOVER_CRASH_NOTICE,
 	FAILOVER_CONFIRMED_SILENCE,
 	FAILOVER_NODE_TIMEOUT,
@@ -50,7 +50,7 @@ struct timeline {
 	/* The latest ground of each kind. The one that holds when votes are asked for counts. */
 	struct failover_ground evidence, failure, request;
 	/* The promotion that is under way: its present step, and the length of those before. */
-	enum failover_cause cause; /* FAILOVER_NONE: there is none */
+	enum failover_cause cause; /* FAILOVER_NO_CAUSE: there is none */
 	enum failover_step step;
 	uint64_t step_at_us, step_us[FAILOVER_STEP_COUNT];
 	uint64_t epoch;
