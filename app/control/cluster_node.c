@@ -389,6 +389,9 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	uint32_t report_version = atomic_load(&node->of.facts->report_version);
 	changed |= node->report_version != report_version;
 	node->report_version = report_version;
+	bool link_up = repl_facts_link_up(node->of.facts);
+	changed |= node->link_was_up != link_up;
+	node->link_was_up = link_up;
 	bus_ready(node->bus, now_us);
 	take_notices(node);
 	uint64_t number = save_turn(node);
@@ -427,6 +430,7 @@ cluster_node_waiting(const struct cluster_node *node)
 {
 	return disk_waiting(node->disk) || save_is_over(node) ||
 	       atomic_load(&node->of.facts->handover.stage) == HANDOVER_ASKED ||
+	       node->link_was_up != repl_facts_link_up(node->of.facts) ||
 	       node->report_version != atomic_load(&node->of.facts->report_version);
 }
 

@@ -152,6 +152,7 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 	dataset_lose_link(&l->node->dataset);
 	repl_show_dataset(l->node);
 	repl_change_mode(l->node, 0, SLOT_MODE_LINK_UP);
+	l->wakes_control = true; /* a quick election waits for the end of the stream */
 }
 
 void
