@@ -44,9 +44,9 @@ struct lossless {
 	_Atomic uint32_t psyncs_refused[LOSSLESS_REFUSAL_COUNT];
 	struct commit commit;
 	/* The rest is a replica's. */
-	bool deposed;     /* it was the primary of its last record, and follows nobody yet (S7) */
-	bool unguarded;   /* its primary is not in the mode */
-	bool lease_grows; /* a record has been applied since the last report */
+	bool deposed;   /* it was the primary of its last record, and follows nobody yet (S7) */
+	bool unguarded; /* its primary is not in the mode */
+	uint64_t lease_asked_ms; /* the longest lease of the records since the last report */
 	uint64_t lease_until_us, offered_epoch;
 };
 

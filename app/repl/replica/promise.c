@@ -84,8 +84,12 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 	if (!link->in_mode || !record_parse(text, &s->record))
 		return;
 	s->whole |= offset >= link->whole_at;
-	s->lease_grows = s->report_is_due = true;
-	s->lease_until_us = s->record.lease_ms > 0 ? s->lease_until_us : 0;
+	s->report_is_due = true;
+	/* A shorter lease does not replace a longer one, because its ACK may be lost. */
+	if (s->record.lease_ms == 0)
+		s->lease_until_us = s->lease_asked_ms = 0;
+	else if (s->record.lease_ms > s->lease_asked_ms)
+		s->lease_asked_ms = s->record.lease_ms;
 }
 
 /* The lease counts from a time after the record has arrived, and the turn's time may be older. */
@@ -94,10 +98,10 @@ promise_obey(struct repl_lcore *l)
 {
 	struct lossless *s = &l->node->lossless;
 	const struct link_promise *link = l->sync != NULL ? &l->sync->promise : NULL;
-	uint64_t until_us = clock_now_us(l->node->clock) + s->record.lease_ms * 1000;
-	if (s->lease_grows && s->record.lease_ms > 0 && until_us > s->lease_until_us)
+	uint64_t until_us = clock_now_us(l->node->clock) + s->lease_asked_ms * 1000;
+	if (s->lease_asked_ms > 0 && until_us > s->lease_until_us)
 		s->lease_until_us = until_us;
-	s->lease_grows = false;
+	s->lease_asked_ms = 0;
 	if (link != NULL && link->in_mode && link->epoch < s->orders.floor)
 		sync_hang_up(l, SYNC_END_OLD_EPOCH);
 }

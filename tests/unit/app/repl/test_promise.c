@@ -110,11 +110,33 @@ START_TEST(a_record_that_was_written_after_the_greeting_makes_a_replica_whole)
 }
 END_TEST
 
+START_TEST(a_replica_keeps_the_longest_lease_that_it_was_asked_for)
+{
+	memset(state, 0, sizeof(*state));
+	greeted("+EPOCH " ID_A " 7 900");
+	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 900);
+	promise_obey(&lcore);
+	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 30000);
+	promise_apply_record(&lcore, SPAN("sync 7 2000 " ID_B), 1000);
+	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 1100);
+	promise_obey(&lcore);
+	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 2000000);
+	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 1200);
+	promise_obey(&lcore);
+	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 2000000);
+	promise_apply_record(&lcore, SPAN("sync 7 2000 " ID_B), 1300);
+	promise_apply_record(&lcore, SPAN("sync 7 0 " ID_B), 1400);
+	promise_obey(&lcore);
+	ck_assert_uint_eq(state->lease_until_us, 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("promise", a_record_is_a_ping_that_is_read_back_or_not_at_all,
 			 psync_waits_until_the_primarys_epoch_is_our_promise,
 			 every_reason_not_to_follow,
-			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole);
+			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole,
+			 a_replica_keeps_the_longest_lease_that_it_was_asked_for);
 }
