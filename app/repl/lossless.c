@@ -123,7 +123,7 @@ refusal_of(const struct repl_lcore *l)
 	bool patient = l->now_us < s->commit.patient_until_us;
 	if (!s->commit.leading)
 		return LOSSLESS_NOT_WHOLE;
-	if (!patient && l->now_us >= atomic_load(&l->node->fences.lease_until_us))
+	if (!patient && l->now_us >= s->commit.serves_until_us)
 		return LOSSLESS_NO_LEASE;
 	if (s->orders.has_outsider)
 		return LOSSLESS_OUTSIDER;

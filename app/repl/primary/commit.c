@@ -8,10 +8,19 @@
 #include "app/repl/repl.h"
 #include "proto/base/elapsed.h"
 
+/* L. Replicas get this long to answer, also if the lease is shorter. */
+static uint64_t
+patience_us(const struct repl_lcore *l)
+{
+	return sync_lease_ms(server_config(l->server)->cluster_node_timeout_ms) * 1000;
+}
+
+/* Q9. A takeover after a host loss waits for the lease. */
 static uint64_t
 lease_us(const struct repl_lcore *l)
 {
-	return sync_lease_ms(server_config(l->server)->cluster_node_timeout_ms) * 1000;
+	uint64_t shard_us = server_config(l->server)->cluster_shard_timeout_ms * UINT64_C(1000);
+	return shard_us != 0 && shard_us < patience_us(l) ? shard_us : patience_us(l);
 }
 
 static uint64_t
@@ -143,6 +152,17 @@ await_renewal(struct commit *c, struct commit_renewal renewal)
 	c->renewals[c->renewal_count - 1] = renewal;
 }
 
+static void
+mark_record(const struct repl_lcore *l)
+{
+	struct commit *c = &l->node->lossless.commit;
+	if (l->now_us < c->mark_at_us)
+		return;
+	c->previous_end = c->marked_end;
+	c->marked_end = c->last_end;
+	c->mark_at_us = l->now_us + (patience_us(l) - lease_us(l)) / COMMIT_RENEWALS_MAX;
+}
+
 /* With an empty set no replica can take over, so the lease does not end. */
 static void
 append_record(struct repl_lcore *l)
@@ -156,16 +176,18 @@ append_record(struct repl_lcore *l)
 	s->record.lease_ms = lease_ms;
 	if (lease_ms == 0 && s->record.set.count > 0) {
 		atomic_store(&repl->fences.lease_until_us, 0);
+		c->serves_until_us = 0;
 		c->renewal_count = 0;
 	}
 	struct span bytes = {(const uint8_t *)command, record_format(&s->record, command)};
-	c->previous_end = c->last_end;
 	c->last_end = stream_append(&repl->stream, l->self, bytes);
+	mark_record(l);
 	repl_wake_senders(l);
 	c->record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;
 	if (lease_ms > 0 && s->record.set.count > 0)
-		await_renewal(
-			c, (struct commit_renewal){c->last_end, l->now_us + lease_us(l) / 8 * 7});
+		await_renewal(c,
+			      (struct commit_renewal){c->last_end, l->now_us + lease_us(l) / 8 * 7,
+						      l->now_us + patience_us(l) / 8 * 7});
 }
 
 static bool
@@ -185,12 +207,13 @@ renew_lease(struct repl_lcore *l)
 		if (atomic_exchange(&repl->fences.lease_until_us, c->renewals[0].until_us) <=
 		    l->now_us)
 			c->record_at_us = 0;
+		c->serves_until_us = c->renewals[0].serves_until_us;
 		memmove(c->renewals, c->renewals + 1, --c->renewal_count * sizeof(c->renewals[0]));
 	}
 }
 
 /* Returns whether the link is that of a replica that may be in the set, and that is less than two
- * heartbeats behind. */
+ * marked records behind. */
 static bool
 keeps_up(const struct repl *repl, int link)
 {
@@ -223,7 +246,7 @@ heartbeat(struct repl_lcore *l)
 void
 commit_be_patient(const struct repl_lcore *first)
 {
-	first->node->lossless.commit.patient_until_us = first->now_us + lease_us(first);
+	first->node->lossless.commit.patient_until_us = first->now_us + patience_us(first);
 }
 
 void
@@ -254,7 +277,7 @@ uint64_t
 commit_next_at(const struct repl_lcore *first)
 {
 	const struct commit *c = &first->node->lossless.commit;
-	uint64_t ends[] = {c->patient_until_us, atomic_load(&first->node->fences.lease_until_us)};
+	uint64_t ends[] = {c->patient_until_us, c->serves_until_us};
 	uint64_t at = c->record_at_us;
 	for (unsigned i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
 		at = ends[i] > first->now_us && ends[i] < at ? ends[i] : at;
@@ -268,6 +291,7 @@ set_fences(struct repl *repl, uint64_t offset, uint64_t lease_until_us)
 {
 	atomic_store(&repl->fences.committed, offset);
 	atomic_store(&repl->fences.lease_until_us, lease_until_us);
+	repl->lossless.commit.serves_until_us = lease_until_us;
 	repl->lossless.commit.renewal_count = 0;
 }
 
@@ -337,7 +361,7 @@ member_to_remove(const struct repl_lcore *l)
 	uint64_t timeout_us = server_config(l->server)->cluster_node_timeout_ms * UINT64_C(1000);
 	for (uint32_t i = 0; i < SYNC_SET_MAX; i++)
 		if (elapsed(s->commit.kept_up_us[i], l->now_us) > timeout_us &&
-		    elapsed(s->commit.kept_up_us[1 - i], l->now_us) < lease_us(l) / 2)
+		    elapsed(s->commit.kept_up_us[1 - i], l->now_us) < patience_us(l) / 2)
 			return &s->record.set.ids[i];
 	return NULL;
 }

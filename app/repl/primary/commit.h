@@ -1,5 +1,5 @@
 /* app/repl/primary/commit.h - a primary with sync-replication: its set of replicas, the committed
- * offset and its lease (cluster/RULES.md S1, S3, S9).
+ * offset and its lease (cluster/RULES.md S1, S3, S9, Q9).
  *
  *     PSYNC --barrier--> a spare --has caught up, barrier--> in the set --lags for T--> a spare
  *     ACK of a replica that counts --> reply_fences.committed --> replies leave; the lease grows
@@ -32,6 +32,7 @@ struct commit_link { /* a replica whose link was made in this epoch */
 struct commit_renewal {
 	uint64_t end;      /* of a record */
 	uint64_t until_us; /* the lease, once that is committed */
+	uint64_t serves_until_us;
 };
 
 struct commit {
@@ -44,12 +45,18 @@ struct commit {
 	uint64_t linked;                              /* a bit for each entry that has links[] */
 	struct commit_link links[STREAM_READERS_MAX]; /* by the index in repl.replicas */
 	/* These are data lcore 1's. */
-	uint64_t record_at_us;             /* when the next heartbeat is due */
-	uint64_t last_end, previous_end;   /* of the last two records */
+	uint64_t record_at_us; /* when the next heartbeat is due */
+	uint64_t last_end;     /* of the last record */
+	/* Replicas are measured against the last two marked records. With a short lease, only one
+	 * record in L/4 is marked. */
+	uint64_t marked_end, previous_end, mark_at_us;
 	uint64_t kept_up_us[SYNC_SET_MAX]; /* by the index in the record's set */
 	/* Until then commands wait for the replicas instead of being refused, because we have ended
 	 * their links or our lease ourselves. */
 	uint64_t patient_until_us;
+	/* When a lease of L would end. Between the end of a shorter one and this time, commands
+	 * wait for its renewal instead of being refused (Q9). */
+	uint64_t serves_until_us;
 	struct commit_renewal renewals[COMMIT_RENEWALS_MAX];
 	uint32_t renewal_count;
 	uint64_t outbid_seen;
@@ -73,7 +80,7 @@ void commit_on_ack(const struct repl_lcore *l);
 /* Returns how many of the replicas that count are online. */
 uint32_t commit_linked(const struct repl *repl);
 
-/* Sets patient_until_us to one lease from now. */
+/* Sets patient_until_us to L from now. */
 void commit_be_patient(const struct repl_lcore *first);
 /* Appends heartbeats, and renews the lease. */
 void commit_turn(struct repl_lcore *first);
