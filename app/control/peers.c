@@ -23,6 +23,7 @@ describe(const struct node *n, bool other_port, struct peer *out)
 	out->primary = n->primary;
 	out->is_primary = node_is_primary(n);
 	out->has_failed = node_has(n, NODE_FAIL);
+	out->no_failover = node_has(n, NODE_NOFAILOVER);
 }
 
 void

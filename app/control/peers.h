@@ -1,5 +1,5 @@
-/* app/control/peers.h - the nodes of the cluster, as data lcores need them for slot migration. The
- * control lcore writes the table, and any lcore may read it.
+/* app/control/peers.h - the nodes of the cluster, as data lcores need them for slot migration and
+ * for a handover. The control lcore writes the table, and any lcore may read it.
  *
  * A node's index is the one that the slot table uses. Index 0 is this node.
  */
@@ -23,7 +23,7 @@ struct peer {
 	char ip[BUS_IP_LEN]; /* an address or a name; empty: not known */
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */
 	uint32_t primary;    /* the index of its primary; PEER_NONE: none, or not known */
-	bool is_primary, has_failed, sync_replication;
+	bool is_primary, has_failed, no_failover, sync_replication;
 };
 
 #define PEER_WORDS (sizeof(struct peer) / sizeof(uint64_t))

@@ -110,6 +110,9 @@ log_departure(struct local_node *node)
 		return;
 	node->shutdown_logged = event;
 	switch ((enum shutdown_event)(event % SHUTDOWN_EVENT_COUNT)) {
+	case SHUTDOWN_EVENT_REDIRECTING:
+		service_notify(node->service, "STATUS=Redirecting clients to the new primary\n");
+		break;
 	case SHUTDOWN_EVENT_SAVING:
 		service_notify(node->service, "STATUS=Saving the final RDB snapshot\n");
 		break;

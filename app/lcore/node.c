@@ -445,6 +445,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->slots = cluster_node_slots_writable(node->cluster);
 	node->control_calls.repl = node->repl;
 	node->repl->clock = &node->clock;
+	node->repl->peers = options.peers;
 	lossless_init(&node->data[0]->repl);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		node->data[i]->cluster = node->cluster;

@@ -2,13 +2,18 @@
 #include "app/persist/shutdown.h"
 
 #include "app/persist/persist.h"
+#include "app/server/parts.h"
+#include "app/server/refusal.h"
 #include "app/server/text.h"
 #include "app/store/slot_table.h"
 #include "proto/base/assert.h"
+#include "proto/base/counter.h"
 #include "proto/base/elapsed.h"
 
 #define SHUTDOWN_POLL_US                                                                           \
 	5000 /* how often to check on other lcores and the disk, which send no mail */
+#define HANDOVER_US 2000000 /* how long a successor has to take over */
+#define QUIET_US    1000000 /* after so long without a MOVED, the clients have left */
 
 static void
 set_state(struct shutdown *shutdown, enum shutdown_state state)
@@ -32,6 +37,7 @@ stay(struct persist_lcore *l, enum shutdown_event why)
 	set_state(&node->shutdown, SHUTDOWN_IDLE);
 	node->shutdown.words = 0;
 	atomic_store(&node->group->shutting_down, false);
+	atomic_store(&node->group->hands_over, false);
 	atomic_store(&node->shutdown.given_up, node->shutdown.asked);
 }
 
@@ -54,7 +60,10 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	if (words & SHUTDOWN_ABORT) {
 		if (shutdown->state == SHUTDOWN_IDLE || shutdown->state == SHUTDOWN_DONE)
 			return "ERR No shutdown in progress.";
-		stay(first, SHUTDOWN_EVENT_ABORTED);
+		if (shutdown->state == SHUTDOWN_HANDING_OVER) /* L5 */
+			shutdown->words |= SHUTDOWN_ABORT;
+		else
+			stay(first, SHUTDOWN_EVENT_ABORTED);
 		return NULL;
 	}
 	if ((words & SHUTDOWN_SAFE) && serves_slots(node->group->slots)) {
@@ -65,7 +74,10 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 		if (!(words & SHUTDOWN_FORCE))
 			return "ERR Errors trying to SHUTDOWN. Check logs.";
 	}
-	shutdown->words |= words;
+	shutdown->words = (shutdown->words & ~(unsigned)SHUTDOWN_ABORT) | words;
+	if ((words & SHUTDOWN_FAILOVER) && shutdown->state <= SHUTDOWN_WAITING &&
+	    serves_slots(node->group->slots) && !node->load.under_way)
+		atomic_store(&node->group->hands_over, true);
 	if (shutdown->state != SHUTDOWN_IDLE)
 		return NULL;
 	uint64_t timeout_us = (uint64_t)server_config(first->server)->shutdown_timeout_s * 1000000;
@@ -84,6 +96,60 @@ shutdown_obey_signal(struct persist_lcore *l)
 	if (l->shutdown_asked)
 		shutdown_ask(l, l->shutdown_words);
 	l->shutdown_asked = false;
+}
+
+/* ---- the handover ---- */
+
+void
+shutdown_hand_over(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	set_state(shutdown, SHUTDOWN_HANDING_OVER);
+	shutdown->step_until_us = server_now_us(first->server) + HANDOVER_US;
+}
+
+static void
+await_successor(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	bool replaced = group_has_handed_over(first->node->group);
+	if (!replaced && first->now_us < shutdown->step_until_us)
+		return;
+	if (!replaced)
+		notes_add(first->notes, NOTE_WARNING,
+			  "No replica has taken over within %d ms. See the log of the replica.",
+			  HANDOVER_US / 1000);
+	if (shutdown->words & SHUTDOWN_ABORT)
+		stay(first, SHUTDOWN_EVENT_ABORTED);
+	else
+		set_state(shutdown, SHUTDOWN_WAITING);
+}
+
+static void
+begin_redirecting(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	set_state(shutdown, SHUTDOWN_REDIRECTING);
+	shutdown->step_until_us = first->now_us + QUIET_US;
+	publish_event(first->node, SHUTDOWN_EVENT_REDIRECTING);
+	notes_add(first->notes, NOTE_NOTICE,
+		  "A replica has taken over. Redirecting clients before shutting down.");
+}
+
+static bool
+still_redirects(struct persist_lcore *first)
+{
+	const struct server_group *group = first->node->group;
+	struct shutdown *shutdown = &first->node->shutdown;
+	uint64_t moved = 0;
+	for (unsigned i = 0; i < group->count; i++)
+		moved += counter_read(
+			&server_refusals(group->members[i])->redirected[REDIRECT_MOVED]);
+	if (moved != shutdown->moved)
+		shutdown->step_until_us = first->now_us + QUIET_US;
+	shutdown->moved = moved;
+	return !(shutdown->words & SHUTDOWN_NOW) && first->now_us < shutdown->until_us &&
+	       first->now_us < shutdown->step_until_us;
 }
 
 /* ---- the last steps ---- */
@@ -131,6 +197,21 @@ begin_last_save(struct persist_lcore *first)
 	return rdb_file_schedule(file, "Saving the final RDB snapshot before exiting.", true);
 }
 
+static void
+save_or_go(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	if (aof_refuses_shutdown(first, (shutdown->words & SHUTDOWN_FORCE) != 0)) {
+		stay(first, SHUTDOWN_EVENT_AOF_INCOMPLETE);
+	} else if (saves(first)) {
+		shutdown->save = begin_last_save(first);
+		set_state(shutdown, SHUTDOWN_SAVING);
+		publish_event(first->node, SHUTDOWN_EVENT_SAVING);
+	} else {
+		go(first);
+	}
+}
+
 void
 shutdown_turn(struct persist_lcore *first)
 {
@@ -146,20 +227,18 @@ shutdown_turn(struct persist_lcore *first)
 		end_full_sync(node);
 		break;
 	case SHUTDOWN_WAITING:
-		if (aof_delays_shutdown(node) ||
-		    !node->hooks->replicas_are_done(first->replication))
-			break;
-		if (aof_refuses_shutdown(first, (shutdown->words & SHUTDOWN_FORCE) != 0)) {
-			stay(first, SHUTDOWN_EVENT_AOF_INCOMPLETE);
-			break;
-		}
-		if (!saves(first)) {
-			go(first);
-			break;
-		}
-		shutdown->save = begin_last_save(first);
-		set_state(shutdown, SHUTDOWN_SAVING);
-		publish_event(node, SHUTDOWN_EVENT_SAVING);
+		if (group_has_handed_over(node->group))
+			begin_redirecting(first);
+		else if (!aof_delays_shutdown(node) &&
+			 node->hooks->replicas_are_done(first->replication))
+			save_or_go(first);
+		break;
+	case SHUTDOWN_HANDING_OVER:
+		await_successor(first);
+		break;
+	case SHUTDOWN_REDIRECTING:
+		if (!still_redirects(first) && !aof_delays_shutdown(node))
+			save_or_go(first);
 		break;
 	case SHUTDOWN_SAVING:
 		end_full_sync(node);
@@ -181,9 +260,8 @@ uint64_t
 shutdown_next_at(const struct persist_lcore *first)
 {
 	enum shutdown_state state = first->node->shutdown.state;
-	return state == SHUTDOWN_WAITING || state == SHUTDOWN_SAVING
-		       ? first->now_us + SHUTDOWN_POLL_US
-		       : UINT64_MAX;
+	return state != SHUTDOWN_IDLE && state != SHUTDOWN_DONE ? first->now_us + SHUTDOWN_POLL_US
+								: UINT64_MAX;
 }
 
 void

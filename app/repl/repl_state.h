@@ -36,6 +36,7 @@
 #define REPL_RETRY_US     200000 /* between two attempts to reach our primary */
 struct client;
 struct clock;
+struct peers;
 struct sync;
 
 enum repl_role { REPL_PRIMARY, REPL_REPLICA };
@@ -64,6 +65,7 @@ struct repl {
 	struct failover failover;
 	struct lossless lossless;
 	const struct clock *clock; /* in cluster mode */
+	const struct peers *peers; /* likewise */
 	struct shutdown_wait shutdown_wait;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */

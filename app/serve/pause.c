@@ -45,14 +45,22 @@ serve_pause_level(const struct serve *serve)
 	return level;
 }
 
-/* With sync-replication a manual failover holds reads too: the old primary has given up its lease,
- * and the new one has none yet. */
+/* A primary with an empty set has a lease without end, and nobody to hand over to. */
+static bool
+hands_over(const struct repl *repl)
+{
+	return atomic_load(&repl->group->hands_over) &&
+	       atomic_load(&repl->fences.lease_until_us) != UINT64_MAX;
+}
+
+/* With sync-replication a manual failover and a handover hold reads too: the old primary gives up
+ * its lease, and the new one has none yet. */
 static NOINLINE bool
 read_is_paused(const struct serve *serve, const struct call *call)
 {
 	const struct repl_lcore *repl = serve->of.repl;
 	return repl != NULL && repl->node->lossless.on && fence_applies_to(call) &&
-	       fails_over(repl);
+	       (fails_over(repl) || hands_over(repl->node));
 }
 
 ALWAYS_INLINE bool

@@ -407,6 +407,7 @@ redirect_if_moved(struct server *server, struct blocked_client *t)
 	struct resp_writer w = {.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
 	if (is_claimed(t) || !redirect_waiting(server, t->call, &w) || !claim(server, t))
 		return false;
+	t->call->refused = true; /* the reply depends on no write */
 	if (!t->silent)
 		resp_raw(t->writer, (struct span){text, (size_t)(w.at - text)});
 	return true;
@@ -486,7 +487,8 @@ blocked_clients_end_all(struct server *server, enum unblock_reason reason)
 	struct blocked_client *t;
 	for (unsigned i = 0; i < server->group->count; i++)
 		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
-			blocked_client_end(server, t, reason);
+			if (!group_has_handed_over(server->group) || !redirect_if_moved(server, t))
+				blocked_client_end(server, t, reason);
 }
 
 bool

@@ -136,9 +136,9 @@ server_pause_level(const struct server *server)
 {
 	if (server->now_us < server->pause_until_us)
 		return server->pause;
-	return atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed)
-		       ? PAUSE_WRITES
-		       : PAUSE_NONE;
+	if (!atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed))
+		return PAUSE_NONE;
+	return group_has_handed_over(server->group) ? PAUSE_NONE : PAUSE_WRITES;
 }
 
 ALWAYS_INLINE bool

@@ -373,7 +373,8 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 		redirect = REDIRECT_DOWN;
 	else if (state == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
-	else if (state == SLOT_REMOTE && !is_our_primarys(&now))
+	else if (state == SLOT_REMOTE &&
+		 (!is_our_primarys(&now) || group_has_handed_over(server->group)))
 		redirect = REDIRECT_MOVED;
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);

@@ -24,8 +24,9 @@ void redirect_free(struct server *server);
  * REDIRECT_NONE. The call must have a command and a key. */
 enum redirect redirect_check(struct server *server, const struct call *call, struct resp_writer *w);
 /*
- * Checks a blocked call again: the cluster may be down by now, or the slot another node's. Returns
- * true if an error was written.
+ * Checks a blocked call again: the cluster may be down by now, or the slot another node's. A
+ * replica keeps the readers of its primary's slots, unless it has handed over and is about to stop.
+ * Returns true if an error was written.
  */
 bool redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w);
 

@@ -213,3 +213,10 @@ group_mode(const struct server_group *group)
 	return group->slots != NULL ? slot_table_mode(group->slots)
 				    : atomic_load_explicit(&group->mode, memory_order_acquire);
 }
+
+bool
+group_has_handed_over(const struct server_group *group)
+{
+	const uint32_t replica = SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS;
+	return atomic_load(&group->hands_over) && (group_mode(group) & replica) == replica;
+}

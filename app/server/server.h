@@ -135,6 +135,7 @@ struct server_group {
 	_Atomic int aof_errno;      /* with GROUP_AOF_FAILED: why the file cannot be written */
 	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
 	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
+	_Atomic bool hands_over;    /* with shutting_down: a replica is to take over our slots */
 	_Atomic bool from_redis;    /* the keys came from Redis: rdb-field-ttl-format auto */
 	struct server *members[SERVER_GROUP_MAX];
 	struct acl_users users;                  /* users.h */
@@ -249,6 +250,9 @@ void call_identify_alone(struct server *server, struct call *call);
 bool call_stands_alone(const struct call *call);
 /* Returns whether an identified call may block, and so needs a blocked_client. */
 bool call_may_wait(const struct call *call);
+/* Returns whether the node shuts down with FAILOVER, and has become a replica. Writes then need no
+ * pause, because they are redirected. */
+bool group_has_handed_over(const struct server_group *group);
 /* Returns the level of the pause that CLIENT PAUSE or a shutdown has put in force. */
 enum pause_level server_pause_level(const struct server *server);
 /* Returns whether an identified call has to wait during such a pause. Calls that will be refused do

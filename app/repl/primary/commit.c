@@ -171,7 +171,8 @@ append_record(struct repl_lcore *l)
 	struct lossless *s = &repl->lossless;
 	struct commit *c = &s->commit;
 	char command[RECORD_SIZE_MAX];
-	uint64_t lease_ms = s->orders.gives_up_lease ? 0 : lease_us(l) / 1000;
+	bool hands_over = repl->persist->shutdown.state == SHUTDOWN_HANDING_OVER;
+	uint64_t lease_ms = s->orders.gives_up_lease || hands_over ? 0 : lease_us(l) / 1000;
 	s->report_is_due |= (lease_ms == 0) != (s->record.lease_ms == 0);
 	s->record.lease_ms = lease_ms;
 	if (lease_ms == 0 && s->record.set.count > 0) {
@@ -247,6 +248,13 @@ void
 commit_be_patient(const struct repl_lcore *first)
 {
 	first->node->lossless.commit.patient_until_us = first->now_us + patience_us(first);
+}
+
+void
+commit_give_up_lease(struct repl_lcore *first)
+{
+	if (first->node->lossless.commit.leading)
+		append_record(first);
 }
 
 void

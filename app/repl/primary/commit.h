@@ -82,6 +82,8 @@ uint32_t commit_linked(const struct repl *repl);
 
 /* Sets patient_until_us to L from now. */
 void commit_be_patient(const struct repl_lcore *first);
+/* Inside a barrier, when a shutdown begins to hand over: appends a record without a lease. */
+void commit_give_up_lease(struct repl_lcore *first);
 /* Appends heartbeats, and renews the lease. */
 void commit_turn(struct repl_lcore *first);
 bool commit_has_work(const struct repl *repl);

@@ -6,6 +6,7 @@
  */
 #include <stdio.h>
 
+#include "app/control/peers.h"
 #include "app/repl/primary/psync.h"
 #include "app/repl/primary/replicas_internal.h"
 #include "app/repl/repl_role.h"
@@ -524,6 +525,20 @@ replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned ki
 		r->lacks = kinds;
 }
 
+/* A replica obeys FORCE in spite of cluster-replica-no-failover, so we must not name it. With
+ * sync-replication its link tells sooner than the bus whether it may stand. */
+static bool
+may_succeed(const struct repl *repl, const struct replica *r)
+{
+	const char *id = r->client->session.replica_node_id;
+	struct peer peer;
+	if (repl->lossless.on)
+		return r->terms.in_mode && r->terms.eligible &&
+		       sync_set_has(&repl->lossless.record.set, &r->terms.id);
+	return id != NULL &&
+	       (peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);
+}
+
 const char *
 replica_successor(const struct repl *repl, uint64_t offset)
 {
@@ -535,7 +550,7 @@ replica_successor(const struct repl *repl, uint64_t offset)
 				continue;
 			if (session->replica_version < VERSION_OF_HANDOVER)
 				return NULL;
-			if (state_of(r) == REPLICA_ONLINE && session->replica_node_id != NULL &&
+			if (state_of(r) == REPLICA_ONLINE && may_succeed(repl, r) &&
 			    atomic_load(&r->entry->acked) >= offset)
 				id = session->replica_node_id;
 		}

@@ -104,9 +104,9 @@ void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset, u
 void replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned kinds);
 /* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
 void replica_killed(void *repl_lcore, struct session *session);
-/* Returns the cluster's id of a replica that has acknowledged offset. Returns NULL if there is
- * none, or if any replica would not understand CLUSTER FAILOVER in the stream. Call it in a
- * barrier. */
+/* Returns the cluster's id of a replica that has acknowledged offset and may take over. Returns
+ * NULL if there is none, or if any replica would not understand CLUSTER FAILOVER in the stream.
+ * Call it in a barrier. */
 const char *replica_successor(const struct repl *repl, uint64_t offset);
 /* Updates this lcore's bits of server_group.good_replicas. */
 void replica_count_good(struct repl_lcore *l);

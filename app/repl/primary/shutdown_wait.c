@@ -5,7 +5,7 @@
 #include "app/repl/repl.h"
 #include "app/server/feed.h"
 
-#define HANDOVER_US 100000 /* how long replicas have to acknowledge SHUTDOWN FAILOVER */
+_Static_assert(REPL_REPLICAS_MAX <= 64, "shutdown_wait.examined has a bit for each replica");
 
 static bool
 must_wait(const struct repl *repl, uint64_t now_us)
@@ -27,15 +27,48 @@ shutdown_wait_begin(void *repl_lcore)
 	}
 }
 
+/* With sync-replication a replaced primary abandons the replies that it still holds. So they get
+ * the time to reach the file, and to be committed while more ACKs are expected. */
+static bool
+replies_are_held(const struct repl *repl, bool expects_acks)
+{
+	const struct reply_fences *f = &repl->fences;
+	uint64_t offset = repl->shutdown_wait.offset;
+	return repl->lossless.on &&
+	       ((expects_acks && atomic_load(&f->committed) < offset) ||
+		(reply_fences_in_file(f) < offset && atomic_load(&f->waiting) != 0));
+}
+
+/* Returns a bit for each replica that has acknowledged all writes. */
+static uint64_t
+caught_up(const struct repl *repl)
+{
+	uint64_t bits = 0;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
+		const struct replica_entry *e = &repl->replicas[i];
+		if (atomic_load(&e->state) == REPLICA_ONLINE &&
+		    atomic_load(&e->acked) >= repl->shutdown_wait.offset)
+			bits |= UINT64_C(1) << i;
+	}
+	return bits;
+}
+
+static bool
+needs_successor(const struct repl *repl)
+{
+	return atomic_load(&repl->group->hands_over) && !repl->shutdown_wait.has_named &&
+	       repl->role == REPL_PRIMARY;
+}
+
 bool
 shutdown_wait_wants_barrier(const struct repl_lcore *l)
 {
-	return l->self == 1 && l->node->shutdown_wait.asks_replica &&
+	return l->self == 1 && l->node->shutdown_wait.searches &&
 	       l->node->persist->shutdown.state == SHUTDOWN_WAITING;
 }
 
-/* Asks a replica that has all of the stream to take over, as Valkey does. Replicas then get a
- * moment to acknowledge that, before this node falls silent. */
+/* Asks a replica that has all of the stream to take over, as Valkey does. Nothing follows that
+ * command, so the successor has our whole stream, and we can go on with a partial sync. */
 void
 shutdown_wait_act(struct repl_lcore *l)
 {
@@ -43,22 +76,19 @@ shutdown_wait_act(struct repl_lcore *l)
 	struct shutdown_wait *wait = &repl->shutdown_wait;
 	if (!shutdown_wait_wants_barrier(l))
 		return;
-	wait->asks_replica = false;
-	wait->has_asked = true;
-	const char *id = replica_successor(repl, wait->offset);
-	if (id == NULL) {
-		notes_add(l->notes, NOTE_NOTICE,
-			  "Unable to find a replica to perform the auto failover on shutdown.");
+	wait->searches = false;
+	wait->examined = caught_up(repl);
+	const char *id = needs_successor(repl) ? replica_successor(repl, wait->offset) : NULL;
+	if (id == NULL)
 		return;
-	}
+	wait->has_named = true;
+	shutdown_hand_over(l->persist);
+	commit_give_up_lease(l);
 	struct span ask[] = {SPAN("CLUSTER"), SPAN("FAILOVER"), SPAN("FORCE"), SPAN("REPLICAID"),
 			     span_of(id)};
 	feed_command(l->server, ask, sizeof(ask) / sizeof(ask[0]));
 	repl_flush(l);
 	wait->offset = stream_end(&repl->stream);
-	repl->persist->shutdown.until_us = server_now_us(l->server) + HANDOVER_US;
-	feed_command(l->server, (struct span[]){SPAN("REPLCONF"), SPAN("GETACK"), SPAN("*")}, 3);
-	repl_flush(l);
 	notes_add(l->notes, NOTE_NOTICE, "Perform auto failover to replica %s on shutdown.", id);
 }
 
@@ -91,19 +121,23 @@ log_replicas(struct repl_lcore *l)
 			  count);
 }
 
+/* An ACK may arrive at any time, so the search comes after the decision not to wait. */
 bool
 shutdown_wait_is_over(void *repl_lcore)
 {
 	struct repl_lcore *first = repl_lcore;
 	struct repl *repl = first->node;
 	struct shutdown_wait *wait = &repl->shutdown_wait;
-	if (must_wait(repl, first->now_us))
+	bool waits = must_wait(repl, first->now_us);
+	if (needs_successor(repl) && (caught_up(repl) & ~wait->examined) != 0) {
+		wait->searches = !replies_are_held(repl, waits);
+		waits = wait->searches || first->now_us < repl->persist->shutdown.until_us;
+	}
+	if (waits)
 		return false;
-	wait->asks_replica = (repl->persist->shutdown.words & SHUTDOWN_FAILOVER) &&
-			     !wait->has_asked && repl->slots != NULL &&
-			     repl->role == REPL_PRIMARY && !repl->persist->load.under_way;
-	if (wait->asks_replica)
-		return false;
+	if (needs_successor(repl))
+		notes_add(first->notes, NOTE_NOTICE,
+			  "Unable to find a replica to perform the auto failover on shutdown.");
 	log_replicas(first);
 	return true;
 }

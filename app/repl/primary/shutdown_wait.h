@@ -1,5 +1,5 @@
 /* app/repl/primary/shutdown_wait.h - the first step of a shutdown (shutdown.h): the node waits for
- * its replicas to catch up. With SHUTDOWN FAILOVER it then asks one of them to take over.
+ * its replicas to catch up. With SHUTDOWN FAILOVER it names a successor as soon as one of them has.
  *
  * The state is written by data lcore 1, or inside a barrier.
  */
@@ -10,9 +10,11 @@
 struct repl_lcore;
 
 struct shutdown_wait {
-	uint64_t offset;   /* that the replicas must acknowledge */
-	bool asks_replica; /* shutdown_wait_act() has to ask a replica to take over */
-	bool has_asked;
+	uint64_t offset; /* that the replicas must acknowledge */
+	uint64_t
+		examined; /* a bit for each entry of repl.replicas that had it at the last search */
+	bool searches;    /* shutdown_wait_act() has to look for a successor */
+	bool has_named;
 };
 
 /* persist_hooks.shutdown_begins and persist_hooks.replicas_are_done. */

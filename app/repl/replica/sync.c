@@ -693,6 +693,10 @@ connect_again(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
+	if (group_has_handed_over(repl->group)) { /* shutdown.h L4 */
+		s->retry_at_us = l->now_us + REPL_RETRY_US;
+		return;
+	}
 	struct link_peer primary = {.host = span_of(repl->primary_host),
 				    .port = repl->primary_port,
 				    .tls = server_config(l->server)->tls_replication};

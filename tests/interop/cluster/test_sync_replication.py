@@ -4,6 +4,7 @@ The node timeout is so long that no failure is detected: every failover here is 
 """
 import contextlib
 import pathlib
+import select
 import shutil
 import signal
 
@@ -145,6 +146,33 @@ def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
         lab.ask(1, "CLUSTER", "FAILOVER", "TAKEOVER")
         leads(lab, 1, 2)
         check(ask(lab, 1, "GET", "n") == b"1", "TAKEOVER accepts the loss")
+
+
+def test_a_short_lease_delays_reads_instead_of_refusing_them():
+    """RULES.md Q9. The lease of 12 ms has long ended when the replica runs again."""
+    with Cluster(2, 0, [*OPTIONS, *MODE, "--cluster-shard-timeout", "12",
+                        "--cluster-quick-election", "no"]) as lab:
+        form(lab, {1: (0, SLOTS - 1)})
+        attach(lab, 1, 2)
+        leads(lab, 1, 2)
+        ask(lab, 1, "INCR", "n")
+        check(all(int(state(lab, who)["sync_lease_ms"]) < 1000 for who in (1, 2)), "the lease is short")
+
+        def read_waits():
+            """A busy machine may take so long here that a refusal is right."""
+            with Connection(lab.address(1), WAIT_S) as reader:
+                lab.strike("stop", 2)
+                becomes(lab, 1, sync_lease_ms="0")
+                reader.send(("GET", "n"))
+                answered = select.select([reader.socket], [], [], 0.1)[0]
+                lab.recover("stop", 2)
+                reply = reader.receive()
+            check(isinstance(reply, Refusal) or not answered, "a read was answered without a lease")
+            return reply == b"1"
+
+        wait_until(read_waits, "a read waits for the renewal", WAIT_S)
+        lab.ask(1, "CONFIG", "SET", "cluster-shard-timeout", "0")
+        wait_until(lambda: int(state(lab, 2)["sync_lease_ms"]) > 1000, "the replica promises more")
 
 
 def position(lab, who):

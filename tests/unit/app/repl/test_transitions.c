@@ -50,8 +50,9 @@ END_TEST
 
 START_TEST(a_shutdown_that_is_over_cannot_be_taken_back)
 {
-	/* 0 STAY, 1 REPLICAS, 2 SAVING, 3 GONE */
-	static const char arrows[] = " 0>1  1>2  1>3  2>3  1>0  2>0 ";
+	/* 0 IDLE, 1 WAITING, 2 HANDING_OVER, 3 REDIRECTING, 4 SAVING, 5 DONE */
+	static const char arrows[] = " 0>1  1>2  2>1  1>3  1>4  1>5  3>4  3>5  4>5 "
+				     " 1>0  2>0  3>0  4>0 ";
 	EXPECT_ARROWS(shutdown_may_become, SHUTDOWN_DONE, arrows);
 }
 END_TEST

@@ -564,6 +564,34 @@ START_TEST(who_waits_for_a_slot_that_left_is_sent_after_it)
 }
 END_TEST
 
+START_TEST(a_node_that_has_handed_over_redirects_instead_of_pausing)
+{
+	size_t size = (slot_table_size() + 63) / 64 * 64;
+	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
+	uint16_t slot = key_slot((const uint8_t *)"foo", 3);
+	setup(1);
+	d->group.slots = table;
+	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE);
+	ck_assert(slot_table_set_endpoint(table, 2, "10.0.0.9:6379"));
+	slot_table_set(table, slot, slot_word(SLOT_LOCAL, 0));
+	ck_assert(wait_for(0, "BLPOP foo 0"));
+	d->group.shutting_down = d->group.hands_over = true;
+	slot_table_set(table, slot, slot_word(SLOT_REMOTE, 2));
+	slot_table_set_mode(table, SLOT_MODE_OK | SLOT_MODE_REPLICA, 2);
+	ck_assert_int_eq(server_pause_level(home), PAUSE_WRITES);
+	slot_table_change_mode(table, SLOT_MODE_FOLLOWS, 0);
+	ck_assert_int_eq(server_pause_level(home), PAUSE_NONE);
+	blocked_clients_end_all(home, UNBLOCK_ROLE);
+	HEARS(&waiters[0], "-MOVED 12182 10.0.0.9:6379\r\n");
+	ck_assert_uint_eq(answered(0), 1);
+	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE); /* it is elected again */
+	ck_assert_int_eq(server_pause_level(home), PAUSE_WRITES);
+	d->group.slots = NULL;
+	free(table);
+	teardown();
+}
+END_TEST
+
 /* A node that shuts down does not wait for them. server_fixture_close() sees
  * that no memory is left. */
 START_TEST(a_server_can_end_while_clients_wait)
@@ -598,5 +626,6 @@ main(void)
 			 a_timed_out_client_that_is_still_queued_pops_nothing,
 			 replicas_are_told_what_was_popped_after_what_was_pushed,
 			 who_waits_for_a_slot_that_left_is_sent_after_it,
+			 a_node_that_has_handed_over_redirects_instead_of_pausing,
 			 a_server_can_end_while_clients_wait);
 }
