@@ -32,8 +32,8 @@ struct effects;
 #define DETECTOR_RETRY_MS       250
 /* A voter stands by a confirmation for so long. After its start it has forgotten its answers, so it
  * gives none for as long. One that has replaced another voter agrees to nothing for as long. */
-#define DETECTOR_MEMORY_MS (2 * QUICK_WINDOW_MS)
-#define DETECTOR_BEAT_LEN  (3 * 8)
+#define DETECTOR_MEMORY_MS (UINT64_C(2) * QUICK_WINDOW_MS)
+#define DETECTOR_BEAT_LEN  (3 * sizeof(uint64_t))
 
 /* Why a message of the detector gets no answer, or does not count. */
 enum detector_refusal {
@@ -100,7 +100,7 @@ bool detector_takes(const struct bus_msg *msg);
 /* Handles such a message of a known node. */
 void detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 			 struct effects *out);
-/* Makes this replica suspect nothing until the next beat: its primary has ended or closed a link. */
+/* This replica suspects nothing until the next beat: its primary has ended or closed a link. */
 void detector_disarm(struct cluster *c);
 /* Drops what is known of a node that leaves the view. */
 void detector_forget(struct cluster *c, uint32_t node);
