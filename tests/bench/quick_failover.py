@@ -150,6 +150,14 @@ class Stage:
         for who in self.row.members if self.row.how == "cut" else ():
             self.lab.ask(who, "CONFIG", "SET", "cluster-shard-timeout", timeout_ms)
 
+    def await_short_lease(self) -> None:
+        """A lease that was given before the detector was switched on still counts in full."""
+        def lease_ms(who: Who) -> int:
+            return int(fields(self.lab.ask(who, "INFO", "replication"))["sync_lease_ms"])
+
+        wait_until(lambda: all(lease_ms(who) <= SHARD_TIMEOUT_MS for who in self.row.members),
+                   "the lease is as short as cluster-shard-timeout", 10)
+
     def rest(self) -> None:
         self.settle()
         self.set_priority(os.SCHED_IDLE)
@@ -159,6 +167,8 @@ class Stage:
         primary, shard = self.settle()
         time.sleep(max(0, self.free_at.get(primary, 0) - time.monotonic()))
         self.set_detector(SHARD_TIMEOUT_MS)
+        if self.name == "cut-sync":
+            self.await_short_lease()
         result: Outcome | Gaps
         if self.name.startswith("clients"):
             result = self.gaps(primary, shard)
