@@ -26,6 +26,7 @@ import contextlib
 import gc
 import multiprocessing
 import os
+import re
 import statistics
 import sys
 import tempfile
@@ -50,6 +51,7 @@ NEW_VOTER_S = 4.1  # it confirms no suspicion before this age
 HANG_S = 10
 LIMITS = {"kill": 0.03, "cut": 0.08}  # of V
 CAUSES = {"kill": "crash_notice", "cut": "confirmed_silence"}
+QUICK_COUNTERS = re.compile("quick|detector|susp|silence|disregarded|crash|token|beat|stall")
 CLIENT_LIMIT = 0.25
 LIBRARIES = ("ioredis", "valkey-glide", "redis-py")
 
@@ -175,12 +177,22 @@ class Stage:
         else:
             tls = [over_tls(self.certificates.context(self.certificates), TLS_PORT)] if self.certificates else []
             result = probe(shard, lambda: self.lab.strike(self.row.how, primary), *tls)
+            if self.row != VALKEY and result.timeline["cause"] != CAUSES[self.row.how]:
+                self.explain(primary)
         if self.name == "stock-voters":
             self.free_at[primary] = time.monotonic() + VOTE_LOCK_S
         self.lab.recover(self.row.how, primary)
         self.set_detector(0)
         self.rest()
         return result
+
+    def explain(self, primary: Who) -> None:
+        """Prints what the other Pollis nodes have counted about quick elections."""
+        for who in self.lab.everybody():
+            if isinstance(who, int) and who != primary:
+                print(f"{self.name}, node {who}:",
+                      *(f"{name}:{count}" for name, count in self.lab.counters(who).items()
+                        if count > 0 and QUICK_COUNTERS.search(name)))
 
     def gaps(self, primary: Who, shard: Shard) -> Gaps:
         """A library hangs if it has had no reply from the winner HANG_S after the election."""
