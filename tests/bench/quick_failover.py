@@ -17,7 +17,7 @@ next. Clusters that wait for their turn have idle priority, and their shard's de
                 ioredis, valkey-glide and redis-py write at the same time, with default options
 
 A client writes to the primary without a pause, and the probe repeats that write at the replicas.
-The time counts from the call of kill(), or for a cut from the last write that was acknowledged.
+The time counts from the call of kill(), or for a cut from the sending of the last acknowledged write.
 """
 from __future__ import annotations
 
@@ -197,7 +197,7 @@ class Stage:
     def gaps(self, primary: Who, shard: Shard) -> Gaps:
         """A library hangs if it has had no reply from the winner HANG_S after the election."""
         def times(client: Process) -> list[float]:
-            return [float(line) for line in programs.log(client).split("\n")[:-1] if line[:1].isdigit()]
+            return [float(at) for at in re.findall(r"^(\d+\.\d+)\n", programs.log(client), re.MULTILINE)]
 
         def all_write_after(start_s: float) -> bool:
             return all(max(times(client), default=0) > start_s for client in clients.values())

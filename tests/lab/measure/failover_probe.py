@@ -112,12 +112,14 @@ class Writer(Background):
     def __init__(self, link: Connection, key: str) -> None:
         super().__init__("at the primary")
         self.link, self.key = link, key
-        self.count, self.value, self.acknowledged_s = 0, 0, 0.0
+        self.count, self.value = 0, 0
+        self.sent_s = 0.0  # of the last acknowledged write: the primary worked after that time
 
     def turn(self) -> None:
+        sent_s = time.monotonic()
         try:
             self.value = self.link.call("INCR", self.key)
-            self.acknowledged_s = time.monotonic()
+            self.sent_s = sent_s
             self.count += 1
         except Down:
             self.stopping = True
@@ -181,7 +183,7 @@ class Outcome(NamedTuple):
     writes: int  # that the old primary acknowledged
     lost: int  # of those
     since_strike_ms: float  # from the call of strike() to the winner's first acknowledgement
-    gap_ms: float  # from the old primary's last acknowledgement to the same
+    gap_ms: float  # from the sending of the old primary's last acknowledged write to the same
     probe_ms: float  # the pause before the write that was accepted
     cluster_down: int  # such answers of another shard
     timeline: dict[str, str]  # see last_failover()
@@ -212,7 +214,7 @@ def probe(shard: Shard, strike: Callable[[], object],
     ask(winner, "DEL", key)
     return Outcome(winner, writer.count, max(0, writer.value + 1 - first.value),
                    (first.acknowledged_s - struck_s) * 1000,
-                   (first.acknowledged_s - writer.acknowledged_s) * 1000,
+                   (first.acknowledged_s - writer.sent_s) * 1000,
                    first.paused_s * 1000, reader.refused, last_failover(winner))
 
 
