@@ -82,9 +82,8 @@ cork_choose(struct serve *serve)
 		serve->corks = CORKS_NOTHING;
 	if (serve->corks == CORKS_NOTHING)
 		serve->released = RELEASED_ALL;
-	else if (serve->released == RELEASED_ALL)
-		serve->released = stream_end(&serve->of.repl->node->stream) +
-				  server_feed(serve->of.server)->len;
+	else if (serve->released == RELEASED_ALL && server_feed(serve->of.server)->len == 0)
+		serve->released = stream_end(&serve->of.repl->node->stream);
 }
 
 static bool
@@ -160,9 +159,12 @@ cork_lingers(struct serve *serve, struct client *client)
 	return client->lingers;
 }
 
+/* Closing a connection sends what it has held back. */
 void
 cork_forget(struct serve *serve, struct client *client)
 {
+	if (is_held(client))
+		serve->released = RELEASED_ALL;
 	move(serve, client, CORK_NONE);
 }
 

@@ -60,7 +60,7 @@ enum queue {
 	QUEUE_COUNT
 };
 
-#define RELEASED_ALL UINT64_MAX /* no reply waits for the stream */
+#define RELEASED_ALL UINT64_MAX /* replies have left without a fence */
 
 /* Which output waits for the replication stream (cork.c). */
 enum corks {

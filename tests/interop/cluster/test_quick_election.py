@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from lab import Cluster, Connection, Down, Refusal, stays, wait_until
+from lab import Cluster, Connection, Down, Refusal, Wires, stays, wait_until
 from lab.background import Background
 from lab.shared import Interfaces
 
@@ -137,3 +137,16 @@ def test_no_election_without_a_crash_or_all_acknowledged_writes_or_the_directive
         wait_until(lambda: lab.counters(4)["cluster_quick_ended_switched_off"] == 1, "it is off")
         stays_replica("cluster-quick-election is off")
         assert "fail" not in lab.flags(2, 1)
+
+
+def test_the_notice_counts_a_write_whose_client_has_quit():
+    with Cluster(4, options=(*NEVER, "--keeper-timeout", "60000"), network=Wires) as lab:
+        form(lab, (1, 2, 3), (4,))
+        lab.ask(1, "SET", KEY, 1)
+        lab.strike("cut", 4)
+        with Connection(lab.address(1), 20) as client:
+            client.send(("SET", KEY, 2), ("QUIT",))
+            assert client.receive() == b"OK"
+        lab.kill(1)
+        lab.recover("cut", 4)
+        wait_until(lambda: lab.counters(4)["cluster_quick_ended_behind"] == 1, "it is behind")
