@@ -184,14 +184,17 @@ on_fatal_signal(int number, siginfo_t *info, void *context)
 {
 	(void)context;
 	eventfd_write(*crash_fd(), 1);
-	if (info->si_code <= 0 || number == SIGQUIT)
+	bool is_fault =
+		number == SIGSEGV || number == SIGBUS || number == SIGILL || number == SIGFPE;
+	if (!is_fault || info->si_code <= 0)
 		raise(number);
 }
 
 static void
 report_fatal_signals(int fd)
 {
-	static const int fatal[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGQUIT};
+	static const int fatal[] = {SIGSEGV, SIGBUS, SIGILL,  SIGFPE,  SIGABRT,
+				    SIGQUIT, SIGSYS, SIGTRAP, SIGXCPU, SIGXFSZ};
 	const struct sigaction report = {.sa_sigaction = on_fatal_signal,
 					 .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};
 	struct sigaction before;
@@ -240,6 +243,12 @@ keeper_start(struct keeper *keeper)
 	else
 		report_fatal_signals(keeper->crash_fd);
 	return keeper->error;
+}
+
+bool
+keeper_will_survive(const struct keeper *keeper)
+{
+	return keeper->node_pid != 1 && !has_ended(keeper->fd, 0);
 }
 
 void

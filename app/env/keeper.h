@@ -30,6 +30,8 @@ struct keeper {
 
 /* Starts the keeper. The struct must not move. Returns 0 or negative errno. Main lcore. */
 int keeper_start(struct keeper *keeper);
+/* Returns false if the keeper has been killed, or will be with this process 1. */
+bool keeper_will_survive(const struct keeper *keeper);
 /* Ends a keeper that was started, without run(). */
 void keeper_dismiss(struct keeper *keeper);
 /* For run(): closes what others would wait for. These are the node's output, its Unix socket with

@@ -33,6 +33,7 @@ struct aftermath {
 	struct lcore_remains lcores[MAIL_LCORES_MAX];
 	struct rte_mempool *pool;
 	struct inherited_port inherited;
+	bool is_ready; /* as of the last flush() */
 	uint16_t count;
 	struct rte_mbuf *frames[BURST];
 	struct remains remains;
@@ -111,12 +112,13 @@ flush(struct aftermath *a)
 	if (a->count > 0)
 		inherit_send(&a->inherited, a->frames, a->count);
 	a->count = 0;
+	a->is_ready = inherit_is_ready(&a->inherited);
 }
 
 static void
 send_frame(struct aftermath *a, const struct remains_frame *frame)
 {
-	struct rte_mbuf *m = a->inherited.is_stuck ? NULL : rte_pktmbuf_alloc(a->pool);
+	struct rte_mbuf *m = a->is_ready ? rte_pktmbuf_alloc(a->pool) : NULL;
 	if (m == NULL)
 		return;
 	memcpy(rte_pktmbuf_append(m, frame->len), frame->bytes, frame->len);
@@ -129,7 +131,8 @@ static void
 reset(struct aftermath *a, bool peers)
 {
 	struct remains_frame resets[REMAINS_RESETS_MAX];
-	for (unsigned lcore = 0; lcore < a->lcore_count && !a->inherited.is_stuck; lcore++) {
+	flush(a);
+	for (unsigned lcore = 0; lcore < a->lcore_count && a->is_ready; lcore++) {
 		const struct remains_table *table = &a->lcores[lcore].table;
 		for (uint32_t i = 0; i < table->count; i++) {
 			unsigned count = remains_is_peer(table, i) == peers
@@ -181,13 +184,21 @@ aftermath_reset_clients(struct aftermath *a)
 	reset(a, false);
 }
 
+void
+aftermath_reset_again(struct aftermath *a)
+{
+	reset(a, true);
+	reset(a, false);
+}
+
 bool
 aftermath_refuse(struct aftermath *a)
 {
 	struct rte_mbuf *received[BURST];
 	struct remains_frame answer;
 	bool any = false;
-	for (uint16_t q = 0; q < a->port->plan.queues && !a->inherited.is_stuck; q++) {
+	flush(a);
+	for (uint16_t q = 0; q < a->port->plan.queues && a->is_ready; q++) {
 		uint16_t count = port_rx(a->port, q, received, BURST);
 		for (uint16_t i = 0; i < count; i++)
 			if (remains_answer(&a->remains, received[i], &answer))

@@ -22,5 +22,7 @@ void aftermath_free(struct aftermath *a);
  * they were sent the notice of a primary's crash (cluster/notice.h). */
 bool aftermath_reset_peers(struct aftermath *a);
 void aftermath_reset_clients(struct aftermath *a);
+/* Repeats both. A peer that sends nothing would never learn that its reset was lost. */
+void aftermath_reset_again(struct aftermath *a);
 /* Polls each queue once, and answers what has arrived. Returns whether anything had. */
 bool aftermath_refuse(struct aftermath *a);

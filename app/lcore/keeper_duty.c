@@ -16,6 +16,7 @@
 
 /* Clients are reset after the election, so that their first question about slots finds its winner. */
 #define ELECTION_US 10000
+#define AGAIN_MS    200
 #define REST_US     500
 #define SPARE_S     10 /* for the resets, and to close the port */
 
@@ -27,6 +28,21 @@ now_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+/* The resets are repeated after intervals that double, as a kernel repeats its FIN. */
+static void
+refuse(const struct keeper_duty *duty)
+{
+	uint64_t begun_ms = now_ms(), again_ms = AGAIN_MS;
+	for (uint64_t ms = 0; ms < duty->timeout_ms; ms = now_ms() - begun_ms) {
+		if (ms >= again_ms) {
+			aftermath_reset_again(duty->aftermath);
+			again_ms = 2 * ms + AGAIN_MS;
+		}
+		if (!keeper_rest(aftermath_refuse(duty->aftermath) ? 0 : REST_US))
+			return;
+	}
+}
+
 static void
 run(void *keeper_duty)
 {
@@ -35,9 +51,7 @@ run(void *keeper_duty)
 		usleep(ELECTION_US);
 	aftermath_reset_clients(duty->aftermath);
 	keeper_close_files(&duty->keeper);
-	uint64_t until_ms = now_ms() + duty->timeout_ms;
-	while (keeper_rest(aftermath_refuse(duty->aftermath) ? 0 : REST_US) && now_ms() < until_ms)
-		continue;
+	refuse(duty);
 	if (!duty->closes_port)
 		return;
 	port_stop(duty->port);
@@ -68,7 +82,7 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 			    rte_strerror(-rc));
 		aftermath_free(duty->aftermath);
 		duty->aftermath = NULL;
-	} else if (getpid() == 1) {
+	} else if (!keeper_will_survive(keeper)) {
 		log_warning("the node is process 1, so its keeper ends with it and cannot report a "
 			    "crash: start the node from an init process that waits for both");
 	} else {
@@ -82,7 +96,7 @@ keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
 {
 	if (duty->aftermath == NULL)
 		return false;
-	if (!exits || duty->port->xdp != NULL) {
+	if (!exits || duty->port->xdp != NULL || !keeper_will_survive(&duty->keeper)) {
 		keeper_dismiss(&duty->keeper);
 		aftermath_free(duty->aftermath); /* it has sent nothing */
 		return false;

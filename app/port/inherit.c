@@ -43,14 +43,14 @@ struct inherited_port
 inherit_port(struct port *port, uint16_t queue, bool was_in_use)
 {
 	struct inherited_port inherited = {port, queue, -1, port->halted};
-	if (inherited.is_stuck)
+	if (inherited.is_lost)
 		return inherited;
 	poll_tap(port);
 	inherited.socket = open_socket(port);
 	if (was_in_use)
 		port->queues[queue].backlog_count = 0;
 	if (was_in_use && port->xdp != NULL)
-		inherited.is_stuck = !xsk_drain(&port->xdp->sockets[queue]);
+		inherited.is_lost = !xsk_drain(&port->xdp->sockets[queue]);
 	return inherited;
 }
 
@@ -65,16 +65,22 @@ send_by_socket(const struct inherited_port *inherited, struct rte_mbuf **frames,
 	rte_pktmbuf_free_bulk(frames, count);
 }
 
-void
-inherit_send(struct inherited_port *inherited, struct rte_mbuf **frames, uint16_t count)
+bool
+inherit_is_ready(const struct inherited_port *inherited)
 {
 	struct port *port = inherited->port;
-	if (inherited->socket >= 0) {
-		send_by_socket(inherited, frames, count);
-		return;
-	}
-	port_tx(port, inherited->queue, frames, count);
+	if (inherited->is_lost || inherited->socket >= 0)
+		return !inherited->is_lost;
 	for (unsigned i = 0; i < FLUSHES_MAX && port_has_backlog(port, inherited->queue); i++)
 		port_flush(port, inherited->queue);
-	inherited->is_stuck = port_has_backlog(port, inherited->queue);
+	return !port_has_backlog(port, inherited->queue);
+}
+
+void
+inherit_send(const struct inherited_port *inherited, struct rte_mbuf **frames, uint16_t count)
+{
+	if (inherited->socket >= 0)
+		send_by_socket(inherited, frames, count);
+	else
+		port_tx(inherited->port, inherited->queue, frames, count);
 }

@@ -2,13 +2,14 @@
 connections end, and new ones are refused. The first test shows that on a stock server."""
 import errno
 import fcntl
+import json
 import os
 import signal
 import socket
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
+from lab import KERNEL_IP, NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
 from lab import run, stock, wait_until
 from lab.network import IPV6_READY, veth_for_node
 from lab.resp import LocalConnection
@@ -43,6 +44,11 @@ def is_refused(address):
     with socket.socket(socket.AF_INET6 if ":" in address[0] else socket.AF_INET) as s:
         s.settimeout(5)
         return s.connect_ex(address) == errno.ECONNREFUSED
+
+
+def frames_received():
+    link = json.loads(run("ip", "-json", "-statistics", "link", "show", "dtap0").stdout)[0]
+    return link["stats64"]["rx"]["packets"]
 
 
 def crash(process, address, how=signal.SIGKILL, **options):
@@ -115,10 +121,21 @@ def test_a_peer_on_vhost_is_reset():
         assert "reset" in processes.log(load)
 
 
-@pytest.mark.parametrize("how", (signal.SIGSEGV, signal.SIGABRT), ids=lambda how: how.name)
+@pytest.mark.parametrize("how", (signal.SIGSEGV, signal.SIGSYS), ids=lambda how: how.name)
 def test_a_fatal_signal_still_ends_the_node_with_that_signal(how):
     with Node(*PATIENT, memory=512) as node:
         crash(node.process, NODE, how)
+
+
+def test_a_lost_reset_is_repeated():
+    with Node(*PATIENT, memory=512) as node:
+        clients = waiting_clients(lambda: Connection(NODE, 30))
+        run("ip", "addr", "flush", "dev", "dtap0")
+        received = frames_received()
+        node.kill()
+        wait_until(lambda: frames_received() >= received + len(clients), "the resets are dropped")
+        run("ip", "addr", "add", f"{KERNEL_IP}/24", "dev", "dtap0")
+        assert_all_end(clients)
 
 
 def test_files_and_the_unix_socket_are_released():
@@ -155,6 +172,7 @@ def test_the_keeper_leaves_by_itself_and_a_node_runs_without_one():
         assert node.cli("PING") == b"PONG\n"
         node.kill(signal.SIGTERM)
         assert node.process.returncode == 0
+        assert not os.path.exists(f"/var/run/dpdk/{node.name}/mp_socket")
         node.options += ["--keeper-timeout", "0"]
         node.start()
         assert not keeper.keepers_of(node.process.pid)
