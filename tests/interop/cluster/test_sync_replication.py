@@ -104,6 +104,8 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
         leads(lab, 1, 2, 3)
         voters = {lab.ask(voter, "CLUSTER", "MYID") for voter in VOTERS}
         wait_until(lambda: voters <= linked_from(lab, 3), "votes can reach node 3", WAIT_S)
+        for who in (2, 3):  # test_quick_election.py has that kind
+            lab.ask(who, "CONFIG", "SET", "cluster-quick-election", "no")
 
         # Redis 7.0 votes about a primary once in two node timeouts, so each one is replaced once.
         lab.recover("kill", 1)

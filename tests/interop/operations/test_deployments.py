@@ -151,6 +151,10 @@ class Server:
         shutil.rmtree(f"/var/run/dpdk/{self.space.name}", ignore_errors=True)
 
     def start(self):
+        def taps():
+            return {index for index, name in socket.if_nameindex() if name == "dtap0"}
+
+        left = taps()  # with the keeper of the last node
         child = process.start_server(self.command, self.output, folder=str(self.dir))
         self.pid = child.pid
         if self.settings.get("daemonize") == "yes":
@@ -158,8 +162,7 @@ class Server:
             self.pid = int(wait_until((self.dir / "pid").read_text, "the pid file is written",
                                       tolerate=(FileNotFoundError,)))
         if not self.is_stock:
-            wait_until(lambda: has_ended(self.pid) or "dtap0" in dict(socket.if_nameindex()).values(),
-                       "the tap exists", process.START_S)
+            wait_until(lambda: has_ended(self.pid) or taps() - left, "the tap exists", process.START_S)
             assert not has_ended(self.pid), "the node has ended"
             self.space.ip("addr", "replace", f"{KERNEL_IP}/24", "dev", "dtap0")
         wait_until(self.is_ready, "the server answers", process.START_S, tolerate=(Down,))

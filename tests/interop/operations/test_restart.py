@@ -1,4 +1,4 @@
-"""kill -9 under load, then the same command line at once: it starts, serves, and clients of the old process get RST."""
+"""kill -9 under load without a keeper, then the same command line at once: it starts, serves, and clients of the old process get RST."""
 import socket
 import subprocess
 import time
@@ -10,7 +10,7 @@ from lab import KERNEL_IP, NODE_IP, PORT, Node, check, die_with_parent, wait_unt
 
 def restart_under_load():
     """Returns the seconds until a client of the old process is reset."""
-    with Node() as lab:
+    with Node("--keeper-timeout", "0") as lab:
         load = subprocess.Popen(["redis-benchmark", "-h", NODE_IP, "-t", "set,get", "-c", "50", "-n", "10000000", "-q"],
                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                                 preexec_fn=die_with_parent)
