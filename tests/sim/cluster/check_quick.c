@@ -118,8 +118,8 @@ check_limit(struct life *life, struct world *w, const struct host *h)
 	const struct host *successor = &w->hosts[life->successor];
 	uint32_t node = view_find(c, &successor->id);
 	uint64_t won_ms = h->clock_ms + life->succeeded_us / US_PER_MS;
-	if (!h->alive || successor->life != life->successor_life || node == NODE_NONE ||
-	    c->nodes[node].primary != 0 || !node_votes(&c->nodes[0]) ||
+	if (!h->alive || !successor->alive || successor->life != life->successor_life ||
+	    node == NODE_NONE || c->nodes[node].primary != 0 || !node_votes(&c->nodes[0]) ||
 	    !node_is_primary(&successor->cluster->nodes[0]))
 		life->succeeded_us = 0;
 	else if (c->health.ok && c->detector.acknowledges_until_ms > won_ms)
