@@ -17,15 +17,14 @@
 
 #include "cluster/election.h"
 #include "cluster/quick.h"
+#include "proto/base/shard_timeout.h"
 
 struct bus_module;
 struct bus_msg;
 struct cluster;
 struct effects;
 
-#define DETECTOR_TIMEOUT_MS_MIN 12
-#define DETECTOR_TIMEOUT_MS_MAX 1000 /* half of QUICK_WINDOW_MS is left for the election */
-#define DETECTOR_REPLICAS_MAX   16   /* further replicas get no beats, and so never suspect */
+#define DETECTOR_REPLICAS_MAX 16 /* further replicas get no beats, and so never suspect */
 /* After so many beats without an echo, one is sent in DETECTOR_RETRY_MS, so that a dead link does
  * not fill up. The intervals between requests to disregard grow to the same time. */
 #define DETECTOR_UNANSWERED_MAX 12

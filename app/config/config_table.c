@@ -4,7 +4,7 @@
 
 #include <limits.h>
 
-#include "cluster/detector.h"
+#include "proto/base/shard_timeout.h"
 
 #define DIRECTIVE(name_, ...)                                                                      \
 	{                                                                                          \

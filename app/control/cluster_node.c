@@ -338,7 +338,8 @@ rest_us(const struct cluster_node *node)
 	return beat_us != 0 && beat_us < CLUSTER_NODE_REST_US ? beat_us : CLUSTER_NODE_REST_US;
 }
 
-/* Reports a late turn as a stall: the machine was paused, or another thread had our core. A delay of less than one rest is normal scheduling. */
+/* Reports a late turn as a stall: the machine was paused, or another thread had our core. A delay
+ * of less than one rest is normal scheduling. */
 static void
 watch_ourselves(struct cluster_node *node, uint64_t now_us)
 {

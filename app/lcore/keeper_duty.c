@@ -14,7 +14,8 @@
 #include "app/lcore/node.h"
 #include "app/unix/unix_socket.h"
 
-/* Clients are reset after the election, so that their first question about slots finds its winner. */
+/* Clients are reset after the election, so that their first question about slots finds its
+ * winner. */
 #define ELECTION_US 10000
 #define AGAIN_MS    200
 #define REST_US     500

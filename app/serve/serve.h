@@ -113,8 +113,8 @@ struct serve {
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
 	uint8_t corks;                  /* enum corks */
-	/* No reply of this lcore has depended on the stream beyond this offset. Only the keeper reads
-	 * it, after the process has ended. */
+	/* No reply of this lcore has depended on the stream beyond this offset. Only the keeper
+	 * reads it, after the process has ended. */
 	uint64_t released;
 	bool relay_waits;     /* the next message from the bus has to wait */
 	unsigned relayed;     /* in this turn */

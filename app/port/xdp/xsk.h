@@ -57,8 +57,8 @@ uint16_t xsk_receive(struct xsk *xsk, struct rte_mbuf **frames, uint16_t max);
 /* Returns how many of the first frames the kernel has taken, and frees these. The others may be in
  * the ring already, so the next call must begin with them, in the same order. */
 uint16_t xsk_send(struct xsk *xsk, struct rte_mbuf **frames, uint16_t count);
-/* Sends what is left in the ring, so that xsk_send() may begin with any frames. Returns false if the
- * kernel does not take it. */
+/* Sends what is left in the ring, so that xsk_send() may begin with any frames. Returns false if
+ * the kernel does not take it. */
 bool xsk_drain(struct xsk *xsk);
 /* Returns how many frames the kernel could not deliver. For any thread; a system call. */
 uint64_t xsk_dropped(const struct xsk *xsk);
