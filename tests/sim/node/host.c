@@ -11,6 +11,7 @@
 #include <rte_mbuf.h>
 
 #include "app/cmd/command.h"
+#include "app/lcore/aftermath.h"
 #include "app/lcore/control.h"
 #include "app/net/chunk.h"
 #include "app/repl/replica/sync.h"
@@ -28,6 +29,10 @@
 #define SLOW_TURN_US  3000 /* but one in SLOW_ONE this: another process had the core */
 #define SLOW_ONE      3000
 #define MTU           1500
+#define ELECTION_US   10000 /* these two as in app/lcore/keeper_duty.c */
+#define REST_US       500
+#define HOST_LOSS_ONE 3
+#define LATE_TIMEOUTS 6 /* a late notice may outlast a failover and a restart */
 
 /* ---- lcores ---- */
 
@@ -139,11 +144,12 @@ cannot(const struct host *host, const char *error)
 static void
 configure(struct host *host)
 {
-	char error[160], ip[32], timeout[16], nodes[16];
+	char error[160], ip[32], timeout[16], shard_timeout[16], nodes[16];
 	uint32_t address = HOST_ADDRESS(host->id);
 	snprintf(ip, sizeof(ip), "%u.%u.%u.%u/24", address >> 24, address >> 16 & 255,
 		 address >> 8 & 255, address & 255);
 	snprintf(timeout, sizeof(timeout), "%u", host->shape.node_timeout_ms);
+	snprintf(shard_timeout, sizeof(shard_timeout), "%u", host->shape.shard_timeout_ms);
 	snprintf(nodes, sizeof(nodes), "%u",
 		 host->shape.nodes_max != 0 ? host->shape.nodes_max : 16);
 	const char *const options[][2] = {
@@ -157,6 +163,7 @@ configure(struct host *host)
 		{"cluster-enabled",          host->shape.cluster ? "yes" : "no"},
 		{"cluster-nodes-max",        nodes                             },
 		{"cluster-node-timeout",     timeout                           },
+		{"cluster-shard-timeout",    shard_timeout                     },
 	};
 	ASSERT(config_init(&host->config));
 	for (unsigned i = 0; i < sizeof(options) / sizeof(options[0]); i++)
@@ -177,6 +184,7 @@ host_boot(struct host *host)
 	struct eal_lcores lcores = {.data_count = host->shape.data_lcores};
 	char error[NODE_ERROR_MAX];
 	ASSERT(!host->alive);
+	host_switch_off(host);
 	host_pools(&host->port, host->id, host->shape.queues);
 	net_plug(&host->port);
 	configure(host);
@@ -199,19 +207,89 @@ host_halt(struct host *host)
 		scheduler_stop(host->tasks[i]);
 }
 
-void
-host_kill(struct host *host)
+static void
+destroy_node(struct host *host)
 {
-	host_halt(host);
 	host->calls_parked = host_calls_parked(host);
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)
 		claim_memory(host->node.data[i], NULL);
 	node_destroy(&host->node);
 	config_free(&host->config);
-	net_unplug(host->id);
+	for (unsigned i = 0; i < NET_QUEUES_MAX; i++)
+		net_set_waker(net_fd(host->id, i), NULL);
 	host->alive = host->frozen = false;
 	ASSERT(rte_mempool_full(host->port.data_pool));
 	ASSERT(rte_mempool_full(host->port.control_pool));
+}
+
+void
+host_kill(struct host *host)
+{
+	host_halt(host);
+	destroy_node(host);
+	net_unplug(host->id);
+}
+
+static void
+free_keeper(struct host *host)
+{
+	aftermath_free(host->aftermath);
+	host->aftermath = NULL;
+	net_unplug(host->id);
+}
+
+static void
+run_keeper(void *of)
+{
+	struct host *host = of;
+	while (scheduler_now_us() < host->keeper_until_us)
+		scheduler_sleep(aftermath_refuse(host->aftermath) ? 1 : REST_US);
+	free_keeper(host);
+}
+
+/* The aftermath is prepared only now, because its pool takes time and memory. That makes no
+ * difference here: lcores stop where all tables are whole. */
+void
+host_kill_process(struct host *host)
+{
+	bool has_ended = host_has_ended(host);
+	host_halt(host);
+	struct aftermath *aftermath = aftermath_prepare(&host->node);
+	ASSERT(aftermath != NULL);
+	if (has_ended)
+		aftermath_forget_node(aftermath);
+	if (aftermath_reset_peers(aftermath))
+		scheduler_sleep(ELECTION_US);
+	aftermath_reset_clients(aftermath);
+	if (!has_ended)
+		aftermath_forget_node(aftermath);
+	host->keeper_until_us = scheduler_now_us() + host->config.keeper_timeout_ms * 1000ull;
+	destroy_node(host);
+	host->aftermath = aftermath;
+	host->keeper = scheduler_start(run_keeper, host);
+}
+
+void
+host_kill_somehow(struct host *host)
+{
+	bool is_lost = scheduler_random(HOST_LOSS_ONE) == 0;
+	env_say("---- %s %s", host->name, is_lost ? "is lost" : "ends, and leaves its keeper");
+	net_disturb_notices(host->id, LATE_TIMEOUTS * 1000ull * host->shape.node_timeout_ms);
+	if (is_lost)
+		host_kill(host);
+	else
+		host_kill_process(host);
+}
+
+void
+host_switch_off(struct host *host)
+{
+	if (host->alive) {
+		host_kill(host);
+	} else if (host->aftermath != NULL) {
+		scheduler_stop(host->keeper);
+		free_keeper(host);
+	}
 }
 
 bool

@@ -2,7 +2,7 @@
  * memory.
  *
  *     host_create() --> host_boot() --> lcores as tasks -->
- *         host_kill(): its memory is gone, its disk is not --> host_boot()
+ *         host_kill() or host_kill_process(): its memory is gone, its disk is not --> host_boot()
  *
  * The node is all of app/lcore/node.h: node_create() as main.c calls it, the turns of the control
  * and data lcores, node_destroy(). The functions that look into a node are for checkers and
@@ -22,10 +22,13 @@
 #define HOST_PORT        NET_DATA_PORT
 #define HOST_LCORES_MAX  4
 
+struct aftermath;
+
 struct host_shape {
 	unsigned data_lcores, queues;
 	bool cluster;
 	uint32_t node_timeout_ms;
+	uint32_t shard_timeout_ms;
 	uint32_t nodes_max;  /* 0: 16 */
 	unsigned switch_one; /* an lcore stops at one in so many switch points; 0: at none */
 	const char *const *directives; /* further names and values, then NULL; may be NULL */
@@ -44,8 +47,11 @@ struct host {
 	struct port port;
 	int tasks[HOST_LCORES_MAX + 1];
 	struct lcore_stall stalls[HOST_LCORES_MAX];
-	unsigned switch_one; /* as in shape, from which it is set at each boot */
-	unsigned switched;   /* lcores that are stopped at a switch point */
+	unsigned switch_one;         /* as in shape, from which it is set at each boot */
+	struct aftermath *aftermath; /* while its keeper runs, which is this task */
+	int keeper;
+	uint64_t keeper_until_us;
+	unsigned switched; /* lcores that are stopped at a switch point */
 };
 
 /* Prepares a host with an empty folder below root. Once per simulation. */
@@ -53,8 +59,15 @@ void host_create(struct host *host, unsigned id, const struct host_shape *shape,
 void host_boot(struct host *host);
 /* Stops the lcores for good. This is the first half of host_kill(), which must follow. */
 void host_halt(struct host *host);
-/* kill -9, or a power failure. Asserts that every mbuf is back in its pool. */
+/* The loss of the machine: nothing more is sent. Asserts that every mbuf is back in its pool. */
 void host_kill(struct host *host);
+/* kill -9, or the exit of a node that has ended. The keeper does its duty (app/lcore/keeper_duty.h)
+ * until its time is over, or host_boot() or host_switch_off() is called. */
+void host_kill_process(struct host *host);
+/* Chooses one of these two. The network may lose or delay the notice. */
+void host_kill_somehow(struct host *host);
+/* Ends the node or its keeper, whichever runs. */
+void host_switch_off(struct host *host);
 /* True: all lcores have left their loops, as after SHUTDOWN. host_kill() must still be called. */
 bool host_has_ended(const struct host *host);
 /* SIGSTOP and SIGCONT. */

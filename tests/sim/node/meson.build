@@ -1,5 +1,5 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
-sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress', dependencies: [lcore_dep, jemalloc]) # env.c
+sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', dependencies: [lcore_dep, jemalloc]) # env.c, net.c
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
     'disk.c', 'env.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'moves.c', 'nemesis.c',
@@ -39,7 +39,7 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lossless_brief', sim_lossless, args: ['--seeds', '5'], suite: ['sim', 'brief'], timeout: 300)
   test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '3'], suite: 'sim', timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: 'sim', timeout: 300)
-  foreach schedule : ['dead_link_is_last', 'files_are_ahead', 'planned_restart']
+  foreach schedule : ['dead_link_is_last', 'files_are_ahead', 'planned_restart', 'notice_ends_lease', 'handover_ends_lease']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
   endforeach
   test('sim/lossless_kill_in_barrier', sim_lossless, args: ['--only', 'kill_in_barrier', '--first', '4', '--seeds', '1'], suite: 'sim', timeout: 300)

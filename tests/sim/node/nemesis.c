@@ -54,7 +54,7 @@ bring_down(struct host *host)
 			violate("%s does not end after SHUTDOWN", host->name);
 		scheduler_sleep(LOOK_US);
 	}
-	host_kill(host);
+	host_kill_somehow(host);
 }
 
 static void
@@ -134,6 +134,20 @@ cut_pair(struct world *w, const struct pair *pair)
 	net_heal();
 }
 
+/* A firewall between a primary and its replica resets their connections. */
+static void
+reject_pair(struct world *w, const struct pair *pair)
+{
+	enum net_traffic traffic = (enum net_traffic)(NET_DATA + scheduler_random(NET_BOTH));
+	uint64_t reign = host_reign(&w->hosts[pair->primary]);
+	net_reject(pair->primary, pair->replica, traffic);
+	net_reject(pair->replica, pair->primary, traffic);
+	sleep_up_to(4 * world_timeout_us(w));
+	net_heal();
+	if (host_reign(&w->hosts[pair->primary]) != reign)
+		violate("n%u is replaced, although all voters reach it", pair->primary);
+}
+
 static void
 manual_failover(struct world *w, const struct pair *pair)
 {
@@ -164,6 +178,7 @@ static const struct fault {
 	{"a node was cut off",                       cut_off,            4},
 	{"the cluster was cut",                      cut_some,           3},
 	{"a shard was cut",                          cut_pair,           3},
+	{"a firewall sent resets",                   reject_pair,        2},
 	{"CLUSTER FAILOVER",                         manual_failover,    4},
 	{"a failover by FORCE",                      forced_failover,    2},
 	{"a failover by TAKEOVER",                   takeover,           1},

@@ -1,6 +1,7 @@
 /* tests/sim/node/net.c - each queue has a list of frames, sorted by their time of arrival. */
 #include "tests/sim/node/net.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,8 +10,10 @@
 
 #include "app/env/idle.h"
 #include "app/port/port.h"
+#include "cluster/notice.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+#include "proto/inet/packet.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/scheduler.h"
 
@@ -23,7 +26,11 @@
 #define IP_AT       14
 #define IP_LENGTH   16
 #define IP_PROTOCOL 23
+#define IP_SOURCE   26
+#define IP_TARGET   30
 #define TCP_AT      34
+#define TCP_SEQ_AT  38
+#define TCP_ACK_AT  42
 #define TCP_OFFSET  46
 #define TCP_FLAGS   47
 #define FIN_SYN_RST 7
@@ -52,6 +59,9 @@ struct place { /* the port of one host */
 	uint64_t sent_us[NET_HOSTS_MAX];
 	enum net_traffic holds[NET_HOSTS_MAX]; /* to that host */
 	struct queue held[NET_HOSTS_MAX];
+	enum net_traffic rejects[NET_HOSTS_MAX]; /* to that host */
+	uint64_t notice_delay_us[NET_HOSTS_MAX];
+	struct frame *last_notice[NET_HOSTS_MAX];
 	net_watcher *watch; /* of the frames to this host */
 	void *watch_owner;
 	void *queue_data[NET_QUEUES_MAX], *no_callbacks[NET_QUEUES_MAX];
@@ -160,13 +170,83 @@ is_pure_ack(const uint8_t *frame)
 	return payload_of(frame).len == 0 && (frame[TCP_FLAGS] & FIN_SYN_RST) == 0;
 }
 
+static bool
+is_notice(const uint8_t *frame)
+{
+	return traffic_of(frame) == NET_BUS && (frame[TCP_FLAGS] & TCP_RST) != 0 &&
+	       payload_of(frame).len == NOTICE_LEN;
+}
+
+/* Passes a frame to a host later, without any further fault. */
+static void
+deliver(unsigned to, const uint8_t *bytes, uint32_t len, uint64_t delay_us)
+{
+	struct place *receiver = &net.places[to];
+	uint64_t at_us = scheduler_now_us() + net.faults.delay_us + delay_us;
+	if (receiver->port != NULL)
+		insert(queue_of(receiver, bytes, len), new_frame(bytes, len, at_us));
+}
+
+static void
+forge(unsigned from, unsigned to, struct packet_flow flow, const struct tcp_segment *reset)
+{
+	uint8_t bytes[ETHER_SIZE + IP_SIZE + TCP_SIZE];
+	net_mac(from, flow.source_mac.bytes);
+	net_mac(to, flow.destination_mac.bytes);
+	flow.ttl = IP_HOP_LIMIT;
+	packet_tcp_headers(bytes, &flow, reset, false);
+	packet_tcp_checksum(bytes + TCP_AT, TCP_SIZE, flow.source, flow.destination);
+	deliver(to, bytes, sizeof(bytes), 0);
+}
+
+/* Both ends are reset. A replica that waits for a snapshot sends nothing, and would otherwise wait
+ * for repl-timeout. */
+static void
+reject(unsigned from, unsigned to, const uint8_t *frame)
+{
+	struct tcp_segment reset, segment = {.seq = load_be32(frame + TCP_SEQ_AT),
+					     .ack = load_be32(frame + TCP_ACK_AT),
+					     .payload_len = (uint16_t)payload_of(frame).len,
+					     .flags = frame[TCP_FLAGS]};
+	struct packet_flow forth = {.source = load_be32(frame + IP_SOURCE),
+				    .destination = load_be32(frame + IP_TARGET),
+				    .source_port = load_be16(frame + TCP_AT),
+				    .destination_port = load_be16(frame + TCP_AT + 2)};
+	struct packet_flow back = {.source = forth.destination,
+				   .destination = forth.source,
+				   .source_port = forth.destination_port,
+				   .destination_port = forth.source_port};
+	if (tcp_reset_for(&segment, &reset))
+		forge(to, from, back, &reset);
+	forge(from, to, forth, &(struct tcp_segment){.seq = segment.seq, .flags = TCP_RST});
+}
+
+/* Returns whether a firewall or a delay of notices has taken the frame. */
+static bool
+intercept(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
+{
+	struct place *sender = &net.places[from];
+	if ((sender->rejects[to] & traffic_of(bytes)) != 0) {
+		reject(from, to, bytes);
+		return true;
+	}
+	if (!is_notice(bytes))
+		return false;
+	uint64_t delay_us = sender->notice_delay_us[to];
+	free(sender->last_notice[to]);
+	sender->last_notice[to] = new_frame(bytes, len, 0);
+	if (delay_us != 0 && delay_us != NEVER)
+		deliver(to, bytes, len, delay_us);
+	return delay_us != 0;
+}
+
 static void
 carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 {
 	struct place *sender = &net.places[from], *receiver = &net.places[to];
 	const struct net_faults *f = &net.faults;
 	net.sent++;
-	if (receiver->port == NULL || sender->cut[to])
+	if (receiver->port == NULL || sender->cut[to] || intercept(from, to, bytes, len))
 		return;
 	if (receiver->watch != NULL && traffic_of(bytes) != NET_NOTHING)
 		receiver->watch(receiver->watch_owner, from, payload_of(bytes));
@@ -231,6 +311,18 @@ receive(void *of, struct rte_mbuf **frames, uint16_t max)
 	return count;
 }
 
+/* DPDK does not know these ports, and would log that whenever a keeper asks for the driver. */
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
+__typeof__(rte_eth_dev_info_get) __wrap_rte_eth_dev_info_get;
+
+int
+__wrap_rte_eth_dev_info_get(uint16_t port_id, struct rte_eth_dev_info *info)
+{
+	(void)port_id, (void)info;
+	return -ENODEV;
+}
+/* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
+
 /* ---- plugging in ---- */
 
 void
@@ -267,6 +359,9 @@ net_begin(const struct net_faults *faults)
 	for (unsigned i = 0; i < NET_HOSTS_MAX; i++)
 		net_unplug(i);
 	net_heal(); /* frees the frames that are held */
+	for (unsigned i = 0; i < NET_HOSTS_MAX; i++)
+		for (unsigned to = 0; to < NET_HOSTS_MAX; to++)
+			free(net.places[i].last_notice[to]);
 	memset(&net, 0, sizeof(net));
 	net.faults = *faults;
 }
@@ -292,6 +387,36 @@ net_hold(unsigned from, unsigned to, enum net_traffic traffic)
 }
 
 void
+net_reject(unsigned from, unsigned to, enum net_traffic traffic)
+{
+	net.places[from].rejects[to] = traffic;
+}
+
+void
+net_delay_notices(unsigned from, unsigned to, uint64_t us)
+{
+	net.places[from].notice_delay_us[to] = us;
+}
+
+void
+net_disturb_notices(unsigned from, uint64_t us)
+{
+	for (unsigned to = 0; to < NET_HOSTS_MAX; to++) {
+		uint64_t delays_us[] = {0,    0, 0, scheduler_random(LATE_US), scheduler_random(us),
+					NEVER};
+		net_delay_notices(from, to, delays_us[scheduler_random(RTE_DIM(delays_us))]);
+	}
+}
+
+void
+net_repeat_notice(unsigned from, unsigned to)
+{
+	const struct frame *notice = net.places[from].last_notice[to];
+	if (notice != NULL)
+		deliver(to, notice->bytes, notice->len, 0);
+}
+
+void
 net_lose(uint32_t loss)
 {
 	net.faults.loss = loss;
@@ -310,8 +435,11 @@ net_heal(void)
 	for (unsigned i = 0; i < NET_HOSTS_MAX; i++) {
 		memset(net.places[i].cut, 0, sizeof(net.places[i].cut));
 		memset(net.places[i].rate, 0, sizeof(net.places[i].rate));
-		for (unsigned to = 0; to < NET_HOSTS_MAX; to++)
+		for (unsigned to = 0; to < NET_HOSTS_MAX; to++) {
+			net_reject(i, to, NET_NOTHING);
+			net_delay_notices(i, to, 0);
 			net_hold(i, to, NET_NOTHING);
+		}
 	}
 }
 

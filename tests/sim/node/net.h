@@ -47,9 +47,18 @@ void net_slow(unsigned from, unsigned to, uint64_t bytes_per_s);
  * that were kept back. Unlike after a cut, the peers need not wait for a retransmission. Pure
  * ACKs pass, so that data can still flow in the other direction. */
 void net_hold(unsigned from, unsigned to, enum net_traffic traffic);
+/* Puts a firewall into one direction. It drops the segments of these kinds of traffic, and sends
+ * bare resets to both ends. */
+void net_reject(unsigned from, unsigned to, enum net_traffic traffic);
+/* Delays the notices of a crash (cluster/notice.h) in one direction; NEVER: they are lost. */
+void net_delay_notices(unsigned from, unsigned to, uint64_t us);
+/* Chooses for each receiver whether this host's notices pass, are late by up to us, or are lost. */
+void net_disturb_notices(unsigned from, uint64_t us);
+/* Delivers a copy of the last notice that was sent in one direction, if there was one. */
+void net_repeat_notice(unsigned from, unsigned to);
 /* Changes net_faults.loss. */
 void net_lose(uint32_t loss);
-/* Removes all cuts, holds and limits. */
+/* Removes all cuts, holds, limits, firewalls and delays of notices. */
 void net_heal(void);
 /* Calls watch with the payload of each TCP segment that is sent to this host. */
 void net_watch(unsigned to, net_watcher *watch, void *owner);

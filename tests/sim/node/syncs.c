@@ -211,7 +211,7 @@ syncs_broken(struct world *w, const struct pair *pair)
 	env_say("---- the sync ends here, if it has not");
 	switch (scheduler_random(5)) {
 	case 0: /* now only the old data of the replica remains */
-		host_kill(&w->hosts[now.primary]);
+		host_kill_somehow(&w->hosts[now.primary]);
 		operator_fail_over(w, &now, "CLUSTER FAILOVER FORCE");
 		host_boot(&w->hosts[now.primary]);
 		break;
@@ -228,7 +228,7 @@ syncs_broken(struct world *w, const struct pair *pair)
 		disk_fill(false);
 		break;
 	default:
-		host_kill(&w->hosts[now.replica]);
+		host_kill_somehow(&w->hosts[now.replica]);
 		scheduler_sleep(scheduler_random(1000000));
 		host_boot(&w->hosts[now.replica]);
 	}

@@ -19,15 +19,16 @@
 #include "tests/sim/node/shards.h"
 #include "tests/sim/node/stock.h"
 
-#define SHARDS     3
-#define FAMILIES   6
-#define FAULTS_MAX 5
-#define CALM_US    1000000 /* at most, between two faults */
-#define ALONE_US   5000000
-#define ALONE_ONE  10 /* one seed in so many runs a single node */
-#define PAIR_ONE   5  /* one in so many runs contention.h on a primary and its replica */
-#define SWITCH_ONE 32 /* see host_shape.switch_one */
-#define STRICT_ONE 5  /* one in so many has only manual failovers, which lose nothing */
+#define SHARDS       3
+#define FAMILIES     6
+#define FAULTS_MAX   5
+#define CALM_US      1000000 /* at most, between two faults */
+#define ALONE_US     5000000
+#define ALONE_ONE    10 /* one seed in so many runs a single node */
+#define PAIR_ONE     5  /* one in so many runs contention.h on a primary and its replica */
+#define SWITCH_ONE   32 /* see host_shape.switch_one */
+#define DETECTOR_ONE 4  /* one in so many has cluster-shard-timeout */
+#define STRICT_ONE   5  /* one in so many has only manual failovers, which lose nothing */
 
 static struct world **
 told(void)
@@ -53,11 +54,14 @@ static void
 create_hosts(struct world *w, unsigned count, bool cluster)
 {
 	uint32_t timeout_ms = 300 + (uint32_t)scheduler_random(1200);
+	bool detects = cluster && w->options.seed % DETECTOR_ONE == 2;
+	uint32_t shard_timeout_ms = detects ? 30 + (uint32_t)scheduler_random(170) : 0;
 	w->host_count = count;
 	for (unsigned i = 0; i < count; i++) {
 		struct host_shape shape = {.data_lcores = 1u << scheduler_random(3),
 					   .cluster = cluster,
 					   .node_timeout_ms = timeout_ms,
+					   .shard_timeout_ms = shard_timeout_ms,
 					   .switch_one = SWITCH_ONE};
 		if (count == 2 && shape.data_lcores == 1) /* one lcore takes no locks */
 			shape.data_lcores = 3;
@@ -167,8 +171,7 @@ tell(void *owner)
 	else
 		tell_of_cluster(w);
 	for (unsigned i = 0; i < w->host_count; i++)
-		if (w->hosts[i].alive)
-			host_kill(&w->hosts[i]);
+		host_switch_off(&w->hosts[i]);
 }
 
 /* ---- life ---- */

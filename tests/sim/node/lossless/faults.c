@@ -9,6 +9,7 @@
 #define STORM_STEPS_MIN  4
 #define STORM_STEPS_SPAN 10
 #define LOG_LINES_MAX    6
+#define FIREWALL_ONE     3
 #define AFTER_LINE_US    600
 /* A failover may need a second election, and a restarted primary serves after 2 s. */
 #define FAILOVER_US 6000000
@@ -52,7 +53,7 @@ stop_one_lcore(struct shard *s, unsigned member)
 static void
 strike(struct shard *s, unsigned member)
 {
-	switch (scheduler_random(7)) {
+	switch (scheduler_random(8)) {
 	case 0:
 		shard_kill(s, member);
 		break;
@@ -74,6 +75,9 @@ strike(struct shard *s, unsigned member)
 		break;
 	case 5:
 		cut(BIT(member), EVERYBODY);
+		break;
+	case 6:
+		shard_reject(BIT(member), EVERYBODY, NET_BOTH);
 		break;
 	default:
 		cut(EVERYBODY, BIT(member));
@@ -136,6 +140,10 @@ disturb_network(const struct shard *s, unsigned member)
 	unsigned other = others[scheduler_random(4)];
 	uint64_t ways = 1 + scheduler_random(3);
 	enum net_traffic traffic = (enum net_traffic)scheduler_random(NET_BOTH + 1);
+	if (traffic != NET_NOTHING && scheduler_random(FIREWALL_ONE) == 0) {
+		shard_reject(BIT(member), other, traffic);
+		return;
+	}
 	for (unsigned way = 1; way <= 2; way++) {
 		unsigned from = way == 1 ? BIT(member) : other, to = way == 1 ? other : BIT(member);
 		if ((ways & way) != 0 && traffic == NET_NOTHING)
@@ -170,6 +178,9 @@ end_some_faults(struct shard *s, unsigned member)
 	for (unsigned other = 0; other < SHARD_HOSTS; other++) {
 		net_cut(member, other, false);
 		net_cut(other, member, false);
+		net_reject(member, other, NET_NOTHING);
+		net_reject(other, member, NET_NOTHING);
+		net_repeat_notice(other, member);
 		net_hold(member, other, NET_NOTHING);
 		net_hold(other, member, NET_NOTHING);
 	}

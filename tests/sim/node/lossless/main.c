@@ -20,9 +20,10 @@
 #include "tests/sim/node/lossless/schedules.h"
 #include "tests/sim/node/scheduler.h"
 
-#define EPISODES   3
-#define BOTH_ONE   10 /* one in so many has min-sync-replicas 2, and only storms */
-#define FENCES_ONE 20 /* one in so many seeds ends with the checks of fences.h */
+#define EPISODES     3
+#define BOTH_ONE     10 /* one in so many has min-sync-replicas 2, and only storms */
+#define DETECTOR_ONE 4  /* one in so many has cluster-shard-timeout */
+#define FENCES_ONE   20 /* one in so many seeds ends with the checks of fences.h */
 
 struct options {
 	uint64_t seeds, first;
@@ -139,6 +140,8 @@ run_shard(void *owner)
 		run.shard.mode && run.shard.fourth == FOURTH_NONE &&
 		(run.options.only == NULL || is_only("storm") || is_only("fences")) &&
 		run.seed % BOTH_ONE == 3;
+	if (run.seed % DETECTOR_ONE == 2)
+		run.shard.shard_timeout_ms = 30 + (uint32_t)scheduler_random(120);
 	shard_begin(&run.shard);
 	workload_start(&run.workload, &run.shard);
 	run_episodes(&e);

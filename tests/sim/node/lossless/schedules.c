@@ -6,15 +6,19 @@
  */
 #include "tests/sim/node/lossless/schedules.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "cluster/sync_facts.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/scheduler.h"
 
-#define SHUTDOWN_US 15000000
-#define MESSAGE_US  15000 /* enough for a few messages and disk writes, in most seeds */
-#define LOOK_US     200
+#define SHUTDOWN_US   15000000
+#define MESSAGE_US    15000 /* enough for a few messages and disk writes, in most seeds */
+#define LOOK_US       200
+#define TELL_ATTEMPTS 10
+#define LONG_LEASE_US (SYNC_LEASE_MS_MAX * UINT64_C(1000))
 
 /* ---- steps ---- */
 
@@ -289,6 +293,14 @@ kill_in_barrier(struct episode *e)
 	shard_kill(e->shard, e->p);
 }
 
+static void
+await_end(const struct episode *e, unsigned member, uint64_t until_us)
+{
+	while (!host_has_ended(&e->shard->hosts[member]) && scheduler_now_us() < until_us)
+		scheduler_sleep(MESSAGE_US);
+	shard_kill(e->shard, member);
+}
+
 /* Ends members in order, with a save. */
 static void
 shut_down(const struct episode *e, const unsigned *members, unsigned count)
@@ -300,11 +312,8 @@ shut_down(const struct episode *e, const unsigned *members, unsigned count)
 			shard_tell(s, members[i], "SHUTDOWN SAVE");
 			scheduler_sleep(LOOK_US);
 		}
-	for (unsigned i = 0; i < count; i++) {
-		while (!host_has_ended(&s->hosts[members[i]]) && scheduler_now_us() < until_us)
-			scheduler_sleep(MESSAGE_US);
-		shard_kill(s, members[i]);
-	}
+	for (unsigned i = 0; i < count; i++)
+		await_end(e, members[i], until_us);
 }
 
 /* All members save and end, the primary first. They must go on without an operator. */
@@ -360,22 +369,133 @@ dead_link_is_last(struct episode *e)
 	scheduler_sleep(2 * s->timeout_us);
 }
 
-/* LEASE: P is frozen while all of its stream is committed. Its next input is a read, as soon as R
- * has acknowledged a write. */
+/* P is frozen while all of its stream is committed. Its next input is a read, as soon as R has
+ * acknowledged a write. */
 static void
-read_after_freeze(struct episode *e)
+replace_frozen(struct episode *e, bool repeats_notice)
 {
 	struct host *primary = &e->shard->hosts[e->p];
 	e->workload->writing = e->workload->reading = EVERYBODY & ~BIT(e->p);
 	scheduler_sleep(2 * THINK_US);
 	host_freeze(primary, true);
 	shard_hold(EVERYBODY, BIT(e->p), NET_BOTH);
+	if (repeats_notice) {
+		net_repeat_notice(e->p, e->r);
+		net_repeat_notice(e->p, e->q);
+	}
 	force(e, e->r);
 	await_write(e, e->r, 2 * e->shard->timeout_us);
 	e->workload->reading = EVERYBODY;
 	scheduler_sleep(2 * THINK_BUSY_US);
 	host_freeze(primary, false);
 	scheduler_sleep(MESSAGE_US);
+}
+
+/* LEASE */
+static void
+read_after_freeze(struct episode *e)
+{
+	replace_frozen(e, false);
+}
+
+/* NOTICE: a firewall resets the replicas' bus links to P, which is alive. */
+static void
+bare_resets(struct episode *e)
+{
+	shard_reject(BIT(e->p), BIT(e->r) | BIT(e->q), NET_BUS);
+	scheduler_sleep(e->shard->timeout_us / 2);
+	replace_frozen(e, false);
+}
+
+/* SAME_PROCESS: P crashes, and its next process becomes the primary. Then the notice comes again. */
+static void
+old_notice(struct episode *e)
+{
+	unsigned crashed = e->p;
+	if (!recovery_await_calm(e) || e->p != crashed)
+		return;
+	e->workload->think_us = THINK_US;
+	shard_crash(e->shard, crashed);
+	shard_restart(e->shard, crashed, DATA_LAST_FILE);
+	if (!recovery_await(e, "a crash"))
+		return;
+	shard_tell(e->shard, crashed, "CLUSTER FAILOVER");
+	await_promotion(e, crashed);
+	if (!recovery_await(e, "CLUSTER FAILOVER"))
+		return;
+	e->workload->think_us = THINK_BUSY_US;
+	replace_frozen(e, true);
+}
+
+/* Only R gets the notice, so Q consents only when the lease has ended. */
+static void
+one_notice(struct episode *e)
+{
+	net_delay_notices(e->p, e->q, NEVER);
+	shard_crash(e->shard, e->p);
+	await_write(e, e->r, 2 * e->shard->timeout_us);
+}
+
+static void
+set_node_timeout(struct shard *s, uint64_t us)
+{
+	char command[64];
+	snprintf(command, sizeof(command), "CONFIG SET cluster-node-timeout %lu", us / 1000);
+	for (unsigned i = 0; i < s->members; i++)
+		for (unsigned n = 0; n < TELL_ATTEMPTS && s->hosts[i].alive; n++)
+			if (shard_tell(s, i, command))
+				break;
+}
+
+/* Gives P a lease that is much longer than slow disks and lost frames can delay an election. A
+ * successor must acknowledge a write before it ends. Returns false after a violation. */
+static bool
+replace_within_lease(struct episode *e, void (*end)(struct episode *e))
+{
+	struct shard *s = e->shard;
+	if (!recovery_await_calm(e))
+		return false;
+	e->workload->think_us = THINK_US;
+	set_node_timeout(s, 2 * LONG_LEASE_US);
+	scheduler_sleep(s->lease_us);
+	end(e);
+	if (!workload_await_ack(e->workload, BIT(e->r) | BIT(e->q), LONG_LEASE_US * 5 / 8))
+		violate("no progress: the successor of n%u waits for the lease", e->p);
+	set_node_timeout(s, s->timeout_us);
+	return !violated();
+}
+
+static void
+crash(struct episode *e)
+{
+	shard_crash(e->shard, e->p);
+}
+
+/* SEE_NOTICE */
+static void
+notice_ends_lease(struct episode *e)
+{
+	replace_within_lease(e, crash);
+}
+
+static void
+hand_over(struct episode *e)
+{
+	deafen(BIT(e->p));
+	shard_tell(e->shard, e->p, "SHUTDOWN SAVE FAILOVER");
+}
+
+/* SEE_HANDOVER, STOP_READING: P gets reads before it hears that its successor has won. */
+static void
+handover_ends_lease(struct episode *e)
+{
+	if (!replace_within_lease(e, hand_over))
+		return;
+	scheduler_sleep(4 * THINK_US);
+	net_heal();
+	scheduler_sleep(e->shard->lease_us);
+	e->workload->writing = e->workload->reading = EVERYBODY & ~BIT(e->p);
+	await_end(e, e->p, scheduler_now_us() + SHUTDOWN_US);
 }
 
 static const struct schedule schedules[] = {
@@ -399,6 +519,11 @@ static const struct schedule schedules[] = {
 	{"files_are_ahead",       files_are_ahead,       FOURTH_NONE      },
 	{"dead_link_is_last",     dead_link_is_last,     FOURTH_NONE      },
 	{"read_after_freeze",     read_after_freeze,     FOURTH_NONE      },
+	{"bare_resets",           bare_resets,           FOURTH_NONE      },
+	{"old_notice",            old_notice,            FOURTH_NONE      },
+	{"one_notice",            one_notice,            FOURTH_NONE      },
+	{"notice_ends_lease",     notice_ends_lease,     FOURTH_NONE      },
+	{"handover_ends_lease",   handover_ends_lease,   FOURTH_NONE      },
 };
 #define SCHEDULE_COUNT (sizeof(schedules) / sizeof(schedules[0]))
 

@@ -76,6 +76,7 @@ shape_of(const struct shard *s, unsigned host)
 		return shape;
 	shape.data_lcores = 1 + (unsigned)scheduler_random(3);
 	shape.queues = 1 + (unsigned)scheduler_random(shape.data_lcores);
+	shape.shard_timeout_ms = s->shard_timeout_ms;
 	shape.switch_one = SWITCH_ONE;
 	shape.clock_error = (int)scheduler_random(2 * CLOCK_ERROR_MAX + 1) - CLOCK_ERROR_MAX;
 	if (s->needs_both)
@@ -106,7 +107,8 @@ shard_begin(struct shard *s)
 		host_boot(&s->hosts[i]);
 	}
 	callers_begin(CLIENT_HOST);
-	env_say("---- %u members, node timeout %lu ms", s->members, s->timeout_us / 1000);
+	env_say("---- %u members, node timeout %lu ms, shard timeout %u ms", s->members,
+		s->timeout_us / 1000, s->shard_timeout_ms);
 	/* A primary that starts with slots cannot know that it has lost nothing. */
 	for (unsigned i = 0; s->mode && !shard_tell(s, 0, "CLUSTER FAILOVER TAKEOVER"); i++)
 		ASSERT(i < TELL_ATTEMPTS);
@@ -124,8 +126,7 @@ shard_end(struct shard *s)
 {
 	callers_end();
 	for (unsigned i = 0; i < SHARD_HOSTS; i++)
-		if (s->hosts[i].alive)
-			host_kill(&s->hosts[i]);
+		host_switch_off(&s->hosts[i]);
 	nftw(s->root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
@@ -236,15 +237,27 @@ shard_keep_file(const struct shard *s, unsigned member)
 	(void)!link(path_of(s, member, "dump.rdb", last), path_of(s, member, "old.rdb", old));
 }
 
-void
-shard_kill(struct shard *s, unsigned member)
+static void
+end_member(struct shard *s, unsigned member, void (*kill)(struct host *host))
 {
 	if (!s->hosts[member].alive)
 		return;
 	env_say("---- n%u is killed", member);
 	interleave_end(&s->hosts[member]);
 	shard_reached(s, member);
-	host_kill(&s->hosts[member]);
+	kill(&s->hosts[member]);
+}
+
+void
+shard_kill(struct shard *s, unsigned member)
+{
+	end_member(s, member, host_kill_somehow);
+}
+
+void
+shard_crash(struct shard *s, unsigned member)
+{
+	end_member(s, member, host_kill_process);
 }
 
 void
@@ -252,7 +265,8 @@ shard_shut_down(struct shard *s, unsigned member)
 {
 	const struct host *host = &s->hosts[member];
 	uint64_t until_us = scheduler_now_us() + SHUTDOWN_US;
-	shard_tell(s, member, "SHUTDOWN SAVE");
+	shard_tell(s, member,
+		   scheduler_random(2) == 0 ? "SHUTDOWN SAVE" : "SHUTDOWN SAVE FAILOVER");
 	while (host->alive && !host_has_ended(host) && scheduler_now_us() < until_us)
 		scheduler_sleep(LOOK_US);
 	shard_kill(s, member);
@@ -273,11 +287,12 @@ shard_restart(struct shard *s, unsigned member, enum restart_data data)
 	host_boot(&s->hosts[member]);
 }
 
+static const char *const traffic_names[] = {"nothing", "data", "the bus", "everything"};
+
 void
 shard_hold(unsigned from, unsigned to, enum net_traffic traffic)
 {
-	static const char *const names[] = {"nothing", "data", "the bus", "everything"};
-	env_say("---- held from hosts %#x to hosts %#x: %s", from, to, names[traffic]);
+	env_say("---- held from hosts %#x to hosts %#x: %s", from, to, traffic_names[traffic]);
 	for (unsigned a = 0; a < SHARD_HOSTS; a++)
 		for (unsigned b = 0; b < SHARD_HOSTS; b++)
 			if (a != b && (from & BIT(a)) != 0 && (to & BIT(b)) != 0)
@@ -289,6 +304,18 @@ shard_hold_both_ways(unsigned a, unsigned b, enum net_traffic traffic)
 {
 	shard_hold(a, b, traffic);
 	shard_hold(b, a, traffic);
+}
+
+void
+shard_reject(unsigned a, unsigned b, enum net_traffic traffic)
+{
+	env_say("---- rejected between hosts %#x and hosts %#x: %s", a, b, traffic_names[traffic]);
+	for (unsigned i = 0; i < SHARD_HOSTS; i++)
+		for (unsigned k = 0; k < SHARD_HOSTS; k++)
+			if ((a & BIT(i)) != 0 && (b & BIT(k)) != 0) {
+				net_reject(i, k, traffic);
+				net_reject(k, i, traffic);
+			}
 }
 
 void

@@ -33,13 +33,14 @@ struct shard {
 	bool needs_both; /* min-sync-replicas 2, with three members */
 	enum fourth_member fourth;
 	unsigned members;
-	uint64_t timeout_us, lease_us;
+	uint32_t shard_timeout_ms;
+	uint64_t timeout_us, lease_us; /* a shard timeout makes the lease shorter than this */
 	char root[64], ids[SHARD_HOSTS][SHARD_ID_LEN + 1];
 	struct host hosts[SHARD_HOSTS];
 	uint64_t reached[MEMBERS_MAX]; /* the greatest offset that was seen there, in any boot */
 };
 
-/* Starts all hosts and the clients' machine. The fields up to fourth must be set. */
+/* Starts all hosts and the clients' machine. Set mode, needs_both, fourth and shard_timeout_ms. */
 void shard_begin(struct shard *s);
 void shard_end(struct shard *s);
 
@@ -60,12 +61,17 @@ bool shard_tell(struct shard *s, unsigned member, const char *command);
 void shard_save(const struct shard *s, unsigned member);
 /* Keeps the member's present RDB file, if it has one, for DATA_OLD_FILE. */
 void shard_keep_file(const struct shard *s, unsigned member);
+/* The member's host is lost, or its process ends with a notice, which may be late or lost. */
 void shard_kill(struct shard *s, unsigned member);
-/* SHUTDOWN SAVE. The member is killed if that takes long. */
+/* The member's process ends, and the network does nothing special to the notice. */
+void shard_crash(struct shard *s, unsigned member);
+/* SHUTDOWN SAVE, with or without FAILOVER. The member is killed if that takes long. */
 void shard_shut_down(struct shard *s, unsigned member);
 void shard_restart(struct shard *s, unsigned member, enum restart_data data);
 /* Calls net_hold() for each direction from one group of hosts to another. */
 void shard_hold(unsigned from, unsigned to, enum net_traffic traffic);
 void shard_hold_both_ways(unsigned a, unsigned b, enum net_traffic traffic);
+/* Calls net_reject() for both directions between two groups of hosts. */
+void shard_reject(unsigned a, unsigned b, enum net_traffic traffic);
 /* Ends all faults of the network, thaws all lcores, and restarts the dead from their last files. */
 void shard_heal(struct shard *s);
