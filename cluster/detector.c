@@ -76,7 +76,7 @@ could_be_replaced(const struct cluster *c, const struct voter_set *agreed)
 	return rest >= view_quorum(c);
 }
 
-static struct watch *
+static struct replica_watch *
 watch_of(struct cluster *c, uint32_t replica)
 {
 	for (unsigned i = 0; i < DETECTOR_REPLICAS_MAX; i++)
@@ -87,13 +87,13 @@ watch_of(struct cluster *c, uint32_t replica)
 
 /* Replicas may already have beats with a timeout that CONFIG SET has lowered. */
 static uint64_t
-timeout_of(const struct cluster *c, const struct watch *w)
+timeout_of(const struct cluster *c, const struct replica_watch *w)
 {
 	return sooner(w->echoed.timeout_ms, c->config.shard_timeout_ms);
 }
 
 static void
-set_term(struct watch *w, uint64_t term)
+set_term(struct replica_watch *w, uint64_t term)
 {
 	w->echoed.term = term;
 	w->asked_ms = 0;
@@ -112,7 +112,7 @@ new_term(struct cluster *c)
 static void
 on_echo(struct cluster *c, uint32_t sender, const struct beat *echo)
 {
-	struct watch *w = watch_of(c, sender);
+	struct replica_watch *w = watch_of(c, sender);
 	c->nodes[sender].echoed_ms = c->now_ms;
 	if (w == NULL || echo->sent_ms > c->now_ms || echo->sent_ms < w->echoed.sent_ms)
 		return;
@@ -128,7 +128,7 @@ static enum detector_refusal
 on_agree(struct cluster *c, uint32_t voter, uint32_t replica, const struct beat *answer,
 	 struct effects *out)
 {
-	struct watch *w = watch_of(c, replica);
+	struct replica_watch *w = watch_of(c, replica);
 	if (w == NULL || w->asked_ms == 0 || w->echoed.term != answer->term)
 		return DETECTOR_STALE;
 	if (!voter_set_has(&w->agreed, voter))
@@ -144,9 +144,9 @@ static void
 send_beat(struct cluster *c, uint32_t replica, struct effects *out)
 {
 	const struct node *n = &c->nodes[replica];
-	struct watch *w = watch_of(c, replica);
+	struct replica_watch *w = watch_of(c, replica);
 	if (w == NULL && (w = watch_of(c, 0)) != NULL)
-		*w = (struct watch){.replica = replica};
+		*w = (struct replica_watch){.replica = replica};
 	if (w == NULL || !n->pong_on_out ||
 	    (w->unanswered >= DETECTOR_UNANSWERED_MAX &&
 	     c->now_ms < w->beat_ms + DETECTOR_RETRY_MS))
@@ -172,7 +172,7 @@ send_beats(struct cluster *c, struct effects *out)
 
 /* The question comes before the time to stop, so that a dead replica usually delays no reply. */
 static void
-limit_acknowledgements(struct cluster *c, struct watch *w, struct effects *out)
+limit_acknowledgements(struct cluster *c, struct replica_watch *w, struct effects *out)
 {
 	struct detector *d = &c->detector;
 	uint64_t timeout_ms = timeout_of(c, w);
@@ -206,7 +206,7 @@ run_primary(struct cluster *c, struct effects *out)
 		run_again_at(c, d->beat_at_ms);
 	if (node_is_primary(&c->nodes[0]))
 		d->acknowledges_until_ms = UINT64_MAX;
-	for (struct watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
+	for (struct replica_watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
 		if (!is_on || c->nodes[w->replica].primary != 0)
 			w->replica = 0;
 		if (w->replica != 0 && w->echoed.term != 0 && !c->config.sync_replication)
@@ -443,7 +443,7 @@ detector_forget(struct cluster *c, uint32_t node)
 {
 	struct detector *d = &c->detector;
 	voter_set_drop(&d->suspicion.confirmed, node);
-	for (struct watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
+	for (struct replica_watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
 		voter_set_drop(&w->agreed, node);
 		w->replica = w->replica == node ? 0 : w->replica;
 	}

@@ -55,7 +55,7 @@ struct beat {
 	uint64_t timeout_ms;
 };
 
-struct watch {               /* a primary's, of one replica */
+struct replica_watch {       /* a primary's, of one replica */
 	uint32_t replica;    /* 0: the place is free */
 	uint32_t unanswered; /* beats since the last echo */
 	uint64_t beat_ms;    /* when we sent the last one */
@@ -81,7 +81,7 @@ struct testimony {            /* a voter's, about one replica; part of struct no
 };
 
 struct detector {
-	struct watch watches[DETECTOR_REPLICAS_MAX];
+	struct replica_watch watches[DETECTOR_REPLICAS_MAX];
 	struct suspicion suspicion;
 	uint64_t last_term, beat_at_ms;
 	uint64_t probe_at_ms; /* when the first probe ends; 0: none is under way */
