@@ -407,7 +407,7 @@ bare_resets(struct episode *e)
 	replace_frozen(e, false);
 }
 
-/* SAME_PROCESS: P crashes, and its next process becomes the primary. Then the notice comes again. */
+/* SAME_PROCESS: the notice of a crash comes again when the next process of P is the primary. */
 static void
 old_notice(struct episode *e)
 {
