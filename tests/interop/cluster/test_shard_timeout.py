@@ -1,0 +1,182 @@
+"""cluster-shard-timeout: a lost host is replaced without waiting for the node timeout, it
+acknowledges no write after that, and nothing else causes an election (cluster/RULES.md Q6 to Q9)."""
+import contextlib
+import ctypes
+import os
+import pathlib
+import time
+
+import pytest
+
+from lab import NODE_IP, PORT, Connection, Down, Node, Refusal, check, fields, wait_until
+from lab.background import Background, running
+from lab.detector import PRIMARY, REPLICA, TAG, VOTERS, await_watched, between, total, watched_shard
+
+TIMEOUT_MS = 750  # no pause of a loaded machine is that long
+TIMEOUT_S = TIMEOUT_MS / 1000
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
+
+
+class Counter(Background):
+    """Sends INCR to one node. If may_end is set, it ends quietly at the first failure."""
+
+    def __init__(self, lab, who, may_end=False):
+        super().__init__(pause_s=0.005)
+        self.node, self.may_end = Connection(lab.address(who), 60), may_end
+        self.value = 0
+        self.sent_at = 0.0  # of the last write that was acknowledged
+
+    def turn(self):
+        sent_at = time.monotonic()
+        try:
+            self.value, self.sent_at = self.node.call("INCR", f"{TAG}n"), sent_at
+        except (Down, Refusal):
+            if not self.may_end:
+                raise
+            self.stopping = True
+
+    def hang_up(self):
+        self.node.close()
+
+    def await_more(self):
+        before = self.value
+        wait_until(lambda: self.value > before + 1 or self.error, "writes are acknowledged")
+        check(not self.error, f"the writer met {self.error!r}")
+
+
+@contextlib.contextmanager
+def cut_off(lab, who):
+    """Clients still reach the node."""
+    lab.network.cut(between(who, lab.everybody()))
+    yield
+    lab.network.heal()
+
+
+@contextlib.contextmanager
+def stopped(lab, who):
+    lab.strike("stop", who)
+    yield
+    lab.recover("stop", who)
+
+
+@contextlib.contextmanager
+def control_lcore_stopped(lab, who):
+    """The control lcore is the main thread. The data lcores go on serving."""
+    libc, pid = ctypes.CDLL(None), lab.processes[who].pid
+    libc.ptrace.argtypes = [ctypes.c_long, ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p]
+    check(libc.ptrace(PTRACE_SEIZE, pid, None, None) == 0, "ptrace")
+    try:
+        libc.ptrace(PTRACE_INTERRUPT, pid, None, None)
+        os.waitpid(pid, 0)
+        yield
+    finally:
+        libc.ptrace(PTRACE_DETACH, pid, None, None)
+
+
+def resets(lab, who):
+    return int(fields(lab.text(who, "INFO", "dpdk"))["client_end_unconfirmed"])
+
+
+def lose_host(lab, fault, old, new):
+    """Returns the last value that the old primary acknowledged, and the first of the new one."""
+    confirmed = lab.counters(new)["cluster_silence_confirmed"]
+    writer = Counter(lab, old, may_end=True)
+    with running(writer), Connection(lab.address(old), 60) as late:
+        writer.await_more()
+        with fault(lab, old):
+            first = wait_until(lambda: lab.ask(new, "INCR", f"{TAG}n"), f"{new} takes over",
+                               every=0.005, tolerate=(Refusal,))
+            replaced_at = time.monotonic()
+            late.send(("SET", f"{TAG}late", 1))
+            time.sleep(0.2)  # so that the write usually runs during the fault
+        await_watched(lab, new, old)
+        with contextlib.suppress(Down):
+            check(late.receive() != b"OK", "the old primary acknowledges no later write")
+    check(writer.sent_at < replaced_at, "no write was acknowledged after the successor's first")
+    check(lab.counters(new)["cluster_silence_confirmed"] == confirmed + 1, "the detector found it")
+    check(total(lab, "cluster_pfail", (new, *VOTERS)) == 0, "no node timeout has passed")
+    return writer.value, first
+
+
+def await_beats(lab, primary):
+    """A replica suspects nothing before an exchange of beats, which no counter shows."""
+    def sent():
+        return int(lab.info(primary).get("cluster_stats_messages_module_sent", 0))
+
+    before = sent()
+    wait_until(lambda: sent() >= before + 4, f"{primary} sends beats")
+
+
+def test_a_lost_host_is_replaced_and_acknowledges_no_later_write():
+    with watched_shard(TIMEOUT_MS) as lab:
+        lose_host(lab, cut_off, PRIMARY, REPLICA)
+        check(resets(lab, PRIMARY) > 0, "the clients with held replies were reset")
+        await_beats(lab, REPLICA)
+        lose_host(lab, control_lcore_stopped, REPLICA, PRIMARY)
+
+
+@pytest.mark.long
+@pytest.mark.shapes("two")
+def test_a_stopped_process_is_replaced_and_acknowledges_no_later_write():
+    with watched_shard(TIMEOUT_MS) as lab:
+        lose_host(lab, stopped, PRIMARY, REPLICA)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", [cut_off, stopped])
+def test_with_sync_replication_a_lost_host_loses_no_write(fault):
+    with watched_shard(TIMEOUT_MS, ["--sync-replication", "yes"]) as lab:
+        wait_until(lambda: lab.ask(PRIMARY, "SET", f"{TAG}n", 0), "the shard takes writes",
+                   tolerate=(Refusal,))
+        last, first = lose_host(lab, fault, PRIMARY, REPLICA)
+        check(first > last, f"the successor counts on from {last}, not {first}")
+
+
+def test_other_faults_cause_no_election_and_writes_go_on():
+    def await_disregarded(primary, count):
+        wait_until(lambda: lab.counters(primary)["cluster_disregarded"] >= count,
+                   "the voters agree to disregard the replica")
+        time.sleep(TIMEOUT_S)
+        writer.await_more()
+
+    with watched_shard(TIMEOUT_MS) as lab:
+        writer = Counter(lab, PRIMARY)
+        with running(writer):
+            lab.ask(PRIMARY, "DEBUG", "SLEEP", 3 * TIMEOUT_S)
+            writer.await_more()
+            lab.network.cut(between(PRIMARY, [REPLICA]))
+            wait_until(lambda: lab.counters(REPLICA)["cluster_suspected"], "the replica suspects")
+            await_disregarded(PRIMARY, 1)
+            lab.network.heal()
+        check(total(lab, "cluster_suspicion_confirmed", VOTERS) == 0, "no voter has confirmed")
+        check(lab.info(REPLICA)["cluster_current_epoch"] == "3", "there was no election")
+
+        wait_until(lambda: lab.ask(REPLICA, "DBSIZE") and fields(lab.text(
+            REPLICA, "INFO", "replication"))["master_repl_offset"] == fields(lab.text(
+                PRIMARY, "INFO", "replication"))["master_repl_offset"], "the replica catches up")
+        await_beats(lab, PRIMARY)
+        writer = Counter(lab, PRIMARY, may_end=True)
+        with running(writer):
+            lab.ask(REPLICA, "CLUSTER", "FAILOVER")
+            await_watched(lab, REPLICA, PRIMARY)
+        check(resets(lab, PRIMARY) == 0, "a manual failover resets no client")
+
+        await_beats(lab, REPLICA)
+        writer = Counter(lab, REPLICA)
+        with running(writer):
+            lab.kill(PRIMARY)
+            await_disregarded(REPLICA, 1)
+        check(lab.info(REPLICA)["cluster_current_epoch"] == "4", "there was no other election")
+
+
+def test_the_log_gets_a_thread_with_the_timeout_and_is_complete_at_the_exit():
+    def has_thread():
+        tasks = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+        return any((task / "comm").read_text() == "pollis-log\n" for task in tasks)
+
+    with Node("--cluster-enabled", "yes") as node, Connection((NODE_IP, PORT), 20) as client:
+        check(not has_thread(), "there is no log thread by default")
+        client.call("CONFIG", "SET", "cluster-shard-timeout", TIMEOUT_MS)
+        wait_until(has_thread, "the log thread starts")
+        client.send(("SHUTDOWN", "NOSAVE"))
+        check(node.process.wait(60) == 0 and "bye bye" in node.log(), "the last line is written")
