@@ -1,0 +1,133 @@
+"""Shows that cluster-shard-timeout causes no election while no primary is lost.
+
+Three primaries run on taps, and the first has a replica. redis-benchmark writes to each primary as
+fast as it can. These disturbances follow each other until the time is over, each at least once:
+a snapshot on every node; a command of 1 s on the primary, the replica and a voter; a cut between
+the primary and its replica; the death of the replica, and its restart.
+
+Needs root, /dev/net/tun, redis-benchmark and an otherwise idle machine.
+Exit status: 2 if there was an election, 1 if a client met an error or a step failed.
+"""
+import argparse
+import collections
+import contextlib
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+
+from lab import Cluster, Who, check, die_with_parent, fields, require, wait_until
+from lab.detector import PRIMARY, REPLICA, TAG, VOTERS, await_watched, between, watched_shard
+from lab.network import isolate
+
+TAGS: dict[Who, str] = {PRIMARY: TAG, VOTERS[0]: "{c}", VOTERS[1]: "{a}"}
+KEYS = 100000
+MEMORY_MB = 512
+FAULT_S = 2.5  # the replica has stopped suspecting by then, so this is no gap between beats
+SUMS = ("cluster_suspected", "cluster_suspicion_confirmed", "cluster_disregarded")
+MAXIMA = ("cluster_longest_beat_gap_ms", "control_longest_stall_us", "control_longest_turn_us")
+
+
+class Soak:
+    def __init__(self, lab: Cluster) -> None:
+        self.lab = lab
+        self.figures: collections.Counter[str] = collections.Counter()
+        self.first_epoch = self.epoch()
+
+    def epoch(self) -> int:
+        return max(int(self.lab.info(who)["cluster_current_epoch"]) for who in TAGS)
+
+    def elections(self) -> int:
+        """Each attempt takes an epoch, whether it is won or not."""
+        return self.epoch() - self.first_epoch
+
+    def requests(self) -> int:
+        return sum(int(fields(self.lab.text(who, "INFO", "stats"))["total_commands_processed"])
+                   for who in TAGS)
+
+    def collect(self, who: Who) -> None:
+        """Call it once for each process, before it ends."""
+        counters = self.lab.counters(who)
+        self.figures.update({name: counters[name] for name in SUMS})
+        for name in MAXIMA:
+            self.figures[name] = max(self.figures[name], counters[name])
+
+    def snapshots(self) -> None:
+        for who in self.lab.everybody():
+            self.lab.ask(who, "BGSAVE", "SCHEDULE")
+        wait_until(lambda: all("rdb_bgsave_in_progress:0" in self.lab.text(who, "INFO", "persistence")
+                               for who in self.lab.everybody()), "the snapshots end", 120, every=0.2)
+
+    def long_commands(self) -> None:
+        for who in (PRIMARY, REPLICA, VOTERS[0]):
+            check(self.lab.ask(who, "DEBUG", "SLEEP", 1) == b"OK", f"DEBUG SLEEP at {who}")
+
+    def cut(self) -> None:
+        self.lab.network.cut(between(PRIMARY, [REPLICA]))
+        time.sleep(FAULT_S)
+        self.lab.network.heal()
+        time.sleep(FAULT_S)  # for TCP's next retransmission
+
+    def dead_replica(self) -> None:
+        self.collect(REPLICA)
+        self.lab.kill(REPLICA)
+        time.sleep(FAULT_S)
+        self.lab.start(REPLICA)
+
+    def run(self, seconds: float, has_load: Callable[[], bool]) -> int:
+        """Returns the number of complete rounds. It ends at the first election."""
+        rounds, until = 0, time.monotonic() + seconds
+        while rounds == 0 or time.monotonic() < until:
+            for disturb in (self.snapshots, self.long_commands, self.cut, self.dead_replica):
+                disturb()
+                if self.elections() > 0:
+                    print(f"an election began in round {rounds + 1}, at: {disturb.__name__}")
+                    return rounds
+                check(has_load(), f"redis-benchmark met an error at: {disturb.__name__}")
+                await_watched(self.lab, PRIMARY, REPLICA)
+            rounds += 1
+        return rounds
+
+
+@contextlib.contextmanager
+def load(lab: Cluster) -> Iterator[Callable[[], bool]]:
+    """Yields a function that says whether all generators run. Each ends at its first error."""
+    with contextlib.ExitStack() as stack:
+        generators = []
+        for who, tag in TAGS.items():
+            ip, port = lab.address(who)
+            argv = ["redis-benchmark", "-h", ip, "-p", port, "-c", 16, "-P", 16, "-r", KEYS, "-q",
+                    "-n", 2 * 10**9, "SET", f"{tag}:__rand_int__", "v" * 64]
+            generators.append(stack.enter_context(subprocess.Popen(
+                list(map(str, argv)), stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)))
+            stack.callback(generators[-1].kill)
+        yield lambda: all(generator.poll() is None for generator in generators)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="bench-shard-timeout", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--seconds", type=float, default=600,
+                        help="no round of disturbances begins after this time (600)")
+    parser.add_argument("--timeout", type=int, default=100, help="cluster-shard-timeout in ms (100)")
+    options = parser.parse_args()
+    require("redis-benchmark")
+    isolate()
+    with watched_shard(options.timeout, memory=MEMORY_MB) as lab:
+        soak = Soak(lab)
+        before, begun = soak.requests(), time.monotonic()
+        with load(lab) as has_load:
+            rounds = soak.run(options.seconds, has_load)
+        took, requests, elections = time.monotonic() - begun, soak.requests() - before, soak.elections()
+        for who in lab.everybody():
+            soak.collect(who)
+    print(f"cluster-shard-timeout {options.timeout} ms, {took:.0f} s, {rounds} rounds of disturbances")
+    print(f"requests: {requests} ({requests / took:.0f} per second)")
+    for name in (*MAXIMA, *SUMS):
+        print(f"{name}: {soak.figures[name]}")
+    print(f"{'NOT MET' if elections else 'ok'}: {elections} elections; wanted: none")
+    return 2 if elections else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
