@@ -195,13 +195,15 @@ write_if_due(struct cluster_node *node)
 
 /*
  * Appends the changed slots to nodes.conf, unless the helper thread is replacing the file or has
- * yet to write a change that the lines may depend on.
+ * yet to write a change that the lines may depend on. Even such a write can wait for a busy disk,
+ * which cluster-shard-timeout does not allow.
  */
 static bool
 append_slots(struct cluster_node *node)
 {
 	struct save *s = &node->save;
-	if (!s->extensible || s->with_helper || s->dirty)
+	if (!s->extensible || s->with_helper || s->dirty ||
+	    node->of.config->cluster_shard_timeout_ms != 0)
 		return false;
 	size_t len = nodes_file_write_slots(node->cluster, s->text, s->size);
 	ASSERT(len <= s->size);
