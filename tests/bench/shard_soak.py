@@ -22,6 +22,7 @@ from lab.network import isolate
 
 TAGS: dict[Who, str] = {PRIMARY: TAG, VOTERS[0]: "{c}", VOTERS[1]: "{a}"}
 KEYS = 100000
+LOG_LINES = 15  # of the replica, after an election
 MEMORY_MB = 512
 FAULT_S = 2.5  # the replica has stopped suspecting by then, so this is no gap between beats
 SUMS = ("cluster_suspected", "cluster_suspicion_confirmed", "cluster_disregarded")
@@ -82,6 +83,7 @@ class Soak:
                 disturb()
                 if self.elections() > 0:
                     print(f"an election began in round {rounds + 1}, at: {disturb.__name__}")
+                    print(*self.lab.log(REPLICA).splitlines()[-LOG_LINES:], sep="\n")
                     return rounds
                 check(has_load(), f"redis-benchmark met an error at: {disturb.__name__}")
                 await_watched(self.lab, PRIMARY, REPLICA)

@@ -77,15 +77,22 @@ def resets(lab, who):
     return int(fields(lab.text(who, "INFO", "dpdk"))["client_end_unconfirmed"])
 
 
+def serves(lab, who):
+    """With sync-replication, a successor takes writes only when it has a replica again."""
+    try:
+        return lab.ask(who, "SET", f"{TAG}new", 1)
+    except Refusal as refusal:
+        return refusal.kind == "NOSYNCREPLICAS" and lab.ask(who, "ROLE")[0] == b"master"
+
+
 def lose_host(lab, fault, old, new):
-    """Returns the last value that the old primary acknowledged, and the first of the new one."""
+    """Returns the last value that the old primary acknowledged."""
     confirmed = lab.counters(new)["cluster_silence_confirmed"]
     writer = Counter(lab, old, may_end=True)
     with running(writer), Connection(lab.address(old), 60) as late:
         writer.await_more()
         with fault(lab, old):
-            first = wait_until(lambda: lab.ask(new, "INCR", f"{TAG}n"), f"{new} takes over",
-                               every=0.005, tolerate=(Refusal,))
+            wait_until(lambda: serves(lab, new), f"{new} takes over", every=0.005)
             replaced_at = time.monotonic()
             late.send(("SET", f"{TAG}late", 1))
             time.sleep(0.2)  # so that the write usually runs during the fault
@@ -95,7 +102,7 @@ def lose_host(lab, fault, old, new):
     check(writer.sent_at < replaced_at, "no write was acknowledged after the successor's first")
     check(lab.counters(new)["cluster_silence_confirmed"] == confirmed + 1, "the detector found it")
     check(total(lab, "cluster_pfail", (new, *VOTERS)) == 0, "no node timeout has passed")
-    return writer.value, first
+    return writer.value
 
 
 def await_beats(lab, primary):
@@ -128,7 +135,9 @@ def test_with_sync_replication_a_lost_host_loses_no_write(fault):
     with watched_shard(TIMEOUT_MS, ["--sync-replication", "yes"]) as lab:
         wait_until(lambda: lab.ask(PRIMARY, "SET", f"{TAG}n", 0), "the shard takes writes",
                    tolerate=(Refusal,))
-        last, first = lose_host(lab, fault, PRIMARY, REPLICA)
+        last = lose_host(lab, fault, PRIMARY, REPLICA)
+        first = wait_until(lambda: lab.ask(REPLICA, "INCR", f"{TAG}n"), "the successor takes writes",
+                           tolerate=(Refusal,))
         check(first > last, f"the successor counts on from {last}, not {first}")
 
 
@@ -174,7 +183,7 @@ def test_the_log_gets_a_thread_with_the_timeout_and_is_complete_at_the_exit():
         tasks = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
         return any((task / "comm").read_text() == "pollis-log\n" for task in tasks)
 
-    with Node("--cluster-enabled", "yes") as node, Connection((NODE_IP, PORT), 20) as client:
+    with Node("--cluster-enabled", "yes", memory=300) as node, Connection((NODE_IP, PORT), 20) as client:
         check(not has_thread(), "there is no log thread by default")
         client.call("CONFIG", "SET", "cluster-shard-timeout", TIMEOUT_MS)
         wait_until(has_thread, "the log thread starts")
