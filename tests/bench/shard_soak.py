@@ -26,7 +26,7 @@ LOG_LINES = 15  # of the replica, after an election
 MEMORY_MB = 512
 FAULT_S = 2.5  # the replica has stopped suspecting by then, so this is no gap between beats
 SUMS = ("cluster_suspected", "cluster_suspicion_confirmed", "cluster_disregarded")
-MAXIMA = ("cluster_longest_beat_gap_ms", "control_longest_stall_us", "control_longest_turn_us")
+MAXIMA = ("cluster_longest_beat_gap_ms", "control_longest_stall_us")
 
 
 class Soak:
@@ -56,8 +56,9 @@ class Soak:
     def snapshots(self) -> None:
         for who in self.lab.everybody():
             self.lab.ask(who, "BGSAVE", "SCHEDULE")
-        wait_until(lambda: all("rdb_bgsave_in_progress:0" in self.lab.text(who, "INFO", "persistence")
-                               for who in self.lab.everybody()), "the snapshots end", 120, every=0.2)
+        for who in self.lab.everybody():
+            wait_until(lambda: "bgsave_in_progress:0" in self.lab.text(who, "INFO", "persistence"),
+                       f"the snapshot of {who} ends", 120, every=0.2)
 
     def long_commands(self) -> None:
         for who in (PRIMARY, REPLICA, VOTERS[0]):
@@ -111,7 +112,7 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=600,
                         help="no round of disturbances begins after this time (600)")
-    parser.add_argument("--timeout", type=int, default=100, help="cluster-shard-timeout in ms (100)")
+    parser.add_argument("--timeout", type=int, default=100, help="cluster-shard-timeout, ms (100)")
     options = parser.parse_args()
     require("redis-benchmark")
     isolate()
@@ -120,10 +121,11 @@ def main() -> int:
         before, begun = soak.requests(), time.monotonic()
         with load(lab) as has_load:
             rounds = soak.run(options.seconds, has_load)
-        took, requests, elections = time.monotonic() - begun, soak.requests() - before, soak.elections()
+        took, requests = time.monotonic() - begun, soak.requests() - before
+        elections = soak.elections()
         for who in lab.everybody():
             soak.collect(who)
-    print(f"cluster-shard-timeout {options.timeout} ms, {took:.0f} s, {rounds} rounds of disturbances")
+    print(f"cluster-shard-timeout {options.timeout} ms, {took:.0f} s, {rounds} rounds")
     print(f"requests: {requests} ({requests / took:.0f} per second)")
     for name in (*MAXIMA, *SUMS):
         print(f"{name}: {soak.figures[name]}")

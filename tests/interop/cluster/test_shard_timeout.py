@@ -136,12 +136,15 @@ def test_with_sync_replication_a_lost_host_loses_no_write(fault):
         wait_until(lambda: lab.ask(PRIMARY, "SET", f"{TAG}n", 0), "the shard takes writes",
                    tolerate=(Refusal,))
         last = lose_host(lab, fault, PRIMARY, REPLICA)
-        first = wait_until(lambda: lab.ask(REPLICA, "INCR", f"{TAG}n"), "the successor takes writes",
+        first = wait_until(lambda: lab.ask(REPLICA, "INCR", f"{TAG}n"), "writes are taken again",
                            tolerate=(Refusal,))
         check(first > last, f"the successor counts on from {last}, not {first}")
 
 
 def test_other_faults_cause_no_election_and_writes_go_on():
+    def offset(who):
+        return fields(lab.text(who, "INFO", "replication"))["master_repl_offset"]
+
     def await_disregarded(primary, count):
         wait_until(lambda: lab.counters(primary)["cluster_disregarded"] >= count,
                    "the voters agree to disregard the replica")
@@ -160,12 +163,11 @@ def test_other_faults_cause_no_election_and_writes_go_on():
         check(total(lab, "cluster_suspicion_confirmed", VOTERS) == 0, "no voter has confirmed")
         check(lab.info(REPLICA)["cluster_current_epoch"] == "3", "there was no election")
 
-        wait_until(lambda: lab.ask(REPLICA, "DBSIZE") and fields(lab.text(
-            REPLICA, "INFO", "replication"))["master_repl_offset"] == fields(lab.text(
-                PRIMARY, "INFO", "replication"))["master_repl_offset"], "the replica catches up")
+        wait_until(lambda: offset(REPLICA) == offset(PRIMARY), "the replica catches up")
         await_beats(lab, PRIMARY)
         writer = Counter(lab, PRIMARY, may_end=True)
         with running(writer):
+            writer.await_more()
             lab.ask(REPLICA, "CLUSTER", "FAILOVER")
             await_watched(lab, REPLICA, PRIMARY)
         check(resets(lab, PRIMARY) == 0, "a manual failover resets no client")
@@ -173,8 +175,9 @@ def test_other_faults_cause_no_election_and_writes_go_on():
         await_beats(lab, REPLICA)
         writer = Counter(lab, REPLICA)
         with running(writer):
+            before = lab.counters(REPLICA)["cluster_disregarded"]
             lab.kill(PRIMARY)
-            await_disregarded(REPLICA, 1)
+            await_disregarded(REPLICA, before + 1)
         check(lab.info(REPLICA)["cluster_current_epoch"] == "4", "there was no other election")
 
 
@@ -183,7 +186,8 @@ def test_the_log_gets_a_thread_with_the_timeout_and_is_complete_at_the_exit():
         tasks = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
         return any((task / "comm").read_text() == "pollis-log\n" for task in tasks)
 
-    with Node("--cluster-enabled", "yes", memory=300) as node, Connection((NODE_IP, PORT), 20) as client:
+    with Node("--cluster-enabled", "yes", memory=300) as node, \
+            Connection((NODE_IP, PORT), 20) as client:
         check(not has_thread(), "there is no log thread by default")
         client.call("CONFIG", "SET", "cluster-shard-timeout", TIMEOUT_MS)
         wait_until(has_thread, "the log thread starts")
