@@ -1,7 +1,7 @@
 /* app/env/log.c - writes one line per event through rte_log.
  *
- * After log_use_thread() the events pass through a pipe. A write of at most PIPE_BUF bytes is atomic,
- * so threads need no lock, which one of them could be preempted with.
+ * After log_use_thread() the events pass through a pipe. A write of at most PIPE_BUF bytes is
+ * atomic, so threads need no lock, which one of them could be preempted with.
  */
 #include "app/env/log.h"
 

@@ -2,8 +2,8 @@
  *
  * Only the control lcore, helper threads and the main thread during start-up may call these
  * functions, because writing may block. Lines go through rte_log, so --log-level applies, and
- * DPDK's own lines end up in the same place. log_to_*(), log_use_thread() and log_set_role() affect the whole process
- * and are for start-up and the control lcore only.
+ * DPDK's own lines end up in the same place. log_to_*(), log_use_thread() and log_set_role() affect
+ * the whole process and are for start-up and the control lcore only.
  */
 #pragma once
 #include <stdbool.h>

@@ -44,9 +44,9 @@ def watched_shard(timeout_ms: int, options: Sequence[str] = (), **more: Any) -> 
                   "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0", *options]
     with Cluster(4, options=directives, network=Routers, **more) as lab:
         started = time.monotonic()
-        for who, (first, last) in SLOTS.items():
-            lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", first, last)
-            lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", who)
+        for owner, (first, last) in SLOTS.items():
+            lab.ask(owner, "CLUSTER", "ADDSLOTSRANGE", first, last)
+            lab.ask(owner, "CLUSTER", "SET-CONFIG-EPOCH", owner)
         for who in lab.everybody():
             for other in lab.everybody()[:lab.everybody().index(who)]:
                 lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
