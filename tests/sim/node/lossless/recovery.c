@@ -77,6 +77,17 @@ print_members(const struct shard *s)
 	}
 }
 
+/* Returns whether the replica of a spare's set has missed the record that made that set, and so
+ * still needs the consent of a member that is not whole. */
+static bool
+set_is_unknown(const struct member *members, const struct member *spare, unsigned broken)
+{
+	if (__builtin_popcount(spare->set) != 1)
+		return false;
+	const struct member *only = &members[__builtin_ctz(spare->set)];
+	return !only->primary && only->epoch < spare->epoch && (only->set & ~spare->set) == broken;
+}
+
 /* Returns whether the whole member with the greatest position needs the consent of a member that is
  * not whole, and cannot let that member catch up. */
 static bool
@@ -102,7 +113,8 @@ is_blocked(const struct shard *s, const struct member *members)
 	bool is_member = (best->set & BIT(self)) != 0;
 	/* INFO does not show who counts during a change, or at a primary that was deposed. */
 	if (best->primary ? best->changing : !is_member)
-		return (deciders & broken) != 0 || deciders == 0;
+		return (deciders & broken) != 0 || deciders == 0 ||
+		       (!best->primary && set_is_unknown(members, best, broken));
 	return deciders != 0 && (deciders & ~broken) == 0;
 }
 
