@@ -65,6 +65,14 @@ struct trial {
 	uint64_t bytes; /* sent to the clients' machine since the ACKs were held */
 };
 
+/* Each event of a connection wakes this task, also an ACK. */
+static void
+sleep_fully(uint64_t us)
+{
+	for (uint64_t until_us = scheduler_now_us() + us; scheduler_now_us() < until_us;)
+		scheduler_wait(until_us);
+}
+
 static void
 count_bytes(void *trial, unsigned from, struct span payload)
 {
@@ -77,7 +85,7 @@ begin(struct trial *t, const char *name, unsigned observed)
 {
 	struct answer answer;
 	env_say("---- fence: %s", name);
-	scheduler_sleep(t->shard->lease_us / 2); /* the lease is renewed */
+	sleep_fully(t->shard->lease_us / 2); /* the lease is renewed */
 	if (!caller_call(&t->writer, t->primary) || !caller_call(&t->observer, observed))
 		violate("no connection for %s", name);
 	caller_ask(&t->writer, &answer, "DEL k");
@@ -89,7 +97,7 @@ begin(struct trial *t, const char *name, unsigned observed)
 static void
 hold_acks(struct trial *t)
 {
-	scheduler_sleep(QUIET_US);
+	sleep_fully(QUIET_US);
 	shard_hold(t->shard->needs_both ? BIT((t->primary + 1) % 3) : EVERYBODY & ~VOTERS,
 		   BIT(t->primary), NET_DATA);
 	t->bytes = 0;
@@ -98,7 +106,7 @@ hold_acks(struct trial *t)
 static void
 release_acks(struct trial *t, const char *name, uint64_t after_us)
 {
-	scheduler_sleep(after_us);
+	sleep_fully(after_us);
 	if (t->bytes > 0)
 		violate("early reply: %lu bytes left before the commit of %s", t->bytes, name);
 	net_heal();
@@ -116,7 +124,7 @@ check_row(struct trial *t, const struct row *row)
 	hold_acks(t);
 	if (row->write != NULL)
 		caller_say(&t->writer, "%s", row->write);
-	scheduler_sleep(QUIET_US);
+	sleep_fully(QUIET_US);
 	if (row->request != NULL)
 		caller_say(&t->observer, "%s", row->request);
 	if (row->ending == HALF_CLOSES)
@@ -142,7 +150,7 @@ check_migrate(struct trial *t)
 	begin(t, "MIGRATE", t->primary);
 	hold_acks(t);
 	caller_say(&t->writer, "SET k 1");
-	scheduler_sleep(QUIET_US);
+	sleep_fully(QUIET_US);
 	caller_say(&t->observer, "MIGRATE 10.0.0.%u %u k 0 1000", CLIENT_HOST + 1, HOST_PORT);
 	bool is_connected = caller_accept(&target, QUIET_US);
 	release_acks(t, "MIGRATE", QUIET_US);
@@ -162,11 +170,11 @@ check_write_without_commit(struct trial *t)
 	begin(t, "a write that is never committed", t->primary);
 	hold_acks(t);
 	caller_say(&t->writer, "SET k 1");
-	scheduler_sleep(QUIET_US);
+	sleep_fully(QUIET_US);
 	caller_ask(&t->observer, &answer, "PING");
 	if (strcmp(answer.text, "PONG") != 0)
 		violate("PING waits for the commit of another client's write");
-	scheduler_sleep(t->shard->lease_us);
+	sleep_fully(t->shard->lease_us);
 	caller_ask(&t->observer, &answer, "GET k");
 	if (strncmp(answer.text, "NOSYNCREPLICAS ", 15) != 0)
 		violate("after the lease, a read is answered with '%s'", answer.text);
