@@ -77,5 +77,7 @@ def test_the_cluster_script_shows_a_failover():
         wait_until(lambda: "master_link_status:up" in run(
             "ip", "netns", "exec", "pollis-cl", "redis-cli", "-h", "10.78.0.11", "INFO").stdout,
             "node 1 is back as a replica")
+        status, out = script("--failover")
+        assert status == 0 and "Killed the primary 10.78.0.12" in out, out
     finally:
         script("--stop")
