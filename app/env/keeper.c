@@ -153,7 +153,7 @@ keep(void *keeper)
 	await_end(k);
 	signal(SIGALRM, SIG_DFL);
 	alarm(k->seconds);
-	sigprocmask(SIG_UNBLOCK, &alarm_only, NULL);
+	pthread_sigmask(SIG_UNBLOCK, &alarm_only, NULL);
 	k->run(k->owner);
 	close_range(0, UINT_MAX, 0); /* the node may still dump its core */
 	return 0;
@@ -299,6 +299,7 @@ keeper_relieve_others(void)
 	DIR *processes = stat("/proc/self/ns/net", &network) == 0 ? opendir("/proc") : NULL;
 	if (processes == NULL)
 		return;
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
 	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 		if (pid > 0)
