@@ -119,16 +119,26 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 	repl_settle_everywhere(l);
 }
 
+/* With sync-replication a node is whole after a restart only if its file and its note name the same
+ * history (RULES.md S8). So a successor that is being stopped too keeps the one that it saves. */
+static bool
+promotion_waits(const struct repl_lcore *l)
+{
+	return l->new_history && l->node->lossless.on &&
+	       l->node->persist->shutdown.state >= SHUTDOWN_SAVING;
+}
+
 bool
 repl_wants_barrier(const struct repl_lcore *l)
 {
 	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
 		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
-	return l->role_changed || l->emptied || l->new_history || l->resume_us != 0 ||
-	       server_feed(l->server)->failed || replica_waits(l) || sync_waits(l) ||
-	       rdb_file_wants_barrier(l->persist) || aof_wants_barrier(l->persist) ||
-	       l->persist->shutdown_asked || l->backlog_expired || failover_wants_barrier(l) ||
-	       shutdown_wait_wants_barrier(l) || lossless_wants_barrier(l);
+	bool changes_role = (l->role_changed || l->new_history) && !promotion_waits(l);
+	return changes_role || l->emptied || l->resume_us != 0 || server_feed(l->server)->failed ||
+	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||
+	       aof_wants_barrier(l->persist) || l->persist->shutdown_asked || l->backlog_expired ||
+	       failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
+	       lossless_wants_barrier(l);
 }
 
 /* Returns whether the append-only file or a slot migration reads the stream. */
@@ -194,6 +204,10 @@ repl_act(struct repl_lcore *l)
 	failover_act(l);
 	if (l->emptied)
 		repl_drop_all(l);
+	if (promotion_waits(l)) {
+		rdb_file_act(l->persist);
+		return;
+	}
 	if ((l->new_history || l->role_changed) && sync_catch_up(l))
 		return;
 	if (l->role_changed && lossless_delays_role(l))

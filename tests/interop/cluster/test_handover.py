@@ -235,6 +235,22 @@ def test_a_primary_that_is_not_replaced_stops_all_the_same():
 
 
 @pytest.mark.long
+def test_a_shard_restarts_by_itself_if_the_successor_was_stopped_as_it_won():
+    """The signal usually arrives while the successor saves its new role."""
+    with Cluster(2, 0, [*OPTIONS, "--sync-replication", "yes", "--save", "3600 1"]) as lab:
+        form(lab, [2])
+        for old, new in ((1, 2), (2, 1), (1, 2)):
+            wins = lab.log(new).count("election won")
+            lab.processes[old].send_signal(signal.SIGTERM)
+            wait_until(lambda new=new, wins=wins: lab.log(new).count("election won") > wins,
+                       f"{new} wins", WAIT_S, every=0.0001)
+            lab.kill(new, signal.SIGTERM)
+            ends(lab, old)
+            lab.start(old, new)
+            leads(lab, new, [old])
+
+
+@pytest.mark.long
 def test_valkey_takes_over():
     with Cluster(1, 1, [*OPTIONS, *MODES["async"]], version="valkey-9.1") as lab:
         form(lab, ["r1"])
