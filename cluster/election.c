@@ -385,8 +385,9 @@ election_run(struct cluster *c, struct effects *out)
 		emit_trace(c, out, TRACE_ELECTION_RESET, NODE_NONE, e->lost_epoch);
 	e->lost_epoch = 0;
 	enum election_refusal refusal = election_decide(c, manual);
-	if (refusal == ELECTION_DATA_STALLED && e->state == ELECTION_ASKING) {
-		/* Most stalls are short, and a new attempt would have to wait. */
+	bool lacks_report = refusal == ELECTION_NOT_WHOLE && !c->facts->sync.is_current;
+	if ((refusal == ELECTION_DATA_STALLED || lacks_report) && e->state == ELECTION_ASKING) {
+		/* Both are usually short, and a new attempt would have to wait. */
 		e->again_at_ms = c->now_ms + ELECTION_FAST_AGAIN_MS;
 		e->end_at_ms = e->end_at_ms != 0 ? e->again_at_ms : 0;
 		return;

@@ -168,6 +168,20 @@ START_TEST(a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents)
 }
 END_TEST
 
+START_TEST(a_report_that_is_being_written_ends_no_election)
+{
+	be_replica();
+	uint64_t epoch = win_votes();
+	struct sync_report last = *report;
+	*report = (struct sync_report){.holds_lease = true};
+	node_fixture_tick(h, 1);
+	*report = last;
+	obey();
+	consents(sibling, epoch);
+	ck_assert(is_primary());
+}
+END_TEST
+
 START_TEST(the_only_replica_of_a_set_waits_just_for_the_lease)
 {
 	be_replica();
@@ -382,6 +396,7 @@ int
 main(void)
 {
 	return RUN_CASES("consent", a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents,
+			 a_report_that_is_being_written_ends_no_election,
 			 the_only_replica_of_a_set_waits_just_for_the_lease,
 			 consent_waits_for_the_cut_the_disk_and_the_lease,
 			 our_own_primary_need_not_wait_for_its_lease, every_reason_not_to_consent,
