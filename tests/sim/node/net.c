@@ -191,6 +191,7 @@ static void
 forge(unsigned from, unsigned to, struct packet_flow flow, const struct tcp_segment *reset)
 {
 	uint8_t bytes[ETHER_SIZE + IP_SIZE + TCP_SIZE];
+	ASSERT(packet_tcp_headers_size(&reset->options) == sizeof(bytes));
 	net_mac(from, flow.source_mac.bytes);
 	net_mac(to, flow.destination_mac.bytes);
 	flow.ttl = IP_HOP_LIMIT;
@@ -218,7 +219,8 @@ reject(unsigned from, unsigned to, const uint8_t *frame)
 				   .destination_port = forth.source_port};
 	if (tcp_reset_for(&segment, &reset))
 		forge(to, from, back, &reset);
-	forge(from, to, forth, &(struct tcp_segment){.seq = segment.seq, .flags = TCP_RST});
+	if (tcp_reset_for(&(struct tcp_segment){.ack = segment.seq, .flags = TCP_ACK}, &reset))
+		forge(from, to, forth, &reset);
 }
 
 /* Returns whether a firewall or a delay of notices has taken the frame. */
