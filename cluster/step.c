@@ -57,8 +57,8 @@ follow_config(struct cluster *c)
 	me->quick_election = config->quick_election;
 	bool spare = config->sync_replication && node_is_replica(me) && !consent_is_member(c);
 	bool abstains = config->replica_no_failover || spare;
-	if (config->sync_replication && abstains != node_has(me, NODE_NOFAILOVER))
-		c->broadcast = PONG_TO_ALL; /* siblings rank themselves by the flag */
+	if (abstains != node_has(me, NODE_NOFAILOVER))
+		c->broadcast = PONG_TO_ALL; /* ranks and handovers go by the flag */
 	me->flags =
 		(uint16_t)(abstains ? me->flags | NODE_NOFAILOVER : me->flags & ~NODE_NOFAILOVER);
 }
@@ -249,6 +249,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 {
 	const struct bus_msg *msg = event->msg;
 	struct node *n = &c->nodes[sender];
+	c->version += ((n->flags ^ msg->head.flags) & NODE_NOFAILOVER) != 0;
 	n->flags = (uint16_t)((n->flags & ~FLAGS_FOLLOWED) | (msg->head.flags & FLAGS_FOLLOWED));
 	if ((msg->head.message_flags & BUS_EXT_DATA) != 0)
 		n->flags |= NODE_EXTENSIONS;

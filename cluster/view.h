@@ -161,7 +161,7 @@ struct cluster {
 	uint64_t fails_at_ms;     /* when the unsent FAIL messages are due (failure.h F5) */
 	uint32_t tick_cursor;     /* where a tick that ran out of room resumes; 0: at the start */
 	uint64_t sampled;         /* gossip sections built so far */
-	uint64_t version;         /* grows when the view's part of CLUSTER SLOTS may have changed */
+	uint64_t version; /* grows when CLUSTER SLOTS or a flag NOFAILOVER may have changed */
 	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
 		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
