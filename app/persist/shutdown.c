@@ -13,6 +13,7 @@
 #define SHUTDOWN_POLL_US                                                                           \
 	5000 /* how often to check on other lcores and the disk, which send no mail */
 #define HANDOVER_US 2000000 /* how long a successor has to take over */
+#define ATTEMPT_US  5500000 /* after which it has given up (cluster/RULES.md J) */
 #define QUIET_US    1000000 /* after so long without a MOVED, the clients have left */
 
 static void
@@ -113,7 +114,8 @@ await_successor(struct persist_lcore *first)
 {
 	struct shutdown *shutdown = &first->node->shutdown;
 	bool replaced = group_has_handed_over(first->node->group);
-	if (!replaced && first->now_us < shutdown->step_until_us)
+	uint64_t more_us = shutdown->words & SHUTDOWN_ABORT ? ATTEMPT_US - HANDOVER_US : 0;
+	if (!replaced && first->now_us < shutdown->step_until_us + more_us)
 		return;
 	if (!replaced)
 		notes_add(first->notes, NOTE_WARNING,

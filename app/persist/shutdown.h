@@ -21,9 +21,8 @@
  * L4  A node that has handed over pauses nothing, and replies MOVED until it ends. It does not
  *     connect to the new primary: a full sync would delete the keys that it is about to save, and
  *     with sync-replication it would join a set that it leaves at once.
- * L5  SHUTDOWN ABORT takes effect only after HANDING_OVER, because the successor would lack the
- *     writes that were resumed.
- * Written inside a barrier, or by data lcore 1.
+ * L5  SHUTDOWN ABORT prolongs HANDING_OVER until the successor has won or given up, because it
+ * would lack the writes that were resumed. Written inside a barrier, or by data lcore 1.
  */
 #pragma once
 #include <stdatomic.h>

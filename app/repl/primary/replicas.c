@@ -526,7 +526,8 @@ replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned ki
 }
 
 /* A replica obeys FORCE in spite of cluster-replica-no-failover, so we must not name it. With
- * sync-replication its link tells sooner than the bus whether it may stand. */
+ * sync-replication its link tells sooner than the bus whether it may stand. If the other replica
+ * of the set is down, an attempt would only stop the shard. */
 static bool
 may_succeed(const struct repl *repl, const struct replica *r)
 {
@@ -534,7 +535,8 @@ may_succeed(const struct repl *repl, const struct replica *r)
 	struct peer peer;
 	if (repl->lossless.on)
 		return r->terms.in_mode && r->terms.eligible &&
-		       sync_set_has(&repl->lossless.record.set, &r->terms.id);
+		       sync_set_has(&repl->lossless.record.set, &r->terms.id) &&
+		       commit_linked(repl) >= repl->lossless.record.set.count;
 	return id != NULL &&
 	       (peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);
 }

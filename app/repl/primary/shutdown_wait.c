@@ -20,6 +20,11 @@ shutdown_wait_begin(void *repl_lcore)
 	struct repl_lcore *first = repl_lcore;
 	struct repl *repl = first->node;
 	repl_flush_all(repl);
+	/* A successor must acknowledge something new. One that is frozen would obey much later,
+	 * when this node has taken writes again. */
+	if (atomic_load(&repl->group->hands_over) &&
+	    server_now_us(first->server) < repl->persist->shutdown.until_us)
+		repl_ask_acks(first);
 	repl->shutdown_wait = (struct shutdown_wait){.offset = stream_end(&repl->stream)};
 	if (must_wait(repl, server_now_us(first->server))) {
 		notes_add(first->notes, NOTE_NOTICE, "Waiting for replicas before shutting down.");
