@@ -16,7 +16,7 @@
 
 /* Clients are reset after the election, so that their first question about slots finds its
  * winner. */
-#define ELECTION_US 10000
+#define ELECTION_US 20000
 #define AGAIN_MS    200
 #define REST_US     500
 #define SPARE_S     10 /* for the resets, and to close the port */

@@ -1,6 +1,6 @@
 /* app/lcore/keeper_duty.h - what the keeper (app/env/keeper.h) does when the node has ended.
  *
- *     a crash --> resets to other nodes, with the notice --10 ms--> resets to clients --.
+ *     a crash --> resets to other nodes, with the notice --20 ms--> resets to clients --.
  *                                                                                       v
  *     an orderly stop ------------------------> it refuses connections for keeper-timeout
  *
