@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -49,11 +50,21 @@ def is_running(pid: int) -> bool:
         return False
 
 
-def attach(pid: int, tap: str, address: str, check: Sequence[str]) -> None:
-    """Configures the tap when the node has created it. Ends the run if the node cannot start."""
+def index_of(interface: str) -> int:
+    try:
+        return socket.if_nametoindex(interface)
+    except OSError:
+        return 0
+
+
+def attach(pid: int, tap: str, old_index: int, address: str, check: Sequence[str]) -> None:
+    """Configures the tap when the node has created it. Ends the run if the node cannot start.
+
+    old_index is that of the tap which the keeper of an earlier node still has, or 0.
+    """
     steps = f"address add {HOST} peer {address}/32 dev {tap}\nlink set {tap} up\n"
     while is_running(pid):  # the sandbox's time limit bounds this loop
-        if f"{tap}:" in pathlib.Path("/proc/net/dev").read_text("ascii"):
+        if index_of(tap) not in (0, old_index):
             subprocess.run(["ip", "-batch", "-"], input=steps, text=True, check=False, timeout=60)
             (home() / f"run/reachable.{pid}").touch()
             return
@@ -81,11 +92,12 @@ def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
             ours += [f"--{name}", default]
     route(sorted({port, tls_port, bus_port} - {0}), address)
 
-    pid = os.getpid()
+    pid, old_index = os.getpid(), index_of(tap)
     child = os.fork()
     if child == 0:
         if os.fork() == 0:  # twice, because some tests look for children of the server
-            attach(pid, tap, address, [os.environ["SUITE_SERVER"], "--check", str(path), *ours])
+            attach(pid, tap, old_index, address,
+                   [os.environ["SUITE_SERVER"], "--check", str(path), *ours])
         os._exit(0)
     os.waitpid(child, 0)
     return ["--lcores", os.environ["SUITE_LCORES"], "--no-pci", "--no-huge", "--no-telemetry",
