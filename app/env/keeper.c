@@ -260,50 +260,68 @@ keeper_dismiss(struct keeper *keeper)
 
 /* ---- in the next node ---- */
 
-/* The parent of a keeper changes when its node has ended. */
 static bool
-is_left_behind(pid_t pid, const struct stat *our_network)
+shares_namespace(pid_t pid, const char *kind)
+{
+	char path[64];
+	struct stat ours, theirs;
+	snprintf(path, sizeof(path), "/proc/self/ns/%s", kind);
+	if (stat(path, &ours) < 0)
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, kind);
+	return stat(path, &theirs) == 0 && theirs.st_ino == ours.st_ino;
+}
+
+/* The parent of a keeper changes when its node has ended. The number in its name means nothing in
+ * another PID namespace. */
+static bool
+is_left_behind(pid_t pid)
 {
 	static const char name[] = "(" NAME_PREFIX;
 	char text[128], *at;
-	struct stat network;
 	read_proc(pid, "stat", text, sizeof(text)); /* PID (keeper/NODE) S PARENT ... */
 	at = strchr(text, '(');
 	if (at == NULL || strncmp(at, name, strlen(name)) != 0)
 		return false;
 	long node = strtol(at + strlen(name), &at, 10);
-	if (strlen(at) < strlen(") S 1") || strtol(at + strlen(") S"), NULL, 10) == node)
-		return false;
-	snprintf(text, sizeof(text), "/proc/%d/ns/net", (int)pid);
-	return stat(text, &network) == 0 && network.st_ino == our_network->st_ino;
+	return strlen(at) >= strlen(") S 1") && strtol(at + strlen(") S"), NULL, 10) != node &&
+	       shares_namespace(pid, "net") && shares_namespace(pid, "pid");
 }
 
 static void
-relieve(pid_t pid, const struct stat *our_network)
+relieve(pid_t pid)
 {
-	int fd = is_left_behind(pid, our_network) ? open_pidfd(pid) : -1;
+	int fd = is_left_behind(pid) ? open_pidfd(pid) : -1;
 	if (fd < 0)
 		return;
 	send_signal(fd, LEAVE_SIGNAL);
-	if (!has_ended(fd, LEAVE_MS) && is_left_behind(pid, our_network)) {
+	if (!has_ended(fd, LEAVE_MS) && is_left_behind(pid)) {
 		send_signal(fd, SIGKILL);
 		has_ended(fd, LEAVE_MS);
 	}
 	close(fd);
 }
 
+/* It does not after "unshare --pid" without a new mount. */
+static bool
+proc_has_our_numbers(void)
+{
+	char self[16] = "";
+	return readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
+	       strtol(self, NULL, 10) == getpid();
+}
+
 void
 keeper_relieve_others(void)
 {
-	struct stat network;
-	DIR *processes = stat("/proc/self/ns/net", &network) == 0 ? opendir("/proc") : NULL;
+	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
 	if (processes == NULL)
 		return;
 	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
 	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 		if (pid > 0)
-			relieve(pid, &network);
+			relieve(pid);
 	}
 	closedir(processes);
 }

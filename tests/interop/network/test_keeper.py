@@ -12,6 +12,7 @@ import pytest
 from lab import KERNEL_IP, NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
 from lab import run, stock, wait_until
 from lab.network import IPV6_READY, veth_for_node
+from lab.node import pollis_command
 from lab.resp import LocalConnection
 from lab.shared import HOST_IP, Host
 from lab.tls import Certificates
@@ -161,6 +162,16 @@ def test_after_an_orderly_stop_connections_are_refused_until_the_port_is_closed(
         assert is_refused(NODE)
         keeper.end(keeper.keepers_of(node.process.pid))
         assert "dtap0" not in run("ip", "link").stdout
+
+
+def test_a_start_leaves_the_keeper_of_a_running_container_alone():
+    container = ("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", '"$@"; :', "sh")
+    with Node(memory=512, prefix_command=container) as node, Processes() as processes:
+        keepers = keeper.keepers_in("/proc/thread-self/ns/net")
+        other = pollis_command(f"{node.name}b", "net_tap0,iface=dtap1", "(0-1)@0", 512)
+        other.insert(1, "--no-shconf")
+        processes.serve("other", [*other, "--ip", "10.77.1.2/24", "--keeper-timeout", 0, "--save", ""])
+        assert keepers and keeper.keepers_in("/proc/thread-self/ns/net") == keepers
 
 
 def test_the_keeper_leaves_by_itself_and_a_node_runs_without_one():
