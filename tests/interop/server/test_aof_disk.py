@@ -50,7 +50,8 @@ def test_always_answers_nobody_before_the_sync(disk):
         disk.order("fail")
         writer.send(["SET", "key", "lost"])
         check(node.process.wait(20) == 1 and "policy is 'always'" in node.log(), "the node ends")
-        check(is_silent(writer), "the write is not acknowledged")
+        with pytest.raises(Down, match="reset"):
+            writer.receive()
         check(aof.last_incr(disk.directory).read_bytes().endswith(b"new\r\n"),
               "the file ends with the last byte that was synced")
 
