@@ -102,7 +102,6 @@ class Processes:
     def __exit__(self, *_: object) -> None:
         for process in reversed(self.logs):
             self.stop(process)
-            keeper.end(keeper.keepers_of(process.pid))
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def start(self, name: str, argv: Sequence[object], **options: Any) -> Process:
@@ -129,7 +128,10 @@ class Processes:
 
     @staticmethod
     def stop(process: Process) -> int:
-        """Ends a program in an orderly way if it can, even after SIGSTOP. Returns its exit status."""
+        """Ends a program in an orderly way if it can, even after SIGSTOP, and then its keeper.
+
+        Returns its exit status.
+        """
         process.send_signal(signal.SIGCONT)
         process.terminate()
         try:
@@ -137,3 +139,5 @@ class Processes:
         except subprocess.TimeoutExpired:
             process.kill()
             return process.wait()
+        finally:
+            keeper.end(keeper.keepers_of(process.pid))
