@@ -525,9 +525,9 @@ replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned ki
 		r->lacks = kinds;
 }
 
-/* A replica obeys FORCE in spite of cluster-replica-no-failover, so we must not name it. With
- * sync-replication its link tells sooner than the bus whether it may stand. If the other replica
- * of the set is down, an attempt would only stop the shard. */
+/* A replica obeys FORCE in spite of cluster-replica-no-failover. Valkey names any, and we name such
+ * a one last. With sync-replication its link tells sooner than the bus whether it may stand. If the
+ * other replica of the set is down, an attempt would only stop the shard. */
 static bool
 may_succeed(const struct repl *repl, const struct replica *r)
 {
@@ -538,7 +538,8 @@ may_succeed(const struct repl *repl, const struct replica *r)
 		       sync_set_has(&repl->lossless.record.set, &r->terms.id) &&
 		       commit_linked(repl) >= repl->lossless.record.set.count;
 	return id != NULL &&
-	       (peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);
+	       (repl->shutdown_wait.takes_any ||
+		peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);
 }
 
 const char *

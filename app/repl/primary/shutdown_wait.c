@@ -138,7 +138,9 @@ shutdown_wait_is_over(void *repl_lcore)
 		wait->searches = !replies_are_held(repl, waits);
 		waits = wait->searches || first->now_us < repl->persist->shutdown.until_us;
 	}
-	if (waits)
+	if (!waits && needs_successor(repl) && !repl->lossless.on && !wait->takes_any)
+		wait->searches = wait->takes_any = true;
+	if (waits || wait->searches)
 		return false;
 	if (needs_successor(repl))
 		notes_add(first->notes, NOTE_NOTICE,

@@ -14,6 +14,7 @@ struct shutdown_wait {
 	uint64_t
 		examined; /* a bit for each entry of repl.replicas that had it at the last search */
 	bool searches;    /* shutdown_wait_act() has to look for a successor */
+	bool takes_any;   /* the wait is over, so cluster-replica-no-failover no longer counts */
 	bool has_named;
 };
 

@@ -216,15 +216,16 @@ def test_only_a_replica_that_may_take_over_and_has_caught_up_is_named():
         check(lab.ask(3, "GET", "n") == b"1", "node 3 has the first write only")
 
 
-def test_a_replica_is_not_named_if_it_is_frozen_or_has_just_been_told_to_abstain():
-    with Cluster(3, 0, [*OPTIONS, "--shutdown-timeout", "1"]) as lab:
+def test_a_frozen_replica_is_not_named_and_one_that_abstains_is_the_last_choice():
+    """Valkey's own test of this feature has a successor with cluster-replica-no-failover."""
+    with Cluster(3, 0, [*OPTIONS, "--shutdown-timeout", "3"]) as lab:
         form(lab, [2, 3])
         check(lab.ask(1, "WAIT", 2, 0) == 2, "both replicas have acknowledged everything")
         lab.strike("stop", 2)
         lab.ask(3, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
         wait_until(lambda: "nofailover" in lab.flags(1, 3), "node 1 is told without a ping", 10)
         lab.kill(1, signal.SIGTERM)
-        check("Unable to find a replica" in lab.log(1), "nobody is named")
+        becomes(lab, 3, role="master")
 
 
 @pytest.mark.long
