@@ -313,6 +313,8 @@ def test_a_promoted_replica_carries_out_a_decision_that_the_source_waits_for():
             source.grant()
             site.wait(lambda: site.lab.counters(target)["cluster_consent_asked"] > 0,
                       "the decision is committed")
+            for who in (heir, other):
+                ask(who, "CONFIG", "SET", "cluster-quick-election", "no")
             site.lab.kill(target)
         site.wait(lambda: len({site.state(who)["sync_promise"] for who in (heir, other)}) == 1,
                   "both replicas have been asked")

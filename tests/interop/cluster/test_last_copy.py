@@ -127,6 +127,7 @@ def test_a_replica_that_was_down_continues_with_a_new_primary_that_joined_meanwh
         lab.kill(2)
         lab.ask(3, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID"))
         becomes(lab, 3, master_link_status="up")
+        lab.ask(3, "CONFIG", "SET", "cluster-quick-election", "no")  # it would overtake TAKEOVER
         lab.kill(1)
         lab.ask(3, "CLUSTER", "FAILOVER", "TAKEOVER")
         wait_until(lambda: lab.ask(3, "SET", "{b}new", 1), "the new primary serves", tolerate=(Refusal,))
