@@ -6,8 +6,8 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
-#include <time.h>
 
+#include "app/env/monotonic.h"
 #include "app/env/thread.h"
 
 #define THREADS 4 /* a name whose server does not answer occupies one for many seconds */
@@ -37,14 +37,6 @@ resolver(void)
 	static struct resolver state = {.lock = PTHREAD_MUTEX_INITIALIZER,
 					.work = PTHREAD_COND_INITIALIZER};
 	return &state;
-}
-
-static uint64_t
-monotonic_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
 static struct address

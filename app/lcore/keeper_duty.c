@@ -3,13 +3,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <rte_eal.h>
 #include <rte_errno.h>
 
 #include "app/env/log.h"
+#include "app/env/monotonic.h"
 #include "app/lcore/aftermath.h"
 #include "app/lcore/node.h"
 #include "app/unix/unix_socket.h"
@@ -21,20 +21,12 @@
 #define REST_US     500
 #define SPARE_S     10 /* for the resets, and to close the port */
 
-static uint64_t
-now_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* The resets are repeated after intervals that double, as a kernel repeats its FIN. */
 static void
 refuse(const struct keeper_duty *duty)
 {
-	uint64_t begun_ms = now_ms(), again_ms = AGAIN_MS;
-	for (uint64_t ms = 0; ms < duty->timeout_ms; ms = now_ms() - begun_ms) {
+	uint64_t begun_ms = monotonic_ms(), again_ms = AGAIN_MS;
+	for (uint64_t ms = 0; ms < duty->timeout_ms; ms = monotonic_ms() - begun_ms) {
 		if (ms >= again_ms) {
 			aftermath_reset_again(duty->aftermath);
 			again_ms = 2 * ms + AGAIN_MS;

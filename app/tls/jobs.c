@@ -5,6 +5,7 @@
 
 #include "app/env/idle.h"
 #include "app/env/log.h"
+#include "app/env/monotonic.h"
 #include "app/tls/tls_internal.h"
 
 #define LOG_LINES_PER_S 10 /* of one worker; INFO counts all failures */
@@ -94,9 +95,7 @@ tls_job_tick(void *owner)
 {
 	const struct tls *tls = owner;
 	char error[TLS_ERROR_MAX];
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+	uint64_t now_us = monotonic_us();
 	switch (tls_context_reload(tls->of.context, now_us, error)) {
 	case TLS_RELOAD_NOT_DUE:
 	case TLS_RELOAD_POSTPONED:

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "app/env/interface.h"
 #include "app/env/log.h"
+#include "app/env/monotonic.h"
 #include "app/env/netlink.h"
 #include "app/env/thread.h"
 
@@ -211,14 +211,6 @@ read_events(struct neighbours *n)
 	n->routes_changed |= rc < 0 && rc != -EAGAIN;
 }
 
-static uint64_t
-now_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void *
 serve_stacks(void *neighbours)
 {
@@ -231,10 +223,10 @@ serve_stacks(void *neighbours)
 	while (!atomic_load(&n->stopping)) {
 		poll(fds, 2, n->routes_changed || n->offers_due != 0 ? ROUTES_PAUSE_MS : -1);
 		if (!n->routes_changed)
-			read_at_ms = now_ms() + ROUTES_PAUSE_MS;
+			read_at_ms = monotonic_ms() + ROUTES_PAUSE_MS;
 		read_events(n);
 		answer_questions(n);
-		if (n->routes_changed && now_ms() >= read_at_ms)
+		if (n->routes_changed && monotonic_ms() >= read_at_ms)
 			read_routes(n);
 		offer_routes(n);
 	}
