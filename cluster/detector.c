@@ -12,8 +12,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
-#define BEATS_IN_TIMEOUT 6
-#define TERMS_OF_A_NODE  (UINT64_C(1) << 32) /* each process counts up from a random number */
+#define TERMS_OF_A_NODE (UINT64_C(1) << 32) /* each process counts up from a random number */
 
 static uint64_t
 silence_ms(uint64_t timeout_ms)
@@ -160,7 +159,7 @@ static void
 send_beats(struct cluster *c, struct effects *out)
 {
 	static const struct voter_set nobody;
-	c->detector.beat_at_ms = c->now_ms + c->config.shard_timeout_ms / BEATS_IN_TIMEOUT;
+	c->detector.beat_at_ms = c->now_ms + c->config.shard_timeout_ms / DETECTOR_BEATS;
 	if (!could_be_replaced(c, &nobody)) {
 		memset(c->detector.watches, 0, sizeof(c->detector.watches));
 		return;

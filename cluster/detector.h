@@ -24,6 +24,7 @@ struct bus_msg;
 struct cluster;
 struct effects;
 
+#define DETECTOR_BEATS        6  /* in one timeout */
 #define DETECTOR_REPLICAS_MAX 16 /* further replicas get no beats, and so never suspect */
 /* After so many beats without an echo, one is sent in DETECTOR_RETRY_MS, so that a dead link does
  * not fill up. The intervals between requests to disregard grow to the same time. */

@@ -109,6 +109,15 @@ election_is_rival(const struct cluster *c, const struct node *n)
 	       (!n->data_too_old || is_ahead_of_yielding_primary(c, n->offset));
 }
 
+void
+election_ping_rivals(struct cluster *c, struct effects *out)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		if (election_is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
+			emit_ping(c, out, i, true);
+	}
+}
+
 uint32_t
 election_rank(const struct cluster *c)
 {
@@ -268,11 +277,8 @@ schedule(struct cluster *c, bool manual, struct effects *out)
 		hurry(c);
 	}
 	emit_trace(c, out, TRACE_ELECTION_WAITING, c->nodes[0].primary, e->start_at_ms - c->now_ms);
-	/* Siblings need our offset to compute their ranks. A PING also brings us theirs. */
-	for (uint32_t i = 1; i < c->high && c->config.fast_election && !manual && !e->best; i++) {
-		if (election_is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
-			emit_ping(c, out, i, true);
-	}
+	if (c->config.fast_election && !manual && !e->best)
+		election_ping_rivals(c, out);
 	if (c->broadcast == PONG_TO_NOBODY)
 		c->broadcast = PONG_TO_SIBLINGS;
 }

@@ -116,6 +116,8 @@ enum election_refusal election_decide(const struct cluster *c, bool manual);
 bool election_data_is_too_old(const struct cluster *c);
 /* Returns whether the node is a sibling that may stand. */
 bool election_is_rival(const struct cluster *c, const struct node *n);
+/* Pings those siblings. They need our offset for their ranks, and their PONGs bring us theirs. */
+void election_ping_rivals(struct cluster *c, struct effects *out);
 /* Returns how many siblings have a greater offset, or ours and a smaller id (RULES.md A29). Without
  * data we rank behind all of them. */
 uint32_t election_rank(const struct cluster *c);

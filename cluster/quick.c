@@ -185,14 +185,6 @@ offset_is_final(const struct cluster *c)
 				     c->now_ms >= q->since_ms + QUICK_SETTLE_MS);
 }
 
-static void
-ping_siblings(struct cluster *c, struct effects *out)
-{
-	for (uint32_t i = 1; i < c->high; i++)
-		if (election_is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
-			emit_ping(c, out, i, true);
-}
-
 /* A sibling that will not stand early wins no tie, and never says that its offset is final. */
 static uint64_t
 turn_at_ms(const struct cluster *c)
@@ -234,7 +226,7 @@ advance(struct cluster *c, struct effects *out)
 			return QUICK_BEHIND;
 		q->state = QUICK_COMPARING;
 		q->final_ms = c->now_ms;
-		ping_siblings(c, out);
+		election_ping_rivals(c, out);
 	}
 	if (q->state == QUICK_COMPARING) {
 		if (c->now_ms < turn_at_ms(c))

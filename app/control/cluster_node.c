@@ -334,7 +334,8 @@ turn_handover(struct cluster_node *node)
 static uint64_t
 rest_us(const struct cluster_node *node)
 {
-	uint64_t beat_us = node->of.config->cluster_shard_timeout_ms * UINT64_C(1000) / 6;
+	uint64_t beat_us =
+		node->of.config->cluster_shard_timeout_ms * UINT64_C(1000) / DETECTOR_BEATS;
 	return beat_us != 0 && beat_us < CLUSTER_NODE_REST_US ? beat_us : CLUSTER_NODE_REST_US;
 }
 
