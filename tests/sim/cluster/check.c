@@ -1,6 +1,10 @@
 /* tests/sim/cluster/check.c - passes each event to all checkers that have a function for it. */
 #include "tests/sim/cluster/check.h"
 
+#include <stdlib.h>
+
+#include "proto/base/assert.h"
+
 static const struct checker *const checkers[] = {
 	&check_votes, &check_wins,  &check_slots,  &check_epochs,  &check_disk,     &check_failure,
 	&check_bids,  &check_links, &check_chains, &check_replies, &check_restarts, &check_quick,
@@ -11,15 +15,22 @@ _Static_assert(CHECKER_COUNT <= WORLD_CHECKERS, "room for the state of every che
 void
 check_init(struct world *w)
 {
-	for (unsigned i = 0; i < CHECKER_COUNT; i++)
-		w->checks[i] = checkers[i]->init(w);
+	for (unsigned i = 0; i < CHECKER_COUNT; i++) {
+		const struct checker *checker = checkers[i];
+		w->checks[i] = checker->init != NULL ? checker->init(w)
+						     : calloc(w->host_count, checker->host_size);
+		ASSERT(w->checks[i] != NULL || checker->init != NULL);
+	}
 }
 
 void
 check_free(struct world *w)
 {
 	for (unsigned i = 0; i < CHECKER_COUNT; i++)
-		checkers[i]->free(w->checks[i]);
+		if (checkers[i]->free != NULL)
+			checkers[i]->free(w->checks[i]);
+		else
+			free(w->checks[i]);
 }
 
 void

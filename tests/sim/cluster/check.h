@@ -43,6 +43,9 @@
 
 struct checker {
 	const char *name;
+	/* The state is a zeroed array with so many bytes for each host, or else what init()
+	 * returns. */
+	size_t host_size;
 	void *(*init)(const struct world *w);
 	void (*free)(void *state);
 	void (*boot)(void *state, struct world *w, const struct host *h);

@@ -3,11 +3,8 @@
  * starts no election with data that is too old or not of this primary, and a manual failover loses
  * nothing. With cluster-replica-validity-factor 0 Redis accepts data of any age, and so must we.
  */
-#include <stdlib.h>
-
 #include "cluster/election.h"
 #include "cluster/persist.h"
-#include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
 #define SECOND_MS 1000 /* RULES.md A27: Redis counts in seconds */
@@ -18,14 +15,6 @@ struct bid {
 	uint64_t epoch, lost, age_ms;
 	uint32_t primary;
 };
-
-static void *
-init(const struct world *w)
-{
-	struct bid *bids = calloc(w->host_count, sizeof(*bids));
-	ASSERT(bids != NULL);
-	return bids;
-}
 
 /* True: Redis would start an election with data of this age, too. */
 static bool
@@ -96,4 +85,5 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 		      bid->age_ms == UINT64_MAX ? "not of that primary" : "too old");
 }
 
-const struct checker check_bids = {.name = "bids", .init = init, .free = free, .trace = on_trace};
+const struct checker check_bids = {
+	.name = "bids", .host_size = sizeof(struct bid), .trace = on_trace};

@@ -3,20 +3,9 @@
  *
  * Time counts only while the node can hear from that replica, not behind a network cut.
  */
-#include <stdlib.h>
-
-#include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
 #define CHAIN_MS(timeout_ms) (4 * (timeout_ms) + 10000)
-
-static void *
-init(const struct world *w)
-{
-	uint64_t *since_us = calloc(w->host_count, sizeof(*since_us));
-	ASSERT(since_us != NULL);
-	return since_us;
-}
 
 static void
 on_boot(void *state, struct world *w, const struct host *h)
@@ -57,4 +46,4 @@ on_stepped(void *state, struct world *w, const struct host *h)
 }
 
 const struct checker check_chains = {
-	.name = "chains", .init = init, .free = free, .boot = on_boot, .stepped = on_stepped};
+	.name = "chains", .host_size = sizeof(uint64_t), .boot = on_boot, .stepped = on_stepped};

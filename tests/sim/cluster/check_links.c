@@ -3,23 +3,12 @@
  * cluster_check() asserts the two links per node of the view. This checker counts the open
  * connections of the process, and so finds those that the view forgot without closing them.
  */
-#include <stdlib.h>
-
-#include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
 #define LINKS_LOOK_EVERY 512
 /* Two links, twice as many while old ones are replaced after a cut, and some handshakes. */
 #define LINKS_PER_PEER 6
 #define LINKS_SPARE    16
-
-static void *
-init(const struct world *w)
-{
-	uint64_t *steps = calloc(w->host_count, sizeof(*steps));
-	ASSERT(steps != NULL);
-	return steps;
-}
 
 static void
 on_stepped(void *state, struct world *w, const struct host *h)
@@ -34,4 +23,4 @@ on_stepped(void *state, struct world *w, const struct host *h)
 }
 
 const struct checker check_links = {
-	.name = "links", .init = init, .free = free, .stepped = on_stepped};
+	.name = "links", .host_size = sizeof(uint64_t), .stepped = on_stepped};

@@ -1,8 +1,5 @@
 /* tests/sim/cluster/check_quick.c - K14 to K17: the evidence for a quick election, what it leaves
  * behind, and the primary that it replaces (RULES.md Q2 to Q4, Q8). */
-#include <stdlib.h>
-
-#include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
 struct life { /* of one host's process; times are the world's, 0: never */
@@ -22,14 +19,6 @@ struct life { /* of one host's process; times are the world's, 0: never */
 	uint64_t succeeded_us;
 	bool asked_by_silence; /* in its last request for votes */
 };
-
-static void *
-init(const struct world *w)
-{
-	struct life *lives = calloc(w->host_count, sizeof(*lives));
-	ASSERT(lives != NULL);
-	return lives;
-}
 
 static void
 on_boot(void *state, struct world *w, const struct host *h)
@@ -181,8 +170,7 @@ on_stepped(void *state, struct world *w, const struct host *h)
 }
 
 const struct checker check_quick = {.name = "quick",
-				    .init = init,
-				    .free = free,
+				    .host_size = sizeof(struct life),
 				    .boot = on_boot,
 				    .receive = on_receive,
 				    .notice = on_notice,

@@ -4,8 +4,6 @@
  * Cached replies (app/control/replies.h) rely on this. The facts that the reply also depends on are
  * constant here.
  */
-#include <stdlib.h>
-
 #include "cluster/render.h"
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
@@ -55,14 +53,6 @@ hash_of(const struct cluster *c)
 	return h.hash;
 }
 
-static void *
-init(const struct world *w)
-{
-	struct seen *seen = calloc(w->host_count, sizeof(*seen));
-	ASSERT(seen != NULL);
-	return seen;
-}
-
 static void
 on_stepped(void *state, struct world *w, const struct host *h)
 {
@@ -81,4 +71,4 @@ on_stepped(void *state, struct world *w, const struct host *h)
 }
 
 const struct checker check_replies = {
-	.name = "replies", .init = init, .free = free, .stepped = on_stepped};
+	.name = "replies", .host_size = sizeof(struct seen), .stepped = on_stepped};

@@ -3,9 +3,6 @@
  * more, unless it has waited for that replica in vain. This holds too if the replica has restarted
  * or is loading, and if the primary only imports a slot.
  */
-#include <stdlib.h>
-
-#include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
 struct life {                           /* of one host's process */
@@ -14,14 +11,6 @@ struct life {                           /* of one host's process */
 	uint64_t undecided_us;          /* when it was last seen waiting for its replicas */
 	uint8_t link;                   /* enum repl_link, as of its last step */
 };
-
-static void *
-init(const struct world *w)
-{
-	struct life *lives = calloc(w->host_count, sizeof(*lives));
-	ASSERT(lives != NULL);
-	return lives;
-}
 
 static void
 on_boot(void *state, struct world *w, const struct host *h)
@@ -105,8 +94,7 @@ on_stepped(void *state, struct world *w, const struct host *h)
 }
 
 const struct checker check_restarts = {.name = "restarts",
-				       .init = init,
-				       .free = free,
+				       .host_size = sizeof(struct life),
 				       .boot = on_boot,
 				       .send = on_send,
 				       .receive = on_receive,
