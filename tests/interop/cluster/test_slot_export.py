@@ -352,8 +352,7 @@ def is_in_sync(lab, who):
 
 
 def take_over(lab, replica, primary):
-    for who in (primary, replica):
-        lab.ask(who, "CONFIG", "SET", "cluster-quick-election", "no")
+    lab.ask(replica, "CONFIG", "SET", "cluster-quick-election", "no")
     lab.kill(primary)
     wait_until(lambda: lab.ask(replica, "ROLE")[0] == b"master" or
                not lab.ask(replica, "CLUSTER", "FAILOVER", "FORCE"), "it leads", WAIT_S, every=6)
