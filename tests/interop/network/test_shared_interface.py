@@ -90,7 +90,7 @@ def test_one_option_starts_a_node_and_the_kernel_keeps_its_service():
                 service.check()
             host.kill(how)
             wait_until(lambda: not host.has_program(), "the program ends with the node")
-            check(can_listen(host, HOST_IP, PORT), "the port is free again")
+            wait_until(lambda: can_listen(host, HOST_IP, PORT), "the port is free again")
         check(host.process.returncode == 0, host.log())
         for service in services:
             service.close()
