@@ -121,3 +121,16 @@ def test_two_lcores_are_measured_beside_one():
                               capture_output=True, text=True, check=False)
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith("uniform GET")]
     assert len(rows) == 2 and all(float(row[3]) > 0 for row in rows), done.stdout + done.stderr
+
+
+@pytest.mark.long
+def test_all_shapes_are_measured_beside_both_peers():
+    """Exit status 2 is a missed target, which is no failure here."""
+    for version in stock.CURRENT:
+        stock.find(version)
+    done = subprocess.run([f"{ROOT}/scripts/bench-shapes", "--rounds", "1"],
+                          env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
+                          text=True, check=False)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    rows = [line.split() for line in done.stdout.partition("ratio\n")[2].splitlines()[:-2]]
+    assert len(rows) >= 90 and all(len(row) == 5 for row in rows)

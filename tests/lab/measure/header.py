@@ -1,4 +1,4 @@
-"""The first lines of a benchmark's results: the machine, the commit, the peer and the date."""
+"""The first lines of a benchmark's results: the machine, the commit, the peers and the date."""
 import os
 import pathlib
 import re
@@ -9,12 +9,14 @@ from lab.process import run
 from lab.settings import ROOT
 
 
-def print_header(valkey: str) -> None:
+def print_header(*peers: str) -> None:
     model = re.findall(r"model name\s*:\s*(.*)", pathlib.Path("/proc/cpuinfo").read_text())
     commit = subprocess.run(["git", "-C", ROOT, "log", "-1", "--format=%h %s"], capture_output=True,
                             text=True, check=False).stdout.strip()
     print(f"machine: {(model or ['unknown'])[0]}, {os.cpu_count()} cores,",
           f"Linux {os.uname().release}")
     print(f"commit: {commit or 'unknown'}")
-    print("peer: valkey-server", re.findall(r"v=(\S+)", run(valkey, "--version").stdout)[0])
+    for peer in peers:
+        version = re.findall(r"v=(\S+)", run(peer, "--version").stdout)[0]
+        print("peer:", os.path.basename(peer), version)
     print(time.strftime("date: %Y-%m-%d %H:%M UTC", time.gmtime()), flush=True)

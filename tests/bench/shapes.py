@@ -1,0 +1,154 @@
+"""Compares the cost of many commands, sizes, saves and loads with Valkey 9.1 and Redis 8.8.
+
+A cost is the CPU time of the thread that runs commands, for one request of a deep pipeline on a
+Unix socket. It includes a peer's system calls for that socket, and the polling of Pollis's data
+lcore before it sleeps. For saves and loads it is the time for one element, and helper threads count
+too. The lowest cost of the rounds counts. A ratio is the better peer's cost divided by Pollis's.
+
+Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a target was missed.
+"""
+import argparse
+import contextlib
+import os
+import random
+import sys
+from collections.abc import Iterator
+
+from shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
+
+from lab import check, stock
+from lab.measure.header import print_header
+from lab.measure.local import POLLIS, LocalServer, encode, servers
+from lab.resp import LocalConnection
+
+RATIO_MIN = 0.9
+BEHIND_MAX = 5 / 90  # share of the shapes
+Costs = list[float]  # nanoseconds, for each server
+
+
+def render(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes]) -> bytes:
+    draw, value = random.Random(1).random, "v" * shape.value
+    lines = (request.format(i=i, k=int(draw() * shape.keys), r=int(draw() * 100), v=value).encode()
+             for i in range(count))
+    commands = (command.split() for line in lines for command in line.split(b" ; "))
+    if "@" in request:
+        return encode([arguments.get(word, word) for word in words] for words in commands)
+    return encode(commands)
+
+
+def named_arguments() -> dict[bytes, bytes]:
+    return {name.encode(): text.encode() for name, text in ARGUMENTS.items()}
+
+
+def render_fill(shape: Shape, fill: Fill) -> bytes:
+    return b"".join(render(shape, request, count, named_arguments()) for count, request in fill)
+
+
+def refill(server: LocalServer, requests: bytes) -> None:
+    server.clear()
+    server.pipeline(requests)
+
+
+@contextlib.contextmanager
+def subscribers(server: LocalServer, shape: Shape) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(LocalConnection(f"{server.folder}/socket"))
+                 for _ in range(shape.subscribers)]
+        for link in links:
+            link.call("SUBSCRIBE", "news")
+        yield
+
+
+def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int) -> Costs:
+    fill = render_fill(shape, shape.fill)
+    for server in everyone:
+        refill(server, fill)
+    if "@dump" in shape.request:  # each server restores its own format
+        batches = [render(shape, shape.request, shape.count, {b"@dump": server.call("DUMP", "key:0")})
+                   for server in everyone]
+    else:
+        batches = [render(shape, shape.request, shape.count, named_arguments())] * len(everyone)
+    seconds: list[list[float]] = [[] for _ in everyone]
+    for number in range(rounds):
+        for server, batch, its_seconds in zip(everyone, batches, seconds):
+            if shape.refills and number > 0:
+                refill(server, fill)
+            with subscribers(server, shape):
+                its_seconds.append(server.cost(batch))
+    return [min(its_seconds) * 1e9 / shape.count for its_seconds in seconds]
+
+
+def seconds_of_start(server: LocalServer) -> float:
+    server.restart()
+    return server.seconds(with_helpers=True)
+
+
+def measure_save(server: LocalServer, rounds: int) -> float:
+    return min(server.cost(encode([[b"SAVE"]]), with_helpers=True) for _ in range(rounds))
+
+
+def measure_load(server: LocalServer, rounds: int) -> float:
+    """A start with the file, less a start without it."""
+    keys = server.call("DBSIZE")
+    server.call("SAVE")
+    with_file = min(seconds_of_start(server) for _ in range(rounds))
+    check(server.call("DBSIZE") == keys, f"{server.name} has loaded {keys} keys")
+    os.unlink(f"{server.folder}/dump.rdb")
+    return with_file - seconds_of_start(server)
+
+
+def measure_file(everyone: list[LocalServer], name: str, file: File, rounds: int) -> Costs:
+    fill = render_fill(Shape(name, ""), file.fill)
+    measure = measure_save if name.startswith("save") else measure_load
+    for server in everyone:
+        refill(server, fill)
+    return [measure(server, rounds) * 1e9 / file.elements for server in everyone]
+
+
+def print_verdict(ratios: dict[str, float]) -> bool:
+    slow = [name for name, ratio in ratios.items() if ratio < RATIO_MIN]
+    behind = [name for name, ratio in ratios.items() if ratio < 1]
+    allowed = int(len(ratios) * BEHIND_MAX)
+    print(f"{'NOT MET' if slow else 'ok'}: below {RATIO_MIN} of the better peer:",
+          f"{', '.join(slow) or 'no shape'}; wanted: none")
+    print(f"{'NOT MET' if len(behind) > allowed else 'ok'}: {len(ratios) - len(behind)} of",
+          f"{len(ratios)} shapes are level or ahead; wanted: at least {len(ratios) - allowed}")
+    return not slow and len(behind) <= allowed
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="scripts/bench-shapes", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("names", nargs="*", metavar="NAME",
+                        help="only this shape, or else those whose names contain NAME")
+    parser.add_argument("--list", action="store_true", help="print the names of the shapes")
+    parser.add_argument("--rounds", type=int, default=3, help="of each shape and server (3)")
+    parser.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
+    options = parser.parse_args()
+    known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES}
+    known |= {f"{verb}-{file.name}": file for file in FILES for verb in ("save", "load")}
+    wanted = [name for name in known if not options.names or any(
+        text == name if text in known else text in name for text in options.names)]
+    if not wanted:
+        parser.error("no shape has such a name: see --list")
+    if options.list:
+        print("\n".join(wanted))
+        return 0
+    names = [POLLIS, *(() if options.ours_only else stock.CURRENT)]
+    print_header(*(stock.find(name).server for name in names[1:]))
+    print(f"\n{'shape, ns':<22}", *(f"{name:>11}" for name in names), f"{'ratio':>6}")
+    ratios = {}
+    with servers(names) as everyone:
+        for name in wanted:
+            shape = known[name]
+            costs = (measure_shape(everyone, shape, options.rounds) if isinstance(shape, Shape)
+                     else measure_file(everyone, name, shape, options.rounds))
+            if costs[1:]:
+                ratios[name] = min(costs[1:]) / costs[0]
+            print(f"{name:<22}", *(f"{cost:11.1f}" for cost in costs),
+                  f"{ratios[name]:6.2f}" if ratios else "", flush=True)
+    return 0 if not ratios or print_verdict(ratios) else 2
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,134 @@
+"""Servers on Unix sockets, and the CPU time that they use for a deep pipeline.
+
+    with servers(("pollis", "valkey-9.1")) as (ours, theirs):
+        seconds = ours.cost(encode([b"GET", b"key"] for _ in range(1000)))
+
+The thread that runs commands has one core. All other threads and the client share the other.
+"""
+import contextlib
+import os
+import pathlib
+import select
+import socket
+import tempfile
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from lab import stock
+from lab.expect import check, wait_until
+from lab.needs import Hugepages
+from lab.network import isolate, take_down_on_signals
+from lab.process import Processes
+from lab.resp import Down, LocalConnection, fields
+from lab.vhost import CLIENT_CORE, SERVER_CORE, node_command
+
+POLLIS = "pollis"
+MEMORY_MB = 1024
+PATIENCE_S = 120
+LAST_REPLY = b"end of the pipeline\r\n"
+
+
+def encode(commands: Iterable[Sequence[bytes]]) -> bytes:
+    return b"".join([b"*%d\r\n" % len(words) + b"".join([b"$%d\r\n%s\r\n" % (len(w), w) for w in words])
+                     for words in commands])
+
+
+def threads_of(pid: int) -> list[pathlib.Path]:
+    return list(pathlib.Path(f"/proc/{pid}/task").iterdir())
+
+
+def data_lcore_of(pid: int) -> pathlib.Path:
+    return next(thread for thread in threads_of(pid)
+                if os.sched_getaffinity(int(thread.name)) == {SERVER_CORE})
+
+
+def cpu_seconds(thread: pathlib.Path) -> float:
+    """While the thread runs, the figure lags by up to one tick of the kernel."""
+    return int((thread / "schedstat").read_text().split()[0]) / 1e9
+
+
+class LocalServer:
+    """name is POLLIS or a stock version."""
+
+    def __init__(self, processes: Processes, name: str) -> None:
+        self.processes, self.name = processes, name
+        self.folder = tempfile.mkdtemp(dir=processes.folder)
+        self.start()
+
+    def start(self) -> None:
+        """Returns when the server has loaded its file."""
+        options = ["--unixsocket", f"{self.folder}/socket", "--dir", self.folder,
+                   "--enable-debug-command", "yes"]
+        if self.name == POLLIS:
+            argv = node_command("net_tap0", MEMORY_MB, "--idle-mode", "adaptive", *options)
+        else:
+            argv = [stock.find(self.name).server, "--port", 0, "--save", "", *options]
+        self.process = self.processes.serve(self.name, argv)
+        pid = self.process.pid
+        if self.name == POLLIS:
+            self.thread = data_lcore_of(pid)
+        else:
+            self.thread = pathlib.Path(f"/proc/{pid}/task/{pid}")
+            os.sched_setaffinity(pid, {SERVER_CORE})
+        wait_until(self.connect, "the server accepts clients", tolerate=(Down,))
+        wait_until(lambda: self.field("persistence", "loading") == 0, "the file is loaded",
+                   PATIENCE_S, every=0.02)
+
+    def connect(self) -> bool:
+        self.link = LocalConnection(f"{self.folder}/socket")
+        self.link.socket.settimeout(PATIENCE_S)
+        return True
+
+    def restart(self) -> None:
+        self.link.close()
+        self.processes.stop(self.process)
+        self.start()
+
+    def call(self, *words: object) -> Any:
+        return self.link.call(*words)
+
+    def field(self, section: str, name: str) -> int:
+        return int(fields(self.call("INFO", section))[name])
+
+    def clear(self) -> None:
+        self.call("FLUSHALL", "SYNC")
+        wait_until(lambda: self.field("memory", "lazyfree_pending_objects") == 0,
+                   "the keys are freed", PATIENCE_S, every=0.002)
+
+    def pipeline(self, requests: bytes) -> None:
+        """Sends and receives at the same time. Replies are only searched for errors."""
+        link, tail = self.link.socket, b"\r\n"
+        unsent = memoryview(requests + encode([(b"ECHO", LAST_REPLY[:-2])]))
+        while not tail.endswith(LAST_REPLY):
+            readable, writable, _ = select.select([link], [link] if unsent else [], [], PATIENCE_S)
+            check(readable or writable, f"{self.name} answers")
+            if writable:
+                unsent = unsent[link.send(unsent[:1 << 20], socket.MSG_DONTWAIT):]
+            if readable:
+                received = link.recv(1 << 20)
+                check(received, f"{self.name} keeps the connection")
+                tail = tail[-len(LAST_REPLY):] + received
+                error = tail.find(b"\r\n-") if b"-" in tail else -1
+                check(error < 0, f"{self.name} answers {tail[error + 2:error + 200]!r}")
+
+    def seconds(self, with_helpers: bool = False) -> float:
+        """CPU time so far. Helpers are the other threads, without Pollis's control lcore."""
+        wait_until(lambda: ") R " not in (self.thread / "stat").read_text(),
+                   "the thread that runs commands sleeps", PATIENCE_S, every=0.0002)
+        pid = self.process.pid
+        others = [thread for thread in threads_of(pid) if with_helpers and thread.name != str(pid)]
+        return sum(map(cpu_seconds, {self.thread, *others}))
+
+    def cost(self, requests: bytes, with_helpers: bool = False) -> float:
+        before = self.seconds(with_helpers)
+        self.pipeline(requests)
+        return self.seconds(with_helpers) - before
+
+
+@contextlib.contextmanager
+def servers(names: Sequence[str]) -> Iterator[list[LocalServer]]:
+    isolate()
+    take_down_on_signals()
+    os.sched_setaffinity(0, {CLIENT_CORE})
+    with Hugepages(MEMORY_MB), Processes() as processes:
+        yield [LocalServer(processes, name) for name in names]
