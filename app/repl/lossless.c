@@ -1,32 +1,8 @@
-/* app/repl/lossless.c - obeys the gate's orders, reports to it, and decides which commands a
- * primary refuses. */
+/* app/repl/lossless.c - obeys the gate's orders, and reports to it. */
 #include "app/repl/lossless.h"
 
 #include "app/repl/repl.h"
 #include "app/repl/replica/promise.h"
-#include "app/server/text.h"
-#include "proto/base/elapsed.h"
-
-static const struct {
-	const char *name, *log;
-} refusals[LOSSLESS_REFUSAL_COUNT] = {
-  /* clang-format off */
-	[LOSSLESS_SERVES] = {"none", "accepting reads and writes"},
-	[LOSSLESS_EMPTY_SET] = {"empty_set",
-		"refusing writes, because no replica has joined the synchronous set"},
-	[LOSSLESS_TOO_FEW_REPLICAS] = {"too_few_replicas",
-		"refusing writes, because fewer than min-sync-replicas replicas of the set are "
-		"connected"},
-	[LOSSLESS_OUTSIDER] = {"outsider",
-		"refusing writes, because a replica without sync-replication could take over"},
-	[LOSSLESS_NO_LEASE] = {"no_lease",
-		"refusing reads and writes, because no replica of the set has renewed the lease"},
-	[LOSSLESS_NOT_WHOLE] = {"not_whole",
-		"refusing reads and writes, because this node may have lost writes in a restart. "
-		"If no replica can take over, send CLUSTER FAILOVER TAKEOVER to the node with the "
-		"greatest sync_epoch and offset"},
-  /* clang-format on */
-};
 
 static bool
 is_active(const struct repl_lcore *l)
@@ -114,71 +90,6 @@ report(struct repl_lcore *l)
 	l->wakes_control = true;
 }
 
-/* ---- refusals ---- */
-
-static enum lossless_refusal
-refusal_of(const struct repl_lcore *l)
-{
-	const struct lossless *s = &l->node->lossless;
-	bool patient = l->now_us < s->commit.patient_until_us;
-	if (!s->commit.leading)
-		return LOSSLESS_NOT_WHOLE;
-	if (!patient && l->now_us >= s->commit.serves_until_us)
-		return LOSSLESS_NO_LEASE;
-	if (s->orders.has_outsider)
-		return LOSSLESS_OUTSIDER;
-	if (s->record.set.count == 0)
-		return LOSSLESS_EMPTY_SET;
-	uint32_t available = patient ? s->commit.counted.count : commit_linked(l->node);
-	return available < server_config(l->server)->min_sync_replicas ? LOSSLESS_TOO_FEW_REPLICAS
-								       : LOSSLESS_SERVES;
-}
-
-/* A replica keeps both flags. They protect the slots that it is about to take over. */
-static void
-update_refusal(struct repl_lcore *l)
-{
-	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
-	const uint32_t both = GROUP_NO_SYNC_READS | GROUP_NO_SYNC_WRITES;
-	enum lossless_refusal refusal = refusal_of(l);
-	uint32_t flags = refusal >= LOSSLESS_NO_LEASE ? both
-			 : refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC_WRITES
-						      : 0;
-	uint32_t before = atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & both;
-	if (flags != before)
-		atomic_fetch_xor(&repl->group->closed, flags ^ before);
-	if (repl->role == REPL_REPLICA || !s->orders.leads)
-		s->refusal = LOSSLESS_SERVES;
-	else if (refusal != s->refusal && repl_facts_role_is_settled(repl->facts) &&
-		 (s->commit.leading || s->fresh_starts == s->orders.fresh_starts)) {
-		s->refusal = refusal;
-		notes_add(l->notes, refusal == LOSSLESS_SERVES ? NOTE_NOTICE : NOTE_WARNING,
-			  "sync-replication: %s.", refusals[refusal].log);
-	}
-}
-
-bool
-lossless_is_silent(const struct repl *repl)
-{
-	return repl->lossless.on && repl->role == REPL_PRIMARY && !repl->lossless.commit.leading;
-}
-
-/* After these errors a stock replica keeps its offset. */
-const char *
-lossless_refuse_psync(struct repl *repl, bool in_mode)
-{
-	struct lossless *s = &repl->lossless;
-	if (lossless_is_silent(repl) || (in_mode && !s->commit.leading)) {
-		atomic_fetch_add(&s->psyncs_refused[LOSSLESS_NOT_WHOLE], 1);
-		return "NOMASTERLINK This node is not a master with all acknowledged writes";
-	}
-	if (in_mode || !atomic_load(&s->has_outsider))
-		return NULL;
-	atomic_fetch_add(&s->psyncs_refused[LOSSLESS_OUTSIDER], 1);
-	return "NOMASTERLINK A replica needs sync-replication or cluster-replica-no-failover";
-}
-
 /* ---- roles ---- */
 
 static bool
@@ -243,7 +154,7 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 	s->unguarded &= repl->role == REPL_PRIMARY;
 	if (epoch_is_due(repl))
 		begin_epoch(first);
-	update_refusal(first);
+	sync_refusal_update(first);
 	report(first);
 }
 
@@ -298,7 +209,7 @@ lossless_turn(struct repl_lcore *l)
 		commit_turn(l);
 	else
 		promise_turn(l);
-	update_refusal(l);
+	sync_refusal_update(l);
 	if (l->node->lossless.report_is_due)
 		report(l);
 }
@@ -322,7 +233,7 @@ lossless_act(struct repl_lcore *l)
 		begin_epoch(l);
 	else
 		commit_act(l);
-	update_refusal(l);
+	sync_refusal_update(l);
 	report(l);
 }
 
@@ -340,33 +251,4 @@ uint64_t
 lossless_next_at(const struct repl_lcore *l)
 {
 	return is_active(l) && l->node->lossless.commit.leading ? commit_next_at(l) : UINT64_MAX;
-}
-
-/* ---- INFO ---- */
-
-void
-lossless_info(const struct repl_lcore *l, struct text *out)
-{
-	const struct repl *repl = l->node;
-	const struct lossless *s = &repl->lossless;
-	if (!s->on)
-		return;
-	bool leading = s->commit.leading;
-	uint64_t end = stream_end(&repl->stream), committed = atomic_load(&repl->fences.committed);
-	uint64_t until_us = leading ? atomic_load(&repl->fences.lease_until_us) : s->lease_until_us;
-	text_add(out, "sync_replication:1\r\nsync_whole:%d\r\nsync_set:", s->whole);
-	for (uint32_t i = 0; i < s->record.set.count; i++)
-		text_add(out, "%s%.*s", i > 0 ? "," : "", NODE_ID_LEN,
-			 (const char *)s->record.set.ids[i].bytes);
-	text_add(out, "\r\nsync_set_size:%u\r\nsync_set_changing:%d\r\nsync_set_linked:%u\r\n",
-		 s->record.set.count, leading && s->commit.change_end != 0,
-		 leading ? commit_linked(repl) : 0);
-	text_add(out, "sync_epoch:%lu\r\nsync_promise:%lu\r\n", s->record.epoch, s->orders.promise);
-	text_add(out, "sync_committed_offset:%lu\r\nsync_lease_ms:%ld\r\n",
-		 leading ? (committed < end ? committed : end) : 0,
-		 until_us == UINT64_MAX ? -1L : (long)(elapsed(l->now_us, until_us) / 1000));
-	text_add(out, "sync_refusal:%s\r\n", refusals[s->refusal].name);
-	text_add(out, "sync_psync_refused_not_whole:%u\r\nsync_psync_refused_outsider:%u\r\n",
-		 atomic_load(&s->psyncs_refused[LOSSLESS_NOT_WHOLE]),
-		 atomic_load(&s->psyncs_refused[LOSSLESS_OUTSIDER]));
 }

@@ -14,21 +14,11 @@
 
 #include "app/repl/primary/commit.h"
 #include "app/repl/record.h"
+#include "app/repl/sync_refusal.h"
 
 struct repl;
 struct repl_lcore;
 struct text;
-
-/* Why a primary replies -NOSYNCREPLICAS. Those from LOSSLESS_NO_LEASE on stop reads too. */
-enum lossless_refusal {
-	LOSSLESS_SERVES,
-	LOSSLESS_EMPTY_SET,
-	LOSSLESS_TOO_FEW_REPLICAS,
-	LOSSLESS_OUTSIDER, /* a replica could win an election without consent */
-	LOSSLESS_NO_LEASE,
-	LOSSLESS_NOT_WHOLE,
-	LOSSLESS_REFUSAL_COUNT,
-};
 
 struct lossless {
 	bool on;              /* set before the lcores run */
