@@ -179,8 +179,9 @@ lossless_note(const struct repl *repl)
 /* The epoch of a node that is not whole only tells the operator where to send TAKEOVER. A replica
  * may have given a lease just before it ended. */
 void
-lossless_restore(struct repl_lcore *first, int64_t epoch)
+lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 {
+	(void)vouched;
 	struct repl *repl = first->node;
 	struct lossless *s = &repl->lossless;
 	const struct sync_note *note = &repl->facts->note;

@@ -62,8 +62,9 @@ const char *lossless_refuse_psync(struct repl *repl, bool in_mode);
 /* Returns the note for nodes.conf, when the data lcores have stopped. */
 struct sync_note lossless_note(const struct repl *repl);
 /* Call this when a start has loaded a history, with the epoch in its file. The node is whole if the
- * note names that history. */
-void lossless_restore(struct repl_lcore *first, int64_t epoch);
+ * note names that history. vouched: the node was whole, and the file has all that it has
+ * acknowledged or shown. */
+void lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched);
 /* Returns our id in the cluster. */
 struct node_id lossless_own_id(const struct repl *repl);
 /* Appends the lines of INFO replication. */

@@ -122,6 +122,25 @@ const struct aof_hooks repl_aof_hooks = {
 	.replay = &replay,
 };
 
+/* ---- sync-replication ---- */
+
+uint64_t
+repl_aof_kept_offset(const struct repl *repl)
+{
+	const struct reply_fences *fences = &repl->fences;
+	return atomic_load(&fences->needs) & FENCE_DURABLE ? atomic_load(&fences->durable)
+							   : UINT64_MAX;
+}
+
+bool
+repl_aof_has_error(const struct repl *repl)
+{
+	const struct config *config = server_config(repl->group->members[0]);
+	return (atomic_load(&repl->group->closed) & GROUP_AOF_FAILED) != 0 ||
+	       (atomic_load(&repl->group->save_failed) && config->stop_writes_on_bgsave_error &&
+		config->save_points.count > 0);
+}
+
 /* ---- WAITAOF ---- */
 
 static bool

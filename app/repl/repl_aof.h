@@ -11,6 +11,13 @@ struct repl_lcore;
 
 extern const struct aof_hooks repl_aof_hooks;
 
+/* Returns the offset that is synced, if sync-replication may acknowledge no more than that, or
+ * else UINT64_MAX. It may fall. Data lcore 1 is woken when it grows, and only that lcore or the
+ * actor of a barrier may ask; likewise for the next function. */
+uint64_t repl_aof_kept_offset(const struct repl *repl);
+/* Returns whether writes are refused with -MISCONF, for the append-only file or a failed save. */
+bool repl_aof_has_error(const struct repl *repl);
+
 /* The arguments of WAITAOF. */
 struct aof_wait {
 	int64_t local, replicas, timeout_ms;

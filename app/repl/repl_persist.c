@@ -77,7 +77,7 @@ loaded(void *repl_lcore, const struct rdb_keys *keys)
 		else
 			repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
 		repl->stream_db = keys->history.db;
-		lossless_restore(first, keys->history.sync_epoch);
+		lossless_restore(first, keys->history.sync_epoch, false);
 	}
 	if (keys->count > 0)
 		replaced_files_note_load(first->persist);
