@@ -44,7 +44,7 @@ load_create(const struct bench_options *options, uint64_t hz)
 	load->options = options;
 	load->aside = options->aside != NULL ? n - 1 : n;
 	load->set_below = (uint64_t)((1 - options->get_share) * (double)(1ull << 32));
-	prng_seed(&load->prng, options->seed);
+	prng_seed(&load->prng, options->seed + options->order);
 	zipf_init(&load->zipf, options->keys, options->zipf);
 	load->conns = calloc(n, sizeof(*load->conns));
 	load->senders = calloc(n, sizeof(*load->senders));
@@ -238,7 +238,7 @@ load_tick(struct load *load, uint64_t now)
 	else if (load->pending > 0 && now > load->replied_at + LOAD_STALL_SECONDS * load->hz)
 		fail(load, "no reply for 20 seconds");
 	else if (load->phase == LOAD_CONNECT &&
-		 now > load->phase_at + LOAD_CONNECT_SECONDS * load->hz)
+		 now > load->replied_at + LOAD_CONNECT_SECONDS * load->hz)
 		fail(load, "not connected after 5 seconds: check the server's address, its network "
 			   "and its connection limit");
 }
@@ -247,7 +247,10 @@ void
 load_connected(struct load *load, uint64_t now)
 {
 	uint32_t n = load->options->connections;
-	if (load->phase != LOAD_CONNECT || ++load->connected < n)
+	if (load->phase != LOAD_CONNECT)
+		return;
+	load->replied_at = now;
+	if (++load->connected < n)
 		return;
 	for (uint32_t i = 0; i < n; i++)
 		list_sender(load, i);

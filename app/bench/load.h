@@ -41,7 +41,7 @@
 #define LOAD_FILL_BYTES      65536
 #define LOAD_INFO_MAX        16384
 #define LOAD_TEXT_MAX        120
-#define LOAD_CONNECT_SECONDS 5
+#define LOAD_CONNECT_SECONDS 5 /* for each further connection */
 /* The run fails after so long without any reply. redis-server needs 5 s to DEL 10 M members. */
 #define LOAD_STALL_SECONDS 20
 

@@ -41,6 +41,8 @@ const char bench_options_help[] =
 	"  --value-size 64            value size in bytes, or a range such as 16-1024 (fixed per "
 	"key)\n"
 	"  --mix 100:0                ratio of GET to SET\n"
+	"  --get 'GET {key}'          the mix's GET, with placeholders as in --command\n"
+	"  --set 'SET {key} {value}'  the mix's SET, which --load sends too\n"
 	"  --command 'LPUSH list {value}'  send this command instead; {key} is a random key, and "
 	"each\n"
 	"                             further {key} is the next key; {number} and {value} derive "
@@ -55,6 +57,7 @@ const char bench_options_help[] =
 	"measured\n"
 	"  --aside-requests N         send exactly N background commands\n"
 	"  --seed 1                   random seed; the same seed selects the same keys\n"
+	"  --order 0                  another number requests the same keys in another order\n"
 	"  --json                     print one JSON object instead of text\n"
 	"  --counters                 print the server counters (INFO dpdk) that changed\n"
 	"  --quiet                    do not print progress to standard error\n"
@@ -97,6 +100,8 @@ static const struct option options[] = {
 	{"--key-size",       AT(key_size),        BENCH_KEY_SIZE_MIN, BENCH_KEY_SIZE_MAX,    U32,     false},
 	{"--value-size",     AT(value_min),       1,                  BENCH_VALUE_SIZE_MAX,  SIZES,   false},
 	{"--mix",            AT(get_share),       0,                  1e9,                   MIX,     false},
+	{"--get",            AT(get),             0,                  0,                     TEXT,    false},
+	{"--set",            AT(set),             0,                  0,                     TEXT,    false},
 	{"--command",        AT(command),         0,                  0,                     TEXT,    false},
 	{"--inline",         AT(inlined),         0,                  0,                     FLAG,    false},
 	{"--transaction",    AT(transaction),     1,                  BENCH_TRANSACTION_MAX, U32,     false},
@@ -107,6 +112,7 @@ static const struct option options[] = {
 	{"--aside-requests", AT(aside_requests),  1,                  1e18,                  U64,     false},
 	{"--rate",           AT(rate),            1,                  1e9,                   REAL,    false},
 	{"--seed",           AT(seed),            0,                  1e18,                  U64,     false},
+	{"--order",          AT(order),           0,                  1e18,                  U64,     false},
 	{"--seconds",        AT(seconds),         0.01,               86400,                 REAL,    false},
 	{"--warm-up",        AT(warm_up_seconds), 0,                  86400,                 REAL,    false},
 	{"--requests",       AT(requests),        1,                  1e18,                  U64,     false},
@@ -313,8 +319,10 @@ check(const struct bench_options *o, bool stack, char error[BENCH_ERROR_MAX])
 	else if (o->active > o->connections)
 		what = "--active must not exceed --connections";
 	else if (!is_template(o, o->command, o->inlined) || !is_template(o, o->fill, false) ||
-		 !is_template(o, o->aside, false))
-		what = "--command, --fill and --aside take at most 1 KB, with the placeholders "
+		 !is_template(o, o->aside, false) || !is_template(o, o->get, false) ||
+		 !is_template(o, o->set, false))
+		what = "--command, --fill, --aside, --get and --set take at most 1 KB, with the "
+		       "placeholders "
 		       "{key}, {number} and {value}; {value} must be a whole argument";
 	else if (o->transaction > 0 && !is_transaction(o))
 		what = "--transaction needs a --command, and all its copies must fit into 1 KB";

@@ -39,18 +39,20 @@ struct bench_options {
 	uint64_t flood_frames; /* how many frames in all; 0: until the run ends */
 	bool hostile;          /* frames of any kind instead of SYNs */
 	uint32_t keys, key_size, value_min, value_max;
-	double zipf;          /* the exponent of the keys' distribution; 0: uniform */
-	double get_share;     /* share of GET in the requests; the others are SET */
-	const char *command;  /* a template (template.h) instead of GET and SET; NULL: none */
-	bool inlined;         /* sent as one line, not as an array */
-	uint32_t transaction; /* command is sent so many times between MULTI and EXEC; 0: alone */
-	bool wait;            /* WAIT 1 0 follows the last request of each batch */
+	double zipf;           /* the exponent of the keys' distribution; 0: uniform */
+	double get_share;      /* share of GET in the requests; the others are SET */
+	const char *get, *set; /* their templates (template.h); NULL: the plain commands */
+	const char *command;   /* a template instead of GET and SET; NULL: none */
+	bool inlined;          /* sent as one line, not as an array */
+	uint32_t transaction;  /* command is sent so many times between MULTI and EXEC; 0: alone */
+	bool wait;             /* WAIT 1 0 follows the last request of each batch */
 	struct bench_reply reply;
 	const char *fill;  /* a template for loading, instead of SET */
 	const char *aside; /* a template that one connection sends while the others are measured */
 	uint64_t aside_requests; /* how many; 0: until the run ends */
 	double rate;             /* open loop: requests per second; 0: closed loop */
 	uint64_t seed;
+	uint64_t order; /* changes the sequence of requests, but not the names of the keys */
 	double seconds, warm_up_seconds;
 	uint64_t requests; /* 0: until seconds have passed */
 	bool load;         /* first SET every key once */

@@ -91,6 +91,20 @@ server_figures(const struct load *load, struct server_figures *out)
 	return true;
 }
 
+/* Returns the time that the threads which run commands have worked for one request. A stock server
+ * sleeps when it has no work, and Pollis counts its busy cycles. Returns 0 if INFO has neither. */
+static double
+nanoseconds_per_request(const struct load *load)
+{
+	double hz, work_s = growth(load, "used_cpu_user_main_thread") +
+			    growth(load, "used_cpu_sys_main_thread");
+	if (info_value(load->info[1], "tsc_hz", &hz))
+		work_s = growth(load, "busy_cycles") / hz;
+	return work_s > 0 && load->measured.replies > 0
+		       ? work_s * 1e9 / (double)load->measured.replies
+		       : 0;
+}
+
 /* Prints all counters of the server, which show what was lost and where. growth: the change while
  * measuring, else the last value. */
 static void
@@ -192,6 +206,7 @@ report_json(const struct load *load)
 		       "\"server_retransmits\": %.0f",
 		       server.cycles_per_request, server.rx_tx_per_request,
 		       server.packets_per_request, server.busy_share, server.retransmits);
+	printf(", \"server_ns_per_request\": %.1f", nanoseconds_per_request(load));
 	printf(", \"server_growth\": {");
 	put_counters(load, "\"%s\": %.0f, ", true);
 	printf("\"\": 0}, \"server_after\": {");

@@ -24,9 +24,12 @@ static bool
 read_templates(struct workload *w, const struct bench_options *o)
 {
 	const char *const lines[WORKLOAD_OP_COUNT] = {
-		[WORKLOAD_GET] = "GET {key}",         [WORKLOAD_SET] = "SET {key} {value}",
-		[WORKLOAD_INFO] = "INFO dpdk memory", [WORKLOAD_FILL] = o->fill,
-		[WORKLOAD_COMMAND] = o->command,      [WORKLOAD_ASIDE] = o->aside,
+		[WORKLOAD_GET] = o->get != NULL ? o->get : "GET {key}",
+		[WORKLOAD_SET] = o->set != NULL ? o->set : "SET {key} {value}",
+		[WORKLOAD_INFO] = "INFO dpdk memory cpu",
+		[WORKLOAD_FILL] = o->fill,
+		[WORKLOAD_COMMAND] = o->command,
+		[WORKLOAD_ASIDE] = o->aside,
 	};
 	const bool used[WORKLOAD_OP_COUNT] = {
 		[WORKLOAD_GET] = o->command == NULL && o->get_share > 0,

@@ -332,9 +332,9 @@ START_TEST(who_is_not_connected_in_time_fails_the_run)
 	struct load *load = load_create(&o, HZ);
 	load_tick(load, 1);
 	load_connected(load, 2);
-	load_tick(load, LOAD_CONNECT_SECONDS * HZ + 1);
-	ck_assert_int_eq(load->phase, LOAD_CONNECT);
 	load_tick(load, LOAD_CONNECT_SECONDS * HZ + 2);
+	ck_assert_int_eq(load->phase, LOAD_CONNECT);
+	load_tick(load, LOAD_CONNECT_SECONDS * HZ + 3);
 	ck_assert_int_eq(load->phase, LOAD_FAILED);
 	load_destroy(load);
 }
