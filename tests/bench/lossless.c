@@ -1,5 +1,5 @@
 /* tests/bench/lossless.c - a replica and a load generator that share one core and one port, so that
- * their primary can have the other core. scripts/bench-lossless runs it.
+ * their primary can have the other core. scripts/bench-lossless and bench-production run it.
  *
  *     bench_lossless EAL-ARGS -- DIRECTIVES run OPTIONS [run OPTIONS ...]
  *
@@ -33,7 +33,7 @@
 #define MBUFS       16383
 #define RING_FRAMES 4096
 #define BURST       32
-#define READY_S     30
+#define READY_S     120
 
 /* Offsets in a frame. */
 #define ETHER_TYPE       12

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
 
 from lab import check, stock
-from lab.measure.header import print_header
+from lab.measure.header import print_header, say_verdict
 from lab.measure.local import POLLIS, LocalServer, encode, servers
 from lab.resp import LocalConnection
 
@@ -109,11 +109,11 @@ def print_verdict(ratios: dict[str, float]) -> bool:
     slow = [name for name, ratio in ratios.items() if ratio < RATIO_MIN]
     behind = [name for name, ratio in ratios.items() if ratio < 1]
     allowed = int(len(ratios) * BEHIND_MAX)
-    print(f"{'NOT MET' if slow else 'ok'}: below {RATIO_MIN} of the better peer:",
-          f"{', '.join(slow) or 'no shape'}; wanted: none")
-    print(f"{'NOT MET' if len(behind) > allowed else 'ok'}: {len(ratios) - len(behind)} of",
-          f"{len(ratios)} shapes are level or ahead; wanted: at least {len(ratios) - allowed}")
-    return not slow and len(behind) <= allowed
+    good = say_verdict(not slow, f"below {RATIO_MIN} of the better peer: "
+                       f"{', '.join(slow) or 'no shape'}; wanted: none")
+    return good & say_verdict(len(behind) <= allowed,
+                              f"{len(ratios) - len(behind)} of {len(ratios)} shapes are level or "
+                              f"ahead; wanted: at least {len(ratios) - allowed}")
 
 
 def main() -> int:

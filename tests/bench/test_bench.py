@@ -134,3 +134,17 @@ def test_all_shapes_are_measured_beside_both_peers():
     assert done.returncode in (0, 2), done.stdout + done.stderr
     rows = [line.split() for line in done.stdout.partition("ratio\n")[2].splitlines()[:-2]]
     assert len(rows) >= 90 and all(len(row) == 5 for row in rows)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command, verdicts", [
+    ("bench-production --keys 100000 --seconds 0.1 --rounds 1", 3),
+    ("bench-cache --keys 100000", 5)])
+def test_a_deployed_node_is_measured_beside_valkey(command, verdicts):
+    """Exit status 2 is a missed target, which is no failure here."""
+    stock.find("valkey-9.1")
+    with Hugepages(SCRIPT_MB):
+        done = subprocess.run(f"{ROOT}/scripts/{command}".split(), capture_output=True, text=True,
+                              env={**os.environ, "POLLIS_BUILD": BUILD}, check=False)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    assert done.stdout.count("; wanted: ") == verdicts

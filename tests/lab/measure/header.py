@@ -1,4 +1,4 @@
-"""The first lines of a benchmark's results: the machine, the commit, the peers and the date."""
+"""The first and last lines of a benchmark's results: what was measured, and the verdicts."""
 import os
 import pathlib
 import re
@@ -7,6 +7,11 @@ import time
 
 from lab.process import run
 from lab.settings import ROOT
+
+
+def say_verdict(good: bool, text: str) -> bool:
+    print(f"{'ok' if good else 'NOT MET'}: {text}", flush=True)
+    return good
 
 
 def print_header(*peers: str) -> None:

@@ -20,7 +20,7 @@ from lab.needs import Hugepages
 from lab.network import isolate, take_down_on_signals
 from lab.process import Processes
 from lab.resp import Down, LocalConnection, fields
-from lab.vhost import CLIENT_CORE, SERVER_CORE, node_command
+from lab.vhost import CLIENT_CORE, NODE, SERVER_CORE, node_command
 
 POLLIS = "pollis"
 MEMORY_MB = 1024
@@ -48,7 +48,7 @@ def cpu_seconds(thread: pathlib.Path) -> float:
 
 
 class LocalServer:
-    """name is POLLIS or a stock version."""
+    """name is a stock version, POLLIS, or the path of another build of the node."""
 
     def __init__(self, processes: Processes, name: str) -> None:
         self.processes, self.name = processes, name
@@ -59,17 +59,17 @@ class LocalServer:
         """Returns when the server has loaded its file."""
         options = ["--unixsocket", f"{self.folder}/socket", "--dir", self.folder,
                    "--enable-debug-command", "yes"]
-        if self.name == POLLIS:
-            argv = node_command("net_tap0", MEMORY_MB, "--idle-mode", "adaptive", *options)
+        label = os.path.basename(self.folder)
+        if self.name in stock.VERSIONS:
+            self.process = self.processes.serve(label, [stock.find(self.name).server, "--port", 0,
+                                                        "--save", "", *options])
+            self.thread = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}")
+            os.sched_setaffinity(self.process.pid, {SERVER_CORE})
         else:
-            argv = [stock.find(self.name).server, "--port", 0, "--save", "", *options]
-        self.process = self.processes.serve(self.name, argv)
-        pid = self.process.pid
-        if self.name == POLLIS:
-            self.thread = data_lcore_of(pid)
-        else:
-            self.thread = pathlib.Path(f"/proc/{pid}/task/{pid}")
-            os.sched_setaffinity(pid, {SERVER_CORE})
+            self.process = self.processes.serve(label, node_command(
+                f"net_tap0,iface={label}", MEMORY_MB, "--idle-mode", "adaptive", *options,
+                program=NODE if self.name == POLLIS else self.name))
+            self.thread = data_lcore_of(self.process.pid)
         wait_until(self.connect, "the server accepts clients", tolerate=(Down,))
         wait_until(lambda: self.field("persistence", "loading") == 0, "the file is loaded",
                    PATIENCE_S, every=0.02)
@@ -92,8 +92,11 @@ class LocalServer:
 
     def clear(self) -> None:
         self.call("FLUSHALL", "SYNC")
-        wait_until(lambda: self.field("memory", "lazyfree_pending_objects") == 0,
-                   "the keys are freed", PATIENCE_S, every=0.002)
+        self.await_sleep()  # Pollis frees the keys after the reply
+
+    def await_sleep(self) -> None:
+        wait_until(lambda: ") R " not in (self.thread / "stat").read_text(),
+                   "the thread that runs commands sleeps", PATIENCE_S, every=0.0002)
 
     def pipeline(self, requests: bytes) -> None:
         """Sends and receives at the same time. Replies are only searched for errors."""
@@ -113,8 +116,7 @@ class LocalServer:
 
     def seconds(self, with_helpers: bool = False) -> float:
         """CPU time so far. Helpers are the other threads, without Pollis's control lcore."""
-        wait_until(lambda: ") R " not in (self.thread / "stat").read_text(),
-                   "the thread that runs commands sleeps", PATIENCE_S, every=0.0002)
+        self.await_sleep()
         pid = self.process.pid
         others = [thread for thread in threads_of(pid) if with_helpers and thread.name != str(pid)]
         return sum(map(cpu_seconds, {self.thread, *others}))
@@ -130,5 +132,6 @@ def servers(names: Sequence[str]) -> Iterator[list[LocalServer]]:
     isolate()
     take_down_on_signals()
     os.sched_setaffinity(0, {CLIENT_CORE})
-    with Hugepages(MEMORY_MB), Processes() as processes:
+    nodes = sum(name not in stock.VERSIONS for name in names)
+    with Hugepages(nodes * MEMORY_MB), Processes() as processes:
         yield [LocalServer(processes, name) for name in names]
