@@ -2,6 +2,7 @@
 #include "app/repl/sync_refusal.h"
 
 #include "app/repl/repl.h"
+#include "app/server/sync_wait.h"
 
 static const struct {
 	const char *name, *log;
@@ -54,15 +55,18 @@ sync_refusal_update(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	struct lossless *s = &repl->lossless;
-	const uint32_t both = GROUP_NO_SYNC_READS | GROUP_NO_SYNC_WRITES;
 	enum lossless_refusal refusal = refusal_of(l);
-	uint32_t flags = refusal >= LOSSLESS_NO_LEASE ? both
+	uint32_t flags = refusal >= LOSSLESS_NO_LEASE ? GROUP_NO_SYNC
 			 : refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC_WRITES
 						      : 0;
-	uint32_t before = atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & both;
+	uint32_t before =
+		atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_NO_SYNC;
+	bool leads = repl->role != REPL_REPLICA && s->orders.leads;
+	sync_wait_restart(repl->group,
+			  !leads && s->refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC : flags ^ before);
 	if (flags != before)
 		atomic_fetch_xor(&repl->group->closed, flags ^ before);
-	if (repl->role == REPL_REPLICA || !s->orders.leads)
+	if (!leads)
 		s->refusal = LOSSLESS_SERVES;
 	else if (refusal != s->refusal && repl_facts_role_is_settled(repl->facts) &&
 		 (s->commit.leading || s->fresh_starts == s->orders.fresh_starts)) {

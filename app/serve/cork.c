@@ -22,12 +22,13 @@
  *     steady flow of pushes cannot hold earlier output back.
  * K5  Output that is not written, durable or committed as needed never leaves. A client that ends
  *     stays until it is. It is reset after cluster-node-timeout without a commit, or without the
- *     confirmation of reply_fences.h F4.
+ *     confirmation of reply_fences.h F4. A long script extends that time (sync_wait.h W3).
  */
 #include "app/serve/cork.h"
 
 #include "app/serve/fence.h"
 #include "app/server/feed.h"
+#include "app/server/sync_wait.h"
 
 #define SEND_WAIT_US 100000
 #define UNCORKED_US  1000000
@@ -183,11 +184,11 @@ cork_any_held(const struct serve *serve)
 static uint64_t
 overdue_at(const struct serve *serve, const struct client *client)
 {
-	uint64_t timeout_us = server_config(serve->of.server)->cluster_node_timeout_ms * 1000ull;
 	if (serve->draining)
 		return serve->abandon_at_us;
-	return fence_is_committed(serve, client->cork_offset) ? UINT64_MAX
-							      : client->corked_at_us + timeout_us;
+	if (fence_is_committed(serve, client->cork_offset))
+		return UINT64_MAX;
+	return sync_wait_deadline(serve->of.server, client->corked_at_us);
 }
 
 struct client *

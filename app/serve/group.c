@@ -7,6 +7,7 @@
 #include "app/serve/park.h"
 #include "app/serve/pause.h"
 #include "app/server/locks.h"
+#include "app/server/sync_wait.h"
 #include "proto/base/compiler.h"
 
 void
@@ -135,7 +136,9 @@ ALWAYS_INLINE void
 serve_identify(struct serve *serve, struct call *call)
 {
 	call_identify(serve->of.server, call);
-	if (serve_call_is_paused(serve, call) || call_may_write_moving_key(serve->of.server, call))
+	if (serve_call_is_paused(serve, call) ||
+	    call_may_write_moving_key(serve->of.server, call) ||
+	    call_awaits_sync(serve->of.server, call))
 		call->route = ROUTE_APART;
 }
 

@@ -1,18 +1,21 @@
 /* app/serve/pause.c - commands that wait for the end of a pause (CLIENT PAUSE, a manual
- * failover, SHUTDOWN) or of a MIGRATE of their keys.
+ * failover, SHUTDOWN) or of a MIGRATE of their keys, or for their shard (app/server/sync_wait.h).
  *
  * They run in the order in which they came. After a pause they also run before all that comes
  * later, on any lcore: the others hold their calls back meanwhile. As in Redis, a command that a
- * pause has stopped is dropped if its client disconnects.
+ * pause has stopped is dropped if its client disconnects. One that waits for its shard is still
+ * answered after a FIN, as it would be by a slow server.
  */
 #include "app/serve/pause.h"
 
 #include "app/serve/fence.h"
 #include "app/serve/queues.h"
+#include "app/server/sync_wait.h"
 #include "app/store/slot_table.h"
 #include "proto/base/compiler.h"
+#include "proto/base/elapsed.h"
 
-#define TRANSFER_POLL_US 1000 /* another lcore does not wake us when its MIGRATE ends */
+#define POLL_US 1000 /* no other lcore wakes us when its MIGRATE ends, or the shard serves again */
 
 /* A key that expired during the pause must be deleted ahead of the write that finds it gone, or
  * replicas would apply that write to the old value. */
@@ -85,16 +88,36 @@ serve_others_resume(const struct serve *serve)
 	       serve_pause_level(serve) == PAUSE_NONE;
 }
 
+/* The state is read before the check, so that no change is missed. */
+static bool
+awaits_shard(struct serve *serve, struct waiter *waiter)
+{
+	uint64_t state = sync_wait_state(serve->of.server);
+	if (!call_awaits_sync(serve->of.server, &waiter->calls[0]))
+		return false;
+	if (serve->sync_state != 0 && serve->sync_state != state)
+		serve->retry_at_us = 0; /* the earlier waiters have not seen this state */
+	serve->sync_state = state;
+	return true;
+}
+
+static bool
+shard_has_changed(const struct serve *serve)
+{
+	return serve->sync_state != 0 && serve->sync_state != sync_wait_state(serve->of.server);
+}
+
 void
 serve_pause(struct serve *serve, struct waiter *waiter)
 {
 	struct server *server = serve->of.server;
 	enum pause_level level = serve_pause_level(serve);
 	waiter->paused = serve_call_is_paused(serve, &waiter->calls[0]);
+	waiter->awaits_shard = !waiter->paused && awaits_shard(serve, waiter);
 	if (waiter->paused)
 		atomic_fetch_or(&server_group(server)->paused_members, own_bit(serve));
-	else
-		serve->retry_at_us = server_now_us(server) + TRANSFER_POLL_US;
+	else if (!waiter->awaits_shard)
+		serve->retry_at_us = sooner(serve->retry_at_us, server_now_us(server) + POLL_US);
 	serve->paused_at = level > serve->paused_at ? level : serve->paused_at;
 	queue_add(serve, QUEUE_PAUSE, waiter);
 	serve_set_blocked(serve, waiter, true);
@@ -115,7 +138,8 @@ note_end_of_pause(const struct serve *serve)
 static bool
 stays_paused(struct serve *serve, struct waiter *waiter)
 {
-	if (!waiter->paused || !waiter_has_left(waiter))
+	bool has_ended = waiter->awaits_shard && waiter->client->end != CLIENT_OPEN;
+	if (!has_ended && !(waiter->paused && waiter_has_left(waiter)))
 		return true;
 	serve_return_unanswered(serve, waiter);
 	return false;
@@ -129,6 +153,8 @@ serve_drop_left(struct serve *serve)
 	if (!some_left || queue_is_empty(serve, QUEUE_PAUSE))
 		return;
 	queue_filter(serve, QUEUE_PAUSE, stays_paused);
+	if (queue_is_empty(serve, QUEUE_PAUSE))
+		serve->sync_state = 0;
 	note_end_of_pause(serve);
 }
 
@@ -139,12 +165,12 @@ transfers_ended(const struct serve *serve)
 				    memory_order_relaxed);
 }
 
-/* Returns whether a pause or a MIGRATE that stopped commands may have ended. */
+/* Returns whether what has stopped commands may have ended. */
 static bool
 may_resume(const struct serve *serve, uint64_t now_us)
 {
 	return !queue_is_empty(serve, QUEUE_PAUSE) &&
-	       (serve_pause_level(serve) < serve->paused_at ||
+	       (serve_pause_level(serve) < serve->paused_at || shard_has_changed(serve) ||
 		transfers_ended(serve) != serve->transfers_ended || now_us >= serve->retry_at_us);
 }
 
@@ -162,6 +188,7 @@ serve_end_pause(struct serve *serve, uint64_t now_us,
 	serve->paused_at = PAUSE_NONE;
 	serve->transfers_ended = transfers_ended(serve);
 	serve->retry_at_us = UINT64_MAX;
+	serve->sync_state = 0;
 	while ((waiter = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, link);
 		serve_set_blocked(serve, waiter, false);
@@ -171,8 +198,8 @@ serve_end_pause(struct serve *serve, uint64_t now_us,
 	return true;
 }
 
-uint64_t
-serve_pause_ends_at(const struct serve *serve)
+static uint64_t
+pause_ends_at(const struct serve *serve)
 {
 	uint64_t at = UINT64_MAX;
 	if (serve_pause_level(serve) == PAUSE_NONE)
@@ -185,4 +212,13 @@ serve_pause_ends_at(const struct serve *serve)
 		at = failover != 0 && failover < at ? failover : at;
 	}
 	return at;
+}
+
+uint64_t
+serve_pause_next_at(const struct serve *serve)
+{
+	uint64_t at = serve->paused_at != PAUSE_NONE ? pause_ends_at(serve) : UINT64_MAX;
+	if (serve->sync_state == 0)
+		return at;
+	return shard_has_changed(serve) ? 0 : sooner(at, server_now_us(serve->of.server) + POLL_US);
 }

@@ -1,5 +1,5 @@
 /* app/serve/pause.h - commands that wait for the end of a pause (CLIENT PAUSE, a manual
- * failover, SHUTDOWN) or of a MIGRATE of their keys. */
+ * failover, SHUTDOWN) or of a MIGRATE of their keys, or for their shard (app/server/sync_wait.h). */
 #pragma once
 #include "app/serve/serve.h"
 
@@ -9,13 +9,12 @@ enum pause_level serve_pause_level(const struct serve *serve);
 bool serve_call_is_paused(const struct serve *serve, const struct call *call);
 /* Returns whether a pause is over, and another lcore has yet to run the calls that it stopped. */
 bool serve_others_resume(const struct serve *serve);
-/* Lets a call wait for the end of a pause, or of a MIGRATE of its keys. */
+/* Lets a call wait for the end of a pause or of a MIGRATE of its keys, or for its shard. */
 void serve_pause(struct serve *serve, struct waiter *waiter);
 /* Ends paused calls whose clients have left. Call it once a turn. */
 void serve_drop_left(struct serve *serve);
-/* Passes the paused waiters to start() if a pause or MIGRATE may have ended, and returns whether
- * it did. */
+/* Passes the paused waiters to start() if they may be able to go on, and returns whether it did. */
 bool serve_end_pause(struct serve *serve, uint64_t now_us,
 		     void (*start)(struct serve *, struct waiter *));
-/* Returns when the pause that stops commands ends. */
-uint64_t serve_pause_ends_at(const struct serve *serve);
+/* Returns when the paused waiters next need a turn. */
+uint64_t serve_pause_next_at(const struct serve *serve);

@@ -14,6 +14,7 @@
 #include "app/serve/wait.h"
 #include "app/server/locks.h"
 #include "app/server/pubsub.h"
+#include "app/server/sync_wait.h"
 #include "app/server/tracking/tracking.h"
 #include "app/server/transaction.h"
 #include "app/server/users.h"
@@ -71,7 +72,8 @@ act_for(struct serve *serve, struct waiter *waiter)
 		serve_return_unanswered(serve, waiter);
 		return;
 	}
-	if (serve_call_is_paused(serve, call) || call_writes_moving_key(server, call)) {
+	if (serve_call_is_paused(serve, call) || call_writes_moving_key(server, call) ||
+	    call_awaits_sync(server, call)) {
 		serve_pause(serve, waiter);
 		return;
 	}
@@ -185,7 +187,7 @@ serve_start_again(struct serve *serve, struct waiter *waiter)
 	}
 	if (is_killed(waiter) || serve->draining)
 		serve_return_unanswered(serve, waiter);
-	else if (serve_call_is_paused(serve, call))
+	else if (serve_call_is_paused(serve, call) || call_awaits_sync(serve->of.server, call))
 		serve_pause(serve, waiter);
 	else
 		start(serve, waiter);

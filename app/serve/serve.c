@@ -220,8 +220,8 @@ serve_next_at(const struct serve *serve)
 	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||
 	    atomic_load_explicit(&server_group(server)->shutting_down, memory_order_relaxed))
 		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
-	if (serve->paused_at != PAUSE_NONE && !queue_is_empty(serve, QUEUE_PAUSE))
-		at = sooner(at, serve_pause_ends_at(serve));
+	if (!queue_is_empty(serve, QUEUE_PAUSE))
+		at = sooner(at, serve_pause_next_at(serve));
 	if (server_config(server)->client_output_soft != 0)
 		at = sooner(at, serve->limits_at_us);
 	if (serve->messages.holding != 0)

@@ -51,7 +51,7 @@ TAILQ_HEAD(client_list, client);
 /* What the waiters in a queue wait for. */
 enum queue {
 	QUEUE_BARRIER,
-	QUEUE_PAUSE,    /* the end of a pause, or of a MIGRATE of their keys */
+	QUEUE_PAUSE,    /* the end of a pause or of a MIGRATE of their keys, or their shard */
 	QUEUE_REPLICAS, /* WAIT */
 	QUEUE_OUTCOME,  /* of SAVE, SHUTDOWN or CONFIG SET */
 	QUEUE_SLOT,     /* they were blocked on keys, and need a busy slot to leave them */
@@ -108,6 +108,7 @@ struct serve {
 	bool some_left;             /* the client of a paused call may have left */
 	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */
 	uint64_t retry_at_us;       /* when to try those that wait for a MIGRATE; or UINT64_MAX */
+	uint64_t sync_state;        /* sync_wait_state() of those that wait for their shard; or 0 */
 	uint64_t limits_at_us;      /* when the soft limits are checked next */
 	enum pause_level paused_at; /* the strictest pause that stopped one of them */
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */

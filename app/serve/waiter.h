@@ -49,6 +49,7 @@ struct waiter {
 	uint32_t generation;   /* of the fences, when its reply was written (reply_fences.h F3) */
 	_Atomic bool left;     /* Q3; read by the lcore that has the call */
 	bool paused;           /* it waits for the end of a pause, not for a MIGRATE */
+	bool awaits_shard;     /* app/server/sync_wait.h */
 	bool blocked;          /* it counts in blocked_clients of INFO */
 	bool unanswered;       /* it came back because of Q3 */
 	bool bounced;          /* it came back without having run, and has to be parked */

@@ -361,6 +361,17 @@ redirect_check(struct server *server, const struct call *call, struct resp_write
 }
 
 bool
+redirect_is_certain(const struct server *server, const struct call *call)
+{
+	enum slot_state state = slot_word_state(call->conditions.word);
+	if (server->group->slots == NULL || call->key.at == NULL)
+		return false;
+	return state == SLOT_UNOWNED || state == SLOT_REMOTE ||
+	       (state == SLOT_IMPORTING && !asking(call)) ||
+	       check_state(server, call, call->conditions.mode) != REDIRECT_NONE;
+}
+
+bool
 redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w)
 {
 	struct conditions now = conditions_of_slot(server->group->slots, call->key.slot);

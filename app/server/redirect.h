@@ -29,6 +29,8 @@ enum redirect redirect_check(struct server *server, const struct call *call, str
  * Returns true if an error was written.
  */
 bool redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w);
+/* Returns whether a primary redirects the call, by call->conditions, whichever keys it has. */
+bool redirect_is_certain(const struct server *server, const struct call *call);
 
 /* Returns whether the slot is ours or our primary's, so that we serve its shard channels. */
 bool redirect_slot_is_here(const struct server *server, uint16_t slot);

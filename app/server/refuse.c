@@ -11,6 +11,7 @@
 #include "app/server/redirect.h"
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"
+#include "app/server/sync_wait.h"
 #include "app/server/transaction.h"
 #include "app/server/unsupported.h"
 #include "app/store/slot_table.h"
@@ -52,7 +53,8 @@ static const struct {
 	[REFUSAL_AOF_FAILED] = {"aof_failed", NULL},
 	[REFUSAL_NO_REPLICAS] = {"no_replicas", "NOREPLICAS Not enough good replicas to write."},
 	[REFUSAL_NO_SYNC_REPLICAS] = {"no_sync_replicas",
-		"NOSYNCREPLICAS Not enough synchronous replicas. The command was not executed."},
+		"CLUSTERDOWN NOSYNCREPLICAS Not enough synchronous replicas. The command was not "
+		"executed."},
 	[REFUSAL_MONITOR] = {"monitor", "ERR Replica can't interact with the keyspace"},
 	[REFUSAL_SUBSCRIBED] = {"subscribed", NULL},
 	[REFUSAL_REPLICA_LINK] = {"replica_link", NULL},
@@ -143,19 +145,6 @@ may_run_while_busy(const struct call *call, unsigned flags)
 	return !ends_scripts && (flags & COMMAND_ALLOW_BUSY) != 0;
 }
 
-/* A replica's reads are not refused, except in the slots that it is just taking over. */
-static bool
-lacks_sync_replicas(const struct call *call, unsigned flags)
-{
-	const struct conditions *c = &call->conditions;
-	unsigned refused = (c->closed & GROUP_NO_SYNC_WRITES ? COMMAND_WRITE : 0) |
-			   (c->closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
-	if ((flags & refused) == 0 || (call->session->flags & SESSION_PRIMARY))
-		return false;
-	return (c->mode & SLOT_MODE_REPLICA) == 0 ||
-	       (call->key.at != NULL && slot_word_state(c->word) == SLOT_LOCAL);
-}
-
 static enum refusal
 refusal_when_closed(const struct call *call, unsigned flags)
 {
@@ -167,7 +156,7 @@ refusal_when_closed(const struct call *call, unsigned flags)
 	if ((closed & GROUP_AOF_FAILED) &&
 	    ((flags & COMMAND_WRITE) || (call->command->traits & TRAIT_PROBES)))
 		return REFUSAL_AOF_FAILED;
-	if (lacks_sync_replicas(call, flags))
+	if (sync_stops(call, flags, closed))
 		return REFUSAL_NO_SYNC_REPLICAS;
 	if (closed < GROUP_BUSY || may_run_while_busy(call, flags))
 		return REFUSAL_NONE;
@@ -304,7 +293,8 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		refusal = refusal_of_role(server, call, flags, w);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
-	call->conditions.closed = atomic_load_explicit(&group->closed, memory_order_acquire);
+	call->conditions.closed = atomic_load_explicit(&group->closed, memory_order_acquire) &
+				  ~(uint32_t)call->passed;
 	if (__builtin_expect(call->conditions.closed != 0, false))
 		refusal = refusal_when_closed(call, flags);
 	if (refusal == REFUSAL_NONE)
@@ -486,7 +476,7 @@ refusal_of_script_write(struct server *server, const struct call *call)
 		return count(server, REFUSAL_SAVE_FAILED);
 	if (call->conditions.closed & GROUP_AOF_FAILED)
 		return count(server, REFUSAL_AOF_FAILED);
-	if (lacks_sync_replicas(call, COMMAND_WRITE))
+	if (sync_stops(call, COMMAND_WRITE, call->conditions.closed))
 		return count(server, REFUSAL_NO_SYNC_REPLICAS);
 	return lacks_replicas(server, call) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
 }

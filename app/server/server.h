@@ -84,13 +84,14 @@ struct call {
 	uint8_t locks; /* enum call_locks */
 	bool admitted; /* its command is known, its arity right, and its session may use it */
 	bool queues;   /* it is put into the session's transaction, not run */
-	uint8_t script_flags;          /* enum script_flag, if it runs a script */
-	bool refused_as_busy;          /* set by server_reply_busy() */
-	bool refused;                  /* set by call_execute(): it has not run */
-	bool grouped;                  /* it runs in a group that call_end_group() ends */
-	bool mid_transaction;          /* more of its transaction follows: nobody is served yet */
-	const struct command *command; /* NULL: unknown */
-	struct key key;                /* the first key; at NULL: the command has none */
+	uint8_t script_flags; /* enum script_flag, if it runs a script */
+	uint8_t passed;       /* the GROUP_NO_SYNC flags that call_awaits_sync() saw clear */
+	bool refused_as_busy; /* set by server_reply_busy() */
+	bool refused;         /* set by call_execute(): it has not run */
+	bool grouped;         /* it runs in a group that call_end_group() ends */
+	bool mid_transaction; /* more of its transaction follows: nobody is served yet */
+	const struct command *command;         /* NULL: unknown */
+	struct key key;                        /* the first key; at NULL: the command has none */
 	struct blocked_client *blocked_client; /* NULL: it may not wait */
 	/* With LOCKS_MORE_KEYS: the slots of the keys that follow the first one. */
 	uint16_t more_slots[KEY_GROUP_MAX - 1];
@@ -113,6 +114,11 @@ struct registry;
 struct script_cache;
 struct slot_table;
 struct tracking;
+
+struct sync_waits {                                       /* sync_wait.h */
+	_Atomic uint64_t writes_since_us, reads_since_us; /* W2; 0: no call has waited */
+	_Atomic uint64_t script_until_us;                 /* W3 */
+};
 
 struct server_group {
 	unsigned count;
@@ -151,15 +157,17 @@ struct server_group {
 	_Atomic uint32_t transfers_ended; /* counts those that have ended, and wraps */
 	_Atomic uint32_t paused_members;  /* a bit for each that has calls which a pause stopped */
 	const struct held_slots *held_slots; /* held_slots.h; NULL: none */
+	struct sync_waits sync_waits;
 };
 
 #define GROUP_HOLDS_SLOTS (UINT32_C(1) << 31) /* in transfers, while held_slots is not NULL */
 
-/* The GROUP_NO_SYNC flags are set while sync-replication refuses writes, or reads. */
+/* The GROUP_NO_SYNC flags are set while sync-replication stops writes, or reads. */
 enum {
 	GROUP_LOADING = 1,
 	GROUP_NO_SYNC_WRITES = 2,
 	GROUP_NO_SYNC_READS = 4,
+	GROUP_NO_SYNC = GROUP_NO_SYNC_WRITES | GROUP_NO_SYNC_READS,
 	GROUP_AOF_FAILED = 8,
 	GROUP_BUSY = 16,
 };

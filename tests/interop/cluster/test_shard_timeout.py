@@ -79,10 +79,13 @@ def resets(lab, who):
 
 def serves(lab, who):
     """With sync-replication, a successor takes writes only when it has a replica again."""
+    state = fields(lab.ask(who, "INFO", "replication"))
+    if "sync_refusal" in state:
+        return state["role"] == "master" and state["sync_refusal"] != "none"
     try:
         return lab.ask(who, "SET", f"{TAG}new", 1)
-    except Refusal as refusal:
-        return refusal.kind == "NOSYNCREPLICAS" and lab.ask(who, "ROLE")[0] == b"master"
+    except Refusal:
+        return False
 
 
 def lose_host(lab, fault, old, new):

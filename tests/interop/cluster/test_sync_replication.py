@@ -36,12 +36,18 @@ def ask(lab, who, *words):
                       tolerate=(Refusal,))[0]
 
 
-def is_refused(lab, who, *words):
-    try:
-        lab.ask(who, *words)
-    except Refusal as refusal:
-        return str(refusal).startswith("NOSYNCREPLICAS")
-    return False
+def is_held(lab, who, *words):
+    """Returns whether a command waits for the shard. It is then withdrawn."""
+    def blocked():
+        return fields(lab.ask(who, "INFO", "clients"))["blocked_clients"] != "0"
+
+    with Connection(lab.address(who), WAIT_S) as client:
+        client.send(words)
+        wait_until(lambda: select.select([client.socket], [], [], 0)[0] or blocked(),
+                   f"{words} is answered or waits", WAIT_S)
+        held = blocked()
+    wait_until(lambda: not blocked(), "the reset ends the wait", WAIT_S)
+    return held
 
 
 def form(lab, ranges):
@@ -91,12 +97,14 @@ def shard(members, own_options=lambda who: MODE):
 
 def test_acknowledged_writes_survive_each_kind_of_failover():
     with shard(3) as lab:
-        check(is_refused(lab, 1, "INCR", "n"), "a write needs a replica")
+        check(is_held(lab, 1, "INCR", "n"), "a write needs a replica")
         check(lab.ask(1, "GET", "n") is None, "a read does not")
         becomes(lab, 1, sync_refusal="empty_set")
-        attach(lab, 1, 2, 3)
+        with Connection(lab.address(1), WAIT_S) as client:
+            client.send(("INCR", "n"))
+            attach(lab, 1, 2, 3)
+            check(client.receive() == 1, "the write runs when it can, and the withdrawn one never")
         leads(lab, 1, 2, 3)
-        check(ask(lab, 1, "INCR", "n") == 1, "the refused write did not run")
 
         lab.kill(3)
         check(ask(lab, 1, "INCR", "n") == 2, "one dead replica stops nothing")
@@ -142,7 +150,7 @@ def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
             lab.kill(who)
         lab.start(1, 2)
         becomes(lab, 1, sync_whole="0", sync_refusal="not_whole")
-        wait_until(lambda: is_refused(lab, 1, "GET", "n"), "the old file is not served", WAIT_S)
+        wait_until(lambda: is_held(lab, 1, "GET", "n"), "the old file is not served", WAIT_S)
         wait_until(lambda: state(lab, 1)["sync_psync_refused_not_whole"] != "0",
                    "the replica is not given the old file", WAIT_S)
         lab.ask(1, "CLUSTER", "FAILOVER", "TAKEOVER")
@@ -231,14 +239,14 @@ def test_writes_need_min_sync_replicas_and_no_outsider():
         form(lab, {1: (0, SLOTS - 1)})
         attach(lab, 1, 2)
         becomes(lab, 1, sync_set_size="1", sync_refusal="too_few_replicas")
-        check(is_refused(lab, 1, "INCR", "n"), "one replica is too few")
+        check(is_held(lab, 1, "INCR", "n"), "one replica is too few")
         attach(lab, 1, 3)
         becomes(lab, 1, sync_set_size="2", sync_refusal="none")
         check(ask(lab, 1, "INCR", "n") == 1, "two are enough")
 
         attach(lab, 1, "r1")
         becomes(lab, 1, sync_refusal="outsider")
-        check(is_refused(lab, 1, "INCR", "n"), "a stock replica could take over without consent")
+        check(is_held(lab, 1, "INCR", "n"), "a stock replica could take over without consent")
         lab.ask("r1", "CONFIG", "SET", "cluster-replica-no-failover", "yes")
         check(ask(lab, 1, "INCR", "n") == 2, "it is welcome if it never stands")
         with Connection(lab.address("r1")) as reader:

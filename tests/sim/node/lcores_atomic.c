@@ -126,6 +126,9 @@ a_unit_is_admitted_once(struct host *host)
 	send_text(&c, "CONFIG SET min-replicas-to-write 1 maxmemory 1gb save \"3600 1000000\"\r\n");
 	expect_reply(&c, "OK");
 	pass(3 * CLOSE_US);
+	caller_say(&c,
+		   "CONFIG SET cluster-node-timeout 10"); /* so long a unit waits for its shard */
+	expect_reply(&c, "OK");
 	freeze(host, 0, true); /* the control lcore would restore the slot table */
 	publish(host, &healthy, &healthy);
 	for (size_t u = 0; u < sizeof(units) / sizeof(units[0]); u++)

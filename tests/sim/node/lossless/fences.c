@@ -175,8 +175,9 @@ check_write_without_commit(struct trial *t)
 	if (strcmp(answer.text, "PONG") != 0)
 		violate("PING waits for the commit of another client's write");
 	sleep_fully(t->shard->lease_us);
-	caller_ask(&t->observer, &answer, "GET k");
-	if (strncmp(answer.text, "NOSYNCREPLICAS ", 15) != 0)
+	caller_say(&t->observer, "GET k");
+	caller_hear_within(&t->observer, &answer, 2 * t->shard->timeout_us);
+	if (strncmp(answer.text, "CLUSTERDOWN NOSYNCREPLICAS ", 27) != 0)
 		violate("after the lease, a read is answered with '%s'", answer.text);
 	caller_hear_within(&t->writer, &answer, t->shard->timeout_us);
 	if (answer.kind != ANSWER_NONE)

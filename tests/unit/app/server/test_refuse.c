@@ -143,10 +143,12 @@ START_TEST(the_state_of_the_node_refuses_commands)
 	group.closed = GROUP_BUSY;
 	expect("GET k", REFUSAL_BUSY, "busy", "-BUSY");
 	group.closed = GROUP_NO_SYNC_WRITES;
-	expect("SET k v", REFUSAL_NO_SYNC_REPLICAS, "no_sync_replicas", "-NOSYNCREPLICAS");
+	expect("SET k v", REFUSAL_NO_SYNC_REPLICAS, "no_sync_replicas",
+	       "-CLUSTERDOWN NOSYNCREPLICAS");
 	expect("GET k", REFUSAL_NONE, "none", "");
 	group.closed |= GROUP_NO_SYNC_READS;
-	expect("GET k", REFUSAL_NO_SYNC_REPLICAS, "no_sync_replicas", "-NOSYNCREPLICAS");
+	expect("GET k", REFUSAL_NO_SYNC_REPLICAS, "no_sync_replicas",
+	       "-CLUSTERDOWN NOSYNCREPLICAS");
 	expect("PING", REFUSAL_NONE, "none", "");
 	group.closed = 0;
 	session_fixture_close(&t);
