@@ -42,6 +42,7 @@ INCLUDES = {
     "proto/resp/": BASE,
     "proto/bus/": BASE,
     "proto/rdb/": BASE,
+    "proto/tls/": BASE,
     "proto/aof/": BASE + ("proto/resp/",),
     "cluster/": PROTO,
     "app/store/": PROTO + ("cluster/",),
@@ -136,6 +137,7 @@ STATICS = {
     "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
     "app/env/thread.c": "cores",  # the affinity that the process had before EAL changed it
     "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
+    "app/tls/cipher.c": "manager once",  # intel-ipsec-mb's table of functions for this processor
     "app/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
     "app/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions
     "app/server/execute.c": "bin",  # written by each thread, read by nobody
@@ -175,6 +177,7 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "refusal": ("app/server/refusal.h", "REFUSAL_", None),
     "redirect": ("app/server/refusal.h", "REDIRECT_", None),
     "client_end": ("app/client/client.h", "CLIENT_END_", "client_end_{}"),
+    "record_status": ("proto/tls/record.h", "RECORD_", None),
     "tls_failure": ("app/tls/session.h", "TLS_FAILED_", "tls_failed_{}"),
     "replica_cut": ("app/repl/primary/replicas.h", "CUT_", "replica_cut_{}"),
     "rdb_keys_refusal": ("app/persist/rdb_keys.h", "RDB_KEYS_", None),

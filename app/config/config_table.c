@@ -162,6 +162,8 @@ const struct directive config_table[] = {
 		  READ(tls.session_cache_size)),
 	DIRECTIVE("tls-session-cache-timeout", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "300"),
 		  READ(tls.session_cache_timeout_s)),
+	DIRECTIVE("tls-records", FLAGS(RELOADS_TLS), WORD("auto, evp, openssl", "auto"),
+		  READ(tls.records)),
 	DIRECTIVE("tls-auth-clients-user", WORD("CN, URI, off", "off"),
 		  READ(tls.auth_clients_user)),
 	DIRECTIVE("tls-auto-reload-interval", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "0"),

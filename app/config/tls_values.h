@@ -21,6 +21,7 @@ struct tls_values {
 	char protocols[TLS_TEXT_MAX];
 	char ciphers[TLS_CIPHERS_MAX];   /* up to TLS 1.2 */
 	char ciphersuites[TLS_TEXT_MAX]; /* TLS 1.3 */
+	char records[sizeof("openssl")]; /* or "auto", or "evp" */
 	bool prefer_server_ciphers;
 	bool session_caching;
 	uint32_t session_cache_size, session_cache_timeout_s;

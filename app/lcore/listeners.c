@@ -257,6 +257,8 @@ listeners_info(const struct listeners *listeners, struct text *t)
 			tls_add_figures(listeners->tls[i], &sum);
 	text_add(t, "tls_connections:%lu\r\ntls_handshakes:%lu\r\ntls_handshakes_resumed:%lu\r\n",
 		 sum.connections, sum.handshakes, sum.resumed);
+	text_add(t, "tls_handshakes_ipsec_mb:%lu\r\ntls_handshakes_evp:%lu\r\n",
+		 sum.taken_over[CIPHER_IPSEC_MB], sum.taken_over[CIPHER_EVP]);
 	text_add(t, "tls_waiting:%lu\r\ntls_heap_allocations:%lu\r\n", sum.waiting,
 		 sum.heap_allocations);
 	for (unsigned i = TLS_NO_FAILURE + 1; i < TLS_FAILURE_COUNT; i++)

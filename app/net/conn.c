@@ -171,6 +171,23 @@ conn_receive(struct conn *conn, struct span bytes)
 	return true;
 }
 
+bool
+conn_move_first(struct conn *from, struct conn *to, struct span part)
+{
+	struct rte_mbuf *m = from->rx_first;
+	if (chunk_of(m)->kind != CHUNK_BYTES)
+		return false;
+	from->rx_bytes -= m->data_len;
+	from->rx_first = chunk_of(m)->next;
+	if (from->rx_first == NULL)
+		from->rx_last = NULL;
+	stack_conn_dirty(from);
+	m->data_off = (uint16_t)(part.at - (const uint8_t *)m->buf_addr);
+	m->pkt_len = m->data_len = (uint16_t)part.len;
+	rx_append(to, m);
+	return true;
+}
+
 /* Joins m with the next mbuf of the list, if that has the bytes behind it. */
 static void
 ooo_join_next(struct conn *conn, struct rte_mbuf *m)

@@ -12,6 +12,7 @@
 #include "app/net/stack_internal.h"
 #include "app/store/allocator.h"
 #include "proto/base/assert.h"
+#include "proto/base/prefetch.h"
 
 /* Bytes that a layer keeps ready for TCP. It limits the work for one connection in a turn. */
 #define AHEAD_MAX (64u * 1024)
@@ -175,13 +176,33 @@ layer_deliver(struct layer *layer, struct span bytes)
 	return conn_receive(layer->upper, bytes);
 }
 
+bool
+layer_pass(struct layer *layer, struct span bytes)
+{
+	struct conn *lower = layer->lower;
+	if (layer->has_user && conn_move_first(lower, layer->upper, bytes)) {
+		layer_raise(layer, CONN_READABLE);
+		layer_remind(layer); /* Y3 */
+		return true;
+	}
+	bool delivered = layer_deliver(layer, bytes);
+	conn_consume(lower, (uint32_t)conn_peek(lower).len);
+	return delivered;
+}
+
+uint32_t
+layer_sendable(const struct layer *layer)
+{
+	uint32_t sendable = conn_sendable(layer->upper);
+	return sendable > layer->taken ? sendable - layer->taken : 0;
+}
+
 uint32_t
 layer_take(struct layer *layer, uint8_t *to, uint32_t room)
 {
-	uint32_t sendable = conn_sendable(layer->upper);
-	if (sendable <= layer->taken || room == 0)
+	uint32_t len = RTE_MIN(room, layer_sendable(layer));
+	if (len == 0)
 		return 0;
-	uint32_t len = RTE_MIN(room, sendable - layer->taken);
 	conn_copy_queued(layer->upper, layer->taken, len, to);
 	layer->taken += len;
 	if (layer->lower == NULL) {
@@ -273,6 +294,19 @@ bool
 layer_wants_bytes(const struct layer *layer)
 {
 	return conn_tcp_unsent(layer->lower) < AHEAD_MAX;
+}
+
+uint8_t *
+layer_room(struct layer *layer, uint32_t size)
+{
+	struct conn *lower = layer->lower;
+	uint8_t *at, *end;
+	if (conn_has_its_share(lower) || !conn_room(lower, 1, &at, &end))
+		return NULL;
+	if ((size_t)(end - at) >= size)
+		return at;
+	conn_commit(lower, at);
+	return NULL;
 }
 
 /* Bytes of the lower send queue that have no place in mbufs. */
@@ -370,10 +404,36 @@ layers_init(struct layers *layers)
 	STAILQ_INIT(&layers->dirty);
 }
 
+/* With many connections, nothing that a layer points at is in the cache when its segment arrives.
+ * stack_input() has fetched the layer itself. */
+static void
+prefetch_ready(const struct stack *stack)
+{
+	const struct conn *lower;
+	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
+		const struct layer *layer = lower->head.user;
+		const struct upper *upper = (const struct upper *)layer->upper;
+		prefetch_to_read(upper, &upper->conn.tcp);
+		prefetch_to_read(&upper->conn.tcp.snd_mss, &upper->conn.tcp.snd_mss + 1);
+		prefetch_to_read(&upper->layer, &upper->layer + 1);
+		layer->provider->prefetch(layer);
+	}
+	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
+		const struct conn *upper = ((const struct layer *)lower->head.user)->upper;
+		const char *user = upper->head.user;
+		if (upper->tx_first != NULL)
+			prefetch_to_read(upper->tx_first, chunk_of(upper->tx_first) + 1);
+		if (user != NULL)
+			prefetch_to_read(user,
+					 (const void *)((uintptr_t)user + stack->config.user_size));
+	}
+}
+
 void
 layers_receive(struct stack *stack)
 {
 	struct conn *lower;
+	prefetch_ready(stack);
 	while ((lower = TAILQ_FIRST(&stack->layers.ready)) != NULL) {
 		struct layer *layer = lower->head.user;
 		uint8_t events = lower->head.events;

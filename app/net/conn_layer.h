@@ -42,6 +42,8 @@ struct layer_provider {
 	 * name that we connect to, and is NULL for an accepted connection. Only TLS has this. */
 	struct layer *(*secure)(struct layer_provider *provider, struct conn *lower,
 				const struct span *host);
+	/* Prefetches what the next receive() and send() need. Only TLS has this. */
+	void (*prefetch)(const struct layer *layer);
 	/* Handles events of the lower connection. It must consume what it has used. */
 	void (*receive)(struct layer *layer, uint8_t events);
 	/* The user has queued or consumed bytes or has closed, or the lower connection has room. */
@@ -101,6 +103,11 @@ void layer_remind(struct layer *layer);
 
 /* Copies bytes to the user. Returns false without memory; some of them may have been delivered. */
 bool layer_deliver(struct layer *layer, struct span bytes);
+/* Delivers bytes that lie inside conn_peek() of the lower connection, and consumes all of that. The
+ * mbuf moves to the user if it can. Returns false without memory. */
+bool layer_pass(struct layer *layer, struct span bytes);
+/* Returns how many bytes layer_take() has to give. */
+uint32_t layer_sendable(const struct layer *layer);
 /* Copies the next bytes that may leave, and returns their number. Only send() may call it. */
 uint32_t layer_take(struct layer *layer, uint8_t *to, uint32_t room);
 /* Returns whether the user has closed, and everything has been taken. */
@@ -111,6 +118,9 @@ void layer_set_in_flight(struct layer *layer, uint32_t bytes);
 
 /* Returns whether the lower connection needs more bytes to keep sending. */
 bool layer_wants_bytes(const struct layer *layer);
+/* Returns room for size bytes in an mbuf of the lower connection; conn_commit() must follow. NULL:
+ * they do not fit one, and need layer_write(). */
+uint8_t *layer_room(struct layer *layer, uint32_t size);
 /* Copies bytes to the lower connection. Returns false without memory; the layer must then end. */
 bool layer_write(struct layer *layer, struct span bytes);
 

@@ -19,6 +19,10 @@ void layers_send(struct stack *stack, uint16_t flags);
 /* Polls the providers that a helper thread has rung, and handles pending events. */
 void layers_tick(struct stack *stack);
 
+/* conn.c: moves the first received mbuf to another connection, trimmed to a part of its bytes.
+ * Returns false, and changes nothing, if that mbuf is of no pool. */
+bool conn_move_first(struct conn *from, struct conn *to, struct span part);
+
 /* These do the work of the conn_ functions of the same names for an upper connection. */
 void upper_close(struct conn *upper);
 void upper_abort(struct conn *upper);

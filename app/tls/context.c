@@ -11,6 +11,8 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
+#include "app/tls/own_records.h"
+
 #define NO_PROTOCOL       (SSL_OP_NO_TLSv1 | SSL_OP_NO_TLSv1_1 | SSL_OP_NO_TLSv1_2 | SSL_OP_NO_TLSv1_3)
 #define DEFAULT_PROTOCOLS "TLSv1.2 TLSv1.3"
 
@@ -140,6 +142,7 @@ configure(const struct loader *l, SSL_CTX *ctx, const struct tls_identity *ident
 	SSL_CTX_set_options(ctx, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
 					 SSL_OP_DONT_INSERT_EMPTY_FRAGMENTS);
 	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS); /* see memory.h */
+	own_records_configure(ctx, l->source->tls->records);
 	return allow_protocols(l, ctx) && allow_ciphers(l, ctx) && use_identity(l, ctx, identity) &&
 	       trust_authorities(l, ctx);
 }

@@ -60,6 +60,13 @@ records_next(struct records *records, struct allocator *a, struct span *input, s
 	return RECORDS_WHOLE;
 }
 
+bool
+records_is_next(const struct records *records, struct span input)
+{
+	return records->len == 0 && input.len >= RECORD_HEADER_SIZE &&
+	       input.len == size_of(input.at);
+}
+
 void
 records_free(struct records *records, struct allocator *a)
 {

@@ -2,17 +2,16 @@
  *
  * OpenSSL would keep a buffer from libc's heap for each connection that has a part of a record. So
  * it gets only whole records, and the parts wait here, in memory of the lcore. Only a record's
- * length is read; OpenSSL checks everything else.
+ * length is read; OpenSSL or proto/tls checks everything else.
  */
 #pragma once
 #include <stdint.h>
 
-#include "proto/base/span.h"
+#include "proto/tls/record.h"
 
 struct allocator;
 
-#define RECORD_HEADER_SIZE 5u
-#define RECORD_LENGTH_MAX  (16384u + 2048u) /* RFC 5246 6.2.3 */
+#define RECORD_LENGTH_MAX (16384u + 2048u) /* RFC 5246 6.2.3 */
 
 struct records {         /* a zeroed struct is at the start of a stream */
 	uint8_t *buffer; /* the record that arrives in parts; NULL until its header is complete */
@@ -27,4 +26,6 @@ enum records_result { RECORDS_WHOLE, RECORDS_MORE, RECORDS_NO_MEMORY };
  * the header. With RECORDS_MORE all input has been taken. */
 enum records_result records_next(struct records *records, struct allocator *a, struct span *input,
 				 struct span *record);
+/* Returns whether input is exactly the next record, which then needs no records_next(). */
+bool records_is_next(const struct records *records, struct span input);
 void records_free(struct records *records, struct allocator *a);

@@ -99,6 +99,7 @@ tls_session_open(struct tls_session *session, struct tls_context *context, enum 
 		return false;
 	}
 	SSL_set_bio(session->ssl, bio, bio);
+	own_records_begin(&session->own, session->ssl);
 	if (host[0] != '\0' && !address_parse(span_of(host), &address) &&
 	    SSL_set_tlsext_host_name(session->ssl, host) != 1)
 		ERR_clear_error(); /* the name is too long for SNI; most servers need none */
@@ -109,25 +110,23 @@ void
 tls_session_close(struct tls_session *session)
 {
 	SSL_free(session->ssl);
+	own_records_free(&session->own);
+	X509_free(session->peer);
 	GENERAL_NAMES_free(session->alt_names);
 	session->ssl = NULL;
+	session->peer = NULL;
 	session->alt_names = NULL;
 }
 
 /* ---- the peer's names ---- */
 
 /* A resumed session has the certificate and the result of its first handshake. */
-static const X509 *
-verified_peer(const struct tls_session *session)
+static void
+keep_peer(struct tls_session *session)
 {
 	bool verified = SSL_get_verify_result(session->ssl) == X509_V_OK;
-	return verified ? SSL_get0_peer_certificate(session->ssl) : NULL;
-}
-
-static void
-decode_alt_names(struct tls_session *session)
-{
-	const X509 *peer = verified_peer(session);
+	X509 *peer = verified ? SSL_get1_peer_certificate(session->ssl) : NULL;
+	session->peer = peer;
 	if (peer != NULL && SSL_is_server(session->ssl))
 		session->alt_names = X509_get_ext_d2i(peer, NID_subject_alt_name, NULL, NULL);
 }
@@ -142,7 +141,7 @@ bytes_of(const ASN1_STRING *string)
 bool
 tls_session_common_name(const struct tls_session *session, struct span *name)
 {
-	const X509 *peer = verified_peer(session);
+	const X509 *peer = session->peer;
 	const X509_NAME *subject = peer != NULL ? X509_get_subject_name(peer) : NULL;
 	int at = subject != NULL ? X509_NAME_get_index_by_NID(subject, NID_commonName, -1) : -1;
 	if (at < 0)
@@ -245,7 +244,24 @@ tls_session_explain(const struct tls_session *session, char *text, size_t size)
 		 detail != NULL ? detail : "");
 }
 
-/* ---- bytes ---- */
+/* ---- the handshake ---- */
+
+static void
+end_handshake(struct tls_session *session)
+{
+	keep_peer(session);
+	session->resumed = SSL_session_reused(session->ssl) == 1;
+	if (own_records_complete(&session->own, session->ssl)) {
+		/* Otherwise OpenSSL would take the session out of its cache. */
+		SSL_set_shutdown(session->ssl, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);
+		SSL_free(session->ssl);
+		session->ssl = NULL;
+	} else {
+		SSL_free_buffers(session->ssl);
+		SSL_set_read_ahead(session->ssl, 1); /* one read for each record instead of two */
+	}
+	ERR_clear_error(); /* a certificate's check may have left some */
+}
 
 enum tls_status
 tls_session_handshake(struct tls_session *session)
@@ -255,20 +271,12 @@ tls_session_handshake(struct tls_session *session)
 		session->failure = TLS_FAILED_CLOSED;
 		return TLS_BROKEN;
 	}
-	if (status == TLS_DONE) {
-		decode_alt_names(session);
-		ERR_clear_error(); /* a certificate's check may have left some */
-		SSL_free_buffers(session->ssl);
-		SSL_set_read_ahead(session->ssl, 1); /* one read for each record instead of two */
-	}
+	if (status == TLS_DONE)
+		end_handshake(session);
 	return status;
 }
 
-bool
-tls_session_was_resumed(const struct tls_session *session)
-{
-	return SSL_session_reused(session->ssl) == 1;
-}
+/* ---- OpenSSL's records ---- */
 
 enum tls_status
 tls_session_read(struct tls_session *session, uint8_t *to, size_t room, size_t *len)
@@ -283,9 +291,78 @@ tls_session_write(struct tls_session *session, struct span bytes)
 	return status_of(session, SSL_write_ex(session->ssl, bytes.at, bytes.len, &len), false);
 }
 
+/* ---- the node's own records ---- */
+
+/* These are OpenSSL's codes for the same failures, so that the log does not depend on who does the
+ * records. */
+static const int reasons[] = {
+	[RECORD_PEER_ALERT] = SSL_AD_REASON_OFFSET,
+	[RECORD_BAD_MAC] = SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC,
+	[RECORD_OVERFLOW] = SSL_R_ENCRYPTED_LENGTH_TOO_LONG,
+	[RECORD_BAD_TYPE] = SSL_R_BAD_RECORD_TYPE,
+	[RECORD_EMPTY] = SSL_R_BAD_LENGTH,
+	[RECORD_INTERLEAVED] = SSL_R_MIXED_HANDSHAKE_AND_NON_HANDSHAKE_DATA,
+	[RECORD_BAD_MESSAGE] = SSL_R_UNEXPECTED_MESSAGE,
+	[RECORD_BAD_LENGTH] = SSL_R_LENGTH_MISMATCH,
+	[RECORD_BAD_UPDATE] = SSL_R_BAD_KEY_UPDATE,
+	[RECORD_UPDATE_INSIDE] = SSL_R_NOT_ON_RECORD_BOUNDARY,
+	[RECORD_CIPHER_FAILED] = ERR_R_MALLOC_FAILURE,
+};
+
+static void
+send_alert(struct tls_session *session, enum record_status status)
+{
+	uint8_t record[RECORD_ALERT_SIZE];
+	if (record_seal_alert(&session->own.records, status, record))
+		session->write(session, (struct span){record, sizeof(record)});
+}
+
+static enum tls_status
+break_off(struct tls_session *session, enum record_status status)
+{
+	int alert = status == RECORD_PEER_ALERT ? session->own.records.peer_alert : 0;
+	session->error = ERR_PACK(ERR_LIB_SSL, 0, reasons[status] + alert);
+	session->failure = failure_of(session->error, false);
+	send_alert(session, status);
+	return TLS_BROKEN;
+}
+
+enum tls_status
+tls_session_unseal(struct tls_session *session, uint8_t *record, size_t size, struct span *data)
+{
+	enum record_status status = record_open(&session->own.records, record, size, data);
+	if (status == RECORD_DATA)
+		return TLS_DONE;
+	if (status == RECORD_NO_DATA)
+		return TLS_NEEDS_INPUT;
+	return status == RECORD_PEER_DONE ? TLS_PEER_DONE : break_off(session, status);
+}
+
+enum tls_status
+tls_session_renew_key(struct tls_session *session)
+{
+	uint8_t record[RECORD_UPDATE_SIZE];
+	if (!record_update_is_due(&session->own.records))
+		return TLS_DONE;
+	if (!record_seal_update(&session->own.records, record))
+		return break_off(session, RECORD_CIPHER_FAILED);
+	size_t taken = session->write(session, (struct span){record, sizeof(record)});
+	return taken == sizeof(record) ? TLS_DONE : TLS_NEEDS_ROOM;
+}
+
+enum tls_status
+tls_session_seal(struct tls_session *session, uint8_t *record, size_t len)
+{
+	return record_seal(&session->own.records, record, len)
+		       ? TLS_DONE
+		       : break_off(session, RECORD_CIPHER_FAILED);
+}
+
 void
 tls_session_shut_down(struct tls_session *session)
 {
-	if (SSL_shutdown(session->ssl) < 0)
+	if (tls_session_has_own_records(session))
+		send_alert(session, RECORD_PEER_DONE);
+	else if (SSL_shutdown(session->ssl) < 0)
 		ERR_clear_error();
 }

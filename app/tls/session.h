@@ -1,16 +1,20 @@
-/* app/tls/session.h - OpenSSL's side of one connection, without any I/O.
+/* app/tls/session.h - the cryptographic state of one connection, without any I/O.
  *
  *     session->input --> tls_session_handshake(), tls_session_read() --> plain text
  *     plain text     --> tls_session_write()                         --> session->write()
  *
  * Any of these may call write(), for handshake messages or an alert. One thread at a time may use a
  * session, which must not move while it is open.
+ *
+ * OpenSSL does the handshake. If the node then takes over the records (own_records.h), OpenSSL's
+ * state is freed, and tls_session_unseal() and tls_session_seal() replace reading and writing.
  */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
 
 #include "app/tls/context.h"
+#include "app/tls/own_records.h"
 #include "proto/base/span.h"
 
 /* Why a connection has failed. INFO counts all but the first, as tls_failed_NAME. */
@@ -36,11 +40,14 @@ enum tls_status {
 };
 
 struct tls_session {
-	struct ssl_st *ssl; /* NULL: not open */
-	struct span input;  /* bytes from the peer; the calls advance it */
+	struct ssl_st *ssl; /* NULL: not open, or the node has taken over */
+	struct own_records own;
+	struct span input; /* bytes from the peer; the calls advance it */
 	/* Takes bytes for the peer, and returns how many it has taken. */
 	size_t (*write)(struct tls_session *session, struct span bytes);
+	struct x509_st *peer;                    /* its certificate, if that is verified */
 	struct stack_st_GENERAL_NAME *alt_names; /* of a verified client, decoded; NULL: none */
+	bool resumed;
 	enum tls_failure failure;
 	unsigned long error; /* OpenSSL's code for the failure; 0: none */
 };
@@ -48,12 +55,23 @@ struct tls_session {
 /* Returns false without memory. host is sent as SNI, unless it is empty or an address. */
 bool tls_session_open(struct tls_session *session, struct tls_context *context, enum tls_role role,
 		      const char *host);
-/* Frees OpenSSL's state, if there is any. It sends nothing. */
+/* Frees OpenSSL's state and the keys, if there are any. It sends nothing. */
 void tls_session_close(struct tls_session *session);
+
+static inline bool
+tls_session_has_own_records(const struct tls_session *session)
+{
+	return session->ssl == NULL && session->own.records.read != NULL;
+}
+
+static inline bool
+tls_session_is_open(const struct tls_session *session)
+{
+	return session->ssl != NULL || tls_session_has_own_records(session);
+}
 
 /* Continues the handshake. After TLS_DONE, what remains of the input begins with a record. */
 enum tls_status tls_session_handshake(struct tls_session *session);
-bool tls_session_was_resumed(const struct tls_session *session);
 /* These find names in the peer's certificate, if the finished handshake has verified one. They
  * allocate nothing, and a name is valid until tls_session_close(). *cursor begins at 0. */
 bool tls_session_common_name(const struct tls_session *session, struct span *name);
@@ -62,6 +80,13 @@ bool tls_session_next_uri(const struct tls_session *session, unsigned *cursor, s
 enum tls_status tls_session_read(struct tls_session *session, uint8_t *to, size_t room,
 				 size_t *len);
 enum tls_status tls_session_write(struct tls_session *session, struct span bytes);
+/* Decrypts one whole record in place. With TLS_DONE, *data lies inside it and is not empty. */
+enum tls_status tls_session_unseal(struct tls_session *session, uint8_t *record, size_t size,
+				   struct span *data);
+/* Sends a KeyUpdate if one is due. Call it before each tls_session_seal(). */
+enum tls_status tls_session_renew_key(struct tls_session *session);
+/* Encrypts in place, as record_seal() does. The caller sends the record only with TLS_DONE. */
+enum tls_status tls_session_seal(struct tls_session *session, uint8_t *record, size_t len);
 /* Sends close_notify. */
 void tls_session_shut_down(struct tls_session *session);
 

@@ -66,19 +66,34 @@ follow_status(struct tls_conn *c, enum tls_status status)
 	}
 }
 
+/* The record may be overwritten: it lies in a received mbuf or in a buffer of the connection. */
+static enum tls_status
+decrypt(struct tls_conn *c, struct span record, struct span *data)
+{
+	struct tls *tls = tls_of(c);
+	struct tls_session *session = &c->session;
+	enum tls_status status;
+	tls_spares_use(&tls->spares);
+	if (tls_session_has_own_records(session)) {
+		status = tls_session_unseal(session, (uint8_t *)(uintptr_t)record.at, record.len,
+					    data);
+	} else {
+		session->input = record;
+		data->at = tls->plain;
+		status = tls_session_read(session, tls->plain, LAYER_RECORD_MAX, &data->len);
+		session->input.len = 0;
+	}
+	tls_spares_use(NULL);
+	return status;
+}
+
 static void
 read_record(struct tls_conn *c, struct span record)
 {
-	struct tls *tls = tls_of(c);
 	uint32_t queued = conn_queued(c->layer.lower);
-	size_t len;
-	c->session.input = record;
-	tls_spares_use(&tls->spares);
-	enum tls_status status =
-		tls_session_read(&c->session, tls->plain, sizeof(tls->plain), &len);
-	tls_spares_use(NULL);
-	c->session.input.len = 0;
-	if (status == TLS_DONE && !layer_deliver(&c->layer, (struct span){tls->plain, len}))
+	struct span data;
+	enum tls_status status = decrypt(c, record, &data);
+	if (status == TLS_DONE && !layer_deliver(&c->layer, data))
 		status = TLS_NEEDS_ROOM;
 	follow_status(c, status);
 	if (status == TLS_NEEDS_INPUT && conn_queued(c->layer.lower) > queued &&
@@ -105,12 +120,30 @@ read_records(struct tls_conn *c, struct span input)
 	}
 }
 
+/* The record is all that the first mbuf has, as with most requests. The user gets that mbuf. */
+static void
+read_in_mbuf(struct tls_conn *c, struct span record)
+{
+	struct span data;
+	enum tls_status status = decrypt(c, record, &data);
+	if (status != TLS_DONE)
+		conn_consume(c->layer.lower, (uint32_t)record.len);
+	else if (!layer_pass(&c->layer, data))
+		status = TLS_NEEDS_ROOM;
+	follow_status(c, status);
+}
+
 static void
 read_lower(struct tls_conn *c)
 {
 	struct layer *layer = &c->layer;
 	struct span input;
 	while (!layer->ended && (input = conn_peek(layer->lower)).len > 0) {
+		if (tls_session_has_own_records(&c->session) && !c->peer_done &&
+		    records_is_next(&c->records, input)) {
+			read_in_mbuf(c, input);
+			continue;
+		}
 		read_records(c, input);
 		if (!layer->ended)
 			conn_consume(layer->lower, (uint32_t)input.len);
@@ -123,6 +156,35 @@ read_lower(struct tls_conn *c)
 		layer_end(layer, conn_head(layer->lower)->end);
 }
 
+/* A record that fits the outgoing mbuf is sealed there. */
+static enum tls_status
+write_own_record(struct tls_conn *c, uint32_t len)
+{
+	struct layer *layer = &c->layer;
+	enum tls_status status = tls_session_renew_key(&c->session);
+	if (status != TLS_DONE)
+		return status;
+	uint32_t size = len + RECORD_OVERHEAD;
+	uint8_t *room = layer_room(layer, size), *record = room != NULL ? room : tls_of(c)->plain;
+	layer_take(layer, record + RECORD_HEADER_SIZE, len);
+	status = tls_session_seal(&c->session, record, len);
+	if (room != NULL)
+		conn_commit(layer->lower, status == TLS_DONE ? room + size : room);
+	else if (status == TLS_DONE && !layer_write(layer, (struct span){record, size}))
+		status = TLS_NEEDS_ROOM;
+	return status;
+}
+
+static enum tls_status
+write_record(struct tls_conn *c, uint32_t len)
+{
+	uint8_t *plain = tls_of(c)->plain;
+	if (tls_session_has_own_records(&c->session))
+		return write_own_record(c, len);
+	layer_take(&c->layer, plain, len);
+	return tls_session_write(&c->session, (struct span){plain, len});
+}
+
 /* All replies of a turn share a record, as far as they fit. */
 static void
 write_records(struct tls_conn *c)
@@ -132,9 +194,8 @@ write_records(struct tls_conn *c)
 	enum tls_status status = TLS_DONE;
 	uint32_t len;
 	tls_spares_use(&tls->spares);
-	while (status == TLS_DONE && layer_wants_bytes(layer) &&
-	       (len = layer_take(layer, tls->plain, sizeof(tls->plain))) > 0)
-		status = tls_session_write(&c->session, (struct span){tls->plain, len});
+	while (status == TLS_DONE && (len = layer_sendable(layer)) > 0 && layer_wants_bytes(layer))
+		status = write_record(c, RTE_MIN(len, LAYER_RECORD_MAX));
 	bool ends = status == TLS_DONE && layer_is_drained(layer);
 	if (ends)
 		tls_session_shut_down(&c->session);
@@ -156,7 +217,7 @@ enqueue(struct tls_conn *c)
 	ASSERT(c->place == TLS_WITH_LCORE);
 	c->place = TLS_IN_QUEUE;
 	counter_add(&tls->counters.queued, 1);
-	if (c->session.ssl != NULL) /* T2 */
+	if (tls_session_is_open(&c->session)) /* T2 */
 		TAILQ_INSERT_HEAD(&tls->queue, c, link);
 	else
 		TAILQ_INSERT_TAIL(&tls->queue, c, link);
@@ -212,7 +273,7 @@ retire(struct tls_conn *c)
 	counter_add(&tls->counters.failed[c->session.failure], 1);
 	counter_add(&tls->counters.closed, c->state == TLS_OPEN);
 	records_free(&c->records, tls->of.allocator);
-	if (c->session.ssl != NULL)
+	if (tls_session_is_open(&c->session))
 		enqueue(c);
 	else
 		conn_free(c);
@@ -271,7 +332,9 @@ open_records(struct tls_conn *c)
 	c->state = TLS_OPEN;
 	c->session.write = write_to_lower;
 	counter_add(&tls->counters.opened, 1);
-	counter_add(&tls->counters.resumed, tls_session_was_resumed(&c->session));
+	counter_add(&tls->counters.resumed, c->session.resumed);
+	if (tls_session_has_own_records(&c->session))
+		counter_add(&tls->counters.taken_over[c->session.own.library], 1);
 	layer_set_deadline(&c->layer, UINT64_MAX);
 	layer_raise(&c->layer, c->role == TLS_CONNECTS ? CONN_CONNECTED : CONN_ACCEPTED);
 	layer_remind(&c->layer);
@@ -341,6 +404,16 @@ on_poll(struct layer_provider *provider)
 		else if (!c->layer.ended)
 			submit_step(c);
 	}
+}
+
+static void
+on_prefetch(const struct layer *layer)
+{
+	const struct tls_conn *c = (const struct tls_conn *)layer;
+	if (c->state != TLS_OPEN || !tls_session_has_own_records(&c->session))
+		return;
+	cipher_key_prefetch(c->session.own.records.read);
+	cipher_key_prefetch(c->session.own.records.write);
 }
 
 static void
@@ -421,6 +494,7 @@ tls_create(const struct tls_options *options)
 		return NULL;
 	tls->of = *options;
 	tls->provider = (struct layer_provider){.secure = on_secure,
+						.prefetch = on_prefetch,
 						.receive = on_receive,
 						.send = on_send,
 						.finish = on_finish,
@@ -480,6 +554,8 @@ tls_add_figures(const struct tls *tls, struct tls_figures *sum)
 	sum->handshakes += counter_read(&tls->counters.opened);
 	sum->resumed += counter_read(&tls->counters.resumed);
 	sum->heap_allocations += counter_read(&tls->spares.misses);
+	for (unsigned i = 0; i < CIPHER_LIBRARY_COUNT; i++)
+		sum->taken_over[i] += counter_read(&tls->counters.taken_over[i]);
 	for (unsigned i = 0; i < TLS_FAILURE_COUNT; i++)
 		sum->failed[i] += counter_read(&tls->counters.failed[i]);
 }

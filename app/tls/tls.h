@@ -12,6 +12,8 @@
  *     of its own.
  * T4  OpenSSL refuses each attempt to renegotiate with an alert, which no output limit counts. So a
  *     peer that causes one while the send queue is full is reset.
+ * T5  A byte is encrypted once, when it moves to the lower connection. Corked bytes wait before
+ *     that, and TCP retransmits the ciphertext. A record that cannot be queued ends the connection.
  */
 #pragma once
 #include <stdatomic.h>
@@ -41,6 +43,7 @@ struct tls_figures {
 	uint64_t connections; /* established, now */
 	uint64_t waiting;     /* for the worker, now */
 	uint64_t handshakes, resumed;
+	uint64_t taken_over[CIPHER_LIBRARY_COUNT]; /* handshakes that led to our own records */
 	uint64_t failed[TLS_FAILURE_COUNT];
 	uint64_t heap_allocations; /* for records: see memory.h */
 };

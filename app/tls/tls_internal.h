@@ -53,6 +53,7 @@ struct tls {
 	struct tls_spares spares;
 	struct {
 		_Atomic uint64_t opened, closed, queued, dequeued, resumed;
+		_Atomic uint64_t taken_over[CIPHER_LIBRARY_COUNT];
 		_Atomic uint64_t failed[TLS_FAILURE_COUNT];
 	} counters;
 	struct worker worker;
@@ -60,7 +61,7 @@ struct tls {
 		uint64_t second;
 		unsigned lines;
 	} log;
-	uint8_t plain[LAYER_RECORD_MAX];
+	uint8_t plain[LAYER_RECORD_MAX + RECORD_OVERHEAD];
 };
 
 static inline struct tls *

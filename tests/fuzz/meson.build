@@ -29,6 +29,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['short_script', 'script_dep', '200'],
   ['stack', 'net_dep', '50'],
   ['ipv6', 'net_dep', '100'],
+  ['tls_content', 'proto_dep', '500'],
   ['tls_records', 'tls_session_dep', '500'],
 ]
 

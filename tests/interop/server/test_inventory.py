@@ -29,6 +29,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "membership of the bus is no login": "cluster-secret-rights",
     "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
+    "TLS 1.3 records can be encrypted without libssl": "tls-records",
     "programs rely on EVALSHA after EVAL, as with Redis 7.0": "eval-cache-size",
     "the node's memory is fixed, and malloc() is not": "memory-overdraft",
     "replies may leave before the append-only file is written": "aof-write-before-reply",

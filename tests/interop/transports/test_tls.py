@@ -259,3 +259,29 @@ def test_replication_over_tls_in_both_directions():
         follow(ours, stock, KERNEL_IP, STOCK_TLS_PORT)
         check(stock.info("replication")["slave0"]["port"] == TLS_PORT, "it reports its TLS port")
         check(fields(node.cli("INFO", "server"))["tcp_port"] == str(PORT), "tcp_port")
+
+
+@pytest.mark.asan
+def test_tls_records_chooses_who_encrypts():
+    good = Certificates()
+    context, old = good.context(good), good.context(good)
+    old.maximum_version = ssl.TLSVersion.TLSv1_2
+    value = os.urandom(100_000)
+    with node_with(good) as node, contextlib.ExitStack() as stack:
+        clients = []
+
+        def connect(mode, tls):
+            """Returns how many handshakes have led to each cipher library."""
+            node.redis().config_set("tls-records", mode)
+            clients.append(stack.enter_context(Connection(ADDRESS, 20, tls=tls)))
+            for client in clients:
+                client.call("SET", mode, value)
+                check(client.call("GET", mode) == value, f"a value after the change to {mode}")
+            info = node.dpdk()
+            return info["tls_handshakes_evp"], info["tls_handshakes_ipsec_mb"]
+
+        check(connect("openssl", context) == (0, 0), "OpenSSL keeps the records")
+        check(connect("auto", old) == (0, 0), "OpenSSL keeps TLS 1.2")
+        check(connect("evp", context) == (1, 0), "the node's records with EVP")
+        linked = "libIPSec_MB" in run("readelf", "-d", f"{BUILD}/app/pollis").stdout
+        check(connect("auto", context) == ((1, 1) if linked else (2, 0)), "the best library")

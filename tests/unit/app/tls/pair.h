@@ -24,9 +24,10 @@ struct host {
 	struct tls *tls;
 	struct allocator allocator;
 	struct address address;
-	struct conn *last; /* the last that was accepted or connected */
-	unsigned opened;   /* how many were */
-	uint8_t events;    /* all that its connections have had */
+	struct conn *last;                           /* the last that was accepted or connected */
+	unsigned opened;                             /* how many were */
+	uint8_t events;                              /* all that its connections have had */
+	bool (*loses)(const struct rte_mbuf *frame); /* of those that it sends; it may be NULL */
 };
 
 struct pair {
@@ -131,6 +132,8 @@ host_turn(struct host *host, struct host *other, uint64_t now_us)
 	do {
 		count = stack_output(host->stack, frames, BURST, now_us);
 		for (uint16_t i = 0; i < count; i++) {
+			if (host->loses != NULL && host->loses(frames[i]))
+				continue;
 			struct rte_mbuf *copy = rte_pktmbuf_copy(frames[i], pool, 0, UINT32_MAX);
 			if (copy != NULL)
 				stack_input(other->stack, &copy, 1, now_us);
@@ -190,7 +193,7 @@ connect_plain(struct pair *p)
 }
 
 /* Opens a pair with one connection, whose ends are client.last and server.last. */
-static void
+static inline void
 pair_connect(struct pair *p, const char *protocol, unsigned name_parts)
 {
 	pair_open(p, protocol, name_parts);

@@ -1,0 +1,3 @@
+proto_tls_sources = files(
+  'record.c',
+)
