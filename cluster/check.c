@@ -114,7 +114,7 @@ check_persist(const struct cluster *c)
 	ASSERT(c->durable.current_epoch <= c->live.current_epoch);
 	ASSERT(c->durable.last_vote_epoch <= c->live.last_vote_epoch);
 	ASSERT(c->live.last_vote_epoch <= c->live.current_epoch);
-	ASSERT(c->durable.promise <= c->live.promise);
+	ASSERT(c->durable.promise <= c->live.promise || !c->live.mark.exists);
 	ASSERT(c->live.promise <= c->live.current_epoch);
 	ASSERT(c->in_flight_number == 0 || c->in_flight_number == c->live_number);
 	ASSERT(c->durable_number <= c->live_number);

@@ -54,7 +54,8 @@ struct cluster_config {
 	uint32_t gossip_percent;     /* of the known nodes, in a heartbeat; 0: the default */
 	bool allow_replica_migration, require_full_coverage, replica_no_failover;
 	bool allow_reads_when_down;
-	bool sync_replication; /* see consent.h; it does not change while the node runs */
+	bool sync_replication; /* the wish (sync_switch.h); consent.on is the state */
+	bool sync_census;
 	bool restart_handover; /* see restart.h */
 	enum endpoint_type preferred_endpoint;
 	/* What we announce. With tls_bus, port is the TLS port for clients and pport the plain one.

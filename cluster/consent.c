@@ -1,8 +1,8 @@
 /* cluster/consent.c - asking for consent, and giving it. tests/model has the model of these rules.
  *
- * A replica cuts its link before it compares positions, because only then is its own position
- * final. If it turns out to be ahead, its promise has risen in vain, which is always safe: its
- * primary then takes a greater epoch (S6).
+ * A replica cuts its link before it compares positions, and a primary stops leading, because only
+ * then is its own position final. If it turns out to be ahead, its promise has risen in vain, which
+ * is always safe: the shard then takes a greater epoch (S6, S13).
  */
 #include "cluster/consent.h"
 
@@ -11,28 +11,11 @@
 #include "cluster/module.h"
 #include "cluster/slots.h"
 #include "cluster/view.h"
+#include "cluster/witness.h"
 #include "proto/base/bytes.h"
 
 #define LEASE_POLL_MS 5
-
-static bool
-is_on(const struct cluster *c)
-{
-	return c->config.sync_replication;
-}
-
-/* While our role changes, the report still describes the old one. */
-static bool
-is_whole(const struct cluster *c)
-{
-	return c->facts->sync.whole && persist_role_is_durable(c);
-}
-
-static bool
-is_ahead(struct sync_position a, struct sync_position b)
-{
-	return a.epoch != b.epoch ? a.epoch > b.epoch : a.offset > b.offset;
-}
+#define FAILURES_MAX  3 /* so often the time of an attempt doubles, for slow disks */
 
 static bool
 lease_is_over(const struct cluster *c)
@@ -59,23 +42,46 @@ give_up(struct cluster *c, uint64_t epoch)
 		election_give_up(c);
 }
 
-static bool
-tell(struct cluster *c, const struct node_id *to, enum module_type type, struct span payload,
-     struct effects *out)
+static void
+set_mark(struct cluster *c, const struct roster *roster)
 {
-	uint32_t node = view_find(c, to);
-	return node != NODE_NONE && emit_module(c, out, node, type, payload);
+	c->live.mark = *roster;
+	persist_want(c);
+}
+
+/* S11. The first roster of an epoch is saved together with that epoch, which spares a failover two
+ * saves. A file that vouches must have the record first. */
+static void
+set_mark_early(struct cluster *c, const struct roster *first)
+{
+	if (first->exists && !c->facts->sync.file_vouches)
+		set_mark(c, first);
 }
 
 /* ---- roles ---- */
 
-/* A primary without slots acknowledges writes too, such as the keys of a slot that it imports. */
+/* A primary without slots acknowledges writes too, such as the keys of a slot that it imports. A
+ * note of release a426d8bf comes without a mark. */
 void
 consent_on_restart(struct cluster *c)
 {
-	c->consent.lost_data = is_on(c) && node_is_primary(&c->nodes[0]) &&
-			       (node_votes(&c->nodes[0]) || restart_has_replica(c));
-	c->consent.starts_afresh = node_is_primary(&c->nodes[0]) && !c->consent.lost_data;
+	struct consent *s = &c->consent;
+	const struct node *me = &c->nodes[0];
+	if (s->note.exists && !c->live.mark.exists) {
+		c->live.mark = s->note.roster;
+		if (node_is_primary(me))
+			c->live.mark.primary = me->id;
+	}
+	s->on = c->config.sync_replication;
+	if (!s->on)
+		c->live.mark = (struct roster){0};
+	else
+		s->note.roster = c->live.mark;
+	c->durable.mark = c->live.mark;
+	consent_on_role(c);
+	s->lost_data = s->on && node_is_primary(me) && (node_votes(me) || restart_has_replica(c));
+	if (node_is_primary(me) && !s->lost_data)
+		consent_start_afresh(c);
 }
 
 void
@@ -84,41 +90,63 @@ consent_on_role(struct cluster *c)
 	struct consent *s = &c->consent;
 	s->attempt = (struct consent_attempt){0};
 	s->grant = (struct consent_grant){0};
-	s->lost_data = s->starts_afresh = false;
-	s->wanted_ms = s->outbid_ms = 0;
+	s->leads = s->lost_data = s->first.exists = false;
+	s->wanted_ms = s->forgot_ms = s->outbid_ms = s->granted_ms = 0;
+	s->failures = 0;
 	s->imported = (struct slot_bitmap){{0}};
+	recovery_on_role(c);
+}
+
+static void
+lead(struct cluster *c, const struct roster *first)
+{
+	consent_on_role(c);
+	c->consent.first = *first;
+	c->consent.leads = true;
+	c->restart.state = RESTART_DECIDED;
+	c->health_wanted = true;
 }
 
 void
 consent_start_afresh(struct cluster *c)
 {
-	consent_on_role(c);
-	c->consent.starts_afresh = true;
-}
-
-enum election_refusal
-consent_decide_standing(const struct cluster *c, bool manual)
-{
-	if (!is_on(c) || (manual && c->facts->sync.unguarded))
-		return ELECTION_ALLOWED;
-	if (!is_whole(c))
-		return ELECTION_NOT_WHOLE;
-	return c->facts->sync.may_stand ? ELECTION_ALLOWED : ELECTION_NOT_IN_SET;
+	lead(c, &(struct roster){.exists = true});
 }
 
 bool
 consent_is_member(const struct cluster *c)
 {
-	return is_on(c) && node_is_replica(&c->nodes[0]) &&
-	       consent_decide_standing(c, false) == ELECTION_ALLOWED;
+	const struct roster *roster = &c->facts->sync.roster;
+	const struct node *me = &c->nodes[0];
+	if (!c->consent.on || !node_is_replica(me) || !witness_is_whole(c))
+		return false;
+	return sync_set_has(&roster->set, &me->id) ||
+	       (node_id_equal(&roster->primary, &me->id) && roster->set.count > 0);
 }
 
+enum election_refusal
+consent_decide_standing(const struct cluster *c, bool manual)
+{
+	if (!c->consent.on || (manual && c->facts->sync.unguarded) || c->recovery.stands)
+		return ELECTION_ALLOWED;
+	if (!witness_is_whole(c))
+		return ELECTION_NOT_WHOLE;
+	return consent_is_member(c) && (manual || !c->recovery.gives_way) ? ELECTION_ALLOWED
+									  : ELECTION_NOT_IN_SET;
+}
+
+/* The primary may not have replaced a member yet that has left, or has been forgotten. */
 bool
 consent_is_last_member(const struct cluster *c)
 {
-	uint32_t primary = c->nodes[0].primary;
-	return consent_is_member(c) && c->facts->sync.deciders.count == 0 && primary != NODE_NONE &&
-	       node_votes(&c->nodes[primary]);
+	const struct node *me = &c->nodes[0];
+	if (!consent_is_member(c) || me->primary == NODE_NONE ||
+	    !node_votes(&c->nodes[me->primary]))
+		return false;
+	struct sync_set others = sync_set_without(&c->facts->sync.roster.set, &me->id);
+	uint32_t other = others.count > 0 ? view_find(c, &others.ids[0]) : NODE_NONE;
+	return other == NODE_NONE || node_has(&c->nodes[other], NODE_FAIL) ||
+	       !view_same_shard(c, 0, other);
 }
 
 /* ---- asking (S4) ---- */
@@ -134,75 +162,129 @@ begin_attempt(struct cluster *c, uint64_t epoch, struct effects *out)
 	emit_trace(c, out, TRACE_CONSENT_ASKED, 0, epoch);
 }
 
+static bool
+has_consented(const struct consent_attempt *attempt, const struct node_id *id)
+{
+	for (uint32_t i = 0; i < attempt->consent_count; i++)
+		if (node_id_equal(&attempt->consents[i].id, id))
+			return true;
+	return false;
+}
+
+/* A greater mark than ours may name other members. The old primary and a member that lags are
+ * seldom needed, so they are left alone at first. */
+static bool
+is_asked(const struct cluster *c, const struct witness *self, const struct node_id *id)
+{
+	const struct consent_attempt *attempt = &c->consent.attempt;
+	if (has_consented(attempt, id) || (self->mark.legacy && !sync_set_has(&self->mark.set, id)))
+		return false;
+	if (attempt->ask_at_ms == 0 && !c->recovery.stands &&
+	    sync_set_without(&self->mark.set, &self->id).count > 0)
+		return sync_set_has(&self->mark.set, id);
+	for (uint32_t i = 0; i < attempt->consent_count; i++)
+		if (roster_names(&attempt->consents[i].mark, id) &&
+		    sync_is_ahead(attempt->consents[i].mark.since, self->mark.since))
+			return true;
+	return roster_names(&self->mark, id);
+}
+
 static void
-ask(struct cluster *c, struct effects *out)
+ask(struct cluster *c, const struct witness *self, struct effects *out)
 {
 	struct consent *s = &c->consent;
-	const struct sync_report *report = &c->facts->sync;
 	uint8_t payload[CONSENT_ASK_LEN];
 	store_be64(payload, s->attempt.epoch);
-	store_be64(payload + 8, report->position.epoch);
-	store_be64(payload + 16, report->position.offset);
+	store_be64(payload + 8, self->position.epoch);
+	store_be64(payload + 16, self->position.offset);
 	memcpy(payload + 24, c->data_shard.bytes, NODE_ID_LEN);
-	for (uint32_t i = 0; i < report->deciders.count; i++)
-		tell(c, &report->deciders.ids[i], MODULE_ASK,
-		     (struct span){payload, CONSENT_ASK_LEN}, out);
+	for (uint32_t i = 1; i < c->high; i++)
+		if (c->nodes[i].in_use && is_asked(c, self, &c->nodes[i].id))
+			emit_module(c, out, i, MODULE_ASK, (struct span){payload, CONSENT_ASK_LEN});
 	s->attempt.ask_at_ms = c->now_ms + CONSENT_AGAIN_MS;
 }
 
-/* Returns whether the attempt has the consent that it needs, and asks for that otherwise. */
+/* Returns whether the attempt has succeeded, with *first. Otherwise it asks for what it lacks. */
 static bool
-has_consent(struct cluster *c, struct effects *out)
+has_consent(struct cluster *c, struct roster *first, struct effects *out)
 {
 	const struct consent_attempt *attempt = &c->consent.attempt;
-	const struct sync_set *deciders = &c->facts->sync.deciders;
-	if (c->facts->sync.obeyed < attempt->order || !is_whole(c))
+	if (c->facts->sync.obeyed < attempt->order || !witness_is_ready(c))
 		return false;
-	bool has = deciders->count == 0;
-	for (uint32_t i = 0; i < deciders->count; i++)
-		has = has || sync_set_has(&attempt->consents, &deciders->ids[i]);
-	if (!has && c->now_ms >= attempt->ask_at_ms)
-		ask(c, out);
-	return has;
+	struct witness self = witness_of_self(c);
+	const struct witness *group[1 + CONSENTS_MAX] = {&self};
+	for (uint32_t i = 0; i < attempt->consent_count; i++)
+		group[1 + i] = &attempt->consents[i];
+	enum roster_verdict verdict = roster_judge(group, 1 + attempt->consent_count, first);
+	if (verdict == ROSTER_DENIED || (verdict == ROSTER_CENSUS && !c->config.sync_census)) {
+		if (c->now_ms >= attempt->ask_at_ms)
+			ask(c, &self, out);
+		return false;
+	}
+	if (!c->facts->sync.leads && !lease_is_over(c))
+		return false;
+	first->since.epoch = attempt->epoch;
+	if (verdict == ROSTER_CENSUS)
+		emit_trace(c, out, TRACE_CENSUS, 0, attempt->epoch);
+	return true;
 }
 
 bool
-consent_permits_takeover(struct cluster *c, uint64_t epoch, struct effects *out)
+consent_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 {
-	if (!is_on(c) || c->facts->sync.unguarded)
-		return true;
-	if (epoch > c->live.promise)
-		begin_attempt(c, epoch, out);
-	return c->consent.attempt.epoch == epoch && has_consent(c, out) && lease_is_over(c);
+	struct consent *s = &c->consent;
+	struct roster first = {.exists = true};
+	if (s->on && !c->facts->sync.unguarded) {
+		if (epoch > c->live.promise)
+			begin_attempt(c, epoch, out);
+		if (s->attempt.epoch != epoch || !has_consent(c, &first, out))
+			return false;
+		set_mark_early(c, &first);
+	}
+	election_win(c, out);
+	if (s->on)
+		lead(c, &first);
+	return true;
 }
 
 static void
-on_consent(struct cluster *c, uint32_t sender, uint64_t epoch, struct effects *out)
+on_consent(struct cluster *c, uint32_t sender, uint64_t epoch, const struct witness *witness,
+	   struct effects *out)
 {
 	struct consent_attempt *attempt = &c->consent.attempt;
-	const struct node_id *id = &c->nodes[sender].id;
-	if (epoch == 0 || epoch != attempt->epoch || attempt->consents.count == SYNC_SET_MAX ||
-	    sync_set_has(&attempt->consents, id))
+	if (epoch == 0 || epoch != attempt->epoch || attempt->consent_count == CONSENTS_MAX ||
+	    has_consented(attempt, &witness->id))
 		return;
-	attempt->consents.ids[attempt->consents.count++] = *id;
+	attempt->consents[attempt->consent_count++] = *witness;
 	c->failover_wanted = true;
 	emit_trace(c, out, TRACE_CONSENT_RECEIVED, sender, epoch);
 }
 
 /* ---- a primary that wants a new epoch ---- */
 
-/* Without slots and without a set there is nothing that an epoch could take from anybody. */
+/* Without slots and without members there is nothing that an epoch could take from anybody. */
 bool
 consent_defers_epoch(struct cluster *c)
 {
 	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
-	if (!is_on(c) || !node_is_primary(me) ||
-	    (me->slot_count == 0 && c->facts->sync.deciders.count == 0))
+	if (!s->on || !node_is_primary(me) ||
+	    (me->slot_count == 0 && witness_roster(c)->members.count == 0))
 		return false;
 	s->wanted_ms = s->wanted_ms != 0 ? s->wanted_ms : c->now_ms;
 	s->requests++;
 	return true;
+}
+
+void
+consent_on_forget(struct cluster *c, const struct node_id *id)
+{
+	struct consent *s = &c->consent;
+	if (!s->on || !s->leads || !sync_set_has(&witness_roster(c)->members, id) ||
+	    !restart_has_replica(c))
+		return;
+	s->forgot_ms = c->now_ms;
+	s->requests++;
 }
 
 bool
@@ -210,15 +292,31 @@ consent_awaits_epoch(const struct cluster *c)
 {
 	uint64_t wanted_ms = c->consent.wanted_ms;
 	return (wanted_ms != 0 && c->now_ms < wanted_ms + election_timeout_ms(c)) ||
-	       c->live.config_epoch != c->durable.config_epoch;
+	       c->consent.forgot_ms != 0 || c->live.config_epoch != c->durable.config_epoch;
 }
 
 static void
-take_epoch(struct cluster *c, struct effects *out)
+watch_forgotten(struct cluster *c)
+{
+	const struct sync_report *report = &c->facts->sync;
+	bool replaced = report->committed && !report->roster.pending;
+	for (uint32_t i = 0; i < report->roster.members.count; i++)
+		replaced = replaced && view_find(c, &report->roster.members.ids[i]) != NODE_NONE;
+	if (replaced || c->now_ms >= c->consent.forgot_ms + c->config.node_timeout_ms)
+		c->consent.forgot_ms = 0;
+}
+
+/* A primary that leads keeps its roster. */
+static void
+take_epoch(struct cluster *c, const struct roster *first, struct effects *out)
 {
 	struct consent *s = &c->consent;
 	struct slot_bitmap imported = s->imported;
 	epoch_take(c, s->attempt.epoch, out);
+	if (!s->leads) {
+		set_mark_early(c, first);
+		lead(c, first);
+	}
 	s->attempt = (struct consent_attempt){0};
 	s->wanted_ms = s->outbid_ms = 0;
 	s->imported = (struct slot_bitmap){{0}};
@@ -239,19 +337,20 @@ watch_promises(struct cluster *c)
 		return;
 	s->outbid_ms = s->outbid_ms != 0 ? s->outbid_ms : c->now_ms;
 	if (s->wanted_ms != 0 ||
-	    (report->deciders.count > 0 &&
+	    (report->roster.members.count > 0 &&
 	     c->now_ms < s->outbid_ms + sync_lease_ms(timeout_ms) + timeout_ms / 2))
 		return;
 	epoch_raise_current(c, report->outbid_by);
 	s->wanted_ms = c->now_ms;
 }
 
-/* An attempt keeps its epoch while nobody else has used that, because a set without a whole replica
- * may be silent for hours. */
+/* An attempt keeps its epoch while nobody else has used that, because the members may be silent for
+ * hours. */
 static void
 seek_epoch(struct cluster *c, struct effects *out)
 {
 	struct consent *s = &c->consent;
+	struct roster first;
 	bool overdue = c->now_ms > s->attempt.began_ms + election_timeout_ms(c);
 	bool used = c->live.current_epoch > s->attempt.epoch ||
 		    c->facts->sync.outbid_by >= s->attempt.epoch;
@@ -261,8 +360,42 @@ seek_epoch(struct cluster *c, struct effects *out)
 		s->attempt.overdue = true;
 		emit_trace(c, out, TRACE_CONSENT_OVERDUE, 0, s->attempt.epoch);
 	}
-	if (has_consent(c, out))
-		take_epoch(c, out);
+	if (has_consent(c, &first, out))
+		take_epoch(c, &first, out);
+}
+
+/* S8. A promise above our epoch may have been given to another node, except by the legacy rules. */
+static bool
+may_resume(const struct cluster *c)
+{
+	const struct sync_report *report = &c->facts->sync;
+	const struct node *me = &c->nodes[0];
+	return c->consent.lost_data && report->whole && !report->lacks_tail &&
+	       node_id_equal(&report->roster.primary, &me->id) &&
+	       report->roster.since.epoch == me->config_epoch &&
+	       (c->live.promise <= me->config_epoch || report->roster.legacy);
+}
+
+/* S13. Voters correct a restarted primary's claim to slots before it may serve (health.h). */
+static void
+seek_lead(struct cluster *c, struct effects *out)
+{
+	struct consent *s = &c->consent;
+	struct roster first;
+	uint64_t limit_ms = (sync_lease_ms(c->config.node_timeout_ms) + CONSENT_RETRY_MS)
+			    << s->failures;
+	if (may_resume(c)) {
+		lead(c, &c->facts->sync.roster);
+	} else if (!c->recovery.stands || c->now_ms < c->health.started_ms + HEALTH_WRITABLE_MS) {
+		s->attempt = (struct consent_attempt){0};
+	} else if (s->attempt.epoch == 0) {
+		begin_attempt(c, c->live.current_epoch + 1, out);
+	} else if (has_consent(c, &first, out)) {
+		take_epoch(c, &first, out);
+	} else if (c->now_ms > s->attempt.began_ms + limit_ms) {
+		s->attempt = (struct consent_attempt){0};
+		s->failures += s->failures < FAILURES_MAX;
+	}
 }
 
 /* A node that has not been heard since our start may be in the mode. */
@@ -284,16 +417,22 @@ watch_outsiders(struct cluster *c, struct effects *out)
 static void
 run_primary(struct cluster *c, struct effects *out)
 {
+	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
 	watch_outsiders(c, out);
 	if (node_votes(me))
 		raise_promise(c, me->config_epoch);
-	if (!is_whole(c))
+	if (!witness_is_ready(c))
 		return;
-	c->consent.lost_data = false;
-	watch_promises(c);
-	if (c->consent.wanted_ms != 0)
-		seek_epoch(c, out);
+	if (s->forgot_ms != 0)
+		watch_forgotten(c);
+	if (!s->leads) {
+		seek_lead(c, out);
+	} else if (c->facts->sync.leads) {
+		watch_promises(c);
+		if (s->wanted_ms != 0)
+			seek_epoch(c, out);
+	}
 }
 
 /* ---- consenting (S5) ---- */
@@ -313,25 +452,27 @@ static void
 stand_instead(struct cluster *c, uint32_t asker, uint64_t epoch, struct effects *out)
 {
 	if (epoch != c->consent.refused_epoch && c->election.epoch <= epoch &&
-	    sync_set_has(&c->facts->sync.deciders, &c->nodes[asker].id))
+	    consent_is_member(c) && sync_set_has(&c->facts->sync.roster.set, &c->nodes[asker].id))
 		manual_start(c, MANUAL_FORCE, out);
 }
 
 static enum consent_refusal
 judge(const struct cluster *c, const struct consent_grant *asked, const uint8_t *shard)
 {
-	struct sync_position now = {c->facts->sync.position.epoch, c->facts->offset};
-	if (!is_on(c))
+	if (!c->consent.on)
 		return CONSENT_NOT_IN_MODE;
-	if (!node_is_replica(&c->nodes[0]))
+	if (witness_roster(c)->legacy && !node_is_replica(&c->nodes[0]))
 		return CONSENT_NOT_A_REPLICA;
 	if (memcmp(shard, c->data_shard.bytes, NODE_ID_LEN) != 0)
 		return CONSENT_OTHER_SHARD;
-	if (!is_whole(c))
+	if (!witness_is_ready(c) || !witness_counts(c))
 		return CONSENT_NOT_WHOLE;
 	if (asked->epoch <= c->live.promise)
 		return CONSENT_PROMISED;
-	return is_ahead(now, asked->position) ? CONSENT_AHEAD : CONSENT_GIVEN;
+	struct sync_position now = witness_of_self(c).position;
+	if (c->consent.leads)
+		now = (struct sync_position){c->nodes[0].config_epoch, c->facts->offset};
+	return sync_is_ahead(now, asked->position) ? CONSENT_AHEAD : CONSENT_GIVEN;
 }
 
 static void
@@ -365,14 +506,28 @@ on_ask(struct cluster *c, uint32_t sender, const uint8_t *payload, struct effect
 	give_up(c, asked.epoch);
 	asked.order = ++s->orders.number;
 	s->grant = asked;
+	s->granted_ms = c->now_ms;
+	s->leads = s->first.exists = false;
+	s->forgot_ms = 0;
 }
 
 /* S9. The only lease that we have given is the asker's, if our last record is its own. */
 static bool
 is_our_primarys(const struct cluster *c, const struct consent_grant *grant)
 {
-	return grant->position.offset == SYNC_OFFSET_ALL &&
+	return grant->position.offset == SYNC_OFFSET_ALL && witness_is_whole(c) &&
 	       grant->position.epoch == c->facts->sync.position.epoch;
+}
+
+static bool
+send_consent(struct cluster *c, uint32_t asker, uint64_t epoch, struct effects *out)
+{
+	uint8_t payload[CONSENT_GRANT_LEN];
+	if (!witness_roster(c)->legacy)
+		return witness_tell(c, asker, MODULE_CONSENT, epoch, out);
+	store_be64(payload, epoch);
+	return emit_module(c, out, asker, MODULE_CONSENT,
+			   (struct span){payload, CONSENT_GRANT_LEN});
 }
 
 static void
@@ -380,64 +535,107 @@ answer(struct cluster *c, struct effects *out)
 {
 	struct consent_grant *grant = &c->consent.grant;
 	uint32_t asker = view_find(c, &grant->asker);
-	if (c->facts->sync.obeyed < grant->order || asker == NODE_NONE)
+	if (c->facts->sync.obeyed < grant->order || asker == NODE_NONE || !witness_is_ready(c))
 		return;
-	if (!is_whole(c) || is_ahead(c->facts->sync.position, grant->position)) {
+	bool counts = witness_counts(c);
+	if (!counts || sync_is_ahead(witness_of_self(c).position, grant->position)) {
 		grant->due = false;
 		stand_instead(c, asker, grant->epoch, out);
-		refuse(c, asker, grant->epoch, is_whole(c) ? CONSENT_AHEAD : CONSENT_NOT_WHOLE,
-		       out);
+		refuse(c, asker, grant->epoch, counts ? CONSENT_AHEAD : CONSENT_NOT_WHOLE, out);
 		return;
 	}
 	if (c->durable.promise < grant->epoch || !(is_our_primarys(c, grant) || lease_is_over(c)))
 		return;
 	grant->due = false;
-	uint8_t payload[CONSENT_GRANT_LEN];
-	store_be64(payload, grant->epoch);
-	if (tell(c, &grant->asker, MODULE_CONSENT, (struct span){payload, CONSENT_GRANT_LEN}, out))
+	if (send_consent(c, asker, grant->epoch, out))
 		emit_trace(c, out, TRACE_CONSENT_GIVEN, asker, grant->epoch);
+}
+
+static bool
+take_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
+	     struct effects *out)
+{
+	struct span payload = module->payload;
+	struct witness witness = {.id = c->nodes[sender].id, .whole = true};
+	uint64_t epoch;
+	if (module->type == MODULE_STATUS)
+		return recovery_on_status(c, sender, payload);
+	if (module->type == MODULE_ASK) {
+		if (payload.len == CONSENT_ASK_LEN)
+			on_ask(c, sender, payload.at, out);
+		return payload.len == CONSENT_ASK_LEN;
+	}
+	if (payload.len == CONSENT_GRANT_LEN)
+		epoch = load_be64(payload.at);
+	else if (!witness_read(c, sender, payload, &epoch, &witness))
+		return false;
+	on_consent(c, sender, epoch, &witness, out);
+	return true;
 }
 
 void
 consent_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
 		   struct effects *out)
 {
-	struct span payload = module->payload;
-	if (module->module_id != module_id())
-		return;
-	if (module->type == MODULE_ASK && payload.len == CONSENT_ASK_LEN)
-		on_ask(c, sender, payload.at, out);
-	else if (module->type == MODULE_CONSENT && payload.len == CONSENT_GRANT_LEN)
-		on_consent(c, sender, load_be64(payload.at), out);
-	else if (module->type == MODULE_ASK || module->type == MODULE_CONSENT)
+	bool is_ours = module->type == MODULE_ASK || module->type == MODULE_CONSENT ||
+		       module->type == MODULE_STATUS;
+	if (module->module_id == module_id() && is_ours && !take_message(c, sender, module, out))
 		refuse(c, sender, 0, CONSENT_MALFORMED, out);
 }
 
 /* ---- steps ---- */
 
 static void
-run_replica(struct cluster *c, struct effects *out)
+run_replica(struct cluster *c)
 {
 	struct consent *s = &c->consent;
 	uint64_t offered = c->facts->sync.offered_epoch;
 	s->outsider = 0;
 	if (offered > c->live.promise && epoch_is_credible(c, offered)) { /* S6 */
 		raise_promise(c, offered);
+		set_mark_early(c, &c->facts->sync.offered);
 		give_up(c, offered);
 	}
 	if (s->attempt.epoch != c->election.epoch)
 		s->attempt = (struct consent_attempt){0};
-	if (s->grant.due)
-		answer(c, out);
+}
+
+/* S11 */
+static void
+follow_roster(struct cluster *c)
+{
+	const struct sync_report *report = &c->facts->sync;
+	bool replaces = report->leads
+				? !roster_equal(&report->roster, &c->live.mark)
+				: roster_replaces(&report->roster, &c->live.mark, report->whole);
+	if (report->roster_is_due && replaces && persist_role_is_durable(c))
+		set_mark(c, &report->roster);
 }
 
 void
 consent_run(struct cluster *c, struct effects *out)
 {
-	if (is_on(c) && node_is_primary(&c->nodes[0]))
+	if (!c->consent.on)
+		return;
+	follow_roster(c);
+	if (node_is_primary(&c->nodes[0]))
 		run_primary(c, out);
-	else if (is_on(c))
-		run_replica(c, out);
+	else
+		run_replica(c);
+	if (c->consent.grant.due)
+		answer(c, out);
+}
+
+/* After a failover the view shows the members in their old roles for a while. */
+static void
+list_followers(const struct cluster *c, bool members, struct sync_orders *orders)
+{
+	for (uint32_t i = 1; i < c->high && orders->follower_count < SYNC_FOLLOWERS_MAX; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && (n->primary == 0 || view_same_shard(c, 0, i)) &&
+		    roster_names(&c->live.mark, &n->id) == members)
+			orders->followers[orders->follower_count++] = n->id;
+	}
 }
 
 void
@@ -447,20 +645,36 @@ consent_update_orders(struct cluster *c)
 	struct sync_orders *orders = &s->orders;
 	const struct node *me = &c->nodes[0];
 	bool primary = node_is_primary(me);
-	if (!is_on(c))
+	bool saved = persist_role_is_durable(c) &&
+		     (!primary || c->durable.config_epoch == me->config_epoch);
+	orders->on = s->on;
+	if (!s->on)
 		return;
-	orders->asks = s->attempt.epoch != 0;
+	orders->asks = s->attempt.epoch != 0 || (primary && !saved);
 	orders->floor = c->live.promise + (primary || orders->asks);
 	orders->promise = c->durable.promise;
+	orders->mark = c->durable.mark;
 	orders->primary = c->durable.replica_of;
 	orders->gives_up_lease = c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused;
 	orders->has_outsider = s->outsider != 0;
-	if (!persist_role_is_durable(c) || (primary && c->durable.config_epoch != me->config_epoch))
+	orders->wait = c->recovery.wait;
+	orders->leads = orders->leads && (s->leads || !primary);
+	orders->follower_count = 0;
+	if (primary) {
+		list_followers(c, true, orders);
+		list_followers(c, false, orders);
+	}
+	if (!saved)
 		return;
-	orders->leads = primary;
+	orders->is_primary = primary;
+	orders->leads = s->leads;
 	orders->epoch = primary ? me->config_epoch : 0;
-	orders->fresh_starts += s->starts_afresh;
-	s->starts_afresh = false;
+	if (s->first.exists) {
+		orders->first = s->first;
+		orders->first.primary = me->id;
+		orders->terms++;
+		s->first.exists = false;
+	}
 }
 
 uint64_t

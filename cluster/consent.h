@@ -1,13 +1,13 @@
 /* cluster/consent.h - the gate of sync-replication: no node of a shard takes a new config epoch
- * without the consent of a replica that has every acknowledged write (RULES.md S4 to S9).
+ * without the consent that shows it to have every acknowledged write (RULES.md S4 to S9).
  *
- *     asker                                        replica of the asker's set
- *     has the votes, or wants an epoch
+ *     asker                                        another member
+ *     has the votes, or is the primary
  *     raises its promise, cuts its link
- *     ASK(epoch, position, shard) ---------------> raises its promise, cuts its link
+ *     ASK(epoch, position, shard) ---------------> raises its promise, cuts its link or stops
  *                                                  is not ahead; its promise is on disk
- *     waits for the end of the lease  <----------- CONSENT(epoch), at the end of the lease
- *     takes the epoch
+ *     waits for the end of the lease  <----------- CONSENT(epoch, witness), at the end of the lease
+ *     takes the epoch if roster_judge() agrees
  *
  * Replication cuts the link and knows the position. The gate gives it orders, and goes on when the
  * report shows that they were obeyed (sync_facts.h). Without sync-replication the gate is open.
@@ -25,7 +25,9 @@ struct effects;
 
 #define CONSENT_AGAIN_MS  50 /* between two ASKs of one attempt */
 #define CONSENT_ASK_LEN   (3 * 8 + NODE_ID_LEN)
-#define CONSENT_GRANT_LEN 8
+#define CONSENT_GRANT_LEN 8    /* of a legacy CONSENT, which has only the epoch */
+#define CONSENT_RETRY_MS 1000 /* with a lease: the first attempt of a primary that does not lead */
+#define CONSENTS_MAX 4 /* the members of two rosters, but for the asker */
 
 /* Why an ASK gets no CONSENT. */
 enum consent_refusal {
@@ -44,7 +46,8 @@ struct consent_attempt { /* ours */
 	uint64_t epoch;  /* 0: there is none */
 	uint64_t order;  /* the number of the orders that must be obeyed */
 	uint64_t began_ms, ask_at_ms;
-	struct sync_set consents;
+	struct witness consents[CONSENTS_MAX];
+	uint32_t consent_count;
 	bool overdue; /* that has been reported */
 };
 
@@ -57,16 +60,21 @@ struct consent_grant {  /* the ASK for which we raised our promise last */
 };
 
 struct consent {
+	bool on; /* the mode is in force (sync_switch.h) */
 	struct sync_orders orders;
 	struct sync_note note; /* nodes.conf has one only while the node is down */
 	struct consent_attempt attempt;
 	struct consent_grant grant;
+	uint64_t granted_ms;    /* when we have last raised our promise for another node */
 	uint64_t refused_epoch; /* of the last ASK that was refused */
 	/* The rest is a primary's. */
-	bool lost_data;              /* it has restarted, and is not whole (S8) */
-	bool starts_afresh;          /* the next orders start an empty set */
+	bool leads;
+	bool lost_data;              /* it has restarted, and has not led since (S8) */
+	struct roster first;         /* if it exists, the next orders begin a term with it */
+	uint32_t failures;           /* attempts since it has stopped leading */
 	uint64_t wanted_ms;          /* since when it wants a new epoch; 0: it does not */
-	uint64_t requests;           /* how often it has asked the gate for one */
+	uint64_t forgot_ms;          /* since when a forgotten member is to be replaced; 0: none is */
+	uint64_t requests;           /* how often a command has asked for one of these two */
 	uint64_t outbid_ms;          /* since when a replica's promise is above its epoch */
 	uint32_t outsider;           /* see sync_orders.has_outsider; 0: none */
 	struct slot_bitmap imported; /* slots that become ours with the new epoch */
@@ -78,23 +86,27 @@ const char *consent_refusal_name(enum consent_refusal refusal);
 void consent_on_restart(struct cluster *c);
 /* Ends all that belongs to the old role. */
 void consent_on_role(struct cluster *c);
-/* Makes this primary go on with the data that it has, and with an empty set. */
+/* Makes this primary go on with the data that it has, and without other members. */
 void consent_start_afresh(struct cluster *c);
 
 /* Returns why this replica may not stand, or ELECTION_ALLOWED (S4). */
 enum election_refusal consent_decide_standing(const struct cluster *c, bool manual);
-/* Returns whether this replica is in a set, and whether it is the only one there. */
+/* Returns whether this replica is whole and in the set, so that it stands as any replica does. */
 bool consent_is_member(const struct cluster *c);
+/* Returns whether the shard would stop if this replica left it. */
 bool consent_is_last_member(const struct cluster *c);
-/* Returns whether this replica, which has the votes for the epoch, may take over now. Until then
- * call it in each run of the election. */
-bool consent_permits_takeover(struct cluster *c, uint64_t epoch, struct effects *out);
+/* Takes over if this replica, which has the votes for the epoch, may do so now, and returns
+ * whether it has. Until then call it in each run of the election. */
+bool consent_take_over(struct cluster *c, uint64_t epoch, struct effects *out);
+/* Call this when CLUSTER FORGET has removed a node. */
+void consent_on_forget(struct cluster *c, const struct node_id *id);
 /* Returns true if this primary cannot take a new epoch at once. The gate then gets one for it. */
 bool consent_defers_epoch(struct cluster *c);
-/* Returns whether such an epoch may still come soon, so that a reply should wait for it. */
+/* Returns whether such an epoch, or the replacement of a forgotten member, may still come soon, so
+ * that a reply should wait for it. */
 bool consent_awaits_epoch(const struct cluster *c);
 
-/* Handles a MODULE message. One that is not ASK or CONSENT is ignored. */
+/* Handles a MODULE message. One that is not ASK, CONSENT or STATUS is ignored. */
 void consent_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
 			struct effects *out);
 /* Does what is due, before the election of this step. */

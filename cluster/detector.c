@@ -208,7 +208,7 @@ run_primary(struct cluster *c, struct effects *out)
 	for (struct replica_watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
 		if (!is_on || c->nodes[w->replica].primary != 0)
 			w->replica = 0;
-		if (w->replica != 0 && w->echoed.term != 0 && !c->config.sync_replication)
+		if (w->replica != 0 && w->echoed.term != 0 && !c->consent.on)
 			limit_acknowledgements(c, w, out);
 	}
 }

@@ -59,7 +59,7 @@ data_is_too_old(const struct cluster *c)
 	const struct cluster_config *config = &c->config;
 	uint64_t limit = config->repl_ping_period_s * (uint64_t)1000 +
 			 config->node_timeout_ms * config->replica_validity_factor;
-	if (config->replica_validity_factor == 0 || config->sync_replication ||
+	if (config->replica_validity_factor == 0 || c->consent.on ||
 	    is_ahead_of_yielding_primary(c, c->facts->offset))
 		return false;
 	return c->facts->data_fresh_ms == 0 || data_age_ms(c) > limit;
@@ -80,16 +80,17 @@ election_decide(const struct cluster *c, bool manual)
 	if (me->primary == NODE_NONE)
 		return ELECTION_PRIMARY_UNKNOWN;
 	const struct node *primary = &c->nodes[me->primary];
-	if (!node_has(primary, NODE_FAIL) && !manual && !quick_stands(c))
+	bool recovers = c->recovery.stands;
+	if (!node_has(primary, NODE_FAIL) && !manual && !quick_stands(c) && !recovers)
 		return ELECTION_PRIMARY_ALIVE;
-	if (primary->slot_count == 0 && !primary->yields)
+	if (primary->slot_count == 0 && !primary->yields && !recovers)
 		return ELECTION_PRIMARY_EMPTY;
 	if (!c->facts->data_alive)
 		return ELECTION_DATA_STALLED;
 	if (c->facts->loading)
 		return ELECTION_LOADING;
 	enum election_refusal standing = consent_decide_standing(c, manual);
-	if (manual || standing != ELECTION_ALLOWED)
+	if (manual || recovers || standing != ELECTION_ALLOWED)
 		return standing;
 	if (c->config.replica_no_failover)
 		return ELECTION_SWITCHED_OFF;
@@ -302,7 +303,7 @@ follow_rank(struct cluster *c)
 static bool
 forces(const struct cluster *c)
 {
-	return c->manual.state == MANUAL_CAN_START || quick_stands(c);
+	return c->manual.state == MANUAL_CAN_START || quick_stands(c) || c->recovery.stands;
 }
 
 /* A request is valid only for its own epoch, so none is sent once the current epoch moves on. */
@@ -334,6 +335,7 @@ ask(struct cluster *c, struct effects *out)
 	 */
 	c->live.last_vote_epoch = e->epoch;
 	persist_want(c);
+	c->failover_wanted |= election_votes_needed(c) == 0;
 	request(c, out);
 	emit_trace(c, out, TRACE_ELECTION_ASKING, c->nodes[0].primary, e->epoch);
 }
@@ -364,22 +366,32 @@ election_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 	persist_want(c);
 }
 
+/* RULES.md S14. A consent fences our primary, so its vote is never needed. */
+uint32_t
+election_votes_needed(const struct cluster *c)
+{
+	uint32_t primary = c->nodes[0].primary, quorum = view_quorum(c);
+	bool is_fenced = c->consent.on && !c->facts->sync.unguarded && primary != NODE_NONE &&
+			 node_votes(&c->nodes[primary]);
+	return is_fenced && c->voter_count == quorum ? quorum - 1 : quorum;
+}
+
+void
+election_win(struct cluster *c, struct effects *out)
+{
+	emit_trace(c, out, TRACE_WON, 0, c->election.epoch);
+	quick_on_win(c);
+	election_take_over(c, c->election.epoch, out);
+}
+
 static bool
 try_win(struct cluster *c, struct effects *out)
 {
 	struct election *e = &c->election;
-	if (e->votes.count < view_quorum(c))
+	if (e->votes.count < election_votes_needed(c))
 		return false;
-	uint64_t epoch = e->epoch;
 	e->end_at_ms = 0; /* the votes were not split (L7) */
-	if (!consent_permits_takeover(c, epoch, out))
-		return false;
-	emit_trace(c, out, TRACE_WON, 0, epoch);
-	quick_on_win(c);
-	election_take_over(c, epoch, out);
-	if (c->facts->sync.unguarded)
-		consent_start_afresh(c);
-	return true;
+	return consent_take_over(c, e->epoch, out);
 }
 
 void
@@ -417,7 +429,7 @@ election_run(struct cluster *c, struct effects *out)
 	}
 	/* If the primary fails during a manual failover, the operator's choice stands. A quick
 	 * election has compared the offsets already. */
-	bool chosen = c->manual.state != MANUAL_IDLE || quick_stands(c);
+	bool chosen = c->manual.state != MANUAL_IDLE || quick_stands(c) || c->recovery.stands;
 	bool may_retry = e->start_at_ms == 0 || c->now_ms > e->start_at_ms + election_retry_ms(c);
 	if (e->state == ELECTION_IDLE && may_retry)
 		schedule(c, chosen, out);

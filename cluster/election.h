@@ -147,3 +147,6 @@ void election_on_rival(struct cluster *c, uint64_t epoch);
 /* Makes us primary with our primary's slots, after a win or a TAKEOVER (RULES.md A34). We must be a
  * replica whose primary is known. */
 void election_take_over(struct cluster *c, uint64_t epoch, struct effects *out);
+/* Takes over in the epoch of our election. The gate calls this (consent.h). */
+void election_win(struct cluster *c, struct effects *out);
+uint32_t election_votes_needed(const struct cluster *c);

@@ -106,7 +106,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		flags |= NODE_PRIMARY_FAIL;
 	head->flags = (uint16_t)(flags | (replica ? NODE_REPLICA : NODE_PRIMARY));
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
-	if (c->config.sync_replication)
+	if (c->consent.on)
 		head->message_flags |= BUS_SYNC_REPLICATION;
 	if (c->config.quick_election)
 		head->message_flags |= BUS_QUICK_ELECTION;

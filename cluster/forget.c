@@ -71,6 +71,7 @@ forget_node(struct cluster *c, const struct node_id *id, uint64_t ttl_ms, struct
 	ban(c, id, ttl_ms);
 	emit_trace(c, out, TRACE_NODE_REMOVED, node, 0);
 	view_remove(c, node, out);
+	consent_on_forget(c, id);
 	persist_want(c);
 	return FORGET_DONE;
 }

@@ -18,7 +18,7 @@ manual_decide(const struct cluster *c, enum manual_form form)
 {
 	const struct node *me = &c->nodes[0];
 	if (!node_is_replica(me))
-		return form == MANUAL_TAKEOVER && c->config.sync_replication ? MANUAL_STARTED
+		return form == MANUAL_TAKEOVER && c->consent.on ? MANUAL_STARTED
 									     : MANUAL_NOT_A_REPLICA;
 	if (me->primary == NODE_NONE)
 		return MANUAL_PRIMARY_UNKNOWN;
@@ -51,7 +51,7 @@ can_be_answered(const struct cluster *c)
 	uint32_t voters = 0;
 	for (uint32_t i = 1; i < c->high; i++)
 		voters += c->nodes[i].in_use && node_votes(&c->nodes[i]) && c->nodes[i].in != 0;
-	return voters >= view_quorum(c);
+	return voters >= election_votes_needed(c);
 }
 
 /* An earlier attempt, or the pause after it, must not delay the manual failover (election.h L4). */
@@ -70,7 +70,7 @@ allow_start(struct cluster *c, struct effects *out)
 static void
 take_over(struct cluster *c, struct effects *out)
 {
-	if (c->config.sync_replication || !epoch_is_greatest(c))
+	if (c->consent.on || !epoch_is_greatest(c))
 		epoch_take(c, c->live.current_epoch + 1, out);
 	emit_trace(c, out, TRACE_TAKEOVER, 0, c->nodes[0].config_epoch);
 	if (node_is_replica(&c->nodes[0]))

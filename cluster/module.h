@@ -10,15 +10,16 @@ enum module_type {
 	MODULE_ASK,       /* consent.h */
 	MODULE_CONSENT,
 	MODULE_TOKEN, /* quick.h */
-	MODULE_BEAT,  /* detector.h, as all that follow */
+	MODULE_BEAT,  /* detector.h, as all up to MODULE_AGREE */
 	MODULE_ECHO,
 	MODULE_SUSPECT,
 	MODULE_CONFIRM,
 	MODULE_DISREGARD,
 	MODULE_AGREE,
+	MODULE_STATUS, /* recovery.h */
 };
 
-#define MODULE_PAYLOAD_MAX 64
+#define MODULE_PAYLOAD_MAX 208
 
 static inline bool
 module_is_of_detector(unsigned type)

@@ -66,6 +66,10 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_CONSENT_RECEIVED] = "consent_received",
 		[TRACE_CONSENT_GIVEN] = "consent_given",
 		[TRACE_CONSENT_REFUSED] = "consent_refused",
+		[TRACE_CENSUS] = "sync_censuses",
+		[TRACE_SHARD_WAITS] = "sync_wait_changed",
+		[TRACE_BAD_DISK] = "sync_bad_disk",
+		[TRACE_SYNC_SWITCHED] = "sync_switched",
 		[TRACE_OUTSIDER] = "outsider",
 		[TRACE_CRASH_NOTICED] = "crash_noticed",
 		[TRACE_SILENCE_CONFIRMED] = "silence_confirmed",
@@ -114,6 +118,20 @@ consent_refusal_name(enum consent_refusal refusal)
 		[CONSENT_AHEAD] = "ahead",
 	};
 	return NAME_OF(names, refusal);
+}
+
+const char *
+sync_wait_name(enum sync_wait wait)
+{
+	static const char *const names[SYNC_WAIT_COUNT] = {
+		[SYNC_WAIT_NONE] = "none",
+		[SYNC_WAIT_REPLICA] = "replica",
+		[SYNC_WAIT_ELECTION] = "election",
+		[SYNC_WAIT_MEMBER] = "member",
+		[SYNC_WAIT_CENSUS] = "census",
+		[SYNC_WAIT_OPERATOR] = "operator",
+	};
+	return NAME_OF(names, wait);
 }
 
 const char *

@@ -19,6 +19,7 @@
 #define VAR_CURRENT_EPOCH   "currentEpoch"
 #define VAR_LAST_VOTE_EPOCH "lastVoteEpoch"
 #define VAR_PROMISE         "syncPromise"
+#define VAR_MARK "syncMark"
 #define VAR_NOTE            "syncNote"
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
@@ -118,6 +119,12 @@ put_sync_vars(struct text_writer *t, const struct cluster *c)
 		text_number(t, c->live.promise);
 		text_word(t, "\n");
 	}
+	if (c->live.mark.exists) {
+		uint8_t text[ROSTER_TEXT_MAX];
+		text_word(t, "vars " VAR_MARK " ");
+		text_put(t, text, roster_format(&c->live.mark, text));
+		text_word(t, "\n");
+	}
 	if (!note->exists)
 		return;
 	text_word(t, "vars " VAR_NOTE " ");
@@ -126,9 +133,9 @@ put_sync_vars(struct text_writer *t, const struct cluster *c)
 	text_number(t, note->offset);
 	text_word(t, ",");
 	text_number(t, note->epoch);
-	for (uint32_t i = 0; i < note->set.count; i++) {
+	for (uint32_t i = 0; i < note->roster.members.count; i++) {
 		text_word(t, ",");
-		text_id(t, &note->set.ids[i]);
+		text_id(t, &note->roster.members.ids[i]);
 	}
 	text_word(t, "\n");
 }
@@ -604,9 +611,12 @@ fill_note(struct sync_note *note, struct span value)
 	    !cut(&value, ",", &epoch) || !number_at_most(epoch, EPOCH_MAX, &note->epoch))
 		return NODES_FILE_BAD_VARS;
 	while (cut(&value, ",", &id))
-		if (note->set.count == SYNC_SET_MAX ||
-		    !take_id(id, &note->set.ids[note->set.count++]))
+		if (note->roster.members.count == SYNC_SET_MAX ||
+		    !take_id(id, &note->roster.members.ids[note->roster.members.count++]))
 			return NODES_FILE_BAD_VARS;
+	note->roster.exists = note->roster.legacy = true;
+	note->roster.since.epoch = note->epoch;
+	note->roster.set = note->roster.members;
 	return NODES_FILE_OK;
 }
 
@@ -627,6 +637,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return number_at_most(value, EPOCH_MAX, &r->c->live.promise)
 			       ? NODES_FILE_OK
 			       : NODES_FILE_BAD_NUMBER;
+	if (word_is(name, VAR_MARK))
+		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))
 		return fill_note(&r->c->consent.note, value);
 	if (starts_with(name, VAR_SLOT, &of))

@@ -88,7 +88,7 @@ needs_fsync(const struct cluster *c)
 	return live->current_epoch != durable->current_epoch ||
 	       live->config_epoch != durable->config_epoch ||
 	       live->last_vote_epoch != durable->last_vote_epoch ||
-	       live->promise != durable->promise ||
+	       live->promise != durable->promise || !roster_equal(&live->mark, &durable->mark) ||
 	       !node_id_equal(&live->replica_of, &durable->replica_of);
 }
 

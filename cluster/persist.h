@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/roster.h"
 #include "proto/bus/msg.h"
 
 struct cluster;
@@ -35,6 +36,7 @@ struct public_state { /* what our frames say of ourselves */
 	/* These are persisted with the rest, and not sent. */
 	uint64_t last_vote_epoch;
 	uint64_t promise; /* RULES.md S5, S6 */
+	struct roster mark; /* S11 */
 };
 
 #define CHANGED_SLOTS_MAX 32 /* in one save; beyond that the whole text is written */

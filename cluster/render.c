@@ -137,7 +137,8 @@ void
 render_info_text(struct text_writer *t, const struct cluster *c, const struct cluster_facts *facts)
 {
 	(void)facts;
-	text_word(t, c->health.ok ? "cluster_state:ok\r\n" : "cluster_state:fail\r\n");
+	bool ok = c->health.ok && c->recovery.wait == SYNC_WAIT_NONE;
+	text_word(t, ok ? "cluster_state:ok\r\n" : "cluster_state:fail\r\n");
 	put_slot_counts(t, c);
 	put_count(t, "cluster_known_nodes", c->node_count);
 	put_count(t, "cluster_size", c->voter_count);
@@ -147,6 +148,11 @@ render_info_text(struct text_writer *t, const struct cluster *c, const struct cl
 	put_message_counts(t, c->counters.received, "_received");
 	put_count(t, "total_cluster_links_buffer_limit_exceeded",
 		  c->counters.traced[TRACE_LINK_OVERFLOW]);
+	if (!c->consent.on)
+		return;
+	text_word(t, "sync_waits_for:");
+	text_word(t, sync_wait_name(c->recovery.wait));
+	text_word(t, "\r\n");
 }
 
 void

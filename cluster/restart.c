@@ -243,7 +243,7 @@ yield_to_any(struct cluster *c, struct effects *out)
 		decide(c);
 	}
 	for (uint32_t i = 1; i < c->high && r->state != RESTART_YIELDING; i++)
-		if (is_candidate(&c->nodes[i]) && was_heard(&c->nodes[i]))
+		if (is_candidate(&c->nodes[i]) && was_heard(&c->nodes[i]) && !c->recovery.stands)
 			yield_to(c, i, out);
 }
 
@@ -253,12 +253,13 @@ restart_run(struct cluster *c, struct effects *out)
 	struct restart *r = &c->restart;
 	if (r->state != RESTART_DECIDED || c->consent.lost_data)
 		follow_winner(c, out);
-	bool must_yield = c->consent.lost_data;
+	const struct sync_report *report = &c->facts->sync;
+	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
 	if (r->state != RESTART_DECIDED && !must_yield &&
-	    (c->config.sync_replication || !may_have_keys(c)))
+	    (c->consent.on || !may_have_keys(c)))
 		decide(c);
 	if (c->facts->loading ||
-	    (must_yield ? !c->facts->sync.is_current : r->state == RESTART_DECIDED))
+	    (must_yield ? !report->is_current : r->state == RESTART_DECIDED))
 		return;
 	if (r->loaded_ms == 0) {
 		r->loaded_ms = c->now_ms;

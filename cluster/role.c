@@ -99,8 +99,7 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	/* The new primary has our marks only if it takes SETSLOT from the stream, as those do that
 	 * read light messages. A mark that only we keep would do harm later.
 	 * With sync-replication a lost slot leaves one (S10), and the primary repeats its own. */
-	bool shares_marks =
-		node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->config.sync_replication;
+	bool shares_marks = node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->consent.on;
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
 	view_set_role(c, 0, true, node);
@@ -110,6 +109,8 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	role_set_shard(c, 0, &c->nodes[node].shard_id);
 	c->data_shard = me->shard_id;
 	c->data_left = c->data_left || !same_shard;
+	if (!same_shard)
+		c->live.mark = (struct roster){0};
 	reset_role_state(c);
 	announce_role(c, out, node, same_shard);
 }
@@ -132,6 +133,7 @@ role_leave_shard(struct cluster *c, struct effects *out)
 	ASSERT(node_is_replica(&c->nodes[0]));
 	emit_add(out, EFFECT_DROP_ALL)->after = persist_number(c);
 	role_lead(c, out);
+	consent_start_afresh(c);
 	c->data_shard = view_myself(c)->shard_id = view_random_id(c);
 	slots_close_all(c);
 	c->slots_changed = true;

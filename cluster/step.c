@@ -18,6 +18,7 @@
 #include "cluster/migrate.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/sync_switch.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
@@ -55,7 +56,7 @@ follow_config(struct cluster *c)
 	if (me->quick_election != config->quick_election)
 		c->broadcast = PONG_TO_ALL; /* peers go by the flag in our last frame */
 	me->quick_election = config->quick_election;
-	bool spare = config->sync_replication && node_is_replica(me) && !consent_is_member(c);
+	bool spare = c->consent.on && node_is_replica(me) && !consent_is_member(c);
 	bool abstains = config->replica_no_failover || spare;
 	if (abstains != node_has(me, NODE_NOFAILOVER))
 		c->broadcast = PONG_TO_ALL; /* ranks and handovers go by the flag */
@@ -91,6 +92,8 @@ step_end(struct cluster *c, struct effects *out)
 	detector_run(c, out);
 	quick_run(c, out);
 	failure_broadcast(c, out); /* before a request for votes: voters must know */
+	sync_switch_run(c, out);
+	recovery_run(c, out);
 	consent_run(c, out);
 	takeover_run(c, out);
 	step_end_failover(c, out);

@@ -7,33 +7,43 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/roster.h"
 #include "proto/bus/msg.h"
 
-#define SYNC_SET_MAX      2
 #define SYNC_LEASE_MS_MAX 2000
+#define SYNC_FOLLOWERS_MAX 8 /* further replicas join when one of these has gone */
 
-struct sync_set {
-	uint32_t count;
-	struct node_id ids[SYNC_SET_MAX];
+/* Why a shard refuses writes (recovery.h). */
+enum sync_wait {
+	SYNC_WAIT_NONE,
+	SYNC_WAIT_REPLICA,  /* it has a primary, whose sync_refusal says more */
+	SYNC_WAIT_ELECTION, /* a member can take over */
+	SYNC_WAIT_MEMBER,   /* none can before a silent member answers */
+	SYNC_WAIT_CENSUS,   /* one could with sync-census yes */
+	SYNC_WAIT_OPERATOR, /* all members run, and none can */
+	SYNC_WAIT_COUNT,
 };
 
-/* How much of its shard's history a node has: first by the epoch of its last record, then by its
- * offset. A primary has all of its own epoch, whatever it appends later. */
-#define SYNC_OFFSET_ALL UINT64_MAX
-struct sync_position {
-	uint64_t epoch, offset;
-};
+const char *sync_wait_name(enum sync_wait wait);
 
 struct sync_orders {
-	/* This grows when the gate needs a position or a set that no longer changes. */
+	/* This grows when the gate needs a position or a roster that no longer changes. */
 	uint64_t number;
-	uint64_t floor;         /* take nothing from a primary whose epoch is below this */
-	uint64_t promise;       /* it is on disk; take nothing from a primary of a greater epoch */
-	uint64_t epoch;         /* with leads: our config epoch, which is on disk */
-	uint64_t fresh_starts;  /* when this grows, go on with our data and an empty set */
+	uint64_t floor;   /* take nothing from a primary whose epoch is below this */
+	uint64_t promise; /* it is on disk; take nothing from a primary of a greater epoch */
+	uint64_t epoch;   /* with is_primary: our config epoch, which is on disk */
+	uint64_t terms;   /* when this grows, lead with the first roster */
+	struct roster first;
+	struct roster mark;     /* it is on disk */
 	struct node_id primary; /* the node that we follow; all zero: none */
-	bool leads;
-	bool asks;           /* we ask for consent, so the set must not change */
+	/* A primary's replicas in the cluster's view. Only they may be members. */
+	struct node_id followers[SYNC_FOLLOWERS_MAX];
+	uint32_t follower_count;
+	enum sync_wait wait;
+	bool on; /* the mode is in force (sync_switch.h) */
+	bool is_primary;
+	bool leads;          /* a primary that does not has restarted, or has consented */
+	bool asks;           /* we ask for consent, so the roster must not change */
 	bool gives_up_lease; /* for a manual failover */
 	bool has_outsider;   /* a replica of ours could win an election without consent */
 };
@@ -42,14 +52,22 @@ struct sync_report {
 	uint64_t obeyed; /* the number of the orders that are carried out */
 	/* The offset is that of the last record, or of the moment at which orders were obeyed. */
 	struct sync_position position;
-	uint64_t lease_until_ms; /* a replica: until then its primary may answer reads */
+	struct roster roster;    /* of the last record; after a restart, only a whole node has one */
+	struct roster offered;   /* a replica: the first roster of offered_epoch, if it is known */
+	uint64_t record_ms;      /* a replica: when it has applied its last record */
+	uint64_t lease_until_ms; /* until then another node may answer reads */
 	uint64_t offered_epoch;  /* a replica: that of the primary that it would follow */
 	uint64_t outbid_by;      /* a primary: the greatest promise that a replica has named */
-	struct sync_set
-		deciders; /* one of these must consent to a new epoch of ours, if any exist */
-	bool is_current;  /* false: replication is changing its role, and the rest means nothing */
+	bool is_current; /* false: replication is changing its role, and the rest means nothing */
 	bool whole;
-	bool may_stand;   /* we are in the set of our last record, or were its primary */
+	bool leads;
+	bool lacks_tail;    /* it may have sent more in the epoch that it led than its file has */
+	bool file_vouches;  /* appendfsync always is to keep this node whole (S12) */
+	bool roster_is_due; /* it may become the mark: a file that vouches has its record */
+	bool committed;     /* a primary: the first record of the roster is */
+	bool refuses;       /* a primary: it refuses writes */
+	bool starves;       /* a primary: that is for lack of ACKs */
+	bool disk_error;
 	bool unguarded;   /* we follow a primary that is not in the mode */
 	bool holds_lease; /* a primary: its last record asks for a lease */
 };
@@ -61,27 +79,10 @@ struct sync_note {
 	struct node_id history; /* the replication id */
 	uint64_t offset;
 	uint64_t epoch; /* of the last record */
-	struct sync_set set;
+	/* A note comes with the roster of that record. At a start this is the mark, also without a
+	 * note. */
+	struct roster roster;
 };
-
-static inline bool
-sync_set_has(const struct sync_set *set, const struct node_id *id)
-{
-	for (uint32_t i = 0; i < set->count; i++)
-		if (node_id_equal(&set->ids[i], id))
-			return true;
-	return false;
-}
-
-static inline struct sync_set
-sync_set_without(const struct sync_set *set, const struct node_id *id)
-{
-	struct sync_set rest = {0};
-	for (uint32_t i = 0; i < set->count; i++)
-		if (!node_id_equal(&set->ids[i], id))
-			rest.ids[rest.count++] = set->ids[i];
-	return rest;
-}
 
 /* Returns the length of a lease, L, for this cluster-node-timeout. cluster-shard-timeout may
  * shorten it. */

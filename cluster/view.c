@@ -420,7 +420,8 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	c->reports_swept_ms = now_ms;
 	c->health.started_ms = now_ms;
 	c->manual.replica = NODE_NONE;
-	c->consent.starts_afresh = true;
+	c->consent.on = config->sync_replication;
+	consent_start_afresh(c);
 	c->detector.next_at_ms = c->detector.acknowledges_until_ms = UINT64_MAX;
 	c->tick_at_ms = now_ms;
 	struct node_id id = view_random_id(c);

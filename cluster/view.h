@@ -25,6 +25,7 @@
 #include "cluster/manual.h"
 #include "cluster/persist.h"
 #include "cluster/quick.h"
+#include "cluster/recovery.h"
 #include "cluster/restart.h"
 #include "cluster/takeover.h"
 
@@ -151,6 +152,7 @@ struct cluster {
 	struct health health;
 	struct restart restart;
 	struct consent consent;
+	struct recovery recovery;
 	struct takeover takeover;
 	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md A45). */
 	bool has_secret;

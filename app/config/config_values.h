@@ -139,7 +139,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool cluster_allow_replica_migration, cluster_require_full_coverage;
 	bool cluster_replica_no_failover, cluster_allow_reads_when_down;
 	bool cluster_allow_pubsubshard_when_down;
-	bool sync_replication, sync_eligible;
+	bool sync_replication, sync_census, sync_eligible;
 	uint32_t min_sync_replicas;
 	bool cluster_fast_suspicion, cluster_fast_election, cluster_self_fencing;
 	bool cluster_restart_handover, cluster_quick_election;

@@ -171,7 +171,7 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 		break;
 	case TRACE_TAKEOVER:
 		log_warning("Taking over the master (user request).");
-		if (c->config.sync_replication)
+		if (c->consent.on)
 			log_warning("TAKEOVER bypasses sync-replication. Acknowledged writes that "
 				    "this node lacks are lost.");
 		break;
@@ -226,7 +226,7 @@ log_state(const struct cluster *c, const struct effect *e)
 			   ID(c, e->node));
 		break;
 	case TRACE_HANDOVER_STARTED:
-		if (c->config.sync_replication)
+		if (c->consent.on)
 			log_warning("This node may have lost acknowledged writes in its restart. "
 				    "Letting a replica take over (sync-replication).");
 		else
@@ -312,6 +312,26 @@ log_members(const struct cluster *c, const struct effect *e)
 }
 
 static void
+log_wait(enum sync_wait wait)
+{
+	static const char *const texts[SYNC_WAIT_COUNT] = {
+		[SYNC_WAIT_REPLICA] = "its primary waits for a replica",
+		[SYNC_WAIT_ELECTION] = "it is electing a primary",
+		[SYNC_WAIT_MEMBER] = "it waits for a member that does not answer. Start that node",
+		[SYNC_WAIT_CENSUS] =
+			"no member can prove that it has every acknowledged write. CONFIG "
+			"SET sync-census yes on its nodes lets the best copy go on",
+		[SYNC_WAIT_OPERATOR] =
+			"no member can take over. Send CLUSTER FAILOVER TAKEOVER to the "
+			"node with the greatest sync_epoch and offset",
+	};
+	if (wait == SYNC_WAIT_NONE)
+		log_notice("The shard accepts writes again.");
+	else
+		log_warning("The shard refuses writes: %s.", texts[wait]);
+}
+
+static void
 log_consent(const struct cluster *c, const struct effect *e)
 {
 	switch (e->trace) {
@@ -319,11 +339,7 @@ log_consent(const struct cluster *c, const struct effect *e)
 		log_notice("Asking the synchronous set for consent to epoch %lu.", e->number);
 		break;
 	case TRACE_CONSENT_OVERDUE:
-		log_warning(
-			"No replica of the synchronous set consents to epoch %lu. If none of them "
-			"has sync_whole:1 or will return, send CLUSTER FAILOVER TAKEOVER to this "
-			"node.",
-			e->number);
+		log_warning("No replica of the synchronous set consents to epoch %lu.", e->number);
 		break;
 	case TRACE_CONSENT_RECEIVED:
 		log_notice("Replica %.*s consents to epoch %lu.", ID(c, e->node), e->number);
@@ -334,6 +350,21 @@ log_consent(const struct cluster *c, const struct effect *e)
 	case TRACE_CONSENT_REFUSED:
 		log_warning("Consent denied to %.*s: %s", ID(c, e->node),
 			    consent_refusal_name((enum consent_refusal)e->number));
+		break;
+	case TRACE_CENSUS:
+		log_warning(
+			"Taking epoch %lu by a census (sync-census). No member of the shard has "
+			"more data, but writes that all of them have lost are gone.",
+			e->number);
+		break;
+	case TRACE_SHARD_WAITS:
+		log_wait((enum sync_wait)e->number);
+		break;
+	case TRACE_BAD_DISK:
+		log_warning("Primary %.*s cannot write to its disk. Taking over.", ID(c, e->node));
+		break;
+	case TRACE_SYNC_SWITCHED:
+		log_notice("sync-replication is now %s.", e->number != 0 ? "on" : "off");
 		break;
 	case TRACE_OUTSIDER:
 		log_warning(

@@ -103,7 +103,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.is_given = handover_is_given,
 		.given_owner = &node->of.facts->handover,
 	};
-	if (node->of.config->sync_replication)
+	if (node->cluster->consent.on)
 		gather_report(node, &facts->sync);
 	/* Read last: the offset and the lease above must not be of a later history than this. */
 	facts->history = atomic_load(&node->of.facts->history);

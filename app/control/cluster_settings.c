@@ -60,6 +60,7 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.allow_reads_when_down = config->cluster_allow_reads_when_down,
 		.preferred_endpoint = endpoint_type(config->cluster_preferred_endpoint_type),
 		.sync_replication = config->sync_replication,
+		.sync_census = config->sync_census,
 		.restart_handover =
 			config->cluster_restart_handover && !atomic_load(&of->facts->files_edited),
 		.fast_suspicion = config->cluster_fast_suspicion,

@@ -213,7 +213,7 @@ publish_orders(struct cluster_node *node)
 {
 	struct repl_facts *facts = node->of.facts;
 	const struct sync_orders *orders = &node->cluster->consent.orders;
-	if (!node->cluster->config.sync_replication)
+	if (!orders->on && !node->orders.on)
 		return;
 	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): padding is copied too */
 	if (memcmp(orders, &node->orders, sizeof(*orders)) == 0)

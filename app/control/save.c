@@ -111,9 +111,9 @@ take_note(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 {
 	struct disk_replace *job = &node->save.job;
 	struct sync_note *note = &node->cluster->consent.note;
+	node->of.facts->note = *note;
 	if (!note->exists)
 		return true;
-	node->of.facts->note = *note;
 	note->exists = false;
 	make_text(node);
 	disk_run_replace(&job->job);
@@ -151,6 +151,8 @@ void
 cluster_node_leave_note(struct cluster_node *node, struct sync_note note)
 {
 	node->cluster->consent.note = note;
+	if (note.exists)
+		node->cluster->live.mark = note.roster;
 	node->save.dirty |= note.exists;
 }
 

@@ -1,8 +1,11 @@
 /* app/repl/lossless.c - obeys the gate's orders, and reports to it. */
 #include "app/repl/lossless.h"
 
+#include "app/env/clock.h"
 #include "app/repl/repl.h"
+#include "app/repl/repl_aof.h"
 #include "app/repl/replica/promise.h"
+#include "app/server/sync_wait.h"
 
 static bool
 is_active(const struct repl_lcore *l)
@@ -10,17 +13,34 @@ is_active(const struct repl_lcore *l)
 	return l->node->lossless.on && l->self == 1;
 }
 
+/* The lcores have not started, or are inside a barrier. */
+static void
+switch_to(struct repl *repl, bool on)
+{
+	struct lossless *s = &repl->lossless;
+	s->on = repl->group->never_splits = on;
+	s->refusal = LOSSLESS_SERVES;
+	s->unguarded = false;
+	s->offered_epoch = 0;
+	commit_stop(repl);
+	promise_lose_data(repl);
+	reply_fences_need(&repl->fences, FENCE_COMMITTED, on);
+	if (on) {
+		atomic_fetch_or(&repl->group->closed, GROUP_NO_SYNC);
+		return;
+	}
+	atomic_store(&s->hold.from, MARK_NOT_HELD);
+	atomic_store(&s->has_outsider, false);
+	atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_NO_SYNC);
+	sync_wait_restart(repl->group, GROUP_NO_SYNC);
+}
+
 void
 lossless_init(struct repl_lcore *first)
 {
 	struct repl *repl = first->node;
 	repl->facts->first_idle = &repl->idles[0];
-	repl->lossless.on = server_config(first->server)->sync_replication;
-	if (!repl->lossless.on)
-		return;
-	commit_stop(repl);
-	atomic_fetch_or(&repl->fences.needs, FENCE_COMMITTED);
-	atomic_fetch_or(&repl->group->closed, GROUP_NO_SYNC_READS | GROUP_NO_SYNC_WRITES);
+	switch_to(repl, server_config(first->server)->sync_replication);
 }
 
 struct node_id
@@ -53,12 +73,39 @@ take_orders(const struct repl_lcore *l)
 		return;
 	if (orders.number != s->orders.number && s->commit.leading && s->refusal == LOSSLESS_SERVES)
 		commit_be_patient(l); /* a replica that consents ends its link */
+	if (s->orders_version == 0 && (orders.mark.exists || orders.promise != 0))
+		s->lease_until_us = /* we may have given one just before we ended */
+			clock_now_us(repl->clock) + SYNC_LEASE_MS_MAX * UINT64_C(1000);
 	s->orders = orders;
+	s->commit.looks_at_roster = true;
 	s->orders_version = version;
 	s->report_is_due = true;
-	atomic_store(&s->has_outsider, orders.has_outsider);
-	if (!orders.leads)
-		s->fresh_starts = orders.fresh_starts;
+	atomic_store(&s->has_outsider, orders.on && orders.has_outsider);
+}
+
+static bool
+stop_is_due(const struct lossless *s)
+{
+	return s->commit.leading && !s->orders.leads;
+}
+
+static bool
+starves(const struct repl_lcore *l)
+{
+	enum lossless_refusal refusal = l->node->lossless.refusal;
+	return (refusal == LOSSLESS_NO_LEASE || refusal == LOSSLESS_TOO_FEW_REPLICAS) &&
+	       !repl_writes_paused(l);
+}
+
+/* Returns whether the facts of the report that change without an event are stale. */
+static bool
+report_is_stale(const struct repl_lcore *l)
+{
+	const struct lossless *s = &l->node->lossless;
+	const struct sync_report *r = &s->report;
+	return r->refuses != (s->refusal != LOSSLESS_SERVES) || r->starves != starves(l) ||
+	       r->committed != commit_has_roster(l->node) ||
+	       r->disk_error != repl_aof_has_error(l->node);
 }
 
 /* Before each report the link is checked against the orders, so that obeyed is true. */
@@ -68,19 +115,27 @@ report(struct repl_lcore *l)
 	struct repl *repl = l->node;
 	struct lossless *s = &repl->lossless;
 	struct sync_report *r = &s->report;
-	struct node_id me = lossless_own_id(repl);
-	bool led = s->commit.leading || s->deposed;
+	uint64_t end = s->has_history ? stream_end(&repl->stream) : 0;
 	promise_obey(l);
 	*r = (struct sync_report){
-		.obeyed = s->orders.number,
-		.position = {s->record.epoch, led ? SYNC_OFFSET_ALL : stream_end(&repl->stream)},
+		.obeyed = stop_is_due(s) ? r->obeyed : s->orders.number,
+		.position = {s->record.epoch, s->commit.leading ? SYNC_OFFSET_ALL : end},
+		.roster = s->record.roster,
+		.offered = s->offered,
+		.record_ms = (s->record_us + 999) / 1000,
 		.lease_until_ms = (s->lease_until_us + 999) / 1000,
 		.offered_epoch = s->offered_epoch,
 		.outbid_by = s->commit.outbid_seen,
-		.deciders = led ? s->commit.counted : sync_set_without(&s->record.set, &me),
-		.is_current = true,
+		.is_current = s->on,
 		.whole = s->whole,
-		.may_stand = led || sync_set_has(&s->record.set, &me),
+		.leads = s->commit.leading,
+		.lacks_tail = s->lacks_tail,
+		.file_vouches = repl_aof_kept_offset(repl) != UINT64_MAX,
+		.roster_is_due = s->hold.is_due,
+		.committed = commit_has_roster(repl),
+		.refuses = s->refusal != LOSSLESS_SERVES,
+		.starves = starves(l),
+		.disk_error = repl_aof_has_error(repl),
 		.unguarded = s->unguarded,
 		.holds_lease = s->commit.leading && s->record.lease_ms > 0,
 	};
@@ -93,9 +148,9 @@ report(struct repl_lcore *l)
 /* ---- roles ---- */
 
 static bool
-starts_afresh(const struct lossless *s)
+switch_is_due(const struct lossless *s)
 {
-	return s->fresh_starts != s->orders.fresh_starts;
+	return s->orders_version != 0 && s->orders.on != s->on;
 }
 
 /* Nothing is appended behind the offset of a shutdown's file (shutdown.h L2). */
@@ -103,38 +158,55 @@ static bool
 epoch_is_due(const struct repl *repl)
 {
 	const struct lossless *s = &repl->lossless;
-	if (repl->role != REPL_PRIMARY || !s->orders.leads || repl->restored ||
+	if (!s->on || repl->role != REPL_PRIMARY || !s->orders.leads || repl->restored ||
 	    atomic_load(&repl->group->shutting_down))
 		return false;
-	return starts_afresh(s) ||
-	       (s->whole && (!s->commit.leading || s->record.epoch != s->orders.epoch));
+	return s->terms != s->orders.terms ||
+	       (s->commit.leading && s->record.epoch != s->orders.epoch);
 }
 
-/* S7. A primary that leads again, or in a new epoch, keeps its set. */
+/* S7. A primary that leads on in a new epoch keeps its members. */
 static void
 begin_epoch(struct repl_lcore *l)
 {
 	struct lossless *s = &l->node->lossless;
-	struct node_id me = lossless_own_id(l->node);
-	if (starts_afresh(s))
-		commit_choose_set(l->node, (struct sync_set){0});
-	else if (!s->commit.leading && !s->deposed)
-		commit_choose_set(l->node, sync_set_without(&s->record.set, &me));
-	s->fresh_starts = s->orders.fresh_starts;
-	s->whole = true;
-	s->deposed = s->unguarded = false;
+	struct roster first = s->terms != s->orders.terms ? s->orders.first : s->record.roster;
+	if (first.since.epoch != s->orders.epoch)
+		first.since = (struct sync_position){s->orders.epoch, 0};
+	s->terms = s->orders.terms;
+	s->whole = s->has_history = true;
+	s->lacks_tail = s->unguarded = false;
 	s->offered_epoch = 0;
-	commit_begin_epoch(l);
+	commit_begin_epoch(l, &first);
+}
+
+static void
+stop_leading(struct repl *repl)
+{
+	repl_flush_all(repl);
+	commit_stop(repl);
+	reply_fences_abandon(&repl->fences);
+}
+
+static void
+follow_switch(struct repl_lcore *first)
+{
+	if (!switch_is_due(&first->node->lossless))
+		return;
+	switch_to(first->node, first->node->lossless.orders.on);
+	promise_on_switch(first);
+	repl_wake_senders(first);
 }
 
 bool
 lossless_delays_role(struct repl_lcore *first)
 {
 	struct repl *repl = first->node;
-	if (!is_active(first))
+	if (first->self != 1)
 		return false;
 	take_orders(first);
-	return repl->primary_port == 0 && !repl->lossless.orders.leads;
+	follow_switch(first);
+	return repl->lossless.on && repl->primary_port == 0 && !repl->lossless.orders.is_primary;
 }
 
 void
@@ -144,11 +216,8 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 	struct lossless *s = &repl->lossless;
 	if (!s->on)
 		return;
-	if (repl->role == REPL_REPLICA && s->commit.leading) {
-		s->deposed = s->commit.counted.count > 0;
-		commit_stop(repl);
-		reply_fences_abandon(&repl->fences);
-	}
+	if (repl->role == REPL_REPLICA && s->commit.leading)
+		stop_leading(repl);
 	if (other_shard)
 		promise_lose_data(repl);
 	s->unguarded &= repl->role == REPL_PRIMARY;
@@ -160,41 +229,49 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 
 /* ---- restarts (S8) ---- */
 
-/* The note has no place for a set that is changing, or for that of a deposed primary. */
+/* A note would let a node resume the epoch of which it lacks the tail. Its file still vouches. */
 struct sync_note
 lossless_note(const struct repl *repl)
 {
 	const struct lossless *s = &repl->lossless;
+	bool starts_afresh = s->orders.leads && s->terms != s->orders.terms &&
+			     s->orders.first.members.count == 0;
 	struct sync_note note = {
-		.exists = s->whole && !s->deposed && !starts_afresh(s) &&
-			  !(s->commit.leading && s->commit.change_end != 0),
+		.exists = s->whole && !s->lacks_tail && !starts_afresh,
 		.offset = stream_end(&repl->stream),
 		.epoch = s->record.epoch,
-		.set = s->record.set,
+		.roster = s->record.roster,
 	};
 	memcpy(note.history.bytes, repl->id, NODE_ID_LEN);
 	return note;
 }
 
-/* The epoch of a node that is not whole only tells the operator where to send TAKEOVER. A replica
- * may have given a lease just before it ended. */
+/* A mark that is ahead of a file shows that the file is not the one that vouched. */
 void
 lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 {
-	(void)vouched;
 	struct repl *repl = first->node;
 	struct lossless *s = &repl->lossless;
 	const struct sync_note *note = &repl->facts->note;
-	if (s->on && !s->whole && epoch > 0)
-		s->record.epoch = (uint64_t)epoch;
-	if (!s->on || !note->exists || note->offset != stream_end(&repl->stream) ||
-	    memcmp(note->history.bytes, repl->id, NODE_ID_LEN) != 0)
+	if (!s->on || s->whole)
 		return;
-	s->whole = true;
-	s->record = (struct record){.epoch = note->epoch, .set = note->set};
-	s->lease_until_us = first->now_us + SYNC_LEASE_MS_MAX * UINT64_C(1000);
-	notes_add(first->notes, NOTE_NOTICE,
-		  "sync-replication: the loaded data is all that this node had at its shutdown.");
+	struct sync_position position = {epoch > 0 ? (uint64_t)epoch : 0,
+					 stream_end(&repl->stream)};
+	bool noted = note->exists && note->offset == position.offset &&
+		     memcmp(note->history.bytes, repl->id, NODE_ID_LEN) == 0;
+	s->has_history = true;
+	s->whole = noted ||
+		   (vouched && note->roster.exists && !sync_is_ahead(note->roster.since, position));
+	s->record = (struct record){.epoch = noted ? note->epoch : position.epoch};
+	if (s->whole) {
+		s->record.roster = note->roster;
+		s->lacks_tail = !noted;
+		notes_add(first->notes, NOTE_NOTICE, "sync-replication: %s.",
+			  noted ? "the loaded data is all that this node had at its shutdown"
+				: "the append-only file has all that this node has acknowledged");
+	}
+	if (noted)
+		mark_on_record(repl, position.offset, position.offset);
 	report(first);
 }
 
@@ -203,15 +280,19 @@ lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 void
 lossless_turn(struct repl_lcore *l)
 {
-	if (!is_active(l))
+	struct lossless *s = &l->node->lossless;
+	if (l->self != 1)
 		return;
 	take_orders(l);
-	if (l->node->lossless.commit.leading)
+	if (!s->on)
+		return;
+	if (s->commit.leading)
 		commit_turn(l);
 	else
 		promise_turn(l);
+	mark_turn(l);
 	sync_refusal_update(l);
-	if (l->node->lossless.report_is_due)
+	if (s->report_is_due || report_is_stale(l))
 		report(l);
 }
 
@@ -219,22 +300,29 @@ bool
 lossless_wants_barrier(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
-	if (!is_active(l) || repl->lossless.orders_version == 0)
+	const struct lossless *s = &repl->lossless;
+	if (l->self != 1 || s->orders_version == 0 || (!s->on && !s->orders.on))
 		return false;
 	return repl_facts_role_is_settled(repl->facts) &&
-	       (epoch_is_due(repl) || (repl->lossless.commit.leading && commit_wants_barrier(l)));
+	       (switch_is_due(s) || stop_is_due(s) || epoch_is_due(repl) ||
+		(s->commit.leading && commit_wants_barrier(l)));
 }
 
 void
 lossless_act(struct repl_lcore *l)
 {
+	struct lossless *s = &l->node->lossless;
 	if (!lossless_wants_barrier(l))
 		return;
-	if (epoch_is_due(l->node))
+	follow_switch(l);
+	if (stop_is_due(s))
+		stop_leading(l->node);
+	else if (epoch_is_due(l->node))
 		begin_epoch(l);
-	else
+	else if (s->commit.leading)
 		commit_act(l);
-	sync_refusal_update(l);
+	if (s->on)
+		sync_refusal_update(l);
 	report(l);
 }
 
@@ -242,10 +330,12 @@ bool
 lossless_has_work(const struct repl_lcore *l)
 {
 	const struct lossless *s = &l->node->lossless;
-	if (!is_active(l))
+	if (l->self != 1)
 		return false;
-	return has_new_orders(l->node) || s->report_is_due || lossless_wants_barrier(l) ||
-	       (s->commit.leading && commit_has_work(l->node));
+	if (has_new_orders(l->node) || lossless_wants_barrier(l))
+		return true;
+	return s->on && (s->report_is_due || mark_has_work(l->node) || report_is_stale(l) ||
+			 (s->commit.leading && commit_has_work(l->node)));
 }
 
 uint64_t

@@ -1,7 +1,8 @@
 /* app/repl/lossless.h - sync-replication on the data lcores (cluster/RULES.md S1 to S9).
  *
  *     cluster/consent.h --orders--> lossless_turn() --report--> cluster/consent.h
- *                                     |-- primary/commit.h    the set, commits and the lease
+ *                                     |-- primary/commit.h    the roster, commits and the lease
+ *                                     |-- mark.h              rosters that are not saved yet
  *                                     '-- replica/promise.h   whom to follow, records, being whole
  *
  * Data lcore 1 owns this state. Other lcores read it inside a barrier, and at any time the fields
@@ -12,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/repl/mark.h"
 #include "app/repl/primary/commit.h"
 #include "app/repl/record.h"
 #include "app/repl/sync_refusal.h"
@@ -21,12 +23,15 @@ struct repl_lcore;
 struct text;
 
 struct lossless {
-	bool on;              /* set before the lcores run */
+	bool on;              /* it changes only inside a barrier */
+	bool has_history;     /* the stream's end is an offset of this shard */
+	bool lacks_tail;      /* as in the report */
 	bool whole;           /* S8 */
 	struct record record; /* the last one; of one in a file or snapshot, only the epoch */
 	struct sync_orders orders;
 	uint32_t orders_version;
-	uint64_t fresh_starts; /* the count of the orders that has been acted on */
+	uint64_t terms; /* the count of the orders that has been acted on */
+	struct mark_hold hold;
 	struct sync_report report;
 	bool report_is_due; /* something in it may have changed */
 	enum lossless_refusal refusal;
@@ -34,10 +39,10 @@ struct lossless {
 	_Atomic uint32_t psyncs_refused[LOSSLESS_REFUSAL_COUNT];
 	struct commit commit;
 	/* The rest is a replica's. */
-	bool deposed;   /* it was the primary of its last record, and follows nobody yet (S7) */
-	bool unguarded; /* its primary is not in the mode */
+	struct roster offered;   /* as in the report */
+	bool unguarded;          /* its primary is not in the mode */
 	uint64_t lease_asked_ms; /* the longest lease of the records since the last report */
-	uint64_t lease_until_us, offered_epoch;
+	uint64_t record_us, lease_until_us, offered_epoch;
 };
 
 /* Switches the mode on if the configuration says so. Call it before the lcores run. */

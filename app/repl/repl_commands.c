@@ -86,7 +86,8 @@ terms_of(const struct repl *repl, const struct call *call)
 	if (!repl->lossless.on || call->argc != 5 || call->session->replica_node_id == NULL)
 		return terms;
 	struct span epoch = call->argv[4], id = span_of(call->session->replica_node_id);
-	terms.eligible = span_is(call->argv[3], "member");
+	terms.legacy = span_is(call->argv[3], "member");
+	terms.eligible = terms.legacy || span_is(call->argv[3], "marks");
 	terms.in_mode = record_next_number(&epoch, &terms.epoch) && record_next_id(&id, &terms.id);
 	return terms;
 }

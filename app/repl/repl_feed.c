@@ -74,7 +74,7 @@ repl_feed_select(struct repl_lcore *l)
 bool
 repl_splits(const struct repl_lcore *l)
 {
-	return l->node->role == REPL_PRIMARY ? !server_config(l->server)->sync_replication
+	return l->node->role == REPL_PRIMARY ? !l->node->lossless.on
 					     : atomic_load(&l->node->primary_splits);
 }
 

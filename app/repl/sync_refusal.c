@@ -19,9 +19,8 @@ static const struct {
 	[LOSSLESS_NO_LEASE] = {"no_lease",
 		"refusing reads and writes, because no replica of the set has renewed the lease"},
 	[LOSSLESS_NOT_WHOLE] = {"not_whole",
-		"refusing reads and writes, because this node may have lost writes in a restart. "
-		"If no replica can take over, send CLUSTER FAILOVER TAKEOVER to the node with the "
-		"greatest sync_epoch and offset"},
+		"refusing reads and writes, because this node has restarted or has consented to a "
+		"failover, and the shard has not elected a primary yet"},
   /* clang-format on */
 };
 
@@ -42,9 +41,9 @@ refusal_of(const struct repl_lcore *l)
 		return LOSSLESS_NO_LEASE;
 	if (s->orders.has_outsider)
 		return LOSSLESS_OUTSIDER;
-	if (s->record.set.count == 0)
+	if (s->record.roster.set.count == 0)
 		return LOSSLESS_EMPTY_SET;
-	uint32_t available = patient ? s->commit.counted.count : commit_linked(l->node);
+	uint32_t available = patient ? s->record.roster.set.count : commit_linked(l->node);
 	return available < server_config(l->server)->min_sync_replicas ? LOSSLESS_TOO_FEW_REPLICAS
 								       : LOSSLESS_SERVES;
 }
@@ -61,7 +60,7 @@ sync_refusal_update(struct repl_lcore *l)
 						      : 0;
 	uint32_t before =
 		atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_NO_SYNC;
-	bool leads = repl->role != REPL_REPLICA && s->orders.leads;
+	bool leads = repl->role != REPL_REPLICA && s->orders.is_primary;
 	sync_wait_restart(repl->group,
 			  !leads && s->refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC : flags ^ before);
 	if (flags != before)
@@ -69,7 +68,7 @@ sync_refusal_update(struct repl_lcore *l)
 	if (!leads)
 		s->refusal = LOSSLESS_SERVES;
 	else if (refusal != s->refusal && repl_facts_role_is_settled(repl->facts) &&
-		 (s->commit.leading || s->fresh_starts == s->orders.fresh_starts)) {
+		 (s->commit.leading || !s->orders.leads)) {
 		s->refusal = refusal;
 		notes_add(l->notes, refusal == LOSSLESS_SERVES ? NOTE_NOTICE : NOTE_WARNING,
 			  "sync-replication: %s.", refusals[refusal].log);

@@ -255,7 +255,7 @@ feed_kinds_lacked(const struct server_group *group)
 static unsigned
 kinds_to_split(const struct server *server)
 {
-	return server->config.sync_replication ? 0 : feed_kinds_lacked(server->group);
+	return server->group->never_splits ? 0 : feed_kinds_lacked(server->group);
 }
 
 struct feed_mark

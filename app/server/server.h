@@ -127,6 +127,7 @@ struct server_group {
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
 	_Atomic uint64_t good_replicas; /* min-replicas-to-write: a bit for each, from app/repl */
 	_Atomic uint64_t replicas_lacking[NEWER_KINDS]; /* likewise: feed.h F3 */
+	bool never_splits; /* sync-replication is in force; it changes inside a barrier */
 	struct pubsub pubsub;
 	struct tracking *tracking; /* CLIENT TRACKING; NULL: not used so far */
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes

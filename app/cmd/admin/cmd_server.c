@@ -132,6 +132,11 @@ apply_or_refuse(struct server *server, const struct config *changed, struct span
 		struct resp_writer *w)
 {
 	const struct server_hooks *hooks = &server->hooks;
+	if (changed->sync_replication && !changed->cluster_enabled) {
+		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
+					name, "sync-replication needs cluster-enabled yes");
+		return false;
+	}
 	struct span password = config_secret_bytes(&changed->requirepass);
 	bool same_password = span_equal(password, config_secret_bytes(&server->config.requirepass));
 	struct acl_user *user = same_password ? NULL : users_default_with(server, password);

@@ -1,4 +1,4 @@
-/* app/repl/primary/commit.c - commits, heartbeats, and changes of the set. */
+/* app/repl/primary/commit.c - commits, heartbeats, and changes of the roster. */
 #include "app/repl/primary/commit.h"
 
 #include <stdio.h>
@@ -29,6 +29,15 @@ committed(const struct repl *repl)
 	return atomic_load(&repl->fences.committed);
 }
 
+static void
+set_fences(struct repl *repl, uint64_t offset, uint64_t lease_until_us)
+{
+	atomic_store(&repl->fences.committed, offset);
+	atomic_store(&repl->fences.lease_until_us, lease_until_us);
+	repl->lossless.commit.serves_until_us = lease_until_us;
+	repl->lossless.commit.renewal_count = 0;
+}
+
 /* ---- links ---- */
 
 /* The entry may go to another replica at any time, but only a barrier sets in_mode again. */
@@ -50,14 +59,22 @@ link_of(const struct repl *repl, const struct node_id *id)
 	return -1;
 }
 
-static void
-count_only(struct repl *repl, struct sync_set set)
+/* A legacy replica cannot read the records of another roster. */
+static int
+member_link(const struct repl *repl, const struct node_id *id)
 {
-	struct commit *c = &repl->lossless.commit;
-	c->counted = set;
-	for (uint32_t i = 0; i < set.count; i++) {
-		int link = link_of(repl, &set.ids[i]);
-		c->counted_links[i] = link >= 0 ? &repl->replicas[link] : NULL;
+	const struct lossless *s = &repl->lossless;
+	int link = link_of(repl, id);
+	return link >= 0 && s->commit.links[link].legacy && !s->record.roster.legacy ? -1 : link;
+}
+
+static void
+count_set(struct repl *repl)
+{
+	const struct sync_set *set = &repl->lossless.record.roster.set;
+	for (uint32_t i = 0; i < set->count; i++) {
+		int link = member_link(repl, &set->ids[i]);
+		repl->lossless.commit.counted_links[i] = link >= 0 ? &repl->replicas[link] : NULL;
 	}
 }
 
@@ -73,8 +90,12 @@ commit_greet(struct repl_lcore *l, uint64_t promise, struct resp_writer *w)
 	}
 	char line[RECORD_SIZE_MAX];
 	struct node_id me = lossless_own_id(repl);
-	snprintf(line, sizeof(line), "EPOCH %.*s %lu %lu", NODE_ID_LEN, (const char *)me.bytes,
-		 repl->lossless.record.epoch, stream_end(&repl->stream));
+	uint8_t first[ROSTER_TEXT_MAX];
+	bool is_saved = atomic_load(&repl->lossless.hold.from) == MARK_NOT_HELD;
+	size_t len = is_saved && !c->first.legacy ? roster_format(&c->first, first) : 0;
+	snprintf(line, sizeof(line), "EPOCH %.*s %lu %lu MARKS%s%.*s", NODE_ID_LEN,
+		 (const char *)me.bytes, repl->lossless.record.epoch, stream_end(&repl->stream),
+		 len > 0 ? " " : "", (int)len, (const char *)first);
 	resp_simple(w, line);
 	if (promise <= repl->lossless.record.epoch || promise <= atomic_load(&c->outbid_by))
 		return;
@@ -95,18 +116,18 @@ end_link(struct repl *repl, int link)
 }
 
 void
-commit_accept(struct repl *repl, struct replica_entry *entry, const struct node_id *id,
-	      bool eligible)
+commit_accept(struct repl *repl, struct replica_entry *entry, const struct replica_terms *terms)
 {
 	struct commit *c = &repl->lossless.commit;
 	unsigned index = (unsigned)(entry - repl->replicas);
-	int earlier = link_of(repl, id);
+	int earlier = link_of(repl, &terms->id);
 	if (earlier >= 0 && earlier != (int)index)
 		end_link(repl, earlier);
 	c->linked |= UINT64_C(1) << index;
-	c->links[index] = (struct commit_link){*id, eligible, stream_end(&repl->stream)};
+	c->links[index] = (struct commit_link){terms->id, terms->eligible, terms->legacy,
+					       stream_end(&repl->stream)};
 	atomic_store(&entry->in_mode, true);
-	count_only(repl, c->counted);
+	count_set(repl);
 	c->record_at_us = 0; /* that record makes it whole (S8) */
 }
 
@@ -115,7 +136,7 @@ commit_linked(const struct repl *repl)
 {
 	const struct commit *c = &repl->lossless.commit;
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < c->counted.count; i++) {
+	for (uint32_t i = 0; i < repl->lossless.record.roster.set.count; i++) {
 		const struct replica_entry *link = c->counted_links[i];
 		count += link != NULL && atomic_load(&link->state) == REPLICA_ONLINE &&
 			 atomic_load(&link->in_mode);
@@ -123,16 +144,23 @@ commit_linked(const struct repl *repl)
 	return count;
 }
 
-/* S1. What we have inherited is committed only together with our first record. */
+bool
+commit_has_roster(const struct repl *repl)
+{
+	return repl->lossless.commit.leading && committed(repl) >= repl->lossless.commit.first_end;
+}
+
+/* S1. The set commits nothing before its own record, so also not what we have inherited. */
 void
 commit_on_ack(const struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	const struct commit *c = &repl->lossless.commit;
-	if (!c->leading || c->counted.count == 0)
+	uint32_t count = repl->lossless.record.roster.set.count;
+	if (!c->leading || count == 0)
 		return;
 	uint64_t offset = acked_on(c->counted_links[0]);
-	if (c->counted.count == SYNC_SET_MAX) {
+	if (count == SYNC_SET_MAX) {
 		uint64_t other = acked_on(c->counted_links[1]);
 		bool needs_both = server_config(l->server)->min_sync_replicas == SYNC_SET_MAX;
 		offset = (other < offset) == needs_both ? other : offset;
@@ -175,7 +203,7 @@ append_record(struct repl_lcore *l)
 	uint64_t lease_ms = s->orders.gives_up_lease || hands_over ? 0 : lease_us(l) / 1000;
 	s->report_is_due |= (lease_ms == 0) != (s->record.lease_ms == 0);
 	s->record.lease_ms = lease_ms;
-	if (lease_ms == 0 && s->record.set.count > 0) {
+	if (lease_ms == 0 && s->record.roster.set.count > 0) {
 		atomic_store(&repl->fences.lease_until_us, 0);
 		c->serves_until_us = 0;
 		c->renewal_count = 0;
@@ -185,7 +213,7 @@ append_record(struct repl_lcore *l)
 	mark_record(l);
 	repl_wake_senders(l);
 	c->record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;
-	if (lease_ms > 0 && s->record.set.count > 0)
+	if (lease_ms > 0 && s->record.roster.set.count > 0)
 		await_renewal(c,
 			      (struct commit_renewal){c->last_end, l->now_us + lease_us(l) / 8 * 7,
 						      l->now_us + patience_us(l) / 8 * 7});
@@ -235,9 +263,11 @@ heartbeat(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	struct lossless *s = &repl->lossless;
-	for (uint32_t i = 0; i < s->record.set.count; i++)
-		if (keeps_up(repl, link_of(repl, &s->record.set.ids[i])))
+	const struct sync_set *members = &s->record.roster.members;
+	for (uint32_t i = 0; i < members->count; i++)
+		if (keeps_up(repl, member_link(repl, &members->ids[i])))
 			s->commit.kept_up_us[i] = l->now_us;
+	s->commit.looks_at_roster = true;
 	if (has_links(repl) && !repl_writes_paused(l) && !s->orders.gives_up_lease)
 		append_record(l);
 	else
@@ -257,6 +287,24 @@ commit_give_up_lease(struct repl_lcore *first)
 		append_record(first);
 }
 
+/* Without members our mark is what keeps an old primary from returning with less than we show. */
+static bool
+may_serve_alone(const struct repl *repl)
+{
+	const struct lossless *s = &repl->lossless;
+	return s->record.roster.set.count == 0 && committed(repl) != UINT64_MAX &&
+	       atomic_load(&s->hold.from) == MARK_NOT_HELD;
+}
+
+static void
+serve_alone(struct repl *repl)
+{
+	if (!may_serve_alone(repl))
+		return;
+	set_fences(repl, UINT64_MAX, UINT64_MAX);
+	reply_fences_wake(&repl->fences);
+}
+
 void
 commit_turn(struct repl_lcore *first)
 {
@@ -265,7 +313,9 @@ commit_turn(struct repl_lcore *first)
 	uint64_t outbid_by = atomic_load(&c->outbid_by);
 	s->report_is_due |= outbid_by != c->outbid_seen;
 	c->outbid_seen = outbid_by;
+	c->looks_at_roster = c->looks_at_roster && commit_wants_barrier(first);
 	renew_lease(first);
+	serve_alone(first->node);
 	if (s->orders.gives_up_lease && s->record.lease_ms > 0)
 		append_record(first);
 	else if (first->now_us >= c->record_at_us)
@@ -278,7 +328,8 @@ bool
 commit_has_work(const struct repl *repl)
 {
 	const struct commit *c = &repl->lossless.commit;
-	return renewal_is_committed(repl) || atomic_load(&c->outbid_by) != c->outbid_seen;
+	return renewal_is_committed(repl) || may_serve_alone(repl) ||
+	       atomic_load(&c->outbid_by) != c->outbid_seen;
 }
 
 uint64_t
@@ -294,47 +345,44 @@ commit_next_at(const struct repl_lcore *first)
 
 /* ---- epochs ---- */
 
+/* The other lcores send nothing meanwhile, because they are inside the barrier. */
 static void
-set_fences(struct repl *repl, uint64_t offset, uint64_t lease_until_us)
+append_roster(struct repl_lcore *l, const struct roster *roster)
 {
-	atomic_store(&repl->fences.committed, offset);
-	atomic_store(&repl->fences.lease_until_us, lease_until_us);
-	repl->lossless.commit.serves_until_us = lease_until_us;
-	repl->lossless.commit.renewal_count = 0;
-}
-
-void
-commit_choose_set(struct repl *repl, struct sync_set set)
-{
-	repl->lossless.record.set = repl->lossless.commit.counted = set;
-	repl->lossless.commit.change_end = 0;
+	struct repl *repl = l->node;
+	struct lossless *s = &repl->lossless;
+	uint64_t begin = stream_end(&repl->stream);
+	if (!s->commit.leading || !sync_set_equal(&roster->members, &s->record.roster.members))
+		s->commit.kept_up_us[0] = s->commit.kept_up_us[1] = l->now_us;
+	s->commit.leading = true;
+	s->record.epoch = roster->since.epoch;
+	s->record.roster = *roster;
+	count_set(repl);
+	append_record(l);
+	s->commit.first_end = s->commit.last_end;
+	mark_on_record(repl, begin, s->commit.first_end);
 }
 
 /* A link counts only in the epoch in which it was made, so the replicas have to connect again. */
 void
-commit_begin_epoch(struct repl_lcore *first)
+commit_begin_epoch(struct repl_lcore *first, const struct roster *roster)
 {
 	struct repl *repl = first->node;
-	struct lossless *s = &repl->lossless;
-	struct commit *c = &s->commit;
-	if (s->record.set.count == 0)
-		set_fences(repl, UINT64_MAX, UINT64_MAX);
-	else if (!c->leading)
+	struct commit *c = &repl->lossless.commit;
+	if (!c->leading)
 		set_fences(repl, 0, 0);
+	else if (roster->set.count == 0)
+		set_fences(repl, UINT64_MAX, UINT64_MAX);
 	for (unsigned i = 0; i < repl->lcores; i++)
 		repl_drop_replicas(repl_of(repl, i), CUT_HISTORY);
 	c->linked = 0;
-	count_only(repl, c->counted);
-	c->leading = true;
+	c->first = *roster;
 	c->outbid_seen = 0;
 	atomic_store(&c->outbid_by, 0);
-	c->kept_up_us[0] = c->kept_up_us[1] = first->now_us;
 	commit_be_patient(first);
-	s->record.epoch = s->orders.epoch;
 	repl_feed_everywhere(first, true);
-	append_record(first);
-	c->first_end = c->last_end;
-	c->change_end = c->change_end != 0 ? c->first_end : 0;
+	append_roster(first, roster);
+	serve_alone(repl);
 }
 
 void
@@ -345,96 +393,110 @@ commit_stop(struct repl *repl)
 	set_fences(repl, UINT64_MAX, UINT64_MAX);
 }
 
-/* ---- changes of the set (S3) ---- */
-
-/* Returns a spare that has caught up, or NULL. */
-static const struct node_id *
-spare_to_add(const struct repl *repl)
-{
-	const struct lossless *s = &repl->lossless;
-	for (uint64_t left = s->commit.linked; left != 0; left &= left - 1) {
-		int link = __builtin_ctzll(left);
-		const struct node_id *id = &s->commit.links[link].id;
-		if (!sync_set_has(&s->record.set, id) && keeps_up(repl, link))
-			return id;
-	}
-	return NULL;
-}
-
-/* Returns one of two replicas that has lagged for T while the other keeps up, or NULL. */
-static const struct node_id *
-member_to_remove(const struct repl_lcore *l)
-{
-	const struct lossless *s = &l->node->lossless;
-	uint64_t timeout_us = server_config(l->server)->cluster_node_timeout_ms * UINT64_C(1000);
-	for (uint32_t i = 0; i < SYNC_SET_MAX; i++)
-		if (elapsed(s->commit.kept_up_us[i], l->now_us) > timeout_us &&
-		    elapsed(s->commit.kept_up_us[1 - i], l->now_us) < patience_us(l) / 2)
-			return &s->record.set.ids[i];
-	return NULL;
-}
-
-/* Returns the replica that is to join or leave now, or NULL. */
-static const struct node_id *
-next_change(const struct repl_lcore *l)
-{
-	const struct lossless *s = &l->node->lossless;
-	if (s->commit.change_end != 0 || s->orders.asks)
-		return NULL;
-	const struct node_id *id =
-		s->record.set.count < SYNC_SET_MAX ? spare_to_add(l->node) : member_to_remove(l);
-	return id != NULL && !repl_writes_paused(l) ? id : NULL;
-}
+/* ---- changes of the roster (S3) ---- */
 
 static bool
-change_is_committed(const struct repl *repl)
+is_follower(const struct sync_orders *orders, const struct node_id *id)
 {
-	uint64_t change_end = repl->lossless.commit.change_end;
-	return change_end != 0 && committed(repl) >= change_end;
+	for (uint32_t i = 0; i < orders->follower_count; i++)
+		if (node_id_equal(&orders->followers[i], id))
+			return true;
+	return false;
 }
 
 static void
-begin_change(struct repl_lcore *l, struct node_id id)
+find_spare(const struct repl *repl, struct roster_links *links)
 {
-	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
-	struct sync_set before = s->record.set, after = sync_set_without(&before, &id);
-	bool joins = after.count == before.count;
-	if (joins)
-		after.ids[after.count++] = id;
-	if (before.count == 0) {
-		set_fences(repl, stream_end(&repl->stream), 0);
-		commit_be_patient(l);
+	const struct lossless *s = &repl->lossless;
+	for (uint64_t left = s->commit.linked; left != 0 && links->spare == NULL;
+	     left &= left - 1) {
+		const struct commit_link *link = &s->commit.links[__builtin_ctzll(left)];
+		if (roster_names(&s->record.roster, &link->id) ||
+		    !keeps_up(repl, __builtin_ctzll(left)) || !is_follower(&s->orders, &link->id))
+			continue;
+		links->spare = &link->id;
+		links->spare_is_legacy = link->legacy;
 	}
-	if (!joins && server_config(l->server)->min_sync_replicas == SYNC_SET_MAX)
-		reply_fences_abandon(&repl->fences); /* one ACK must not release them */
-	count_only(repl, joins && before.count > 0 ? before : after);
-	s->record.set = after;
-	s->commit.kept_up_us[0] = s->commit.kept_up_us[1] = l->now_us;
-	append_record(l);
-	s->commit.change_end = s->commit.last_end;
-	notes_add(l->notes, joins ? NOTE_NOTICE : NOTE_WARNING,
-		  joins ? "Replica %.*s joins the synchronous set."
-			: "Replica %.*s leaves the synchronous set: it has not kept up for "
-			  "cluster-node-timeout.",
-		  NODE_ID_LEN, (const char *)id.bytes);
+}
+
+static struct roster_links
+links_of(const struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	const struct lossless *s = &repl->lossless;
+	const struct sync_set *members = &s->record.roster.members;
+	uint64_t timeout_us = server_config(l->server)->cluster_node_timeout_ms * UINT64_C(1000);
+	struct roster_links links = {.committed = commit_has_roster(repl), .all_keep_marks = true};
+	for (uint32_t i = 0; i < members->count; i++) {
+		const struct node_id *id = &members->ids[i];
+		int link = link_of(repl, id), usable = member_link(repl, id);
+		bool eligible = link >= 0 && s->commit.links[link].eligible;
+		if (keeps_up(repl, usable))
+			sync_set_add(&links.keep_up, id);
+		else if (elapsed(s->commit.kept_up_us[i], l->now_us) > timeout_us)
+			sync_set_add(&links.lag, id);
+		if (!is_follower(&s->orders, id) || (link >= 0 && (!eligible || usable < 0)))
+			sync_set_add(&links.leave, id);
+		links.all_keep_marks &= eligible && !s->commit.links[link].legacy;
+	}
+	find_spare(repl, &links);
+	return links;
+}
+
+/* Returns whether the roster is to change now, and to what. Each roster is saved before the next. */
+static bool
+next_roster(const struct repl_lcore *l, struct roster *next)
+{
+	const struct lossless *s = &l->node->lossless;
+	bool is_complete = s->record.roster.set.count == SYNC_SET_MAX;
+	if ((is_complete && !s->commit.looks_at_roster) || s->orders.asks ||
+	    atomic_load(&s->hold.from) != MARK_NOT_HELD || repl_writes_paused(l))
+		return false;
+	struct roster_links links = links_of(l);
+	*next = s->record.roster;
+	return roster_change(next, &links);
+}
+
+static void
+log_missing(struct repl_lcore *l, const struct sync_set *some, const struct sync_set *others,
+	    enum note_level level, const char *what)
+{
+	for (uint32_t i = 0; i < some->count; i++)
+		if (!sync_set_has(others, &some->ids[i]))
+			notes_add(l->notes, level, "Replica %.*s %s.", NODE_ID_LEN,
+				  (const char *)some->ids[i].bytes, what);
 }
 
 bool
 commit_wants_barrier(const struct repl_lcore *first)
 {
-	return change_is_committed(first->node) || next_change(first) != NULL;
+	struct roster next;
+	return next_roster(first, &next);
 }
 
 void
 commit_act(struct repl_lcore *first)
 {
-	struct lossless *s = &first->node->lossless;
-	if (change_is_committed(first->node)) {
-		s->commit.change_end = 0;
-		count_only(first->node, s->record.set);
+	struct repl *repl = first->node;
+	const struct roster *old = &repl->lossless.record.roster;
+	struct roster next;
+	if (!next_roster(first, &next))
+		return;
+	if (old->set.count == 0) {
+		set_fences(repl, stream_end(&repl->stream), 0);
+		commit_be_patient(first);
 	}
-	const struct node_id *id = next_change(first);
-	if (id != NULL)
-		begin_change(first, *id);
+	if (next.set.count < old->set.count &&
+	    server_config(first->server)->min_sync_replicas == SYNC_SET_MAX)
+		reply_fences_abandon(&repl->fences); /* one ACK must not release them */
+	log_missing(first, &next.set, &old->set, NOTE_NOTICE, "joins the synchronous set");
+	log_missing(first, &old->set, &next.set, NOTE_WARNING,
+		    next.members.count < old->members.count
+			    ? "leaves the synchronous set"
+			    : "leaves the synchronous set: it has not kept up for "
+			      "cluster-node-timeout");
+	log_missing(first, &old->members, &next.members, NOTE_NOTICE,
+		    "is no longer a member of the shard");
+	next.since.offset = stream_end(&repl->stream) + 1;
+	append_roster(first, &next);
 }

@@ -479,8 +479,9 @@ replica_turn(struct repl_lcore *l)
 	if (l->replicas == NULL)
 		return busy;
 	uint64_t committed = stream_committed(&l->node->stream);
+	uint64_t sendable = mark_limit(&l->node->lossless.hold, committed);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
-		if (state_of(r) == REPLICA_ONLINE && replica_send_stream(l, r, committed)) {
+		if (state_of(r) == REPLICA_ONLINE && replica_send_stream(l, r, sendable)) {
 			busy = true;
 			if (state_of(r) != REPLICA_FREE && !r->without_stream)
 				need_stream(l, r, r->sent);
@@ -527,16 +528,17 @@ replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned ki
 
 /* A replica obeys FORCE in spite of cluster-replica-no-failover. Valkey names any, and we name such
  * a one last. With sync-replication its link tells sooner than the bus whether it may stand. If the
- * other replica of the set is down, an attempt would only stop the shard. */
+ * other replica of a legacy set is down, an attempt would only stop the shard. */
 static bool
 may_succeed(const struct repl *repl, const struct replica *r)
 {
 	const char *id = r->client->session.replica_node_id;
+	const struct roster *roster = &repl->lossless.record.roster;
 	struct peer peer;
 	if (repl->lossless.on)
 		return r->terms.in_mode && r->terms.eligible &&
-		       sync_set_has(&repl->lossless.record.set, &r->terms.id) &&
-		       commit_linked(repl) >= repl->lossless.record.set.count;
+		       sync_set_has(&roster->set, &r->terms.id) &&
+		       (!roster->legacy || commit_linked(repl) >= roster->set.count);
 	return id != NULL &&
 	       (repl->shutdown_wait.takes_any ||
 		peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);

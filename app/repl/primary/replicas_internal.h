@@ -68,7 +68,7 @@ set_state(struct replica *r, enum replica_state state)
 	if (state == REPLICA_FREE)
 		atomic_store(&r->entry->in_mode, false);
 	else if (state_of(r) == REPLICA_ASKED && r->terms.in_mode)
-		commit_accept(r->lcore->node, r->entry, &r->terms.id, r->terms.eligible);
+		commit_accept(r->lcore->node, r->entry, &r->terms);
 	atomic_store_explicit(&r->entry->state, (uint8_t)state, memory_order_release);
 }
 

@@ -117,10 +117,12 @@ replica_update_sent(struct repl_lcore *l)
 bool
 replica_can_send(const struct repl_lcore *l)
 {
+	const struct mark_hold *hold = &l->node->lossless.hold;
 	for (const struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ONLINE && conn_queued(r->client->conn) < SEND_AHEAD &&
 		    (r->buffered.first != NULL ||
-		     (!r->without_stream && r->sent < stream_committed(&l->node->stream))))
+		     (!r->without_stream &&
+		      r->sent < mark_limit(hold, stream_committed(&l->node->stream)))))
 			return true;
 	return send_file_has_work(l);
 }

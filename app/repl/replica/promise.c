@@ -2,6 +2,7 @@
 #include "app/repl/replica/promise.h"
 
 #include "app/env/clock.h"
+#include "app/repl/repl_aof.h"
 #include "app/repl/replica/sync_state.h"
 
 static bool
@@ -38,6 +39,9 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 		return SYNC_END_OTHER_NODE;
 	if (link.epoch < s->orders.floor)
 		return SYNC_END_OLD_EPOCH;
+	link.legacy = !span_equal(record_next_word(&rest), SPAN("MARKS"));
+	if (!roster_parse(rest, &s->offered) || s->offered.since.epoch != link.epoch)
+		s->offered.exists = false;
 	l->sync->promise = link;
 	s->offered_epoch = link.epoch;
 	s->report_is_due = true;
@@ -56,24 +60,56 @@ void
 promise_accepted(struct repl_lcore *l)
 {
 	struct lossless *s = &l->node->lossless;
-	s->deposed = false;
 	s->unguarded = s->on && !l->sync->promise.in_mode;
 	s->report_is_due = true;
+}
+
+uint64_t
+promise_limit_ack(const struct repl_lcore *l, uint64_t offset)
+{
+	if (!l->sync->promise.in_mode)
+		return offset;
+	uint64_t kept = repl_aof_kept_offset(l->node);
+	return mark_limit(&l->node->lossless.hold, offset < kept ? offset : kept);
+}
+
+/* A new handshake tells whether the primary is in the mode. */
+void
+promise_on_switch(struct repl_lcore *l)
+{
+	if (l->sync == NULL)
+		return;
+	l->sync->promise.in_mode = false;
+	if (l->node->lossless.on && l->sync->state != SYNC_IDLE)
+		sync_hang_up(l, SYNC_END_ELIGIBILITY);
 }
 
 void
 promise_lose_data(struct repl *repl)
 {
 	struct lossless *s = &repl->lossless;
-	s->whole = s->deposed = false;
+	s->whole = s->has_history = s->lacks_tail = false;
 	s->record = (struct record){0};
 	s->report_is_due = true;
+	if (s->on)
+		mark_await_record(repl);
 }
 
 void
 promise_load_data(struct repl_lcore *l)
 {
-	l->node->lossless.record.epoch = l->sync->promise.epoch;
+	struct lossless *s = &l->node->lossless;
+	s->record.epoch = l->sync->promise.epoch;
+	s->has_history = l->sync->promise.in_mode;
+}
+
+/* A legacy record does not say since when it has held, so the first one that we see stands in. */
+static void
+date_legacy(struct roster *roster, const struct roster *before, uint64_t offset)
+{
+	bool same = before->legacy && before->since.epoch == roster->since.epoch &&
+		    sync_set_equal(&before->members, &roster->members);
+	roster->since.offset = same ? before->since.offset : offset + 1;
 }
 
 void
@@ -81,9 +117,26 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 {
 	struct lossless *s = &l->node->lossless;
 	const struct link_promise *link = &l->sync->promise;
-	if (!link->in_mode || !record_parse(text, &s->record))
+	struct record record;
+	if (!link->in_mode || !record_parse(text, &record))
 		return;
+	if (record.epoch !=
+	    link->epoch) { /* the election of our primary has replaced that roster */
+		s->record.epoch = record.epoch;
+		s->report_is_due = true;
+		return;
+	}
+	if (record.roster.legacy)
+		date_legacy(&record.roster, &s->record.roster, offset);
+	bool is_new =
+		!s->whole || s->hold.end == 0 || !roster_equal(&record.roster, &s->record.roster);
+	s->lacks_tail = false;
+	s->record = record;
+	s->record_us = l->now_us;
+	s->has_history = true;
 	s->whole |= offset >= link->whole_at;
+	if (is_new)
+		mark_on_record(l->node, offset, offset + record_size(text));
 	s->report_is_due = true;
 	/* A shorter lease does not replace a longer one, because its ACK may be lost. */
 	if (s->record.lease_ms == 0)

@@ -2,9 +2,12 @@
  * records that it applies, and when it is whole (cluster/RULES.md S6, S8, S9).
  *
  *     REPLCONF sync-promise <promise>  -->
- *                                      <--  +EPOCH <node id> <epoch> <offset>
+ *                                      <--  +EPOCH <node id> <epoch> <offset> MARKS [<roster>]
  *     the epoch becomes our promise, on disk
- *     PSYNC <id> <offset> MEMBER|SPARE <epoch>  -->
+ *     PSYNC <id> <offset> MARKS|SPARE <epoch>  -->
+ *
+ * The roster is the first of the epoch. A legacy primary ends its answer after the offset, and a
+ * replica says MEMBER instead of MARKS if either of them is legacy (cluster/roster.h).
  *
  * Only data lcore 1 calls these functions.
  */
@@ -20,6 +23,7 @@ struct repl_lcore;
 
 struct link_promise {      /* of one connection to our primary */
 	bool in_mode;      /* the primary has named its epoch */
+	bool legacy;       /* the primary keeps no mark */
 	bool eligible;     /* we offer to join its set */
 	uint64_t epoch;    /* the primary's */
 	uint64_t whole_at; /* a record behind this offset makes us whole */
@@ -31,6 +35,10 @@ enum sync_end promise_on_answer(struct repl_lcore *l, struct span answer);
 bool promise_allows_psync(const struct repl_lcore *l);
 /* The primary has accepted us, with a partial or a full sync. */
 void promise_accepted(struct repl_lcore *l);
+/* Returns how much of the stream up to offset we may acknowledge (S2). */
+uint64_t promise_limit_ack(const struct repl_lcore *l, uint64_t offset);
+/* The mode has been turned on or off. */
+void promise_on_switch(struct repl_lcore *l);
 /* Our keys are deleted, or are those of another shard. */
 void promise_lose_data(struct repl *repl);
 /* A full sync has loaded the primary's snapshot. We are not whole before the next record. */

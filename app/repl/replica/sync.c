@@ -219,6 +219,7 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 	struct sync *s = l->sync;
 	uint64_t synced;
 	bool has_file = aof_durable(l->node->persist, &synced);
+	offset = promise_limit_ack(l, offset);
 	uint8_t command[RESP_ROOM_MAX];
 	struct resp_writer w = {
 		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
@@ -295,7 +296,9 @@ ask_sync(struct repl_lcore *l)
 	}
 	if (!promise->in_mode)
 		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
-	words[3] = promise->eligible ? SPAN("MEMBER") : SPAN("SPARE");
+	words[3] = !promise->eligible ? SPAN("SPARE")
+		   : promise->legacy  ? SPAN("MEMBER")
+				      : SPAN("MARKS");
 	return say(l, words, 5);
 }
 
@@ -791,7 +794,8 @@ sync_turn(struct repl_lcore *l)
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
 		show_life(l);
 	bool awaited =
-		s->promise.in_mode && s->acknowledged != stream_end(&l->node->stream); /* S2 */
+		s->promise.in_mode &&
+		s->acknowledged != promise_limit_ack(l, stream_end(&l->node->stream)); /* S2 */
 	if (s->state == SYNC_STREAMING &&
 	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l) ||
 	     s->lacks != repl_kinds_lacked(l))) {

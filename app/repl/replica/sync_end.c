@@ -28,7 +28,7 @@ static const struct {
 		"the primary does not use sync-replication, and may lack acknowledged writes"},
 	[SYNC_END_OTHER_NODE] = {"other_node", "another node answers at the primary's address"},
 	[SYNC_END_OLD_EPOCH] = {"old_epoch", "the primary's epoch is below this replica's promise"},
-	[SYNC_END_ELIGIBILITY] = {"eligibility", "cluster-replica-no-failover has changed"},
+	[SYNC_END_ELIGIBILITY] = {"eligibility", "cluster-replica-no-failover or sync-replication has changed"},
 	[SYNC_END_SNAPSHOT_FAILED] = {"snapshot_failed", "the primary failed to create a snapshot"},
 	[SYNC_END_NO_SNAPSHOT] = {"no_snapshot", "the primary did not send the announced RDB payload"},
 	[SYNC_END_WRONG_MARK] = {"wrong_mark",

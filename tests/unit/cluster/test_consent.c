@@ -25,7 +25,7 @@ begin(char owner)
 	if (h != NULL)
 		node_fixture_free(h);
 	h = node_fixture_new();
-	h->c->config.sync_replication = true;
+	h->c->config.sync_replication = h->c->consent.on = true;
 	report = &h->facts.sync;
 	orders = &h->c->consent.orders;
 	primary = node_fixture_primary(h, owner, 0, 99);
@@ -33,11 +33,21 @@ begin(char owner)
 	voters[1] = node_fixture_primary(h, 'd', 200, SLOT_COUNT - 1);
 	sibling = node_fixture_replica(h, 'r', primary);
 	h->c->nodes[sibling].sync_replication = true;
-	*report = (struct sync_report){
-		.deciders = {1, {node_fixture_id('r')}},
-		.whole = true,
-		.may_stand = true,
-	};
+	*report = (struct sync_report){.is_current = true, .whole = true};
+}
+
+/* Makes this the roster of our last record, and our mark. */
+static void
+have_roster(uint64_t epoch, char leader, const char *members)
+{
+	struct roster roster = {
+		.exists = true, .since = {epoch, 0},
+                     .primary = node_fixture_id(leader)
+        };
+	for (; *members != '\0'; members++)
+		roster.members.ids[roster.members.count++] = node_fixture_id(*members);
+	roster.set = roster.members;
+	report->roster = h->c->live.mark = h->c->durable.mark = roster;
 }
 
 /* We and r are the set of b. */
@@ -48,6 +58,8 @@ be_replica(void)
 	node_fixture_replica(h, 'm', primary);
 	report->position = (struct sync_position){EPOCH, OFFSET};
 	report->offered_epoch = EPOCH;
+	have_roster(EPOCH, 'b', "mr");
+	consent_on_role(h->c);
 	node_fixture_settle(h);
 }
 
@@ -57,6 +69,8 @@ be_primary(void)
 {
 	begin('m');
 	report->position = (struct sync_position){'m', SYNC_OFFSET_ALL};
+	report->leads = true;
+	have_roster('m', 'm', "r");
 	h->c->live.current_epoch = NEXT - 1;
 	node_fixture_settle(h);
 }
@@ -185,7 +199,7 @@ END_TEST
 START_TEST(the_only_replica_of_a_set_waits_just_for_the_lease)
 {
 	be_replica();
-	report->deciders.count = 0;
+	have_roster(EPOCH, 'b', "m");
 	report->lease_until_ms = h->facts.now_ms + 300;
 	win_votes();
 	obey();
@@ -241,11 +255,13 @@ START_TEST(every_reason_not_to_consent)
 	ck_assert_int_eq(asks(sibling, EPOCH, EPOCH, OFFSET), CONSENT_PROMISED);
 	ck_assert_int_eq(asks(primary, NEXT, EPOCH - 1, SYNC_OFFSET_ALL), CONSENT_AHEAD);
 	report->whole = false;
+	report->roster = h->c->live.mark = (struct roster){0};
 	ck_assert_int_eq(asks(sibling, NEXT + 1, EPOCH, OFFSET), CONSENT_NOT_WHOLE);
-	h->c->config.sync_replication = false;
+	h->c->config.sync_replication = h->c->consent.on = false;
 	ck_assert_int_eq(asks(sibling, NEXT + 2, EPOCH, OFFSET), CONSENT_NOT_IN_MODE);
 	ck_assert_uint_eq(h->c->live.promise, EPOCH);
 	be_primary();
+	report->roster.legacy = true;
 	ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_NOT_A_REPLICA);
 }
 END_TEST
@@ -281,18 +297,18 @@ START_TEST(only_a_whole_replica_of_the_set_stands)
 {
 	be_replica();
 	h->c->facts = &h->facts;
-	report->may_stand = false;
+	have_roster(EPOCH, 'b', "r");
 	ck_assert_int_eq(election_decide(h->c, true), ELECTION_NOT_IN_SET);
 	ck_assert_int_eq(manual_start(h->c, MANUAL_DEFAULT, h->out), MANUAL_NOT_IN_SET);
 	report->whole = false;
 	ck_assert_int_eq(election_decide(h->c, true), ELECTION_NOT_WHOLE);
 	h->c->facts = NULL;
 	ck_assert_int_eq(refusal_of("FAILOVER"), REQUEST_NOT_IN_SET);
-	uint64_t before = orders->fresh_starts;
+	uint64_t before = orders->terms;
 	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
 	node_fixture_saved(h);
 	ck_assert(orders->leads);
-	ck_assert_uint_eq(orders->fresh_starts, before + 1);
+	ck_assert_uint_eq(orders->terms, before + 1);
 }
 END_TEST
 
@@ -304,12 +320,12 @@ START_TEST(a_replica_of_the_set_stays_in_its_shard)
 	h->c->nodes[voters[0]].flags |= NODE_MIGRATE_TO;
 	migrate_count(h->c);
 	ck_assert_int_eq(migrate_decide(h->c, &orphan), MIGRATE_IN_SET);
-	report->deciders.count = 0;
+	have_roster(EPOCH, 'b', "m");
 	ck_assert_int_eq(role_replicate(h->c, voters[0], h->out), REPLICATE_LAST_IN_SET);
 	ck_assert_int_eq(reset_node(h->c, false, h->out), RESET_LAST_IN_SET);
 	h->c->facts = NULL;
 	ck_assert_int_eq(refusal_of("RESET"), REQUEST_LAST_IN_SET);
-	report->deciders.count = 1;
+	have_roster(EPOCH, 'b', "mr");
 	ck_assert_str_eq(node_fixture_command(h, "CLUSTER REPLICATE $c"), "+OK\r\n");
 }
 END_TEST

@@ -109,7 +109,7 @@ START_TEST(nothing_is_held_if_no_write_could_be_lost)
 		struct scene s = watching();
 		ck_assert_uint_ne(limit_ms(&s), UINT64_MAX);
 		s.h->c->config.shard_timeout_ms = reason == 0 ? 0 : D;
-		s.h->c->config.sync_replication = reason == 1;
+		s.h->c->config.sync_replication = s.h->c->consent.on = reason == 1;
 		s.h->c->nodes[s.d].quick_election = reason != 2; /* a stock voter never confirms */
 		node_fixture_tick(s.h, BEAT);
 		ck_assert_uint_eq(limit_ms(&s), UINT64_MAX);

@@ -159,7 +159,7 @@ START_TEST(a_file_with_a_promise_and_a_note_loads)
 	ck_assert_uint_eq(c->durable.promise, 3);
 	ck_assert_uint_eq(c->consent.note.offset, 441);
 	ck_assert_uint_eq(c->consent.note.epoch, 3);
-	ck_assert(sync_set_has(&c->consent.note.set, &c->nodes[0].id));
+	ck_assert(sync_set_has(&c->consent.note.roster.set, &c->nodes[0].id));
 	struct span again = write_text(c);
 	const size_t vars = 200; /* the last three lines have about that many bytes */
 	ck_assert_mem_eq(again.at + again.len - vars, text.at + text.len - vars, vars);

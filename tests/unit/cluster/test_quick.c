@@ -353,11 +353,15 @@ START_TEST(a_notice_ends_the_lease_and_a_silence_does_not)
 {
 	for (int noticed = 0; noticed < 2; noticed++) {
 		struct shard s = shard_new(0);
-		s.h->c->config.sync_replication = true;
-		s.h->facts.sync = (struct sync_report){.whole = true,
-						       .may_stand = true,
-						       .obeyed = UINT64_MAX,
-						       .lease_until_ms = s.h->facts.now_ms + 1000};
+		s.h->c->config.sync_replication = s.h->c->consent.on = true;
+		struct sync_set alone = {1, {s.h->c->nodes[0].id}};
+		s.h->facts.sync = (struct sync_report){
+			.whole = true,
+			.is_current = true,
+			.roster = {.exists = true, .members = alone, .set = alone},
+			.obeyed = UINT64_MAX,
+			.lease_until_ms = s.h->facts.now_ms + 1000
+                };
 		if (noticed)
 			notify(&s, crash);
 		else

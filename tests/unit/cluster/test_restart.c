@@ -188,7 +188,7 @@ START_TEST(a_primary_without_slots_yields_and_follows_the_winner)
 	node_fixture_deliver(s.h, s.r);
 	ck_assert_uint_eq(s.h->c->nodes[0].primary, s.r);
 	ck_assert_int_eq(s.h->c->restart.state, RESTART_DECIDED);
-	ck_assert_uint_eq(s.h->c->consent.orders.fresh_starts, 0);
+	ck_assert_uint_eq(s.h->c->consent.orders.terms, 0);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -200,7 +200,7 @@ START_TEST(a_primary_without_slots_starts_afresh_only_with_the_best_copy)
 		s.h->c->nodes[s.r].flags |= NODE_NOFAILOVER;
 		hear(&s, s.r, offset, 0);
 		node_fixture_settle(s.h);
-		ck_assert_uint_eq(s.h->c->consent.orders.fresh_starts, offset == 100);
+		ck_assert_uint_eq(s.h->c->consent.orders.terms, offset == 100);
 		node_fixture_free(s.h);
 	}
 }

@@ -182,7 +182,7 @@ START_TEST(the_mark_of_a_lost_slot_ends_with_the_role_of_primary)
 {
 	struct land l = land_new();
 	struct cluster *c = l.h->c;
-	c->config.sync_replication = true;
+	c->config.sync_replication = c->consent.on = true;
 	c->data_shard = c->nodes[l.b].shard_id = c->nodes[0].shard_id;
 	c->nodes[l.b].flags |= NODE_LIGHT_PUBLISH;
 	l.h->keys[5] = 3;

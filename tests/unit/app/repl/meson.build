@@ -32,5 +32,6 @@ test('unit/repl_transitions',
 
 test('unit/repl_promise',
   executable('test_repl_promise', 'test_promise.c', '../../../../app/repl/replica/promise.c', '../../../../app/repl/record.c',
-    include_directories: root, override_options: quick, dependencies: [dpdk, proto_dep, check], c_args: dpdk_args),
+    '../../../../app/repl/mark.c',
+    include_directories: root, override_options: quick, dependencies: [dpdk, cluster_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)

@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "app/env/clock.h"
+#include "app/repl/repl_aof.h"
 #include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync_state.h"
 
 #define ID_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+#define ID_C "cccccccccccccccccccccccccccccccccccccccc"
 #define ID_B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
 static struct config config = {.sync_eligible = true};
@@ -17,6 +19,20 @@ static struct sync to_primary;
 static struct repl_lcore lcore = {.node = &repl, .sync = &to_primary};
 static struct lossless *const state = &repl.lossless;
 static enum sync_end ended;
+static uint64_t synced = UINT64_MAX;
+
+uint64_t
+repl_aof_kept_offset(const struct repl *node)
+{
+	(void)node;
+	return synced;
+}
+
+void
+repl_wake_senders(const struct repl_lcore *l)
+{
+	(void)l;
+}
 
 struct config *
 server_config(struct server *server)
@@ -48,6 +64,9 @@ START_TEST(a_record_is_a_ping_that_is_read_back_or_not_at_all)
 					     "sync 7 2001",
 					     "sync 7 500 a",
 					     "Sync 7 500",
+					     "shard 500",
+					     "shard 2001 2,7,0," ID_A,
+					     "shard 500 1,7,0," ID_A,
 					     "sync 7 500 " ID_A " " ID_B " " ID_A};
 	struct record record;
 	char command[RECORD_SIZE_MAX];
@@ -56,6 +75,10 @@ START_TEST(a_record_is_a_ping_that_is_read_back_or_not_at_all)
 		ck_assert_msg(!record_parse(span_of(others[i]), &record), "%s", others[i]);
 	record_format(&record, command);
 	ck_assert_str_eq(command, "*2\r\n$4\r\nPING\r\n$92\r\nsync 7 500 " ID_A " " ID_B "\r\n");
+	struct span text = SPAN("shard 500 2,7,90," ID_A ",+" ID_B ",-" ID_C);
+	ck_assert(record_parse(text, &record) && record.epoch == 7);
+	ck_assert_uint_eq(record_format(&record, command), record_size(text));
+	ck_assert_ptr_nonnull(strstr(command, (const char *)text.at));
 }
 END_TEST
 
@@ -131,12 +154,52 @@ START_TEST(a_replica_keeps_the_longest_lease_that_it_was_asked_for)
 }
 END_TEST
 
+static void
+save_mark(void)
+{
+	mark_turn(&lcore);
+	if (state->hold.is_due)
+		state->orders.mark = state->record.roster;
+	mark_turn(&lcore);
+}
+
+START_TEST(a_new_roster_is_acknowledged_when_the_file_and_then_the_mark_have_it)
+{
+	memset(state, 0, sizeof(*state));
+	greeted("+EPOCH " ID_A " 7 900 MARKS 2,7,0," ID_A ",+" ID_B);
+	ck_assert(state->offered.exists && !to_primary.promise.legacy);
+	ck_assert_uint_eq(promise_limit_ack(&lcore, 900), 0); /* the data may have any roster */
+	promise_apply_record(&lcore, SPAN("shard 500 2,7,0," ID_A ",+" ID_B), 900);
+	save_mark();
+	ck_assert_uint_eq(promise_limit_ack(&lcore, 2000), 2000);
+	synced = 2100;
+	promise_apply_record(&lcore, SPAN("shard 500 2,7,2001," ID_A ",+" ID_B ",?" ID_C), 2000);
+	save_mark();
+	ck_assert_uint_eq(promise_limit_ack(&lcore, 3000), 2000);
+	synced = 2500;
+	save_mark();
+	ck_assert_uint_eq(promise_limit_ack(&lcore, 3000), 2500);
+	synced = UINT64_MAX;
+}
+END_TEST
+
+START_TEST(a_record_of_an_earlier_epoch_moves_only_the_position)
+{
+	memset(state, 0, sizeof(*state));
+	greeted("+EPOCH " ID_A " 7 900 MARKS");
+	promise_apply_record(&lcore, SPAN("shard 500 2,6,0," ID_C ",+" ID_B), 100);
+	ck_assert(state->record.epoch == 6 && !state->record.roster.exists);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("promise", a_record_is_a_ping_that_is_read_back_or_not_at_all,
 			 psync_waits_until_the_primarys_epoch_is_our_promise,
 			 every_reason_not_to_follow,
+			 a_new_roster_is_acknowledged_when_the_file_and_then_the_mark_have_it,
+			 a_record_of_an_earlier_epoch_moves_only_the_position,
 			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole,
 			 a_replica_keeps_the_longest_lease_that_it_was_asked_for);
 }

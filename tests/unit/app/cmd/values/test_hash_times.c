@@ -251,7 +251,7 @@ START_TEST(replicas_are_told_values_in_old_words_and_times_apart)
 	check_fed(d, "RENAME h i", "RENAME h i");
 	for (unsigned lacks = 0; lacks < 2; lacks++) {
 		d->group.replicas_lacking[NEWER_FIELD_TIMES] = lacks;
-		d->group.members[0]->config.sync_replication = lacks;
+		d->group.never_splits = lacks;
 		check_fed(d, "HSETEX i EX 100 FIELDS 1 a 1",
 			  "MULTI HSET i a 1 HPEXPIREAT i 1700000100005 FIELDS 1 a EXEC");
 	}

@@ -1,0 +1,15 @@
+/* cluster/sync_switch.h - sync-replication is turned on and off at run time (RULES.md S16).
+ *
+ * The directive is only a wish. A primary follows it when its replicas agree, so it does not matter
+ * in which order the nodes of a shard are configured:
+ *
+ *     on:   each replica at once --> the primary, when none of them could take over unasked
+ *     off:  the primary, when no replica that is up wishes to stay --> each replica
+ */
+#pragma once
+
+struct cluster;
+struct effects;
+
+/* Changes consent.on if that is due. Call it before recovery_run(). */
+void sync_switch_run(struct cluster *c, struct effects *out);
