@@ -7,7 +7,7 @@ foreach name : ['command', 'nodes_file', 'render']
 endforeach
 
 # Decisions: cluster_fixture.c is a few whole nodes in virtual time.
-foreach name : ['ballot', 'consent', 'debug', 'detector', 'election', 'failure', 'gossip', 'handshake', 'health', 'link', 'manual', 'quick', 'restart', 'role', 'shard', 'slots', 'step', 'takeover', 'view']
+foreach name : ['ballot', 'consent', 'debug', 'detector', 'election', 'failure', 'gossip', 'handshake', 'health', 'link', 'manual', 'quick', 'recovery', 'restart', 'role', 'roster', 'shard', 'slots', 'step', 'takeover', 'view']
   test('unit/cluster_' + name,
     executable('test_cluster_' + name, 'test_' + name + '.c', 'cluster_fixture.c',
       override_options: quick, dependencies: [cluster_dep, check], c_args: march, include_directories: root),

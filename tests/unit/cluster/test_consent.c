@@ -1,163 +1,10 @@
-/* tests/unit/cluster/test_consent.c - the gate of sync-replication (RULES.md S4 to S9). The test
- * plays the node's replication: it writes the report and reads the orders. */
+/* tests/unit/cluster/test_consent.c - the gate of sync-replication (RULES.md S4 to S9). */
 #include "tests/unit/runner.h"
 
-#include "cluster/consent.h"
 #include "cluster/forget.h"
 #include "cluster/migrate.h"
-#include "cluster/module.h"
 #include "cluster/role.h"
-#include "proto/base/bytes.h"
-#include "tests/unit/cluster/node_fixture_command.h"
-
-#define EPOCH  'b' /* of our shard, if we are a replica */
-#define NEXT   200 /* an epoch above all that are known */
-#define OFFSET 100
-
-static struct node_fixture *h;
-static struct sync_report *report;
-static const struct sync_orders *orders;
-static uint32_t primary, sibling, voters[2];
-
-static void
-begin(char owner)
-{
-	if (h != NULL)
-		node_fixture_free(h);
-	h = node_fixture_new();
-	h->c->config.sync_replication = h->c->consent.on = true;
-	report = &h->facts.sync;
-	orders = &h->c->consent.orders;
-	primary = node_fixture_primary(h, owner, 0, 99);
-	voters[0] = node_fixture_primary(h, 'c', 100, 199);
-	voters[1] = node_fixture_primary(h, 'd', 200, SLOT_COUNT - 1);
-	sibling = node_fixture_replica(h, 'r', primary);
-	h->c->nodes[sibling].sync_replication = true;
-	*report = (struct sync_report){.is_current = true, .whole = true};
-}
-
-/* Makes this the roster of our last record, and our mark. */
-static void
-have_roster(uint64_t epoch, char leader, const char *members)
-{
-	struct roster roster = {
-		.exists = true, .since = {epoch, 0},
-                     .primary = node_fixture_id(leader)
-        };
-	for (; *members != '\0'; members++)
-		roster.members.ids[roster.members.count++] = node_fixture_id(*members);
-	roster.set = roster.members;
-	report->roster = h->c->live.mark = h->c->durable.mark = roster;
-}
-
-/* We and r are the set of b. */
-static void
-be_replica(void)
-{
-	begin('b');
-	node_fixture_replica(h, 'm', primary);
-	report->position = (struct sync_position){EPOCH, OFFSET};
-	report->offered_epoch = EPOCH;
-	have_roster(EPOCH, 'b', "mr");
-	consent_on_role(h->c);
-	node_fixture_settle(h);
-}
-
-/* r is our set. */
-static void
-be_primary(void)
-{
-	begin('m');
-	report->position = (struct sync_position){'m', SYNC_OFFSET_ALL};
-	report->leads = true;
-	have_roster('m', 'm', "r");
-	h->c->live.current_epoch = NEXT - 1;
-	node_fixture_settle(h);
-}
-
-static void
-obey(void)
-{
-	report->obeyed = orders->number;
-	node_fixture_tick(h, 1);
-}
-
-static void
-deliver(uint32_t from, enum module_type type, const uint8_t *payload, size_t len)
-{
-	node_fixture_frame(h, BUS_MODULE, from);
-	h->msg.module = (struct bus_module){
-		module_id(), (uint8_t)type, {payload, len}
-        };
-	node_fixture_deliver(h, from);
-}
-
-static enum consent_refusal
-refusal(void)
-{
-	const struct effect *refused = node_fixture_traced(h, TRACE_CONSENT_REFUSED);
-	return refused != NULL ? (enum consent_refusal)refused->number : CONSENT_GIVEN;
-}
-
-static enum consent_refusal
-asks(uint32_t from, uint64_t epoch, uint64_t position_epoch, uint64_t offset)
-{
-	uint8_t payload[CONSENT_ASK_LEN];
-	store_be64(payload, epoch);
-	store_be64(payload + 8, position_epoch);
-	store_be64(payload + 16, offset);
-	memcpy(payload + 24, h->c->nodes[from].shard_id.bytes, NODE_ID_LEN);
-	deliver(from, MODULE_ASK, payload, sizeof(payload));
-	return refusal();
-}
-
-static void
-consents(uint32_t from, uint64_t epoch)
-{
-	uint8_t payload[CONSENT_GRANT_LEN];
-	store_be64(payload, epoch);
-	deliver(from, MODULE_CONSENT, payload, sizeof(payload));
-}
-
-/* Returns the epoch of the message of this type that the last step sent, or 0. */
-static uint64_t
-sent(enum module_type type)
-{
-	const struct effect *e;
-	for (unsigned i = 0; (e = node_fixture_find(h, EFFECT_SEND, i)) != NULL; i++)
-		if (e->msg->head.type == BUS_MODULE && e->msg->module.type == type)
-			return load_be64(e->msg->module.payload.at);
-	return 0;
-}
-
-/* Returns the epoch of an election in which all voters have voted for us. */
-static uint64_t
-win_votes(void)
-{
-	ck_assert_str_eq(node_fixture_command(h, "CLUSTER FAILOVER FORCE"), "+OK\r\n");
-	node_fixture_settle(h);
-	uint64_t epoch = h->c->election.epoch;
-	for (unsigned i = 0; i < 2; i++) {
-		node_fixture_frame(h, BUS_AUTH_ACK, voters[i])->current_epoch = epoch;
-		node_fixture_deliver(h, voters[i]);
-	}
-	return epoch;
-}
-
-static enum request_refusal
-refusal_of(const char *subcommand)
-{
-	static struct reply reply;
-	struct span argv[] = {SPAN("CLUSTER"), span_of(subcommand)};
-	reply_begin(&reply, 2);
-	return cluster_command(h->c, argv, 2, &h->facts, &reply.w, h->out);
-}
-
-static bool
-is_primary(void)
-{
-	return node_is_primary(&h->c->nodes[0]);
-}
+#include "tests/unit/cluster/consent_fixture.h"
 
 START_TEST(a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents)
 {
@@ -408,11 +255,63 @@ START_TEST(a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands)
 }
 END_TEST
 
+START_TEST(a_primary_stops_leading_before_it_consents)
+{
+	be_primary();
+	ck_assert_int_eq(asks(sibling, NEXT, 'm', OFFSET - 1), CONSENT_AHEAD);
+	ck_assert(orders->leads);
+	ck_assert_int_eq(asks(sibling, NEXT + 1, 'm', OFFSET), CONSENT_GIVEN);
+	ck_assert(!orders->leads);
+	node_fixture_saved(h);
+	ck_assert_uint_eq(sent(MODULE_CONSENT), 0);
+	report->leads = false;
+	report->position.offset = OFFSET;
+	obey();
+	ck_assert_uint_eq(sent(MODULE_CONSENT), NEXT + 1);
+}
+END_TEST
+
+START_TEST(a_new_roster_is_ordered_as_the_mark_when_it_is_on_disk)
+{
+	be_replica();
+	report->roster.since.offset = OFFSET;
+	report->roster_is_due = true;
+	node_fixture_tick(h, 1);
+	ck_assert_uint_eq(orders->mark.since.offset, 0);
+	node_fixture_saved(h);
+	ck_assert_uint_eq(orders->mark.since.offset, OFFSET);
+	report->roster_is_due = false;
+	node_fixture_command(h, "CLUSTER REPLICATE $c");
+	ck_assert(!h->c->live.mark.exists);
+}
+END_TEST
+
+START_TEST(a_member_stays_until_the_forgotten_one_is_replaced)
+{
+	be_replica();
+	node_fixture_command(h, "CLUSTER FORGET $r");
+	ck_assert_int_eq(refusal_of("RESET"), REQUEST_LAST_IN_SET);
+	be_primary();
+	report->committed = true;
+	node_fixture_replica(h, 's', 0);
+	node_fixture_command(h, "CLUSTER FORGET $r");
+	node_fixture_settle(h);
+	ck_assert(consent_awaits_epoch(h->c));
+	ck_assert_uint_eq(orders->follower_count, 1);
+	have_roster('m', 'm', "s");
+	node_fixture_tick(h, 1);
+	ck_assert(!consent_awaits_epoch(h->c));
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("consent", a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents,
 			 a_report_that_is_being_written_ends_no_election,
+			 a_primary_stops_leading_before_it_consents,
+			 a_new_roster_is_ordered_as_the_mark_when_it_is_on_disk,
+			 a_member_stays_until_the_forgotten_one_is_replaced,
 			 the_only_replica_of_a_set_waits_just_for_the_lease,
 			 consent_waits_for_the_cut_the_disk_and_the_lease,
 			 our_own_primary_need_not_wait_for_its_lease, every_reason_not_to_consent,

@@ -167,6 +167,21 @@ START_TEST(a_file_with_a_promise_and_a_note_loads)
 }
 END_TEST
 
+START_TEST(a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back)
+{
+	struct cluster_config in_mode = config;
+	in_mode.sync_replication = true;
+	struct cluster *c = view_new(NODES_MAX, &in_mode), *again = view_new(NODES_MAX, &in_mode);
+	read_ok(c, golden("pollis-sync", 1));
+	ck_assert(c->durable.mark.legacy && c->durable.mark.since.epoch == 3);
+	c->consent.note.exists = false;
+	read_ok(again, write_text(c));
+	ck_assert(roster_equal(&again->durable.mark, &c->durable.mark));
+	free(c);
+	free(again);
+}
+END_TEST
+
 START_TEST(a_golden_file_says_who_owns_what)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -672,9 +687,10 @@ main(void)
 {
 	return RUN_CASES(
 		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-		a_file_with_a_foreign_offset_loads, a_file_with_a_promise_and_a_note_loads,
-		a_golden_file_says_who_owns_what, a_replica_speaks_for_its_primary,
-		what_is_written_reads_as_the_same,
+		a_file_with_a_foreign_offset_loads,
+		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
+		a_file_with_a_promise_and_a_note_loads, a_golden_file_says_who_owns_what,
+		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,
 		open_slots_names_and_failures_are_read, the_text_is_written_as_redis_7_0_would,
 		nodes_in_handshake_are_not_written, a_buffer_that_is_too_small_says_what_is_needed,
