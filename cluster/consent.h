@@ -26,8 +26,8 @@ struct effects;
 #define CONSENT_AGAIN_MS  50 /* between two ASKs of one attempt */
 #define CONSENT_ASK_LEN   (3 * 8 + NODE_ID_LEN)
 #define CONSENT_GRANT_LEN 8    /* of a legacy CONSENT, which has only the epoch */
-#define CONSENT_RETRY_MS 1000 /* with a lease: the first attempt of a primary that does not lead */
-#define CONSENTS_MAX 4 /* the members of two rosters, but for the asker */
+#define CONSENT_RETRY_MS  1000 /* with a lease: the first attempt of a primary that does not lead */
+#define CONSENTS_MAX      4    /* the members of two rosters, but for the asker */
 
 /* Why an ASK gets no CONSENT. */
 enum consent_refusal {
@@ -73,7 +73,7 @@ struct consent {
 	struct roster first;         /* if it exists, the next orders begin a term with it */
 	uint32_t failures;           /* attempts since it has stopped leading */
 	uint64_t wanted_ms;          /* since when it wants a new epoch; 0: it does not */
-	uint64_t forgot_ms;          /* since when a forgotten member is to be replaced; 0: none is */
+	uint64_t forgot_ms;          /* since when a forgotten member awaits its replacement */
 	uint64_t requests;           /* how often a command has asked for one of these two */
 	uint64_t outbid_ms;          /* since when a replica's promise is above its epoch */
 	uint32_t outsider;           /* see sync_orders.has_outsider; 0: none */

@@ -21,12 +21,12 @@ struct effects;
 
 enum status_flag {
 	STATUS_NEEDS_ANSWER = 1, /* the sender misses something, so the others send theirs too */
-	STATUS_SERVED = 2,       /* it knows of a working primary, or of one that is being elected */
+	STATUS_SERVED = 2,       /* it knows of a primary that works or is being elected */
 	STATUS_LEADS = 4,
-	STATUS_REFUSES = 8,   /* it leads, and refuses writes */
-	STATUS_COUNTS = 16,   /* it would consent */
-	STATUS_STANDS = 32,   /* it would ask */
-	STATUS_CENSUS = 64,   /* it has sync-census yes */
+	STATUS_REFUSES = 8, /* it leads, and refuses writes */
+	STATUS_COUNTS = 16, /* it would consent */
+	STATUS_STANDS = 32, /* it would ask */
+	STATUS_CENSUS = 64, /* it has sync-census yes */
 	STATUS_BAD_DISK = 128,
 	STATUS_KEEPS_MODE = 256, /* it has sync-replication yes (sync_switch.h) */
 };
@@ -40,13 +40,13 @@ struct status {
 struct recovery {
 	struct status peers[RECOVERY_PEERS_MAX];
 	uint64_t send_at_ms;
-	uint64_t role_ms;      /* when our role began */
-	uint64_t starving_ms;  /* since when we lead without ACKs; 0: we do not */
-	uint64_t troubled_ms;  /* since when the shard refuses writes; 0: it does not */
-	uint64_t relieve_ms;   /* when we may take over from a primary with a disk error */
-	enum sync_wait wait;   /* what it has waited for, for a lease or longer */
-	bool stands;           /* this node should ask now */
-	bool gives_way;        /* it cannot win, and another member can */
+	uint64_t role_ms;     /* when our role began */
+	uint64_t starving_ms; /* since when we lead without ACKs; 0: we do not */
+	uint64_t troubled_ms; /* since when the shard refuses writes; 0: it does not */
+	uint64_t relieve_ms;  /* when we may take over from a primary with a disk error */
+	enum sync_wait wait;  /* what it has waited for, for a lease or longer */
+	bool stands;          /* this node should ask now */
+	bool gives_way;       /* it cannot win, and another member can */
 };
 
 void recovery_on_role(struct cluster *c);

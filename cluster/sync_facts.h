@@ -10,7 +10,7 @@
 #include "cluster/roster.h"
 #include "proto/bus/msg.h"
 
-#define SYNC_LEASE_MS_MAX 2000
+#define SYNC_LEASE_MS_MAX  2000
 #define SYNC_FOLLOWERS_MAX 8 /* further replicas join when one of these has gone */
 
 /* Why a shard refuses writes (recovery.h). */
@@ -52,7 +52,7 @@ struct sync_report {
 	uint64_t obeyed; /* the number of the orders that are carried out */
 	/* The offset is that of the last record, or of the moment at which orders were obeyed. */
 	struct sync_position position;
-	struct roster roster;    /* of the last record; after a restart, only a whole node has one */
+	struct roster roster;    /* of the last record; a restart leaves one only if whole */
 	struct roster offered;   /* a replica: the first roster of offered_epoch, if it is known */
 	uint64_t record_ms;      /* a replica: when it has applied its last record */
 	uint64_t lease_until_ms; /* until then another node may answer reads */

@@ -443,7 +443,8 @@ links_of(const struct repl_lcore *l)
 	return links;
 }
 
-/* Returns whether the roster is to change now, and to what. Each roster is saved before the next. */
+/* Returns whether the roster is to change now, and to what. Each roster is saved before the
+ * next. */
 static bool
 next_roster(const struct repl_lcore *l, struct roster *next)
 {
