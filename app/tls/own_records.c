@@ -59,8 +59,7 @@ own_records_configure(SSL_CTX *ctx, const char *mode)
 								  : take_secret_for_best);
 }
 
-/* NOLINTNEXTLINE(readability-function-size): OpenSSL decides the parameters */
-static void
+static void /* NOLINTNEXTLINE(readability-function-size): OpenSSL decides the parameters */
 count_record(int writes, int version, int type, const void *bytes, size_t len, SSL *ssl, void *arg)
 {
 	struct own_records *own = SSL_get_app_data(ssl);

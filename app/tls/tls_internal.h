@@ -26,19 +26,20 @@ enum tls_state {
 
 enum tls_place { TLS_WITH_LCORE, TLS_IN_QUEUE, TLS_WITH_WORKER };
 
+/* What each record needs comes first, since stack_input() prefetches the start. */
 struct tls_conn {
 	struct layer layer; /* first: conn_of() */
+	uint8_t state;      /* enum tls_state */
+	uint8_t place;      /* enum tls_place */
+	uint8_t role;       /* enum tls_role */
+	uint8_t ending; /* CONN_PEER_DONE and CONN_END, once the lower connection has had them */
+	bool peer_done; /* the user has been told */
+	bool finished;  /* the layer is gone: the session remains to be closed */
+	struct records records;
 	/* While place is TLS_WITH_WORKER, only the worker may use session and step. */
 	struct tls_session session;
 	struct tls_step *step; /* NULL: the worker's job is to close the session */
-	struct records records;
-	uint8_t state;    /* enum tls_state */
-	uint8_t place;    /* enum tls_place */
-	uint8_t role;     /* enum tls_role */
-	uint8_t ending;   /* CONN_PEER_DONE and CONN_END, once the lower connection has had them */
-	bool peer_done;   /* the user has been told */
-	bool finished;    /* the layer is gone: the session remains to be closed */
-	uint64_t left_us; /* of the handshake's time, while its deadline is suspended (T3) */
+	uint64_t left_us;      /* of the handshake's time, while its deadline is suspended (T3) */
 	TAILQ_ENTRY(tls_conn) link;
 	/* The rest never changes. */
 	struct address peer;
