@@ -289,7 +289,7 @@ take(void *server_owner, uint32_t db, const struct entry *e)
 		      server_now_us(server));
 	if (s->version == RDB_VERSION_WRITTEN && hash_has_times(entry_collection(e)))
 		feed_field_ttls(s, server, e);
-	size_t need = e->key_len + rdb_value_size_max(e, SNAPSHOT_SMALL) + SNAPSHOT_AROUND;
+	size_t need = entry_key_len(e) + rdb_value_size_max(e, SNAPSHOT_SMALL) + SNAPSHOT_AROUND;
 	if (s->half.entry == NULL && need <= SNAPSHOT_SMALL)
 		write_small(s, db, e, need);
 	else

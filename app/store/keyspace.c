@@ -172,7 +172,7 @@ find(const struct keyspace *ks, const struct key *key, struct place *place)
 	     parent = b, b = next_in_chain(b)) {
 		for (uint64_t left = places_of_tag(b, tag); left != 0; left &= left - 1) {
 			struct entry *e = b->at[first_place(left)];
-			if (e->key_len != key->len ||
+			if (entry_key_len(e) != key->len ||
 			    !bytes_equal(entry_key_at(e), key->at, key->len))
 				continue;
 			*place = (struct place){b, parent, first_place(left)};
@@ -210,15 +210,19 @@ entry_create(struct keyspace *ks, struct span key, size_t value_len, uint64_t ex
 	     unsigned outside)
 {
 	unsigned flags = outside | (expire_ms != 0 ? ENTRY_HAS_EXPIRE : 0);
-	size_t size = entry_size((uint32_t)key.len, value_len, flags);
-	struct entry *e = ks->allocator->alloc(ks->allocator, size);
+	uint32_t len = (uint32_t)key.len;
+	bool is_long = len > ENTRY_SHORT_KEY_MAX;
+	flags |= is_long ? ENTRY_HAS_LONG_KEY : 0;
+	struct entry *e = ks->allocator->alloc(ks->allocator, entry_size(len, value_len, flags));
 	if (e == NULL)
 		return NULL;
-	*e = (struct entry){.key_len = (uint32_t)key.len,
-			    .value_len = outside != 0 ? 0 : (uint16_t)value_len,
+	*e = (struct entry){.short_key_len = is_long ? ENTRY_SHORT_KEY_MAX : (uint8_t)len,
+			    .value_len = (outside != 0 ? 0 : value_len) & 0x1fffu,
 			    .flags = (uint8_t)flags};
 	if (expire_ms != 0)
 		memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
+	if (is_long)
+		memcpy((uint8_t *)(uintptr_t)entry_key_at(e) - sizeof(len), &len, sizeof(len));
 	memcpy((uint8_t *)(uintptr_t)entry_key_at(e), key.at, key.len);
 	return e;
 }
@@ -547,8 +551,8 @@ static bool
 fits_in_place(const struct entry *e, size_t len, uint64_t expire_ms)
 {
 	const struct blob *blob = entry_blob(e);
-	return (e->flags & ~(unsigned)ENTRY_HAS_BLOB) == (expire_ms != 0 ? ENTRY_HAS_EXPIRE : 0) &&
-	       entry_value(e).len == len &&
+	unsigned flags = e->flags & ~(unsigned)(ENTRY_HAS_BLOB | ENTRY_HAS_LONG_KEY);
+	return flags == (expire_ms != 0 ? ENTRY_HAS_EXPIRE : 0) && entry_value(e).len == len &&
 	       (blob == NULL || !references_are_shared(&blob->references));
 }
 
@@ -707,14 +711,15 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 		change_expiry(ks, key, old, expire_ms);
 		return KEY_OK;
 	}
-	unsigned outside = old->flags & ~(unsigned)ENTRY_HAS_EXPIRE;
+	unsigned outside = old->flags & ~(unsigned)(ENTRY_HAS_EXPIRE | ENTRY_HAS_LONG_KEY);
 	struct entry *e = entry_create(ks, entry_key(old), old->value_len, expire_ms, outside);
 	if (e == NULL)
 		return refused(ks);
 	e->type = old->type;
 	e->access = old->access;
 	/* The blob or collection moves to the new entry, and is not freed with the old one. */
-	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + e->key_len, entry_key_at(old) + old->key_len,
+	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + entry_key_len(e),
+	       entry_key_at(old) + entry_key_len(old),
 	       outside != 0 ? sizeof(void *) : old->value_len);
 	place.bucket->at[place.index] = e;
 	if (expire_ms != 0)

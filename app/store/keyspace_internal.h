@@ -274,7 +274,7 @@ struct place {
 static inline uint64_t
 hash_of(const struct keyspace *ks, const struct entry *e)
 {
-	return name_hash(&ks->secret, entry_key_at(e), e->key_len);
+	return name_hash(&ks->secret, entry_key_at(e), entry_key_len(e));
 }
 
 static inline uint8_t
@@ -364,30 +364,14 @@ report_change(struct keyspace *ks, const struct key *key, bool expired)
 static inline struct key
 key_of(const struct keyspace *ks, uint32_t slot, const struct entry *e)
 {
-	return (struct key){entry_key_at(e), e->key_len, (uint16_t)slot, hash_of(ks, e)};
-}
-
-/* The value is not stored in the entry itself. */
-#define ENTRY_OUTSIDE (ENTRY_HAS_BLOB | ENTRY_HAS_COLLECTION)
-
-static inline size_t
-entry_size(uint32_t key_len, size_t value_len, unsigned flags)
-{
-	return sizeof(struct entry) + (flags & ENTRY_HAS_EXPIRE ? 8 : 0) + key_len +
-	       (flags & ENTRY_OUTSIDE ? sizeof(void *) : value_len);
-}
-
-static inline size_t
-entry_size_of(const struct entry *e)
-{
-	return entry_size(e->key_len, e->value_len, e->flags);
+	return (struct key){entry_key_at(e), entry_key_len(e), (uint16_t)slot, hash_of(ks, e)};
 }
 
 /* Sets the pointer to the entry's blob or collection. */
 static inline void
 set_outside(struct entry *e, const void *value)
 {
-	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + e->key_len, &value, sizeof(value));
+	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + entry_key_len(e), &value, sizeof(value));
 }
 
 /* Frees an entry that is in no bucket any more, with its value. */

@@ -142,7 +142,7 @@ static ALWAYS_INLINE UNLOCKED void
 prefetch_value(const struct entry *e)
 {
 	const uint8_t *at = (const uint8_t *)e;
-	size_t size = sizeof(*e) + e->key_len + e->value_len;
+	size_t size = sizeof(*e) + e->short_key_len + e->value_len;
 	for (size_t line = 2 * CACHE_LINE; line < size && line < VALUE_PREFETCH_MAX;
 	     line += CACHE_LINE)
 		__builtin_prefetch(at + line);

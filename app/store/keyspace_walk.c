@@ -203,7 +203,7 @@ check_entry(const struct entry *e, uint32_t slot, uint64_t due_ms, struct keyspa
 	const struct collection *c = entry_collection(e);
 	bool expires = (e->flags & ENTRY_HAS_EXPIRE) != 0;
 	bool timed = (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
-	ASSERT(key_slot(entry_key_at(e), e->key_len) == slot);
+	ASSERT(key_slot(entry_key_at(e), entry_key_len(e)) == slot);
 	ASSERT((e->type == VALUE_STRING) == (c == NULL));
 	ASSERT(!expires || due_ms <= entry_expire_ms(e));
 	ASSERT(!hash_has_times(c) || (timed && due_ms <= field_times_first(c)));

@@ -131,7 +131,7 @@ add_entry(void *owner, const struct entry *e)
 	struct blob *payload =
 		rdb_value_dump(&lcore->data, e, &lcore->server->rules, RDB_VERSION_NEWEST);
 	THREADS_CHECK(payload != NULL);
-	uint64_t seed = XXH3_64bits_withSeed(entry_key_at(e), e->key_len, entry_expire_ms(e));
+	uint64_t seed = XXH3_64bits_withSeed(entry_key_at(e), entry_key_len(e), entry_expire_ms(e));
 	lcore->snapshot_sum += XXH3_64bits_withSeed(payload->bytes, payload->len, seed);
 	blob_release(&lcore->data, payload);
 }

@@ -326,11 +326,12 @@ static void
 add_name(void *owner, const struct entry *e)
 {
 	struct name_list *list = owner;
+	uint32_t len = entry_key_len(e);
 	if (list->at != NULL) {
-		memcpy(list->at + list->len, &e->key_len, sizeof(e->key_len));
-		memcpy(list->at + list->len + sizeof(e->key_len), entry_key_at(e), e->key_len);
+		memcpy(list->at + list->len, &len, sizeof(len));
+		memcpy(list->at + list->len + sizeof(len), entry_key_at(e), len);
 	}
-	list->len += sizeof(e->key_len) + e->key_len;
+	list->len += sizeof(len) + len;
 }
 
 /* Reloads a key through RESTORE, which validates it. False: refused, or no memory. */

@@ -44,10 +44,7 @@ memory_usage(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	const struct blob *blob = entry_blob(e);
 	const struct collection *c = entry_collection(e);
-	bool outside = blob != NULL || c != NULL;
-	size_t inside = sizeof(*e) + ((e->flags & ENTRY_HAS_EXPIRE) ? sizeof(uint64_t) : 0) +
-			e->key_len + (outside ? sizeof(void *) : e->value_len);
-	size_t used = a->usable(a, inside) + sizeof(e);
+	size_t used = a->usable(a, entry_size_of(e)) + sizeof(e);
 	if (blob != NULL)
 		used += a->usable(a, blob_size(blob));
 	if (c != NULL)

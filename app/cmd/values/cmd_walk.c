@@ -278,7 +278,7 @@ random_key(struct server *server, const struct call *call)
 			return NULL;
 		if (entry_has_expired(e, server->unix_ms))
 			find_key(server, entry_key(e)); /* which deletes it */
-		else if (is_shown(server, call, key_slot(entry_key_at(e), e->key_len)))
+		else if (is_shown(server, call, key_slot(entry_key_at(e), entry_key_len(e))))
 			return e;
 		tries += server->counters.expired_keys == deleted;
 	}

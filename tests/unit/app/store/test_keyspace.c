@@ -650,6 +650,31 @@ START_TEST(empty_keys_and_empty_values_are_keys_and_values)
 }
 END_TEST
 
+START_TEST(a_long_key_has_its_length_behind_the_header)
+{
+	static const size_t lengths[] = {254, 255, 256, 257, 511, 65536 + 255};
+	static const uint8_t name[65536 + 255];
+	struct fixture *f = setup();
+	struct key key;
+	for (size_t i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++) {
+		keyspace_key(f->keys, (struct span){name, lengths[i]}, &key);
+		ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("old"), 0), KEY_OK);
+		const struct entry *e = keyspace_find(f->keys, &key, 1);
+		ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("new"), 0), KEY_OK);
+		ck_assert_ptr_eq(keyspace_find(f->keys, &key, 1), e);
+		for (uint64_t expire_ms = 9, k = 0; k < 2; k++, expire_ms = 0) {
+			ck_assert_int_eq(keyspace_expire(f->keys, &key, expire_ms, 1), KEY_OK);
+			e = keyspace_find(f->keys, &key, 1);
+			ck_assert(span_equal(entry_key(e), (struct span){name, lengths[i]}));
+			ck_assert(span_equal(entry_value(e), SPAN("new")));
+			ck_assert_uint_eq(entry_expire_ms(e), expire_ms);
+		}
+		ck_assert(keyspace_delete(f->keys, &key, 1));
+	}
+	teardown(f);
+}
+END_TEST
+
 static void
 put_all(struct fixture *f, size_t len)
 {
@@ -734,5 +759,6 @@ main(void)
 		a_random_entry_is_any_of_them, a_random_entry_may_lie_in_an_overflow_bucket,
 		a_value_that_a_reply_holds_is_not_written_over,
 		empty_keys_and_empty_values_are_keys_and_values,
+		a_long_key_has_its_length_behind_the_header,
 		a_group_is_prefetched_whatever_it_names, a_long_value_grows_where_it_lies);
 }
