@@ -179,7 +179,7 @@ text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **bl
 		return at + length;
 	}
 	memcpy(blob, at, sizeof(*blob));
-	*text = (struct span){(*blob)->bytes, (*blob)->len};
+	*text = (struct span){blob_bytes(*blob), (*blob)->len};
 	return at + sizeof(*blob);
 }
 
@@ -424,7 +424,7 @@ move_blob(struct allocator *a, struct blob *blob, uint8_t *at)
 {
 	if (blob == NULL || references_are_shared(&blob->references))
 		return false;
-	void *moved = a->move(a, blob, blob_size(blob));
+	void *moved = blob_move(a, blob);
 	memcpy(at, &moved, sizeof(moved));
 	return true;
 }

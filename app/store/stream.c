@@ -62,7 +62,9 @@ stream_memory_about(const struct stream_value *s)
 	if (s->base.items.count == 0)
 		return bytes;
 	tree_seek(&s->base.items, 0, &at);
-	return bytes + s->base.items.count * blob_size(tree_item(&at).value_blob);
+	const struct blob *first = tree_item(&at).value_blob;
+	return bytes +
+	       s->base.items.count * (first->room == BLOB_DETACHED ? first->len : blob_size(first));
 }
 
 /* ---- nodes ---- */
@@ -99,11 +101,11 @@ own_node(struct allocator *a, struct tree *t, struct tree_cursor *at, size_t len
 	if (!tree_own(a, t, at))
 		return NULL;
 	struct blob *old = tree_item(at).value_blob, *blob = old;
-	if (old->references > 1) {
+	if (old->references > 1 || old->room == BLOB_DETACHED) {
 		blob = blob_create(a, len);
 		if (blob == NULL)
 			return NULL;
-		memcpy(blob->bytes, old->bytes, old->len < len ? old->len : len);
+		memcpy(blob->bytes, blob_bytes(old), old->len < len ? old->len : len);
 		blob_release(a, old);
 	} else if (len > old->len) {
 		blob = blob_grow(a, old, len);
@@ -129,12 +131,19 @@ set_node_size(struct tree_cursor *at, size_t len)
 static void
 close_node(struct allocator *a, struct tree *t, struct tree_cursor *at)
 {
-	struct blob *blob = tree_item(at).value_blob;
-	if (blob->references > 1 || blob->room == 0 || !tree_own(a, t, at))
+	struct item item = tree_item(at);
+	struct blob *blob = item.value_blob;
+	if (blob->references > 1 || blob->room == BLOB_DETACHED || !tree_own(a, t, at) ||
+	    blob->references > 1)
 		return;
-	blob = tree_item(at).value_blob;
-	if (blob->references == 1)
+	struct blob *detached =
+		blob_detaching_saves(a, blob->len) ? blob_create_compact(a, item.value) : NULL;
+	if (detached != NULL) {
+		tree_replace_value_blob(at, detached);
+		blob_release(a, blob);
+	} else if (blob->room > 0) {
 		tree_replace_value_blob(at, blob_fit(a, blob));
+	}
 }
 
 /* Appends a node, whose ID must be above all others. It takes over the blob, also without
@@ -147,8 +156,8 @@ append_node(struct allocator *a, struct stream_value *s, struct stream_id id, st
 	struct tree_cursor at;
 	struct item item = {
 		.key = id.ms,
-		.name = {seq,         sizeof(seq)},
-		.value = {blob->bytes, blob->len  },
+		.name = {seq,              sizeof(seq)},
+		.value = {blob_bytes(blob), blob->len  },
 		.value_blob = blob,
 	};
 	store_be64(seq, id.seq);
@@ -162,11 +171,8 @@ append_node(struct allocator *a, struct stream_value *s, struct stream_id id, st
 static bool
 append_copy(struct allocator *a, struct stream_value *s, struct stream_id id, struct span pack)
 {
-	struct blob *blob = blob_create(a, pack.len);
-	if (blob == NULL)
-		return false;
-	memcpy(blob->bytes, pack.at, pack.len);
-	return append_node(a, s, id, blob);
+	struct blob *blob = blob_create_compact(a, pack);
+	return blob != NULL && append_node(a, s, id, blob);
 }
 
 /* ---- walking ---- */
@@ -467,7 +473,8 @@ live_in(const struct tree *t, uint64_t first, uint64_t end)
 			end - first < NODES_COUNTED ? (unsigned)(end - first) : NODES_COUNTED;
 		unsigned count = tree_value_blobs(&at, max, blobs);
 		for (unsigned i = 0; i < count; i++)
-			live += stream_node_live((struct span){blobs[i]->bytes, blobs[i]->len});
+			live += stream_node_live(
+				(struct span){blob_bytes(blobs[i]), blobs[i]->len});
 		first += count;
 	}
 	return live;

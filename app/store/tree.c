@@ -935,9 +935,9 @@ blobs_memory(const struct allocator *a, const struct tree_node *leaf)
 	struct leaf_walk w = {0};
 	while (leaf->had_blobs && leaf_walk(leaf, &w)) {
 		if (w.item.name_blob != NULL)
-			bytes += a->usable(a, sizeof(struct blob) + w.item.name.len);
+			bytes += blob_memory(a, w.item.name_blob);
 		if (w.item.value_blob != NULL)
-			bytes += a->usable(a, sizeof(struct blob) + w.item.value.len);
+			bytes += blob_memory(a, w.item.value_blob);
 	}
 	return bytes;
 }
