@@ -12,6 +12,8 @@
 
 #include "app/store/buffer.h"
 
+#define DECIMAL_DIGITS_MAX 19u /* so many fit in 64 bits */
+
 bool
 text_open(struct text *t, struct allocator *allocator, size_t size)
 {
@@ -64,10 +66,45 @@ copy_word(struct span word, char text[FLOAT_TEXT_MAX])
 	return true;
 }
 
+/* Parses "[-]digits[.digits]" with at most DECIMAL_DIGITS_MAX digits, several times as fast as
+ * strtod() and with its result. Returns false for any other text. */
+static bool
+parse_decimal(struct span word, double *value)
+{
+	bool negative = word.len > 0 && word.at[0] == '-', has_point = false;
+	uint64_t digits = 0, scale = 1;
+	unsigned count = 0;
+	for (size_t i = negative; i < word.len; i++) {
+		unsigned digit = (unsigned)word.at[i] - '0';
+		if (word.at[i] == '.' && !has_point) {
+			has_point = true;
+			continue;
+		}
+		if (digit > 9 || ++count > DECIMAL_DIGITS_MAX)
+			return false;
+		digits = digits * 10 + digit;
+		scale *= has_point ? 10 : 1;
+	}
+	*value = (double)digits;
+	if (scale > 1 && digits > 0) {
+		/* The quotient has at least 63 bits, and its last one also stands for the remainder.
+		 * So it is rounded only once, by the conversion. */
+		int up = __builtin_clzll(digits), down = __builtin_clzll(scale);
+		__uint128_t dividend = (__uint128_t)(digits << up) << 63;
+		uint64_t divisor = scale << down, quotient = (uint64_t)(dividend / divisor);
+		quotient |= (__uint128_t)quotient * divisor != dividend;
+		*value = ldexp((double)quotient, down - up - 63);
+	}
+	*value = negative ? -*value : *value;
+	return count > 0;
+}
+
 bool
 double_parse(struct span word, double *value)
 {
 	char text[FLOAT_TEXT_MAX], *end;
+	if (parse_decimal(word, value))
+		return true;
 	if (word.len == 0 || isspace(word.at[0]) || !copy_word(word, text))
 		return false;
 	errno = 0;
