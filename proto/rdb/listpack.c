@@ -5,6 +5,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+#include "proto/base/compiler.h"
 
 #define COUNT_AT       4u
 #define COUNT_UNKNOWN  UINT16_MAX
@@ -56,7 +57,7 @@ integer_size(uint8_t form)
 
 /* Decodes form and data of the entry at at. Returns their size; 0: malformed, or longer than
  * left. */
-static size_t
+static ALWAYS_INLINE size_t
 entry(const uint8_t *at, size_t left, struct packed_entry *out)
 {
 	size_t head = left > 0 ? head_size(at[0]) : 0;
@@ -94,10 +95,14 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
 
 /* Writes the size of an entry as it stands behind that entry, for readers that walk backwards: 7
  * bits a byte, most significant first, all but the first byte marked. */
-static size_t
+static inline size_t
 format_back(size_t size, uint8_t at[BACK_SIZE_MAX])
 {
 	size_t len = 1;
+	if (size < BACK_MORE) {
+		at[0] = (uint8_t)size;
+		return len;
+	}
 	/* From two bytes on, stock nodes give the greatest number of each length one byte more
 	 * (Redis: lpEncodeBacklen()). */
 	while (len < BACK_SIZE_MAX && (size + (len > 1)) >> (BACK_BITS * len) > 0)
@@ -125,7 +130,7 @@ listpack_check(struct span blob, uint32_t *count)
 			return PACKED_BAD_ENTRY;
 		size_t back_size = format_back(size, back);
 		at += size;
-		if (back_size > end - at || memcmp(blob.at + at, back, back_size) != 0)
+		if (back_size > end - at || !bytes_equal(blob.at + at, back, back_size))
 			return PACKED_BAD_BACK;
 		at += back_size;
 		(*count)++;

@@ -32,7 +32,7 @@ advance(struct rdb_token *t, struct span *in, size_t len)
 }
 
 /* Collects the first size bytes of an element, without ending it. */
-static enum rdb_take
+static inline enum rdb_take
 gather(struct rdb_token *t, struct span *in, size_t size)
 {
 	DASSERT(size <= TOKEN_SIZE_MAX);
@@ -43,7 +43,9 @@ gather(struct rdb_token *t, struct span *in, size_t size)
 		return TAKE_BAD_SHORT;
 	if (want > in->len)
 		want = in->len;
-	if (want > 0)
+	if (want == 1) /* most lengths are one byte, which is not worth a call */
+		t->bytes[t->gathered] = in->at[0];
+	else if (want > 0)
 		memcpy(t->bytes + t->gathered, in->at, want);
 	t->gathered += (uint8_t)want;
 	advance(t, in, want);
@@ -259,6 +261,14 @@ enum rdb_take
 rdb_take_string(struct rdb_token *t, struct span *in, const struct rdb_take_memory *memory,
 		struct span *out)
 {
+	/* Most strings have a length of one byte, and are in the input as a whole. */
+	size_t len = in->len > 0 ? in->at[0] : 0;
+	if (t->phase == STRING_HEADER && t->gathered == 0 && !memory->keep && len < RDB_LEN_14 &&
+	    len < in->len && len < t->left && len <= memory->string_max) {
+		*out = (struct span){in->at + 1, len};
+		advance(t, in, 1 + len);
+		return TAKE_OK;
+	}
 	for (;;) {
 		enum rdb_take take = take_step(t, in, memory, out);
 		if (take != TAKE_OK || t->phase == STRING_HEADER)

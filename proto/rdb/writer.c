@@ -117,7 +117,7 @@ end(const struct rdb_writer *w)
 }
 
 /* Returns how many bytes it wrote to at. */
-static size_t
+static inline size_t
 format_length(uint64_t len, uint8_t at[RDB_LEN_SIZE_MAX])
 {
 	if (len <= LEN_6_MAX) {
@@ -152,29 +152,32 @@ put_opcode(struct rdb_writer *w, enum rdb_opcode opcode)
 	put_small(w, &byte, 1);
 }
 
+/* Returns how many bytes it wrote to at, or 0 if the string is no 32-bit integer. */
+static inline size_t
+format_integer(struct span bytes, uint8_t at[RDB_LEN_SIZE_MAX])
+{
+	int64_t value;
+	if (bytes.len == 0 || bytes.len > INTEGER_LEN_MAX || bytes.at[0] > '9' ||
+	    !number_parse(bytes.at, bytes.len, &value) || value < INT32_MIN || value > INT32_MAX)
+		return 0;
+	store_le32(at + 1, (uint32_t)value);
+	if (value >= INT8_MIN && value <= INT8_MAX) {
+		at[0] = RDB_STRING_I8;
+		return 2;
+	}
+	bool is_short = value >= INT16_MIN && value <= INT16_MAX;
+	at[0] = is_short ? RDB_STRING_I16 : RDB_STRING_I32;
+	return is_short ? 3 : 5;
+}
+
 static bool
 put_integer(struct rdb_writer *w, struct span bytes)
 {
-	int64_t value;
-	uint8_t at[5];
-	if (bytes.len > INTEGER_LEN_MAX || !number_parse(bytes.at, bytes.len, &value))
-		return false;
-	if (value >= INT8_MIN && value <= INT8_MAX) {
-		at[0] = RDB_STRING_I8;
-		at[1] = (uint8_t)value;
-		put_small(w, at, 2);
-	} else if (value >= INT16_MIN && value <= INT16_MAX) {
-		at[0] = RDB_STRING_I16;
-		store_le16(at + 1, (uint16_t)value);
-		put_small(w, at, 3);
-	} else if (value >= INT32_MIN && value <= INT32_MAX) {
-		at[0] = RDB_STRING_I32;
-		store_le32(at + 1, (uint32_t)value);
-		put_small(w, at, 5);
-	} else {
-		return false;
-	}
-	return true;
+	uint8_t at[RDB_LEN_SIZE_MAX];
+	size_t size = format_integer(bytes, at);
+	if (size > 0)
+		put_small(w, at, size);
+	return size > 0;
 }
 
 static bool
@@ -300,9 +303,44 @@ rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key)
 	return end(w);
 }
 
+size_t
+rdb_writer_room_for(const struct rdb_writer *w, size_t len)
+{
+	return w->options.counting ? SIZE_MAX : (size_t)(w->end - w->at) / (RDB_LEN_SIZE_MAX + len);
+}
+
+void
+rdb_write_strings(struct rdb_writer *w, const struct span *strings, size_t count)
+{
+	uint8_t unused[RDB_LEN_SIZE_MAX];
+	const bool counting = w->options.counting;
+	ASSERT(w->pending_count == 0);
+	for (const struct span *s = strings; s < strings + count; s++) {
+		w->small_len = 0;
+		if (s->len <= w->options.scratch_size && put_packed(w, *s))
+			continue;
+		ASSERT(counting || RDB_LEN_SIZE_MAX + s->len <= (size_t)(w->end - w->at));
+		uint8_t *at = counting ? unused : w->at;
+		size_t size = format_integer(*s, at);
+		if (size == 0) {
+			size = format_length(s->len, at);
+			if (!counting && s->len > 0)
+				memcpy(at + size, s->at, s->len);
+			size += s->len;
+		}
+		w->total += size;
+		if (!counting)
+			w->at = at + size;
+	}
+}
+
 bool
 rdb_write_string(struct rdb_writer *w, struct span bytes)
 {
+	if (RDB_LEN_SIZE_MAX + bytes.len <= (size_t)(w->end - w->at)) {
+		rdb_write_strings(w, &bytes, 1);
+		return true;
+	}
 	begin(w);
 	put_string(w, bytes);
 	return end(w);
@@ -322,8 +360,14 @@ rdb_write_score(struct rdb_writer *w, double score)
 	uint64_t bits;
 	uint8_t at[sizeof(bits)];
 	memcpy(&bits, &score, sizeof(bits));
-	store_le64(at, bits);
 	begin(w);
+	if ((size_t)(w->end - w->at) >= sizeof(bits)) {
+		store_le64(w->at, bits);
+		w->at += sizeof(bits);
+		w->total += sizeof(bits);
+		return true;
+	}
+	store_le64(at, bits);
 	put_small(w, at, sizeof(at));
 	return end(w);
 }
