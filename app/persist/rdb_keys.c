@@ -175,7 +175,7 @@ begin_collection(struct rdb_keys *keys)
 		return RDB_KEYS_TAKEN;
 	const struct server *server = keys->server;
 	keys->building = rdb_value_begin(&keys->value, server_data_allocator(server),
-					 server_rules(server), item->type);
+					 server_rules(server), item->type, keys->in_steps);
 	return keys->building ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 }
 
@@ -185,9 +185,12 @@ end_collection(struct rdb_keys *keys)
 	const struct rdb_item *item = &keys->reader.item;
 	uint64_t expire_ms = expiry_of(item);
 	struct allocator *allocator = keys->value.allocator;
-	struct collection *c = rdb_value_take(&keys->value);
+	struct collection *c;
+	enum rdb_value_status status = rdb_value_take(&keys->value, &c);
 	struct key key;
 	keys->building = false;
+	if (status != RDB_VALUE_OK)
+		return status == RDB_VALUE_BAD ? RDB_KEYS_BAD_VALUE : RDB_KEYS_NO_MEMORY;
 	if (c == NULL) { /* Redis up to 6.2 could keep such keys, and later ones skip them */
 		keys->empty++;
 		return RDB_KEYS_TAKEN;

@@ -6,24 +6,15 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "app/store/name_hash.h"
+#include "app/store/collection_forms.h"
 #include "app/store/order.h"
 #include "app/store/stream.h"
+#include "app/store/tree_fill.h"
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
 
-#define SHARED_MIN   64u /* a zset's names from this length on are one blob for both trees */
-#define FREE_AT_ONCE 8u  /* nodes that are freed at once */
+#define FREE_AT_ONCE 8u                        /* nodes that are freed at once */
 #define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
-
-/* The forms in which items are stored. */
-static const struct shape by_position = {0}, pairs = {.has_value = 1},
-			  numbers = {.key_size = 1, .key_form = KEY_NUMBER},
-			  by_hash = {.key_size = 4, .scattered = 1},
-			  pairs_by_hash = {.key_size = 4, .has_value = 1, .scattered = 1},
-			  integer_scores = {.key_size = 4, .key_form = KEY_SCORE},
-			  small_scores = {.key_size = 8},
-			  large_scores = {.key_size = 8, .scattered = 1};
 
 const char *
 value_type_name(enum value_type type)
@@ -201,33 +192,47 @@ collection_ref(struct allocator *a, const struct collection *c)
 
 /* ---- keys ---- */
 
-static bool
-is_by_hash(struct shape shape)
-{
-	return shape.scattered && shape.key_size == by_hash.key_size;
-}
-
-static uint64_t
-name_key(const struct collection_rules *rules, struct span name)
-{
-	return (uint32_t)name_hash(&rules->secret, name.at, name.len);
-}
-
 double
 item_score(const struct item *item)
 {
 	return key_score(item->key);
 }
 
-/* Returns how many bytes an integer needs. */
-static uint8_t
-number_size(int64_t number)
+/* Copies the items to an empty tree that has the same order. */
+static bool
+copy_in_order(struct allocator *a, const struct tree *t, struct tree *to)
 {
-	uint64_t magnitude = (uint64_t)(number < 0 ? ~number : number);
-	uint8_t size = 1;
-	while (size < sizeof(number) && magnitude >> (8 * size - 1) != 0)
-		size++;
-	return size;
+	struct tree_filler filler;
+	struct tree_cursor from;
+	tree_fill_begin(&filler, a, to, 0);
+	for (tree_seek(t, 0, &from); !tree_at_end(&from); tree_next(&from)) {
+		struct item item = tree_item(&from);
+		if (!tree_fill(&filler, &item))
+			return false;
+	}
+	return tree_fill_end(&filler);
+}
+
+static bool
+copy_by_hash(struct allocator *a, const struct collection_rules *rules, const struct tree *t,
+	     struct tree *to)
+{
+	struct tree_cursor from, at;
+	for (tree_seek(t, 0, &from); !tree_at_end(&from); tree_next(&from)) {
+		struct item item = tree_item(&from);
+		item.key = name_key(rules, item.name);
+		bool there = tree_find(to, item.key, item.name, &at);
+		ASSERT(!there);
+		if (!tree_insert(a, to, &at, &item))
+			return false;
+	}
+	return true;
+}
+
+static bool
+is_same_shape(struct shape a, struct shape b)
+{
+	return memcmp(&a, &b, sizeof(a)) == 0;
 }
 
 /* Stores the same items in another form. Used for small collections only, and for intsets up to the
@@ -237,23 +242,14 @@ reshape(struct allocator *a, const struct collection_rules *rules, struct tree *
 	struct shape shape)
 {
 	struct tree to = tree_empty(shape);
-	struct tree_cursor from, at;
-	if (memcmp(&shape, &t->shape, sizeof(shape)) == 0)
+	if (is_same_shape(shape, t->shape))
 		return true;
-	for (tree_seek(t, 0, &from); !tree_at_end(&from); tree_next(&from)) {
-		struct item item = tree_item(&from);
-		if (is_by_hash(shape))
-			item.key = name_key(rules, item.name);
-		bool there = tree_find(&to, item.key, item.name, &at);
-		ASSERT(!there);
-		if (!tree_insert(a, &to, &at, &item)) {
-			tree_release(a, &to);
-			return false;
-		}
-	}
-	tree_release(a, t);
-	*t = to;
-	return true;
+	bool copied =
+		shape_is_by_hash(shape) ? copy_by_hash(a, rules, t, &to) : copy_in_order(a, t, &to);
+	tree_release(a, copied ? t : &to);
+	if (copied)
+		*t = to;
+	return copied;
 }
 
 /* ---- hash and set ---- */
@@ -267,7 +263,7 @@ collection_find(const struct collection_rules *rules, struct collection *c, stru
 	if (c->items.shape.key_form == KEY_NUMBER)
 		return number_parse(name.at, name.len, &number) &&
 		       tree_find(&c->items, number_key(number), name, at);
-	if (is_by_hash(c->items.shape))
+	if (shape_is_by_hash(c->items.shape))
 		return tree_find(&c->items, name_key(rules, name), name, at);
 	return tree_find_linear(&c->items, name, at);
 }
@@ -297,16 +293,17 @@ keep_as(struct allocator *a, const struct collection_rules *rules, struct collec
 {
 	int64_t number = 0;
 	struct shape shape = c->items.shape;
-	if (encoding == ENCODING_HASHTABLE ||
-	    (encoding == ENCODING_LISTPACK && c->items.count >= SMALL_MAX))
-		shape = c->type == VALUE_HASH ? pairs_by_hash : by_hash;
-	if (is_by_hash(shape)) {
+	if (c->type == VALUE_HASH &&
+	    (encoding == ENCODING_HASHTABLE || c->items.count >= SMALL_MAX))
+		shape = pairs_by_hash;
+	else if (encoding == ENCODING_HASHTABLE && !shape_is_by_hash(shape))
+		shape = set_shape(c->items.count + 1, item->name.len);
+	if (shape_is_by_hash(shape)) {
 		item->key = name_key(rules, item->name);
 	} else if (shape.key_form == KEY_NUMBER) {
 		number_parse(item->name.at, item->name.len, &number);
 		item->key = number_key(number);
-		if (number_size(number) > shape.key_size)
-			shape.key_size = number_size(number) & 15u;
+		shape = shape_with_number(shape, number);
 	}
 	if (!reshape(a, rules, &c->items, shape))
 		return false;
@@ -324,9 +321,11 @@ collection_put(struct allocator *a, const struct collection_rules *rules, struct
 	if (there && c->type == VALUE_SET)
 		return PUT_OLD;
 	enum encoding encoding = encoding_with(rules, c, c->items.count + !there, &item);
+	struct shape before = c->items.shape;
 	if (!keep_as(a, rules, c, encoding, &item))
 		return PUT_FULL;
-	collection_find(rules, c, name, &at); /* the item may have moved */
+	if (!is_same_shape(before, c->items.shape))
+		collection_find(rules, c, name, &at);
 	if (there)
 		return tree_set_value(a, &c->items, &at, value) ? PUT_OLD : PUT_FULL;
 	return tree_insert(a, &c->items, &at, &item) ? PUT_NEW : PUT_FULL;
@@ -453,14 +452,6 @@ find_by_name(struct allocator *a, const struct collection_rules *rules, struct c
 	return true;
 }
 
-/* A score that is no 32-bit integer converts all scores to the eight-byte form. */
-static struct shape
-shape_with(struct shape shape, double score)
-{
-	bool fits = score >= INT32_MIN && score <= INT32_MAX && score == (int32_t)score;
-	return shape.key_form == KEY_SCORE && !fits ? small_scores : shape;
-}
-
 static bool
 zset_set_encoding(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		  struct span name, double score)
@@ -468,7 +459,7 @@ zset_set_encoding(struct allocator *a, const struct collection_rules *rules, str
 	bool stays = c->scores.count < rules->zset_entries_max && name.len <= rules->zset_value_max;
 	bool small = stays && c->scores.count < SMALL_MAX && c->encoding == ENCODING_LISTPACK;
 	if (!reshape(a, rules, &c->scores,
-		     small ? shape_with(c->scores.shape, score) : large_scores))
+		     small ? shape_with_score(c->scores.shape, score) : large_scores))
 		return false;
 	if (!small && is_small_zset(c) && !find_by_name(a, rules, c))
 		return false;
@@ -517,7 +508,7 @@ move_score(struct allocator *a, const struct collection_rules *rules, struct col
 	struct span value = {(uint8_t *)&to, sizeof(to)};
 	if (score_key(from) == score_key(to))
 		return PUT_OLD;
-	if (!reshape(a, rules, &c->scores, shape_with(c->scores.shape, to)))
+	if (!reshape(a, rules, &c->scores, shape_with_score(c->scores.shape, to)))
 		return PUT_FULL;
 	if (!own_score(a, c, name, from, &at))
 		return PUT_FULL;
@@ -629,7 +620,7 @@ uint64_t
 collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
 		void (*visit)(void *owner, const struct item *item), void *owner)
 {
-	bool hashed = c->items.count > 0 && is_by_hash(c->items.shape);
+	bool hashed = c->items.count > 0 && shape_is_by_hash(c->items.shape);
 	const struct tree *t = hashed ? &c->items : collection_order(c);
 	struct tree_cursor at;
 	uint64_t done = 0, last = 0;

@@ -2,7 +2,7 @@
  * streams.
  *
  *     list               items: elements by position
- *     hash, set  small   items: by position, linear search          (listpack in Redis)
+ *     hash, set  small   items: by position, linear search          (listpack in Valkey)
  *                else    items: by hash of the name, then name
  *     intset             items: by number, as integers of the bytes that the longest one needs
  *     zset       small   scores: by score, then name; names by linear search. Scores have four
@@ -15,7 +15,8 @@
  *     Only a stream may be empty.
  * L2  If there is no memory nothing has changed.
  * L3  OBJECT ENCODING follows Redis's limits and never goes back to a smaller one. It determines
- *     the form in memory, except that linear search ends at SMALL_MAX, whatever the limits are.
+ *     the form in memory, except that linear search ends at SMALL_MAX, whatever the limits are. A
+ *     set of strings is always a "hashtable", as in Redis 7.0, but a small one has the small form.
  * L4  A complete scan with collection_scan() visits every item that exists all the time exactly
  *     once.
  */

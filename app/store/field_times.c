@@ -10,8 +10,8 @@
 
 #define MIDDLE_MS (UINT64_C(1) << 62)
 
-static double
-time_score(uint64_t at_ms)
+double
+field_time_score(uint64_t at_ms)
 {
 	double score;
 	if (at_ms == 0) /* 0 would mean that no field expires */
@@ -71,7 +71,7 @@ field_times_over(const struct collection *c, uint64_t now_ms)
 	struct tree_cursor at;
 	if (now_ms == 0 || field_times_first(c) > now_ms)
 		return 0;
-	zset_seek_score(c->times, time_score(now_ms), true, &at);
+	zset_seek_score(c->times, field_time_score(now_ms), true, &at);
 	return tree_rank(&at);
 }
 
@@ -170,7 +170,7 @@ set_time(struct allocator *a, const struct collection_rules *rules, struct colle
 {
 	if (at_ms == FIELD_FOREVER)
 		return !hash_has_times(c) || zset_remove(a, rules, c->times, name) != PUT_FULL;
-	return zset_put(a, rules, c->times, name, time_score(at_ms)) != PUT_FULL;
+	return zset_put(a, rules, c->times, name, field_time_score(at_ms)) != PUT_FULL;
 }
 
 /* Removes a field's time. This cannot fail, because zset_own() was called before, or the time has
@@ -224,6 +224,19 @@ field_set_time(struct allocator *a, const struct collection_rules *rules, struct
 	bool set = set_time(a, rules, timed, name, at_ms);
 	replace(a, c, timed, set);
 	return set;
+}
+
+bool
+field_times_attach(struct allocator *a, const struct collection_rules *rules, struct collection **c,
+		   struct collection *times)
+{
+	struct collection *timed = collection_timed(a, rules, *c);
+	collection_destroy(a, timed != NULL ? timed->times : times);
+	if (timed == NULL)
+		return false;
+	timed->times = times;
+	replace(a, c, timed, true);
+	return true;
 }
 
 enum put_result

@@ -59,6 +59,12 @@ struct collection *field_times_live(struct allocator *a, const struct collection
  * is no memory. */
 bool field_set_time(struct allocator *a, const struct collection_rules *rules,
 		    struct collection **c, struct span name, uint64_t at_ms);
+/* Returns the score that stands for a time in a hash's zset of times. */
+double field_time_score(uint64_t at_ms);
+/* Gives a hash without times those of a zset, whose members must be fields. It takes over the zset,
+ * also if it returns false because there is no memory. *c changes as in field_set_time(). */
+bool field_times_attach(struct allocator *a, const struct collection_rules *rules,
+			struct collection **c, struct collection *times);
 /* Sets a field's value and time, which may be FIELD_FOREVER. *c may change. The result is as of
  * collection_put(). */
 enum put_result field_put(struct allocator *a, const struct collection_rules *rules,

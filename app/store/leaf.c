@@ -9,6 +9,7 @@
 #include "app/store/order.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+#include "proto/base/compiler.h"
 
 _Static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
 _Static_assert(sizeof(struct tree_node) +
@@ -34,7 +35,7 @@ text_size(struct span text, const struct blob *blob)
 	return blob != NULL ? sizeof(blob) : text.len;
 }
 
-static size_t
+static inline size_t
 item_texts_size(struct shape shape, const struct item *item)
 {
 	if (shape.key_form == KEY_NUMBER)
@@ -82,7 +83,7 @@ place_at(const struct tree_node *leaf, unsigned index)
 }
 
 /* Writes the lowest bytes of the key, or of the integer that it was made from. */
-static void
+static inline void
 key_write(uint8_t *place, struct shape shape, uint64_t key)
 {
 	uint8_t bytes[sizeof(key)];
@@ -91,7 +92,15 @@ key_write(uint8_t *place, struct shape shape, uint64_t key)
 	else if (shape.key_form == KEY_SCORE)
 		key = (uint64_t)(int64_t)key_score(key);
 	store_le64(bytes, key);
-	memcpy(place, bytes, shape.key_size);
+	/* A copy of a constant size needs no call. */
+	if (shape.key_size == sizeof(uint32_t))
+		memcpy(place, bytes, sizeof(uint32_t));
+	else if (shape.key_size == sizeof(uint64_t))
+		memcpy(place, bytes, sizeof(uint64_t));
+	else if (shape.key_size == sizeof(uint16_t))
+		memcpy(place, bytes, sizeof(uint16_t));
+	else if (shape.key_size > 0)
+		memcpy(place, bytes, shape.key_size);
 }
 
 /* Reads eight bytes that end with the key; the header guarantees that there are so many. Bytes
@@ -159,7 +168,7 @@ leaf_skip(const struct tree_node *leaf, unsigned index)
 /* ---- texts ---- */
 
 /* Returns where the item's texts begin. lengths: those of the item. */
-static uint8_t *
+static inline uint8_t *
 texts_at(const struct tree_node *leaf, const uint8_t *lengths, size_t skip)
 {
 	uint8_t *begin = (uint8_t *)(uintptr_t)leaf;
@@ -170,7 +179,7 @@ texts_at(const struct tree_node *leaf, const uint8_t *lengths, size_t skip)
 	return begin + offset;
 }
 
-static const uint8_t *
+static inline const uint8_t *
 text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **blob)
 {
 	if (length != LEAF_BLOB) {
@@ -184,7 +193,7 @@ text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **bl
 }
 
 /* Returns the end of the text. */
-static uint8_t *
+static inline uint8_t *
 text_write(uint8_t *at, uint8_t *length, struct span text, struct blob *blob)
 {
 	if (blob != NULL) {
@@ -244,32 +253,84 @@ leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned co
 
 /* ---- searching ---- */
 
+/* Compares an item with a key and a name. */
+static ALWAYS_INLINE int
+compare_at(const struct tree_node *leaf, unsigned index, uint64_t key, struct span name)
+{
+	uint64_t here = key_read(place_at(leaf, index), leaf->shape);
+	if (here != key || leaf->shape.key_form == KEY_NUMBER)
+		return (here > key) - (here < key);
+	return name_compare(leaf_item(leaf, index, leaf_skip(leaf, index)).name, name);
+}
+
 unsigned
 leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found)
 {
-	const struct shape shape = leaf->shape;
 	unsigned from = 0, to = leaf->count;
 	*found = false;
 	while (from < to) {
 		unsigned middle = (from + to) / 2;
-		uint64_t here = key_read(place_at(leaf, middle), shape);
-		int order = (here > key) - (here < key);
-		if (order == 0 && shape.key_form != KEY_NUMBER)
-			order = name_compare(leaf_item(leaf, middle, leaf_skip(leaf, middle)).name,
-					     name);
-		if (order < 0) {
-			from = middle + 1;
-			continue;
+		int order = compare_at(leaf, middle, key, name);
+		if (order == 0) {
+			*found = true;
+			return middle;
 		}
-		*found |= order == 0;
-		to = middle;
+		from = order < 0 ? middle + 1 : from;
+		to = order < 0 ? to : middle;
 	}
 	return from;
+}
+
+unsigned
+leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key, struct span name,
+		 bool *found)
+{
+	const struct shape shape = leaf->shape;
+	int order = -1;
+	while (index > 0 && key_read(place_at(leaf, index - 1), shape) >= key)
+		index--;
+	while (index < leaf->count && (order = compare_at(leaf, index, key, name)) < 0)
+		index++;
+	*found = order == 0;
+	return index;
+}
+
+/* Searches texts that are in order and not blobs. Names often begin alike, so their last eight
+ * bytes are compared first. The header guarantees that so many can be read. */
+static ALWAYS_INLINE bool
+find_inline(const struct tree_node *leaf, struct span name, bool has_value, unsigned *index,
+	    size_t *skip)
+{
+	const uint8_t *lengths = leaf_lengths_at(leaf, 0);
+	const uint8_t *end = (const uint8_t *)leaf + leaf->size, *at = end;
+	uint64_t tail = 0, mask = 0;
+	if (name.len >= sizeof(tail)) {
+		tail = load_le64(name.at + name.len - sizeof(tail));
+		mask = UINT64_MAX;
+	}
+	for (size_t i = 0; name.len < sizeof(tail) && i < name.len; i++) {
+		tail = tail >> 8 | (uint64_t)name.at[i] << 56;
+		mask = mask >> 8 | (uint64_t)UINT8_MAX << 56;
+	}
+	for (unsigned i = 0; i < leaf->count; i++, lengths += leaf->place_size) {
+		size_t size = lengths[0] + (has_value ? lengths[1] : 0u);
+		at -= size;
+		if ((load_le64(at + lengths[0] - sizeof(tail)) & mask) == tail &&
+		    lengths[0] == name.len && bytes_equal(at, name.at, name.len)) {
+			*index = i;
+			*skip = (size_t)(end - at) - size;
+			return true;
+		}
+	}
+	return false;
 }
 
 bool
 leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index, size_t *skip)
 {
+	if (!leaf->had_blobs && !leaf->shape.scattered)
+		return leaf->shape.has_value ? find_inline(leaf, name, true, index, skip)
+					     : find_inline(leaf, name, false, index, skip);
 	const uint8_t *lengths = leaf_lengths_at(leaf, 0);
 	*skip = 0;
 	for (*index = 0; *index < leaf->count; ++*index, lengths += leaf->place_size) {
@@ -282,6 +343,29 @@ leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index
 }
 
 /* ---- editing ---- */
+
+/* Writes an item into the gaps that were made for its place, and for so many bytes of texts. */
+static ALWAYS_INLINE void
+write_item(struct tree_node *leaf, unsigned index, uint8_t *at, size_t texts,
+	   const struct item *item)
+{
+	const struct shape shape = leaf->shape;
+	const uint16_t low = (uint16_t)(leaf->low - texts);
+	uint8_t *place = place_at(leaf, index);
+	uint8_t *lengths = place + leaf->place_size - leaf_lengths(shape);
+	leaf->low = low;
+	leaf->live = (uint16_t)(leaf->live + texts);
+	leaf->count++;
+	key_write(place, shape, item->key);
+	if (shape.key_form == KEY_NUMBER)
+		return;
+	leaf->had_blobs |= item->name_blob != NULL || item->value_blob != NULL;
+	if (shape.scattered)
+		memcpy(lengths - sizeof(low), &low, sizeof(low));
+	at = text_write(at, &lengths[0], item->name, item->name_blob);
+	if (shape.has_value)
+		text_write(at, &lengths[1], item->value, item->value_blob);
+}
 
 void
 leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item)
@@ -298,19 +382,17 @@ leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct it
 		memmove(at, at + texts, behind);
 		at += behind;
 	}
-	leaf->low = (uint16_t)(leaf->low - texts);
-	leaf->live = (uint16_t)(leaf->live + texts);
-	leaf->count++;
-	key_write(place_at(leaf, index), shape, item->key);
-	if (shape.key_form == KEY_NUMBER)
-		return;
-	uint8_t *lengths = place_at(leaf, index + 1) - leaf_lengths(shape);
-	if (shape.scattered)
-		memcpy(lengths - sizeof(leaf->low), &leaf->low, sizeof(leaf->low));
-	at = text_write(at, &lengths[0], item->name, item->name_blob);
-	if (shape.has_value)
-		text_write(at, &lengths[1], item->value, item->value_blob);
-	leaf->had_blobs |= item->name_blob != NULL || item->value_blob != NULL;
+	write_item(leaf, index, at, texts, item);
+}
+
+bool
+leaf_push(struct tree_node *leaf, const struct item *item)
+{
+	size_t texts = item_texts_size(leaf->shape, item);
+	if (leaf_free(leaf) < leaf->place_size + texts)
+		return false;
+	write_item(leaf, leaf->count, (uint8_t *)leaf + leaf->low - texts, texts, item);
+	return true;
 }
 
 void
@@ -330,32 +412,54 @@ leaf_remove(struct tree_node *leaf, unsigned index, size_t skip)
 		leaf->low = leaf->size;
 }
 
-void
-leaf_cut(struct tree_node *leaf, unsigned count)
+/* Copies the texts of places that have just been appended to a leaf with scattered texts. Those of
+ * a whole leaf without holes are copied together. */
+static void
+append_scattered(struct tree_node *to, const struct tree_node *from, unsigned count)
 {
-	for (unsigned last = leaf->count; last-- > count;)
-		leaf_remove(leaf, last, leaf_skip(leaf, last));
+	const struct shape shape = to->shape;
+	const size_t place = to->place_size;
+	const bool whole = count == from->count && from->low + from->live == from->size;
+	const size_t places_end = sizeof(*to) + (to->count + count) * place;
+	uint8_t *at = place_at(to, to->count) + shape.key_size;
+	size_t low = to->low, shift = low - from->size;
+	if (whole) {
+		ASSERT(low >= places_end + from->live);
+		low -= from->live;
+		memcpy((uint8_t *)to + low, (const uint8_t *)from + from->low, from->live);
+	}
+	for (unsigned i = 0; i < count; i++, at += place) {
+		uint16_t offset;
+		memcpy(&offset, at, sizeof(offset));
+		if (!whole) {
+			size_t size = leaf_lengths_size(shape, at + sizeof(offset));
+			ASSERT(low >= places_end + size);
+			low -= size;
+			memcpy((uint8_t *)to + low, (const uint8_t *)from + offset, size);
+		}
+		offset = (uint16_t)(whole ? offset + shift : low);
+		memcpy(at, &offset, sizeof(offset));
+	}
+	to->live = (uint16_t)(to->live + to->low - low);
+	to->low = (uint16_t)low;
 }
 
-/* Texts that are not scattered are copied together. */
 void
 leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first, unsigned count)
 {
-	if (to->shape.scattered) {
-		for (unsigned i = first; i < first + count; i++) {
-			struct item item = leaf_item(from, i, 0);
-			leaf_insert(to, to->count, 0, &item);
-		}
-		return;
-	}
 	size_t skip = leaf_skip(from, first), texts = leaf_skip(from, first + count) - skip;
 	size_t places = (size_t)count * to->place_size;
 	ASSERT(leaf_free(to) >= places + texts);
 	memcpy(place_at(to, to->count), place_at(from, first), places);
-	to->low = (uint16_t)(to->low - texts);
-	to->live = (uint16_t)(to->live + texts);
+	if (to->shape.scattered) {
+		append_scattered(to, from, count);
+	} else {
+		to->low = (uint16_t)(to->low - texts);
+		to->live = (uint16_t)(to->live + texts);
+		memcpy((uint8_t *)to + to->low, (const uint8_t *)from + from->size - skip - texts,
+		       texts);
+	}
 	to->count = (uint16_t)(to->count + count);
-	memcpy((uint8_t *)to + to->low, (const uint8_t *)from + from->size - skip - texts, texts);
 	to->had_blobs |= from->had_blobs;
 }
 

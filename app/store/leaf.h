@@ -49,6 +49,13 @@ struct shape {
 	uint8_t scattered : 1;
 };
 
+/* Returns whether the keys are hashes of the names, and so evenly spread below 2^32. */
+static inline bool
+shape_is_by_hash(struct shape shape)
+{
+	return shape.scattered && shape.key_size == sizeof(uint32_t);
+}
+
 struct item {
 	uint64_t key;
 	struct span name, value;
@@ -140,6 +147,8 @@ void leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t sk
 /* Inserts before the item at index. There must be room: leaf_free() >= leaf_item_size(). Takes
  * ownership of the blobs. */
 void leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item);
+/* Does the same behind the last item, or returns false if there is no room. */
+bool leaf_push(struct tree_node *leaf, const struct item *item);
 /* Removes the item. The caller releases its blobs. */
 void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip);
 /* Replaces a value by one of the same length. Returns false if the lengths differ, or if one of
@@ -161,6 +170,9 @@ unsigned leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, un
 		    unsigned wanted, struct span *out);
 /* Returns the first index whose item is not below key and name. *found says whether it is equal. */
 unsigned leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found);
+/* Does the same by a walk from this index, which is faster if the result is near it. */
+unsigned leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key,
+			  struct span name, bool *found);
 /* Finds an item by name with a linear search. Returns false if there is none. */
 bool leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index,
 		      size_t *skip);
@@ -168,8 +180,6 @@ bool leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *
  * get no new references. */
 void leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first,
 		 unsigned count);
-/* Removes all but the first count items, without releasing blobs. */
-void leaf_cut(struct tree_node *leaf, unsigned count);
 
 /* leaf_walk() sets item to each item in turn, and returns false at the end. Zero this first. */
 struct leaf_walk {

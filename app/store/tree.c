@@ -20,6 +20,7 @@
 #include "app/store/order.h"
 #include "app/store/tree_inner.h"
 #include "proto/base/assert.h"
+#include "proto/base/prefetch.h"
 
 #define BLOBS_PER_STEP  8u /* freeing so many takes about as long as freeing a node */
 #define CHILDREN_FIRST  4u
@@ -137,6 +138,13 @@ first_name(const struct tree_node *n)
 	return leaf_item(n, 0, 0).name;
 }
 
+static bool
+is_above(const struct child *child, uint64_t key, struct span name)
+{
+	return child->key > key ||
+	       (child->key == key && name_compare(first_name(child->node), name) > 0);
+}
+
 /* Returns the last child whose first item is not above key and name; else child 0. */
 static unsigned
 choose_child(const struct tree_node *n, uint64_t key, struct span name)
@@ -144,15 +152,63 @@ choose_child(const struct tree_node *n, uint64_t key, struct span name)
 	unsigned from = 1, to = n->count;
 	while (from < to) {
 		unsigned middle = (from + to) / 2;
-		const struct child *child = &children(n)[middle];
-		bool above = child->key > key ||
-			     (child->key == key && name_compare(first_name(child->node), name) > 0);
-		if (above)
+		if (is_above(&children(n)[middle], key, name))
 			to = middle;
 		else
 			from = middle + 1;
 	}
 	return from - 1;
+}
+
+/* Estimates the index of a hash among count that are evenly spread from low to high. */
+static unsigned
+interpolate(uint32_t hash, uint32_t low, uint32_t high, unsigned count)
+{
+	float share = (float)(hash - low) / ((float)(high - low) + 1);
+	unsigned index = (unsigned)(share * (float)count);
+	return index < count ? index : count - 1;
+}
+
+/* Sets the cursor's path in a tree that is ordered by hash, with an estimate of the index in the
+ * leaf. A search from there reads one or two cache lines of a node, and a binary search five. The
+ * leaf is not read unless it is the root. */
+static inline void
+find_path_by_hash(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c)
+{
+	struct tree_node *n = t->root;
+	uint32_t hash = key < UINT32_MAX ? (uint32_t)key : UINT32_MAX, low = 0, high = UINT32_MAX;
+	uint64_t items = t->count;
+	for (unsigned level = n->level; level > 0; level--) {
+		const struct child *all = children(n);
+		unsigned i = interpolate(hash, low, high, n->count);
+		while (i > 0 && is_above(&all[i], key, name))
+			i--;
+		while (i + 1 < n->count && !is_above(&all[i + 1], key, name))
+			i++;
+		low = i > 0 ? (uint32_t)all[i].key : low;
+		high = i + 1 < n->count ? (uint32_t)all[i + 1].key : high;
+		items = all[i].items;
+		c->at[level].node = n;
+		c->at[level].index = i;
+		n = all[i].node;
+	}
+	c->at[0].node = n;
+	c->at[0].index = interpolate(hash, low, high, (unsigned)items);
+}
+
+void
+tree_prefetch_insert(const struct tree *t, uint64_t key)
+{
+	struct tree_cursor c;
+	if (t->root == NULL || t->root->level == 0)
+		return;
+	find_path_by_hash(t, key, (struct span){NULL, 0}, &c);
+	const uint8_t *places = c.at[0].node->bytes;
+	size_t place = leaf_place_size(t->shape);
+	size_t end = (children(c.at[1].node)[c.at[1].index].items + 1) * place;
+	__builtin_prefetch(c.at[0].node, 1);
+	for (size_t at = c.at[0].index * place; at < end + CACHE_LINE; at += CACHE_LINE)
+		__builtin_prefetch(places + at - CACHE_LINE / 2, 1);
 }
 
 /* A place behind the last item of a leaf is also that of the next leaf's first item. Cursors use
@@ -174,12 +230,32 @@ tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_curs
 	c->levels = n == NULL ? 0 : n->level + 1u;
 	if (n == NULL)
 		return false;
-	for (; n->level > 0; n = children(n)[c->at[n->level].index].node) {
-		c->at[n->level].node = n;
-		c->at[n->level].index = choose_child(n, key, name);
+	if (shape_is_by_hash(t->shape)) {
+		find_path_by_hash(t, key, name, c);
+		c->at[0].index = leaf_search_near(c->at[0].node, c->at[0].index, key, name, &found);
+		c->skip = 0;
+	} else {
+		for (; n->level > 0; n = children(n)[c->at[n->level].index].node) {
+			c->at[n->level].node = n;
+			c->at[n->level].index = choose_child(n, key, name);
+		}
+		stand_at(c, n, leaf_search(n, key, name, &found));
 	}
-	stand_at(c, n, leaf_search(n, key, name, &found));
 	leave_end(c);
+	return found;
+}
+
+bool
+tree_find_near(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c)
+{
+	bool found;
+	if (c->levels == 0)
+		return false;
+	struct tree_node *leaf = c->at[0].node;
+	unsigned index = leaf_search_near(leaf, c->at[0].index, key, name, &found);
+	if (!found && c->levels > 1 && (index == 0 || index == leaf->count))
+		return tree_find(t, key, name, c); /* it may be in another leaf */
+	stand_at(c, leaf, index);
 	return found;
 }
 
@@ -498,20 +574,35 @@ begin_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
 	return true;
 }
 
-/* Moves half of the items to a new leaf, which has just enough room for them and another size
+/* Returns a leaf with some items of another, which has just enough room for them and another size
  * bytes, as it may never grow. */
+static struct tree_node *
+part_of_leaf(struct allocator *a, const struct tree_node *leaf, unsigned from, unsigned to,
+	     size_t size)
+{
+	size += sizeof(*leaf) + (size_t)(to - from) * leaf->place_size +
+		leaf_texts_size(leaf, from, to);
+	struct tree_node *n = leaf_create(a, leaf->shape, size < LEAF_MAX ? size : LEAF_MAX);
+	if (n != NULL)
+		leaf_append(n, leaf, from, to - from);
+	return n;
+}
+
+/* Replaces the leaf with two that have half of its items each. */
 static bool
 split_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
 {
-	struct tree_node *left = c->at[0].node, *parent = c->at[1].node;
-	unsigned keep = left->count / 2u, moved = left->count - keep, index = c->at[1].index;
-	size += sizeof(*left) + moved * leaf_place_size(left->shape) +
-		leaf_texts_size(left, keep, left->count);
-	struct tree_node *right = leaf_create(a, left->shape, size < LEAF_MAX ? size : LEAF_MAX);
-	if (right == NULL)
+	struct tree_node *old = c->at[0].node, *parent = c->at[1].node;
+	unsigned half = old->count / 2u, index = c->at[1].index;
+	struct tree_node *left = part_of_leaf(a, old, 0, half, size);
+	if (left == NULL)
 		return false;
-	leaf_append(right, left, keep, moved);
-	leaf_cut(left, keep);
+	struct tree_node *right = part_of_leaf(a, old, half, old->count, size);
+	if (right == NULL) {
+		a->release(a, left, left->size);
+		return false;
+	}
+	a->release(a, old, old->size);
 	children(parent)[index] = child_of(left);
 	insert_child(parent, index + 1, right);
 	return true;
@@ -563,8 +654,8 @@ place_text(struct allocator *a, struct span text, struct blob **blob)
 	return true;
 }
 
-static void
-drop_texts(struct allocator *a, const struct item *item)
+void
+tree_drop_texts(struct allocator *a, const struct item *item)
 {
 	if (item->name_blob != NULL)
 		blob_release(a, item->name_blob);
@@ -591,20 +682,47 @@ insert_placed(struct allocator *a, struct tree *t, struct tree_cursor *c, const 
 }
 
 bool
+tree_ref_texts(struct allocator *a, struct shape shape, struct item *item)
+{
+	if (!place_text(a, item->name, &item->name_blob))
+		return false;
+	if (!shape.has_value || place_text(a, item->value, &item->value_blob))
+		return true;
+	tree_drop_texts(a, item);
+	return false;
+}
+
+bool
 tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
 {
 	struct item placed = *item;
-	if (!place_text(a, item->name, &placed.name_blob))
+	if (!tree_ref_texts(a, t->shape, &placed))
 		return false;
-	if (t->shape.has_value && !place_text(a, item->value, &placed.value_blob)) {
-		placed.value_blob = NULL;
-		drop_texts(a, &placed);
-		return false;
-	}
 	if (insert_placed(a, t, c, &placed))
 		return true;
-	drop_texts(a, &placed);
+	tree_drop_texts(a, &placed);
 	return false;
+}
+
+bool
+tree_insert_leaf(struct allocator *a, struct tree *t, uint64_t rank, struct tree_node *leaf)
+{
+	struct tree_cursor c;
+	if (t->root == NULL) {
+		t->root = leaf;
+		t->count = leaf->count;
+		return true;
+	}
+	tree_seek(t, rank, &c);
+	if (t->count > TREE_COUNT_MAX - leaf->count || !tree_own(a, t, &c) ||
+	    !make_room_above(a, t, rank, &c))
+		return false;
+	DASSERT(c.at[0].index == 0 || rank == t->count);
+	insert_child(c.at[1].node, c.at[1].index + (c.at[0].index > 0), leaf);
+	for (unsigned level = 2; level < c.levels; level++)
+		children(c.at[level].node)[c.at[level].index] = child_of(c.at[level - 1].node);
+	t->count = (t->count + leaf->count) & TREE_COUNT_MAX;
+	return true;
 }
 
 /* ---- removing ---- */
@@ -723,7 +841,7 @@ tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c)
 		return false;
 	struct item item = tree_item(c);
 	leaf_remove(c->at[0].node, c->at[0].index, c->skip);
-	drop_texts(a, &item);
+	tree_drop_texts(a, &item);
 	t->count--;
 	count_above(c, -1);
 	if (has_small(c)) {
@@ -744,7 +862,7 @@ cut_leaf(struct allocator *a, struct tree_node *leaf, unsigned index, uint64_t c
 		stand_at(&c, leaf, index);
 		struct item item = tree_item(&c);
 		leaf_remove(leaf, index, c.skip);
-		drop_texts(a, &item);
+		tree_drop_texts(a, &item);
 	}
 }
 

@@ -58,6 +58,11 @@ void tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count,
 		   struct tree_cursor *out);
 /* Sets the cursor to the first item that is not below key and name. Returns whether it is equal. */
 bool tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
+/* Does the same for a cursor that tree_seek() or an earlier search has set. It is faster if the
+ * result is a few items further on. */
+bool tree_find_near(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
+/* Prefetches what an insertion with this key reads. The tree must be ordered by hash. */
+void tree_prefetch_insert(const struct tree *t, uint64_t key);
 uint64_t tree_rank(const struct tree_cursor *c);
 /* Returns whether the cursor is past the last item, or the tree is empty. */
 bool tree_at_end(const struct tree_cursor *c);

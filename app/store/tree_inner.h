@@ -36,3 +36,11 @@ inner_size(unsigned room)
 }
 _Static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
 	       "T1");
+
+/* Gives long texts a blob, and adds a reference to each blob of the item. Returns false if there is
+ * no memory; the item then holds no reference. */
+bool tree_ref_texts(struct allocator *a, struct shape shape, struct item *item);
+void tree_drop_texts(struct allocator *a, const struct item *item);
+/* Inserts a leaf that has items. rank must be the first of a leaf, or the end. Returns false if
+ * there is no memory; the caller then still owns the leaf. */
+bool tree_insert_leaf(struct allocator *a, struct tree *t, uint64_t rank, struct tree_node *leaf);

@@ -510,17 +510,14 @@ store_found(const struct search *s, uint64_t count, struct resp_writer *w)
 {
 	struct key key;
 	keyspace_key(s->server->keys, s->call->argv[s->stored_at], &key);
-	struct allocator *a = s->server->data;
-	struct collection *c = collection_create(a, VALUE_ZSET);
-	bool full = c == NULL;
-	for (const struct found *f = s->found; f < s->found + count && !full; f++)
-		full = zset_put(a, &s->server->rules, c, f->member,
-				s->stores_distance ? f->distance / s->unit : f->score) == PUT_FULL;
-	if (full) {
-		if (c != NULL)
-			collection_destroy(a, c);
-		reply_out_of_memory(w);
-	} else if (members_store(s->server, &key, c, w)) {
+	struct builder b;
+	bool full = !members_builder(&b, s->server, s->server->data, VALUE_ZSET, count);
+	for (const struct found *f = s->found; f < s->found + count && !full; f++) {
+		double score = s->stores_distance ? f->distance / s->unit : f->score;
+		full = builder_add_score(&b, f->member, score) == PUT_FULL;
+	}
+	struct collection *c = members_built(&b, full, w);
+	if (c != NULL && members_store(s->server, &key, c, w)) {
 		if (count > 0)
 			keyspace_count_changes(s->server->keys, (int64_t)count - 1);
 		if (s->shape.vertices != NULL)

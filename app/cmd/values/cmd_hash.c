@@ -127,6 +127,22 @@ cmd_hrandfield(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- writing ---- */
 
+/* As put_fields(), for a new key. */
+static int64_t
+create_hash(const struct call *call, struct members *m, struct resp_writer *w)
+{
+	struct builder b;
+	m->changed = (call->argc - 2) / 2;
+	bool full = !members_builder(&b, m->server, members_allocator(m), VALUE_HASH, m->changed);
+	for (uint32_t i = 2; i < call->argc && !full; i += 2)
+		full = builder_add(&b, call->argv[i], call->argv[i + 1]) == PUT_FULL;
+	m->c = members_built(&b, full, w);
+	if (m->c == NULL)
+		return -1;
+	int64_t added = (int64_t)collection_count(m->c);
+	return members_end(m, w) ? added : -1;
+}
+
 /* Stores the pairs from argv[2] on, and returns how many fields are new. On error it replies and
  * returns -1. */
 static int64_t
@@ -134,6 +150,8 @@ put_fields(struct call *call, struct members *m, struct resp_writer *w)
 {
 	int64_t added = 0;
 	bool full = false;
+	if (members_are_built(m, (call->argc - 2) / 2))
+		return create_hash(call, m, w);
 	if (!members_make(m, VALUE_HASH, w))
 		return -1;
 	for (uint32_t i = 2; i < call->argc && !full; i += 2) {

@@ -389,7 +389,7 @@ decode_collection(struct server *server, const struct call *call, const struct r
 	struct span in = dump->body, room = {NULL, 0};
 	enum rdb_event event = RDB_COUNT;
 	*status = RDB_VALUE_NO_MEMORY;
-	if (!rdb_value_begin(&value, server->data, &server->rules, dump->type))
+	if (!rdb_value_begin(&value, server->data, &server->rules, dump->type, false))
 		return NULL;
 	*status = RDB_VALUE_OK;
 	rdb_reader_init_value(&reader, &limits, dump->type, dump->dialect, SPAN(""));
@@ -411,8 +411,10 @@ decode_collection(struct server *server, const struct call *call, const struct r
 		rdb_value_free(&value);
 		return NULL;
 	}
-	struct collection *c = rdb_value_take(&value);
-	*status = c != NULL ? RDB_VALUE_OK : RDB_VALUE_BAD;
+	struct collection *c;
+	*status = rdb_value_take(&value, &c);
+	if (*status == RDB_VALUE_OK && c == NULL)
+		*status = RDB_VALUE_BAD;
 	return c;
 }
 

@@ -211,6 +211,20 @@ remove_at(struct members *m, uint64_t rank)
 }
 
 static void
+create_list(const struct call *call, enum list_end end, struct members *m, struct resp_writer *w)
+{
+	struct builder b;
+	m->changed = call->argc - 2;
+	bool full = !members_builder(&b, m->server, members_allocator(m), VALUE_LIST, m->changed);
+	for (uint32_t i = 2; i < call->argc && !full; i++)
+		full = builder_add(&b, call->argv[end == LIST_HEAD_END ? call->argc + 1 - i : i],
+				   (struct span){NULL, 0}) == PUT_FULL;
+	m->c = members_built(&b, full, w);
+	if (m->c != NULL && members_end(m, w))
+		resp_integer(w, (int64_t)m->changed);
+}
+
+static void
 push(struct server *server, struct call *call, enum list_end end, bool make, struct resp_writer *w)
 {
 	struct members m;
@@ -219,6 +233,10 @@ push(struct server *server, struct call *call, enum list_end end, bool make, str
 		return;
 	if (m.c == NULL && !make) {
 		resp_integer(w, 0);
+		return;
+	}
+	if (members_are_built(&m, call->argc - 2)) {
+		create_list(call, end, &m, w);
 		return;
 	}
 	if (!members_make(&m, VALUE_LIST, w))

@@ -1,5 +1,8 @@
 /* app/cmd/values/cmd_set.c - sets. */
+#include <string.h>
+
 #include "app/cmd/values/members.h"
+#include "app/store/order.h"
 #include "proto/base/number.h"
 
 #define NO_VALUE ((struct span){NULL, 0})
@@ -40,6 +43,20 @@ cmd_scard(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 void
+cmd_smembers(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct collection *c;
+	struct tree_cursor at;
+	if (!members_find(server, call, VALUE_SET, &c, w))
+		return;
+	resp_set(w, c != NULL ? collection_count(c) : 0);
+	if (c == NULL)
+		return;
+	tree_seek(&c->items, 0, &at);
+	reply_items(server, &at, collection_count(c), true, false, w);
+}
+
+void
 cmd_sscan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_members_scan(server, call, VALUE_SET, w);
@@ -53,14 +70,35 @@ cmd_srandmember(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- adding and removing ---- */
 
+static void
+create_set(const struct call *call, struct members *m, struct resp_writer *w)
+{
+	struct builder b;
+	bool full =
+		!members_builder(&b, m->server, members_allocator(m), VALUE_SET, call->argc - 2);
+	for (uint32_t i = 2; i < call->argc && !full; i++)
+		full = builder_add(&b, call->argv[i], NO_VALUE) == PUT_FULL;
+	m->c = members_built(&b, full, w);
+	if (m->c == NULL)
+		return;
+	m->changed = collection_count(m->c);
+	if (members_end(m, w))
+		resp_integer(w, (int64_t)m->changed);
+}
+
 void
 cmd_sadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
 	int64_t added = 0;
 	bool full = false;
-	if (!members_begin(server, call->argv[1], VALUE_SET, &m, w) ||
-	    !members_make(&m, VALUE_SET, w))
+	if (!members_begin(server, call->argv[1], VALUE_SET, &m, w))
+		return;
+	if (members_are_built(&m, call->argc - 2)) {
+		create_set(call, &m, w);
+		return;
+	}
+	if (!members_make(&m, VALUE_SET, w))
 		return;
 	for (uint32_t i = 2; i < call->argc && !full; i++) {
 		enum put_result result = collection_put(members_allocator(&m), members_rules(&m),
@@ -217,12 +255,9 @@ struct combine {
 	uint32_t count, room;         /* of operands: in use, and allocated */
 	struct collection *absorbed;  /* an operand that replaces small ones, or NULL */
 	enum set_operation operation;
-	/* This collects a union or a result to be stored. If NULL, members are only counted or
-	 * replied. */
-	struct collection *out;
-	struct allocator *allocator; /* of out */
-	struct resp_writer *w;       /* replied to */
-	uint64_t found, limit;       /* limit: no more are looked for; 0: all */
+	struct builder *out;   /* collects a union or a result to be stored; may be NULL */
+	uint64_t *marks;       /* gets a bit for the rank of each member found; may be NULL */
+	uint64_t found, limit; /* limit: no more are looked for; 0: all */
 	bool full;
 };
 
@@ -274,55 +309,12 @@ take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 	return true;
 }
 
-/* All lcores have the same rules, so ours apply to any operand. */
-static bool
-operand_has(const struct combine *o, uint32_t i, struct span name)
-{
-	struct tree_cursor at;
-	return o->operands[i] != NULL &&
-	       collection_find(&o->server->rules, o->operands[i], name, &at);
-}
-
-static void
-take_member(struct combine *o, const struct item *item)
-{
-	if (o->out != NULL) {
-		enum put_result result = collection_put(o->allocator, &o->server->rules, o->out,
-							item->name, NO_VALUE);
-		o->full |= result == PUT_FULL;
-		o->found += result == PUT_NEW;
-		return;
-	}
-	o->found++;
-	if (o->w != NULL)
-		resp_bulk(o->w, item->name);
-}
-
-/* Yields those members of one operand that all of the others have, or that none has. */
-static void
-combine_one(struct combine *o, uint32_t first, bool others_have)
-{
-	struct tree_cursor at;
-	struct collection *c = o->operands[first];
-	if (c == NULL)
-		return;
-	for (tree_seek(&c->items, 0, &at); !tree_at_end(&at) && !o->full; tree_next(&at)) {
-		struct item item = tree_item(&at);
-		bool takes = true;
-		for (uint32_t i = 0; i < o->count && takes; i++)
-			takes = i == first || operand_has(o, i, item.name) == others_have;
-		if (takes)
-			take_member(o, &item);
-		if (o->limit > 0 && o->found == o->limit)
-			return;
-	}
-}
-
+/* Returns the operand of which an intersection or a difference is a part. */
 static uint32_t
-smallest(const struct combine *o)
+walked_operand(const struct combine *o)
 {
 	uint32_t best = 0;
-	for (uint32_t i = 0; i < o->count; i++) {
+	for (uint32_t i = 0; i < o->count && o->operation == SET_INTER; i++) {
 		if (o->operands[i] == NULL)
 			return i;
 		if (collection_count(o->operands[i]) < collection_count(o->operands[best]))
@@ -332,29 +324,99 @@ smallest(const struct combine *o)
 }
 
 static void
-combine_all(struct combine *o)
+take_member(struct combine *o, const struct tree *t, const struct item *item)
+{
+	o->full = (t->shape.key_form == KEY_NUMBER
+			   ? builder_add_number(o->out, key_number(item->key))
+			   : builder_add(o->out, item->name, NO_VALUE)) == PUT_FULL;
+}
+
+/* Finds those members of one operand that all of the others have, or that none has. All lcores have
+ * the same rules, so ours apply to any operand. */
+static void
+filter(struct combine *o)
+{
+	struct member_search search;
+	struct tree_cursor at;
+	uint32_t first = walked_operand(o);
+	if (o->operands[first] == NULL)
+		return;
+	members_search_begin(&search, &o->server->rules, o->operands[first]);
+	tree_seek(search.walked, 0, &at);
+	for (uint64_t rank = 0; rank < search.walked->count && !o->full; rank++, tree_next(&at)) {
+		struct item item = tree_item(&at);
+		bool takes = true;
+		for (uint32_t i = 0; i < o->count && takes; i++)
+			takes = i == first || (members_search(&search, i, o->operands[i], &item) !=
+					       NULL) == (o->operation == SET_INTER);
+		if (!takes)
+			continue;
+		if (o->out != NULL)
+			take_member(o, search.walked, &item);
+		if (o->marks != NULL)
+			o->marks[rank / 64] |= UINT64_C(1) << rank % 64;
+		if (++o->found == o->limit)
+			return;
+	}
+}
+
+static void
+unite(struct combine *o)
 {
 	struct tree_cursor at;
-	if (o->operation == SET_DIFF) {
-		combine_one(o, 0, false);
-		return;
-	}
-	if (o->operation == SET_INTER) {
-		combine_one(o, smallest(o), true);
-		return;
-	}
 	for (uint32_t i = 0; i < o->count; i++) {
 		struct collection *c = o->operands[i];
 		if (c == NULL)
 			continue;
 		for (tree_seek(&c->items, 0, &at); !tree_at_end(&at) && !o->full; tree_next(&at)) {
 			struct item item = tree_item(&at);
-			take_member(o, &item);
+			take_member(o, &c->items, &item);
 		}
 	}
 }
 
-/* The result of SINTER or SDIFF is counted in one pass, and written in a second. */
+/* Returns the result as a new set. Without memory it replies and returns NULL. */
+static struct collection *
+build_result(struct combine *o, struct allocator *a, struct resp_writer *w)
+{
+	struct builder b;
+	uint64_t count = 0;
+	for (uint32_t i = 0; i < o->count && o->operation == SET_UNION; i++)
+		count += o->operands[i] != NULL ? collection_count(o->operands[i]) : 0;
+	o->out = &b;
+	o->full = !members_builder(&b, o->server, a, VALUE_SET, count);
+	if (o->operation == SET_UNION)
+		unite(o);
+	else
+		filter(o);
+	o->out = NULL;
+	return members_built(&b, o->full, w);
+}
+
+/* The count precedes the members, so they are marked in one pass, and written in a second. */
+static void
+reply_filtered(struct combine *o, const struct tree *walked, struct resp_writer *w)
+{
+	struct allocator *a = o->server->allocator;
+	struct tree_cursor at;
+	size_t size = (walked->count / 64 + 1) * sizeof(*o->marks);
+	o->marks = a->alloc(a, size);
+	if (o->marks == NULL) {
+		reply_out_of_memory(w);
+		return;
+	}
+	memset(o->marks, 0, size);
+	filter(o);
+	resp_set(w, o->found);
+	tree_seek(walked, 0, &at);
+	for (uint64_t rank = 0, left = o->found; left > 0; rank++, tree_next(&at))
+		if (o->marks[rank / 64] >> rank % 64 & 1) {
+			resp_bulk(w, tree_item(&at).name);
+			left--;
+		}
+	a->release(a, o->marks, size);
+}
+
 static void
 reply_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)
@@ -362,10 +424,11 @@ reply_combined(struct server *server, struct call *call, enum set_operation oper
 	struct combine o = {.server = server, .operation = operation};
 	if (!take_operands(&o, call, 1, call->argc, w))
 		return;
-	combine_all(&o);
-	resp_set(w, o.found);
-	o.w = w;
-	combine_all(&o);
+	const struct collection *c = o.operands[walked_operand(&o)];
+	if (c != NULL)
+		reply_filtered(&o, &c->items, w);
+	else
+		resp_set(w, 0);
 	release_operands(&o);
 }
 
@@ -373,23 +436,17 @@ reply_combined(struct server *server, struct call *call, enum set_operation oper
 static void
 reply_union(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct allocator *a = server->allocator;
-	struct combine o = {.server = server, .operation = SET_UNION, .allocator = a};
+	struct combine o = {.server = server, .operation = SET_UNION};
 	struct tree_cursor at;
 	if (!take_operands(&o, call, 1, call->argc, w))
 		return;
-	o.out = collection_create(a, VALUE_SET);
-	o.full = o.out == NULL;
-	combine_all(&o);
-	if (o.full) {
-		reply_out_of_memory(w);
-	} else {
-		resp_set(w, o.found);
-		for (tree_seek(&o.out->items, 0, &at); !tree_at_end(&at); tree_next(&at))
+	struct collection *c = build_result(&o, server->allocator, w);
+	if (c != NULL) {
+		resp_set(w, collection_count(c));
+		for (tree_seek(&c->items, 0, &at); !tree_at_end(&at); tree_next(&at))
 			resp_bulk(w, tree_item(&at).name);
+		collection_destroy(server->allocator, c);
 	}
-	if (o.out != NULL)
-		collection_destroy(a, o.out);
 	release_operands(&o);
 }
 
@@ -398,26 +455,14 @@ static void
 store_combined(struct server *server, struct call *call, enum set_operation operation,
 	       struct resp_writer *w)
 {
-	struct combine o = {.server = server, .operation = operation, .allocator = server->data};
+	struct combine o = {.server = server, .operation = operation};
 	if (!take_operands(&o, call, 2, call->argc, w))
 		return;
-	o.out = collection_create(o.allocator, VALUE_SET);
-	o.full = o.out == NULL;
-	combine_all(&o);
-	if (o.full) {
-		if (o.out != NULL)
-			collection_destroy(o.allocator, o.out);
-		reply_out_of_memory(w);
-	} else if (members_store(server, &call->key, o.out, w)) {
-		resp_integer(w, (int64_t)o.found);
-	}
+	struct collection *c = build_result(&o, server->data, w);
+	uint64_t count = c != NULL ? collection_count(c) : 0;
+	if (c != NULL && members_store(server, &call->key, c, w))
+		resp_integer(w, (int64_t)count);
 	release_operands(&o);
-}
-
-void
-cmd_smembers(struct server *server, struct call *call, struct resp_writer *w)
-{
-	reply_combined(server, call, SET_DIFF, w);
 }
 
 void
@@ -481,7 +526,7 @@ cmd_sintercard(struct server *server, struct call *call, struct resp_writer *w)
 	o.limit = (uint64_t)limit;
 	if (!take_operands(&o, call, 2, end, w))
 		return;
-	combine_all(&o);
+	filter(&o);
 	resp_integer(w, (int64_t)o.found);
 	release_operands(&o);
 }

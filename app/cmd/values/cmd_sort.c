@@ -304,25 +304,22 @@ prepare(struct sorting *s, struct collection *c)
 /* ---- results ---- */
 
 static bool
-append(struct allocator *a, struct collection *list, struct span text)
+append(struct builder *list, struct span text)
 {
-	struct tree_cursor at;
-	struct item item = {.name = text};
-	tree_seek(&list->items, list->items.count, &at);
-	return tree_insert(a, &list->items, &at, &item);
+	return builder_add(list, text, (struct span){NULL, 0}) == PUT_NEW;
 }
 
 /* Appends the window's elements, or their GET results, to list, or to the reply if list is NULL.
  * Returns false if there is no memory. */
 static bool
-put_results(struct sorting *s, struct allocator *a, struct collection *list, struct resp_writer *w)
+put_results(struct sorting *s, struct builder *list, struct resp_writer *w)
 {
 	const struct call *call = s->call;
 	bool fine = true;
 	for (uint64_t i = s->first; i < s->first + s->length && fine; i++) {
 		struct span text = s->elements[i].text;
 		if (s->order.gets == 0 && list != NULL)
-			fine = append(a, list, text);
+			fine = append(list, text);
 		else if (s->order.gets == 0)
 			resp_bulk(w, text);
 		for (uint32_t k = 2; s->order.gets > 0 && k < call->argc && fine;
@@ -331,7 +328,7 @@ put_results(struct sorting *s, struct allocator *a, struct collection *list, str
 				continue;
 			struct span got = look_up(s, call->argv[k + 1], text);
 			if (list != NULL)
-				fine = append(a, list, got);
+				fine = append(list, got);
 			else if (got.at != NULL)
 				resp_bulk(w, got);
 			else
@@ -365,26 +362,22 @@ finish(struct sorting *s, struct resp_writer *w)
 	uint64_t results = s->length * (s->order.gets > 0 ? s->order.gets : 1);
 	if (s->order.stored_at == 0) {
 		resp_array(w, results);
-		put_results(s, NULL, NULL, w);
+		put_results(s, NULL, w);
 		return;
 	}
 	struct key key;
 	keyspace_key(s->server->keys, s->call->argv[s->order.stored_at], &key);
-	struct allocator *a = s->server->data;
-	struct collection *list = collection_create(a, VALUE_LIST);
-	if (list != NULL && put_results(s, a, list, w)) {
-		if (!members_store(s->server, &key, list, w))
-			return;
-		if (results > 0)
-			keyspace_count_changes(s->server->keys, (int64_t)results - 1);
-		if (results > 0 && s->met_field_ttl && s->server->feed.on)
-			feed_list(s->server, s->call->argv[s->order.stored_at], list);
-		resp_integer(w, (int64_t)results);
+	struct builder b;
+	bool full = !members_builder(&b, s->server, s->server->data, VALUE_LIST, results) ||
+		    !put_results(s, &b, w);
+	struct collection *list = members_built(&b, full, w);
+	if (list == NULL || !members_store(s->server, &key, list, w))
 		return;
-	}
-	if (list != NULL)
-		collection_destroy(a, list);
-	reply_out_of_memory(w);
+	if (results > 0)
+		keyspace_count_changes(s->server->keys, (int64_t)results - 1);
+	if (results > 0 && s->met_field_ttl && s->server->feed.on)
+		feed_list(s->server, s->call->argv[s->order.stored_at], list);
+	resp_integer(w, (int64_t)results);
 }
 
 static void

@@ -222,6 +222,40 @@ reply_added(const struct add *o, struct resp_writer *w)
 		resp_integer(w, o->flags & ADD_CH ? o->added + o->changed : o->added);
 }
 
+/* Returns the score of a member that ZADD names again in a new key. */
+static double
+score_again(void *add, double old, double score)
+{
+	struct add *o = add;
+	if ((o->flags & ADD_NX) || score == old || ((o->flags & ADD_GT) && score < old) ||
+	    ((o->flags & ADD_LT) && score > old))
+		return old;
+	o->changed++;
+	return score;
+}
+
+static void
+create_zset(const struct call *call, uint32_t first, struct members *m, struct add *o,
+	    struct resp_writer *w)
+{
+	struct builder b;
+	double score;
+	bool full = !members_builder(&b, m->server, members_allocator(m), VALUE_ZSET,
+				     (call->argc - first) / 2);
+	b.combine = score_again;
+	b.owner = o;
+	for (uint32_t i = first; i < call->argc && !full; i += 2)
+		full = !double_parse(call->argv[i], &score) ||
+		       builder_add_score(&b, call->argv[i + 1], score) == PUT_FULL;
+	m->c = members_built(&b, full, w);
+	if (m->c == NULL)
+		return;
+	o->added = (int64_t)collection_count(m->c);
+	m->changed = (uint64_t)(o->added + o->changed);
+	if (members_end(m, w))
+		reply_added(o, w);
+}
+
 /* Adds all pairs; argv[first] is the first score. */
 static void
 add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
@@ -238,6 +272,10 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 	if (m.c == NULL && (o->flags & ADD_XX)) {
 		o->replies_null = true;
 		reply_added(o, w);
+		return;
+	}
+	if (members_are_built(&m, (call->argc - first) / 2)) {
+		create_zset(call, first, &m, o, w);
 		return;
 	}
 	if (!members_make(&m, VALUE_ZSET, w))
@@ -547,22 +585,17 @@ cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 	if (!check_type(e, VALUE_ZSET, w))
 		return;
 	settle(&r, from);
-	struct allocator *a = server->data;
-	struct collection *to = collection_create(a, VALUE_ZSET);
-	bool full = to == NULL;
+	struct builder b;
+	bool full = !members_builder(&b, server, server->data, VALUE_ZSET, r.length);
 	if (r.length > 0)
 		tree_seek(&from->scores, r.from, &at);
 	for (uint64_t i = 0; i < r.length && !full; i++, tree_next(&at)) {
 		struct item item = tree_item(&at);
-		full = zset_put(a, &server->rules, to, item.name, item_score(&item)) == PUT_FULL;
+		full = builder_add_score(&b, item.name, item_score(&item)) == PUT_FULL;
 	}
-	if (full) {
-		if (to != NULL)
-			collection_destroy(a, to);
-		reply_out_of_memory(w);
-	} else if (members_store(server, &call->key, to, w)) {
+	struct collection *to = members_built(&b, full, w);
+	if (to != NULL && members_store(server, &call->key, to, w))
 		resp_integer(w, (int64_t)r.length);
-	}
 }
 
 void

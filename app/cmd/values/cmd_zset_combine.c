@@ -28,8 +28,7 @@ struct merge {
 	uint32_t count;
 	int64_t limit; /* of what is counted; 0: none */
 	uint64_t found;
-	struct allocator *allocator; /* of out */
-	struct collection *out;      /* NULL: the result is only counted */
+	struct builder out; /* not begun if the result is only counted */
 	bool full;
 };
 
@@ -167,26 +166,15 @@ number_or_zero(double score)
 static double
 score_in(const struct merge *m, const struct source *s, const struct item *item)
 {
-	return s->weight *
-	       (s->c->type == VALUE_SET || m->aggregate == AGGREGATE_COUNT ? 1 : item_score(item));
-}
-
-static bool
-find_score(const struct merge *m, const struct source *s, struct span name, double *score)
-{
-	struct tree_cursor at;
-	*score = 1;
-	if (s->c == NULL ||
-	    (s->c->type == VALUE_SET ? !collection_find(&m->server->rules, s->c, name, &at)
-				     : !zset_score(&m->server->rules, s->c, name, score)))
-		return false;
-	*score = m->aggregate == AGGREGATE_COUNT ? s->weight : *score * s->weight;
-	return true;
+	return s->weight * (s->c->type == VALUE_SET || m->aggregate == AGGREGATE_COUNT
+				    ? 1
+				    : members_score(item));
 }
 
 static double
-aggregated(const struct merge *m, double a, double b)
+aggregated(void *merge, double a, double b)
 {
+	const struct merge *m = merge;
 	switch (m->aggregate) {
 	case AGGREGATE_SUM:
 	case AGGREGATE_COUNT:
@@ -203,21 +191,22 @@ static void
 put_result(struct merge *m, struct span name, double score)
 {
 	m->found++;
-	if (m->out != NULL)
-		m->full =
-			zset_put(m->allocator, &m->server->rules, m->out, name, score) == PUT_FULL;
+	if (!m->counts)
+		m->full = builder_add_score(&m->out, name, score) == PUT_FULL;
 }
 
 /* Returns whether a member of the first source belongs to the result, and updates its score. */
 static bool
-is_in_result(const struct merge *m, struct span name, double *score)
+is_in_result(struct merge *m, struct member_search *search, const struct item *item, double *score)
 {
-	double other;
 	for (uint32_t i = 1; i < m->count; i++) {
-		if (find_score(m, &m->sources[i], name, &other) == (m->operation == OPERATION_DIFF))
+		struct tree_cursor *at = members_search(search, i, m->sources[i].c, item);
+		if ((at != NULL) == (m->operation == OPERATION_DIFF))
 			return false;
-		if (m->operation == OPERATION_INTER)
-			*score = aggregated(m, *score, other);
+		if (at == NULL || m->counts)
+			continue;
+		struct item other = tree_item(at);
+		*score = aggregated(m, *score, score_in(m, &m->sources[i], &other));
 	}
 	return true;
 }
@@ -226,15 +215,16 @@ is_in_result(const struct merge *m, struct span name, double *score)
 static void
 filter_first(struct merge *m)
 {
+	struct member_search search;
 	struct tree_cursor at;
 	const struct source *s = &m->sources[0];
 	if (s->c == NULL)
 		return;
-	for (tree_seek(collection_order(s->c), 0, &at); !tree_at_end(&at) && !m->full;
-	     tree_next(&at)) {
+	members_search_begin(&search, &m->server->rules, s->c);
+	for (tree_seek(search.walked, 0, &at); !tree_at_end(&at) && !m->full; tree_next(&at)) {
 		struct item item = tree_item(&at);
 		double score = number_or_zero(score_in(m, s, &item));
-		if (is_in_result(m, item.name, &score))
+		if (is_in_result(m, &search, &item, &score))
 			put_result(m, item.name, score);
 		if (m->limit > 0 && m->found == (uint64_t)m->limit)
 			return;
@@ -263,17 +253,15 @@ static void
 unite(struct merge *m)
 {
 	struct tree_cursor at;
-	double before;
+	m->out.combine = aggregated;
+	m->out.owner = m;
 	for (const struct source *s = m->sources; s < m->sources + m->count; s++) {
 		if (s->c == NULL)
 			continue;
 		for (tree_seek(collection_order(s->c), 0, &at); !tree_at_end(&at) && !m->full;
 		     tree_next(&at)) {
 			struct item item = tree_item(&at);
-			double score = number_or_zero(score_in(m, s, &item));
-			if (zset_score(&m->server->rules, m->out, item.name, &before))
-				score = aggregated(m, before, score);
-			put_result(m, item.name, score);
+			put_result(m, item.name, number_or_zero(score_in(m, s, &item)));
 		}
 	}
 }
@@ -281,12 +269,12 @@ unite(struct merge *m)
 /* ---- results ---- */
 
 static void
-reply_result(const struct merge *m, struct resp_writer *w)
+reply_result(const struct merge *m, const struct collection *c, struct resp_writer *w)
 {
 	struct tree_cursor at;
-	uint64_t count = collection_count(m->out);
+	uint64_t count = collection_count(c);
 	resp_array(w, m->with_scores && w->protocol < 3 ? 2 * count : count);
-	for (tree_seek(&m->out->scores, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+	for (tree_seek(&c->scores, 0, &at); !tree_at_end(&at); tree_next(&at)) {
 		struct item item = tree_item(&at);
 		if (m->with_scores && w->protocol > 2)
 			resp_array(w, 2);
@@ -300,23 +288,33 @@ reply_result(const struct merge *m, struct resp_writer *w)
 static void
 finish(struct merge *m, struct call *call, bool stored, struct resp_writer *w)
 {
-	if (m->full) {
-		reply_out_of_memory(w);
-	} else if (m->counts) {
+	if (m->counts) {
 		resp_integer(w, (int64_t)m->found);
-	} else if (stored) {
-		int64_t count = (int64_t)collection_count(m->out);
-		if (!members_store(m->server, &call->key, m->out, w))
-			return;
-		if (m->feeds_result)
-			members_feed_zset(m->server, call->argv[1]);
-		resp_integer(w, count);
 		return;
-	} else {
-		reply_result(m, w);
 	}
-	if (m->out != NULL)
-		collection_destroy(m->allocator, m->out);
+	struct collection *c = members_built(&m->out, m->full, w);
+	if (c == NULL)
+		return;
+	if (!stored) {
+		reply_result(m, c, w);
+		collection_destroy(m->server->allocator, c);
+		return;
+	}
+	int64_t count = (int64_t)collection_count(c);
+	if (!members_store(m->server, &call->key, c, w))
+		return;
+	if (m->feeds_result)
+		members_feed_zset(m->server, call->argv[1]);
+	resp_integer(w, count);
+}
+
+static uint64_t
+expected_size(const struct merge *m)
+{
+	uint64_t count = 0;
+	for (uint32_t i = 0; i < m->count && m->operation == OPERATION_UNION; i++)
+		count += source_size(&m->sources[i]);
+	return count;
 }
 
 static void
@@ -329,9 +327,9 @@ combine(struct merge m, struct call *call, bool stored, struct resp_writer *w)
 	if (take_words(&m, call, at + 1 + m.count, stored, w)) {
 		if (m.operation != OPERATION_DIFF)
 			sort(m.sources, m.count, sizeof(*m.sources), compare_sizes, NULL);
-		m.allocator = stored ? m.server->data : a;
-		m.out = m.counts ? NULL : collection_create(m.allocator, VALUE_ZSET);
-		m.full = !m.counts && m.out == NULL;
+		m.full =
+			!m.counts && !members_builder(&m.out, m.server, stored ? m.server->data : a,
+						      VALUE_ZSET, expected_size(&m));
 		if (!m.full && m.operation == OPERATION_UNION)
 			unite(&m);
 		else if (!m.full && m.operation == OPERATION_DIFF && m.count > 2)

@@ -12,6 +12,8 @@
 #define DRAW_ON_STACK 512u /* places for drawn ranks that need no allocation */
 #define DRAW_TOGETHER 16u  /* drawn members that are fetched from memory together */
 #define ABSORB_RATIO  4u   /* adding a member to a set costs about this many lookups */
+#define BUILT_MIN     4u   /* items of a new key */
+#define IN_STEP_RATIO 16u  /* a larger operand is searched from its root */
 #define ITEMS_AT_ONCE 32u
 #define FED_AT_ONCE   64u /* members in one ZADD */
 /* More repeated members cannot fit in CLIENT_QUEUED_MAX: even an empty one takes 6 bytes. */
@@ -53,6 +55,31 @@ members_make(struct members *m, enum value_type type, struct resp_writer *w)
 	else if (type == VALUE_STREAM)
 		idmp_inherit(&stream_of(m->c)->idmp, members_rules(m));
 	return m->c != NULL;
+}
+
+bool
+members_are_built(const struct members *m, uint32_t items)
+{
+	return m->c == NULL && items >= BUILT_MIN;
+}
+
+bool
+members_builder(struct builder *b, struct server *server, struct allocator *a, enum value_type type,
+		uint64_t items)
+{
+	return builder_begin(b, a, &server->rules, type, BUILD_REPLACING) &&
+	       builder_expect(b, items);
+}
+
+struct collection *
+members_built(struct builder *b, bool full, struct resp_writer *w)
+{
+	struct collection *c = NULL;
+	if (full)
+		builder_free(b);
+	if (full || builder_end(b, &c) != PUT_NEW)
+		reply_out_of_memory(w);
+	return c;
 }
 
 bool
@@ -186,6 +213,57 @@ remove_members(struct server *server, struct call *call, enum value_type type,
 		resp_integer(w, removed);
 }
 
+/* ---- several sets ---- */
+
+void
+members_search_begin(struct member_search *s, const struct collection_rules *rules,
+		     const struct collection *c)
+{
+	s->rules = rules;
+	s->walked = members_by_name(c);
+	for (unsigned i = 0; i < SEARCHED_IN_STEP; i++)
+		s->at[i].levels = 0;
+}
+
+static bool
+have_same_keys(struct shape a, struct shape b)
+{
+	return (shape_is_by_hash(a) && shape_is_by_hash(b)) ||
+	       (a.key_form == KEY_NUMBER && b.key_form == KEY_NUMBER);
+}
+
+struct tree_cursor *
+members_search(struct member_search *s, uint32_t operand, struct collection *c,
+	       const struct item *item)
+{
+	struct tree_cursor *at = &s->at[operand < SEARCHED_IN_STEP ? operand : SEARCHED_IN_STEP];
+	bool found;
+	if (c == NULL)
+		return NULL;
+	const struct tree *t = members_by_name(c);
+	if (t != &c->items)
+		found = tree_find_linear(t, item->name, at);
+	else if (!have_same_keys(t->shape, s->walked->shape))
+		found = collection_find(s->rules, c, item->name, at);
+	else if (operand < SEARCHED_IN_STEP && at->levels > 0 &&
+		 t->count / IN_STEP_RATIO <= s->walked->count)
+		found = tree_find_near(t, item->key, item->name, at);
+	else
+		found = tree_find(t, item->key, item->name, at);
+	return found ? at : NULL;
+}
+
+/* One tree keeps the score as key, the other as value. */
+double
+members_score(const struct item *item)
+{
+	double score;
+	if (item->value.at == NULL)
+		return item_score(item);
+	memcpy(&score, item->value.at, sizeof(score));
+	return score;
+}
+
 bool
 members_absorb(struct server *server, const struct collection *first, struct collection *other,
 	       struct collection **absorbed)
@@ -234,22 +312,16 @@ scan_visit(void *owner, const struct item *item)
 		reply_item_text(s->server, item->value, item->value_blob, s->w);
 }
 
-/* A zset's items come from either of its trees: one keeps the score as key, the other as value. */
 static void
 scan_visit_zset(void *owner, const struct item *item)
 {
 	struct member_scan *s = owner;
-	double score;
 	uint64_t before = s->count;
 	scan_visit(owner, item);
 	if (s->w == NULL || s->count == before || s->options.names_only)
 		return;
-	if (item->value.at != NULL)
-		memcpy(&score, item->value.at, sizeof(score));
-	else
-		score = item_score(item);
 	char text[DOUBLE_TEXT_MAX]; /* a string in both protocols, as stock nodes have it */
-	resp_bulk(s->w, (struct span){(uint8_t *)text, double_format(score, text)});
+	resp_bulk(s->w, (struct span){(uint8_t *)text, double_format(members_score(item), text)});
 }
 
 void

@@ -10,7 +10,7 @@
  */
 #pragma once
 #include "app/cmd/command.h"
-#include "app/store/collection.h"
+#include "app/store/builder.h"
 
 struct members {
 	struct server *server;
@@ -44,6 +44,15 @@ bool members_begin(struct server *server, struct span name, enum value_type type
 		   struct resp_writer *w);
 /* Creates m->c if it is NULL. Without memory it replies and returns false. */
 bool members_make(struct members *m, enum value_type type, struct resp_writer *w);
+/* Returns whether the key is new, and gets so many items that a builder is faster than single
+ * insertions. */
+bool members_are_built(const struct members *m, uint32_t items);
+/* Begins a builder for about so many items. Without memory it returns false. */
+bool members_builder(struct builder *b, struct server *server, struct allocator *a,
+		     enum value_type type, uint64_t items);
+/* Ends a builder, and returns its collection. If full is set, or memory runs out now, it replies
+ * and returns NULL. */
+struct collection *members_built(struct builder *b, bool full, struct resp_writer *w);
 /* Ends the write: adds a new key, or deletes an emptied one. If there is no memory for a new key,
  * it frees m->c, replies and returns false. */
 bool members_end(struct members *m, struct resp_writer *w);
@@ -108,6 +117,33 @@ void pop_some(struct server *server, struct call *call, bool waits,
  * c. Without memory it replies and returns false. */
 bool members_store(struct server *server, const struct key *key, struct collection *c,
 		   struct resp_writer *w);
+
+#define SEARCHED_IN_STEP 8u /* operands */
+
+/* This looks for the members of one set or sorted set in others, while it is walked. Large ones are
+ * all ordered by the same hash, and intsets by number, so each search begins where the last ended. */
+struct member_search {
+	const struct collection_rules *rules;
+	const struct tree *walked;
+	struct tree_cursor at[SEARCHED_IN_STEP + 1]; /* the last is for all further operands */
+};
+
+/* Returns the tree of a set or sorted set in which its members are found by name. */
+static inline const struct tree *
+members_by_name(const struct collection *c)
+{
+	return c->type == VALUE_ZSET && c->items.count == 0 ? &c->scores : &c->items;
+}
+
+/* The caller then walks s->walked, which is members_by_name() of c. */
+void members_search_begin(struct member_search *s, const struct collection_rules *rules,
+			  const struct collection *c);
+/* Looks for an item of s->walked in c, which is the operand with this number, or NULL if that is
+ * empty. Returns a cursor at the member, or NULL. */
+struct tree_cursor *members_search(struct member_search *s, uint32_t operand, struct collection *c,
+				   const struct item *item);
+/* Returns the score of an item of either of a zset's trees. */
+double members_score(const struct item *item);
 /*
  * Prepares the difference of first and many other sets or sorted sets, each NULL if it is empty.
  * If other is much smaller than first, its members are added to the set *absorbed, so that one

@@ -18,7 +18,9 @@
 #include "proto/rdb/ziplist.h"
 #include "proto/rdb/zipmap.h"
 
-#define SCORE_SIZE 8u
+#define SCORE_SIZE    8u
+#define ITEMS_AT_ONCE 64u /* whose texts are written in one call */
+#define NO_VALUE      ((struct span){NULL, 0})
 
 /* ---- writing ---- */
 
@@ -53,6 +55,20 @@ rdb_value_type(const struct entry *e, enum rdb_version version)
 	return types[e->type];
 }
 
+/* Returns an upper bound of the bytes of a leaf's names and values. */
+static size_t
+texts_size_max(const struct tree_node *leaf)
+{
+	struct leaf_walk w = {0};
+	size_t size = 0;
+	if (!leaf->had_blobs)
+		return leaf->shape.key_form == KEY_NUMBER ? leaf->count * (size_t)NUMBER_SIZE_MAX
+							  : leaf->live;
+	while (leaf_walk(leaf, &w))
+		size += w.item.name.len + w.item.value.len;
+	return size;
+}
+
 size_t
 rdb_value_size_max(const struct entry *e, size_t limit)
 {
@@ -63,14 +79,14 @@ rdb_value_size_max(const struct entry *e, size_t limit)
 		return size + entry_value(e).len;
 	if (c->type == VALUE_STREAM)
 		return rdb_stream_size_max(stream_of(c), limit);
-	size += hash_has_times(c) ? (collection_count(c) + 1) * RDB_LEN_SIZE_MAX : 0;
-	for (tree_seek(collection_order(c), 0, &at); !tree_at_end(&at) && size <= limit;
-	     tree_next(&at)) {
-		struct item item = tree_item(&at);
-		size += RDB_LEN_SIZE_MAX + item.name.len;
-		size += c->type == VALUE_HASH   ? RDB_LEN_SIZE_MAX + item.value.len
-			: c->type == VALUE_ZSET ? SCORE_SIZE
-						: 0;
+	const struct tree *t = collection_order(c);
+	size += hash_has_times(c) ? (t->count + 1) * RDB_LEN_SIZE_MAX : 0;
+	size += t->count * (RDB_LEN_SIZE_MAX + (c->type == VALUE_HASH   ? RDB_LEN_SIZE_MAX
+						: c->type == VALUE_ZSET ? SCORE_SIZE
+									: 0));
+	for (uint64_t rank = 0; rank < t->count && size <= limit; rank += at.at[0].node->count) {
+		tree_seek(t, rank, &at);
+		size += texts_size_max(at.at[0].node);
 	}
 	return size;
 }
@@ -139,6 +155,52 @@ write_part(struct rdb_writer *w, struct rdb_value_out *out, struct collection *c
 	}
 }
 
+/* Writes the next items of a leaf together, if they consist of short texts and there is room.
+ * Returns whether it wrote any. */
+static bool
+write_texts(struct rdb_writer *w, struct rdb_value_out *out)
+{
+	struct span texts[2 * ITEMS_AT_ONCE];
+	bool values = out->type == RDB_TYPE_HASH;
+	size_t max = rdb_writer_room_for(w, ITEM_INLINE_MAX) / (1u + values);
+	if (max == 0)
+		return false;
+	unsigned count = tree_texts(&out->at, max < ITEMS_AT_ONCE ? max : ITEMS_AT_ONCE, true,
+				    values, texts);
+	rdb_write_strings(w, texts, (size_t)count * (1u + values));
+	out->left -= count;
+	return count > 0;
+}
+
+/* Writes a zset's next member with its score, for which there must be room. */
+static bool
+write_member(struct rdb_writer *w, struct rdb_value_out *out)
+{
+	struct item item = tree_item(&out->at);
+	if (item.name.len > ITEM_INLINE_MAX)
+		return false;
+	rdb_write_strings(w, &item.name, 1);
+	bool fits = rdb_write_score(w, item_score(&item));
+	ASSERT(fits);
+	out->left--;
+	tree_prev(&out->at);
+	return true;
+}
+
+/* Returns false if the next item has to be written part by part. */
+static bool
+write_whole_items(struct rdb_writer *w, struct rdb_value_out *out)
+{
+	if (out->part > 0)
+		return false;
+	if (out->type == RDB_TYPE_ZSET)
+		return rdb_writer_room_for(w, ITEM_INLINE_MAX + SCORE_SIZE) > 0 &&
+		       write_member(w, out);
+	return (out->type == RDB_TYPE_LIST || out->type == RDB_TYPE_SET ||
+		out->type == RDB_TYPE_HASH) &&
+	       write_texts(w, out);
+}
+
 /* The writer keeps what it has no room for, so the state here advances before each write. */
 bool
 rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out)
@@ -163,7 +225,7 @@ rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out)
 		fits = rdb_write_number(w, out->left);
 	}
 	while (fits && out->left > 0)
-		fits = write_part(w, out, c);
+		fits = write_whole_items(w, out) || write_part(w, out, c);
 	return fits;
 }
 
@@ -241,11 +303,17 @@ rdb_value_known(uint8_t type)
 
 bool
 rdb_value_begin(struct rdb_value *v, struct allocator *allocator,
-		const struct collection_rules *rules, uint8_t type)
+		const struct collection_rules *rules, uint8_t type, bool in_steps)
 {
-	*v = (struct rdb_value){.allocator = allocator, .rules = rules, .type = type};
-	v->c = collection_create(allocator, type_of(type));
-	if (v->c != NULL && v->c->type == VALUE_STREAM)
+	*v = (struct rdb_value){.allocator = allocator,
+				.rules = rules,
+				.value_type = type_of(type),
+				.mode = in_steps ? BUILD_IN_STEPS : BUILD_UNIQUE,
+				.type = type};
+	if (v->value_type != VALUE_STREAM)
+		return builder_begin(&v->items, allocator, rules, v->value_type, v->mode);
+	v->c = collection_create(allocator, VALUE_STREAM);
+	if (v->c != NULL)
 		idmp_inherit(&stream_of(v->c)->idmp, rules);
 	return v->c != NULL;
 }
@@ -256,16 +324,6 @@ status_of(enum put_result result)
 	return result == PUT_NEW   ? RDB_VALUE_OK
 	       : result == PUT_OLD ? RDB_VALUE_BAD
 				   : RDB_VALUE_NO_MEMORY;
-}
-
-static enum rdb_value_status
-append(struct rdb_value *v, struct span element)
-{
-	struct item item = {.name = element};
-	struct tree_cursor at;
-	tree_seek(&v->c->items, v->c->items.count, &at);
-	return tree_insert(v->allocator, &v->c->items, &at, &item) ? RDB_VALUE_OK
-								   : RDB_VALUE_NO_MEMORY;
 }
 
 /* Keeps a name until its value or score arrives. */
@@ -279,69 +337,63 @@ keep_name(struct rdb_value *v, struct span name)
 	return RDB_VALUE_OK;
 }
 
-static enum rdb_value_status
-put_score(struct rdb_value *v, double score)
+/* Returns the name that was kept, for which the value or score has arrived. */
+static struct span
+kept_name(struct rdb_value *v)
 {
-	struct span name = {v->name.at, v->name.len};
-	if (isnan(score) || !v->has_name)
-		return RDB_VALUE_BAD;
 	v->has_name = false;
-	return status_of(zset_put(v->allocator, v->rules, v->c, name, score));
+	return (struct span){v->name.at, v->name.len};
 }
 
 static enum rdb_value_status
-put_score_text(struct rdb_value *v, struct span text)
+put_score(struct rdb_value *v, struct span name, double score)
+{
+	return isnan(score) ? RDB_VALUE_BAD : status_of(builder_add_score(&v->items, name, score));
+}
+
+static enum rdb_value_status
+put_score_text(struct rdb_value *v, struct span name, struct span text)
 {
 	double score;
-	return double_parse(text, &score) ? put_score(v, score) : RDB_VALUE_BAD;
+	return double_parse(text, &score) ? put_score(v, name, score) : RDB_VALUE_BAD;
 }
 
 /* Sets the expiry of the field whose value has just been stored. */
 static enum rdb_value_status
-set_time(struct rdb_value *v, uint64_t at_ms)
+set_time(struct rdb_value *v, struct span name, uint64_t at_ms)
 {
-	struct span name = {v->name.at, v->name.len};
-	return field_set_time(v->allocator, v->rules, &v->c, name, at_ms) ? RDB_VALUE_OK
-									  : RDB_VALUE_NO_MEMORY;
+	if (v->times.c == NULL &&
+	    !builder_begin(&v->times, v->allocator, v->rules, VALUE_ZSET, v->mode))
+		return RDB_VALUE_NO_MEMORY;
+	return status_of(builder_add_score(&v->times, name, field_time_score(at_ms)));
 }
 
 /* As set_time(), for Redis's formats, in which 0 means no expiry. */
 static enum rdb_value_status
-set_redis_time(struct rdb_value *v, uint64_t at_ms)
+set_redis_time(struct rdb_value *v, struct span name, uint64_t at_ms)
 {
 	if (at_ms > RDB_FIELD_EXPIRY_MAX)
 		return RDB_VALUE_BAD;
-	return at_ms == 0 ? RDB_VALUE_OK : set_time(v, at_ms);
+	return at_ms == 0 ? RDB_VALUE_OK : set_time(v, name, at_ms);
 }
 
 static enum rdb_value_status
-put_field(struct rdb_value *v, struct span value)
+put_field(struct rdb_value *v, struct span name, struct span value)
 {
-	struct span name = {v->name.at, v->name.len};
-	enum put_result result = collection_put(v->allocator, v->rules, v->c, name, value);
-	v->has_name = false;
-	return result == PUT_NEW ? set_redis_time(v, v->field_ms) : status_of(result);
+	enum put_result result = builder_add(&v->items, name, value);
+	return result == PUT_NEW ? set_redis_time(v, name, v->field_ms) : status_of(result);
 }
 
 /* Stores one string: an element, a member, a field or its value, or a score as text. */
 static enum rdb_value_status
 put_text(struct rdb_value *v, struct span text)
 {
-	switch ((enum value_type)v->c->type) {
-	case VALUE_LIST:
-		return append(v, text);
-	case VALUE_SET:
-		return status_of(
-			collection_put(v->allocator, v->rules, v->c, text, (struct span){NULL, 0}));
-	case VALUE_ZSET:
-		return v->has_name ? put_score_text(v, text) : keep_name(v, text);
-	case VALUE_HASH:
-		return v->has_name ? put_field(v, text) : keep_name(v, text);
-	case VALUE_STRING:
-	case VALUE_STREAM:
-		break;
-	}
-	return RDB_VALUE_BAD;
+	if (v->value_type == VALUE_LIST || v->value_type == VALUE_SET)
+		return status_of(builder_add(&v->items, text, NO_VALUE));
+	if (!v->has_name)
+		return keep_name(v, text);
+	return v->value_type == VALUE_ZSET ? put_score_text(v, kept_name(v), text)
+					   : put_field(v, kept_name(v), text);
 }
 
 /* Valkey writes a time after each field. Redis writes one before all fields: the least. */
@@ -354,14 +406,14 @@ put_time(struct rdb_value *v, int64_t at_ms)
 	}
 	if (at_ms < RDB_NO_EXPIRE)
 		return RDB_VALUE_BAD;
-	return at_ms == RDB_NO_EXPIRE ? RDB_VALUE_OK : set_time(v, (uint64_t)at_ms);
+	return at_ms == RDB_NO_EXPIRE ? RDB_VALUE_OK : set_time(v, kept_name(v), (uint64_t)at_ms);
 }
 
 /* Takes the kind of a list's next node, or the expiry of a hash's next field. */
 static enum rdb_value_status
 put_number(struct rdb_value *v, uint64_t number)
 {
-	if (v->c->type != VALUE_HASH) {
+	if (v->value_type != VALUE_HASH) {
 		v->node = number;
 		return number == RDB_NODE_PLAIN || number == RDB_NODE_PACKED ? RDB_VALUE_OK
 									     : RDB_VALUE_BAD;
@@ -409,28 +461,48 @@ form_of(const struct rdb_value *v)
 	}
 }
 
+/* Stores an item of so many entries: a name, then a value or a score, then an expiry. */
+static enum rdb_value_status
+put_entries(struct rdb_value *v, const struct packed_entry *entries, unsigned count)
+{
+	char name_text[NUMBER_SIZE_MAX], value_text[NUMBER_SIZE_MAX];
+	if (v->value_type == VALUE_SET && entries[0].is_integer)
+		return status_of(builder_add_number(&v->items, entries[0].integer));
+	struct span name = packed_text(&entries[0], name_text);
+	if (count == 1)
+		return status_of(builder_add(&v->items, name, NO_VALUE));
+	if (v->value_type == VALUE_ZSET)
+		return entries[1].is_integer ? put_score(v, name, (double)entries[1].integer)
+					     : put_score_text(v, name, entries[1].bytes);
+	if (count == 3 && !entries[2].is_integer)
+		return RDB_VALUE_BAD;
+	v->field_ms = count == 3 ? (uint64_t)entries[2].integer : 0;
+	return put_field(v, name, packed_text(&entries[1], value_text));
+}
+
 static enum rdb_value_status
 put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob)
 {
-	struct packed_entry entry;
-	char text[NUMBER_SIZE_MAX];
+	struct packed_entry entries[3];
+	enum rdb_value_status status = RDB_VALUE_OK;
 	uint32_t count;
 	size_t at = 0;
-	/* In these, each field and value is followed by an expiry. */
 	bool timed =
 		v->type == RDB_TYPE_HASH_TTL_LISTPACK || v->type == RDB_TYPE_HASH_TTL_LISTPACK_RC;
-	if (form->check(blob, &count) != PACKED_OK || (timed && count % 3 != 0))
+	bool paired = v->value_type == VALUE_HASH || v->value_type == VALUE_ZSET;
+	unsigned per_item = 1u + paired + timed;
+	if (form->check(blob, &count) != PACKED_OK || count % per_item != 0)
 		return RDB_VALUE_BAD;
-	for (uint32_t i = 0; form->next(blob, &at, &entry); i++) {
-		enum rdb_value_status status = RDB_VALUE_BAD;
-		if (!timed || i % 3 < 2)
-			status = put_text(v, packed_text(&entry, text));
-		else if (entry.is_integer)
-			status = set_redis_time(v, (uint64_t)entry.integer);
-		if (status != RDB_VALUE_OK)
-			return status;
+	if (!builder_expect(&v->items, count / per_item))
+		return RDB_VALUE_NO_MEMORY;
+	for (; count > 0 && status == RDB_VALUE_OK; count -= per_item) {
+		for (unsigned i = 0; i < per_item; i++) {
+			bool there = form->next(blob, &at, &entries[i]);
+			ASSERT(there);
+		}
+		status = put_entries(v, entries, per_item);
 	}
-	return v->has_name ? RDB_VALUE_BAD : RDB_VALUE_OK; /* a name lacks its value */
+	return status;
 }
 
 static enum rdb_value_status
@@ -454,11 +526,11 @@ enum rdb_value_status
 rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item *item)
 {
 	struct packed_form form;
-	if (v->c->type == VALUE_STREAM)
+	if (v->value_type == VALUE_STREAM)
 		return put_stream_part(v, event, item);
 	switch ((int)event) {
 	case RDB_COUNT:
-		return RDB_VALUE_OK;
+		return builder_expect(&v->items, item->number) ? RDB_VALUE_OK : RDB_VALUE_NO_MEMORY;
 	case RDB_NUMBER:
 		return put_number(v, item->number);
 	case RDB_STRING:
@@ -466,9 +538,9 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 		return form.check != NULL ? put_packed(v, &form, item->bytes)
 					  : put_text(v, item->bytes);
 	case RDB_SCORE:
-		return put_score(v, item->score);
+		return v->has_name ? put_score(v, kept_name(v), item->score) : RDB_VALUE_BAD;
 	case RDB_SCORE_TEXT:
-		return put_score_text(v, item->bytes);
+		return v->has_name ? put_score_text(v, kept_name(v), item->bytes) : RDB_VALUE_BAD;
 	case RDB_TIME:
 		return put_time(v, item->time_ms);
 	default:
@@ -476,23 +548,40 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 	}
 }
 
-struct collection *
-rdb_value_take(struct rdb_value *v)
+/* Sets v->c. */
+static enum put_result
+end_builders(struct rdb_value *v)
 {
-	struct collection *c = collection_is_void(v->c) ? NULL : v->c;
+	struct collection *times;
+	enum put_result result = builder_end(&v->items, &v->c);
+	if (result != PUT_NEW || v->times.c == NULL)
+		return result;
+	result = builder_end(&v->times, &times);
+	if (result != PUT_NEW)
+		return result;
+	return field_times_attach(v->allocator, v->rules, &v->c, times) ? PUT_NEW : PUT_FULL;
+}
+
+enum rdb_value_status
+rdb_value_take(struct rdb_value *v, struct collection **c)
+{
+	enum put_result result = v->value_type == VALUE_STREAM ? PUT_NEW : end_builders(v);
 	if (v->type == RDB_TYPE_STREAM_4 || v->type == RDB_TYPE_STREAM_5) {
 		struct stream_idmp *d = &stream_of(v->c)->idmp;
 		idmp_configure(d, v->rules, d->duration_s, d->max_ids);
 	}
-	if (c != NULL)
+	*c = result != PUT_NEW || collection_is_void(v->c) ? NULL : v->c;
+	if (*c != NULL)
 		v->c = NULL; /* so that rdb_value_free() leaves it */
 	rdb_value_free(v);
-	return c;
+	return status_of(result);
 }
 
 void
 rdb_value_free(struct rdb_value *v)
 {
+	builder_free(&v->items);
+	builder_free(&v->times);
 	if (v->c != NULL)
 		collection_destroy(v->allocator, v->c);
 	v->c = NULL;

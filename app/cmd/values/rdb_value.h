@@ -18,7 +18,7 @@
 
 #include "app/cmd/values/rdb_stream.h"
 #include "app/store/buffer.h"
-#include "app/store/collection.h"
+#include "app/store/builder.h"
 #include "app/store/entry.h"
 #include "proto/rdb/reader.h"
 #include "proto/rdb/writer.h"
@@ -70,7 +70,11 @@ enum rdb_value_status { RDB_VALUE_OK, RDB_VALUE_BAD, RDB_VALUE_NO_MEMORY };
 struct rdb_value {
 	struct allocator *allocator; /* of the collection */
 	const struct collection_rules *rules;
-	struct collection *c;
+	struct builder items;
+	struct builder times; /* of a hash's fields; begun with the first */
+	struct collection *c; /* of a stream, which needs no builder */
+	enum value_type value_type;
+	enum build_mode mode;
 	uint8_t type; /* enum rdb_type */
 	bool has_name;
 	uint64_t node; /* enum rdb_node of what comes next */
@@ -83,15 +87,16 @@ struct rdb_value {
 
 /* Returns whether this enum rdb_type can be read here. Strings cannot: they are one event. */
 bool rdb_value_known(uint8_t type);
-/* Begins to read a value of a known type. Returns false if there is no memory. */
+/* Begins to read a value of a known type. in_steps: each part must take a short time, at some cost
+ * in speed. Returns false if there is no memory. */
 bool rdb_value_begin(struct rdb_value *v, struct allocator *allocator,
-		     const struct collection_rules *rules, uint8_t type);
+		     const struct collection_rules *rules, uint8_t type, bool in_steps);
 /* Pass this every event between RDB_KEY and RDB_VALUE_END, except RDB_ROOM and RDB_MORE. It copies
  * what it keeps. After any result but RDB_VALUE_OK call rdb_value_free(). */
 enum rdb_value_status rdb_value_part(struct rdb_value *v, enum rdb_event event,
 				     const struct rdb_item *item);
-/* Call this at RDB_VALUE_END. It frees v, and returns the collection, which the caller then owns,
- * or NULL if that is empty and not a stream (B3). */
-struct collection *rdb_value_take(struct rdb_value *v);
+/* Call this at RDB_VALUE_END. It frees v, and sets *c to the collection, which the caller then owns.
+ * That is NULL after an error, or if it is empty and not a stream (B3). */
+enum rdb_value_status rdb_value_take(struct rdb_value *v, struct collection **c);
 /* Abandons the value. It may be called at any time, even twice. */
 void rdb_value_free(struct rdb_value *v);

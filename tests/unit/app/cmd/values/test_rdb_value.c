@@ -115,7 +115,8 @@ put_value(struct server_fixture *d, struct rdb_value *value, const struct rdb_it
 	struct keyspace *keys = d->group.members[0]->keys;
 	struct key key;
 	keyspace_key(keys, item->key, &key);
-	struct collection *c = rdb_value_take(value);
+	struct collection *c;
+	ck_assert_int_eq(rdb_value_take(value, &c), RDB_VALUE_OK);
 	ck_assert_ptr_nonnull(c);
 	ck_assert_int_eq(keyspace_put_collection(keys, &key, c, expiry_of(item)), KEY_OK);
 }
@@ -132,10 +133,10 @@ take_event(struct server_fixture *d, struct rdb_value *value, enum rdb_event eve
 		ck_assert_int_eq(keyspace_put(server->keys, &key, item->bytes, expiry_of(item)),
 				 KEY_OK);
 	} else if (event == RDB_KEY && rdb_value_known(item->type)) {
-		ck_assert(rdb_value_begin(value, server->data, &server->rules, item->type));
-	} else if (event == RDB_VALUE_END && value->c != NULL) {
+		ck_assert(rdb_value_begin(value, server->data, &server->rules, item->type, true));
+	} else if (event == RDB_VALUE_END && (value->c != NULL || value->items.c != NULL)) {
 		put_value(d, value, item);
-	} else if (value->c != NULL) {
+	} else if ((value->c != NULL || value->items.c != NULL)) {
 		ck_assert_int_eq(rdb_value_part(value, event, item), RDB_VALUE_OK);
 	}
 }
@@ -206,13 +207,13 @@ START_TEST(a_bad_value_is_told_from_a_lack_of_memory)
 	struct limited memory;
 	struct rdb_value v;
 	limited_init(&memory);
-	ck_assert(rdb_value_begin(&v, &memory.table, &plain, RDB_TYPE_SET));
+	ck_assert(rdb_value_begin(&v, &memory.table, &plain, RDB_TYPE_SET, true));
 	ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &member), RDB_VALUE_OK);
 	ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &member), RDB_VALUE_BAD);
 	rdb_value_free(&v);
 	static const uint8_t types[] = {RDB_TYPE_LIST, RDB_TYPE_SET, RDB_TYPE_HASH};
 	for (size_t i = 0; i < sizeof(types); i++) {
-		ck_assert(rdb_value_begin(&v, &memory.table, &plain, types[i]));
+		ck_assert(rdb_value_begin(&v, &memory.table, &plain, types[i], true));
 		memory.refuse_in = 1;
 		ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &member), RDB_VALUE_NO_MEMORY);
 		rdb_value_free(&v);
