@@ -149,6 +149,11 @@ leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
 	size_t size = 0;
 	if (lengths == leaf->place_size && !leaf->had_blobs)
 		return lengths_sum(at, (size_t)(to - from) * lengths);
+	if (lengths == 1 && !leaf->had_blobs) {
+		for (; from < to; from++, at += leaf->place_size)
+			size += *at;
+		return size;
+	}
 	for (; from < to; from++, at += leaf->place_size)
 		size += leaf_lengths_size(leaf->shape, at);
 	return size;
