@@ -32,12 +32,13 @@
 #define SORTED_MAX           4096u /* items of an intset, or of a listpack with field TTLs */
 #define NO_EXPIRY            INT64_MAX
 #define LISTPACK_INTEGER_MAX 10u /* bytes of the longest */
+#define LISTPACK_AROUND_MAX  10u /* bytes of an entry besides its text */
 #define NO_BLANK             0u
 
 enum form {
 	FORM_NONE,     /* between two keys */
 	FORM_STRINGS,  /* each string of the value is compressed by itself */
-	FORM_LISTPACK, /* likewise, but pack has the items too, and replaces them if all fit */
+	FORM_LISTPACK, /* strings are copied, and pack has them too; it replaces them if all fit */
 	FORM_NODES,    /* a list: pack has the items of its next node */
 };
 
@@ -175,7 +176,8 @@ pack_clear(struct rdb_compress *c)
 static bool
 pack_has_room(const struct rdb_compress *c, struct span text, size_t size)
 {
-	return c->pack_len + listpack_put(NULL, text) < size;
+	return c->pack_len + LISTPACK_AROUND_MAX + text.len < size ||
+	       c->pack_len + listpack_put(NULL, text) < size;
 }
 
 static void
@@ -259,7 +261,11 @@ compare_items(const void *a, const void *b)
 static void
 sort_items(struct rdb_compress *c)
 {
-	qsort(c->sorted, c->sorted_count, sizeof(c->sorted[0]), compare_items);
+	uint32_t i = 1;
+	while (i < c->sorted_count && c->sorted[i - 1].number <= c->sorted[i].number)
+		i++;
+	if (i < c->sorted_count)
+		qsort(c->sorted, c->sorted_count, sizeof(c->sorted[0]), compare_items);
 }
 
 /* ---- sets ---- */
@@ -474,15 +480,14 @@ take_count(struct rdb_compress *c, uint64_t count)
 static void
 take_string(struct rdb_compress *c, struct span bytes)
 {
-	c->len = c->event_at;
 	if (c->form == FORM_NODES) {
+		c->len = c->event_at;
 		if (!pack_has_room(c, bytes, LIST_NODE_SIZE))
 			put_node(c);
 		pack_add(c, bytes);
 		c->list.items_left--;
 		return;
 	}
-	put_string(c, bytes);
 	if (c->form == FORM_LISTPACK && bytes.len > limits_of(c).string_len)
 		c->form = FORM_STRINGS;
 	if (c->form == FORM_LISTPACK)
@@ -491,6 +496,11 @@ take_string(struct rdb_compress *c, struct span bytes)
 		note_member(c, bytes);
 	if (c->form == FORM_LISTPACK && c->reader.item.type == RDB_TYPE_HASH_TTL_REDIS)
 		note_field_part(c);
+	/* The output has the string as it came. A listpack will most likely replace it. */
+	if (c->form != FORM_LISTPACK && bytes.len >= RDB_PACK_MIN) {
+		c->len = c->event_at;
+		put_string(c, bytes);
+	}
 }
 
 static void

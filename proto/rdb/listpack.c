@@ -60,6 +60,12 @@ integer_size(uint8_t form)
 static ALWAYS_INLINE size_t
 entry(const uint8_t *at, size_t left, struct packed_entry *out)
 {
+	if (left > 0 && (at[0] & 0xc0) == 0x80) { /* the most frequent form: a short string */
+		*out = (struct packed_entry){
+			.bytes = {at + 1, at[0] & LEN_6_MAX}
+                };
+		return out->bytes.len < left ? 1 + out->bytes.len : 0;
+	}
 	size_t head = left > 0 ? head_size(at[0]) : 0;
 	if (head == 0 || head > left)
 		return 0;
@@ -81,10 +87,7 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
 		set_integer(out, packed_integer(at + head, len));
 		return head + len;
 	}
-	if (form < 0xc0)
-		len = form & 0x3fu;
-	else
-		len = form == FORM_STRING_32 ? load_le32(at + 1) : (form & 0xfu) << 8 | at[1];
+	len = form == FORM_STRING_32 ? load_le32(at + 1) : (form & 0xfu) << 8 | at[1];
 	if (len > left - head)
 		return 0;
 	*out = (struct packed_entry){
@@ -222,12 +225,18 @@ listpack_put(uint8_t *at, struct span text)
 	uint8_t head[5];
 	size_t size;
 	int64_t number;
-	if (number_parse(text.at, text.len, &number))
+	if (text.len > 0 && text.at[0] <= '9' && number_parse(text.at, text.len, &number))
 		return listpack_put_integer(at, number);
 	if (text.len <= LEN_6_MAX) {
-		head[0] = (uint8_t)(0x80 | text.len);
-		size = 1;
-	} else if (text.len <= LEN_12_MAX) {
+		if (at != NULL) {
+			at[0] = (uint8_t)(0x80 | text.len);
+			at[1 + text.len] = (uint8_t)(1 + text.len);
+		}
+		if (at != NULL && text.len > 0)
+			memcpy(at + 1, text.at, text.len);
+		return 2 + text.len;
+	}
+	if (text.len <= LEN_12_MAX) {
 		store_be16(head, (uint16_t)(0xe000 | text.len));
 		size = 2;
 	} else {
@@ -235,10 +244,10 @@ listpack_put(uint8_t *at, struct span text)
 		store_le32(head + 1, (uint32_t)text.len);
 		size = sizeof(head);
 	}
-	if (at != NULL)
+	if (at != NULL) {
 		memcpy(at, head, size);
-	if (at != NULL && text.len > 0)
 		memcpy(at + size, text.at, text.len);
+	}
 	return put_back(at, size + text.len);
 }
 

@@ -9,6 +9,7 @@
 #define CONTROL_LITERALS 32u /* a smaller control byte n announces n + 1 literals */
 #define LENGTH_FOLLOWS   7u
 #define REFERENCE_MIN    2u
+#define WORD             8u /* bytes that are copied at once */
 
 static inline void
 set_phase(struct lzf *z, enum lzf_phase phase)
@@ -82,6 +83,37 @@ literals(struct lzf *z, const uint8_t **at, const uint8_t *end)
 	return true;
 }
 
+/* Takes whole literal runs and references while both buffers have room to spare, so that it can
+ * copy more than is needed, in pieces of a fixed size. Returns where it stopped. */
+static const uint8_t *
+take_whole(struct lzf *z, const uint8_t *at, const uint8_t *end)
+{
+	uint8_t *const first = z->at, *const last = first + z->size, *to = first + z->filled;
+	while ((size_t)(end - at) > CONTROL_LITERALS && (size_t)(last - to) >= CONTROL_LITERALS) {
+		if (at[0] < CONTROL_LITERALS) {
+			size_t count = at[0] + 1u;
+			memcpy(to, at + 1, CONTROL_LITERALS);
+			to += count;
+			at += 1 + count;
+			continue;
+		}
+		bool is_long = at[0] >> 5 == LENGTH_FOLLOWS;
+		size_t run = (at[0] >> 5) + (is_long ? at[1] : 0u) + REFERENCE_MIN;
+		size_t distance = ((at[0] & 0x1fu) << 8) + at[1 + is_long] + 1u;
+		if (distance > (size_t)(to - first) || run + WORD > (size_t)(last - to))
+			break;
+		const uint8_t *from = to - distance;
+		for (size_t i = 0; distance >= WORD && i < run; i += WORD)
+			memcpy(to + i, from + i, WORD);
+		for (size_t i = 0; distance < WORD && i < run; i++)
+			to[i] = from[i];
+		to += run;
+		at += 2 + is_long;
+	}
+	z->filled = (size_t)(to - first);
+	return at;
+}
+
 bool
 lzf_feed(struct lzf *z, const uint8_t *bytes, size_t len)
 {
@@ -89,7 +121,9 @@ lzf_feed(struct lzf *z, const uint8_t *bytes, size_t len)
 	while (at < end) {
 		switch (z->phase) {
 		case LZF_CONTROL:
-			control(z, *at++);
+			at = take_whole(z, at, end);
+			if (at < end)
+				control(z, *at++);
 			break;
 		case LZF_LITERALS:
 			if (!literals(z, &at, end))
