@@ -87,8 +87,8 @@ parse_decimal(struct span word, double *value)
 	}
 	*value = (double)digits;
 	if (scale > 1 && digits > 0) {
-		/* The quotient has at least 63 bits, and its last one also stands for the remainder.
-		 * So it is rounded only once, by the conversion. */
+		/* The quotient has at least 63 bits, and its last one also stands for the
+		 * remainder. So it is rounded only once, by the conversion. */
 		int up = __builtin_clzll(digits), down = __builtin_clzll(scale);
 		__uint128_t dividend = (__uint128_t)(digits << up) << 63;
 		uint64_t divisor = scale << down, quotient = (uint64_t)(dividend / divisor);

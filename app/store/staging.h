@@ -1,6 +1,6 @@
-/* app/store/staging.h - the items that a builder (builder.h) has not written to a tree yet. They can
- * be found by name, and sorted. The caller passes the same allocator each time, and a function that
- * returns false has found no memory. */
+/* app/store/staging.h - the items that a builder (builder.h) has not written to a tree yet. They
+ * can be found by name, and sorted. The caller passes the same allocator each time, and a function
+ * that returns false has found no memory. */
 #pragma once
 #include <string.h>
 

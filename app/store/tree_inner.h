@@ -37,6 +37,25 @@ inner_size(unsigned room)
 _Static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
 	       "T1");
 
+static inline void
+stand_at(struct tree_cursor *c, struct tree_node *leaf, unsigned index)
+{
+	c->at[0].node = leaf;
+	c->at[0].index = index;
+	c->skip = (unsigned)leaf_skip(leaf, index);
+}
+
+/* A place behind the last item of a leaf is also that of the next leaf's first item. Cursors use
+ * only the latter. */
+static inline void
+leave_end(struct tree_cursor *c)
+{
+	if (!tree_at_end(c))
+		return;
+	stand_at(c, c->at[0].node, c->at[0].index - 1u);
+	tree_next(c);
+}
+
 /* Gives long texts a blob, and adds a reference to each blob of the item. Returns false if there is
  * no memory; the item then holds no reference. */
 bool tree_ref_texts(struct allocator *a, struct shape shape, struct item *item);

@@ -121,7 +121,8 @@ bool members_store(struct server *server, const struct key *key, struct collecti
 #define SEARCHED_IN_STEP 8u /* operands */
 
 /* This looks for the members of one set or sorted set in others, while it is walked. Large ones are
- * all ordered by the same hash, and intsets by number, so each search begins where the last ended. */
+ * all ordered by the same hash, and intsets by number, so each search begins where the last one
+ * ended. */
 struct member_search {
 	const struct collection_rules *rules;
 	const struct tree *walked;

@@ -95,8 +95,8 @@ bool rdb_value_begin(struct rdb_value *v, struct allocator *allocator,
  * what it keeps. After any result but RDB_VALUE_OK call rdb_value_free(). */
 enum rdb_value_status rdb_value_part(struct rdb_value *v, enum rdb_event event,
 				     const struct rdb_item *item);
-/* Call this at RDB_VALUE_END. It frees v, and sets *c to the collection, which the caller then owns.
- * That is NULL after an error, or if it is empty and not a stream (B3). */
+/* Call this at RDB_VALUE_END. It frees v, and sets *c to the collection, which the caller then
+ * owns. That is NULL after an error, or if it is empty and not a stream (B3). */
 enum rdb_value_status rdb_value_take(struct rdb_value *v, struct collection **c);
 /* Abandons the value. It may be called at any time, even twice. */
 void rdb_value_free(struct rdb_value *v);
