@@ -52,6 +52,7 @@ repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlo
 	  struct prng *prng)
 {
 	stream_init(&repl->stream, memory, backlog);
+	atomic_init(&repl->lossless.hold.from, MARK_NOT_HELD);
 	repl_new_id(repl, prng);
 	memset(repl->id2, '0', REPL_ID_LEN);
 }
