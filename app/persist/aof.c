@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "app/env/log.h"
 #include "app/ipc/relax.h"
@@ -29,6 +30,7 @@ aof_open(struct persist *node)
 	node->fences->wake_disk = aof_wake;
 	node->fences->disk = node;
 	aof->config_version = UINT64_MAX;
+	aof->writer.claim.fd = -1;
 	aof->rewrite.last_took_s = -1;
 	aof->rewrite.file = (struct snapshot_file){.disk = disk_create(&node->idles[0], true),
 						   .use = &aof_base_file,
@@ -51,6 +53,10 @@ aof_close(struct persist *node)
 		aof_wake(node);
 	if (aof_writer_close(&aof->writer) && aof->state == AOF_ON)
 		aof_folder_close(&aof->folder, aof->writer.checksum.file);
+	if (aof->whole.is_beyond_repair)
+		aof_claim_retract(&aof->writer.claim);
+	if (aof_claim_exists(&aof->writer.claim))
+		close(aof->writer.claim.fd);
 	free(aof);
 	node->aof = NULL;
 }
@@ -84,7 +90,8 @@ is_dormant(const struct aof *aof)
 {
 	return aof->state == AOF_OFF && aof->error == 0 && aof->hole == 0 && !aof->broken &&
 	       !aof->ordering && !aof->stop_due && !aof->relabel_due && !aof->clean_due &&
-	       !aof->rewrite.scheduled && !snapshot_file_is_busy(&aof->rewrite.file);
+	       aof->whole.state == AOF_CLAIM_NONE && !aof->rewrite.scheduled &&
+	       !snapshot_file_is_busy(&aof->rewrite.file);
 }
 
 static enum aof_policy
@@ -107,8 +114,9 @@ apply_settings(const struct persist_lcore *l)
 {
 	const struct config *config = server_config(l->server);
 	struct aof *aof = l->node->aof;
-	enum aof_policy policy = policy_of(config);
-	bool on = aof->state == AOF_ON, holds = on && policy == AOF_SYNC_ALWAYS;
+	bool is_bound = aof->whole.state != AOF_CLAIM_NONE; /* aof_claim.h K2 */
+	enum aof_policy policy = is_bound ? AOF_SYNC_ALWAYS : policy_of(config);
+	bool on = aof->state == AOF_ON, holds = is_bound || (on && policy == AOF_SYNC_ALWAYS);
 	bool is_replica = (group_mode(l->node->group) & SLOT_MODE_REPLICA) != 0;
 	atomic_store(&aof->writer.stamps, config->aof_timestamp_enabled);
 	atomic_store(&aof->writer.exits,
@@ -242,6 +250,7 @@ aof_order_at(struct persist_lcore *l, enum aof_order_kind kind, uint64_t positio
 	order->position = position;
 	if (history != NULL) {
 		order->history = *history;
+		order->lineage = *l->node->hooks->aof->lineage(l->replication);
 		memcpy(aof->id, order->history.id, sizeof(aof->id));
 	}
 	if (kind == AOF_ORDER_RESUME) { /* the files were synced when they were opened */
@@ -256,7 +265,7 @@ void
 aof_order(struct persist_lcore *l, enum aof_order_kind kind)
 {
 	if (kind == AOF_ORDER_OPEN || kind == AOF_ORDER_ADOPT || kind == AOF_ORDER_STOP ||
-	    kind == AOF_ORDER_CLEAN) {
+	    kind == AOF_ORDER_CLEAN || kind == AOF_ORDER_RETRACT) {
 		aof_order_at(l, kind, atomic_load(&l->node->aof->writer.limit), NULL);
 		return;
 	}
@@ -275,7 +284,10 @@ aof_collect(struct persist_lcore *l)
 	aof->settling = aof->stop_due || aof->clean_due;
 	if (order->kind == AOF_ORDER_START || order->kind == AOF_ORDER_ROTATE)
 		aof_rewrite_note_sequel(l->node, order);
-	if (aof_adopts(aof))
+	if (order->kind == AOF_ORDER_CLAIM || order->kind == AOF_ORDER_RETRACT ||
+	    (order->kind == AOF_ORDER_RELABEL && order->result < 0))
+		aof_whole_note_order(l, order);
+	else if (aof_adopts(aof))
 		aof_received_note_order(l, order);
 	return true;
 }
@@ -302,7 +314,9 @@ static void
 give_next_order(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
-	if (aof->stop_due) {
+	if (aof_whole_must_retract(l->node)) { /* aof_claim.h K3 */
+		aof_whole_step(l);
+	} else if (aof->stop_due) {
 		aof->stop_due = false;
 		aof_order(l, AOF_ORDER_STOP);
 	} else if (aof->relabel_due) {
@@ -311,6 +325,8 @@ give_next_order(struct persist_lcore *l)
 	} else if (aof_received_is_due(l->node)) {
 		aof_received_step(l);
 		aof->relabel_due = has_old_id(l);
+	} else if (aof_whole_may_claim(l)) {
+		aof_whole_step(l);
 	} else if (can_clean(aof)) {
 		aof->clean_due = false;
 		aof_order(l, AOF_ORDER_CLEAN);
@@ -392,6 +408,7 @@ follow_config(struct persist_lcore *l)
 	aof->clean_due |= aof->keeps_history && !config->aof_disable_auto_gc;
 	aof->settling |= can_clean(aof);
 	aof->keeps_history = config->aof_disable_auto_gc;
+	aof->wants_always = policy_of(config) == AOF_SYNC_ALWAYS;
 	aof->config_version = config->version;
 }
 
@@ -432,7 +449,8 @@ has_step_due(const struct persist_lcore *l)
 	return aof->broken || is_lost(aof) || current_error(aof) != aof->error ||
 	       (!aof->ordering &&
 		(aof->stop_due || aof->relabel_due || aof_received_is_due(l->node) ||
-		 can_clean(aof) || aof_rewrite_is_due(l)));
+		 can_clean(aof) || aof_rewrite_is_due(l) || aof_whole_must_retract(l->node) ||
+		 aof_whole_may_claim(l)));
 }
 
 ALWAYS_INLINE bool
@@ -542,6 +560,9 @@ aof_info(const struct persist_lcore *l, struct text *out)
 		 atomic_load(&aof->writer.syncing));
 	text_add(out, "aof_delayed_fsync:%lu\r\n",
 		 counter_read(&aof->writer.slow_syncs) - aof->slow_syncs_reset);
+	if (server_config(l->server)->sync_replication)
+		text_add(out, "aof_claims_whole:%d\r\naof_damaged_tail_bytes:%lu\r\n",
+			 aof->whole.state == AOF_CLAIM_HELD, aof->whole.damaged_bytes);
 }
 
 void

@@ -15,6 +15,7 @@
  *     behind, writes wait.
  * A4  After a full sync, writes wait until the received snapshot is the listed base. If a rewrite
  *     has to make the base, they wait for that with appendfsync always.
+ * A5  With sync-replication and always, a whole node stays whole across a crash (aof_claim.h).
  *
  * Commands and replication only change what is wanted. aof_act() compares that with the state at
  * the end of each barrier, and takes the next step.
@@ -28,6 +29,7 @@
 #include "app/persist/snapshot.h"
 
 struct aof;
+struct aof_lineage;
 struct applier_rules;
 struct call;
 struct persist;
@@ -47,12 +49,22 @@ struct aof_hooks {
 	 * stream, makes a primary go on doing so, and returns the history at the stream's end. Its
 	 * id is empty if no other node can share that history. */
 	struct snapshot_history (*history)(void *replication);
+	/* Returns the histories that the current one continues. */
+	const struct aof_lineage *(*lineage)(const void *replication);
+	/* Takes bytes of the backlog that a load has rebuilt (proto/aof/rebuild.h). */
+	void (*rebuilt)(void *replication, uint64_t offset, struct span bytes);
+	/* These are for sync-replication: whether nodes.conf had a mark at the start, and whether
+	 * the node is whole now. Data lcore 1 also calls them outside barriers. */
+	bool (*is_member)(const void *replication);
+	bool (*is_whole)(const void *replication);
 	const struct applier_rules *replay; /* for the commands of files */
 };
 
 /* Starts the helper threads and sets node->aof. Returns false and sets errno on failure. Call
  * aof_close() in both cases. */
 bool aof_open(struct persist *node);
+/* Reads or retracts the claim, before any file is loaded. After a failure, load.error is set. */
+bool aof_open_claim(struct persist_lcore *first);
 /* Syncs the rest of the stream and stops the threads. Call it when the lcores have ended. */
 void aof_close(struct persist *node);
 
@@ -83,6 +95,11 @@ void aof_adopt(struct persist_lcore *l, uint64_t size);
 /* Returns whether somebody had changed the files that were loaded. Their position in the stream
  * then does not describe the keys. */
 bool aof_was_edited(const struct persist *node);
+/* Returns NULL unless the files that were loaded meet the claim, and else the histories that theirs
+ * continues. */
+const struct aof_lineage *aof_vouched_lineage(const struct persist *node);
+/* This is repl_aof_kept_offset(). */
+uint64_t aof_kept_offset(const struct persist *node);
 /* Restarts a rewrite that is taking its snapshot. Call it on data lcore 1, or inside a barrier. */
 void aof_restart_rewrite(struct persist *node, const char *why);
 /* Returns whether the snapshot under way is that of a rewrite. Call it on data lcore 1, or inside a

@@ -239,9 +239,9 @@ write_file(const struct visit *v, const char *name, struct span bytes)
 	return rc;
 }
 
-/* Creates a file with the bytes of another, and syncs them. Nothing is logged. */
+/* Creates a file with the bytes of another from an offset on, and syncs them. Nothing is logged. */
 static int
-copy_file(int from_dir, const char *from, int to_dir, const char *to)
+copy_file(int from_dir, const char *from, off_t offset, int to_dir, const char *to)
 {
 	int in = openat(from_dir, from, O_RDONLY | O_CLOEXEC);
 	if (in < 0)
@@ -249,7 +249,7 @@ copy_file(int from_dir, const char *from, int to_dir, const char *to)
 	int out = openat(to_dir, to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, FILE_MODE);
 	ssize_t len = out < 0 ? -1 : 1;
 	while (len > 0)
-		len = sendfile(out, in, NULL, COPY_STEP);
+		len = sendfile(out, in, &offset, COPY_STEP);
 	int rc = len < 0 ? last_error() : disk_sync(out);
 	close(in);
 	if (out >= 0)
@@ -512,7 +512,7 @@ add_first_base(struct visit *v, const struct aof_base *base, const struct aof_fi
 	struct manifest_entry entry;
 	int rc = name_next(v, MANIFEST_BASE, base_suffix(base), &entry);
 	if (rc == 0 && first->rdb_path[0] != '\0') {
-		errno = -copy_file(AT_FDCWD, first->rdb_path, v->dir, entry.name);
+		errno = -copy_file(AT_FDCWD, first->rdb_path, 0, v->dir, entry.name);
 		rc = errno != 0 ? fail(v->folder, "create", entry.name) : 0;
 	} else if (rc == 0) {
 		rc = write_file(v, entry.name, (struct span){first->bytes, first->len});
@@ -524,11 +524,20 @@ add_first_base(struct visit *v, const struct aof_base *base, const struct aof_fi
 	return 0;
 }
 
+static int
+keep_damaged(const struct visit *v, const struct aof_tear *tear)
+{
+	char name[sizeof(tear->name) + sizeof(AOF_DAMAGED_SUFFIX)];
+	snprintf(name, sizeof(name), "%s" AOF_DAMAGED_SUFFIX, tear->name);
+	errno = -copy_file(v->dir, tear->name, (off_t)tear->size, v->dir, name);
+	return errno != 0 ? fail(v->folder, "create", name) : sync_names(v);
+}
+
 /* Cuts off a torn tail, and syncs what a killed process may have left in the page cache. */
 static int
 settle_files(const struct visit *v, const struct aof_tear *tear)
 {
-	int rc = 0;
+	int rc = tear->is_kept ? keep_damaged(v, tear) : 0;
 	for (size_t i = 0; rc == 0 && i < v->manifest.count; i++) {
 		const struct manifest_entry *entry = &v->manifest.entries[i];
 		bool is_torn = strcmp(entry->name, tear->name) == 0;
@@ -720,7 +729,7 @@ keep_file(const struct visit *v, int to_dir, const char *name)
 {
 	if (linkat(v->dir, name, to_dir, name, AT_SYMLINK_FOLLOW) == 0)
 		return 0;
-	return copy_file(v->dir, name, to_dir, name);
+	return copy_file(v->dir, name, 0, to_dir, name);
 }
 
 /* The manifest comes last, so a copy that has one is complete. */

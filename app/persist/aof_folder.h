@@ -24,7 +24,8 @@
 #include "app/persist/snapshot.h"
 #include "proto/aof/manifest.h"
 
-#define AOF_ERROR_MAX 512
+#define AOF_ERROR_MAX      512
+#define AOF_DAMAGED_SUFFIX ".damaged"
 
 struct aof_folder {
 	char path[2 * CONFIG_TEXT_MAX]; /* dir/appenddirname */
@@ -35,6 +36,7 @@ struct aof_folder {
 struct aof_tear {
 	char name[MANIFEST_NAME_SIZE];
 	uint64_t size;
+	bool is_kept; /* the rest is damaged, and is saved under the name with AOF_DAMAGED_SUFFIX */
 };
 
 /* The contents of NAME.closed. */

@@ -51,6 +51,7 @@ struct aof_load {
 	bool was_closed;              /* in an orderly shutdown, which has left this record */
 	struct aof_record closed;
 	struct aof_tear tear;
+	bool survives_damage; /* L4 */
 	struct aof_replay replay;
 };
 
@@ -116,11 +117,13 @@ list_files(const struct persist_lcore *l, struct aof_load *a, enum manifest_type
 		if (entry->type != type)
 			continue;
 		aof_folder_path(&a->folder, entry->name, path);
-		if (stat(path, &file) < 0)
-			refuse(l, "Unable to obtain the AOF file %s length. stat: %s", entry->name,
-			       strerrordesc_np(errno));
-		else
+		if (stat(path, &file) == 0) {
 			add_file(l, a, entry, &file);
+			continue;
+		}
+		l->node->aof->whole.is_beyond_repair = errno == ENOENT;
+		refuse(l, "Unable to obtain the AOF file %s length. stat: %s", entry->name,
+		       strerrordesc_np(errno));
 	}
 }
 
@@ -167,6 +170,11 @@ aof_load_open(struct persist_lcore *first)
 	if (a == NULL)
 		return false;
 	a->resumes = true;
+	a->survives_damage = config->sync_replication;
+	if (aof->whole.state == AOF_CLAIM_HELD)
+		a->replay.rebuild = (struct aof_rebuild){.from = aof->writer.claim.claim.exact_from,
+							 .emit = first->node->hooks->aof->rebuilt,
+							 .owner = first->replication};
 	aof->state = AOF_LOADING;
 	aof->folder = a->folder;
 	int rc = aof_folder_upgrade(&a->folder, config->dir);
@@ -227,7 +235,7 @@ end_file(struct persist_lcore *l, struct aof_load *a)
 	file_pieces_end(&l->node->pieces);
 	if (a->replay.reader.offset > a->commands_at) {
 		a->position = a->replay.position;
-		a->db = a->replay.db;
+		a->db = a->replay.has_run || a->position.epoch == 0 ? a->replay.db : a->db;
 	}
 	if (a->files[a->next].entry != last_incr(a))
 		aof_checksum_next_file(&a->replay.checksum);
@@ -240,6 +248,7 @@ static void
 cut_tail(struct persist_lcore *l, struct aof_load *a, const char *directive)
 {
 	if (a->next + 1 < a->count) {
+		l->node->aof->whole.is_beyond_repair = true;
 		refuse(l, "Fatal error: the truncated file is not the last file: %s", name_of(a));
 		return;
 	}
@@ -259,14 +268,32 @@ static void
 on_malformed(struct persist_lcore *l, struct aof_load *a)
 {
 	uint64_t tail = a->files[a->next].size - a->replay.reader.offset;
-	if (a->next + 1 == a->count &&
-	    tail <= server_config(l->server)->aof_load_corrupt_tail_max_size)
+	bool is_last = a->next + 1 == a->count;
+	if (is_last && a->survives_damage && a->rdb_path[0] == '\0') {
+		notes_add(l->notes, NOTE_WARNING,
+			  "The last %lu bytes of the AOF %s are damaged. They are moved to "
+			  "%s" AOF_DAMAGED_SUFFIX ", and this node starts as not whole",
+			  tail, name_of(a), name_of(a));
+		a->tear.is_kept = true;
+		l->node->aof->whole.damaged_bytes = tail;
+		cut_tail(l, a, "sync-replication");
+	} else if (is_last && tail <= server_config(l->server)->aof_load_corrupt_tail_max_size) {
 		cut_tail(l, a, "aof-load-corrupt-tail-max-size");
-	else
+	} else {
+		l->node->aof->whole.is_beyond_repair = true;
 		refuse(l,
 		       "Bad file format reading the append only file %s at offset %lu: " CHECK_TOOL
 		       ". In the last file, aof-load-corrupt-tail-max-size %lu discards the rest",
 		       name_of(a), a->replay.reader.offset, tail);
+	}
+}
+
+/* A damaged length makes a command reach beyond the end of the file, over later checksums. */
+static bool
+hides_checksum(struct span rest)
+{
+	static const char line[] = "\r\n" AOF_CHECKSUM_PREFIX;
+	return memmem(rest.at, rest.len, line, strlen(line)) != NULL;
 }
 
 static void
@@ -274,6 +301,8 @@ on_end_of_file(struct persist_lcore *l, struct aof_load *a)
 {
 	if (reader_bytes(&a->replay.reader).len == 0) {
 		end_file(l, a);
+	} else if (a->survives_damage && hides_checksum(reader_bytes(&a->replay.reader))) {
+		on_malformed(l, a);
 	} else if (server_config(l->server)->aof_load_truncated) {
 		notes_add(l->notes, NOTE_WARNING,
 			  "!!! Warning: short read while loading the AOF file %s!!!", name_of(a));
@@ -308,6 +337,10 @@ take_position(struct aof_load *a, const struct rdb_keys *keys)
 	a->position.offset = (uint64_t)keys->history.offset;
 	a->position.epoch = (uint64_t)keys->history.sync_epoch;
 	a->db = keys->history.db;
+	if (a->position.epoch != 0) { /* it also holds if the next file is cut before its mark */
+		a->replay.position = a->position;
+		a->replay.position.awaits_mark = true;
+	}
 }
 
 /* As in Redis, keys that have expired are loaded too, because commands may follow for them. */
@@ -406,6 +439,8 @@ open_for_writing(struct persist_lcore *l, struct aof_load *a)
 	order->tear = a->tear;
 	if (!l->node->load.again)
 		check_for_edits(l, a);
+	order->retracts =
+		!l->node->load.again && !aof_whole_judge_files(l, &a->position, a->tear.is_kept);
 	order->checksum = a->replay.checksum;
 	if (rewrites) /* the earlier files are about to be replaced */
 		order->checksum.earlier = 0;

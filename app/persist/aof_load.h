@@ -10,6 +10,8 @@
  * L3  The files count as edited if a checksum in them is wrong (proto/aof/checksum.h), or they
  *     differ from the record of an orderly shutdown. Neither a crash nor a run of an earlier
  *     release causes that.
+ * L4  With sync-replication, a damaged tail of the last file is moved to a file of its own, and the
+ *     node starts as not whole. A command that is only cut short is no damage.
  */
 #pragma once
 #include <stdbool.h>

@@ -13,6 +13,7 @@ aof_replay_begin_file(struct persist_lcore *l, struct aof_replay *r, uint64_t of
 	reader_free(&r->reader);
 	r->reader = (struct reader){.server = l->server, .source = REPLAY_FILE, .offset = offset};
 	r->db = 0;
+	r->has_run = false;
 	applier_begin(&r->applier, l->node->hooks->aof->replay, l->replication, &r->db);
 	snprintf(r->applier.session.address, sizeof(r->applier.session.address), "aof");
 }
@@ -36,7 +37,11 @@ follow(struct persist_lcore *l, struct aof_replay *r, struct span ran)
 		const uint8_t *at = ran.at;
 		enum aof_item item = aof_scan(&scanner, &ran);
 		struct span bytes = {at, (size_t)(ran.at - at)};
-		aof_position_follow(&r->position, item, bytes);
+		r->has_run |= item != AOF_ANNOTATION;
+		if (r->rebuild.emit != NULL)
+			aof_rebuild_follow(&r->rebuild, &r->position, item, bytes);
+		else
+			aof_position_follow(&r->position, item, bytes);
 		aof_checksum_follow(&r->checksum, item, bytes);
 	}
 	rdb_load_delay(l, count);

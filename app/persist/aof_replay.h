@@ -12,6 +12,7 @@
 #include "app/server/replay/applier.h"
 #include "proto/aof/checksum.h"
 #include "proto/aof/encoder.h"
+#include "proto/aof/rebuild.h"
 
 struct persist_lcore;
 
@@ -27,6 +28,8 @@ struct aof_replay {           /* all zero at first */
 	struct applier applier;
 	struct aof_position position; /* in the replication stream, after those commands */
 	struct aof_checksum checksum; /* of their bytes, and of the annotations between them */
+	struct aof_rebuild rebuild;   /* without emit(), no backlog is rebuilt */
+	bool has_run;                 /* a command of this file has */
 	int64_t db;                   /* that they have selected */
 	bool has_commands;            /* aof_replay_run() has work */
 	bool is_malformed;            /* the reader has stopped at bytes that are no command */

@@ -1,5 +1,5 @@
 /* app/persist/aof_state.h - the state behind aof.h, shared by aof.c (states and orders),
- * aof_rewrite.c and aof_received.c (the base), and aof_load.c.
+ * aof_rewrite.c and aof_received.c (the base), aof_whole.c (the claim), and aof_load.c.
  *
  * Data lcore 1 or the actor of a barrier writes it. Other lcores read only the atomic fields.
  */
@@ -39,13 +39,27 @@ struct aof_received {
 	struct snapshot_history history;
 };
 
+enum aof_claim_state { AOF_CLAIM_NONE, AOF_CLAIM_MAKING, AOF_CLAIM_HELD, AOF_CLAIM_RETRACTING };
+
+struct aof_whole {
+	enum aof_claim_state state;
+	uint64_t retry_at_us; /* 0: the last attempt to make the claim did not fail */
+	/* These describe the load at the start. */
+	bool vouches;
+	struct aof_lineage lineage;
+	bool is_beyond_repair;  /* it has failed at damage, so the claim goes when the node ends */
+	uint64_t damaged_bytes; /* that it has moved out of the last file */
+};
+
 struct aof {
 	struct aof_writer writer;
 	struct aof_rewrite rewrite;
 	struct aof_received received;
+	struct aof_whole whole;
 	_Atomic enum aof_state state;
 	_Atomic bool awaits_base; /* writes wait for it (aof.h A4) */
 	bool is_interrupted;      /* files that were in use have ended, and no base follows yet */
+	bool wants_always;        /* appendfsync, as last seen */
 	bool was_edited;          /* aof_was_edited() */
 	_Atomic bool feeds;       /* lcores raise the writer's limit */
 	_Atomic bool broken;      /* aof_break() was called, and aof_act() has not seen it yet */
@@ -110,3 +124,17 @@ bool aof_received_is_due(const struct persist *node);
 void aof_received_step(struct persist_lcore *l);
 /* Takes the result of an order, while aof_adopts(). */
 void aof_received_note_order(struct persist_lcore *l, const struct aof_order *order);
+
+/* ---- aof_whole.c ---- */
+
+/* These return whether a step for the claim waits for nothing but the writer and a barrier. */
+bool aof_whole_must_retract(const struct persist *node);
+bool aof_whole_may_claim(const struct persist_lcore *l);
+/* Takes that step, inside a barrier, while aof->ordering is false. */
+void aof_whole_step(struct persist_lcore *l);
+/* Takes the result of its order. */
+void aof_whole_note_order(struct persist_lcore *l, const struct aof_order *order);
+/* Returns whether the files of a start, which end at this position, meet the claim. If not, the
+ * caller has the writer retract it. */
+bool aof_whole_judge_files(struct persist_lcore *l, const struct aof_position *position,
+			   bool is_damaged);

@@ -145,7 +145,8 @@ retry_later(struct aof_writer *w, int error, uint64_t batch_len)
 static bool
 drop_marks(struct aof_writer *w, const struct aof_encoder *before)
 {
-	if (w->encoder.commands != before->commands || ftruncate(w->fd, (off_t)w->size) < 0)
+	if (w->encoder.commands != before->commands || w->encoder.is_exact ||
+	    ftruncate(w->fd, (off_t)w->size) < 0)
 		return false;
 	w->encoder.select_due = before->select_due;
 	w->encoder.miscounts = true;
@@ -347,6 +348,8 @@ sync_file(struct aof_writer *w)
 	int rc = end_sync(w);
 	if (rc == 0)
 		w->safe_size = w->size;
+	if (rc == 0 && !w->encoder.scanner.in_transaction)
+		aof_claim_note_sync(&w->claim, w->sync.offset);
 	return rc;
 }
 
@@ -417,6 +420,7 @@ static void
 begin_following(struct aof_writer *w, const struct aof_order *order)
 {
 	aof_writer_init_encoder(&w->encoder, &order->history);
+	w->encoder.is_exact = aof_claim_exists(&w->claim);
 	w->checksum = order->kind == AOF_ORDER_RESUME ? order->checksum : (struct aof_checksum){0};
 	w->checksum_at_us = UINT64_MAX;
 	w->follows = true;
@@ -485,11 +489,63 @@ stop(struct aof_writer *w, uint64_t position)
 	return rc;
 }
 
+/* A claim that stays would become wrong with the next write that is not synced. */
+static int
+retract(struct aof_writer *w)
+{
+	int rc = aof_claim_retract(&w->claim);
+	w->encoder.is_exact = false;
+	if (rc == 0)
+		return 0;
+	log_warning("Can't empty %s: %s. Exiting...", w->claim.path, strerrordesc_np(-rc));
+	log_flush();
+	_exit(EXIT_FAILURE);
+}
+
+/* Writes the claim with the order's history, or else retracts it. */
+static int
+store_claim(struct aof_writer *w, const struct aof_order *order)
+{
+	memcpy(w->claim.claim.id, order->history.id, AOF_ID_LEN);
+	w->claim.claim.lineage = order->lineage;
+	int rc = aof_claim_store(&w->claim);
+	if (rc == 0)
+		return 0;
+	if (now_us(w) >= w->log_at_us) {
+		log_warning("Can't write %s: %s. This node would not be whole after a crash",
+			    w->claim.path, strerrordesc_np(-rc));
+		w->log_at_us = now_us(w) + LOG_EVERY_US;
+	}
+	retract(w);
+	return rc;
+}
+
+static int
+make_claim(struct aof_writer *w, const struct aof_order *order)
+{
+	int rc = order->history.id[0] != '\0' ? complete(w, order->position) : -ENODATA;
+	if (rc < 0)
+		return rc;
+	w->claim.claim.exact_from = w->claim.claim.synced = w->encoder.position.offset;
+	w->encoder.is_exact = true;
+	w->encoder.record_sum = 0;
+	return store_claim(w, order);
+}
+
+static int
+relabel(struct aof_writer *w, const struct aof_order *order)
+{
+	aof_encoder_set_id(&w->encoder, order->history.id);
+	return aof_claim_exists(&w->claim) ? store_claim(w, order) : 0;
+}
+
 static int
 obey(struct aof_writer *w, const struct aof_order *order)
 {
 	switch (order->kind) {
 	case AOF_ORDER_OPEN:
+		if (order->retracts)
+			retract(w);
 		w->fd = aof_folder_open(&order->folder, &order->tear, &order->base,
 					&order->first_base);
 		return w->fd < 0 ? w->fd : 0;
@@ -508,8 +564,11 @@ obey(struct aof_writer *w, const struct aof_order *order)
 	case AOF_ORDER_ROTATE:
 		return rotate(w, order);
 	case AOF_ORDER_RELABEL:
-		aof_encoder_set_id(&w->encoder, order->history.id);
-		return 0;
+		return relabel(w, order);
+	case AOF_ORDER_CLAIM:
+		return make_claim(w, order);
+	case AOF_ORDER_RETRACT:
+		return retract(w);
 	case AOF_ORDER_STOP:
 		return stop(w, order->position);
 	case AOF_ORDER_CLEAN:

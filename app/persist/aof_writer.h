@@ -27,6 +27,7 @@
 
 #include "app/env/disk.h"
 #include "app/env/idle.h"
+#include "app/persist/aof_claim.h"
 #include "app/persist/aof_folder.h"
 #include "app/persist/snapshot.h"
 #include "proto/aof/checksum.h"
@@ -48,6 +49,8 @@ enum aof_order_kind {
 	AOF_ORDER_RELABEL, /* the replication id has changed */
 	AOF_ORDER_STOP,    /* sync and close the file at position */
 	AOF_ORDER_CLEAN,   /* aof_folder_clean() */
+	AOF_ORDER_CLAIM,   /* sync the file at position, and make the claim (aof_claim.h) */
+	AOF_ORDER_RETRACT, /* retract it */
 };
 
 struct aof_order {
@@ -55,6 +58,8 @@ struct aof_order {
 	struct aof_folder folder;
 	uint64_t position;
 	struct snapshot_history history; /* at position; without an id, no marks are written */
+	struct aof_lineage lineage;      /* of that history */
+	bool retracts; /* for AOF_ORDER_OPEN: the claim goes before any file is changed */
 	/* These are the arguments of aof_folder_open(). */
 	struct aof_tear tear;
 	struct aof_base base;
@@ -99,11 +104,12 @@ struct aof_writer { /* job must be first */
 	_Atomic bool lost;                   /* it has given the file up */
 	_Atomic bool syncing;
 	/* Only the writer uses these. */
-	_Alignas(64) int fd;      /* -1: none is open */
-	bool follows;             /* it appends the stream to fd */
-	bool ends_file;           /* the batch is the file's last */
-	bool is_complete;         /* the thread has ended, and the file has the whole stream */
-	struct aof_folder folder; /* of the last AOF_ORDER_START; else its path is empty */
+	_Alignas(64) int fd;         /* -1: none is open */
+	bool follows;                /* it appends the stream to fd */
+	bool ends_file;              /* the batch is the file's last */
+	bool is_complete;            /* the thread has ended, and the file has the whole stream */
+	struct aof_folder folder;    /* of the last AOF_ORDER_START; else its path is empty */
+	struct aof_claim_file claim; /* lcores use it too, until the load has ended */
 	struct aof_encoder encoder;
 	struct aof_checksum checksum;
 	uint64_t checksum_at_us; /* when the next one is due; UINT64_MAX: the file ends with one */

@@ -103,6 +103,8 @@ rdb_load_open(struct persist_lcore *first)
 	load->from_aof = config->appendonly;
 	rdb_file_path(load->path, config->dir,
 		      load->from_aof ? config->appenddirname : config->dbfilename);
+	if (!aof_open_claim(first))
+		return false;
 	if (load->from_aof) {
 		load->found = aof_load_open(first);
 	} else {

@@ -12,6 +12,8 @@
 
 #define FILE_READER REPL_REPLICAS_MAX /* the stream's reader after those of the replicas */
 
+_Static_assert(RECORD_SIZE_MAX < AOF_RECORD_MAX, "the encoder copies records into the file");
+
 /* ---- the stream ---- */
 
 static struct stream *
@@ -69,6 +71,43 @@ history(void *repl_lcore)
 	return now;
 }
 
+static const struct aof_lineage *
+lineage(const void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	return &l->node->lineage;
+}
+
+/* Its commands are not examined, so they count as newer than a replica may know. */
+static void
+rebuilt(void *repl_lcore, uint64_t offset, struct span bytes)
+{
+	const struct repl_lcore *l = repl_lcore;
+	struct stream *stream = &l->node->stream;
+	if (stream_end(stream) != offset)
+		stream_restart(stream, offset);
+	uint64_t end_offset = stream_append(stream, l->self, bytes);
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		stream_mark(stream, kind, end_offset);
+}
+
+/* Release a426d8bf drops the mark, but its shutdown note brings a legacy roster. */
+static bool
+is_member(const void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	const struct sync_note *note = &l->node->facts->note;
+	return l->node->lossless.on && note->roster.exists &&
+	       !(note->exists && note->roster.legacy);
+}
+
+static bool
+is_whole(const void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	return l->node->lossless.on && l->node->lossless.whole;
+}
+
 /* ---- commands of a file ---- */
 
 /* Commands that change no data are skipped: some need a connection. Files of Redis 6 and earlier
@@ -83,6 +122,8 @@ judge(void *repl_lcore, const struct call *call)
 				    span_is(call->argv[1], "syncslots");
 		return changes_data ? VERDICT_TAKE : VERDICT_SKIP;
 	}
+	if (span_is(call->argv[0], "ping")) /* a record, also if PING has been renamed */
+		return VERDICT_SKIP;
 	if (!call->admitted)
 		return VERDICT_RUN; /* for its error */
 	bool changes_data = (call_flags(call) & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) ||
@@ -119,6 +160,10 @@ const struct aof_hooks repl_aof_hooks = {
 	.read = read_stream,
 	.need = need,
 	.history = history,
+	.lineage = lineage,
+	.rebuilt = rebuilt,
+	.is_member = is_member,
+	.is_whole = is_whole,
 	.replay = &replay,
 };
 
@@ -127,9 +172,7 @@ const struct aof_hooks repl_aof_hooks = {
 uint64_t
 repl_aof_kept_offset(const struct repl *repl)
 {
-	const struct reply_fences *fences = &repl->fences;
-	return atomic_load(&fences->needs) & FENCE_DURABLE ? atomic_load(&fences->durable)
-							   : UINT64_MAX;
+	return aof_kept_offset(repl->persist);
 }
 
 bool

@@ -15,6 +15,7 @@ repl_break_history(struct repl_lcore *l)
 	repl_new_id(repl, server_prng(l->server));
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
+	repl->lineage = (struct aof_lineage){0};
 	stream_restart(&repl->stream, stream_end(&repl->stream));
 	for (unsigned i = 0; i < repl->lcores; i++) {
 		struct server *member = repl->group->members[i];

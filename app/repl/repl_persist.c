@@ -71,13 +71,18 @@ loaded(void *repl_lcore, const struct rdb_keys *keys)
 	struct repl *repl = first->node;
 	bool edited = aof_was_edited(repl->persist);
 	atomic_store(&repl->facts->files_edited, edited);
+	const struct aof_lineage *lineage = aof_vouched_lineage(repl->persist);
+	if (lineage != NULL)
+		repl->lineage = *lineage;
+	else /* the load may have rebuilt a backlog before it knew that */
+		stream_restart(&repl->stream, 0);
 	if (rdb_keys_have_history(keys)) {
 		if (edited) /* no other node has these keys, so they keep this process's new id */
 			stream_restart(&repl->stream, (uint64_t)keys->history.offset);
 		else
 			repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
 		repl->stream_db = keys->history.db;
-		lossless_restore(first, keys->history.sync_epoch, false);
+		lossless_restore(first, edited ? 0 : keys->history.sync_epoch, lineage != NULL);
 	}
 	if (keys->count > 0)
 		replaced_files_note_load(first->persist);

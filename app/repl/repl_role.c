@@ -12,6 +12,14 @@
 #include "app/server/memory.h"
 #include "app/store/slot_table.h"
 
+void
+repl_retire_id(struct repl *repl)
+{
+	memcpy(repl->id2, repl->id, sizeof(repl->id2));
+	repl->second_offset = stream_end(&repl->stream) + 1;
+	aof_lineage_add(&repl->lineage, repl->id, stream_end(&repl->stream));
+}
+
 /* PSYNC2: replicas that have the old history up to here can go on with the new one (Redis:
  * shiftReplicationId()). */
 void
@@ -22,8 +30,7 @@ repl_shift_history(struct repl_lcore *l)
 		repl_break_history(l);
 		return;
 	}
-	memcpy(repl->id2, repl->id, sizeof(repl->id2));
-	repl->second_offset = stream_end(&repl->stream) + 1;
+	repl_retire_id(repl);
 	repl_new_id(repl, server_prng(l->server));
 	if (!repl->restored) /* at start this happens every time */
 		notes_add(l->notes, NOTE_WARNING,
@@ -38,7 +45,8 @@ void
 repl_restore(struct repl *repl, const char id[REPL_ID_LEN], uint64_t offset)
 {
 	memcpy(repl->id, id, REPL_ID_LEN);
-	stream_restart(&repl->stream, offset);
+	if (stream_end(&repl->stream) != offset) /* otherwise the load has rebuilt a backlog */
+		stream_restart(&repl->stream, offset);
 	repl->backlog = repl->restored = true;
 }
 

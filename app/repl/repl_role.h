@@ -33,3 +33,5 @@ void repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear);
 void repl_delete_data(struct repl *repl);
 /* Copies repl->dataset to the facts, after each change of it. It needs no barrier. */
 void repl_show_dataset(struct repl *repl);
+/* Makes our id the second one, before the caller sets a new one. */
+void repl_retire_id(struct repl *repl);

@@ -25,6 +25,7 @@
 #include "app/repl/stream.h"
 #include "app/repl/stream_cluster.h"
 #include "app/server/server.h"
+#include "proto/aof/claim.h"
 #include "proto/base/address.h"
 
 #define REPL_ID_LEN       40
@@ -48,9 +49,10 @@ struct repl {
 	struct dataset dataset; /* data lcore 1's; others read the copy in facts */
 	enum repl_role role;
 	char id[REPL_ID_LEN + 1], id2[REPL_ID_LEN + 1];
-	uint64_t second_offset; /* PSYNC offsets of id2 are valid up to here; 0: none */
-	_Atomic bool backlog;   /* the stream has a backlog for partial syncs */
-	bool restored;          /* the history is the file's; no role is known yet */
+	uint64_t second_offset;     /* PSYNC offsets of id2 are valid up to here; 0: none */
+	struct aof_lineage lineage; /* id2 and the ids before it, for sync-replication */
+	_Atomic bool backlog;       /* the stream has a backlog for partial syncs */
+	bool restored;              /* the history is the file's; no role is known yet */
 	/* The database that the stream has selected at its end. */
 	int64_t stream_db;
 	_Atomic bool select_due;            /* SELECT 0 is to come before the next write */

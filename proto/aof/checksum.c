@@ -7,7 +7,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 
-#define PREFIX "#SUM:"
+#define PREFIX AOF_CHECKSUM_PREFIX
 
 static void
 format(uint64_t sum, uint8_t line[AOF_CHECKSUM_LINE_SIZE])

@@ -19,6 +19,7 @@
 #include "proto/aof/scanner.h"
 #include "proto/base/span.h"
 
+#define AOF_CHECKSUM_PREFIX    "#SUM:"
 #define AOF_CHECKSUM_LINE_SIZE 23u
 
 struct aof_checksum {     /* all zero: before the first file, or for a new file that is written */

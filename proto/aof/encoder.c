@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/crc64.h"
 #include "proto/base/number.h"
 
 #define MARK AOF_MARK_PREFIX
@@ -81,21 +82,40 @@ parse_count(struct span digits, uint64_t *count)
 	return true;
 }
 
+/* Returns whether a command is a record, and gets its epoch if so. */
+static bool
+read_epoch(struct span command, uint64_t *epoch)
+{
+	if (!span_begins(command, SPAN(PING)))
+		return false;
+	struct span text = {command.at + SPAN(PING).len, command.len - SPAN(PING).len};
+	take_until(&text, '\n'); /* the length of the argument */
+	struct span kind = take_until(&text, ' ');
+	if (span_equal(kind, SPAN("sync")))
+		return parse_count(take_until(&text, ' '), epoch);
+	take_until(&text, ','); /* the lease, and the version of the roster */
+	return span_equal(kind, SPAN("shard")) && parse_count(take_until(&text, ','), epoch);
+}
+
 /* Takes a piece of an AOF_TRANSIENT command. The epoch changes at the end of a record. */
 static void
-follow_epoch(struct aof_encoder *e, struct span piece, bool is_first)
+follow_record(struct aof_encoder *e, struct span piece, bool is_first, struct aof_output *out)
 {
-	size_t len = is_first ? 0 : e->head_len, room = AOF_RECORD_HEAD - len;
+	size_t len = is_first ? 0 : e->head_len, room = AOF_RECORD_MAX - len;
 	size_t more = piece.len < room ? piece.len : room;
 	memcpy(e->head + len, piece.at, more);
-	e->head_len = (uint8_t)(len + more);
-	struct span text = {e->head, e->head_len};
-	if (aof_scanner_in_command(&e->scanner) || !span_begins(text, SPAN(PING)))
+	e->head_len = (uint16_t)(len + more);
+	struct span record = {e->head, e->head_len};
+	if (aof_scanner_in_command(&e->scanner) || !read_epoch(record, &e->position.epoch) ||
+	    !e->is_exact || e->scanner.in_transaction || record.len == AOF_RECORD_MAX)
 		return;
-	text = (struct span){text.at + SPAN(PING).len, text.len - SPAN(PING).len};
-	take_until(&text, '\n'); /* the length of the argument */
-	if (span_equal(take_until(&text, ' '), SPAN("sync")))
-		parse_count(take_until(&text, ' '), &e->position.epoch);
+	uint64_t sum = crc64(0, record.at, record.len);
+	if (sum == e->record_sum)
+		return;
+	put(out, record);
+	e->record_sum = sum;
+	e->commands++;
+	e->miscounts = false;
 }
 
 /* Writes what has to come before a command. before is the scanner's state at that place. */
@@ -157,16 +177,24 @@ aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out, uint6
 		if (item == AOF_MORE || item == AOF_BAD)
 			return item == AOF_MORE;
 		struct span piece = {in->at, (size_t)(rest.at - in->at)};
-		if (item == AOF_TRANSIENT || item == AOF_ANNOTATION || item == AOF_BLANK) {
+		bool is_left_out =
+			item == AOF_TRANSIENT || item == AOF_ANNOTATION || item == AOF_BLANK;
+		if (e->is_exact && e->miscounts && (is_left_out || item == AOF_SELECT) &&
+		    aof_scanner_is_whole(&before))
+			put_mark(e, out, before.db);
+		if (is_left_out) {
 			e->miscounts = true;
 			if (item == AOF_TRANSIENT)
-				follow_epoch(e, piece, !aof_scanner_in_command(&before));
+				follow_record(e, piece, !aof_scanner_in_command(&before), out);
 		} else {
 			if (!aof_scanner_in_command(&before))
 				begin_command(e, &before, out, now_s);
 			put(out, piece);
 		}
 		e->position.offset += piece.len;
+		if (e->mark_due && (e->position.epoch != 0 || e->is_exact) &&
+		    aof_scanner_is_whole(&e->scanner))
+			put_mark(e, out, e->scanner.db);
 		*in = (struct span){rest.at, in->len - piece.len};
 	}
 	return true;
@@ -201,10 +229,16 @@ read_mark(struct aof_position *position, struct span line)
 void
 aof_position_follow(struct aof_position *position, enum aof_item item, struct span bytes)
 {
-	if (item == AOF_SELECT)
+	if (item == AOF_ANNOTATION) {
+		if (span_begins(bytes, SPAN(MARK)))
+			read_mark(position, bytes);
+	} else if (item == AOF_SELECT && position->epoch != 0) {
+		position->awaits_mark = true;
+	} else if (item == AOF_SELECT || position->awaits_mark) {
 		*position = (struct aof_position){0};
-	else if (item != AOF_ANNOTATION)
+	} else {
 		position->offset += bytes.len;
-	else if (span_begins(bytes, SPAN(MARK)))
-		read_mark(position, bytes);
+		if (item == AOF_TRANSIENT && position->id[0] != '\0')
+			read_epoch(bytes, &position->epoch);
+	}
 }

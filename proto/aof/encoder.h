@@ -19,6 +19,13 @@
  *     or it is unknown. It is known at the end of every batch that ends outside a transaction.
  * E4  No annotation stands between MULTI and EXEC, where redis-cli --pipe would make it abort the
  *     transaction. A SELECT takes the place of a mark there, and the mark follows the transaction.
+ *
+ * With an epoch, a mark that is due follows its SELECT or transaction at once, and only a command
+ * between the two makes the position unknown.
+ *
+ * E5  In exact mode the file also has each record that differs from the one before. Outside
+ *     transactions, marks stand on both sides of every other command that is left out, and of every
+ *     SELECT of the stream. rebuild.h needs that.
  */
 #pragma once
 #include <stdbool.h>
@@ -34,13 +41,14 @@
 #define AOF_ADDED_MAX 160u
 /* aof_encode() needs this much room to make progress. */
 #define AOF_ROOM_MIN (2 * AOF_ADDED_MAX + AOF_SCAN_AHEAD)
-/* So many bytes at the front of a record include its epoch. */
-#define AOF_RECORD_HEAD 48u
+/* A record has at most so many bytes. */
+#define AOF_RECORD_MAX 512u
 
 struct aof_position {
 	char id[AOF_ID_LEN]; /* id[0] is 0: the position is unknown, or is not to be marked */
 	uint64_t offset;
-	uint64_t epoch; /* 0: the stream has had no record */
+	uint64_t epoch;   /* 0: the stream has had no record */
+	bool awaits_mark; /* of a file that is read: it is unknown if a command comes first */
 };
 
 struct aof_output {
@@ -50,14 +58,16 @@ struct aof_output {
 
 struct aof_encoder { /* a copy can be restored to encode the same bytes again */
 	struct aof_scanner scanner;
-	struct aof_position position;  /* of the next byte of the stream */
-	uint64_t commands, marks;      /* that have been written */
-	uint64_t stamped_s;            /* the file's last time stamp */
-	bool select_due;               /* the file has no SELECT yet */
-	bool miscounts;                /* a mark must come before the next command */
-	bool mark_due;                 /* a mark must come at the end of the batch */
-	uint8_t head[AOF_RECORD_HEAD]; /* of the last AOF_TRANSIENT command */
-	uint8_t head_len;
+	struct aof_position position; /* of the next byte of the stream */
+	uint64_t commands, marks;     /* that have been written */
+	uint64_t stamped_s;           /* the file's last time stamp */
+	bool select_due;              /* the file has no SELECT yet */
+	bool miscounts;               /* a mark must come before the next command */
+	bool mark_due;                /* a mark must come at the end of the batch */
+	bool is_exact; /* E5; the owner may change it between two batches, if there is an id */
+	uint64_t record_sum;          /* the CRC of the last record that was written in that mode */
+	uint8_t head[AOF_RECORD_MAX]; /* of the last AOF_TRANSIENT command */
+	uint16_t head_len;
 };
 
 /* Begins a file at this position of a stream that has selected database db. */

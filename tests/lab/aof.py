@@ -156,6 +156,8 @@ class Disk:
                     path = self.control / str(synced.get(name, "absent"))
                 if path.is_dir():
                     restore(path, copy / name)
+                elif name.endswith(".claim") and path.exists():
+                    os.link(path, copy / name)  # a copy would be void
                 elif path.exists():
                     data = path.read_bytes()
                     size = min(sizes.get(path.stat().st_ino, 0), len(data))

@@ -34,6 +34,17 @@ psync_would_discard(const struct repl *repl, uint64_t from, unsigned lacks)
 	return false;
 }
 
+/* Returns up to which offset of PSYNC an earlier id is valid, or 0. With sync-replication a full
+ * sync makes a member not whole, so the ids before the second one count too. */
+static uint64_t
+limit_of(const struct repl *repl, struct span id)
+{
+	if (is_same(id, repl->id2))
+		return repl->second_offset;
+	const struct aof_ancestor *ancestor = aof_lineage_find(&repl->lineage, (const char *)id.at);
+	return repl->lossless.on && ancestor != NULL ? ancestor->end + 1 : 0;
+}
+
 /* PSYNC's offsets name the next byte and count from 1; ours count the bytes before it. */
 enum psync_answer
 psync_answer(const struct repl *repl, struct span id, int64_t offset, unsigned lacks)
@@ -41,9 +52,10 @@ psync_answer(const struct repl *repl, struct span id, int64_t offset, unsigned l
 	if (id.len != REPL_ID_LEN)
 		return PSYNC_ANEW;
 	bool first = is_same(id, repl->id);
-	if (!first && (repl->second_offset == 0 || !is_same(id, repl->id2)))
+	uint64_t limit = first ? 0 : limit_of(repl, id);
+	if (!first && limit == 0)
 		return PSYNC_OTHER_HISTORY;
-	if (!first && offset > (int64_t)repl->second_offset)
+	if (!first && offset > (int64_t)limit)
 		return PSYNC_BEYOND_SECOND;
 	uint64_t from = (uint64_t)offset - 1;
 	bool in_backlog = repl->backlog && offset >= 1 && from >= psync_oldest(repl) &&

@@ -268,6 +268,18 @@ may_continue(const struct repl *repl)
 	return repl->backlog && dataset_is_whole(&repl->dataset);
 }
 
+/* An id under which nothing has been written, such as that of a restarted primary, may be unknown
+ * to the member that has taken over. The id before it names the same data. */
+static struct span
+id_to_continue(const struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	const struct aof_ancestor *same =
+		aof_lineage_oldest(&repl->lineage, stream_end(&repl->stream));
+	const char *id = l->sync->promise.in_mode && same != NULL ? same->id : repl->id;
+	return (struct span){(const uint8_t *)id, REPL_ID_LEN};
+}
+
 static bool
 ask_sync(struct repl_lcore *l)
 {
@@ -279,7 +291,7 @@ ask_sync(struct repl_lcore *l)
 	char epoch[NUMBER_SIZE_MAX];
 	struct span words[] = {
 		SPAN("PSYNC"),
-		span_of(repl->id),
+		id_to_continue(l),
 		span_of(text),
 		SPAN("FAILOVER"),
 		{(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}
@@ -292,7 +304,8 @@ ask_sync(struct repl_lcore *l)
 		words[2] = SPAN("-1");
 	} else {
 		notes_add(l->notes, NOTE_NOTICE,
-			  "Trying a partial resynchronization (request %s:%s).", repl->id, text);
+			  "Trying a partial resynchronization (request %.*s:%s).", REPL_ID_LEN,
+			  (const char *)words[1].at, text);
 	}
 	if (!promise->in_mode)
 		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
@@ -440,8 +453,7 @@ continue_history(struct repl_lcore *l, struct span id)
 	struct repl *repl = l->node;
 	struct sync *s = l->sync;
 	if (id.len == REPL_ID_LEN && memcmp(id.at, repl->id, REPL_ID_LEN) != 0) {
-		memcpy(repl->id2, repl->id, sizeof(repl->id2));
-		repl->second_offset = stream_end(&repl->stream) + 1;
+		repl_retire_id(repl);
 		memcpy(repl->id, id.at, REPL_ID_LEN);
 		for (unsigned i = 0; i < repl->lcores; i++)
 			repl_drop_replicas(server_hooks(repl->group->members[i])->replication,

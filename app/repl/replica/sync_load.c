@@ -195,6 +195,7 @@ finish_loading(struct repl_lcore *l)
 	memcpy(repl->id, s->id, sizeof(repl->id));
 	memset(repl->id2, '0', REPL_ID_LEN);
 	repl->second_offset = 0;
+	repl->lineage = (struct aof_lineage){0};
 	repl->backlog = true;
 	s->lacked_memory = false;
 	atomic_fetch_add_explicit(&repl->loads, 1, memory_order_relaxed);

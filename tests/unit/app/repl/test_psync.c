@@ -50,6 +50,18 @@ START_TEST(our_history_goes_on_from_any_byte_that_is_held)
 }
 END_TEST
 
+START_TEST(with_sync_replication_earlier_histories_go_on_too)
+{
+	static const char earlier[] = "0000000000000000000000000000000000000001";
+	begin();
+	aof_lineage_add(&repl.lineage, earlier, WRITTEN / 2);
+	ck_assert_int_eq(ask(earlier, 1), PSYNC_OTHER_HISTORY);
+	repl.lossless.on = true;
+	ck_assert_int_eq(ask(earlier, WRITTEN / 2 + 1), PSYNC_CONTINUES);
+	ck_assert_int_eq(ask(earlier, WRITTEN / 2 + 2), PSYNC_BEYOND_SECOND);
+}
+END_TEST
+
 START_TEST(the_history_before_goes_on_up_to_the_takeover)
 {
 	begin();
@@ -90,6 +102,7 @@ int
 main(void)
 {
 	return RUN_CASES("psync", our_history_goes_on_from_any_byte_that_is_held,
+			 with_sync_replication_earlier_histories_go_on_too,
 			 the_history_before_goes_on_up_to_the_takeover, others_begin_anew,
 			 a_replica_goes_on_only_behind_the_last_transaction_that_it_would_discard);
 }

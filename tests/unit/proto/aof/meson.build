@@ -1,4 +1,4 @@
-foreach name : ['checksum', 'encoder', 'manifest', 'scanner']
+foreach name : ['checksum', 'claim', 'encoder', 'manifest', 'rebuild', 'scanner']
   test('unit/aof_' + name,
     executable('test_aof_' + name, 'test_' + name + '.c', override_options: quick, dependencies: [proto_dep, check], c_args: march),
     suite: 'unit', protocol: 'exitcode', timeout: 60)

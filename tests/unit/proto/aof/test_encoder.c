@@ -104,6 +104,8 @@ START_TEST(marks_have_the_epoch_of_the_last_record)
 	expect_batch(&e, DEL RECORD DEL, 0,
 		     SELECT(0) "#REPL:" ID ":100:7\r\n" DEL "#REPL:" ID ":192:12\r\n" DEL);
 	expect_batch(&e, "*2\r\n$4\r\nPING\r\n$6\r\nsink 9\r\n", 0, "#REPL:" ID ":238:12\r\n");
+	expect_batch(&e, "*2\r\n$4\r\nPING\r\n$17\r\nshard 50 2,13,0,*\r\n", 0,
+		     "#REPL:" ID ":276:13\r\n");
 	position = position_after("#REPL:" ID ":192:12\r\n" DEL);
 	ck_assert(position.offset == 212 && position.epoch == 12);
 	ck_assert_uint_eq(position_after("#REPL:" ID ":192:12\r\n" MARK(192)).epoch, 0);
