@@ -1,11 +1,14 @@
 /* proto/base/crc64.c - eight bytes a step: tables[k][b] is the CRC of byte b followed by k zero
  * bytes.
  *
- * The compiler makes the tables (crc_table.h). Rejected: carry-less multiplication, which
- * is several times faster on long values but has another form on every processor; a
- * snapshot is bound by its copying already.
+ * The compiler makes the tables (crc_table.h). On x86-64, carry-less multiplication first reduces
+ * a long input to 16 bytes with the same remainder, which is several times faster.
  */
 #include "proto/base/crc64.h"
+
+#ifdef __x86_64__
+#include <immintrin.h>
+#endif
 
 #include "proto/base/bytes.h"
 #include "proto/base/crc_table.h"
@@ -29,10 +32,9 @@ static const uint64_t tables[8][256] = {
 		   0xfc3b6ba97f4cf1fd, 0xd32ff101a60e7091, 0x8d06c450148b7249, 0x3154aef3718177f9)},
 };
 
-uint64_t
-crc64(uint64_t crc, const void *bytes, size_t len)
+static uint64_t
+by_tables(uint64_t crc, const uint8_t *at, size_t len)
 {
-	const uint8_t *at = bytes;
 	for (; len >= 8; len -= 8, at += 8) {
 		crc ^= load_le64(at);
 		crc = tables[7][crc & 0xff] ^ tables[6][crc >> 8 & 0xff] ^
@@ -43,4 +45,35 @@ crc64(uint64_t crc, const void *bytes, size_t len)
 	for (; len > 0; len--, at++)
 		crc = crc >> 8 ^ tables[0][(crc ^ *at) & 0xff];
 	return crc;
+}
+
+#ifdef __x86_64__
+#define BLOCK      sizeof(__m128i)
+#define FOLDED_MIN (3 * BLOCK)
+/* These powers of x modulo the polynomial, reflected, move the halves of a block 128 bits on. */
+#define X_191 0xd9d7be7d505da32c
+#define X_127 0x381d0015c96f4444
+
+static __attribute__((target("pclmul"))) uint64_t
+by_folding(uint64_t crc, const uint8_t *at, size_t len)
+{
+	const __m128i powers = _mm_set_epi64x(X_127, (long long)X_191);
+	__m128i sum = _mm_loadu_si128((const void *)at) ^ _mm_set_epi64x(0, (long long)crc);
+	uint8_t rest[BLOCK];
+	for (at += BLOCK, len -= BLOCK; len >= BLOCK; at += BLOCK, len -= BLOCK)
+		sum = _mm_clmulepi64_si128(sum, powers, 0x00) ^
+		      _mm_clmulepi64_si128(sum, powers, 0x11) ^ _mm_loadu_si128((const void *)at);
+	_mm_storeu_si128((void *)rest, sum);
+	return by_tables(by_tables(0, rest, BLOCK), at, len);
+}
+#endif
+
+uint64_t
+crc64(uint64_t crc, const void *bytes, size_t len)
+{
+#ifdef __x86_64__
+	if (len >= FOLDED_MIN && __builtin_cpu_supports("pclmul"))
+		return by_folding(crc, bytes, len);
+#endif
+	return by_tables(crc, bytes, len);
 }
