@@ -17,6 +17,7 @@
 #include "proto/base/number.h"
 #include "proto/rdb/listpack.h"
 #include "proto/rdb/reader.h"
+#include "proto/rdb/short_strings.h"
 #include "proto/rdb/writer.h"
 #include "proto/resp/double.h"
 
@@ -77,6 +78,7 @@ struct rdb_compress {
 	} string;
 	uint8_t output[OUTPUT_SIZE], scratch[BLOCK];
 	struct sorted_item sorted[SORTED_MAX];
+	struct rdb_strings strings;
 	uint8_t pack[BLOCK_ROOM], block[BLOCK_ROOM], packed[BLOCK_ROOM];
 };
 
@@ -379,6 +381,15 @@ put_node(struct rdb_compress *c)
 	pack_clear(c);
 }
 
+static void
+add_to_node(struct rdb_compress *c, struct span bytes)
+{
+	if (!pack_has_room(c, bytes, LIST_NODE_SIZE))
+		put_node(c);
+	pack_add(c, bytes);
+	c->list.items_left--;
+}
+
 /* ---- strings that are longer than a block ---- */
 
 static void
@@ -482,10 +493,7 @@ take_string(struct rdb_compress *c, struct span bytes)
 {
 	if (c->form == FORM_NODES) {
 		c->len = c->event_at;
-		if (!pack_has_room(c, bytes, LIST_NODE_SIZE))
-			put_node(c);
-		pack_add(c, bytes);
-		c->list.items_left--;
+		add_to_node(c, bytes);
 		return;
 	}
 	if (c->form == FORM_LISTPACK && bytes.len > limits_of(c).string_len)
@@ -500,6 +508,34 @@ take_string(struct rdb_compress *c, struct span bytes)
 	if (c->form != FORM_LISTPACK && bytes.len >= RDB_PACK_MIN) {
 		c->len = c->event_at;
 		put_string(c, bytes);
+	}
+}
+
+/* Takes the next strings of a value together, as far as none of them is compressed by itself. */
+static void
+take_strings(struct rdb_compress *c, struct span *bytes)
+{
+	const struct rdb_strings *s = &c->strings;
+	uint8_t type = c->reader.item.type;
+	size_t len_max = RDB_PACK_MIN - 1;
+	struct span slice = {bytes->at, bytes->len < SLICE / 2 ? bytes->len : SLICE / 2};
+	if (c->form == FORM_NODES)
+		len_max = SLICE;
+	else if (c->form == FORM_LISTPACK && type == RDB_TYPE_HASH)
+		len_max = c->of.hash.string_len;
+	rdb_read_strings(&c->reader, &slice, len_max, &c->strings);
+	if (s->count == 0)
+		return;
+	size_t used = (size_t)(slice.at - bytes->at);
+	if (c->form != FORM_NODES)
+		put_bytes(c, bytes->at, used);
+	*bytes = (struct span){slice.at, bytes->len - used};
+	for (uint32_t i = 0; i < s->count && c->form == FORM_NODES; i++)
+		add_to_node(c, s->at[i]);
+	for (uint32_t i = 0; i < s->count && c->form == FORM_LISTPACK; i++) {
+		add_to_listpack(c, s->at[i]);
+		if (c->form == FORM_LISTPACK && type == RDB_TYPE_SET)
+			note_member(c, s->at[i]);
 	}
 }
 
@@ -583,6 +619,8 @@ rdb_compress_add(struct rdb_compress *c, struct span bytes)
 			take(c, event);
 		else if (!c->skips)
 			continue; /* the event may still take its bytes back */
+		if (event == RDB_COUNT || event == RDB_STRING)
+			take_strings(c, &bytes);
 		if (c->len >= SLICE && c->form != FORM_LISTPACK)
 			rdb_compress_flush(c);
 		c->event_at = c->len;

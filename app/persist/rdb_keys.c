@@ -19,8 +19,8 @@
 #define RECORD_LEN_MIN 8u
 #define ADOPTED_MIN    65536u /* such a string keeps the blob into which it was read */
 /* The memory of a key besides its name and its contents. */
-#define KEY_BYTES_MIN        24u
-#define COLLECTION_BYTES_MIN 64u
+#define KEY_BYTES_MIN        20u
+#define COLLECTION_BYTES_MIN 60u
 #define SCORE_BYTES_MIN      4u
 #define INTEGER_BYTES_MIN    1u /* of a member of an intset */
 
@@ -180,6 +180,14 @@ begin_collection(struct rdb_keys *keys)
 }
 
 static enum rdb_keys_refusal
+refusal_of(enum rdb_value_status status)
+{
+	return status == RDB_VALUE_OK    ? RDB_KEYS_TAKEN
+	       : status == RDB_VALUE_BAD ? RDB_KEYS_BAD_VALUE
+					 : RDB_KEYS_NO_MEMORY;
+}
+
+static enum rdb_keys_refusal
 end_collection(struct rdb_keys *keys)
 {
 	const struct rdb_item *item = &keys->reader.item;
@@ -190,7 +198,7 @@ end_collection(struct rdb_keys *keys)
 	struct key key;
 	keys->building = false;
 	if (status != RDB_VALUE_OK)
-		return status == RDB_VALUE_BAD ? RDB_KEYS_BAD_VALUE : RDB_KEYS_NO_MEMORY;
+		return refusal_of(status);
 	if (c == NULL) { /* Redis up to 6.2 could keep such keys, and later ones skip them */
 		keys->empty++;
 		return RDB_KEYS_TAKEN;
@@ -223,15 +231,7 @@ take_part(struct rdb_keys *keys, enum rdb_event event)
 {
 	if (event == RDB_VALUE_END)
 		return end_collection(keys);
-	switch (rdb_value_part(&keys->value, event, &keys->reader.item)) {
-	case RDB_VALUE_OK:
-		return RDB_KEYS_TAKEN;
-	case RDB_VALUE_NO_MEMORY:
-		return RDB_KEYS_NO_MEMORY;
-	case RDB_VALUE_BAD:
-		break;
-	}
-	return RDB_KEYS_BAD_VALUE;
+	return refusal_of(rdb_value_part(&keys->value, event, &keys->reader.item));
 }
 
 /* Without memory we have no open slots, like a replica of Redis. */
@@ -477,6 +477,9 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 		if (keys->only_reads)
 			estimate_memory(keys, event);
 		refusal = take(keys, event);
+		if (refusal == RDB_KEYS_TAKEN && keys->building)
+			refusal = refusal_of(
+				rdb_value_items(&keys->value, &keys->reader, in, &events));
 	}
 	return refusal;
 }

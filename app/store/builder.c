@@ -15,6 +15,7 @@
 #define STEP_BYTES       (256u << 10)
 #define MERGED_COUNT     512u /* in later batches */
 #define PREFETCHED_AHEAD 6u   /* items */
+#define INDEX_SPARE      8u   /* places for each name, so that few are compared */
 #define NO_VALUE         ((struct span){NULL, 0})
 
 bool
@@ -33,13 +34,6 @@ builder_begin(struct builder *b, struct allocator *a, const struct collection_ru
 	if (type == VALUE_LIST) /* it needs no sorting, so a batch may as well fit in the cache */
 		b->batch_count = STEP_COUNT;
 	return b->c != NULL;
-}
-
-bool
-builder_expect(struct builder *b, uint64_t count)
-{
-	return staging_reserve(&b->batch, b->allocator,
-			       count < b->batch_count ? (uint32_t)count : b->batch_count);
 }
 
 void
@@ -229,6 +223,14 @@ merge(struct builder *b)
 	return b->c->type != VALUE_ZSET || write_scores(b) ? PUT_NEW : PUT_FULL;
 }
 
+static void
+end_first_batch(struct builder *b)
+{
+	b->written = true;
+	b->unnamed = false;
+	b->batch_count = MERGED_COUNT;
+}
+
 static enum put_result
 write_batch(struct builder *b)
 {
@@ -243,9 +245,7 @@ write_batch(struct builder *b)
 		result = merge(b);
 	} else {
 		result = write_first(b) ? PUT_NEW : PUT_FULL;
-		b->written = true;
-		b->unnamed = false;
-		b->batch_count = MERGED_COUNT;
+		end_first_batch(b);
 	}
 	staging_clear(&b->batch, b->allocator);
 	return result;
@@ -273,8 +273,11 @@ make_room(struct builder *b)
 	struct staging *s = &b->batch;
 	if (s->count >= b->batch_count || s->texts.len >= b->batch_bytes)
 		return write_batch(b);
-	return s->count < s->room || staging_reserve(s, b->allocator, s->count + 1) ? PUT_NEW
-										    : PUT_FULL;
+	if (s->count < s->room)
+		return PUT_NEW;
+	uint32_t room = b->expected < b->batch_count ? (uint32_t)b->expected : b->batch_count;
+	return staging_reserve(s, b->allocator, room > s->count ? room : s->count + 1) ? PUT_NEW
+										       : PUT_FULL;
 }
 
 static bool
@@ -328,6 +331,80 @@ builder_add(struct builder *b, struct span name, struct span value)
 	uint32_t hash = name_key(b->rules, name);
 	struct staged *same = find_staged(b, hash, name);
 	return same != NULL && b->c->type == VALUE_SET ? PUT_OLD : stage_as(b, same, &item, hash);
+}
+
+/* Returns whether the names differ. They are every stride-th text, and at most SMALL_MAX. */
+static bool
+are_unique(const struct builder *b, const struct span *texts, uint32_t count, uint32_t stride)
+{
+	uint16_t index[INDEX_SPARE * SMALL_MAX]; /* a used place holds a text's number plus 1 */
+	uint32_t size = INDEX_SPARE;
+	while (size < INDEX_SPARE * (count / stride))
+		size *= 2;
+	memset(index, 0, size * sizeof(*index));
+	for (uint32_t k = 0; k < count; k += stride) {
+		uint32_t i = name_key(b->rules, texts[k]) & (size - 1);
+		for (; index[i] != 0; i = (i + 1) & (size - 1))
+			if (span_equal(texts[index[i] - 1], texts[k]))
+				return false;
+		index[i] = (uint16_t)(k + 1);
+	}
+	return true;
+}
+
+/* Returns whether these texts can go straight into leaves, without a batch: they are all the
+ * expected items of a list, a small set or a small hash, and neither long nor repeated. */
+static bool
+is_ready_made(const struct builder *b, const struct span *texts, uint32_t count)
+{
+	const struct collection_rules *r = b->rules;
+	uint32_t stride = b->c->type == VALUE_HASH ? 2 : 1, items = count / stride;
+	size_t longest = 0;
+	int64_t number;
+	if (b->written || b->batch.count > 0 || items == 0 || items != b->expected)
+		return false;
+	for (uint32_t i = 0; i < count; i++)
+		longest = texts[i].len > longest ? texts[i].len : longest;
+	if (longest > ITEM_INLINE_MAX)
+		return false;
+	if (b->c->type == VALUE_LIST)
+		return true;
+	bool is_small = b->c->type == VALUE_HASH
+				? items <= SMALL_MAX && items <= r->hash_entries_max &&
+					  longest <= r->hash_value_max
+				: !shape_is_by_hash(set_shape(items, longest)) &&
+					  !number_parse(texts[0].at, texts[0].len, &number);
+	return is_small && are_unique(b, texts, count, stride);
+}
+
+static bool
+write_ready_made(struct builder *b, const struct span *texts, uint32_t items)
+{
+	struct tree_filler filler;
+	struct tree *t = &b->c->items;
+	if (b->c->type == VALUE_SET) {
+		b->c->encoding = ENCODING_HASHTABLE;
+		t->shape = by_position;
+	}
+	if (b->c->type != VALUE_LIST)
+		end_first_batch(b);
+	tree_fill_begin(&filler, b->allocator, t, t->count);
+	return tree_fill_texts(&filler, texts, items) && tree_fill_end(&filler);
+}
+
+enum put_result
+builder_add_all(struct builder *b, const struct span *texts, uint32_t count)
+{
+	bool is_hash = b->c->type == VALUE_HASH;
+	if (is_ready_made(b, texts, count))
+		return write_ready_made(b, texts, is_hash ? count / 2 : count) ? PUT_NEW : PUT_FULL;
+	for (uint32_t i = 0; i < count; i += 1 + is_hash) {
+		enum put_result result =
+			builder_add(b, texts[i], is_hash ? texts[i + 1] : NO_VALUE);
+		if (result == PUT_FULL || (result == PUT_OLD && b->mode != BUILD_REPLACING))
+			return result;
+	}
+	return PUT_NEW;
 }
 
 enum put_result

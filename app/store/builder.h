@@ -36,6 +36,7 @@ struct builder {
 	bool unnamed;         /* the staged items are ascending integers, and have no texts yet */
 	uint32_t batch_count; /* a batch ends with so many items */
 	uint32_t batch_bytes; /* or bytes of texts */
+	uint64_t expected;    /* items */
 	size_t longest;       /* name or value */
 	struct staging batch;
 };
@@ -43,10 +44,18 @@ struct builder {
 /* Returns false if there is no memory. type must not be VALUE_STREAM. */
 bool builder_begin(struct builder *b, struct allocator *a, const struct collection_rules *rules,
 		   enum value_type type, enum build_mode mode);
-/* Says about how many items will come, to save reallocations. Returns false without memory. */
-bool builder_expect(struct builder *b, uint64_t count);
+/* Says about how many items will come, to save reallocations. */
+static inline void
+builder_expect(struct builder *b, uint64_t count)
+{
+	b->expected = count;
+}
+
 /* Adds a copy of an element or a set's member, or of a field with its value. */
 enum put_result builder_add(struct builder *b, struct span name, struct span value);
+/* Does the same for count strings; in a hash, fields and values alternate. It is fastest if these
+ * are all the expected items. With BUILD_REPLACING it does not report repeated names. */
+enum put_result builder_add_all(struct builder *b, const struct span *texts, uint32_t count);
 /* Adds an integer to a set. */
 enum put_result builder_add_number(struct builder *b, int64_t number);
 /* Adds a member to a zset. score must not be NaN. */

@@ -18,4 +18,7 @@ struct tree_filler {
 void tree_fill_begin(struct tree_filler *f, struct allocator *a, struct tree *t, uint64_t rank);
 /* Texts and blobs are treated as in tree_insert(). */
 bool tree_fill(struct tree_filler *f, const struct item *item);
+/* Adds count items to a tree without keys. Each is a name in texts, followed by its value if the
+ * tree has values. No text may be longer than ITEM_INLINE_MAX. */
+bool tree_fill_texts(struct tree_filler *f, const struct span *texts, uint32_t count);
 bool tree_fill_end(struct tree_filler *f);

@@ -22,6 +22,8 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
+#include "proto/rdb/packed.h"
+#include "proto/rdb/short_strings.h"
 
 #define SCRATCH_MIN    32u
 #define NO_EVENT       RDB_EVENT_COUNT /* the step only changed the reader's state */
@@ -576,6 +578,64 @@ rdb_read(struct rdb_reader *r, struct span *in)
 	if (is_final(r, event))
 		r->final = event;
 	return event;
+}
+
+/* Returns the end of a string, or NULL if it is not short or not all there. text is for digits. */
+static inline const uint8_t *
+short_string(const uint8_t *at, const uint8_t *end, size_t len_max, struct span *out, char *text)
+{
+	size_t left = (size_t)(end - at), head = 1, len;
+	if (left < 2)
+		return NULL;
+	if (at[0] < RDB_LEN_14) {
+		len = at[0];
+	} else if (at[0] < RDB_LEN_32) {
+		head = 2;
+		len = load_be16(at) & 0x3fffu;
+	} else if (at[0] >= RDB_STRING_I8 && at[0] <= RDB_STRING_I32) {
+		size_t size = (size_t)1 << (at[0] - RDB_STRING_I8);
+		if (size >= left)
+			return NULL;
+		*out = (struct span){(uint8_t *)text,
+				     number_format(packed_integer(at + 1, size), text)};
+		return out->len <= len_max ? at + 1 + size : NULL;
+	} else {
+		return NULL;
+	}
+	*out = (struct span){at + head, len};
+	return len <= len_max && len <= left - head ? at + head + len : NULL;
+}
+
+void
+rdb_read_strings(struct rdb_reader *r, struct span *in, size_t len_max, struct rdb_strings *out)
+{
+	uint8_t type = r->item.type;
+	struct rdb_loop *loop = &r->loops[0];
+	out->count = 0;
+	if ((type != RDB_TYPE_LIST && type != RDB_TYPE_SET && type != RDB_TYPE_HASH) ||
+	    r->depth != 1 || r->final != RDB_MORE || r->token.phase != STRING_HEADER ||
+	    r->token.gathered > 0 || (r->step != loop->first && *r->step != ')') || in->len == 0)
+		return;
+	uint32_t per_item = type == RDB_TYPE_HASH ? 2 : 1, count = 0;
+	uint64_t left = loop->left - (r->step != loop->first); /* items */
+	uint64_t max = left < RDB_STRINGS_MAX / per_item ? left * per_item : RDB_STRINGS_MAX;
+	const uint8_t *at = in->at, *taken = at;
+	const uint8_t *end = at + (in->len < r->token.left ? in->len : r->token.left);
+	len_max = len_max < r->limits.string_max ? len_max : r->limits.string_max;
+	while (count < max &&
+	       (at = short_string(at, end, len_max, &out->at[count], out->numbers[count])) != NULL)
+		if ((++count & (per_item - 1)) == 0)
+			taken = at;
+	out->count = count - count % per_item;
+	if (out->count == 0)
+		return;
+	size_t len = (size_t)(taken - in->at);
+	if (!r->one_value && !r->limits.unsummed)
+		r->crc = crc64(r->crc, in->at, len);
+	*in = (struct span){taken, in->len - len};
+	r->token.left -= len;
+	loop->left = left - out->count / per_item + 1; /* the ')' of the last item is to come */
+	r->step = loop->first + per_item;
 }
 
 const char *

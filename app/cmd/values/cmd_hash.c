@@ -134,8 +134,7 @@ create_hash(const struct call *call, struct members *m, struct resp_writer *w)
 	struct builder b;
 	m->changed = (call->argc - 2) / 2;
 	bool full = !members_builder(&b, m->server, members_allocator(m), VALUE_HASH, m->changed);
-	for (uint32_t i = 2; i < call->argc && !full; i += 2)
-		full = builder_add(&b, call->argv[i], call->argv[i + 1]) == PUT_FULL;
+	full = full || builder_add_all(&b, call->argv + 2, call->argc - 2) == PUT_FULL;
 	m->c = members_built(&b, full, w);
 	if (m->c == NULL)
 		return -1;

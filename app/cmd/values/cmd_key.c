@@ -396,6 +396,8 @@ decode_collection(struct server *server, const struct call *call, const struct r
 	while (*status == RDB_VALUE_OK && (event = rdb_read(&reader, &in)) != RDB_VALUE_END) {
 		if (event != RDB_ROOM) {
 			*status = rdb_value_part(&value, event, &reader.item);
+			if (*status == RDB_VALUE_OK)
+				*status = rdb_value_items(&value, &reader, &in, &(unsigned){0});
 			continue;
 		}
 		a->release(a, (void *)(uintptr_t)room.at, room.len);

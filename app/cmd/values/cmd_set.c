@@ -76,8 +76,7 @@ create_set(const struct call *call, struct members *m, struct resp_writer *w)
 	struct builder b;
 	bool full =
 		!members_builder(&b, m->server, members_allocator(m), VALUE_SET, call->argc - 2);
-	for (uint32_t i = 2; i < call->argc && !full; i++)
-		full = builder_add(&b, call->argv[i], NO_VALUE) == PUT_FULL;
+	full = full || builder_add_all(&b, call->argv + 2, call->argc - 2) == PUT_FULL;
 	m->c = members_built(&b, full, w);
 	if (m->c == NULL)
 		return;

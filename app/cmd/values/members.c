@@ -67,8 +67,9 @@ bool
 members_builder(struct builder *b, struct server *server, struct allocator *a, enum value_type type,
 		uint64_t items)
 {
-	return builder_begin(b, a, &server->rules, type, BUILD_REPLACING) &&
-	       builder_expect(b, items);
+	bool begun = builder_begin(b, a, &server->rules, type, BUILD_REPLACING);
+	builder_expect(b, items);
+	return begun;
 }
 
 struct collection *

@@ -15,6 +15,7 @@
 #include "proto/rdb/dump.h"
 #include "proto/rdb/intset.h"
 #include "proto/rdb/listpack.h"
+#include "proto/rdb/short_strings.h"
 #include "proto/rdb/ziplist.h"
 #include "proto/rdb/zipmap.h"
 
@@ -461,29 +462,47 @@ form_of(const struct rdb_value *v)
 	}
 }
 
-/* Stores an item of so many entries: a name, then a value or a score, then an expiry. */
+/* Stores an intset's number, a member with its score, or a field with its value and expiry. */
 static enum rdb_value_status
-put_entries(struct rdb_value *v, const struct packed_entry *entries, unsigned count)
+put_entries(struct rdb_value *v, const struct packed_entry *entries)
 {
 	char name_text[NUMBER_SIZE_MAX], value_text[NUMBER_SIZE_MAX];
-	if (v->value_type == VALUE_SET && entries[0].is_integer)
+	if (v->type == RDB_TYPE_SET_INTSET)
 		return status_of(builder_add_number(&v->items, entries[0].integer));
 	struct span name = packed_text(&entries[0], name_text);
-	if (count == 1)
-		return status_of(builder_add(&v->items, name, NO_VALUE));
 	if (v->value_type == VALUE_ZSET)
 		return entries[1].is_integer ? put_score(v, name, (double)entries[1].integer)
 					     : put_score_text(v, name, entries[1].bytes);
-	if (count == 3 && !entries[2].is_integer)
+	if (!entries[2].is_integer)
 		return RDB_VALUE_BAD;
-	v->field_ms = count == 3 ? (uint64_t)entries[2].integer : 0;
+	v->field_ms = (uint64_t)entries[2].integer;
 	return put_field(v, name, packed_text(&entries[1], value_text));
+}
+
+/* Stores entries that are all names, or names and values. */
+static enum rdb_value_status
+put_packed_texts(struct rdb_value *v, const struct packed_form *form, struct span blob,
+		 uint32_t count)
+{
+	struct rdb_strings s;
+	struct packed_entry entry;
+	enum put_result result = PUT_NEW;
+	for (size_t at = 0; count > 0 && result == PUT_NEW; count -= s.count) {
+		s.count = count < RDB_STRINGS_MAX ? count : RDB_STRINGS_MAX;
+		for (uint32_t i = 0; i < s.count; i++) {
+			bool there = form->next(blob, &at, &entry);
+			ASSERT(there);
+			s.at[i] = packed_text(&entry, s.numbers[i]);
+		}
+		result = builder_add_all(&v->items, s.at, s.count);
+	}
+	return status_of(result);
 }
 
 static enum rdb_value_status
 put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob)
 {
-	struct packed_entry entries[3];
+	struct packed_entry entries[3] = {0};
 	enum rdb_value_status status = RDB_VALUE_OK;
 	uint32_t count;
 	size_t at = 0;
@@ -493,14 +512,15 @@ put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob
 	unsigned per_item = 1u + paired + timed;
 	if (form->check(blob, &count) != PACKED_OK || count % per_item != 0)
 		return RDB_VALUE_BAD;
-	if (!builder_expect(&v->items, count / per_item))
-		return RDB_VALUE_NO_MEMORY;
+	builder_expect(&v->items, count / per_item);
+	if (!timed && v->value_type != VALUE_ZSET && v->type != RDB_TYPE_SET_INTSET)
+		return put_packed_texts(v, form, blob, count);
 	for (; count > 0 && status == RDB_VALUE_OK; count -= per_item) {
 		for (unsigned i = 0; i < per_item; i++) {
 			bool there = form->next(blob, &at, &entries[i]);
 			ASSERT(there);
 		}
-		status = put_entries(v, entries, per_item);
+		status = put_entries(v, entries);
 	}
 	return status;
 }
@@ -530,7 +550,8 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 		return put_stream_part(v, event, item);
 	switch ((int)event) {
 	case RDB_COUNT:
-		return builder_expect(&v->items, item->number) ? RDB_VALUE_OK : RDB_VALUE_NO_MEMORY;
+		builder_expect(&v->items, item->number);
+		return RDB_VALUE_OK;
 	case RDB_NUMBER:
 		return put_number(v, item->number);
 	case RDB_STRING:
@@ -546,6 +567,15 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 	default:
 		return RDB_VALUE_BAD;
 	}
+}
+
+enum rdb_value_status
+rdb_value_items(struct rdb_value *v, struct rdb_reader *r, struct span *in, unsigned *strings)
+{
+	struct rdb_strings s;
+	rdb_read_strings(r, in, ITEM_INLINE_MAX, &s);
+	*strings += s.count;
+	return s.count > 0 ? status_of(builder_add_all(&v->items, s.at, s.count)) : RDB_VALUE_OK;
 }
 
 /* Sets v->c. */

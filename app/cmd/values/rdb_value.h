@@ -95,6 +95,10 @@ bool rdb_value_begin(struct rdb_value *v, struct allocator *allocator,
  * what it keeps. After any result but RDB_VALUE_OK call rdb_value_free(). */
 enum rdb_value_status rdb_value_part(struct rdb_value *v, enum rdb_event event,
 				     const struct rdb_item *item);
+/* May be called before any rdb_read() of the value. It takes the next items straight from the
+ * reader if it can (short_strings.h), and adds the number of their strings to *strings. */
+enum rdb_value_status rdb_value_items(struct rdb_value *v, struct rdb_reader *r, struct span *in,
+				      unsigned *strings);
 /* Call this at RDB_VALUE_END. It frees v, and sets *c to the collection, which the caller then
  * owns. That is NULL after an error, or if it is empty and not a stream (B3). */
 enum rdb_value_status rdb_value_take(struct rdb_value *v, struct collection **c);

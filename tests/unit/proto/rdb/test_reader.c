@@ -95,6 +95,7 @@ START_TEST(every_cut_gives_the_same_events)
 	struct transcript whole = {0}, cut = {0};
 	struct reading reading = READING(bytes);
 	transcript_read(&whole, &reading);
+	reading.in_runs = true;
 	static const size_t pieces[] = {1, 2, 3, 7, 16, 64, 1400, 65536};
 	for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
 		reading.first = reading.rest = pieces[i];
@@ -195,6 +196,9 @@ assert_items(const char *magic, struct span items, const char *expected)
 	struct transcript whole = {0}, cut = {0};
 	struct reading reading = READING(file_of(&f, magic, items));
 	transcript_read(&whole, &reading);
+	reading.in_runs = true;
+	transcript_read(&cut, &reading);
+	assert_same(&whole, &cut, 0);
 	reading.first = reading.rest = 1;
 	transcript_read(&cut, &reading);
 	assert_same(&whole, &cut, 1);

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/rdb/short_strings.h"
+
 #define ROOMS_MAX 1024
 
 static void
@@ -134,12 +136,25 @@ transcript_room(struct transcript *t, const struct reading *reading, struct rdb_
 	rdb_reader_room(r, block);
 }
 
+static void
+transcript_run(struct transcript *t, struct rdb_reader *r, struct span *in)
+{
+	struct rdb_strings run;
+	rdb_read_strings(r, in, SIZE_MAX, &run);
+	for (uint32_t i = 0; i < run.count; i++) {
+		struct rdb_reader as_event = {.item.bytes = run.at[i]};
+		transcript_event(t, &as_event, RDB_STRING);
+	}
+}
+
 /* Reads one piece. True: the reader wants the next one. */
 static bool
 transcript_piece(struct transcript *t, const struct reading *reading, struct rdb_reader *r,
 		 struct span in, struct transcript_rooms *rooms)
 {
 	for (;;) {
+		if (reading->in_runs)
+			transcript_run(t, r, &in);
 		enum rdb_event event = rdb_read(r, &in);
 		if (event == RDB_MORE) {
 			ck_assert_uint_eq(in.len, 0);
