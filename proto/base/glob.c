@@ -86,7 +86,8 @@ glob_match(struct span pattern, struct span text, bool nocase)
 	while (position < text.len) {
 		if (pattern.len > 0 && *pattern.at == '*') {
 			pattern.at++;
-			pattern.len--;
+			if (--pattern.len == 0)
+				return true;
 			starred = true;
 			retry = pattern;
 			from = position;
