@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "app/store/keyspace_hide.h"
+#include "proto/base/crc16.h"
 
 #define TIME_MAX (UINT64_MAX - 1) /* a score that stands for a time is this less the time */
 
@@ -70,14 +71,25 @@ score_of(const struct evict_rule *rule, const struct entry *e)
 	return rule->policy == EVICT_VOLATILE_TTL ? TIME_MAX - entry_expire_ms(e) : 1;
 }
 
+struct sampling {
+	struct evict_pool *pool;
+	struct keyspace *keys;
+	const struct evict_rule *rule;
+};
+
 /* Adds an entry to the pool, unless that is full of better ones or has it already. */
 static void
-offer(struct evict_pool *pool, const struct keyspace *ks, const struct entry *e, uint64_t score)
+offer(void *sampling, uint16_t slot, const struct entry *e)
 {
+	const struct sampling *s = sampling;
+	struct evict_pool *pool = s->pool;
+	const struct keyspace *ks = s->keys;
+	uint64_t score = score_of(s->rule, e);
 	struct key key;
-	if (pool->count == EVICT_POOL_SIZE && score <= pool->at[0].score)
+	if ((pool->count == EVICT_POOL_SIZE && score <= pool->at[0].score) ||
+	    keyspace_slot_is_spared(ks, slot))
 		return;
-	keyspace_key(ks, entry_key(e), &key);
+	keyspace_key_in(ks, entry_key(e), slot, &key);
 	for (unsigned i = 0; i < pool->count; i++)
 		if (pool->at[i].hash == key.hash && pool->at[i].db == keyspace_selected(ks))
 			return;
@@ -144,18 +156,33 @@ sample_in_turn(struct evict_pool *pool, struct keyspace *ks, const struct evict_
 	return sample_selected(ks, rule, kind_of(rule));
 }
 
+/* Offers a single sample, and unlocks its slot. Returns false if there is none. */
+static bool
+offer_single(struct sampling *s, const struct entry *e, uint32_t held)
+{
+	if (e == NULL)
+		return false;
+	offer(s, key_slot(entry_key_at(e), entry_key_len(e)), e);
+	keyspace_unlock(s->keys, held);
+	return true;
+}
+
+/* A single sample is searched for more thoroughly than a run, and stands in for an empty one. */
 static void
 add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {
+	struct sampling s = {pool, ks, rule};
+	struct prng *prng = rule->access->prng;
+	bool expiring = is_volatile(rule->policy);
 	uint32_t held = keyspace_locks_held(ks);
-	for (unsigned i = 0; i <= rule->samples; i++) {
-		const struct entry *e = i < rule->samples ? sample(ks, rule, kind_of(rule))
-							  : sample_in_turn(pool, ks, rule);
-		if (e == NULL)
+	for (unsigned left = rule->samples; left > 0;) {
+		keyspace_select_random(ks, expiring, prng);
+		unsigned count = keyspace_sample_run(ks, expiring, left, prng, offer, &s);
+		if (count == 0 && !offer_single(&s, sample_selected(ks, rule, kind_of(rule)), held))
 			return;
-		offer(pool, ks, e, score_of(rule, e));
-		keyspace_unlock(ks, held);
+		left -= count > 0 ? count : 1;
 	}
+	offer_single(&s, sample_in_turn(pool, ks, rule), held);
 }
 
 static const struct entry *

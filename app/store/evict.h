@@ -1,7 +1,7 @@
 /* app/store/evict.h - chooses the entry to evict (maxmemory-policy, maxmemory-samples).
  *
  * Each choice draws its samples from all databases and slots, and adds them to a pool that keeps
- * the best candidates for later choices, as in Redis.
+ * the best candidates for later choices, as in Redis. The samples are neighbours in their tables.
  *
  * E1  A volatile policy never chooses an entry that does not expire.
  * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.

@@ -248,6 +248,13 @@ enum sample_kind {
 /* Returns a random entry of that kind, and locks its slot. All have about the same chance, and it
  * may have expired. Returns NULL if it finds none, or if the slots were busy. */
 const struct entry *keyspace_sample(struct keyspace *ks, enum sample_kind kind, struct prng *prng);
+/* Visits up to SAMPLE_RUN_MAX neighbouring entries from a random place on, each with its slot
+ * locked, and returns how many. Together they wait for memory less than one keyspace_sample().
+ * There may be fewer than count, or none, above all if only few keys expire. */
+#define SAMPLE_RUN_MAX 8u
+unsigned keyspace_sample_run(struct keyspace *ks, bool expiring, unsigned count, struct prng *prng,
+			     void (*visit)(void *owner, uint16_t slot, const struct entry *entry),
+			     void *owner);
 /* Walks a slot from a random place, and returns the first key that has not expired at now_ms, or
  * NULL. It deletes nothing. */
 const struct entry *keyspace_any_live(const struct keyspace *ks, uint16_t slot, struct prng *prng,

@@ -125,6 +125,13 @@ struct shared_keys {
 	_Atomic(struct database *) databases[]; /* NULL: it has no tables */
 };
 
+/* Where a later call of keyspace_sample_run() begins. */
+struct run_start {
+	const struct slot_tally *tally; /* it was drawn from; may be freed, or NULL */
+	uint32_t slot;
+	uint64_t nth, random;
+};
+
 struct keyspace {
 	struct database *database; /* the selected one */
 	struct shared_keys *shared;
@@ -149,6 +156,7 @@ struct keyspace {
 	struct keyspace_counters counters;
 	struct view_figures *unshown; /* those whose counts have changed since keyspace_publish() */
 	struct lazyfree lazyfree;
+	struct run_start runs[2]; /* the next one first */
 	struct flushed_tables *flushed;
 	struct dropped_table *dropped;
 	struct database_guard *guard_of; /* keyspace_take_next() goes on here; NULL: it is done */

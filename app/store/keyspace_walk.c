@@ -8,6 +8,7 @@
 /* Random buckets that are tried before a table is walked in order. */
 #define DRAWS_MAX    64u
 #define WALK_MAX     256u /* buckets in which a key with a TTL is then looked for */
+#define RUN_BUCKETS  8u   /* in which a run of samples is looked for, in each slot */
 #define FAILURES_MAX 4u   /* draws of busy slots before sampling gives up */
 
 static uint32_t
@@ -97,21 +98,32 @@ random_in_chain(const struct bucket *b, bool expiring, struct prng *prng)
 	return chosen;
 }
 
+static const struct slot_tally *
+tally_of(const struct keyspace *ks, bool expiring)
+{
+	return expiring ? &ks->database->expiring : &ks->database->all;
+}
+
+static uint32_t
+keys_in(const struct keyspace *ks, uint32_t slot, bool expiring)
+{
+	return expiring ? ks->database->expires_in[slot] : table_of(ks, slot)->count;
+}
+
 /* Locks and returns the slot of a random key, or of a random one that expires. Returns SLOT_COUNT
  * if there is none, or if other lcores were in the way. */
 static uint32_t
 random_slot(struct keyspace *ks, bool expiring, struct prng *prng)
 {
-	const struct slot_tally *tally = expiring ? &ks->database->expiring : &ks->database->all;
 	for (unsigned failures = 0; failures < FAILURES_MAX;) {
 		uint64_t nth;
-		uint32_t slot = slot_tally_draw(tally, prng, &nth), held = ks->held_count;
+		uint32_t slot = slot_tally_draw(tally_of(ks, expiring), prng, &nth),
+			 held = ks->held_count;
 		if (slot == SLOT_COUNT || !keyspace_lock(ks, slot, 0)) {
 			failures++;
 			continue;
 		}
-		uint32_t keys =
-			expiring ? ks->database->expires_in[slot] : table_of(ks, slot)->count;
+		uint32_t keys = keys_in(ks, slot, expiring);
 		if (nth < keys)
 			return slot;
 		failures += keys == 0; /* we have emptied it, and still hold it: note_fewer() */
@@ -141,6 +153,99 @@ keyspace_sample(struct keyspace *ks, enum sample_kind kind, struct prng *prng)
 		e = random_in_chain(bucket_at(t, i), expiring, prng);
 	}
 	return e;
+}
+
+/* Collects up to max entries, from a place that the random number chooses. Their cache misses
+ * overlap, unless the flags have to be read first. */
+static unsigned
+collect_run(const struct table *t, bool expiring, unsigned max, uint64_t random,
+	    const struct entry **out)
+{
+	uint32_t buckets = used_buckets(t), at = bucket_index(t, random);
+	uint64_t in_chain = 0;
+	for (const struct bucket *b = bucket_at(t, at); b != NULL; b = next_in_chain(b))
+		in_chain += entries_in(b);
+	unsigned count = 0, skip = (unsigned)((random >> 32) * in_chain >> 32);
+	for (uint32_t n = 0; n <= buckets && n < RUN_BUCKETS && count < max; n++) {
+		for (const struct bucket *b = bucket_at(t, at); b != NULL && count < max;
+		     b = next_in_chain(b)) {
+			unsigned end = entries_in(b), first = skip < end ? skip : end;
+			skip -= first;
+			for (unsigned i = first; i < end && (expiring || count + i - first < max);
+			     i++)
+				__builtin_prefetch(b->at[i]);
+			for (unsigned i = first; i < end && count < max; i++) {
+				out[count] = b->at[i];
+				count += !expiring || (out[count]->flags & ENTRY_HAS_EXPIRE) != 0;
+			}
+		}
+		at = at + 1 < buckets ? at + 1 : 0;
+	}
+	return count;
+}
+
+/* Returns the start that was drawn two calls ago. Meanwhile its table has been prefetched, and then
+ * its buckets. */
+static struct run_start
+next_start(struct keyspace *ks, const struct slot_tally *tally, struct prng *prng)
+{
+	struct run_start start = ks->runs[0], *drawn = &ks->runs[1];
+	ks->runs[0] = *drawn;
+	for (uint64_t i = 0; i < 2 && drawn->tally == tally; i++)
+		keyspace_prefetch_bucket(ks, &(struct key){.slot = (uint16_t)drawn->slot,
+							   .hash = drawn->random + i});
+	drawn->slot = slot_tally_draw(tally, prng, &drawn->nth);
+	drawn->random = prng_next(prng);
+	drawn->tally = drawn->slot < SLOT_COUNT ? tally : NULL;
+	if (drawn->tally != NULL)
+		__builtin_prefetch(&ks->database->tables[drawn->slot]);
+	return start;
+}
+
+/* Finds a start that is still at a key, and locks its slot. */
+static bool
+lock_start(struct keyspace *ks, bool expiring, struct prng *prng, struct run_start *start)
+{
+	const struct slot_tally *tally = tally_of(ks, expiring);
+	uint32_t held = ks->held_count;
+	for (unsigned tries = 0; tries < FAILURES_MAX; tries++) {
+		*start = next_start(ks, tally, prng);
+		if (start->tally != tally || slot_tally_weight(tally, start->slot) == 0 ||
+		    !keyspace_lock(ks, start->slot, 0))
+			continue;
+		if (start->nth < keys_in(ks, start->slot, expiring))
+			return true;
+		keyspace_unlock(ks, held);
+	}
+	return false;
+}
+
+/* The run begins at a random rank of a slot, and goes on in the following slots. If it ended with
+ * its slot, keys would have a lower chance in slots that have fewer than count. */
+unsigned
+keyspace_sample_run(struct keyspace *ks, bool expiring, unsigned count, struct prng *prng,
+		    void (*visit)(void *owner, uint16_t slot, const struct entry *entry),
+		    void *owner)
+{
+	const struct entry *entries[SAMPLE_RUN_MAX];
+	struct run_start at;
+	uint32_t held = ks->held_count;
+	unsigned left = count < SAMPLE_RUN_MAX ? count : SAMPLE_RUN_MAX, visited = 0;
+	for (bool locked = lock_start(ks, expiring, prng, &at); locked; at.nth = 0) {
+		uint32_t rest = keys_in(ks, at.slot, expiring) - (uint32_t)at.nth;
+		unsigned wanted = left < rest ? left : rest, found = 0;
+		if (wanted > 0)
+			found = collect_run(table_of(ks, at.slot), expiring, wanted, at.random,
+					    entries);
+		for (unsigned i = 0; i < found; i++)
+			visit(owner, (uint16_t)at.slot, entries[i]);
+		keyspace_unlock(ks, held);
+		visited += found;
+		left -= wanted;
+		at.slot = left > 0 ? slot_tally_next(at.tally, at.slot + 1) : SLOT_COUNT;
+		locked = at.slot < SLOT_COUNT && keyspace_lock(ks, at.slot, 0);
+	}
+	return visited;
 }
 
 const struct entry *

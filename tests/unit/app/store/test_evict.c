@@ -236,6 +236,52 @@ START_TEST(a_candidate_that_was_used_meanwhile_stays)
 }
 END_TEST
 
+static void
+count_by_slot_size(void *counts, uint16_t slot, const struct entry *e)
+{
+	(void)slot;
+	((uint32_t *)counts)[number_of(e) % 2]++;
+}
+
+START_TEST(runs_of_samples_are_fair_to_keys_that_are_alone_in_their_slots)
+{
+	for (unsigned expiring = 0; expiring < 2; expiring++) {
+		struct fixture *f = setup(false);
+		uint32_t counts[2] = {0}, visited = 0;
+		fill(f, expiring);
+		for (unsigned i = 0; i < KEYS; i++)
+			visited += keyspace_sample_run(f->keys, expiring, SAMPLES, &f->prng,
+						       count_by_slot_size, counts);
+		ck_assert_uint_eq(visited, counts[0] + counts[1]);
+		for (unsigned i = 0; i < 2; i++)
+			ck_assert_uint_ge(counts[i], KEYS * SAMPLES * 45 / 100);
+		teardown(f);
+	}
+}
+END_TEST
+
+static void
+mark_seen(void *seen, uint16_t slot, const struct entry *e)
+{
+	(void)slot;
+	((bool *)seen)[number_of(e)] = true;
+}
+
+START_TEST(runs_of_samples_reach_the_ends_of_buckets)
+{
+	struct fixture *f = setup(false);
+	bool seen[KEYS] = {0};
+	uint32_t count = 0;
+	fill(f, false);
+	for (unsigned i = 0; i < 10 * KEYS; i++)
+		keyspace_sample_run(f->keys, false, SAMPLES, &f->prng, mark_seen, seen);
+	for (uint32_t n = 0; n < KEYS; n++)
+		count += seen[n];
+	ck_assert_uint_eq(count, KEYS);
+	teardown(f);
+}
+END_TEST
+
 START_TEST(random_policies_prefer_nobody)
 {
 	static const enum evict_policy policies[] = {EVICT_ALL_RANDOM, EVICT_VOLATILE_RANDOM};
@@ -311,7 +357,9 @@ main(void)
 			 the_counter_is_a_logarithm,
 			 the_counter_decays_by_one_in_lfu_decay_time_minutes,
 			 the_idle_the_rare_and_the_short_lived_go_first,
-			 a_candidate_that_was_used_meanwhile_stays, random_policies_prefer_nobody,
+			 a_candidate_that_was_used_meanwhile_stays,
+			 runs_of_samples_are_fair_to_keys_that_are_alone_in_their_slots,
+			 runs_of_samples_reach_the_ends_of_buckets, random_policies_prefer_nobody,
 			 volatile_policies_never_touch_what_does_not_expire,
 			 an_empty_keyspace_and_noeviction_choose_nothing,
 			 all_keys_can_be_evicted_one_by_one);
