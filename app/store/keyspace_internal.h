@@ -145,10 +145,11 @@ struct keyspace {
 	bool advanced_expiry; /* keyspace_advanced_expiry() */
 	uint32_t held_count;
 	uint32_t emptied_from,
-		emptied_end;      /* the databases of note_fewer() since we held no lock */
-	uint16_t prefetched_slot; /* the last one of keyspace_prefetch_table() */
-	uint8_t prefetches;       /* counts the groups, and wraps */
-	bool long_entries;        /* on average, when prefetches was last 0 */
+		emptied_end;       /* the databases of note_fewer() since we held no lock */
+	uint16_t prefetched_slot;  /* the last one of keyspace_prefetch_table() */
+	uint8_t prefetches;        /* counts the groups, and wraps */
+	uint8_t collection_groups; /* so many more groups are searched for collections */
+	bool long_entries;         /* on average, when prefetches was last 0 */
 	const struct access *access;
 	const struct keyspace_watch *watch;
 	struct guard *guard; /* NULL: nothing is guarded */

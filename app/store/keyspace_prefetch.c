@@ -17,6 +17,10 @@
 #define TABLE_SHARE        16u   /* bytes that a key costs beside its entry, about */
 #define VALUE_PREFETCH_MAX 1152u /* of an entry; the hardware prefetcher does the rest */
 
+#define ROOT_PREFETCH     256u /* bytes of a collection's first node */
+#define COLLECTION_GROUPS 64u  /* after so many without a collection, only 1 in 256 is searched */
+#define PAGE_MIN          4096u
+
 /* The sanitizers would report these reads. gcc does not inline other functions into such code, so
  * it calls none that reads a table. */
 #define UNLOCKED __attribute__((no_sanitize("address", "thread")))
@@ -148,9 +152,51 @@ prefetch_value(const struct entry *e)
 		__builtin_prefetch(at + line);
 }
 
+/* Returns NULL if the entry has none, or a long key. With several lcores the entry may have been
+ * freed, so nothing is read beyond its page, and the result may be any address. */
+static ALWAYS_INLINE UNLOCKED const struct collection *
+collection_in(const struct entry *e, bool shared)
+{
+	const struct collection *c = NULL;
+	uint8_t flags = e->flags;
+	if ((flags & (ENTRY_HAS_COLLECTION | ENTRY_HAS_LONG_KEY)) != ENTRY_HAS_COLLECTION)
+		return NULL;
+	size_t at = sizeof(*e) + (flags & ENTRY_HAS_EXPIRE) + e->short_key_len;
+	if (!shared || (uintptr_t)e % PAGE_MIN + at + sizeof(c) <= PAGE_MIN)
+		__builtin_memcpy(&c, (const uint8_t *)e + at, sizeof(c));
+	return c;
+}
+
+static ALWAYS_INLINE void
+prefetch_root(const struct tree_node *root)
+{
+	for (size_t line = 0; root != NULL && line < ROOT_PREFETCH; line += CACHE_LINE)
+		__builtin_prefetch((const uint8_t *)root + line);
+}
+
+/* Prefetches the headers of collections, and then their roots. No version tells whether another
+ * lcore has freed a header, so with several lcores it is not read. Returns false for none. */
+static ALWAYS_INLINE UNLOCKED bool
+prefetch_collections(const struct entry *const *entries, size_t count, bool shared)
+{
+	const struct collection *collections[KEY_GROUP_MAX];
+	size_t found = 0;
+	for (size_t i = 0; i < count; i++) {
+		collections[found] = collection_in(entries[i], shared);
+		if (collections[found] != NULL)
+			__builtin_prefetch(collections[found++]);
+	}
+	for (size_t i = 0; i < found && !shared; i++) {
+		prefetch_root(collections[i]->items.root);
+		if (collections[i]->type == VALUE_ZSET)
+			prefetch_root(collections[i]->scores.root);
+	}
+	return found > 0;
+}
+
 static ALWAYS_INLINE UNLOCKED void
-prefetch_group(const struct keyspace *ks, const struct key *const *keys, size_t count,
-	       uint32_t writes, bool shared)
+prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count, uint32_t writes,
+	       bool shared)
 {
 	struct wanted wanted[KEY_GROUP_MAX];
 	const struct entry *entries[KEY_GROUP_MAX];
@@ -170,15 +216,22 @@ prefetch_group(const struct keyspace *ks, const struct key *const *keys, size_t 
 	}
 	for (size_t i = 0; i < found && ks->long_entries; i++)
 		prefetch_value(entries[i]);
+	if (ks->collection_groups == 0)
+		return;
+	ks->collection_groups--;
+	if (prefetch_collections(entries, found, shared))
+		ks->collection_groups = COLLECTION_GROUPS;
 }
 
 UNLOCKED void
 keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count, uint32_t writes)
 {
-	/* If entries are short on average, reading their lengths would only stall. */
-	if (ks->prefetches++ == 0)
+	/* If entries are short strings, reading their headers would only stall. */
+	if (ks->prefetches++ == 0) {
 		ks->long_entries =
 			keyspace_used(ks) > keyspace_count(ks) * (2 * CACHE_LINE + TABLE_SHARE);
+		ks->collection_groups |= 1;
+	}
 	if (ks->needs_locks)
 		prefetch_group(ks, keys, count, writes, true);
 	else
