@@ -742,6 +742,7 @@ data_turn(struct data_lcore *d)
 	uint64_t now_us = clock_at_us(d->clock, started);
 	turn_begin(d->server, started);
 
+	bool was_rung = stack_is_rung(d->stack);
 	unsigned work = d->serve.has_backlog;
 	if (unlikely(d->serve.has_backlog))
 		serve_older_commands(d, &now_us);
@@ -769,7 +770,8 @@ data_turn(struct data_lcore *d)
 	if (unlikely(d->phase == DATA_DRAINING))
 		drain(d, now_us);
 
-	account(d, started, in_driver, work > 0);
+	/* Housekeeping and the clients of a helper thread keep the lcore busy without frames. */
+	account(d, started, in_driver, work > 0 || was_rung || turn_has_worked(d->server));
 	if (work == 0 && d->idle_mode == IDLE_ADAPTIVE && !d->congested) {
 		rest(d);
 		return;

@@ -61,6 +61,12 @@ turn_spend(struct server *server, uint64_t units)
 }
 
 ALWAYS_INLINE bool
+turn_has_worked(const struct server *server)
+{
+	return units_so_far(server) != server->turn.began_units;
+}
+
+ALWAYS_INLINE bool
 turn_is_spent(const struct server *server)
 {
 	const struct turn *t = &server->turn;

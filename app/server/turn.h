@@ -68,6 +68,8 @@ void turn_end(struct server *server);
 struct turn_share turn_begin_share(struct server *server, uint64_t us);
 void turn_end_share(struct server *server, struct turn_share outer);
 void turn_spend(struct server *server, uint64_t units);
+/* Returns whether any unit has been spent in this turn. */
+bool turn_has_worked(const struct server *server);
 /* It reads no clock, and goes by the end of the last phase. */
 bool turn_is_spent(const struct server *server);
 /* Returns to how many clients a step of housekeeping may send something. They are fewer while the

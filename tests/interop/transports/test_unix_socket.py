@@ -82,6 +82,15 @@ def test_only_local_clients_pass_protected_mode_and_the_local_settings(path):
         check(local_client(path, password="secret").ping(), "the password counts locally too")
 
 
+def test_the_work_for_a_local_client_counts_as_busy(path):
+    with Node("--unixsocket", str(path), "--enable-debug-command", "local", memory=512):
+        local = local_client(path)
+        before = local.info("dpdk")
+        local.execute_command("DEBUG", "SLEEP", 0.2)
+        wait_until(lambda: local.info("dpdk")["busy_cycles"] - before["busy_cycles"]
+                   >= 0.15 * before["tsc_hz"], "busy_cycles includes the command")
+
+
 def test_a_node_can_listen_on_the_socket_alone(path):
     with Node("--unixsocket", str(path), "--port", "0", memory=512) as node:
         check(run("redis-cli", "-s", str(path), "PING").stdout == "PONG\n", "PING")
