@@ -31,6 +31,9 @@
 #define REPAY_CHANGE      ((size_t)1 << 20)
 #define REPAY_REST_US     UINT64_C(100000)
 #define REPAY_REST_MAX_US UINT64_C(3600000000)
+/* V11 */
+#define WASTE_LASTS_US UINT64_C(3000000)
+#define LEISURE_SHARE  20u
 
 uint64_t
 memory_used(const struct server *server)
@@ -522,12 +525,45 @@ repay_overdraft(struct server *server)
 	server->hooks.wake_others(server->hooks.owner);
 }
 
+static bool
+is_plentiful(const struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return o != NULL && !is_overdrawn(server) && allocator_lack(server->data) == 0 &&
+	       mapped_by_keys(server) < atomic_load(&o->capacity) / 2;
+}
+
+static bool
+waste_has_lasted(struct server *server)
+{
+	if (!defrag_is_due(server->keys))
+		server->waste_since_us = server->now_us;
+	return elapsed(server->waste_since_us, server->now_us) >= WASTE_LASTS_US;
+}
+
+/* V11 */
+static void
+move_at_leisure(struct server *server)
+{
+	uint64_t started = server->turn.ticks;
+	if (!defrag_is_running(server->keys) && (server->member != 0 || !waste_has_lasted(server)))
+		return;
+	server->waste_since_us = server->now_us;
+	if (started < server->defrag_at_ticks && turn_has_worked(server))
+		return;
+	move_some(server, false, TURN_MOVES);
+	server->defrag_at_ticks = started + (server->turn.ticks - started) * LEISURE_SHARE;
+}
+
 void
 memory_tick(struct server *server)
 {
 	if (server->member == 0)
 		repay_overdraft(server);
-	move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+	if (is_plentiful(server) && !defrag_is_copying(server->keys))
+		move_at_leisure(server);
+	else
+		move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
 	client_memory_settled(server);
 	bool over = is_over(server);

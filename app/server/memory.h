@@ -32,6 +32,8 @@
  *     in use, large writes wait for a part of that work.
  * V10 Before keys are evicted, empty databases lose their tables, and clients are evicted
  *     (client_memory.h). No key is evicted while client buffers alone exceed the limit.
+ * V11 While more than half of the capacity is free, a pass of defrag.h begins only when it has been
+ *     due for 3 s, since new keys may fill the holes. It then takes 5 % of a busy lcore's time.
  */
 #pragma once
 #include <stdbool.h>

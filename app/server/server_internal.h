@@ -54,16 +54,17 @@ struct server {
 	struct collection_rules rules; /* when collections change their encoding */
 	int64_t credit;                /* the bytes taken from the group's budget */
 	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
-	uint64_t moves_owed;        /* steps of defragmentation that writes have made necessary */
-	int64_t used_when_even;     /* bytes; what was added since is the debt of V3 */
-	uint64_t ended_hashes;      /* hashes deleted because their last field expired */
-	struct repayment repayment; /* only member 0 uses it */
-	bool has_unused_database;   /* the next barrier frees its tables (V10) */
-	bool has_garbage;           /* Lua's collector has work */
-	bool was_short;             /* memory has run out at some time */
-	bool over;                  /* memory is above maxmemory, and memory_tick() has to evict */
-	bool lazyfree_pending;      /* deleted data is still being freed in steps */
-	bool writes_paused;         /* writes are paused: nothing expires, and nothing is evicted */
+	uint64_t moves_owed;    /* steps of defragmentation that writes have made necessary */
+	int64_t used_when_even; /* bytes; what was added since is the debt of V3 */
+	uint64_t ended_hashes;  /* hashes deleted because their last field expired */
+	uint64_t waste_since_us, defrag_at_ticks; /* memory.h V11 */
+	struct repayment repayment;               /* only member 0 uses it */
+	bool has_unused_database;                 /* the next barrier frees its tables (V10) */
+	bool has_garbage;                         /* Lua's collector has work */
+	bool was_short;                           /* memory has run out at some time */
+	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
+	bool lazyfree_pending; /* deleted data is still being freed in steps */
+	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
 	struct client_gauges gauges;
 	struct feed feed;

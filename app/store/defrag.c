@@ -245,7 +245,25 @@ bool
 defrag_is_running(const struct keyspace *ks)
 {
 	return atomic_load_explicit(&ks->shared->defrag_runs, memory_order_relaxed) ||
-	       atomic_load_explicit(&ks->shared->copy_runs, memory_order_relaxed);
+	       defrag_is_copying(ks);
+}
+
+bool
+defrag_is_copying(const struct keyspace *ks)
+{
+	return atomic_load_explicit(&ks->shared->copy_runs, memory_order_relaxed);
+}
+
+bool
+defrag_is_due(struct keyspace *ks)
+{
+	struct defrag *d = &ks->shared->defrag;
+	uint32_t held = ks->held_count;
+	if (ks->allocator->move == NULL || !keyspace_lock(ks, LOCK_DEFRAG, 0))
+		return false;
+	bool due = !d->running && is_due(d, ks, false);
+	keyspace_unlock(ks, held);
+	return due;
 }
 
 bool

@@ -38,6 +38,10 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
  * become invalid. While a long string is being copied, it copies so many KB of that instead. */
 struct defrag_counters defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps);
 bool defrag_is_running(const struct keyspace *ks);
+/* Returns whether its steps are copying a long string, for which a write may be waiting. */
+bool defrag_is_copying(const struct keyspace *ks);
+/* Returns whether a step would begin a pass although memory is not short. */
+bool defrag_is_due(struct keyspace *ks);
 /* Begins a pass although none is due, to move data back from the overdraft. Returns false if one is
  * running, or another lcore is in a step. */
 bool defrag_begin(struct keyspace *ks);

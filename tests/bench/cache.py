@@ -7,7 +7,8 @@ slots, and then keys with 16 hash tags.
   misses  a client reads keys with Zipf 0.9, and writes those that are missing. Exact LRU with as
           many keys as Pollis holds is computed for comparison. Valkey is left out, because its LRU
           clock counts seconds
-  expiry  SETs of new keys with a TTL of 2 s, and the keys that defragmentation visits for each
+  expiry  SETs of new keys with a TTL of 2 s, and the keys that defragmentation visits for each.
+          The client pauses in every third second, so that expired keys leave holes for a while
 
 Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a target was missed.
 """
@@ -111,7 +112,9 @@ def expiry(everyone: list[LocalServer], keys: int) -> bool:
         populate(server, 0, False)
         before, began, writes = defrag_visits(server), server.seconds(), 0
         until = time.monotonic() + EXPIRY_S
-        while time.monotonic() < until:
+        while (left := until - time.monotonic()) > 0:
+            if int(left) % 3 == 2:
+                time.sleep(left % 1)
             server.pipeline(batch.replace(b"####", b"%04d" % (writes // (keys // 10) % 10000)))
             writes += keys // 10
         visits.append((defrag_visits(server) - before) / writes)

@@ -131,7 +131,9 @@ def test_pages_of_deleted_small_values_are_used_for_large_ones():
         fresh = capacity(r, "key")
         flush(r)
         r.eval("for i = 1, ARGV[1] do redis.call('set', i, i .. ARGV[2]) end", 0, keys, SMALL * 2)
+        r.config_resetstat()  # of the passes in the full node
         r.eval("for i = 1, ARGV[1] do if i % 10 > 0 then redis.call('del', i) end end", 0, keys)
+        wait_until(lambda: r.info("stats")["active_defrag_key_hits"] > 0, "a pass has begun")
         wait_until(lambda: r.info("memory")["active_defrag_running"] == 0, "values are moved")
         assert capacity(r, "key") * len(LARGE) >= 0.95 * fresh * len(LARGE) - keys // 10 * 512
         left = range(10, keys + 1, 10)

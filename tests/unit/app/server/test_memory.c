@@ -5,6 +5,7 @@
 
 #include "app/server/client_memory.h"
 #include "app/server/memory.h"
+#include "app/store/defrag.h"
 #include "app/store/slot_table.h"
 #include "tests/unit/app/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
@@ -72,6 +73,44 @@ START_TEST(noeviction_refuses_what_needs_room_and_nothing_else)
 	ck_assert_str_eq(session_fixture_line(t, "DEL key:1 key:2"), ":2\r\n");
 	ck_assert_str_eq(session_fixture_line(t, "SET a b"), "+OK\r\n");
 	ck_assert_uint_eq(server_counters(t->server)->evicted_keys, 0);
+	session_fixture_close(t);
+}
+END_TEST
+
+static void *
+move_nowhere(struct allocator *a, void *at, size_t size)
+{
+	(void)a;
+	(void)size;
+	return at;
+}
+
+/* Lets so much time pass with so many MB of holes, and returns whether a pass is running then. */
+static bool
+defragments_after(struct session_fixture *t, uint64_t ms, size_t waste_mb)
+{
+	static _Atomic size_t mapped;
+	mapped = keyspace_used(t->server->keys) + (waste_mb << 20);
+	t->server->data->mapped = &mapped;
+	server_set_time(t->server, SESSION_FIXTURE_UNIX_MS, t->server->now_us + 1000 * ms);
+	memory_tick(t->server);
+	return defrag_is_running(t->server->keys);
+}
+
+START_TEST(only_lasting_holes_are_removed_while_memory_is_plentiful)
+{
+	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20};
+	struct session_fixture *t = open_alone("noeviction");
+	fill(t, 0, KEYS, "");
+	t->server->data->move = move_nowhere;
+	t->server->data->overdraft = &overdraft;
+	for (unsigned round = 0; round < 3; round++)
+		ck_assert(!defragments_after(t, 2000, 0) && !defragments_after(t, 2000, 100));
+	ck_assert(defragments_after(t, 1000, 100));
+	while (defragments_after(t, 1, 100))
+		;
+	ck_assert_uint_eq(server_counters(t->server)->kept_keys, KEYS);
+	ck_assert(!defragments_after(t, 1, 400) && defragments_after(t, 1, 500));
 	session_fixture_close(t);
 }
 END_TEST
@@ -578,6 +617,7 @@ main(void)
 {
 	return RUN_CASES(
 		"memory", noeviction_refuses_what_needs_room_and_nothing_else,
+		only_lasting_holes_are_removed_while_memory_is_plentiful,
 		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
 		what_a_snapshot_keeps_is_not_counted,
 		what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
