@@ -187,10 +187,14 @@ stream_walk(const struct stream_value *s, struct stream_id from, struct stream_i
 	seek_node(&s->base.items, backwards ? to : from, &w.at);
 	w.open = true;
 	w.node = node_at(&w.at);
-	if (backwards)
+	if (backwards) {
 		stream_node_end(&w.node, &w.entry);
-	else
-		stream_node_begin(&w.node, &w.entry);
+		return w;
+	}
+	stream_node_begin(&w.node, &w.entry);
+	for (struct stream_entry e = w.entry;
+	     stream_node_next(&w.node, &e) && stream_id_compare(e.id, from) < 0;)
+		w.entry = e;
 	return w;
 }
 

@@ -102,7 +102,8 @@ struct stream_walk {
 	struct stream_entry entry;
 };
 
-/* Begins before the first entry of the range, or behind its last one. Nothing has to be freed. */
+/* Begins before the first entry of the range, or behind its last one. Nothing has to be freed.
+ * A copy of a walk goes on from the same place, without another search. */
 struct stream_walk stream_walk(const struct stream_value *s, struct stream_id from,
 			       struct stream_id to, bool backwards);
 /* Sets w->entry to the next entry. False: there are no more. */

@@ -149,11 +149,22 @@ listpack_next(struct span blob, size_t *at, struct packed_entry *out)
 	uint8_t back[BACK_SIZE_MAX];
 	if (*at == 0)
 		*at = LISTPACK_HEAD_SIZE;
-	if (blob.at[*at] == END)
+	uint8_t form = blob.at[*at];
+	if (form < 0x80) { /* the two commonest forms, whose back length has one byte */
+		set_integer(out, form);
+		*at += 2;
+	} else if (form < 0xc0) {
+		*out = (struct packed_entry){
+			.bytes = {blob.at + *at + 1, form & LEN_6_MAX}
+                };
+		*at += out->bytes.len + 2;
+	} else if (form == END) {
 		return false;
-	size_t size = entry(blob.at + *at, blob.len - *at, out);
-	ASSERT(size > 0);
-	*at += size + format_back(size, back);
+	} else {
+		size_t size = entry(blob.at + *at, blob.len - *at, out);
+		ASSERT(size > 0);
+		*at += size + format_back(size, back);
+	}
 	ASSERT(*at < blob.len);
 	return true;
 }

@@ -303,11 +303,10 @@ see_reader(struct group_reader *g, struct span name)
 
 /* Delivers new entries to the consumer. Returns how many, which are fewer if memory runs out. */
 static uint64_t
-give_out(struct group_reader *g, const struct reading *r, struct stream_id from, uint64_t max)
+give_out(struct group_reader *g, const struct reading *r, struct stream_walk at, uint64_t max)
 {
 	struct server *server = g->m.server;
 	struct allocator *a = members_allocator(&g->m);
-	struct stream_walk at = stream_walk(g->s, from, STREAM_ID_MAX, false);
 	uint64_t given = 0;
 	for (; given < max && stream_walk_next(&at); given++) {
 		struct stream_pending p = {at.entry.id, g->consumer.number,
@@ -353,19 +352,16 @@ reply_delivered(struct group_reader *g, const struct reading *r, const struct st
 		uint64_t claimed, struct resp_writer *w)
 {
 	struct stream_id from = g->at.group.last;
-	uint64_t given = 0;
-	if (stream_id_next(&from))
-		given = give_out(g, r, from, r->max > 0 ? r->max - claimed : UINT64_MAX);
+	bool has_more = stream_id_next(&from);
+	struct stream_walk fresh = stream_walk(g->s, from, STREAM_ID_MAX, false);
+	uint64_t given =
+		has_more ? give_out(g, r, fresh, r->max > 0 ? r->max - claimed : UINT64_MAX) : 0;
 	bool stored = group_store(members_allocator(&g->m), g->s, g->at.name, &g->at.group);
 	ASSERT(stored); /* see_consumers() */
 	if (claimed > 0 || (given > 0 && !r->no_ack))
 		activate_consumer(&g->m, &g->at, r->consumer, &g->consumer);
 	if (given > 0)
 		feed_group_position(g->m.server, &g->at);
-	if (!r->claims) {
-		reply_stream_range(g->s, from, STREAM_ID_MAX, given, false, w);
-		return;
-	}
 	resp_array(w, claimed + given);
 	for (const struct stream_pending *p = idle; claimed-- > 0; p++) {
 		struct stream_walk at = stream_walk(g->s, p->id, p->id, false);
@@ -373,9 +369,11 @@ reply_delivered(struct group_reader *g, const struct reading *r, const struct st
 			reply_with_history(&at, (int64_t)r->server->wall_ms - p->delivered_ms,
 					   p->deliveries, w);
 	}
-	struct stream_walk at = stream_walk(g->s, from, STREAM_ID_MAX, false);
-	while (given-- > 0 && stream_walk_next(&at))
-		reply_with_history(&at, 0, 0, w);
+	while (given-- > 0 && stream_walk_next(&fresh))
+		if (r->claims)
+			reply_with_history(&fresh, 0, 0, w);
+		else
+			reply_stream_entry(&fresh, w);
 }
 
 /* Without memory for their list, no entries are claimed. */
