@@ -1,9 +1,10 @@
 """Compares the cost of many commands, sizes, saves and loads with Valkey 9.1 and Redis 8.8.
 
 A cost is the CPU time of the thread that runs commands, for one request of a deep pipeline on a
-Unix socket. It includes a peer's system calls for that socket, and the polling of Pollis's data
-lcore before it sleeps. For saves and loads it is the time for one element, and helper threads count
-too. The lowest cost of the rounds counts. A ratio is the better peer's cost divided by Pollis's.
+Unix socket. It includes a peer's system calls for that socket, which Pollis leaves to a helper
+thread. If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
+For saves and loads a cost is the CPU time for one element, with that of helper threads.
+The lowest cost of the rounds counts. A ratio is the better peer's cost divided by Pollis's.
 
 Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a target was missed.
 """

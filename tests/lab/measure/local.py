@@ -122,9 +122,18 @@ class LocalServer:
         return sum(map(cpu_seconds, {self.thread, *others}))
 
     def cost(self, requests: bytes, with_helpers: bool = False) -> float:
+        """A data lcore's CPU time includes polling for the client, and its busy cycles include the
+        time in which it was preempted. Both are upper bounds, and the lower one counts."""
+        has_cycles = not with_helpers and self.name == POLLIS
+        busy_before = self.busy_seconds() if has_cycles else 0
         before = self.seconds(with_helpers)
         self.pipeline(requests)
-        return self.seconds(with_helpers) - before
+        used = self.seconds(with_helpers) - before
+        return min(used, self.busy_seconds() - busy_before) if has_cycles else used
+
+    def busy_seconds(self) -> float:
+        info = fields(self.call("INFO", "dpdk"))
+        return int(info["busy_cycles"]) / int(info["tsc_hz"])
 
 
 @contextlib.contextmanager
