@@ -213,7 +213,7 @@ reaches_quorum(const struct cluster *c)
 		voters += n->in_use && node_votes(n) && i != c->nodes[0].primary && n->out_up &&
 			  n->in != 0;
 	}
-	return voters >= view_quorum(c);
+	return voters >= election_votes_needed(c);
 }
 
 /* Moves on as far as it can. Returns why we have not won yet. */
