@@ -235,7 +235,8 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 	bool stands =
 		chosen == h->all[0] && ((h->all[0]->flags | h->flags) & STATUS_SERVED) == 0 &&
 		(node_is_primary(me) || (me->primary != NODE_NONE && may_replace_primary(c, h)));
-	r->gives_way = chosen != NULL && forecast(h, h->all[0], false) == ROSTER_DENIED &&
+	bool is_informed = chosen != NULL || (h->count > 1 && !h->all[0]->witness.mark.legacy);
+	r->gives_way = is_informed && forecast(h, h->all[0], false) == ROSTER_DENIED &&
 		       (h->all[0]->flags & STATUS_STANDS) != 0;
 	stands = stands || (r->stands && asking && !r->gives_way && !has_working_leader(h));
 	if (stands && !r->stands) {
