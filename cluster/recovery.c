@@ -143,6 +143,7 @@ send_status(struct cluster *c, uint64_t flags, struct effects *out)
 {
 	if (c->now_ms < c->recovery.send_at_ms)
 		return;
+	c->recovery.sent_flags = flags;
 	c->recovery.send_at_ms = c->now_ms + RECOVERY_STATUS_MS / 2; /* the next tick */
 	for (uint32_t i = 1; i < c->high; i++)
 		if (is_of_our_shard(c, i) && c->nodes[i].sync_replication)
@@ -285,6 +286,19 @@ all_members_count(const struct cluster *c, const struct roster *mark)
 	return true;
 }
 
+/* A node that has just started does not stand before it has reached the voters. */
+static bool
+all_would_stand(const struct hearing *h)
+{
+	uint64_t flags = 0;
+	for (uint32_t i = 0; i < h->count; i++) {
+		if ((h->all[i]->flags & (STATUS_COUNTS | STATUS_STANDS)) == STATUS_COUNTS)
+			return false;
+		flags |= h->all[i]->flags;
+	}
+	return (flags & STATUS_STANDS) != 0;
+}
+
 /* Nodes of a legacy roster send no status, so a replica cannot tell what they do. */
 static enum sync_wait
 wait_of(const struct cluster *c, const struct hearing *h, const struct status *chosen)
@@ -309,7 +323,7 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 		return SYNC_WAIT_CENSUS;
 	if (!all_members_count(c, &own->witness.mark))
 		return SYNC_WAIT_MEMBER;
-	return (flags & STATUS_STANDS) != 0 ? SYNC_WAIT_OPERATOR : SYNC_WAIT_ELECTION;
+	return all_would_stand(h) ? SYNC_WAIT_OPERATOR : SYNC_WAIT_ELECTION;
 }
 
 /* Every new epoch interrupts a shard for a moment, and commands wait that out. */
@@ -345,7 +359,7 @@ recovery_run(struct cluster *c, struct effects *out)
 		h.all[h.count++] = &r->peers[i];
 		h.flags |= r->peers[i].flags;
 	}
-	if (((own.flags | h.flags) & STATUS_NEEDS_ANSWER) != 0)
+	if (((own.flags | h.flags | r->sent_flags) & STATUS_NEEDS_ANSWER) != 0)
 		send_status(c, own.flags, out);
 	const struct status *chosen = choose(&h, false);
 	decide(c, &h, chosen);

@@ -40,6 +40,7 @@ struct status {
 struct recovery {
 	struct status peers[RECOVERY_PEERS_MAX];
 	uint64_t send_at_ms;
+	uint64_t sent_flags;  /* a status that asked for answers is followed by one that does not */
 	uint64_t role_ms;     /* when our role began */
 	uint64_t starving_ms; /* since when we lead without ACKs; 0: we do not */
 	uint64_t troubled_ms; /* since when the shard refuses writes; 0: it does not */
