@@ -116,12 +116,15 @@ void
 promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 {
 	struct lossless *s = &l->node->lossless;
-	const struct link_promise *link = &l->sync->promise;
+	struct link_promise *link = &l->sync->promise;
 	struct record record;
-	if (!link->in_mode || !record_parse(text, &record))
+	if (!record_parse(text, &record))
 		return;
-	if (record.epoch !=
-	    link->epoch) { /* the election of our primary has replaced that roster */
+	link->is_outdated = s->on && !link->in_mode;
+	if (!link->in_mode)
+		return;
+	/* The election of our primary has replaced the roster of an earlier epoch. */
+	if (record.epoch != link->epoch) {
 		s->record.epoch = record.epoch;
 		s->report_is_due = true;
 		return;
@@ -163,6 +166,7 @@ void
 promise_turn(struct repl_lcore *l)
 {
 	const struct sync *s = l->sync;
-	if (s != NULL && s->promise.in_mode && s->promise.eligible != is_eligible(l))
+	if (s != NULL && (s->promise.is_outdated ||
+			  (s->promise.in_mode && s->promise.eligible != is_eligible(l))))
 		sync_hang_up(l, SYNC_END_ELIGIBILITY);
 }

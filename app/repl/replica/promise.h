@@ -23,6 +23,7 @@ struct repl_lcore;
 
 struct link_promise {      /* of one connection to our primary */
 	bool in_mode;      /* the primary has named its epoch */
+	bool is_outdated;  /* it has not, but sends records: it has entered the mode since */
 	bool legacy;       /* the primary keeps no mark */
 	bool eligible;     /* we offer to join its set */
 	uint64_t epoch;    /* the primary's */
